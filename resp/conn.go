@@ -111,13 +111,16 @@ func newConn(s *Server, nc net.Conn) *conn {
 	}
 
 	c.sock.Init(nc, s.table, s.stats, &s.memory.Used)
-	c.rd, c.OnLogin = c.sock.Reader, c.sock.Reader.SetAuthenticated
+	c.rd, c.OnLogin = c.sock.Reader, c.sock.SetAuthenticated
 	c.rd.SetThrottle(inputThrottle{c})
 	c.updateReaderLimits()
 	c.buffers.Total, c.pushes.Bytes.Total = &s.memory.Used, &s.memory.Used
 	c.copies, c.inflow = s.memory.LongReads.NewPass(longReader{c}), s.memory.Inflow.NewClient()
 
 	c.w.Receivers, c.w.Quota, c.w.OnUnanswered = c.receiverCount, s.memory.Replies, c.noteUnanswered
+	if stream := c.sock.Stream; stream != nil {
+		c.Secure = stream.TLS != nil
+	}
 	if c.Secure {
 		c.w.Redirect = s.roles.TLSAddr
 	}
@@ -128,6 +131,9 @@ func newConn(s *Server, nc net.Conn) *conn {
 	c.prop = command.NewProposal(c.w)
 	c.run = readRun{shouldStop: c.replyBufferFull, pipelinedMax: readRunMax}
 	c.resetSession()
+	if c.Secure && !c.needsHandshake() {
+		s.users.LoginByCertificate(&c.Session, *c.sock.Stream.TLS)
+	}
 	return c
 }
 
@@ -135,7 +141,7 @@ func newConn(s *Server, nc net.Conn) *conn {
 func (c *conn) serve() {
 	defer c.release()
 	c.sock.KeepAlive(c.srv.cfg.Duration("tcp-keepalive"))
-	if c.Secure && !c.handshake() {
+	if c.needsHandshake() && !c.handshake() {
 		return
 	}
 	for {
@@ -149,6 +155,9 @@ func (c *conn) serve() {
 		}
 	}
 }
+
+// needsHandshake reports whether the connection begins with TLS. A stream has the handshake of its shared connection.
+func (c *conn) needsHandshake() bool { return c.Secure && c.sock.Stream == nil }
 
 // handshake completes TLS, for which it waits for the client. It returns false if the connection must be closed.
 func (c *conn) handshake() bool {

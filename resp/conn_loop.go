@@ -3,9 +3,11 @@ package resp
 import (
 	"runtime"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/base/mux"
 	"github.com/redoubtdb/redoubt/internal/base/sockio"
 	"github.com/redoubtdb/redoubt/internal/base/sparethread"
 	"github.com/redoubtdb/redoubt/resp/internal/reads"
@@ -32,6 +34,12 @@ type eventLoop struct {
 	proposals []*command.Proposal
 	rounds    reads.Queue[*conn] // reads that wait for a read-index round
 	leases    reads.Queue[*conn] // reads that wait for the lease, or for committed entries to be applied
+
+	// shared has the *mux.Conn of each id that carries streams, and batch gathers the replies to those streams.
+	shared sync.Map
+	batch  mux.Batch
+	// awake is set while the reader is sure to look at ready before it waits again.
+	awake atomic.Bool
 
 	mu     sync.Mutex
 	conns  map[int64]*conn
@@ -91,7 +99,7 @@ func (l *eventLoop) attach(c *conn) bool {
 		return false
 	}
 	c.ev.loop, c.ev.idleSince = l, time.Now()
-	c.ev.busy = c.Secure // The handshake is its first owner.
+	c.ev.busy = c.needsHandshake() // The handshake is its first owner.
 	c.ev.ended = func() { l.proposalEnded(c) }
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -113,6 +121,10 @@ func (l *eventLoop) lookup(id int64) *conn {
 
 // start begins to serve an attached connection.
 func (l *eventLoop) start(c *conn) {
+	if stream := c.sock.Stream; stream != nil {
+		stream.OnReadable(func(bool) { l.wakeConn(c) })
+		return
+	}
 	c.sock.KeepAlive(c.srv.cfg.Duration("tcp-keepalive"))
 	// Polling comes first, so that the loop also sees the end of a connection whose handshake fails.
 	if err := l.poller.Add(c.sock.Raw, c.ID()); err != nil { // perhaps it is closed already
@@ -140,11 +152,7 @@ func (l *eventLoop) close() {
 func (l *eventLoop) readLoop() {
 	var ready []*conn
 	for {
-		err := l.poller.Wait(!l.rounds.Gathering() && !l.leases.Gathering(), func(id int64, hungUp bool) {
-			if c := l.lookup(id); c != nil && c.ev.acquire(hungUp) {
-				l.onReadable(c)
-			}
-		})
+		err := l.poller.Wait(!l.rounds.Gathering() && !l.leases.Gathering(), l.onEvent)
 		l.mu.Lock()
 		closed := l.closed
 		l.mu.Unlock()
@@ -155,11 +163,26 @@ func (l *eventLoop) readLoop() {
 			l.srv.log.Error("event loop failed to poll", "err", err)
 			time.Sleep(time.Second)
 		}
+		l.awake.Store(false)
 		ready = l.ready.takeAll(ready)
+		l.batch.Begin()
 		for _, c := range ready {
 			l.onReadable(c)
 		}
+		l.batch.End()
 		l.submit()
+	}
+}
+
+// onEvent serves a socket that has input. The streams of a shared one get their turns through ready.
+func (l *eventLoop) onEvent(id int64, hungUp bool) {
+	if c := l.lookup(id); c != nil {
+		if c.ev.acquire(hungUp) {
+			l.onReadable(c)
+		}
+	} else if shared, ok := l.shared.Load(id); ok {
+		l.awake.Store(true)
+		shared.(*mux.Conn).OnReadable(hungUp)
 	}
 }
 
@@ -186,7 +209,7 @@ func (l *eventLoop) wakeConn(c *conn) {
 
 // schedule passes a connection that the caller owns to the reader.
 func (l *eventLoop) schedule(c *conn) {
-	if l.ready.put(c) {
+	if l.ready.put(c) && !l.awake.Load() {
 		l.poller.Wake()
 	}
 }
@@ -334,9 +357,11 @@ func (l *eventLoop) replyLoop() {
 	var ended []*conn
 	for range l.replies {
 		ended = l.ended.takeAll(ended)
+		l.batch.Begin()
 		for _, c := range ended {
 			l.answerWrites(c)
 		}
+		l.batch.End()
 	}
 }
 
@@ -357,11 +382,21 @@ func (l *eventLoop) deliver(c *conn) {
 	if c.pushesDue() {
 		c.takePushes(socket.SendBytesMax)
 	}
-	if !c.send() {
+	if !l.sendInBatch(c) {
 		l.end(c)
 		return
 	}
 	l.endTurn(c)
+}
+
+// sendInBatch lets the replies of a stream wait for the end of the round. Those of other goroutines must not, because a
+// round may be waiting for a script that their client is about to kill.
+func (l *eventLoop) sendInBatch(c *conn) bool {
+	if stream := c.sock.Stream; stream != nil {
+		stream.SetBatch(&l.batch)
+		defer stream.SetBatch(nil)
+	}
+	return c.send()
 }
 
 // endTurn makes a connection idle, or closes it if that has been requested.

@@ -72,6 +72,8 @@ func (l *eventLoop) confirmed(q *reads.Queue[*conn], batch []*conn, took time.Du
 // answerReads answers the reads that shared a confirmation. The backend's goroutine must not wait for the state
 // machine: it also receives a follower's other responses, and the follower would be taken for unreachable.
 func (l *eventLoop) answerReads(waiting []*conn, err error) {
+	l.batch.Begin()
+	defer l.batch.End()
 	onBackend := len(waiting) <= callbackConnsMax
 	for _, c := range waiting {
 		if err == nil && c.tryReads(true, onBackend) {

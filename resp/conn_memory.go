@@ -8,7 +8,7 @@ import (
 
 // memory returns the size of the connection's buffers. Any goroutine may call it.
 func (c *conn) memory() int64 {
-	return c.buffers.Load() + c.sock.Out.Bytes.Load() + c.pushes.Bytes.Load()
+	return c.buffers.Load() + c.sock.Out.Bytes.Load() + c.pushes.Bytes.Load() + c.sock.UnreadBytes()
 }
 
 // connBaseBytes estimates a connection's memory besides its buffers: its structs and a goroutine's stack.
@@ -51,5 +51,5 @@ func (s *Server) evictable() (all []clientmem.Client) {
 		}
 		all = append(all, one)
 	})
-	return all
+	return append(all, s.life.streams.Evictable()...)
 }

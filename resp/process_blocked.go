@@ -205,6 +205,7 @@ func (c *conn) detachProposal(b blockedWrite) {
 // arrived before the mark was visible.
 func (c *conn) beginBlocked(millis int64, prop *command.Proposal) {
 	client := hangup.Client{ID: c.ID(), Socket: c.sock.Raw, HungUp: &c.Shared.HungUp, Wake: c.wakeBlocked, Write: prop}
+	client.Stream = c.sock.Stream
 	client.Probe = c.sock.HangUpProbe()
 	if prop != nil {
 		client.Spec, client.Args = c.pending[0].spec, c.pending[0].args

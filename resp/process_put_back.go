@@ -4,8 +4,6 @@ import (
 	"bytes"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/resp/internal/socket"
-	"github.com/redoubtdb/redoubt/resp/netpoll"
 	"github.com/redoubtdb/redoubt/resp/undo"
 )
 
@@ -23,7 +21,7 @@ func (c *conn) rescuePop(b blockedWrite, waited bool) {
 		// first byte gives nothing away.
 		c.w.Truncate(b.mark)
 		c.w.Raw(reply[:1])
-		if c.send() && netpoll.Delivered(c.sock.Raw, socket.LingerTimeout) {
+		if c.send() && c.sock.Delivered() {
 			c.w.Raw(reply[1:])
 			return
 		}

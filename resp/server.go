@@ -32,6 +32,7 @@ import (
 	"github.com/redoubtdb/redoubt/resp/internal/role"
 	"github.com/redoubtdb/redoubt/resp/internal/routing"
 	"github.com/redoubtdb/redoubt/resp/internal/scripts"
+	"github.com/redoubtdb/redoubt/resp/internal/streams"
 	"github.com/redoubtdb/redoubt/resp/internal/users"
 	"github.com/redoubtdb/redoubt/resp/internal/writes"
 	"github.com/redoubtdb/redoubt/resp/listen"
@@ -114,6 +115,7 @@ type lifeCycle struct {
 	ids      *clientid.Source
 	rejecter reject.Rejecter
 	http     *httpport.Port
+	streams  *streams.Host
 	cancel   context.CancelFunc // ends Server.ctx
 	// closeDeadline is the deadline for all writes to clients once Close has begun.
 	closeDeadline atomic.Pointer[time.Time]
@@ -161,6 +163,7 @@ func NewServer(o Options) *Server {
 		DatasetBytes: func() int64 { return s.backend.MemoryInfo().Used }, Clients: s.evictable,
 	})
 	s.pacer = pacing.New()
+	s.life.streams = streams.NewHost(s.memory, s.log)
 	s.hangups = hangup.NewWatcher(s.backend, s.background)
 	peers := sentinel.NewPeers()
 	s.events = events.NewRouter(s.backend, s.cfg, s.log, peers.HandleHello)
@@ -229,6 +232,9 @@ func (s *Server) Serve() {
 	s.life.wg.Go(s.watchSlots)
 	s.life.wg.Go(s.cron)
 	s.life.wg.Go(func() { s.events.Watch(s.ctx) })
+	if s.cfg.HasStandalonePort() && s.life.tls != nil {
+		s.life.wg.Go(func() { s.life.streams.WatchCertificates(s.ctx, s.life.tls, s.now) })
+	}
 	if s.cfg.HasStandalonePort() {
 		s.life.wg.Go(func() { s.roles.DismissWhenCutOff(s.ctx, s.closeClients) })
 	}

@@ -5,11 +5,15 @@ import (
 	"net"
 
 	"github.com/redoubtdb/redoubt/resp/internal/socket"
+	"github.com/redoubtdb/redoubt/resp/internal/streams"
 	"github.com/redoubtdb/redoubt/resp/internal/users"
 )
 
 // admit starts to serve a connection, or rejects it with Redis's error.
-func (s *Server) admit(nc net.Conn) {
+func (s *Server) admit(nc net.Conn) { s.admitTo(nil, nc) }
+
+// admitTo is admit for a certain event loop, or for any if that is nil.
+func (s *Server) admitTo(loop *eventLoop, nc net.Conn) {
 	s.life.mu.Lock()
 	switch {
 	case s.life.closed:
@@ -26,7 +30,10 @@ func (s *Server) admit(nc net.Conn) {
 		return
 	}
 	c := newConn(s, nc)
-	inLoop := len(s.life.loops) > 0 && s.life.loops[int(c.ID())%len(s.life.loops)].attach(c)
+	if loop == nil && len(s.life.loops) > 0 {
+		loop = s.life.loops[int(c.ID())%len(s.life.loops)]
+	}
+	inLoop := loop != nil && loop.attach(c)
 	s.life.conns[c.ID()] = c
 	s.life.wg.Add(1)
 	s.life.mu.Unlock()
@@ -60,7 +67,13 @@ func (s *Server) deniedByProtectedMode(nc net.Conn) bool {
 // rejectConn sends an error and closes the connection.
 func (s *Server) rejectConn(nc net.Conn, text string) {
 	s.stats.Rejected.Add(1)
-	s.life.rejecter.Reject(nc, []byte("-"+text+"\r\n"), s.timeouts.reject)
+	reply := []byte("-" + text + "\r\n")
+	if stream, ok := nc.(*streams.Client); ok { // It needs no handshake, so a crowd can be told too.
+		_, _ = stream.WriteNow(reply)
+		_ = stream.Close()
+		return
+	}
+	s.life.rejecter.Reject(nc, reply, s.timeouts.reject)
 }
 
 // ErrClosed is returned by Connect after Close.
@@ -100,5 +113,5 @@ func (s *Server) attach(nc *socket.Pipe) error {
 
 // full reports that maxclients is reached. The caller must hold life.mu.
 func (s *Server) full() bool {
-	return int64(len(s.life.conns))+s.life.http.Sessionless() >= s.live.maxclients.Int()
+	return int64(len(s.life.conns)+s.life.streams.Len())+s.life.http.Sessionless() >= s.live.maxclients.Int()
 }

@@ -94,6 +94,7 @@ func (p *proxyFlags) register(f *pflag.FlagSet) {
 	f.DurationVar(&p.Timeout, "timeout", proxy.TimeoutDefault, "how long a command waits for a node that can run it, or tell its fate")
 	f.IntVar(&p.ClientsMax, "max-clients", proxy.ClientsMaxDefault, "most connections of applications")
 	f.Int64Var(&p.memoryMaxMB, "max-memory-mb", proxy.MemoryMaxDefault>>20, "`MiB` of buffers beyond which the client with the largest ones is closed")
+	f.BoolVar(&p.Dedicated, "dedicated-connections", false, "give each client its own connection to a node (default: clients share a few)")
 	accessFlags(&p.Dial, f)
 	f.StringVar(&p.Dial.ServerName, "sni", "", "`name` that the nodes' certificates must have (default: the host of each address)")
 	f.StringVar(&p.ShareCert, "share-cert", "", "`what` applications get of --cert: access, to pass the nodes' demand for a certificate, "+

@@ -67,6 +67,8 @@ type Hello struct {
 	// Seal is a random text. On this connection it ends each error by which the node says that a command has not run
 	// because of the cluster or its batch, or that its outcome is unknown. No script can learn it.
 	Seal string `json:"seal"`
+	// Streams is the highest version that REDOUBT LINK STREAMS takes, or 0 if the node lacks that command.
+	Streams int `json:"streams,omitempty"`
 }
 
 // ClusterNamer is a server's backend that tells its cluster without the state machine's lock, even while it loads.

@@ -82,6 +82,9 @@ func (c *Conn) Run() error {
 	return c.err
 }
 
+// NetConn returns the connection that New has taken over.
+func (c *Conn) NetConn() net.Conn { return c.nc }
+
 // Open begins a stream without waiting. The server learns of it with its first write at the latest.
 func (c *Conn) Open() (*Stream, error) {
 	c.mu.Lock()

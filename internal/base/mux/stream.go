@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/internal/base/bufpool"
+	"github.com/redoubtdb/redoubt/internal/base/caller"
 	"github.com/redoubtdb/redoubt/internal/base/sockio"
 )
 
@@ -88,11 +89,17 @@ func (s *Stream) notify() {
 	}
 }
 
-// Peer reports whether the peer may still send, and whether it may still read.
-func (s *Stream) Peer() (sends, reads bool) {
+// Presence reports whether the peer may still send, and whether it may still read.
+func (s *Stream) Presence() caller.Presence {
 	s.conn.mu.Lock()
 	defer s.conn.mu.Unlock()
-	return s.readErr == nil, !s.peerGone && !s.closed
+	switch {
+	case s.peerGone, s.closed:
+		return caller.Gone
+	case s.readErr != nil:
+		return caller.Silent
+	}
+	return caller.Present
 }
 
 // Unread returns the size of the input that waits to be read.

@@ -61,6 +61,8 @@ type Config struct {
 	// ShareCert says what applications get of the client certificate in Dial. If it is empty, they must show the proxy
 	// a certificate of their own.
 	ShareCert string
+	// Dedicated gives each application a connection of its own to its node, in place of a stream of a shared one.
+	Dedicated bool
 
 	// Timeout is how long a command waits for a node that can run or settle it.
 	Timeout    time.Duration

@@ -10,8 +10,10 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/internal/base/link"
+	"github.com/redoubtdb/redoubt/internal/base/mux"
 	"github.com/redoubtdb/redoubt/internal/base/tick"
 	"github.com/redoubtdb/redoubt/internal/tools/proxy/members"
+	"github.com/redoubtdb/redoubt/internal/tools/proxy/pool"
 	"github.com/redoubtdb/redoubt/internal/tools/proxy/relay"
 )
 
@@ -124,7 +126,7 @@ func (c *conn) afterEvent() {
 		u.node.SetListening(u, u.listens)
 	}
 	c.setTimer(c.session.Deadline())
-	c.account(c.session.Memory() + c.client.unsent() + node.unsent())
+	c.account(c.session.Memory() + c.client.unsent() + node.unsent() + node.unread())
 	if allClosed && !c.removed {
 		c.removed = true
 		c.proxy.remove(c)
@@ -190,8 +192,15 @@ func (c *conn) Blame()            { c.upstream.node.Blame() }
 func (c *conn) Led() bool         { return c.proxy.nodes.Led() }
 func (c *conn) Wake()             { c.proxy.wg.Go(func() { c.handle(c.session.Tick) }) }
 
-func (c *conn) Misplaced(p relay.Place) bool  { return c.proxy.nodes.Misplaced(c.upstream.node, p) }
-func (c *conn) Admits(hello *link.Hello) bool { return c.upstream.node.Admits(hello) }
+func (c *conn) Misplaced(p relay.Place) bool { return c.proxy.nodes.Misplaced(c.upstream.node, p) }
+
+func (c *conn) Admits(hello *link.Hello) bool {
+	admitted := c.upstream.node.Admits(hello)
+	if !admitted {
+		c.upstream.socket.retireShared()
+	}
+	return admitted
+}
 
 func (c *conn) Connect(r relay.Route) {
 	u := &upstream{conn: c}
@@ -253,13 +262,24 @@ func (u *upstream) attempt(r relay.Route) bool {
 		return false
 	}
 	u.conn.handle(func(time.Time) { u.turnTo(node) })
-	nc, err := p.dial(u.ctx, node)
+	nc, err := u.open(node, r)
 	if err != nil {
 		node.Detach(u)
 		return false
 	}
 	u.conn.handle(func(now time.Time) { u.adopt(now, nc) })
 	return true
+}
+
+// open returns a stream if the node takes one, and otherwise a dedicated connection.
+func (u *upstream) open(node *members.Node, r relay.Route) (net.Conn, error) {
+	p := u.conn.proxy
+	if !p.cfg.Dedicated && node.Shares(r) {
+		if stream, err := u.conn.loop.pool.Open(u.ctx, node); err != pool.ErrRefused {
+			return stream, err
+		}
+	}
+	return p.dial(u.ctx, node)
 }
 
 // turnTo registers before the dial, so that one which hangs is abandoned with its node.
@@ -282,7 +302,7 @@ func (u *upstream) adopt(now time.Time, nc net.Conn) {
 
 func (u *upstream) explainEnd(end error) {
 	how := u.node.Explain(u.ctx, u.opened)
-	broken := errors.Is(end, syscall.ECONNRESET) || errors.Is(end, syscall.ETIMEDOUT)
+	broken := errors.Is(end, syscall.ECONNRESET) || errors.Is(end, syscall.ETIMEDOUT) || errors.Is(end, mux.ErrLost)
 	if how == relay.Dismissed && broken { // A node closes in an orderly way, so this was the network.
 		how = relay.Closed
 	}
@@ -297,6 +317,9 @@ func (u *upstream) lose(how relay.Loss) {
 	c := u.conn
 	report := func(now time.Time) {
 		if u.ctx.Err() == nil {
+			if how == relay.Abandoned {
+				u.socket.retireShared()
+			}
 			c.proxy.counts.losses.Add(1)
 			c.session.NodeLost(now, how)
 		}

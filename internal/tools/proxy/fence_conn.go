@@ -23,7 +23,7 @@ type fenceConn struct {
 
 func (f *fenceConn) open() {
 	near, far := net.Pipe()
-	c := &conn{proxy: f.proxy, removed: true} // It does not count as a client.
+	c := &conn{proxy: f.proxy, loop: f.proxy.loops[0], removed: true} // It does not count as a client.
 	c.handle(func(time.Time) { c.begin(far, relay.Client{Own: true, AlwaysAnswered: true}) })
 	stop := context.AfterFunc(f.proxy.running, func() { _ = near.Close() })
 	f.abort = func() {

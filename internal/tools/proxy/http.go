@@ -90,6 +90,7 @@ func (p *Proxy) metrics() *prometheus.Registry {
 	gauge("fences_waiting", "Abandoned batches that later writes wait for.", p.shared.Fences.Standing)
 	r.MustRegister(prometheus.CollectorFunc(p.collectClusters))
 	gauge("clients", "Connections of applications.", p.clients.Load)
+	gauge("shared_connections", "Connections to nodes that applications share.", p.sharedConns)
 	gauge("buffer_bytes", "Size of the buffers that count against --max-memory-mb.", p.memory.Load)
 	counter("clients_accepted", "Connections that were accepted.", &p.counts.accepted)
 	counter("clients_rejected", "Connections that were over --max-clients.", &p.counts.rejected)

@@ -2,7 +2,7 @@
 // not crash (docs/adr/0064). Package relay decides what is sent and answered, and package members which node to use.
 // This package gives them sockets, a clock and limits.
 //
-// The proxy has no rights that it could lend. Each application has a connection of its own to a node, logs in there
+// The proxy has no rights that it could lend. Each application has a session of its own at a node, logs in there
 // itself, and is announced with its address.
 package proxy
 
@@ -13,7 +13,6 @@ import (
 	"maps"
 	"net"
 	"net/http"
-	"runtime"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -98,11 +97,11 @@ func Start(cfg Config) (*Proxy, error) {
 		Seeds: cfg.Nodes, Dial: cfg.Dial, SilenceMax: cfg.Timeout - silenceMargin, NoteLinks: p.shared.NoteLinks,
 		Cluster: cfg.Cluster, Log: cfg.Log,
 	})
+	p.startLoops()
 	if err := p.openSockets(); err != nil {
 		p.Close()
 		return nil, err
 	}
-	p.startLoops()
 	p.wg.Go(p.fencer.run)
 	for _, l := range p.listeners {
 		cfg.Log.Info("serving applications", "addr", l.Addr().String())
@@ -113,18 +112,6 @@ func Start(cfg Config) (*Proxy, error) {
 		p.wg.Go(func() { p.api.Serve(l) })
 	}
 	return p, nil
-}
-
-func (p *Proxy) startLoops() {
-	if p.cfg.Dial.Network != nil { // A simulated network has no sockets to poll.
-		return
-	}
-	for range min(max(runtime.GOMAXPROCS(0)/2, 1), loopsMax) {
-		if l := newEventLoop(); l != nil {
-			p.loops = append(p.loops, l)
-			p.wg.Go(l.run)
-		}
-	}
 }
 
 // Addrs returns the addresses of the listeners, in the order of Config.Listen.
@@ -163,10 +150,8 @@ func (p *Proxy) reserve() bool {
 
 // serve takes over a connection that has been reserved.
 func (p *Proxy) serve(nc net.Conn, client relay.Client) error {
-	c := &conn{proxy: p}
-	if serial := p.counts.accepted.Add(1); len(p.loops) > 0 {
-		c.loop = p.loops[int(serial)%len(p.loops)]
-	}
+	serial := p.counts.accepted.Add(1)
+	c := &conn{proxy: p, loop: p.loops[int(serial)%len(p.loops)]}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if !p.add(c) {

@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/redoubtdb/redoubt/internal/base/mux"
 	"github.com/redoubtdb/redoubt/internal/base/sockio"
 	"github.com/redoubtdb/redoubt/internal/tools/proxy/relay"
 	"github.com/redoubtdb/redoubt/resp/netpoll"
@@ -38,6 +39,7 @@ type socket struct {
 	conn   *conn
 	nc     net.Conn
 	polled sockio.Stream // is nc, or nil unless an event loop reads
+	stream *mux.Stream   // is nc, or nil unless that is part of a shared connection
 	id     int64
 
 	out     relay.Buffer
@@ -55,7 +57,18 @@ type socket struct {
 func newSocket(c *conn, nc net.Conn) *socket {
 	s := &socket{conn: c, nc: nc}
 	s.resumed.L = &c.mu
-	if c.loop.add(s) {
+	if stream, ok := nc.(*mux.Stream); ok {
+		s.stream = stream
+		s.polled = stream
+		stream.SetBatch(&c.loop.batch)
+		if stream.OnReadable(s.onReadable) {
+			c.proxy.wg.Go(func() { s.onReadable(false) })
+		}
+		return s
+	}
+	s.id = c.loop.add(nc, s.onReadable)
+	if s.id != 0 {
+		s.polled = nc.(sockio.Stream)
 		// No event tells of input that TLS has read together with its handshake.
 		c.proxy.wg.Go(func() { s.onReadable(false) })
 	} else {
@@ -77,6 +90,9 @@ func (s *socket) onReadable(peerClosed bool) {
 		if p, ok := s.nc.(sockio.Peeker); ok && s.paused && p.Peek().Ended {
 			s.peerClosed = true
 			s.paused = false
+		}
+		if s.unread() > 0 {
+			s.conn.afterEvent() // It counts that memory.
 		}
 		if s.ended || s.paused {
 			return
@@ -129,6 +145,21 @@ func (s *socket) unsent() int {
 		return 0
 	}
 	return s.out.Len() + s.sending
+}
+
+// unread returns the input of a paused stream, which the kernel would hold for a socket. s may be nil.
+func (s *socket) unread() int {
+	if s == nil || s.stream == nil || !s.paused {
+		return 0
+	}
+	return s.stream.Unread()
+}
+
+// retireShared keeps new streams off the connection that carries this one, if any does. s may be nil.
+func (s *socket) retireShared() {
+	if s != nil && s.stream != nil {
+		s.stream.Conn().Retire()
+	}
 }
 
 // flush sends the output without blocking. Output that fails is dropped: the reader sees the end of the connection,
@@ -207,7 +238,7 @@ func (s *socket) release() {
 	s.closed = true
 	s.stopReading()
 	s.out.Reset()
-	s.conn.loop.remove(s)
+	s.conn.loop.remove(s.id)
 }
 
 func (s *socket) linger() {
@@ -226,61 +257,5 @@ func (s *socket) linger() {
 			return
 		}
 		_ = s.nc.SetDeadline(time.Now().Add(lingerPause))
-	}
-}
-
-// eventLoop reads many sockets on one goroutine. A nil eventLoop takes none.
-type eventLoop struct {
-	poller  *netpoll.Poller
-	mu      sync.Mutex
-	sockets map[int64]*socket
-	lastID  int64
-}
-
-// newEventLoop returns nil on a system without a poller.
-func newEventLoop() *eventLoop {
-	poller, err := netpoll.New()
-	if err != nil {
-		return nil
-	}
-	return &eventLoop{poller: poller, sockets: make(map[int64]*socket)}
-}
-
-// run returns when the poller is closed.
-func (l *eventLoop) run() {
-	onEvent := func(id int64, peerClosed bool) {
-		l.mu.Lock()
-		s := l.sockets[id]
-		l.mu.Unlock()
-		if s != nil {
-			s.onReadable(peerClosed)
-		}
-	}
-	for l.poller.Wait(true, onEvent) == nil {
-	}
-}
-
-func (l *eventLoop) add(s *socket) bool {
-	stream, ok := s.nc.(sockio.Stream)
-	if l == nil || !ok {
-		return false
-	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.lastID++
-	if l.poller.Add(netpoll.SocketOf(stream), l.lastID) != nil {
-		return false
-	}
-	s.polled = stream
-	s.id = l.lastID
-	l.sockets[s.id] = s
-	return true
-}
-
-func (l *eventLoop) remove(s *socket) {
-	if s.polled != nil {
-		l.mu.Lock()
-		defer l.mu.Unlock()
-		delete(l.sockets, s.id)
 	}
 }

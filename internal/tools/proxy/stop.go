@@ -107,9 +107,6 @@ func (p *Proxy) Close() {
 		if p.web != nil {
 			_ = p.web.Close()
 		}
-		for _, l := range p.loops {
-			_ = l.poller.Close()
-		}
 		p.nodes.Close()
 		p.wg.Wait()
 	})

@@ -170,6 +170,9 @@ func (b *Budget) newInflow(cfg *config.Config) *inflow.Control {
 	})
 }
 
+// WindowBytes returns how much input the streams of proxies may send ahead together, beyond the little that each may.
+func (b *Budget) WindowBytes() int64 { return b.limit() / inputDivisor / 2 }
+
 // Tight reports whether idle clients should give their buffers back.
 func (b *Budget) Tight() bool { return b.Used.Load() > b.limit()/inputDivisor }
 

@@ -13,6 +13,8 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/caller"
+	"github.com/redoubtdb/redoubt/internal/base/mux"
+	"github.com/redoubtdb/redoubt/resp/internal/streams"
 	"github.com/redoubtdb/redoubt/resp/netpoll"
 )
 
@@ -25,7 +27,8 @@ type Backend interface {
 // Client is a blocked client.
 type Client struct {
 	ID     int64
-	Socket syscall.RawConn // nil if the client cannot be watched
+	Socket syscall.RawConn // A client can be watched if it has a Socket or a Stream.
+	Stream *streams.Client
 	// Probe, if not nil, is asked whenever input arrives. A client with TLS can hang up and keep its socket open.
 	Probe func() caller.Presence
 	// HungUp is set when the client hangs up. Wake is called once its write has been asked to end, and must not block.
@@ -55,15 +58,19 @@ type Watcher struct {
 	poller  *netpoll.Poller // nil unless started, and after Close
 	blocked map[int64]Client
 	leaving map[int64]departure // by client
+	shared  map[*mux.Conn]*sharedConn
 	wg      sync.WaitGroup
 }
 
 // NewWatcher returns a Watcher that has not started. background runs a function on a goroutine, or returns false.
 func NewWatcher(b Backend, background func(func()) bool) *Watcher {
-	return &Watcher{backend: b, background: background, blocked: map[int64]Client{}, leaving: map[int64]departure{}}
+	return &Watcher{
+		backend: b, background: background, blocked: map[int64]Client{}, leaving: map[int64]departure{},
+		shared: map[*mux.Conn]*sharedConn{},
+	}
 }
 
-// Start begins to watch. After an error the Watcher still works, but sees no hang-ups.
+// Start begins to watch. After an error the Watcher still works, but sees only the hang-ups of streams.
 func (h *Watcher) Start() error {
 	p, err := netpoll.NewForHangups()
 	if err != nil {
@@ -95,11 +102,15 @@ func (h *Watcher) Close() {
 func (h *Watcher) Watch(c Client) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.poller == nil || c.Socket == nil {
+	if c.Stream == nil && (h.poller == nil || c.Socket == nil) {
 		return
 	}
 	h.blocked[c.ID] = c
 	h.count.Store(int32(len(h.blocked)))
+	if c.Stream != nil {
+		h.watchStream(c)
+		return
+	}
 	// Adding fails only if the client was killed, which also ends its wait.
 	if c.Probe == nil {
 		_ = h.poller.AddHangup(c.Socket, c.ID)
@@ -119,12 +130,16 @@ func (h *Watcher) Unwatch(id int64) {
 		h.departures.Store(int32(len(h.leaving)))
 	}
 	c, watched := h.blocked[id]
-	if !watched || h.poller == nil {
+	if !watched {
 		return
 	}
 	delete(h.blocked, id)
 	h.count.Store(int32(len(h.blocked)))
-	_ = h.poller.Remove(c.Socket)
+	if c.Stream != nil {
+		h.unwatchStream(c)
+	} else if h.poller != nil {
+		_ = h.poller.Remove(c.Socket)
+	}
 }
 
 // Dismiss unblocks a client that the server is closing. It does so synchronously, so that the client takes no later
@@ -140,6 +155,7 @@ func (h *Watcher) Dismiss(id int64) {
 // Poll unblocks the clients that have hung up so far.
 func (h *Watcher) Poll() {
 	if h.count.Load() > 0 {
+		h.pollStreams()
 		h.poll()
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/internal/base/sockio"
+	"github.com/redoubtdb/redoubt/resp/internal/streams"
 	"github.com/redoubtdb/redoubt/resp/netpoll"
 	"github.com/redoubtdb/redoubt/resp/wire"
 )
@@ -43,6 +44,9 @@ func (s *Socket) HasInput() bool {
 	switch c := s.Conn.(type) {
 	case *Pipe:
 		return c.unread.Load() > 0
+	case *streams.Client:
+		c.Conn().Receive()
+		return c.Unread() > 0
 	case sockio.Peeker:
 		return c.Peek().Waiting
 	}
@@ -53,6 +57,22 @@ func (s *Socket) HasInput() bool {
 func (s *Socket) AheadBytes() int {
 	bytes, _ := s.peeked()
 	return cap(s.ahead) + bytes
+}
+
+// UnreadBytes returns the input of a stream that the kernel would hold for a socket. Any goroutine may call it.
+func (s *Socket) UnreadBytes() int64 {
+	if s.Stream == nil {
+		return 0
+	}
+	return int64(s.Stream.Unread())
+}
+
+// SetAuthenticated applies the limits of a client that has logged in, or has not.
+func (s *Socket) SetAuthenticated(authenticated bool) {
+	s.Reader.SetAuthenticated(authenticated)
+	if authenticated && s.Stream != nil {
+		s.Stream.NoteLogin()
+	}
 }
 
 // SetLimits gives the Reader its limits. It is cheap if they are unchanged.

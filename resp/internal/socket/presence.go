@@ -7,6 +7,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/internal/base/caller"
 	"github.com/redoubtdb/redoubt/internal/base/sockio"
+	"github.com/redoubtdb/redoubt/resp/netpoll"
 )
 
 // Presence reports whether the client is still there, even if input is pending. Any goroutine may call it, but only
@@ -18,6 +19,9 @@ import (
 func (s *Socket) Presence() caller.Presence {
 	if p, ok := s.Conn.(*Pipe); ok && p.hungUp.Load() {
 		return caller.Gone
+	}
+	if s.Stream != nil {
+		return s.Stream.Presence()
 	}
 	if s.Raw == nil {
 		return caller.Present
@@ -38,6 +42,14 @@ func (s *Socket) Presence() caller.Presence {
 		s.KeepAlive(silentKeepAlive)
 	}
 	return caller.Silent
+}
+
+// Delivered waits until the client has received all output. It returns false if the client certainly reads no more.
+func (s *Socket) Delivered() bool {
+	if s.Stream != nil {
+		return s.Stream.Delivered(LingerTimeout)
+	}
+	return netpoll.Delivered(s.Raw, LingerTimeout)
 }
 
 // endedInBand reports whether the client has sent the closing alert of TLS, which counts as closing its sending side.

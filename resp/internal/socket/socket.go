@@ -15,6 +15,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/sockio"
+	"github.com/redoubtdb/redoubt/resp/internal/streams"
 	"github.com/redoubtdb/redoubt/resp/netpoll"
 	"github.com/redoubtdb/redoubt/resp/output"
 	"github.com/redoubtdb/redoubt/resp/stats"
@@ -23,9 +24,11 @@ import (
 
 // Socket is one connection. It must not be copied after Init.
 type Socket struct {
-	// Any goroutine may use Conn, Raw and Out. Raw is the descriptor under Conn, or nil.
+	// Any goroutine may use Conn, Raw, Stream and Out. Raw is the descriptor under Conn, or nil. Stream is Conn if that
+	// is part of a shared connection, or nil.
 	Conn   net.Conn
 	Raw    syscall.RawConn
+	Stream *streams.Client
 	Out    output.Buffer
 	Reader *wire.Reader
 	// BytesIn and BytesOut count the traffic. Any goroutine may read them.
@@ -62,6 +65,7 @@ func (s *Socket) Init(nc net.Conn, table *command.Table, counters *stats.Counter
 	nc = sockio.Wrap(nc)
 	s.Conn, s.source, s.Raw, s.table, s.stats = nc, nc, netpoll.SocketOf(nc), table, counters
 	s.stream, _ = nc.(sockio.Stream)
+	s.Stream, _ = nc.(*streams.Client)
 	s.Reader = wire.NewReader(s, nil)
 	s.Out.Init(queuedBytes)
 }
@@ -85,8 +89,12 @@ const (
 	lingerBytesMax = 1 << 20
 )
 
-// CloseWrite shuts down the sending side, unless replies are still queued.
+// CloseWrite shuts down the sending side, unless replies are still queued. A stream is left to Close, which destroys no
+// reply, and so it does not linger.
 func (s *Socket) CloseWrite() {
+	if s.Stream != nil {
+		return
+	}
 	if half, ok := s.Conn.(interface{ CloseWrite() error }); ok && !s.halfClosed && !s.Out.Active.Load() {
 		s.halfClosed = half.CloseWrite() == nil
 	}
@@ -108,7 +116,7 @@ const refusedTimeMax = time.Minute
 // SkipRefused discards input for as long as it keeps coming, if Refused is set. Most libraries read no reply before
 // they have sent their whole request, and would report a reset in place of the refusal.
 func (s *Socket) SkipRefused(ctx context.Context) {
-	if !s.Refused {
+	if !s.Refused || s.Stream != nil {
 		return
 	}
 	*s.Reader = wire.Reader{} // Its buffer may be large, and no longer counts towards the memory of clients.

@@ -19,6 +19,7 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/internal/base/effect"
 	"github.com/redoubtdb/redoubt/internal/base/link"
+	"github.com/redoubtdb/redoubt/internal/base/mux"
 	"github.com/redoubtdb/redoubt/internal/base/release"
 	"github.com/redoubtdb/redoubt/resp/info"
 	"github.com/redoubtdb/redoubt/resp/internal/commands"
@@ -49,6 +50,8 @@ type Client interface {
 	Propose(p *command.Proposal)
 	// SetSeal sets the seal of a link.Hello, or removes it.
 	SetSeal(seal string)
+	// CarryStreams makes the connection a shared one after its last reply. It returns false if it is a stream itself.
+	CarryStreams() bool
 }
 
 // Backend is the family's part of resp.Backend.
@@ -66,7 +69,7 @@ var Commands = []commands.Entry[Env]{{
 	Extends: "redoubt",
 	Subs: []commands.Entry[Env]{commands.New("cluster",
 		Name+" (CLIENT address | HELLO | INFO | MEMBERS | OPEN | NEXT link batch count | SETTLE link batch | "+
-			"FENCE batches(link batch)...)", -3,
+			"FENCE batches(link batch)... | STREAMS version)", -3,
 		commands.Unscripted|command.AllowBusy|command.SkipSlowlog|command.SkipMonitor, "0.5.0", Env.link,
 		"Numbers the commands of redoubt proxy, and tells it which of them have run.").
 		WithComplexity("O(N) for N commands of a batch").As(effect.OwnProtocol)},
@@ -76,9 +79,9 @@ var Commands = []commands.Entry[Env]{{
 func Is(spec *command.Spec) bool { return spec != nil && spec.Name == Name }
 
 // Unchecked reports whether a call runs without the checks. None of these may fail for the state of the node or the
-// login: CLIENT and HELLO precede AUTH, and the commands behind a NEXT that failed would run without numbers.
+// login: CLIENT, HELLO and STREAMS precede AUTH, and the commands behind a failed NEXT would run without numbers.
 func Unchecked(args [][]byte) bool {
-	return IsNext(args) || hasWord(args, "client") || hasWord(args, "hello")
+	return IsNext(args) || hasWord(args, "client") || hasWord(args, "hello") || hasWord(args, "streams")
 }
 
 // IsNext reports whether a call is a NEXT, which precedes nearly every write of a proxy.
@@ -99,6 +102,8 @@ func (e Env) link(w *wire.Writer, args [][]byte) {
 		e.hello(w)
 	case hasWord(args, "fence") && len(args) >= 5 && len(args)%2 == 1:
 		e.fence(w, args[3:])
+	case is("streams", 4):
+		e.streams(w, args)
 	case is("open", 3):
 		e.open(w)
 	case is("settle", 5):
@@ -179,8 +184,24 @@ func (e Env) client(w *wire.Writer, args [][]byte) {
 func (e Env) hello(w *wire.Writer) {
 	_, leader, _ := e.Roles.Leadership()
 	hello := link.Hello{Cluster: e.clusterID(), Led: leader != "", Upgraded: e.upgraded(), Seal: " #" + rand.Text()}
+	hello.Streams = mux.Version
 	e.Client.SetSeal(hello.Seal)
 	commands.ReplyJSON(w, hello)
+}
+
+// streams turns the connection into a shared one. A proxy's client must not do that, because its streams would have
+// the address and the certificate of the proxy.
+func (e Env) streams(w *wire.Writer, args [][]byte) {
+	used := e.Batch.proxied || e.Session.Shared.LastCmd.Load() != nil || e.Session.Port == session.HTTPPort
+	switch {
+	case positive(args[3]) != mux.Version:
+		e.fail(w, args, "ERR unknown version of streams")
+	case used || !e.Client.CarryStreams():
+		e.fail(w, args, "ERR REDOUBT LINK STREAMS needs a new connection")
+	default:
+		w.Simple("OK")
+		e.Session.Quit = true
+	}
 }
 
 func (e Env) clusterID() string {
