@@ -206,7 +206,7 @@ fuzz: ## every fuzz target for FUZZTIME
 	scripts/fuzz.sh $(FUZZTIME)
 
 fuzz-short: ## the parser's, entries', calls' and snapshots' targets for FUZZTIME; the seeds of all run as unit tests
-	scripts/fuzz.sh $(FUZZTIME) ./resp ./resp/wire ./fsm ./fsm/engine ./fsm/rdb ./fsm/redisimport ./transport
+	scripts/fuzz.sh $(FUZZTIME) ./resp ./resp/wire ./fsm ./fsm/engine ./fsm/rdb ./fsm/redisimport ./transport ./internal/base/mux
 
 # These run on all cores, under a scheduler that follows the seed (docs/adr/0009). How long they take stands in
 # docs/internals/TESTING.md. Each failure prints the command that repeats it.

@@ -21,11 +21,12 @@ func TestRestartingWorker(t *testing.T) {
 	redis, syncing, leader := startRedis(t), startRedis(t), c.Leader().RespAddr
 	mustDo(t, dial(t, syncing), "CONFIG", "SET", "appendonly", "yes", "appendfsync", "always")
 	proxy := c.StartProxy().Addr
+	dedicated := c.StartProxy("--dedicated-connections").Addr
 	for _, gap := range []time.Duration{50 * time.Millisecond, 2 * time.Millisecond} {
 		for _, at := range []struct{ name, worker, producer string }{
 			{"redis", redis, redis}, {"redis with appendfsync always", syncing, syncing},
 			{"leader", leader, leader}, {"follower", c.Followers()[0].RespAddr, leader},
-			{"proxy", proxy, proxy},
+			{"proxy", proxy, proxy}, {"proxy with dedicated connections", dedicated, dedicated},
 		} {
 			jobs := int(8 * time.Second / gap)
 			lost, restarts := feedRestartingWorker(t, at.worker, at.producer, jobs, gap)

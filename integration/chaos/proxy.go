@@ -24,9 +24,10 @@ type sidecar struct {
 	program *testcluster.Program
 	proxy   atomic.Pointer[testcluster.Proxy]
 	// These belong to tend while it runs.
-	nodes []string // the proxy was started with
-	err   error
-	harm  [3]int64 // as noteHarm has last logged it
+	nodes  []string // the proxy was started with
+	starts uint64
+	err    error
+	harm   [3]int64 // as noteHarm has last logged it
 }
 
 func (r *run) startSidecar() (*sidecar, error) {
@@ -48,8 +49,14 @@ func (s *sidecar) currentNodes() (addrs []string) {
 
 func (s *sidecar) start() {
 	s.nodes = s.currentNodes()
+	flags := s.run.shards.ToolFlags()
+	if (s.run.o.seed+s.starts)%3 == 0 {
+		flags = append(slices.Clip(flags), "--dedicated-connections")
+		s.run.logf("proxy: starts with dedicated connections")
+	}
+	s.starts++
 	s.proxy.Store(testcluster.StartProxy(s.program, testcluster.ProxyOptions{
-		Nodes: s.nodes, Flags: s.run.shards.ToolFlags(), Binary: s.run.o.binary, Log: filepath.Join(s.run.o.dir, "proxy.log"),
+		Nodes: s.nodes, Flags: flags, Binary: s.run.o.binary, Log: filepath.Join(s.run.o.dir, "proxy.log"),
 	}))
 }
 

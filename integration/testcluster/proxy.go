@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"io"
 	"net/http"
+	"os"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -24,11 +25,17 @@ type ProxyOptions struct {
 	Binary, Log string
 }
 
+// DedicatedEnv names a variable that gives --dedicated-connections to the proxies of the program under test.
+const DedicatedEnv = "REDOUBT_TEST_DEDICATED"
+
 // StartProxy starts a proxy, and waits until it listens.
 func StartProxy(t T, o ProxyOptions) *Proxy {
 	t.Helper()
 	if o.Binary == "" {
 		o.Binary = Binary(t)
+		if os.Getenv(DedicatedEnv) != "" {
+			o.Flags = append([]string{"--dedicated-connections"}, o.Flags...)
+		}
 	}
 	p := &Proxy{Addr: FreeAddr(t), HTTPAddr: FreeAddr(t)}
 	command := []string{o.Binary, "proxy", "--listen", p.Addr, "--http", p.HTTPAddr, "--nodes", strings.Join(o.Nodes, ",")}

@@ -58,6 +58,7 @@ const (
 func (w *world) startProxied(seed uint64, tamper func(network.Network) network.Network) {
 	a := &proxied{w: w, host: &host{board: w.board}, hurry: make(chan struct{}), books: map[string]*book{}}
 	cfg := proxy.Config{Table: server.CommandTable(), Dial: clusterclient.Options{Network: a.host}}
+	cfg.Dedicated = seed%3 == 2 || tamper != nil // Whoever tampers knows commands, but no frames.
 	if tamper != nil {
 		cfg.Dial.Network = tamper(a.host)
 	}
