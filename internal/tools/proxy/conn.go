@@ -1,16 +1,14 @@
 package proxy
 
 import (
+	"cmp"
 	"context"
-	"errors"
 	"net"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"github.com/redoubtdb/redoubt/internal/base/link"
-	"github.com/redoubtdb/redoubt/internal/base/mux"
 	"github.com/redoubtdb/redoubt/internal/base/tick"
 	"github.com/redoubtdb/redoubt/internal/tools/proxy/members"
 	"github.com/redoubtdb/redoubt/internal/tools/proxy/pool"
@@ -90,7 +88,8 @@ func (c *conn) received(from *socket, b []byte, end error) {
 			c.session.ClientHungUp(now)
 		} else {
 			u := c.upstream
-			c.proxy.wg.Go(func() { u.explainEnd(end) })
+			cause := cmp.Or(from.reset, end)
+			c.proxy.wg.Go(func() { u.explainEnd(cause) })
 		}
 	}
 	c.afterEvent()
@@ -302,8 +301,7 @@ func (u *upstream) adopt(now time.Time, nc net.Conn) {
 
 func (u *upstream) explainEnd(end error) {
 	how := u.node.Explain(u.ctx, u.opened)
-	broken := errors.Is(end, syscall.ECONNRESET) || errors.Is(end, syscall.ETIMEDOUT) || errors.Is(end, mux.ErrLost)
-	if how == relay.Dismissed && broken { // A node closes in an orderly way, so this was the network.
+	if how == relay.Dismissed && isBroken(end) { // A node closes in an orderly way, so this was the network.
 		how = relay.Closed
 	}
 	u.lose(how)

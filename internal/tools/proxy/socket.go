@@ -2,6 +2,7 @@ package proxy
 
 import (
 	"context"
+	"errors"
 	"io"
 	"net"
 	"runtime"
@@ -43,7 +44,8 @@ type socket struct {
 	id     int64
 
 	out     relay.Buffer
-	sending int // is the size of what a goroutine is writing
+	sending int   // is the size of what a goroutine is writing
+	reset   error // is what a write has learned of a broken connection, or nil
 
 	paused     bool // Input is left unread until resume.
 	resumed    sync.Cond
@@ -175,6 +177,7 @@ func (s *socket) flush() {
 		}
 		n, err := s.polled.WriteNow(s.out.Bytes())
 		if err != nil {
+			s.noteWriteError(err)
 			n = s.out.Len()
 		}
 		s.out.Discard(n)
@@ -187,6 +190,17 @@ func (s *socket) flush() {
 	} else if s.closing {
 		s.close()
 	}
+}
+
+// noteWriteError keeps the news of a reset. The kernel tells it only once, and the next read finds an orderly end.
+func (s *socket) noteWriteError(err error) {
+	if s.stream == nil && isBroken(err) {
+		s.reset = err
+	}
+}
+
+func isBroken(err error) bool {
+	return errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.ETIMEDOUT) || errors.Is(err, mux.ErrLost)
 }
 
 // cork makes the last reply arrive together with the end of the connection. A pool then sees that end before it sends
@@ -203,9 +217,12 @@ func (s *socket) sendLater() {
 	s.out = relay.Buffer{}
 	s.sending = out.Len()
 	s.conn.proxy.wg.Go(func() {
-		_, _ = s.nc.Write(out.Bytes())
+		_, err := s.nc.Write(out.Bytes())
 		out.Reset()
-		s.conn.handle(func(time.Time) { s.sending = 0 })
+		s.conn.handle(func(time.Time) {
+			s.sending = 0
+			s.noteWriteError(err)
+		})
 	})
 }
 
