@@ -1,0 +1,154 @@
+package content
+
+import (
+	"errors"
+	"fmt"
+	"strconv"
+
+	"github.com/redoubtdb/redoubt/internal/base/respclient"
+)
+
+// These bound the replies that are in memory together. Most keys are small, so many first pages share a pipeline.
+const (
+	pipelineCallsMax = 1024
+	pipelineLargeMax = 32 // calls that are expected to have a large reply
+	pageElements     = 128
+	pageBytes        = 64 << 10
+)
+
+// ErrChanged is the Err of a key that went away while it was read.
+var ErrChanged = errors.New("it changed while it was read")
+
+// Read returns the value of each key. A key takes several commands, so a write in between can give a value that the
+// key never had. The error is that of the connection; each Value has its own.
+func Read(s Server, db int, keys []string) ([]Value, error) {
+	values := make([]Value, len(keys))
+	q := &queue{small: make([]request, 0, 3*len(keys))}
+	for i, key := range keys {
+		r := &reading{Value: &values[i], key: key, queue: q}
+		r.ask(r.begin, "TYPE", key)
+	}
+	for batch := q.next(); len(batch) > 0; batch = q.next() {
+		calls := make([][]string, len(batch))
+		for i := range batch {
+			calls[i] = batch[i].call
+		}
+		replies, err := s.Pipeline(db, calls)
+		if err != nil {
+			return nil, err
+		}
+		for i := range batch {
+			batch[i].deliver(replies[i])
+		}
+	}
+	return values, nil
+}
+
+type reply = respclient.Value
+
+// request is a call, and what to do with its reply. That may be to make further requests.
+type request struct {
+	value *Value
+	call  []string
+	then  func(reply)
+	// ifUnknown, if set, is called if the server is too old for the command.
+	ifUnknown func()
+}
+
+func (r *request) deliver(v reply) {
+	switch {
+	case r.value.Err != nil:
+	case r.ifUnknown != nil && isUnknown(v):
+		r.ifUnknown()
+	case v.IsError():
+		r.value.Err = respclient.ReplyError(v.Str)
+	case v.IsNull():
+		r.value.Err = ErrChanged
+	default:
+		r.then(v)
+	}
+}
+
+type queue struct{ small, large []request }
+
+func (q *queue) next() []request {
+	from, limit := &q.small, pipelineCallsMax
+	if len(q.small) == 0 {
+		from, limit = &q.large, pipelineLargeMax
+	}
+	batch := (*from)[:min(len(*from), limit)]
+	*from = (*from)[len(batch):]
+	return batch
+}
+
+// reading is a key that is being read.
+type reading struct {
+	*Value
+	key   string
+	queue *queue
+}
+
+// ask queues a call. A value that has filled a page is likely to fill the next.
+func (r *reading) ask(then func(reply), call ...string) {
+	if r.size >= pageElements {
+		r.askLarge(then, call...)
+	} else {
+		r.askOr(then, nil, call...)
+	}
+}
+
+func (r *reading) askOr(then func(reply), ifUnknown func(), call ...string) {
+	r.queue.small = append(r.queue.small, request{r.Value, call, then, ifUnknown})
+}
+
+func (r *reading) askLarge(then func(reply), call ...string) {
+	r.queue.large = append(r.queue.large, request{r.Value, call, then, nil})
+}
+
+// page returns the number of elements to ask for next.
+func (r *reading) page() int { return min(max(r.size, pageElements), 8*pageElements) }
+
+func (r *reading) begin(typeName reply) {
+	if typeName.Str == "none" {
+		return
+	}
+	r.Type = typeName.Str
+	if r.Type == valkeyBloomType {
+		r.Type = bloomType
+	}
+	t, ok := types[r.Type]
+	if !ok {
+		r.Err = fmt.Errorf("the type %s is not supported", Quote(r.Type))
+		return
+	}
+	t.read(r)
+	r.askOr(r.setDeadline, r.estimateDeadline, "PEXPIRETIME", r.key)
+}
+
+func (r *reading) setDeadline(v reply) {
+	const noSuchKey = -2
+	if v.Int == noSuchKey {
+		r.Err = ErrChanged
+	}
+	r.ExpireAt = max(v.Int, 0)
+}
+
+func (r *reading) estimateDeadline() {
+	r.askOr(r.setDeadline, nil, "PTTL", r.key)
+	r.askOr(func(now reply) {
+		if r.ExpireAt != 0 {
+			seconds, _ := strconv.ParseInt(at(now, 0).Text(), 10, 64)
+			micros, _ := strconv.ParseInt(at(now, 1).Text(), 10, 64)
+			r.ExpireAt += seconds*1000 + micros/1000
+			r.estimated = true
+		}
+	}, nil, "TIME")
+}
+
+// at returns an element of a reply, or nothing if the reply is too short.
+func at(v reply, i int) reply {
+	if i >= len(v.Elems) {
+		return reply{}
+	}
+	return v.Elems[i]
+}
