@@ -8,14 +8,19 @@ import (
 
 	"github.com/redoubtdb/redoubt/integration/testcluster"
 	"github.com/redoubtdb/redoubt/internal/base/link"
+	"github.com/redoubtdb/redoubt/internal/testkit/bothways"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
 // The pause keeps the first write at its node, outside the log.
 func TestAbandonedWriteIsFencedAtTheSameNode(t *testing.T) {
+	bothways.RunParallel(t, testAbandonedWriteIsFencedAtTheSameNode)
+}
+
+func testAbandonedWriteIsFencedAtTheSameNode(t *testing.T) {
 	c := startCluster(t, testcluster.Options{Nodes: 1, Password: password})
 	c.Do("ACL", "SETUSER", "app", "on", ">pass", "~*", "+incr")
-	p := c.StartProxy()
+	p := startEitherWay(t, c)
 	first, second := dial(t, p.Addr), dial(t, p.Addr)
 	first.expect("AUTH app pass", "OK")
 	second.expect("AUTH "+password+"; FLUSHALL", "OK; OK")
@@ -51,10 +56,14 @@ func TestAbandonedWriteIsFencedAtTheSameNode(t *testing.T) {
 
 func TestFencesWithoutNewConnections(t *testing.T) {
 	testenv.FullOnly(t, "TestSession of package relay")
+	bothways.RunParallel(t, testFencesWithoutNewConnections)
+}
+
+func testFencesWithoutNewConnections(t *testing.T) {
 	c := startCluster(t, testcluster.Options{Nodes: 1})
 	c.Do("ACL", "SETUSER", "ann", "on", ">pass", "~*", "+blpop")
-	p := c.StartProxy("--timeout", "2s")
-	admin, writer := dial(t, c.Nodes[0].StandaloneAddr), dial(t, p.Addr)
+	p := startEitherWay(t, c, "--timeout", "2s")
+	admin, writer := client{connect(t, c.Nodes[0].StandaloneAddr), t}, dial(t, p.Addr)
 	writer.expect("INCR n", "1")
 	workers := []client{dial(t, p.Addr), dial(t, p.Addr), dial(t, p.Addr), dial(t, p.Addr)}
 	for i := 0; i < len(workers); i += 2 {

@@ -74,6 +74,7 @@ func Connect(t *testing.T, addr string) (Conn, error) {
 		return nil, err
 	}
 	if Secure(t) {
+		_ = nc.SetReadDeadline(time.Now().Add(time.Minute)) // The first write waits for the handshake.
 		return tls.Client(nc, &tls.Config{InsecureSkipVerify: true}), nil
 	}
 	return nc.(*net.TCPConn), nil
