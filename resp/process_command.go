@@ -336,7 +336,7 @@ func pausable(spec *command.Spec) bool {
 
 // executeInTurn is execute outside of an event loop. The wait for the turn is no part of the command's duration.
 func (c *conn) executeInTurn(spec *command.Spec, args [][]byte) {
-	endTurn := c.srv.pacer.Command(c.Ctx, spec)
+	endTurn := c.srv.life.pacer.Command(c.Ctx, spec)
 	if endTurn == nil {
 		c.Quit = true
 		return

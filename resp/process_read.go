@@ -132,7 +132,7 @@ func (c *conn) readOptions(leaderClock bool) command.ReadOptions {
 
 // viewWithRetry runs a confirmed read until its result is valid.
 func (c *conn) viewWithRetry(leaderClock bool, view func(command.ReadOptions) bool) error {
-	endTurn := c.srv.pacer.Read(c.Ctx)
+	endTurn := c.srv.life.pacer.Read(c.Ctx)
 	if endTurn == nil {
 		return longread.ErrGone
 	}

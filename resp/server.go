@@ -97,7 +97,6 @@ type Server struct {
 	reads   *reads.Confirmer
 	scripts *scripts.Node
 	pauses  pause.State
-	pacer   *pacing.Pacer
 	hangups *hangup.Watcher
 	events  *events.Router
 	backlog *replication.Backlog
@@ -114,6 +113,7 @@ type lifeCycle struct {
 	noLoops  bool
 	ids      *clientid.Source
 	rejecter reject.Rejecter
+	pacer    *pacing.Pacer
 	http     *httpport.Port
 	streams  *streams.Host
 	cancel   context.CancelFunc // ends Server.ctx
@@ -162,7 +162,7 @@ func NewServer(o Options) *Server {
 		Settings: s.cfg, MemoryLimit: o.MemoryLimit, EntryBytesMax: o.EntryBytesMax, OnLargeRead: o.OnLargeRead,
 		DatasetBytes: func() int64 { return s.backend.MemoryInfo().Used }, Clients: s.evictable,
 	})
-	s.pacer = pacing.New()
+	s.life.pacer = pacing.New()
 	s.life.streams = streams.NewHost(s.memory, s.log)
 	s.hangups = hangup.NewWatcher(s.backend, s.background)
 	peers := sentinel.NewPeers()

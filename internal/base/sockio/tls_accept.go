@@ -54,7 +54,7 @@ func HandshakeWithClient(ctx context.Context, c net.Conn) (tls.ConnectionState, 
 	return state, err
 }
 
-// pacedHandshake holds a turn from the arrival of a whole record until the next read. So it holds none while it waits for
+// pacedHandshake holds a turn from the arrival of a whole record until the next read. It holds none while it waits for
 // its client, however slow that is.
 type pacedHandshake struct {
 	queue   *turns.Queue

@@ -6,7 +6,7 @@ import (
 	"syscall"
 )
 
-// Peeker is a Stream about whose input the kernel cannot answer. With TLS, input may have left the socket without having
+// Peeker is a Stream whose input the kernel cannot describe. With TLS, input may have left the socket without having
 // been read, and a peer may end its input with a closing alert while it keeps the socket open.
 type Peeker interface {
 	// Peek decrypts the input that has arrived, and keeps it for later reads. It never waits, and ignores deadlines. Any

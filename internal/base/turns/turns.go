@@ -16,7 +16,7 @@ const lease = 100 * time.Millisecond
 
 // Queue hands out turns. Any goroutine may use it.
 //
-// Work that has begun goes first. New work is taken alternately from both ends: nobody starves, a newcomer need not wait
+// Work that has begun goes first. New work comes alternately from both ends: nobody starves, a newcomer need not wait
 // for a whole crowd, and an overloaded server does not spend all its time on clients that are about to give up.
 type Queue struct {
 	mu           sync.Mutex
@@ -31,7 +31,7 @@ func NewQueue(seats int) *Queue { return &Queue{free: seats} }
 // HalfOfTheCores is the number of seats that leaves the log and other clients a free core.
 func HalfOfTheCores() int { return max(sparethread.Regular()/2, 1) }
 
-// Begin waits for the first turn of some work, and returns the function that ends it, which may be called repeatedly. It
+// Begin waits for the first turn of some work, and returns the function that ends it, which may be called twice. It
 // returns nil if ctx ends first, or if the work is no longer wanted by then.
 func (q *Queue) Begin(ctx context.Context, wanted func() bool) (end func()) {
 	end = q.await(ctx, &q.fresh)

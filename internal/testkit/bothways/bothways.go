@@ -1,4 +1,4 @@
-// Package bothways runs a test once with plain clients and once with TLS. Its other functions follow the way of the test
+// Package bothways runs a test once with plain clients and once with TLS. Its functions follow the way of the test
 // that they are given, so shared helpers can use them. Outside of Run, that way is plain.
 package bothways
 

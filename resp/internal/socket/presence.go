@@ -58,7 +58,7 @@ func (s *Socket) endedInBand() bool {
 	return ok && p.Peek().Ended
 }
 
-// HangUpProbe returns Presence if any input may be a hang-up, as with TLS. It returns nil if the kernel reports them all.
+// HangUpProbe returns Presence if any input may be a hang-up, as with TLS. Otherwise it returns nil.
 func (s *Socket) HangUpProbe() func() caller.Presence {
 	if _, ok := s.Conn.(sockio.Peeker); ok {
 		return s.Presence
