@@ -8,6 +8,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/internal/spool"
 	"github.com/redoubtdb/redoubt/fsm/rdb"
 	"github.com/redoubtdb/redoubt/fsm/store"
+	"github.com/redoubtdb/redoubt/internal/base/restorerecord"
 )
 
 // A backup enters a running cluster through the log, in parts. The parts are staged on disk until a final entry swaps
@@ -143,6 +144,7 @@ func (m *machine) replaceData(index, id uint64) error {
 	}
 	m.exports.Fail(slotmove.ErrReplaced)
 	m.core.UnblockAll()
+	m.core.NoteErased(restorerecord.AllDatabases)
 	for len(s.DBs) < len(m.core.DBs) {
 		s.DBs = append(s.DBs, store.NewSegmentedKeyspace(s.DBs[0].Total))
 	}

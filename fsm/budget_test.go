@@ -98,7 +98,8 @@ const withinArguments = `
 	json.debug|help bf.exists bf.mexists bf.card bf.info bf.debug
 	cf.del cf.compact cf.exists cf.mexists cf.count cf.info cf.debug cms.incrby cms.query cms.info
 	topk.query topk.count topk.info tdigest.create tdigest.reset tdigest.min tdigest.max tdigest.info
-	ts.del ts.deleterule ts.get ts.info`
+	ts.del ts.deleterule ts.get ts.info
+	restore-record`
 
 // greedyCase is a set of calls that need much more memory than their arguments take, and the data that they work on.
 type greedyCase struct {
@@ -135,6 +136,9 @@ func greedyCases() []greedyCase {
 			"SETRANGE d 9000000 x", "SETRANGE small 9000000 x", "SETBIT d 90000000 1", "BITFIELD d SET u8 90000000 1",
 			"BITOP NOT d s", "COPY s d", "DUMP s", "LCS small s", "RENAME s "+long, "RENAMENX s "+long),
 			[]string{"RESTORE", "d", "0", packed}, []string{"RESTORE-ASKING", "d", "0", packedList})},
+		{[]string{"SET s x", "RESTORE-RECORD OPEN id run 1 note"}, [][]string{
+			{"RESTORE-ONCE", "d", "0", packed, "run", "0"}, {"RENAME-ONCE", "s", long, "run", "0"},
+		}},
 		{[]string{"RPUSH l" + numbered(5*n, "1"), "RPUSH few" + numbered(500, "1"), "SET doc1 " + long[:20_000]}, lines(
 			"SORT few BY nosort GET doc* STORE d", "SORT l STORE d", "SORT_RO few"+numbered(200, "GET nothing"),
 			"LPOS l 1 COUNT 0", "LMOVEM l d LEFT RIGHT COUNT 100000 OBO", "BLMOVEM l d LEFT RIGHT 0 COUNT 100000 OBO")},

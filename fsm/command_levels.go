@@ -72,6 +72,7 @@ var commandLevels = [...]string{
 	14: `ts._loadchunk ts.add ts.alter ts.create ts.createrule ts.decrby
 		ts.del ts.deleterule ts.get ts.incrby ts.info ts.madd
 		ts.mget ts.mrange ts.mrevrange ts.queryindex ts.range ts.revrange`,
+	15: `rename-once restore-once restore-record`,
 }
 
 const levelNewestCommand = Level(len(commandLevels) - 1)

@@ -8,6 +8,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/commands/generic"
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/internal/datatype"
+	"github.com/redoubtdb/redoubt/fsm/internal/restoreonce"
 	"github.com/redoubtdb/redoubt/fsm/internal/typeregistry"
 	"github.com/redoubtdb/redoubt/fsm/internal/unicode15"
 	"github.com/redoubtdb/redoubt/fsm/script"
@@ -17,7 +18,7 @@ func init() {
 	for _, t := range typeregistry.All {
 		addType(t)
 	}
-	engine.AddCommands(generic.Commands, script.Commands)
+	engine.AddCommands(generic.Commands, script.Commands, restoreonce.Commands)
 	engine.AddContainers(slices.Concat(generic.Containers, script.Containers))
 	for level, names := range commandLevels {
 		for _, name := range unicode15.Fields(names) {

@@ -34,7 +34,7 @@ func (s *machineSnapshot) Visible() (*machineSnapshot, error) {
 	v.meta.Mail = shardmail.State{}
 	v.meta.ScriptTime, v.evictable = 0, nil
 	v.meta.FormerSlots = nil
-	v.links = nil
+	v.links, v.records = nil, nil
 	return &v, nil
 }
 

@@ -4,6 +4,7 @@ import (
 	"io"
 
 	"github.com/redoubtdb/redoubt/fsm/internal/extract"
+	"github.com/redoubtdb/redoubt/fsm/internal/search/live"
 	"github.com/redoubtdb/redoubt/fsm/slots"
 )
 
@@ -47,6 +48,21 @@ func (m *machine) WriteExtract(dst io.Writer, e Extract, by BackupMeta) (n Extra
 		s.scripts, s.libs, s.indexes = nil, nil, nil
 	}
 	return n, s.WriteBackup(dst, by)
+}
+
+// EstimateIndexes returns what the search indexes would take for the present keys, which after WriteExtract are the
+// chosen ones. It is for offline tools, since it reads every key under the lock.
+func (m *machine) EstimateIndexes() int64 {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.core.Indexes == nil {
+		return 0
+	}
+	estimate := live.NewEstimate(m.core.Indexes)
+	for it := range m.core.DBs[0].Each {
+		estimate.Add(it)
+	}
+	return estimate.Bytes()
 }
 
 // Definitions is what a state has beside its keys: Users, Libraries of functions, and Indexes.

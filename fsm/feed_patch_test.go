@@ -47,7 +47,8 @@ var needingNoPatch = map[string]string{
 	"replaces or removes whole values": `bitop copy decr decrby del delex delifeq flushall flushdb georadius georadiusbymember
 		geosearchstore getdel getset incr incrby incrbyfloat increx move mset msetex msetnx psetex rename renamenx restore
 		restore-asking sdiffstore set setex setnx sinterstore sort sunionstore swapdb unlink zdiffstore zinterstore zrangestore
-		zunionstore bf.reserve bf.loadchunk pfdebug ts.create ts._loadchunk`,
+		zunionstore bf.reserve bf.loadchunk pfdebug ts.create ts._loadchunk restore-once rename-once`,
+	"changes no key":       "restore-record",
 	"changes the deadline": "expire expireat getex persist pexpire pexpireat",
 	"leaves the entries alone": `xack xautoclaim xcfgset xclaim xgroup|create xgroup|createconsumer xgroup|delconsumer
 		xgroup|destroy xgroup|setid xidmprecord xnack xreadgroup xsetid`,

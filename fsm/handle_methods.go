@@ -197,6 +197,12 @@ func (m *Machine) WriteExtract(dst io.Writer, e Extract, by BackupMeta) (n Extra
 	return m.hidden.(*machine).WriteExtract(dst, e, by)
 }
 
+// EstimateIndexes returns what the search indexes would take for the present keys, which after WriteExtract are the
+// chosen ones. It is for offline tools, since it reads every key under the lock.
+//
+//go:noinline
+func (m *Machine) EstimateIndexes() int64 { return m.hidden.(*machine).EstimateIndexes() }
+
 // Definitions returns those of the present state.
 //
 //go:noinline

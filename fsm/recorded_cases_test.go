@@ -49,6 +49,7 @@ var recordedCases = []struct {
 	{"messages between shards", recordMail},
 	{"links", recordLinks},
 	{"time series", recordSeries},
+	{"records of restores", recordRestoreSteps},
 }
 
 // oddRunes have unusual case mappings, or got a category, a script or a mapping in a version of Unicode after 15.0.

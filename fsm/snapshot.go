@@ -14,6 +14,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/internal/aclstate"
 	"github.com/redoubtdb/redoubt/fsm/internal/feed"
 	"github.com/redoubtdb/redoubt/fsm/internal/links"
+	"github.com/redoubtdb/redoubt/fsm/internal/restoreonce"
 	indexes "github.com/redoubtdb/redoubt/fsm/internal/search/catalog"
 	"github.com/redoubtdb/redoubt/fsm/internal/search/ft"
 	"github.com/redoubtdb/redoubt/fsm/internal/slotmove"
@@ -51,6 +52,7 @@ import (
 //	redoubt-restoring  one part of a staged backup; see backup_restore.go
 //	redoubt-moving     one staged piece of a move's records; see internal/slotmove
 //	redoubt-staging    one part of a large write; see internal/staging
+//	redoubt-restore-records  see internal/restoreonce
 //
 // A string is a uvarint length followed by the bytes. A field that exceeds snapfile.FieldBytesGoal continues in
 // another field of the same name.
@@ -64,6 +66,7 @@ const (
 	snapshotVersionModules = 9  // adds the values of modules' types, and the definitions of search indexes
 	snapshotVersionFeeds   = 10 // adds change feeds
 	snapshotVersionLevel13 = 11 // adds the state of level 13
+	snapshotVersionLevel15 = 12 // adds the records of restores
 
 	fieldState     = "redoubt-state"
 	fieldCreated   = "redoubt-born"
@@ -118,6 +121,7 @@ type machineSnapshot struct {
 	lastBlockedID uint64 // id of the last call that blocked
 	blocked       tree.Map[uint64, *engine.BlockedCall]
 	links         links.Snapshot
+	records       *restoreonce.Table
 	// scripts is the script cache in load order, without the evictable scripts, which backups leave out.
 	scripts, evictable []*script.CachedScript
 	libs               []*script.Library
@@ -165,6 +169,7 @@ func (m *machine) snapshotLocked() *machineSnapshot {
 	}
 	s.meta.Mail = m.core.Mail.Clone()
 	s.links = links.Save(&m.core.Data)
+	s.records = restoreonce.Save(&m.core.Data)
 	s.evictable = m.scripts.Evictable()
 	if m.core.ScriptTime >= m.core.Now*1000 {
 		s.meta.ScriptTime = m.core.ScriptTime
@@ -246,6 +251,9 @@ func (s *machineSnapshot) WriteTo(dst io.Writer) (int64, error) {
 	if s.feeds != nil && head.Level >= LevelFeedPositions {
 		head.Version = snapshotVersionLevel13
 	}
+	if s.records != nil {
+		head.Version = snapshotVersionLevel15
+	}
 	meta, err := json.Marshal(head)
 	if err != nil {
 		return 0, fmt.Errorf("snapshot meta: %w", err)
@@ -257,6 +265,7 @@ func (s *machineSnapshot) WriteTo(dst io.Writer) (int64, error) {
 	s.feeds.Write(w)
 	snapfile.WriteBlocked(w, s.lastBlockedID, s.blocked)
 	s.links.Write(w)
+	s.records.Write(w)
 	s.writeCode(w)
 	ft.WriteCatalog(w, s.indexes)
 	aclstate.Write(w, s.users)

@@ -13,6 +13,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/internal/aclstate"
 	"github.com/redoubtdb/redoubt/fsm/internal/feed"
 	"github.com/redoubtdb/redoubt/fsm/internal/links"
+	"github.com/redoubtdb/redoubt/fsm/internal/restoreonce"
 	indexes "github.com/redoubtdb/redoubt/fsm/internal/search/catalog"
 	"github.com/redoubtdb/redoubt/fsm/internal/slotmove"
 	"github.com/redoubtdb/redoubt/fsm/internal/snapfile"
@@ -209,6 +210,8 @@ func (l *loader) loadField(name string, val []byte) error {
 		return snapfile.LoadBlocked(&l.s.Data, val)
 	case links.Field:
 		return links.Load(&l.s.Data, val)
+	case restoreonce.Field:
+		return restoreonce.Load(&l.s.Data, val)
 	case fieldScripts:
 		if !l.s.scripts.Load(val) {
 			return snapfile.Corrupt("scripts malformed")
@@ -298,7 +301,7 @@ func (l *loader) loadMeta(payload []byte) error {
 	if meta.Databases < 1 || meta.Databases > DatabasesMax {
 		return snapfile.Corrupt("meta: %d databases", meta.Databases)
 	}
-	if meta.Version > snapshotVersionLevel13 {
+	if meta.Version > snapshotVersionLevel15 {
 		return fmt.Errorf("%w: version %d", ErrSnapshotVersion, meta.Version)
 	}
 	l.s = newState()

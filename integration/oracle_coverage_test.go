@@ -16,6 +16,8 @@ var notCompared = map[string]string{
 	"they need Redis 8.10, so TestRandomEmulated compares them with their definitions in older commands": `lmovem
 		blmovem sdiffcard sunioncard`,
 
+	"no other server has records of restores": "rename-once restore-once restore-record",
+
 	"no other server has feeds": `feed feed|_apply feed|_inherit feed|_oom feed|alter feed|create feed|drop
 		feed|get feed|help feed|info feed|list feed|read feed|scan`,
 

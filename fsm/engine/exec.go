@@ -30,6 +30,9 @@ type Command struct {
 	// Amplifies is set for a write that can take more memory than its arguments do, or that takes memory although it
 	// lacks command.DenyOOM. Its executor must ask the budget first; see Tx.Reserve.
 	Amplifies bool
+	// Delegates is set for a write that changes keys only by passing another command to Tx.Execute. The journal of a
+	// move then records that one alone.
+	Delegates bool
 }
 
 // Amplifying returns the command with Amplifies set.
@@ -157,7 +160,7 @@ func (tx *Tx) Execute(c *command.Call, r command.Reply) {
 	if undone {
 		tx.State.Undo.beginCall(tx, c)
 	}
-	if len(tx.State.Journals) > 0 && tx.Write && WritesKeys(c.Spec) {
+	if len(tx.State.Journals) > 0 && tx.Write && WritesKeys(c.Spec) && !CommandOf(c.Spec).Delegates {
 		tx.executeRecorded(c, r)
 	} else {
 		CommandOf(c.Spec).Run(tx, c, r)

@@ -42,6 +42,8 @@ type Data struct {
 	Feeds Feeds
 	// Links is nil until a proxy opens a link.
 	Links Links
+	// RestoreRecords is nil until a restore opens one.
+	RestoreRecords RestoreRecords
 }
 
 // State is what executors work on: the replicated data and this node's bookkeeping of changes. The machine's lock

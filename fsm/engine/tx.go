@@ -9,6 +9,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/fsm/store"
+	"github.com/redoubtdb/redoubt/internal/base/restorerecord"
 )
 
 // Tx is an executor's only access to the databases, the time and random numbers. In an entry it may write. In a View it
@@ -333,6 +334,7 @@ func (tx *Tx) Flush(db int) {
 		return
 	}
 	tx.BeforeFlush()
+	tx.State.NoteErased(restorerecord.Database(db))
 	if feeds := tx.State.Feeds; feeds != nil {
 		feeds.Flushing(db, false)
 	}

@@ -9,7 +9,10 @@ import (
 )
 
 // systemCommands are those that COMMAND DOCS marks as not for applications.
-var systemCommands = map[string]bool{"debug": true, "pfdebug": true, "pfselftest": true, "restore-asking": true}
+var systemCommands = map[string]bool{
+	"debug": true, "pfdebug": true, "pfselftest": true, "restore-asking": true,
+	"restore-once": true, "rename-once": true, "restore-record": true,
+}
 
 // WriteDocs writes a map of names to documentation.
 func WriteDocs(w *wire.Writer, specs []*command.Spec) {

@@ -5,6 +5,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/engine"
+	"github.com/redoubtdb/redoubt/internal/base/restorerecord"
 )
 
 var flushCommands = []engine.Command{
@@ -86,6 +87,7 @@ func swapdb(tx *engine.Tx, c *command.Call, r command.Reply) {
 		feeds.Flushing(int(b), true)
 	}
 	tx.State.Seq++
+	tx.State.NoteErased(restorerecord.Database(int(a)) | restorerecord.Database(int(b)))
 	tx.State.DBs[a], tx.State.DBs[b] = tx.State.DBs[b], tx.State.DBs[a]
 	// Swaps can make a missing key appear and disappear again, so every WATCH on a missing key is invalidated.
 	tx.State.BreakWatchesOfAbsentKeys()

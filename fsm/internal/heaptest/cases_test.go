@@ -108,6 +108,8 @@ func stringCases() [][]measuredCase {
 			«RENAME k# a§;»
 			«RENAMENX k# a§;»
 			«RESTORE-ASKING a# 0 DUMP:k1;»
+			RESTORE-RECORD OPEN id run 1000000 note;«RESTORE-ONCE a# 0 DUMP:k1 run #;»
+			RESTORE-RECORD OPEN id run 1000000 note;«RENAME-ONCE k# a§ run #;»
 			SWAPDB 0 1;FLUSHDB
 			FLUSHALL`),
 		in("tiny", on("scripts", "", `

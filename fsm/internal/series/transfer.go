@@ -68,6 +68,17 @@ func CutCrossingRules(key, payload []byte) (rest []byte, destinations []string) 
 	return s.payload(), destinations
 }
 
+// Links returns the ends of rules that the series has, whether or not those are in force.
+func (s *Series) Links() seriesinfo.Links {
+	links := seriesinfo.Links{Source: s.source}
+	for _, u := range s.rules {
+		links.Rules = append(links.Rules, seriesinfo.Rule{
+			Destination: u.destination, Aggregation: bucket.Names[u.summary.Func], Duration: u.Duration, Alignment: u.Alignment,
+		})
+	}
+	return links
+}
+
 // PayloadWith gives a decoded series the links that DUMP has left out, and encodes it again. The open buckets are
 // computed from the samples.
 func (s *Series) PayloadWith(links seriesinfo.Links) ([]byte, error) {

@@ -70,7 +70,7 @@ var Commands = []commands.Entry[Env]{{Extends: "redoubt", Subs: []commands.Entry
 		"Streams a backup of this node's data as a series of strings. An empty one marks the end.").
 		WithComplexity("O(N) for N keys").As(effect.OwnProtocol),
 	commands.New("cluster", "redoubt|restore (BEGIN id:integer bytes:integer | PART id:integer offset data | "+
-		"END id:integer | DROP id:integer | STATUS | CHECK memory:integer [DROPFIRST])", -3, flags, "0.1.0",
+		"END id:integer | DROP id:integer | STATUS | CHECK memory:integer [DROPFIRST] | KEYS description)", -3, flags, "0.1.0",
 		Env.restore, "Uploads a backup in parts, and then replaces the data with it.").
 		WithComplexity("O(N) for N bytes").As(effect.OwnProtocol),
 }}}
@@ -146,6 +146,9 @@ func (e Env) restore(w *wire.Writer, args [][]byte) {
 		return
 	case step == "status" && len(args) == 3:
 		e.restoreStatus(w)
+		return
+	case step == "keys" && len(args) == 4: // Chosen keys come as ordinary writes. This step only makes their audit line.
+		w.Simple("OK")
 		return
 	case step == "check":
 		e.checkRestore(w, args[3:])
