@@ -73,7 +73,10 @@ its offset, and the exit status is then 1. Use - to read standard input.`,
 }
 
 // planFlags are those of a moment that the restore of a file takes too. With any of them it shows a plan.
-var planFlags = []string{"keys", "db", "only-missing", "as", "to-db", "functions", "indexes", "shift-deadlines", "dry-run", "output"}
+var planFlags = []string{
+	"keys", "db", "only-missing", "as", "to-db", "functions", "indexes", "shift-deadlines", "dry-run", "output",
+	"start-over", "use-all-memory",
+}
 
 func restoreCommand() *cobra.Command {
 	a, o, r := new(clusterclient.Admin), backup.Options{}, pitr.Request{}
@@ -93,8 +96,10 @@ cluster. It is read with your own credentials.
 
 --only-missing names the keys that it leaves out because they exist. With --as or --to-db their old values are put
 beside the new ones. Without --only-missing, those two flags copy all chosen keys. A copy never replaces a key.
+A second run of --only-missing with --as or --to-db does only what the first has left.
 
-The plan names what is left out. Users change only with --users, which needs an archive. With chosen keys,
+The plan compares the keys with the cluster's, says whether they fit, and names what is left out.
+Users change only with --users, which needs an archive. With chosen keys,
 --functions and --indexes bring those back too; --only-missing by itself includes the indexes.
 
 If several clusters or timelines could be meant, the command lists them and asks at a terminal. Otherwise it
@@ -151,6 +156,8 @@ Use - to read standard input. To load a dump.rdb from Redis, use "redoubt import
 		f.BoolVar(&r.OnlyMissing, "only-missing", false, "restore only keys that the cluster does not have")
 		f.Var(notEmpty{&r.As}, "as", "put old values under this `name`, in which * stands for the key's, such as 'old:*'")
 		f.IntVar(&toDB, "to-db", 0, "put old values into the database of this `number`")
+		f.BoolVar(&r.StartOver, "start-over", false, "with --only-missing and --as or --to-db, forget earlier runs")
+		f.BoolVar(&r.UseAllMemory, "use-all-memory", false, "let chosen keys take the application's last memory")
 		f.BoolVar(&r.Users, "users", false, "give the users their passwords and rights of that moment; others stay")
 		f.BoolVar(&r.Functions, "functions", false, "with chosen keys, restore the function libraries too")
 		f.BoolVar(&r.Indexes, "indexes", false, "with chosen keys, restore the search indexes that the cluster lacks")

@@ -107,6 +107,9 @@ func RestoreFile(
 		return 0, fmt.Errorf("restore %s: %w", path, err)
 	}
 	if o.DryRun {
+		if !j.overfills {
+			ui.Printf("The keys fit within the cluster's memory limits, if it has any")
+		}
 		return 0, nil
 	}
 	fmt.Fprintf(ui.Out, "%d keys restored in %s\n", j.keys, time.Since(start).Round(10*time.Millisecond))

@@ -17,6 +17,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/rdb"
 	"github.com/redoubtdb/redoubt/internal/base/terminal"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
+	"github.com/redoubtdb/redoubt/internal/tools/safeguard"
 	"github.com/redoubtdb/redoubt/resp"
 )
 
@@ -39,8 +40,9 @@ type restoreJob struct {
 	dryRun    bool
 	ifAwaited bool
 	// outcomes has, by shard, what the latest attempt that may have changed it did.
-	outcomes map[string]outcome
-	keys     int
+	outcomes  map[string]outcome
+	keys      int
+	overfills bool // a shard will be above its maxmemory
 }
 
 func (j *restoreJob) run(ctx context.Context) error {
@@ -96,8 +98,8 @@ func (j *restoreJob) attempt(ctx context.Context, shards clusterclient.SlotMap) 
 			return s.Wrap(err)
 		}
 	}
-	if j.dryRun {
-		return nil
+	if j.dryRun { // The nodes make these checks during the upload.
+		return CheckTarget(ctx, j.file, shards)
 	}
 	if err = j.stage(ctx, shards, senders); err == nil {
 		err = j.checkUnmoved(ctx, shards, true)
@@ -145,7 +147,11 @@ func (j *restoreJob) checkMemory(ctx context.Context, s *restoreSender) error {
 		now, err = s.status(ctx)
 		return err == nil, err
 	})
-	if err != nil || now.MemoryLimit == 0 {
+	if err != nil {
+		return err
+	}
+	usage, err := safeguard.ReadUsage(ctx, s.admin)
+	if err != nil || now.MemoryLimit == 0 && usage.Limit == 0 {
 		return err
 	}
 	j.progress.Begin("measured", s.file.Size())
@@ -159,7 +165,15 @@ func (j *restoreJob) checkMemory(ctx context.Context, s *restoreSender) error {
 	case err != nil:
 		return err
 	}
-	return s.checkMemory(ctx, memory, j.dropFirst)
+	if now.MemoryLimit != 0 {
+		err = s.checkMemory(ctx, memory, j.dropFirst)
+	}
+	if err == nil && usage.Limit != 0 && memory > usage.Limit { // That is no refusal, since the backup may be all that is left.
+		j.overfills = true
+		fmt.Fprintf(j.progress.Out, "warning: the keys take %s of memory, and above %s the cluster refuses writes or evicts keys\n",
+			terminal.FormatBytes(memory), terminal.FormatBytes(usage.Limit))
+	}
+	return err
 }
 
 // checkUnmoved returns errSlotsMoved if slots have moved since before was fetched, or with orMoving are about to.

@@ -6,12 +6,15 @@ import (
 	"crypto/rand"
 	"io"
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/redisimport"
 	"github.com/redoubtdb/redoubt/fsm/slots"
+	"github.com/redoubtdb/redoubt/internal/base/respclient"
 	"github.com/redoubtdb/redoubt/internal/base/terminal"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
+	"github.com/redoubtdb/redoubt/internal/tools/seriesrules"
 )
 
 // Key is a key's name with its database.
@@ -20,106 +23,133 @@ type Key struct {
 	Name string
 }
 
-// Placement says where a key goes, and whether it is sent at all.
-type Placement func(Key) (to Key, wanted bool)
+// Target says where a key goes. Step numbers the write, for the record of a restore and for OnOutcome.
+type Target struct {
+	Key
+	Step int
+}
 
-// LoadOptions control Load. The zero value adds the keys that the cluster lacks.
+// Outcome is what has become of a key that was sent.
+type Outcome int
+
+// A key is Kept if it was in the cluster already. It is Unsure if it was there at the second attempt, and the first had
+// got no reply.
+const (
+	Written Outcome = iota
+	Kept
+	Unsure
+	Expired
+)
+
+// LoadOptions control a Loader.
 type LoadOptions struct {
 	// Replace overwrites keys. One whose deadline has passed removes that of its name, as if it had been written and
 	// had expired.
 	Replace bool
-	Place   Placement
-	// DryRun only finds out which keys exist.
-	DryRun bool
+	// Run, if set, has opened the record of a restore, in which each write is marked (ADR 77).
+	Run string
+	// Label is part of the names under which large values are built.
+	Label string
+	// Place is called once for each key. It returns nil to leave the key out.
+	Place func(Key) (*Target, error)
+	// OnOutcome hears of each key that has a reply. It runs on another goroutine, but never twice at once.
+	OnOutcome func(step int, outcome Outcome)
 }
 
-// Loaded is what Load has done.
-type Loaded struct {
-	Written, Expired int
-	// Kept were in the cluster already. Unsure were there at the second attempt, and the first had got no reply.
-	Kept, Unsure []Key
-}
+// partPrefix begins the names under which large values are built.
+const partPrefix = redisimport.TempDefault + ":"
 
-// Load sends the keys of an RDB stream to a cluster that is in use. With shards, it leaves out the rules of time series
-// that cross slots, which the caller must have named.
-func Load(ctx context.Context, a *clusterclient.Admin, ui *terminal.UI, src io.Reader, lo LoadOptions) (Loaded, error) {
-	im := &importer{Admin: a, ui: ui}
-	if _, err := im.surveyTarget(ctx); err != nil {
-		return Loaded{}, err
-	}
-	im.sender = newSender(ctx, a, ui)
-	defer im.sender.close()
-	ui.Progress.Begin("sent", 0)
-	defer ui.Progress.End()
+// Translation returns the options with which keys are turned into commands.
+func (lo LoadOptions) Translation() redisimport.Options {
 	o := sendOptions(lo.Replace)
-	o.Temp += ":" + rand.Text() // No key of the application, or of another restore, has that name.
-	o.TempInSlot = lo.Place == nil
-	if !lo.Replace {
+	o.Temp = partPrefix + lo.Label + rand.Text() // No key of the application, or of another run, has that name.
+	o.TempInSlot = false
+	return o
+}
+
+// CreatesKey is true for the RESTORE of a whole value, and for the renaming of one that was built in parts.
+func CreatesKey(c *redisimport.Call) bool { return c.Unordered || c.Barrier }
+
+// Loader sends the keys of one RDB stream to a cluster that is in use. With shards, it leaves out the rules of time
+// series that cross slots, which the caller must have named.
+type Loader struct {
+	options LoadOptions
+	im      *importer
+	temp    string
+	// current is the key whose calls are arriving, and to is its place. part is where the last large value was built.
+	current, part *Key
+	to            *Target
+}
+
+// NewLoader returns a Loader for one call of Load.
+func NewLoader(ctx context.Context, a *clusterclient.Admin, ui *terminal.UI, o LoadOptions) *Loader {
+	return &Loader{options: o, im: &importer{Admin: a, ui: ui, sender: newSender(ctx, a, ui)}}
+}
+
+// Settle waits for the replies to all keys so far. Only Place may call it.
+func (l *Loader) Settle() error { return l.im.sender.finish() }
+
+// Load sends the keys.
+func (l *Loader) Load(ctx context.Context, src io.Reader) error {
+	defer l.im.sender.close()
+	if _, err := l.im.surveyTarget(ctx); err != nil {
+		return err
+	}
+	l.im.ui.Progress.Begin("sent", 0)
+	defer l.im.ui.Progress.End()
+	o := l.options.Translation()
+	if !l.options.Replace {
 		o.Now = time.Now().UnixMilli()
 	}
-	l := &loader{LoadOptions: lo, sender: im.sender, temp: o.Temp, sharded: im.sharded}
-	im.sender.onExisting = l.noteExisting
-	done, err := im.readWith(src, o, l.take)
-	if err = cmp.Or(im.sender.finish(), err); err != nil {
-		return Loaded{}, err
+	l.temp = o.Temp
+	_, err := l.im.readWith(src, o, l.take)
+	if err = cmp.Or(l.Settle(), err); err != nil && l.part != nil {
+		l.dropPart(ctx)
 	}
-	written := l.sent - l.lapsed - len(l.kept) - len(l.unsure)
-	return Loaded{Written: written, Expired: int(done.Expired) + l.lapsed, Kept: l.kept, Unsure: l.unsure}, nil
+	return err
 }
 
-// loader is the state of Load.
-type loader struct {
-	LoadOptions
-	sender       *sender
-	temp         string // the name under which large values are built
-	sharded      bool
-	sent, lapsed int
-	// These belong to the sender until it has finished. They are smaller than the data, which the caller holds.
-	kept, unsure []Key
+const dropPartTimeout = 5 * time.Second
+
+// dropPart tries to free a value that is incomplete. If that fails, the next run finds it.
+func (l *Loader) dropPart(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), dropPartTimeout)
+	defer cancel()
+	_, _ = Ask(ctx, l.im.Admin, []Question{{*l.part, []string{"UNLINK", l.part.Name}}})
 }
 
-func (l *loader) noteExisting(db int, c call) {
-	key := Key{db, c.key}
-	if c.kept {
-		l.kept = append(l.kept, key)
-	} else {
-		l.unsure = append(l.unsure, key)
+func (l *Loader) take(c *redisimport.Call) (err error) {
+	if c.Global {
+		return l.im.sender.enqueue(c)
 	}
-}
-
-// createsKey is true for the RESTORE of a whole value, and for the renaming of one that was built in parts.
-func createsKey(c *redisimport.Call) bool { return c.Unordered || c.Barrier }
-
-func (l *loader) take(c *redisimport.Call) error {
-	if l.Place != nil && !c.Global {
-		to, wanted := l.Place(Key{c.DB, string(c.Key)})
-		if !wanted {
-			return nil
-		}
-		c = l.redirect(*c, to)
+	if key := (Key{c.DB, string(c.Key)}); l.current == nil || key != *l.current {
+		l.current = &key
+		l.to, err = l.options.Place(key)
 	}
-	if l.sharded {
+	if err != nil || l.to == nil {
+		return err
+	}
+	c = l.redirect(*c)
+	if l.im.sharded {
 		redisimport.CutCrossingRules(c)
 	}
-	if createsKey(c) {
-		l.sent++
+	if !CreatesKey(c) {
+		return l.im.sender.enqueue(c)
 	}
-	switch {
-	case !l.DryRun:
-		return l.send(c)
-	case createsKey(c):
-		return l.sender.enqueue(&redisimport.Call{DB: c.DB, Key: c.Key, Args: argsOf("EXISTS", string(c.Key)), Unordered: true})
+	if l.options.Run != "" {
+		l.makeStep(c)
 	}
-	return nil
+	return l.create(c)
 }
 
-// redirect makes a call work for another key.
-func (l *loader) redirect(c redisimport.Call, to Key) *redisimport.Call {
-	c.DB, c.Key = to.DB, []byte(to.Name)
+// redirect makes a call work for the place of the current key.
+func (l *Loader) redirect(c redisimport.Call) *redisimport.Call {
+	c.DB, c.Key = l.to.DB, []byte(l.to.Name)
 	c.Args = slices.Clone(c.Args)
 	for i, arg := range c.Args {
 		if string(arg) == l.temp {
-			c.Args[i] = []byte(l.temp + "{" + slots.Tag(slots.Of(c.Key)) + "}")
+			l.part = &Key{c.DB, l.temp + "{" + slots.Tag(slots.Of(c.Key)) + "}"}
+			c.Args[i] = []byte(l.part.Name)
 		}
 	}
 	if c.Unordered {
@@ -130,20 +160,68 @@ func (l *loader) redirect(c redisimport.Call, to Key) *redisimport.Call {
 	return &c
 }
 
-func (l *loader) send(c *redisimport.Call) error {
-	if err := l.sender.enqueue(c); err != nil || !l.Replace || c.Deadline == 0 {
+// makeStep turns the call that creates a key into one that the record marks.
+func (l *Loader) makeStep(c *redisimport.Call) {
+	step := argsOf(l.options.Run, strconv.Itoa(l.to.Step))
+	if c.Barrier {
+		c.Args = slices.Concat(argsOf("RENAME-ONCE"), c.Args[1:3], step)
+	} else {
+		c.Args = slices.Concat(argsOf("RESTORE-ONCE"), c.Args[1:4], step)
+	}
+}
+
+func hasPassed(deadline int64) bool { return deadline != 0 && deadline <= time.Now().UnixMilli() }
+
+func (l *Loader) create(c *redisimport.Call) error {
+	s, step, deadline := l.im.sender, l.to.Step, c.Deadline
+	err := s.addCall(c, call{onDone: func(done *call) { l.options.OnOutcome(step, l.outcomeOf(done, deadline)) }})
+	if err != nil || !l.options.Replace || !c.Expires {
 		return err
 	}
-	if c.Expires && l.sender.await() != nil {
-		return l.sender.err
-	}
-	if c.Deadline > time.Now().UnixMilli() {
-		return nil
-	}
-	l.lapsed++
-	if !c.Expires { // RESTORE removes the key by itself.
-		return nil
+	if err := s.await(); err != nil || !hasPassed(deadline) {
+		return err
 	}
 	// A large value was built under another name, and may have expired before it was renamed.
-	return l.sender.enqueue(&redisimport.Call{DB: c.DB, Key: c.Key, Args: argsOf("UNLINK", string(c.Key))})
+	return s.enqueue(&redisimport.Call{DB: c.DB, Key: c.Key, Args: argsOf("UNLINK", string(c.Key))})
+}
+
+func (l *Loader) outcomeOf(c *call, deadline int64) Outcome {
+	switch {
+	case c.kept, c.exists && l.options.Run != "": // A step that has written its key succeeds when it is repeated.
+		return Kept
+	case c.exists:
+		return Unsure
+	case hasPassed(deadline):
+		return Expired
+	}
+	return Written
+}
+
+// FindParts returns the keys of a database under which a Loader is building a large value, or was when it was killed.
+func FindParts(ctx context.Context, a *clusterclient.Admin, db int) (names []string, _ error) {
+	shards, err := clusterclient.FetchSlotMap(ctx, a)
+	for i := 0; i < len(shards) && err == nil; i++ {
+		err = scanParts(ctx, shards[i].Admin, db, func(keys []string) error {
+			names = append(names, keys...)
+			return nil
+		})
+	}
+	return names, err
+}
+
+func scanParts(ctx context.Context, shard *clusterclient.Admin, db int, take func(keys []string) error) error {
+	leader, err := shard.LeaderAddr(ctx)
+	if err != nil {
+		return err
+	}
+	conn, err := clusterclient.Dial(ctx, leader, shard.Options)
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	conn.Timeout = clusterclient.ReplyTimeout
+	if _, err := respclient.Check(conn.Do("SELECT", strconv.Itoa(db))); err != nil {
+		return err
+	}
+	return seriesrules.Scan(ctx, conn, take, "MATCH", partPrefix+"*")
 }

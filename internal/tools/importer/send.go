@@ -48,8 +48,6 @@ type sender struct {
 	// kept counts keys that already existed and were left unchanged.
 	kept   uint64
 	warned bool // about an unclaimed entry
-	// onExisting, if set, hears of each call that has found its key in the cluster.
-	onExisting func(db int, c call)
 }
 
 // window is a batch of commands of one database and kind.
@@ -74,7 +72,8 @@ type windowKind struct {
 type call struct {
 	from, to int // its place in the buffer
 	slot     int
-	key      string            // only for onExisting
+	onDone   func(*call)       // if not nil, is called once it has its reply
+	question bool              // an error that is not transient is a reply like any other
 	expires  bool              // see redisimport.Call
 	reply    *respclient.Value // receives the reply, unless it is nil
 	unknown  bool              // it may have been applied before
@@ -106,6 +105,11 @@ func (s *sender) unconfirmed() int { return len(s.last.calls) + len(s.next.calls
 func (s *sender) enqueue(c *redisimport.Call) error { return s.add(c, nil) }
 
 func (s *sender) add(c *redisimport.Call, reply *respclient.Value) error {
+	return s.addCall(c, call{reply: reply})
+}
+
+// addCall queues a command, whose reply is treated as sent says.
+func (s *sender) addCall(c *redisimport.Call, sent call) error {
 	slot, alone := slots.Of(c.Key), c.Barrier || c.Global
 	kind := windowKind{db: c.DB, global: c.Global}
 	if !alone && !c.Unordered {
@@ -118,10 +122,8 @@ func (s *sender) add(c *redisimport.Call, reply *respclient.Value) error {
 	}
 	w, from := s.next, len(s.next.buf)
 	w.windowKind, w.buf = kind, respclient.AppendCommand(w.buf, c.Args...)
-	w.calls = append(w.calls, call{from: from, to: len(w.buf), slot: slot, expires: c.Expires, reply: reply})
-	if s.onExisting != nil {
-		w.calls[len(w.calls)-1].key = string(c.Key)
-	}
+	sent.from, sent.to, sent.slot, sent.expires = from, len(w.buf), slot, c.Expires
+	w.calls = append(w.calls, sent)
 	full := len(w.buf) >= s.scale*windowBytes || len(w.calls) >= s.scale*windowCalls || w.ordered && len(w.buf) >= txnBytes
 	if alone || full && !c.WithNext {
 		return s.flush()
@@ -184,8 +186,8 @@ func (s *sender) deliver(w *window) error {
 			if c.done && c.kept {
 				s.kept++
 			}
-			if c.done && c.exists && s.onExisting != nil {
-				s.onExisting(w.db, c)
+			if c.done && c.onDone != nil {
+				c.onDone(new(c))
 			}
 			return c.done
 		})

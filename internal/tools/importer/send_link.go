@@ -130,7 +130,7 @@ func (c *targetConn) send(w *window, calls []*call) (err error) {
 		return c.confirmTxn(w, calls)
 	}
 	for i, call := range calls {
-		if call.done = c.SkipOK(); call.done {
+		if call.done = !call.question && c.SkipOK(); call.done {
 			continue
 		}
 		v, lost := c.Receive()
@@ -177,10 +177,10 @@ func unanswered(calls []*call, err error) error {
 // settle records the reply to a command.
 func (w *window) settle(c *call, v respclient.Value) error {
 	switch {
+	case c.question && !isRetryable(v.Str):
 	case !v.IsError():
 		notRenamed := v.Int == 0 && bytes.HasPrefix(w.buf[c.from:], []byte("*3\r\n$8\r\nRENAMENX"))
-		found := v.Int == 1 && bytes.HasPrefix(w.buf[c.from:], []byte("*2\r\n$6\r\nEXISTS"))
-		c.exists = v.Kind == respclient.Int && (notRenamed || found)
+		c.exists = v.Kind == respclient.Int && notRenamed
 		c.kept = c.exists
 	case strings.HasPrefix(v.Str, "BUSYKEY"):
 		c.exists = true

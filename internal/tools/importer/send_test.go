@@ -3,7 +3,6 @@ package importer
 import (
 	"encoding/json"
 	"errors"
-	"fmt"
 	"strings"
 	"sync"
 	"testing"
@@ -57,14 +56,17 @@ func leaderAt(addr string) (m cluster.MemberStatus) {
 
 func TestLoadTellsKeptKeysFromUnsureOnes(t *testing.T) {
 	s, _ := scriptedSender(t, "-BUSYKEY", "-UNKNOWN", "+OK", "-BUSYKEY")
-	l := &loader{sender: s}
-	s.onExisting = l.noteExisting
+	var outcomes [3]Outcome
+	l := &Loader{im: &importer{sender: s}, options: LoadOptions{
+		Place:     func(key Key) (*Target, error) { return &Target{key, int(key.Name[0] - 'a')}, nil },
+		OnOutcome: func(step int, outcome Outcome) { outcomes[step] = outcome },
+	}}
 	var err error
 	for _, key := range []string{"a", "b", "c"} {
 		err = errors.Join(err, l.take(&redisimport.Call{Key: []byte(key), Args: argsOf("RESTORE", key), Unordered: true}))
 	}
-	if err = errors.Join(err, s.finish()); err != nil || fmt.Sprint(l.kept, l.unsure) != "[{0 a}] [{0 b}]" {
-		t.Errorf("kept %v, unsure %v: %v", l.kept, l.unsure, err)
+	if err = errors.Join(err, s.finish()); err != nil || outcomes != [3]Outcome{Kept, Unsure, Written} {
+		t.Errorf("outcomes %v: %v", outcomes, err)
 	}
 }
 

@@ -72,6 +72,7 @@ type cut struct {
 	gives, holds slots.Set
 	file         *os.File
 	counts       fsm.Extracted
+	indexBytes   int64
 	defined      fsm.Definitions
 }
 
@@ -334,6 +335,9 @@ func (x *extraction) write(c *cut, m *fsm.Machine, set slots.Set) (err error) {
 	}
 	by := fsm.BackupMeta{NodeID: "archive", TimeMilli: x.moment, Version: x.sel.Version}
 	c.counts, err = m.WriteExtract(c.file, e, by)
+	if x.sel.onlyKeys() {
+		c.indexBytes = m.EstimateIndexes()
+	}
 	return err
 }
 

@@ -73,5 +73,6 @@ func (e *Extract) narrow(sel Selection) error {
 	}
 	n, err := m.WriteExtract(e.File, x, r.Meta)
 	e.Plan.Keys, e.Plan.Expiring, e.Plan.Lapsed = n.Keys, n.Expiring, n.Lapsed
+	e.Plan.indexBytes = m.EstimateIndexes()
 	return err
 }

@@ -6,14 +6,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
-	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/internal/base/splitargs"
 	"github.com/redoubtdb/redoubt/internal/base/terminal"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
@@ -57,124 +55,139 @@ type Key struct {
 	Name string `json:"key"` // quoted as in redis-cli, if it needs that
 }
 
-// keyRestore sends keys one by one. They pass through a machine, because a backup keeps the deadlines of hash fields
-// apart from their values.
-type keyRestore struct {
-	*Request
-	admin   *clusterclient.Admin
-	ui      *terminal.UI
-	machine *fsm.Machine
-	result  *Result
+func shownKey(key importer.Key) Key { return Key{key.DB, splitargs.Readable(key.Name)} }
+
+func (k *keyRestore) warnf(format string, args ...any) {
+	text := fmt.Sprintf(format, args...)
+	k.result.Warnings = append(k.result.Warnings, text)
+	k.ui.Warnf("%s", text)
 }
 
-func (r *Request) restoreKeys(ctx context.Context, a *clusterclient.Admin, ui *terminal.UI, e *Extract, result *Result) error {
-	k := &keyRestore{r, a, ui, fsm.New(), result}
-	pauseIndexes(k.machine)
-	if err := k.machine.Restore(e.reader()); err != nil {
-		return err
-	}
-	if r.Beside.wanted() && !r.OnlyMissing {
-		return k.putBeside(ctx, func(key importer.Key) (importer.Key, bool) { return r.place(key), true })
-	}
-	leftOut, err := k.putBack(ctx)
-	if err != nil || len(leftOut) == 0 {
-		return err
-	}
-	if !r.Beside.wanted() {
-		how := "replace --only-missing with --keys NAME" // By now the restored keys exist too, and would be copied.
-		if r.DryRun {
-			how = "add"
-		}
-		ui.Printf("To put such a value beside the new one, %s --as 'old:*'.\ndocs/operate/BACKUP.md shows how to join the two.", how)
-		return nil
-	}
-	isLeftOut := make(map[importer.Key]bool, len(leftOut))
-	for _, key := range leftOut {
-		isLeftOut[key] = true
-	}
-	return k.putBeside(ctx, func(key importer.Key) (importer.Key, bool) { return r.place(key), isLeftOut[key] })
+func (k *keyRestore) count(p pass, result stepResult) int {
+	return len(k.those(func(key *chosenKey) bool { return key.results[p] == result }))
 }
 
-// putBack restores the keys under their own names.
-func (k *keyRestore) putBack(ctx context.Context) (leftOut []importer.Key, err error) {
-	start := time.Now()
-	n, err := k.load(ctx, importer.LoadOptions{Replace: !k.OnlyMissing})
-	if err != nil {
-		return nil, err
+// rehearse reports what a run is expected to do.
+func (k *keyRestore) rehearse() error {
+	for _, key := range k.keys {
+		key.results = [passes]stepResult{k.expected(passBack, key), k.expected(passBeside, key)}
 	}
-	text := terminal.Count(n.Written, "key") + " would be restored"
+	return k.report(0)
+}
+
+// describeStop adds to the cause of a stop how far the run has come.
+func (k *keyRestore) describeStop(cause error) error {
+	done := func(p pass) int { return k.count(p, stepWritten) + k.count(p, stepWrittenEarlier) }
+	advice := "Run the command again"
+	switch {
+	case k.record != nil:
+		advice += " to do the rest"
+	case k.OnlyMissing && k.Beside.wanted():
+		advice = "There is no record of which, so join no copies from a second run. Go on with --only-missing alone"
+	case k.OnlyMissing:
+		advice += ", which takes those for keys that exist"
+	}
+	return fmt.Errorf("%w\nThe restore is incomplete: of %s, at least %d are restored and %d copied. %s (%s)",
+		cause, terminal.Count(len(k.keys), "key"), done(passBack), done(passBeside), advice, k.result.Plan.origin())
+}
+
+// report describes a run that has come to its end.
+func (k *keyRestore) report(took time.Duration) error {
 	if !k.DryRun {
-		k.result.Written, k.result.Kept = n.Written, len(n.Kept)
-		text = fmt.Sprintf("%s restored in %s", terminal.Count(n.Written, "key"), time.Since(start).Round(10*time.Millisecond))
+		k.result.Written, k.result.Kept = k.count(passBack, stepWritten), k.count(passBack, stepExisted)
+		k.result.Copied = k.count(passBeside, stepWritten)
 	}
-	if len(n.Kept) > 0 {
-		text += fmt.Sprintf(", %d in the cluster already and kept", len(n.Kept))
+	k.result.WrittenEarlier = k.count(passBack, stepWrittenEarlier)
+	k.result.CopiedEarlier = k.count(passBeside, stepWrittenEarlier)
+	for _, p := range k.passes() {
+		unsure := k.list("A reply was lost, so it is unknown whether these keys were written or existed before:", p, stepUnsure)
+		k.result.UnsureKeys = append(k.result.UnsureKeys, unsure...)
 	}
-	if n.Expired > 0 && k.OnlyMissing {
-		text += fmt.Sprintf(", %d expired", n.Expired)
-	} else if n.Expired > 0 {
-		text += fmt.Sprintf(", %d expired, and so removed from the cluster", n.Expired)
+	if slices.Contains(k.passes(), passBack) {
+		k.reportRestored(took)
+		if len(k.result.LeftOutKeys) == 0 {
+			return nil
+		}
+	}
+	if k.Beside.wanted() {
+		return k.reportCopies()
+	}
+	how := "replace --only-missing with --keys NAME" // By now the restored keys exist too, and would be copied.
+	if k.DryRun {
+		how = "add"
+	}
+	k.ui.Printf("To put such a value beside the new one, %s --as 'old:*'.\ndocs/operate/BACKUP.md shows how to join the two.", how)
+	return nil
+}
+
+func (k *keyRestore) reportRestored(took time.Duration) {
+	text := terminal.Count(k.count(passBack, stepWritten), "key")
+	if k.DryRun {
+		text += " would be restored"
+	} else {
+		text += fmt.Sprintf(" restored in %s", took.Round(10*time.Millisecond))
+	}
+	if n := k.result.WrittenEarlier; n > 0 {
+		text += fmt.Sprintf(", %d by an earlier run", n)
+	}
+	if n := k.count(passBack, stepExisted); n > 0 {
+		text += fmt.Sprintf(", %d in the cluster already and kept", n)
+	}
+	if n := k.count(passBack, stepOpen); n > 0 && k.OnlyMissing {
+		text += fmt.Sprintf(", %d expired", n)
+	} else if n > 0 {
+		text += fmt.Sprintf(", %d expired, and so removed from the cluster", n)
 	}
 	k.ui.Printf("%s", text)
-	k.result.LeftOutKeys = k.list("These keys exist, so they do NOT get their old values:", n.Kept)
-	return n.Kept, nil
+	k.result.LeftOutKeys = k.list("These keys exist, so they do NOT get their old values:", passBack, stepExisted)
+	same := k.those(func(key *chosenKey) bool {
+		return key.results[passBack] == stepExisted && key.relation.mayBeOld() && key.relation != keyUnread
+	})
+	if len(same) > 0 {
+		k.warnf("the old contents are already in %d of those keys, such as %s. Join no key that was never deleted, or that "+
+			"another restore has brought back", len(same), shownKey(same[0].Key))
+	}
 }
 
-// putBeside fails if a name is taken, because whoever joins the values would take that key for the copy.
-func (k *keyRestore) putBeside(ctx context.Context, place importer.Placement) error {
-	n, err := k.load(ctx, importer.LoadOptions{Place: place})
-	if err != nil {
-		return err
-	}
-	copies := terminal.Count(n.Written, "old value")
+// reportCopies fails if a name is taken, because whoever joins the values would take that key for the copy.
+func (k *keyRestore) reportCopies() error {
+	made, earlier := k.count(passBeside, stepWritten), k.result.CopiedEarlier
+	text := terminal.Count(made, "old value")
 	if k.DryRun {
-		copies += " would be"
-	} else {
-		k.result.Copied = n.Written
+		text += " would be"
 	}
-	copies += " copied"
+	text += " copied"
 	if k.As != "" {
-		copies += " as " + k.As
+		text += " as " + k.As
 	}
 	if k.ToDB != nil {
-		copies += fmt.Sprintf(" into database %d", *k.ToDB)
+		text += fmt.Sprintf(" into database %d", *k.ToDB)
 	}
-	k.ui.Printf("%s", copies)
-	if len(k.list("These names are taken, and keep their values:", n.Kept)) > 0 {
+	if earlier > 0 {
+		text += fmt.Sprintf("; %d copied earlier", earlier)
+	}
+	k.ui.Printf("%s", text)
+	switch taken := k.list("These names are taken, and keep their values:", passBeside, stepExisted); {
+	case len(taken) > 0:
 		return errors.New("not every old value has a place: choose those keys with --keys, and another --as or --to-db")
+	case made == 0 && earlier > 0 && k.record == nil:
+		return errors.New("not every old value has a place: all names are taken, by keys with those very values. " +
+			"Use them, or choose another --as or --to-db")
 	}
 	return nil
 }
 
-func (k *keyRestore) load(ctx context.Context, o importer.LoadOptions) (importer.Loaded, error) {
-	in, out := io.Pipe()
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		_ = out.CloseWithError(k.machine.WriteRDB(out)) // always nil
-	}()
-	o.DryRun = k.DryRun
-	n, err := importer.Load(ctx, k.admin, k.ui, in, o)
-	_ = in.Close() // always nil
-	<-done
-	if err != nil && !k.DryRun {
-		return n, fmt.Errorf("%w; some keys may have been restored. The command can be repeated, and takes those for "+
-			"keys that exist", err)
-	}
-	unsure := k.list("A reply was lost, so it is unknown whether these keys were written or existed before:", n.Unsure)
-	k.result.UnsureKeys = append(k.result.UnsureKeys, unsure...)
-	return n, err
-}
-
 const listedKeysMax = 20
 
-// list prints the first keys below a heading, and returns all in the form of a Result.
-func (k *keyRestore) list(heading string, keys []importer.Key) (all []Key) {
-	if len(keys) == 0 {
-		return nil
+// list prints the first places with a result below a heading, and returns all in the form of a Result.
+func (k *keyRestore) list(heading string, p pass, result stepResult) (all []Key) {
+	for _, key := range k.keys {
+		if key.results[p] == result {
+			all = append(all, shownKey(k.target(p, key)))
+		}
 	}
-	for _, key := range keys {
-		all = append(all, Key{key.DB, splitargs.Readable(key.Name)})
+	if len(all) == 0 {
+		return nil
 	}
 	slices.SortFunc(all, func(a, b Key) int { return cmp.Or(cmp.Compare(a.DB, b.DB), cmp.Compare(a.Name, b.Name)) })
 	k.ui.Printf("%s", heading)

@@ -31,6 +31,20 @@ type Plan struct {
 	Taken    Names    `json:"included,omitzero"`
 	LeftOut  Names    `json:"left_out,omitzero"`
 	Warnings []string `json:"warnings,omitempty"`
+
+	// indexBytes is what the moment's search indexes take for chosen keys.
+	indexBytes int64
+}
+
+// origin names the moment so that a later command means the same one.
+func (p *Plan) origin() string {
+	switch {
+	case p.File != "":
+		return "the backup of " + p.Time
+	case p.Before != "":
+		return "--before " + p.Before
+	}
+	return "--to-time " + p.Time
 }
 
 // Part is what one shard gives to an extract.
@@ -54,6 +68,7 @@ func (x *extraction) describe() (defined definitions) {
 	for _, c := range x.cuts {
 		p.Parts = append(p.Parts, Part{c.shard.ID, c.timeline.ID, c.at, c.gives.Len(), c.counts.Keys})
 		p.Keys, p.Expiring, p.Lapsed = p.Keys+c.counts.Keys, p.Expiring+c.counts.Expiring, p.Lapsed+c.counts.Lapsed
+		p.indexBytes += c.indexBytes
 		p.Missing = p.Missing.Minus(c.gives)
 		if differing := defined.add(c.defined); len(differing) > 0 && x.sel.Users {
 			x.notef("the shards differed in these users, and each is taken from the first shard that had it: %s",

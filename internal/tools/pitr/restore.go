@@ -25,6 +25,8 @@ type Request struct {
 	// OnlyMissing keeps the keys that exist in the cluster.
 	OnlyMissing bool
 	DryRun      bool
+	// StartOver forgets what earlier runs have done, and UseAllMemory leaves the application no reserve.
+	StartOver, UseAllMemory bool
 	// Beside takes the keys that OnlyMissing leaves out, or without that all chosen keys.
 	Beside
 }
@@ -36,6 +38,9 @@ func (r *Request) onlyAdds() bool { return r.OnlyMissing || r.Beside.wanted() }
 type Result struct {
 	*Plan
 	DryRun bool `json:"dry_run"`
+	// Changes is nil if the keys were not compared. MemoryBytes is what chosen keys are expected to add.
+	Changes     *Changes `json:"compared,omitempty"`
+	MemoryBytes int64    `json:"memory_bytes,omitempty"`
 	// Written counts the keys that were restored or exported, and Kept those that OnlyMissing has left alone.
 	Written int `json:"keys_written"`
 	Kept    int `json:"keys_kept"`
@@ -44,6 +49,9 @@ type Result struct {
 	UnsureKeys  []Key `json:"keys_unsure,omitempty"`
 	// Copied counts the values that were put beside the cluster's.
 	Copied int `json:"keys_copied,omitempty"`
+	// WrittenEarlier and CopiedEarlier count what other runs of this restore have done.
+	WrittenEarlier int `json:"keys_written_earlier,omitempty"`
+	CopiedEarlier  int `json:"keys_copied_earlier,omitempty"`
 	// Defined has what was restored beside a backup or keys, and Unchanged what the cluster had and has kept.
 	Defined   Names `json:"defined,omitzero"`
 	Unchanged Names `json:"unchanged,omitzero"`
@@ -76,24 +84,39 @@ func Restore(
 		return nil, fmt.Errorf("%w; nothing was changed", err)
 	}
 	defer e.Close()
-	result := &Result{Plan: e.Plan, DryRun: r.DryRun}
-	if r.DryRun {
-		if r.onlyAdds() {
-			if err := r.restoreKeys(ctx, a, ui, e, result); err != nil {
-				ui.Warnf("%s", err.Error())
-			}
-		}
-		ui.Printf("This was a dry run; nothing was changed")
-		return result, nil
+	j := &restoration{Request: &r, admin: a, ui: ui, options: o, moment: e, result: &Result{Plan: e.Plan, DryRun: r.DryRun}}
+	defer j.close()
+	if err := j.plan(ctx); err != nil {
+		return nil, fmt.Errorf("%w; nothing was changed", err)
 	}
-	return result, r.apply(ctx, a, ui, e, o, result)
+	if r.DryRun {
+		ui.Printf("This was a dry run; nothing was changed")
+		return j.result, nil
+	}
+	return j.result, j.apply(ctx)
+}
+
+// restoration is the state of Restore.
+type restoration struct {
+	*Request
+	admin   *clusterclient.Admin
+	ui      *terminal.UI
+	options backup.Options
+	moment  *Extract
+	result  *Result
+	keys    *keyRestore // nil in a whole restore
+}
+
+func (r *restoration) close() {
+	if r.keys != nil {
+		r.keys.close()
+	}
 }
 
 // apply changes the cluster. Indexes come before the keys, which they then cover at once. Users come last, because
 // they may end this login. A definition that fails does not hold up the data.
-func (r *Request) apply(
-	ctx context.Context, a *clusterclient.Admin, ui *terminal.UI, e *Extract, o backup.Options, result *Result,
-) (err error) {
+func (r *restoration) apply(ctx context.Context) (err error) {
+	a, ui, e, o, result := r.admin, r.ui, r.moment, r.options, r.result
 	var failed error
 	define := func(names []string, step func(*definer) error) {
 		if len(names) > 0 {
@@ -108,7 +131,7 @@ func (r *Request) apply(
 	if r.onlyKeys() {
 		define(e.Plan.Taken.Indexes, (*definer).addIndexes)
 		define(e.Plan.Taken.Functions, func(d *definer) error { return d.loadFunctions(!r.onlyAdds()) })
-		err = r.restoreKeys(ctx, a, ui, e, result)
+		err = r.keys.run(ctx)
 	} else {
 		o.Yes = true
 		result.Written, err = backup.RestoreFile(ctx, a, ui, e.File, cmp.Or(r.File, "the moment"), o)
@@ -123,12 +146,18 @@ func (r *Request) apply(
 	return nil
 }
 
-// prepare replays the moment, shows the plan and asks for confirmation.
+// asks reports whether the operator must confirm that data are replaced.
+func (r *Request) asks(o backup.Options) bool { return !o.Yes && !r.DryRun && !r.onlyAdds() }
+
+// prepare checks the request and replays the moment.
 func (r *Request) prepare(
 	ctx context.Context, a *clusterclient.Admin, ui *terminal.UI, o backup.Options,
 ) (*Extract, error) {
 	if r.onlyKeys() && (o.DropFirst || o.ThisShard) {
 		return nil, errors.New("--drop-first and --this-shard are for a whole restore, not for chosen keys")
+	}
+	if r.StartOver && !(r.OnlyMissing && r.Beside.wanted()) {
+		return nil, errors.New("--start-over is for --only-missing with --as or --to-db; other restores keep no record")
 	}
 	if err := r.Beside.check(ctx, a); err != nil {
 		return nil, err
@@ -141,45 +170,76 @@ func (r *Request) prepare(
 		r.Time = archive.FormatTime(to.Time) // "10m ago" counts from here.
 	}
 	// A replay may take long, so a wrong address or a missing --yes is noticed first.
-	asks := !o.Yes && !r.DryRun && !r.onlyAdds()
 	into, shards, err := survey(ctx, a, o.ThisShard)
 	if err != nil && !r.DryRun {
 		return nil, err
-	} else if into.keyspace != "" && asks && !ui.Interactive() {
+	} else if into.keyspace != "" && r.asks(o) && !ui.Interactive() {
 		return nil, errHoldsData
 	}
 	if r.File == "" {
 		into.checkUnused(ctx, shards)
 		into.awaitArchive(ctx, shards, to)
 	}
-	e, err := r.extract(ctx, ui, into)
-	if err != nil {
-		return nil, err
-	}
-	e.Plan.print(ui, true)
-	into, shards, err = survey(ctx, a, o.ThisShard)
+	return r.extract(ctx, ui, into)
+}
+
+// plan shows what would happen, makes the checks, and asks for confirmation.
+func (r *restoration) plan(ctx context.Context) error {
+	plan := r.moment.Plan
+	plan.print(r.ui, true)
+	into, shards, err := survey(ctx, r.admin, r.options.ThisShard)
 	if err == nil {
-		err = backup.WarnOfCrossingRules(ui, e.File, shards)
+		err = backup.WarnOfCrossingRules(r.ui, r.moment.File, shards)
 	}
 	switch {
-	case !e.Plan.Missing.Empty() && !r.onlyKeys() && !o.ThisShard && r.File == "":
-		err = errOneShard
-	case r.onlyKeys() && e.Plan.Keys == 0 && e.Plan.Taken.empty():
-		err = r.noMatch()
+	case !plan.Missing.Empty() && !r.onlyKeys() && !r.options.ThisShard && r.File == "":
+		return errOneShard
+	case r.onlyKeys() && plan.Keys == 0 && plan.Taken.empty():
+		return r.noMatch()
 	case err != nil && r.DryRun:
-		ui.Warnf("the cluster was not asked: %s", err.Error())
-		return e, nil
-	case err == nil && into.keyspace != "":
-		err = r.confirm(ui, a.Addr, into.keyspace, asks)
+		r.ui.Warnf("the cluster was not asked: %s", err.Error())
+		return nil
+	case err != nil:
+	case r.onlyKeys():
+		err = r.planKeys(ctx, shards)
+	default:
+		err = r.planWhole(ctx, into.keyspace)
 	}
-	if err == nil && r.DryRun && r.File != "" && !r.onlyKeys() { // The cluster says whether the backup fits.
-		o.DryRun = true
-		_, err = backup.RestoreFile(ctx, a, ui, e.File, r.File, o)
+	if err == nil && into.keyspace != "" {
+		err = r.confirm(r.ui, r.admin.Addr, into.keyspace, r.asks(r.options))
 	}
+	if err == nil && r.DryRun && r.keys != nil {
+		err = r.keys.rehearse()
+	}
+	return err
+}
+
+func (r *restoration) planKeys(ctx context.Context, shards clusterclient.SlotMap) error {
+	if err := backup.CheckTarget(ctx, r.moment.File, shards); err != nil {
+		return err
+	}
+	c, err := newComparison(ctx, r.admin, r.moment)
 	if err != nil {
-		return nil, errors.Join(err, e.Close())
+		return err
 	}
-	return e, nil
+	r.keys = &keyRestore{Request: r.Request, comparison: c, admin: r.admin, ui: r.ui, result: r.result}
+	return r.keys.plan(ctx, r.moment)
+}
+
+// planWhole does not hold up a restore that is already confirmed, which makes the same checks before its upload.
+func (r *restoration) planWhole(ctx context.Context, keyspace string) (err error) {
+	if !r.DryRun && (r.options.Yes || keyspace == "") {
+		return nil
+	}
+	if keyspace != "" && !r.options.ThisShard {
+		if r.result.Changes, err = compareWhole(ctx, r.admin, r.ui, r.moment, keyspace); err != nil {
+			r.ui.Warnf("the keys were not compared: %s", err.Error())
+		}
+	}
+	rehearsal := r.options
+	rehearsal.DryRun = true
+	_, err = backup.RestoreFile(ctx, r.admin, r.ui, r.moment.File, cmp.Or(r.File, "the moment"), rehearsal)
+	return err
 }
 
 var (
