@@ -20,6 +20,7 @@ import (
 //	v1/SHARD/0-notes/RUN-INDEX-BYTES.read
 //	v1/SHARD/0-notes/HASH.bad
 //	v1/SHARD/0-notes/AT-TOOK-MEMORY-OUTCOME.drill
+//	v1/SHARD/0-notes/RANDOM.probe
 //
 // The folder sorts before those of the runs, so a listing that has a note also has the objects that preceded it.
 const (
@@ -28,9 +29,10 @@ const (
 	receiptSuffix = ".read"
 	damageSuffix  = ".bad"
 	drillSuffix   = ".drill"
+	probeSuffix   = ".probe"
 )
 
-// Note is a Sign, a Receipt, a DamageNote or a Drill.
+// Note is a Sign, a Receipt, a DamageNote, a Probe or a Drill.
 type Note interface{ file() string }
 
 func noteName(shard string, n Note) string { return shardFolder(shard) + notesFolder + n.file() }
@@ -93,6 +95,11 @@ func NoteDamage(name string) DamageNote { return DamageNote(xxhash.Sum64String(n
 
 func (d DamageNote) file() string { return fmt.Sprintf("%016x%s", uint64(d), damageSuffix) }
 
+// Probe shows only that a node can write. It is a random number, because a locked bucket refuses to replace an object.
+type Probe uint64
+
+func (p Probe) file() string { return fmt.Sprintf("%016x%s", uint64(p), probeSuffix) }
+
 // Drill records a rehearsal of a restore.
 type Drill struct {
 	// At is when it ended, by the clock of the machine that ran it.
@@ -118,6 +125,7 @@ type Notes struct {
 	Drills []Drill // oldest first
 
 	receipts []Receipt
+	probes   []Probe
 	damaged  map[DamageNote]bool
 }
 
@@ -149,6 +157,10 @@ func (n *Notes) add(file string) {
 	case drillSuffix:
 		if d := (Drill{f.time(), f.duration(), int64(f.number(10)), f.text() == drillPassed}); d.file() == file {
 			n.Drills = append(n.Drills, d)
+		}
+	case probeSuffix:
+		if p := Probe(f.number(16)); p.file() == file {
+			n.probes = append(n.probes, p)
 		}
 	case damageSuffix:
 		if d := DamageNote(f.number(16)); d.file() == file {
@@ -209,6 +221,7 @@ func (s *Shard) staleNotes(p Policy) (out []Note) {
 	out = appendStale(out, keep, s.Signs)
 	out = appendStale(out, keep, s.Drills)
 	out = appendStale(out, keep, s.receipts)
+	out = appendStale(out, keep, s.probes)
 	return appendStale(out, keep, slices.Sorted(maps.Keys(s.damaged)))
 }
 

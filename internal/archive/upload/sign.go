@@ -3,6 +3,7 @@ package upload
 import (
 	"context"
 	"fmt"
+	"math/rand/v2"
 	"slices"
 	"time"
 
@@ -159,7 +160,7 @@ func (u *Uploader) Follow(ctx context.Context) {
 	}
 }
 
-// lookFor returns why the sign in a leader's status is not to be seen or stored from here, or "".
+// lookFor returns why the sign in a leader's status is not to be seen from here, or why nothing can be stored, or "".
 func (u *Uploader) lookFor(ctx context.Context, shard string, told Evidence) string {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
@@ -170,8 +171,8 @@ func (u *Uploader) lookFor(ctx context.Context, shard string, told Evidence) str
 	if !slices.ContainsFunc(notes.Signs, func(s archive.Sign) bool { return s.At >= told.Signed }) {
 		return notShared
 	}
-	// Storing the same sign again changes nothing, and shows a mount or credentials that only allow reading.
-	if err := archive.PutNote(ctx, u.store, shard, notes.Signs[len(notes.Signs)-1]); err != nil {
+	// A probe shows a mount or credentials that only allow reading. The leader removes it with other stale notes.
+	if err := archive.PutNote(ctx, u.store, shard, archive.Probe(rand.Uint64())); err != nil {
 		return fmt.Sprintf("cannot write to the archive, so nothing would be archived while it leads: %v", err)
 	}
 	return ""
