@@ -28,7 +28,7 @@ func archiveCommand() *cobra.Command {
 
 URL is that of the setting, or the path of its folder. Without an archive it may be the data directory of a
 node, also of a running one, whose log reaches back a while. With shards, name one directory of each,
-separated by commas. Without a URL, "status" and "search" ask the cluster at --addr for that of its archive.`,
+separated by commas. Without a URL, the cluster at --addr is asked for that of its archive.`,
 		Example: `  redoubt archive status s3://my-bucket/redoubt
   redoubt archive search /var/lib/redoubt --command FLUSHALL
   redoubt archive serve data/archive --to-time "10m ago" --port 6400`,
@@ -39,32 +39,36 @@ separated by commas. Without a URL, "status" and "search" ask the cluster at --a
 		archiveVerifyCommand(l), archiveDrillCommand(l), archiveBaseCommand())
 }
 
-// withSource makes a command run with the source that its argument names.
-func withSource(cmd *cobra.Command, l *pitr.Location, run func(context.Context, *pitr.Source) error) *cobra.Command {
-	cmd.Args = oneArg
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+// locateArchive takes the archive that the argument names, or else that of the cluster.
+func locateArchive(cmd *cobra.Command, args []string, l *pitr.Location, a *clusterclient.Admin) error {
+	if len(args) > 0 {
 		l.URL = args[0]
-		return pitr.With(cmd.Context(), newUI(cmd), *l, run)
+		return nil
 	}
-	return cmd
+	if err := checkConnection(a); err != nil {
+		return err
+	}
+	return l.AskCluster(cmd.Context(), a, newUI(cmd))
 }
 
-// withOwnSource is withSource for a command that asks a cluster for its archive if none is named.
-func withOwnSource(cmd *cobra.Command, l *pitr.Location, run func(context.Context, *pitr.Source) error) *cobra.Command {
-	a := new(clusterclient.Admin)
+// withSource makes a command run with the source that locateArchive finds. Its connection flags go to a.
+func withSource(
+	cmd *cobra.Command, l *pitr.Location, a *clusterclient.Admin, run func(context.Context, *pitr.Source) error,
+) *cobra.Command {
 	connectionFlags(a, cmd.Flags())
 	cmd.Args = optionalArg
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		if len(args) > 0 {
-			l.URL = args[0]
-		} else if err := checkConnection(a); err != nil {
-			return err
-		} else if err := l.AskCluster(cmd.Context(), a, newUI(cmd)); err != nil {
+		if err := locateArchive(cmd, args, l, a); err != nil {
 			return err
 		}
 		return pitr.With(cmd.Context(), newUI(cmd), *l, run)
 	}
 	return cmd
+}
+
+// withOwnSource is withSource for a command that has no other use for the cluster.
+func withOwnSource(cmd *cobra.Command, l *pitr.Location, run func(context.Context, *pitr.Source) error) *cobra.Command {
+	return withSource(cmd, l, new(clusterclient.Admin), run)
 }
 
 func archiveStatusCommand(l *pitr.Location) *cobra.Command {
@@ -269,33 +273,40 @@ func matchText(m *pitr.Match) string {
 func archiveServeCommand(l *pitr.Location) *cobra.Command {
 	var r pitr.Request
 	var at pitr.Listen
+	a := new(clusterclient.Admin)
 	cmd := &cobra.Command{
-		Use:   "serve URL",
+		Use:   "serve [URL]",
 		Short: "Serve an earlier moment, read-only",
 		Long: `Run a read-only server with the data of a moment, to look at them before a restore. Its clock is stopped
 at that moment, so no key expires. It has the keys of all shards, and needs memory for them.
 
 The cluster's users do not apply. The server takes its password as other commands do, and without one accepts
-only clients on this machine.`,
+only clients on this machine. Without a URL it is the password with which the cluster is asked.`,
 		Example: `  redoubt archive serve data/archive --before 1234.2 --port 6400
   redis-cli -p 6400 GET greeting`,
-		Args: oneArg,
+		Args: optionalArg,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if at.Port <= 0 {
 				return errors.New("--port must be positive")
+			}
+			if err := locateArchive(cmd, args, l, a); err != nil {
+				return err
+			}
+			if len(args) == 0 || cmd.Flags().Changed("password") { // Otherwise it is of a cluster that was not asked.
+				at.Password = a.Options.Password
 			}
 			var err error
 			if at.Password, err = findPassword(at.Password); err != nil {
 				return err
 			}
-			l.URL = args[0]
 			r.Location = *l
 			ready := func(p *pitr.Plan) error { return showResult(cmd, p, nil) }
 			return pitr.Serve(cmd.Context(), newUI(cmd), r, at, ready)
 		},
 	}
 	selectionFlags(&r.Selection, cmd.Flags())
-	cmd.Flags().StringVar(&at.Password, "password", "", "the password that clients must give"+passwordDefault)
+	connectionFlags(a, cmd.Flags())
+	cmd.Flag("password").Usage = "the password that clients must give" + passwordDefault
 	cmd.Flags().IntVar(&at.Port, "port", 6400, "client port")
 	cmd.Flags().StringVar(&at.Bind, "bind", "127.0.0.1", "`address` to listen on")
 	return cmd
@@ -304,7 +315,7 @@ only clients on this machine.`,
 func archiveVerifyCommand(l *pitr.Location) *cobra.Command {
 	var checksumsOnly bool
 	cmd := &cobra.Command{
-		Use:   "verify URL",
+		Use:   "verify [URL]",
 		Short: "Check that every moment can be restored",
 		Long: `Read every object, replay every timeline, and compare the states with the digests that the cluster has
 recorded and with each base. The exit status is 1 if there is damage, a gap or a difference. The output names
@@ -315,7 +326,7 @@ checksums, and that none is missing.`,
 		Example: `  redoubt archive verify s3://my-bucket/redoubt --identity archive.key`,
 	}
 	cmd.Flags().BoolVar(&checksumsOnly, "checksums-only", false, "replay nothing, also if the archive can be decrypted")
-	return withSource(cmd, l, func(ctx context.Context, s *pitr.Source) error {
+	return withOwnSource(cmd, l, func(ctx context.Context, s *pitr.Source) error {
 		all, err := s.Verify(ctx, checksumsOnly)
 		if err != nil {
 			return err

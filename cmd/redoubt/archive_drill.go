@@ -17,12 +17,12 @@ import (
 func archiveDrillCommand(l *pitr.Location) *cobra.Command {
 	o, a := pitr.DrillOptions{Selection: pitr.Selection{Version: version}}, new(clusterclient.Admin)
 	cmd := &cobra.Command{
-		Use:   "drill URL",
+		Use:   "drill [URL]",
 		Short: "Rehearse a restore, and show its time and memory",
 		Long: `Do all that a restore of the newest moment does, but send the data nowhere: replay each shard, compare the
 digests on the way, write the backup to a temporary file and decode it. The exit status is 1 if that fails, or
-if a digest differs. No cluster is needed. If several share the archive, name one with --cluster, or with the
---addr of one of its nodes.
+if a digest differs. With a URL, no cluster is needed. If several share the archive, name one with --cluster,
+or with the --addr of one of its nodes.
 
 The outcome is recorded in the archive, as one small object for each shard. Within minutes the cluster shows it
 in its status and metrics. A drill with --to-time or --timeline is not recorded.`,
@@ -31,10 +31,10 @@ in its status and metrics. A drill with --to-time or --timeline is not recorded.
 	f := cmd.Flags()
 	f.Var(notEmpty{&o.Time}, "to-time", "rehearse the restore of this `time` in place of the newest moment")
 	f.BoolVar(&o.NoRecord, "no-record", false, "leave no note in the archive")
-	connectionFlags(a, f)
-	f.Lookup("addr").DefValue = "" // No node is asked unless it is named.
-	return withSource(cmd, l, func(ctx context.Context, s *pitr.Source) error {
-		if f.Changed("addr") || f.Changed("config") {
+	return withSource(cmd, l, a, func(ctx context.Context, s *pitr.Source) error {
+		if f.NArg() == 0 {
+			o.Of = a
+		} else if f.Changed("addr") || f.Changed("config") {
 			if err := checkConnection(a); err != nil {
 				return err
 			}

@@ -45,7 +45,7 @@ process list, set ` + clusterclient.PasswordEnv + ` or ` + redisPasswordEnv + ` 
 			if err := applyConnectionDefaults(cmd, args); err != nil {
 				return err
 			}
-			return checkConnection(a)
+			return awaitConnection(cmd, a)
 		},
 	}
 	connectionFlags(a, cmd.PersistentFlags())

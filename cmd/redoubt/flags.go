@@ -4,11 +4,13 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
+	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
 	"github.com/redoubtdb/redoubt/internal/base/terminal"
+	"github.com/redoubtdb/redoubt/internal/base/tick"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
 )
 
@@ -54,6 +56,27 @@ func checkConnection(a *clusterclient.Admin) error {
 	return a.ChooseAddr()
 }
 
+// awaitConnection is checkConnection for a command whose --patience may be the time to wait for a cluster that is still
+// starting. It waits for one of several addresses to answer, and leaves the rest of that time in the flag.
+func awaitConnection(cmd *cobra.Command, a *clusterclient.Admin) error {
+	const pause = 250 * time.Millisecond
+	patience, _ := cmd.Flags().GetDuration("patience")
+	deadline := time.Now().Add(patience)
+	err := checkConnection(a)
+	waitsForCluster := cmd.Name() == "check" || cmd.Name() == "restore"
+	triedSeveral := len(a.Given()) > 1
+	if err == nil || !waitsForCluster || !triedSeveral {
+		return err
+	}
+	for err != nil && time.Now().Before(deadline) && tick.Sleep(cmd.Context(), pause) {
+		err = a.ChooseAddr()
+	}
+	if err != nil {
+		return err
+	}
+	return cmd.Flags().Set("patience", max(time.Until(deadline), pause).String())
+}
+
 // checkAccess validates the flags of accessFlags, and reads the password from the environment.
 func checkAccess(o *clusterclient.Options) error {
 	if o.Files.Key != "" && o.Files.Cert == "" && !o.TLS {
@@ -80,7 +103,7 @@ func checkAccess(o *clusterclient.Options) error {
 // connect gives cmd the connection flags, and checks them before it runs.
 func connect(cmd *cobra.Command, a *clusterclient.Admin) *cobra.Command {
 	connectionFlags(a, cmd.Flags())
-	cmd.PreRunE = func(*cobra.Command, []string) error { return checkConnection(a) }
+	cmd.PreRunE = func(*cobra.Command, []string) error { return awaitConnection(cmd, a) }
 	return cmd
 }
 
@@ -100,6 +123,14 @@ func (f *outputFormat) Set(name string) error {
 
 func outputFlag(cmd *cobra.Command) {
 	cmd.PersistentFlags().Var(new(outputFormat("table")), "output", "output `format`: table or json")
+}
+
+// hasOutputFormat reports whether the command's --output is a format. For some it is a file.
+func hasOutputFormat(cmd *cobra.Command) (has bool) {
+	if f := cmd.Flag("output"); f != nil {
+		_, has = f.Value.(*outputFormat)
+	}
+	return has
 }
 
 func wantsJSON(cmd *cobra.Command) bool {

@@ -95,6 +95,9 @@ func splitWords(cmd *cobra.Command, args []string) (words []word) {
 		if own := cliSynonyms[w.name]; own != "" && findFlag(cmd, w.name) == nil && knowsFlag(cmd, own) {
 			w.name = own
 		}
+		if arg == "--json" && findFlag(cmd, arg) == nil && hasOutputFormat(cmd) {
+			w = word{"--output", "json", true}
+		}
 		if w.name == "-h" && len(args) > 0 && clusterclient.IsAddress(args[0]) && knowsFlag(cmd, "--host") {
 			w.name = "--host"
 		}
