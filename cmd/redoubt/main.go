@@ -33,7 +33,7 @@ func execute(cmd *cobra.Command) int {
 			err = fmt.Errorf("%w; %s", err, howToCall(failed))
 		}
 		cmd.PrintErrln("redoubt:", terminal.ErrorText(clusterclient.Explain(err, clusterclient.Tool)))
-		return 1
+		return failureStatus(failed, err)
 	}
 	return 0
 }
@@ -56,7 +56,7 @@ func root() *cobra.Command {
 	}
 	return withSubcommands(cmd, serverCommand(), proxyCommand(), devCommand(), clusterCommand(), topCommand(), resetAdminCommand(), importCommand(),
 		exportCommand(), backupCommand(), restoreCommand(), archiveCommand(), feedCommand(), certCommand(), inspectCommand(),
-		versionCommand())
+		diffCommand(), versionCommand())
 }
 
 // taggedCommands holds the commands that are enabled by build tags.

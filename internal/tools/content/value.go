@@ -68,6 +68,12 @@ func clip(text string) string {
 	return text[:sampleBytesMax] + "…"
 }
 
+// WithoutSample returns a value that compares like v and takes little memory, but whose description lacks its parts.
+func (v Value) WithoutSample() Value {
+	v.sample = nil
+	return v
+}
+
 // Exists reports whether the key was found.
 func (v Value) Exists() bool { return v.Type != "" }
 

@@ -1,0 +1,110 @@
+package dataset
+
+import (
+	"context"
+	"encoding/binary"
+	"fmt"
+	"io"
+	"maps"
+	"math"
+	"slices"
+
+	"github.com/redoubtdb/redoubt/fsm"
+	"github.com/redoubtdb/redoubt/internal/base/terminal"
+	"github.com/redoubtdb/redoubt/internal/tools/content"
+	"github.com/redoubtdb/redoubt/internal/tools/pitr"
+)
+
+// stored is a file or a moment that has been loaded into a state machine.
+type stored struct {
+	info    Info
+	filter  Filter
+	machine *fsm.Machine
+	server  content.Server
+	// unsupported has the keys of a file that the machine cannot hold, with the reasons, by database.
+	unsupported map[int]map[string]error
+}
+
+func newStored(name string, f Filter) *stored {
+	m := fsm.New()
+	m.OnIndexWork(func() {}) // Nobody searches, so no index is built.
+	return &stored{
+		info: Info{Name: name}, filter: f, machine: m, server: content.OnMachine(m), unsupported: map[int]map[string]error{},
+	}
+}
+
+func openArchive(ctx context.Context, ui *terminal.UI, url string, at pitr.Moment, o Options) (Dataset, error) {
+	s := newStored(url, o.Filter)
+	o.Archive.URL = url
+	err := pitr.With(ctx, ui, o.Archive, func(ctx context.Context, source *pitr.Source) error {
+		e, err := source.Extract(ctx, pitr.Selection{Moment: at, Keys: o.Keys, Databases: o.Databases, Version: o.Version})
+		if err != nil {
+			return err
+		}
+		defer e.Close()
+		for _, text := range e.Plan.Warnings {
+			ui.Warnf("%s", text)
+		}
+		if !e.Plan.Missing.Empty() {
+			s.info.Gaps = append(s.info.Gaps, fmt.Sprintf("the moment lacks the slots %v", e.Plan.Missing))
+		}
+		s.info.Name += "@" + e.Plan.Time
+		s.info.Moment = e.Plan.TimeMilli
+		return s.restore(io.NewSectionReader(e.File, 0, math.MaxInt64))
+	})
+	return s, err
+}
+
+// restore loads a backup. That has no level, without which the newer types could not be read.
+func (s *stored) restore(backup io.Reader) error {
+	if err := s.machine.Restore(backup); err != nil {
+		return err
+	}
+	return s.Advance(s.machine.Now())
+}
+
+func (s *stored) apply(kind fsm.EntryKind, body []byte) error {
+	entry := fsm.AppendEntryHeader(nil, fsm.EntryHeader{Kind: kind, Time: s.info.Moment})
+	return s.machine.Apply(s.machine.Index()+1, append(entry, body...), nil)
+}
+
+func (s *stored) Advance(to int64) error {
+	s.info.Moment = max(s.info.Moment, to)
+	return s.apply(fsm.EntryLevel, binary.LittleEndian.AppendUint32(nil, uint32(fsm.LevelNewest)))
+}
+
+func (s *stored) Info() Info { return s.info }
+func (s *stored) Close()     {}
+
+func (s *stored) Databases(context.Context) ([]int, error) {
+	all := slices.Collect(maps.Keys(s.unsupported))
+	for _, k := range s.machine.Keyspaces() {
+		if s.filter.hasDatabase(k.DB) && s.unsupported[k.DB] == nil {
+			all = append(all, k.DB)
+		}
+	}
+	return all, nil
+}
+
+func (s *stored) Scan(_ context.Context, db int, use func([]string) error) error {
+	if db >= s.machine.Databases() {
+		return nil
+	}
+	if err := use(slices.Sorted(maps.Keys(s.unsupported[db]))); err != nil {
+		return err
+	}
+	return s.filter.scan(s.server, db, use)
+}
+
+func (s *stored) Read(_ context.Context, db int, keys []string) ([]content.Value, error) {
+	if db >= s.machine.Databases() {
+		return make([]content.Value, len(keys)), nil
+	}
+	values, err := content.Read(s.server, db, keys)
+	for i := range values {
+		if why := s.unsupported[db][keys[i]]; why != nil {
+			values[i].Err = why
+		}
+	}
+	return values, err
+}
