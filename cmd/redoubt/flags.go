@@ -10,7 +10,6 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/redoubtdb/redoubt/internal/base/terminal"
-	"github.com/redoubtdb/redoubt/internal/base/tick"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
 )
 
@@ -68,7 +67,8 @@ func awaitConnection(cmd *cobra.Command, a *clusterclient.Admin) error {
 	if err == nil || !waitsForCluster || !triedSeveral {
 		return err
 	}
-	for err != nil && time.Now().Before(deadline) && tick.Sleep(cmd.Context(), pause) {
+	for err != nil && time.Now().Before(deadline) {
+		time.Sleep(pause)
 		err = a.ChooseAddr()
 	}
 	if err != nil {
