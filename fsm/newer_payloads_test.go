@@ -9,6 +9,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/commands/cmdutil"
 	"github.com/redoubtdb/redoubt/fsm/rdb/rdbtest"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
@@ -73,7 +74,8 @@ func TestRestoreNamesWhatItLacks(t *testing.T) {
 		{"\x1d\x00", versionOfRedis8, format + " (not supported: a value of type 29)", checksum},
 		{"\x18\x00", versionOfValkey9, format + " (not supported: a value of type 24)", checksum},
 		{"\x1d\x00", 10, format, format},
-		{"\x00\x01v", 15, checksum, checksum},
+		{"\x1d\x00", 15, format + " (not supported: a value of type 29)", checksum},
+		{"\x00\x01v", 16, checksum, checksum},
 		{"\x00\x01v", 81, checksum, checksum},
 		{
 			"\x16\x01\x01f\x01v\x00\x00\x00\x00\x00\x00\x01\x00", versionOfValkey9,
@@ -98,7 +100,33 @@ func TestFunctionRestoreFromNewerServers(t *testing.T) {
 		r.expect("FUNCTION RESTORE", "OK", payload)
 		r.expect("FCALL f 0", "7")
 	}
-	newReplicas(t).expect("FUNCTION RESTORE", cmdutil.ErrDumpChecksum, rdbtest.Seal(body, 15))
+	newReplicas(t).expect("FUNCTION RESTORE", cmdutil.ErrDumpChecksum, rdbtest.Seal(body, 16))
+}
+
+func TestPayloadsOfLevel15(t *testing.T) {
+	r, old := newReplicas(t), replicasAt(t, release.Level070-1)
+	ofRedis810 := rdbtest.Seal([]byte("\x00\x01v"), 15)
+	old.expectError(cmdutil.ErrDumpChecksum, "RESTORE", "s", "0", ofRedis810)
+	r.expect("RESTORE s 0", "OK", ofRedis810)
+
+	// This is a list of one element, whose trailing length has two bytes, as Redis 8.8.0 writes it.
+	element := strings.Repeat("x", 16378)
+	listpack := "\x08\x40\x00\x00\x01\x00\xf0\xfa\x3f\x00\x00" + element + "\x7f\xff\xff"
+	list := rdbtest.Seal([]byte("\x12\x01\x02\x80\x00\x00\x40\x08"+listpack), versionOfRedis8)
+	old.expectError("ERR Bad data format", "RESTORE", "k", "0", list)
+	r.expect("RESTORE k 0", "OK", list)
+	r.expect("LPOS k", "0", element)
+
+	const plain, packed = 1, 2
+	old.run("RPUSH", "k", element)
+	if now, before := r.run("DUMP", "k").Str[2], old.run("DUMP", "k").Str[2]; now != plain || before != packed {
+		t.Errorf("DUMP has a node of kind %d, and of kind %d at the level before", now, before)
+	}
+	var snapshot strings.Builder
+	_, err := r.m[0].Snapshot().WriteTo(&snapshot)
+	if err != nil || !strings.Contains(snapshot.String(), element+"\x00\xff\xff\xff") {
+		t.Errorf("the snapshot, and so the digest, lacks the form of Redis 7.0 (%v)", err)
+	}
 }
 
 func TestKeyLockingFlag(t *testing.T) {

@@ -259,6 +259,7 @@ func (s *machineSnapshot) WriteTo(dst io.Writer) (int64, error) {
 		return 0, fmt.Errorf("snapshot meta: %w", err)
 	}
 	w := rdb.NewWriter(s.keys.Guard(dst))
+	w.PacksAll = !s.visibleOnly // The digest is a hash of these bytes, and must be the same in every release.
 	w.Aux(fieldState, store.UnsafeString(meta))
 	snapfile.WriteTable(w, fieldCreated, s.created)
 	snapfile.WriteTable(w, fieldDeparted, s.departures)

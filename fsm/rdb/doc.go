@@ -2,8 +2,8 @@
 // or Writer belongs to one goroutine.
 //
 // A Writer produces version 10, with the same encodings as redis-server 7.0 and the same bytes wherever the value
-// determines them. A Reader accepts files and payloads from every version of Redis and Valkey. Both stream collections
-// element by element, so neither holds a second copy of a value.
+// determines them (but see Writer.PacksAll). A Reader accepts files and payloads from every version of Redis and
+// Valkey. Both stream collections element by element, so neither holds a second copy of a value.
 //
 //	file:    { "REDIS"  version, 4 digits | "VALKEY"  version, 3 digits }  { record }*  0xFF
 //	         sum u64 little endian, of all before it; from version 5 on

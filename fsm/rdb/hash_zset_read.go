@@ -26,12 +26,12 @@ func (r *Reader) Fields() iter.Seq[Field] {
 		case HashFieldsValkey:
 			r.valkeyTable(yield)
 		case HashListpack:
-			r.fields(r.fieldScratch.pack.openListpack(r.text()), false, yield)
+			r.fields(r.listpack(&r.fieldScratch.pack), false, yield)
 		case HashFieldsPack:
 			r.millis()
-			r.fields(r.fieldScratch.pack.openListpack(r.text()), true, yield)
+			r.fields(r.listpack(&r.fieldScratch.pack), true, yield)
 		case HashFieldsPackOld:
-			r.fields(r.fieldScratch.pack.openListpack(r.text()), true, yield)
+			r.fields(r.listpack(&r.fieldScratch.pack), true, yield)
 		case HashZiplist:
 			r.fields(openZiplist(r.text()), false, yield)
 		case HashZipmap:
@@ -132,7 +132,7 @@ func (r *Reader) Scores() iter.Seq2[[]byte, float64] {
 		case ZsetText:
 			r.scores(r.textDouble, yield)
 		case ZsetListpack:
-			r.packedScores(openListpack(r.text()), yield)
+			r.packedScores(r.listpack(new(pack)), yield)
 		case ZsetZiplist:
 			r.packedScores(openZiplist(r.text()), yield)
 		default:

@@ -16,9 +16,10 @@ const (
 )
 
 // List writes a ListListpacks value with the nodes that RPUSH would create in Redis. It iterates twice, because the
-// node count comes first.
+// node count comes first. An element whose packed form some server would misread is not packed. It is so large that
+// it has a node of its own either way.
 //
-//	nodes length  { 2  listpack text }*
+//	nodes length  { 1  element text | 2  listpack text }*
 func (w *Writer) List(elements iter.Seq[[]byte]) {
 	nodes, bytes := 0, nodeBytesMax
 	for elem := range elements {
@@ -30,6 +31,12 @@ func (w *Writer) List(elements iter.Seq[[]byte]) {
 	w.length(uint64(nodes))
 	w.elements = 0
 	for elem := range elements {
+		if isAmbiguousText(elem) && !w.PacksAll {
+			w.endNode()
+			w.length(nodePlain)
+			w.text(view(elem))
+			continue
+		}
 		if w.elements == 0 || len(w.pack)+1+len(elem)+nodeElementBytes > nodeBytesMax {
 			w.endNode()
 			w.beginPack()
@@ -43,5 +50,6 @@ func (w *Writer) endNode() {
 	if w.elements > 0 {
 		w.length(nodePacked)
 		w.endPack()
+		w.elements = 0
 	}
 }

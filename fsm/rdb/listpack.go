@@ -81,7 +81,7 @@ func appendBackLength(dst []byte, n int) []byte {
 	return dst
 }
 
-// backLengthBytes returns the size of a trailing length. Like Redis, it uses the wider form one value early.
+// backLengthBytes returns the size of a trailing length. Like Redis 7.0, it uses the wider form one value early.
 func backLengthBytes(n int) int {
 	switch {
 	case n < 1<<7:
@@ -94,6 +94,16 @@ func backLengthBytes(n int) int {
 		return 4
 	}
 	return 5
+}
+
+// isAmbiguous reports whether servers disagree about the trailing length of an element of that size. Redis 8.8.0 and
+// Valkey 9.1.0 leave out its first byte, which is zero. Each kind of server crashes on the form of the other.
+func isAmbiguous(size int) bool { return size == 1<<14-1 || size == 1<<21-1 || size == 1<<28-1 }
+
+// isAmbiguousText is isAmbiguous for the element that would hold a string.
+func isAmbiguousText(s []byte) bool {
+	const headBytes = 5
+	return isAmbiguous(headBytes + len(s))
 }
 
 // packTextBytes returns the encoded size of s as a listpack element.
@@ -124,12 +134,19 @@ type pack struct {
 	n        int // elements read so far
 	declared int // element count from the header; packCountUnknown means at least that many
 	bad      bool
+	// shortBackLengths is Reader.ShortBackLengths, and ambiguous is set once an element of such a size has been read.
+	shortBackLengths, ambiguous bool
 	// digits holds formatted integers. The two buffers alternate, so that a name stays valid while its value is read.
 	digits [2][digitsMax]byte
 	turn   int
 }
 
-func openListpack(b []byte) *pack { return new(pack).openListpack(b) }
+// listpack starts p on the listpack in the next string.
+func (r *Reader) listpack(p *pack) *pack {
+	p.openListpack(r.text())
+	p.shortBackLengths = r.ShortBackLengths
+	return p
+}
 
 // openListpack starts p again on another listpack.
 func (p *pack) openListpack(b []byte) *pack {
@@ -179,7 +196,14 @@ func (p *pack) element() (text []byte, n int64, isInt bool) {
 		return p.zipElement()
 	}
 	head, size, isInt := packElement(p.rest)
-	if size < head || size+backLengthBytes(size) >= len(p.rest) { // An element must not overlap the terminator.
+	trailing := backLengthBytes(size)
+	if isAmbiguous(size) {
+		p.ambiguous = true
+		if p.shortBackLengths && size < len(p.rest) && p.rest[size] == 0x7f {
+			trailing--
+		}
+	}
+	if size < head || size+trailing >= len(p.rest) { // An element must not overlap the terminator.
 		p.bad = true
 		return nil, 0, false
 	}
@@ -189,7 +213,7 @@ func (p *pack) element() (text []byte, n int64, isInt bool) {
 		body = nil
 	}
 	p.rest = p.rest[size:]
-	for i := backLengthBytes(size) - 1; i >= 0; i-- { // the highest bits come first
+	for i := trailing - 1; i >= 0; i-- { // the highest bits come first
 		if int(p.rest[0]&0x7f) != size>>(7*i)&0x7f {
 			p.bad = true
 		}

@@ -4,7 +4,17 @@ import "strconv"
 
 // OpenNewerPayload is OpenPayload for the payloads of every Redis up to 8.8 and Valkey up to 9.1, with all their types.
 // It refuses later versions, which may give a type another meaning.
-func (r *Reader) OpenNewerPayload(b []byte) bool {
+func (r *Reader) OpenNewerPayload(b []byte) bool { return r.openNewer(b, versionRedis88) }
+
+// OpenPayloadV15 is OpenNewerPayload with ShortBackLengths, and with version 15, which is that of Redis 8.10. The types
+// that this version has added are unsupported.
+func (r *Reader) OpenPayloadV15(b []byte) bool {
+	ok := r.openNewer(b, versionRedis810)
+	r.ShortBackLengths = true
+	return ok
+}
+
+func (r *Reader) openNewer(b []byte, redisVersionMax int) bool {
 	body, version, ok := splitPayload(b)
 	if !ok || !checksumValid(b) {
 		return false
@@ -17,7 +27,7 @@ func (r *Reader) OpenNewerPayload(b []byte) bool {
 	if valkey {
 		return version <= valkeyVersionMax
 	}
-	return version <= versionRedisMax
+	return version <= redisVersionMax
 }
 
 // Newer reports whether r was opened by OpenNewerPayload. What a decoder has learnt since the cluster level of that

@@ -149,7 +149,7 @@ func TestListpackElements(t *testing.T) {
 			t.Errorf("%.20q of %d bytes: it takes %d, and %d are said", s, len(s), len(b)-from, got)
 		}
 	}
-	p := openListpack(endPack(b, len(all)))
+	p := new(pack).openListpack(endPack(b, len(all)))
 	for _, s := range all {
 		if !p.more() || string(p.next()) != s {
 			t.Fatalf("%.20q of %d bytes comes back as something else", s, len(s))

@@ -28,6 +28,11 @@ type Reader struct {
 	ModuleAuxName string
 	// KeepsActiveTimes tells the caller's decoder of streams to keep Consumer.Active. OpenPayload resets it.
 	KeepsActiveTimes bool
+	// ShortBackLengths accepts the listpacks of Redis 8.8.0 and Valkey 9.1.0 too, which differ for three sizes of
+	// elements. NewReader and OpenPayloadV15 set it.
+	ShortBackLengths bool
+	// Ambiguous is set when an element of such a size has been decoded, in either form. The caller may clear it.
+	Ambiguous bool
 
 	module       ModuleID // of the current value
 	version      int
@@ -76,7 +81,7 @@ type Record struct {
 
 // NewReader reads the header of an RDB file.
 func NewReader(src io.Reader) (*Reader, error) {
-	r := &Reader{input: input{src: src, buf: make([]byte, 0, bufferBytes)}}
+	r := &Reader{input: input{src: src, buf: make([]byte, 0, bufferBytes)}, ShortBackLengths: true}
 	r.parseHeader(string(r.bytes(headBytes)))
 	return r, r.err
 }
@@ -300,7 +305,7 @@ func (r *Reader) Elements() iter.Seq[[]byte] {
 		case ListZiplist:
 			r.each(openZiplist(r.text()), yield)
 		case SetListpack:
-			r.each(openListpack(r.text()), yield)
+			r.each(r.listpack(new(pack)), yield)
 		case SetInts:
 			r.intset(yield)
 		default:
@@ -329,7 +334,7 @@ func (r *Reader) node(yield func([]byte) bool) bool {
 		elem := r.text()
 		return r.err == nil && yield(elem)
 	case nodePacked:
-		return r.each(openListpack(r.text()), yield)
+		return r.each(r.listpack(new(pack)), yield)
 	default:
 		r.corrupt("a list's node of kind %d", how)
 		return false
@@ -353,6 +358,7 @@ func (r *Reader) each(p *pack, yield func([]byte) bool) bool {
 
 // check fails the reader if p was malformed.
 func (r *Reader) check(p *pack) {
+	r.Ambiguous = r.Ambiguous || p.ambiguous
 	if p.bad {
 		r.corrupt("a listpack or ziplist is malformed")
 	}

@@ -41,9 +41,9 @@ func (r *Reader) nodes(yield func(*Node) bool) {
 			return
 		}
 		node := &Node{ID: bigID(id)}
-		b := r.text()
-		p := openListpack(b)
-		node.Bytes, node.Count, node.Deleted = len(b), p.count(), p.count()
+		p := r.listpack(new(pack))
+		node.Bytes = listpackHead + len(p.rest)
+		node.Count, node.Deleted = p.count(), p.count()
 		names := p.count()
 		if !r.checkValueBytes(names * streamFieldBytes) {
 			return

@@ -39,7 +39,8 @@ const (
 	VersionWritten     = 10
 	versionChecksum    = 5  // the first with a checksum
 	versionFieldExpiry = 12 // the first with hash field expiry
-	versionRedisMax    = 14 // Redis 8.8
+	versionRedis88     = 14
+	versionRedis810    = 15
 	valkeyVersionMin   = 80 // the first that is specific to Valkey
 	valkeyVersionMax   = 80 // Valkey 9.1
 )

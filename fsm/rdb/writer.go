@@ -14,6 +14,9 @@ import (
 // Writer writes a file record by record. Each Key must be followed by the method for its type. The first write error is
 // sticky, and Close returns it.
 type Writer struct {
+	// PacksAll makes List pack every element, exactly as Redis 7.0 does, although some newer servers cannot read that.
+	PacksAll bool
+
 	dst io.Writer // nil for a payload, which stays in buf
 	buf []byte    // not yet flushed
 	sum uint64    // checksum of the flushed bytes

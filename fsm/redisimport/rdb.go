@@ -128,10 +128,31 @@ func (f *File) key(rec *rdb.Record) error {
 		return f.withKey(name, err)
 	}
 	f.Keys++
+	f.r.Ambiguous = false
+	var err error
 	if value == nil {
-		return f.withKey(name, f.sendInParts(name, rec.Deadline))
+		err = f.withKey(name, f.sendInParts(name, rec.Deadline))
+	} else {
+		err = f.restore(rec, value)
 	}
-	return f.restore(rec, value)
+	if f.o.OnAmbiguousStream != nil && rec.Type.Kind() == rdb.KindStream && (f.r.Ambiguous || isAmbiguousStream(value)) {
+		f.o.OnAmbiguousStream(f.db, name)
+	}
+	return err
+}
+
+// isAmbiguousStream decodes the entries in the payload of a stream, which may be nil.
+func isAmbiguousStream(payload []byte) bool {
+	var r rdb.Reader
+	if !r.OpenPayloadV15(payload) {
+		return false
+	}
+	_, _ = r.Value() // An error ends the loops.
+	for node := range r.Stream().Nodes {
+		for range node.Entries {
+		}
+	}
+	return r.Ambiguous
 }
 
 var (
@@ -171,6 +192,7 @@ func Restore(db int, name []byte, deadline int64, payload []byte, o Options, tak
 		return f.withKey(name, fmt.Errorf("%w: the version or checksum of a payload", rdb.ErrUnknown))
 	}
 	f.r.KnowsModule = o.knowsModule
+	f.r.ShortBackLengths = true
 	_, err := f.r.Value()
 	if err == nil {
 		err = f.sendInParts(name, deadline)

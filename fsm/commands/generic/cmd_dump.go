@@ -9,6 +9,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/internal/datatype"
 	"github.com/redoubtdb/redoubt/fsm/rdb"
 	"github.com/redoubtdb/redoubt/fsm/store"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
 // DUMP and RESTORE transfer values between servers in the RDB encoding (package rdb).
@@ -52,6 +53,7 @@ func dump(tx *engine.Tx, c *command.Call, r command.Reply) {
 		return
 	}
 	w := rdb.NewPayload()
+	w.PacksAll = !tx.HasLevel(release.Level070)
 	unlinkedValue(it).Dump(w, tx)
 	r.Bulk(w.Payload())
 }

@@ -72,7 +72,7 @@ func export(ctx context.Context, a *clusterclient.Admin, ui *terminal.UI, o Opti
 		return fmt.Errorf("export from %s: %w", a.Addr, err)
 	}
 	fmt.Fprintf(out, "log index %d: %d keys, %d bytes, in %s\n", index, file.Keys, written.n, time.Since(start).Round(10*time.Millisecond))
-	warnOfFieldTTLs(ui, file)
+	file.warn(ui)
 	return nil
 }
 
@@ -80,7 +80,7 @@ func export(ctx context.Context, a *clusterclient.Admin, ui *terminal.UI, o Opti
 func exportShards(ctx context.Context, a *clusterclient.Admin, ui *terminal.UI, dst *countingWriter, out io.Writer) error {
 	start := time.Now()
 	from, to := io.Pipe()
-	var file *redisimport.File
+	var file *scannedFile
 	scanned := make(chan error, 1)
 	go func() {
 		var err error
@@ -94,13 +94,34 @@ func exportShards(ctx context.Context, a *clusterclient.Admin, ui *terminal.UI, 
 		return err
 	}
 	fmt.Fprintf(out, "%d bytes in %s\n%s", dst.n, time.Since(start).Round(10*time.Millisecond), metaText(&meta))
-	warnOfFieldTTLs(ui, file)
+	file.warn(ui)
 	return nil
 }
 
-// warnOfFieldTTLs tells of the hashes whose fields will stay for good, because the format of Redis 7.0 has no TTLs for
-// them.
-func warnOfFieldTTLs(ui *terminal.UI, file *redisimport.File) {
+// scannedFile is an export that has been read to its end.
+type scannedFile struct {
+	*redisimport.File
+	// ambiguous counts the streams that not all servers can read, and named has the first of them.
+	ambiguous int
+	named     []string
+}
+
+const namedStreamsMax = 100
+
+func (file *scannedFile) noteAmbiguous(db int, key []byte) {
+	file.ambiguous++
+	if file.ambiguous <= namedStreamsMax {
+		file.named = append(file.named, fmt.Sprintf("%.100q (database %d)", key, db))
+	}
+}
+
+// warn tells of what the format of Redis 7.0 cannot bring to every server.
+func (file *scannedFile) warn(ui *terminal.UI) {
+	if file.ambiguous > 0 {
+		ui.Warnf("Redis 8.8.0 and Valkey 9.1.0 may crash on a stream with a field or value of 16378, 2097146 or 268435450 "+
+			"bytes, which older servers read; copy it to them with XRANGE and XADD (keys affected: %d): %s",
+			file.ambiguous, strings.Join(file.named, ", "))
+	}
 	if n := file.HashesWithoutTTLs; n > 0 {
 		ui.Warnf("the TTLs of hash fields are dropped (keys affected: %d): these fields will not expire in a server that "+
 			"loads or imports this file; MIGRATE to Redis 7.4 or later keeps them", n)
@@ -111,13 +132,13 @@ func warnOfFieldTTLs(ui *terminal.UI, file *redisimport.File) {
 func WarnOfLosses(ui *terminal.UI, export io.Reader) error {
 	file, err := scanRDB(export)
 	if err == nil {
-		warnOfFieldTTLs(ui, file)
+		file.warn(ui)
 	}
 	return err
 }
 
 // fetchRDB copies the node's RDB stream to dst and validates it on the way.
-func fetchRDB(ctx context.Context, a *clusterclient.Admin, dst io.Writer) (index uint64, file *redisimport.File, err error) {
+func fetchRDB(ctx context.Context, a *clusterclient.Admin, dst io.Writer) (index uint64, file *scannedFile, err error) {
 	c, err := clusterclient.Dial(ctx, a.Addr, a.Options)
 	if err != nil {
 		return 0, nil, err
@@ -206,8 +227,10 @@ func readLogIndex(in io.Reader) (uint64, error) {
 }
 
 // scanRDB reads the whole file, verifies its checksum and returns it for its counts.
-func scanRDB(in io.Reader) (*redisimport.File, error) {
-	f, err := redisimport.OpenFile(in, redisimport.Options{RestoreBytesMax: redisimport.RestoreBytesDefault, Temp: redisimport.TempDefault}, func(*redisimport.Call) error { return nil })
+func scanRDB(in io.Reader) (*scannedFile, error) {
+	file := new(scannedFile)
+	o := redisimport.Options{RestoreBytesMax: redisimport.RestoreBytesDefault, Temp: redisimport.TempDefault, OnAmbiguousStream: file.noteAmbiguous}
+	f, err := redisimport.OpenFile(in, o, func(*redisimport.Call) error { return nil })
 	if err != nil {
 		return nil, err
 	}
@@ -217,5 +240,6 @@ func scanRDB(in io.Reader) (*redisimport.File, error) {
 		}
 	}
 	_, err = io.Copy(io.Discard, in)
-	return f, err
+	file.File = f
+	return file, err
 }
