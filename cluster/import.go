@@ -33,10 +33,21 @@ func (n *Node) StartImport(ctx context.Context, from fsm.ImportSource, replace b
 }
 
 // EndImport applies what has arrived and makes the cluster writable again. With abandon, which is allowed at any stage,
-// it deletes the imported data instead.
+// it deletes the imported data instead. Otherwise it refuses while ImportLoss reports anything.
 func (n *Node) EndImport(ctx context.Context, abandon bool) error {
 	return n.importer.End(ctx, abandon)
 }
+
+// CheckImport makes the checks of StartImport, and changes nothing.
+func (n *Node) CheckImport(ctx context.Context, from fsm.ImportSource, replace bool) error {
+	return n.importer.Check(ctx, from, replace)
+}
+
+// ImportLoss describes what the running import is known to lack, or returns "". Only the leader knows all of it.
+func (n *Node) ImportLoss() string { return n.importer.Loss() }
+
+// EndImportWithLoss ends the import and keeps the data, whatever ImportLoss reports.
+func (n *Node) EndImportWithLoss(ctx context.Context) error { return n.importer.EndWithLoss(ctx) }
 
 // SourcePromoted reports that a Sentinel has promoted a replica of the import's source. The import continues from
 // there, or stops with an explanation.

@@ -5,6 +5,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/internal/importstate"
 	"github.com/redoubtdb/redoubt/fsm/script"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
 // An import replicates an external Redis into the cluster. Its progress is replicated state: each entry carries
@@ -63,7 +64,7 @@ func (m *machine) applyImport(index uint64, body []byte, seed uint64) error {
 		next.ImportSource = *s.Source
 	}
 	if s.Flush && m.cluster.Level >= LevelImports {
-		next.Failed, next.Failure = 0, ""
+		next.Failed, next.Failure, next.FailedKeys, next.GuessedTimes = 0, "", "", ""
 	}
 	m.cluster.terms[0].Import = &next
 	err = m.applyImported(&next, units, seed, s.Flush || s.Begin != nil)
@@ -103,6 +104,10 @@ func (m *machine) applyImported(im *Import, units []byte, seed uint64, flush boo
 	m.reader.Reset(&m.core, units)
 	for u := m.reader.Next(&m.core); u != nil; u = m.reader.Next(&m.core) {
 		r := &importstate.Reply{Reply: command.Discard, Import: im, Call: &u.Calls[0], NamesCall: m.cluster.Level >= LevelImports}
+		if tx.HasLevel(release.Level070) {
+			r.Call.Spec = m.reader.Lookup(r.Call.Args, lookupLogged)
+			r.Inspect(tx)
+		}
 		if err := m.runUnit(tx, u, r); err != nil {
 			return err
 		}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/rdb"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
@@ -80,6 +81,32 @@ func TestImport(t *testing.T) {
 	}
 	if got := r.run("INCR", "n").Text(); got != "8" {
 		t.Errorf("n is %s, the source had 7", got)
+	}
+}
+
+func TestImportNamesKeysThatMayDiffer(t *testing.T) {
+	const named = `"c" (database 0)`
+	for lines, want := range map[string]string{
+		"TS.INCRBY c 100;TS.ADD c 5 0":                                                named,
+		"TS.DECRBY c 100 TIMESTAMP *;TS.CREATE d;TS.MADD d 5 0 c 5 0":                 named,
+		"TS.INCRBY b 100;RENAME b c;TS.DEL c 0 5":                                     named,
+		"TS.INCRBY c 100;TS.ADD c 9000000000000 0;TS.DEL c 0 +":                       "",
+		"TS.INCRBY b 1;TS.INCRBY c 100 TIMESTAMP 9;TS.ADD c 5 0":                      "",
+		"XGROUP CREATE part g 0 MKSTREAM;XCLAIM part g bob 0 1-1 FORCE;RENAME part c": named,
+		"RESTORE c 0 x;RESTORE c 0 x;RESTORE d 0 x":                                   named + `, "d" (database 0)`,
+	} {
+		var calls [][]string
+		for line := range strings.SplitSeq(lines, ";") {
+			calls = append(calls, strings.Fields(line))
+		}
+		begin := ImportStep{Begin: &ImportSource{}}
+		if im := importStep(t, newReplicas(t), begin, calls...); im.FailedKeys != want || (im.Failed > 0) != (want != "") {
+			t.Errorf("%s: %d failures, of the keys %s", lines, im.Failed, im.FailedKeys)
+		}
+		im := importStep(t, replicasAt(t, release.Level070-1), begin, calls...)
+		if im.FailedKeys != "" || im.GuessedTimes != "" || im.Failed > 0 && calls[0][0] != "RESTORE" {
+			t.Errorf("%s at the level before: %d failures, of the keys %s", lines, im.Failed, im.FailedKeys)
+		}
 	}
 }
 

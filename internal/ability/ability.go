@@ -26,6 +26,7 @@ type Backend interface {
 	FeedPacer
 	FeedReporter
 	FormerShard
+	ImportGuard
 	Indexed
 	IndexReporter
 	KeyspaceNotifier
@@ -70,6 +71,22 @@ type FeedReporter interface {
 
 // FormerShard returns the last slot state of a cluster that is no longer a shard, or nil.
 type FormerShard interface{ FormerSlots() *slots.State }
+
+// ImportGuard can check an import without starting it, and end one that is incomplete; see cluster.Node.
+type ImportGuard interface {
+	CheckImport(ctx context.Context, from ImportSource, replace bool) error
+	EndImportWithLoss(ctx context.Context) error
+}
+
+// ImportSource is where the data of an import come from.
+type ImportSource struct {
+	Host           string
+	Port           int
+	User, Password string
+	TLS            bool
+	// SkipUnsupported skips keys of unsupported types.
+	SkipUnsupported bool
+}
 
 // Indexed returns the index of the last entry that the node has applied. It never waits.
 type Indexed interface{ AppliedIndex() uint64 }

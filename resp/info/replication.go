@@ -108,6 +108,8 @@ type Import struct {
 	// Failed counts commands of the source that failed here; Failure is the first of them.
 	Failed  uint64
 	Failure string
+	// FailedKeys names the keys of the first failures.
+	FailedKeys string
 	// Skipped counts the keys and writes of unsupported types; FirstSkipped is the first of them.
 	Skipped      uint64
 	FirstSkipped string
@@ -125,6 +127,7 @@ func (t *Text) importProgress(im *Import) {
 	t.Field("import_keys", im.Keys)
 	t.Field("import_failed_commands", im.Failed)
 	t.Field("import_first_failure", im.Failure)
+	t.Field("import_failed_keys", im.FailedKeys)
 	t.Field("import_skipped", im.Skipped)
 	t.Field("import_first_skipped", im.FirstSkipped)
 	t.Field("import_problem", im.Problem)

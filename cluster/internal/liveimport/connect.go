@@ -22,7 +22,7 @@ func (im *Importer) dialSource(ctx context.Context, from fsm.ImportSource) (*psy
 	})
 }
 
-// openSource connects to a prospective source, checks it and requests a full sync.
+// openSource connects to a prospective source and checks it.
 func (im *Importer) openSource(ctx context.Context, from fsm.ImportSource) (*psync.Link, error) {
 	l, err := im.dialSource(ctx, from)
 	if err != nil {
@@ -37,13 +37,9 @@ func (im *Importer) openSource(ctx context.Context, from fsm.ImportSource) (*psy
 	if err == nil {
 		err = im.checkSourceSettings(l)
 	}
-	if err == nil {
-		err = l.RequestFullSync()
-	}
 	if err != nil {
 		return nil, errors.Join(err, l.Close())
 	}
-	l.CloseWith(context.Background())
 	return l, nil
 }
 
@@ -76,6 +72,10 @@ func (im *Importer) checkSourceSettings(l *psync.Link) error {
 		return broken
 	}
 	err := seriesinfo.CheckSource(ask)
+	if errors.Is(err, seriesinfo.ErrUnchecked) {
+		im.cfg.Log.Warn("the import source was not fully checked", "err", err)
+		return broken
+	}
 	return cmp.Or(broken, err)
 }
 
@@ -93,7 +93,8 @@ func (im *Importer) checkCapacity() error {
 func (im *Importer) checkNotOwnReplica(l *psync.Link) error {
 	info, err := l.Do("INFO", "replication")
 	if errors.As(err, new(psync.ReplyError)) {
-		return nil // the user may run PSYNC but not INFO
+		im.cfg.Log.Warn("the import source refuses INFO, so its role, size and ts-* settings are not checked", "err", err)
+		return nil
 	}
 	field := func(name string) string {
 		_, after, _ := strings.Cut(info, name+":")

@@ -13,6 +13,7 @@ import (
 	"log/slog"
 	"net"
 	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -64,6 +65,9 @@ type Link struct {
 	Bytes, Total int64
 	Keys         uint64
 	Received     int64 // the replication offset received so far
+	// obstacle is the last problem that blocked the import. It stays until the stream continues, also if the source
+	// goes away.
+	obstacle string
 }
 
 // Host is the node that imports. Any goroutine may call it.
@@ -114,8 +118,9 @@ type Importer struct {
 }
 
 type ending struct {
-	abandon bool
-	done    chan error // buffered
+	abandon     bool
+	acceptsLoss bool
+	done        chan error // buffered
 }
 
 // New returns an Importer, which does nothing until Run is called.
@@ -133,9 +138,8 @@ func (im *Importer) State() (*fsm.Import, Link) {
 // ReceivedBytes returns the bytes read from sources since the process started.
 func (im *Importer) ReceivedBytes() int64 { return im.received.Load() }
 
-// Start starts an import if the source is suitable and accepts a replica. It returns once the start is committed;
-// the data arrive later.
-func (im *Importer) Start(ctx context.Context, from fsm.ImportSource, replace bool) error {
+// checkCluster returns the reason why the cluster cannot begin an import.
+func (im *Importer) checkCluster(from fsm.ImportSource, replace bool) error {
 	if !im.leading() {
 		return callnotes.Refusal(command.ErrNotLeader)
 	}
@@ -151,10 +155,39 @@ func (im *Importer) Start(ctx context.Context, from fsm.ImportSource, replace bo
 	if from.SkipUnsupported && im.cfg.Machine.Level() < fsm.LevelSkips {
 		return ErrOldNodes
 	}
+	return nil
+}
+
+// Check makes the checks of Start, but asks the source for no data and logs nothing.
+func (im *Importer) Check(ctx context.Context, from fsm.ImportSource, replace bool) error {
+	if err := im.checkCluster(from, replace); err != nil {
+		return err
+	}
 	l, err := im.openSource(ctx, from)
 	if err != nil {
-		return callnotes.Refusal(fmt.Errorf("%s: %w", sourceAddr(from), err))
+		return sourceRefusal(from, err)
 	}
+	return l.Close()
+}
+
+func sourceRefusal(from fsm.ImportSource, err error) error {
+	return callnotes.Refusal(fmt.Errorf("%s: %w", sourceAddr(from), err))
+}
+
+// Start starts an import if the source is suitable and accepts a replica. It returns once the start is committed;
+// the data arrive later.
+func (im *Importer) Start(ctx context.Context, from fsm.ImportSource, replace bool) error {
+	if err := im.checkCluster(from, replace); err != nil {
+		return err
+	}
+	l, err := im.openSource(ctx, from)
+	if err != nil {
+		return sourceRefusal(from, err)
+	}
+	if err := l.RequestFullSync(); err != nil {
+		return sourceRefusal(from, errors.Join(err, l.Close()))
+	}
+	l.CloseWith(context.Background())
 	by := im.cfg.Entropy()
 	im.promoted.Store(nil)
 	im.updateLink(func(l *Link) { *l = Link{} })
@@ -180,19 +213,57 @@ func refusal(text string) error { return callnotes.Refusal(errors.New(text)) }
 func sourceAddr(s fsm.ImportSource) string { return net.JoinHostPort(s.Host, strconv.Itoa(s.Port)) }
 
 // End applies what has arrived and makes the cluster writable again. With abandon, which is allowed at any stage,
-// it deletes the imported data instead.
+// it deletes the imported data instead. It refuses to keep data that are known to differ from the source's.
 func (im *Importer) End(ctx context.Context, abandon bool) error {
+	return im.awaitEnd(ctx, &ending{abandon: abandon})
+}
+
+// EndWithLoss ends the import and keeps the data, even if they lack some of the source's writes.
+func (im *Importer) EndWithLoss(ctx context.Context) error {
+	return im.awaitEnd(ctx, &ending{acceptsLoss: true})
+}
+
+// Loss describes what the running import is known to lack, apart from what it has skipped on request, or returns "".
+func (im *Importer) Loss() string {
+	state, link := im.State()
+	if state == nil {
+		return ""
+	}
+	var parts []string
+	if state.Failed > 0 {
+		parts = append(parts, fmt.Sprintf("%d writes of the source failed here, the first with: %s", state.Failed, state.Failure))
+	}
+	if state.FailedKeys != "" {
+		parts = append(parts, "the keys are "+state.FailedKeys)
+	}
+	if link.obstacle != "" {
+		parts = append(parts, "the source's latest writes are missing: "+link.obstacle)
+	}
+	return strings.Join(parts, "; ")
+}
+
+// checkEnd returns the reason why the import cannot end in that way.
+func (im *Importer) checkEnd(end *ending) error {
+	switch state, loss := im.cfg.Machine.Import(), im.Loss(); {
+	case state == nil:
+		return ErrNoImport
+	case end.abandon:
+	case !state.Synced:
+		return ErrImportUnsynced
+	case loss != "" && !end.acceptsLoss:
+		return refusal(loss + ". REDOUBT IMPORT ABORT removes the data, and REDOUBT IMPORT ACCEPT-LOSS keeps them as they are")
+	}
+	return nil
+}
+
+func (im *Importer) awaitEnd(ctx context.Context, end *ending) error {
 	if !im.leading() {
 		return callnotes.Refusal(command.ErrNotLeader)
 	}
-	state := im.cfg.Machine.Import()
-	switch {
-	case state == nil:
-		return ErrNoImport
-	case !state.Synced && !abandon:
-		return ErrImportUnsynced
+	if err := im.checkEnd(end); err != nil {
+		return err
 	}
-	end := &ending{abandon: abandon, done: make(chan error, 1)}
+	end.done = make(chan error, 1)
 	if !im.requestEnd(end) {
 		return ErrImporting // another call is ending it
 	}
@@ -283,7 +354,14 @@ func (im *Importer) end(end *ending) error {
 	if s == nil {
 		return ErrNoImport
 	}
+	if err := im.checkEnd(end); err != nil { // The session has applied more since the request.
+		return err
+	}
+	loss := im.Loss()
 	err := s.apply(s.state.ImportPosition, end.abandon, true)
+	if err == nil && loss != "" && !end.abandon {
+		im.cfg.Log.Warn("the import was ended although it is incomplete", "loss", loss)
+	}
 	if err == nil {
 		im.cfg.Log.Info("import ended", "source", sourceAddr(s.state.ImportSource),
 			"abandoned", end.abandon, "offset", s.state.Offset)
@@ -309,6 +387,9 @@ func (im *Importer) sessionEnded(err error) {
 	im.mu.Lock()
 	defer im.mu.Unlock()
 	im.conn, im.link.Up = nil, false
+	if isBlocked(err) {
+		im.link.obstacle = err.Error()
+	}
 	if im.ending != nil || err == nil {
 		return
 	}

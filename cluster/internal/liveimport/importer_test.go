@@ -85,6 +85,7 @@ func TestUnknownCommandBlocksTheImport(t *testing.T) {
 	im, h := start(t)
 	testenv.Must(t, im.Start(t.Context(), from, false))
 	testenv.Eventually(t, "a blocked link", func() bool { _, link := im.State(); return link.Blocked })
+	testenv.Contains(t, fmt.Sprint(im.End(t.Context(), false)), "latest writes are missing", "WHAT")
 	testenv.Must(t, im.End(t.Context(), true))
 	if h.Keys() != 0 {
 		t.Errorf("%d keys after it was abandoned", h.Keys())

@@ -154,6 +154,7 @@ func (s *session) run() error {
 	}
 	s.im.updateLink(func(l *Link) {
 		l.Up, l.LastContact, l.Problem, l.Blocked, l.Received = true, time.Now(), "", false, s.state.Offset
+		l.obstacle = ""
 	})
 	s.acked.Store(s.state.Offset)
 	s.im.attach(s.link)

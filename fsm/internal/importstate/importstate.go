@@ -4,9 +4,7 @@ package importstate
 
 import (
 	"fmt"
-	"strconv"
 
-	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/internal/unicode15"
 )
 
@@ -23,6 +21,10 @@ type Import struct {
 	// may differ from the source's.
 	Failed  uint64 `json:"failed,omitempty"`
 	Failure string `json:"failure,omitempty"`
+	// FailedKeys names the keys of the first failures, for people. GuessedTimes has the time series to which the source
+	// has added a sample without sending its time. Both need level 15.
+	FailedKeys   string    `json:"failed_keys,omitempty"`
+	GuessedTimes keyFilter `json:"guessed_times,omitempty"`
 }
 
 // ImportSource says how to reach the source.
@@ -74,35 +76,4 @@ type ImportStep struct {
 	// Flush removes all data before the commands run. End ends the import after them.
 	Flush bool `json:"flush,omitempty"`
 	End   bool `json:"end,omitempty"`
-}
-
-// Reply records the commands that succeeded on the source but fail here.
-type Reply struct {
-	command.Reply
-	Import *Import
-	Call   *command.Call
-	// NamesCall adds the command and its key to the description of the first failure.
-	NamesCall bool
-}
-
-const failureBytesMax = 256
-
-// Error implements command.Reply.
-func (r *Reply) Error(text string) {
-	if r.Import.Failed++; r.Import.Failed > 1 {
-		return
-	}
-	r.Import.Failure = text[:min(len(text), failureBytesMax)]
-	if r.NamesCall {
-		r.Import.Failure += " (" + describeCall(r.Call) + ")"
-	}
-}
-
-// describeCall names a command and its first key.
-func describeCall(c *command.Call) string {
-	text := unicode15.ToUpper(c.Spec.Name)
-	if keys, err := c.Spec.FindKeys(c.Args); err == nil && len(keys) > 0 {
-		text += " of the key " + unicode15.Quote(c.Args[keys[0].Pos], 100)
-	}
-	return text + ", database " + strconv.Itoa(c.DB)
 }

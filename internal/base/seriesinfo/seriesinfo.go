@@ -2,6 +2,7 @@
 package seriesinfo
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -57,11 +58,17 @@ func HasModule(ask Ask) bool {
 	return strings.Contains(strings.Join(ask("INFO", "modules"), ""), "name="+Module)
 }
 
-// CheckSource refuses a Redis whose commands would have other effects here.
+// ErrUnchecked means that a Redis does not tell its settings.
+var ErrUnchecked = errors.New("the source's ts-* settings could not be checked, because it refuses CONFIG GET or " +
+	"MODULE LIST; unless they are the defaults, new time series get other rules and options here")
+
+// CheckSource refuses a Redis whose commands would have other effects here, or returns ErrUnchecked.
 func CheckSource(ask Ask) error {
 	words := ask("CONFIG", "GET", "ts-*")
-	if len(words) == 0 { // Before Redis 8 they are arguments of the module, such as DUPLICATE_POLICY.
+	known := len(words) > 0
+	if !known { // Before Redis 8 they are arguments of the module, such as DUPLICATE_POLICY.
 		words = ask("MODULE", "LIST")
+		known = len(words) > 0 && len(ask("CONFIG", "GET", "databases")) > 0
 	}
 	for i := 0; i+1 < len(words); i++ {
 		name, value := strings.ReplaceAll(strings.ToLower(words[i]), "_", "-"), words[i+1]
@@ -71,6 +78,9 @@ func CheckSource(ask Ask) error {
 					"their commands, and reset the setting", words[i], value, d.Values[0])
 			}
 		}
+	}
+	if !known {
+		return ErrUnchecked
 	}
 	return nil
 }

@@ -262,12 +262,17 @@ func (b *backend) ImportInfo() (info.Import, bool) {
 		Host: im.Host, Port: im.Port, Synced: im.Synced, LinkUp: link.Up, LastContact: heard, Problem: link.Problem, Blocked: link.Blocked,
 		ReplID:   im.ReplID,
 		Received: max(link.Received, im.Offset), Applied: im.Offset, Bytes: link.Bytes, Total: link.Total, Keys: link.Keys,
-		Failed: im.Failed, Failure: im.Failure, Skipped: im.Skipped, FirstSkipped: im.FirstSkipped,
+		Failed: im.Failed, Failure: im.Failure, FailedKeys: im.FailedKeys,
+		Skipped: im.Skipped, FirstSkipped: im.FirstSkipped,
 	}, true
 }
 
 func (b *backend) StartImport(ctx context.Context, from resp.ImportSource, replace bool) error {
 	return b.Node.StartImport(ctx, fsm.ImportSource(from), replace)
+}
+
+func (b *backend) CheckImport(ctx context.Context, from resp.ImportSource, replace bool) error {
+	return b.Node.CheckImport(ctx, fsm.ImportSource(from), replace)
 }
 
 func (b *backend) Restore(step string, id uint64, n int64, part []byte) (command.Outcome, error) {

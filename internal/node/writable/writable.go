@@ -22,6 +22,8 @@ func Refusal(n *cluster.Node, cfg *config.Config) string {
 	switch diskErr := n.WriteError(); {
 	case !n.Leading(), m.Loading():
 		return ""
+	case n.ImportLoss() != "":
+		return finding.Refusal("READONLY", "an import is running, and is incomplete: "+n.ImportLoss())
 	case m.Import() != nil:
 		return finding.Refusal("READONLY", "an import is running; end it with redoubt import --cut-over")
 	case cfg.Bool("await-restore") && m.Unused():

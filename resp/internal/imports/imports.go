@@ -9,20 +9,14 @@ import (
 	"strconv"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/ability"
 	"github.com/redoubtdb/redoubt/resp/info"
 	"github.com/redoubtdb/redoubt/resp/internal/commands"
 	"github.com/redoubtdb/redoubt/resp/wire"
 )
 
 // Source is where the data come from.
-type Source struct {
-	Host           string
-	Port           int
-	User, Password string
-	TLS            bool
-	// SkipUnsupported skips keys of unsupported types.
-	SkipUnsupported bool
-}
+type Source = ability.ImportSource
 
 // Backend is the part of resp.Backend that imports need.
 type Backend interface {
@@ -68,6 +62,31 @@ func (c Control) End(ctx context.Context, w *wire.Writer, abandon bool) {
 	ctx, cancel := context.WithTimeout(ctx, commands.AdminTimeout)
 	defer cancel()
 	commands.ReplyDone(w, "ERR could not end the import: ", c.Backend.EndImport(ctx, abandon))
+}
+
+// Check replies whether Start would be refused.
+func (c Control) Check(ctx context.Context, w *wire.Writer, from Source, replace bool) {
+	guard, ok := c.Backend.(ability.ImportGuard)
+	if !ok {
+		w.Error(command.ErrSyntax)
+		return
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(c.Serving, cancel)()
+	commands.ReplyDone(w, "ERR the import would not start: ", guard.CheckImport(ctx, from, replace))
+}
+
+// EndWithLoss ends the import and keeps the data, even if they are known to be incomplete.
+func (c Control) EndWithLoss(ctx context.Context, w *wire.Writer) {
+	guard, ok := c.Backend.(ability.ImportGuard)
+	if !ok {
+		w.Error(command.ErrSyntax)
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, commands.AdminTimeout)
+	defer cancel()
+	commands.ReplyDone(w, "ERR could not end the import: ", guard.EndImportWithLoss(ctx))
 }
 
 // ParsePort parses a master's port. If it returns false, it has replied with an error.

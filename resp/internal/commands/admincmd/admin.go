@@ -65,9 +65,10 @@ var Commands = []commands.Entry[Env]{{
 		sub("digest", 2, command.Admin|command.NoScript, Env.digest,
 			"Returns a fingerprint of the applied state and its log index.").WithComplexity("O(N) for N keys").
 			As(effect.Operation),
-		sub("import (host port [AUTH password | AUTH2 username password] [TLS] [REPLACE] [SKIP-UNSUPPORTED] | ABORT)",
+		sub("import (host port [AUTH password | AUTH2 username password] [TLS] [REPLACE] [SKIP-UNSUPPORTED] "+
+			"[DRY-RUN] | ABORT | ACCEPT-LOSS)",
 			-3, commands.AdminAnyTime|command.NoMulti|command.SkipSlowlog, Env.importFrom,
-			"Starts or aborts an import from a Redis server.").WithComplexity("O(N) for N keys, in the background").
+			"Starts, checks or ends an import from a Redis server.").WithComplexity("O(N) for N keys, in the background").
 			As(effect.Operation),
 		sub("consistency mode[LINEARIZABLE | LEASE | STALE | DEFAULT]", -2, commands.Unscripted|command.Fast,
 			Env.consistency,

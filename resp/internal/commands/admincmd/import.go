@@ -9,11 +9,15 @@ import (
 	"github.com/redoubtdb/redoubt/resp/wire"
 )
 
-// importFrom is REDOUBT IMPORT host port [AUTH password] [AUTH2 user password] [TLS] [REPLACE] [SKIP-UNSUPPORTED], and
-// REDOUBT IMPORT ABORT.
+// importFrom is REDOUBT IMPORT host port [AUTH password] [AUTH2 user password] [TLS] [REPLACE] [SKIP-UNSUPPORTED]
+// [DRY-RUN], and REDOUBT IMPORT ABORT or ACCEPT-LOSS.
 func (e Env) importFrom(w *wire.Writer, args [][]byte) {
 	if len(args) == 3 && command.IsWord(args[2], "abort") {
 		e.Imports.End(e.Session.Ctx, w, true)
+		return
+	}
+	if len(args) == 3 && command.IsWord(args[2], "accept-loss") {
+		e.Imports.EndWithLoss(e.Session.Ctx, w)
 		return
 	}
 	if len(args) < 4 {
@@ -26,6 +30,7 @@ func (e Env) importFrom(w *wire.Writer, args [][]byte) {
 	}
 	from := imports.Source{Host: string(args[2]), Port: port}
 	replace := false
+	run := e.Imports.Start
 	for args = args[4:]; len(args) > 0; {
 		switch {
 		case command.IsWord(args[0], "auth") && len(args) > 1:
@@ -38,6 +43,8 @@ func (e Env) importFrom(w *wire.Writer, args [][]byte) {
 			replace, args = true, args[1:]
 		case command.IsWord(args[0], "skip-unsupported"):
 			from.SkipUnsupported, args = true, args[1:]
+		case command.IsWord(args[0], "dry-run"):
+			run, args = e.Imports.Check, args[1:]
 		default:
 			w.Error(command.ErrSyntax)
 			return
@@ -45,5 +52,5 @@ func (e Env) importFrom(w *wire.Writer, args [][]byte) {
 	}
 	ctx, cancel := context.WithTimeout(e.Session.Ctx, commands.AdminTimeout)
 	defer cancel()
-	e.Imports.Start(ctx, w, from, replace)
+	run(ctx, w, from, replace)
 }
