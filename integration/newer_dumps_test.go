@@ -162,7 +162,8 @@ func checkExportWarning(t *testing.T, addr string) {
 	sendAll(t, dial(t, addr), []string{"HSETEX", "h", "EX", "9999", "FIELDS", "2", "f", "v", "g", "w"})
 	const warning = "warning: the TTLs of hash fields are dropped (keys affected: 1)"
 	testenv.Contains(t, mustRun(t, "export", "--addr", addr, "-o", file), warning)
-	testenv.Contains(t, mustRun(t, "import", file, "--addr", addr, "--dry-run", "--replace"), warning)
+	testenv.Contains(t, mustRun(t, "import", file, "--addr", addr, "--dry-run", "--replace", "--skip-unsupported"), warning)
+	testenv.Contains(t, failedImport(t, file, "--addr", addr, "--dry-run", "--replace"), warning, "incomplete")
 }
 
 // total_blocking_keys comes from an optional method of the backend, which only a real node is sure to have.

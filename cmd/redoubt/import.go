@@ -81,7 +81,7 @@ rediss:// connects with TLS. The nodes use their own tls-ca-cert-file and certif
 	cmd.Flags().BoolVar(&o.DryRun, "dry-run", false, "check whether the source can be imported, but change nothing")
 	cmd.Flags().BoolVar(&o.DryRun, "check", false, "the same as --dry-run")
 	cmd.Flags().BoolVar(&o.RemoveAllData, "remove-all-data", false, "allow the import of a running Redis to remove all data of the cluster")
-	cmd.Flags().BoolVar(&o.LoseFailedWrites, "lose-failed-writes", false, "cut over even if some replicated writes failed on the cluster")
+	cmd.Flags().BoolVar(&o.LoseFailedWrites, "lose-failed-writes", false, "go on even if some writes of the source or its append-only file failed here")
 	cmd.Flags().BoolVar(&o.LeaveSentinels, "leave-sentinels", false, "do not notify the source's Sentinels of the cut-over")
 	cmd.Flags().BoolVar(&stop, "stop", false, "abort the import of a running Redis and remove the imported data")
 	cmd.MarkFlagsMutuallyExclusive("replace", "merge")

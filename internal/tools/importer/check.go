@@ -40,14 +40,7 @@ func (im *importer) checkSource(ctx context.Context, s *liveSource, relayed bool
 	if err != nil {
 		return err
 	}
-	keyspace, err := im.keyspace(ctx)
-	if err != nil {
-		return err
-	}
 	var problems []string
-	if keyspace != "" && !im.opts.RemoveAllData && !im.opts.Replace {
-		problems = append(problems, "the cluster holds data, which the import would remove; use --remove-all-data to allow that")
-	}
 	var c *sourceConn
 	for _, m := range source.masters {
 		if c, err = source.conn(ctx, m.addr); err != nil {
@@ -65,15 +58,22 @@ func (im *importer) checkSource(ctx context.Context, s *liveSource, relayed bool
 	if err := im.checkSourceFits(ctx, source); err != nil {
 		problems = append(problems, err.Error())
 	}
+	if err := im.checkStart(ctx, s, c, leader); err != nil {
+		problems = append(problems, err.Error())
+	}
 	if relayed {
 		problems = append(problems, im.checkRelay(ctx, source, c)...)
 	} else {
+		im.noteIncrements(c)
 		problems = append(problems, im.checkMaster(ctx, s)...)
 	}
 	for _, name := range comparedSettings {
 		v, err := im.Do(ctx, leader, "CONFIG", "GET", name)
-		if there := c.setting(name); err == nil && len(v.Elems) == 2 && there != v.Elems[1].Str {
-			im.ui.Printf("differs: %s is %q on the source and %q on the cluster", name, there, v.Elems[1].Str)
+		switch there := c.words("CONFIG", "GET", name); {
+		case err != nil || len(v.Elems) != 2 || len(there) != 2:
+			im.ui.Printf("the setting %s could not be compared", name)
+		case there[1] != v.Elems[1].Str:
+			im.ui.Printf("differs: %s is %q on the source and %q on the cluster", name, there[1], v.Elems[1].Str)
 		}
 	}
 	im.reportLeftBehind(ctx, c, leader)
@@ -85,6 +85,71 @@ func (im *importer) checkSource(ctx context.Context, s *liveSource, relayed bool
 	}
 	im.ui.Printf("nothing stands in the way")
 	return nil
+}
+
+// checkStart makes the checks with which the real run begins. c is any master of the source.
+func (im *importer) checkStart(ctx context.Context, s *liveSource, c *sourceConn, leader string) error {
+	info, err := im.replication(ctx)
+	if err != nil {
+		return err
+	}
+	if info["role"] == "slave" {
+		return cmp.Or(im.checkSameSource(ctx, s, info), im.checkFailures(info), checkNotBlocked(info))
+	}
+	keyspace, err := im.keyspace(ctx)
+	if err != nil {
+		return err
+	}
+	relayed := im.sharded || c.isCluster()
+	if relayed {
+		err = im.checkNoRelay(ctx)
+	} else {
+		err = cmp.Or(s.checkNotCutOver(ctx), im.askLeader(ctx, s, leader))
+	}
+	switch mayRemove := im.opts.RemoveAllData || im.opts.Replace; {
+	case err != nil:
+		return err
+	case c.lacksPsync() && (relayed || !im.opts.Merge):
+		return im.checkTarget(ctx)
+	case im.opts.Merge:
+		return errLiveMerge
+	case !mayRemove && (keyspace != "" || im.hasLibraries(ctx)):
+		return errHoldsData
+	}
+	return nil
+}
+
+func (im *importer) checkNoRelay(ctx context.Context) error {
+	m := newMarker(ctx, im.Admin, im.ui, "")
+	defer m.close()
+	other, err := m.running()
+	if other != "" {
+		return otherRelayError(other)
+	}
+	return err
+}
+
+// askLeader has the leader make its own checks, such as whether it reaches the source and has the memory for it.
+func (im *importer) askLeader(ctx context.Context, s *liveSource, leader string) error {
+	words := append(im.importCommand(s), "DRY-RUN")
+	if im.opts.RemoveAllData || im.opts.Replace || im.opts.Merge {
+		words = append(words, "REPLACE")
+	}
+	switch _, err := im.Do(ctx, leader, words...); {
+	case err == nil:
+	case strings.Contains(err.Error(), "syntax error"):
+		im.ui.Warnf("whether the leader reaches the source and has room for it could not be checked, because it runs an older release")
+	case strings.Contains(err.Error(), "holds data"):
+		return errHoldsData
+	default:
+		return err
+	}
+	return nil
+}
+
+func (c *sourceConn) lacksPsync() bool {
+	v, err := c.ask("COMMAND", "INFO", "psync")
+	return err == nil && (len(v.Elems) != 1 || v.Elems[0].IsNull())
 }
 
 // checkRelay checks what a relay needs of the source, of which c is any master.
@@ -135,7 +200,7 @@ func (im *importer) findProblems(ctx context.Context, c *sourceConn, leader stri
 			}
 		}
 	}
-	if v, err := c.ask("COMMAND", "INFO", "psync"); err == nil && (len(v.Elems) != 1 || v.Elems[0].IsNull()) {
+	if c.lacksPsync() {
 		im.ui.Printf("the source does not allow replication (PSYNC): its keys would be copied by SCAN and DUMP")
 	}
 	if v, err := c.ask("MODULE", "LIST"); err == nil && len(v.Elems) > 0 {
@@ -151,6 +216,7 @@ func (im *importer) unknownCommands(c *sourceConn) (problems []string) {
 	table := resp.BuildTable(fsm.Commands)
 	v, err := c.ask("INFO", "commandstats")
 	if err != nil {
+		im.ui.Printf("the commands that its clients use could not be checked: %s", err.Error())
 		return nil
 	}
 	called := respclient.ParseInfo(v.Str)
@@ -197,6 +263,9 @@ func (im *importer) checkMaster(ctx context.Context, s *liveSource) (problems []
 	}
 	if master.major() < 6 || strings.HasPrefix(master.info["redis_version"], "6.0") {
 		problems = append(problems, "--cut-over: CLIENT PAUSE ... WRITE needs Redis 6.2; stop the writers manually")
+	}
+	if master.setting("min-replicas-to-write") == "" {
+		im.ui.Warnf("--cut-over: the source refuses CONFIG to this user, so its writes cannot be stopped")
 	}
 	seen, err := im.findSentinels(ctx, s, master)
 	if err != nil {

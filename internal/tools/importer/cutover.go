@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/signal"
 	"strconv"
+	"strings"
 	"syscall"
 	"time"
 
@@ -84,6 +85,16 @@ func (im *importer) cutOverFrom(ctx context.Context, s *liveSource) error {
 		return fmt.Errorf("the cluster has all data and takes writes, but clients may have NO MASTER: %w\n%s", err, c.wayBack())
 	}
 	return nil
+}
+
+// explainEarlierCutOver adds to the refusal of a second cut-over what the first may have left undone. It does not do
+// that itself, because nothing proves that this is the cluster that took over.
+func (im *importer) explainEarlierCutOver(ctx context.Context, s *liveSource, refusal error) error {
+	for _, words := range im.indexesOf(ctx, s) {
+		im.ui.Printf("a search index of the source: %q", words)
+	}
+	return fmt.Errorf("%w. If that cut-over was interrupted, see with redoubt diff whether this cluster has the keys, create "+
+		"the search indexes that it lacks, and point the source's Sentinels and clients at it", refusal)
 }
 
 // wayBack is printed and not taken, because the cluster may have acknowledged writes that the source lacks.
@@ -190,20 +201,12 @@ func (c *cutOver) awaitOffset(ctx context.Context, offset int64) error {
 	}
 }
 
-// checkFailures refuses the cut-over if replicated writes have failed, since the datasets then differ.
-func (im *importer) checkFailures(info map[string]string) error {
-	n := info["import_failed_commands"]
-	if n == "" || n == "0" || im.opts.LoseFailedWrites {
-		return nil
-	}
-	return fmt.Errorf("%s writes of the source failed on the cluster, the first with %s. The keys differ, and nothing was changed. "+
-		"Fix the source's clients, abort this import (redoubt import --stop) and start it again, "+
-		"or discard these writes with --lose-failed-writes", n, info["import_first_failure"])
-}
-
 // takeOver ends the import. If the outcome is unknown, the source keeps refusing writes.
 func (c *cutOver) takeOver(ctx context.Context) error {
 	_, err := c.im.Do(ctx, c.leader, "REPLICAOF", "NO", "ONE")
+	if c.im.opts.LoseFailedWrites && err != nil && strings.Contains(err.Error(), "ACCEPT-LOSS") { // Older nodes do not refuse.
+		_, err = c.im.Do(ctx, c.leader, "REDOUBT", "IMPORT", "ACCEPT-LOSS")
+	}
 	if err == nil {
 		return nil
 	}

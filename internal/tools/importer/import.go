@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/redisimport"
@@ -39,13 +40,35 @@ type importer struct {
 	sharded bool
 	level   uint32
 	sender  *sender
+	// givenUp describes the failed writes that --lose-failed-writes has accepted.
+	givenUp string
+
+	lossesMu sync.Mutex
+	losses   []string // the first things that were left out
 }
 
 // Run imports a source, which is a path, "-" for standard input, or the address of a running Redis.
 func Run(ctx context.Context, a *clusterclient.Admin, ui *terminal.UI, source string, o Options) error {
 	im := &importer{Admin: a, ui: ui, opts: o}
-	source = normalizeSource(source)
-	switch {
+	err := im.run(ctx, normalizeSource(source))
+	if im.givenUp != "" {
+		ui.Warnf("%s", im.givenUp)
+	}
+	if err != nil {
+		return err
+	}
+	return im.checkComplete()
+}
+
+// newSender returns a sender that follows the import's options.
+func (im *importer) newSender(ctx context.Context) *sender {
+	s := newSender(ctx, im.Admin, im.ui)
+	s.keepsLibraries, s.onLoss = im.opts.Merge, im.recordLoss
+	return s
+}
+
+func (im *importer) run(ctx context.Context, source string) error {
+	switch o := im.opts; {
 	case o.MaxPause <= 0:
 		return errors.New("--max-pause must be positive")
 	case strings.Contains(source, "://"):
@@ -68,14 +91,14 @@ func (im *importer) runFile(ctx context.Context, path string) error {
 	if slices.ContainsFunc(in.files, (*dumpFile).writerPassesShortNumbers) {
 		im.warnScriptNumbers()
 	}
-	start, room := time.Now(), im.room(ctx)
-	im.sender = newSender(ctx, im.Admin, im.ui)
+	start, room := time.Now(), im.surveyMemory(ctx)
+	im.sender = im.newSender(ctx)
 	defer im.sender.close()
 	var done *redisimport.File
 	var replayed [][]string // the indexes of an AOF
 	if in.aof {
-		done, replayed, err = im.importAOF(in, room)
-	} else if err = im.validateRDB(in, room); err == nil {
+		done, replayed, err = im.importAOF(ctx, in, room)
+	} else if err = im.validateRDB(ctx, in, room); err == nil {
 		done, err = im.send(in.files[0], in.size())
 	}
 	if done == nil || err != nil && im.opts.DryRun {
@@ -91,7 +114,7 @@ func (im *importer) runFile(ctx context.Context, path string) error {
 	case err != nil:
 		return fmt.Errorf("import %s: %w; the %d keys before it are in the cluster", path, err, keys)
 	}
-	im.defineIndexesOfFile(ctx, append(replayed, indexesIn(done, im.ui.Warnf)...))
+	im.defineIndexesOfFile(ctx, append(replayed, indexesIn(done, im.noteLoss)...))
 	im.report(im.ui.Out, done, time.Since(start))
 	if im.opts.DryRun {
 		im.ui.Printf("not imported: users, because a file has none; the cluster keeps its own")

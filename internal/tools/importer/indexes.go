@@ -148,8 +148,12 @@ func (im *importer) defineIndexes(ctx context.Context, commands [][]string, repl
 		if err == nil {
 			_, err = im.Do(ctx, leader, words...)
 		}
-		if err != nil {
+		switch {
+		case err == nil:
+		case strings.Contains(err.Error(), "already exists"):
 			im.ui.Warnf("a search index is not copied: %s; the command was %q", err.Error(), words)
+		default:
+			im.noteLoss("a search index is not copied: %s; the command was %q", err.Error(), words)
 		}
 	}
 }

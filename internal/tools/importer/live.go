@@ -58,6 +58,12 @@ func (im *importer) runLive(ctx context.Context, text string) error {
 	if refusal, ok := errors.AsType[*clusterclient.Refusal](err); ok && strings.HasPrefix(refusal.Text, "NOPSYNC") {
 		return im.copyKeys(ctx, s)
 	}
+	if im.opts.CutOver && errors.Is(err, errTakenOver) {
+		err = im.explainEarlierCutOver(ctx, s, err)
+	}
+	if err == nil {
+		err = im.recheckSeries(ctx, s)
+	}
 	if err == nil {
 		err = im.awaitSynced(ctx)
 	}
@@ -65,7 +71,11 @@ func (im *importer) runLive(ctx context.Context, text string) error {
 		return fmt.Errorf("import %s: %w", s.addr(), err)
 	}
 	if !im.opts.CutOver {
-		im.ui.Printf("the cluster has the data of %s and follows it; nothing can be written here until --cut-over", s.addr())
+		held := "the data"
+		if im.givenUp != "" {
+			held = "part of the data"
+		}
+		im.ui.Printf("the cluster has %s of %s and follows it; nothing can be written here until --cut-over", held, s.addr())
 		return nil
 	}
 	if err := im.cutOverFrom(ctx, s); err != nil {
@@ -156,14 +166,8 @@ func (im *importer) mayRemove(ctx context.Context) (bool, error) {
 	return true, nil
 }
 
-func (im *importer) beginLive(ctx context.Context, s *liveSource) error {
-	if err := s.checkNotCutOver(ctx); err != nil {
-		return err
-	}
-	addr, err := im.LeaderAddr(ctx)
-	if err != nil {
-		return err
-	}
+// importCommand returns the command that makes the cluster follow a source.
+func (im *importer) importCommand(s *liveSource) []string {
 	words := []string{"REDOUBT", "IMPORT", s.host, s.port}
 	switch {
 	case s.opts.User != "":
@@ -174,6 +178,21 @@ func (im *importer) beginLive(ctx context.Context, s *liveSource) error {
 	if s.opts.TLS {
 		words = append(words, "TLS")
 	}
+	if im.opts.SkipUnsupported {
+		words = append(words, "SKIP-UNSUPPORTED")
+	}
+	return words
+}
+
+func (im *importer) beginLive(ctx context.Context, s *liveSource) error {
+	if err := s.checkNotCutOver(ctx); err != nil {
+		return err
+	}
+	addr, err := im.LeaderAddr(ctx)
+	if err != nil {
+		return err
+	}
+	words := im.importCommand(s)
 	remove, err := im.mayRemove(ctx)
 	if err != nil {
 		return err
@@ -181,14 +200,18 @@ func (im *importer) beginLive(ctx context.Context, s *liveSource) error {
 	if remove {
 		words = append(words, "REPLACE")
 	}
-	if im.opts.SkipUnsupported {
-		words = append(words, "SKIP-UNSUPPORTED")
-	}
 	_, err = im.Do(ctx, addr, words...)
 	if refusal, ok := errors.AsType[*clusterclient.Refusal](err); ok && strings.Contains(refusal.Text, "holds data") {
 		return fmt.Errorf("%w; use --remove-all-data to allow that", err)
 	}
 	return explainSourceLogin(err)
+}
+
+func checkNotBlocked(info map[string]string) error {
+	if info["import_blocked"] != "1" {
+		return nil
+	}
+	return fmt.Errorf("the import is blocked: %s. It resumes once that is fixed; redoubt import --stop aborts it", info["import_problem"])
 }
 
 // awaitSynced shows the progress of the initial sync until it completes.
@@ -206,9 +229,9 @@ func (im *importer) awaitSynced(ctx context.Context) error {
 			if n := info["import_skipped"]; n != "" && n != "0" {
 				im.ui.Warnf("%s keys and writes were left out because their types are unsupported; the first: %s", n, info["import_first_skipped"])
 			}
-			return nil
+			return im.checkFailures(info)
 		case info["import_blocked"] == "1":
-			return fmt.Errorf("the import is blocked: %s. It resumes once that is fixed; redoubt import --stop aborts it", info["import_problem"])
+			return checkNotBlocked(info)
 		}
 		switch p := info["import_problem"]; {
 		case p != problem:

@@ -2,6 +2,7 @@ package importer
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"io"
 	"strings"
@@ -55,9 +56,12 @@ func (im *importer) checkUnsupported() error {
 
 // validateRDB reads the whole RDB file first, so that problems are reported before the cluster is changed. It skips a
 // pipe, which can be read only once.
-func (im *importer) validateRDB(in *dump, room int64) error {
+func (im *importer) validateRDB(ctx context.Context, in *dump, room capacity) error {
 	f := in.files[0]
 	if f.rewind() != nil {
+		if room.limit > 0 {
+			im.ui.Warnf("whether the keys fit into the cluster's memory could not be checked, because a pipe can be read only once")
+		}
 		return nil
 	}
 	im.ui.Progress.Begin("checked", f.size)
@@ -69,7 +73,7 @@ func (im *importer) validateRDB(in *dump, room int64) error {
 		err = f.rewind()
 	}
 	if err == nil {
-		err = cmp.Or(checkFileFits(f, room), f.rewind())
+		err = cmp.Or(im.checkFileFits(ctx, f, room), f.rewind())
 	}
 	return err
 }
@@ -132,7 +136,7 @@ func (im *importer) readWith(src io.Reader, o redisimport.Options, take redisimp
 func (im *importer) report(out io.Writer, done *redisimport.File, took time.Duration) {
 	_ = im.checkUnsupported() // This only warns: without --skip-unsupported the import has already failed.
 	if n := done.HashesWithoutTTLs; n > 0 {
-		im.ui.Warnf("the TTLs of hash fields are dropped (keys affected: %d); redoubt restore keeps those of a backup", n)
+		im.noteLoss("the TTLs of hash fields are dropped (keys affected: %d); redoubt restore keeps those of a backup", n)
 	}
 	if im.opts.DryRun {
 		fmt.Fprintf(out, "dry run, nothing was changed: %d keys would be sent", done.Keys)

@@ -64,7 +64,7 @@ func (im *importer) runRelay(ctx context.Context, s *liveSource) error {
 	case other == s.addr() && im.opts.CutOver:
 		return r.marker.request(requestCutOver, im.opts.MaxPause)
 	case other != "":
-		return fmt.Errorf("an import from %s is running or was killed: complete it with that address and --cut-over, or abort it with redoubt import --stop", other)
+		return otherRelayError(other)
 	}
 	if err := im.checkSourceFits(ctx, source); err != nil {
 		return err
@@ -87,14 +87,22 @@ func (im *importer) runRelay(ctx context.Context, s *liveSource) error {
 	if err := r.marker.claim(cancel); err != nil {
 		return err
 	}
-	im.sender = newSender(ctx, im.Admin, im.ui)
+	im.sender = im.newSender(ctx)
 	summary, err := r.run(ctx)
 	im.sender.close()
 	if err != nil {
 		err = fmt.Errorf("%w; the import has ended, and the cluster does not have all of the data", cmp.Or(context.Cause(ctx), err))
+	} else {
+		err = im.checkComplete()
 	}
 	fmt.Fprint(im.ui.Out, summary)
 	return errors.Join(err, r.marker.release(summary, r.fenced, err))
+}
+
+var errHoldsData = errors.New("the cluster holds data, which the import would remove; use --remove-all-data to allow that")
+
+func otherRelayError(source string) error {
+	return fmt.Errorf("an import from %s is running or was killed: complete it with that address and --cut-over, or abort it with redoubt import --stop", source)
 }
 
 // checkRelayTarget makes sure that the cluster's data may be replaced.
@@ -106,13 +114,18 @@ func (im *importer) checkRelayTarget(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if v, _ := im.Do(ctx, im.Addr, "FUNCTION", "LIST"); keyspace == "" && len(v.Elems) == 0 {
+	if keyspace == "" && !im.hasLibraries(ctx) {
 		return nil
 	}
 	if remove, err := im.mayRemove(ctx); err != nil || remove {
 		return err
 	}
-	return errors.New("the cluster holds data, which the import would remove; use --remove-all-data to allow that")
+	return errHoldsData
+}
+
+func (im *importer) hasLibraries(ctx context.Context) bool {
+	v, _ := im.Do(ctx, im.Addr, "FUNCTION", "LIST")
+	return len(v.Elems) > 0
 }
 
 // run copies and follows the source, from the start again if need be. It returns the text that reports its end.

@@ -120,24 +120,31 @@ func (r *relay) fenceReplicas(ctx context.Context, master *sourceConn) (warnings
 	return warnings
 }
 
-// compareCounts returns a warning if the two sides differ in their number of keys that never expire.
+// compareCounts returns a warning if the two sides differ in their number of keys that never expire. Once
+// the source refuses writes, fewer keys in the cluster are a loss.
 func (r *relay) compareCounts(ctx context.Context) string {
+	const unchecked = "warning: the numbers of keys on the two sides could not be compared\n"
 	shards, err := clusterclient.FetchSlotMap(ctx, r.im.Admin)
 	if err != nil || shards.CheckIdle() != nil {
-		return ""
+		return unchecked
 	}
 	keyspace, err := shards.Keyspace(ctx)
 	here, there := persistentKeys(keyspace)-1, 0 // The marker does not count.
 	for _, m := range r.source.masters {
 		c, failed := r.source.conn(ctx, m.addr)
 		if failed != nil {
-			return ""
+			return unchecked
 		}
 		v, failed := c.ask("INFO", "keyspace")
 		there, err = there+persistentKeys(v.Str), cmp.Or(err, failed)
 	}
-	if err != nil || here == there {
+	switch {
+	case err != nil:
+		return unchecked
+	case here == there:
 		return ""
+	case here < there && r.fenced:
+		r.im.recordLoss(fmt.Sprintf("%d keys are missing, which redoubt diff names", there-here))
 	}
 	return fmt.Sprintf("warning: the source has %d keys without an expiry time, and the cluster %d; check for skipped values, eviction and other writers\n", there, here)
 }

@@ -78,6 +78,9 @@ func (m *marker) write(name string, args ...string) error {
 // running returns the source of the relay that has claimed the marker, or "".
 func (m *marker) running() (string, error) {
 	fields, err := m.read()
+	if fields["owner"] != "" && fields["source"] == "" { // It was killed while it took the marker.
+		return "an unknown source", err
+	}
 	return fields["source"], err
 }
 

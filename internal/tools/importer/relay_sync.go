@@ -111,7 +111,7 @@ func (r *relay) fullSync(ctx context.Context) (err error) {
 }
 
 func (r *relay) loadDump(ctx context.Context, f *feed, owned *slots.Set, o redisimport.Options) error {
-	out := newSender(ctx, r.im.Admin, r.im.ui)
+	out := r.im.newSender(ctx)
 	defer out.close()
 	var refused error
 	err := f.load(o, func(c *redisimport.Call) error {

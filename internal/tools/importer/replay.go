@@ -1,6 +1,7 @@
 package importer
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -18,22 +19,26 @@ const replayBytes = 1 << 20
 // replay applies an AOF to a state machine in this process. As in a live import, keys expire only when the stream
 // deletes them.
 type replay struct {
-	machine       *fsm.Machine
-	index         uint64
-	step          fsm.ImportStep
-	units         redisimport.Batch
-	keys          uint64
-	before        int64 // total size of the files already read
-	report        func(bytes int64, keys uint64)
-	onUnsupported func(db int, key []byte, what string)
-	warn          func(format string, a ...any)
+	machine          *fsm.Machine
+	index            uint64
+	step             fsm.ImportStep
+	units            redisimport.Batch
+	keys             uint64
+	before           int64 // total size of the files already read
+	report           func(bytes int64, keys uint64)
+	onUnsupported    func(db int, key []byte, what string)
+	warn, noteLoss   func(format string, a ...any)
+	skipsUnsupported bool
 }
 
 // importAOF replays the AOF and sends the resulting dataset to the cluster. It leaves the indexes to the caller.
-func (im *importer) importAOF(in *dump, room int64) (_ *redisimport.File, indexes [][]string, _ error) {
+func (im *importer) importAOF(ctx context.Context, in *dump, room capacity) (_ *redisimport.File, indexes [][]string, _ error) {
 	machine, err := im.replay(in)
 	if err == nil {
-		err = checkRoom(machine.Memory(), room)
+		err = im.checkFits(ctx, machine.Memory(), room, func(take redisimport.Sink) error {
+			_, err := readState(machine, func(src io.Reader) (*redisimport.File, error) { return im.read(src, ignoreKey, take) })
+			return err
+		})
 	}
 	if err == nil && im.sharded {
 		_, err = readState(machine, func(src io.Reader) (*redisimport.File, error) {
@@ -69,7 +74,7 @@ func (im *importer) replay(in *dump) (*fsm.Machine, error) {
 	im.ui.Progress.Begin("read", in.size())
 	r := &replay{
 		machine: fsm.New(), report: im.ui.Progress.Update, units: redisimport.Batch{DatabasesMax: im.databases, BytesMax: 1 << 30}, onUnsupported: im.unsupported.add,
-		warn: im.ui.Warnf,
+		warn: im.ui.Warnf, noteLoss: im.noteLoss, skipsUnsupported: im.opts.SkipUnsupported,
 	}
 	if err := r.begin(im.databases); err != nil {
 		return nil, err
@@ -80,7 +85,17 @@ func (im *importer) replay(in *dump) (*fsm.Machine, error) {
 		}
 	}
 	if made := r.machine.Import(); made.Failed > 0 {
-		r.warn("%d commands of the file failed, the first with %q", made.Failed, made.Failure)
+		text := fmt.Sprintf("%d commands of the file failed, the first with: %s", made.Failed, made.Failure)
+		if made.FailedKeys != "" {
+			text += "; the keys are " + made.FailedKeys
+		}
+		if !im.opts.LoseFailedWrites {
+			return nil, errors.New(text + "; --lose-failed-writes imports the rest")
+		}
+		im.givenUp = text
+	}
+	if r.machine.Import().GuessedTimes != "" {
+		r.warn("%s", guessedTimes)
 	}
 	return r.machine, im.checkUnsupported()
 }
@@ -97,7 +112,7 @@ func (r *replay) begin(databases int) error {
 	if err := r.apply(fsm.EntryInit, genesis); err != nil {
 		return err
 	}
-	r.step.Begin = &fsm.ImportSource{}
+	r.step.Begin = &fsm.ImportSource{SkipUnsupported: r.skipsUnsupported}
 	err := r.flush()
 	r.step.Begin, r.step.ID = nil, r.machine.Import().ID
 	return err
@@ -126,6 +141,7 @@ func (r *replay) file(f *dumpFile, last bool) error {
 		}
 	}
 	r.units.DB = 0
+	r.step.Position.Synced = true // What follows is no first copy.
 	offset, err := r.commands(src, offset, last)
 	r.before += offset
 	return err
@@ -148,7 +164,7 @@ func (r *replay) rdb(src io.Reader) (rest io.Reader, offset int64, err error) {
 		r.report(r.before+f.Offset(), f.Keys)
 	}
 	r.keys += f.Keys
-	for _, words := range indexesIn(f, r.warn) { // Later commands may change them.
+	for _, words := range indexesIn(f, r.noteLoss) { // Later commands may change them.
 		call := redisimport.Call{Global: true}
 		for _, word := range words {
 			call.Args = append(call.Args, []byte(word))

@@ -50,7 +50,7 @@ func (im *importer) copyKeys(ctx context.Context, s *liveSource) error {
 	if err != nil {
 		return err
 	}
-	im.sender = newSender(ctx, im.Admin, im.ui)
+	im.sender = im.newSender(ctx)
 	defer im.sender.close()
 	c := &keyCopier{im: im, source: source}
 	im.ui.Progress.Begin("copied", 0)
@@ -73,15 +73,10 @@ func (c *keyCopier) copyAll(ctx context.Context) error {
 	case errors.Is(err, errLibraryConflict):
 		return err
 	case err != nil && !strings.Contains(err.Error(), "unknown command"): // Servers before Redis 7 have no functions.
-		c.im.ui.Warnf("function libraries are not copied: %s", err.Error())
+		c.noteUnreadLibraries(ctx, err)
 	}
-	if policy := "APPEND"; len(libraries) > 0 {
-		if c.im.opts.Replace {
-			policy = "REPLACE"
-		}
-		if err := c.restoreFunctions(libraries, policy); err != nil {
-			return err
-		}
+	if err := c.addLibraries(libraries); err != nil {
+		return err
 	}
 	c.im.defineIndexes(ctx, c.im.readIndexes(ctx, c.source), c.im.opts.Replace)
 	for _, m := range c.source.masters {
@@ -97,6 +92,28 @@ func (c *keyCopier) copyAll(ctx context.Context) error {
 	}
 	// A scan misses the keys that migrate to a master that it has passed.
 	return cmp.Or(c.im.sender.finish(), c.source.checkSettled(ctx))
+}
+
+// noteUnreadLibraries fails the import if the source is known to have libraries, and otherwise warns.
+func (c *keyCopier) noteUnreadLibraries(ctx context.Context, why error) {
+	note := c.im.ui.Warnf
+	if conn, err := c.source.conn(ctx, c.source.masters[0].addr); err == nil && cmp.Or(conn.info["number_of_libraries"], "0") != "0" {
+		note = c.im.noteLoss
+	}
+	note("function libraries are not copied: %s", why.Error())
+}
+
+// addLibraries sends the libraries one by one unless they replace others, since --merge may keep some of the cluster's.
+func (c *keyCopier) addLibraries(libraries map[string]string) error {
+	if c.im.opts.Replace && len(libraries) > 0 {
+		return c.restoreFunctions(libraries, "REPLACE")
+	}
+	for name, code := range libraries {
+		if err := c.restoreFunctions(map[string]string{name: code}, "APPEND"); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (c *keyCopier) scan(ctx context.Context, conn *sourceConn, db int) error {

@@ -47,7 +47,11 @@ type sender struct {
 	links  map[string]*shardLink
 	// kept counts keys that already existed and were left unchanged.
 	kept   uint64
-	warned bool // about an unclaimed entry
+	warned string // the last warning about an unclaimed entry
+	// onLoss, if set, hears of what the cluster has left out without an error.
+	onLoss func(what string)
+	// keepsLibraries leaves a function library as it is if the cluster has one of that name.
+	keepsLibraries bool
 }
 
 // window is a batch of commands of one database and kind.
@@ -57,6 +61,8 @@ type window struct {
 	calls []call
 	// unclaimed is set if an XCLAIM has returned nothing, because the message of a pending entry no longer exists.
 	unclaimed bool
+	// value is the key that ordered commands build.
+	value string
 }
 
 type windowKind struct {
@@ -124,6 +130,9 @@ func (s *sender) addCall(c *redisimport.Call, sent call) error {
 	w.windowKind, w.buf = kind, respclient.AppendCommand(w.buf, c.Args...)
 	sent.from, sent.to, sent.slot, sent.expires = from, len(w.buf), slot, c.Expires
 	w.calls = append(w.calls, sent)
+	if kind.ordered && w.value != string(c.Key) {
+		w.value = string(c.Key)
+	}
 	full := len(w.buf) >= s.scale*windowBytes || len(w.calls) >= s.scale*windowCalls || w.ordered && len(w.buf) >= txnBytes
 	if alone || full && !c.WithNext {
 		return s.flush()
@@ -191,9 +200,8 @@ func (s *sender) deliver(w *window) error {
 			}
 			return c.done
 		})
-		if w.unclaimed && !s.warned {
-			s.warned = true
-			s.ui.Printf("warning: a large stream has pending entries whose messages were deleted; they are not imported")
+		if w.unclaimed {
+			s.warnUnclaimed(w)
 		}
 		if !errors.Is(err, clusterclient.ErrRetry) || time.Since(since) > retryTimeout {
 			return err
@@ -202,6 +210,19 @@ func (s *sender) deliver(w *window) error {
 		if !tick.Sleep(s.ctx, retryInterval) {
 			return s.ctx.Err()
 		}
+	}
+}
+
+func (s *sender) warnUnclaimed(w *window) {
+	text := fmt.Sprintf("the large stream %.100q (database %d) has pending entries whose messages were deleted; they are not imported",
+		w.value, w.db)
+	if text == s.warned {
+		return
+	}
+	s.warned = text
+	s.ui.Printf("warning: %s", text)
+	if s.onLoss != nil {
+		s.onLoss(text)
 	}
 }
 
@@ -237,7 +258,11 @@ func (s *sender) scatter(w *window) error {
 		shares[i] = []*call{new(w.calls[0])}
 	}
 	err := s.shards.Each(func(i int, shard *clusterclient.Shard) error {
-		return s.links[shard.Shard].send(s.ctx, shard.Admin, w, shares[i])
+		err := s.links[shard.Shard].send(s.ctx, shard.Admin, w, shares[i])
+		if s.keepsLibraries && errors.Is(err, errLibraryExists) {
+			return nil
+		}
+		return err
 	})
 	if w.global {
 		w.calls[0].done, w.calls[0].unknown = err == nil, true

@@ -174,6 +174,8 @@ func unanswered(calls []*call, err error) error {
 	return retryable(err)
 }
 
+var errLibraryExists = errors.New("redoubt import decides with --replace or --merge which library wins")
+
 // settle records the reply to a command.
 func (w *window) settle(c *call, v respclient.Value) error {
 	switch {
@@ -187,6 +189,8 @@ func (w *window) settle(c *call, v respclient.Value) error {
 		c.kept = !c.unknown
 	case c.unknown && isAlreadyApplied(v.Str), c.expires && strings.Contains(v.Str, "no such key"):
 	case v.Str == "ERR non scaling filter is full": // RedisBloom replicates a BF.ADD that it has refused too.
+	case w.global && strings.HasPrefix(v.Str, "ERR Library") && strings.HasSuffix(v.Str, "already exists"):
+		return fmt.Errorf("%w: %w", refusal(w.describe(c), v.Str), errLibraryExists)
 	case isRetryable(v.Str):
 		c.unknown = c.unknown || strings.HasPrefix(v.Str, "UNKNOWN")
 		return retryable(errors.New(v.Str))

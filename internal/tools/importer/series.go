@@ -2,7 +2,9 @@ package importer
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/redoubtdb/redoubt/fsm/rdb"
 	"github.com/redoubtdb/redoubt/fsm/redisimport"
@@ -44,7 +46,7 @@ func (im *importer) checkSourceSeries(ctx context.Context, source *sourceMasters
 		if !seriesinfo.HasModule(c.words) {
 			continue
 		}
-		if err := seriesinfo.CheckSource(c.words); err != nil {
+		if err := im.checkSeriesSettings(c); err != nil {
 			return err
 		}
 		if im.sharded {
@@ -61,12 +63,56 @@ func (im *importer) checkSourceSeries(ctx context.Context, source *sourceMasters
 	return im.checkUnsupported()
 }
 
+func (im *importer) checkSeriesSettings(c *sourceConn) error {
+	err := seriesinfo.CheckSource(c.words)
+	if errors.Is(err, seriesinfo.ErrUnchecked) {
+		im.ui.Warnf("%s", err.Error())
+		return nil
+	}
+	return err
+}
+
+const guessedTimes = "the source's clients use TS.INCRBY or TS.DECRBY: a sample whose time the source does not pass on gets " +
+	"the time of its import, and a later change before that time counts as a failed write"
+
+func (im *importer) noteIncrements(c *sourceConn) {
+	stats := strings.ToLower(strings.Join(c.words("INFO", "commandstats"), ""))
+	if strings.Contains(stats, "cmdstat_ts.incrby") || strings.Contains(stats, "cmdstat_ts.decrby") {
+		im.ui.Warnf("%s", guessedTimes)
+	}
+}
+
+// recheckSeries looks at a source that the cluster follows. The leader has checked its settings at the start, but it
+// may have lacked the right to, and they may have changed.
+func (im *importer) recheckSeries(ctx context.Context, s *liveSource) error {
+	c, err := s.dial(ctx, s.addr())
+	if err != nil {
+		im.ui.Warnf("the source's role, size and ts-* settings could not be checked from here: %s", err.Error())
+		return nil
+	}
+	defer c.Close()
+	if !seriesinfo.HasModule(c.words) {
+		return nil
+	}
+	if _, err := im.surveyTarget(ctx); err == nil && !im.takesSeries() {
+		return nil
+	}
+	im.noteIncrements(c)
+	if err := im.checkSeriesSettings(c); err != nil {
+		return fmt.Errorf("%w; then abort this import (redoubt import --stop) and start it again", err)
+	}
+	return nil
+}
+
 // takesSeries is false until the upgrade of the cluster is final.
 func (im *importer) takesSeries() bool { return im.level == 0 || im.level >= seriesinfo.Level }
 
 // words is a seriesinfo.Ask.
 func (c *sourceConn) words(command ...string) []string {
-	v, _ := c.ask(command...) // The next command meets a broken connection too.
+	v, err := c.ask(command...)
+	if err != nil {
+		return nil // The next command meets a broken connection too.
+	}
 	return v.Flat()
 }
 

@@ -202,9 +202,11 @@ func (s *liveSource) checkNotCutOver(ctx context.Context) error {
 	return c.checkNotCutOver()
 }
 
+var errTakenOver = errors.New("a cluster has taken over")
+
 func (c *sourceConn) checkNotCutOver() error {
 	if c.setting("min-replicas-to-write") == noWrites {
-		return fmt.Errorf("a cluster has taken over from %s, so its data is outdated; to import it anyway, set its min-replicas-to-write to 0", c.addr)
+		return fmt.Errorf("%w from %s, so its data is outdated; to import it anyway, set its min-replicas-to-write to 0", errTakenOver, c.addr)
 	}
 	return nil
 }

@@ -1,0 +1,62 @@
+package importer
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// noteLoss warns of something that the source has and the cluster will lack. The import goes on, since the rest is of
+// use, but checkComplete fails it in the end.
+func (im *importer) noteLoss(format string, a ...any) {
+	im.ui.Warnf(format, a...)
+	im.recordLoss(fmt.Sprintf(format, a...))
+}
+
+func (im *importer) recordLoss(text string) {
+	im.lossesMu.Lock()
+	defer im.lossesMu.Unlock()
+	if len(im.losses) < unsupportedShownMax && !slices.Contains(im.losses, text) {
+		im.losses = append(im.losses, text)
+	}
+}
+
+// checkComplete fails if anything was left out without --skip-unsupported.
+func (im *importer) checkComplete() error {
+	im.lossesMu.Lock()
+	defer im.lossesMu.Unlock()
+	if len(im.losses) == 0 || im.opts.SkipUnsupported {
+		return nil
+	}
+	state := "has run to its end, but is"
+	if im.opts.DryRun {
+		state = "would be"
+	}
+	return fmt.Errorf("the import %s incomplete (--skip-unsupported accepts that): %s", state, strings.Join(im.losses, "; "))
+}
+
+// describeFailures returns what the leader's INFO says of the source's writes that have failed there, or "".
+func describeFailures(info map[string]string) string {
+	n := info["import_failed_commands"]
+	if n == "" || n == "0" {
+		return ""
+	}
+	text := fmt.Sprintf("%s writes of the source failed on the cluster, the first with: %s", n, info["import_first_failure"])
+	if keys := info["import_failed_keys"]; keys != "" {
+		text += "; the keys are " + keys
+	}
+	return text
+}
+
+// checkFailures fails if replicated writes have failed, since the datasets then differ. With --lose-failed-writes it
+// only remembers them for a warning.
+func (im *importer) checkFailures(info map[string]string) error {
+	text := describeFailures(info)
+	if text == "" || im.opts.LoseFailedWrites {
+		im.givenUp = text
+		return nil
+	}
+	return fmt.Errorf("%s. The cluster's data differ from the source's, and it has not taken over. "+
+		"Remove the cause, abort this import (redoubt import --stop) and start it again, "+
+		"or discard these writes with --lose-failed-writes", text)
+}
