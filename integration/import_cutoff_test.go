@@ -54,6 +54,8 @@ func TestCopyCutOff(t *testing.T) {
 	}
 }
 
+const relayMarker = "redoubt:import:live"
+
 func TestCutOverCutOff(t *testing.T) {
 	testenv.FullOnly(t, "TestCutOverRefuses")
 	t.Parallel()
@@ -63,28 +65,29 @@ func TestCutOverCutOff(t *testing.T) {
 	})
 	t.Run("relay", func(t *testing.T) {
 		t.Parallel()
-		s := testcluster.StartShards(t, 1, testcluster.Options{Nodes: 1})
-		sweepCutOver(t, startRedis(t), anyAddr(s))
+		s := testcluster.StartShards(t, 2, testcluster.Options{Nodes: 1})
+		sweepCutOver(t, startRedis(t), s.Owner(relayMarker).Leader().RespAddr)
 	})
 }
 
 func sweepCutOver(t *testing.T, source, addr string) {
 	redis := dial(t, source)
+	const counter = "{" + relayMarker + "}round"
 	round := 0
 	cutoff.Sweep{
 		First: 10, Later: 15,
 		Prepare: func() []string {
 			round++
 			sendAll(t, dial(t, addr), []string{"FLUSHALL"})
-			sendAll(t, redis, []string{"CLIENT", "UNPAUSE"}, []string{"CONFIG", "SET", "min-replicas-to-write", "0"}, []string{"INCR", "round"})
+			sendAll(t, redis, []string{"CLIENT", "UNPAUSE"}, []string{"CONFIG", "SET", "min-replicas-to-write", "0"}, []string{"INCR", counter})
 			return []string{"import", source, "--addr", addr, "--cut-over", "--remove-all-data"}
 		},
 		Between: func(cutoff.Result) {
 			// The next run would wait long for a killed relay to answer, and then refuse in the same way.
 			ours := dial(t, addr)
-			if mustDo(t, ours, "HEXISTS", "redoubt:import:live", "owner").Int == 1 {
+			if mustDo(t, ours, "HEXISTS", relayMarker, "owner").Int == 1 {
 				testenv.Contains(t, failedImport(t, source, "--addr", addr), "redoubt import --stop")
-				sendAll(t, ours, []string{"DEL", "redoubt:import:live"})
+				sendAll(t, ours, []string{"DEL", relayMarker})
 			}
 		},
 		Check: func(last cutoff.Result) error {
@@ -92,7 +95,7 @@ func sweepCutOver(t *testing.T, source, addr string) {
 				return errors.New("it has failed, and does not say what to do")
 			}
 			sendAll(t, redis, []string{"CLIENT", "UNPAUSE"})
-			here, there := mustDo(t, dial(t, addr), "INCRBY", "round", "0"), mustDo(t, redis, "INCRBY", "round", "0")
+			here, there := mustDo(t, dial(t, addr), "INCRBY", counter, "0"), mustDo(t, redis, "INCRBY", counter, "0")
 			if here.Int != int64(round) || !strings.HasPrefix(there.Str, "NOREPLICAS") {
 				return fmt.Errorf("in round %d a write gets %s from the cluster, and %s from the source", round, here.Text(), there.Text())
 			}

@@ -36,7 +36,7 @@ const (
 func (r *Reply) Inspect(tx *engine.Tx) {
 	r.inspected = true
 	im, c := r.Import, r.Call
-	if !engine.Executable(c) {
+	if !engine.Executable(c) || c.DB < 0 || c.DB >= len(tx.State.DBs) {
 		return
 	}
 	switch c.Spec.Name {
