@@ -27,8 +27,8 @@ func TestCommandTable(t *testing.T) {
 				if spec.Module != "" {
 					t.Skipf("of the module %s", spec.Module)
 				}
-				if spec.Group == "feed" {
-					t.Skip("Redis has no feeds")
+				if spec.Group == "feed" || replytest.Newer("1.0.0", spec.Since) {
+					t.Skip("it is Redoubt's own")
 				}
 				if replytest.Newer(spec.Since, version) {
 					t.Skipf("of Redis %s, the server is %s", spec.Since, version)

@@ -75,6 +75,8 @@ func TestSecondUndoDoesOnlyTheRest(t *testing.T) {
 	mustFail(t, "no record of earlier runs", restore(undoFlags)...)
 	doLines(c, "SET new 1")
 	testenv.Contains(t, mustRun(t, restore("--dry-run")...), "4 keys equal", "1 key only in the cluster", "The keys fit")
+	doLines(c, "DEL same", "ACL SETUSER default -type")
+	testenv.Contains(t, mustRun(t, restore("--only-missing")...), "1 key missing", "3 keys not compared", "1 key restored")
 }
 
 func TestRestoreLeavesMemoryToTheApplication(t *testing.T) {
@@ -105,7 +107,7 @@ func TestRestoreStopsWhenMemoryRunsShort(t *testing.T) {
 	mustFail(t, "not enough memory to go on", restore(undoFlags)...)
 	doLines(c, "SET order 1", "CONFIG SET maxmemory 0")
 	mustFail(t, "is incomplete", restore(undoFlags+" --keys k1*")...)
-	mustRun(t, restore(undoFlags)...)
+	mustRun(t, restore(undoFlags+" --start-over")...)
 	if n := c.Do("DBSIZE").Int; n != 4001 {
 		t.Errorf("%d keys", n)
 	}
@@ -222,5 +224,41 @@ func TestUndoGoesOnThroughFailoversAndMoves(t *testing.T) {
 	}
 	if got := state(); !maps.Equal(got, want) {
 		t.Errorf("got %v\nwant %v", got, want)
+	}
+}
+
+// The tool stands still in the middle of its writes, while slots move and a leader dies, or a second run overtakes it.
+func TestUndoThatIsOvertaken(t *testing.T) {
+	testenv.FullOnly(t, "TestStepsOfARestoreDuringAMove")
+	t.Parallel()
+	s := testcluster.StartShards(t, 2, testcluster.Options{Nodes: 3})
+	from, to := s.All[0], s.All[1]
+	const keys = 12
+	for i := range keys {
+		s.Owner(fmt.Sprint(i)).Do("SET", fmt.Sprint(i), incompressible(5<<20))
+	}
+	restore := restorerOf(t, to.Cluster)
+	for want, meanwhile := range map[string]func(){
+		"12 keys restored": func() {
+			s.Move(from, to, testcluster.EvenSlots(0, 2))
+			leader := to.Leader()
+			testcluster.Kill9(leader)
+			leader.Restart()
+		},
+		"has taken over": func() { mustRun(t, restore(undoFlags)...) },
+	} {
+		from.Do("FLUSHALL")
+		to.Do("FLUSHALL")
+		line := append([]string{testcluster.Binary(t)}, restore(undoFlags)...)
+		p := testcluster.Execute(t, "restore", filepath.Join(t.TempDir(), "log"), line...)
+		to.Await("a key is back", func() bool { return from.Do("DBSIZE").Int+to.Do("DBSIZE").Int > 1 })
+		p.Pause()
+		meanwhile()
+		p.Continue()
+		p.Wait()
+		testenv.Contains(t, p.Log(), want)
+		if got := stringsIn(from.Cluster, to.Cluster); len(got) != keys || strings.Count(fmt.Sprint(got), ":5242880") != keys {
+			t.Errorf("%v\n%s", got, p.Log())
+		}
 	}
 }

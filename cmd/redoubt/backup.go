@@ -156,7 +156,7 @@ Use - to read standard input. To load a dump.rdb from Redis, use "redoubt import
 		f.BoolVar(&r.OnlyMissing, "only-missing", false, "restore only keys that the cluster does not have")
 		f.Var(notEmpty{&r.As}, "as", "put old values under this `name`, in which * stands for the key's, such as 'old:*'")
 		f.IntVar(&toDB, "to-db", 0, "put old values into the database of this `number`")
-		f.BoolVar(&r.StartOver, "start-over", false, "with --only-missing and --as or --to-db, forget earlier runs")
+		f.BoolVar(&r.StartOver, "start-over", false, "with --only-missing and --as or --to-db, forget runs that are complete or uncertain")
 		f.BoolVar(&r.UseAllMemory, "use-all-memory", false, "let chosen keys take the application's last memory")
 		f.BoolVar(&r.Users, "users", false, "give the users their passwords and rights of that moment; others stay")
 		f.BoolVar(&r.Functions, "functions", false, "with chosen keys, restore the function libraries too")

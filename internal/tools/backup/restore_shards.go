@@ -168,7 +168,7 @@ func (j *restoreJob) checkMemory(ctx context.Context, s *restoreSender) error {
 	if now.MemoryLimit != 0 {
 		err = s.checkMemory(ctx, memory, j.dropFirst)
 	}
-	if err == nil && usage.Limit != 0 && memory > usage.Limit { // That is no refusal, since the backup may be all that is left.
+	if err == nil && usage.Limit != 0 && memory > usage.Limit { // No refusal: the backup may be all that is left.
 		j.overfills = true
 		fmt.Fprintf(j.progress.Out, "warning: the keys take %s of memory, and above %s the cluster refuses writes or evicts keys\n",
 			terminal.FormatBytes(memory), terminal.FormatBytes(usage.Limit))

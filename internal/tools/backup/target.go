@@ -13,7 +13,7 @@ import (
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
 )
 
-// CheckTarget finds, before anything is sent, the reasons other than memory for which shards would refuse a backup's keys.
+// CheckTarget finds the reasons other than memory for which shards would refuse a backup's keys.
 func CheckTarget(ctx context.Context, backup io.ReaderAt, shards clusterclient.SlotMap) error {
 	db, err := highestDatabase(backup)
 	if err != nil {

@@ -63,7 +63,7 @@ func (k *keyRestore) warnf(format string, args ...any) {
 	k.ui.Warnf("%s", text)
 }
 
-func (k *keyRestore) count(p pass, result stepResult) int {
+func (k *keyRestore) count(p keyPass, result stepResult) int {
 	return len(k.those(func(key *chosenKey) bool { return key.results[p] == result }))
 }
 
@@ -77,14 +77,14 @@ func (k *keyRestore) rehearse() error {
 
 // describeStop adds to the cause of a stop how far the run has come.
 func (k *keyRestore) describeStop(cause error) error {
-	done := func(p pass) int { return k.count(p, stepWritten) + k.count(p, stepWrittenEarlier) }
+	done := func(p keyPass) int { return k.count(p, stepWritten) + k.count(p, stepWrittenEarlier) }
 	advice := "Run the command again"
 	switch {
 	case k.record != nil:
 		advice += " to do the rest"
-	case k.OnlyMissing && k.Beside.wanted():
+	case k.request.OnlyMissing && k.request.Beside.wanted():
 		advice = "There is no record of which, so join no copies from a second run. Go on with --only-missing alone"
-	case k.OnlyMissing:
+	case k.request.OnlyMissing:
 		advice += ", which takes those for keys that exist"
 	}
 	return fmt.Errorf("%w\nThe restore is incomplete: of %s, at least %d are restored and %d copied. %s (%s)",
@@ -93,7 +93,7 @@ func (k *keyRestore) describeStop(cause error) error {
 
 // report describes a run that has come to its end.
 func (k *keyRestore) report(took time.Duration) error {
-	if !k.DryRun {
+	if !k.request.DryRun {
 		k.result.Written, k.result.Kept = k.count(passBack, stepWritten), k.count(passBack, stepExisted)
 		k.result.Copied = k.count(passBeside, stepWritten)
 	}
@@ -109,11 +109,11 @@ func (k *keyRestore) report(took time.Duration) error {
 			return nil
 		}
 	}
-	if k.Beside.wanted() {
+	if k.request.Beside.wanted() {
 		return k.reportCopies()
 	}
 	how := "replace --only-missing with --keys NAME" // By now the restored keys exist too, and would be copied.
-	if k.DryRun {
+	if k.request.DryRun {
 		how = "add"
 	}
 	k.ui.Printf("To put such a value beside the new one, %s --as 'old:*'.\ndocs/operate/BACKUP.md shows how to join the two.", how)
@@ -122,7 +122,7 @@ func (k *keyRestore) report(took time.Duration) error {
 
 func (k *keyRestore) reportRestored(took time.Duration) {
 	text := terminal.Count(k.count(passBack, stepWritten), "key")
-	if k.DryRun {
+	if k.request.DryRun {
 		text += " would be restored"
 	} else {
 		text += fmt.Sprintf(" restored in %s", took.Round(10*time.Millisecond))
@@ -133,7 +133,7 @@ func (k *keyRestore) reportRestored(took time.Duration) {
 	if n := k.count(passBack, stepExisted); n > 0 {
 		text += fmt.Sprintf(", %d in the cluster already and kept", n)
 	}
-	if n := k.count(passBack, stepOpen); n > 0 && k.OnlyMissing {
+	if n := k.count(passBack, stepOpen); n > 0 && k.request.OnlyMissing {
 		text += fmt.Sprintf(", %d expired", n)
 	} else if n > 0 {
 		text += fmt.Sprintf(", %d expired, and so removed from the cluster", n)
@@ -153,15 +153,15 @@ func (k *keyRestore) reportRestored(took time.Duration) {
 func (k *keyRestore) reportCopies() error {
 	made, earlier := k.count(passBeside, stepWritten), k.result.CopiedEarlier
 	text := terminal.Count(made, "old value")
-	if k.DryRun {
+	if k.request.DryRun {
 		text += " would be"
 	}
 	text += " copied"
-	if k.As != "" {
-		text += " as " + k.As
+	if k.request.As != "" {
+		text += " as " + k.request.As
 	}
-	if k.ToDB != nil {
-		text += fmt.Sprintf(" into database %d", *k.ToDB)
+	if k.request.ToDB != nil {
+		text += fmt.Sprintf(" into database %d", *k.request.ToDB)
 	}
 	if earlier > 0 {
 		text += fmt.Sprintf("; %d copied earlier", earlier)
@@ -180,7 +180,7 @@ func (k *keyRestore) reportCopies() error {
 const listedKeysMax = 20
 
 // list prints the first places with a result below a heading, and returns all in the form of a Result.
-func (k *keyRestore) list(heading string, p pass, result stepResult) (all []Key) {
+func (k *keyRestore) list(heading string, p keyPass, result stepResult) (all []Key) {
 	for _, key := range k.keys {
 		if key.results[p] == result {
 			all = append(all, shownKey(k.target(p, key)))

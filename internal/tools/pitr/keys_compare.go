@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"iter"
+	"slices"
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm"
@@ -201,9 +202,15 @@ func (c *comparison) findExisting(batch []*chosenKey, at Beside) (found []existi
 	if err != nil {
 		return nil, err
 	}
+	var counts []respclient.Value // A user who may not read values may still learn which keys are missing.
+	if slices.ContainsFunc(live, func(v content.Value) bool { return v.Err != nil }) {
+		if counts, err = askAbout(c.live, batch, at, "EXISTS"); err != nil {
+			return nil, err
+		}
+	}
 	var keys []*chosenKey
 	for i, value := range live {
-		if value.Exists() || value.Err != nil {
+		if value.Exists() || value.Err != nil && counts[i].Text() != "0" {
 			found = append(found, existing{key: batch[i], live: value})
 			keys = append(keys, batch[i])
 		}

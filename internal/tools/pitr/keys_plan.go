@@ -19,14 +19,14 @@ func (k *keyRestore) plan(ctx context.Context, e *Extract) (err error) {
 		return err
 	}
 	switch {
-	case k.OnlyMissing:
+	case k.request.OnlyMissing:
 		k.result.Changes.print(k.ui, ", to come back", ", to be kept")
-	case k.Beside.wanted():
+	case k.request.Beside.wanted():
 		k.result.Changes.print(k.ui, "", "")
 	default:
 		k.result.Changes.print(k.ui, ", to come back", ", to change")
 	}
-	if k.OnlyMissing && k.Beside.wanted() {
+	if k.request.OnlyMissing && k.request.Beside.wanted() {
 		if err := k.findEarlierRuns(ctx); err != nil {
 			return err
 		}
@@ -45,29 +45,29 @@ func (k *keyRestore) plan(ctx context.Context, e *Extract) (err error) {
 }
 
 // expected returns what a pass will make of a key, unless the cluster changes.
-func (k *keyRestore) expected(p pass, key *chosenKey) stepResult {
+func (k *keyRestore) expected(p keyPass, key *chosenKey) stepResult {
 	switch {
 	case key.results[p] != stepOpen || !slices.Contains(k.passes(), p):
 		return key.results[p]
 	case key.lapsed:
 		return stepOpen
-	case p == passBack && k.OnlyMissing && key.relation != keyMissing:
+	case p == passBack && k.request.OnlyMissing && key.relation != keyMissing:
 		return stepExisted
-	case p == passBeside && k.OnlyMissing && k.expected(passBack, key) != stepExisted:
+	case p == passBeside && k.request.OnlyMissing && k.expected(passBack, key) != stepExisted:
 		return stepOpen
 	}
 	return stepWritten
 }
 
 // toWrite returns the keys that a pass is expected to write.
-func (k *keyRestore) toWrite(p pass) []*chosenKey {
+func (k *keyRestore) toWrite(p keyPass) []*chosenKey {
 	return k.those(func(key *chosenKey) bool { return k.expected(p, key) == stepWritten })
 }
 
 // findTakenNames looks at the places of the copies. Without a record, one that has the old contents counts as made.
 func (k *keyRestore) findTakenNames() error {
 	for batch := range batchesOf(k.toWrite(passBeside)) {
-		found, err := k.findExisting(batch, k.Beside)
+		found, err := k.findExisting(batch, k.request.Beside)
 		if err != nil {
 			return err
 		}
@@ -87,12 +87,12 @@ func (k *keyRestore) findTakenNames() error {
 
 // findNamesThatComeBack finds the copies whose place the first pass will take.
 func (k *keyRestore) findNamesThatComeBack() {
-	if !k.OnlyMissing {
+	if !k.request.OnlyMissing {
 		return
 	}
 	copies := map[importer.Key]*chosenKey{}
 	for _, key := range k.toWrite(passBeside) {
-		copies[k.place(key.Key)] = key
+		copies[k.request.place(key.Key)] = key
 	}
 	for _, key := range k.toWrite(passBack) {
 		if displaced := copies[key.Key]; displaced != nil {
@@ -112,7 +112,7 @@ func (k *keyRestore) surveyRules(ctx context.Context) {
 			k.rules.Writes(key.Key)
 		}
 	}
-	if k.OnlyMissing { // That ends no rule.
+	if k.request.OnlyMissing { // That ends no rule.
 		return
 	}
 	if err := k.rules.Survey(ctx); err != nil {
@@ -135,7 +135,7 @@ func (k *keyRestore) announceLabels() error {
 		for i, info := range infos {
 			at := slices.IndexFunc(info.Elems, func(v respclient.Value) bool { return v.Str == "labels" })
 			if at >= 0 && len(info.Elems[at+1].Elems) > 0 {
-				labeled = append(labeled, k.place(batch[i].Key).Name)
+				labeled = append(labeled, k.request.place(batch[i].Key).Name)
 			}
 		}
 	}
@@ -185,7 +185,7 @@ func (k *keyRestore) indexScopes(ctx context.Context, e *Extract) map[string]ind
 		commands = append(commands, e.definitions.indexes[name]...)
 	}
 	present, err := k.admin.DoAtLeader(ctx, "FT._DUMP")
-	if err != nil && k.Beside.wanted() {
+	if err != nil && k.request.Beside.wanted() {
 		k.warnf("the copies may enter search indexes, which could not be read: %s", err.Error())
 	}
 	for _, words := range present.Elems {
@@ -217,7 +217,7 @@ func (k *keyRestore) planIndexes(ctx context.Context, e *Extract) error {
 				if scope.covers(key.Key, types[i].Str) {
 					key.indexed[passBack] = true
 				}
-				if to := k.place(key.Key); k.expected(passBeside, key) == stepWritten && scope.covers(to, types[i].Str) {
+				if to := k.request.place(key.Key); k.expected(passBeside, key) == stepWritten && scope.covers(to, types[i].Str) {
 					key.indexed[passBeside] = true
 					entering[name] = append(entering[name], to.Name)
 				}
@@ -234,10 +234,10 @@ func (k *keyRestore) planIndexes(ctx context.Context, e *Extract) error {
 }
 
 // growth returns the memory that the write of a key needs, and how much of that is free again afterwards.
-func (k *keyRestore) growth(p pass, key *chosenKey) (needed, freed int64) {
+func (k *keyRestore) growth(p keyPass, key *chosenKey) (needed, freed int64) {
 	needed = key.bytes
 	if p == passBeside {
-		needed += int64(len(k.place(key.Key).Name) - len(key.Name))
+		needed += int64(len(k.request.place(key.Key).Name) - len(key.Name))
 	}
 	if key.indexed[p] && key.liveBytes == 0 {
 		needed += k.indexBytes
@@ -249,14 +249,14 @@ func (k *keyRestore) growth(p pass, key *chosenKey) (needed, freed int64) {
 }
 
 func (k *keyRestore) planMemory(ctx context.Context) (err error) {
-	replaced := k.those(func(key *chosenKey) bool { return !k.onlyAdds() && key.relation != keyMissing })
+	replaced := k.those(func(key *chosenKey) bool { return !k.request.onlyAdds() && key.relation != keyMissing })
 	if _, err := measureKeys(k.live, replaced, func(key *chosenKey) *int64 { return &key.liveBytes }); err != nil {
 		return err
 	}
 	if k.memory, err = safeguard.NewMemory(ctx, k.admin); err != nil {
 		return err
 	}
-	k.memory.UseAll = k.UseAllMemory
+	k.memory.UseAll = k.request.UseAllMemory
 	for _, p := range k.passes() {
 		for _, key := range k.toWrite(p) {
 			needed, freed := k.growth(p, key)

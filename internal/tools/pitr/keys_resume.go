@@ -35,7 +35,7 @@ func (k *keyRestore) identity() string {
 	return hex.EncodeToString(sum.Sum(nil)[:16])
 }
 
-func stepOf(p pass, place int) int { return place*int(passes) + int(p) }
+func stepOf(p keyPass, place int) int { return place*int(passes) + int(p) }
 
 // findEarlierRuns reads the record, and refuses to go on if it cannot tell what earlier runs have done.
 func (k *keyRestore) findEarlierRuns(ctx context.Context) error {
@@ -51,7 +51,8 @@ func (k *keyRestore) findEarlierRuns(ctx context.Context) error {
 	k.record = record
 	spoiled := len(state.Lost) > 0 || k.isErased(state.Erased)
 	switch {
-	case k.StartOver, spoiled && !k.anyKeyExists():
+	case state.Found && !state.Complete && !spoiled: // Even with --start-over, which that run may have had too.
+	case k.request.StartOver, spoiled && !k.anyKeyExists():
 		k.dropsRecord = true
 		return nil
 	case len(state.Lost) > 0:
@@ -116,7 +117,7 @@ func (k *keyRestore) checkOtherRestore(other resume.Other) error {
 // doubtKeys fails if there are keys that an unknown run may have brought back.
 func (k *keyRestore) doubtKeys(suspect func(relation) bool, why string) error {
 	keys := k.those(func(key *chosenKey) bool { return suspect(key.relation) && !key.lapsed })
-	if len(keys) == 0 || k.StartOver {
+	if len(keys) == 0 || k.request.StartOver {
 		return nil
 	}
 	return uncertain(fmt.Sprintf("%s, such as %s, may have come back already, and %s",
@@ -146,7 +147,7 @@ func (k *keyRestore) takeMarks(marks restorerecord.Marks, written stepResult) {
 }
 
 func (k *keyRestore) describeEarlierRuns() {
-	k.ui.Printf("An earlier run has restored %s and copied %d. This one does only the rest; --start-over would forget that run.",
+	k.ui.Printf("An earlier run has restored %s and copied %d. This one does only the rest.",
 		terminal.Count(k.count(passBack, stepWrittenEarlier), "key"), k.count(passBeside, stepWrittenEarlier))
 	gone := k.those(func(key *chosenKey) bool {
 		return key.results[passBack] != stepOpen && key.relation == keyMissing && !key.lapsed

@@ -19,12 +19,12 @@ import (
 	"github.com/redoubtdb/redoubt/internal/tools/safeguard"
 )
 
-// pass is one walk through the chosen keys.
-type pass int
+// keyPass is one walk through the chosen keys.
+type keyPass int
 
 const (
-	passBack   pass = iota // restores keys under their own names
-	passBeside             // makes the copies
+	passBack   keyPass = iota // restores keys under their own names
+	passBeside                // makes the copies
 	passes
 )
 
@@ -41,7 +41,7 @@ const (
 
 // keyRestore sends keys one by one.
 type keyRestore struct {
-	*Request
+	request *Request
 	*comparison
 	admin  *clusterclient.Admin
 	ui     *terminal.UI
@@ -56,26 +56,26 @@ type keyRestore struct {
 	dropsRecord bool
 }
 
-func (k *keyRestore) passes() []pass {
+func (k *keyRestore) passes() []keyPass {
 	switch {
-	case !k.Beside.wanted():
-		return []pass{passBack}
-	case !k.OnlyMissing:
-		return []pass{passBeside}
+	case !k.request.Beside.wanted():
+		return []keyPass{passBack}
+	case !k.request.OnlyMissing:
+		return []keyPass{passBeside}
 	}
-	return []pass{passBack, passBeside}
+	return []keyPass{passBack, passBeside}
 }
 
-func (k *keyRestore) target(p pass, key *chosenKey) importer.Key {
+func (k *keyRestore) target(p keyPass, key *chosenKey) importer.Key {
 	if p == passBeside {
-		return k.place(key.Key)
+		return k.request.place(key.Key)
 	}
 	return key.Key
 }
 
 // isDue reports whether a pass has yet to send a key.
-func (k *keyRestore) isDue(p pass, key *chosenKey) bool {
-	return key.results[p] == stepOpen && (p == passBack || !k.OnlyMissing || key.results[passBack] == stepExisted)
+func (k *keyRestore) isDue(p keyPass, key *chosenKey) bool {
+	return key.results[p] == stepOpen && (p == passBack || !k.request.OnlyMissing || key.results[passBack] == stepExisted)
 }
 
 // run writes the keys, and says what it has done, after Ctrl-C too.
@@ -100,19 +100,19 @@ func (k *keyRestore) run(ctx context.Context) error {
 func (k *keyRestore) auditNote() safeguard.Note {
 	plan := k.result.Plan
 	n := safeguard.Note{
-		Kind: "replace", From: cmp.Or(plan.Before, plan.Time), Keys: strings.Join(k.Keys, " "), As: k.As,
-		DB: strings.Trim(fmt.Sprint(k.Databases), "[]"),
+		Kind: "replace", From: cmp.Or(plan.Before, plan.Time), Keys: strings.Join(k.request.Keys, " "), As: k.request.As,
+		DB: strings.Trim(fmt.Sprint(k.request.Databases), "[]"),
 	}
-	if k.OnlyMissing {
+	if k.request.OnlyMissing {
 		n.Kind = "only-missing"
-	} else if k.Beside.wanted() {
+	} else if k.request.Beside.wanted() {
 		n.Kind = "copy"
 	}
 	if plan.File != "" {
 		n.From = filepath.Base(plan.File)
 	}
-	if k.ToDB != nil {
-		n.ToDB = strconv.Itoa(*k.ToDB)
+	if k.request.ToDB != nil {
+		n.ToDB = strconv.Itoa(*k.request.ToDB)
 	}
 	return n
 }
@@ -143,7 +143,7 @@ func (k *keyRestore) write(ctx context.Context) error {
 // reopeningsMax is how often a pass goes on after slots have moved.
 const reopeningsMax = 20
 
-func (k *keyRestore) sendThroughMoves(ctx context.Context, p pass) error {
+func (k *keyRestore) sendThroughMoves(ctx context.Context, p keyPass) error {
 	for range reopeningsMax {
 		if err := k.send(ctx, p); !resume.NeedsOpen(err) {
 			return err
@@ -156,17 +156,18 @@ func (k *keyRestore) sendThroughMoves(ctx context.Context, p pass) error {
 }
 
 // send makes one attempt at the keys that are due.
-func (k *keyRestore) send(ctx context.Context, p pass) error {
+func (k *keyRestore) send(ctx context.Context, p keyPass) error {
 	if !slices.ContainsFunc(k.keys, func(key *chosenKey) bool { return k.isDue(p, key) }) {
 		return nil
 	}
 	at := 0
-	o := importer.LoadOptions{Replace: !k.onlyAdds()}
+	o := importer.LoadOptions{Replace: !k.request.onlyAdds()}
 	if k.record != nil {
 		o.Run, o.Label = k.record.Run(), k.id
 	}
 	o.Place = func(next importer.Key) (*importer.Target, error) {
-		at += slices.IndexFunc(k.keys[at:], func(key *chosenKey) bool { return key.Key == next }) // Expired keys are skipped.
+		// The keys come in their order, without those that have expired.
+		at += slices.IndexFunc(k.keys[at:], func(key *chosenKey) bool { return key.Key == next })
 		key := k.keys[at]
 		if ctx.Err() != nil || !k.isDue(p, key) {
 			return nil, ctx.Err()
@@ -200,7 +201,7 @@ var stepResults = [...]stepResult{
 func (k *keyRestore) clearParts(ctx context.Context) error {
 	var databases []int
 	for _, key := range k.those(func(key *chosenKey) bool { return key.large }) {
-		databases = append(databases, key.DB, k.place(key.Key).DB)
+		databases = append(databases, key.DB, k.request.place(key.Key).DB)
 	}
 	slices.Sort(databases)
 	for _, db := range slices.Compact(databases) {

@@ -156,7 +156,7 @@ func (r *Request) prepare(
 	if r.onlyKeys() && (o.DropFirst || o.ThisShard) {
 		return nil, errors.New("--drop-first and --this-shard are for a whole restore, not for chosen keys")
 	}
-	if r.StartOver && !(r.OnlyMissing && r.Beside.wanted()) {
+	if r.StartOver && (!r.OnlyMissing || !r.Beside.wanted()) {
 		return nil, errors.New("--start-over is for --only-missing with --as or --to-db; other restores keep no record")
 	}
 	if err := r.Beside.check(ctx, a); err != nil {
@@ -222,7 +222,7 @@ func (r *restoration) planKeys(ctx context.Context, shards clusterclient.SlotMap
 	if err != nil {
 		return err
 	}
-	r.keys = &keyRestore{Request: r.Request, comparison: c, admin: r.admin, ui: r.ui, result: r.result}
+	r.keys = &keyRestore{request: r.Request, comparison: c, admin: r.admin, ui: r.ui, result: r.result}
 	return r.keys.plan(ctx, r.moment)
 }
 

@@ -38,10 +38,10 @@ type Other struct {
 
 // State is what the shards know together.
 type State struct {
-	// Found is set if a run has come far enough to take steps.
-	Found  bool
-	Marks  restorerecord.Marks
-	Erased restorerecord.Databases
+	// Found is set if a run has come far enough to take steps, and Complete if it has taken all.
+	Found, Complete bool
+	Marks           restorerecord.Marks
+	Erased          restorerecord.Databases
 	// Shards has the present ones, and Lost those that may have taken steps but are gone or have forgotten them.
 	Shards, Lost []string
 	Others       []Other
@@ -132,6 +132,7 @@ func (r *Record) readShard(ctx context.Context, shard *clusterclient.Admin, into
 		var note Note
 		_ = json.Unmarshal([]byte(h.Note), &note) // A record that this tool did not open names no shards.
 		if h.ID == r.id {
+			into.Complete = into.Complete || note.Complete
 			into.Erased |= h.Erased
 			into.runs = append(into.runs, h.Run)
 			into.named = slices.Compact(slices.Sorted(slices.Values(append(into.named, note.Shards...))))
