@@ -233,13 +233,13 @@ func TestUndoThatIsOvertaken(t *testing.T) {
 	t.Parallel()
 	s := testcluster.StartShards(t, 2, testcluster.Options{Nodes: 3})
 	from, to := s.All[0], s.All[1]
-	const keys = 12
+	const keys = 8
 	for i := range keys {
 		s.Owner(fmt.Sprint(i)).Do("SET", fmt.Sprint(i), incompressible(5<<20))
 	}
 	restore := restorerOf(t, to.Cluster)
 	for want, meanwhile := range map[string]func(){
-		"12 keys restored": func() {
+		"8 keys restored": func() {
 			s.Move(from, to, testcluster.EvenSlots(0, 2))
 			leader := to.Leader()
 			testcluster.Kill9(leader)

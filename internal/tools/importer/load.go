@@ -76,14 +76,17 @@ type Loader struct {
 	options LoadOptions
 	im      *importer
 	temp    string
-	// current is the key whose calls are arriving, and to is its place. part is where the last large value was built.
-	current, part *Key
-	to            *Target
+	// current is the key whose calls are arriving, and to is its place.
+	current *Key
+	to      *Target
+	// parts has the keys under which large values were built, one for each slot. A failure is noticed only after
+	// the next value has begun, so the last one alone would not do.
+	parts map[Key]bool
 }
 
 // NewLoader returns a Loader for one call of Load.
 func NewLoader(ctx context.Context, a *clusterclient.Admin, ui *terminal.UI, o LoadOptions) *Loader {
-	return &Loader{options: o, im: &importer{Admin: a, ui: ui, sender: newSender(ctx, a, ui)}}
+	return &Loader{options: o, parts: map[Key]bool{}, im: &importer{Admin: a, ui: ui, sender: newSender(ctx, a, ui)}}
 }
 
 // Settle waits for the replies to all keys so far. Only Place may call it.
@@ -103,19 +106,23 @@ func (l *Loader) Load(ctx context.Context, src io.Reader) error {
 	}
 	l.temp = o.Temp
 	_, err := l.im.readWith(src, o, l.take)
-	if err = cmp.Or(l.Settle(), err); err != nil && l.part != nil {
-		l.dropPart(ctx)
+	if err = cmp.Or(l.Settle(), err); err != nil {
+		l.dropParts(ctx)
 	}
 	return err
 }
 
 const dropPartTimeout = 5 * time.Second
 
-// dropPart tries to free a value that is incomplete. If that fails, the next run finds it.
-func (l *Loader) dropPart(ctx context.Context) {
+// dropParts tries to free the values that are incomplete. If that fails, the next run finds them.
+func (l *Loader) dropParts(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), dropPartTimeout)
 	defer cancel()
-	_, _ = Ask(ctx, l.im.Admin, []Question{{*l.part, []string{"UNLINK", l.part.Name}}})
+	var deletions []Question
+	for part := range l.parts {
+		deletions = append(deletions, Question{part, []string{"UNLINK", part.Name}})
+	}
+	_, _ = Ask(ctx, l.im.Admin, deletions)
 }
 
 func (l *Loader) take(c *redisimport.Call) (err error) {
@@ -148,8 +155,9 @@ func (l *Loader) redirect(c redisimport.Call) *redisimport.Call {
 	c.Args = slices.Clone(c.Args)
 	for i, arg := range c.Args {
 		if string(arg) == l.temp {
-			l.part = &Key{c.DB, l.temp + "{" + slots.Tag(slots.Of(c.Key)) + "}"}
-			c.Args[i] = []byte(l.part.Name)
+			part := Key{c.DB, l.temp + "{" + slots.Tag(slots.Of(c.Key)) + "}"}
+			l.parts[part] = true
+			c.Args[i] = []byte(part.Name)
 		}
 	}
 	if c.Unordered {

@@ -76,8 +76,8 @@ func (k *keyRestore) anyKeyExists() bool {
 	return slices.ContainsFunc(k.keys, func(key *chosenKey) bool { return key.relation != keyMissing })
 }
 
-// checkOtherRestores looks for signs that the keys came back under another record. That happens if "10m ago" or the name
-// of a command stands for a later moment in the second run.
+// checkOtherRestores looks for signs that the keys came back under another record. That happens if "10m ago" or the
+// name of a command stands for a later moment in the second run.
 func (k *keyRestore) checkOtherRestores(ctx context.Context, state *resume.State) error {
 	plan := k.result.Plan
 	for _, other := range state.Others {

@@ -174,7 +174,7 @@ func (k *keyRestore) send(ctx context.Context, p keyPass) error {
 		}
 		to := &importer.Target{Key: k.target(p, key), Step: stepOf(p, at)}
 		expected := k.expected(p, key)
-		if expected == stepExisted && key.large && key.relation != keyUnread { // It would take memory, only to be thrown away.
+		if expected == stepExisted && key.large && key.relation != keyUnread { // Its parts would take memory in vain.
 			key.results[p] = stepExisted
 			return nil, nil
 		}
