@@ -22,7 +22,7 @@ import (
 
 var errDifferent = errors.New("the two sides differ")
 
-// failureStatus returns the exit status for an error. As in diff(1), the 1 of a comparison means nothing but a difference.
+// failureStatus returns the exit status for an error. As in diff(1), the 1 of a comparison means only a difference.
 func failureStatus(failed *cobra.Command, err error) int {
 	if failed.CommandPath() == "redoubt diff" && !errors.Is(err, errDifferent) {
 		return 2
