@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/internal/base/link"
+	"github.com/redoubtdb/redoubt/internal/base/mux"
 	"github.com/redoubtdb/redoubt/internal/base/tick"
 	"github.com/redoubtdb/redoubt/internal/tools/proxy/members"
 	"github.com/redoubtdb/redoubt/internal/tools/proxy/pool"
@@ -28,6 +29,8 @@ const (
 	// The pause before another node is tried doubles from dialPauseMin to dialPauseMax.
 	dialPauseMin = 5 * time.Millisecond
 	dialPauseMax = 320 * time.Millisecond
+	// turnTimeMax is how long a stream that gets no answer keeps others from being opened.
+	turnTimeMax = time.Second
 )
 
 // conn gives one relay.Session its sockets and its clock, and is its relay.Ports.
@@ -54,6 +57,8 @@ type upstream struct {
 	ctx    context.Context
 	cancel context.CancelFunc
 	node   *members.Node
+	// answered, unless it is nil, is closed when the node sends anything.
+	answered chan struct{}
 	// These are set once the node is connected.
 	socket  *socket
 	opened  time.Time
@@ -79,6 +84,7 @@ func (c *conn) received(from *socket, b []byte, end error) {
 	if len(b) > 0 && from == c.client {
 		c.session.FromClient(now, b)
 	} else if len(b) > 0 {
+		c.upstream.noteAnswer()
 		c.session.FromNode(now, b)
 	}
 	if end != nil && !from.ended {
@@ -266,8 +272,27 @@ func (u *upstream) attempt(r relay.Route) bool {
 		node.Detach(u)
 		return false
 	}
-	u.conn.handle(func(now time.Time) { u.adopt(now, nc) })
+	answered := make(chan struct{})
+	u.conn.handle(func(now time.Time) {
+		u.answered = answered
+		u.adopt(now, nc)
+	})
+	// A stream opens at once, so a crowd of waits would all be ahead of the next SETTLE if its turn ended here.
+	if _, shared := nc.(*mux.Stream); shared && r.Urgency == relay.Waiting {
+		select {
+		case <-answered:
+		case <-u.ctx.Done():
+		case <-time.After(turnTimeMax):
+		}
+	}
 	return true
+}
+
+func (u *upstream) noteAnswer() {
+	if u.answered != nil {
+		close(u.answered)
+		u.answered = nil
+	}
 }
 
 // open returns a stream if the node takes one, and otherwise a dedicated connection.
