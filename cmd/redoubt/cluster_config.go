@@ -76,6 +76,7 @@ func configSetCommand(a *clusterclient.Admin) *cobra.Command {
 		Long: `Run CONFIG SET on one node after another, with the leader last, and check the cluster after each. The command
 stops at the first node that refuses, or after which the cluster is not healthy. All nodes then get their former values.
 The same happens if a lower maxmemory or a stricter maxmemory-policy leaves no room for writes.
+If the command is killed, run it again.
 
 A node starts with what its file says. So put the values there too, or use --rewrite.`,
 		Example: `  redoubt cluster config set maxmemory 4gb --rewrite
@@ -91,6 +92,9 @@ A node starts with what its file says. So put the values there too, or use --rew
 			if err := c.Run(ctx, a); err != nil {
 				return err
 			}
+			if c.DryRun {
+				return report(cmd, "config", "", "this was a dry run: the checks have passed, and nothing was changed")
+			}
 			if c.Rewrite {
 				return report(cmd, "config", "", "all nodes have the new values, also in their files")
 			}
@@ -99,6 +103,7 @@ A node starts with what its file says. So put the values there too, or use --rew
 	}
 	f := cmd.Flags()
 	f.BoolVar(&c.Rewrite, "rewrite", false, "run CONFIG REWRITE on each node, once all have the new values")
+	f.BoolVar(&c.DryRun, "dry-run", false, "check health, values, permissions and memory, but change nothing; only a real run opens files and ports")
 	f.BoolVar(&c.Force, "force", false, "do not check the cluster's health, and leave out the nodes that cannot be reached")
 	f.DurationVar(&c.Patience, "patience", 10*time.Second, "how long the cluster may take to be healthy after each node")
 	return cmd

@@ -21,6 +21,7 @@ type Change struct {
 	Patience time.Duration // for the cluster to be healthy after each node
 	Force    bool          // skips the checks of health, and the nodes that cannot be reached
 	Rewrite  bool          // has the nodes write their files once all have the new values
+	DryRun   bool
 }
 
 // session is a connection to a node. It stays open, because the change may keep new ones out, as maxclients can.
@@ -29,11 +30,14 @@ type session struct {
 	admin  *clusterclient.Admin
 	conn   *respclient.Conn
 	before []string // the pairs that undo the change
+	// unchanged is set if the node had the new values already.
+	unchanged bool
 }
 
 // Run stops at the first node that refuses, or after which the cluster is unhealthy. It then undoes the change on all
 // nodes: many settings act only on a leader, so a follower that kept a bad value would fail at the next election.
 func (c *Change) Run(ctx context.Context, a *clusterclient.Admin) error {
+	a.Options.OtherPassword = c.newPassword() // After an interrupted run, some nodes have it already.
 	nodes, err := listNodes(ctx, a)
 	if err != nil {
 		return err
@@ -41,7 +45,31 @@ func (c *Change) Run(ctx context.Context, a *clusterclient.Admin) error {
 	if err := c.checkHealth(ctx, a); err != nil {
 		return fmt.Errorf("nothing was changed: %w; --force sets the values all the same", err)
 	}
-	a.Options.OtherPassword = c.newPassword()
+	for _, n := range nodes {
+		if err := c.check(ctx, &session{node: n, admin: a}); err != nil {
+			return fmt.Errorf("nothing was changed: %s: %w", n.name, err)
+		}
+	}
+	if c.DryRun {
+		return nil
+	}
+	return c.applyAll(ctx, a, nodes)
+}
+
+// check refuses beforehand what it can, because a run that is killed undoes nothing.
+func (c *Change) check(ctx context.Context, s *session) error {
+	if c.DryRun {
+		if err := c.rehearse(ctx, s); err != nil {
+			return err
+		}
+	}
+	if c.Force {
+		return nil
+	}
+	return c.foreseeRoom(ctx, s)
+}
+
+func (c *Change) applyAll(ctx context.Context, a *clusterclient.Admin, nodes []node) (err error) {
 	var changed []*session
 	var failures error
 	for _, n := range nodes {
@@ -88,12 +116,15 @@ func (c *Change) checkHealth(ctx context.Context, a *clusterclient.Admin) error 
 	return err
 }
 
-func (c *Change) apply(ctx context.Context, s *session) error {
-	var names []string
+func (c *Change) names() (names []string) {
 	for pair := range slices.Chunk(c.Pairs, 2) {
 		names = append(names, pair[0])
 	}
-	before, err := s.config(ctx, "GET", names...)
+	return names
+}
+
+func (c *Change) apply(ctx context.Context, s *session) error {
+	before, err := s.config(ctx, "GET", c.names()...)
 	if err != nil {
 		return err
 	}
@@ -107,6 +138,9 @@ func (c *Change) apply(ctx context.Context, s *session) error {
 	}
 	if err != nil {
 		return err
+	}
+	if after, err := s.config(ctx, "GET", c.names()...); err == nil {
+		s.unchanged = slices.Equal(after.Strings(), s.before)
 	}
 	if c.Force {
 		return ctx.Err()
@@ -125,7 +159,9 @@ func (c *Change) undo(ctx context.Context, changed []*session) (failures error) 
 		if len(s.before) == 0 {
 			continue
 		}
-		if _, err := s.config(ctx, "SET", s.before...); err != nil {
+		if s.unchanged {
+			c.UI.Printf(`%s had the new values before this run, and keeps them; "redoubt cluster config" shows how the nodes differ`, s.name)
+		} else if _, err := s.config(ctx, "SET", s.before...); err != nil {
 			failures = errors.Join(failures, fmt.Errorf("%s may keep the new values until it restarts: %w", s.name, err))
 		} else {
 			c.UI.Printf("%s has its former values again", s.name)

@@ -4,11 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm"
+	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/internal/base/finding"
 	"github.com/redoubtdb/redoubt/internal/base/terminal"
 	"github.com/redoubtdb/redoubt/internal/base/tick"
@@ -36,12 +38,21 @@ const (
 	allKeys
 )
 
-// readMemory returns the zero value if the user may not run INFO.
-func (s *session) readMemory(ctx context.Context) (memory, error) {
+// memoryInfo returns no fields if the user may not run INFO.
+func (s *session) memoryInfo(ctx context.Context) (map[string]string, error) {
 	info, err := s.admin.Info(ctx, s.addr, "memory")
 	if errors.As(err, new(*clusterclient.Refusal)) {
-		return memory{}, nil
+		return nil, nil
 	}
+	return info, err
+}
+
+func (s *session) readMemory(ctx context.Context) (memory, error) {
+	info, err := s.memoryInfo(ctx)
+	return parseMemory(info), err
+}
+
+func parseMemory(info map[string]string) memory {
 	number := func(name string) int64 {
 		n, _ := strconv.ParseInt(info[name], 10, 64) // A field that an older node lacks counts as 0.
 		return n
@@ -55,7 +66,7 @@ func (s *session) readMemory(ctx context.Context) (memory, error) {
 	case strings.HasPrefix(policy, "volatile"):
 		m.evicts = volatileKeys
 	}
-	return m, err
+	return m
 }
 
 func (m memory) tighterThan(old memory) bool {
@@ -67,6 +78,31 @@ func (m memory) full() bool {
 	return m.limit <= fsm.MemoryBase || m.evicts == noKeys && m.used > m.limit-m.limit/fullShare
 }
 
+func (m memory) refusal() error {
+	return fmt.Errorf("writes would get OOM: the data take %s of %s; --force sets the values all the same",
+		terminal.FormatBytes(m.used), terminal.FormatBytes(m.limit))
+}
+
+// foreseeRoom is the part of checkRoom that can be computed before the change.
+func (c *Change) foreseeRoom(ctx context.Context, s *session) error {
+	info, err := s.memoryInfo(ctx)
+	if err != nil || info == nil {
+		return err
+	}
+	old, settings := parseMemory(info), config.New()
+	for pair := range slices.Chunk(c.Pairs, 2) {
+		name := strings.ToLower(pair[0])
+		limitsMemory := name == "maxmemory" || name == "maxmemory-policy"
+		if limitsMemory && settings.Set([][2]string{{name, pair[1]}}, true) == nil {
+			info[strings.ReplaceAll(name, "-", "_")] = settings.Get(name)[0][1]
+		}
+	}
+	if m := parseMemory(info); m.tighterThan(old) && m.full() {
+		return m.refusal()
+	}
+	return nil
+}
+
 // checkRoom fails if the change has taken room away on a node, and leaves none for writes. Mostly the first follower
 // shows that, before a write is refused. All other changes pass, because they may be the way out of a full memory.
 func (c *Change) checkRoom(ctx context.Context, s *session, old memory) error {
@@ -76,8 +112,7 @@ func (c *Change) checkRoom(ctx context.Context, s *session, old memory) error {
 			return err
 		}
 		if m.full() {
-			return fmt.Errorf("writes would get OOM: the data take %s of %s; --force sets the values all the same",
-				terminal.FormatBytes(m.used), terminal.FormatBytes(m.limit))
+			return m.refusal()
 		}
 		// Only the leader can tell whether it finds enough keys to evict.
 		st, err := s.admin.Status(ctx, s.addr)

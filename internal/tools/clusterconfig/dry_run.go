@@ -1,0 +1,58 @@
+package clusterconfig
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/redoubtdb/redoubt/internal/base/config"
+	"github.com/redoubtdb/redoubt/internal/base/respclient"
+	"github.com/redoubtdb/redoubt/internal/base/splitargs"
+	"github.com/redoubtdb/redoubt/internal/clusterclient"
+)
+
+// rehearse makes the checks of a node that need no change there.
+func (c *Change) rehearse(ctx context.Context, s *session) (err error) {
+	if s.conn, err = clusterclient.Dial(ctx, s.addr, s.admin.Options); err != nil {
+		return err
+	}
+	defer s.conn.Close()
+	if err := c.checkValues(ctx, s); err != nil {
+		return err
+	}
+	if c.Rewrite {
+		if info, err := s.admin.Info(ctx, s.addr, "server"); err == nil && info["config_file"] == "" {
+			return errors.New("it runs without a configuration file, so --rewrite would fail")
+		}
+	}
+	// A node checks the permission for a command as it queues it. The transaction ends with the connection.
+	if _, err := respclient.Check(s.conn.Do("MULTI")); err != nil {
+		c.UI.Warnf("%s: the permission for CONFIG SET was not checked: %s", s.name, err.Error())
+		return nil
+	}
+	_, err = respclient.Check(s.conn.Do(append([]string{"CONFIG", "SET"}, c.Pairs...)...))
+	return err
+}
+
+// checkValues makes the change on a copy of those of the node's settings that decide whether it is allowed.
+func (c *Change) checkValues(ctx context.Context, s *session) error {
+	present, err := s.config(ctx, "GET", append(c.names(), "masterauth*", "enable-protected-configs")...)
+	if err != nil {
+		return err
+	}
+	settings, values := config.New(), present.Fields()
+	for name, value := range values {
+		line := splitargs.AppendQuoted([]byte(name+" "), []byte(value))
+		_, _ = settings.ParseReader(s.name, strings.NewReader(string(line))) // A value of several words keeps its default.
+	}
+	var pairs [][2]string
+	for pair := range slices.Chunk(c.Pairs, 2) {
+		if _, known := values[pair[0]]; !known {
+			return fmt.Errorf("it has no setting %q", pair[0])
+		}
+		pairs = append(pairs, [2]string(pair))
+	}
+	return settings.Set(pairs, true)
+}
