@@ -29,8 +29,11 @@ func (o *Operation) reshard(ctx context.Context, v *survey, next layout) (string
 		return "", nil
 	}
 	o.Plan.Moves = moves
-	if err := cmp.Or(v.printPlan(o.UI.Out, moves, next), v.checkMemory(moves)); err != nil {
+	if err := cmp.Or(v.printPlan(o.UI.Out, moves, next), v.checkMemory(moves), v.checkTimes(moves)); err != nil {
 		return "", err
+	}
+	if v.unknownBudget != nil {
+		o.printf("Warning: the nodes' memory limits were not checked: %v.", v.unknownBudget)
 	}
 	for _, id := range v.overflowing(moves) {
 		o.printf("Warning: shard %s will reach its maxmemory and evict keys.", Name(id))

@@ -10,6 +10,8 @@ import (
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
 )
 
+var errLastShard = errors.New("the last shard cannot be removed")
+
 // Remove removes a shard. It first moves the slots away, unless the shard is dead and its keys are given up.
 func (o *Operation) Remove(ctx context.Context, name string, dead bool) (string, error) {
 	st, s, err := o.find(ctx, name)
@@ -59,7 +61,7 @@ func (o *Operation) evacuate(ctx context.Context, id string) error {
 		return err
 	}
 	if len(v.Shards) == 1 {
-		return errors.New("the last shard cannot be removed")
+		return errLastShard
 	}
 	summary, err := o.reshard(ctx, v, v.layout.without(v.index(id)))
 	switch {

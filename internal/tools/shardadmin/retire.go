@@ -1,6 +1,7 @@
 package shardadmin
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -17,13 +18,13 @@ import (
 // left. A domain is a name that resolves to the nodes of one shard, with an optional client port. A deployment deletes
 // the nodes' volumes once it has succeeded, so it fails unless it is sure that they hold no keys. It can be repeated.
 func (o *Operation) Retire(ctx context.Context, domains []string) (string, error) {
-	for _, domain := range domains {
-		addr, err := clusterclient.WithPort(domain)
-		if err == nil {
-			err = o.retire(ctx, addr)
-		}
-		if err != nil {
-			return "", fmt.Errorf("%s: %w", domain, err)
+	addrs, err := o.checkRetirement(ctx, domains)
+	if err != nil {
+		return "", err
+	}
+	for i, addr := range addrs {
+		if err := o.retire(ctx, addr); err != nil {
+			return "", fmt.Errorf("%s: %w", domains[i], err)
 		}
 	}
 	st, err := o.awaitCurrentStatus(ctx)
@@ -35,19 +36,80 @@ func (o *Operation) Retire(ctx context.Context, domains []string) (string, error
 	return fmt.Sprintf("The cluster has %d shards.", len(st.Shards)), nil
 }
 
-func (o *Operation) retire(ctx context.Context, addr string) error {
+// checkRetirement looks at all domains before the first is emptied, which is where a dry run ends. It returns their
+// addresses.
+func (o *Operation) checkRetirement(ctx context.Context, domains []string) (addrs []string, _ error) {
+	st, err := o.awaitCurrentStatus(ctx)
+	if err != nil {
+		return nil, err
+	}
+	var leaving []string
+	for _, domain := range domains {
+		addr, err := clusterclient.WithPort(domain)
+		found := shardsAt(st, addr)
+		if err == nil && len(found) == 0 {
+			err = o.checkEmpty(ctx, addr)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", domain, err)
+		}
+		addrs, leaving = append(addrs, addr), append(leaving, found...)
+	}
+	if len(leaving) < 2 {
+		return addrs, nil
+	}
+	v, err := o.survey(ctx, slots.All(), everyShard)
+	if err != nil {
+		return nil, err
+	}
+	moves, err := v.checkRemovals(leaving)
+	if err != nil {
+		return nil, err
+	}
+	return addrs, o.checkNothingStays(ctx, moves)
+}
+
+// checkRemovals plans the removal of one shard after the other, and returns all the moves.
+func (v *survey) checkRemovals(ids []string) (moves []Move, _ error) {
+	rest := *v
+	rest.Status = &slots.Status{Shards: slices.Clone(v.Shards)}
+	for _, id := range ids {
+		i := rest.index(id)
+		if i < 0 {
+			continue
+		} else if len(rest.Shards) == 1 {
+			return nil, errLastShard
+		}
+		next := rest.layout.without(i)
+		moves = append(moves, rest.moves(next)...)
+		rest.Shards, rest.layout, rest.running = slices.Delete(rest.Shards, i, i+1), slices.Delete(next, i, i+1), nil
+	}
+	return moves, cmp.Or(v.checkMemory(moves), v.checkTimes(moves))
+}
+
+// shardsAt returns the ids of the shards in the domain of an address.
+func shardsAt(st *slots.Status, addr string) (ids []string) {
 	domain, _, _ := net.SplitHostPort(addr)
+	for _, s := range st.Shards {
+		if inDomain(&s, domain) {
+			ids = append(ids, s.Shard)
+		}
+	}
+	return ids
+}
+
+func (o *Operation) retire(ctx context.Context, addr string) error {
 	for {
 		st, err := o.awaitCurrentStatus(ctx)
 		if err != nil {
 			return err
 		}
-		i := slices.IndexFunc(st.Shards, func(s slots.ShardStatus) bool { return inDomain(&s, domain) })
-		if i < 0 {
+		found := shardsAt(st, addr)
+		if len(found) == 0 {
 			return o.checkEmpty(ctx, addr)
 		}
-		o.Plan.Shards = append(o.Plan.Shards, st.Shards[i].Shard)
-		result, err := o.remove(ctx, st.Shards[i].Shard)
+		o.Plan.Shards = append(o.Plan.Shards, found[0])
+		result, err := o.remove(ctx, found[0])
 		if err != nil {
 			return err
 		}

@@ -101,3 +101,25 @@ func TestClientWarnings(t *testing.T) {
 		t.Errorf("a cluster client causes %q", got)
 	}
 }
+
+func TestPlanChecksEveryRemoval(t *testing.T) {
+	st := new(slots.Status)
+	for i, id := range []string{"a", "b", "c"} {
+		s := slots.ShardStatus{Memory: 100, MaxMemory: 290, Time: 1}
+		s.Shard, s.Owned = id, slots.Range(10*i, 10*i+9)
+		st.Shards = append(st.Shards, s)
+	}
+	v := newSurvey(st, slots.All())
+	for slot := range 30 {
+		v.usage[slot].Bytes = 10
+	}
+	check := func(ids ...string) string {
+		_, err := v.checkRemovals(ids)
+		return fmt.Sprint(err)
+	}
+	testenv.Contains(t, check("c"), "<nil>")
+	testenv.Contains(t, check("c", "b"), "shard a would need 300")
+	testenv.Contains(t, check("c", "b", "a"), "last shard")
+	st.Shards[0].TimeOffset = 60_000
+	testenv.Contains(t, check("c"), "set the clocks right")
+}

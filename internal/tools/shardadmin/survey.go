@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strconv"
+	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/internal/base/terminal"
@@ -19,6 +21,9 @@ type survey struct {
 	layout  layout
 	running []slots.Migration
 	usage   usage
+	// budgeted has the shards whose MaxMemory is their memory budget. unknownBudget says why one could not be read.
+	budgeted      []string
+	unknownBudget error
 }
 
 // Move is one line of a plan.
@@ -95,7 +100,23 @@ func (v *survey) measure(ctx context.Context, a *clusterclient.Admin, s *slots.S
 	if keys, _ := v.usage.sum(s.Owned); keys < s.Keys-s.Keys/100 {
 		return notYetf("shard %s is still indexing its keys by slot", Name(s.Shard))
 	}
-	return nil
+	return v.applyBudget(ctx, a, s)
+}
+
+// applyBudget lowers a shard's MaxMemory to what the memory limit of its nodes allows, where a move would fail too.
+func (v *survey) applyBudget(ctx context.Context, a *clusterclient.Admin, s *slots.ShardStatus) error {
+	info, err := a.Info(ctx, a.ForShard(s).Addr, "memory")
+	if clusterclient.IsUnavailable(err) {
+		v.unknownBudget = err
+		return nil
+	}
+	budget, _ := strconv.ParseInt(info["maxmemory_budget"], 10, 64) // It is 0 without a limit.
+	if budget > 0 && (s.MaxMemory == 0 || budget < s.MaxMemory) {
+		s.EvictsAnyKey = s.EvictsAnyKey && s.MaxMemory > 0 // The budget alone evicts nothing.
+		s.MaxMemory = budget
+		v.budgeted = append(v.budgeted, s.Shard)
+	}
+	return err
 }
 
 // checkOwners returns an error unless each slot in scope has one owner. The shards answer at different moments, so a
@@ -176,8 +197,27 @@ func (v *survey) overflowing(moves []Move) (ids []string) {
 func (v *survey) checkMemory(moves []Move) error {
 	for _, s := range v.Shards {
 		if bytes, exceeds := v.needs(&s, moves); exceeds && !s.EvictsAnyKey {
-			return fmt.Errorf("nothing was changed: shard %s would need %s, but its maxmemory is %s; raise that, or move fewer slots to it with move-slots",
-				Name(s.Shard), terminal.FormatBytes(bytes), terminal.FormatBytes(s.MaxMemory))
+			limit := "its maxmemory"
+			if slices.Contains(v.budgeted, s.Shard) {
+				limit = "the budget within its nodes' memory limit"
+			}
+			return fmt.Errorf("nothing was changed: shard %s would need %s, but %s is %s; raise that, or move fewer slots to it with move-slots",
+				Name(s.Shard), terminal.FormatBytes(bytes), limit, terminal.FormatBytes(s.MaxMemory))
+		}
+	}
+	return nil
+}
+
+// checkTimes refuses the moves that their target would refuse, because they would shorten the lives of keys.
+func (v *survey) checkTimes(moves []Move) error {
+	for _, m := range moves {
+		source, target := clusterclient.FindShard(v.Status, m.Source), clusterclient.FindShard(v.Status, m.Target)
+		if source == nil || source.Time == 0 || target.Time == 0 {
+			continue
+		}
+		if ahead := time.Duration(target.TimeOffset-source.TimeOffset) * time.Millisecond; ahead > slots.TimeTolerance {
+			return fmt.Errorf("nothing was changed: the time of shard %s is %s ahead of shard %s's; set the clocks right",
+				Name(m.Target), ahead.Round(100*time.Millisecond), Name(m.Source))
 		}
 	}
 	return nil

@@ -15,7 +15,12 @@ const unshardNotice = `The cluster will have no shards again:
 
 // Unshard makes a cluster that is back at one shard a plain one.
 func (o *Operation) Unshard(ctx context.Context) (string, error) {
-	st, err := o.awaitStatus(ctx, func(st *slots.Status) error { return checkAnswers(st, st.Self) })
+	st, err := o.awaitStatus(ctx, func(st *slots.Status) error {
+		if len(st.Shards) == 1 && st.Cluster != "" && st.Shards[0].Busy {
+			return notYetf("the shard is still finishing a move or a recovery")
+		}
+		return checkAnswers(st, st.Self)
+	})
 	switch {
 	case err != nil:
 		return "", err
@@ -23,6 +28,8 @@ func (o *Operation) Unshard(ctx context.Context) (string, error) {
 		return "The cluster has no shards.", nil
 	case len(st.Shards) > 1:
 		return "", fmt.Errorf(`the cluster has %d shards; remove all but one with remove-shard`, len(st.Shards))
+	case st.Shards[0].Owned != slots.All():
+		return "", fmt.Errorf(`no shard owns slots %s; run "redoubt cluster fence-shard" first`, Ranges(slots.All().Minus(st.Shards[0].Owned)))
 	}
 	o.Plan.Shards = []string{st.Self}
 	feeds, err := o.feedsOf(ctx, st.Self)
