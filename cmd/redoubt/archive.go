@@ -35,7 +35,7 @@ separated by commas. Without a URL, the cluster at --addr is asked for that of i
 	}
 	locationFlags(l, cmd.PersistentFlags())
 	outputFlag(cmd)
-	return withSubcommands(cmd, archiveStatusCommand(l), archiveSearchCommand(l), archiveServeCommand(l),
+	return withSubcommands(cmd, archiveStatusCommand(l), archiveSearchCommand(l), archiveHistoryCommand(l), archiveServeCommand(l),
 		archiveVerifyCommand(l), archiveDrillCommand(l), archiveBaseCommand())
 }
 

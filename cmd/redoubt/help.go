@@ -24,7 +24,7 @@ var commandGroups = map[string][]group{
 	"redoubt": {
 		{"Run", "dev server proxy"},
 		{"Manage a running cluster", "cluster top reset-admin"},
-		{"Move data", "import export diff backup restore archive feed"},
+		{"Move data", "import export diff backup restore revert archive feed"},
 		{"Other commands", "cert inspect version completion help"},
 	},
 	"redoubt cluster": {

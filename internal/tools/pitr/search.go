@@ -66,6 +66,7 @@ type search struct {
 	Query
 	since, until int64
 	found        Found
+	inspect      applier
 	// The other fields belong to the shard that is being searched.
 	prefix, oldTimeline string
 	recent              []Match
@@ -73,22 +74,9 @@ type search struct {
 
 // Search replays the source and lists what fits the query. A command that has failed and changed nothing is left out.
 func (s *Source) Search(ctx context.Context, q Query) (*Found, error) {
-	c, err := s.cluster(ctx)
-	if err != nil {
-		return nil, err
-	}
 	x := &search{Source: s, Query: q, found: Found{Matches: []Match{}}}
-	if err := x.parse(); err != nil {
+	if err := x.run(ctx, x.collect); err != nil {
 		return nil, err
-	}
-	for _, shard := range c.Shards {
-		if len(c.Shards) > 1 {
-			x.prefix = fmt.Sprintf("%.8s:", shard.ID)
-		}
-		if err := x.searchShard(ctx, shard); err != nil {
-			return nil, inShard(c, shard.ID, err)
-		}
-		x.found.Matches, x.recent = append(x.found.Matches, x.newest(x.recent)...), nil
 	}
 	if x.found.Searched.To.Index == 0 {
 		x.warnf("the archive has nothing in that time")
@@ -96,6 +84,31 @@ func (s *Source) Search(ctx context.Context, q Query) (*Found, error) {
 	slices.SortStableFunc(x.found.Matches, func(a, b Match) int { return cmp.Compare(a.TimeMilli, b.TimeMilli) })
 	x.found.Matches = x.newest(x.found.Matches)
 	return &x.found, nil
+}
+
+// applier applies an entry in the time of a search, and takes note of what it looks for.
+type applier func(*fsm.Machine, archive.Entry, fsm.EntryHeader) error
+
+// run replays one shard after the other.
+func (x *search) run(ctx context.Context, inspect applier) error {
+	c, err := x.cluster(ctx)
+	if err != nil {
+		return err
+	}
+	if err := x.parse(); err != nil {
+		return err
+	}
+	x.inspect = inspect
+	for _, shard := range c.Shards {
+		if len(c.Shards) > 1 {
+			x.prefix = fmt.Sprintf("%.8s:", shard.ID)
+		}
+		if err := x.searchShard(ctx, shard); err != nil {
+			return inShard(c, shard.ID, err)
+		}
+		x.found.Matches, x.recent = append(x.found.Matches, x.newest(x.recent)...), nil
+	}
+	return nil
 }
 
 func (x *search) parse() (err error) {
@@ -205,6 +218,10 @@ func (x *search) apply(m *fsm.Machine, e archive.Entry) error {
 	if !ok || h.Time < x.since || h.Kind == fsm.EntrySlots { // Keys that move to another shard do not change.
 		return e.Apply(m)
 	}
+	return x.inspect(m, e, h)
+}
+
+func (x *search) collect(m *fsm.Machine, e archive.Entry, h fsm.EntryHeader) error {
 	return m.Trace(e.Index, e.Data, e.Units(), func(effect *fsm.Effect) {
 		if args := asTyped(effect.Args); x.fits(effect, args) {
 			x.add(e.Index, h, effect, args)
