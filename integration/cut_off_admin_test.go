@@ -92,7 +92,8 @@ func checkLayout(s *testcluster.Shards, want ...int) error {
 			got, keys = append(got, shard.Owned.Len()), keys+shard.Keys
 		}
 	}
-	if slices.Sort(got); !slices.Equal(got, want) || keys != movingKeys {
+	slices.Sort(got)
+	if !slices.Equal(got, want) || keys != movingKeys {
 		return fmt.Errorf("the shards have %v slots and %d keys", got, keys)
 	}
 	return nil

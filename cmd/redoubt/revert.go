@@ -24,7 +24,8 @@ A key that was written again after the window is a conflict, and is never revert
 unless --partial is given. Without that flag, a conflict that arises during the run stops it.
 
 Each key is tested and written in one step. A transaction takes up to 1,000 keys or 4 MiB of one database, and with
-shards of one slot. An interrupted run can be repeated with the same window, from any machine.`,
+shards of one slot. An interrupted run can be repeated with the same window, from any machine. So --yes
+refuses a time that moves, such as "10m ago", and prints the fixed one.`,
 		Example: `  redoubt revert --keys 'user:*' --since 14:02 --until 14:20 --dry-run
   redoubt revert --keys 'user:*' --first 1234.2 --last 1890.1 --partial`,
 		Args: noArgs,

@@ -1,4 +1,4 @@
-// Package cutoff ends a command of the tool after its Nth request, so that a test can run it again and look at the result.
+// Package cutoff ends a command of the tool after its Nth request, so that a test can run it again.
 //
 // A request is one write to a socket, so a pipelined batch counts once. The writes are counted by tracing the process.
 // That needs no hook in the product and no proxy, which the tool would bypass once it has learned the nodes' addresses.
