@@ -150,6 +150,8 @@ func TestChangesOfShardsAreCutOff(t *testing.T) {
 				defer other.KillAll()
 				if command == "add-shard" {
 					defer mustRun(t, shardsCommand(s, "remove-shard", addr)...)
+					s.All = append(s.All, &testcluster.Shard{Cluster: other})
+					defer func() { s.All = s.All[:1] }()
 					return errors.Join(succeeded(last), checkLayout(s, 0, slots.Count))
 				}
 				if command == "remove-shard" && strings.Contains(last.Output, `"redoubt cluster shards" lists them`) {

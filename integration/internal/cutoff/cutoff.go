@@ -24,11 +24,14 @@ type Cut struct {
 	Signal syscall.Signal
 }
 
+// uncounted lets a run finish at full speed.
+var uncounted = Cut{After: -1}
+
 // Result describes a run.
 type Result struct {
 	Output   string // of both streams
 	Status   int    // -1 if a signal has ended the process
-	Requests int
+	Requests int    // up to the cut; not counted in the second run of a Sweep
 }
 
 var errCannotTrace = errors.New("processes cannot be traced here")
@@ -103,7 +106,7 @@ func (s Sweep) try(t testing.TB, c Cut) error {
 	if s.Between != nil {
 		s.Between(cut)
 	}
-	again := Cut{}.Run(t, args...)
+	again := uncounted.Run(t, args...)
 	if err := s.Check(again); err != nil {
 		return fmt.Errorf("%q, %s after request %d: %w\nthe first run ended with %d:\n%s\nthe second with %d:\n%s",
 			args, c.Signal, c.After, err, cut.Status, cut.Output, again.Status, again.Output)

@@ -74,7 +74,11 @@ func (c Cut) follow(pid int) (r Result, err error) {
 		default:
 			deliver = signal
 		}
-		_ = unix.PtraceSyscall(thread, int(deliver))
+		resume := unix.PtraceSyscall
+		if c.After != 0 && r.Requests >= c.After { // Stepping is slow, and nothing is left to count.
+			resume = unix.PtraceCont
+		}
+		_ = resume(thread, int(deliver))
 	}
 }
 
