@@ -47,7 +47,7 @@ func (c *Change) Run(ctx context.Context, a *clusterclient.Admin) error {
 	}
 	for _, n := range nodes {
 		if err := c.check(ctx, &session{node: n, admin: a}); err != nil {
-			return fmt.Errorf("nothing was changed: %s: %w", n.name, err)
+			return fmt.Errorf("stopped at %s: %w; nothing was changed", n.name, err)
 		}
 	}
 	if c.DryRun {
