@@ -31,7 +31,7 @@ type Reader struct {
 	// ShortBackLengths accepts the listpacks of Redis 8.8.0 and Valkey 9.1.0 too, which differ for three sizes of
 	// elements. NewReader and OpenPayloadV15 set it.
 	ShortBackLengths bool
-	// Ambiguous is set when an element of such a size has been decoded, in either form. The caller may clear it.
+	// Ambiguous is set when an element of such a size has been decoded, in either form. Next clears it.
 	Ambiguous bool
 
 	module       ModuleID // of the current value
@@ -141,6 +141,7 @@ func (r *Reader) Type() Type { return r.typ }
 
 // Next returns the next record. The last one is End.
 func (r *Reader) Next() (Record, error) {
+	r.Ambiguous = false
 	rec := Record{Idle: -1, Frequency: -1}
 	for r.err == nil {
 		switch op := r.byte(); op {

@@ -128,28 +128,36 @@ func (f *File) key(rec *rdb.Record) error {
 		return f.withKey(name, err)
 	}
 	f.Keys++
-	f.r.Ambiguous = false
 	var err error
 	if value == nil {
 		err = f.withKey(name, f.sendInParts(name, rec.Deadline))
 	} else {
 		err = f.restore(rec, value)
 	}
-	if f.o.OnAmbiguousStream != nil && rec.Type.Kind() == rdb.KindStream && (f.r.Ambiguous || isAmbiguousStream(value)) {
-		f.o.OnAmbiguousStream(f.db, name)
+	packed := rec.Type.Packed() || rec.Type.Kind() == rdb.KindStream
+	if f.o.OnAmbiguous != nil && packed && (f.r.Ambiguous || isAmbiguous(value)) {
+		f.o.OnAmbiguous(f.db, name)
 	}
 	return err
 }
 
-// isAmbiguousStream decodes the entries in the payload of a stream, which may be nil.
-func isAmbiguousStream(payload []byte) bool {
+// isAmbiguous decodes the listpacks in the payload of a stream, hash or sorted set. The payload may be nil.
+func isAmbiguous(payload []byte) bool {
 	var r rdb.Reader
 	if !r.OpenPayloadV15(payload) {
 		return false
 	}
-	_, _ = r.Value() // An error ends the loops.
-	for node := range r.Stream().Nodes {
-		for range node.Entries {
+	switch t, _ := r.Value(); t.Kind() { // An error ends the loops.
+	case rdb.KindHash:
+		for range r.Fields() {
+		}
+	case rdb.KindZset:
+		for range r.Scores() {
+		}
+	default:
+		for node := range r.Stream().Nodes {
+			for range node.Entries {
+			}
 		}
 	}
 	return r.Ambiguous

@@ -52,8 +52,9 @@ type Options struct {
 	// OnUnsupported, if set, is called for each key of an unsupported type, which is then skipped. Otherwise such a key
 	// fails with rdb.ErrForeign.
 	OnUnsupported func(db int, key []byte, what string)
-	// OnAmbiguousStream, if set, is called for each stream that not all servers can read; see rdb.Reader.Ambiguous.
-	OnAmbiguousStream func(db int, key []byte)
+	// OnAmbiguous, if set, is called for each stream, hash or sorted set that not all servers can read; see
+	// rdb.Reader.Ambiguous.
+	OnAmbiguous func(db int, key []byte)
 	// Level, unless it is 0, is the cluster's. The types of higher levels are unsupported.
 	Level uint32
 }

@@ -64,6 +64,10 @@ func readHash(r *rdb.Reader, gen uint32, as SizeRule) Value {
 		}
 		checkSize(r, h)
 	}
+	if as.mustUnpack(r) {
+		h.Grow()
+		checkSize(r, h)
+	}
 	return Value{Obj: h}
 }
 

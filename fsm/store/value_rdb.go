@@ -14,6 +14,12 @@ const (
 
 func (as SizeRule) byRules() bool { return as >= ByRedisRules }
 
+// mustUnpack reports whether the hash or sorted set that was just read must not stay packed, because not every server
+// could read it in that form. It is false for the readers of RESTORE below level 15.
+func (as SizeRule) mustUnpack(r *rdb.Reader) bool {
+	return as.byRules() && r.ShortBackLengths && r.Ambiguous
+}
+
 // checkSize fails a reader with a limit once the collection that is being read has outgrown it.
 func checkSize(r *rdb.Reader, c Collection) {
 	if r.LimitsValues() {

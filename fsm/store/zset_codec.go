@@ -51,6 +51,10 @@ func readZset(r *rdb.Reader, gen uint32, as SizeRule) Value {
 		}
 		checkSize(r, z)
 	}
+	if as.mustUnpack(r) {
+		z.Members.Grow()
+		checkSize(r, z)
+	}
 	return Value{Obj: z}
 }
 

@@ -101,16 +101,16 @@ func exportShards(ctx context.Context, a *clusterclient.Admin, ui *terminal.UI, 
 // scannedFile is an export that has been read to its end.
 type scannedFile struct {
 	*redisimport.File
-	// ambiguous counts the streams that not all servers can read, and named has the first of them.
+	// ambiguous counts the keys that not all servers can read, and named has the first of them.
 	ambiguous int
 	named     []string
 }
 
-const namedStreamsMax = 100
+const namedKeysMax = 100
 
 func (file *scannedFile) noteAmbiguous(db int, key []byte) {
 	file.ambiguous++
-	if file.ambiguous <= namedStreamsMax {
+	if file.ambiguous <= namedKeysMax {
 		file.named = append(file.named, fmt.Sprintf("%.100q (database %d)", key, db))
 	}
 }
@@ -118,8 +118,8 @@ func (file *scannedFile) noteAmbiguous(db int, key []byte) {
 // warn tells of what the format of Redis 7.0 cannot bring to every server.
 func (file *scannedFile) warn(ui *terminal.UI) {
 	if file.ambiguous > 0 {
-		ui.Warnf("Redis 8.8.0 and Valkey 9.1.0 may crash on a stream with a field or value of 16378, 2097146 or 268435450 "+
-			"bytes, which older servers read; copy it to them with XRANGE and XADD (keys affected: %d): %s",
+		ui.Warnf("Redis 8.8.0 and Valkey 9.1.0 may crash on a key with an element of 16378, 2097146 or 268435450 "+
+			"bytes, which older servers read; copy it to them with commands such as XADD (keys affected: %d): %s",
 			file.ambiguous, strings.Join(file.named, ", "))
 	}
 	if n := file.HashesWithoutTTLs; n > 0 {
@@ -229,7 +229,7 @@ func readLogIndex(in io.Reader) (uint64, error) {
 // scanRDB reads the whole file, verifies its checksum and returns it for its counts.
 func scanRDB(in io.Reader) (*scannedFile, error) {
 	file := new(scannedFile)
-	o := redisimport.Options{RestoreBytesMax: redisimport.RestoreBytesDefault, Temp: redisimport.TempDefault, OnAmbiguousStream: file.noteAmbiguous}
+	o := redisimport.Options{RestoreBytesMax: redisimport.RestoreBytesDefault, Temp: redisimport.TempDefault, OnAmbiguous: file.noteAmbiguous}
 	f, err := redisimport.OpenFile(in, o, func(*redisimport.Call) error { return nil })
 	if err != nil {
 		return nil, err
