@@ -26,12 +26,12 @@ func (r *Reader) Fields() iter.Seq[Field] {
 		case HashFieldsValkey:
 			r.valkeyTable(yield)
 		case HashListpack:
-			r.fields(r.listpack(&r.fieldScratch.pack), false, yield)
+			r.fields(r.listpack(&r.scratch.pack), false, yield)
 		case HashFieldsPack:
 			r.millis()
-			r.fields(r.listpack(&r.fieldScratch.pack), true, yield)
+			r.fields(r.listpack(&r.scratch.pack), true, yield)
 		case HashFieldsPackOld:
-			r.fields(r.listpack(&r.fieldScratch.pack), true, yield)
+			r.fields(r.listpack(&r.scratch.pack), true, yield)
 		case HashZiplist:
 			r.fields(openZiplist(r.text()), false, yield)
 		case HashZipmap:
@@ -51,7 +51,7 @@ func (r *Reader) Fields() iter.Seq[Field] {
 func (r *Reader) table(deadline func() int64, yield func(Field) bool) {
 	for n := r.collectionSize(); n > 0; n-- {
 		f := Field{Deadline: deadline()}
-		f.Name = retain(&r.name, r.text())
+		f.Name = retain(&r.scratch.name, r.text())
 		f.Value = r.text()
 		if r.err != nil || !yield(f) {
 			return
@@ -64,8 +64,8 @@ func (r *Reader) table(deadline func() int64, yield func(Field) bool) {
 //	fields length  { name text  value text  deadline i64, -1: none }*
 func (r *Reader) valkeyTable(yield func(Field) bool) {
 	for n := r.collectionSize(); n > 0; n-- {
-		f := Field{Name: retain(&r.name, r.text())}
-		f.Value = retain(&r.fieldScratch.value, r.text())
+		f := Field{Name: retain(&r.scratch.name, r.text())}
+		f.Value = retain(&r.scratch.value, r.text())
 		f.Deadline = max(r.millis(), 0)
 		if r.err != nil || !yield(f) {
 			return
@@ -146,7 +146,7 @@ func (r *Reader) Scores() iter.Seq2[[]byte, float64] {
 //	members length  { member text  score f64 }*
 func (r *Reader) scores(score func() float64, yield func([]byte, float64) bool) {
 	for n := r.collectionSize(); n > 0; n-- {
-		member := retain(&r.name, r.text())
+		member := retain(&r.scratch.name, r.text())
 		s := score()
 		if math.IsNaN(s) {
 			r.corrupt("a score that is no number")

@@ -49,7 +49,7 @@ func checksumValid(payload []byte) bool {
 }
 
 // Release drops references to large buffers so that an idle Reader does not pin them. The last string stays valid.
-func (r *Reader) Release() { r.buf, r.at, r.name, r.fieldScratch = nil, 0, nil, fieldScratch{} }
+func (r *Reader) Release() { r.buf, r.at, r.scratch = nil, 0, scratch{} }
 
 // Value reads the type byte of a payload.
 func (r *Reader) Value() (Type, error) {

@@ -34,22 +34,22 @@ type Reader struct {
 	// Ambiguous is set when an element of such a size has been decoded, in either form. Next clears it.
 	Ambiguous bool
 
-	module       ModuleID // of the current value
-	version      int
-	valkey       bool // written by Valkey, whose types differ from Redis's from 22 up
-	newer        bool // opened by OpenNewerPayload
-	typ          Type
-	recordName   []byte    // backs Record.Name
-	name         []byte    // holds a field name or member while its value is read
-	payload      []byte    // backs the last value that was returned as a payload
-	recording    recording // reused for each such value
-	fieldScratch fieldScratch
+	module    ModuleID // of the current value
+	version   int
+	valkey    bool // written by Valkey, whose types differ from Redis's from 22 up
+	newer     bool // opened by OpenNewerPayload
+	typ       Type
+	payload   []byte    // backs the last value that was returned as a payload
+	recording recording // reused for each such value
+	scratch   scratch
 }
 
-// fieldScratch is reused for each hash.
-type fieldScratch struct {
-	pack  pack
-	value []byte // holds a field value while its deadline is read
+// scratch is reused for each key.
+type scratch struct {
+	recordName []byte // backs Record.Name
+	name       []byte // holds a field name or member while its value is read
+	pack       pack
+	value      []byte // holds a field value while its deadline is read
 }
 
 // Op is the kind of a Record.
@@ -149,7 +149,7 @@ func (r *Reader) Next() (Record, error) {
 			rec.HasChecksum = r.verifyChecksum()
 			return rec, r.err
 		case opAux:
-			rec.Op, rec.Name = Aux, retain(&r.recordName, r.text())
+			rec.Op, rec.Name = Aux, retain(&r.scratch.recordName, r.text())
 			rec.Value = r.text()
 			return rec, r.err
 		case opSelectDB:
@@ -225,7 +225,7 @@ func (r *Reader) origin() string {
 
 // key reads a key name. If the value has an unsupported type and may be skipped, it skips it and returns true.
 func (r *Reader) key(rec *Record) (skipped bool) {
-	rec.Name = retain(&r.recordName, r.text())
+	rec.Name = retain(&r.scratch.recordName, r.text())
 	if r.typ = rec.Type; r.typ == typeUnknown {
 		r.fail(ErrUnknown, "a value of a type, %s", r.origin())
 	}

@@ -204,7 +204,8 @@ func (c *cutOver) awaitOffset(ctx context.Context, offset int64) error {
 // takeOver ends the import. If the outcome is unknown, the source keeps refusing writes.
 func (c *cutOver) takeOver(ctx context.Context) error {
 	_, err := c.im.Do(ctx, c.leader, "REPLICAOF", "NO", "ONE")
-	if c.im.opts.LoseFailedWrites && err != nil && strings.Contains(err.Error(), "ACCEPT-LOSS") { // Older nodes do not refuse.
+	// Older nodes neither refuse nor know ACCEPT-LOSS.
+	if c.im.opts.LoseFailedWrites && err != nil && strings.Contains(err.Error(), "ACCEPT-LOSS") {
 		_, err = c.im.Do(ctx, c.leader, "REDOUBT", "IMPORT", "ACCEPT-LOSS")
 	}
 	if err == nil {

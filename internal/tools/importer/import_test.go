@@ -162,7 +162,7 @@ func TestGzippedDump(t *testing.T) {
 	testenv.Must(t, err)
 	defer in.Close()
 	im := &importer{databases: 1, ui: terminal.Discard()}
-	if err := im.validateRDB(in, 1<<30); err != nil || in.aof {
+	if err := im.validateRDB(t.Context(), in, capacity{limit: 1 << 30}); err != nil || in.aof {
 		t.Fatal(in.aof, err)
 	}
 	if f, err := im.read(in.files[0], nil, func(*redisimport.Call) error { return nil }); err != nil || f.Keys != 1 {
