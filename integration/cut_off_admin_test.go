@@ -56,10 +56,14 @@ func TestConfigSetIsCutOff(t *testing.T) {
 		First: 20, Later: 10,
 		Prepare: func() []string {
 			reset()
-			return append(set, "requirepass", "new", "maxmemory", "1g")
+			return append(set, "maxmemory", "1g")
 		},
-		Check: func(last cutoff.Result) error { return errors.Join(succeeded(last), allHave("new 1000000000")) },
+		Check: func(last cutoff.Result) error { return errors.Join(succeeded(last), allHave("old 1000000000")) },
 	}.Run(t)
+	// Failed logins are delayed, so a change of the password is repeated from one point only: after the node at --addr.
+	c.Followers()[0].Do("CONFIG", "SET", "requirepass", "new")
+	mustRun(t, append(set, "requirepass", "new")...)
+	testenv.Must(t, allHave("new 1000000000"))
 }
 
 func succeeded(r cutoff.Result) error {

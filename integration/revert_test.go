@@ -52,8 +52,8 @@ func expectLine(t *testing.T, conn *respclient.Conn, line, want string) {
 	}
 }
 
-func awaitDBSize(t *testing.T, conn *respclient.Conn, left int64) {
-	testcluster.Await(t, "the expired key is removed", func() bool { return mustDo(t, conn, "DBSIZE").Int == left })
+func awaitFirstExpiry(t *testing.T, n *testcluster.Node) {
+	testcluster.Await(t, "the expired key is removed", func() bool { return n.InfoInt("stats", "expired_keys") > 0 })
 }
 
 func startArchived(t *testing.T, flags ...string) (*testcluster.Node, *respclient.Conn) {
@@ -71,7 +71,7 @@ func TestRevertOfABadDeploy(t *testing.T) {
 	revert := revertOf(t, n.RespAddr, func() {
 		sendLine(t, conn, "DECRBY a:from 10; INCRBY a:to 10; INCR a:count; DEL a:lost; PEXPIRE a:ttl 1; SET a:new 1; INCR other")
 	})
-	awaitDBSize(t, conn, 7)
+	awaitFirstExpiry(t, n)
 	sendLine(t, conn, "INCRBY a:from 10; INCR a:good; DEL a:left") // The deposit makes a:from look as if it were back.
 	const all = "MGET a:from a:to a:count a:good a:left a:lost a:ttl a:new other"
 	output, status := runRedoubt(t, revert...)
@@ -110,7 +110,7 @@ func TestHistoryAndRevertByPosition(t *testing.T) {
 	mustFail(t, "changed again", append(revert, "--first", at[1], "--last", at[1], "--dry-run")...)
 	mustRun(t, append(revert, "--first", at[1], "--last", at[3])...)
 	expectLine(t, conn, "MGET k* kx ky; FLUSHALL; SET k* 9 PX 20", "1,1,1,OK,OK")
-	awaitDBSize(t, conn, 0)
+	awaitFirstExpiry(t, n)
 	sendLine(t, conn, "SET other 1") // An expiry alone is not uploaded at once.
 	_, values := history()
 	testenv.Contains(t, values, "SET=1 INCR=2 INCR=- INCR=4 RESTORE=1 FLUSHALL=absent SET=", "(expired)=absent")

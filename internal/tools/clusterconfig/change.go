@@ -42,7 +42,9 @@ func (c *Change) Run(ctx context.Context, a *clusterclient.Admin) error {
 	if err != nil {
 		return err
 	}
-	if err := c.checkHealth(ctx, a); err != nil {
+	if err := c.checkHealth(ctx, a); ctx.Err() != nil {
+		return errors.New("interrupted; nothing was changed")
+	} else if err != nil {
 		return fmt.Errorf("nothing was changed: %w; --force sets the values all the same", err)
 	}
 	for _, n := range nodes {

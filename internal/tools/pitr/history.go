@@ -141,7 +141,8 @@ func (r *valueReader) apply(m *fsm.Machine, e archive.Entry, units []int) error 
 		m.View(reads, options, d)
 	}
 	for unit, d := range dumps {
-		if strings.HasPrefix(d.refusal, "MOVED") || strings.HasPrefix(d.refusal, "CLUSTERDOWN") {
+		// A replayed shard knows no address to redirect to, so this is its answer for the key of another.
+		if strings.HasPrefix(d.refusal, "TRYAGAIN") || strings.HasPrefix(d.refusal, "CLUSTERDOWN") {
 			continue
 		}
 		value, err := d.decode()
