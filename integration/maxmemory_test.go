@@ -108,7 +108,8 @@ func TestNoEviction(t *testing.T) {
 		t.Errorf("refused after %d keys of 10,000 bytes", full)
 	}
 	for _, step := range [][2]string{
-		{"GET none", ""}, {"MULTI", "OK"}, {"GET k0", oom}, {"EXEC", "EXECABORT Transaction discarded because of previous errors."},
+		{"GET none", ""}, {"MULTI", "OK"}, {"STRLEN k0", "QUEUED"}, {"EXEC", "[10000]"},
+		{"MULTI", "OK"}, {"SET k0 v", oom}, {"EXEC", "EXECABORT Transaction discarded because of previous errors."},
 		{"DEL k0 k1", "2"}, {"SET k0 v", "OK"}, {"MULTI", "OK"}, {"SET k1 v", "QUEUED"}, {"EXEC", "[OK]"},
 	} {
 		v, err := conn.Do(strings.Fields(step[0])...)
