@@ -236,7 +236,7 @@ func testMemoryIsBounded(t *testing.T) {
 	const limitMiB, valueBytes = 48, 1 << 20
 	c := startCluster(t, testcluster.Options{Nodes: 1})
 	p := startEitherWay(t, c, "--max-memory-mb", strconv.Itoa(limitMiB), "--max-clients", "4")
-	modest, slow, greedy := dial(t, p.Addr), dial(t, p.Addr), dial(t, p.Addr)
+	modest, slow := dial(t, p.Addr), dial(t, p.Addr)
 	modest.expect("SET big "+strings.Repeat("x", valueBytes), "OK")
 
 	// A client that reads late is held up, and gets all its replies, although they are far beyond the limit.
@@ -251,6 +251,7 @@ func testMemoryIsBounded(t *testing.T) {
 	}
 	slow.next("PONG")
 
+	greedy := dial(t, p.Addr)
 	err := greedy.SendRaw([]byte("*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$500000000\r\n"))
 	for sent := 0; err == nil && sent < 2*limitMiB; sent++ {
 		err = greedy.SendRaw(bytes.Repeat([]byte("x"), 1<<20))
