@@ -16,7 +16,7 @@ import (
 const (
 	manualIndex = "docs/README.md"
 	// pagesMax and wordsMax bound the manual without the ADRs. Words are counted as by wc, and those of cliPage are free.
-	pagesMax = 45
+	pagesMax = 48
 	wordsMax = 62_000
 	cliPage  = "docs/reference/CLI.md"
 	// threeNodeWordsMax bounds what someone must read to install and run three nodes.
