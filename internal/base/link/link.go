@@ -69,6 +69,10 @@ type Hello struct {
 	Seal string `json:"seal"`
 	// Streams is the highest version that REDOUBT LINK STREAMS takes, or 0 if the node lacks that command.
 	Streams int `json:"streams,omitempty"`
+	// Routes is set if the node knows REDOUBT LINK ROUTES.
+	Routes bool `json:"routes,omitempty"`
+	// FirstShard names the cluster of shards to which the node belongs or last belonged, even if that shard is removed.
+	FirstShard string `json:"first_shard,omitempty"`
 }
 
 // ClusterNamer is a server's backend that tells its cluster without the state machine's lock, even while it loads.
@@ -92,6 +96,8 @@ type Info struct {
 	Protected bool `json:"protected"`
 	// CertificateUsers is set if a client's certificate can log it in.
 	CertificateUsers bool `json:"certificate_users"`
+	// Table is the Version of the node's Table.
+	Table uint64 `json:"table,omitempty"`
 }
 
 // Member is an element of the reply to REDOUBT LINK MEMBERS, in JSON.

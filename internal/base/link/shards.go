@@ -1,0 +1,47 @@
+package link
+
+import (
+	"hash/fnv"
+
+	"github.com/redoubtdb/redoubt/internal/base/release"
+)
+
+// RoutingLevel is the cluster level from which a shard serves a proxy that has sent REDOUBT LINK ROUTES.
+const RoutingLevel = release.Level070
+
+// ErrElsewhere answers a command that this shard cannot serve now, because a slot has left or has not arrived. The
+// command has not run and has taken no position, so no later write of its batch runs either. The reply is sealed.
+const ErrElsewhere = "ELSEWHERE the command has not run, because this shard does not serve its slots"
+
+// Table is the reply to REDOUBT LINK SHARDS, in JSON. It is the view of one node, and may be stale.
+type Table struct {
+	// Version is a hash of Sharded, Enforced and Shards, or 0 if neither flag is set. Versions have no order.
+	Version uint64 `json:"version"`
+	// Sharded is set from the first add-shard until unshard. Enforced is set while cluster-enforce-slots rehearses that.
+	Sharded  bool `json:"sharded"`
+	Enforced bool `json:"enforced"`
+	// Self is the id of the node's shard. If that is Removed, it is not in Shards, which is no longer kept up to date.
+	Self    string `json:"self"`
+	Removed bool   `json:"removed"`
+	// Shards is in the order of the ids. A cluster without shards lists itself, with all slots.
+	Shards []Shard `json:"shards"`
+	// Gone has the ids of the shards that the node knows to be removed.
+	Gone []string `json:"gone,omitempty"`
+}
+
+// Shard is an element of a Table.
+type Shard struct {
+	// ID is the Cluster of its nodes' Hello, up to the first dot.
+	ID string `json:"id"`
+	// Slots are those that are routed to the shard, as slots.Set prints them. No slot is in two shards.
+	Slots string `json:"slots"`
+	// Epoch is higher in the later of two owners of a slot.
+	Epoch uint64 `json:"epoch"`
+}
+
+// Digest returns the positive int64 that stands for the Slots of a Shard in REDOUBT LINK OWNING and PIN. Logs store it.
+func Digest(slots string) uint64 {
+	h := fnv.New64a()
+	h.Write([]byte(slots))
+	return max(h.Sum64()>>1, 1)
+}
