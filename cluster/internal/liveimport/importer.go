@@ -215,7 +215,8 @@ func sourceAddr(s fsm.ImportSource) string { return net.JoinHostPort(s.Host, str
 // End applies what has arrived and makes the cluster writable again. With abandon, which is allowed at any stage,
 // it deletes the imported data instead. It refuses to keep data that are known to differ from the source's.
 func (im *Importer) End(ctx context.Context, abandon bool) error {
-	return im.awaitEnd(ctx, &ending{abandon: abandon})
+	acceptsLoss := abandon || im.leading() && im.cutOverAcceptsLoss(ctx)
+	return im.awaitEnd(ctx, &ending{abandon: abandon, acceptsLoss: acceptsLoss})
 }
 
 // EndWithLoss ends the import and keeps the data, even if they lack some of the source's writes.
@@ -262,6 +263,11 @@ func (im *Importer) awaitEnd(ctx context.Context, end *ending) error {
 	}
 	if err := im.checkEnd(end); err != nil {
 		return err
+	}
+	if !end.acceptsLoss {
+		if err := im.catchUp(ctx); err != nil {
+			return err
+		}
 	}
 	end.done = make(chan error, 1)
 	if !im.requestEnd(end) {

@@ -2,6 +2,7 @@ package liveimport
 
 import (
 	"bufio"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -15,6 +16,8 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/internal/capacity"
 	"github.com/redoubtdb/redoubt/cluster/internal/parttest"
 	"github.com/redoubtdb/redoubt/fsm"
+	"github.com/redoubtdb/redoubt/internal/base/psync"
+	"github.com/redoubtdb/redoubt/internal/base/respclient"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
@@ -40,6 +43,8 @@ func source(t *testing.T, info, stream string) fsm.ImportSource {
 				fmt.Fprint(c, "+OK\r\n")
 			case "INFO":
 				fmt.Fprintf(c, "$%d\r\n%s\r\n", len(info), info)
+			case "CONFIG": // The settings are among the fields of info.
+				fmt.Fprintf(c, "*2\r\n+min-replicas-to-write\r\n+%s\r\n", respclient.ParseInfo(info)["min-replicas-to-write"])
 			case "PSYNC":
 				fmt.Fprintf(c, "+FULLRESYNC %040d 100\r\n$%d\r\n%s%s", 1, len(dump), dump, stream)
 				_, _ = io.Copy(io.Discard, c)
@@ -116,4 +121,27 @@ func TestImportResumesWhenItHasRoom(t *testing.T) {
 			t.Errorf("with room: %+v", link)
 		}
 	})
+}
+
+func TestImportThatLagsEndsOnlyOnRequest(t *testing.T) {
+	from := source(t, fmt.Sprintf("master_replid:%040d\r\nmaster_repl_offset:130\r\n", 1), "")
+	im, h := start(t)
+	testenv.Must(t, im.Start(t.Context(), from, false))
+	testenv.Eventually(t, "the first copy", func() bool { return h.Machine.Import().Synced })
+	ctx, cancel := context.WithTimeout(t.Context(), lookTimeout)
+	defer cancel()
+	testenv.Contains(t, fmt.Sprint(im.End(ctx, false)), "30 bytes of the source's writes")
+	testenv.Must(t, im.EndWithLoss(t.Context()))
+}
+
+func TestCutOverOfAnOlderToolMayLoseFailedWrites(t *testing.T) {
+	failing := string(respclient.AppendCommand(nil, "LPUSH", "a", "x"))
+	for setting, ends := range map[string]bool{"0": false, psync.NoWrites: true} {
+		im, h := start(t)
+		testenv.Must(t, im.Start(t.Context(), source(t, "min-replicas-to-write:"+setting+"\r\n", failing), false))
+		testenv.Eventually(t, "a failed write", func() bool { return h.Machine.Import().Failed > 0 })
+		if err := im.End(t.Context(), false); (err == nil) != ends {
+			t.Errorf("with min-replicas-to-write %s: %v", setting, err)
+		}
+	}
 }

@@ -38,6 +38,9 @@ const (
 	// seconds.
 	ReplTimeout = time.Minute
 
+	// NoWrites is the value of min-replicas-to-write with which a cut-over fences its source. No Redis can satisfy it.
+	NoWrites = "1000000"
+
 	dialTimeout     = 5 * time.Second
 	readBufferBytes = 64 << 10
 	replyBytesMax   = 1 << 20

@@ -11,6 +11,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/redoubtdb/redoubt/internal/base/psync"
 	"github.com/redoubtdb/redoubt/internal/base/tick"
 )
 
@@ -18,8 +19,7 @@ const (
 	cutOverPollInterval = 5 * time.Millisecond // polling interval while the source's writers are paused
 	// cutOverTimeout bounds the wait for the cluster to take over.
 	cutOverTimeout = 10 * time.Second
-	// noWrites is a value of min-replicas-to-write that no Redis can satisfy, so it refuses all writes.
-	noWrites = "1000000"
+	noWrites       = psync.NoWrites
 	// Replicating from this unreachable address makes an old Redis read-only.
 	nowhereHost, nowherePort = "127.0.0.1", "0"
 )

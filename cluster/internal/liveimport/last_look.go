@@ -1,0 +1,73 @@
+package liveimport
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/redoubtdb/redoubt/fsm"
+	"github.com/redoubtdb/redoubt/internal/base/psync"
+	"github.com/redoubtdb/redoubt/internal/base/respclient"
+	"github.com/redoubtdb/redoubt/internal/base/tick"
+)
+
+const (
+	// lookTimeout is short, because an import is also ended when its source has failed.
+	lookTimeout    = time.Second
+	catchUpTimeout = 5 * time.Second
+	catchUpPoll    = 2 * time.Millisecond
+)
+
+// askSource sends one command over a new connection.
+func (im *Importer) askSource(ctx context.Context, from fsm.ImportSource, command ...string) ([]string, error) {
+	ctx, cancel := context.WithTimeout(ctx, lookTimeout)
+	defer cancel()
+	l, err := im.dialSource(ctx, from)
+	if err != nil {
+		return nil, err
+	}
+	defer l.Close()
+	return l.DoFlat(command...)
+}
+
+// cutOverAcceptsLoss reports whether redoubt import has fenced the source although writes have failed here. It does so
+// only with --lose-failed-writes. Releases up to 0.6.0 have no other way to say that, and a refusal would leave neither
+// side taking writes.
+func (im *Importer) cutOverAcceptsLoss(ctx context.Context) bool {
+	state, link := im.State()
+	if state == nil || state.Failed == 0 || link.obstacle != "" {
+		return false
+	}
+	setting, _ := im.askSource(ctx, state.ImportSource, "CONFIG", "GET", "min-replicas-to-write")
+	return slices.Contains(setting, psync.NoWrites)
+}
+
+// catchUp waits for the writes that the source has taken so far. A source that has failed, or has lost its data or its
+// own master, cannot tell which those are, and must not keep the cluster from taking over.
+func (im *Importer) catchUp(ctx context.Context) error {
+	state := im.cfg.Machine.Import()
+	if state == nil {
+		return ErrNoImport
+	}
+	var info map[string]string
+	reply, err := im.askSource(ctx, state.ImportSource, "INFO", "replication")
+	if len(reply) == 1 {
+		info = respclient.ParseInfo(reply[0])
+	}
+	if info["master_replid"] != state.ReplID || info["master_link_status"] == "down" {
+		im.cfg.Log.Warn("could not check whether the import has the source's latest writes", "err", err)
+		return nil
+	}
+	offset, _ := strconv.ParseInt(info["master_repl_offset"], 10, 64)
+	ctx, cancel := context.WithTimeout(ctx, catchUpTimeout)
+	defer cancel()
+	for ; state != nil && state.Offset < offset; state = im.cfg.Machine.Import() {
+		if !tick.Sleep(ctx, catchUpPoll) {
+			return refusal(fmt.Sprintf("%d bytes of the source's writes have not arrived yet. Try again, or give them up "+
+				"with REDOUBT IMPORT ACCEPT-LOSS", offset-state.Offset))
+		}
+	}
+	return nil
+}
