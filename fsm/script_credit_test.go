@@ -104,6 +104,20 @@ func TestUndoRecordsKeepToTheBudget(t *testing.T) {
 	}
 }
 
+// The ids fit neither into the room that the data leave nor into the reserve, but into both together.
+func TestScriptAddsItsReserveToTheRoom(t *testing.T) {
+	const fill = `for i = 1, 20000 do redis.call('rpush', 'wait', ('x'):rep(10)) end redis.call('setrange', 'other', 4e6, 'x')`
+	const drain = `local ids = redis.call('lrange', 'wait', 0, -1) return redis.call('del', 'wait')`
+	for level, fits := range map[Level]bool{release.Level060: false, release.Level070: true} {
+		m := machineOfLevel(t, level)
+		call(t, m, "EVAL", fill, "0")
+		applyNext(t, m, budgetEntry(t, m.Memory()+600<<10))
+		if v := call(t, m, "EVAL", drain, "0"); v.IsError() == fits {
+			t.Errorf("level %d: %v", level, v)
+		}
+	}
+}
+
 func TestScriptStepsComeFromTheLog(t *testing.T) {
 	lowerScriptLimits(t, 10_000, 64<<20)
 	for _, c := range []struct{ logged, reader, writer int64 }{

@@ -1,9 +1,24 @@
 package engine
 
+import "github.com/redoubtdb/redoubt/internal/base/release"
+
+// scriptShare is the fraction of the limit up to which a script may add its reserves to the room that the data leave.
+const scriptShare = 3
+
 // PinRoom returns how much more Pin would grant under a limit.
 func (tx *Tx) PinRoom() int64 {
 	b := &tx.budget
-	return max(b.limit/workingShare-b.working(), tx.Room())
+	return max(b.limit/workingShare-b.working(), tx.Room(), min(tx.scriptRoom(), b.limit/scriptShare-b.working()))
+}
+
+// scriptRoom is Room plus, for a script that writes, the reserves for working memory and undo records. A script gets
+// those even if the data leave no room, so the node's peak is no higher for it. The ids of a backlog need the sum.
+func (tx *Tx) scriptRoom() int64 {
+	b := &tx.budget
+	if !tx.Limited() || b.pinned == 0 || !tx.Logged() || !tx.HasLevel(release.Level070) {
+		return tx.Room()
+	}
+	return tx.Room() + b.limit/workingShare + b.limit/recordsShare
 }
 
 // UnpinGarbage releases a part of what Pin has charged for.

@@ -46,5 +46,7 @@ const recordsShare = 16
 
 // Fits reports whether the budget has room for the records. Removing a key frees nothing until the log ends.
 func (u *undoLog) Fits(tx *Tx) bool {
-	return u.recordBytes() <= tx.budget.limit/recordsShare || tx.Room() >= 0
+	b := &tx.budget
+	unclaimed := max(b.limit/workingShare-b.working(), 0) // The script may still take that as working memory.
+	return u.recordBytes() <= b.limit/recordsShare || tx.Room() >= 0 || tx.scriptRoom() >= unclaimed
 }
