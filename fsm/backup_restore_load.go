@@ -51,9 +51,20 @@ func (m *machine) PrepareBackup(id uint64) (memory int64, err error) {
 		return 0, ErrNotRestoring
 	}
 	if s.needsLevel > m.cluster.Level { // nodes of an older build would stop when they load it
-		return 0, errors.New("the backup was made by a newer version than some nodes run; upgrade all nodes first")
+		return 0, errBackupTooNew
 	}
 	return MemoryBase + s.DBs[0].Total.Bytes + indexes.Bytes(), m.checkDatabases(&s)
+}
+
+var errBackupTooNew = errors.New("the backup was made by a newer version than some nodes run; upgrade all nodes first")
+
+// CheckBackupLevel fails if a backup has values that a cluster of that level cannot hold. It keeps none of them.
+func CheckBackupLevel(backup io.Reader, level Level) error {
+	s, err := (&loader{measures: true}).run(backup)
+	if err == nil && s.needsLevel > level {
+		return errBackupTooNew
+	}
+	return err
 }
 
 // completeBackup returns the backup of restore id, or nil. A shard owns the same slots throughout a restore.

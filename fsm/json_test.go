@@ -203,8 +203,10 @@ func TestJSONWaitsForItsLevel(t *testing.T) {
 	}
 	var backup bytes.Buffer
 	testenv.Must(t, source.Snapshot().WriteBackup(&backup, BackupMeta{}))
-	if s, err := new(loader).run(bytes.NewReader(backup.Bytes())); err != nil || s.needsLevel != LevelDocuments {
-		t.Errorf("the backup needs level %d: %v", s.needsLevel, err)
+	for level, want := range map[Level]error{LevelDocuments - 1: errBackupTooNew, LevelDocuments: nil} {
+		if err := CheckBackupLevel(bytes.NewReader(backup.Bytes()), level); err != want {
+			t.Errorf("the backup at level %d: %v", level, err)
+		}
 	}
 	err := importFile(backup.Bytes(), redisimport.Options{Level: uint32(LevelGuards)}, nil)
 	if !errors.Is(err, rdb.ErrUnsupported) {

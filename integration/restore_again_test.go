@@ -77,6 +77,9 @@ func TestSecondUndoDoesOnlyTheRest(t *testing.T) {
 	testenv.Contains(t, mustRun(t, restore("--dry-run")...), "4 keys equal", "1 key only in the cluster", "The keys fit")
 	doLines(c, "DEL same", "ACL SETUSER default -type")
 	testenv.Contains(t, mustRun(t, restore("--only-missing")...), "1 key missing", "3 keys not compared", "1 key restored")
+	doLines(c, "DEL same changed", "ACL SETUSER default resetkeys %R~* ~changed")
+	mustFail(t, "same (database 0) cannot be restored", restore("--only-missing --dry-run")...)
+	mustFail(t, "nothing was changed", restore("--only-missing")...)
 }
 
 func TestRestoreLeavesMemoryToTheApplication(t *testing.T) {

@@ -24,6 +24,9 @@ func CheckTarget(ctx context.Context, backup io.ReaderAt, shards clusterclient.S
 		if _, imports := respclient.ParseInfo(info.Str)["import_keys"]; imports {
 			return errors.New("a live import is running, so the cluster takes no other writes; end that first")
 		}
+		if err == nil {
+			err = checkLevel(ctx, backup, s.Admin)
+		}
 		if err != nil || db == 0 {
 			return err
 		}
@@ -32,6 +35,18 @@ func CheckTarget(ctx context.Context, backup io.ReaderAt, shards clusterclient.S
 		}
 		return nil
 	})
+}
+
+func checkLevel(ctx context.Context, backup io.ReaderAt, shard *clusterclient.Admin) error {
+	leader, err := shard.LeaderAddr(ctx)
+	if err != nil {
+		return err
+	}
+	status, err := shard.Status(ctx, leader)
+	if err != nil || status.Level == 0 || fsm.Level(status.Level) >= fsm.LevelNewest {
+		return nil // A user who may not see the status may still restore, and the nodes then check.
+	}
+	return fsm.CheckBackupLevel(io.NewSectionReader(backup, 0, math.MaxInt64), fsm.Level(status.Level))
 }
 
 func highestDatabase(backup io.ReaderAt) (highest int, _ error) {

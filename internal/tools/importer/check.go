@@ -76,6 +76,7 @@ func (im *importer) checkSource(ctx context.Context, s *liveSource, relayed bool
 			im.ui.Printf("differs: %s is %q on the source and %q on the cluster", name, there[1], v.Elems[1].Str)
 		}
 	}
+	im.rehearseSource(ctx, source)
 	im.reportLeftBehind(ctx, c, leader)
 	for _, p := range problems {
 		im.ui.Printf("REFUSED: %s", p)

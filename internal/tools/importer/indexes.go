@@ -168,7 +168,9 @@ func (im *importer) defineIndexesOfFile(ctx context.Context, commands [][]string
 			commands[i] = slices.Delete(words, skip, skip+1)
 		}
 	}
-	if !im.opts.DryRun {
+	if im.opts.DryRun {
+		im.rehearseIndexes(commands)
+	} else {
 		im.defineIndexes(ctx, commands, im.opts.Replace)
 	}
 }

@@ -42,3 +42,19 @@ func TestCreateCommandFromInfo(t *testing.T) {
 		t.Errorf("got  %s\nwant %s", got, want)
 	}
 }
+
+func TestRehearsalFindsWhatTheClusterRefuses(t *testing.T) {
+	for _, c := range []struct {
+		words   []string
+		refused bool
+	}{
+		{[]string{"FT._CREATEIFNX", "i", "SCHEMA", "f", "TAG"}, false},
+		{[]string{"FT._CREATEIFNX", "i", "SCHEMA", "f", "NOSUCHTYPE"}, true},
+		{[]string{"FUNCTION", "LOAD", "#!lua name=l\nredis.register_function('f', function() end)"}, false},
+		{[]string{"FUNCTION", "LOAD", "#!js name=l\n"}, true},
+	} {
+		if err := rehearse(argsOf(c.words...)); (err != nil) != c.refused {
+			t.Errorf("%q: %v", c.words, err)
+		}
+	}
+}

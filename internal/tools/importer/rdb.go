@@ -86,7 +86,7 @@ func (im *importer) send(src io.Reader, size int64) (*redisimport.File, error) {
 	}
 	if im.opts.DryRun {
 		im.ui.Progress.Begin("counted", size)
-		return im.read(src, note, discard)
+		return im.read(src, note, rehearseLibrary)
 	}
 	im.ui.Progress.Begin("sent", size)
 	return im.read(src, note, im.sender.enqueue)

@@ -34,6 +34,9 @@ func (k *keyRestore) plan(ctx context.Context, e *Extract) (err error) {
 	if err := k.findTakenNames(); err != nil {
 		return err
 	}
+	if err := k.checkPermissions(ctx); err != nil {
+		return err
+	}
 	k.surveyRules(ctx)
 	if err := k.announceLabels(); err != nil {
 		return err

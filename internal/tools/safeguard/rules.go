@@ -9,7 +9,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/redoubtdb/redoubt/fsm/redisimport"
 	"github.com/redoubtdb/redoubt/internal/base/seriesinfo"
 	"github.com/redoubtdb/redoubt/internal/base/splitargs"
 	"github.com/redoubtdb/redoubt/internal/base/terminal"
@@ -86,12 +85,6 @@ func (l linksByKey) rules() (all []rule) {
 // NewRules returns Rules without keys.
 func NewRules(a *clusterclient.Admin) *Rules {
 	return &Rules{admin: a, old: linksByKey{}, restored: map[importer.Key]bool{}}
-}
-
-// Restoring announces that a key which is or was a series gets an old payload, or with nil that it is deleted.
-func (r *Rules) Restoring(db int, key string, payload []byte) {
-	r.Had(importer.Key{DB: db, Name: key}, redisimport.LinksOf(payload))
-	r.Writes(importer.Key{DB: db, Name: key})
 }
 
 // Had notes the links of a chosen key at the moment, whether or not it gets its old value.
