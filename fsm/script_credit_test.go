@@ -112,6 +112,9 @@ func TestScriptAddsItsReserveToTheRoom(t *testing.T) {
 		m := machineOfLevel(t, level)
 		call(t, m, "EVAL", fill, "0")
 		applyNext(t, m, budgetEntry(t, m.Memory()+600<<10))
+		if v := viewCall(m, "EVAL_RO", "return #redis.call('lrange', 'wait', 0, -1)", "0"); v.IsError() == fits {
+			t.Errorf("level %d, as a read: %v", level, v)
+		}
 		if v := call(t, m, "EVAL", drain, "0"); v.IsError() == fits {
 			t.Errorf("level %d: %v", level, v)
 		}

@@ -11,11 +11,12 @@ func (tx *Tx) PinRoom() int64 {
 	return max(b.limit/workingShare-b.working(), tx.Room(), min(tx.scriptRoom(), b.limit/scriptShare-b.working()))
 }
 
-// scriptRoom is Room plus, for a script that writes, the reserves for working memory and undo records. A script gets
-// those even if the data leave no room, so the node's peak is no higher for it. The ids of a backlog need the sum.
+// scriptRoom is Room plus, for a script, the reserves for working memory and undo records. A script gets those even
+// if the data leave no room, so the node's peak is no higher for it. The ids of a backlog need the sum, also while the
+// script is still tried as a read.
 func (tx *Tx) scriptRoom() int64 {
 	b := &tx.budget
-	if !tx.Limited() || b.pinned == 0 || !tx.Logged() || !tx.HasLevel(release.Level070) {
+	if !tx.Limited() || b.pinned == 0 || !tx.HasLevel(release.Level070) {
 		return tx.Room()
 	}
 	return tx.Room() + b.limit/workingShare + b.limit/recordsShare
