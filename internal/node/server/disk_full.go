@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
-	"syscall"
 	"time"
 
 	"github.com/redoubtdb/redoubt/cluster"
@@ -91,5 +90,5 @@ func reexec(more ...string) error {
 	if err != nil {
 		return err
 	}
-	return syscall.Exec(exe, append(os.Args, more...), os.Environ())
+	return execProgram(exe, append(os.Args, more...), os.Environ())
 }

@@ -3,7 +3,6 @@ package server
 import (
 	"os"
 	"runtime"
-	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -31,5 +30,5 @@ func RelaxTimers() {
 	if err != nil || unix.Prctl(unix.PR_SET_TIMERSLACK, uintptr(timerSlack), 0, 0, 0) != nil {
 		return
 	}
-	_ = syscall.Exec(program, os.Args, append(os.Environ(), reexecEnv+"="+timerSlack.String()))
+	_ = execProgram(program, os.Args, append(os.Environ(), reexecEnv+"="+timerSlack.String()))
 }
