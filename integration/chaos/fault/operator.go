@@ -31,6 +31,7 @@ var operatorKinds = []*Kind{
 	move("recover-by-mistake", recoverByMistake),
 	move("switch-zone", switchZone),
 	move("recover-zone", recoverZone),
+	move("bad-deploy", badDeploy),
 	{Name: "restart-all", inject: restartAll},
 }
 
