@@ -235,6 +235,10 @@ func (m *machine) runUnit(tx *engine.Tx, u *command.Unit, r command.Reply) error
 
 func (m *machine) runCalls(tx *engine.Tx, u *command.Unit, r command.Reply) error {
 	tx.Blocked = false
+	if tx.Proxy.Routed && units.Misrouted(tx, u) {
+		links.SendElsewhere(tx, u, r)
+		return nil
+	}
 	if units.Refuse(tx, u, lookupLogged, r) {
 		return nil
 	}
@@ -244,7 +248,7 @@ func (m *machine) runCalls(tx *engine.Tx, u *command.Unit, r command.Reply) erro
 		tx.Attempt = engine.AttemptNone
 		return err
 	}
-	if m.core.Slots != nil && !m.admitTxn(tx, u.Calls, r) {
+	if m.core.Slots != nil && !m.admitTxn(tx, u.Watches, u.Calls, r) {
 		return nil
 	}
 	if !m.core.WatchesHold(u.Watches) {

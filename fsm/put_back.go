@@ -71,7 +71,7 @@ func (m *machine) applyPutBack(index uint64, body []byte, h EntryHeader) error {
 // expirePops forgets the pops that are too old, or that an entry of this kind may affect other than by a call.
 func (m *machine) expirePops(kind EntryKind) {
 	switch kind {
-	case EntryEvict, EntryImport, EntryRestore, EntrySlots, EntryTermStart:
+	case EntryEvict, EntryImport, EntryRestore, EntryTermStart:
 		m.core.Pops.Forget()
 	default:
 		m.core.Pops.Expire(m.core.Now)

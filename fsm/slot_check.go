@@ -7,18 +7,22 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/internal/units"
 	"github.com/redoubtdb/redoubt/fsm/slots"
+	"github.com/redoubtdb/redoubt/internal/base/link"
 )
 
 // A shard checks ownership when it executes a command, because the slot may have left since the server routed it.
 // Whether a command is refused depends on the log alone. Only the text of the error is local to the node.
 
 // slotError returns the error for a result of command.Spec.Slot that this shard does not serve, or "".
-func (m *machine) slotError(s *slots.State, slot int) string {
+func (m *machine) slotError(s *slots.State, slot int, client command.Reply) string {
 	switch {
 	case slot == command.CrossSlot:
 		return command.ErrCrossSlot
 	case slot == command.NoSlot || s.Owns(slot):
 		return ""
+	}
+	if seal := engine.SealOf(client); seal != "" {
+		return link.ErrElsewhere + seal
 	}
 	if route := m.slotState.ownerAddr; route != nil {
 		if addr := route(slot); addr != "" {
@@ -33,8 +37,10 @@ func (m *machine) slotError(s *slots.State, slot int) string {
 
 // admitCall reports whether this shard serves a call. If not, it replies with the error.
 func (m *machine) admitCall(tx *engine.Tx, c *command.Call, r command.Reply) bool {
-	text := m.slotError(tx.State.Slots, units.Slot(tx.State, c.Spec, c.Args))
+	slot := units.Slot(tx.State, c.Spec, c.Args)
+	text := m.slotError(tx.State.Slots, slot, r)
 	if text != "" {
+		tx.Elsewhere = slot != command.CrossSlot
 		engine.RejectCall(r, text)
 	}
 	return text == ""
@@ -43,13 +49,18 @@ func (m *machine) admitCall(tx *engine.Tx, c *command.Call, r command.Reply) boo
 // admitTxn reports whether this shard serves all calls of a transaction. If not, it replies with the error. A watched
 // key whose slot has left aborts the transaction instead, because after a redirection clients would repeat it without
 // the WATCH.
-func (m *machine) admitTxn(tx *engine.Tx, calls []command.Call, r command.Reply) bool {
+func (m *machine) admitTxn(tx *engine.Tx, watches []command.Watch, calls []command.Call, r command.Reply) bool {
 	slot, flushes := units.TxnSlot(tx.State, calls, lookupLogged)
-	text := m.slotError(tx.State.Slots, slot)
+	text := m.slotError(tx.State.Slots, slot, r)
+	if text != "" && slot != command.CrossSlot && tx.Proxy.Routed && len(watches) > 0 {
+		r.NullArray()
+		return false
+	}
 	if flushes && text == "" {
 		text = tx.FlushError()
 	}
 	if text != "" {
+		tx.Elsewhere = slot != command.CrossSlot
 		r.Error(text)
 	}
 	return text == ""
@@ -58,7 +69,8 @@ func (m *machine) admitTxn(tx *engine.Tx, calls []command.Call, r command.Reply)
 // redirectBlocked answers the blocked calls and reads that this shard no longer serves.
 func (m *machine) redirectBlocked() {
 	m.core.RejectBlocked(func(e *engine.BlockedCall) string {
-		return m.slotError(m.core.Slots, units.Slot(&m.core, engine.Table.Lookup(e.Args), e.Args))
+		slot := units.Slot(&m.core, engine.Table.Lookup(e.Args), e.Args)
+		return m.slotError(m.core.Slots, slot, m.core.Clients.Reply(e.ID))
 	})
 	m.core.BlockedReads.SignalAll()
 	m.serveReads()

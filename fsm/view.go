@@ -5,6 +5,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/internal/search/ft"
 	"github.com/redoubtdb/redoubt/fsm/internal/units"
+	"github.com/redoubtdb/redoubt/internal/base/link"
 )
 
 // View executes read commands between two entries. It returns false if the read is void, because log time must advance
@@ -72,7 +73,7 @@ func (m *machine) ViewTxn(watches []command.Watch, calls []command.Call, o comma
 		return true
 	}
 	tx := &rd.tx
-	if m.core.Slots != nil && !m.admitTxn(tx, calls, r) {
+	if m.core.Slots != nil && !m.admitTxn(tx, watches, calls, r) {
 		return true
 	}
 	if units.WatchesNeedTick(tx, watches) {
@@ -101,6 +102,7 @@ func (m *machine) readTx(o command.ReadOptions) engine.Tx {
 		State: &m.core, Now: m.core.Now, Clock: max(o.Clock, m.core.Now), LeaderClock: o.LeaderClock,
 		Eviction: m.core.Eviction.Load(), LFURand: o.Seed, NoTouch: o.NoTouch, Micros: o.Micros,
 		Seed: o.Seed, HasClient: true, CountsHits: true, OnRead: o.OnRead, Scripts: o.Scripts, Searches: o.Searches,
+		Proxy: o.Proxy,
 	}
 	m.limitRead(&tx)
 	if o.User != "" {
@@ -112,6 +114,10 @@ func (m *machine) readTx(o command.ReadOptions) engine.Tx {
 // readCall executes one read. tx may be on a copy, so it must not use what the lock guards.
 func (m *machine) readCall(tx *engine.Tx, c *command.Call, r command.Reply) {
 	if s := tx.State.Slots; s != nil && s != c.Routed && !m.admitCall(tx, c, r) {
+		return
+	}
+	if tx.Proxy.Routed && units.OwnsOtherSlots(tx) {
+		engine.RejectCall(r, link.ErrElsewhere+engine.SealOf(r))
 		return
 	}
 	if c.DB >= len(tx.State.DBs) {

@@ -215,7 +215,7 @@ func (c *conn) execWrites(t txn, watches []command.Watch) {
 		c.failExec(t, writes.OutcomeText(command.Refused, err))
 		return
 	}
-	c.link.Stamp(c.prop, c.link.Take())
+	c.link.Stamp(c.prop, c.link.Take(), c.srv.router.ProxyRules(&c.Session))
 	c.prop.AddTxn(watches, calls)
 	c.Executing = true
 	c.w.SwitchAtMarks(t.protocols)

@@ -40,7 +40,8 @@ func (c *conn) recordCalls(took time.Duration) {
 		if i < len(c.results) {
 			result = c.results[i]
 		}
-		if result.Code == "MOVED" && c.srv.backend.Sharded() { // The slot left before the call could run.
+		// The slot may have left before the call could run.
+		if (result.Code == "MOVED" || result.Code == "ELSEWHERE") && c.srv.backend.Sharded() {
 			c.srv.stats.RecordRejected(p.spec, result.Code)
 			continue
 		}

@@ -71,6 +71,9 @@ func (c *conn) processCommand(args [][]byte) bool {
 	}
 	if linkcmd.Is(spec) {
 		c.flush()
+		if digest, wrapped := linkcmd.CutOwning(&c.Session, args); digest != 0 {
+			return c.processOwning(digest, wrapped)
+		}
 		c.processLink(spec, args)
 		return !c.Quit
 	}

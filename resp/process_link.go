@@ -23,6 +23,15 @@ func (c *conn) processLink(spec *command.Spec, args [][]byte) {
 	c.dropMuted(mark)
 }
 
+// processOwning is processCommand for the command within REDOUBT LINK OWNING. The connection must have no batch.
+func (c *conn) processOwning(digest uint64, args [][]byte) bool {
+	c.Shared.ProxyFor.Owning.Store(digest)
+	defer c.Shared.ProxyFor.Owning.Store(0)
+	open := c.processCommand(args)
+	c.flush()
+	return open && !c.Quit
+}
+
 // tryLink executes REDOUBT LINK on an event loop, unless it may wait, or a batch has to be answered first.
 func (c *conn) tryLink(spec *command.Spec, args [][]byte) bool {
 	if !linkcmd.IsNext(args) || len(c.reads)+len(c.pending) > 0 || c.w.Len() >= socket.SendBytesMax {
@@ -66,7 +75,7 @@ func (c *conn) classify(spec *command.Spec, args [][]byte) action {
 
 // addUnit adds a call to the proposal, with the step that its number stands for.
 func (c *conn) addUnit(number linkcmd.Number, args [][]byte) {
-	c.link.Stamp(c.prop, number)
+	c.link.Stamp(c.prop, number, c.srv.router.ProxyRules(&c.Session))
 	c.prop.AddCall(c.DB, args)
 }
 
@@ -102,12 +111,16 @@ func (v connView) SetSeal(seal string) {
 	v.outage.Seal = seal
 }
 
+func (v connView) May(name string) bool {
+	return v.Rights == nil || v.Rights.CheckIn(v.DB, v.srv.table.Get(name), [][]byte{[]byte(name)}).Reason == 0
+}
+
 func (v connView) CoverEarlierWrites() string { return linkEnv(v.conn).CoverEarlierWrites() }
 
 func linkEnv(c *conn) linkcmd.Env {
 	s := c.srv
 	return linkcmd.Env{
 		Session: &c.Session, Batch: &c.link, Client: connView{c}, Backend: s.backend, Roles: s.roles, Users: s.users,
-		Config: s.cfg, Serving: s.ctx,
+		Router: s.router, Config: s.cfg, Serving: s.ctx,
 	}
 }

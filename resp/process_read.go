@@ -118,7 +118,7 @@ func (c *conn) readOptions(leaderClock bool) command.ReadOptions {
 	now := c.srv.backend.Time().UnixMicro()
 	o := command.ReadOptions{
 		Clock: now / 1000, Micros: now % 1000, LeaderClock: leaderClock, NoTouch: c.Shared.NoTouch.Load(),
-		Seed: rand.Uint64(), Searches: &c.searches.SearchReads,
+		Seed: rand.Uint64(), Searches: &c.searches.SearchReads, Proxy: c.srv.router.ProxyRules(&c.Session),
 	}
 	o.User, o.Copies = c.srv.users.Caller(&c.Session, c.scripts != nil), &c.copies
 	if c.TracksReads() {

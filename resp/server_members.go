@@ -1,8 +1,10 @@
 package resp
 
 import (
+	"context"
 	"net"
 
+	"github.com/redoubtdb/redoubt/internal/base/link"
 	"github.com/redoubtdb/redoubt/resp/internal/commands/configcmd"
 	"github.com/redoubtdb/redoubt/resp/internal/commands/pubsubcmd"
 	"github.com/redoubtdb/redoubt/resp/internal/members"
@@ -34,6 +36,14 @@ func (s *Server) AnswerMember(question []byte) ([]byte, error) {
 		}
 		return nil, members.ErrMalformed
 	})
+}
+
+// StandalonePorts returns those of this node, and of the other members that answer before ctx ends.
+func (s *Server) StandalonePorts(ctx context.Context) []link.Member {
+	caller := &conn{srv: s}
+	caller.Port = session.StandalonePort
+	caller.Ctx = ctx
+	return linkEnv(caller).Members()
 }
 
 // KeyspaceEvents returns the value of notify-keyspace-events that is in effect: the node's own, or the cluster's.

@@ -7,6 +7,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/internal/ability"
+	"github.com/redoubtdb/redoubt/resp/internal/events"
 	"github.com/redoubtdb/redoubt/resp/internal/session"
 )
 
@@ -45,7 +46,10 @@ type FormerShard interface {
 	FormerSlots() *slots.State
 }
 
-var _ ability.FormerShard = FormerShard(nil)
+var (
+	_ ability.FormerShard = FormerShard(nil)
+	_ events.Proxied      = (*conn)(nil)
+)
 
 // watchSlots reacts to changes of the slot state until the server closes.
 func (s *Server) watchSlots() {
@@ -58,7 +62,7 @@ func (s *Server) watchSlots() {
 				s.resetSlotStats() // Cluster mode may just have begun.
 			}
 			s.events.EndShardSubscriptions()
-			s.closeClients((*session.Session).Standalone) // Those that only listen would not learn of role.ErrSharded.
+			s.closeClients(s.excludedByShards) // Those that only listen would not learn of role.ErrSharded.
 		}
 		select {
 		case <-changed:
@@ -66,6 +70,11 @@ func (s *Server) watchSlots() {
 			return
 		}
 	}
+}
+
+// excludedByShards spares a new connection, which may be about to say that it routes.
+func (s *Server) excludedByShards(client *session.Session) bool {
+	return client.Standalone() && client.Shared.LastCmd.Load() != nil && !s.router.ProxyRules(client).Routed
 }
 
 func (s *Server) resetSlotStats() { s.calls.ResetSlotStats(s.roles.ClusterMode()) }

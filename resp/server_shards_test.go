@@ -87,12 +87,17 @@ func startTwoShards(t *testing.T, lines ...string) *twoShards {
 		s.backend.Backend, o.Backend = o.Backend.(*resptest.Backend), s.backend
 	}, lines...)
 	s.SetTimeouts(time.Hour)
+	s.split()
+	return s
+}
+
+// split adds the other shard, and gives it half of the slots.
+func (s *twoShards) split() {
 	s.here(slots.Step{Op: slots.OpFound})
 	s.there(slots.Step{Op: slots.OpJoin, Report: &s.Backend.Slots().Report})
 	s.exchange()
 	s.complete(s.release(slots.Range(8192, 16383)))
 	s.here(slots.Step{Op: slots.OpSweep})
-	return s
 }
 
 func (s *twoShards) here(step slots.Step) {

@@ -15,6 +15,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/slots"
+	proxylink "github.com/redoubtdb/redoubt/internal/base/link"
 	"github.com/redoubtdb/redoubt/transport"
 )
 
@@ -36,6 +37,8 @@ type Config struct {
 	// Search runs this shard's part of a search, after a read has been confirmed. refusal is an error reply, and after
 	// err the call may be repeated. If it is nil, searches of all shards fail.
 	Search func(ctx context.Context, args [][]byte) (share command.SearchShare, refusal string, err error)
+	// Members returns the standalone ports of this shard. If it is nil, proxies cannot learn them from other shards.
+	Members func(ctx context.Context) []proxylink.Member
 	// OnVacancy, if set, is told each time that another shard looks for a missing one at this node, while the node is in
 	// no cluster. Calls may overlap.
 	OnVacancy func(caller transport.Identity, v Vacancy)

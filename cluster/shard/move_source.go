@@ -104,7 +104,7 @@ func (v *mover) exportFor(req *pullRequest) (*export, error) {
 func (v *mover) advance(e *export) error {
 	goal := cmp.Or(v.m.cfg.BatchBytes, batchBytesDefault)
 	if e.last.Batch.Synced && e.batches.Backlog() <= goal/2 {
-		if err := v.m.node.ApplySlots(slots.Step{Op: slots.OpRelease, Move: &e.move}, nil); err != nil {
+		if err := v.release(&e.move); err != nil {
 			return err
 		}
 	}
@@ -128,6 +128,16 @@ func (v *mover) advance(e *export) error {
 		v.m.log.Info("released slots", "to", e.move.Target, "slots", e.move.Slots.Len(), "keys", batch.Keys)
 	}
 	return nil
+}
+
+// release gives up the slots of a move. If they are pinned, the move goes on with their changes instead.
+func (v *mover) release(move *slots.Move) error {
+	if !v.pins.beginRelease() {
+		time.Sleep(pinnedPause)
+		return nil
+	}
+	defer v.pins.endRelease()
+	return v.m.node.ApplySlots(slots.Step{Op: slots.OpRelease, Move: move}, nil)
 }
 
 func (v *mover) closeExports(selected func(*export) bool) {

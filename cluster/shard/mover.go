@@ -34,6 +34,7 @@ type mover struct {
 	exports map[string]*export // by target
 	// throttled has the exports that slow writes down, or is nil.
 	throttled atomic.Pointer[[]*export]
+	pins      pins
 }
 
 func newMover(m *Manager) *mover {

@@ -34,6 +34,8 @@ const (
 	methodRemoved  = transport.ShardMethodMin + 17 // a shard's id -> whether it was removed; from an empty node
 	methodRemind   = transport.ShardMethodMin + 18 // gossip -> nothing
 	methodMail     = transport.ShardMethodMin + 19 // not in JSON; see sendMail
+	methodMembers  = transport.ShardMethodMin + 20 // nothing -> []link.Member
+	methodPin      = transport.ShardMethodMin + 21 // link.Pin -> whether it holds
 )
 
 func (m *Manager) registerHandlers() {
@@ -56,6 +58,8 @@ func (m *Manager) registerHandlers() {
 		methodRemoved:  serve(m, onAnyNode, m.handleRemoved),
 		methodMail:     m.handleMail,
 		methodRemind:   serve(m, onAnyNode, m.handleRemind),
+		methodMembers:  serve(m, m.onLeader, m.handleMembers),
+		methodPin:      serve(m, m.onConfirmedLeader, m.handlePin),
 	}
 	for method, h := range m.handlers {
 		m.cfg.Peers.Handle(method, func(peer transport.Identity, req []byte) ([]byte, error) { return h(m.ctx, peer, req) })

@@ -1,5 +1,7 @@
 package command
 
+import "github.com/redoubtdb/redoubt/internal/base/link"
+
 // ReadOptions say how read commands are executed on the applied state.
 type ReadOptions struct {
 	// Clock is the caller's wall clock in milliseconds, from which TTLs are computed. Expiry itself follows log time.
@@ -30,6 +32,8 @@ type ReadOptions struct {
 	Copies CopyLimiter
 	// Searches controls the searches in the read. If it is nil, they run unsupervised and do not wait for an index.
 	Searches *SearchReads
+	// Proxy is set by the server for a client whose proxy routes to shards.
+	Proxy link.Rules
 }
 
 // CopyLimiter bounds the copies that long reads keep alive.

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/base/callnotes"
 	"github.com/redoubtdb/redoubt/internal/base/link"
 )
 
@@ -33,4 +34,18 @@ func (m *State) endWait(waiter uint64) {
 		m.Links.Unblocked(waiter, m.Now)
 	}
 	m.Clients.Served(waiter)
+}
+
+// ActsAsShard reports whether the restrictions of shards apply, if only as a rehearsal.
+func (tx *Tx) ActsAsShard() bool { return tx.State.Slots != nil || tx.Proxy.Rehearsal }
+
+// HidesShards reports whether they apply to a client that takes all shards for one server.
+func (tx *Tx) HidesShards() bool { return tx.Proxy.Routed && tx.ActsAsShard() }
+
+// SealOf returns the seal of the proxy that gets the replies of r, or "". r may be nil.
+func SealOf(r command.Reply) string {
+	if keeper, ok := r.(callnotes.Keeper); ok {
+		return keeper.Notes().Seal
+	}
+	return ""
 }

@@ -1,9 +1,11 @@
 package engine
 
 import (
+	"maps"
 	"sync/atomic"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/fsm/slots"
 )
 
 // Pops remembers the recent blocking pops, and whether a client of this node can have seen the effect of one. Only an
@@ -11,7 +13,7 @@ import (
 //
 // It errs toward "seen": a call sees a pop if any of its arguments is the key's name, in whichever database.
 type Pops struct {
-	byKey   map[string]*Pop // the last pop at each key; the map is never iterated
+	byKey   map[string]*Pop // the last pop at each key; the order of the map is never used
 	lengths uint64          // has a bit for the length of each key, modulo 64, which spares most calls the map
 	count   uint64          // numbers the pops
 	newest  int64           // the log time of the last pop
@@ -68,6 +70,11 @@ func (p *Pops) Fence(pop *Pop, index uint64) { p.fenced, p.fenceIndex = pop, ind
 
 // Forget forgets all pops. It needs exclusive access.
 func (p *Pops) Forget() { p.byKey, p.lengths, p.fenced = nil, 0, nil }
+
+// ForgetSlots forgets the pops in some slots, whose next owner may show them to its clients.
+func (p *Pops) ForgetSlots(set *slots.Set) {
+	maps.DeleteFunc(p.byKey, func(key string, _ *Pop) bool { return set.Has(slots.Of([]byte(key))) })
+}
 
 // Expire forgets the pops if there has been none for a while, so that calls stop paying for them.
 func (p *Pops) Expire(now int64) {

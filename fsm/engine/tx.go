@@ -9,6 +9,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/fsm/store"
+	"github.com/redoubtdb/redoubt/internal/base/link"
 	"github.com/redoubtdb/redoubt/internal/base/restorerecord"
 )
 
@@ -68,6 +69,9 @@ type Tx struct {
 	Ready   string // the key that triggered an AttemptRetry
 	// Confined, if not nil, has the slots of a move whose data are being applied. Looking up any other key panics.
 	Confined *slots.Set
+	// Proxy has the rules of the current unit or read. Elsewhere is set if it was refused because of the shard's slots.
+	Proxy     link.Rules
+	Elsewhere bool
 	// Digits is scratch space for formatting an integer or a stream ID.
 	Digits [streamIDBytesMax]byte
 	// hashed and hash cache the last key hash, because most writes look a key up before they set it.

@@ -66,6 +66,9 @@ func (run *scriptRun) call(c *lua.Call) (v lua.Value, failed bool) {
 	if tx.Abandoned() {
 		c.Abort(errVoid)
 	}
+	if tx.HidesShards() {
+		run.confine(c, spec, args)
+	}
 	run.current = command.Call{Spec: spec, Args: args, DB: tx.DB}
 	if text := tx.FeedRefusal(&run.current); text != "" {
 		c.Abort(text) // This rolls the script back, so it is not applied halfway.
@@ -238,7 +241,7 @@ func (run *scriptRun) checkCall(spec *command.Spec, args [][]byte) string {
 	// Once a script has written, it may finish despite maxmemory, so that it is not applied halfway.
 	case oom.Denies(run.tx, spec) && run.flags&flagAllowOOM == 0 && !run.wrote:
 		return command.ErrOOM
-	case run.tx.State.Slots != nil:
+	case run.tx.State.Slots != nil && !run.tx.Proxy.Routed:
 		return run.slotError(spec, args)
 	}
 	return ""

@@ -79,7 +79,7 @@ func parseShebang(tx *engine.Tx, source string) (flags scriptFlags, rest, errTex
 // commands.
 func checkFlags(tx *engine.Tx, flags scriptFlags, ro bool) (errText string) {
 	switch {
-	case flags&flagNoCluster != 0 && tx.State.Slots != nil:
+	case flags&flagNoCluster != 0 && tx.ActsAsShard():
 		return errNoCluster
 	case flags&flagNoWrites != 0:
 		return ""

@@ -165,7 +165,7 @@ func (run *scriptRun) errorText(err *lua.Error) string {
 		text = run.stepLimitError()
 	case err.Fatal && s == lua.ErrString:
 		text = errScriptString
-	case err.Fatal && s == errUnforeseen:
+	case err.Fatal && (s == errUnforeseen || strings.HasPrefix(s, errConfined)):
 		text = s
 	case err.Fatal && strings.HasPrefix(s, changefeed.CodeFull):
 		return s

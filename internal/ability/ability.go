@@ -36,6 +36,7 @@ type Backend interface {
 	LinkReporter
 	ModuleSource
 	PopReverser
+	ProxyGuide
 	RestoreChecker
 	RestoreLocator
 	RollCaller
@@ -127,6 +128,12 @@ type ModuleSource interface{ SetReplicaModules(takes func() bool) }
 // the pop.
 type PopReverser interface {
 	PutBack(r command.Reply, db int, call [][]byte) command.Outcome
+}
+
+// ProxyGuide serves a proxy that routes to shards; see shard.Manager.
+type ProxyGuide interface {
+	ShardMembers(ctx context.Context, shard string) ([]link.Member, error)
+	PinSlots(ctx context.Context, pin link.Pin) (holds bool, err error)
 }
 
 // RestoreChecker returns why a backup whose keys take the given memory cannot be restored.

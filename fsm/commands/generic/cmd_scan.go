@@ -8,6 +8,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/fsm/store"
 	"github.com/redoubtdb/redoubt/internal/base/glob"
+	"github.com/redoubtdb/redoubt/internal/base/link"
 	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
@@ -75,25 +76,38 @@ func scan(tx *engine.Tx, c *command.Call, r command.Reply) {
 		flag = "withtype"
 	}
 	o, ok := engine.ParseScanOptions(c.Args[2:], true, flag, r)
-	withType := o.Bare
-	if !ok || !tx.Afford(engine.ElementSteps*min(o.PageSize(), tx.Keyspace.Keys)) {
+	if !ok {
 		return
 	}
 	var found []string
-	page := scanpage.New(tx.State.Level, cursor, o.PageSize())
-	tx.Keyspace.Ascend(page.From(), func(hash uint64, it *store.Item) bool {
-		if !page.Add(hash) {
-			return false
-		}
+	withType := o.Bare
+	add := func(it *store.Item) {
 		if (o.Kind == "" || isKind(it, o.Kind)) && o.Matches(it.Key()) && listed(tx, it) {
 			found = append(found, it.Key())
 			if withType {
 				found = append(found, it.Kind().String())
 			}
 		}
-		return true
-	})
-	cmdutil.ReplyScan(page.Next(), found, r)
+	}
+	at := link.ParseCursor(cursor)
+	beganWithShards := tx.Proxy.Routed && at != link.Cursor{}
+	switch routed := (tx.HidesShards() || beganWithShards) && !tx.Write; {
+	case routed && !tx.State.Slots.Owns(at.Slot):
+		r.Error(link.ErrElsewhere + engine.SealOf(r))
+	case routed:
+		next := routedPage(tx, at, min(o.PageSize(), clusterPageMax), add)
+		cmdutil.ReplyScan(next, found, r)
+	case tx.Afford(engine.ElementSteps * min(o.PageSize(), tx.Keyspace.Keys)):
+		page := scanpage.New(tx.State.Level, cursor, o.PageSize())
+		tx.Keyspace.Ascend(page.From(), func(hash uint64, it *store.Item) bool {
+			if !page.Add(hash) {
+				return false
+			}
+			add(it)
+			return true
+		})
+		cmdutil.ReplyScan(page.Next(), found, r)
+	}
 }
 
 func randomkey(tx *engine.Tx, _ *command.Call, r command.Reply) {

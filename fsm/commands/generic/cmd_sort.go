@@ -123,7 +123,7 @@ func sortValue(tx *engine.Tx, c *command.Call, readOnly bool, r command.Reply) (
 	if !ok {
 		return nil, o, false
 	}
-	if tx.State.Slots != nil && o.lookupOption() != "" {
+	if tx.ActsAsShard() && o.lookupOption() != "" {
 		r.Error("ERR " + o.lookupOption() + " option of SORT denied in Cluster mode.")
 		return nil, o, false
 	}

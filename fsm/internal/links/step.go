@@ -3,7 +3,6 @@ package links
 import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/engine"
-	"github.com/redoubtdb/redoubt/internal/base/callnotes"
 	"github.com/redoubtdb/redoubt/internal/base/link"
 )
 
@@ -31,6 +30,8 @@ func Begin(tx *engine.Tx, u *command.Unit, client command.Reply) command.Reply {
 		return nil
 	}
 	l.flags = step.Flags
+	tx.Proxy = step.Rules
+	tx.Elsewhere = false
 	return t.run(l, client)
 }
 
@@ -40,6 +41,14 @@ func End(tx *engine.Tx) {
 	if t == nil || t.running == nil { // It was a put-back.
 		return
 	}
+	tx.Proxy = link.Rules{}
+	if tx.Elsewhere && tx.HasLevel(link.RoutingLevel) {
+		// The proxy takes the command to another shard, and the later ones must not overtake it.
+		t.running.settled = true
+		t.running.touch(tx.State.Now)
+		t.finish(tx, false)
+		return
+	}
 	if tx.Blocked {
 		t.setWaiter(t.running, tx.State.Blocked.Last, tx.State.Now)
 	}
@@ -47,11 +56,15 @@ func End(tx *engine.Tx) {
 	t.finish(tx, !tx.Blocked && !tx.Stopped)
 }
 
+// SendElsewhere refuses a unit that Begin has let run.
+func SendElsewhere(tx *engine.Tx, u *command.Unit, r command.Reply) {
+	tx.Elsewhere = true
+	reject(tx, u, r, link.ErrElsewhere)
+}
+
 func reject(tx *engine.Tx, u *command.Unit, client command.Reply, text string) {
 	tx.Blocked = false
-	if keeper, ok := client.(callnotes.Keeper); ok {
-		text += keeper.Notes().Seal
-	}
+	text += engine.SealOf(client)
 	if u.Txn {
 		client.Error(text) // A transaction that has not run has no calls to count.
 		return

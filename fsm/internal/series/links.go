@@ -21,7 +21,7 @@ func canLink(tx *engine.Tx, key, other []byte) bool {
 }
 
 func areApart(tx *engine.Tx, key, other []byte) bool {
-	hasShards := tx.State.Slots != nil || tx.Confined != nil
+	hasShards := tx.ActsAsShard() || tx.Confined != nil
 	return hasShards && slots.Of(key) != slots.Of(other)
 }
 

@@ -5,6 +5,8 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/internal/feed"
+	"github.com/redoubtdb/redoubt/fsm/slots"
+	"github.com/redoubtdb/redoubt/internal/base/link"
 )
 
 // Slot is command.Spec.Slot, except that the stream of a feed is in no slot.
@@ -30,4 +32,25 @@ func TxnSlot(s *engine.State, calls []command.Call, lookup Lookup) (slot int, fl
 		}
 	}
 	return slot, flushes
+}
+
+// OwnsOtherSlots reports whether a proxy has named the slots that its command is to cover, and the shard has others.
+func OwnsOtherSlots(tx *engine.Tx) bool {
+	if tx.Proxy.Owning == 0 {
+		return false
+	}
+	owned := slots.All()
+	if s := tx.State.Slots; s != nil {
+		owned = s.Owned
+	}
+	return tx.Proxy.Owning != link.Digest(owned.String())
+}
+
+// Misrouted reports whether a routing proxy's unit is refused whatever its keys are. A removed shard passes no message
+// on, and one that may take slots back cannot say which ones a write has covered.
+func Misrouted(tx *engine.Tx, u *command.Unit) bool {
+	if s := tx.State.Slots; s != nil && s.Removed {
+		return len(u.Watches) == 0 // Otherwise the watches fail.
+	}
+	return tx.Proxy.Owning != 0 && (tx.FlushError() != "" || OwnsOtherSlots(tx))
 }

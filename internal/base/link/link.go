@@ -98,6 +98,8 @@ type Info struct {
 	CertificateUsers bool `json:"certificate_users"`
 	// Table is the Version of the node's Table.
 	Table uint64 `json:"table,omitempty"`
+	// IdleTimeout is the setting timeout, in seconds.
+	IdleTimeout int64 `json:"idle_timeout,omitempty"`
 }
 
 // Member is an element of the reply to REDOUBT LINK MEMBERS, in JSON.

@@ -45,3 +45,28 @@ func Digest(slots string) uint64 {
 	h.Write([]byte(slots))
 	return max(h.Sum64()>>1, 1)
 }
+
+// Rules are what a routing proxy's command must keep to. The zero value is for all other clients.
+type Rules struct {
+	// Routed is set whether or not there are shards. Rehearsal is the setting cluster-enforce-slots.
+	Routed, Rehearsal bool
+	// Owning, unless it is 0, is the Digest of the slots that the shard must own.
+	Owning uint64
+}
+
+// Pin asks a shard to keep its slots for the time of a flush. A Digest of 0 ends the pin with that Token.
+type Pin struct {
+	Token  string `json:"token"`
+	Digest uint64 `json:"digest"`
+}
+
+// CoversAllShards reports whether a routing proxy must take a command to every shard, given its name in the table.
+// Such a command cannot be part of a transaction or script, so adding one that scripts can call takes a new level.
+func CoversAllShards(name string) bool {
+	switch name {
+	case "keys", "scan", "dbsize", "randomkey", "flushdb", "flushall", "swapdb", "script|load", "script|flush",
+		"function|load", "function|delete", "function|flush", "function|restore", "acl|setuser", "acl|deluser", "acl|load":
+		return true
+	}
+	return false
+}

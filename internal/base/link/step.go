@@ -8,6 +8,8 @@ type Step struct {
 	// Position counts from 0.
 	Position uint64
 	Flags    Flags
+	// Rules may be set from RoutingLevel on.
+	Rules Rules
 	// User is the client's ACL user. It is not copied when a step is decoded.
 	User []byte
 }
@@ -21,13 +23,18 @@ const (
 	Modern
 	// PutBack marks the unit that reverses the pop of this step (docs/adr/0017).
 	PutBack
+	// These encode the Rules.
+	routed
+	rehearsal
+	owning
 
-	knownFlags = RESP3 | Modern | PutBack
+	ruleFlags  = routed | rehearsal | owning
+	knownFlags = RESP3 | Modern | PutBack | ruleFlags
 )
 
 // Tag is the first byte of an encoded step, which precedes its unit in an entry:
 //
-//	3  link u64  flags u8  batch uvarint  position uvarint  user length uvarint  user
+//	3  link u64  flags u8  [owning u64]  batch uvarint  position uvarint  user length uvarint  user
 const Tag = 3
 
 // fixedBytes is the length of the tag, the link and the flags.
@@ -42,7 +49,10 @@ func (s *Step) Append(dst []byte) []byte {
 		return dst
 	}
 	dst = binary.LittleEndian.AppendUint64(append(dst, Tag), s.Link)
-	dst = append(dst, byte(s.Flags))
+	dst = append(dst, byte(s.Flags|s.Rules.flags()))
+	if s.Rules.Owning != 0 {
+		dst = binary.LittleEndian.AppendUint64(dst, s.Rules.Owning)
+	}
 	dst = binary.AppendUvarint(dst, s.Batch)
 	dst = binary.AppendUvarint(dst, s.Position)
 	dst = binary.AppendUvarint(dst, uint64(len(s.User)))
@@ -55,8 +65,16 @@ func (s *Step) Decode(b []byte) (length int) {
 		return 0
 	}
 	s.Link = binary.LittleEndian.Uint64(b[1:])
-	s.Flags = Flags(b[fixedBytes-1])
+	flags := Flags(b[fixedBytes-1])
+	s.Flags = flags &^ ruleFlags
+	s.Rules = Rules{Routed: flags&routed != 0, Rehearsal: flags&rehearsal != 0}
 	length = fixedBytes
+	if flags&owning != 0 {
+		if length += 8; len(b) < length {
+			return 0
+		}
+		s.Rules.Owning = binary.LittleEndian.Uint64(b[fixedBytes:])
+	}
 	var numbers [3]uint64
 	for i := range numbers {
 		n, width := binary.Uvarint(b[length:])
@@ -74,4 +92,17 @@ func (s *Step) Decode(b []byte) (length int) {
 	}
 	s.User = b[length:][:userBytes:userBytes]
 	return length + int(userBytes)
+}
+
+func (r Rules) flags() (f Flags) {
+	if r.Routed {
+		f |= routed
+	}
+	if r.Rehearsal {
+		f |= rehearsal
+	}
+	if r.Owning != 0 {
+		f |= owning
+	}
+	return f
 }

@@ -391,7 +391,7 @@ func (s *server) startShards() {
 	s.wasSharded = len(saved) > 0 || err != nil
 	s.shards = shard.Start(shard.Config{
 		Node: s.node, Peers: s.transport, Logger: s.log, Saved: saved, Save: s.dir.SaveShards, Users: s.resp.UserLines,
-		WriteRefusal: s.writeRefusal,
-		Search:       s.resp.ShareSearch, OnVacancy: s.member.NoteVacancy,
+		WriteRefusal: s.writeRefusal, Members: s.resp.StandalonePorts,
+		Search: s.resp.ShareSearch, OnVacancy: s.member.NoteVacancy,
 	})
 }

@@ -22,7 +22,6 @@ import (
 // Backend is the Raft node. resp.Backend describes the methods.
 type Backend interface {
 	Leading() bool
-	Sharded() bool
 	Level() uint32
 	OutOfMemory() bool
 }
@@ -80,9 +79,6 @@ func (k *Checker) Check(
 	}
 	if k.Roles.Witness && refusedByWitness(s, spec) {
 		return route, errWitness
-	}
-	if s.Standalone() && k.Backend.Sharded() && spec.Name != "auth" && spec.Name != "quit" {
-		return route, role.ErrSharded
 	}
 	if k.AwaitsRestore != nil && k.AwaitsRestore() && refusedBeforeRestore(s, spec) {
 		return route, errAwaitsRestore

@@ -112,7 +112,9 @@ func (r *Router) Route(_ uint64, happened []command.Event) {
 		case e.Class == command.EventCall:
 			r.Monitors.feed(e.Call.DB, "lua", e.Call.Args)
 		case e.Class == command.EventMessage:
+			d.Except = eventGatherers{}
 			r.Receivers = r.publish(batch, e)
+			d.Except = nil
 		case e.Class == command.EventShardMessage:
 			r.Receivers = batch.PublishShard(e.Key, e.Message)
 		case batch.HasSubscribers():
@@ -122,6 +124,21 @@ func (r *Router) Route(_ uint64, happened []command.Event) {
 	if tracked {
 		r.Tracker.Broadcast(&d)
 	}
+}
+
+// Proxied is a connection that may be one of a routing proxy. session.Session describes the methods.
+type Proxied interface {
+	Listener
+	Routes() bool
+	WantsOnlyEvents() bool
+}
+
+// eventGatherers selects the subscribers that get published messages from another shard.
+type eventGatherers struct{}
+
+func (eventGatherers) Matches(c output.Receiver) bool {
+	client, ok := c.(Proxied)
+	return ok && client.WantsOnlyEvents()
 }
 
 // publish delivers a message, and counts its receivers.
@@ -151,11 +168,16 @@ func (r *Router) notifyKeyspaceEvent(batch pubsub.Batch, e *command.Event) {
 }
 
 // EndShardSubscriptions sends sunsubscribe for the channels of slots that have left, so that clients subscribe again at
-// the new owner.
+// the new owner. A client behind a proxy knows of no other owner, so it is closed instead.
 func (r *Router) EndShardSubscriptions() {
 	d := r.Delivery()
 	r.Hub.Each(func(c output.Receiver, k pubsub.Kind, name string) {
-		if k == pubsub.ShardChannel && !r.backend.Slots().Owns(slots.Of([]byte(name))) {
+		if k != pubsub.ShardChannel || r.backend.Slots().Owns(slots.Of([]byte(name))) {
+			return
+		}
+		if client, ok := c.(Proxied); ok && client.Routes() {
+			client.Dismiss()
+		} else {
 			d.Send(c, output.Push{Kind: output.UnsubscribeKind, Channel: name})
 		}
 	})

@@ -153,6 +153,7 @@ func (c *Client) word(text string, blocking bool) string {
 	}
 	p := &c.pipeline
 	switch code, reason, _ := strings.Cut(text, " "); code {
+	case "ELSEWHERE":
 	case "MISCONF":
 		p.spent = true
 	case "UNKNOWN":

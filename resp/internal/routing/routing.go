@@ -6,6 +6,7 @@ package routing
 
 import (
 	"strings"
+	"sync/atomic"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/slots"
@@ -21,6 +22,7 @@ import (
 // Backend is the Raft node. resp.Backend describes the methods.
 type Backend interface {
 	Leading() bool
+	Level() uint32
 	Loading() bool
 	NodeInfo() info.Node
 	Sharded() bool
@@ -34,16 +36,17 @@ type Router struct {
 	// SlotUse records what clients do that shards would break.
 	SlotUse slotuse.Recorder
 
-	backend Backend
-	feeds   ability.FeedLocator // nil if the backend has none
-	roles   *role.View
-	cfg     *config.Config
+	backend  Backend
+	feeds    ability.FeedLocator // nil if the backend has none
+	roles    *role.View
+	enforces config.Live // the setting cluster-enforce-slots
+	table    atomic.Pointer[proxyTable]
 }
 
 // New returns the Router of a node.
 func New(b Backend, roles *role.View, cfg *config.Config) *Router {
 	feeds, _ := b.(ability.FeedLocator)
-	return &Router{backend: b, feeds: feeds, roles: roles, cfg: cfg}
+	return &Router{backend: b, feeds: feeds, roles: roles, enforces: cfg.Live("cluster-enforce-slots")}
 }
 
 // Route is what the leader of a shard has found out about a command with keys that it may execute. It is zero
@@ -61,7 +64,7 @@ const ErrNoCluster = "ERR This instance has cluster support disabled"
 // Check returns a redirection, an error for a command that cluster mode forbids, or "".
 func (r *Router) Check(s *session.Session, spec *command.Spec, args [][]byte) (_ Route, errText string) {
 	if s.Standalone() {
-		return Route{}, r.checkUnsharded(s, spec, args)
+		return r.checkStandalone(s, spec, args)
 	}
 	if r.backend.Sharded() {
 		return r.route(s, spec, args)
@@ -100,7 +103,7 @@ func (r *Router) SlotOf(s *session.Session, spec *command.Spec, args [][]byte) i
 // IsRoutingError reports whether an error says that a shard cannot execute the command because of its slot.
 func (r *Router) IsRoutingError(text string) bool {
 	switch wire.ErrorCode(text) {
-	case "CROSSSLOT":
+	case "CROSSSLOT", "ELSEWHERE":
 		return true
 	case "MOVED", "ASK", "TRYAGAIN", "CLUSTERDOWN":
 		return r.backend.Sharded()
@@ -136,7 +139,7 @@ func (r *Router) checkUnsharded(s *session.Session, spec *command.Spec, args [][
 		s.CrossSlotCounted = true
 		r.SlotUse.CrossSlot(spec.Name)
 	}
-	if r.cfg.Bool("cluster-enforce-slots") {
+	if r.enforces.Bool() {
 		return command.ErrCrossSlot
 	}
 	return ""

@@ -27,6 +27,7 @@ func (n *node) Sharded() bool                     { return n.state != nil }
 func (n *node) Slots() *slots.State               { return n.state }
 func (n *node) RoutingTable() *slots.RoutingTable { return n.routes }
 func (n *node) Throttled(int) bool                { return n.throttled }
+func (*node) Level() uint32                       { return 0 }
 func (*node) Loading() bool                       { return false }
 func (*node) RecentlyTransferred() bool           { return false }
 func (*node) LeaderAddr() string                  { return "a:1" }

@@ -93,6 +93,12 @@ func (e Env) listHere(f filter, modern bool) (rows []members.Row) {
 		if modern {
 			line = appendModernFields(o, line[:len(line)-1])
 		}
+		switch {
+		case o.Session.Routes():
+			line = append(line[:len(line)-1], " proxy=routing\n"...)
+		case o.Session.Proxied():
+			line = append(line[:len(line)-1], " proxy=plain\n"...)
+		}
 		rows = append(rows, members.Row{Key: strconv.AppendInt(nil, e.shownID(o.Session.ID()), 10), Text: line})
 	}
 	return rows

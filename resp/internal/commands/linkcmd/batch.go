@@ -103,8 +103,9 @@ func (b *Batch) Take() Number {
 }
 
 // Stamp begins the next unit of a proposal with the step of a command of the latest batch, if it has a number.
-func (b *Batch) Stamp(p *command.Proposal, n Number) {
+func (b *Batch) Stamp(p *command.Proposal, n Number, rules link.Rules) {
 	if n != 0 {
+		b.step.Rules = rules
 		b.step.Position = uint64(n - 1)
 		p.Body = b.step.Append(p.Body)
 	}

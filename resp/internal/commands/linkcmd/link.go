@@ -25,6 +25,7 @@ import (
 	"github.com/redoubtdb/redoubt/resp/internal/commands"
 	"github.com/redoubtdb/redoubt/resp/internal/members"
 	"github.com/redoubtdb/redoubt/resp/internal/role"
+	"github.com/redoubtdb/redoubt/resp/internal/routing"
 	"github.com/redoubtdb/redoubt/resp/internal/session"
 	"github.com/redoubtdb/redoubt/resp/internal/users"
 	"github.com/redoubtdb/redoubt/resp/internal/writes"
@@ -38,6 +39,7 @@ type Env struct {
 	Client  Client
 	Backend Backend
 	Roles   *role.View
+	Router  *routing.Router
 	Users   *users.Registry
 	Config  *config.Config
 	// Serving ends before the server closes its clients.
@@ -52,12 +54,15 @@ type Client interface {
 	SetSeal(seal string)
 	// CarryStreams makes the connection a shared one after its last reply. It returns false if it is a stream itself.
 	CarryStreams() bool
+	// May reports whether the user may run a command without arguments.
+	May(name string) bool
 }
 
 // Backend is the family's part of resp.Backend.
 type Backend interface {
 	Level() uint32
 	Loading() bool
+	Importing() bool
 	NodeInfo() info.Node
 }
 
@@ -68,8 +73,9 @@ const Name = "redoubt|link"
 var Commands = []commands.Entry[Env]{{
 	Extends: "redoubt",
 	Subs: []commands.Entry[Env]{commands.New("cluster",
-		Name+" (CLIENT address | HELLO | INFO | MEMBERS | OPEN | NEXT link batch count | SETTLE link batch | "+
-			"FENCE batches(link batch)... | STREAMS version)", -3,
+		Name+" (CLIENT address | HELLO | INFO | MEMBERS [shard] | OPEN | NEXT link batch count | SETTLE link batch | "+
+			"FENCE batches(link batch)... | STREAMS version | ROUTES [option...] | SHARDS | "+
+			"OWNING digest command... | PIN token digest | UNPIN token)", -3,
 		commands.Unscripted|command.AllowBusy|command.SkipSlowlog|command.SkipMonitor, "0.5.0", Env.link,
 		"Numbers the commands of redoubt proxy, and tells it which of them have run.").
 		WithComplexity("O(N) for N commands of a batch").As(effect.OwnProtocol)},
@@ -79,9 +85,10 @@ var Commands = []commands.Entry[Env]{{
 func Is(spec *command.Spec) bool { return spec != nil && spec.Name == Name }
 
 // Unchecked reports whether a call runs without the checks. None of these may fail for the state of the node or the
-// login: CLIENT, HELLO and STREAMS precede AUTH, and the commands behind a failed NEXT would run without numbers.
+// login: CLIENT, HELLO, STREAMS and ROUTES precede AUTH, and the commands behind a failed NEXT would run unnumbered.
 func Unchecked(args [][]byte) bool {
-	return IsNext(args) || hasWord(args, "client") || hasWord(args, "hello") || hasWord(args, "streams")
+	return IsNext(args) || hasWord(args, "client") || hasWord(args, "hello") || hasWord(args, "streams") ||
+		hasWord(args, "routes")
 }
 
 // IsNext reports whether a call is a NEXT, which precedes nearly every write of a proxy.
@@ -91,6 +98,9 @@ func hasWord(args [][]byte, word string) bool { return len(args) > 2 && command.
 
 func (e Env) link(w *wire.Writer, args [][]byte) {
 	is := func(word string, length int) bool { return len(args) == length && hasWord(args, word) }
+	if !e.Session.Proxied() && e.Session.Standalone() {
+		e.Session.Shared.ProxyFor.Stated.Store(true)
+	}
 	switch {
 	case !e.Session.Standalone():
 		e.fail(w, args, "ERR REDOUBT LINK works only at a standalone port")
@@ -111,7 +121,17 @@ func (e Env) link(w *wire.Writer, args [][]byte) {
 	case is("info", 3):
 		e.info(w)
 	case is("members", 3):
-		e.members(w)
+		commands.ReplyJSON(w, e.Members())
+	case is("members", 4):
+		e.shardMembers(w, string(args[3]))
+	case hasWord(args, "routes"):
+		e.routes(w, args)
+	case is("shards", 3):
+		e.shards(w)
+	case is("pin", 5) && positive(args[4]) != 0:
+		e.pin(w, args[3], positive(args[4]))
+	case is("unpin", 4):
+		e.pin(w, args[3], 0)
 	default:
 		e.fail(w, args, command.ErrSyntax)
 	}
@@ -155,10 +175,11 @@ func (e Env) next(w *wire.Writer, args [][]byte) {
 func (e Env) hasLinks() bool { return e.Backend.Level() >= link.Level }
 
 // client applies the rules about addresses to the proxy's client, too. It can only take privileges away. It also
-// removes the seal, for a proxy that is going to pass replies on unseen.
+// undoes HELLO and ROUTES, for a proxy that is going to pass replies on unseen.
 func (e Env) client(w *wire.Writer, args [][]byte) {
 	e.Batch.proxied = true
 	e.Client.SetSeal("")
+	e.Session.Shared.ProxyFor.Routing.Store(nil)
 	addr, err := netip.ParseAddrPort(string(args[3]))
 	switch {
 	case command.IsWord(args[3], "local"), err == nil && addr.Addr().Unmap().IsLoopback():
@@ -185,6 +206,10 @@ func (e Env) hello(w *wire.Writer) {
 	_, leader, _ := e.Roles.Leadership()
 	hello := link.Hello{Cluster: e.clusterID(), Led: leader != "", Upgraded: e.upgraded(), Seal: " #" + rand.Text()}
 	hello.Streams = mux.Version
+	hello.Routes = true
+	if st := e.Router.LastSlots(); st != nil {
+		hello.FirstShard = st.Cluster
+	}
 	e.Client.SetSeal(hello.Seal)
 	commands.ReplyJSON(w, hello)
 }
@@ -300,12 +325,14 @@ func (e Env) info(w *wire.Writer) {
 	view := link.Info{
 		Stopping: e.Serving.Err() != nil, Links: e.hasLinks(), Upgraded: e.upgraded(), Protected: e.Users.Protected(),
 		CertificateUsers: e.Config.String("tls-auth-clients-user") != "off",
+		Table:            e.Router.ProxyTable(e.shardID()).Version, IdleTimeout: e.Config.Int("timeout"),
 	}
 	view.ID, view.Leader, view.Term = e.Roles.Leadership()
 	commands.ReplyJSON(w, view)
 }
 
-func (e Env) members(w *wire.Writer) {
+// Members returns the standalone ports of this node and of the other members that answer.
+func (e Env) Members() []link.Member {
 	rows := members.Of(e.Backend).Ask(e.Session, members.Question{Topic: members.StandalonePorts})
 	own, _ := e.OwnPorts()
 	all := []link.Member{}
@@ -316,7 +343,7 @@ func (e Env) members(w *wire.Writer) {
 		}
 	}
 	slices.SortFunc(all, func(a, b link.Member) int { return strings.Compare(a.ID, b.ID) })
-	commands.ReplyJSON(w, all)
+	return all
 }
 
 // OwnPorts answers members.StandalonePorts.
