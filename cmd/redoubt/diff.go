@@ -93,25 +93,31 @@ times, idle consumers, lag counters and idempotent IDs of streams.`,
 }
 
 func openSides(ctx context.Context, ui *terminal.UI, sources []string, o dataset.Options) (a, b dataset.Dataset, err error) {
-	if err := completeAccess(&o.Access); err != nil {
-		return nil, nil, err
-	}
-	password, err := clusterclient.Password("", importer.SourcePasswordEnv)
+	sides, err := sideOptions(o)
 	if err != nil {
 		return nil, nil, err
 	}
-	forA := o
-	if password != "" {
-		forA.Access.User, forA.Access.Password = "", password
-	}
-	if a, err = dataset.Open(ctx, ui, sources[0], forA); err != nil {
+	if a, err = dataset.Open(ctx, ui, sources[0], sides[0]); err != nil {
 		return nil, nil, fmt.Errorf("side A: %w", err)
 	}
-	if b, err = dataset.Open(ctx, ui, sources[1], o); err != nil {
+	if b, err = dataset.Open(ctx, ui, sources[1], sides[1]); err != nil {
 		a.Close()
 		return nil, nil, fmt.Errorf("side B: %w", err)
 	}
 	return a, b, nil
+}
+
+// sideOptions returns the options for a first and a second source. The first may have a password of its own.
+func sideOptions(o dataset.Options) ([]dataset.Options, error) {
+	if err := completeAccess(&o.Access); err != nil {
+		return nil, err
+	}
+	first := o
+	password, err := clusterclient.Password("", importer.SourcePasswordEnv)
+	if password != "" {
+		first.Access.User, first.Access.Password = "", password
+	}
+	return []dataset.Options{first, o}, err
 }
 
 // completeAccess fills in from the environment what the flags of a command without --addr have left open.

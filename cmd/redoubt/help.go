@@ -23,7 +23,7 @@ type group struct{ title, names string }
 var commandGroups = map[string][]group{
 	"redoubt": {
 		{"Run", "dev server proxy"},
-		{"Manage a running cluster", "cluster top reset-admin"},
+		{"Manage a running cluster", "cluster top usage reset-admin"},
 		{"Move data", "import export diff backup restore revert archive feed"},
 		{"Other commands", "cert inspect version completion help"},
 	},
@@ -52,6 +52,7 @@ var otherNames = map[string]string{
 	"add": "redoubt cluster join", "add-node": "redoubt cluster join", "meet": "redoubt cluster join",
 	"forget": "redoubt cluster remove", "del-node": "redoubt cluster remove", "leave": "redoubt cluster remove",
 	"reshard": "redoubt cluster move-slots", "upgrade": "redoubt cluster roll", "migrate": "redoubt import",
+	"du": "redoubt usage", "memory": "redoubt usage", "bigkeys": "redoubt usage", "memkeys": "redoubt usage",
 	"cli": "redis-cli", "ping": "redis-cli PING", "get": "redis-cli GET", "set": "redis-cli SET",
 }
 

@@ -56,7 +56,7 @@ func root() *cobra.Command {
 	}
 	return withSubcommands(cmd, serverCommand(), proxyCommand(), devCommand(), clusterCommand(), topCommand(), resetAdminCommand(), importCommand(),
 		exportCommand(), backupCommand(), restoreCommand(), archiveCommand(), feedCommand(), certCommand(), inspectCommand(),
-		diffCommand(), revertCommand(), versionCommand())
+		diffCommand(), usageCommand(), revertCommand(), versionCommand())
 }
 
 // taggedCommands holds the commands that are enabled by build tags.

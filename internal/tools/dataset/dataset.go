@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"slices"
 	"strings"
@@ -46,6 +47,8 @@ type Filter struct {
 	Databases []int
 }
 
+func (f Filter) has(db int, key string) bool { return f.hasDatabase(db) && f.hasKey(key) }
+
 func (f Filter) hasDatabase(db int) bool {
 	return len(f.Databases) == 0 || slices.Contains(f.Databases, db)
 }
@@ -68,24 +71,40 @@ type Options struct {
 // Open takes a redis:// or rediss:// URL, a file, or an archive's URL or folder. An archive may be followed by @TIME or
 // @before:POSITION. Files and moments are loaded into memory.
 func Open(ctx context.Context, ui *terminal.UI, source string, o Options) (Dataset, error) {
-	scheme, _, isURL := strings.Cut(strings.ToLower(strings.TrimSpace(source)), "://")
-	if isURL && scheme != "s3" && scheme != "file" {
-		return openRunning(ctx, strings.TrimSpace(source), o)
+	if isServer(source) {
+		r, err := openRunning(ctx, source, o)
+		if err != nil {
+			return nil, err
+		}
+		return r, nil
 	}
+	s := newStored(o.Filter)
+	return s, readStored(ctx, ui, source, o, &s.info, s.load)
+}
+
+func isServer(source string) bool {
+	scheme, _, isURL := strings.Cut(strings.ToLower(strings.TrimSpace(source)), "://")
+	return isURL && scheme != "s3" && scheme != "file"
+}
+
+// readStored describes a file or a moment of an archive in info, and then passes it to read as an RDB file.
+func readStored(ctx context.Context, ui *terminal.UI, source string, o Options, info *Info, read func(io.Reader) error) error {
 	place, moment, err := cutMoment(source)
 	if err != nil {
-		return nil, err
+		return err
 	}
+	info.Name = place
 	st, err := os.Stat(place)
 	switch {
-	case isURL, err == nil && st.IsDir(), err != nil && strings.Contains(place, ","):
-		return openArchive(ctx, ui, place, moment, o)
+	case strings.Contains(source, "://"), err == nil && st.IsDir(), err != nil && strings.Contains(place, ","):
+		o.Archive.URL = place
+		return readArchive(ctx, ui, moment, o, info, read)
 	case err != nil: // The text may be a mistyped URL with a password, so it is not repeated.
-		return nil, fmt.Errorf("%w; the address of a server begins with redis:// or rediss://", errors.Unwrap(err))
+		return fmt.Errorf("%w; the address of a server begins with redis:// or rediss://", errors.Unwrap(err))
 	case place != source:
-		return nil, fmt.Errorf("%s is a file, and only an archive has moments", place)
+		return fmt.Errorf("%s is a file, and only an archive has moments", place)
 	}
-	return openFile(ctx, ui, place, o.Filter)
+	return readFile(ctx, ui, place, read)
 }
 
 func cutMoment(source string) (place string, m pitr.Moment, err error) {

@@ -3,6 +3,7 @@ package dataset
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"compress/gzip"
 	"context"
 	"errors"
@@ -24,23 +25,22 @@ const (
 	batchBytesMax = 1 << 30
 )
 
-func openFile(ctx context.Context, ui *terminal.UI, path string, f Filter) (Dataset, error) {
+func readFile(ctx context.Context, ui *terminal.UI, path string, read func(io.Reader) error) error {
 	file, err := os.Open(path)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	defer file.Close()
 	st, err := file.Stat()
 	if err != nil {
-		return nil, err
+		return err
 	}
 	ui.Progress.Begin("read", st.Size())
 	defer ui.Progress.End()
-	s := newStored(path, f)
-	if err := s.load(&watchedReader{ctx: ctx, from: file, progress: ui.Progress}); err != nil {
-		return nil, fmt.Errorf("%s: %w", path, err)
+	if err := read(&watchedReader{ctx: ctx, from: file, progress: ui.Progress}); err != nil {
+		return fmt.Errorf("%s: %w", path, err)
 	}
-	return s, nil
+	return nil
 }
 
 // watchedReader shows its progress, and ends with its context.
@@ -61,25 +61,34 @@ func (r *watchedReader) Read(p []byte) (int, error) {
 	return n, err
 }
 
-func (s *stored) load(file io.Reader) error {
+// unpack returns the RDB data of a file that may be gzipped, and the fields with which they begin.
+func unpack(file io.Reader) (io.Reader, map[string]string, error) {
 	in := bufio.NewReaderSize(file, headBytes)
 	if magic, _ := in.Peek(2); string(magic) == "\x1f\x8b" {
 		unpacked, err := gzip.NewReader(in)
 		if err != nil {
-			return err
+			return nil, nil, err
 		}
 		in = bufio.NewReaderSize(unpacked, headBytes)
 	}
 	head, err := in.Peek(headBytes)
 	if err != nil && !errors.Is(err, io.EOF) {
-		return err
+		return nil, nil, err
 	}
 	fields := firstFields(head)
 	if !rdb.IsFile(head) || fields["aof-preamble"] == "1" || fields["aof-base"] == "1" {
-		return errors.New("this is neither a dump.rdb nor a backup")
+		return nil, nil, errors.New("this is neither a dump.rdb nor a backup")
+	}
+	return in, fields, nil
+}
+
+func (s *stored) load(file io.Reader) error {
+	in, fields, err := unpack(file)
+	if err != nil {
+		return err
 	}
 	seconds, _ := strconv.ParseInt(fields["ctime"], 10, 64)
-	s.info.Moment = seconds * 1000
+	s.info.Moment = cmp.Or(s.info.Moment, seconds*1000)
 	if fields[backup.FieldMeta] != "" || fields["redoubt-state"] != "" {
 		return s.restore(in)
 	}
@@ -133,12 +142,8 @@ type loader struct {
 	batch redisimport.Batch
 }
 
-func (l *loader) wants(db int, key []byte) bool {
-	return l.filter.hasDatabase(db) && l.filter.hasKey(string(key))
-}
-
 func (l *loader) skip(db int, key []byte, what string) {
-	if !l.wants(db, key) {
+	if !l.filter.has(db, string(key)) {
 		return
 	}
 	if l.unsupported[db] == nil {
@@ -148,7 +153,7 @@ func (l *loader) skip(db int, key []byte, what string) {
 }
 
 func (l *loader) add(c *redisimport.Call) error {
-	if c.Global || !l.wants(c.DB, c.Key) {
+	if c.Global || !l.filter.has(c.DB, string(c.Key)) {
 		return nil
 	}
 	if err := l.batch.AddCall(c); err != nil || len(l.batch.Body) < batchBytes {

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -29,7 +28,8 @@ type running struct {
 	*masters
 }
 
-func openRunning(ctx context.Context, url string, o Options) (Dataset, error) {
+func openRunning(ctx context.Context, url string, o Options) (*running, error) {
+	url = strings.TrimSpace(url)
 	e, err := clusterclient.ParseEndpoint(url)
 	if err != nil {
 		return nil, fmt.Errorf("it %w", err)
@@ -88,36 +88,35 @@ func lacksDatabase(err error) bool {
 
 func (r *running) Databases(ctx context.Context) (all []int, err error) {
 	err = r.retry(ctx, func() error {
-		for _, n := range r.nodes {
-			// A server that is loading answers INFO, but has not all its databases yet. It refuses a scan.
-			if _, _, err := r.filter.scanPage(n.server, 0, "0"); isPassing(err) {
-				return err
-			}
-			v, err := respclient.Check(n.conn.Do("INFO", "keyspace"))
-			if err != nil {
-				return err
-			}
-			for name := range respclient.ParseInfo(v.Str) {
-				db, err := strconv.Atoi(strings.TrimPrefix(name, "db"))
-				if err == nil && r.filter.hasDatabase(db) && !slices.Contains(all, db) {
-					all = append(all, db)
-				}
+		databases, _, err := r.survey()
+		for _, db := range databases {
+			if !slices.Contains(all, db.Number) {
+				all = append(all, db.Number)
 			}
 		}
-		return nil
+		return err
 	})
 	return all, err
 }
 
-// Scan starts over after any change of masters. A cursor is valid on one server only, and keys may have moved to a
-// shard that was scanned before.
 func (r *running) Scan(ctx context.Context, db int, use func([]string) error) error {
-	return r.retry(ctx, func() error {
-		began := r.nodes
-		for _, n := range began {
+	return r.onStableMasters(ctx, func() error {
+		for _, n := range r.nodes {
 			if err := r.filter.scan(n.server, db, use); err != nil && !lacksDatabase(err) {
 				return err
 			}
+		}
+		return nil
+	})
+}
+
+// onStableMasters repeats a scan after any change of masters. A cursor is valid on one server only, and keys may have
+// moved to a shard that was scanned before.
+func (r *running) onStableMasters(ctx context.Context, scan func() error) error {
+	return r.retry(ctx, func() error {
+		began := r.nodes
+		if err := scan(); err != nil {
+			return err
 		}
 		if err := r.connect(ctx); err != nil {
 			return err

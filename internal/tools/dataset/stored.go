@@ -25,18 +25,14 @@ type stored struct {
 	unsupported map[int]map[string]error
 }
 
-func newStored(name string, f Filter) *stored {
+func newStored(f Filter) *stored {
 	m := fsm.New()
 	m.OnIndexWork(func() {}) // Nobody searches, so no index is built.
-	return &stored{
-		info: Info{Name: name}, filter: f, machine: m, server: content.OnMachine(m), unsupported: map[int]map[string]error{},
-	}
+	return &stored{filter: f, machine: m, server: content.OnMachine(m), unsupported: map[int]map[string]error{}}
 }
 
-func openArchive(ctx context.Context, ui *terminal.UI, url string, at pitr.Moment, o Options) (Dataset, error) {
-	s := newStored(url, o.Filter)
-	o.Archive.URL = url
-	err := pitr.With(ctx, ui, o.Archive, func(ctx context.Context, source *pitr.Source) error {
+func readArchive(ctx context.Context, ui *terminal.UI, at pitr.Moment, o Options, info *Info, read func(io.Reader) error) error {
+	return pitr.With(ctx, ui, o.Archive, func(ctx context.Context, source *pitr.Source) error {
 		e, err := source.Extract(ctx, pitr.Selection{Moment: at, Keys: o.Keys, Databases: o.Databases, Version: o.Version})
 		if err != nil {
 			return err
@@ -46,13 +42,12 @@ func openArchive(ctx context.Context, ui *terminal.UI, url string, at pitr.Momen
 			ui.Warnf("%s", text)
 		}
 		if !e.Plan.Missing.Empty() {
-			s.info.Gaps = append(s.info.Gaps, fmt.Sprintf("the moment lacks the slots %v", e.Plan.Missing))
+			info.Gaps = append(info.Gaps, fmt.Sprintf("the moment lacks the slots %v", e.Plan.Missing))
 		}
-		s.info.Name += "@" + e.Plan.Time
-		s.info.Moment = e.Plan.TimeMilli
-		return s.restore(io.NewSectionReader(e.File, 0, math.MaxInt64))
+		info.Name += "@" + e.Plan.Time
+		info.Moment = e.Plan.TimeMilli
+		return read(io.NewSectionReader(e.File, 0, math.MaxInt64))
 	})
-	return s, err
 }
 
 // restore loads a backup. That has no level, without which the newer types could not be read.
