@@ -139,15 +139,19 @@ func TestConsole(t *testing.T) {
 	}
 	awaitShown(p, "slow", "SETNAME "+markup)
 	awaitShown(p, "slow", markup+" (127.0.0.1:")
+	checkFullMemory(t, c, p, markup)
 	p.Eval(`document.getElementById("logout").click()`)
 	p.Await("the key has left with its reader", `!document.getElementById("login").hidden && !document.getElementById("key-view").textContent`)
 	logIn("viewer", "look")
 	awaitShown(p, "connect", "--user viewer")
 	lookAtKey(p, "app:1", "visible")
+	p.Eval(`document.querySelector('nav [href="#usage"]').click()`)
+	awaitShown(p, "usage-view", "in 1 key that you may read")
+	p.Await("slow commands have no arguments", `!!$("slow").querySelector(".arg") && !$("slow").querySelector(".arg + .arg")`)
 	lookAtKey(p, "private", "NOPERM")
 
 	// The history of a node must survive when it dies while the node that serves the console is down.
-	charted := fmt.Sprintf(`["ops", "lag", "memory", "disk"].every((id) =>
+	charted := fmt.Sprintf(`["ops", "lag", "data", "memory", "disk"].every((id) =>
 		/^M[\d.]+ [\d.]+h0/.test(document.querySelector("#" + id + "-chart [data-line=%s]").getAttribute("d")))`, victim.ID)
 	p.Await("the node is in the charts", charted)
 	p.Visit("about:blank")
@@ -174,6 +178,27 @@ func TestConsole(t *testing.T) {
 	p.Visit("http://127.0.0.1:" + serveConsole(t, alone.Nodes[0]))
 	awaitShown(p, "alert", "the only copy")
 	p.Await("without a password there is no logout", `document.getElementById("logout").hidden`)
+}
+
+// checkFullMemory follows the console from the refusal of writes to the key that has caused it.
+func checkFullMemory(t *testing.T, c *testcluster.Cluster, p *browser.Page, prefix string) {
+	t.Helper()
+	setMaxmemory := func(value string) {
+		for _, n := range c.Nodes {
+			n.Do("CONFIG", "SET", "maxmemory", value)
+		}
+	}
+	c.Do("SET", prefix+":17", strings.Repeat("x", 2<<20))
+	setMaxmemory("2mb")
+	defer setMaxmemory("0")
+	awaitShown(p, "health", "Writes are refused")
+	p.Await("the refusal comes first", `$("alert").innerText.startsWith("Writes are refused with OOM")`)
+	p.Eval(`document.querySelector("#alert a").click()`)
+	awaitShown(p, "usage-view", ":*\t2.0 MB\t1\t100 %\tstring")
+	p.Await("the prefix fills the picture, as text", `{ const block = document.querySelector("#usage .label");
+		block.innerText.startsWith("<img") && block.offsetWidth > 0.9 * $("usage").offsetWidth }`)
+	p.Eval(`document.querySelector("#usage .key").click()`)
+	awaitShown(p, "key-view", "2.0 MB in memory")
 }
 
 func startWithArchiveAndProxyPorts(t *testing.T) *testcluster.Cluster {
@@ -234,6 +259,7 @@ func saveScreenshots(t *testing.T, dir string) {
 	_, port := serveConsoles(t, c)
 	url := "http://127.0.0.1:" + port
 	c.Do("HSET", "user:42", "name", "Ada", "plan", "team")
+	fillShop(c)
 	proxy := c.StartProxy()
 	var clients sync.WaitGroup
 	t.Cleanup(clients.Wait)
@@ -259,9 +285,29 @@ func saveScreenshots(t *testing.T, dir string) {
 	p.Screenshot(filepath.Join(dir, "console-top.png"))
 	p.Resize(390, 844)
 	p.Screenshot(filepath.Join(dir, "console-phone.png"))
-	p.Resize(1200, 2600)
+	p.Resize(1200, 3500)
+	p.Eval(`measureUsage({})`)
 	p.Screenshot(filepath.Join(dir, "console.png"))
 	p.Resize(1200, 1000)
 	p.Dark(true)
 	p.Screenshot(filepath.Join(dir, "console-dark.png"))
+	p.Dark(false)
+	p.Resize(1200, 690)
+	p.Eval(`$("usage").scrollIntoView()`)
+	p.Await("the link is marked", `document.querySelector("nav [aria-current]").hash === "#usage"`)
+	p.Screenshot(filepath.Join(dir, "console-usage.png"))
+}
+
+// fillShop gives the picture of the memory something to show.
+func fillShop(c *testcluster.Cluster) {
+	const script = `for i = ARGV[1], ARGV[1] + 99 do
+		redis.call('HSET', 'user:' .. i .. ':cart', 'items', string.rep('x', 2000))
+		redis.call('SADD', 'user:' .. i .. ':seen', string.rep('x', 700))
+		redis.call('SET', 'cache:page:' .. i, string.rep('x', 900), 'EX', 3600)
+		redis.call('SET', 'cache:price:' .. i, string.rep('x', 500))
+		redis.call('RPUSH', 'queue:mail', string.rep('x', 600))
+	end`
+	for first := 0; first < 5000; first += 100 {
+		c.Do("EVAL", script, "0", fmt.Sprint(first))
+	}
 }

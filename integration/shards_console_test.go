@@ -2,6 +2,7 @@ package integration
 
 import (
 	"fmt"
+	"os"
 	"path/filepath"
 	"testing"
 
@@ -12,10 +13,14 @@ import (
 )
 
 // TestShardsConsole follows the console, the metrics and the readiness of a shard through a failure of its peer, a
-// fence and its own removal.
+// fence and its own removal. Like TestConsole, it can take a picture for the manual instead.
 func TestShardsConsole(t *testing.T) {
 	testenv.FullOnly(t, "TestConsole and TestScrapeOfShard")
 	t.Parallel()
+	if dir := os.Getenv("REDOUBT_SCREENSHOTS"); dir != "" {
+		saveShardsScreenshot(t, filepath.Join("..", dir))
+		return
+	}
 	s := testcluster.StartShards(t, 2, testcluster.Options{Nodes: 1})
 	here, there := s.All[0], s.All[1]
 	url := "http://127.0.0.1:" + serveConsole(t, here.Nodes[0])
@@ -65,4 +70,20 @@ func TestShardsConsole(t *testing.T) {
 	awaitShown(p, "shard-alert", "was removed")
 	awaitPage("/readyz", 503, "removed")
 	awaitPage("/healthz", 200, "ok")
+}
+
+func saveShardsScreenshot(t *testing.T, dir string) {
+	s := testcluster.StartShards(t, 3, testcluster.Options{Nodes: 3, DefaultTimeouts: true, Unchecked: true})
+	_, port := serveConsoles(t, s.All[0].Cluster)
+	const script = `for i = 1, 500 do redis.call('SET', KEYS[1] .. i, string.rep('x', 200)) end`
+	for i := range 600 {
+		prefix := fmt.Sprintf("{shop:%d}:", i)
+		s.Owner(prefix).Do("EVAL", script, "1", prefix)
+	}
+	p := browser.Open(t, 1200, 900)
+	p.Visit("http://127.0.0.1:" + port)
+	awaitShown(p, "health", "Healthy")
+	s.Migrate(s.All[2], s.All[0], slots.Range(12000, 15999))
+	p.Await("slots are moving", `refreshShards().then(() => !!document.querySelector("progress"))`)
+	p.Screenshot(filepath.Join(dir, "console-shards.png"))
 }

@@ -31,7 +31,7 @@ func TestClusterThatRefusesWrites(t *testing.T) {
 	expect("check --strict", 0, "healthy")
 
 	expect("config set maxmemory 4mb --force", 0)
-	if out := expect("status", 0); !strings.HasPrefix(out, "CRITICAL: writes are refused with OOM") {
+	if out := expect("status", 0, "redoubt usage"); !strings.HasPrefix(out, "CRITICAL: writes are refused with OOM") {
 		t.Errorf("the status does not begin with the refusal: %s", out)
 	}
 	if out := expect("check", 0, "refused with OOM"); strings.Contains(out, "healthy") {

@@ -70,7 +70,7 @@ func do(conn *respclient.Conn, words ...string) (respclient.Value, error) {
 // read is like do for a command that only reads. A follower with cluster-enabled serves it only after READONLY.
 func read(conn *respclient.Conn, words ...string) (respclient.Value, error) {
 	v, err := do(conn, words...)
-	if !v.IsError() || !strings.HasPrefix(v.Str, "MOVED ") {
+	if !isMoved(v) {
 		return v, err
 	}
 	if v, err = do(conn, "READONLY"); err != nil {
@@ -78,6 +78,8 @@ func read(conn *respclient.Conn, words ...string) (respclient.Value, error) {
 	}
 	return do(conn, words...)
 }
+
+func isMoved(v respclient.Value) bool { return v.IsError() && strings.HasPrefix(v.Str, "MOVED ") }
 
 // isIPOrLocalhost reports whether a Host header has an address or localhost, with or without a port.
 func isIPOrLocalhost(host string) bool {

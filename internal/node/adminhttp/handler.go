@@ -41,6 +41,7 @@ func (s *Server) handler() http.Handler {
 	m.HandleFunc("GET /api/activity", s.withSession(s.activity))
 	m.HandleFunc("POST /api/key", s.withSession(s.key))
 	m.HandleFunc("POST /api/keys", s.withSession(s.keys))
+	m.HandleFunc("POST /api/usage", s.withSession(s.usage))
 	m.HandleFunc("GET /api/indexes", s.withSession(s.indexes))
 	m.HandleFunc("POST /api/do", s.withSession(s.operate))
 	m.HandleFunc("POST /api/backup", s.beginBackup)

@@ -26,8 +26,9 @@ const (
 type keyView struct {
 	Type      string     `json:"type"` // "none" if the key does not exist
 	TTLMillis int64      `json:"ttl_ms"`
-	Length    int64      `json:"length"`   // -1 if the type has none
-	InBytes   bool       `json:"in_bytes"` // Length counts bytes, not elements
+	Bytes     int64      `json:"bytes,omitempty"` // in memory
+	Length    int64      `json:"length"`          // -1 if the type has none
+	InBytes   bool       `json:"in_bytes"`        // Length counts bytes, not elements
 	Columns   []string   `json:"columns"`
 	Rows      [][]string `json:"rows"`
 	Partial   bool       `json:"partial"` // there is more than Rows
@@ -89,6 +90,7 @@ func viewKey(conn *respclient.Conn, db int, key string) (view keyView, err error
 		return view, err
 	}
 	view.TTLMillis = v.Int
+	view.Bytes = describeKeys(conn, db, []string{key})[0].Bytes
 	view.Length = -1
 	if t.Length != nil {
 		if v, err = do(conn, withKey(t.Length, key)...); err != nil {

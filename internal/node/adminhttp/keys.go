@@ -31,6 +31,7 @@ type keyName struct {
 	// Name is written as the key viewer reads it, unless it is Clipped.
 	Name    string `json:"name"`
 	Clipped bool   `json:"clipped,omitempty"`
+	Bytes   int64  `json:"bytes,omitempty"` // in memory
 }
 
 // keys finds keys by a pattern. It runs SCAN on the user's connection, so it holds up no other client.
@@ -46,7 +47,7 @@ func (s *Server) keys(w http.ResponseWriter, r *http.Request, conn *respclient.C
 	if !ok {
 		return
 	}
-	page, err := scanPage(conn, in.DB, pattern, cmp.Or(in.Cursor, "0"))
+	page, err := scanPage(conn, s.visibilityOf(r), in.DB, pattern, cmp.Or(in.Cursor, "0"))
 	if err != nil {
 		writeError(w, err)
 		return
@@ -54,7 +55,7 @@ func (s *Server) keys(w http.ResponseWriter, r *http.Request, conn *respclient.C
 	writeJSON(w, page)
 }
 
-func scanPage(conn *respclient.Conn, db int, pattern, cursor string) (keyPage, error) {
+func scanPage(conn *respclient.Conn, visible visibility, db int, pattern, cursor string) (keyPage, error) {
 	page, began := keyPage{Keys: []keyName{}, Cursor: cursor}, time.Now()
 	if err := selectDB(conn, db); err != nil {
 		return page, err
@@ -65,19 +66,35 @@ func scanPage(conn *respclient.Conn, db int, pattern, cursor string) (keyPage, e
 			return page, err
 		}
 		page.Cursor = v.Elems[0].Str
-		for _, key := range v.Elems[1].Elems {
-			name := keyName{Name: clip(key.Str, nameBytesMax)}
-			if len(name.Name) > nameBytesMax {
-				name = keyName{Name: clip(key.Str, cellBytesMax/2), Clipped: true}
-			}
-			page.Keys = append(page.Keys, name)
-		}
+		keys := slices.DeleteFunc(v.Elems[1].Strings(), func(key string) bool { return !visible.showsKey(db, key) })
+		page.Keys = append(page.Keys, describeKeys(conn, db, keys)...)
 		if page.Cursor == "0" || len(page.Keys) >= pageKeysMin || time.Since(began) > pageTimeMax {
 			break
 		}
 	}
 	slices.SortFunc(page.Keys, func(a, b keyName) int { return cmp.Compare(a.Name, b.Name) })
 	return page, nil
+}
+
+// describeKeys leaves out the sizes that cannot be had, so that a user without MEMORY USAGE can still look at keys. The
+// database must be selected.
+func describeKeys(conn *respclient.Conn, db int, keys []string) []keyName {
+	if len(keys) == 0 {
+		return nil
+	}
+	names, calls := make([]keyName, len(keys)), make([][]string, len(keys))
+	for i, key := range keys {
+		calls[i] = []string{"MEMORY", "USAGE", key}
+		names[i].Name = clip(key, nameBytesMax)
+		if len(names[i].Name) > nameBytesMax {
+			names[i] = keyName{Name: clip(key, cellBytesMax/2), Clipped: true}
+		}
+	}
+	sizes, _ := (&pipeliner{conn, db}).Pipeline(db, calls)
+	for i, size := range sizes {
+		names[i].Bytes = size.Int
+	}
+	return names
 }
 
 // readName decodes a key's name or a pattern as the user has typed it. On failure it writes the response.

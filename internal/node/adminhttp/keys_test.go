@@ -56,7 +56,7 @@ func TestKeysByPattern(t *testing.T) {
 			t.Errorf("%s: %d %.1000s", pattern, got, body)
 		}
 	}
-	expect(0, `"a\x00*"`, 200, `[{"name":"\"a\\x00\\xff\""}]`)
+	expect(0, `"a\x00*"`, 200, `[{"name":"\"a\\x00\\xff\"","bytes":`)
 	expect(0, "long*", 200, `"clipped":true`)
 	expect(1, "", 200, `{"keys":[],"cursor":"0"}`)
 	expect(0, `"open`, 400, "redis-cli")

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/internal/base/sockio"
 	"github.com/redoubtdb/redoubt/internal/node/activity"
 )
@@ -21,9 +22,12 @@ type Options struct {
 	TLS  *tls.Config
 	// Connect opens a connection to the node's RESP server that appears to come from the given client.
 	Connect func(client net.Addr) (net.Conn, error)
-	Health  func() Health
-	Metrics http.Handler
-	History History
+	// Users returns the users that are in effect, and Databases the numbers of the databases that have keys.
+	Users     func() *acl.Users
+	Databases func() []int
+	Health    func() Health
+	Metrics   http.Handler
+	History   History
 	// Shards returns the status of all shards, which the console gets as JSON.
 	Shards func(ctx context.Context) any
 	// Activity asks all members, and returns reports that the caller owns.
@@ -62,6 +66,7 @@ type Server struct {
 	stopHistory context.CancelFunc
 	sessions    sessions
 	backups     backups
+	measuring   sync.Mutex // One measurement of the keys at a time bounds their memory and load.
 }
 
 // Listen opens the port and serves it.

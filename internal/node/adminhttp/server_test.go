@@ -47,6 +47,7 @@ func start(t *testing.T, lines ...string) *port {
 		},
 		Metrics:     http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "figures") }),
 		OpenMetrics: p.open.Load, Profiles: p.profiles.Load, History: echoHistory{},
+		Users: node.Users, Databases: func() []int { return []int{0, 3} },
 		Shards: func(context.Context) any { return "all shards" },
 	})
 	testenv.Must(t, err)

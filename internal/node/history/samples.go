@@ -37,6 +37,7 @@ type sample struct {
 	Max     int64   `json:"max_us,omitempty"`
 	// The rest is known only for the moments at which the member answered, and is 0 otherwise.
 	Clients  int    `json:"clients,omitempty"`
+	Data     int64  `json:"data_bytes,omitempty"`
 	Resident int64  `json:"resident_bytes,omitempty"`
 	Lag      uint64 `json:"lag,omitempty"`
 	DiskFree uint64 `json:"disk_free_bytes,omitempty"`
@@ -74,7 +75,7 @@ func (r *record) addMember(now time.Time, m cluster.MemberStatus) (active bool) 
 		}
 		var gauges sample
 		if in == last {
-			gauges = sample{Clients: d.Clients, Resident: d.Resident, Lag: m.Lag, DiskFree: m.DiskFreeBytes}
+			gauges = sample{Clients: d.Clients, Data: d.Memory, Resident: d.Resident, Lag: m.Lag, DiskFree: m.DiskFreeBytes}
 		}
 		r.addInterval(end, m.ID, in, gauges)
 		active = active || in.Commands > 0
@@ -131,7 +132,7 @@ func (s sample) merge(o sample) sample {
 		Evicted: mean(s.Evicted, o.Evicted), PeakOps: max(s.PeakOps, o.PeakOps),
 		P50: max(s.P50, o.P50), P99: max(s.P99, o.P99), Max: max(s.Max, o.Max),
 		Clients: max(s.Clients, o.Clients), Resident: max(s.Resident, o.Resident), Lag: max(s.Lag, o.Lag),
-		DiskFree: min(cmp.Or(s.DiskFree, o.DiskFree), cmp.Or(o.DiskFree, s.DiskFree)),
+		Data: max(s.Data, o.Data), DiskFree: min(cmp.Or(s.DiskFree, o.DiskFree), cmp.Or(o.DiskFree, s.DiskFree)),
 	}
 }
 

@@ -41,9 +41,9 @@ func (s *server) startHTTP() error {
 	o := adminhttp.Options{
 		Addr: s.httpAddr(), Connect: s.resp.Connect, Health: s.health, Metrics: handler,
 		OpenMetrics: s.cfg.Live("http-open-metrics").Bool, Profiles: s.cfg.Live("http-pprof").Bool, Logger: s.log,
-		Activity: members.Collect,
-		History:  history.New(s.node.ClusterDetail, s.dir, s.log),
-		Shards:   func(ctx context.Context) any { return s.shards.Status(ctx) },
+		Activity: members.Collect, Users: s.resp.Users, Databases: s.databasesInUse,
+		History: history.New(s.node.ClusterDetail, s.dir, s.log),
+		Shards:  func(ctx context.Context) any { return s.shards.Status(ctx) },
 	}
 	if o.TLS, err = s.httpTLS(); err != nil {
 		return err
@@ -53,6 +53,13 @@ func (s *server) startHTTP() error {
 	}
 	s.log.Info("serving health checks, metrics and the console", "http", s.http.Addr())
 	return nil
+}
+
+func (s *server) databasesInUse() (numbers []int) {
+	for _, k := range s.node.Machine().Keyspaces() {
+		numbers = append(numbers, k.DB)
+	}
+	return numbers
 }
 
 func (s *server) ownActivity() activity.Report {

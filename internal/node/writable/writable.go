@@ -44,7 +44,8 @@ func lacksMemory(m *fsm.Machine, maxmemory int64) string {
 	code := min(int64(stats.ScriptBytes+stats.FunctionBytes), budget.Peak/2)
 	atPeak := budget.Peak > 0 && used+code+ordinaryWriteBytes > budget.Peak
 	describe := func(format string, bytes int64) string {
-		return finding.Refusal("OOM", "the data take "+terminal.FormatBytes(used)+fmt.Sprintf(format, terminal.FormatBytes(bytes)))
+		cause := "the data take " + terminal.FormatBytes(used) + fmt.Sprintf(format, terminal.FormatBytes(bytes))
+		return finding.Refusal("OOM", cause+"; redoubt usage and the console show what fills the memory")
 	}
 	switch {
 	case evictable, !over && !atPeak:

@@ -15,6 +15,7 @@ const charts = [
   { id: "p99", title: "Latency p99", text: micros, value: (s) => s.p99_us },
   { id: "slowest", title: "Slowest command", text: micros, value: (s) => s.max_us },
   { id: "lag", title: "Replication lag, in log entries", text: count, value: (s) => gauge(s, s.lag) },
+  { id: "data", title: "Memory of data", text: bytes, value: (s) => s.data_bytes },
   { id: "memory", title: "Memory of the process", text: bytes, value: (s) => s.resident_bytes },
   { id: "disk", title: "Disk free", text: bytes, value: (s) => gauge(s, s.disk_free_bytes) },
   { id: "hits", title: "Hit ratio", text: percent, value: (s) => hitRatio(s.hits, s.misses) },

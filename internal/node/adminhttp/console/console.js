@@ -136,6 +136,7 @@ function show(st) {
   showArchive(st.archive);
   showZones(st.zones || []);
   showFeeds(st.feeds || []);
+  showWriteTime(leader);
   showSlow(members);
   const user = sessionStorage.getItem("user"); // empty where no password was needed
   showConnect(members, user);
@@ -208,7 +209,8 @@ function showSlow(members) {
   update($("slow"), calls.map((s) => make("tr", "",
     make("td", "", when(s.at_ms / 1000)), make("td", "", s.node), make("td", "number", micros(s.us)),
     make("td", "wide", ...s.args.flatMap((a) => [make("code", "arg", a), " "]), s.more_args ? "…" : ""),
-    make("td", "", s.client_name ? `${s.client_name} (${s.client})` : s.client))));
+    make("td", "", s.client_name ? `${s.client_name} (${s.client})` : s.client,
+      s.proxy_says_client ? make("div", "quiet", "the proxy says " + s.proxy_says_client) : ""))));
   $("slow").closest("table").hidden = calls.length === 0;
   $("no-slow").hidden = calls.length > 0;
 }
@@ -280,6 +282,8 @@ async function signIn(why) {
   token = "";
   sessionStorage.removeItem("token");
   forgetKeys(); // The next user may not be allowed to see them.
+  forgetUsage();
+  showSlow([]);
   forgetIndexes();
   forgetActivity();
   answers.cluster = {};

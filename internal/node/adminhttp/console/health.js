@@ -62,6 +62,11 @@ function alerts({ value, at, failure }) {
   return [...out, `This node does not answer (${failure}), so the state of the cluster is unknown. Try the console of another node.${stale}`];
 }
 
+function alertLine(text) {
+  const link = Object.assign(make("a", "", "Show it"), { href: "#usage" });
+  return make("div", "", text, ...text.includes("redoubt usage") ? [" ", link] : []);
+}
+
 // showHealth brings the bar, the alert and the marks of stale parts up to date.
 function showHealth() {
   const [kind, words] = verdict(answers.cluster, answers.shards), why = alerts(answers.cluster), stale = !!answers.cluster.failure;
@@ -70,7 +75,7 @@ function showHealth() {
   if ($("health").textContent !== words) $("health").textContent = words; // A screen reader announces each change.
   document.title = kind === "good" ? "Redoubt" : `${words} – Redoubt`;
   $("alert").hidden = why.length === 0;
-  $("alert").textContent = why.join("\n");
+  update($("alert"), why.map(alertLine));
   $("alert").className = kind === "bad" ? "" : "mild";
   $("page").classList.toggle("stale", stale);
   $("shards").classList.toggle("stale", !stale && !!answers.shards.failure);

@@ -10,7 +10,7 @@ function jsonNode(t, depth) {
   if (!t.length) return make("div", "", ...name, make("bdi", "", t.text));
   const children = t.children || [], noun = t.text === "{}" ? "member" : "element";
   const node = make("details", "", make("summary", "", ...name, t.text[0] + "…" + t.text[1],
-    make("span", "quiet", ` ${count(t.length)} ${noun}${t.length === 1 ? "" : "s"}`)));
+    make("span", "quiet", " " + counted(t.length, noun))));
   const fill = () => {
     node.ontoggle = null;
     node.append(...children.map((c) => jsonNode(c, depth + 1)));
@@ -26,7 +26,8 @@ function keyView(v) {
   if (v.type === "none") return [make("p", "", "There is no such key.")];
   if (!v.columns) return [make("p", "", v.type)];
   const facts = [v.type];
-  if (v.length >= 0) facts.push(v.in_bytes ? bytes(v.length) : `${count(v.length)} element${v.length === 1 ? "" : "s"}`);
+  if (v.length >= 0) facts.push(v.in_bytes ? bytes(v.length) : counted(v.length, "element"));
+  if (v.bytes) facts.push(bytes(v.bytes) + " in memory");
   facts.push(v.ttl_ms < 0 ? "no TTL" : `TTL ${count(v.ttl_ms / 1000)} s`);
   const table = make("div", "scroll", make("table", "",
     make("tr", "", ...v.columns.map((c) => make("th", "", c))),
@@ -60,8 +61,9 @@ async function showKey(key, db) {
   }
 }
 
-function keyButton({ name, clipped }, db) {
+function keyButton({ name, clipped, bytes: size }, db) {
   const b = make("button", "key", make("code", "", name));
+  if (size) b.append(make("span", "quiet", " " + bytes(size)));
   b.disabled = Boolean(clipped);
   b.onclick = async () => {
     await showKey(name, db);

@@ -3,6 +3,7 @@
 // Formatting of numbers and times.
 
 const count = (n) => Math.round(n).toLocaleString("en");
+const counted = (n, noun) => `${count(n)} ${noun}${n === 1 ? "" : "s"}`;
 
 function bytes(n) {
   const units = ["B", "KB", "MB", "GB", "TB"];
