@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/redoubtdb/redoubt/internal/testkit/bothways"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 	"github.com/redoubtdb/redoubt/resp/info"
 	"github.com/redoubtdb/redoubt/resp/internal/session"
@@ -219,7 +220,9 @@ func TestWaitEnds(t *testing.T) {
 }
 
 // A client that disconnects during an unlimited WAIT is released.
-func TestWaitClientGone(t *testing.T) {
+func TestWaitClientGone(t *testing.T) { bothways.Run(t, testWaitClientGone) }
+
+func testWaitClientGone(t *testing.T) {
 	f := fakeLeader()
 	s := newRoleServer(t, f)
 	for name, gone := range map[string]func(closeClient func()){

@@ -3,6 +3,7 @@ package resp
 import (
 	"bytes"
 	"context"
+	"crypto/tls"
 	"fmt"
 	"net"
 	"strings"
@@ -15,6 +16,8 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/internal/base/respclient"
+	"github.com/redoubtdb/redoubt/internal/base/sockio"
+	"github.com/redoubtdb/redoubt/internal/testkit/bothways"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 	"github.com/redoubtdb/redoubt/resp/info"
 	"github.com/redoubtdb/redoubt/resp/stats"
@@ -289,6 +292,10 @@ func newRoleServer(t *testing.T, f *fakeRoles, settings ...[2]string) *roleServe
 func (s *roleServer) dial() *respclient.Conn {
 	s.t.Helper()
 	out, in := SocketPair(s.t, s.listen)
+	if bothways.Secure(s.t) {
+		in = tls.Server(sockio.UnderTLS(in), bothways.ServerConfig(s.t))
+		out = tls.Client(out, &tls.Config{InsecureSkipVerify: true})
+	}
 	s.admit(in)
 	c := respclient.NewConn(out)
 	s.t.Cleanup(func() { _ = c.Close() })

@@ -247,6 +247,10 @@ func TestCutOffLeaderIsOnlyAPause(t *testing.T) {
 		return
 	}
 	testenv.Must(t, fault.Enter())
+	bothways.Run(t, testCutOffLeaderIsOnlyAPause)
+}
+
+func testCutOffLeaderIsOnlyAPause(t *testing.T) {
 	shards, err := fault.Start(t.Context(), fault.Options{
 		Binary: testcluster.Binary(t), Dir: t.TempDir(), Nodes: 3, Standalone: true, Isolated: true,
 		Flags: []string{"--write-timeout-ms", "7000"},
@@ -254,7 +258,8 @@ func TestCutOffLeaderIsOnlyAPause(t *testing.T) {
 	testenv.Must(t, err)
 	defer shards.Close()
 	p := testcluster.StartProxy(t, testcluster.ProxyOptions{
-		Nodes: []string{shards.StandaloneAddr(shards.Addrs()[0])}, Flags: []string{"--timeout", "20s"},
+		Nodes: []string{shards.StandaloneAddr(shards.Addrs()[0])},
+		Flags: append(bothways.ServerFlags(t, "--listen-cert", "--listen-key"), "--timeout", "20s"),
 	})
 	p.AwaitNodes(3)
 	a := startApplication(t, nil, p.Addr)

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/integration/testcluster"
+	"github.com/redoubtdb/redoubt/internal/testkit/bothways"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
@@ -32,8 +33,12 @@ func operate(t *testing.T, command ...string) {
 // The survivor lacks acknowledged writes, and the batches that the proxy asks it about.
 func TestRecoveryUnderProxy(t *testing.T) {
 	testenv.FullOnly(t, "TestKilledLeaderIsOnlyAPause")
+	bothways.RunParallel(t, testRecoveryUnderProxy)
+}
+
+func testRecoveryUnderProxy(t *testing.T) {
 	c := startCluster(t, testcluster.Options{Nodes: 3, Password: password})
-	p := c.StartProxy("--timeout", "30s")
+	p := startEitherWay(t, c, "--timeout", "30s")
 	w := startWitnesses(t, p.Addr)
 	w.awaitAcks()
 	survivor := c.Followers()[0]
@@ -65,8 +70,12 @@ func TestRecoveryUnderProxy(t *testing.T) {
 
 func TestRestoreUnderProxy(t *testing.T) {
 	testenv.FullOnly(t, "TestKilledLeaderIsOnlyAPause")
+	bothways.RunParallel(t, testRestoreUnderProxy)
+}
+
+func testRestoreUnderProxy(t *testing.T) {
 	c := startCluster(t, testcluster.Options{Nodes: 3, Password: password})
-	w := startWitnesses(t, c.StartProxy("--timeout", shortTimeout).Addr)
+	w := startWitnesses(t, startEitherWay(t, c, "--timeout", shortTimeout).Addr)
 	file := filepath.Join(t.TempDir(), "backup")
 	for _, flags := range [][]string{nil, {"--drop-first"}} {
 		connection := []string{"--addr", c.Leader().RespAddr, "--password", password}
@@ -90,6 +99,10 @@ func TestRestoreUnderProxy(t *testing.T) {
 // standalone port takes connections, and is silent until the node has loaded.
 func TestSlowRestartUnderProxy(t *testing.T) {
 	testenv.FullOnly(t, "TestKilledLeaderIsOnlyAPause")
+	bothways.RunParallel(t, testSlowRestartUnderProxy)
+}
+
+func testSlowRestartUnderProxy(t *testing.T) {
 	c := startCluster(t, testcluster.Options{Nodes: 3, Password: password})
 	for part := range 100 {
 		command := []string{"MSET"}
@@ -102,7 +115,7 @@ func TestSlowRestartUnderProxy(t *testing.T) {
 		n.AwaitCaughtUp()
 		n.Do("SAVE")
 	}
-	p := c.StartProxy("--timeout", shortTimeout)
+	p := startEitherWay(t, c, "--timeout", shortTimeout)
 	w := startWitnesses(t, p.Addr)
 	w.awaitAcks()
 	c.KillAll()

@@ -12,20 +12,25 @@ import (
 	"testing"
 
 	"github.com/redoubtdb/redoubt/integration/testcluster"
+	"github.com/redoubtdb/redoubt/internal/testkit/bothways"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
 func TestHandover(t *testing.T) {
+	bothways.RunParallel(t, testHandover)
+}
+
+func testHandover(t *testing.T) {
 	c := startCluster(t, testcluster.Options{Nodes: 1})
 	other := testcluster.Start(t, testcluster.Options{Nodes: 1, StandalonePorts: true})
 	dir := t.TempDir()
 	socket, handover := filepath.Join(dir, "s"), filepath.Join(dir, "h")
-	p := c.StartProxy("--listen", socket, "--handover", handover)
+	p := startEitherWay(t, c, "--listen", socket, "--handover", handover)
 	command := func(of *testcluster.Cluster, flags ...string) []string {
-		return append([]string{
+		return slices.Concat([]string{
 			testcluster.Binary(t), "proxy", "--listen", p.Addr + "," + socket, "--http", p.HTTPAddr, "--timeout", "20s",
 			"--nodes", of.Nodes[0].StandaloneAddr,
-		}, flags...)
+		}, flags, bothways.ServerFlags(t, "--listen-cert", "--listen-key"))
 	}
 	for want, args := range map[string][]string{
 		"already in use": command(c), "follows the cluster": command(other, "--handover", handover),

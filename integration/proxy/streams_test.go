@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/integration/testcluster"
+	"github.com/redoubtdb/redoubt/internal/testkit/bothways"
 	"github.com/redoubtdb/redoubt/internal/testkit/testcert"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
@@ -117,9 +118,14 @@ func TestStreamsFollowNewCertificates(t *testing.T) {
 
 func TestStreamsCarryACrowdThroughAFailover(t *testing.T) {
 	testenv.FullOnly(t, "TestKilledLeaderIsOnlyAPause")
+	bothways.Run(t, testStreamsCarryACrowdThroughAFailover)
+}
+
+// It runs alone, because other tests would take the cores that the crowd needs.
+func testStreamsCarryACrowdThroughAFailover(t *testing.T) {
 	const crowd = 5000
-	c := startCluster(t, testcluster.Options{Nodes: 3, DefaultTimeouts: true})
-	p := c.StartProxy(sharing)
+	c := testcluster.Start(t, testcluster.Options{Nodes: 3, DefaultTimeouts: true, StandalonePorts: true})
+	p := startEitherWay(t, c, sharing)
 	workers := make([]client, crowd)
 	for i := range workers {
 		workers[i] = dial(t, p.Addr)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/integration/testcluster"
 	"github.com/redoubtdb/redoubt/internal/base/respclient"
+	"github.com/redoubtdb/redoubt/internal/testkit/bothways"
 )
 
 // witnesses are clients that never retry. Each counts by appending the number of its call to a list of its own. At the
@@ -58,11 +59,12 @@ func (w *witnesses) listOf(witness int) string { return w.addr + "/witness" + st
 // count keeps its connection for as long as it can, except that the first client makes a new one for each call.
 func (w *witnesses) count(i int) {
 	for !w.stop.Load() {
-		conn, err := respclient.Dial(w.addr)
+		nc, err := bothways.Connect(w.t, w.addr)
 		if err != nil {
 			w.t.Errorf("the proxy takes no connection: %v", err)
 			return
 		}
+		conn := respclient.NewConn(nc)
 		conn.Timeout = testcluster.AwaitTimeout
 		for open := w.logIn(conn); open && !w.stop.Load(); {
 			open = w.call(conn, i) && i != 0
