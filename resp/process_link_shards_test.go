@@ -109,6 +109,7 @@ func TestRehearsalEqualsShards(t *testing.T) {
 		}
 		stale, _ := s.connect("plain")
 		stale.expect(1, "FLUSHALL, KEYS *, SELECT 0", "-ELSEWHERE -ELSEWHERE OK")
+		stale.expect(1, "MGET b c, REDOUBT LINK ROUTES plain splits, MGET b c", "-CROSSSLOT OK -ELSEWHERE")
 	}
 	l, _ := startRouted(t).connect("plain")
 	l.expect(2, "MSET b 1 c 2, EVAL return(redis.call('incr','c')) 0", "OK 3")

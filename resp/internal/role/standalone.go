@@ -14,7 +14,8 @@ import (
 
 // ErrSharded is the reply at the standalone port of a shard, which has only a part of the keys.
 const ErrSharded = "ERR the standalone port serves no cluster of several shards: " +
-	"connect a Redis Cluster client to the node's main port, or use redoubt proxy 0.7 or later with upgraded nodes"
+	"connect a Redis Cluster client to the node's main port, " +
+	"or use redoubt proxy 0.7 or later, with a login of its own and upgraded nodes"
 
 // For returns the view from a client's port.
 func (v *View) For(s *session.Session) *View {

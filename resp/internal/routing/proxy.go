@@ -27,7 +27,7 @@ func (r *Router) checkStandalone(s *session.Session, spec *command.Spec, args []
 	rules := r.ProxyRules(s)
 	switch {
 	case !r.backend.Sharded():
-		if text := r.checkUnsharded(s, spec, args); text != "" || !rules.Rehearsal && rules.Owning == 0 {
+		if text := r.checkUnsharded(s, spec, args); !rules.Rehearsal && rules.Owning == 0 {
 			return Route{}, text
 		}
 	case spec.Name == "auth", spec.Name == "quit", loading && concernsConnection(spec):
@@ -38,6 +38,10 @@ func (r *Router) checkStandalone(s *session.Session, spec *command.Spec, args []
 		return Route{}, role.ErrSharded
 	}
 	slot := r.SlotOf(s, spec, args)
+	if proxy := s.Shared.ProxyFor.Routing.Load(); proxy.Mode == session.BelievesPlain && proxy.Splits &&
+		slot == command.CrossSlot && !s.Txn.Open {
+		return Route{}, link.ErrElsewhere // The proxy may split the command once it knows of the shards.
+	}
 	if text := refuseAnywhere(s, spec, slot); text != "" {
 		return Route{}, text
 	}
