@@ -1,0 +1,65 @@
+package fsm
+
+import (
+	"bytes"
+	"testing"
+
+	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/fsm/engine"
+	"github.com/redoubtdb/redoubt/internal/base/callnotes"
+	"github.com/redoubtdb/redoubt/internal/base/link"
+	"github.com/redoubtdb/redoubt/internal/testkit/replytest"
+)
+
+func TestOnlyTheMoveOfItsSlotPreventsAPutBack(t *testing.T) {
+	m, peer := foundedMachine(t)
+	applyUnit(t, m, appendLine(nil, "RPUSH q job"))
+	applyUnit(t, m, appendLine(nil, "BLPOP q 0"))
+	popped := m.core.Index
+	peer.take(slotsOfKeys("other"))
+	peer.sweepAll()
+	fenced := m.core.Index
+	if !m.PopUnseen([]byte("q"), popped, fenced) {
+		t.Error("the move of another slot has made the pop final")
+	}
+	peer.release(slotsOfKeys("q"))
+	if m.PopUnseen([]byte("q"), popped, 0) {
+		t.Error("the pop can be put back at a shard that has given its slot away")
+	}
+	back := command.AppendTxn(nil, nil, []command.Call{callOf("LPUSH", "q", "job")})
+	for _, after := range []uint64{fenced, m.core.Index + 1} { // No leader would propose the second.
+		applyNext(t, m, rawEntry(EntryPutBack, testTime, AppendPutBack(nil, after, back)))
+		if itemOf(m, "q") != nil {
+			t.Errorf("the put-back after entry %d has written to a slot that has left", after)
+		}
+	}
+}
+
+// sealedClient is a proxy's connection, and the only blocked client of its node.
+type sealedClient struct {
+	engine.NoClients
+	replytest.Recorder
+}
+
+func (c *sealedClient) Reply(uint64) command.Reply { return c }
+func (c *sealedClient) Notes() *callnotes.Notes    { return &callnotes.Notes{Seal: " #seal"} }
+
+func TestPopWhoseSlotLeavesHasRunOnNoNode(t *testing.T) {
+	client := new(sealedClient)
+	var states [][]byte
+	for _, clients := range []engine.BlockedClients{client, engine.NoClients{}} {
+		m, peer := foundedMachine(t)
+		m.SetBlockedClients(clients)
+		l := openLink(t, m, "default")
+		l.run(1, "INCR n", "BLPOP q 0")
+		peer.release(slotsOfKeys("q"))
+		replyHas(t, applyUnit(t, m, appendLine(l.stamp(nil, 1, 2), "INCR n")), link.ErrSkipped)
+		states = append(states, snapshotBytes(t, m.snapshotLocked()))
+		l.expectSettled(1, "1")
+	}
+	got, _ := client.Take()
+	replyHas(t, got[0], link.ErrElsewhere+" #seal")
+	if !bytes.Equal(states[0], states[1]) {
+		t.Error("the state depends on whether the node has the client")
+	}
+}
