@@ -49,6 +49,8 @@ func wantList(s *simtest.Sim, want ...string) {
 const unblockedByRole = "-UNBLOCKED force unblock from blocking operation, instance state changed (master -> replica?)"
 
 // Waiters are served in order, one element each, and are unblocked through the log.
+//
+//test:race
 func TestWaitersAreServed(t *testing.T) {
 	runCluster(t, 3, simtest.Options{}, func(t testing.TB, s *simtest.Sim) {
 		l := s.WaitLeader()
@@ -80,6 +82,8 @@ func TestUnblockBeforeItWaits(t *testing.T) {
 }
 
 // A new term unblocks waiters with an error, and they consume nothing.
+//
+//test:race
 func TestWaitersAtTransfer(t *testing.T) {
 	runCluster(t, 3, simtest.Options{}, func(t testing.TB, s *simtest.Sim) {
 		l := s.WaitLeader()
@@ -96,6 +100,8 @@ func TestWaitersAtTransfer(t *testing.T) {
 }
 
 // An isolated leader reports an unknown outcome to its waiters, and the new term consumes nothing for them.
+//
+//test:race
 func TestWaitersOfAnIsolatedLeader(t *testing.T) {
 	runCluster(t, 3, simtest.Options{}, func(t testing.TB, s *simtest.Sim) {
 		l := s.WaitLeader()
@@ -141,6 +147,8 @@ func TestWaiterServedByAnEntryInFlight(t *testing.T) {
 }
 
 // Snapshots include waiters, so a follower that installs one serves the same calls as the others.
+//
+//test:race
 func TestWaitersCrossSnapshots(t *testing.T) {
 	runCluster(t, 3, simtest.Options{Tune: smallLogs}, func(t testing.TB, s *simtest.Sim) {
 		l := s.WaitLeader()
@@ -170,6 +178,8 @@ func TestWaitersCrossSnapshots(t *testing.T) {
 }
 
 // Close completes all blocked calls.
+//
+//test:race
 func TestWaitersOfAClosingNode(t *testing.T) {
 	runCluster(t, 1, simtest.Options{}, func(t testing.TB, s *simtest.Sim) {
 		l := s.WaitLeader()

@@ -21,6 +21,8 @@ func forwardedWaiter(s *simtest.Sim, l, f *simtest.Member) *simtest.Pending {
 }
 
 // The blocked clients of a crashed follower consume nothing, whether or not it restarts.
+//
+//test:race
 func TestWaitersOfADeadFollower(t *testing.T) {
 	runCluster(t, 3, forwarding, func(t testing.TB, s *simtest.Sim) {
 		l := s.WaitLeader()
@@ -42,6 +44,8 @@ func TestWaitersOfADeadFollower(t *testing.T) {
 }
 
 // The leader unblocks the clients of an unreachable follower. Once it is back, they learn that nothing was consumed.
+//
+//test:race
 func TestWaitersOfAFollowerCutOff(t *testing.T) {
 	runCluster(t, 3, forwarding, func(t testing.TB, s *simtest.Sim) {
 		l := s.WaitLeader()
@@ -62,6 +66,7 @@ func TestWaitersOfAFollowerCutOff(t *testing.T) {
 	})
 }
 
+//test:race
 func TestWaitersOfALiveFollowerStayBlocked(t *testing.T) {
 	runCluster(t, 3, forwarding, func(t testing.TB, s *simtest.Sim) {
 		l := s.WaitLeader()
@@ -93,6 +98,8 @@ func TestDisconnectedWaiterIsNotServed(t *testing.T) {
 }
 
 // A removed node receives no more entries, so it fails its blocked calls as unknown.
+//
+//test:race
 func TestWaitersOfARemovedNode(t *testing.T) {
 	runCluster(t, 3, forwarding, func(t testing.TB, s *simtest.Sim) {
 		l := s.WaitLeader()

@@ -31,6 +31,8 @@ func startCache(s *simtest.Sim, drops bool) (finish func() writebehind.Counts) {
 
 // TestChaosOfACache runs a cache that evicts, and whose feed refuses writes, under faults. The other workloads cannot
 // share its cluster, because their keys would be evicted.
+//
+//test:race
 func TestChaosOfACache(t *testing.T) {
 	policies := []string{"allkeys-lru", "volatile-ttl", "allkeys-lfu", "volatile-random"}
 	seeds := chaosSeeds()
@@ -63,6 +65,7 @@ func TestChaosOfACache(t *testing.T) {
 	}
 }
 
+//test:harness
 func TestHarnessFindsAFeedThatDoesNotRefuse(t *testing.T) {
 	runCluster(t, 1, simtest.Options{ExpectViolations: true}, func(t testing.TB, s *simtest.Sim) {
 		finish := startCache(s, true)

@@ -15,6 +15,8 @@ import (
 )
 
 // Each member in turn is short of memory, while links fail and leaders crash. Growth must be refused for just as long.
+//
+//test:race
 func TestChaosOfFragmentedHeaps(t *testing.T) {
 	const limit = 400 << 20
 	seeds := chaosSeeds()

@@ -18,6 +18,9 @@ import (
 
 // TestChaos runs concurrent clients against three or five nodes under up to four simultaneous kinds of fault, and
 // checks the clients' history, the nodes' invariants and the archive. `make sim` runs it for longer.
+//
+//test:race
+//test:sim-race
 func TestChaos(t *testing.T) {
 	total := &simload.Totals{Name: "chaos"}
 	t.Cleanup(func() { fmt.Println(total) })

@@ -46,6 +46,8 @@ func openSingleNodeWith(t *testing.T, clock cluster.Clock) *cluster.Node {
 
 // On shutdown, Raft drops committed entries that are not applied yet without resolving their futures. Close must still
 // return, and the proposals must complete.
+//
+//test:race
 func TestCloseWithCommittedEntriesNotApplied(t *testing.T) {
 	for range 3 { // Raft may happen to apply some of them
 		n := openSingleNode(t)

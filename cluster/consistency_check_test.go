@@ -12,6 +12,8 @@ import (
 )
 
 // Equal replicas report nothing, and all nodes detect one that was changed outside the log.
+//
+//test:race
 func TestConsistencyCheck(t *testing.T) {
 	tune := func(id string, c *cluster.Config) {
 		smallLogs(id, c)

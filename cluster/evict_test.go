@@ -28,6 +28,8 @@ func limited(policy string) simtest.Options {
 
 // Pipelined writes exceed the limit by no more than the entries in flight, none is refused, and the next leader
 // enforces the limit too.
+//
+//test:race
 func TestEvictionUnderLoad(t *testing.T) {
 	const (
 		bursts, burst = 20, 50

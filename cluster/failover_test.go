@@ -127,6 +127,8 @@ func TestWriteTimeout(t *testing.T) {
 }
 
 // A leadership transfer loses no write and barely pauses them.
+//
+//test:race
 func TestTransferUnderLoad(t *testing.T) {
 	runCluster(t, 3, simtest.Options{}, func(t testing.TB, s *simtest.Sim) {
 		stop := writeContinuously(s)
@@ -162,6 +164,8 @@ func TestTransferUnderLoad(t *testing.T) {
 }
 
 // After a failed transfer the leader keeps working, even if the RPC to the target hangs until its timeout.
+//
+//test:race
 func TestTransferToDeadNode(t *testing.T) {
 	for _, silent := range []bool{false, true} {
 		t.Run(fmt.Sprint("silent ", silent), func(t *testing.T) {
@@ -246,6 +250,8 @@ func TestGracefulShutdown(t *testing.T) {
 }
 
 // Close is idempotent, and later requests are refused.
+//
+//test:race
 func TestCloseTwice(t *testing.T) {
 	runCluster(t, 1, simtest.Options{}, func(t testing.TB, s *simtest.Sim) {
 		n := s.WaitLeader().Node()

@@ -120,6 +120,8 @@ func TestForwardWithoutALeader(t *testing.T) {
 
 // Writes sent to the old leader during and just after a transfer are applied exactly once, and calls that block then
 // stay blocked.
+//
+//test:race
 func TestTransferFailsNoWrite(t *testing.T) {
 	runCluster(t, 3, simtest.Options{}, func(t testing.TB, s *simtest.Sim) {
 		total := 0
@@ -184,6 +186,8 @@ func readCounter(t testing.TB, m *simtest.Member, how simtest.Consistency, key s
 }
 
 // A relayed write is applied once, and is visible on the relaying node when Relay returns.
+//
+//test:race
 func TestRelay(t *testing.T) {
 	runCluster(t, 3, simtest.Options{Tune: smallEntries}, func(t testing.TB, s *simtest.Sim) {
 		total := 0
@@ -223,6 +227,8 @@ func TestLeaderServesFirstReleaseRelay(t *testing.T) {
 }
 
 // Relay outlasts the write timeout if its deadline allows, and returns early if it is canceled.
+//
+//test:race
 func TestRelayFollowsItsContext(t *testing.T) {
 	runCluster(t, 3, simtest.Options{Tune: smallLogs}, func(t testing.TB, s *simtest.Sim) {
 		f := follower(s)
@@ -243,6 +249,7 @@ func TestRelayFollowsItsContext(t *testing.T) {
 	})
 }
 
+//test:race
 func TestRelayRefusesUnknownCommands(t *testing.T) {
 	runCluster(t, 3, simtest.Options{}, func(t testing.TB, s *simtest.Sim) {
 		lead := s.WaitLeader()
@@ -256,6 +263,8 @@ func TestRelayRefusesUnknownCommands(t *testing.T) {
 }
 
 // A relayed write is applied if a leader is elected in time, and refused otherwise.
+//
+//test:race
 func TestRelayWaitsForALeader(t *testing.T) {
 	runCluster(t, 3, simtest.Options{}, func(t testing.TB, s *simtest.Sim) {
 		lead := s.WaitLeader()
@@ -281,6 +290,8 @@ func TestRelayWaitsForALeader(t *testing.T) {
 }
 
 // Through leader crashes, no refused write is applied and no acknowledged one is lost.
+//
+//test:race
 func TestRelayKeepsOutcomesApart(t *testing.T) {
 	runCluster(t, 3, simtest.Options{}, func(t testing.TB, s *simtest.Sim) {
 		count := map[command.Outcome]int{}

@@ -16,6 +16,8 @@ import (
 // These tests break guarantees on purpose, to prove that the harness detects violations.
 
 // Nodes that acknowledge unsynced writes lose them when all crash.
+//
+//test:harness
 func TestHarnessFindsUnsyncedLogs(t *testing.T) {
 	testenv.FullOnly(t, "TestChaos")
 	found := 0
@@ -44,6 +46,8 @@ func TestHarnessFindsUnsyncedLogs(t *testing.T) {
 }
 
 // Unconfirmed reads are not linearizable.
+//
+//test:harness
 func TestHarnessFindsStaleReads(t *testing.T) {
 	testenv.FullOnly(t, "TestChaos")
 	for range 5 {
@@ -61,6 +65,8 @@ func TestHarnessFindsStaleReads(t *testing.T) {
 }
 
 // A client that retries after an unknown outcome writes twice.
+//
+//test:harness
 func TestHarnessFindsRetries(t *testing.T) {
 	shortTimeout := func(_ string, c *cluster.Config) {
 		c.WriteTimeout = func() time.Duration { return 50 * time.Millisecond }
@@ -95,6 +101,8 @@ func expectViolation(t *testing.T, what string, f func(s *simtest.Sim, w *worklo
 }
 
 // An element is lost if a node fails to notice that a blocked client has left.
+//
+//test:harness
 func TestHarnessFindsLostElements(t *testing.T) {
 	expectViolation(t, "is gone", func(s *simtest.Sim, w *workload) {
 		l, q := s.WaitLeader(), newQueues(w)
@@ -109,6 +117,8 @@ func TestHarnessFindsLostElements(t *testing.T) {
 }
 
 // Keys expire early if all clocks are ahead.
+//
+//test:harness
 func TestHarnessFindsWrongTime(t *testing.T) {
 	expectViolation(t, "before its time", func(s *simtest.Sim, w *workload) {
 		for _, m := range s.Members() {
@@ -121,6 +131,8 @@ func TestHarnessFindsWrongTime(t *testing.T) {
 }
 
 // An election is reported when the cluster is meant to be steady.
+//
+//test:harness
 func TestHarnessFindsElections(t *testing.T) {
 	expectViolation(t, "was running", func(s *simtest.Sim, _ *workload) {
 		s.RequireStableLeader()
@@ -132,6 +144,8 @@ func TestHarnessFindsElections(t *testing.T) {
 
 // The harness can make a follower acknowledge a write before the leader applies it, which exposes reads that trust the
 // leader's applied index.
+//
+//test:harness
 func TestHarnessSlowsAppliers(t *testing.T) {
 	runCluster(t, 3, simtest.Options{Tune: smallLogs, Forward: true}, func(t testing.TB, s *simtest.Sim) {
 		l, f := s.WaitLeader(), follower(s)

@@ -48,6 +48,8 @@ const settleTime = 300 * time.Millisecond
 
 // Followers store an entry while the leader is still writing it, but no node applies it or reports it committed until
 // that write completes.
+//
+//test:race
 func TestSlowLeaderDisk(t *testing.T) {
 	runCluster(t, 3, simtest.Options{}, func(t testing.TB, s *simtest.Sim) {
 		s.WaitConverged()
@@ -117,6 +119,8 @@ func TestLeaderCrashBeforeItsSync(t *testing.T) {
 }
 
 // If the leader's background write fails, it stops at once, the outcome is unknown, and the followers keep the entry.
+//
+//test:race
 func TestPendingWriteFails(t *testing.T) {
 	runCluster(t, 3, simtest.Options{KeepFailed: true}, func(t testing.TB, s *simtest.Sim) {
 		s.WaitConverged()

@@ -29,6 +29,7 @@ func medianTime(s *simtest.Sim, clients int, op func()) time.Duration {
 	return took[len(took)/2]
 }
 
+//test:race
 func TestDistantNodesCostOneRoundTrip(t *testing.T) {
 	simtest.Run(t, simtest.Options{}, func(s *simtest.Sim) {
 		s.Net.SetDelay(2500*time.Microsecond, 2510*time.Microsecond)

@@ -13,6 +13,8 @@ import (
 )
 
 // A follower behind the compacted log, restarted nodes and a new node all converge from snapshots.
+//
+//test:race
 func TestInstallSnapshot(t *testing.T) {
 	runCluster(t, 3, simtest.Options{Tune: smallLogs}, func(t testing.TB, s *simtest.Sim) {
 		fill(s, "a", 50)

@@ -44,6 +44,8 @@ func (c conflictScenario) play(s *simtest.Sim) {
 }
 
 // A follower whose conflicting tail extends beyond an installed snapshot never catches up.
+//
+//test:workaround
 func TestWorkaround697(t *testing.T) {
 	withAndWithout(t, without697, with697)
 }
@@ -124,6 +126,8 @@ func with697(t *testing.T) {
 }
 
 // Once a follower has entries after an installed snapshot, Raft no longer knows the snapshot's last entry.
+//
+//test:workaround
 func TestWorkaroundEntryBeforeTheLog(t *testing.T) {
 	withAndWithout(t, withoutEntryBeforeTheLog, TestFirstEntryAfterASnapshotIsReplaced)
 }

@@ -71,6 +71,8 @@ func shortTimeouts(_ string, c *cluster.Config) {
 
 // If the heartbeat fast path changes the term on a network goroutine, a deposed leader appends a client's entry under
 // its successor's term.
+//
+//test:workaround
 func TestWorkaround695(t *testing.T) {
 	run := func(t *testing.T, fast bool) []string {
 		var found []string
@@ -111,6 +113,8 @@ func TestWorkaround695(t *testing.T) {
 }
 
 // The library's VerifyLeader counts non-voters, and so confirms a deposed leader. ConfirmRead must not.
+//
+//test:workaround
 func TestWorkaroundVerifyLeader(t *testing.T) {
 	runCluster(t, 5, simtest.Options{}, func(t testing.TB, s *simtest.Sim) {
 		s.WaitConverged()
@@ -178,6 +182,8 @@ func (d *crashingStable) Set(key, v []byte) error {
 
 // A node that crashes between the two writes of a vote pairs the new term with the previous candidate, and then votes
 // for that candidate however stale its log is.
+//
+//test:workaround
 func TestWorkaround661(t *testing.T) {
 	patient := func(c *raft.Config) { c.HeartbeatTimeout, c.ElectionTimeout = time.Hour, time.Hour }
 	// granted reports whether the stale candidate gets the vote. open reopens the store, as a restart does.

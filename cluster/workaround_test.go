@@ -41,6 +41,8 @@ func mustApply(s *simtest.Sim, l *simtest.Bare, text string) {
 }
 
 // A leader with a hung disk leads forever without completing a write (hashicorp/raft #503, #612, #614).
+//
+//test:workaround
 func TestWorkaroundStalledStore(t *testing.T) {
 	withAndWithout(t, func(t *testing.T) {
 		simtest.Run(t, simtest.Options{}, func(s *simtest.Sim) {
@@ -60,6 +62,8 @@ func TestWorkaroundStalledStore(t *testing.T) {
 }
 
 // A node that returns empty under its old ID helps elect a leader that lacks an acknowledged write.
+//
+//test:workaround
 func TestWorkaroundLostData(t *testing.T) {
 	withAndWithout(t, func(t *testing.T) {
 		simtest.Run(t, simtest.Options{ExpectViolations: true}, func(s *simtest.Sim) {
@@ -88,6 +92,8 @@ func TestWorkaroundLostData(t *testing.T) {
 }
 
 // A late or repeated InstallSnapshot deletes entries that the follower has acknowledged.
+//
+//test:workaround
 func TestWorkaroundLateSnapshot(t *testing.T) {
 	withAndWithout(t, func(t *testing.T) {
 		simtest.Run(t, simtest.Options{}, func(s *simtest.Sim) {
@@ -118,6 +124,8 @@ func TestWorkaroundLateSnapshot(t *testing.T) {
 
 // A follower must cap the leader's commit index at the message's last entry (Raft paper, figure 2). The library caps it
 // at the end of the local log, which may hold uncommitted entries of a deposed leader.
+//
+//test:workaround
 func TestWorkaroundCommitRule(t *testing.T) {
 	withAndWithout(t, func(t *testing.T) {
 		simtest.Run(t, simtest.Options{ExpectViolations: true}, func(s *simtest.Sim) {

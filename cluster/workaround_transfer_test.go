@@ -14,6 +14,8 @@ import (
 )
 
 // A second transfer to an unreachable node blocks all writes until the pending RPC to that node times out.
+//
+//test:workaround
 func TestWorkaround696(t *testing.T) {
 	const exchange = 30 * time.Second
 	withAndWithout(t, func(t *testing.T) {
@@ -42,6 +44,8 @@ func TestWorkaround696(t *testing.T) {
 
 // Raft's transfer flag can stay set when a leader steps down. If reelected, that node would refuse every entry forever,
 // so it must stop and let the cluster continue.
+//
+//test:workaround
 func TestStuckTransferFlag(t *testing.T) {
 	testenv.FullOnly(t, "TestWorkaround696")
 	runs, stuck := 0, 0

@@ -37,6 +37,8 @@ func (w *workload) runScript(words ...string) command.Outcome {
 }
 
 // One record is hidden from both consumers, as if the feed had dropped it, or from one.
+//
+//test:harness
 func TestHarnessFindsDroppedRecords(t *testing.T) {
 	ofKey := func(key string) func(feedmirror.Record) bool {
 		return func(r feedmirror.Record) bool { return r.Key == key }

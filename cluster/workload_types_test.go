@@ -84,6 +84,8 @@ func (c faultyConn) Write(words ...string) command.Outcome {
 }
 
 // Each type's check notices a write that is not what its outcome says.
+//
+//test:harness
 func TestHarnessFindsWrongValues(t *testing.T) {
 	all := []string{"string", "hash", "list", "set", "zset", "stream", "ReJSON-RL", "MBbloom--", "trietype0", "index on HASH", "index on JSON"}
 	sketches := []string{"MBbloomCF", "TSDB-TYPE", "compaction", "CMSk-TYPE", "TopK-TYPE", "TDIS-TYPE"}
@@ -136,6 +138,8 @@ func TestHarnessFindsWrongValues(t *testing.T) {
 }
 
 // Messages bypass the log if only the leader has a subscriber, and are missed if a follower conceals one.
+//
+//test:harness
 func TestHarnessFindsMissedMessages(t *testing.T) {
 	for _, hides := range []bool{false, true} {
 		p := &simload.Publisher{Hides: hides}

@@ -20,6 +20,7 @@ func setBudget(t testing.TB, m *machine, b Budget) {
 	applyNext(t, m, rawEntry(EntryBudget, testTime, toJSON(t, b)))
 }
 
+//test:checkptr
 func TestMachineRefusesOnlyWhatCannotFit(t *testing.T) {
 	m := atLevel(t, LevelMemory)
 	setBudget(t, m, Budget{Machine: 8 << 20})

@@ -201,6 +201,8 @@ func greedyCases() []greedyCase {
 }
 
 // A new command fails this test until it has a greedy case or is listed in withinArguments.
+//
+//test:checkptr
 func TestEveryCommandKeepsToTheBudget(t *testing.T) {
 	const room = 200 << 10
 	seen := map[string]bool{}

@@ -29,6 +29,8 @@ const levelNewestCommand = Level(len(commandLevels) - 1)
 
 // A command without a level could reach the log during a rolling upgrade, and stop the nodes that lack it. New commands
 // get the first level that has not been released.
+//
+//test:levels
 func TestCommandLevelsAreFresh(t *testing.T) {
 	recorded := strings.Fields(strings.Join(commandLevels[:], " "))
 	var levels [levelNext + 1][]string

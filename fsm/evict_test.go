@@ -44,6 +44,8 @@ func countKeys(m *machine, prefix string) (n int) {
 
 // TestEviction evicts a quarter of the data under each policy. Half the keys have a deadline, and the hot ones are read
 // often.
+//
+//test:race
 func TestEviction(t *testing.T) {
 	const hot, cold = 100, 1000 // of each, with and without a deadline
 	for name, policy := range engine.EvictionPolicies {
@@ -98,6 +100,8 @@ func TestEviction(t *testing.T) {
 }
 
 // If even an empty dataset exceeds the limit, every evictable key is evicted.
+//
+//test:race
 func TestEvictionOfAllKeys(t *testing.T) {
 	for name, policy := range engine.EvictionPolicies {
 		r := newReplicas(t)
@@ -117,6 +121,7 @@ func TestEvictionOfAllKeys(t *testing.T) {
 	}
 }
 
+//test:race
 func TestEvictionOfAKeyLongerThanAnEntry(t *testing.T) {
 	r := newReplicas(t)
 	r.apply(EntryLevel, AppendLevel(nil, LevelGuards))

@@ -213,6 +213,7 @@ func TestFeedLimitsTheWorkOfAnEntry(t *testing.T) {
 	}
 }
 
+//test:checkptr
 func TestFeedRenameAllocatesLittleMoreThanItsRecord(t *testing.T) {
 	const members = 50_000
 	for options, perMember := range map[string]uint64{"MAXBYTES 2mb": 1, "MAXBYTES 4mb": 50} { // stale, and a put of 15 each

@@ -19,6 +19,8 @@ import (
 
 // TestCommandsKeepNoSegmentAlive runs every script. After each write, nothing may point into the segments that the
 // items were in before, because a value that aliased another item's bytes would keep a whole segment for good.
+//
+//test:checkptr
 func TestCommandsKeepNoSegmentAlive(t *testing.T) {
 	for _, s := range loadScripts(t) {
 		if !s.Server {

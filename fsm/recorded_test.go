@@ -60,6 +60,9 @@ type recordedEntry struct {
 //
 // If a released level fails, this build would diverge from that release, whether the cause is a change of ours, of Go
 // or of a library. If only the unreleased level fails and that is intended, record it again with -rewrite.
+//
+//test:rewrite
+//test:arm64
 func TestRecordedLog(t *testing.T) {
 	all := releasedRecordings
 	if r := unreleasedRecording; r.first <= r.last {

@@ -57,6 +57,8 @@ func TestScriptsPassWholeNumbersAsIntegers(t *testing.T) {
 }
 
 // A change of a command's syntax must not change what scripts do at a released level.
+//
+//test:pin
 func TestIntegersOfCommandsArePinned(t *testing.T) {
 	pinned.Commands(t, "testdata/integers.txt", testTable(), func(s *command.Spec) string {
 		return fmt.Sprint(integerNames(s.Name, syntax.Arguments(s.Syntax)))

@@ -296,6 +296,8 @@ func TestScriptsInAView(t *testing.T) {
 }
 
 // This test relies on the race detector.
+//
+//test:race
 func TestViewsRunScriptsBesideEachOther(t *testing.T) {
 	r := newReplicas(t)
 	r.run("SET", "k", "v")

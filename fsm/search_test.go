@@ -356,6 +356,8 @@ func BenchmarkSearch(b *testing.B) {
 }
 
 // Jobs, writes and searches on copies run at once. Each write keeps the number of documents and their sum.
+//
+//test:race
 func TestIndexIsBuiltBesideWritesAndSearches(t *testing.T) {
 	const docs = 1500
 	m := searched(t, docs, nil)

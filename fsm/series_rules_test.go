@@ -30,6 +30,7 @@ func TestNoCommandTakesARuleAcrossSlots(t *testing.T) {
 	expectText(t, m, "TS.RANGE {s}d - +", "0 3 10 4")
 }
 
+//test:race
 func TestEvictionCountsTheWriteOfARuleAsAUse(t *testing.T) {
 	r := newReplicas(t)
 	settings := engine.Eviction{Limit: 1 << 40, Policy: engine.EvictionPolicies["allkeys-lru"], Samples: 64}
@@ -47,6 +48,7 @@ func TestEvictionCountsTheWriteOfARuleAsAUse(t *testing.T) {
 	expectText(t, r.m[0], "TS.RANGE {s}d - +", "0 3 10 4")
 }
 
+//test:race
 func TestEvictionOfEitherEndEndsARule(t *testing.T) {
 	for _, c := range []struct{ victim, survivor, results string }{{"s", "{s}d", "0 3"}, {"{s}d", "s", ""}} {
 		r := newReplicas(t)

@@ -126,6 +126,8 @@ func TestWatchFailsOnceItsSlotHasLeft(t *testing.T) {
 
 // Two shards own one slot. In one of them, every word of the test scripts is a hidden key. No call may tell them apart
 // or change those keys, and a call must be refused if any one of its keys is elsewhere.
+//
+//test:checkptr
 func TestNoCommandReachesHiddenKeys(t *testing.T) {
 	v, hidden := newVocabulary(t), slots.All().Minus(slotsOfKeys("own"))
 	full, p := foundedMachine(t)

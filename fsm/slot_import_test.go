@@ -244,6 +244,7 @@ func TestSlotExportIsRefused(t *testing.T) {
 	}
 }
 
+//test:race
 func TestSlotExportRunsBesideWrites(t *testing.T) {
 	x := newTransfer(t)
 	x.follower = nil

@@ -179,6 +179,8 @@ func withKeys(t testing.TB, n int) *machine {
 
 // Entries are applied while a snapshot is being written, and do not show in it. The pipe keeps the snapshot from
 // finishing first, so the test would hang if writing it held the lock.
+//
+//test:race
 func TestSnapshotDoesNotBlockWrites(t *testing.T) {
 	keys := testenv.Size(20_000, 200_000)
 	m := withKeys(t, keys)
@@ -211,6 +213,8 @@ func BenchmarkSnapshot(b *testing.B) {
 }
 
 // State that exceeds one AUX field continues in further fields.
+//
+//test:checkptr
 func TestLongAuxFieldsRoundTrip(t *testing.T) {
 	m := newMachine()
 	apply := func(calls ...[]string) { applyNext(t, m, entryOf(testTime, 0, calls...)) }

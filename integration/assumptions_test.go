@@ -17,6 +17,7 @@ import (
 
 // These tests hold a cluster to what programs assume of Redis without saying so.
 
+//test:core
 func TestWaitsAtATransfer(t *testing.T) {
 	t.Parallel()
 	c := testcluster.Start(t, testcluster.Options{Nodes: 3})

@@ -14,6 +14,8 @@ import (
 
 // TestFailoverUnderLoad repeatedly kills the leader while clients write. Another node must take over with all
 // acknowledged writes, and the killed node must catch up.
+//
+//test:core
 func TestFailoverUnderLoad(t *testing.T) {
 	measuresTime(t)
 	kills := testenv.Size(2, 3)
@@ -73,6 +75,8 @@ func TestLargeWritesKeepTheLeader(t *testing.T) {
 }
 
 // TestMajorityKilled checks that no write is acknowledged without a quorum, and that none is lost when it returns.
+//
+//test:core
 func TestMajorityKilled(t *testing.T) {
 	t.Parallel()
 	c := testcluster.Start(t, testcluster.Options{Nodes: 3, DefaultTimeouts: true})
@@ -102,6 +106,8 @@ func TestMajorityKilled(t *testing.T) {
 }
 
 // TestAllKilled kills all nodes at once under load.
+//
+//test:core
 func TestAllKilled(t *testing.T) {
 	t.Parallel()
 	c := testcluster.Start(t, testcluster.Options{Nodes: 3, DefaultTimeouts: true})
@@ -121,6 +127,8 @@ func TestAllKilled(t *testing.T) {
 }
 
 // TestPausedLeader checks that a leader that was replaced while it was frozen does not answer from its old state.
+//
+//test:core
 func TestPausedLeader(t *testing.T) {
 	t.Parallel()
 	c := testcluster.Start(t, testcluster.Options{Nodes: 3, DefaultTimeouts: true})

@@ -72,6 +72,8 @@ func (k noFlushConn) Do(args ...string) (respclient.Value, error) {
 //
 // These files never change. For a new release, copy the scripts into a new directory, name its binary in REDOUBT_BIN,
 // and run go test ./integration -run TestOldFormats -make-format N. Then compress the backup with gzip.
+//
+//test:core
 func TestOldFormats(t *testing.T) {
 	t.Parallel()
 	if *makeFormat != "" {

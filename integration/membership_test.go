@@ -23,6 +23,8 @@ func join(t *testing.T, c *testcluster.Cluster, by *testcluster.Node, voters int
 }
 
 // TestGrowAndShrink takes a cluster from three nodes to five, through the loss of two, and back to three.
+//
+//test:core
 func TestGrowAndShrink(t *testing.T) {
 	t.Parallel()
 	c := testcluster.Start(t, testcluster.Options{Nodes: 3})

@@ -112,6 +112,7 @@ func startOracle(t *testing.T, program, mode string) string {
 	return addr
 }
 
+//test:rewrite
 func TestScriptsOnRedis(t *testing.T) {
 	t.Parallel()
 	scripts := loadScripts(t, func(s *replytest.Script) bool { return s.Since == "" })
@@ -126,6 +127,8 @@ func isModules(s *replytest.Script) bool { return strings.HasPrefix(s.Name, "mod
 
 // TestScriptsOnNewerServer checks the scripts that Redis 7.0 cannot run. REDOUBT_ORACLE has the paths of a newer
 // redis-server, a valkey-server or both, separated by a colon.
+//
+//test:rewrite
 func TestScriptsOnNewerServer(t *testing.T) {
 	programs := filepath.SplitList(os.Getenv("REDOUBT_ORACLE"))
 	if len(programs) == 0 {
@@ -146,6 +149,8 @@ func TestScriptsOnNewerServer(t *testing.T) {
 }
 
 // TestScriptsOnRedoubt runs the same scripts on Redoubt, which compares it with Redis.
+//
+//test:core
 func TestScriptsOnRedoubt(t *testing.T) {
 	t.Parallel()
 	runScripts(t, loadScripts(t, func(*replytest.Script) bool { return true }), func(mode string) string {

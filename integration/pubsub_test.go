@@ -124,6 +124,8 @@ func TestPubSub(t *testing.T) {
 
 // TestPubSubFailover checks that across a failover the subscribers on surviving nodes receive every acknowledged
 // message and no refused one, in the same order. A restarted node must not replay old messages.
+//
+//test:core
 func TestPubSubFailover(t *testing.T) {
 	t.Parallel()
 	c := testcluster.Start(t, testcluster.Options{Nodes: 3})

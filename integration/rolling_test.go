@@ -116,6 +116,8 @@ func rolling(t *testing.T, c *testcluster.Cluster, order []*testcluster.Node, re
 }
 
 // TestHandOverUnderLoad transfers leadership while clients write. They must be refused cleanly and move on.
+//
+//test:core
 func TestHandOverUnderLoad(t *testing.T) {
 	t.Parallel()
 	c := testcluster.Start(t, testcluster.Options{Nodes: 3})

@@ -125,6 +125,8 @@ func TestSnapshotOverABadLink(t *testing.T) {
 }
 
 // TestRestartFromSnapshots checks that all nodes recover the same state from their snapshots and logs.
+//
+//test:core
 func TestRestartFromSnapshots(t *testing.T) {
 	t.Parallel()
 	c := testcluster.Start(t, testcluster.Options{Nodes: 3, Flags: frequentSnapshots})

@@ -181,6 +181,8 @@ func serveAll(all []listeners) {
 }
 
 // TestStandalonePortFailover keeps the same connections through every kind of leader change.
+//
+//test:core
 func TestStandalonePortFailover(t *testing.T) {
 	t.Parallel()
 	c := testcluster.Start(t, testcluster.Options{

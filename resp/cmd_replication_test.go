@@ -220,6 +220,8 @@ func TestWaitEnds(t *testing.T) {
 }
 
 // A client that disconnects during an unlimited WAIT is released.
+//
+//test:portable
 func TestWaitClientGone(t *testing.T) { bothways.Run(t, testWaitClientGone) }
 
 func testWaitClientGone(t *testing.T) {

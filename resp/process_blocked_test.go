@@ -24,6 +24,8 @@ import (
 )
 
 // An element that is pushed right after a blocked client has disconnected must not go to that client.
+//
+//test:portable
 func TestBlockedClientDisconnects(t *testing.T) {
 	inAllModes(t, func(t *testing.T, s *resptest.Server, dial func() net.Conn, _ *testenv.Output) {
 		c, lost := s.Dial(t), 0
@@ -91,6 +93,8 @@ func TestSlowlogLeavesOutBlockedTime(t *testing.T) {
 }
 
 // Close does not wait for blocked clients. If it did, this test would time out.
+//
+//test:portable
 func TestCloseWithBlockedClients(t *testing.T) {
 	t.Parallel()
 	for _, follows := range []bool{false, true} {
@@ -210,6 +214,8 @@ func testPutBackOfImmediatePop(t *testing.T) {
 }
 
 // A waiting client that is served while it hangs up is sent the element only if that is certainly not put back.
+//
+//test:portable
 func TestPutBackOfServedWait(t *testing.T) {
 	bothways.Run(t, testPutBackOfServedWait)
 }
@@ -245,6 +251,8 @@ func testPutBackOfServedWait(t *testing.T) {
 }
 
 // A push must not serve a client that has hung up while its call was still on the way into the log.
+//
+//test:portable
 func TestPushWaitsForDeparture(t *testing.T) {
 	bothways.Run(t, testPushWaitsForDeparture)
 }
@@ -284,6 +292,8 @@ func checkPushWaitsForDeparture(t *testing.T, killed bool) {
 }
 
 // A wait that a new term has ended goes on if the client can stay. Otherwise it ends as a timeout does.
+//
+//test:portable
 func TestWaitOutlastsNewTerm(t *testing.T) {
 	bothways.Run(t, testWaitOutlastsNewTerm)
 }

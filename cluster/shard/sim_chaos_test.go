@@ -16,6 +16,8 @@ import (
 
 // TestSimChaos moves slots at random, adds a shard and removes one, while all faults hit every shard and the network
 // between them.
+//
+//test:sim-race
 func TestSimChaos(t *testing.T) {
 	testenv.FullOnly(t, "TestSimCut")
 	eachSeed(t, "seed", 4, func(t *testing.T, seed uint64) {

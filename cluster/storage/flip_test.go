@@ -165,6 +165,7 @@ func checkSnapshot(d *Dir, id string, state []byte) error {
 	return err
 }
 
+//test:flips
 func TestBitFlips(t *testing.T) {
 	t.Parallel()
 	testenv.FullOnly(t, "TestDamagedEntryFailsTheDirectory, TestDamagedSnapshotFallsBack and TestBook")

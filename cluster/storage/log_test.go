@@ -172,6 +172,8 @@ func tailSegment(t *testing.T, path string) string {
 }
 
 // A torn append is dropped if it was not acknowledged. If the mark covers it, it is reported as damage.
+//
+//test:flips
 func TestTornTailWAL(t *testing.T) {
 	t.Parallel()
 	o := testOptions(tempDir(t), LogWAL)
@@ -213,6 +215,8 @@ func checkTornAppend(t *testing.T, o Options, before, after, name string, torn [
 }
 
 // A bbolt transaction takes effect only with its meta page, however many of its other pages were written.
+//
+//test:flips
 func TestTornTailBolt(t *testing.T) {
 	t.Parallel()
 	o := testOptions(tempDir(t), LogBoltDB)

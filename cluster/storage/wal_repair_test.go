@@ -112,6 +112,8 @@ func (r *tornRecord) cuts(cut int, rnd *rand.Rand) map[string][]byte {
 
 // Wherever the last record is torn, it is dropped if it was not acknowledged. If it was, Open reports the damage and
 // changes nothing.
+//
+//test:flips
 func TestTornAtEveryByte(t *testing.T) {
 	t.Parallel()
 	for name, seals := range map[string]bool{"a record": false, "a record that fills its segment": true} {

@@ -41,6 +41,7 @@ func (p *process) assertCleanStop(t *testing.T) {
 	}
 }
 
+//test:race
 func TestDev(t *testing.T) {
 	t.Parallel()
 	dir, port := filepath.Join(t.TempDir(), "play ground"), freePorts(t, 9)
@@ -91,6 +92,7 @@ func TestDev(t *testing.T) {
 	p.assertCleanStop(t)
 }
 
+//test:race
 func TestDevReportsStartFailure(t *testing.T) {
 	t.Parallel()
 	dir, port := t.TempDir(), freePorts(t, 2)

@@ -20,6 +20,7 @@ const (
 		"| Command | What it does |\n| --- | --- |\n"
 )
 
+//test:rewrite
 func TestPageIsFresh(t *testing.T) {
 	var index, sections strings.Builder
 	for _, cmd := range commandsBelow(root()) {

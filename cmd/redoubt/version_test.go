@@ -31,6 +31,7 @@ func TestBuildMetadata(t *testing.T) {
 	}
 }
 
+//test:rewrite
 func TestCopiesOfTheVersion(t *testing.T) {
 	for file, before := range map[string]string{
 		"deploy/helm/redoubt/Chart.yaml": `(?m)^version: |^appVersion: `,

@@ -9,6 +9,7 @@ import (
 	"github.com/redoubtdb/redoubt/resp/resptest"
 )
 
+//test:pin
 func TestTreatmentsArePinned(t *testing.T) {
 	pinned.Commands(t, "testdata/treatments.txt", resptest.Table(), httpapi.TreatmentOf)
 }

@@ -94,6 +94,8 @@ func TestScenario(t *testing.T) {
 }
 
 // TestFaultsFound keeps a scenario for each fault that the simulation has found.
+//
+//test:regression
 func TestFaultsFound(t *testing.T) {
 	for fault, text := range map[string]string{
 		"an old copy of the first node evicts the majority": "upgraded/false/put-back-in-outage-flagged:first/false/0/false/1/1",

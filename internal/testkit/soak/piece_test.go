@@ -102,7 +102,7 @@ func TestPartsShareTheJobs(t *testing.T) {
 }
 
 func TestEveryProofHasAShare(t *testing.T) {
-	makefile, err := os.ReadFile("../../../Makefile")
+	makefile, err := os.ReadFile("../../../scripts/make/proofs.mk")
 	testenv.Must(t, err)
 	proofs := linesAfter(string(makefile), "PROOFS += ")
 	slices.Sort(proofs)

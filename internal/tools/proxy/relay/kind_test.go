@@ -22,6 +22,8 @@ func kindOfWords(table *command.Table, words ...string) string {
 }
 
 // The calls have no arguments, so those of the state machine do not block.
+//
+//test:pin
 func TestKindsArePinned(t *testing.T) {
 	pinned.Commands(t, "testdata/kinds.txt", table(), func(spec *command.Spec) string {
 		return kindOfWords(table(), strings.Split(spec.Name, "|")...)
