@@ -119,6 +119,7 @@ func (a *applier) applyAll(logs []*raft.Log) {
 		}
 	}
 	a.n.archiver.Applied(began)
+	a.n.WriteTimes().Applied(logs[0].Index, last, time.Since(start))
 	batch.End()
 	a.n.compactor.Applied(logs, time.Since(start))
 	if err == nil {

@@ -143,7 +143,7 @@ func (n *Node) startRaft() (err error) {
 	n.logs = logtail.New(n.slowDisk.Measure(s.Log()), logtail.Hooks{
 		IsLeader: func() bool { r := n.running.Load(); return r != nil && r.State() == raft.Leader },
 		OnAppend: func() { n.replication.LogGrew() }, OnError: func() { n.filter.Break() }, OnAsyncError: n.logFailed,
-		Observer: n.roster,
+		Observer: n.roster, OnSynced: n.WriteTimes().Synced,
 	})
 	if n.applier.guard, err = n.openGuard(); err != nil {
 		return fmt.Errorf("read the storage: %w", err)

@@ -19,6 +19,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/internal/pacer"
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/base/writetime"
 )
 
 // proposer implements group commit: it batches the proposals of all connections into log entries. While an entry is in
@@ -62,6 +63,7 @@ type proposer struct {
 	futures chan entryFuture // for awaitFutures
 
 	feedRoom feeds.Room
+	times    writetime.Tracker
 }
 
 // futuresMax limits the unresolved futures. They can outnumber the tokens, because an entry that times out releases its
@@ -81,6 +83,7 @@ type inflightEntry struct {
 	proposals  []*command.Proposal
 	targets    []fsm.Target
 	sentAt     time.Time
+	departure  writetime.Departure
 	bytes      int
 	proposedAt time.Time     // when its oldest proposal arrived
 	forward    *forwardState // set if the entry is forwarded to the leader
@@ -122,6 +125,9 @@ func (n *Node) Propose(ps ...*command.Proposal) {
 	}
 	n.propose(n.indexGate.Filter(ps)...)
 }
+
+// WriteTimes tells where the time of the writes goes that this node has submitted.
+func (n *Node) WriteTimes() *writetime.Tracker { return &n.proposer.times }
 
 // propose is Propose for proposals that need not wait for the search indexes.
 func (n *Node) propose(ps ...*command.Proposal) {
@@ -287,8 +293,10 @@ func (pr *proposer) nextEntry() (*inflightEntry, []byte) {
 	} else {
 		entry.forward = newForwardState()
 	}
+	entry.departure = writetime.Departure{Writes: count, Stalled: pr.times.Stalled()}
 	units := 0
 	for i, p := range entry.proposals {
+		entry.departure.Queued += entry.sentAt.Sub(p.Since)
 		p.UnitsBefore = units
 		units += p.Units
 		p.Forwarded = entry.forward != nil
@@ -362,6 +370,9 @@ func (pr *proposer) claim(serial uint64) *inflightEntry {
 func (pr *proposer) finish(entry *inflightEntry, o command.Outcome, index uint64, err error) {
 	now := pr.n.cfg.Clock.Now()
 	pr.strain.Record(now.Sub(entry.sentAt), now)
+	if o == command.Applied && !entry.onlyMessages {
+		pr.times.Completed(index, entry.departure, now.Sub(entry.sentAt))
+	}
 	pr.mu.Lock()
 	pr.commitTime += (now.Sub(entry.sentAt) - pr.commitTime) / 8
 	pr.delay.Completed(len(entry.proposals), len(pr.queue), now.Sub(entry.sentAt), now)

@@ -276,36 +276,42 @@ func (c *conn) finishTxn(t txn, mark int, took time.Duration) {
 	executed := len(c.w.Marks()) == len(t.locals)
 	results := c.w.TakeCalls(nil)
 	executed = executed && len(results) == len(t.fsm)
+	var execution time.Duration
 	if executed {
 		t.audited.Ran(t.fsm, results, c.w, audit.PositionOf(c.prop, 1))
 		for i, q := range t.fsm {
 			c.srv.calls.Record(&c.Session, q.Spec, q.Args, took/time.Duration(len(t.fsm)), results[i])
+			execution += results[i].Execution
 		}
 	}
 	c.recordScriptCalls("multi")
 	times := make([]time.Duration, len(t.locals))
 	c.Executing = true
 	c.w.FillDeferred(func(i int) {
-		q, start := t.locals[i], time.Now()
-		c.w.BeginCall()
-		if q.Denied != "" {
-			c.w.Error(q.Denied)
-		} else if relayed(q.Spec) {
-			c.publishInExec(q.Spec, q.Args)
-		} else {
-			handlers[q.Spec](c, c.w, q.Args)
-		}
-		c.w.EndCall()
-		times[i] = time.Since(start)
+		times[i] = c.runHandler(t.locals[i].Spec, c.srv.now(), func() { c.runLocal(t.locals[i]) })
 	})
 	c.Executing = false
 	results = c.w.TakeCalls(nil)
 	t.audited.Ran(t.locals[:len(results)], results, c.w, callnotes.Position{})
 	for i, result := range results {
 		c.srv.calls.Record(&c.Session, t.locals[i].Spec, t.locals[i].Args, times[i], result)
+		execution += result.Execution
 	}
+	c.w.Stopwatch.Charge(execution)
 	if executed {
 		c.monitorTxn(&t)
+	}
+}
+
+// runLocal answers a command of a transaction that the state machine has left to the connection.
+func (c *conn) runLocal(q transaction.Call) {
+	switch {
+	case q.Denied != "":
+		c.w.Error(q.Denied)
+	case relayed(q.Spec):
+		c.publishInExec(q.Spec, q.Args)
+	default:
+		handlers[q.Spec](c, c.w, q.Args)
 	}
 }
 

@@ -6,8 +6,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/base/writetime"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 	"github.com/redoubtdb/redoubt/resp"
+	"github.com/redoubtdb/redoubt/resp/info"
 	"github.com/redoubtdb/redoubt/resp/resptest"
 )
 
@@ -89,4 +92,61 @@ func TestHotKeys(t *testing.T) {
 		`"by-net-bytes", ["a", 32]]]
 		HOTKEYS RESET => OK
 		HOTKEYS GET => (nil)`)
+}
+
+// stallingBackend takes an hour of the server's clock for INFO, all of it behind a slow entry. Its commits and reads
+// really wait, and it adds up for how long they have not.
+type stallingBackend struct {
+	resp.Backend
+	times writetime.Tracker
+	busy  atomic.Int64
+}
+
+func (b *stallingBackend) WriteTimes() *writetime.Tracker { return &b.times }
+
+func (b *stallingBackend) afterWait(work func()) {
+	time.Sleep(2 * time.Millisecond)
+	start := time.Now()
+	work()
+	b.busy.Add(int64(time.Since(start)))
+}
+
+func (b *stallingBackend) Propose(ps ...*command.Proposal) {
+	b.afterWait(func() { b.Backend.Propose(ps...) })
+}
+
+func (b *stallingBackend) View(calls []command.Call, o command.ReadOptions, r command.Reply) (valid bool) {
+	b.afterWait(func() { valid = b.Backend.View(calls, o, r) })
+	return valid
+}
+
+func (b *stallingBackend) KeyspaceInfo() []info.Keyspace {
+	b.times.Applied(1, 1, time.Hour)
+	return nil
+}
+
+func TestSlowLogCountsNoWait(t *testing.T) {
+	b := new(stallingBackend)
+	c := resptest.StartWith(t, func(o *resp.Options) {
+		b.Backend, o.Backend = o.Backend, b
+		o.Now = func() time.Time { return time.Unix(1, 0).Add(b.times.Stalled()) }
+		o.NoEventLoops = true // Each reply then follows the return of the backend's method.
+	}, "slowlog-log-slower-than 0").Dial(t)
+	expectAll(t, c, `
+		SET k v => OK
+		GET k => "v"
+		MULTI => OK
+		INCR n => QUEUED
+		EXEC => [1]`)
+	text(t, c, "XREAD", "BLOCK", "5", "STREAMS", "s", "$")
+	text(t, c, "INFO", "keyspace")
+	text(t, c, "EVAL", "redis.call('incr', 'n') for i = 1, 10000 do end", "0")
+	entries := must(c.Do("SLOWLOG", "GET", "7")).Elems
+	var logged time.Duration
+	for _, entry := range entries {
+		logged += time.Duration(entry.Elems[2].Int) * time.Microsecond
+	}
+	if busy := time.Duration(b.busy.Load()); logged > busy || entries[0].Elems[2].Int == 0 {
+		t.Errorf("the backend has worked for %v, but the log is %v", busy, entries)
+	}
 }

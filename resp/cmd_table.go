@@ -103,6 +103,7 @@ func (f *familyState) init(s *Server, peers *sentinel.Peers) {
 		Backlog: s.backlog, RunID: replication.NewID(), Started: s.started, Now: s.now, Modules: s.table.Modules(),
 		ACLLog: &s.users.Log, HTTPDropped: s.life.http.Dropped,
 	}
+	f.reporter.Recent.Writes = s.calls.Writes
 }
 
 func aclEnv(c *conn) aclcmd.Env {

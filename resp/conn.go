@@ -22,6 +22,7 @@ import (
 	"github.com/redoubtdb/redoubt/resp/internal/searches"
 	"github.com/redoubtdb/redoubt/resp/internal/session"
 	"github.com/redoubtdb/redoubt/resp/internal/socket"
+	"github.com/redoubtdb/redoubt/resp/internal/stopwatch"
 	"github.com/redoubtdb/redoubt/resp/output"
 	"github.com/redoubtdb/redoubt/resp/tracking"
 	"github.com/redoubtdb/redoubt/resp/wire"
@@ -91,6 +92,8 @@ type pendingCall struct {
 	read      bool // a read inside a batch of writes
 	monitored bool // already shown to monitors
 	number    linkcmd.Number
+	// spent is the time of its execution that its reply does not tell, such as that of void attempts.
+	spent time.Duration
 }
 
 func newConn(s *Server, nc net.Conn) *conn {
@@ -118,6 +121,7 @@ func newConn(s *Server, nc net.Conn) *conn {
 	c.copies, c.inflow = s.memory.LongReads.NewPass(longReader{c}), s.memory.Inflow.NewClient()
 
 	c.w.Receivers, c.w.Quota, c.w.OnUnanswered = c.receiverCount, s.memory.Replies, c.noteUnanswered
+	c.w.Stopwatch.Clock = stopwatch.Monotonic
 	if stream := c.sock.Stream; stream != nil {
 		c.Secure = stream.TLS != nil
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/redoubtdb/redoubt/resp/internal/reads"
 	"github.com/redoubtdb/redoubt/resp/internal/role"
 	"github.com/redoubtdb/redoubt/resp/internal/session"
+	"github.com/redoubtdb/redoubt/resp/internal/stopwatch"
 	"github.com/redoubtdb/redoubt/resp/internal/writes"
 	"github.com/redoubtdb/redoubt/resp/wire"
 )
@@ -277,7 +278,20 @@ func (c *conn) propose(p *command.Proposal) {
 // false if it has refused the proposal.
 func (c *conn) prepare(p *command.Proposal) bool {
 	p.Forward, p.ForwardAfterTransfer = c.roles().Forwards(), true
+	if p == c.prop {
+		c.groupQuickWrites()
+	}
 	return c.outage.Prepare(p)
+}
+
+// groupQuickWrites has the batch timed as a whole if all its calls are quick.
+func (c *conn) groupQuickWrites() {
+	for i := range c.pending {
+		if !stopwatch.Quick(c.pending[i].spec, c.pending[i].args) {
+			return
+		}
+	}
+	c.w.Stopwatch.Group(len(c.pending))
 }
 
 // argsForLog returns the arguments that the log gets for a call of this client.

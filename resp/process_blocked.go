@@ -151,6 +151,7 @@ func (c *conn) endUnserved(b blockedWrite, how command.UnblockReason) {
 // timeout before its connection is closed, because libraries take both calmly. But programs that wait without a timeout
 // have no branch for that reply, so their connection is only closed.
 func (c *conn) replyUnserved(how command.UnblockReason, millis int64) {
+	c.w.Stopwatch.Reset() // It has run since the attempt that blocked.
 	switch {
 	case how == command.UnblockError:
 		c.w.Error(commands.ErrUnblockedByClient)

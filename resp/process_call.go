@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/base/effect"
 	"github.com/redoubtdb/redoubt/resp/internal/audit"
 	"github.com/redoubtdb/redoubt/resp/wire"
 )
@@ -12,12 +13,10 @@ import (
 // execute runs a connection or server command.
 func (c *conn) execute(spec *command.Spec, args [][]byte, start time.Time) {
 	mark := c.w.Len()
-	c.w.BeginCall()
-	handlers[spec](c, c.w, args)
-	c.w.EndCall()
+	took := c.runHandler(spec, start, func() { handlers[spec](c, c.w, args) })
 	c.renewReplyDeadline()
 	c.pending = append(c.pending, pendingCall{spec: spec, args: args})
-	c.recordCalls(c.srv.now().Sub(start))
+	c.recordCalls(took)
 	c.clearPending()
 	if !changesSubscriptions(spec) || len(c.results) > 0 && c.results[0].Code != "" {
 		c.dropMuted(mark)
@@ -25,7 +24,27 @@ func (c *conn) execute(spec *command.Spec, args [][]byte, start time.Time) {
 	c.publishSession()
 }
 
-// recordCalls enters the pending calls into the statistics, each with an equal share of took, and feeds monitors.
+// runHandler runs a call that the server answers itself, and returns the time since start. That counts as execution,
+// unless the call mostly waits for other nodes. Stalls of the state machine are left out, since many handlers lock it.
+func (c *conn) runHandler(spec *command.Spec, start time.Time, handle func()) time.Duration {
+	stalledBefore := c.srv.calls.Stalled()
+	c.w.Stopwatch.Skip()
+	c.w.BeginCall()
+	handle()
+	took := c.srv.now().Sub(start)
+	switch {
+	case spec.Effect == effect.Exec: // finishTxn has charged it with its commands.
+	case spec.Effect == effect.Wait, spec.Name == "watch", relayed(spec), c.w.Notes().HasLogged():
+	default:
+		stalled := c.srv.calls.Stalled() - stalledBefore
+		c.w.Stopwatch.Charge(max(took-stalled, 0))
+	}
+	c.w.EndCall()
+	return took
+}
+
+// recordCalls enters the pending calls into the statistics, and feeds monitors. took is how long the client has waited
+// for them all.
 func (c *conn) recordCalls(took time.Duration) {
 	c.results = c.w.TakeCalls(c.results[:0])
 	c.auditPending()
@@ -44,6 +63,10 @@ func (c *conn) recordCalls(took time.Duration) {
 		if (result.Code == "MOVED" || result.Code == "ELSEWHERE") && c.srv.backend.Sharded() {
 			c.srv.stats.RecordRejected(p.spec, result.Code)
 			continue
+		}
+		result.Execution += p.spent
+		if p.spec.AllShards && p.spec.Is(command.ReadOnly) && c.srv.backend.Sharded() {
+			result.Execution = each // The shards have done the work, and they log nothing.
 		}
 		c.srv.calls.Record(&c.Session, p.spec, p.args, each, result)
 		if !p.monitored && !p.skippedByLog(result.Code) {

@@ -11,6 +11,7 @@ import (
 	"github.com/redoubtdb/redoubt/resp/internal/reads"
 	"github.com/redoubtdb/redoubt/resp/internal/role"
 	"github.com/redoubtdb/redoubt/resp/internal/scripts"
+	"github.com/redoubtdb/redoubt/resp/internal/stopwatch"
 )
 
 // readRunMax is the most reads that run under one hold of the state machine's lock. Large replies end a run early and
@@ -94,7 +95,18 @@ func (c *conn) executeReads(calls []command.Call, leaderClock bool, err error, s
 func (c *conn) viewUntilFull(calls []command.Call, o command.ReadOptions) bool {
 	c.run.done, o.ShouldStop = len(calls), c.run.shouldStop
 	c.searches.Alone = len(calls) == 1
+	c.groupQuickReads(calls)
 	return c.srv.backend.View(calls, o, c.w)
+}
+
+// groupQuickReads has a run timed as a whole if all its calls are quick.
+func (c *conn) groupQuickReads(calls []command.Call) {
+	for i := range calls {
+		if !stopwatch.Quick(calls[i].Spec, calls[i].Args) {
+			return
+		}
+	}
+	c.w.Stopwatch.Group(len(calls))
 }
 
 func (c *conn) replyBufferFull(executed int) bool {
@@ -150,6 +162,9 @@ func (c *conn) viewWithRetry(leaderClock bool, view func(command.ReadOptions) bo
 			return nil
 		}
 		c.dropReplies(mark)
+		for i := range min(len(c.pending), len(c.results)) { // A read that is stopped in the end was slow too.
+			c.pending[i].spent += c.results[i].Execution
+		}
 		if c.copies.GivenUp() {
 			return longread.ErrGivenUp
 		}

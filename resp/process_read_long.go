@@ -24,6 +24,7 @@ func (c longReader) Presence() caller.Presence {
 func (c longReader) Deadline() time.Time { return c.searches.Deadline() }
 
 func (c longReader) Paused(d time.Duration) {
+	c.w.Stopwatch.Exclude(d)
 	if c.scripts != nil {
 		c.scripts.Paused(d)
 	}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/ability"
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/internal/base/network"
 	"github.com/redoubtdb/redoubt/internal/base/reject"
@@ -170,6 +171,7 @@ func NewServer(o Options) *Server {
 	s.backlog = replication.NewBacklog(s.backend, s.cfg, s.stats, s.log)
 	s.calls = callstats.NewRecorder(s.stats, s.cfg, s.now)
 	s.calls.Audit = audit.New(s.backend, s.table, s.log, s.now)
+	s.calls.Writes, _ = s.backend.(ability.WriteTimer)
 	s.renames, _ = rename.Parse(s.cfg, s.table) // The owner has validated them.
 	s.users = users.New(users.Config{
 		Backend: s.backend, Settings: s.cfg, Table: s.table, Renames: s.renames, EntryBytesMax: o.EntryBytesMax,

@@ -32,7 +32,10 @@ func topCommand() *cobra.Command {
 		Long: `Show live statistics of all nodes, refreshed every second through the node at --addr: operations per
 second, median (P50) and 99th percentile (P99) latency over the last 5 seconds, clients, keys, dataset and
 process memory, and lag in log entries. The bars show the operation rate over the last five minutes. Press q
-or Ctrl-C to quit. With several shards, nodes are shown as SHARD/ID.`,
+or Ctrl-C to quit. With several shards, nodes are shown as SHARD/ID.
+
+For nodes that take writes, a second table divides the mean time of a write: the wait for earlier writes
+(QUEUE), for the node's disk (SYNC), then for the network and the other disks (REPLICATION), and EXECUTION.`,
 		Example: `  redoubt top --addr 10.0.0.2:6379
   redoubt top --once`,
 		Args: noArgs,
@@ -158,7 +161,25 @@ func printTopTable(w io.Writer, members []cluster.MemberStatus, width int) error
 			return err
 		}
 	}
-	return nil
+	return printWriteTimes(w, members, recent)
+}
+
+// printWriteTimes prints a row for each member whose last sample has writes.
+func printWriteTimes(w io.Writer, members []cluster.MemberStatus, recent [][]info.Sample) error {
+	t := tabwriter.NewWriter(w, 0, 0, 1, ' ', 0)
+	header := "\nNODE\tWRITE\tQUEUE\tSYNC\tREPLICATION\tEXECUTION\n"
+	for i, samples := range recent {
+		if len(samples) == 0 || samples[len(samples)-1].WriteTime.Writes == 0 {
+			continue
+		}
+		fmt.Fprint(t, header)
+		header = ""
+		mean := samples[len(samples)-1].WriteTime
+		total := mean.Queue + mean.Sync + mean.Replication + mean.Execution
+		terminal.PrintText(t, "%s\t%s\t%s\t%s\t%s\t%s\n", members[i].ID, formatMicros(total), formatMicros(mean.Queue),
+			formatMicros(mean.Sync), formatMicros(mean.Replication), formatMicros(mean.Execution))
+	}
+	return t.Flush()
 }
 
 const barsTitle = "LAST MINUTES"
@@ -182,6 +203,9 @@ func formatMicros(us int64) string {
 		return "-"
 	}
 	d := time.Duration(us) * time.Microsecond
+	if d < 10*time.Microsecond {
+		return d.String()
+	}
 	if d >= 10*time.Millisecond {
 		return d.Round(time.Millisecond).String()
 	}

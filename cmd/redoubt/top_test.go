@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/redoubtdb/redoubt/cluster"
+	"github.com/redoubtdb/redoubt/internal/base/writetime"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 	"github.com/redoubtdb/redoubt/internal/tools/clusteradmin"
 	"github.com/redoubtdb/redoubt/resp/info"
@@ -93,5 +94,20 @@ func TestFormatCount(t *testing.T) {
 		if got := formatCount(n); got != want {
 			t.Errorf("%v: %s, want %s", n, got, want)
 		}
+	}
+}
+
+func TestTopDividesTheTimeOfWrites(t *testing.T) {
+	writing := info.Sample{WriteTime: writetime.Phases{Writes: 9, Queue: 500, Sync: 20000, Replication: 1500, Execution: 3}}
+	var members []cluster.MemberStatus
+	for i, recent := range [][]info.Sample{{writing, {}}, {{}, writing}, nil} {
+		dashboard, err := json.Marshal(info.Dashboard{Recent: recent})
+		testenv.Must(t, err)
+		members = append(members, cluster.MemberStatus{ID: "n" + strconv.Itoa(i+1), Dashboard: dashboard})
+	}
+	var out strings.Builder
+	testenv.Must(t, printTopTable(&out, members, 80))
+	if !strings.HasSuffix(out.String(), "\n\nNODE WRITE QUEUE SYNC REPLICATION EXECUTION\nn2   22ms  500µs 20ms 1.5ms       3µs\n") {
+		t.Error(out.String())
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/changefeed"
 	"github.com/redoubtdb/redoubt/internal/base/link"
 	"github.com/redoubtdb/redoubt/internal/base/loading"
+	"github.com/redoubtdb/redoubt/internal/base/writetime"
 )
 
 // Backend has every ability of a backend.
@@ -43,6 +44,7 @@ type Backend interface {
 	StartReporter
 	Versioned
 	Withdrawer
+	WriteTimer
 }
 
 // BlockingReporter counts the keys that clients wait for; see fsm.Machine.BlockingKeys.
@@ -156,6 +158,9 @@ type StartReporter interface {
 
 // Versioned knows which Redis version its cluster reports.
 type Versioned interface{ ReportedVersion() string }
+
+// WriteTimer tells where the time of its writes goes. It must be cheap.
+type WriteTimer interface{ WriteTimes() *writetime.Tracker }
 
 // ModuleExport is an ability of a replication.Export, which tells whether Redis 7.0 could load it.
 type ModuleExport interface{ HasModuleValues() bool }

@@ -36,6 +36,8 @@ type SlowCall struct {
 	MoreArgs   bool     `json:"more_args,omitempty"`
 	Client     string   `json:"client"`
 	ClientName string   `json:"client_name,omitempty"`
+	// ProxySaysClient is that of stats.LogEntry.
+	ProxySaysClient string `json:"proxy_says_client,omitempty"`
 }
 
 const (
@@ -50,6 +52,7 @@ func SlowCalls(log *stats.CommandLog) []SlowCall {
 		call := SlowCall{
 			AtMillis: e.At.UnixMilli(), Micros: e.Value, MoreArgs: len(e.Args) > slowShownArg,
 			Client: e.Client, ClientName: e.Name[:min(len(e.Name), stats.LogArgBytesMax)],
+			ProxySaysClient: e.ProxySaysClient,
 		}
 		for _, a := range e.Args[:min(len(e.Args), slowShownArg)] {
 			call.Args = append(call.Args, splitargs.Readable(a))

@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/ability"
+	"github.com/redoubtdb/redoubt/internal/base/writetime"
 	"github.com/redoubtdb/redoubt/resp/stats"
 )
 
@@ -26,6 +28,8 @@ type Sample struct {
 	// the previous one ended. Older nodes report neither.
 	Millis    int64 `json:"ms,omitempty"`
 	EndMillis int64 `json:"end_ms,omitempty"`
+	// WriteTime has the means of the writes that this node has submitted.
+	WriteTime writetime.Phases `json:"write_time,omitzero"`
 }
 
 const (
@@ -36,6 +40,9 @@ const (
 
 // History holds the newest samples.
 type History struct {
+	// Writes may be set before the first use.
+	Writes ability.WriteTimer
+
 	mu      sync.Mutex
 	samples []Sample // oldest first
 	open    Sample   // the running interval, up to countedAt
@@ -44,6 +51,7 @@ type History struct {
 	commands         int64 // the counters at countedAt
 	keys             stats.KeyCounters
 	counts           [stats.Buckets]int64
+	writeSums        writetime.Phases // at the start of the running interval
 }
 
 // Tick must be called at least once a second. It goes by the clock, so late and missed calls lose no counts. Intervals
@@ -76,6 +84,11 @@ func (r *History) endInterval(st *stats.Counters, now time.Time) {
 	m.EndMillis = max(now.Sub(r.began).Milliseconds(), from+1)
 	m.Millis = m.EndMillis - from
 	m.Ops = m.Commands * 1000 / max(m.Millis, HistoryPeriod.Milliseconds())
+	if r.Writes != nil {
+		sums := r.Writes.WriteTimes().Sums()
+		m.WriteTime = sums.MeanSince(r.writeSums)
+		r.writeSums = sums
+	}
 	if len(r.samples) == recentMax {
 		r.samples = append(r.samples[:0], r.samples[1:]...)
 	}

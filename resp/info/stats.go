@@ -123,8 +123,9 @@ func (t *Text) Stats(st *stats.Counters, rates Rates, replIn int64, hub *pubsub.
 // CommandStats writes INFO commandstats.
 func (t *Text) CommandStats(st *stats.Counters) {
 	for _, l := range st.CommandLines() {
+		micros := l.Execution.Microseconds()
 		t.Field("cmdstat_"+l.Name, fmt.Sprintf("calls=%d,usec=%d,usec_per_call=%s,rejected_calls=%d,failed_calls=%d",
-			l.Calls, l.Micros, ratio(l.Micros, l.Calls), l.Rejected, l.Failed))
+			l.Calls, micros, ratio(micros, l.Calls), l.Rejected, l.Failed))
 	}
 }
 

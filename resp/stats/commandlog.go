@@ -24,6 +24,8 @@ type LogEntry struct {
 	Value        int64 // microseconds or bytes
 	Args         []string
 	Client, Name string
+	// ProxySaysClient is the address of the application if Client has stated one, which the node cannot check.
+	ProxySaysClient string
 }
 
 // As in Redis 7.0: at most 32 arguments of at most 128 bytes are kept.

@@ -40,11 +40,11 @@ type Counters struct {
 	keysBase KeyCounters
 }
 
-// cmdStats are one command's counters. A write's time runs from proposal to reply. A pipelined command gets an equal
-// share of its batch's time.
+// cmdStats are one command's counters. micros and latency count the time until the reply, of which a pipelined command
+// gets an equal share.
 type cmdStats struct {
 	calls, failed, rejected atomic.Int64
-	micros                  atomic.Int64
+	micros, executionNanos  atomic.Int64
 	latency                 Histogram
 }
 
@@ -89,14 +89,20 @@ func (s *Counters) of(spec *command.Spec) *cmdStats {
 
 // RecordCall counts an executed call. code is its error code, or "" if it succeeded.
 func (s *Counters) RecordCall(spec *command.Spec, took time.Duration, code string) {
+	s.RecordResult(spec, took, wire.CallResult{Code: code, Execution: took})
+}
+
+// RecordResult counts an executed call whose client has waited for took.
+func (s *Counters) RecordResult(spec *command.Spec, took time.Duration, result wire.CallResult) {
 	c := s.of(spec)
+	c.executionNanos.Add(int64(result.Execution))
 	s.Commands.Add(1)
 	c.calls.Add(1)
 	c.micros.Add(took.Microseconds())
 	if s.tracking.Bool() {
 		c.latency.Record(took)
 	}
-	if code != "" {
+	if code := result.Code; code != "" {
 		c.failed.Add(1)
 		if code != wire.CodeRepeated {
 			s.countErrors(code, 1)
@@ -140,6 +146,8 @@ type CommandLine struct {
 	Name                            string
 	Calls, Micros, Failed, Rejected int64
 	Latency                         *Histogram
+	// Execution is the part of Micros in which the calls ran.
+	Execution time.Duration
 }
 
 // CommandLines returns the counters of each command that was called, sorted by name.
@@ -147,7 +155,10 @@ func (s *Counters) CommandLines() []CommandLine {
 	byCmd := *s.byCmd.Load()
 	out := make([]CommandLine, 0, len(byCmd))
 	for spec, c := range byCmd {
-		out = append(out, CommandLine{spec, spec.Name, c.calls.Load(), c.micros.Load(), c.failed.Load(), c.rejected.Load(), &c.latency})
+		out = append(out, CommandLine{
+			Spec: spec, Name: spec.Name, Calls: c.calls.Load(), Micros: c.micros.Load(), Failed: c.failed.Load(),
+			Rejected: c.rejected.Load(), Latency: &c.latency, Execution: time.Duration(c.executionNanos.Load()),
+		})
 	}
 	slices.SortFunc(out, func(a, b CommandLine) int { return cmp.Compare(a.Name, b.Name) })
 	return out

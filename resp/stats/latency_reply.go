@@ -93,7 +93,7 @@ func (m *LatencyMonitor) WriteDoctor(w *wire.Writer, limit int64, now time.Time)
 	b.WriteString("\nThe time of a write includes its commit: the disks and the network of a majority of the nodes. Things to look at:\n" +
 		"- SLOWLOG GET for the commands (slowlog-log-slower-than should not be above the threshold), LATENCY HISTOGRAM for their spread;\n" +
 		"- commands that touch many keys or elements at once: KEYS, large ranges, deletions of large values;\n" +
-		"- the disk under the data directory of every node, and the round trip between the nodes (REDOUBT STATUS).\n")
+		"- the disk under the data directory of every node, and the round trip between the nodes (redoubt top).\n")
 	w.Verbatim("txt", b.String())
 }
 

@@ -2,13 +2,16 @@ package wire
 
 import (
 	"bytes"
+	"sort"
 	"strings"
 	"sync/atomic"
+	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/bufpool"
 	"github.com/redoubtdb/redoubt/internal/base/callnotes"
+	"github.com/redoubtdb/redoubt/resp/internal/stopwatch"
 )
 
 // The protocol versions that HELLO knows.
@@ -57,18 +60,26 @@ type Writer struct {
 	// txn and txnEnds hold the lengths of buf, marks, errs and ends at the last BeginTxn.
 	txn     callMark
 	txnEnds int
+	// Stopwatch times each call from BeginCall to EndCall, once the server has given it a clock.
+	Stopwatch stopwatch.Watch
 }
 
 // callMark holds the lengths of buf, marks and errs at the last BeginCall.
 type callMark struct{ bytes, marks, errs int }
 
-// callEnd is the number of errors noted when a call ended, and the size of its reply.
-type callEnd struct{ errs, bytes int }
+// callEnd describes a call that has ended.
+type callEnd struct {
+	errs, marks int // the lengths of Writer.errs and Writer.marks at that moment
+	bytes       int // of its reply
+	execution   time.Duration
+}
 
 // CallResult is what statistics need to know of a reply.
 type CallResult struct {
 	Code  string // of its first error ("ERR", "WRONGTYPE"), or empty
 	Bytes int
+	// Execution is how long the call has run, without any wait for a commit, a lock or another client.
+	Execution time.Duration
 }
 
 var (
@@ -153,16 +164,23 @@ func (w *Writer) Reset() {
 	w.buf, w.marks, w.errs, w.ends = w.buf[:0], w.marks[:0], w.errs[:0], w.ends[:0]
 	w.from, w.shared = 0, sharedString{}
 	w.share.set(0)
+	w.Stopwatch.Reset()
 }
 
 // BeginCall implements command.Reply.
 func (w *Writer) BeginCall() {
 	w.began, w.from = callMark{len(w.buf), len(w.marks), len(w.errs)}, len(w.buf)
+	w.Stopwatch.Start()
 }
 
 // EndCall implements command.Reply.
 func (w *Writer) EndCall() {
-	w.ends = append(w.ends, callEnd{len(w.errs), max(len(w.buf)-w.from, 0)})
+	size := max(len(w.buf)-w.from, 0)
+	w.ends = append(w.ends, callEnd{errs: len(w.errs), marks: len(w.marks), bytes: size})
+	each, calls := w.Stopwatch.Stop(size)
+	for i := max(len(w.ends)-calls, 0); i < len(w.ends); i++ {
+		w.ends[i].execution = each
+	}
 	w.from = len(w.buf)
 	if w.Replied != nil {
 		w.Replied.Store(true)
@@ -192,7 +210,7 @@ func (w *Writer) RewindTxn() {
 func (w *Writer) TakeCalls(dst []CallResult) []CallResult {
 	from := 0
 	for _, end := range w.ends {
-		r := CallResult{Bytes: end.bytes}
+		r := CallResult{Bytes: end.bytes, Execution: end.execution}
 		if end.errs > from {
 			r.Code = w.errs[from]
 		}
@@ -200,6 +218,7 @@ func (w *Writer) TakeCalls(dst []CallResult) []CallResult {
 		from = max(from, end.errs)
 	}
 	w.ends, w.errs = w.ends[:0], w.errs[:0]
+	w.Stopwatch.Reset()
 	return dst
 }
 
@@ -272,11 +291,25 @@ func (w *Writer) FillDeferred(fill func(i int)) {
 	for i, mark := range w.marks {
 		w.buf = append(w.buf, tail[done-first:mark-first]...)
 		done = mark
+		ended := len(w.ends)
 		fill(i)
+		w.chargePostponed(i, w.ends[ended:])
 	}
 	w.buf = append(w.buf, tail[done-first:]...)
 	w.spare = tail
 	w.marks = w.marks[:0]
+}
+
+// chargePostponed adds the time of the calls that have filled a mark to the call that was postponed there, which is
+// the last one that ended before the mark. The calls of a transaction have been taken by then, so they get nothing.
+func (w *Writer) chargePostponed(mark int, fillers []callEnd) {
+	behind := sort.Search(len(w.ends), func(i int) bool { return w.ends[i].marks > mark })
+	if behind == 0 {
+		return
+	}
+	for _, filler := range fillers {
+		w.ends[behind-1].execution += filler.execution
+	}
 }
 
 // ScriptCall counts the calls of one command by scripts that had the same result.

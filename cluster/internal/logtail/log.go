@@ -21,6 +21,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/hashicorp/raft"
 )
@@ -48,6 +49,8 @@ type Hooks struct {
 	OnError func()
 	// OnAsyncError is called from Run when a background write fails.
 	OnAsyncError func(error)
+	// OnSynced is optional. It is told how long an entry has waited for the disk, before the entry counts as durable.
+	OnSynced func(index uint64, took time.Duration)
 	// Observer is optional.
 	Observer Observer
 }
@@ -92,6 +95,9 @@ func New(store raft.LogStore, hooks Hooks) *Log {
 	if hooks.Observer == nil {
 		hooks.Observer = noObserver{}
 	}
+	if hooks.OnSynced == nil {
+		hooks.OnSynced = func(uint64, time.Duration) {}
+	}
 	l := &Log{store: store, hooks: hooks}
 	l.work.L, l.progress.L = &l.mu, &l.mu
 	return l
@@ -104,6 +110,9 @@ func (l *Log) Run() {
 			l.Fail(err)
 			l.hooks.OnAsyncError(err)
 			return
+		}
+		for _, e := range batch { // Raft has stamped them on this node, which leads.
+			l.hooks.OnSynced(e.Index, time.Since(e.AppendedAt))
 		}
 		l.markDurable(batch)
 	}
@@ -198,8 +207,13 @@ func (l *Log) storeSync(entries []*raft.Log) error {
 	if err := l.Flush(); err != nil {
 		return err
 	}
+	start := time.Now()
 	if err := l.store.StoreLogs(entries); err != nil {
 		return err
+	}
+	took := time.Since(start)
+	for _, e := range entries {
+		l.hooks.OnSynced(e.Index, took)
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -90,6 +90,9 @@ func (n *Notes) note() *Note {
 // Logged notes where the call's change is in the log.
 func (n *Notes) Logged(at Position) { n.note().Position = at }
 
+// HasLogged reports whether Logged was called for the current call.
+func (n *Notes) HasLogged() bool { return n.list != nil && n.Of(n.current).Position.Index != 0 }
+
 // Failed notes the error of an operation. Its outcome is in doubt unless the error comes from Refusal.
 func (n *Notes) Failed(err error) {
 	_, refused := errors.AsType[refusal](err)

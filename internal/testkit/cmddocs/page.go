@@ -44,7 +44,7 @@ The texts of errors stay those of Redis 7.0. So does the text of a number that a
   missing, or if the node dies first.
 - ` + "`appendfsync`" + ` and settings for encodings have no effect. A write is on a majority's disks before its reply, unless you set
   ` + "`lose-acknowledged-writes yes`" + `.
-- SLOWLOG and INFO commandstats include a write's commit.
+- LATENCY and INFO latencystats include a write's commit.
 - ` + "`maxmemory`" + ` counts only data, so the process [needs more](../operate/SIZING.md). Set it on every node: the
   leader uses its own value.
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/slots"
+	"github.com/redoubtdb/redoubt/internal/ability"
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/internal/base/sysinfo"
 	"github.com/redoubtdb/redoubt/resp/hotkeys"
@@ -19,7 +20,7 @@ import (
 	"github.com/redoubtdb/redoubt/resp/wire"
 )
 
-// The command logs. The slow one is also SLOWLOG'r. A write's time includes its commit, for which its client waited.
+// The command logs. The slow one is also SLOWLOG.
 const (
 	SlowLog = iota
 	LargeRequestLog
@@ -43,6 +44,8 @@ type Recorder struct {
 	SlotStats atomic.Pointer[slotstats.Counters] // nil while they are off
 	// Audit is set by the server, and called by connections, because it needs to know more of a call than Record does.
 	Audit *audit.Trail
+	// Writes is nil if the backend does not time its writes.
+	Writes ability.WriteTimer
 
 	counters                                         *stats.Counters
 	cfg                                              *config.Config
@@ -64,14 +67,23 @@ func NewRecorder(counters *stats.Counters, cfg *config.Config, now func() time.T
 	return r
 }
 
-// Record enters one call into all statistics. Each of them that is switched off costs one comparison.
+// Stalled returns for how long slow entries have locked the state machine so far.
+func (r *Recorder) Stalled() time.Duration {
+	if r.Writes == nil {
+		return 0
+	}
+	return r.Writes.WriteTimes().Stalled()
+}
+
+// Record enters one call into all statistics. Each of them that is switched off costs one comparison. Latencies count
+// took, for which the client has waited. Whatever names the cause of a load counts the call's execution alone.
 func (r *Recorder) Record(
 	s *session.Session, spec *command.Spec, args [][]byte, took time.Duration, result wire.CallResult,
 ) {
-	r.counters.RecordCall(spec, took, result.Code)
+	r.counters.RecordResult(spec, took, result)
 	s.Shared.Commands.Add(1)
-	if limit := r.slowerThan.Int(); limit >= 0 && took.Microseconds() >= limit {
-		r.logCommand(s, SlowLog, spec, args, took.Microseconds())
+	if limit := r.slowerThan.Int(); limit >= 0 && result.Execution.Microseconds() >= limit {
+		r.logCommand(s, SlowLog, spec, args, result.Execution.Microseconds())
 	}
 	if limit := r.largeRequest.Int(); limit >= 0 && wire.RequestBytes(args) >= limit {
 		r.logCommand(s, LargeRequestLog, spec, args, wire.RequestBytes(args))
@@ -83,7 +95,7 @@ func (r *Recorder) Record(
 		r.Latency.Add(stats.LatencyEvent(spec), took, r.now())
 	}
 	if r.HotKeys.Active() || r.SlotStats.Load() != nil {
-		r.recordKeys(spec, args, took, result.Bytes)
+		r.recordKeys(spec, args, result.Execution, result.Bytes)
 	}
 }
 
@@ -92,9 +104,6 @@ func (r *Recorder) recordKeys(spec *command.Spec, args [][]byte, took time.Durat
 	refs, err := spec.FindKeys(args)
 	if err != nil || len(refs) == 0 {
 		return
-	}
-	if spec.Is(command.Blocking) {
-		took = 0 // Time spent blocked is not load.
 	}
 	slot, in, out := slots.Of(args[refs[0].Pos]), wire.RequestBytes(args), int64(replyBytes)
 	if t := r.SlotStats.Load(); t != nil {
@@ -113,6 +122,7 @@ func (r *Recorder) logCommand(s *session.Session, log int, spec *command.Spec, a
 	e := stats.LogEntry{At: r.now(), Value: value, Client: s.Addr.String()}
 	s.Shared.Mu.Lock()
 	e.Name = s.Shared.Name
+	e.ProxySaysClient = s.Shared.ProxyFor.Addr
 	s.Shared.Mu.Unlock()
 	r.Logs[log].Add(e, args, int(r.cfg.Int(logTypes[log].maxLenSetting)))
 }

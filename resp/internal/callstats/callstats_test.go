@@ -26,9 +26,9 @@ func TestEachLogHasItsThreshold(t *testing.T) {
 	r, s := NewRecorder(counters, cfg, time.Now), &session.Session{Addr: &net.TCPAddr{Port: 7}}
 	s.Shared.Name = "app"
 	small, large := [][]byte{[]byte("get")}, [][]byte{[]byte("get"), make([]byte, 100)}
-	r.Record(s, get, small, time.Millisecond-1, wire.CallResult{Bytes: 99})
-	r.Record(s, exec, large, time.Second, wire.CallResult{Bytes: 100})
-	r.Record(s, get, small, time.Millisecond, wire.CallResult{})
+	r.Record(s, get, small, time.Hour, wire.CallResult{Bytes: 99, Execution: time.Millisecond - 1})
+	r.Record(s, exec, large, time.Second, wire.CallResult{Bytes: 100, Execution: time.Second})
+	r.Record(s, get, small, time.Hour, wire.CallResult{Execution: time.Millisecond})
 	r.Record(s, get, large, 0, wire.CallResult{})
 	r.Record(s, get, small, 0, wire.CallResult{Bytes: 100})
 	values := map[string]int64{"slow": 1000, "large-request": wire.RequestBytes(large), "large-reply": 100}

@@ -93,6 +93,7 @@ func (e Env) listHere(f filter, modern bool) (rows []members.Row) {
 		if modern {
 			line = appendModernFields(o, line[:len(line)-1])
 		}
+		line = appendProxyField(o, line)
 		switch {
 		case o.Session.Routes():
 			line = append(line[:len(line)-1], " proxy=routing\n"...)
@@ -183,6 +184,17 @@ func appendModernFields(o Client, b []byte) []byte {
 	sh, socket := &o.Session.Shared, o.Conn.Socket()
 	return fmt.Appendf(b, " watch=%d io-thread=0 tot-net-in=%d tot-net-out=%d tot-cmds=%d\n",
 		len(sh.Watched()), socket.BytesIn, socket.BytesOut, sh.Commands.Load())
+}
+
+// appendProxyField adds to a whole line of CLIENT LIST the address that a proxy has stated for its client, if any.
+func appendProxyField(o Client, line []byte) []byte {
+	sh := &o.Session.Shared
+	sh.Mu.Lock()
+	defer sh.Mu.Unlock()
+	if sh.ProxyFor.Addr == "" {
+		return line
+	}
+	return fmt.Appendf(line[:len(line)-1], " proxy-says-client=%s\n", sh.ProxyFor.Addr)
 }
 
 func wholeSeconds(d time.Duration) int64 { return int64(max(d, 0) / time.Second) }

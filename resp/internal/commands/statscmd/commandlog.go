@@ -61,8 +61,17 @@ func replyLogEntries(w *wire.Writer, log *stats.CommandLog, count []byte) {
 		w.Int(entry.Value)
 		w.BulkStrings(entry.Args)
 		w.BulkString(entry.Client)
-		w.BulkString(entry.Name)
+		w.BulkString(clientName(entry))
 	}
+}
+
+// clientName names a client of a proxy by its address, unless it has named itself. Libraries take the fields of an
+// entry by position, so there can be no new one. A real name has no spaces.
+func clientName(entry stats.LogEntry) string {
+	if entry.Name == "" && entry.ProxySaysClient != "" {
+		return "proxy says " + entry.ProxySaysClient
+	}
+	return entry.Name
 }
 
 func (e Env) slowlogGet(w *wire.Writer, args [][]byte) {
