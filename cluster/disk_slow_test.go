@@ -8,6 +8,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/cluster/simtest"
+	"github.com/redoubtdb/redoubt/internal/base/writetime"
 )
 
 // writeSteadily sends the leader a write every period until the test ends.
@@ -162,4 +163,28 @@ func TestSlowFollowerDoesNotWin(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestWriteTimesShowWhoseDiskIsSlow(t *testing.T) {
+	const latency = 30 * time.Millisecond
+	runCluster(t, 3, defaultWriteTimeout, func(t testing.TB, s *simtest.Sim) {
+		leader := s.WaitLeader()
+		s.RequireStableLeader()
+		writeWithSlow := func(members ...*simtest.Member) writetime.Phases {
+			for _, m := range members {
+				m.Disk().SetLatency(latency)
+				defer m.Disk().SetLatency(0)
+			}
+			before := leader.Node().WriteTimes().Sums()
+			s.MustWrite("SET", "k", "1")
+			return leader.Node().WriteTimes().Sums().MeanSince(before)
+		}
+		half := latency.Microseconds() / 2
+		if mean := writeWithSlow(leader); mean.Sync < half || mean.Replication > half {
+			t.Errorf("the leader's disk is slow: %+v", mean)
+		}
+		if mean := writeWithSlow(restOf(s, leader)...); mean.Sync > half || mean.Replication < half {
+			t.Errorf("the followers' disks are slow: %+v", mean)
+		}
+	})
 }

@@ -103,6 +103,10 @@ func newConn(s *Server, nc net.Conn) *conn {
 	c.Ctx, c.cancel = context.WithCancel(context.Background())
 	c.searches.Init(c.Ctx)
 	c.Addr, c.LAddr = nc.RemoteAddr(), nc.LocalAddr()
+	if path, ok := c.LAddr.(*net.UnixAddr); ok { // Its clients have no name, and Redis shows them like this.
+		c.Addr = &net.UnixAddr{Net: path.Net, Name: path.Name + ":0"}
+		c.LAddr = c.Addr
+	}
 	_, c.Secure = nc.(*tls.Conn)
 	_, inMemory := nc.(*socket.Pipe)
 	c.InProcess = inMemory && c.Port != session.HTTPPort

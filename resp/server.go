@@ -204,6 +204,13 @@ func (s *Server) Listen() (err error) {
 	return err
 }
 
+// AddListeners has the server serve and close further listeners. It may be called between Listen and Serve.
+func (s *Server) AddListeners(more ...net.Listener) {
+	s.life.mu.Lock()
+	defer s.life.mu.Unlock()
+	s.life.listeners = append(s.life.listeners, more...)
+}
+
 // Serve accepts connections on what Listen opened. It returns at once.
 func (s *Server) Serve() {
 	s.life.mu.Lock()

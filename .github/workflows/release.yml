@@ -35,6 +35,7 @@ jobs:
           check-latest: true
           cache: false
       - uses: azure/setup-helm@v5
+      - uses: docker/setup-qemu-action@v3 # The development image installs packages for each platform.
       - uses: docker/setup-buildx-action@v4
 
       - name: Check that the tag is the source's number
@@ -81,6 +82,21 @@ jobs:
           helm push "dist/redoubt-$NUMBER.tgz" "$CHARTS"
 
       - name: Attest where the image was built
+        uses: actions/attest-build-provenance@v3
+        with:
+          subject-name: ${{ env.IMAGE }}
+          subject-digest: ${{ env.DIGEST }}
+          push-to-registry: true
+
+      - name: Publish the development image
+        run: |
+          docker buildx build --file deploy/docker/Dockerfile --target development --platform linux/amd64,linux/arm64 \
+            --label "org.opencontainers.image.version=$NUMBER" \
+            --label "org.opencontainers.image.source=$GITHUB_SERVER_URL/$GITHUB_REPOSITORY" \
+            --tag "$IMAGE:$NUMBER-dev" --metadata-file "$RUNNER_TEMP/image.json" --push .
+          echo "DIGEST=$(jq -r '."containerimage.digest"' "$RUNNER_TEMP/image.json")" >>"$GITHUB_ENV"
+
+      - name: Attest where the development image was built
         uses: actions/attest-build-provenance@v3
         with:
           subject-name: ${{ env.IMAGE }}

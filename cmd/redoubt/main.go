@@ -12,7 +12,12 @@ import (
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
 )
 
-func main() { os.Exit(executeArgs(root(), os.Args[1:])) }
+func main() {
+	if actsAsRedisServer(os.Args) {
+		os.Exit(executeRedisServer(os.Args[1:]))
+	}
+	os.Exit(executeArgs(root(), os.Args[1:]))
+}
 
 // executeArgs runs the command with the arguments as the user typed them, and returns the exit status.
 func executeArgs(cmd *cobra.Command, args []string) int {

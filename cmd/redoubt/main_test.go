@@ -124,7 +124,12 @@ type process struct {
 
 func launch(t testing.TB, args ...string) *process {
 	t.Helper()
-	p := &process{t: t, cmd: program(context.Background(), t, args...), out: new(testenv.Output), done: make(chan struct{})}
+	return launchCommand(t, program(context.Background(), t, args...))
+}
+
+func launchCommand(t testing.TB, cmd *exec.Cmd) *process {
+	t.Helper()
+	p := &process{t: t, cmd: cmd, out: new(testenv.Output), done: make(chan struct{})}
 	p.cmd.Stdout, p.cmd.Stderr = p.out, p.out
 	testenv.Must(t, p.cmd.Start())
 	go func() {
@@ -134,7 +139,7 @@ func launch(t testing.TB, args ...string) *process {
 	t.Cleanup(func() {
 		p.stop()
 		if t.Failed() {
-			t.Logf("output of %q:\n%s", args, p.out)
+			t.Logf("output of %q:\n%s", cmd.Args[1:], p.out)
 		}
 	})
 	return p

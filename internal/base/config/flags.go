@@ -62,7 +62,7 @@ func (l *loader) applyFlag(fs *pflag.FlagSet, r ref) error {
 	}
 	words := given.raw
 	l.origin = fromFlag
-	if s.Sensitive && len(words) == 0 {
+	if s.Sensitive && len(words) == 0 && l.vals[r.index].origin != fromFlag {
 		var err error
 		if words, err = s.readEnvironment(); err != nil {
 			return err

@@ -61,8 +61,10 @@ func classifyUnknown(name string) (why, wrong string) {
 	if slices.ContainsFunc(securityKeywords, func(part string) bool { return strings.Contains(name, part) }) {
 		return "", fmt.Sprintf("unknown directive %q, which may affect access control", shown)
 	}
-	return "the directive is unknown", ""
+	return whyUnknown, ""
 }
+
+const whyUnknown = "the directive is unknown"
 
 // nearest returns the known name closest to a misspelled one, or "" if none is close.
 func nearest(name string) string {

@@ -11,13 +11,18 @@ import (
 
 // Cautions describes what a node is started with that does not do what its operator probably expects.
 func Cautions(cfg *config.Config) []string {
-	return slices.Concat(cfg.IgnoredVariables(), cfg.Leftovers(), redisFiles(cfg))
+	dir := cfg.String("dir")
+	cautions := slices.Concat(cfg.IgnoredVariables(), cfg.Leftovers(), RedisFileHints(cfg, dir))
+	if setting, _ := config.Lookup("dir"); dir == setting.Default { // The default of Redis is the working directory.
+		cautions = append(cautions, RedisFileHints(cfg, ".")...)
+	}
+	return cautions
 }
 
-// redisFiles names the files in the data directory that Redis would load.
-func redisFiles(cfg *config.Config) (hints []string) {
+// RedisFileHints names the files in a directory that Redis would load.
+func RedisFileHints(cfg *config.Config, dir string) (hints []string) {
 	for _, setting := range []string{"dbfilename", "appenddirname", "appendfilename"} {
-		path := cfg.String("dir") + "/" + cfg.String(setting)
+		path := dir + "/" + cfg.String(setting)
 		if _, err := os.Stat(path); err == nil && cfg.String(setting) != "" {
 			hints = append(hints, fmt.Sprintf("a node does not load the files of Redis at its start: once the cluster "+
 				"runs, load them with redoubt import %s", terminal.ShellQuote(path)))

@@ -38,7 +38,7 @@ func (s *server) awaitOpen(ended <-chan error) error {
 			return err
 		case <-time.After(wait):
 		}
-		if !answering {
+		if !answering && s.program.single == nil { // The clients of a single node wait; see Single.
 			answering = true
 			s.resp.AnswerWhileLoading(s.warmUp.tracker.Progress)
 			defer s.answerHealthChecks()()

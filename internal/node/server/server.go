@@ -32,21 +32,32 @@ func LoadConfig(flags *pflag.FlagSet, file string) (cfg *config.Config, warnings
 	if file != "" {
 		warnings, err = cfg.ParseFile(file)
 	}
-	more, flagError := cfg.ApplyFlags(flags)
+	more, err := CompleteConfig(cfg, flags, err)
+	return cfg, append(warnings, more...), err
+}
+
+// CompleteConfig applies the flags and the environment, and checks the result. Its error includes that of the file.
+func CompleteConfig(cfg *config.Config, flags *pflag.FlagSet, fileError error) ([]config.Warning, error) {
+	warnings, flagError := cfg.ApplyFlags(flags)
 	_, userError := auth.ConfiguredUsers(cfg, commandTable())
 	_, renameError := rename.Parse(cfg, commandTable())
-	err = config.JoinErrors(err, flagError, userError, renameError)
+	err := config.JoinErrors(fileError, flagError, userError, renameError)
 	if err == nil {
 		err = cfg.ResolveAuto(ownaddr.Find)
 	}
 	if err == nil {
 		err = cfg.Validate()
 	}
-	return cfg, append(warnings, more...), err
+	return warnings, err
 }
 
 // Run runs a node with the results of LoadConfig until it is told to stop or fails. The process must then exit.
 func Run(cfg *config.Config, warnings []config.Warning, version string) error {
+	return run(&process{cfg: cfg, program: program{version: version}}, warnings)
+}
+
+func run(p *process, warnings []config.Warning) error {
+	cfg := p.cfg
 	if err := applyFirstStartDefaults(cfg); err != nil {
 		return err
 	}
@@ -59,7 +70,11 @@ func Run(cfg *config.Config, warnings []config.Warning, version string) error {
 	if text := config.Summary(warnings); text != "" {
 		logs.slog.Warn(text)
 	}
-	for _, text := range Cautions(cfg) {
+	cautions := Cautions(cfg)
+	if p.program.single != nil {
+		cautions = append(cautions, p.program.single.Cautions...)
+	}
+	for _, text := range cautions {
 		logs.slog.Warn(text)
 	}
 	limitThreads(int(cfg.Int("io-threads")))
@@ -67,7 +82,7 @@ func Run(cfg *config.Config, warnings []config.Warning, version string) error {
 	defer cancel()
 	gctuner.SetMemoryLimit(sysinfo.MemoryLimit())
 	signals := make(chan os.Signal, 2)
-	p := &process{cfg: cfg, logs: logs, version: version, signals: signals}
+	p.logs, p.signals = logs, signals
 	// Nothing waits for the tuner: the exit must not be delayed by a collection of a large heap.
 	go gctuner.Run(ctx, p.describeToTuner)
 	defer heaproom.Watch(gctuner.HeapLimit(sysinfo.MachineMemory()), p.dataBytes)()
@@ -96,11 +111,17 @@ func RestartFlags(err error) []string {
 type process struct {
 	cfg     *config.Config
 	logs    *logs
-	version string
+	program program
 	signals chan os.Signal
 	sim     Simulation // the zero value outside of simulations
 	// current is nil until a server begins to open its node.
 	current atomic.Pointer[server]
+}
+
+// program says which build runs the node, and under which name.
+type program struct {
+	version string
+	single  *Single // nil unless the node stands in for one Redis
 }
 
 // serve starts a node, and returns when it has stopped.

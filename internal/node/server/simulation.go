@@ -76,6 +76,6 @@ func (sim Simulation) Run(args []string) error {
 	l := &logs{slog: sim.Logger, level: new(slog.LevelVar)}
 	l.raftLog, l.raft = newRaftLog(l.slog, time.Now)
 	_ = l.setLevel("", cfg.String("loglevel")) // It never fails.
-	p := &process{cfg: cfg, logs: l, version: "simulated", signals: sim.Signals, sim: sim}
+	p := &process{cfg: cfg, logs: l, program: program{version: "simulated"}, signals: sim.Signals, sim: sim}
 	return p.serve()
 }

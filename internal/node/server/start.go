@@ -118,9 +118,9 @@ func (s *server) openStorage(joiner *join.Joiner) error {
 		Path: s.cfg.String("dir"), IgnoredFiles: otherFiles(s.cfg), NodeID: s.cfg.String("node-id"), LogStore: s.cfg.String("log-store"),
 		Fsync: mode, MustSync: cluster.MustSync, OnFailure: s.storageFailed, Logger: s.log, StallLimit: cluster.StallLimitDefault,
 		SnapshotReserveBytes: cluster.DiskFloor(uint64(s.cfg.Bytes("disk-reserve-bytes"))),
-		SegmentBytes:         s.sim.SegmentBytes, WrapLog: s.sim.WrapLog,
+		SegmentBytes:         s.segmentBytes(), WrapLog: s.sim.WrapLog,
 	})
-	if hints := redisFiles(s.cfg); errors.Is(err, storage.ErrForeign) && len(hints) > 0 {
+	if hints := RedisFileHints(s.cfg, s.cfg.String("dir")); errors.Is(err, storage.ErrForeign) && len(hints) > 0 {
 		return fmt.Errorf("%w; %s", err, hints[0])
 	}
 	if err != nil {
@@ -246,9 +246,11 @@ func (s *server) startNode() error {
 		s.resp.Close(0)
 		return err
 	}
-	s.resp.Serve()
+	if err := s.serveClients(); err != nil {
+		s.resp.Close(0)
+		return err
+	}
 	s.spawn(func(ctx context.Context) { s.syncUsers(ctx, users != nil) })
-	s.log.Info("ready to accept connections", "node", s.cfg.String("node-id"), "resp", s.respAddr(), "raft", s.transport.Addr())
 	s.logFsync()
 	s.member.Start(s.shards)
 	return nil
@@ -315,7 +317,7 @@ func (s *server) nodeConfig(book *cluster.AddressBook) cluster.Config {
 		profile = cluster.ProfileWAN
 	}
 	return cluster.Config{
-		NodeID: s.cfg.String("node-id"), RaftAddr: s.transport.Addr(), RespAddr: s.respAddr(), TLSPort: s.announcedTLSPort(), Version: s.version,
+		NodeID: s.cfg.String("node-id"), RaftAddr: s.transport.Addr(), RespAddr: s.respAddr(), TLSPort: s.announcedTLSPort(), Version: s.program.version,
 		Databases: int(s.cfg.Int("databases")), Profile: profile, Placement: placement(s.cfg),
 		Witness: s.cfg.Bool("witness"), OldCopy: s.cfg.Bool("old-copy"), PromoteAfter: s.cfg.Duration("stabilization-ms"),
 		DeadAfter: s.cfg.Duration("dead-node-timeout"), VotersMin: int(s.cfg.Int("min-quorum")),

@@ -1,0 +1,60 @@
+package redisserver
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"github.com/redoubtdb/redoubt/cluster/storage"
+	"github.com/redoubtdb/redoubt/internal/base/terminal"
+	"github.com/redoubtdb/redoubt/internal/node/join"
+	"github.com/redoubtdb/redoubt/internal/node/server"
+)
+
+// checkData refuses to begin empty where the user expects data, and returns what else to say about the directory.
+func (s *Server) checkData() (cautions []string, err error) {
+	if id, _ := join.StoredIdentity(s.redisDir); id.NodeID != "" {
+		return nil, fmt.Errorf(`%s is the data directory of the node %s: run that with "redoubt server", `+
+			"or choose another with --dir", s.redisDir, id.NodeID)
+	}
+	dir := s.cfg.String("dir")
+	id, err := join.StoredIdentity(dir)
+	if err != nil {
+		return nil, fmt.Errorf("%w: choose another --port or --dir", err)
+	}
+	cautions = server.RedisFileHints(s.cfg, s.redisDir)
+	if id.ClusterID != "" {
+		return append(cautions, "continuing with the data of an earlier run in "+dir), nil
+	}
+	if others, _ := os.ReadDir(filepath.Dir(dir)); len(others) > 1 { // One is the file for git.
+		cautions = append(cautions, "starting empty: each port has its own data in "+filepath.Dir(dir))
+	}
+	return cautions, s.refuseRedisData()
+}
+
+// refuseRedisData returns an error if Redis would load a file.
+func (s *Server) refuseRedisData() error {
+	settings := []string{"dbfilename"}
+	if s.cfg.Bool("appendonly") {
+		settings = []string{"appenddirname", "appendfilename"}
+	}
+	for _, setting := range settings {
+		path := filepath.Join(s.redisDir, s.cfg.String(setting))
+		if _, err := os.Stat(path); err == nil && s.cfg.String(setting) != "" {
+			return fmt.Errorf("%s has data that Redis would load, but Redoubt would start empty. Remove it, or start "+
+				"once with --%s none and then load it with redoubt import %s --port %s",
+				path, setting, terminal.ShellQuote(path), filepath.Base(s.cfg.String("dir")))
+		}
+	}
+	return nil
+}
+
+// makeDataFolder also hides the folder from git, because test tools start the server in their project's directory.
+func (s *Server) makeDataFolder() error {
+	folder := filepath.Join(s.redisDir, dataFolder)
+	if err := storage.MakeDir(folder); err != nil {
+		return fmt.Errorf("%w: Redoubt keeps every write on disk, so give it a writable directory with --dir", err)
+	}
+	_ = os.WriteFile(filepath.Join(folder, ".gitignore"), []byte("*\n"), 0o644)
+	return nil
+}
