@@ -24,7 +24,7 @@ func TestNodeShowsTheAddressOfTheApplication(t *testing.T) {
 		testenv.Must(t, err)
 		addr := conn.LocalAddr().String()
 		testenv.Contains(t, string(replies), "\nproxy says "+addr+"\r\n")
-		if strings.Count(string(replies), " proxy-says-client="+addr+"\n") != 1 {
+		if strings.Count(string(replies), " proxy-says-client="+addr+" ") != 1 {
 			t.Errorf("%s: CLIENT LIST must have %s, and CLIENT INFO must not:\n%s", way, addr, replies)
 		}
 	}

@@ -24,6 +24,9 @@ const imageEnv = "REDOUBT_DEVELOPMENT_IMAGE"
 // dataFolder lies in Redis's dir, and has a data directory for each port.
 const dataFolder = "redoubt-data"
 
+// anyPeerPort lets the kernel choose.
+const anyPeerPort = "127.0.0.1:0"
+
 // Server is a node that is configured but not started.
 type Server struct {
 	// Warnings names the settings that have no effect.
@@ -54,11 +57,15 @@ func Load(args []string, stdin io.Reader) (*Server, error) {
 		return s, errors.New(`under this name Redoubt is a single node, without replicaof or join: ` +
 			`"redoubt dev" runs three nodes, and "redoubt server" a member of a cluster`)
 	}
+	if s.cfg.String("raft-addr") == anyPeerPort {
+		// An empty node listens for a cluster that counts on it, but none could know this port.
+		return s, s.cfg.Derive("bootstrap-force", "yes")
+	}
 	return s, nil
 }
 
 func (s *Server) setDefaults() error {
-	err := errors.Join(s.cfg.Derive("dir", "."), s.cfg.Derive("raft-addr", "127.0.0.1:0"))
+	err := errors.Join(s.cfg.Derive("dir", "."), s.cfg.Derive("raft-addr", anyPeerPort))
 	if os.Getenv(imageEnv) == "yes" {
 		err = errors.Join(err, s.cfg.Derive("bind", "* -::*"), s.cfg.Derive("protected-mode", "no"))
 	}

@@ -35,7 +35,8 @@ func TestCommandLines(t *testing.T) {
 	expectSettings(t, "--save,--PORT,1,--bind,127.0.0.2,-::1", "port=1", "bind=127.0.0.2 -::1")
 	expectSettings(t, "--save 1 1 ,--port 4,--notify-keyspace-events,", "port=4")
 	expectSettings(t, "--requirepass,--a \"b\"\nport 9", "requirepass=--a \"b\"\nport 9", "port=6379")
-	expectSettings(t, "-", "port=3")
+	expectSettings(t, "-", "port=3", "bootstrap-force=yes")
+	expectSettings(t, "--raft-addr,127.0.0.1:7379", "bootstrap-force=no")
 	if s := expectSettings(t, "r.conf,--pidfile,p", "pidfile=/d/p", "logfile=stdout"); !s.daemonize {
 		t.Error("the file's daemonize has no effect")
 	}
