@@ -43,10 +43,11 @@ Set the library's timeout above --timeout. One that gives up sooner and sends a 
 default redis-rb waits 1 s, Jedis 2 s and redis-rs 0.5 s.
 
 The nodes need a standalone-port. One address is enough, because the proxy finds the other members and follows the leader.
-It stays with the cluster that it finds first, or with that of --cluster.
+It stays with the cluster that it finds first, or with that of --cluster. With shards, it sends each command to the
+owner of its keys, which must be in one slot.
 
 Applications log in themselves, with their own passwords and users. If the cluster has a password, the proxy needs a
-login too, only to ask for the leader and the members. Any user will do, even one without permissions.
+login too, only to ask for the leader, the members and the shards. Any user will do, even one without permissions.
 
 On SIGTERM the proxy answers what it has received, and exits. To restart it without refusing a connection, use the
 socket activation of systemd, or --handover.`,
@@ -95,6 +96,8 @@ func (p *proxyFlags) register(f *pflag.FlagSet) {
 	f.IntVar(&p.ClientsMax, "max-clients", proxy.ClientsMaxDefault, "most connections of applications")
 	f.Int64Var(&p.memoryMaxMB, "max-memory-mb", proxy.MemoryMaxDefault>>20, "`MiB` of buffers beyond which the client with the largest ones is closed")
 	f.BoolVar(&p.Dedicated, "dedicated-connections", false, "give each client its own connection to a node (default: clients share a few)")
+	f.BoolVar(&p.Split, "split-without-atomicity-or-order", false, "with shards, split MGET, MSET, DEL, UNLINK, EXISTS and TOUCH by slot, "+
+		"and send a pipeline to its shards side by side; only the commands of one slot keep their order")
 	accessFlags(&p.Dial, f)
 	f.StringVar(&p.Dial.ServerName, "sni", "", "`name` that the nodes' certificates must have (default: the host of each address)")
 	f.StringVar(&p.ShareCert, "share-cert", "", "`what` applications get of --cert: access, to pass the nodes' demand for a certificate, "+

@@ -8,6 +8,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/internal/base/respclient"
 	"github.com/redoubtdb/redoubt/internal/tools/proxy/relay"
+	"github.com/redoubtdb/redoubt/internal/tools/proxy/route"
 )
 
 // fenceReplyTimeout replaces a connection that has fallen silent although its node answers probes.
@@ -16,6 +17,7 @@ const fenceReplyTimeout = 10 * time.Second
 // fenceConn is a connection of the fencer. It is a client of the proxy, so it follows the cluster as applications do.
 type fenceConn struct {
 	proxy *Proxy
+	shard *shard
 	conn  *respclient.Conn // is nil while it is closed
 	user  string           // is whom a password has logged in, or empty
 	abort func()
@@ -24,8 +26,10 @@ type fenceConn struct {
 func (f *fenceConn) open() {
 	near, far := net.Pipe()
 	c := &conn{proxy: f.proxy, loop: f.proxy.loops[0], removed: true} // It does not count as a client.
-	c.handle(func(time.Time) { c.begin(far, relay.Client{Own: true, AlwaysAnswered: true}) })
-	stop := context.AfterFunc(f.proxy.running, func() { _ = near.Close() })
+	alone := &route.Cluster{Shared: f.proxy.shared, Refresh: func() {}}
+	alone.Table.Store(route.PlainTable(f.shard))
+	c.handle(func(time.Time) { c.begin(alone, far, relay.Client{Own: true, AlwaysAnswered: true}) })
+	stop := context.AfterFunc(f.shard.watched, func() { _ = near.Close() })
 	f.abort = func() {
 		stop()
 		c.abort()
@@ -39,12 +43,14 @@ func (f *fenceConn) close() {
 		f.abort()
 		_ = f.conn.Close()
 	}
-	*f = fenceConn{proxy: f.proxy}
+	*f = fenceConn{proxy: f.proxy, shard: f.shard}
 }
 
 // keepAlive also brings the connection to a new leader. Any reply will do.
 func (f *fenceConn) keepAlive() {
-	if f.proxy.Protected() && f.proxy.nodes.Led() {
+	if !f.proxy.cluster.Table.Load().Has(f.shard) { // A removed shard waits for its last proxy to leave.
+		f.close()
+	} else if f.proxy.Protected() && f.shard.Led() {
 		_ = f.exchange(respclient.AppendCommand(nil, "REDOUBT", "LINK", "INFO"))
 	}
 }

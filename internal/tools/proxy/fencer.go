@@ -22,10 +22,11 @@ const (
 	fenceLogPause = time.Minute
 )
 
-// fencer closes the batches that Sessions have given up (relay.Fences). All writes wait for it, so it keeps its
-// connection open: a new one may not be had when it is needed.
+// fencer closes the batches that Sessions have given up at a shard (relay.Fences). All its writes wait for that, so it
+// keeps its connection open: a new one may not be had when it is needed.
 type fencer struct {
 	proxy *Proxy
+	shard *shard
 	// conns has one connection that changes its login. If the proxy's certificate logs applications in, a second one
 	// keeps that login, because no command returns to it.
 	conns []*fenceConn
@@ -36,10 +37,11 @@ type fencer struct {
 	busySince atomic.Pointer[time.Time]
 }
 
-func newFencer(p *Proxy) *fencer {
-	f := &fencer{proxy: p, conns: []*fenceConn{{proxy: p}}, refused: map[string]time.Time{}, warned: map[string]time.Time{}}
+func newFencer(p *Proxy, s *shard) *fencer {
+	f := &fencer{proxy: p, shard: s, refused: map[string]time.Time{}, warned: map[string]time.Time{}}
+	f.conns = []*fenceConn{{proxy: p, shard: s}}
 	if p.cfg.ShareCert == ShareLogin {
-		f.conns = append(f.conns, &fenceConn{proxy: p})
+		f.conns = append(f.conns, &fenceConn{proxy: p, shard: s})
 	}
 	return f
 }
@@ -51,15 +53,15 @@ func (f *fencer) run() {
 	}
 	keepAlive := time.NewTicker(keepAlivePause)
 	defer keepAlive.Stop()
-	for p := f.proxy; p.running.Err() == nil; {
-		if fences, done := p.shared.Fences.Next(); len(fences) > 0 {
+	for p := f.proxy; f.shard.watched.Err() == nil; {
+		if fences, done := p.shared.Fences.Next(&f.shard.relay); len(fences) > 0 {
 			f.insist(fences)
 			done()
 			continue
 		}
 		select {
-		case <-p.shared.Fences.Ordered:
-		case <-p.running.Done():
+		case <-f.shard.relay.FenceOrdered:
+		case <-f.shard.watched.Done():
 		case <-keepAlive.C:
 			for _, c := range f.conns {
 				c.keepAlive()
@@ -97,7 +99,7 @@ func (f *fencer) insist(fences []relay.Fence) {
 		case f.overdue():
 			f.warn(fenceOverdue, err)
 		}
-		if !tick.Sleep(p.running, fenceRetryPause) {
+		if !tick.Sleep(f.shard.watched, fenceRetryPause) {
 			return
 		}
 	}

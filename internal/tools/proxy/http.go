@@ -35,14 +35,16 @@ func (p *Proxy) Handler() http.Handler {
 	mux.Handle("GET /metrics", promhttp.HandlerFor(p.metrics(), promhttp.HandlerOpts{}))
 	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "ok") })
 	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, _ *http.Request) {
-		switch {
+		switch ready, all := p.countShards((*shard).ready), int64(len(p.shards())); {
 		case p.accepting.Err() != nil:
 			http.Error(w, "the proxy is stopping", http.StatusServiceUnavailable)
-		case !p.nodes.Status().Ready:
+		case !p.status().Ready:
 			reason := cmp.Or(p.Trouble(), "no node with a leader serves the proxy")
 			http.Error(w, reason, http.StatusServiceUnavailable)
-		case p.fencer.overdue():
+		case ready == 0:
 			http.Error(w, fenceOverdue, http.StatusServiceUnavailable)
+		case ready < all:
+			fmt.Fprintf(w, "ok, but only %d of %d shards serve the proxy\n", ready, all)
 		case !p.Protected():
 			fmt.Fprintln(w, "ok, but writes are not known to be protected")
 		default:
@@ -52,13 +54,14 @@ func (p *Proxy) Handler() http.Handler {
 	return mux
 }
 
-// Ready reports whether the proxy takes new clients, reaches a node that can serve them, and lets writes pass.
+// Ready reports whether the proxy takes new clients, reaches a node that can serve them, and lets writes pass. One
+// shard is enough, or an application would be taken out of service for a shard that it may not need.
 func (p *Proxy) Ready() bool {
-	return p.accepting.Err() == nil && p.nodes.Status().Ready && !p.fencer.overdue()
+	return p.accepting.Err() == nil && p.countShards((*shard).ready) > 0
 }
 
 // Trouble says why the proxy can use none of the clusters that it reaches, or is empty.
-func (p *Proxy) Trouble() string { return p.nodes.Status().Trouble }
+func (p *Proxy) Trouble() string { return p.status().Trouble }
 
 // Protected reports whether the cluster has been seen to tell what became of a write.
 func (p *Proxy) Protected() bool { return p.shared.Protected() }
@@ -84,9 +87,11 @@ func (p *Proxy) metrics() *prometheus.Registry {
 	}
 	flag("ready", "1 if a node with a leader serves the proxy, and no fence is overdue.", p.Ready)
 	flag("protected", "1 if the cluster can tell what became of a write.", p.Protected)
-	flag("leader_reachable", "1 if the leader answers the proxy.", func() bool { return p.nodes.Status().Led })
-	gauge("nodes_known", "Addresses of nodes that are known.", func() int64 { return int64(p.nodes.Status().Known) })
-	gauge("nodes_answering", "Addresses that answer.", func() int64 { return int64(p.nodes.Status().Answering) })
+	flag("leader_reachable", "1 if the leader of each shard answers the proxy.", func() bool { return p.status().Led })
+	gauge("shards", "Shards that are known; 1 without shards.", func() int64 { return int64(len(p.shards())) })
+	gauge("shards_ready", "Shards that serve the proxy.", func() int64 { return p.countShards((*shard).ready) })
+	gauge("nodes_known", "Addresses of nodes that are known.", func() int64 { return int64(p.status().Known) })
+	gauge("nodes_answering", "Addresses that answer.", func() int64 { return int64(p.status().Answering) })
 	gauge("fences_waiting", "Abandoned batches that later writes wait for.", p.shared.Fences.Standing)
 	r.MustRegister(prometheus.CollectorFunc(p.collectClusters))
 	gauge("clients", "Connections of applications.", p.clients.Load)
@@ -115,6 +120,7 @@ func (p *Proxy) metrics() *prometheus.Registry {
 	counter("batches_fenced", "Abandoned batches that were closed.", &p.counts.fenced)
 	counter("batches_unfenced", "Abandoned batches that a node refused to close.", &p.counts.unfenced)
 	counter("dials_failed", "Connections to nodes that could not be opened.", &c.FailedDials)
+	counter("commands_rerouted", "Times that a command was sent again, because its slot was moving.", &c.Rerouted)
 	counter("links_opened", "Links that were opened.", &c.LinksOpened)
 	return r
 }
@@ -131,7 +137,7 @@ func (p *Proxy) collectClusters(metrics chan<- prometheus.Metric) {
 			metrics <- m
 		}
 	}
-	status := p.nodes.Status()
+	status := p.status()
 	put(clusterDesc, 1, status.Cluster)
 	put(strangersDesc, len(status.Strangers))
 	for addr, cluster := range status.Strangers {

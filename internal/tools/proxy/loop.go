@@ -37,7 +37,7 @@ func (p *Proxy) startLoops() {
 
 func (p *Proxy) startLoop(poller *netpoll.Poller) {
 	l := &eventLoop{poller: poller, readers: make(map[int64]func(bool))}
-	cfg := pool.Config[*members.Node]{Nodes: p.nodes.Sharing, Dial: p.dial, CertificatesChanged: p.cfg.Dial.Files.Changes()}
+	cfg := pool.Config[*members.Node]{Nodes: p.atlas.Sharing, Dial: p.dial, CertificatesChanged: p.cfg.Dial.Files.Changes()}
 	if p.cfg.Dedicated {
 		cfg.Nodes = func() map[*members.Node]bool { return nil }
 	}

@@ -32,7 +32,7 @@ func (p *Proxy) holdPops() {
 	for _, c := range conns {
 		c.handle(func(now time.Time) {
 			c.popEnded = ended
-			c.session.HoldPops(now)
+			c.router.HoldPops(now)
 		})
 	}
 	ctx, cancel := context.WithTimeout(p.running, p.cfg.Timeout)
@@ -47,7 +47,7 @@ func (p *Proxy) holdPops() {
 	p.wg.Go(func() {
 		tick.Sleep(p.running, popHoldTime)
 		for _, c := range conns {
-			c.handle(c.session.ReleasePops)
+			c.handle(c.router.ReleasePops)
 		}
 	})
 }

@@ -1,6 +1,6 @@
 // Package proxy is "redoubt proxy": a process beside an application, which shows it the cluster as one Redis that does
-// not crash (docs/adr/0064). Package relay decides what is sent and answered, and package members which node to use.
-// This package gives them sockets, a clock and limits.
+// not crash (docs/adr/0064). Package relay decides what is sent and answered, packages route and atlas at which shard,
+// and package members at which node. This package gives them sockets, a clock and limits.
 //
 // The proxy has no rights that it could lend. Each application has a session of its own at a node, logs in there
 // itself, and is announced with its address.
@@ -18,9 +18,11 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/redoubtdb/redoubt/internal/tools/proxy/atlas"
 	"github.com/redoubtdb/redoubt/internal/tools/proxy/handover"
 	"github.com/redoubtdb/redoubt/internal/tools/proxy/members"
 	"github.com/redoubtdb/redoubt/internal/tools/proxy/relay"
+	"github.com/redoubtdb/redoubt/internal/tools/proxy/route"
 )
 
 const (
@@ -41,15 +43,16 @@ var (
 type Proxy struct {
 	cfg         Config
 	shared      *relay.Shared
-	nodes       *members.Directory
+	cluster     *route.Cluster
+	atlas       *atlas.Atlas
 	sockets     *handover.Sockets
 	listeners   []net.Listener // for applications
 	web         *http.Server
 	webListener net.Listener
 	api         httpAPI
 	loops       []*eventLoop
-	dials       dialQueue
-	fencer      *fencer
+	// started is closed when the loops run and the sockets are open.
+	started chan struct{}
 	// lastPopHold has the time of the last hold of pops. Whoever has taken it out makes the next one.
 	lastPopHold chan time.Time
 	// accepting ends with Shutdown or Close, and running with Close.
@@ -81,28 +84,31 @@ func Start(cfg Config) (*Proxy, error) {
 	}
 	p := &Proxy{
 		cfg: cfg, sockets: sockets, conns: make(map[*conn]struct{}),
-		replaced: make(chan struct{}),
+		started: make(chan struct{}), replaced: make(chan struct{}),
 	}
 	p.lastPopHold = make(chan time.Time, 1)
 	p.lastPopHold <- time.Time{}
 	p.shared = &relay.Shared{
-		Table: cfg.Table, Timeout: cfg.Timeout, Log: cfg.Log,
+		Table: cfg.Table, Timeout: cfg.Timeout, Log: cfg.Log, Splits: cfg.Split,
 		DropCertificateLogin: cfg.Dial.Files.Cert != "" && cfg.ShareCert != ShareLogin,
 	}
-	p.fencer = newFencer(p)
-	p.shared.Fences.Ordered = make(chan struct{}, 1)
+	p.cluster = &route.Cluster{Shared: p.shared}
 	p.running, p.stopRunning = context.WithCancel(context.Background())
 	p.accepting, p.stopAccepting = context.WithCancel(context.Background())
-	p.nodes = members.Start(members.Config{
-		Seeds: cfg.Nodes, Dial: cfg.Dial, SilenceMax: cfg.Timeout - silenceMargin, NoteLinks: p.shared.NoteLinks,
-		Cluster: cfg.Cluster, Log: cfg.Log,
+	p.atlas = atlas.New(p.running, atlas.Config{
+		Cluster: p.cluster, NewShard: p.newShard, Changed: p.reroute,
+		Members: members.Config{
+			Seeds: cfg.Nodes, Dial: cfg.Dial, SilenceMax: cfg.Timeout - silenceMargin, NoteLinks: p.noteLinks,
+			Cluster: cfg.Cluster, Splits: cfg.Split, Log: cfg.Log,
+		},
 	})
+	p.wg.Go(p.atlas.Run)
 	p.startLoops()
 	if err := p.openSockets(); err != nil {
 		p.Close()
 		return nil, err
 	}
-	p.wg.Go(p.fencer.run)
+	close(p.started)
 	for _, l := range p.listeners {
 		cfg.Log.Info("serving applications", "addr", l.Addr().String())
 		p.admitting.Go(func() { p.accept(l) })
@@ -112,6 +118,15 @@ func Start(cfg Config) (*Proxy, error) {
 		p.wg.Go(func() { p.api.Serve(l) })
 	}
 	return p, nil
+}
+
+// noteLinks takes the answer to a probe. A node that shows its links has taken the proxy's login, so it will show the
+// shards too.
+func (p *Proxy) noteLinks(exist bool) {
+	p.shared.NoteLinks(exist)
+	if exist {
+		p.shared.Routes.Store(true)
+	}
 }
 
 // Addrs returns the addresses of the listeners, in the order of Config.Listen.
@@ -159,7 +174,7 @@ func (p *Proxy) serve(nc net.Conn, client relay.Client) error {
 		_ = nc.Close()
 		return ErrClosed
 	}
-	c.begin(nc, client)
+	c.begin(p.cluster, nc, client)
 	return nil
 }
 

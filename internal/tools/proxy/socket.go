@@ -32,12 +32,13 @@ const (
 
 var readBuffers = sync.Pool{New: func() any { return new([polledReadBytes]byte) }}
 
-// socket is one of the two connections of a conn, whose lock guards it.
+// socket is one of the connections of a conn, whose lock guards it.
 //
 // A socket is read by an event loop, and written by whoever has something to send, so an idle one has no goroutine. A
 // connection that cannot be polled has a goroutine that reads. Writes that may block get one as needed.
 type socket struct {
 	conn   *conn
+	line   *line // is nil for the application's socket
 	nc     net.Conn
 	polled sockio.Stream // is nc, or nil unless an event loop reads
 	stream *mux.Stream   // is nc, or nil unless that is part of a shared connection
@@ -56,8 +57,8 @@ type socket struct {
 }
 
 // newSocket begins to read a connection.
-func newSocket(c *conn, nc net.Conn) *socket {
-	s := &socket{conn: c, nc: nc}
+func newSocket(c *conn, l *line, nc net.Conn) *socket {
+	s := &socket{conn: c, line: l, nc: nc}
 	s.resumed.L = &c.mu
 	if stream, ok := nc.(*mux.Stream); ok {
 		s.stream = stream

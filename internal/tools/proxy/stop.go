@@ -24,7 +24,8 @@ const (
 func (p *Proxy) Shutdown(ctx context.Context) {
 	defer p.Close()
 	defer context.AfterFunc(ctx, p.Close)()
-	if len(p.connsWhere(func(c *conn, _ time.Time) bool { return c.session.Subscribes() })) > 0 && p.nodes.Led() {
+	subscribers := p.connsWhere(func(c *conn, _ time.Time) bool { return c.router.Subscribes() })
+	if len(subscribers) > 0 && p.countShards((*shard).Led) > 0 {
 		p.holdPops()
 	}
 	p.stopListening()
@@ -41,7 +42,7 @@ func (p *Proxy) Shutdown(ctx context.Context) {
 // service manager starts the next process only when this one has ended.
 func (p *Proxy) finishLaggards(limit time.Duration) {
 	laggards := p.connsWhere(func(c *conn, now time.Time) bool {
-		return c.client.unsent() > 0 || c.session.Lags(now) || c.session.InTransaction()
+		return c.client.unsent() > 0 || c.router.Lags(now)
 	})
 	drain(laggards, patience)
 	poll(p.running, limit, func() bool {
@@ -68,7 +69,7 @@ func (p *Proxy) connsWhere(holds func(c *conn, now time.Time) bool) []*conn {
 
 func drain(conns []*conn, patience time.Duration) {
 	for _, c := range conns {
-		c.handle(func(now time.Time) { c.session.Drain(now, patience) })
+		c.handle(func(now time.Time) { c.router.Drain(now, patience) })
 	}
 }
 
@@ -107,7 +108,6 @@ func (p *Proxy) Close() {
 		if p.web != nil {
 			_ = p.web.Close()
 		}
-		p.nodes.Close()
 		p.wg.Wait()
 	})
 }

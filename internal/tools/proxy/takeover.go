@@ -13,6 +13,9 @@ import (
 // takeOverWait is how long a new proxy looks for its cluster before it leaves the old one in place.
 const takeOverWait = 10 * time.Second
 
+// shardsWait is how long it then looks for the other shards.
+const shardsWait = 3 * time.Second
+
 // loginWait is how long it then looks for a node that takes its login. Nodes differ while their password is changed.
 const loginWait = time.Second
 
@@ -41,9 +44,15 @@ func (p *Proxy) checkCluster(theirs handover.Label) error {
 	if !poll(p.running, takeOverWait, p.Ready) {
 		return errors.New("this proxy reaches no node with a leader, so the running one stays")
 	}
-	if own := p.nodes.Status().Cluster; own != theirs.Cluster {
+	follows := func() bool {
+		return p.countShards(func(s *shard) bool { return s.Status().Cluster == theirs.Cluster }) > 0
+	}
+	if view := p.atlas.Seeds().View(); view == nil || view.Sharded { // The two may have begun at different shards.
+		poll(p.running, shardsWait, follows)
+	}
+	if !follows() {
 		return fmt.Errorf("the running proxy follows the cluster %q and this one %q; to change the cluster, stop it first",
-			theirs.Cluster, own)
+			theirs.Cluster, p.status().Cluster)
 	}
 	return p.checkLogin(theirs)
 }
@@ -52,7 +61,7 @@ func (p *Proxy) checkCluster(theirs handover.Label) error {
 func (p *Proxy) checkLogin(theirs handover.Label) error {
 	hasPassword := p.cfg.Dial.Password != ""
 	switch {
-	case !hasPassword && !theirs.LoggedIn, poll(p.running, loginWait, func() bool { return p.nodes.Status().LoggedIn }):
+	case !hasPassword && !theirs.LoggedIn, poll(p.running, loginWait, func() bool { return p.status().LoggedIn }):
 		return nil
 	case hasPassword:
 		return errors.New("the nodes refuse this proxy's user or password, so the running one stays")
@@ -61,7 +70,7 @@ func (p *Proxy) checkLogin(theirs handover.Label) error {
 }
 
 func (p *Proxy) handOver(successor net.Conn) {
-	status := p.nodes.Status()
+	status := p.status()
 	label := handover.Label{Cluster: status.Cluster, LoggedIn: status.LoggedIn}
 	if err := p.sockets.HandOver(p.accepting, successor, label); err != nil {
 		p.cfg.Log.Warn("another proxy has not taken over, so this one goes on", "err", err)

@@ -45,6 +45,8 @@ type allegiance struct {
 	// id is that of the generation. It is empty before the choice, and if the nodes that were chosen are unnamed.
 	id     string
 	chosen bool
+	// family is what its nodes have in common with those of the other shards.
+	family string
 	// provisional is set while only a minority of the seeds has named the cluster. If most of them then name another,
 	// outvoted is set for good. Changing over would hide that writes have gone to the wrong cluster.
 	provisional, outvoted bool
@@ -81,6 +83,11 @@ func (d *Directory) reviewCluster(now time.Time) {
 	default:
 		d.followRecovery(now)
 	}
+	for _, n := range d.nodes {
+		if n.isRelated(now) && n.identity.FirstShard != "" {
+			d.cluster.family = n.identity.FirstShard
+		}
+	}
 	strangers, own := 0, 0
 	for _, n := range d.nodes {
 		foreign := !n.identity.told.IsZero() && !d.owns(n.identity)
@@ -92,7 +99,7 @@ func (d *Directory) reviewCluster(now time.Time) {
 			strangers++
 			n.warnOfStranger()
 		}
-		if n.isRelated(now) || (n.identity.current(now) && !foreign) {
+		if n.isRelated(now) || (n.identity.current(now) && (!foreign || n.isSibling())) {
 			own++
 		}
 	}
@@ -110,7 +117,7 @@ func (d *Directory) owns(id identity) bool {
 		return false
 	}
 	if id.unnamed() {
-		return d.cluster.chosen && !d.upgraded(originOf(d.cluster.id))
+		return d.cluster.chosen && !d.upgraded(d.cluster.family)
 	}
 	return id.Cluster != "" && id.Cluster == d.cluster.id
 }
@@ -118,7 +125,7 @@ func (d *Directory) owns(id identity) bool {
 // upgraded reports whether a cluster is known to have no old nodes.
 func (d *Directory) upgraded(origin string) bool {
 	return slices.ContainsFunc(d.nodes, func(n *Node) bool {
-		return n.identity.Upgraded && originOf(n.identity.Cluster) == origin && origin != ""
+		return n.identity.Upgraded && n.identity.family() == origin && origin != ""
 	})
 }
 
@@ -131,14 +138,14 @@ func (d *Directory) chooseCluster(now time.Time) (trouble string) {
 	case most == 0, b.missing > 0 && most <= second+b.missing && waited < ballotTime:
 	case d.cluster.chosen: // Its nodes were unnamed, and may have been upgraded since.
 		if most > second {
-			d.follow(now, d.bestGeneration(now, winner).Cluster)
+			d.follow(now, d.bestOfFamily(now, winner).Cluster)
 		}
 	case most == second:
 		return troubleTie
 	case !b.isMinority(winner):
-		d.follow(now, d.bestGeneration(now, winner).Cluster)
+		d.follow(now, d.bestOfFamily(now, winner).Cluster)
 	case waited >= minorityWait:
-		d.follow(now, d.bestGeneration(now, winner).Cluster)
+		d.follow(now, d.bestOfFamily(now, winner).Cluster)
 		d.cluster.provisional = true
 		d.cfg.Log.Warn("only a minority of the addresses of --nodes names this cluster; to be certain, give --cluster",
 			"cluster", d.cluster.id, "named_by", most, "addresses", b.voters)
@@ -153,7 +160,7 @@ func (d *Directory) reviewChoice() {
 	if 2*most <= b.voters {
 		return
 	}
-	own := originOf(d.cluster.id)
+	own := d.cluster.family
 	mayBeOwn := own == "" && (b.votes[own] == 0 || !d.upgraded(winner)) // The unnamed nodes may be of that cluster.
 	d.cluster.provisional = false
 	d.cluster.outvoted = winner != own && !mayBeOwn
@@ -161,7 +168,7 @@ func (d *Directory) reviewChoice() {
 
 // ballot is what the seeds have said.
 type ballot struct {
-	votes map[string]int // by origin
+	votes map[string]int // by the origin of the first shard
 	// voters counts the seeds that name a cluster or may yet do so, and missing those whose first probe is under way.
 	voters, missing int
 }
@@ -191,7 +198,7 @@ func (d *Directory) countVotes() ballot {
 		}
 		b.voters++
 		if n.identity.Cluster != "" || n.identity.old {
-			b.votes[originOf(n.identity.Cluster)]++
+			b.votes[n.identity.family()]++
 		} else if n.probed == 0 {
 			b.missing++
 		}
@@ -260,6 +267,7 @@ func (d *Directory) follow(now time.Time, id string) {
 		d.cfg.Log.Info("following the cluster", "cluster", id)
 	}
 	d.cluster.id = id
+	d.cluster.family = cmp.Or(d.cluster.family, originOf(id))
 	d.cluster.chosen = true
 	d.cluster.led = now
 	d.cluster.seen = now
@@ -268,7 +276,7 @@ func (d *Directory) follow(now time.Time, id string) {
 
 // isStranger reports whether a node of another cluster answers. One that belongs to none yet is only foreign.
 func (n *Node) isStranger(now time.Time) bool {
-	if n.dir.cluster.outvoted && n.isRelated(now) {
+	if n.isSibling() || (n.dir.cluster.outvoted && n.isRelated(now)) {
 		return false
 	}
 	return n.foreign && n.dir.cluster.chosen && n.identity.current(now) && (n.identity.Cluster != "" || n.identity.old)

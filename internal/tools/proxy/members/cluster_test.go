@@ -51,6 +51,7 @@ func TestFirstContact(t *testing.T) {
 		"the flag decides":                {clusters: "y,x,x", flag: "y", want: "y"},
 		"the flag outlasts a recovery":    {clusters: "x.2.5", flag: "x", want: "x.2.5"},
 		"generations count together":      {clusters: "x,y,x.2.5", want: "x.2.5"},
+		"shards count together":           {clusters: "x-1,x-2", want: "x-1"},
 		"empty nodes do not count":        {clusters: ",,x", want: "x", waits: true},
 		"a frozen node is not waited for": {clusters: "x,y", frozen: "b", want: "x"},
 		"old nodes agree":                 {clusters: "x,x,x", old: "ab", want: "x"},

@@ -15,6 +15,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/redoubtdb/redoubt/internal/base/link"
 	"github.com/redoubtdb/redoubt/internal/base/tick"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
 	"github.com/redoubtdb/redoubt/internal/tools/proxy/relay"
@@ -53,7 +54,12 @@ type Config struct {
 	SilenceMax time.Duration
 	// NoteLinks is told what nodes say about links. It must not block.
 	NoteLinks func(exist bool)
-	Log       *slog.Logger
+	// Changed, unless it is nil, is told of a new View. It must not block.
+	Changed func()
+	// The nodes are told whether the proxy splits commands, and which shards its seeds lead to. SeedShards may be nil.
+	Splits     bool
+	SeedShards *atomic.Pointer[[]string]
+	Log        *slog.Logger
 }
 
 // Directory knows the nodes.
@@ -67,8 +73,10 @@ type Directory struct {
 	// leader is nil unless a node that answers leads in the newest term.
 	leader atomic.Pointer[Node]
 	home   atomic.Pointer[Node] // see findHome
+	view   atomic.Pointer[link.Table]
 	// passwordForm is the index among Dial.Passwords that was last accepted. Nodes count and delay failed logins.
 	passwordForm atomic.Int32
+	warnOfPorts  sync.Once
 
 	// mu guards what follows, and the Nodes.
 	mu      sync.Mutex
@@ -108,7 +116,9 @@ func Start(cfg Config) *Directory {
 
 // Close stops all goroutines and waits for them.
 func (d *Directory) Close() {
+	d.mu.Lock() // AddSeeds starts no goroutine after this.
 	d.cancel()
+	d.mu.Unlock()
 	d.wg.Wait()
 }
 
@@ -131,6 +141,7 @@ func (d *Directory) review(change func()) {
 		}
 	}
 	d.findHome(now)
+	d.reviewView(now, newest)
 	if d.agreed && !agreed {
 		for _, n := range d.nodes {
 			signal(n.probeSoon)
@@ -265,9 +276,12 @@ func (d *Directory) Misplaced(n *Node, p relay.Place) bool {
 
 // Led reports whether the leader answers. Without a login, the proxy takes any node's word that there is one.
 func (d *Directory) Led() bool {
+	if d.leader.Load() != nil {
+		return true
+	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return d.leader.Load() != nil || slices.ContainsFunc(d.nodes, func(n *Node) bool {
+	return slices.ContainsFunc(d.nodes, func(n *Node) bool {
 		return n.answers(time.Now()) && n.rank() == rankUntold && n.identity.Led
 	})
 }
@@ -282,6 +296,8 @@ type Status struct {
 	LoggedIn bool
 	// Cluster is the id of the cluster that is followed, if that is known. Trouble says why none can be used.
 	Cluster, Trouble string
+	// FirstShard names all shards of that cluster together.
+	FirstShard string
 	// Strangers has the cluster of each address at which another one answers.
 	Strangers map[string]string
 }
@@ -292,10 +308,14 @@ func (d *Directory) Status() Status {
 	defer d.mu.Unlock()
 	now := time.Now()
 	s := Status{Known: len(d.nodes), Led: d.leader.Load() != nil, Cluster: d.cluster.id, Trouble: d.cluster.trouble}
+	s.FirstShard = d.cluster.family
 	s.Strangers = make(map[string]string)
 	for _, n := range d.nodes {
 		if n.isStranger(now) {
 			s.Strangers[n.addr] = n.identity.Cluster
+		}
+		if n.isSibling() { // Its own Directory counts it.
+			s.Known--
 		}
 		if n.answers(now) {
 			s.Answering++

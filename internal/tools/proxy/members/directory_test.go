@@ -30,6 +30,7 @@ type fakeCluster struct {
 	frozen map[string]bool
 	probes int
 	// clusters has the cluster of each node that is not in "ours". old nodes lack HELLO, and logins has those with AUTH.
+	// The cluster x-1 is a shard whose first shard is x.
 	clusters    map[string]string
 	old, logins string
 	upgraded    bool
@@ -103,7 +104,11 @@ func (f *fakeCluster) answer(id, word string) (reply any, alive bool) {
 	case word == "HELLO" && strings.Contains(f.old, id), word == "raft":
 		return errors.New("NOAUTH or the like"), alive
 	case word == "HELLO":
-		return link.Hello{Cluster: f.clusterOf(id), Led: view.Leader != "", Upgraded: f.upgraded}, alive
+		hello := link.Hello{Cluster: f.clusterOf(id), Led: view.Leader != "", Upgraded: f.upgraded}
+		if first, _, isShard := strings.Cut(hello.Cluster, "-"); isShard {
+			hello.FirstShard = first
+		}
+		return hello, alive
 	case word == "secret":
 		f.logins += id
 		return "OK", alive

@@ -44,21 +44,24 @@ func (d *Directory) awaitRefresh() {
 
 // awaitInformant returns a node that can list the members, or nil when the Directory closes.
 func (d *Directory) awaitInformant() *Node {
-	n, _ := d.await(d.ctx, func(now time.Time) *Node {
-		tells := func(n *Node) bool { return n.answers(now) && n.info.ID != "" }
-		if i := slices.IndexFunc(d.nodes, tells); i >= 0 {
-			return cmp.Or(d.newestView(now), d.nodes[i])
-		}
-		return nil
-	})
+	n, _ := d.await(d.ctx, d.informant)
 	return n
 }
 
-func (d *Directory) listMembers(from *Node) error {
+func (d *Directory) informant(now time.Time) *Node {
+	tells := func(n *Node) bool { return n.answers(now) && n.info.ID != "" }
+	if i := slices.IndexFunc(d.nodes, tells); i >= 0 {
+		return cmp.Or(d.newestView(now), d.nodes[i])
+	}
+	return nil
+}
+
+// listMembers adds the members that a node lists. It must be told their shard unless that is its own.
+func (d *Directory) listMembers(from *Node, shard ...string) error {
 	side := sideConn{node: from}
 	defer side.close()
 	var members []link.Member
-	if err := side.ask("MEMBERS", &members); err != nil {
+	if err := side.ask(&members, append([]string{"MEMBERS"}, shard...)...); err != nil {
 		return err
 	}
 	d.review(func() {
@@ -70,6 +73,9 @@ func (d *Directory) listMembers(from *Node) error {
 			if addr != "" {
 				d.addMember(m.ID, addr)
 			}
+		}
+		if len(d.sources) == 0 {
+			d.warnOfPorts.Do(func() { d.cfg.Log.Error("no node of this shard has a standalone port that the proxy can use") })
 		}
 		d.dropSources(func(s *source) bool { return s.member != "" && time.Since(s.listed) > forgetAfter })
 	})

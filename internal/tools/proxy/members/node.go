@@ -44,11 +44,12 @@ type Node struct {
 	// replaced is when the node last came back, or a load balancer passed the probe to another.
 	replaced    time.Time
 	up          bool
-	info        link.Info // is the zero value if the node does not tell
-	refuses     bool      // It answers with an error that applications would get too.
-	needsLogin  bool      // It tells nothing, because the proxy is not logged in.
-	trouble     string    // is the last problem that was logged
-	behindSince time.Time // is zero unless others know a newer leader
+	info        link.Info   // is the zero value if the node does not tell
+	view        *link.Table // is nil if it does not tell
+	refuses     bool        // It answers with an error that applications would get too.
+	needsLogin  bool        // It tells nothing, because the proxy is not logged in.
+	trouble     string      // is the last problem that was logged
+	behindSince time.Time   // is zero unless others know a newer leader
 	identity    identity
 	foreign     bool // It has told of a cluster that is not the one that is followed, or of none.
 	// listeners are those of the users that cannot move.
@@ -191,9 +192,13 @@ func (n *Node) watch() {
 			if !side.identity.told.IsZero() {
 				n.identify(side.identity)
 			}
+			n.view = side.view
 			n.record(number, info, err)
 			forgotten = n.forgetIfUnlisted()
 		})
+		if side.view != nil && side.view.Removed { // Its operator waits until no proxy has a connection there.
+			side.close()
+		}
 		select {
 		case <-time.After(n.dir.probePause()):
 		case <-n.probeSoon:
@@ -233,7 +238,7 @@ func (n *Node) record(number uint64, info link.Info, err error) {
 		n.warn("a node is too old to protect writes, or to name the leader and the members")
 		n.dir.cfg.NoteLinks(false)
 	case needsLogin:
-		n.warn("the proxy needs a login of its own to find the leader and the members, and to leave a node that is cut off", "err", err)
+		n.warn("the proxy needs a login of its own to find the leader, the members and any shards, and to leave a node that is cut off", "err", err)
 	case n.up:
 		n.warn("a node refuses the proxy", "err", err)
 	default:

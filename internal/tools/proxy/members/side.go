@@ -1,9 +1,11 @@
 package members
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
+	"net"
 	"slices"
 	"strings"
 	"time"
@@ -26,18 +28,24 @@ type sideConn struct {
 	// wrongPass is when the login was last refused, or zero. The connection then does without it for a while, because a
 	// node answers repeated failures ever more slowly, and would seem to be silent.
 	wrongPass time.Time
+	// view is the node's last answer about the shards, and announced the proxy's last word about them.
+	view      *link.Table
+	announced []string
 }
 
 var errForeign = errors.New("the node is not known to belong to the proxy's cluster")
 
 // probe asks for the node's view, and keeps the identity up to date.
 func (s *sideConn) probe() (info link.Info, err error) {
-	if err := s.ask("INFO", &info); err != nil {
+	if err := s.ask(&info, "INFO"); err != nil {
 		return link.Info{}, err
 	}
 	s.identity.Led = info.Leader != ""
 	s.identity.Upgraded = info.Upgraded
 	s.identity.told = time.Now()
+	if s.identity.Routes {
+		s.updateView(info.Table)
+	}
 	// The answer changes while a node replays its log.
 	if s.identity.old && (s.namedIn != info.Term || (s.identity.Cluster != "" && s.node.isForeign())) {
 		return info, s.nameOldNode(info.Term)
@@ -59,10 +67,10 @@ func (s *sideConn) nameOldNode(term uint64) error {
 }
 
 // ask sends a subcommand of REDOUBT LINK, and decodes its JSON.
-func (s *sideConn) ask(subcommand string, result any) error {
+func (s *sideConn) ask(result any, words ...string) error {
 	if s.conn != nil {
 		// The connection may have been killed, or have timed out, while the node is well.
-		if err := s.call(subcommand, result); s.conn != nil {
+		if err := s.call(result, words...); s.conn != nil {
 			return err
 		}
 	}
@@ -77,7 +85,7 @@ func (s *sideConn) ask(subcommand string, result any) error {
 	conn.Timeout = callTimeout
 	s.conn = conn
 	s.stop = context.AfterFunc(s.node.dir.ctx, func() { _ = conn.Close() })
-	err = s.call(subcommand, result)
+	err = s.call(result, words...)
 	if s.conn == nil && s.node.neverHeard() {
 		return anonymous.DiagnoseNoReply(ctx, s.node.addr, err)
 	}
@@ -96,13 +104,20 @@ func (n *Node) isForeign() bool {
 	return n.foreign
 }
 
-func (s *sideConn) call(subcommand string, result any) error {
+func (s *sideConn) call(result any, words ...string) error {
 	if !s.loggedIn {
 		if err := s.greet(); err != nil {
 			return err
 		}
 	}
-	err := s.decode(subcommand, result)
+	err := s.decode(result, words...)
+	// A shard answers only a proxy that routes, and a proxy without a login cannot.
+	if s.identity.Routes && !isReplyOf(err, "NOAUTH ") && s.announce() && err != nil {
+		err = s.decode(result, words...)
+	}
+	if s.conn == nil {
+		return cmp.Or(err, net.ErrClosed)
+	}
 	s.loggedIn = err == nil
 	return err
 }
@@ -125,7 +140,7 @@ func (s *sideConn) greet() error {
 // askIdentity needs no login.
 func (s *sideConn) askIdentity() (id identity, err error) {
 	const unknownCommand = "ERR unknown command"
-	err = s.decode("HELLO", &id.Hello)
+	err = s.decode(&id.Hello, "HELLO")
 	switch {
 	case isReplyOf(err, unknownCommand):
 		return identity{notRedoubt: true}, nil
@@ -169,8 +184,8 @@ func (s *sideConn) logIn() error {
 	return nil
 }
 
-func (s *sideConn) decode(subcommand string, result any) error {
-	text, err := s.do("REDOUBT", "LINK", subcommand)
+func (s *sideConn) decode(result any, words ...string) error {
+	text, err := s.do(append([]string{"REDOUBT", "LINK"}, words...)...)
 	if err != nil {
 		return err
 	}

@@ -17,5 +17,7 @@
 // again when its connection closes, so a connection is closed only if its pipeline has written nothing. Otherwise
 // commands in doubt get UNKNOWN, and those behind them CLUSTERDOWN. A batch that is given up is left to Fences.
 //
+// With shards, a Router moves the Session from one shard to another between its flights (steer.go).
+//
 // The file phase.go has the states of a Session, and what each event does in each of them.
 package relay

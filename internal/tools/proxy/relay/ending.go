@@ -53,9 +53,10 @@ func (s *Session) ClientHungUp(now time.Time) {
 	}
 	if slices.ContainsFunc(s.in.calls(), mayWrite) {
 		s.shared.noteHangUp(now, s.client, waited)
-		s.end.barrier = s.shared.Fences.raise()
+		s.end.barrier = s.shared.Fences.raise(s.scopeOf(len(s.in.calls())))
 	}
-	if s.phase == passing || waited >= hangUpCountsAfter || s.wait.failures > 0 || s.blocked() {
+	blocked := s.blocked() || (s.phase == delegating && s.headBlocks())
+	if s.phase == passing || waited >= hangUpCountsAfter || s.wait.failures > 0 || blocked {
 		s.close()
 	}
 	s.end.reach(hungUp)
@@ -78,15 +79,25 @@ func (s *Session) giveWay() {
 	s.abandonBatch()
 }
 
-// abandonBatch has the batch fenced if one is open. From then on, later writes wait for nothing else of this Session.
+// abandonBatch has the open batches of the Session and its helpers fenced. From then on, later writes wait for nothing
+// else of this Session.
 func (s *Session) abandonBatch() {
-	if s.flight.batchCalls > 0 && s.link.id != "" {
-		s.shared.Fences.order(s.end.barrier, Fence{Login: string(s.state.login), Link: s.link.id, Batch: s.link.batch})
-		s.link = heldLink{}
-	} else if s.end.barrier != nil {
+	s.orderFence()
+	for _, helper := range s.helpers {
+		helper.orderFence()
+	}
+	if s.end.barrier != nil {
 		s.shared.Fences.lift(s.end.barrier)
 	}
 	s.end.barrier = nil
+}
+
+func (s *Session) orderFence() {
+	if s.flight.batchCalls > 0 && s.link.id != "" {
+		fence := Fence{Login: string(s.state.login), Link: s.link.id, Batch: s.link.batch}
+		s.shared.Fences.order(cmp.Or(s.owner, s).end.barrier, s.scopeOf(s.flight.batchCalls), fence)
+		s.link = heldLink{}
+	}
 }
 
 // Drain asks the Session to close once its pipeline, transaction or web request has ended. An application that never
@@ -98,6 +109,11 @@ func (s *Session) Drain(now time.Time, patience time.Duration) {
 		s.end.patientUntil = start.Add(patience)
 		s.end.latest = start.Add(longPipelineFactor * patience)
 	}
+	s.Leave(now)
+}
+
+// Leave asks the Session to close once its pipeline has ended.
+func (s *Session) Leave(now time.Time) {
 	s.end.reach(leaving)
 	if s.phase == passing {
 		s.close()
@@ -119,6 +135,8 @@ func (s *Session) idle(now time.Time) {
 	s.limitStranger()
 	switch {
 	case s.end.stage == serving:
+	case s.owner != nil:
+		s.close()
 	case now.Before(s.workEnd()):
 		s.releaseReply()
 	case s.end.stage >= hungUp, between && !now.Before(s.pipelineEnd()), !between && !s.pipeline.mayHaveWritten():
@@ -222,6 +240,7 @@ func (s *Session) close() {
 	s.shared.Fences.forget(s.ports)
 	s.releaseLink()
 	s.releaseReply()
+	s.leaveOwner()
 	s.flight = flight{}
 	s.in.bytes.Reset()
 	s.in = input{}

@@ -40,6 +40,8 @@ func (s *Session) takeError(now time.Time, reply []byte) {
 	mayBeScript := head.spec == nil || head.spec.RunsScript()
 	f := &s.flight
 	switch {
+	case sealed && isErrorText(reply, link.ErrElsewhere):
+		s.takeElsewhere(now, reply)
 	case mayBeScript && !sealed && s.node.seal != nil:
 		s.answer(reply)
 	case f.risk == numbered && (isErrorText(reply, link.ErrSkipped) || isErrorText(reply, link.ErrNoLink)):

@@ -194,7 +194,7 @@ func (w *trial) runLate() {
 }
 
 func (w *trial) fence() bool {
-	fences, done := w.session.shared.Fences.Next()
+	fences, done := w.session.shared.Fences.Next(w.session.shard)
 	for _, f := range fences {
 		if l := w.log.links[f.Link]; l != nil && l.user == f.User() {
 			l.reach(int(f.Batch) + 1)
@@ -243,7 +243,7 @@ func (e *explorer) explore(strikes []strike, more int) {
 
 func (e *explorer) run(w *trial) error {
 	const stepsMax = 500
-	w.session = New(newShared(), w, Client{})
+	w.session = New(newShared(), new(Shard), w, Client{})
 	w.session.FromClient(w.now, e.pipeline)
 	for steps := 0; w.step(); steps++ {
 		if steps > stepsMax {

@@ -12,12 +12,11 @@ import (
 // barrier, and a batch leaves only when the barriers that were there before it are lifted. A barrier is lifted when
 // its writes have been answered after all, or when the caller has fenced their batch.
 //
+// A barrier holds back only the batches in its scope, so a shard that is down does not stop the others.
+//
 // No batch that begins behind a barrier leaves before it is lifted, so there are at most about two for each client.
 // The methods are safe for concurrent use.
 type Fences struct {
-	// Ordered, unless it is nil, is signalled when Next has something. It must have room for one signal.
-	Ordered chan struct{}
-
 	standing atomic.Int64 // is len(barriers), and spares nearly all batches the lock
 	mu       sync.Mutex
 	raised   uint64
@@ -42,13 +41,28 @@ func (f Fence) User() string {
 	return st.user
 }
 
+// scope says where writes go. Their slots count too, because a slot can move away and back while a batch is open.
+type scope struct {
+	shard *Shard
+	slots []int // sorted
+}
+
+func (s scope) overlaps(other scope) bool {
+	return s.shard == other.shard || slices.ContainsFunc(s.slots, func(slot int) bool {
+		_, found := slices.BinarySearch(other.slots, slot)
+		return found
+	})
+}
+
 type barrier struct {
+	scope
 	number uint64
 	fence  *Fence // is nil while the Session itself is finishing its writes
 }
 
 // ticket says which barriers a batch waits for.
 type ticket struct {
+	scope
 	upTo uint64 // is the number of the last one, or 0 if the batch has not asked yet
 	// onlyFences is for applications that have hung up themselves. They would otherwise take a commit each, in a row.
 	onlyFences bool
@@ -57,37 +71,56 @@ type ticket struct {
 // Standing returns the number of barriers.
 func (f *Fences) Standing() int64 { return f.standing.Load() }
 
-func (f *Fences) raise() *barrier {
+func (f *Fences) raise(s scope) *barrier {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.raised++
-	b := &barrier{number: f.raised}
+	b := &barrier{scope: s, number: f.raised}
 	f.barriers = append(f.barriers, b)
 	f.standing.Add(1)
 	return b
 }
 
-// order leaves a barrier to the caller of Next. If b is nil, it raises one.
-func (f *Fences) order(b *barrier, fence Fence) {
-	if b == nil {
-		b = f.raise()
-	}
+// order raises a barrier that is left to the caller of Next. It is as old as earlier, unless that is nil.
+func (f *Fences) order(earlier *barrier, s scope, fence Fence) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	b.fence = &fence
+	if s.shard.removed {
+		return
+	}
+	f.raised++
+	b := &barrier{scope: s, number: f.raised, fence: &fence}
+	at := len(f.barriers)
+	if earlier != nil {
+		b.number = earlier.number
+		at = slices.Index(f.barriers, earlier)
+	}
+	f.barriers = slices.Insert(f.barriers, at, b)
+	f.standing.Add(1)
 	select {
-	case f.Ordered <- struct{}{}:
+	case s.shard.FenceOrdered <- struct{}{}:
 	default:
 	}
 }
 
-// Next returns the oldest fences that have one login, if there are any. done lifts their barriers.
-func (f *Fences) Next() (fences []Fence, done func()) {
+// Remove drops the present and future fences of a shard that has left the cluster.
+func (f *Fences) Remove(shard *Shard) {
+	f.mu.Lock()
+	shard.removed = true
+	f.mu.Unlock()
+	for fences, done := f.Next(shard); len(fences) > 0; fences, done = f.Next(shard) {
+		done()
+	}
+}
+
+// Next returns the oldest fences of a shard that have one login, if there are any. done lifts their barriers.
+func (f *Fences) Next(shard *Shard) (fences []Fence, done func()) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	var taken []*barrier
 	for _, b := range f.barriers {
-		if b.fence != nil && len(fences) < link.FencesMax && (fences == nil || b.fence.Login == fences[0].Login) {
+		due := b.fence != nil && b.shard == shard
+		if due && len(fences) < link.FencesMax && (fences == nil || b.fence.Login == fences[0].Login) {
 			fences = append(fences, *b.fence)
 			taken = append(taken, b)
 		}
@@ -110,7 +143,7 @@ func (f *Fences) lift(lifted ...*barrier) {
 
 func (f *Fences) holds(t ticket) bool {
 	for _, b := range f.barriers {
-		if b.fence != nil || !t.onlyFences {
+		if (b.fence != nil || !t.onlyFences) && b.overlaps(t.scope) {
 			return b.number <= t.upTo
 		}
 	}

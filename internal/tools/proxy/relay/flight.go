@@ -2,6 +2,7 @@ package relay
 
 import (
 	"bytes"
+	"cmp"
 	"time"
 
 	"github.com/redoubtdb/redoubt/internal/base/link"
@@ -32,14 +33,14 @@ var (
 
 // send begins the next flight, or asks for what that needs first. It returns true if it has answered a command instead.
 func (s *Session) send(now time.Time) (answered bool) {
-	calls := s.in.calls()
+	calls := s.steeredCalls()
 	p := s.state.planFlight(calls, s.unitsMax, s.refusal == nil)
 	if p.calls == 0 {
 		s.refuse(s.refusal)
 		s.refusal = nil
 		return true
 	}
-	if p.batchUnits > 0 && !s.prepareBatch(now) {
+	if p.batchUnits > 0 && !s.prepareBatch(now, p) {
 		return false
 	}
 	if s.state.txn.open && !s.state.txn.atNode {
@@ -56,10 +57,15 @@ func (s *Session) send(now time.Time) (answered bool) {
 }
 
 // prepareBatch reports whether a batch can leave now. If not, it has asked for what is missing, or closed the Session.
-func (s *Session) prepareBatch(now time.Time) bool {
-	s.wait.ticket.onlyFences = s.end.stage == hungUp
+func (s *Session) prepareBatch(now time.Time, p plan) bool {
+	stage := cmp.Or(s.owner, s).end.stage
+	s.wait.ticket.onlyFences = stage == hungUp
+	s.wait.ticket.scope = scope{shard: s.shard}
+	if s.mode != Plain && s.shared.Fences.Standing() > 0 {
+		s.wait.ticket.scope = s.scopeOf(p.batchCalls)
+	}
 	switch {
-	case s.end.stage == overtaken:
+	case stage == overtaken:
 		s.close()
 	case !s.findLink(now):
 		s.ask(askOpen, openCommand)
@@ -71,13 +77,21 @@ func (s *Session) prepareBatch(now time.Time) bool {
 	return false
 }
 
-func (s *Session) launch(now time.Time, p plan) {
+// countFlight brings a Session that is to close nearer to its end. No batch may be open.
+func (s *Session) countFlight(now time.Time) {
 	if s.end.barrier != nil {
 		s.end.lastFlights++
 		if s.end.lastFlights > lastFlightsMax {
 			s.abandonBatch()
 		}
 	}
+	if s.end.wanted() && s.end.latest.IsZero() {
+		s.end.latest = now.Add(closingTimeMax)
+	}
+}
+
+func (s *Session) launch(now time.Time, p plan) {
+	s.countFlight(now)
 	s.phase = flying
 	s.wait.ticket = ticket{}
 	s.flight = flight{calls: p.calls, execs: p.execs, sent: now}
@@ -97,6 +111,9 @@ func (s *Session) launch(now time.Time, p plan) {
 		size += c.size
 	}
 	commands := s.in.bytes.Bytes()[:size]
+	if s.wait.rewritten != nil {
+		commands = s.wait.rewritten
+	}
 	switch head := s.in.calls()[0]; {
 	case head.kind == kindSubscription:
 		s.flight.confirmations = len(argsOf(commands)) - 1
@@ -105,9 +122,6 @@ func (s *Session) launch(now time.Time, p plan) {
 	}
 	s.ports.ToNode(commands)
 	s.refusal = nil
-	if s.end.wanted() && s.end.latest.IsZero() {
-		s.end.latest = now.Add(closingTimeMax)
-	}
 }
 
 func (s *Session) becomeOpaque() {
@@ -220,7 +234,7 @@ func (s *Session) cutShort(reply []byte) {
 		s.state.leaveTransaction()
 	}
 	if isErrorText(reply, link.ErrNoLink) {
-		s.shared.links.forget(s.link.user)
+		s.shard.links.forget(s.link.user)
 		s.link = heldLink{}
 	}
 	s.land()
@@ -236,12 +250,16 @@ func (s *Session) takesPosition() bool {
 // answer gives the application the reply to its first command.
 func (s *Session) answer(reply []byte) {
 	head := s.in.calls()[0]
+	fromNode := s.phase == flying
 	if s.flight.calls > 0 {
 		s.countReply()
 		s.noteStanding(head, reply)
 	}
-	s.deliver(reply)
+	s.report(head, reply)
 	s.state.note(head, s.in.head(), reply)
+	if fromNode {
+		s.node.revision = s.state.revision
+	}
 	s.in.pop()
 	s.wait = wait{since: s.flight.sent} // The rest of a flight has been waiting as long.
 	if s.flight.batchCalls == 0 {

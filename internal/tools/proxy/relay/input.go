@@ -24,6 +24,8 @@ type input struct {
 	popArrivals []time.Time
 	// place is WithListeners for good after the first command that may have to do with them.
 	place Place
+	// errands is set if the commands are a Router's.
+	errands bool
 }
 
 // calls returns the complete commands that are next.
@@ -50,6 +52,9 @@ func (in *input) scan(now time.Time, table *command.Table) {
 			c = classify(table, rest[:size])
 		} else {
 			in.scanner = commandScanner{}
+		}
+		if in.errands && c.kind == kindLink {
+			c = classifyErrand(table, rest[:size])
 		}
 		if in.place == AtLeader && meetsListeners(c) {
 			in.place = WithListeners
@@ -81,6 +86,6 @@ func (in *input) pop() {
 	in.scanned -= size
 	in.bytes.Discard(size)
 	if in.bytes.Len() == 0 && cap(in.all) > idleCallsMax {
-		*in = input{place: in.place}
+		*in = input{place: in.place, errands: in.errands}
 	}
 }

@@ -81,6 +81,17 @@ func classify(table *command.Table, raw []byte) call {
 	return c
 }
 
+// classifyErrand classifies a Router's REDOUBT LINK. OWNING travels like the command that it wraps, and the others can
+// be repeated.
+func classifyErrand(table *command.Table, raw []byte) call {
+	c := call{kind: kindQuery}
+	if args := argsOf(raw); string(args[2]) == "OWNING" {
+		c = classify(table, respclient.AppendCommand(nil, args[4:]...))
+	}
+	c.size = len(raw)
+	return c
+}
+
 func kindOf(spec *command.Spec, raw []byte) kind {
 	if !spec.InFSM() || spec.Effect != effect.Unstated {
 		if k, listed := kindByEffect[spec.Effect]; listed {

@@ -21,19 +21,32 @@ type Shared struct {
 	DropCertificateLogin bool
 	Log                  *slog.Logger
 
+	// Splits is set if the proxy splits commands. Routes is set once it can learn of shards, which takes a login.
+	Splits bool
+	Routes atomic.Bool
+
 	Counters Counters
 	Fences   Fences
 
-	links      linkPool
 	protection atomic.Int32
 	// askAgain is when a cluster without links is next asked for one. deniedSince is when it first refused one since
 	// any node has shown links, or zero. Both are nanoseconds of Unix time.
-	askAgain, deniedSince atomic.Int64
-	// greeted is when a node of the cluster has last taken a new connection, in the same unit.
-	greeted            atomic.Int64
-	hangUpLog, dialLog logLimit
+	askAgain, deniedSince        atomic.Int64
+	hangUpLog, dialLog, loginLog logLimit
 	// warnedOf has the names of the opaque commands that have been logged.
 	warnedOf sync.Map
+}
+
+// Shard is what the Sessions have in common at one shard, or at a cluster without shards.
+type Shard struct {
+	// FenceOrdered, unless it is nil, is signalled when Fences.Next has something. It must have room for one signal.
+	FenceOrdered chan struct{}
+
+	links linkPool
+	// greeted is when a node has last taken a new connection, in nanoseconds of Unix time.
+	greeted atomic.Int64
+	// removed is set once no batch can run there any more. Fences.mu guards it.
+	removed bool
 }
 
 // Counters count events since the start.
@@ -49,6 +62,7 @@ type Counters struct {
 	Dismissed   atomic.Int64 // connections that a node has closed on purpose
 	GivenUp     atomic.Int64 // times that a Session has found no node, or has waited too long for a fence
 	FailedDials atomic.Int64
+	Rerouted    atomic.Int64 // times that a shard has sent a command elsewhere
 }
 
 // These are the values of Shared.protection.

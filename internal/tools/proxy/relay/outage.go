@@ -46,6 +46,11 @@ type wait struct {
 	ticket           ticket
 	failures, deaths int
 	lastError        []byte
+	// A shard has sent the command elsewhere detours times. It rests until retryAt, unless that is zero.
+	detours int
+	retryAt time.Time
+	// rewritten, unless it is nil, is sent in place of a blocking command.
+	rewritten []byte
 }
 
 // hold notes that a pop is held back. A worker that is closing reads no reply, and may take longer than the hold to
@@ -137,7 +142,7 @@ func (s *Session) countFailure(now time.Time, how Loss, reply []byte) {
 	w := &s.wait
 	if s.phase == flying && now.Sub(s.flight.sent) > s.shared.Timeout && s.blocked() {
 		// The node has taken the command and let it wait, so an earlier outage is over.
-		*w = wait{since: w.since, blockEnd: w.blockEnd}
+		*w = wait{since: w.since, blockEnd: w.blockEnd, rewritten: w.rewritten}
 	}
 	if how == Died && !innocent {
 		w.deaths++
@@ -184,10 +189,14 @@ func (s *Session) stopIfDeadly(now time.Time) {
 
 // Deadline returns when Tick must be called, or the zero time.
 func (s *Session) Deadline() time.Time {
-	if s.end.stage == serving || s.phase == closed {
-		return s.commandDeadline()
+	if s.phase == closed {
+		return time.Time{}
 	}
-	return earliest(s.commandDeadline(), earliest(s.pauseEnd(), s.barrierDeadline()))
+	deadline := earliest(s.commandDeadline(), s.wait.retryAt)
+	if s.end.stage == serving {
+		return deadline
+	}
+	return earliest(deadline, earliest(s.pauseEnd(), s.barrierDeadline()))
 }
 
 // commandDeadline returns when the first command is given up, or zero. A flight at a working node may just be slow.
@@ -216,6 +225,9 @@ func (s *Session) Tick(now time.Time) {
 	if due(s.barrierDeadline()) && s.shared.Fences.awaited() {
 		s.giveWay()
 	}
+	if due(s.wait.retryAt) {
+		s.wait.retryAt = time.Time{}
+	}
 	unsent := s.flight.risk != inDoubt
 	switch {
 	case !due(s.commandDeadline()):
@@ -235,7 +247,7 @@ func (s *Session) Tick(now time.Time) {
 // inCrowd reports whether the Session only waits for its turn to connect: it has at most lost its node, and others get
 // their connections.
 func (s *Session) inCrowd(now time.Time) bool {
-	return s.phase == connecting && s.wait.failures <= 1 && now.Sub(time.Unix(0, s.shared.greeted.Load())) < queueStallsAfter
+	return s.phase == connecting && s.wait.failures <= 1 && now.Sub(time.Unix(0, s.shard.greeted.Load())) < queueStallsAfter
 }
 
 // behindFence reports whether only a barrier keeps the next batch from leaving.

@@ -5,7 +5,7 @@ package relay
 //	             a command              Connected            our cluster         a flight leaves
 //	detached ------------> connecting ----------> greeting ------------> ready <---------------> flying
 //	   ^                                                                   |     its last reply
-//	   '---- the node is lost or left, in any phase but the last two       '--> passing --> closed
+//	   '---- the node is lost or left, in any phase up to flying           '--> passing --> closed
 //
 // This is what the events do. "Leave" means to go to detached, and from there to the next node if a command waits.
 //
@@ -39,6 +39,7 @@ const (
 	greeting         // The node has not said whose it is, so it gets nothing of the application's.
 	ready            // Only the Session's own questions may be at the node.
 	flying           // Commands of the application are at the node.
+	delegating       // It has no line to a shard, while helpers carry out its first commands.
 	passing          // Bytes are passed on unseen, for good.
 	closed
 )

@@ -34,11 +34,12 @@ func (s *Session) ask(q question, command []byte) {
 func (s *Session) Connected(loopback bool) {
 	s.phase = greeting
 	s.node = node{loopback: loopback}
+	s.ask(askGreeting, greetingCommand(s.client))
+	s.ask(askHello, helloCommand)
+	s.tellMode()
 	if s.shared.DropCertificateLogin {
 		s.ask(askRestore, resetCommand)
 	}
-	s.ask(askGreeting, greetingCommand(s.client))
-	s.ask(askHello, helloCommand)
 	if s.standing == unasked {
 		s.ask(askStanding, infoCommand)
 	}
@@ -56,13 +57,21 @@ func (s *Session) takeHello(now time.Time, reply []byte) {
 		return
 	}
 	s.phase = ready
-	s.shared.greeted.Store(now.UnixNano())
-	if s.state.login != nil {
+	s.shard.greeted.Store(now.UnixNano())
+	s.restoreState()
+}
+
+// restoreState sends the node what it lacks of the application's profile.
+func (s *Session) restoreState() {
+	if s.state.loginRevision > s.node.revision {
 		s.ask(askRestore, s.state.login)
 	}
 	for _, setting := range s.state.settings {
-		s.ask(askRestore, setting.command)
+		if setting.revision > s.node.revision {
+			s.ask(askRestore, setting.command)
+		}
 	}
+	s.node.revision = s.state.revision
 }
 
 func (s *Session) takeAnswer(now time.Time, reply []byte) {
@@ -94,6 +103,7 @@ func (s *Session) takeAnswer(now time.Time, reply []byte) {
 	case q == askGreeting && !isErrorOf(reply, "DENIED ", errMaxClients):
 		s.takeUnknownGreeting(reply)
 	case isErrorOf(reply, "WRONGPASS ", "NOAUTH ", "NOPERM "): // That is no reply to the command that waits.
+		s.noteRefusedLogin(now, reply)
 		s.giveUp(now, nil)
 		s.end.reach(leaving)
 	case isErrorOf(reply, "DENIED "), !s.served && s.wait.failures == 0 && !s.client.Own:
@@ -140,14 +150,14 @@ func (s *Session) findLink(now time.Time) bool {
 		return true
 	}
 	if s.link.id == "" || now.Sub(s.link.used) >= linkIdleMax {
-		s.link = s.shared.links.take(s.state.user, now)
+		s.link = s.shard.links.take(s.state.user, now)
 	}
 	return s.link.id != "" || s.shared.passesThrough(now)
 }
 
 func (s *Session) releaseLink() {
 	if s.link.id != "" {
-		s.shared.links.put(s.link)
+		s.shard.links.put(s.link)
 	}
 	s.link = heldLink{}
 }
@@ -175,7 +185,7 @@ func (s *Session) takeLink(now time.Time, reply []byte) {
 func (s *Session) takeSettlement(now time.Time, reply []byte) {
 	switch {
 	case isErrorText(reply, link.ErrNoLink):
-		s.shared.links.forget(s.link.user)
+		s.shard.links.forget(s.link.user)
 		s.link = heldLink{} // It needs no fence.
 		s.giveUp(now, nil)
 		return

@@ -102,9 +102,9 @@ func encodeReplies(words string) (b []byte) {
 func play(t *testing.T, script string) {
 	now := time.Unix(1e9, 0)
 	r, other := new(recorder), new(recorder)
-	shared := newShared()
-	shared.links.put(heldLink{id: "7", used: now})
-	s := New(shared, r, Client{})
+	shared, shard := newShared(), new(Shard)
+	shard.links.put(heldLink{id: "7", used: now})
+	s := New(shared, shard, r, Client{})
 	s.Connected(true)
 	s.FromNode(now, encodeReplies("ours +info"))
 	r.take()
@@ -137,17 +137,17 @@ func play(t *testing.T, script string) {
 		case "led":
 			r.led = true
 		case "greeted": // Another Session is.
-			newcomer := New(shared, other, Client{})
+			newcomer := New(shared, shard, other, Client{})
 			newcomer.Connected(true)
 			newcomer.FromNode(now, encodeReplies("ours"))
 		case "abandons": // Another Session does.
-			shared.Fences.order(nil, Fence{Login: rest, Link: rest, Batch: 1})
+			shared.Fences.order(nil, scope{shard: shard}, Fence{Login: rest, Link: rest, Batch: 1})
 		case "writes": // Another Session wants to.
-			if !shared.Fences.pass(new(ticket), other) {
+			if !shared.Fences.pass(&ticket{scope: scope{shard: shard}}, other) {
 				r.acts = append(r.acts, "waits")
 			}
 		case "fence":
-			fences, done := shared.Fences.Next()
+			fences, done := shared.Fences.Next(shard)
 			for _, f := range fences {
 				r.acts = append(r.acts, fmt.Sprint("fenced ", f.Link, " ", f.Batch))
 			}
@@ -164,7 +164,7 @@ func play(t *testing.T, script string) {
 		case "release":
 			s.ReleasePops(now)
 		case "pooled":
-			shared.links.put(heldLink{id: rest, used: now})
+			shard.links.put(heldLink{id: rest, used: now})
 		case "misplaced":
 			r.misplaced = true
 		default:

@@ -91,17 +91,13 @@ const (
 // Session is one application's connection. It is not safe for concurrent use.
 type Session struct {
 	shared *Shared
-	ports  Ports
 	client Client
+	*line
+	team
 
-	phase  phase
 	in     input
 	state  state
-	node   node
 	flight flight
-	link   heldLink // is the zero value unless the Session holds one
-	// refusal is the error with which a node has refused a link. The next write gets it.
-	refusal []byte
 	// unitsMax limits a batch. It shrinks when one is cut short, or a long pipeline would be sent again and again.
 	unitsMax int
 
@@ -113,6 +109,18 @@ type Session struct {
 	end      ending
 }
 
+// line is an application's way to one shard. It passes from one Session to another by Swap.
+type line struct {
+	shard *Shard
+	ports Ports
+	mode  Mode
+	phase phase
+	node  node
+	link  heldLink // is the zero value unless the line holds one
+	// refusal is the error with which a node has refused a link. The next write gets it.
+	refusal []byte
+}
+
 // node is the state of the connection to a node.
 type node struct {
 	loopback   bool
@@ -120,15 +128,21 @@ type node struct {
 	seal       []byte // ends the node's own errors, with the end of the line; nodes of 0.5.0 have none
 	partial    Buffer // holds an incomplete reply
 	scanner    replyScanner
+	// mode is what the node has been told, or empty. revision is that of the state which it has.
+	mode     Mode
+	revision int
+	// leftWatch, unless it is 0, is the number of a watch that stayed here when its Session went to another shard.
+	leftWatch int
 	// The next replies are unwanted ones, then those to the Session's own questions, then those of the flight.
 	unwanted  int
 	questions []question
 	scratch   [128]byte // for the command that begins a batch
 }
 
-// New returns the Session of an application that has just connected, and asks for a connection to a node.
-func New(shared *Shared, ports Ports, client Client) *Session {
-	s := &Session{shared: shared, ports: ports, client: client, unitsMax: flightCallsMax}
+// New returns the Session of an application that has just connected, and asks for a connection to a node of shard.
+func New(shared *Shared, shard *Shard, ports Ports, client Client) *Session {
+	s := &Session{shared: shared, client: client, unitsMax: flightCallsMax}
+	s.line = &line{shard: shard, ports: ports, mode: Plain}
 	s.connect()
 	return s
 }
@@ -209,7 +223,7 @@ func (s *Session) advance(now time.Time) {
 			return
 		}
 		s.beginWait(now)
-		if !s.answerLocally(now) && !s.step(now) {
+		if !s.answerLocally(now) && s.steer(now) && !s.step(now) {
 			return
 		}
 	}
@@ -230,6 +244,8 @@ func (s *Session) answerLocally(now time.Time) bool {
 		s.wait = wait{}
 	case head.kind == kindLink && !s.client.Own:
 		s.refuse(errorReply("ERR REDOUBT LINK is not allowed through the proxy"))
+	case head.kind == kindExec && s.state.txn.refused:
+		s.refuse(errorReply("EXECABORT Transaction discarded because of previous errors."))
 	case head.kind == kindExec && s.state.txn.open && s.state.watchLost:
 		s.refuse(s.state.nullArray())
 	case s.popExpired(now):
@@ -252,10 +268,13 @@ func (s *Session) step(now time.Time) bool {
 		s.connect()
 	case s.flight.risk == inDoubt:
 		s.ask(askSettle, s.link.settleCommand())
-	case s.wait.sitsOut:
+	case s.outdated():
+		s.tellMode()
+		s.restoreState()
+	case s.wait.sitsOut, !s.wait.retryAt.IsZero():
 	case s.popHolds > 0 && s.headPops():
 		s.wait.hold(now)
-	case s.wait.failures == 0 && s.state.movable() && s.ports.Misplaced(s.in.place):
+	case s.wait.failures == 0 && s.state.movable() && s.node.leftWatch == 0 && s.ports.Misplaced(s.in.place):
 		s.disconnect()
 		s.connect()
 	default:

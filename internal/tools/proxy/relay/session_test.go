@@ -11,7 +11,7 @@ import (
 func TestRemoteClientIsNotPassedOffAsLocal(t *testing.T) {
 	for loopback, want := range map[bool]string{true: "app -DENIED; close", false: "node PING"} {
 		r := new(recorder)
-		s := New(newShared(), r, Client{Addr: "192.0.2.1:5", Remote: true})
+		s := New(newShared(), new(Shard), r, Client{Addr: "192.0.2.1:5", Remote: true})
 		s.Connected(loopback)
 		s.FromClient(time.Now(), []byte("PING\r\n"))
 		if got := r.take(); got != "node CLIENT 192.0.2.1:5, HELLO, INFO; connect" {
@@ -33,7 +33,7 @@ func TestLargeCommandsNeedALogin(t *testing.T) {
 		{"AUTH p\r\n", "+OK", "*11\r\n$20000\r\n", ""},
 	} {
 		r := new(recorder)
-		s := New(newShared(), r, Client{})
+		s := New(newShared(), new(Shard), r, Client{})
 		s.Connected(true)
 		s.FromClient(time.Now(), []byte(tc.login))
 		s.FromNode(time.Now(), encodeReplies("ours -NOAUTH"))
@@ -50,9 +50,9 @@ func TestLargeCommandsNeedALogin(t *testing.T) {
 func roundTrip() func() {
 	now := time.Now()
 	r := new(recorder)
-	shared := newShared()
-	shared.links.put(heldLink{id: "1234567890123", used: now})
-	s := New(shared, r, Client{})
+	shared, shard := newShared(), new(Shard)
+	shard.links.put(heldLink{id: "1234567890123", used: now})
+	s := New(shared, shard, r, Client{})
 	s.Connected(true)
 	s.FromNode(now, encodeReplies("ours +info"))
 	commands := respclient.AppendCommand(respclient.AppendCommand(nil, "SET", "key", "value"), "GET", "key")
@@ -85,7 +85,7 @@ func FuzzSession(f *testing.F) {
 	f.Add([]byte("*2\r\n$4\r\nINCR\r\n$1\r\nn\r\n\r\n*0\r\nBLPOP q 1\r\n*x"), encodeReplies("+OK :5 +OK -UNKNOWN +OK *1 :1"), uint8(1))
 	f.Fuzz(func(t *testing.T, commands, replies []byte, piece uint8) {
 		now := time.Unix(1e9, 0)
-		s := New(newShared(), new(recorder), Client{})
+		s := New(newShared(), new(Shard), new(recorder), Client{})
 		for len(commands)+len(replies) > 0 && s.phase != closed {
 			n := min(int(piece)+1, len(commands))
 			s.FromClient(now, commands[:n])

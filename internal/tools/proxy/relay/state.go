@@ -11,28 +11,43 @@ import (
 
 // state is what an application has made of its connection. It follows from the replies that the application has got.
 type state struct {
-	user     string    // is empty until the first login
-	login    []byte    // the command that logs in
-	settings []setting // in the order in which they were made
-	resp3    bool
+	profile
 	tracking bool
 	// subscribed counts channels, patterns and shard channels.
 	subscribed [3]int
 	// watching is set after WATCH, and watchLost once no node watches those keys any more.
 	watching, watchLost bool
-	txn                 transaction
+	// watchAway is set while the keys are watched on another line than the Session's. watchNumber names that watch.
+	watchAway   bool
+	watchNumber int
+	txn         transaction
 }
+
+// profile is the part of the state that every node's connection gets. Copies share their slices, which never change.
+type profile struct {
+	user     string    // is empty until the first login
+	login    []byte    // the command that logs in
+	settings []setting // in the order in which they were made
+	resp3    bool
+	// revision counts the changes, and loginRevision is that of the last login.
+	revision, loginRevision int
+}
+
+// These index state.subscribed.
+const channels, patterns, shardChannels = 0, 1, 2
 
 // setting is the last command that has set one property of the connection.
 type setting struct {
-	name    string
-	command []byte
+	name     string
+	command  []byte
+	revision int
 }
 
 // transaction is an open MULTI.
 type transaction struct {
 	open     bool
 	atNode   bool   // The node's connection has the same queue.
+	refused  bool   // The Router has refused a command of the queue.
 	holds    traits // of the queue
 	queue    Buffer
 	count    int // of the commands in queue
@@ -61,7 +76,7 @@ func (st *state) movable() bool { return !st.pinned() && !st.watching }
 // leaveTransaction records that the node has forgotten the queue and the watched keys.
 func (st *state) leaveTransaction() {
 	st.txn.atNode = false
-	st.watchLost = st.watching
+	st.watchLost = st.watching && !st.watchAway
 }
 
 func (st *state) endTransaction() {
@@ -73,6 +88,7 @@ func (st *state) endTransaction() {
 func (st *state) unwatch() {
 	st.watching = false
 	st.watchLost = false
+	st.watchAway = false
 }
 
 // note follows a command that has been answered.
@@ -126,7 +142,7 @@ func (st *state) noteSetting(name string, args [][]byte) {
 		st.noteHello(args)
 	case "reset":
 		st.endTransaction()
-		*st = state{user: "default", login: resetCommand}
+		*st = state{profile: profile{user: "default", login: resetCommand, revision: 1, loginRevision: 1}}
 	case "discard":
 		st.endTransaction()
 	case "watch":
@@ -153,6 +169,8 @@ var resetCommand = respclient.AppendCommand(nil, "RESET")
 
 // logIn takes a password, or a user and a password.
 func (st *state) logIn(credentials [][]byte) {
+	st.revision++
+	st.loginRevision = st.revision
 	st.user = "default"
 	if len(credentials) == 2 {
 		st.user = string(credentials[0])
@@ -179,8 +197,9 @@ func (st *state) noteHello(args [][]byte) {
 }
 
 func (st *state) set(name string, args ...[]byte) {
-	st.settings = slices.DeleteFunc(st.settings, func(s setting) bool { return s.name == name })
-	st.settings = append(st.settings, setting{name, respclient.AppendCommand(nil, args...)})
+	st.revision++
+	st.settings = slices.DeleteFunc(slices.Clone(st.settings), func(s setting) bool { return s.name == name })
+	st.settings = append(st.settings, setting{name, respclient.AppendCommand(nil, args...), st.revision})
 }
 
 // isMessage reports whether a reply comes unasked, or confirms a change of subscriptions in RESP3.
@@ -199,7 +218,6 @@ func (st *state) isMessage(reply []byte) bool {
 // noteConfirmation follows a reply if it confirms the subscription command of that name. left is the number of
 // subscriptions of the command's sort.
 func (st *state) noteConfirmation(name string, reply []byte) (left int, confirms bool) {
-	const channels, patterns, shardChannels = 0, 1, 2
 	parts := elementsOf(reply)
 	if len(parts) != 3 || textOf(parts[0]) != name {
 		return 0, false

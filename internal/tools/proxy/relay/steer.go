@@ -1,0 +1,301 @@
+package relay
+
+import (
+	"slices"
+	"time"
+
+	"github.com/redoubtdb/redoubt/internal/base/respclient"
+)
+
+// With shards, an application has a line to each shard that it uses, and its Session holds one of them at a time. Each
+// other line is held by a helper: a Session without an application, which passes on messages and runs errands.
+
+// Router decides which line a Session holds (docs/adr/0078).
+type Router interface {
+	// Steer is called before the first command may leave, but never while a batch is in doubt. It may call Swap, SetMode,
+	// Answer, Rewrite and Reject. It returns how many commands may leave on the line that the Session then holds. That is 0
+	// if it has answered the first, or has left the Session without a line until Resume.
+	Steer(now time.Time) int
+	// Answered is told of each reply before the Session's state follows it.
+	Answered(c Call, reply Reply)
+	// Misrouted is told that a shard has sent a command elsewhere.
+	Misrouted()
+}
+
+// Mode is what a line tells its node about the proxy's routing.
+type Mode string
+
+const (
+	// Plain says that the proxy knows of no shards. A shard then runs nothing, so no reply covers only a part of the data.
+	Plain Mode = "plain"
+	// Sharded says that the proxy routes.
+	Sharded Mode = "sharded"
+	// Events is Sharded for a line whose channels and patterns get nothing but the shard's keyspace events.
+	Events Mode = "events"
+)
+
+const (
+	// The pause before a command that was sent elsewhere is tried again doubles from detourPauseMin, at most so often.
+	detourPauseMin     = time.Millisecond
+	detourDoublingsMax = 6
+	// ErrNoOwner answers a command that has been sent elsewhere until the timeout.
+	ErrNoOwner = "CLUSTERDOWN the command was not executed: no shard serves its slots at the moment"
+)
+
+// DetourPause returns how long a command rests that has been sent elsewhere so often before.
+func DetourPause(detours int) time.Duration {
+	return detourPauseMin << min(detours, detourDoublingsMax)
+}
+
+// team ties an application's Session to its Router and its helpers.
+type team struct {
+	router  Router // may be nil
+	steered int    // is the last result of Steer
+	helpers []*Session
+	// These are set in a helper.
+	owner *Session
+	done  func(Reply)
+}
+
+// SetRouter must be called before the first event.
+func (s *Session) SetRouter(r Router) { s.router = r }
+
+// SetMode sets the Mode of the Session's line. The node is told before the next flight.
+func (s *Session) SetMode(m Mode) { s.mode = m }
+
+// NewHelper returns a helper with a new line, which connects when it is first used. If shard is nil, the line leads
+// nowhere, and a Session that holds it sends nothing. done takes the reply to each errand, even if the helper closes.
+func (s *Session) NewHelper(shard *Shard, ports Ports, done func(Reply)) *Session {
+	h := &Session{shared: s.shared, client: s.client, unitsMax: flightCallsMax, team: team{owner: s, done: done}}
+	h.client.AlwaysAnswered = true
+	h.in.errands = true
+	h.line = &line{shard: shard, ports: ports, mode: Sharded}
+	if shard == nil {
+		h.phase = delegating
+	}
+	s.helpers = append(s.helpers, h)
+	return h
+}
+
+// Swap exchanges lines with a helper. Neither may have a flight. Subscriptions and watches stay with their line, and
+// an open transaction is queued again on the new one.
+func (s *Session) Swap(helper *Session) {
+	s.leaveLine()
+	helper.followOwner()
+	s.line, helper.line = helper.line, s.line
+	s.state.subscribed, helper.state.subscribed = helper.state.subscribed, s.state.subscribed
+	s.wait.retryAt = time.Time{}
+	s.wait.failures = 0
+	switch st := &s.state; {
+	case s.node.leftWatch == 0:
+	case st.watchAway && s.node.leftWatch == st.watchNumber:
+		st.watchAway = false
+	default:
+		s.ask(askIgnored, unwatchCommand)
+	}
+	s.node.leftWatch = 0
+}
+
+var unwatchCommand = respclient.AppendCommand(nil, "UNWATCH")
+
+func (s *Session) leaveLine() {
+	st := &s.state
+	if i := slices.Index(s.node.questions, askMulti); i >= 0 {
+		s.node.questions[i] = askIgnored
+		st.txn.atNode = true
+	}
+	if st.txn.atNode {
+		s.ask(askIgnored, discardCommand)
+		st.leaveTransaction()
+	}
+	if st.watching && !st.watchLost && !st.watchAway {
+		st.watchAway = true
+		st.watchNumber++
+		s.node.leftWatch = st.watchNumber
+	}
+	if s.wait.ticket.upTo != 0 {
+		s.shared.Fences.forget(s.ports)
+	}
+	s.releaseLink()
+	s.refusal = nil
+}
+
+// followOwner makes a helper act for the application as it is now.
+func (s *Session) followOwner() {
+	owner := s.owner
+	owner.standing = max(owner.standing, s.standing)
+	s.standing = owner.standing
+	s.state.profile = owner.state.profile
+	s.in.place = owner.in.place
+	s.served = owner.served
+}
+
+// Run gives errands to a helper that has none. When one is sent elsewhere, it and all later ones get a nil reply.
+func (s *Session) Run(now time.Time, commands []byte) {
+	s.followOwner()
+	s.pipeline = pipeline{}
+	s.FromClient(now, commands)
+}
+
+// Answer answers the first command in place of a node. An error makes an open transaction fail.
+func (s *Session) Answer(now time.Time, reply Reply) {
+	if s.state.txn.open && reply.IsError() {
+		s.state.txn.refused = true
+	}
+	s.refuse(reply)
+	if len(s.in.calls()) > 0 {
+		s.beginWait(now)
+	}
+}
+
+// Push passes a message of a helper's line to the application.
+func (s *Session) Push(message []byte) { s.toClient(message) }
+
+// Rewrite replaces the first command, which must block, by one with the same meaning.
+func (s *Session) Rewrite(command []byte) { s.wait.rewritten = command }
+
+// Rewritten reports whether Rewrite has been called for the first command.
+func (s *Session) Rewritten() bool { return s.wait.rewritten != nil }
+
+// RefuseRest refuses the rest of the pipeline, which must not overtake a command that was given up.
+func (s *Session) RefuseRest(now time.Time) { s.pipeline.refuseUntil = now.Add(refusalTimeMax) }
+
+// Resume goes on when the errands are done, and the Session holds a line again.
+func (s *Session) Resume(now time.Time) {
+	s.countFlight(now)
+	s.advance(now)
+}
+
+// steer reports whether the first command is to leave on the Session's line.
+func (s *Session) steer(now time.Time) bool {
+	if s.router == nil || s.flight.risk == inDoubt {
+		return true
+	}
+	s.steered = s.router.Steer(now)
+	if s.steered == 0 {
+		return false
+	}
+	// These commands go to the owner of the watched keys, so the keys have moved, or their node is lost.
+	if k := s.in.calls()[0].kind; s.state.watchAway && (s.state.txn.open || k == kindMulti || k == kindControl) {
+		s.state.watchAway = false
+		s.state.watchLost = true
+	}
+	return true
+}
+
+// steeredCalls returns the commands that may go into the next flight.
+func (s *Session) steeredCalls() []call {
+	calls := s.in.calls()
+	if s.router == nil {
+		return calls
+	}
+	if head := &calls[0]; s.mode != Plain && head.kind == kindWrite && head.spec.AllShards {
+		head.kind = kindUnknown // Its node passes it on to the other shards, where no link covers it.
+	}
+	return calls[:min(s.steered, len(calls))]
+}
+
+// outdated reports whether the node must be told something before the next flight.
+func (s *Session) outdated() bool { return s.node.revision != s.state.revision || s.owesMode() }
+
+func (s *Session) owesMode() bool { return s.node.mode != s.mode && s.shared.Routes.Load() }
+
+// tellMode says that the proxy routes. A node that is too old for that answers with an error, which does no harm.
+func (s *Session) tellMode() {
+	if !s.owesMode() {
+		return
+	}
+	args := []string{"REDOUBT", "LINK", "ROUTES", string(s.mode)}
+	if s.shared.Splits {
+		args = append(args, "SPLITS")
+	}
+	s.ask(askIgnored, respclient.AppendCommand(nil, args...))
+	s.node.mode = s.mode
+}
+
+// takeElsewhere handles a shard's word that the first command has not run, because its slot is not there.
+func (s *Session) takeElsewhere(now time.Time, reply []byte) {
+	s.shared.Counters.Rerouted.Add(1)
+	if s.flight.risk == unprotected && s.flight.calls > 1 && !s.state.onlySubscribes() {
+		s.answer(errorReply(ErrNoOwner)) // The writes behind it have no numbers, so they may have run.
+		return
+	}
+	s.cutShort(reply)
+	if s.owner != nil {
+		s.releaseLink()
+		s.dropErrands(nil)
+		return
+	}
+	s.router.Misrouted()
+	w := &s.wait
+	if s.headBlocks() {
+		w.limit = now.Add(s.shared.Timeout)
+	} else if w.detours == 0 { // Later on, its library might send it again just when it runs.
+		w.limit = latest(w.since.Add(s.shared.Timeout), now.Add(graceTime))
+	}
+	switch {
+	case !w.blockEnd.IsZero() && now.After(latest(w.blockEnd, w.since.Add(graceTime))):
+		s.refuse(s.state.nullArray())
+	case now.After(w.limit):
+		s.countHarm(&s.shared.Counters.GivenUp)
+		s.RefuseRest(now)
+		s.refuse(errorReply(ErrNoOwner))
+	default:
+		w.retryAt = now.Add(DetourPause(w.detours))
+		w.detours++
+	}
+}
+
+// report passes on the reply to the first command.
+func (s *Session) report(head call, reply []byte) {
+	if owner := s.owner; owner != nil {
+		owner.served = true
+		owner.pipeline.wrote = owner.pipeline.wrote || s.pipeline.wrote
+		if head.kind.writes() {
+			owner.pipeline.refuseUntil = latest(owner.pipeline.refuseUntil, s.pipeline.refuseUntil)
+		}
+		s.done(reply)
+		return
+	}
+	if s.router != nil {
+		s.router.Answered(Call{head.spec, s.in.head(), head.kind}, reply)
+	}
+	s.deliver(reply)
+}
+
+// dropErrands gives one reply to all errands that are left, unless they may have run.
+func (s *Session) dropErrands(reply []byte) {
+	for ; s.in.bytes.Len() > 0; s.in.pop() {
+		if len(s.in.calls()) == 0 {
+			s.in.scan(time.Time{}, s.shared.Table)
+		}
+		if s.flight.calls > 0 && s.flight.risk != harmless {
+			s.flight.calls--
+			s.pipeline.wrote = true
+			s.report(s.in.calls()[0], errorReply(errInDoubt))
+		} else {
+			s.report(s.in.calls()[0], reply)
+		}
+	}
+	s.wait = wait{}
+}
+
+// leaveOwner is called when a Session closes.
+func (s *Session) leaveOwner() {
+	if s.owner != nil {
+		s.dropErrands(errorReply(errNotSent))
+		s.owner.helpers = slices.DeleteFunc(s.owner.helpers, func(h *Session) bool { return h == s })
+	}
+}
+
+// noteRefusedLogin explains a login that has worked at one node, and fails at the next.
+func (s *Session) noteRefusedLogin(now time.Time, reply []byte) {
+	if !s.client.Own && s.shared.loginLog.allows(now) {
+		s.shared.Log.Warn("a node refuses the login that a client has made earlier; its password may have changed, "+
+			"or the shards may differ in their users", "user", s.state.user, "err", textOf(reply))
+	}
+	if s.owner != nil {
+		s.abandonBatch()
+		s.dropErrands(reply)
+	}
+}

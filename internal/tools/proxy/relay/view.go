@@ -1,0 +1,139 @@
+package relay
+
+import (
+	"slices"
+
+	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/fsm/slots"
+)
+
+// Call is a complete command, as a Router sees it.
+type Call struct {
+	Spec *command.Spec // is nil if the command is not known
+	// Raw is valid until the Session gets input or the command is answered.
+	Raw  []byte
+	kind kind
+}
+
+// Args returns the command's words, which point into Raw.
+func (c Call) Args() [][]byte { return argsOf(c.Raw) }
+
+// AppendArgs appends at least the first few words that are wanted, if there are that many.
+func (c Call) AppendArgs(args [][]byte, wanted int) [][]byte { return appendArgs(args, c.Raw, wanted) }
+
+// Simple reports whether the command has one reply, does not wait, and changes neither its connection nor a node.
+func (c Call) Simple() bool { return c.kind < kindMulti }
+
+// Writes reports whether the command may change data.
+func (c Call) Writes() bool { return c.kind.writes() || c.kind == kindExec }
+
+// Queues reports whether an open transaction queues the command.
+func (c Call) Queues() bool { return c.kind.queues() }
+
+// Blocks reports whether the command waits, unless a transaction queues it.
+func (c Call) Blocks() bool { return c.kind.blocks() }
+
+// Unknown reports whether the command is well-formed, but not in the proxy's table.
+func (c Call) Unknown() bool { return c.kind == kindUnknown && c.Spec == nil }
+
+// Opaque reports whether the Session would pass everything on unseen from this command on.
+func (c Call) Opaque() bool { return c.kind == kindOpaque }
+
+// Reply is a complete reply in RESP2 or RESP3.
+type Reply []byte
+
+// ErrorReply returns the error with a text, which must be one line.
+func ErrorReply(text string) Reply { return errorReply(text) }
+
+// IsError reports whether the reply is an error.
+func (r Reply) IsError() bool { return isError(r) }
+
+// HasCode reports whether the reply is an error with that first word.
+func (r Reply) HasCode(code string) bool { return isErrorOf(r, code+" ") }
+
+// Text returns the text of a scalar.
+func (r Reply) Text() string { return textOf(r) }
+
+// Elements splits an array or push, and returns nil for any other reply.
+func (r Reply) Elements() [][]byte { return elementsOf(r) }
+
+// Pending yields the commands that have no reply yet, as far as they could go into one flight.
+func (s *Session) Pending(yield func(Call) bool) {
+	rest := s.in.bytes.Bytes()
+	for _, c := range s.in.calls() {
+		if !yield(Call{c.spec, rest[:c.size], c.kind}) {
+			return
+		}
+		rest = rest[c.size:]
+	}
+}
+
+// Head returns the first command without a reply. There must be one.
+func (s *Session) Head() Call {
+	c := s.in.calls()[0]
+	return Call{c.spec, s.in.head(), c.kind}
+}
+
+// Idle reports whether every command has its reply, so that the Session could leave its line.
+func (s *Session) Idle() bool { return s.phase < flying && len(s.in.calls()) == 0 }
+
+// Detours counts how often a shard has sent the first command elsewhere.
+func (s *Session) Detours() int { return s.wait.detours }
+
+// User returns the name with which the application has logged in, or "".
+func (s *Session) User() string { return s.state.user }
+
+// RESP3 reports whether the application speaks that protocol.
+func (s *Session) RESP3() bool { return s.state.resp3 }
+
+// Queuing reports whether the application has sent MULTI, and has yet to end that.
+func (s *Session) Queuing() bool { return s.state.txn.open }
+
+// Watching reports whether the application has sent WATCH, and has yet to end that.
+func (s *Session) Watching() bool { return s.state.watching }
+
+// Unroutable reports whether the application relies on one node seeing all of its commands.
+func (s *Session) Unroutable() bool { return s.state.tracking || s.phase == passing }
+
+// Subscribing reports whether the first command changes subscriptions.
+func (s *Session) Subscribing() bool {
+	return len(s.in.calls()) > 0 && s.in.calls()[0].kind == kindSubscription
+}
+
+// Subscriptions counts those of the Session's line: channels and patterns, and shard channels.
+func (s *Session) Subscriptions() (global, ofShard int) {
+	return s.state.subscribed[channels] + s.state.subscribed[patterns], s.state.subscribed[shardChannels]
+}
+
+// scopeOf returns the scope of the open transaction and of the first commands.
+func (s *Session) scopeOf(calls int) scope {
+	var all []int
+	add := func(raw []byte) {
+		args := argsOf(raw)
+		if spec := s.shared.Table.Lookup(args); spec != nil && spec.ArityOK(len(args)) {
+			all = append(all, slotsOf(spec, args)...)
+		}
+	}
+	for queue := s.state.txn.queue.Bytes(); len(queue) > 0; {
+		size, _ := new(commandScanner).scan(queue)
+		add(queue[:size])
+		queue = queue[size:]
+	}
+	for c := range s.Pending {
+		if calls == 0 || c.Opaque() {
+			break
+		}
+		calls--
+		add(c.Raw)
+	}
+	slices.Sort(all)
+	return scope{s.shard, slices.Clone(slices.Compact(all))}
+}
+
+func slotsOf(spec *command.Spec, args [][]byte) (found []int) {
+	keys, _ := spec.FindKeys(args) // A command whose keys cannot be found writes none.
+	for _, key := range keys {
+		found = append(found, slots.Of(args[key.Pos]))
+	}
+	return found
+}
