@@ -134,6 +134,10 @@ func (d *dev) commandLine(n *devNode) string {
 	return strings.Join(words, " ")
 }
 
+// duplicateSignalWindow is how long a further SIGTERM or SIGHUP counts as a copy of the first. A signal to a process
+// group arrives twice if the parent passes it on, as make and shells do.
+const duplicateSignalWindow = time.Second
+
 // stop shuts all nodes down gracefully, and kills them after stopTimeout or a second signal.
 func (d *dev) stop(signals <-chan os.Signal) {
 	if d.running == 0 {
@@ -141,13 +145,17 @@ func (d *dev) stop(signals <-chan os.Signal) {
 	}
 	d.printf("\nStopping %d nodes ...", d.running)
 	d.signal(syscall.SIGTERM)
+	began := time.Now()
 	for limit := time.After(stopTimeout); d.running > 0; {
 		select {
 		case e := <-d.exits:
 			d.markExited(e)
 			continue
 		case <-limit:
-		case <-signals:
+		case s := <-signals:
+			if s != os.Interrupt && time.Since(began) < duplicateSignalWindow {
+				continue
+			}
 		}
 		d.signal(syscall.SIGKILL)
 		d.printf("%d nodes did not stop in time and were killed. No acknowledged write is lost.", d.running)
