@@ -13,17 +13,26 @@ import (
 // MemoryLimit returns the process's cgroup memory limit in bytes, or 0 if there is none.
 func MemoryLimit() int64 { return memoryLimit(os.DirFS("/")) }
 
+// MemoryHigh returns the bytes above which the kernel throttles the process's cgroup, or 0 if it never does.
+func MemoryHigh() int64 { return memoryHigh(os.DirFS("/")) }
+
 // The memory limit of a control group, versions 2 and 1.
 const (
 	cgroupV2Root  = "sys/fs/cgroup"
 	cgroupV2Limit = "memory.max"
+	cgroupV2High  = "memory.high"
 	cgroupV1Root  = "sys/fs/cgroup/memory"
 	cgroupV1Limit = "memory.limit_in_bytes"
 	controller    = "memory"
 	unlimitedMin  = 1 << 60 // Version 1 reports "unlimited" as a huge number.
 )
 
-func memoryLimit(root fs.FS) (least int64) {
+func memoryLimit(root fs.FS) int64 { return leastLimit(root, cgroupV2Limit, cgroupV1Limit) }
+
+func memoryHigh(root fs.FS) int64 { return leastLimit(root, cgroupV2High, "") }
+
+// leastLimit returns the lowest value that a limit has in the process's cgroups. v1File is empty if version 1 lacks it.
+func leastLimit(root fs.FS, v2File, v1File string) (least int64) {
 	text, err := fs.ReadFile(root, "proc/self/cgroup")
 	if err != nil {
 		return 0
@@ -33,11 +42,11 @@ func memoryLimit(root fs.FS) (least int64) {
 		if len(f) < 3 {
 			continue
 		}
-		top, file := cgroupV2Root, cgroupV2Limit
+		top, file := cgroupV2Root, v2File
 		switch {
 		case f[1] == "":
-		case strings.Contains(","+f[1]+",", ","+controller+","):
-			top, file = cgroupV1Root, cgroupV1Limit
+		case v1File != "" && strings.Contains(","+f[1]+",", ","+controller+","):
+			top, file = cgroupV1Root, v1File
 		default:
 			continue
 		}

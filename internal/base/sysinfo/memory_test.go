@@ -5,6 +5,18 @@ import (
 	"testing/fstest"
 )
 
+func TestMemoryHighIsNoLimit(t *testing.T) {
+	root := fstest.MapFS{
+		"proc/self/cgroup":                        {Data: []byte("0::/slice/service\n")},
+		"sys/fs/cgroup/slice/memory.high":         {Data: []byte("1048576\n")},
+		"sys/fs/cgroup/slice/service/memory.high": {Data: []byte("max\n")},
+		"sys/fs/cgroup/slice/service/memory.max":  {Data: []byte("2097152\n")},
+	}
+	if high, limit := memoryHigh(root), memoryLimit(root); high != 1<<20 || limit != 2<<20 {
+		t.Errorf("throttled above %d bytes, and limited to %d", high, limit)
+	}
+}
+
 func TestMemoryLimit(t *testing.T) {
 	const self = "proc/self/cgroup"
 	for name, tt := range map[string]struct {

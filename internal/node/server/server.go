@@ -81,6 +81,7 @@ func run(p *process, warnings []config.Warning) error {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	gctuner.SetMemoryLimit(sysinfo.MemoryLimit())
+	warnOfThrottling(logs.slog, sysinfo.MemoryHigh(), gctuner.MemoryLimit(sysinfo.MemoryLimit()), sysinfo.MachineMemory())
 	signals := make(chan os.Signal, 2)
 	p.logs, p.signals = logs, signals
 	// Nothing waits for the tuner: the exit must not be delayed by a collection of a large heap.
