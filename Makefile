@@ -42,7 +42,7 @@ install: build ## redoubt into PREFIX/bin (/usr/local/bin)
 run: build ## build, and run three nodes on this machine (ports 6379 to 6381, data in ./data)
 	bin/redoubt dev
 
-release: ## dist/: archives, .deb and .rpm for linux on amd64 and arm64, SBOMs and checksums
+release: ## dist/: archives for Linux and macOS, .deb and .rpm, SBOMs and checksums
 	GO='$(GO)' VERSION='$(VERSION)' deploy/release.sh
 
 clean: ## remove what was built
@@ -120,7 +120,7 @@ test-full: KUBERNETES_FLAGS := -may-skip
 CONFORMANCE_FLOOR ?= 96
 test-full conformance-quick: CONFORMANCE_FLAGS = -quick -floor $(CONFORMANCE_FLOOR)
 test-full fuzz-short: FUZZED := ./resp ./resp/wire ./fsm ./fsm/engine ./fsm/rdb ./fsm/redisimport ./transport ./internal/base/mux
-test-full: check-lint cross unit test-arm64 fuzz integration applications conformance test-kubernetes ## make check at full size, and the slow tests
+test-full: check-lint cross unit test-arm64 fuzz integration applications conformance test-kubernetes test-release ## make check at full size, and the slow tests
 	@$(PASSED)
 
 # The parts of make test and make check
@@ -183,7 +183,7 @@ apidiff: ## check that Go programs written for earlier releases still compile
 	scripts/apidiff.sh $(if $(SHORT),,0.6.0 0.5.0 0.4.0 0.3.0 0.2.0)
 
 # WRITE=1 renders deploy/kubernetes anew from the chart.
-deploy-check: ## judge the alert rules, the service's unit, the packages in dist/, the chart, the Dockerfile and the compose file
+deploy-check: ## judge the alert rules, the service's unit, the packages in dist/, the chart, the Docker files, the workflows and the licenses
 	deploy/check.sh $(if $(WRITE),-write)
 
 # It needs the network, and its answer changes without a commit. So it is no part of make check.
@@ -203,6 +203,9 @@ unit: ## unit tests with the race detector, fuzz seeds and simulated clusters am
 test-arm64: SHORT :=
 test-arm64: test-deps ## the recorded log on an emulated arm64 processor
 	GOOS=linux GOARCH=arm64 $(GO_TEST) -exec qemu-aarch64 -run $(call marked,arm64) ./fsm
+
+test-release: ## two releases of HEAD for PLATFORMS (linux/amd64), built in different folders, must be equal
+	deploy/reproduce.sh
 
 FUZZTIME ?= 2s
 fuzz: ## every fuzz target, or those of the FUZZED packages, for FUZZTIME

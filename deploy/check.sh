@@ -21,7 +21,10 @@ if need promtool; then
 fi
 if need haproxy; then haproxy -c -f deploy/haproxy.cfg; fi
 
-if have actionlint; then actionlint; fi
+$GO run github.com/rhysd/actionlint/cmd/actionlint@v1.7.12 .github/workflows/*.yml
+
+# A dependency with an unknown license must fail when it is added, and not at the next release.
+deploy/notices.sh linux amd64 >/dev/null
 
 if have systemd-analyze; then
 	units=$(mktemp -d)

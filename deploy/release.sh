@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
-# Builds a release into dist/: an archive, a .deb and an .rpm for Linux on amd64 and arm64, CycloneDX SBOMs and
-# checksums. Run it with make release. The build is reproducible.
+# Builds a release into dist/: an archive and a CycloneDX SBOM for each of the PLATFORMS, a .deb and an .rpm for Linux,
+# and checksums. Run it with make release. Arguments go to the go build of the shipped programs.
+# One commit and one release of Go give the same bytes, which deploy/reproduce.sh checks.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
@@ -8,11 +9,12 @@ cd "$(dirname "${BASH_SOURCE[0]}")/.."
 NFPM=github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.46.3
 
 GO=${GO:-go}
+PLATFORMS=${PLATFORMS:-linux/amd64 linux/arm64 darwin/amd64 darwin/arm64}
 # The program finds its own version, with the commit if that is not tagged, unless VERSION replaces it.
 flags=(-trimpath -ldflags "-s -w -X main.version=${VERSION:-}")
 VERSION=${VERSION:-$(scripts/version.sh)}
 SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(git log -1 --format=%ct)}
-export VERSION SOURCE_DATE_EPOCH
+export VERSION SOURCE_DATE_EPOCH LC_ALL=C TZ=UTC
 
 rm -rf dist
 mkdir -p dist/tools dist/common/man dist/common/completions
@@ -26,14 +28,16 @@ dist/tools/redoubt completion bash >dist/common/completions/redoubt.bash
 dist/tools/redoubt completion zsh >dist/common/completions/_redoubt
 dist/tools/redoubt completion fish >dist/common/completions/redoubt.fish
 cat >dist/common/copyright <<-END
-	Format: https://www.debian.org/doc/packaging-manuals/copyright-format/1.0/
-	Upstream-Name: Redoubt
-	Source: https://github.com/redoubtdb/redoubt
+	Redoubt, from https://github.com/redoubtdb/redoubt
+	Copyright 2026 The Redoubt authors
 
-	Files: *
-	Copyright: 2026 The Redoubt authors
-	License: Apache-2.0
-	 On Debian systems the text is in /usr/share/common-licenses/Apache-2.0.
+	Redoubt's own code is under the Apache License 2.0. On Debian systems the text
+	is in /usr/share/common-licenses/Apache-2.0.
+
+	With the code of others that it contains, the program is under
+	$(sed -n 's/^license: //p' deploy/package/nfpm.yaml).
+	Their copyright notices and licenses are in THIRD_PARTY_NOTICES, which the
+	packages install in /usr/share/licenses/redoubt.
 END
 gzip -n9 >dist/common/changelog.gz <<-END
 	redoubt (${VERSION/-/\~}) unstable; urgency=medium
@@ -43,17 +47,25 @@ gzip -n9 >dist/common/changelog.gz <<-END
 	 -- The Redoubt authors <maintainers@redoubt.invalid>  $(date -u -R -d "@$SOURCE_DATE_EPOCH")
 END
 
-for arch in amd64 arm64; do
-	name=redoubt-$VERSION-linux-$arch
+for platform in $PLATFORMS; do
+	os=${platform%/*} arch=${platform#*/}
+	name=redoubt-$VERSION-$os-$arch
 	export ARCH=$arch DIST=dist/$name
 	mkdir -p "$DIST"
-	cp -r dist/common/. LICENSE README.md deploy/package/{redoubt.conf,proxy.env} deploy/systemd/*.service "$DIST"
-	CGO_ENABLED=0 GOOS=linux GOARCH=$arch $GO build "${flags[@]}" -o "$DIST/redoubt" ./cmd/redoubt
+	cp -r dist/common/. LICENSE README.md "$DIST"
+	if [ "$os" = linux ]; then
+		cp deploy/package/{redoubt.conf,proxy.env} deploy/systemd/* "$DIST"
+	fi
+	deploy/notices.sh "$os" "$arch" >"$DIST/THIRD_PARTY_NOTICES"
+	CGO_ENABLED=0 GOOS=$os GOARCH=$arch $GO build "${flags[@]}" "$@" -o "$DIST/redoubt" ./cmd/redoubt
 	$GO run ./deploy/sbom "$VERSION" "$DIST/redoubt" >"dist/$name.cdx.json"
+	# Neither the builder's umask nor the time of the build may show in the files.
+	chmod -R u=rwX,go=rX,a-s "$DIST"
 	find "$DIST" -exec touch -d "@$SOURCE_DATE_EPOCH" {} +
-	for kind in deb rpm; do
-		dist/tools/nfpm package --config deploy/package/nfpm.yaml --packager $kind --target dist/
-	done
+	if [ "$os" = linux ]; then
+		dist/tools/nfpm package --config deploy/package/nfpm.yaml --packager deb --target dist/
+		dist/tools/nfpm package --config deploy/package/nfpm.yaml --packager rpm --target dist/
+	fi
 	tar --sort=name --owner=0 --group=0 --numeric-owner --mtime="@$SOURCE_DATE_EPOCH" -C dist -cf - "$name" | gzip -n9 >"dist/$name.tar.gz"
 	rm -r "$DIST"
 done

@@ -28,7 +28,27 @@ jobs:
       # Only root can cut power and links. Git refuses a clone of another user unless it is told to trust it.
       - run: |
           sudo git config --system --add safe.directory "$GITHUB_WORKSPACE"
+          sudo git config --system --add safe.directory "$GITHUB_WORKSPACE/.git"
           sudo --preserve-env env "PATH=$PATH" make test-full TEST_LIMIT=2h
+
+  # Releases are built for these platforms too.
+  platforms:
+    strategy:
+      fail-fast: false
+      matrix:
+        runner: [ubuntu-24.04-arm, macos-15, macos-15-intel]
+    runs-on: ${{ matrix.runner }}
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0
+          persist-credentials: false
+      - uses: actions/setup-go@v6
+        with:
+          go-version: 1.26.x # go.mod names the oldest release that works, which lacks the security fixes.
+          check-latest: true
+      - run: .ci/run test
 
   vulncheck:
     uses: ./.github/workflows/vulncheck.yml

@@ -9,6 +9,9 @@ COPY . .
 ARG TARGETOS TARGETARCH VERSION
 RUN CGO_ENABLED=0 GOOS=$TARGETOS GOARCH=$TARGETARCH go build -trimpath -ldflags "-s -w -X main.version=$VERSION" -o /out/redoubt ./cmd/redoubt \
 	&& mkdir -p /out/data /out/tmp
+RUN mkdir /out/licenses && cp LICENSE /out/licenses \
+	&& cp /usr/share/doc/ca-certificates/copyright /out/licenses/ca-certificates \
+	&& deploy/notices.sh "$TARGETOS" "$TARGETARCH" >/out/licenses/THIRD_PARTY_NOTICES
 
 # For development only: one node in place of Redis's image, open to whoever reaches its port.
 #   docker build -f deploy/docker/Dockerfile --target development -t redoubt:dev .
@@ -32,6 +35,7 @@ CMD ["redis-server"]
 
 FROM scratch AS production
 COPY --from=build /out/redoubt /redoubt
+COPY --from=build /out/licenses /usr/share/licenses/redoubt
 # For an archive in a bucket.
 COPY --from=build /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/
 # A new volume inherits the owner of this directory.

@@ -7,7 +7,8 @@ section: database
 priority: optional
 maintainer: The Redoubt authors <maintainers@redoubt.invalid>
 homepage: https://github.com/redoubtdb/redoubt
-license: Apache-2.0
+# These cover all code that the program links. deploy/notices.sh refuses any other.
+license: Apache-2.0 AND BSD-2-Clause AND BSD-3-Clause AND CC0-1.0 AND MIT AND MPL-2.0
 description: |
   replicated key-value store for Redis clients
   Redoubt is a cluster that any Redis client can use unchanged. Every write is on
@@ -66,6 +67,24 @@ contents:
     expand: true
     dst: /usr/share/doc/redoubt/copyright
     file_info: {mode: 0644}
+  # RPM installs these even where it leaves out documentation.
+  - src: LICENSE
+    dst: /usr/share/licenses/redoubt/LICENSE
+    type: license
+    file_info: {mode: 0644}
+    packager: rpm
+  - src: ${DIST}/THIRD_PARTY_NOTICES
+    expand: true
+    dst: /usr/share/licenses/redoubt/THIRD_PARTY_NOTICES
+    type: license
+    file_info: {mode: 0644}
+    packager: rpm
+  # Slim Debian images drop most of /usr/share/doc.
+  - src: ${DIST}/THIRD_PARTY_NOTICES
+    expand: true
+    dst: /usr/share/licenses/redoubt/THIRD_PARTY_NOTICES
+    file_info: {mode: 0644}
+    packager: deb
   - src: ${DIST}/changelog.gz
     expand: true
     dst: /usr/share/doc/redoubt/changelog.gz
@@ -78,6 +97,9 @@ scripts:
   postinstall: deploy/package/postinstall.sh
   preremove: deploy/package/preremove.sh
   postremove: deploy/package/postremove.sh
+rpm:
+  # The default is the name of the machine, which would make builds differ.
+  buildhost: localhost
 overrides:
   deb:
     depends: [passwd]
