@@ -82,6 +82,11 @@ func TestConsoleKeepsHealthInView(t *testing.T) {
 		}
 	}
 	expect("healthy", "good", "Healthy: 2 shards", false)
+	here.Do("SET", "{bar}:1", "v")
+	there.Do("SET", "{foo}:1", "v")
+	watcher.AwaitCaughtUp()
+	p.Eval(`measureUsage({ all: true })`)
+	awaitShown(p, "usage-view", "in 1 key,")
 
 	watcher.Pause() // Its kernel still accepts requests, so none of them fails.
 	expect("hung", "bad", "No answer since", true)

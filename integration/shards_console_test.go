@@ -84,6 +84,6 @@ func saveShardsScreenshot(t *testing.T, dir string) {
 	p.Visit("http://127.0.0.1:" + port)
 	awaitShown(p, "health", "Healthy")
 	s.Migrate(s.All[2], s.All[0], slots.Range(12000, 15999))
-	p.Await("slots are moving", `refreshShards().then(() => !!document.querySelector("progress"))`)
+	p.Await("slots are moving", `refreshShards().then(() => document.querySelector("progress")?.value > 0.2)`)
 	p.Screenshot(filepath.Join(dir, "console-shards.png"))
 }

@@ -140,7 +140,7 @@ func (s *Shards) AwaitIdle() *slots.Status {
 // Migrate queues a migration and returns its id.
 func (s *Shards) Migrate(from, to *Shard, set slots.Set) string {
 	s.t.Helper()
-	id := fmt.Sprintf("%040x", rand.Uint64())
+	id := fmt.Sprintf("%016x%024x", rand.Uint64(), 0)
 	s.Admin(slots.Request{Action: slots.ActionMigrate, Migration: id, Source: from.ID, Shard: to.ID, Slots: set})
 	return id
 }

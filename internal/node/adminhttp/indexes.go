@@ -33,13 +33,13 @@ type indexView struct {
 }
 
 // indexes serves the search indexes. It runs FT._LIST and FT.INFO on the user's connection, so the user's ACL applies.
-func (s *Server) indexes(w http.ResponseWriter, _ *http.Request, conn *respclient.Conn) {
+func (s *Server) indexes(w http.ResponseWriter, r *http.Request, conn *respclient.Conn) {
 	v, err := read(conn, "FT._LIST")
 	if err != nil {
 		writeError(w, err)
 		return
 	}
-	names := v.Strings()
+	names, visible := v.Strings(), s.visibilityOf(r)
 	slices.Sort(names)
 	list := indexList{Total: len(names), Indexes: []indexView{}}
 	for _, name := range names[:min(len(names), indexesMax)] {
@@ -52,12 +52,12 @@ func (s *Server) indexes(w http.ResponseWriter, _ *http.Request, conn *respclien
 			writeError(w, err)
 			return
 		}
-		list.Indexes = append(list.Indexes, viewIndex(name, info))
+		list.Indexes = append(list.Indexes, viewIndex(name, info, visible))
 	}
 	writeJSON(w, list)
 }
 
-func viewIndex(name string, info respclient.Value) indexView {
+func viewIndex(name string, info respclient.Value, visible visibility) indexView {
 	fields := info.Fields()
 	number := func(field string) float64 {
 		n, _ := strconv.ParseFloat(fields[field], 64) // The reply comes from this process, and has all these fields.
@@ -75,7 +75,7 @@ func viewIndex(name string, info respclient.Value) indexView {
 		if status := last["background indexing status"]; status != "OK" {
 			view.Error = clip(status, cellBytesMax)
 		}
-		if view.Failures > 0 {
+		if view.Failures > 0 && visible.showsKey(0, last["last indexing error key"]) {
 			view.LastKey = clip(last["last indexing error key"], cellBytesMax)
 			view.LastError = clip(last["last indexing error"], cellBytesMax)
 		}

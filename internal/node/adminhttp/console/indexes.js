@@ -14,7 +14,7 @@ function indexState(x) {
 
 function indexRow(x) {
   const [kind, state] = indexState(x), figure = (text) => make("td", "number", x.error ? "–" : text);
-  const failure = x.error ? [x.error] : x.failures ? [keyButton({ name: x.last_key }, 0), " ", x.last_error] : [];
+  const failure = x.error ? [x.error] : x.last_key ? [keyButton({ name: x.last_key }, 0), " ", x.last_error] : [];
   return make("tr", "", make("td", "", make("code", "", x.name)), make("td", "", make("span", "chip " + kind, state)),
     figure(count(x.documents)), figure(bytes(x.bytes)), figure(count(x.failures)), make("td", "wide", ...failure));
 }
