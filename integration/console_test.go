@@ -292,9 +292,9 @@ func saveScreenshots(t *testing.T, dir string) {
 	p.Screenshot(filepath.Join(dir, "console-dark.png"))
 	p.Dark(false)
 	p.Resize(1200, 3400)
-	p.Eval(`measureUsage({})`)
+	p.Eval(`look().then(() => { clearTimeout(timer); return measureUsage({}) })`) // The figures stay those of the clients.
 	p.Screenshot(filepath.Join(dir, "console.png"))
-	p.Resize(1200, 690)
+	p.Resize(1200, 730)
 	p.Eval(`$("usage").scrollIntoView()`)
 	p.Await("the link is marked", `document.querySelector("nav [aria-current]").hash === "#usage"`)
 	p.Screenshot(filepath.Join(dir, "console-usage.png"))
