@@ -7,6 +7,8 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+
+	"github.com/redoubtdb/redoubt/internal/base/dirfd"
 )
 
 // Write has fill write a temporary file of mode 0600 next to path, and renames it once it is complete and synced.
@@ -16,15 +18,11 @@ func Write(path string, fill func(*os.File) error) error {
 		return err
 	}
 	defer os.Remove(f.Name()) // This does nothing after the rename.
-	if err := errors.Join(fill(f), f.Sync(), f.Close()); err != nil {
+	if err := errors.Join(fill(f), dirfd.Sync(f), f.Close()); err != nil {
 		return err
 	}
 	if err := os.Rename(f.Name(), path); err != nil {
 		return err
 	}
-	dir, err := os.Open(filepath.Dir(path))
-	if err != nil {
-		return err
-	}
-	return errors.Join(dir.Sync(), dir.Close())
+	return dirfd.ByName(filepath.Dir(path)).Sync()
 }

@@ -75,6 +75,9 @@ func (p Path) change(op string, systemCall func(dir int) error) error {
 	if err := p.root.checkAnchors(); err != nil {
 		return err
 	}
+	if i := interceptor.Load(); i != nil {
+		return (*i).Change(p.String(), func() error { return p.call(op, systemCall) })
+	}
 	return p.call(op, systemCall)
 }
 
