@@ -79,7 +79,7 @@ func (m *ApplyMark) Load() uint64 { return m.left }
 func (m *ApplyMark) Store(word uint64) error { return m.store(applyMarkWord, word) }
 
 // Reset durably sets the word to 0.
-func (m *ApplyMark) Reset() error { return errors.Join(m.Store(0), m.f.Sync()) }
+func (m *ApplyMark) Reset() error { return errors.Join(m.Store(0), dirfd.Sync(m.f)) }
 
 // store turns the signal by which a failed or full file system refuses the write into an error.
 func (m *ApplyMark) store(offset int, v uint64) (err error) {

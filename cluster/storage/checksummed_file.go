@@ -115,7 +115,7 @@ func writeSynced(path dirfd.Path, data []byte) error {
 		return err
 	}
 	if _, err = f.Write(data); err == nil {
-		err = f.Sync()
+		err = dirfd.Sync(f)
 	}
 	return errors.Join(err, f.Close())
 }
@@ -134,5 +134,5 @@ func syncPath(path dirfd.Path) error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(f.Sync(), f.Close())
+	return errors.Join(dirfd.Sync(f), f.Close())
 }

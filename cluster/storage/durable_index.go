@@ -145,19 +145,17 @@ func (m *highWaterMark) raise(index, gen uint64) error {
 	return m.putLocked(index, m.cur.async)
 }
 
-// lower moves the mark down to index, durably.
+// lower moves the mark down to index, durably. It writes even if the mark is that low already, because a killed process
+// may have lowered it without a sync.
 func (m *highWaterMark) lower(index uint64) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.gen++
-	if index >= m.cur.index {
-		return nil
-	}
-	if err := m.putLocked(index, m.cur.async); err != nil {
+	if err := m.putLocked(min(index, m.cur.index), m.cur.async); err != nil {
 		return err
 	}
 	m.dirty = false
-	return m.f.Sync()
+	return dirfd.Sync(m.f)
 }
 
 // reset durably sets the index and the mode. It writes even if neither has changed, for the reason given in rewrite.go.
@@ -169,7 +167,7 @@ func (m *highWaterMark) reset(index uint64, async bool) error {
 		return err
 	}
 	m.dirty = false
-	return m.f.Sync()
+	return dirfd.Sync(m.f)
 }
 
 func (m *highWaterMark) putLocked(index uint64, async bool) error {
@@ -190,7 +188,7 @@ func (m *highWaterMark) sync() error {
 	if !dirty {
 		return nil
 	}
-	return m.f.Sync()
+	return dirfd.Sync(m.f)
 }
 
 func (m *highWaterMark) close() error { return m.f.Close() }

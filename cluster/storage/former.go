@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"io/fs"
 	"path/filepath"
 	"strings"
 
@@ -30,8 +29,8 @@ const (
 func isKept(name string) bool { return strings.HasPrefix(name, keptPrefix) }
 
 // Quarantine turns the contents of an unused data directory into former data, so that it opens as a new one. The files
-// in others (Options.IgnoredFiles) stay. It deletes nothing. The identity moves last, so its location shows whether an
-// interrupted call had finished.
+// in others (Options.IgnoredFiles) stay. It deletes nothing. The log moves first and the identity last, so their
+// locations show whether an interrupted call had begun, and whether it had finished.
 func Quarantine(path string, others ...string) (err error) {
 	root, err := dirfd.Open(path)
 	if err != nil {
@@ -48,30 +47,43 @@ func Quarantine(path string, others ...string) (err error) {
 	if err := former.EnsureDir(); err != nil {
 		return err
 	}
-	move := func(name string) error { return dir.Join(name).Rename(former.Join(name)) }
+	if err := syncPath(dir); err != nil {
+		return err
+	}
 	entries, err := dir.ReadDir()
 	if err != nil {
 		return err
 	}
+	var first, rest, last []string
 	for _, e := range entries {
 		if isOther(path, e.Name(), others) || isKept(e.Name()) {
 			continue
 		}
 		switch e.Name() {
-		case lockName, formerName, identityName, "lost+found":
+		case lockName, formerName, "lost+found":
+		case logName:
+			first = append(first, e.Name())
+		case identityName:
+			last = append(last, e.Name())
 		default:
-			if err := move(e.Name()); err != nil {
-				return fmt.Errorf("set aside: %w", err)
-			}
+			rest = append(rest, e.Name())
 		}
 	}
-	if err := errors.Join(syncPath(former), syncPath(dir)); err != nil {
-		return err
+	for _, names := range [][]string{first, rest, last} {
+		if err := moveDurably(dir, former, names); err != nil {
+			return fmt.Errorf("set aside: %w", err)
+		}
 	}
-	if err := move(identityName); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("set aside: %w", err)
+	return nil
+}
+
+func moveDurably(from, to dirfd.Path, names []string) error {
+	for _, name := range names {
+		if err := from.Join(name).Rename(to.Join(name)); err != nil {
+			return err
+		}
 	}
-	return errors.Join(syncPath(former), syncPath(dir))
+	return errors.Join(syncPath(to), syncPath(from))
 }
 
 // nextFormerFolder returns the first folder for former data that a call of Quarantine has not completed.
@@ -165,7 +177,7 @@ func (f Former) WhyKept() string {
 func (f Former) Keep(instance, why string) (Former, error) {
 	if why != "" {
 		// A full disk must not prevent the renaming.
-		_ = writeSynced(f.folder().Join(whyKeptName), []byte(why+"\n"))
+		_ = writeAtomic(f.folder().Join(whyKeptName), []byte(why+"\n"))
 	}
 	name := filepath.Join(filepath.Dir(f.Path), keptPrefix+cmp.Or(instance, "unknown"))
 	kept := Former{name, f.in}

@@ -3,9 +3,6 @@ package storage
 import (
 	"errors"
 	"fmt"
-	"io/fs"
-	"os"
-	"path/filepath"
 	"strings"
 
 	"go.etcd.io/bbolt"
@@ -58,24 +55,16 @@ func Open(opts Options) (*Dir, error) {
 
 // MakeDir durably creates a data directory. Open does so too; call MakeDir to write one of Options.IgnoredFiles before
 // Open.
-func MakeDir(path string) error {
-	if _, err := os.Stat(path); !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	if err := os.MkdirAll(path, 0o700); err != nil {
-		return err
-	}
-	err := syncPath(dirfd.ByName(filepath.Clean(path)).Dir())
-	if errors.Is(err, fs.ErrPermission) {
-		return nil // an unreadable parent cannot be synced, but the kernel will write it back soon
-	}
-	return err
-}
+func MakeDir(path string) error { return dirfd.MakeDirs(path) }
 
 // open opens the stores. If it fails, the caller must release those already opened with closeAll.
 func (d *Dir) open() error {
 	d.guard.progress.step(d.root.Path())
 	if err := d.File(lockName).Anchor(); err != nil {
+		return err
+	}
+	// A killed process may have left its last rename unsynced, and nothing must be built on that.
+	if err := syncPath(d.root.Path()); err != nil {
 		return err
 	}
 	if err := removeTemporary(d.root.Path()); err != nil {
@@ -211,6 +200,7 @@ func (d *Dir) verifyLog(snap snapshotPoint) error {
 		return err
 	}
 	if s.async.Load() {
+		// The mark must never pass the log. No power cut can show this sync, because each repair has synced its own writes.
 		if err := s.flush(); err != nil {
 			return err
 		}

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
-	"github.com/hashicorp/raft-wal/types"
 )
 
 // The kinds of log store.
@@ -121,8 +120,7 @@ type Options struct {
 	// SegmentBytes is the size of a log segment. The default depends on the size of the disk.
 	SegmentBytes int
 
-	// Tests use these fields to simulate power loss, and to drive openProgress.
-	walFS    func(types.VFS) types.VFS
+	// Tests use this field to drive openProgress.
 	openTick <-chan time.Time
 }
 

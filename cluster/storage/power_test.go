@@ -3,126 +3,57 @@ package storage
 import (
 	"bytes"
 	"errors"
-	"maps"
 	"os"
-	"path/filepath"
-	"slices"
-	"sync"
 	"syscall"
 	"testing"
 	"testing/synctest"
 
 	"github.com/hashicorp/raft"
-	"github.com/hashicorp/raft-wal/types"
 
+	"github.com/redoubtdb/redoubt/internal/testkit/powerfs"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
-// powerFS simulates power loss by tracking the unsynced writes to log segments.
-type powerFS struct {
-	types.VFS
-	dir      string
-	mu       sync.Mutex
-	unsynced map[string][]span // by name
-	fail     bool              // makes syncs fail
-	lost     []lostWrite
-}
+// boltFiles matches the files that bbolt syncs by itself.
+const boltFiles = "*.db*"
 
-// lostWrite is data whose sync failed. It can still be read, but no later sync writes it to disk.
-type lostWrite struct {
-	file  os.FileInfo
-	name  string
-	spans []span
-}
-
-// span is a part of a file.
-type span struct {
-	off int64
-	n   int
-}
-
-type powerFile struct {
-	types.WritableFile
-	fs   *powerFS
-	name string
-}
-
-func (p *powerFS) Create(dir, name string, size uint64) (types.WritableFile, error) {
-	return p.wrap(name)(p.VFS.Create(dir, name, size))
-}
-
-func (p *powerFS) OpenWriter(dir, name string) (types.WritableFile, error) {
-	return p.wrap(name)(p.VFS.OpenWriter(dir, name))
-}
-
-func (p *powerFS) wrap(name string) func(types.WritableFile, error) (types.WritableFile, error) {
-	return func(f types.WritableFile, err error) (types.WritableFile, error) {
-		if err != nil {
-			return nil, err
-		}
-		return &powerFile{f, p, name}, nil
-	}
-}
-
-func (f *powerFile) WriteAt(b []byte, off int64) (int, error) {
-	f.fs.mu.Lock()
-	defer f.fs.mu.Unlock()
-	f.fs.unsynced[f.name] = append(f.fs.unsynced[f.name], span{off, len(b)})
-	return f.WritableFile.WriteAt(b, off)
-}
-
-func (f *powerFile) Sync() error {
-	f.fs.mu.Lock()
-	defer f.fs.mu.Unlock()
-	spans := f.fs.unsynced[f.name]
-	delete(f.fs.unsynced, f.name)
-	if f.fs.fail {
-		info, err := os.Stat(filepath.Join(f.fs.dir, logName, f.name))
-		f.fs.lost = append(f.fs.lost, lostWrite{info, f.name, spans})
-		return errors.Join(syscall.EIO, err)
-	}
-	return f.WritableFile.Sync()
-}
-
-// cut returns a copy of the directory as a power loss would leave it, with all unsynced ranges zeroed.
-func (p *powerFS) cut(t *testing.T, d *Dir) string {
+func openPowered(t *testing.T, path string, mode FsyncMode) (*Dir, *powerfs.Disk) {
 	t.Helper()
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	to := copyTree(t, d.Path())
-	gone := maps.Clone(p.unsynced)
-	for _, l := range p.lost {
-		if now, err := os.Stat(filepath.Join(d.Path(), logName, l.name)); err == nil && os.SameFile(now, l.file) {
-			gone[l.name] = append(slices.Clone(gone[l.name]), l.spans...)
-		}
-	}
-	for name, spans := range gone {
-		f, err := os.OpenFile(filepath.Join(to, logName, name), os.O_WRONLY, 0)
-		testenv.Must(t, err)
-		for _, s := range spans {
-			_, err = f.WriteAt(make([]byte, s.n), s.off)
-			testenv.Must(t, err)
-		}
-		testenv.Must(t, f.Close())
-	}
-	return to
-}
-
-func openPowered(t *testing.T, path string, mode FsyncMode) (*Dir, *powerFS) {
-	t.Helper()
-	p := &powerFS{dir: path, unsynced: map[string][]span{}}
-	return p.open(t, mode), p
-}
-
-func (p *powerFS) open(t *testing.T, mode FsyncMode) *Dir {
-	t.Helper()
-	o := testOptions(p.dir, LogWAL)
+	disk := powerfs.New(t, path, boltFiles)
+	o := testOptions(path, LogWAL)
 	o.Fsync = mode
-	o.walFS = func(fs types.VFS) types.VFS {
-		p.VFS = fs
-		return p
+	return mustOpen(t, o), disk
+}
+
+// cutPower returns a copy of the disk without all that was not synced.
+func cutPower(t *testing.T, disk *powerfs.Disk) string {
+	t.Helper()
+	dir := tempDir(t)
+	disk.Now().Synced().Write(t, dir)
+	return dir
+}
+
+// powerfs stands in for the system call, so it would not miss it. The kernel refuses to sync a pipe.
+func TestDatasyncReachesTheKernel(t *testing.T) {
+	r, w, err := os.Pipe()
+	testenv.Must(t, err)
+	if datasync(w) == nil {
+		t.Error("the kernel was not asked to sync")
 	}
-	return mustOpen(t, o)
+	testenv.Must(t, errors.Join(r.Close(), w.Close()))
+}
+
+// A volume can lose its cache without a reboot, and must not then bring back the word of an earlier process.
+func TestApplyMarkStaysReset(t *testing.T) {
+	t.Parallel()
+	path := tempDir(t)
+	d := mustOpen(t, testOptions(path, LogWAL))
+	testenv.Must(t, d.ApplyMark().Store(7))
+	disk := powerfs.New(t, path, boltFiles)
+	testenv.Must(t, d.ApplyMark().Reset())
+	if word := mustOpen(t, testOptions(cutPower(t, disk), LogWAL)).ApplyMark().Load(); word != 0 {
+		t.Errorf("after a power cut the word is %d again", word)
+	}
 }
 
 // Entries that a node serves after a restart must survive a power loss, even if a failed sync had left them only in the
@@ -133,19 +64,17 @@ func TestFailedSyncThenPowerLoss(t *testing.T) {
 		t.Run(mode.String(), func(t *testing.T) {
 			d, power := openPowered(t, tempDir(t), mode)
 			fill(t, d, 1, 5, 1)
-			power.mu.Lock()
-			power.fail = true
-			power.mu.Unlock()
+			power.FailSyncs(syscall.EIO)
 			_ = d.Log().StoreLog(entry(6, 1))
 			wantIs(t, d.Log().StoreLog(configuration(7, "n1")), ErrFailed)
 			_ = d.Close()
-			power.fail = false
+			power.FailSyncs(nil)
 
-			d = power.open(t, FsyncAlways)
+			d = mustOpen(t, testOptions(d.Path(), LogWAL))
 			last, err := d.Log().LastIndex()
 			testenv.Must(t, err)
 			testenv.Must(t, d.Log().StoreLog(entry(last+1, 1)))
-			back := mustOpen(t, testOptions(power.cut(t, d), LogWAL))
+			back := mustOpen(t, testOptions(cutPower(t, power), LogWAL))
 			if now, err := back.Log().LastIndex(); err != nil || now != last+1 {
 				t.Errorf("the log ends at %d, %v; it was served up to %d", now, err, last+1)
 			}
@@ -177,7 +106,7 @@ func TestMembershipSurvivesPowerLoss(t *testing.T) {
 			testenv.Must(t, d.Stable().Set([]byte(keyLastVoteTerm), []byte("12345678")))
 			testenv.Must(t, d.Stable().Set([]byte(keyLastVoteCand), []byte("n1")))
 
-			o := testOptions(power.cut(t, d), LogWAL)
+			o := testOptions(cutPower(t, power), LogWAL)
 			o.Fsync = mode
 			back := mustOpen(t, o)
 			last, err := back.Log().LastIndex()
@@ -203,7 +132,7 @@ func TestPowerCutAfterBootstrap(t *testing.T) {
 	d, power := openPowered(t, tempDir(t), FsyncNo)
 	setTerm(t, d, 1)
 	testenv.Must(t, d.Log().StoreLog(configuration(1, "n1")))
-	o := testOptions(power.cut(t, d), LogWAL)
+	o := testOptions(cutPower(t, power), LogWAL)
 	back := mustOpen(t, o)
 	if has, err := raft.HasExistingState(back.Log(), back.Stable(), back.Snapshots()); err != nil || !has {
 		t.Fatalf("state: %v, %v", has, err)
@@ -223,7 +152,7 @@ func TestSetFsync(t *testing.T) {
 			survive := func(last uint64) {
 				t.Helper()
 				synctest.Wait()
-				back := mustOpen(t, testOptions(power.cut(t, d), LogWAL))
+				back := mustOpen(t, testOptions(cutPower(t, power), LogWAL))
 				wantEntries(t, back, 1, last, 1)
 			}
 			next := uint64(1)
@@ -254,7 +183,7 @@ func TestSelectedEntrySurvivesPowerLoss(t *testing.T) {
 	for index := range uint64(4) {
 		testenv.Must(t, d.Log().StoreLog(entry(index+1, 1)))
 	}
-	back := mustOpen(t, testOptions(power.cut(t, d), LogWAL))
+	back := mustOpen(t, testOptions(cutPower(t, power), LogWAL))
 	if last, err := back.Log().LastIndex(); err != nil || last < 3 {
 		t.Errorf("the log ends at %d, %v", last, err)
 	}

@@ -11,6 +11,6 @@ func (d *Dir) Probe() {
 		return
 	}
 	if _, err := d.lock.WriteAt(b[:], 0); err == nil {
-		_ = d.lock.Sync()
+		_ = d.lock.Sync() // No power cut can show this sync, which is only timed.
 	}
 }

@@ -40,7 +40,7 @@ func rewriteFile(path dirfd.Path, n int64) error {
 		return err
 	}
 	_, err = io.CopyN(f, old, n)
-	if err = errors.Join(err, f.Truncate(st.Size()), f.Sync(), f.Close()); err != nil {
+	if err = errors.Join(err, f.Truncate(st.Size()), dirfd.Sync(f), f.Close()); err != nil {
 		return err
 	}
 	return renameDurably(tmp, path)
@@ -66,7 +66,8 @@ func rewriteBoltMetas(path dirfd.Path, allowTornMeta bool) error {
 	if _, err := f.WriteAt(metas, 0); err != nil {
 		return err
 	}
-	if err := f.Sync(); err != nil {
+	// No simulated power cut can show this sync, because the tests trust the content of bbolt's files.
+	if err := dirfd.Sync(f); err != nil {
 		return err
 	}
 	dropPages(f, 0)

@@ -61,6 +61,8 @@ func (s segmentFiles) Delete(_, name string) error {
 	if err := s.dir.Join(name).Remove(); err != nil {
 		return err
 	}
+	// No power cut can show this sync, because a start deletes the segments that the table does not list. It has the
+	// file system release the space.
 	return syncPath(s.dir)
 }
 
@@ -72,7 +74,7 @@ type segmentFile struct {
 }
 
 func (f *segmentFile) Sync() error {
-	if err := f.File.Sync(); err != nil || f.nameSynced.Load() {
+	if err := dirfd.Sync(f.File); err != nil || f.nameSynced.Load() {
 		return err
 	}
 	err := syncPath(f.dir)

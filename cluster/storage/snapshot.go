@@ -342,7 +342,8 @@ func (s *snapshotStore) removeLocked(name string) {
 // the removal, and NFS and FUSE refuse it while a file inside is open. The next snapshot or Open retries it.
 func (s *snapshotStore) discardLocked(path dirfd.Path) {
 	err := s.guard.reaper.Around(path.Join(snapshotStateName), func() error {
-		return cmp.Or(s.removeAll(path), syncPath(s.dir))
+		// The temporary name must be durable first, or a power cut could bring back a snapshot without its files.
+		return cmp.Or(syncPath(s.dir), s.removeAll(path))
 	})
 	if err == nil {
 		delete(s.pendingRemoval, path)

@@ -98,7 +98,7 @@ func (w stateWriter) Write(p []byte) (int, error) {
 			return nil
 		}
 		k.dirty = 0
-		return k.f.Sync()
+		return dirfd.Sync(k.f) // No power cut can show this sync, which only shortens the one in finish.
 	})
 	if err != nil {
 		return 0, err
@@ -133,7 +133,7 @@ func (k *snapshotSink) Close() error {
 }
 
 func (k *snapshotSink) finish() error {
-	err := k.f.Sync()
+	err := dirfd.Sync(k.f)
 	if err = errors.Join(err, k.f.Close()); err != nil {
 		return err
 	}

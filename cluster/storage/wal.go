@@ -6,7 +6,6 @@ import (
 	"io"
 	"io/fs"
 	"log/slog"
-	"os"
 	"reflect"
 	"sync"
 	"sync/atomic"
@@ -31,12 +30,9 @@ const (
 // openWAL opens raft-wal on our file layer and segment table. raft-wal panics on some corruption, which is reported as
 // ErrDamaged.
 func openWAL(dir dirfd.Path, o Options, g *guard) (w *walLog, files *walFiles, err error) {
-	fsys := types.VFS(segmentFiles{dir})
-	if o.walFS != nil {
-		fsys = o.walFS(fsys)
-	}
 	files = &walFiles{
-		VFS: fsys, dir: dir, guard: g, segmentBytes: int64(o.SegmentBytes), async: o.Fsync != FsyncAlways, dirty: make(map[*walFile]struct{}),
+		VFS: segmentFiles{dir}, dir: dir, guard: g, segmentBytes: int64(o.SegmentBytes),
+		async: o.Fsync != FsyncAlways, dirty: make(map[*walFile]struct{}),
 	}
 	w = &walLog{files: files}
 	err = recoverPanic(func() error {
@@ -219,13 +215,13 @@ func (f *walFile) Sync() error {
 
 // syncAppend uses datasync, except for a segment's first sync, which also syncs the directory.
 func (f *walFile) syncAppend() error {
-	file := f.osFile()
-	if !f.synced || file == nil {
+	if !f.synced {
 		err := f.WritableFile.Sync()
 		f.synced = err == nil
 		return err
 	}
-	err := datasync(file)
+	file := f.WritableFile.(*segmentFile).File
+	err := dirfd.SyncWith(file, datasync)
 	if err == nil && f.evictTo > 0 {
 		dropPages(file, f.evictTo)
 	}
@@ -235,14 +231,6 @@ func (f *walFile) syncAppend() error {
 // An append of largeAppendBytes or more is evicted from the page cache once it is synced, so that the next one reuses
 // its pages. That is cheaper than filling new ones, and followers are served from memory unless they are far behind.
 const largeAppendBytes = 256 << 10
-
-// osFile returns the underlying file, or nil on a simulated file system.
-func (f *walFile) osFile() *os.File {
-	if file, ok := f.WritableFile.(*segmentFile); ok {
-		return file.File
-	}
-	return nil
-}
 
 // deferSync queues the file for the next flush if the log is in async mode, and reports whether it did.
 func (f *walFile) deferSync() bool {
@@ -276,6 +264,7 @@ func (f *walFile) Close() error {
 	f.closed = true
 	var err error
 	if dirty {
+		// No power cut can show this sync, because a flush comes first unless the directory has failed.
 		err = f.files.check(opLogSync, f.WritableFile.Sync())
 	}
 	return errors.Join(err, f.WritableFile.Close())

@@ -29,8 +29,8 @@ const (
 	queueMax = 64
 )
 
-// Around calls remove, which must delete the file at path durably if it succeeds. Otherwise a power cut could bring
-// back a file that has been cut short.
+// Around calls remove, which must delete the file at path if it succeeds. Unless that is durable, a power cut may bring
+// the file back cut short, so the next process must know not to use it.
 func (r *Reaper) Around(path dirfd.Path, remove func() error) error {
 	f := openToReap(path)
 	if f == nil {
