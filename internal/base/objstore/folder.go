@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/internal/base/atomicfile"
+	"github.com/redoubtdb/redoubt/internal/base/dirfd"
 )
 
 const (
@@ -67,7 +68,7 @@ func (f *Folder) path(name string) string { return filepath.Join(f.root, filepat
 // Put implements Store.
 func (f *Folder) Put(ctx context.Context, name string, data []byte) error {
 	_, err := call(ctx, f, func() (any, error) {
-		if err := makeDirs(filepath.Dir(f.path(name))); err != nil {
+		if err := dirfd.MakeDirs(filepath.Dir(f.path(name))); err != nil {
 			return nil, err
 		}
 		return nil, atomicfile.Write(f.path(name), func(file *os.File) error {
@@ -80,24 +81,6 @@ func (f *Folder) Put(ctx context.Context, name string, data []byte) error {
 			err, f.root)
 	}
 	return err
-}
-
-// makeDirs is os.MkdirAll, but the directories survive a power cut.
-func makeDirs(dir string) error {
-	if _, err := os.Stat(dir); !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	if err := makeDirs(filepath.Dir(dir)); err != nil {
-		return err
-	}
-	if err := os.Mkdir(dir, 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
-		return err
-	}
-	parent, err := os.Open(filepath.Dir(dir))
-	if err != nil {
-		return err
-	}
-	return errors.Join(parent.Sync(), parent.Close())
 }
 
 // Get implements Store.
@@ -127,6 +110,9 @@ func (f *Folder) list(out []Object, folder string) ([]Object, error) {
 	if errors.Is(err, fs.ErrNotExist) {
 		return out, nil
 	}
+	// The caller relies on what is listed, and a writer may have been killed before it synced a name. The error is
+	// ignored, because an archive must stay readable on a medium that cannot sync.
+	_ = dirfd.ByName(f.path(folder)).Sync()
 	for i := 0; i < len(entries) && err == nil; i++ {
 		switch name := entries[i].Name(); {
 		case strings.HasPrefix(name, "."), name == "lost+found":
@@ -144,7 +130,8 @@ func (f *Folder) list(out []Object, folder string) ([]Object, error) {
 	return out, err
 }
 
-// Delete implements Store. It also removes the object's directory if that is then empty.
+// Delete implements Store. It also removes the object's directory if that is then empty. Nothing is synced, since an
+// object that a power cut brings back is only deleted again.
 func (f *Folder) Delete(ctx context.Context, name string) error {
 	_, err := call(ctx, f, func() (any, error) {
 		if err := os.Remove(f.path(name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
