@@ -61,21 +61,28 @@ func CommandTable() *command.Table { return commandTable() }
 // Run runs a node with the flags of "redoubt server" until it stops. After ErrRestart the caller must run it again,
 // and add RestartFlags.
 func (sim Simulation) Run(args []string) error {
-	flags := pflag.NewFlagSet("server", pflag.ContinueOnError)
-	config.BindFlags(flags)
-	if err := flags.Parse(args); err != nil {
-		return err
-	}
-	cfg, _, err := LoadConfig(flags, "")
+	p, err := sim.newProcess(args)
 	if err != nil {
 		return err
 	}
+	return p.serve()
+}
+
+func (sim Simulation) newProcess(args []string) (*process, error) {
+	flags := pflag.NewFlagSet("server", pflag.ContinueOnError)
+	config.BindFlags(flags)
+	if err := flags.Parse(args); err != nil {
+		return nil, err
+	}
+	cfg, _, err := LoadConfig(flags, "")
+	if err != nil {
+		return nil, err
+	}
 	if err := applyFirstStartDefaults(cfg); err != nil {
-		return err
+		return nil, err
 	}
 	l := &logs{slog: sim.Logger, level: new(slog.LevelVar)}
 	l.raftLog, l.raft = newRaftLog(l.slog, time.Now)
 	_ = l.setLevel("", cfg.String("loglevel")) // It never fails.
-	p := &process{cfg: cfg, logs: l, program: program{version: "simulated"}, signals: sim.Signals, sim: sim}
-	return p.serve()
+	return &process{cfg: cfg, logs: l, program: program{version: "simulated"}, signals: sim.Signals, sim: sim}, nil
 }

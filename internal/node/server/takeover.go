@@ -15,6 +15,10 @@ func (s *server) takeoverOp(op string, args []string) error {
 		return fmt.Errorf("this node cannot take part, because it would have to restart: %w", err)
 	}
 	if op == clusterclient.OpPrepareTakeover {
+		if damaged, _ := s.dir.CheckedFiles().CheckOthers(); len(damaged) > 0 {
+			return fmt.Errorf("this node cannot take part, because it would have to restart: %s is damaged (%s)",
+				damaged[0].Path, damaged[0].Cause)
+		}
 		s.readFilesBack()
 	}
 	if damaged := s.node.Status().Damaged; len(damaged) > 0 {
