@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
@@ -75,6 +76,9 @@ func sourcesAndTests(t *testing.T, below string) []*file {
 	return parseAll(t, below, true)
 }
 
+// parsed has each *file under its path, because most tests read them all.
+var parsed sync.Map
+
 func parseAll(t *testing.T, below string, withTests bool) []*file {
 	t.Helper()
 	var out []*file
@@ -96,7 +100,12 @@ func parseAll(t *testing.T, below string, withTests bool) []*file {
 		if err != nil {
 			return err
 		}
-		out = append(out, parse(t, filepath.ToSlash(rel), name, nil))
+		f, known := parsed.Load(p)
+		if !known {
+			f = parse(t, filepath.ToSlash(rel), name, nil)
+			parsed.Store(p, f)
+		}
+		out = append(out, f.(*file))
 		return nil
 	})
 	testenv.Must(t, err)

@@ -107,7 +107,11 @@ func TestHungDiskDoesNotPreventTheStop(t *testing.T) {
 		defer close(s.hang)
 		s.set(1, false, 0)
 		group := s.start()
+		began := time.Now()
 		group.Close()
 		group.Wait()
+		if waited := time.Since(began); waited == 0 || waited > time.Minute {
+			t.Errorf("the stop has waited %v for the disk", waited)
+		}
 	})
 }

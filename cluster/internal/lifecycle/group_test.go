@@ -2,7 +2,6 @@ package lifecycle
 
 import (
 	"errors"
-	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -12,17 +11,23 @@ import (
 
 // The function must not run on the caller's goroutine, which may hold a lock that it needs.
 func TestGoAfterWait(t *testing.T) {
-	g := New()
-	g.Wait()
-	var mu sync.Mutex
-	done := make(chan struct{})
-	mu.Lock()
-	g.Go(func() {
-		mu.Lock()
-		close(done)
+	synctest.Test(t, func(t *testing.T) {
+		g := New()
+		g.Wait()
+		returned, inTime := make(chan struct{}), false
+		g.Go(func() {
+			select {
+			case <-returned:
+				inTime = true
+			case <-time.After(time.Hour):
+			}
+		})
+		close(returned)
+		synctest.Wait()
+		if !inTime {
+			t.Error("the function has not run beside its caller")
+		}
 	})
-	mu.Unlock()
-	<-done
 }
 
 func TestWaitEndsLoopsAndSleeps(t *testing.T) {
