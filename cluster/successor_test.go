@@ -2,6 +2,7 @@ package cluster_test
 
 import (
 	"errors"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -81,6 +82,29 @@ func TestMistakenRecovery(t *testing.T) {
 		if c.Node() == nil {
 			t.Errorf("without a majority it ended: %v", c.Fatal())
 		}
+	})
+}
+
+// A second recovery from data that predate the first makes the same generation again. It lacks the writes of the first,
+// so it must not stop that cluster, however much later it is.
+func TestRecoveriesOfOneGenerationAreRivals(t *testing.T) {
+	runCluster(t, 3, simtest.Options{ExpectViolations: true}, func(t testing.TB, s *simtest.Sim) {
+		for _, m := range s.Members() {
+			m.Crash()
+		}
+		first, second := s.Member("n1"), s.Member("n2")
+		recoverFrom(s, first)
+		time.Sleep(time.Second)
+		recoverFrom(s, second)
+		for m, other := range map[*simtest.Member]*simtest.Member{first: second, second: first} {
+			rival := other.Disk().ClusterID()
+			if m.Node().VerifyPeer(transport.Identity{NodeID: other.ID, ClusterID: rival}) == nil {
+				t.Errorf("%s accepts its rival", m.ID)
+			}
+			testenv.Contains(t, strings.Join(m.Node().Status().Conflicts, "\n"), "of another cluster, "+rival)
+		}
+		time.Sleep(15 * time.Second)
+		testenv.Must(t, errors.Join(first.Fatal(), second.Fatal()))
 	})
 }
 
