@@ -335,6 +335,7 @@ func (w *world) neverMeets(m *machine) bool {
 		}
 	}
 	begunAnew := slices.Contains(w.ledger.reasons, nobodyCalled) && !slices.ContainsFunc(foreign, meets)
-	begunAlone := slices.Contains(w.ledger.reasons, soleVoterPutBack) && len(apart) > 0 && !slices.ContainsFunc(apart, meets)
+	begunAlone := slices.ContainsFunc(w.ledger.reasons, beyondHelp.copiesSoleVoter) &&
+		len(apart) > 0 && !slices.ContainsFunc(apart, meets)
 	return begunAnew || begunAlone
 }

@@ -24,12 +24,21 @@ const (
 	soleVoterPutBack beyondHelp = "A sole voter is put back"
 	// A clone makes a majority with nodes that cannot reach the original.
 	clonedInPartition beyondHelp = "A clone runs beside a partition"
+	// The clone of the only voter needs nobody's vote, so it leads beside the original.
+	soleVoterCloned beyondHelp = "A sole voter is cloned"
 	// Empty nodes were told to begin a cluster, and no node that knew of the old one had ever reached them.
 	nobodyCalled beyondHelp = "An empty node begins anew"
 )
 
 // situations are the only excuses, in the order of the page.
-var situations = []beyondHelp{recoveredWithout, majorityPutBack, putBackUnseen, soleVoterPutBack, clonedInPartition, nobodyCalled}
+var situations = []beyondHelp{
+	recoveredWithout, majorityPutBack, putBackUnseen, soleVoterPutBack, clonedInPartition, soleVoterCloned, nobodyCalled,
+}
+
+// copiesSoleVoter reports whether a copy leads without asking anyone.
+func (why beyondHelp) copiesSoleVoter() bool {
+	return why == soleVoterPutBack || why == soleVoterCloned
+}
 
 // excuse is the time in which one shard is beyond help and may have two histories. It ends once the cluster is healthy.
 // The writes that are missing then stay excused, and everything else is checked again.

@@ -101,7 +101,7 @@ func (w *world) watchSoleVoter(m *machine, n *cluster.Node) {
 		if len(w.ledger.reasons) == 0 {
 			w.violatef("a false alarm: %s: %v", m, n.Failed())
 		}
-		if e := m.shard.excuse; e != nil && e.only == soleVoterPutBack {
+		if e := m.shard.excuse; e != nil && e.only.copiesSoleVoter() {
 			e.withdrawn = m
 		}
 	case voters != 1 || !n.Leading() || clusterID == "": // A new cluster may have got its id since that was read.

@@ -178,7 +178,7 @@ func (w *world) addClone(m *machine) *machine {
 		twin.volume = w.copyOf(m.volume)
 		twin.volume.rewound = true
 		if m.volume.isSoleVoter() {
-			w.excuseLocked(m.shard, soleVoterPutBack, twin.volume.keys())
+			w.excuseLocked(m.shard, soleVoterCloned, twin.volume.keys())
 		}
 	})
 	return twin
