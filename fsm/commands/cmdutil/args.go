@@ -1,6 +1,7 @@
 package cmdutil
 
 import (
+	"bytes"
 	"strconv"
 	"strings"
 
@@ -8,6 +9,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/internal/unicode15"
 	"github.com/redoubtdb/redoubt/fsm/store"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
 // Redis uses these errors in commands of several types.
@@ -87,7 +89,7 @@ func ParseMultiPop(args [][]byte, front, back string, r command.Reply) (p MultiP
 func BeginScan[T store.Collection](tx *engine.Tx, c *command.Call, namesOnly string, r command.Reply) (
 	coll T, o engine.ScanOptions, ok bool,
 ) {
-	cursor, ok := engine.ParseCursor(c.Args[2])
+	cursor, ok := ParseCursor(tx, c.Args[2])
 	if !ok {
 		r.Error(engine.ErrCursor)
 		return coll, o, false
@@ -105,4 +107,12 @@ func ReplyScan(next uint64, page []string, r command.Reply) {
 	r.Array(2)
 	r.BulkString(strconv.FormatUint(next, 10))
 	engine.ReplyNames(page, r)
+}
+
+// ParseCursor is engine.ParseCursor, but skips leading spaces as Redis 8 does.
+func ParseCursor(tx *engine.Tx, arg []byte) (uint64, bool) {
+	if number := bytes.TrimLeft(arg, " \t\n\v\f\r"); len(number) > 0 && tx.HasLevel(release.Level070) {
+		arg = number
+	}
+	return engine.ParseCursor(arg)
 }

@@ -66,7 +66,7 @@ func keys(tx *engine.Tx, c *command.Call, r command.Reply) {
 const levelWithType = release.Level060
 
 func scan(tx *engine.Tx, c *command.Call, r command.Reply) {
-	cursor, ok := engine.ParseCursor(c.Args[1])
+	cursor, ok := cmdutil.ParseCursor(tx, c.Args[1])
 	if !ok {
 		r.Error(engine.ErrCursor)
 		return

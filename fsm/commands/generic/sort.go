@@ -14,6 +14,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/internal/unicode15"
 	"github.com/redoubtdb/redoubt/fsm/internal/zset"
 	"github.com/redoubtdb/redoubt/fsm/store"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
 // sequence is a collection that SORT accepts. Its iteration order is the same on every node.
@@ -272,7 +273,7 @@ func (s *sorter) loadSortKey(e *sortable) (errText string) {
 		return ""
 	}
 	var ok bool
-	if e.weight, ok = sortWeight(e.by.text); !ok {
+	if e.weight, ok = sortWeight(e.by.text); !ok || isSubnormal(e.weight) && !s.tx.HasLevel(release.Level070) {
 		return errSortWeight
 	}
 	return ""
@@ -367,6 +368,8 @@ func sortWeight(s string) (float64, bool) {
 		s += "p0"
 	}
 	f, err := strconv.ParseFloat(s, 64)
-	const least = 0x1p-1022 // the smallest normal float64
-	return f, err == nil && (math.Abs(f) >= least || strings.Trim(t.Digits, "0") == "")
+	return f, err == nil && (f != 0 || strings.Trim(t.Digits, "0") == "")
 }
+
+// isSubnormal is true for the tiny numbers that Redis 7.0 does not sort, but Redis 8 does.
+func isSubnormal(f float64) bool { return f != 0 && math.Abs(f) < 0x1p-1022 }
