@@ -44,18 +44,33 @@ type deployment struct {
 // asDeployed compares with Valkey and its replicas, with a login and with TLS for clients and between nodes.
 func (b *bench) asDeployed() {
 	d := b.newDeployment()
-	s, _ := d.startNodes()
-	ours := entrance{s, s.cluster.Leader().TLSAddr, d.clientFlags}
-	d.compare(ours, d.startValkeys(valkeyTrio, d.nodes), d.startValkeys("one Valkey without a log", 1, "--appendonly", "no"))
+	ours := d.eachBuild(func(name, program string) entrance {
+		s, _ := d.startNodes(name, program)
+		return entrance{s, s.cluster.Leader().TLSAddr, d.clientFlags}
+	})
+	trio := d.startValkeys(valkeyTrio, d.nodes)
+	d.compare(append(ours, trio, d.startValkeys("one Valkey without a log", 1, "--appendonly", "no"))...)
 }
 
-// throughProxy is asDeployed with an archive, and with a proxy beside the application.
+// throughProxy is asDeployed with a proxy beside the application.
 func (b *bench) throughProxy() {
 	d := b.newDeployment()
-	s, standalone := d.startNodes("--archive-url", b.startBucket().URL("bench"))
-	proxy := testcluster.StartProxy(b, testcluster.ProxyOptions{Nodes: standalone, Flags: d.clientFlags})
-	proxy.AwaitNodes(b.nodes)
-	d.compare(entrance{system: s, addr: proxy.Addr}, d.startValkeys(valkeyTrio, d.nodes))
+	ours := d.eachBuild(func(name, program string) entrance {
+		s, standalone := d.startNodes(name, program)
+		proxy := testcluster.StartProxy(b, testcluster.ProxyOptions{Binary: program, Nodes: standalone, Flags: d.clientFlags})
+		proxy.AwaitNodes(b.nodes)
+		return entrance{system: s, addr: proxy.Addr}
+	})
+	d.compare(append(ours, d.startValkeys(valkeyTrio, d.nodes))...)
+}
+
+// eachBuild starts the program under test, whose path is given as "", and that of -baseline.
+func (d deployment) eachBuild(start func(name, program string) entrance) []entrance {
+	all := []entrance{start(redoubt, "")}
+	if d.peers.baseline != "" {
+		all = append(all, start("baseline", d.peers.baseline))
+	}
+	return all
 }
 
 func (b *bench) newDeployment() deployment {
@@ -76,8 +91,9 @@ func (b *bench) newDeployment() deployment {
 }
 
 // startNodes also returns the standalone ports, which have TLS.
-func (d deployment) startNodes(flags ...string) (_ *system, standalone []string) {
-	o := d.redoubtOptions(d.nodes, slices.Concat(flags, d.serverFlags, []string{"--node-tls", "yes"})...)
+func (d deployment) startNodes(name, program string) (_ *system, standalone []string) {
+	o := d.redoubtOptions(d.nodes, slices.Concat(d.serverFlags, []string{"--node-tls", "yes"})...)
+	o.Binary = program
 	o.Prepare = func(n *testcluster.Node) {
 		open := func(flag string) string {
 			addr := testcluster.FreeAddr(d)
@@ -88,7 +104,7 @@ func (d deployment) startNodes(flags ...string) (_ *system, standalone []string)
 		n.TLSAddr = open("--tls-port")
 		standalone = append(standalone, open("--tls-standalone-port"))
 	}
-	s := d.startCluster(redoubt, o)
+	s := d.startCluster(name, o)
 	return s, standalone
 }
 

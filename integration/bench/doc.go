@@ -40,7 +40,7 @@
 // -run and -rounds narrow it.
 //
 // The mode "as-deployed" compares with a Valkey and its replicas, with TLS for clients and between nodes (deployed.go).
-// The mode "proxy" adds an archive and a proxy on Redoubt's side.
+// The mode "proxy" adds a proxy on Redoubt's side.
 //
 // The mode "valkey" compares with one Valkey, and with a Valkey whose two replicas it does not wait for: scripts,
 // PUBLISH and other commands from redis-benchmark, and jobs of BullMQ and Sidekiq (valkey.go). It runs in the module's

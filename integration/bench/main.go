@@ -119,7 +119,7 @@ func parseOptions(args []string, errOut io.Writer) (o options, err error) {
 	serverArgs := fs.String("server-args", "", "further flags for every Redoubt node")
 	fs.StringVar(&o.out, "o", "", "file that the table is written to as well")
 	fs.IntVar(&o.shards, "shards", 16, "shards: how many there are, the measured one included")
-	fs.StringVar(&o.peers.baseline, "baseline", "", "matrix, commands, shards, data-sets: another redoubt program to compare with")
+	fs.StringVar(&o.peers.baseline, "baseline", "", "matrix, commands, as-deployed, proxy, shards, data-sets: another redoubt program to compare with")
 	fs.Func("module", "modules: a module that the server of -valkey loads; may be repeated", func(path string) error {
 		o.peers.modules = append(o.peers.modules, path)
 		return nil

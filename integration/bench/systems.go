@@ -8,7 +8,6 @@ import (
 	"net"
 	"os/exec"
 	"path/filepath"
-	"runtime"
 	"slices"
 	"strconv"
 	"strings"
@@ -60,8 +59,7 @@ func (b *bench) startRedoubt(nodes int, flags ...string) *system {
 }
 
 func (b *bench) redoubtOptions(nodes int, flags ...string) testcluster.Options {
-	// as in redoubt dev
-	flags = append(flags, "--maxclients", clientsMax, "--io-threads", strconv.Itoa(max(1, runtime.NumCPU()/2)))
+	flags = append(flags, "--maxclients", clientsMax)
 	return testcluster.Options{Nodes: nodes, DefaultTimeouts: true, Unchecked: true, Flags: append(flags, b.serverArgs...)}
 }
 
