@@ -27,7 +27,7 @@ type deployment struct {
 	prefix, backup string
 }
 
-// badDeploy damages keys and reverts that, while a node may be killed. redoubt diff must see the damage, and none after.
+// badDeploy damages keys and reverts that, while a node may be killed. A diff must see the damage come and go.
 func badDeploy(ctx context.Context, f *Fault) (string, error) {
 	name := fmt.Sprintf("deploy-%x-", f.r.Uint32())
 	d := deployment{f, "{" + f.c.fillerKey + "}" + name, filepath.Join(f.c.o.Dir, name+"backup")}
