@@ -9,7 +9,8 @@ import (
 	"github.com/redoubtdb/redoubt/internal/tools/proxy/route"
 )
 
-// shard is the route.Shard of the proxy. Each has its own dials and fences, so that one which is down holds up no other.
+// shard is the route.Shard of the proxy. Each has its own dials and fences, so that one which is down holds up no
+// other.
 type shard struct {
 	*members.Directory
 	relay  relay.Shard

@@ -34,7 +34,7 @@ type Config struct {
 	Cluster *route.Cluster
 	// NewShard returns what stands for a Directory in the Tables. ctx ends when the shard is no longer watched.
 	NewShard func(ctx context.Context, nodes *members.Directory) route.Shard
-	// Changed is called after each new Table.
+	// Changed is called after each new Table, and when a shard loses its leader. A login or PING can then go elsewhere.
 	Changed func()
 }
 
@@ -124,8 +124,12 @@ func (a *Atlas) watch(cfg members.Config) *shard {
 	a.watched.Store(new(append(slices.Clip(a.shards()), s)))
 	a.wg.Go(func() {
 		defer s.nodes.Close()
-		for turn := 0; ctx.Err() == nil; turn++ {
-			a.search(s, turn)
+		for turn, warned := 0, false; ctx.Err() == nil; turn++ {
+			err := a.search(s, turn)
+			if err != nil && !warned && ctx.Err() == nil {
+				cfg.Log.Warn("the other shards cannot tell where the nodes of this shard are", "err", err)
+			}
+			warned = err != nil
 			tick.Wait(ctx, searchPause)
 		}
 	})
@@ -145,14 +149,13 @@ func (a *Atlas) shardNamed(id string) *shard {
 }
 
 // search asks another shard for the addresses of one at which nobody answers.
-func (a *Atlas) search(s *shard, turn int) {
-	if len(a.shards()) == 1 || s.nodes.Status().Answering > 0 || (turn > 0 && !a.cfg.Cluster.Table.Load().Has(s.routed)) {
-		return
+func (a *Atlas) search(s *shard, turn int) error {
+	wanted := turn == 0 || a.cfg.Cluster.Table.Load().Has(s.routed) // The first turn comes before its Table.
+	others := slices.DeleteFunc(slices.Clone(a.shards()), func(o *shard) bool { return o == s || o.nodes.View() == nil })
+	if !wanted || len(others) == 0 || s.nodes.Status().Answering > 0 {
+		return nil
 	}
-	others := slices.DeleteFunc(slices.Clone(a.shards()), func(other *shard) bool { return other.nodes.View() == nil })
-	if len(others) > 0 {
-		s.nodes.LearnMembers(others[turn%len(others)].nodes)
-	}
+	return s.nodes.LearnMembers(others[turn%len(others)].nodes)
 }
 
 func (a *Atlas) review(now time.Time) {
@@ -164,10 +167,7 @@ func (a *Atlas) review(now time.Time) {
 		return
 	}
 	a.followSeeds()
-	for _, s := range a.shards() {
-		s.led = s.nodes.Led()
-		s.health.review(now)
-	}
+	a.reviewHealth(now)
 	if a.collectViews() {
 		a.layout = a.layout.next(a.views)
 	} else if len(a.shards()) == 1 {
@@ -181,6 +181,19 @@ func (a *Atlas) review(now time.Time) {
 	if len(a.layout.slots) > 0 {
 		a.publish(a.newTable(now))
 		a.forgetUnlisted(now)
+	}
+}
+
+func (a *Atlas) reviewHealth(now time.Time) {
+	lost := false
+	for _, s := range a.shards() {
+		led := s.nodes.Led()
+		lost = lost || (s.led && !led)
+		s.led = led
+		s.health.review(now)
+	}
+	if lost && len(a.layout.slots) > 1 {
+		a.cfg.Changed()
 	}
 }
 

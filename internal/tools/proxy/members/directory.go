@@ -76,7 +76,6 @@ type Directory struct {
 	view   atomic.Pointer[link.Table]
 	// passwordForm is the index among Dial.Passwords that was last accepted. Nodes count and delay failed logins.
 	passwordForm atomic.Int32
-	warnOfPorts  sync.Once
 
 	// mu guards what follows, and the Nodes.
 	mu      sync.Mutex

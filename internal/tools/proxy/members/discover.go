@@ -74,9 +74,6 @@ func (d *Directory) listMembers(from *Node, shard ...string) error {
 				d.addMember(m.ID, addr)
 			}
 		}
-		if len(d.sources) == 0 {
-			d.warnOfPorts.Do(func() { d.cfg.Log.Error("no node of this shard has a standalone port that the proxy can use") })
-		}
 		d.dropSources(func(s *source) bool { return s.member != "" && time.Since(s.listed) > forgetAfter })
 	})
 	return nil

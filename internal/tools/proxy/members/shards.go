@@ -2,6 +2,7 @@ package members
 
 import (
 	"cmp"
+	"errors"
 	"slices"
 	"time"
 
@@ -95,13 +96,22 @@ func (d *Directory) AddSeeds(addrs []string) {
 }
 
 // LearnMembers asks a node of another shard for the members of this one.
-func (d *Directory) LearnMembers(from *Directory) {
+func (d *Directory) LearnMembers(from *Directory) error {
 	from.mu.Lock()
 	informant := from.informant(time.Now())
 	from.mu.Unlock()
-	if informant != nil {
-		_ = d.listMembers(informant, originOf(d.Status().Cluster)) // The caller tries again while no member answers.
+	if informant == nil {
+		return errors.New("no node answers")
 	}
+	if err := d.listMembers(informant, originOf(d.Status().Cluster)); err != nil {
+		return err
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if len(d.sources) == 0 {
+		return errors.New("they need a standalone-port, or with --tls a tls-standalone-port")
+	}
+	return nil
 }
 
 // updateView fetches the node's view of the shards if it has changed.
@@ -115,8 +125,8 @@ func (s *sideConn) updateView(version uint64) {
 	}
 }
 
-// announce tells the node that the proxy routes, and which shards it would find after a restart. The commands that change
-// the shards warn by that. It reports whether it has told anything new.
+// announce tells the node that the proxy routes, and which shards it would find after a restart. The commands that
+// change the shards warn by that. It reports whether it has told anything new.
 func (s *sideConn) announce() bool {
 	cfg := &s.node.dir.cfg
 	command := []string{"REDOUBT", "LINK", "ROUTES", "sharded"}

@@ -13,8 +13,8 @@ import (
 // Router decides which line a Session holds (docs/adr/0078).
 type Router interface {
 	// Steer is called before the first command may leave, but never while a batch is in doubt. It may call Swap, SetMode,
-	// Answer, Rewrite and Reject. It returns how many commands may leave on the line that the Session then holds. That is 0
-	// if it has answered the first, or has left the Session without a line until Resume.
+	// Answer, Rewrite and Reject. It returns how many commands may leave on the line that the Session then holds. That is
+	// 0 if it has answered the first, or has left the Session without a line until Resume.
 	Steer(now time.Time) int
 	// Answered is told of each reply before the Session's state follows it.
 	Answered(c Call, reply Reply)

@@ -88,8 +88,19 @@ func broadcast(j *job) {
 				errands[i] = j.sendEach(table.Owners[i:i+1], verbatim(j.head().Raw))[0]
 			}
 		}
-		j.then(func() { j.answer(outcomeOfWrite(errands, most)) })
+		j.then(func() { j.answer(outcomeOfWrite(withoutRemoved(table, errands), most)) })
 	})
+}
+
+// withoutRemoved takes an errand for each owner, and leaves out those whose shard has been removed meanwhile. Nothing
+// else makes a shard without slots send them elsewhere.
+func withoutRemoved(table *Table, errands []*errand) (kept []*errand) {
+	for i, e := range errands {
+		if !e.misrouted() || hasSlots(table.Owners[i]) || !table.complete {
+			kept = append(kept, e)
+		}
+	}
+	return kept
 }
 
 // listsOnly reports whether a node's link.Table is that of a member, and has no shard that table lacks.
@@ -101,8 +112,8 @@ func listsOnly(reply relay.Reply, table *Table) bool {
 	return !slices.ContainsFunc(view.Shards, func(s link.Shard) bool { return table.named(s.ID) == nil })
 }
 
-// flush is the job of FLUSHALL and FLUSHDB. A slot could escape by moving to a shard that has been flushed, and a second
-// flush would delete newer writes. So every shard first pins its slots, and then gets the command once.
+// flush is the job of FLUSHALL and FLUSHDB. A slot could escape by moving to a shard that has been flushed, and a
+// second flush would delete newer writes. So every shard first pins its slots, and then gets the command once.
 func flush(j *job) { flushWith(j, rand.Text()) }
 
 func flushWith(j *job, token string) {
@@ -127,7 +138,7 @@ func flushWith(j *job, token string) {
 			j.restart(func(j *job) { flushWith(j, token) })
 		default:
 			flushes := j.sendEach(table.Owners, owning(j.head().Args()...))
-			j.then(func() { finish(outcomeOfWrite(flushes, first)) })
+			j.then(func() { finish(outcomeOfWrite(withoutRemoved(table, flushes), first)) })
 		}
 	})
 }

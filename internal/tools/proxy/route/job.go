@@ -21,7 +21,8 @@ type job struct {
 	began, restsUntil time.Time
 	detours           int
 
-	// emit, unless it is nil, passes on the replies that are ready. It may set awaited to the shard that holds up the rest.
+	// emit, unless it is nil, passes on the replies that are ready. It may set awaited to the shard that holds up the
+	// rest.
 	emit    func()
 	awaited Shard
 	// hold, unless it is nil, takes all that the shards send but errors, in place of the application.
@@ -136,7 +137,8 @@ func (l *Leg) done(reply relay.Reply) {
 	}
 }
 
-// retry makes step the next one, after a rest in which the Table may change. It returns false if the time for that is up.
+// retry makes step the next one, after a rest in which the Table may change. It returns false if the time for that is
+// up.
 func (j *job) retry(step func()) bool {
 	if j.now.Sub(j.began) > j.router.cluster.Shared.Timeout {
 		return false

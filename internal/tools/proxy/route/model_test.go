@@ -157,7 +157,7 @@ func (c *modelConn) runLink(args []string) string {
 			return elsewhere
 		}
 	case "OWNING":
-		if !s.owns(args[1]) {
+		if !s.owns(args[1]) || !slices.Contains(c.world.shards, s) {
 			return c.runUnit(args[2:], elsewhere)
 		}
 		return c.runUnit(args[2:], "")

@@ -10,9 +10,9 @@ import (
 	"github.com/redoubtdb/redoubt/internal/tools/proxy/relay"
 )
 
-// Channels and patterns are subscribed at the home shard, where PUBLISH goes too, so that it counts its receivers. Those
-// that can match keyspace events are also subscribed at every other shard, which sends nothing but its events. A shard
-// channel is subscribed at the owner of its slot.
+// Channels and patterns are subscribed at the home shard, where PUBLISH goes too, so that it counts its receivers.
+// Those that can match keyspace events are also subscribed at every other shard, which sends nothing but its events. A
+// shard channel is subscribed at the owner of its slot.
 
 // subscriber is what a Router knows of the application's channels and patterns.
 type subscriber struct {

@@ -134,6 +134,12 @@ func TestChangesReachAllShardsOrSayWhereNot(t *testing.T) {
 	for _, s := range w.shards {
 		w.expectRan(s, "ACL SETUSER u, FLUSHALL")
 	}
+	w.addShard()
+	w.publish()
+	w.shards = w.shards[:3] // The proxy does not know yet that the last one is removed.
+	client.do("FLUSHDB", "+OK")
+	w.publish()
+	w.expectRan(a, "FLUSHDB")
 	b.down = true
 	client.lineAt(b).lose(relay.Died)
 	for command, want := range map[string]string{

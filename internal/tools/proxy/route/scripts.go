@@ -10,9 +10,9 @@ import (
 	"github.com/redoubtdb/redoubt/internal/tools/proxy/relay"
 )
 
-// Each shard has its own cache of scripts. Libraries take it that a script which has run once can be called by its digest,
-// and in a pipeline or transaction they cannot recover from NOSCRIPT. So before a shard first gets EVALSHA, the proxy
-// loads the script there. It takes the source from what it has seen, or else from another shard.
+// Each shard has its own cache of scripts. Libraries take it that a script which has run once can be called by its
+// digest, and in a pipeline or transaction they cannot recover from NOSCRIPT. So before a shard first gets EVALSHA, the
+// proxy loads the script there. It takes the source from what it has seen, or else from another shard.
 
 const (
 	// The sources that are kept have these limits, and so has the list of the shards that have them.

@@ -7,8 +7,8 @@ import (
 	"github.com/redoubtdb/redoubt/internal/tools/proxy/relay"
 )
 
-// resolveLastIDs returns a job that replaces each "$" of a blocking XREAD by the ID of the stream's last entry, or nil if
-// there is nothing to do. After a move, "$" would skip what was added before the command reached the new owner.
+// resolveLastIDs returns a job that replaces each "$" of a blocking XREAD by the ID of the stream's last entry, or nil
+// if there is nothing to do. After a move, "$" would skip what was added before the command reached the new owner.
 func resolveLastIDs(head relay.Call) func(*job) {
 	args := head.Args()
 	t := findTarget(head.Spec, args)
