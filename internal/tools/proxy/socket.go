@@ -27,7 +27,7 @@ const (
 	// Input is then discarded until it pauses for lingerPause, or for lingerTimeMax. Unread input would reset the
 	// connection and destroy replies, such as the refusal of a command that is still being sent.
 	lingerPause   = 250 * time.Millisecond
-	lingerTimeMax = 30 * time.Second
+	lingerTimeMax = 10 * time.Second
 )
 
 var readBuffers = sync.Pool{New: func() any { return new([polledReadBytes]byte) }}
