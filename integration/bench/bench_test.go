@@ -248,7 +248,7 @@ func TestModes(t *testing.T) {
 	}{
 		{"idle", "1", 2}, {"memory", "1", 2}, {"failover", "3", 1}, {"big", "2", 1},
 		{"pauses", "3", 1},
-		{"distance", "3", 1}, {"restore", "1", 1}, {"feed", "1", 1},
+		{"distance", "3", 1}, {"restore", "1", 1}, {"feed", "1", 1}, {"routing", "1", 2},
 	} {
 		t.Run(m.name, func(t *testing.T) {
 			b := testBench(t, "-mode", m.name, "-nodes", m.nodes, "-keys", "200", "-conns", "2", "-failures", "1", "-alone")

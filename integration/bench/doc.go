@@ -41,6 +41,7 @@
 //
 // The mode "as-deployed" compares with a Valkey and its replicas, with TLS for clients and between nodes (deployed.go).
 // The mode "proxy" adds a proxy on Redoubt's side.
+// The mode "routing" compares the proxy with a cluster client at three shards, or with the proxy of -baseline at one.
 //
 // The mode "valkey" compares with one Valkey, and with a Valkey whose two replicas it does not wait for: scripts,
 // PUBLISH and other commands from redis-benchmark, and jobs of BullMQ and Sidekiq (valkey.go). It runs in the module's

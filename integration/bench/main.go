@@ -89,6 +89,7 @@ var modes = map[string]mode{
 	"valkey":      {(*bench).besideValkey, []int{50}, []int{1}, []int{3}, []int{100_000}, 2 * time.Second},
 	"as-deployed": {measure: (*bench).asDeployed, cell: time.Second},
 	"proxy":       {measure: (*bench).throughProxy, cell: time.Second},
+	"routing":     {(*bench).routing, []int{50}, []int{1}, []int{256}, []int{10_000}, 700 * time.Millisecond},
 	"modules":     {(*bench).besideModules, []int{50}, []int{1, 16}, []int{10}, []int{1_000_000}, 2 * time.Second},
 	"search":      {(*bench).searches, []int{50}, []int{1}, []int{3}, []int{1_000_000}, 3 * time.Second},
 	"archive":     {(*bench).archive, []int{50}, []int{1, 16}, []int{100}, []int{100_000}, 5 * time.Second},
@@ -119,7 +120,7 @@ func parseOptions(args []string, errOut io.Writer) (o options, err error) {
 	serverArgs := fs.String("server-args", "", "further flags for every Redoubt node")
 	fs.StringVar(&o.out, "o", "", "file that the table is written to as well")
 	fs.IntVar(&o.shards, "shards", 16, "shards: how many there are, the measured one included")
-	fs.StringVar(&o.peers.baseline, "baseline", "", "matrix, commands, as-deployed, proxy, shards, data-sets: another redoubt program to compare with")
+	fs.StringVar(&o.peers.baseline, "baseline", "", "matrix, commands, as-deployed, proxy, routing, shards, data-sets: another redoubt program to compare with")
 	fs.Func("module", "modules: a module that the server of -valkey loads; may be repeated", func(path string) error {
 		o.peers.modules = append(o.peers.modules, path)
 		return nil
