@@ -24,6 +24,7 @@ RUN groupadd --system --gid 999 redis && useradd --system --gid redis --uid 999 
 	&& ln -s redoubt /usr/local/bin/redis-server \
 	&& install -d -o redis -g redis -m 1777 /data
 COPY --from=build /out/redoubt /usr/local/bin/redoubt
+COPY --from=build /out/licenses /usr/share/licenses/redoubt
 COPY deploy/docker/development-entrypoint.sh /usr/local/bin/docker-entrypoint.sh
 # This opens bind and protected-mode for redis-server, but not for "redoubt server".
 ENV REDOUBT_DEVELOPMENT_IMAGE=yes
