@@ -216,7 +216,7 @@ integration: test-deps under-test ## whole clusters of real processes, the comma
 
 # For instance: make applications APPS_FLAGS="-v -systems lan -faults frozen-leader -apps go-redis". "-h" tells all.
 applications: SHORT :=
-applications: test-deps under-test ## real job queues and clients behind HAProxy through all faults, beside one Redis, and then bad-day; about 10 minutes
+applications: test-deps under-test ## real job queues and clients behind HAProxy through all faults, beside one Redis, and then bad-day; about 20 minutes
 	$(NEWER_SERVERS) REDOUBT_BIN="$${REDOUBT_BIN:-$(CURDIR)/bin/redoubt-under-test}" $(GO) run ./integration/apps $(APPS_FLAGS)
 	$(if $(APPS_FLAGS),,$(BAD_DAY))
 
