@@ -110,8 +110,9 @@ func (s *Socket) Linger() {
 	}
 }
 
-// refusedTimeMax is how long a client may take to send the rest of a refused request.
-const refusedTimeMax = time.Minute
+// refusedTimeMax is how long a client may take to send the rest of a refused request. It is enough for a gigabyte on
+// a LAN. A client that only ever sends learns of the error by the close, for which Redis's tests allow 30 seconds.
+const refusedTimeMax = 20 * time.Second
 
 // SkipRefused discards input for as long as it keeps coming, if Refused is set. Most libraries read no reply before
 // they have sent their whole request, and would report a reset in place of the refusal.
