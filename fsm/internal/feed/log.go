@@ -124,17 +124,17 @@ func (s *Set) open(tx *engine.Tx, f *feed) writer {
 	w := writer{feed: f, set: s, tx: tx, item: s.item(f), epoch: epochOf(tx.State.Slots)}
 	w.stream = engine.Writable(tx, w.item.Big().Obj.(*store.Stream), store.NewStream)
 	if w.item.Gen != tx.State.Gen {
-		w.item, _ = s.streams.Put(f.hash, w.item.Clone(tx.State.Gen))
+		w.item, _ = s.streams.Put(f.place.hash, w.item.Clone(tx.State.Gen))
 	}
 	return w
 }
 
 // close stores the stream and wakes its readers.
 func (w *writer) close() {
-	w.set.streams.SetValue(w.hash, w.item, store.Value{Obj: w.stream})
+	w.set.streams.SetValue(w.place.hash, w.item, store.Value{Obj: w.stream})
 	clear(w.set.fields.list[:])
 	w.set.encoder.Release()
-	w.tx.SignalFeed(w.key)
+	w.tx.SignalFeed(w.place.key)
 }
 
 // each opens the stream of every feed in turn.

@@ -27,7 +27,7 @@ func (f *feed) lacksIdentity(state *engine.State) bool {
 // A restore copies that key, so the moment tells such clusters apart.
 func (f *feed) identify(state *engine.State) {
 	if f.lacksIdentity(state) {
-		origin := fmt.Appendf(nil, "%s %d %d", f.key, state.Index, state.Now)
+		origin := fmt.Appendf(nil, "%s %d %d", f.place.key, state.Index, state.Now)
 		f.Identity = fmt.Sprintf("%08x", uint32(state.Hash.Sum(origin)))
 	}
 }
@@ -48,6 +48,8 @@ func (r reading) checkKept(arg []byte) string {
 	switch {
 	case !ok || id.IsZero():
 		return ""
+	case id.Compare(r.WholeAfter) < 0:
+		return r.errGap("lacks what other shards changed after " + id.String())
 	case id.Compare(r.Horizon) < 0:
 		return r.errGap("has dropped records after " + id.String())
 	case hasEra && r.isLost(id) && !r.mayBeBehind(id):

@@ -151,7 +151,7 @@ func beginBatch(tx *engine.Tx, c *command.Call) (*batch, error) {
 		return nil, errors.New(r.errGap("is not the one that this position is from"))
 	}
 	if from.after.IsZero() {
-		from.after = f.Horizon
+		from.after = f.oldestPosition()
 	} else if text := r.checkAfter(from.after.AppendTo(nil)); text != "" {
 		return nil, errors.New(text)
 	}

@@ -182,6 +182,9 @@ func (r reading) errGap(what string) string {
 	if r.stream.Size() > 0 {
 		first = r.stream.First()
 	}
+	if first.Compare(r.WholeAfter) < 0 {
+		first = r.WholeAfter
+	}
 	return fmt.Sprintf("%s feed %s %s; it now starts at %s", changefeed.CodeGap, r.Name, what, first)
 }
 

@@ -4,8 +4,6 @@ import (
 	"slices"
 
 	"github.com/redoubtdb/redoubt/fsm/engine"
-	"github.com/redoubtdb/redoubt/fsm/internal/stream"
-	"github.com/redoubtdb/redoubt/fsm/store"
 	"github.com/redoubtdb/redoubt/internal/base/changefeed"
 )
 
@@ -71,9 +69,8 @@ func (w *writer) endEra() {
 		w.Ended = nil
 		w.stream.Last = w.nextID(w.stream.Last, w.tx.State.Now)
 	}
-	for _, g := range w.stream.Groups.Items() { // A group before the horizon has a gap until it is positioned.
-		g = w.stream.WritableGroup(g)
-		g.LastDelivered, g.EntriesRead = stream.ID{}, store.ReadUnknown
+	for _, g := range w.stream.Groups.Items() {
+		w.giveGap(g)
 	}
 }
 

@@ -47,12 +47,18 @@ type feed struct {
 	Identity string `json:"identity,omitempty"`
 	// FormerShard is what ended the stream's name until the cluster became one without shards again.
 	FormerShard string `json:"former_shard,omitempty"`
+	// WholeAfter, unless it is zero, is the last slots-in before that. Earlier changes may have gone to other streams.
+	WholeAfter stream.ID `json:"whole_after,omitzero"`
 	inheritance
 
-	// key and hash locate the stream in Set.streams.
+	place place
+	kept  summary
+}
+
+// place locates a stream in Set.streams.
+type place struct {
 	key  string
 	hash uint64
-	kept summary
 }
 
 // summary is what a feed knows of its records without reading them. No snapshot has it.
@@ -88,23 +94,25 @@ func (s *Set) named(name string) *feed {
 // withStream returns the feed whose stream has a name, or nil.
 func (s *Set) withStream(key []byte) *feed {
 	for _, f := range s.all() {
-		if f.key == string(key) {
+		if f.place.key == string(key) {
 			return f
 		}
 	}
 	return nil
 }
 
-func (s *Set) item(f *feed) *store.Item { return s.streams.Get(f.hash, store.UnsafeBytes(f.key)) }
+func (s *Set) item(f *feed) *store.Item {
+	return s.streams.Get(f.place.hash, store.UnsafeBytes(f.place.key))
+}
 
 func (s *Set) stream(f *feed) *store.Stream { return s.item(f).Big().Obj.(*store.Stream) }
 
 // put stores the stream of a feed under its present name.
 func (s *Set) put(d *engine.Data, gen uint32, f *feed, st *store.Stream) {
 	s.directory = nil
-	f.key = changefeed.StreamName(f.Name, s.shard)
-	f.hash = d.Hash.Sum(store.UnsafeBytes(f.key))
-	s.streams.Put(f.hash, store.NewBigItem(f.key, store.Value{Obj: st}, 0, gen))
+	f.place.key = changefeed.StreamName(f.Name, s.shard)
+	f.place.hash = d.Hash.Sum(store.UnsafeBytes(f.place.key))
+	s.streams.Put(f.place.hash, store.NewBigItem(f.place.key, store.Value{Obj: st}, 0, gen))
 }
 
 func newSet(d *engine.Data) *Set {
@@ -135,11 +143,11 @@ func (s *Set) drop(tx *engine.Tx, f *feed) {
 	}
 	s.feeds = slices.DeleteFunc(s.feeds, func(other *feed) bool { return other == f })
 	s.directory = nil
-	s.streams.Remove(f.hash, f.key, tx.State.Gen)
+	s.streams.Remove(f.place.hash, f.place.key, tx.State.Gen)
 	if len(s.feeds) == 0 {
 		tx.State.Feeds = nil
 	}
-	s.dismissReaders(tx, f.key)
+	s.dismissReaders(tx, f.place.key)
 }
 
 // dismissReaders answers the calls that are blocked on a stream that has lost its name.

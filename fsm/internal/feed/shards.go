@@ -76,6 +76,9 @@ func (s *Set) ChangeSlots(tx *engine.Tx, next *slots.State, step *slots.Step) {
 	if shard := shardOf(next); shard != s.shard {
 		s.rename(tx, shard)
 	}
+	if next.Plain && tx.HasLevel(levelUnshardGap) {
+		s.each(tx, (*writer).unshard)
+	}
 	was, had := tx.State.Slots, slots.All()
 	if was != nil {
 		had = was.Owned
@@ -99,7 +102,7 @@ func (s *Set) ChangeSlots(tx *engine.Tx, next *slots.State, step *slots.Step) {
 func (s *Set) rename(tx *engine.Tx, shard string) {
 	var formerNames []string
 	for _, f := range s.feeds {
-		formerNames = append(formerNames, f.key)
+		formerNames = append(formerNames, f.place.key)
 		if tx.HasLevel(levelInheritance) {
 			f.FormerShard = s.shard
 		}
