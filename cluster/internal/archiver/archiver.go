@@ -6,6 +6,7 @@
 package archiver
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -251,4 +252,13 @@ func (s source) Members() (fsm.Member, []fsm.Member) {
 func (s source) HasRestored() bool {
 	_, last := s.cfg.Machine.Restoring()
 	return last != nil
+}
+
+func (s source) KnowsShard(id string) bool {
+	st := cmp.Or(s.cfg.Machine.Slots(), s.cfg.Machine.FormerSlots())
+	if st == nil {
+		return false
+	}
+	_, isPeer := st.Peers[id]
+	return isPeer || id == st.Cluster
 }

@@ -22,7 +22,7 @@ type findings struct {
 	// forked is set if readers have to choose a timeline. exposed is set if the run is encrypted and another one is not.
 	forked, exposed    bool
 	drill, passedDrill archive.Drill
-	predecessors       []string // notes
+	predecessors       []offer
 }
 
 // summarize sets the findings that follow from a listing.
@@ -98,7 +98,7 @@ func (u *Uploader) logChanges(was, now findings) {
 	}
 	for _, note := range now.predecessors {
 		if !slices.Contains(was.predecessors, note) {
-			u.log.Warn(note)
+			u.log.Warn(note.text)
 		}
 	}
 }

@@ -26,11 +26,14 @@ const (
 type predecessors struct {
 	since time.Time        // when this leader first listed them
 	first map[string]int64 // the last sign of life of each cluster at that time
-	notes []string
+	notes []offer
 }
 
+// offer is a note that says how to restore a cluster.
+type offer struct{ cluster, text string }
+
 // find returns a note for each cluster in the store that has been silent since this one began, the newest first.
-func (p *predecessors) find(ctx context.Context, u *Uploader, own *archive.Shard, head *archive.Run) []string {
+func (p *predecessors) find(ctx context.Context, u *Uploader, own *archive.Shard, head *archive.Run) []offer {
 	oldest := head
 	if len(own.Runs) > 0 {
 		oldest = own.Runs[0]
@@ -53,15 +56,16 @@ func (p *predecessors) find(ctx context.Context, u *Uploader, own *archive.Shard
 	}
 	silent := slices.DeleteFunc(all.Clusters, func(c *archive.Cluster) bool {
 		last := lastLife(c)
-		return c.ID == head.Cluster || c.ID == head.Shard || last != p.first[c.ID] ||
+		return c.ID == head.Cluster || c.ID == head.Shard || u.node.KnowsShard(c.ID) || last != p.first[c.ID] ||
 			last > oldest.Began+clockAllowance.Milliseconds() || !isRestorable(c)
 	})
 	slices.SortFunc(silent, func(a, b *archive.Cluster) int { return cmp.Compare(lastLife(b), lastLife(a)) })
 	p.notes = nil
 	for _, c := range silent[:min(len(silent), predecessorsMax)] {
-		p.notes = append(p.notes, fmt.Sprintf("this cluster is new, and the archive also holds cluster %s, which was last "+
+		text := fmt.Sprintf("this cluster is new, and the archive also holds cluster %s, which was last "+
 			"seen alive at %s. If that one is lost, this replaces all data here with its newest: %s",
-			c.ID, archive.FormatTime(lastLife(c)), u.restoreCommand(c)))
+			c.ID, archive.FormatTime(lastLife(c)), u.restoreCommand(c))
+		p.notes = append(p.notes, offer{c.ID, text})
 	}
 	return p.notes
 }

@@ -254,8 +254,10 @@ func (r *run) report(err error) {
 		s.PendingSince = r.stored.Time
 	}
 	warnings := r.keeper.seen.describe(&s)
-	if len(r.keeper.seen.predecessors) > 0 && !r.node.HasRestored() {
-		s.Notes = append(s.Notes, r.keeper.seen.predecessors...)
+	for _, note := range r.keeper.seen.predecessors {
+		if !r.node.HasRestored() && !r.node.KnowsShard(note.cluster) { // Either may have changed since the last round.
+			s.Notes = append(s.Notes, note.text)
+		}
 	}
 	if r.signs.err != nil && r.putError == nil {
 		warnings = append(warnings, r.signs.err.Error())

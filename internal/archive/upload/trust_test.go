@@ -14,6 +14,7 @@ import (
 	"filippo.io/age"
 
 	"github.com/redoubtdb/redoubt/fsm"
+	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/internal/archive"
 	"github.com/redoubtdb/redoubt/internal/archive/upload"
 	"github.com/redoubtdb/redoubt/internal/testkit/archivetest"
@@ -548,6 +549,27 @@ func TestNewClusterNamesTheOneThatIsLost(t *testing.T) {
 		time.Sleep(25 * time.Hour)
 		if later := details(w.lead(n)); strings.Contains(later, lostID) {
 			w.Errorf("a day later: %s", later)
+		}
+	})
+}
+
+func TestShardIsNotOfferedItsOwnCluster(t *testing.T) {
+	const firstID = "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa"
+	inWorld(t, func(w *world, n *archivetest.Node) {
+		apply := func(n *archivetest.Node, step slots.Step) {
+			body, err := fsm.AppendSlots(nil, step)
+			testenv.Must(w, err)
+			n.Append(fsm.EntrySlots, body)
+		}
+		first := archivetest.NewNode(firstID)
+		w.lead(first)
+		l := w.lead(n)
+		testenv.Contains(w, details(l), "--cluster "+firstID)
+		apply(first, slots.Step{Op: slots.OpFound})
+		apply(n, slots.Step{Op: slots.OpJoin, Report: &first.Machine.Slots().Report})
+		time.Sleep(3 * time.Second)
+		if strings.Contains(details(l), "redoubt restore") {
+			w.Error(details(l))
 		}
 	})
 }

@@ -40,6 +40,8 @@ type Node interface {
 	Snapshot() (Snapshot, error)
 	// IDs returns the id of the Raft cluster, and that of the first shard, which is empty without shards.
 	IDs() (raft, shards string)
+	// KnowsShard reports whether an id is that of a present or former shard of the node's cluster.
+	KnowsShard(id string) bool
 	// LogTime returns the log clock in Unix milliseconds. No applied entry is later.
 	LogTime() int64
 	// ApplyTime returns how long the process has spent applying entries.

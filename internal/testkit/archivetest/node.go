@@ -3,6 +3,7 @@ package archivetest
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"io"
 	"math/rand/v2"
@@ -197,4 +198,14 @@ func (n *Node) Members() (fsm.Member, []fsm.Member) {
 func (n *Node) HasRestored() bool {
 	_, last := n.Machine.Restoring()
 	return last != nil
+}
+
+// KnowsShard implements upload.Node.
+func (n *Node) KnowsShard(id string) bool {
+	st := cmp.Or(n.Machine.Slots(), n.Machine.FormerSlots())
+	if st == nil {
+		return false
+	}
+	_, isPeer := st.Peers[id]
+	return isPeer || id == st.Cluster
 }
