@@ -6,7 +6,6 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/slots"
-	"github.com/redoubtdb/redoubt/internal/archive"
 )
 
 // Shards have clocks and archives of their own, so at one time of day a moving slot may have two owners or none. But
@@ -27,10 +26,7 @@ type claim struct {
 func claimsOf(c *cut, m *fsm.Machine) []claim {
 	s := cmp.Or(m.Slots(), m.FormerSlots())
 	if s == nil {
-		if slices.ContainsFunc(c.shard.Runs, func(r *archive.Run) bool { return r.Cluster != r.Shard }) {
-			return []claim{{cut: c}} // It was still an empty cluster of its own, and joined later.
-		}
-		return []claim{{cut: c, slots: slots.All(), exact: c.reached}}
+		return []claim{{cut: c, slots: ownedBy(c.shard, m), exact: c.reached}}
 	}
 	claims := []claim{{cut: c, slots: s.Owned, epoch: s.Epoch, exact: c.reached}}
 	for _, r := range s.Releases {

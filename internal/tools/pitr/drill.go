@@ -102,6 +102,9 @@ func (s *Source) rehearse(ctx context.Context, c *archive.Cluster, sel Selection
 	}
 	defer e.Close()
 	r.Plan = e.Plan
+	if !e.Plan.Missing.Empty() && s.Shard == "" {
+		return fmt.Errorf("the archive lacks the shard of slots %s: give all shards this archive-url", e.Plan.Missing)
+	}
 	info, err := e.Stat()
 	if err != nil {
 		return err

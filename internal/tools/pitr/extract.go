@@ -32,6 +32,9 @@ type Selection struct {
 	Users, Functions, Indexes bool
 	// Version is this build's, for the metadata of the backup.
 	Version string
+
+	// additive is set if the extract will replace nothing.
+	additive bool
 }
 
 func (s *Selection) onlyKeys() bool { return len(s.Keys)+len(s.Databases) > 0 }
@@ -68,6 +71,8 @@ type cut struct {
 	compared bool
 	at       archive.Point
 	state    *slots.State
+	// peers has the other shards, and outlasts an unshard.
+	peers map[string]slots.Peer
 	// gives has the slots that are taken from this cut, and holds those whose keys file has.
 	gives, holds slots.Set
 	file         *os.File
@@ -79,7 +84,9 @@ type cut struct {
 // extraction is the state of Source.Extract.
 type extraction struct {
 	*Source
-	sel     Selection
+	sel Selection
+	// command is the name for which sel.Before stands, or "".
+	command string
 	cluster *archive.Cluster
 	now     time.Time
 	moment  int64
@@ -96,17 +103,19 @@ const garbageBytesMax = 32 << 20
 
 // Extract replays the source to a moment. With several shards the result has each slot exactly once.
 func (s *Source) Extract(ctx context.Context, sel Selection) (_ *Extract, err error) {
+	x := &extraction{Source: s, sel: sel, absent: map[string]error{}}
 	if sel.namesCommand() && sel.Time == "" {
-		if sel.Before, err = s.lastUse(ctx, sel.Before); err != nil {
+		x.command = sel.Before
+		if x.sel.Before, err = s.lastUse(ctx, x.command); err != nil {
 			return nil, err
 		}
 	}
-	x := &extraction{Source: s, sel: sel, now: time.Now(), absent: map[string]error{}}
-	to, prefix, err := sel.parse(x.now)
+	x.now = time.Now()
+	to, _, err := x.sel.parse(x.now)
 	if err != nil {
 		return nil, err
 	}
-	if x.cluster, err = s.cluster(ctx); err != nil {
+	if x.cluster, err = s.pinCluster(ctx); err != nil {
 		return nil, err
 	}
 	defer func() {
@@ -114,7 +123,7 @@ func (s *Source) Extract(ctx context.Context, sel Selection) (_ *Extract, err er
 			c.closeFile()
 		}
 	}()
-	if err := x.findCuts(ctx, to, prefix); err != nil {
+	if err := x.findCuts(ctx, to); err != nil {
 		return nil, err
 	}
 	if err := x.writeCuts(ctx); err != nil {
@@ -135,21 +144,26 @@ func (s *Source) Extract(ctx context.Context, sel Selection) (_ *Extract, err er
 }
 
 // findCuts decides the moment and each shard's target. It refuses what names alone show to be out of reach.
-func (x *extraction) findCuts(ctx context.Context, to archive.Target, prefix string) (err error) {
-	var named *archive.Shard
+func (x *extraction) findCuts(ctx context.Context, to archive.Target) (err error) {
+	var named []position
 	x.moment = to.Time
 	if to.Before.Index != 0 {
-		if named, err = findShard(x.cluster.Shards, prefix); err != nil {
+		if named, err = x.choosePositions(ctx); err != nil {
 			return err
 		}
-		if err := x.addPosition(ctx, named, to); err != nil {
-			return inShard(x.cluster, named.ID, err)
+		for _, p := range named {
+			at, err := x.addPosition(ctx, p)
+			if err != nil {
+				return inShard(x.cluster, p.shard.ID, err)
+			}
+			x.moment = cmp.Or(x.moment, at)
 		}
+		x.sel.Before = named[0].text(x.cluster)
 		to = archive.Target{Time: x.moment - 1} // The same mistake may have reached them in the same millisecond.
 	}
 	var first error
 	for _, shard := range x.cluster.Shards {
-		if shard != named {
+		if !slices.ContainsFunc(named, func(p position) bool { return p.shard == shard }) {
 			if err := inShard(x.cluster, shard.ID, x.addCut(ctx, shard, to)); errors.As(err, new(*unchosenError)) {
 				return err
 			} else if err != nil {
@@ -163,27 +177,26 @@ func (x *extraction) findCuts(ctx context.Context, to archive.Target, prefix str
 	return x.checkEnd(to)
 }
 
-// addPosition adds the cut before a command, whose time is the moment.
-func (x *extraction) addPosition(ctx context.Context, shard *archive.Shard, to archive.Target) error {
-	t, err := x.chooseTimeline(ctx, shard, to)
+// addPosition adds the cut before a command, and returns the command's time.
+func (x *extraction) addPosition(ctx context.Context, p position) (timeMilli int64, _ error) {
+	t, err := x.chooseTimeline(ctx, p.shard, p.target())
 	if err != nil {
-		return err
+		return 0, err
 	}
-	if _, err := t.Resolve(to); err != nil {
-		return err
+	if _, err := t.Resolve(p.target()); err != nil {
+		return 0, err
 	}
-	x.cuts = append(x.cuts, &cut{shard: shard, timeline: t, to: to, reached: true})
-	for e, err := range x.reader.Entries(ctx, t, archive.Point{Index: to.Before.Index - 1}) {
-		x.moment = e.Time()
-		if err != nil || x.moment != 0 { // Raft's own entries have no time.
+	c := &cut{shard: p.shard, timeline: t, to: p.target(), reached: true}
+	x.cuts = append(x.cuts, c)
+	for e, err := range x.reader.Entries(ctx, t, archive.Point{Index: p.at.Index - 1}) {
+		if e.Time() != 0 { // Raft's own entries have no time.
+			return e.Time(), nil
+		} else if err != nil {
 			break
 		}
 	}
-	if x.moment == 0 { // The entry is not in the archive, or it is damaged. What precedes it may be intact.
-		_, err = x.replay(ctx, x.cuts[0])
-		x.moment = x.cuts[0].at.Time + 1
-	}
-	return err
+	_, err = x.replay(ctx, c) // The entry is not in the archive, or it is damaged. What precedes it may be intact.
+	return c.at.Time + 1, err
 }
 
 func (x *extraction) addCut(ctx context.Context, shard *archive.Shard, to archive.Target) error {
@@ -299,7 +312,7 @@ func (x *extraction) checkCovered(ctx context.Context, missing slots.Set) (err e
 }
 
 func (x *extraction) isRemoved(shard string) bool {
-	return slices.ContainsFunc(x.cuts, func(c *cut) bool { return c.state != nil && c.state.Peers[shard].Removed })
+	return slices.ContainsFunc(x.cuts, func(c *cut) bool { return c.peers[shard].Removed })
 }
 
 // replay returns the state at a cut, and records where that is.
@@ -313,6 +326,9 @@ func (x *extraction) replay(ctx context.Context, c *cut) (m *fsm.Machine, err er
 		return nil, inShard(x.cluster, c.shard.ID, err)
 	}
 	c.state, c.defined, x.lastBytes = m.Slots(), m.Definitions(), m.HeldMemory()
+	if last := cmp.Or(c.state, m.FormerSlots()); last != nil {
+		c.peers = last.Peers
+	}
 	return m, nil
 }
 

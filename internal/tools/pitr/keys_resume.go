@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/redoubtdb/redoubt/internal/base/restorerecord"
@@ -22,7 +23,8 @@ import (
 // left out, so that another --as makes only those that are still lacking.
 func (k *keyRestore) identity() string {
 	sum, p := sha256.New(), k.result.Plan
-	fmt.Fprintln(sum, p.Cluster, p.Before)
+	// A position gains the name of its shard when a second one is added.
+	fmt.Fprintln(sum, p.Cluster, p.Before[strings.LastIndexByte(p.Before, ':')+1:])
 	if p.File != "" {
 		fmt.Fprintln(sum, p.TimeMilli)
 	}

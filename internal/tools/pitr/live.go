@@ -56,10 +56,10 @@ func survey(ctx context.Context, a *clusterclient.Admin, thisShard bool) (live, 
 }
 
 // awaitArchive records where the archive lacks writes, since it cannot tell by itself an idle cluster from one that has
-// stopped uploading. If the target is that recent, it first waits for the next upload.
+// stopped uploading. If the target may be that recent, it first waits for the next upload.
 func (l *live) awaitArchive(ctx context.Context, shards clusterclient.SlotMap, to archive.Target) {
 	end := time.Now().Add(uploadWait)
-	if to != (archive.Target{}) {
+	if to.Time != 0 {
 		end = time.UnixMilli(min(to.Time, time.Now().UnixMilli())).Add(uploadWait)
 	}
 	l.lacks, l.complete = map[string]int64{}, map[string]uint64{}
@@ -75,7 +75,11 @@ func (l *live) awaitArchive(ctx context.Context, shards clusterclient.SlotMap, t
 		}
 		applied := number("raft", "raft_applied_index") * number("archive", "archive_enabled")
 		behind := func() bool { return number("archive", "archive_to_index") < applied }
-		for behind() && time.Now().Before(end) && tick.Sleep(ctx, clusterclient.PollInterval) {
+		needed := applied
+		if to.Before.Index != 0 && len(shards) == 1 { // A position says nothing of how far other shards must have come.
+			needed = min(applied, float64(to.Before.Index))
+		}
+		for number("archive", "archive_to_index") < needed && time.Now().Before(end) && tick.Sleep(ctx, clusterclient.PollInterval) {
 		}
 		if lag := number("archive", "archive_lag_seconds"); lag > 0 && behind() {
 			l.lacks[l.shards[i]] = time.Now().UnixMilli() - int64(lag*1000)

@@ -33,8 +33,6 @@ func (s *Source) lastUse(ctx context.Context, name string) (string, error) {
 	switch {
 	case err != nil:
 		return "", err
-	case len(c.Shards) > 1:
-		return "", errors.New("one mistake may have reached several shards, so " + cure + " first")
 	case len(s.into.lacks) > 0 && s.temp == "":
 		return "", errors.New("the cluster's newest writes have not reached the archive yet; try again, or " + cure)
 	}

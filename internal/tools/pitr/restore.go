@@ -78,6 +78,7 @@ func Restore(
 		r.Keys = []string{"*"}
 		r.Indexes = r.Indexes || r.OnlyMissing // That undoes a FLUSHALL, which removes the indexes too.
 	}
+	r.additive = r.onlyAdds()
 	o.Planned = true
 	e, err := r.prepare(ctx, a, ui, o)
 	if err != nil {

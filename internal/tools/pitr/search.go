@@ -56,6 +56,8 @@ type Match struct {
 	// Keys has the first argsMax of the changed keys that fit the query. AnyKey is set if all may have changed.
 	Keys   []Word `json:"keys"`
 	AnyKey bool   `json:"any_key,omitempty"`
+
+	shard *archive.Shard
 }
 
 // argsMax limits the words and the keys of a Match.
@@ -68,6 +70,7 @@ type search struct {
 	found        Found
 	inspect      applier
 	// The other fields belong to the shard that is being searched.
+	shard               *archive.Shard
 	prefix, oldTimeline string
 	recent              []Match
 }
@@ -100,9 +103,7 @@ func (x *search) run(ctx context.Context, inspect applier) error {
 	}
 	x.inspect = inspect
 	for _, shard := range c.Shards {
-		if len(c.Shards) > 1 {
-			x.prefix = fmt.Sprintf("%.8s:", shard.ID)
-		}
+		x.shard, x.prefix = shard, positionPrefix(c, shard)
 		if err := x.searchShard(ctx, shard); err != nil {
 			return inShard(c, shard.ID, err)
 		}
@@ -218,6 +219,9 @@ func (x *search) apply(m *fsm.Machine, e archive.Entry) error {
 	if !ok || h.Time < x.since || h.Kind == fsm.EntrySlots { // Keys that move to another shard do not change.
 		return e.Apply(m)
 	}
+	if x.prefix != "" && m.Slots() == nil && ownedBy(x.shard, m).Empty() { // It had not joined the cluster yet.
+		return e.Apply(m)
+	}
 	return x.inspect(m, e, h)
 }
 
@@ -293,7 +297,7 @@ func (x *search) add(index uint64, h fsm.EntryHeader, e *fsm.Effect, args [][]by
 		Time: archive.FormatTime(h.Time), TimeMilli: h.Time, Timeline: x.oldTimeline, DB: e.DB, User: e.User,
 		Position: x.prefix + archive.Position{Index: index, Command: e.Unit}.String(),
 		Command:  newWords(args, argsMax), Words: len(args), Script: newWords(e.Script, 2), Txn: e.Txn,
-		Keys: []Word{}, AnyKey: e.Flushed,
+		Keys: []Word{}, AnyKey: e.Flushed, shard: x.shard,
 	}
 	for _, k := range e.Keys {
 		if len(m.Keys) < argsMax && x.fitsKey(k) {

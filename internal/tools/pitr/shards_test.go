@@ -105,7 +105,9 @@ func TestEveryMomentOfAMove(t *testing.T) {
 		last, earlier := m.stages[len(m.stages)-1], m.stages[len(m.stages)-2]
 		got, _ := extracted(t, s, Selection{Moment: Moment{Before: fmt.Sprint("bbbb:", last.target)}})
 		expect(t, got, "MGET a b", fmt.Sprint(earlier.a, earlier.b))
-		refused(t, s, Moment{Before: "5"}, "with 2 shards")
+		refused(t, s, Moment{Before: fmt.Sprint(last.source)}, "with 2 shards")
+		got, _ = extracted(t, s, Selection{Moment: Moment{Before: fmt.Sprint(m.stages[0].source, ".1")}})
+		expect(t, got, "MGET a b", "1 -") // The cluster had no shards then, so its audit trail named none.
 		if found := searched(t, s, Query{Keys: []string{"b"}}); len(found) != last.b {
 			t.Errorf("b was written %d times, not %q", last.b, found)
 		}
@@ -135,6 +137,12 @@ func TestAShardWithoutHistory(t *testing.T) {
 		if _, plan := extracted(t, sourceOf(t, store), Selection{}); plan.Missing != slots.Range(0, 8191) {
 			t.Errorf("%+v", plan)
 		}
+		drill, err := sourceOf(t, store).Drill(t.Context(), DrillOptions{NoRecord: true})
+		testenv.Must(t, err)
+		testenv.Contains(t, drill.Failure, "lacks the shard of slots 0-8191")
+		verified, err := sourceOf(t, store).Verify(t.Context(), false)
+		testenv.Must(t, err)
+		testenv.Contains(t, fmt.Sprint(verified[0].Problems), "lacks shard bbbbbbbb")
 		// The source's old copy must not stand in for what retention has removed from the target.
 		newHistory(t, store, m.target).base(m.target.Applied())
 		refused(t, sourceOf(t, store), m.stages[len(m.stages)-2].moment, "shard "+secondID, "begins later")
@@ -150,4 +158,59 @@ func TestTheEarlierOwnerWins(t *testing.T) {
 	if !missing.Empty() || source.gives != slots.All() || !target.gives.Empty() {
 		t.Errorf("the source gives %s, the target %s", source.gives, target.gives)
 	}
+}
+
+// flush flushes the source, and after a pause and a last write the target. It returns the two positions.
+func (m *move) flush(pause time.Duration) (first, second string) {
+	m.source.Do("SET a old")
+	m.target.Do("SET b old")
+	pass(10 * time.Second)
+	m.source.Do("FLUSHALL")
+	pass(pause)
+	m.target.Do("SET b last", "flushall ASYNC")
+	return fmt.Sprintf("aaaaaaaa:%d.1", m.source.Applied()), fmt.Sprintf("bbbbbbbb:%d.2", m.target.Applied())
+}
+
+func TestAFlushOfAllShardsIsOneMistake(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newMove(t)
+		check := func(sel Selection, values, before, warning string) {
+			t.Helper()
+			got, plan := extracted(t, archived(t, m.source, m.target), sel)
+			expect(t, got, "MGET a b", values)
+			testenv.Contains(t, plan.Before, before)
+			testenv.Contains(t, fmt.Sprint(plan.Warnings), warning)
+		}
+		byName := Selection{Moment: Moment{Before: "FLUSHALL"}}
+		m.flush(time.Second) // This one is a mistake of its own.
+		first, second := m.flush(time.Second)
+		for _, before := range []string{"FLUSHALL", first, second} {
+			check(Selection{Moment: Moment{Before: before}, additive: true}, "old last", first, "[]")
+		}
+		check(byName, "old old", first, "[]")
+		check(Selection{Moment: Moment{Before: second}}, "- last", second, "--before "+first)
+
+		pass(reminderSpan)
+		first, second = m.flush(2 * broadcastSpan)
+		check(byName, "- last", second, "--before "+first)
+	})
+}
+
+func TestPositionsAfterUnshard(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newMove(t)
+		m.step(m.source, slots.Step{Op: slots.OpForget, Shard: secondID})
+		m.step(m.source, slots.Step{Op: slots.OpUnshard})
+		m.source.Do("MSET a 1 b 1", "INCR a", "INCR b", "FLUSHALL")
+		at := func(command int) string { return fmt.Sprint(m.source.Applied(), ".", command) }
+		s := archived(t, m.source, m.target)
+		for _, before := range []string{"FLUSHALL", at(4), "aaaa:" + at(4)} {
+			got, _ := extracted(t, s, Selection{Moment: Moment{Before: before}})
+			expect(t, got, "MGET a b", "2 2")
+		}
+		w := &Window{source: s}
+		testenv.Must(t, w.replay(t.Context(), Span{First: at(2), Last: at(2)}, Selection{}))
+		expect(t, w.Before, "MGET a b", "1 1")
+		expect(t, w.After, "MGET a b", "2 1")
+	})
 }

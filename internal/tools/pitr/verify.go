@@ -8,6 +8,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/internal/archive"
 	"github.com/redoubtdb/redoubt/internal/base/objstore"
 )
@@ -44,6 +45,9 @@ func (s *Source) Verify(ctx context.Context, checksumsOnly bool) (all []Verifica
 			if err := v.run(ctx, s, shard); err != nil {
 				return nil, inShard(c, shard.ID, err)
 			}
+			if s.Shard == "" && s.temp == "" {
+				v.checkOthers(c)
+			}
 			all = append(all, v.Verification)
 		}
 	}
@@ -55,6 +59,20 @@ type verifier struct {
 	reader archive.Reader
 	// done has the replays so far. Timelines share their past.
 	done map[stretch]bool
+	// state is the slot state at the end of the last replay, and newest that at the end of the current timeline.
+	state, newest *slots.State
+}
+
+// checkOthers names the shards of the cluster of which the archive has nothing.
+func (v *verifier) checkOthers(c *archive.Cluster) {
+	if v.newest == nil || v.newest.Owned.Empty() { // A removed shard does not know who came and went since.
+		return
+	}
+	for _, id := range v.newest.Others() {
+		if _, err := findShard(c.Shards, id); err != nil {
+			v.problemf("the archive lacks shard %.8s of this cluster: give all shards this archive-url", id)
+		}
+	}
 }
 
 // stretch is a replay from one base to the next, or to the end of a range.
@@ -85,6 +103,8 @@ func (v *verifier) run(ctx context.Context, s *Source, shard *archive.Shard) err
 		}
 		if i > 0 {
 			v.Works = works
+		} else {
+			v.newest = v.state
 		}
 	}
 	failures, unread := store.result()
@@ -174,6 +194,7 @@ func (v *verifier) replay(
 		v.Entries += at.Index - s.from.Index
 		v.addWorks(archive.Range{From: s.from.Point, To: at})
 	}
+	v.state = p.Machine.Slots()
 	if err != nil || last {
 		return "", err
 	}

@@ -3,7 +3,6 @@ package pitr
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"time"
 
@@ -61,7 +60,7 @@ type Window struct {
 
 	source *Source
 	// next is the first position after the window, if that ends at a position and not with a whole millisecond.
-	next archive.Position
+	next position
 }
 
 var errBackwards = errors.New("the window ends before it begins")
@@ -113,12 +112,16 @@ func (w *Window) findBeginning(ctx context.Context, c *archive.Cluster, span Spa
 		w.From, err = ParseTime(span.Since, time.Now())
 		return Moment{Time: archive.FormatTime(w.From - 1)}, err
 	}
-	e, first, err := w.source.entryAt(ctx, c, span.First)
-	if err == nil && w.next.Index != 0 && !precedes(first, w.next) {
+	first, err := w.source.findPosition(ctx, c, span.First)
+	if err != nil {
+		return Moment{}, err
+	}
+	e, err := w.source.entryAt(ctx, first)
+	if err == nil && first.shard == w.next.shard && !precedes(first.at, w.next.at) {
 		err = errBackwards
 	}
 	w.From = e.Time()
-	return Moment{Before: span.First}, err
+	return Moment{Before: first.text(c)}, err
 }
 
 func (w *Window) findEnd(ctx context.Context, c *archive.Cluster, span Span) (_ Moment, err error) {
@@ -126,54 +129,29 @@ func (w *Window) findEnd(ctx context.Context, c *archive.Cluster, span Span) (_ 
 		w.To, err = ParseTime(span.Until, time.Now())
 		return Moment{Time: span.Until}, err
 	}
-	e, last, err := w.source.entryAt(ctx, c, span.Last)
+	last, err := w.source.findPosition(ctx, c, span.Last)
+	if err != nil {
+		return Moment{}, err
+	}
+	e, err := w.source.entryAt(ctx, last)
 	if err != nil {
 		return Moment{}, err
 	}
 	w.To = e.Time()
-	if len(c.Shards) > 1 { // Shards have only the time in common.
-		return Moment{Time: archive.FormatTime(w.To)}, nil
+	if len(c.Shards) > 1 {
+		if alone, err := w.source.ownsAllAt(ctx, last); !alone { // Shards have only the time in common.
+			return Moment{Time: archive.FormatTime(w.To)}, err
+		}
 	}
-	w.next = archive.Position{Index: last.Index + 1}
-	if _, hasMore := e.Cut(last.Command); hasMore && last.Command > 0 {
-		w.next = archive.Position{Index: last.Index, Command: last.Command + 1}
+	w.next = position{last.shard, archive.Position{Index: last.at.Index + 1}}
+	if _, hasMore := e.Cut(last.at.Command); hasMore && last.at.Command > 0 {
+		w.next.at = archive.Position{Index: last.at.Index, Command: last.at.Command + 1}
 	}
-	return Moment{Before: w.next.String()}, nil
+	return Moment{Before: w.next.text(c)}, nil
 }
 
 func precedes(a, b archive.Position) bool {
 	return a.Index < b.Index || a.Index == b.Index && a.Command < b.Command
-}
-
-// entryAt returns the entry that has the write at a position.
-func (s *Source) entryAt(ctx context.Context, c *archive.Cluster, position string) (none archive.Entry, at archive.Position, _ error) {
-	to, prefix, err := Moment{Before: position}.parse(time.Now())
-	if err != nil {
-		return none, at, err
-	}
-	at = to.Before
-	shard, err := findShard(c.Shards, prefix)
-	if err != nil {
-		return none, at, err
-	}
-	t, err := s.timeline(shard, to)
-	if err != nil {
-		return none, at, err
-	}
-	if _, err := t.Resolve(to); err != nil {
-		return none, at, err
-	}
-	for e, err := range s.reader.Entries(ctx, t, archive.Point{Index: at.Index - 1}) {
-		if err != nil {
-			return none, at, err
-		} else if e.Index != at.Index {
-			break
-		}
-		if _, hasCommand := e.Cut(at.Command - 1); hasCommand || at.Command == 0 && e.Time() != 0 {
-			return e, at, nil
-		}
-	}
-	return none, at, fmt.Errorf("the archive has no write at position %s", position)
 }
 
 func (w *Window) load(ctx context.Context, keys Selection, at Moment) (*fsm.Machine, error) {
@@ -202,13 +180,13 @@ func (w *Window) warn(texts ...string) {
 // LaterWrites shows what the archive has after the window, one shard after the other. It warns of what that lacks.
 func (w *Window) LaterWrites(ctx context.Context, show func(timeMilli int64, e *fsm.Effect)) error {
 	since := w.To
-	if w.next.Index == 0 {
+	if w.next.shard == nil {
 		since++
 	}
 	x := &search{Source: w.source, Query: Query{Since: archive.FormatTime(since)}}
 	err := x.run(ctx, func(m *fsm.Machine, e archive.Entry, h fsm.EntryHeader) error {
 		return m.Trace(e.Index, e.Data, e.Units(), func(effect *fsm.Effect) {
-			if !precedes(archive.Position{Index: e.Index, Command: effect.Unit}, w.next) {
+			if x.shard != w.next.shard || !precedes(archive.Position{Index: e.Index, Command: effect.Unit}, w.next.at) {
 				show(h.Time, effect)
 			}
 		})

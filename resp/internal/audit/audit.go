@@ -6,6 +6,7 @@
 package audit
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -17,6 +18,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/slots"
+	"github.com/redoubtdb/redoubt/internal/ability"
 	"github.com/redoubtdb/redoubt/internal/base/callnotes"
 	"github.com/redoubtdb/redoubt/resp/internal/session"
 	"github.com/redoubtdb/redoubt/resp/wire"
@@ -260,13 +262,23 @@ func (t *Trail) format(at callnotes.Position) string {
 	if at.Unit > 0 {
 		text += "." + strconv.Itoa(at.Unit)
 	}
-	if table := t.backend.RoutingTable(); table != nil && len(table.Shards) > 1 {
-		if at.Shard == "" {
-			at.Shard = table.Self
-		}
-		return fmt.Sprintf("%.8s:%s", at.Shard, text)
+	if own := t.ownShard(); own != "" {
+		return fmt.Sprintf("%.8s:%s", cmp.Or(at.Shard, own), text)
 	}
 	return text
+}
+
+// ownShard returns "" unless the cluster has had shards. Their logs stay in the archive when they are removed.
+func (t *Trail) ownShard() string {
+	if table := t.backend.RoutingTable(); table != nil {
+		return table.Self
+	}
+	if b, ok := t.backend.(ability.FormerShard); ok {
+		if former := b.FormerSlots(); former != nil && len(former.Peers) > 0 {
+			return former.Shard
+		}
+	}
+	return ""
 }
 
 // describe completes an event from the command's rule and writes it, if the command is one that gets a line.

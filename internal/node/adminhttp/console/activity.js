@@ -32,7 +32,7 @@ function showAudit(reports) {
 
 function showUndo(st) {
   const own = st.members?.find((m) => m.id === st.node_id), to = ["--addr", shellWord(own?.resp_addr || "HOST"), ...loginFlags(own?.picture?.tls)].join(" ");
-  const before = undone?.position || (ownShard ? "POSITION" : "FLUSHALL"), db = undone?.db ? ` --db ${shellWord(undone.db)} --indexes` : "";
+  const before = undone?.position || "FLUSHALL", db = undone?.db ? ` --db ${shellWord(undone.db)} --indexes` : "";
   const restore = `redoubt restore --before ${shellWord(before)}${db} --only-missing --as '${ownShard ? "old:{*}" : "old:*"}' ${to}`;
   const steps = [["1. Find it", `redoubt archive search --command FLUSHALL,FLUSHDB ${to}`], ["2. See the plan", restore + " --dry-run"], ["3. Undo it", restore]];
   update($("undo"), st.archive ? steps.map(copyRow) : []);
@@ -52,7 +52,7 @@ function showProxy(reports, members) {
     const port = reports.find((r) => r.node === m.id)?.[tls ? "tls_standalone_port" : "standalone_port"];
     return port ? [shellWord(m.resp_addr.replace(/\d+$/, port))] : [];
   });
-  $("proxying").hidden = !!ownShard;
+  $("proxying").hidden = false;
   update($("proxy"), nodes.length ? [copyRow(["Proxy", ["redoubt proxy --nodes", nodes.join(","), ...loginFlags(tls)].join(" ")])] : []);
   $("proxy-hint").textContent = "Connect through the proxy, which makes the crash of a node only a pause. " + (nodes.length
     ? `Run it beside each application, which then connects to 127.0.0.1:6379. Write connections of proxies: ${count(links)}.`
