@@ -117,7 +117,7 @@ func aclEnv(c *conn) aclcmd.Env {
 func adminEnv(c *conn) admincmd.Env {
 	s := c.srv
 	return admincmd.Env{
-		Session: &c.Session, Backend: s.backend, Roles: s.roles, Reads: s.reads, SlotUse: &s.router.SlotUse,
+		Session: &c.Session, Backend: s.backend, Roles: s.roles, Reads: s.reads, Clients: serverView{s},
 		Imports: imports.Control{Backend: s.backend, Serving: s.ctx}, Table: s.table,
 	}
 }

@@ -10,6 +10,8 @@ import (
 	"github.com/redoubtdb/redoubt/resp/internal/commands/clientcmd"
 	"github.com/redoubtdb/redoubt/resp/internal/commands/infocmd"
 	"github.com/redoubtdb/redoubt/resp/internal/role"
+	"github.com/redoubtdb/redoubt/resp/internal/session"
+	"github.com/redoubtdb/redoubt/resp/internal/slotuse"
 	"github.com/redoubtdb/redoubt/resp/netpoll"
 )
 
@@ -99,6 +101,14 @@ func (v serverView) Bytes() int64 {
 	v.srv.life.mu.Lock()
 	defer v.srv.life.mu.Unlock()
 	return int64(len(v.srv.life.conns))*connBaseBytes + v.srv.memory.Used.Load()
+}
+
+func (v serverView) SlotUse() slotuse.Report {
+	var connected []*session.Session
+	for _, c := range v.All() {
+		connected = append(connected, c.Session)
+	}
+	return v.srv.router.SlotUse.Report(connected)
 }
 
 func (v serverView) ResetStats() {

@@ -52,7 +52,7 @@ process list, set ` + clusterclient.PasswordEnv + ` or ` + redisPasswordEnv + ` 
 	outputFlag(cmd)
 	cmd.AddCommand(shardCommands(a)...)
 	cmd.AddCommand(checkCommand(a), switchZoneCommand(a), retryEntryCommand(a), voidEntryCommand(a), discardCommand(a),
-		abandonCommand(a), configCommand(a))
+		abandonCommand(a), configCommand(a), aclCommand(a))
 	return withSubcommands(cmd, statusCommand(a), joinCommand(a), removeCommand(a), promoteCommand(a), demoteCommand(a),
 		transferCommand(a), rollCommand(a), drainCommand(a), undrainCommand(a), snapshotCommand(a), recoverCommand(a))
 }

@@ -29,7 +29,8 @@ reason and exits with status 1.
 --strict is for monitoring. It also fails unless every node could take over: it has the same kinds of port, limits,
 secrets and archive as the others, can write to that archive, and has a certificate that is valid for its addresses
 and for 14 more days. A full memory, an archive that lags and a node at maxclients fail it too. Without --strict these
-are warnings, so that a script can wait for the cluster while a setting changes node by node.
+are warnings, so that a script can wait for the cluster while a setting changes node by node. --strict also
+compares the shards' users, functions, secrets, policies and archives, and warns of what your user may not read.
 
 --production includes that. It goes through the production checklist on every node of every shard, and prints a
 verdict for each item.
@@ -58,7 +59,7 @@ may have made on purpose. Unchecked items cannot be seen from here, and are left
 				format, warnings = "the nodes are in order, but %s", []any{strings.Join(refusals, "; ")}
 			}
 			others := slices.DeleteFunc(o.Problems, func(problem string) bool { return problem == o.WriteRefusal })
-			for _, problem := range slices.Concat(o.Findings(), others, o.ShardWarnings, o.FormerData()) {
+			for _, problem := range slices.Concat(o.Findings(), others, o.ShardWarnings, o.Comparison.Unseen, o.FormerData()) {
 				format += "\nwarning: %s"
 				warnings = append(warnings, problem)
 			}

@@ -81,8 +81,9 @@ func addShardCommand(o *shardadmin.Operation) *cobra.Command {
 cluster, which needs the same masterauth or certificate authority, requirepass and number of databases. Users and
 functions are copied to it first. It owns no slots until you run "redoubt cluster rebalance".
 
-From the second shard on, applications need a Redis Cluster client, and the keys of a command must be in one
-slot. If the addition of the second shard fails, these rules end by themselves.
+From the second shard on, applications need the proxy or a Redis Cluster client, and the keys of a command must
+be in one slot. The plan lists the clients that will break. --yes goes on all the same, unless --protect-clients
+is given. If the addition of the second shard fails, these rules end by themselves.
 
 The command waits for clusters that are still starting and skips those that are already shards, so a deployment
 can run it every time. It also reconnects a shard whose addresses have all changed.`,
@@ -91,6 +92,7 @@ can run it every time. It also reconnects a shard whose addresses have all chang
 		// This replaces the parent's check of the flags, which fails if no address of a list answers yet.
 		PersistentPreRunE: applyConnectionDefaults,
 	}
+	cmd.Flags().BoolVar(&o.ProtectClients, "protect-clients", false, "refuse if the plan lists anything that will break")
 	password := cmd.Flags().String("new-password", "", "`password` of NEW's default user, if NEW does not accept your login yet (default: the environment variable "+newPasswordEnv+", or the file in "+newPasswordEnv+clusterclient.FileSuffix+")")
 	return changeShards(o, cmd, func(ctx context.Context, args []string) (string, error) {
 		if err := o.AwaitStart(ctx, func() error { return checkConnection(o.Admin) }); err != nil {
@@ -122,7 +124,7 @@ func copyCommand(o *shardadmin.Operation) *cobra.Command {
 		Use:   "copy-users-and-functions SHARD",
 		Short: "Give all shards the users and functions of one",
 		Long: `Copy the users and function libraries of a shard to all others, and replace those of the same names. Nothing
-is deleted: to remove a user or a library, remove it on every shard.` + shardHelp,
+is deleted: remove a user with "redoubt cluster acl deluser", and a library on every shard.` + shardHelp,
 		Example: "  redoubt cluster copy-users-and-functions 3fa2",
 		Args:    oneArg,
 	}, func(ctx context.Context, args []string) (string, error) { return o.CopyUsersAndFunctions(ctx, args[0]) })

@@ -133,3 +133,29 @@ func TestShardCommandsWithFailures(t *testing.T) {
 		return strings.Contains(out, "7629,8192-12713,12715-16383") && strings.Contains(out, "took over slots 7629 without")
 	})
 }
+
+func TestStrictCheckComparesShards(t *testing.T) {
+	t.Parallel()
+	first := newNode(t, "n1").start(t, "--bootstrap", "--archive-url", "file://"+t.TempDir())
+	second := newNode(t, "n1").start(t, "--bootstrap")
+	line := func(words string) []string { return strings.Fields(words + " --addr " + first.resp) }
+	testenv.Contains(t, runCluster(t, line("add-shard --yes "+second.resp)...), `Warning: archive-url is ""`)
+	const strict = "check --strict --except archive"
+	runCluster(t, line(strict+" --patience 1m")...)
+	runClusterFails(t, "archive-url is", line("check --strict")...)
+
+	first.expect("OK", "ACL", "SETUSER", "default", "-keys")
+	runClusterFails(t, `user "default" is defined differently`, line(strict)...)
+	runCluster(t, line("acl setuser default allcommands")...)
+	runCluster(t, line("acl setuser monitor on >look ~* +del +redoubt|status +redoubt|shards")...)
+	runCluster(t, line(strict)...)
+	const asMonitor = " --user monitor --password look"
+	testenv.Contains(t, runCluster(t, line(strict+asMonitor)...), "was not fully compared")
+	runClusterFails(t, "archive-url is", line("check --strict"+asMonitor)...)
+
+	second.expect("OK", "CONFIG", "SET", "maxmemory-policy", "allkeys-lru")
+	runClusterFails(t, "maxmemory-policy is", line(strict)...)
+	checklist, _, _ := run(t, line("cluster check --production --output json")...)
+	testenv.Contains(t, checklist, "differs from shard")
+	runCluster(t, line("check")...)
+}

@@ -1,9 +1,11 @@
 # Nodes per shard: 3 tolerate one failure, 5 tolerate two. Raise or lower it at any time; no other pod restarts.
 nodes: 3
 
-# Number of shards, named NAME, NAME-shard2 and so on. With more than one, applications need a Redis Cluster client
+# Number of shards, named NAME, NAME-shard2 and so on. With more than one, applications need the proxy or a cluster client
 # (docs/operate/SHARDS.md). Lowering it moves the keys of the surplus shards away, and then deletes them with their volumes.
 shards: 1
+# Makes the job that adds shards fail, and change nothing, if they would break a client that the nodes have seen.
+protectClients: false
 # What a job evens out between the shards whenever their number or the image changes: slots, memory or none.
 rebalance: slots
 

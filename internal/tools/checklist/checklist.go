@@ -15,6 +15,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/redoubtdb/redoubt/internal/base/finding"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
 	"github.com/redoubtdb/redoubt/internal/tools/clusteradmin"
 )
@@ -81,6 +82,7 @@ func judge(s *survey, except []string) *Report {
 			f := &findings{worst: OK}
 			it.check(s, f)
 			addNodeFindings(s, it.name, f)
+			addShardDifferences(s, it.name, f)
 			result.Verdict, result.Findings = f.worst, f.lines()
 		}
 		if result.Verdict.Blocks() {
@@ -102,6 +104,20 @@ func addNodeFindings(s *survey, topic string, f *findings) {
 					f.add(Failed, "%s", found.Text)
 				}
 			}
+		}
+	}
+}
+
+func addShardDifferences(s *survey, topic string, f *findings) {
+	f.subject = ""
+	for _, d := range s.comparison.Differences {
+		if d.Topic == topic {
+			f.add(Failed, "%s", d.Text)
+		}
+	}
+	if topic == finding.Settings {
+		for _, text := range s.comparison.Unseen {
+			f.add(Warning, "%s", text)
 		}
 	}
 }

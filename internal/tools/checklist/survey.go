@@ -23,6 +23,7 @@ type survey struct {
 	unhealthy error
 	// siteWarnings describe what the shards would lose with a site.
 	siteWarnings []string
+	comparison   shardadmin.Comparison
 	shards       []*shard
 }
 
@@ -69,7 +70,8 @@ func takeSurvey(ctx context.Context, a *clusterclient.Admin, health clusteradmin
 	if len(o.Members) == 0 {
 		return nil, fmt.Errorf("the node at %s is not in a cluster", a.Addr)
 	}
-	s := &survey{unhealthy: unhealthy, siteWarnings: o.ShardWarnings}
+	o.CompareShards(ctx, a)
+	s := &survey{unhealthy: unhealthy, comparison: o.Comparison, siteWarnings: o.ShardWarnings}
 	for _, each := range o.Shards {
 		s.addShard(each.Shard, each.Status)
 	}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/cluster"
+	"github.com/redoubtdb/redoubt/internal/base/clientuse"
 	"github.com/redoubtdb/redoubt/internal/base/tick"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
 	"github.com/redoubtdb/redoubt/internal/tools/shardadmin"
@@ -21,7 +22,8 @@ type Check struct {
 	Voters, Shards int // Voters is the least number in each shard.
 	// Patience is how long to wait for the cluster to become healthy.
 	Patience time.Duration
-	// Strict also fails on the findings of any node and on an archive that lags, but not on the topics in Except.
+	// Strict also fails on the findings of any node, on shards that differ and on an archive that lags, but not on the
+	// topics in Except.
 	Strict bool
 	Except []string
 }
@@ -46,6 +48,7 @@ func (c Check) Run(ctx context.Context, a *clusterclient.Admin) (*Overview, erro
 			err = awaitAdvance(ctx, a)
 		}
 		if err == nil && c.Strict {
+			o.CompareShards(ctx, a)
 			err = joinReasons(o.strictReasons(c.Except))
 		}
 		if err == nil {
@@ -165,7 +168,7 @@ func (c Check) whyUnhealthy(st *cluster.ClusterStatus) string {
 // tryWrite deletes a key that does not exist, which goes through the log and changes nothing. A node that does not
 // forward writes sends it on to the leader.
 func tryWrite(ctx context.Context, a *clusterclient.Admin) error {
-	key := "redoubt:check:" + rand.Text()
+	key := clientuse.CheckKeyPrefix + rand.Text()
 	_, err := a.Do(ctx, a.Addr, "DEL", key)
 	refusal, refused := errors.AsType[*clusterclient.Refusal](err)
 	if !refused {

@@ -74,7 +74,8 @@ func (o *Overview) WriteRefusals() (lines []string) {
 	return lines
 }
 
-// Findings returns a line for each finding of each node, except for the WriteRefusals and those of some topics.
+// Findings returns a line for each finding of each node and of the Comparison, except for the WriteRefusals and those
+// of some topics.
 func (o *Overview) Findings(except ...string) (lines []string) {
 	statuses := o.statuses()
 	for _, shard := range slices.Sorted(maps.Keys(statuses)) {
@@ -84,6 +85,11 @@ func (o *Overview) Findings(except ...string) (lines []string) {
 					lines = append(lines, NodeName(shard, m.ID)+": "+f.Text)
 				}
 			}
+		}
+	}
+	for _, d := range o.Comparison.Differences {
+		if !slices.Contains(except, d.Topic) {
+			lines = append(lines, d.Text)
 		}
 	}
 	return lines

@@ -22,6 +22,17 @@ type Overview struct {
 	ShardProblems []string        `json:"shard_problems,omitempty"`
 	// ShardWarnings describe what a healthy cluster would lose with a site.
 	ShardWarnings []string `json:"shard_warnings,omitempty"`
+	// Comparison is set by CompareShards.
+	Comparison shardadmin.Comparison `json:"-"`
+
+	slots *slots.Status // nil unless there are Shards
+}
+
+// CompareShards finds out how the shards differ from each other.
+func (o *Overview) CompareShards(ctx context.Context, a *clusterclient.Admin) {
+	if o.slots != nil {
+		o.Comparison = shardadmin.Compare(ctx, a, o.slots)
+	}
 }
 
 // ShardOverview has either the Status of a shard's nodes or the Error that prevented it.
@@ -74,6 +85,7 @@ func FetchOverview(ctx context.Context, a *clusterclient.Admin, options ...strin
 		o.ShardProblems = []string{"the other shards are not shown: " + err.Error()}
 		return o, nil
 	}
+	o.slots = all
 	o.Shards, o.ShardProblems = make([]ShardOverview, len(all.Shards)), shardadmin.Problems(all)
 	var wg sync.WaitGroup
 	for i, s := range all.Shards {

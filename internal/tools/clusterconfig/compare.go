@@ -16,7 +16,7 @@ import (
 	"github.com/redoubtdb/redoubt/internal/tools/clusteradmin"
 )
 
-type node struct{ name, addr string }
+type node struct{ name, addr, shard string }
 
 // listNodes returns the members of all shards, with the leader of each after its followers.
 func listNodes(ctx context.Context, a *clusterclient.Admin) (nodes []node, err error) {
@@ -37,11 +37,11 @@ func listNodes(ctx context.Context, a *clusterclient.Admin) (nodes []node, err e
 		}
 		for _, m := range s.Status.Members {
 			if m.ID != s.Status.LeaderID {
-				nodes = append(nodes, node{clusteradmin.NodeName(s.Shard, m.ID), m.RespAddr})
+				nodes = append(nodes, node{clusteradmin.NodeName(s.Shard, m.ID), m.RespAddr, s.Shard})
 			}
 		}
 		if m, ok := s.Status.Leader(); ok {
-			nodes = append(nodes, node{clusteradmin.NodeName(s.Shard, m.ID), m.RespAddr})
+			nodes = append(nodes, node{clusteradmin.NodeName(s.Shard, m.ID), m.RespAddr, s.Shard})
 		}
 	}
 	return nodes, nil
@@ -53,12 +53,15 @@ type Report struct {
 	Settings []cluster.SettingDifference `json:"settings"`
 	// Failures names each node that is not among Nodes, with the reason.
 	Failures []string `json:"failures,omitempty"`
+
+	shardOf map[string]string // by node
 }
 
 // individual are the settings that tell a node from the others.
 var individual = []string{
 	"node-id", "bind", "resp-addr", "resp-advertise", "raft-addr", "raft-advertise", "replica-announce-ip",
-	"cluster-announce-ip", "cluster-announce-hostname", "replicaof",
+	"cluster-announce-ip", "cluster-announce-hostname", "cluster-announce-human-nodename", "replicaof", "http-bind",
+	"bind-source-addr",
 }
 
 // Differences returns the settings on which the nodes differ, apart from their names and addresses.
@@ -68,9 +71,24 @@ func Differences(ctx context.Context, a *clusterclient.Admin) (*Report, error) {
 		return nil, err
 	}
 	r.Settings = slices.DeleteFunc(r.Settings, func(s cluster.SettingDifference) bool {
-		return len(s.Values) < 2 || slices.Contains(individual, s.Name)
+		return len(s.Values) < 2 || slices.Contains(individual, s.Name) || s.Name == "join" && !r.splitsAShard(s)
 	})
 	return r, nil
+}
+
+// splitsAShard reports whether the nodes of one shard differ in a setting.
+func (r *Report) splitsAShard(s cluster.SettingDifference) bool {
+	valueOf := map[string]string{}
+	for _, v := range s.Values {
+		for _, node := range v.Nodes {
+			shard := r.shardOf[node]
+			if other, seen := valueOf[shard]; seen && other != v.Value {
+				return true
+			}
+			valueOf[shard] = v.Value
+		}
+	}
+	return false
 }
 
 // Get returns the settings that match any of the patterns.
@@ -84,7 +102,7 @@ func Get(ctx context.Context, a *clusterclient.Admin, patterns []string) (*Repor
 		return nil, err
 	}
 	slices.SortFunc(nodes, func(a, b node) int { return strings.Compare(a.name, b.name) })
-	r, settingsOf := new(Report), map[string]map[string]string{}
+	r, settingsOf := &Report{shardOf: map[string]string{}}, map[string]map[string]string{}
 	for _, n := range nodes {
 		reply, err := a.Do(ctx, n.addr, append([]string{"CONFIG", "GET"}, names...)...)
 		if err != nil {
@@ -92,6 +110,7 @@ func Get(ctx context.Context, a *clusterclient.Admin, patterns []string) (*Repor
 			continue
 		}
 		r.Nodes = append(r.Nodes, n.name)
+		r.shardOf[n.name] = n.shard
 		settingsOf[n.name] = reply.Fields()
 	}
 	for _, name := range names {

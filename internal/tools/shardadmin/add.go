@@ -18,10 +18,11 @@ import (
 
 const firstShardNotice = `
 This cluster has had a single shard so far. With a second one, even before any slot moves:
-  - Applications need a Redis Cluster client. Other clients reach only one shard's keys.
+  - Applications need the proxy of 0.7.0 or later, or a Redis Cluster client. Other clients reach only
+    one shard's keys, and the nodes' standalone ports and HTTP API refuse them.
   - The keys of a command, transaction or script must be in one slot, and scripts must declare them.
     A hash tag keeps keys together: {user1}:cart and {user1}:orders.
-  - KEYS, SCAN, DBSIZE, FLUSHALL and changes to users and functions apply to one shard at a time.
+  - Without the proxy, KEYS, SCAN, DBSIZE, FLUSHALL and changes to users and functions reach one shard.
 To end these rules, remove the other shards and run "redoubt cluster unshard". THERE IS NO ROLLBACK
 to a version of Redoubt without shards: it can no longer open the data.`
 
@@ -77,7 +78,9 @@ func (o *Operation) Add(ctx context.Context, addrs []string, defaultPassword str
 			return "", err
 		}
 		o.printf(firstShardNotice)
-		o.describeClients(ctx, clusterclient.FindShard(st, st.Self))
+	}
+	if err := o.checkClients(ctx, st, chosen); err != nil {
+		return "", err
 	}
 	if err := o.describeFeeds(ctx, st, chosen); err != nil {
 		return "", err
@@ -144,7 +147,7 @@ func (o *Operation) describe(c *candidate, want *profile) {
 	maps.Copy(after.users, want.users)
 	maps.Copy(after.libraries, want.libraries)
 	for _, difference := range after.differences(want) {
-		o.printf("  Warning: %s.", difference)
+		o.printf("  Warning: %s.", difference.Text)
 	}
 	if len(c.shard.Nodes) < 3 {
 		o.printf("  Warning: with fewer than three nodes, it is unavailable whenever one fails.")

@@ -4,70 +4,160 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
 
 	"github.com/redoubtdb/redoubt/fsm/slots"
+	"github.com/redoubtdb/redoubt/internal/base/clientuse"
+	"github.com/redoubtdb/redoubt/internal/clusterclient"
 )
 
 const (
 	hostsShownMax = 10
-	rehearsal     = `To rehearse, run CONFIG SET cluster-enforce-slots yes on every node; that can be undone.
-CONFIG RESETSTAT starts these counts anew.`
+	rehearsal     = `To rehearse, run "redoubt cluster config set cluster-enforce-slots yes"; that can be undone.
+CONFIG RESETSTAT on every node starts this list anew.`
 )
 
-// describeClients prints what the applications of a cluster without other shards do that shards will break.
-func (o *Operation) describeClients(ctx context.Context, own *slots.ShardStatus) {
-	all, a := slots.ClientUse{CrossSlot: map[string]int64{}}, o.ForShard(own)
-	for _, addr := range a.Addrs() {
-		var use slots.ClientUse
-		reply, err := a.Do(ctx, addr, "REDOUBT", "SHARDS", "CLIENTS")
-		if err == nil {
-			err = json.Unmarshal([]byte(reply.Str), &use)
-		}
-		if err != nil {
-			o.printf("Warning: the node at %s does not tell what its clients do: %v.", addr, err)
-		}
-		for name, calls := range use.CrossSlot {
-			all.CrossSlot[name] += calls
-		}
-		all.Using, all.Asking = append(all.Using, use.Using...), append(all.Asking, use.Asking...)
-	}
-	keyspace, _ := a.Info(ctx, a.Addr, "keyspace") // A user who may not ask gets no warning about databases.
-	if warnings := clientWarnings(all, keyspace); len(warnings) > 0 {
-		o.printf("\nWHAT WILL BREAK, going by the clients since the nodes started:")
-		for _, w := range warnings {
-			o.printf("  - %s", w)
-		}
-		o.printf(rehearsal)
-	}
+// clients is what some nodes know of their clients.
+type clients struct {
+	slots.ClientUse
+	clientuse.Ports
+	// unknown has a reason for each node that has not told everything.
+	unknown []string
 }
 
-// clientWarnings takes the fields of INFO keyspace.
-func clientWarnings(use slots.ClientUse, keyspace map[string]string) (warnings []string) {
-	names := slices.SortedFunc(maps.Keys(use.CrossSlot), func(a, b string) int {
-		return cmp.Or(cmp.Compare(use.CrossSlot[b], use.CrossSlot[a]), cmp.Compare(a, b))
+func (o *Operation) askClients(ctx context.Context, shards ...slots.ShardStatus) *clients {
+	all := &clients{ClientUse: slots.ClientUse{CrossSlot: map[string]int64{}}}
+	for _, s := range shards {
+		for _, addr := range o.ForShard(&s).Addrs() {
+			reply, err := o.Do(ctx, addr, "REDOUBT", "SHARDS", "CLIENTS")
+			if err == nil {
+				err = all.add(reply.Str)
+			}
+			if err != nil {
+				all.unknown = append(all.unknown, fmt.Sprintf("the node at %s does not tell what its clients do: %v", addr, err))
+			}
+		}
+	}
+	return all
+}
+
+func (c *clients) add(reply string) error {
+	var use struct {
+		slots.ClientUse
+		*clientuse.Ports
+	}
+	if err := json.Unmarshal([]byte(reply), &use); err != nil {
+		return err
+	}
+	for name, calls := range use.CrossSlot {
+		c.CrossSlot[name] += calls
+	}
+	c.Using = append(c.Using, use.Using...)
+	c.Asking = append(c.Asking, use.Asking...)
+	if use.Ports == nil {
+		return errors.New("its version does not list proxies, standalone clients and HTTP clients, ALL OF WHICH WILL FAIL")
+	}
+	c.Standalone = append(c.Standalone, use.Standalone...)
+	c.HTTP = append(c.HTTP, use.HTTP...)
+	c.Proxies = append(c.Proxies, use.Proxies...)
+	return nil
+}
+
+func (c *clients) proxyHosts(wanted func(clientuse.Proxy) bool) (hosts []string) {
+	for _, p := range c.Proxies {
+		if wanted(p) {
+			hosts = append(hosts, p.Host)
+		}
+	}
+	return hosts
+}
+
+func routes(p clientuse.Proxy) bool { return p.Routes }
+
+// checkClients prints what new shards will break for the running applications, and refuses that if it is asked to.
+func (o *Operation) checkClients(ctx context.Context, st *slots.Status, chosen []*candidate) error {
+	own := clusterclient.FindShard(st, st.Self)
+	c := o.askClients(ctx, *own)
+	var breaks, unknown []string
+	if st.Cluster == "" {
+		keyspace, _ := o.Info(ctx, o.ForShard(own).Addr, "keyspace") // A user who may not ask is not warned of databases.
+		breaks, unknown = c.brokenByShards(keyspace), c.unknown
+		if hosts := c.proxyHosts(routes); len(hosts) > 0 {
+			o.printf("\nThe proxies at %s keep working, but their applications get CROSSSLOT for keys of several slots.",
+				hostList(hosts))
+		}
+	}
+	for _, added := range chosen {
+		breaks = append(breaks, c.shutOutBy(added)...)
+	}
+	for _, why := range unknown {
+		o.printf("Warning: %s.", why)
+	}
+	if len(breaks) > 0 {
+		o.printf("\nWHAT WILL BREAK, going by the clients since the nodes started:")
+		for _, text := range breaks {
+			o.printf("  - %s", text)
+		}
+		if st.Cluster == "" {
+			o.printf(rehearsal)
+		}
+	}
+	if reasons := append(breaks, unknown...); o.ProtectClients && len(reasons) > 0 {
+		return fmt.Errorf("nothing was changed, because of --protect-clients: %s", strings.Join(reasons, "; "))
+	}
+	return nil
+}
+
+// brokenByShards takes the fields of INFO keyspace.
+func (c *clients) brokenByShards(keyspace map[string]string) []string {
+	names := slices.SortedFunc(maps.Keys(c.CrossSlot), func(a, b string) int {
+		return cmp.Or(cmp.Compare(c.CrossSlot[b], c.CrossSlot[a]), cmp.Compare(a, b))
 	})
 	for i, name := range names {
-		names[i] = fmt.Sprintf("%s (%d)", strings.ToUpper(name), use.CrossSlot[name])
+		names[i] = fmt.Sprintf("%s (%d)", strings.ToUpper(name), c.CrossSlot[name])
 	}
-	if len(names) > 0 {
-		warnings = append(warnings, "Calls with keys in several slots, which will get CROSSSLOT: "+strings.Join(names, ", "))
+	plain := slices.DeleteFunc(slices.Clone(c.Using), func(host string) bool { return slices.Contains(c.Asking, host) })
+	dbs := slices.DeleteFunc(slices.Sorted(maps.Keys(keyspace)), func(db string) bool { return db == "db0" })
+	if len(c.proxyHosts(routes)) > 0 { // A proxy selects them.
+		dbs = nil
 	}
-	hosts := slices.DeleteFunc(slices.Compact(slices.Sorted(slices.Values(use.Using))), func(host string) bool {
-		return slices.Contains(use.Asking, host)
-	})
+	return slices.Concat(
+		lineIfAny("Proxies that cannot route, whose commands will all fail until they are upgraded, at %s",
+			hostList(c.proxyHosts(func(p clientuse.Proxy) bool { return !p.Routes }))),
+		lineIfAny("Clients of the standalone port, which will serve only proxies, at %s", hostList(c.Standalone)),
+		lineIfAny("Clients of the nodes' HTTP API, which will need that of a proxy, at %s", hostList(c.HTTP)),
+		lineIfAny("Calls with keys in several slots, which will get CROSSSLOT: %s", strings.Join(names, ", ")),
+		lineIfAny("Clients that never asked for the slots, and so will not follow them, at %s", hostList(plain)),
+		lineIfAny("Keys in %s, which most cluster clients cannot select", strings.Join(dbs, ", ")),
+	)
+}
+
+// shutOutBy names the proxies for which a new shard has no port.
+func (c *clients) shutOutBy(added *candidate) (lines []string) {
+	for _, port := range []string{"standalone-port", "tls-standalone-port"} {
+		needsPort := func(p clientuse.Proxy) bool { return p.Routes && p.TLS == strings.HasPrefix(port, "tls-") }
+		if hosts := c.proxyHosts(needsPort); len(hosts) > 0 && added.profile != nil && added.profile.settings[port] == "0" {
+			lines = append(lines, fmt.Sprintf("The proxies at %s, because %s has no %s", hostList(hosts), added.admin.Addr, port))
+		}
+	}
+	return lines
+}
+
+func lineIfAny(format, list string) []string {
+	if list == "" {
+		return nil
+	}
+	return []string{fmt.Sprintf(format, list)}
+}
+
+func hostList(hosts []string) string {
+	hosts = slices.Compact(slices.Sorted(slices.Values(hosts)))
 	if more := len(hosts) - hostsShownMax; more > 0 {
 		hosts = append(hosts[:hostsShownMax], fmt.Sprintf("and %d more", more))
 	}
-	if len(hosts) > 0 {
-		warnings = append(warnings, "Clients that never asked for the slots, and so will not follow them, at "+strings.Join(hosts, ", "))
-	}
-	dbs := slices.DeleteFunc(slices.Sorted(maps.Keys(keyspace)), func(db string) bool { return db == "db0" })
-	if len(dbs) > 0 {
-		warnings = append(warnings, "Keys in "+strings.Join(dbs, ", ")+", which most cluster clients cannot select")
-	}
-	return warnings
+	return strings.Join(hosts, ", ")
 }

@@ -37,11 +37,8 @@ func CheckIndexes(ctx context.Context, a *clusterclient.Admin) error {
 		return nil
 	}
 	var problems []string
-	usual := mostCommon(profiles)
-	for i, p := range profiles {
-		for _, d := range p.differences(profiles[usual]) {
-			problems = append(problems, fmt.Sprintf("shard %s differs from shard %s: %s", Name(ids[i]), Name(ids[usual]), d))
-		}
+	for _, d := range departures(ids, profiles) {
+		problems = append(problems, d.Text)
 	}
 	if len(problems) == 0 {
 		return nil

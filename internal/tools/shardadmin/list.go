@@ -27,7 +27,11 @@ func List(ctx context.Context, a *clusterclient.Admin) (Listing, error) {
 	if err != nil {
 		return Listing{}, err
 	}
-	return Listing{st, append(Problems(st), compareProfiles(ctx, a, st)...)}, nil
+	c, problems := Compare(ctx, a, st), Problems(st)
+	for _, d := range c.Differences {
+		problems = append(problems, d.Text)
+	}
+	return Listing{st, append(problems, c.Unseen...)}, nil
 }
 
 // Print prints the shards, nodes and migrations as tables.

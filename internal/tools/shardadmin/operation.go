@@ -16,6 +16,8 @@ type Operation struct {
 	Yes, DryRun bool
 	// IgnoreDifferences lets slots move to a shard that lacks users or functions of their source.
 	IgnoreDifferences bool
+	// ProtectClients refuses to add a shard if that would break a client, or if a node does not tell.
+	ProtectClients bool
 	// Force removes a shard although consumer groups have not acknowledged all records of its feeds.
 	Force bool
 	// Patience is how long to wait for a shard that is unavailable or makes no progress.

@@ -2,17 +2,14 @@ package shardadmin
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"io"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/internal/base/terminal"
-	"github.com/redoubtdb/redoubt/internal/clusterclient"
 )
 
 // Problems describes what keeps slots from being served or moved. The result is never nil, so its JSON is an array.
@@ -71,42 +68,4 @@ func PrintProblems(w io.Writer, problems []string) (err error) {
 		err = cmp.Or(err, terminal.PrintText(w, "%s\n", p))
 	}
 	return err
-}
-
-// compareProfiles describes how shards differ from the most common profile.
-func compareProfiles(ctx context.Context, a *clusterclient.Admin, st *slots.Status) (problems []string) {
-	if len(st.Shards) < 2 {
-		return nil
-	}
-	profiles, errs := make([]*profile, len(st.Shards)), make([]error, len(st.Shards))
-	var wg sync.WaitGroup
-	for i, s := range st.Shards {
-		if s.Error == "" {
-			wg.Go(func() { profiles[i], errs[i] = readProfile(ctx, a.ForShard(&s)) })
-		}
-	}
-	wg.Wait()
-	usual := mostCommon(profiles)
-	for i, p := range profiles {
-		name := Name(st.Shards[i].Shard)
-		if errs[i] != nil {
-			problems = append(problems, fmt.Sprintf("shard %s was not compared with the others: %v", name, errs[i]))
-		} else if p != nil {
-			for _, d := range p.differences(profiles[usual]) {
-				problems = append(problems, fmt.Sprintf("shard %s differs from shard %s: %s", name, Name(st.Shards[usual].Shard), d))
-			}
-		}
-	}
-	return problems
-}
-
-// mostCommon returns the index of the first profile that has the most equals. It ignores those that are nil.
-func mostCommon(profiles []*profile) int {
-	votes := make([]int, len(profiles))
-	for _, p := range profiles {
-		if p != nil {
-			votes[slices.IndexFunc(profiles, func(q *profile) bool { return q != nil && len(p.differences(q)) == 0 })]++
-		}
-	}
-	return slices.Index(votes, slices.Max(votes))
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/internal/base/definitions"
+	"github.com/redoubtdb/redoubt/internal/base/finding"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
 )
 
@@ -20,12 +21,8 @@ type profile struct {
 	settings  map[string]string
 	// requirepass is that setting in the form of User.Passwords, or "" if it cannot be read.
 	requirepass string
-}
-
-// comparedSettings change what applications see or what they are promised. Shards may well differ in maxmemory.
-var comparedSettings = []string{
-	"databases", "maxmemory-policy", "notify-keyspace-events", "lose-acknowledged-writes", "min-replicas-to-write",
-	"read-consistency", "follower-read-consistency", "follower-writes", "proto-max-bulk-len", "raft-max-entry-bytes",
+	// settingsRefusal is why there are no settings, or nil.
+	settingsRefusal error
 }
 
 // readProfile reads the profile of the node at a.Addr.
@@ -49,11 +46,11 @@ func readProfile(ctx context.Context, a *clusterclient.Admin) (*profile, error) 
 	for _, words := range v.Elems {
 		p.search = append(p.search, words.Strings())
 	}
-	v, err = a.Do(ctx, a.Addr, append([]string{"CONFIG", "GET", "requirepass", "bootstrap-expect"}, comparedSettings...)...)
+	v, err = a.Do(ctx, a.Addr, append([]string{"CONFIG", "GET", "bootstrap-expect"}, comparedSettings...)...)
 	if transient(err) { // CONFIG is often renamed or forbidden, and the settings are then not compared.
 		return nil, fmt.Errorf("read the settings: %w", err)
 	}
-	p.settings = v.Fields()
+	p.settings, p.settingsRefusal = v.Fields(), err
 	if password, ok := p.settings["requirepass"]; password != "" {
 		p.requirepass = "#" + acl.Hash(password)
 	} else if ok {
@@ -67,7 +64,7 @@ func (p *profile) definitions() definitions.Set {
 }
 
 // differences describes how p differs from another profile. It reveals no passwords.
-func (p *profile) differences(other *profile) []string {
+func (p *profile) differences(other *profile) []finding.Finding {
 	all := append(describeDiffering("user", p.users, other.users), describeDiffering("function library", p.libraries, other.libraries)...)
 	indexes, aliases := definitions.ParseSearch(p.search)
 	otherIndexes, otherAliases := definitions.ParseSearch(other.search)
@@ -75,12 +72,11 @@ func (p *profile) differences(other *profile) []string {
 	all = append(all, describeDiffering("search alias", aliases, otherAliases)...)
 	words, otherWords := definitions.ParseVocabulary(p.search), definitions.ParseVocabulary(other.search)
 	all = append(all, describeDiffering("search dictionary", words.Dictionaries(), otherWords.Dictionaries())...)
-	for _, name := range comparedSettings {
-		if len(p.settings) > 0 && len(other.settings) > 0 && p.settings[name] != other.settings[name] {
-			all = append(all, fmt.Sprintf("%s is %q instead of %q", name, p.settings[name], other.settings[name]))
-		}
+	var found []finding.Finding
+	for _, text := range all {
+		found = append(found, finding.Finding{Topic: finding.Settings, Text: text})
 	}
-	return all
+	return append(found, differingSettings(p.settings, other.settings)...)
 }
 
 func describeDiffering[V comparable](kind string, have, want map[string]V) (all []string) {

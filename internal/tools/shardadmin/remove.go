@@ -37,8 +37,10 @@ func (o *Operation) remove(ctx context.Context, id string) (string, error) {
 			return "", err
 		}
 	}
+	var removed slots.ShardStatus
 	_, err := o.awaitStatus(ctx, func(st *slots.Status) error {
-		switch s := clusterclient.FindShard(st, id); {
+		s := clusterclient.FindShard(st, id)
+		switch {
 		case s == nil:
 			return nil
 		case s.Error != "":
@@ -46,8 +48,12 @@ func (o *Operation) remove(ctx context.Context, id string) (string, error) {
 		case s.Busy:
 			return notYetf("shard %s is deleting the keys that have moved", Name(id))
 		}
+		removed = *s
 		return o.requestRemoval(ctx, slots.ActionRemove, id)
 	})
+	if err == nil && removed.Shard != "" {
+		err = o.awaitProxies(ctx, removed)
+	}
 	return fmt.Sprintf("Removed shard %s. Its nodes can be stopped.", Name(id)), err
 }
 
@@ -63,6 +69,7 @@ func (o *Operation) evacuate(ctx context.Context, id string) error {
 	if len(v.Shards) == 1 {
 		return errLastShard
 	}
+	o.warnOfStrandedProxies(ctx, v.Status, id)
 	summary, err := o.reshard(ctx, v, v.layout.without(v.index(id)))
 	switch {
 	case err != nil:
@@ -98,6 +105,7 @@ func (o *Operation) forget(ctx context.Context, st *slots.Status, dead *slots.Sh
 Make sure that its nodes are switched off: if they are only cut off, they keep taking writes.
 Shard %s takes over the slots, and serves no keys until all remaining shards have answered it.`, Name(id), Ranges(dead.Owned), Name(heir))
 	o.warnOfUnavailable(st, id)
+	o.warnOfStrandedProxies(ctx, st, id)
 	if err := o.confirm(Name(id)); err != nil {
 		return "", err
 	}

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/redoubtdb/redoubt/fsm/slots"
+	"github.com/redoubtdb/redoubt/internal/base/clientuse"
 	"github.com/redoubtdb/redoubt/internal/base/definitions"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
@@ -95,10 +96,41 @@ func TestFullCacheTakesSlotsInSmallSteps(t *testing.T) {
 
 func TestClientWarnings(t *testing.T) {
 	use := slots.ClientUse{CrossSlot: map[string]int64{"brpop": 1, "mset": 500}, Using: []string{"b", "a", "b"}, Asking: []string{"a"}}
-	got := strings.Join(clientWarnings(use, map[string]string{"db0": "", "db3": ""}), "\n")
-	testenv.Contains(t, got, "MSET (500), BRPOP (1)\n", "at b\n", "Keys in db3,")
-	if got := clientWarnings(slots.ClientUse{Using: use.Asking, Asking: use.Asking}, nil); got != nil {
-		t.Errorf("a cluster client causes %q", got)
+	c, databases := &clients{ClientUse: use}, map[string]string{"db0": "", "db3": ""}
+	testenv.Must(t, c.add(`{"standalone_hosts":["a"],"http_hosts":["a"],"proxies":[{"host":"a"}]}`))
+	testenv.Contains(t, strings.Join(c.brokenByShards(databases), "\n"), "MSET (500), BRPOP (1)\n", "at b\n", "Keys in db3,",
+		"upgraded, at a\n", "only proxies, at a\n", "of a proxy, at a\n")
+	testenv.Contains(t, fmt.Sprint(c.add(`{"hosts_using_keys":null}`)), "its version does not list proxies")
+
+	c = &clients{ClientUse: slots.ClientUse{Using: use.Asking, Asking: use.Asking}}
+	c.Proxies = []clientuse.Proxy{{Host: "c", Routes: true}}
+	if got := c.brokenByShards(databases); len(got) > 0 {
+		t.Errorf("a cluster client and a proxy cause %q", got)
+	}
+}
+
+func TestStrandedProxies(t *testing.T) {
+	c := new(clients)
+	c.Proxies = []clientuse.Proxy{
+		{Host: "safe"}, {Host: "safe", Seeds: []string{"leaves", "stays"}}, {Host: "silent"},
+		{Host: "two", Seeds: []string{"stays"}}, {Host: "two", Seeds: []string{"leaves", "gone"}},
+	}
+	if got := hostList(c.stranded([]string{"stays"})); got != "silent, two" {
+		t.Error(got)
+	}
+}
+
+func TestSettingsAreComparedByTheirMeaning(t *testing.T) {
+	have := map[string]string{
+		"port": "1", "archive-retention": "7d", "archive-recipient": "age1a age1b", "masterauth": "x", "standalone-port": "0",
+	}
+	want := map[string]string{
+		"port": "2", "archive-retention": "168h", "archive-recipient": "age1b age1a", "masterauth": "y", "standalone-port": "3",
+		"databases": "16",
+	}
+	got := differingSettings(have, want)
+	if len(got) != 2 || got[0].Text != "it has another masterauth" || got[1].Text != `standalone-port is "0" instead of "3"` {
+		t.Error(got)
 	}
 }
 

@@ -39,6 +39,7 @@ func (o *Operation) Unshard(ctx context.Context) (string, error) {
 	o.printf(unshardNotice)
 	if len(feeds) > 0 {
 		o.printf("  - The streams of feeds get their plain names back, such as %s.", changefeed.StreamName(feeds[0], ""))
+		o.printf("    Readers that have not come past the last move of slots get FEEDGAP.")
 	}
 	if err := o.confirm("yes"); err != nil {
 		return "", err

@@ -128,16 +128,15 @@ func checkClusterDB(spec *command.Spec, args [][]byte) string {
 
 // checkUnsharded records what shards would break about a command, and refuses it if cluster-enforce-slots says so.
 func (r *Router) checkUnsharded(s *session.Session, spec *command.Spec, args [][]byte) string {
-	if !s.UsedKeys && spec.HasKeys() {
-		s.UsedKeys = true
-		r.SlotUse.UsesKeys(s.Addr)
+	if !s.UsedKeys {
+		r.SlotUse.Uses(s, spec, args)
 	}
 	if !mayCrossSlots(s, spec, args) || r.SlotOf(s, spec, args) != command.CrossSlot {
 		return ""
 	}
 	if !s.CrossSlotCounted {
 		s.CrossSlotCounted = true
-		r.SlotUse.CrossSlot(spec.Name)
+		r.SlotUse.CrossSlot(s, spec.Name)
 	}
 	if r.enforces.Bool() {
 		return command.ErrCrossSlot

@@ -3,12 +3,17 @@
 package slotuse
 
 import (
+	"bytes"
+	"fmt"
 	"maps"
 	"net"
 	"slices"
 	"sync"
 
+	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/slots"
+	"github.com/redoubtdb/redoubt/internal/base/clientuse"
+	"github.com/redoubtdb/redoubt/resp/internal/session"
 )
 
 // hostsMax limits each set of hosts. Further ones are not recorded.
@@ -16,53 +21,127 @@ const hostsMax = 4096
 
 // Recorder is safe for concurrent use. The zero value is ready.
 type Recorder struct {
-	mu            sync.Mutex
-	crossSlot     map[string]int64
-	using, asking map[string]bool
+	mu        sync.Mutex
+	crossSlot map[string]int64
+	// Clients go by their host, since a cluster client asks for the slots on only one of its connections.
+	asking hosts
+	using  [session.HTTPPort + 1]hosts // by the kind of port
 }
 
-// CrossSlot counts a call of a command whose keys are in several slots.
-func (r *Recorder) CrossSlot(command string) {
+type hosts map[string]bool
+
+func (h *hosts) add(client net.Addr) {
+	if *h == nil {
+		*h = hosts{}
+	}
+	if len(*h) < hostsMax {
+		(*h)[hostOf(client)] = true
+	}
+}
+
+func (h *hosts) sorted() []string { return slices.Sorted(maps.Keys(*h)) }
+
+func hostOf(client net.Addr) string {
+	if a, ok := client.(*net.TCPAddr); ok {
+		return a.IP.String()
+	}
+	return "a Unix socket"
+}
+
+// CrossSlot counts a call of a command whose keys are in several slots, unless its proxy would split it.
+func (r *Recorder) CrossSlot(s *session.Session, name string) {
+	if routing := s.Shared.ProxyFor.Routing.Load(); routing != nil && routing.Splits && !s.Txn.Open {
+		switch name {
+		case "mget", "mset", "del", "unlink", "exists", "touch":
+			return
+		}
+	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.crossSlot == nil {
 		r.crossSlot = map[string]int64{}
 	}
-	r.crossSlot[command]++
+	r.crossSlot[name]++
 }
 
-// UsesKeys and AsksForSlots note what a client does. They go by its host, since a cluster client asks on only one of
-// its connections.
-func (r *Recorder) UsesKeys(client net.Addr)     { r.add(&r.using, client) }
-func (r *Recorder) AsksForSlots(client net.Addr) { r.add(&r.asking, client) }
-
-func (r *Recorder) add(set *map[string]bool, client net.Addr) {
-	host := "a Unix socket"
-	if a, ok := client.(*net.TCPAddr); ok {
-		host = a.IP.String()
+// Uses notes the host of a client if the command shows it to be an application, and then sets its UsedKeys.
+func (r *Recorder) Uses(s *session.Session, spec *command.Spec, args [][]byte) {
+	isHealthCheck := len(args) == 2 && bytes.HasPrefix(args[1], []byte(clientuse.CheckKeyPrefix))
+	if isHealthCheck || !needsOneShard(s, spec) {
+		return
+	}
+	s.UsedKeys = true
+	if s.Proxied() {
+		return
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if *set == nil {
-		*set = map[string]bool{}
-	}
-	if len(*set) < hostsMax {
-		(*set)[host] = true
-	}
+	r.using[s.Port].add(s.Addr)
 }
 
-// Report returns what was recorded.
-func (r *Recorder) Report() slots.ClientUse {
+// needsOneShard reports whether a command of an application would fail with shards, unless its client follows slots.
+func needsOneShard(s *session.Session, spec *command.Spec) bool {
+	return spec.HasKeys() || spec.Name == "exec" || s.Standalone() && (spec.InFSM() || spec.Is(command.PubSub))
+}
+
+// AsksForSlots notes the host of a cluster client.
+func (r *Recorder) AsksForSlots(client net.Addr) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return slots.ClientUse{
-		CrossSlot: maps.Clone(r.crossSlot), Using: slices.Sorted(maps.Keys(r.using)), Asking: slices.Sorted(maps.Keys(r.asking)),
+	r.asking.add(client)
+}
+
+// Report is the reply to REDOUBT SHARDS CLIENTS.
+type Report struct {
+	slots.ClientUse
+	clientuse.Ports
+}
+
+// Report returns what was recorded, together with the connected clients, which Uses notes only once.
+func (r *Recorder) Report(connected []*session.Session) (report Report) {
+	r.mu.Lock()
+	report.CrossSlot = maps.Clone(r.crossSlot)
+	report.Asking = r.asking.sorted()
+	using := r.using
+	for port := range using {
+		using[port] = maps.Clone(using[port])
 	}
+	r.mu.Unlock()
+
+	for _, s := range connected {
+		if last := s.Shared.LastCmd.Load(); last != nil && !s.Proxied() && (s.Standalone() || needsOneShard(s, last)) {
+			using[s.Port].add(s.Addr)
+		}
+	}
+	report.Using = using[session.DataPort].sorted()
+	report.Standalone = using[session.StandalonePort].sorted()
+	report.HTTP = using[session.HTTPPort].sorted()
+	report.Proxies = proxiesAmong(connected)
+	return report
+}
+
+func proxiesAmong(connected []*session.Session) (all []clientuse.Proxy) {
+	seen := map[string]bool{}
+	for _, s := range connected {
+		if !s.Proxied() {
+			continue
+		}
+		p := clientuse.Proxy{Host: hostOf(s.Addr), TLS: s.Secure}
+		if routing := s.Shared.ProxyFor.Routing.Load(); routing != nil {
+			p.Routes, p.Seeds = true, routing.Seeds
+		}
+		if key := fmt.Sprint(p); !seen[key] {
+			seen[key] = true
+			all = append(all, p)
+		}
+	}
+	return all
 }
 
 // Reset forgets the commands and the hosts that used keys. Clients rarely ask for the slots again, so those stay.
 func (r *Recorder) Reset() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.crossSlot, r.using = nil, nil
+	r.crossSlot = nil
+	clear(r.using[:])
 }

@@ -139,6 +139,9 @@ spec:
     - cluster
     - add-shard
     - --yes
+    {{- if .Values.protectClients }}
+    - --protect-clients
+    {{- end }}
     {{- range untilStep 2 (int (add1 .Values.shards)) 1 }}
     - {{ include "redoubt.nodes" (set (pick $ "Values" "Release") "Shard" .) }}:6379
     {{- end }}

@@ -26,7 +26,7 @@ type Env struct {
 	Backend Backend
 	Roles   Roles
 	Imports imports.Control
-	SlotUse *slotuse.Recorder
+	Clients Clients
 	Reads   *reads.Confirmer
 	Table   *command.Table
 }
@@ -38,6 +38,11 @@ type Backend interface {
 	ClusterStatus(ctx context.Context, detail bool) ([]byte, error)
 	Digest() (index uint64, sum string)
 	SlotUsage(set slots.Set) []slots.Usage
+}
+
+// Clients are those of the whole server.
+type Clients interface {
+	SlotUse() slotuse.Report
 }
 
 // Roles is what the family asks of role.View.

@@ -18,7 +18,7 @@ func (e Env) shards(w *wire.Writer, args [][]byte) {
 	case len(args) == 3 && command.IsWord(args[2], "usage"):
 		e.replySlotUsage(w)
 	case len(args) == 3 && command.IsWord(args[2], "clients"):
-		commands.ReplyJSON(w, e.SlotUse.Report())
+		commands.ReplyJSON(w, e.Clients.SlotUse())
 	case len(args) == 4 && command.IsWord(args[2], "admin"):
 		var req slots.Request
 		if err := json.Unmarshal(args[3], &req); err != nil {

@@ -1,0 +1,24 @@
+// Package clientuse is what REDOUBT SHARDS CLIENTS says about the clients that take a node for a single server. The
+// plans of add-shard and remove-shard show it (docs/adr/0079).
+package clientuse
+
+// CheckKeyPrefix begins the key of the test write of "redoubt cluster check", which is no application.
+const CheckKeyPrefix = "redoubt:check:"
+
+// Ports describes the clients of the standalone and HTTP ports by their hosts.
+type Ports struct {
+	// Standalone and HTTP have those that are connected, or have used keys since the counts began.
+	Standalone []string `json:"standalone_hosts"`
+	HTTP       []string `json:"http_hosts"`
+	// Proxies has only those that are connected, as every running one is.
+	Proxies []Proxy `json:"proxies"`
+}
+
+// Proxy stands for all equal connections from one host.
+type Proxy struct {
+	Host   string `json:"host"`
+	Routes bool   `json:"routes"`
+	TLS    bool   `json:"tls"`
+	// Seeds has the shards that the proxy's --nodes reach. Only some of its connections tell them.
+	Seeds []string `json:"seeds,omitempty"`
+}
