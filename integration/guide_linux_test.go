@@ -22,7 +22,12 @@ var goingOn = map[string]string{"make run": "Ctrl-C stops all nodes", "redoubt a
 // followPage runs the commands of a page. A prompt names its machine, or all; the plain prompt is the first machine's.
 func followPage(t *testing.T, page string, machines ...*machine) {
 	t.Helper()
-	all := pageSteps(t, testenv.ReadText(t, page))
+	followText(t, testenv.ReadText(t, page), machines...)
+}
+
+func followText(t *testing.T, text string, machines ...*machine) {
+	t.Helper()
+	all := pageSteps(t, text)
 	for _, s := range all {
 		ran := false
 		for i, m := range machines {
@@ -36,7 +41,7 @@ func followPage(t *testing.T, page string, machines ...*machine) {
 		}
 	}
 	if len(all) == 0 {
-		t.Fatalf("%s has no commands", page)
+		t.Fatalf("there are no commands in %.80q", text)
 	}
 }
 
