@@ -39,5 +39,7 @@ func TestAddShardNamesWhatWillBreak(t *testing.T) {
 		"Clients of the standalone port", "Clients of the nodes' HTTP API", "their applications get CROSSSLOT",
 		"CROSSSLOT: SUNION (1)\n", "has no standalone-port")
 	testenv.Contains(t, operate(add), "WHAT WILL BREAK", "has 2 shards")
+	_, _ = testcluster.Ask(node.StandaloneAddr, "GET", "k") // It is refused.
+	testenv.Contains(t, operate("check --strict"), "the shards have refused a standalone client")
 	testenv.Contains(t, operate("remove-shard --dry-run "+node.RespAddr), "could find no other shard")
 }

@@ -2,6 +2,11 @@
 // plans of add-shard and remove-shard show it (docs/adr/0079).
 package clientuse
 
+import "time"
+
+// RefusalSpan is how long a node reports a client that it has refused.
+const RefusalSpan = time.Minute
+
 // CheckKeyPrefix begins the key of the test write of "redoubt cluster check", which is no application.
 const CheckKeyPrefix = "redoubt:check:"
 
@@ -12,6 +17,8 @@ type Ports struct {
 	HTTP       []string `json:"http_hosts"`
 	// Proxies has only those that are connected, as every running one is.
 	Proxies []Proxy `json:"proxies"`
+	// Refused has the last one that was refused because there are shards, if that was within RefusalSpan.
+	Refused []string `json:"refused_hosts,omitempty"`
 }
 
 // Proxy stands for all equal connections from one host.

@@ -82,7 +82,7 @@ func judge(s *survey, except []string) *Report {
 			f := &findings{worst: OK}
 			it.check(s, f)
 			addNodeFindings(s, it.name, f)
-			addShardDifferences(s, it.name, f)
+			addShardFindings(s, it.name, f)
 			result.Verdict, result.Findings = f.worst, f.lines()
 		}
 		if result.Verdict.Blocks() {
@@ -108,15 +108,15 @@ func addNodeFindings(s *survey, topic string, f *findings) {
 	}
 }
 
-func addShardDifferences(s *survey, topic string, f *findings) {
+func addShardFindings(s *survey, topic string, f *findings) {
 	f.subject = ""
-	for _, d := range s.comparison.Differences {
+	for _, d := range s.shardFindings {
 		if d.Topic == topic {
 			f.add(Failed, "%s", d.Text)
 		}
 	}
 	if topic == finding.Settings {
-		for _, text := range s.comparison.Unseen {
+		for _, text := range s.uncompared {
 			f.add(Warning, "%s", text)
 		}
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/internal/base/config"
+	"github.com/redoubtdb/redoubt/internal/base/finding"
 	"github.com/redoubtdb/redoubt/internal/base/respclient"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
 	"github.com/redoubtdb/redoubt/internal/tools/clusteradmin"
@@ -22,9 +23,10 @@ type survey struct {
 	// unhealthy is why the plain check has failed, or nil.
 	unhealthy error
 	// siteWarnings describe what the shards would lose with a site.
-	siteWarnings []string
-	comparison   shardadmin.Comparison
-	shards       []*shard
+	siteWarnings  []string
+	shardFindings []finding.Finding
+	uncompared    []string
+	shards        []*shard
 }
 
 // shard is one Raft cluster. Its name is empty if there is no other.
@@ -70,8 +72,8 @@ func takeSurvey(ctx context.Context, a *clusterclient.Admin, health clusteradmin
 	if len(o.Members) == 0 {
 		return nil, fmt.Errorf("the node at %s is not in a cluster", a.Addr)
 	}
-	o.CompareShards(ctx, a)
-	s := &survey{unhealthy: unhealthy, comparison: o.Comparison, siteWarnings: o.ShardWarnings}
+	o.InspectShards(ctx, a)
+	s := &survey{unhealthy: unhealthy, shardFindings: o.ShardFindings, uncompared: o.Uncompared, siteWarnings: o.ShardWarnings}
 	for _, each := range o.Shards {
 		s.addShard(each.Shard, each.Status)
 	}

@@ -74,7 +74,7 @@ func (o *Overview) WriteRefusals() (lines []string) {
 	return lines
 }
 
-// Findings returns a line for each finding of each node and of the Comparison, except for the WriteRefusals and those
+// Findings returns a line for each finding of each node and of the shards, except for the WriteRefusals and those
 // of some topics.
 func (o *Overview) Findings(except ...string) (lines []string) {
 	statuses := o.statuses()
@@ -87,7 +87,7 @@ func (o *Overview) Findings(except ...string) (lines []string) {
 			}
 		}
 	}
-	for _, d := range o.Comparison.Differences {
+	for _, d := range o.ShardFindings {
 		if !slices.Contains(except, d.Topic) {
 			lines = append(lines, d.Text)
 		}

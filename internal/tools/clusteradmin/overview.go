@@ -10,6 +10,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/fsm/slots"
+	"github.com/redoubtdb/redoubt/internal/base/finding"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
 	"github.com/redoubtdb/redoubt/internal/tools/shardadmin"
 )
@@ -22,16 +23,19 @@ type Overview struct {
 	ShardProblems []string        `json:"shard_problems,omitempty"`
 	// ShardWarnings describe what a healthy cluster would lose with a site.
 	ShardWarnings []string `json:"shard_warnings,omitempty"`
-	// Comparison is set by CompareShards.
-	Comparison shardadmin.Comparison `json:"-"`
+	// InspectShards sets these. Uncompared names what the user may not read.
+	ShardFindings []finding.Finding `json:"-"`
+	Uncompared    []string          `json:"-"`
 
 	slots *slots.Status // nil unless there are Shards
 }
 
-// CompareShards finds out how the shards differ from each other.
-func (o *Overview) CompareShards(ctx context.Context, a *clusterclient.Admin) {
+// InspectShards finds out how the shards differ from each other, and which clients they shut out.
+func (o *Overview) InspectShards(ctx context.Context, a *clusterclient.Admin) {
 	if o.slots != nil {
-		o.Comparison = shardadmin.Compare(ctx, a, o.slots)
+		c := shardadmin.Compare(ctx, a, o.slots)
+		o.ShardFindings = slices.Concat(c.Differences, shardadmin.ShutOut(ctx, a, o.slots))
+		o.Uncompared = c.Unseen
 	}
 }
 

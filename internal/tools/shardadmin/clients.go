@@ -12,6 +12,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/internal/base/clientuse"
+	"github.com/redoubtdb/redoubt/internal/base/finding"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
 )
 
@@ -29,11 +30,11 @@ type clients struct {
 	unknown []string
 }
 
-func (o *Operation) askClients(ctx context.Context, shards ...slots.ShardStatus) *clients {
+func askClients(ctx context.Context, a *clusterclient.Admin, shards ...slots.ShardStatus) *clients {
 	all := &clients{ClientUse: slots.ClientUse{CrossSlot: map[string]int64{}}}
 	for _, s := range shards {
-		for _, addr := range o.ForShard(&s).Addrs() {
-			reply, err := o.Do(ctx, addr, "REDOUBT", "SHARDS", "CLIENTS")
+		for _, addr := range a.ForShard(&s).Addrs() {
+			reply, err := a.Do(ctx, addr, "REDOUBT", "SHARDS", "CLIENTS")
 			if err == nil {
 				err = all.add(reply.Str)
 			}
@@ -63,6 +64,7 @@ func (c *clients) add(reply string) error {
 	}
 	c.Standalone = append(c.Standalone, use.Standalone...)
 	c.HTTP = append(c.HTTP, use.HTTP...)
+	c.Refused = append(c.Refused, use.Refused...)
 	c.Proxies = append(c.Proxies, use.Proxies...)
 	return nil
 }
@@ -81,7 +83,7 @@ func routes(p clientuse.Proxy) bool { return p.Routes }
 // checkClients prints what new shards will break for the running applications, and refuses that if it is asked to.
 func (o *Operation) checkClients(ctx context.Context, st *slots.Status, chosen []*candidate) error {
 	own := clusterclient.FindShard(st, st.Self)
-	c := o.askClients(ctx, *own)
+	c := askClients(ctx, o.Admin, *own)
 	var breaks, unknown []string
 	if st.Cluster == "" {
 		keyspace, _ := o.Info(ctx, o.ForShard(own).Addr, "keyspace") // A user who may not ask is not warned of databases.
@@ -126,7 +128,7 @@ func (c *clients) brokenByShards(keyspace map[string]string) []string {
 		dbs = nil
 	}
 	return slices.Concat(
-		lineIfAny("Proxies that cannot route, whose commands will all fail until they are upgraded, at %s",
+		lineIfAny("Proxies that cannot route, and will fail every command unless they have 0.7.0 and a login, at %s",
 			hostList(c.proxyHosts(func(p clientuse.Proxy) bool { return !p.Routes }))),
 		lineIfAny("Clients of the standalone port, which will serve only proxies, at %s", hostList(c.Standalone)),
 		lineIfAny("Clients of the nodes' HTTP API, which will need that of a proxy, at %s", hostList(c.HTTP)),
@@ -145,6 +147,17 @@ func (c *clients) shutOutBy(added *candidate) (lines []string) {
 		}
 	}
 	return lines
+}
+
+// ShutOut returns a finding if the shards have just refused clients that take them for a single server.
+func ShutOut(ctx context.Context, a *clusterclient.Admin, st *slots.Status) []finding.Finding {
+	hosts := askClients(ctx, a, st.Shards...).Refused
+	if len(hosts) == 0 {
+		return nil
+	}
+	text := fmt.Sprintf("within the last minute, the shards have refused a standalone client, an HTTP client or a proxy "+
+		"that cannot route, at %s: give it a proxy of 0.7.0 or later that has a login", hostList(hosts))
+	return []finding.Finding{{Topic: finding.Connections, Text: text}}
 }
 
 func lineIfAny(format, list string) []string {

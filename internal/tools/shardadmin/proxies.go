@@ -24,7 +24,7 @@ func (o *Operation) warnOfStrandedProxies(ctx context.Context, st *slots.Status,
 			answering = append(answering, s)
 		}
 	}
-	if hosts := o.askClients(ctx, answering...).stranded(staying); len(hosts) > 0 {
+	if hosts := askClients(ctx, o.Admin, answering...).stranded(staying); len(hosts) > 0 {
 		o.printf("Warning: after a restart, the proxies at %s could find no other shard than %s.\n"+
 			"Add nodes of another shard to their --nodes.", hostList(hosts), Name(leaving))
 	}
@@ -45,7 +45,7 @@ func (c *clients) stranded(staying []string) []string {
 func (o *Operation) awaitProxies(ctx context.Context, removed slots.ShardStatus) error {
 	end := time.Now().Add(min(proxyLeaveMax, o.Patience))
 	return o.await(ctx, func() error {
-		hosts := o.askClients(ctx, removed).proxyHosts(routes)
+		hosts := askClients(ctx, o.Admin, removed).proxyHosts(routes)
 		if len(hosts) == 0 || time.Now().After(end) {
 			return nil
 		}

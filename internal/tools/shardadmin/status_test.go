@@ -99,7 +99,7 @@ func TestClientWarnings(t *testing.T) {
 	c, databases := &clients{ClientUse: use}, map[string]string{"db0": "", "db3": ""}
 	testenv.Must(t, c.add(`{"standalone_hosts":["a"],"http_hosts":["a"],"proxies":[{"host":"a"}]}`))
 	testenv.Contains(t, strings.Join(c.brokenByShards(databases), "\n"), "MSET (500), BRPOP (1)\n", "at b\n", "Keys in db3,",
-		"upgraded, at a\n", "only proxies, at a\n", "of a proxy, at a\n")
+		"a login, at a\n", "only proxies, at a\n", "of a proxy, at a\n")
 	testenv.Contains(t, fmt.Sprint(c.add(`{"hosts_using_keys":null}`)), "its version does not list proxies")
 
 	c = &clients{ClientUse: slots.ClientUse{Using: use.Asking, Asking: use.Asking}}

@@ -35,6 +35,10 @@ func (r *Router) checkStandalone(s *session.Session, spec *command.Spec, args []
 	case loading:
 		return Route{}, role.ErrLoading
 	case !rules.Routed:
+		// A proxy tries its login with a call of its own before it says that it routes. OPEN is for an application.
+		if spec.Name != "redoubt|link" || command.IsWord(args[2], "open") {
+			r.SlotUse.Refuses(s.Addr)
+		}
 		return Route{}, role.ErrSharded
 	}
 	slot := r.SlotOf(s, spec, args)

@@ -1,5 +1,5 @@
 // Package slotuse records what the clients of a cluster without other shards do that shards would break. The plan of
-// the first add-shard shows it, because that step cannot be undone.
+// the first add-shard shows it, because that step cannot be undone. It also records whom shards have shut out.
 package slotuse
 
 import (
@@ -9,6 +9,7 @@ import (
 	"net"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/slots"
@@ -26,6 +27,9 @@ type Recorder struct {
 	// Clients go by their host, since a cluster client asks for the slots on only one of its connections.
 	asking hosts
 	using  [session.HTTPPort + 1]hosts // by the kind of port
+	// refused is the last client that was refused for the shards, at refusedAt.
+	refused   net.Addr
+	refusedAt time.Time
 }
 
 type hosts map[string]bool
@@ -91,6 +95,13 @@ func (r *Recorder) AsksForSlots(client net.Addr) {
 	r.asking.add(client)
 }
 
+// Refuses notes a client of a standalone or HTTP port that a shard cannot serve.
+func (r *Recorder) Refuses(client net.Addr) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.refused, r.refusedAt = client, time.Now()
+}
+
 // Report is the reply to REDOUBT SHARDS CLIENTS.
 type Report struct {
 	slots.ClientUse
@@ -102,6 +113,9 @@ func (r *Recorder) Report(connected []*session.Session) (report Report) {
 	r.mu.Lock()
 	report.CrossSlot = maps.Clone(r.crossSlot)
 	report.Asking = r.asking.sorted()
+	if time.Since(r.refusedAt) < clientuse.RefusalSpan {
+		report.Refused = []string{hostOf(r.refused)}
+	}
 	using := r.using
 	for port := range using {
 		using[port] = maps.Clone(using[port])
@@ -143,5 +157,6 @@ func (r *Recorder) Reset() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.crossSlot = nil
+	r.refusedAt = time.Time{}
 	clear(r.using[:])
 }
