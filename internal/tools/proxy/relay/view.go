@@ -95,9 +95,10 @@ func (s *Session) Watching() bool { return s.state.watching }
 // Unroutable reports whether the application relies on one node seeing all of its commands.
 func (s *Session) Unroutable() bool { return s.state.tracking || s.phase == passing }
 
-// Subscribing reports whether the first command changes subscriptions.
+// Subscribing reports whether a change of subscriptions is bound to the Session's line, and has yet to be confirmed.
 func (s *Session) Subscribing() bool {
-	return len(s.in.calls()) > 0 && s.in.calls()[0].kind == kindSubscription
+	bound := s.phase == flying || (s.owner != nil && len(s.in.calls()) > 0)
+	return bound && s.in.calls()[0].kind == kindSubscription
 }
 
 // Subscriptions counts those of the Session's line: channels and patterns, and shard channels.

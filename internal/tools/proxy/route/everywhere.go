@@ -15,6 +15,8 @@ func repeatable(send func(*job) []*errand, merge merger) func(*job) {
 		errands := send(j)
 		j.then(func() {
 			switch err := firstError(errands); {
+			case err != nil && j.head().Writes():
+				j.answer(outcomeOfWrite(errands, merge))
 			case err != nil:
 				j.answer(err)
 			case len(errands) == 0, anyMisrouted(errands):

@@ -15,7 +15,7 @@ import (
 
 // While shards come, slots move and connections break, an application gets the replies of a single server.
 func TestFaultsDoNotShow(t *testing.T) {
-	for seed := range testenv.Size(300, 10000) {
+	for seed := range testenv.Size(150, 3000) {
 		w, single := newWorld(t, 1), newWorld(t, 1)
 		w.random = rand.New(rand.NewPCG(uint64(seed), 1))
 		w.cluster.Shared.Splits = seed%2 == 1

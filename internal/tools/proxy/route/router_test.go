@@ -140,6 +140,9 @@ func TestChangesReachAllShardsOrSayWhereNot(t *testing.T) {
 	client.do("FLUSHDB", "+OK")
 	w.publish()
 	w.expectRan(a, "FLUSHDB")
+	b.replies["SCRIPT"] = "-OOM no\r\n"
+	client.do("SCRIPT LOAD x", "-UNKNOWN*at shard B (oom: no)")
+	w.expectRan(a, "SCRIPT LOAD x")
 	b.down = true
 	client.lineAt(b).lose(relay.Died)
 	for command, want := range map[string]string{
@@ -206,6 +209,17 @@ func TestSubscriptions(t *testing.T) {
 	client.lineAt(b).message("last")
 	client.expect("message ch last unsubscribe ch :1 unsubscribe __keyevent@0__:del :0")
 	client.do("SSUBSCRIBE a, SSUBSCRIBE b, SUNSUBSCRIBE, APPEND b 1", "ssubscribe a :1 ssubscribe b :2 sunsubscribe ? :1 sunsubscribe ? :0 1")
+}
+
+// A proxy that has just started accepts clients before it knows the shards.
+func TestSubscriptionThatHasNotLeftSurvivesNewShards(t *testing.T) {
+	w := newWorld(t, 1)
+	client := w.connect()
+	client.send("PSUBSCRIBE *")
+	added := w.addShard()
+	w.publish()
+	client.expect("psubscribe :1")
+	w.expectRan(added, "PSUBSCRIBE *")
 }
 
 func TestPublishGoesToTheSubscribers(t *testing.T) {
