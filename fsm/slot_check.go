@@ -39,8 +39,12 @@ func (m *machine) slotError(s *slots.State, slot int, client command.Reply) stri
 func (m *machine) admitCall(tx *engine.Tx, c *command.Call, r command.Reply) bool {
 	slot := units.Slot(tx.State, c.Spec, c.Args)
 	text := m.slotError(tx.State.Slots, slot, r)
+	if slot == command.CrossSlot && tx.Proxy.Routed {
+		// The server let it pass just before the first shard came. The proxy may split it once it knows of that.
+		text = link.ErrElsewhere + engine.SealOf(r)
+	}
 	if text != "" {
-		tx.Elsewhere = slot != command.CrossSlot
+		tx.Elsewhere = slot != command.CrossSlot || tx.Proxy.Routed
 		engine.RejectCall(r, text)
 	}
 	return text == ""

@@ -64,6 +64,16 @@ func TestSlotLeavesUnderALink(t *testing.T) {
 	}
 }
 
+func TestFirstShardComesUnderACommandOfSeveralSlots(t *testing.T) {
+	for _, line := range []string{"MSET b 1 c 1", "MGET b c"} {
+		s := startRouted(t)
+		l, _ := s.connect("plain")
+		s.backend.overtake.Store(new(s.split))
+		l.expect(1, line, "-ELSEWHERE")
+		l.expectSettled(l.Conn, "[]")
+	}
+}
+
 func TestWaitsAndWatchesOfAMovedSlot(t *testing.T) {
 	s := startRouted(t)
 	s.split()
