@@ -5,7 +5,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -72,7 +74,10 @@ func Find(st *slots.Status, name string) (*slots.ShardStatus, error) {
 	addr, _ := clusterclient.WithPort(name) // A malformed address matches no node.
 	var found []string
 	for _, s := range st.Shards {
-		hasNode := slices.ContainsFunc(s.Nodes, func(n slots.Node) bool { return n.RespAddr == addr })
+		hasNode := slices.ContainsFunc(s.Nodes, func(n slots.Node) bool {
+			host, _, _ := net.SplitHostPort(n.RespAddr)
+			return addr == n.RespAddr || n.TLSPort != 0 && addr == net.JoinHostPort(host, strconv.Itoa(n.TLSPort))
+		})
 		if name != "" && (hasNode || strings.HasPrefix(s.Shard, name)) {
 			found = append(found, s.Shard)
 		}
