@@ -47,7 +47,7 @@ Ctrl-C or SIGTERM stops all nodes gracefully, and a second signal kills them.`,
 	f.IntVar(&o.RaftPort, "raft-port", 7379, "peer port of the first node; the others use the following ports")
 	f.IntVar(&o.HTTPPort, "http-port", 8379, "HTTP port (metrics and console) of the first node; the others use the following ports; 0 disables HTTP")
 	f.IntVar(&o.StandalonePort, "standalone-port", 0, "port at which the first node is a standalone master; the others use the following ports; 0 for none (default with the proxy: 6390)")
-	f.IntVar(&o.ProxyPort, "proxy-port", 6420, "port of the proxy; 0 for none, which is the default with --port or --shards")
+	f.IntVar(&o.ProxyPort, "proxy-port", 6420, "port of the proxy; 0 for none, which is the default with --port")
 	f.IntVar(&o.HTTPAPIPort, "http-api-port", 8079, "port at which the first node takes commands over HTTP; the others use the following ports; 0 for none")
 	f.BoolVar(&o.NoArchive, "no-archive", false, "keep no archive")
 	f.IntVar(&o.Nodes, "nodes", 3, "number of nodes in each shard, 1 to "+strconv.Itoa(devcluster.NodesMax))

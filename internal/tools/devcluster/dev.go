@@ -47,16 +47,17 @@ func (o *Options) processes() int { return o.Shards * o.Nodes }
 
 // dev is a running set of nodes. Its methods are called from one goroutine.
 type dev struct {
-	o       Options
-	out     io.Writer
-	exe     string
-	shards  []*devShard
-	joined  int        // see devPlan.Joined
-	nodes   []*devNode // of all shards
-	exits   chan nodeExit
-	running int
-	client  clusterclient.Admin
-	proxy   *proxy.Proxy // nil if there is none
+	o         Options
+	out       io.Writer
+	exe       string
+	shards    []*devShard
+	joined    int        // see devPlan.Joined
+	nodes     []*devNode // of all shards
+	exits     chan nodeExit
+	running   int
+	client    clusterclient.Admin
+	proxy     *proxy.Proxy // nil if there is none
+	stopProxy func()
 }
 
 var stopSignals = []os.Signal{os.Interrupt, syscall.SIGTERM, syscall.SIGHUP}
@@ -73,11 +74,13 @@ func Run(ctx context.Context, out io.Writer, o Options, given func(flag string) 
 	if err != nil {
 		return err
 	}
-	stopProxy, err := d.startProxy()
-	if err != nil {
-		return err
+	d.stopProxy = func() {}
+	defer func() { d.stopProxy() }()
+	if o.Shards == 1 {
+		if err := d.startProxy(); err != nil {
+			return err
+		}
 	}
-	defer stopProxy()
 	signals := make(chan os.Signal, 2)
 	signal.Notify(signals, stopSignals...)
 	defer signal.Stop(signals)

@@ -153,8 +153,6 @@ func (o *Options) validate() error {
 	case o.HTTPPort != 0 && (near(o.Port, o.HTTPPort) || near(o.RaftPort, o.HTTPPort) || o.HTTPPort < 0 || o.HTTPPort+n > 65536):
 		return fmt.Errorf("--http-port %d cannot be used: the ports of %d nodes would overlap others or be out of range", o.HTTPPort, n)
 	case o.StandalonePort == 0:
-	case o.Shards > 1:
-		return errors.New("--standalone-port serves no cluster of several shards")
 	case near(o.StandalonePort, o.Port), near(o.StandalonePort, o.RaftPort), o.HTTPPort != 0 && near(o.StandalonePort, o.HTTPPort),
 		o.StandalonePort < 0, o.StandalonePort+n > 65536:
 		return fmt.Errorf("--standalone-port %d cannot be used: the ports of %d nodes would overlap others or be out of range", o.StandalonePort, n)

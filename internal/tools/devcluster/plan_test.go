@@ -28,7 +28,6 @@ func TestDevOptions(t *testing.T) {
 		{Options{Port: 6379, RaftPort: 7379, Nodes: 3, Shards: 17}, "--shards"},
 		{Options{Port: 6379, RaftPort: 7379, StandalonePort: 6390, Nodes: 3}, ""},
 		{Options{Port: 6379, RaftPort: 7379, StandalonePort: 6381, Nodes: 3}, "--standalone-port"},
-		{Options{Port: 6379, RaftPort: 7379, StandalonePort: 6390, Nodes: 3, Shards: 2}, "several shards"},
 		{Options{Port: 6379, RaftPort: 7379, HTTPAPIPort: 8079, Nodes: 3}, ""},
 		{Options{Port: 6379, RaftPort: 7379, HTTPAPIPort: 7377, Nodes: 3}, "--http-api-port"},
 		{Options{Port: 6379, RaftPort: 7379, HTTPAPIPort: 8079, Nodes: 3, Shards: 2}, "several shards"},

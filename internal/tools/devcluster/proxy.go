@@ -24,11 +24,9 @@ func (o *Options) resolveProxy(given func(flag string) bool) error {
 	switch {
 	case o.ProxyPort == 0:
 		return nil
-	case !chosen && (o.Shards > 1 || given("port") || declined):
+	case !chosen && (given("port") || declined):
 		o.ProxyPort = 0
 		return nil
-	case o.Shards > 1:
-		return errors.New("--proxy-port serves no cluster of several shards")
 	case declined:
 		return errors.New("--proxy-port needs the nodes' standalone ports, but --standalone-port is 0")
 	case !chosen:
@@ -65,14 +63,15 @@ func (o *Options) findUnusedPorts(port, count int) int {
 	return first
 }
 
-// startProxy runs "redoubt proxy" in this process, if it is wanted.
-func (d *dev) startProxy() (stop func(), err error) {
+// startProxy runs "redoubt proxy" in this process, if it is wanted. Shards must be connected by then, or it would take
+// them for several clusters.
+func (d *dev) startProxy() error {
 	if d.o.ProxyPort == 0 {
-		return func() {}, nil
+		return nil
 	}
 	log, err := os.OpenFile(filepath.Join(d.o.Dir, "proxy.log"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o640)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	cfg := proxy.Config{
 		Listen: []string{devAddr(d.o.ProxyPort)}, Table: resp.BuildTable(fsm.Commands),
@@ -83,12 +82,13 @@ func (d *dev) startProxy() (stop func(), err error) {
 	}
 	if d.proxy, err = proxy.Start(cfg); err != nil {
 		_ = log.Close()
-		return nil, fmt.Errorf("%w; choose another port with --proxy-port", err)
+		return fmt.Errorf("%w; choose another port with --proxy-port", err)
 	}
-	return func() {
+	d.stopProxy = func() {
 		d.proxy.Close()
 		_ = log.Close()
-	}, nil
+	}
+	return nil
 }
 
 // proxyReady reports whether the proxy, if there is one, can keep the promise of the tour.

@@ -18,8 +18,8 @@ func TestProxyPort(t *testing.T) {
 		{name: "given with other ports", port: 11700, shards: 1, given: []string{"port", "proxy-port"}, hasProxy: true},
 		{name: "other ports", port: 11700, shards: 1, given: []string{"port"}},
 		{name: "no standalone ports", port: 11700, shards: 1, given: []string{"standalone-port"}},
-		{name: "shards", port: 11700, shards: 2},
-		{name: "given with shards", port: 11700, shards: 2, given: []string{"proxy-port"}, expectedError: "several shards"},
+		{name: "shards", port: 11700, shards: 2, hasProxy: true},
+		{name: "given with shards", port: 11700, shards: 2, given: []string{"proxy-port"}, hasProxy: true},
 		{name: "given a node's port", port: 11601, shards: 1, given: []string{"proxy-port"}, expectedError: "port of a node"},
 	} {
 		o := Options{Port: 11600, RaftPort: 11603, Nodes: 3, Shards: c.shards, ProxyPort: c.port}

@@ -38,6 +38,12 @@ func (d *dev) awaitReady(ctx context.Context, signals <-chan os.Signal) error {
 	}
 	st, err := d.connectShards(ctx, signals)
 	if err == nil {
+		err = d.startProxy()
+	}
+	if err == nil {
+		err = d.await(signals, d.proxyReady)
+	}
+	if err == nil {
 		d.welcomeShards(st)
 	}
 	return err

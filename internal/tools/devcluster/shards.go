@@ -109,6 +109,9 @@ func (d *dev) welcomeShards(st *slots.Status) {
 			other = cmp.Or(other, s)
 		}
 	}
+	if d.proxy != nil {
+		d.printf("\nApplications with a plain client can use %s, the proxy, which serves all shards.", devAddr(d.o.ProxyPort))
+	}
 	other = cmp.Or(other, owner)
 	self, entry := terminal.ShellQuote(os.Args[0]), other.leaderNode()
 	d.printf("\nTry:\n  redis-cli -c -p %s SET greeting hello  # -c follows the redirection to the key's shard", entry.port())
