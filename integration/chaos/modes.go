@@ -83,12 +83,12 @@ func (o *options) anyNode() bool {
 	return slices.Contains(o.modes, modeForward) && slices.Contains(o.modes, modeFollowers)
 }
 
-// standalone reports whether the nodes have standalone ports. Shards would refuse their clients.
+// standalone reports whether the nodes have standalone ports. Shards serve only the proxy there.
 func (o *options) standalone() bool {
 	return o.proxied() || (slices.Contains(o.modes, modeStandalone) && !o.sharded())
 }
 
 // proxied reports whether a proxy runs.
-func (o *options) proxied() bool { return slices.Contains(o.modes, modeProxy) && !o.sharded() }
+func (o *options) proxied() bool { return slices.Contains(o.modes, modeProxy) }
 
 func (o *options) secured() bool { return slices.Contains(o.modes, modeGuide) }

@@ -54,6 +54,9 @@ func (s *sidecar) start() {
 		flags = append(slices.Clip(flags), "--dedicated-connections")
 		s.run.logf("proxy: starts with dedicated connections")
 	}
+	if s.run.o.sharded() && (s.run.o.seed+s.starts)%2 == 0 {
+		flags = append(slices.Clip(flags), "--split-without-atomicity-or-order")
+	}
 	s.starts++
 	s.proxy.Store(testcluster.StartProxy(s.program, testcluster.ProxyOptions{
 		Nodes: s.nodes, Flags: flags, Binary: s.run.o.binary, Log: filepath.Join(s.run.o.dir, "proxy.log"),

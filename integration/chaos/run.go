@@ -135,7 +135,7 @@ func (r *run) createWorkloads() error {
 		if r.o.secured() {
 			o.User, o.Password = fault.AppUser, fault.AppPassword
 		}
-		if r.o.standalone() {
+		if r.o.standalone() && !r.o.sharded() {
 			o.Standalone = r.shards.StandaloneAddr
 			o.HTTP = r.shards.HTTPAPIAddr
 		}

@@ -65,6 +65,9 @@ func (c *client) exchange(cmds ...[]string) ([]respclient.Value, check.Span, err
 			c.addViolations(c.name + ": " + breach)
 		}
 	}
+	if i := slices.IndexFunc(out, isRedirection); i >= 0 && c.usesProxy() {
+		c.addViolations(c.name + ": the proxy has passed on " + out[i].Str)
+	}
 	if err != nil {
 		c.disconnect()
 	}

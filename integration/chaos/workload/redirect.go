@@ -48,6 +48,12 @@ func movedTo(replies []respclient.Value) string {
 	return ""
 }
 
+// isRedirection reports whether a reply says where a command belongs, which is no concern of a proxy's client.
+func isRedirection(v respclient.Value) bool {
+	code, _, _ := strings.Cut(v.Str, " ")
+	return v.IsError() && (code == "MOVED" || code == "ASK" || code == "ELSEWHERE" || code == "SKIPPED")
+}
+
 // follow connects to addr, unless it is empty, and reports whether that succeeded.
 func (c *client) follow(addr string) bool {
 	if addr == "" {

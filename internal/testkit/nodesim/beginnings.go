@@ -33,6 +33,7 @@ var beginnings = []beginning{
 	{name: "sites", build: (*world).beginSites},
 	{name: "shards", build: (*world).beginShards, sampled: true},
 	{name: "shard-sites", build: (*world).beginShardSites, special: true},
+	{name: "outgrown", build: (*world).beginOutgrown, special: true},
 }
 
 // addShard adds three machines that are off.
@@ -113,7 +114,7 @@ func (w *world) twoShards(zone string) *shardadmin.Operation {
 	first, second := w.addShard(), w.addShard()
 	w.set("zone", zone, w.machines...)
 	w.set("bootstrap-expect", "3", second.main...)
-	w.stopTheWorld(func() { w.ledger.spare = second }) // A new shard must be empty.
+	w.stopTheWorld(func() { second.spare = true }) // A new shard must be empty.
 	w.start(second.main...)
 	w.shards = w.shards[:1]
 	w.grow(first)
@@ -124,7 +125,7 @@ func (w *world) twoShards(zone string) *shardadmin.Operation {
 	if _, err := o.MoveSlots(w.ctx, "0-5000", second.main[0].respAddr()); err != nil {
 		w.violatef("no beginning: move-slots: %v", err)
 	}
-	w.stopTheWorld(func() { w.ledger.spare = nil })
+	w.stopTheWorld(func() { second.spare = false })
 	w.shards = append(w.shards, second)
 	w.formed()
 	return o

@@ -25,8 +25,6 @@ type ledger struct {
 	farSiteHad keySet
 	// mistake is a machine that was recovered although its cluster is alive. Its writes are taken in vain.
 	mistake *machine
-	// spare is a shard that clients must not use yet.
-	spare *shard
 	// reasons are those of all excuses so far, and excused has the keys that the ended ones have cost.
 	reasons []beyondHelp
 	excused keySet

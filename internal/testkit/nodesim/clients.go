@@ -138,7 +138,7 @@ func (w *world) noteRefusal(key, text string) {
 func (w *world) isSpare(s *shard) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.ledger.spare == s
+	return s.spare
 }
 
 func (w *world) nextKey() string {

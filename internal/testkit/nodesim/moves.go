@@ -96,6 +96,7 @@ var moves = []move{
 	{name: "crowd", make: (*world).crowd, roles: theFirst},
 	{name: "wrong-secret", make: (*world).startWithWrongSecret, roles: both},
 	{name: "lose-shard", make: (*world).loseShard, roles: theFirst, needs: "shards"},
+	{name: "reshard", make: (*world).reshard, roles: theFirst, needs: "outgrown"},
 }
 
 func (w *world) pick(r role) *machine {

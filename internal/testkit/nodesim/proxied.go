@@ -2,11 +2,13 @@ package nodesim
 
 import (
 	"fmt"
+	"maps"
 	"math"
 	"math/rand/v2"
 	"net"
 	"slices"
 	"strconv"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -32,6 +34,8 @@ type proxied struct {
 	hurry chan struct{}
 	// restarted is when the last restart of the proxy ends, in Unix nanoseconds. It closes what was sent until then.
 	restarted atomic.Int64
+	// flawless is set while no fault excuses an error.
+	flawless atomic.Bool
 	// books has the book of each history. world.mu guards them.
 	books map[string]*book
 }
@@ -59,6 +63,7 @@ func (w *world) startProxied(seed uint64, tamper func(network.Network) network.N
 	a := &proxied{w: w, host: &host{board: w.board}, hurry: make(chan struct{}), books: map[string]*book{}}
 	cfg := proxy.Config{Table: server.CommandTable(), Dial: clusterclient.Options{Network: a.host}}
 	cfg.Dedicated = seed%3 == 2 || tamper != nil // Whoever tampers knows commands, but no frames.
+	cfg.Split = seed%2 == 1
 	if tamper != nil {
 		cfg.Dial.Network = tamper(a.host)
 	}
@@ -135,26 +140,34 @@ func (w *world) provokeProxied() {
 }
 
 // history returns the history that all nodes serve, or "" if the proxy could meet another one.
-func (a *proxied) history() (history string) {
+// With shards, that has a part for each.
+func (a *proxied) history() string {
 	w := a.w
 	w.mu.Lock()
 	machines := slices.Clone(w.machines)
 	w.mu.Unlock()
+	parts := map[*shard]string{}
 	for _, m := range machines {
-		n := w.nodeOf(m)
-		if n == nil {
-			continue
+		own := ""
+		if n := w.nodeOf(m); n != nil {
+			own = w.historyAt(m, n)
 		}
-		own := w.historyAt(m, n)
-		if n.Machine().Slots() != nil || (own != "" && history != "" && own != history) {
+		if known := parts[m.shard]; known == "" {
+			parts[m.shard] = own
+		} else if own != "" && own != known {
 			return ""
 		}
-		if own != "" {
-			history = own
-		}
 	}
-	return history
+	sorted := slices.Sorted(maps.Values(parts))
+	if sorted[0] == "" {
+		return ""
+	}
+	return strings.Join(sorted, "+")
 }
+
+// The counter and the queue share a transaction, and so a slot.
+func counterKey(history string) string { return "p:count:{" + history + "}" }
+func queueKey(history string) string   { return "p:jobs:{" + history + "}" }
 
 func (a *proxied) bookLocked(history string) *book {
 	if a.books[history] == nil {
@@ -240,15 +253,15 @@ func (a *proxied) runClerk(random *rand.Rand) {
 
 // clerk sends one pipeline. It reads a list and then deletes it, so a read that is repeated finds nothing.
 func (a *proxied) clerk(c *proxiedConn, history string, job int, meanwhile func()) {
-	counter, list, text := "p:count:"+history, fmt.Sprint("p:list:", job), strconv.Itoa(job)
+	counter, list, text := counterKey(history), fmt.Sprint("p:list:", job), strconv.Itoa(job)
 	sent := time.Now()
 	replies := c.exchange([][]string{
 		{"INCR", counter},
-		{"MULTI"}, {"INCR", counter}, {"RPUSH", "p:jobs:" + history, text}, {"EXEC"},
+		{"MULTI"}, {"INCR", counter}, {"RPUSH", queueKey(history), text}, {"EXEC"},
 		{"EVAL", "return redis.call('INCR', KEYS[1])", "1", counter},
 		{"RPUSH", list, text}, {"LRANGE", list, "0", "-1"}, {"DEL", list},
 	}, meanwhile)
-	if i := slices.IndexFunc(replies, respclient.Value.IsError); i >= 0 && a.expectsNoErrors(sent) {
+	if i := slices.IndexFunc(replies, respclient.Value.IsError); i >= 0 && (a.flawless.Load() || a.expectsNoErrors(sent)) {
 		a.w.violatef("an error behind the proxy for one death: command %d gets %q", i, replies[i].Str)
 	}
 	if a.history() != history {
@@ -314,7 +327,10 @@ func (a *proxied) runWorker() {
 			tick.Wait(a.w.ctx, clerkPeriod)
 			continue
 		}
-		reply := c.exchange([][]string{{"BLPOP", "p:jobs:" + history, "5"}}, func() {})[0]
+		reply := c.exchange([][]string{{"BLPOP", queueKey(history), "5"}}, func() {})[0]
+		if reply.IsError() && a.flawless.Load() {
+			a.w.violatef("a worker dies behind the proxy: %s", reply.Str)
+		}
 		if a.history() != history {
 			reply = unknown
 		}

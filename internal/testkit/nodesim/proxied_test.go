@@ -55,6 +55,16 @@ func TestKilledLeaderIsOnlyAPauseBehindTheProxy(t *testing.T) {
 	t.Logf("%d SETTLEs, %d jobs", settles, len(known.taken))
 }
 
+// Six seeds have shared and dedicated connections, each with and without splitting.
+func TestShardsComeAndGoBehindTheProxy(t *testing.T) {
+	testenv.FullOnly(t, "TestProxyFollowsTheShards of integration/proxy")
+	first := numberFromEnv(t, "REDOUBT_SIM_SEED", 0)
+	y := newTally(t)
+	for i := range numberFromEnv(t, "REDOUBT_SIM_RUNS", 6) {
+		y.run(Scenario{Beginning: "outgrown", Moves: []string{"reshard:first"}, Seed: uint64(first + i), Brief: true, proxied: true})
+	}
+}
+
 func TestBrokenConnectionsBeforeADeathCauseNoError(t *testing.T) {
 	testenv.FullOnly(t, "TestKilledLeaderIsOnlyAPauseBehindTheProxy")
 	moves = append(moves, move{name: "break-and-kill", make: func(w *world, m *machine) {

@@ -165,7 +165,7 @@ func (w *world) play(s Scenario) (kills []Kill) {
 	w.pauseLength = time.Duration(s.PauseSeconds) * time.Second
 	w.running.Go(w.watchHealth)
 	w.running.Go(w.runProducer)
-	if len(w.shards) == 1 && (s.proxied || !s.Brief) {
+	if s.proxied || !s.Brief {
 		w.startProxied(s.Seed, s.tamper)
 	}
 	for i, text := range s.Moves {

@@ -60,6 +60,8 @@ type world struct {
 type shard struct {
 	// main are the machines of the voters at the beginning, and far those of the standbys.
 	main, far []*machine
+	// spare keeps away the clients that connect to its nodes themselves.
+	spare bool
 	// newest is the acknowledged write of the latest leader, and voters has that leader's instance of each voter.
 	newest *write
 	voters map[string]string
