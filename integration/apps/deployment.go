@@ -37,8 +37,8 @@ type process struct {
 	restarted bool
 }
 
-func deploy(t testcluster.T, a application, dir, server string) *deployment {
-	d := &deployment{application: a, ledger: newLedger(), t: t, tap: startTap(t, server)}
+func deploy(t testcluster.T, a application, dir string, via *tap) *deployment {
+	d := &deployment{application: a, ledger: newLedger(), t: t, tap: via}
 	d.start(dir, a.name+"-producer", a.producer).isProducer = true
 	for i, command := range a.workers {
 		d.start(dir, fmt.Sprintf("%s-worker%d", a.name, i+1), command)

@@ -25,6 +25,8 @@
 //	APP_PAUSE_MS  the pause of a lane between two calls
 //	APP_EVENTS    the file to which it appends one line for each event
 //
+// BullMQ and Celery also take APP_PASSWORD, and APP_PREFIX for their keys.
+//
 // These are the events:
 //
 //	send JOB            a call begins

@@ -84,7 +84,7 @@ func reactions(t *testing.T, a application) (row []string) {
 	redis := startControl(t, options{redis: "redis-server", dir: t.TempDir()})
 	f := &falsifier{server: redis.addr(), attempts: map[int][]time.Time{}}
 	a.pause = 100 * time.Millisecond
-	deploy(t, a, t.TempDir(), testenv.Serve(t, f.relay))
+	deploy(t, a, t.TempDir(), startTap(t, new(net.Dialer), testenv.Serve(t, f.relay)))
 	for n, mishap := range mishaps {
 		var reaction string
 		testcluster.Await(t, "the library reacts to "+mishap, func() bool {

@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"net"
 	"time"
 
 	"github.com/redoubtdb/redoubt/integration/testcluster"
@@ -38,7 +39,7 @@ func runSystem(t testcluster.T, o options, name string) results {
 	}
 	var all []*deployment
 	for _, a := range o.apps {
-		all = append(all, deploy(t, a, o.dir, sys.addr()))
+		all = append(all, deploy(t, a, o.dir, startTap(t, new(net.Dialer), sys.addr())))
 	}
 	awaitStart(t, all)
 	r := results{}

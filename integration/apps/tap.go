@@ -16,17 +16,23 @@ import (
 
 // tap relays the connections of one application unchanged, and collects the error replies that it sees.
 type tap struct {
-	addr string
+	addr   string
+	dialer dialer
 
 	mu      sync.Mutex
 	replies map[measure][]string
 }
 
+// dialer connects to a server, with or without TLS.
+type dialer interface {
+	DialContext(ctx context.Context, network, addr string) (net.Conn, error)
+}
+
 // startTap starts a tap in front of a server. It runs until t ends.
-func startTap(t testcluster.T, server string) *tap {
+func startTap(t testcluster.T, d dialer, server string) *tap {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	must(t, err)
-	p := &tap{addr: l.Addr().String(), replies: map[measure][]string{}}
+	p := &tap{dialer: d, addr: l.Addr().String(), replies: map[measure][]string{}}
 	ctx, cancel := context.WithCancel(context.Background())
 	var wg sync.WaitGroup
 	wg.Go(func() {
@@ -49,7 +55,7 @@ func startTap(t testcluster.T, server string) *tap {
 // relay returns when either side has closed its connection, and closes the other.
 func (p *tap) relay(ctx context.Context, client net.Conn, addr string) {
 	defer client.Close()
-	server, err := new(net.Dialer).DialContext(ctx, "tcp", addr)
+	server, err := p.dialer.DialContext(ctx, "tcp", addr)
 	if err != nil {
 		return
 	}

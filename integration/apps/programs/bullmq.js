@@ -4,7 +4,8 @@ import { census, host, port, produce, report } from './report.js';
 
 const workerCount = 3;
 const name = process.env.APP_NAME;
-const options = { connection: { host, port: Number(port) } };
+const options = { connection: { host, port: Number(port), password: process.env.APP_PASSWORD } };
+if (process.env.APP_PREFIX) options.prefix = process.env.APP_PREFIX;
 
 // BullMQ's manual asks for a listener for errors on each queue and worker.
 const logged = (emitter) => emitter.on('error', (e) => console.error(e.message));

@@ -11,6 +11,9 @@ from report import NAME, URL, produce, report
 app = Celery(broker=URL)
 app.conf.task_default_queue = NAME
 app.conf.control_exchange = NAME  # Two versions of Celery share the server.
+app.conf.broker_password = os.environ.get("APP_PASSWORD")
+if "APP_PREFIX" in os.environ:
+    app.conf.broker_transport_options = {"global_keyprefix": os.environ["APP_PREFIX"]}
 
 
 @app.task(name="job")

@@ -135,7 +135,8 @@ func (a *proxied) runLibrarian(ctx context.Context) {
 			do("SET", want[i], "")
 		}
 		for page := do("SCAN", "0", "COUNT", "1"); len(page.Elems) == 2; page = do("SCAN", page.Elems[0].Str, "COUNT", "1") {
-			if scanned = append(scanned, page.Elems[1].Strings()...); page.Elems[0].Str == "0" {
+			scanned = append(scanned, page.Elems[1].Strings()...)
+			if page.Elems[0].Str == "0" {
 				break
 			}
 		}
