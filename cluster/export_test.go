@@ -78,3 +78,6 @@ func IsBlocked(n *Node, p *command.Proposal) bool {
 
 // SetFragmented gives a node a simulated heap.
 func (c *Config) SetFragmented(f func() heaproom.Fragmentation) { c.fragmented = f }
+
+// DispatchedIndex returns the index that a node with a small disk saves as applied.
+func (n *Node) DispatchedIndex() uint64 { return dataHost{n}.DispatchedIndex() }

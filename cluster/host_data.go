@@ -25,7 +25,7 @@ func (h dataHost) Servers() []raft.Server  { return h.view.Servers() }
 func (h dataHost) CurrentTerm() uint64     { return h.raft.CurrentTerm() }
 func (h dataHost) LastIndex() uint64       { return h.raft.LastIndex() }
 func (h dataHost) CommitIndex() uint64     { return h.raft.CommitIndex() }
-func (h dataHost) DispatchedIndex() uint64 { return h.raft.AppliedIndex() }
+func (h dataHost) DispatchedIndex() uint64 { return h.logs.Durable(h.raft.AppliedIndex()) }
 func (h dataHost) TakeSnapshot() error     { return h.raft.Snapshot().Error() }
 
 func (h dataHost) ConfigurationIndex() uint64   { return h.logs.ConfigurationIndex() }

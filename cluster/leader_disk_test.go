@@ -187,3 +187,21 @@ func TestDeposedLeaderStillWriting(t *testing.T) {
 		}
 	})
 }
+
+// After a power cut another entry may take that index, and the node would apply it without its being committed.
+func TestPendingEntryIsNotSavedAsApplied(t *testing.T) {
+	runCluster(t, 3, simtest.Options{}, func(t testing.TB, s *simtest.Sim) {
+		s.WaitConverged()
+		l := s.WaitLeader()
+		f, end := restOf(s, l), lastIndex(s, l)
+		isolate(s, f[1])
+		w := writeWithHungDisk(s, l, f[0])
+		time.Sleep(settleTime)
+		if index := l.Node().DispatchedIndex(); index != end {
+			t.Errorf("entry %d would be saved as applied, but a majority has only %d", index, end)
+		}
+		l.Disk().Unhang()
+		s.Net.Heal()
+		w.Wait()
+	})
+}

@@ -35,6 +35,7 @@ type Raft interface {
 	// TakeSnapshot makes Raft snapshot the state machine and compact the log, and waits for that.
 	TakeSnapshot() error
 	// DispatchedIndex is the last entry that Raft has handed to the state machine, which may not have applied it yet.
+	// It leaves out entries that are not durable here, because those may never be committed (see package logtail).
 	DispatchedIndex() uint64
 	// ConfigurationIndex is the index of the newest configuration entry.
 	ConfigurationIndex() uint64
