@@ -96,11 +96,11 @@ func TestOperatorRun(t *testing.T) {
 
 func TestSeedsDrawAllModes(t *testing.T) {
 	drawn := map[string]bool{}
-	for seed := range uint64(8) {
+	for seed := range uint64(16) {
 		drawn[strings.Join(drawModes(seed), ",")] = true
 	}
-	if len(drawn) != 8 || !drawn[strings.Join(modeNames(), ",")] {
-		t.Errorf("eight seeds have %v", drawn)
+	if len(drawn) != 16 || !drawn[strings.Join(modeNames(), ",")] {
+		t.Errorf("sixteen seeds have %v", drawn)
 	}
 }
 

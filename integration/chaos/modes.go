@@ -36,9 +36,10 @@ var modes = []mode{
 	{name: "small-entries", drawn: true, flags: []string{
 		"--raft-max-entry-bytes", strconv.Itoa(workload.SmallEntryBytes), "--batch-entry-bytes", strconv.Itoa(workload.SmallEntryBytes / 2),
 	}},
+	{name: "retention", flags: []string{"--archive-retention", "30s"}, drawn: true},
 }
 
-// drawModes returns the modes of a seed. Eight seeds in a row have all combinations.
+// drawModes returns the modes of a seed. Sixteen seeds in a row have all combinations.
 func drawModes(seed uint64) (names []string) {
 	for _, m := range modes {
 		if !m.drawn || seed%2 == 1 {

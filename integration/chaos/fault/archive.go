@@ -32,13 +32,17 @@ func (c *Cluster) checkArchive(ctx context.Context) error {
 		return fmt.Errorf("the digest of %s: %v %v", n.ID, now, err)
 	}
 	index := uint64(now.Elems[0].Int)
+	frozen := c.archiveDir() + "-of-" + n.ID
 	audit := archivetest.Audit{
-		Store: objstore.NewFolder(c.archiveDir()), Shard: slots.ShardID(st.ClusterID), Rand: rand.IntN,
+		Store: objstore.NewFolder(frozen), Shard: slots.ShardID(st.ClusterID), Rand: rand.IntN,
 		Recovered: c.recovered,
 		Digests:   map[uint64]string{index: now.Elems[1].Str},
 	}
 	err = retry(ctx, AwaitTimeout, "the archive has the last entry", func() error {
 		if _, err := n.Do("SCRIPT", "LOAD", "return 'a write that any node of any shard takes'"); err != nil {
+			return err
+		}
+		if err := archivetest.Freeze(ctx, c.archiveDir(), frozen); err != nil {
 			return err
 		}
 		s, err := archive.LoadShard(ctx, audit.Store, audit.Shard)

@@ -1,6 +1,7 @@
 package nodesim
 
 import (
+	"slices"
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/slots"
@@ -13,6 +14,17 @@ import (
 func (w *world) beginArchived() {
 	w.archiveDir = w.newVolume().path
 	w.beginAlike(w.addPlainShard(), composeSettings)
+}
+
+// shortRetention lets an archive delete objects during and between the moves of a scenario.
+const shortRetention = 4 * time.Second
+
+// beginExpiring is beginArchived with a short retention.
+func (w *world) beginExpiring() {
+	w.archiveDir = w.newVolume().path
+	s := w.addPlainShard()
+	w.set("archive-retention", shortRetention.String(), s.main...)
+	w.beginAlike(s, composeSettings)
 }
 
 // checkArchive requires that the archive catches up with the leader, and that a replay of it has the leader's data. The
@@ -29,17 +41,22 @@ func (w *world) checkArchive() {
 		return
 	}
 	index, digest := n.Machine().DigestAt()
+	frozen := w.archiveDir + "-frozen"
 	audit := archivetest.Audit{
-		Store: objstore.NewFolder(w.archiveDir), Shard: slots.ShardID(n.Machine().Cluster().ID),
+		Store: objstore.NewFolder(frozen), Shard: slots.ShardID(n.Machine().Cluster().ID),
 		Digests: map[uint64]string{index: digest}, Recovered: recovered, Rand: w.random.IntN,
 	}
+	var current *archive.Timeline
 	caughtUp := func() bool {
 		time.Sleep(time.Second)
+		if archivetest.Freeze(w.ctx, w.archiveDir, frozen) != nil {
+			return false
+		}
 		s, err := archive.LoadShard(w.ctx, audit.Store, audit.Shard)
 		if err != nil || len(s.Timelines) == 0 {
 			return false
 		}
-		current := s.Timelines[0]
+		current = s.Timelines[0]
 		if rival := s.Rival(); rival != nil && rival.Head.Generation != current.Head.Generation { // A recovery was undone.
 			audit.Timeline = current.ID
 		}
@@ -51,5 +68,40 @@ func (w *world) checkArchive() {
 		w.violatef("a wrong archive: %v", err)
 	} else {
 		w.notef("the archive has the data: %v", found)
+		w.checkRetention(lead, current)
 	}
+}
+
+// checkRetention watches a timeline until its oldest moment has gone, and requires that no moment goes too early.
+func (w *world) checkRetention(lead *machine, was *archive.Timeline) {
+	w.mu.Lock()
+	expires := lead.settings["archive-retention"] != ""
+	w.mu.Unlock()
+	n := w.nodeOf(lead)
+	if !expires || n == nil {
+		return
+	}
+	moments := []archive.Point{was.End}
+	w.await(serviceLimit, func() bool {
+		time.Sleep(time.Second)
+		s, err := archive.LoadShard(w.ctx, objstore.NewFolder(w.archiveDir), was.Shard)
+		w.must(err)
+		now := s.TimelineOf(was.Head)
+		moments = append(moments, now.End)
+		for _, moment := range moments {
+			if n.LogTime()-moment.Time <= shortRetention.Milliseconds() && !reaches(now, moment) {
+				w.violatef("a wrong archive: %s is within the retention, but it has only %v", moment, now.Ranges)
+				return true
+			}
+		}
+		if reaches(now, was.Ranges[0].From) {
+			return false
+		}
+		w.notef("the archive has deleted only what has expired, and has %v", now.Ranges)
+		return true
+	})
+}
+
+func reaches(t *archive.Timeline, p archive.Point) bool {
+	return slices.ContainsFunc(t.Ranges, func(r archive.Range) bool { return r.From.Index <= p.Index && p.Index <= r.To.Index })
 }

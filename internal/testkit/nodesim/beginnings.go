@@ -26,6 +26,7 @@ var beginnings = []beginning{
 	{name: "guide", build: func(w *world) { w.beginGuide("no") }, sampled: true},
 	{name: "compose", build: func(w *world) { w.beginAlike(w.addPlainShard(), composeSettings) }, sampled: true},
 	{name: "archived", build: (*world).beginArchived, sampled: true},
+	{name: "expiring", build: (*world).beginExpiring, sampled: true},
 	{name: "witness", build: func(w *world) { w.beginGuide("yes") }, sampled: true},
 	{name: "recovered", build: (*world).beginRecovered},
 	{name: "upgraded", build: func(w *world) { w.upgrade("yes") }},

@@ -32,7 +32,7 @@ func TestMovesHaveTheirEffect(t *testing.T) {
 		"chart/false/put-back-unseen-flagged:follower/false/0/false/1/1": "has caught up from its old copy",
 		"chart/false/clone-in-partition:follower/false/0/false/1/1":      "TWO HISTORIES",
 		"archived/true/cut-power-in-write:follower/false/0/false/1/1":    "loses power",
-		"archived/false/freeze:first/false/0/false/1/1":                  "the archive has the data",
+		"expiring/false/freeze:first/false/0/false/1/1":                  "the archive has deleted only what has expired",
 		"chart/false/read-slowly:first/false/0/false/1/1":                "the slow reader has all",
 	} {
 		s, err := Parse(scenario)
