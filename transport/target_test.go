@@ -1,10 +1,12 @@
 package transport
 
 import (
+	"errors"
 	"testing"
 
 	"github.com/hashicorp/raft"
 
+	"github.com/redoubtdb/redoubt/internal/base/serverid"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
@@ -73,6 +75,29 @@ func TestParseTarget(t *testing.T) {
 	for _, to := range []Target{{NodeID: "n1", Addr: "10.0.0.1:7379"}, {NodeID: "", Addr: "10.0.0.1:7379"}, {NodeID: "a@b:1", Addr: "[::1]:7379"}} {
 		if got := parseTarget(to.String()); got != to {
 			t.Errorf("%v is read as %v", to, got)
+		}
+	}
+}
+
+func TestOnlyTheTargetsDirectoryGetsTheMessage(t *testing.T) {
+	a, ra := raftNode(t, "a", nil)
+	b, rb := raftNode(t, "b", nil)
+	rb.SetHandler(func(rpc raft.RPC) { rpc.Respond(nil, errors.New("heard")) })
+	_, peer, err := a.call(Target{NodeID: "b", Addr: b.Addr()}, methodEcho, nil)
+	testenv.Must(t, err)
+	_, _, err = a.call(Target{NodeID: "b", Instance: peer.Instance, Addr: b.Addr()}, methodEcho, nil)
+	testenv.Must(t, err)
+
+	former := Target{NodeID: "b", Instance: "0123456789abcdef0123456789abcdef", Addr: b.Addr()}
+	id, at := serverid.New(former.NodeID, former.Instance), raft.ServerAddress(b.Addr())
+	_, _, call := a.call(former, methodEcho, nil)
+	_, pipeline := ra.AppendEntriesPipeline(id, at)
+	for what, err := range map[string]error{
+		"a call": call, "a pipeline": pipeline,
+		"a vote": ra.RequestVote(id, at, &raft.RequestVoteRequest{RPCHeader: ra.header()}, &raft.RequestVoteResponse{}),
+	} {
+		if !unreachable(err) {
+			t.Errorf("%s for a lost data directory reaches its successor: %v", what, err)
 		}
 	}
 }

@@ -95,7 +95,7 @@ func TestGrantedVoteWaitsForThePromise(t *testing.T) {
 			time.Sleep(wait)
 			synctest.Wait()
 			if len(answers) != want {
-				t.Errorf("%d votes were sent, want %d", len(answers), want)
+				t.Errorf("%d votes were sent around the end of the promise, want %d", len(answers), want)
 			}
 		}
 	})

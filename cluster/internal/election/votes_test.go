@@ -48,7 +48,7 @@ func TestWhatRaftSeesOfAVoteRequest(t *testing.T) {
 		}
 		got := n.InterceptVote(raft.RPC{Command: &c.req}, &c.req).Command.(*raft.RequestVoteRequest)
 		if got.LeadershipTransfer != c.transfer || (got.ID == nil) != c.anonymous {
-			t.Errorf("%s: %+v", name, got)
+			t.Errorf("%s: Raft would misjudge the candidate by %+v", name, got)
 		}
 	}
 }

@@ -149,7 +149,7 @@ func TestCheckHeld(t *testing.T) {
 			Retired: func(instance string) bool { return instance == "retired" },
 		})
 		if (err == nil) != (tc.want == "") || !strings.Contains(fmt.Sprint(err), tc.want) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: the reason to keep the directory is %v, want %q", name, err, tc.want)
 		}
 	}
 }

@@ -32,7 +32,7 @@ func TestLevelFollowsTheOldestMember(t *testing.T) {
 		n.Put(fsm.EntryMember, fsm.Member{ID: "n3", Level: fsm.LevelGuards})
 		testenv.Must(t, g.Raise(n.Servers()))
 		if got := n.Machine.Level(); got != want {
-			t.Errorf("finalize %v: level %d, want %d", finalize, got, want)
+			t.Errorf("finalize %v: level %d beside an older member, want %d", finalize, got, want)
 		}
 	}
 }

@@ -44,7 +44,7 @@ func TestNodeStopsBeforeItLosesACommittedEntry(t *testing.T) {
 		n := new(node)
 		err := newMonitor(t, n).Screen(&raft.AppendEntriesRequest{Term: c.term, Entries: []*raft.Log{&c.entry}})
 		if _, stopped := errors.AsType[*ForkError](n.failed); stopped != c.stops || (err != nil) != c.stops {
-			t.Errorf("%s: refused with %v, failed with %v", name, err, n.failed)
+			t.Errorf("%s for a committed index: refused with %v, failed with %v", name, err, n.failed)
 		}
 	}
 }

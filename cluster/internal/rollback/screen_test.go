@@ -25,7 +25,7 @@ func TestOldCopyActsOnNothing(t *testing.T) {
 			vote, &raft.RequestPreVoteRequest{RPCHeader: fromB, Term: 5}, &raft.TimeoutNowRequest{RPCHeader: fromB}, nil,
 		} {
 			if err := s.Screen(message); !errors.Is(err, errUntrusted) {
-				t.Errorf("%T: %v", message, err)
+				t.Errorf("an old copy acts on a %T: %v", message, err)
 			}
 		}
 		if s.CheckCampaign("b", vote) == nil || time.Since(began) > 0 {

@@ -101,7 +101,7 @@ func TestNoLeaseAfterATransferHasReachedRaft(t *testing.T) {
 		suspended bool
 	}{{"nobody", false}, {"n2", true}, {"nobody", true}} {
 		if err := l.Transfer(t.Context(), step.target); err == nil || l.suspended != step.suspended || l.paused {
-			t.Errorf("to %s: suspended %t, paused %t, %v", step.target, l.suspended, l.paused, err)
+			t.Errorf("to %s: lease suspended %t, writes paused %t, %v", step.target, l.suspended, l.paused, err)
 		}
 	}
 	l.term.Number++
