@@ -51,12 +51,26 @@ func TestDurablePrefixIsApplied(t *testing.T) {
 		}
 		writeNext()
 		if <-counts != 1 {
-			t.Error("want one entry after the first write")
+			t.Error("the applier does not take exactly the entry that is durable")
 		}
 		writeNext()
 		await()
 		if <-counts != 2 {
 			t.Error("want both entries after the second write")
 		}
+	})
+}
+
+func TestMessagesWaitForPendingEntries(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		logs, writeNext := pendingLog(t)
+		flushed := make(chan error, 1)
+		go func() { flushed <- raftHost{&Node{logs: logs}}.Flush() }()
+		writeNext()
+		if len(flushed) > 0 {
+			t.Error("Raft may acknowledge an entry that is still being written")
+		}
+		writeNext()
+		testenv.Must(t, <-flushed)
 	})
 }

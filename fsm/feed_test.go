@@ -161,7 +161,7 @@ func TestFeedReaderGetsTheNextRecordOrAGap(t *testing.T) {
 			v := viewCall(f.m, "XREAD", "COUNT", "1", "STREAMS", fedStream, ids[j])
 			if dropped := j < i-kept; dropped != strings.HasPrefix(v.Str, "FEEDGAP") ||
 				!dropped && v.Elems[0].Elems[1].Elems[0].Elems[0].Str != ids[j+1] {
-				t.Fatalf("after record %d of %d, with %d kept: %.200s", j, i, kept, replytest.Render(v))
+				t.Fatalf("want the next record or a gap after record %d of %d, with %d kept: %.200s", j, i, kept, replytest.Render(v))
 			}
 		}
 	}

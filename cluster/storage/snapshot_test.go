@@ -92,7 +92,7 @@ func TestDamagedSnapshotFallsBack(t *testing.T) {
 	list, err := d.Snapshots().List()
 	testenv.Must(t, err)
 	if len(list) != 1 || list[0].ID != old {
-		t.Fatalf("list %+v", list)
+		t.Fatalf("want only the undamaged snapshot, got %+v", list)
 	}
 	if bad := d.snaps.bad; len(bad) != 1 || !errors.Is(bad[mid], ErrDamaged) {
 		t.Fatalf("damaged %+v", bad)

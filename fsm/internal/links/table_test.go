@@ -1,0 +1,104 @@
+package links
+
+import (
+	"encoding/binary"
+	"slices"
+	"testing"
+
+	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/fsm/engine"
+	"github.com/redoubtdb/redoubt/fsm/store"
+	"github.com/redoubtdb/redoubt/internal/base/link"
+)
+
+// All builds must end a link at the same entry.
+func TestWhenALinkExpires(t *testing.T) {
+	const used = 500
+	for _, c := range []struct {
+		before, now int64
+		ends        bool
+	}{
+		{used, used + idleMillis, false},
+		{idleMillis - 1, used + idleMillis + 1, true},
+		{idleMillis, used + idleMillis + 1, false},
+	} {
+		d := new(engine.NewData(1))
+		d.Now = c.before
+		all := ensure(d)
+		all.add("u", progress{id: 1, used: used})
+		Expire(d, c.now)
+		if ended := len(all.byID)+len(all.users) == 0; ended != c.ends {
+			t.Errorf("%+v: it has ended: %t", c, ended)
+		}
+	}
+}
+
+func TestLinkCountsARedirectionBelowTheLevelOfRouting(t *testing.T) {
+	for level, want := range map[uint32]uint64{link.RoutingLevel - 1: 1, link.RoutingLevel: 0} {
+		tx := &engine.Tx{State: new(engine.State)}
+		tx.State.Level = level
+		l := ensure(&tx.State.Data).add("", progress{id: 1})
+		Begin(tx, &command.Unit{Step: link.Step{Link: 1, Batch: 1}}, command.Discard)
+		tx.Elsewhere = true
+		End(tx)
+		if l.position != want {
+			t.Errorf("at level %d the link is at position %d, want %d", level, l.position, want)
+		}
+	}
+}
+
+func saved(id, position, waiter uint64) []byte {
+	b := store.AppendString(nil, "u")
+	for _, n := range []uint64{id, 1, position, 0, waiter, 0, 0} {
+		b = binary.AppendUvarint(b, n)
+	}
+	return b
+}
+
+func TestMalformedLinksAreNotLoaded(t *testing.T) {
+	var all []byte
+	for id := range uint64(linksMax) {
+		all = append(all, saved(id+1, link.CommandsMax, 0)...)
+	}
+	full := new(engine.NewData(1))
+	if err := Load(full, all); err != nil || Load(full, saved(linksMax+1, 0, 0)) == nil {
+		t.Errorf("a full table is not loaded, or takes one more: %v", err)
+	}
+	one := saved(1, 0, 0)
+	for name, field := range map[string][]byte{
+		"cut short":             one[:len(one)-1],
+		"with a byte behind it": slices.Concat(one, []byte{0}),
+		"twice":                 slices.Concat(one, one),
+		"without an id":         saved(0, 0, 0),
+		"beyond any batch":      saved(1, link.CommandsMax+1, 0),
+		"with an unknown wait":  saved(1, 0, 7),
+	} {
+		if Load(new(engine.NewData(1)), field) == nil {
+			t.Errorf("a link is loaded %s", name)
+		}
+	}
+}
+
+func TestLinkKeepsAReplyWholeOrNotAtAll(t *testing.T) {
+	for extra := range uint64(2) {
+		var r recorder
+		r.begin(command.Discard, 0)
+		r.Bulk(make([]byte, replyBytesMax+extra))
+		if extra > 0 {
+			r.Int(1)
+		}
+		if lost := replay(r.end(), command.Discard); lost != extra {
+			t.Errorf("at %d bytes over the limit, %d replies are lost", extra, lost)
+		}
+	}
+}
+
+func TestLinkReusesOnlyASmallBuffer(t *testing.T) {
+	for size, want := range map[int]int{reusedBytesMax: reusedBytesMax, reusedBytesMax + 1: 0} {
+		l, s := &openLink{replies: keptReplies{recorded: make([]byte, size)}}, replyStore{bytes: size}
+		s.clear(l)
+		if s.bytes != want || len(l.replies.recorded) > 0 {
+			t.Errorf("of %d bytes, %d are kept for the next batch", size, s.bytes)
+		}
+	}
+}
