@@ -53,6 +53,25 @@ jobs:
   vulncheck:
     uses: ./.github/workflows/vulncheck.yml
 
+  mutate:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    strategy:
+      fail-fast: false
+      matrix:
+        part: [1, 2, 3, 4]
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/setup-go@v6
+        with:
+          go-version: 1.26.x # go.mod names the oldest release that works, which lacks the security fixes.
+          check-latest: true
+      - run: make mutate PART="$PART"
+        env:
+          PART: ${{ matrix.part }}/${{ strategy.job-total }}
+
   # Each part goes on where it ended the night before.
   soak:
     runs-on: ubuntu-24.04

@@ -32,10 +32,10 @@ replay: SIM_MINUTES = 0.5
 replay: ## one simulation with its logs, the same each time: SEED=7, or what a failure has printed
 	@$(SOAK) -limit $(SIM_LIMIT) -sim '$(SIM)' -test "$$TEST" -seed $(or $(SEED),1) -scenario '$(SCENARIO)' replay
 
-# The packages whose decisions keep writes safe. For instance: make mutate MUTATED=./cluster/internal/former RUN=CheckHeld
-MUTATED ?= $(addprefix ./cluster/internal/,former membership election rollback readindex) ./internal/node/join
-mutate: ## one-line faults in the MUTATED packages, each of which their short tests must notice
-	$(GO) run ./internal/testkit/mutate -run '$(RUN)' $(MUTATED)
+# MUTATED has packages or the word slips. The default is the slips and all of internal/testkit/mutate/targets.go.
+# For instance: make mutate MUTATED=./cluster/internal/former RUN=CheckHeld. PART=2/4 takes a quarter of the faults.
+mutate: ## faults in the code that keeps writes safe, each of which the short tests must notice
+	$(GO) run ./internal/testkit/mutate -run '$(RUN)' -part $(PART) $(MUTATED)
 
 FLIPS ?= 1000
 flips: ## FLIPS random bit flips in every kind of file of a data directory, and its last record cut at every byte

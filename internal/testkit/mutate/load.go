@@ -17,11 +17,11 @@ import (
 
 // pkg is a package with its types, without its tests.
 type pkg struct {
-	path, name, dir string
-	set             *token.FileSet
-	files           []*ast.File
-	text            map[string][]byte // by the path of a file
-	info            types.Info
+	name, dir string
+	set       *token.FileSet
+	files     []*ast.File
+	text      map[string][]byte // by the path of a file
+	info      types.Info
 }
 
 // listing is what "go list" says of a package.
@@ -46,7 +46,7 @@ func load(path string) (*pkg, error) {
 		exports[last.ImportPath] = last.Export
 	}
 	p := &pkg{
-		path: last.ImportPath, name: last.Name, dir: last.Dir, set: token.NewFileSet(), text: make(map[string][]byte),
+		name: last.Name, dir: last.Dir, set: token.NewFileSet(), text: make(map[string][]byte),
 		info: types.Info{Types: make(map[ast.Expr]types.TypeAndValue)},
 	}
 	for _, name := range last.GoFiles {
@@ -56,7 +56,7 @@ func load(path string) (*pkg, error) {
 	}
 	open := func(path string) (io.ReadCloser, error) { return os.Open(exports[path]) }
 	checker := types.Config{Importer: importer.ForCompiler(p.set, "gc", open)}
-	_, err = checker.Check(p.path, p.set, p.files, &p.info)
+	_, err = checker.Check(last.ImportPath, p.set, p.files, &p.info)
 	return p, err
 }
 

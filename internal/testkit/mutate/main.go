@@ -1,16 +1,22 @@
 // Command mutate shows whether a package's tests notice a one-line fault in its decisions:
 //
-//	mutate [-run REGEXP] PACKAGE...
+//	mutate [-run REGEXP] [-part N/OF] [slips] [PACKAGE...]
+//
+// It runs in the root of the module. Without arguments it tries the slips and all packages of targets.go.
+//
+// A slip is a fault that someone has written to break an invariant of docs/internals/SAFETY.md. It names the short test
+// that must catch it in every run, and the message (slips.go).
 //
 // A mutant is the package with one such fault (mutants.go). A test that fails kills it. All mutants of a package are
 // compiled into one test binary, where an environment variable switches one of them on, and each runs only against the
 // short tests that reach it. So a mutant costs milliseconds, and the source files are never changed.
 //
-// A mutant that survives must be listed, below a comment that says why it changes nothing, in the package's
+// A mutant that survives must be listed, below a comment that says why it breaks no promise, in the package's
 // testdata/survivors.txt. The command fails for one that is not, and for a line that names no mutant.
 package main
 
 import (
+	"cmp"
 	"errors"
 	"flag"
 	"fmt"
@@ -24,26 +30,41 @@ import (
 )
 
 func main() {
-	run := flag.String("run", "", "try only the mutants whose file or name matches this `regexp`")
+	only := selection{names: new(regexp.Regexp), part: part{1, 1}}
+	flag.TextVar(only.names, "run", regexp.MustCompile(""), "try only the faults whose place or name matches this `regexp`")
+	flag.Var(&only.part, "part", "try only this `share` of the faults")
 	flag.Parse()
-	only, err := regexp.Compile(*run)
-	if err != nil || flag.NArg() == 0 {
-		flag.Usage()
-		os.Exit(2)
+	pieces := flag.Args()
+	if len(pieces) == 0 {
+		pieces = []string{"slips"}
+		for _, t := range targets {
+			pieces = append(pieces, t.path)
+		}
 	}
 	status := 0
-	for _, path := range flag.Args() {
-		if err := check(os.Stdout, path, only); err != nil {
-			fmt.Fprintf(os.Stderr, "mutate: %s: %v\n", path, err)
+	for _, piece := range pieces {
+		if err := checkPiece(piece, only); err != nil {
+			fmt.Fprintf(os.Stderr, "mutate: %s: %v\n", piece, err)
 			status = 1
 		}
 	}
 	os.Exit(status)
 }
 
+func checkPiece(piece string, only selection) error {
+	if piece != "slips" {
+		return check(os.Stdout, targetAt(piece), only)
+	}
+	slips, err := readSlips(slipsFile)
+	if err != nil {
+		return err
+	}
+	return checkSlips(os.Stdout, slips, only)
+}
+
 // check tries the mutants of one package, and prints the unexplained survivors and the counts.
-func check(out io.Writer, path string, only *regexp.Regexp) error {
-	p, err := load(path)
+func check(out io.Writer, t target, only selection) error {
+	p, err := load(t.path)
 	if err != nil {
 		return err
 	}
@@ -57,17 +78,18 @@ func check(out io.Writer, path string, only *regexp.Regexp) error {
 	}
 	defer os.RemoveAll(work)
 	all, sources := mutate(p)
-	tests, err := build(p, sources, work)
-	if err != nil {
-		return err
+	addSwitches(sources, p.dir, p.name)
+	chosen := slices.DeleteFunc(slices.Clone(all), func(m *mutant) bool { return !t.covers(m) || !only.hasMutant(m) })
+	for path := range strings.FieldsSeq(cmp.Or(t.testPaths, t.path)) {
+		tests, err := build(path, sources, work)
+		if err != nil {
+			return err
+		}
+		if err := tests.try(chosen, cmp.Or(t.tests, "^Test")); err != nil {
+			return err
+		}
 	}
-	chosen := slices.DeleteFunc(slices.Clone(all), func(m *mutant) bool {
-		return !only.MatchString(m.file) && !only.MatchString(m.name)
-	})
-	if err := tests.try(chosen); err != nil {
-		return err
-	}
-	return errors.Join(report(out, path, chosen, explained), checkCurrent(explained, all))
+	return errors.Join(report(out, t.path, chosen, explained), checkCurrent(explained, all))
 }
 
 // report prints what needs attention, and the counts. It fails if a survivor is not explained.
@@ -83,7 +105,7 @@ func report(out io.Writer, path string, mutants []*mutant, explained []string) e
 			killed++
 		case listed:
 			harmless++
-		case len(m.tests) == 0:
+		case !m.reached:
 			unexplained++
 			fmt.Fprintf(out, "%s:%d: not reached: %s\n", m.file, m.line, m.name)
 		default:
@@ -93,7 +115,7 @@ func report(out io.Writer, path string, mutants []*mutant, explained []string) e
 	}
 	fmt.Fprintf(out, "%s: %d mutants, %d killed, %d explained, %d unexplained\n", path, len(mutants), killed, harmless, unexplained)
 	if unexplained > 0 {
-		return fmt.Errorf("kill each survivor with a test, or say in %s why it changes nothing", survivorsFile)
+		return fmt.Errorf("kill each survivor with a test, or say in %s why it breaks no promise", survivorsFile)
 	}
 	return nil
 }

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
 
@@ -14,7 +13,7 @@ import (
 func TestSurvivorsAreFound(t *testing.T) {
 	testenv.FullOnly(t, "TestSurvivorNeedsAReason")
 	var out strings.Builder
-	err := check(&out, "./testdata/example", regexp.MustCompile(""))
+	err := check(&out, target{path: "./testdata/example"}, everything)
 	const want = `example.go:9: survived: held: last <= end => right+1
 example.go:15: survived: first: err => zero
 example.go:20: not reached: sign: n == 0 => false

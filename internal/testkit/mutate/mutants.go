@@ -26,8 +26,7 @@ type mutant struct {
 	// name has the function, the expression and what becomes of it. It has no line, so that it outlasts other changes.
 	name string
 
-	tests  []string // those that reach it
-	killed bool
+	reached, killed bool // by a test
 }
 
 // edit replaces the text from one position up to another.

@@ -1,0 +1,97 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// target is code whose mutants are tried.
+type target struct {
+	path string
+	// only limits the mutants to those of some files and functions, which are separated by blanks.
+	only string
+	// testPaths has the packages of the tests, if that is not just path. tests is a regexp for their names.
+	testPaths, tests string
+}
+
+// targets is the code whose decisions keep writes safe.
+var targets = []target{
+	{path: "./cluster/internal/clones"},
+	{path: "./cluster/internal/election"},
+	{path: "./cluster/internal/former"},
+	{path: "./cluster/internal/forward"},
+	{path: "./cluster/internal/logtail"},
+	{path: "./cluster/internal/membership"},
+	{path: "./cluster/internal/outbound"},
+	{path: "./cluster/internal/readindex"},
+	{path: "./cluster/internal/rollback"},
+	{path: "./cluster/internal/roster"},
+	{path: "./cluster/internal/rpcfilter"},
+	{path: "./fsm/internal/links", only: linkDecisions, testPaths: "./fsm/internal/links ./fsm", tests: linkTests},
+	{path: "./internal/archive", only: "tidy.go", tests: "^Test(Tidy|Retention)"},
+	{path: "./internal/node/join"},
+	{
+		path: "./internal/tools/proxy/relay", only: relayDecisions,
+		testPaths: "./internal/tools/proxy/relay ./internal/tools/proxy/route",
+	},
+}
+
+// linkDecisions leaves out the statistics, and the methods that pass a reply on to its client.
+const linkDecisions = "commands.go replies.go snapshot.go step.go table.go recorder.fits recorder.record recorder.end replay"
+
+// linkTests selects the tests of links among the many of package fsm.
+const linkTests = "^Test.*(Link|KeptReplies|Settle|KeepsIts(Step|Position)|LaterBatch|PopWhoseSlot)"
+
+// relayDecisions is what decides whether a write is numbered, sent again, settled, given up or fenced. The rest of
+// package relay parses, keeps a connection's state, and chooses when to wait or to close.
+const relayDecisions = `errors.go fences.go plan.go
+	Session.prepareBatch Session.launch Session.findLink Session.takeLink Session.releaseLink
+	Shared.unprotect Shared.passesThrough
+	Session.answer Session.countReply Session.takesPosition Session.cutShort Session.refuse
+	Session.fail Session.takeSettlement Session.giveUp Session.dropErrands Session.abandonBatch Session.orderFence
+	Session.repeatable pipeline.noteInput pipeline.mayHaveWritten`
+
+// targetAt returns the target of that path. Any other package is mutated as a whole, against its own tests.
+func targetAt(path string) target {
+	if i := slices.IndexFunc(targets, func(t target) bool { return t.path == path }); i >= 0 {
+		return targets[i]
+	}
+	return target{path: path}
+}
+
+func (t target) covers(m *mutant) bool {
+	function, _, _ := strings.Cut(m.name, ":")
+	only := strings.Fields(t.only)
+	return len(only) == 0 || slices.Contains(only, m.file) || slices.Contains(only, function)
+}
+
+// selection is the faults that one run of the command tries.
+type selection struct {
+	names *regexp.Regexp
+	part  part
+}
+
+func (s selection) hasMutant(m *mutant) bool {
+	return s.part.has(m.id) && (s.names.MatchString(m.file) || s.names.MatchString(m.name))
+}
+
+func (s selection) hasSlip(one slip) bool {
+	return slices.ContainsFunc([]string{one.String(), one.dir, one.function, one.test}, s.names.MatchString)
+}
+
+// part is one of several equal shares of the work, counted from 1. It is a flag.Value.
+type part struct{ number, of int }
+
+func (p *part) has(i int) bool { return i%p.of == p.number-1 }
+
+func (p *part) String() string { return fmt.Sprintf("%d/%d", p.number, p.of) }
+
+func (p *part) Set(text string) error {
+	if _, err := fmt.Sscanf(text, "%d/%d", &p.number, &p.of); err != nil || p.number < 1 || p.number > p.of {
+		return errors.New("want a share such as 2/4")
+	}
+	return nil
+}
