@@ -35,7 +35,7 @@ func TestWhenALinkExpires(t *testing.T) {
 
 func TestLinkCountsARedirectionBelowTheLevelOfRouting(t *testing.T) {
 	for level, want := range map[uint32]uint64{link.RoutingLevel - 1: 1, link.RoutingLevel: 0} {
-		tx := &engine.Tx{State: new(engine.State)}
+		tx := &engine.Tx{State: &engine.State{Data: engine.NewData(1)}}
 		tx.State.Level = level
 		l := ensure(&tx.State.Data).add("", progress{id: 1})
 		Begin(tx, &command.Unit{Step: link.Step{Link: 1, Batch: 1}}, command.Discard)
@@ -80,16 +80,24 @@ func TestMalformedLinksAreNotLoaded(t *testing.T) {
 }
 
 func TestLinkKeepsAReplyWholeOrNotAtAll(t *testing.T) {
-	for extra := range uint64(2) {
+	for _, c := range []struct {
+		parts []int
+		lost  uint64
+	}{{[]int{replyBytesMax}, 0}, {[]int{replyBytesMax + 1}, 1}, {[]int{replyBytesMax + 1, 1}, 1}} {
 		var r recorder
 		r.begin(command.Discard, 0)
-		r.Bulk(make([]byte, replyBytesMax+extra))
-		if extra > 0 {
-			r.Int(1)
+		for _, size := range c.parts {
+			r.Bulk(make([]byte, size))
 		}
-		if lost := replay(r.end(), command.Discard); lost != extra {
-			t.Errorf("at %d bytes over the limit, %d replies are lost", extra, lost)
+		if lost := replay(r.end(), command.Discard); lost != c.lost {
+			t.Errorf("with parts of %v bytes, %d replies are lost", c.parts, lost)
 		}
+	}
+}
+
+func TestPopWithoutALinkHasNoStep(t *testing.T) {
+	if step := new(table).PutBackStep(); step.Numbered() {
+		t.Errorf("its put-back would change link %d", step.Link)
 	}
 }
 

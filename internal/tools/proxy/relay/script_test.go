@@ -75,7 +75,8 @@ var large = strings.Repeat("x", pieceBytesMin)
 
 var errorTexts = map[string]string{
 	"-SKIPPED": link.ErrSkipped, "-NOLINK": link.ErrNoLink, "-LEVEL": link.ErrLevel, "-OLD": "ERR unknown subcommand 'LINK'",
-	"-LOST": link.ErrReplyLost,
+	"-LOST": link.ErrReplyLost, "-ELSEWHERE": link.ErrElsewhere,
+	"-ABORTED": "EXECABORT Transaction discarded because of: CLUSTERDOWN no leader",
 }
 
 // encodeReplies turns each word into a line. An error that ends with "!" is sealed, and "ours" and "theirs" answer a

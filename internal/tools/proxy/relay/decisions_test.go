@@ -1,0 +1,175 @@
+package relay
+
+import (
+	"bytes"
+	"testing"
+	"time"
+
+	"github.com/redoubtdb/redoubt/internal/base/link"
+)
+
+func TestWhatFliesTogether(t *testing.T) {
+	const read, write, multi, exec = kindRead, kindWrite, kindMulti, kindExec
+	for name, c := range map[string]struct {
+		kinds                   []kind
+		open, watchLost, noLink bool
+		want                    plan
+	}{
+		"a write long after a query": {kinds: []kind{kindQuery, read, write}, want: plan{calls: 2}},
+		"an unknown command":         {kinds: []kind{kindUnknown, read}, want: plan{1, 1, 1, true, false}},
+		"a command for a node":       {kinds: []kind{multi, kindOnce, read, exec, read}, want: plan{4, 0, 0, true, true}},
+		"that beside a write":        {kinds: []kind{multi, kindOnce, write, exec}, want: plan{4, 4, 1, false, true}},
+		"a setting":                  {kinds: []kind{multi, kindSetting, read, exec, read}, want: plan{calls: 4, execs: true}},
+		"a write behind an EXEC":     {kinds: []kind{write, exec, write}, open: true, want: plan{3, 3, 2, false, true}},
+		"a nested MULTI":             {kinds: []kind{multi, read}, open: true, want: plan{calls: 1}},
+		"only the EXEC":              {kinds: []kind{exec}, open: true, watchLost: true, want: plan{calls: 1, execs: true}},
+		"writes without a link":      {kinds: []kind{multi, write, exec}, noLink: true, want: plan{calls: 2}},
+		"reads without a link":       {kinds: []kind{multi, read, exec}, noLink: true, want: plan{calls: 3, execs: true}},
+	} {
+		var st state
+		st.txn.open, st.watchLost = c.open, c.watchLost
+		var calls []call
+		for _, k := range c.kinds {
+			calls = append(calls, call{kind: k})
+		}
+		if got := st.planFlight(calls, flightCallsMax, !c.noLink); got != c.want {
+			t.Errorf("%s: %+v, want %+v", name, got, c.want)
+		}
+	}
+}
+
+// idleSession returns a Session that has some input, and no node yet.
+func idleSession(input string) *Session {
+	s := New(newShared(), new(Shard), new(recorder), Client{})
+	s.FromClient(time.Unix(1e9, 0), []byte(input))
+	return s
+}
+
+func TestWhenAnEarlierPieceWouldBeSentAgain(t *testing.T) {
+	for _, c := range []struct {
+		wrote      bool
+		bytes      int
+		pause      time.Duration
+		next       string
+		repeatable bool
+	}{
+		{true, pieceBytesMin, 0, "GET k", false},
+		{false, pieceBytesMin, 0, "GET k", true},
+		{true, pieceBytesMin - 1, 0, "GET k", true},
+		{true, pieceBytesMin, piecePauseMax, "GET k", true},
+		{true, pieceBytesMin, 0, "BLPOP q 0", true},
+	} {
+		s, now := idleSession(""), time.Unix(1e9, 0)
+		s.pipeline = pipeline{wrote: c.wrote, bytes: c.bytes, answered: now}
+		s.FromClient(now.Add(c.pause), []byte(c.next+"\r\n"))
+		if s.repeatable() != c.repeatable {
+			t.Errorf("%+v: the connection may be closed: %t", c, !c.repeatable)
+		}
+	}
+}
+
+func TestErrandsInFlightAreNeverRefused(t *testing.T) {
+	const errands = flightCallsMax + 1
+	for risk, want := range map[risk]int{numbered: 1, inDoubt: 1, unprotected: 1, harmless: 0} {
+		var replies, unknown int
+		helper := idleSession("").NewHelper(new(Shard), new(recorder), func(r Reply) {
+			replies++
+			unknown += bytes.Count(r, []byte("-UNKNOWN"))
+		})
+		helper.Run(time.Unix(1e9, 0), bytes.Repeat([]byte("INCR n\r\n"), errands))
+		helper.flight = flight{calls: 1, risk: risk}
+		helper.Abort()
+		if replies != errands || unknown != want {
+			t.Errorf("at risk %d, %d of %d errands are unknown, want %d of %d", risk, unknown, replies, want, errands)
+		}
+	}
+}
+
+func TestHelpersWritesGoBeforeOthersOrNotAtAll(t *testing.T) {
+	now, owner := time.Unix(1e9, 0), idleSession("INCR n\r\n")
+	helper := owner.NewHelper(owner.shard, new(recorder), func(Reply) {})
+	helper.Run(now, []byte("INCR n\r\n"))
+	helper.flight.batchCalls, helper.link.id = 1, "7"
+	owner.ClientHungUp(now)
+
+	other := New(owner.shared, owner.shard, new(recorder), Client{})
+	if other.prepareBatch(now, plan{}) {
+		t.Error("a write overtakes that of a client that has hung up")
+	}
+	owner.giveWay()
+	for _, other.end.stage = range []stage{serving, hungUp} {
+		if other.prepareBatch(now, plan{}) {
+			t.Errorf("at stage %d, a write overtakes a batch that is not fenced yet", other.end.stage)
+		}
+	}
+	if helper.prepareBatch(now, plan{}) || helper.phase != closed {
+		t.Error("a helper still writes for a client that has been overtaken")
+	}
+}
+
+func TestFencesOfAShard(t *testing.T) {
+	var f Fences
+	here, there := scope{shard: new(Shard)}, scope{shard: new(Shard)}
+	for range link.FencesMax + 1 {
+		f.order(nil, here, Fence{})
+	}
+	var first, second recorder
+	if f.pass(&ticket{scope: here}, &first) || f.pass(&ticket{scope: here}, &second) {
+		t.Fatal("a write passes the fences")
+	}
+	if fences, _ := f.Next(there.shard); fences != nil {
+		t.Error("batches are fenced at another shard than theirs")
+	}
+	fences, done := f.Next(here.shard)
+	done()
+	if len(fences) != link.FencesMax || first.woken {
+		t.Errorf("%d fences go at once, and a write is woken before the last: %t", len(fences), first.woken)
+	}
+	f.Remove(here.shard)
+	f.order(nil, here, Fence{})
+	if f.Standing() > 0 || !first.woken || !second.woken {
+		t.Error("a shard that has left still holds writes back")
+	}
+}
+
+func TestWritesGoWithoutNumbersOnlyWhileTheClusterHasNoLinks(t *testing.T) {
+	sh, now := newShared(), time.Unix(1e9, 0)
+	sh.protect()
+	later := now.Add(replacedAfter)
+	if sh.unprotect(now) || !sh.unprotect(later) {
+		t.Error("a denial of links must count only once it has lasted")
+	}
+	if end := later.Add(askAgainAfter); !sh.passesThrough(end.Add(-1)) || sh.passesThrough(end) {
+		t.Error("the cluster is asked again at the wrong time")
+	}
+	sh.protect()
+	if sh.passesThrough(later) {
+		t.Error("a write goes without a number although there are links")
+	}
+}
+
+func TestWhichErrorsLast(t *testing.T) {
+	for text, want := range map[string]bool{"NOPERM no": true, "CLUSTERDOWN no": false, errMaxClients: false} {
+		if Lasting(text) != want {
+			t.Errorf("%q: want %t", text, want)
+		}
+	}
+}
+
+func TestOnlyAnErrorWithTheNodesSealIsSealed(t *testing.T) {
+	for reply, n := range map[string]node{"-TRYAGAIN #1\r\n": {}, "+OK #1\r\n": {seal: []byte(" #1\r\n")}} {
+		if _, sealed := n.unseal([]byte(reply)); sealed {
+			t.Errorf("%q passes for the node's own refusal", reply)
+		}
+	}
+}
+
+// The node would otherwise never get a login or a SELECT that was made at another shard.
+func TestLocalAnswerSaysNothingOfTheNode(t *testing.T) {
+	s := idleSession("GET k\r\n")
+	s.state.revision++
+	s.refuse(okReply)
+	if !s.outdated() || s.served {
+		t.Error("the proxy's own answer counts as one of the node")
+	}
+}
