@@ -104,12 +104,49 @@ func (a *proxied) keepBusy(seed uint64) (stop func()) {
 			}
 		}
 	})
+	for i := range 3 {
+		clients.Go(func() { a.runTeller(ctx, i) })
+	}
 	clients.Go(func() { a.runLibrarian(ctx) })
 	return func() {
 		cancel()
 		clients.Wait()
 		a.flawless.Store(false)
 	}
+}
+
+// runTeller counts in several slots, without a pause while some are moving. So a release often meets one of its
+// batches between the server's checks and the log, where no write may overtake the one that is refused.
+func (a *proxied) runTeller(ctx context.Context, id int) {
+	c := &proxiedConn{proxy: &a.proxy}
+	defer c.close()
+	busy := counterKey(a.history())
+	pipeline := [][]string{{"INCR", fmt.Sprint(busy, id)}, {"INCR", fmt.Sprint("{b}", id)}, {"INCR", fmt.Sprint("{a}", id)}}
+	for round := int64(0); tick.Sleep(ctx, time.Duration(id+2)*delayMin); {
+		if !a.w.slotsMove() {
+			continue
+		}
+		round++
+		for i, reply := range c.exchange(pipeline, func() {}) {
+			if reply.Int != round {
+				a.w.violatef("a wrong count while slots move: %s gives %q in round %d", pipeline[i], reply.Text(), round)
+			}
+		}
+	}
+}
+
+// slotsMove reports whether a shard is receiving slots.
+func (w *world) slotsMove() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return slices.ContainsFunc(w.machines, func(m *machine) bool {
+		n := m.nodeLocked()
+		if n == nil || !n.Leading() {
+			return false
+		}
+		s := n.Machine().Slots()
+		return s != nil && s.Import != nil && !s.Import.Owned()
+	})
 }
 
 // runLibrarian fills a database of its own, lists it in all ways, and flushes it.
