@@ -78,7 +78,7 @@ RACED_PACKAGES = $(filter-out $(shell $(GO) list $(PLAIN) ./cmd/redoubt),$(UNIT)
 # Only make test-full and the applications run at full size.
 SHORT := -short
 # Limits of one run of go test: far above what it takes, so that a hang ends with all stacks.
-TEST_LIMIT  ?= 30m
+TEST_LIMIT  ?= $(if $(SHORT),30m,90m)
 # Without inlining, these builds take a quarter less time. The detector's own cost hides what the tests lose.
 RACE   := -race -gcflags='all=-l -dwarf=false'
 GO_TEST = $(LAZY_GC) $(GO) test $(SHORT) -vet=off -timeout $(TEST_LIMIT)

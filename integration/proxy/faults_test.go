@@ -242,15 +242,15 @@ func testFrozenOrStoppedLeaderIsOnlyAPause(t *testing.T) {
 
 func TestCutOffLeaderIsOnlyAPause(t *testing.T) {
 	testenv.FullOnly(t, "TestKilledLeaderIsOnlyAPause")
+	bothways.RunParallel(t, testCutOffLeaderIsOnlyAPause)
+}
+
+func testCutOffLeaderIsOnlyAPause(t *testing.T) {
 	if !fault.Inside() {
 		runIsolated(t)
 		return
 	}
 	testenv.Must(t, fault.Enter())
-	bothways.Run(t, testCutOffLeaderIsOnlyAPause)
-}
-
-func testCutOffLeaderIsOnlyAPause(t *testing.T) {
 	shards, err := fault.Start(t.Context(), fault.Options{
 		Binary: testcluster.Binary(t), Dir: t.TempDir(), Nodes: 3, Standalone: true, Isolated: true,
 		Flags: []string{"--write-timeout-ms", "7000"},
