@@ -163,6 +163,23 @@ func TestRunner(t *testing.T) {
 	}
 }
 
+// A check that fails after DEBUG SET-ACTIVE-EXPIRE 0 would make later files wait for ever for a key to expire.
+func TestFailedCheckLeavesNothingToTheNextFile(t *testing.T) {
+	dir := t.TempDir()
+	program := "#!/bin/sh\nif [ $6 = a ]; then echo '[err]: one in tests/a.tcl'; fi\necho '" + markEnd + "'\n"
+	testenv.Must(t, os.WriteFile(filepath.Join(dir, "runtest"), []byte(program), 0o700))
+	target := &scripted{}
+	r := &runner{suite: &suite{dir: dir, output: dir, limit: time.Minute}, target: target, progress: io.Discard}
+	results, err := r.run(t.Context(), []string{"a", "b", "c"})
+	testenv.Must(t, err)
+	if results[0].failed() != 1 || results[0].remark() != "" {
+		t.Fatalf("the first file ended with %+v", results[0])
+	}
+	if target.starts != 2 {
+		t.Errorf("%d starts, want one at first and one after the failed check", target.starts)
+	}
+}
+
 func TestOptions(t *testing.T) {
 	for _, bad := range [][]string{
 		{"-quick", "unit/acl"}, {"-limit", "0s"}, {"-floor", "101"}, {"-floor", "NaN"}, {"-port", "80"}, {"-port", "65000"},

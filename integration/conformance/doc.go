@@ -17,8 +17,8 @@
 // "--appendfsync always".
 //
 // After each file, all nodes must be running and reach the same index and digest. Otherwise that is a fault, and the
-// exit status is 1 regardless of -floor. The cluster is recreated after a fault, and after an aborted file because that
-// may have left a password, a pause or a setting behind.
+// exit status is 1 regardless of -floor. The cluster is recreated after a fault, and after a failed check or an aborted
+// file, because those may have left a password, a pause or a setting behind.
 //
 // The suite's output, and the tails of the node logs after a fault, are kept in a directory that is printed at the end.
 //

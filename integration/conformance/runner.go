@@ -62,8 +62,10 @@ func (r *runner) try(ctx context.Context, file string) (result, error) {
 		}
 	}
 	res, err := r.runFile(ctx, file)
-	// Files that run in parts leave users or settings behind.
-	r.fresh = res.remark() == "" && r.suite.firstSections[file] == "" && r.suite.isolated[file] == nil
+	// A check that fails does not undo its settings, and neither does a file that runs in parts.
+	passed := res.failed() == 0 && res.remark() == ""
+	whole := r.suite.firstSections[file] == "" && r.suite.isolated[file] == nil
+	r.fresh = passed && whole
 	return res, err
 }
 
