@@ -232,7 +232,7 @@ func TestWorkloads(t *testing.T) {
 // The servers are killed twice, and each event happens, with every data set.
 func TestDataSets(t *testing.T) {
 	testenv.FullOnly(t, "TestLoad")
-	b := testBench(t, "-mode", "data-sets", "-nodes", "1", "-keys", "200", "-conns", "2", "-alone",
+	b := testBench(t, "-mode", "data-sets", "-nodes", "1", "-keys", "200", "-conns", "2", "-alone", "-starts", "2",
 		"-run", "crash|snapshots|backup|KEYS|index|feed", "-server-args", "--snapshot-interval 1 --snapshot-threshold 100")
 	b.measureDataSets()
 	if want := len(dataSets) * 7; len(b.table.rows) != want {
@@ -249,6 +249,7 @@ func TestModes(t *testing.T) {
 		{"idle", "1", 2}, {"memory", "1", 2}, {"failover", "3", 1}, {"big", "2", 1},
 		{"pauses", "3", 1},
 		{"distance", "3", 1}, {"restore", "1", 1}, {"feed", "1", 1}, {"routing", "1", 2},
+		{"series", "1", 1},
 	} {
 		t.Run(m.name, func(t *testing.T) {
 			b := testBench(t, "-mode", m.name, "-nodes", m.nodes, "-keys", "200", "-conns", "2", "-failures", "1", "-alone")

@@ -95,9 +95,8 @@ func (b *bench) measureDataSets() {
 }
 
 func (r *dataSetRun) measureSystems() {
-	r.scoped(func() { r.measure(r.startTraced(redoubt, "")) })
-	if r.peers.baseline != "" {
-		r.scoped(func() { r.measure(r.startTraced("baseline", r.peers.baseline)) })
+	for _, which := range r.builds() {
+		r.scoped(func() { r.measure(r.startTraced(which)) })
 	}
 	if !r.pausing.alone {
 		flags := append(r.cacheFlags(), "--auto-aof-rewrite-percentage", "0")
@@ -117,14 +116,14 @@ func (r *dataSetRun) cacheFlags() []string {
 var manualSnapshots = []string{"--snapshot-threshold", strconv.Itoa(math.MaxInt32)}
 
 // startTraced starts nodes that log their garbage collections.
-func (r *dataSetRun) startTraced(name, binary string) *system {
+func (r *dataSetRun) startTraced(which build) *system {
 	o := r.redoubtOptions(r.nodes)
-	o.Binary = binary
+	o.Binary = which.program
 	o.Prepare = func(n *testcluster.Node) {
 		n.Wrapper = []string{"env", "GODEBUG=gctrace=1"}
 		n.Flags = slices.Concat(manualSnapshots, r.cacheFlags())
 	}
-	return r.startCluster(name, o)
+	return r.startCluster(which.name, o)
 }
 
 func (r *dataSetRun) measure(s *system) {
@@ -249,7 +248,12 @@ func (r *dataSetRun) crash(s *system) {
 		r.history = got.took
 	}
 	s.Logf("%s: %.0f s of writes lie behind the snapshot", s.name, got.took.Seconds())
-	r.killAll(s, "crash before the next snapshot ends", s.relaunchAsBefore)
+	const late = "crash before the next snapshot ends"
+	r.killAll(s, late, s.relaunchAsBefore)
+	// No snapshot is taken from here on, so each further start replays the same log.
+	for range r.pausing.starts - 1 {
+		r.killAll(s, late, func() { s.relaunch(slices.Clone) })
+	}
 }
 
 // awaitAlmostSaved returns when some node has written most of its next snapshot, or all of it between two looks.

@@ -64,11 +64,9 @@ func (b *bench) throughProxy() {
 	d.compare(append(ours, d.startValkeys(valkeyTrio, d.nodes))...)
 }
 
-// eachBuild starts the program under test, whose path is given as "", and that of -baseline.
-func (d deployment) eachBuild(start func(name, program string) entrance) []entrance {
-	all := []entrance{start(redoubt, "")}
-	if d.peers.baseline != "" {
-		all = append(all, start("baseline", d.peers.baseline))
+func (d deployment) eachBuild(start func(name, program string) entrance) (all []entrance) {
+	for _, which := range d.builds() {
+		all = append(all, start(which.name, which.program))
 	}
 	return all
 }

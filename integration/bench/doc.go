@@ -50,6 +50,8 @@
 // The mode "modules" compares the commands that Redis has in modules, and the memory of their values, with a server
 // that loads those modules (modules.go): -valkey names the server, and -module each shared library.
 //
+// The mode "series" compares the CPU time and the memory of time series on one node with such a server (series.go).
+//
 // The mode "search" measures a query in -keys documents beside GET, a restart with their index, and KNN in -vectors of
 // -dim dimensions, beside the VSIM of -redis8 at the same recall (vectors.go). -run picks "documents", "restart" or
 // "KNN".

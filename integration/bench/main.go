@@ -91,6 +91,7 @@ var modes = map[string]mode{
 	"proxy":       {measure: (*bench).throughProxy, cell: time.Second},
 	"routing":     {(*bench).routing, []int{50}, []int{1}, []int{256}, []int{10_000}, 700 * time.Millisecond},
 	"modules":     {(*bench).besideModules, []int{50}, []int{1, 16}, []int{10}, []int{1_000_000}, 2 * time.Second},
+	"series":      {(*bench).timeSeries, []int{1}, []int{50}, []int{3}, []int{10_000}, time.Second},
 	"search":      {(*bench).searches, []int{50}, []int{1}, []int{3}, []int{1_000_000}, 3 * time.Second},
 	"archive":     {(*bench).archive, []int{50}, []int{1, 16}, []int{100}, []int{100_000}, 5 * time.Second},
 	"feed":        {(*bench).feed, []int{50}, []int{1, 16}, []int{100}, []int{2_000_000}, 2 * time.Second},
@@ -108,7 +109,7 @@ func parseOptions(args []string, errOut io.Writer) (o options, err error) {
 	numbers(fs, &o.conns, "conns", "numbers of connections")
 	numbers(fs, &o.pipelines, "pipelines", "commands in flight on each connection")
 	numbers(fs, &o.sizes, "sizes", "bytes of a value")
-	numbers(fs, &o.keys, "keys", "numbers of keys, or of members of a collection")
+	numbers(fs, &o.keys, "keys", "numbers of keys, of members of a collection, or of samples of a series")
 	fs.IntVar(&o.nodes, "nodes", 3, "number of nodes for Redoubt, replicated Redis and etcd")
 	fs.IntVar(&o.rounds, "rounds", 3, "how often each thing is measured; the median counts")
 	fs.IntVar(&o.failures, "failures", 20, "failover: how many leaders are killed, and how many hand over")
@@ -120,8 +121,8 @@ func parseOptions(args []string, errOut io.Writer) (o options, err error) {
 	serverArgs := fs.String("server-args", "", "further flags for every Redoubt node")
 	fs.StringVar(&o.out, "o", "", "file that the table is written to as well")
 	fs.IntVar(&o.shards, "shards", 16, "shards: how many there are, the measured one included")
-	fs.StringVar(&o.peers.baseline, "baseline", "", "matrix, commands, as-deployed, proxy, routing, shards, data-sets: another redoubt program to compare with")
-	fs.Func("module", "modules: a module that the server of -valkey loads; may be repeated", func(path string) error {
+	fs.StringVar(&o.peers.baseline, "baseline", "", "matrix, commands, as-deployed, proxy, routing, shards, data-sets, failover, series: another redoubt program to compare with")
+	fs.Func("module", "modules, series: a module that the server of -valkey loads; may be repeated", func(path string) error {
 		o.peers.modules = append(o.peers.modules, path)
 		return nil
 	})

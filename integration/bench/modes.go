@@ -21,12 +21,7 @@ import (
 // the samples of one lie far apart in time.
 func (b *bench) compare() {
 	b.table = table{ratios: 2, columns: loadColumns}
-	systems := []*system{b.startRedoubt(b.nodes), b.startRedis(oneRedis, 1)}
-	if b.peers.baseline != "" {
-		o := b.redoubtOptions(b.nodes)
-		o.Binary = b.peers.baseline
-		systems = append(systems, b.startCluster("baseline", o))
-	}
+	systems := append(b.startBuilds(b.nodes), b.startRedis(oneRedis, 1))
 	if b.mode == "matrix" {
 		systems = append(systems, b.startOthers()...)
 	}
@@ -247,17 +242,23 @@ func (s *system) save(command string, who ...server) {
 // failover measures the write pause after repeated kills of the leader, and after leadership transfers.
 func (b *bench) failover() {
 	b.table = table{columns: []string{"median ms", "worst ms"}}
-	c := b.startRedoubt(b.nodes).cluster
-	load := c.StartLoad(testcluster.LoadOptions{Writers: b.conns[0] * b.nodes})
+	for _, which := range b.builds() {
+		b.scoped(func() { b.startBuild(which, b.nodes).measureFailovers() })
+	}
+}
+
+func (s *system) measureFailovers() {
+	c := s.cluster
+	load := c.StartLoad(testcluster.LoadOptions{Writers: s.conns[0] * s.nodes})
 	measure := func(what string, once func() time.Duration) {
 		var all []float64
-		for range b.failures {
-			b.endIfInterrupted()
+		for range s.failures {
+			s.endIfInterrupted()
 			load.AwaitAcks(100)
 			all = append(all, once().Seconds()*1e3)
-			c.AwaitVoters(b.nodes)
+			c.AwaitVoters(s.nodes)
 		}
-		b.table.add(what, redoubt, median(all), slices.Max(all))
+		s.table.add(what, s.name, median(all), slices.Max(all))
 	}
 	measure("kill -9 of the leader to the first acknowledged write", func() time.Duration {
 		lead, begin := c.Leader(), time.Now()

@@ -37,11 +37,14 @@ var moduleData = []workload{{name: "JSON documents of 7 members", fill: fillDocu
 // besideModules measures rates, and then memory.
 func (b *bench) besideModules() {
 	b.table = table{ratios: 2, columns: loadColumns}
-	b.scoped(func() { b.measureModules([]*system{b.startRedoubt(b.nodes), b.startWithModules()}) })
+	b.scoped(func() { b.measureModules([]*system{b.startRedoubt(b.nodes), b.startWithModules(withModules)}) })
 	rates := b.table
 	b.table = table{ratios: 1, columns: memoryColumns, before: &rates}
 	for _, w := range moduleData {
-		for _, start := range []func() *system{func() *system { return b.startRedoubt(b.nodes) }, b.startWithModules} {
+		for _, start := range []func() *system{
+			func() *system { return b.startRedoubt(b.nodes) },
+			func() *system { return b.startWithModules(withModules) },
+		} {
 			if b.only.MatchString(w.name) {
 				b.scoped(func() {
 					if s := start(); s.knows(w.fill) {
@@ -74,15 +77,14 @@ func (b *bench) measureModules(systems []*system) {
 	}
 }
 
-func (b *bench) startWithModules() *system {
+func (b *bench) startWithModules(name string, flags ...string) *system {
 	if len(b.peers.modules) == 0 {
 		b.Fatalf("name the modules to compare with by -module")
 	}
-	var flags []string
 	for _, path := range b.peers.modules {
 		flags = append(flags, "--loadmodule", path)
 	}
-	s := &system{bench: b, name: withModules, filled: map[string]shape{}}
+	s := &system{bench: b, name: name, filled: map[string]shape{}}
 	s.launchRedis(cmp.Or(b.move.valkey, installedValkey), flags...)
 	return s
 }

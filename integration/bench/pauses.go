@@ -20,6 +20,7 @@ import (
 type pauseOptions struct {
 	plotFile  string
 	pace      int
+	starts    int
 	alone     bool
 	dataSets  []int // indexes of the variable dataSets
 	periodMax time.Duration
@@ -30,7 +31,8 @@ type pauseOptions struct {
 func (o *pauseOptions) register(fs *flag.FlagSet) {
 	fs.StringVar(&o.plotFile, "plot", "", "pauses: SVG file that gets the latencies over time")
 	fs.IntVar(&o.pace, "pace", 0, "pauses, data-sets: writes a second (default: the mode's)")
-	fs.BoolVar(&o.alone, "alone", false, "pauses, data-sets: measure Redoubt without Valkey")
+	fs.IntVar(&o.starts, "starts", 1, "data-sets: how often the servers are killed and started with their longest log")
+	fs.BoolVar(&o.alone, "alone", false, "pauses, data-sets, series: measure Redoubt without Valkey")
 	fs.DurationVar(&o.periodMax, "period-max", 10*time.Minute, "data-sets, feed: the longest wait for collections, a snapshot or a scan")
 	var names []string
 	for i, d := range dataSets {

@@ -16,10 +16,8 @@ import (
 func (b *bench) shardCost() {
 	b.table = table{ratios: 2, columns: loadColumns}
 	systems := []*system{b.startShard(), b.startCluster("without shards", b.redoubtOptions(b.nodes))}
-	if b.peers.baseline != "" {
-		o := b.redoubtOptions(b.nodes)
-		o.Binary = b.peers.baseline
-		systems = append(systems, b.startCluster("baseline", o))
+	for _, baseline := range b.builds()[1:] {
+		systems = append(systems, b.startBuild(baseline, b.nodes))
 	}
 	b.pause(b.cell) // Let the start-up work finish.
 	b.measureIdle(systems)

@@ -63,6 +63,32 @@ func (b *bench) redoubtOptions(nodes int, flags ...string) testcluster.Options {
 	return testcluster.Options{Nodes: nodes, DefaultTimeouts: true, Unchecked: true, Flags: append(flags, b.serverArgs...)}
 }
 
+// build is a redoubt program to measure. The program under test has no path.
+type build struct{ name, program string }
+
+// builds returns the program under test, and then that of -baseline.
+func (b *bench) builds() []build {
+	all := []build{{name: redoubt}}
+	if b.peers.baseline != "" {
+		all = append(all, build{"baseline", b.peers.baseline})
+	}
+	return all
+}
+
+func (b *bench) startBuild(which build, nodes int) *system {
+	o := b.redoubtOptions(nodes)
+	o.Binary = which.program
+	return b.startCluster(which.name, o)
+}
+
+// startBuilds starts a cluster of each build.
+func (b *bench) startBuilds(nodes int) (all []*system) {
+	for _, which := range b.builds() {
+		all = append(all, b.startBuild(which, nodes))
+	}
+	return all
+}
+
 func (b *bench) startCluster(name string, o testcluster.Options) *system {
 	b.Logf("starting %d Redoubt nodes", o.Nodes)
 	return &system{bench: b, name: name, cluster: testcluster.Start(b, o), filled: map[string]shape{}}
