@@ -37,7 +37,7 @@ func TestWaitsAtATransfer(t *testing.T) {
 	}
 	timed := wait("BLPOP q 600")
 	c.Await("all wait", func() bool { return int(leader.InfoInt("clients", "blocked_clients")) == len(endless)+1 })
-	c.Followers()[0].Do("REPLICAOF", "NO", "ONE")
+	c.Followers()[0].Promote()
 	timed.next("nil")
 	for call, client := range endless {
 		if v, err := client.Receive(); !errors.Is(err, io.EOF) {
@@ -75,7 +75,7 @@ func TestPromotionClosesClientsBetweenTheirWrites(t *testing.T) {
 	subscriber := standaloneClient{dial(t, next.RespAddr), t}
 	subscriber.expect("HELLO 3", "server redis...")
 	subscriber.expect("SUBSCRIBE news", "subscribe...")
-	next.Do("REPLICAOF", "NO", "ONE")
+	next.Promote()
 	close(promoted)
 	clients.Wait()
 	subscriber.expect("ROLE", "master...")
@@ -131,7 +131,7 @@ func TestGuestsOfTheSentinelPort(t *testing.T) {
 	guest.expect("SUBSCRIBE news", "subscribe news 1")
 	guest.expect("SUBSCRIBE +switch-master", "subscribe +switch-master 2")
 	c.Do("PUBLISH", "news", "not for guests")
-	c.Followers()[0].Do("REPLICAOF", "NO", "ONE")
+	c.Followers()[0].Promote()
 	guest.next("message +switch-master...")
 }
 

@@ -54,7 +54,7 @@ func TestRoles(t *testing.T) {
 
 	t.Log("REPLICAOF NO ONE answers once the node leads")
 	second := followers[0]
-	second.Do("REPLICAOF", "NO", "ONE")
+	second.Promote()
 	second.Do("SET", "b", "2")
 	awaitLeader(c, second)
 
@@ -77,7 +77,7 @@ func TestRoles(t *testing.T) {
 	t.Log("the leader dies, and an operator says who leads")
 	followers[1].Kill9()
 	c.Leader() // wait for the election
-	lead.Do("REPLICAOF", "NO", "ONE")
+	lead.Promote()
 	awaitLeader(c, lead)
 	c.Await("one replica is left", func() bool { return lead.Info("replication", "connected_slaves") == "1" })
 	c.Await("WAIT counts one follower", func() bool { return lead.Do("WAIT", "2", "100").Int == 1 })

@@ -126,7 +126,7 @@ func TestHandOverUnderLoad(t *testing.T) {
 		load.AwaitAcks(scaled(300))
 		to := c.Followers()[0]
 		from := time.Now()
-		to.Do("REPLICAOF", "NO", "ONE")
+		to.Promote()
 		if state := to.State(); state != "leader" {
 			t.Errorf("REPLICAOF NO ONE was answered by %s, whose state is %s", to.ID, state)
 		}
@@ -177,7 +177,7 @@ func testPipelinesAtHandOver(t *testing.T) {
 	}
 	for range handOvers {
 		to := c.Followers()[0]
-		to.Do("REPLICAOF", "NO", "ONE")
+		to.Promote()
 		key := fmt.Sprintf("pipelined:%d", 0)
 		v := to.Do("GET", key).Str
 		c.Await("the pipelines go on at the new leader", func() bool { return to.Do("GET", key).Str != v })

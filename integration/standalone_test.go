@@ -202,7 +202,7 @@ func TestStandalonePortFailover(t *testing.T) {
 	}
 	serve()
 
-	c.Followers()[0].Do("REPLICAOF", "NO", "ONE")
+	c.Followers()[0].Promote()
 	serve()
 
 	if !testing.Short() {

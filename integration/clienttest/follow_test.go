@@ -65,7 +65,7 @@ func TestClientsAtOneAddress(t *testing.T) {
 	// The proxy's clients are to lose their node, so that one becomes the leader.
 	v, err := testcluster.Ask(proxy, "INFO", "raft")
 	testenv.Must(t, err)
-	c.ByID(respclient.ParseInfo(v.Str)["raft_node_id"]).Do("REPLICAOF", "NO", "ONE")
+	c.ByID(respclient.ParseInfo(v.Str)["raft_node_id"]).Promote()
 	var all []*running
 	for way, addr := range map[string]string{"address": c.Followers()[0].StandaloneAddr, "proxy": proxy} {
 		for _, p := range []program{

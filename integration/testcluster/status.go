@@ -4,8 +4,10 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"strconv"
+	"syscall"
 	"time"
 
 	"github.com/redoubtdb/redoubt/internal/base/respclient"
@@ -157,6 +159,20 @@ func (n *Node) Do(args ...string) respclient.Value {
 		n.c.t.Fatalf("%s: %q: %v", n.ID, args, err)
 	}
 	return v
+}
+
+// Promote makes the node the leader with REPLICAOF NO ONE. A node that has just handed the leadership over keeps
+// closing its clients for a moment, even one whose first command it has not read yet. The command is then sent again.
+func (n *Node) Promote() {
+	n.c.t.Helper()
+	promote := []string{"REPLICAOF", "NO", "ONE"}
+	_, err := n.Try(promote...)
+	if errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) {
+		_, err = n.Try(promote...)
+	}
+	if err != nil {
+		n.c.t.Fatalf("%s: %q: %v", n.ID, promote, err)
+	}
 }
 
 // AwaitUp waits until the node answers PING.
