@@ -67,5 +67,6 @@
 //   - INFO keysizes, some newer counters, and newer settings and DEBUG subcommands: They are not supported.
 //   - WAIT and WAITAOF in scripts: Their replies would depend on the node.
 //   - The tracked keys of a script: Keys that a script declares are tracked too, as in Redis 7.0.
+//   - "publish to self": The message comes before the reply to PUBLISH, as in Redis 7.0.
 //   - SUBSCRIBE above maxmemory: Only data count toward maxmemory.
 package main
