@@ -53,7 +53,7 @@ clean: ## remove what was built
 # A test runs with the rest of its package, unless its comment ends with one of these marks:
 #
 #   //test:core        make test runs this test of ./integration. It may start no program but Redoubt.
-#   //test:regression  make test leaves this test of nodesim to make check.
+#   //test:check       make test leaves this slow test of a PLAIN package to make check.
 #   //test:race        make check runs it with the race detector, although its package is only PARTLY_RACED.
 #   //test:portable    make check also runs this test of ./resp with the poller of the platforms other than Linux.
 #   //test:harness     It tests the simulation itself, so make test-full runs it without the race detector.
@@ -74,6 +74,14 @@ PARTLY_RACED := ./fsm ./cluster ./cmd/redoubt
 PLAIN  := ./fsm/... ./cluster ./cluster/shard ./internal/archtest ./internal/testkit/cmddocs ./internal/base/sockio
 PLAIN  += ./internal/testkit/nodesim ./resp/internal/commands/... ./internal/tools/clusteradmin ./internal/testkit/apidiff
 RACED_PACKAGES = $(filter-out $(shell $(GO) list $(PLAIN) ./cmd/redoubt),$(UNIT)) ./fsm/store
+
+# Linking a package's tests takes about as long as running them. So make test leaves some packages to make check: the
+# tools behind the command line, apart from the proxy, and the harness of the tests.
+MODULE := github.com/redoubtdb/redoubt
+TOOLS  := $(addprefix $(MODULE)/,internal/tools/% internal/testkit/% cluster/simtest% deploy/%)
+VITAL  := $(addprefix $(MODULE)/,internal/tools/proxy% internal/testkit/nodesim internal/testkit/cmddocs)
+tools-among   = $(filter-out $(VITAL),$(filter $(TOOLS),$1))
+without-tools = $(filter-out $(call tools-among,$1),$1)
 
 # Only make test-full and the applications run at full size.
 SHORT := -short
@@ -102,7 +110,7 @@ test: go-version ## unit tests, short simulations and failovers of real processe
 	@$(MAKE) under-test
 	$(PROCESS_TEST) -run $(call marked,core) ./integration
 	@$(PASSED)
-	@echo "make check adds the race detector, the linters, real Redis, real clients, the browser, and more simulations and tests of real processes"
+	@echo "make check adds the race detector, the linters, real Redis, real clients, the browser, the command line, and more simulations and tests of real processes"
 
 check: test ## make test and all else that CI runs; installs what that needs
 	@$(MAKE) check-rest
@@ -136,16 +144,17 @@ under-test:
 
 # These two run side by side, because the first computes while the second mostly waits.
 unit-state:
-	$(GO_TEST) -skip $(call marked,regression) $(PLAIN)
+	@$(GO_TEST) -skip $(call marked,check) $(call without-tools,$(shell $(GO) list $(PLAIN)))
 
 unit-servers:
-	@$(GO_TEST) $(NORMAL_GC) $(filter-out ./fsm/store,$(RACED_PACKAGES))
+	@$(GO_TEST) $(NORMAL_GC) $(call without-tools,$(filter-out ./fsm/store,$(RACED_PACKAGES)))
 
 check-processes: test-deps under-test
 	$(PROCESS_TEST) -skip $(call marked,core) ./integration/... ./cmd/redoubt
 
 check-race: test-deps
-	$(GO_TEST) -run $(call marked,regression) ./internal/testkit/nodesim
+	$(GO_TEST) -run $(call marked,check) $(sort $(dir $(shell grep -rl --include='*_test.go' '^//test:check' .)))
+	@$(GO_TEST) $(NORMAL_GC) $(call tools-among,$(UNIT))
 	@$(MAKE) unit-race
 
 unit-race:

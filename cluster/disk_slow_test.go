@@ -40,6 +40,8 @@ func namedSlow(s *simtest.Sim, m *simtest.Member) bool {
 }
 
 // A leader with a slow disk hands over within seconds, once, and is named until its disk has recovered.
+//
+//test:check
 func TestSlowLeaderHandsOver(t *testing.T) {
 	for _, tt := range []struct{ latency, writeEvery, within time.Duration }{
 		{2 * time.Second, 400 * time.Millisecond, 6 * time.Second},

@@ -73,6 +73,7 @@ func shortTimeouts(_ string, c *cluster.Config) {
 // its successor's term.
 //
 //test:workaround
+//test:check
 func TestWorkaround695(t *testing.T) {
 	run := func(t *testing.T, fast bool) []string {
 		var found []string

@@ -38,6 +38,7 @@ func waitCosts(s *simtest.Sim, want string) (zones []cluster.ZoneStatus) {
 	return zones
 }
 
+//test:check
 func TestLeaderZones(t *testing.T) {
 	opts := inZones("cbaaa", func(id string, c *cluster.Config) {
 		c.Placement.LeaderZones = []string{"a", "b"}

@@ -121,6 +121,7 @@ func TestJSONEvents(t *testing.T) {
 	})
 }
 
+//test:check
 func TestScriptPaysForJSONAndRollsItBack(t *testing.T) {
 	m := withRoom(t, 0, "JSON.SET d $ "+largeDocument(2000), "JSON.SET small $ [1]")
 	before := dataOf(t, m)

@@ -18,6 +18,8 @@ import (
 
 // A machine that executes only the replication stream must hold the same data after every entry. The stream may use
 // only the commands of Redis 7.0 and of modules; package integration also feeds it to a real Redis.
+//
+//test:check
 func TestPropagateRandomPrograms(t *testing.T) {
 	all := newVocabulary(t)
 	programs := append(scriptPrograms(all), randomProgram(1000))

@@ -98,6 +98,8 @@ const scriptTouches = `local c = redis.pcall c("setrange", "blob", 0, "x") c("za
 	c("sadd", "s", "new") c("srem", "s", "new") c("sadd", "ints", 99) c("srem", "ints", 99) c("xgroup", "setid", "x", "g", "1-5") c("set", "n", 7)`
 
 // A script that hits a limit leaves no writes, events or propagated commands on any replica.
+//
+//test:check
 func TestStoppedScriptsRollBack(t *testing.T) {
 	defer func(l lua.Limits) { script.Limits = l }(script.Limits)
 	unlimited := lua.Limits{Steps: 100_000_000, Bytes: 64 << 20, StringBytes: 16 << 20}
@@ -177,6 +179,8 @@ func TestStoppedScriptOfATransaction(t *testing.T) {
 }
 
 // All replicas stop a script at the same point.
+//
+//test:check
 func TestScriptsThatReachALimit(t *testing.T) {
 	defer func(l lua.Limits) { script.Limits = l }(script.Limits)
 	script.Limits = lua.Limits{Steps: 10_000_000, Bytes: 52 << 20, StringBytes: 16 << 20}

@@ -95,7 +95,7 @@ func TestScenario(t *testing.T) {
 
 // TestFaultsFound keeps a scenario for each fault that the simulation has found.
 //
-//test:regression
+//test:check
 func TestFaultsFound(t *testing.T) {
 	for fault, text := range map[string]string{
 		"an old copy of the first node evicts the majority": "upgraded/false/put-back-in-outage-flagged:first/false/0/false/1/1",
@@ -179,6 +179,8 @@ func TestReplacedNodeDoesNotElectItself(t *testing.T) {
 }
 
 // Each check must notice a fault that the scenario does not admit to.
+//
+//test:check
 func TestChecksNoticeSabotage(t *testing.T) {
 	putBackAll := func(w *world, m *machine) {
 		w.kill(m.shard.main...)
