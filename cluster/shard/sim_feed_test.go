@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -88,11 +89,20 @@ func (c feedConn) Everywhere(words ...string) bool {
 	return refusal == "" || changefeed.ChangeIsDone(words[1], refusal)
 }
 
+func isEmpty(m *simtest.Member) bool {
+	n := m.Node()
+	return n == nil || n.Machine().Index() == 0
+}
+
 // A cluster without other shards goes back to an earlier state. Its consumers may have seen what is lost, or not.
 func TestSimFeedFollowsLosses(t *testing.T) {
 	testenv.FullOnly(t, "TestSimRewind")
 	for name, prepare := range map[string]func(s *scene) (goBack func()){
 		"recover": func(s *scene) func() {
+			// A member that has just rejoined may still be empty, and the recover command refuses such a survivor.
+			s.source.WaitFor("every member to have data", time.Minute, func() bool {
+				return !slices.ContainsFunc(s.source.Members(), isEmpty)
+			})
 			image := s.source.CopyDisks()
 			return func() { s.source.Recover(image, s.source.Members()[s.Rand(3)]) }
 		},
