@@ -104,6 +104,23 @@ var feedCalls = strings.Split(strings.ReplaceAll(`FEED CREATE f MAXBYTES 64kb WH
 	FEED ALTER f NOOLD ONFULL DROP MAXBYTES 64kb MAXAGE 1
 	FEED DROP f`, "#", fedStream), "\n")
 
+// dumpOfV is what DUMP gives for the string "v".
+const dumpOfV = "\x00\x01\x76\x0a\x00\x91\x08\xce\xb2\x19\x38\x8a\xce"
+
+// restoreCalls are in no behaviour script either, because Redis keeps no record of a restore.
+var restoreCalls = [][]string{
+	{"RESTORE-RECORD", "OPEN", "undo", "first", "4", "note"},
+	{"DEL", "a", "b"},
+	{"RESTORE-ONCE", "a", "0", dumpOfV, "first", "0"},
+	{"RENAME-ONCE", "a", "b", "first", "1"},
+	{"RESTORE-RECORD", "MARKS", "undo"},
+	{"RESTORE-RECORD", "OPEN", "undo", "second", "4", "note"},
+	{"RESTORE-ONCE", "a", "0", dumpOfV, "second", "0"},
+	{"RESTORE-ONCE", "c", "1700000000001", dumpOfV, "second", "2"},
+	{"RESTORE-RECORD", "LIST"},
+	{"RESTORE-RECORD", "DROP", "undo"},
+}
+
 var loadVocabulary = sync.OnceValues(func() (*vocabulary, error) {
 	scripts, err := replytest.Load("testdata/script")
 	if err != nil {
@@ -117,6 +134,9 @@ var loadVocabulary = sync.OnceValues(func() (*vocabulary, error) {
 	}
 	for _, line := range feedCalls {
 		_, _ = (*vocabularyTarget)(v).Do(strings.Fields(line)...) // It never fails.
+	}
+	for _, args := range restoreCalls {
+		_, _ = (*vocabularyTarget)(v).Do(args...)
 	}
 	for name, calls := range v.calls {
 		v.names = append(v.names, name)
