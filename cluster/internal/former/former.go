@@ -7,7 +7,10 @@
 // If both logs have one command of a term in common, one leader wrote that term in both, and Raft's log matching holds:
 // they are equal up to the end of the shorter one's part of that term.
 //
-// So the proof takes the directory's last write, or the end of its snapshot, and finds one of three things:
+// The exception is a term that two leaders have used. Raft takes the entries of one for those of the other, and appends
+// to them. Such a log begins with one history and goes on with another, so its later entries prove nothing.
+//
+// For any other log, the proof takes the directory's last write, or the end of its snapshot. It has three results:
 //
 //	held         the cluster has a later entry in common with the directory, or has that write's term up to its index
 //	overwritten  the cluster has that write's term, but a later leader has replaced the end of it
@@ -64,11 +67,19 @@ type Cluster struct {
 
 // CheckHeld returns nil if the directory may be deleted. Otherwise the error tells an operator why it is kept.
 func CheckHeld(d Directory, c Cluster) error {
-	last, shared, damage := compare(d, c)
+	found, damage := compare(d, c)
+	last, shared := found.last, found.shared
 	if damage != nil { // The log may go on, but only within the last term that its node has seen.
-		last = rollback.Mark{Position: rollback.Position{Term: d.Term, Index: math.MaxUint64}}
+		last = rollback.Mark{Position: rollback.Position{Term: d.Term, Index: noEntry}}
 	}
-	if last.Index == 0 || slices.ContainsFunc(shared, func(m rollback.Mark) bool { return m.Index >= last.Index }) {
+	switch {
+	case last.Index == 0:
+		return nil
+	case found.foreign == noEntry && d.Forked: // Marks are forgotten in time, so the fork could be anywhere.
+		return errors.New("its node has stopped at a fork, and it is no longer known which entries differ")
+	case found.foreign <= last.Index && found.sharesFrom(found.foreign):
+		return fmt.Errorf("its entry %d is of another history than the cluster's", found.foreign)
+	case found.sharesFrom(last.Index):
 		return nil
 	}
 	sameTerm := slices.ContainsFunc(shared, func(m rollback.Mark) bool { return m.Term == last.Term })
@@ -109,21 +120,42 @@ func neverAcknowledgedAfter(end uint64, d Directory, c Cluster) bool {
 	return sameGeneration && sawNoFork && removed && knowsCommitIndex && tailUncommitted
 }
 
-// compare returns the directory's last write, and the commands that it has in common with the cluster.
-func compare(d Directory, c Cluster) (last rollback.Mark, shared []rollback.Mark, damage error) {
+// noEntry is an index beyond any log.
+const noEntry = math.MaxUint64
+
+// comparison is how a directory relates to the cluster.
+type comparison struct {
+	// last is the directory's last write.
+	last rollback.Mark
+	// shared are the commands that both have.
+	shared []rollback.Mark
+	// foreign is the index of the directory's first entry that cannot be in the cluster's log, or noEntry.
+	foreign uint64
+}
+
+// sharesFrom reports whether both have a command at index or after it.
+func (c comparison) sharesFrom(index uint64) bool {
+	return slices.ContainsFunc(c.shared, func(m rollback.Mark) bool { return m.Index >= index })
+}
+
+func compare(d Directory, c Cluster) (found comparison, damage error) {
+	found.foreign = noEntry
 	ours := make(map[rollback.Mark]bool)
 	for _, m := range c.Marks {
 		ours[m] = m.Sum != 0
 	}
 	note := func(m rollback.Mark) {
 		if ours[m] {
-			shared = append(shared, m)
+			found.shared = append(found.shared, m)
+		}
+		if slices.ContainsFunc(c.Marks, m.Conflicts) {
+			found.foreign = min(found.foreign, m.Index)
 		}
 	}
 	for _, m := range rollback.SavedHistory(d.LoadProgress) {
 		note(m)
 	}
-	last.Position = rollback.Position{Term: d.SnapshotTerm, Index: d.SnapshotIndex}
+	last := rollback.Mark{Position: rollback.Position{Term: d.SnapshotTerm, Index: d.SnapshotIndex}}
 	damage = d.Entries(func(e *raft.Log) {
 		if e.Index <= d.SnapshotIndex { // What precedes a snapshot may never have been committed.
 			return
@@ -137,7 +169,8 @@ func compare(d Directory, c Cluster) (last rollback.Mark, shared []rollback.Mark
 	// The outline has only one command of each term, but the cluster's log may still have this very write.
 	ours[last] = last.Sum != 0 && c.MarkAt(last.Index) == last
 	note(last)
-	return last, shared, damage
+	found.last = last
+	return found, damage
 }
 
 func endOfTerm(marks []rollback.Mark, term uint64) (index uint64) {

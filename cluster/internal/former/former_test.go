@@ -154,6 +154,56 @@ func TestCheckHeld(t *testing.T) {
 	}
 }
 
+// Raft joins two histories in one log if both have used a term. Entries in common then say nothing of earlier ones.
+func TestJoinedHistories(t *testing.T) {
+	theirs := logOf("2a:w 3b:www 4b:ww")
+	joined := func(own string) []*raft.Log {
+		entries := logOf(own)
+		return append(entries, theirs[len(entries):]...)
+	}
+	withWrite := joined("2a:w 3x:w")
+	for name, tc := range map[string]struct {
+		log, saved []*raft.Log // If saved is set, a snapshot has all of the log, and the marks of saved are left.
+		forgotten  int         // how many of the cluster's oldest marks are gone
+		forked     bool
+		want       string // a part of the reason to keep it
+	}{
+		"a write before the joint":     {log: withWrite, want: "entry 3 is of another history"},
+		"joined within the last term":  {log: withWrite[:5], want: "entry 3 is of another history"},
+		"a snapshot over the joint":    {log: withWrite, saved: withWrite, want: "entry 3 is of another history"},
+		"the term has begun too early": {log: joined("2a: 3x:ww"), want: "entry 2 is of another history"},
+		"the cluster has forgotten it": {log: withWrite, forgotten: 4, forked: true, want: "stopped at a fork"},
+		"the marks are lost":           {log: withWrite, saved: theirs[:2], forked: true, want: "stopped at a fork"},
+		"a fork after the last write":  {log: logOf("2a:w 3x:.."), forked: true},
+		"a fork and no write at all":   {log: logOf("2x:.."), forgotten: 4, forked: true},
+	} {
+		last := tc.log[len(tc.log)-1]
+		d := Directory{ClusterID: "c", Forked: tc.forked, Term: last.Term, Committed: last.Index}
+		d.LoadProgress = progressOf(outline(tc.saved))
+		if tc.saved != nil {
+			d.SnapshotIndex, d.SnapshotTerm = last.Index, last.Term
+		}
+		d.Entries = func(each func(*raft.Log)) error {
+			for _, e := range tc.log {
+				each(e)
+			}
+			return nil
+		}
+		err := CheckHeld(d, Cluster{
+			ID: "c", Marks: outline(theirs)[tc.forgotten:], Retired: func(string) bool { return true },
+			MarkAt: func(index uint64) rollback.Mark {
+				if index == 0 {
+					return rollback.Mark{}
+				}
+				return rollback.MarkOf(theirs[index-1])
+			},
+		})
+		if (err == nil) != (tc.want == "") || !strings.Contains(fmt.Sprint(err), tc.want) {
+			t.Errorf("%s: the reason to keep the directory is %v, want %q", name, err, tc.want)
+		}
+	}
+}
+
 // A node notes the leader's marks before it installs a snapshot, so its own last entry may follow later ones.
 func TestEndOfTermIsItsHighestMark(t *testing.T) {
 	marks := append(outline(logOf("2a:www")), outline(logOf("2a:w"))...)

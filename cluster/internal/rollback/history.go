@@ -12,8 +12,8 @@ type Mark struct {
 	Sum uint32 `json:"sum,omitempty"` // of the start of a command's data; 0 for other entries, or if unknown
 }
 
-// conflicts reports whether two entries cannot be in one log. It relies on terms never falling within a log.
-func (m Mark) conflicts(k Mark) bool {
+// Conflicts reports whether two entries cannot be in one log. It relies on terms never falling within a log.
+func (m Mark) Conflicts(k Mark) bool {
 	if m.Index == 0 || k.Index == 0 { // The zero Mark stands for an entry that is not known.
 		return false
 	}
@@ -26,7 +26,7 @@ func (m Mark) conflicts(k Mark) bool {
 
 // contradict reports whether an entry of one list cannot be in one log with an entry of the other.
 func contradict(ours, theirs []Mark) bool {
-	return slices.ContainsFunc(ours, func(m Mark) bool { return slices.ContainsFunc(theirs, m.conflicts) })
+	return slices.ContainsFunc(ours, func(m Mark) bool { return slices.ContainsFunc(theirs, m.Conflicts) })
 }
 
 // marksMax is how many entries a History remembers: three for each of 64 terms.

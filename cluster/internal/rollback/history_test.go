@@ -9,7 +9,7 @@ import (
 func mark(term, index uint64, sum uint32) Mark { return Mark{Position{term, index}, sum} }
 
 func TestUnknownEntryConflictsWithNone(t *testing.T) {
-	if unknown := mark(9, 0, 0); unknown.conflicts(mark(1, 1, 0)) || mark(1, 1, 0).conflicts(unknown) {
+	if unknown := mark(9, 0, 0); unknown.Conflicts(mark(1, 1, 0)) || mark(1, 1, 0).Conflicts(unknown) {
 		t.Error("it conflicts")
 	}
 }
@@ -70,7 +70,7 @@ func TestExtend(t *testing.T) {
 		var got []string
 		for _, m := range h.Marks() {
 			got = append(got, fmt.Sprint(m.Index)+map[bool]string{true: "*"}[m.Sum != 0])
-			if m.conflicts(entry(m.Index)) {
+			if m.Conflicts(entry(m.Index)) {
 				t.Errorf("%s: the log has no entry %v", name, m)
 			}
 		}

@@ -140,6 +140,7 @@ func TestFaultsFound(t *testing.T) {
 		"a recovery restarts a node with unnoticed damage":  "chart/false/damage-needed-entry:first,recover-running:first/true/0/false/986197/1",
 		"the clone of a joining node takes its address":     "package/true/delete-running:follower,clone:follower/true/0/false/781931/45",
 		"the head of a lost message passes for progress":    "compose/true/store-nothing:follower/false/0/false/605977/1",
+		"a log of two histories passes for the cluster's":   "upgrading/false/put-back-in-outage:first,put-back-oldest:first/true/0/false/858787/8",
 	} {
 		t.Run(fault, func(t *testing.T) {
 			t.Parallel()
