@@ -18,7 +18,8 @@ var exceptions = []exception{
 		why:     "Concurrent calls on one connection are a pipeline, which is not closed once one of its writes has run.",
 	},
 	{
-		measures: []measure{replies}, faults: scenario.losesMajority, only: `the proxy could not reach the cluster`,
+		measures: []measure{replies}, faults: scenario.losesMajority,
+		only:    `the proxy could not (reach the cluster|yet cancel an earlier write)`,
 		proxied: scenario.losesMajority,
 		why:     "The proxy refuses a command that has waited for a majority for as long as its timeout allows.",
 	},
