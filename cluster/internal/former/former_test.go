@@ -162,6 +162,8 @@ func TestJoinedHistories(t *testing.T) {
 		return append(entries, theirs[len(entries):]...)
 	}
 	withWrite := joined("2a:w 3x:w")
+	// This log goes on with the start of the cluster's next term, and has no write after its own.
+	joinedLate := func(own string) []*raft.Log { return append(logOf(own), theirs[6]) }
 	for name, tc := range map[string]struct {
 		log, saved []*raft.Log // If saved is set, a snapshot has all of the log, and the marks of saved are left.
 		forgotten  int         // how many of the cluster's oldest marks are gone
@@ -174,6 +176,8 @@ func TestJoinedHistories(t *testing.T) {
 		"the term has begun too early": {log: joined("2a: 3x:ww"), want: "entry 2 is of another history"},
 		"the cluster has forgotten it": {log: withWrite, forgotten: 4, forked: true, want: "stopped at a fork"},
 		"the marks are lost":           {log: withWrite, saved: theirs[:2], forked: true, want: "stopped at a fork"},
+		"the last write is foreign":    {log: joinedLate("2a:ww 3x:.."), want: "entry 3 is of another history"},
+		"joined after the last write":  {log: joinedLate("2a:w 3x:..."), forked: true},
 		"a fork after the last write":  {log: logOf("2a:w 3x:.."), forked: true},
 		"a fork and no write at all":   {log: logOf("2x:.."), forgotten: 4, forked: true},
 	} {
