@@ -1,6 +1,8 @@
 package nodesim
 
 import (
+	"os"
+	"path/filepath"
 	"slices"
 	"time"
 
@@ -8,11 +10,25 @@ import (
 	"github.com/redoubtdb/redoubt/internal/archive"
 	"github.com/redoubtdb/redoubt/internal/base/objstore"
 	"github.com/redoubtdb/redoubt/internal/testkit/archivetest"
+	"github.com/redoubtdb/redoubt/internal/testkit/replay"
 )
+
+// newArchiveDir makes the folder of an archive. Its path gets into the members' records, and so decides how well a base
+// compresses, and when the next one is due. A run that must repeat has a process of its own. It names the folder
+// through its working directory, which gives the same path in every run.
+func (w *world) newArchiveDir() string {
+	const workingDir = "/proc/self/cwd"
+	path := w.newVolume().path
+	if _, err := os.Stat(workingDir); err != nil || !replay.Active {
+		return path
+	}
+	w.must(os.Chdir(w.root))
+	return filepath.Join(workingDir, filepath.Base(path))
+}
 
 // beginArchived forms the cluster as the guide's file does, with an archive in a folder that all machines share.
 func (w *world) beginArchived() {
-	w.archiveDir = w.newVolume().path
+	w.archiveDir = w.newArchiveDir()
 	w.beginAlike(w.addPlainShard(), composeSettings)
 }
 
@@ -21,7 +37,7 @@ const shortRetention = 4 * time.Second
 
 // beginExpiring is beginArchived with a short retention.
 func (w *world) beginExpiring() {
-	w.archiveDir = w.newVolume().path
+	w.archiveDir = w.newArchiveDir()
 	s := w.addPlainShard()
 	w.set("archive-retention", shortRetention.String(), s.main...)
 	w.beginAlike(s, composeSettings)

@@ -37,6 +37,14 @@ func TestSeedRepeats(t *testing.T) {
 			}
 		})
 	}
+	// Compression shows any difference in the state, such as a path, as a difference in the size of a base.
+	t.Run("an archive", func(t *testing.T) {
+		testenv.Must(t, s.build(t.Context(), "nodes"))
+		r := replay.Run{Sim: "nodes", Scenario: "expiring/false/recover-running:follower/false/0/false/494079/45"}
+		var out bytes.Buffer
+		testenv.Must(t, s.execute(t.Context(), r, &out))
+		testenv.Must(t, s.checkRepeats(t.Context(), r, out.String()))
+	})
 	// This test has fixed faults, so only the scheduler gets the seed.
 	t.Run("another seed differs", func(t *testing.T) {
 		testenv.Must(t, s.build(t.Context(), "shards"))
