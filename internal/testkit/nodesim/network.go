@@ -1,6 +1,7 @@
 package nodesim
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"io"
@@ -230,6 +231,14 @@ func (c *conn) wake() {
 	}
 }
 
+// repeatableSize returns the size of a message, or 0 if it tells of the real process's memory, which no seed decides.
+func repeatableSize(message []byte) int {
+	if bytes.Contains(message, []byte("used_memory_rss:")) {
+		return 0
+	}
+	return len(message)
+}
+
 func (c *conn) sendLocked(data []byte) {
 	b := c.host.board
 	onNarrowLink := b.narrow != nil && c.peer.host.machine == b.narrow && c.host.machine != nil
@@ -242,7 +251,7 @@ func (c *conn) sendLocked(data []byte) {
 		return
 	}
 	delay := delayMin * time.Duration(1+b.random.IntN(2))
-	replay.Notef("%d bytes on a connection to port %d", len(data), c.addr.(*net.TCPAddr).Port)
+	replay.Notef("%d bytes on a connection to port %d", repeatableSize(data), c.addr.(*net.TCPAddr).Port)
 	delay += max(0, time.Until(c.host.frozenUntil), time.Until(c.peer.host.frozenUntil))
 	c.peer.inbox = append(c.peer.inbox, segment{data, time.Now().Add(delay)})
 	c.peer.wake()

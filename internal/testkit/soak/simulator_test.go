@@ -37,14 +37,18 @@ func TestSeedRepeats(t *testing.T) {
 			}
 		})
 	}
-	// Compression shows any difference in the state, such as a path, as a difference in the size of a base.
-	t.Run("an archive", func(t *testing.T) {
-		testenv.Must(t, s.build(t.Context(), "nodes"))
-		r := replay.Run{Sim: "nodes", Scenario: "expiring/false/recover-running:follower/false/0/false/494079/45"}
-		var out bytes.Buffer
-		testenv.Must(t, s.execute(t.Context(), r, &out))
-		testenv.Must(t, s.checkRepeats(t.Context(), r, out.String()))
-	})
+	for name, scenario := range map[string]string{
+		"the path of an archive":    "expiring/false/recover-running:follower/false/0/false/494079/45",
+		"the memory of the process": "outgrown/true/reshard:first/false/0/false/10491/8",
+	} {
+		t.Run(name+" does not show", func(t *testing.T) {
+			testenv.Must(t, s.build(t.Context(), "nodes"))
+			r := replay.Run{Sim: "nodes", Scenario: scenario}
+			var out bytes.Buffer
+			testenv.Must(t, s.execute(t.Context(), r, &out))
+			testenv.Must(t, s.checkRepeats(t.Context(), r, out.String()))
+		})
+	}
 	// This test has fixed faults, so only the scheduler gets the seed.
 	t.Run("another seed differs", func(t *testing.T) {
 		testenv.Must(t, s.build(t.Context(), "shards"))
