@@ -48,7 +48,7 @@ const linkTests = "^Test.*(Link|KeptReplies|Settle|KeepsIts(Step|Position)|Later
 // relayDecisions is what decides whether a write is numbered, sent again, settled, given up or fenced. The rest of
 // package relay parses, keeps a connection's state, and chooses when to wait or to close.
 const relayDecisions = `errors.go fences.go plan.go
-	Session.prepareBatch Session.launch Session.findLink Session.takeLink Session.releaseLink
+	Session.prepareBatch Session.countFlight Session.launch Session.findLink Session.takeLink Session.releaseLink
 	Shared.unprotect Shared.passesThrough
 	Session.answer Session.countReply Session.takesPosition Session.cutShort Session.refuse
 	Session.fail Session.takeSettlement Session.giveUp Session.dropErrands Session.abandonBatch Session.orderFence

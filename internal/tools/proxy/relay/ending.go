@@ -37,7 +37,10 @@ type ending struct {
 	// barrier, unless it is nil, holds back the writes of others since the application hung up, lastFlights ago.
 	barrier     *barrier
 	lastFlights int
-	checked     time.Time // is when Tick last looked whether anybody waits
+	// progressed says that a command has been answered since the last flight that counted. One that only repeats
+	// refused commands loads no data, and does not count.
+	progressed bool
+	checked    time.Time // is when Tick last looked whether anybody waits
 }
 
 func (e *ending) reach(s stage) { e.stage = max(e.stage, s) }

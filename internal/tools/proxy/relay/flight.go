@@ -79,7 +79,8 @@ func (s *Session) prepareBatch(now time.Time, p plan) bool {
 
 // countFlight brings a Session that is to close nearer to its end. No batch may be open.
 func (s *Session) countFlight(now time.Time) {
-	if s.end.barrier != nil {
+	if s.end.barrier != nil && s.end.progressed {
+		s.end.progressed = false
 		s.end.lastFlights++
 		if s.end.lastFlights > lastFlightsMax {
 			s.abandonBatch()
@@ -261,6 +262,7 @@ func (s *Session) answer(reply []byte) {
 		s.node.revision = s.state.revision
 	}
 	s.in.pop()
+	s.end.progressed = true
 	s.wait = wait{since: s.flight.sent} // The rest of a flight has been waiting as long.
 	if s.flight.batchCalls == 0 {
 		s.releaseLink()

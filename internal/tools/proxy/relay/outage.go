@@ -222,8 +222,11 @@ func (s *Session) commandDeadline() time.Time {
 // Tick reports the time.
 func (s *Session) Tick(now time.Time) {
 	due := func(deadline time.Time) bool { return !deadline.IsZero() && !now.Before(deadline) }
-	if due(s.barrierDeadline()) && s.shared.Fences.awaited() {
-		s.giveWay()
+	if due(s.barrierDeadline()) {
+		s.end.checked = now
+		if s.shared.Fences.awaited() {
+			s.giveWay()
+		}
 	}
 	if due(s.wait.retryAt) {
 		s.wait.retryAt = time.Time{}
@@ -240,7 +243,6 @@ func (s *Session) Tick(now time.Time) {
 	default:
 		s.giveUp(now, s.wait.lastError)
 	}
-	s.end.checked = now
 	s.advance(now)
 }
 

@@ -184,6 +184,32 @@ func TestHangUpDuringARound(t *testing.T) {
 	}
 }
 
+// A write without an owner is sent many times within a moment. That must not pass for the loading of data.
+func TestAbandonedWriteWithoutOwnerNeverRunsLate(t *testing.T) {
+	for _, c := range []struct {
+		// The slot has no owner for these times before and after the second write.
+		before, after time.Duration
+		want          string
+	}{
+		{0, 400 * time.Millisecond, "012"}, {0, time.Second, "02"}, {time.Second, 0, "012"},
+	} {
+		w, first, _, b := twoShards(t)
+		second := w.connect()
+		first.do("APPEND b 0", "0")
+		w.move("b", nil)
+		first.send("APPEND b 1")
+		first.router.ClientHungUp(w.now)
+		w.pass(c.before)
+		second.send("APPEND b 2")
+		w.pass(c.after)
+		w.move("b", b)
+		w.pass(time.Second)
+		if got := w.values["b"]; got != c.want {
+			t.Errorf("with %+v, the value is %q", c, got)
+		}
+	}
+}
+
 func TestScriptsFollowTheirCalls(t *testing.T) {
 	w := newWorld(t, 1)
 	client, a := w.connect(), w.shards[0]
