@@ -2,6 +2,7 @@ package route
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
@@ -191,21 +192,25 @@ func TestAbandonedWriteWithoutOwnerNeverRunsLate(t *testing.T) {
 		before, after time.Duration
 		want          string
 	}{
-		{0, 400 * time.Millisecond, "012"}, {0, time.Second, "02"}, {time.Second, 0, "012"},
+		{0, 300 * time.Millisecond, "012"}, {0, time.Second, "02"}, {time.Second, 0, "012"},
 	} {
-		w, first, _, b := twoShards(t)
-		second := w.connect()
-		first.do("APPEND b 0", "0")
-		w.move("b", nil)
-		first.send("APPEND b 1")
-		first.router.ClientHungUp(w.now)
-		w.pass(c.before)
-		second.send("APPEND b 2")
-		w.pass(c.after)
-		w.move("b", b)
-		w.pass(time.Second)
-		if got := w.values["b"]; got != c.want {
-			t.Errorf("with %+v, the value is %q", c, got)
+		for seed := range uint64(16) {
+			w, first, _, b := twoShards(t)
+			w.random = rand.New(rand.NewPCG(seed, 1))
+			w.cluster.Shared.Splits = seed%2 == 1
+			second := w.connect()
+			first.do("APPEND b 0", "0")
+			w.move("b", nil)
+			first.send("APPEND b 1, APPEND a 1")
+			first.router.ClientHungUp(w.now)
+			w.pass(c.before)
+			second.send("APPEND b 2")
+			w.pass(c.after)
+			w.move("b", b)
+			w.pass(time.Second)
+			if got := w.values["b"]; got != c.want {
+				t.Errorf("with %+v and seed %d, the value is %q", c, seed, got)
+			}
 		}
 	}
 }
