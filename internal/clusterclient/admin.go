@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"strings"
 	"time"
 
@@ -98,11 +97,7 @@ func NodeError(v respclient.Value) error {
 
 // Status returns the cluster's status as seen by the node at addr. The options are those of REDOUBT STATUS.
 func (a *Admin) Status(ctx context.Context, addr string, options ...string) (*cluster.ClusterStatus, error) {
-	words := append([]string{"REDOUBT", "STATUS"}, options...)
-	v, err := a.Do(ctx, addr, words...)
-	if errors.Is(err, io.EOF) { // A leader disconnects its clients when it steps down.
-		v, err = a.Do(ctx, addr, words...)
-	}
+	v, err := a.Inspect(ctx, addr, append([]string{"REDOUBT", "STATUS"}, options...)...)
 	if err != nil {
 		return nil, err
 	}
@@ -198,7 +193,7 @@ func (a *Admin) LeaderAddr(ctx context.Context) (string, error) {
 
 // Info returns the fields of one INFO section of the node at addr.
 func (a *Admin) Info(ctx context.Context, addr, section string) (map[string]string, error) {
-	v, err := a.Do(ctx, addr, "INFO", section)
+	v, err := a.Inspect(ctx, addr, "INFO", section)
 	return respclient.ParseInfo(v.Str), err
 }
 

@@ -60,7 +60,7 @@ func (a *Admin) shardAddrs() []string {
 }
 
 func (a *Admin) shardsAt(ctx context.Context, addr string) (*slots.Status, error) {
-	v, err := a.Do(ctx, addr, "REDOUBT", "SHARDS", "STATUS")
+	v, err := a.Inspect(ctx, addr, "REDOUBT", "SHARDS", "STATUS")
 	if IsUnavailable(err) {
 		// Older versions lack the command, and older ACL rules do not allow it.
 		st, statusErr := a.Status(ctx, addr)

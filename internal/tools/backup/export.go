@@ -63,7 +63,7 @@ func export(ctx context.Context, a *clusterclient.Admin, ui *terminal.UI, o Opti
 	case st.Cluster != "" && !o.ThisShard: // A backup is an RDB file too.
 		return exportShards(ctx, a, ui, written, out)
 	case st.Self == "" && !o.ThisShard: // The user may not ask for the shards, or the server is old.
-		if v, _ := a.Do(ctx, a.Addr, "HELLO"); slices.Contains(v.Strings(), "cluster") {
+		if v, _ := a.Inspect(ctx, a.Addr, "HELLO"); slices.Contains(v.Strings(), "cluster") {
 			fmt.Fprintln(out, "warning: REDOUBT SHARDS is not available; if the cluster has several shards, this is only one of them")
 		}
 	}

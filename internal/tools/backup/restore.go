@@ -53,7 +53,7 @@ func NeverHeldKeys(ctx context.Context, a *clusterclient.Admin, leader string) b
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var restores resp.RestoreInfo
-	v, err := a.Do(ctx, leader, "REDOUBT", "RESTORE", "STATUS")
+	v, err := a.Inspect(ctx, leader, "REDOUBT", "RESTORE", "STATUS")
 	if err != nil || json.Unmarshal([]byte(v.Str), &restores) != nil || restores.Restored != 0 {
 		return false
 	}

@@ -118,9 +118,9 @@ func (n *node) ask(ctx context.Context, a *clusterclient.Admin) {
 	}
 	var v respclient.Value
 	n.info, n.infoErr = a.Info(ctx, n.RespAddr, "default")
-	v, n.settingsErr = a.Do(ctx, n.RespAddr, slices.Concat([]string{"CONFIG", "GET"}, ownSettings, sharedSettings())...)
+	v, n.settingsErr = a.Inspect(ctx, n.RespAddr, slices.Concat([]string{"CONFIG", "GET"}, ownSettings, sharedSettings())...)
 	n.settings = v.Fields()
-	v, n.userErr = a.Do(ctx, n.RespAddr, "ACL", "GETUSER", "default")
+	v, n.userErr = a.Inspect(ctx, n.RespAddr, "ACL", "GETUSER", "default")
 	for pair := range slices.Chunk(v.Elems, 2) {
 		if len(pair) == 2 && pair[0].Str == "flags" {
 			n.defaultUser = pair[1].Strings()

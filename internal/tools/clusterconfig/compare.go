@@ -104,7 +104,7 @@ func Get(ctx context.Context, a *clusterclient.Admin, patterns []string) (*Repor
 	slices.SortFunc(nodes, func(a, b node) int { return strings.Compare(a.name, b.name) })
 	r, settingsOf := &Report{shardOf: map[string]string{}}, map[string]map[string]string{}
 	for _, n := range nodes {
-		reply, err := a.Do(ctx, n.addr, append([]string{"CONFIG", "GET"}, names...)...)
+		reply, err := a.Inspect(ctx, n.addr, append([]string{"CONFIG", "GET"}, names...)...)
 		if err != nil {
 			r.Failures = append(r.Failures, n.name+": "+err.Error())
 			continue

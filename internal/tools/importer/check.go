@@ -68,7 +68,7 @@ func (im *importer) checkSource(ctx context.Context, s *liveSource, relayed bool
 		problems = append(problems, im.checkMaster(ctx, s)...)
 	}
 	for _, name := range comparedSettings {
-		v, err := im.Do(ctx, leader, "CONFIG", "GET", name)
+		v, err := im.Inspect(ctx, leader, "CONFIG", "GET", name)
 		switch there := c.words("CONFIG", "GET", name); {
 		case err != nil || len(v.Elems) != 2 || len(there) != 2:
 			im.ui.Printf("the setting %s could not be compared", name)
@@ -193,7 +193,7 @@ func (im *importer) printServer(c *sourceConn) {
 
 // findProblems lists the reasons why the cluster would reject the source's data or its clients' commands.
 func (im *importer) findProblems(ctx context.Context, c *sourceConn, leader string) (problems []string) {
-	if v, err := im.Do(ctx, leader, "CONFIG", "GET", "databases"); err == nil && len(v.Elems) == 2 {
+	if v, err := im.Inspect(ctx, leader, "CONFIG", "GET", "databases"); err == nil && len(v.Elems) == 2 {
 		most, _ := strconv.Atoi(v.Elems[1].Str)
 		for _, db := range c.databases() {
 			if db >= most {

@@ -137,7 +137,7 @@ func (im *importer) surveyTarget(ctx context.Context) (keyspace string, err erro
 	if err != nil {
 		return "", err
 	}
-	v, err := im.Do(ctx, leader, "CONFIG", "GET", "databases")
+	v, err := im.Inspect(ctx, leader, "CONFIG", "GET", "databases")
 	im.databases = 1
 	if len(v.Elems) == 2 {
 		im.databases, err = strconv.Atoi(v.Elems[1].Str)

@@ -27,7 +27,7 @@ func (im *importer) reportLeftBehind(ctx context.Context, source *sourceConn, le
 		return
 	}
 	im.ui.Printf("not imported: the source's users default, %s, with their passwords and rights", strings.Join(users, ", "))
-	here, err := im.Do(ctx, leader, "ACL", "USERS")
+	here, err := im.Inspect(ctx, leader, "ACL", "USERS")
 	missing := slices.DeleteFunc(users, func(name string) bool { return slices.Contains(here.Strings(), name) })
 	if err == nil && len(missing) > 0 {
 		im.ui.Printf("the cluster lacks the users %s: create them before the cut-over, from the lines of the source's ACL LIST",

@@ -124,7 +124,7 @@ func (im *importer) checkRelayTarget(ctx context.Context) error {
 }
 
 func (im *importer) hasLibraries(ctx context.Context) bool {
-	v, _ := im.Do(ctx, im.Addr, "FUNCTION", "LIST")
+	v, _ := im.Inspect(ctx, im.Addr, "FUNCTION", "LIST")
 	return len(v.Elems) > 0
 }
 

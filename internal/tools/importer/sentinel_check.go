@@ -68,7 +68,7 @@ func (im *importer) candidates(ctx context.Context) (nodes []candidate, err erro
 		if err != nil {
 			return nil, err
 		}
-		port, _ := im.Do(ctx, m.RespAddr, "CONFIG", "GET", "port") // It only explains a failure.
+		port, _ := im.Inspect(ctx, m.RespAddr, "CONFIG", "GET", "port") // It only explains a failure.
 		nodes = append(nodes, candidate{m.RespAddr, info["run_id"], port.Fields()["port"] == "0"})
 	}
 	return nodes, nil

@@ -21,7 +21,7 @@ func (im *importer) checkLogins(ctx context.Context, s *liveSource, master *sour
 		}
 		for _, name := range users {
 			there, sourceErr := master.ask("ACL", "GETUSER", name)
-			here, clusterErr := im.Do(ctx, n.addr, "ACL", "GETUSER", name)
+			here, clusterErr := im.Inspect(ctx, n.addr, "ACL", "GETUSER", name)
 			if err := errors.Join(sourceErr, clusterErr); err != nil {
 				unseen = err
 			} else if !accountOf(here).admits(name, accountOf(there)) {

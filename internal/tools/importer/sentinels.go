@@ -164,7 +164,7 @@ func (c *cutOver) unblockClients() {
 // notifySentinels announces the cluster's leader as the new master. The hello is sent in the leader's name, since every
 // node also acts as a Sentinel.
 func (c *cutOver) notifySentinels(ctx context.Context, s *liveSource) error {
-	id, err := c.im.Do(ctx, c.leader, "SENTINEL", "MYID")
+	id, err := c.im.Inspect(ctx, c.leader, "SENTINEL", "MYID")
 	if err != nil {
 		return err
 	}

@@ -70,7 +70,7 @@ func (o *Operation) missingGroups(ctx context.Context, source, target *clustercl
 
 // groupsOf returns the stream and the groups of a feed at a leader, or nothing if that lacks the feed.
 func groupsOf(ctx context.Context, a *clusterclient.Admin, feed string) (stream string, groups []string, _ error) {
-	info, err := a.Do(ctx, a.Addr, "FEED", "INFO", feed)
+	info, err := a.Inspect(ctx, a.Addr, "FEED", "INFO", feed)
 	if hasCode(err, changefeed.CodeNoFeed) {
 		return "", nil, nil
 	}

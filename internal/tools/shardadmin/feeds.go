@@ -16,7 +16,7 @@ import (
 
 // listFeeds returns the names of the change feeds at a node. A build or a level without feeds has none.
 func (o *Operation) listFeeds(ctx context.Context, a *clusterclient.Admin) ([]string, error) {
-	v, err := a.Do(ctx, a.Addr, "FEED", "LIST")
+	v, err := a.Inspect(ctx, a.Addr, "FEED", "LIST")
 	switch {
 	case err == nil:
 		return v.Strings(), nil
@@ -49,7 +49,7 @@ func (o *Operation) describeFeeds(ctx context.Context, st *slots.Status, chosen 
 	}
 	for _, c := range chosen {
 		a := c.admin.ForShard(c.shard)
-		if _, err := a.Do(ctx, a.Addr, "FEED", "LIST"); err != nil && strings.Contains(err.Error(), "unknown command") {
+		if _, err := a.Inspect(ctx, a.Addr, "FEED", "LIST"); err != nil && strings.Contains(err.Error(), "unknown command") {
 			return fmt.Errorf("%s: its version has no change feeds, which this cluster uses", c.admin.Addr)
 		}
 	}
@@ -115,7 +115,7 @@ func (o *Operation) unacknowledged(ctx context.Context, a *clusterclient.Admin) 
 		return 0, nil, err
 	}
 	for _, feed := range feeds {
-		info, err := a.Do(ctx, a.Addr, "FEED", "INFO", feed)
+		info, err := a.Inspect(ctx, a.Addr, "FEED", "INFO", feed)
 		if err != nil {
 			return 0, nil, fmt.Errorf("feed %s: %w", feed, err)
 		}

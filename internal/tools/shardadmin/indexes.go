@@ -20,7 +20,7 @@ func CheckIndexes(ctx context.Context, a *clusterclient.Admin) error {
 	var profiles []*profile
 	for i := range st.Shards {
 		shard := a.ForShard(&st.Shards[i])
-		v, err := shard.Do(ctx, shard.Addr, "FT._DUMP")
+		v, err := shard.Inspect(ctx, shard.Addr, "FT._DUMP")
 		if transient(err) {
 			return fmt.Errorf("shard %s: read the search indexes: %w", Name(st.Shards[i].Shard), err)
 		}

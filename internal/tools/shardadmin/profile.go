@@ -28,25 +28,25 @@ type profile struct {
 // readProfile reads the profile of the node at a.Addr.
 func readProfile(ctx context.Context, a *clusterclient.Admin) (*profile, error) {
 	p := &profile{libraries: map[string]string{}}
-	v, err := a.Do(ctx, a.Addr, "ACL", "LIST")
+	v, err := a.Inspect(ctx, a.Addr, "ACL", "LIST")
 	if err != nil {
 		return nil, fmt.Errorf("read the users: %w", err)
 	}
 	p.users = definitions.ParseUsers(v.Strings())
-	if v, err = a.Do(ctx, a.Addr, "FUNCTION", "LIST", "WITHCODE"); err != nil {
+	if v, err = a.Inspect(ctx, a.Addr, "FUNCTION", "LIST", "WITHCODE"); err != nil {
 		return nil, fmt.Errorf("read the functions: %w", err)
 	}
 	for _, library := range v.Elems {
 		f := library.Fields()
 		p.libraries[f["library_name"]] = f["library_code"]
 	}
-	if v, err = a.Do(ctx, a.Addr, "FT._DUMP"); transient(err) { // An older build has no indexes.
+	if v, err = a.Inspect(ctx, a.Addr, "FT._DUMP"); transient(err) { // An older build has no indexes.
 		return nil, fmt.Errorf("read the search indexes: %w", err)
 	}
 	for _, words := range v.Elems {
 		p.search = append(p.search, words.Strings())
 	}
-	v, err = a.Do(ctx, a.Addr, append([]string{"CONFIG", "GET", "bootstrap-expect"}, comparedSettings...)...)
+	v, err = a.Inspect(ctx, a.Addr, append([]string{"CONFIG", "GET", "bootstrap-expect"}, comparedSettings...)...)
 	if transient(err) { // CONFIG is often renamed or forbidden, and the settings are then not compared.
 		return nil, fmt.Errorf("read the settings: %w", err)
 	}

@@ -81,7 +81,7 @@ func (v *survey) measure(ctx context.Context, a *clusterclient.Admin, s *slots.S
 	if err := checkAnswers(v.Status, s.Shard); err != nil || v.Cluster == "" {
 		return err
 	}
-	reply, err := a.Do(ctx, a.ForShard(s).Addr, "REDOUBT", "SHARDS", "USAGE")
+	reply, err := a.Inspect(ctx, a.ForShard(s).Addr, "REDOUBT", "SHARDS", "USAGE")
 	var sizes []slots.Usage
 	if err == nil {
 		err = json.Unmarshal([]byte(reply.Str), &sizes)
