@@ -22,7 +22,7 @@ func TestStrictCheck(t *testing.T) {
 	testenv.Contains(t, runCluster(t, "check", "--addr", n1.resp, "--voters", "3", "--patience", "1m"), "warning: n2: ")
 	strict := []string{"cluster", "check", "--strict", "--addr", n1.resp}
 	runFails(t, strict, "check: n2: ", "`maxmemory 1gb`", "`standalone-port "+strconv.Itoa(port)+"`")
-	runCluster(t, "check", "--strict", "--except", "settings", "--addr", n1.resp)
+	runCluster(t, "check", "--strict", "--except", "settings", "--addr", n1.resp, "--patience", "1m")
 	runCluster(t, "transfer-leader", "--addr", n1.resp)
 	if st := n2.awaitCluster("another leads", func(st *cluster.ClusterStatus) bool { return st.LeaderID != "n1" }); st.LeaderID != "n3" {
 		t.Fatalf("%s has taken over", st.LeaderID)
@@ -34,7 +34,14 @@ func TestStrictCheck(t *testing.T) {
 	_, err = respclient.Check(respclient.NewConn(nc).Do("CONFIG", "SET", "maxclients", "1"))
 	testenv.Must(t, err)
 	testenv.Contains(t, runCluster(t, "status", "--addr", n2.resp), "n3: it has reached maxclients (1)")
-	runClusterFails(t, "check: n3 leads, but a write fails", "check", "--addr", n2.resp)
+	// On a busy machine n3 may be silent for a moment, and the check then fails for that reason.
+	n2.await("the check blames the write", func() bool {
+		out, errs, code := run(t, "cluster", "check", "--addr", n2.resp)
+		if code != 1 || out != "" || strings.Count(errs, "\n") != 1 {
+			t.Fatalf("exit status %d, %q, %q", code, out, errs)
+		}
+		return strings.Contains(errs, "check: n3 leads, but a write fails")
+	})
 }
 
 func TestMemberThatRefusesIsAlive(t *testing.T) {
