@@ -88,10 +88,21 @@ func sub(syntax string, arity int, f command.Flags, run commands.Handler[Env], s
 
 // digest replies with the applied index and a fingerprint, which is equal on all nodes at that index.
 func (e Env) digest(w *wire.Writer, _ [][]byte) {
-	index, sum := e.Backend.Digest()
+	type digest struct {
+		index uint64
+		sum   string
+	}
+	d, err := commands.Await(e.Session, func() (d digest) {
+		d.index, d.sum = e.Backend.Digest()
+		return d
+	})
+	if err != nil {
+		w.Error("ERR " + err.Error())
+		return
+	}
 	w.Array(2)
-	w.Int(int64(index))
-	w.BulkString(sum)
+	w.Int(int64(d.index))
+	w.BulkString(d.sum)
 }
 
 // consistency overrides the setting read-consistency for one connection; RESET and "default" end that.

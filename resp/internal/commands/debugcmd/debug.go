@@ -3,6 +3,7 @@
 package debugcmd
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha1"
 	"encoding/hex"
@@ -121,7 +122,10 @@ func refused(why string) commands.Handler[Env] {
 
 // reload handles DEBUG RELOAD and LOADAOF. Only the log may change the data, so unlike Redis it compares the reloaded
 // snapshot with the state and does not install it.
-func (e Env) reload(w *wire.Writer, _ [][]byte) { commands.ReplyDone(w, "ERR ", e.Backend.Reload()) }
+func (e Env) reload(w *wire.Writer, _ [][]byte) {
+	failure, err := commands.Await(e.Session, e.Backend.Reload)
+	commands.ReplyDone(w, "ERR ", cmp.Or(err, failure))
+}
 
 const sleepMax = time.Hour
 
@@ -175,7 +179,14 @@ func (e Env) log(w *wire.Writer, args [][]byte) {
 const digestDigits = 40 // Clients expect the length of a SHA-1.
 
 func (e Env) digest(w *wire.Writer, _ [][]byte) {
-	_, sum := e.Backend.Digest()
+	sum, err := commands.Await(e.Session, func() string {
+		_, sum := e.Backend.Digest()
+		return sum
+	})
+	if err != nil {
+		w.Error("ERR " + err.Error())
+		return
+	}
 	w.Simple(sum[:min(len(sum), digestDigits)])
 }
 
