@@ -119,7 +119,7 @@ func try(addr, password string, timeout time.Duration, args []string) (respclien
 
 // query sends a command that only reads the node's state. These are polled many times a second, so the node caches one
 // connection for them. A concurrent caller dials its own.
-func (n *Node) query(args ...string) (respclient.Value, error) {
+func (n *Node) query(timeout time.Duration, args ...string) (respclient.Value, error) {
 	for {
 		conn := n.statusConn.Swap(nil)
 		kept := conn != nil
@@ -129,7 +129,7 @@ func (n *Node) query(args ...string) (respclient.Value, error) {
 				return respclient.Value{}, err
 			}
 		}
-		conn.Timeout = statusTimeout
+		conn.Timeout = timeout
 		v, err := conn.Do(args...)
 		if err != nil {
 			_ = conn.Close()
@@ -182,14 +182,14 @@ func (n *Node) AwaitUp() {
 		if !n.Running() {
 			n.c.t.Fatalf("%s has ended with exit status %d:\n%s", n.ID, n.cmd.ProcessState.ExitCode(), n.logTail())
 		}
-		_, err := n.query("PING")
+		_, err := n.query(statusTimeout, "PING")
 		return err == nil
 	})
 }
 
 // Status asks the node for the state of the cluster.
 func (n *Node) Status() (*Status, error) {
-	v, err := n.query("REDOUBT", "STATUS")
+	v, err := n.query(statusTimeout, "REDOUBT", "STATUS")
 	if err != nil {
 		return nil, err
 	}
@@ -213,7 +213,7 @@ func (n *Node) Info(section, field string) string { return n.Fields(section)[fie
 
 // Fields returns the fields of an INFO section, or nil if the node does not answer.
 func (n *Node) Fields(section string) map[string]string {
-	v, err := n.query("INFO", section)
+	v, err := n.query(statusTimeout, "INFO", section)
 	if err != nil {
 		return nil
 	}
@@ -235,8 +235,9 @@ type digest struct {
 	sum   string
 }
 
+// digest waits long for its reply. The node completes a hash that was given up, so asking again only slows it down.
 func (n *Node) digest() (digest, error) {
-	v, err := n.query("REDOUBT", "DIGEST")
+	v, err := n.query(AwaitTimeout, "REDOUBT", "DIGEST")
 	if err != nil {
 		return digest{}, err
 	}
