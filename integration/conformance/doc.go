@@ -55,8 +55,9 @@
 //
 // These also fail through the proxy:
 //
-//   - Two checks of "Blocking XREADGROUP": They change the key without waiting until the other connection blocks. The
-//     proxy keeps no order across connections.
+//   - Some checks of "Blocking XREAD" and "Blocking XREADGROUP", which vary between runs: They change the key without
+//     waiting until the other connection blocks. The proxy keeps no order across connections.
+//   - "CLIENT KILL SKIPME": As at a standalone port, CLIENT KILL counts more clients than the INFO of one node.
 //   - Two checks of "Lazy-expire should not be wrapped": They fail at the leader too, which the proxy uses.
 //
 // These also fail in the suite of 8.6:
