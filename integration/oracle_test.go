@@ -25,7 +25,15 @@ const scriptDir = "../fsm/testdata/script"
 // serverTarget runs scripts on a server.
 type serverTarget struct{ addr string }
 
-func (s serverTarget) Open() (replytest.Conn, error) { return respclient.Dial(s.addr) }
+// Open connects with a long timeout, because PFSELFTEST computes for seconds on a processor that other tests share.
+func (s serverTarget) Open() (replytest.Conn, error) {
+	c, err := respclient.Dial(s.addr)
+	if err != nil {
+		return nil, err
+	}
+	c.Timeout = testcluster.AwaitTimeout
+	return c, nil
+}
 
 // Wait sleeps, because a server's clock cannot be advanced.
 func (serverTarget) Wait(d time.Duration) { time.Sleep(d) }
