@@ -72,14 +72,15 @@ func (s *Status) settled(voters int) bool {
 	return led && votes == voters
 }
 
-// Dial connects to the node and authenticates. The connection is closed when the test ends.
+// Dial connects to the node and authenticates. The connection is closed when the test ends. Its timeout is
+// AwaitTimeout, because some tests send hundreds of megabytes in one command.
 func (n *Node) Dial() *respclient.Conn {
 	n.c.t.Helper()
 	conn, err := n.dial()
 	if err != nil {
 		n.c.t.Fatalf("%s: %v", n.ID, err)
 	}
-	conn.Timeout = commandTimeout
+	conn.Timeout = AwaitTimeout
 	n.c.t.Cleanup(func() { _ = conn.Close() })
 	return conn
 }
