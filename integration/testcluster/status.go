@@ -152,28 +152,29 @@ func (n *Node) closeStatusConn() {
 	}
 }
 
-// Do sends a command on a new connection, and fails the test on any error.
+// doTries outlasts a former leader, which closes its clients five times a second while it forwards their writes.
+const doTries = 10
+
+// Do sends a command on a new connection, and fails the test on any error. A node that has just handed the leadership
+// over may close a client whose first command it has not read yet. The command is then sent again.
 func (n *Node) Do(args ...string) respclient.Value {
 	n.c.t.Helper()
-	v, err := n.Try(args...)
-	if err != nil {
-		n.c.t.Fatalf("%s: %q: %v", n.ID, args, err)
+	for attempt := 1; ; attempt++ {
+		v, err := n.Try(args...)
+		if err == nil {
+			return v
+		}
+		closed := errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
+		if !closed || attempt == doTries || n.State() == "leader" {
+			n.c.t.Fatalf("%s: %q: %v", n.ID, args, err)
+		}
 	}
-	return v
 }
 
-// Promote makes the node the leader with REPLICAOF NO ONE. A node that has just handed the leadership over keeps
-// closing its clients for a moment, even one whose first command it has not read yet. The command is then sent again.
+// Promote makes the node the leader with REPLICAOF NO ONE.
 func (n *Node) Promote() {
 	n.c.t.Helper()
-	promote := []string{"REPLICAOF", "NO", "ONE"}
-	_, err := n.Try(promote...)
-	if errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) {
-		_, err = n.Try(promote...)
-	}
-	if err != nil {
-		n.c.t.Fatalf("%s: %q: %v", n.ID, promote, err)
-	}
+	n.Do("REPLICAOF", "NO", "ONE")
 }
 
 // AwaitUp waits until the node answers PING.
