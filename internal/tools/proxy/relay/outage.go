@@ -39,6 +39,8 @@ type wait struct {
 	blockEnd time.Time // is when a blocking command times out, or zero
 	resent   bool
 	sitsOut  bool // is set for a pop that no node gets any more, and that ends at blockEnd
+	// leaderless is set if no leader was known when the wait began.
+	leaderless bool
 	// limit is when the Session gives up. It is zero before the first failure.
 	limit time.Time
 	// busyUntil puts the limit off while the cluster is only slow.
@@ -65,6 +67,7 @@ func (s *Session) beginWait(now time.Time) {
 		return
 	}
 	s.wait.since = now
+	s.wait.leaderless = !s.ports.Led()
 	if !s.headBlocks() {
 		return
 	}
@@ -237,7 +240,7 @@ func (s *Session) Tick(now time.Time) {
 	case unsent && due(s.wait.blockEnd):
 		s.refuse(s.state.nullArray())
 	case unsent && s.ports.Led() && s.behindFence() && !s.headBlocks():
-		s.refuseBehindFence(now)
+		s.giveUpBehindFence(now)
 	case unsent && s.ports.Led() && (s.phase.conversing() || s.inCrowd(now)):
 		s.wait.busyUntil = now.Add(recheckPause) // A long script holds up a login or a link like any command.
 	default:
@@ -257,9 +260,16 @@ func (s *Session) behindFence() bool {
 	return s.phase == ready && s.wait.ticket.upTo != 0 && !s.shared.Fences.pass(&s.wait.ticket, s.ports)
 }
 
-// refuseBehindFence refuses the rest of the pipeline. Both connections stay, because they work, and new ones may not.
-func (s *Session) refuseBehindFence(now time.Time) {
+// giveUpBehindFence refuses the rest of the pipeline. Both connections stay, because they work, and new ones may not.
+//
+// If an outage has used up some of the timeout, the fence may have had a leader for only an instant. The command then
+// ends as in any other outage, because workers survive a closed connection, but no error.
+func (s *Session) giveUpBehindFence(now time.Time) {
 	s.shared.Fences.forget(s.ports)
+	if s.wait.leaderless || s.wait.failures > 0 {
+		s.giveUp(now, nil)
+		return
+	}
 	s.countHarm(&s.shared.Counters.GivenUp)
 	s.pipeline.refuseUntil = now.Add(refusalTimeMax)
 	s.refuse(errorReply(errFenced))
