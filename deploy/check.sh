@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
-# Validates the files in deploy/ and .github/ with their own parsers or linters, and skips tools that are not installed.
+# Validates the files in deploy/ and .github/ with their own parsers or linters. It installs Helm into .cache, and skips
+# other tools that are not installed.
 # Run it with make deploy-check. docs/operate/DEPLOYMENT.md describes the deployments.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
@@ -39,8 +40,12 @@ if have systemd-analyze; then
 	rm -r "$units"
 fi
 
-# make test-kubernetes runs the chart, and leaves Helm in .cache.
-PATH=$PATH:$PWD/.cache/kubernetes/bin
+# A fresh clone needs Helm too, or a manifest that has fallen behind the chart would pass.
+helm_prefix=$PWD/.cache/helm
+PATH=$PATH:$helm_prefix/bin
+if ! command -v helm >/dev/null && have micromamba; then
+	micromamba create --quiet --yes --prefix "$helm_prefix" --override-channels --channel conda-forge kubernetes-helm=4.2.0
+fi
 manifest() {
 	echo '# Three nodes in the namespace "default", made from deploy/helm/redoubt by "make deploy-check WRITE=1". First of all:'
 	echo '#   kubectl create secret generic redoubt-secrets --from-literal=password=SECRET --from-literal=node-secret=ANOTHER'

@@ -106,7 +106,7 @@ metadata:
     app.kubernetes.io/name: redoubt
     app.kubernetes.io/version: 0.7.0
   annotations:
-    checksum/pod: c766525b6314657608be89ea4047ecfe4e96a8ab1ffab3357b2138755482fc15
+    checksum/pod: 67fe72ef5ad83cf90b2ea616c22fb840b8a2a84f6deecf62597e99318a8df82d
     redoubt/chart: redoubt
 spec:
   serviceName: redoubt-nodes
