@@ -85,14 +85,14 @@ func (o *Operation) migrateAll(ctx context.Context, all []Move) (string, error) 
 	o.UI.Progress.Begin("moved", total.Bytes)
 	defer o.UI.Progress.Clear()
 	for i, m := range all {
-		end, err := o.migrate(ctx, m, done.Bytes)
+		end, err := o.complete(ctx, m, done.Bytes)
 		if err != nil {
 			if ctx.Err() != nil {
 				err = errors.New("interrupted")
 			}
 			o.printf("%d of %d slots have moved. Run the same command again to continue.", done.Slots.Len(), total.Slots.Len())
 			if end.ID != "" && !end.Phase.Ended() {
-				o.printf("The cluster completes migration %s (slots %s) by itself,\nunless you stop it with \"redoubt cluster cancel-migration %[1]s\".", Name(m.Migration), Ranges(m.Slots))
+				o.printf("The cluster completes migration %s (slots %s) by itself,\nunless you stop it with \"redoubt cluster cancel-migration %[1]s\".", Name(end.ID), Ranges(end.Slots))
 			}
 			return "", err
 		}
@@ -109,6 +109,40 @@ func (o *Operation) migrateAll(ctx context.Context, all []Move) (string, error) 
 
 func (m *Move) add(other Move) {
 	m.Slots, m.Keys, m.Bytes = m.Slots.Union(other.Slots), m.Keys+other.Keys, m.Bytes+other.Bytes
+}
+
+// complete is migrate for a plan that may be out of date. The last request of a run that was killed can take effect
+// after the next run has made its plan. The target then refuses the slots that it has or is getting, so complete waits
+// for those and asks for the rest.
+func (o *Operation) complete(ctx context.Context, m Move, doneBytes int64) (slots.Migration, error) {
+	for {
+		last, refusal := o.migrate(ctx, m, doneBytes)
+		if !errors.As(refusal, new(*clusterclient.Refusal)) || transient(refusal) {
+			return last, refusal
+		}
+		st, err := o.awaitStatus(ctx, func(st *slots.Status) error { return checkAnswers(st, m.Target) })
+		if err != nil {
+			return last, refusal
+		}
+		rest := m.Slots.Minus(clusterclient.FindShard(st, m.Target).Owned)
+		for _, other := range pending(st) {
+			if other.Target != m.Target || !other.Slots.Overlaps(m.Slots) {
+				continue
+			}
+			running := Move{Source: other.Source, Target: other.Target, Slots: other.Slots, Migration: other.ID}
+			if last, err = o.migrate(ctx, running, doneBytes); err != nil {
+				return last, err
+			}
+			rest = rest.Minus(other.Slots)
+		}
+		if rest.Empty() {
+			return last, nil
+		}
+		if rest == m.Slots {
+			return last, refusal
+		}
+		m.Slots = rest
+	}
 }
 
 // migrate queues a migration unless its target has it already, and waits for its end. It returns the last state that
@@ -129,7 +163,7 @@ func (o *Operation) migrate(ctx context.Context, m Move, doneBytes int64) (last 
 				IgnoreDifferences: o.IgnoreDifferences,
 			})
 			if err == nil {
-				last.ID = m.Migration
+				last.ID, last.Slots = m.Migration, m.Slots
 			}
 			return cmp.Or(err, notYetf("shard %s does not list the migration yet", Name(m.Target)))
 		}

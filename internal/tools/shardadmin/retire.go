@@ -110,7 +110,9 @@ func (o *Operation) retire(ctx context.Context, addr string) error {
 		}
 		o.Plan.Shards = append(o.Plan.Shards, found[0])
 		result, err := o.remove(ctx, found[0])
-		if err != nil {
+		if errors.Is(err, errGone) { // The last request of a run that was killed may have removed it just now.
+			continue
+		} else if err != nil {
 			return err
 		}
 		o.printf("%s", result)

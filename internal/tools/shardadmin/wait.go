@@ -90,11 +90,13 @@ func (o *Operation) request(ctx context.Context, req slots.Request) error {
 	return err
 }
 
+var errGone = errors.New("is no longer in the cluster")
+
 // checkAnswers returns an error unless the status has current data about a shard.
 func checkAnswers(st *slots.Status, id string) error {
 	switch s := clusterclient.FindShard(st, id); {
 	case s == nil:
-		return fmt.Errorf("shard %s is no longer in the cluster", Name(id))
+		return fmt.Errorf("shard %s %w", Name(id), errGone)
 	case s.Error != "":
 		// Only the innermost cause is of interest. What wraps it is long and changes from one try to the next.
 		causes := strings.Split(s.Error, ": ")
