@@ -15,6 +15,7 @@ import (
 
 const (
 	runFor     = 5 * time.Second
+	runForMax  = 8 * runFor
 	finalLimit = 30 * time.Second
 )
 
@@ -26,13 +27,17 @@ func TestWithoutFaults(t *testing.T) {
 		for _, name := range workload.Names() {
 			t.Run(name, func(t *testing.T) {
 				t.Parallel()
-				r := drive(t, workload.Options{Nodes: c.Addrs, Clients: 4, Seed: 1, Started: time.Now()}, name, runFor)
-				for _, v := range r.Violations {
-					t.Error(v)
+				// How much gets done in a given time depends on the machine, so a run that has done little is repeated.
+				for length := runFor; length <= runForMax; length *= 2 {
+					r := drive(t, workload.Options{Nodes: c.Addrs, Clients: 4, Seed: 1, Started: time.Now()}, name, length)
+					if len(r.Violations) > 0 || r.Undecided > 0 {
+						t.Fatalf("%d histories are undecided, and the violations are %q", r.Undecided, r.Violations)
+					}
+					if r.Acked >= 20 && r.Reads >= 20 {
+						return
+					}
 				}
-				if r.Acked < 20 || r.Reads < 20 || r.Undecided > 0 {
-					t.Errorf("%+v", r)
-				}
+				t.Error("the workload makes too little progress")
 			})
 		}
 	})
