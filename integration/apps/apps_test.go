@@ -52,6 +52,20 @@ func TestLedgerBlamesTheFaultThatMetAJob(t *testing.T) {
 	}
 }
 
+func TestLedgerBlamesTheFaultThatMetAnAcknowledgement(t *testing.T) {
+	l := newLedger()
+	testenv.Must(t, l.record(parseEvent("ok job 1")))
+	testenv.Must(t, l.record(parseEvent("done job")))
+	first := l.current
+	second := l.turnPage(true)
+	testenv.Must(t, l.record(parseEvent("unacked job ResponseError")))
+	testenv.Must(t, l.record(parseEvent("done job")))
+	l.close()
+	if len(first.Seen[doubled]) != 0 || len(second.Seen[doubled]) != 1 {
+		t.Errorf("the first fault is blamed for %q, and the second for %q", first, second)
+	}
+}
+
 func TestExceptionsAreNarrow(t *testing.T) {
 	for _, c := range []struct {
 		system, fault, app string

@@ -96,7 +96,9 @@ func (l *ledger) record(e event) error {
 		j.done++
 		l.newestDone = max(l.newestDone, j.number)
 	case "unacked":
-		l.job(e.subject).remark = ", unacked after " + e.text
+		j := l.job(e.subject)
+		j.cell = l.current // The job may have been done in an earlier cell, but this one's fault has met its end.
+		j.remark = ", unacked after " + e.text
 	case "miscount":
 		l.current.add(miscounts, e.subject+" "+e.text)
 	default:
