@@ -52,17 +52,30 @@ func TestLedgerBlamesTheFaultThatMetAJob(t *testing.T) {
 	}
 }
 
-func TestLedgerBlamesTheFaultThatMetAnAcknowledgement(t *testing.T) {
-	l := newLedger()
-	testenv.Must(t, l.record(parseEvent("ok job 1")))
-	testenv.Must(t, l.record(parseEvent("done job")))
-	first := l.current
-	second := l.turnPage(true)
-	testenv.Must(t, l.record(parseEvent("unacked job ResponseError")))
-	testenv.Must(t, l.record(parseEvent("done job")))
-	l.close()
-	if len(first.Seen[doubled]) != 0 || len(second.Seen[doubled]) != 1 {
-		t.Errorf("the first fault is blamed for %q, and the second for %q", first, second)
+func TestLedgerBlamesTheFaultThatDoubledAJob(t *testing.T) {
+	for _, c := range []struct {
+		first, second string
+		redelivers    bool
+		blamed        int
+	}{
+		{"ok job 1", "done job, done job", false, 0},
+		{"ok job 1", "done job, done job", true, 1},
+		{"send job", "ok job 1, done job, done job", false, 1},
+		{"ok job 1, done job", "unacked job ResponseError, done job", false, 1},
+	} {
+		l := newLedger()
+		l.redelivers = c.redelivers
+		var cells []*cell
+		for _, events := range []string{c.first, c.second} {
+			cells = append(cells, l.turnPage(true))
+			for line := range strings.SplitSeq(events, ", ") {
+				testenv.Must(t, l.record(parseEvent(line)))
+			}
+		}
+		l.close()
+		if len(cells[c.blamed].Seen[doubled]) != 1 || len(cells[1-c.blamed].Seen[doubled]) != 0 {
+			t.Errorf("%+v: the cells are %q", c, cells)
+		}
 	}
 }
 

@@ -39,6 +39,7 @@ type process struct {
 
 func deploy(t testcluster.T, a application, dir string, via *tap) *deployment {
 	d := &deployment{application: a, ledger: newLedger(), t: t, tap: via}
+	d.redelivers = a.redelivery > 0
 	d.start(dir, a.name+"-producer", a.producer).isProducer = true
 	for i, command := range a.workers {
 		d.start(dir, fmt.Sprintf("%s-worker%d", a.name, i+1), command)

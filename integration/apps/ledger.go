@@ -37,6 +37,7 @@ func (c *cell) add(m measure, descriptions ...string) { c.Seen[m] = append(c.See
 // job is the fate of one call.
 type job struct {
 	cell         *cell // in which it was last under way
+	repeatedIn   *cell // in which its library had the last occasion to send or run it again
 	number       int   // counts the application's jobs, from 1
 	returned     bool
 	acknowledged bool
@@ -51,6 +52,8 @@ type ledger struct {
 	// newestDone is the highest number of a job that is done. Queues are first in, first out, so the older jobs have
 	// left theirs.
 	newestDone int
+	// redelivers is set if the library runs a job again without an event that says so.
+	redelivers bool
 }
 
 func newLedger() *ledger { return &ledger{current: newCell(), jobs: map[string]*job{}} }
@@ -59,7 +62,7 @@ func newLedger() *ledger { return &ledger{current: newCell(), jobs: map[string]*
 // worker's may be read first.
 func (l *ledger) job(name string) *job {
 	if l.jobs[name] == nil {
-		l.jobs[name] = &job{cell: l.current, number: len(l.jobs) + 1}
+		l.jobs[name] = &job{cell: l.current, repeatedIn: l.current, number: len(l.jobs) + 1}
 	}
 	return l.jobs[name]
 }
@@ -97,7 +100,7 @@ func (l *ledger) record(e event) error {
 		l.newestDone = max(l.newestDone, j.number)
 	case "unacked":
 		j := l.job(e.subject)
-		j.cell = l.current // The job may have been done in an earlier cell, but this one's fault has met its end.
+		j.repeatedIn = l.current // The job may have been done in an earlier cell, but this one's fault has met its end.
 		j.remark = ", unacked after " + e.text
 	case "miscount":
 		l.current.add(miscounts, e.subject+" "+e.text)
@@ -115,6 +118,10 @@ func (l *ledger) turnPage(queued bool) *cell {
 		inQueue := queued && j.acknowledged && j.number > l.newestDone
 		if inQueue || !j.returned {
 			j.cell = next
+		}
+		// A job that its call has doubled may wait behind a backlog through several later faults.
+		if !j.returned || inQueue && l.redelivers {
+			j.repeatedIn = next
 		}
 	}
 	l.current = next
@@ -155,7 +162,7 @@ func (l *ledger) close() {
 			j.cell.add(lost, name)
 		}
 		if j.done > 1 {
-			j.cell.add(doubled, fmt.Sprintf("%s, %d times%s", name, j.done, j.remark))
+			j.repeatedIn.add(doubled, fmt.Sprintf("%s, %d times%s", name, j.done, j.remark))
 		}
 	}
 }
