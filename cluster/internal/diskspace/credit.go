@@ -140,7 +140,7 @@ func (d *Monitor) nextCheck() <-chan struct{} {
 }
 
 // wake resumes the goroutines that wait for space, and refuses client writes that have waited too long.
-func (d *Monitor) wake(now time.Time) {
+func (d *Monitor) wake(now time.Time, leading bool) {
 	d.mu.Lock()
 	close(d.checked)
 	d.checked = make(chan struct{})
@@ -149,7 +149,9 @@ func (d *Monitor) wake(now time.Time) {
 	if since == 0 {
 		return
 	}
-	if now.UnixNano()-since > int64(writeWaitMax) {
+	if !leading { // The queued writes go to the new leader, which judges them by its own disk.
+		d.starvedSince.Store(0)
+	} else if now.UnixNano()-since > int64(writeWaitMax) {
 		d.starvedSince.Store(0)
 		deleteCredit := int(d.deleteCredit.Load())
 		d.cfg.Writes.RefuseQueued(d.fullError(), func(p *command.Proposal) bool {

@@ -199,7 +199,7 @@ func (d *Monitor) check() {
 		d.cfg.Peers.Poll(d.cfg.Host.Servers())
 	}
 	d.cfg.Writes.SetRefusal(d.currentRefusal(leading))
-	d.wake(now)
+	d.wake(now, leading)
 	if d.low.Load() && leading && now.Sub(d.transferredAt) >= transferPeriod {
 		d.transferredAt = now
 		if d.transferring.CompareAndSwap(false, true) {

@@ -27,6 +27,8 @@ type host struct {
 	free      atomic.Uint64
 	refusal   atomic.Pointer[Refusal]
 	transfers atomic.Int32
+	deposed   atomic.Bool
+	purges    atomic.Int32 // calls of RefuseQueued
 }
 
 func (h *host) DiskSpace() (uint64, uint64, error)               { return h.free.Load(), 1 << 30, nil }
@@ -36,7 +38,8 @@ func (h *host) TransferLeadership(context.Context, string) error { h.transfers.A
 func (*host) InflightBytes() int64                               { return 0 }
 func (h *host) SetRefusal(r *Refusal)                            { h.refusal.Store(r) }
 func (h *host) WriteError() error                                { return h.refusal.Load().Err() }
-func (*host) RefuseQueued(error, func(*command.Proposal) bool)   {}
+func (h *host) RefuseQueued(error, func(*command.Proposal) bool) { h.purges.Add(1) }
+func (h *host) Leading() bool                                    { return !h.deposed.Load() && h.Node.Leading() }
 func (*host) Wake()                                              {}
 
 func start(t *testing.T, peersLow bool) (*Monitor, *host) {
@@ -109,6 +112,24 @@ func TestLeaderLeavesScriptsToItsSuccessor(t *testing.T) {
 			time.Sleep(2 * successorWait)
 			if h.refuses("EVAL") {
 				t.Errorf("peers low %v: EVAL is still refused, although no successor has taken over", peersLow)
+			}
+		})
+	}
+}
+
+// The queue of a follower holds writes for the leader, which may have room for them.
+func TestOnlyALeaderRefusesWritesThatWaitedForSpace(t *testing.T) {
+	for _, deposed := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			d, h := start(t, false)
+			time.Sleep(time.Second)
+			if d.Admit(1<<30, nil) {
+				t.Fatal("a write larger than the free space was admitted")
+			}
+			h.deposed.Store(deposed)
+			time.Sleep(2 * writeWaitMax)
+			if refused := h.purges.Load() > 0; refused == deposed {
+				t.Errorf("deposed %v: the queued writes were refused: %v", deposed, refused)
 			}
 		})
 	}
