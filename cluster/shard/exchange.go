@@ -74,6 +74,9 @@ func (m *Manager) observe(st exchangeMessage) error {
 	if r == nil {
 		return nil
 	}
+	if err := m.checkSuccession(r.Shard, r.Incarnation); err != nil {
+		return err
+	}
 	us, listed := r.Peers[m.node.ShardID()]
 	if m.machine.FormerSlots() != nil {
 		defer func() { // The report counts only if it has made the cluster a shard again.

@@ -44,15 +44,22 @@ func (m *Manager) leaderRevision() (st leaderRevision) {
 }
 
 func (m *Manager) gossip(ctx context.Context, shard string, g gossip) (reply gossipReply, err error) {
-	if err = m.ask(ctx, shardRequest{shard, methodGossip, g, &reply}); err == nil {
-		m.dir.learn(m.dir.clusterID(), reply.Infos...)
+	if err = m.ask(ctx, shardRequest{shard, methodGossip, g, &reply}); err != nil {
+		return reply, err
 	}
-	return reply, err
+	if err = m.checkOwnInfo(shard, reply.Infos); err != nil {
+		return reply, err
+	}
+	m.dir.learn(m.dir.clusterID(), reply.Infos...)
+	return reply, nil
 }
 
 func (m *Manager) handleGossip(_ context.Context, req request[gossip]) (gossipReply, error) {
 	if m.machine.Slots() == nil { // The revision makes the sender start an exchange, which shows whether this is a shard.
 		return gossipReply{Revision: m.leaderRevision()}, nil
+	}
+	if err := m.checkOwnInfo(req.from, req.Body.Infos); err != nil {
+		return gossipReply{}, err
 	}
 	_, unreachable := m.dir.summary()
 	reply := m.answerGossip(req)

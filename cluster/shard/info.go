@@ -23,8 +23,10 @@ func versionOf(p *slots.ShardInfo) infoVersion {
 	if p == nil {
 		return infoVersion{}
 	}
-	return infoVersion{p.Incarnation / slots.NewIncarnation(1, 0), p.Serial, p.Term}
+	return infoVersion{generationOf(p.Incarnation), p.Serial, p.Term}
 }
+
+func generationOf(incarnation uint64) uint64 { return incarnation / slots.NewIncarnation(1, 0) }
 
 func (v infoVersion) after(o infoVersion) bool { return slices.Compare(v[:], o[:]) > 0 }
 

@@ -3,6 +3,7 @@ package simtest
 import (
 	"cmp"
 	"errors"
+	"maps"
 	"math"
 	"sync"
 	"time"
@@ -97,6 +98,27 @@ func (s *Shard) Recover(image Image, survivor *Member) {
 		s.T.Fatal(err)
 	}
 	s.trace.add("recovered from %s at index %d", survivor.ID, last)
+}
+
+// RecoverByMistake recovers the first member, which must be down, while the others go on. It returns the recovered
+// cluster, which has checkers of its own and is not started yet. Its only member has taken the first one's addresses.
+func (s *Shard) RecoverByMistake() *Shard {
+	s.T.Helper()
+	original := s.Members()[0]
+	recovered := s.all.NewShard(1)
+	recovered.CrashAll()
+	recovered.ID = s.ID
+	s.checker.mu.Lock()
+	entries := maps.Clone(s.checker.entries)
+	s.checker.mu.Unlock()
+	store(&recovered.checker.mu, &recovered.checker.entries, entries)
+
+	survivor := recovered.Members()[0]
+	survivor.MoveTo(original.Self().RaftAddr, original.Self().RespAddr)
+	disk := original.Disk().Copy()
+	disk.Observer = recovered.checker
+	recovered.Recover(Image{survivor: disk}, survivor)
+	return recovered
 }
 
 // rewind takes the shard and its checkers back to an image. Members that are not in it get empty disks.

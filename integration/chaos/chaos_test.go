@@ -71,7 +71,8 @@ func TestShortRun(t *testing.T) {
 
 func TestShardedRun(t *testing.T) {
 	testenv.FullOnly(t, "TestShortRun")
-	out, code := chaos(t, "-shards", "2", "-once", "-rate", "50", "-faults", "kill9-both-leaders,kill9-everything", "-o", t.TempDir())
+	const faults = "kill9-both-leaders,kill9-everything,recover-by-mistake"
+	out, code := chaos(t, "-shards", "2", "-once", "-rate", "50", "-faults", faults, "-o", t.TempDir())
 	if code != 0 || !strings.Contains(out, "\nmigrations: ") {
 		t.Errorf("exit status %d\n%s", code, out)
 	}
