@@ -18,7 +18,7 @@ func TestSimRecoveryWaitsForTheOriginalsEnd(t *testing.T) {
 			c.Migrate(other, original, quarter(moving))
 			time.Sleep(time.Second) // All members save the routing table.
 			original.Members()[0].Crash()
-			recovered := original.RecoverByMistake()
+			recovered := recoverBeside(c, original)
 			survivor := recovered.Members()[0]
 			survivor.Start()
 
@@ -48,4 +48,17 @@ func TestSimRecoveryWaitsForTheOriginalsEnd(t *testing.T) {
 			})
 		})
 	})
+}
+
+// recoverBeside recovers a shard's first member, which must be down, while the others go on. It returns the recovered
+// cluster, which has checkers of its own and is not started yet. Its only member has taken the first one's addresses.
+func recoverBeside(c *simtest.Shards, original *simtest.Shard) *simtest.Shard {
+	first := original.Members()[0]
+	recovered := c.NewShard(1)
+	recovered.CrashAll()
+	recovered.ID = original.ID
+	survivor := recovered.Members()[0]
+	survivor.MoveTo(first.Self().RaftAddr, first.Self().RespAddr)
+	recovered.Recover(simtest.Image{survivor: first.Disk().Copy()}, survivor)
+	return recovered
 }

@@ -83,9 +83,12 @@ func (s *Shard) PutBack(image Image) {
 
 // Recover kills the shard and recovers it, as the recover command does, from a survivor that has received nothing since
 // the copy. The other members lose their disks. HealAll and AdmitAll bring them all back.
+//
+// If the shard is down, the survivor's disk may be a copy from another shard, which goes on running.
 func (s *Shard) Recover(image Image, survivor *Member) {
 	s.T.Helper()
 	d, termKey := image[survivor], []byte("CurrentTerm")
+	s.checker.adopt(d)
 	d.Open()
 	last := d.LastIndex()
 	s.rewind(Image{survivor: d}, last+1)
@@ -100,25 +103,17 @@ func (s *Shard) Recover(image Image, survivor *Member) {
 	s.trace.add("recovered from %s at index %d", survivor.ID, last)
 }
 
-// RecoverByMistake recovers the first member, which must be down, while the others go on. It returns the recovered
-// cluster, which has checkers of its own and is not started yet. Its only member has taken the first one's addresses.
-func (s *Shard) RecoverByMistake() *Shard {
-	s.T.Helper()
-	original := s.Members()[0]
-	recovered := s.all.NewShard(1)
-	recovered.CrashAll()
-	recovered.ID = s.ID
-	s.checker.mu.Lock()
-	entries := maps.Clone(s.checker.entries)
-	s.checker.mu.Unlock()
-	store(&recovered.checker.mu, &recovered.checker.entries, entries)
-
-	survivor := recovered.Members()[0]
-	survivor.MoveTo(original.Self().RaftAddr, original.Self().RespAddr)
-	disk := original.Disk().Copy()
-	disk.Observer = recovered.checker
-	recovered.Recover(Image{survivor: disk}, survivor)
-	return recovered
+// adopt makes a copy of another cluster's disk the beginning of this checker's history.
+func (ck *checker) adopt(d *Disk) {
+	former := checkerOf(d)
+	if former == ck {
+		return
+	}
+	former.mu.Lock()
+	entries := maps.Clone(former.entries)
+	former.mu.Unlock()
+	store(&ck.mu, &ck.entries, entries)
+	d.Observer = ck
 }
 
 // rewind takes the shard and its checkers back to an image. Members that are not in it get empty disks.
