@@ -101,6 +101,10 @@ func TestExceptionsAreNarrow(t *testing.T) {
 		{"lan", "rolling-restart", "celery-5.6", doubled, "job, 2 times", false},
 		{"lan", "rolling-restart", "celery-5.6", doubled, "job, 2 times, unacked after ConnectionError", true},
 		{"lan-proxy", "rolling-restart", "celery-5.6", doubled, "job, 2 times, unacked after ConnectionError", false},
+		{"lan-proxy", "rolling-restart", "celery-5.2", doubled, "job, 2 times", false},
+		{"lan-proxy", "rolling-restart", "celery-5.2", doubled, "job, 2 times, unacked after reconnecting", true},
+		{"lan-proxy", "rolling-restart", "celery-5.2", doubled, "job, 3 times, unacked after reconnecting", false},
+		{"lan-sheltered", "rolling-restart", "celery-5.2", doubled, "job, 2 times, unacked after reconnecting", false},
 		{"lan", "calm", "socket.io", miscounts, "1 of 3", false},
 	} {
 		faults, err := pick(c.fault, scenarios, func(s scenario) string { return s.name })

@@ -33,7 +33,7 @@
 //	ok JOB MS           it has succeeded after so many milliseconds
 //	fail JOB TEXT       it has raised an error
 //	done JOB            a worker has done the job
-//	unacked JOB TEXT    a worker could not acknowledge the job
+//	unacked JOB TEXT    a worker could not acknowledge the job, or reconnected before it tried
 //	miscount WHAT TEXT  a count of workers or sockets was wrong, without an error
 //
 // A counter has no worker. It increments the field JOB of its hash, which is read at the end. Error replies are counted

@@ -98,6 +98,12 @@ var exceptions = []exception{
 		why: "Celery queues a job again if the connection on which it acknowledges the job has just been closed.",
 	},
 	{
+		measures: []measure{doubled}, apps: []string{"celery"}, faults: scenario.harms, only: `2 times, unacked after reconnecting`,
+		proxied: scenario.harms,
+		why: "When a Celery worker reconnects, it queues its unacknowledged jobs again, even one that it has just begun. " +
+			"It does the same when Redis closes its subscription.",
+	},
+	{
 		measures: []measure{doubled}, faults: scenario.kills,
 		apps: []string{"celery", "rq-2", "sidekiq", "bullmq", "socket.io", "go-redis", "redis-py-7"},
 		why:  "These libraries send a write again if their own node dies before it has replied, as they do with Redis.",
