@@ -91,6 +91,9 @@ func (m *State) cleanInCall(working int64) {
 }
 
 func (m *State) clean(p segment.Policy, databases int) (cleaned bool) {
+	if cleaningPeriod > 1 && m.Seq%cleaningPeriod != 0 {
+		return false
+	}
 	moved := func(bytes int64) {
 		cleaned = true
 		m.noteMoved(bytes)

@@ -46,14 +46,18 @@ CHAOS_MINUTES ?= 10
 chaos: ## faults and checked workloads on real processes for CHAOS_MINUTES; with namespaces as root
 	$(GO) run ./integration/chaos -minutes $(CHAOS_MINUTES) $(CHAOS_FLAGS)
 
-# With this tag every item moves after every entry (docs/adr/0063). The race detector also turns on checkptr.
-MOVING := -tags moveitems -race
-test-moves: ## the state machine's tests, the simulation and chaos while items keep moving, with the race detector
-	$(GO_TEST) -tags moveitems -gcflags='./fsm/...=-d=checkptr' -run $(call marked,checkptr) ./fsm
-	CGO_ENABLED=1 $(GO_TEST) $(MOVING) -skip $(call marked,checkptr) ./fsm ./fsm/store ./cluster ./cluster/shard
-	CGO_ENABLED=1 $(GO) build $(MOVING) -o bin/redoubt-moving ./cmd/redoubt
-	GORACE=halt_on_error=1 $(GO) run ./integration/chaos -binary "$(CURDIR)/bin/redoubt-moving" -memory 0 -rate 100 \
+# With the tag moveitems every item moves after every entry (docs/adr/0063). The race detector also turns on checkptr.
+# Both together make a node too slow for real time, so chaos runs once with all moves and once with the detector and fewer.
+MOVING_CHECKPTR := -tags moveitems -gcflags='./fsm/...=-d=checkptr'
+MOVING_CHAOS     = $(GO) run ./integration/chaos -binary "$(CURDIR)/bin/redoubt-moving" -memory 0 -rate 100 \
 	-minutes $(CHAOS_MINUTES) $(CHAOS_FLAGS)
+test-moves: ## the state machine's tests, the simulation and chaos while items keep moving, with the race detector
+	$(GO_TEST) $(MOVING_CHECKPTR) -run $(call marked,checkptr) ./fsm
+	CGO_ENABLED=1 $(GO_TEST) -tags moveitems -race -skip $(call marked,checkptr) ./fsm ./fsm/store ./cluster ./cluster/shard
+	$(GO) build $(MOVING_CHECKPTR) -o bin/redoubt-moving ./cmd/redoubt
+	$(MOVING_CHAOS)
+	CGO_ENABLED=1 $(GO) build -tags moveitems,moveseldom -race -o bin/redoubt-moving ./cmd/redoubt
+	GORACE=halt_on_error=1 $(MOVING_CHAOS)
 
 CHAOS_SHARDS        ?= 3
 CHAOS_OPERATOR_RUNS ?= 3
