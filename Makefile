@@ -87,8 +87,9 @@ without-tools = $(filter-out $(call tools-among,$1),$1)
 SHORT := -short
 # Limits of one run of go test: far above what it takes, so that a hang ends with all stacks.
 TEST_LIMIT  ?= $(if $(SHORT),30m,90m)
+RACE_OVERLAY = $(shell scripts/race-overlay.sh '$(GO)')
 # Without inlining, these builds take a quarter less time. The detector's own cost hides what the tests lose.
-RACE   := -race -gcflags='all=-l -dwarf=false'
+RACE    = -race $(RACE_OVERLAY) -gcflags='all=-l -dwarf=false'
 GO_TEST = $(LAZY_GC) $(GO) test $(SHORT) -vet=off -timeout $(TEST_LIMIT)
 GO_RACE = CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 $(GO_TEST) $(NORMAL_GC) $(RACE)
 PROCESS_TEST = REDOUBT_BIN="$(CURDIR)/bin/redoubt-under-test" $(GO_TEST) $(NORMAL_GC) -count=1 -parallel $(if $(SHORT),10,6)
