@@ -34,6 +34,7 @@ var releasedRecordings = []recording{
 	{LevelServerIDs, LevelServerIDs}, // 0.4.0
 	{release.Level050, release.Level050},
 	{release.Level060, release.Level060},
+	{release.Level070, release.Level070},
 }
 
 // unreleasedRecording covers the levels that may still change. It is empty if first is above last.

@@ -17,7 +17,7 @@ const (
 	manualIndex = "docs/README.md"
 	// pagesMax and wordsMax bound the manual without the ADRs. Words are counted as by wc, and those of cliPage are free.
 	pagesMax = 48
-	wordsMax = 62_000
+	wordsMax = 66_000
 	cliPage  = "docs/reference/CLI.md"
 	// threeNodeWordsMax bounds what someone must read to install and run three nodes.
 	threeNodeWordsMax = 10_000

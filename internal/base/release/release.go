@@ -7,6 +7,8 @@ const (
 	Level050 = 13
 	// Level060 is the level of release 0.6.0. What an entry does at this level never changes.
 	Level060 = 14
-	// Level070 is the level of release 0.7.0, which is being built. New behaviour starts here.
+	// Level070 is the level of release 0.7.0. What an entry does at this level never changes.
 	Level070 = 15
+	// Level100 is the level of release 1.0.0, which is being built. New behaviour starts here.
+	Level100 = 16
 )

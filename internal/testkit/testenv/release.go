@@ -13,6 +13,7 @@ const (
 	Release040 = "ce302ccd"
 	Release050 = "e9ef180e"
 	Release060 = "81444865"
+	Release070 = "bf88277c"
 )
 
 // LastRelease returns the program of the last release, built from the history unless REDOUBT_LAST_RELEASE names it.
@@ -21,7 +22,7 @@ func LastRelease(t testing.TB) string {
 	if path := os.Getenv("REDOUBT_LAST_RELEASE"); path != "" {
 		return path
 	}
-	return Release(t, Release060)
+	return Release(t, Release070)
 }
 
 // Release builds the program of a release from the history.
