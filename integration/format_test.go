@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"flag"
+	"fmt"
 	"io"
 	"io/fs"
 	"os"
@@ -17,6 +18,7 @@ import (
 	"testing"
 
 	"github.com/redoubtdb/redoubt/integration/testcluster"
+	"github.com/redoubtdb/redoubt/internal/base/link"
 	"github.com/redoubtdb/redoubt/internal/base/objstore"
 	"github.com/redoubtdb/redoubt/internal/base/respclient"
 	"github.com/redoubtdb/redoubt/internal/testkit/replytest"
@@ -69,6 +71,11 @@ func (k noFlushConn) Do(args ...string) (respclient.Value, error) {
 // begins in the snapshot and goes on in the log.
 //
 // format-6 has the same files from the release with level 14, with time series, a rule with an open bucket, and late samples.
+//
+// format-7 has the same files from the release with level 15, with a snapshot of version 12, the records of two restores,
+// a limit of script steps, a staged deletion, and the steps of a proxy that routes. It also has:
+//
+//	unsharded.tgz  that shard after an unshard, which its feed remembers
 //
 // These files never change. For a new release, copy the scripts into a new directory, name its binary in REDOUBT_BIN,
 // and run go test ./integration -run TestOldFormats -make-format N. Then compress the backup with gzip.
@@ -149,7 +156,7 @@ func TestOldArchivesGoOn(t *testing.T) {
 // the writes after the upgrade. Backups carry no feeds, so read.txt cannot check this.
 func TestOldFeedsGoOn(t *testing.T) {
 	t.Parallel()
-	for _, format := range []string{"format-4", "format-5", "format-6"} {
+	for _, format := range []string{"format-4", "format-5", "format-6", "format-7"} {
 		t.Run(format, func(t *testing.T) { checkFeedGoesOn(t, startFromDirectory(t, "testdata/"+format+"/data.tgz")) })
 	}
 }
@@ -174,6 +181,31 @@ func checkFeedGoesOn(t *testing.T, c *testcluster.Cluster) {
 			t.Errorf("from %s the group reads %q, want %s", read.from, got, read.want)
 		}
 	}
+}
+
+// TestOldRestoresGoOn checks that no step is taken again which a released build has marked in the record of a restore.
+// Backups carry no records, so read.txt cannot check this.
+func TestOldRestoresGoOn(t *testing.T) {
+	t.Parallel()
+	const payload = "\x00\x03bar\x0a\x00\xe6\xbeI`\xeef\xfd\x17"
+	c := startFromDirectory(t, "testdata/format-7/data.tgz")
+	c.Await("the upgrade is final", func() bool { return runsAtOwnLevel(t, c.Nodes[0]) })
+	// The first mark is in the snapshot, and the second in the log. Nobody has tried the third step.
+	for step, want := range map[string]int64{"1500": 0, "2": 0, "3": 1} {
+		c.Do("RESTORE-ONCE", "step:"+step, "0", payload, "run", step)
+		if got := c.Do("EXISTS", "step:"+step).Int; got != want {
+			t.Errorf("step %s has created %d keys, want %d", step, got, want)
+		}
+	}
+	c.Do("INCR", "number")
+	restoreBeside(t, "testdata/format-7/backup.rdb.gz", c.Nodes[0])
+	if c.Do("EXISTS", "old:number").Int != 0 {
+		t.Error("this build's tool does not find the record of the released one, and makes its copy again")
+	}
+}
+
+func restoreBeside(t *testing.T, backup string, n *testcluster.Node) {
+	mustRun(t, "restore", backup, "--keys", "number", "--only-missing", "--as", "old:*", "--addr", n.RespAddr)
 }
 
 func archiveFlags(url string) []string {
@@ -241,6 +273,7 @@ func runScriptOnData(t *testing.T, file, addr string) {
 // startRecorded starts a node that has a zone, and whose entries are so small that the scripts' large writes are staged.
 func startRecorded(t *testing.T, flags ...string) *testcluster.Cluster {
 	flags = append([]string{"--zone", "east", "--leader-zones", "east,west", "--raft-max-entry-bytes", "64kb"}, flags...)
+	flags = append(flags, "--script-max-steps", "200000000")
 	return testcluster.Start(t, testcluster.Options{Nodes: 1, Flags: flags, StandalonePorts: true})
 }
 
@@ -250,17 +283,18 @@ func startWithScripts(t *testing.T, dir string, flags ...string) *testcluster.Cl
 	n := c.Nodes[0]
 	proxy := dialStandalone(t, n)
 	defer proxy.Close()
-	link, err := proxy.Do("REDOUBT", "LINK", "OPEN")
+	id, err := proxy.Do("REDOUBT", "LINK", "OPEN")
 	testenv.Must(t, err)
 	proxy.expect("SELECT 4", "OK")
 	increment := func(batch, want string) {
-		proxy.expect("REDOUBT LINK NEXT "+flatText(link)+" "+batch+" 1", "OK")
+		proxy.expect("REDOUBT LINK NEXT "+flatText(id)+" "+batch+" 1", "OK")
 		proxy.expect("INCR numbered", want)
 	}
 	increment("1", "1")
 	runScriptOnData(t, filepath.Join(dir, "write.txt"), n.RespAddr)
 	c.Await("the snapshot", func() bool { return n.InfoInt("raft", "raft_snapshot_index") > 0 })
 	increment("1", "...") // Only the link in the snapshot keeps a replay from running this again.
+	proxy.expect("REDOUBT LINK ROUTES plain", "OK")
 	increment("2", "2")
 	runScriptOnData(t, filepath.Join(dir, "tail.txt"), n.RespAddr)
 	runScriptOnData(t, filepath.Join(dir, "read.txt"), n.RespAddr)
@@ -277,6 +311,12 @@ func writeFormat(t *testing.T, dir string) {
 	n := c.Nodes[0]
 	backup := filepath.Join(dir, "backup.rdb")
 	mustRun(t, "backup", "--addr", n.RespAddr, "-o", backup)
+	c.Do("INCR", "number")
+	restoreBeside(t, backup, n)
+	if c.Do("DEL", "old:number").Int != 1 {
+		t.Fatal("the restore has made no copy")
+	}
+	c.Do("DECR", "number")
 	c.Stop()
 	pack(t, n.Dir, filepath.Join(dir, "data.tgz"))
 
@@ -286,6 +326,12 @@ func writeFormat(t *testing.T, dir string) {
 	pack(t, c.Nodes[0].Dir, filepath.Join(dir, "restored.tgz"))
 
 	writeShard(t, dir)
+
+	c = startFromDirectory(t, filepath.Join(dir, "shard.tgz"))
+	mustRun(t, "cluster", "unshard", "--addr", c.Nodes[0].RespAddr, "--yes")
+	c.Do("SAVE")
+	c.Stop()
+	pack(t, c.Nodes[0].Dir, filepath.Join(dir, "unsharded.tgz"))
 }
 
 // writeShard moves the data of a format to a second shard, removes the first, and packs the second and the archive.
@@ -302,6 +348,7 @@ func writeShard(t *testing.T, dir string) {
 	mustRun(t, "cluster", "rebalance", "--addr", first.RespAddr, "--yes")
 	c.Do("SAVE")
 	mustRun(t, "cluster", "remove-shard", first.RespAddr, "--addr", n.RespAddr, "--yes")
+	flushAsProxy(t, n)
 	compared := verifyArchive(t, url)
 	c.Await("both shards have archived a digest since the move", func() bool {
 		source.Do("SCRIPT", "LOAD", "return 1") // Digests are uploaded only together with a write.
@@ -313,6 +360,19 @@ func writeShard(t *testing.T, dir string) {
 	c.Stop()
 	pack(t, n.Dir, filepath.Join(dir, "shard.tgz"))
 	pack(t, folder, filepath.Join(dir, "archive.tar.gz"))
+}
+
+// flushAsProxy logs a step that requires a shard to own all slots. Database 6 is empty only if that step is applied.
+func flushAsProxy(t *testing.T, n *testcluster.Node) {
+	proxy := dialStandalone(t, n)
+	defer proxy.Close()
+	proxy.expect("REDOUBT LINK ROUTES sharded", "OK")
+	id, err := proxy.Do("REDOUBT", "LINK", "OPEN")
+	testenv.Must(t, err)
+	proxy.expect("SELECT 6", "OK")
+	proxy.expect("REDOUBT LINK NEXT "+flatText(id)+" 1 2", "OK")
+	proxy.expect("SET flushed v", "OK")
+	proxy.expect(fmt.Sprint("REDOUBT LINK OWNING ", link.Digest("0-16383"), " FLUSHDB"), "OK")
 }
 
 // sizeRecord is the PAX record with a file's real size. The archive omits the trailing zeros of preallocated files.
