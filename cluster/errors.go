@@ -9,6 +9,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/internal/generation"
 	"github.com/redoubtdb/redoubt/cluster/internal/rollback"
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/transport"
 )
 
 // Errors of administrative operations and of Open. Those of proposals and reads are in package command, so that resp
@@ -33,3 +34,25 @@ type (
 	// may be the last copy of acknowledged writes.
 	ForkError = rollback.ForkError
 )
+
+// noClusterError is the command.ErrLeaderUnknown of a node for which no election would find a leader.
+type noClusterError string
+
+func (e noClusterError) Error() string { return string(e) }
+func (noClusterError) Unwrap() error   { return command.ErrLeaderUnknown }
+
+// explainNoLeader names the reason why an operation has not reached a leader. It returns other errors as they are.
+func (n *Node) explainNoLeader(err error) error {
+	leaderless := errors.Is(err, command.ErrLeaderUnknown)
+	switch {
+	case !leaderless && !transport.NeverSent(err), n.Leading(), errors.Is(err, ErrRefusedOp):
+		return err
+	case n.Removed():
+		return noClusterError("node " + n.cfg.NodeID + " was removed from its cluster")
+	case len(n.view.Servers()) == 0:
+		return noClusterError("node " + n.cfg.NodeID + " is not in a cluster")
+	case !leaderless:
+		return fmt.Errorf("%w that node %s can reach (%w)", command.ErrLeaderUnknown, n.cfg.NodeID, err)
+	}
+	return err
+}

@@ -24,7 +24,9 @@ const (
 type AdminRequest = membership.Request
 
 // Admin runs an operation on the leader, from any node, and returns once it is committed.
-func (n *Node) Admin(ctx context.Context, req AdminRequest) error { return n.members.Admin(ctx, req) }
+func (n *Node) Admin(ctx context.Context, req AdminRequest) error {
+	return n.explainNoLeader(n.members.Admin(ctx, req))
+}
 
 // Self returns this node's member record, without the flags that operators set.
 func (n *Node) Self() fsm.Member { return n.members.Self() }

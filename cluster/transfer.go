@@ -13,7 +13,9 @@ func (n *Node) TransferLeadership(ctx context.Context, id string) error {
 }
 
 // AcquireLeadership asks the leader to transfer leadership to this node, and returns once this node serves.
-func (n *Node) AcquireLeadership(ctx context.Context) error { return n.members.AcquireLeadership(ctx) }
+func (n *Node) AcquireLeadership(ctx context.Context) error {
+	return n.explainNoLeader(n.members.AcquireLeadership(ctx))
+}
 
 // TransferInProgress reports whether this node is transferring leadership.
 func (n *Node) TransferInProgress() bool { return n.transfers.InProgress() }

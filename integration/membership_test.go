@@ -106,7 +106,7 @@ func TestOperateByCLI(t *testing.T) {
 	if lead := c.Leader(); lead == other {
 		t.Errorf("%s leads although it is drained", other.ID)
 	}
-	refusedCLI(t, c.Leader(), "not a reachable voter", "transfer-leader", "--to", other.ID)
+	refusedCLI(t, c.Leader(), "is drained", "transfer-leader", "--to", other.ID)
 	c.Leader().Kill9() // a drained node may win the election, but must then transfer leadership
 	c.Await("a node that is not drained leads", func() bool {
 		return len(c.Up()) == 2 && c.Leader() != other
@@ -120,7 +120,7 @@ func TestOperateByCLI(t *testing.T) {
 	if m, _ := mustStatus(t, c.Leader()).Member(other.ID); m.Voter || !m.Standby {
 		t.Errorf("demoted: %+v", m)
 	}
-	refusedCLI(t, c.Leader(), "not a reachable voter", "transfer-leader", "--to", other.ID)
+	refusedCLI(t, c.Leader(), "is a non-voter", "transfer-leader", "--to", other.ID)
 	mustCLI(t, c.Leader(), "promote", other.ID)
 	c.AwaitVoters(3)
 

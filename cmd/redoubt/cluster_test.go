@@ -69,7 +69,7 @@ func TestClusterCommands(t *testing.T) {
 	}
 
 	runClusterFails(t, "no such node", at(0, "remove", "n2")...)
-	runClusterFails(t, "not a reachable voter", at(0, "transfer-leader", "--to", "n2")...)
+	runClusterFails(t, "no such node", at(0, "transfer-leader", "--to", "n2")...)
 	runCluster(t, at(0, "remove", "n3")...)
 	runClusterFails(t, "last voter", at(0, "remove", "n1")...)
 	runClusterFails(t, "last voter", at(0, "remove", "n1", "--dry-run")...)

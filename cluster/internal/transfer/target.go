@@ -2,8 +2,6 @@ package transfer
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"slices"
 	"time"
 
@@ -17,20 +15,16 @@ import (
 // BestTarget returns the voter that a transfer would try first.
 func (c *Coordinator) BestTarget() (raft.Server, bool) { return c.chooseTarget("", nil) }
 
-// chooseTarget picks a reachable voter that is not drained, a witness or in except. If id is set, only that node
+// chooseTarget picks a member that has no obstacle and has not failed before. If id is set, only that node
 // qualifies. It prefers nodes with free disk space, then a disk that is not slow, then the zones of leader-zones,
 // then the fewest shortcomings, and then the longest log.
-func (c *Coordinator) chooseTarget(id string, except map[string]bool) (raft.Server, bool) {
+func (c *Coordinator) chooseTarget(id string, failed map[string]error) (raft.Server, bool) {
 	var best raft.Server
 	var least []int64
 	shortcomings := c.host.Shortcomings()
 	for _, s := range c.cfg.Raft.Servers() {
 		sid := string(s.ID)
-		if s.Suffrage != raft.Voter || sid == c.cfg.ID || except[sid] || (id != "" && sid != id) ||
-			!c.cfg.Probes.Alive(sid) {
-			continue
-		}
-		if m, ok := c.cfg.Member(sid); ok && (m.Drained || m.Witness) {
+		if sid == c.cfg.ID || failed[sid] != nil || (id != "" && sid != id) || c.obstacle(s) != "" {
 			continue
 		}
 		seen, ok := c.cfg.Probes.Get(sid)
@@ -50,20 +44,26 @@ func (c *Coordinator) chooseTarget(id string, except map[string]bool) (raft.Serv
 func (c *Coordinator) awaitTarget(ctx context.Context, target raft.Server) error {
 	ctx, cancel := context.WithTimeout(ctx, c.cfg.Profile.Suspicion)
 	defer cancel()
-	want, applied, term := c.cfg.Raft.LastIndex(), c.host.Applied(), c.cfg.Raft.CurrentTerm()
+	want := position{lastIndex: c.cfg.Raft.LastIndex(), applied: c.host.Applied(), term: c.cfg.Raft.CurrentTerm()}
 	c.cfg.Replication.NotifyCommit(string(target.ID))
+	why := "does not answer"
 	for wait := time.Millisecond; ; wait = min(2*wait, c.cfg.Profile.Commit) {
-		resp, err := c.cfg.RPC.Call(ctx, c.cfg.RPC.Target(target),
-			peerrpc.MethodProbe, probe.Request(0))
-		if err == nil {
-			var p probe.Response
-			p, err = probe.Decode(resp)
-			if err == nil && p.Term == term && p.LastIndex >= want && p.Applied >= applied {
-				return nil
-			}
+		if p, err := c.probe(ctx, target); err == nil {
+			why = want.shortfall(p)
+		}
+		if why == "" {
+			return nil
 		}
 		if !lifecycle.Sleep(wait, ctx.Done(), nil) {
-			return errors.Join(fmt.Errorf("transfer to %s: it does not answer or has not caught up", target.ID), err)
+			return noTargetError{"node " + string(target.ID) + " " + why}
 		}
 	}
+}
+
+func (c *Coordinator) probe(ctx context.Context, s raft.Server) (probe.Response, error) {
+	resp, err := c.cfg.RPC.Call(ctx, c.cfg.RPC.Target(s), peerrpc.MethodProbe, probe.Request(0))
+	if err != nil {
+		return probe.Response{}, err
+	}
+	return probe.Decode(resp)
 }

@@ -6,7 +6,6 @@ package transfer
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"sync/atomic"
@@ -34,7 +33,6 @@ type Host interface {
 	SuspendLease(on bool)
 	// Applied returns the last applied index.
 	Applied() uint64
-	IsWitness(id string) bool
 	// Handicap is higher the less a member's disk suits a leader.
 	Handicap(id string) int
 	// Shortcomings counts for each member what it lacks as a leader, such as a port that the others have.
@@ -125,9 +123,6 @@ func (c *Coordinator) Transfer(ctx context.Context, id string) error {
 	c.cfg.Replication.KeepAwake(true)
 	defer c.cfg.Replication.KeepAwake(false)
 	c.survey(ctx, id)
-	if c.host.IsWitness(id) {
-		return fmt.Errorf("%w: node %s is a witness: it serves no clients", api.ErrRefusedOp, id)
-	}
 	term := c.host.Term()
 	if !term.Serving() {
 		return nil
@@ -145,23 +140,26 @@ func (c *Coordinator) Transfer(ctx context.Context, id string) error {
 			c.host.SuspendLease(false)
 		}
 	}()
-	var last error
-	tried := make(map[string]bool, attemptsMax)
+	failed := make(map[string]error, attemptsMax)
 	for range attemptsMax {
-		target, ok := c.chooseTarget(id, tried)
+		target, ok := c.chooseTarget(id, failed)
 		if !ok {
-			return errors.Join(noTarget(id), last)
+			break
 		}
-		tried[string(target.ID)] = true
-		if last = c.transferOnce(ctx, term, target); last == nil || ctx.Err() != nil {
-			return last
+		err := c.transferOnce(ctx, term, target)
+		if err == nil {
+			return nil
+		}
+		failed[string(target.ID)] = err
+		if ctx.Err() != nil {
+			return fmt.Errorf("%v (%w)", c.explainFailure(id, failed), ctx.Err())
 		}
 		if id == "" && c.host.Term() != term {
 			return nil // An earlier target has taken over after all, as a far one may.
 		}
-		c.cfg.Logger.Warn("leadership transfer failed", "err", last)
+		c.cfg.Logger.Warn("leadership transfer failed", "err", err)
 	}
-	return last
+	return c.explainFailure(id, failed)
 }
 
 // survey asks the members for what chooseTarget needs to know.
@@ -171,13 +169,6 @@ func (c *Coordinator) survey(ctx context.Context, id string) {
 		defer wait()
 	}
 	c.cfg.Probes.All(ctx, c.cfg.Profile.Suspicion)
-}
-
-func noTarget(id string) error {
-	if id != "" {
-		return fmt.Errorf("%w: %s is not a reachable voter that may lead", api.ErrNoSuchNode, id)
-	}
-	return fmt.Errorf("%w: no other voter is reachable", api.ErrNoSuchNode)
 }
 
 func (c *Coordinator) transferOnce(ctx context.Context, term api.Term, target raft.Server) error {

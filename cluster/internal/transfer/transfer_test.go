@@ -24,6 +24,8 @@ type leader struct {
 	probes            parttest.Probes
 	handicaps, lacks  map[string]int
 	fails             []raft.ServerID
+	raft              *parttest.Raft
+	answer            *probe.Response // of every member; nil if none answers
 	tried             []raft.ServerID
 	term              api.Term
 	paused, suspended bool
@@ -34,8 +36,7 @@ func (l *leader) Term() api.Term            { return l.term }
 func (l *leader) PauseWrites(on bool)       { l.paused = on }
 func (*leader) DrainWrites(context.Context) {}
 func (l *leader) SuspendLease(on bool)      { l.suspended = on }
-func (*leader) Applied() uint64             { return 0 }
-func (l *leader) IsWitness(id string) bool  { return l.members[id].Witness }
+func (*leader) Applied() uint64             { return 9 }
 func (l *leader) Handicap(id string) int    { return l.handicaps[id] }
 func (l *leader) Fail(err error)            { l.failed = err }
 func (*leader) KeepAwake(bool)              {}
@@ -50,8 +51,12 @@ func newLeader(t *testing.T) *leader {
 	l.probes = parttest.Probes{"n2": {Response: probe.Response{LastIndex: 8}},
 		"n3": {Response: probe.Response{LastIndex: 9}}}
 	r := &parttest.Raft{Term: 1, Last: 9, Servers: parttest.Voters("n1", "n2", "n3")}
-	caughtUp := parttest.Network(func(transport.Target, byte, []byte) ([]byte, error) {
-		return probe.Response{Term: 1, LastIndex: 9}.Append(nil), nil
+	l.raft, l.answer = r, &probe.Response{Term: 1, LastIndex: 9, Applied: 9}
+	peers := parttest.Network(func(transport.Target, byte, []byte) ([]byte, error) {
+		if l.answer == nil {
+			return nil, parttest.ErrDown
+		}
+		return l.answer.Append(nil), nil
 	})
 	transferTo := func(s raft.Server) error {
 		l.tried = append(l.tried, s.ID)
@@ -64,7 +69,7 @@ func newLeader(t *testing.T) *leader {
 	}
 	l.Coordinator = New(Config{
 		ID: "n1", Profile: parttest.Profile, Member: l.members.Member, TransferTo: transferTo, Raft: r.View(),
-		Replication: l, Probes: l.probes, RPC: r.Client("n1", caughtUp), Life: parttest.Life(t),
+		Replication: l, Probes: l.probes, RPC: r.Client("n1", peers), Life: parttest.Life(t),
 		Clock: parttest.Clock{}, Logger: parttest.Logger,
 	}, l)
 	return l
@@ -89,6 +94,51 @@ func TestChoiceOfTarget(t *testing.T) {
 		if err := l.Transfer(t.Context(), ""); err != nil || !slices.Equal(l.tried, c.want) || l.paused {
 			t.Errorf("%s: tried %v, paused %t, %v", name, l.tried, l.paused, err)
 		}
+	}
+}
+
+func TestRefusalNamesItsReason(t *testing.T) {
+	nonVoter := func(l *leader) { l.raft.Servers[1].Suffrage = raft.Nonvoter }
+	for _, c := range []struct {
+		target string
+		change func(l *leader)
+		want   string
+	}{
+		{"n9", func(*leader) {}, "no such node in the cluster: n9"},
+		{"n2", func(l *leader) { l.probes.Drop("n2") }, "refused: node n2 does not answer"},
+		{"n2", func(l *leader) { l.answer = nil }, "refused: node n2 does not answer"},
+		{"n2", func(l *leader) { l.members["n2"] = fsm.Member{Witness: true} },
+			"refused: node n2 is a witness: it serves no clients"},
+		{"n2", func(l *leader) { l.members["n2"] = fsm.Member{Drained: true} },
+			"refused: node n2 is drained (see redoubt cluster undrain)"},
+		{"n2", nonVoter, "refused: node n2 does not vote yet: it becomes a voter once it has caught up"},
+		{"n2", func(l *leader) { nonVoter(l); l.members["n2"] = fsm.Member{Standby: true} },
+			"refused: node n2 is a non-voter until it is promoted (see redoubt cluster promote)"},
+		{"n2", func(l *leader) { l.answer.Term = 0 }, "refused: node n2 does not follow this leader yet"},
+		{"n2", func(l *leader) { l.answer.LastIndex = 4 }, "refused: node n2 has not caught up: its log ends at entry 4 of 9"},
+		{"n2", func(l *leader) { l.answer.Applied = 2 },
+			"refused: node n2 has not caught up: it has applied its log up to entry 2 of 9"},
+		{"", func(l *leader) { l.raft.Servers = l.raft.Servers[:1] }, "refused: node n1 is the only member"},
+		{"", func(l *leader) { l.answer, l.members["n3"] = nil, fsm.Member{Witness: true} },
+			"refused: no other voter can lead: node n2 does not answer; node n3 is a witness: it serves no clients"},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			l := newLeader(t)
+			c.change(l)
+			if err := l.Transfer(t.Context(), c.target); !errors.Is(err, api.ErrNoSuchNode) || err.Error() != c.want {
+				t.Errorf("got %q, want %q", err, c.want)
+			}
+		})
+	}
+}
+
+// A target that has got its TimeoutNow may still take over.
+func TestTransferThatHasReachedRaftIsNoRefusal(t *testing.T) {
+	l := newLeader(t)
+	l.fails = []raft.ServerID{"n2"}
+	err := l.Transfer(t.Context(), "n2")
+	if err == nil || err.Error() != "transfer to n2: no answer" || errors.Is(err, api.ErrNoSuchNode) {
+		t.Error(err)
 	}
 }
 
