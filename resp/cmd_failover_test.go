@@ -62,8 +62,8 @@ func TestFailoverRefusals(t *testing.T) {
 		{follower, "abort", "-ERR No failover in progress."},
 		{lonely, "force", "-ERR FAILOVER requires connected replicas."},
 		{lonely, "", "-ERR FAILOVER requires connected replicas."},
-		{noVoter, "", "-ERR FAILOVER requires connected replicas."},
-		{snapshotting, "to 127.0.0.1 2", "-ERR FAILOVER target replica is not online."},
+		{noVoter, "", "-ERR FAILOVER requires connected replicas. Node n3 has no vote, so it cannot lead: it is still catching up, or was demoted."},
+		{snapshotting, "to 127.0.0.1 2", "-ERR FAILOVER target replica is not online. It has to catch up through a snapshot."},
 	} {
 		if got := do(t, c.at, append([]string{"FAILOVER"}, strings.Fields(c.args)...)...); got != c.want {
 			t.Errorf("FAILOVER %s = %q, want %q", c.args, got, c.want)

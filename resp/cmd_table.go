@@ -90,7 +90,7 @@ type familyState struct {
 func (f *familyState) init(s *Server, peers *sentinel.Peers) {
 	*f = familyState{
 		failover: &failover.Coordinator{
-			Backend: s.backend, Config: s.cfg, Log: s.log, Serving: s.ctx, Go: s.background,
+			Backend: s.backend, Roles: s.roles, Config: s.cfg, Log: s.log, Serving: s.ctx, Go: s.background,
 		},
 		saves: servercmd.NewSaves(s.backend, s.log, s.started),
 		sentinels: &sentinelcmd.Watcher{

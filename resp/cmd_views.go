@@ -32,7 +32,9 @@ func (v connView) WakeBlocked()                          { v.wakeBlocked() }
 func (v connView) SendPushes()                           { v.sendPushesWhileBlocked() }
 func (v connView) Propose(p *command.Proposal)           { v.propose(p) }
 
-func (v connView) Failure(text string) string { return v.outage.Word(role.Refusal(&v.Session, text)) }
+func (v connView) Failure(text string) string {
+	return v.outage.Word(v.srv.roles.ExplainRefusal(role.Refusal(&v.Session, text)))
+}
 
 func (v connView) ViewWithRetry(leaderClock bool, view func(command.ReadOptions) bool) error {
 	return v.viewWithRetry(leaderClock, view)

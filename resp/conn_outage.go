@@ -25,13 +25,14 @@ func (o outageConn) ReplyBytes() int            { return o.c.w.Len() }
 // confirm waits until the client's reads may be served.
 func (c *conn) confirm() (leaderClock bool, err error) {
 	if c.outage == nil {
-		return c.srv.reads.Confirm(&c.Session)
+		leaderClock, err = c.srv.reads.Confirm(&c.Session)
+		return leaderClock, c.srv.roles.WrapCause(err)
 	}
 	err = c.outage.Await(false, func(deadline time.Time) (err error) {
 		leaderClock, err = c.srv.reads.ConfirmOnce(&c.Session, deadline)
 		return err
 	})
-	return leaderClock, err
+	return leaderClock, c.srv.roles.WrapCause(err)
 }
 
 // askLeader runs a step of a script's preparation that needs the leader's answers.
@@ -53,18 +54,18 @@ func (c *conn) askLeader(ask func() error) (err error) {
 // awaitData waits while a node loads its data, and returns the result of checkCommand for the standalone port.
 func (c *conn) awaitData(spec *command.Spec, args [][]byte, text string) string {
 	c.flush()
-	if text == role.ErrLoading {
+	if role.IsLoading(text) {
 		if err := c.outage.Await(true, func(time.Time) error {
-			if text = c.checkCommand(spec, args); text == role.ErrLoading {
+			if text = c.checkCommand(spec, args); role.IsLoading(text) {
 				return command.ErrNotStarted
 			}
 			return nil
 		}); err != nil {
-			text = role.ErrLoading
+			text = c.srv.roles.WithCause(role.ErrLoading)
 		}
 	}
 	switch {
-	case text != role.ErrLoading && wire.ErrorCode(text) == "LOADING":
+	case !role.IsLoading(text) && wire.ErrorCode(text) == "LOADING":
 		c.outage.CloseAfterReply()
 		return text
 	case spec != nil && spec.Is(command.Blocking) && !c.Txn.Open:

@@ -17,13 +17,15 @@ func TestRestartedNodeLoads(t *testing.T) {
 	}
 	alone := nodes[1].start(t)
 	const loading = "LOADING Redis is loading the dataset in memory"
-	alone.expect(loading, "GET", "k")
+	if got := alone.ask("GET", "k"); !strings.HasPrefix(got, loading) { // It may go on to name the missing majority.
+		t.Fatalf("GET: %q", got)
+	}
 	testenv.Contains(t, alone.ask("INFO", "persistence"), "\nloading:1\r")
 	nodes[0].start(t)
 	got := ""
 	alone.await("n2 has loaded", func() bool {
 		got = alone.ask("GET", "k")
-		return got != loading && !strings.HasPrefix(got, "CLUSTERDOWN") && !strings.HasPrefix(got, "respclient: ")
+		return !strings.HasPrefix(got, loading) && !strings.HasPrefix(got, "CLUSTERDOWN") && !strings.HasPrefix(got, "respclient: ")
 	})
 	if got != "v" {
 		t.Errorf("GET: %q", got)

@@ -1,6 +1,7 @@
 package clusterclient
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -17,7 +18,7 @@ import (
 // Timeouts and retry limits of the tools.
 const (
 	ReplyTimeout  = 20 * time.Second // longer than the 15 s that a node allows an operation
-	leaderTimeout = 10 * time.Second // wait for a leader
+	LeaderTimeout = 10 * time.Second // wait for a leader
 	quickTimeout  = 3 * time.Second
 	PollInterval  = 100 * time.Millisecond
 )
@@ -138,6 +139,7 @@ func (a *Admin) AwaitStatus(ctx context.Context, timeout time.Duration, accept f
 	var before error // error of the previous round
 	for {
 		err := ErrNoLeader
+		var noMajority error // It says more than the error of a member that is down.
 		for _, addr := range addrs {
 			st, askErr := status(ctx, addr)
 			if askErr != nil {
@@ -155,7 +157,11 @@ func (a *Admin) AwaitStatus(ctx context.Context, timeout time.Duration, accept f
 				a.rememberMembers(st)
 				return st, nil
 			}
+			if noMajority == nil && MissingMajority(st) != "" {
+				noMajority = NoLeaderError(st)
+			}
 		}
+		err = cmp.Or(noMajority, err)
 		answered := a.reached || errors.Is(err, ErrNoLeader) || isLoading(err)
 		if errors.Is(err, ErrPassword) || errors.Is(err, errRedis) || !answered {
 			return nil, err // A node that has never answered is more likely a wrong address than a transient failure.
@@ -178,7 +184,7 @@ func (a *Admin) rememberMembers(st *cluster.ClusterStatus) {
 
 // AwaitLeader returns the first status that has a leader.
 func (a *Admin) AwaitLeader(ctx context.Context) (*cluster.ClusterStatus, error) {
-	return a.AwaitStatus(ctx, leaderTimeout, func(*cluster.ClusterStatus) bool { return true })
+	return a.AwaitStatus(ctx, LeaderTimeout, func(*cluster.ClusterStatus) bool { return true })
 }
 
 // LeaderAddr waits for the cluster to have a leader and returns its client address.

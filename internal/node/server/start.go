@@ -204,7 +204,7 @@ func (s *server) startNode() error {
 		return err
 	}
 	s.users = s.newUserSyncer(users)
-	backend := &backend{s: s}
+	backend := &watchedBackend{backend: &backend{s: s}}
 	s.resp = resp.NewServer(resp.Options{
 		Config: s.cfg, Backend: backend, Table: commandTable(), EntryBytesMax: int(s.cfg.Bytes("raft-max-entry-bytes")) - fsm.EntryHeaderBytes,
 		WriteBytesMax: fsm.WriteBytesMax,
@@ -238,6 +238,7 @@ func (s *server) startNode() error {
 	s.spawn(s.watchCertificates)
 	s.spawn(s.watchConfigDir)
 	s.spawn(s.watchRemoval)
+	s.spawn(backend.watchMajority)
 	s.spawn(s.pilot().Resize)
 	s.spawn(s.measureDisk)
 	s.spawn(s.watchServerID)

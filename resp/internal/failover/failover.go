@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/redoubtdb/redoubt/internal/ability"
 	"github.com/redoubtdb/redoubt/internal/base/callnotes"
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/internal/base/tick"
@@ -32,6 +33,7 @@ type Backend interface {
 // Coordinator moves leadership. It runs at most one FAILOVER at a time. Set its exported fields before the first use.
 type Coordinator struct {
 	Backend Backend
+	Roles   *role.View
 	Config  *config.Config
 	Log     *slog.Logger
 	// Serving ends when the server closes. Go runs f on a goroutine that the server then waits for, or returns false if
@@ -153,7 +155,7 @@ func (c *Coordinator) awaitSync(ctx context.Context, target string) error {
 			return errNoLongerLeads
 		}
 		for _, r := range c.Backend.Replicas() {
-			if !r.Witness && r.Online && r.Voter && r.Applied >= index && (target == "" || r.RespAddr == target) {
+			if c.Obstacle(r) == "" && r.Applied >= index && (target == "" || r.RespAddr == target) {
 				return nil
 			}
 		}
@@ -165,6 +167,22 @@ func (c *Coordinator) awaitSync(ctx context.Context, target string) error {
 			return context.Cause(ctx)
 		}
 	}
+}
+
+// Obstacle returns what keeps another member from leading, as the rest of a sentence about it, or "".
+func (c *Coordinator) Obstacle(r role.Replica) string {
+	drains, knowsDrains := c.Backend.(ability.DrainReporter)
+	switch {
+	case r.Witness:
+		return "is a witness, so it cannot lead: it serves no clients"
+	case !r.Online:
+		return "is not online"
+	case !r.Voter:
+		return "has no vote, so it cannot lead: it is still catching up, or was demoted"
+	case knowsDrains && drains.Drained(r.ID):
+		return "is drained, so it may not lead: see redoubt cluster undrain"
+	}
+	return ""
 }
 
 func (c *Coordinator) withHandoverTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
@@ -185,13 +203,27 @@ func (c *Coordinator) Acquire(ctx context.Context) error {
 		switch {
 		case err == nil:
 			return nil
-		case last == nil || ctx.Err() == nil:
+		case last == nil || !expired(ctx):
 			last = err // An attempt that timed out says less than the one before.
 		}
 		if !tick.Sleep(ctx, acquireRetry) {
-			return last
+			return c.explain(last)
 		}
 	}
+}
+
+// expired also goes by the clock, because a call with the deadline of ctx may time out just before ctx ends.
+func expired(ctx context.Context) bool {
+	deadline, limited := ctx.Deadline()
+	return ctx.Err() != nil || limited && !time.Now().Before(deadline)
+}
+
+// explain adds to the error of a transfer what this node knows about its cause.
+func (c *Coordinator) explain(err error) error {
+	if errors.Is(err, context.DeadlineExceeded) {
+		err = fmt.Errorf("the transfer did not end within handover-timeout-ms, and may still succeed (%w)", err)
+	}
+	return c.Roles.WrapCause(err)
 }
 
 // opTransfer is the operation of Backend.Admin that transfers leadership.
@@ -201,6 +233,10 @@ const opTransfer = "transfer-leader"
 func (c *Coordinator) Transfer(ctx context.Context, addr string) error {
 	ctx, cancel := c.withHandoverTimeout(ctx)
 	defer cancel()
+	return c.explain(c.transfer(ctx, addr))
+}
+
+func (c *Coordinator) transfer(ctx context.Context, addr string) error {
 	if c.Backend.Leading() {
 		return c.Backend.TransferLeadershipTo(ctx, addr)
 	}
@@ -208,7 +244,7 @@ func (c *Coordinator) Transfer(ctx context.Context, addr string) error {
 		return c.Backend.Admin(ctx, opTransfer, []string{""})
 	}
 	for _, r := range c.Backend.Replicas() {
-		if r.RespAddr == addr && !r.Witness {
+		if r.RespAddr == addr {
 			return c.Backend.Admin(ctx, opTransfer, []string{r.ID})
 		}
 	}

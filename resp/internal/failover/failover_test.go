@@ -66,3 +66,41 @@ func TestOneFailoverAtATime(t *testing.T) {
 		t.Errorf("found %v, %v, phase %v", found, err, c.Phase())
 	}
 }
+
+// refuser refuses the first request for leadership, and lets the second one time out.
+type refuser struct {
+	Backend
+	asked bool
+}
+
+var errDrained = errors.New("this node is drained")
+
+func (r *refuser) AcquireLeadership(ctx context.Context) error {
+	if !r.asked {
+		r.asked = true
+		return errDrained
+	}
+	deadline, _ := ctx.Deadline()
+	time.Sleep(time.Until(deadline))
+	return errors.New("timed out")
+}
+
+// lateContext has a deadline, but learns of it only when it is canceled.
+type lateContext struct {
+	context.Context
+	deadline time.Time
+}
+
+func (c lateContext) Deadline() (time.Time, bool) { return c.deadline, true }
+
+func TestLastTimeoutDoesNotHideTheRefusal(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cfg := config.New()
+		c := &Coordinator{Backend: new(refuser), Config: cfg, Roles: role.NewView(nil, cfg, time.Now)}
+		ctx, cancel := context.WithCancel(t.Context())
+		time.AfterFunc(time.Second+time.Millisecond, cancel)
+		if err := c.Acquire(lateContext{ctx, time.Now().Add(time.Second)}); !errors.Is(err, errDrained) {
+			t.Error(err)
+		}
+	})
+}

@@ -1,6 +1,7 @@
 package role
 
 import (
+	"strings"
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
@@ -15,6 +16,9 @@ const ErrNoLeader = "CLUSTERDOWN the cluster has no leader at the moment; nothin
 
 // ErrLoading refuses a command on a node that does not have the data yet.
 const ErrLoading = "LOADING Redis is loading the dataset in memory"
+
+// IsLoading reports whether a refusal is ErrLoading, with or without a cause.
+func IsLoading(text string) bool { return strings.HasPrefix(text, ErrLoading) }
 
 // ClusterMode reports whether the node speaks the Redis Cluster protocol. A shard always does, except at the
 // standalone port.
@@ -84,7 +88,7 @@ func (v *View) CheckWrite() string {
 	case !v.AcceptsWrites() && v.elected():
 		return ErrNoLeader // This is transient, so the server waits and asks again.
 	case !v.AcceptsWrites():
-		return command.ErrReadOnly
+		return v.WithCause(command.ErrReadOnly)
 	}
 	if v.standalone && !v.backend.Leading() { // It could not reply before it has caught up.
 		return v.CheckLoading()
@@ -117,7 +121,7 @@ func (v *View) CheckStale() string {
 		return v.CheckLoading()
 	}
 	if up, _ := v.backend.LinkUp(); !up {
-		return "MASTERDOWN Link with MASTER is down and replica-serve-stale-data is set to 'no'."
+		return v.WithCause("MASTERDOWN Link with MASTER is down and replica-serve-stale-data is set to 'no'.")
 	}
 	return v.CheckLoading()
 }
@@ -128,7 +132,7 @@ func (v *View) CheckLoading() string {
 	case b.Removed():
 		return "CLUSTERDOWN this node was removed from its cluster"
 	case b.Loading():
-		return v.UnlessJoining(ErrLoading)
+		return v.WithCause(v.UnlessJoining(ErrLoading))
 	}
 	return v.checkWithdrawn()
 }

@@ -21,7 +21,11 @@ func (r *Router) redirect(s *session.Session, spec *command.Spec, args [][]byte)
 		if r.roles.AcceptsWrites() && !s.Redirects {
 			return ""
 		}
-		return r.redirectWrite(s, spec, args)
+		text := r.redirectWrite(s, spec, args)
+		if text == role.ErrNoLeader { // The server first waits for an election.
+			return text
+		}
+		return r.roles.ExplainRefusal(text)
 	}
 	key, ok := firstKey(spec, args)
 	_, readsFeed := r.asFeedCall(spec, args)
@@ -60,26 +64,20 @@ func (r *Router) redirectWrite(s *session.Session, spec *command.Spec, args [][]
 
 // RedirectRefused turns READONLY into a redirection, for a write that was refused after a loss of leadership.
 func (r *Router) RedirectRefused(s *session.Session, text string, spec *command.Spec, args [][]byte) string {
-	if s.Standalone() {
-		return role.Refusal(s, text)
+	if text == command.ErrReadOnly && !s.Standalone() {
+		text = r.redirectWrite(s, spec, args)
 	}
-	if text == command.ErrReadOnly {
-		return r.redirectWrite(s, spec, args)
-	}
-	return text
+	return r.roles.ExplainRefusal(role.Refusal(s, text))
 }
 
 // RedirectExec redirects a refused transaction by its first write.
 func (r *Router) RedirectExec(s *session.Session, text string, queue []transaction.Call) string {
-	if s.Standalone() {
-		return role.Refusal(s, text)
-	}
 	for _, q := range queue {
 		if q.Spec.Is(command.Write) || q.Spec.MayLog() && r.backend.Sharded() && q.Spec.Slot(q.Args) >= 0 {
 			return r.RedirectRefused(s, text, q.Spec, q.Args)
 		}
 	}
-	return text
+	return r.roles.ExplainRefusal(role.Refusal(s, text))
 }
 
 // firstKey returns the first key of a call, if it has any.

@@ -5,6 +5,7 @@ package admincmd
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"slices"
 	"strings"
 
@@ -50,6 +51,7 @@ type Roles interface {
 	OwnedSlots() slots.Set
 	SlotsUnknown() bool
 	CheckLoading() (errText string)
+	WrapCause(err error) error
 }
 
 // Commands is the family's table.
@@ -133,7 +135,11 @@ func (e Env) admin(w *wire.Writer, args [][]byte) {
 		w.Error("NOPERM without +redoubt|admin this user can remove only a member that does not answer")
 		return
 	}
-	commands.ReplyDone(w, "ERR ", e.Backend.Admin(ctx, string(args[2]), commands.Strings(args[3:])))
+	err := e.Backend.Admin(ctx, string(args[2]), commands.Strings(args[3:]))
+	if errors.Is(err, command.ErrLeaderUnknown) {
+		err = e.Roles.WrapCause(err)
+	}
+	commands.ReplyDone(w, "ERR ", err)
 }
 
 // status is REDOUBT STATUS [DETAIL].

@@ -3,6 +3,7 @@ package replcmd
 import (
 	"context"
 	"net"
+	"slices"
 	"strconv"
 	"time"
 
@@ -92,10 +93,10 @@ func (e Env) failoverTo(o failoverOptions) (errText string) {
 	}
 	v := e.Roles.Role()
 	if !v.Master {
-		return "ERR FAILOVER is not valid when server is a replica."
+		return e.Roles.WithCause("ERR FAILOVER is not valid when server is a replica.")
 	}
 	if len(v.Replicas) == 0 {
-		return "ERR FAILOVER requires connected replicas."
+		return errNoReplicas
 	}
 	if o.force && (o.timeout == 0 || o.target == "") {
 		return "ERR FAILOVER with force option requires both a timeout and target HOST and IP."
@@ -112,27 +113,40 @@ func (e Env) failoverTo(o failoverOptions) (errText string) {
 	return ""
 }
 
-// checkTarget verifies that the target can lead or, if none is given, that some replica can.
-func (e Env) checkTarget(replicas []info.Replica, target string) (errText string) {
-	for _, r := range replicas {
-		switch here := net.JoinHostPort(r.Host, strconv.Itoa(r.Port)) == target; {
-		case target == "" && r.Voter:
-			return ""
-		case !here:
-		case !r.Online:
-			return "ERR FAILOVER target replica is not online."
-		case !r.Voter:
-			return "ERR FAILOVER target replica has no vote, so it cannot lead: " +
-				"it is still catching up, or was demoted."
-		default:
-			return ""
-		}
-	}
+const errNoReplicas = "ERR FAILOVER requires connected replicas."
+
+// checkTarget verifies that the target can lead or, if none is given, that some replica can. connected are the replicas
+// that INFO lists.
+func (e Env) checkTarget(connected []info.Replica, target string) (errText string) {
 	if target == "" {
-		return "ERR FAILOVER requires connected replicas."
+		return e.checkAnyTarget()
 	}
-	if e.Backend.Member(target) && target != e.Backend.NodeInfo().RespAddr {
-		return "ERR FAILOVER target replica is not online."
+	needsSnapshot := func(r info.Replica) bool {
+		return !r.Online && net.JoinHostPort(r.Host, strconv.Itoa(r.Port)) == target
+	}
+	if slices.ContainsFunc(connected, needsSnapshot) {
+		return "ERR FAILOVER target replica is not online. It has to catch up through a snapshot."
+	}
+	for _, r := range e.Failover.Backend.Replicas() {
+		if r.RespAddr != target {
+			continue
+		}
+		if why := e.Failover.Obstacle(r); why != "" {
+			return "ERR FAILOVER target replica " + why + "."
+		}
+		return ""
 	}
 	return "ERR FAILOVER target HOST and PORT is not a replica."
+}
+
+func (e Env) checkAnyTarget() (errText string) {
+	errText = errNoReplicas
+	for _, r := range e.Failover.Backend.Replicas() {
+		why := e.Failover.Obstacle(r)
+		if why == "" {
+			return ""
+		}
+		errText += " Node " + r.ID + " " + why + "."
+	}
+	return errText
 }

@@ -65,6 +65,7 @@ type Backend interface {
 type Roles interface {
 	Role() info.Role
 	Master() bool
+	WithCause(text string) string
 	NoteAsked(*session.Session)
 	NodeAddr(ctx context.Context, host string, port int) (addr string, member bool)
 }
@@ -140,6 +141,8 @@ func (e Env) replicaOf(w *wire.Writer, args [][]byte) {
 			"empty its data directory and start it again before it joins one")
 	case !e.Backend.Leading() && member && addr == e.Backend.LeaderAddr():
 		w.Simple("OK Already connected to specified master")
+	case !member && n.LeaderID == "": // Without a leader, a node may not know all members after its start.
+		w.Error(e.Roles.WithCause("ERR cannot follow " + addr + ": " + command.ErrLeaderUnknown.Error()))
 	case !member && e.Backend.Sharded():
 		w.Error("ERR " + addr + " is not a member of this shard; " +
 			"use 'redoubt import' to import from a Redis server into all shards")
@@ -169,6 +172,8 @@ func (e Env) promote(w *wire.Writer) {
 		w.Error(errStandalone)
 	case !b.Importing():
 		commands.ReplyDone(w, "ERR leadership could not be moved to this node: ", e.Failover.Acquire(e.Session.Ctx))
+	case !b.Leading() && b.LeaderAddr() == "":
+		w.Error(e.Roles.WithCause("ERR could not end the import: " + command.ErrLeaderUnknown.Error()))
 	case !b.Leading():
 		w.Error("ERR the cluster is importing from a Redis server; send this to the leader at " + b.LeaderAddr())
 	default:

@@ -1,0 +1,50 @@
+package role
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/redoubtdb/redoubt/internal/ability"
+	"github.com/redoubtdb/redoubt/resp/wire"
+)
+
+// Client libraries recognize an error by its code or by the beginning of its text, so its cause comes last.
+
+func (v *View) missingMajority() string {
+	if b, ok := v.backend.(ability.MajorityWatcher); ok {
+		return b.MissingMajority()
+	}
+	return ""
+}
+
+// WithCause adds to the text of a refusal that this node reaches no majority, if it has seen that.
+func (v *View) WithCause(text string) string {
+	cause := v.missingMajority()
+	switch {
+	case cause == "":
+		return text
+	case strings.HasSuffix(text, "."):
+		return text + " There is " + cause + "."
+	}
+	return text + "; " + cause
+}
+
+// ExplainRefusal is WithCause for any result of a write. It leaves those alone that the want of a leader cannot cause.
+func (v *View) ExplainRefusal(text string) string {
+	switch wire.ErrorCode(text) {
+	case "READONLY", "CLUSTERDOWN", "TRYAGAIN":
+		return v.WithCause(text)
+	}
+	return text
+}
+
+// WrapCause is WithCause for an error. It returns nil for nil.
+func (v *View) WrapCause(err error) error {
+	if err == nil {
+		return nil
+	}
+	if cause := v.missingMajority(); cause != "" {
+		return fmt.Errorf("%w; %s", err, cause)
+	}
+	return err
+}
