@@ -232,27 +232,35 @@ func joinCommand(a *clusterclient.Admin) *cobra.Command {
 		Use:   "join",
 		Short: "Add a running node to a cluster",
 		Long: `Add the node at --addr, which must be running and not in a cluster, to the cluster of the node at --to.
-It is a non-voter until it has caught up. If --to requires a password, the joining node tries its own
-requirepass, then its masteruser and masterauth.`,
-		Example: "  redoubt cluster join --addr 10.0.0.4:6379 --to 10.0.0.1:6379",
-		Args:    noArgs,
+It is a non-voter until it has caught up. The command waits through an election. It is safe to repeat: it
+succeeds if the node is a member of that cluster already, and fails if it is a member of another.
+
+If --to requires a password, the joining node tries its own requirepass, then its masteruser and masterauth.
+A login in the URL of --to is used only by this command, to look at the cluster.`,
+		Example: "  redoubt cluster join --addr 10.0.0.4:6379 --to 10.0.0.1:6379\n" +
+			"  redoubt cluster join --addr 10.0.0.4 --to 10.0.0.1,10.0.0.2,10.0.0.3",
+		Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			to, err := clusterclient.WithPort(to)
+			addrs, options, err := parseOtherAddrs(to, a.Options)
 			if err != nil {
-				return fmt.Errorf("--to takes host or host:port: %w", err)
+				return fmt.Errorf("--to %w", err)
 			}
-			id, err := clusteradmin.Join(cmd.Context(), a, to)
+			join := clusteradmin.Join{Node: a, To: addrs, Options: options}
+			joined, err := join.Run(cmd.Context())
 			if err != nil {
 				return fmt.Errorf("join: %w", err)
 			}
 			text := "%s has joined the cluster; it votes once it has caught up"
-			if st, err := a.Status(cmd.Context(), to); err == nil && len(st.Members) == 2 {
+			if joined.Already {
+				text = "%s is a member of the cluster already"
+			}
+			if joined.Members == 2 {
 				text += "\nwarning: " + cluster.TwoVotersWarning
 			}
-			return report(cmd, cluster.OpJoin, id, text, id)
+			return report(cmd, cluster.OpJoin, joined.ID, text, joined.ID)
 		},
 	}
-	cmd.Flags().StringVar(&to, "to", "", "client `address` of any member, as host or host:port")
+	cmd.Flags().StringVar(&to, "to", "", "client `address` of any member, as host, host:port, a URL or a comma-separated list")
 	_ = cmd.MarkFlagRequired("to") // This fails only for an undefined flag.
 	return cmd
 }

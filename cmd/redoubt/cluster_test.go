@@ -87,7 +87,7 @@ func TestClusterJoinAndSnapshot(t *testing.T) {
 	first.awaitCluster("n1 leads", anyStatus)
 	testenv.Contains(t, runCluster(t, "join", "--addr", second.resp, "--to", first.resp), "n2 has joined")
 	second.awaitCluster("n2 votes", func(st *cluster.ClusterStatus) bool { return voters(st) == 2 })
-	runClusterFails(t, "in a cluster already", "join", "--addr", second.resp, "--to", first.resp)
+	testenv.Contains(t, runCluster(t, "join", "--addr", second.resp, "--to", first.resp), "n2 is a member of the cluster already")
 	runClusterFails(t, "not in a cluster", "remove", "n9", "--addr", newNode(t, "n3").start(t).resp)
 
 	testenv.Contains(t, runCluster(t, "snapshot", "--addr", second.resp), second.resp)

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -53,6 +54,23 @@ func checkConnection(a *clusterclient.Admin) error {
 		return err
 	}
 	return a.ChooseAddr()
+}
+
+// parseOtherAddrs reads a flag that names further nodes in any form of --addr. They are reached with the options of
+// --addr, except that a URL says whether to use TLS, and may have a login. Its error continues the name of the flag.
+func parseOtherAddrs(text string, o clusterclient.Options) ([]string, clusterclient.Options, error) {
+	if strings.Contains(text, "://") {
+		e, err := clusterclient.ParseEndpoint(text)
+		if err != nil {
+			return nil, o, err
+		}
+		text, o.TLS = e.Addr, e.TLS
+		if e.Password != "" {
+			o.User, o.Password = e.User, e.Password
+		}
+	}
+	addrs, err := clusterclient.SplitAddrs(text)
+	return addrs, o, err
 }
 
 // awaitConnection is checkConnection for a command whose --patience may be the time to wait for a cluster that is still

@@ -18,17 +18,11 @@ const (
 // ChooseAddr adds the default port to Addr. If Addr is a list, it picks the first that answers.
 func (a *Admin) ChooseAddr() error {
 	a.Options.tlsPorts = new(tlsPorts)
-	addrs := strings.FieldsFunc(a.Addr, func(r rune) bool { return r == ',' || r == ' ' })
-	for i := range addrs {
-		var err error
-		if addrs[i], err = WithPort(addrs[i]); err != nil {
-			return fmt.Errorf("--addr takes host or host:port: %w", err)
-		}
+	addrs, err := SplitAddrs(a.Addr)
+	if err != nil {
+		return fmt.Errorf("--addr %w", err)
 	}
-	switch len(addrs) {
-	case 0:
-		return errors.New("--addr is empty: it takes host or host:port")
-	case 1:
+	if len(addrs) == 1 {
 		a.Addr = addrs[0]
 		return nil
 	}
@@ -43,6 +37,21 @@ func (a *Admin) ChooseAddr() error {
 		errs = append(errs, fmt.Errorf("node at %s: %w", addr, err))
 	}
 	return errors.Join(errs...)
+}
+
+// SplitAddrs returns the addresses of a list, each with a port. Its error continues the name of a flag.
+func SplitAddrs(list string) ([]string, error) {
+	addrs := strings.FieldsFunc(list, func(r rune) bool { return r == ',' || r == ' ' })
+	if len(addrs) == 0 {
+		return nil, errors.New("is empty: it takes host or host:port")
+	}
+	for i := range addrs {
+		var err error
+		if addrs[i], err = WithPort(addrs[i]); err != nil {
+			return nil, fmt.Errorf("takes host or host:port: %w", err)
+		}
+	}
+	return addrs, nil
 }
 
 // Given returns Addr, and the other addresses that ChooseAddr has chosen it from.

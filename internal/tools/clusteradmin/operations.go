@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"strings"
 	"time"
 
@@ -104,39 +103,4 @@ func Snapshot(ctx context.Context, a *clusterclient.Admin) error {
 			return fmt.Errorf("still running: %w", ctx.Err())
 		}
 	}
-}
-
-// Join asks the node at a.Addr to join a cluster and returns its id. It refuses a node that is already a member, for
-// which REPLICAOF has a different meaning.
-func Join(ctx context.Context, a *clusterclient.Admin, to string) (string, error) {
-	host, port, err := net.SplitHostPort(to)
-	if err != nil {
-		return "", err
-	}
-	st, err := a.Status(ctx, a.Addr)
-	if err != nil {
-		return "", err
-	}
-	switch len(st.Members) {
-	case 0:
-	case 1:
-		return "", fmt.Errorf("the node at %s (%s) is in a cluster already, as its only node; if nothing was written to it, restart it with --join %s",
-			a.Addr, st.NodeID, to)
-	default:
-		return "", fmt.Errorf("the node at %s (%s) is in a cluster already", a.Addr, st.NodeID)
-	}
-	_, err = a.Do(ctx, a.Addr, "REPLICAOF", host, port)
-	if _, refused := errors.AsType[*clusterclient.Refusal](err); err == nil || refused {
-		return st.NodeID, err
-	}
-	// The reply was lost, so ask the cluster whether the node has joined.
-	member := clusterclient.Admin{Addr: to, Options: a.Options}
-	_, viewErr := member.AwaitStatus(ctx, confirmTimeout, func(now *cluster.ClusterStatus) bool {
-		_, in := now.Member(st.NodeID)
-		return in
-	})
-	if viewErr != nil {
-		return "", err
-	}
-	return st.NodeID, nil
 }
