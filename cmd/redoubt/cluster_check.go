@@ -28,7 +28,8 @@ reason and exits with status 1.
 
 --strict is for monitoring. It also fails unless every node could take over: it has the same kinds of port, limits,
 secrets and archive as the others, can write to that archive, and has a certificate that is valid for its addresses
-and for 14 more days. A full memory, an archive that lags and a node at maxclients fail it too. Without --strict these
+and for 14 more days. A full memory, an archive that lags, a node at maxclients, nodes that announce the same client
+address and a log time that is far ahead of the clocks fail it too. Without --strict these
 are warnings, so that a script can wait for the cluster while a setting changes node by node. --strict also
 compares the shards' users, functions, secrets, policies and archives, and warns of what your user may not read.
 

@@ -9,17 +9,27 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/finding"
 )
 
+// logTimeAheadMax is the lead of log time that is no finding. It passes by itself within two minutes.
+const logTimeAheadMax = time.Minute
+
 // evaluateFindings compares the members that have answered, and adds the findings of each to its problems.
 func evaluateFindings(out *api.ClusterStatus, answers []*api.NodeStatus) {
 	var nodes []*api.NodeStatus
+	var announced []finding.Announcement
 	for _, m := range out.Members {
 		if a := answerOf(m.ID, answers); a != nil {
 			a.Witness = a.Witness || m.Witness // An older node does not say so itself.
 			nodes = append(nodes, a)
+			announced = append(announced, finding.Announcement{Node: m.ID, Addr: m.RespAddr, TLSPort: m.TLSPort, Witness: a.Witness})
 		}
 	}
 	evaluateSettings(out, nodes)
 	found := findings(nodes, out.LeaderID)
+	for _, a := range announced {
+		if f, shared := a.SharedAddress(announced); shared {
+			found[a.Node] = append(found[a.Node], f)
+		}
+	}
 	for i := range out.Members {
 		m := &out.Members[i]
 		m.Findings = found[m.ID]
@@ -48,6 +58,11 @@ func findings(nodes []*api.NodeStatus, leader string) map[string][]finding.Findi
 	found := map[string][]finding.Finding{}
 	for _, n := range nodes {
 		found[n.ID] = slices.Concat(n.Findings, expiries(n.Certificates))
+		if ahead := time.Duration(n.LogTimeAheadMillis) * time.Millisecond; n.ID == leader && ahead > logTimeAheadMax {
+			text := fmt.Sprintf("its log time is %s ahead of the clocks, and cannot be set back: see %s",
+				ahead.Round(time.Second), finding.LogTimePage)
+			found[n.ID] = append(found[n.ID], finding.Finding{Topic: finding.Clocks, Text: text, Advisory: true})
+		}
 		if n.Archive != nil && n.Archive.Evidence.Unseen != "" && !n.Witness {
 			found[n.ID] = append(found[n.ID], finding.Finding{Topic: finding.Archive, Text: "it " + n.Archive.Evidence.Unseen})
 		}

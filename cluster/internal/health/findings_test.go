@@ -4,8 +4,10 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/redoubtdb/redoubt/cluster/internal/api"
+	"github.com/redoubtdb/redoubt/internal/base/finding"
 )
 
 // n1 leads. A value that begins with "w" is a witness's, and "-" is that of a build which does not report the setting.
@@ -37,6 +39,23 @@ func TestWhoIsAtFault(t *testing.T) {
 		}
 		if got != want {
 			t.Errorf("%s: %q", settings, got)
+		}
+	}
+}
+
+// Only the leader reports it, and is no worse a leader for it.
+func TestLogTimeFarAhead(t *testing.T) {
+	for ahead, want := range map[time.Duration]int{-time.Hour: 0, 30 * time.Second: 0, 2 * time.Minute: 1, 8760 * time.Hour: 1} {
+		leader := &api.NodeStatus{ID: "n1", LogTimeAheadMillis: ahead.Milliseconds()}
+		follower := &api.NodeStatus{ID: "n2", LogTimeAheadMillis: ahead.Milliseconds()}
+		found := findings([]*api.NodeStatus{leader, follower}, "n1")
+		if len(found["n1"]) != want || len(found["n2"]) != 0 {
+			t.Errorf("%s ahead: %+v", ahead, found)
+		}
+		for _, f := range found["n1"] {
+			if f.Topic != finding.Clocks || !f.Advisory || !strings.Contains(f.Text, finding.LogTimePage) {
+				t.Errorf("%s ahead: %+v", ahead, f)
+			}
 		}
 	}
 }

@@ -24,10 +24,15 @@ const (
 	Certificates = "certificates"
 	Archive      = "archive"
 	Memory       = "memory"
+	Addresses    = "addresses"
+	Clocks       = "clocks"
 )
 
 // Topics lists them.
-var Topics = []string{Health, Settings, Bootstrap, Connections, Certificates, Archive, Memory}
+var Topics = []string{Health, Settings, Bootstrap, Connections, Certificates, Archive, Memory, Addresses, Clocks}
+
+// LogTimePage says what to do about a log time that is far ahead.
+const LogTimePage = "docs/operate/DISASTER.md#log-time-is-far-ahead"
 
 // Refusal returns the text for a leader that answers ordinary writes with an error code.
 func Refusal(code, why string) string { return "writes are refused with " + code + ": " + why }

@@ -26,6 +26,7 @@ var items = []item{
 	{"health", "every node is up to date, a write succeeds, and the status lists no problem", checkHealth},
 	{"voters", "each shard has three or five voters", eachShard(checkVoters)},
 	{"hosts", "no two voters of a shard have the same host address", eachShard(checkHosts)},
+	{"addresses", "each node tells clients an address of its own", eachNode(answered, onlyFindings)},
 	{"zones", "the loss of any one zone stops no write", checkZones},
 	{"version", "all nodes run one version, and its upgrade is final", checkVersion},
 	{"settings", "the nodes agree in the settings that must be the same", eachShard(checkSettings)},
@@ -35,7 +36,7 @@ var items = []item{
 	{"memory", "the data have a limit and are below 90 % of it", eachNode(toldInfo, checkMemory)},
 	{"eviction", "no key is evicted", eachNode(toldInfo, checkEviction)},
 	{"disk", "each disk keeps up, and has room for twice the data", eachNode(toldInfo, checkDisk)},
-	{"clocks", "the voters' clocks are within half a second", eachNode(toldInfo, checkClocks)},
+	{"clocks", "the voters' clocks are within half a second, and log time is not far ahead", eachNode(toldInfo, checkClocks)},
 	{"connections", "clients take less than 90 % of maxclients", eachNode(toldInfo, checkConnections)},
 	{"password", "nobody gets in without a password or a certificate", eachNode(toldUser, checkPassword)},
 	{"client-tls", "clients and the console can only connect with TLS", eachNode(toldSettings, checkClientTLS)},
@@ -98,6 +99,9 @@ func answered(n *node) error {
 	}
 	return nil
 }
+
+// onlyFindings is the check of an item that the findings of its topic decide alone.
+func onlyFindings(*node, *findings) {}
 
 func checkHealth(s *survey, f *findings) {
 	if s.unhealthy != nil {

@@ -72,7 +72,7 @@ func takeSurvey(ctx context.Context, a *clusterclient.Admin, health clusteradmin
 	if len(o.Members) == 0 {
 		return nil, fmt.Errorf("the node at %s is not in a cluster", a.Addr)
 	}
-	o.InspectShards(ctx, a)
+	o.Inspect(ctx, a)
 	s := &survey{unhealthy: unhealthy, shardFindings: o.ShardFindings, uncompared: o.Uncompared, siteWarnings: o.ShardWarnings}
 	for _, each := range o.Shards {
 		s.addShard(each.Shard, each.Status)

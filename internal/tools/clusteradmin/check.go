@@ -48,7 +48,7 @@ func (c Check) Run(ctx context.Context, a *clusterclient.Admin) (*Overview, erro
 			err = awaitAdvance(ctx, a)
 		}
 		if err == nil && c.Strict {
-			o.InspectShards(ctx, a)
+			o.Inspect(ctx, a)
 			err = joinReasons(o.strictReasons(c.Except))
 		}
 		if err == nil {

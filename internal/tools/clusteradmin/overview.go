@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/fsm/slots"
@@ -23,18 +24,19 @@ type Overview struct {
 	ShardProblems []string        `json:"shard_problems,omitempty"`
 	// ShardWarnings describe what a healthy cluster would lose with a site.
 	ShardWarnings []string `json:"shard_warnings,omitempty"`
-	// InspectShards sets these. Uncompared names what the user may not read.
+	// Inspect sets these. Uncompared names what the user may not read.
 	ShardFindings []finding.Finding `json:"-"`
 	Uncompared    []string          `json:"-"`
 
 	slots *slots.Status // nil unless there are Shards
 }
 
-// InspectShards finds out how the shards differ from each other, and which clients they shut out.
-func (o *Overview) InspectShards(ctx context.Context, a *clusterclient.Admin) {
+// Inspect makes the findings that no node can, such as how the shards differ and which clients they shut out.
+func (o *Overview) Inspect(ctx context.Context, a *clusterclient.Admin) {
+	o.ShardFindings = slices.Concat(o.sharedAddresses(), o.futureWrites(time.Now()))
 	if o.slots != nil {
 		c := shardadmin.Compare(ctx, a, o.slots)
-		o.ShardFindings = slices.Concat(c.Differences, shardadmin.ShutOut(ctx, a, o.slots))
+		o.ShardFindings = slices.Concat(o.ShardFindings, c.Differences, shardadmin.ShutOut(ctx, a, o.slots))
 		o.Uncompared = c.Unseen
 	}
 }

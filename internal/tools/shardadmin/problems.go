@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/slots"
+	"github.com/redoubtdb/redoubt/internal/base/finding"
 	"github.com/redoubtdb/redoubt/internal/base/terminal"
 )
 
@@ -52,8 +53,8 @@ func compareTimes(st *slots.Status) (problems []string) {
 	for _, s := range timed {
 		if ahead := time.Duration(s.TimeOffset-earliest.TimeOffset) * time.Millisecond; ahead > slots.TimeTolerance {
 			problems = append(problems, fmt.Sprintf("the time of shard %s is %s ahead of shard %s's, so it takes no slots "+
-				"from there, and keys that move the other way live longer; set the clocks right",
-				Name(s.Shard), ahead.Round(100*time.Millisecond), Name(earliest.Shard)))
+				"from there, and keys that move the other way live longer; set the clocks right, and see %s",
+				Name(s.Shard), ahead.Round(100*time.Millisecond), Name(earliest.Shard), finding.LogTimePage))
 		}
 	}
 	return problems

@@ -1,0 +1,29 @@
+package integration
+
+import (
+	"net"
+	"strings"
+	"testing"
+
+	"github.com/redoubtdb/redoubt/integration/testcluster"
+)
+
+func TestStrictCheckFailsNodesThatShareAnAddress(t *testing.T) {
+	t.Parallel()
+	c := testcluster.Start(t, testcluster.Options{Nodes: 3})
+	leader, follower := c.Leader(), c.Followers()[0]
+	check := []string{"cluster", "check", "--strict", "--addr", leader.RespAddr}
+	mustRun(t, append(check, "--patience", "20s")...)
+
+	host, port, _ := net.SplitHostPort(leader.RespAddr)
+	follower.Do("CONFIG", "SET", "replica-announce-ip", host, "replica-announce-port", port)
+	shares := "it shares the client address " + leader.RespAddr + " with " + leader.ID
+	if status := leader.Do("REDOUBT", "STATUS").Str; !strings.Contains(status, shares) {
+		t.Errorf("the status lacks the finding: %s", status)
+	}
+	mustFail(t, follower.ID+": "+shares, check...)
+	mustRun(t, append(check, "--except", "addresses")...)
+
+	follower.Do("CONFIG", "SET", "replica-announce-port", "0")
+	mustRun(t, append(check, "--patience", "20s")...)
+}

@@ -1,0 +1,64 @@
+package clusteradmin
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/redoubtdb/redoubt/cluster"
+	"github.com/redoubtdb/redoubt/internal/base/finding"
+)
+
+// The findings in this file need a view from outside, because a node knows neither the members of other shards nor
+// any clock but those of its own. They also cover what a node of an older build does not report.
+
+// aheadOfToolMax is generous, because nothing vouches for the clock of the machine that runs the check.
+const aheadOfToolMax = time.Hour
+
+func reports(m cluster.MemberStatus, topic string) bool {
+	return slices.ContainsFunc(m.Findings, func(f finding.Finding) bool { return f.Topic == topic })
+}
+
+// sharedAddresses returns a finding for each node that shares its client address, unless its status has one.
+func (o *Overview) sharedAddresses() (found []finding.Finding) {
+	var all, unreported []finding.Announcement
+	statuses := o.statuses()
+	for _, shard := range slices.Sorted(maps.Keys(statuses)) {
+		for _, m := range statuses[shard].Members {
+			if m.State == cluster.StateUnreachable { // Its replacement may have taken its address.
+				continue
+			}
+			a := finding.Announcement{Node: NodeName(shard, m.ID), Addr: m.RespAddr, TLSPort: m.TLSPort, Witness: m.Witness}
+			all = append(all, a)
+			if !reports(m, finding.Addresses) {
+				unreported = append(unreported, a)
+			}
+		}
+	}
+	for _, a := range unreported {
+		if f, shared := a.SharedAddress(all); shared {
+			f.Text = a.Node + ": " + f.Text
+			found = append(found, f)
+		}
+	}
+	return found
+}
+
+// futureWrites returns a finding for each shard whose newest write is dated long after now, unless its status has one.
+func (o *Overview) futureWrites(now time.Time) (found []finding.Finding) {
+	statuses := o.statuses()
+	for _, shard := range slices.Sorted(maps.Keys(statuses)) {
+		leader, _ := statuses[shard].Leader()
+		if leader.Log == nil || reports(leader, finding.Clocks) {
+			continue
+		}
+		if ahead := time.UnixMilli(leader.Log.TimeMillis).Sub(now); ahead > aheadOfToolMax {
+			text := fmt.Sprintf("%s: its log time is %s ahead of the clock of the machine that runs this check: "+
+				"correct the clocks that are wrong, and see %s", NodeName(shard, leader.ID), ahead.Round(time.Second),
+				finding.LogTimePage)
+			found = append(found, finding.Finding{Topic: finding.Clocks, Text: text})
+		}
+	}
+	return found
+}

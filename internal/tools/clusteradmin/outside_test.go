@@ -1,0 +1,49 @@
+package clusteradmin
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/redoubtdb/redoubt/cluster"
+	"github.com/redoubtdb/redoubt/internal/base/finding"
+	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
+)
+
+func TestShardsThatShareAnAddress(t *testing.T) {
+	shard := func(id, addr string) ShardOverview {
+		members := []cluster.MemberStatus{{ID: "n1", RespAddr: addr}}
+		return ShardOverview{Shard: id, Status: &cluster.ClusterStatus{Members: members}}
+	}
+	o := &Overview{
+		ClusterStatus: &cluster.ClusterStatus{Sharded: true},
+		Shards:        []ShardOverview{shard("a", "h:1"), shard("b", "H:1"), shard("c", "h:2")},
+	}
+	o.Inspect(t.Context(), nil)
+	got := o.Findings()
+	if len(got) != 2 || !strings.HasPrefix(got[0], "a/n1: it shares the client address h:1 with b/n1,") {
+		t.Errorf("%q", got)
+	}
+	if got := o.Findings(finding.Addresses); got != nil {
+		t.Errorf("except the addresses: %q", got)
+	}
+	o.Shards[1].Status.Members[0].State = cluster.StateUnreachable
+	if got := o.sharedAddresses(); got != nil {
+		t.Errorf("beside a node that is gone: %+v", got)
+	}
+}
+
+func TestWritesFromTheFuture(t *testing.T) {
+	now := time.Now()
+	for ahead, want := range map[time.Duration]int{-1000 * time.Hour: 0, 10 * time.Minute: 0, 2 * time.Hour: 1} {
+		leader := cluster.MemberStatus{ID: "n1", State: "leader", Log: &cluster.LogEnd{TimeMillis: now.Add(ahead).UnixMilli()}}
+		o := &Overview{ClusterStatus: &cluster.ClusterStatus{LeaderID: "n1", Members: []cluster.MemberStatus{leader}}}
+		got := o.futureWrites(now)
+		if len(got) != want {
+			t.Errorf("%s ahead: %+v", ahead, got)
+		}
+		for _, f := range got {
+			testenv.Contains(t, f.Text, "n1: its log time is 2h0m0s ahead", finding.LogTimePage)
+		}
+	}
+}
