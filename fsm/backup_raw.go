@@ -36,6 +36,7 @@ func OpenBackup(src io.Reader) (*BackupReader, error) {
 	if r.err == nil && r.l.s.DBs == nil {
 		return nil, backup.ErrNoBackup
 	}
+	r.Meta.LogTimeMilli = r.l.s.Now
 	return r, r.err
 }
 

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"io"
 
 	"github.com/redoubtdb/redoubt/fsm/internal/extract"
@@ -16,9 +17,11 @@ type Extract struct {
 	Cluster string
 	// Match, if not nil, chooses keys. Scripts, function libraries and search indexes are then left out.
 	Match func(db int, key string) bool
-	// Moment is the time that the state stands for. What had expired by then is left out.
+	// Moment is the time that the state stands for. What had expired by then is left out. Where log time is
+	// later, that counts instead.
 	Moment int64
-	// Now is the present. With Shift, every deadline moves by the time between Moment and Now.
+	// Now is the present. With Shift, every deadline moves by the time between Moment and Now, which is backwards if
+	// log time was ahead.
 	Now   int64
 	Shift bool
 }
@@ -34,20 +37,34 @@ func (m *machine) WriteExtract(dst io.Writer, e Extract, by BackupMeta) (n Extra
 	if e.Slots != nil {
 		m.core.Slots = &slots.State{Report: slots.Report{Cluster: e.Cluster, Claims: slots.Claims{Owned: *e.Slots}}}
 	}
-	e.Moment = max(e.Moment, m.core.Now)
+	choice := extract.Choice{Slots: e.Slots, Match: e.Match, Parts: partsOf(by, e.Moment, m.core.Now), Now: e.Now, Shift: e.Shift}
 	for db, ks := range m.core.DBs {
 		ks.Watcher = nil
 		if ks.Hidden.Keys > 0 {
 			ks.SetOwned(new(slots.All()))
 		}
-		(*extract.Choice)(&e).Apply(&m.core, db, (*extract.Counts)(&n))
+		choice.Apply(&m.core, db, (*extract.Counts)(&n))
 	}
+	m.core.Now = min(m.core.Now, choice.Earliest())
 	s := m.snapshotLocked()
 	m.mu.Unlock()
 	if e.Match != nil {
 		s.scripts, s.libs, s.indexes = nil, nil, nil
 	}
 	return n, s.WriteBackup(dst, by)
+}
+
+// partsOf returns the moment of each shard that a merged backup was taken from, or else one for all slots. logTime is
+// that of the state, which in a merged backup is the latest of them.
+func partsOf(meta BackupMeta, moment, logTime int64) (parts []extract.Part) {
+	for _, shard := range meta.Shards {
+		own := cmp.Or(shard.LogTimeMilli, logTime) // Tools before 1.0.0 leave it out.
+		parts = append(parts, extract.Part{Slots: shard.Covered(), Moment: max(moment, own)})
+	}
+	if parts == nil {
+		return []extract.Part{{Slots: slots.All(), Moment: max(moment, logTime)}}
+	}
+	return parts
 }
 
 // EstimateIndexes returns what the search indexes would take for the present keys, which after WriteExtract are the

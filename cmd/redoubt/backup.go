@@ -90,7 +90,8 @@ one node with --bootstrap; the others may join before or after the restore.
 
 The moment is --to-time, just --before a position that "redoubt archive search" has printed, or else the
 newest. --before FLUSHALL, or the name of another command, stands for the position of its last use. With --keys, --db or --only-missing, only those keys come back, and all other data stay as they are.
-Keys whose deadline has passed since expire at once, unless --shift-deadlines is given.
+Keys whose deadline has passed since expire at once, unless --shift-deadlines is given. That also moves
+deadlines back, if the log time of the old cluster was ahead.
 These flags and --dry-run work with a file too. With --before or --to-time, the archive is by default that of the
 cluster. It is read with your own credentials.
 

@@ -18,6 +18,10 @@ type Meta struct {
 	Version   string `json:"version"` // Redoubt version
 	Keys      int    `json:"keys"`    // includes expired keys that were not removed yet
 
+	// LogTimeMilli is the log time of the last entry. A reader takes it from the state, and a file needs it only for
+	// Shards, whose states are not kept.
+	LogTimeMilli int64 `json:"log_time_ms,omitempty"`
+
 	// Cluster identifies the set of shards, and Slots are those whose keys the backup has. A backup of a cluster
 	// without other shards has neither.
 	Cluster string     `json:"cluster,omitempty"`

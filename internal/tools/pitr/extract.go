@@ -340,8 +340,7 @@ func (x *extraction) write(c *cut, m *fsm.Machine, set slots.Set) (err error) {
 	if c.file, err = backup.TempFile(); err != nil {
 		return err
 	}
-	now := x.now.UnixMilli()
-	e := fsm.Extract{Moment: min(x.moment, now), Now: now, Shift: x.sel.ShiftDeadlines}
+	e := fsm.Extract{Moment: min(x.moment, x.now.UnixMilli()), Now: x.into.clock.At(x.now), Shift: x.sel.ShiftDeadlines}
 	c.holds = set
 	if c.state != nil || len(x.cluster.Shards) > 1 {
 		e.Slots, e.Cluster = &set, x.cluster.ID

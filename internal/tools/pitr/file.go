@@ -17,7 +17,7 @@ import (
 
 // extractFile takes a selection from a backup, whose moment is the time at which it was made. It needs memory only for
 // the chosen keys.
-func extractFile(ui *terminal.UI, path string, sel Selection) (*Extract, error) {
+func extractFile(ui *terminal.UI, path string, sel Selection, clock backup.LogClock) (*Extract, error) {
 	whole, meta, err := backup.Open(ui, path)
 	if err != nil {
 		return nil, err
@@ -27,7 +27,7 @@ func extractFile(ui *terminal.UI, path string, sel Selection) (*Extract, error) 
 		TimeMilli: meta.TimeMilli, Missing: slots.All().Minus(meta.Covered()), Keys: meta.Keys,
 		Shifted: sel.ShiftDeadlines,
 	}}
-	if err := e.narrow(sel); err != nil {
+	if err := e.narrow(sel, clock); err != nil {
 		return nil, errors.Join(fmt.Errorf("%s: %w", path, err), e.Close())
 	}
 	e.Plan.Taken, e.Plan.LeftOut = e.definitions.divide(&sel)
@@ -38,12 +38,13 @@ func extractFile(ui *terminal.UI, path string, sel Selection) (*Extract, error) 
 }
 
 // narrow reads the definitions of a backup, and replaces the file with one that has what the selection asks for.
-func (e *Extract) narrow(sel Selection) error {
+func (e *Extract) narrow(sel Selection, clock backup.LogClock) error {
 	r, err := fsm.OpenBackup(bufio.NewReader(e.reader()))
 	if err != nil {
 		return err
 	}
 	e.definitions.add(r.Definitions())
+	e.Plan.logTime = r.Meta.LogTimeMilli
 	if !sel.onlyKeys() && !sel.ShiftDeadlines {
 		return nil
 	}
@@ -64,9 +65,10 @@ func (e *Extract) narrow(sel Selection) error {
 	if e.File, err = backup.TempFile(); err != nil {
 		return err
 	}
-	now := time.Now().UnixMilli()
+	now := time.Now()
 	x := fsm.Extract{
-		Slots: r.Meta.Slots, Cluster: r.Meta.Cluster, Moment: min(r.Meta.TimeMilli, now), Now: now, Shift: sel.ShiftDeadlines,
+		Slots: r.Meta.Slots, Cluster: r.Meta.Cluster, Moment: min(r.Meta.TimeMilli, now.UnixMilli()),
+		Now: clock.At(now), Shift: sel.ShiftDeadlines,
 	}
 	if sel.onlyKeys() {
 		x.Match = sel.matches

@@ -22,6 +22,8 @@ type live struct {
 	shards []string
 	// keyspace describes its keys, and is empty if it has none.
 	keyspace string
+	// clock tells the time by which it will expire the restored keys.
+	clock backup.LogClock
 	// unused is set if it has never held a key.
 	unused bool
 	// complete has, for each shard whose archive has every write, the last entry there.

@@ -34,6 +34,8 @@ type Plan struct {
 
 	// indexBytes is what the moment's search indexes take for chosen keys.
 	indexBytes int64
+	// logTime is the time against which the deadlines were set. That of a backup may be far from TimeMilli.
+	logTime int64
 }
 
 // origin names the moment so that a later command means the same one.
@@ -75,6 +77,7 @@ func (x *extraction) describe() (defined definitions) {
 				shortList(differing))
 		}
 	}
+	p.logTime = x.moment
 	p.Taken, p.LeftOut = defined.divide(&x.sel)
 	if x.sel.Users && len(p.Taken.Users) == 0 {
 		x.notef("the moment has no users to restore: the nodes had only those of their configuration")

@@ -60,7 +60,7 @@ type Result struct {
 // extract opens the source only for the replay, so that Ctrl-C works as usual at a question.
 func (r *Request) extract(ctx context.Context, ui *terminal.UI, into live) (e *Extract, err error) {
 	if r.File != "" {
-		return extractFile(ui, r.File, r.Selection)
+		return extractFile(ui, r.File, r.Selection, into.clock)
 	}
 	err = With(ctx, ui, r.Location, func(ctx context.Context, s *Source) (err error) {
 		s.into = into
@@ -177,11 +177,25 @@ func (r *Request) prepare(
 	} else if into.keyspace != "" && r.asks(o) && !ui.Interactive() {
 		return nil, errHoldsData
 	}
+	if into.clock, err = backup.ReadLogClock(ctx, shards); err != nil && r.ShiftDeadlines && !r.DryRun {
+		return nil, fmt.Errorf("deadlines cannot be shifted without the cluster's log time: %w", err)
+	}
+	if r.ShiftDeadlines && into.clock.Spread > 0 {
+		ui.Warnf("the log times of the cluster's shards are %s apart, and deadlines are shifted to the latest: "+
+			"on the other shards, keys expire that much later", into.clock.Spread.Round(time.Second))
+	}
 	if r.File == "" {
 		into.checkUnused(ctx, shards)
 		into.awaitArchive(ctx, shards, to)
 	}
-	return r.extract(ctx, ui, into)
+	e, err := r.extract(ctx, ui, into)
+	if err != nil {
+		return nil, err
+	}
+	if text := backup.LateExpiry(e.Plan.logTime, into.clock.At(time.Now())); text != "" && !r.ShiftDeadlines {
+		e.Plan.Warnings = append(e.Plan.Warnings, text)
+	}
+	return e, nil
 }
 
 // plan shows what would happen, makes the checks, and asks for confirmation.
