@@ -21,7 +21,7 @@ func (v *View) missingMajority() string {
 func (v *View) WithCause(text string) string {
 	cause := v.missingMajority()
 	switch {
-	case cause == "":
+	case cause == "", strings.HasSuffix(text, cause): // The error of a read has it from WrapCause.
 		return text
 	case strings.HasSuffix(text, "."):
 		return text + " There is " + cause + "."
