@@ -22,6 +22,7 @@ import (
 type Config struct {
 	cells   []cell // indexed like the table; read without the lock
 	ownHost string // set by ResolveAuto
+	standIn bool   // set by NewStandIn
 
 	mu         sync.Mutex // held by Set, Rewrite, OnChange and loading; guards the fields below and writes to cells
 	hooks      [][]Hook   // indexed like the table
@@ -48,6 +49,8 @@ type Directive struct {
 	File string
 	Line int // from 1
 	Args []string
+
+	unsaved bool // it comes from a pipe or the command line
 }
 
 // parsedDefaults are parsed once; values are never changed, so every Config may share them.
@@ -142,10 +145,10 @@ func (c *Config) EventLetters() string {
 // NodeTLS reports whether node-tls or its Redis equivalent is set.
 func (c *Config) NodeTLS() bool { return c.Bool("node-tls") || c.Bool("tls-replication") }
 
-// JoinAddrs returns the addresses of join and replicaof as host:port.
+// JoinAddrs returns the addresses of join and replicaof as host:port. A stand-in's replicaof is not among them.
 func (c *Config) JoinAddrs() []string {
 	addrs := slices.Clone(c.Words("join"))
-	if host := c.Words("replicaof"); len(host) == 2 {
+	if host := c.Words("replicaof"); len(host) == 2 && !c.standIn {
 		addrs = append(addrs, net.JoinHostPort(host[0], host[1]))
 	}
 	return addrs
@@ -212,14 +215,14 @@ const masked = "(hidden)"
 func (c *Config) Users() []Directive {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return slices.Clone(c.directives)
+	return withoutSaved(c.directives)
 }
 
 // Renames returns the file's "rename-command" lines, in order. Each has the old name and the new, possibly empty, one.
 func (c *Config) Renames() []Directive {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return slices.Clone(c.renames)
+	return withoutSaved(c.renames)
 }
 
 // File returns the absolute path of the loaded file, or "".

@@ -89,7 +89,7 @@ func (c *Config) ReloadDir() (applied []string, err error) {
 }
 
 func (c *Config) reloadFile(name, content string) error {
-	before, l := c.values(), newLoader(c.values())
+	before, l := c.values(), c.newLoader(c.values())
 	r, err := l.assignFile(name, content)
 	if err != nil {
 		return err

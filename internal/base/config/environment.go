@@ -24,7 +24,7 @@ func (s *Setting) readEnvironment() ([]string, error) {
 		variable := variableOf(name)
 		secret, isSet := os.LookupEnv(variable)
 		if path := os.Getenv(variable + fileSuffix); path != "" && secret == "" {
-			data, err := readFile(path)
+			data, _, err := readInput(path)
 			if err != nil {
 				return nil, fmt.Errorf("%s%s: %w", variable, fileSuffix, err)
 			}

@@ -30,7 +30,7 @@ func BindFlags(fs *pflag.FlagSet) {
 func (c *Config) ApplyFlags(fs *pflag.FlagSet) ([]Warning, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	l := newLoader(c.values())
+	l := c.newLoader(c.values())
 	for _, shorthand := range []bool{true, false} {
 		for i, s := range table {
 			if (s.expand != nil) != shorthand {

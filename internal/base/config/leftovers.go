@@ -28,5 +28,5 @@ func (c *Config) Leftovers() []string {
 	if err != nil {
 		return c.leftovers
 	}
-	return parseAlone(c.file, data).leftovers()
+	return c.parseAlone(c.file, data).leftovers()
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/internal/base/dirfd"
 	"github.com/redoubtdb/redoubt/internal/base/glob"
+	"github.com/redoubtdb/redoubt/internal/base/readonce"
 	"github.com/redoubtdb/redoubt/internal/base/splitargs"
 	"github.com/redoubtdb/redoubt/internal/base/textfile"
 )
@@ -42,11 +43,23 @@ func (c *Config) ParseFile(path string) ([]Warning, error) {
 	if err != nil {
 		return nil, fmt.Errorf("config: %w", err)
 	}
-	data, err := readFile(path)
+	data, stream, err := readInput(path)
 	if err != nil {
 		return nil, err
 	}
+	if stream {
+		abs = regularFileAt(abs)
+	}
 	return c.load(path, abs, data)
+}
+
+// regularFileAt returns the file to which a path such as /dev/stdin leads, or "". Rewrite must replace nothing else.
+func regularFileAt(path string) string {
+	target, _ := filepath.EvalSymlinks(path)
+	if info, err := os.Stat(target); err != nil || !info.Mode().IsRegular() || readonce.IsStream(target) {
+		return ""
+	}
+	return target
 }
 
 // ParseReader loads a configuration from r, using name in errors. It leaves Rewrite without a file.
@@ -61,7 +74,7 @@ func (c *Config) ParseReader(name string, r io.Reader) ([]Warning, error) {
 func (c *Config) load(name, path string, data []byte) ([]Warning, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	l := newLoader(c.values())
+	l := c.newLoader(c.values())
 	l.parse(name, data, 0)
 	c.directives, c.renames = l.directives, l.renames
 	if len(l.problems) > 0 {
@@ -91,6 +104,18 @@ func (c *Config) commit(vals []*value) {
 	}
 }
 
+func isStream(path string) bool { return readonce.Has(path) || readonce.IsStream(path) }
+
+// readInput is readFile for the files of a start. A daemon, or a node that runs again, gets what a pipe had at first.
+func readInput(path string) (data []byte, stream bool, err error) {
+	if stream = isStream(path); stream {
+		data, err = readonce.Read(path, func() ([]byte, error) { return readFile(path) })
+	} else {
+		data, err = readFile(path)
+	}
+	return data, stream, err
+}
+
 func readFile(path string) ([]byte, error) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -113,17 +138,21 @@ func readLimited(name string, r io.Reader) ([]byte, error) {
 
 // loader stages the values from files or flags, so that nothing changes if loading fails.
 type loader struct {
-	vals       []*value
-	origin     origin // of the values that are being assigned
-	seen       []bool // assigned in this pass
-	directives []Directive
-	renames    []Directive
-	warnings   []Warning
-	problems   []error
-	files      int
+	vals         []*value
+	origin       origin // of the values that are being assigned
+	seen         []bool // assigned in this pass
+	directives   []Directive
+	renames      []Directive
+	warnings     []Warning
+	problems     []error
+	files        int
+	standIn      bool
+	skipsStreams bool // an include of a pipe adds nothing
 }
 
-func newLoader(vals []*value) *loader { return &loader{vals: vals, seen: make([]bool, len(vals))} }
+func (c *Config) newLoader(vals []*value) *loader {
+	return &loader{vals: vals, seen: make([]bool, len(vals)), standIn: c.standIn}
+}
 
 func (l *loader) parse(file string, data []byte, depth int) {
 	number := 0
@@ -160,13 +189,13 @@ func (l *loader) line(file string, number int, line []byte, depth int) error {
 		if len(args) == 0 {
 			return fail(ErrInvalidValue, "'user' takes a name and rules")
 		}
-		l.directives = append(l.directives, Directive{file, number, args})
+		l.directives = append(l.directives, Directive{file, number, args, l.origin != fromFile})
 		return nil
 	case "rename-command":
 		if len(args) != 2 {
 			return fail(ErrInvalidValue, "'rename-command' takes a command and its new name, which may be empty")
 		}
-		l.renames = append(l.renames, Directive{file, number, args})
+		l.renames = append(l.renames, Directive{file, number, args, l.origin != fromFile})
 		return nil
 	}
 	if why, ok := unsupported[name]; ok {
@@ -214,6 +243,9 @@ func (l *loader) assign(r ref, args []string) error {
 	s := table[r.index]
 	if s.expand != nil {
 		return l.assignShorthand(s, args)
+	}
+	if l.standIn && s.Name == standInDaemonize.Name {
+		s = standInDaemonize
 	}
 	var old *value
 	if s.merge || s.accumulate && l.seen[r.index] {
@@ -264,11 +296,19 @@ func (l *loader) include(fail func(error, string, ...any) error, args []string, 
 		if l.files++; l.files > includeFilesMax {
 			return fail(ErrLimit, "more than %d files are included", includeFilesMax)
 		}
-		data, err := readFile(p)
+		if l.skipsStreams && isStream(p) {
+			continue
+		}
+		data, stream, err := readInput(p)
 		if err != nil {
 			return fail(err, "include: %s", strings.TrimPrefix(err.Error(), "config: "))
 		}
+		outer := l.origin
+		if stream && outer == fromFile {
+			l.origin = fromStream
+		}
 		l.parse(p, data, depth+1)
+		l.origin = outer
 	}
 	return nil
 }

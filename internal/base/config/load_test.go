@@ -332,10 +332,10 @@ func FuzzParse(f *testing.F) {
 			return
 		}
 		// Every accepted configuration must survive a rewrite.
-		if _, err := rewritten("fuzz", nil, c.values()); err != nil {
+		if _, err := c.rewritten("fuzz", nil, c.values()); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := rewritten("fuzz", data, c.values()); err != nil {
+		if _, err := c.rewritten("fuzz", data, c.values()); err != nil {
 			t.Fatal(err)
 		}
 	})

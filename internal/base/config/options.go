@@ -3,6 +3,9 @@ package config
 import (
 	"fmt"
 	"io"
+	"os"
+
+	"github.com/redoubtdb/redoubt/internal/base/readonce"
 )
 
 // ParseMore loads r as if it continued what was loaded before, using name in errors.
@@ -11,7 +14,10 @@ func (c *Config) ParseMore(name string, r io.Reader) ([]Warning, error) {
 	if err != nil {
 		return nil, err
 	}
-	return c.extend(func(l *loader) { l.parse(name, data, 0) })
+	return c.extend(func(l *loader) {
+		l.origin = fromStream
+		l.parse(name, data, 0)
+	})
 }
 
 // ParseOptions is ParseMore for the options of Redis's command line, each as a line. Unlike in a file, an unknown name
@@ -38,7 +44,7 @@ func (c *Config) ParseOptions(lines []string) ([]Warning, error) {
 func (c *Config) extend(load func(*loader)) ([]Warning, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	l := newLoader(c.values())
+	l := c.newLoader(c.values())
 	load(l)
 	if err := JoinErrors(l.problems...); err != nil {
 		return l.warnings, err
@@ -47,4 +53,9 @@ func (c *Config) extend(load func(*loader)) ([]Warning, error) {
 	c.renames = append(c.renames, l.renames...)
 	c.commit(l.vals)
 	return l.warnings, nil
+}
+
+// ReadStandardInput returns the configuration on standard input, also in a process that continues the one that read it.
+func ReadStandardInput() ([]byte, error) {
+	return readonce.Read("\x00standard input", func() ([]byte, error) { return readLimited("standard input", os.Stdin) })
 }

@@ -77,7 +77,7 @@ func (c *Config) Set(pairs [][2]string, local bool) error {
 		v.succeed(before[index])
 		after[index] = v
 	}
-	if locksOutPeers(before, after) {
+	if !c.standIn && locksOutPeers(before, after) {
 		return setError("masterauth", "can't set immutable config, unless one secret replaces another and "+
 			alternateSecret+" has either", ErrImmutable)
 	}

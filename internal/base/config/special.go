@@ -9,6 +9,8 @@ import (
 	"strings"
 	"time"
 	"unicode"
+
+	"github.com/redoubtdb/redoubt/internal/base/splitargs"
 )
 
 // ClientClass is a class of client-output-buffer-limit.
@@ -200,6 +202,13 @@ func parseReplicaOf(_ *value, args []string) (*value, error) {
 		return nil, badValue("Invalid master port")
 	}
 	return &value{text: strings.Join(args, " "), words: args}, nil
+}
+
+func replicaOfLines(v *value) []string {
+	if len(v.words) == 0 {
+		return []string{"no one"} // Redis could not load an empty value.
+	}
+	return []string{splitargs.Quote(v.words[0]) + " " + v.words[1]}
 }
 
 const (

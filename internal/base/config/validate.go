@@ -19,6 +19,7 @@ func (c *Config) Validate() error {
 func (c *Config) checkPorts() string {
 	port, tls, sentinel := c.Int("port"), c.Int("tls-port"), c.Int("sentinel-port")
 	switch {
+	case c.SocketOnly() && sentinel == 0:
 	case port == 0 && tls == 0:
 		return "port and tls-port are both 0: no client could connect"
 	case port == tls:
@@ -87,6 +88,8 @@ func (c *Config) checkStart() string {
 		return "bootstrap creates a single-node cluster and bootstrap-expect a larger one: set only one of them"
 	case expect > 1 && len(c.Words("join")) == 0:
 		return "bootstrap-expect needs join: the client addresses of all nodes of the new cluster, or a host name that resolves to them"
+	case c.standIn && !c.Bool("witness") && !c.Bool("standby"): // Its replicaof joins no cluster.
+		return ""
 	case c.Bool("witness") && c.Bool("bootstrap"):
 		return "a witness serves no clients, so it cannot create a cluster: bootstrap another node"
 	case c.Bool("standby") && (c.Bool("bootstrap") || c.Int("bootstrap-expect") > 0):

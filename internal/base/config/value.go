@@ -34,6 +34,7 @@ type origin uint8
 const (
 	fromFile origin = iota // or from the default, or from CONFIG SET
 	fromFlag
+	fromStream      // standard input, or another file that cannot be read again
 	fromEnvironment // or from config-dir
 )
 
