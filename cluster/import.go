@@ -32,6 +32,12 @@ func (n *Node) StartImport(ctx context.Context, from fsm.ImportSource, replace b
 	return n.importer.Start(ctx, from, replace)
 }
 
+// Follow is StartImport as Redis's REPLICAOF means it. It neither waits for the source nor checks it, and logs in with
+// Config.SourceAuth. Called again, it turns to another source.
+func (n *Node) Follow(ctx context.Context, from fsm.ImportSource, replace bool) error {
+	return n.importer.Follow(ctx, from, replace)
+}
+
 // EndImport applies what has arrived and makes the cluster writable again. With abandon, which is allowed at any stage,
 // it deletes the imported data instead. Otherwise it refuses while ImportLoss reports anything.
 func (n *Node) EndImport(ctx context.Context, abandon bool) error {

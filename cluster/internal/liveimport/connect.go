@@ -136,6 +136,9 @@ func (s *session) connect(ctx context.Context) (*psync.Link, error) {
 		l.CloseWith(ctx)
 		return l, nil
 	}
+	if isReplica(&s.state) {
+		return s.im.dialMaster(ctx, s.state.ImportSource)
+	}
 	to := s.im.promoted.Load()
 	if to == nil || *to == s.state.ImportSource {
 		return s.im.dialSource(ctx, s.state.ImportSource)

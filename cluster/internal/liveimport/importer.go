@@ -100,8 +100,9 @@ type Config struct {
 
 // Importer runs the live import while its node leads.
 type Importer struct {
-	cfg  Config
-	wake chan struct{} // signals a request to end the import
+	cfg       Config
+	wake      chan struct{} // signals a request to end the import
+	newSource chan struct{} // signals that the import has a source that has not been tried yet
 	// received counts the bytes read from sources.
 	received atomic.Int64
 	// promoted is the source that a Sentinel named last, or nil.
@@ -110,6 +111,8 @@ type Importer struct {
 	mu   sync.Mutex
 	link Link
 	conn net.Conn // the current session's connection
+	// cancel ends the current session, also while it connects. It is nil between sessions.
+	cancel context.CancelFunc
 	// offered is the link that Start opened for the import identified by offeredBy.
 	offered   *psync.Link
 	offeredBy uint64
@@ -120,11 +123,14 @@ type Importer struct {
 type ending struct {
 	abandon     bool
 	acceptsLoss bool
-	done        chan error // buffered
+	next        *fsm.ImportSource // if set, only the session ends, and the import goes on with this source
+	done        chan error        // buffered
 }
 
 // New returns an Importer, which does nothing until Run is called.
-func New(cfg Config) *Importer { return &Importer{cfg: cfg, wake: make(chan struct{}, 1)} }
+func New(cfg Config) *Importer {
+	return &Importer{cfg: cfg, wake: make(chan struct{}, 1), newSource: make(chan struct{}, 1)}
+}
 
 func (im *Importer) leading() bool { return im.cfg.Host.Term().Serving() }
 
@@ -189,22 +195,31 @@ func (im *Importer) Start(ctx context.Context, from fsm.ImportSource, replace bo
 	}
 	l.CloseWith(context.Background())
 	by := im.cfg.Entropy()
+	im.offer(l, by)
+	if err := im.begin(&fsm.ImportStep{Begin: &from, Replace: replace, By: by}); err != nil {
+		return err
+	}
+	im.cfg.Log.Info("import started", "source", sourceAddr(from))
+	return nil
+}
+
+// begin logs the first step of an import, and reports whether it has taken effect.
+func (im *Importer) begin(step *fsm.ImportStep) error {
 	im.promoted.Store(nil)
 	im.updateLink(func(l *Link) { *l = Link{} })
-	im.offer(l, by)
-	if err := im.applyStep(&fsm.ImportStep{Begin: &from, Replace: replace, By: by}, nil); err != nil {
+	if err := im.applyStep(step, nil); err != nil {
 		im.offer(nil, 0)
 		_, err = api.OutcomeOf(err)
 		return err
 	}
-	if state := im.cfg.Machine.Import(); state == nil || state.ImportSource != from {
+	if state := im.cfg.Machine.Import(); state == nil || state.ImportSource != *step.Begin {
 		im.offer(nil, 0)
 		if state != nil {
 			return ErrImporting
 		}
 		return ErrHoldsData
 	}
-	im.cfg.Log.Info("import started", "source", sourceAddr(from))
+	im.connectNow()
 	return nil
 }
 
@@ -248,7 +263,7 @@ func (im *Importer) checkEnd(end *ending) error {
 	switch state, loss := im.cfg.Machine.Import(), im.Loss(); {
 	case state == nil:
 		return ErrNoImport
-	case end.abandon:
+	case end.abandon, end.next != nil:
 	case !state.Synced:
 		return ErrImportUnsynced
 	case loss != "" && !end.acceptsLoss:
@@ -298,14 +313,13 @@ func (im *Importer) requestEnd(end *ending) bool {
 
 // interruptLocked makes reads from the source fail soon if the import is to end.
 func (im *Importer) interruptLocked() {
-	if im.conn == nil || im.ending == nil {
-		return
+	switch {
+	case im.cancel == nil || im.ending == nil:
+	case im.conn == nil || im.ending.abandon || im.ending.next != nil: // A source that hangs must not delay the end.
+		im.cancel()
+	default:
+		_ = im.conn.SetReadDeadline(time.Now().Add(drainTime))
 	}
-	if im.ending.abandon {
-		_ = im.conn.Close()
-		return
-	}
-	_ = im.conn.SetReadDeadline(time.Now().Add(drainTime))
 }
 
 func (im *Importer) endRequest() *ending {
@@ -322,6 +336,8 @@ func (im *Importer) Run() {
 		select {
 		case <-tick.After(pollPeriod):
 		case <-im.wake:
+		case <-im.newSource:
+			after = time.Time{}
 		case <-im.cfg.Group.Closing():
 			im.completeEnd(command.ErrClosed)
 			im.offer(nil, 0)
@@ -363,6 +379,9 @@ func (im *Importer) end(end *ending) error {
 	if err := im.checkEnd(end); err != nil { // The session has applied more since the request.
 		return err
 	}
+	if end.next != nil {
+		return s.turnTo(end.next)
+	}
 	loss := im.Loss()
 	err := s.apply(s.state.ImportPosition, end.abandon, true)
 	if err == nil && loss != "" && !end.abandon {
@@ -392,7 +411,7 @@ func (im *Importer) completeEnd(err error) {
 func (im *Importer) sessionEnded(err error) {
 	im.mu.Lock()
 	defer im.mu.Unlock()
-	im.conn, im.link.Up = nil, false
+	im.conn, im.cancel, im.link.Up = nil, nil, false
 	if isBlocked(err) {
 		im.link.obstacle = err.Error()
 	}

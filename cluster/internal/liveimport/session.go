@@ -78,6 +78,7 @@ func (im *Importer) runSession(term api.Term) error {
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
+	im.register(cancel)
 	im.cfg.Group.Go(func() {
 		defer cancel()
 		select {
@@ -96,6 +97,14 @@ func (im *Importer) runSession(term api.Term) error {
 	im.cfg.Group.Go(func() { s.ackLoop(ctx) })
 	im.attach(link)
 	return s.run()
+}
+
+// register records the function that ends the session.
+func (im *Importer) register(cancel context.CancelFunc) {
+	im.mu.Lock()
+	defer im.mu.Unlock()
+	im.cancel = cancel
+	im.interruptLocked()
 }
 
 // attach registers the connection that End interrupts. It clears the read deadline, because ackLoop detects a
@@ -157,6 +166,7 @@ func (s *session) run() error {
 		l.obstacle = ""
 	})
 	s.acked.Store(s.state.Offset)
+	s.ack() // After a dump that ends with a mark, the source sends nothing until it gets this.
 	s.im.attach(s.link)
 	return s.follow(src)
 }
