@@ -167,7 +167,7 @@ func debugEnv(c *conn) debugcmd.Env {
 }
 
 func infoEnv(c *conn) infocmd.Env {
-	return infocmd.Env{Session: &c.Session, Reporter: &c.srv.reporter, PortRoles: c.roles()}
+	return infocmd.Env{Session: &c.Session, Reporter: &c.srv.reporter, PortRoles: c.shownRoles()}
 }
 
 func migrateEnv(c *conn) migratecmd.Env {
@@ -188,8 +188,8 @@ func pubsubEnv(c *conn) pubsubcmd.Env {
 func replEnv(c *conn) replcmd.Env {
 	s := c.srv
 	return replcmd.Env{
-		Session: &c.Session, Client: connView{c}, Backend: s.backend, Roles: c.roles(), Failover: s.failover,
-		Imports: imports.Control{Backend: s.backend, Serving: s.ctx}, Config: s.cfg,
+		Session: &c.Session, Client: connView{c}, Backend: s.backend, Roles: c.shownRoles(), Failover: s.failover,
+		Imports: imports.Control{Backend: s.backend, Serving: s.ctx, Follows: true}, Config: s.cfg,
 		AbortTimeout: s.timeouts.abortFailover, Members: members.Of(s.backend),
 	}
 }

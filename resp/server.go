@@ -287,6 +287,9 @@ func (s *Server) Close(timeout time.Duration) {
 	end := time.Now().Add(min(timeout, s.timeouts.closeGrace))
 	s.life.closeDeadline.CompareAndSwap(nil, &end)
 	s.life.cancel()
+	if s.cfg.StandsIn() {
+		hangUpOnQueued(listeners)
+	}
 	listen.Close(listeners)
 	s.pauses.Close()
 	s.forEachConn(func(c *conn) {

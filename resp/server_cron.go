@@ -14,7 +14,8 @@ func (s *Server) cron() {
 	defer s.reporter.Recent.Sample(s.stats) // The console's history gets the last seconds too.
 	importing := false
 	for step := 0; ; step++ {
-		if s.backend.Importing() != importing { // A leader that imports presents itself as a replica.
+		// A leader that imports presents itself as a replica. Redis keeps its clients at a REPLICAOF, as a stand-in does.
+		if s.backend.Importing() != importing && !s.cfg.StandsIn() {
 			importing = !importing
 			s.dismissMisinformed()
 		}

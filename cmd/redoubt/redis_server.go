@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/internal/base/terminal"
 	"github.com/redoubtdb/redoubt/internal/node/redisserver"
 	"github.com/redoubtdb/redoubt/internal/node/server"
@@ -18,7 +19,8 @@ This is Redoubt as a single node, for development. Settings come from FILE, then
 given, and then from the options. --check-config reports invalid and ignored ones, and exits.
 
 Every write is synced to redoubt-data/PORT in the directory --dir, and is there again after a restart,
-whatever --save and --appendonly say. For production, use "redoubt server".`
+whatever --save and --appendonly say. With --port 0 the folder is named after --unixsocket.
+--replicaof gives a replica like Redis's, for which no write waits. For production, use "redoubt server".`
 
 // actsAsRedisServer reports whether the program was called by Redis's name, and without one of its own commands.
 func actsAsRedisServer(argv []string) bool {
@@ -51,11 +53,15 @@ func runRedisServer(args []string) error {
 		}
 	}
 	if i := slices.Index(args, "--check-config"); i >= 0 {
-		s, err := redisserver.Load(slices.Delete(args, i, i+1), os.Stdin)
+		s, err := redisserver.Load(slices.Delete(args, i, i+1), config.ReadStandardInput)
 		return printCheck(os.Stdout, s.Warnings, err)
 	}
 	server.RelaxTimers() // This may re-exec, so it comes before standard input is read.
-	s, err := redisserver.Load(args, os.Stdin)
+	args, err := redisserver.Arguments(args)
+	if err != nil {
+		return err
+	}
+	s, err := redisserver.Load(args, config.ReadStandardInput)
 	if err != nil {
 		return err
 	}

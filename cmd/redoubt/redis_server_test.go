@@ -2,12 +2,14 @@ package main
 
 import (
 	"context"
+	"fmt"
 	"io"
 	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"runtime"
 	"strconv"
 	"strings"
 	"syscall"
@@ -115,4 +117,72 @@ func TestDevelopmentEntryPoint(t *testing.T) {
 	cmd.Env = append(own.Env, variable, "PATH="+dir+":"+os.Getenv("PATH"))
 	out, _ := cmd.CombinedOutput()
 	testenv.Contains(t, string(out), "for development only", "raft=127.0.0.1:", redisReadyLine, "\nPONG\n41\n")
+}
+
+// askSocket sends inline commands to a Unix socket, and returns all replies.
+func askSocket(t *testing.T, path, commands string) string {
+	t.Helper()
+	conn, err := net.Dial("unix", path)
+	testenv.Must(t, err)
+	defer conn.Close()
+	_, err = io.WriteString(conn, commands+"\nQUIT\n")
+	testenv.Must(t, err)
+	replies, err := io.ReadAll(conn)
+	testenv.Must(t, err)
+	return string(replies)
+}
+
+func TestRedisServersWithoutPorts(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	start := func(socket string) *process {
+		return launchCommand(t, redisServer(t, dir, "--port", "0", "--unixsocket", socket))
+	}
+	a, b := start("a"), start("b")
+	a.awaitOutput(redisReadyLine)
+	b.awaitOutput(redisReadyLine)
+	out, _ := redisServer(t, dir, "--port", "0", "--unixsocket", "a").Output()
+	testenv.Contains(t, string(out), "Address already in use")
+	testenv.Contains(t, askSocket(t, dir+"/a", "INCR n"), ":1\r\n")
+	testenv.Contains(t, askSocket(t, dir+"/b", "INCR n"), ":1\r\n")
+	a.signal(syscall.SIGKILL)
+	start("a").awaitOutput(redisReadyLine)
+	testenv.Contains(t, askSocket(t, dir+"/a", "INCR n"), ":2\r\n")
+}
+
+func TestRedisDaemonGetsWhatWasRead(t *testing.T) {
+	t.Parallel()
+	for name, script := range map[string]string{
+		"pipe":     `echo requirepass secret | redis-server /dev/stdin "$@"`,
+		"redirect": `echo requirepass secret >f; redis-server /dev/stdin "$@" <f`,
+		"fifo":     `mkfifo f; echo requirepass secret >f & redis-server f "$@"`,
+		"include":  `echo include /dev/fd/3 >f; echo requirepass secret | redis-server f "$@" 3<&0`,
+		"variable": `echo secret | REDOUBT_REQUIREPASS_FILE=/dev/stdin redis-server "$@"`,
+		"option":   `redis-server --requirepass secret "$@"`,
+	} {
+		t.Run(name, func(t *testing.T) {
+			dir := t.TempDir()
+			own := program(context.Background(), t)
+			testenv.Must(t, os.Symlink(own.Path, dir+"/redis-server"))
+			cmd := exec.Command("sh", "-c", script, "sh", "--port", "0", "--unixsocket", "s", "--pidfile", "pid", "--daemonize", "yes")
+			cmd.Dir, cmd.Env = dir, append(own.Env, "PATH="+dir+":"+os.Getenv("PATH"))
+			if out, err := cmd.CombinedOutput(); err != nil {
+				t.Fatalf("%v: %s", err, out)
+			}
+			pid, err := strconv.Atoi(strings.TrimSpace(testenv.ReadText(t, dir+"/pid")))
+			testenv.Must(t, err)
+			defer func() {
+				testenv.Must(t, syscall.Kill(pid, syscall.SIGTERM))
+				testenv.Eventually(t, "the pidfile is gone", func() bool { _, err := os.Stat(dir + "/pid"); return err != nil })
+			}()
+			testenv.Contains(t, askSocket(t, dir+"/s", "INCR n\nAUTH secret\nINCR n"), "-NOAUTH", "+OK\r\n:1\r\n")
+			if runtime.GOOS != "linux" {
+				return
+			}
+			about := func(file string) string { return testenv.ReadText(t, fmt.Sprintf("/proc/%d/%s", pid, file)) }
+			if about("comm") != "redis-server\n" || strings.Contains(about("cmdline"), "secret") {
+				t.Errorf("the daemon is %q, with the arguments %q", about("comm"), about("cmdline"))
+			}
+		})
+	}
 }

@@ -43,7 +43,7 @@ func OpenOn(
 			listeners = append(listeners, l)
 		}
 	}
-	if len(listeners) == 0 {
+	if len(listeners) == 0 && !cfg.SocketOnly() {
 		return nil, errors.New("no address to serve clients at: check bind, port and tls-port")
 	}
 	return listeners, nil

@@ -40,6 +40,9 @@ type Backlog struct {
 	// syncing counts the replicas whose snapshot is being taken. Meanwhile marks records where each entry ends.
 	syncing int
 	marks   []entryEnd
+	// written is the offset after the last write, and asked that of the last request for acknowledgements.
+	written, asked int64
+	acks           chan struct{} // closed at the next acknowledgement; nil if nobody waits for one
 }
 
 // block is the part of the stream that starts at offset from.
@@ -60,7 +63,11 @@ var errReplaced = errors.New("the data were replaced meanwhile")
 
 // NewBacklog returns a Backlog that costs nothing until the first replica comes.
 func NewBacklog(source Source, cfg *config.Config, counters *stats.Counters, log *slog.Logger) *Backlog {
-	return &Backlog{source: source, cfg: cfg, stats: counters, log: log}
+	b := &Backlog{source: source, cfg: cfg, stats: counters, log: log}
+	if s, ok := source.(ability.StandIn); ok {
+		s.UseStream(streamView{b})
+	}
+	return b
 }
 
 // NewID returns 40 random hexadecimal digits, the form of Redis's run ids, replication ids and end-of-file marks.
@@ -117,6 +124,7 @@ func (b *Backlog) feed(index uint64, stream []byte) {
 		}
 	default:
 		b.append(stream)
+		b.written = b.end
 		if b.syncing > 0 {
 			b.marks = append(b.marks, entryEnd{index, b.end})
 		}

@@ -72,6 +72,7 @@ type replica struct {
 	sent        int64     // offset in the stream
 	overSince   time.Time // when the soft limit was exceeded, or zero
 	acked       int64
+	hasAcked    bool
 	lastContact time.Time // zero until it is online
 	online      bool
 }
@@ -337,7 +338,8 @@ func (r *replica) acknowledge(n int64) {
 	r.setOnline()
 	r.backlog.mu.Lock()
 	defer r.backlog.mu.Unlock()
-	r.acked = max(r.acked, n)
+	r.acked, r.hasAcked = max(r.acked, n), true
+	r.backlog.wakeWaiters()
 }
 
 // noteAlive records a sign of life. Any byte is one: while a replica loads the data it sends empty lines.

@@ -27,7 +27,11 @@ func (s *Server) checkData() (cautions []string, err error) {
 		return append(cautions, "continuing with the data of an earlier run in "+dir), nil
 	}
 	if others, _ := os.ReadDir(filepath.Dir(dir)); len(others) > 1 { // One is the file for git.
-		cautions = append(cautions, "starting empty: each port has its own data in "+filepath.Dir(dir))
+		cautions = append(cautions, "starting empty: each port or socket has its own data in "+filepath.Dir(dir)+
+			", which stay until you delete them")
+	}
+	if master, _ := s.cfg.Master(); master != "" { // Redis too would end up with the master's data.
+		return cautions, nil
 	}
 	return cautions, s.refuseRedisData()
 }
@@ -42,11 +46,17 @@ func (s *Server) refuseRedisData() error {
 		path := filepath.Join(s.redisDir, s.cfg.String(setting))
 		if _, err := os.Stat(path); err == nil && s.cfg.String(setting) != "" {
 			return fmt.Errorf("%s has data that Redis would load, but Redoubt would start empty. Remove it, or start "+
-				"once with --%s none and then load it with redoubt import %s --port %s",
-				path, setting, terminal.ShellQuote(path), filepath.Base(s.cfg.String("dir")))
+				"once with --%s none%s", path, setting, s.importAdvice(path))
 		}
 	}
 	return nil
+}
+
+func (s *Server) importAdvice(path string) string {
+	if s.cfg.SocketOnly() {
+		return " to go on without it. To load it with redoubt import, the server needs a port"
+	}
+	return fmt.Sprintf(" and then load it with redoubt import %s --port %d", terminal.ShellQuote(path), s.port())
 }
 
 // makeDataFolder also hides the folder from git, because test tools start the server in their project's directory.

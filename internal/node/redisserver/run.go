@@ -3,16 +3,11 @@
 package redisserver
 
 import (
-	"bufio"
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
-	"net"
 	"os"
-	"os/exec"
 	"strconv"
-	"strings"
 	"syscall"
 	"time"
 
@@ -23,11 +18,9 @@ import (
 
 const (
 	// Name is the file name under which the program behaves like this.
-	Name = "redis-server"
+	Name = server.RedisName
 	// readyText is what tools wait for.
 	readyText = "* Ready to accept connections"
-	// daemonEnv is set in the process that has been sent to the background.
-	daemonEnv = "REDOUBT_IN_BACKGROUND"
 )
 
 // Version returns the answer to --version, from which tools take the version of Redis.
@@ -38,14 +31,23 @@ func Version(own string) string {
 
 // Run serves until the node is told to stop or fails. With daemonize it returns once another process serves.
 func (s *Server) Run(version string) error {
-	if s.daemonize && os.Getenv(daemonEnv) == "" {
+	if s.cfg.Bool("daemonize") && os.Getenv(daemonEnv) == "" {
 		return s.startDaemon()
 	}
+	keepName()
 	err := s.serve(version)
 	if errors.Is(err, syscall.EADDRINUSE) || errors.Is(err, storage.ErrLocked) {
 		fmt.Println(linePrefix(), "# bind: Address already in use") // Tools look for these words, too.
 	}
 	return err
+}
+
+// keepName gives the process its name on Linux even if server.ProgramPath has not found the link that started it.
+func keepName() {
+	if f, err := os.OpenFile("/proc/self/comm", os.O_WRONLY, 0); err == nil {
+		_, _ = f.WriteString(Name)
+		_ = f.Close()
+	}
 }
 
 // linePrefix begins a line in the form of Redis's log.
@@ -54,6 +56,11 @@ func linePrefix() string {
 }
 
 func (s *Server) serve(version string) error {
+	if path := s.cfg.String("unixsocket"); path != "" { // A start that must fail is to leave no data directory.
+		if _, err := checkSocketPath(path); err != nil {
+			return err
+		}
+	}
 	cautions, err := s.checkData()
 	if err != nil {
 		return err
@@ -69,31 +76,6 @@ func (s *Server) serve(version string) error {
 	})
 }
 
-// listenUnix opens unixsocket, if that is set. It replaces only a socket at which nobody listens.
-func (s *Server) listenUnix() ([]net.Listener, error) {
-	path := s.cfg.String("unixsocket")
-	if path == "" {
-		return nil, nil
-	}
-	if info, err := os.Lstat(path); err == nil && info.Mode().Type() == fs.ModeSocket {
-		if conn, err := net.Dial("unix", path); err == nil {
-			_ = conn.Close()
-		} else if errors.Is(err, syscall.ECONNREFUSED) {
-			_ = os.Remove(path)
-		}
-	}
-	l, err := net.Listen("unix", path)
-	if err != nil {
-		return nil, fmt.Errorf("unixsocket: %w", err)
-	}
-	if mode := s.cfg.Int("unixsocketperm"); mode != 0 {
-		if err := os.Chmod(path, fs.FileMode(mode)); err != nil {
-			return nil, errors.Join(fmt.Errorf("unixsocketperm: %w", err), l.Close())
-		}
-	}
-	return []net.Listener{l}, nil
-}
-
 func pidText() string { return strconv.Itoa(os.Getpid()) + "\n" }
 
 // announce writes the pidfile and Redis's line. As in Redis, the server runs on if it cannot write that file.
@@ -103,7 +85,11 @@ func (s *Server) announce(out io.Writer) {
 			fmt.Fprintln(out, linePrefix(), "# Failed to write PID file:", err)
 		}
 	}
-	fmt.Fprintln(out, linePrefix(), readyText, "tcp")
+	kind := "tcp"
+	if s.cfg.SocketOnly() {
+		kind = "unix"
+	}
+	fmt.Fprintln(out, linePrefix(), readyText, kind)
 }
 
 // removePIDFile leaves the file of another process, whose port this one may have failed to get.
@@ -111,36 +97,5 @@ func (s *Server) removePIDFile() {
 	path := s.cfg.String("pidfile")
 	if text, err := os.ReadFile(path); err == nil && string(text) == pidText() {
 		_ = os.Remove(path)
-	}
-}
-
-// startDaemon runs the program again in a session of its own, and passes its output on until it is ready.
-func (s *Server) startDaemon() error {
-	program, err := os.Executable()
-	if err != nil {
-		return err
-	}
-	daemon := &exec.Cmd{
-		Path: program, Args: os.Args, Env: append(os.Environ(), daemonEnv+"=yes"), Stdin: &s.stdin,
-		SysProcAttr: &syscall.SysProcAttr{Setsid: true},
-	}
-	output, err := daemon.StdoutPipe()
-	if err != nil {
-		return err
-	}
-	daemon.Stderr = daemon.Stdout
-	if err := daemon.Start(); err != nil {
-		return err
-	}
-	for lines := bufio.NewReader(output); ; {
-		line, err := lines.ReadString('\n')
-		fmt.Print(line)
-		if strings.Contains(line, readyText) {
-			return nil
-		}
-		if err != nil {
-			_ = daemon.Wait()
-			return fmt.Errorf("the server has not started: %v", daemon.ProcessState)
-		}
 	}
 }

@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -21,7 +20,7 @@ import (
 // a shell, where the entry point could add no option.
 const imageEnv = "REDOUBT_DEVELOPMENT_IMAGE"
 
-// dataFolder lies in Redis's dir, and has a data directory for each port.
+// dataFolder lies in Redis's dir, and has a data directory for each port, or for each socket without one.
 const dataFolder = "redoubt-data"
 
 // anyPeerPort lets the kernel choose.
@@ -32,19 +31,20 @@ type Server struct {
 	// Warnings names the settings that have no effect.
 	Warnings []config.Warning
 
-	cfg       *config.Config
-	redisDir  string       // the setting dir as it was given
-	stdin     bytes.Buffer // what was read of it, for a daemon to read again
-	daemonize bool
+	cfg        *config.Config
+	redisDir   string   // the setting dir as it was given
+	publicArgs []string // the arguments that a daemon shows
 }
 
-// Load reads the settings from Redis's command line. It changes no file, and returns the warnings even on error.
-func Load(args []string, stdin io.Reader) (*Server, error) {
-	s := &Server{cfg: config.New()}
+// Load reads the settings from Redis's command line, and calls stdin if that names standard input. It changes no file,
+// and returns the warnings even on error.
+func Load(args []string, stdin func() ([]byte, error)) (*Server, error) {
+	s := &Server{cfg: config.NewStandIn()}
 	line, err := parseCommandLine(args)
 	if err != nil {
 		return s, err
 	}
+	s.publicArgs = line.public
 	if err := config.JoinErrors(s.setDefaults(), s.read(line, stdin), s.resolvePaths()); err != nil {
 		return s, err
 	}
@@ -54,7 +54,7 @@ func Load(args []string, stdin io.Reader) (*Server, error) {
 		return s, err
 	}
 	if len(s.cfg.JoinAddrs()) > 0 {
-		return s, errors.New(`under this name Redoubt is a single node, without replicaof or join: ` +
+		return s, errors.New(`under this name Redoubt is a single node, without join: ` +
 			`"redoubt dev" runs three nodes, and "redoubt server" a member of a cluster`)
 	}
 	if s.cfg.String("raft-addr") == anyPeerPort {
@@ -73,7 +73,7 @@ func (s *Server) setDefaults() error {
 }
 
 // read applies the file, standard input and the options, each over the ones before.
-func (s *Server) read(line commandLine, stdin io.Reader) error {
+func (s *Server) read(line commandLine, stdin func() ([]byte, error)) error {
 	var errs []error
 	note := func(warnings []config.Warning, err error) {
 		s.takeWarnings(warnings)
@@ -83,7 +83,9 @@ func (s *Server) read(line commandLine, stdin io.Reader) error {
 		note(s.cfg.ParseFile(line.file))
 	}
 	if line.stdin {
-		note(s.cfg.ParseMore("standard input", io.TeeReader(stdin, &s.stdin)))
+		text, err := stdin()
+		note(nil, err)
+		note(s.cfg.ParseMore("standard input", bytes.NewReader(text)))
 	}
 	note(s.cfg.ParseOptions(line.options))
 	return config.JoinErrors(errs...)
@@ -93,9 +95,7 @@ func (s *Server) read(line commandLine, stdin io.Reader) error {
 func (s *Server) takeWarnings(warnings []config.Warning) {
 	for _, w := range warnings {
 		switch w.Name {
-		case "daemonize": // Its value is always stored as no.
-			s.daemonize = !w.Default
-		case "pidfile", "unixsocket", "unixsocketperm", "dbfilename":
+		case "daemonize", "pidfile", "unixsocket", "unixsocketperm", "dbfilename":
 		default:
 			s.Warnings = append(s.Warnings, w)
 		}
@@ -111,11 +111,7 @@ var fileSettings = []string{
 
 func (s *Server) resolvePaths() error {
 	s.redisDir = s.cfg.String("dir")
-	port := cmp.Or(s.cfg.Int("port"), s.cfg.Int("tls-port"))
-	if port == 0 {
-		return errors.New("a node needs a port or a tls-port, even beside a unixsocket")
-	}
-	err := s.cfg.Derive("dir", filepath.Join(s.redisDir, dataFolder, strconv.FormatInt(port, 10)))
+	var err error
 	for _, name := range fileSettings {
 		switch path := s.cfg.String(name); {
 		case name == "logfile" && (path == "" || strings.EqualFold(path, "stdout")):
@@ -124,8 +120,15 @@ func (s *Server) resolvePaths() error {
 			err = errors.Join(err, s.cfg.Derive(name, filepath.Join(s.redisDir, path)))
 		}
 	}
-	if err != nil {
+	folder := strconv.FormatInt(s.port(), 10)
+	if s.cfg.SocketOnly() {
+		folder = socketFolder(s.redisDir, s.cfg.String("unixsocket"))
+	}
+	if err = errors.Join(err, s.cfg.Derive("dir", filepath.Join(s.redisDir, dataFolder, folder))); err != nil {
 		return fmt.Errorf("dir: %w", err)
 	}
 	return nil
 }
+
+// port returns the port for clients, or 0.
+func (s *Server) port() int64 { return cmp.Or(s.cfg.Int("port"), s.cfg.Int("tls-port")) }

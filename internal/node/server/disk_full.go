@@ -82,13 +82,3 @@ func refuseClients(cfg *config.Config, log *slog.Logger, want uint64) (end func(
 	}
 	return r.Close
 }
-
-// reexec execs the program with the same process id, and the same arguments followed by more. That discards everything
-// of the failed node, including stuck goroutines. It returns only on failure.
-func reexec(more ...string) error {
-	exe, err := os.Executable()
-	if err != nil {
-		return err
-	}
-	return execProgram(exe, append(os.Args, more...), os.Environ())
-}

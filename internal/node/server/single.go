@@ -9,6 +9,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/internal/base/tick"
+	"github.com/redoubtdb/redoubt/resp/listen"
 )
 
 // Single describes a node that stands in for one Redis. Those who start it take an open port, an answer to PING or a
@@ -20,6 +21,8 @@ type Single struct {
 	Listen func() ([]net.Listener, error)
 	// OnReady is called once the node accepts writes. out reaches standard output and the log file.
 	OnReady func(out io.Writer)
+
+	backend *standIn // set by the start
 }
 
 // RunSingle is Run for such a node.
@@ -33,6 +36,23 @@ const (
 	writablePoll        = 2 * time.Millisecond
 )
 
+// listenForClients opens a Single's further listeners first, because tools wait for a port and then use the socket.
+func (s *server) listenForClients() error {
+	if s.program.single == nil {
+		return s.resp.Listen()
+	}
+	more, err := s.program.single.Listen()
+	if err != nil {
+		return err
+	}
+	if err := s.resp.Listen(); err != nil {
+		listen.Close(more)
+		return err
+	}
+	s.resp.AddListeners(more...)
+	return nil
+}
+
 // serveClients begins to accept clients, and says so.
 func (s *server) serveClients() error {
 	addrs := []any{"node", s.cfg.String("node-id"), "resp", s.respAddr(), "raft", s.transport.Addr()}
@@ -41,18 +61,43 @@ func (s *server) serveClients() error {
 		s.log.Info("ready to accept connections", addrs...)
 		return nil
 	}
-	listeners, err := s.program.single.Listen()
-	if err != nil {
-		return err
-	}
-	s.resp.AddListeners(listeners...)
 	s.log.Info("listening", addrs...)
-	ctx, cancel := context.WithTimeout(s.background, firstClientsWaitMax)
-	defer cancel()
-	s.awaitWritable(ctx)
+	patience, stopWaiting := context.WithTimeout(s.background, firstClientsWaitMax)
+	serving := make(chan struct{})
+	s.spawn(func(ctx context.Context) {
+		inherited, err := s.settle(ctx)
+		if err != nil && ctx.Err() == nil {
+			s.fail(err)
+		}
+		stopWaiting()
+		<-serving
+		if err == nil {
+			s.warnOfUsers(inherited) // The users are known only once clients are served.
+			s.announceWritable()
+		}
+	})
+	<-patience.Done()
 	s.resp.Serve()
-	s.spawn(s.announceWritable)
+	close(serving)
 	return nil
+}
+
+// settle waits until the node has its data, and deals with what an earlier run has left. Clients get LOADING until
+// then. It returns the index of an entry that no write of this run's clients precedes.
+func (s *server) settle(ctx context.Context) (inherited uint64, err error) {
+	if !s.awaitWritable(ctx) {
+		return 0, ctx.Err()
+	}
+	if err := s.adoptDatabases(); err != nil {
+		return 0, err
+	}
+	backend := s.program.single.backend
+	if err := backend.takeRole(ctx); err != nil {
+		return 0, err
+	}
+	inherited = s.node.Machine().Index()
+	backend.settled.Store(true)
+	return inherited, nil
 }
 
 func (s *server) awaitWritable(ctx context.Context) bool {
@@ -64,10 +109,7 @@ func (s *server) awaitWritable(ctx context.Context) bool {
 	return true
 }
 
-func (s *server) announceWritable(ctx context.Context) {
-	if !s.awaitWritable(ctx) {
-		return
-	}
+func (s *server) announceWritable() {
 	var out io.Writer = os.Stdout
 	if s.logs.file != nil {
 		out = io.MultiWriter(s.logs.file, out)

@@ -206,13 +206,13 @@ func (s *server) startNode() error {
 	s.users = s.newUserSyncer(users)
 	backend := &watchedBackend{backend: &backend{s: s}}
 	s.resp = resp.NewServer(resp.Options{
-		Config: s.cfg, Backend: backend, Table: commandTable(), EntryBytesMax: int(s.cfg.Bytes("raft-max-entry-bytes")) - fsm.EntryHeaderBytes,
+		Config: s.cfg, Backend: s.clientBackend(backend), Table: commandTable(), EntryBytesMax: int(s.cfg.Bytes("raft-max-entry-bytes")) - fsm.EntryHeaderBytes,
 		WriteBytesMax: fsm.WriteBytesMax,
 		Users:         users, OnUsersFile: s.users.Adopt, TLS: clientTLS(s.cfg, s.keys), Logger: s.log, Now: s.clock.Now,
 		MemoryLimit: gctuner.MemoryLimit(sysinfo.AvailableMemory()), OnLargeRead: gctuner.Burst, Network: s.sim.Network,
 		AwaitsRestore: backend.restoreGate(),
 	})
-	if err := s.resp.Listen(); err != nil {
+	if err := s.listenForClients(); err != nil {
 		if failed, ok := errors.AsType[*listen.PortError](err); ok {
 			return addPortHint(err, failed.Setting)
 		}

@@ -26,7 +26,7 @@ func RelaxTimers() {
 	if err != nil || time.Duration(slack) >= timerSlack || os.Getenv(reexecEnv) != "" {
 		return
 	}
-	program, err := os.Executable()
+	program, err := ProgramPath()
 	if err != nil || unix.Prctl(unix.PR_SET_TIMERSLACK, uintptr(timerSlack), 0, 0, 0) != nil {
 		return
 	}

@@ -31,6 +31,16 @@ type Backend interface {
 type Control struct {
 	Backend Backend
 	Serving context.Context // ends when the server closes
+	// Follows is set for REPLICAOF, which makes a node that stands in for Redis a lasting replica.
+	Follows bool
+}
+
+// standIn returns the backend if the command is to work as in Redis, and otherwise nil.
+func (c Control) standIn() ability.StandIn {
+	if b, ok := c.Backend.(ability.StandIn); ok && c.Follows && b.Alone() {
+		return b
+	}
+	return nil
 }
 
 // Start starts to import from an external Redis.
@@ -38,6 +48,10 @@ func (c Control) Start(ctx context.Context, w *wire.Writer, from Source, replace
 	b := c.Backend
 	if im, ok := b.ImportInfo(); ok && im.Host == from.Host && im.Port == from.Port {
 		w.Simple("OK Already connected to specified master")
+		return
+	}
+	if standIn := c.standIn(); standIn != nil {
+		commands.ReplyDone(w, "ERR could not become a replica: ", standIn.Follow(ctx, from.Host, from.Port))
 		return
 	}
 	if !b.Leading() {
@@ -61,6 +75,10 @@ func (c Control) Start(ctx context.Context, w *wire.Writer, from Source, replace
 func (c Control) End(ctx context.Context, w *wire.Writer, abandon bool) {
 	ctx, cancel := context.WithTimeout(ctx, commands.AdminTimeout)
 	defer cancel()
+	if standIn := c.standIn(); standIn != nil && standIn.Following() {
+		commands.ReplyDone(w, "ERR could not become a master: ", standIn.Unfollow(ctx))
+		return
+	}
 	commands.ReplyDone(w, "ERR could not end the import: ", c.Backend.EndImport(ctx, abandon))
 }
 

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/internal/base/effect"
@@ -31,6 +32,7 @@ type Env struct {
 	Members  members.Others
 	Users    interface {
 		CatchUp(*session.Session) (behind bool)
+		Default() *acl.User
 	}
 }
 
@@ -79,12 +81,21 @@ func (e Env) get(w *wire.Writer, args [][]byte) {
 		if strings.EqualFold(p[0], "appendonly") {
 			pairs[i][1] = e.appendOnly()
 		}
+		if strings.EqualFold(p[0], "requirepass") && e.Config.StandsIn() && !e.isPassword(p[1]) {
+			pairs[i][1] = ""
+		}
 		if isKeyspace(p) {
 			e.Users.CatchUp(e.Session)
 			pairs[i][1] = KeyspaceInEffect(e.Keyspace, e.Config)
 		}
 	}
 	w.StringMap(pairs)
+}
+
+// isPassword reports whether the default user needs and takes requirepass. The users of an earlier run override it.
+func (e Env) isPassword(requirePass string) bool {
+	u := e.Users.Default()
+	return !u.NoPass && u.Authenticate([]byte(requirePass), requirePass)
 }
 
 // appendOnly agrees with aof_enabled of INFO, whatever the configuration says. Services read it to learn whether their

@@ -4,6 +4,7 @@ import (
 	"log/slog"
 	"testing"
 
+	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/resp/info"
@@ -28,6 +29,8 @@ func (n *node) ResetStats()   { n.resets++ }
 func (n *node) Loading() bool                 { return n.loading }
 func (n *node) Level() uint32                 { return n.level }
 func (n *node) CatchUp(*session.Session) bool { return false }
+
+func (n *node) Default() *acl.User { return acl.Default() }
 
 func (n *node) NodeInfo() info.Node { return info.Node{} }
 

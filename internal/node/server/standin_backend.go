@@ -1,0 +1,125 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"net"
+	"strconv"
+	"sync"
+	"sync/atomic"
+
+	"github.com/redoubtdb/redoubt/cluster"
+	"github.com/redoubtdb/redoubt/fsm"
+	"github.com/redoubtdb/redoubt/internal/ability"
+	"github.com/redoubtdb/redoubt/internal/base/callnotes"
+	"github.com/redoubtdb/redoubt/internal/base/psync"
+	"github.com/redoubtdb/redoubt/resp"
+)
+
+// standIn is the backend of a Single. As a replica it runs a live import that never ends, and as a master it counts
+// the readers of its replication stream.
+type standIn struct {
+	*watchedBackend
+	stream ability.Stream
+	// settled is set once the node has the role that its settings give it.
+	settled atomic.Bool
+	// changing orders the changes of the role, so that the setting replicaof tells the last one.
+	changing sync.Mutex
+}
+
+var (
+	_ ability.StandIn = (*standIn)(nil)
+	_ ability.Backend = (*standIn)(nil)
+)
+
+// clientBackend returns the backend as the clients of this node get it.
+func (s *server) clientBackend(b *watchedBackend) resp.Backend {
+	if s.program.single == nil {
+		return b
+	}
+	s.program.single.backend = &standIn{watchedBackend: b}
+	return s.program.single.backend
+}
+
+func (b *standIn) UseStream(stream ability.Stream) { b.stream = stream }
+
+func (b *standIn) Stream() ability.Stream { return b.stream }
+
+func (b *standIn) Alone() bool {
+	voters, nonVoters := b.Node.Suffrage()
+	return voters+nonVoters <= 1
+}
+
+func (b *standIn) Following() bool { return isReplica(b.Machine.Import()) }
+
+func isReplica(im *fsm.Import) bool { return im != nil && psync.IsReplica(im.User, im.Password) }
+
+// Loading is false on a replica that waits for its master. As in Redis, that is an empty server that takes no writes.
+func (b *standIn) Loading() bool {
+	if !b.settled.Load() && b.Alone() { // A member of a larger cluster may never lead, and so never settle.
+		return true
+	}
+	if im := b.Machine.Import(); isReplica(im) && im.Offset == psync.NoOffset {
+		return false
+	}
+	return b.watchedBackend.Loading()
+}
+
+func (b *standIn) Replicas() []resp.Replica {
+	if !b.Alone() {
+		return b.watchedBackend.Replicas()
+	}
+	var all []resp.Replica
+	for _, r := range b.stream.Replicas() {
+		all = append(all, resp.Replica{ID: r.Addr, RespAddr: r.Addr, Online: r.Online, Applied: uint64(r.Offset), Lag: r.Lag})
+	}
+	return all
+}
+
+func (b *standIn) WaitReplicas(ctx context.Context, index uint64, want int) int {
+	if !b.Alone() {
+		return b.watchedBackend.WaitReplicas(ctx, index, want)
+	}
+	return b.stream.Wait(ctx, want)
+}
+
+var errOwnData = callnotes.Refusal(errors.New("this server has data of its own, which a replica would lose: " +
+	"delete them with FLUSHALL and FUNCTION FLUSH first"))
+
+func (b *standIn) Follow(ctx context.Context, host string, port int) error {
+	err := b.follow(ctx, host, port, false)
+	if errors.Is(err, cluster.ErrHoldsData) {
+		return errOwnData
+	}
+	return err
+}
+
+func (b *standIn) follow(ctx context.Context, host string, port int, replace bool) error {
+	b.changing.Lock()
+	defer b.changing.Unlock()
+	cfg := b.s.cfg
+	from := fsm.ImportSource{Host: host, Port: port, TLS: cfg.Bool("tls-replication") || cfg.Bool("import-tls")}
+	if err := b.Node.Follow(ctx, from, replace); err != nil {
+		return err
+	}
+	cfg.SetMaster(host, port)
+	b.s.log.Info("this server is a replica, and takes the data of its master", "master", masterAddr(host, port))
+	return nil
+}
+
+func masterAddr(host string, port int) string { return net.JoinHostPort(host, strconv.Itoa(port)) }
+
+func (b *standIn) Unfollow(ctx context.Context) error {
+	b.changing.Lock()
+	defer b.changing.Unlock()
+	err := b.Node.EndImportWithLoss(ctx)
+	if errors.Is(err, cluster.ErrImportUnsynced) {
+		b.s.log.Warn("this server has no complete copy of its master's data, so it goes on as an empty master")
+		err = b.Node.EndImport(ctx, true)
+	}
+	if err != nil && !errors.Is(err, cluster.ErrNoImport) {
+		return err
+	}
+	b.s.cfg.SetMaster("", 0)
+	return nil
+}
