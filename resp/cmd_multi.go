@@ -155,6 +155,8 @@ type txn struct {
 	writes bool
 	// scripts is set if any call runs a script.
 	scripts bool
+	// relayed is set once the messages among locals have gone to the leader with those of the scripts.
+	relayed bool
 	// protocols has the protocol that each of locals switches to, or 0. It is nil if none switches.
 	protocols []int
 	// queue holds all commands, and dbs the selected database after each.
@@ -245,13 +247,18 @@ func (c *conn) execReads(t txn, watches []command.Watch) {
 	start, mark := time.Now(), c.w.Len()
 	view := func(o command.ReadOptions) bool { return c.srv.backend.ViewTxn(watches, t.calls, o, c.w) }
 	c.w.SwitchAtMarks(t.protocols)
-	load, err := c.viewScripts(t.scripts, func() error {
+	load, messages, err := c.viewScripts(t.scripts, func() error {
 		if len(t.fsm) == 0 && len(watches) == 0 {
 			return c.viewWithRetry(false, view) // No data are read, so no confirmation is needed.
 		}
 		return c.confirmAndView(view)
 	})
 	c.w.SwitchAtMarks(nil)
+	if err == nil {
+		if err = c.relayTxnMessages(&t, messages); err != nil {
+			c.dropReplies(mark)
+		}
+	}
 	if err == scripts.ErrWrites {
 		c.execWrites(t, watches)
 		return
@@ -288,7 +295,7 @@ func (c *conn) finishTxn(t txn, mark int, took time.Duration) {
 	times := make([]time.Duration, len(t.locals))
 	c.Executing = true
 	c.w.FillDeferred(func(i int) {
-		times[i] = c.runHandler(t.locals[i].Spec, c.srv.now(), func() { c.runLocal(t.locals[i]) })
+		times[i] = c.runHandler(t.locals[i].Spec, c.srv.now(), func() { c.runLocal(&t, t.locals[i]) })
 	})
 	c.Executing = false
 	results = c.w.TakeCalls(nil)
@@ -304,10 +311,12 @@ func (c *conn) finishTxn(t txn, mark int, took time.Duration) {
 }
 
 // runLocal answers a command of a transaction that the state machine has left to the connection.
-func (c *conn) runLocal(q transaction.Call) {
+func (c *conn) runLocal(t *txn, q transaction.Call) {
 	switch {
 	case q.Denied != "":
 		c.w.Error(q.Denied)
+	case relayed(q.Spec) && t.relayed:
+		c.replyRelayed(q.Spec, q.Args)
 	case relayed(q.Spec):
 		c.publishInExec(q.Spec, q.Args)
 	default:

@@ -260,8 +260,8 @@ func (c *conn) publishInExec(spec *command.Spec, args [][]byte) {
 
 // replyRelayed replies to a relayed message whose entry was applied. The state machine's own reply is not available.
 func (c *conn) replyRelayed(spec *command.Spec, args [][]byte) {
-	if slot := spec.Slot(args); slot >= 0 && !c.srv.backend.Slots().Owns(slot) {
-		c.w.Error("UNKNOWN the message may or may not have been published: its slot has just left this shard")
+	if c.slotHasLeft(spec, args) {
+		c.w.Error(errSlotLeft)
 		return
 	}
 	c.w.Int(int64(c.srv.events.Hub.Count(spec, string(args[1]))))

@@ -66,10 +66,16 @@ func (c *conn) executeReads(calls []command.Call, leaderClock bool, err error, s
 	}
 	c.monitorScripts()
 	var load []string
+	var messages []scripts.Message
 	if err == nil {
-		load, err = c.viewScripts(calls[0].Spec.RunsScript(), func() error {
+		load, messages, err = c.viewScripts(calls[0].Spec.RunsScript(), func() error {
 			return c.viewWithRetry(leaderClock, func(o command.ReadOptions) bool { return c.viewUntilFull(calls, o) })
 		})
+	}
+	if err == nil {
+		if err = c.relayScriptMessages(messages); err != nil {
+			c.dropReplies(mark)
+		}
 	}
 	if err == scripts.ErrWrites {
 		c.proposeScript(&calls[0])
@@ -162,6 +168,9 @@ func (c *conn) viewWithRetry(leaderClock bool, view func(command.ReadOptions) bo
 			return nil
 		}
 		c.dropReplies(mark)
+		if c.scripts != nil {
+			c.scripts.ForgetMessages()
+		}
 		for i := range min(len(c.pending), len(c.results)) { // A read that is stopped in the end was slow too.
 			c.pending[i].spent += c.results[i].Execution
 		}

@@ -4,6 +4,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/resp/internal/commands"
 	"github.com/redoubtdb/redoubt/resp/internal/nodecall"
+	"github.com/redoubtdb/redoubt/resp/internal/scripts"
 	"github.com/redoubtdb/redoubt/resp/internal/session"
 	"github.com/redoubtdb/redoubt/resp/internal/writes"
 	"github.com/redoubtdb/redoubt/resp/wire"
@@ -19,15 +20,19 @@ func (c *conn) tryAsRead(spec *command.Spec, args [][]byte) (asRead bool) {
 	return asRead
 }
 
-// viewScripts runs a read that may contain scripts, and returns the sources that are not in the script cache yet.
-func (c *conn) viewScripts(scripted bool, view func() error) (load []string, err error) {
+// viewScripts runs a read that may contain scripts. It returns the sources that are not in the script cache yet, and
+// the messages that are still to be relayed.
+func (c *conn) viewScripts(scripted bool, view func() error) (load []string, messages []scripts.Message, err error) {
 	if !scripted {
-		return nil, view()
+		return nil, nil, view()
 	}
 	c.scripts = c.srv.scripts.Begin(&c.Session)
+	if !c.link.Active() { // A proxy may send a read twice, so its scripts get the refusal.
+		c.scripts.AcceptMessages(c.srv.limits.CheckEntry)
+	}
 	defer func() { c.scripts.End(); c.scripts = nil }()
 	err = view()
-	return c.scripts.Unloaded, err
+	return c.scripts.Unloaded, c.scripts.Messages(), err
 }
 
 // proposeScript proposes a script that was tried as a read and turned out to write.

@@ -93,6 +93,8 @@ func (run *scriptRun) call(c *lua.Call) (v lua.Value, failed bool) {
 	run.steps.inCall = true
 	if own := connectionCommands[spec]; own != nil {
 		own(run, args, reply)
+	} else if isHeldMessage(tx, spec) {
+		holdMessage(tx, args, reply)
 	} else if isNodeLocal(spec) {
 		c.State().Spend(nodeCallSteps)
 		tx.Scripts.Node.Call(command.Call{Spec: spec, Args: copyArgs(args), DB: tx.DB}, reply)
@@ -236,7 +238,7 @@ func (run *scriptRun) checkCall(spec *command.Spec, args [][]byte) string {
 		return "ERR " + string(args[0]) + " command is not allowed with BLOCK option from scripts"
 	case run.readOnly && spec.Is(command.Write|command.MayReplicate):
 		return errCallReadOnly
-	case !run.tx.Write && needsLog(run.tx, spec, args):
+	case !run.tx.Write && needsLog(run.tx, spec, args) && !isHeldMessage(run.tx, spec):
 		return rejectWrite(run.tx)
 	// Once a script has written, it may finish despite maxmemory, so that it is not applied halfway.
 	case oom.Denies(run.tx, spec) && run.flags&flagAllowOOM == 0 && !run.wrote:

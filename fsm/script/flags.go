@@ -88,9 +88,11 @@ func checkFlags(tx *engine.Tx, flags scriptFlags, ro bool) (errText string) {
 		return errPaused
 	case flags&flagCompat != 0:
 		return ""
+	case tx.Scripts != nil && strings.HasPrefix(tx.Scripts.Refusal, command.ErrReadOnly):
+		return tx.Scripts.Refusal // A Redis replica says this to the _RO commands too.
 	case ro:
 		return "ERR Can not execute a script with write flag using *_ro command."
-	case !tx.Write && (tx.Scripts == nil || tx.Scripts.Refusal == command.ErrReadOnly):
+	case !tx.Write && tx.Scripts == nil: // In the log this happens during an import.
 		return errScriptReadOnly
 	case !tx.Write && tx.Scripts.Refusal != "":
 		return tx.Scripts.Refusal

@@ -135,6 +135,7 @@ func (run *scriptRun) execute(st *lua.State, f lua.Value, args []lua.Value, r co
 	}
 	err = run.overdraft.settle(tx, st, err)
 	run.endUndo(err == nil || !err.Fatal)
+	dropMessagesIfUndone(tx, v, err)
 	if tx.Stopped {
 		return
 	}

@@ -29,6 +29,7 @@ type Read struct {
 	// replies are those of the node's commands by callKey, and unresolved is the call that has none yet.
 	replies    map[string][]byte
 	unresolved command.Call
+	outbox     outbox
 	// These are guarded by Node.mu. listed is set while the read is in running.
 	listed, slow bool
 	args         [][]byte
