@@ -283,6 +283,7 @@ func (a *applier) Restore(rc io.ReadCloser) error {
 	a.n.proposer.stateReplaced(errStateReplaced)
 	a.n.blocked.StateReplaced(errStateReplaced)
 	a.n.archiver.Restored(a.m.Index(), a.n.running.Load() != nil)
+	a.n.health.Progress.Loaded()
 	a.advance(a.m.Index())
 	return nil
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/cluster/internal/api"
+	"github.com/redoubtdb/redoubt/internal/base/loading"
 	"github.com/redoubtdb/redoubt/transport"
 )
 
@@ -27,6 +28,18 @@ func (n *Node) StuckAlone() *Stuck {
 		return nil
 	}
 	return n.stuck()
+}
+
+// Parked reports whether the node sets committed entries aside; see ParkedEntry. It never blocks.
+func (n *Node) Parked() bool { return n.applier.guard.Parked() != nil }
+
+// SnapshotTransfer describes the last snapshot that a leader has sent to this node. It never blocks.
+func (n *Node) SnapshotTransfer() loading.Transfer {
+	t := n.health.Progress.Transfer()
+	if _, leader := n.view.LeaderWithID(); string(leader) != n.cfg.NodeID {
+		t.Sender = n.cfg.Book.State().Nodes[string(leader)].Resp // The entry with the address may not be applied yet.
+	}
+	return t
 }
 
 // stuck returns nil unless the node is stuck.

@@ -89,7 +89,7 @@ master_last_io_seconds_ago:-1
 master_sync_in_progress:0
 slave_read_repl_offset:0
 slave_repl_offset:0
-master_link_down_since_seconds:0
+master_link_down_since_seconds:-1
 slave_priority:100
 slave_read_only:1
 replica_announced:1

@@ -31,9 +31,9 @@ func TestRole(t *testing.T) {
 	}{
 		"leader":              {fakeLeader(), "[master 100 [[127.0.0.1 2 100] [127.0.0.1 3 99]]]"},
 		"follower":            {fakeFollower(), "[slave 127.0.0.1 1 connected 100]"},
-		"no leader":           {orphan, "[slave  0 connect 100]"},
-		"nothing applied":     {fresh, "[slave 127.0.0.1 1 sync 0]"},
-		"not serving yet":     {elect, "[slave  0 connect 100]"},
+		"no leader":           {orphan, "[slave  0 connect -1]"},
+		"nothing applied":     {fresh, "[slave 127.0.0.1 1 sync -1]"},
+		"not serving yet":     {elect, "[slave  0 connect -1]"},
 		"joining":             {joining, "[slave  0 connect -1]"},
 		"a follower restores": {behind, "[master 100 [[127.0.0.1 3 99]]]"},
 	} {

@@ -42,6 +42,7 @@ type Backend interface {
 	RestoreLocator
 	RollCaller
 	StartReporter
+	SyncReporter
 	Versioned
 	Withdrawer
 	WriteTimer
@@ -155,6 +156,9 @@ type RollCaller interface {
 type StartReporter interface {
 	LoadingProgress() (p loading.Progress, ok bool)
 }
+
+// SyncReporter tells whether a follower is in sync with its leader. It must not block.
+type SyncReporter interface{ SyncState() loading.Sync }
 
 // Versioned knows which Redis version its cluster reports.
 type Versioned interface{ ReportedVersion() string }

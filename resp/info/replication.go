@@ -21,7 +21,7 @@ func (t *Text) Replication(v Role, failoverState string, cfg *config.Config) {
 	if v.Master && !v.Standalone && minGood > 0 && lagMax > 0 {
 		good := 0
 		for _, r := range v.Replicas {
-			if r.Lag.Truncate(time.Second) <= lagMax {
+			if r.Online && r.Lag.Truncate(time.Second) <= lagMax {
 				good++
 			}
 		}
@@ -74,8 +74,11 @@ func (t *Text) master(v *Role, cfg *config.Config) {
 		t.Field("slave_read_repl_offset", v.Node.AppliedIndex)
 		t.Field("slave_repl_offset", v.Node.AppliedIndex)
 	}
+	if v.Syncing {
+		t.syncProgress(v)
+	}
 	if !v.LinkUp {
-		t.Field("master_link_down_since_seconds", int64(v.LastContact/time.Second))
+		t.Field("master_link_down_since_seconds", v.downSeconds())
 	}
 	priority, announced := cfg.Int("replica-priority"), 1
 	if v.NonVoter { // Sentinels and proxies must not try to promote it.
@@ -87,6 +90,27 @@ func (t *Text) master(v *Role, cfg *config.Config) {
 	t.Field("slave_priority", priority)
 	t.flag("slave_read_only", !v.Writable)
 	t.Field("replica_announced", announced)
+}
+
+// syncProgress prints the progress of a full sync. A node that catches up from the log has no bytes to count.
+func (t *Text) syncProgress(v *Role) {
+	read, total, idle := v.Sync.Bytes, v.Sync.TotalBytes, v.LastContact
+	if total > 0 {
+		idle = min(idle, v.Sync.Idle)
+	}
+	t.Field("master_sync_total_bytes", total)
+	t.Field("master_sync_read_bytes", read)
+	t.Field("master_sync_left_bytes", max(0, total-read))
+	t.Field("master_sync_perc", ratio(100*read, total))
+	t.Field("master_sync_last_io_seconds_ago", int64(idle/time.Second))
+}
+
+// downSeconds returns how long the link has been down, or -1 if it has never been up.
+func (v *Role) downSeconds() int64 {
+	if v.Sync.Never {
+		return -1
+	}
+	return int64(max(v.LastContact, v.Sync.OutFor) / time.Second)
 }
 
 // Import is the status of an import.
@@ -115,15 +139,8 @@ type Import struct {
 	FirstSkipped string
 }
 
-// importProgress prints Redis's fields for the progress of the full sync, and the import_ fields.
+// importProgress prints the import_ fields.
 func (t *Text) importProgress(im *Import) {
-	if !im.Synced {
-		t.Field("master_sync_total_bytes", im.Total)
-		t.Field("master_sync_read_bytes", im.Bytes)
-		t.Field("master_sync_left_bytes", max(0, im.Total-im.Bytes))
-		t.Field("master_sync_perc", ratio(100*im.Bytes, im.Total))
-		t.Field("master_sync_last_io_seconds_ago", int64(im.LastContact/time.Second))
-	}
 	t.Field("import_keys", im.Keys)
 	t.Field("import_failed_commands", im.Failed)
 	t.Field("import_first_failure", im.Failure)

@@ -5,11 +5,12 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/redoubtdb/redoubt/internal/base/loading"
 	"github.com/redoubtdb/redoubt/resp/wire"
 )
 
 // Role is a node's role in Redis's terms, for ROLE and INFO. The leader is a master. Every other node is a replica,
-// whose link is down while it knows no leader.
+// whose link is down while it knows no leader or has not caught up.
 type Role struct {
 	Node   Node
 	Master bool
@@ -26,8 +27,10 @@ type Role struct {
 	LinkUp bool
 	// LastContact is the time since the last contact with the leader, or the uptime if there was none.
 	LastContact time.Duration
-	// Syncing is set until the first of the master's data have been applied.
+	// Syncing is set while the node catches up with its master after a start or a snapshot. The link is down meanwhile.
 	Syncing bool
+	// Sync has the details of a link that is down.
+	Sync loading.Sync
 	// Imports is set on a leader whose master is an external Redis.
 	Imports *Import
 	// Standalone is set at the standalone port, where a master shows nothing of the other nodes.
@@ -76,13 +79,13 @@ func (v *Role) linkState() string {
 	return "connect"
 }
 
-// offset returns the applied index, the source's offset during an import, or -1 on a node without a cluster.
+// offset returns the applied index, the source's offset during an import, or -1 on a replica whose link is down.
 func (v *Role) offset() int64 {
-	if v.Imports != nil {
-		return v.Imports.Applied
-	}
-	if v.Node.State == StateJoining {
+	switch {
+	case !v.Master && !v.LinkUp:
 		return -1
+	case v.Imports != nil:
+		return v.Imports.Applied
 	}
 	return int64(v.Node.AppliedIndex)
 }

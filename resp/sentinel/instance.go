@@ -89,7 +89,7 @@ func (c Config) DescribeReplica(t *topology.View, n *topology.Node) Instance {
 	f.Add("role-reported", "slave")
 	f.addInt("role-reported-time", n.Lag.Milliseconds())
 	link, since := "ok", int64(0)
-	if !n.Up || t.SubjectivelyDown() {
+	if !n.Up || n.OutOfSync || t.SubjectivelyDown() {
 		link, since = "err", max(n.DownFor(), t.LastContact).Milliseconds()
 	}
 	f.addInt("master-link-down-time", since)

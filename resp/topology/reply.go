@@ -99,7 +99,7 @@ func (s *Shard) write(w *wire.Writer) {
 		switch {
 		case !n.Up:
 			health = "fail"
-		case !n.Master && n.Offset == 0:
+		case !n.Master && (n.Offset == 0 || n.OutOfSync):
 			health = "loading"
 		}
 		w.Map(7 + min(n.TLSPort, 1))

@@ -21,6 +21,7 @@ type Node struct {
 	Myself, Master, Voter bool
 	Witness               bool // it votes and serves no clients
 	Up                    bool // it has answered lately
+	OutOfSync             bool // it is known not to have caught up with the leader
 	Offset                uint64
 	Lag                   time.Duration // since its last answer
 }

@@ -3,6 +3,8 @@ package progress
 import (
 	"io"
 	"time"
+
+	"github.com/redoubtdb/redoubt/internal/base/loading"
 )
 
 const (
@@ -25,8 +27,8 @@ type transfer struct {
 
 // A snapshot is first received, and then loaded.
 const (
-	receiving = iota
-	loading
+	stageReceive = iota
+	stageLoad
 	stages
 )
 
@@ -39,11 +41,36 @@ func (w *Watcher) Receive(r io.Reader, size int64) io.Reader {
 		w.transfer = transfer{applied: applied}
 	}
 	w.transfer.attempts++
-	return &meter{Reader: r, w: w, stage: receiving, size: size}
+	w.latest = &meter{Reader: r, w: w, stage: stageReceive, size: size, lastRead: time.Now()}
+	w.signalLocked()
+	return w.latest
 }
 
 // Load is like Receive for a snapshot that the state machine reads.
-func (w *Watcher) Load(r io.Reader) io.Reader { return &meter{Reader: r, w: w, stage: loading} }
+func (w *Watcher) Load(r io.Reader) io.Reader { return &meter{Reader: r, w: w, stage: stageLoad} }
+
+// Loaded must be called when a snapshot has replaced the state, before its index is published as applied.
+func (w *Watcher) Loaded() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.signalLocked()
+}
+
+func (w *Watcher) signalLocked() {
+	close(w.next)
+	w.next = make(chan struct{})
+}
+
+// Transfer describes the last snapshot that has begun to arrive.
+func (w *Watcher) Transfer() loading.Transfer {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	m := w.latest
+	if m == nil {
+		return loading.Transfer{Next: w.next}
+	}
+	return loading.Transfer{Bytes: m.read, TotalBytes: m.size, LastRead: m.lastRead, Next: w.next}
+}
 
 // Receiving reports whether a snapshot has begun to arrive, and the node has applied nothing since.
 func (w *Watcher) Receiving() bool {
@@ -55,23 +82,27 @@ func (w *Watcher) Receiving() bool {
 
 type meter struct {
 	io.Reader
-	w          *Watcher
-	stage      int
-	read, size int64
+	w     *Watcher
+	stage int
+	size  int64
+	// These are guarded by Watcher.mu.
+	read     int64
+	lastRead time.Time
 }
 
 func (m *meter) Read(b []byte) (int, error) {
 	n, err := m.Reader.Read(b)
 	if n > 0 {
-		m.read += int64(n)
-		m.count()
+		m.count(n)
 	}
 	return n, err
 }
 
-func (m *meter) count() {
+func (m *meter) count(bytes int) {
 	m.w.mu.Lock()
 	defer m.w.mu.Unlock()
+	m.read += int64(bytes)
+	m.lastRead = time.Now()
 	t := &m.w.transfer
 	if t.attempts > trustedAttempts && m.read <= t.furthest[m.stage] {
 		return

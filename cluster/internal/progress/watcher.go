@@ -68,6 +68,9 @@ type Watcher struct {
 	mu       sync.Mutex
 	own      standstill
 	transfer transfer
+	// latest reads the last snapshot that has begun to arrive, and next is that of loading.Transfer.
+	latest *meter
+	next   chan struct{}
 	// advanced is when the node was last seen to advance, or when it started.
 	advanced time.Time
 	// arrived is the most of a message that has come since the node last applied something. Only more counts as
@@ -102,7 +105,9 @@ func (s standstill) next(applied, furthest uint64, now time.Time) standstill {
 }
 
 // New returns a watcher that calls its host only from Run and the methods that report.
-func New(cfg Config, host Host) *Watcher { return &Watcher{cfg: cfg, host: host, advanced: time.Now()} }
+func New(cfg Config, host Host) *Watcher {
+	return &Watcher{cfg: cfg, host: host, advanced: time.Now(), next: make(chan struct{})}
+}
 
 // Stall describes a node that does not advance.
 type Stall struct {

@@ -18,13 +18,13 @@ const (
 // one, the state is only that of the last snapshot. Follower reads may lag, but a restart must not make a key that was
 // written days ago appear missing.
 func (s *server) endLoading(ctx context.Context) {
-	for !s.caughtUp(ctx) {
-		if !tick.Sleep(ctx, catchUpRetry) {
-			return
-		}
+	proof, ok := s.awaitCatchUp(ctx)
+	if !ok {
+		return
 	}
 	s.warmUp.since.Store(new(time.Now()))
 	s.warmUp.loading.Store(false)
+	s.spawn(func(ctx context.Context) { s.keepInSync(ctx, proof) })
 	s.awaitIndexes(ctx)
 }
 
@@ -33,6 +33,7 @@ type warmUp struct {
 	tracker *loading.Tracker          // of the snapshot and the log that it starts with
 	loading atomic.Bool               // the node does not have the cluster's data yet
 	since   atomic.Pointer[time.Time] // when it got them
+	proof   atomic.Pointer[catchUp]   // of the last time that it has caught up
 	over    atomic.Bool
 }
 
@@ -69,12 +70,6 @@ func (s *server) awaitsIndexes(leader bool) bool {
 		return s.node.Machine().IndexStats(s.clock.Now().UnixMilli()).Indexes > 0
 	}
 	return s.indexing() && (!leader || time.Since(*since) < leaderWarmUpMax)
-}
-
-func (s *server) caughtUp(ctx context.Context) bool {
-	ctx, cancel := context.WithTimeout(ctx, catchUpTimeout)
-	defer cancel()
-	return s.node.ConfirmFollowerRead(ctx) == nil
 }
 
 // restoreGate returns resp.Options.AwaitsRestore. It is nil without await-restore, so that commands pay nothing.

@@ -137,6 +137,7 @@ func (w *world) addMachine(s *shard, settings ...string) *machine {
 	w.machines = append(w.machines, m)
 	w.running.Go(func() { w.runClient(m) })
 	w.running.Go(func() { w.runFollowerClient(m) })
+	w.running.Go(func() { w.watchLink(m) })
 	w.running.Go(func() { w.runWorker(m) })
 	w.running.Go(func() { w.runListener(m) })
 	return m

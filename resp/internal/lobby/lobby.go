@@ -117,6 +117,10 @@ func (l *listener) reply(out *wire.Writer, name string) {
 		t.Field("loading", 1)
 		t.Field("async_loading", 0)
 		l.progress().Info(t.Field)
+		t.Section("Replication") // The node does not know its role yet, but must not pass for one that is in sync.
+		t.Field("master_link_status", "down")
+		t.Field("master_sync_in_progress", 0)
+		t.Field("master_link_down_since_seconds", -1)
 		out.BulkString(t.String())
 	case "redoubt": // The tools show this to the operator.
 		out.Error("LOADING this node is starting, and " + l.progress().String())

@@ -31,7 +31,8 @@ func TestLobbyAnswersUntilTheServerAccepts(t *testing.T) {
 	for command, want := range map[string]string{
 		"SET k v": role.ErrLoading, "AUTH secret": role.ErrLoading, "PING": role.ErrLoading,
 		"INFO": "\r\nloading:1\r\n", "info persistence": "\r\nloading_loaded_perc:25.00\r\n",
-		"REDOUBT STATUS": "LOADING this node is starting, and has loaded 25 % of its snapshot",
+		"INFO replication": "\r\nmaster_link_status:down\r\n",
+		"REDOUBT STATUS":   "LOADING this node is starting, and has loaded 25 % of its snapshot",
 	} {
 		if v, err := early.Do(strings.Fields(command)...); err != nil || !strings.Contains(v.Str, want) {
 			t.Errorf("%s: %q, %v", command, v.Str, err)

@@ -5,6 +5,7 @@
 package role
 
 import (
+	"cmp"
 	"context"
 	"net"
 	"slices"
@@ -113,6 +114,7 @@ func (v *View) Role() info.Role {
 	}
 	// Read the replicas first, so that their offsets never appear to be ahead of the leader's.
 	master, all := b.Leading(), b.Replicas()
+	sync := v.syncState() // Likewise, a node that is in sync must not show an offset from before that.
 	out := info.Role{Node: b.NodeInfo(), Master: master, Witness: v.Witness, Writable: v.Forwards()}
 	out.NonVoter = !votes(&out.Node, all)
 	if master {
@@ -122,25 +124,22 @@ func (v *View) Role() info.Role {
 			}
 		}
 		if im, ok := b.ImportInfo(); ok {
-			out.Master, out.Imports = false, &im // It presents itself as a replica of the source.
-			out.Host, out.Port = im.Host, im.Port
-			out.LinkUp, out.LastContact, out.Syncing = im.LinkUp, im.LastContact, !im.Synced
+			describeImport(&out, &im)
 		}
 		return out
 	}
-	out.LinkUp, out.LastContact = b.LinkUp()
+	out.Sync = sync
+	v.describeLink(&out)
 	addr := b.LeaderAddr()
 	if addr == "" || out.Node.LeaderID == out.Node.ID { // There is no leader, or this node does not serve yet.
-		addr, out.LinkUp = "", false
+		addr, out.LinkUp = cmp.Or(sync.Sender, v.formerMaster(all)), false
 	}
 	if out.Node.State == info.StateJoining {
-		out.LinkUp = false
 		if join := v.cfg.JoinAddrs(); len(join) > 0 {
 			addr = join[0]
 		}
 	}
 	out.Host, out.Port = topology.SplitAddr(addr)
-	out.Syncing = out.LinkUp && out.Node.AppliedIndex == 0
 	return out
 }
 
@@ -160,7 +159,7 @@ func viewReplica(r Replica, firstIndex uint64) (info.Replica, bool) {
 	if !r.Online || r.RespAddr == "" {
 		return info.Replica{}, false
 	}
-	v := info.Replica{Online: r.Applied+1 >= firstIndex, Offset: r.Applied, Lag: r.Lag, Voter: r.Voter}
+	v := info.Replica{Online: !needsSnapshot(&r, firstIndex), Offset: r.Applied, Lag: r.Lag, Voter: r.Voter}
 	v.Host, v.Port = topology.SplitAddr(r.RespAddr)
 	return v, true
 }
@@ -203,6 +202,10 @@ func (v *View) Topology() *topology.View {
 		ID: topology.NodeID(node.ID), Name: node.ID, Myself: true, Master: leader == node.ID,
 		Voter: votes(&node, others), Witness: v.Witness, Up: true, Offset: node.AppliedIndex, TLSPort: node.TLSPort,
 	}
+	if !self.Master {
+		state := v.syncState()
+		self.OutOfSync = state.Behind || state.Halted
+	}
 	self.SetAddrs(node.RespAddr, node.RaftAddr)
 	for _, r := range others {
 		if r.RespAddr == "" {
@@ -217,6 +220,8 @@ func (v *View) Topology() *topology.View {
 			n.Up, n.Lag = led, t.LastContact
 		case !n.Up && n.Lag == 0:
 			n.Up = young // It has not had time to answer.
+		case n.Up:
+			n.OutOfSync = needsSnapshot(&r, node.FirstIndex)
 		}
 		n.SetAddrs(r.RespAddr, r.RaftAddr)
 		t.Nodes = append(t.Nodes, n)

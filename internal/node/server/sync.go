@@ -1,0 +1,88 @@
+package server
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+
+	"github.com/redoubtdb/redoubt/cluster"
+	"github.com/redoubtdb/redoubt/internal/base/loading"
+	"github.com/redoubtdb/redoubt/internal/base/tick"
+)
+
+// catchUp is a proof that the node has applied an index which it got from the leader.
+type catchUp struct {
+	// void is closed once a snapshot has come after the node asked for that index.
+	void <-chan struct{}
+	// voidSince is set a moment later.
+	voidSince atomic.Pointer[time.Time]
+}
+
+func (c *catchUp) holds() bool {
+	select {
+	case <-c.void:
+		return false
+	default:
+		return true
+	}
+}
+
+// awaitCatchUp waits until the node has applied a commit index obtained after the call. It returns false if ctx ends.
+func (s *server) awaitCatchUp(ctx context.Context) (proof *catchUp, ok bool) {
+	for {
+		proof = &catchUp{void: s.node.SnapshotTransfer().Next}
+		if s.caughtUp(ctx) {
+			return proof, true
+		}
+		if !tick.Sleep(ctx, catchUpRetry) {
+			return nil, false
+		}
+	}
+}
+
+func (s *server) caughtUp(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, catchUpTimeout)
+	defer cancel()
+	return s.node.ConfirmFollowerRead(ctx) == nil
+}
+
+// keepInSync gets a new proof after each snapshot, which leaves the node behind by all that was written while it came.
+func (s *server) keepInSync(ctx context.Context, proof *catchUp) {
+	for ok := true; ok; proof, ok = s.awaitCatchUp(ctx) {
+		if !proof.holds() {
+			continue
+		}
+		s.warmUp.proof.Store(proof)
+		select {
+		case <-proof.void:
+			proof.voidSince.Store(new(time.Now()))
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// SyncState is an optional part of a resp.Backend.
+func (b *backend) SyncState() loading.Sync {
+	proof, stuck := b.s.warmUp.proof.Load(), b.Node.StuckFor()
+	state := loading.Sync{Never: proof == nil, Behind: proof == nil || !proof.holds()}
+	if stuck >= cluster.StuckAfter {
+		state.Halted = true
+		state.OutFor = stuck
+	}
+	state.Halted = state.Halted || b.Node.Failed() != nil || b.Node.Parked()
+	if !state.Behind {
+		return state
+	}
+	if proof != nil {
+		if since := proof.voidSince.Load(); since != nil {
+			state.OutFor = max(state.OutFor, time.Since(*since))
+		}
+	}
+	if t := b.Node.SnapshotTransfer(); t.TotalBytes > 0 {
+		state.Bytes, state.TotalBytes = t.Bytes, t.TotalBytes
+		state.Idle = time.Since(t.LastRead)
+		state.Sender = t.Sender
+	}
+	return state
+}
