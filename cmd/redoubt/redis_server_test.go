@@ -186,3 +186,32 @@ func TestRedisDaemonGetsWhatWasRead(t *testing.T) {
 		})
 	}
 }
+
+// A full disk makes the program run again. The disk is a small one in a namespace, and has room once standard input ends.
+func TestRedisServerKeepsAPipeAcrossAnExec(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	isolated := func(script string) *exec.Cmd {
+		cmd := exec.Command("unshare", "--map-root-user", "--mount", "sh", "-ec",
+			"mkdir -p disk; mount -t tmpfs -o size=40m none disk; "+script)
+		cmd.Dir = dir
+		return cmd
+	}
+	if out, err := isolated("true").CombinedOutput(); err != nil {
+		testenv.Skipf(t, "it needs namespaces: %v: %s", err, out)
+	}
+	own := program(context.Background(), t)
+	testenv.Must(t, os.Symlink(own.Path, dir+"/redis-server"))
+	cmd := isolated(`head -c 40900k /dev/zero >disk/fill; exec 3<&0; (cat <&3; rm disk/fill) &
+		mkfifo conf; (echo requirepass secret >conf; rm conf) &
+		exec ./redis-server conf --dir disk --port 0 --unixsocket "$PWD/s"`)
+	cmd.Env = own.Env
+	makeRoom, err := cmd.StdinPipe()
+	testenv.Must(t, err)
+	p := launchCommand(t, cmd)
+	t.Cleanup(func() { _ = makeRoom.Close() })
+	p.awaitOutput("the disk is full")
+	testenv.Must(t, makeRoom.Close())
+	p.awaitOutput(redisReadyLine)
+	testenv.Contains(t, askSocket(t, dir+"/s", "INCR n\nAUTH secret\nINCR n"), "-NOAUTH", "+OK\r\n:1\r\n")
+}
