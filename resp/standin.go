@@ -36,7 +36,6 @@ func (r shownRoles) Role() info.Role {
 	if im := v.Imports; im != nil && b.Following() {
 		id, offset = im.ReplID, max(im.Applied, 0)
 		v.Node.AppliedIndex = uint64(offset)
-		v.LinkUp, v.Syncing = im.LinkUp && im.Synced, im.LinkUp && !im.Synced
 		if im.Failed == 0 && !im.Blocked { // Otherwise the fields of an import say what is wrong.
 			v.Imports = nil
 		}
