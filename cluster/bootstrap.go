@@ -14,7 +14,7 @@ func (n *Node) Bootstrap() error {
 	if len(n.view.Servers()) > 0 {
 		return fmt.Errorf("%w: this node is in a cluster already", ErrRefusedOp)
 	}
-	alone := bootstrap.Configuration(n.cfg.serverID(), n.cfg.RaftAddr)
+	alone := bootstrap.Configuration(n.cfg.serverID(), n.Self().RaftAddr)
 	if err := n.stable.During(func() error { return n.wait(n.raft.BootstrapCluster(alone)) }); err != nil {
 		return err
 	}

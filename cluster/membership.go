@@ -49,6 +49,10 @@ func (n *Node) SetClientAddr(respAddr string, tlsPort int) error {
 	return nil
 }
 
+// SetRaftAddr replaces Config.RaftAddr with an address at which the transport listens too, and which that already gives
+// to Raft as the node's own. The node announces it to the other members soon after.
+func (n *Node) SetRaftAddr(addr string) { n.members.SetRaftAddr(addr) }
+
 // Placement says where a node is, and where it wants the leader to be.
 type Placement = membership.Placement
 

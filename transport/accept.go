@@ -14,10 +14,10 @@ import (
 
 // acceptLoop accepts connections until the transport is closed. It backs off on errors such as running out of file
 // descriptors.
-func (t *Transport) acceptLoop() {
+func (t *Transport) acceptLoop(ln net.Listener) {
 	var backoff time.Duration
 	for {
-		raw, err := t.ln.Accept()
+		raw, err := ln.Accept()
 		if err == nil {
 			backoff = 0
 			t.startHandshake(raw)

@@ -334,7 +334,7 @@ func TestAcceptErrorsBackOff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ln := &failingListener{}
 		tr := offlineTransport(t, ln)
-		tr.wg.Go(tr.acceptLoop)
+		tr.wg.Go(func() { tr.acceptLoop(tr.ln) })
 		time.Sleep(time.Minute) // virtual time
 		if n := ln.accepts.Load(); n < 60 || n > 80 {
 			t.Errorf("%d accepts in a minute", n)
@@ -381,4 +381,27 @@ func TestAnotherConnectionEndsTheBackoff(t *testing.T) {
 	p.retryAt, p.lastErr = time.Now().Add(time.Hour), ErrDial
 	testenv.Must(t, a.Handshake(t.Context(), b.Addr()))
 	a.mustEcho(t, b.Addr(), "hi")
+}
+
+func TestListenAtAddsAnAddress(t *testing.T) {
+	a, b := startNode(t, "a"), startNode(t, "b")
+	first := b.Addr()
+	testenv.Must(t, b.ListenAt("127.0.0.1:0"))
+	if b.Addr() == first {
+		t.Errorf("the node still advertises %s", first)
+	}
+	for _, addr := range []string{first, b.Addr()} {
+		testenv.Must(t, a.Handshake(context.Background(), addr))
+	}
+	testenv.Must(t, b.Close())
+	if err := a.Handshake(context.Background(), b.Addr()); !errors.Is(err, ErrDial) {
+		t.Errorf("a handshake after Close: %v", err)
+	}
+	if err := b.ListenAt("127.0.0.1:0"); !errors.Is(err, ErrClosed) {
+		t.Errorf("ListenAt after Close: %v", err)
+	}
+	open := startNode(t, "c", func(c *Config) { c.Secret = nil })
+	if err := open.ListenAt("192.0.2.1:0"); !errors.Is(err, ErrInsecure) {
+		t.Errorf("ListenAt without a secret: %v", err)
+	}
 }

@@ -140,7 +140,7 @@ func (l *raftLayer) Close() error {
 }
 
 // Addr returns the advertised address, which raft uses as the node's own.
-func (l *raftLayer) Addr() net.Addr { return address(l.t.advertise) }
+func (l *raftLayer) Addr() net.Addr { return address(l.t.Addr()) }
 
 type address string
 

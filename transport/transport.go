@@ -3,6 +3,7 @@ package transport
 import (
 	"container/list"
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"sync"
@@ -37,8 +38,8 @@ const (
 type Transport struct {
 	cfg       Config // defaults filled in, read-only
 	ln        net.Listener
-	advertise string
-	process   string // see Identity
+	advertise atomic.Pointer[string] // see Addr
+	process   string                 // see Identity
 	names     resolve.Resolver
 
 	ctx    context.Context // canceled by Close
@@ -50,6 +51,7 @@ type Transport struct {
 
 	mu      sync.Mutex
 	closed  bool
+	further []net.Listener       // those that ListenAt has opened
 	pending *list.List           // of net.Conn: inbound, not authenticated, in the order of eviction
 	streams map[*stream]struct{} // authenticated, both directions
 	layer   *raftLayer           // open, or nil
@@ -67,33 +69,62 @@ func Listen(cfg Config) (*Transport, error) {
 	if err != nil {
 		return nil, err
 	}
-	addr, err := cfg.listenAddr()
+	ln, advertise, err := cfg.listen()
 	if err != nil {
-		return nil, err
-	}
-	// Keepalive is set on each connection, with shorter times than the listener's default.
-	ln, err := network.Listen(cfg.Network, &net.ListenConfig{KeepAlive: -1}, "tcp", addr.String())
-	if err != nil {
-		return nil, fmt.Errorf("transport: %w", err)
-	}
-	advertise, err := cfg.advertised(ln.Addr().(*net.TCPAddr))
-	if err != nil {
-		_ = ln.Close()
 		return nil, err
 	}
 	t := newTransport(cfg, ln, advertise)
-	t.wg.Go(t.acceptLoop)
+	t.wg.Go(func() { t.acceptLoop(ln) })
 	return t, nil
+}
+
+func (c Config) listen() (ln net.Listener, advertise string, err error) {
+	addr, err := c.listenAddr()
+	if err != nil {
+		return nil, "", err
+	}
+	// Keepalive is set on each connection, with shorter times than the listener's default.
+	ln, err = network.Listen(c.Network, &net.ListenConfig{KeepAlive: -1}, "tcp", addr.String())
+	if err != nil {
+		return nil, "", fmt.Errorf("transport: %w", err)
+	}
+	if advertise, err = c.advertised(ln.Addr().(*net.TCPAddr)); err != nil {
+		_ = ln.Close()
+		return nil, "", err
+	}
+	return ln, advertise, nil
+}
+
+// ListenAt binds a further address, which Addr returns from then on. Its errors are those of Listen, or ErrClosed.
+// The earlier address stays bound, for the nodes that have yet to learn of the new one.
+func (t *Transport) ListenAt(addr string) error {
+	cfg := t.cfg
+	cfg.Listen, cfg.Advertise = addr, ""
+	ln, advertise, err := cfg.listen()
+	if err != nil {
+		return err
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.closed {
+		_ = ln.Close()
+		return ErrClosed
+	}
+	t.further = append(t.further, ln)
+	t.advertise.Store(&advertise)
+	t.wg.Go(func() { t.acceptLoop(ln) })
+	return nil
 }
 
 func newTransport(cfg Config, ln net.Listener, advertise string) *Transport {
 	t := &Transport{
-		cfg: cfg, ln: ln, advertise: advertise, process: newProcess(),
+		cfg: cfg, ln: ln, process: newProcess(),
 		pending: list.New(),
 		streams: make(map[*stream]struct{}),
 		members: quota{connsMax: cfg.ConnsMax, frameBytesMax: cfg.FrameBytesMax, peers: make(map[Target]*peer)},
 		shards:  quota{connsMax: shardConnsMax, frameBytesMax: shardFrameBytesMax, peers: make(map[Target]*peer)},
 	}
+	t.advertise.Store(&advertise)
 	t.refusals.logger = cfg.Logger
 	t.ctx, t.cancel = context.WithCancel(context.Background())
 	t.names.Lookup, t.names.Spawn, t.names.Network = t.lookupHost, t.spawn, cfg.Network
@@ -109,7 +140,7 @@ func (t *Transport) lookupHost(ctx context.Context, host string) ([]string, erro
 }
 
 // Addr returns the address that peers dial.
-func (t *Transport) Addr() string { return t.advertise }
+func (t *Transport) Addr() string { return *t.advertise.Load() }
 
 // Close closes every connection, ends outstanding calls with ErrLost, and waits for all goroutines, running handlers
 // included.
@@ -121,7 +152,7 @@ func (t *Transport) Close() error {
 		return nil
 	}
 	t.closed = true
-	layer := t.layer
+	layer, further := t.layer, t.further
 	var conns []net.Conn
 	for e := t.pending.Front(); e != nil; e = e.Next() {
 		conns = append(conns, e.Value.(net.Conn))
@@ -133,6 +164,9 @@ func (t *Transport) Close() error {
 
 	t.cancel()
 	err := t.ln.Close()
+	for _, ln := range further {
+		err = errors.Join(err, ln.Close())
+	}
 	if layer != nil {
 		_ = layer.Close()
 	}

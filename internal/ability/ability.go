@@ -30,11 +30,13 @@ type Backend interface {
 	ImportGuard
 	Indexed
 	IndexReporter
+	JoinReporter
 	KeyspaceNotifier
 	Lagger
 	LeaderAsker
 	LeadershipSource
 	LinkReporter
+	MemberFinder
 	ModuleSource
 	PopReverser
 	ProxyGuide
@@ -100,6 +102,9 @@ type IndexReporter interface {
 	IndexStats(clock int64) command.IndexStats
 }
 
+// JoinReporter returns why the node's last request to join a cluster has failed, in one line, or "". It must not block.
+type JoinReporter interface{ JoinFailure() string }
+
 // KeyspaceNotifier has a log that can hold the setting notify-keyspace-events.
 type KeyspaceNotifier interface {
 	OnKeyspaceEvents(listen func(command.KeyspaceEvents) command.EventClass)
@@ -123,6 +128,12 @@ type LeadershipSource interface {
 
 // LinkReporter describes the links of proxies; see fsm.Machine.LinkStats.
 type LinkReporter interface{ LinkStats() link.Stats }
+
+// MemberFinder finds a member by any address at which it serves clients, and returns the one that it announces. It may
+// ask the other members. resp.Backend.TransferLeadershipTo must accept the same addresses.
+type MemberFinder interface {
+	FindMember(ctx context.Context, addr string) (id, respAddr string, ok bool)
+}
 
 // ModuleSource can keep the values of modules out of the stream for replicas; see fsm.Machine.SetReplicaModules.
 type ModuleSource interface{ SetReplicaModules(takes func() bool) }

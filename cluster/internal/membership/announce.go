@@ -63,7 +63,7 @@ func (m *Manager) AnnounceTo(raftAddr string) {
 // still in flight.
 func (r *reconciler) announceToAll(servers []raft.Server) (all bool) {
 	all = true
-	tried := map[string]bool{r.cfg.Self.RaftAddr: true, "": true}
+	tried := map[string]bool{r.addr: true, "": true}
 	for _, s := range servers { // Another member may have taken over this node's former address.
 		rec, _ := r.cfg.State.Member(string(s.ID))
 		tried[addrbook.Placeholder(string(s.ID))] = true
@@ -87,7 +87,7 @@ func (r *reconciler) tryLoggedAddrs(servers []raft.Server, now time.Time) {
 	known := r.cfg.Book.State().Nodes
 	for s := range api.Others(servers, r.cfg.Self.ID) {
 		e := known[string(s.ID)]
-		useless := []string{"", e.Addr, r.cfg.Self.RaftAddr, addrbook.Placeholder(string(s.ID))}
+		useless := []string{"", e.Addr, r.addr, addrbook.Placeholder(string(s.ID))}
 		if !slices.Contains(useless, e.Logged) {
 			r.announce(e.Logged)
 		}

@@ -169,6 +169,14 @@ func (m *Manager) SetClientAddr(respAddr string, tlsPort int) {
 	})
 }
 
+// SetRaftAddr changes where the other nodes reach this one. The reconciler records or announces it soon after.
+func (m *Manager) SetRaftAddr(addr string) {
+	m.editSelf(func(self fsm.Member) fsm.Member {
+		self.RaftAddr = addr
+		return self
+	})
+}
+
 func (m *Manager) editSelf(edit func(fsm.Member) fsm.Member) {
 	for {
 		old := m.self.Load()

@@ -26,6 +26,7 @@ const (
 // reconciler is the state of Run's goroutine.
 type reconciler struct {
 	*Manager
+	addr            string               // this node's Raft address, as the address book has it
 	stamp           int64                // see addrbook.Entry.Stamp
 	caughtUpAt      map[string]time.Time // when each non-voter caught up
 	outages         map[string]outage    // see removeDeadServers
@@ -41,10 +42,19 @@ type reconciler struct {
 }
 
 func (m *Manager) newReconciler() *reconciler {
-	return &reconciler{
+	r := &reconciler{
 		Manager: m, caughtUpAt: make(map[string]time.Time), outages: make(map[string]outage),
 		results: make(chan announceResult, announcementsMax), inflight: make(map[string]bool),
-		stamp: m.cfg.Book.SetSelf(m.cfg.Self.ID, m.cfg.Self.RaftAddr, m.cfg.Clock.Now().UnixMilli()),
+	}
+	r.syncOwnAddr()
+	return r
+}
+
+// syncOwnAddr puts this node's Raft address into the address book, under a new stamp if it is a new one.
+func (r *reconciler) syncOwnAddr() {
+	if addr := r.Self().RaftAddr; addr != r.addr {
+		r.addr = addr
+		r.stamp = r.cfg.Book.SetSelf(r.cfg.Self.ID, addr, r.cfg.Clock.Now().UnixMilli())
 	}
 }
 
@@ -53,6 +63,7 @@ func (m *Manager) newReconciler() *reconciler {
 func (m *Manager) Run() {
 	r := m.newReconciler()
 	for {
+		r.syncOwnAddr()
 		r.syncBook()
 		if !m.removed.Load() {
 			r.step()

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"fmt"
 	"net"
 	"slices"
@@ -63,14 +64,28 @@ func (c *Config) OwnName() string {
 	return c.ownHost
 }
 
-// Derive gives a setting a value that the node has worked out before its start. Rewrite does not save it.
+// Derive gives a setting a value that the node has worked out. It runs no hook, and Rewrite does not save the value.
 func (c *Config) Derive(name, text string) error {
 	s, cell := c.mustLookup(name)
 	v, err := s.parse(nil, []string{text})
 	if err != nil {
 		return fmt.Errorf("%w: %s", ErrInvalidValue, s.explain(name, []string{text}, err))
 	}
-	v.given = cell.val.Load()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	v.given = cell.givenValue()
 	cell.store(v)
 	return nil
+}
+
+// Given reports whether the operator has set a setting, even if to its default. A derived value does not count.
+func (c *Config) Given(name string) bool {
+	_, cell := c.mustLookup(name)
+	return cell.givenValue() != parsedDefaults[byName[name].index]
+}
+
+// givenValue returns the value that the setting has apart from Derive.
+func (c *cell) givenValue() *value {
+	v := c.val.Load()
+	return cmp.Or(v.given, v)
 }

@@ -24,7 +24,7 @@ const (
 var redoubtSettings = []*Setting{
 	text("node-id", "", "permanent id of this node, unique in the cluster; if empty, it is read from the data directory, or else is the address that auto has found, or is generated").
 		checked("text of at most 128 bytes", maxLen(128)).needsRestart(),
-	text("raft-addr", "127.0.0.1:7379", "listen address for other nodes, as host:port; the host may be auto, as in bind").checked("host:port", checkAddr).needsRestart(),
+	text("raft-addr", "127.0.0.1:7379", "listen address for other nodes, as host:port; the host may be auto, as in bind; unless it is set, a join between two machines opens this port at an address of bind").checked("host:port", checkAddr).needsRestart(),
 	text("raft-advertise", "", "host:port at which the other nodes reach this one; empty for raft-addr").
 		checked("host:port", checkAddr).needsRestart(),
 	text("resp-advertise", "", "host:port at which clients reach this node; empty for bind and port").

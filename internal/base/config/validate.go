@@ -2,6 +2,7 @@ package config
 
 import (
 	"fmt"
+	"net"
 	"slices"
 )
 
@@ -96,9 +97,22 @@ func (c *Config) checkStart() string {
 		return "a standby has no vote, so it cannot help to create a cluster: give it join without bootstrap or bootstrap-expect"
 	}
 	if c.Bool("bootstrap") && len(c.Words("replicaof")) == 2 {
-		return "bootstrap starts a new cluster and replicaof joins an existing one: set only one of them"
+		return "bootstrap starts a new cluster and replicaof joins an existing one: set only one of them. " + c.replicaAdvice()
 	}
 	return ""
+}
+
+// replicaAdvice names all that a replica must change in a file for a first node, as the package's is.
+func (c *Config) replicaAdvice() string {
+	advice := `For a replica, delete the line "bootstrap yes"`
+	if id := c.String("node-id"); c.Given("node-id") {
+		advice += fmt.Sprintf(`, and change the line "node-id %s" if the master has that id too`, id)
+	}
+	addr := c.String("raft-addr")
+	if host, _, _ := net.SplitHostPort(addr); c.Given("raft-addr") && net.ParseIP(host).IsLoopback() {
+		advice += fmt.Sprintf(`. If the master is on another machine, delete the line "raft-addr %s" on both`, addr)
+	}
+	return advice
 }
 
 func (c *Config) checkSizes() string {

@@ -143,9 +143,31 @@ func (m *Member) checkBootstrap() bool {
 	for _, addr := range found.unreachable {
 		m.log.Info("bootstrap: failed to get the status of a join address", "addr", addr)
 	}
+	if m.calledAtClientPort && !m.cfg.Force && m.checkNotExpected(found) == nil {
+		m.bootstrapsLate.Store(true)
+		return false
+	}
 	<-listened
 	m.waitsToBootstrap = m.checkNotExpected(found) != nil
 	return !m.waitsToBootstrap
+}
+
+// ExpectCallsAtClientPort says, before Check, that a cluster could reach this node at its client port alone. The node
+// can then listen for calls only while it serves clients, so Check leaves a bootstrap to BootstrapUnlessCalled.
+func (m *Member) ExpectCallsAtClientPort() { m.calledAtClientPort = true }
+
+// BootstrapUnlessCalled listens for calls and then creates the cluster, if Check has put that off.
+func (m *Member) BootstrapUnlessCalled() error {
+	if !m.bootstrapsLate.Load() {
+		return nil
+	}
+	defer m.bootstrapsLate.Store(false)
+	time.Sleep(listenAmongOthers)
+	m.waitsToBootstrap = m.CalledBy() != ""
+	if m.waitsToBootstrap || m.memberCount() > 0 {
+		return nil
+	}
+	return m.node.Bootstrap()
 }
 
 // listenPeriod returns how long the node listens for calls before it begins a cluster.

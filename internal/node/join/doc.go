@@ -20,7 +20,7 @@
 //	the data directory is open     Joiner.Open
 //	the peer port is open          Member.Check
 //	the Raft node is open          Member.Attach
-//	clients are served             Member.Start, whose goroutines Member.Close stops and waits for
+//	clients are served             Member.BootstrapUnlessCalled, and Member.Start, whose goroutines Member.Close ends
 //	the node has stopped           Joiner.StartOver, if Member.AwaitComeback has returned true
 //
 // Any goroutine may call the other methods of Member.

@@ -20,6 +20,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/storage"
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/internal/base/respclient"
+	"github.com/redoubtdb/redoubt/internal/node/peerport"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
@@ -87,7 +88,7 @@ func (s *scene) open() (err error) {
 	s.Member, err = New(s.cfg).Open(s.dir)
 	if err == nil {
 		s.respAddr = ownAddr
-		s.Attach(fakeNode{s})
+		s.Attach(fakeNode{s}, fakeNode{s})
 		s.t.Cleanup(s.Close)
 	}
 	return err
@@ -282,4 +283,8 @@ func (s *scene) answerFirst(first string) {
 		}
 		return s.ask(ctx, addr, name, words...)
 	}
+}
+
+func (n fakeNode) Approach(context.Context, string) (peerport.Request, string, error) {
+	return peerport.Request{Member: n.Self()}, "", nil
 }

@@ -6,10 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"strings"
 	"time"
 
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/internal/base/tick"
+	"github.com/redoubtdb/redoubt/internal/node/peerport"
 )
 
 const (
@@ -93,9 +95,36 @@ func (m *Member) Join(ctx context.Context, addr string) error {
 	if m.memberCount() > 0 {
 		return errors.New("this node is in a cluster already")
 	}
+	if m.bootstrapsLate.Load() {
+		return errors.New("this node is about to create a cluster of its own; to make it join, start it with replicaof")
+	}
 	ctx, cancel := context.WithTimeout(ctx, joinTimeout)
 	defer cancel()
-	self, err := json.Marshal(m.node.Self())
+	req, advice, err := m.port.Approach(ctx, addr)
+	if err == nil {
+		err = m.requestJoin(ctx, addr, req)
+	}
+	failure := ""
+	if err != nil && advice != "" {
+		err = fmt.Errorf("%w. %s", err, advice)
+	}
+	if err != nil {
+		failure = strings.ReplaceAll(err.Error(), "\n", "; ")
+	}
+	m.failure.Store(&failure)
+	return err
+}
+
+// JoinFailure returns why the last request to join has failed, in one line, or "".
+func (m *Member) JoinFailure() string {
+	if failure := m.failure.Load(); failure != nil {
+		return *failure
+	}
+	return ""
+}
+
+func (m *Member) requestJoin(ctx context.Context, addr string, req peerport.Request) error {
+	self, err := json.Marshal(req)
 	if err != nil {
 		return err
 	}

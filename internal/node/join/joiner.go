@@ -25,6 +25,7 @@ type Config struct {
 	FreeBytesMin uint64   // the disk space that a node needs besides its data
 
 	Addrs     []string // client addresses of other nodes; a host name stands for all its addresses
+	Replica   bool     // Addrs has the address of replicaof
 	Bootstrap bool     // create a single-node cluster, unless there is a cluster already
 	Expect    int      // create a cluster once this many nodes have found each other; 0 disables it
 	Force     bool     // create it even if another cluster counts on this node
@@ -48,6 +49,8 @@ type finder struct {
 	cfg   Config
 	log   *slog.Logger
 	names sync.Map // host names by resolved address
+	// missedMaster is set by LeaveUnusedCluster if the node would have left, had another cluster answered.
+	missedMaster bool
 }
 
 // New returns a Joiner. It starts nothing.
@@ -64,6 +67,7 @@ type Member struct {
 	hadState bool   // the data directory had Raft state when it was opened
 	respAddr string // this node's client address; set by Check
 	node     Node   // set by Attach
+	port     Port   // likewise
 
 	successors chan transport.Identity // holds the first member of a later generation that NotePeer has seen
 	// metSuccessor is set by Check if the node goes on although it has met a later generation.
@@ -71,10 +75,15 @@ type Member struct {
 	callers      *callers
 	// waitsToBootstrap is set by Check if only a call keeps the node from creating the cluster that it was told to.
 	waitsToBootstrap bool
-	awaitsOthers     atomic.Bool // see AwaitsOthers
-	former           formerData
+	// calledAtClientPort is set by ExpectCallsAtClientPort. bootstrapsLate is set from Check until BootstrapUnlessCalled ends.
+	calledAtClientPort bool
+	bootstrapsLate     atomic.Bool
+	awaitsOthers       atomic.Bool // see AwaitsOthers
+	former             formerData
 
 	replacedAt atomic.Int64 // when this node last asked to join a cluster that listed it already, in Unix seconds
+
+	failure atomic.Pointer[string] // see JoinFailure
 
 	accepted sync.Once // a cluster has accepted the node during discovery
 	stop     context.CancelFunc
@@ -144,8 +153,8 @@ func (m *Member) Check(peers Peers, book *cluster.AddressBook, respAddr string) 
 	return m.checkBootstrap(), nil
 }
 
-// Attach supplies the Raft node, which Start, Join and TendFormerData need.
-func (m *Member) Attach(node Node) { m.node = node }
+// Attach supplies the Raft node and its peer port, which Start, Join and TendFormerData need.
+func (m *Member) Attach(node Node, port Port) { m.node, m.port = node, port }
 
 // Close stops the goroutines of Start and waits for them. It may be called more than once.
 func (m *Member) Close() {

@@ -5,6 +5,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/fsm"
+	"github.com/redoubtdb/redoubt/internal/node/peerport"
 )
 
 // Node is the part of cluster.Node that a Member uses. Any goroutine may call it.
@@ -25,6 +26,11 @@ type Node interface {
 	// These give the proof that permits the deletion of former data.
 	ConfirmFollowerRead(ctx context.Context) error
 	CheckHeld(ctx context.Context, d cluster.FormerDirectory) error
+}
+
+// Port is the part of peerport.Port that Join uses.
+type Port interface {
+	Approach(ctx context.Context, memberAddr string) (req peerport.Request, advice string, err error)
 }
 
 // Peers is the part of transport.Transport that Check uses.

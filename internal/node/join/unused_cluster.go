@@ -2,11 +2,15 @@ package join
 
 import (
 	"context"
+	"errors"
+	"strings"
+	"time"
 
 	"github.com/hashicorp/raft"
 
 	"github.com/redoubtdb/redoubt/cluster/storage"
 	"github.com/redoubtdb/redoubt/fsm"
+	"github.com/redoubtdb/redoubt/internal/base/tick"
 )
 
 // LeaveUnusedCluster lets a node that bootstrapped earlier join another cluster, provided its own has never had a write
@@ -22,10 +26,39 @@ func (j *Joiner) LeaveUnusedCluster() error {
 	}
 	addr, other := j.otherCluster(context.Background(), j.cfg.Addrs, id.ClusterID)
 	if addr == "" {
+		j.missedMaster = j.cfg.Replica
 		return nil
 	}
 	j.log.Info("leaving an unused single-node cluster to join another", "by", addr, "cluster", other)
 	return storage.Quarantine(dir, j.cfg.IgnoredFiles...)
+}
+
+// ErrMasterFound ends a node that is to start again, so that LeaveUnusedCluster can decide on its closed directory.
+var ErrMasterFound = errors.New("the master of replicaof answers now, so this node restarts to join it")
+
+const masterInterval = time.Second
+
+// AwaitMaster returns true once the master of replicaof answers, if only its silence has kept the node in a cluster of
+// its own. A Redis replica may likewise start before its master. It returns false once the node's cluster is in use, or
+// ctx ends.
+func (m *Member) AwaitMaster(ctx context.Context) bool {
+	if !m.missedMaster {
+		return false
+	}
+	m.log.Warn("the master of replicaof does not answer, so this node is still a cluster of its own; it joins that "+
+		"master as soon as it can, unless it takes a write first", "addrs", strings.Join(m.cfg.Addrs, " "))
+	for tick.Wait(ctx, masterInterval) {
+		addr, _ := m.otherCluster(ctx, m.cfg.Addrs, m.dir.Identity().ClusterID)
+		switch inUse := m.memberCount() > 1 || len(m.node.Machine().Keyspaces()) > 0; {
+		case addr == "":
+		case inUse:
+			m.warnOtherCluster(ctx, m.cfg.Addrs)
+			return false
+		default:
+			return true
+		}
+	}
+	return false
 }
 
 // isUnusedCluster reports whether the directory definitely belongs to a single-node cluster without data. Damage is

@@ -1,5 +1,6 @@
 // Package ownaddr finds a node's own address in the list of all nodes, so that they can share one configuration file.
-// It never guesses: unless exactly one host of the list is this machine, it says what it has found.
+// It never guesses: unless exactly one host of the list is this machine, it says what it has found. The package also
+// tells which addresses the setting bind stands for.
 package ownaddr
 
 import (
@@ -23,7 +24,7 @@ type machine struct {
 
 // Find returns this machine's host among those addresses of join that have one of the ports. That is the host as it is
 // written, unless it is a name for other machines too.
-func Find(join, ports []string) (string, error) { return machine{lookUp, isLocal}.find(join, ports) }
+func Find(join, ports []string) (string, error) { return machine{lookUp, IsLocal}.find(join, ports) }
 
 func (m machine) find(join, ports []string) (string, error) {
 	if len(join) == 0 {
@@ -72,9 +73,10 @@ func lookUp(host string) ([]netip.Addr, error) {
 	return net.DefaultResolver.LookupNetIP(ctx, "ip", host)
 }
 
-// isLocal connects a UDP socket from an address to itself, which sends nothing. Listing the interfaces needs netlink,
-// which the systemd unit forbids, and binding alone succeeds for every address under ip_nonlocal_bind.
-func isLocal(ip netip.Addr) bool {
+// IsLocal reports whether an address is this machine's. It connects a UDP socket from the address to itself, which
+// sends nothing. Listing the interfaces needs netlink, which the systemd unit forbids, and binding alone succeeds for
+// every address under ip_nonlocal_bind.
+func IsLocal(ip netip.Addr) bool {
 	at := func(port uint16) *net.UDPAddr { return net.UDPAddrFromAddrPort(netip.AddrPortFrom(ip, port)) }
 	c, err := net.DialUDP("udp", at(0), at(1))
 	if err != nil {

@@ -4,6 +4,9 @@ import (
 	"cmp"
 	"net"
 	"strconv"
+	"strings"
+
+	"github.com/redoubtdb/redoubt/internal/node/ownaddr"
 )
 
 // hookAnnounce applies runtime changes of the advertised address.
@@ -12,16 +15,42 @@ func (s *server) hookAnnounce() {
 		"replica-announce-ip", "replica-announce-port", "cluster-announce-ip", "cluster-announce-port",
 		"cluster-announce-tls-port", "cluster-announce-hostname", "cluster-preferred-endpoint-type",
 	} {
-		s.cfg.OnChange(name, func(_, _ string) error {
-			addr := s.respAddr()
-			if err := s.node.SetClientAddr(addr, s.announcedTLSPort()); err != nil {
-				return err
-			}
-			s.expectHosts()
-			s.resp.SetAnnouncedAddr(addr)
-			return nil
-		})
+		s.cfg.OnChange(name, func(_, _ string) error { return s.announceClientAddr() })
 	}
+}
+
+// announceClientAddr tells clients and the other members of the current respAddr.
+func (s *server) announceClientAddr() error {
+	addr := s.respAddr()
+	if err := s.node.SetClientAddr(addr, s.announcedTLSPort()); err != nil {
+		return err
+	}
+	s.expectHosts()
+	s.resp.SetAnnouncedAddr(addr)
+	return nil
+}
+
+// respAddr returns the advertised client address, which defaults to the first specific bind address.
+func (s *server) respAddr() string {
+	if a := s.cfg.String("resp-advertise"); a != "" {
+		return a
+	}
+	host, port := s.announcedHost(), s.announcedPort()
+	for _, b := range s.cfg.Words("bind") {
+		if host != "" {
+			break
+		}
+		if b = strings.TrimPrefix(b, "-"); b != "*" && b != "0.0.0.0" && b != "::" && b != "::*" {
+			host = b
+		}
+	}
+	if opened := s.peerPort.OpenedHost(); opened != "" && s.announcedHost() == "" && ownaddr.IsLoopback(host) {
+		host = opened // The clients of a cluster that spans machines have no use for a loopback address.
+	}
+	if host == "" { // Only wildcards are bound, so use the host of the peer port.
+		host, _, _ = net.SplitHostPort(s.transport.Addr())
+	}
+	return net.JoinHostPort(host, strconv.FormatInt(port, 10))
 }
 
 // announcedHost returns the host that a setting gives for clients, or "".

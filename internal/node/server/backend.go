@@ -21,6 +21,7 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/callnotes"
 	"github.com/redoubtdb/redoubt/internal/base/redisversion"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
+	"github.com/redoubtdb/redoubt/internal/node/peerport"
 	"github.com/redoubtdb/redoubt/internal/node/rollcall"
 	"github.com/redoubtdb/redoubt/resp"
 	"github.com/redoubtdb/redoubt/resp/info"
@@ -121,9 +122,11 @@ func (b *backend) JoinCluster(ctx context.Context, respAddr string) error {
 	return b.s.member.Join(ctx, respAddr)
 }
 
-// Admin runs an operation of REDOUBT ADMIN. The argument of join is an fsm.Member in JSON.
+// Admin runs an operation of REDOUBT ADMIN.
 func (b *backend) Admin(ctx context.Context, op string, args []string) error {
 	switch op {
+	case cluster.OpJoin, peerport.OpCall:
+		return b.serveNode(ctx, op, args)
 	case cluster.OpRetryEntry:
 		return b.Node.RetryEntry(ctx)
 	case clusterclient.OpArchiveBase:
@@ -139,11 +142,7 @@ func (b *backend) Admin(ctx context.Context, op string, args []string) error {
 		return callnotes.Refusal(b.s.takeoverOp(op, args))
 	}
 	req := cluster.AdminRequest{Op: op}
-	if op == cluster.OpJoin {
-		if len(args) != 1 || json.Unmarshal([]byte(args[0]), &req.Member) != nil {
-			return callnotes.Refusal(errors.New("join takes a description of the node as JSON"))
-		}
-	} else if len(args) > 0 {
+	if len(args) > 0 {
 		req.Node = args[0]
 	}
 	return markRefusal(b.Node.Admin(ctx, req))

@@ -22,7 +22,8 @@ func (p *process) newJoiner() *join.Joiner {
 	return join.New(join.Config{
 		NodeID: cfg.String("node-id"), Dir: cfg.String("dir"), IgnoredFiles: otherFiles(cfg), FreeBytesMin: freeBytesMin,
 		Addrs: cfg.JoinAddrs(), Bootstrap: cfg.Bool("bootstrap"), Expect: int(cfg.Int("bootstrap-expect")),
-		Force: cfg.Bool("bootstrap-force"), OldCopy: cfg.Bool("old-copy"),
+		Replica: len(cfg.Words("replicaof")) > 0,
+		Force:   cfg.Bool("bootstrap-force"), OldCopy: cfg.Bool("old-copy"),
 		Witness: cfg.Bool("witness"), Rejoin: cfg.Bool("rejoin"), Size: clusterSize(cfg),
 		Ask: (&memberClient{cfg: cfg, log: log, network: p.sim.Network}).ask, Logger: log,
 	})

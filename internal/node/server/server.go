@@ -184,7 +184,7 @@ func (s *server) endAfter(cause error) error {
 	if errors.Is(cause, join.ErrComeback) {
 		return s.comeBack()
 	}
-	if errors.Is(cause, join.ErrServerID) {
+	if errors.Is(cause, join.ErrServerID) || errors.Is(cause, join.ErrMasterFound) {
 		s.log.Info(cause.Error())
 		return ErrRestart
 	}

@@ -2,6 +2,7 @@ package server
 
 import (
 	"log/slog"
+	"net/netip"
 	"os"
 	"time"
 
@@ -13,6 +14,7 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/capability"
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/internal/base/network"
+	"github.com/redoubtdb/redoubt/internal/node/ownaddr"
 )
 
 // Simulation stands in for the operating system, so that many nodes can run in one process under virtual time. All that
@@ -39,6 +41,14 @@ func (sim Simulation) storage(dir storageAdapter) cluster.Storage {
 		return dir
 	}
 	return simulatedStorage{dir, sim}
+}
+
+// isLocal reports whether an address is this machine's. A simulation must not depend on the real machine's addresses.
+func (sim Simulation) isLocal(ip netip.Addr) bool {
+	if sim.Network != nil {
+		return ip.IsLoopback()
+	}
+	return ownaddr.IsLocal(ip)
 }
 
 type simulatedStorage struct {

@@ -7,9 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net"
-	"strconv"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -28,6 +25,7 @@ import (
 	"github.com/redoubtdb/redoubt/internal/node/gctuner"
 	"github.com/redoubtdb/redoubt/internal/node/join"
 	"github.com/redoubtdb/redoubt/internal/node/metrics"
+	"github.com/redoubtdb/redoubt/internal/node/peerport"
 	"github.com/redoubtdb/redoubt/internal/node/takeover"
 	"github.com/redoubtdb/redoubt/resp"
 	"github.com/redoubtdb/redoubt/resp/auth"
@@ -41,6 +39,7 @@ type server struct {
 	log       *slog.Logger
 	dir       *storage.Dir
 	member    *join.Member
+	peerPort  *peerport.Port
 	transport *transport.Transport
 	node      *cluster.Node
 	opened    atomic.Pointer[cluster.Node] // same as node, for goroutines that may run while it opens
@@ -187,6 +186,10 @@ func (s *server) startNode() error {
 			return fmt.Errorf("metrics: %w", err)
 		}
 	}
+	book := s.loadBook()
+	if err := s.loadPeerPort(book); err != nil {
+		return err
+	}
 	s.transport, err = transport.Listen(transport.Config{
 		Listen: s.cfg.String("raft-addr"), Advertise: s.cfg.String("raft-advertise"),
 		Secret: []byte(s.cfg.String("masterauth")), TLS: nodeTLS(s.cfg, s.keys), AllowInsecure: s.cfg.Bool("node-allow-insecure"),
@@ -219,13 +222,14 @@ func (s *server) startNode() error {
 		return err
 	}
 	s.warmUp.loading.Store(true) // Peers may ask for the status as soon as the node is open.
-	if err := s.openNode(); err != nil {
+	if err := s.openNode(book); err != nil {
 		s.resp.Close(0)
 		return err
 	}
 	backend.Node, backend.Machine = s.node, s.node.Machine()
 	s.warmUp.tracker.SetApplied(s.node.Machine().Index())
-	s.member.Attach(s.node)
+	s.peerPort.Attach(s.transport, s.node, s.announceClientAddr)
+	s.member.Attach(s.node, s.peerPort)
 	s.startShards()
 	backend.startRollCalls()
 	s.hookEviction()
@@ -239,6 +243,8 @@ func (s *server) startNode() error {
 	s.spawn(s.watchConfigDir)
 	s.spawn(s.watchRemoval)
 	s.spawn(backend.watchMajority)
+	s.spawn(s.watchMaster)
+	s.spawn(s.peerPort.CallMembers)
 	s.spawn(s.pilot().Resize)
 	s.spawn(s.measureDisk)
 	s.spawn(s.watchServerID)
@@ -267,8 +273,10 @@ func addPortHint(err error, setting string) error {
 
 // openNode opens the Raft node. It uses a separate goroutine because a storage failure ends the calling one; see
 // failStopStore.
-func (s *server) openNode() error {
-	book := s.loadBook()
+func (s *server) openNode(book *cluster.AddressBook) error {
+	if s.peerPort.MayBeCalled() {
+		s.member.ExpectCallsAtClientPort()
+	}
 	bootstrap, err := s.member.Check(s.transport, book, s.respAddr())
 	if err != nil {
 		return err
@@ -362,26 +370,6 @@ func (s *server) nodeConfig(book *cluster.AddressBook) cluster.Config {
 func (s *server) identity() transport.Identity {
 	id := s.dir.Identity()
 	return transport.Identity{ClusterID: id.ClusterID, NodeID: id.NodeID, Instance: id.Instance}
-}
-
-// respAddr returns the advertised client address, which defaults to the first specific bind address.
-func (s *server) respAddr() string {
-	if a := s.cfg.String("resp-advertise"); a != "" {
-		return a
-	}
-	host, port := s.announcedHost(), s.announcedPort()
-	for _, b := range s.cfg.Words("bind") {
-		if host != "" {
-			break
-		}
-		if b = strings.TrimPrefix(b, "-"); b != "*" && b != "0.0.0.0" && b != "::" && b != "::*" {
-			host = b
-		}
-	}
-	if host == "" { // Only wildcards are bound, so use the host of the peer port.
-		host, _, _ = net.SplitHostPort(s.transport.Addr())
-	}
-	return net.JoinHostPort(host, strconv.FormatInt(port, 10))
 }
 
 // startShards starts the node's part in a cluster of shards. The saved routing table only routes, so a failure to read

@@ -21,6 +21,13 @@ func (s *server) watchRemoval(ctx context.Context) {
 	}
 }
 
+// watchMaster ends a node that is to leave its own, unused cluster for that of its master.
+func (s *server) watchMaster(ctx context.Context) {
+	if s.member.AwaitMaster(ctx) && !s.stopping.Load() {
+		s.fail(join.ErrMasterFound)
+	}
+}
+
 // watchServerID ends a node that is to start again under another server id.
 func (s *server) watchServerID(ctx context.Context) {
 	if err := s.member.AwaitServerID(ctx); err != nil && !s.stopping.Load() {

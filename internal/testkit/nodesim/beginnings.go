@@ -24,6 +24,7 @@ var beginnings = []beginning{
 	{name: "chart", build: func(w *world) { w.beginAlike(w.addShard(), chartSettings) }},
 	{name: "package", build: (*world).beginPackage},
 	{name: "guide", build: func(w *world) { w.beginGuide("no") }, sampled: true},
+	{name: "tutorial", build: (*world).beginTutorial, sampled: true},
 	{name: "compose", build: func(w *world) { w.beginAlike(w.addPlainShard(), composeSettings) }, sampled: true},
 	{name: "archived", build: (*world).beginArchived, sampled: true},
 	{name: "expiring", build: (*world).beginExpiring, sampled: true},
@@ -38,8 +39,9 @@ var beginnings = []beginning{
 }
 
 // addShard adds three machines that are off.
-func (w *world) addShard() *shard {
-	s := &shard{held: make(keySet)}
+func (w *world) addShard() *shard { return w.addMachines(&shard{held: make(keySet)}) }
+
+func (w *world) addMachines(s *shard) *shard {
 	w.shards = append(w.shards, s)
 	for range 3 {
 		s.main = append(s.main, w.addMachine(s, "cluster-size", "3"))

@@ -22,7 +22,9 @@ import (
 
 // machine is a place where a node can run, with a supervisor that restarts it. world.mu guards its fields.
 type machine struct {
-	number   int
+	number int
+	// apart gives the machine an address and a loopback interface of its own, and leaves raft-addr to the node.
+	apart    bool
 	shard    *shard
 	settings map[string]string // the flags of the next start
 	volume   *volume
@@ -37,14 +39,36 @@ type machine struct {
 }
 
 func (m *machine) String() string   { return fmt.Sprint("n", m.number) }
-func (m *machine) respAddr() string { return fmt.Sprint("127.0.0.1:", 20000+m.number) }
-func (m *machine) raftAddr() string { return fmt.Sprint("127.0.0.1:", 20100+m.number) }
+func (m *machine) respPort() int    { return 20000 + m.number }
+func (m *machine) respAddr() string { return fmt.Sprint(m.ip(), ":", m.respPort()) }
+
+func (m *machine) ip() string {
+	if m.apart {
+		return fmt.Sprint("192.0.2.", m.number)
+	}
+	return loopback
+}
+
+func (m *machine) raftAddr() string {
+	if m.apart {
+		return m.ip() + ":7379"
+	}
+	return fmt.Sprint(loopback, ":", 20100+m.number)
+}
+
+// addressFlags are those that say where the node listens.
+func (m *machine) addressFlags() []string {
+	if m.apart {
+		return []string{"--bind=" + loopback + " " + m.ip(), fmt.Sprint("--port=", m.respPort()), "--protected-mode=no"}
+	}
+	return []string{"--resp-addr=" + m.respAddr(), "--raft-addr=" + m.raftAddr()}
+}
 
 func (m *machine) standalonePort() int    { return 20200 + m.number }
-func (m *machine) standaloneAddr() string { return fmt.Sprint("127.0.0.1:", m.standalonePort()) }
+func (m *machine) standaloneAddr() string { return fmt.Sprint(m.ip(), ":", m.standalonePort()) }
 
 func (m *machine) httpAPIPort() int    { return 20300 + m.number }
-func (m *machine) httpAPIAddr() string { return fmt.Sprint("127.0.0.1:", m.httpAPIPort()) }
+func (m *machine) httpAPIAddr() string { return fmt.Sprint(m.ip(), ":", m.httpAPIPort()) }
 
 func addresses(machines ...*machine) string {
 	var all []string
@@ -131,7 +155,8 @@ func (w *world) superviseLocked(m *machine) {
 	args = append(args, m.restartFlags...)
 	w.notef("%s starts with %s", m, strings.Join(args, " "))
 	path := m.volume.path
-	args = append(args, "--dir="+path, "--resp-addr="+m.respAddr(), "--raft-addr="+m.raftAddr(),
+	args = append(args, m.addressFlags()...)
+	args = append(args, "--dir="+path,
 		fmt.Sprint("--standalone-port=", m.standalonePort()), fmt.Sprint("--http-api-port=", m.httpAPIPort()),
 		"--follower-read-consistency=linearizable", "--disk-reserve-bytes=1mb")
 	if w.archiveDir != "" {

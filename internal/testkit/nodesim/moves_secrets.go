@@ -10,6 +10,7 @@ import (
 // startWithWrongSecret restarts a node with a masterauth that the others lack. The operator takes that for a lost
 // majority, must be refused a recovery, and mends the file.
 func (w *world) startWithWrongSecret(m *machine) {
+	secret := m.settings["masterauth"]
 	w.stop(m)
 	w.set("masterauth", "retired", m)
 	w.start(m)
@@ -22,6 +23,6 @@ func (w *world) startWithWrongSecret(m *machine) {
 		w.violatef("two clusters: %s may be recovered while %s leads", m, lead)
 	}
 	w.stop(m)
-	w.set("masterauth", "", m)
+	w.set("masterauth", secret, m)
 	w.start(m)
 }

@@ -10,6 +10,7 @@ import (
 	"net/netip"
 	"os"
 	"slices"
+	"strings"
 	"sync"
 	"syscall"
 	"time"
@@ -109,17 +110,30 @@ func (h *host) isDead() bool {
 	return h.dead
 }
 
+const loopback = "127.0.0.1"
+
+func (h *host) isApart() bool { return h.machine != nil && h.machine.apart }
+
+// listenerKey names the listener that an address stands for on this host.
+func (h *host) listenerKey(addr string) string {
+	if h.isApart() && strings.HasPrefix(addr, loopback+":") {
+		return addr + " of " + h.machine.String()
+	}
+	return addr
+}
+
 // Listen implements network.Network.
 func (h *host) Listen(addr string) (net.Listener, error) {
 	const backlog = 256
 	b := h.board
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if h.dead || b.listeners[addr] != nil {
+	key := h.listenerKey(addr)
+	if h.dead || b.listeners[key] != nil {
 		return nil, &net.OpError{Op: "listen", Net: "tcp", Err: syscall.EADDRINUSE}
 	}
-	l := &listener{host: h, addr: addr, accepted: make(chan *conn, backlog), closed: make(chan struct{})}
-	b.listeners[addr] = l
+	l := &listener{host: h, addr: addr, key: key, accepted: make(chan *conn, backlog), closed: make(chan struct{})}
+	b.listeners[key] = l
 	return l, nil
 }
 
@@ -145,14 +159,18 @@ func (h *host) connect(addr string) (_ *conn, answered bool) {
 	b := h.board
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	l := b.listeners[addr]
+	l := b.listeners[h.listenerKey(addr)]
 	switch {
 	case h.dead || l == nil || len(l.accepted) == cap(l.accepted):
 		return nil, true
 	case b.cutLocked(h, l.host):
 		return nil, false
 	}
-	near := &conn{host: h, addr: l.Addr(), changed: make(chan struct{}, 1)}
+	source := l.Addr().(*net.TCPAddr)
+	if h.isApart() && !source.IP.IsLoopback() {
+		source.IP = net.ParseIP(h.machine.ip())
+	}
+	near := &conn{host: h, addr: source, changed: make(chan struct{}, 1)}
 	far := &conn{host: l.host, addr: l.Addr(), changed: make(chan struct{}, 1), peer: near}
 	near.peer = far
 	b.conns[near], b.conns[far] = true, true
@@ -163,6 +181,7 @@ func (h *host) connect(addr string) (_ *conn, answered bool) {
 type listener struct {
 	host     *host
 	addr     string
+	key      string // in switchboard.listeners
 	accepted chan *conn
 	closed   chan struct{}
 }
@@ -186,10 +205,10 @@ func (l *listener) Close() error {
 }
 
 func (l *listener) closeLocked() {
-	if l.host.board.listeners[l.addr] != l {
+	if l.host.board.listeners[l.key] != l {
 		return
 	}
-	delete(l.host.board.listeners, l.addr)
+	delete(l.host.board.listeners, l.key)
 	close(l.closed)
 	for {
 		select {
@@ -378,4 +397,4 @@ func (c *conn) SetDeadline(t time.Time) error {
 }
 
 func (c *conn) LocalAddr() net.Addr  { return c.addr }
-func (c *conn) RemoteAddr() net.Addr { return c.addr }
+func (c *conn) RemoteAddr() net.Addr { return c.peer.addr }

@@ -140,6 +140,8 @@ func TestFaultsFound(t *testing.T) {
 		"a recovery restarts a node with unnoticed damage":  "chart/false/damage-needed-entry:first,recover-running:first/true/0/false/986197/1",
 		"the clone of a joining node takes its address":     "package/true/delete-running:follower,clone:follower/true/0/false/781931/45",
 		"the head of a lost message passes for progress":    "compose/true/store-nothing:follower/false/0/false/605977/1",
+		"a master from before the join is never called":     "tutorial/false/put-back-oldest:first/false/0/false/50313/1",
+		"a master without its data is never called":         "tutorial/false/miss:first/false/0/false/1/1",
 		"a log of two histories passes for the cluster's":   "upgrading/false/put-back-in-outage:first,put-back-oldest:first/true/0/false/858787/8",
 	} {
 		t.Run(fault, func(t *testing.T) {
@@ -167,6 +169,11 @@ func TestLateRivalIsAbandoned(t *testing.T) {
 	s, err := Parse("upgrading/false/recover-lagging:follower/false/2/false/725261/1")
 	testenv.Must(t, err)
 	newTally(t).run(s)
+}
+
+// No node has a raft-addr, so each must find its peer address again.
+func TestJoinedPeerPortsOutlastRestarts(t *testing.T) {
+	newTally(t).run(Scenario{Beginning: "tutorial", Moves: []string{"restart-all:first", "lose:first"}, Brief: testing.Short()})
 }
 
 // The new n1 passes the entries in which its former self was the only voter, and the leader dies just then.

@@ -30,7 +30,7 @@ func planFromEnv(t *testing.T) plan {
 }
 
 func (b beginning) isShipped() bool {
-	return slices.Contains([]string{"archived", "guide", "package", "compose", "chart"}, b.name)
+	return slices.Contains([]string{"archived", "guide", "tutorial", "package", "compose", "chart"}, b.name)
 }
 
 // lines returns the round, with what is likeliest to happen to a user first.

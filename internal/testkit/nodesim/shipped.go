@@ -8,6 +8,8 @@ type joins [3][]int
 var (
 	// The first node of the package has bootstrap, and the others name the nodes that were there before them.
 	packageJoins = joins{nil, {1}, {1, 2}}
+	// Replicas name their master alone.
+	tutorialJoins = joins{nil, {1}, {1}}
 	// Those who join nodes by hand are told to remove bootstrap in the end.
 	guideJoins = joins{{2, 3}, {1, 3}, {1, 2}}
 
@@ -49,6 +51,15 @@ func (w *world) beginGuide(witness string) {
 	w.grow(s)
 	w.set("bootstrap", "", s.main[0])
 	w.setJoins(s, guideJoins) // They count from the next start.
+}
+
+// beginTutorial joins machines that have no raft-addr, as a tutorial for Redis has it. The first keeps bootstrap,
+// which a node without any settings has too.
+func (w *world) beginTutorial() {
+	s := w.addMachines(&shard{held: make(keySet), apart: true})
+	w.set("cluster-size", "", s.main...)
+	w.setJoins(s, tutorialJoins)
+	w.grow(s)
 }
 
 // beginAlike starts three nodes with the same settings.

@@ -58,6 +58,7 @@ type world struct {
 
 // shard is the machines that are meant to form one Raft cluster.
 type shard struct {
+	apart bool // as in machine
 	// main are the machines of the voters at the beginning, and far those of the standbys.
 	main, far []*machine
 	// spare keeps away the clients that connect to its nodes themselves.
@@ -126,8 +127,11 @@ func (w *world) stopTheWorld(f func()) {
 func (w *world) addMachine(s *shard, settings ...string) *machine {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	m := &machine{number: len(w.machines) + 1, shard: s, volume: w.newVolume()}
+	m := &machine{number: len(w.machines) + 1, shard: s, volume: w.newVolume(), apart: s.apart}
 	m.settings = map[string]string{"node-id": m.String()}
+	if m.apart {
+		m.settings["masterauth"] = "shared"
+	}
 	if w.hasSnapshot {
 		m.settings["trailing-logs"] = "4"
 	}

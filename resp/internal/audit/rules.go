@@ -47,6 +47,7 @@ var rules = map[string]rule{
 
 	"redoubt|admin":                  {steps: true},
 	"redoubt|admin|join":             {show: fields("id", "raft_addr", "resp_addr")},
+	"redoubt|admin|call-member":      {show: fields("id", "raft_addr", "resp_addr")},
 	"redoubt|admin|stage-entries":    {quiet: true},
 	"redoubt|admin|prepare-takeover": {},
 	"redoubt|admin|expect-takeover":  {},

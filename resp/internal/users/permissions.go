@@ -51,11 +51,14 @@ func isDiscovery(s *session.Session, spec *command.Spec) bool {
 
 var psyncCall = [][]byte{[]byte("psync"), []byte("?"), []byte("-1")}
 
+// nodeOperations are those of REDOUBT ADMIN that nodes send.
+var nodeOperations = []string{"join", "remove", "call-member"}
+
 // isNodeCall reports whether a call is one that nodes send to each other, and comes from their user.
 func (r *Registry) isNodeCall(s *session.Session, spec *command.Spec, args [][]byte) bool {
 	switch {
 	case spec.Name == "redoubt|status" && len(args) == 2:
-	case spec.Name == "redoubt|admin" && len(args) == 4 && (string(args[2]) == "join" || string(args[2]) == "remove"):
+	case spec.Name == "redoubt|admin" && len(args) == 4 && slices.Contains(nodeOperations, string(args[2])):
 	default:
 		return false
 	}

@@ -1,0 +1,122 @@
+package peerport
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/redoubtdb/redoubt/cluster"
+	"github.com/redoubtdb/redoubt/internal/base/tick"
+	"github.com/redoubtdb/redoubt/internal/node/ownaddr"
+	"github.com/redoubtdb/redoubt/transport"
+)
+
+// A node learns from the calls of its cluster that it has lost its data, or runs on an old copy of them (docs/adr/0055).
+// But such a node has also forgotten that it once opened its port, and would go on as a second master. So if a member's
+// machine refuses connections at the peer port, the others call it at its client port.
+
+// OpCall is the operation of REDOUBT ADMIN for such a call. Its argument is the caller's Request.
+const OpCall = "call-member"
+
+const (
+	// silentAfter leaves time for a call to arrive while an empty node listens, even if that has restarted at once.
+	silentAfter = 500 * time.Millisecond
+	// refusedCallPause keeps a node that will not open its port from having its audit trail flooded.
+	refusedCallPause = 5 * time.Second
+	callTimeout      = 3 * reachTimeout
+)
+
+// CallMembers calls the members whose peer ports are closed, until ctx ends.
+func (p *Port) CallMembers(ctx context.Context) {
+	var calls sync.WaitGroup
+	defer calls.Wait()
+	var calling sync.Map // the ids of the members that a goroutine is busy with
+	for tick.Wait(ctx, tick.Idle) {
+		for _, member := range p.silentMembers() {
+			if _, busy := calling.LoadOrStore(member.NodeID, true); busy {
+				continue
+			}
+			calls.Go(func() {
+				defer calling.Delete(member.NodeID)
+				if refused := p.callIfClosed(ctx, member); refused {
+					tick.Sleep(ctx, refusedCallPause)
+				}
+			})
+		}
+	}
+}
+
+// silentMembers returns the members that may be silent, and whose peer address may be one that a join has opened. A
+// follower that hears its leader leaves the calls to that.
+func (p *Port) silentMembers() (silent []transport.Target) {
+	if hasLeader, ago := p.node.LinkUp(); hasLeader && ago < silentAfter && !p.node.Leading() {
+		return nil
+	}
+	for _, member := range p.node.OtherMembers() {
+		at, err := netip.ParseAddrPort(member.Addr)
+		hasDefaultPort := err == nil && member.Addr == addrAt(at.Addr())
+		if hasDefaultPort && !p.answers(member.NodeID) && !p.cfg.IsLocal(at.Addr()) {
+			silent = append(silent, member)
+		}
+	}
+	return silent
+}
+
+func (p *Port) answers(id string) bool {
+	return slices.ContainsFunc(p.node.Replicas(), func(r cluster.Replica) bool {
+		return r.ID == id && r.Online && r.Lag < silentAfter
+	})
+}
+
+// callIfClosed reports whether the member runs, but has refused the call.
+func (p *Port) callIfClosed(ctx context.Context, member transport.Target) (refused bool) {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	if _, err := p.askBinds(ctx, member, nil); !errors.Is(err, syscall.ECONNREFUSED) {
+		return false
+	}
+	addr := p.cfg.Book.State().Nodes[member.NodeID].Resp
+	route := p.findRoute(ctx, addr)
+	if route == nil {
+		return false
+	}
+	req, err := json.Marshal(Request{p.node.Self(), route})
+	if err != nil {
+		return false
+	}
+	reply, err := p.cfg.Ask(ctx, addr, "", "REDOUBT", "ADMIN", OpCall, string(req))
+	if reply.IsError() {
+		p.cfg.Logger.Warn("a server runs at a member's client address, but its peer port is closed", "member", member.NodeID,
+			"addr", addr, "err", err)
+	}
+	return reply.IsError()
+}
+
+// AnswerCall serves OpCall. It connects to the caller, whose identity is thus checked as if it had called at the peer
+// port. It then opens that port on the same terms as for a join.
+func (p *Port) AnswerCall(ctx context.Context, req Request) error {
+	if req.Route == nil || !isHidden(p.transport.Addr(), req.Route.To) {
+		return fmt.Errorf("this node's peer port is at %s", p.transport.Addr())
+	}
+	_, err := p.askBinds(ctx, transport.Target{NodeID: req.ID, Instance: req.Instance, Addr: req.RaftAddr}, nil)
+	hasSecret := err == nil || errors.Is(err, transport.ErrRefused) // Only an authenticated node can refuse.
+	host, changes := p.planAsMember(req.Route.To)
+	switch {
+	case len(changes) > 0:
+		return hiddenError(req.Route.To, p.transport.Addr(), []string{adviceFor(req.Route.To, "which is called", changes)})
+	case !hasSecret:
+		return unreachedError(req, err)
+	}
+	return p.open(host)
+}
+
+// MayBeCalled reports whether a cluster on other machines could count on this node, although its port is closed.
+func (p *Port) MayBeCalled() bool {
+	return !p.isFixed() && p.settings.String("masterauth") != "" && !ownaddr.BindsOnlyLoopback(p.settings.Words("bind"))
+}

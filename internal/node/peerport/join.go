@@ -1,0 +1,146 @@
+package peerport
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"strings"
+	"time"
+
+	"github.com/redoubtdb/redoubt/fsm"
+	"github.com/redoubtdb/redoubt/internal/base/network"
+	"github.com/redoubtdb/redoubt/internal/node/ownaddr"
+	"github.com/redoubtdb/redoubt/transport"
+)
+
+// Request is the argument of REDOUBT ADMIN join. Releases before 1.0.0 send and read the Member alone.
+type Request struct {
+	fsm.Member
+	// Route is nil if the two nodes are on one machine.
+	Route *Route `json:"route,omitempty"`
+}
+
+// Route has the two ends of the joining node's connection to the member, as the joining node sees them.
+type Route struct {
+	From netip.Addr `json:"from"`
+	To   netip.Addr `json:"to"`
+}
+
+// reachTimeout is how long another machine has to take a connection. It allows for one lost packet.
+const reachTimeout = 3 * time.Second
+
+// Approach returns this node's request to join the member at a client address. It first opens the port if that member
+// is on another machine. If it may not, advice says why. The request is still worth sending, because the member adds
+// its own advice, and because a tunnel may lead to the port.
+func (p *Port) Approach(ctx context.Context, memberAddr string) (req Request, advice string, err error) {
+	route := p.findRoute(ctx, memberAddr)
+	if route != nil && isHidden(p.transport.Addr(), route.From) && !p.cfg.Fixed {
+		host, changes := p.plan(route.From)
+		if len(changes) > 0 {
+			advice = adviceFor(route.From, "the joining node", changes)
+		} else if err := p.open(host); err != nil {
+			return req, "", err
+		}
+	}
+	return Request{p.node.Self(), route}, advice, nil
+}
+
+// findRoute returns nil if the member is on this machine, or does not take a connection. The request then fails too,
+// or is judged by the leader alone.
+func (p *Port) findRoute(ctx context.Context, memberAddr string) *Route {
+	if to, err := netip.ParseAddrPort(memberAddr); err == nil && p.cfg.IsLocal(to.Addr()) {
+		return nil
+	}
+	conn, err := network.Dial(ctx, p.cfg.Network, &net.Dialer{Timeout: reachTimeout}, memberAddr)
+	if err != nil {
+		return nil
+	}
+	defer conn.Close()
+	route := &Route{From: ipOf(conn.LocalAddr()), To: ipOf(conn.RemoteAddr())}
+	if p.cfg.IsLocal(route.To) {
+		return nil
+	}
+	return route
+}
+
+func ipOf(addr net.Addr) netip.Addr { return addr.(*net.TCPAddr).AddrPort().Addr().Unmap() }
+
+// isHidden reports whether a peer address is a loopback address, and so leads nowhere from another machine. That does
+// not hold for the very address by which that machine is connected, since Linux can route loopback addresses too.
+func isHidden(peerAddr string, connected netip.Addr) bool {
+	host, _, _ := net.SplitHostPort(peerAddr)
+	return ownaddr.IsLoopback(host) && host != connected.String()
+}
+
+// Admit makes sure that this member and a joining node can reach each other's peer ports, and opens its own if need
+// be. It changes no membership. Its error names the lines that are to be changed.
+func (p *Port) Admit(ctx context.Context, req Request) error {
+	if req.Route == nil {
+		return nil
+	}
+	ownHidden, theirsHidden := isHidden(p.transport.Addr(), req.Route.To), isHidden(req.RaftAddr, req.Route.From)
+	if !ownHidden && !theirsHidden {
+		return nil
+	}
+	_, unreached := p.askBinds(ctx, transport.Target{NodeID: req.ID, Instance: req.Instance, Addr: req.RaftAddr}, nil)
+	if theirsHidden && unreached == nil {
+		return nil // The operator has joined the loopback addresses by tunnels.
+	}
+	var host netip.Addr
+	var changes, advice []string
+	if ownHidden {
+		host, changes = p.planAsMember(req.Route.To)
+	}
+	if len(changes) > 0 {
+		advice = append(advice, adviceFor(req.Route.To, "the node that is joined", changes))
+	}
+	if req.ID == p.node.Self().ID {
+		advice = append(advice, fmt.Sprintf(`Both nodes are called %s, so on %s, the joining node, set a "node-id" of its `+
+			"own and empty its data directory", req.ID, req.Route.From))
+	}
+	switch {
+	case theirsHidden:
+		return hiddenError(req.Route.From, req.RaftAddr, advice)
+	case len(advice) > 0:
+		return hiddenError(req.Route.To, p.transport.Addr(), advice)
+	case unreached != nil:
+		return unreachedError(req, unreached)
+	}
+	return p.open(host)
+}
+
+// planAsMember is plan for the node that is joined.
+func (p *Port) planAsMember(wanted netip.Addr) (host netip.Addr, changes []string) {
+	if p.cfg.Fixed {
+		return host, []string{`run "redoubt server", since no node can join one that has the name redis-server`}
+	}
+	if len(p.node.OtherMembers()) > 0 { // The others would stay out of the joining node's reach.
+		return host, []string{`give every member a "raft-addr" that other machines can reach, and one "masterauth"`}
+	}
+	host, changes = p.plan(wanted)
+	if !ownaddr.Binds(p.settings.Words("bind"), wanted) {
+		return host, []string{fmt.Sprintf(`set "raft-addr" to an address of its own, "raft-advertise" to the one that %s `+
+			`forwards to that, and "masterauth"`, wanted)}
+	}
+	return host, changes
+}
+
+func adviceFor(machine netip.Addr, role string, changes []string) string {
+	return fmt.Sprintf("On %s, %s, %s, then restart it", machine, role, strings.Join(changes, ", and "))
+}
+
+func hiddenError(machine netip.Addr, peerAddr string, advice []string) error {
+	cause := fmt.Sprintf("the peer port (raft-addr) of %s is at %s, which other machines cannot reach", machine, peerAddr)
+	return errors.New(strings.Join(append([]string{cause}, advice...), ". "))
+}
+
+func unreachedError(req Request, cause error) error {
+	if errors.Is(cause, transport.ErrAuth) || errors.Is(cause, transport.ErrProtocol) {
+		return fmt.Errorf(`%s and %s do not accept each other at their peer ports, so give both the same lines `+
+			`"masterauth" and "node-tls": %w`, req.Route.To, req.Route.From, cause)
+	}
+	return fmt.Errorf("%s does not reach the peer port at %s, so open that port in the firewalls of "+
+		"both machines: %w", req.Route.To, req.RaftAddr, cause)
+}

@@ -1,0 +1,44 @@
+package server
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+
+	"github.com/redoubtdb/redoubt/cluster"
+	"github.com/redoubtdb/redoubt/internal/base/callnotes"
+	"github.com/redoubtdb/redoubt/internal/node/peerport"
+)
+
+func (s *server) loadPeerPort(book *cluster.AddressBook) (err error) {
+	s.peerPort, err = peerport.Load(peerport.Config{
+		Settings: s.cfg, Store: s.dir.Stable(), Fixed: s.program.single != nil, Book: book,
+		Ask:     (&memberClient{cfg: s.cfg, log: s.log, network: s.sim.Network}).ask,
+		Network: s.sim.Network, IsLocal: s.sim.isLocal, Logger: s.log,
+	})
+	return err
+}
+
+// serveNode serves the operations of REDOUBT ADMIN whose argument is a peerport.Request in JSON.
+func (b *backend) serveNode(ctx context.Context, op string, args []string) error {
+	var req peerport.Request
+	if len(args) != 1 || json.Unmarshal([]byte(args[0]), &req) != nil {
+		return callnotes.Refusal(errors.New(op + " takes a description of the node as JSON"))
+	}
+	if op == peerport.OpCall {
+		return callnotes.Refusal(b.s.peerPort.AnswerCall(ctx, req))
+	}
+	if err := b.s.peerPort.Admit(ctx, req); err != nil {
+		return callnotes.Refusal(err)
+	}
+	return markRefusal(b.Node.Admin(ctx, cluster.AdminRequest{Op: cluster.OpJoin, Member: req.Member}))
+}
+
+// FindMember is an optional part of a resp.Backend.
+func (b *backend) FindMember(ctx context.Context, addr string) (id, respAddr string, ok bool) {
+	m, ok := b.s.peerPort.FindMember(ctx, b.Machine.Cluster().Members, addr)
+	return m.ID, m.RespAddr, ok
+}
+
+// JoinFailure is an optional part of a resp.Backend.
+func (b *backend) JoinFailure() string { return b.s.member.JoinFailure() }
