@@ -10,6 +10,7 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/respclient"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 	"github.com/redoubtdb/redoubt/resp/internal/commands/replcmd"
+	"github.com/redoubtdb/redoubt/resp/internal/role"
 )
 
 // phase returns master_failover_state from INFO.
@@ -148,7 +149,7 @@ func TestFailoverEnds(t *testing.T) {
 			if len(f.asked) != 0 {
 				t.Errorf("asked %q", f.asked)
 			}
-			if s.failover.Start("", 0) && name == "close" {
+			if s.failover.Start(role.Target{}, 0) && name == "close" {
 				t.Error("a closed server began a failover")
 			}
 			_, _ = s.failover.Abort(context.Background())

@@ -71,7 +71,7 @@ func TestReplicaOf(t *testing.T) {
 		{"leader", fakeLeader, "127.0.0.1 1", "OK", "takeover"},
 		{"leader", fakeLeader, "127.0.0.1 9", "OK", "import 127.0.0.1:9"},
 		{"follower", fakeFollower, "127.0.0.1 1", "OK Already connected to specified master", ""},
-		{"follower", fakeFollower, "localhost 1", "OK Already connected to specified master", ""},
+		{"follower", fakeFollower, "localhost 1", "OK", ""},
 		{"follower", fakeFollower, "127.0.0.1 3", "OK", "transfer-leader n3"},
 		{"follower", fakeFollower, "127.0.0.1 2", "OK", "takeover"},
 		{"follower", fakeFollower, "127.0.0.1 9", noMember, ""},
@@ -85,6 +85,21 @@ func TestReplicaOf(t *testing.T) {
 			if asked := strings.Join(f.asked, ","); got != c.want || asked != c.asked {
 				t.Errorf("%s: %s %s = %q, asked %q; want %q, %q", c.name, name, c.args, got, asked, c.want, c.asked)
 			}
+		}
+	}
+}
+
+// Ansible's module leaves a replica alone if INFO names the wanted master, and takes no other reply than OK.
+func TestMasterKeepsTheNameItWasGiven(t *testing.T) {
+	c := newRoleServer(t, fakeFollower()).dial()
+	for _, step := range [][2]string{
+		{"localhost", "OK"}, {"localhost", "OK Already connected to specified master"}, {"127.0.0.1", "OK"},
+	} {
+		if got := do(t, c, "REPLICAOF", step[0], "1"); got != step[1] {
+			t.Errorf("REPLICAOF %s: got %q, want %q", step[0], got, step[1])
+		}
+		if got := do(t, c, "INFO", "replication"); !strings.Contains(got, "master_host:"+step[0]) {
+			t.Errorf("after REPLICAOF %s: %s", step[0], got)
 		}
 	}
 }

@@ -106,7 +106,7 @@ func (b *backend) TransferLeadershipTo(ctx context.Context, respAddr string) err
 	id := ""
 	if respAddr != "" {
 		var ok bool
-		if id, ok = b.Node.NodeIDAt(respAddr); !ok {
+		if id, _, ok = b.FindMember(ctx, respAddr); !ok {
 			return fmt.Errorf("%w: no member has the address %s", cluster.ErrNoSuchNode, respAddr)
 		}
 	}

@@ -78,9 +78,9 @@ func (c *Coordinator) setPhase(p Phase) {
 	c.phase = p
 }
 
-// Start starts a leadership transfer to the member at target, or to any member if that is empty. timeout limits the
-// wait for the target to catch up; 0 means no limit. It returns false if a failover is running or the server is closed.
-func (c *Coordinator) Start(target string, timeout time.Duration) bool {
+// Start starts a leadership transfer to a target. timeout limits the wait for it
+// to catch up; 0 means no limit. It returns false if a failover is running or the server is closed.
+func (c *Coordinator) Start(target role.Target, timeout time.Duration) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.phase != None {
@@ -94,7 +94,7 @@ func (c *Coordinator) Start(target string, timeout time.Duration) bool {
 		err := c.run(ctx, target, timeout)
 		c.setPhase(None)
 		if err != nil {
-			c.Log.Warn("FAILOVER did not move leadership", "to", target, "err", err)
+			c.Log.Warn("FAILOVER did not move leadership", "to", target.Addr, "err", err)
 		}
 	})
 	if !started {
@@ -128,7 +128,7 @@ var (
 	errNoLongerLeads = errors.New("this node is no longer the leader")
 )
 
-func (c *Coordinator) run(ctx context.Context, target string, timeout time.Duration) error {
+func (c *Coordinator) run(ctx context.Context, target role.Target, timeout time.Duration) error {
 	catchUp, cancel := ctx, context.CancelFunc(func() {})
 	if timeout > 0 {
 		catchUp, cancel = context.WithTimeoutCause(ctx, timeout, errNotSynced)
@@ -140,14 +140,14 @@ func (c *Coordinator) run(ctx context.Context, target string, timeout time.Durat
 	c.setPhase(InProgress)
 	move, cancel := c.withHandoverTimeout(ctx)
 	defer cancel()
-	return c.Backend.TransferLeadershipTo(move, target)
+	return c.Backend.TransferLeadershipTo(move, target.Addr)
 }
 
 const syncPeriod = 10 * time.Millisecond // how often FAILOVER checks its target's progress
 
-// awaitSync waits until a voter, the one at target if given, has reached this node's current index. That keeps the
+// awaitSync waits until a voter, the target if there is one, has reached this node's current index. That keeps the
 // transfer short, which matters because it holds writes back while it replicates the rest.
-func (c *Coordinator) awaitSync(ctx context.Context, target string) error {
+func (c *Coordinator) awaitSync(ctx context.Context, target role.Target) error {
 	index := c.Backend.NodeInfo().AppliedIndex
 	all := len(c.Backend.Replicas()) + 1 // unreachable, so each wait below lasts its full period
 	for {
@@ -155,7 +155,7 @@ func (c *Coordinator) awaitSync(ctx context.Context, target string) error {
 			return errNoLongerLeads
 		}
 		for _, r := range c.Backend.Replicas() {
-			if c.Obstacle(r) == "" && r.Applied >= index && (target == "" || r.RespAddr == target) {
+			if c.Obstacle(r) == "" && r.Applied >= index && (target.IsAny() || target.Is(r.ID, r.RespAddr)) {
 				return nil
 			}
 		}
@@ -229,24 +229,24 @@ func (c *Coordinator) explain(err error) error {
 // opTransfer is the operation of Backend.Admin that transfers leadership.
 const opTransfer = "transfer-leader"
 
-// Transfer makes the other member at a RESP address the leader, or any other than the leader if addr is empty.
-func (c *Coordinator) Transfer(ctx context.Context, addr string) error {
+// Transfer makes another member the leader.
+func (c *Coordinator) Transfer(ctx context.Context, to role.Target) error {
 	ctx, cancel := c.withHandoverTimeout(ctx)
 	defer cancel()
-	return c.explain(c.transfer(ctx, addr))
+	return c.explain(c.transfer(ctx, to))
 }
 
-func (c *Coordinator) transfer(ctx context.Context, addr string) error {
+func (c *Coordinator) transfer(ctx context.Context, to role.Target) error {
 	if c.Backend.Leading() {
-		return c.Backend.TransferLeadershipTo(ctx, addr)
+		return c.Backend.TransferLeadershipTo(ctx, to.Addr)
 	}
-	if addr == "" {
+	if to.IsAny() {
 		return c.Backend.Admin(ctx, opTransfer, []string{""})
 	}
 	for _, r := range c.Backend.Replicas() {
-		if r.RespAddr == addr {
+		if to.Is(r.ID, r.RespAddr) {
 			return c.Backend.Admin(ctx, opTransfer, []string{r.ID})
 		}
 	}
-	return callnotes.Refusal(fmt.Errorf("no other member is at %s", addr))
+	return callnotes.Refusal(fmt.Errorf("no other member is at %s", to.Addr))
 }

@@ -40,7 +40,7 @@ func TestFailoverTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := &leader{}
 		c := &Coordinator{Backend: l, Config: config.New()}
-		if err := c.run(t.Context(), "", time.Second); !errors.Is(err, errNotSynced) || l.transfers != 0 {
+		if err := c.run(t.Context(), role.Target{}, time.Second); !errors.Is(err, errNotSynced) || l.transfers != 0 {
 			t.Errorf("%v after %d transfers", err, l.transfers)
 		}
 	})
@@ -55,11 +55,11 @@ func TestOneFailoverAtATime(t *testing.T) {
 		}
 		return open
 	}
-	if c.Start("", 0) || c.Phase() != None {
+	if c.Start(role.Target{}, 0) || c.Phase() != None {
 		t.Fatal("a closed server began a failover")
 	}
 	open = true
-	if !c.Start("", 0) || c.Start("", 0) || c.Phase() != WaitingForSync {
+	if !c.Start(role.Target{}, 0) || c.Start(role.Target{}, 0) || c.Phase() != WaitingForSync {
 		t.Fatalf("phase %v", c.Phase())
 	}
 	if found, err := c.Abort(t.Context()); !found || err != nil || c.Phase() != None {

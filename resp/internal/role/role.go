@@ -6,7 +6,6 @@ package role
 
 import (
 	"cmp"
-	"context"
 	"net"
 	"slices"
 	"strconv"
@@ -87,6 +86,7 @@ type shared struct {
 	// lastLeader is the last known leader, and announced caches OwnAddr.
 	lastLeader atomic.Pointer[leadership]
 	announced  atomic.Pointer[string]
+	masterName atomic.Pointer[masterName] // nil until REPLICAOF names one
 	// holdWrites holds new writes back while clients are drained after a leadership transfer, and holdAtLeader
 	// while a leader closes the clients that know it in another role.
 	holdWrites, holdAtLeader atomic.Bool
@@ -139,7 +139,7 @@ func (v *View) Role() info.Role {
 			addr = join[0]
 		}
 	}
-	out.Host, out.Port = topology.SplitAddr(addr)
+	out.Host, out.Port = v.masterAddr(addr)
 	return out
 }
 
@@ -162,26 +162,6 @@ func viewReplica(r Replica, firstIndex uint64) (info.Replica, bool) {
 	v := info.Replica{Online: !needsSnapshot(&r, firstIndex), Offset: r.Applied, Lag: r.Lag, Voter: r.Voter}
 	v.Host, v.Port = topology.SplitAddr(r.RespAddr)
 	return v, true
-}
-
-// NodeAddr maps an address from an operator to the RESP address of a member, resolving the host name if needed. If no
-// member matches, it returns the address as given.
-func (v *View) NodeAddr(ctx context.Context, host string, port int) (addr string, member bool) {
-	p := strconv.Itoa(port)
-	addr = net.JoinHostPort(host, p)
-	if v.backend.Member(addr) {
-		return addr, true
-	}
-	ips, err := net.DefaultResolver.LookupHost(ctx, host)
-	if err != nil {
-		return addr, false
-	}
-	for _, ip := range ips {
-		if a := net.JoinHostPort(ip, p); v.backend.Member(a) {
-			return a, true
-		}
-	}
-	return addr, false
 }
 
 // Replicas are the other members that serve clients.

@@ -1,6 +1,7 @@
 package role
 
 import (
+	"cmp"
 	"strings"
 	"time"
 
@@ -151,7 +152,11 @@ func (v *View) UnlessJoining(text string) string {
 	if v.backend.NodeInfo().State != info.StateJoining {
 		return text
 	}
-	return wire.ErrorCode(text) + " this node is not in a cluster yet: its log says why"
+	why := "its log says why"
+	if b, ok := v.backend.(ability.JoinReporter); ok {
+		why = cmp.Or(b.JoinFailure(), why)
+	}
+	return wire.ErrorCode(text) + " this node is not in a cluster yet: " + why
 }
 
 const (

@@ -11,14 +11,16 @@ import (
 	"github.com/redoubtdb/redoubt/resp/info"
 	"github.com/redoubtdb/redoubt/resp/internal/commands"
 	"github.com/redoubtdb/redoubt/resp/internal/failover"
+	"github.com/redoubtdb/redoubt/resp/internal/role"
 	"github.com/redoubtdb/redoubt/resp/wire"
 )
 
 // failoverOptions are FAILOVER's arguments.
 type failoverOptions struct {
-	abort, force bool
-	target       string // host:port, "" for any
-	timeout      time.Duration
+	abort, force, hasTarget bool
+	host                    string
+	port                    int
+	timeout                 time.Duration
 }
 
 // parseFailover reads the arguments by Redis 7.0's rules: each option once, ABORT alone.
@@ -39,12 +41,12 @@ func parseFailover(args [][]byte) (o failoverOptions, errText string) {
 			}
 			o.timeout = wire.Millis(ms)
 			i++
-		case command.IsWord(args[i], "to") && left >= 2 && o.target == "":
+		case command.IsWord(args[i], "to") && left >= 2 && !o.hasTarget:
 			port, ok := command.ParseInt(args[i+2])
 			if !ok {
 				return o, command.ErrNotInteger
 			}
-			o.target = net.JoinHostPort(string(args[i+1]), strconv.FormatInt(port, 10))
+			o.hasTarget, o.host, o.port = true, string(args[i+1]), int(port)
 			i += 2
 		case command.IsWord(args[i], "force") && !o.force:
 			o.force = true
@@ -98,16 +100,22 @@ func (e Env) failoverTo(o failoverOptions) (errText string) {
 	if len(v.Replicas) == 0 {
 		return errNoReplicas
 	}
-	if o.force && (o.timeout == 0 || o.target == "") {
+	if o.force && (o.timeout == 0 || !o.hasTarget) {
 		return "ERR FAILOVER with force option requires both a timeout and target HOST and IP."
 	}
-	if errText := e.checkTarget(v.Replicas, o.target); errText != "" {
+	var target role.Target
+	if o.hasTarget {
+		ctx, cancel := context.WithTimeout(e.Session.Ctx, commands.AdminTimeout)
+		defer cancel()
+		target = e.Roles.FindTarget(ctx, o.host, o.port)
+	}
+	if errText := e.checkTarget(v.Replicas, target); errText != "" {
 		return errText
 	}
 	if o.force {
 		return "ERR FAILOVER with the FORCE option is not supported: it could lose acknowledged writes"
 	}
-	if !e.Failover.Start(o.target, o.timeout) {
+	if !e.Failover.Start(target, o.timeout) {
 		return "ERR FAILOVER already in progress."
 	}
 	return ""
@@ -117,18 +125,18 @@ const errNoReplicas = "ERR FAILOVER requires connected replicas."
 
 // checkTarget verifies that the target can lead or, if none is given, that some replica can. connected are the replicas
 // that INFO lists.
-func (e Env) checkTarget(connected []info.Replica, target string) (errText string) {
-	if target == "" {
+func (e Env) checkTarget(connected []info.Replica, target role.Target) (errText string) {
+	if target.IsAny() {
 		return e.checkAnyTarget()
 	}
 	needsSnapshot := func(r info.Replica) bool {
-		return !r.Online && net.JoinHostPort(r.Host, strconv.Itoa(r.Port)) == target
+		return !r.Online && net.JoinHostPort(r.Host, strconv.Itoa(r.Port)) == target.Addr
 	}
 	if slices.ContainsFunc(connected, needsSnapshot) {
 		return "ERR FAILOVER target replica is not online. It has to catch up through a snapshot."
 	}
 	for _, r := range e.Failover.Backend.Replicas() {
-		if r.RespAddr != target {
+		if !target.Is(r.ID, r.RespAddr) {
 			continue
 		}
 		if why := e.Failover.Obstacle(r); why != "" {

@@ -5,6 +5,9 @@ package replcmd
 import (
 	"context"
 	"errors"
+	"net"
+	"strconv"
+	"strings"
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
@@ -16,6 +19,7 @@ import (
 	"github.com/redoubtdb/redoubt/resp/internal/failover"
 	"github.com/redoubtdb/redoubt/resp/internal/imports"
 	"github.com/redoubtdb/redoubt/resp/internal/members"
+	"github.com/redoubtdb/redoubt/resp/internal/role"
 	"github.com/redoubtdb/redoubt/resp/internal/session"
 	"github.com/redoubtdb/redoubt/resp/wire"
 )
@@ -56,7 +60,6 @@ type Backend interface {
 	Removed() bool
 	Importing() bool
 	Sharded() bool
-	Member(respAddr string) bool
 	JoinCluster(ctx context.Context, respAddr string) error
 	WaitReplicas(ctx context.Context, index uint64, want int) int
 }
@@ -67,7 +70,8 @@ type Roles interface {
 	Master() bool
 	WithCause(text string) string
 	NoteAsked(*session.Session)
-	NodeAddr(ctx context.Context, host string, port int) (addr string, member bool)
+	FindTarget(ctx context.Context, host string, port int) role.Target
+	NameMaster(context.Context, role.Target)
 }
 
 // Commands is the table of the commands that concern members.
@@ -132,15 +136,16 @@ func (e Env) replicaOf(w *wire.Writer, args [][]byte) {
 	// Joining dials the other node and waits for the cluster, under the backend's own limit.
 	ctx, cancel := context.WithTimeout(e.Session.Ctx, commands.AdminTimeout)
 	defer cancel()
-	addr, member := e.Roles.NodeAddr(ctx, string(args[1]), port)
+	to := e.Roles.FindTarget(ctx, string(args[1]), port)
+	addr, member := to.Addr, to.Member
 	switch n := e.Backend.NodeInfo(); {
 	case n.State == info.StateJoining:
-		commands.ReplyDone(w, "ERR could not join the cluster of "+addr+": ", e.joinAt(ctx, n, addr))
+		commands.ReplyDone(w, "ERR could not join the cluster of "+addr+": ", e.joinAt(ctx, n, to))
 	case n.State == info.StateRemoved:
 		w.Error("ERR this node was removed from its cluster; " +
 			"empty its data directory and start it again before it joins one")
-	case !e.Backend.Leading() && member && addr == e.Backend.LeaderAddr():
-		w.Simple("OK Already connected to specified master")
+	case !e.Backend.Leading() && member && to.Is(n.LeaderID, e.Backend.LeaderAddr()):
+		e.keepMaster(ctx, w, to)
 	case !member && n.LeaderID == "": // Without a leader, a node may not know all members after its start.
 		w.Error(e.Roles.WithCause("ERR cannot follow " + addr + ": " + command.ErrLeaderUnknown.Error()))
 	case !member && e.Backend.Sharded():
@@ -150,17 +155,33 @@ func (e Env) replicaOf(w *wire.Writer, args [][]byte) {
 		from := imports.Source{Host: string(args[1]), Port: port, TLS: e.Config.Bool("import-tls")}
 		e.Imports.Start(ctx, w, from, false)
 	default:
-		commands.ReplyDone(w, "ERR leadership could not be moved to "+addr+": ", e.makeMaster(n, addr))
+		commands.ReplyDone(w, "ERR leadership could not be moved to "+addr+": ", e.makeMaster(ctx, n, to))
 	}
+}
+
+// keepMaster answers a REPLICAOF that names the leader. Like Redis, it says more than OK only if the address is written
+// as INFO has it. Some clients take every other reply than OK for a failure.
+func (e Env) keepMaster(ctx context.Context, w *wire.Writer, to role.Target) {
+	shown := e.Roles.Role()
+	if strings.EqualFold(to.Given, net.JoinHostPort(shown.Host, strconv.Itoa(shown.Port))) {
+		w.Simple("OK Already connected to specified master")
+		return
+	}
+	e.Roles.NameMaster(ctx, to)
+	w.Simple("OK")
 }
 
 var errJoinSelf = callnotes.Refusal(errors.New("that is this node itself; name a member of the cluster"))
 
-func (e Env) joinAt(ctx context.Context, n info.Node, addr string) error {
-	if addr == n.RespAddr {
+func (e Env) joinAt(ctx context.Context, n info.Node, to role.Target) error {
+	if to.Is(n.ID, n.RespAddr) {
 		return errJoinSelf
 	}
-	return e.Backend.JoinCluster(ctx, addr)
+	if err := e.Backend.JoinCluster(ctx, to.Addr); err != nil {
+		return err
+	}
+	e.Roles.NameMaster(ctx, to)
+	return nil
 }
 
 // promote is REPLICAOF NO ONE.
@@ -181,10 +202,14 @@ func (e Env) promote(w *wire.Writer) {
 	}
 }
 
-// makeMaster transfers leadership to the member at a RESP address.
-func (e Env) makeMaster(n info.Node, addr string) error {
-	if addr == n.RespAddr {
+// makeMaster transfers leadership to a member.
+func (e Env) makeMaster(ctx context.Context, n info.Node, to role.Target) error {
+	if to.Is(n.ID, n.RespAddr) {
 		return e.Failover.Acquire(e.Session.Ctx)
 	}
-	return e.Failover.Transfer(e.Session.Ctx, addr)
+	if err := e.Failover.Transfer(e.Session.Ctx, to); err != nil {
+		return err
+	}
+	e.Roles.NameMaster(ctx, to)
+	return nil
 }

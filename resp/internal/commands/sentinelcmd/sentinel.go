@@ -18,6 +18,7 @@ import (
 	"github.com/redoubtdb/redoubt/resp/internal/commands"
 	"github.com/redoubtdb/redoubt/resp/internal/failover"
 	"github.com/redoubtdb/redoubt/resp/internal/members"
+	"github.com/redoubtdb/redoubt/resp/internal/role"
 	"github.com/redoubtdb/redoubt/resp/internal/session"
 	"github.com/redoubtdb/redoubt/resp/sentinel"
 	"github.com/redoubtdb/redoubt/resp/topology"
@@ -210,7 +211,7 @@ func (e Env) failover(w *wire.Writer, _ *topology.View) {
 		w.Error("INPROG Failover already in progress")
 		return
 	}
-	commands.ReplyDone(w, "NOGOODSLAVE No suitable replica to promote: ", e.Failover.Transfer(e.Session.Ctx, ""))
+	commands.ReplyDone(w, "NOGOODSLAVE No suitable replica to promote: ", e.Failover.Transfer(e.Session.Ctx, role.Target{}))
 }
 
 func (e Env) reset(w *wire.Writer, args [][]byte) {
