@@ -204,7 +204,7 @@ func (c *conn) forwardNow(args [][]byte) {
 	c.srv.backend.Propose(p)
 	<-p.Done
 	if p.Outcome != command.Applied {
-		c.w.Error(role.Refusal(&c.Session, writes.OutcomeText(p.Outcome, p.Err)))
+		c.w.Error(c.roles().ExplainRefusal(role.Refusal(&c.Session, writes.OutcomeText(p.Outcome, p.Err))))
 		return
 	}
 	c.LastIndex = p.Index
@@ -252,7 +252,7 @@ func (c *conn) publishInExec(spec *command.Spec, args [][]byte) {
 	p.AddCall(c.DB, args)
 	c.relayProposal(p)
 	if p.Outcome != command.Applied {
-		c.w.Error(role.Refusal(&c.Session, writes.OutcomeText(p.Outcome, p.Err)))
+		c.w.Error(c.roles().ExplainRefusal(role.Refusal(&c.Session, writes.OutcomeText(p.Outcome, p.Err))))
 		return
 	}
 	c.replyRelayed(spec, args)

@@ -98,5 +98,5 @@ func (c *conn) awaitLeader(spec *command.Spec, args [][]byte) string {
 			return text
 		}
 	}
-	return role.ErrNoLeader
+	return c.roles().WithCause(role.ErrNoLeader)
 }

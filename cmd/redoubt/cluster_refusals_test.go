@@ -135,6 +135,10 @@ func TestRefusalsForWantOfAMajority(t *testing.T) {
 		{master, "CONFIG SET replica-serve-stale-data no follower-writes forward write-timeout-ms 200", "OK"},
 		{master, "GET k", "is set to 'no'. There is " + cause + "."},
 		{master, "SET k v", "nothing was done; " + cause},
+		{master, "CONFIG SET replica-serve-stale-data yes", "OK"},
+		{master, "SCRIPT FLUSH", "nothing was done; " + cause},
+		{master, "CONFIG SET follower-writes redirect", "OK"},
+		{master, "SET k v", "CLUSTERDOWN the cluster has no leader at the moment; nothing was done; " + cause},
 		{master, "cluster drain", "the cluster has no leader; " + cause},
 	})
 

@@ -22,6 +22,7 @@ import (
 type Backend interface {
 	BlockingReporter
 	ClockShifter
+	DrainReporter
 	FeedGuard
 	FeedLocator
 	FeedPacer
@@ -36,6 +37,7 @@ type Backend interface {
 	LeaderAsker
 	LeadershipSource
 	LinkReporter
+	MajorityWatcher
 	MemberFinder
 	ModuleSource
 	PopReverser
@@ -55,6 +57,9 @@ type BlockingReporter interface{ BlockingKeys() (keys, onDelete int) }
 
 // ClockShifter has a wall clock that tests can shift. resp.Options.Now must read the same clock.
 type ClockShifter interface{ SetClockOffset(d time.Duration) error }
+
+// DrainReporter reports whether an operator has drained a member, which then may not lead.
+type DrainReporter interface{ Drained(id string) bool }
 
 // FeedGuard says whether a feed would now refuse a call to a user.
 type FeedGuard interface {
@@ -128,6 +133,10 @@ type LeadershipSource interface {
 
 // LinkReporter describes the links of proxies; see fsm.Machine.LinkStats.
 type LinkReporter interface{ LinkStats() link.Stats }
+
+// MajorityWatcher returns a clause such as "no majority: ..." while the node has no leader and has seen for some
+// seconds that too few voters answer to elect one. Otherwise it returns "". It must be cheap.
+type MajorityWatcher interface{ MissingMajority() string }
 
 // MemberFinder finds a member by any address at which it serves clients, and returns the one that it announces. It may
 // ask the other members. resp.Backend.TransferLeadershipTo must accept the same addresses.

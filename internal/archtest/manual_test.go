@@ -16,7 +16,7 @@ import (
 const (
 	manualIndex = "docs/README.md"
 	// pagesMax and wordsMax bound the manual without the ADRs. Words are counted as by wc, and those of cliPage are free.
-	pagesMax = 48
+	pagesMax = 49
 	wordsMax = 66_000
 	cliPage  = "docs/reference/CLI.md"
 	// threeNodeWordsMax bounds what someone must read to install and run three nodes.

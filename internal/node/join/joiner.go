@@ -75,11 +75,12 @@ type Member struct {
 	callers      *callers
 	// waitsToBootstrap is set by Check if only a call keeps the node from creating the cluster that it was told to.
 	waitsToBootstrap bool
-	// calledAtClientPort is set by ExpectCallsAtClientPort. bootstrapsLate is set from Check until BootstrapUnlessCalled ends.
+	// calledAtClientPort is set by ExpectCallsAtClientPort.
 	calledAtClientPort bool
-	bootstrapsLate     atomic.Bool
-	awaitsOthers       atomic.Bool // see AwaitsOthers
-	former             formerData
+	// bootstrapsLate is set from Check until BootstrapUnlessCalled ends.
+	bootstrapsLate atomic.Bool
+	awaitsOthers   atomic.Bool // see AwaitsOthers
+	former         formerData
 
 	replacedAt atomic.Int64 // when this node last asked to join a cluster that listed it already, in Unix seconds
 

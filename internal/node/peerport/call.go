@@ -17,8 +17,8 @@ import (
 	"github.com/redoubtdb/redoubt/transport"
 )
 
-// A node learns from the calls of its cluster that it has lost its data, or runs on an old copy of them (docs/adr/0055).
-// But such a node has also forgotten that it once opened its port, and would go on as a second master. So if a member's
+// The calls of its cluster tell a node that it has lost its data, or runs on an old copy of them (docs/adr/0055). But
+// such a node has also forgotten that it once opened its port, and would go on as a second master. So if a member's
 // machine refuses connections at the peer port, the others call it at its client port.
 
 // OpCall is the operation of REDOUBT ADMIN for such a call. Its argument is the caller's Request.
@@ -104,7 +104,7 @@ func (p *Port) AnswerCall(ctx context.Context, req Request) error {
 	if req.Route == nil || !isHidden(p.transport.Addr(), req.Route.To) {
 		return fmt.Errorf("this node's peer port is at %s", p.transport.Addr())
 	}
-	_, err := p.askBinds(ctx, transport.Target{NodeID: req.ID, Instance: req.Instance, Addr: req.RaftAddr}, nil)
+	err := p.reach(ctx, req)
 	hasSecret := err == nil || errors.Is(err, transport.ErrRefused) // Only an authenticated node can refuse.
 	host, changes := p.planAsMember(req.Route.To)
 	switch {

@@ -84,7 +84,7 @@ func (p *Port) Admit(ctx context.Context, req Request) error {
 	if !ownHidden && !theirsHidden {
 		return nil
 	}
-	_, unreached := p.askBinds(ctx, transport.Target{NodeID: req.ID, Instance: req.Instance, Addr: req.RaftAddr}, nil)
+	unreached := p.reach(ctx, req)
 	if theirsHidden && unreached == nil {
 		return nil // The operator has joined the loopback addresses by tunnels.
 	}
@@ -109,6 +109,15 @@ func (p *Port) Admit(ctx context.Context, req Request) error {
 		return unreachedError(req, unreached)
 	}
 	return p.open(host)
+}
+
+// reach connects to the peer port of the node that has sent a request.
+func (p *Port) reach(ctx context.Context, req Request) error {
+	if req.RaftAddr == p.transport.Addr() {
+		return fmt.Errorf("%s is this node's own address", req.RaftAddr)
+	}
+	_, err := p.askBinds(ctx, transport.Target{NodeID: req.ID, Instance: req.Instance, Addr: req.RaftAddr}, nil)
+	return err
 }
 
 // planAsMember is plan for the node that is joined.

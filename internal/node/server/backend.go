@@ -21,6 +21,7 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/callnotes"
 	"github.com/redoubtdb/redoubt/internal/base/redisversion"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
+	"github.com/redoubtdb/redoubt/internal/node/majority"
 	"github.com/redoubtdb/redoubt/internal/node/peerport"
 	"github.com/redoubtdb/redoubt/internal/node/rollcall"
 	"github.com/redoubtdb/redoubt/resp"
@@ -41,8 +42,10 @@ type backend struct {
 	*fsm.Machine
 	s *server
 	// used is set once the cluster was seen to have held a key or to have been restored, which stays true.
-	used      atomic.Bool
-	rollCalls *rollcall.Caller
+	used       atomic.Bool
+	rollCalls  *rollcall.Caller
+	majority   majority.Watcher
+	wasSharded bool // the data directory had a book of shards when it was opened
 }
 
 var _ resp.Backend = (*backend)(nil)
@@ -305,7 +308,7 @@ func (b *backend) Restoring() resp.RestoreInfo {
 
 // Sharded goes by the saved routing table until the log has been replayed, because the last snapshot may predate the
 // shards.
-func (b *backend) Sharded() bool { return b.s.wasSharded && b.replaying() || b.Machine.Slots() != nil }
+func (b *backend) Sharded() bool { return b.wasSharded && b.replaying() || b.Machine.Slots() != nil }
 
 // FeedStream is an optional part of a resp.Backend, by which it routes the streams of feeds.
 func (b *backend) FeedStream(feed string) string { return b.FeedDirectory().Stream(feed) }

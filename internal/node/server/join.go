@@ -73,7 +73,7 @@ func replyError(reply respclient.Value) error {
 func (m *memberClient) cure() string {
 	user := m.cfg.String("masteruser")
 	if user == "" {
-		return "give this node the cluster's requirepass, or set masteruser to a user that has masterauth as its password " +
+		return "give this node the cluster's requirepass as its own or as masterauth, or set masteruser to a user that has masterauth as its password " +
 			"and the rights +psync +replconf +ping"
 	}
 	return fmt.Sprintf("on the cluster, run ACL SETUSER %s on >MASTERAUTH +psync +replconf +ping with this node's masterauth; "+
@@ -116,7 +116,9 @@ func (m *memberClient) dial(ctx context.Context, addr, serverName string) (*resp
 	case err != nil:
 		err = options.DiagnoseNoReply(ctx, addr, err)
 	case strings.HasPrefix(reply.Text(), "NOAUTH"):
-		err = m.authenticate(c)
+		if err = m.authenticate(c); errors.As(err, new(deniedError)) && !errors.Is(err, errNoPassword) {
+			err = fmt.Errorf("%w To join, %s", err, m.cure())
+		}
 	case isDenial(reply): // The default user need not have the right to PING.
 	default:
 		err = clusterclient.ReplyError(reply) // for example protected mode

@@ -19,7 +19,7 @@ import (
 // standIn is the backend of a Single. As a replica it runs a live import that never ends, and as a master it counts
 // the readers of its replication stream.
 type standIn struct {
-	*watchedBackend
+	*backend
 	stream ability.Stream
 	// settled is set once the node has the role that its settings give it.
 	settled atomic.Bool
@@ -33,11 +33,11 @@ var (
 )
 
 // clientBackend returns the backend as the clients of this node get it.
-func (s *server) clientBackend(b *watchedBackend) resp.Backend {
+func (s *server) clientBackend(b *backend) resp.Backend {
 	if s.program.single == nil {
 		return b
 	}
-	s.program.single.backend = &standIn{watchedBackend: b}
+	s.program.single.backend = &standIn{backend: b}
 	return s.program.single.backend
 }
 
@@ -62,12 +62,12 @@ func (b *standIn) Loading() bool {
 	if im := b.Machine.Import(); isReplica(im) && im.Offset == psync.NoOffset {
 		return false
 	}
-	return b.watchedBackend.Loading()
+	return b.backend.Loading()
 }
 
 func (b *standIn) Replicas() []resp.Replica {
 	if !b.Alone() {
-		return b.watchedBackend.Replicas()
+		return b.backend.Replicas()
 	}
 	var all []resp.Replica
 	for _, r := range b.stream.Replicas() {
@@ -78,7 +78,7 @@ func (b *standIn) Replicas() []resp.Replica {
 
 func (b *standIn) WaitReplicas(ctx context.Context, index uint64, want int) int {
 	if !b.Alone() {
-		return b.watchedBackend.WaitReplicas(ctx, index, want)
+		return b.backend.WaitReplicas(ctx, index, want)
 	}
 	return b.stream.Wait(ctx, want)
 }

@@ -55,9 +55,8 @@ type server struct {
 	stopping    atomic.Bool // a graceful shutdown has begun
 	clock       cluster.SystemClock
 
-	wasSharded bool          // the data directory had a book of shards when it was opened
-	stop       chan struct{} // signals the SHUTDOWN command
-	fatal      chan error    // receives the error that stops the node
+	stop  chan struct{} // signals the SHUTDOWN command
+	fatal chan error    // receives the error that stops the node
 
 	warmUp warmUp
 
@@ -207,7 +206,7 @@ func (s *server) startNode() error {
 		return err
 	}
 	s.users = s.newUserSyncer(users)
-	backend := &watchedBackend{backend: &backend{s: s}}
+	backend := &backend{s: s}
 	s.resp = resp.NewServer(resp.Options{
 		Config: s.cfg, Backend: s.clientBackend(backend), Table: commandTable(), EntryBytesMax: int(s.cfg.Bytes("raft-max-entry-bytes")) - fsm.EntryHeaderBytes,
 		WriteBytesMax: fsm.WriteBytesMax,
@@ -230,7 +229,7 @@ func (s *server) startNode() error {
 	s.warmUp.tracker.SetApplied(s.node.Machine().Index())
 	s.peerPort.Attach(s.transport, s.node, s.announceClientAddr)
 	s.member.Attach(s.node, s.peerPort)
-	s.startShards()
+	backend.wasSharded = s.startShards()
 	backend.startRollCalls()
 	s.hookEviction()
 	s.hookFsync()
@@ -242,7 +241,7 @@ func (s *server) startNode() error {
 	s.spawn(s.watchCertificates)
 	s.spawn(s.watchConfigDir)
 	s.spawn(s.watchRemoval)
-	s.spawn(backend.watchMajority)
+	s.spawn(func(ctx context.Context) { backend.majority.Run(ctx, s.node) })
 	s.spawn(s.watchMaster)
 	s.spawn(s.peerPort.CallMembers)
 	s.spawn(s.pilot().Resize)
@@ -374,15 +373,15 @@ func (s *server) identity() transport.Identity {
 
 // startShards starts the node's part in a cluster of shards. The saved routing table only routes, so a failure to read
 // it is not fatal.
-func (s *server) startShards() {
+func (s *server) startShards() (wasSharded bool) {
 	saved, err := s.dir.LoadShards()
 	if err != nil {
 		s.log.Warn("ignoring the saved addresses of the other shards", "err", err)
 	}
-	s.wasSharded = len(saved) > 0 || err != nil
 	s.shards = shard.Start(shard.Config{
 		Node: s.node, Peers: s.transport, Logger: s.log, Saved: saved, Save: s.dir.SaveShards, Users: s.resp.UserLines,
 		WriteRefusal: s.writeRefusal, Members: s.resp.StandalonePorts,
 		Search: s.resp.ShareSearch, OnVacancy: s.member.NoteVacancy,
 	})
+	return len(saved) > 0 || err != nil
 }

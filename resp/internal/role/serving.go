@@ -121,7 +121,10 @@ func (v *View) CheckStale() string {
 	if v.serveStale.Bool() || v.standalone || v.backend.Leading() {
 		return v.CheckLoading()
 	}
-	if up, _ := v.backend.LinkUp(); !up {
+	heard, _ := v.backend.LinkUp()
+	sync := v.syncState()
+	fellBehind := sync.Behind && !v.backend.Loading() // It gets a snapshot, and still has its older data.
+	if !heard || sync.Halted || fellBehind {
 		return v.WithCause("MASTERDOWN Link with MASTER is down and replica-serve-stale-data is set to 'no'.")
 	}
 	return v.CheckLoading()
