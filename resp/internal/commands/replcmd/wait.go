@@ -18,6 +18,9 @@ const waitPollPeriod = 100 * time.Millisecond
 // countsReplicas reports whether WAIT works here. At the standalone port a follower counts the other nodes, the leader
 // among them, as its replicas.
 func (e Env) countsReplicas() bool {
+	if e.Config.StandsIn() && e.Backend.Importing() { // It leads its own log, but is a replica to its clients.
+		return false
+	}
 	return e.Backend.Leading() || e.Session.Standalone() && e.Roles.Master()
 }
 
