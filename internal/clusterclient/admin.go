@@ -13,6 +13,8 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/internal/base/respclient"
 	"github.com/redoubtdb/redoubt/internal/base/tick"
+	"github.com/redoubtdb/redoubt/internal/clusterclient/errcode"
+	"github.com/redoubtdb/redoubt/internal/clusterclient/retry"
 )
 
 // Timeouts and retry limits of the tools.
@@ -51,10 +53,12 @@ func (r *Refusal) Error() string {
 	return strings.TrimSpace(strings.TrimPrefix(strings.TrimPrefix(r.Text, "ERR "), "remote: "))
 }
 
+// ErrorReply returns the reply as it was sent.
+func (r *Refusal) ErrorReply() errcode.Reply { return errcode.Reply(r.Text) }
+
 // isLoading reports whether a node has refused a command or a login because it is still loading its data.
 func isLoading(err error) bool {
-	refusal, ok := errors.AsType[*Refusal](err)
-	return ok && strings.HasPrefix(refusal.Text, "LOADING ")
+	return errcode.Is(err, errcode.Loading)
 }
 
 // PasswordEnv is the environment variable that keeps a password out of the process list and the shell's history.
@@ -62,7 +66,7 @@ const PasswordEnv = "REDOUBT_PASSWORD"
 
 // Errors that callers check for.
 var (
-	ErrNoLeader = errors.New("the cluster has no leader")
+	ErrNoLeader = retry.NotYet(errors.New("the cluster has no leader"))
 	ErrPassword = errors.New("the node asks for a password: give --password, or set the environment variable " + PasswordEnv)
 )
 
@@ -71,6 +75,20 @@ const OpArchiveBase = "archive-base"
 
 // Do sends one command to a node and returns its reply. An error reply is a *Refusal.
 func (a *Admin) Do(ctx context.Context, addr string, words ...string) (respclient.Value, error) {
+	return a.send(ctx, errcode.Redirect{Addr: addr}, words)
+}
+
+// DoFollowing is Do for a command with keys. It follows MOVED and ASK.
+func (a *Admin) DoFollowing(ctx context.Context, addr string, words ...string) (v respclient.Value, err error) {
+	err = retry.Follow(addr, func(to errcode.Redirect) (err error) {
+		v, err = a.send(ctx, to, words)
+		return err
+	})
+	return v, err
+}
+
+func (a *Admin) send(ctx context.Context, to errcode.Redirect, words []string) (v respclient.Value, err error) {
+	addr := to.Addr
 	c, err := Dial(ctx, addr, a.Options)
 	if err != nil {
 		return respclient.Value{}, fmt.Errorf("node at %s: %w", addr, err)
@@ -78,7 +96,12 @@ func (a *Admin) Do(ctx context.Context, addr string, words ...string) (respclien
 	defer c.Close()
 	defer closeOnCancel(ctx, c)()
 	c.Timeout = ReplyTimeout
-	v, err := c.Do(words...)
+	if to.Asking {
+		v, err = c.Do("ASKING")
+	}
+	if err == nil && !v.IsError() {
+		v, err = c.Do(words...)
+	}
 	if err != nil {
 		return v, fmt.Errorf("node at %s: %w", addr, a.Options.DiagnoseNoReply(ctx, addr, err))
 	}
@@ -88,9 +111,9 @@ func (a *Admin) Do(ctx context.Context, addr string, words ...string) (respclien
 // NodeError turns a node's error reply into ErrPassword or a *Refusal, and returns nil for other replies.
 func NodeError(v respclient.Value) error {
 	switch {
-	case !v.IsError() || isRedis(v.Str):
+	case !v.IsError() || errcode.OfValue(v).Is(errcode.NotRedoubt):
 		return ReplyError(v)
-	case strings.HasPrefix(v.Str, "NOAUTH"):
+	case errcode.OfValue(v).Is(errcode.NoAuth):
 		return ErrPassword
 	}
 	return &Refusal{Text: v.Str}
@@ -122,7 +145,7 @@ func (a *Admin) QuickStatus(ctx context.Context, addr string, options ...string)
 	timer := time.AfterFunc(quickTimeout, cancel)
 	st, err := a.Status(ctx, addr, options...)
 	if !timer.Stop() && err != nil {
-		err = fmt.Errorf("the node at %s does not answer", addr)
+		err = retry.NotYet(fmt.Errorf("the node at %s does not answer", addr))
 	}
 	return st, err
 }
@@ -204,7 +227,7 @@ func (a *Admin) Info(ctx context.Context, addr, section string) (map[string]stri
 }
 
 // ErrRetry marks a failure that may go away on a retry.
-var ErrRetry = errors.New("the cluster is not accepting writes")
+var ErrRetry = retry.Unsure(errors.New("the cluster is not accepting writes"))
 
 // IsTransient reports whether an error reply describes a temporary inability to take writes.
 func IsTransient(text string) bool {

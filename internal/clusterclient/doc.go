@@ -3,4 +3,6 @@
 //
 // Dial makes one connection; an Admin finds the leader and the shards. An Admin belongs to one goroutine, keeps no
 // connection between calls, and bounds every wait.
+//
+// Below it, package errcode reads error replies, and package retry says which errors may pass and tries again.
 package clusterclient
