@@ -25,6 +25,8 @@ type Options struct {
 	Files          certreload.Paths // optional client certificate and CAs; defaults to the system's CAs
 	Name           string           // the connection's name, if it needs one
 	Network        network.Network  // replaces TCP in simulations
+	// Given has the addresses that the user gave. A server that they announce may have a certificate for their names.
+	Given []string
 
 	tlsPorts *tlsPorts // set by ChooseAddr, and shared by copies
 }
@@ -148,6 +150,10 @@ func (o Options) TLSConfig(addr string) (*tls.Config, error) {
 	conf := &tls.Config{ServerName: cmp.Or(o.ServerName, host), MinVersion: tls.VersionTLS12, RootCAs: keys.CAs}
 	if keys.Client != nil {
 		conf.Certificates = []tls.Certificate{*keys.Client}
+	}
+	if names := o.namesOfAnnounced(addr, host); len(names) > 1 {
+		conf.InsecureSkipVerify = true // Package tls checks for one name only, so the next line takes its place.
+		conf.VerifyConnection = func(state tls.ConnectionState) error { return verifyAnyName(state, keys.CAs, names) }
 	}
 	return conf, nil
 }
