@@ -27,9 +27,14 @@ const (
 )
 
 // applyConnectionDefaults fills the connection flags that were not typed, from --config or else from the environment.
-func applyConnectionDefaults(cmd *cobra.Command, _ []string) error {
+// It also tells the command's Admin what it is for.
+func applyConnectionDefaults(cmd *cobra.Command, args []string) error {
 	if cmd.Flag("addr") == nil {
 		return nil
+	}
+	if f, ok := cmd.Flag("addr").Value.(addrFlag); ok {
+		f.admin.Purpose = purposeOf(cmd, args)
+		f.admin.Warn = func(text string) { newUI(cmd).Warnf("%s", text) }
 	}
 	e, err := endpointOfEnvironment()
 	if file := cmd.Flag("config").Value.String(); file != "" {

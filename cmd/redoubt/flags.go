@@ -31,10 +31,22 @@ func findPassword(flag string) (string, error) {
 
 // connectionFlags registers the address, credential and TLS flags.
 func connectionFlags(a *clusterclient.Admin, f *pflag.FlagSet) {
-	f.StringVar(&a.Addr, "addr", "127.0.0.1:6379", "client `address` of a node, as host, host:port or a URL; with a comma-separated "+
-		"list, the first that answers is used; "+urlEnv+" replaces the default")
+	a.Addr = "127.0.0.1:6379"
+	f.Var(addrFlag{a}, "addr", "client `address` of a node, as host, host:port, a URL, or a comma-separated list from which "+
+		"a node that suits the command is taken; "+urlEnv+" replaces the default")
 	f.String("config", "", "a node's configuration `file`, from which the address, TLS and the password are taken")
 	accessFlags(&a.Options, f)
+}
+
+// addrFlag is the pflag.Value of --addr. It leads from a command to its Admin.
+type addrFlag struct{ admin *clusterclient.Admin }
+
+func (f addrFlag) String() string { return f.admin.Addr }
+func (addrFlag) Type() string     { return "string" }
+
+func (f addrFlag) Set(text string) error {
+	f.admin.Addr = text
+	return nil
 }
 
 // accessFlags registers the credential and TLS flags.
@@ -42,6 +54,7 @@ func accessFlags(o *clusterclient.Options, f *pflag.FlagSet) {
 	f.StringVar(&o.User, "user", "", "ACL user (default: the default user)")
 	f.StringVar(&o.Password, "password", "", "password"+passwordDefault)
 	f.BoolVar(&o.TLS, "tls", false, "connect with TLS")
+	f.StringVar(&o.ServerName, "sni", "", "`name` that the servers' certificates must have, as in redis-cli (default: the host of each address)")
 	f.StringVar(&o.Files.CA, "cacert", "", "PEM `file` of the authority that signed the nodes' certificates (default: the system's)")
 	f.StringVar(&o.Files.CADir, "cacertdir", "", "`directory` of such files")
 	f.StringVar(&o.Files.Cert, "cert", "", "PEM `file` of a client certificate")

@@ -99,7 +99,6 @@ func (p *proxyFlags) register(f *pflag.FlagSet) {
 	f.BoolVar(&p.Split, "split-without-atomicity-or-order", false, "with shards, split MGET, MSET, DEL, UNLINK, EXISTS and TOUCH by slot, "+
 		"and send a pipeline to its shards side by side; only the commands of one slot keep their order")
 	accessFlags(&p.Dial, f)
-	f.StringVar(&p.Dial.ServerName, "sni", "", "`name` that the nodes' certificates must have (default: the host of each address)")
 	f.StringVar(&p.ShareCert, "share-cert", "", "`what` applications get of --cert: access, to pass the nodes' demand for a certificate, "+
 		"or login, to become its user too (default: they need a certificate for --listen-cacert)")
 }

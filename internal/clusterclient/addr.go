@@ -1,43 +1,14 @@
 package clusterclient
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"net"
 	"strconv"
 	"strings"
-	"time"
 )
 
-const (
-	defaultPort = "6379"
-	pingTimeout = 2 * time.Second // per address, when several are given
-)
-
-// ChooseAddr adds the default port to Addr. If Addr is a list, it picks the first that answers.
-func (a *Admin) ChooseAddr() error {
-	a.Options.tlsPorts = new(tlsPorts)
-	addrs, err := SplitAddrs(a.Addr)
-	if err != nil {
-		return fmt.Errorf("--addr %w", err)
-	}
-	if len(addrs) == 1 {
-		a.Addr = addrs[0]
-		return nil
-	}
-	a.given = addrs
-	var errs []error
-	for _, addr := range addrs {
-		err := ping(context.Background(), addr, a.Options, pingTimeout)
-		if err == nil {
-			a.Addr = addr
-			return nil
-		}
-		errs = append(errs, fmt.Errorf("node at %s: %w", addr, err))
-	}
-	return errors.Join(errs...)
-}
+const defaultPort = "6379"
 
 // SplitAddrs returns the addresses of a list, each with a port. Its error continues the name of a flag.
 func SplitAddrs(list string) ([]string, error) {

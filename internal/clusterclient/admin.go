@@ -38,6 +38,10 @@ const OpAbandon = "abandon"
 type Admin struct {
 	Addr    string
 	Options Options
+	// Purpose and Warn are for ChooseAddr. Warn may be nil.
+	Purpose Purpose
+	Warn    func(text string)
+
 	reached bool     // the cluster has answered before
 	shard   string   // set by ForShard
 	members []string // further addresses of the same Raft cluster; copies of the Admin share the array

@@ -2,7 +2,8 @@
 // Where package respclient speaks to one server of any kind, this one knows leaders, shards and their slots.
 //
 // Dial makes one connection; an Admin finds the leader and the shards. An Admin belongs to one goroutine, keeps no
-// connection between calls, and bounds every wait.
+// connection between calls, and bounds every wait. ChooseAddr picks its node from a list, by the Purpose of
+// the command.
 //
 // Below it, package errcode reads error replies, and package retry says which errors may pass and tries again.
 package clusterclient
