@@ -80,6 +80,7 @@ func TestRedisServerAsReplica(t *testing.T) {
 	master.expect("AUTH secret; SET k 1; WAIT 1 0", "^1$")
 	master.expect("AUTH secret; SET k 2; WAIT 1 0", "^1$")
 	replica.expect("GET k", "^2$")
+	replica.expect("WAIT 1 10", "^ERR WAIT cannot be used with replica")
 	master.expect("AUTH secret; WAIT 2 10", "^1$")
 	master.expect("AUTH secret; INFO replication", "connected_slaves:1\r\nslave0:ip=.*,port="+replica.port+",state=online")
 	replica.await("the offsets are equal", func() bool {

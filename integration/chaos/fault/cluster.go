@@ -193,13 +193,19 @@ func (c *Cluster) Close() error {
 var snapshotFlags = []string{"--snapshot-threshold", "2000", "--snapshot-interval", "5", "--trailing-logs", "1000"}
 
 func (n *Node) args() []string {
-	args := []string{"server", "--node-id", n.ID, "--data-dir", n.dir, "--raft-addr", n.RaftAddr,
-		"--masterauth", secret, "--enable-debug-command", "yes"}
+	args := []string{"server", "--node-id", n.ID, "--data-dir", n.dir, "--masterauth", secret, "--enable-debug-command", "yes"}
+	if !n.c.joinsOpenPeerPorts() {
+		args = append(args, "--raft-addr", n.RaftAddr)
+	}
 	if n.zone != "" {
 		args = append(args, "--zone", n.zone)
 	}
 	return slices.Concat(args, n.portFlags(), snapshotFlags, n.c.archiveFlags(), n.c.o.Flags, n.flags, n.passingFlags)
 }
+
+// joinsOpenPeerPorts reports whether the nodes go without raft-addr, as in a tutorial for Redis. That needs machines of
+// their own, and other nodes that join. Secured clusters keep the setting, so that both ways meet the faults.
+func (c *Cluster) joinsOpenPeerPorts() bool { return c.o.Isolated && c.o.Nodes > 1 && !c.o.Secured }
 
 func (n *Node) logPath() string { return filepath.Join(n.c.o.Dir, n.ID+".log") }
 
