@@ -3,6 +3,8 @@ package membership
 import (
 	"context"
 	"fmt"
+	"slices"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -78,12 +80,24 @@ func (m *Manager) checkMove(ctx context.Context, rec fsm.Member) error {
 	return nil
 }
 
+// mayBeReplaced reports whether a voter has lost its address and has not answered since a given time, but does not count
+// as unreachable yet. A promotion waits for that, or a node that was replaced within seconds would keep its vote.
+func (m *Manager) mayBeReplaced(since time.Time) bool {
+	return slices.ContainsFunc(m.cfg.Raft.Servers(), func(s raft.Server) bool {
+		seen, _ := m.cfg.Probes.Get(string(s.ID))
+		return isDisplacedVoter(s) && m.cfg.Probes.Alive(string(s.ID)) && seen.At.Before(since)
+	})
+}
+
+func isDisplacedVoter(s raft.Server) bool {
+	return s.Suffrage == raft.Voter && string(s.Address) == addrbook.Placeholder(string(s.ID))
+}
+
 // demoteReplaced demotes unreachable voters whose address another node has taken, so that promoting the replacement
 // does not enlarge the quorum. A demoted member that returns is promoted like any other.
 func (m *Manager) demoteReplaced() error {
 	for _, s := range m.cfg.Raft.Servers() {
-		if id := string(s.ID); s.Suffrage == raft.Voter && string(s.Address) == addrbook.Placeholder(id) &&
-			!m.cfg.Probes.Alive(id) {
+		if id := string(s.ID); isDisplacedVoter(s) && !m.cfg.Probes.Alive(id) {
 			if err := m.wait(m.cfg.Changes().DemoteVoter(m.serverID(s.ID), 0, m.cfg.OpTimeout())); err != nil {
 				return err
 			}

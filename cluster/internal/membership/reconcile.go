@@ -235,7 +235,7 @@ func (r *reconciler) promoteWhenReady(s raft.Server) error {
 		r.caughtUpAt[id] = now
 		return nil
 	}
-	if now.Sub(since) < r.cfg.PromoteAfter {
+	if now.Sub(since) < r.cfg.PromoteAfter || r.mayBeReplaced(since) {
 		return nil
 	}
 	delete(r.caughtUpAt, id)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/cluster/internal/addrbook"
 	"github.com/redoubtdb/redoubt/cluster/internal/api"
+	"github.com/redoubtdb/redoubt/cluster/internal/probe"
 	"github.com/redoubtdb/redoubt/fsm"
 )
 
@@ -58,6 +59,8 @@ func TestWhatTheLeaderRepairs(t *testing.T) {
 		"it replaces a voter": {given(nonvoter("n3"), replaced, down("n2")), time.Second, "demote n2; voter n3 at n3"},
 		"it replaces two": {given(nonvoter("n3"), replaced, down("n2"), added("n4"), displaced("n4"), down("n4")), time.Second,
 			"demote n2; demote n4; voter n3 at n3"},
+		"one that has just died": {given(nonvoter("n3"), replaced, silentFor("n2", time.Millisecond)), probe.AliveWithin,
+			"demote n2; voter n3 at n3"},
 		"one that is back":   {given(nonvoter("n3"), replaced), time.Second, "voter n3 at n3"},
 		"one without a vote": {given(nonvoter("n3"), replaced, down("n2"), nonvoter("n2")), time.Second, "voter n3 at n3"},
 
