@@ -163,7 +163,7 @@ func TestTutorialWithThePackage(t *testing.T) {
 	u.restart(u.replica)
 	u.replica.await("redis-cli GET test",
 		`On 10.0.0.1, the node that is joined, delete the line "raft-addr 127.0.0.1:7379", and add a line "masterauth"`,
-		`on 10.0.0.2, the joining node, set a "node-id" of its own and empty its data directory`,
+		`on 10.0.0.2, the joining node, set a "node-id" of its own`,
 		`On 10.0.0.2, the joining node, delete the line "raft-addr 127.0.0.1:7379"`)
 	u.checkMasterIsClosed()
 
@@ -171,7 +171,11 @@ func TestTutorialWithThePackage(t *testing.T) {
 	u.add(u.master, "masterauth first")
 	u.restart(u.master)
 	u.drop(u.replica, "raft-addr")
-	u.add(u.replica, "node-id n2", "dir /var/lib/redoubt/empty")
+	u.add(u.replica, "node-id n2")
+	u.master.must("sudo nft insert rule ip page in tcp dport 7379 reject with tcp reset")
 	u.restart(u.replica)
+	u.replica.await("redis-cli GET test", "open that port in the firewall of 10.0.0.1")
+	u.master.must("sudo nft delete table ip page")
 	u.checkPair()
+	u.replica.await("sudo ls /var/lib/redoubt | grep -c -E 'before-rejoin|lost-writes'", "0")
 }

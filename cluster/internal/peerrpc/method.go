@@ -1,7 +1,7 @@
 package peerrpc
 
 // Methods of node-to-node calls. The numbers are part of the protocol between nodes and never change. Package
-// internal/node/rollcall has 34 and 35, internal/node/activity has 36, and internal/node/peerport has 37.
+// internal/node/rollcall has 34 and 35, internal/node/activity has 36, and internal/node/peerport 37 and 38.
 const (
 	MethodProbe     = 1  // read index and lease: probe.Request -> probe.Response, fixed binary
 	MethodAnnounce  = 2  // a node publishes its addresses: JSON announcement -> JSON announceResponse

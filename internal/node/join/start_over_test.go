@@ -261,6 +261,27 @@ func TestOnlyAnUnusedClusterIsLeft(t *testing.T) {
 	}
 }
 
+func TestOnlyANodeWithoutStateChangesItsID(t *testing.T) {
+	theirs := answers(otherAddr, ledBy("n2", "theirs"))
+	renamed := func(s *scene) { s.cfg.NodeID = "n9" }
+	for name, c := range map[string]struct {
+		given []setup
+		want  bool
+	}{
+		"it asks to join":  {given(theirs, renamed), true},
+		"its id is kept":   {given(theirs), false},
+		"it joins nobody":  {given(renamed), false},
+		"it may bootstrap": {given(theirs, renamed, func(s *scene) { s.cfg.Bootstrap = true }), false},
+		"it has state":     {given(memberOf(1, command(fsm.EntryCalls)), theirs, renamed), false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newScene(t, c.given)
+			testenv.Must(t, s.closed().LeaveUnusedCluster())
+			s.wantStartedOver(c.want)
+		})
+	}
+}
+
 func TestFormerDataGoOnlyWithProof(t *testing.T) {
 	const waits, deleted, kept = "waits", "deleted", "kept"
 	const lasts = 5*rejoinPollInterval + 1

@@ -17,6 +17,10 @@ import (
 // or a second member. A node with data stays where it is; see warnOtherCluster.
 func (j *Joiner) LeaveUnusedCluster() error {
 	dir := j.cfg.Dir
+	if j.isRenamedJoiner() {
+		j.log.Info("this node has never been in a cluster, so it starts over under its new node-id")
+		return storage.Quarantine(dir, j.cfg.IgnoredFiles...)
+	}
 	if len(j.cfg.Addrs) == 0 || j.formerPath() != "" {
 		return nil
 	}
@@ -31,6 +35,20 @@ func (j *Joiner) LeaveUnusedCluster() error {
 	}
 	j.log.Info("leaving an unused single-node cluster to join another", "by", addr, "cluster", other)
 	return storage.Quarantine(dir, j.cfg.IgnoredFiles...)
+}
+
+// isRenamedJoiner reports whether the node has got another node-id while it was still asking to join, as it must if a
+// member has the old one. A node that could bootstrap is left out, because one with former data never would.
+func (j *Joiner) isRenamedJoiner() bool {
+	if len(j.cfg.Addrs) == 0 || j.cfg.Bootstrap || j.cfg.Expect > 0 {
+		return false
+	}
+	var id storage.Identity
+	err := storage.WithView(j.cfg.Dir, func(v *storage.View) (err error) {
+		id, err = v.Identity()
+		return err
+	})
+	return err == nil && id.NodeID != j.cfg.NodeID && !id.HasState && id.ClusterID == ""
 }
 
 // ErrMasterFound ends a node that is to start again, so that LeaveUnusedCluster can decide on its closed directory.

@@ -80,6 +80,14 @@ func (p *Port) Admit(ctx context.Context, req Request) error {
 	if req.Route == nil {
 		return nil
 	}
+	if err := p.openFor(ctx, req); err != nil {
+		return err
+	}
+	return p.checkWayBack(ctx, req)
+}
+
+// openFor opens the port for a joining node on another machine, if that is needed and allowed.
+func (p *Port) openFor(ctx context.Context, req Request) error {
 	ownHidden, theirsHidden := isHidden(p.transport.Addr(), req.Route.To), isHidden(req.RaftAddr, req.Route.From)
 	if !ownHidden && !theirsHidden {
 		return nil
@@ -98,7 +106,7 @@ func (p *Port) Admit(ctx context.Context, req Request) error {
 	}
 	if req.ID == p.node.Self().ID {
 		advice = append(advice, fmt.Sprintf(`Both nodes are called %s, so on %s, the joining node, set a "node-id" of its `+
-			"own and empty its data directory", req.ID, req.Route.From))
+			"own", req.ID, req.Route.From))
 	}
 	switch {
 	case theirsHidden:
@@ -111,12 +119,39 @@ func (p *Port) Admit(ctx context.Context, req Request) error {
 	return p.open(host)
 }
 
+// checkWayBack has the joining node connect to this one. It would otherwise get a vote, and never finish its start. A
+// node that does not answer at all passes, because it may be up in a moment, and gets no vote until it is.
+func (p *Port) checkWayBack(ctx context.Context, req Request) error {
+	own := p.transport.Addr()
+	if isHidden(own, req.Route.To) {
+		return nil // Only the operator knows where its tunnel begins.
+	}
+	failure, err := p.call(ctx, req.target(), methodCallBack, []byte(own), 2*reachTimeout)
+	if err != nil || len(failure) == 0 {
+		return nil
+	}
+	return fmt.Errorf("%s does not reach the peer port at %s, so open that port in the firewall of %s: %s",
+		req.Route.From, own, req.Route.To, failure)
+}
+
+func (p *Port) answerCallBack(peer transport.Identity, addr []byte) ([]byte, error) {
+	_, err := p.askBinds(context.Background(), transport.Target{NodeID: peer.NodeID, Addr: string(addr)}, nil)
+	if errors.Is(err, transport.ErrDial) || errors.Is(err, transport.ErrTimeout) {
+		return []byte(err.Error()), nil
+	}
+	return nil, nil
+}
+
+func (r Request) target() transport.Target {
+	return transport.Target{NodeID: r.ID, Instance: r.Instance, Addr: r.RaftAddr}
+}
+
 // reach connects to the peer port of the node that has sent a request.
 func (p *Port) reach(ctx context.Context, req Request) error {
 	if req.RaftAddr == p.transport.Addr() {
 		return fmt.Errorf("%s is this node's own address", req.RaftAddr)
 	}
-	_, err := p.askBinds(ctx, transport.Target{NodeID: req.ID, Instance: req.Instance, Addr: req.RaftAddr}, nil)
+	_, err := p.askBinds(ctx, req.target(), nil)
 	return err
 }
 

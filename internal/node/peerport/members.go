@@ -14,10 +14,6 @@ import (
 	"github.com/redoubtdb/redoubt/transport"
 )
 
-// methodBinds asks a node whether it serves clients at an address: ip:port as text -> one byte, 1 if it does. An empty
-// request only tries the connection. cluster/internal/peerrpc has the other methods.
-const methodBinds = 37
-
 // memberTimeout is how long a member has to say whether an address is its own.
 const memberTimeout = time.Second
 
@@ -34,20 +30,8 @@ func (p *Port) binds(at netip.AddrPort) bool {
 }
 
 func (p *Port) askBinds(ctx context.Context, to transport.Target, req []byte) (bool, error) {
-	type answer struct {
-		binds bool
-		err   error
-	}
-	answered := make(chan answer, 1)
-	p.transport.Go(to, methodBinds, req, time.Now().Add(reachTimeout), func(resp []byte, _ transport.Identity, err error) {
-		answered <- answer{len(resp) == 1 && resp[0] == 1, err}
-	})
-	select {
-	case a := <-answered:
-		return a.binds, a.err
-	case <-ctx.Done():
-		return false, ctx.Err()
-	}
+	resp, err := p.call(ctx, to, methodBinds, req, reachTimeout)
+	return len(resp) == 1 && resp[0] == 1, err
 }
 
 // FindMember returns the one of members that an operator means by a client address. That is the member that announces

@@ -143,6 +143,7 @@ func (p *Port) hasPeers() bool {
 func (p *Port) Attach(t Transport, n Node, onOpen func() error) {
 	p.transport, p.node, p.onOpen = t, n, onOpen
 	t.Handle(methodBinds, p.answerBinds)
+	t.Handle(methodCallBack, p.answerCallBack)
 }
 
 // OpenedHost returns the address at which other machines reach this one, or "" unless a join has opened the port.

@@ -30,6 +30,7 @@ type fake struct {
 	self      fsm.Member
 	others    []transport.Target
 	listenErr error
+	wayBack   string // why other nodes cannot reach this one
 	// answers has what each peer address says when it is asked: nil that it binds the address, or the call's error.
 	answers map[string]error
 }
@@ -48,8 +49,10 @@ func (f *fake) Set(_, value []byte) error {
 
 func (f *fake) Handle(byte, func(transport.Identity, []byte) ([]byte, error)) {}
 
-func (f *fake) Go(to transport.Target, _ byte, _ []byte, _ time.Time, done func([]byte, transport.Identity, error)) {
-	if err, known := f.answers[to.Addr]; known {
+func (f *fake) Go(to transport.Target, method byte, _ []byte, _ time.Time, done func([]byte, transport.Identity, error)) {
+	if method == methodCallBack {
+		done([]byte(f.wayBack), transport.Identity{}, nil)
+	} else if err, known := f.answers[to.Addr]; known {
 		done([]byte{1}, transport.Identity{}, err)
 	} else {
 		done([]byte{0}, transport.Identity{}, nil)
@@ -106,10 +109,11 @@ func TestAdmit(t *testing.T) {
 		"a hidden joiner": {
 			usual, failing(loopback, transport.ErrDial), from("n2", loopback), closed, "of 192.0.2.2 is at " + loopback,
 		},
-		"a namesake":     {usual, fake{}, from("n1", routable), closed, `"node-id"`},
-		"NAT":            {"bind 198.51.100.1\nmasterauth s", fake{}, from("n2", routable), closed, `"raft-advertise"`},
-		"members nearby": {usual, fake{others: []transport.Target{{}}}, from("n2", routable), closed, "give every member"},
-		"a port in use":  {usual, fake{listenErr: errors.New("in use")}, from("n2", routable), closed, "raft-addr: in use"},
+		"its own firewall": {usual, fake{wayBack: "timeout"}, from("n2", routable), opened, "firewall of 192.0.2.1: timeout"},
+		"a namesake":       {usual, fake{}, from("n1", routable), closed, `"node-id"`},
+		"NAT":              {"bind 198.51.100.1\nmasterauth s", fake{}, from("n2", routable), closed, `"raft-advertise"`},
+		"members nearby":   {usual, fake{others: []transport.Target{{}}}, from("n2", routable), closed, "give every member"},
+		"a port in use":    {usual, fake{listenErr: errors.New("in use")}, from("n2", routable), closed, "raft-addr: in use"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			p, err := c.node.start(t, c.file)
