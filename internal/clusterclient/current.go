@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/internal/base/respclient"
-	"github.com/redoubtdb/redoubt/internal/base/tick"
+	"github.com/redoubtdb/redoubt/internal/clusterclient/retry"
 )
 
 // confirmTimeout bounds one attempt of ConfirmCurrent, which a frozen leader would otherwise hold up.
@@ -23,14 +23,26 @@ const confirmTimeout = 2 * quickTimeout
 // linearizable read, and a follower has to reach the index at which the leader did. That works with every release. The
 // user needs INFO, DBSIZE and REDOUBT CONSISTENCY; IsUnavailable recognizes the error of one who lacks them.
 func (a *Admin) ConfirmCurrent(ctx context.Context, addr string, patience time.Duration) error {
+	_, err := a.CurrentIndex(ctx, addr, patience)
+	return err
+}
+
+// CurrentIndex is ConfirmCurrent, and also returns a log index that no acknowledged write was beyond. A name or a load
+// balancer may lead the next connection to another node, so a copy that knows its own index is compared with that.
+func (a *Admin) CurrentIndex(ctx context.Context, addr string, patience time.Duration) (uint64, error) {
 	p := &currencyProof{admin: a, addr: addr}
-	for end := time.Now().Add(patience); ; {
+	loop := retry.Loop{Patience: patience, Idempotent: true}
+	err := loop.Run(ctx, func() error {
 		err := p.try(ctx)
-		final := err == nil || errors.Is(err, errRemovedNode) || IsUnavailable(err) || errors.Is(err, ErrPassword)
-		if final || time.Now().After(end) || !tick.Sleep(ctx, PollInterval) {
-			return err
+		if errors.Is(err, errRemovedNode) || IsUnavailable(err) || errors.Is(err, ErrPassword) || errors.As(err, new(LoginError)) {
+			return retry.Final(err)
 		}
+		return retry.NotYet(err)
+	})
+	if err != nil {
+		return 0, err
 	}
+	return p.leader.applied, nil
 }
 
 var (
@@ -88,7 +100,7 @@ func (p *currencyProof) compareWithLeader(ctx context.Context) error {
 	case node.state == "removed":
 		return errRemovedNode
 	case node.state == "leader":
-		_, err := p.readAtLeader(ctx, p.addr)
+		p.leader, err = p.readAtLeader(ctx, p.addr)
 		return err
 	case p.leader == nil && node.leaderAddr == "":
 		return errKnowsNoLeader
