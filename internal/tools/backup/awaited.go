@@ -7,8 +7,8 @@ import (
 
 	"github.com/redoubtdb/redoubt/internal/base/respclient"
 	"github.com/redoubtdb/redoubt/internal/base/terminal"
-	"github.com/redoubtdb/redoubt/internal/base/tick"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
+	"github.com/redoubtdb/redoubt/internal/clusterclient/retry"
 )
 
 // Approach comes before any restore, and reports whether that should proceed. It waits for a leader for as long as
@@ -16,11 +16,12 @@ import (
 func Approach(
 	ctx context.Context, a *clusterclient.Admin, ui *terminal.UI, o Options, patience time.Duration,
 ) (proceed bool, err error) {
-	deadline := time.Now().Add(patience)
-	awaited, err := awaitsRestore(ctx, a)
-	for err != nil && time.Now().Before(deadline) && tick.Sleep(ctx, clusterclient.PollInterval) {
+	awaited := false
+	loop := retry.Loop{Patience: patience, Idempotent: true}
+	err = loop.Run(ctx, func() (err error) {
 		awaited, err = awaitsRestore(ctx, a)
-	}
+		return retry.NotYet(err) // A cluster that is still forming may lack even its users.
+	})
 	switch {
 	case err != nil && (o.IfAwaited || patience > 0):
 		return false, fmt.Errorf("%w; nothing was changed", err)

@@ -8,13 +8,14 @@ import (
 	"io"
 	"math/rand/v2"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/internal/base/respclient"
 	"github.com/redoubtdb/redoubt/internal/base/tick"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
+	"github.com/redoubtdb/redoubt/internal/clusterclient/errcode"
+	"github.com/redoubtdb/redoubt/internal/clusterclient/retry"
 	"github.com/redoubtdb/redoubt/resp"
 )
 
@@ -28,8 +29,6 @@ const (
 	// keepAlivePeriod is well below the two minutes after which a leader drops an idle restore.
 	keepAlivePeriod = 20 * time.Second
 )
-
-var errLoading = fmt.Errorf("%w: the leader is loading data", clusterclient.ErrRetry)
 
 // outcome is what a restore has done to a shard.
 type outcome int
@@ -103,23 +102,24 @@ func (s *restoreSender) run(ctx context.Context, commit bool) error {
 
 // retry calls step until it is done, fails for good, or has made no progress for retryTimeout.
 func (s *restoreSender) retry(ctx context.Context, step func() (done bool, err error)) error {
-	for since := time.Now(); ctx.Err() == nil; {
-		switch done, err := step(); {
+	if ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	loop := &retry.Loop{Patience: retryTimeout, Pause: retryInterval, Idempotent: true} // Each change follows a STATUS.
+	return loop.Run(ctx, func() error {
+		done, err := step()
+		switch {
 		case done:
 			return nil
 		case err == nil:
-			since = time.Now()
-		case s.outcome == unknown && errors.Is(err, errLoading): // The switch takes as long as it takes.
-			since = time.Now()
-			tick.Sleep(ctx, retryInterval)
-		case !errors.Is(err, clusterclient.ErrRetry), time.Since(since) > retryTimeout:
-			return err
-		default:
+			return retry.ErrProgress
+		case s.outcome == unknown && errcode.Is(err, errcode.Loading): // The switch takes as long as it takes.
+			loop.Advanced()
+		case retry.MayPass(err):
 			s.disconnect()
-			tick.Sleep(ctx, retryInterval)
 		}
-	}
-	return ctx.Err()
+		return err
+	})
 }
 
 func (s *restoreSender) status(ctx context.Context) (now resp.RestoreInfo, err error) {
@@ -150,7 +150,7 @@ func (s *restoreSender) checkMemory(ctx context.Context, memory int64, dropFirst
 	})
 }
 
-// next performs the next step. Errors that wrap clusterclient.ErrRetry are worth retrying.
+// next performs the next step.
 func (s *restoreSender) next(ctx context.Context, commit bool) (done bool, err error) {
 	now, err := s.status(ctx)
 	if err != nil {
@@ -182,7 +182,7 @@ func (s *restoreSender) next(ctx context.Context, commit bool) (done bool, err e
 		return true, nil
 	}
 	err = s.step("END", -1)
-	if _, refused := errors.AsType[*clusterclient.Refusal](err); !refused {
+	if _, refused := errors.AsType[*clusterclient.Refusal](err); !refused || retry.MayPass(err) {
 		s.outcome = unknown
 	}
 	return false, err
@@ -218,13 +218,8 @@ func (s *restoreSender) step(name string, n int64, more ...string) error {
 
 func (s *restoreSender) do(words ...string) (respclient.Value, error) {
 	v, err := s.conn.Do(append([]string{"REDOUBT", "RESTORE"}, words...)...)
-	switch {
-	case err != nil:
-		return v, fmt.Errorf("%w: %w", clusterclient.ErrRetry, err)
-	case v.IsError() && strings.HasPrefix(v.Str, "LOADING "):
-		return v, errLoading
-	case v.IsError() && clusterclient.IsTransient(v.Str):
-		return v, fmt.Errorf("%w: %s", clusterclient.ErrRetry, v.Str)
+	if err != nil {
+		return v, retry.Unsure(err)
 	}
 	return v, clusterclient.NodeError(v)
 }
@@ -239,7 +234,7 @@ func (s *restoreSender) connect(ctx context.Context) error {
 		s.conn, err = clusterclient.Dial(ctx, addr, s.admin.Options)
 	}
 	if err != nil {
-		return fmt.Errorf("%w: %w", clusterclient.ErrRetry, err)
+		return retry.NotYet(err)
 	}
 	s.conn.Timeout = stepTimeout
 	return nil

@@ -12,6 +12,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/internal/archive"
 	"github.com/redoubtdb/redoubt/internal/base/respclient"
+	"github.com/redoubtdb/redoubt/internal/clusterclient/errcode"
 	"github.com/redoubtdb/redoubt/internal/tools/content"
 )
 
@@ -142,7 +143,7 @@ func (r *valueReader) apply(m *fsm.Machine, e archive.Entry, units []int) error 
 	}
 	for unit, d := range dumps {
 		// A replayed shard knows no address to redirect to, so this is its answer for the key of another.
-		if strings.HasPrefix(d.refusal, "TRYAGAIN") || strings.HasPrefix(d.refusal, "CLUSTERDOWN") {
+		if errcode.Reply(d.refusal).Is(errcode.TryAgain, errcode.ClusterDown) {
 			continue
 		}
 		value, err := d.decode()
