@@ -119,6 +119,15 @@ func (h dataHost) CatchUp() error {
 	return nil
 }
 
+// confirmCurrentTimeout allows a follower to catch up, and is short enough for a console that waits for the answer.
+const confirmCurrentTimeout = 3 * time.Second
+
+func (h dataHost) ConfirmCurrent() error {
+	ctx, cancel := context.WithTimeout(context.Background(), confirmCurrentTimeout)
+	defer cancel()
+	return h.ConfirmFollowerRead(ctx)
+}
+
 func (h dataHost) TermOf(index uint64) uint64 {
 	var l raft.Log
 	if h.logs.GetLog(index, &l) == nil {

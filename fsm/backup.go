@@ -23,6 +23,9 @@ func (s *machineSnapshot) WriteBackup(dst io.Writer, by BackupMeta) error {
 		return err
 	}
 	by.ClusterID, by.Index, by.Keys = s.meta.ClusterID, s.meta.Index, s.Keys()
+	if by.Unconfirmed != "" {
+		by.TimeMilli = min(by.TimeMilli, s.meta.Time)
+	}
 	if s.slots != nil {
 		by.Cluster, by.Slots = s.slots.Cluster, &s.slots.Owned
 	}

@@ -124,9 +124,18 @@ func (r *BackupReader) Split(shares []BackupShare) error {
 
 // Filter writes a backup with the keys that match. As with a share, its metadata lack their number.
 func (r *BackupReader) Filter(dst io.Writer, match func(db int, key string) bool) error {
+	return r.rewrite(dst, BackupMeta{ClusterID: r.Meta.ClusterID, Slots: r.Meta.Slots}, match)
+}
+
+// Copy writes the whole backup with r.Meta, which the caller may have changed.
+func (r *BackupReader) Copy(dst io.Writer) error {
+	return r.rewrite(dst, r.Meta, func(int, string) bool { return true })
+}
+
+func (r *BackupReader) rewrite(dst io.Writer, meta BackupMeta, match func(db int, key string) bool) error {
 	head := mergeHeads([]*BackupReader{r}, new(r.Meta))
 	head.meta.Seq = r.l.s.Seq
-	w, err := newRawKeyWriter(dst, head, BackupMeta{ClusterID: r.Meta.ClusterID, Slots: r.Meta.Slots})
+	w, err := newRawKeyWriter(dst, head, meta)
 	if err != nil {
 		return err
 	}

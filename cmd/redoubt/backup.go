@@ -25,8 +25,11 @@ func backupCommand() *cobra.Command {
 		Use:   "backup -o FILE",
 		Short: "Back up a running cluster to a file",
 		Long: `Write a point-in-time backup of a running cluster while clients keep writing. It is taken from the node
-at --addr, or with --follower from the most up-to-date follower. A follower may lack the latest writes, so the
-backup's log index is printed with its time.
+at --addr, or with --follower from the most up-to-date follower.
+
+A leader first confirms that the node has every acknowledged write. A node that is cut off, removed or behind is
+backed up all the same, but with a warning, and the file is dated by its data. With --require-leader that is a
+failure, which writes or replaces no file. Use it in scheduled jobs.
 
 If the cluster has several shards, the file holds all of them. They are taken at the same moment from their
 leaders, or with --follower from their followers.
@@ -34,7 +37,7 @@ leaders, or with --follower from their followers.
 The file has checksums and everything that "redoubt restore" needs. It is also an RDB file that redis-server
 7.0 can load, unless it has JSON, filters or sketches. It appears under its name only once it is
 complete, verified and on disk. Use -o - to write to standard output.`,
-		Example: `  redoubt backup --follower -o /var/backups/redoubt-$(date +%F).rdb
+		Example: `  redoubt backup --follower --require-leader -o /var/backups/redoubt-$(date +%F).rdb
   redoubt backup --addr 10.0.0.2:6379 -o - | gzip > redoubt.rdb.gz`,
 		Args: argAsOutput,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -47,8 +50,13 @@ complete, verified and on disk. Use -o - to write to standard output.`,
 	cmd.Flags().BoolVar(&o.Follower, "follower", false, "back up the most up-to-date follower instead of the node at --addr")
 	cmd.Flags().BoolVar(&o.ThisShard, "this-shard", false, "back up only the shard of the node at --addr")
 	cmd.Flags().StringVarP(&path, "out", "o", "", "`file` to write, - for standard output")
+	currentCopyFlag(cmd, &o)
 	cmd.AddCommand(verifyCommand())
 	return connect(cmd, a)
+}
+
+func currentCopyFlag(cmd *cobra.Command, o *backup.Options) {
+	cmd.Flags().BoolVar(&o.RequireLeader, "require-leader", false, "fail, and write no file, unless a leader confirms that the data are current")
 }
 
 func verifyCommand() *cobra.Command {
@@ -56,7 +64,8 @@ func verifyCommand() *cobra.Command {
 		Use:   "verify FILE...",
 		Short: "Verify the integrity of backup files",
 		Long: `Verify the checksums of backup files. No cluster is needed. Corruption or truncation is reported with
-its offset, and the exit status is then 1. Use - to read standard input.`,
+its offset, and the exit status is then 1. A backup of a node that no leader had confirmed as current gets a
+warning, with the time of its data. Use - to read standard input.`,
 		Example: `  redoubt backup verify /var/backups/redoubt-*.rdb
   redoubt backup verify redoubt.rdb.gz`,
 		Args: someArgs,
@@ -199,6 +208,9 @@ func exportCommand() *cobra.Command {
 is a point-in-time copy at the printed log index. Any node can export, and keeps serving meanwhile. Hash
 fields are exported without their expiry times, which Redis 7.0 does not support.
 
+If no leader confirms that the node has every acknowledged write, a warning gives the time of its data. With
+--require-leader that is a failure, which writes or replaces no file.
+
 If the cluster has several shards, the file holds all of them, taken from their leaders.
 
 With --archive no cluster is needed. The file then has the moment of --to-time or --before, or else the
@@ -234,7 +246,9 @@ The file appears under its name only once it is complete, verified and on disk.`
 	cmd.Flags().String("output", "table", "`format` of the summary: table or json; -o names the file")
 	cmd.Flags().BoolVar(&o.ThisShard, "this-shard", false, "export only the shard of the node at --addr")
 	cmd.Flags().BoolVar(&o.Indexes, "for-redis-search", false, "add the search indexes for Redis 8; a server without search cannot load the file")
+	currentCopyFlag(cmd, &o)
 	cmd.MarkFlagsMutuallyExclusive("for-redis-search", "archive")
+	cmd.MarkFlagsMutuallyExclusive("require-leader", "archive")
 	cmd.Flags().StringVarP(&path, "out", "o", "", "`file` to write; - for standard output")
 	connectionFlags(a, cmd.Flags())
 	return cmd

@@ -14,13 +14,19 @@ type Meta struct {
 	NodeID    string `json:"node_id"`
 	Index     uint64 `json:"index"`
 	Term      uint64 `json:"term"`
-	TimeMilli int64  `json:"time_ms"` // Unix time on the node's clock
+	TimeMilli int64  `json:"time_ms"` // Unix time on the node's clock, but see Unconfirmed
 	Version   string `json:"version"` // Redoubt version
 	Keys      int    `json:"keys"`    // includes expired keys that were not removed yet
 
 	// LogTimeMilli is the log time of the last entry. A reader takes it from the state, and a file needs it only for
 	// Shards, whose states are not kept.
 	LogTimeMilli int64 `json:"log_time_ms,omitempty"`
+
+	// Confirmed is set if the node has proven, just before the copy, that it had every acknowledged write. Unconfirmed
+	// says why it could not, and TimeMilli is then no later than the last entry. Earlier releases set neither, and a
+	// merged backup has them in its Shards.
+	Confirmed   bool   `json:"confirmed,omitempty"`
+	Unconfirmed string `json:"unconfirmed,omitempty"`
 
 	// Cluster identifies the set of shards, and Slots are those whose keys the backup has. A backup of a cluster
 	// without other shards has neither.

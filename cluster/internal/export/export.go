@@ -20,6 +20,8 @@ var ErrNoData = errors.New("this node does not have the cluster's data yet")
 type Host interface {
 	// CatchUp waits until a leader has applied every acknowledged write. It fails if the node has stopped applying.
 	CatchUp() error
+	// ConfirmCurrent waits briefly for proof that this node has applied every write acknowledged before the call.
+	ConfirmCurrent() error
 	// TermOf returns the term of a recently applied entry, or 0 if it is unknown.
 	TermOf(index uint64) uint64
 }
@@ -93,17 +95,23 @@ const backupsMax = 4
 
 var errBackups = fmt.Errorf("%d backups are in progress on this node; try again later", backupsMax)
 
-// WriteBackup writes the applied state as an RDB file with checksums and the metadata that a restore needs.
+// WriteBackup writes the applied state as an RDB file with checksums and the metadata that a restore needs. A node
+// without a leader writes one too, because its copy may be the last. The metadata then say so.
 func (x *Exporter) WriteBackup(w io.Writer) error {
 	defer x.backups.Add(-1)
 	if x.backups.Add(1) > backupsMax {
 		return errBackups
 	}
+	meta := fsm.BackupMeta{NodeID: x.cfg.Self, Version: x.cfg.Version}
+	if err := x.cfg.Host.ConfirmCurrent(); err != nil {
+		meta.Unconfirmed = err.Error()
+	} else {
+		meta.Confirmed = true
+	}
 	e, err := x.Export()
 	if err != nil {
 		return err
 	}
-	return e.s.WriteBackup(pacer.NewWriter(w, e.pacer), fsm.BackupMeta{
-		NodeID: x.cfg.Self, Term: e.term, Version: x.cfg.Version, TimeMilli: x.cfg.Clock.Now().UnixMilli(),
-	})
+	meta.Term, meta.TimeMilli = e.term, x.cfg.Clock.Now().UnixMilli()
+	return e.s.WriteBackup(pacer.NewWriter(w, e.pacer), meta)
 }

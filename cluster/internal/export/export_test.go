@@ -1,22 +1,26 @@
 package export
 
 import (
+	"bytes"
 	"errors"
 	"io"
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/redoubtdb/redoubt/cluster/internal/parttest"
 	"github.com/redoubtdb/redoubt/fsm"
+	"github.com/redoubtdb/redoubt/fsm/backup"
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
-type host struct{ failure error }
+type host struct{ failure, unconfirmed error }
 
-func (h *host) CatchUp() error     { return h.failure }
-func (*host) TermOf(uint64) uint64 { return 7 }
+func (h *host) ConfirmCurrent() error { return h.unconfirmed }
+func (h *host) CatchUp() error        { return h.failure }
+func (*host) TermOf(uint64) uint64    { return 7 }
 
 func newExporter(t *testing.T) (*Exporter, *host, *parttest.Node) {
 	n, h := parttest.New(t, fsm.LevelGuards), new(host)
@@ -39,6 +43,26 @@ func TestExportIsOfOneIndex(t *testing.T) {
 	if _, err := x.Export(); !errors.Is(err, command.ErrFailed) {
 		t.Errorf("on a failed node: %v", err)
 	}
+}
+
+func TestBackupWithoutProofIsDatedByItsData(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x, h, n := newExporter(t)
+		written := n.Clock.Now().UnixMilli()
+		time.Sleep(time.Hour)
+		for unconfirmed, want := range map[error]fsm.BackupMeta{
+			nil:                      {Confirmed: true, TimeMilli: n.Clock.Now().UnixMilli()},
+			command.ErrLeaderUnknown: {Unconfirmed: command.ErrLeaderUnknown.Error(), TimeMilli: written},
+		} {
+			h.unconfirmed = unconfirmed
+			var file bytes.Buffer
+			testenv.Must(t, x.WriteBackup(&file))
+			got, err := backup.ReadMeta(&file)
+			if err != nil || got.Confirmed != want.Confirmed || got.Unconfirmed != want.Unconfirmed || got.TimeMilli != want.TimeMilli {
+				t.Errorf("got %+v and %v, want %+v", got, err, want)
+			}
+		}
+	})
 }
 
 func TestBackupsAreLimited(t *testing.T) {

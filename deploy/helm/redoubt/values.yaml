@@ -137,6 +137,7 @@ restore:
   secret: ""
 
 # With a cron schedule, a job saves all shards to a new file in an existing PersistentVolumeClaim. It deletes no files.
+# It fails, and writes none, unless a leader confirms that the data are current.
 backup:
   schedule: ""
   claim: ""

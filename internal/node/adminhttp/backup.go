@@ -5,9 +5,11 @@ import (
 	"errors"
 	"io"
 	"net/http"
+	"strings"
 	"sync"
 	"time"
 
+	"github.com/redoubtdb/redoubt/fsm/backup"
 	"github.com/redoubtdb/redoubt/internal/base/respclient"
 )
 
@@ -80,7 +82,15 @@ func (s *Server) beginBackup(w http.ResponseWriter, r *http.Request) {
 		writeError(w, err)
 		return
 	}
-	writeJSON(w, map[string]string{"path": "api/backup/" + token})
+	meta, _ := backup.ReadMeta(strings.NewReader(first.Str)) // Without them the answer claims nothing.
+	writeJSON(w, begunBackup{Path: "api/backup/" + token, TimeMilli: meta.TimeMilli, Unconfirmed: meta.Unconfirmed})
+}
+
+// begunBackup tells the console where to fetch a backup, how to date it, and whether to warn. See backup.Meta.
+type begunBackup struct {
+	Path        string `json:"path"`
+	TimeMilli   int64  `json:"time_ms,omitempty"`
+	Unconfirmed string `json:"unconfirmed,omitempty"`
 }
 
 func (s *Server) sendBackup(w http.ResponseWriter, r *http.Request) {

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/backup"
 	"github.com/redoubtdb/redoubt/internal/base/terminal"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
@@ -24,16 +25,23 @@ type Options struct {
 	DryRun    bool // Restore ends after its checks, before the upload
 	IfAwaited bool // Restore takes effect only while the shard at Admin.Addr awaits one (await-restore)
 	Planned   bool // Restore leaves WarnOfCrossingRules to its caller, which shows a plan
+
+	// RequireLeader makes Save and Export fail, before they write anything, unless the data are proven to be current.
+	RequireLeader bool
 }
 
 // Save writes a backup.
 func Save(ctx context.Context, a *clusterclient.Admin, ui *terminal.UI, path string, o Options) error {
 	if path == "-" {
 		_, meta, err := fetch(ctx, a, ui.Progress, o, ui.Out)
-		if err == nil && len(meta.Shards) > 0 {
+		if err != nil {
+			return err
+		}
+		if len(meta.Shards) > 0 {
 			fmt.Fprint(ui.Progress.Out, metaText(&meta))
 		}
-		return err
+		warnIfUnconfirmed(ui, &meta)
+		return nil
 	}
 	start := time.Now()
 	var size int64
@@ -48,6 +56,7 @@ func Save(ctx context.Context, a *clusterclient.Admin, ui *terminal.UI, path str
 		return fmt.Errorf("%w; no backup was written", err)
 	}
 	fmt.Fprintf(ui.Out, "%s: %s in %s\n%s", path, terminal.FormatBytes(size), time.Since(start).Round(10*time.Millisecond), metaText(&meta))
+	warnIfUnconfirmed(ui, &meta)
 	return nil
 }
 
@@ -80,6 +89,7 @@ func fetch(ctx context.Context, a *clusterclient.Admin, progress *terminal.Progr
 	}
 	firstCtx, closeFirst := context.WithCancel(ctx)
 	defer closeFirst()
+	current := seekProof(ctx, a, addr, o)
 	first, err := dialStream(firstCtx, addr, a.Options)
 	if err != nil {
 		return 0, meta, err
@@ -93,10 +103,30 @@ func fetch(ctx context.Context, a *clusterclient.Admin, progress *terminal.Progr
 	defer progress.End()
 	to := &countingWriter{w: dst, progress: progress}
 	if meta.Cluster == "" || o.ThisShard {
-		size, err = io.Copy(to, io.MultiReader(&head, first))
-		return size, meta, err
+		meta, err = copyBackup(to, io.MultiReader(&head, first), meta, current.doubt(meta.Index), o)
+		return to.n, meta, first.explain(err)
 	}
 	closeFirst()
-	meta, err = fetchShards(ctx, a, o.Follower, to)
+	meta, err = fetchShards(ctx, a, o, to)
 	return to.n, meta, err
+}
+
+// copyBackup copies one node's backup, whose metadata are meta, and returns those of the copy.
+func copyBackup(dst io.Writer, src io.Reader, meta backup.Meta, doubt error, o Options) (backup.Meta, error) {
+	if !needsMark(&meta, doubt) {
+		if err := o.checkConfirmed(&meta); err != nil {
+			return meta, err
+		}
+		_, err := io.Copy(dst, src)
+		return meta, err
+	}
+	r, err := fsm.OpenBackup(src)
+	if err != nil {
+		return meta, err
+	}
+	markUnconfirmed(&r.Meta, doubt)
+	if err := o.checkConfirmed(&r.Meta); err != nil {
+		return r.Meta, err
+	}
+	return r.Meta, r.Copy(dst)
 }

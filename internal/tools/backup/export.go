@@ -61,23 +61,32 @@ func export(ctx context.Context, a *clusterclient.Admin, ui *terminal.UI, o Opti
 	case err != nil:
 		return fmt.Errorf("export from %s: %w", a.Addr, err)
 	case st.Cluster != "" && !o.ThisShard: // A backup is an RDB file too.
-		return exportShards(ctx, a, ui, written, out)
+		return exportShards(ctx, a, ui, o, written, out)
 	case st.Self == "" && !o.ThisShard: // The user may not ask for the shards, or the server is old.
 		if v, _ := a.Inspect(ctx, a.Addr, "HELLO"); slices.Contains(v.Strings(), "cluster") {
 			fmt.Fprintln(out, "warning: REDOUBT SHARDS is not available; if the cluster has several shards, this is only one of them")
 		}
 	}
-	index, file, err := fetchRDB(ctx, a, written)
+	node, current := "the node at "+a.Addr, seekProof(ctx, a, a.Addr, o)
+	at, file, err := fetchRDB(ctx, a, written, func(at logPosition) error {
+		if doubt := current.doubt(at.Index); doubt != nil && o.RequireLeader {
+			return errUnconfirmed(node, doubt.Error())
+		}
+		return nil
+	})
 	if err != nil {
 		return fmt.Errorf("export from %s: %w", a.Addr, err)
 	}
-	fmt.Fprintf(out, "log index %d: %d keys, %d bytes, in %s\n", index, file.Keys, written.n, time.Since(start).Round(10*time.Millisecond))
+	fmt.Fprintf(out, "log index %d: %d keys, %d bytes, in %s\n", at.Index, file.Keys, written.n, time.Since(start).Round(10*time.Millisecond))
+	if doubt := current.doubt(at.Index); doubt != nil {
+		ui.Warnf("%s", unconfirmedText(node, doubt.Error(), at.Time))
+	}
 	file.warn(ui)
 	return nil
 }
 
 // exportShards is export for all shards of a cluster.
-func exportShards(ctx context.Context, a *clusterclient.Admin, ui *terminal.UI, dst *countingWriter, out io.Writer) error {
+func exportShards(ctx context.Context, a *clusterclient.Admin, ui *terminal.UI, o Options, dst *countingWriter, out io.Writer) error {
 	start := time.Now()
 	from, to := io.Pipe()
 	var file *scannedFile
@@ -88,12 +97,13 @@ func exportShards(ctx context.Context, a *clusterclient.Admin, ui *terminal.UI, 
 		_ = from.CloseWithError(err) // The writer gets the error.
 		scanned <- err
 	}()
-	meta, err := fetchShards(ctx, a, false, io.MultiWriter(dst, to))
+	meta, err := fetchShards(ctx, a, o, io.MultiWriter(dst, to))
 	_ = to.CloseWithError(err) // The reader gets the error.
 	if err = cmp.Or(err, <-scanned); err != nil {
 		return err
 	}
 	fmt.Fprintf(out, "%d bytes in %s\n%s", dst.n, time.Since(start).Round(10*time.Millisecond), metaText(&meta))
+	warnIfUnconfirmed(ui, &meta)
 	file.warn(ui)
 	return nil
 }
@@ -137,24 +147,30 @@ func WarnOfLosses(ui *terminal.UI, export io.Reader) error {
 	return err
 }
 
-// fetchRDB copies the node's RDB stream to dst and validates it on the way.
-func fetchRDB(ctx context.Context, a *clusterclient.Admin, dst io.Writer) (index uint64, file *scannedFile, err error) {
+// fetchRDB copies the node's RDB stream to dst and validates it on the way. It writes nothing unless accept agrees.
+func fetchRDB(
+	ctx context.Context, a *clusterclient.Admin, dst io.Writer, accept func(logPosition) error,
+) (at logPosition, file *scannedFile, err error) {
 	c, err := clusterclient.Dial(ctx, a.Addr, a.Options)
 	if err != nil {
-		return 0, nil, err
+		return at, nil, err
 	}
 	defer c.Close()
 	defer context.AfterFunc(ctx, func() { _ = c.Close() })()
 	c.Timeout = clusterclient.ReplyTimeout
 	src, err := requestRDB(c)
 	if err != nil {
-		return 0, nil, err
+		return at, nil, err
 	}
 	var head bytes.Buffer
-	if index, err = readLogIndex(io.TeeReader(src, &head)); err == nil {
-		file, err = scanRDB(io.TeeReader(io.MultiReader(&head, src), dst))
+	if at, err = readLogPosition(io.TeeReader(src, &head)); err != nil {
+		return at, nil, err
 	}
-	return index, file, err
+	if err := accept(at); err != nil {
+		return at, nil, err
+	}
+	file, err = scanRDB(io.TeeReader(io.MultiReader(&head, src), dst))
+	return at, file, err
 }
 
 // requestRDB starts a diskless, RDB-only SYNC and returns its payload.
@@ -213,17 +229,22 @@ func (c *countingWriter) Write(p []byte) (int, error) {
 	return n, err
 }
 
-// readLogIndex reads the file's first record, which holds the log index.
-func readLogIndex(in io.Reader) (uint64, error) {
+// logPosition is the last entry that an export reflects. Time is its log time in Unix milliseconds.
+type logPosition struct {
+	Index uint64 `json:"index"`
+	Time  int64  `json:"time_ms"`
+}
+
+// readLogPosition reads the file's first record.
+func readLogPosition(in io.Reader) (at logPosition, _ error) {
 	r, err := rdb.NewReader(in)
 	if err != nil {
-		return 0, err
+		return at, err
 	}
-	var state struct{ Index uint64 }
-	if rec, err := r.Next(); err != nil || rec.Op != rdb.Aux || json.Unmarshal(rec.Value, &state) != nil {
-		return 0, cmp.Or(err, errors.New("the node's data does not include its log index"))
+	if rec, err := r.Next(); err != nil || rec.Op != rdb.Aux || json.Unmarshal(rec.Value, &at) != nil {
+		return at, cmp.Or(err, errors.New("the node's data does not include its log index"))
 	}
-	return state.Index, nil
+	return at, nil
 }
 
 // scanRDB reads the whole file, verifies its checksum and returns it for its counts.

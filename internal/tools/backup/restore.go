@@ -93,6 +93,7 @@ func RestoreFile(
 		j.only = shards[0].Shard
 	}
 	if !o.Planned {
+		warnIfUnconfirmed(ui, &meta)
 		if err := errors.Join(WarnOfCrossingRules(ui, f, shards), warnOfLateExpiry(ctx, ui, f, shards)); err != nil {
 			return 0, fmt.Errorf("%s: %w; nothing was changed", path, err)
 		}

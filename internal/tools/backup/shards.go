@@ -8,8 +8,8 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/backup"
-	"github.com/redoubtdb/redoubt/internal/base/tick"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
+	"github.com/redoubtdb/redoubt/internal/clusterclient/retry"
 )
 
 // coverageTries is how often the backups of all shards are started. A slot that changes hands at that moment is in two
@@ -17,16 +17,18 @@ import (
 const coverageTries = 50
 
 // fetchShards writes one backup of all shards, taken from their leaders or followers.
-func fetchShards(ctx context.Context, a *clusterclient.Admin, follower bool, to io.Writer) (backup.Meta, error) {
-	for try := 1; ; try++ {
-		meta, err := mergeShards(ctx, a, follower, to)
-		if !errors.Is(err, backup.ErrCoverage) || try == coverageTries || !tick.Sleep(ctx, retryInterval) {
-			return meta, err
+func fetchShards(ctx context.Context, a *clusterclient.Admin, o Options, to io.Writer) (meta backup.Meta, err error) {
+	loop := retry.Loop{Tries: coverageTries}
+	err = loop.Run(ctx, func() (err error) {
+		if meta, err = mergeShards(ctx, a, o, to); errors.Is(err, backup.ErrCoverage) {
+			return retry.NotYet(err)
 		}
-	}
+		return retry.Final(err) // A part of the file may have been written.
+	})
+	return meta, err
 }
 
-func mergeShards(ctx context.Context, a *clusterclient.Admin, follower bool, to io.Writer) (backup.Meta, error) {
+func mergeShards(ctx context.Context, a *clusterclient.Admin, o Options, to io.Writer) (backup.Meta, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	shards, err := clusterclient.FetchSlotMap(ctx, a)
@@ -36,22 +38,30 @@ func mergeShards(ctx context.Context, a *clusterclient.Admin, follower bool, to 
 	// A shard without slots may be down without harm.
 	shards = slices.DeleteFunc(shards, func(s *clusterclient.Shard) bool { return s.Owned.Empty() })
 	streams, parts := make([]*stream, len(shards)), make([]*fsm.BackupReader, len(shards))
+	proofs := make([]proof, len(shards))
 	err = shards.Each(func(i int, s *clusterclient.Shard) (err error) {
 		var addr string
-		if follower {
+		if o.Follower {
 			addr, err = bestFollower(ctx, s.Admin)
 		} else {
 			addr, err = s.Admin.LeaderAddr(ctx)
 		}
 		if err == nil {
+			proofs[i] = seekProof(ctx, s.Admin, addr, o)
 			streams[i], err = dialStream(ctx, addr, a.Options)
 		}
 		return err
 	})
 	if err == nil {
 		err = shards.Each(func(i int, _ *clusterclient.Shard) (err error) {
-			parts[i], err = fsm.OpenBackup(streams[i])
-			return streams[i].explain(err)
+			if parts[i], err = fsm.OpenBackup(streams[i]); err != nil {
+				return streams[i].explain(err)
+			}
+			meta := &parts[i].Meta
+			if doubt := proofs[i].doubt(meta.Index); needsMark(meta, doubt) {
+				markUnconfirmed(meta, doubt)
+			}
+			return o.checkConfirmed(meta)
 		})
 	}
 	if err != nil {

@@ -8,7 +8,6 @@ import (
 	"io"
 	"os"
 	"strings"
-	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/backup"
 	"github.com/redoubtdb/redoubt/fsm/slots"
@@ -27,6 +26,7 @@ func Verify(ui *terminal.UI, path string) error {
 		return err
 	}
 	fmt.Fprintf(ui.Out, "%s: whole, %s\n%s", path, terminal.FormatBytes(size), metaText(&meta))
+	warnIfUnconfirmed(ui, &meta)
 	return nil
 }
 
@@ -103,23 +103,32 @@ func check(f *os.File, size int64, progress *terminal.Progress) (backup.Meta, er
 func metaText(m *backup.Meta) string {
 	var b strings.Builder
 	line := func(format string, args ...any) { _ = terminal.PrintText(&b, "  "+format+"\n", args...) }
-	made := time.UnixMilli(m.TimeMilli).UTC().Format("2006-01-02 15:04:05Z")
+	made, current := "made "+formatTime(m.TimeMilli), len(UnconfirmedWarnings(m)) == 0
+	if !current {
+		made = "NOT CONFIRMED as current: data of " + formatTime(m.TimeMilli) + ", copied"
+	}
 	if len(m.Shards) == 0 {
 		line("%d keys of cluster %s at log index %d of term %d", m.Keys, m.ClusterID, m.Index, m.Term)
-		line("made %s by node %s, redoubt %s", made, m.NodeID, m.Version)
+		line("%s by node %s, redoubt %s", made, m.NodeID, m.Version)
 		if m.Covered() != slots.All() {
 			line("only one shard of cluster %s, with slots %s", m.Cluster, m.Slots)
 		}
 		return b.String()
 	}
 	line("%d keys of cluster %s in %d shards, which cover each slot exactly once", m.Keys, m.Cluster, len(m.Shards))
-	line("made %s, redoubt %s", made, m.Version)
+	if current {
+		line("%s, redoubt %s", made, m.Version)
+	} else {
+		line("%s by redoubt %s", made, m.Version)
+	}
 	last := m.TimeMilli
 	for _, s := range m.Shards {
 		last = max(last, s.TimeMilli)
 		line("shard %s: %d keys in %d slots at log index %d, by node %s", slots.ShardID(s.ClusterID), s.Keys, s.Covered().Len(), s.Index, s.NodeID)
 	}
-	line("each shard is consistent in itself; they were taken within %d ms by their clocks", last-m.TimeMilli)
+	if current {
+		line("each shard is consistent in itself; they were taken within %d ms by their clocks", last-m.TimeMilli)
+	}
 	for _, source := range m.Conflicts {
 		name, _, _ := strings.Cut(source, "\n")
 		line("warning: the shards had conflicting function libraries (%.100s); a restore loads only the first", name)

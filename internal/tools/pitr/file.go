@@ -34,6 +34,7 @@ func extractFile(ui *terminal.UI, path string, sel Selection, clock backup.LogCl
 	if !e.Plan.Missing.Empty() {
 		e.Plan.Warnings = append(e.Plan.Warnings, oneShard(e.Plan.Missing))
 	}
+	e.Plan.Warnings = append(e.Plan.Warnings, backup.UnconfirmedWarnings(&meta)...)
 	return e, nil
 }
 

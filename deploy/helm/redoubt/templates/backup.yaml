@@ -1,5 +1,5 @@
 {{- if (.Values.backup).schedule }}
-{{- $step := dict "name" "backup" "args" (list "backup" "-o" "/backups/$(POD_NAME).rdb") }}
+{{- $step := dict "name" "backup" "args" (list "backup" "--require-leader" "-o" "/backups/$(POD_NAME).rdb") }}
 {{- $volume := dict "name" "backups" "mountPath" "/backups" "persistentVolumeClaim" (dict "claimName" (required "set backup.claim" .Values.backup.claim)) }}
 # One job saves all shards. Separate backups of each could miss a slot that moves between them.
 apiVersion: batch/v1

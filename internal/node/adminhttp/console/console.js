@@ -49,12 +49,14 @@ const operations = {
     : `All data of the cluster, as ${id} has them now, are saved by your browser, in the clear. Clients go on. "redoubt restore" brings them back.`, "Download"],
 };
 
-// Let the browser stream the download; a script would have to buffer the whole file.
+// Let the browser stream the download; a script would have to buffer the whole file. The result is a warning, or "".
 async function download(id) {
-  const a = make("a", "");
-  a.href = (await call("api/backup", {})).path;
-  a.download = `redoubt-${ownShard && `shard-${ownShard}-`}${id}-${new Date().toISOString().slice(0, 19).replaceAll(":", "")}.rdb`;
+  const a = make("a", ""), begun = await call("api/backup", {}), date = new Date(begun.time_ms ?? Date.now());
+  a.href = begun.path;
+  a.download = `redoubt-${ownShard && `shard-${ownShard}-`}${id}-${date.toISOString().slice(0, 19).replaceAll(":", "")}.rdb`;
   a.click();
+  if (!begun.unconfirmed) return "";
+  return `The backup may lack acknowledged writes, because no leader has confirmed that ${id} is current (${begun.unconfirmed}). Its data are from ${date.toLocaleString()}.`;
 }
 
 function operation(what, id, label) {
@@ -64,8 +66,7 @@ function operation(what, id, label) {
     if (!await ask(...operations[what](id))) return;
     b.disabled = true;
     try {
-      await (what === "backup" ? download(id) : call("api/do", { do: what, node: id }));
-      operationProblem = "";
+      operationProblem = await (what === "backup" ? download(id) : call("api/do", { do: what, node: id }).then(() => ""));
     } catch (e) {
       operationProblem = `${label} of ${id}: ${e.message}`;
     }

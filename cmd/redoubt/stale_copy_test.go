@@ -1,0 +1,116 @@
+package main
+
+import (
+	"bytes"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/redoubtdb/redoubt/cluster"
+	"github.com/redoubtdb/redoubt/fsm/backup"
+	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
+)
+
+const staleWarning = "warning: the file may lack acknowledged writes after"
+
+func TestCopiesOfLeaderlessNode(t *testing.T) {
+	t.Parallel()
+	checkCopiesOfLeaderlessNode(t, func(n *node, more ...string) { n.start(t, more...) })
+}
+
+// Such a node says nothing in its backup about whether it is current, so the tool has to.
+func TestCopiesOfLeaderlessNodeOfLastRelease(t *testing.T) {
+	t.Parallel()
+	old := testenv.LastRelease(t)
+	file := checkCopiesOfLeaderlessNode(t, func(n *node, more ...string) {
+		n.process = launchCommand(t, exec.Command(old, n.args(more...)...))
+		n.awaitReply("PONG", "PING")
+	})
+	target := newNode(t, "n1").start(t, "--bootstrap")
+	if out, err := exec.Command(old, "restore", file, "--patience", "1m", "--addr", target.resp).CombinedOutput(); err != nil {
+		t.Fatalf("the last release cannot restore the file: %v\n%s", err, out)
+	}
+	target.expect("precious", "GET", "k")
+}
+
+// checkCopiesOfLeaderlessNode copies a leader whose only follower has just frozen, so that it still claims to lead at
+// first. It returns the path of the backup.
+func checkCopiesOfLeaderlessNode(t *testing.T, start func(n *node, more ...string)) string {
+	leader, follower, dir := newNode(t, "n1"), newNode(t, "n2"), t.TempDir()
+	flags := []string{"--raft-profile", "wan", "--stabilization-ms", "50", "--read-consistency", "stale"}
+	start(leader, append(flags, "--bootstrap")...)
+	leader.awaitReply("OK", "SET", "k", "precious")
+	start(follower, append(flags, "--join", leader.resp)...)
+	follower.awaitCluster("both vote", hasVoters(2))
+	follower.awaitReply("precious", "GET", "k")
+	for _, command := range []string{"backup", "export"} {
+		for _, n := range []*node{leader, follower} {
+			out, errs, code := run(t, command, "--require-leader", "--addr", n.resp, "-o", filepath.Join(dir, command+".good"))
+			if code != 0 || errs != "" {
+				t.Fatalf("%s of %s: exit status %d\n%s%s", command, n.id, code, out, errs)
+			}
+		}
+	}
+
+	freeze(t, follower)
+	defer follower.signal(syscall.SIGKILL)
+	frozenAt := time.Now()
+	var all sync.WaitGroup
+	for _, command := range []string{"backup", "export"} {
+		all.Go(func() {
+			t.Run(command+" warns", func(t *testing.T) {
+				file := filepath.Join(dir, command)
+				if out, errs, code := run(t, command, "--addr", leader.resp, "-o", file); code != 0 || !strings.Contains(errs, staleWarning) {
+					t.Fatalf("exit status %d\n%s%s", code, out, errs)
+				}
+				testenv.Contains(t, testenv.ReadText(t, file), "precious")
+			})
+		})
+		all.Go(func() {
+			t.Run(command+" keeps the last file", func(t *testing.T) {
+				file := filepath.Join(dir, command+".good")
+				good := testenv.ReadFile(t, file)
+				runFails(t, []string{command, "--require-leader", "--addr", leader.resp, "-o", file}, "no leader has confirmed")
+				if !bytes.Equal(good, testenv.ReadFile(t, file)) {
+					t.Error("the file was replaced")
+				}
+			})
+		})
+		all.Go(func() {
+			t.Run(command+" prints nothing", func(t *testing.T) {
+				if out, errs, code := run(t, command, "--require-leader", "--addr", leader.resp, "-o", "-"); code != 1 || out != "" {
+					t.Errorf("exit status %d after %d bytes\n%s", code, len(out), errs)
+				}
+			})
+		})
+	}
+	all.Wait()
+
+	file := filepath.Join(dir, "backup")
+	meta, err := backup.ReadMeta(bytes.NewReader(testenv.ReadFile(t, file)))
+	if err != nil || meta.TimeMilli == 0 || meta.TimeMilli > frozenAt.UnixMilli() || meta.Keys != 1 {
+		t.Errorf("the last entry was before %d: %+v, %v", frozenAt.UnixMilli(), meta, err)
+	}
+	out, errs, _ := run(t, "backup", "verify", file)
+	testenv.Contains(t, out+errs, "whole", "NOT CONFIRMED", staleWarning)
+	target := newNode(t, "n1").start(t, "--bootstrap")
+	_, errs, _ = run(t, "restore", file, "--patience", "1m", "--addr", target.resp)
+	testenv.Contains(t, errs, staleWarning)
+	target.expect("precious", "GET", "k")
+	return file
+}
+
+func hasVoters(n int) func(*cluster.ClusterStatus) bool {
+	return func(st *cluster.ClusterStatus) bool { return voters(st) == n }
+}
+
+// freeze returns once the process has stopped, which is some time after the signal was sent.
+func freeze(t *testing.T, n *node) {
+	testenv.Must(t, n.cmd.Process.Signal(syscall.SIGSTOP))
+	_, err := syscall.Wait4(n.cmd.Process.Pid, new(syscall.WaitStatus), syscall.WUNTRACED, nil)
+	testenv.Must(t, err)
+}
