@@ -293,6 +293,14 @@ func (m *Machine) OnPropagate(listen func(index uint64, stream []byte)) {
 	m.hidden.(*machine).OnPropagate(listen)
 }
 
+// OnPropagateExact is OnPropagate for a second stream, which also has what Redis 7.0 has no place for. Only an import
+// can apply it.
+//
+//go:noinline
+func (m *Machine) OnPropagateExact(listen func(index uint64, stream []byte)) {
+	m.hidden.(*machine).OnPropagateExact(listen)
+}
+
 // Propagates reports whether OnPropagate has set a listener. It takes no lock.
 //
 //go:noinline
@@ -666,6 +674,11 @@ func (m *Machine) Trace(index uint64, data, units []byte, show func(*Effect)) er
 //
 //go:noinline
 func (m *Machine) OnUsers(listen func(*acl.Users)) { m.hidden.(*machine).OnUsers(listen) }
+
+// AppliedUsers returns the users as of the last applied entry.
+//
+//go:noinline
+func (m *Machine) AppliedUsers() *acl.Users { return m.hidden.(*machine).AppliedUsers() }
 
 // View executes read commands between two entries. It returns false if the read is void, because log time must advance
 // first, a script cannot run as a read, or a long read was refused a copy. The caller must then discard what was

@@ -3,7 +3,6 @@ package fsm
 import (
 	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/fsm/engine"
 )
 
 // listeners are those of OnUsers and OnKeyspaceEvents, with the classes of events that OnEvents and the latter want.
@@ -11,6 +10,8 @@ type listeners struct {
 	users                      func(*acl.Users)
 	keyspaceEvents             func(command.KeyspaceEvents) command.EventClass
 	ownClasses, clusterClasses command.EventClass
+	stream                     func(index uint64, stream []byte) // that of OnPropagate
+	exact                      bool                              // OnPropagateExact has set one
 }
 
 // OnEvents sets the listener for the given event classes, replacing any previous one.
@@ -35,8 +36,29 @@ func (m *machine) OnEvents(classes command.EventClass, listen func(index uint64,
 func (m *machine) OnPropagate(listen func(index uint64, stream []byte)) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	p := &m.core.Propagation
-	*p = engine.Propagation{Listen: listen, DB: engine.DBUnknown, BytesMax: p.BytesMax, TakesModules: p.TakesModules}
+	m.listeners.stream = listen
+	m.restartStream()
+}
+
+// OnPropagateExact is OnPropagate for a second stream, which also has what Redis 7.0 has no place for. Only an import
+// can apply it.
+func (m *machine) OnPropagateExact(listen func(index uint64, stream []byte)) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.listeners.exact = listen != nil
+	m.core.Propagation.ListenExactly(listen)
+	if m.listeners.stream == nil {
+		m.restartStream()
+	}
+}
+
+// restartStream begins the stream for Redis anew. The exact stream needs it even if it has no listener of its own.
+func (m *machine) restartStream() {
+	listen := m.listeners.stream
+	if listen == nil && m.listeners.exact {
+		listen = func(uint64, []byte) {}
+	}
+	m.core.Propagation.Restart(listen)
 	m.propagates.Store(listen != nil)
 }
 

@@ -148,7 +148,7 @@ func (m *machine) Snapshot() *machineSnapshot {
 func (m *machine) snapshotLocked() *machineSnapshot {
 	m.core.Pops.SeeAll() // The snapshot may be for a backup or an export.
 	m.core.Gen = store.NextGeneration(m.core.Gen)
-	m.core.Propagation.DB = engine.DBUnknown
+	m.core.Propagation.Reselect()
 	s := &machineSnapshot{
 		meta: snapshotMeta{
 			Version: snapshotVersion, Index: m.core.Index, Time: m.core.Now, Seq: m.core.Seq,

@@ -76,6 +76,13 @@ func (m *machine) OnUsers(listen func(*acl.Users)) {
 	m.notifyUsers()
 }
 
+// AppliedUsers returns the users as of the last applied entry.
+func (m *machine) AppliedUsers() *acl.Users {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.users.All
+}
+
 func (m *machine) notifyUsers() {
 	if m.listeners.users != nil {
 		m.listeners.users(m.users.All)

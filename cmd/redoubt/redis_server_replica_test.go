@@ -1,12 +1,15 @@
 package main
 
 import (
+	"io"
+	"net"
 	"path/filepath"
 	"regexp"
 	"strconv"
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/redoubtdb/redoubt/internal/base/respclient"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
@@ -111,6 +114,9 @@ func TestRedisServerChangesItsMaster(t *testing.T) {
 	replica.expect("REPLICAOF NO ONE; SET own 1", "^OK$")
 	replica.expect(follow(first), "FLUSHALL")
 	replica.expect("DEL own", "^1$")
+	for _, self := range []string{localHost, "localhost", "0.0.0.0"} {
+		replica.expect("REPLICAOF "+self+" "+replica.port, "^ERR .* this server itself")
+	}
 
 	first.expect("SET k first", "^OK$")
 	replica.expect("CONFIG SET masterauth unused", "^OK$")
@@ -143,4 +149,92 @@ func TestRedisServerWarnsOfAnEarlierRun(t *testing.T) {
 	}
 	s.expect("AUTH first; CONFIG GET databases", "^databases 16$")
 	s.expect("AUTH first; CONFIG GET requirepass", "^requirepass$")
+}
+
+func TestRedisServerDoesNotStartAsItsOwnReplica(t *testing.T) {
+	t.Parallel()
+	s := newStandIn(t)
+	p := launchCommand(t, redisServer(t, s.dir, "--port", s.port, "--replicaof", "localhost", s.port))
+	p.await("it ends or is ready", func() bool {
+		return strings.Contains(p.out.String(), "this server itself") || strings.Contains(p.out.String(), redisReadyLine)
+	})
+	if strings.Contains(p.out.String(), redisReadyLine) {
+		t.Error("it has started")
+	}
+}
+
+func TestRedisServerAppliesEditedUsersBeforeItIsReady(t *testing.T) {
+	t.Parallel()
+	user := func(name string) []string { return []string{"--user", name, "on", ">p", "~*", "+@all"} }
+	s := newStandIn(t).start(append(user("al"), "--requirepass", "a")...)
+	s.expect("AUTH al p; ACL SETUSER al on", "^OK$") // The log has the users after this.
+	s.start(append(user("bo"), "--requirepass", "b")...)
+	s.expect("AUTH b; ACL USERS", "^bo default$")
+	if strings.Contains(s.out.String(), "this server keeps") {
+		t.Errorf("a warning without cause:\n%s", s.out)
+	}
+	s.start().expect("ACL USERS", "^bo default$")
+	if out := s.out.String(); strings.Contains(out, "passwords of an earlier run") || !strings.Contains(out, "left them: bo;") {
+		t.Errorf("the warning must name bo alone:\n%s", out)
+	}
+}
+
+// newerWrites make data that Redis 7.0 has no place for, and newerReads show them. Each key ends with @.
+const (
+	newerWrites = "HSETEX h@ PXAT 9000000000000 FIELDS 3 a 1 b 2 c 3; HINCRBY h@ a 1; HPERSIST h@ FIELDS 1 b;" +
+		"HPEXPIREAT h@ 9000000000001 FIELDS 1 c; COPY h@ copy@;" +
+		"XGROUP CREATE s@ g 0 MKSTREAM; XCFGSET s@ IDMP-MAXSIZE 7; XADD s@ IDMP p i * f 1; XADD s@ IDMP p i * f 1;" +
+		"XADD s@ IDMPAUTO p * f 2; XGROUP CREATE n@ g 0 MKSTREAM; XADD n@ 1 f 1; XREADGROUP GROUP g c STREAMS n@ >;" +
+		"XNACK n@ g FAIL IDS 1 1-0; JSON.SET j@ $ [1]; JSON.ARRAPPEND j@ $ 2; FT.CREATE i@ PREFIX 1 h@ SCHEMA a NUMERIC;" +
+		"XADD n@ 2 f 2; XREADGROUP GROUP g c NOACK STREAMS n@ >; XTRIM n@ MAXLEN 0 ACKED"
+	newerReads = "HPEXPIRETIME h@ FIELDS 3 a b c; HPEXPIRETIME copy@ FIELDS 3 a b c; XINFO STREAM s@; XINFO STREAM n@;" +
+		"XPENDING n@ g; JSON.GET j@; FT._LIST"
+)
+
+func TestRedisServerReplicasLoseNothing(t *testing.T) {
+	t.Parallel()
+	a, b, c := newStandIn(t).start(), newStandIn(t), newStandIn(t)
+	write := func(suffix string) {
+		for command := range strings.SplitSeq(strings.ReplaceAll(newerWrites, "@", suffix), ";") {
+			a.expect(command, `^(OK|\d|n`+suffix+`)`)
+		}
+	}
+	compare := func(suffix string) {
+		for command := range strings.SplitSeq(strings.ReplaceAll(newerReads, "@", suffix), ";") {
+			b.awaitReply(command, a.ask(command))
+			c.awaitReply(command, a.ask(command))
+		}
+	}
+	write("copied")
+	b.start("--replicaof", localHost, a.port).awaitReply("EXISTS jcopied", "1")
+	c.start("--replicaof", localHost, b.port)
+	compare("copied")
+	write("streamed")
+	compare("streamed")
+	a.expect("INFO stats", "sync_full:1\r\n")
+	b.expect("INFO stats", "sync_full:1\r\n")
+}
+
+func TestRedisServerKeepsTheStreamForRedis(t *testing.T) {
+	t.Parallel()
+	master := newStandIn(t).start()
+	newStandIn(t).start("--replicaof", localHost, master.port)
+	master.expect("SET k 1; WAIT 1 0", "^1$")
+	redis, err := net.Dial("tcp", localHost+":"+master.port)
+	testenv.Must(t, err)
+	defer redis.Close()
+	testenv.Must(t, redis.SetDeadline(time.Now().Add(awaitTimeout)))
+	_, err = io.WriteString(redis, "SYNC\r\n")
+	testenv.Must(t, err)
+	master.await("both are listed", func() bool { return strings.Contains(master.ask("INFO replication"), "connected_slaves:2") })
+	master.expect("HSETEX h EX 100 FIELDS 1 a 1; SET last 1", "^OK$")
+	var got []byte
+	for piece := make([]byte, 4096); !strings.Contains(string(got), "\r\nlast\r\n"); {
+		n, err := redis.Read(piece)
+		testenv.Must(t, err)
+		got = append(got, piece[:n]...)
+	}
+	if !strings.Contains(string(got), "\r\nHSET\r\n") || strings.Contains(string(got), "HPEXPIREAT") {
+		t.Errorf("Redis gets %q", got)
+	}
 }

@@ -26,9 +26,11 @@ type Propagation struct {
 	// entry exceed BytesMax. That takes less memory, since a snapshot is sent as it is written.
 	Failed   bool
 	BytesMax int // 0 means no limit
-	// TakesModules, if set, reports whether the replicas have the types of modules. If not, such a value sets Failed,
-	// since they would skip its commands and go on.
+	// TakesModules, if set, reports whether the replicas have the types of modules. If not, such a value resynchronizes
+	// them, since they would skip its commands and go on.
 	TakesModules func() bool
+	lacksModules bool         // like Failed, but the exact stream goes on
+	exact        *Propagation // see ListenExactly
 	// inUnit is set between Begin and End. multiAt is the offset of the unit's MULTI, and commands counts what follows
 	// it.
 	inUnit            bool
@@ -48,9 +50,18 @@ func (m *State) PropagateEntry() {
 		return
 	}
 	m.PropagateModified() // keys removed outside a call, as by eviction
-	if e.Failed {
+	if e.exact != nil {
+		e.exact.Failed = e.exact.Failed || e.Failed
+		m.deliver(e.exact)
+	}
+	m.deliver(e)
+}
+
+// deliver passes the current entry's part of one stream to its listener.
+func (m *State) deliver(e *Propagation) {
+	if e.broken() {
 		e.Listen(m.Index, nil)
-		e.Failed = false
+		e.Failed, e.lacksModules = false, false
 	} else if len(e.stream) > 0 {
 		m.Events.showing()
 		e.Listen(m.Index, e.stream)
@@ -72,6 +83,9 @@ func (e *Propagation) Begin() {
 	if e.Listen != nil {
 		e.inUnit, e.commands = true, 0
 	}
+	if x := e.Exact(); x != nil {
+		x.Begin()
+	}
 }
 
 const (
@@ -81,9 +95,12 @@ const (
 
 // End finishes a unit. A single command is sent without MULTI.
 func (e *Propagation) End() {
+	if e.exact != nil {
+		e.exact.End()
+	}
 	e.inUnit = false
 	switch {
-	case e.Listen == nil || e.commands == 0 || e.Failed:
+	case e.Listen == nil || e.commands == 0 || e.broken():
 	case e.commands == 1:
 		e.stream = append(e.stream[:e.multiAt], e.stream[e.multiAt+len(encodedMulti):]...)
 	default:
@@ -109,14 +126,17 @@ func (e *Propagation) PropagateWords(db int, words ...string) {
 
 // Head starts a command of n arguments, which the caller adds with Arg.
 func (e *Propagation) Head(db, n int) {
+	if e.exact != nil {
+		e.exact.Head(db, n)
+	}
 	if !e.fits(0) {
 		return
 	}
 	if db != e.DB {
 		e.DB = db
 		e.appendLength('*', 2)
-		e.Arg([]byte("SELECT"))
-		e.Arg(strconv.AppendInt(nil, int64(db), 10))
+		e.appendArg([]byte("SELECT"))
+		e.appendArg(strconv.AppendInt(nil, int64(db), 10))
 	}
 	if e.inUnit && e.commands == 0 { // MULTI follows SELECT, as in Redis 7.0
 		e.multiAt = len(e.stream)
@@ -128,6 +148,13 @@ func (e *Propagation) Head(db, n int) {
 
 // Arg adds an argument to the command that Head has begun.
 func (e *Propagation) Arg(a []byte) {
+	if e.exact != nil {
+		e.exact.appendArg(a)
+	}
+	e.appendArg(a)
+}
+
+func (e *Propagation) appendArg(a []byte) {
 	if !e.fits(len(a)) {
 		return
 	}
@@ -140,15 +167,22 @@ func (e *Propagation) fits(bytes int) bool {
 	if e.BytesMax > 0 && len(e.stream)+bytes > e.BytesMax {
 		e.Failed, e.DB = true, DBUnknown
 	}
-	return !e.Failed
+	return !e.broken()
 }
 
-// admitsModules reports whether the stream may have a module's value. If not, the replicas are resynchronized instead.
+// broken reports whether the current entry leaves a gap in the stream.
+func (e *Propagation) broken() bool { return e.Failed || e.lacksModules }
+
+// wanted reports whether either stream still takes the commands of the current entry.
+func (e *Propagation) wanted() bool { return !e.Failed && (!e.lacksModules || e.exact != nil) }
+
+// admitsModules reports whether either stream may have a module's value. Replicas that lack modules are resynchronized
+// instead.
 func (e *Propagation) admitsModules() bool {
 	if e.TakesModules == nil || !e.TakesModules() {
-		e.Failed, e.DB = true, DBUnknown
+		e.lacksModules, e.DB = true, DBUnknown
 	}
-	return !e.Failed
+	return e.wanted()
 }
 
 func (e *Propagation) appendLength(mark byte, n int) {
@@ -233,21 +267,32 @@ func (m *State) propagateValue(p DBKey) {
 		m.Propagation.PropagateWords(p.DB, "DEL", p.Key)
 		return
 	}
-	if !m.Propagation.fits(int(it.CountedSize())) || it.Kind().InModule() && !m.Propagation.admitsModules() {
+	e := &m.Propagation
+	if !e.fits(int(it.CountedSize())) && !e.wanted() || it.Kind().InModule() && !e.admitsModules() {
 		return
 	}
-	at := strconv.FormatInt(it.ExpireAt(), 10)
 	v := it.Value()
-	c, ok := v.Obj.(store.Collection)
+	_, ok := v.Obj.(store.Collection)
 	switch {
 	case ok:
-		w := rdb.NewPayload()
-		w.Type(c.RDBType()) // in Redis 7.0's format, without field deadlines
-		c.WriteRDB(w)
-		m.Propagation.PropagateWords(p.DB, "RESTORE", p.Key, at, store.UnsafeString(w.Payload()), "REPLACE", "ABSTTL")
+		restore := restoreCommand(p.Key, it)
+		e.ForRedis(func() { e.PropagateWords(p.DB, restore...) })
+		if x := e.Exact(); x != nil {
+			x.PropagateWords(p.DB, exactRestore(restore, v)...)
+		}
 	case it.ExpireAt() == 0:
 		m.Propagation.PropagateWords(p.DB, "SET", p.Key, v.Text())
 	default:
-		m.Propagation.PropagateWords(p.DB, "SET", p.Key, v.Text(), "PXAT", at)
+		m.Propagation.PropagateWords(p.DB, "SET", p.Key, v.Text(), "PXAT", strconv.FormatInt(it.ExpireAt(), 10))
 	}
+}
+
+// restoreCommand returns the RESTORE for a collection, in Redis 7.0's format, which has no field deadlines.
+func restoreCommand(key string, it *store.Item) []string {
+	c := it.Value().Obj.(store.Collection)
+	w := rdb.NewPayload()
+	w.Type(c.RDBType())
+	c.WriteRDB(w)
+	at := strconv.FormatInt(it.ExpireAt(), 10)
+	return []string{"RESTORE", key, at, store.UnsafeString(w.Payload()), "REPLACE", "ABSTTL"}
 }

@@ -40,7 +40,7 @@ func (m *State) BeginEntry() {
 	e.repeatsIndexes = false
 	if e.Listen != nil && e.TakesModules != nil && e.TakesModules() {
 		for _, words := range m.Indexes.Commands() {
-			e.PropagateWords(0, words...)
+			e.ForRedis(func() { e.PropagateWords(0, words...) }) // Other replicas find them in the snapshot.
 		}
 	}
 }

@@ -36,11 +36,10 @@ type undoLog struct {
 	// retained. expected is the size of the data if the current call only adds its arguments.
 	touched, released, expected int64
 	// The remaining fields save buffer lengths and counters from the start of the script.
-	events, ready, effects       int
-	effectsDB, multiAt, commands int
-	tally                        txCounters
-	effectsFailed                bool
-	mailSent                     uint64
+	events, ready         int
+	effects, exactEffects streamMark
+	tally                 txCounters
+	mailSent              uint64
 }
 
 // undoStep records the previous item of a key. If the key did not exist, was is nil.
@@ -62,8 +61,8 @@ func (u *undoLog) Begin(tx *Tx) {
 		u.itemStepBytes = undoItemStepBytes
 	}
 	u.mailSent = m.Mail.Sent
-	u.events, u.ready, u.effects = len(m.Events.pending), len(m.Blocked.ready), len(e.stream)
-	u.effectsDB, u.multiAt, u.commands, u.effectsFailed = e.DB, e.multiAt, e.commands, e.Failed
+	u.events, u.ready = len(m.Events.pending), len(m.Blocked.ready)
+	u.effects, u.exactEffects = e.mark(), e.exact.mark()
 	for _, j := range tx.State.Journals {
 		j.Savepoint()
 	}
@@ -155,8 +154,8 @@ func (u *undoLog) Rollback(tx *Tx) {
 	m.Blocked.ready = m.Blocked.ready[:u.ready]
 	e := &m.Propagation
 	e.clearModified()
-	e.stream = e.stream[:u.effects]
-	e.DB, e.multiAt, e.commands, e.Failed = u.effectsDB, u.multiAt, u.commands, u.effectsFailed
+	e.rewind(u.effects)
+	e.exact.rewind(u.exactEffects)
 	tx.txCounters = u.tally
 	for _, j := range tx.State.Journals {
 		j.Rollback()

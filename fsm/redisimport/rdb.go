@@ -25,7 +25,8 @@ type File struct {
 	Keys, Expired, Empty uint64
 	// HashesWithoutTTLs counts the hashes of a backup or export whose fields have TTLs, which only a restore reads.
 	HashesWithoutTTLs uint64
-	hasExtra          bool // the next key has state that RDB has no place for
+	hasExtra          bool   // the next key has state that RDB has no place for
+	extra             []byte // that state, if Options.Exact is set
 	// StreamDB is the database selected in the replication stream that follows, if the source is itself a replica.
 	StreamDB int
 
@@ -69,6 +70,9 @@ func (f *File) Next() (more bool, err error) {
 	case rdb.Aux:
 		f.indexes.takeAux(&rec)
 		f.hasExtra = f.hasExtra || string(rec.Name) == snapfile.FieldValue
+		if f.o.Exact && string(rec.Name) == snapfile.FieldValue {
+			f.extra = append(f.extra, bytes.TrimPrefix(rec.Value, []byte{0})...)
+		}
 		if string(rec.Name) == "repl-stream-db" {
 			db, _ := strconv.Atoi(string(rec.Value))
 			f.StreamDB = max(db, 0)
@@ -78,11 +82,12 @@ func (f *File) Next() (more bool, err error) {
 	case rdb.Function:
 		err = f.function(rec.Value)
 	case rdb.Key:
-		if f.hasExtra && rec.Type.Kind() == rdb.KindHash {
+		if f.hasExtra && !f.o.Exact && rec.Type.Kind() == rdb.KindHash {
 			f.HashesWithoutTTLs++
 		}
 		f.hasExtra = false
 		err = f.key(&rec)
+		f.extra = nil
 	}
 	return err == nil, err
 }
@@ -129,9 +134,12 @@ func (f *File) key(rec *rdb.Record) error {
 	}
 	f.Keys++
 	var err error
-	if value == nil {
+	switch {
+	case len(f.extra) > 0:
+		err = f.withKey(name, f.restoreExactly(rec, value))
+	case value == nil:
 		err = f.withKey(name, f.sendInParts(name, rec.Deadline))
-	} else {
+	default:
 		err = f.restore(rec, value)
 	}
 	packed := rec.Type.Packed() || rec.Type.Kind() == rdb.KindStream
@@ -171,7 +179,7 @@ var (
 )
 
 // restore emits the RESTORE for a value that fits into one command.
-func (f *File) restore(rec *rdb.Record, value []byte) error {
+func (f *File) restore(rec *rdb.Record, value []byte, options ...[]byte) error {
 	f.deadline = strconv.AppendInt(f.deadline[:0], rec.Deadline, 10)
 	args := append(f.restoreCall.Args[:0], wordRestore, rec.Name, f.deadline, value)
 	if rec.Deadline != 0 {
@@ -184,6 +192,7 @@ func (f *File) restore(rec *rdb.Record, value []byte) error {
 		f.idle = strconv.AppendInt(f.idle[:0], rec.Idle, 10)
 		args = append(args, wordIdleTime, f.idle)
 	}
+	args = append(args, options...)
 	f.restoreCall = Call{DB: f.db, Key: rec.Name, Args: args, Deadline: rec.Deadline, Unordered: string(rec.Name) != f.o.Temp}
 	return f.take(&f.restoreCall)
 }

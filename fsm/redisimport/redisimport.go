@@ -57,6 +57,9 @@ type Options struct {
 	OnAmbiguous func(db int, key []byte)
 	// Level, unless it is 0, is the cluster's. The types of higher levels are unsupported.
 	Level uint32
+	// Exact also takes what Redoubt's own files keep beside their values. Only an import of level 16 or later can apply
+	// the commands. A value that has such state and exceeds RestoreBytesMax fails with ErrTooLarge.
+	Exact bool
 }
 
 func (o Options) knowsModule(id rdb.ModuleID) bool {

@@ -27,6 +27,7 @@ type Backend interface {
 	FeedLocator
 	FeedPacer
 	FeedReporter
+	ExactSource
 	FormerShard
 	ImportGuard
 	Indexed

@@ -39,3 +39,8 @@ type StreamReplica struct {
 	Offset int64 // as acknowledged
 	Lag    time.Duration
 }
+
+// ExactSource has a stream for replicas that are nodes of Redoubt; see fsm.Machine.OnPropagateExact.
+type ExactSource interface {
+	OnPropagateExact(listen func(index uint64, stream []byte))
+}

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"slices"
 	"sort"
+	"strconv"
 	"sync"
 	"time"
 
@@ -27,6 +28,10 @@ type Backlog struct {
 	cfg    *config.Config
 	stats  *stats.Counters
 	log    *slog.Logger
+	// listen is the source's method that starts and stops this stream.
+	listen func(listen func(index uint64, stream []byte))
+	// exact holds the stream for replicas with Options.Exact. It is nil in that Backlog, and if the source has none.
+	exact *Backlog
 	// starting serializes start and stop.
 	starting sync.Mutex
 
@@ -63,7 +68,10 @@ var errReplaced = errors.New("the data were replaced meanwhile")
 
 // NewBacklog returns a Backlog that costs nothing until the first replica comes.
 func NewBacklog(source Source, cfg *config.Config, counters *stats.Counters, log *slog.Logger) *Backlog {
-	b := &Backlog{source: source, cfg: cfg, stats: counters, log: log}
+	b := &Backlog{source: source, cfg: cfg, stats: counters, log: log, listen: source.OnPropagate}
+	if s, ok := source.(ability.ExactSource); ok {
+		b.exact = &Backlog{source: source, cfg: cfg, stats: counters, log: log, listen: s.OnPropagateExact}
+	}
 	if s, ok := source.(ability.StandIn); ok {
 		s.UseStream(streamView{b})
 	}
@@ -93,7 +101,7 @@ func (b *Backlog) start() {
 	if s, ok := b.source.(ability.ModuleSource); ok {
 		s.SetReplicaModules(b.cfg.Live(ModulesSetting).Bool)
 	}
-	b.source.OnPropagate(b.feed)
+	b.listen(b.feed)
 }
 
 // stop ends the stream if it has no reader.
@@ -107,7 +115,7 @@ func (b *Backlog) stop() {
 	}
 	b.mu.Unlock()
 	if idle {
-		b.source.OnPropagate(nil)
+		b.listen(nil)
 	}
 }
 
@@ -250,6 +258,9 @@ const encodedPing = "*1\r\n$4\r\nPING\r\n"
 
 // Cron handles timeouts, pings and repl-backlog-ttl. It must be called once a second.
 func (b *Backlog) Cron() {
+	if b.exact != nil {
+		b.exact.Cron()
+	}
 	now := time.Now()
 	b.mu.Lock()
 	silence := b.cfg.Duration("repl-timeout")
@@ -273,16 +284,55 @@ func (b *Backlog) Cron() {
 // Info reports external replicas for INFO replication while there is a stream. They have fields of their own, so that
 // tools do not take them for members that could lead or that WAIT counts.
 func (b *Backlog) Info(field func(name string, value any)) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if b.id == "" {
+	id, first, end := b.shown().span()
+	if id == "" {
 		return
 	}
-	field("redis_replicas", len(b.replicas))
-	field("redis_repl_id", b.id)
-	field("redis_repl_offset", b.end)
-	field("redis_repl_backlog_first_byte_offset", b.first()+1)
-	for i, r := range b.replicas {
-		r.info(i, field)
+	var lines []string
+	for _, one := range b.both() {
+		lines = append(lines, one.describeReplicas()...)
 	}
+	field("redis_replicas", len(lines))
+	field("redis_repl_id", id)
+	field("redis_repl_offset", end)
+	field("redis_repl_backlog_first_byte_offset", first+1)
+	for i, line := range lines {
+		field("redis_replica"+strconv.Itoa(i), line)
+	}
+}
+
+func (b *Backlog) describeReplicas() (lines []string) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for _, r := range b.replicas {
+		lines = append(lines, r.describe())
+	}
+	return lines
+}
+
+// span returns the stream's id and the offsets between which it is kept.
+func (b *Backlog) span() (id string, first, end int64) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.id, b.first(), b.end
+}
+
+// both returns this Backlog and the exact one, if there is one.
+func (b *Backlog) both() []*Backlog {
+	if b.exact == nil {
+		return []*Backlog{b}
+	}
+	return []*Backlog{b, b.exact}
+}
+
+// shown returns the Backlog whose id and offset stand for the node. That is the exact one if it has replicas or is the
+// only one that runs.
+func (b *Backlog) shown() *Backlog {
+	if b.exact == nil {
+		return b
+	}
+	if id, _, _ := b.span(); id == "" || len(b.exact.listReplicas()) > 0 {
+		return b.exact
+	}
+	return b
 }

@@ -59,6 +59,7 @@ type Options struct {
 	RDBOnly      bool // wants no stream after the RDB file
 	RDBNoData    bool // wants no keys, and functions only if RDBFunctions is set
 	RDBFunctions bool
+	Exact        bool // is a node of Redoubt, and wants the stream that loses nothing
 }
 
 // replica is a Redis server or tool that follows this node's stream.
@@ -127,8 +128,8 @@ func (r *replica) addr() string {
 	return net.JoinHostPort(host, strconv.FormatInt(r.Port, 10))
 }
 
-// info prints a replica as Redis does. The caller holds backlog.mu.
-func (r *replica) info(i int, field func(name string, value any)) {
+// describe prints a replica as Redis does. The caller holds backlog.mu.
+func (r *replica) describe() string {
 	host, port, _ := net.SplitHostPort(r.addr())
 	state, lag := "send_bulk", int64(0)
 	if r.online {
@@ -137,12 +138,16 @@ func (r *replica) info(i int, field func(name string, value any)) {
 	if !r.lastContact.IsZero() {
 		lag = int64(time.Since(r.lastContact) / time.Second)
 	}
-	field("redis_replica"+strconv.Itoa(i), fmt.Sprintf("ip=%s,port=%s,state=%s,offset=%d,lag=%d", host, port, state, r.acked, lag))
+	return fmt.Sprintf("ip=%s,port=%s,state=%s,offset=%d,lag=%d", host, port, state, r.acked, lag)
 }
 
 // Serve serves a replica until it disconnects or ctx ends. id and has are the stream and offset that PSYNC asks to
 // resume; id is empty for a full sync. legacy is set for SYNC.
 func (b *Backlog) Serve(ctx context.Context, c Conn, o Options, id string, has int64, legacy bool) {
+	if o.Exact && b.exact != nil {
+		b.exact.Serve(ctx, c, o, id, has, legacy)
+		return
+	}
 	r := &replica{backlog: b, c: c, Options: o, legacy: legacy, wake: make(chan struct{}, 1)}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -215,7 +220,8 @@ func (r *replica) fullSync(ctx context.Context) error {
 	if err != nil {
 		return r.refuse(err)
 	}
-	if m, ok := e.(ability.ModuleExport); ok && m.HasModuleValues() && !r.RDBOnly && !r.backlog.cfg.Bool(ModulesSetting) {
+	takesModules := r.RDBOnly || r.Exact || r.backlog.cfg.Bool(ModulesSetting)
+	if m, ok := e.(ability.ModuleExport); ok && m.HasModuleValues() && !takesModules {
 		return r.refuse(errModules)
 	}
 	r.backlog.log.Info("starting full sync of an external replica", "replica", r.addr(), "index", e.Index())

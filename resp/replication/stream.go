@@ -11,16 +11,22 @@ import (
 type streamView struct{ b *Backlog }
 
 func (s streamView) Position() (id string, offset int64) {
-	s.b.mu.Lock()
-	defer s.b.mu.Unlock()
-	return s.b.id, s.b.end
+	id, _, offset = s.b.shown().span()
+	return id, offset
 }
 
 func (s streamView) Replicas() (all []ability.StreamReplica) {
-	s.b.mu.Lock()
-	defer s.b.mu.Unlock()
+	for _, b := range s.b.both() {
+		all = append(all, b.listReplicas()...)
+	}
+	return all
+}
+
+func (b *Backlog) listReplicas() (all []ability.StreamReplica) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
 	now := time.Now()
-	for _, r := range s.b.replicas {
+	for _, r := range b.replicas {
 		if !r.RDBOnly && !r.c.Closed() {
 			all = append(all, ability.StreamReplica{Addr: r.addr(), Online: r.online, Offset: r.acked, Lag: r.silent(now)})
 		}
@@ -28,31 +34,59 @@ func (s streamView) Replicas() (all []ability.StreamReplica) {
 	return all
 }
 
-const encodedGetAck = "*3\r\n$8\r\nREPLCONF\r\n$6\r\nGETACK\r\n$1\r\n*\r\n"
-
 func (s streamView) Wait(ctx context.Context, want int) int {
-	b := s.b
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	for goal := b.written; ; {
-		got := b.countAcked(goal)
+	backlogs := s.b.both()
+	var goals [2]int64
+	for i, b := range backlogs {
+		goals[i] = b.lastWrite()
+	}
+	for {
+		got := 0
+		var acks [2]<-chan struct{}
+		for i, b := range backlogs {
+			var n int
+			n, acks[i] = b.watchAcks(goals[i])
+			got += n
+		}
 		if got >= want || ctx.Err() != nil {
 			return got
 		}
-		if b.asked < goal && len(b.replicas) > 0 { // Replicas acknowledge only once a second by themselves.
-			b.asked = b.end
-			b.append([]byte(encodedGetAck))
+		for i, b := range backlogs {
+			b.askForAcks(goals[i])
 		}
-		if b.acks == nil {
-			b.acks = make(chan struct{})
-		}
-		acks := b.acks
-		b.mu.Unlock()
 		select {
-		case <-acks:
+		case <-acks[0]:
+		case <-acks[1]:
 		case <-ctx.Done():
 		}
-		b.mu.Lock()
+	}
+}
+
+func (b *Backlog) lastWrite() int64 {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.written
+}
+
+// watchAcks returns how many replicas have the stream up to an offset, and a channel that is closed when more may.
+func (b *Backlog) watchAcks(offset int64) (int, <-chan struct{}) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.acks == nil {
+		b.acks = make(chan struct{})
+	}
+	return b.countAcked(offset), b.acks
+}
+
+const encodedGetAck = "*3\r\n$8\r\nREPLCONF\r\n$6\r\nGETACK\r\n$1\r\n*\r\n"
+
+// askForAcks asks once for an offset. Replicas acknowledge only once a second by themselves.
+func (b *Backlog) askForAcks(offset int64) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.asked < offset && len(b.replicas) > 0 {
+		b.asked = b.end
+		b.append([]byte(encodedGetAck))
 	}
 }
 

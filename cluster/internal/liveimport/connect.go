@@ -137,7 +137,7 @@ func (s *session) connect(ctx context.Context) (*psync.Link, error) {
 		return l, nil
 	}
 	if isReplica(&s.state) {
-		return s.im.dialMaster(ctx, s.state.ImportSource)
+		return s.dialMaster(ctx)
 	}
 	to := s.im.promoted.Load()
 	if to == nil || *to == s.state.ImportSource {

@@ -3,10 +3,14 @@ package liveimport
 import (
 	"context"
 	"errors"
+	"fmt"
+	"strings"
 
 	"github.com/redoubtdb/redoubt/cluster/internal/api"
 	"github.com/redoubtdb/redoubt/fsm"
+	"github.com/redoubtdb/redoubt/fsm/redisimport"
 	"github.com/redoubtdb/redoubt/internal/base/psync"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
 // Follow is Start as Redis's REPLICAOF means it. It neither waits for the source nor checks it, so the source may be
@@ -51,13 +55,68 @@ func (im *Importer) connectNow() {
 }
 
 // dialMaster connects to the source of Follow. Two nodes that follow each other would empty each other for ever.
-func (im *Importer) dialMaster(ctx context.Context, from fsm.ImportSource) (*psync.Link, error) {
-	l, err := im.dialSource(ctx, from)
+func (s *session) dialMaster(ctx context.Context) (*psync.Link, error) {
+	l, err := s.im.dialSource(ctx, s.state.ImportSource)
 	if err != nil {
 		return nil, err
 	}
-	if err := im.checkNotOwnReplica(l); err != nil {
+	if err = s.im.checkNotOwnReplica(l); err == nil {
+		err = s.askForExactStream(l)
+	}
+	if err != nil {
 		return nil, errors.Join(err, l.Close())
 	}
 	return l, nil
+}
+
+var (
+	errOldMaster = fmt.Errorf("%w: the master is a Redoubt before 1.0.0, whose stream lacks the TTLs of hash fields "+
+		"and more; upgrade it", errBlocked)
+	errOldLevel = errors.New("this server's data are not at the level of 1.0.0 yet")
+)
+
+// askForExactStream asks a Redoubt for the stream that loses nothing. A Redis refuses, and its only stream is complete.
+func (s *session) askForExactStream(l *psync.Link) error {
+	_, err := l.Do("REPLCONF", "redoubt-stream", "exact")
+	s.exact = err == nil
+	if s.exact && s.im.cfg.Machine.Level() < release.Level100 {
+		return errOldLevel
+	}
+	if !errors.As(err, new(psync.ReplyError)) {
+		return err
+	}
+	info, err := l.Do("INFO", "server")
+	switch {
+	case errors.As(err, new(psync.ReplyError)):
+		return nil // The user may run PSYNC but not INFO.
+	case strings.Contains(info, "redoubt_version:"):
+		return errOldMaster
+	}
+	return err
+}
+
+// addIndexes defines the search indexes of a replica's first copy.
+func (s *session) addIndexes(f *redisimport.File) error {
+	commands, err := f.Indexes()
+	if err != nil {
+		return fmt.Errorf("%w: the search indexes of the master: %w", errBlocked, err)
+	}
+	for _, words := range commands {
+		var c redisimport.Call
+		for _, word := range words {
+			c.Args = append(c.Args, []byte(word))
+		}
+		if err := s.addCopied(&c); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkSame ends the session of a replica whose data differ from its master's. The next one makes a new copy.
+func (s *session) checkSame() error {
+	if !isReplica(&s.state) || s.state.Failed == 0 {
+		return nil
+	}
+	return fmt.Errorf("%w: a write of the master has failed here, so a new copy is needed: %s", errBlocked, s.state.Failure)
 }

@@ -40,6 +40,7 @@ type session struct {
 	units     redisimport.Batch
 	link      *psync.Link
 	newSource *fsm.ImportSource // a new source for the next step to record, or nil
+	exact     bool              // the source is a Redoubt that sends its exact stream
 	// skipped counts what was skipped since the full sync began, including by earlier sessions.
 	skipped fsm.ImportPosition
 	// acked is the offset to acknowledge every second, or one of the constants below.
@@ -146,7 +147,11 @@ func (s *session) ack() {
 }
 
 func (s *session) run() error {
-	answer, err := s.link.Psync(s.state.ReplID, s.state.Offset)
+	replID := s.state.ReplID
+	if s.checkSame() != nil {
+		replID = ""
+	}
+	answer, err := s.link.Psync(replID, s.state.Offset)
 	if err != nil {
 		return err
 	}
@@ -160,6 +165,9 @@ func (s *session) run() error {
 		}
 	} else {
 		s.state.ReplID = answer.ReplID
+	}
+	if err := s.checkSame(); err != nil {
+		return err
 	}
 	s.im.updateLink(func(l *Link) {
 		l.Up, l.LastContact, l.Problem, l.Blocked, l.Received = true, time.Now(), "", false, s.state.Offset
@@ -188,15 +196,16 @@ func (s *session) fullSync(answer psync.PsyncReply) (rest io.Reader, err error) 
 	if s.state.SkipUnsupported {
 		o.OnUnsupported = s.skipped.Skip
 	}
-	f, err := redisimport.OpenFile(src, o, func(c *redisimport.Call) error {
-		if err := s.units.AddCall(c); err != nil || !s.batchFull() {
-			return err
-		}
-		return s.apply(fsm.ImportPosition{}, false, false)
-	})
+	if s.exact { // A value that is built in parts cannot be exact.
+		o.Exact, o.RestoreBytesMax = true, s.units.BytesMax/2
+	}
+	f, err := redisimport.OpenFile(src, o, s.addCopied)
 	for more := err == nil; more && err == nil; {
 		more, err = f.Next()
 		s.im.updateLink(func(l *Link) { l.LastContact, l.Bytes, l.Keys = time.Now(), f.Offset(), f.Keys })
+	}
+	if err == nil && isReplica(&s.state) {
+		err = s.addIndexes(f)
 	}
 	if errors.Is(err, rdb.ErrUnsupported) {
 		err = fmt.Errorf("%w. %s", err, skipHint)
@@ -219,6 +228,14 @@ func (s *session) fullSync(answer psync.PsyncReply) (rest io.Reader, err error) 
 		s.im.cfg.Log.Info("full sync from the import source finished", "keys", f.Keys)
 	}
 	return rest, err
+}
+
+// addCopied takes a command of the full sync.
+func (s *session) addCopied(c *redisimport.Call) error {
+	if err := s.units.AddCall(c); err != nil || !s.batchFull() {
+		return err
+	}
+	return s.apply(fsm.ImportPosition{}, false, false)
 }
 
 // batchFull reports whether enough commands are buffered for an entry.
@@ -261,6 +278,9 @@ func (s *session) follow(src io.Reader) error {
 		}
 		s.im.updateLink(func(l *Link) { l.LastContact, l.Received = time.Now(), good.offset })
 		if err := s.apply(s.positionAt(good), false, false); err != nil {
+			return err
+		}
+		if err := s.checkSame(); err != nil {
 			return err
 		}
 		s.acked.Store(good.offset)

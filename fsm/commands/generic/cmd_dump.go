@@ -60,11 +60,12 @@ func dump(tx *engine.Tx, c *command.Call, r command.Reply) {
 
 type restoreOptions struct {
 	replace, absolute bool
-	idle, freq        int64 // IDLETIME in seconds and FREQ, or -1 if not given
+	idle, freq        int64  // IDLETIME in seconds and FREQ, or -1 if not given
+	extra             []byte // see store.Value.WriteExtra
 }
 
 func restore(tx *engine.Tx, c *command.Call, r command.Reply) {
-	o, ok := parseRestoreOptions(c.Args[4:], r)
+	o, ok := parseRestoreOptions(tx, c.Args[4:], r)
 	if !ok {
 		return
 	}
@@ -78,7 +79,7 @@ func restore(tx *engine.Tx, c *command.Call, r command.Reply) {
 	if !ok {
 		return
 	}
-	v, ok := decodePayload(tx, c.Args[3], r)
+	v, ok := decodePayload(tx, c.Args[3], o.extra, r)
 	if !ok {
 		return
 	}
@@ -103,7 +104,7 @@ func restore(tx *engine.Tx, c *command.Call, r command.Reply) {
 }
 
 // decodePayload decodes a DUMP payload. A string value is valid only until the next payload is read.
-func decodePayload(tx *engine.Tx, payload []byte, r command.Reply) (v store.Value, ok bool) {
+func decodePayload(tx *engine.Tx, payload, extra []byte, r command.Reply) (v store.Value, ok bool) {
 	in := &tx.State.Payload
 	defer in.Release()
 	ofModule := len(payload) > 0 && rdb.Type(payload[0]) == rdb.Module
@@ -135,7 +136,14 @@ func decodePayload(tx *engine.Tx, payload []byte, r command.Reply) (v store.Valu
 		r.Error(errDumpFormat)
 		return v, false
 	}
-	if tx.HasLevel(engine.LevelCommands) {
+	if len(extra) > 0 {
+		d := store.Decoder{Rest: extra}
+		v.ReadExtra(&d)
+		if d.Bad {
+			r.Error(errDumpFormat)
+			return v, false
+		}
+	} else if tx.HasLevel(engine.LevelCommands) {
 		v.Restored(in.Buffered())
 	}
 	return v, true
@@ -155,7 +163,7 @@ func restoreAccessInfo(tx *engine.Tx, key []byte, o restoreOptions) {
 	}
 }
 
-func parseRestoreOptions(args [][]byte, r command.Reply) (o restoreOptions, ok bool) {
+func parseRestoreOptions(tx *engine.Tx, args [][]byte, r command.Reply) (o restoreOptions, ok bool) {
 	o.idle, o.freq = -1, -1
 	for ; len(args) > 0; args = args[1:] {
 		switch more := len(args) > 1; {
@@ -177,6 +185,8 @@ func parseRestoreOptions(args [][]byte, r command.Reply) (o restoreOptions, ok b
 				return o, false
 			}
 			args = args[1:]
+		case engine.IsOption(args[0], "extra") && more && tx.Imports && tx.HasLevel(release.Level100):
+			o.extra, args = args[1], args[1:] // Only the exact stream of another node has this option.
 		default:
 			r.Error(command.ErrSyntax)
 			return o, false

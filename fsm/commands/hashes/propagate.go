@@ -2,6 +2,7 @@ package hashes
 
 import (
 	"slices"
+	"strconv"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/engine"
@@ -26,7 +27,7 @@ func propagateFieldsSet(tx *engine.Tx, c *command.Call) {
 	propagateFieldValues(tx, fieldsOf(c, 2), true)
 }
 
-// propagateFieldsGone sends HDEL for each named field that is gone. Redis 7.0 has no deadlines for the others.
+// propagateFieldsGone sends HDEL for each named field that is gone.
 func propagateFieldsGone(tx *engine.Tx, c *command.Call) {
 	propagateFieldValues(tx, fieldsOf(c, 1), false)
 }
@@ -47,5 +48,20 @@ func propagateFieldValues(tx *engine.Tx, fields [][]byte, set bool) {
 		case set:
 			e.PropagateWords(p.DB, "HSET", p.Key, store.UnsafeString(f), val)
 		}
+		if x := e.Exact(); x != nil {
+			propagateFieldDeadline(x, p, h, store.UnsafeString(f), set)
+		}
+	}
+}
+
+// propagateFieldDeadline sends the deadline of a field, if that exists. After HSET the replica's field has none.
+func propagateFieldDeadline(x *engine.Propagation, p engine.DBKey, h *store.Hash, field string, afterSet bool) {
+	if _, exists := h.Fields.Get(field); !exists {
+		return
+	}
+	if at := h.Deadline(field); at != 0 {
+		x.PropagateWords(p.DB, "HPEXPIREAT", p.Key, strconv.FormatInt(at, 10), "FIELDS", "1", field)
+	} else if !afterSet {
+		x.PropagateWords(p.DB, "HPERSIST", p.Key, "FIELDS", "1", field)
 	}
 }

@@ -166,6 +166,7 @@ func xadd(tx *engine.Tx, c *command.Call, r command.Reply) {
 	if id, again := o.findDuplicate(s, fields, tx.Clock); again {
 		s.Producers.Duplicates++
 		tx.StoreUnwatched(it, s)
+		tx.WholeIfExact(c.Args[1]) // No command sets the count of duplicates.
 		replyID(tx, id, r)
 		return
 	}
@@ -271,8 +272,8 @@ func xtrim(tx *engine.Tx, c *command.Call, r command.Reply) {
 	removed, holes := o.trimStream(tx, c.Args[1], s)
 	if removed > 0 {
 		reportIDs(tx.Patch(c.Args[1]), holes...)
-		propagateHoles(tx, c.Args[1], holes)
 		tx.Store(c.Args[1], it, s)
+		propagateHoles(tx, c.Args[1], holes)
 		tx.Event(command.EventStream, "xtrim", c.Args[1])
 	}
 	r.Int(int64(removed))

@@ -116,7 +116,8 @@ func xnack(tx *engine.Tx, c *command.Call, r command.Reply) {
 	if len(released) > 0 {
 		tx.StoreUnwatched(it, s)
 		tx.SignalKeyAsReady(store.UnsafeString(c.Args[1])) // wake clients blocked in XREADGROUP CLAIM
-		propagatePending(tx, c.Args[1], s, g, released)
+		tx.State.Propagation.ForRedis(func() { propagatePending(tx, c.Args[1], s, g, released) })
+		engine.VerbatimIfExact(tx, c)
 	}
 	r.Int(int64(len(released)))
 }

@@ -18,11 +18,11 @@ var streamProducerCommands = []engine.Command{
 	group.Write("xcfgset key [IDMP-DURATION idmp-duration:integer] [IDMP-MAXSIZE idmp-maxsize:integer]",
 		-2, "8.6.0", command.Fast, command.Update, xcfgset,
 		"Sets how long a stream remembers idempotent IDs, and how many of each producer.", "O(1)").
-		WithPropagation(propagateNothing),
+		WithPropagation(engine.VerbatimIfExact),
 	group.Write("xidmprecord key pid iid stream-id",
 		5, "8.6.2", command.DenyOOM|command.Fast, command.Update, xidmprecord,
 		"Gives an entry of a stream an idempotent ID. For internal use.", "O(log N) for N idempotent IDs").
-		WithPropagation(propagateNothing),
+		WithPropagation(engine.VerbatimIfExact),
 }
 
 // parseProducer parses IDMP or IDMPAUTO at args[i] and returns the index of its last argument.

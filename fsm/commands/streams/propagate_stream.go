@@ -13,9 +13,6 @@ import (
 // As in Redis, new entries are propagated as XADD with an explicit ID, and deliveries as XCLAIM. A trim is propagated
 // as the exact remaining length, because an approximate trim depends on the server's node layout.
 
-// propagateNothing is the rule for the commands of idempotent producers, which Redis 7.0 does not have.
-func propagateNothing(*engine.Tx, *command.Call) {}
-
 func propagateAdded(tx *engine.Tx, c *command.Call, o *xaddOptions, s *store.Stream, holes []stream.ID) {
 	e := &tx.State.Propagation
 	if e.Listen == nil {
@@ -26,14 +23,24 @@ func propagateAdded(tx *engine.Tx, c *command.Call, o *xaddOptions, s *store.Str
 	if o.trims {
 		args = [][]byte{c.Args[1], []byte("MAXLEN"), strconv.AppendInt(nil, int64(s.Size()+len(holes)), 10), []byte(id)}
 	}
-	e.Head(c.DB, 1+len(args)+len(fields))
+	e.ForRedis(func() { propagateXadd(e, c.DB, args, fields) })
+	if x := e.Exact(); x != nil {
+		if o.producer != nil {
+			args = slices.Insert(args, 1, []byte("IDMP"), o.producer, o.iid)
+		}
+		propagateXadd(x, c.DB, args, fields)
+	}
+	propagateHoles(tx, c.Args[1], holes)
+}
+
+func propagateXadd(e *engine.Propagation, db int, args, fields [][]byte) {
+	e.Head(db, 1+len(args)+len(fields))
 	e.Arg([]byte("XADD"))
 	for _, list := range [][][]byte{args, fields} {
 		for _, a := range list {
 			e.Arg(a)
 		}
 	}
-	propagateHoles(tx, c.Args[1], holes)
 }
 
 // propagateHoles propagates the trimmed entries that follow a retained one, which MAXLEN cannot express.
@@ -41,9 +48,12 @@ func propagateHoles(tx *engine.Tx, key []byte, holes []stream.ID) {
 	for _, id := range holes {
 		tx.Propagate([]byte("XDEL"), key, id.AppendTo(tx.Digits[:0]))
 	}
+	if len(holes) > 0 {
+		tx.WholeIfExact(key) // XDEL raises the greatest deleted ID, and a trim does not.
+	}
 }
 
-// propagateDelConsumer propagates XGROUP DELCONSUMER. On a replica, the entries released by XNACK belong to the
+// propagateDelConsumer propagates XGROUP DELCONSUMER. In Redis 7.0, the entries released by XNACK belong to the
 // consumer with the empty name, so they are recreated if that consumer is deleted.
 func propagateDelConsumer(tx *engine.Tx, c *command.Call) {
 	tx.Propagate(c.Args...)
@@ -53,7 +63,7 @@ func propagateDelConsumer(tx *engine.Tx, c *command.Call) {
 	s := touchedStream(tx)
 	g := s.Group(c.Args[3])
 	for p := range g.Released() {
-		propagatePending(tx, c.Args[2], s, g, []stream.ID{p.ID})
+		tx.State.Propagation.ForRedis(func() { propagatePending(tx, c.Args[2], s, g, []stream.ID{p.ID}) })
 	}
 }
 
@@ -67,8 +77,14 @@ func touchedStream(tx *engine.Tx) *store.Stream {
 	return tx.State.At(tx.State.Propagation.Modified[0]).Big().Obj.(*store.Stream)
 }
 
-// propagateDeleted propagates the deletions and PEL changes of XDELEX and XACKDEL.
+// propagateDeleted is the rule of XDELEX and XACKDEL.
 func propagateDeleted(tx *engine.Tx, c *command.Call) {
+	tx.State.Propagation.ForRedis(func() { propagateDeletions(tx, c) })
+	engine.VerbatimIfExact(tx, c)
+}
+
+// propagateDeletions propagates their deletions and PEL changes.
+func propagateDeletions(tx *engine.Tx, c *command.Call) {
 	from := 2
 	if c.Spec.Name == "xackdel" {
 		from = 3

@@ -68,14 +68,13 @@ func (s *server) serveClients() error {
 	patience, stopWaiting := context.WithTimeout(s.background, firstClientsWaitMax)
 	serving := make(chan struct{})
 	s.spawn(func(ctx context.Context) {
-		inherited, err := s.settle(ctx)
+		err := s.settle(ctx)
 		if err != nil && ctx.Err() == nil {
 			s.fail(err)
 		}
 		stopWaiting()
 		<-serving
 		if err == nil {
-			s.warnOfUsers(inherited) // The users are known only once clients are served.
 			s.announceWritable()
 		}
 	})
@@ -86,21 +85,23 @@ func (s *server) serveClients() error {
 }
 
 // settle waits until the node has its data, and deals with what an earlier run has left. Clients get LOADING until
-// then. It returns the index of an entry that no write of this run's clients precedes.
-func (s *server) settle(ctx context.Context) (inherited uint64, err error) {
+// then.
+func (s *server) settle(ctx context.Context) error {
 	if !s.awaitWritable(ctx) {
-		return 0, ctx.Err()
+		return ctx.Err()
 	}
 	if err := s.adoptDatabases(); err != nil {
-		return 0, err
+		return err
+	}
+	if err := s.settleUsers(ctx); err != nil {
+		return err
 	}
 	backend := s.program.single.backend
 	if err := backend.takeRole(ctx); err != nil {
-		return 0, err
+		return err
 	}
-	inherited = s.node.Machine().Index()
 	backend.settled.Store(true)
-	return inherited, nil
+	return nil
 }
 
 func (s *server) awaitWritable(ctx context.Context) bool {

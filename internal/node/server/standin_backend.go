@@ -23,6 +23,8 @@ type standIn struct {
 	stream ability.Stream
 	// settled is set once the node has the role that its settings give it.
 	settled atomic.Bool
+	// usersSynced is set if the start has applied the edit of the configured users.
+	usersSynced atomic.Bool
 	// changing orders the changes of the role, so that the setting replicaof tells the last one.
 	changing sync.Mutex
 }
@@ -54,9 +56,13 @@ func (b *standIn) Following() bool { return isReplica(b.Machine.Import()) }
 
 func isReplica(im *fsm.Import) bool { return im != nil && psync.IsReplica(im.User, im.Password) }
 
+// settling reports whether the start still deals with an earlier run. A member of a larger cluster may never lead, and
+// so never settle.
+func (b *standIn) settling() bool { return !b.settled.Load() && b.Alone() }
+
 // Loading is false on a replica that waits for its master. As in Redis, that is an empty server that takes no writes.
 func (b *standIn) Loading() bool {
-	if !b.settled.Load() && b.Alone() { // A member of a larger cluster may never lead, and so never settle.
+	if b.settling() {
 		return true
 	}
 	if im := b.Machine.Import(); isReplica(im) && im.Offset == psync.NoOffset {
@@ -95,6 +101,9 @@ func (b *standIn) Follow(ctx context.Context, host string, port int) error {
 }
 
 func (b *standIn) follow(ctx context.Context, host string, port int, replace bool) error {
+	if b.isSelf(ctx, host, port) {
+		return errFollowsItself
+	}
 	b.changing.Lock()
 	defer b.changing.Unlock()
 	cfg := b.s.cfg
@@ -105,6 +114,20 @@ func (b *standIn) follow(ctx context.Context, host string, port int, replace boo
 	cfg.SetMaster(host, port)
 	b.s.log.Info("this server is a replica, and takes the data of its master", "master", masterAddr(host, port))
 	return nil
+}
+
+var errFollowsItself = callnotes.Refusal(errors.New("that address is this server itself"))
+
+// isSelf reports whether a connection to an address would reach this server.
+func (b *standIn) isSelf(ctx context.Context, host string, port int) bool {
+	switch ip := net.ParseIP(host); { // A connection to an unspecified address goes to the loopback.
+	case ip.Equal(net.IPv4zero):
+		host = "127.0.0.1"
+	case ip.IsUnspecified():
+		host = "::1"
+	}
+	_, _, isMember := b.FindMember(ctx, masterAddr(host, port))
+	return isMember
 }
 
 func masterAddr(host string, port int) string { return net.JoinHostPort(host, strconv.Itoa(port)) }

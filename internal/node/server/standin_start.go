@@ -7,14 +7,17 @@ import (
 	"os"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/redoubtdb/redoubt/cluster"
+	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/internal/base/atomicfile"
 	"github.com/redoubtdb/redoubt/internal/base/dirfd"
 	"github.com/redoubtdb/redoubt/internal/base/terminal"
-	"github.com/redoubtdb/redoubt/resp/auth"
+	"github.com/redoubtdb/redoubt/internal/node/aclsync"
+	"github.com/redoubtdb/redoubt/resp"
 )
 
 // takeRole makes the node a replica or a master as its settings say, whatever it was in an earlier run.
@@ -30,8 +33,6 @@ func (b *standIn) takeRole(ctx context.Context) error {
 		return nil
 	case !b.Alone():
 		return errors.New(`replicaof: other nodes have joined this one, so run it with "redoubt server"`)
-	case masterAddr(host, port) == b.s.respAddr():
-		return fmt.Errorf("replicaof: %s is this server itself", masterAddr(host, port))
 	}
 	err := b.follow(ctx, host, port, false)
 	if errors.Is(err, cluster.ErrHoldsData) {
@@ -78,19 +79,31 @@ func (s *server) adoptDatabases() error {
 	return s.cfg.Derive("databases", strconv.Itoa(has))
 }
 
-// warnOfUsers speaks up if the ACL commands of an earlier run have left other users than the settings give. inherited
-// is the last entry of that run, or a later one from before any client was served.
-func (s *server) warnOfUsers(inherited uint64) {
-	has := s.resp.Users()
-	if has.Untouched() || has.Changed > inherited {
-		return
+// appliedUsers has the users of the log, which the RESP server learns only once it serves clients.
+type appliedUsers struct {
+	*resp.Server
+	machine *fsm.Machine
+}
+
+func (a appliedUsers) Users() *acl.Users { return a.machine.AppliedUsers() }
+
+// settleUsers applies an edit of the configured users, and speaks up if an earlier run has left others than the
+// settings give.
+func (s *server) settleUsers(ctx context.Context) error {
+	applied := appliedUsers{s.resp, s.node.Machine()}
+	s.users.LimitTo(uint32(s.node.Machine().Level()))
+	switch err := s.users.Sync(ctx, applied); {
+	case errors.Is(err, aclsync.ErrNotSeeded): // The settings are in effect as they are.
+		return nil
+	case err != nil:
+		return fmt.Errorf("apply the edit of the configured users: %w", err)
 	}
-	wanted, _ := auth.ConfiguredUsers(s.cfg, commandTable()) // The start has checked them.
-	if wanted == nil {
-		wanted = acl.NewUsers()
-	}
-	same := func(a, b *acl.User) bool { return a.Name == b.Name && slices.Equal(a.Rules(), b.Rules()) }
-	if !slices.EqualFunc(has.All(), wanted.All(), same) {
+	s.program.single.backend.usersSynced.Store(true)
+	switch kept := s.users.Differing(applied.Users()); {
+	case slices.Contains(kept, acl.DefaultName):
 		s.warnOfInheritance("this server keeps the users and passwords of an earlier run")
+	case len(kept) > 0:
+		s.warnOfInheritance("this server keeps these users as an earlier run has left them: " + strings.Join(kept, ", "))
 	}
+	return nil
 }

@@ -23,9 +23,13 @@ const syncUsersRetry = time.Second
 // users of its own, in which the configuration is in effect as it is, and waits for the leader's if this node has some.
 func (s *server) syncUsers(ctx context.Context, configured bool) {
 	for wait := catchUpRetry; tick.Sleep(ctx, wait); {
-		if s.warmUp.loading.Load() {
+		single := s.program.single
+		if s.warmUp.loading.Load() || single != nil && single.backend.settling() {
 			wait = min(2*wait, tick.Idle)
 			continue
+		}
+		if single != nil && single.backend.usersSynced.Load() {
+			return
 		}
 		s.users.LimitTo(uint32(s.node.Machine().Level()))
 		switch err := s.users.Sync(ctx, s.resp); {

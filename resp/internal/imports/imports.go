@@ -43,6 +43,9 @@ func (c Control) standIn() ability.StandIn {
 	return nil
 }
 
+// StandsIn reports whether Start makes the node a replica, as in Redis.
+func (c Control) StandsIn() bool { return c.standIn() != nil }
+
 // Start starts to import from an external Redis.
 func (c Control) Start(ctx context.Context, w *wire.Writer, from Source, replace bool) {
 	b := c.Backend

@@ -137,7 +137,8 @@ func (e Env) replicaOf(w *wire.Writer, args [][]byte) {
 	ctx, cancel := context.WithTimeout(e.Session.Ctx, commands.AdminTimeout)
 	defer cancel()
 	to := e.Roles.FindTarget(ctx, string(args[1]), port)
-	addr, member := to.Addr, to.Member
+	addr := to.Addr
+	member := to.Member && !e.Imports.StandsIn() // Such a node is its only member, and refuses to follow itself.
 	switch n := e.Backend.NodeInfo(); {
 	case n.State == info.StateJoining:
 		commands.ReplyDone(w, "ERR could not join the cluster of "+addr+": ", e.joinAt(ctx, n, to))
