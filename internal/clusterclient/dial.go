@@ -7,12 +7,12 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"strings"
 	"time"
 
 	"github.com/redoubtdb/redoubt/internal/base/certreload"
 	"github.com/redoubtdb/redoubt/internal/base/network"
 	"github.com/redoubtdb/redoubt/internal/base/respclient"
+	"github.com/redoubtdb/redoubt/internal/clusterclient/errcode"
 )
 
 // Options are how the tools (and a joining node) connect to a node's RESP port.
@@ -115,23 +115,20 @@ func ReplyError(v respclient.Value) error {
 	switch {
 	case !v.IsError():
 		return nil
-	case isRedis(v.Str):
+	case errcode.OfValue(v).Is(errcode.NotRedoubt):
 		return errRedis
 	}
-	return errors.New(v.Text())
-}
-
-// isRedis reports whether an error reply comes from a server without the REDOUBT command.
-func isRedis(text string) bool {
-	return strings.HasPrefix(text, "ERR unknown command") && strings.Contains(text, "REDOUBT")
+	return respclient.ReplyError(v.Str)
 }
 
 // LoginError is a server's refusal of a user and password.
 type LoginError struct{ error }
 
+func (e LoginError) Unwrap() error { return e.error }
+
 // authError ignores the error of a server that has no password, so that a script can pass one to every node.
 func authError(err error, password string) error {
-	if err == nil || strings.Contains(err.Error(), "without any password configured") {
+	if err == nil || errcode.Is(err, errcode.NoPasswordSet) {
 		return nil
 	}
 	return LoginError{ExplainPassword(err, password)}

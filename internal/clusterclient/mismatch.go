@@ -88,7 +88,7 @@ var cures = []cure{
 	{as[x509.HostnameError], cureTexts{
 		Tool:     "; give --addr a name or address that the node's tls-cert-file lists",
 		Node:     "; give join a name or address that the member's tls-cert-file lists",
-		Importer: "; name the source as its certificate does",
+		Importer: "; name the source as its certificate does, or give that name with --sni (import: --source-sni)",
 	}},
 	{as[LoginError], cureTexts{
 		Tool: " (--password takes the node's requirepass, or the password of --user, but not masterauth)",

@@ -11,7 +11,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/internal/base/terminal"
-	"github.com/redoubtdb/redoubt/internal/base/tick"
+	"github.com/redoubtdb/redoubt/internal/clusterclient/retry"
 )
 
 // Shard is the status of a shard and the way to reach it. Its id is empty in a cluster without other shards.
@@ -58,16 +58,15 @@ func FetchSlotMap(ctx context.Context, a *Admin) (SlotMap, error) {
 const awaitTimeout = time.Minute
 
 // AwaitSlotMap fetches the map until check accepts it, and returns the last error if it never does.
-func AwaitSlotMap(ctx context.Context, a *Admin, check func(SlotMap) error) (SlotMap, error) {
-	for end := time.Now().Add(awaitTimeout); ; {
-		m, err := FetchSlotMap(ctx, a)
-		if err == nil {
+func AwaitSlotMap(ctx context.Context, a *Admin, check func(SlotMap) error) (m SlotMap, _ error) {
+	loop := retry.Loop{Patience: awaitTimeout, Pause: PollInterval, Idempotent: true}
+	err := loop.Run(ctx, func() (err error) {
+		if m, err = FetchSlotMap(ctx, a); err == nil {
 			err = check(m)
 		}
-		if err == nil || time.Now().After(end) || !tick.Sleep(ctx, PollInterval) {
-			return m, err
-		}
-	}
+		return retry.NotYet(err)
+	})
+	return m, err
 }
 
 // Sharded reports whether the rules of a cluster of shards apply.

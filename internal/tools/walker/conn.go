@@ -11,6 +11,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/internal/base/respclient"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
+	"github.com/redoubtdb/redoubt/internal/clusterclient/errcode"
 )
 
 // Options say how to reach a source.
@@ -72,16 +73,10 @@ func (c *Conn) Ask(words ...string) (respclient.Value, error) {
 	return v, nil
 }
 
-func isRefusal(err error) bool { return errors.As(err, new(respclient.ReplyError)) }
-
-func codeOf(err error) string {
-	refusal, _ := errors.AsType[respclient.ReplyError](err)
-	code, _, _ := strings.Cut(string(refusal), " ")
-	return code
-}
+func isRefusal(err error) bool { return errcode.Of(err) != "" }
 
 // isUnavailable reports whether a server lacks a command, or does not let this user run it.
-func isUnavailable(err error) bool { return codeOf(err) == "NOPERM" || codeOf(err) == "ERR" }
+func isUnavailable(err error) bool { return errcode.Is(err, errcode.NoPerm, errcode.Err) }
 
 // RefreshInfo reads INFO again.
 func (c *Conn) RefreshInfo() error {
@@ -111,7 +106,7 @@ func (c *Conn) readHello() error {
 	inCluster := hello["mode"] == "cluster"
 	if hello["mode"] == "" {
 		_, err := c.Ask("EXISTS", "a", "b") // The two names have different slots.
-		inCluster = codeOf(err) == "CROSSSLOT"
+		inCluster = errcode.Is(err, errcode.CrossSlot)
 	}
 	if inCluster {
 		c.Info["cluster_enabled"] = "1"
@@ -161,8 +156,10 @@ func (c *Conn) CheckServing() error {
 	_, err := c.Ask("SCAN", "0", "COUNT", "1")
 	isReplica := c.Info["role"] == "slave" && !c.IsRedoubt()
 	switch {
-	case codeOf(err) == "LOADING", codeOf(err) == "MASTERDOWN":
-		return fmt.Errorf("%s %w: %w", c.Addr, stateOf[codeOf(err)], err)
+	case errcode.Is(err, errcode.Loading):
+		return fmt.Errorf("%s %w: %w", c.Addr, ErrLoading, err)
+	case errcode.Is(err, errcode.MasterDown):
+		return fmt.Errorf("%s %w: %w", c.Addr, ErrNoMaster, err)
 	case err != nil:
 		return err
 	case isReplica && c.Info["master_link_status"] == "down":
@@ -172,8 +169,6 @@ func (c *Conn) CheckServing() error {
 	}
 	return nil
 }
-
-var stateOf = map[string]error{"LOADING": ErrLoading, "MASTERDOWN": ErrNoMaster}
 
 // MasterAddr returns the address of a replica's master.
 func (c *Conn) MasterAddr() string {

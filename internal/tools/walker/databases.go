@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/redoubtdb/redoubt/internal/base/respclient"
+	"github.com/redoubtdb/redoubt/internal/clusterclient/errcode"
 )
 
 // probedDatabasesMax limits the databases that are tried one by one.
@@ -48,7 +49,7 @@ func (c *Conn) probeDatabases() (dbs []int, err error) {
 	}
 	for db := 1; db < probedDatabasesMax; db++ {
 		err := c.reselect(db)
-		if codeOf(err) == "NOPERM" && !c.IsCluster() {
+		if errcode.Is(err, errcode.NoPerm) && !c.IsCluster() {
 			c.warnf("only the databases of %s below %d are read, because this user may neither list nor select others", c.Addr, db)
 		}
 		if isUnavailable(err) {
@@ -66,6 +67,27 @@ func (c *Conn) probeDatabases() (dbs []int, err error) {
 		}
 	}
 	return nil, fmt.Errorf("%s has over %d databases, and its INFO does not tell which have keys", c.Addr, probedDatabasesMax)
+}
+
+// Sizes returns the number of keys of each database that has any.
+func (c *Conn) Sizes() (map[int]int64, error) {
+	dbs, err := c.Databases()
+	if err != nil {
+		return nil, err
+	}
+	sizes := map[int]int64{}
+	for _, db := range dbs {
+		var size int64
+		if c.listsDatabases {
+			_, _ = fmt.Sscanf(c.Info["db"+strconv.Itoa(db)], "keys=%d", &size) // An empty database has no line.
+		} else if size, err = c.Size(db); err != nil {
+			return nil, err
+		}
+		if size > 0 {
+			sizes[db] = size
+		}
+	}
+	return sizes, nil
 }
 
 // Size returns the number of keys of a database, and leaves that selected.

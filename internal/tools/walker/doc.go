@@ -21,8 +21,8 @@
 //	err = s.CheckSettled(ctx) // After ErrUnsettled the scans may have missed keys.
 //
 // A reader with a scan of its own calls Conn.CheckScan after it. After a failure that may pass, it calls Disconnect and
-// Discover, and begins again, because a cursor is valid on one server only. An error reply is wrapped as a
-// respclient.ReplyError.
+// Discover, and begins again, because a cursor is valid on one server only. Packages errcode and retry
+// understand its errors.
 //
 // A URL is taken apart by clusterclient.ParseEndpoint. IsOwnKey recognizes what an import keeps in the cluster.
 package walker

@@ -10,6 +10,8 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/internal/base/respclient"
+	"github.com/redoubtdb/redoubt/internal/clusterclient/errcode"
+	"github.com/redoubtdb/redoubt/internal/clusterclient/retry"
 )
 
 // Node is a server of a source. One without shards has all slots and no id.
@@ -36,7 +38,7 @@ func parseClusterNodes(text, addr string, hostnames bool) (nodes []Node, err err
 			endpoint = names[1] + ":" + endpoint[strings.LastIndexByte(endpoint, ':')+1:]
 		}
 		n := Node{
-			ID: f[0], Addr: DialAddr(endpoint, addr),
+			ID: f[0], Addr: dialAddr(endpoint, addr),
 			failed: slices.Contains(flags, "fail") || slices.Contains(flags, "noaddr") || slices.Contains(flags, "handshake"),
 		}
 		owned, moves, _ := strings.Cut(strings.Join(f[8:], " "), "[")
@@ -76,7 +78,7 @@ func parseClusterSlots(v respclient.Value, addr string) (nodes []Node, _ error) 
 			if len(member.Elems) < 2 {
 				return nil, fmt.Errorf("CLUSTER SLOTS: %w", respclient.ErrProtocol)
 			}
-			n := Node{Addr: DialAddr(member.Elems[0].Str+":"+strconv.FormatInt(member.Elems[1].Int, 10), addr)}
+			n := Node{Addr: dialAddr(member.Elems[0].Str+":"+strconv.FormatInt(member.Elems[1].Int, 10), addr)}
 			if len(member.Elems) > 2 {
 				n.ID = member.Elems[2].Str
 			}
@@ -92,9 +94,9 @@ func parseClusterSlots(v respclient.Value, addr string) (nodes []Node, _ error) 
 	return nodes, nil
 }
 
-// DialAddr completes an endpoint that the node at from has named. Redis omits the brackets of IPv6, and an unknown
+// dialAddr completes an endpoint that the node at from has named. Redis omits the brackets of IPv6, and an unknown
 // host.
-func DialAddr(endpoint, from string) string {
+func dialAddr(endpoint, from string) string {
 	colon := strings.LastIndexByte(endpoint, ':')
 	host, _, _ := net.SplitHostPort(from)
 	return net.JoinHostPort(cmp.Or(strings.Trim(endpoint[:max(colon, 0)], "[]"), host), endpoint[colon+1:])
@@ -122,7 +124,7 @@ func clusterView(nodes []Node, addr string) (v view, _ error) {
 		}
 	}
 	if !rest.Empty() {
-		return view{}, fmt.Errorf("the cluster of %s has no master for slots %s", addr, rest)
+		return view{}, retry.NotYet(fmt.Errorf("the cluster of %s has no master for slots %s", addr, rest))
 	}
 	return v, nil
 }
@@ -143,7 +145,7 @@ func (c *Conn) viewByNodes(hostnames bool) (view, error) {
 // viewBySlots has the addresses that the cluster gives to its clients.
 func (c *Conn) viewBySlots() (view, error) {
 	v, err := c.Ask("CLUSTER", "SLOTS")
-	if codeOf(err) == "NOPERM" {
+	if errcode.Is(err, errcode.NoPerm) {
 		err = fmt.Errorf("%w; every client of a cluster needs it, so give the user +cluster|slots", err)
 	}
 	if err != nil {

@@ -9,6 +9,8 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
+	"github.com/redoubtdb/redoubt/internal/clusterclient/errcode"
+	"github.com/redoubtdb/redoubt/internal/clusterclient/retry"
 )
 
 // Source tracks the servers that hold the keys, and keeps a connection to each. It belongs to one goroutine.
@@ -69,7 +71,7 @@ func (s *Source) wantsLogin(err error) bool {
 	for _, c := range s.conns {
 		err = cmp.Or(err, c.InfoRefusal)
 	}
-	return codeOf(err) == "NOAUTH" || codeOf(err) == "NOPERM"
+	return errcode.Is(err, errcode.NoAuth, errcode.NoPerm)
 }
 
 // Access returns the options with which the source is reached, including the login that it has taken.
@@ -229,7 +231,7 @@ func sameAddrs(a, b view) bool {
 }
 
 // ErrUnsettled is the error of a cluster whose keys may be missed by a scan of its masters.
-var ErrUnsettled = errors.New("the source is resharding or failing over")
+var ErrUnsettled = retry.NotYet(errors.New("the source is resharding or failing over"))
 
 // CheckSettled fails unless the masters agree with Masters on their slots, and move none. Only then is every key of the
 // source on one of them.
