@@ -45,7 +45,10 @@ The source's password can also be given in ` + importer.SourcePasswordEnv + `, o
 ` + importer.SentinelPasswordEnv + `.
 
 rediss:// connects with TLS. The nodes use their own tls-ca-cert-file and certificate, and --cut-over uses
---cacert, --cert and --key.`,
+--cacert, --cert and --key. If only the source uses TLS, --sni is the same as --source-sni. With another name
+than the source's host, this command does the replication itself.
+
+If the cluster has an archive, --cut-over prints the "redoubt diff" that compares the source with it.`,
 		Example: `  redoubt import /var/lib/redis/dump.rdb --addr 10.0.0.1:6379
   redoubt import /var/lib/redis/appendonlydir --merge
   redoubt import redis://:secret@10.0.0.9:6379 --addr 10.0.0.1:6379 --dry-run
@@ -62,6 +65,8 @@ rediss:// connects with TLS. The nodes use their own tls-ca-cert-file and certif
 			o.SourceFiles = a.Options.Files
 			if !a.Options.TLS && strings.HasPrefix(source, "rediss://") {
 				a.Options.Files = certreload.Paths{} // The files are meant for the source only.
+				o.SourceServerName = cmp.Or(o.SourceServerName, a.Options.ServerName)
+				a.Options.ServerName = ""
 			}
 			if err := checkConnection(a); err != nil {
 				return err
@@ -83,6 +88,7 @@ rediss:// connects with TLS. The nodes use their own tls-ca-cert-file and certif
 	cmd.Flags().BoolVar(&o.RemoveAllData, "remove-all-data", false, "allow the import of a running Redis to remove all data of the cluster")
 	cmd.Flags().BoolVar(&o.LoseFailedWrites, "lose-failed-writes", false, "go on even if some writes of the source or its append-only file failed here")
 	cmd.Flags().BoolVar(&o.LeaveSentinels, "leave-sentinels", false, "do not notify the source's Sentinels of the cut-over")
+	cmd.Flags().StringVar(&o.SourceServerName, "source-sni", "", "`name` that the source's certificates must have (default: its host)")
 	cmd.Flags().BoolVar(&stop, "stop", false, "abort the import of a running Redis and remove the imported data")
 	cmd.MarkFlagsMutuallyExclusive("replace", "merge")
 	cmd.MarkFlagsMutuallyExclusive("remove-all-data", "merge")

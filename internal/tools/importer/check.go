@@ -16,6 +16,8 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/redisimport"
 	"github.com/redoubtdb/redoubt/internal/base/respclient"
 	"github.com/redoubtdb/redoubt/internal/base/terminal"
+	"github.com/redoubtdb/redoubt/internal/clusterclient/errcode"
+	"github.com/redoubtdb/redoubt/internal/tools/walker"
 	"github.com/redoubtdb/redoubt/resp"
 )
 
@@ -31,25 +33,34 @@ var comparedSettings = []string{"maxmemory", "maxmemory-policy", "notify-keyspac
 // checkSource implements --dry-run for a running Redis.
 // It changes nothing on either side, and fails if anything would stop the import.
 func (im *importer) checkSource(ctx context.Context, s *liveSource, relayed bool) error {
-	source, err := s.openMasters(ctx)
+	source, err := im.openMasters(ctx, s)
 	if err != nil {
 		return err
 	}
-	defer source.disconnect()
+	defer source.Disconnect()
 	leader, err := im.LeaderAddr(ctx)
 	if err != nil {
 		return err
 	}
 	var problems []string
 	var c *sourceConn
-	for _, m := range source.masters {
-		if c, err = source.conn(ctx, m.addr); err != nil {
+	for _, m := range source.Masters {
+		if c, err = source.conn(ctx, m.Addr); err != nil {
 			return err
 		}
-		im.printServer(c)
-		problems = append(problems, im.findProblems(ctx, c, leader)...)
+		sizes, err := c.Sizes()
+		if err != nil {
+			im.ui.Warnf("its keys could not be counted: %s", err.Error())
+		}
+		im.printServer(c, sizes)
+		problems = append(problems, im.findProblems(ctx, c, sizes, leader)...)
 		if err := im.findForeignKeys(ctx, c); err != nil {
 			im.ui.Printf("the types of its keys could not be checked: %s", err.Error())
+		}
+	}
+	if c.lacksPsync() {
+		if err := im.checkScannable(ctx, source); err != nil {
+			problems = append(problems, err.Error())
 		}
 	}
 	if err := cmp.Or(im.checkSourceSeries(ctx, source), im.checkUnsupported()); err != nil {
@@ -101,7 +112,7 @@ func (im *importer) checkStart(ctx context.Context, s *liveSource, c *sourceConn
 	if err != nil {
 		return err
 	}
-	relayed := im.sharded || c.isCluster()
+	relayed := im.sharded || c.IsCluster() || s.hasOtherName()
 	if relayed {
 		err = im.checkNoRelay(ctx)
 	} else {
@@ -138,9 +149,9 @@ func (im *importer) askLeader(ctx context.Context, s *liveSource, leader string)
 	}
 	switch _, err := im.Do(ctx, leader, words...); {
 	case err == nil:
-	case strings.Contains(err.Error(), "syntax error"):
+	case errcode.Is(err, errcode.Syntax):
 		im.ui.Warnf("whether the leader reaches the source and has room for it could not be checked, because it runs an older release")
-	case strings.Contains(err.Error(), "holds data"):
+	case errcode.Is(err, errcode.HoldsData):
 		return errHoldsData
 	default:
 		return err
@@ -149,14 +160,14 @@ func (im *importer) askLeader(ctx context.Context, s *liveSource, leader string)
 }
 
 func (c *sourceConn) lacksPsync() bool {
-	v, err := c.ask("COMMAND", "INFO", "psync")
+	v, err := c.Ask("COMMAND", "INFO", "psync")
 	return err == nil && (len(v.Elems) != 1 || v.Elems[0].IsNull())
 }
 
 // checkRelay checks what a relay needs of the source, of which c is any master.
 func (im *importer) checkRelay(ctx context.Context, source *sourceMasters, c *sourceConn) (problems []string) {
 	im.ui.Printf("this command relays the data, so it must keep running until the cut-over")
-	if !source.cluster {
+	if im.sharded && !source.Cluster {
 		im.ui.Printf("the cluster has shards: its clients need cluster mode, and the keys of a command must share a slot")
 	}
 	_, conflict := source.libraries(ctx)
@@ -171,40 +182,41 @@ func (im *importer) checkRelay(ctx context.Context, source *sourceMasters, c *so
 	return problems
 }
 
-func (im *importer) printServer(c *sourceConn) {
-	product := "Redis " + c.info["redis_version"]
-	if v := c.info["valkey_version"]; v != "" { // Valkey also reports redis_version 7.2.4.
+func (im *importer) printServer(c *sourceConn, sizes map[int]int64) {
+	product := "Redis " + c.Info["redis_version"]
+	if v := c.Info["valkey_version"]; v != "" { // Valkey also reports redis_version 7.2.4.
 		product = "Valkey " + v
 	}
-	im.ui.Printf("%s is %s, role %s", c.addr, product, c.info["role"])
-	keys := 0
-	for _, db := range c.databases() {
-		text, _, _ := strings.Cut(strings.TrimPrefix(c.info["db"+strconv.Itoa(db)], "keys="), ",")
-		n, _ := strconv.Atoi(text)
-		keys += n
-		im.ui.Printf("database %d: %d keys", db, n)
+	im.ui.Printf("%s is %s, role %s", c.Addr, product, c.Info["role"])
+	var keys int64
+	for _, db := range slices.Sorted(maps.Keys(sizes)) {
+		keys += sizes[db]
+		im.ui.Printf("database %d: %d keys", db, sizes[db])
 	}
-	used, _ := strconv.ParseInt(c.info["used_memory"], 10, 64)
-	feeds, _ := strconv.ParseInt(c.info["mem_feeds"], 10, 64) // Only Redoubt has them, and they are not copied.
+	used, _ := strconv.ParseInt(c.Info["used_memory"], 10, 64)
+	feeds, _ := strconv.ParseInt(c.Info["mem_feeds"], 10, 64) // Only Redoubt has them, and they are not copied.
 	used -= feeds
 	took := time.Duration(max(float64(keys)/copyKeysPerSecond, float64(used)/copyBytesPerSecond) * float64(time.Second))
 	im.ui.Printf("%d keys in %s of memory; the first copy takes about %s", keys, terminal.FormatBytes(used), max(took, time.Second).Round(time.Second))
 }
 
 // findProblems lists the reasons why the cluster would reject the source's data or its clients' commands.
-func (im *importer) findProblems(ctx context.Context, c *sourceConn, leader string) (problems []string) {
+func (im *importer) findProblems(ctx context.Context, c *sourceConn, sizes map[int]int64, leader string) (problems []string) {
 	if v, err := im.Inspect(ctx, leader, "CONFIG", "GET", "databases"); err == nil && len(v.Elems) == 2 {
 		most, _ := strconv.Atoi(v.Elems[1].Str)
-		for _, db := range c.databases() {
+		for _, db := range slices.Sorted(maps.Keys(sizes)) {
 			if db >= most {
 				problems = append(problems, fmt.Sprintf("database %d has keys, and the cluster has %d databases", db, most))
 			}
 		}
 	}
+	if c.Info["loading"] == "1" {
+		problems = append(problems, fmt.Sprintf("%s %s, so not all of it could be checked", c.Addr, walker.ErrLoading))
+	}
 	if c.lacksPsync() {
 		im.ui.Printf("the source does not allow replication (PSYNC): its keys would be copied by SCAN and DUMP")
 	}
-	if v, err := c.ask("MODULE", "LIST"); err == nil && len(v.Elems) > 0 {
+	if v, err := c.Ask("MODULE", "LIST"); err == nil && len(v.Elems) > 0 {
 		im.ui.Printf("it has %d modules: values of types that are unknown here are refused, or skipped with "+
 			"--skip-unsupported", len(v.Elems))
 	}
@@ -215,7 +227,7 @@ func (im *importer) findProblems(ctx context.Context, c *sourceConn, leader stri
 // source. Either would stop the import.
 func (im *importer) unknownCommands(c *sourceConn) (problems []string) {
 	table := resp.BuildTable(fsm.Commands)
-	v, err := c.ask("INFO", "commandstats")
+	v, err := c.Ask("INFO", "commandstats")
 	if err != nil {
 		im.ui.Printf("the commands that its clients use could not be checked: %s", err.Error())
 		return nil
@@ -228,7 +240,7 @@ func (im *importer) unknownCommands(c *sourceConn) (problems []string) {
 		if name == field || here != nil && !here.Is(command.Write) {
 			continue
 		}
-		info, err := c.ask("COMMAND", "INFO", name)
+		info, err := c.Ask("COMMAND", "INFO", name)
 		if err != nil || len(info.Elems) != 1 {
 			continue
 		}
@@ -256,13 +268,13 @@ func (im *importer) checkMaster(ctx context.Context, s *liveSource) (problems []
 		return []string{"--cut-over: " + err.Error()}
 	}
 	defer master.Close()
-	if master.addr != s.addr() {
-		im.ui.Printf("the writes go to its master, %s: --cut-over stops them there", master.addr)
+	if master.Addr != s.addr() {
+		im.ui.Printf("the writes go to its master, %s: --cut-over stops them there", master.Addr)
 	}
 	for _, addr := range master.replicas() {
 		im.ui.Printf("replica: %s", addr)
 	}
-	if master.major() < 6 || strings.HasPrefix(master.info["redis_version"], "6.0") {
+	if master.major() < 6 || strings.HasPrefix(master.Info["redis_version"], "6.0") {
 		problems = append(problems, "--cut-over: CLIENT PAUSE ... WRITE needs Redis 6.2; stop the writers manually")
 	}
 	if master.setting("min-replicas-to-write") == "" {
@@ -274,6 +286,9 @@ func (im *importer) checkMaster(ctx context.Context, s *liveSource) (problems []
 	}
 	if len(seen) > 0 && master.major() < scriptFenceVersion {
 		im.ui.Printf("after the cut-over Sentinels make it a replica of the cluster, whose data this version cannot read: keep its dump.rdb")
+	}
+	if len(seen) > 0 && im.hasArchive(ctx) {
+		im.ui.Printf("Sentinels overwrite the source after the cut-over: to compare it with the archive, stop its writers and save a dump first")
 	}
 	for i := range seen {
 		im.ui.Printf("Sentinel: %s, master name %s", seen[i].addr(), seen[i].Name)

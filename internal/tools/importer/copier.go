@@ -7,16 +7,16 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/rdb"
 	"github.com/redoubtdb/redoubt/fsm/redisimport"
 	"github.com/redoubtdb/redoubt/internal/base/respclient"
+	"github.com/redoubtdb/redoubt/internal/clusterclient/errcode"
 )
 
 const (
-	scanCount = 200 // keys per SCAN page, and per master in a pipeline of DUMPs
+	scanCount = 200 // keys per master in a pipeline of DUMPs
 	// expireTimeSince is the first major version of Redis with PEXPIRETIME.
 	expireTimeSince = 7
 	redirectsMax    = 5
@@ -58,14 +58,12 @@ func (r keyRead) receive(conn *sourceConn) (respclient.Value, error) {
 }
 
 // redirect adds the key to redirected if an error reply names another server, and reports whether it does.
-func (r keyRead) redirect(refusal string, from *sourceConn, redirected map[string][]keyRead) bool {
-	f := strings.Fields(refusal)
-	if len(f) != 3 || (f[0] != "MOVED" && f[0] != "ASK") {
-		return false
+func (r keyRead) redirect(refusal errcode.Reply, from *sourceConn, redirected map[string][]keyRead) bool {
+	to, ok := refusal.Redirect(from.Addr)
+	if ok {
+		redirected[to.Addr] = append(redirected[to.Addr], keyRead{r.key, to.Asking})
 	}
-	addr := dialAddr(f[2], from.addr)
-	redirected[addr] = append(redirected[addr], keyRead{r.key, f[0] == "ASK"})
-	return true
+	return ok
 }
 
 // copyChanged overwrites or deletes the given keys, and waits until the cluster has confirmed that.
@@ -92,7 +90,7 @@ func (c *keyCopier) copyWithLinked(ctx context.Context, db int, keys []string) e
 }
 
 func (c *keyCopier) replaceKeys(ctx context.Context, db int, keys []string) error {
-	for batch := range slices.Chunk(keys, scanCount*len(c.source.masters)) {
+	for batch := range slices.Chunk(keys, scanCount*len(c.source.Masters)) {
 		if err := c.copyBatch(ctx, db, batch, true); err != nil {
 			return err
 		}
@@ -107,7 +105,7 @@ func (c *keyCopier) copyBatch(ctx context.Context, db int, keys []string, replac
 	}
 	reads := map[string][]keyRead{}
 	for _, key := range keys {
-		addr := c.source.owner(key)
+		addr := c.source.Owner(key)
 		reads[addr] = append(reads[addr], keyRead{key: key})
 	}
 	for range redirectsMax {
@@ -118,7 +116,11 @@ func (c *keyCopier) copyBatch(ctx context.Context, db int, keys []string, replac
 		}
 		redirected := map[string][]keyRead{}
 		for addr, list := range reads {
-			if err := c.receiveAll(c.source.conns[addr], list, replace, redirected); err != nil {
+			conn, err := c.source.conn(ctx, addr)
+			if err == nil {
+				err = c.receiveAll(conn, list, replace, redirected)
+			}
+			if err != nil {
 				return err
 			}
 		}
@@ -132,7 +134,7 @@ func (c *keyCopier) copyBatch(ctx context.Context, db int, keys []string, replac
 func (c *keyCopier) request(ctx context.Context, addr string, db int, reads []keyRead) error {
 	conn, err := c.source.conn(ctx, addr)
 	if err == nil {
-		err = conn.selectDB(db)
+		err = conn.Select(db)
 	}
 	if err != nil {
 		return err
@@ -166,21 +168,21 @@ func (c *keyCopier) receiveAll(conn *sourceConn, reads []keyRead, replace bool, 
 // receive reads the replies for one key, and either sends it to the cluster or adds it to redirected or dumped.
 func (c *keyCopier) receive(conn *sourceConn, r keyRead, replace bool, redirected map[string][]keyRead) (err error) {
 	var deadline, value respclient.Value
-	refused := ""
+	var refused errcode.Reply
 	for _, v := range []*respclient.Value{&deadline, &value} {
 		*v, err = r.receive(conn)
 		if err != nil {
-			return sourceError{fmt.Errorf("DUMP at %s: %w", conn.addr, err)}
+			return sourceError{fmt.Errorf("DUMP at %s: %w", conn.Addr, err)}
 		}
 		if v.IsError() {
-			refused = v.Str
+			refused = errcode.OfValue(*v)
 		}
 	}
 	switch {
 	case r.redirect(refused, conn, redirected):
 		return nil
 	case refused != "":
-		return sourceError{fmt.Errorf("DUMP of the key %.100q at %s: %s", r.key, conn.addr, refused)}
+		return sourceError{fmt.Errorf("DUMP of the key %.100q at %s: %s", r.key, conn.Addr, refused)}
 	case deadline.Int >= 0 && conn.major() < expireTimeSince:
 		deadline.Int += time.Now().UnixMilli()
 	}
@@ -189,7 +191,7 @@ func (c *keyCopier) receive(conn *sourceConn, r keyRead, replace bool, redirecte
 		c.dumped = append(c.dumped, dumpedSeries{r, payload, max(deadline.Int, 0)})
 		return nil
 	}
-	return c.store(dbKey{conn.db, r.key}, payload, max(deadline.Int, 0), replace)
+	return c.store(dbKey{conn.DB, r.key}, payload, max(deadline.Int, 0), replace)
 }
 
 // store sends a key to the cluster. The payload is empty if the key no longer exists.

@@ -7,12 +7,13 @@ import (
 	"os"
 	"os/signal"
 	"strconv"
-	"strings"
 	"syscall"
 	"time"
 
 	"github.com/redoubtdb/redoubt/internal/base/psync"
 	"github.com/redoubtdb/redoubt/internal/base/tick"
+	"github.com/redoubtdb/redoubt/internal/clusterclient/errcode"
+	"github.com/redoubtdb/redoubt/internal/clusterclient/retry"
 )
 
 const (
@@ -32,6 +33,7 @@ type cutOver struct {
 	// replicas and lag are the original values of min-replicas-to-write and min-replicas-max-lag.
 	replicas, lag string
 	sentinels     []sentinelPeer
+	moment        archivedMoment // at which the cluster had the source's last write, and none of its own
 }
 
 // cutOverFrom performs the cut-over and prints each step.
@@ -45,8 +47,8 @@ func (im *importer) cutOverFrom(ctx context.Context, s *liveSource) error {
 		return err
 	}
 	defer master.Close()
-	if master.addr != s.addr() {
-		im.ui.Printf("%s is a replica; the writes go to its master, %s", s.addr(), master.addr)
+	if master.Addr != s.addr() {
+		im.ui.Printf("%s is a replica; the writes go to its master, %s", s.addr(), master.Addr)
 	}
 	c := &cutOver{im: im, leader: leader, master: master}
 	indexes := im.indexesOf(ctx, s) // The cluster takes them only once it takes writes.
@@ -70,11 +72,12 @@ func (im *importer) cutOverFrom(ctx context.Context, s *liveSource) error {
 	if master.major() < scriptFenceVersion {
 		how += " and REPLICAOF " + nowhereHost + " " + nowherePort
 	}
-	im.ui.Printf("the cluster takes writes now, %s after %s accepted its last write; the source now refuses writes (%s)", took.Round(time.Millisecond).String(), master.addr, how)
+	im.ui.Printf("the cluster takes writes now, %s after %s accepted its last write; the source now refuses writes (%s)", took.Round(time.Millisecond).String(), master.Addr, how)
 	im.ui.Printf("if you ever go back to it, it needs CONFIG SET min-replicas-to-write %s to take writes again", c.replicas)
 	err = c.moveClients(ctx, s)
 	signal.Stop(ignored)
 	im.defineIndexes(ctx, indexes, true)
+	defer func() { fmt.Fprint(im.ui.Out, im.describeProof(ctx, s, c.moment, len(c.sentinels) > 0)) }()
 	if len(c.sentinels) == 0 {
 		return err
 	}
@@ -109,7 +112,7 @@ func (c *cutOver) wayBack() string {
 6. On it and its replicas: CONFIG SET replica-priority 100
 7. On each Sentinel: SENTINEL MONITOR %[1]s %[4]s %[5]s %[6]d
 8. Set auth-pass and your other options on each Sentinel again, with SENTINEL SET.`,
-		w.Name, c.master.addr, c.replicas, w.MasterHost, w.MasterPort, len(c.sentinels)/2+1)
+		w.Name, c.master.Addr, c.replicas, w.MasterHost, w.MasterPort, len(c.sentinels)/2+1)
 }
 
 // run pauses the source's writers, waits for the cluster to catch up, and promotes it.
@@ -125,13 +128,14 @@ func (c *cutOver) run(ctx context.Context) (took time.Duration, err error) {
 		err = c.awaitOffset(ctx, c.master.offset())
 	}
 	if err == nil && c.master.major() < scriptFenceVersion {
-		_, err = c.master.ask("REPLICAOF", nowhereHost, nowherePort)
+		_, err = c.master.Ask("REPLICAOF", nowhereHost, nowherePort)
 	}
 	if err != nil {
 		return 0, errors.Join(err, c.unfence())
 	}
+	c.moment = c.im.readMoment(ctx, c.leader)
 	if err := c.takeOver(ctx); err != nil {
-		_, unpause := c.master.ask("CLIENT", "UNPAUSE")
+		_, unpause := c.master.Ask("CLIENT", "UNPAUSE")
 		return 0, errors.Join(err, unpause)
 	}
 	return time.Since(began), nil
@@ -139,7 +143,7 @@ func (c *cutOver) run(ctx context.Context) (took time.Duration, err error) {
 
 // pause holds the master's writers. The pause ends by itself if this process dies.
 func (c *cutOver) pause(maxPause time.Duration) error {
-	_, err := c.master.ask("CLIENT", "PAUSE", strconv.FormatInt((maxPause+cutOverTimeout).Milliseconds(), 10), "WRITE")
+	_, err := c.master.Ask("CLIENT", "PAUSE", strconv.FormatInt((maxPause+cutOverTimeout).Milliseconds(), 10), "WRITE")
 	return err
 }
 
@@ -163,13 +167,13 @@ func (c *cutOver) fence() error {
 // unfence restores the source's settings and ends the pause.
 func (c *cutOver) unfence() (err error) {
 	if c.master.major() < scriptFenceVersion {
-		_, err = c.master.ask("REPLICAOF", "NO", "ONE")
+		_, err = c.master.Ask("REPLICAOF", "NO", "ONE")
 	}
 	if c.lag == "0" {
 		err = errors.Join(err, c.master.set("min-replicas-max-lag", c.lag))
 	}
 	err = errors.Join(err, c.master.set("min-replicas-to-write", c.replicas))
-	_, unpause := c.master.ask("CLIENT", "UNPAUSE")
+	_, unpause := c.master.Ask("CLIENT", "UNPAUSE")
 	return errors.Join(err, unpause)
 }
 
@@ -191,7 +195,7 @@ func (c *cutOver) awaitOffset(ctx context.Context, offset int64) error {
 			return nil
 		case time.Now().Before(end):
 		case !same:
-			return fmt.Errorf("the cluster follows another Redis, not %s: their replication ids are %s and %s; nothing was changed", c.master.addr, id, c.master.replicationID())
+			return fmt.Errorf("the cluster follows another Redis, not %s: their replication ids are %s and %s; nothing was changed", c.master.Addr, id, c.master.replicationID())
 		default:
 			return fmt.Errorf("the cluster has not caught up with the source after %s; nothing was changed", c.im.opts.MaxPause)
 		}
@@ -205,20 +209,22 @@ func (c *cutOver) awaitOffset(ctx context.Context, offset int64) error {
 func (c *cutOver) takeOver(ctx context.Context) error {
 	_, err := c.im.Do(ctx, c.leader, "REPLICAOF", "NO", "ONE")
 	// Older nodes neither refuse nor know ACCEPT-LOSS.
-	if c.im.opts.LoseFailedWrites && err != nil && strings.Contains(err.Error(), "ACCEPT-LOSS") {
+	if c.im.opts.LoseFailedWrites && errcode.Is(err, errcode.ImportLostWrites) {
 		_, err = c.im.Do(ctx, c.leader, "REDOUBT", "IMPORT", "ACCEPT-LOSS")
 	}
 	if err == nil {
 		return nil
 	}
-	for end := time.Now().Add(cutOverTimeout); time.Now().Before(end); {
-		if info, lookErr := c.im.replication(ctx); lookErr == nil && info["role"] == "master" {
-			c.leader, err = c.im.LeaderAddr(ctx)
-			return err
+	loop := retry.Loop{Patience: cutOverTimeout, Pause: pollInterval, Idempotent: true} // It only looks.
+	unseen := loop.Run(ctx, func() error {
+		if info, lookErr := c.im.replication(ctx); lookErr != nil || info["role"] != "master" {
+			return retry.NotYet(err)
 		}
-		if !tick.Sleep(ctx, pollInterval) {
-			break
-		}
+		return nil
+	})
+	if unseen == nil {
+		c.leader, err = c.im.LeaderAddr(ctx)
+		return err
 	}
 	return fmt.Errorf("%w; the source refuses writes: if the cluster has not taken over, set its min-replicas-to-write to %s", err, c.replicas)
 }

@@ -16,25 +16,25 @@ import (
 // encoding for each type, so it dumps only the first key of a type.
 func (im *importer) findForeignKeys(ctx context.Context, c *sourceConn) error {
 	const firstVersionWithArrays = 8
-	if modules, _ := c.ask("MODULE", "LIST"); len(modules.Elems) == 0 && c.major() < firstVersionWithArrays {
+	if modules, _ := c.Ask("MODULE", "LIST"); len(modules.Elems) == 0 && c.major() < firstVersionWithArrays {
 		return nil
 	}
 	// problems has "" for the types that are supported.
 	problems := map[string]string{"none": "", "string": "", "hash": "", "list": "", "set": "", "zset": "", "stream": ""}
 	look := func(keys []string) error {
-		types, err := seriesrules.AskEach(c.Conn, "TYPE", keys)
+		types, err := seriesrules.AskEach(c.Conn.Conn, "TYPE", keys)
 		for i := 0; i < len(keys) && err == nil; i++ {
 			name := types[i].Str
 			if _, seen := problems[name]; !seen && !types[i].IsError() {
 				problems[name], err = c.problemOf(keys[i], name)
 			}
 			if problems[name] != "" {
-				im.unsupported.add(c.db, []byte(keys[i]), problems[name])
+				im.unsupported.add(c.DB, []byte(keys[i]), problems[name])
 			}
 		}
 		return err
 	}
-	return c.eachDatabase(func() error { return seriesrules.Scan(ctx, c.Conn, look) })
+	return c.eachDatabase(func() error { return seriesrules.Scan(ctx, c.Conn.Conn, look) })
 }
 
 // problemOf says why a key cannot be imported, or returns "".
@@ -44,7 +44,7 @@ func (c *sourceConn) problemOf(key, typeName string) (string, error) {
 	if !isBuiltIn && typeName != valkeyBloom {
 		return "a value of the type " + typeName, nil
 	}
-	v, err := c.ask("DUMP", key)
+	v, err := c.Ask("DUMP", key)
 	if payload := []byte(v.Str); err == nil && redisimport.IsUnsupportedPayload(payload) {
 		id, _ := rdb.PayloadModule(payload)
 		return fmt.Sprintf("a value of the type %s in encoding %d, which this release does not know", typeName, id.Version()), nil

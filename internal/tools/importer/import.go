@@ -24,6 +24,7 @@ type Options struct {
 	CutOver, LoseFailedWrites, LeaveSentinels bool
 	MaxPause                                  time.Duration
 	SourceFiles                               certreload.Paths // for a rediss:// source
+	SourceServerName                          string           // the name in its certificate, if that is not its host
 }
 
 // MaxPauseDefault is the default of Options.MaxPause.

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -28,7 +29,7 @@ func TestParseSource(t *testing.T) {
 		"host:7000":                      {host: "host", port: "7000"},
 		"redis://user:secret@[::1]:1/":   {host: "::1", port: "1", opts: clusterclient.Options{User: "user", Password: "secret"}},
 	} {
-		if got, err := parseSource(text); err != nil || *got != want {
+		if got, err := parseSource(text); err != nil || !reflect.DeepEqual(*got, want) {
 			t.Errorf("%s: %+v, %v", text, got, err)
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/redisimport"
 	"github.com/redoubtdb/redoubt/internal/base/respclient"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
+	"github.com/redoubtdb/redoubt/internal/clusterclient/errcode"
 )
 
 // The definitions of search indexes are asked of a running source, which works with any version of any module. Those of
@@ -18,25 +19,25 @@ import (
 
 // searchIndexes returns the commands that define the source's indexes. A source without search has none.
 func (m *sourceMasters) searchIndexes(ctx context.Context) (commands [][]string, err error) {
-	c, err := m.conn(ctx, m.masters[0].addr) // All masters have the same indexes.
+	c, err := m.conn(ctx, m.Masters[0].Addr) // All masters have the same indexes.
 	if err != nil {
 		return nil, err
 	}
-	names, err := c.ask("FT._LIST")
-	if err != nil && strings.Contains(err.Error(), "unknown command") {
+	names, err := c.Ask("FT._LIST")
+	if errcode.Is(err, errcode.UnknownCommand) {
 		return nil, nil
 	} else if err != nil {
 		return nil, sourceError{err}
 	}
 	for _, name := range names.Strings() {
-		info, err := c.ask("FT.INFO", name)
+		info, err := c.Ask("FT.INFO", name)
 		if err != nil {
 			return nil, sourceError{err}
 		}
 		commands = append(commands, createCommand(name, info))
-		synonyms, _ := c.ask("FT.SYNDUMP", name) // Not every server with search has synonyms.
+		synonyms, _ := c.Ask("FT.SYNDUMP", name) // Not every server with search has synonyms.
 		commands = append(commands, synonymCommands(name, synonyms)...)
-		aliases, _ := c.ask("FT.ALIASLIST", name) // Older servers cannot list them.
+		aliases, _ := c.Ask("FT.ALIASLIST", name) // Older servers cannot list them.
 		for _, alias := range aliases.Strings() {
 			commands = append(commands, []string{"FT.ALIASUPDATE", alias, name})
 		}
@@ -150,7 +151,7 @@ func (im *importer) defineIndexes(ctx context.Context, commands [][]string, repl
 		}
 		switch {
 		case err == nil:
-		case strings.Contains(err.Error(), "already exists"):
+		case errcode.Is(err, errcode.AlreadyExists):
 			im.ui.Warnf("a search index is not copied: %s; the command was %q", err.Error(), words)
 		default:
 			im.noteLoss("a search index is not copied: %s; the command was %q", err.Error(), words)
@@ -192,11 +193,11 @@ func indexesIn(f *redisimport.File, warn func(format string, a ...any)) [][]stri
 
 // indexesOf is readIndexes for a source to which there is no connection yet.
 func (im *importer) indexesOf(ctx context.Context, s *liveSource) [][]string {
-	source, err := s.openMasters(ctx)
+	source, err := im.openMasters(ctx, s)
 	if err != nil {
 		im.ui.Warnf("search indexes are not copied, if there are any: %s", err.Error())
 		return nil
 	}
-	defer source.disconnect()
+	defer source.Disconnect()
 	return im.readIndexes(ctx, source)
 }

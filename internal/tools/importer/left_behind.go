@@ -9,14 +9,14 @@ import (
 // reportLeftBehind names what clients of the source rely on, but no import copies: its users and its cached scripts.
 // Neither stops an import, since the operator can supply them until the cut-over.
 func (im *importer) reportLeftBehind(ctx context.Context, source *sourceConn, leader string) {
-	if scripts := source.info["number_of_cached_scripts"]; scripts != "" && scripts != "0" {
+	if scripts := source.Info["number_of_cached_scripts"]; scripts != "" && scripts != "0" {
 		im.ui.Printf("not imported: the source's cached scripts (%s); clients load them again when EVALSHA gets NOSCRIPT", scripts)
 	}
 	const firstVersionWithUsers = 6
 	if source.major() < firstVersionWithUsers {
 		return
 	}
-	there, err := source.ask("ACL", "USERS")
+	there, err := source.Ask("ACL", "USERS")
 	if err != nil {
 		im.ui.Printf("not imported: the source's users, which it does not list (%s)", err.Error())
 		return

@@ -5,12 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/redoubtdb/redoubt/internal/base/terminal"
 	"github.com/redoubtdb/redoubt/internal/base/tick"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
+	"github.com/redoubtdb/redoubt/internal/clusterclient/errcode"
 )
 
 const (
@@ -25,16 +25,16 @@ func (im *importer) runLive(ctx context.Context, text string) error {
 	if err != nil {
 		return err
 	}
-	s.opts.Files = im.opts.SourceFiles
+	s.opts.Files, s.opts.ServerName, s.opts.Given = im.opts.SourceFiles, im.opts.SourceServerName, []string{s.addr()}
 	s.opts.Password = s.opts.AcceptedPassword(ctx, s.addr())
 	relayed, err := im.needsRelay(ctx, s)
 	if err != nil {
-		return fmt.Errorf("the cluster at %s (--addr), not the source: %w", im.Addr, err)
+		return err
 	}
 	if relayed && !im.opts.LeaveSentinels {
 		if watching, _ := collectHellos(ctx, s.addr(), s.opts); len(watching) > 0 { // The next step reports a failure.
-			im.ui.Warnf("the source has Sentinels, which cannot name several shards: after the cut-over their clients have NO " +
-				"MASTER until you switch them to cluster mode")
+			im.ui.Warnf("the source has Sentinels, which a relayed import does not tell: after the cut-over their clients have NO " +
+				"MASTER until you point them to the cluster, in cluster mode if it has shards")
 		}
 	}
 	im.noteScriptNumbers(ctx, s)
@@ -55,7 +55,7 @@ func (im *importer) runLive(ctx context.Context, text string) error {
 	default:
 		err = im.beginLive(ctx, s)
 	}
-	if refusal, ok := errors.AsType[*clusterclient.Refusal](err); ok && strings.HasPrefix(refusal.Text, "NOPSYNC") {
+	if errcode.Is(err, errcode.NoPsync) {
 		return im.copyKeys(ctx, s)
 	}
 	if im.opts.CutOver && errors.Is(err, errTakenOver) {
@@ -86,16 +86,28 @@ func (im *importer) runLive(ctx context.Context, text string) error {
 
 var errLiveMerge = errors.New("importing a running Redis replaces all data: --merge is for files")
 
-// needsRelay reports whether either side has shards. A source that is unreachable from here is left to the cluster.
+// needsRelay reports whether the nodes cannot replicate the source themselves, as when either side has shards. A source
+// that is unreachable from here is left to the cluster.
 func (im *importer) needsRelay(ctx context.Context, s *liveSource) (bool, error) {
 	shards, err := clusterclient.FetchSlotMap(ctx, im.Admin)
-	if err != nil || shards.Sharded() {
-		return true, err
+	if err != nil {
+		return false, fmt.Errorf("the cluster at %s (--addr), not the source: %w", im.Addr, err)
 	}
-	if c, err := s.dial(ctx, s.addr()); err == nil {
-		return c.isCluster(), c.Close()
+	if im.sharded = shards.Sharded(); im.sharded || s.hasOtherName() {
+		return true, nil
+	}
+	switch c, err := s.dial(ctx, s.addr()); {
+	case err == nil:
+		return c.IsCluster(), c.Close()
+	case errors.Is(err, errIsSentinel):
+		return false, err
 	}
 	return false, nil
+}
+
+// hasOtherName reports whether the source's certificate is not for its address, which is all that the nodes check.
+func (s *liveSource) hasOtherName() bool {
+	return s.opts.TLS && s.opts.ServerName != "" && s.opts.ServerName != s.host
 }
 
 // checkSameSource checks that s is the source of the import in progress. It compares replication ids, and falls back to
@@ -106,7 +118,7 @@ func (im *importer) checkSameSource(ctx context.Context, s *liveSource, info map
 		c, err := s.dial(ctx, s.addr())
 		switch {
 		case err == nil:
-			same = id == c.replicationID() || id == c.info["master_replid2"]
+			same = id == c.replicationID() || id == c.Info["master_replid2"]
 			_ = c.Close()
 		case im.opts.CutOver:
 			return err
@@ -201,7 +213,7 @@ func (im *importer) beginLive(ctx context.Context, s *liveSource) error {
 		words = append(words, "REPLACE")
 	}
 	_, err = im.Do(ctx, addr, words...)
-	if refusal, ok := errors.AsType[*clusterclient.Refusal](err); ok && strings.Contains(refusal.Text, "holds data") {
+	if errcode.Is(err, errcode.HoldsData) {
 		return fmt.Errorf("%w; use --remove-all-data to allow that", err)
 	}
 	return explainSourceLogin(err)

@@ -160,14 +160,14 @@ func (im *importer) checkSourceFits(ctx context.Context, source *sourceMasters) 
 	if room == 0 {
 		return nil
 	}
-	for _, m := range source.masters {
-		c, err := source.conn(ctx, m.addr)
+	for _, m := range source.Masters {
+		c, err := source.conn(ctx, m.Addr)
 		if err != nil {
 			return err
 		}
-		v, _ := c.ask("INFO", "memory")
+		v, _ := c.Ask("INFO", "memory")
 		if !strings.Contains(v.Str, "used_memory:") {
-			im.ui.Warnf("whether the keys fit into the cluster's memory could not be checked: %s does not tell their size", c.addr)
+			im.ui.Warnf("whether the keys fit into the cluster's memory could not be checked: %s does not tell their size", c.Addr)
 		}
 		memory += psync.DataBytes(v.Str)
 	}

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/internal/base/psync"
-	"github.com/redoubtdb/redoubt/internal/base/tick"
+	"github.com/redoubtdb/redoubt/internal/clusterclient/retry"
 )
 
 // The cluster's own live import has one source and one log. With several masters or shards, this process relays the
@@ -50,11 +50,11 @@ type relay struct {
 
 // runRelay runs an import until its end, or passes --cut-over to the process that does.
 func (im *importer) runRelay(ctx context.Context, s *liveSource) error {
-	source, err := s.openMasters(ctx)
+	source, err := im.openMasters(ctx, s)
 	if err != nil {
 		return err
 	}
-	defer source.disconnect()
+	defer source.Disconnect()
 	r := &relay{keyCopier: keyCopier{im: im, source: source}, marker: newMarker(ctx, im.Admin, im.ui, s.addr())}
 	r.onCopied = r.rest
 	defer r.marker.close()
@@ -199,15 +199,19 @@ func (r *relay) finish(ctx context.Context) (summary string, err error) {
 
 // retry repeats an operation while the source fails.
 func (r *relay) retry(ctx context.Context, try func() error) error {
-	for since, warned := time.Now(), ""; ; {
-		err := try()
-		if !errors.As(err, new(sourceError)) || time.Since(since) > sourceRetryTimeout || !tick.Sleep(ctx, pollInterval) {
-			return err
-		}
-		r.source.disconnect()
+	warned := ""
+	loop := retry.Loop{Patience: sourceRetryTimeout, Pause: pollInterval, Idempotent: true, OnRetry: func(err error) {
+		r.source.Disconnect()
 		if err.Error() != warned {
 			warned = err.Error()
 			r.im.ui.Warnf("%s; retrying", warned)
 		}
-	}
+	}}
+	return loop.Run(ctx, func() error {
+		err := try()
+		if errors.As(err, new(sourceError)) {
+			return retry.NotYet(err)
+		}
+		return retry.Final(err) // The sender has already tried again what the cluster has refused.
+	})
 }

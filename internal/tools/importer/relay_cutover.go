@@ -11,12 +11,13 @@ import (
 
 	"github.com/redoubtdb/redoubt/internal/base/terminal"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
+	"github.com/redoubtdb/redoubt/internal/tools/walker"
 )
 
 // checkFence fails for a server that cannot be made to refuse all writes.
 func (c *sourceConn) checkFence() error {
 	if c.major() < scriptFenceVersion || c.setting("min-replicas-to-write") == "" {
-		return fmt.Errorf("--cut-over needs CONFIG and Redis 7.0 or later at %s: import without it, stop the writers and press Ctrl-C", c.addr)
+		return fmt.Errorf("--cut-over needs CONFIG and Redis 7.0 or later at %s: import without it, stop the writers and press Ctrl-C", c.Addr)
 	}
 	return nil
 }
@@ -27,15 +28,15 @@ func (r *relay) cutOver(ctx context.Context, maxPause time.Duration) (summary st
 	if err := r.retry(ctx, func() error { return r.completeRound(ctx) }); err != nil {
 		return "", err
 	}
-	masters := slices.Clone(r.source.masters)
+	masters := slices.Clone(r.source.Masters)
 	var fences []*cutOver
 	for _, m := range masters {
-		c, err := r.source.dial(ctx, m.addr)
+		c, err := r.source.dial(ctx, m.Addr)
 		if err != nil {
 			return "", err
 		}
 		defer c.Close()
-		if err = c.checkFence(); err == nil && !r.source.cluster {
+		if err = c.checkFence(); err == nil && !r.source.Cluster {
 			_, err = r.im.listSentinels(ctx, r.source.liveSource, c) // They may know of another master.
 		}
 		if err != nil {
@@ -48,7 +49,7 @@ func (r *relay) cutOver(ctx context.Context, maxPause time.Duration) (summary st
 		if err := r.completeRound(ctx); err != nil {
 			return err
 		}
-		if !slices.EqualFunc(masters, r.source.masters, func(a, b sourceNode) bool { return a.addr == b.addr }) {
+		if !slices.EqualFunc(masters, r.source.Masters, func(a, b walker.Node) bool { return a.Addr == b.Addr }) {
 			return errors.New("the source has failed over")
 		}
 		return nil
@@ -57,13 +58,14 @@ func (r *relay) cutOver(ctx context.Context, maxPause time.Duration) (summary st
 		return "", fmt.Errorf("cut over: %w", err)
 	}
 	r.fenced = true
+	moment := r.im.readShardsMoment(ctx)
 	summary = fmt.Sprintf("the cluster takes writes now, %s after the source accepted its last write; the source now refuses writes (min-replicas-to-write)\n", time.Since(began).Round(time.Millisecond))
 	summary += r.fenceReplicas(ctx, fences[0].master) + r.compareCounts(ctx)
 	for _, f := range fences {
-		_, _ = f.master.ask("CLIENT", "UNPAUSE") // The pause also ends by itself.
+		_, _ = f.master.Ask("CLIENT", "UNPAUSE") // The pause also ends by itself.
 		f.unblockClients()
 	}
-	return summary, nil
+	return summary + r.im.describeProof(ctx, r.source.liveSource, moment, false), nil
 }
 
 // whileFenced stops the writes of all masters and runs catchUp. It lets them write again as soon as that fails or has
@@ -72,7 +74,7 @@ func whileFenced(fences []*cutOver, maxPause time.Duration, catchUp func() error
 	unfence := func(fences []*cutOver) (err error) {
 		for _, f := range fences {
 			if failed := f.unfence(); failed != nil {
-				err = errors.Join(err, fmt.Errorf("%s may still refuse writes, so check its min-replicas-to-write: %w", f.master.addr, failed))
+				err = errors.Join(err, fmt.Errorf("%s may still refuse writes, so check its min-replicas-to-write: %w", f.master.Addr, failed))
 			}
 		}
 		return err
@@ -102,10 +104,10 @@ func whileFenced(fences []*cutOver, maxPause time.Duration, catchUp func() error
 // fenceReplicas keeps a failover from making the source writable again. It returns warnings.
 func (r *relay) fenceReplicas(ctx context.Context, master *sourceConn) (warnings string) {
 	var addrs []string
-	for _, n := range r.source.others {
-		addrs = append(addrs, n.addr)
+	for _, n := range r.source.Others {
+		addrs = append(addrs, n.Addr)
 	}
-	if !r.source.cluster { // The feed itself is listed with port 0.
+	if !r.source.Cluster { // The feed itself is listed with port 0.
 		addrs = slices.DeleteFunc(master.replicas(), func(addr string) bool { return strings.HasSuffix(addr, ":0") })
 	}
 	for _, addr := range addrs {
@@ -130,12 +132,15 @@ func (r *relay) compareCounts(ctx context.Context) string {
 	}
 	keyspace, err := shards.Keyspace(ctx)
 	here, there := persistentKeys(keyspace)-1, 0 // The marker does not count.
-	for _, m := range r.source.masters {
-		c, failed := r.source.conn(ctx, m.addr)
+	for _, m := range r.source.Masters {
+		c, failed := r.source.conn(ctx, m.Addr)
 		if failed != nil {
 			return unchecked
 		}
-		v, failed := c.ask("INFO", "keyspace")
+		v, failed := c.Ask("INFO", "keyspace")
+		if !strings.Contains(v.Str, "# Keyspace") {
+			return unchecked
+		}
 		there, err = there+persistentKeys(v.Str), cmp.Or(err, failed)
 	}
 	switch {

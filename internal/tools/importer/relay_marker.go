@@ -13,6 +13,7 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/terminal"
 	"github.com/redoubtdb/redoubt/internal/base/tick"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
+	"github.com/redoubtdb/redoubt/internal/tools/walker"
 )
 
 // markerKey exists in the cluster while a relay runs, and stays if the relay is killed. It keeps a second import from
@@ -23,7 +24,7 @@ import (
 //	alive              changes while the relay works on the request
 //	waiting            changes while the other process waits for the answer
 //	answered           the request to which summary and error belong
-const markerKey = "redoubt:import:live"
+const markerKey = walker.ImportKey
 
 const (
 	requestCutOver = "cut-over"

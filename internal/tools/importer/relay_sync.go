@@ -16,6 +16,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/rdb"
 	"github.com/redoubtdb/redoubt/fsm/redisimport"
 	"github.com/redoubtdb/redoubt/fsm/slots"
+	"github.com/redoubtdb/redoubt/internal/tools/walker"
 )
 
 // restBytesPerSecond limits the rate at which one key is copied again and again, since each DUMP blocks its master.
@@ -32,11 +33,11 @@ func (r *relay) closeFeeds() {
 func (r *relay) connect(ctx context.Context) error {
 	r.closeFeeds()
 	r.changes, r.unverified, r.resting = new(changeSet), nil, map[dbKey]time.Time{}
-	if err := r.source.discover(ctx); err != nil {
+	if err := r.source.findWritable(ctx); err != nil {
 		return err
 	}
-	for _, m := range r.source.masters {
-		c, err := r.source.conn(ctx, m.addr)
+	for _, m := range r.source.Masters {
+		c, err := r.source.conn(ctx, m.Addr)
 		if err == nil {
 			err = c.checkNotCutOver()
 		}
@@ -47,18 +48,18 @@ func (r *relay) connect(ctx context.Context) error {
 			return err
 		}
 	}
-	errs := make([]error, len(r.source.masters))
+	errs := make([]error, len(r.source.Masters))
 	var all sync.WaitGroup
-	for i, m := range r.source.masters {
+	for i, m := range r.source.Masters {
 		f := &feed{changes: r.changes, skipUnsupported: r.im.opts.SkipUnsupported}
 		r.feeds = append(r.feeds, f)
 		all.Go(func() {
-			err := f.dial(ctx, m.addr, r.source.opts)
+			err := f.dial(ctx, m.Addr, r.source.opts)
 			if err == nil {
 				err = f.link.RequestFullSync()
 			}
 			if err != nil {
-				errs[i] = sourceError{fmt.Errorf("%s: %w", m.addr, err)}
+				errs[i] = sourceError{fmt.Errorf("%s: %w", m.Addr, err)}
 			}
 		})
 	}
@@ -87,7 +88,7 @@ func (r *relay) fullSync(ctx context.Context) (err error) {
 				r.im.unsupported.add(db, key, what)
 			}
 		}
-		go func() { loaded <- r.loadDump(ctx, f, &r.source.masters[i].slots, o) }()
+		go func() { loaded <- r.loadDump(ctx, f, &r.source.Masters[i].Slots, o) }()
 	}
 	r.im.ui.Progress.Begin("copied", 0)
 	for left := len(r.feeds); left > 0; {
@@ -145,7 +146,7 @@ func (r *relay) round(ctx context.Context) (err error) {
 		r.lag = time.Since(began)
 		if err != nil {
 			r.changes.addAll(r.unverified)
-			r.source.disconnect()
+			r.source.Disconnect()
 		}
 	}()
 	offsets, err := r.awaitFeeds(ctx)
@@ -192,12 +193,12 @@ func (r *relay) rest(k dbKey, size int) {
 
 // awaitFeeds matches the feeds with the current masters, and waits until each has reached its master's offset.
 func (r *relay) awaitFeeds(ctx context.Context) (map[*feed]int64, error) {
-	if err := r.source.discover(ctx); err != nil {
+	if err := r.source.findWritable(ctx); err != nil {
 		return nil, err
 	}
 	offsets := map[*feed]int64{}
-	for _, m := range r.source.masters {
-		c, err := r.source.fresh(ctx, m.addr)
+	for _, m := range r.source.Masters {
+		c, err := r.source.fresh(ctx, m.Addr)
 		if err != nil {
 			return nil, err
 		}
@@ -210,7 +211,7 @@ func (r *relay) awaitFeeds(ctx context.Context) (map[*feed]int64, error) {
 		}
 		offsets[f] = c.offset()
 	}
-	if len(offsets) != len(r.feeds) || len(offsets) != len(r.source.masters) {
+	if len(offsets) != len(r.feeds) || len(offsets) != len(r.source.Masters) {
 		return nil, resyncError("the number of the source's masters has changed")
 	}
 	return offsets, nil
@@ -218,19 +219,22 @@ func (r *relay) awaitFeeds(ctx context.Context) (map[*feed]int64, error) {
 
 // feedOf returns the running feed of a master. A promoted replica remembers the replication id of its predecessor.
 func (r *relay) feedOf(ctx context.Context, c *sourceConn) (*feed, error) {
-	if c.info["role"] != "master" || c.info["loading"] == "1" {
-		return nil, sourceError{fmt.Errorf("%s is not serving as a master", c.addr)}
+	if c.Info["loading"] == "1" {
+		return nil, sourceError{fmt.Errorf("%s %w", c.Addr, walker.ErrLoading)}
+	}
+	if c.Info["role"] != "master" {
+		return nil, sourceError{fmt.Errorf("%s is not serving as a master", c.Addr)}
 	}
 	for _, f := range r.feeds {
 		switch {
-		case f.replID == c.replicationID() && f.addr == c.addr && f.up():
+		case f.replID == c.replicationID() && f.addr == c.Addr && f.up():
 			return f, nil
-		case f.replID == c.replicationID(), f.replID == c.info["master_replid2"]:
+		case f.replID == c.replicationID(), f.replID == c.Info["master_replid2"]:
 			r.changes.addAll(r.unverified)
-			return f, f.resume(ctx, c.addr, r.source.opts)
+			return f, f.resume(ctx, c.Addr, r.source.opts)
 		}
 	}
-	return nil, resyncError(c.addr + " is a new master or has restarted")
+	return nil, resyncError(c.Addr + " is a new master or has restarted")
 }
 
 // copyFunctions gives every shard the libraries of all masters.

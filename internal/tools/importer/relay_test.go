@@ -10,9 +10,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/internal/base/respclient"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
+	"github.com/redoubtdb/redoubt/internal/tools/walker"
 	"github.com/redoubtdb/redoubt/resp/resptest"
 )
 
@@ -55,21 +55,6 @@ func TestRecordChanges(t *testing.T) {
 	}
 }
 
-func TestParseClusterNodes(t *testing.T) {
-	got, err := parseClusterNodes(`c ::1:3@13 slave,fail a 0 0 1 disconnected
-a :1@11 myself,master - 0 0 1 connected 0-5 6 [6->-b]
-b 10.0.0.2:2@12,two,shard-id=x master - 0 0 2 connected 7-16383
-`, "one:1", true)
-	want := []sourceNode{
-		{id: "a", addr: "one:1", slots: slots.Range(0, 6), migrates: true},
-		{id: "b", addr: "two:2", slots: slots.Range(7, 16383)},
-		{id: "c", addr: "[::1]:3", failed: true},
-	}
-	if err != nil || !slices.Equal(got, want) {
-		t.Errorf("%v, %v", got, err)
-	}
-}
-
 // The source must take writes again at the limit, and not only once the slow copy has ended.
 func TestSlowCutOverIsUndone(t *testing.T) {
 	unpaused := make(chan struct{})
@@ -87,7 +72,7 @@ func TestSlowCutOverIsUndone(t *testing.T) {
 	}))
 	testenv.Must(t, err)
 	defer conn.Close()
-	master := &sourceConn{Conn: conn, info: map[string]string{"redis_version": "7.0.0"}}
+	master := &sourceConn{&walker.Conn{Conn: conn, Info: map[string]string{"redis_version": "7.0.0"}}}
 	err = whileFenced([]*cutOver{{master: master}}, time.Millisecond, func() error {
 		<-unpaused
 		return nil

@@ -14,6 +14,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/internal/base/respclient"
 	"github.com/redoubtdb/redoubt/internal/base/tick"
+	"github.com/redoubtdb/redoubt/internal/clusterclient/errcode"
 )
 
 const (
@@ -33,11 +34,14 @@ func (im *importer) copyKeys(ctx context.Context, s *liveSource) error {
 	if err := im.checkTarget(ctx); err != nil {
 		return err
 	}
-	source, err := s.openMasters(ctx)
+	source, err := im.openMasters(ctx, s)
 	if err != nil {
 		return err
 	}
-	defer source.disconnect()
+	defer source.Disconnect()
+	if err := im.checkScannable(ctx, source); err != nil {
+		return fmt.Errorf("%w; nothing was copied", err)
+	}
 	if err := im.checkSourceFits(ctx, source); err != nil {
 		return err
 	}
@@ -72,22 +76,20 @@ func (c *keyCopier) copyAll(ctx context.Context) error {
 	switch {
 	case errors.Is(err, errLibraryConflict):
 		return err
-	case err != nil && !strings.Contains(err.Error(), "unknown command"): // Servers before Redis 7 have no functions.
+	case err != nil && !errcode.Is(err, errcode.UnknownCommand): // Servers before Redis 7 have no functions.
 		c.noteUnreadLibraries(ctx, err)
 	}
 	if err := c.addLibraries(libraries); err != nil {
 		return err
 	}
 	c.im.defineIndexes(ctx, c.im.readIndexes(ctx, c.source), c.im.opts.Replace)
-	for _, m := range c.source.masters {
-		conn, err := c.source.fresh(ctx, m.addr)
+	for _, m := range c.source.Masters {
+		conn, err := c.source.fresh(ctx, m.Addr)
 		if err != nil {
 			return err
 		}
-		for _, db := range conn.databases() {
-			if err := c.scan(ctx, conn, db); err != nil {
-				return err
-			}
+		if err := conn.eachDatabase(func() error { return c.scan(ctx, conn, conn.DB) }); err != nil {
+			return err
 		}
 	}
 	// A scan misses the keys that migrate to a master that it has passed.
@@ -97,7 +99,7 @@ func (c *keyCopier) copyAll(ctx context.Context) error {
 // noteUnreadLibraries fails the import if the source is known to have libraries, and otherwise warns.
 func (c *keyCopier) noteUnreadLibraries(ctx context.Context, why error) {
 	note := c.im.ui.Warnf
-	if conn, err := c.source.conn(ctx, c.source.masters[0].addr); err == nil && cmp.Or(conn.info["number_of_libraries"], "0") != "0" {
+	if conn, err := c.source.conn(ctx, c.source.Masters[0].Addr); err == nil && cmp.Or(conn.Info["number_of_libraries"], "0") != "0" {
 		note = c.im.noteLoss
 	}
 	note("function libraries are not copied: %s", why.Error())
@@ -117,25 +119,11 @@ func (c *keyCopier) addLibraries(libraries map[string]string) error {
 }
 
 func (c *keyCopier) scan(ctx context.Context, conn *sourceConn, db int) error {
-	if err := conn.selectDB(db); err != nil {
-		return err
-	}
-	for cursor := "0"; ; {
-		v, err := conn.ask("SCAN", cursor, "COUNT", strconv.Itoa(scanCount))
-		if err != nil {
-			return err
-		}
-		if len(v.Elems) != 2 {
-			return fmt.Errorf("SCAN at %s: %w", conn.addr, respclient.ErrProtocol)
-		}
-		if err := c.copyBatch(ctx, db, v.Elems[1].Strings(), c.im.opts.Replace); err != nil {
-			return err
-		}
+	return conn.Scan(ctx, db, "", func(keys []string) error {
+		err := c.copyBatch(ctx, db, keys, c.im.opts.Replace)
 		c.im.ui.Progress.UpdateNow(c.bytes, c.keys)
-		if cursor = v.Elems[0].Str; cursor == "0" {
-			return nil
-		}
-	}
+		return err
+	})
 }
 
 // follow copies changed keys until the user interrupts it, and then copies the remainder.
@@ -169,8 +157,8 @@ func (c *keyCopier) follow(ctx context.Context, changes *changeSet) error {
 // disabled. Either way it prints which changes will be missed.
 func (im *importer) watchKeys(ctx context.Context, source *sourceMasters) (*changeSet, error) {
 	patterns := map[*sourceConn]string{}
-	for _, m := range source.masters {
-		c, err := source.dial(ctx, m.addr)
+	for _, m := range source.Masters {
+		c, err := source.dial(ctx, m.Addr)
 		if err != nil {
 			return nil, err
 		}
@@ -190,7 +178,7 @@ func (im *importer) watchKeys(ctx context.Context, source *sourceMasters) (*chan
 	im.ui.Printf("Changes are followed through keyspace notifications. These miss FLUSHALL, FLUSHDB, SWAPDB, FUNCTION LOAD and any change while disconnected.")
 	changes := new(changeSet)
 	for c, pattern := range patterns {
-		if _, err := c.ask("PSUBSCRIBE", pattern); err != nil {
+		if _, err := c.Ask("PSUBSCRIBE", pattern); err != nil {
 			return nil, err
 		}
 		c.Timeout = 365 * 24 * time.Hour                // The source may be idle for any length of time.

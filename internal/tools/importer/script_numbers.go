@@ -19,7 +19,7 @@ func (im *importer) noteScriptNumbers(ctx context.Context, s *liveSource) {
 		return
 	}
 	defer c.Close()
-	if c.info["redoubt_version"] == "" && passesShortNumbers(c.info["redis_version"]) {
+	if c.Info["redoubt_version"] == "" && passesShortNumbers(c.Info["redis_version"]) {
 		im.warnScriptNumbers()
 	}
 }

@@ -12,8 +12,8 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/internal/base/respclient"
 	"github.com/redoubtdb/redoubt/internal/base/terminal"
-	"github.com/redoubtdb/redoubt/internal/base/tick"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
+	"github.com/redoubtdb/redoubt/internal/clusterclient/retry"
 )
 
 const (
@@ -24,8 +24,7 @@ const (
 	// txnBytes limits an ordered window, which becomes one log entry.
 	txnBytes = 256 << 10
 	// retryTimeout is how long a window is retried.
-	retryTimeout  = time.Minute
-	retryInterval = 100 * time.Millisecond
+	retryTimeout = time.Minute
 )
 
 // sender sends each command to the leader of its key's shard. It fills one window while the previous one is in flight,
@@ -186,31 +185,28 @@ func (s *sender) await() error {
 
 // deliver sends a window until all of its commands are confirmed, and removes those that are.
 func (s *sender) deliver(w *window) error {
-	for since := time.Now(); ; {
-		err := s.locate(w.global)
-		if err == nil {
-			err = s.scatter(w)
-		}
-		w.calls = slices.DeleteFunc(w.calls, func(c call) bool {
-			if c.done && c.kept {
-				s.kept++
-			}
-			if c.done && c.onDone != nil {
-				c.onDone(new(c))
-			}
-			return c.done
-		})
-		if w.unclaimed {
-			s.warnUnclaimed(w)
-		}
-		if !errors.Is(err, clusterclient.ErrRetry) || time.Since(since) > retryTimeout {
-			return err
-		}
-		s.disconnect()
-		if !tick.Sleep(s.ctx, retryInterval) {
-			return s.ctx.Err()
-		}
+	loop := retry.Loop{Patience: retryTimeout, Idempotent: true, OnRetry: func(error) { s.disconnect() }}
+	return loop.Run(s.ctx, func() error { return s.deliverOnce(w) })
+}
+
+func (s *sender) deliverOnce(w *window) error {
+	err := s.locate(w.global)
+	if err == nil {
+		err = s.scatter(w)
 	}
+	w.calls = slices.DeleteFunc(w.calls, func(c call) bool {
+		if c.done && c.kept {
+			s.kept++
+		}
+		if c.done && c.onDone != nil {
+			c.onDone(new(c))
+		}
+		return c.done
+	})
+	if w.unclaimed {
+		s.warnUnclaimed(w)
+	}
+	return err
 }
 
 func (s *sender) warnUnclaimed(w *window) {

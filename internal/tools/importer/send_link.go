@@ -8,12 +8,13 @@ import (
 	"fmt"
 	"os"
 	"strconv"
-	"strings"
 	"sync"
 
 	"github.com/redoubtdb/redoubt/fsm/redisimport"
 	"github.com/redoubtdb/redoubt/internal/base/respclient"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
+	"github.com/redoubtdb/redoubt/internal/clusterclient/errcode"
+	"github.com/redoubtdb/redoubt/internal/clusterclient/retry"
 )
 
 const (
@@ -93,7 +94,7 @@ func (l *shardLink) connect(ctx context.Context, a *clusterclient.Admin, conns i
 		}
 		c.Timeout = clusterclient.ReplyTimeout
 		id, err := c.Do("CLIENT", "ID")
-		if err != nil || strings.HasPrefix(id.Str, "ERR max number") {
+		if err != nil || errcode.OfValue(id).Is(errcode.MaxClients) {
 			return errors.Join(err, clusterclient.ReplyError(id), c.Close())
 		}
 		l.conns = append(l.conns, &targetConn{Conn: c, id: id.Text()})
@@ -109,7 +110,7 @@ func (c *targetConn) send(w *window, calls []*call) (err error) {
 			return retryable(err)
 		}
 		if v.IsError() {
-			return refusal("database "+strconv.Itoa(w.db), v.Str)
+			return refusal("database "+strconv.Itoa(w.db), errcode.OfValue(v))
 		}
 		c.db = w.db
 	}
@@ -144,18 +145,16 @@ func (c *targetConn) send(w *window, calls []*call) (err error) {
 
 func (c *targetConn) confirmTxn(w *window, calls []*call) (err error) {
 	var v respclient.Value
-	refused := ""
+	var refused errcode.Reply
 	for range len(calls) + 2 {
 		if v, err = c.Receive(); err != nil {
 			return unanswered(calls, err)
 		}
-		if v.IsError() && refused == "" {
-			refused = strings.TrimPrefix(v.Str, "EXECABORT Transaction discarded because of: ")
-		}
+		refused = cmp.Or(refused, errcode.OfValue(v).Cause())
 	}
 	switch {
-	case strings.HasPrefix(refused, "UNKNOWN"):
-		return unanswered(calls, errors.New(refused))
+	case refused.Is(errcode.Unknown):
+		return unanswered(calls, respclient.ReplyError(refused))
 	case refused != "" || len(v.Elems) != len(calls):
 		return refusal(w.describe(calls[0]), refused)
 	}
@@ -178,24 +177,22 @@ var errLibraryExists = errors.New("redoubt import decides with --replace or --me
 
 // settle records the reply to a command.
 func (w *window) settle(c *call, v respclient.Value) error {
-	switch {
-	case c.question && !isRetryable(v.Str):
+	switch refused := errcode.OfValue(v); {
+	case c.question && !mayPass(refused):
 	case !v.IsError():
 		notRenamed := v.Int == 0 && bytes.HasPrefix(w.buf[c.from:], []byte("*3\r\n$8\r\nRENAMENX"))
 		c.exists = v.Kind == respclient.Int && notRenamed
 		c.kept = c.exists
-	case strings.HasPrefix(v.Str, "BUSYKEY"):
+	case refused.Is(errcode.BusyKey):
 		c.exists = true
 		c.kept = !c.unknown
-	case c.unknown && isAlreadyApplied(v.Str), c.expires && strings.Contains(v.Str, "no such key"):
-	case v.Str == "ERR non scaling filter is full": // RedisBloom replicates a BF.ADD that it has refused too.
-	case w.global && strings.HasPrefix(v.Str, "ERR Library") && strings.HasSuffix(v.Str, "already exists"):
-		return fmt.Errorf("%w: %w", refusal(w.describe(c), v.Str), errLibraryExists)
-	case isRetryable(v.Str):
-		c.unknown = c.unknown || strings.HasPrefix(v.Str, "UNKNOWN")
-		return retryable(errors.New(v.Str))
+	case c.unknown && isAlreadyApplied(refused), c.expires && refused.Is(errcode.NoSuchKey):
+	case refused.Is(errcode.FilterFull): // RedisBloom replicates a BF.ADD that it has refused too.
+	case w.global && refused.Is(errcode.LibraryExists):
+		return fmt.Errorf("%w: %w", refusal(w.describe(c), refused), errLibraryExists)
 	default:
-		return refusal(w.describe(c), v.Str)
+		c.unknown = c.unknown || refused.Is(errcode.Unknown)
+		return refusal(w.describe(c), refused)
 	}
 	c.done = true
 	if c.reply != nil {
@@ -204,22 +201,19 @@ func (w *window) settle(c *call, v respclient.Value) error {
 	return nil
 }
 
-func isRetryable(text string) bool {
-	return clusterclient.IsTransient(text) || strings.HasPrefix(text, "MOVED ")
-}
+func mayPass(r errcode.Reply) bool { return retry.JudgeReply(r) != retry.Lasting }
 
 // refusal returns the error for an error reply.
-func refusal(what, text string) error {
-	if isRetryable(text) {
-		return retryable(errors.New(text))
+func refusal(what string, r errcode.Reply) error {
+	if mayPass(r) {
+		return retryable(respclient.ReplyError(r))
 	}
-	return fmt.Errorf("the cluster refuses %s: %s", what, text)
+	return fmt.Errorf("the cluster refuses %s: %w", what, respclient.ReplyError(r))
 }
 
 // isAlreadyApplied reports whether an error reply is the expected result of applying a command twice.
-func isAlreadyApplied(text string) bool {
-	return strings.HasPrefix(text, "BUSYGROUP") || strings.Contains(text, "no such key") || strings.Contains(text, "ID specified in XADD is equal or smaller") ||
-		strings.Contains(text, "already exists")
+func isAlreadyApplied(r errcode.Reply) bool {
+	return r.Is(errcode.BusyGroup, errcode.NoSuchKey, errcode.StreamIDTooLow, errcode.AlreadyExists)
 }
 
 func (w *window) describe(c *call) string {

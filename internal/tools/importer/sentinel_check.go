@@ -16,6 +16,7 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/terminal"
 	"github.com/redoubtdb/redoubt/internal/base/tick"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
+	"github.com/redoubtdb/redoubt/internal/clusterclient/errcode"
 )
 
 // Only a Sentinel can tell whether its network and its TLS lead to a node. So before a cut-over each is asked to
@@ -165,7 +166,7 @@ func (w *sentinelPeer) beginTrial(ctx context.Context, c *respclient.Conn, login
 	}
 	_, monitorErr := respclient.Check(c.Receive())
 	_, setErr := respclient.Check(c.Receive())
-	if monitorErr != nil && strings.HasPrefix(monitorErr.Error(), "ERR Invalid IP") {
+	if errcode.Is(monitorErr, errcode.InvalidIP) {
 		return fmt.Errorf("%w %s, whose name it cannot resolve", errUnreached, n.addr)
 	}
 	return cmp.Or(monitorErr, setErr)

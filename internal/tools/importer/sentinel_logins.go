@@ -20,7 +20,7 @@ func (im *importer) checkLogins(ctx context.Context, s *liveSource, master *sour
 			return err
 		}
 		for _, name := range users {
-			there, sourceErr := master.ask("ACL", "GETUSER", name)
+			there, sourceErr := master.Ask("ACL", "GETUSER", name)
 			here, clusterErr := im.Inspect(ctx, n.addr, "ACL", "GETUSER", name)
 			if err := errors.Join(sourceErr, clusterErr); err != nil {
 				unseen = err
@@ -51,7 +51,7 @@ func (im *importer) trySourceLogin(ctx context.Context, s *liveSource, addr stri
 }
 
 func (c *sourceConn) connectedUsers() (names []string, err error) {
-	list, err := c.ask("CLIENT", "LIST", "TYPE", "normal")
+	list, err := c.Ask("CLIENT", "LIST", "TYPE", "normal")
 	for field := range strings.FieldsSeq(list.Str) {
 		if name, ok := strings.CutPrefix(field, "user="); ok && !slices.Contains(names, name) {
 			names = append(names, name)

@@ -50,7 +50,7 @@ func (im *importer) listSentinels(ctx context.Context, s *liveSource, master *so
 	if im.opts.LeaveSentinels {
 		return nil, nil
 	}
-	seen, err := collectHellos(ctx, master.addr, s.opts)
+	seen, err := collectHellos(ctx, master.Addr, s.opts)
 	if errors.Is(err, errUncounted) {
 		im.ui.Warnf("if the source has Sentinels, they are not told of a cut-over: %s", err.Error())
 		return nil, nil
@@ -60,19 +60,19 @@ func (im *importer) listSentinels(ctx context.Context, s *liveSource, master *so
 	}
 	for _, w := range seen {
 		at := net.JoinHostPort(w.MasterHost, w.MasterPort)
-		if at == master.addr || at == s.addr() {
+		if at == master.Addr || at == s.addr() {
 			continue
 		}
 		other, err := s.dial(ctx, at)
 		if err != nil {
 			return nil, fmt.Errorf("the Sentinel %s reports %s as the master %s, which is unreachable: %w", w.addr(), at, w.Name, err)
 		}
-		same := other.info["run_id"] == master.info["run_id"]
+		same := other.Info["run_id"] == master.Info["run_id"]
 		if err := other.Close(); err != nil || !same {
-			return nil, errors.Join(err, fmt.Errorf("the Sentinel %s reports %s as the master %s, not %s: import from there; nothing was changed", w.addr(), at, w.Name, master.addr))
+			return nil, errors.Join(err, fmt.Errorf("the Sentinel %s reports %s as the master %s, not %s: import from there; nothing was changed", w.addr(), at, w.Name, master.Addr))
 		}
 	}
-	im.ui.Printf("Sentinels that watch %s: %d", master.addr, len(seen))
+	im.ui.Printf("Sentinels that watch %s: %d", master.Addr, len(seen))
 	return seen, nil
 }
 
@@ -117,30 +117,30 @@ func collectHellos(ctx context.Context, addr string, o clusterclient.Options) ([
 // again. Their paused commands were never executed, and client libraries resend them to the new master.
 func (c *cutOver) moveClients(ctx context.Context, s *liveSource) error {
 	if len(c.sentinels) == 0 {
-		_, err := c.master.ask("CLIENT", "UNPAUSE")
+		_, err := c.master.Ask("CLIENT", "UNPAUSE")
 		c.unblockClients()
 		return err
 	}
 	began := time.Now()
 	err := c.notifySentinels(ctx, s)
 	if err == nil {
-		_, err = c.master.ask("CLIENT", "KILL", "TYPE", "normal")
+		_, err = c.master.Ask("CLIENT", "KILL", "TYPE", "normal")
 	}
-	_, unpause := c.master.ask("CLIENT", "UNPAUSE")
+	_, unpause := c.master.Ask("CLIENT", "UNPAUSE")
 	if err = errors.Join(err, unpause); err != nil {
 		return fmt.Errorf("the Sentinels and their clients were not notified: %w", err)
 	}
 	for i := range c.sentinels {
 		if w := &c.sentinels[i]; !w.notified { // Try the old master's hello channel instead.
-			_, err := c.master.ask("PUBLISH", sentinel.HelloChannel, w.announcement.String())
+			_, err := c.master.Ask("PUBLISH", sentinel.HelloChannel, w.announcement.String())
 			c.im.ui.Printf("the Sentinel %s could not be notified directly: check that it reports %s as %s", w.addr(), c.leader, w.Name)
 			if err != nil {
 				return err
 			}
 		}
 	}
-	_, err = c.master.ask("CLIENT", "KILL", "TYPE", "pubsub")
-	c.im.ui.Printf("the Sentinels were told that %s is the master, and the clients of %s were disconnected so that they ask again (%s)", c.leader, c.master.addr, time.Since(began).Round(time.Millisecond).String())
+	_, err = c.master.Ask("CLIENT", "KILL", "TYPE", "pubsub")
+	c.im.ui.Printf("the Sentinels were told that %s is the master, and the clients of %s were disconnected so that they ask again (%s)", c.leader, c.master.Addr, time.Since(began).Round(time.Millisecond).String())
 	c.disablePromotion(ctx, s)
 	return err
 }
@@ -148,7 +148,7 @@ func (c *cutOver) moveClients(ctx context.Context, s *liveSource) error {
 // unblockClients unblocks clients in BLPOP and similar commands. The old master will never serve them, and their retry
 // is refused.
 func (c *cutOver) unblockClients() {
-	v, err := c.master.ask("CLIENT", "LIST", "TYPE", "normal")
+	v, err := c.master.Ask("CLIENT", "LIST", "TYPE", "normal")
 	if err != nil {
 		return
 	}
@@ -244,7 +244,7 @@ func (s *liveSource) notifySentinel(ctx context.Context, addr string, h *sentine
 func (c *cutOver) disablePromotion(ctx context.Context, s *liveSource) {
 	failed := []string{}
 	if c.master.set("slave-priority", "0") != nil {
-		failed = append(failed, c.master.addr)
+		failed = append(failed, c.master.Addr)
 	}
 	for _, addr := range c.master.replicas() {
 		r, err := s.dial(ctx, addr)
@@ -267,7 +267,7 @@ func (c *cutOver) disablePromotion(ctx context.Context, s *liveSource) {
 // replicas returns the addresses of the server's replicas.
 func (c *sourceConn) replicas() (addrs []string) {
 	for i := 0; ; i++ {
-		text, ok := c.info[fmt.Sprint("slave", i)]
+		text, ok := c.Info[fmt.Sprint("slave", i)]
 		if !ok {
 			return addrs
 		}

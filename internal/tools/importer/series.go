@@ -9,6 +9,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/rdb"
 	"github.com/redoubtdb/redoubt/fsm/redisimport"
 	"github.com/redoubtdb/redoubt/internal/base/seriesinfo"
+	"github.com/redoubtdb/redoubt/internal/clusterclient/errcode"
 	"github.com/redoubtdb/redoubt/internal/tools/seriesrules"
 )
 
@@ -38,8 +39,8 @@ func (im *importer) checkSourceSeries(ctx context.Context, source *sourceMasters
 	if _, err := im.surveyTarget(ctx); err != nil || !im.takesSeries() {
 		return err
 	}
-	for _, m := range source.masters {
-		c, err := source.conn(ctx, m.addr)
+	for _, m := range source.Masters {
+		c, err := source.conn(ctx, m.Addr)
 		if err != nil {
 			return err
 		}
@@ -51,13 +52,13 @@ func (im *importer) checkSourceSeries(ctx context.Context, source *sourceMasters
 		}
 		if im.sharded {
 			err = c.eachDatabase(func() error {
-				return seriesrules.FindCrossing(ctx, c.Conn, func(source, destination string) {
-					im.unsupported.add(c.db, []byte(source), describeCrossing(destination))
+				return seriesrules.FindCrossing(ctx, c.Conn.Conn, func(source, destination string) {
+					im.unsupported.add(c.DB, []byte(source), describeCrossing(destination))
 				})
 			})
 		}
 		if err != nil {
-			return fmt.Errorf("read the rules of time series at %s: %w", c.addr, err)
+			return fmt.Errorf("read the rules of time series at %s: %w", c.Addr, err)
 		}
 	}
 	return im.checkUnsupported()
@@ -109,7 +110,7 @@ func (im *importer) takesSeries() bool { return im.level == 0 || im.level >= ser
 
 // words is a seriesinfo.Ask.
 func (c *sourceConn) words(command ...string) []string {
-	v, err := c.ask(command...)
+	v, err := c.Ask(command...)
 	if err != nil {
 		return nil // The next command meets a broken connection too.
 	}
@@ -117,8 +118,12 @@ func (c *sourceConn) words(command ...string) []string {
 }
 
 func (c *sourceConn) eachDatabase(visit func() error) error {
-	for _, db := range c.databases() {
-		if err := c.selectDB(db); err != nil {
+	dbs, err := c.Databases()
+	if err != nil {
+		return err
+	}
+	for _, db := range dbs {
+		if err := c.Select(db); err != nil {
 			return err
 		}
 		if err := visit(); err != nil {
@@ -152,16 +157,16 @@ func (c *keyCopier) storeDumped(conn *sourceConn, replace bool, redirected map[s
 	for _, d := range c.dumped {
 		info, err := d.receive(conn)
 		if err != nil {
-			return sourceError{fmt.Errorf("TS.INFO at %s: %w", conn.addr, err)}
+			return sourceError{fmt.Errorf("TS.INFO at %s: %w", conn.Addr, err)}
 		}
-		if d.redirect(info.Str, conn, redirected) {
+		if d.redirect(errcode.OfValue(info), conn, redirected) {
 			continue
 		}
 		links, err := seriesrules.ParseLinks(info)
 		if err != nil {
-			return sourceError{fmt.Errorf("the key %.100q at %s: %w", d.key, conn.addr, err)}
+			return sourceError{fmt.Errorf("the key %.100q at %s: %w", d.key, conn.Addr, err)}
 		}
-		if err := c.storeSeries(dbKey{conn.db, d.key}, d, links, replace); err != nil {
+		if err := c.storeSeries(dbKey{conn.DB, d.key}, d, links, replace); err != nil {
 			return err
 		}
 	}

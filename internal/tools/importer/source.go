@@ -7,12 +7,12 @@ import (
 	"fmt"
 	"net"
 	"net/url"
-	"slices"
 	"strconv"
 	"strings"
 
-	"github.com/redoubtdb/redoubt/internal/base/respclient"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
+	"github.com/redoubtdb/redoubt/internal/clusterclient/errcode"
+	"github.com/redoubtdb/redoubt/internal/tools/walker"
 )
 
 // liveSource is a running Redis to import from.
@@ -57,80 +57,70 @@ func parseSource(text string) (*liveSource, error) {
 
 func (s *liveSource) addr() string { return net.JoinHostPort(s.host, s.port) }
 
-// sourceConn is a connection to an external Redis, with its most recent INFO.
-type sourceConn struct {
-	*respclient.Conn
-	addr string
-	info map[string]string
-	db   int
-}
+// sourceConn is a connection to an external Redis.
+type sourceConn struct{ *walker.Conn }
 
 func (s *liveSource) dial(ctx context.Context, addr string) (*sourceConn, error) {
-	conn, err := clusterclient.Dial(ctx, addr, s.opts)
+	conn, err := walker.Dial(ctx, addr, walker.Options{Options: s.opts})
 	if err != nil {
-		return nil, explainSourceLogin(clusterclient.Explain(err, clusterclient.Importer))
+		return nil, explainSource(err)
 	}
-	c := &sourceConn{Conn: conn, addr: addr}
-	if err := c.refreshInfo(); err != nil {
-		err = clusterclient.Explain(s.opts.DiagnoseNoReply(ctx, addr, err), clusterclient.Importer)
-		return nil, errors.Join(explainSourceLogin(err), c.Close())
+	if err := checkImportable(conn); err != nil {
+		return nil, errors.Join(err, conn.Close())
 	}
-	return c, nil
+	return &sourceConn{conn}, nil
+}
+
+var (
+	errIsRedoubt  = errors.New("is a node of a Redoubt cluster; only a Redis can be imported")
+	errIsSentinel = errors.New("is a Sentinel")
+)
+
+// checkImportable fails for a server that the walker can read, but an import cannot.
+func checkImportable(c *walker.Conn) error {
+	switch {
+	case c.IsRedoubt():
+		return fmt.Errorf("%s %w", c.Addr, errIsRedoubt)
+	case c.IsSentinel():
+		master, err := c.MonitoredMaster()
+		if err != nil {
+			return fmt.Errorf("the source %w: %w", errIsSentinel, err)
+		}
+		return fmt.Errorf("%s %w; import from its master, %s", c.Addr, errIsSentinel, master)
+	}
+	return c.InfoRefusal // INFO has the offsets and the version, on which a correct copy depends.
+}
+
+func explainSource(err error) error {
+	return explainSourceLogin(clusterclient.Explain(err, clusterclient.Importer))
 }
 
 // explainSourceLogin says whose password is wanted, if the source has refused this process or the cluster's leader. The
 // leader passes the source's reply on as text.
 func explainSourceLogin(err error) error {
-	for _, reply := range []string{"NOAUTH", "WRONGPASS", "invalid password"} {
-		if err != nil && strings.Contains(err.Error(), reply) {
-			return fmt.Errorf("the source wants its password (%s): the source's password goes into its address, as in "+
-				"redis://:PASSWORD@HOST, or into %s", err.Error(), SourcePasswordEnv)
-		}
+	if !errcode.Is(err, errcode.LoginRefused) {
+		return err
 	}
-	return err
+	return fmt.Errorf("the source wants its password (%s): the source's password goes into its address, as in "+
+		"redis://:PASSWORD@HOST, or into %s", err.Error(), SourcePasswordEnv)
 }
 
 // refreshInfo reads INFO again.
 func (c *sourceConn) refreshInfo() error {
-	v, err := c.ask("INFO")
-	c.info = respclient.ParseInfo(v.Str)
-	if err == nil && c.info["redoubt_version"] != "" {
-		err = fmt.Errorf("%s %w", c.addr, errIsRedoubt)
+	if err := c.RefreshInfo(); err != nil {
+		return err
 	}
-	return err
+	return checkImportable(c.Conn)
 }
-
-var errIsRedoubt = errors.New("is a node of a Redoubt cluster; only a Redis can be imported")
-
-func (c *sourceConn) ask(words ...string) (respclient.Value, error) {
-	v, err := c.Do(words...)
-	if err == nil {
-		err = clusterclient.ReplyError(v)
-	}
-	if err != nil {
-		return v, fmt.Errorf("%s at %s: %w", strings.Join(words[:min(len(words), 2)], " "), c.addr, err)
-	}
-	return v, nil
-}
-
-func (c *sourceConn) selectDB(db int) (err error) {
-	if c.db != db {
-		c.db = db
-		_, err = c.ask("SELECT", strconv.Itoa(db))
-	}
-	return err
-}
-
-func (c *sourceConn) isCluster() bool { return c.info["cluster_enabled"] == "1" }
 
 func (c *sourceConn) set(name, value string) error {
-	_, err := c.ask("CONFIG", "SET", name, value)
+	_, err := c.Ask("CONFIG", "SET", name, value)
 	return err
 }
 
 // setting returns the value of a setting, or "" if CONFIG GET fails.
 func (c *sourceConn) setting(name string) string {
-	if v, err := c.ask("CONFIG", "GET", name); err == nil && len(v.Elems) == 2 {
+	if v, err := c.Ask("CONFIG", "GET", name); err == nil && len(v.Elems) == 2 {
 		return v.Elems[1].Str
 	}
 	return ""
@@ -138,19 +128,19 @@ func (c *sourceConn) setting(name string) string {
 
 // offset returns the replication offset.
 func (c *sourceConn) offset() int64 {
-	n, _ := strconv.ParseInt(c.info["master_repl_offset"], 10, 64)
+	n, _ := strconv.ParseInt(c.Info["master_repl_offset"], 10, 64)
 	return n
 }
 
 // major returns the major version.
 func (c *sourceConn) major() int {
-	text, _, _ := strings.Cut(c.info["redis_version"], ".")
+	text, _, _ := strings.Cut(c.Info["redis_version"], ".")
 	n, _ := strconv.Atoi(text)
 	return n
 }
 
 // replicationID identifies the server's replication stream. Before Redis 4 the run id served that purpose.
-func (c *sourceConn) replicationID() string { return cmp.Or(c.info["master_replid"], c.info["run_id"]) }
+func (c *sourceConn) replicationID() string { return cmp.Or(c.Info["master_replid"], c.Info["run_id"]) }
 
 // master connects to the Redis that takes the writes: the source itself or the top of its replication chain.
 func (s *liveSource) master(ctx context.Context) (*sourceConn, error) {
@@ -173,15 +163,15 @@ func (s *liveSource) topOfChain(ctx context.Context) (top *sourceConn, linkDown,
 			return nil, nil, cmp.Or(linkDown, fmt.Errorf("%s is a replica, and its master cannot be reached from here: %w", s.addr(), err))
 		case err != nil:
 			return nil, nil, err
-		case c.info["role"] != "slave":
+		case c.Info["role"] != "slave":
 			return c, linkDown, nil
-		case seen[c.info["run_id"]]:
+		case seen[c.Info["run_id"]]:
 			err = fmt.Errorf("%s and its master are replicas of each other", addr)
-		case c.info["master_link_status"] != "up" && linkDown == nil:
-			linkDown = fmt.Errorf("%s is a replica that has lost its master, %s:%s", addr, c.info["master_host"], c.info["master_port"])
+		case c.Info["master_link_status"] != "up" && linkDown == nil:
+			linkDown = fmt.Errorf("%s %w, %s", addr, walker.ErrNoMaster, c.MasterAddr())
 		}
-		seen[c.info["run_id"]] = true
-		addr = net.JoinHostPort(c.info["master_host"], c.info["master_port"])
+		seen[c.Info["run_id"]] = true
+		addr = c.MasterAddr()
 		if err = errors.Join(err, c.Close()); err != nil {
 			return nil, nil, err
 		}
@@ -206,18 +196,7 @@ var errTakenOver = errors.New("a cluster has taken over")
 
 func (c *sourceConn) checkNotCutOver() error {
 	if c.setting("min-replicas-to-write") == noWrites {
-		return fmt.Errorf("%w from %s, so its data is outdated; to import it anyway, set its min-replicas-to-write to 0", errTakenOver, c.addr)
+		return fmt.Errorf("%w from %s, so its data is outdated; to import it anyway, set its min-replicas-to-write to 0", errTakenOver, c.Addr)
 	}
 	return nil
-}
-
-// databases returns the numbers of the source's non-empty databases in ascending order.
-func (c *sourceConn) databases() (dbs []int) {
-	for name := range c.info {
-		if db, err := strconv.Atoi(strings.TrimPrefix(name, "db")); err == nil && strings.HasPrefix(name, "db") {
-			dbs = append(dbs, db)
-		}
-	}
-	slices.Sort(dbs)
-	return dbs
 }

@@ -1,0 +1,185 @@
+package importer
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/redoubtdb/redoubt/fsm/slots"
+	"github.com/redoubtdb/redoubt/internal/archive"
+	"github.com/redoubtdb/redoubt/internal/base/terminal"
+	"github.com/redoubtdb/redoubt/internal/clusterclient"
+	"github.com/redoubtdb/redoubt/internal/clusterclient/retry"
+)
+
+// A comparison during an import cannot settle the busiest keys. After the cut-over the source stands still, and the
+// archive has the cluster as it was then, so a comparison of these two covers every key.
+
+// uploadTimeout is how long a cut-over waits for its moment to reach the archive.
+const uploadTimeout = 5 * time.Second
+
+// archivedMoment is a moment of the cluster's log.
+type archivedMoment struct {
+	text    string            // what follows the @ of an archive
+	applied map[string]uint64 // the last index of each shard
+	err     error             // why it is not known
+}
+
+// readMoment returns the present moment of a cluster without shards, by its exact position.
+func (im *importer) readMoment(ctx context.Context, leader string) archivedMoment {
+	index, _, err := readLogEnd(ctx, im.Admin, leader)
+	return archivedMoment{fmt.Sprintf("before:%d", index+1), map[string]uint64{"": index}, err}
+}
+
+// readShardsMoment is readMoment for any cluster. Shards have no common positions, so it takes their latest time.
+func (im *importer) readShardsMoment(ctx context.Context) archivedMoment {
+	shards, err := clusterclient.FetchSlotMap(ctx, im.Admin)
+	if err != nil {
+		return archivedMoment{err: err}
+	}
+	applied, latest := map[string]uint64{}, int64(0)
+	for _, s := range shards {
+		leader, err := s.Admin.LeaderAddr(ctx)
+		if err != nil {
+			return archivedMoment{err: s.Wrap(err)}
+		}
+		if !shards.Sharded() {
+			return im.readMoment(ctx, leader)
+		}
+		index, millis, err := readLogEnd(ctx, s.Admin, leader)
+		if err != nil {
+			return archivedMoment{err: s.Wrap(err)}
+		}
+		applied[s.Shard], latest = index, max(latest, millis)
+	}
+	return archivedMoment{text: archive.FormatTime(latest), applied: applied}
+}
+
+func readLogEnd(ctx context.Context, a *clusterclient.Admin, addr string) (index uint64, millis int64, _ error) {
+	info, err := a.Info(ctx, addr, "raft")
+	index, indexErr := strconv.ParseUint(info["raft_applied_index"], 10, 64)
+	millis, timeErr := strconv.ParseInt(info["raft_log_time_ms"], 10, 64)
+	return index, millis, cmp.Or(err, indexErr, timeErr)
+}
+
+func (im *importer) hasArchive(ctx context.Context) bool {
+	st, err := im.AwaitLeader(ctx)
+	return err == nil && st.Archive != nil
+}
+
+// archiveView is what the shards say of their archives.
+type archiveView struct {
+	urls      []string
+	cluster   string // the id under which the archive keeps them
+	encrypted bool
+}
+
+var (
+	errNoArchive   = errors.New("a shard has no archive")
+	errNotUploaded = retry.NotYet(errors.New("the archive does not have this moment yet"))
+)
+
+// viewArchive returns errNotUploaded beside a complete view if the archive lacks the moment.
+func (im *importer) viewArchive(ctx context.Context, m archivedMoment) (v archiveView, pending error) {
+	all, err := clusterclient.Shards(ctx, im.Admin)
+	if err != nil {
+		return archiveView{}, err
+	}
+	for i := range all.Shards {
+		st, err := im.ForShard(&all.Shards[i]).AwaitLeader(ctx)
+		if err != nil {
+			return archiveView{}, err
+		}
+		if st.Archive == nil {
+			return archiveView{}, errNoArchive
+		}
+		if !slices.Contains(v.urls, st.Archive.URL) {
+			v.urls = append(v.urls, st.Archive.URL)
+		}
+		v.cluster = cmp.Or(all.Cluster, slots.ShardID(st.ClusterID))
+		v.encrypted = v.encrypted || len(st.Archive.Settings.RecipientsOf) > 0
+		if st.Archive.To.Index < cmp.Or(m.applied[all.Shards[i].Shard], m.applied[""]) {
+			pending = errNotUploaded
+		}
+	}
+	return v, pending
+}
+
+// describeProof returns the lines that give the comparison of the source with the moment, or "" without an archive.
+// overwritten says that the source will not keep its data.
+func (im *importer) describeProof(ctx context.Context, s *liveSource, m archivedMoment, overwritten bool) string {
+	var v archiveView
+	loop := retry.Loop{Patience: uploadTimeout, Idempotent: true}
+	err := loop.Run(ctx, func() (err error) {
+		v, err = im.viewArchive(ctx, m)
+		return err
+	})
+	switch {
+	case errors.Is(err, errNoArchive):
+		return ""
+	case m.err != nil || v.urls == nil:
+		return fmt.Sprintf("warning: the moment of the cut-over in the archive, if there is one, could not be found: %s\n",
+			terminal.Sanitize(cmp.Or(m.err, err).Error()))
+	}
+	lines := []string{"This compares every key of the source with the archive at the moment of the cut-over:"}
+	if overwritten {
+		lines[0] = "The Sentinels overwrite the source. If you saved a dump after its writes had stopped, this compares every " +
+			"key of that with the archive at the moment of the cut-over:"
+	}
+	lines = append(lines, "  "+s.diffCommand(v, m, overwritten))
+	if !overwritten && s.opts.Password != "" {
+		lines = append(lines, "It takes the source's password from "+SourcePasswordEnv+".")
+	}
+	if v.encrypted {
+		lines = append(lines, "Add --identity with the archive's private key.")
+	}
+	if err != nil {
+		lines = append(lines, `Run it once "redoubt cluster status" shows that the archive has caught up.`)
+	}
+	for i := range lines {
+		lines[i] = terminal.Sanitize(lines[i]) + "\n"
+	}
+	return strings.Join(lines, "")
+}
+
+// diffCommand returns a line for a shell, which has no password.
+func (s *liveSource) diffCommand(v archiveView, m archivedMoment, ofDump bool) string {
+	words := []string{"redoubt", "diff", "dump.rdb", strings.Join(v.urls, ",") + "@" + m.text, "--cluster", v.cluster}
+	if !ofDump {
+		words[2] = s.urlWithoutPassword()
+		words = append(words, s.tlsFlags()...)
+	}
+	for i := range words {
+		words[i] = terminal.ShellQuote(words[i])
+	}
+	return strings.Join(words, " ")
+}
+
+func (s *liveSource) urlWithoutPassword() string {
+	u := url.URL{Scheme: "redis", Host: s.addr()}
+	if s.opts.TLS {
+		u.Scheme = "rediss"
+	}
+	if s.opts.User != "" {
+		u.User = url.UserPassword(s.opts.User, "") // Without the colon, the name would be taken for a password.
+	}
+	return u.String()
+}
+
+func (s *liveSource) tlsFlags() (words []string) {
+	o := s.opts
+	for _, flag := range [][2]string{
+		{"--cacert", o.Files.CA}, {"--cacertdir", o.Files.CADir}, {"--cert", o.Files.Cert}, {"--key", o.Files.Key}, {"--sni", o.ServerName},
+	} {
+		if o.TLS && flag[1] != "" {
+			words = append(words, flag[:]...)
+		}
+	}
+	return words
+}
