@@ -53,7 +53,7 @@ func TestWait(t *testing.T) {
 
 func TestExternalReplica(t *testing.T) {
 	n := &node{}
-	e := Env{Session: cmdtest.Session(t, 1), Client: n, Backend: n}
+	e := Env{Session: cmdtest.Session(t, 1), Client: n, Backend: n, Config: config.New()}
 	cmdtest.Run(t, Sync, e, `
 		REPLCONF listening-port 7000 capa eof => +OK
 		REPLCONF listening-port 70000 => -ERR value is not an integer or out of range

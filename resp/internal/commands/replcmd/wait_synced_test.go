@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/internal/ability"
+	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/internal/base/tick"
 	"github.com/redoubtdb/redoubt/resp/internal/commands/cmdtest"
 	"github.com/redoubtdb/redoubt/resp/internal/members"
@@ -50,7 +51,7 @@ func TestWaitAOFDoesNotWaitForTheSlowestMember(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			n := slowMembers{node: &node{onWait: func() {}}, delays: []time.Duration{time.Millisecond, 300 * time.Millisecond, time.Hour}}
-			e := Env{Session: cmdtest.Session(t, 1), Client: n, Backend: n, Members: members.Of(n)}
+			e := Env{Session: cmdtest.Session(t, 1), Client: n, Backend: n, Members: members.Of(n), Config: config.New()}
 			e.Session.LastIndex = 2
 			start := time.Now()
 			cmdtest.Run(t, Commands, e, script)
