@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/redoubtdb/redoubt/fsm/rdb"
+	"github.com/redoubtdb/redoubt/internal/base/respclient"
 )
 
 func readJSON(r *reading) {
@@ -21,7 +22,7 @@ func readJSON(r *reading) {
 		if r.Err = in.Decode(&document); r.Err == nil {
 			r.addJSON("$", document)
 		}
-	}, "JSON.GET", r.key)
+	}, nil, "JSON.GET", r.key)
 }
 
 // addJSON adds each leaf under its path. The order of an object's members does not count.
@@ -88,11 +89,21 @@ func (r *reading) addSeriesProperty(name string, v reply) {
 		r.add(name, cmp.Or(v.Text(), "block"))
 	case "sourceKey":
 		r.add(name, v.Text())
+		if v.Text() != "" && r.isChosen(v.Text()) {
+			r.readOpenBucket()
+		}
 	case "labels", "rules":
 		for _, row := range v.Elems {
 			r.add(name+"("+at(row, 0).Text()+")", words(row))
 		}
 	}
+}
+
+// readOpenBucket needs RedisTimeSeries 1.8 or later.
+func (r *reading) readOpenBucket() {
+	r.askOr(func(sample reply) {
+		r.bucketSum = r.add("open-bucket", at(sample, 0).Text()+" "+number(at(sample, 1).Text()))
+	}, func(reply) { r.hidesBucket = true }, "TS.GET", r.key, "LATEST")
 }
 
 // dumped has the fields of a module's value by their kind. No command but DUMP shows all of a sketch or a dictionary.
@@ -138,6 +149,8 @@ func (r *reading) dump(use func(dumped)) {
 		if d, r.Err = splitPayload([]byte(v.Str)); r.Err == nil {
 			use(d)
 		}
+	}, func(refusal reply) {
+		r.Err = fmt.Errorf("only DUMP shows all of this type, so use a file of this server: %w", respclient.ReplyError(refusal.Str))
 	}, "DUMP", r.key)
 }
 

@@ -3,7 +3,6 @@ package content
 import (
 	"errors"
 	"fmt"
-	"strconv"
 
 	"github.com/redoubtdb/redoubt/internal/base/respclient"
 )
@@ -22,10 +21,16 @@ var ErrChanged = errors.New("it changed while it was read")
 // Read returns the value of each key. A key takes several commands, so a write in between can give a value that the
 // key never had. The error is that of the connection; each Value has its own.
 func Read(s Server, db int, keys []string) ([]Value, error) {
+	return ReadWithBuckets(s, db, keys, func(string) bool { return false })
+}
+
+// ReadWithBuckets is Read, but the destination of a series' rule also has the bucket that the rule is still filling.
+// That is kept in the rule's source, so it counts only if isChosen accepts that key.
+func ReadWithBuckets(s Server, db int, keys []string, isChosen func(key string) bool) ([]Value, error) {
 	values := make([]Value, len(keys))
 	q := &queue{small: make([]request, 0, 3*len(keys))}
 	for i, key := range keys {
-		r := &reading{Value: &values[i], key: key, queue: q}
+		r := &reading{Value: &values[i], key: key, queue: q, isChosen: isChosen}
 		r.ask(r.begin, "TYPE", key)
 	}
 	for batch := q.next(); len(batch) > 0; batch = q.next() {
@@ -51,15 +56,15 @@ type request struct {
 	value *Value
 	call  []string
 	then  func(reply)
-	// ifUnknown, if set, is called if the server is too old for the command.
-	ifUnknown func()
+	// ifUnavailable, if set, gets the refusal of a server that lacks the call or does not allow it.
+	ifUnavailable func(reply)
 }
 
 func (r *request) deliver(v reply) {
 	switch {
 	case r.value.Err != nil:
-	case r.ifUnknown != nil && isUnknown(v):
-		r.ifUnknown()
+	case r.ifUnavailable != nil && isUnavailable(v):
+		r.ifUnavailable(v)
 	case v.IsError():
 		r.value.Err = respclient.ReplyError(v.Str)
 	case v.IsNull():
@@ -84,25 +89,26 @@ func (q *queue) next() []request {
 // reading is a key that is being read.
 type reading struct {
 	*Value
-	key   string
-	queue *queue
+	key      string
+	queue    *queue
+	isChosen func(key string) bool
 }
 
 // ask queues a call. A value that has filled a page is likely to fill the next.
 func (r *reading) ask(then func(reply), call ...string) {
 	if r.size >= pageElements {
-		r.askLarge(then, call...)
+		r.askLarge(then, nil, call...)
 	} else {
 		r.askOr(then, nil, call...)
 	}
 }
 
-func (r *reading) askOr(then func(reply), ifUnknown func(), call ...string) {
-	r.queue.small = append(r.queue.small, request{r.Value, call, then, ifUnknown})
+func (r *reading) askOr(then, ifUnavailable func(reply), call ...string) {
+	r.queue.small = append(r.queue.small, request{r.Value, call, then, ifUnavailable})
 }
 
-func (r *reading) askLarge(then func(reply), call ...string) {
-	r.queue.large = append(r.queue.large, request{r.Value, call, then, nil})
+func (r *reading) askLarge(then, ifUnavailable func(reply), call ...string) {
+	r.queue.large = append(r.queue.large, request{r.Value, call, then, ifUnavailable})
 }
 
 // page returns the number of elements to ask for next.
@@ -122,27 +128,7 @@ func (r *reading) begin(typeName reply) {
 		return
 	}
 	t.read(r)
-	r.askOr(r.setDeadline, r.estimateDeadline, "PEXPIRETIME", r.key)
-}
-
-func (r *reading) setDeadline(v reply) {
-	const noSuchKey = -2
-	if v.Int == noSuchKey {
-		r.Err = ErrChanged
-	}
-	r.ExpireAt = max(v.Int, 0)
-}
-
-func (r *reading) estimateDeadline() {
-	r.askOr(r.setDeadline, nil, "PTTL", r.key)
-	r.askOr(func(now reply) {
-		if r.ExpireAt != 0 {
-			seconds, _ := strconv.ParseInt(at(now, 0).Text(), 10, 64)
-			micros, _ := strconv.ParseInt(at(now, 1).Text(), 10, 64)
-			r.ExpireAt += seconds*1000 + micros/1000
-			r.estimated = true
-		}
-	}, nil, "TIME")
+	r.readDeadline()
 }
 
 // at returns an element of a reply, or nothing if the reply is too short.

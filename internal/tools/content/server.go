@@ -6,13 +6,13 @@ import (
 	"fmt"
 	"net"
 	"strconv"
-	"strings"
 	"sync"
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/respclient"
+	"github.com/redoubtdb/redoubt/internal/clusterclient/errcode"
 	"github.com/redoubtdb/redoubt/resp/wire"
 )
 
@@ -33,8 +33,12 @@ type connServer struct {
 
 const unknownCommand = "ERR unknown command"
 
-func isUnknown(v respclient.Value) bool {
-	return v.IsError() && strings.HasPrefix(v.Str, unknownCommand)
+func isUnknown(v respclient.Value) bool { return errcode.OfValue(v).Is(errcode.UnknownCommand) }
+
+// isUnavailable reports whether a call may be one that the server lacks or does not allow. Managed services have their
+// own words for that, so only the code counts.
+func isUnavailable(v respclient.Value) bool {
+	return errcode.OfValue(v).Is(errcode.Err, errcode.NoPerm)
 }
 
 func (s *connServer) Pipeline(db int, calls [][]string) ([]respclient.Value, error) {
@@ -65,7 +69,7 @@ func (s *connServer) Pipeline(db int, calls [][]string) ([]respclient.Value, err
 		return nil, err
 	}
 	// A user who may not select is in database 0.
-	if first := replies[0]; first.IsError() && (db != 0 || !isUnknown(first) && !strings.Contains(first.Str, "'select'")) {
+	if first := replies[0]; first.IsError() && (db != 0 || !errcode.OfValue(first).DeniesCommand("select")) {
 		return nil, respclient.ReplyError(first.Str)
 	}
 	return replies[1:], nil

@@ -6,6 +6,8 @@ import (
 	"strings"
 
 	"github.com/zeebo/xxh3"
+
+	"github.com/redoubtdb/redoubt/internal/base/respclient"
 )
 
 const bloomType, valkeyBloomType = "MBbloom--", "bloomfltr"
@@ -163,10 +165,14 @@ func readHash(r *reading) {
 		r.askOr(func(deadlines reply) {
 			for i, name := range names {
 				if deadline := at(deadlines, i).Int; deadline > 0 {
-					r.add("expiry("+name+")", formatTime(deadline))
+					r.addFieldDeadline(name, deadline)
 				}
 			}
-		}, func() {}, call...)
+		}, func(refusal reply) {
+			if !isUnknown(refusal) { // Only a server without the command is sure to have no such deadlines.
+				r.Err = respclient.ReplyError(refusal.Str)
+			}
+		}, call...)
 	})
 }
 

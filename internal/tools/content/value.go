@@ -20,8 +20,6 @@ const (
 	sampleBytesMax = 256 // of the name and of the text of such a part
 	shownPartsMax  = 3
 	shownBytesMax  = 40
-	// estimateSlackMillis is the tolerance for a deadline that was computed from a time to live.
-	estimateSlackMillis = 1000
 )
 
 // Value is the content of one key. The zero Value stands for an absent key.
@@ -31,11 +29,23 @@ type Value struct {
 	// Err says why the key could not be read. A server's refusal is a respclient.ReplyError.
 	Err error
 
-	estimated bool // ExpireAt comes from a server before Redis 7.0, which tells only the time to live
-	size      int  // in the unit of the type
-	parts     int
-	sum       xxh3.Uint128
-	sample    []part
+	estimate string // how ExpireAt was found, if the server tells only the time to live
+	size     int    // in the unit of the type
+	parts    int
+	sum      xxh3.Uint128
+	sample   []part
+	fields   fieldDeadlines
+	// bucketSum is the share of a series' open bucket in sum. hidesBucket is set if the server would not show that.
+	bucketSum   xxh3.Uint128
+	hidesBucket bool
+}
+
+// Caveat says how the server has kept the value from being read exactly, or is "".
+func (v Value) Caveat() string {
+	if v.hidesBucket {
+		return "it does not show the open buckets of its series' rules, so those are not compared"
+	}
+	return v.estimate
 }
 
 // part is a field, member or property of a value. Its name is unique in the value.
@@ -44,16 +54,29 @@ type part struct {
 	sum        uint64
 }
 
-// add includes a part. The checksums of parts are added up, so their order does not matter.
-func (v *Value) add(name, text string) {
+// add includes a part, and returns its checksum. Those are added up, so the order of parts does not matter.
+func (v *Value) add(name, text string) xxh3.Uint128 {
 	sum := xxh3.HashString128Seed(text, xxh3.HashString(name))
-	v.sum.Hi += sum.Hi
-	v.sum.Lo += sum.Lo
+	v.sum = plus(v.sum, sum)
 	v.parts++
 	if len(v.sample) < samplePartsMax {
 		v.sample = append(v.sample, part{clip(name), clip(text), sum.Lo})
 	}
+	return sum
 }
+
+func plus(a, b xxh3.Uint128) xxh3.Uint128  { return xxh3.Uint128{Hi: a.Hi + b.Hi, Lo: a.Lo + b.Lo} }
+func minus(a, b xxh3.Uint128) xxh3.Uint128 { return xxh3.Uint128{Hi: a.Hi - b.Hi, Lo: a.Lo - b.Lo} }
+
+// sumBeside returns the checksum of what can be compared with another value.
+func (v Value) sumBeside(o Value) xxh3.Uint128 {
+	if o.hidesBucket {
+		return minus(v.sum, v.bucketSum)
+	}
+	return v.sum
+}
+
+func (v Value) hasTypeOf(o Value) bool { return v.Err == nil && o.Err == nil && v.Type == o.Type }
 
 // addElement includes a part that counts towards the size.
 func (v *Value) addElement(name, text string) {
@@ -70,7 +93,7 @@ func clip(text string) string {
 
 // WithoutSample returns a value that compares like v and takes little memory, but whose description lacks its parts.
 func (v Value) WithoutSample() Value {
-	v.sample = nil
+	v.sample, v.fields.byName = nil, nil
 	return v
 }
 
@@ -79,13 +102,12 @@ func (v Value) Exists() bool { return v.Type != "" }
 
 // SameContent reports whether both keys were read and hold the same, whenever they expire.
 func (v Value) SameContent(o Value) bool {
-	return v.Err == nil && o.Err == nil && v.Type == o.Type && v.sum == o.sum
+	return v.hasTypeOf(o) && v.sumBeside(o) == o.sumBeside(v)
 }
 
 // Equal reports whether both keys were read, hold the same and expire at the same time.
 func (v Value) Equal(o Value) bool {
-	gap := max(v.ExpireAt-o.ExpireAt, o.ExpireAt-v.ExpireAt)
-	return v.SameContent(o) && (gap == 0 || (v.estimated || o.estimated) && gap <= estimateSlackMillis)
+	return v.SameContent(o) && v.keyGap(o) == 0
 }
 
 // String describes the value in one short line that is safe to print.
@@ -93,7 +115,7 @@ func (v Value) String() string { return v.describe(v.sample) }
 
 // Contrast describes two values by the parts in which they differ, as far as their samples have those.
 func Contrast(a, b Value) (before, after string) {
-	if a.Type != b.Type || a.Err != nil || b.Err != nil || a.SameContent(b) {
+	if !a.hasTypeOf(b) || a.SameContent(b) {
 		return a.String(), b.String()
 	}
 	before, after = a.describe(a.partsNotIn(b)), b.describe(b.partsNotIn(a))
