@@ -18,6 +18,10 @@ type Source struct {
 	Unreadable int64 `json:"unreadable_keys,omitempty"`
 	// UsedMemory is what running servers report for all their data, if all keys were chosen.
 	UsedMemory int64 `json:"used_memory,omitempty"`
+	// Estimates has a sentence for each way in which the sizes of single keys are not exact.
+	Estimates []string `json:"estimates,omitempty"`
+	// Warnings say why the keys may not be those that were meant.
+	Warnings []string `json:"warnings,omitempty"`
 }
 
 // Report is the result. Its names are written as by splitargs.Readable.
