@@ -4,7 +4,9 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/redoubtdb/redoubt/integration/testcluster"
@@ -54,5 +56,54 @@ func TestDiffOfARedisCluster(t *testing.T) {
 	output, status := runRedoubt(t, "diff", "redis://"+addrs[0], "redis://"+ours, "--settle", "0")
 	if status != 1 || !strings.Contains(output, "99 equal, 0 different, 1 only in A, 1 only in B") {
 		t.Errorf("status %d: %s", status, output)
+	}
+	if output, status = runRedoubt(t, "diff", addrs[0], addrs[1]); status != 2 || !strings.Contains(output, "the same cluster") {
+		t.Errorf("status %d: %s", status, output)
+	}
+}
+
+func TestDiffAndUsageOfSingleNodes(t *testing.T) {
+	testenv.FullOnly(t, "TestDiffOfEverySource")
+	t.Parallel()
+	for _, mode := range []string{"no", "yes"} {
+		t.Run("cluster-enabled "+mode, func(t *testing.T) {
+			t.Parallel()
+			c := testcluster.Start(t, testcluster.Options{Nodes: 3, Flags: []string{"--cluster-enabled", mode}})
+			leader, followers := c.Leader(), c.Followers()
+			sendAll(t, dial(t, leader.RespAddr), []string{"SET", "k", "v"})
+			expect := func(status int, want string, args ...string) {
+				t.Helper()
+				if output, got := runRedoubt(t, args...); got != status || !strings.Contains(output, want) {
+					t.Errorf("%q: status %d, want %d and %q", args, got, status, want)
+				}
+			}
+			alone := followers[0].RespAddr
+			expect(0, "just these two nodes", "diff", leader.RespAddr, alone)
+			expect(2, "the same server", "diff", alone, alone)
+			expect(0, "in 1 key", "usage", "--addr", alone, "--require-leader")
+			file := filepath.Join(t.TempDir(), "backup.rdb")
+			mustRun(t, "backup", "--addr", leader.RespAddr, "-o", file)
+
+			leader.Kill9()
+			followers[1].Kill9()
+			var waiting sync.WaitGroup // Each waits for an election.
+			waiting.Go(func() { expect(0, "its keys may be outdated", "usage", "--addr", alone) })
+			waiting.Go(func() { expect(1, "without --require-leader", "usage", "--addr", alone, "--require-leader") })
+			waiting.Go(func() { expect(0, "its keys may be outdated", "diff", file, alone) })
+			waiting.Go(func() { expect(2, "without --require-leader", "diff", file, alone, "--require-leader") })
+			waiting.Wait()
+		})
+	}
+}
+
+func TestUsageFindsTheSizeOfAnUnevenHash(t *testing.T) {
+	testenv.FullOnly(t, "TestUsageOfEverySource")
+	t.Parallel()
+	addr := startRedis(t)
+	const fill = "for i = 1, 2000 do redis.call('HSET', 'carts', i, ('x'):rep(i == 1 and 8000000 or 10)) end"
+	sendAll(t, dial(t, addr), []string{"EVAL", fill, "0"})
+	testenv.Contains(t, mustRun(t, "usage", addr), "--all has it look at all")
+	if output := mustRun(t, "usage", addr, "--all"); !regexp.MustCompile(`: [78]\.\d MiB in 1 key`).MatchString(output) {
+		t.Error(output)
 	}
 }

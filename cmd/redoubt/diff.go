@@ -2,12 +2,12 @@ package main
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"io"
 	"os"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -19,6 +19,8 @@ import (
 	"github.com/redoubtdb/redoubt/internal/tools/diff"
 	"github.com/redoubtdb/redoubt/internal/tools/importer"
 )
+
+const requireLeaderOfSource = "fail if a running server's data may be outdated, because it has no leader or has lost its master"
 
 var errDifferent = errors.New("the two sides differ")
 
@@ -41,18 +43,31 @@ func diffCommand() *cobra.Command {
 
 A running Redis, Valkey or Redoubt is redis://[[user]:password@]host[:port], or rediss:// for TLS. With shards,
 name any node. --user and --password are for a server that asks for a login which its URL lacks. The password
-of A can also be in ` + importer.SourcePasswordEnv + `.
+of A can also be in ` + importer.SourcePasswordEnv + `. The user needs +@read +info +select +cluster|slots.
 
-A side can also be an RDB file or a backup, gzipped or not, or an archive's URL or folder. Add @TIME or
-@before:POSITION to an archive for another moment than the newest. Such a side is loaded into memory. What has
-expired by the time of the later side is no difference.
+Any node stands for its whole cluster, whose leaders are read. But if both sides are nodes of one cluster, just
+these two nodes are compared, and they must belong to the same shard. A side without a leader, or a replica
+without its master, is read with a warning, unless you give --require-leader.
+
+Reading resets the idle times by which a server evicts keys, unless it allows CLIENT NO-TOUCH, as Redis does
+from 7.2 on. The command warns of that first. Name a replica or a file to spare such a server.
+
+A side can also be an RDB file, a backup, an append-only file or an appendonlydir, gzipped or not, or - for the
+standard input. Or it is an archive's URL or folder. Add @TIME or @before:POSITION to an archive for another
+moment than the newest. Such a side is loaded into memory. What has expired by the time of the later side is no
+difference.
 
 On a running server, a difference counts once both values have stayed the same for --settle. Raise that if one
 side follows the other with a longer lag. A key that keeps changing and is never seen equal is not compared.
 
-Users, functions and search indexes are left out. So are the order of members in JSON objects, and the idle
-times, idle consumers, lag counters and idempotent IDs of streams.`,
+Differences of content are listed first, and those of deadlines last, beginning with the largest. MIGRATE and
+many other tools copy times to live, which shifts the deadlines a little. --expiry-tolerance allows for that.
+
+Users, functions and search indexes are left out. So are the order of members in JSON objects, the idle times,
+idle consumers, lag counters and idempotent IDs of streams, and the key that a running import keeps for itself.
+The open bucket of a time series' rule counts if both of its keys are chosen.`,
 		Example: `  redoubt diff redis://:secret@10.0.0.9 rediss://10.0.0.1 --cacert ca.crt
+  redoubt diff appendonlydir redis://10.0.0.1 --expiry-tolerance 1s
   redoubt diff backup.rdb.gz redis://127.0.0.1 --keys 'user:*' --json
   redoubt diff "s3://my-bucket/redoubt@10m ago" redis://127.0.0.1
   redoubt diff data/archive@before:1234.2 data/archive`,
@@ -60,8 +75,9 @@ times, idle consumers, lag counters and idempotent IDs of streams.`,
 			if len(args) != 2 || slices.Contains(args, "") {
 				return fmt.Errorf("two sides are needed; %s", howToCall(cmd))
 			}
-			if o.Limit < 0 || o.Settle < 0 || slices.ContainsFunc(from.Databases, func(db int) bool { return db < 0 }) {
-				return errors.New("--db, --limit and --settle cannot be negative")
+			if o.Limit < 0 || o.Settle < 0 || o.ExpiryTolerance < 0 ||
+				slices.ContainsFunc(from.Databases, func(db int) bool { return db < 0 }) {
+				return errors.New("--db, --limit, --settle and --expiry-tolerance cannot be negative")
 			}
 			if slices.Contains(from.Keys, "") {
 				return errors.New("--keys is empty")
@@ -71,13 +87,17 @@ times, idle consumers, lag counters and idempotent IDs of streams.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			ctx, stop := terminal.Interruptible(cmd.Context())
 			defer stop()
-			a, b, err := openSides(ctx, newUI(cmd), args, from)
+			sides, err := sideOptions(args, from)
+			if err != nil {
+				return err
+			}
+			a, b, err := dataset.OpenPair(ctx, newUI(cmd), [2]string(args), sides)
 			if err != nil {
 				return err
 			}
 			defer a.Close()
 			defer b.Close()
-			o.Progress = diffProgress(cmd.ErrOrStderr())
+			o.Filter, o.Progress, o.Warn = from.Filter, diffProgress(cmd.ErrOrStderr()), newUI(cmd).Warnf
 			return showDiff(cmd, diff.Run(ctx, a, b, o))
 		},
 	}
@@ -86,38 +106,28 @@ times, idle consumers, lag counters and idempotent IDs of streams.`,
 	f.IntSliceVar(&from.Databases, "db", nil, "compare only these databases, given by `number`")
 	f.IntVar(&o.Limit, "limit", 100, "list only this many of the keys that differ; 0 for all")
 	f.DurationVar(&o.Settle, "settle", 2*time.Second, "how long a difference must last on a running server")
+	f.DurationVar(&o.ExpiryTolerance, "expiry-tolerance", 0, "how far apart two deadlines may be and still count as equal")
+	f.BoolVar(&from.RequireLeader, "require-leader", false, requireLeaderOfSource)
 	accessFlags(&from.Access, f)
 	locationFlags(&from.Archive, f)
 	outputFlag(cmd)
 	return cmd
 }
 
-func openSides(ctx context.Context, ui *terminal.UI, sources []string, o dataset.Options) (a, b dataset.Dataset, err error) {
-	sides, err := sideOptions(o)
-	if err != nil {
-		return nil, nil, err
-	}
-	if a, err = dataset.Open(ctx, ui, sources[0], sides[0]); err != nil {
-		return nil, nil, fmt.Errorf("side A: %w", err)
-	}
-	if b, err = dataset.Open(ctx, ui, sources[1], sides[1]); err != nil {
-		a.Close()
-		return nil, nil, fmt.Errorf("side B: %w", err)
-	}
-	return a, b, nil
-}
-
 // sideOptions returns the options for a first and a second source. The first may have a password of its own.
-func sideOptions(o dataset.Options) ([]dataset.Options, error) {
+func sideOptions(sources []string, o dataset.Options) (sides [2]dataset.Options, _ error) {
+	if slices.Equal(sources, []string{importer.StandardInput, importer.StandardInput}) {
+		return sides, errors.New("only one source can be the standard input")
+	}
 	if err := completeAccess(&o.Access); err != nil {
-		return nil, err
+		return sides, err
 	}
 	first := o
 	password, err := clusterclient.Password("", importer.SourcePasswordEnv)
 	if password != "" {
 		first.Access.User, first.Access.Password = "", password
 	}
-	return []dataset.Options{first, o}, err
+	return [2]dataset.Options{first, o}, err
 }
 
 // completeAccess fills in from the environment what the flags of a command without --addr have left open.
@@ -152,11 +162,28 @@ func diffCounts(r *diff.Report) string {
 		r.Equal, r.Different, r.OnlyInA, r.OnlyInB, r.NotCompared)
 }
 
+func printDiffSummary(ui *terminal.UI, r *diff.Report) {
+	ui.Printf("A: %s\nB: %s\n%s", r.A, r.B, diffCounts(r))
+	if r.OtherExpiry > 0 {
+		ui.Printf("of the different keys, %d in content and %d only in deadlines", r.Different-r.OtherExpiry, r.OtherExpiry)
+	}
+	if r.ExpiryGapMax > 0 {
+		ui.Printf("deadlines are up to %v apart; see --expiry-tolerance", time.Duration(r.ExpiryGapMax)*time.Millisecond)
+	}
+	if r.Tolerated > 0 {
+		ui.Printf("of the equal keys, %d only within the tolerance", r.Tolerated)
+	}
+	ui.Printf("left out: %s", strings.Join(r.LeftOut, ", "))
+	for _, caveat := range r.Caveats {
+		ui.Printf("%s", caveat)
+	}
+}
+
 // showDiff prints the report, and returns an error unless all is equal.
 func showDiff(cmd *cobra.Command, r *diff.Report) error {
 	err := show(cmd, r, func(w io.Writer) error {
 		ui := terminal.New(nil, w, w)
-		ui.Printf("A: %s\nB: %s\n%s", r.A, r.B, diffCounts(r))
+		printDiffSummary(ui, r)
 		for _, k := range r.Keys {
 			ui.Printf("\n%s in db %d: %s\n  A: %s\n  B: %s", content.Quote(k.Name), k.DB, string(k.Verdict), k.A, k.B)
 		}

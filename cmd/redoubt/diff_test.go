@@ -64,6 +64,7 @@ func TestDiffOfEverySource(t *testing.T) {
 	}
 	launch(t, "archive", "serve", "--addr", n.resp, "--bind", localHost, "--port", strconv.Itoa(port+5)).awaitOutput("Serving it")
 	expectDiff(t, file+" redis://"+localAddr(port+5)+" --keys h", 0, "1 equal")
+	expectDiff(t, live+" redis://"+localAddr(port+5)+" --keys h --require-leader", 0, "1 equal")
 
 	n.expect("OK", "ACL", "SETUSER", "reader", "on", ">s3cret", "~h", "+@read", "+info", "+cluster|slots")
 	n.expect("OK", "CONFIG", "SET", "requirepass", "s3cret")
@@ -76,7 +77,10 @@ func TestDiffOfEverySource(t *testing.T) {
 	whole := testenv.ReadFile(t, file)
 	expectDiff(t, file+" "+testenv.WriteFile(t, dir+"/cut", whole[:len(whole)/2]), 2, "side B")
 	expectDiff(t, file+" "+ca, 2, "neither")
-	expectDiff(t, file+" :s3cret@"+n.resp, 2, "begins with redis://")
+	expectDiff(t, file+" :s3cret@"+n.resp, 1, changed)
+	expectDiff(t, file+" :s3cret@"+localHost, 2, "begins with redis://")
+	expectDiff(t, "redis://"+localAddr(port)+" redis://"+localAddr(port+1), 2, "nodes of the same cluster")
+	expectDiff(t, live+" rediss://"+secure+" --password s3cret", 2, "the same server")
 	expectDiff(t, file+" "+archive+"@", 2, "is empty")
 	expectDiff(t, file+live+"/3", 2, "--db")
 	expectDiff(t, file, 2, "two sides")

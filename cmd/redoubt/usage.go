@@ -36,14 +36,17 @@ Ids are folded, so user:17:cart counts under user:*:cart. So are names of which 
 except the large ones. NO TTL is the share of a prefix's bytes that never expires.
 
 Without a source, the cluster at --addr is measured, with all its shards. A source is written as for redoubt
-diff: the URL of a Redis, Valkey or Redoubt, an RDB file, a backup, or a moment of an archive. Given two
-sources, the command shows what has grown from the first to the second.
+diff: the URL of a Redis, Valkey or Redoubt, an RDB file, append-only files, a backup, the standard input, or a
+moment of an archive. Given two sources, the command shows what has grown from the first to the second.
 
 A running server is sampled for a few seconds, up to 100,000 keys of each database and shard. A sample can
-miss a few huge keys, which --all finds. The user needs +@read +info +select +cluster|slots.
+miss a few huge keys, which --all finds. The user needs +@read +info +select +cluster|slots. A node without a
+leader, or a replica without its master, is measured with a warning, unless you give --require-leader.
 
-Sizes are those of the server's MEMORY USAGE. The keys of a file count as they would in Redoubt, and are read
-one at a time. A moment of an archive is rebuilt in memory first.`,
+Sizes are those of the server's MEMORY USAGE. With --all, a Redis looks at every element of a collection, which
+delays its other clients while it measures a huge one. If a server refuses that command, sizes are estimated
+from the values, and the result says so. The keys of a file count as they would in Redoubt, and are read one at
+a time. Append-only files and a moment of an archive are rebuilt in memory first.`,
 		Example: `  redoubt usage --addr 10.0.0.1
   redoubt usage redis://:secret@10.0.0.9 --all --keys 'user:*'
   redoubt usage dump.rdb --separators ':._' --json
@@ -65,6 +68,7 @@ one at a time. A moment of an archive is rebuilt in memory first.`,
 	f.IntVar(&u.detail.Depth, "depth", 3, "show this many levels of the tree")
 	f.IntVar(&u.detail.Limit, "limit", 10, "show this many prefixes below each prefix")
 	f.IntVar(&u.detail.Largest, "largest", 10, "list this many of the largest keys")
+	f.BoolVar(&u.from.RequireLeader, "require-leader", false, requireLeaderOfSource)
 	connectionFlags(&u.cluster, f)
 	locationFlags(&u.from.Archive, f)
 	outputFlag(cmd)
@@ -94,7 +98,7 @@ func (u *usageFlags) measure(cmd *cobra.Command, sources []string) (*keyusage.Re
 	defer stop()
 	how := dataset.UsageOptions{Separators: u.separators}
 	if u.all {
-		how.Scan.Progress = usageProgress(cmd.ErrOrStderr())
+		how.Scan.Exact, how.Scan.Progress = true, usageProgress(cmd.ErrOrStderr())
 	} else {
 		how.Scan.KeysMax, how.Scan.TimeMax = keyusage.SampleKeys, keyusage.SampleTime
 	}
@@ -102,7 +106,7 @@ func (u *usageFlags) measure(cmd *cobra.Command, sources []string) (*keyusage.Re
 		if err := checkConnection(&u.cluster); err != nil {
 			return nil, err
 		}
-		tree, err := dataset.ClusterUsage(ctx, &u.cluster, u.from.Filter, how)
+		tree, err := dataset.ClusterUsage(ctx, newUI(cmd), &u.cluster, u.from, how)
 		if err != nil {
 			return nil, err
 		}
@@ -110,7 +114,7 @@ func (u *usageFlags) measure(cmd *cobra.Command, sources []string) (*keyusage.Re
 	}
 	u.from.Access = u.cluster.Options
 	u.from.Access.TLS = u.cluster.Options.TLS && cmd.Flags().Changed("tls") // The default is that of another server.
-	sides, err := sideOptions(u.from)
+	sides, err := sideOptions(sources, u.from)
 	if err != nil {
 		return nil, err
 	}
@@ -180,6 +184,9 @@ func printUsageSource(w io.Writer, s keyusage.Source, bytes, keys int64) {
 		beyondKeys = "large keys that the sample has missed, " + beyondKeys
 	}
 	ui.Printf("%s: %s", s.Name, amount)
+	for _, estimate := range s.Estimates {
+		ui.Printf("%s", estimate)
+	}
 	const overheadBytes = 4 << 20 // An empty server uses less.
 	if s.Unreadable > 0 {
 		ui.Printf("This leaves out %s that the user may not read, or of an unknown type.", terminal.Count(s.Unreadable, "key"))

@@ -1,28 +1,29 @@
 // Package dataset opens keys for reading wherever they are: in a running Redis, Valkey or Redoubt with all its shards,
-// in an RDB file or a backup, or at a moment of an archive. It never writes to any of them.
+// in an RDB file, an append-only file or a backup, or at a moment of an archive. It never writes to any of them.
 package dataset
 
 import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 
 	"github.com/redoubtdb/redoubt/internal/base/glob"
-	"github.com/redoubtdb/redoubt/internal/base/respclient"
 	"github.com/redoubtdb/redoubt/internal/base/terminal"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
 	"github.com/redoubtdb/redoubt/internal/tools/content"
+	"github.com/redoubtdb/redoubt/internal/tools/importer"
 	"github.com/redoubtdb/redoubt/internal/tools/pitr"
+	"github.com/redoubtdb/redoubt/internal/tools/walker"
 )
 
 // Dataset has the keys that a Filter chooses. It belongs to one goroutine at a time.
 type Dataset interface {
 	Info() Info
-	// Databases returns the chosen databases that have keys.
+	// Databases returns the chosen databases that may have keys.
 	Databases(ctx context.Context) ([]int, error)
 	// Scan passes on each key that exists throughout the call, at least once. The function may call Read.
 	Scan(ctx context.Context, db int, use func(keys []string) error) error
@@ -38,7 +39,11 @@ type Info struct {
 	Name    string // without any password
 	Running bool
 	Moment  int64    // of stored keys, in milliseconds
-	Gaps    []string // what could not be loaded
+	Gaps    []string // what could not be loaded or reached
+	// Warnings say why the keys may be outdated or incomplete. They have been shown, and a scan may add to them.
+	Warnings []string
+	// OneNode is set if the named node is read instead of its cluster, and OneShard if that has other shards.
+	OneNode, OneShard bool
 }
 
 // Filter chooses keys by their patterns and databases. An empty list chooses all.
@@ -54,57 +59,81 @@ func (f Filter) hasDatabase(db int) bool {
 }
 
 func (f Filter) hasKey(key string) bool {
-	matches := func(pattern string) bool { return pattern == "*" || glob.Match(pattern, key, false) }
-	return len(f.Keys) == 0 || slices.ContainsFunc(f.Keys, matches)
+	return len(f.Keys) == 0 || slices.ContainsFunc(f.Keys, func(pattern string) bool { return matches(pattern, key) })
 }
+
+func matches(pattern, key string) bool { return pattern == "*" || glob.Match(pattern, key, false) }
 
 // Options say how to open a dataset.
 type Options struct {
 	Filter
 	// Access has the files for rediss://, and the login for a server that asks for one which its URL lacks.
 	Access clusterclient.Options
+	// RequireLeader refuses a running server whose keys may be outdated, which otherwise gets a warning.
+	RequireLeader bool
 	// Archive is used without its URL.
 	Archive pitr.Location
 	Version string // of this build
 }
 
-// Open takes a redis:// or rediss:// URL, a file, or an archive's URL or folder. An archive may be followed by @TIME or
-// @before:POSITION. Files and moments are loaded into memory.
-func Open(ctx context.Context, ui *terminal.UI, source string, o Options) (Dataset, error) {
-	if isServer(source) {
-		r, err := openRunning(ctx, source, o)
+func open(ctx context.Context, ui *terminal.UI, source string, o Options) (Dataset, error) {
+	if url, isServer := serverURL(source); isServer {
+		r, err := openRunning(ctx, ui, url, o)
 		if err != nil {
 			return nil, err
 		}
 		return r, nil
 	}
 	s := newStored(o.Filter)
-	return s, readStored(ctx, ui, source, o, &s.info, s.load)
+	return s, readStored(ctx, source, o, &s.info, importer.LocalReader{UI: ui, Read: s.load, OnUnsupported: s.skip})
 }
 
-func isServer(source string) bool {
-	scheme, _, isURL := strings.Cut(strings.ToLower(strings.TrimSpace(source)), "://")
-	return isURL && scheme != "s3" && scheme != "file"
+func serverURL(source string) (url string, isServer bool) {
+	url = strings.TrimSpace(source)
+	// A moment such as archive@before:7 looks like a login and an address, but a login has a colon.
+	if login, _, hasAt := strings.Cut(url, "@"); !hasAt || strings.Contains(login, ":") {
+		url = importer.NormalizeSource(url)
+	}
+	scheme, _, isURL := strings.Cut(strings.ToLower(url), "://")
+	return url, isURL && scheme != "s3" && scheme != "file"
 }
 
-// readStored describes a file or a moment of an archive in info, and then passes it to read as an RDB file.
-func readStored(ctx context.Context, ui *terminal.UI, source string, o Options, info *Info, read func(io.Reader) error) error {
+// readStored describes a file or a moment of an archive in info, and then passes it to the reader.
+func readStored(ctx context.Context, source string, o Options, info *Info, to importer.LocalReader) error {
 	place, moment, err := cutMoment(source)
 	if err != nil {
 		return err
 	}
 	info.Name = place
 	st, err := os.Stat(place)
+	isFolder := err == nil && st.IsDir()
 	switch {
-	case strings.Contains(source, "://"), err == nil && st.IsDir(), err != nil && strings.Contains(place, ","):
+	case source == importer.StandardInput:
+		info.Name = "the standard input"
+	case strings.Contains(source, "://"), isFolder && !importer.IsAppendOnlyDir(place), err != nil && strings.Contains(place, ","):
 		o.Archive.URL = place
-		return readArchive(ctx, ui, moment, o, info, read)
+		return explainFolder(place, readArchive(ctx, to.UI, moment, o, info, to.Read))
 	case err != nil: // The text may be a mistyped URL with a password, so it is not repeated.
 		return fmt.Errorf("%w; the address of a server begins with redis:// or rediss://", errors.Unwrap(err))
 	case place != source:
-		return fmt.Errorf("%s is a file, and only an archive has moments", place)
+		return fmt.Errorf("%s is no archive, and only an archive has moments", place)
 	}
-	return readFile(ctx, ui, place, read)
+	to.OnGap = func(text string) { info.Gaps = append(info.Gaps, text) }
+	return to.ReadPath(ctx, place)
+}
+
+// explainFolder adds what to name instead, if a folder that could not be read as an archive is that of a Redis.
+func explainFolder(folder string, err error) error {
+	if err == nil {
+		return nil
+	}
+	for _, name := range []string{"appendonlydir", "appendonly.aof", "dump.rdb"} {
+		path := filepath.Join(folder, name)
+		if _, missing := os.Stat(path); missing == nil {
+			return fmt.Errorf("%w; for the data of Redis in this folder, name %s", err, path)
+		}
+	}
+	return err
 }
 
 func cutMoment(source string) (place string, m pitr.Moment, err error) {
@@ -124,46 +153,28 @@ func cutMoment(source string) (place string, m pitr.Moment, err error) {
 	return source[:at], m, err
 }
 
-// scanCount is the number of keys that one SCAN looks at.
-const scanCount = "500"
-
-// scanPage returns the chosen keys at a cursor, and the next cursor.
-func (f Filter) scanPage(s content.Server, db int, cursor string) (keys []string, next string, err error) {
-	call := []string{"SCAN", cursor, "COUNT", scanCount}
-	if len(f.Keys) == 1 {
-		call = append(call, "MATCH", f.Keys[0])
+// onlyPattern returns the pattern that a server can match by itself, or "".
+func (f Filter) onlyPattern() string {
+	if len(f.Keys) != 1 {
+		return ""
 	}
-	replies, err := s.Pipeline(db, [][]string{call})
-	if err != nil {
-		return nil, "", err
-	}
-	page, err := respclient.Check(replies[0], nil)
-	if err != nil {
-		return nil, "", err
-	}
-	if len(page.Elems) != 2 {
-		return nil, "", respclient.ErrProtocol
-	}
-	keys = slices.DeleteFunc(page.Elems[1].Strings(), func(key string) bool { return !f.hasKey(key) })
-	return keys, page.Elems[0].Text(), nil
+	return f.Keys[0]
 }
 
-// callerError wraps an error of the function that a scan calls, which is no reason to scan again.
-type callerError struct{ error }
+func (f Filter) choose(keys []string) []string {
+	return slices.DeleteFunc(keys, func(key string) bool { return !f.hasKey(key) })
+}
 
-func (e callerError) Unwrap() error { return e.error }
-
-func (f Filter) scan(s content.Server, db int, use func(keys []string) error) error {
-	for cursor := "0"; ; {
-		keys, next, err := f.scanPage(s, db, cursor)
-		if err != nil {
-			return err
-		}
-		if err := use(keys); err != nil {
-			return callerError{err}
-		}
-		if cursor = next; cursor == "0" {
-			return nil
-		}
+// read takes the key of a running import for absent. A user's key of that name has other content.
+func (f Filter) read(s content.Server, db int, keys []string) ([]content.Value, error) {
+	values, err := content.ReadWithBuckets(s, db, keys, f.hasKey)
+	i := slices.IndexFunc(keys, func(key string) bool { return walker.IsOwnKey(db, key) })
+	if err != nil || i < 0 || values[i].Type != "hash" {
+		return values, err
 	}
+	replies, err := s.Pipeline(db, [][]string{append([]string{"HMGET", keys[i]}, importer.MarkerIDFields...)})
+	if err == nil && slices.ContainsFunc(replies[0].Strings(), importer.HasMarkerID) {
+		values[i] = content.Value{}
+	}
+	return values, err
 }

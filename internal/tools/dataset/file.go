@@ -4,19 +4,15 @@ import (
 	"bufio"
 	"bytes"
 	"cmp"
-	"compress/gzip"
-	"context"
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"strconv"
 
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/backup"
 	"github.com/redoubtdb/redoubt/fsm/rdb"
 	"github.com/redoubtdb/redoubt/fsm/redisimport"
-	"github.com/redoubtdb/redoubt/internal/base/terminal"
 )
 
 const (
@@ -25,68 +21,13 @@ const (
 	batchBytesMax = 1 << 30
 )
 
-func readFile(ctx context.Context, ui *terminal.UI, path string, read func(io.Reader) error) error {
-	file, err := os.Open(path)
-	if err != nil {
-		return err
-	}
-	defer file.Close()
-	st, err := file.Stat()
-	if err != nil {
-		return err
-	}
-	ui.Progress.Begin("read", st.Size())
-	defer ui.Progress.End()
-	if err := read(&watchedReader{ctx: ctx, from: file, progress: ui.Progress}); err != nil {
-		return fmt.Errorf("%s: %w", path, err)
-	}
-	return nil
-}
-
-// watchedReader shows its progress, and ends with its context.
-type watchedReader struct {
-	ctx      context.Context
-	from     io.Reader
-	progress *terminal.Progress
-	bytes    int64
-}
-
-func (r *watchedReader) Read(p []byte) (int, error) {
-	if err := context.Cause(r.ctx); err != nil {
-		return 0, err
-	}
-	n, err := r.from.Read(p)
-	r.bytes += int64(n)
-	r.progress.Update(r.bytes, 0)
-	return n, err
-}
-
-// unpack returns the RDB data of a file that may be gzipped, and the fields with which they begin.
-func unpack(file io.Reader) (io.Reader, map[string]string, error) {
+func (s *stored) load(file io.Reader) error {
 	in := bufio.NewReaderSize(file, headBytes)
-	if magic, _ := in.Peek(2); string(magic) == "\x1f\x8b" {
-		unpacked, err := gzip.NewReader(in)
-		if err != nil {
-			return nil, nil, err
-		}
-		in = bufio.NewReaderSize(unpacked, headBytes)
-	}
 	head, err := in.Peek(headBytes)
 	if err != nil && !errors.Is(err, io.EOF) {
-		return nil, nil, err
-	}
-	fields := firstFields(head)
-	if !rdb.IsFile(head) || fields["aof-preamble"] == "1" || fields["aof-base"] == "1" {
-		return nil, nil, errors.New("this is neither a dump.rdb nor a backup")
-	}
-	return in, fields, nil
-}
-
-func (s *stored) load(file io.Reader) error {
-	in, fields, err := unpack(file)
-	if err != nil {
 		return err
 	}
+	fields := firstFields(head)
 	seconds, _ := strconv.ParseInt(fields["ctime"], 10, 64)
 	s.info.Moment = cmp.Or(s.info.Moment, seconds*1000)
 	if fields[backup.FieldMeta] != "" || fields["redoubt-state"] != "" {
@@ -140,16 +81,6 @@ type loader struct {
 	*stored
 	step  fsm.ImportStep
 	batch redisimport.Batch
-}
-
-func (l *loader) skip(db int, key []byte, what string) {
-	if !l.filter.has(db, string(key)) {
-		return
-	}
-	if l.unsupported[db] == nil {
-		l.unsupported[db] = map[string]error{}
-	}
-	l.unsupported[db][string(key)] = fmt.Errorf("%s is not supported", what)
 }
 
 func (l *loader) add(c *redisimport.Call) error {

@@ -1,35 +1,57 @@
 package dataset
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/slots"
-	"github.com/redoubtdb/redoubt/internal/base/respclient"
-	"github.com/redoubtdb/redoubt/internal/base/tick"
+	"github.com/redoubtdb/redoubt/internal/base/terminal"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
+	"github.com/redoubtdb/redoubt/internal/clusterclient/errcode"
+	"github.com/redoubtdb/redoubt/internal/clusterclient/retry"
 	"github.com/redoubtdb/redoubt/internal/tools/content"
+	"github.com/redoubtdb/redoubt/internal/tools/walker"
 )
 
 // An operation outlasts a failover, a restart or a move of slots by being tried again.
 const (
-	attemptsMax = 20
-	retryPause  = time.Second
+	triesMax   = 20
+	retryPause = time.Second
 )
 
 // running is a server, or the masters of all its shards.
 type running struct {
-	name   string
-	filter Filter
-	*masters
+	ui            *terminal.UI
+	info          Info
+	filter        Filter
+	requireLeader bool
+	addrs         []string // the named node, and then those that it was chosen from
+	access        walker.Options
+	source        *walker.Source
+	nodes         []*node // nil while the masters have to be looked for
+	gaveUpWaiting bool    // for a leader
 }
 
-func openRunning(ctx context.Context, url string, o Options) (*running, error) {
-	url = strings.TrimSpace(url)
+// node is a master.
+type node struct {
+	walker.Node
+	conn   *walker.Conn
+	server content.Server
+}
+
+func newRunning(ui *terminal.UI, name string, a *clusterclient.Admin, o Options) *running {
+	r := &running{ui: ui, info: Info{Name: name, Running: true}, filter: o.Filter, requireLeader: o.RequireLeader, addrs: a.Given()}
+	r.access = walker.Options{Options: a.Options, Warn: r.warn}
+	return r
+}
+
+func openRunning(ctx context.Context, ui *terminal.UI, url string, o Options) (*running, error) {
 	e, err := clusterclient.ParseEndpoint(url)
 	if err != nil {
 		return nil, fmt.Errorf("it %w", err)
@@ -39,70 +61,151 @@ func openRunning(ctx context.Context, url string, o Options) (*running, error) {
 	if path != "" && path != "0" {
 		return nil, errors.New("the URL must end with the port; --db chooses databases")
 	}
-	r := &running{name: "redis://" + e.Addr, filter: o.Filter}
+	name := "redis://" + e.Addr
 	if e.TLS = e.TLS || o.Access.TLS; e.TLS {
-		r.name = "rediss://" + e.Addr
-		e.Files = o.Access.Files
+		name = "rediss://" + e.Addr
+		e.Files, e.ServerName = o.Access.Files, o.Access.ServerName
 	}
-	if r.masters, err = findMasters(ctx, e, o.Access); err != nil {
-		return nil, fmt.Errorf("%s: %w", r.name, clusterclient.Explain(err, clusterclient.Importer))
+	if e.User != "" {
+		e.Password = cmp.Or(e.Password, o.Access.Password)
+	}
+	a := &clusterclient.Admin{Addr: e.Addr, Options: e.Options, Warn: func(text string) { ui.Warnf("%s", text) }}
+	if err := a.ChooseAddr(); err != nil {
+		return nil, fmt.Errorf("%s: %w", name, clusterclient.Explain(err, clusterclient.Importer))
+	}
+	r := newRunning(ui, name, a, o)
+	r.access.SpareUser, r.access.SparePassword = o.Access.User, o.Access.Password
+	if err := r.open(ctx); err != nil {
+		return nil, fmt.Errorf("%s: %w", name, clusterclient.Explain(err, clusterclient.Importer))
 	}
 	return r, nil
 }
 
-func (r *running) Info() Info        { return Info{Name: r.name, Running: true} }
+// open waits for a source that answers but is not ready. One that does not answer more likely has a wrong address.
+func (r *running) open(ctx context.Context) error {
+	loop := retry.Loop{Patience: clusterclient.LeaderTimeout}
+	err := loop.Run(ctx, func() (err error) {
+		r.Close()
+		r.source, err = walker.Open(ctx, r.addrs, r.access)
+		switch {
+		case errors.As(err, new(*net.OpError)):
+			return retry.Final(err)
+		case !r.access.AsNamed && (err != nil || r.lacksSlotLeader(ctx)) && r.namesNodeWithSlots(ctx):
+			return retry.NotYet(errors.Join(err, errSlotsWithoutLeader))
+		}
+		return err
+	})
+	switch {
+	case errors.Is(err, errSlotsWithoutLeader):
+		return r.openWithoutLeader(ctx)
+	case errcode.Is(err, errcode.NoAuth):
+		return clusterclient.ErrPassword
+	}
+	return err
+}
+
+func (r *running) Info() Info        { return r.info }
 func (*running) Advance(int64) error { return nil }
 
-// retry calls try until it succeeds or is refused for good, and looks for the masters again in between.
-func (r *running) retry(ctx context.Context, try func() error) error {
-	err := try()
-	for attempt := 1; err != nil; attempt++ {
-		if errors.As(err, new(callerError)) {
+func (r *running) Close() {
+	r.nodes = nil
+	if r.source != nil {
+		r.source.Disconnect()
+	}
+}
+
+func (r *running) warn(text string) {
+	if !slices.Contains(r.info.Warnings, text) {
+		r.info.Warnings = append(r.info.Warnings, text)
+		r.ui.Warnf("%s", text)
+	}
+}
+
+// discover looks for the masters again. They were found before, so a failure is likely to pass unless it is a refusal.
+func (r *running) discover(ctx context.Context) error {
+	err := r.source.Discover(ctx)
+	if errcode.Of(err) == "" {
+		return retry.NotYet(err)
+	}
+	return err
+}
+
+// connect finds the present masters.
+func (r *running) connect(ctx context.Context) error {
+	if err := r.discover(ctx); err != nil {
+		return err
+	}
+	var nodes []*node
+	for _, m := range r.source.Masters {
+		c, err := r.source.Fresh(ctx, m.Addr)
+		if err != nil {
 			return err
 		}
-		if attempt == attemptsMax || errors.As(err, new(respclient.ReplyError)) && !isPassing(err) {
-			return fmt.Errorf("%s: %w", r.name, err)
+		if r.access.AsNamed && c.IsCluster() {
+			_, _ = c.Do("READONLY") // A replica that refuses this redirects the reads, which then fail.
 		}
-		if !tick.Sleep(ctx, retryPause) {
-			return context.Cause(ctx)
-		}
-		if err = r.connect(ctx); err == nil {
-			err = try()
-		}
+		nodes = append(nodes, &node{m, c, content.OnConn(c.Conn)})
 	}
+	r.nodes = nodes
 	return nil
 }
 
-// isPassing reports whether a refusal may end by itself, or at another node.
-func isPassing(err error) bool {
-	refusal, _ := errors.AsType[respclient.ReplyError](err)
-	code, _, _ := strings.Cut(string(refusal), " ")
-	return clusterclient.IsTransient(code) || slices.Contains([]string{"MOVED", "REDIRECT", "MASTERDOWN", "BUSY"}, code)
-}
-
-// lacksDatabase reports whether a server has no database of the number, and so none of its keys.
-func lacksDatabase(err error) bool {
-	refusal, _ := err.(respclient.ReplyError)
-	return strings.Contains(string(refusal), "DB index") || strings.Contains(string(refusal), "SELECT is not allowed")
+// retry calls try until it succeeds or is refused for good, and looks for the masters again in between.
+func (r *running) retry(ctx context.Context, try func() error) error {
+	loop := retry.Loop{Tries: triesMax, Pause: retryPause, Idempotent: true, OnRetry: func(error) { r.Close() }}
+	err := loop.Run(ctx, func() error {
+		if r.nodes == nil {
+			if err := r.connectToCurrent(ctx); err != nil {
+				r.Close()
+				return err
+			}
+		}
+		return try()
+	})
+	if err == nil || ctx.Err() != nil || errors.As(err, new(callerError)) {
+		return err
+	}
+	return fmt.Errorf("%s: %w", r.info.Name, err)
 }
 
 func (r *running) Databases(ctx context.Context) (all []int, err error) {
 	err = r.retry(ctx, func() error {
-		databases, _, err := r.survey()
-		for _, db := range databases {
-			if !slices.Contains(all, db.Number) {
-				all = append(all, db.Number)
+		for _, n := range r.nodes {
+			chosen, err := r.databasesOf(n)
+			if err != nil {
+				return err
 			}
+			all = append(all, chosen...)
 		}
-		return err
+		return nil
 	})
-	return all, err
+	slices.Sort(all)
+	return slices.Compact(all), err
 }
 
+func (r *running) databasesOf(n *node) ([]int, error) {
+	if err := n.conn.RefreshInfo(); err != nil {
+		return nil, err
+	}
+	all, err := n.conn.Databases()
+	return slices.DeleteFunc(all, func(db int) bool { return !r.filter.hasDatabase(db) }), err
+}
+
+// callerError wraps an error of the function that a scan calls.
+type callerError struct{ error }
+
+func (e callerError) Unwrap() error { return e.error }
+
 func (r *running) Scan(ctx context.Context, db int, use func([]string) error) error {
+	useChosen := func(keys []string) error {
+		if err := use(r.filter.choose(keys)); err != nil {
+			return retry.Final(callerError{err})
+		}
+		return nil
+	}
 	return r.onStableMasters(ctx, func() error {
 		for _, n := range r.nodes {
-			if err := r.filter.scan(n.server, db, use); err != nil && !lacksDatabase(err) {
+			if err := n.conn.Scan(ctx, db, r.filter.onlyPattern(), useChosen); err != nil && !errcode.Is(err, errcode.NoDatabase) {
 				return err
 			}
 		}
@@ -114,25 +217,36 @@ func (r *running) Scan(ctx context.Context, db int, use func([]string) error) er
 // moved to a shard that was scanned before.
 func (r *running) onStableMasters(ctx context.Context, scan func() error) error {
 	return r.retry(ctx, func() error {
-		began := r.nodes
+		began := r.source.Masters
+		if err := r.checkSettled(ctx); err != nil {
+			return err
+		}
 		if err := scan(); err != nil {
 			return err
 		}
-		if err := r.connect(ctx); err != nil {
+		if err := r.discover(ctx); err != nil {
 			return err
 		}
-		if !slices.EqualFunc(began, r.nodes, func(a, b *node) bool { return a.addr == b.addr && a.slots == b.slots }) {
-			return errors.New("its slots keep moving")
+		if !slices.Equal(began, r.source.Masters) {
+			return retry.NotYet(errors.New("its masters or slots keep changing"))
 		}
-		return nil
+		return r.checkSettled(ctx)
 	})
+}
+
+func (r *running) checkSettled(ctx context.Context) error {
+	err := r.source.CheckSettled(ctx)
+	if errors.Is(err, walker.ErrUnsettled) {
+		return retry.NotYet(err)
+	}
+	return err
 }
 
 func (r *running) Read(ctx context.Context, db int, keys []string) ([]content.Value, error) {
 	values := make([]content.Value, len(keys))
 	return values, r.retry(ctx, func() error {
 		for _, n := range r.nodes {
-			if err := n.read(db, keys, values); err != nil && !lacksDatabase(err) {
+			if err := r.readAt(n, db, keys, values); err != nil && !errcode.Is(err, errcode.NoDatabase) {
 				return err
 			}
 		}
@@ -140,19 +254,19 @@ func (r *running) Read(ctx context.Context, db int, keys []string) ([]content.Va
 	})
 }
 
-// read fills in the values of those keys that are in the node's slots.
-func (n *node) read(db int, keys []string, values []content.Value) error {
+// readAt fills in the values of those keys that are in a node's slots.
+func (r *running) readAt(n *node, db int, keys []string, values []content.Value) error {
 	var own []string
 	var places []int
 	for i, key := range keys {
-		if n.slots.Has(slots.Of([]byte(key))) {
+		if n.Slots.Has(slots.Of([]byte(key))) {
 			own = append(own, key)
 			places = append(places, i)
 		}
 	}
-	found, err := content.Read(n.server, db, own)
+	found, err := r.filter.read(n.server, db, own)
 	for i, v := range found {
-		if v.Err != nil && isPassing(v.Err) {
+		if retry.MayPass(v.Err) {
 			return v.Err
 		}
 		values[places[i]] = v

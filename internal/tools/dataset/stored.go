@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"github.com/redoubtdb/redoubt/fsm"
+	"github.com/redoubtdb/redoubt/internal/base/respclient"
 	"github.com/redoubtdb/redoubt/internal/base/terminal"
 	"github.com/redoubtdb/redoubt/internal/tools/content"
 	"github.com/redoubtdb/redoubt/internal/tools/pitr"
@@ -58,6 +59,17 @@ func (s *stored) restore(backup io.Reader) error {
 	return s.Advance(s.machine.Now())
 }
 
+// skip records a key that the machine cannot hold.
+func (s *stored) skip(db int, key []byte, what string) {
+	if !s.filter.has(db, string(key)) {
+		return
+	}
+	if s.unsupported[db] == nil {
+		s.unsupported[db] = map[string]error{}
+	}
+	s.unsupported[db][string(key)] = fmt.Errorf("%s is not supported", what)
+}
+
 func (s *stored) apply(kind fsm.EntryKind, body []byte) error {
 	entry := fsm.AppendEntryHeader(nil, fsm.EntryHeader{Kind: kind, Time: s.info.Moment})
 	return s.machine.Apply(s.machine.Index()+1, append(entry, body...), nil)
@@ -88,14 +100,28 @@ func (s *stored) Scan(_ context.Context, db int, use func([]string) error) error
 	if err := use(slices.Sorted(maps.Keys(s.unsupported[db]))); err != nil {
 		return err
 	}
-	return s.filter.scan(s.server, db, use)
+	const pageKeys = "500"
+	for cursor := "0"; ; {
+		replies, err := s.server.Pipeline(db, [][]string{{"SCAN", cursor, "COUNT", pageKeys}})
+		if err != nil {
+			return err
+		}
+		page := replies[0].Elems
+		if len(page) != 2 {
+			return fmt.Errorf("SCAN: %w", respclient.ErrProtocol)
+		}
+		cursor = page[0].Text()
+		if err := use(s.filter.choose(page[1].Strings())); err != nil || cursor == "0" {
+			return err
+		}
+	}
 }
 
 func (s *stored) Read(_ context.Context, db int, keys []string) ([]content.Value, error) {
 	if db >= s.machine.Databases() {
 		return make([]content.Value, len(keys)), nil
 	}
-	values, err := content.Read(s.server, db, keys)
+	values, err := s.filter.read(s.server, db, keys)
 	for i := range values {
 		if why := s.unsupported[db][keys[i]]; why != nil {
 			values[i].Err = why

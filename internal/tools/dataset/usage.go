@@ -2,19 +2,15 @@ package dataset
 
 import (
 	"context"
-	"errors"
 	"io"
-	"maps"
-	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/redoubtdb/redoubt/fsm/rdb"
 	"github.com/redoubtdb/redoubt/fsm/store"
 	"github.com/redoubtdb/redoubt/internal/base/keyusage"
-	"github.com/redoubtdb/redoubt/internal/base/respclient"
 	"github.com/redoubtdb/redoubt/internal/base/terminal"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
+	"github.com/redoubtdb/redoubt/internal/tools/importer"
 )
 
 // UsageOptions say how keys are summed up.
@@ -24,34 +20,43 @@ type UsageOptions struct {
 	Scan keyusage.ScanOptions
 }
 
-// Usage measures the keys of any source that Open takes. Of a file it holds one value at a time.
+// Usage measures the keys of any source that OpenPair takes. Of an RDB file it holds one value at a time.
 func Usage(ctx context.Context, ui *terminal.UI, source string, o Options, u UsageOptions) (*keyusage.Tree, error) {
-	if isServer(source) {
-		r, err := openRunning(ctx, source, o)
+	if url, isServer := serverURL(source); isServer {
+		r, err := openRunning(ctx, ui, url, o)
 		if err != nil {
 			return nil, err
 		}
 		defer r.Close()
 		return r.usage(ctx, u)
 	}
-	tree := keyusage.NewTree(u.Separators)
+	tree, matches := keyusage.NewTree(u.Separators), NewMatches(o.Filter)
+	wants := matches.noting(o.Filter)
+	leftOut := map[string]bool{} // An append-only file may write a key many times.
 	var info Info
-	err := readStored(ctx, ui, source, o, &info, func(file io.Reader) error { return measureFile(file, o.Filter, tree) })
-	for _, gap := range info.Gaps {
-		ui.Warnf("%s", gap)
+	err := readStored(ctx, source, o, &info, importer.LocalReader{
+		UI: ui, Read: func(file io.Reader) error { return measureFile(file, wants, tree) },
+		OnUnsupported: func(db int, key []byte, _ string) {
+			if wants(db, string(key)) {
+				leftOut[strconv.Itoa(db)+" "+string(key)] = true
+			}
+		},
+	})
+	if err != nil {
+		return nil, err
 	}
-	tree.Name = info.Name
-	return tree, err
+	tree.Name, tree.Warnings = info.Name, append(info.Gaps, matches.Warnings("of "+info.Name)...)
+	tree.Unreadable += int64(len(leftOut))
+	for _, text := range tree.Warnings {
+		ui.Warnf("%s", text)
+	}
+	return tree, nil
 }
 
 // ClusterUsage is Usage for a cluster whose address has been chosen, and whose login is known.
-func ClusterUsage(ctx context.Context, a *clusterclient.Admin, f Filter, u UsageOptions) (*keyusage.Tree, error) {
-	r := &running{name: a.Addr, filter: f, masters: &masters{admin: a, seeds: a.Given()}}
-	err := r.connect(ctx)
-	if refusal, _ := errors.AsType[respclient.ReplyError](err); strings.HasPrefix(string(refusal), "NOAUTH") {
-		return nil, clusterclient.ErrPassword
-	}
-	if err != nil {
+func ClusterUsage(ctx context.Context, ui *terminal.UI, a *clusterclient.Admin, o Options, u UsageOptions) (*keyusage.Tree, error) {
+	r := newRunning(ui, a.Addr, a, o)
+	if err := r.open(ctx); err != nil {
 		return nil, err
 	}
 	defer r.Close()
@@ -59,19 +64,15 @@ func ClusterUsage(ctx context.Context, a *clusterclient.Admin, f Filter, u Usage
 }
 
 // measureFile adds each key with the size that it would have in a node.
-func measureFile(file io.Reader, f Filter, tree *keyusage.Tree) error {
-	unpacked, _, err := unpack(file)
-	if err != nil {
-		return err
-	}
-	in, err := rdb.NewReader(unpacked)
+func measureFile(file io.Reader, wants func(db int, key string) bool, tree *keyusage.Tree) error {
+	in, err := rdb.NewReader(file)
 	if err != nil {
 		return err
 	}
 	db := 0
 	in.KnowsModule = store.KnowsModule
 	in.OnUnsupported = func(rec *rdb.Record, _ string) {
-		if f.has(db, string(rec.Name)) {
+		if wants(db, string(rec.Name)) {
 			tree.Unreadable++
 		}
 	}
@@ -84,7 +85,7 @@ func measureFile(file io.Reader, f Filter, tree *keyusage.Tree) error {
 		case rec.Op == rdb.Key:
 			name := string(rec.Name)
 			value := store.ReadRDB(in, 0, store.ByRedisRules)
-			if in.Err() == nil && f.has(db, name) {
+			if in.Err() == nil && wants(db, name) {
 				it := store.NewItem(name, value, rec.Deadline, 0)
 				tree.Add(keyusage.Key{DB: db, Name: name, Type: it.Kind().String(), Bytes: it.Size(), Expires: rec.Deadline != 0})
 			}
@@ -94,40 +95,48 @@ func measureFile(file io.Reader, f Filter, tree *keyusage.Tree) error {
 
 // usage starts over with an empty tree after any change of masters, so that no key is counted twice.
 func (r *running) usage(ctx context.Context, u UsageOptions) (tree *keyusage.Tree, err error) {
-	u.Scan.Wants = r.filter.has
+	matches := NewMatches(r.filter)
+	u.Scan.Wants = matches.noting(r.filter)
+	u.Scan.BeforeEstimate = r.warnOfTouching
 	err = r.onStableMasters(ctx, func() error {
-		databases, usedMemory, err := r.survey()
+		databases, usedMemory, err := r.survey(ctx)
 		if err != nil {
 			return err
 		}
 		tree = keyusage.NewTree(u.Separators)
-		tree.Name = r.name
 		if len(r.filter.Keys) == 0 && len(r.filter.Databases) == 0 {
 			tree.UsedMemory = usedMemory
 		}
 		return tree.Scan(ctx, databases, u.Scan)
 	})
-	return tree, err
+	if err != nil {
+		return nil, err
+	}
+	where := "of " + r.info.Name
+	if tree.Sampled {
+		where = "in the sample " + where
+	}
+	for _, text := range append(matches.Warnings(where), r.info.Gaps...) {
+		r.warn(text)
+	}
+	tree.Name, tree.Warnings = r.info.Name, r.info.Warnings
+	return tree, nil
 }
 
-// survey returns the chosen databases that have keys, on each master, and the memory that all masters use.
-func (r *running) survey() (databases []keyusage.Database, usedMemory int64, _ error) {
+// survey returns the chosen databases of each master, and the memory that all masters use.
+func (r *running) survey(ctx context.Context) (databases []keyusage.Database, usedMemory int64, _ error) {
 	for _, n := range r.nodes {
-		// A server that is loading answers INFO, but has not all its databases yet. It refuses a scan.
-		if _, err := respclient.Check(n.conn.Do("SCAN", "0", "COUNT", "1")); isPassing(err) {
-			return nil, 0, err
-		}
-		v, err := respclient.Check(n.conn.Do("INFO"))
+		chosen, err := r.databasesOf(n)
 		if err != nil {
 			return nil, 0, err
 		}
-		info := respclient.ParseInfo(v.Str)
-		used, _ := strconv.ParseInt(info["used_memory"], 10, 64) // It is 0 if the server does not tell.
+		used, _ := strconv.ParseInt(n.conn.Info["used_memory"], 10, 64) // It is 0 if the server does not tell.
 		usedMemory += used
-		for _, name := range slices.Sorted(maps.Keys(info)) {
-			if db, err := strconv.Atoi(strings.TrimPrefix(name, "db")); err == nil && r.filter.hasDatabase(db) {
-				databases = append(databases, keyusage.Database{Server: n.server, Number: db})
-			}
+		for _, db := range chosen {
+			databases = append(databases, keyusage.Database{
+				Server: n.server, Number: db, Samples: !n.conn.IsRedoubt(),
+				CheckScan: func(found int64) error { return n.conn.CheckScan(ctx, db, found) },
+			})
 		}
 	}
 	return databases, usedMemory, nil

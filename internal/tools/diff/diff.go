@@ -30,6 +30,12 @@ type Options struct {
 	Settle time.Duration
 	// Limit is the number of keys that are listed as different, and as not compared. 0 lists all.
 	Limit int
+	// ExpiryTolerance is how far apart two deadlines may be and still count as equal.
+	ExpiryTolerance time.Duration
+	// Filter is the one with which the datasets were opened.
+	Filter dataset.Filter
+	// Warn, if set, gets the warnings of the report that the datasets have not shown themselves.
+	Warn func(format string, args ...any)
 	// Progress, if set, is called after each batch.
 	Progress func(*Report)
 }
@@ -40,7 +46,11 @@ type comparison struct {
 	running  bool // whether either side can change
 	report   *Report
 	db       int
+	now      int64 // the time of the latest look, in milliseconds
 	suspects []suspect
+	matches  *dataset.Matches
+	// These are the keys for the report.
+	contents, notCompared, deadlines []Key
 }
 
 // suspect is a key that was not found equal. Its two values have stayed as they are since some time.
@@ -52,18 +62,41 @@ type suspect struct {
 
 // Run compares two datasets. If it cannot finish, the report has what was seen, and the reason among its problems.
 func Run(ctx context.Context, a, b dataset.Dataset, o Options) *Report {
-	r := &Report{A: a.Info().Name, B: b.Info().Name, Keys: []Key{}}
+	r := &Report{A: a.Info().Name, B: b.Info().Name, Keys: []Key{}, LeftOut: []string{"users", "functions", "search indexes"}}
 	for _, side := range []dataset.Info{a.Info(), b.Info()} {
 		for _, gap := range side.Gaps {
 			r.Problems = append(r.Problems, side.Name+": "+gap)
 		}
 	}
+	if a.Info().OneNode {
+		r.Caveats = []string{"both sides are of one cluster, so just these two nodes were read"}
+	}
+	if a.Info().OneShard {
+		r.LeftOut = append(r.LeftOut, "the keys of other shards")
+	}
 	c := &comparison{Options: o, a: a, b: b, running: a.Info().Running || b.Info().Running, report: r}
+	c.matches = dataset.NewMatches(o.Filter)
 	if err := c.run(ctx); err != nil {
 		r.Problems = append(r.Problems, fmt.Sprintf("the comparison has stopped early: %v", err))
+	} else {
+		c.warnOfNoKeys()
 	}
-	r.finish()
+	r.Warnings = slices.Concat(a.Info().Warnings, b.Info().Warnings, r.Warnings)
+	c.finish()
 	return r
+}
+
+func (c *comparison) warnOfNoKeys() {
+	r := c.report
+	r.Warnings = c.matches.Warnings("on either side")
+	if len(r.Warnings) == 0 && r.Counts == (Counts{}) {
+		r.Warnings = []string{"neither side has any key"}
+	}
+	for _, text := range r.Warnings {
+		if c.Warn != nil {
+			c.Warn("%s", text)
+		}
+	}
 }
 
 func (c *comparison) run(ctx context.Context) error {
@@ -108,8 +141,8 @@ func (c *comparison) compare(ctx context.Context, keys []string) error {
 		return err
 	}
 	for i, key := range keys {
-		if a[i].Equal(b[i]) || !c.running {
-			c.record(key, a[i], b[i], judge(a[i], b[i]))
+		if verdict := c.judge(a[i], b[i]); verdict == Equal || !c.running {
+			c.record(key, a[i], b[i], verdict)
 		} else {
 			c.suspects = append(c.suspects, suspect{key, a[i].WithoutSample(), b[i].WithoutSample(), time.Now()})
 		}
@@ -124,11 +157,11 @@ func (c *comparison) compare(ctx context.Context, keys []string) error {
 func (c *comparison) read(ctx context.Context, keys []string) (a, b []content.Value, err error) {
 	began := time.Now()
 	// What has merely expired between the moments of the two sides is no difference.
-	later := max(c.a.Info().Moment, c.b.Info().Moment)
+	c.now = max(c.a.Info().Moment, c.b.Info().Moment)
 	if c.running {
-		later = began.UnixMilli()
+		c.now = began.UnixMilli()
 	}
-	if err := cmp.Or(c.a.Advance(later), c.b.Advance(later)); err != nil {
+	if err := cmp.Or(c.a.Advance(c.now), c.b.Advance(c.now)); err != nil {
 		return nil, nil, err
 	}
 	var errA error
@@ -177,9 +210,10 @@ func (c *comparison) lookAgain(ctx context.Context, batch []suspect, undecided f
 		return err
 	}
 	for i, s := range batch {
+		verdict := c.judge(a[i], b[i])
 		switch still := unchanged(s.a, a[i]) && unchanged(s.b, b[i]); {
-		case a[i].Equal(b[i]), still && began.Sub(s.since) >= c.Settle:
-			c.record(s.key, a[i], b[i], judge(a[i], b[i]))
+		case verdict == Equal, still && began.Sub(s.since) >= c.Settle:
+			c.record(s.key, a[i], b[i], verdict)
 		case still:
 			undecided(s, a[i], b[i])
 		default:
