@@ -39,6 +39,8 @@ type View struct {
 	// leader.
 	LeaderTerm, Term uint64
 	LastContact      time.Duration
+	// Removed is set if this node has left the cluster, and so will never hear of another Master.
+	Removed bool
 }
 
 // Replicas are the members that serve clients and do not lead.

@@ -173,7 +173,7 @@ func (v *View) Replicas() []Replica {
 func (v *View) Topology() *topology.View {
 	last, led := v.leader()
 	leader, others, node := last.id, v.backend.Replicas(), v.backend.NodeInfo()
-	t := &topology.View{HasLeader: led, LeaderTerm: last.term, Term: node.Term}
+	t := &topology.View{HasLeader: led, LeaderTerm: last.term, Term: node.Term, Removed: node.State == info.StateRemoved}
 	t.Nodes = make([]topology.Node, 1, len(others)+1)
 	_, t.LastContact = v.backend.LinkUp()
 	young := v.now().Sub(v.started) < startGracePeriod

@@ -131,7 +131,7 @@ func withMaster(run func(e Env, w *wire.Writer, t *topology.View)) commands.Hand
 
 func (e Env) addr(w *wire.Writer, args [][]byte) {
 	t := e.Roles.Topology()
-	if string(args[2]) != e.masterName() || t.Master == nil {
+	if string(args[2]) != e.masterName() || t.Master == nil || t.Removed { // Clients then ask the next Sentinel.
 		w.NullArray()
 		return
 	}

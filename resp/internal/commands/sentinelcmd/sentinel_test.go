@@ -10,10 +10,11 @@ import (
 
 type roles struct {
 	Roles
-	master *topology.Node
+	master  *topology.Node
+	removed bool
 }
 
-func (r roles) Topology() *topology.View { return &topology.View{Master: r.master} }
+func (r roles) Topology() *topology.View { return &topology.View{Master: r.master, Removed: r.removed} }
 
 func TestDiscovery(t *testing.T) {
 	cmdtest.Run(t, Commands, Env{Config: config.New(), Roles: roles{master: &topology.Node{Host: "a", Port: 1}}}, `
@@ -25,4 +26,6 @@ func TestDiscovery(t *testing.T) {
 	cmdtest.Run(t, Commands, Env{Config: config.New(), Roles: roles{}}, `
 		SENTINEL GET-MASTER-ADDR-BY-NAME mymaster => *-1
 		SENTINEL MASTERS => *0`)
+	cmdtest.Run(t, Commands, Env{Config: config.New(), Roles: roles{master: &topology.Node{Host: "a", Port: 1}, removed: true}}, `
+		SENTINEL GET-MASTER-ADDR-BY-NAME mymaster => *-1`)
 }
