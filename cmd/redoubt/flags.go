@@ -12,6 +12,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/internal/base/terminal"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
+	"github.com/redoubtdb/redoubt/internal/clusterclient/retry"
 )
 
 // redisPasswordEnv is where redis-cli looks for a password.
@@ -95,13 +96,17 @@ func awaitConnection(cmd *cobra.Command, a *clusterclient.Admin) error {
 	err := checkConnection(a)
 	waitsForCluster := cmd.Name() == "check" || cmd.Name() == "restore"
 	triedSeveral := len(a.Given()) > 1
-	if err == nil || !waitsForCluster || !triedSeveral {
+	if err == nil || !waitsForCluster || !triedSeveral || !time.Now().Before(deadline) {
 		return err
 	}
-	for err != nil && time.Now().Before(deadline) {
-		time.Sleep(pause)
-		err = a.ChooseAddr()
-	}
+	loop := retry.Loop{Patience: time.Until(deadline), Pause: pause, Idempotent: true}
+	err = loop.Run(cmd.Context(), func() error {
+		err := a.ChooseAgain(cmd.Context())
+		if errors.Is(err, clusterclient.ErrTwoClusters) {
+			return err
+		}
+		return retry.NotYet(err) // Even a refused login may pass, while a node that starts gets its users.
+	})
 	if err != nil {
 		return err
 	}

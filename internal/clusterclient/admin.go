@@ -134,7 +134,7 @@ func (a *Admin) Status(ctx context.Context, addr string, options ...string) (*cl
 		return nil, fmt.Errorf("node at %s: status: %w", addr, err)
 	}
 	if a.shard != "" && st.ClusterID != "" && slots.ShardID(st.ClusterID) != a.shard {
-		return nil, fmt.Errorf("the node at %s no longer belongs to this shard", addr)
+		return nil, retry.NotYet(fmt.Errorf("the node at %s no longer belongs to this shard", addr))
 	}
 	for _, m := range st.Members {
 		a.Options.tlsPorts.note(m.RespAddr, m.TLSPort)

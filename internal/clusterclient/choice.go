@@ -37,6 +37,9 @@ const (
 	decidePause    = 50 * time.Millisecond
 )
 
+// ErrTwoClusters refuses a change through a list of addresses that leaves open which cluster is meant.
+var ErrTwoClusters = errors.New("the addresses span two clusters")
+
 // ChooseAddr adds the default port to Addr. If Addr is a list, it picks one address for the Purpose.
 func (a *Admin) ChooseAddr() error {
 	a.Options.tlsPorts = new(tlsPorts)
@@ -66,10 +69,10 @@ func (a *Admin) ChooseAgain(ctx context.Context) error {
 	if strangers := c.strangers(ctx, chosen); len(strangers) > 0 {
 		spans := describeSpan(chosen, strangers)
 		if a.Purpose.Changes {
-			return fmt.Errorf("%s; name the nodes of only one; nothing was changed", spans)
+			return fmt.Errorf("%w; name the nodes of only one; nothing was changed", spans)
 		}
 		if a.Warn != nil {
-			a.Warn(spans + "; " + chosen.addr + " is used")
+			a.Warn(fmt.Sprintf("%v; %s is used", spans, chosen.addr))
 		}
 		a.given = slices.DeleteFunc(slices.Clone(a.given), func(addr string) bool {
 			return slices.ContainsFunc(strangers, func(s sighting) bool { return s.addr == addr })
@@ -80,8 +83,8 @@ func (a *Admin) ChooseAgain(ctx context.Context) error {
 }
 
 // describeSpan names one node of each cluster.
-func describeSpan(chosen sighting, strangers []sighting) string {
-	text := fmt.Sprintf("the addresses span two clusters: %s is in %s", chosen.addr, chosen.clusterID)
+func describeSpan(chosen sighting, strangers []sighting) error {
+	text := fmt.Sprintf("%s is in %s", chosen.addr, chosen.clusterID)
 	named := map[string]bool{}
 	for _, s := range strangers {
 		if !named[s.clusterID] {
@@ -89,7 +92,7 @@ func describeSpan(chosen sighting, strangers []sighting) string {
 		}
 		named[s.clusterID] = true
 	}
-	return text
+	return fmt.Errorf("%w: %s", ErrTwoClusters, text)
 }
 
 // choice is one look at all addresses of a list at once.

@@ -2,6 +2,7 @@ package clusterclient
 
 import (
 	"encoding/json"
+	"errors"
 	"net"
 	"slices"
 	"strings"
@@ -141,7 +142,7 @@ func TestChoiceAmongAddresses(t *testing.T) {
 			a := &Admin{Addr: strings.Join(addrs, ","), Purpose: tc.purpose, Warn: func(string) { warned = true }}
 			err := a.ChooseAddr()
 			if tc.want == refused {
-				if err == nil || !strings.Contains(err.Error(), "span two clusters") {
+				if !errors.Is(err, ErrTwoClusters) {
 					t.Errorf("took position %d: %v", slices.Index(addrs, a.Addr), err)
 				}
 			} else if err != nil || a.Addr != nodes[tc.want] || warned != tc.warns {

@@ -6,7 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
+
+	"github.com/redoubtdb/redoubt/internal/clusterclient/errcode"
 )
 
 // Of several recoveries of one cluster, at most one may take effect. No majority is left to decide that, so a recovery
@@ -129,19 +130,20 @@ func (c *Conflict) Error() string {
 	return "another recovery has begun"
 }
 
-// conflictCode begins the error reply that carries a Conflict.
-const conflictCode = "RECOVERYCONFLICT "
+// conflictCode follows ERR in the reply that carries a Conflict.
+const conflictCode = "RECOVERYCONFLICT"
 
 // Reply returns the error that a node sends, which Do turns into the Conflict again.
 func (c *Conflict) Reply() error {
 	encoded, err := json.Marshal(c)
-	return cmp.Or(err, errors.New(conflictCode+string(encoded)))
+	return cmp.Or(err, errors.New(conflictCode+" "+string(encoded)))
 }
 
 // Unwrap returns the Conflict that the reply carries, if any.
 func (r *Refusal) Unwrap() error {
 	c := new(Conflict)
-	if encoded, ok := strings.CutPrefix(r.Text, "ERR "+conflictCode); ok && json.Unmarshal([]byte(encoded), c) == nil {
+	inner := errcode.Reply(r.ErrorReply().Detail())
+	if inner.Is(conflictCode) && json.Unmarshal([]byte(inner.Detail()), c) == nil {
 		return c
 	}
 	return nil

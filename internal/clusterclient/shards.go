@@ -4,12 +4,11 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/redoubtdb/redoubt/fsm/slots"
+	"github.com/redoubtdb/redoubt/internal/clusterclient/errcode"
 )
 
 // knownShards lets an Admin outlive the node at its Addr.
@@ -89,8 +88,7 @@ func (a *Admin) shardsAt(ctx context.Context, addr string) (*slots.Status, error
 
 // IsUnavailable reports whether a node does not know a command, or does not allow it to this user.
 func IsUnavailable(err error) bool {
-	r, ok := errors.AsType[*Refusal](err)
-	return ok && (strings.HasPrefix(r.Text, "ERR unknown ") || strings.HasPrefix(r.Text, "NOPERM"))
+	return errcode.Is(err, errcode.UnknownAnything, errcode.NoPerm)
 }
 
 // FindShard returns the shard with the given id, or nil.

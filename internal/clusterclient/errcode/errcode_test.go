@@ -19,6 +19,7 @@ func TestRepliesOfReleasedServers(t *testing.T) {
 		LibraryExists:     "ERR Library 'l' already exists",
 		NoDatabase:        "ERR SELECT is not allowed in cluster mode",
 		NoPasswordSet:     "ERR AUTH <password> called without any password configured for the default user.",
+		NoSuchSeries:      "ERR TSDB: the key does not exist",
 		NoSuchKey:         "ERR no such key",
 		StreamIDTooLow:    "ERR The ID specified in XADD is equal or smaller than the target stream top item",
 		Syntax:            "ERR syntax error",

@@ -17,6 +17,7 @@ const (
 	LibraryExists   Code = "library exists"
 	NoDatabase      Code = "no database"
 	NoPasswordSet   Code = "no password set"
+	NoSuchSeries    Code = "no such series"
 	NoSuchKey       Code = "no such key"
 	StreamIDTooLow  Code = "stream ID too low"
 	Syntax          Code = "syntax"
@@ -51,6 +52,7 @@ var phrases = map[Code]func(text string) bool{
 	LibraryExists:   both(begins("ERR Library"), ends("already exists")),
 	NoDatabase:      contains("DB index", "SELECT is not allowed"),
 	NoPasswordSet:   contains("without any password configured"),
+	NoSuchSeries:    contains("does not exist", "WRONGTYPE"),
 	NoSuchKey:       contains("no such key"),
 	StreamIDTooLow:  contains("ID specified in XADD is equal or smaller"),
 	Syntax:          contains("syntax error"),

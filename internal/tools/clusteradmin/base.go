@@ -10,8 +10,8 @@ import (
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/internal/archive"
-	"github.com/redoubtdb/redoubt/internal/base/tick"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
+	"github.com/redoubtdb/redoubt/internal/clusterclient/retry"
 )
 
 // ArchivedBase is a base that a shard's leader has uploaded and read back.
@@ -45,31 +45,33 @@ func ArchiveBases(ctx context.Context, a *clusterclient.Admin) (done []ArchivedB
 const failingPatience = 10 * time.Second
 
 // archiveBase returns the leader's status once it has a base that began after the call. It asks each new leader again.
-func archiveBase(ctx context.Context, a *clusterclient.Admin) (*cluster.ClusterStatus, error) {
-	askedIn, wellAt := uint64(0), time.Now()
-	for ; ctx.Err() == nil; tick.Sleep(ctx, clusterclient.PollInterval) {
+func archiveBase(ctx context.Context, a *clusterclient.Admin) (done *cluster.ClusterStatus, err error) {
+	askedIn := uint64(0)
+	loop := retry.Loop{Patience: failingPatience, Idempotent: true}
+	err = loop.Run(ctx, func() error {
 		addr, st, err := leaderStatus(ctx, a)
 		switch {
 		case err != nil:
 		case st.Archive == nil:
-			return nil, errors.New("the cluster has no archive-url")
+			return errors.New("the cluster has no archive-url")
 		case st.Term != askedIn:
 			_, err = a.Do(ctx, addr, "REDOUBT", "ADMIN", clusterclient.OpArchiveBase)
 			if err == nil {
 				askedIn = st.Term
 			}
 		case !st.Archive.Evidence.BaseAsked:
-			return st, nil
+			done = st
+			return nil
 		case st.Archive.Evidence.BaseError != "" || st.Archive.Error != "":
 			err = fmt.Errorf("%s; the leader goes on trying", cmp.Or(st.Archive.Evidence.BaseError, st.Archive.Error))
 		}
 		if err == nil {
-			wellAt = time.Now()
-		} else if time.Since(wellAt) > failingPatience {
-			return nil, err
+			loop.Advanced()
+			err = errors.New("the base is not complete yet")
 		}
-	}
-	return nil, ctx.Err()
+		return retry.NotYet(err)
+	})
+	return done, err
 }
 
 // leaderStatus returns the leader's address, and the status as the leader itself gives it.

@@ -12,8 +12,9 @@ import (
 
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/internal/base/clientuse"
-	"github.com/redoubtdb/redoubt/internal/base/tick"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
+	"github.com/redoubtdb/redoubt/internal/clusterclient/errcode"
+	"github.com/redoubtdb/redoubt/internal/clusterclient/retry"
 	"github.com/redoubtdb/redoubt/internal/tools/shardadmin"
 )
 
@@ -32,32 +33,40 @@ const checkInterval = 500 * time.Millisecond
 
 // Run waits until all nodes are healthy and a write at a.Addr is acknowledged, after which no node stands still. It
 // returns the overview that passed.
-func (c Check) Run(ctx context.Context, a *clusterclient.Admin) (*Overview, error) {
-	for deadline := time.Now().Add(c.Patience); ; {
-		o, err := FetchOverview(ctx, a)
-		if err == nil {
-			err = c.judge(o)
-		}
-		if err == nil && o.Sharded {
-			err = shardadmin.CheckIndexes(ctx, a)
-		}
-		if err == nil {
-			err = o.explainWrite(tryWrite(ctx, a))
-		}
-		if err == nil {
-			err = awaitAdvance(ctx, a)
-		}
-		if err == nil && c.Strict {
-			o.Inspect(ctx, a)
-			err = joinReasons(o.strictReasons(c.Except))
-		}
-		if err == nil {
-			return o, nil
-		}
-		if time.Now().After(deadline) || !tick.Sleep(ctx, checkInterval) {
-			return o, o.noteImport(ctx, a, err)
-		}
+func (c Check) Run(ctx context.Context, a *clusterclient.Admin) (o *Overview, err error) {
+	loop := retry.Loop{Patience: c.Patience, Pause: checkInterval, Idempotent: true}
+	if !a.Purpose.Changes { // A change keeps the node with which it has begun.
+		loop.OnRetry = func(error) { _ = a.ChooseAgain(ctx) } // If no address answers, the next try says so.
 	}
+	err = loop.Run(ctx, func() (err error) {
+		o, err = c.try(ctx, a)
+		return retry.NotYet(err)
+	})
+	if err != nil {
+		return o, o.noteImport(ctx, a, err)
+	}
+	return o, nil
+}
+
+func (c Check) try(ctx context.Context, a *clusterclient.Admin) (*Overview, error) {
+	o, err := FetchOverview(ctx, a)
+	if err == nil {
+		err = c.judge(o)
+	}
+	if err == nil && o.Sharded {
+		err = shardadmin.CheckIndexes(ctx, a)
+	}
+	if err == nil {
+		err = o.explainWrite(tryWrite(ctx, a))
+	}
+	if err == nil {
+		err = awaitAdvance(ctx, a)
+	}
+	if err == nil && c.Strict {
+		o.Inspect(ctx, a)
+		err = joinReasons(o.strictReasons(c.Except))
+	}
+	return o, err
 }
 
 func joinReasons(reasons []string) error {
@@ -169,19 +178,13 @@ func (c Check) whyUnhealthy(st *cluster.ClusterStatus) string {
 // forward writes sends it on to the leader.
 func tryWrite(ctx context.Context, a *clusterclient.Admin) error {
 	key := clientuse.CheckKeyPrefix + rand.Text()
-	_, err := a.Do(ctx, a.Addr, "DEL", key)
-	refusal, refused := errors.AsType[*clusterclient.Refusal](err)
-	if !refused {
+	_, err := a.DoFollowing(ctx, a.Addr, "DEL", key)
+	if !errcode.Is(err, errcode.ReadOnly) {
 		return err
 	}
-	switch words := strings.Fields(refusal.Text); {
-	case len(words) == 3 && words[0] == "MOVED":
-		_, err = a.Do(ctx, words[2], "DEL", key)
-	case strings.HasPrefix(refusal.Text, "READONLY"):
-		var leader string
-		if leader, err = a.LeaderAddr(ctx); err == nil {
-			_, err = a.Do(ctx, leader, "DEL", key)
-		}
+	leader, err := a.LeaderAddr(ctx)
+	if err == nil {
+		_, err = a.DoFollowing(ctx, leader, "DEL", key)
 	}
 	return err
 }

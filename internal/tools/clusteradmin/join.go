@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/cluster"
-	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/internal/base/tick"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
+	"github.com/redoubtdb/redoubt/internal/clusterclient/errcode"
+	"github.com/redoubtdb/redoubt/internal/clusterclient/retry"
 	"github.com/redoubtdb/redoubt/resp/info"
 )
 
@@ -36,27 +36,20 @@ type Joined struct {
 	Members int  // the size of the cluster, or 0 if it was not seen
 }
 
-// passingError is a failure that an election, or the end of a start, may cure.
-type passingError struct{ error }
-
-func (e passingError) Unwrap() error { return e.error }
-
 var errJoinSelf = errors.New("--to names the joining node itself; name a member of the cluster")
 
 // joinPause is the time between two attempts.
 const joinPause = 250 * time.Millisecond
 
 // Run returns once the node is a member.
-func (j *Join) Run(ctx context.Context) (Joined, error) {
-	deadline := time.Now().Add(clusterclient.LeaderTimeout)
-	for try := 1; ; try++ {
-		joined, err := j.attempt(ctx)
-		// A leader that freezes can make one attempt outlast the deadline.
-		exhausted := time.Now().After(deadline) && try >= operationTries
-		if !errors.As(err, new(passingError)) || exhausted || !tick.Sleep(ctx, joinPause) {
-			return joined, err
-		}
-	}
+func (j *Join) Run(ctx context.Context) (joined Joined, err error) {
+	// A leader that freezes can make one attempt outlast the patience. Each attempt sees what has become of the last.
+	loop := retry.Loop{Patience: clusterclient.LeaderTimeout, Tries: operationTries, Pause: joinPause, Idempotent: true}
+	err = loop.Run(ctx, func() (err error) {
+		joined, err = j.attempt(ctx)
+		return err
+	})
+	return joined, err
 }
 
 func (j *Join) attempt(ctx context.Context) (Joined, error) {
@@ -146,7 +139,7 @@ func (j *Join) ask(ctx context.Context, t target) error {
 	case t.size() == 0:
 		return fmt.Errorf("the node at %s (%s) is not in a cluster; name a member of one", t.addr, t.status.NodeID)
 	case !t.led():
-		return passingError{clusterclient.NoLeaderError(t.status)}
+		return clusterclient.NoLeaderError(t.status)
 	}
 	host, port, err := net.SplitHostPort(t.addr)
 	if err != nil {
@@ -157,28 +150,26 @@ func (j *Join) ask(ctx context.Context, t target) error {
 		return nil
 	}
 	if !errors.As(err, new(*clusterclient.Refusal)) {
-		return passingError{err} // The reply was lost, and the next attempt sees what has become of the request.
+		return retry.Unsure(err) // The reply was lost, and the next attempt sees what has become of the request.
 	}
 	if t.led() {
 		if now := j.look(ctx, t.addr); !now.led() || now.status.Term != t.status.Term {
-			return passingError{err}
+			return retry.NotYet(err)
 		}
 	}
 	return markPassing(err)
 }
 
-// passingTexts are parts of the refusals of a node that is starting or between two leaders. A refusal that has passed
-// through other nodes carries no code for that.
-var passingTexts = []string{
-	command.ErrLeaderUnknown.Error(), command.ErrNotLeader.Error(), command.ErrLeadershipLost.Error(),
-	command.ErrTransferInProgress.Error(), "LOADING ",
-}
-
+// markPassing lets only the refusals of a node that is starting or between two leaders pass, also if another node
+// quotes them. A node that cannot be reached is more likely a wrong address.
 func markPassing(err error) error {
-	if slices.ContainsFunc(passingTexts, func(text string) bool { return strings.Contains(err.Error(), text) }) {
-		return passingError{err}
+	switch {
+	case errcode.Is(err, errcode.LeadershipLost):
+		return retry.Unsure(err)
+	case errcode.Is(err, errcode.NoLeader, errcode.NotLeader, errcode.QuotedLoading):
+		return retry.NotYet(err)
 	}
-	return err
+	return retry.Final(err)
 }
 
 // confirm judges a node that is in a cluster. It succeeds if that is the cluster of the targets.
@@ -196,7 +187,7 @@ func (j *Join) confirm(own *cluster.ClusterStatus, targets []target) (Joined, er
 		if err == nil {
 			return Joined{ID: own.NodeID, Already: !j.asked, Members: len(st.Members)}, nil
 		}
-		if errors.As(err, new(passingError)) {
+		if retry.MayPass(err) {
 			failure = err
 		}
 		failure = cmp.Or(failure, err)
@@ -223,10 +214,10 @@ func (j *Join) commonStatus(own *cluster.ClusterStatus, t target) (*cluster.Clus
 		return nil, fmt.Errorf("%s is in a cluster already, which is not that of %s; to move the node, remove it "+
 			"there, empty its data directory and start it again", j.name(own), t.addr)
 	case !t.led():
-		return nil, passingError{clusterclient.NoLeaderError(t.status)}
+		return nil, clusterclient.NoLeaderError(t.status)
 	case !idsKnown || !listed: // The node itself completes a join that an election has interrupted.
-		return nil, passingError{fmt.Errorf("%s has begun to join a cluster, but that of %s has not confirmed it as a "+
-			"member; see the node's log", j.name(own), t.addr)}
+		return nil, retry.NotYet(fmt.Errorf("%s has begun to join a cluster, but that of %s has not confirmed it as a "+
+			"member; see the node's log", j.name(own), t.addr))
 	}
 	return t.status, nil
 }

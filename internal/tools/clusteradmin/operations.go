@@ -4,13 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/redoubtdb/redoubt/cluster"
-	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/tick"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
+	"github.com/redoubtdb/redoubt/internal/clusterclient/errcode"
+	"github.com/redoubtdb/redoubt/internal/clusterclient/retry"
 )
 
 const (
@@ -51,7 +51,8 @@ func Perform(ctx context.Context, a *clusterclient.Admin, op, node string) error
 		return fmt.Errorf("%s: %w", op, err)
 	}
 	last, addr := before, a.Addr
-	for try := 1; ; try++ {
+	loop := retry.Loop{Tries: operationTries, Idempotent: true}
+	err = loop.Run(ctx, func() error {
 		_, err := a.Do(ctx, addr, words...)
 		if err == nil {
 			return nil
@@ -63,19 +64,23 @@ func Perform(ctx context.Context, a *clusterclient.Admin, op, node string) error
 				return nil
 			}
 		}
-		// A node that has just started may not know the leader yet. Replies carry no code for that.
-		refused = refused && !strings.Contains(err.Error(), command.ErrLeaderUnknown.Error())
 		now, viewErr := a.AwaitLeader(ctx)
-		switch {
-		case viewErr != nil:
-			return fmt.Errorf("%s: %w; checking the result also failed: %w", op, err, viewErr)
-		case try == operationTries, refused && now.Term == last.Term: // A refusal is final unless the leader changed.
-			return fmt.Errorf("%s: %w", op, err)
+		if viewErr != nil {
+			return retry.Final(fmt.Errorf("%w; checking the result also failed: %w", err, viewErr))
+		}
+		// A refusal is final unless the leader changed, or the node has just started and did not know it yet.
+		if refused && now.Term == last.Term && !errcode.Is(err, errcode.NoLeader) {
+			return retry.Final(err)
 		}
 		last = now
 		m, _ := now.Leader()
 		addr = m.RespAddr
+		return retry.NotYet(err)
+	})
+	if err != nil {
+		return fmt.Errorf("%s: %w", op, err)
 	}
+	return nil
 }
 
 // snapshotTimeout is how long a snapshot may take before the command stops waiting for it.

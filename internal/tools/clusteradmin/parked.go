@@ -2,15 +2,14 @@ package clusteradmin
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/redoubtdb/redoubt/cluster"
-	"github.com/redoubtdb/redoubt/internal/base/tick"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
+	"github.com/redoubtdb/redoubt/internal/clusterclient/errcode"
+	"github.com/redoubtdb/redoubt/internal/clusterclient/retry"
 )
 
 // voidPatience is how long VoidEntry waits for an election, or for members that are on their way to the entry.
@@ -29,17 +28,15 @@ func ParkedAt(st *cluster.ClusterStatus, index uint64) *cluster.ParkedEntry {
 // VoidEntry makes an entry void, retiring the given members if it must.
 func VoidEntry(ctx context.Context, a *clusterclient.Admin, index uint64, retire []string) error {
 	words := append([]string{"REDOUBT", "ADMIN", cluster.OpVoidEntry, strconv.FormatUint(index, 10)}, retire...)
-	patience, cancel := context.WithTimeout(ctx, voidPatience)
-	defer cancel()
-	for {
+	loop := retry.Loop{Patience: voidPatience}
+	return loop.Run(ctx, func() error {
 		_, err := a.Do(ctx, a.Addr, words...)
-		if _, refused := errors.AsType[*clusterclient.Refusal](err); err != nil && !refused {
-			return fmt.Errorf("%w; the command is safe to repeat", err)
+		switch {
+		case errcode.Is(err, errcode.VoidTryAgain):
+			return retry.NotYet(err)
+		case err != nil && errcode.Of(err) == "":
+			err = fmt.Errorf("%w; the command is safe to repeat", err)
 		}
-		// Replies carry no code for a refusal that will pass.
-		passing := err != nil && strings.HasSuffix(err.Error(), cluster.ErrVoidTryAgain.Error())
-		if !passing || !tick.Sleep(patience, clusterclient.PollInterval) {
-			return err
-		}
-	}
+		return retry.Final(err)
+	})
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/internal/base/restorerecord"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
+	"github.com/redoubtdb/redoubt/internal/clusterclient/errcode"
 )
 
 // ErrUnavailable means that no record can be kept of a restore.
@@ -118,7 +119,7 @@ func identify(ctx context.Context, shard *clusterclient.Admin) (string, error) {
 
 func (r *Record) readShard(ctx context.Context, shard *clusterclient.Admin, into *State) (holds bool, _ error) {
 	v, err := shard.DoAtLeader(ctx, "RESTORE-RECORD", "LIST")
-	if v.IsError() && strings.HasPrefix(v.Str, "NOPERM") {
+	if errcode.Is(err, errcode.NoPerm) {
 		return false, fmt.Errorf("%w, because this user may not run RESTORE-RECORD", ErrUnavailable)
 	} else if err != nil {
 		return false, err

@@ -9,6 +9,8 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/internal/base/respclient"
+	"github.com/redoubtdb/redoubt/internal/clusterclient/errcode"
+	"github.com/redoubtdb/redoubt/internal/clusterclient/retry"
 	"github.com/redoubtdb/redoubt/internal/tools/content"
 )
 
@@ -80,7 +82,7 @@ func (b batch) look(conn *respclient.Conn) error {
 	}
 	for i, c := range b {
 		// These two errors mean that the key has changed while it was read, which is a conflict.
-		if err := values[i].Err; err != nil && !errors.Is(err, content.ErrChanged) && !hasCode(err, "WRONGTYPE") {
+		if err := values[i].Err; err != nil && !errors.Is(err, content.ErrChanged) && !errcode.Is(err, errcode.WrongType) {
 			return inKey(c.Name, err)
 		}
 	}
@@ -176,9 +178,9 @@ func (b batch) commit(conn *respclient.Conn, onConflict func() error) error {
 // archive can settle it.
 func (b batch) exec(conn *respclient.Conn) (applied bool, _ error) {
 	reply, err := respclient.Check(conn.Do("EXEC"))
-	if err != nil && (!reply.IsError() || strings.HasPrefix(reply.Str, "UNKNOWN")) {
+	if err != nil && (!reply.IsError() || retry.Judge(err) == retry.Unknown) {
 		b.mark(unknown)
-		return false, fmt.Errorf("it is unknown whether the last write was applied: %v", err)
+		return false, retry.Final(fmt.Errorf("it is unknown whether the last write was applied: %w", err))
 	}
 	if err != nil || reply.IsNull() {
 		return false, err

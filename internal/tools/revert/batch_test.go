@@ -8,6 +8,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/internal/base/respclient"
+	"github.com/redoubtdb/redoubt/internal/clusterclient/retry"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 	"github.com/redoubtdb/redoubt/internal/tools/content"
 	"github.com/redoubtdb/redoubt/resp/resptest"
@@ -57,7 +58,7 @@ func TestWriteOfTheApplicationSurvivesACommit(t *testing.T) {
 		}
 		r := run{Request: Request{Partial: c.partial}}
 		err = b.commit(respclient.NewConn(conn), r.onLateConflict)
-		stops := err != nil && !mayPass(err)
+		stops := err != nil && !retry.MayPass(err)
 		got := fmt.Sprintf("%v %s %s %t", do("MGET", "a", "b").Strings(), stateNames[b[0].state], stateNames[b[1].state], stops)
 		if got != c.want {
 			t.Errorf("%+v: got %s; %v", c, got, err)

@@ -3,18 +3,15 @@ package revert
 import (
 	"cmp"
 	"context"
-	"errors"
-	"io"
-	"net"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/redoubtdb/redoubt/internal/base/respclient"
-	"github.com/redoubtdb/redoubt/internal/base/tick"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
+	"github.com/redoubtdb/redoubt/internal/clusterclient/errcode"
+	"github.com/redoubtdb/redoubt/internal/clusterclient/retry"
 )
 
 const (
@@ -36,25 +33,25 @@ type step func(batch, *respclient.Conn) error
 
 // each takes all changes through a step. If ctx ends, the steps that have begun are completed.
 func (l *leaders) each(ctx context.Context, changes []*change, do step) error {
-	for advanced := time.Now(); len(changes) > 0; {
+	if len(changes) == 0 {
+		return nil
+	}
+	loop := retry.Loop{Patience: patience, Idempotent: true} // exec makes the unknown outcome of a write final.
+	return loop.Run(ctx, func() error {
 		left, err := l.try(ctx, changes, do)
 		if len(left) < len(changes) {
-			advanced = time.Now()
+			loop.Advanced()
 		}
 		changes = left
 		switch {
-		case err == nil:
-		case ctx.Err() != nil:
-			return context.Cause(ctx)
-		case hasCode(err, "CROSSSLOT") && !l.bySlot:
+		case len(left) == 0:
+			return retry.Final(err)
+		case errcode.Is(err, errcode.CrossSlot) && !l.bySlot:
 			l.bySlot = true
-		case !mayPass(err) || time.Since(advanced) > patience:
-			return err
-		default:
-			tick.Sleep(ctx, clusterclient.PollInterval)
+			return retry.ErrProgress
 		}
-	}
-	return nil
+		return cmp.Or(err, retry.ErrProgress)
+	})
 }
 
 // try stops at the first failure, and returns the changes that are left.
@@ -101,7 +98,7 @@ func (q *queue) run(ctx context.Context, a *clusterclient.Admin, connections int
 		})
 	}
 	workers.Wait()
-	lasting := slices.DeleteFunc(slices.Clone(errs), mayPass)
+	lasting := slices.DeleteFunc(slices.Clone(errs), retry.MayPass)
 	return cmp.Or(append(lasting, errs...)...)
 }
 
@@ -125,19 +122,4 @@ func (q *queue) work(ctx context.Context, addr string, o clusterclient.Options) 
 		}
 		q.batches[i] = nil
 	}
-}
-
-func hasCode(err error, code string) bool {
-	text, _ := errors.AsType[respclient.ReplyError](err)
-	return strings.HasPrefix(string(text), code+" ")
-}
-
-// mayPass reports whether an error may be due to a failover or to a slot that moves.
-func mayPass(err error) bool {
-	if text, ok := errors.AsType[respclient.ReplyError](err); ok {
-		cause := strings.TrimPrefix(string(text), "EXECABORT Transaction discarded because of: ")
-		return clusterclient.IsTransient(cause) || strings.HasPrefix(cause, "MOVED ")
-	}
-	return errors.As(err, new(*net.OpError)) || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) ||
-		errors.Is(err, clusterclient.ErrNoLeader)
 }

@@ -5,11 +5,11 @@ package seriesrules
 import (
 	"context"
 	"fmt"
-	"strings"
 
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/internal/base/respclient"
 	"github.com/redoubtdb/redoubt/internal/base/seriesinfo"
+	"github.com/redoubtdb/redoubt/internal/clusterclient/errcode"
 )
 
 // Remedy says what to do about a rule across slots.
@@ -53,7 +53,7 @@ func AskEach(conn *respclient.Conn, command string, keys []string) ([]respclient
 
 // ParseLinks reads a reply of TS.INFO. A key that is no longer a series has no links.
 func ParseLinks(info respclient.Value) (links seriesinfo.Links, _ error) {
-	if info.IsError() && !strings.Contains(info.Str, "does not exist") && !strings.Contains(info.Str, "WRONGTYPE") {
+	if info.IsError() && !errcode.OfValue(info).Is(errcode.NoSuchSeries) {
 		return links, fmt.Errorf("TS.INFO: %w", respclient.ReplyError(info.Str))
 	}
 	for i := 0; i+1 < len(info.Elems); i += 2 {

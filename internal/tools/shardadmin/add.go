@@ -3,7 +3,6 @@ package shardadmin
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -14,6 +13,7 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/definitions"
 	"github.com/redoubtdb/redoubt/internal/base/terminal"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
+	"github.com/redoubtdb/redoubt/internal/clusterclient/errcode"
 )
 
 const firstShardNotice = `
@@ -117,7 +117,7 @@ func (o *Operation) describeFailedFirstAdd(ctx context.Context) {
 // checkAdd has the clusters make the checks of an addition, above all that their nodes reach each other.
 func (o *Operation) checkAdd(ctx context.Context, c *candidate) error {
 	err := o.request(ctx, slots.Request{Action: slots.ActionCheckAdd, RaftAddr: c.shard.Leader().RaftAddr})
-	if r, ok := errors.AsType[*clusterclient.Refusal](err); ok && strings.HasPrefix(r.Text, "ERR unknown action") {
+	if errcode.Is(err, errcode.UnknownAction) {
 		o.printf("Warning: this cluster's version cannot check beforehand that the nodes reach each other.")
 		return nil
 	}

@@ -5,11 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/redoubtdb/redoubt/fsm/slots"
-	"github.com/redoubtdb/redoubt/internal/base/changefeed"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
+	"github.com/redoubtdb/redoubt/internal/clusterclient/errcode"
 )
 
 // The target of a move inherits the groups of the source's feeds by itself, but only if both shards are upgraded. The
@@ -36,7 +35,7 @@ func (o *Operation) copyGroups(ctx context.Context, source, target string, creat
 		for i := 0; err == nil && i < len(missing); i++ {
 			err = create(ctx, o.ForShard(to), missing[i])
 		}
-		if hasCode(err, "NOPERM") {
+		if errcode.Is(err, errcode.NoPerm) {
 			o.printf("Warning: the groups of the feeds are not copied to shard %s: %v.", Name(target), err)
 			return nil
 		}
@@ -71,7 +70,7 @@ func (o *Operation) missingGroups(ctx context.Context, source, target *clustercl
 // groupsOf returns the stream and the groups of a feed at a leader, or nothing if that lacks the feed.
 func groupsOf(ctx context.Context, a *clusterclient.Admin, feed string) (stream string, groups []string, _ error) {
 	info, err := a.Inspect(ctx, a.Addr, "FEED", "INFO", feed)
-	if hasCode(err, changefeed.CodeNoFeed) {
+	if errcode.Is(err, errcode.NoFeed) {
 		return "", nil, nil
 	}
 	if err != nil {
@@ -86,7 +85,7 @@ func groupsOf(ctx context.Context, a *clusterclient.Admin, feed string) (stream 
 // inheritGroup makes a group that its consumer may still create. It fails at a shard that is not upgraded.
 func inheritGroup(ctx context.Context, a *clusterclient.Admin, g feedGroup) error {
 	_, err := a.Do(ctx, a.Addr, "FEED", "_INHERIT", g.feed, g.name)
-	if hasCode(err, "ERR") && !strings.Contains(err.Error(), "a feed has up to") {
+	if errcode.Is(err, errcode.Err) && !errcode.Is(err, errcode.FeedLimit) {
 		return errNotUpgraded
 	}
 	return err
@@ -103,14 +102,8 @@ func (o *Operation) createGroup(ctx context.Context, a *clusterclient.Admin, g f
 	switch _, err := a.Do(ctx, a.Addr, "XGROUP", "CREATE", g.stream, g.name, "$"); {
 	case err == nil:
 		o.printf("Created the group %q of %s.", g.name, g.stream)
-	case !hasCode(err, "BUSYGROUP"):
+	case !errcode.Is(err, errcode.BusyGroup):
 		return fmt.Errorf("create the group %q of %s: %w", g.name, g.stream, err)
 	}
 	return nil
-}
-
-// hasCode reports whether an error is a reply with that first word.
-func hasCode(err error, code string) bool {
-	refusal, ok := errors.AsType[*clusterclient.Refusal](err)
-	return ok && strings.HasPrefix(refusal.Text, code+" ")
 }

@@ -12,6 +12,8 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/respclient"
 	"github.com/redoubtdb/redoubt/internal/base/terminal"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
+	"github.com/redoubtdb/redoubt/internal/clusterclient/errcode"
+	"github.com/redoubtdb/redoubt/internal/clusterclient/retry"
 )
 
 // listFeeds returns the names of the change feeds at a node. A build or a level without feeds has none.
@@ -20,9 +22,9 @@ func (o *Operation) listFeeds(ctx context.Context, a *clusterclient.Admin) ([]st
 	switch {
 	case err == nil:
 		return v.Strings(), nil
-	case transient(err):
+	case retry.MayPass(err):
 		return nil, fmt.Errorf("list the feeds: %w", err)
-	case strings.Contains(err.Error(), "NOPERM") && !o.feedsForbidden:
+	case errcode.Is(err, errcode.NoPerm) && !o.feedsForbidden:
 		o.feedsForbidden = true
 		o.printf("Warning: change feeds are not considered: %v.", err)
 	}
@@ -49,7 +51,7 @@ func (o *Operation) describeFeeds(ctx context.Context, st *slots.Status, chosen 
 	}
 	for _, c := range chosen {
 		a := c.admin.ForShard(c.shard)
-		if _, err := a.Inspect(ctx, a.Addr, "FEED", "LIST"); err != nil && strings.Contains(err.Error(), "unknown command") {
+		if _, err := a.Inspect(ctx, a.Addr, "FEED", "LIST"); errcode.Is(err, errcode.UnknownCommand) {
 			return fmt.Errorf("%s: its version has no change feeds, which this cluster uses", c.admin.Addr)
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
+	"github.com/redoubtdb/redoubt/internal/clusterclient/retry"
 )
 
 // CheckIndexes returns an error, with its remedy, if shards define search indexes or their aliases differently. Shards
@@ -21,7 +22,7 @@ func CheckIndexes(ctx context.Context, a *clusterclient.Admin) error {
 	for i := range st.Shards {
 		shard := a.ForShard(&st.Shards[i])
 		v, err := shard.Inspect(ctx, shard.Addr, "FT._DUMP")
-		if transient(err) {
+		if retry.MayPass(err) {
 			return fmt.Errorf("shard %s: read the search indexes: %w", Name(st.Shards[i].Shard), err)
 		}
 		if err != nil {

@@ -13,6 +13,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/internal/base/terminal"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
+	"github.com/redoubtdb/redoubt/internal/clusterclient/retry"
 )
 
 // migrationBytesMax bounds the work that is lost when a failover restarts the copy of a migration.
@@ -117,7 +118,7 @@ func (m *Move) add(other Move) {
 func (o *Operation) complete(ctx context.Context, m Move, doneBytes int64) (slots.Migration, error) {
 	for {
 		last, refusal := o.migrate(ctx, m, doneBytes)
-		if !errors.As(refusal, new(*clusterclient.Refusal)) || transient(refusal) {
+		if !errors.As(refusal, new(*clusterclient.Refusal)) || retry.MayPass(refusal) {
 			return last, refusal
 		}
 		st, err := o.awaitStatus(ctx, func(st *slots.Status) error { return checkAnswers(st, m.Target) })

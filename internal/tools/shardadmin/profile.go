@@ -11,6 +11,7 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/definitions"
 	"github.com/redoubtdb/redoubt/internal/base/finding"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
+	"github.com/redoubtdb/redoubt/internal/clusterclient/retry"
 )
 
 // profile is what each shard keeps for itself, although applications expect it to be the same on all.
@@ -40,14 +41,14 @@ func readProfile(ctx context.Context, a *clusterclient.Admin) (*profile, error) 
 		f := library.Fields()
 		p.libraries[f["library_name"]] = f["library_code"]
 	}
-	if v, err = a.Inspect(ctx, a.Addr, "FT._DUMP"); transient(err) { // An older build has no indexes.
+	if v, err = a.Inspect(ctx, a.Addr, "FT._DUMP"); retry.MayPass(err) { // An older build has no indexes.
 		return nil, fmt.Errorf("read the search indexes: %w", err)
 	}
 	for _, words := range v.Elems {
 		p.search = append(p.search, words.Strings())
 	}
 	v, err = a.Inspect(ctx, a.Addr, append([]string{"CONFIG", "GET", "bootstrap-expect"}, comparedSettings...)...)
-	if transient(err) { // CONFIG is often renamed or forbidden, and the settings are then not compared.
+	if retry.MayPass(err) { // CONFIG is often renamed or forbidden, and the settings are then not compared.
 		return nil, fmt.Errorf("read the settings: %w", err)
 	}
 	p.settings, p.settingsRefusal = v.Fields(), err

@@ -5,14 +5,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"strings"
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/slots"
-	"github.com/redoubtdb/redoubt/internal/base/tick"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
+	"github.com/redoubtdb/redoubt/internal/clusterclient/retry"
 )
 
 const (
@@ -22,48 +21,40 @@ const (
 	quietWait = 2 * time.Second
 )
 
-// notYet is an error that is expected to go away.
-type notYet struct{ error }
+// notYetf returns an error that is expected to go away.
+func notYetf(format string, args ...any) error { return retry.NotYet(fmt.Errorf(format, args...)) }
 
-func notYetf(format string, args ...any) error { return notYet{fmt.Errorf(format, args...)} }
-
-// errProgress tells await that the work is unfinished but has advanced.
-var errProgress = errors.New("in progress")
-
-// transient reports whether an error may be due to a node that is starting, down or failing over.
-func transient(err error) bool {
-	if r, ok := errors.AsType[*clusterclient.Refusal](err); ok {
-		return clusterclient.IsTransient(r.Text)
-	}
-	if op, ok := errors.AsType[*net.OpError](err); ok {
-		return op.Op != "remote error" // That is a TLS alert.
-	}
-	return errors.As(err, new(notYet)) || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) ||
-		errors.Is(err, context.DeadlineExceeded)
-}
+// errProgress tells await that the work is unfinished but has advanced. Unlike after retry.ErrProgress, it pauses.
+var errProgress = notYetf("in progress")
 
 // await repeats try until it succeeds, fails for good, or has made no progress for --patience. It says why it waits.
+// The requests about shards are safe to repeat.
 func (o *Operation) await(ctx context.Context, try func() error) error {
-	start := time.Now()
-	advancedAt, printedAt, printed := start, start, ""
-	for first := true; ; first = false {
-		switch err := try(); {
-		case err == nil:
-			return nil
-		case ctx.Err() != nil:
-			return ctx.Err()
-		case errors.Is(err, errProgress):
-			advancedAt, printedAt = time.Now(), time.Now()
-		case !transient(err) || !o.reached && errors.As(err, new(*net.OpError)):
-			return err
-		case time.Since(advancedAt) > o.Patience:
-			return fmt.Errorf("gave up after %s: %w", o.Patience, err)
-		case !first && time.Since(printedAt) > quietWait && err.Error() != printed:
+	// With a single try, progress would end a wait that has no patience.
+	loop := retry.Loop{Patience: o.Patience, Tries: 2, Pause: pollMin, PauseMax: pollMax, Idempotent: true}
+	printedAt, printed, first := time.Now(), "", true
+	loop.OnRetry = func(err error) {
+		if errors.Is(err, errProgress) {
+			printedAt = time.Now()
+		} else if !first && time.Since(printedAt) > quietWait && err.Error() != printed {
 			printedAt, printed = time.Now(), err.Error()
 			o.printf("Waiting: %s", printed)
 		}
-		tick.Sleep(ctx, min(pollMin+time.Since(start)/10, pollMax))
+		first = false
 	}
+	err := loop.Run(ctx, func() error {
+		err := try()
+		if errors.Is(err, errProgress) {
+			loop.Advanced()
+		} else if !o.reached && errors.As(err, new(*net.OpError)) {
+			return retry.Final(err) // A node that has never answered is more likely a wrong address.
+		}
+		return err
+	})
+	if errors.Is(err, retry.ErrGaveUp) {
+		return fmt.Errorf("gave up after %s: %w", o.Patience, err)
+	}
+	return err
 }
 
 // AwaitStart repeats connect while the cluster is starting. Later failures to connect are retried as well.

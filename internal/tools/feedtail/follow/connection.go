@@ -8,12 +8,13 @@ import (
 	"net"
 	"slices"
 	"strconv"
-	"strings"
 	"sync"
 
 	"github.com/redoubtdb/redoubt/internal/base/changefeed"
 	"github.com/redoubtdb/redoubt/internal/base/respclient"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
+	"github.com/redoubtdb/redoubt/internal/clusterclient/errcode"
+	"github.com/redoubtdb/redoubt/internal/clusterclient/retry"
 )
 
 const (
@@ -21,9 +22,6 @@ const (
 	blockMillis     = 1000 // how long a read waits, and so how soon a new shard is noticed
 	learnedAddrsMax = 256
 )
-
-// unavailable is a failure that may pass.
-type unavailable struct{ error }
 
 // noFeed is the reply of a shard that lacks the feed.
 type noFeed struct{ error }
@@ -64,6 +62,7 @@ type connection struct {
 	shard string
 
 	conn    *respclient.Conn // nil until the first call
+	addr    string           // of conn
 	unwatch func() bool
 	latest  map[string]string // the reply to FEED INFO
 }
@@ -80,27 +79,27 @@ func (c *connection) close() {
 func (c *connection) do(args ...string) (respclient.Value, error) {
 	v, err := c.conn.Do(args...)
 	if err != nil {
-		return v, unavailable{err}
+		return v, retry.NotYet(err)
 	}
 	if !v.IsError() {
 		return v, nil
 	}
-	switch code, text, _ := strings.Cut(v.Str, " "); code {
-	case changefeed.CodeGap:
-		return v, fmt.Errorf("%w %s", ErrGap, text)
-	case "ASK", "MOVED":
-		_, addr, _ := strings.Cut(text, " ")
-		colon := strings.LastIndexByte(addr, ':') // An IPv6 address comes without brackets.
-		c.learn(net.JoinHostPort(strings.Trim(addr[:max(colon, 0)], "[]"), addr[colon+1:]))
-	case "ERR", "NOAUTH", "NOPERM":
+	switch reply := errcode.OfValue(v); reply.Code() {
+	case errcode.FeedGap:
+		return v, fmt.Errorf("%w %s", ErrGap, reply.Detail())
+	case errcode.Ask, errcode.Moved:
+		if to, ok := reply.Redirect(c.addr); ok {
+			c.learn(to.Addr)
+		}
+	case errcode.Err, errcode.NoAuth, errcode.NoPerm:
 		return v, clusterclient.NodeError(v)
-	case changefeed.CodeNoFeed:
+	case errcode.NoFeed:
 		// Only FEED INFO tells that a feed is gone. A stream may have been renamed.
 		if args[0] == "FEED" && args[1] != "READ" {
 			return v, noFeed{errors.New(v.Str)}
 		}
 	}
-	return v, unavailable{errors.New(v.Str)}
+	return v, retry.NotYet(respclient.ReplyError(v.Str))
 }
 
 // connect tries the nodes, and those that they name, until one leads the shard.
@@ -112,9 +111,9 @@ func (c *connection) connect(ctx context.Context) error {
 		case ctx.Err() != nil:
 			return context.Cause(ctx)
 		case addr == "" && reached:
-			return unavailable{failure}
+			return retry.NotYet(failure)
 		case addr == "": // A wrong address is more likely than a failure that will pass.
-			return failure
+			return retry.Final(failure)
 		}
 		tried[addr] = true
 		err := c.tryNode(ctx, addr)
@@ -122,11 +121,10 @@ func (c *connection) connect(ctx context.Context) error {
 			break
 		}
 		c.close()
-		passing, ok := errors.AsType[unavailable](err)
-		if !ok {
+		if !retry.MayPass(err) {
 			return err
 		}
-		failure = fmt.Errorf("node at %s: %w", addr, passing.error)
+		failure = fmt.Errorf("node at %s: %w", addr, err)
 	}
 	return nil
 }
@@ -134,12 +132,13 @@ func (c *connection) connect(ctx context.Context) error {
 func (c *connection) tryNode(ctx context.Context, addr string) error {
 	conn, err := clusterclient.Dial(ctx, addr, c.options)
 	if err != nil {
-		return unavailable{err} // Even a refused login may pass, because a new shard gets its users later.
+		return retry.NotYet(err) // Even a refused login may pass, because a new shard gets its users later.
 	}
+	c.addr = addr
 	c.conn, c.unwatch = conn, context.AfterFunc(ctx, func() { _ = conn.Close() })
 	hello, err := c.do("HELLO", "2")
-	if _, passing := errors.AsType[unavailable](err); passing {
-		return unavailable{c.options.DiagnoseNoReply(ctx, addr, err)}
+	if retry.MayPass(err) {
+		return retry.NotYet(c.options.DiagnoseNoReply(ctx, addr, err))
 	}
 	if err != nil {
 		return err
@@ -147,18 +146,18 @@ func (c *connection) tryNode(ctx context.Context, addr string) error {
 	c.learn(addr)
 	c.learnPeers()
 	if hello.Fields()["role"] != "master" {
-		return unavailable{clusterclient.ErrNoLeader}
+		return clusterclient.ErrNoLeader
 	}
 	if c.shard == "" {
 		return nil
 	}
 	// Another shard replies with ASK, and so with the next address to try.
-	if v, err := c.do("XLEN", changefeed.StreamName(c.feed, c.shard)); strings.HasPrefix(v.Str, "ASK") {
+	if _, err := c.do("XLEN", changefeed.StreamName(c.feed, c.shard)); errcode.Is(err, errcode.Ask) {
 		return err
 	}
 	in, err := c.info(ctx)
 	if err == nil && in.shard != c.shard {
-		return unavailable{errors.New("it does not know shard " + c.shard)}
+		return retry.NotYet(errors.New("it does not know shard " + c.shard))
 	}
 	return err
 }

@@ -13,6 +13,7 @@
 package follow
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -22,8 +23,8 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/internal/base/changefeed"
-	"github.com/redoubtdb/redoubt/internal/base/tick"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
+	"github.com/redoubtdb/redoubt/internal/clusterclient/retry"
 )
 
 // Start is where a reader without a Position begins.
@@ -95,8 +96,8 @@ func Run(ctx context.Context, c Config) error {
 	return run(ctx, c, func(shard string) stream { return &connection{nodes: nodes, shard: shard} })
 }
 
-// stream is the feed in one shard, or in any if the shard is "". It belongs to one goroutine. Errors that may pass have
-// the type unavailable.
+// stream is the feed in one shard, or in any if the shard is "". It belongs to one goroutine. retry.MayPass tells
+// which of its errors may pass.
 type stream interface {
 	info(ctx context.Context) (info, error)
 	// read returns the whole units that follow an ID. It may wait a moment for them. A call of info must precede it.
@@ -316,27 +317,28 @@ var errRemoved = errors.New("the shard was removed")
 
 // retry calls use with new connections for as long as a shard is unavailable and belongs to the cluster.
 func (f *follower) retry(ctx context.Context, shard string, use func(stream) error) error {
-	for {
+	var lasting error // It is reported even if ctx has ended meanwhile.
+	loop := retry.Loop{Patience: retry.Forever, Pause: retryPause, Idempotent: true}
+	err := loop.Run(ctx, func() error {
 		s := f.open(shard)
 		err := use(s)
 		s.close()
-		if _, passing := errors.AsType[unavailable](err); !passing && !f.isStillJoining(shard, err) {
+		if !retry.MayPass(err) && !f.isStillJoining(shard, err) {
+			lasting = err
 			return err
 		}
 		f.mu.Lock()
-		removed := f.running[shard] != nil && !slices.Contains(f.listed, shard)
+		defer f.mu.Unlock()
 		if f.Warn != nil && ctx.Err() == nil && time.Since(f.warned) >= warnPeriod {
 			f.warned = time.Now()
 			f.Warn(err)
 		}
-		f.mu.Unlock()
-		if removed {
+		if f.running[shard] != nil && !slices.Contains(f.listed, shard) {
 			return errRemoved
 		}
-		if !tick.Sleep(ctx, retryPause) {
-			return context.Cause(ctx)
-		}
-	}
+		return retry.NotYet(err)
+	})
+	return cmp.Or(lasting, err)
 }
 
 // isStillJoining reports whether an error only says that a new shard has not got the feed's definition yet. If the feed

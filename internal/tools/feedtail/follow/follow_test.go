@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/internal/base/changefeed"
+	"github.com/redoubtdb/redoubt/internal/clusterclient/retry"
 )
 
 // fakeShard has records that do not change. Each read takes delay, and returns up to two.
@@ -30,7 +31,7 @@ type fakeShard struct {
 
 func (s *fakeShard) info(ctx context.Context) (info, error) {
 	if s.down {
-		return info{}, unavailable{errors.New("down")}
+		return info{}, retry.NotYet(errors.New("down"))
 	}
 	in := info{shard: s.name, shards: s.shards, dropped: ID{Millis: max(s.created, s.dropped)}, complete: s.dropped == 0}
 	in.last = in.dropped
