@@ -35,6 +35,9 @@ func TestCutOverPrintsItsProof(t *testing.T) {
 	t.Parallel()
 	for name, start := range map[string]func(*testing.T) string{
 		"by the nodes": func(t *testing.T) string { return testcluster.Start(t, withArchive(t)).Leader().RespAddr },
+		"into shards": func(t *testing.T) string {
+			return testcluster.StartShards(t, 2, withArchive(t)).Owner("later").Leader().RespAddr
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
