@@ -232,13 +232,3 @@ func (a *Admin) Info(ctx context.Context, addr, section string) (map[string]stri
 
 // ErrRetry marks a failure that may go away on a retry.
 var ErrRetry = retry.Unsure(errors.New("the cluster is not accepting writes"))
-
-// IsTransient reports whether an error reply describes a temporary inability to take writes.
-func IsTransient(text string) bool {
-	code, _, _ := strings.Cut(text, " ")
-	switch code {
-	case "READONLY", "UNKNOWN", "CLUSTERDOWN", "TRYAGAIN", "LOADING", "NOREPLICAS", "MISCONF":
-		return true
-	}
-	return false
-}

@@ -74,8 +74,7 @@ func (r *Record) Run() string { return r.process + strconv.Itoa(r.opened) }
 
 // NeedsOpen reports whether a step was refused for a reason that Open mends or explains.
 func NeedsOpen(err error) bool {
-	return err != nil &&
-		(strings.HasSuffix(err.Error(), restorerecord.ErrSlotsMoved) || strings.HasSuffix(err.Error(), restorerecord.ErrSuperseded))
+	return errcode.Is(err, errcode.RestoreSlotsMoved, errcode.RestoreSuperseded)
 }
 
 // Read changes nothing. Another run may add marks at any time.
