@@ -22,6 +22,8 @@ type Sync struct {
 	Never bool
 	// Halted is set while the node does not follow the log: it is parked or stuck, or has failed.
 	Halted bool
+	// AwaitsVote is set while the node is to get a vote, but has none yet.
+	AwaitsVote bool
 	// OutFor is how long the node is known to have been behind or halted.
 	OutFor time.Duration
 	// Bytes and TotalBytes are the progress of the snapshot that has put the node behind, and Idle is the time since

@@ -71,6 +71,7 @@ func (b *backend) SyncState() loading.Sync {
 		state.OutFor = stuck
 	}
 	state.Halted = state.Halted || b.Node.Failed() != nil || b.Node.Parked()
+	state.AwaitsVote = b.awaitsVote()
 	if !state.Behind {
 		return state
 	}
@@ -85,4 +86,12 @@ func (b *backend) SyncState() loading.Sync {
 		state.Sender = t.Sender
 	}
 	return state
+}
+
+func (b *backend) awaitsVote() bool {
+	if _, nonVoters := b.Node.Suffrage(); nonVoters == 0 {
+		return false
+	}
+	own, _ := b.Machine.Member(b.Node.ID())
+	return !b.Node.Voters()[b.Node.ID()] && !own.Standby
 }

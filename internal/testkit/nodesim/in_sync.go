@@ -23,16 +23,21 @@ func (w *world) watchLink(m *machine) {
 
 // checkLinkClaim reports whether the node says that its link is up, and verifies that.
 func (w *world) checkLinkClaim(m *machine, n *cluster.Node) (claimed bool) {
+	awaitedVote := awaitsVote(n) // An operator may promote or demote it while it answers.
 	fields, err := w.admin(m).Info(w.ctx, m.respAddr(), "replication")
 	if err != nil || fields["master_link_status"] != "up" {
 		return false
 	}
 	offset, _ := strconv.ParseUint(fields["slave_repl_offset"], 10, 64)
 	clusterID := n.Machine().Cluster().ID
+	awaitedVote = awaitedVote && awaitsVote(n)
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if m.nodeLocked() != n { // Another process may have answered.
 		return false
+	}
+	if awaitedVote {
+		w.violatef("false sync: %s says that its link is up, but has yet to get its vote", m)
 	}
 	owed := w.lastWriteBeforeLocked(m.shard, m.process.started)
 	if owed != nil && owed.clusterID == clusterID && offset <= owed.index {
@@ -54,4 +59,10 @@ func (w *world) lastWriteBeforeLocked(s *shard, moment time.Time) *write {
 		}
 	}
 	return nil
+}
+
+func awaitsVote(n *cluster.Node) bool {
+	votes, member := n.Voters()[n.ID()]
+	own, _ := n.Machine().Member(n.ID())
+	return member && !votes && !own.Standby
 }

@@ -7,7 +7,7 @@ import (
 )
 
 // Redis's operators wait for a replica's link to be up before they stop the next server. So the link is up only on a
-// node that has caught up, and serves reads. One that is on its way there is syncing.
+// node that has caught up, serves reads, and votes unless it is a standby. One that is on its way there is syncing.
 
 // describeLink fills in the state of a follower's link, given out.Node and out.Sync.
 func (v *View) describeLink(out *info.Role) {
@@ -17,7 +17,7 @@ func (v *View) describeLink(out *info.Role) {
 	if out.Sync.Halted || node.LeaderID == node.ID || node.State == info.StateRemoved {
 		return
 	}
-	if out.Sync.Behind || v.backend.Loading() {
+	if out.Sync.Behind || out.Sync.AwaitsVote || v.backend.Loading() {
 		// Raft records no contact while it reads a snapshot, which may be the first that it gets from its leader.
 		out.Syncing = heard || node.LeaderID != "" && out.Sync.TotalBytes > 0
 		return

@@ -142,7 +142,8 @@ func TestLinkInEveryState(t *testing.T) {
 		"the sender has died": {func(m *member) { m.receive(50); m.loseLeader() }, down + "7", "slave a 1 connect -1"},
 		"loading a restore":   {func(m *member) { m.loading = true }, fromLog + "0", "slave a 1 sync -1"},
 		"lagging":             {func(m *member) { m.info.CommitIndex = 9000 }, up, "slave a 1 connected 90"},
-		"non-voter":           {func(m *member) { m.info.NonVoters = 1 }, up, "slave a 1 connected 90"},
+		"before its vote":     {func(m *member) { m.sync.AwaitsVote = true }, fromLog + "0", "slave a 1 sync -1"},
+		"standby":             {func(m *member) { m.info.NonVoters = 1 }, up, "slave a 1 connected 90"},
 		"cut off":             {(*member).loseLeader, down + "7", "slave a 1 connect -1"},
 		"removed":             {func(m *member) { m.info.State = info.StateRemoved }, down + "0", "slave a 1 connect -1"},
 		"parked or stuck": {
