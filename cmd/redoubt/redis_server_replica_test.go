@@ -133,6 +133,18 @@ func TestRedisServerChangesItsMaster(t *testing.T) {
 	replica.expect("ROLE", "^master")
 }
 
+func TestRedisServerIsNotPromotedWithPartOfACopy(t *testing.T) {
+	t.Parallel()
+	master, replica := newStandIn(t).start(), newStandIn(t)
+	master.expect("HSETEX large EX 1000 FIELDS 1 f "+strings.Repeat("v", 40_000), "^1$")
+	replica.start("--replicaof", localHost, master.port, "--raft-max-entry-bytes", "65536", "--batch-entry-bytes", "4096")
+	replica.await("the copy has failed", func() bool { return strings.Contains(replica.ask("INFO replication"), "cannot copy") })
+	replica.expect("INFO replication", "master_link_status:down")
+	replica.expect("REPLICAOF NO ONE", "^ERR .* only part of its master's data")
+	replica.start().awaitOutput("goes on as an empty master")
+	replica.expect("SET k own", "^OK$")
+}
+
 func TestRedisServerWarnsOfAnEarlierRun(t *testing.T) {
 	t.Parallel()
 	s := newStandIn(t).start()

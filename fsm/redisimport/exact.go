@@ -10,8 +10,8 @@ import (
 // restoreExactly emits the commands for a value together with the state that precedes it in the file.
 func (f *File) restoreExactly(rec *rdb.Record, value []byte) error {
 	if value == nil {
-		return fmt.Errorf("%w: a hash with TTLs of fields, a stream or a t-digest takes more than %d bytes; "+
-			"raise raft-max-entry-bytes", ErrTooLarge, f.o.RestoreBytesMax)
+		return fmt.Errorf("%w: a replica cannot copy a hash with TTLs of fields, a stream or a t-digest of more than "+
+			"%d bytes", ErrTooLarge, f.o.RestoreBytesMax)
 	}
 	if rec.Type.Kind() != rdb.KindHash {
 		return f.restore(rec, value, []byte("EXTRA"), f.extra)

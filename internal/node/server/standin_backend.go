@@ -132,11 +132,20 @@ func (b *standIn) isSelf(ctx context.Context, host string, port int) bool {
 
 func masterAddr(host string, port int) string { return net.JoinHostPort(host, strconv.Itoa(port)) }
 
-func (b *standIn) Unfollow(ctx context.Context) error {
+var errPartialCopy = callnotes.Refusal(errors.New("this server has only part of its master's data, and INFO " +
+	"replication says why: wait for the rest, or restart it without replicaof to get an empty master"))
+
+// Unfollow refuses during a copy, as Redis does while it loads one. Its caller expects a master with the data.
+func (b *standIn) Unfollow(ctx context.Context) error { return b.unfollow(ctx, false) }
+
+func (b *standIn) unfollow(ctx context.Context, dropsPartialCopy bool) error {
 	b.changing.Lock()
 	defer b.changing.Unlock()
 	err := b.Node.EndImportWithLoss(ctx)
 	if errors.Is(err, cluster.ErrImportUnsynced) {
+		if im := b.Machine.Import(); im != nil && im.Offset != psync.NoOffset && !dropsPartialCopy {
+			return errPartialCopy
+		}
 		b.s.log.Warn("this server has no complete copy of its master's data, so it goes on as an empty master")
 		err = b.Node.EndImport(ctx, true)
 	}

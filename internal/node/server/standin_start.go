@@ -28,7 +28,7 @@ func (b *standIn) takeRole(ctx context.Context) error {
 		im := b.Machine.Import()
 		b.s.log.Warn("this server was a replica in an earlier run, and is a master because it is started without replicaof",
 			"was_replica_of", masterAddr(im.Host, im.Port))
-		return b.Unfollow(ctx)
+		return b.unfollow(ctx, true)
 	case host == "":
 		return nil
 	case !b.Alone():
