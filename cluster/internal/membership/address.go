@@ -80,8 +80,8 @@ func (m *Manager) checkMove(ctx context.Context, rec fsm.Member) error {
 	return nil
 }
 
-// mayBeReplaced reports whether a voter has lost its address and has not answered since a given time, but does not count
-// as unreachable yet. A promotion waits for that, or a node that was replaced within seconds would keep its vote.
+// mayBeReplaced reports whether a voter has lost its address and has not answered since a given time, but does not
+// count as unreachable yet. A promotion waits for that, or a node that was replaced within seconds would keep its vote.
 func (m *Manager) mayBeReplaced(since time.Time) bool {
 	return slices.ContainsFunc(m.cfg.Raft.Servers(), func(s raft.Server) bool {
 		seen, _ := m.cfg.Probes.Get(string(s.ID))

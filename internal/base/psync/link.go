@@ -234,7 +234,8 @@ func (l *Link) CheckSource() error {
 	case err != nil:
 		return err
 	case strings.Contains(info, "redoubt_version:"):
-		return errors.New("it is a node of a Redoubt cluster; only a Redis can be imported")
+		return errors.New("it is a node of a Redoubt cluster; only a Redis can be imported. To join that cluster, " +
+			"give this node replicaof and masterauth in its settings, and restart it: see docs/start/TWO_SERVERS.md")
 	case strings.Contains(info, "cluster_enabled:1"):
 		return errors.New("it is a node of a Redis Cluster, which has only part of the data; use redoubt import, which must be able to reach all masters")
 	case strings.Contains(info, "redis_mode:sentinel"):

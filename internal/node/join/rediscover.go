@@ -42,7 +42,7 @@ func (m *Member) rediscover(ctx context.Context, addrs []string) {
 // warnOtherCluster warns a single node whose join addresses belong to a different cluster.
 func (m *Member) warnOtherCluster(ctx context.Context, addrs []string) {
 	if addr, id := m.otherCluster(ctx, addrs, m.dir.Identity().ClusterID); addr != "" {
-		m.log.Warn("this node does not join the cluster that join names: it holds data from running as its own cluster. "+
+		m.log.Warn("this node does not join the cluster that join names: it has taken writes or had members as its own cluster. "+
 			"To join, back up that data (redoubt backup), empty the data directory and restart", "addr", addr, "cluster", id)
 	}
 }

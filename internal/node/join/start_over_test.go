@@ -263,16 +263,19 @@ func TestOnlyAnUnusedClusterIsLeft(t *testing.T) {
 
 func TestOnlyANodeWithoutStateChangesItsID(t *testing.T) {
 	theirs := answers(otherAddr, ledBy("n2", "theirs"))
+	replica := func(s *scene) { s.cfg.Replica = true }
 	renamed := func(s *scene) { s.cfg.NodeID = "n9" }
 	for name, c := range map[string]struct {
 		given []setup
 		want  bool
 	}{
-		"it asks to join":  {given(theirs, renamed), true},
-		"its id is kept":   {given(theirs), false},
-		"it joins nobody":  {given(renamed), false},
-		"it may bootstrap": {given(theirs, renamed, func(s *scene) { s.cfg.Bootstrap = true }), false},
-		"it has state":     {given(memberOf(1, command(fsm.EntryCalls)), theirs, renamed), false},
+		"it asks to join":         {given(theirs, renamed), true},
+		"a replica has run alone": {given(memberOf(1, configuration("n1")), silent(otherAddr), replica, renamed), true},
+		"and has taken a write":   {given(memberOf(1, command(fsm.EntryCalls)), silent(otherAddr), replica, renamed), false},
+		"its id is kept":          {given(theirs), false},
+		"it joins nobody":         {given(renamed), false},
+		"it may bootstrap":        {given(theirs, renamed, func(s *scene) { s.cfg.Bootstrap = true }), false},
+		"it has state":            {given(memberOf(1, command(fsm.EntryCalls)), theirs, renamed), false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newScene(t, c.given)

@@ -18,7 +18,7 @@ import (
 func (j *Joiner) LeaveUnusedCluster() error {
 	dir := j.cfg.Dir
 	if j.isRenamedJoiner() {
-		j.log.Info("this node has never been in a cluster, so it starts over under its new node-id")
+		j.log.Info("this node has never had a write or a peer, so it starts over under its new node-id")
 		return storage.Quarantine(dir, j.cfg.IgnoredFiles...)
 	}
 	if len(j.cfg.Addrs) == 0 || j.formerPath() != "" {
@@ -37,8 +37,8 @@ func (j *Joiner) LeaveUnusedCluster() error {
 	return storage.Quarantine(dir, j.cfg.IgnoredFiles...)
 }
 
-// isRenamedJoiner reports whether the node has got another node-id while it was still asking to join, as it must if a
-// member has the old one. A node that could bootstrap is left out, because one with former data never would.
+// isRenamedJoiner reports whether the node has got another node-id before its first join, as it must if a member has
+// the old one. A node that could bootstrap is left out, because one with former data never would.
 func (j *Joiner) isRenamedJoiner() bool {
 	if len(j.cfg.Addrs) == 0 || j.cfg.Bootstrap || j.cfg.Expect > 0 {
 		return false
@@ -48,7 +48,10 @@ func (j *Joiner) isRenamedJoiner() bool {
 		id, err = v.Identity()
 		return err
 	})
-	return err == nil && id.NodeID != j.cfg.NodeID && !id.HasState && id.ClusterID == ""
+	if err != nil || id.NodeID == j.cfg.NodeID {
+		return false
+	}
+	return !id.HasState && id.ClusterID == "" || j.cfg.Replica && j.formerPath() == "" && isUnusedCluster(j.cfg.Dir)
 }
 
 // ErrMasterFound ends a node that is to start again, so that LeaveUnusedCluster can decide on its closed directory.

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"net"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/redoubtdb/redoubt/cluster"
@@ -176,7 +175,7 @@ func markPassing(err error) error {
 func (j *Join) confirm(own *cluster.ClusterStatus, targets []target) (Joined, error) {
 	if len(own.Members) == 1 && own.Members[0].ID == own.NodeID {
 		return Joined{}, fmt.Errorf("%s is in a cluster already, as its only node; if nothing was written to it, "+
-			"restart it with --join %s", j.name(own), strings.Join(j.To, ","))
+			"restart it with --join %s", j.name(own), j.memberAddr(targets))
 	}
 	var failure error
 	for _, t := range targets {
@@ -193,6 +192,16 @@ func (j *Join) confirm(own *cluster.ClusterStatus, targets []target) (Joined, er
 		failure = cmp.Or(failure, err)
 	}
 	return Joined{}, cmp.Or(failure, errJoinSelf)
+}
+
+// memberAddr returns the address of a target that was seen to be in another cluster, or else words in its place.
+func (j *Join) memberAddr(targets []target) string {
+	for _, t := range targets {
+		if t.size() > 0 && t.addr != j.Node.Addr {
+			return t.addr
+		}
+	}
+	return "and the client address of a member, which --to does not name"
 }
 
 // commonStatus returns a status that has a leader, and shows the node and the target in one cluster.
