@@ -47,6 +47,7 @@ func (a *Admin) ChooseAddr() error {
 	if err != nil {
 		return fmt.Errorf("--addr %w", err)
 	}
+	a.Options.Given = addrs
 	if len(addrs) == 1 {
 		a.Addr = addrs[0]
 		return nil
