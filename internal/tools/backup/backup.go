@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/backup"
 	"github.com/redoubtdb/redoubt/internal/base/terminal"
@@ -61,21 +62,27 @@ func Save(ctx context.Context, a *clusterclient.Admin, ui *terminal.UI, path str
 }
 
 // bestFollower returns the address of the most up-to-date follower, except one whose data differs from the leader's.
+// It waits for one, because just after an election or a stall the status may show none.
 func bestFollower(ctx context.Context, a *clusterclient.Admin) (string, error) {
-	st, err := a.AwaitLeader(ctx)
-	if err != nil {
-		return "", err
+	addr, led := "", false
+	_, err := a.AwaitStatus(ctx, clusterclient.LeaderTimeout, func(st *cluster.ClusterStatus) bool {
+		addr, led = mostAdvancedFollower(st), true
+		return addr != "" || len(st.Members) == 1
+	})
+	if led && addr == "" {
+		return "", errors.New("no follower is responding and has the leader's data; omit --follower to back up another node")
 	}
-	addr, most := "", uint64(0)
+	return addr, err
+}
+
+func mostAdvancedFollower(st *cluster.ClusterStatus) (addr string) {
+	most := uint64(0)
 	for _, m := range st.Members {
-		if m.State == "follower" && m.AppliedIndex >= most && !slices.Contains(m.Diverged, st.LeaderID) {
+		if m.State == "follower" && !m.Loading && m.AppliedIndex >= most && !slices.Contains(m.Diverged, st.LeaderID) {
 			addr, most = m.RespAddr, m.AppliedIndex
 		}
 	}
-	if addr == "" {
-		return "", errors.New("no follower is responding and has the leader's data; omit --follower to back up another node")
-	}
-	return addr, nil
+	return addr
 }
 
 // fetch writes the backup. The first node's metadata tell whether there are other shards, so that neither an ACL nor a

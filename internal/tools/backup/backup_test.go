@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"os"
 	"path/filepath"
+	"sync/atomic"
 	"syscall"
 	"testing"
 
@@ -44,6 +45,25 @@ func TestDivergedFollowerIsNotBackedUp(t *testing.T) {
 		{ID: "n3", State: "follower", RespAddr: "bad", Diverged: []string{"n1", "n2"}},
 	}})
 	a := &clusterclient.Admin{Addr: resptest.Fake(t, func([]string) string { return "+" + string(st) + "\r\n" })}
+	if addr, err := bestFollower(t.Context(), a); addr != "good" {
+		t.Error(addr, err)
+	}
+}
+
+func TestFollowerIsAwaitedAfterElection(t *testing.T) {
+	var asked atomic.Int32
+	a := &clusterclient.Admin{Addr: resptest.Fake(t, func([]string) string {
+		state := "follower"
+		if asked.Add(1) == 1 {
+			state = "candidate"
+		}
+		st, _ := json.Marshal(cluster.ClusterStatus{LeaderID: "n1", Members: []cluster.MemberStatus{
+			{ID: "n1", State: "leader"},
+			{ID: "n2", State: state, RespAddr: "good"},
+			{ID: "n3", State: "follower", RespAddr: "loading", Loading: true},
+		}})
+		return "+" + string(st) + "\r\n"
+	})}
 	if addr, err := bestFollower(t.Context(), a); addr != "good" {
 		t.Error(addr, err)
 	}
