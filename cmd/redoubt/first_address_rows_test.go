@@ -1,0 +1,262 @@
+package main
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/redoubtdb/redoubt/cluster"
+	"github.com/redoubtdb/redoubt/fsm/slots"
+	"github.com/redoubtdb/redoubt/internal/clusterclient"
+	"github.com/redoubtdb/redoubt/internal/clusterclient/retry"
+	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
+)
+
+// tracks is the table of TestFirstAddress.
+var tracks = map[string]track{
+	"data":    {members: 2, prepare: prepareData, stages: dataStages},
+	"members": {members: 3, prepare: prepareMembers, stages: memberStages},
+	"shards":  {members: 2, prepare: prepareShards, stages: shardStages},
+}
+
+// oddIsDown excuses a command that needs all members.
+var oddIsDown = byFault{cutOff: `\bodd\b`, loading: `\bodd\b`, frozen: `\bodd\b`}
+
+const noLeader = "no leader"
+
+var dataStages = []stage{{
+	{line: "backup --require-leader -o $OUT", shows: fileHasLateKey},
+	{line: "backup --follower -o $OUT", shows: fileHasLateKey},
+	{line: "export -o $OUT", shows: fileHasLateKey},
+	{line: "usage --all --keys data:*", shows: prints("data:late")},
+	{line: "diff --keys data:* $BACKUP redis://$LIST", shows: prints("2 equal, 0 different"), flaws: byFault{stranger: "2 only in A"}},
+	{line: "feed tail changes --until-caught-up", shows: prints("fed:late")},
+	{line: "top --once", shows: prints("n1", "n2")},
+	{line: "archive status", shows: namesCluster},
+	{line: "archive search --keys data:*", shows: prints("late-value")},
+	{line: "archive history data:late", shows: prints("late-value")},
+	{line: "archive verify", shows: namesCluster},
+	{line: "archive drill --no-record", shows: namesCluster},
+	{line: "archive serve --port $SERVE_PORT", run: askServer("GET", "data:late"), shows: prints("late-value")},
+	{
+		line: "proxy --cluster $ID --nodes $STANDALONE_LIST --listen 127.0.0.1:$PROXY_PORT",
+		run:  askServer("SET", "proxied", "v"), done: replies("v", "GET", "proxied"),
+	},
+}, {
+	{line: "import --merge $DUMP", done: replies("v", "GET", "imported")},
+	{line: "restore --before DEL --keys lost --only-missing --yes", done: replies("v", "GET", "lost")},
+	{line: "revert --keys spoiled --since $SINCE --until $UNTIL --yes", done: replies("good", "GET", "spoiled")},
+	{line: "cluster acl setuser app on", done: replies("app default", "ACL", "USERS")},
+}, {
+	{line: "archive base", done: hasNewBase},
+}, {
+	{line: "restore --yes $BACKUP", done: replies("data:late", "KEYS", "[di]*[ed]")}, // The key imported goes.
+}, {
+	{line: "cluster transfer-leader n2", prepare: letN1Lead, done: n2Leads},
+}, {
+	{line: "cluster switch-zone b --yes --patience $PATIENCE", done: member("n1", func(m cluster.MemberStatus) bool { return m.Standby }), excuses: oddIsDown},
+}}
+
+func prepareData(t *testing.T, w *world) {
+	now := func() string { return time.Now().UTC().Format("2006-01-02T15:04:05.000Z") }
+	dir := t.TempDir()
+	w.words["BACKUP"], w.words["DUMP"] = dir+"/backup.rdb", dir+"/dump.rdb"
+	w.words["SERVE_PORT"], w.words["PROXY_PORT"] = strconv.Itoa(freePorts(t, 1)), strconv.Itoa(freePorts(t, 1))
+	w.do(t, "MSET", "spoiled", "good", "imported", "v")
+	run(t, "export", "--addr", w.leader(t).resp, "-o", w.words["DUMP"])
+	w.do(t, "MSET", "lost", "v")
+	w.do(t, "DEL", "imported", "lost")
+	run(t, "backup", "--addr", w.leader(t).resp, "-o", w.words["BACKUP"])
+	w.words["SINCE"] = now()
+	w.do(t, "SET", "spoiled", "bad")
+	w.words["UNTIL"] = now()
+	w.do(t, "FEED", "CREATE", "changes", "PREFIX", "1", "fed:")
+	w.do(t, "SET", "fed:late", "v")
+	w.preparedIndex = infoNumber(w.leader(t), "raft_applied_index")
+	pollUntil(t, "the archive has all", func() bool { return infoNumber(w.leader(t), "archive_to_index") >= w.preparedIndex })
+}
+
+var memberStages = []stage{{
+	{line: "cluster status", shows: showsFirstNode},
+	{line: "cluster check --patience $PATIENCE", shows: func(c *cell, _ string) bool { return oddIsDown[c.fault] == "" }, excuses: oddIsDown},
+	{line: "cluster config", shows: prints(), excuses: oddIsDown},
+	{line: "cluster config get zone", shows: prints("n1", "n2", "n3"), excuses: oddIsDown},
+	{line: "cluster snapshot", done: hasSnapshot, flaws: byFault{removed: "could not write it", loading: "has taken a snapshot"}},
+	{line: "cluster recover --dry-run", declines: "needs no recovery|the cluster is not lost"},
+	{line: "cluster abandon 0123456789abcdef --yes", declines: "not in 0123456789abcdef"},
+	{line: "cluster discard n2 --yes", declines: "keeps no", excuses: byFault{election: "n2 does not answer"}},
+	{line: "cluster retry-entry", declines: "parked"},
+	{
+		line: "cluster void-entry 2 --yes", declines: "has finished entry 2", excuses: byFault{election: noLeader},
+		flaws: byFault{cutOff: noLeader, loading: noLeader, removed: noLeader},
+	},
+}, {
+	{line: "cluster config set maxclients 777 --patience $PATIENCE", done: replies("maxclients 777", "CONFIG", "GET", "maxclients"), excuses: oddIsDown},
+}, {
+	{line: "cluster roll --skip $ALL_BUT_N3 --restart-command $KILL_N3", run: restartN3, done: n3HasRestarted, excuses: oddIsDown},
+}, {
+	{line: "cluster drain n2", done: member("n2", func(m cluster.MemberStatus) bool { return m.Drained })},
+	{line: "cluster demote n3", done: member("n3", func(m cluster.MemberStatus) bool { return !m.Voter })},
+	{line: "cluster join --addr $N4 --to $LIST", done: isMember("n4"), flaws: byFault{stranger: "n4 has joined"}},
+}, {
+	{line: "cluster undrain n2", done: member("n2", func(m cluster.MemberStatus) bool { return !m.Drained })},
+	{line: "cluster promote n3", done: member("n3", func(m cluster.MemberStatus) bool { return m.Voter })},
+}, {
+	{line: "cluster remove n3", done: func(c *cell) bool { return !isMember("n3")(c) }},
+}}
+
+func prepareMembers(t *testing.T, w *world) {
+	w.words["N4"] = w.startNode("n4", false, "--standby").resp
+	w.words["N3_PID"] = strconv.Itoa(w.members[2].cmd.Process.Pid)
+	w.words["KILL_N3"] = "kill -KILL " + w.words["N3_PID"]
+	w.words["ALL_BUT_N3"] = "n1,n2"
+	if _, listed := w.status(t).Member("odd"); listed {
+		w.words["ALL_BUT_N3"] += ",odd"
+	}
+}
+
+var shardStages = []stage{{
+	{line: "cluster add-shard $SECOND $THIRD --yes", done: hasShards(3)},
+}, {
+	{line: "cluster move-slots 0-99 --to $SECOND --ignore-differences --yes", done: ownsSlots("second", 100)},
+	{
+		line:    "cluster copy-users-and-functions $THIRD --yes",
+		prepare: func(c *cell) { c.others["third"].ask("ACL", "SETUSER", "app") }, done: replies("app default", "ACL", "USERS"),
+	},
+	{line: "cluster fence-shard $THIRD --yes", done: func(c *cell) bool { return c.others["third"].out.Has("fence") }},
+}, {
+	{line: "cluster rebalance --yes", done: ownsSlots("third", slots.Count/3)},
+	{line: "cluster shards", shows: func(c *cell, output string) bool { return strings.Contains(output, c.others["third"].resp) }},
+	{line: "cluster unfence-shard $THIRD --risk-two-owners --yes", declines: "not fenced"},
+	{line: "cluster cancel-migration ffffffff --yes", declines: "matches 0 pending migrations"},
+}, {
+	{line: "cluster retire-shards localhost --yes", done: hasShards(2)},
+}, {
+	{line: "cluster remove-shard $THIRD --yes", done: hasShards(1)},
+}, {
+	{line: "cluster unshard --yes", done: func(c *cell) bool { return c.shards().Cluster == "" }},
+}}
+
+func prepareShards(t *testing.T, w *world) {
+	if w.fault == frozen { // The plan of add-shard asks every member about its clients, and waits 20 s for a frozen one.
+		runCluster(t, "remove", "odd", "--addr", w.leader(t).resp)
+	}
+	for _, name := range []string{"second", "third"} {
+		n := newNode(t, name)
+		flags := []string{"--bootstrap", "--bootstrap-force", "--archive-url", "file://" + w.archive}
+		if name == "second" { // This puts it into a domain of its own.
+			flags = append(flags, "--raft-advertise", strings.Replace(n.raft, localHost, "localhost", 1))
+		}
+		w.others[name] = n.start(t, flags...)
+		t.Cleanup(n.killer())
+		w.words[strings.ToUpper(name)] = n.resp
+	}
+}
+
+func prints(texts ...string) func(*cell, string) bool {
+	return func(_ *cell, output string) bool {
+		return !slices.ContainsFunc(texts, func(text string) bool { return !strings.Contains(output, text) })
+	}
+}
+
+func replies(want string, words ...string) func(*cell) bool {
+	return func(c *cell) bool { return c.do(c.t, words...) == want }
+}
+
+func fileHasLateKey(c *cell, output string) bool {
+	mayWarn := c.fault == election // The election may take longer than a copy waits that can do without a leader.
+	return (mayWarn || !strings.Contains(output, staleWarning)) && strings.Contains(testenv.ReadText(c.t, c.out), "late-value")
+}
+
+// askServer runs a command that is a server, and adds its reply to an idempotent command to its output.
+func askServer(words ...string) func(*cell, []string) result {
+	return func(c *cell, args []string) result {
+		port := c.words["SERVE_PORT"]
+		if args[0] == "proxy" {
+			port = c.words["PROXY_PORT"]
+		}
+		p, addr := launch(c.t, args...), localHost+":"+port
+		defer p.stop()
+		reply := ""
+		pollUntil(c.t, "it replies or ends", func() bool {
+			v, err := new(clusterclient.Admin).Do(c.t.Context(), addr, words...)
+			reply = v.Text()
+			return isClosed(p.done) || !retry.MayPass(err)
+		})
+		if isClosed(p.done) {
+			return result{p.out.String(), p.cmd.ProcessState.ExitCode()}
+		}
+		return result{output: reply + "\n" + p.out.String()}
+	}
+}
+
+func infoNumber(n *node, name string) int {
+	number, _ := strconv.Atoi(infoField(n, name))
+	return number
+}
+
+func hasNewBase(c *cell) bool {
+	return infoNumber(c.leader(c.t), "archive_base_index") >= c.preparedIndex
+}
+
+func namesCluster(c *cell, output string) bool {
+	return strings.Contains(output, slots.ShardID(c.clusterID))
+}
+
+func n2Leads(c *cell) bool { return c.leader(c.t).id == "n2" }
+
+func letN1Lead(c *cell) { runCluster(c.t, "transfer-leader", "n1", "--addr", c.leader(c.t).resp) }
+
+func showsFirstNode(c *cell, output string) bool {
+	return strings.Contains(output, infoField(c.firstToAnswer(), "raft_cluster_id"))
+}
+
+func hasSnapshot(c *cell) bool { return infoNumber(c.firstToAnswer(), "raft_snapshot_index") > 0 }
+
+// restartN3 plays the supervisor that starts a node again.
+func restartN3(c *cell, args []string) result {
+	p, n3 := launch(c.t, args...), c.members[2]
+	select {
+	case <-n3.done:
+		c.restart(n3)
+	case <-p.done:
+	}
+	pollUntil(c.t, "the command ends", func() bool { return isClosed(p.done) })
+	return result{p.out.String(), p.cmd.ProcessState.ExitCode()}
+}
+
+func n3HasRestarted(c *cell) bool {
+	works := member("n3", func(m cluster.MemberStatus) bool { return !m.Drained && m.State != cluster.StateUnreachable })
+	return infoField(c.members[2], "process_id") != c.words["N3_PID"] && works(c)
+}
+
+func member(id string, holds func(cluster.MemberStatus) bool) func(*cell) bool {
+	return func(c *cell) bool {
+		m, listed := c.status(c.t).Member(id)
+		return listed && holds(m)
+	}
+}
+
+func isMember(id string) func(*cell) bool {
+	return member(id, func(cluster.MemberStatus) bool { return true })
+}
+
+func (c *cell) shards() *slots.Status {
+	st, err := clusterclient.Shards(c.t.Context(), c.leader(c.t).admin())
+	testenv.Must(c.t, err)
+	return st
+}
+
+func hasShards(n int) func(*cell) bool {
+	return func(c *cell) bool { return len(c.shards().Shards) == n }
+}
+
+func ownsSlots(name string, atLeast int) func(*cell) bool {
+	return func(c *cell) bool {
+		st, err := clusterclient.Shards(c.t.Context(), c.others[name].admin())
+		testenv.Must(c.t, err)
+		return clusterclient.FindShard(st, st.Self).Owned.Len() >= atLeast
+	}
+}
