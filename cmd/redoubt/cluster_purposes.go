@@ -24,7 +24,9 @@ var purposes = map[string]clusterclient.Purpose{
 	"cluster status": forFirstNode, "cluster recover": forFirstNode, "cluster abandon": forFirstNode,
 	"cluster join": forFirstNode, "cluster snapshot": forFirstNode,
 
-	"cluster discard": forRepair, "cluster retry-entry": forRepair, "cluster void-entry": forRepair,
+	"cluster discard": forRepair, "cluster retry-entry": forRepair,
+	// The leader does this, but a cluster that is parked may have none.
+	"cluster void-entry": {Changes: true, OneShard: true, NoWait: true},
 
 	// These are of use without a leader too.
 	"top": forLook, "cluster shards": forLook, "cluster config get": forLook, "feed tail": forLook,

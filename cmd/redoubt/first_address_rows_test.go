@@ -31,7 +31,7 @@ var dataStages = []stage{{
 	{line: "backup --follower -o $OUT", shows: fileHasLateKey},
 	{line: "export -o $OUT", shows: fileHasLateKey},
 	{line: "usage --all --keys data:*", shows: prints("data:late")},
-	{line: "diff --keys data:* $BACKUP redis://$LIST", shows: prints("2 equal, 0 different"), flaws: byFault{stranger: "2 only in A"}},
+	{line: "diff --keys data:* $BACKUP redis://$LIST", shows: prints("2 equal, 0 different")},
 	{line: "feed tail changes --until-caught-up", shows: prints("fed:late")},
 	{line: "top --once", shows: prints("n1", "n2")},
 	{line: "archive status", shows: namesCluster},
@@ -83,15 +83,12 @@ var memberStages = []stage{{
 	{line: "cluster check --patience $PATIENCE", shows: func(c *cell, _ string) bool { return oddIsDown[c.fault] == "" }, excuses: oddIsDown},
 	{line: "cluster config", shows: prints(), excuses: oddIsDown},
 	{line: "cluster config get zone", shows: prints("n1", "n2", "n3"), excuses: oddIsDown},
-	{line: "cluster snapshot", done: hasSnapshot, flaws: byFault{removed: "could not write it", loading: "has taken a snapshot"}},
+	{line: "cluster snapshot", done: hasSnapshot, excuses: byFault{removed: "was removed", loading: "still loading"}},
 	{line: "cluster recover --dry-run", declines: "needs no recovery|the cluster is not lost"},
 	{line: "cluster abandon 0123456789abcdef --yes", declines: "not in 0123456789abcdef"},
 	{line: "cluster discard n2 --yes", declines: "keeps no", excuses: byFault{election: "n2 does not answer"}},
 	{line: "cluster retry-entry", declines: "parked"},
-	{
-		line: "cluster void-entry 2 --yes", declines: "has finished entry 2", excuses: byFault{election: noLeader},
-		flaws: byFault{cutOff: noLeader, loading: noLeader, removed: noLeader},
-	},
+	{line: "cluster void-entry 2 --yes", declines: "has finished entry 2", excuses: byFault{election: noLeader}},
 }, {
 	{line: "cluster config set maxclients 777 --patience $PATIENCE", done: replies("maxclients 777", "CONFIG", "GET", "maxclients"), excuses: oddIsDown},
 }, {
@@ -99,7 +96,7 @@ var memberStages = []stage{{
 }, {
 	{line: "cluster drain n2", done: member("n2", func(m cluster.MemberStatus) bool { return m.Drained })},
 	{line: "cluster demote n3", done: member("n3", func(m cluster.MemberStatus) bool { return !m.Voter })},
-	{line: "cluster join --addr $N4 --to $LIST", done: isMember("n4"), flaws: byFault{stranger: "n4 has joined"}},
+	{line: "cluster join --addr $N4 --to $LIST", done: isMember("n4")},
 }, {
 	{line: "cluster undrain n2", done: member("n2", func(m cluster.MemberStatus) bool { return !m.Drained })},
 	{line: "cluster promote n3", done: member("n3", func(m cluster.MemberStatus) bool { return m.Voter })},
@@ -140,9 +137,6 @@ var shardStages = []stage{{
 }}
 
 func prepareShards(t *testing.T, w *world) {
-	if w.fault == frozen { // The plan of add-shard asks every member about its clients, and waits 20 s for a frozen one.
-		runCluster(t, "remove", "odd", "--addr", w.leader(t).resp)
-	}
 	for _, name := range []string{"second", "third"} {
 		n := newNode(t, name)
 		flags := []string{"--bootstrap", "--bootstrap-force", "--archive-url", "file://" + w.archive}

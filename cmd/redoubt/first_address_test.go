@@ -33,8 +33,6 @@ type row struct {
 
 	// excuses has the faults with which the command may fail, and a pattern for the reason that it must then give.
 	excuses byFault
-	// flaws has the faults with which the command is known to give a wrong result or reason, and a pattern for that.
-	flaws byFault
 }
 
 // A stage has rows that do not disturb each other, and so run at once. A track has stages that share a cluster.
@@ -193,9 +191,6 @@ func (c *cell) judge(got result, outageOver <-chan struct{}) {
 	says := func(pattern string) bool { return pattern != "" && regexp.MustCompile(pattern).MatchString(got.output) }
 	failed := got.status != 0
 	switch {
-	case says(c.flaws[c.fault]):
-		c.t.Logf("a known flaw:\n%s", got.output)
-		return
 	case c.fault == stranger && says(spansTwo):
 		// A command that reads may take either cluster if it warns. One that changes something must refuse.
 		if c.done != nil && (!failed || c.done(c)) {

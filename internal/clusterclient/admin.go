@@ -144,14 +144,23 @@ func (a *Admin) Status(ctx context.Context, addr string, options ...string) (*cl
 
 // QuickStatus gives up on a node's status after a few seconds. It is for callers that have other nodes to ask.
 func (a *Admin) QuickStatus(ctx context.Context, addr string, options ...string) (*cluster.ClusterStatus, error) {
+	return quickly(ctx, addr, func(ctx context.Context) (*cluster.ClusterStatus, error) { return a.Status(ctx, addr, options...) })
+}
+
+// QuickInspect likewise gives up on Inspect.
+func (a *Admin) QuickInspect(ctx context.Context, addr string, words ...string) (respclient.Value, error) {
+	return quickly(ctx, addr, func(ctx context.Context) (respclient.Value, error) { return a.Inspect(ctx, addr, words...) })
+}
+
+func quickly[T any](ctx context.Context, addr string, ask func(context.Context) (T, error)) (T, error) {
 	ctx, cancel := context.WithCancel(ctx) // A deadline would not end the wait for a reply.
 	defer cancel()
 	timer := time.AfterFunc(quickTimeout, cancel)
-	st, err := a.Status(ctx, addr, options...)
+	answer, err := ask(ctx)
 	if !timer.Stop() && err != nil {
 		err = retry.NotYet(fmt.Errorf("the node at %s does not answer", addr))
 	}
-	return st, err
+	return answer, err
 }
 
 // AwaitStatus polls until the cluster has a leader and accept returns true, or the timeout expires. It asks a.Addr

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/redoubtdb/redoubt/cluster"
@@ -42,6 +43,9 @@ const joinPause = 250 * time.Millisecond
 
 // Run returns once the node is a member.
 func (j *Join) Run(ctx context.Context) (joined Joined, err error) {
+	if err := j.checkOneCluster(); err != nil {
+		return joined, err
+	}
 	// A leader that freezes can make one attempt outlast the patience. Each attempt sees what has become of the last.
 	loop := retry.Loop{Patience: clusterclient.LeaderTimeout, Tries: operationTries, Pause: joinPause, Idempotent: true}
 	err = loop.Run(ctx, func() (err error) {
@@ -49,6 +53,17 @@ func (j *Join) Run(ctx context.Context) (joined Joined, err error) {
 		return err
 	})
 	return joined, err
+}
+
+// checkOneCluster refuses a list that spans two clusters. The list may name the joining node, wherever that is. Any
+// other failure is left to the attempts, since the node may reach what this program does not.
+func (j *Join) checkOneCluster() error {
+	to := clusterclient.Admin{Addr: strings.Join(j.To, ","), Options: j.Options}
+	to.Purpose = clusterclient.Purpose{FirstNode: true, Changes: true, Joining: []string{j.Node.Addr}}
+	if err := to.ChooseAddr(); errors.Is(err, clusterclient.ErrTwoClusters) {
+		return fmt.Errorf("--to: %w", err)
+	}
+	return nil
 }
 
 func (j *Join) attempt(ctx context.Context) (Joined, error) {

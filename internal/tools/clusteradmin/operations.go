@@ -11,6 +11,7 @@ import (
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
 	"github.com/redoubtdb/redoubt/internal/clusterclient/errcode"
 	"github.com/redoubtdb/redoubt/internal/clusterclient/retry"
+	"github.com/redoubtdb/redoubt/resp/info"
 )
 
 const (
@@ -94,18 +95,31 @@ func Snapshot(ctx context.Context, a *clusterclient.Admin) error {
 	ctx, cancel := context.WithTimeout(ctx, snapshotTimeout)
 	defer cancel()
 	for {
-		info, err := a.Info(ctx, a.Addr, "persistence")
+		fields, err := a.Info(ctx, a.Addr, "persistence")
 		if err != nil {
 			return err
 		}
-		if info["rdb_bgsave_in_progress"] != "1" {
-			if info["rdb_last_bgsave_status"] == "err" {
-				return errors.New("the node could not write it; see its log")
-			}
-			return nil
+		if fields["rdb_bgsave_in_progress"] != "1" {
+			return judgeSnapshot(ctx, a, fields["rdb_last_bgsave_status"] == "err")
 		}
 		if !tick.Sleep(ctx, clusterclient.PollInterval) {
 			return fmt.Errorf("still running: %w", ctx.Err())
 		}
 	}
+}
+
+// judgeSnapshot looks at what has come of BGSAVE, which also succeeds if the node has nothing to save.
+func judgeSnapshot(ctx context.Context, a *clusterclient.Admin, failed bool) error {
+	raft, err := a.Info(ctx, a.Addr, "raft")
+	switch {
+	case err != nil:
+		return err
+	case failed && raft["raft_state"] == info.StateRemoved:
+		return fmt.Errorf("the node at %s was removed from its cluster", a.Addr)
+	case failed:
+		return errors.New("the node could not write it; see its log")
+	case raft["raft_snapshot_index"] == "0":
+		return fmt.Errorf("the node at %s has nothing to save: it is still loading, or in no cluster", a.Addr)
+	}
+	return nil
 }

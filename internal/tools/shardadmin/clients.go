@@ -34,7 +34,7 @@ func askClients(ctx context.Context, a *clusterclient.Admin, shards ...slots.Sha
 	all := &clients{ClientUse: slots.ClientUse{CrossSlot: map[string]int64{}}}
 	for _, s := range shards {
 		for _, addr := range a.ForShard(&s).Addrs() {
-			reply, err := a.Inspect(ctx, addr, "REDOUBT", "SHARDS", "CLIENTS")
+			reply, err := a.QuickInspect(ctx, addr, "REDOUBT", "SHARDS", "CLIENTS")
 			if err == nil {
 				err = all.add(reply.Str)
 			}
