@@ -120,6 +120,18 @@ func TestTutorialWithABareFile(t *testing.T) {
 	u.checkPair()
 }
 
+func TestStrictCheckFailsAReplicaThatStaysAMaster(t *testing.T) {
+	t.Parallel()
+	u := newBareTutorial(t)
+	const check = "./redoubt cluster check --strict || echo fails"
+	u.restart(u.replica)
+	u.replica.await(check, "has not reached the master", "fails")
+	u.replica.await("redis-cli SET own 1", "OK")
+	u.restart(u.master)
+	u.replica.await(check, "has taken writes as a cluster of its own", "fails")
+	testenv.Contains(t, u.replica.must("redis-cli GET own"), "1")
+}
+
 // Nodes with raft-addr announce the first address of bind, so these two announce the same one.
 func TestReplicaOfTakesAnyBoundAddress(t *testing.T) {
 	t.Parallel()

@@ -85,6 +85,7 @@ func TestRedisServerAsReplica(t *testing.T) {
 	replica.expect("GET k", "^2$")
 	replica.expect("WAIT 1 10", "^ERR WAIT cannot be used with replica")
 	master.expect("AUTH secret; WAIT 2 10", "^1$")
+	master.expect("AUTH secret; FAILOVER", "^ERR FAILOVER is not supported under the name")
 	master.expect("AUTH secret; INFO replication", "connected_slaves:1\r\nslave0:ip=.*,port="+replica.port+",state=online")
 	replica.await("the offsets are equal", func() bool {
 		return strings.Fields(master.ask("AUTH secret; ROLE"))[1] == strings.Fields(replica.ask("ROLE"))[4]

@@ -85,6 +85,7 @@ type Member struct {
 	replacedAt atomic.Int64 // when this node last asked to join a cluster that listed it already, in Unix seconds
 
 	failure atomic.Pointer[string] // see JoinFailure
+	apart   atomic.Pointer[string] // see Apart
 
 	accepted sync.Once // a cluster has accepted the node during discovery
 	stop     context.CancelFunc

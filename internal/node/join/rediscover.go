@@ -2,6 +2,7 @@ package join
 
 import (
 	"context"
+	"fmt"
 	"time"
 
 	"github.com/redoubtdb/redoubt/cluster"
@@ -42,9 +43,19 @@ func (m *Member) rediscover(ctx context.Context, addrs []string) {
 // warnOtherCluster warns a single node whose join addresses belong to a different cluster.
 func (m *Member) warnOtherCluster(ctx context.Context, addrs []string) {
 	if addr, id := m.otherCluster(ctx, addrs, m.dir.Identity().ClusterID); addr != "" {
+		m.apart.Store(new(fmt.Sprintf("its settings name %s, which is in another cluster, but it has taken writes as a "+
+			"cluster of its own: back those up and empty its data directory, or delete replicaof and join", addr)))
 		m.log.Warn("this node does not join the cluster that join names: it has taken writes or had members as its own cluster. "+
 			"To join, back up that data (redoubt backup), empty the data directory and restart", "addr", addr, "cluster", id)
 	}
+}
+
+// Apart says why a node is still alone although its settings name another cluster, or returns "".
+func (m *Member) Apart() string {
+	if why := m.apart.Load(); why != nil && m.memberCount() == 1 {
+		return *why
+	}
+	return ""
 }
 
 // announceTo announces this node to one that has answered, provided both are in the same cluster.

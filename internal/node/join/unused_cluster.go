@@ -68,6 +68,7 @@ func (m *Member) AwaitMaster(ctx context.Context) bool {
 	}
 	m.log.Warn("the master of replicaof does not answer, so this node is still a cluster of its own; it joins that "+
 		"master as soon as it can, unless it takes a write first", "addrs", strings.Join(m.cfg.Addrs, " "))
+	m.apart.Store(new("it has not reached the master of replicaof yet, and is a cluster of its own meanwhile"))
 	for tick.Wait(ctx, masterInterval) {
 		addr, _ := m.otherCluster(ctx, m.cfg.Addrs, m.dir.Identity().ClusterID)
 		switch inUse := m.memberCount() > 1 || len(m.node.Machine().Keyspaces()) > 0; {

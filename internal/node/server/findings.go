@@ -29,6 +29,9 @@ func (s *server) findings() (all []finding.Finding) {
 	for _, text := range s.cfg.Leftovers() {
 		all = append(all, finding.Finding{Topic: finding.Bootstrap, Text: text, Advisory: true})
 	}
+	if text := s.member.Apart(); text != "" {
+		all = append(all, finding.Finding{Topic: finding.Bootstrap, Text: text})
+	}
 	if s.keys == nil {
 		return all
 	}

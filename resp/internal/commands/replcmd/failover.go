@@ -100,6 +100,9 @@ func (e Env) failoverTo(o failoverOptions) (errText string) {
 	if len(v.Replicas) == 0 {
 		return errNoReplicas
 	}
+	if e.Config.StandsIn() && v.Node.Voters+v.Node.NonVoters == 1 {
+		return "ERR FAILOVER is not supported under the name redis-server: send REPLICAOF NO ONE to the replica"
+	}
 	if o.force && (o.timeout == 0 || !o.hasTarget) {
 		return "ERR FAILOVER with force option requires both a timeout and target HOST and IP."
 	}
