@@ -32,7 +32,7 @@ backed up all the same, but with a warning, and the file is dated by its data. W
 failure, which writes or replaces no file. Use it in scheduled jobs.
 
 If the cluster has several shards, the file holds all of them. They are taken at the same moment from their
-leaders, or with --follower from their followers.
+leaders, or with --follower from their followers. If one has no leader, nothing is written; use --this-shard then.
 
 The file has checksums and everything that "redoubt restore" needs. It is also an RDB file that redis-server
 7.0 can load, unless it has JSON, filters or sketches. It appears under its name only once it is
@@ -205,7 +205,7 @@ func exportCommand() *cobra.Command {
 		Use:   "export -o FILE",
 		Short: "Export a running node's data or an earlier moment as an RDB file",
 		Long: `Export a running node's data as an RDB file for Redis 7.0 or later, or for "redoubt import". The file
-is a point-in-time copy at the printed log index. Any node can export, and keeps serving meanwhile. Hash
+is a point-in-time copy at the printed log index. Any member can export, and keeps serving meanwhile. Hash
 fields are exported without their expiry times, which Redis 7.0 does not support.
 
 If no leader confirms that the node has every acknowledged write, a warning gives the time of its data. With

@@ -33,7 +33,8 @@ var purposes = map[string]clusterclient.Purpose{
 	"archive status": forLook, "archive search": forLook, "archive history": forLook, "archive serve": forLook,
 	"archive verify": forLook,
 
-	"backup": forRead, "export": forRead, "usage": forRead, "cluster check": forRead, "archive drill": forRead,
+	"backup": forRead, "export": forRead, "usage": forRead, "archive drill": forRead,
+	"cluster check": {OneCluster: true},
 
 	"cluster remove": forShardChange, "cluster promote": forShardChange, "cluster demote": forShardChange,
 	"cluster transfer-leader": forShardChange, "cluster drain": forShardChange, "cluster undrain": forShardChange,
@@ -56,6 +57,7 @@ func purposeOf(cmd *cobra.Command, args []string) clusterclient.Purpose {
 	key := purposeKey(cmd)
 	p := purposes[key]
 	p.OneShard = p.OneShard || isSet("this-shard")
+	p.OneCluster = p.OneCluster || isSet("require-leader")
 	switch key {
 	case "cluster drain", "cluster undrain":
 		p.FirstNode = len(args) == 0 // The node at --addr is then the one to drain.

@@ -37,7 +37,8 @@ func TestPurposeFollowsTheCommandLine(t *testing.T) {
 		"cluster drain":                  {FirstNode: true, Changes: true, OneShard: true},
 		"cluster drain n1":               {Changes: true, OneShard: true},
 		"backup --this-shard":            {OneShard: true},
-		"cluster check --patience 1s":    {NoWait: true},
+		"cluster check --patience 1s":    {NoWait: true, OneCluster: true},
+		"export --require-leader":        {OneCluster: true},
 		"cluster config set --force a b": {Changes: true, NoWait: true},
 		"cluster add-shard b1":           {Changes: true, Joining: []string{"b1"}},
 	} {

@@ -20,7 +20,7 @@ import (
 	"github.com/redoubtdb/redoubt/internal/tools/importer"
 )
 
-const requireLeaderOfSource = "fail if a running server's data may be outdated, because it has no leader or has lost its master"
+const requireLeaderOfSource = "fail if the data may be outdated: a server has no leader or has lost its master, or a backup is not confirmed"
 
 var errDifferent = errors.New("the two sides differ")
 

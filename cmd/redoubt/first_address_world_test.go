@@ -89,6 +89,10 @@ func newWorld(t *testing.T, f fault, members int) *world {
 	if oddIsDown[f] != "" { // Waiting for health is in vain.
 		w.words["PATIENCE"] = "3s"
 	}
+	w.words["CHECK_PATIENCE"] = w.words["PATIENCE"]
+	if f == stranger { // A check uses up its patience before it refuses the list.
+		w.words["CHECK_PATIENCE"] = "10s"
+	}
 	return w
 }
 

@@ -102,7 +102,8 @@ func awaitConnection(cmd *cobra.Command, a *clusterclient.Admin) error {
 	loop := retry.Loop{Patience: time.Until(deadline), Pause: pause, Idempotent: true}
 	err = loop.Run(cmd.Context(), func() error {
 		err := a.ChooseAgain(cmd.Context())
-		if errors.Is(err, clusterclient.ErrTwoClusters) {
+		// A check waits on, because nodes that are starting may yet turn out to be shards of one cluster.
+		if errors.Is(err, clusterclient.ErrTwoClusters) && cmd.Name() != "check" {
 			return err
 		}
 		return retry.NotYet(err) // Even a refused login may pass, while a node that starts gets its users.

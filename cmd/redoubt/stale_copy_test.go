@@ -97,6 +97,11 @@ func checkCopiesOfLeaderlessNode(t *testing.T, start func(n *node, more ...strin
 	}
 	out, errs, _ := run(t, "backup", "verify", file)
 	testenv.Contains(t, out+errs, "whole", "NOT CONFIRMED", staleWarning)
+	expectDiff(t, file+" "+file, 0, "NOT CONFIRMED")
+	expectDiff(t, file+" "+file+" --require-leader", 2, "no leader had confirmed")
+	_, errs, _ = run(t, "usage", file)
+	testenv.Contains(t, errs, "NOT CONFIRMED")
+	runFails(t, []string{"usage", file, "--require-leader"}, "no leader had confirmed")
 	target := newNode(t, "n1").start(t, "--bootstrap")
 	_, errs, _ = run(t, "restore", file, "--patience", "1m", "--addr", target.resp)
 	testenv.Contains(t, errs, staleWarning)

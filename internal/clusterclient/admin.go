@@ -41,6 +41,9 @@ type Admin struct {
 	// Purpose and Warn are for ChooseAddr. Warn may be nil.
 	Purpose Purpose
 	Warn    func(text string)
+	// SpareUser and SparePassword are for ChooseAddr too. If Options has no password, they go to a server that asks for
+	// a login, and to no other.
+	SpareUser, SparePassword string
 
 	reached bool     // the cluster has answered before
 	shard   string   // set by ForShard

@@ -22,6 +22,8 @@ type Purpose struct {
 	OneShard bool
 	// Changes refuses a list that spans two clusters. Other commands get a warning.
 	Changes bool
+	// OneCluster refuses such a list too. It is for a command whose exit status vouches for a cluster.
+	OneCluster bool
 	// Joining has addresses of clusters that the list may span, because they are about to become shards.
 	Joining []string
 }
@@ -37,7 +39,7 @@ const (
 	decidePause    = 50 * time.Millisecond
 )
 
-// ErrTwoClusters refuses a change through a list of addresses that leaves open which cluster is meant.
+// ErrTwoClusters refuses a list of addresses that leaves open which cluster is meant.
 var ErrTwoClusters = errors.New("the addresses span two clusters")
 
 // ChooseAddr adds the default port to Addr. If Addr is a list, it picks one address for the Purpose.
@@ -62,7 +64,8 @@ func (a *Admin) ChooseAgain(ctx context.Context) error {
 	if len(a.given) < 2 {
 		return nil
 	}
-	c := &choice{Purpose: a.Purpose, admin: &Admin{Options: a.Options, Purpose: a.Purpose}, start: time.Now()}
+	asker := &Admin{Options: a.Options, Purpose: a.Purpose, SpareUser: a.SpareUser, SparePassword: a.SparePassword}
+	c := &choice{Purpose: a.Purpose, admin: asker, start: time.Now()}
 	chosen, err := c.await(ctx, a.given)
 	if err != nil {
 		return err
@@ -72,15 +75,34 @@ func (a *Admin) ChooseAgain(ctx context.Context) error {
 		if a.Purpose.Changes {
 			return fmt.Errorf("%w; name the nodes of only one; nothing was changed", spans)
 		}
+		if a.Purpose.OneCluster {
+			return fmt.Errorf("%w; name the nodes of only one", spans)
+		}
 		if a.Warn != nil {
 			a.Warn(fmt.Sprintf("%v; %s is used", spans, chosen.addr))
 		}
-		a.given = slices.DeleteFunc(slices.Clone(a.given), func(addr string) bool {
-			return slices.ContainsFunc(strangers, func(s sighting) bool { return s.addr == addr })
-		})
+		a.forget(strangers)
 	}
+	a.forget(c.unrelated(chosen))
 	a.Addr = chosen.addr
 	return nil
+}
+
+// forget takes nodes out of the list, so that a command does not fall back on them when the chosen one fails.
+func (a *Admin) forget(nodes []sighting) {
+	a.given = slices.DeleteFunc(slices.Clone(a.given), func(addr string) bool {
+		return slices.ContainsFunc(nodes, func(s sighting) bool { return s.addr == addr })
+	})
+}
+
+// unrelated returns the nodes that are plainly of another cluster than the chosen one, living or not.
+func (c *choice) unrelated(chosen sighting) []sighting {
+	if chosen.clusterID == "" || chosen.retired {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(c.seen), func(s sighting) bool {
+		return s.clusterID == "" || s.sharded || s.shard() == chosen.shard()
+	})
 }
 
 // describeSpan names one node of each cluster.
@@ -193,8 +215,8 @@ func (c *choice) pick(ctx context.Context) int {
 	if waits {
 		return -1
 	}
-	if i := find(serving, true); i >= 0 && !c.OneShard {
-		return i
+	if find(serving, true) >= 0 { // Only another cluster has a leader, which is no reason to leave the one that is meant.
+		return slices.IndexFunc(c.seen, func(s sighting) bool { return s.addr == meant.addr })
 	}
 	return first
 }
@@ -232,7 +254,7 @@ func (c *choice) areShardsOfOne(ctx context.Context, s, other sighting) bool {
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
 		defer time.AfterFunc(quickTimeout, cancel).Stop()
-		st, _ = c.admin.shardsAt(ctx, s.addr)
+		st, _ = s.asker.shardsAt(ctx, s.addr)
 		if c.shards == nil {
 			c.shards = map[string]*slots.Status{}
 		}
@@ -245,7 +267,8 @@ func (c *choice) areShardsOfOne(ctx context.Context, s, other sighting) bool {
 }
 
 // strangers returns the nodes that make it doubtful which cluster is meant: those of another living one, and the first
-// of the list if the choice has left its cluster. Two generations of a shard count as two clusters.
+// of the list if the choice has left its cluster. A command for the first node minds them only if its own lives.
+// Two generations of a shard count as two clusters.
 func (c *choice) strangers(ctx context.Context, chosen sighting) (strangers []sighting) {
 	if chosen.clusterID == "" || chosen.retired {
 		return nil
@@ -253,7 +276,7 @@ func (c *choice) strangers(ctx context.Context, chosen sighting) (strangers []si
 	meant := c.meant()
 	for _, s := range c.seen {
 		left := s.addr == meant.addr && !cluster.Supersedes(chosen.clusterID, s.clusterID)
-		rivals := s.living && chosen.living
+		rivals := s.living && (chosen.living || !c.FirstNode && !cluster.Supersedes(s.clusterID, chosen.clusterID))
 		if s.clusterID == "" || s.clusterID == chosen.clusterID || s.retired || !left && !rivals {
 			continue
 		}

@@ -119,7 +119,12 @@ func TestChoiceAmongAddresses(t *testing.T) {
 		{"other electing", change, refused, false},
 		{"other cut-off", change, "other", false},
 		{"removed other", change, refused, false},
-		{"cut-off other", look, "other", true},
+		{"cut-off other", look, "cut-off", true},
+		{"empty removed other", read, "removed", true},
+		{"cut-off other", Purpose{FirstNode: true, Changes: true}, "cut-off", false},
+		{"cut-off other", Purpose{NoWait: true, OneCluster: true}, refused, false},
+		{"a other", Purpose{OneCluster: true}, refused, false},
+		{"shard-a shard-b", Purpose{OneCluster: true}, "shard-a", false},
 		{"a other", Purpose{Changes: true, Joining: []string{nodes["other"]}}, "a", false},
 		{"a recovered", change, refused, false},
 		{"cut-off recovered", change, "recovered", false},
@@ -149,5 +154,14 @@ func TestChoiceAmongAddresses(t *testing.T) {
 				t.Errorf("took position %d, warned %v: %v", slices.Index(addrs, a.Addr), warned, err)
 			}
 		})
+	}
+}
+
+func TestNoFallbackOnAnUnrelatedCluster(t *testing.T) {
+	own, other := fakeNode(t, member("a")), fakeNode(t, member("x", cutOff))
+	a := &Admin{Addr: own + "," + other}
+	testenv.Must(t, a.ChooseAddr())
+	if slices.Contains(a.Given(), other) {
+		t.Errorf("%s is still among %v", other, a.Given())
 	}
 }

@@ -33,6 +33,7 @@ type sighting struct {
 	standing  standing
 	err       error // why it is silent
 	clusterID string
+	asker     *Admin // has the login with which it has told its cluster
 	// living is set if its Raft cluster has a leader, or the voters to elect one.
 	living bool
 	// sharded is set for a shard of a larger cluster, and retired for one that was removed from it.
@@ -55,7 +56,9 @@ func (a *Admin) watch(ctx context.Context, addr string, report func(sighting)) {
 			if first {
 				report(s)
 			}
-			s = a.look(ctx, addr)
+			asker := a.withLoginFor(ctx, addr)
+			s = asker.look(ctx, addr)
+			s.asker = asker
 		} else if s.standing == answering {
 			s.standing = outside
 		}
@@ -64,6 +67,20 @@ func (a *Admin) watch(ctx context.Context, addr string, report func(sighting)) {
 			return
 		}
 	}
+}
+
+// withLoginFor returns an Admin with the spare login if the server wants one, and otherwise a.
+func (a *Admin) withLoginFor(ctx context.Context, addr string) *Admin {
+	if a.Options.Password != "" || a.SparePassword == "" {
+		return a
+	}
+	_, err := a.QuickInspect(ctx, addr, "INFO", "raft")
+	if !errors.Is(err, ErrPassword) && !errcode.Is(err, errcode.NoPerm) {
+		return a
+	}
+	spare := &Admin{Options: a.Options}
+	spare.Options.User, spare.Options.Password = a.SpareUser, a.SparePassword
+	return spare
 }
 
 // greet finds out whether a server answers at addr.

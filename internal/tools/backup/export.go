@@ -18,6 +18,7 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/respclient"
 	"github.com/redoubtdb/redoubt/internal/base/terminal"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
+	"github.com/redoubtdb/redoubt/internal/clusterclient/errcode"
 )
 
 // Export writes an RDB file, and prints the summary only once the file is in place.
@@ -74,6 +75,10 @@ func export(ctx context.Context, a *clusterclient.Admin, ui *terminal.UI, o Opti
 		}
 		return nil
 	})
+	if errcode.Is(err, errcode.NoLink) {
+		err = errors.New(`the node was removed from its cluster or is still loading, so it serves no export; ` +
+			`"redoubt backup" copies a removed node, also as an RDB file`)
+	}
 	if err != nil {
 		return fmt.Errorf("export from %s: %w", a.Addr, err)
 	}
@@ -188,7 +193,7 @@ func requestRDB(c *respclient.Conn) (io.Reader, error) {
 	line, err := rd.ReadString('\n')
 	mark, ok := strings.CutPrefix(strings.TrimRight(line, "\r\n"), "$EOF:")
 	if err == nil && (!ok || mark == "") {
-		err = errors.New(strings.TrimPrefix(strings.TrimRight(line, "\r\n"), "-"))
+		err = respclient.ReplyError(strings.TrimPrefix(strings.TrimRight(line, "\r\n"), "-"))
 	}
 	return &eofMarkReader{rd, mark}, err
 }

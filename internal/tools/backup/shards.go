@@ -3,6 +3,7 @@ package backup
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"slices"
 
@@ -52,6 +53,10 @@ func mergeShards(ctx context.Context, a *clusterclient.Admin, o Options, to io.W
 		}
 		return err
 	})
+	if retry.MayPass(err) {
+		err = fmt.Errorf("%w; with --this-shard and the address of one of its nodes, each shard can be copied by itself, "+
+			"also without a leader", err)
+	}
 	if err == nil {
 		err = shards.Each(func(i int, _ *clusterclient.Shard) (err error) {
 			if parts[i], err = fsm.OpenBackup(streams[i]); err != nil {

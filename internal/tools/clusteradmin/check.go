@@ -16,6 +16,7 @@ import (
 	"github.com/redoubtdb/redoubt/internal/clusterclient/errcode"
 	"github.com/redoubtdb/redoubt/internal/clusterclient/retry"
 	"github.com/redoubtdb/redoubt/internal/tools/shardadmin"
+	"github.com/redoubtdb/redoubt/resp/info"
 )
 
 // Check says what a healthy cluster looks like. A zero count accepts any.
@@ -35,11 +36,15 @@ const checkInterval = 500 * time.Millisecond
 // returns the overview that passed.
 func (c Check) Run(ctx context.Context, a *clusterclient.Admin) (o *Overview, err error) {
 	loop := retry.Loop{Patience: c.Patience, Pause: checkInterval, Idempotent: true}
+	var choiceErr error
 	if !a.Purpose.Changes { // A change keeps the node with which it has begun.
-		loop.OnRetry = func(error) { _ = a.ChooseAgain(ctx) } // If no address answers, the next try says so.
+		loop.OnRetry = func(error) { choiceErr = a.ChooseAgain(ctx) }
 	}
 	err = loop.Run(ctx, func() (err error) {
 		o, err = c.try(ctx, a)
+		if errors.Is(choiceErr, clusterclient.ErrTwoClusters) { // If no address answers, the try says so.
+			err = choiceErr
+		}
 		return retry.NotYet(err)
 	})
 	if err != nil {
@@ -78,7 +83,7 @@ func joinReasons(reasons []string) error {
 
 // explainWrite names the leader in the error of the test write. Among shards, that write may have gone to any.
 func (o *Overview) explainWrite(err error) error {
-	if err == nil || o.Sharded {
+	if err == nil || o.Sharded || o.LeaderID == "" {
 		return err
 	}
 	return fmt.Errorf("%s leads, but a write fails: %w", o.LeaderID, err)
@@ -102,18 +107,21 @@ func ImportText(ctx context.Context, a *clusterclient.Admin, st *cluster.Cluster
 	if !led {
 		return ""
 	}
-	info, err := a.Info(ctx, lead.RespAddr, "replication")
-	source := net.JoinHostPort(info["master_host"], info["master_port"])
+	fields, err := a.Info(ctx, lead.RespAddr, "replication")
+	source := net.JoinHostPort(fields["master_host"], fields["master_port"])
 	deposed := slices.ContainsFunc(st.Members, func(m cluster.MemberStatus) bool { return m.RespAddr == source })
-	if err != nil || info["role"] != "slave" || deposed {
+	if err != nil || fields["role"] != "slave" || deposed {
 		return ""
 	}
 	return fmt.Sprintf(`importing from the Redis at %s (link %s); writes are refused until "redoubt import --cut-over" `+
-		"or REPLICAOF NO ONE", source, info["master_link_status"])
+		"or REPLICAOF NO ONE", source, fields["master_link_status"])
 }
 
 // judge names the nodes at fault before what follows from that for their shards.
 func (c Check) judge(o *Overview) error {
+	if wasRemoved(o.ClusterStatus) {
+		return fmt.Errorf("node %s was removed from its cluster; give the address of a member", o.NodeID)
+	}
 	shards := o.Shards
 	if !o.Sharded {
 		shards = []ShardOverview{{Status: o.ClusterStatus}}
@@ -136,6 +144,15 @@ func (c Check) judge(o *Overview) error {
 		reasons = append(o.WriteRefusals(), reasons...)
 	}
 	return joinReasons(reasons)
+}
+
+// wasRemoved reports whether a status is that of a node which has left its cluster.
+func wasRemoved(st *cluster.ClusterStatus) bool {
+	if st == nil || st.NodeID == "" || len(st.Members) == 0 {
+		return false
+	}
+	own, listed := st.Member(st.NodeID)
+	return !listed || own.State == info.StateRemoved
 }
 
 // inShard returns a reason as an error that names its shard, if there is one.

@@ -78,10 +78,30 @@ func Perform(ctx context.Context, a *clusterclient.Admin, op, node string) error
 		addr = m.RespAddr
 		return retry.NotYet(err)
 	})
+	if err != nil && op == cluster.OpDrain {
+		err = explainDrain(ctx, a, node, err)
+	}
 	if err != nil {
 		return fmt.Errorf("%s: %w", op, err)
 	}
 	return nil
+}
+
+// explainDrain adds what a drain that has failed leaves behind. A leader logs the mark before it tries the transfer.
+func explainDrain(ctx context.Context, a *clusterclient.Admin, node string, err error) error {
+	undo := fmt.Sprintf(`"redoubt cluster undrain %s" undoes that`, node)
+	now, viewErr := a.AwaitStatus(ctx, confirmTimeout, func(*cluster.ClusterStatus) bool { return true })
+	if viewErr != nil {
+		return fmt.Errorf("%w; %s may be marked as drained all the same; %s", err, node, undo)
+	}
+	switch m, _ := now.Member(node); {
+	case !m.Drained:
+		return err
+	case now.LeaderID != node: // It has handed over meanwhile.
+		return nil
+	}
+	return fmt.Errorf("%s is marked as drained, but still leads (%w); it gives up leadership once another node can take it; %s",
+		node, err, undo)
 }
 
 // snapshotTimeout is how long a snapshot may take before the command stops waiting for it.

@@ -3,6 +3,7 @@ package clusteradmin
 import (
 	"context"
 	"encoding/json"
+	"strings"
 	"sync"
 	"testing"
 
@@ -15,12 +16,13 @@ import (
 
 // fakeCluster simulates two nodes with a leader that the test controls.
 type fakeCluster struct {
-	mu     sync.Mutex
-	leader string
-	term   uint64
-	asked  int
-	admin  func(f *fakeCluster) string // called with mu held
-	addrs  map[string]string
+	mu      sync.Mutex
+	leader  string
+	term    uint64
+	asked   int
+	drained string
+	admin   func(f *fakeCluster) string // called with mu held
+	addrs   map[string]string
 }
 
 func newFakeCluster(t *testing.T, admin func(*fakeCluster) string) *fakeCluster {
@@ -42,7 +44,7 @@ func (f *fakeCluster) answer(t *testing.T, words []string) string {
 	}
 	st := cluster.ClusterStatus{LeaderID: f.leader, Term: f.term}
 	for _, id := range []string{"n1", "n2"} {
-		m := cluster.MemberStatus{ID: id, RespAddr: f.addrs[id], State: "follower"}
+		m := cluster.MemberStatus{ID: id, RespAddr: f.addrs[id], State: "follower", Drained: id == f.drained}
 		if id == f.leader {
 			m.State = "leader"
 		}
@@ -95,5 +97,18 @@ func TestOperationWhoseAnswerIsLost(t *testing.T) {
 				t.Errorf("asked %d times, %v", asked, err)
 			}
 		})
+	}
+}
+
+func TestRefusedDrainSaysWhatItLeaves(t *testing.T) {
+	for _, marked := range []string{"n1", ""} {
+		f := newFakeCluster(t, func(f *fakeCluster) string {
+			f.drained = marked
+			return "-ERR refused: no other voter can lead\r\n"
+		})
+		err := Perform(t.Context(), &clusterclient.Admin{Addr: f.addrs["n1"]}, cluster.OpDrain, "n1")
+		if err == nil || strings.Contains(err.Error(), "marked as drained, but still leads") != (marked != "") {
+			t.Errorf("with %q marked: %v", marked, err)
+		}
 	}
 }

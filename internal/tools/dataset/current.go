@@ -54,7 +54,18 @@ func (r *running) connectToCurrent(ctx context.Context) error {
 	}
 	r.gaveUpWaiting = true
 	r.warn(doubted.Error() + "; its keys may be outdated")
+	r.readWithoutLeaders()
 	return nil
+}
+
+// readWithoutLeaders has the nodes that do not lead serve their slots, instead of sending each read to a dead end.
+func (r *running) readWithoutLeaders() {
+	r.source.StandIns = true
+	for _, n := range r.nodes {
+		if raftCluster(n.conn) != "" && n.conn.IsCluster() && n.conn.Info["raft_state"] != "leader" {
+			_, _ = n.conn.Do("READONLY") // A node that refuses this redirects the reads, which then fail.
+		}
+	}
 }
 
 // checkCurrent returns a doubt, or the error of a server that cannot be read at the moment.
@@ -117,6 +128,7 @@ func (r *running) namesNodeWithSlots(ctx context.Context) bool {
 }
 
 // openWithoutLeader reads the named node itself if it has no leader, since it then sends every read to a dead end.
+// If another shard has none, any of its nodes may stand in.
 func (r *running) openWithoutLeader(ctx context.Context) error {
 	r.Close()
 	c, err := r.namedNode(ctx)
@@ -128,8 +140,12 @@ func (r *running) openWithoutLeader(ctx context.Context) error {
 	if r.access.AsNamed {
 		r.addrs = r.addrs[:1]
 	}
-	if r.source, err = walker.Open(ctx, r.addrs, r.access); err != nil || !r.access.AsNamed {
+	if r.source, err = walker.Open(ctx, r.addrs, r.access); err != nil {
 		return err
+	}
+	if !r.access.AsNamed {
+		r.source.StandIns = true
+		return r.source.Discover(ctx)
 	}
 	a := clusterclient.Admin{Addr: c.Addr, Options: r.source.Access()}
 	if st, err := a.QuickStatus(ctx, c.Addr); err != nil || st.Sharded {

@@ -69,7 +69,7 @@ type Options struct {
 	Filter
 	// Access has the files for rediss://, and the login for a server that asks for one which its URL lacks.
 	Access clusterclient.Options
-	// RequireLeader refuses a running server whose keys may be outdated, which otherwise gets a warning.
+	// RequireLeader refuses a running server or a backup whose keys may be outdated, which otherwise gets a warning.
 	RequireLeader bool
 	// Archive is used without its URL.
 	Archive pitr.Location
@@ -119,6 +119,7 @@ func readStored(ctx context.Context, source string, o Options, info *Info, to im
 		return fmt.Errorf("%s is no archive, and only an archive has moments", place)
 	}
 	to.OnGap = func(text string) { info.Gaps = append(info.Gaps, text) }
+	to.Read = checkingConfirmation(to.UI, o, info, to.Read)
 	return to.ReadPath(ctx, place)
 }
 

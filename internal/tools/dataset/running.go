@@ -23,6 +23,8 @@ import (
 const (
 	triesMax   = 20
 	retryPause = time.Second
+	// connectPatience ends the tries sooner if each of them waits for a frozen server.
+	connectPatience = triesMax * retryPause
 )
 
 // running is a server, or the masters of all its shards.
@@ -70,6 +72,8 @@ func openRunning(ctx context.Context, ui *terminal.UI, url string, o Options) (*
 		e.Password = cmp.Or(e.Password, o.Access.Password)
 	}
 	a := &clusterclient.Admin{Addr: e.Addr, Options: e.Options, Warn: func(text string) { ui.Warnf("%s", text) }}
+	a.SpareUser, a.SparePassword = o.Access.User, o.Access.Password
+	a.Purpose.OneCluster = o.RequireLeader
 	if err := a.ChooseAddr(); err != nil {
 		return nil, fmt.Errorf("%s: %w", name, clusterclient.Explain(err, clusterclient.Importer))
 	}
@@ -153,14 +157,26 @@ func (r *running) connect(ctx context.Context) error {
 // retry calls try until it succeeds or is refused for good, and looks for the masters again in between.
 func (r *running) retry(ctx context.Context, try func() error) error {
 	loop := retry.Loop{Tries: triesMax, Pause: retryPause, Idempotent: true, OnRetry: func(error) { r.Close() }}
+	var lost time.Duration // in tries to connect, since the last success
 	err := loop.Run(ctx, func() error {
-		if r.nodes == nil {
-			if err := r.connectToCurrent(ctx); err != nil {
-				r.Close()
-				return err
-			}
+		if r.nodes != nil {
+			return try()
 		}
-		return try()
+		start := time.Now()
+		err := r.connectToCurrent(ctx)
+		if err == nil {
+			lost = 0
+			return try()
+		}
+		r.Close()
+		lost += time.Since(start) + retryPause
+		if lost > connectPatience && r.source.StandIns {
+			return retry.Final(err)
+		}
+		if lost > clusterclient.LeaderTimeout {
+			r.source.StandIns = true
+		}
+		return err
 	})
 	if err == nil || ctx.Err() != nil || errors.As(err, new(callerError)) {
 		return err

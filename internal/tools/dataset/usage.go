@@ -50,6 +50,7 @@ func Usage(ctx context.Context, ui *terminal.UI, source string, o Options, u Usa
 	for _, text := range tree.Warnings {
 		ui.Warnf("%s", text)
 	}
+	tree.Warnings = append(info.Warnings, tree.Warnings...) // Those have been shown.
 	return tree, nil
 }
 

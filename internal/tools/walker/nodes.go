@@ -19,8 +19,9 @@ type Node struct {
 	ID, Addr string
 	Slots    slots.Set
 
-	moving slots.Set // A node tells only of the moves in which it takes part.
-	failed bool
+	moving  slots.Set // A node tells only of the moves in which it takes part.
+	failed  bool
+	follows string // the address of a replica's master, if CLUSTER SLOTS tells it
 }
 
 // parseClusterNodes parses the reply of the node at addr to CLUSTER NODES:
@@ -74,6 +75,7 @@ func parseClusterSlots(v respclient.Value, addr string) (nodes []Node, _ error) 
 		if err != nil {
 			return nil, fmt.Errorf("CLUSTER SLOTS: %w", err)
 		}
+		master := ""
 		for rank, member := range row.Elems[2:] {
 			if len(member.Elems) < 2 {
 				return nil, fmt.Errorf("CLUSTER SLOTS: %w", respclient.ErrProtocol)
@@ -88,6 +90,9 @@ func parseClusterSlots(v respclient.Value, addr string) (nodes []Node, _ error) 
 			}
 			if rank == 0 {
 				nodes[i].Slots = nodes[i].Slots.Union(owned)
+				master = n.Addr
+			} else {
+				nodes[i].follows = master
 			}
 		}
 	}
@@ -106,6 +111,7 @@ func dialAddr(endpoint, from string) string {
 type view struct {
 	masters, others []Node
 	moving          slots.Set
+	replicas        map[string][]string // by the address of their master
 }
 
 func singleView(addr string) view { return view{masters: []Node{{Addr: addr, Slots: slots.All()}}} }
@@ -114,7 +120,11 @@ func singleView(addr string) view { return view{masters: []Node{{Addr: addr, Slo
 func clusterView(nodes []Node, addr string) (v view, _ error) {
 	slices.SortFunc(nodes, func(a, b Node) int { return cmp.Or(cmp.Compare(a.ID, b.ID), cmp.Compare(a.Addr, b.Addr)) })
 	rest := slots.All()
+	v.replicas = map[string][]string{}
 	for _, n := range nodes {
+		if n.follows != "" {
+			v.replicas[n.follows] = append(v.replicas[n.follows], n.Addr)
+		}
 		rest, v.moving = rest.Minus(n.Slots), v.moving.Union(n.moving)
 		switch {
 		case !n.Slots.Empty():

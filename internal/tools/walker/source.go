@@ -21,12 +21,17 @@ type Source struct {
 	Cluster bool
 	// Leaderless is set if the only master is a node of Redoubt that knows no leader, so that its keys may be outdated.
 	Leaderless bool
+	// StandIns lets Discover put a follower in the place of a master of Redoubt that does not answer. Its keys may be
+	// outdated, so the caller sets this once it has waited for an election, and checks each master itself.
+	StandIns bool
 
 	opts  Options
 	given []string
 	conns map[string]*Conn
 	// bySlots is set if CLUSTER NODES is refused, or has addresses that cannot be reached from here.
 	bySlots bool
+	// standIn has the follower that was last taken for a master, which spares another wait for that master.
+	standIn map[string]string
 }
 
 // Open finds the masters through the first address that leads to them. Each address has a port.
@@ -123,9 +128,9 @@ func (s *Source) Discover(ctx context.Context) (first error) {
 }
 
 // candidates begins with the masters of a cluster, since the address that was given may be that of a node which has
-// failed, and each new attempt there would take its time.
+// failed, and each new attempt there would take its time. A stand-in, however, may know less than the given node.
 func (s *Source) candidates() (addrs []string) {
-	if !s.Cluster {
+	if !s.Cluster || len(s.standIn) > 0 {
 		addrs = slices.Clone(s.given)
 	}
 	add := func(addr string) {
@@ -158,6 +163,9 @@ func (s *Source) discoverAt(ctx context.Context, addr string) error {
 	case c.IsCluster() && !s.opts.AsNamed:
 		cluster = true
 		v, err = s.viewOfCluster(ctx, c)
+		if err == nil && s.StandIns && c.IsRedoubt() {
+			err = s.replaceSilent(ctx, v)
+		}
 	case c.IsRedoubt() && c.Info["role"] != "master":
 		v, leaderless = s.viewOfFollower(ctx, addr)
 	}
@@ -243,6 +251,9 @@ func (s *Source) CheckSettled(ctx context.Context) error {
 		c, err := s.Conn(ctx, m.Addr)
 		if err != nil {
 			return err
+		}
+		if s.StandIns && c.IsRedoubt() && c.Info["raft_state"] != "leader" { // It moves no slots, and may know of no master.
+			continue
 		}
 		v, err := c.viewWithMoves()
 		switch {
