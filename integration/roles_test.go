@@ -109,6 +109,18 @@ func TestFailoverAbort(t *testing.T) {
 	awaitLeader(c, lead)
 }
 
+// A replica counts as online for some seconds after its death.
+func TestFailoverToAReplicaThatHasJustDied(t *testing.T) {
+	t.Parallel()
+	c := testcluster.Start(t, testcluster.Options{Nodes: 3})
+	lead, dead := c.Leader(), c.Followers()[0]
+	dead.Kill9()
+	host, port := splitAddr(t, dead.RespAddr)
+	if _, err := lead.Try("FAILOVER", "TO", host, port); err == nil || !strings.Contains(err.Error(), "is not online") {
+		t.Errorf("FAILOVER: %v", err)
+	}
+}
+
 // TestReplicaOfJoins checks that REPLICAOF makes a node without a cluster join one.
 func TestReplicaOfJoins(t *testing.T) {
 	t.Parallel()

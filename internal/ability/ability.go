@@ -22,6 +22,7 @@ import (
 type Backend interface {
 	BlockingReporter
 	ClockShifter
+	DeathReporter
 	DrainReporter
 	FeedGuard
 	FeedLocator
@@ -58,6 +59,11 @@ type BlockingReporter interface{ BlockingKeys() (keys, onDelete int) }
 
 // ClockShifter has a wall clock that tests can shift. resp.Options.Now must read the same clock.
 type ClockShifter interface{ SetClockOffset(d time.Duration) error }
+
+// DeathReporter reports whether another member's machine refuses a connection to it. It returns within a second.
+type DeathReporter interface {
+	HasEnded(ctx context.Context, id string) bool
+}
 
 // DrainReporter reports whether an operator has drained a member, which then may not lead.
 type DrainReporter interface{ Drained(id string) bool }

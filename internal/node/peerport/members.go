@@ -2,11 +2,13 @@ package peerport
 
 import (
 	"context"
+	"errors"
 	"net"
 	"net/netip"
 	"slices"
 	"strconv"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm"
@@ -16,6 +18,9 @@ import (
 
 // memberTimeout is how long a member has to say whether an address is its own.
 const memberTimeout = time.Second
+
+// refusalTimeout is how long a refused connection may take to show.
+const refusalTimeout = 250 * time.Millisecond
 
 func (p *Port) answerBinds(_ transport.Identity, req []byte) ([]byte, error) {
 	if at, err := netip.ParseAddrPort(string(req)); err == nil && p.binds(at) {
@@ -101,4 +106,15 @@ func (p *Port) memberBinds(ctx context.Context, m fsm.Member, at netip.AddrPort)
 	_, port, _ := net.SplitHostPort(m.RespAddr)
 	hasPort := port == strconv.Itoa(int(at.Port())) || m.TLSPort != 0 && m.TLSPort == int(at.Port())
 	return hasPort && slices.Contains(peerIPs, at.Addr())
+}
+
+// HasEnded reports whether a member's process is known to be gone, because its connection is refused or has broken.
+func (p *Port) HasEnded(ctx context.Context, id string) bool {
+	for _, member := range p.node.OtherMembers() {
+		if member.NodeID == id {
+			_, err := p.call(ctx, member, methodBinds, nil, refusalTimeout)
+			return errors.Is(err, syscall.ECONNREFUSED) || errors.Is(err, transport.ErrLost)
+		}
+	}
+	return false
 }

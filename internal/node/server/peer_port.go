@@ -42,3 +42,8 @@ func (b *backend) FindMember(ctx context.Context, addr string) (id, respAddr str
 
 // JoinFailure is an optional part of a resp.Backend.
 func (b *backend) JoinFailure() string { return b.s.member.JoinFailure() }
+
+// HasEnded is an optional part of a resp.Backend.
+func (b *backend) HasEnded(ctx context.Context, id string) bool {
+	return b.s.peerPort.HasEnded(ctx, id)
+}

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"sync"
 	"time"
 
@@ -149,19 +150,13 @@ const syncPeriod = 10 * time.Millisecond // how often FAILOVER checks its target
 // transfer short, which matters because it holds writes back while it replicates the rest.
 func (c *Coordinator) awaitSync(ctx context.Context, target role.Target) error {
 	index := c.Backend.NodeInfo().AppliedIndex
-	return c.awaitReplica(ctx, target, func(r role.Replica) bool { return r.Applied >= index })
-}
-
-// awaitReplica probes the other members until one that may lead, and is the target if there is one, is ready.
-func (c *Coordinator) awaitReplica(ctx context.Context, target role.Target, ready func(role.Replica) bool) error {
-	index := c.Backend.NodeInfo().AppliedIndex
 	all := len(c.Backend.Replicas()) + 1 // unreachable, so each wait below lasts its full period
 	for {
 		if !c.Backend.Leading() {
 			return errNoLongerLeads
 		}
 		for _, r := range c.Backend.Replicas() {
-			if c.Obstacle(r) == "" && ready(r) && (target.IsAny() || target.Is(r.ID, r.RespAddr)) {
+			if c.Obstacle(r) == "" && r.Applied >= index && (target.IsAny() || target.Is(r.ID, r.RespAddr)) {
 				return nil
 			}
 		}
@@ -175,16 +170,13 @@ func (c *Coordinator) awaitReplica(ctx context.Context, target role.Target, read
 	}
 }
 
-// answerTimeout is how long the target of a FAILOVER has to show that it runs.
-const answerTimeout = 2 * time.Second
-
-// AwaitAnswer reports whether a member that may be the target answers now. One that has just died still counts as
-// online, and FAILOVER would reply OK and move nothing.
-func (c *Coordinator) AwaitAnswer(ctx context.Context, target role.Target) bool {
-	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
-	defer cancel()
-	asked := time.Now()
-	return c.awaitReplica(ctx, target, func(r role.Replica) bool { return r.Lag <= time.Since(asked) }) == nil
+// TargetIsDown reports whether every member that may be the target has ended, although it still counts as online.
+// FAILOVER would then reply OK and move nothing. One that is merely silent is waited for, as in Redis.
+func (c *Coordinator) TargetIsDown(ctx context.Context, target role.Target) bool {
+	b, ok := c.Backend.(ability.DeathReporter)
+	return ok && !slices.ContainsFunc(c.Backend.Replicas(), func(r role.Replica) bool {
+		return c.Obstacle(r) == "" && (target.IsAny() || target.Is(r.ID, r.RespAddr)) && !b.HasEnded(ctx, r.ID)
+	})
 }
 
 // Obstacle returns what keeps another member from leading, as the rest of a sentence about it, or "".

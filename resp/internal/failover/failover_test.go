@@ -17,7 +17,6 @@ import (
 type leader struct {
 	Backend
 	transfers int
-	diedAt    time.Time // of the follower, unless it is zero
 }
 
 func (l *leader) Leading() bool            { return true }
@@ -25,12 +24,8 @@ func (l *leader) TransferInProgress() bool { return false }
 func (l *leader) NodeInfo() info.Node      { return info.Node{AppliedIndex: 100} }
 
 func (l *leader) Replicas() []role.Replica {
-	var lag time.Duration
-	if !l.diedAt.IsZero() {
-		lag = time.Since(l.diedAt)
-	}
 	return []role.Replica{
-		{Online: true, Voter: true, Applied: 40, Lag: lag}, {Online: true, Voter: true, Witness: true, Applied: 100},
+		{Online: true, Voter: true, Applied: 40}, {Online: true, Voter: true, Witness: true, Applied: 100},
 	}
 }
 
@@ -47,17 +42,6 @@ func TestFailoverTimeout(t *testing.T) {
 		c := &Coordinator{Backend: l, Config: config.New()}
 		if err := c.run(t.Context(), role.Target{}, time.Second); !errors.Is(err, errNotSynced) || l.transfers != 0 {
 			t.Errorf("%v after %d transfers", err, l.transfers)
-		}
-	})
-}
-
-func TestTargetMustAnswerAfterTheCommand(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		for diedAt, want := range map[time.Time]bool{{}: true, time.Now().Add(-time.Millisecond): false} {
-			c := &Coordinator{Backend: &leader{diedAt: diedAt}}
-			if got := c.AwaitAnswer(t.Context(), role.Target{}); got != want {
-				t.Errorf("with a follower that died at %v: %t", diedAt, got)
-			}
 		}
 	})
 }

@@ -118,7 +118,7 @@ func (e Env) failoverTo(o failoverOptions) (errText string) {
 	if o.force {
 		return "ERR FAILOVER with the FORCE option is not supported: it could lose acknowledged writes"
 	}
-	if !e.Failover.AwaitAnswer(e.Session.Ctx, target) {
+	if e.Failover.TargetIsDown(e.Session.Ctx, target) {
 		return "ERR FAILOVER target replica is not online."
 	}
 	if !e.Failover.Start(target, o.timeout) {
