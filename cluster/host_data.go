@@ -125,7 +125,7 @@ const confirmCurrentTimeout = 3 * time.Second
 func (h dataHost) ConfirmCurrent() error {
 	ctx, cancel := context.WithTimeout(context.Background(), confirmCurrentTimeout)
 	defer cancel()
-	return h.ConfirmFollowerRead(ctx)
+	return h.explainNoLeader(h.ConfirmFollowerRead(ctx))
 }
 
 func (h dataHost) TermOf(index uint64) uint64 {

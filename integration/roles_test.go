@@ -2,6 +2,7 @@ package integration
 
 import (
 	"net"
+	"os/exec"
 	"slices"
 	"strings"
 	"testing"
@@ -107,6 +108,17 @@ func TestFailoverAbort(t *testing.T) {
 	}
 	paused.Continue()
 	awaitLeader(c, lead)
+}
+
+// A former leader closes its clients for a moment, which is no fault of the cluster.
+func TestCheckAtAFormerLeader(t *testing.T) {
+	t.Parallel()
+	c := testcluster.Start(t, testcluster.Options{Nodes: 3})
+	former := c.Leader()
+	c.Followers()[0].Promote()
+	if out, err := exec.Command(testcluster.Binary(t), "cluster", "check", "--addr", former.RespAddr).CombinedOutput(); err != nil {
+		t.Errorf("%v: %s", err, out)
+	}
 }
 
 // A replica counts as online for some seconds after its death.

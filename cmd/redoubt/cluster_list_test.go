@@ -1,6 +1,7 @@
 package main
 
 import (
+	"path/filepath"
 	"strings"
 	"sync"
 	"syscall"
@@ -35,11 +36,18 @@ func TestRemovedNodeSendsItsUsersOn(t *testing.T) {
 	t.Parallel()
 	nodes := startCluster(t, 2)
 	member, removed := nodes[0], nodes[1]
+	member.ask("SET", "k", "v")
+	removed.await("it has the key", func() bool { return strings.Contains(removed.ask("EXISTS", "k"), "1") })
 	runCluster(t, "remove", removed.id, "--addr", member.resp)
 	removed.await("it knows of its removal", func() bool { return strings.Contains(removed.ask("INFO", "raft"), "raft_state:removed") })
 
 	runCluster(t, "check", "--patience", "1m", "--addr", removed.resp+","+member.resp)
 	runClusterFails(t, "was removed from its cluster", "check", "--addr", removed.resp)
+	file := filepath.Join(t.TempDir(), "backup.rdb")
+	if _, stderr, _ := run(t, "backup", "-o", file, "--addr", removed.resp); !strings.Contains(stderr, "was removed") {
+		t.Errorf("a backup of the removed node says %q", stderr)
+	}
+	runFails(t, []string{"restore", file, "--keys", "k", "--as", "old:*", "--yes", "--addr", removed.resp}, "was removed")
 	runFails(t, []string{"export", "-o", "-", "--addr", removed.resp}, "was removed", "redoubt backup")
 	if master := removed.ask("SENTINEL", "GET-MASTER-ADDR-BY-NAME", "mymaster"); strings.Contains(master, localHost) {
 		t.Errorf("as a Sentinel it names %s", master)
@@ -53,6 +61,8 @@ func TestListInURLWithPasswordBesideIt(t *testing.T) {
 	member, removed := nodes[0], nodes[1]
 	foreign := newNode(t, "n1").start(t, "--bootstrap")
 	foreign.awaitReply("OK", "SET", "foreign", "v")
+	member.ask("SET", "k", "v")
+	removed.await("it has the key", func() bool { return strings.Contains(removed.ask("EXISTS", "k"), "1") })
 	runCluster(t, "remove", removed.id, "--addr", member.resp)
 	removed.await("it knows of its removal", func() bool { return infoField(removed, "raft_state") == "removed" })
 	member.awaitReply("OK", "MSET", "a", "1", "b", "2")

@@ -168,11 +168,9 @@ func TestRedisServerDoesNotStartAsItsOwnReplica(t *testing.T) {
 	t.Parallel()
 	s := newStandIn(t)
 	p := launchCommand(t, redisServer(t, s.dir, "--port", s.port, "--replicaof", "localhost", s.port))
-	p.await("it ends or is ready", func() bool {
-		return strings.Contains(p.out.String(), "this server itself") || strings.Contains(p.out.String(), redisReadyLine)
-	})
-	if strings.Contains(p.out.String(), redisReadyLine) {
-		t.Error("it has started")
+	pollUntil(t, "it ends or is ready", func() bool { return isClosed(p.done) || strings.Contains(p.out.String(), redisReadyLine) })
+	if out := p.out.String(); strings.Contains(out, redisReadyLine) || !strings.Contains(out, "this server itself") {
+		t.Errorf("it has not refused to start:\n%s", out)
 	}
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/tick"
 	"github.com/redoubtdb/redoubt/internal/clusterclient/errcode"
 	"github.com/redoubtdb/redoubt/internal/clusterclient/retry"
+	"github.com/redoubtdb/redoubt/resp/info"
 )
 
 // Timeouts and retry limits of the tools.
@@ -184,7 +185,7 @@ func (a *Admin) AwaitStatus(ctx context.Context, timeout time.Duration, accept f
 			if askErr != nil {
 				// Our own timeout says nothing about the node, so keep the earlier error.
 				err = askErr
-				if ctx.Err() != nil && before != nil {
+				if hasExpired(ctx) && before != nil {
 					err = before
 				}
 				continue
@@ -212,6 +213,32 @@ func (a *Admin) AwaitStatus(ctx context.Context, timeout time.Duration, accept f
 	}
 }
 
+// hasExpired also goes by the clock, because a dial with the deadline of ctx may time out just before ctx ends.
+func hasExpired(ctx context.Context) bool {
+	deadline, limited := ctx.Deadline()
+	return ctx.Err() != nil || limited && !time.Now().Before(deadline)
+}
+
+// explainRemoval replaces the want of a leader by its cause if the node was removed. No wait would cure that.
+func (a *Admin) explainRemoval(ctx context.Context, err error) error {
+	if !errors.Is(err, ErrNoLeader) || len(a.Addrs()) > 1 {
+		return err
+	}
+	v, _ := a.QuickInspect(ctx, a.Addr, "INFO", "raft") // Without an answer, the first error stands.
+	if respclient.ParseInfo(v.Str)["raft_state"] != info.StateRemoved {
+		return err
+	}
+	return retry.Final(removedError(a.Addr))
+}
+
+// removedError is the ErrNoLeader of the removed node at an address.
+type removedError string
+
+func (e removedError) Error() string {
+	return "the node at " + string(e) + " was removed from its cluster"
+}
+func (removedError) Unwrap() error { return ErrNoLeader }
+
 func (a *Admin) rememberMembers(st *cluster.ClusterStatus) {
 	a.reached, a.members = true, nil
 	for _, m := range st.Members {
@@ -223,7 +250,8 @@ func (a *Admin) rememberMembers(st *cluster.ClusterStatus) {
 
 // AwaitLeader returns the first status that has a leader.
 func (a *Admin) AwaitLeader(ctx context.Context) (*cluster.ClusterStatus, error) {
-	return a.AwaitStatus(ctx, LeaderTimeout, func(*cluster.ClusterStatus) bool { return true })
+	st, err := a.AwaitStatus(ctx, LeaderTimeout, func(*cluster.ClusterStatus) bool { return true })
+	return st, a.explainRemoval(ctx, err)
 }
 
 // LeaderAddr waits for the cluster to have a leader and returns its client address.

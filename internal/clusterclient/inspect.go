@@ -16,10 +16,19 @@ const inspectTries = 10
 // Inspect is Do for a command that changes nothing. It sends the command again if the node disconnects without a reply,
 // as nodes do when their role changes.
 func (a *Admin) Inspect(ctx context.Context, addr string, words ...string) (respclient.Value, error) {
+	var v respclient.Value
+	err := OutlastDisconnects(func() (err error) {
+		v, err = a.Do(ctx, addr, words...)
+		return err
+	})
+	return v, err
+}
+
+// OutlastDisconnects calls ask again as Inspect would. What ask sends must be safe to repeat.
+func OutlastDisconnects(ask func() error) error {
 	for try := 1; ; try++ {
-		v, err := a.Do(ctx, addr, words...)
-		if !disconnected(err) || try == inspectTries {
-			return v, err
+		if err := ask(); !disconnected(err) || try == inspectTries {
+			return err
 		}
 	}
 }

@@ -195,13 +195,19 @@ func (c Check) whyUnhealthy(st *cluster.ClusterStatus) string {
 // forward writes sends it on to the leader.
 func tryWrite(ctx context.Context, a *clusterclient.Admin) error {
 	key := clientuse.CheckKeyPrefix + rand.Text()
-	_, err := a.DoFollowing(ctx, a.Addr, "DEL", key)
+	deleteAt := func(addr string) error {
+		return clusterclient.OutlastDisconnects(func() error {
+			_, err := a.DoFollowing(ctx, addr, "DEL", key)
+			return err
+		})
+	}
+	err := deleteAt(a.Addr)
 	if !errcode.Is(err, errcode.ReadOnly) {
 		return err
 	}
 	leader, err := a.LeaderAddr(ctx)
 	if err == nil {
-		_, err = a.DoFollowing(ctx, leader, "DEL", key)
+		err = deleteAt(leader)
 	}
 	return err
 }

@@ -2,8 +2,10 @@ package pitr
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
+	"github.com/redoubtdb/redoubt/internal/clusterclient"
 	"github.com/redoubtdb/redoubt/internal/tools/importer"
 )
 
@@ -12,6 +14,9 @@ func (k *keyRestore) checkPermissions(ctx context.Context) error {
 	user, err := k.admin.DoAtLeader(ctx, "ACL", "WHOAMI")
 	if err == nil {
 		_, err = k.admin.DoAtLeader(ctx, "ACL", "DRYRUN", user.Str, "PING")
+	}
+	if errors.Is(err, clusterclient.ErrNoLeader) { // Each of the next steps would wait as long again.
+		return err
 	}
 	if err != nil {
 		k.warnf("whether this user may write the keys could not be checked: %s", err.Error())
