@@ -3,6 +3,7 @@ package integration
 import (
 	"errors"
 	"fmt"
+	"os"
 	"strconv"
 	"strings"
 	"testing"
@@ -79,12 +80,114 @@ func TestRevertOfABadDeploy(t *testing.T) {
 		"a:from (database 0)\n    before: string \"100\"\n    after:  string \"90\"\n    now:    string \"100\"", "--partial", "status 1")
 	mustRun(t, append(revert, "--partial", "--dry-run")...)
 	expectLine(t, conn, all, "100,110,6,2,,,,1,2")
-	testenv.Contains(t, mustRun(t, append(revert, "--partial")...), "5 of 5 keys reverted")
+	testenv.Contains(t, mustRun(t, append(revert, "--partial")...), "5 of 6 keys reverted; 1 key left")
 	expectLine(t, conn, all, "100,100,5,2,,1,1,,2")
-	testenv.Contains(t, n.Log(), "revert", "a:*")
+	testenv.Contains(t, n.Log(), "revert", "a:*", "state=incomplete", "written=5 left=1")
 	sendLine(t, conn, "INCR a:count; SET a:new 1") // Both look as if they had never been reverted.
 	testenv.Contains(t, mustRun(t, append(revert, "--partial")...), "5 keys went back earlier")
 	expectLine(t, conn, all, "100,100,6,2,,1,1,1,2")
+}
+
+func TestRevertKeepsGroupsWhole(t *testing.T) {
+	t.Parallel()
+	n, conn := startArchived(t, "--archive-interval", "10ms")
+	sendLine(t, conn, "MSET a:1 100 a:2 100 a:3 100 b:shop 0 a:moved 7; FT.CREATE index SCHEMA f TAG; XGROUP CREATE a:x g 0 MKSTREAM")
+	revert := revertOf(t, n.RespAddr, func() {
+		sendLine(t, conn, `MULTI; DECRBY a:1 40; SET a:escrow 40; EXEC; MULTI; DECRBY a:2 5; INCRBY b:shop 5; EXEC; MOVE a:moved 2;
+			SET temporary 1; RENAME temporary a:3; FT.DROPINDEX index; XGROUP CREATECONSUMER a:x g worker`)
+	})
+	sendLine(t, conn, "UNLINK a:escrow") // A revert would send the same command.
+	const all, damaged = "MGET a:1 a:2 a:3 b:shop a:moved; SELECT 2; GET a:moved; SELECT 0", "60,95,1,5,,OK,7,OK"
+	output, status := runRedoubt(t, append(revert, "--db", "0", "--skip-conflicts")...)
+	testenv.Contains(t, fmt.Sprint(output, "status ", status), "2 other keys", "b:shop (database 0)", "a:moved (database 2)",
+		"--db 2 --keys 'b:*'", "the search index index", "the consumer worker", "status 1")
+	mustFail(t, "1 key changed again", append(revert, "--allow-outside")...)
+	expectLine(t, conn, all, damaged)
+	revert = append(revert, "--keys", "b:*", "--skip-conflicts")
+	testenv.Contains(t, mustRun(t, revert...), "one transaction", "5 of 7 keys reverted; 2 keys left, with 1 conflict")
+	expectLine(t, conn, all, "60,100,100,0,7,OK,,OK")
+	testenv.Contains(t, mustRun(t, append(revert, "--undo")...), "5 of 5 keys reverted")
+	expectLine(t, conn, all, damaged)
+	// The revert and its undo are no conflicts for a wider window.
+	mustRun(t, append(revert, "--until", archive.FormatTime(time.Now().UnixMilli()))...)
+	expectLine(t, conn, all, "100,100,100,0,7,OK,,OK")
+}
+
+func TestRevertSeesAKeyThatWasProlonged(t *testing.T) {
+	t.Parallel()
+	n, conn := startArchived(t, "--archive-interval", "10ms")
+	sendLine(t, conn, "SET a:payer 100")
+	revert := revertOf(t, n.RespAddr, func() {
+		sendLine(t, conn, "MULTI; DECRBY a:payer 40; SET a:hold 40 PX 2000; SET a:lapses 1 PX 2000; EXEC")
+	})
+	confirmed := sendLine(t, conn, "PERSIST a:hold") == "1" // A slow machine may come too late.
+	awaitFirstExpiry(t, n)
+	output, status := runRedoubt(t, revert...)
+	if got := sendLine(t, conn, "GET a:payer"); confirmed != (got == "60") || confirmed != (status == 1) {
+		t.Errorf("confirmed: %t, but the payer has %s after status %d:\n%s", confirmed, got, status, output)
+	}
+}
+
+func TestRevertKeepsTheOpenBucketOfARule(t *testing.T) {
+	t.Parallel()
+	n, conn := startArchived(t, "--archive-interval", "10ms")
+	sendLine(t, conn, "TS.CREATE a:raw; TS.CREATE sum; TS.CREATERULE a:raw sum AGGREGATION sum 1000; TS.ADD a:raw 10 500; TS.ADD a:raw 20 500")
+	mustRun(t, revertOf(t, n.RespAddr, func() { sendLine(t, conn, "TS.ADD a:raw 30 999") })...)
+	expectLine(t, conn, "TS.ADD a:raw 40 1; TS.ADD a:raw 1500 1; TS.RANGE sum 0 0", "40,1500,0,1001")
+}
+
+// Two writes that cancel each other follow the plan, so no value shows them.
+func TestRevertOfManyKeysIsOneTransaction(t *testing.T) {
+	testenv.FullOnly(t, "TestRevertKeepsGroupsWhole")
+	t.Parallel()
+	const keys = 100_000
+	n, conn := startArchived(t)
+	setAll := func(value string) {
+		mustDo(t, conn, "EVAL", "for i = 1, ARGV[1] do redis.call('SET', 'a:' .. i, ARGV[2]) end", "0", strconv.Itoa(keys), value)
+	}
+	setAll("5")
+	revert := revertOf(t, n.RespAddr, func() {
+		setAll("6")
+		sendLine(t, conn, "SET a:alone 1")
+	})
+	first := testcluster.Execute(t, "revert", t.TempDir()+"/log", append([]string{testcluster.Binary(t)}, append(revert, "--password", "")...)...)
+	testcluster.Await(t, "the plan is made", func() bool { return strings.Contains(first.Log(), "will be set back") || !first.Running() })
+	seen := sendLine(t, conn, "MULTI; INCR a:7; DECR a:7; EXEC")
+	first.Wait()
+	if strings.HasSuffix(seen, ",5") { // The revert was faster.
+		expectLine(t, conn, "MGET a:1 a:100000 a:alone", "5,5,")
+		return
+	}
+	testenv.Contains(t, first.Log(), "one transaction", "0 of 100001 keys reverted")
+	expectLine(t, conn, "MGET a:1 a:100000 a:alone", "6,6,1")
+	var commands [][]string
+	for line := range strings.Lines(first.Log()) {
+		if rest, ok := strings.CutPrefix(line, "  redoubt "); ok {
+			commands = append(commands, strings.Fields(strings.ReplaceAll(rest, "'", "")))
+		}
+	}
+	if len(commands) != 2 || strings.Contains(first.Log(), "--password") {
+		t.Fatalf("want two commands without a password:\n%s", first.Log())
+	}
+	mustRun(t, commands[0]...)
+	expectLine(t, conn, "MGET a:1 a:100000 a:alone", "6,6,")
+	mustRun(t, commands[1]...)
+	expectLine(t, conn, "MGET a:1 a:100000 a:alone", "6,6,1")
+}
+
+func TestRevertRefusesAnArchiveThatStaysBehind(t *testing.T) {
+	testenv.FullOnly(t, "TestRevertKeepsGroupsWhole")
+	t.Parallel()
+	folder, saved := t.TempDir(), t.TempDir()
+	n := testcluster.Start(t, archivingTo(objstore.FolderURL(folder))).Leader()
+	awaitArchive(t, n)
+	conn := dial(t, n.RespAddr)
+	revert := revertOf(t, n.RespAddr, func() { sendLine(t, conn, "SET a:1 bad") })
+	mustRun(t, append(revert, "--dry-run")...)
+	testenv.Must(t, os.CopyFS(saved, os.DirFS(folder)))
+	sendLine(t, conn, "SET a:1 bad")
+	mustFail(t, "conflicts cannot be told", append(revert, "--archive", saved)...)
+	expectLine(t, conn, "GET a:1", "bad")
 }
 
 // The commands of a pipeline share a log entry, so both commands must look inside of one.

@@ -2,15 +2,19 @@ package main
 
 import (
 	"errors"
+	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
+	"github.com/redoubtdb/redoubt/internal/base/terminal"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
 	"github.com/redoubtdb/redoubt/internal/tools/revert"
 )
 
 func revertCommand() *cobra.Command {
 	a, r := new(clusterclient.Admin), revert.Request{}
+	var givenAddr string
 	cmd := &cobra.Command{
 		Use:   "revert --keys PATTERN --since TIME --until TIME",
 		Short: "Take back what changed between two moments, as after a bad deploy",
@@ -20,19 +24,25 @@ it created. Good writes to these keys inside the window go too. All other keys s
 Each end of the window is a time, or a position that "redoubt archive search" has printed, and is included. With
 shards, a position stands for its millisecond. The archive is by default that of the cluster.
 
-A key that was written again after the window is a conflict, and is never reverted. With conflicts nothing changes,
-unless --partial is given. Without that flag, a conflict that arises during the run stops it.
+Keys that one write in the window has changed together are a group, which goes back whole or stays whole. If a group
+has keys outside --keys or --db, nothing changes, unless --allow-outside is given.
 
-Each key is tested and written in one step. A transaction takes up to 1,000 keys or 4 MiB of one database, and with
-shards of one slot. An interrupted run can be repeated with the same window, from any machine. So --yes
-refuses a time that moves, such as "10m ago", and prints the fixed one.`,
+A key that was written again after the window is a conflict, and is never reverted. With conflicts nothing changes.
+--skip-conflicts leaves their groups alone and reverts the others. --partial goes key by key, and so may split groups.
+With both, the revert goes group by group.
+
+Without --partial, a revert of up to 250,000 keys and 28 MiB is one transaction. A larger one takes several, and so
+does one that spans the slots of shards. A run that stops prints a command that finishes it, and one with --undo that
+takes it back. Both need the same window, so --yes refuses a time that moves, such as "10m ago".`,
 		Example: `  redoubt revert --keys 'user:*' --since 14:02 --until 14:20 --dry-run
-  redoubt revert --keys 'user:*' --first 1234.2 --last 1890.1 --partial`,
+  redoubt revert --keys 'user:*' --first 1234.2 --last 1890.1 --skip-conflicts
+  redoubt revert --keys 'user:*' --first 1234.2 --last 1890.1 --undo`,
 		Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if len(r.Keys)+len(r.Databases) == 0 {
 				return errors.New("choose the keys with --keys or --db; --keys '*' takes all")
 			}
+			r.Command = repeatableCommand(cmd, givenAddr)
 			result, err := revert.Run(cmd.Context(), a, newUI(cmd), r)
 			if result == nil {
 				return err
@@ -47,12 +57,65 @@ refuses a time that moves, such as "10m ago", and prints the fixed one.`,
 	f.StringVar(&r.Until, "until", "", "the window ends at this `time`")
 	f.StringVar(&r.First, "first", "", "the window begins with the command at this `position`")
 	f.StringVar(&r.Last, "last", "", "the window ends with the command at this `position`")
-	f.BoolVar(&r.Partial, "partial", false, "leave the keys that have changed again, and revert the others")
+	f.BoolVar(&r.Partial, "partial", false, "leave the keys that have changed again, and revert the others, even if that splits groups")
+	f.BoolVar(&r.SkipConflicts, "skip-conflicts", false, "leave whole groups that have a conflict, and revert the others")
+	f.BoolVar(&r.AllowOutside, "allow-outside", false, "accept that keys of a group stay as they are if they are outside --keys or --db")
+	f.BoolVar(&r.Undo, "undo", false, "take back what reverts of this window have written")
 	f.BoolVar(&r.DryRun, "dry-run", false, "show the plan and make all checks, but change nothing")
 	f.BoolVar(&r.Yes, "yes", false, "do not ask for confirmation")
 	f.BoolVar(&r.UseAllMemory, "use-all-memory", false, "go on even if that takes the application's last memory")
 	f.Var(notEmpty{&r.URL}, "archive", "read the archive at this `URL`, or a node's data directory")
 	locationFlags(&r.Location, f)
 	outputFlag(cmd)
-	return connect(cmd, a)
+	check := connect(cmd, a).PreRunE
+	cmd.PreRunE = func(cmd *cobra.Command, args []string) error {
+		givenAddr = a.Addr // The check replaces a list or a URL by one address.
+		return check(cmd, args)
+	}
+	return cmd
+}
+
+// repeatableCommand returns the command line without passwords, and without the flags that the revert adds by itself.
+func repeatableCommand(cmd *cobra.Command, addr string) string {
+	words := []string{"redoubt", "revert"}
+	cmd.Flags().Visit(func(f *pflag.Flag) {
+		values := []string{f.Value.String()}
+		if list, ok := f.Value.(pflag.SliceValue); ok {
+			values = list.GetSlice()
+		}
+		switch f.Name {
+		case "password", "since", "until", "first", "last", "partial", "skip-conflicts", "undo":
+			return
+		case "addr":
+			words = append(words, addrWords(addr)...)
+			return
+		}
+		for _, value := range values {
+			switch {
+			case f.Value.Type() != "bool":
+				words = append(words, "--"+f.Name, terminal.ShellQuote(value))
+			case value == "true":
+				words = append(words, "--"+f.Name)
+			}
+		}
+	})
+	return strings.Join(words, " ")
+}
+
+// addrWords spells a URL as flags, which leaves out its password.
+func addrWords(addr string) []string {
+	e, err := clusterclient.ParseEndpoint(addr)
+	if !strings.Contains(addr, "://") {
+		return []string{"--addr", terminal.ShellQuote(addr)}
+	} else if err != nil {
+		return nil
+	}
+	words := []string{"--addr", terminal.ShellQuote(e.Addr)}
+	if e.TLS {
+		words = append(words, "--tls")
+	}
+	if e.User != "" {
+		words = append(words, "--user", terminal.ShellQuote(e.User))
+	}
+	return words
 }

@@ -26,6 +26,7 @@ const (
 // fieldDeadlines are those of a hash.
 type fieldDeadlines struct {
 	count  int
+	first  int64            // the earliest
 	sum    xxh3.Uint128     // their share of the value's checksum
 	byName map[uint64]int64 // by the checksum of the field's name
 }
@@ -33,13 +34,20 @@ type fieldDeadlines struct {
 func (v *Value) addFieldDeadline(field string, deadline int64) {
 	d := &v.fields
 	d.sum = plus(d.sum, v.add("expiry("+field+")", formatTime(deadline)))
-	d.count++
+	if d.count++; d.count == 1 || deadline < d.first {
+		d.first = deadline
+	}
 	if d.byName == nil {
 		d.byName = map[uint64]int64{}
 	}
 	if d.count <= fieldDeadlinesMax {
 		d.byName[xxh3.HashString(field)] = deadline
 	}
+}
+
+// HasLapsed reports whether the key, or one of its fields, has expired by a time.
+func (v Value) HasLapsed(timeMilli int64) bool {
+	return v.ExpireAt != 0 && v.ExpireAt <= timeMilli || v.fields.count > 0 && v.fields.first <= timeMilli
 }
 
 func (d fieldDeadlines) gap(o fieldDeadlines) (millis int64) {

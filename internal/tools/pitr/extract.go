@@ -35,11 +35,18 @@ type Selection struct {
 
 	// additive is set if the extract will replace nothing.
 	additive bool
+	// also has keys that are taken whether or not they match.
+	also map[fsm.ChangedKey]bool
 }
 
 func (s *Selection) onlyKeys() bool { return len(s.Keys)+len(s.Databases) > 0 }
 
 func (s *Selection) matches(db int, key string) bool {
+	return s.Chooses(db, key) || s.also[fsm.ChangedKey{DB: db, Name: key}]
+}
+
+// Chooses reports whether a key fits Keys and Databases.
+func (s *Selection) Chooses(db int, key string) bool {
 	return (len(s.Databases) == 0 || slices.Contains(s.Databases, db)) && matchesAny(s.Keys, key)
 }
 

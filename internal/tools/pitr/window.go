@@ -3,6 +3,7 @@ package pitr
 import (
 	"context"
 	"errors"
+	"reflect"
 	"slices"
 	"time"
 
@@ -51,24 +52,33 @@ func (s Span) Flags() string {
 	return from + " " + to
 }
 
-// Window has the chosen keys as they were at both ends of a span.
+// Window is a span of a running cluster's history.
 type Window struct {
+	// Before and After have the chosen keys as they were at both ends, once Load has run.
 	Before, After *fsm.Machine
+	// Redefined names the indexes, function libraries and users that differ between the ends.
+	Redefined []string
 	// From and To are the times of the ends, in Unix milliseconds.
 	From, To int64
 	Warnings []string
+	// AcceptsGaps makes a warning of a gap in the archive, which is otherwise an error.
+	AcceptsGaps bool
 
-	source *Source
-	// next is the first position after the window, if that ends at a position and not with a whole millisecond.
-	next position
+	source     *Source
+	begin, end Moment
+	// first is the first position in the window, and next the first after it. Each is unset if that end is a time.
+	first, next position
+	// known has, for each shard, the last entry that the archive had when the window was read.
+	known map[string]uint64
+	// tail is the replay that Follow goes on with. There is only one, because each holds all keys of its shard.
+	tail *tail
 }
 
 var errBackwards = errors.New("the window ends before it begins")
 
-// WithWindow replays a span of a running cluster's history for the time of a call. The machines outlast it.
+// WithWindow finds a span of a running cluster's history, and keeps the archive open for the time of a call.
 func WithWindow(
-	ctx context.Context, a *clusterclient.Admin, ui *terminal.UI, l Location, span Span, keys Selection,
-	use func(context.Context, *Window) error,
+	ctx context.Context, a *clusterclient.Admin, ui *terminal.UI, l Location, span Span, use func(context.Context, *Window) error,
 ) error {
 	into, shards, err := survey(ctx, a, false)
 	if err != nil {
@@ -77,34 +87,54 @@ func WithWindow(
 	into.awaitArchive(ctx, shards, archive.Target{})
 	return With(ctx, ui, l, func(ctx context.Context, s *Source) error {
 		s.into = into
-		w := &Window{source: s}
-		if err := w.replay(ctx, span, keys); err != nil {
+		w := &Window{source: s, known: map[string]uint64{}}
+		if err := w.find(ctx, span); err != nil {
 			return err
 		}
 		return use(ctx, w)
 	})
 }
 
-func (w *Window) replay(ctx context.Context, span Span, keys Selection) error {
+func (w *Window) find(ctx context.Context, span Span) error {
 	c, err := w.source.pinCluster(ctx)
 	if err != nil {
 		return err
 	}
-	end, err := w.findEnd(ctx, c, span)
-	if err != nil {
+	if w.end, err = w.findEnd(ctx, c, span); err != nil {
 		return err
 	}
-	begin, err := w.findBeginning(ctx, c, span)
-	if err != nil {
-		return err
-	} else if w.To < w.From {
+	if w.begin, err = w.findBeginning(ctx, c, span); err == nil && w.To < w.From {
 		return errBackwards
 	}
-	if w.Before, err = w.load(ctx, keys, begin); err != nil {
+	return err
+}
+
+// Load replays both ends, with the keys that are chosen and those in also.
+func (w *Window) Load(ctx context.Context, keys Selection, also map[fsm.ChangedKey]bool) (err error) {
+	keys.also = also
+	var before, after definitions
+	if w.Before, before, err = w.load(ctx, keys, w.begin); err != nil {
 		return err
 	}
-	w.After, err = w.load(ctx, keys, end)
+	w.After, after, err = w.load(ctx, keys, w.end)
+	w.Redefined = slices.Concat(
+		differing("the search index", before.indexes, after.indexes),
+		differing("the function library", before.libraries, after.libraries),
+		differing("the user", before.users, after.users),
+	)
 	return err
+}
+
+func differing[V any](kind string, before, after map[string]V) (names []string) {
+	for _, side := range []map[string]V{before, after} {
+		for name := range side {
+			if !reflect.DeepEqual(before[name], after[name]) {
+				names = append(names, kind+" "+newWord(name).String())
+			}
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
 }
 
 func (w *Window) findBeginning(ctx context.Context, c *archive.Cluster, span Span) (_ Moment, err error) {
@@ -120,7 +150,7 @@ func (w *Window) findBeginning(ctx context.Context, c *archive.Cluster, span Spa
 	if err == nil && first.shard == w.next.shard && !precedes(first.at, w.next.at) {
 		err = errBackwards
 	}
-	w.From = e.Time()
+	w.From, w.first = e.Time(), first
 	return Moment{Before: first.text(c)}, err
 }
 
@@ -154,19 +184,19 @@ func precedes(a, b archive.Position) bool {
 	return a.Index < b.Index || a.Index == b.Index && a.Command < b.Command
 }
 
-func (w *Window) load(ctx context.Context, keys Selection, at Moment) (*fsm.Machine, error) {
+func (w *Window) load(ctx context.Context, keys Selection, at Moment) (_ *fsm.Machine, none definitions, _ error) {
 	keys.Moment = at
 	e, err := w.source.Extract(ctx, keys)
 	if err != nil {
-		return nil, err
+		return nil, none, err
 	}
 	defer e.Close()
 	if !e.Plan.Missing.Empty() && w.source.Shard == "" {
-		return nil, errors.New("the other shards are missing: name a data directory of each, separated by commas")
+		return nil, none, errors.New("the other shards are missing: name a data directory of each, separated by commas")
 	}
 	w.warn(e.Plan.Warnings...)
 	m := fsm.New()
-	return m, m.Restore(e.reader())
+	return m, e.definitions, m.Restore(e.reader())
 }
 
 func (w *Window) warn(texts ...string) {
@@ -175,25 +205,4 @@ func (w *Window) warn(texts ...string) {
 			w.Warnings = append(w.Warnings, text)
 		}
 	}
-}
-
-// LaterWrites shows what the archive has after the window, one shard after the other. It warns of what that lacks.
-func (w *Window) LaterWrites(ctx context.Context, show func(timeMilli int64, e *fsm.Effect)) error {
-	since := w.To
-	if w.next.shard == nil {
-		since++
-	}
-	x := &search{Source: w.source, Query: Query{Since: archive.FormatTime(since)}}
-	err := x.run(ctx, func(m *fsm.Machine, e archive.Entry, h fsm.EntryHeader) error {
-		return m.Trace(e.Index, e.Data, e.Units(), func(effect *fsm.Effect) {
-			if x.shard != w.next.shard || !precedes(archive.Position{Index: e.Index, Command: effect.Unit}, w.next.at) {
-				show(h.Time, effect)
-			}
-		})
-	})
-	w.warn(x.found.Warnings...)
-	if len(w.source.into.lacks) > 0 && w.source.temp == "" {
-		w.warn("the newest writes have not reached the archive, so they are noticed only where they left another value")
-	}
-	return err
 }

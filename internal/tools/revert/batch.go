@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/redoubtdb/redoubt/fsm/slots"
@@ -14,37 +15,95 @@ import (
 	"github.com/redoubtdb/redoubt/internal/tools/content"
 )
 
-// These bound one transaction, which holds up the application while it is applied. A larger value goes alone.
 const (
-	batchKeysMax  = 1000
-	batchBytesMax = 4 << 20
+	// These bound what is kept in one transaction, which holds up the application while it is applied. It stays below the
+	// 32 MiB that every node takes as one write and as watched keys. A larger value goes alone.
+	wholeKeysMax  = 250_000
+	wholeBytesMax = 28 << 20
+	// A revert that takes several transactions anyway fills them only this far, unless one group is larger.
+	stepKeysMax  = 1000
+	stepBytesMax = 4 << 20
+	// keyOverheadBytes is what a key takes in a transaction besides its payload and twice its name.
+	keyOverheadBytes = 64
 )
 
-// batch has changes that one transaction can write.
+// batch has changes, such as those that one transaction writes.
 type batch []*change
 
 func slotOf(c *change) int { return slots.Of([]byte(c.Name)) }
-func anySlot(*change) int  { return 0 }
 
-// split puts changes into batches of one database and one group.
-func split(changes []*change, group func(*change) int) (all []batch) {
-	order := func(a, b *change) int { return cmp.Or(cmp.Compare(a.DB, b.DB), cmp.Compare(group(a), group(b))) }
-	var bytes int64
-	for _, c := range slices.SortedStableFunc(slices.Values(changes), order) {
-		last, size := len(all)-1, batch{c}.bytes()
-		if last < 0 || order(all[last][0], c) != 0 || len(all[last]) == batchKeysMax || bytes+size > batchBytesMax {
-			all = append(all, nil)
-			last, bytes = last+1, 0
+// where returns a copy with the changes that pass a test.
+func (b batch) where(keep func(*change) bool) (kept batch) {
+	for _, c := range b {
+		if keep(c) {
+			kept = append(kept, c)
 		}
-		all[last] = append(all[last], c)
-		bytes += size
+	}
+	return kept
+}
+
+func (b batch) in(states ...state) batch {
+	return b.where(func(c *change) bool { return slices.Contains(states, c.state) })
+}
+
+// runs sorts the changes by a number, and returns those of each.
+func (b batch) runs(number func(*change) int) (all []batch) {
+	sorted := slices.SortedStableFunc(slices.Values(b), func(x, y *change) int { return cmp.Compare(number(x), number(y)) })
+	for i, c := range sorted {
+		if i == 0 || number(c) != number(sorted[i-1]) {
+			all = append(all, nil)
+		}
+		all[len(all)-1] = append(all[len(all)-1], c)
 	}
 	return all
 }
 
-// in returns the changes that have a state.
-func in(changes []*change, s state) batch {
-	return slices.DeleteFunc(slices.Clone(changes), func(c *change) bool { return c.state != s })
+// byDatabase returns parts that one pipeline can read.
+func (b batch) byDatabase() (parts []batch) {
+	for _, run := range b.runs(func(c *change) int { return c.DB }) {
+		parts = slices.AppendSeq(parts, slices.Chunk(run, stepKeysMax))
+	}
+	return parts
+}
+
+func (b batch) singly() []batch { return slices.Collect(slices.Chunk(b, 1)) }
+
+// byGroup keeps the order of the groups' first changes.
+func (b batch) byGroup() (all []batch) {
+	places := map[*group]int{}
+	for _, c := range b {
+		i, known := places[c.group]
+		if !known {
+			i, all = len(all), append(all, nil)
+			places[c.group] = i
+		}
+		all[i] = append(all[i], c)
+	}
+	return all
+}
+
+func (b batch) fits() bool {
+	return len(b) == 1 || len(b) <= wholeKeysMax && b.bytes() <= wholeBytesMax
+}
+
+// pack puts units into batches, beginning with those that free memory. It splits a unit only if that does not fit into
+// a transaction.
+func pack(units []batch, keysMax int) (all []batch) {
+	slices.SortStableFunc(units, func(a, b batch) int { return cmp.Compare(a.growth(), b.growth()) })
+	var bytes int64
+	for _, unit := range units {
+		if !unit.fits() {
+			all = append(all, pack(unit.singly(), keysMax)...)
+			bytes = stepBytesMax
+			continue
+		}
+		if len(all) == 0 || len(all[len(all)-1])+len(unit) > keysMax || bytes+unit.bytes() > stepBytesMax {
+			all, bytes = append(all, nil), 0
+		}
+		all[len(all)-1] = append(all[len(all)-1], unit...)
+		bytes += unit.bytes()
+	}
+	return all
 }
 
 func (b batch) names() (names []string) {
@@ -56,7 +115,7 @@ func (b batch) names() (names []string) {
 
 func (b batch) bytes() (sum int64) {
 	for _, c := range b {
-		sum += int64(len(c.Name) + len(c.payload))
+		sum += int64(2*len(c.Name) + len(c.payload) + keyOverheadBytes)
 	}
 	return sum
 }
@@ -68,129 +127,136 @@ func (b batch) growth() (sum int64) {
 	return sum
 }
 
-func (b batch) mark(s state) {
+func (b batch) set(s state) {
 	for _, c := range b {
 		c.state = s
 	}
 }
 
-// look judges the changes by what the cluster has.
+// look reads what the cluster has.
 func (b batch) look(conn *respclient.Conn) error {
-	values, err := content.Read(content.OnConn(conn), b[0].DB, b.names())
-	if err != nil {
-		return err
-	}
-	for i, c := range b {
-		// These two errors mean that the key has changed while it was read, which is a conflict.
-		if err := values[i].Err; err != nil && !errors.Is(err, content.ErrChanged) && !errcode.Is(err, errcode.WrongType) {
-			return inKey(c.Name, err)
+	for _, part := range b.byDatabase() {
+		values, err := content.Read(content.OnConn(conn), part[0].DB, part.names())
+		if err != nil {
+			return err
 		}
-	}
-	for i, c := range b {
-		c.judge(values[i])
+		for i, c := range part {
+			// These two errors mean that the key has changed while it was read.
+			if err := values[i].Err; err != nil && !errors.Is(err, content.ErrChanged) && !errcode.Is(err, errcode.WrongType) {
+				return inKey(c.Name, err)
+			}
+			c.now = values[i]
+		}
 	}
 	return nil
 }
 
-// recheck looks at pending changes again. A write that has left the old value may as well be the application's as
-// another revert's, so it is a conflict too.
-func (b batch) recheck(conn *respclient.Conn) error {
-	err := b.look(conn)
-	in(b, done).mark(conflict)
-	return err
+func (b batch) watch(conn *respclient.Conn) error {
+	for _, part := range b.byDatabase() {
+		if err := send(conn, part[0].DB, append([]string{"WATCH"}, part.names()...)); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
-// prepare watches the keys, judges them, and queues the writes of those that are pending. The node checks permissions
-// and sizes as it queues them.
-func (b batch) prepare(conn *respclient.Conn) error {
-	if err := b.send(conn, [][]string{append([]string{"WATCH"}, b.names()...)}); err != nil {
+// queue begins a transaction with the mark and the writes. The node checks permissions and sizes as it queues them. It
+// returns the change for each command, or nil for one that writes nothing.
+func (b batch) queue(conn *respclient.Conn, mark string) (queued batch, _ error) {
+	db := 0
+	calls, queued := [][]string{markCall(mark)}, batch{nil}
+	for i, c := range slices.SortedStableFunc(slices.Values(b), byGrowth) {
+		if i > 0 && c.DB != db {
+			calls, queued = append(calls, []string{"SELECT", strconv.Itoa(c.DB)}), append(queued, nil)
+		}
+		db = c.DB
+		calls, queued = append(calls, c.write()), append(queued, c)
+	}
+	// Nothing follows before MULTI has succeeded, or the writes would run one by one.
+	if err := send(conn, queued[1].DB, []string{"MULTI"}); err != nil {
+		return nil, err
+	}
+	for part := range slices.Chunk(calls, stepKeysMax) {
+		if err := pipeline(conn, part); err != nil {
+			return nil, err
+		}
+	}
+	return queued, nil
+}
+
+// byGrowth puts the writes that free memory first, and otherwise keeps those of a database together.
+func byGrowth(a, b *change) int {
+	return cmp.Or(cmp.Compare(cmp.Compare(a.growth, 0), cmp.Compare(b.growth, 0)), cmp.Compare(a.DB, b.DB))
+}
+
+// send selects a database and runs a command.
+func send(conn *respclient.Conn, db int, call []string) error {
+	replies, err := content.OnConn(conn).Pipeline(db, [][]string{call})
+	if err != nil {
 		return err
 	}
-	if err := b.recheck(conn); err != nil {
+	return refusal(call, replies[0])
+}
+
+// pipeline is for commands with short replies, which the connection can hold until all are sent.
+func pipeline(conn *respclient.Conn, calls [][]string) error {
+	var request []byte
+	for _, call := range calls {
+		request = respclient.AppendCommand(request, call...)
+	}
+	if err := conn.SendRaw(request); err != nil {
 		return err
 	}
-	calls := [][]string{{"MULTI"}}
-	for _, c := range in(b, pending) {
-		calls = append(calls, c.write())
+	for _, call := range calls {
+		reply, err := conn.Receive()
+		if err = cmp.Or(err, refusal(call, reply)); err != nil {
+			return err
+		}
 	}
-	return b.send(conn, calls)
+	return nil
 }
 
-func (b batch) send(conn *respclient.Conn, calls [][]string) error {
-	replies, err := content.OnConn(conn).Pipeline(b[0].DB, calls)
-	if i := slices.IndexFunc(replies, respclient.Value.IsError); i >= 0 {
-		return fmt.Errorf("%.100q: %w", strings.Join(calls[i][:min(len(calls[i]), 2)], " "), respclient.ReplyError(replies[i].Str))
-	}
-	return err
-}
-
-// rehearse does all that commit does, except for the EXEC.
-func (b batch) rehearse(conn *respclient.Conn) error {
-	if err := b.prepare(conn); err != nil {
-		return err
-	}
-	return discard(conn)
-}
-
-func discard(conn *respclient.Conn) error {
-	_, err := respclient.Check(conn.Do("DISCARD"))
-	return err
-}
-
-// commit takes back those of the changes that are still pending. With new conflicts it goes on only if onConflict
-// returns nil.
-func (b batch) commit(conn *respclient.Conn, onConflict func() error) error {
-	if b = in(b, pending); len(b) == 0 {
+func refusal(call []string, reply respclient.Value) error {
+	if !reply.IsError() {
 		return nil
 	}
-	err := b.prepare(conn)
-	if len(in(b, conflict)) > 0 {
-		if err := cmp.Or(onConflict(), err, discard(conn)); err != nil {
-			return err
-		}
-		return b.commit(conn, onConflict)
-	} else if err != nil {
-		return err
-	}
-	if applied, err := b.exec(conn); applied || err != nil {
-		return err
-	}
-	if err := b.recheck(conn); err != nil {
-		return err
-	}
-	if len(b) == 1 {
-		b.mark(conflict)
-	}
-	if len(in(b, conflict)) > 0 {
-		if err := onConflict(); err != nil {
-			return err
-		}
-		return b.commit(conn, onConflict)
-	}
-	// Some key was written with the value that it had. If that goes on, halving finds it.
-	if err := b[:len(b)/2].commit(conn, onConflict); err != nil {
-		return err
-	}
-	return b[len(b)/2:].commit(conn, onConflict)
+	return fmt.Errorf("%.100q: %w", strings.Join(call[:min(len(call), 2)], " "), respclient.ReplyError(reply.Str))
 }
 
-// exec runs the queued writes, unless a watched key has changed. An unknown outcome ends the run, because only the
-// archive can settle it.
-func (b batch) exec(conn *respclient.Conn) (applied bool, _ error) {
+// rehearse does all that a write does, except for the EXEC.
+func (b batch) rehearse(conn *respclient.Conn, mark string) error {
+	if err := b.watch(conn); err != nil {
+		return err
+	}
+	if _, err := b.queue(conn, mark); err != nil {
+		return err
+	}
+	return pipeline(conn, [][]string{{"DISCARD"}})
+}
+
+// commit writes the changes. They stay pending if a watched key has changed. An unknown outcome ends the run, because
+// only the archive can settle it.
+func (b batch) commit(conn *respclient.Conn, mark string) error {
+	if len(b) == 0 {
+		return pipeline(conn, [][]string{{"MULTI"}, {"DISCARD"}}) // This ends the watches.
+	}
+	queued, err := b.queue(conn, mark)
+	if err != nil {
+		return err
+	}
 	reply, err := respclient.Check(conn.Do("EXEC"))
 	if err != nil && (!reply.IsError() || retry.Judge(err) == retry.Unknown) {
-		b.mark(unknown)
-		return false, retry.Final(fmt.Errorf("it is unknown whether the last write was applied: %w", err))
-	}
-	if err != nil || reply.IsNull() {
-		return false, err
+		b.set(unknown)
+		return retry.Final(fmt.Errorf("it is unknown whether the last write was applied: %w", err))
 	}
 	for i, result := range reply.Elems {
-		if result.IsError() {
-			err = cmp.Or(err, inKey(b[i].Name, respclient.ReplyError(result.Str)))
-		} else {
-			b[i].state = reverted
+		switch c := queued[i]; {
+		case c == nil:
+		case result.IsError():
+			err = cmp.Or(err, retry.Final(inKey(c.Name, respclient.ReplyError(result.Str))))
+		default:
+			c.state = reverted
 		}
 	}
-	return true, err
+	return err
 }

@@ -3,27 +3,28 @@ package revert
 import (
 	"cmp"
 	"context"
-	"crypto/sha256"
 	"fmt"
 	"maps"
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/internal/base/respclient"
+	"github.com/redoubtdb/redoubt/internal/base/seriesinfo"
+	"github.com/redoubtdb/redoubt/internal/base/splitargs"
 	"github.com/redoubtdb/redoubt/internal/tools/content"
 	"github.com/redoubtdb/redoubt/internal/tools/pitr"
 )
 
 // state is what has become of a change.
-type state int
+type state uint8
 
 const (
-	pending  state = iota // The key is as the window left it.
+	pending  state = iota // The key is as the window left it, or for an undo as the revert left it.
 	done                  // It was taken back before this run.
 	conflict              // It has changed again.
+	skipped               // It would be pending, but its group has a conflict.
 	reverted              // This run has taken it back.
 	unknown               // This run has sent its write, and got no answer.
 )
@@ -32,144 +33,182 @@ const (
 type change struct {
 	fsm.ChangedKey
 	before, after, now content.Value
-	// payload is the DUMP of before. It is empty for a key that did not exist.
+	// payload is the DUMP of the value that the key gets. It is empty for a key that is deleted.
 	payload string
-	// growth is the memory that the key takes more once it is reverted, in bytes.
+	// growth is the memory that the key takes more once it is written, in bytes.
 	growth int64
 	later  laterWrites
+	group  *group
 	state  state
+	// undo turns the direction around: the key goes from before to after.
+	undo bool
+	// outside is set for a key that is not chosen, and so is never written.
+	outside bool
+	// lapsed is set if expiry has made both values the same since the window. Only a later write makes it matter.
+	lapsed bool
 }
 
-// write returns the command that takes the change back. payloadOf must recognize it.
+func (c *change) from() content.Value {
+	if c.undo {
+		return c.before
+	}
+	return c.after
+}
+
+func (c *change) to() content.Value {
+	if c.undo {
+		return c.after
+	}
+	return c.before
+}
+
+// write returns the command that takes the change back.
 func (c *change) write() []string {
-	if !c.before.Exists() {
+	if !c.to().Exists() {
 		return []string{"UNLINK", c.Name}
 	}
-	return []string{"RESTORE", c.Name, strconv.FormatInt(c.before.ExpireAt, 10), c.payload, "REPLACE", "ABSTTL"}
+	return []string{"RESTORE", c.Name, strconv.FormatInt(c.to().ExpireAt, 10), c.payload, "REPLACE", "ABSTTL"}
 }
 
-// payloadOf returns the payload of a logged command that may be a revert's write.
-func payloadOf(args [][]byte) (payload []byte, ok bool) {
+// judge sets the state. The archive must have been followed past the reading of c.now, up to the log time now. It
+// decides. Values only add what it does not show as a write: an eviction, or a change of a stream's consumer groups.
+func (c *change) judge(window string, now int64) {
+	since, isReverted := c.later.revertedAt(window)
 	switch {
-	case len(args) == 2 && strings.EqualFold(string(args[0]), "UNLINK"):
-		return nil, true
-	case len(args) > 3 && strings.EqualFold(string(args[0]), "RESTORE"):
-		return args[3], true
-	}
-	return nil, false
-}
-
-// laterWrites sums up what the archive has for a key after the window. Values alone would mislead: a counter that was
-// reverted and incremented looks as if it had never been reverted, and a deposit can make a balance look reverted.
-type laterWrites struct {
-	// replacedAt is the time of the last write that payloadOf knows, and payloadSum the hash of its payload.
-	replacedAt int64
-	payloadSum [sha256.Size]byte
-	// writtenAt is the time of the last write after that, or 0.
-	writtenAt int64
-}
-
-// note takes the writes of one shard in their order, and the shards in any order.
-func (l *laterWrites) note(at int64, e *fsm.Effect) {
-	payload, replaces := payloadOf(e.Args)
-	switch {
-	case at < l.replacedAt:
-	case e.Unit == 0: // An expiry or an eviction shows in the value.
-	case replaces:
-		l.replacedAt, l.payloadSum = at, sha256.Sum256(payload)
-		if l.writtenAt <= at {
-			l.writtenAt = 0
-		}
-	default:
-		l.writtenAt = max(l.writtenAt, at)
-	}
-}
-
-// judge sets the state from the cluster's present value.
-func (c *change) judge(now content.Value) {
-	c.now = now
-	switch {
-	case c.later.replacedAt != 0 && c.later.payloadSum == sha256.Sum256([]byte(c.payload)) && c.later.writtenAt != 0:
-		c.state = done // The application has gone on from the reverted value.
-	case c.later.writtenAt != 0:
-		c.state = conflict
-	case c.after.ExpireAt != 0 && c.after.ExpireAt <= time.Now().UnixMilli() && now.Equal(content.Value{}):
-		c.state = pending // The window's value has expired during this run.
-	case now.Equal(c.before):
+	case isReverted != c.undo:
 		c.state = done
-	case now.Equal(c.after):
+	case c.later.writtenSince(since):
+		c.state = conflict
+	case c.lapsed || c.outside:
 		c.state = pending
+	case c.later.revertedSince(since) && !c.now.Equal(c.to()):
+		c.state = conflict
+	case c.now.Equal(c.from()) || c.from().HasLapsed(now):
+		c.state = pending
+	case c.now.Equal(c.to()): // As after the revert of a narrower window.
+		c.state = done
 	default:
 		c.state = conflict
 	}
 }
 
-// findChanges compares the ends of the window as they would be at the given time, so that no expiry counts as a change.
+// findChanges compares the ends of the window as of its end, so that no expiry counts as a change, and none hides one.
 // The changes are sorted by database and name.
-func findChanges(ctx context.Context, w *pitr.Window, now int64) ([]*change, error) {
-	if err := cmp.Or(pitr.Advance(w.Before, now), pitr.Advance(w.After, now)); err != nil {
+func (r *run) findChanges(ctx context.Context, partners map[fsm.ChangedKey]bool) (all batch, _ error) {
+	w := r.window
+	if err := r.advance(w.To); err != nil {
 		return nil, err
 	}
 	growth := make([]map[string]int64, max(w.Before.Databases(), w.After.Databases()))
 	for db := range growth {
 		growth[db] = map[string]int64{}
 	}
+	anyChosen := false
 	for sign, m := range map[int64]*fsm.Machine{+1: w.Before, -1: w.After} {
 		m.ForEachKey(func(k fsm.KeyInfo) {
-			if k.ExpireAt == 0 || k.ExpireAt > now {
-				growth[k.DB][strings.Clone(k.Key)] += sign * k.Bytes
+			chosen := r.chosen.Chooses(k.DB, k.Key)
+			anyChosen = anyChosen || chosen
+			if !chosen && !partners[fsm.ChangedKey{DB: k.DB, Name: k.Key}] {
+				return
 			}
+			if k.ExpireAt != 0 && k.ExpireAt <= r.now {
+				k.Bytes = 0
+			}
+			growth[k.DB][strings.Clone(k.Key)] += sign * k.Bytes
 		})
 	}
-	var all []*change
-	byKey := map[fsm.ChangedKey]*change{}
+	if !anyChosen {
+		return nil, errNoMatch
+	}
 	for db := range growth {
-		for names := range slices.Chunk(slices.Sorted(maps.Keys(growth[db])), batchKeysMax) {
-			changes, err := compare(w, db, names)
+		for names := range slices.Chunk(slices.Sorted(maps.Keys(growth[db])), stepKeysMax) {
+			before, after, err := r.readEnds(db, names)
 			if err = cmp.Or(err, ctx.Err()); err != nil {
 				return nil, err
 			}
-			for _, c := range changes {
-				c.growth = growth[db][c.Name]
-				byKey[c.ChangedKey] = c
+			for i, name := range names {
+				if before[i].Equal(after[i]) {
+					continue
+				}
+				key := fsm.ChangedKey{DB: db, Name: name}
+				c := &change{ChangedKey: key, before: before[i], after: after[i], growth: growth[db][name], undo: r.Undo, outside: partners[key]}
+				if r.Undo {
+					c.growth = -c.growth
+				}
+				all = append(all, c)
 			}
-			all = append(all, changes...)
 		}
 	}
-	return all, w.LaterWrites(ctx, func(at int64, e *fsm.Effect) {
-		for _, key := range e.Keys {
-			if c := byKey[key]; c != nil {
-				c.later.note(at, e)
-			}
-		}
-	})
+	return all, r.bringToPresent(all)
 }
 
-func compare(w *pitr.Window, db int, names []string) (changes []*change, _ error) {
-	old := content.OnMachine(w.Before)
-	before, err := read(old, db, names)
-	if err != nil {
-		return nil, err
+func (r *run) advance(timeMilli int64) error {
+	return cmp.Or(pitr.Advance(r.window.Before, timeMilli), pitr.Advance(r.window.After, timeMilli))
+}
+
+func (r *run) readEnds(db int, names []string) (before, after []content.Value, err error) {
+	if before, err = read(content.OnMachine(r.window.Before), db, names); err != nil {
+		return nil, nil, err
 	}
-	after, err := read(content.OnMachine(w.After), db, names)
-	if err != nil {
-		return nil, err
+	after, err = read(content.OnMachine(r.window.After), db, names)
+	return before, after, err
+}
+
+// bringToPresent takes from the values what has expired since the window, and fills in the payloads.
+func (r *run) bringToPresent(all batch) error {
+	if err := r.advance(r.now); err != nil {
+		return err
 	}
-	var dumps [][]string
-	for i, name := range names {
-		if !before[i].Equal(after[i]) {
-			changes = append(changes, &change{ChangedKey: fsm.ChangedKey{DB: db, Name: name}, before: before[i], after: after[i]})
-			dumps = append(dumps, []string{"DUMP", name})
+	aged := all.where(func(c *change) bool { return c.before.HasLapsed(r.now) || c.after.HasLapsed(r.now) })
+	for _, part := range aged.byDatabase() {
+		before, after, err := r.readEnds(part[0].DB, part.names())
+		if err != nil {
+			return err
+		}
+		for i, c := range part {
+			if c.lapsed = before[i].Equal(after[i]); !c.lapsed {
+				c.before, c.after = before[i], after[i]
+			}
 		}
 	}
-	payloads, err := old.Pipeline(db, dumps)
-	for i, payload := range payloads {
-		if payload.IsError() {
-			return nil, inKey(changes[i].Name, respclient.ReplyError(payload.Str))
-		}
-		changes[i].payload = payload.Str
+	source := content.OnMachine(r.window.Before)
+	if r.Undo {
+		source = content.OnMachine(r.window.After)
 	}
-	return changes, err
+	for _, part := range all.where(func(c *change) bool { return !c.outside && !c.lapsed && c.to().Exists() }).byDatabase() {
+		if err := r.dump(source, part); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (r *run) dump(source content.Server, part batch) error {
+	var calls [][]string
+	for _, c := range part {
+		calls = append(calls, []string{"DUMP", c.Name})
+	}
+	payloads, err := source.Pipeline(part[0].DB, calls)
+	if err != nil {
+		return err
+	}
+	for i, c := range part {
+		if payloads[i].IsError() {
+			return inKey(c.Name, respclient.ReplyError(payloads[i].Str))
+		}
+		if c.payload = payloads[i].Str; c.to().Type != seriesinfo.TypeName {
+			continue
+		}
+		lost, err := c.addRules(source, r.bySlot)
+		if err != nil {
+			return inKey(c.Name, err)
+		}
+		for _, rule := range lost {
+			r.unreverted = append(r.unreverted,
+				fmt.Sprintf("the rule from %s to %s, which crosses slots", splitargs.Readable(c.Name), splitargs.Readable(rule.Destination)))
+		}
+	}
+	return nil
 }
 
 // read fails unless it can read all the keys.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -15,111 +16,129 @@ import (
 )
 
 const (
-	// slotConnections is how many transactions a leader gets at once if each has only one slot's keys.
-	slotConnections = 16
+	// parallelMax is how many requests a leader gets at once.
+	parallelMax = 16
+	// connectionsMax is how many transactions of a shard wait for the archive at once. Each needs a connection for its
+	// WATCH. A revert takes at most a quarter of those that the leader has left.
+	connectionsMax = 512
 	// patience covers an election or the hand-over of a slot.
 	patience = 30 * time.Second
 )
 
-// leaders brings batches to the leaders of their shards.
-type leaders struct {
-	admin *clusterclient.Admin
-	// bySlot is set once it is known that the keys of a transaction must be in one slot.
-	bySlot bool
-}
-
-// step works on a batch. It is called again after a failure that may pass, and for several batches at once.
-type step func(batch, *respclient.Conn) error
-
-// each takes all changes through a step. If ctx ends, the steps that have begun are completed.
-func (l *leaders) each(ctx context.Context, changes []*change, do step) error {
-	if len(changes) == 0 {
-		return nil
-	}
-	loop := retry.Loop{Patience: patience, Idempotent: true} // exec makes the unknown outcome of a write final.
+// attempt repeats work on the shards after a failure that may pass, as long as it finishes some of the changes.
+func (r *run) attempt(ctx context.Context, work func(clusterclient.SlotMap) error) error {
+	loop := retry.Loop{Patience: patience, Idempotent: true} // commit makes the unknown outcome of a write final.
 	return loop.Run(ctx, func() error {
-		left, err := l.try(ctx, changes, do)
-		if len(left) < len(changes) {
+		shards, err := clusterclient.AwaitSlotMap(ctx, r.admin, clusterclient.SlotMap.CheckCovered)
+		if err != nil {
+			return err
+		}
+		r.bySlot = r.bySlot || shards.Sharded()
+		left := len(r.changes.in(pending))
+		err = work(shards)
+		if len(r.changes.in(pending)) < left {
 			loop.Advanced()
 		}
-		changes = left
-		switch {
-		case len(left) == 0:
-			return retry.Final(err)
-		case errcode.Is(err, errcode.CrossSlot) && !l.bySlot:
-			l.bySlot = true
+		if errcode.Is(err, errcode.CrossSlot) && !r.bySlot {
+			r.bySlot = true
 			return retry.ErrProgress
 		}
-		return cmp.Or(err, retry.ErrProgress)
+		return err
 	})
 }
 
-// try stops at the first failure, and returns the changes that are left.
-func (l *leaders) try(ctx context.Context, changes []*change, do step) (left []*change, _ error) {
-	shards, err := clusterclient.AwaitSlotMap(ctx, l.admin, clusterclient.SlotMap.CheckCovered)
-	if err != nil {
-		return changes, err
-	}
-	group, connections := anySlot, 1
-	if l.bySlot = l.bySlot || shards.Sharded(); l.bySlot {
-		group, connections = slotOf, slotConnections
-	}
+// atLeaders visits the leader of each shard that has some of the changes.
+func atLeaders(ctx context.Context, shards clusterclient.SlotMap, changes batch, visit func(*leader, batch) error) error {
 	for _, s := range shards {
-		own := slices.DeleteFunc(slices.Clone(changes), func(c *change) bool { return !s.Owned.Has(slotOf(c)) })
-		q := &queue{batches: split(own, group), do: do}
-		if err == nil && len(own) > 0 {
-			err = s.Wrap(q.run(ctx, s.Admin, connections))
+		own := changes.where(func(c *change) bool { return s.Owned.Has(slotOf(c)) })
+		if len(own) == 0 {
+			continue
 		}
-		left = append(left, slices.Concat(q.batches...)...)
+		addr, err := s.Admin.LeaderAddr(ctx)
+		if err == nil {
+			l := &leader{Shard: s, addr: addr}
+			err = visit(l, own)
+			l.close()
+		}
+		if err != nil {
+			return s.Wrap(err)
+		}
 	}
-	return left, err
+	return nil
 }
 
-// queue has the batches of one shard. Those that are finished become nil.
-type queue struct {
-	batches []batch
-	do      step
-	taken   atomic.Int64
-	failed  atomic.Bool
+// leader has connections to the leader of a shard. After an error they are in no known state.
+type leader struct {
+	*clusterclient.Shard
+	addr  string
+	conns [connectionsMax + 1]*respclient.Conn
 }
 
-func (q *queue) run(ctx context.Context, a *clusterclient.Admin, connections int) error {
-	addr, err := a.LeaderAddr(ctx)
+// barrierConn is the number of the connection that watches nothing.
+const barrierConn = connectionsMax
+
+// conn returns the connection with a number, and dials it if necessary.
+func (l *leader) conn(ctx context.Context, i int) (*respclient.Conn, error) {
+	if l.conns[i] == nil {
+		conn, err := clusterclient.Dial(ctx, l.addr, l.Admin.Options)
+		if err != nil {
+			return nil, err
+		}
+		conn.Timeout = clusterclient.ReplyTimeout
+		l.conns[i] = conn
+	}
+	return l.conns[i], nil
+}
+
+func (l *leader) close() {
+	for _, conn := range l.conns {
+		if conn != nil {
+			_ = conn.Close() // Every write has been answered or given up.
+		}
+	}
+}
+
+// spareConnections returns how many connections the revert may take.
+func (l *leader) spareConnections(ctx context.Context) int {
+	fields, _ := l.Admin.Info(ctx, l.addr, "clients")
+	limit, err := strconv.Atoi(fields["maxclients"])
 	if err != nil {
-		return err
+		return parallelMax
 	}
-	errs := make([]error, min(connections, len(q.batches)))
+	used, _ := strconv.Atoi(fields["connected_clients"])
+	return max(1, min((limit-used)/4, connectionsMax))
+}
+
+// each gives batch i the connection i modulo conns, and works on up to parallel connections at once. After a failure
+// or the end of ctx it begins no further batch.
+func (l *leader) each(ctx context.Context, batches []batch, conns, parallel int, do func(batch, *respclient.Conn) error) error {
+	conns = min(conns, len(batches))
+	errs := make([]error, min(parallel, conns))
+	var taken atomic.Int64
+	var failed atomic.Bool
+	work := func() error {
+		for n := int(taken.Add(1)) - 1; n < conns; n = int(taken.Add(1)) - 1 {
+			for i := n; i < len(batches) && !failed.Load(); i += conns {
+				conn, err := l.conn(ctx, n)
+				if err = cmp.Or(ctx.Err(), err); err != nil {
+					return err
+				}
+				if err := do(batches[i], conn); err != nil {
+					return err
+				}
+			}
+		}
+		return nil
+	}
 	var workers sync.WaitGroup
 	for i := range errs {
 		workers.Go(func() {
-			if errs[i] = q.work(ctx, addr, a.Options); errs[i] != nil {
-				q.failed.Store(true)
+			if errs[i] = work(); errs[i] != nil {
+				failed.Store(true)
 			}
 		})
 	}
 	workers.Wait()
 	lasting := slices.DeleteFunc(slices.Clone(errs), retry.MayPass)
 	return cmp.Or(append(lasting, errs...)...)
-}
-
-func (q *queue) work(ctx context.Context, addr string, o clusterclient.Options) error {
-	conn, err := clusterclient.Dial(ctx, addr, o)
-	if err != nil {
-		return err
-	}
-	defer conn.Close()
-	conn.Timeout = clusterclient.ReplyTimeout
-	for {
-		i := int(q.taken.Add(1)) - 1
-		if i >= len(q.batches) || q.failed.Load() {
-			return nil
-		}
-		if err := ctx.Err(); err != nil {
-			return err
-		}
-		if err := q.do(q.batches[i], conn); err != nil {
-			return err
-		}
-		q.batches[i] = nil
-	}
 }

@@ -1,6 +1,8 @@
 package revert
 
 import (
+	"fmt"
+	"slices"
 	"time"
 
 	"github.com/redoubtdb/redoubt/internal/archive"
@@ -23,6 +25,15 @@ type Result struct {
 	DryRun   bool     `json:"dry_run"`
 	Keys     []Key    `json:"keys"`
 	Warnings []string `json:"warnings,omitempty"`
+	// Left counts the Keys that are not known to have their old values.
+	Left int `json:"left"`
+	// Outside has the keys that changed together with chosen ones, and stay because they are not chosen.
+	Outside []Key `json:"outside,omitempty"`
+	// NotReverted names what has changed in the window, and is no key.
+	NotReverted []string `json:"not_reverted,omitempty"`
+	// Finish and TakeBack are the commands for a run that has stopped.
+	Finish   string `json:"finish,omitempty"`
+	TakeBack string `json:"take_back,omitempty"`
 }
 
 // Key describes a change, and what has become of it.
@@ -33,14 +44,18 @@ type Key struct {
 	Before string `json:"before"`
 	After  string `json:"after"`
 	Now    string `json:"now,omitempty"` // of a conflict
+	// Skipped is set for a pending key whose group has a conflict.
+	Skipped bool `json:"skipped,omitempty"`
 }
 
-var stateNames = [...]string{pending: "pending", done: "reverted_earlier", conflict: "conflict", reverted: "reverted", unknown: "unknown"}
+var stateNames = [...]string{
+	pending: "pending", skipped: "pending", done: "reverted_earlier", conflict: "conflict", reverted: "reverted", unknown: "unknown",
+}
 
 func (c *change) describe() Key {
-	k := Key{DB: c.DB, Name: splitargs.Readable(c.Name), State: stateNames[c.state]}
+	k := Key{DB: c.DB, Name: splitargs.Readable(c.Name), State: stateNames[c.state], Skipped: c.state == skipped}
 	k.Before, k.After = content.Contrast(c.before, c.after)
-	if c.state != conflict {
+	if c.state != conflict || c.outside {
 		return k
 	}
 	// Whole values are easier to compare, as long as their short forms tell them apart.
@@ -59,12 +74,18 @@ func (r *run) result() *Result {
 	for _, c := range r.changes {
 		result.Keys = append(result.Keys, c.describe())
 	}
+	for _, c := range r.outside {
+		k := c.describe()
+		k.State = "outside"
+		result.Outside = append(result.Outside, k)
+	}
+	result.Left, result.NotReverted = len(r.left()), r.unreverted
 	return result
 }
 
 func divide(writes []*change) (restores, deletions []*change) {
 	for _, c := range writes {
-		if c.before.Exists() {
+		if c.to().Exists() {
 			restores = append(restores, c)
 		} else {
 			deletions = append(deletions, c)
@@ -77,18 +98,84 @@ func (r *run) printPlan() {
 	r.ui.Printf("The window is %s", r.Flags())
 	r.ui.Printf("  from %s", pitr.DescribeTime(r.window.From, time.Now()))
 	r.ui.Printf("  to   %s", pitr.DescribeTime(r.window.To, time.Now()))
-	r.ui.Printf("%s changed in it. Good writes to these keys inside the window are taken back too.",
-		terminal.Count(len(r.changes), "matching key"))
-	restores, deletions := divide(in(r.changes, pending))
+	if r.Undo {
+		r.ui.Printf("Reverts of it have written %s, to which this gives the values from its end.", terminal.Count(len(r.changes), "matching key"))
+	} else {
+		r.ui.Printf("%s changed in it. Good writes to these keys inside the window are taken back too.",
+			terminal.Count(len(r.changes), "matching key"))
+	}
+	restores, deletions := divide(r.changes.in(pending))
 	r.printKeys("will be set back", restores, examplesMax)
-	r.printKeys("will be DELETED, being new in the window or past the old expiry time", deletions, listedMax)
-	if n := len(in(r.changes, done)); n > 0 {
+	r.printKeys("will be DELETED, being new in the "+r.origin()+" or past the old expiry time", deletions, listedMax)
+	if n := len(r.changes.in(done)); n > 0 {
 		r.ui.Printf("%s went back earlier, and will not be written again", terminal.Count(n, "key"))
 	}
-	r.printConflicts("changed again after the window", in(r.changes, conflict))
-	for _, text := range r.window.Warnings {
+	r.printConflicts("changed again after the "+r.origin(), r.changes.in(conflict))
+	r.printKeys("will stay with the conflicts of their groups", r.changes.in(skipped), examplesMax)
+	if len(r.outside) > 0 {
+		r.printKeys("changed together with chosen keys, and will NOT be reverted without "+coveringFlags(&r.chosen, r.outside), r.outside, listedMax)
+	}
+	if len(r.unreverted) > 0 && !r.Undo {
+		r.ui.Printf("These have changed in the window too, and a revert does NOT bring them back:")
+		for _, name := range r.unreverted[:min(len(r.unreverted), listedMax)] {
+			r.ui.Printf("  %s", name)
+		}
+		r.printMore(len(r.unreverted) - listedMax)
+	}
+	r.printWarnings(r.window.Warnings)
+}
+
+// origin names what the run takes back.
+func (r *run) origin() string {
+	if r.Undo {
+		return "revert"
+	}
+	return "window"
+}
+
+func (r *run) printWarnings(texts []string) {
+	for _, text := range texts {
 		r.ui.Warnf("%s", text)
 	}
+}
+
+// printSteps says whether the writes can stop halfway.
+func (r *run) printSteps(writes batch) {
+	if r.isWhole(writes) {
+		r.ui.Printf("This is one transaction, so it happens wholly or not at all")
+		return
+	}
+	why := fmt.Sprintf("one holds at most %d keys and %s", wholeKeysMax, terminal.FormatBytes(int64(wholeBytesMax)))
+	if r.Partial {
+		why = "--partial allows that"
+	} else if r.bySlot {
+		why = "one holds only keys of one slot"
+	}
+	r.ui.Printf("This may take several transactions, because %s. So it can stop halfway", why)
+	if !r.keepsGroups() {
+		return
+	}
+	split := slices.DeleteFunc(writes.byGroup(), func(g batch) bool { return g.fits() && (!r.bySlot || len(g.runs(slotOf)) == 1) })
+	if len(split) == 0 {
+		r.ui.Printf("Each group goes back whole, in one of them")
+	} else {
+		r.ui.Printf("One transaction cannot hold %s, such as that of %s. Each other group goes back whole",
+			terminal.Count(len(split), "group"), splitargs.Readable(split[0][0].Name))
+	}
+}
+
+// remainder continues the last line with what stays, if anything does.
+func (r *run) remainder(fate string, left batch) (text string) {
+	if len(left) > 0 {
+		text = fmt.Sprintf("; %s %s, with %s", terminal.Count(len(left), "key"), fate, terminal.Count(len(left.in(conflict)), "conflict"))
+	}
+	if n := len(left.in(unknown)); n > 0 {
+		text += fmt.Sprintf(" and %d that may be reverted", n)
+	}
+	if len(r.outside) > 0 {
+		text += fmt.Sprintf("; %s outside the choice %s", terminal.Count(len(r.outside), "key"), fate)
+	}
+	return text
 }
 
 func (r *run) printConflicts(when string, conflicts []*change) {
@@ -101,13 +188,19 @@ func (r *run) printKeys(fate string, changes []*change, limit int) {
 	}
 	r.ui.Printf("%s %s:", terminal.Count(len(changes), "key"), fate)
 	for _, c := range changes[:min(len(changes), limit)] {
-		if k := c.describe(); c.state == conflict {
+		if k := c.describe(); c.state == conflict && !c.outside {
 			r.ui.Printf("  %s (database %d)\n    before: %s\n    after:  %s\n    now:    %s", k.Name, k.DB, k.Before, k.After, k.Now)
+		} else if c.undo {
+			r.ui.Printf("  %s (database %d): %s -> %s", k.Name, k.DB, k.Before, k.After)
 		} else {
 			r.ui.Printf("  %s (database %d): %s -> %s", k.Name, k.DB, k.After, k.Before)
 		}
 	}
-	if more := len(changes) - limit; more > 0 {
+	r.printMore(len(changes) - limit)
+}
+
+func (r *run) printMore(more int) {
+	if more > 0 {
 		r.ui.Printf("  and %d more; --output json lists all", more)
 	}
 }

@@ -1,8 +1,8 @@
-// Package revert takes back what changed between two moments, and keeps all that was written to other keys (ADR 52).
+// Package revert takes back what changed between two moments, and keeps all that was written to other keys (ADR 84).
 //
-// It is a three-way merge of whole keys: a key gets its value from before the window only if it is still as the window
-// left it. WATCH makes that test and the write one step. A run keeps no record of its own, because the archive shows
-// the next run what it has written.
+// It is a three-way merge of groups of keys: a group gets its values from before the window only if nobody has written
+// it since. The archive shows that up to a WATCH, which covers the rest. A run keeps no record of its own, because each
+// of its transactions has a mark, which the archive shows the next run.
 package revert
 
 import (
@@ -10,13 +10,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"time"
 
-	"github.com/redoubtdb/redoubt/internal/base/respclient"
+	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/internal/base/terminal"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
 	"github.com/redoubtdb/redoubt/internal/tools/pitr"
@@ -29,39 +29,69 @@ type Request struct {
 	pitr.Span
 	Keys      []string // patterns
 	Databases []int
-	// Partial accepts that the keys with conflicts stay while the others go back.
-	Partial                   bool
+	// Partial accepts that some keys stay while others go back. SkipConflicts leaves the whole group of a conflict.
+	// AllowOutside accepts that a group has keys that are not chosen.
+	Partial, SkipConflicts, AllowOutside bool
+	// Undo takes back what reverts of the same window have written.
+	Undo                      bool
 	DryRun, Yes, UseAllMemory bool
+	// Command is the command line without the window, --partial, --skip-conflicts and --undo.
+	Command string
 }
 
 type run struct {
 	Request
-	leaders
-	ui      *terminal.UI
-	window  *pitr.Window
-	changes []*change
-	rules   *safeguard.Rules
-	memory  *safeguard.Memory
-	// mu guards memory and the progress while batches are written.
-	mu sync.Mutex
+	admin  *clusterclient.Admin
+	ui     *terminal.UI
+	chosen pitr.Selection
+	window *pitr.Window
+	follower
+	// changes has the chosen keys, and outside the keys of their groups that are not chosen.
+	changes, outside batch
+	groups           []*group
+	// unreverted names what has changed in the window, and is no key.
+	unreverted []string
+	// bySlot is set once it is known that the keys of a transaction must be in one slot.
+	bySlot bool
+	// followedMap has the owners of the slots at the time when all shards were last followed.
+	followedMap clusterclient.SlotMap
+	memory      *safeguard.Memory
+	sent        int64 // bytes
 }
 
 // Run shows the plan and carries it out. Once there is a plan, it returns a result even with an error.
-func Run(ctx context.Context, a *clusterclient.Admin, ui *terminal.UI, request Request) (*Result, error) {
-	r := &run{Request: request, leaders: leaders{admin: a}, ui: ui}
-	if err := r.plan(ctx); err != nil {
+func Run(ctx context.Context, a *clusterclient.Admin, ui *terminal.UI, request Request) (result *Result, runErr error) {
+	r := &run{Request: request, admin: a, ui: ui, chosen: pitr.Selection{Keys: request.Keys, Databases: request.Databases}}
+	err := r.fixSpan()
+	if err == nil && r.URL == "" {
+		err = r.AskCluster(ctx, a, ui)
+	}
+	if err == nil {
+		err = pitr.WithWindow(ctx, a, ui, r.Location, r.Span, func(ctx context.Context, w *pitr.Window) error {
+			r.window, w.AcceptsGaps = w, r.Partial
+			if err := r.plan(ctx); err != nil {
+				return err
+			}
+			result, runErr = r.carryOut(ctx)
+			return nil
+		})
+	}
+	if err != nil {
 		return nil, fmt.Errorf("%w; nothing was changed", err)
 	}
+	return result, runErr
+}
+
+func (r *run) carryOut(ctx context.Context) (*Result, error) {
 	r.printPlan()
 	if err := r.approve(ctx); err != nil {
 		return r.result(), fmt.Errorf("%w; nothing was changed", err)
 	}
 	if r.DryRun {
-		ui.Printf("This was a dry run; nothing was changed")
+		r.ui.Printf("This was a dry run; nothing was changed%s", r.remainder("would be left", r.changes.in(conflict, skipped)))
 		return r.result(), nil
 	}
-	err := r.apply(ctx)
-	return r.result(), err
+	return r.apply(ctx)
 }
 
 // fixSpan refuses a time such as "10m ago" where nobody looks at the plan. A second run would take back other writes.
@@ -78,30 +108,74 @@ func (r *run) fixSpan() error {
 	return nil
 }
 
+// mark returns the text by which later runs know this one's writes.
+func (r *run) mark() string {
+	if r.Undo {
+		return markUndo + r.Flags()
+	}
+	return markRevert + r.Flags()
+}
+
+func (r *run) keepsGroups() bool { return r.SkipConflicts || !r.Partial }
+
+var errNoMatch = errors.New("no key matches at either end of the window")
+
 func (r *run) plan(ctx context.Context) error {
-	if err := r.fixSpan(); err != nil {
+	s := newSurvey(&r.chosen)
+	if err := r.window.Inside(ctx, s.note, s.noteLinks); err != nil {
 		return err
 	}
-	if r.URL == "" {
-		if err := r.AskCluster(ctx, r.admin, r.ui); err != nil {
-			return err
+	all, err := r.compareEnds(ctx, s)
+	if err != nil {
+		return err
+	}
+	r.byKey = make(map[fsm.ChangedKey]*change, len(all))
+	for _, c := range all {
+		r.byKey[c.ChangedKey] = c
+	}
+	r.unreverted = slices.Concat(r.window.Redefined, s.unreverted(r.byKey), r.unreverted)
+	r.changes = all.where(func(c *change) bool { return !c.outside })
+	if len(r.changes) == 0 {
+		return nil
+	}
+	if err := r.attempt(ctx, func(shards clusterclient.SlotMap) error { return r.lookAtAll(ctx, shards) }); err != nil {
+		return err
+	}
+	window := r.Flags()
+	for _, c := range all {
+		c.judge(window, r.now)
+	}
+	all = all.where(func(c *change) bool {
+		return (!c.lapsed || c.state == conflict) && (!r.Undo || c.later.hasMark(window)) && (!c.outside || c.state != done)
+	})
+	r.changes, r.groups = all.where(func(c *change) bool { return !c.outside }), s.form(all)
+	r.skipGroups(r.changes)
+	for _, g := range r.groups {
+		if g.has(pending) || g.has(conflict) && !r.SkipConflicts {
+			r.outside = append(r.outside, g.outside...)
 		}
 	}
-	keys := pitr.Selection{Keys: r.Keys, Databases: r.Databases}
-	return pitr.WithWindow(ctx, r.admin, r.ui, r.Location, r.Span, keys, func(ctx context.Context, w *pitr.Window) error {
-		r.window = w
-		if len(w.Before.Keyspaces())+len(w.After.Keyspaces()) == 0 {
-			return errors.New("no key matches at either end of the window")
-		}
+	return nil
+}
+
+// compareEnds returns the changes of the chosen keys and of those that were written together with them.
+func (r *run) compareEnds(ctx context.Context, s *survey) (batch, error) {
+	partners := s.partners()
+	also := maps.Clone(partners)
+	maps.Copy(also, s.linked)
+	if err := r.window.Load(ctx, r.chosen, also); err != nil {
+		return nil, err
+	}
+	defer func() { r.window.Before, r.window.After = nil, nil }() // The changes have all that is needed of them.
+	err := r.attempt(ctx, func(clusterclient.SlotMap) error {
 		now, err := r.clusterTime(ctx)
-		if err != nil {
-			return err
-		}
-		if r.changes, err = findChanges(ctx, w, max(now, w.To)); err != nil {
-			return err
-		}
-		return r.each(ctx, r.changes, batch.look)
+		r.now = max(now, r.window.To)
+		return err
 	})
+	if err != nil {
+		return nil, err
+	}
+	return r.findChanges(ctx, partners)
 }
 
 // clusterTime decides which old values have expired. A fast clock of this machine must not delete keys.
@@ -115,43 +189,74 @@ func (r *run) clusterTime(ctx context.Context) (milli int64, _ error) {
 	return seconds*1000 + micros/1000, err
 }
 
-// writes returns the pending changes, beginning with those that free memory.
-func (r *run) writes() []*change {
-	all := in(r.changes, pending)
-	slices.SortStableFunc(all, func(a, b *change) int { return cmp.Compare(a.growth, b.growth) })
-	return all
+// judge looks at pending changes again.
+func (r *run) judge(changes batch) {
+	window := r.Flags()
+	for _, c := range changes {
+		c.judge(window, r.now)
+	}
+	r.skipGroups(changes)
 }
 
-const conflictAdvice = "To revert only the other keys could take back half of a transfer; --partial accepts that"
+// skipGroups holds back the groups of the conflicts among some changes, if --skip-conflicts asks for that.
+func (r *run) skipGroups(changes batch) {
+	if !r.SkipConflicts {
+		return
+	}
+	for _, conflicts := range changes.in(conflict).byGroup() {
+		conflicts[0].group.members.in(pending).set(skipped)
+	}
+}
+
+func (r *run) tornGroups() (n int) {
+	for _, g := range r.groups {
+		if g.isTorn() {
+			n++
+		}
+	}
+	return n
+}
+
+// checkTorn keeps --skip-conflicts from passing over a group that is neither reverted nor as it was.
+func (r *run) checkTorn() error {
+	if n := r.tornGroups(); n > 0 && !r.Partial {
+		return fmt.Errorf("a conflict keeps %s half reverted; --partial accepts that, and --undo takes the revert back", terminal.Count(n, "group"))
+	}
+	return nil
+}
+
+// checkGroups refuses a plan that would split a group, unless a flag allows that.
+func (r *run) checkGroups() error {
+	switch conflicts := len(r.changes.in(conflict)); {
+	case r.Partial:
+		return nil
+	case len(r.outside) > 0 && !r.AllowOutside:
+		return fmt.Errorf("%s changed together with chosen keys, and would stay. Add %s, or accept that with --allow-outside",
+			terminal.Count(len(r.outside), "other key"), coveringFlags(&r.chosen, r.outside))
+	case conflicts > 0 && !r.SkipConflicts:
+		return fmt.Errorf("%s changed again after the %s. --skip-conflicts reverts the groups that have no conflict; "+
+			"--partial reverts all other keys, and could take back half of a transfer", terminal.Count(conflicts, "key"), r.origin())
+	}
+	return r.checkTorn()
+}
 
 // approve makes every check that precedes the first write, for a dry run too.
 func (r *run) approve(ctx context.Context) error {
-	if err := r.surveyRules(ctx); err != nil {
+	writes := r.changes.in(pending)
+	if err := r.checkGroups(); err != nil || len(writes) == 0 {
 		return err
-	}
-	if n := len(in(r.changes, conflict)); n > 0 && !r.Partial {
-		return fmt.Errorf("%s changed again after the window. %s", terminal.Count(n, "key"), conflictAdvice)
-	}
-	writes := r.writes()
-	if len(writes) == 0 {
-		return nil
 	}
 	if err := r.checkMemory(ctx, writes); err != nil {
 		return err
 	}
-	if err := r.confirm(); err != nil {
+	if err := r.rehearse(ctx, writes); err != nil {
 		return err
 	}
-	// The answer may have taken long, so this also looks for conflicts once more.
-	err := r.each(ctx, writes, batch.rehearse)
-	if late := in(writes, conflict); len(late) > 0 {
-		r.printConflicts("changed since the plan", late)
-		return cmp.Or(err, r.onLateConflict())
-	}
-	return err
+	r.printSteps(writes)
+	return r.confirm(ctx)
 }
 
-func (r *run) checkMemory(ctx context.Context, writes []*change) (err error) {
+func (r *run) checkMemory(ctx context.Context, writes batch) (err error) {
 	if r.memory, err = safeguard.NewMemory(ctx, r.admin); err != nil {
 		return err
 	}
@@ -159,50 +264,81 @@ func (r *run) checkMemory(ctx context.Context, writes []*change) (err error) {
 	if restores, _ := divide(writes); len(restores) == 0 { // Deletions work in a cluster that is full.
 		return nil
 	}
-	for _, c := range writes {
+	for _, c := range slices.SortedStableFunc(slices.Values(writes), byGrowth) {
 		r.memory.Plan(c.Name, c.growth)
 	}
 	return r.memory.Check(r.ui)
 }
 
-func (r *run) confirm() error {
-	switch {
-	case r.Yes || r.DryRun:
-	case !r.ui.Interactive():
-		return errors.New("there is no terminal to confirm in, so add --yes")
-	case !r.ui.Confirm("yes"):
-		return errors.New("not confirmed")
-	}
-	return nil
-}
-
-func (r *run) onLateConflict() error {
-	if r.Partial {
+func (r *run) confirm(ctx context.Context) error {
+	if r.Yes || r.DryRun {
 		return nil
+	} else if !r.ui.Interactive() {
+		return errors.New("there is no terminal to confirm in, so add --yes")
 	}
-	return errors.New("the application has changed a key meanwhile. " + conflictAdvice)
+	answer := make(chan bool, 1)
+	go func() { answer <- r.ui.Confirm("yes") }() // Ctrl-C ends the context, but not the reading.
+	select {
+	case <-ctx.Done():
+	case confirmed := <-answer:
+		if confirmed {
+			return nil
+		}
+	}
+	return errors.New("not confirmed")
 }
 
-func (r *run) apply(ctx context.Context) error {
-	writes := r.writes()
+func (r *run) apply(ctx context.Context) (*Result, error) {
+	writes := r.changes.in(pending)
 	if len(writes) == 0 {
-		r.ui.Printf("There is nothing to revert")
-		return r.rules.Mend(ctx, r.ui) // An earlier run may have ended before this step.
+		r.ui.Printf("There is nothing to revert%s", r.remainder("left", r.left()))
+		return r.result(), nil
 	}
-	ctx, stop := terminal.Interruptible(ctx)
-	defer stop()
-	endAudit := safeguard.Audit(ctx, r.admin, r.ui, r.auditNote())
+	endAudit := safeguard.AuditCounts(ctx, r.admin, r.ui, r.auditNote())
+	warned := len(r.window.Warnings)
 	err := r.write(ctx, writes)
-	written := len(in(writes, reverted))
-	r.printConflicts("changed during the run", in(writes, conflict))
-	r.printKeys("may or may not be reverted", in(writes, unknown), examplesMax)
-	r.ui.Printf("%d of %s reverted", written, terminal.Count(len(writes), "key"))
-	err = errors.Join(err, r.rules.Mend(context.WithoutCancel(ctx), r.ui))
-	endAudit(written, err)
-	if err != nil {
-		return fmt.Errorf("%w. To go on, run the command again with %s", err, r.Flags())
+	if err == nil {
+		err = r.checkTorn()
 	}
-	return nil
+	written, left := len(writes.in(reverted)), r.left()
+	endAudit(safeguard.Counts{Written: written, Left: len(left), Outside: len(r.outside)}, err)
+	r.printWarnings(r.window.Warnings[warned:])
+	r.printConflicts("changed during the run", writes.in(conflict))
+	r.printKeys("will stay with the conflicts of their groups", writes.in(skipped), examplesMax)
+	r.printKeys("may or may not be reverted", writes.in(unknown), examplesMax)
+	result := r.result()
+	summary := fmt.Sprintf("%d of %s reverted%s", written, terminal.Count(written+len(left), "key"), r.remainder("left", left))
+	if err == nil {
+		r.ui.Printf("%s", summary)
+		return result, nil
+	}
+	result.Finish, result.TakeBack = r.waysOn(err)
+	r.ui.Printf("The run has stopped. The first command finishes it, and the second takes it back:\n  %s\n  %s", result.Finish, result.TakeBack)
+	return result, fmt.Errorf("%w; %s", err, summary)
+}
+
+// left returns the chosen keys that are not known to have their old values.
+func (r *run) left() batch { return r.changes.in(pending, conflict, skipped, unknown) }
+
+// waysOn returns the commands for a run that has stopped. Both must work beside conflicts that arise later.
+func (r *run) waysOn(cause error) (finish, takeBack string) {
+	policy := " --skip-conflicts"
+	if !r.keepsGroups() {
+		policy = " --partial"
+	} else if r.Partial {
+		policy += " --partial"
+	}
+	command := r.Command + " " + r.Flags()
+	finish, takeBack = command+policy, command+policy
+	if !r.Partial && r.tornGroups() > 0 {
+		finish = command + " --partial"
+	} else if !r.Partial && errors.Is(cause, errBusy) {
+		finish += " --partial"
+	}
+	if r.Undo {
+		return finish + " --undo", takeBack
+	}
+	return finish, takeBack + " --undo"
 }
 
 func (r *run) auditNote() safeguard.Note {
@@ -210,27 +346,12 @@ func (r *run) auditNote() safeguard.Note {
 	for _, db := range r.Databases {
 		databases = append(databases, strconv.Itoa(db))
 	}
+	kind := "revert"
+	if r.Undo {
+		kind = "revert-undo"
+	}
 	return safeguard.Note{
-		Kind: "revert", From: cmp.Or(r.First, r.Since) + ".." + cmp.Or(r.Last, r.Until),
+		Kind: kind, From: cmp.Or(r.First, r.Since) + ".." + cmp.Or(r.Last, r.Until),
 		Keys: strings.Join(r.Keys, " "), DB: strings.Join(databases, ","),
 	}
-}
-
-func (r *run) write(ctx context.Context, writes batch) error {
-	r.ui.Progress.Begin("sent", writes.bytes())
-	defer r.ui.Progress.Clear()
-	var sent int64
-	reserve := func(b batch) error {
-		r.mu.Lock()
-		defer r.mu.Unlock()
-		r.ui.Progress.Update(sent, 0)
-		sent += b.bytes()
-		return r.memory.Spend(ctx, b[0].Name, b.growth())
-	}
-	return r.each(ctx, writes, func(b batch, conn *respclient.Conn) error {
-		if err := reserve(b); err != nil {
-			return err
-		}
-		return b.commit(conn, r.onLateConflict)
-	})
 }

@@ -1,56 +1,70 @@
 package revert
 
 import (
-	"context"
+	"slices"
 
+	"github.com/redoubtdb/redoubt/fsm"
+	"github.com/redoubtdb/redoubt/fsm/redisimport"
 	"github.com/redoubtdb/redoubt/internal/base/seriesinfo"
 	"github.com/redoubtdb/redoubt/internal/tools/content"
-	"github.com/redoubtdb/redoubt/internal/tools/importer"
-	"github.com/redoubtdb/redoubt/internal/tools/safeguard"
 	"github.com/redoubtdb/redoubt/internal/tools/seriesrules"
 )
 
-// surveyRules finds the compaction rules that the writes end, since a DUMP has none. It includes the keys of an earlier
-// run, which may have been cut off before it could create them again.
-func (r *run) surveyRules(ctx context.Context) error {
-	r.rules = safeguard.NewRules(r.admin)
-	old := content.OnMachine(r.window.Before)
-	for _, c := range r.changes {
-		if c.state == conflict || c.before.Type != seriesinfo.TypeName && c.after.Type != seriesinfo.TypeName {
-			continue
-		}
-		key := importer.Key{DB: c.DB, Name: c.Name}
-		if c.later.writtenAt == 0 { // Otherwise a rule may have been deleted on purpose, and is only named.
-			r.rules.Writes(key)
-		}
-		others, err := r.noteLinks(old, key)
-		for i := 0; i < len(others) && err == nil; i++ {
-			_, err = r.noteLinks(old, importer.Key{DB: c.DB, Name: others[i]})
-		}
-		if err != nil {
-			return err
-		}
+// linksOf returns the rules of a key that are in force. A key that is no series, or not this shard's, has none.
+func linksOf(from content.Server, key fsm.ChangedKey) (none seriesinfo.Links, _ error) {
+	replies, err := from.Pipeline(key.DB, [][]string{{"TS.INFO", key.Name}})
+	if err != nil || replies[0].IsError() {
+		return none, err
 	}
-	err := r.rules.Survey(ctx)
-	for _, rule := range r.rules.Endangered() {
-		r.ui.Warnf("%s will end", rule)
-	}
-	return err
+	return seriesrules.ParseLinks(replies[0])
 }
 
-// noteLinks records the rules that a key had before the window, and returns their other ends.
-func (r *run) noteLinks(old content.Server, key importer.Key) (others []string, _ error) {
-	replies, err := old.Pipeline(key.DB, [][]string{{"TS.INFO", key.Name}})
-	if err != nil || replies[0].IsError() { // It was no series, or is not among the chosen keys.
-		return nil, err
-	}
-	links, err := seriesrules.ParseLinks(replies[0])
-	r.rules.Had(key, links)
+func otherEnds(db int, links seriesinfo.Links) (keys []fsm.ChangedKey) {
 	for _, rule := range links.Rules {
-		others = append(others, rule.Destination)
+		keys = append(keys, fsm.ChangedKey{DB: db, Name: rule.Destination})
 	}
 	if links.Source != nil {
-		others = append(others, *links.Source)
+		keys = append(keys, fsm.ChangedKey{DB: db, Name: *links.Source})
 	}
-	return others, err
+	return keys
+}
+
+// noteLinks finds the other ends of the rules of the chosen series in a shard's whole state.
+func (s *survey) noteLinks(m *fsm.Machine) error {
+	var series []fsm.ChangedKey
+	m.ForEachKey(func(k fsm.KeyInfo) {
+		if k.Type == seriesinfo.TypeName && s.chosen.Chooses(k.DB, k.Key) {
+			series = append(series, fsm.ChangedKey{DB: k.DB, Name: k.Key})
+		}
+	})
+	server := content.OnMachine(m)
+	for _, key := range series {
+		links, err := linksOf(server, key)
+		if err != nil {
+			return inKey(key.Name, err)
+		}
+		for _, other := range otherEnds(key.DB, links) {
+			s.linked[other] = true
+		}
+	}
+	return nil
+}
+
+// addRules puts the rules of a series, which DUMP leaves out, and their open buckets into its payload. So they come
+// back in the same step as the samples. It returns the rules that shards cannot have.
+func (c *change) addRules(from content.Server, sharded bool) (lost []seriesinfo.Rule, _ error) {
+	links, err := linksOf(from, c.ChangedKey)
+	if err != nil {
+		return nil, err
+	}
+	links.Rules = slices.DeleteFunc(links.Rules, func(rule seriesinfo.Rule) bool {
+		crosses := sharded && seriesrules.Crosses(c.Name, rule.Destination)
+		if crosses {
+			lost = append(lost, rule)
+		}
+		return crosses
+	})
+	payload, err := redisimport.WithLinks([]byte(c.payload), links)
+	c.payload = string(payload)
+	return lost, err
 }

@@ -32,14 +32,24 @@ const (
 // Audit has the leader log that a restore begins, and returns the function that has it log the end. A node that does
 // not take the note, such as one of 0.6.0, causes a warning.
 func Audit(ctx context.Context, a *clusterclient.Admin, ui *terminal.UI, n Note) (end func(written int, err error)) {
+	endWith := AuditCounts(ctx, a, ui, n)
+	return func(written int, err error) { endWith(Counts{Written: written}, err) }
+}
+
+// Counts are numbers of keys. Left are chosen keys that still lack their old values, and Outside those that changed
+// together with chosen ones, but were not chosen.
+type Counts struct{ Written, Left, Outside int }
+
+// AuditCounts is Audit for a tool that knows what it has left. With any key left, the end is incomplete.
+func AuditCounts(ctx context.Context, a *clusterclient.Admin, ui *terminal.UI, n Note) (end func(Counts, error)) {
 	n.Keys = n.Keys[:min(len(n.Keys), keysBytesMax)]
 	if err := (line{Note: n, State: "begun"}).send(ctx, a); err != nil {
 		ui.Warnf("the audit trail may lack this restore, as with nodes before 0.7.0: %s", err.Error())
-		return func(int, error) {}
+		return func(Counts, error) {}
 	}
-	return func(written int, err error) {
-		last := line{Note: n, State: "complete", Written: strconv.Itoa(written)}
-		if err != nil {
+	return func(c Counts, err error) {
+		last := line{Note: n, State: "complete", Written: strconv.Itoa(c.Written), Left: ifAny(c.Left), Outside: ifAny(c.Outside)}
+		if err != nil || c.Left > 0 {
 			last.State = "incomplete"
 		}
 		if err := last.send(ctx, a); err != nil {
@@ -48,10 +58,19 @@ func Audit(ctx context.Context, a *clusterclient.Admin, ui *terminal.UI, n Note)
 	}
 }
 
+func ifAny(n int) string {
+	if n == 0 {
+		return ""
+	}
+	return strconv.Itoa(n)
+}
+
 type line struct {
 	Note
 	State   string `json:"state"`
 	Written string `json:"written"`
+	Left    string `json:"left,omitempty"`
+	Outside string `json:"outside,omitempty"`
 }
 
 // send works after Ctrl-C too.

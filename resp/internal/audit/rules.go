@@ -57,7 +57,7 @@ var rules = map[string]rule{
 	"redoubt|restore|begin":          {show: keywords()},
 	"redoubt|restore|drop":           {show: keywords()},
 	"redoubt|restore|end":            {show: keywords(), erases: true},
-	"redoubt|restore|keys":           {show: fields("state", "kind", "from", "keys", "db", "as", "to_db", "written"), erases: true},
+	"redoubt|restore|keys":           {show: fields("state", "kind", "from", "keys", "db", "as", "to_db", "written", "left", "outside"), erases: true},
 	"restore-record":                 {quiet: true, steps: true},
 	"restore-record|drop":            {show: identifiers},
 	"redoubt|shards":                 {quiet: true, steps: true},

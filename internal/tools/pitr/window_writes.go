@@ -1,0 +1,208 @@
+package pitr
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/redoubtdb/redoubt/fsm"
+	"github.com/redoubtdb/redoubt/fsm/slots"
+	"github.com/redoubtdb/redoubt/internal/archive"
+)
+
+// Stamp names a command or transaction. It orders the writes to one key, also if that has moved between shards.
+type Stamp struct {
+	Time  int64
+	Index uint64
+	Unit  int
+}
+
+// Before reports whether s is the earlier one.
+func (s Stamp) Before(o Stamp) bool {
+	return cmp.Or(cmp.Compare(s.Time, o.Time), cmp.Compare(s.Index, o.Index), cmp.Compare(s.Unit, o.Unit)) < 0
+}
+
+// Write is an effect with its place in the history. It is valid until the function that gets it returns.
+type Write struct {
+	*fsm.Effect
+	At   Stamp
+	Kind fsm.EntryKind
+	// Owned has the slots that a flush reaches.
+	Owned *slots.Set
+}
+
+// Inside shows the writes in the window, one shard after the other. atEnd gets each shard's whole state at both ends,
+// exact to the millisecond.
+func (w *Window) Inside(ctx context.Context, show func(Write), atEnd func(*fsm.Machine) error) error {
+	return w.eachShard(ctx, func(shard *archive.Shard, t *archive.Timeline) error {
+		w.known[shard.ID] = t.End.Index
+		replay, err := w.startTail(ctx, shard, t, w.From-1)
+		if err != nil {
+			return err
+		}
+		if err := atEnd(replay.machine); err != nil {
+			return err
+		}
+		err = w.advance(ctx, replay, shard, t, w.To, func(write Write) {
+			if !w.beginsAfter(shard, write.At) && !w.endsBefore(shard, write.At) {
+				show(write)
+			}
+		})
+		if err != nil {
+			return err
+		}
+		return atEnd(replay.machine)
+	})
+}
+
+func (s Stamp) position() archive.Position { return archive.Position{Index: s.Index, Command: s.Unit} }
+
+func (w *Window) beginsAfter(shard *archive.Shard, at Stamp) bool {
+	if w.first.shard != nil && w.first.shard.ID == shard.ID {
+		return precedes(at.position(), w.first.at)
+	}
+	return at.Time < w.From
+}
+
+func (w *Window) endsBefore(shard *archive.Shard, at Stamp) bool {
+	if w.next.shard != nil && w.next.shard.ID == shard.ID {
+		return !precedes(at.position(), w.next.at)
+	}
+	return at.Time > w.To
+}
+
+// ArchiveID returns the id under which a running shard is archived. A cluster without shards has "" as its own.
+func (w *Window) ArchiveID(shard string) string { return cmp.Or(shard, w.source.into.shards[0]) }
+
+// Follow looks at the archive again, and shows the writes that the wanted shards have taken after the window. It goes on
+// where the last call has ended if that was for the same shard, and otherwise shows writes again.
+func (w *Window) Follow(ctx context.Context, wanted func(id string) bool, show func(Write)) error {
+	if err := w.source.reload(ctx); err != nil {
+		return err
+	}
+	return w.eachShard(ctx, func(shard *archive.Shard, t *archive.Timeline) (err error) {
+		if !wanted(shard.ID) {
+			return nil
+		}
+		if w.tail == nil || w.tail.shard != shard.ID {
+			w.tail = nil // Its memory is free for the next one.
+			if w.tail, err = w.startTail(ctx, shard, t, w.To-1); err != nil {
+				return err
+			}
+		}
+		var missed error
+		err = w.advance(ctx, w.tail, shard, t, 0, func(write Write) {
+			if w.endsBefore(shard, write.At) {
+				show(write)
+			} else if write.At.Index > w.known[shard.ID] && write.At.Unit > 0 && (write.Flushed || len(write.Keys) > 0) {
+				missed = errors.New("the end of the window had not reached the archive yet, so run the command again")
+			}
+		})
+		return cmp.Or(err, missed)
+	})
+}
+
+// reload lists the archive again, or copies the data directories again.
+func (s *Source) reload(ctx context.Context) (err error) {
+	if s.temp != "" {
+		s.close()
+		return s.open(ctx)
+	}
+	s.catalog, err = archive.Load(ctx, s.reader.Store)
+	return err
+}
+
+func (w *Window) eachShard(ctx context.Context, do func(*archive.Shard, *archive.Timeline) error) error {
+	c, err := w.source.cluster(ctx)
+	if err != nil {
+		return err
+	}
+	for _, shard := range c.Shards {
+		if len(shard.Timelines) == 0 {
+			continue
+		}
+		t, err := w.source.timeline(shard, archive.Target{})
+		if err == nil && len(t.Ranges) > 0 {
+			err = do(shard, t)
+		}
+		if err != nil {
+			return inShard(c, shard.ID, err)
+		}
+	}
+	return nil
+}
+
+// tail is a replay of one shard that can go on when the archive has grown.
+type tail struct {
+	shard   string
+	machine *fsm.Machine
+	at      archive.Point
+}
+
+// startTail replays a shard to a time, or to the nearest earlier moment that the archive has, or else to its first.
+func (w *Window) startTail(ctx context.Context, shard *archive.Shard, t *archive.Timeline, timeMilli int64) (*tail, error) {
+	to := archive.Through(t.Ranges[0].From.Index)
+	for _, r := range t.Ranges {
+		if r.To.Time <= timeMilli {
+			to = archive.Through(r.To.Index)
+		} else if r.From.Time <= timeMilli {
+			to = archive.Target{Time: timeMilli}
+		}
+	}
+	replay := &tail{shard: shard.ID}
+	return replay, w.seek(ctx, replay, t, to)
+}
+
+func (w *Window) seek(ctx context.Context, replay *tail, t *archive.Timeline, to archive.Target) (err error) {
+	r, end := w.source.beginProgress("searched", replayBytes(t, to, to))
+	defer end()
+	replay.machine, replay.at, err = r.Replay(ctx, t, to, archive.Options{Setup: pauseIndexes})
+	return err
+}
+
+// advance traces the entries up to a time, or all if that is 0.
+func (w *Window) advance(
+	ctx context.Context, replay *tail, shard *archive.Shard, t *archive.Timeline, until int64, show func(Write),
+) error {
+	for {
+		for e, err := range w.source.reader.Entries(ctx, t, replay.at) {
+			if err = cmp.Or(err, ctx.Err()); err != nil {
+				return err
+			} else if until != 0 && e.Time() > until {
+				return nil
+			}
+			if err := replay.trace(shard, e, show); err != nil {
+				return err
+			}
+		}
+		next := slices.IndexFunc(t.Ranges, func(r archive.Range) bool { return r.From.Index > replay.at.Index })
+		if next < 0 || until != 0 && replay.at.Time >= until {
+			return nil
+		}
+		gap := fmt.Sprintf("the archive has a gap between %s and %s, whose writes are unknown", replay.at, t.Ranges[next].From)
+		if !w.AcceptsGaps {
+			return errors.New(gap + "; --partial goes by the values alone there")
+		}
+		w.warn(gap)
+		if err := w.seek(ctx, replay, t, archive.Through(t.Ranges[next].From.Index)); err != nil {
+			return err
+		}
+	}
+}
+
+func (t *tail) trace(shard *archive.Shard, e archive.Entry, show func(Write)) error {
+	t.at = t.at.After(e)
+	h, _, ok := e.Header()
+	if !ok || h.Kind == fsm.EntrySlots { // Keys that move to another shard do not change.
+		return e.Apply(t.machine)
+	}
+	owned := ownedBy(shard, t.machine)
+	if owned.Empty() { // It has not joined the cluster yet, or has left it.
+		return e.Apply(t.machine)
+	}
+	return t.machine.Trace(e.Index, e.Data, e.Units(), func(effect *fsm.Effect) {
+		show(Write{Effect: effect, At: Stamp{h.Time, e.Index, effect.Unit}, Kind: h.Kind, Owned: &owned})
+	})
+}

@@ -1,0 +1,205 @@
+package revert
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/redoubtdb/redoubt/internal/base/respclient"
+	"github.com/redoubtdb/redoubt/internal/base/tick"
+	"github.com/redoubtdb/redoubt/internal/clusterclient"
+	"github.com/redoubtdb/redoubt/internal/clusterclient/retry"
+)
+
+const (
+	// archivePatience is how long a barrier may take to reach the archive, besides archive-interval.
+	archivePatience = 20 * time.Second
+	archivePause    = 100 * time.Millisecond
+	// roundsMax is how often a transaction is sent whose WATCH fails.
+	roundsMax = 10
+	// Transactions that may be split shrink by this factor in each round, so that a busy key holds up few others.
+	shrinkFactor = 8
+)
+
+var errBusy = errors.New("other clients' writes, or keys that expire, keep breaking the WATCH of the revert")
+
+// awaitArchive returns once the follower has seen all that a shard has done so far. key is one of the shard's.
+func (r *run) awaitArchive(ctx context.Context, l *leader, key *change) error {
+	conn, err := l.conn(ctx, barrierConn)
+	if err != nil {
+		return err
+	}
+	wait := archivePatience
+	if setting, _ := conn.Do("CONFIG", "GET", "archive-interval"); len(setting.Elems) == 2 { // The user need not be allowed that.
+		interval, _ := time.ParseDuration(setting.Elems[1].Str)
+		wait += interval
+	}
+	if err := pipeline(conn, r.newBarrier(key.Name)); err != nil {
+		return err
+	}
+	deadline, id := time.Now().Add(wait), r.window.ArchiveID(l.Shard.Shard)
+	for pause := archivePause; ; pause += pause / 4 {
+		late := time.Now().After(deadline)
+		if err := r.window.Follow(ctx, func(shard string) bool { return shard == id || id == "" }, r.note); err != nil {
+			return retry.Final(err)
+		}
+		switch {
+		case r.barrier == "":
+			return nil
+		case late:
+			return retry.Final(fmt.Errorf("the cluster's newest writes have not reached %s within %v, so conflicts cannot be told; "+
+				"name its current archive, or the data directory of a running node", r.URL, wait))
+		case !tick.Sleep(ctx, pause):
+			return context.Cause(ctx)
+		}
+	}
+}
+
+// lookAtAll reads the pending keys, and then follows every shard's archive past that point.
+func (r *run) lookAtAll(ctx context.Context, shards clusterclient.SlotMap) error {
+	var followed []string
+	err := atLeaders(ctx, shards, r.changes.in(pending), func(l *leader, own batch) error {
+		if err := l.each(ctx, own.byDatabase(), 1, 1, batch.look); err != nil {
+			return err
+		}
+		followed = append(followed, r.window.ArchiveID(l.Shard.Shard))
+		return r.awaitArchive(ctx, l, own[0])
+	})
+	if err != nil {
+		return err
+	}
+	// The other shards may have had some of the keys since the window.
+	if err := r.window.Follow(ctx, func(id string) bool { return !slices.Contains(followed, id) }, r.note); err != nil {
+		return retry.Final(err)
+	}
+	r.followedMap = shards
+	return nil
+}
+
+func sameOwners(a, b clusterclient.SlotMap) bool {
+	return slices.EqualFunc(a, b, func(x, y *clusterclient.Shard) bool { return x.Shard == y.Shard && x.Owned == y.Owned })
+}
+
+// isWhole reports whether the writes are one transaction.
+func (r *run) isWhole(writes batch) bool {
+	return !r.Partial && writes.fits() && (!r.bySlot || len(writes.runs(slotOf)) == 1)
+}
+
+// transactions divides the writes of a shard.
+func (r *run) transactions(own batch, whole bool, keysMax int) (all []batch) {
+	if whole {
+		return []batch{own}
+	}
+	parts := []batch{own}
+	if r.bySlot {
+		parts = own.runs(slotOf)
+	}
+	for _, part := range parts {
+		if r.keepsGroups() {
+			all = append(all, pack(part.byGroup(), keysMax)...)
+		} else {
+			all = append(all, pack(part.singly(), keysMax)...)
+		}
+	}
+	return all
+}
+
+func (r *run) rehearse(ctx context.Context, writes batch) error {
+	return r.attempt(ctx, func(shards clusterclient.SlotMap) error {
+		whole := r.isWhole(writes)
+		return atLeaders(ctx, shards, writes, func(l *leader, own batch) error {
+			conns := min(l.spareConnections(ctx), parallelMax)
+			return l.each(ctx, r.transactions(own, whole, stepKeysMax), conns, conns, func(b batch, conn *respclient.Conn) error {
+				return b.rehearse(conn, r.mark())
+			})
+		})
+	})
+}
+
+// write goes on until no change is pending.
+func (r *run) write(ctx context.Context, writes batch) error {
+	r.ui.Progress.Begin("sent", writes.bytes())
+	defer r.ui.Progress.Clear()
+	for round, keysMax := 0, stepKeysMax; len(writes.in(pending)) > 0; round, keysMax = round+1, max(keysMax/shrinkFactor, 1) {
+		if round == roundsMax {
+			return errBusy
+		}
+		err := r.attempt(ctx, func(shards clusterclient.SlotMap) error {
+			if !sameOwners(shards, r.followedMap) {
+				if err := r.lookAtAll(ctx, shards); err != nil {
+					return err
+				}
+			}
+			whole := r.isWhole(writes)
+			return atLeaders(ctx, shards, writes.in(pending), func(l *leader, own batch) error {
+				return r.writeShard(ctx, l, r.transactions(own, whole, keysMax))
+			})
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// writeShard sends the transactions in waves, since one wait for the archive serves all whose keys are watched.
+func (r *run) writeShard(ctx context.Context, l *leader, all []batch) error {
+	for conns := l.spareConnections(ctx); len(all) > 0; {
+		n := 0
+		for keys := 0; n < min(len(all), conns) && keys < wholeKeysMax; n++ {
+			keys += len(all[n])
+		}
+		if err := r.writeWave(ctx, l, all[:n]); err != nil {
+			return err
+		}
+		all = all[n:]
+	}
+	return nil
+}
+
+// writeWave keeps the rule on which a revert rests: the archive shows every write to a key before its WATCH, and EXEC
+// fails after any later one.
+func (r *run) writeWave(ctx context.Context, l *leader, wave []batch) error {
+	err := l.each(ctx, wave, len(wave), parallelMax, func(b batch, conn *respclient.Conn) error {
+		if err := b.watch(conn); err != nil {
+			return err
+		}
+		return b.look(conn)
+	})
+	if err != nil {
+		return err
+	}
+	if err := r.awaitArchive(ctx, l, wave[0][0]); err != nil {
+		return err
+	}
+	watched := slices.Concat(wave...).in(pending)
+	r.judge(watched)
+	if len(watched.in(conflict)) > 0 && !r.Partial && !r.SkipConflicts {
+		return retry.Final(errors.New("the application has changed a key meanwhile"))
+	}
+	parallel := 1
+	if r.bySlot {
+		parallel = parallelMax
+	}
+	var mu sync.Mutex
+	reserve := func(b batch) error {
+		mu.Lock()
+		defer mu.Unlock()
+		if len(b) == 0 {
+			return nil
+		}
+		r.ui.Progress.Update(r.sent, 0)
+		r.sent += b.bytes()
+		return r.memory.Spend(ctx, b[0].Name, b.growth())
+	}
+	return l.each(ctx, wave, len(wave), parallel, func(b batch, conn *respclient.Conn) error {
+		b = b.in(pending)
+		if err := reserve(b); err != nil {
+			return err
+		}
+		return b.commit(conn, r.mark())
+	})
+}
