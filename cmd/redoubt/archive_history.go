@@ -53,11 +53,11 @@ func printHistoryRemarks(ui *terminal.UI, h *pitr.History, db int) {
 		ui.Warnf("%s", text)
 	}
 	if h.Searched.To.Index != 0 {
-		ui.Printf("%s in database %d from %s to %s", terminal.Count(h.Earlier+len(h.Changes), "change"), db,
+		ui.Printf("%s in database %d from %s to %s", terminal.Count(len(h.Changes), "change"), db,
 			archive.FormatTime(h.Searched.From.Time), archive.FormatTime(h.Searched.To.Time))
 	}
 	if h.Earlier > 0 {
-		ui.Printf("the first %d are not listed; see --limit and --until", h.Earlier)
+		ui.Printf("earlier changes are not listed, %d at most; see --limit and --until", h.Earlier)
 	}
 }
 
