@@ -19,7 +19,8 @@
 // The mode "archive" compares SET with and without an archive, whose S3 server runs in this program, and measures the
 // rate of a replay, the requests of an idle cluster, and what the archive lacks after all nodes are destroyed.
 // The mode "restore" writes each of -keys six times, and measures the time and peak memory of "redoubt restore
-// --archive" into a new cluster. Several numbers of keys show how these grow.
+// --archive" into a new cluster. Several numbers of keys show how these grow. The mode "undo" measures the same for the
+// undo of a FLUSHALL, and for the revert of a window that has changed each of -keys.
 //
 // The mode "feed" compares SET with and without a change feed, and measures the delay of its blocked readers, and the
 // latency of writes during its scan of -keys (feed.go).

@@ -96,6 +96,7 @@ var modes = map[string]mode{
 	"archive":     {(*bench).archive, []int{50}, []int{1, 16}, []int{100}, []int{100_000}, 5 * time.Second},
 	"feed":        {(*bench).feed, []int{50}, []int{1, 16}, []int{100}, []int{2_000_000}, 2 * time.Second},
 	"restore":     {(*bench).restore, []int{50}, []int{1}, []int{100}, []int{2_000_000}, time.Second},
+	"undo":        {(*bench).undo, []int{50}, []int{1}, []int{100}, []int{5_000_000}, time.Second},
 	"http":        {(*bench).httpAPI, []int{50}, []int{1, 16}, []int{100}, []int{100_000}, 2 * time.Second},
 	"sites":       {(*bench).sites, []int{50}, []int{1}, []int{100}, []int{100_000}, 5 * time.Second},
 	"shards":      {(*bench).shardCost, []int{50}, []int{1, 16}, []int{3}, []int{100_000}, 500 * time.Millisecond},

@@ -21,11 +21,7 @@ func (b *bench) restore() {
 	b.table = table{columns: []string{"s", "s of the replay", "peak MiB of the command", "peak MiB of the leader"}}
 	for _, keys := range b.keys {
 		b.scoped(func() {
-			dir, err := filepath.Abs(b.TempDir())
-			if err != nil {
-				b.Fatalf("%v", err)
-			}
-			at, url := b.first(), objstore.FolderURL(dir)
+			at, url := b.first(), b.archiveFolder()
 			at.keys = keys
 			b.scoped(func() { b.writeHistory(url, at) })
 			for range b.rounds {
@@ -48,12 +44,7 @@ func (b *bench) writeHistory(url string, at shape) {
 func (b *bench) restoreHistory(url string, at shape) {
 	s := b.startRedoubt(b.nodes)
 	run := func(more ...string) (seconds, peakMiB float64) {
-		args := append([]string{"restore", "--archive", url, "--addr", s.members()[0].addr}, more...)
-		cmd, begin := exec.CommandContext(b.ctx, testcluster.Binary(b), args...), time.Now()
-		if out, err := cmd.CombinedOutput(); err != nil {
-			b.Fatalf("%v: %s", err, out)
-		}
-		return time.Since(begin).Seconds(), float64(cmd.ProcessState.SysUsage().(*syscall.Rusage).Maxrss) / 1024
+		return b.measureTool(append([]string{"restore", "--archive", url, "--addr", s.members()[0].addr}, more...)...)
 	}
 	replay, _ := run("--dry-run")
 	took, peak := run()
@@ -62,4 +53,20 @@ func (b *bench) restoreHistory(url string, at shape) {
 	}
 	b.table.add(fmt.Sprintf("restore of %d keys and %d later writes", at.keys, laterWrites*at.keys), redoubt,
 		took, replay, peak, s.usage(s.members())[0].peak)
+}
+
+// archiveFolder returns the URL of a new folder.
+func (b *bench) archiveFolder() string {
+	dir, err := filepath.Abs(b.TempDir())
+	b.must(err)
+	return objstore.FolderURL(dir)
+}
+
+// measureTool runs a command of the program, which must succeed.
+func (b *bench) measureTool(args ...string) (seconds, peakMiB float64) {
+	cmd, begin := exec.CommandContext(b.ctx, testcluster.Binary(b), args...), time.Now()
+	if out, err := cmd.CombinedOutput(); err != nil {
+		b.Fatalf("%v: %s", err, out)
+	}
+	return time.Since(begin).Seconds(), float64(cmd.ProcessState.SysUsage().(*syscall.Rusage).Maxrss) / 1024
 }
