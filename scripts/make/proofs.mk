@@ -41,6 +41,11 @@ FLIPS ?= 1000
 flips: ## FLIPS random bit flips in every kind of file of a data directory, and its last record cut at every byte
 	REDOUBT_FLIPS=$(FLIPS) $(GO) test -count=1 -v -timeout $(TEST_LIMIT) -run $(call marked,flips) ./cluster/storage
 
+REVERT_SEEDS ?= 3000
+revert-model: under-test ## REVERT_SEEDS random histories from SEED on, whose reverts must end as a model says
+	REDOUBT_BIN="$${REDOUBT_BIN:-$(CURDIR)/bin/redoubt-under-test}" $(GO) test -vet=off -count=1 -v -parallel 8 -timeout $(SIM_LIMIT) \
+	-run '^TestRevertAgainstItsModel$$' ./integration -revert-seed $(or $(SEED),$$$$000) -revert-seeds $(REVERT_SEEDS)
+
 CHAOS_MINUTES ?= 10
 # For instance: make chaos CHAOS_MINUTES=1 CHAOS_FLAGS="-nodes 5 -faults power-cut,mixed". "-h" tells all.
 chaos: ## faults and checked workloads on real processes for CHAOS_MINUTES; with namespaces as root
@@ -79,6 +84,7 @@ PROOFS += chaos
 PROOFS += chaos-shards
 PROOFS += chaos-operator
 PROOFS += test-moves
+PROOFS += revert-model
 # Pieces keep their results here. PART=2/4 takes the second quarter of the runs, for pieces side by side.
 SOAK_DIR ?= .cache/soak
 PART     ?= 1/1

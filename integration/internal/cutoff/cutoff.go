@@ -22,6 +22,8 @@ import (
 type Cut struct {
 	After  int // requests
 	Signal syscall.Signal
+	// Meanwhile, if set, is called at that point, while the goroutine that made the request waits. It needs no Signal.
+	Meanwhile func()
 }
 
 // uncounted lets a run finish at full speed.
@@ -82,7 +84,7 @@ func (s Sweep) Run(t testing.TB) {
 	t.Logf("cutting off after these of %d requests: %v", whole.Requests, points)
 	for _, after := range points {
 		for _, signal := range []syscall.Signal{syscall.SIGKILL, syscall.SIGINT} {
-			testenv.Must(t, s.try(t, Cut{after, signal}))
+			testenv.Must(t, s.try(t, Cut{After: after, Signal: signal}))
 		}
 	}
 }

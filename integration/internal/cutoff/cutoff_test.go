@@ -29,7 +29,7 @@ func TestCutFollowsTheRequest(t *testing.T) {
 		received <- string(all)
 	})
 	for after, want := range []string{"abc", "a", "ab"} {
-		r := Cut{after, syscall.SIGKILL}.run(t, []string{os.Args[0], "-send-to", addr})
+		r := Cut{After: after, Signal: syscall.SIGKILL}.run(t, []string{os.Args[0], "-send-to", addr})
 		if got := <-received; got != want || r.Requests != len(want) || (r.Status == 0) != (after == 0) {
 			t.Errorf("after %d: the server got %q; %+v", after, got, r)
 		}

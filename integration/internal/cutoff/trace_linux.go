@@ -69,6 +69,9 @@ func (c Cut) follow(pid int) (r Result, err error) {
 				r.Requests++
 				if r.Requests == c.After {
 					_ = unix.Kill(pid, c.Signal)
+					if c.Meanwhile != nil {
+						c.Meanwhile()
+					}
 				}
 			}
 		default:

@@ -1,0 +1,139 @@
+package revertmodel
+
+import (
+	"maps"
+	"path"
+	"slices"
+)
+
+// Request has the flags of a revert.
+type Request struct {
+	Patterns                             []string
+	Databases                            []int
+	Partial, AllowOutside, SkipConflicts bool
+}
+
+func (r Request) covers(k Key) bool {
+	matches := func(pattern string) bool {
+		ok, _ := path.Match(pattern, k.Name) // The patterns are well formed.
+		return ok
+	}
+	return slices.ContainsFunc(r.Patterns, matches) && (len(r.Databases) == 0 || slices.Contains(r.Databases, k.DB))
+}
+
+// World is a state in which the cluster may be, with as much of its past as a revert depends on.
+type World struct {
+	Data Data
+	// Leaky is set once money has been lost or made by other means than a revert, as by a flush or an expiry.
+	Leaky bool
+
+	lapses  int
+	window  *window
+	written map[Key]bool // by the application, since the window
+	done    map[Key]bool // by a revert
+	reading reading
+}
+
+// window never changes once it has ended.
+type window struct {
+	before, after Data
+	lapses        int // at its end
+	// groups has the keys of each write. Those of a flush or a swap each stand alone.
+	groups [][]Key
+}
+
+// reading decides what the promises leave open. No choice can lose a write, or split one.
+type reading struct {
+	// A key that the window has left as it found it needs no revert. It may still count as a conflict, and as a key
+	// outside the request.
+	unchangedConflicts, unchangedIsOutside bool
+	// A key whose earlier value would have expired within the window, and which is missing at its end, may count as such.
+	expiredIsUnchanged bool
+	// A key that already has its earlier value may be marked as reverted, or passed over.
+	marksEqual bool
+}
+
+// Play returns the worlds after a scenario's history, one for each reading.
+func Play(s Scenario) (worlds []*World) {
+	w := &World{Data: Data{}, written: map[Key]bool{}, done: map[Key]bool{}}
+	for _, step := range s.Before {
+		w.Apply(step)
+	}
+	w.window = &window{before: maps.Clone(w.Data)}
+	w.Leaky = false
+	for _, step := range s.Window {
+		keys := w.Apply(step)
+		if step.formsGroup() {
+			w.window.groups = append(w.window.groups, keys)
+		} else {
+			w.window.groups = slices.AppendSeq(w.window.groups, slices.Chunk(keys, 1))
+		}
+	}
+	w.window.after, w.window.lapses = maps.Clone(w.Data), w.lapses
+	clear(w.written)
+	for _, step := range s.After {
+		w.Apply(step)
+	}
+	for bits := range 16 {
+		variant := w.clone()
+		variant.reading = reading{bits&1 == 0, bits&2 == 0, bits&4 != 0, bits&8 == 0}
+		worlds = append(worlds, variant)
+	}
+	return worlds
+}
+
+func (w *World) clone() *World {
+	c := *w
+	c.Data, c.written, c.done = maps.Clone(w.Data), maps.Clone(w.written), maps.Clone(w.done)
+	return &c
+}
+
+// Apply takes a step of the application, and returns the keys that it has written. An expiry is nobody's write.
+func (w *World) Apply(s Step) []Key {
+	money, change := w.Data.Money(), write{data: w.Data}
+	if s.Form == Lapse {
+		w.lapses++
+		maps.DeleteFunc(w.Data, func(_ Key, v Value) bool { return !v.at(w.lapses).exists })
+	}
+	for _, c := range s.Calls {
+		change.run(c)
+	}
+	for _, k := range change.keys {
+		w.written[k] = true
+	}
+	// A swap moves money between keys that form no group.
+	w.Leaky = w.Leaky || w.Data.Money() != money || s.Form != Lapse && s.Calls[0].Words[0] == "SWAPDB"
+	return change.keys
+}
+
+// earlier returns what a revert gives a key.
+func (w *World) earlier(k Key) Value { return w.window.before[k].at(w.lapses) }
+
+func (w *World) unchanged(k Key) bool {
+	before := w.window.before[k]
+	if w.reading.expiredIsUnchanged {
+		before = before.at(w.window.lapses)
+	}
+	return before == w.window.after[k]
+}
+
+func (w *World) takeBack(keys []Key) {
+	for _, k := range keys {
+		if w.reading.marksEqual || w.Data[k] != w.earlier(k) {
+			w.done[k] = true
+		}
+		w.Data.put(k, w.earlier(k))
+		w.Leaky = w.Leaky || Data{k: w.window.before[k]}.Money() != Data{k: w.earlier(k)}.Money()
+	}
+}
+
+// Probe returns samples that close the open bucket of each rule that is in force, which shows the bucket's sum.
+func (w *World) Probe() (steps []Step) {
+	const late = "100000"
+	for db := range Databases {
+		if w.Data[Key{db, rawSeries}].linked && w.Data[Key{db, sumSeries}].linked {
+			steps = append(steps, plain(db, "TS.ADD", rawSeries, late, "1"))
+		}
+	}
+	return steps
+}
