@@ -89,6 +89,7 @@ var forClusterClient = []string{
 	"for key in greeting visits old:{visits}; do echo -n \"$((++n))) \"; redis-cli -c GET $key; done",
 	"redis-cli ", "redis-cli -c ",
 	"old:*", "old:{*}", "old:jobs", "old:{jobs}", "old:tags", "old:{tags}", "old:visits", "old:{visits}",
+	"old:cart", "old:{cart}", "old:scores", "old:{scores}", "old:events", "old:{events}",
 }
 
 func TestPageBackupWithShards(t *testing.T) {

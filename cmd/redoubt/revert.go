@@ -64,7 +64,7 @@ takes it back. Both need the same window, so --yes refuses a time that moves, su
 	f.BoolVar(&r.DryRun, "dry-run", false, "show the plan and make all checks, but change nothing")
 	f.BoolVar(&r.Yes, "yes", false, "do not ask for confirmation")
 	f.BoolVar(&r.UseAllMemory, "use-all-memory", false, "go on even if that takes the application's last memory")
-	f.Var(notEmpty{&r.URL}, "archive", "read the archive at this `URL`, or a node's data directory")
+	f.Var(notEmpty{&r.Location.URL}, "archive", "read the archive at this `URL`, or a node's data directory")
 	locationFlags(&r.Location, f)
 	outputFlag(cmd)
 	check := connect(cmd, a).PreRunE

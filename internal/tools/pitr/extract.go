@@ -35,15 +35,9 @@ type Selection struct {
 
 	// additive is set if the extract will replace nothing.
 	additive bool
-	// also has keys that are taken whether or not they match.
-	also map[fsm.ChangedKey]bool
 }
 
 func (s *Selection) onlyKeys() bool { return len(s.Keys)+len(s.Databases) > 0 }
-
-func (s *Selection) matches(db int, key string) bool {
-	return s.Chooses(db, key) || s.also[fsm.ChangedKey{DB: db, Name: key}]
-}
 
 // Chooses reports whether a key fits Keys and Databases.
 func (s *Selection) Chooses(db int, key string) bool {
@@ -92,6 +86,8 @@ type cut struct {
 type extraction struct {
 	*Source
 	sel Selection
+	// also has keys that are taken although sel does not choose them.
+	also map[fsm.ChangedKey]bool
 	// command is the name for which sel.Before stands, or "".
 	command string
 	cluster *archive.Cluster
@@ -109,8 +105,12 @@ type extraction struct {
 const garbageBytesMax = 32 << 20
 
 // Extract replays the source to a moment. With several shards the result has each slot exactly once.
-func (s *Source) Extract(ctx context.Context, sel Selection) (_ *Extract, err error) {
-	x := &extraction{Source: s, sel: sel, absent: map[string]error{}}
+func (s *Source) Extract(ctx context.Context, sel Selection) (*Extract, error) {
+	return s.extractWith(ctx, sel, nil)
+}
+
+func (s *Source) extractWith(ctx context.Context, sel Selection, also map[fsm.ChangedKey]bool) (_ *Extract, err error) {
+	x := &extraction{Source: s, sel: sel, also: also, absent: map[string]error{}}
 	if sel.namesCommand() && sel.Time == "" {
 		x.command = sel.Before
 		if x.sel.Before, err = s.lastUse(ctx, x.command); err != nil {
@@ -353,7 +353,9 @@ func (x *extraction) write(c *cut, m *fsm.Machine, set slots.Set) (err error) {
 		e.Slots, e.Cluster = &set, x.cluster.ID
 	}
 	if x.sel.onlyKeys() {
-		e.Match = x.sel.matches
+		e.Match = func(db int, key string) bool {
+			return x.sel.Chooses(db, key) || x.also[fsm.ChangedKey{DB: db, Name: key}]
+		}
 	}
 	by := fsm.BackupMeta{NodeID: "archive", TimeMilli: x.moment, Version: x.sel.Version}
 	c.counts, err = m.WriteExtract(c.file, e, by)

@@ -54,7 +54,7 @@ func (e *Extract) narrow(sel Selection, clock backup.LogClock) error {
 		return err
 	}
 	defer chosen.Close()
-	if err := r.Filter(chosen, sel.matches); err != nil {
+	if err := r.Filter(chosen, sel.Chooses); err != nil {
 		return err
 	}
 	m := fsm.New()
@@ -72,7 +72,7 @@ func (e *Extract) narrow(sel Selection, clock backup.LogClock) error {
 		Now: clock.At(now), Shift: sel.ShiftDeadlines,
 	}
 	if sel.onlyKeys() {
-		x.Match = sel.matches
+		x.Match = sel.Chooses
 	}
 	n, err := m.WriteExtract(e.File, x, r.Meta)
 	e.Plan.Keys, e.Plan.Expiring, e.Plan.Lapsed = n.Keys, n.Expiring, n.Lapsed

@@ -209,7 +209,8 @@ func TestPositionsAfterUnshard(t *testing.T) {
 			expect(t, got, "MGET a b", "2 2")
 		}
 		w := &Window{source: s}
-		testenv.Must(t, w.replay(t.Context(), Span{First: at(2), Last: at(2)}, Selection{}))
+		testenv.Must(t, w.find(t.Context(), Span{First: at(2), Last: at(2)}))
+		testenv.Must(t, w.Load(t.Context(), Selection{}, nil))
 		expect(t, w.Before, "MGET a b", "1 1")
 		expect(t, w.After, "MGET a b", "2 1")
 	})

@@ -111,12 +111,11 @@ func (w *Window) find(ctx context.Context, span Span) error {
 
 // Load replays both ends, with the keys that are chosen and those in also.
 func (w *Window) Load(ctx context.Context, keys Selection, also map[fsm.ChangedKey]bool) (err error) {
-	keys.also = also
 	var before, after definitions
-	if w.Before, before, err = w.load(ctx, keys, w.begin); err != nil {
+	if w.Before, before, err = w.load(ctx, keys, also, w.begin); err != nil {
 		return err
 	}
-	w.After, after, err = w.load(ctx, keys, w.end)
+	w.After, after, err = w.load(ctx, keys, also, w.end)
 	w.Redefined = slices.Concat(
 		differing("the search index", before.indexes, after.indexes),
 		differing("the function library", before.libraries, after.libraries),
@@ -184,9 +183,11 @@ func precedes(a, b archive.Position) bool {
 	return a.Index < b.Index || a.Index == b.Index && a.Command < b.Command
 }
 
-func (w *Window) load(ctx context.Context, keys Selection, at Moment) (_ *fsm.Machine, none definitions, _ error) {
+func (w *Window) load(
+	ctx context.Context, keys Selection, also map[fsm.ChangedKey]bool, at Moment,
+) (_ *fsm.Machine, none definitions, _ error) {
 	keys.Moment = at
-	e, err := w.source.Extract(ctx, keys)
+	e, err := w.source.extractWith(ctx, keys, also)
 	if err != nil {
 		return nil, none, err
 	}

@@ -76,8 +76,8 @@ func (w *Window) endsBefore(shard *archive.Shard, at Stamp) bool {
 // ArchiveID returns the id under which a running shard is archived. A cluster without shards has "" as its own.
 func (w *Window) ArchiveID(shard string) string { return cmp.Or(shard, w.source.into.shards[0]) }
 
-// Follow looks at the archive again, and shows the writes that the wanted shards have taken after the window. It goes on
-// where the last call has ended if that was for the same shard, and otherwise shows writes again.
+// Follow looks at the archive again, and shows the writes that the wanted shards have taken after the window. It goes
+// on where the last call has ended if that was for the same shard, and otherwise shows writes again.
 func (w *Window) Follow(ctx context.Context, wanted func(id string) bool, show func(Write)) error {
 	if err := w.source.reload(ctx); err != nil {
 		return err

@@ -196,7 +196,8 @@ func (r *run) dump(source content.Server, part batch) error {
 		if payloads[i].IsError() {
 			return inKey(c.Name, respclient.ReplyError(payloads[i].Str))
 		}
-		if c.payload = payloads[i].Str; c.to().Type != seriesinfo.TypeName {
+		c.payload = payloads[i].Str
+		if c.to().Type != seriesinfo.TypeName {
 			continue
 		}
 		lost, err := c.addRules(source, r.bySlot)

@@ -19,13 +19,9 @@ type group struct {
 	members, outside batch
 }
 
-func (g *group) has(s state) bool {
-	return slices.ContainsFunc(g.members, func(c *change) bool { return c.state == s })
-}
-
 // isTorn reports whether a part of the group has been written, and a conflict keeps the rest from following.
 func (g *group) isTorn() bool {
-	return g.has(conflict) && slices.ContainsFunc(g.members, func(c *change) bool {
+	return len(g.members.in(conflict)) > 0 && slices.ContainsFunc(g.members, func(c *change) bool {
 		return c.state == reverted || c.state == done && len(c.later.marks) > 0
 	})
 }
@@ -63,7 +59,8 @@ func (s *survey) root(key fsm.ChangedKey) fsm.ChangedKey {
 }
 
 func (s *survey) join(a, b fsm.ChangedKey) {
-	if a, b = s.root(a), s.root(b); a != b {
+	a, b = s.root(a), s.root(b)
+	if a != b {
 		s.parents[a], s.parents[b] = a, a
 	}
 }

@@ -100,8 +100,8 @@ type follower struct {
 	now int64
 }
 
-// newBarrier returns a transaction that changes nothing, but counts as a write and so gets to the archive. Once that has
-// it, it has all that the shard did before. No deadline is earlier than 0, so GT never holds.
+// newBarrier returns a transaction that changes nothing, but counts as a write and so gets to the archive. Once that
+// has it, it has all that the shard did before. No deadline is earlier than 0, so GT never holds.
 func (f *follower) newBarrier(key string) [][]string {
 	f.barrier = markBarrier + rand.Text()
 	return [][]string{{"MULTI"}, markCall(f.barrier), {"PEXPIREAT", key, "0", "GT"}, {"EXEC"}}

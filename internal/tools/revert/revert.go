@@ -25,8 +25,8 @@ import (
 
 // Request corresponds to the flags of "redoubt revert".
 type Request struct {
-	pitr.Location
 	pitr.Span
+	Location  pitr.Location
 	Keys      []string // patterns
 	Databases []int
 	// Partial accepts that some keys stay while others go back. SkipConflicts leaves the whole group of a conflict.
@@ -56,15 +56,14 @@ type run struct {
 	// followedMap has the owners of the slots at the time when all shards were last followed.
 	followedMap clusterclient.SlotMap
 	memory      *safeguard.Memory
-	sent        int64 // bytes
 }
 
 // Run shows the plan and carries it out. Once there is a plan, it returns a result even with an error.
 func Run(ctx context.Context, a *clusterclient.Admin, ui *terminal.UI, request Request) (result *Result, runErr error) {
 	r := &run{Request: request, admin: a, ui: ui, chosen: pitr.Selection{Keys: request.Keys, Databases: request.Databases}}
 	err := r.fixSpan()
-	if err == nil && r.URL == "" {
-		err = r.AskCluster(ctx, a, ui)
+	if err == nil && r.Location.URL == "" {
+		err = r.Location.AskCluster(ctx, a, ui)
 	}
 	if err == nil {
 		err = pitr.WithWindow(ctx, a, ui, r.Location, r.Span, func(ctx context.Context, w *pitr.Window) error {
@@ -151,7 +150,7 @@ func (r *run) plan(ctx context.Context) error {
 	r.changes, r.groups = all.where(func(c *change) bool { return !c.outside }), s.form(all)
 	r.skipGroups(r.changes)
 	for _, g := range r.groups {
-		if g.has(pending) || g.has(conflict) && !r.SkipConflicts {
+		if len(g.members) > 0 {
 			r.outside = append(r.outside, g.outside...)
 		}
 	}

@@ -33,7 +33,8 @@ func (r *run) awaitArchive(ctx context.Context, l *leader, key *change) error {
 		return err
 	}
 	wait := archivePatience
-	if setting, _ := conn.Do("CONFIG", "GET", "archive-interval"); len(setting.Elems) == 2 { // The user need not be allowed that.
+	setting, _ := conn.Do("CONFIG", "GET", "archive-interval") // The user need not be allowed that.
+	if len(setting.Elems) == 2 {
 		interval, _ := time.ParseDuration(setting.Elems[1].Str)
 		wait += interval
 	}
@@ -51,7 +52,7 @@ func (r *run) awaitArchive(ctx context.Context, l *leader, key *change) error {
 			return nil
 		case late:
 			return retry.Final(fmt.Errorf("the cluster's newest writes have not reached %s within %v, so conflicts cannot be told; "+
-				"name its current archive, or the data directory of a running node", r.URL, wait))
+				"name its current archive, or the data directory of a running node", r.Location.URL, wait))
 		case !tick.Sleep(ctx, pause):
 			return context.Cause(ctx)
 		}
@@ -121,7 +122,6 @@ func (r *run) rehearse(ctx context.Context, writes batch) error {
 
 // write goes on until no change is pending.
 func (r *run) write(ctx context.Context, writes batch) error {
-	r.ui.Progress.Begin("sent", writes.bytes())
 	defer r.ui.Progress.Clear()
 	for round, keysMax := 0, stepKeysMax; len(writes.in(pending)) > 0; round, keysMax = round+1, max(keysMax/shrinkFactor, 1) {
 		if round == roundsMax {
@@ -156,6 +156,8 @@ func (r *run) writeShard(ctx context.Context, l *leader, all []batch) error {
 			return err
 		}
 		all = all[n:]
+		r.ui.Progress.Begin("sent", r.changes.in(pending, reverted).bytes()) // Following the archive shows its own.
+		r.ui.Progress.Update(r.changes.in(reverted).bytes(), 0)
 	}
 	return nil
 }
@@ -191,8 +193,6 @@ func (r *run) writeWave(ctx context.Context, l *leader, wave []batch) error {
 		if len(b) == 0 {
 			return nil
 		}
-		r.ui.Progress.Update(r.sent, 0)
-		r.sent += b.bytes()
 		return r.memory.Spend(ctx, b[0].Name, b.growth())
 	}
 	return l.each(ctx, wave, len(wave), parallel, func(b batch, conn *respclient.Conn) error {
