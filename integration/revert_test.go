@@ -90,7 +90,7 @@ func TestRevertOfABadDeploy(t *testing.T) {
 
 func TestRevertKeepsGroupsWhole(t *testing.T) {
 	t.Parallel()
-	n, conn := startArchived(t, "--archive-interval", "10ms")
+	n, conn := startArchived(t)
 	sendLine(t, conn, "MSET a:1 100 a:2 100 a:3 100 b:shop 0 a:moved 7; FT.CREATE index SCHEMA f TAG; XGROUP CREATE a:x g 0 MKSTREAM")
 	revert := revertOf(t, n.RespAddr, func() {
 		sendLine(t, conn, `MULTI; DECRBY a:1 40; SET a:escrow 40; EXEC; MULTI; DECRBY a:2 5; INCRBY b:shop 5; EXEC; MOVE a:moved 2;
@@ -115,7 +115,7 @@ func TestRevertKeepsGroupsWhole(t *testing.T) {
 
 func TestRevertSeesAKeyThatWasProlonged(t *testing.T) {
 	t.Parallel()
-	n, conn := startArchived(t, "--archive-interval", "10ms")
+	n, conn := startArchived(t)
 	sendLine(t, conn, "SET a:payer 100")
 	revert := revertOf(t, n.RespAddr, func() {
 		sendLine(t, conn, "MULTI; DECRBY a:payer 40; SET a:hold 40 PX 2000; SET a:lapses 1 PX 2000; EXEC")
@@ -130,7 +130,7 @@ func TestRevertSeesAKeyThatWasProlonged(t *testing.T) {
 
 func TestRevertKeepsTheOpenBucketOfARule(t *testing.T) {
 	t.Parallel()
-	n, conn := startArchived(t, "--archive-interval", "10ms")
+	n, conn := startArchived(t)
 	sendLine(t, conn, "TS.CREATE a:raw; TS.CREATE sum; TS.CREATERULE a:raw sum AGGREGATION sum 1000; TS.ADD a:raw 10 500; TS.ADD a:raw 20 500")
 	mustRun(t, revertOf(t, n.RespAddr, func() { sendLine(t, conn, "TS.ADD a:raw 30 999") })...)
 	expectLine(t, conn, "TS.ADD a:raw 40 1; TS.ADD a:raw 1500 1; TS.RANGE sum 0 0", "40,1500,0,1001")
@@ -173,6 +173,17 @@ func TestRevertOfManyKeysIsOneTransaction(t *testing.T) {
 	expectLine(t, conn, "MGET a:1 a:100000 a:alone", "6,6,")
 	mustRun(t, commands[1]...)
 	expectLine(t, conn, "MGET a:1 a:100000 a:alone", "6,6,1")
+}
+
+func TestRevertWithSmallEntries(t *testing.T) {
+	testenv.FullOnly(t, "TestRevertKeepsGroupsWhole")
+	t.Parallel()
+	n, conn := startArchived(t, "--raft-max-entry-bytes", "65536", "--batch-entry-bytes", "32768")
+	revert := revertOf(t, n.RespAddr, func() {
+		mustDo(t, conn, "EVAL", "for i = 1, 3000 do redis.call('SET', 'a:' .. ('x'):rep(80) .. i, 1) end", "0")
+	})
+	testenv.Contains(t, mustRun(t, revert...), "raft-max-entry-bytes", "cannot hold 1 group", "3000 of 3000 keys")
+	expectLine(t, conn, "DBSIZE", "0")
 }
 
 func TestRevertRefusesAnArchiveThatStaysBehind(t *testing.T) {

@@ -14,7 +14,7 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/respclient"
 )
 
-// These scripts can be repeated. A revert needs several transactions for that many keys.
+// These scripts can be repeated. With small entries, a revert of that many keys takes several transactions.
 const (
 	fillAccounts   = `for i = 1, 2400 do redis.call('set', KEYS[1] .. i, i) end`
 	damageAccounts = `for i = 1, 1200 do redis.call('del', KEYS[1] .. i) redis.call('set', KEYS[1] .. i + 1500, 'bad') end`

@@ -25,6 +25,9 @@ const (
 	stepBytesMax = 4 << 20
 	// keyOverheadBytes is what a key takes in a transaction besides its payload and twice its name.
 	keyOverheadBytes = 64
+	// A log entry takes at most this much besides its watches, and a watch besides the name of its key.
+	entryOverheadBytes = 1 << 10
+	watchOverheadBytes = 32
 )
 
 // batch has changes, such as those that one transaction writes.
@@ -82,26 +85,39 @@ func (b batch) byGroup() (all []batch) {
 	return all
 }
 
-func (b batch) fits() bool {
-	return len(b) == 1 || len(b) <= wholeKeysMax && b.bytes() <= wholeBytesMax
+// capacity is what the cluster allows in one transaction.
+type capacity struct {
+	// bySlot is set once it is known that its keys must be in one slot.
+	bySlot bool
+	// entryBytes is the smallest raft-max-entry-bytes of the leaders, or 0 if none has told it. It bounds the watches.
+	entryBytes int64
+}
+
+func (c capacity) canWatch(bytes int64) bool {
+	return c.entryBytes == 0 || bytes+entryOverheadBytes <= c.entryBytes
+}
+
+func (c capacity) holds(b batch) bool {
+	return len(b) == 1 || len(b) <= wholeKeysMax && b.bytes() <= wholeBytesMax && c.canWatch(b.watchBytes()) &&
+		(!c.bySlot || len(b.runs(slotOf)) == 1)
 }
 
 // pack puts units into batches, beginning with those that free memory. It splits a unit only if that does not fit into
 // a transaction.
-func pack(units []batch, keysMax int) (all []batch) {
+func (c capacity) pack(units []batch, keysMax int) (all []batch) {
 	slices.SortStableFunc(units, func(a, b batch) int { return cmp.Compare(a.growth(), b.growth()) })
-	var bytes int64
+	var bytes, watched int64
 	for _, unit := range units {
-		if !unit.fits() {
-			all = append(all, pack(unit.singly(), keysMax)...)
+		if !c.holds(unit) {
+			all = append(all, c.pack(unit.singly(), keysMax)...)
 			bytes = stepBytesMax
 			continue
 		}
-		if len(all) == 0 || len(all[len(all)-1])+len(unit) > keysMax || bytes+unit.bytes() > stepBytesMax {
-			all, bytes = append(all, nil), 0
+		bytes, watched = bytes+unit.bytes(), watched+unit.watchBytes()
+		if len(all) == 0 || len(all[len(all)-1])+len(unit) > keysMax || bytes > stepBytesMax || !c.canWatch(watched) {
+			all, bytes, watched = append(all, nil), unit.bytes(), unit.watchBytes()
 		}
 		all[len(all)-1] = append(all[len(all)-1], unit...)
-		bytes += unit.bytes()
 	}
 	return all
 }
@@ -116,6 +132,13 @@ func (b batch) names() (names []string) {
 func (b batch) bytes() (sum int64) {
 	for _, c := range b {
 		sum += int64(2*len(c.Name) + len(c.payload) + keyOverheadBytes)
+	}
+	return sum
+}
+
+func (b batch) watchBytes() (sum int64) {
+	for _, c := range b {
+		sum += int64(len(c.Name) + watchOverheadBytes)
 	}
 	return sum
 }

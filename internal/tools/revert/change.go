@@ -200,7 +200,7 @@ func (r *run) dump(source content.Server, part batch) error {
 		if c.to().Type != seriesinfo.TypeName {
 			continue
 		}
-		lost, err := c.addRules(source, r.bySlot)
+		lost, err := c.addRules(source, r.capacity.bySlot)
 		if err != nil {
 			return inKey(c.Name, err)
 		}

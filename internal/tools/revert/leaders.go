@@ -33,14 +33,14 @@ func (r *run) attempt(ctx context.Context, work func(clusterclient.SlotMap) erro
 		if err != nil {
 			return err
 		}
-		r.bySlot = r.bySlot || shards.Sharded()
+		r.capacity.bySlot = r.capacity.bySlot || shards.Sharded()
 		left := len(r.changes.in(pending))
 		err = work(shards)
 		if len(r.changes.in(pending)) < left {
 			loop.Advanced()
 		}
-		if errcode.Is(err, errcode.CrossSlot) && !r.bySlot {
-			r.bySlot = true
+		if errcode.Is(err, errcode.CrossSlot) && !r.capacity.bySlot {
+			r.capacity.bySlot = true
 			return retry.ErrProgress
 		}
 		return err

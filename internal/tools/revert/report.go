@@ -148,14 +148,16 @@ func (r *run) printSteps(writes batch) {
 	why := fmt.Sprintf("one holds at most %d keys and %s", wholeKeysMax, terminal.FormatBytes(int64(wholeBytesMax)))
 	if r.Partial {
 		why = "--partial allows that"
-	} else if r.bySlot {
+	} else if r.capacity.bySlot {
 		why = "one holds only keys of one slot"
+	} else if !r.capacity.canWatch(writes.watchBytes()) {
+		why = "raft-max-entry-bytes limits the keys that one can watch"
 	}
 	r.ui.Printf("This may take several transactions, because %s. So it can stop halfway", why)
 	if !r.keepsGroups() {
 		return
 	}
-	split := slices.DeleteFunc(writes.byGroup(), func(g batch) bool { return g.fits() && (!r.bySlot || len(g.runs(slotOf)) == 1) })
+	split := slices.DeleteFunc(writes.byGroup(), r.capacity.holds)
 	if len(split) == 0 {
 		r.ui.Printf("Each group goes back whole, in one of them")
 	} else {

@@ -51,8 +51,7 @@ type run struct {
 	groups           []*group
 	// unreverted names what has changed in the window, and is no key.
 	unreverted []string
-	// bySlot is set once it is known that the keys of a transaction must be in one slot.
-	bySlot bool
+	capacity   capacity
 	// followedMap has the owners of the slots at the time when all shards were last followed.
 	followedMap clusterclient.SlotMap
 	memory      *safeguard.Memory

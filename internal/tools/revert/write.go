@@ -1,10 +1,12 @@
 package revert
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"sync"
 	"time"
 
@@ -26,18 +28,22 @@ const (
 
 var errBusy = errors.New("other clients' writes, or keys that expire, keep breaking the WATCH of the revert")
 
+// setting returns "" if the user may not ask for it.
+func setting(conn *respclient.Conn, name string) string {
+	if reply, _ := conn.Do("CONFIG", "GET", name); len(reply.Elems) == 2 {
+		return reply.Elems[1].Str
+	}
+	return ""
+}
+
 // awaitArchive returns once the follower has seen all that a shard has done so far. key is one of the shard's.
 func (r *run) awaitArchive(ctx context.Context, l *leader, key *change) error {
 	conn, err := l.conn(ctx, barrierConn)
 	if err != nil {
 		return err
 	}
-	wait := archivePatience
-	setting, _ := conn.Do("CONFIG", "GET", "archive-interval") // The user need not be allowed that.
-	if len(setting.Elems) == 2 {
-		interval, _ := time.ParseDuration(setting.Elems[1].Str)
-		wait += interval
-	}
+	interval, _ := time.ParseDuration(setting(conn, "archive-interval"))
+	wait := archivePatience + interval
 	if err := pipeline(conn, r.newBarrier(key.Name)); err != nil {
 		return err
 	}
@@ -66,6 +72,9 @@ func (r *run) lookAtAll(ctx context.Context, shards clusterclient.SlotMap) error
 		if err := l.each(ctx, own.byDatabase(), 1, 1, batch.look); err != nil {
 			return err
 		}
+		if size, err := strconv.ParseInt(setting(l.conns[0], "raft-max-entry-bytes"), 10, 64); err == nil {
+			r.capacity.entryBytes = min(cmp.Or(r.capacity.entryBytes, size), size)
+		}
 		followed = append(followed, r.window.ArchiveID(l.Shard.Shard))
 		return r.awaitArchive(ctx, l, own[0])
 	})
@@ -86,7 +95,7 @@ func sameOwners(a, b clusterclient.SlotMap) bool {
 
 // isWhole reports whether the writes are one transaction.
 func (r *run) isWhole(writes batch) bool {
-	return !r.Partial && writes.fits() && (!r.bySlot || len(writes.runs(slotOf)) == 1)
+	return !r.Partial && r.capacity.holds(writes)
 }
 
 // transactions divides the writes of a shard.
@@ -95,14 +104,14 @@ func (r *run) transactions(own batch, whole bool, keysMax int) (all []batch) {
 		return []batch{own}
 	}
 	parts := []batch{own}
-	if r.bySlot {
+	if r.capacity.bySlot {
 		parts = own.runs(slotOf)
 	}
 	for _, part := range parts {
 		if r.keepsGroups() {
-			all = append(all, pack(part.byGroup(), keysMax)...)
+			all = append(all, r.capacity.pack(part.byGroup(), keysMax)...)
 		} else {
-			all = append(all, pack(part.singly(), keysMax)...)
+			all = append(all, r.capacity.pack(part.singly(), keysMax)...)
 		}
 	}
 	return all
@@ -183,7 +192,7 @@ func (r *run) writeWave(ctx context.Context, l *leader, wave []batch) error {
 		return retry.Final(errors.New("the application has changed a key meanwhile"))
 	}
 	parallel := 1
-	if r.bySlot {
+	if r.capacity.bySlot {
 		parallel = parallelMax
 	}
 	var mu sync.Mutex
