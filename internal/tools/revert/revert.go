@@ -233,9 +233,19 @@ func (r *run) checkGroups() error {
 			terminal.Count(len(r.outside), "other key"), coveringFlags(&r.chosen, r.outside))
 	case conflicts > 0 && !r.SkipConflicts:
 		return fmt.Errorf("%s changed again after the %s. --skip-conflicts reverts the groups that have no conflict; "+
-			"--partial reverts all other keys, and could take back half of a transfer", terminal.Count(conflicts, "key"), r.origin())
+			"--partial reverts all other keys, and could take back half of a transfer%s", terminal.Count(conflicts, "key"), r.origin(),
+			r.wideningAdvice())
 	}
 	return r.checkTorn()
+}
+
+// wideningAdvice speaks up if the revert of another window may be the cause of a conflict.
+func (r *run) wideningAdvice() string {
+	wasReverted := func(c *change) bool { return c.later.revertedSince(pitr.Stamp{}) }
+	if r.Undo || !slices.ContainsFunc(r.changes.in(conflict), wasReverted) {
+		return ""
+	}
+	return ". An earlier revert has written some of them, so to widen its window, first take it back with --undo"
 }
 
 // approve makes every check that precedes the first write, for a dry run too.
