@@ -106,7 +106,7 @@ metadata:
     app.kubernetes.io/name: redoubt
     app.kubernetes.io/version: 1.0.0
   annotations:
-    checksum/pod: 67fe72ef5ad83cf90b2ea616c22fb840b8a2a84f6deecf62597e99318a8df82d
+    checksum/pod: 33aba27bff6ca70d892a87bdceae49892f27d9805745984e84cdc1a73863e1d0
     redoubt/chart: redoubt
 spec:
   serviceName: redoubt-nodes
