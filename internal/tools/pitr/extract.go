@@ -56,6 +56,8 @@ type Extract struct {
 	*os.File
 	Plan        *Plan
 	definitions definitions
+	// unanswered is why a dry run has found no cluster to ask. It does not wait for one again.
+	unanswered error
 }
 
 // reader returns the backup from its beginning.
@@ -147,7 +149,7 @@ func (s *Source) extractWith(ctx context.Context, sel Selection, also map[fsm.Ch
 	if err := ctx.Err(); err != nil { // Writing does not notice Ctrl-C, and a restore must not follow it.
 		return nil, errors.Join(err, f.Close())
 	}
-	return &Extract{f, &x.plan, defined}, nil
+	return &Extract{File: f, Plan: &x.plan, definitions: defined}, nil
 }
 
 // findCuts decides the moment and each shard's target. It refuses what names alone show to be out of reach.

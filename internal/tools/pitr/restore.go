@@ -171,9 +171,11 @@ func (r *Request) prepare(
 		r.Time = archive.FormatTime(to.Time) // "10m ago" counts from here.
 	}
 	// A replay may take long, so a wrong address or a missing --yes is noticed first.
-	into, shards, err := survey(ctx, a, o.ThisShard)
-	if err != nil && !r.DryRun {
-		return nil, err
+	into, shards, unanswered := survey(ctx, a, o.ThisShard)
+	if unanswered != nil && !r.DryRun {
+		return nil, unanswered
+	} else if unanswered != nil {
+		shards = nil
 	} else if into.keyspace != "" && r.asks(o) && !ui.Interactive() {
 		return nil, errHoldsData
 	}
@@ -192,6 +194,7 @@ func (r *Request) prepare(
 	if err != nil {
 		return nil, err
 	}
+	e.unanswered = unanswered
 	if text := backup.LateExpiry(e.Plan.logTime, into.clock.At(time.Now())); text != "" && !r.ShiftDeadlines {
 		e.Plan.Warnings = append(e.Plan.Warnings, text)
 	}
@@ -202,7 +205,10 @@ func (r *Request) prepare(
 func (r *restoration) plan(ctx context.Context) error {
 	plan := r.moment.Plan
 	plan.print(r.ui, true)
-	into, shards, err := survey(ctx, r.admin, r.options.ThisShard)
+	into, shards, err := live{}, clusterclient.SlotMap(nil), r.moment.unanswered
+	if err == nil {
+		into, shards, err = survey(ctx, r.admin, r.options.ThisShard)
+	}
 	if err == nil {
 		err = backup.WarnOfCrossingRules(r.ui, r.moment.File, shards)
 	}
