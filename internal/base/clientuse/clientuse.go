@@ -2,13 +2,21 @@
 // plans of add-shard and remove-shard show it (docs/adr/0079).
 package clientuse
 
-import "time"
+import (
+	"bytes"
+	"time"
+)
 
 // RefusalSpan is how long a node reports a client that it has refused.
 const RefusalSpan = time.Minute
 
 // CheckKeyPrefix begins the key of the test write of "redoubt cluster check", which is no application.
 const CheckKeyPrefix = "redoubt:check:"
+
+// IsCheck reports whether a command is that test write.
+func IsCheck(args [][]byte) bool {
+	return len(args) == 2 && bytes.HasPrefix(args[1], []byte(CheckKeyPrefix))
+}
 
 // Ports describes the clients of the standalone and HTTP ports by their hosts.
 type Ports struct {

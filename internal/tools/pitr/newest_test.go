@@ -5,6 +5,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/redoubtdb/redoubt/internal/base/clientuse"
 	"github.com/redoubtdb/redoubt/internal/testkit/s3test"
 )
 
@@ -27,5 +28,17 @@ func TestBeforeTheLastUseOfACommand(t *testing.T) {
 		refused(t, s, Moment{Before: "FLUSHALL", Time: "now"}, "cannot be used together")
 		s.into.lacks = map[string]int64{firstID: 1}
 		refused(t, s, Moment{Before: "FLUSHALL"}, "have not reached the archive yet")
+	})
+}
+
+func TestHealthCheckIsNotTheLastUseOfDel(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n, store := newNode(firstID), &s3test.Memory{}
+		n.Do("SET a 1", "DEL a")
+		n.Do("DEL " + clientuse.CheckKeyPrefix + "X")
+		newHistory(t, store, n).base(1).segment(1, n.Applied())
+		if _, plan := extracted(t, sourceOf(t, store), Selection{Moment: Moment{Before: "DEL"}}); plan.Keys != 1 {
+			t.Errorf("%d keys before %s, want the deleted one", plan.Keys, plan.Before)
+		}
 	})
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/internal/archive"
+	"github.com/redoubtdb/redoubt/internal/base/clientuse"
 )
 
 // Query corresponds to the flags of "redoubt archive search". A match must fit each kind of condition that is given.
@@ -251,6 +252,8 @@ func (x *search) fits(e *fsm.Effect, args [][]byte) bool {
 	named := func(name string) bool { return isCall(args, name) || isCall(e.Script, name) }
 	switch {
 	case !changed && (e.Failed || len(x.Commands) == 0 && !isWrite(args)):
+		return false
+	case !changed && clientuse.IsCheck(args): // "--before DEL" must not stop at a health check.
 		return false
 	case len(x.Commands) > 0 && !slices.ContainsFunc(x.Commands, named):
 		return false

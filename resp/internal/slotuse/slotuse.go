@@ -3,7 +3,6 @@
 package slotuse
 
 import (
-	"bytes"
 	"fmt"
 	"maps"
 	"net"
@@ -70,8 +69,7 @@ func (r *Recorder) CrossSlot(s *session.Session, name string) {
 
 // Uses notes the host of a client if the command shows it to be an application, and then sets its UsedKeys.
 func (r *Recorder) Uses(s *session.Session, spec *command.Spec, args [][]byte) {
-	isHealthCheck := len(args) == 2 && bytes.HasPrefix(args[1], []byte(clientuse.CheckKeyPrefix))
-	if isHealthCheck || !needsOneShard(s, spec) {
+	if clientuse.IsCheck(args) || !needsOneShard(s, spec) {
 		return
 	}
 	s.UsedKeys = true
