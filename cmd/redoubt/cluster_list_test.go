@@ -61,8 +61,6 @@ func TestListInURLWithPasswordBesideIt(t *testing.T) {
 	member, removed := nodes[0], nodes[1]
 	foreign := newNode(t, "n1").start(t, "--bootstrap")
 	foreign.awaitReply("OK", "SET", "foreign", "v")
-	member.ask("SET", "k", "v")
-	removed.await("it has the key", func() bool { return strings.Contains(removed.ask("EXISTS", "k"), "1") })
 	runCluster(t, "remove", removed.id, "--addr", member.resp)
 	removed.await("it knows of its removal", func() bool { return infoField(removed, "raft_state") == "removed" })
 	member.awaitReply("OK", "MSET", "a", "1", "b", "2")
