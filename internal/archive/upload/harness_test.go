@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -26,6 +27,7 @@ type world struct {
 	store     *s3test.Memory
 	through   objstore.Store // if not nil, what uploaders have in place of store
 	retention time.Duration
+	interval  atomic.Int64 // a second unless it is set
 	to        archive.Recipients
 	keys      archive.Identities
 	log       testenv.Output
@@ -49,7 +51,8 @@ func (w *world) uploader(n upload.Node) *upload.Uploader {
 func (w *world) uploaderWith(n upload.Node, retention func() time.Duration) *upload.Uploader {
 	return upload.New(upload.Config{
 		URL: "s3://test", Store: cmp.Or[objstore.Store](w.through, w.store), To: w.to,
-		Interval: func() time.Duration { return time.Second }, Retention: retention,
+		Interval: func() time.Duration { return cmp.Or(time.Duration(w.interval.Load()), time.Second) },
+		Retention: retention,
 	}, n, slog.New(slog.NewTextHandler(&w.log, nil)))
 }
 

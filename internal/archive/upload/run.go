@@ -42,7 +42,8 @@ type run struct {
 	oldest   int64          // the time of the batch's first write, or 0
 	newest   int64          // that of its last one
 	behind   bool           // the last read has filled the batch
-	putAt    time.Time      // when the next segment may go
+	retryAt  time.Time      // when a segment that has failed is tried again
+	lastPut  time.Time      // when the upload of the last segment began
 	retry    backoff
 	putError error
 
@@ -142,7 +143,7 @@ func (r *run) step(ctx context.Context) error {
 		base = &s
 	}
 	due := r.oldest != 0 || r.batch.Len() >= quietEntriesMax || r.putError != nil
-	if r.batch.Len() > 0 && (base != nil || r.putError == nil && r.batch.Full() || due && !time.Now().Before(r.putAt)) {
+	if r.batch.Len() > 0 && (base != nil || r.putError == nil && r.batch.Full() || due && !time.Now().Before(r.putAt())) {
 		r.put(ctx)
 	}
 	if base != nil && base.Index == r.stored.Index {
@@ -229,6 +230,14 @@ func onlyMessages(units []byte) bool {
 	return true
 }
 
+// putAt returns when the next segment may go. It follows a change of the interval at once.
+func (r *run) putAt() time.Time {
+	if r.putError != nil {
+		return r.retryAt
+	}
+	return r.lastPut.Add(r.cfg.Interval())
+}
+
 // put uploads the batch.
 func (r *run) put(ctx context.Context) {
 	r.report(nil) // The lag grows while the request hangs.
@@ -236,12 +245,12 @@ func (r *run) put(ctx context.Context) {
 	s, err := r.batch.Put(ctx)
 	if err != nil {
 		if ctx.Err() == nil {
-			r.putError, r.putAt = fmt.Errorf("upload a segment: %w", err), time.Now().Add(r.retry.next())
+			r.putError, r.retryAt = fmt.Errorf("upload a segment: %w", err), time.Now().Add(r.retry.next())
 		}
 		return
 	}
 	r.stored, r.reach.bytes, r.reach.lastWrite = s.Last, r.reach.bytes+s.Bytes, max(r.reach.lastWrite, r.newest)
-	r.oldest, r.putError, r.retry, r.putAt = 0, nil, backoff{}, began.Add(r.cfg.Interval())
+	r.oldest, r.putError, r.retry, r.lastPut = 0, nil, backoff{}, began
 	r.bases.since += s.Bytes
 	r.bases.offered = true
 }
@@ -249,7 +258,7 @@ func (r *run) put(ctx context.Context) {
 // restart continues from a new base, because the log does not have the next entry, or the run has none yet.
 func (r *run) restart(ctx context.Context, asked uint64) error {
 	if r.batch != nil && r.batch.Len() > 0 {
-		if !time.Now().Before(r.putAt) {
+		if !time.Now().Before(r.putAt()) {
 			r.put(ctx)
 		}
 		if r.batch.Len() > 0 {
@@ -293,7 +302,7 @@ func (r *run) wait(ctx context.Context, failed bool) {
 	}
 	pause := pollPeriod
 	if r.oldest != 0 && r.putError == nil {
-		pause = min(pause, time.Until(r.putAt))
+		pause = min(pause, time.Until(r.putAt()))
 	}
 	sleep(ctx, pause)
 	if r.oldest != 0 || r.putError != nil || r.batch.Len() >= quietEntriesMax {

@@ -40,6 +40,21 @@ func TestEveryWriteIsArchivedWithinTheInterval(t *testing.T) {
 	})
 }
 
+func TestShorterIntervalEndsTheWait(t *testing.T) {
+	inWorld(t, func(w *world, n *archivetest.Node) {
+		w.interval.Store(int64(time.Hour))
+		l := w.lead(n)
+		write(n, 2*time.Second)
+		write(n, time.Minute)
+		if s := l.Status(); s.Stored == n.Applied() {
+			w.Fatalf("nothing waits for the hour: %+v", s)
+		}
+		w.interval.Store(int64(time.Second))
+		settle()
+		w.complete(n)
+	})
+}
+
 func TestIdleClusterLeavesSignsOfLife(t *testing.T) {
 	inWorld(t, func(w *world, n *archivetest.Node) {
 		l := w.lead(n)
