@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"fmt"
 
 	"github.com/redoubtdb/redoubt/cluster/internal/forward"
 	"github.com/redoubtdb/redoubt/cluster/internal/peerrpc"
@@ -14,13 +15,16 @@ import (
 func (n *Node) AskLeader(ctx context.Context, questions []byte) ([]byte, error) {
 	deadline := n.cfg.Clock.Now().Add(n.forwardTimeout())
 	for !n.Leading() {
+		failure := command.ErrLeaderUnknown
 		if leader, known := n.rpc.Leader(); known {
-			if answers, err := n.rpc.CallLeaderUntil(ctx, deadline, leader, peerrpc.MethodAsk, questions); err == nil {
+			answers, err := n.rpc.CallLeaderUntil(ctx, deadline, leader, peerrpc.MethodAsk, questions)
+			if err == nil {
 				return answers, nil
 			}
+			failure = fmt.Errorf("%w that answers node %s (%v)", command.ErrLeaderUnknown, n.cfg.NodeID, err)
 		}
 		if !n.cfg.Clock.Now().Before(deadline) || !n.life.Sleep(ctx, forward.Retry) {
-			return nil, command.ErrLeaderUnknown
+			return nil, failure
 		}
 	}
 	return nil, nil
