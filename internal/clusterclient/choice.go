@@ -83,6 +83,10 @@ func (a *Admin) ChooseAgain(ctx context.Context) error {
 		}
 		a.forget(strangers)
 	}
+	if unknown := c.unknownBefore(chosen); len(unknown) > 0 && a.Warn != nil {
+		a.Warn(fmt.Sprintf("%s does not answer, and is no member of cluster %s, whose node %s is used",
+			unknown[0], chosen.clusterID, chosen.addr))
+	}
 	a.forget(c.unrelated(chosen))
 	a.Addr = chosen.addr
 	return nil
@@ -103,6 +107,23 @@ func (c *choice) unrelated(chosen sighting) []sighting {
 	return slices.DeleteFunc(slices.Clone(c.seen), func(s sighting) bool {
 		return s.clusterID == "" || s.sharded || s.shard() == chosen.shard()
 	})
+}
+
+// unknownBefore returns the silent addresses ahead of the chosen one that its cluster does not list, and which may
+// thus be of another. The list tells nothing of other shards, or if the members go by other names than those given.
+func (c *choice) unknownBefore(chosen sighting) (addrs []string) {
+	if chosen.sharded || !slices.Contains(chosen.members, chosen.addr) {
+		return nil
+	}
+	for _, s := range c.seen {
+		if s.addr == chosen.addr {
+			break
+		}
+		if !s.answers() && !slices.Contains(chosen.members, s.addr) {
+			addrs = append(addrs, s.addr)
+		}
+	}
+	return addrs
 }
 
 // describeSpan names one node of each cluster.

@@ -165,3 +165,23 @@ func TestNoFallbackOnAnUnrelatedCluster(t *testing.T) {
 		t.Errorf("%s is still among %v", other, a.Given())
 	}
 }
+
+// A node that does not answer cannot name its cluster, so the one that is taken in its place has to know it.
+func TestSilentAddressOfNoMember(t *testing.T) {
+	const dead = "127.0.0.1:1"
+	for second, warns := range map[string]bool{dead: false, "127.0.0.1:2": true} {
+		var status atomic.Pointer[cluster.ClusterStatus]
+		addr := resptest.Fake(t, func([]string) string {
+			text, _ := json.Marshal(status.Load())
+			return bulk(string(text))
+		})
+		status.Store(member("a", func(st *cluster.ClusterStatus) {
+			st.Members[0].RespAddr, st.Members[1].RespAddr = addr, second
+		}))
+		warned := false
+		a := &Admin{Addr: dead + "," + addr, Purpose: Purpose{Changes: true}, Warn: func(string) { warned = true }}
+		if err := a.ChooseAddr(); err != nil || a.Addr != addr || warned != warns {
+			t.Errorf("with a member at %s: took %s, warned %v: %v", second, a.Addr, warned, err)
+		}
+	}
+}

@@ -34,6 +34,8 @@ type sighting struct {
 	err       error // why it is silent
 	clusterID string
 	asker     *Admin // has the login with which it has told its cluster
+	// members has the addresses that the members of its Raft cluster announce to clients.
+	members []string
 	// living is set if its Raft cluster has a leader, or the voters to elect one.
 	living bool
 	// sharded is set for a shard of a larger cluster, and retired for one that was removed from it.
@@ -111,6 +113,9 @@ func (a *Admin) look(ctx context.Context, addr string) sighting {
 	}
 	s := sighting{addr: addr, standing: standingOf(st), clusterID: st.ClusterID, sharded: st.Sharded}
 	s.living = s.standing != outside && MissingMajority(st) == ""
+	for _, m := range st.Members {
+		s.members = append(s.members, m.RespAddr)
+	}
 	if s.sharded {
 		s.retired = a.quickInfo(ctx, addr)["shard_removed"] == "1"
 	}
