@@ -201,6 +201,16 @@ func TestRevertRefusesAnArchiveThatStaysBehind(t *testing.T) {
 	expectLine(t, conn, "GET a:1", "bad")
 }
 
+func TestRevertRefusesTheArchiveOfAnotherCluster(t *testing.T) {
+	t.Parallel()
+	folder := t.TempDir()
+	other := testcluster.Start(t, archivingTo(objstore.FolderURL(folder))).Leader()
+	awaitArchive(t, other)
+	n, conn := startArchived(t)
+	revert := revertOf(t, n.RespAddr, func() { sendLine(t, conn, "SET a:1 bad") })
+	mustFail(t, "not the cluster at --addr", append(revert, "--archive", folder)...)
+}
+
 // The commands of a pipeline share a log entry, so both commands must look inside of one.
 func TestHistoryAndRevertByPosition(t *testing.T) {
 	testenv.FullOnly(t, "TestRevertOfABadDeploy")

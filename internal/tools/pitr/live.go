@@ -104,6 +104,11 @@ func (l *live) is(c *archive.Cluster) bool {
 	return slices.ContainsFunc(c.Shards, func(s *archive.Shard) bool { return slices.Contains(l.shards, s.ID) })
 }
 
+// isOtherThan reports whether the cluster has told its ids, and c has none of them.
+func (l *live) isOtherThan(c *archive.Cluster) bool {
+	return len(l.shards) > 0 && !slices.Contains(l.shards, "") && !l.is(c)
+}
+
 // isReplacement reports whether c is the history of this cluster, and has never had a key. After a disaster the new
 // cluster has the settings of the old one, and so shares its archive. A cluster that was put back from an empty copy
 // has its keys on another timeline.

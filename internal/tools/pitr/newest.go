@@ -23,6 +23,19 @@ func (s *Source) AwaitUploads(ctx context.Context) (err error) {
 	return err
 }
 
+// noteSearchEnds says how far the last use of a command was looked for, unless the cluster has vouched for the archive.
+func (x *extraction) noteSearchEnds() {
+	if x.command == "" || x.temp != "" {
+		return
+	}
+	for _, c := range x.cuts {
+		if !x.into.vouchesFor(c.shard, c.timeline) {
+			x.notef("%s reaches up to %s. A later %s that has not arrived there would not be seen",
+				x.archiveOf(c), archive.FormatTime(c.timeline.Through), x.command)
+		}
+	}
+}
+
 // lastUse returns the position of the last command of a name. It fails where an even later one may be hidden.
 func (s *Source) lastUse(ctx context.Context, name string) (string, error) {
 	const cure = `give --before a position that "redoubt archive search" prints`

@@ -1,12 +1,14 @@
 package pitr
 
 import (
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/redoubtdb/redoubt/internal/base/clientuse"
 	"github.com/redoubtdb/redoubt/internal/testkit/s3test"
+	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
 // The second FLUSHALL reaches the archive only after the command has begun. To miss it would undo the wrong one.
@@ -39,6 +41,20 @@ func TestHealthCheckIsNotTheLastUseOfDel(t *testing.T) {
 		newHistory(t, store, n).base(1).segment(1, n.Applied())
 		if _, plan := extracted(t, sourceOf(t, store), Selection{Moment: Moment{Before: "DEL"}}); plan.Keys != 1 {
 			t.Errorf("%d keys before %s, want the deleted one", plan.Keys, plan.Before)
+		}
+	})
+}
+
+func TestLastUseSaysHowFarTheArchiveReaches(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newNode(firstID)
+		n.Do("SET a 1", "DEL a", "SET b 1")
+		s, before := archived(t, n), Selection{Moment: Moment{Before: "DEL"}}
+		_, plan := extracted(t, s, before)
+		testenv.Contains(t, strings.Join(plan.Warnings, "\n"), "the archive reaches up to", "A later DEL")
+		s.into.complete = map[string]uint64{firstID: n.Applied()}
+		if _, plan = extracted(t, s, before); len(plan.Warnings) > 0 {
+			t.Errorf("the cluster has vouched for the archive: %q", plan.Warnings)
 		}
 	})
 }

@@ -18,10 +18,7 @@ import (
 // life, or because it is the one that is restored into.
 func (x *extraction) noteEnds(to archive.Target) {
 	for _, c := range x.cuts {
-		t, who := c.timeline, "the archive"
-		if len(x.cluster.Shards) > 1 {
-			who = fmt.Sprintf("the archive of shard %.8s", c.shard.ID)
-		}
+		t, who := c.timeline, x.archiveOf(c)
 		if c.reached || x.isRemoved(c.shard.ID) || c.to != (archive.Target{}) {
 			continue
 		}
@@ -43,6 +40,14 @@ func (x *extraction) noteEnds(to archive.Target) {
 				"and those writes are missing", who, time.Duration(x.moment-t.Through)*time.Millisecond, end)
 		}
 	}
+}
+
+// archiveOf names the part of the archive that a cut is from.
+func (x *extraction) archiveOf(c *cut) string {
+	if len(x.cluster.Shards) > 1 {
+		return fmt.Sprintf("the archive of shard %.8s", c.shard.ID)
+	}
+	return "the archive"
 }
 
 // noteTimelines warns of the timelines that have writes from before the moment which the extract lacks.

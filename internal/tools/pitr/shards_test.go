@@ -176,7 +176,9 @@ func TestAFlushOfAllShardsIsOneMistake(t *testing.T) {
 		m := newMove(t)
 		check := func(sel Selection, values, before, warning string) {
 			t.Helper()
-			got, plan := extracted(t, archived(t, m.source, m.target), sel)
+			s := archived(t, m.source, m.target)
+			s.into.complete = map[string]uint64{firstID: m.source.Applied(), secondID: m.target.Applied()}
+			got, plan := extracted(t, s, sel)
 			expect(t, got, "MGET a b", values)
 			testenv.Contains(t, plan.Before, before)
 			testenv.Contains(t, fmt.Sprint(plan.Warnings), warning)

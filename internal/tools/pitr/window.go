@@ -3,6 +3,7 @@ package pitr
 import (
 	"context"
 	"errors"
+	"fmt"
 	"reflect"
 	"slices"
 	"time"
@@ -99,6 +100,9 @@ func (w *Window) find(ctx context.Context, span Span) error {
 	c, err := w.source.pinCluster(ctx)
 	if err != nil {
 		return err
+	}
+	if w.source.into.isOtherThan(c) {
+		return fmt.Errorf("the archive has the history of cluster %s, which is not the cluster at --addr", c.ID)
 	}
 	if w.end, err = w.findEnd(ctx, c, span); err != nil {
 		return err
