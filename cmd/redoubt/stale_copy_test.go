@@ -35,6 +35,10 @@ func TestCopiesOfLeaderlessNodeOfLastRelease(t *testing.T) {
 		t.Fatalf("the last release cannot restore the file: %v\n%s", err, out)
 	}
 	target.expect("precious", "GET", "k")
+	export := filepath.Join(filepath.Dir(file), "export")
+	if out, err := exec.Command(old, "diff", export, file).CombinedOutput(); err != nil {
+		t.Fatalf("the last release cannot read the export: %v\n%s", err, out)
+	}
 }
 
 // checkCopiesOfLeaderlessNode copies a leader whose only follower has just frozen, so that it still claims to lead at
@@ -97,13 +101,19 @@ func checkCopiesOfLeaderlessNode(t *testing.T, start func(n *node, more ...strin
 	}
 	out, errs, _ := run(t, "backup", "verify", file)
 	testenv.Contains(t, out+errs, "whole", "NOT CONFIRMED", staleWarning)
-	expectDiff(t, file+" "+file, 0, "NOT CONFIRMED")
-	expectDiff(t, file+" "+file+" --require-leader", 2, "no leader had confirmed")
-	_, errs, _ = run(t, "usage", file)
-	testenv.Contains(t, errs, "NOT CONFIRMED")
-	runFails(t, []string{"usage", file, "--require-leader"}, "no leader had confirmed")
 	target := newNode(t, "n1").start(t, "--bootstrap")
-	_, errs, _ = run(t, "restore", file, "--patience", "1m", "--addr", target.resp)
+	for _, stale := range []string{file, filepath.Join(dir, "export")} {
+		expectDiff(t, stale+" "+stale+".good", 0, "NOT CONFIRMED")
+		expectDiff(t, stale+" "+stale+".good --require-leader", 2, "no leader had confirmed")
+		expectDiff(t, stale+".good "+stale+".good --require-leader", 0)
+		_, errs, _ = run(t, "usage", stale)
+		testenv.Contains(t, errs, "NOT CONFIRMED")
+		runFails(t, []string{"usage", stale, "--require-leader"}, "no leader had confirmed")
+		_, errs, _ = run(t, "import", stale, "--addr", target.resp)
+		testenv.Contains(t, errs, staleWarning)
+		target.expect("precious", "GETDEL", "k")
+	}
+	_, errs, _ = run(t, "restore", file, "--yes", "--patience", "1m", "--addr", target.resp)
 	testenv.Contains(t, errs, staleWarning)
 	target.expect("precious", "GET", "k")
 	return file

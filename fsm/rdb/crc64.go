@@ -1,8 +1,10 @@
 package rdb
 
 import (
+	"bufio"
 	"encoding/binary"
 	"hash/crc64"
+	"io"
 )
 
 // crcTables are slicing-by-8 tables for the reflected Jones polynomial: crcTables[k][b] is the CRC of b followed by k
@@ -29,4 +31,26 @@ func CRC64(sum uint64, b []byte) uint64 {
 		sum = crcTables[0][byte(sum)^c] ^ sum>>8
 	}
 	return sum
+}
+
+// CopyWithChecksum copies an RDB file, and replaces the checksum that ends it.
+func CopyWithChecksum(dst io.Writer, src io.Reader) error {
+	const bufferBytes, checksumBytes = 64 << 10, 8
+	in, sum := bufio.NewReaderSize(src, bufferBytes), uint64(0)
+	for {
+		piece, readErr := in.Peek(bufferBytes)
+		if readErr != nil && readErr != io.EOF {
+			return readErr
+		}
+		piece = piece[:max(len(piece)-checksumBytes, 0)]
+		sum = CRC64(sum, piece)
+		if _, err := dst.Write(piece); err != nil {
+			return err
+		}
+		if readErr == io.EOF {
+			_, err := dst.Write(binary.LittleEndian.AppendUint64(nil, sum))
+			return err
+		}
+		_, _ = in.Discard(len(piece)) // These bytes are in the buffer.
+	}
 }

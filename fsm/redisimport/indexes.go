@@ -1,9 +1,7 @@
 package redisimport
 
 import (
-	"bufio"
 	"bytes"
-	"encoding/binary"
 	"errors"
 	"io"
 
@@ -81,27 +79,5 @@ func AddRedisIndexes(dst io.Writer, src io.Reader) (indexes int, err error) {
 		record = rdb.AppendModuleAux(nil, rdb.NewModuleID(redisrdb.TypeName, version), fields)
 	}
 	before, after := bytes.NewReader(head.Bytes()[:end]), bytes.NewReader(head.Bytes()[end:])
-	return indexes, copyWithChecksum(dst, io.MultiReader(before, bytes.NewReader(record), after, src))
-}
-
-// copyWithChecksum copies an RDB file, and replaces the checksum that ends it.
-func copyWithChecksum(dst io.Writer, src io.Reader) error {
-	const bufferBytes, checksumBytes = 64 << 10, 8
-	in, sum := bufio.NewReaderSize(src, bufferBytes), uint64(0)
-	for {
-		piece, readErr := in.Peek(bufferBytes)
-		if readErr != nil && readErr != io.EOF {
-			return readErr
-		}
-		piece = piece[:max(len(piece)-checksumBytes, 0)]
-		sum = rdb.CRC64(sum, piece)
-		if _, err := dst.Write(piece); err != nil {
-			return err
-		}
-		if readErr == io.EOF {
-			_, err := dst.Write(binary.LittleEndian.AppendUint64(nil, sum))
-			return err
-		}
-		_, _ = in.Discard(len(piece)) // These bytes are in the buffer.
-	}
+	return indexes, rdb.CopyWithChecksum(dst, io.MultiReader(before, bytes.NewReader(record), after, src))
 }

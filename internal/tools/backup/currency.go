@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/backup"
-	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/internal/base/terminal"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
+	"github.com/redoubtdb/redoubt/internal/tools/unconfirmed"
 )
 
 // A node says in its backup whether a leader has confirmed that its data are current, and its word counts, because it
@@ -55,7 +55,7 @@ func markUnconfirmed(m *backup.Meta, doubt error) {
 // checkConfirmed enforces RequireLeader for the backup of one node.
 func (o Options) checkConfirmed(m *backup.Meta) error {
 	if o.RequireLeader && m.Unconfirmed != "" {
-		return errUnconfirmed(origin(m), m.Unconfirmed)
+		return errUnconfirmed(unconfirmed.Origin(m), m.Unconfirmed)
 	}
 	return nil
 }
@@ -64,36 +64,8 @@ func errUnconfirmed(node, why string) error {
 	return fmt.Errorf("--require-leader: no leader has confirmed that %s is current (%s)", node, why)
 }
 
-// origin names the node that has written a backup.
-func origin(m *backup.Meta) string {
-	if m.Cluster != "" {
-		return fmt.Sprintf("node %s of shard %s", m.NodeID, slots.ShardID(m.ClusterID))
-	}
-	return "node " + m.NodeID
-}
-
-// UnconfirmedWarnings returns a warning for each part of a backup that is not known to have been current.
-func UnconfirmedWarnings(m *backup.Meta) (warnings []string) {
-	if m.Unconfirmed != "" {
-		warnings = append(warnings, unconfirmedText(origin(m), m.Unconfirmed, m.TimeMilli))
-	}
-	for i := range m.Shards {
-		warnings = append(warnings, UnconfirmedWarnings(&m.Shards[i])...)
-	}
-	return warnings
-}
-
-func unconfirmedText(node, why string, dataMilli int64) string {
-	return fmt.Sprintf("the file may lack acknowledged writes after %s, because no leader had confirmed that %s was current (%s)",
-		formatTime(dataMilli), node, why)
-}
-
 func warnIfUnconfirmed(ui *terminal.UI, m *backup.Meta) {
-	for _, text := range UnconfirmedWarnings(m) {
+	for _, text := range unconfirmed.Warnings(m) {
 		ui.Warnf("%s", text)
 	}
-}
-
-func formatTime(milli int64) string {
-	return time.UnixMilli(milli).UTC().Format("2006-01-02 15:04:05Z")
 }

@@ -5,7 +5,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -13,12 +12,13 @@ import (
 	"strings"
 	"time"
 
-	"github.com/redoubtdb/redoubt/fsm/rdb"
+	"github.com/redoubtdb/redoubt/fsm/backup"
 	"github.com/redoubtdb/redoubt/fsm/redisimport"
 	"github.com/redoubtdb/redoubt/internal/base/respclient"
 	"github.com/redoubtdb/redoubt/internal/base/terminal"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
 	"github.com/redoubtdb/redoubt/internal/clusterclient/errcode"
+	"github.com/redoubtdb/redoubt/internal/tools/unconfirmed"
 )
 
 // Export writes an RDB file, and prints the summary only once the file is in place.
@@ -69,10 +69,15 @@ func export(ctx context.Context, a *clusterclient.Admin, ui *terminal.UI, o Opti
 		}
 	}
 	node, current := "the node at "+a.Addr, seekProof(ctx, a, a.Addr, o)
-	at, file, err := fetchRDB(ctx, a, written, func(at logPosition) error {
-		if doubt := current.doubt(at.Index); doubt != nil && o.RequireLeader {
+	at, file, err := fetchRDB(ctx, a, written, func(at *unconfirmed.Position) error {
+		doubt := current.doubt(at.Index)
+		if doubt == nil {
+			return nil
+		}
+		if o.RequireLeader {
 			return errUnconfirmed(node, doubt.Error())
 		}
+		at.Warning = unconfirmed.Text(node, doubt.Error(), at.Time)
 		return nil
 	})
 	if errcode.Is(err, errcode.NoLink) {
@@ -83,8 +88,8 @@ func export(ctx context.Context, a *clusterclient.Admin, ui *terminal.UI, o Opti
 		return fmt.Errorf("export from %s: %w", a.Addr, err)
 	}
 	fmt.Fprintf(out, "log index %d: %d keys, %d bytes, in %s\n", at.Index, file.Keys, written.n, time.Since(start).Round(10*time.Millisecond))
-	if doubt := current.doubt(at.Index); doubt != nil {
-		ui.Warnf("%s", unconfirmedText(node, doubt.Error(), at.Time))
+	if at.Warning != "" {
+		ui.Warnf("%s", at.Warning)
 	}
 	file.warn(ui)
 	return nil
@@ -93,18 +98,12 @@ func export(ctx context.Context, a *clusterclient.Admin, ui *terminal.UI, o Opti
 // exportShards is export for all shards of a cluster.
 func exportShards(ctx context.Context, a *clusterclient.Admin, ui *terminal.UI, o Options, dst *countingWriter, out io.Writer) error {
 	start := time.Now()
-	from, to := io.Pipe()
-	var file *scannedFile
-	scanned := make(chan error, 1)
-	go func() {
-		var err error
-		file, err = scanRDB(from)
-		_ = from.CloseWithError(err) // The writer gets the error.
-		scanned <- err
-	}()
-	meta, err := fetchShards(ctx, a, o, io.MultiWriter(dst, to))
-	_ = to.CloseWithError(err) // The reader gets the error.
-	if err = cmp.Or(err, <-scanned); err != nil {
+	var meta backup.Meta
+	file, err := scanWhileWritten(func(scanned io.Writer) (err error) {
+		meta, err = fetchShards(ctx, a, o, io.MultiWriter(dst, scanned))
+		return err
+	})
+	if err != nil {
 		return err
 	}
 	fmt.Fprintf(out, "%d bytes in %s\n%s", dst.n, time.Since(start).Round(10*time.Millisecond), metaText(&meta))
@@ -152,10 +151,11 @@ func WarnOfLosses(ui *terminal.UI, export io.Reader) error {
 	return err
 }
 
-// fetchRDB copies the node's RDB stream to dst and validates it on the way. It writes nothing unless accept agrees.
+// fetchRDB copies the node's RDB stream to dst and validates it on the way. It writes nothing unless accept
+// agrees, which may add a warning for the file to keep.
 func fetchRDB(
-	ctx context.Context, a *clusterclient.Admin, dst io.Writer, accept func(logPosition) error,
-) (at logPosition, file *scannedFile, err error) {
+	ctx context.Context, a *clusterclient.Admin, dst io.Writer, accept func(*unconfirmed.Position) error,
+) (at unconfirmed.Position, file *scannedFile, err error) {
 	c, err := clusterclient.Dial(ctx, a.Addr, a.Options)
 	if err != nil {
 		return at, nil, err
@@ -168,14 +168,37 @@ func fetchRDB(
 		return at, nil, err
 	}
 	var head bytes.Buffer
-	if at, err = readLogPosition(io.TeeReader(src, &head)); err != nil {
+	if at, err = unconfirmed.ReadPosition(io.TeeReader(src, &head)); err != nil {
 		return at, nil, err
 	}
-	if err := accept(at); err != nil {
+	if err := accept(&at); err != nil {
 		return at, nil, err
 	}
-	file, err = scanRDB(io.TeeReader(io.MultiReader(&head, src), dst))
+	whole := io.MultiReader(&head, src)
+	if at.Warning == "" {
+		file, err = scanRDB(io.TeeReader(whole, dst))
+		return at, file, err
+	}
+	file, err = scanWhileWritten(func(scanned io.Writer) error {
+		return unconfirmed.CopyWithWarning(dst, io.TeeReader(whole, scanned), at.Warning)
+	})
 	return at, file, err
+}
+
+// scanWhileWritten is scanRDB for the file that write produces.
+func scanWhileWritten(write func(io.Writer) error) (file *scannedFile, _ error) {
+	from, to := io.Pipe()
+	scanned := make(chan error, 1)
+	go func() {
+		var err error
+		file, err = scanRDB(from)
+		_ = from.CloseWithError(err) // The writer gets the error.
+		scanned <- err
+	}()
+	err := write(to)
+	_ = to.CloseWithError(err) // The reader gets the error.
+	err = cmp.Or(err, <-scanned)
+	return file, err
 }
 
 // requestRDB starts a diskless, RDB-only SYNC and returns its payload.
@@ -232,24 +255,6 @@ func (c *countingWriter) Write(p []byte) (int, error) {
 		c.progress.UpdateNow(c.n, 0)
 	}
 	return n, err
-}
-
-// logPosition is the last entry that an export reflects. Time is its log time in Unix milliseconds.
-type logPosition struct {
-	Index uint64 `json:"index"`
-	Time  int64  `json:"time_ms"`
-}
-
-// readLogPosition reads the file's first record.
-func readLogPosition(in io.Reader) (at logPosition, _ error) {
-	r, err := rdb.NewReader(in)
-	if err != nil {
-		return at, err
-	}
-	if rec, err := r.Next(); err != nil || rec.Op != rdb.Aux || json.Unmarshal(rec.Value, &at) != nil {
-		return at, cmp.Or(err, errors.New("the node's data does not include its log index"))
-	}
-	return at, nil
 }
 
 // scanRDB reads the whole file, verifies its checksum and returns it for its counts.

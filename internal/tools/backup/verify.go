@@ -12,6 +12,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/backup"
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/internal/base/terminal"
+	"github.com/redoubtdb/redoubt/internal/tools/unconfirmed"
 )
 
 // Verify checks a backup without a cluster, and describes it.
@@ -103,9 +104,9 @@ func check(f *os.File, size int64, progress *terminal.Progress) (backup.Meta, er
 func metaText(m *backup.Meta) string {
 	var b strings.Builder
 	line := func(format string, args ...any) { _ = terminal.PrintText(&b, "  "+format+"\n", args...) }
-	made, current := "made "+formatTime(m.TimeMilli), len(UnconfirmedWarnings(m)) == 0
+	made, current := "made "+unconfirmed.FormatTime(m.TimeMilli), len(unconfirmed.Warnings(m)) == 0
 	if !current {
-		made = "NOT CONFIRMED as current: data of " + formatTime(m.TimeMilli) + ", copied"
+		made = "NOT CONFIRMED as current: data of " + unconfirmed.FormatTime(m.TimeMilli) + ", copied"
 	}
 	if len(m.Shards) == 0 {
 		line("%d keys of cluster %s at log index %d of term %d", m.Keys, m.ClusterID, m.Index, m.Term)

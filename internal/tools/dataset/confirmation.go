@@ -2,17 +2,15 @@ package dataset
 
 import (
 	"bufio"
-	"bytes"
 	"errors"
 	"fmt"
 	"io"
 
-	format "github.com/redoubtdb/redoubt/fsm/backup"
 	"github.com/redoubtdb/redoubt/internal/base/terminal"
-	"github.com/redoubtdb/redoubt/internal/tools/backup"
+	"github.com/redoubtdb/redoubt/internal/tools/unconfirmed"
 )
 
-// checkingConfirmation wraps the reader of a file. A backup that no leader has confirmed gets a warning, or is refused.
+// checkingConfirmation wraps the reader of a file. One that no leader has confirmed gets a warning, or is refused.
 func checkingConfirmation(ui *terminal.UI, o Options, info *Info, read func(io.Reader) error) func(io.Reader) error {
 	return func(file io.Reader) error {
 		in := bufio.NewReaderSize(file, headBytes)
@@ -20,11 +18,7 @@ func checkingConfirmation(ui *terminal.UI, o Options, info *Info, read func(io.R
 		if err != nil && !errors.Is(err, io.EOF) {
 			return err
 		}
-		meta, err := format.ReadMeta(bytes.NewReader(head))
-		if err != nil { // It is no backup.
-			return read(in)
-		}
-		for _, why := range backup.UnconfirmedWarnings(&meta) {
+		for _, why := range unconfirmed.InFile(head) {
 			if o.RequireLeader {
 				return fmt.Errorf("%s; without --require-leader it is read all the same", why)
 			}

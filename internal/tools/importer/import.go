@@ -14,6 +14,7 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/certreload"
 	"github.com/redoubtdb/redoubt/internal/base/terminal"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
+	"github.com/redoubtdb/redoubt/internal/tools/unconfirmed"
 )
 
 // Options correspond to the flags of "redoubt import", whose help explains them.
@@ -80,6 +81,16 @@ func (im *importer) run(ctx context.Context, source string) error {
 	return im.runFile(ctx, source)
 }
 
+// warnIfUnconfirmed repeats the warning with which a node without a leader was backed up or exported.
+func (im *importer) warnIfUnconfirmed(in *dump) {
+	for _, f := range in.files {
+		head, _ := f.Peek(peekBytes) // Reading the file meets an error again.
+		for _, text := range unconfirmed.InFile(head) {
+			im.ui.Warnf("%s", text)
+		}
+	}
+}
+
 func (im *importer) runFile(ctx context.Context, path string) error {
 	in, err := openDump(path)
 	if err != nil {
@@ -92,6 +103,7 @@ func (im *importer) runFile(ctx context.Context, path string) error {
 	if slices.ContainsFunc(in.files, (*dumpFile).writerPassesShortNumbers) {
 		im.warnScriptNumbers()
 	}
+	im.warnIfUnconfirmed(in)
 	start, room := time.Now(), im.surveyMemory(ctx)
 	im.sender = im.newSender(ctx)
 	defer im.sender.close()

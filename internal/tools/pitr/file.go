@@ -13,6 +13,7 @@ import (
 	"github.com/redoubtdb/redoubt/internal/archive"
 	"github.com/redoubtdb/redoubt/internal/base/terminal"
 	"github.com/redoubtdb/redoubt/internal/tools/backup"
+	"github.com/redoubtdb/redoubt/internal/tools/unconfirmed"
 )
 
 // extractFile takes a selection from a backup, whose moment is the time at which it was made. It needs memory only for
@@ -34,7 +35,7 @@ func extractFile(ui *terminal.UI, path string, sel Selection, clock backup.LogCl
 	if !e.Plan.Missing.Empty() {
 		e.Plan.Warnings = append(e.Plan.Warnings, oneShard(e.Plan.Missing))
 	}
-	e.Plan.Warnings = append(e.Plan.Warnings, backup.UnconfirmedWarnings(&meta)...)
+	e.Plan.Warnings = append(e.Plan.Warnings, unconfirmed.Warnings(&meta)...)
 	return e, nil
 }
 
