@@ -95,6 +95,7 @@ func TestTransferRefusals(t *testing.T) {
 			{leader, "FAILOVER TO " + target.hostPort(), whyNoFailover},
 		})
 	}
+	runCluster(t, "check", "--addr", witness.resp, "--patience", "1m")
 	refusedFor(witness, "node w is a witness", "target replica is a witness")
 
 	runCluster(t, "drain", "n2", "--addr", leader.resp)

@@ -26,7 +26,7 @@ func evaluateFindings(out *api.ClusterStatus, answers []*api.NodeStatus) {
 	evaluateSettings(out, nodes)
 	found := findings(nodes, out.LeaderID)
 	for _, a := range announced {
-		if f, shared := a.SharedAddress(announced); shared {
+		if f, astray := a.Check(announced); astray {
 			found[a.Node] = append(found[a.Node], f)
 		}
 	}

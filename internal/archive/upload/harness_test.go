@@ -51,7 +51,7 @@ func (w *world) uploader(n upload.Node) *upload.Uploader {
 func (w *world) uploaderWith(n upload.Node, retention func() time.Duration) *upload.Uploader {
 	return upload.New(upload.Config{
 		URL: "s3://test", Store: cmp.Or[objstore.Store](w.through, w.store), To: w.to,
-		Interval: func() time.Duration { return cmp.Or(time.Duration(w.interval.Load()), time.Second) },
+		Interval:  func() time.Duration { return cmp.Or(time.Duration(w.interval.Load()), time.Second) },
 		Retention: retention,
 	}, n, slog.New(slog.NewTextHandler(&w.log, nil)))
 }

@@ -18,9 +18,31 @@ type Announcement struct {
 	Witness bool
 }
 
-// SharedAddress returns the finding for a node that announces an address which some of the others announce too.
+// Check returns the finding for a node whose address would lead clients astray.
+func (a Announcement) Check(others []Announcement) (_ Finding, found bool) {
+	if f, shared := a.sharedAddress(others); shared {
+		return f, true
+	}
+	// If all announce loopback addresses, their clients are on that machine, perhaps behind published ports.
+	isRemote := func(other Announcement) bool { return !other.Witness && other.Addr != "" && !other.isLoopback() }
+	if a.Witness || !a.isLoopback() || !slices.ContainsFunc(others, isRemote) {
+		return Finding{}, false
+	}
+	text := fmt.Sprintf("unlike others, it announces the loopback address %s, so clients on other machines cannot "+
+		"follow it: put its own address first in bind, or set replica-announce-ip", a.Addr)
+	return Finding{Topic: Addresses, Text: text, Advisory: true}, true
+}
+
+func (a Announcement) isLoopback() bool {
+	return slices.ContainsFunc(a.endpoints(), func(e endpoint) bool {
+		ip, _ := netip.ParseAddr(e.host)
+		return ip.IsLoopback() || e.host == "localhost"
+	})
+}
+
+// sharedAddress returns the finding for a node that announces an address which some of the others announce too.
 // Witnesses may share one among themselves, because no client is sent there.
-func (a Announcement) SharedAddress(others []Announcement) (_ Finding, found bool) {
+func (a Announcement) sharedAddress(others []Announcement) (_ Finding, found bool) {
 	for _, own := range a.endpoints() {
 		var sharers []string
 		for _, other := range others {

@@ -29,9 +29,25 @@ func TestSharedAddress(t *testing.T) {
 		c.a.Node, c.b.Node = "a", "b"
 		both := []Announcement{c.a, c.b}
 		for _, n := range both {
-			if f, shared := n.SharedAddress(both); shared != c.shared {
+			if f, shared := n.sharedAddress(both); shared != c.shared {
 				t.Errorf("%s of %+v: %q", n.Node, both, f.Text)
 			}
+		}
+	}
+}
+
+func TestLoopbackAddressAmongOthers(t *testing.T) {
+	own := Announcement{Node: "a", Addr: "127.0.0.1:6379"}
+	for other, want := range map[Announcement]bool{
+		{Addr: "10.0.0.1:6379"}: true, {Addr: "db.example:6379"}: true, {Addr: "10.0.0.1:6379", Witness: true}: false,
+		{Addr: "127.0.0.1:6380"}: false, {Addr: "localhost:6380"}: false, {}: false,
+	} {
+		both := []Announcement{own, other}
+		if f, found := own.Check(both); found != want {
+			t.Errorf("beside %+v: %q", other, f.Text)
+		}
+		if f, found := other.Check(both); found {
+			t.Errorf("%+v: %q", other, f.Text)
 		}
 	}
 }

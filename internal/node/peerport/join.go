@@ -111,8 +111,10 @@ func (p *Port) openFor(ctx context.Context, req Request) error {
 	switch {
 	case theirsHidden:
 		return hiddenError(req.Route.From, req.RaftAddr, advice)
-	case len(advice) > 0:
+	case len(changes) > 0:
 		return hiddenError(req.Route.To, p.transport.Addr(), advice)
+	case len(advice) > 0:
+		return errors.New(advice[0])
 	case unreached != nil:
 		return unreachedError(req, unreached)
 	}

@@ -62,7 +62,7 @@ func (c Check) try(ctx context.Context, a *clusterclient.Admin) (*Overview, erro
 		err = shardadmin.CheckIndexes(ctx, a)
 	}
 	if err == nil {
-		err = o.explainWrite(tryWrite(ctx, a))
+		err = o.explainWrite(tryWrite(ctx, a, o.writeAddr(a.Addr)))
 	}
 	if err == nil {
 		err = awaitAdvance(ctx, a)
@@ -79,6 +79,15 @@ func joinReasons(reasons []string) error {
 		return nil
 	}
 	return errors.New(strings.Join(reasons, "; "))
+}
+
+// writeAddr returns where the test write goes: to the node that was asked, unless that serves no clients.
+func (o *Overview) writeAddr(asked string) string {
+	own, _ := o.Member(o.NodeID)
+	if leader, led := o.Leader(); led && own.Witness {
+		return leader.RespAddr
+	}
+	return asked
 }
 
 // explainWrite names the leader in the error of the test write. Among shards, that write may have gone to any.
@@ -193,7 +202,7 @@ func (c Check) whyUnhealthy(st *cluster.ClusterStatus) string {
 
 // tryWrite deletes a key that does not exist, which goes through the log and changes nothing. A node that does not
 // forward writes sends it on to the leader.
-func tryWrite(ctx context.Context, a *clusterclient.Admin) error {
+func tryWrite(ctx context.Context, a *clusterclient.Admin, at string) error {
 	key := clientuse.CheckKeyPrefix + rand.Text()
 	deleteAt := func(addr string) error {
 		return clusterclient.OutlastDisconnects(func() error {
@@ -201,7 +210,7 @@ func tryWrite(ctx context.Context, a *clusterclient.Admin) error {
 			return err
 		})
 	}
-	err := deleteAt(a.Addr)
+	err := deleteAt(at)
 	if !errcode.Is(err, errcode.ReadOnly) {
 		return err
 	}

@@ -20,8 +20,8 @@ func reports(m cluster.MemberStatus, topic string) bool {
 	return slices.ContainsFunc(m.Findings, func(f finding.Finding) bool { return f.Topic == topic })
 }
 
-// sharedAddresses returns a finding for each node that shares its client address, unless its status has one.
-func (o *Overview) sharedAddresses() (found []finding.Finding) {
+// wrongAddresses returns a finding for each node whose client address misleads, unless its status has one.
+func (o *Overview) wrongAddresses() (found []finding.Finding) {
 	var all, unreported []finding.Announcement
 	statuses := o.statuses()
 	for _, shard := range slices.Sorted(maps.Keys(statuses)) {
@@ -37,7 +37,7 @@ func (o *Overview) sharedAddresses() (found []finding.Finding) {
 		}
 	}
 	for _, a := range unreported {
-		if f, shared := a.SharedAddress(all); shared {
+		if f, astray := a.Check(all); astray {
 			f.Text = a.Node + ": " + f.Text
 			found = append(found, f)
 		}

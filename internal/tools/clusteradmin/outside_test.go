@@ -28,7 +28,7 @@ func TestShardsThatShareAnAddress(t *testing.T) {
 		t.Errorf("except the addresses: %q", got)
 	}
 	o.Shards[1].Status.Members[0].State = cluster.StateUnreachable
-	if got := o.sharedAddresses(); got != nil {
+	if got := o.wrongAddresses(); got != nil {
 		t.Errorf("beside a node that is gone: %+v", got)
 	}
 }

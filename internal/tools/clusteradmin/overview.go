@@ -33,7 +33,7 @@ type Overview struct {
 
 // Inspect makes the findings that no node can, such as how the shards differ and which clients they shut out.
 func (o *Overview) Inspect(ctx context.Context, a *clusterclient.Admin) {
-	o.ShardFindings = slices.Concat(o.sharedAddresses(), o.futureWrites(time.Now()))
+	o.ShardFindings = slices.Concat(o.wrongAddresses(), o.futureWrites(time.Now()))
 	if o.slots != nil {
 		c := shardadmin.Compare(ctx, a, o.slots)
 		o.ShardFindings = slices.Concat(o.ShardFindings, c.Differences, shardadmin.ShutOut(ctx, a, o.slots))

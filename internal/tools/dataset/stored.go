@@ -34,7 +34,9 @@ func newStored(f Filter) *stored {
 
 func readArchive(ctx context.Context, ui *terminal.UI, at pitr.Moment, o Options, info *Info, read func(io.Reader) error) error {
 	return pitr.With(ctx, ui, o.Archive, func(ctx context.Context, source *pitr.Source) error {
-		e, err := source.Extract(ctx, pitr.Selection{Moment: at, Keys: o.Keys, Databases: o.Databases, Version: o.Version})
+		e, err := source.Extract(ctx, pitr.Selection{
+			Moment: at, Keys: o.Keys, Databases: o.Databases, Version: o.Version, MarksDoubt: true,
+		})
 		if err != nil {
 			return err
 		}
@@ -47,7 +49,7 @@ func readArchive(ctx context.Context, ui *terminal.UI, at pitr.Moment, o Options
 		}
 		info.Name += "@" + e.Plan.Time
 		info.Moment = e.Plan.TimeMilli
-		return read(io.NewSectionReader(e.File, 0, math.MaxInt64))
+		return checkingConfirmation(ui, o, info, read)(io.NewSectionReader(e.File, 0, math.MaxInt64))
 	})
 }
 

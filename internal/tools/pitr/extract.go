@@ -18,6 +18,7 @@ import (
 	"github.com/redoubtdb/redoubt/internal/archive"
 	"github.com/redoubtdb/redoubt/internal/base/glob"
 	"github.com/redoubtdb/redoubt/internal/tools/backup"
+	"github.com/redoubtdb/redoubt/internal/tools/unconfirmed"
 )
 
 // Selection says what to take from a source.
@@ -30,6 +31,8 @@ type Selection struct {
 	ShiftDeadlines bool
 	// Users, Functions and Indexes ask a restore for these too. A whole one has the last two in any case.
 	Users, Functions, Indexes bool
+	// MarksDoubt has the backup say so if it is of the source's end, which nobody has confirmed to be the present.
+	MarksDoubt bool
 	// Version is this build's, for the metadata of the backup.
 	Version string
 
@@ -141,6 +144,7 @@ func (s *Source) extractWith(ctx context.Context, sel Selection, also map[fsm.Ch
 	x.noteTimelines(ctx, to == archive.Target{})
 	x.noteEnds(to)
 	x.noteSearchEnds()
+	x.noteDirectoryEnds()
 	defined := x.describe()
 	x.noteTarget(defined)
 	f, err := x.merge()
@@ -360,7 +364,10 @@ func (x *extraction) write(c *cut, m *fsm.Machine, set slots.Set) (err error) {
 			return x.sel.Chooses(db, key) || x.also[fsm.ChangedKey{DB: db, Name: key}]
 		}
 	}
-	by := fsm.BackupMeta{NodeID: "archive", TimeMilli: x.moment, Version: x.sel.Version}
+	by := fsm.BackupMeta{NodeID: unconfirmed.ArchiveNode, TimeMilli: x.moment, Version: x.sel.Version}
+	if x.sel.MarksDoubt {
+		by.Unconfirmed = x.doubtOf(c)
+	}
 	c.counts, err = m.WriteExtract(c.file, e, by)
 	if x.sel.onlyKeys() {
 		c.indexBytes = m.EstimateIndexes()

@@ -25,7 +25,7 @@ func (s *Source) AwaitUploads(ctx context.Context) (err error) {
 
 // noteSearchEnds says how far the last use of a command was looked for, unless the cluster has vouched for the archive.
 func (x *extraction) noteSearchEnds() {
-	if x.command == "" || x.temp != "" {
+	if x.command == "" {
 		return
 	}
 	for _, c := range x.cuts {

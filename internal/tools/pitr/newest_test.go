@@ -1,11 +1,13 @@
 package pitr
 
 import (
+	"errors"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/redoubtdb/redoubt/fsm/backup"
 	"github.com/redoubtdb/redoubt/internal/base/clientuse"
 	"github.com/redoubtdb/redoubt/internal/testkit/s3test"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
@@ -56,5 +58,29 @@ func TestLastUseSaysHowFarTheArchiveReaches(t *testing.T) {
 		if _, plan = extracted(t, s, before); len(plan.Warnings) > 0 {
 			t.Errorf("the cluster has vouched for the archive: %q", plan.Warnings)
 		}
+	})
+}
+
+func TestEndOfASourceIsNotThePresent(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newNode(firstID)
+		n.Do("SET a 1")
+		past := pass(time.Second)
+		n.Do("SET a 2")
+		pass(time.Minute)
+		s := archived(t, n)
+		for at, ends := range map[Moment]bool{past: false, {}: true, pass(time.Minute): true} {
+			e, err := s.Extract(t.Context(), Selection{Moment: at, MarksDoubt: true})
+			testenv.Must(t, err)
+			meta, err := backup.ReadMeta(e.reader())
+			testenv.Must(t, errors.Join(err, e.Close()))
+			found, err := s.Search(t.Context(), Query{Until: at.Time})
+			if err != nil || (meta.Unconfirmed != "") != ends || found.ReachesEnd != ends {
+				t.Errorf("at %+v the backup says %q, and a search %+v, %v", at, meta.Unconfirmed, found, err)
+			}
+		}
+		s.temp = t.TempDir()
+		_, plan := extracted(t, s, Selection{})
+		testenv.Contains(t, strings.Join(plan.Warnings, "\n"), "a data directory ends where")
 	})
 }

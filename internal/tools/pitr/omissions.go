@@ -42,10 +42,33 @@ func (x *extraction) noteEnds(to archive.Target) {
 	}
 }
 
+// doubtOf returns why a cut at the end of its source may lack later writes, or "".
+func (x *extraction) doubtOf(c *cut) string {
+	switch {
+	case c.reached, c.to != archive.Target{}, x.into.vouchesFor(c.shard, c.timeline):
+		return ""
+	case x.temp != "":
+		return "a data directory ends where its node stopped or lost touch"
+	}
+	return "an archive ends with its last upload"
+}
+
+// noteDirectoryEnds warns of the newest moment of a data directory, unless the backup does.
+func (x *extraction) noteDirectoryEnds() {
+	for _, c := range x.cuts {
+		if doubt := x.doubtOf(c); doubt != "" && x.temp != "" && !x.sel.MarksDoubt {
+			x.notef("%s, so writes after %s may be missing", doubt, archive.FormatTime(c.at.Time))
+		}
+	}
+}
+
 // archiveOf names the part of the archive that a cut is from.
 func (x *extraction) archiveOf(c *cut) string {
 	if len(x.cluster.Shards) > 1 {
 		return fmt.Sprintf("the archive of shard %.8s", c.shard.ID)
+	}
+	if x.temp != "" {
+		return "the data directory"
 	}
 	return "the archive"
 }

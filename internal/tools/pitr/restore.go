@@ -10,10 +10,12 @@ import (
 	"strings"
 	"time"
 
+	format "github.com/redoubtdb/redoubt/fsm/backup"
 	"github.com/redoubtdb/redoubt/internal/archive"
 	"github.com/redoubtdb/redoubt/internal/base/terminal"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
 	"github.com/redoubtdb/redoubt/internal/tools/backup"
+	"github.com/redoubtdb/redoubt/internal/tools/unconfirmed"
 )
 
 // Request corresponds to the flags of "redoubt restore" and "redoubt export --archive".
@@ -304,11 +306,17 @@ func (r *Request) confirm(ui *terminal.UI, addr, held string, asks bool) error {
 func Export(
 	ctx context.Context, ui *terminal.UI, r Request, path string, stdout io.Writer, thisShard bool,
 ) (*Result, error) {
+	r.MarksDoubt = true
 	e, err := r.extract(ctx, ui, live{})
 	if err != nil {
 		return nil, err
 	}
 	defer e.Close()
+	meta, err := format.ReadMeta(e.reader())
+	if err != nil {
+		return nil, err
+	}
+	e.Plan.Warnings = append(e.Plan.Warnings, unconfirmed.Warnings(&meta)...)
 	e.Plan.print(ui, false)
 	switch {
 	case !e.Plan.Missing.Empty() && !thisShard && r.Shard == "":

@@ -34,7 +34,9 @@ type Found struct {
 	Total   int     `json:"total"`
 	// Searched spans the time that was searched.
 	Searched archive.Range `json:"searched"`
-	Warnings []string      `json:"warnings,omitempty"`
+	// ReachesEnd is set if the archive ends before the time that was asked for does.
+	ReachesEnd bool     `json:"reaches_end"`
+	Warnings   []string `json:"warnings,omitempty"`
 }
 
 // Match is a command that was run, or a change without a command.
@@ -155,6 +157,7 @@ func (x *search) searchShard(ctx context.Context, shard *archive.Shard) error {
 	if err != nil {
 		return err
 	}
+	x.found.ReachesEnd = x.found.ReachesEnd || x.until == 0 || x.until > t.Through
 	x.oldTimeline = ""
 	if t != shard.Timelines[0] {
 		x.oldTimeline = t.ID

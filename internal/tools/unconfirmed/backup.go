@@ -10,8 +10,14 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/slots"
 )
 
+// ArchiveNode takes the place of the node in a backup that a tool has made from an archive or a data directory.
+const ArchiveNode = "archive"
+
 // Origin names the node that has written a backup.
 func Origin(m *backup.Meta) string {
+	if m.NodeID == ArchiveNode {
+		return "its source"
+	}
 	if m.Cluster != "" {
 		return fmt.Sprintf("node %s of shard %s", m.NodeID, slots.ShardID(m.ClusterID))
 	}
