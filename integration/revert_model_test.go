@@ -41,6 +41,15 @@ var tellingSeeds = []uint64{
 	84,  // A series loses the open bucket of its rule.
 }
 
+// rareSeeds have histories that only one seed in several hundred draws.
+var rareSeeds = []uint64{
+	501501, // A key outside the request would have expired by now.
+	500484, // A swap takes away a key that expires afterwards.
+	501838, // So does a flush.
+	500676, // A swap brings back the earlier values.
+	500118, // A series loses the source of its rule, and is then created again.
+}
+
 // Each seed is a history and a revert of its window, which must end as the model says.
 //
 //test:core
@@ -51,7 +60,7 @@ func TestRevertAgainstItsModel(t *testing.T) {
 		seeds = append(seeds, *revertSeed+i)
 	}
 	if *revertSeeds == 0 {
-		seeds = append(seeds, tellingSeeds...)
+		seeds = slices.Concat(seeds, tellingSeeds, rareSeeds)
 	}
 	tally := &revertTally{events: map[string]int{}}
 	t.Cleanup(func() { t.Log(tally) })

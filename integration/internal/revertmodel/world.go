@@ -42,6 +42,12 @@ type window struct {
 	groups [][]Key
 }
 
+// losesItsRule reports whether a series outlasts the source of its rule. TS.INFO shows that, so it is a change.
+func (w *window) losesItsRule(k Key) bool {
+	source := Key{k.DB, rawSeries}
+	return k.Name == sumSeries && w.after[k].linked && w.before[source].linked && !w.after[source].linked
+}
+
 // reading decides what the promises leave open. No choice can lose a write, or split one.
 type reading struct {
 	// A key that the window has left as it found it needs no revert. It may still count as a conflict, and as a key
@@ -70,6 +76,11 @@ func Play(s Scenario) (worlds []*World) {
 		}
 	}
 	w.window.after, w.window.lapses = maps.Clone(w.Data), w.lapses
+	for k := range w.window.before {
+		if w.window.losesItsRule(k) {
+			w.window.groups = append(w.window.groups, []Key{k})
+		}
+	}
 	clear(w.written)
 	for _, step := range s.After {
 		w.Apply(step)
@@ -114,7 +125,7 @@ func (w *World) unchanged(k Key) bool {
 	if w.reading.expiredIsUnchanged {
 		before = before.at(w.window.lapses)
 	}
-	return before == w.window.after[k]
+	return before == w.window.after[k] && !w.window.losesItsRule(k)
 }
 
 func (w *World) takeBack(keys []Key) {

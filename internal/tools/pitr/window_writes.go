@@ -1,6 +1,7 @@
 package pitr
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -31,6 +32,8 @@ type Write struct {
 	Kind fsm.EntryKind
 	// Owned has the slots that a flush reaches.
 	Owned *slots.Set
+	// Swapped is nil, except that a SWAPDB is shown a second time, with the state after its entry.
+	Swapped *fsm.Machine
 }
 
 // Inside shows the writes in the window, one shard after the other. atEnd gets each shard's whole state at both ends,
@@ -202,7 +205,19 @@ func (t *tail) trace(shard *archive.Shard, e archive.Entry, show func(Write)) er
 	if owned.Empty() { // It has not joined the cluster yet, or has left it.
 		return e.Apply(t.machine)
 	}
-	return t.machine.Trace(e.Index, e.Data, e.Units(), func(effect *fsm.Effect) {
-		show(Write{Effect: effect, At: Stamp{h.Time, e.Index, effect.Unit}, Kind: h.Kind, Owned: &owned})
+	var swaps []Write
+	err := t.machine.Trace(e.Index, e.Data, e.Units(), func(effect *fsm.Effect) {
+		w := Write{Effect: effect, At: Stamp{h.Time, e.Index, effect.Unit}, Kind: h.Kind, Owned: &owned}
+		show(w)
+		if effect.Flushed && isCall(effect.Args, "swapdb") {
+			args := [][]byte{[]byte("swapdb"), bytes.Clone(effect.Args[1]), bytes.Clone(effect.Args[2])}
+			w.Effect = &fsm.Effect{Unit: effect.Unit, Args: args, Flushed: true}
+			w.Swapped = t.machine
+			swaps = append(swaps, w)
+		}
 	})
+	for _, w := range swaps { // The machine is locked while it traces.
+		show(w)
+	}
+	return err
 }

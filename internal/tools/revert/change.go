@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -37,9 +38,11 @@ type change struct {
 	payload string
 	// growth is the memory that the key takes more once it is written, in bytes.
 	growth int64
-	later  laterWrites
-	group  *group
-	state  state
+	// lastsUntil is the last millisecond in which the key exists unless somebody writes it, or 0 if it is absent.
+	lastsUntil int64
+	later      laterWrites
+	group      *group
+	state      state
 	// undo turns the direction around: the key goes from before to after.
 	undo bool
 	// outside is set for a key that is not chosen, and so is never written.
@@ -134,6 +137,9 @@ func (r *run) findChanges(ctx context.Context, partners map[fsm.ChangedKey]bool)
 				c := &change{ChangedKey: key, before: before[i], after: after[i], growth: growth[db][name], undo: r.Undo, outside: partners[key]}
 				if r.Undo {
 					c.growth = -c.growth
+				}
+				if from := c.from(); from.Exists() {
+					c.lastsUntil = cmp.Or(from.ExpireAt, math.MaxInt64)
 				}
 				all = append(all, c)
 			}

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/redoubtdb/redoubt/fsm"
+	"github.com/redoubtdb/redoubt/internal/tools/content"
 	"github.com/redoubtdb/redoubt/internal/tools/pitr"
 )
 
@@ -146,8 +147,8 @@ func (f *follower) noteMark(text string, at pitr.Stamp) {
 	}
 }
 
-// noteFlush counts a flush, a swap or a whole restore as a write to the keys that existed. A key that it has brought
-// shows in the value.
+// noteFlush counts a flush, a swap or a whole restore as a write to the keys that existed, and a swap also to those that
+// it has brought. A key that a restore has brought shows in the value.
 func (f *follower) noteFlush(w pitr.Write) {
 	reaches := func(int) bool { return true }
 	if isCall(w.Effect, "flushdb") {
@@ -158,8 +159,17 @@ func (f *follower) noteFlush(w pitr.Write) {
 		reaches = func(db int) bool { return a != b && (db == a || db == b) }
 	}
 	for _, c := range f.byKey {
-		if reaches(c.DB) && !c.lapsed && c.from().Exists() && w.Owned.Has(slotOf(c)) {
+		if reaches(c.DB) && w.Owned.Has(slotOf(c)) && (w.At.Time <= c.lastsUntil || c.existsIn(w.Swapped)) {
 			c.later.noteWrite(w.At)
 		}
 	}
+}
+
+// existsIn is false if m is nil. In doubt it is true, which makes a conflict.
+func (c *change) existsIn(m *fsm.Machine) bool {
+	if m == nil {
+		return false
+	}
+	replies, err := content.OnMachine(m).Pipeline(c.DB, [][]string{{"EXISTS", c.Name}})
+	return err != nil || replies[0].Text() != "0"
 }

@@ -144,7 +144,8 @@ func (r *run) plan(ctx context.Context) error {
 		c.judge(window, r.now)
 	}
 	all = all.where(func(c *change) bool {
-		return (!c.lapsed || c.state == conflict) && (!r.Undo || c.later.hasMark(window)) && (!c.outside || c.state != done)
+		matters := !c.lapsed || c.outside || c.state == conflict
+		return matters && (!r.Undo || c.later.hasMark(window)) && (!c.outside || c.state != done)
 	})
 	r.changes, r.groups = all.where(func(c *change) bool { return !c.outside }), s.form(all)
 	r.skipGroups(r.changes)
