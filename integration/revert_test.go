@@ -113,6 +113,19 @@ func TestRevertKeepsGroupsWhole(t *testing.T) {
 	expectLine(t, conn, all, "100,100,100,0,7,OK,,OK")
 }
 
+func TestRevertFollowsAGroupThroughASwap(t *testing.T) {
+	t.Parallel()
+	n, conn := startArchived(t)
+	sendLine(t, conn, "MSET a:1 100 b:1 100")
+	revert := revertOf(t, n.RespAddr, func() {
+		sendLine(t, conn, "SWAPDB 0 1; SELECT 1; MULTI; DECRBY a:1 5; INCRBY b:1 5; EXEC; SWAPDB 0 1; SELECT 0")
+	})
+	mustFail(t, "changed together with chosen keys", revert...)
+	sendLine(t, conn, "INCR b:1")
+	mustRun(t, append(revert, "--keys", "b:*", "--skip-conflicts")...)
+	expectLine(t, conn, "MGET a:1 b:1", "95,106")
+}
+
 func TestRevertSeesAKeyThatWasProlonged(t *testing.T) {
 	t.Parallel()
 	n, conn := startArchived(t)

@@ -42,6 +42,22 @@ type window struct {
 	groups [][]Key
 }
 
+// followSwap repeats each group at the place to which a swap takes its values.
+func (w *window) followSwap(a, b int) {
+	for _, group := range w.groups {
+		var moved []Key
+		for _, k := range group {
+			if k.DB == a || k.DB == b {
+				k.DB = a + b - k.DB
+			}
+			moved = append(moved, k)
+		}
+		if slices.ContainsFunc(moved, func(k Key) bool { return k != moved[0] }) {
+			w.groups = append(w.groups, moved)
+		}
+	}
+}
+
 // losesItsRule reports whether a series outlasts the source of its rule. TS.INFO shows that, so it is a change.
 func (w *window) losesItsRule(k Key) bool {
 	source := Key{k.DB, rawSeries}
@@ -69,6 +85,9 @@ func Play(s Scenario) (worlds []*World) {
 	w.Leaky = false
 	for _, step := range s.Window {
 		keys := w.Apply(step)
+		if step.Form != Lapse && step.Calls[0].Words[0] == "SWAPDB" {
+			w.window.followSwap(number(step.Calls[0].Words[1]), number(step.Calls[0].Words[2]))
+		}
 		if step.formsGroup() {
 			w.window.groups = append(w.window.groups, keys)
 		} else {

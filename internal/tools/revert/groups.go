@@ -69,12 +69,31 @@ func (s *survey) note(w pitr.Write) {
 	if w.Unit == 0 || w.Failed && len(w.Keys) == 0 {
 		return
 	}
+	if isCall(w.Effect, "swapdb") && w.Swapped == nil {
+		s.noteSwap(swappedDatabases(w.Effect))
+	}
 	s.noteUnseen(w.Effect)
 	for _, key := range slices.Concat(w.Keys, quietlyChanged(w.Effect)) {
 		if s.at != w.At {
 			s.at, s.first = w.At, key
 		}
 		s.join(s.first, key)
+	}
+}
+
+// noteSwap follows the groups into the other database. A swap forms no group, but must not part the values of one.
+func (s *survey) noteSwap(a, b int) {
+	swapped := func(key fsm.ChangedKey) fsm.ChangedKey {
+		switch key.DB {
+		case a:
+			key.DB = b
+		case b:
+			key.DB = a
+		}
+		return key
+	}
+	for key, parent := range maps.Clone(s.parents) {
+		s.join(swapped(key), swapped(parent))
 	}
 }
 

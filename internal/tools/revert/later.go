@@ -147,15 +147,14 @@ func (f *follower) noteMark(text string, at pitr.Stamp) {
 	}
 }
 
-// noteFlush counts a flush, a swap or a whole restore as a write to the keys that existed, and a swap also to those that
-// it has brought. A key that a restore has brought shows in the value.
+// noteFlush counts a flush, a swap or a whole restore as a write to the keys that existed, and a swap also to those
+// that it has brought. A key that a restore has brought shows in the value.
 func (f *follower) noteFlush(w pitr.Write) {
 	reaches := func(int) bool { return true }
 	if isCall(w.Effect, "flushdb") {
 		reaches = func(db int) bool { return db == w.DB }
 	} else if isCall(w.Effect, "swapdb") {
-		a, _ := strconv.Atoi(string(w.Args[1])) // The call has succeeded.
-		b, _ := strconv.Atoi(string(w.Args[2]))
+		a, b := swappedDatabases(w.Effect)
 		reaches = func(db int) bool { return a != b && (db == a || db == b) }
 	}
 	for _, c := range f.byKey {
@@ -163,6 +162,13 @@ func (f *follower) noteFlush(w pitr.Write) {
 			c.later.noteWrite(w.At)
 		}
 	}
+}
+
+// swappedDatabases takes a SWAPDB that has succeeded.
+func swappedDatabases(e *fsm.Effect) (a, b int) {
+	a, _ = strconv.Atoi(string(e.Args[1]))
+	b, _ = strconv.Atoi(string(e.Args[2]))
+	return a, b
 }
 
 // existsIn is false if m is nil. In doubt it is true, which makes a conflict.
