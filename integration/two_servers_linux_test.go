@@ -132,6 +132,17 @@ func TestStrictCheckFailsAReplicaThatStaysAMaster(t *testing.T) {
 	testenv.Contains(t, u.replica.must("redis-cli GET own"), "1")
 }
 
+func TestStrictCheckFailsAMistypedAddress(t *testing.T) {
+	t.Parallel()
+	u := newBareTutorial(t)
+	u.add(u.master, "masterauth first")
+	u.add(u.replica, "requirepass first", "replica-announce-port 6380")
+	u.restart(u.master)
+	u.restart(u.replica)
+	u.master.await("redis-cli INFO replication", "state=online")
+	u.master.await("./redoubt cluster check --strict --voters 2 || echo fails", "10.0.0.2:6380 to clients, but nothing", "fails")
+}
+
 // Nodes with raft-addr announce the first address of bind, so these two announce the same one.
 func TestReplicaOfTakesAnyBoundAddress(t *testing.T) {
 	t.Parallel()

@@ -56,6 +56,9 @@ func printHistoryRemarks(ui *terminal.UI, h *pitr.History, db int) {
 		ui.Printf("%s in database %d from %s to %s", terminal.Count(len(h.Changes), "change"), db,
 			archive.FormatTime(h.Searched.From.Time), archive.FormatTime(h.Searched.To.Time))
 	}
+	if h.ReachesEnd && h.Searched.To.Index != 0 {
+		ui.Printf("the archive ends there; any later change has not arrived yet")
+	}
 	if h.Earlier > 0 {
 		ui.Printf("earlier changes are not listed, %d at most; see --limit and --until", h.Earlier)
 	}

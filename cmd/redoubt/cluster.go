@@ -234,6 +234,7 @@ func joinCommand(a *clusterclient.Admin) *cobra.Command {
 		Long: `Add the node at --addr, which must be running and not in a cluster, to the cluster of the node at --to.
 It is a non-voter until it has caught up. The command waits through an election. It is safe to repeat: it
 succeeds if the node is a member of that cluster already, and fails if it is a member of another.
+A node waits for this command if it was started with node-id and raft-addr, but without bootstrap.
 
 If --to requires a password, the joining node tries its own requirepass, then its masteruser and masterauth.
 A login in the URL of --to is used only by this command, to look at the cluster.`,

@@ -30,8 +30,8 @@ data. Otherwise the command prints the reason and exits with status 1.
 secrets and archive as the others, can write to that archive, and has a certificate that is valid for its addresses
 and for 14 more days. A full memory, an archive that lags, a node at maxclients, nodes that announce the same client
 address and a log time that is far ahead of the clocks fail it too. Without --strict these
-are warnings, so that a script can wait for the cluster while a setting changes node by node. --strict also
-compares the shards' users, functions, secrets, policies and archives, and warns of what your user may not read.
+are warnings, so that a script can wait for the cluster while a setting changes node by node. --strict also fails if
+this machine reaches some members at their client addresses, but not others. And it compares the shards' users, functions, secrets, policies and archives, and warns of what your user may not read.
 
 --production includes that. It goes through the production checklist on every node of every shard, and prints a
 verdict for each item.

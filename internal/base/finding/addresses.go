@@ -24,8 +24,8 @@ func (a Announcement) Check(others []Announcement) (_ Finding, found bool) {
 		return f, true
 	}
 	// If all announce loopback addresses, their clients are on that machine, perhaps behind published ports.
-	isRemote := func(other Announcement) bool { return !other.Witness && other.Addr != "" && !other.isLoopback() }
-	if a.Witness || !a.isLoopback() || !slices.ContainsFunc(others, isRemote) {
+	isRemote := func(other Announcement) bool { return !other.Witness && other.Addr != "" && !other.IsLoopback() }
+	if a.Witness || !a.IsLoopback() || !slices.ContainsFunc(others, isRemote) {
 		return Finding{}, false
 	}
 	text := fmt.Sprintf("unlike others, it announces the loopback address %s, so clients on other machines cannot "+
@@ -33,7 +33,8 @@ func (a Announcement) Check(others []Announcement) (_ Finding, found bool) {
 	return Finding{Topic: Addresses, Text: text, Advisory: true}, true
 }
 
-func (a Announcement) isLoopback() bool {
+// IsLoopback reports whether the address leads every client to its own machine.
+func (a Announcement) IsLoopback() bool {
 	return slices.ContainsFunc(a.endpoints(), func(e endpoint) bool {
 		ip, _ := netip.ParseAddr(e.host)
 		return ip.IsLoopback() || e.host == "localhost"

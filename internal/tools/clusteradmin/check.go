@@ -12,6 +12,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/internal/base/clientuse"
+	"github.com/redoubtdb/redoubt/internal/base/finding"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
 	"github.com/redoubtdb/redoubt/internal/clusterclient/errcode"
 	"github.com/redoubtdb/redoubt/internal/clusterclient/retry"
@@ -69,6 +70,10 @@ func (c Check) try(ctx context.Context, a *clusterclient.Admin) (*Overview, erro
 	}
 	if err == nil && c.Strict {
 		o.Inspect(ctx, a)
+		if !slices.Contains(c.Except, finding.Addresses) {
+			ask := func(addr string) (*cluster.ClusterStatus, error) { return a.QuickStatus(ctx, addr) }
+			o.ShardFindings = append(o.ShardFindings, o.missedAddresses(ask)...)
+		}
 		err = joinReasons(o.strictReasons(c.Except))
 	}
 	return o, err
@@ -95,7 +100,14 @@ func (o *Overview) explainWrite(err error) error {
 	if err == nil || o.Sharded || o.LeaderID == "" {
 		return err
 	}
-	return fmt.Errorf("%s leads, but a write fails: %w", o.LeaderID, err)
+	err = fmt.Errorf("%s leads, but a write fails: %w", o.LeaderID, err)
+	leader, _ := o.Leader()
+	for _, f := range leader.Findings {
+		if f.Topic == finding.Addresses { // The write may have gone astray there.
+			return fmt.Errorf("%w; %s: %s", err, leader.ID, f.Text)
+		}
+	}
+	return err
 }
 
 // noteImport adds to the error of a check that an import is running, if one is.

@@ -1,13 +1,19 @@
 package clusteradmin
 
 import (
+	"errors"
 	"fmt"
 	"maps"
+	"net"
 	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/internal/base/finding"
+	"github.com/redoubtdb/redoubt/internal/clusterclient/retry"
 )
 
 // The findings in this file need a view from outside, because a node knows neither the members of other shards nor
@@ -42,6 +48,41 @@ func (o *Overview) wrongAddresses() (found []finding.Finding) {
 			found = append(found, f)
 		}
 	}
+	return found
+}
+
+// missedAddresses tries the client address of each member. That no address works says only that this machine is not
+// where the clients are. A loopback address may likewise be meant for another machine.
+func (o *Overview) missedAddresses(ask func(addr string) (*cluster.ClusterStatus, error)) (found []finding.Finding) {
+	for shard, st := range o.statuses() {
+		problems := make([]string, len(st.Members))
+		var reached atomic.Bool
+		var all sync.WaitGroup
+		for i, m := range st.Members {
+			if m.Witness || m.State == cluster.StateUnreachable || (finding.Announcement{Addr: m.RespAddr}).IsLoopback() {
+				continue
+			}
+			all.Go(func() {
+				switch theirs, err := ask(m.RespAddr); {
+				case errors.As(err, new(*net.OpError)), retry.MayPass(err):
+					problems[i] = "nothing answers there from this machine"
+				case err != nil: // Other checks judge logins and certificates.
+				case theirs.NodeID != m.ID || theirs.ClusterID != st.ClusterID:
+					problems[i] = "another node answers there"
+				default:
+					reached.Store(true)
+				}
+			})
+		}
+		all.Wait()
+		for i, m := range st.Members {
+			if problems[i] != "" && reached.Load() {
+				text := fmt.Sprintf("%s: it announces %s to clients, but %s", NodeName(shard, m.ID), m.RespAddr, problems[i])
+				found = append(found, finding.Finding{Topic: finding.Addresses, Text: text, Advisory: true})
+			}
+		}
+	}
+	slices.SortFunc(found, func(a, b finding.Finding) int { return strings.Compare(a.Text, b.Text) })
 	return found
 }
 

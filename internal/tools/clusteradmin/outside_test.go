@@ -1,6 +1,7 @@
 package clusteradmin
 
 import (
+	"net"
 	"strings"
 	"testing"
 	"time"
@@ -44,6 +45,29 @@ func TestWritesFromTheFuture(t *testing.T) {
 		}
 		for _, f := range got {
 			testenv.Contains(t, f.Text, "n1: its log time is 2h0m0s ahead", finding.LogTimePage)
+		}
+	}
+}
+
+func TestAddressesThatLeadElsewhere(t *testing.T) {
+	ask := func(addr string) (*cluster.ClusterStatus, error) {
+		if id, answers := strings.CutSuffix(addr, ":1"); answers {
+			return &cluster.ClusterStatus{NodeID: id}, nil
+		}
+		return nil, &net.OpError{Op: "dial"}
+	}
+	for addrs, want := range map[[2]string]string{
+		{"a:1", "b:1"}: "", {"a:2", "b:2"}: "", {"a:1", "127.0.0.1:2"}: "",
+		{"a:1", "b:2"}: "b: it announces b:2 to clients, but nothing answers there from this machine",
+		{"a:1", "c:1"}: "b: it announces c:1 to clients, but another node answers there",
+	} {
+		members := []cluster.MemberStatus{{ID: "a", RespAddr: addrs[0]}, {ID: "b", RespAddr: addrs[1]}}
+		o, got := &Overview{ClusterStatus: &cluster.ClusterStatus{Members: members}}, ""
+		for _, f := range o.missedAddresses(ask) {
+			got += f.Text
+		}
+		if got != want {
+			t.Errorf("%s: %q", addrs, got)
 		}
 	}
 }

@@ -24,7 +24,9 @@ type History struct {
 	// writes that have left the key as it was.
 	Earlier  int           `json:"earlier"`
 	Searched archive.Range `json:"searched"`
-	Warnings []string      `json:"warnings,omitempty"`
+	// ReachesEnd is that of Found.
+	ReachesEnd bool     `json:"reaches_end"`
+	Warnings   []string `json:"warnings,omitempty"`
 }
 
 // Change is a write with its result.
@@ -69,7 +71,10 @@ func (s *Source) newestChanges(ctx context.Context, db int, key string, q Query)
 	if err != nil {
 		return nil, err
 	}
-	h := &History{Changes: []Change{}, Earlier: found.Total - len(found.Matches), Searched: found.Searched, Warnings: found.Warnings}
+	h := &History{
+		Changes: []Change{}, Earlier: found.Total - len(found.Matches), Searched: found.Searched,
+		ReachesEnd: found.ReachesEnd, Warnings: found.Warnings,
+	}
 	matches := slices.DeleteFunc(found.Matches, func(m Match) bool { return swapsOthers(m, db) })
 	if len(matches) == 0 {
 		return h, nil
