@@ -34,9 +34,8 @@ func newStored(f Filter) *stored {
 
 func readArchive(ctx context.Context, ui *terminal.UI, at pitr.Moment, o Options, info *Info, read func(io.Reader) error) error {
 	return pitr.With(ctx, ui, o.Archive, func(ctx context.Context, source *pitr.Source) error {
-		e, err := source.Extract(ctx, pitr.Selection{
-			Moment: at, Keys: o.Keys, Databases: o.Databases, Version: o.Version, MarksDoubt: true,
-		})
+		source.MarksDoubt = true
+		e, err := source.Extract(ctx, pitr.Selection{Moment: at, Keys: o.Keys, Databases: o.Databases, Version: o.Version})
 		if err != nil {
 			return err
 		}

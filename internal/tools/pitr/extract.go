@@ -31,8 +31,6 @@ type Selection struct {
 	ShiftDeadlines bool
 	// Users, Functions and Indexes ask a restore for these too. A whole one has the last two in any case.
 	Users, Functions, Indexes bool
-	// MarksDoubt has the backup say so if it is of the source's end, which nobody has confirmed to be the present.
-	MarksDoubt bool
 	// Version is this build's, for the metadata of the backup.
 	Version string
 
@@ -365,7 +363,7 @@ func (x *extraction) write(c *cut, m *fsm.Machine, set slots.Set) (err error) {
 		}
 	}
 	by := fsm.BackupMeta{NodeID: unconfirmed.ArchiveNode, TimeMilli: x.moment, Version: x.sel.Version}
-	if x.sel.MarksDoubt {
+	if x.MarksDoubt {
 		by.Unconfirmed = x.doubtOf(c)
 	}
 	c.counts, err = m.WriteExtract(c.file, e, by)

@@ -69,8 +69,9 @@ func TestEndOfASourceIsNotThePresent(t *testing.T) {
 		n.Do("SET a 2")
 		pass(time.Minute)
 		s := archived(t, n)
+		s.MarksDoubt = true
 		for at, ends := range map[Moment]bool{past: false, {}: true, pass(time.Minute): true} {
-			e, err := s.Extract(t.Context(), Selection{Moment: at, MarksDoubt: true})
+			e, err := s.Extract(t.Context(), Selection{Moment: at})
 			testenv.Must(t, err)
 			meta, err := backup.ReadMeta(e.reader())
 			testenv.Must(t, errors.Join(err, e.Close()))
@@ -79,7 +80,7 @@ func TestEndOfASourceIsNotThePresent(t *testing.T) {
 				t.Errorf("at %+v the backup says %q, and a search %+v, %v", at, meta.Unconfirmed, found, err)
 			}
 		}
-		s.temp = t.TempDir()
+		s.temp, s.MarksDoubt = t.TempDir(), false
 		_, plan := extracted(t, s, Selection{})
 		testenv.Contains(t, strings.Join(plan.Warnings, "\n"), "a data directory ends where")
 	})

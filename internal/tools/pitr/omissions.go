@@ -56,7 +56,7 @@ func (x *extraction) doubtOf(c *cut) string {
 // noteDirectoryEnds warns of the newest moment of a data directory, unless the backup does.
 func (x *extraction) noteDirectoryEnds() {
 	for _, c := range x.cuts {
-		if doubt := x.doubtOf(c); doubt != "" && x.temp != "" && !x.sel.MarksDoubt {
+		if doubt := x.doubtOf(c); doubt != "" && x.temp != "" && !x.MarksDoubt {
 			x.notef("%s, so writes after %s may be missing", doubt, archive.FormatTime(c.at.Time))
 		}
 	}

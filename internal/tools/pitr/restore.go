@@ -60,12 +60,13 @@ type Result struct {
 }
 
 // extract opens the source only for the replay, so that Ctrl-C works as usual at a question.
-func (r *Request) extract(ctx context.Context, ui *terminal.UI, into live) (e *Extract, err error) {
+func (r *Request) extract(ctx context.Context, ui *terminal.UI, into live, exports bool) (e *Extract, err error) {
 	if r.File != "" {
 		return extractFile(ui, r.File, r.Selection, into.clock)
 	}
 	err = With(ctx, ui, r.Location, func(ctx context.Context, s *Source) (err error) {
 		s.into = into
+		s.MarksDoubt = exports
 		e, err = s.Extract(ctx, r.Selection)
 		return err
 	})
@@ -192,7 +193,7 @@ func (r *Request) prepare(
 		into.checkUnused(ctx, shards)
 		into.awaitArchive(ctx, shards, to)
 	}
-	e, err := r.extract(ctx, ui, into)
+	e, err := r.extract(ctx, ui, into, false)
 	if err != nil {
 		return nil, err
 	}
@@ -306,8 +307,7 @@ func (r *Request) confirm(ui *terminal.UI, addr, held string, asks bool) error {
 func Export(
 	ctx context.Context, ui *terminal.UI, r Request, path string, stdout io.Writer, thisShard bool,
 ) (*Result, error) {
-	r.MarksDoubt = true
-	e, err := r.extract(ctx, ui, live{})
+	e, err := r.extract(ctx, ui, live{}, true)
 	if err != nil {
 		return nil, err
 	}

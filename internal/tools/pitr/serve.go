@@ -83,7 +83,7 @@ func Serve(ctx context.Context, ui *terminal.UI, r Request, l Listen, ready func
 
 // load fills the machine. A backup has no level, and its log time is that of its last entry.
 func (b *frozen) load(ctx context.Context, ui *terminal.UI, r Request) (*Plan, error) {
-	e, err := r.extract(ctx, ui, live{})
+	e, err := r.extract(ctx, ui, live{}, false)
 	if err != nil {
 		return nil, err
 	}

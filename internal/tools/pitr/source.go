@@ -32,6 +32,8 @@ type Location struct {
 
 // Source is the history of one cluster.
 type Source struct {
+	// MarksDoubt has an extract say so if it is of the source's end, which nobody has confirmed to be the present.
+	MarksDoubt bool
 	Location
 	ui      *terminal.UI
 	reader  archive.Reader
