@@ -121,6 +121,7 @@ func TestRevertFollowsAGroupThroughASwap(t *testing.T) {
 		sendLine(t, conn, "SWAPDB 0 1; SELECT 1; MULTI; DECRBY a:1 5; INCRBY b:1 5; EXEC; SWAPDB 0 1; SELECT 0")
 	})
 	mustFail(t, "changed together with chosen keys", revert...)
+	mustFail(t, "the other database of SWAPDB 0 1", append(revert, "--db", "0")...)
 	sendLine(t, conn, "INCR b:1")
 	mustRun(t, append(revert, "--keys", "b:*", "--skip-conflicts")...)
 	expectLine(t, conn, "MGET a:1 b:1", "95,106")

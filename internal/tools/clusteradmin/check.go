@@ -72,7 +72,7 @@ func (c Check) try(ctx context.Context, a *clusterclient.Admin) (*Overview, erro
 		o.Inspect(ctx, a)
 		if !slices.Contains(c.Except, finding.Addresses) {
 			ask := func(addr string) (*cluster.ClusterStatus, error) { return a.QuickStatus(ctx, addr) }
-			o.ShardFindings = append(o.ShardFindings, o.missedAddresses(ask)...)
+			o.ShardFindings = append(o.ShardFindings, o.missedAddresses(a.Addr, ask)...)
 		}
 		err = joinReasons(o.strictReasons(c.Except))
 	}

@@ -51,16 +51,23 @@ func (o *Overview) wrongAddresses() (found []finding.Finding) {
 	return found
 }
 
-// missedAddresses tries the client address of each member. That no address works says only that this machine is not
-// where the clients are. A loopback address may likewise be meant for another machine.
-func (o *Overview) missedAddresses(ask func(addr string) (*cluster.ClusterStatus, error)) (found []finding.Finding) {
+// missedAddresses tries the client address of each member. That no address works may say only that this machine is not
+// where the clients are, unless one names the host that was given to reach the cluster. A loopback address may likewise
+// be meant for another machine.
+func (o *Overview) missedAddresses(
+	given string, ask func(addr string) (*cluster.ClusterStatus, error),
+) (found []finding.Finding) {
+	givenHost, _, _ := net.SplitHostPort(given)
 	for shard, st := range o.statuses() {
 		problems := make([]string, len(st.Members))
 		var reached atomic.Bool
 		var all sync.WaitGroup
 		for i, m := range st.Members {
-			if m.Witness || m.State == cluster.StateUnreachable || (finding.Announcement{Addr: m.RespAddr}).IsLoopback() {
+			if m.State == cluster.StateUnreachable || (finding.Announcement{Addr: m.RespAddr}).IsLoopback() {
 				continue
+			}
+			if host, _, err := net.SplitHostPort(m.RespAddr); err == nil && host == givenHost {
+				reached.Store(true)
 			}
 			all.Go(func() {
 				switch theirs, err := ask(m.RespAddr); {
@@ -76,7 +83,7 @@ func (o *Overview) missedAddresses(ask func(addr string) (*cluster.ClusterStatus
 		}
 		all.Wait()
 		for i, m := range st.Members {
-			if problems[i] != "" && reached.Load() {
+			if problems[i] != "" && reached.Load() && !m.Witness {
 				text := fmt.Sprintf("%s: it announces %s to clients, but %s", NodeName(shard, m.ID), m.RespAddr, problems[i])
 				found = append(found, finding.Finding{Topic: finding.Addresses, Text: text, Advisory: true})
 			}

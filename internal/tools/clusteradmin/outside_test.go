@@ -58,12 +58,13 @@ func TestAddressesThatLeadElsewhere(t *testing.T) {
 	}
 	for addrs, want := range map[[2]string]string{
 		{"a:1", "b:1"}: "", {"a:2", "b:2"}: "", {"a:1", "127.0.0.1:2"}: "",
-		{"a:1", "b:2"}: "b: it announces b:2 to clients, but nothing answers there from this machine",
-		{"a:1", "c:1"}: "b: it announces c:1 to clients, but another node answers there",
+		{"a:1", "b:2"}:             "b: it announces b:2 to clients, but nothing answers there from this machine",
+		{"given:2", "127.0.0.1:2"}: "a: it announces given:2 to clients, but nothing answers there from this machine",
+		{"a:1", "c:1"}:             "b: it announces c:1 to clients, but another node answers there",
 	} {
 		members := []cluster.MemberStatus{{ID: "a", RespAddr: addrs[0]}, {ID: "b", RespAddr: addrs[1]}}
 		o, got := &Overview{ClusterStatus: &cluster.ClusterStatus{Members: members}}, ""
-		for _, f := range o.missedAddresses(ask) {
+		for _, f := range o.missedAddresses("given:1", ask) {
 			got += f.Text
 		}
 		if got != want {

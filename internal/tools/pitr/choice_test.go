@@ -101,6 +101,10 @@ func TestAShardWhoseArchiveEndsEarly(t *testing.T) {
 		check := func(s *Source, want string) {
 			t.Helper()
 			for _, at := range []Moment{{}, moment, {Before: fmt.Sprint("aaaa:", m.source.Applied())}} {
+				want := want
+				if want == "" && at == (Moment{}) {
+					want = "an archive ends with its last upload"
+				}
 				if got := warnings(t, s, at); !strings.Contains(got, want) || want == "" && got != "" {
 					t.Errorf("%+v: %q, want %q", at, got, want)
 				}

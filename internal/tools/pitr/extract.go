@@ -142,7 +142,7 @@ func (s *Source) extractWith(ctx context.Context, sel Selection, also map[fsm.Ch
 	x.noteTimelines(ctx, to == archive.Target{})
 	x.noteEnds(to)
 	x.noteSearchEnds()
-	x.noteDirectoryEnds()
+	x.noteDoubts(to)
 	defined := x.describe()
 	x.noteTarget(defined)
 	f, err := x.merge()

@@ -28,7 +28,7 @@ func TestExtractFindsTheMoment(t *testing.T) {
 		} {
 			got, plan := extracted(t, s, Selection{Moment: m})
 			expect(t, got, "MGET a b c", want)
-			if (len(plan.Warnings) > 0) != (m == idle) {
+			if (len(plan.Warnings) > 0) != (m == idle || m == Moment{}) {
 				t.Errorf("%+v: warnings %q", m, plan.Warnings)
 			}
 		}

@@ -53,10 +53,11 @@ func (x *extraction) doubtOf(c *cut) string {
 	return "an archive ends with its last upload"
 }
 
-// noteDirectoryEnds warns of the newest moment of a data directory, unless the backup does.
-func (x *extraction) noteDirectoryEnds() {
+// noteDoubts warns of the newest moment of a source, unless the backup, the cluster or noteEnds says what is missing.
+func (x *extraction) noteDoubts(to archive.Target) {
 	for _, c := range x.cuts {
-		if doubt := x.doubtOf(c); doubt != "" && x.temp != "" && !x.MarksDoubt {
+		told := x.MarksDoubt || x.temp == "" && (to != archive.Target{} || x.into.lacks[c.shard.ID] != 0)
+		if doubt := x.doubtOf(c); doubt != "" && !told {
 			x.notef("%s, so writes after %s may be missing", doubt, archive.FormatTime(c.at.Time))
 		}
 	}

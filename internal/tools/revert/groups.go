@@ -92,6 +92,10 @@ func (s *survey) noteSwap(a, b int) {
 		}
 		return key
 	}
+	if chosen := s.chosen.Databases; slices.Contains(chosen, a) != slices.Contains(chosen, b) {
+		s.unseen[fmt.Sprintf("the other database of SWAPDB %d %d; choose both with --db, or the values that it gave are "+
+			"lost", a, b)] = nil
+	}
 	for key, parent := range maps.Clone(s.parents) {
 		s.join(swapped(key), swapped(parent))
 	}
