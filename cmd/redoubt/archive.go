@@ -199,7 +199,7 @@ The search replays the log, so it needs memory for one shard's data, and --since
 		return show(cmd, found, func(w io.Writer) error {
 			err := printMatches(w, ui, found)
 			if end := found.Searched.To; found.ReachesEnd && end.Index != 0 {
-				ui.Printf("the newest write that was searched is of %s; any later one has not arrived yet",
+				ui.Printf("the newest write that was searched is of %s; the source lacks any later one",
 					archive.FormatTime(end.Time))
 			}
 			return err

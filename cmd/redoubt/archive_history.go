@@ -57,7 +57,7 @@ func printHistoryRemarks(ui *terminal.UI, h *pitr.History, db int) {
 			archive.FormatTime(h.Searched.From.Time), archive.FormatTime(h.Searched.To.Time))
 	}
 	if h.ReachesEnd && h.Searched.To.Index != 0 {
-		ui.Printf("the archive ends there; any later change has not arrived yet")
+		ui.Printf("the source ends there, and lacks any later change")
 	}
 	if h.Earlier > 0 {
 		ui.Printf("earlier changes are not listed, %d at most; see --limit and --until", h.Earlier)

@@ -60,7 +60,7 @@ may have made on purpose. Unchecked items cannot be seen from here, and are left
 				format, warnings = "the nodes are in order, but %s", []any{strings.Join(refusals, "; ")}
 			}
 			others := slices.DeleteFunc(o.Problems, func(problem string) bool { return problem == o.WriteRefusal })
-			for _, problem := range slices.Concat(o.Findings(), others, o.ShardWarnings, o.Uncompared, o.FormerData()) {
+			for _, problem := range slices.Concat(o.Findings(), others, o.ShardWarnings, o.Uncompared, o.Unreached, o.FormerData()) {
 				format += "\nwarning: %s"
 				warnings = append(warnings, problem)
 			}

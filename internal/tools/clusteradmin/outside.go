@@ -52,8 +52,8 @@ func (o *Overview) wrongAddresses() (found []finding.Finding) {
 }
 
 // missedAddresses tries the client address of each member. That no address works may say only that this machine is not
-// where the clients are, unless one names the host that was given to reach the cluster. A loopback address may likewise
-// be meant for another machine.
+// where the clients are, so it is only a warning, unless one names the host that was given to reach the cluster. A
+// loopback address may likewise be meant for another machine.
 func (o *Overview) missedAddresses(
 	given string, ask func(addr string) (*cluster.ClusterStatus, error),
 ) (found []finding.Finding) {
@@ -83,9 +83,13 @@ func (o *Overview) missedAddresses(
 		}
 		all.Wait()
 		for i, m := range st.Members {
-			if problems[i] != "" && reached.Load() && !m.Witness {
-				text := fmt.Sprintf("%s: it announces %s to clients, but %s", NodeName(shard, m.ID), m.RespAddr, problems[i])
+			text := fmt.Sprintf("%s: it announces %s to clients, but %s", NodeName(shard, m.ID), m.RespAddr, problems[i])
+			switch {
+			case problems[i] == "", m.Witness:
+			case reached.Load():
 				found = append(found, finding.Finding{Topic: finding.Addresses, Text: text, Advisory: true})
+			default:
+				o.Unreached = append(o.Unreached, text+"; run the check where the clients are")
 			}
 		}
 	}

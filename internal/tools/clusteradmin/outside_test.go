@@ -67,8 +67,8 @@ func TestAddressesThatLeadElsewhere(t *testing.T) {
 		for _, f := range o.missedAddresses("given:1", ask) {
 			got += f.Text
 		}
-		if got != want {
-			t.Errorf("%s: %q", addrs, got)
+		if warns := len(o.Unreached) > 0; got != want || warns != (addrs[0] == "a:2") {
+			t.Errorf("%s: %q, with the warnings %q", addrs, got, o.Unreached)
 		}
 	}
 }
