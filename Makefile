@@ -76,10 +76,10 @@ PLAIN  += ./internal/testkit/nodesim ./resp/internal/commands/... ./internal/too
 RACED_PACKAGES = $(filter-out $(shell $(GO) list $(PLAIN) ./cmd/redoubt),$(UNIT)) ./fsm/store
 
 # Linking a package's tests takes about as long as running them. So make test leaves some packages to make check: the
-# tools behind the command line, apart from the proxy, and the harness of the tests.
+# tools behind the command line, and the harness of the tests.
 MODULE := github.com/redoubtdb/redoubt
 TOOLS  := $(addprefix $(MODULE)/,internal/tools/% internal/testkit/% cluster/simtest% deploy/%)
-VITAL  := $(addprefix $(MODULE)/,internal/tools/proxy% internal/testkit/nodesim internal/testkit/cmddocs)
+VITAL  := $(addprefix $(MODULE)/,internal/testkit/nodesim internal/testkit/cmddocs)
 tools-among   = $(filter-out $(VITAL),$(filter $(TOOLS),$1))
 without-tools = $(filter-out $(call tools-among,$1),$1)
 
@@ -252,7 +252,7 @@ rewrite: test-deps ## regenerate the methods of fsm's handles, the levels of com
 	$(GO) generate ./fsm
 	$(GO) test -vet=off ./fsm -run $(call marked,levels) -rewrite
 	$(GO) test -vet=off ./internal/testkit/cmddocs ./internal/base/config ./internal/node/metrics -rewrite
-	$(GO) test -vet=off ./fsm ./internal/httpapi ./internal/tools/proxy/relay -run $(call marked,pin) -pin
+	$(GO) test -vet=off ./fsm ./internal/httpapi ./internal/proxy/relay -run $(call marked,pin) -pin
 	$(GO) test -vet=off ./cmd/redoubt -run $(call marked,rewrite) -rewrite
 	$(NEWER_SERVERS) $(GO) test -vet=off ./integration -run $(call marked,rewrite) -rewrite
 	$(GO) test -vet=off ./fsm -run $(call marked,rewrite) -rewrite

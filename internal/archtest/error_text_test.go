@@ -13,7 +13,6 @@ import (
 var textReaders = []string{
 	"internal/clusterclient/errcode",
 	"internal/clusterclient/mismatch.go", // crypto/tls has no type for an alert that it receives.
-	"internal/tools/proxy",               // It passes replies on as bytes.
 }
 
 var (

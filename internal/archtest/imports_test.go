@@ -12,6 +12,7 @@ var floors = [][]string{
 	{"cmd", "integration", "deploy"},
 	{"internal/archtest"},
 	{"internal/node", "internal/tools"},
+	{"internal/proxy"},
 	{"internal/clusterclient"},
 	{"cluster", "resp"},
 	{"internal/ability", "internal/archive", "internal/httpapi"},

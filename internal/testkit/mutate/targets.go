@@ -34,8 +34,8 @@ var targets = []target{
 	{path: "./internal/archive", only: "tidy.go", tests: "^Test(Tidy|Retention)"},
 	{path: "./internal/node/join"},
 	{
-		path: "./internal/tools/proxy/relay", only: relayDecisions,
-		testPaths: "./internal/tools/proxy/relay ./internal/tools/proxy/route",
+		path: "./internal/proxy/relay", only: relayDecisions,
+		testPaths: "./internal/proxy/relay ./internal/proxy/route",
 	},
 }
 

@@ -18,7 +18,7 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/tick"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
 	"github.com/redoubtdb/redoubt/internal/node/server"
-	"github.com/redoubtdb/redoubt/internal/tools/proxy"
+	"github.com/redoubtdb/redoubt/internal/proxy"
 )
 
 // A second application runs behind "redoubt proxy" (docs/adr/0064). Its clerk counts and queues jobs in pipelines, and

@@ -17,7 +17,7 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/objstore"
 	"github.com/redoubtdb/redoubt/internal/base/terminal"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
-	"github.com/redoubtdb/redoubt/internal/tools/proxy"
+	"github.com/redoubtdb/redoubt/internal/proxy"
 )
 
 // Limits of the cluster.

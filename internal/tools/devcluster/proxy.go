@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 
 	"github.com/redoubtdb/redoubt/fsm"
-	"github.com/redoubtdb/redoubt/internal/tools/proxy"
+	"github.com/redoubtdb/redoubt/internal/proxy"
 	"github.com/redoubtdb/redoubt/resp"
 )
 

@@ -1,0 +1,255 @@
+package members
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"maps"
+	"net"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/redoubtdb/redoubt/internal/base/link"
+	"github.com/redoubtdb/redoubt/internal/base/network"
+	"github.com/redoubtdb/redoubt/internal/base/respclient"
+	"github.com/redoubtdb/redoubt/internal/base/sockio"
+	"github.com/redoubtdb/redoubt/internal/clusterclient"
+	"github.com/redoubtdb/redoubt/internal/proxy/relay"
+)
+
+const (
+	// callTimeout bounds a dial, a probe, or a question for the members.
+	callTimeout = 2 * time.Second
+	// verdictTimeout bounds the probe that tells why a connection has ended.
+	verdictTimeout = 500 * time.Millisecond
+	// loginPause is the time between two attempts with a wrong password.
+	loginPause = 30 * time.Second
+)
+
+// Node is an address at which there is, or was, a node.
+type Node struct {
+	dir       *Directory
+	addr      string
+	dial      clusterclient.Options
+	probeSoon chan struct{}
+	probes    atomic.Uint64 // counts those that have begun
+
+	// dir.mu guards the rest.
+	seed   bool
+	member string    // is the id of the member that has announced the address, if one has
+	probed uint64    // is the number of the last probe that has ended
+	heard  time.Time // is when a probe was last answered
+	// replaced is when the node last came back, or a load balancer passed the probe to another.
+	replaced    time.Time
+	up          bool
+	info        link.Info   // is the zero value if the node does not tell
+	view        *link.Table // is nil if it does not tell
+	refuses     bool        // It answers with an error that applications would get too.
+	needsLogin  bool        // It tells nothing, because the proxy is not logged in.
+	trouble     string      // is the last problem that was logged
+	behindSince time.Time   // is zero unless others know a newer leader
+	identity    identity
+	foreign     bool // It has told of a cluster that is not the one that is followed, or of none.
+	// listeners are those of the users that cannot move.
+	users, listeners map[User]struct{}
+}
+
+// User is a connection to a Node.
+type User interface {
+	// Abandon is called on a goroutine of its own when the node has become unfit.
+	Abandon()
+}
+
+// Attach registers a connection until Detach, or until it is abandoned.
+func (n *Node) Attach(u User) {
+	n.dir.mu.Lock()
+	defer n.dir.mu.Unlock()
+	n.users[u] = struct{}{}
+}
+
+// Detach ends a registration.
+func (n *Node) Detach(u User) {
+	n.dir.mu.Lock()
+	defer n.dir.mu.Unlock()
+	delete(n.users, u)
+	delete(n.listeners, u)
+}
+
+func (n *Node) abandon(why string) {
+	if len(n.users) > 0 {
+		n.dir.cfg.Log.Warn(why, "addr", n.addr, "connections", len(n.users))
+		n.dismiss(n.users)
+	}
+}
+
+func (n *Node) dismiss(set map[User]struct{}) {
+	users := slices.Collect(maps.Keys(set))
+	for _, u := range users {
+		delete(n.users, u)
+		delete(n.listeners, u)
+	}
+	n.dir.wg.Go(func() {
+		for _, u := range users {
+			u.Abandon()
+		}
+	})
+}
+
+func (n *Node) answers(now time.Time) bool {
+	return n.up && !n.foreign && now.Sub(n.heard) < silentAfter
+}
+
+// compare notes whether the node lacks the leader that the newest view has.
+func (n *Node) compare(now time.Time, newest *Node) {
+	behind := newest != nil && n.info.ID != "" && (n.info.Term < newest.info.Term || n.info.Leader == "")
+	// The followers of a leader that has just died still name it, so a view counts only if its leader is there.
+	if !behind || n.dir.leader.Load() == nil {
+		n.behindSince = time.Time{}
+	} else if n.behindSince.IsZero() {
+		n.behindSince = now
+	}
+}
+
+func (n *Node) cutOff() bool {
+	return !n.behindSince.IsZero() && n.heard.Sub(n.behindSince) >= behindTimeMax
+}
+
+// The ranks of nodes that answer, the best first.
+const (
+	rankLed = iota
+	rankUntold
+	rankLeaderless
+	rankRefusing
+)
+
+func (n *Node) rank() int {
+	switch {
+	case n.refuses, n.info.Stopping:
+		return rankRefusing
+	case n.info.ID == "":
+		return rankUntold
+	case n.info.Leader == "":
+		return rankLeaderless
+	}
+	return rankLed
+}
+
+// Dial opens a connection that is not logged in.
+func (n *Node) Dial(ctx context.Context) (net.Conn, error) {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	nc, err := network.Dial(ctx, n.dial.Network, new(net.Dialer), n.addr)
+	if err != nil || !n.dial.TLS {
+		return sockio.Wrap(nc), err
+	}
+	conf, err := n.dial.TLSConfig(n.addr)
+	if err != nil {
+		return nil, errors.Join(err, nc.Close())
+	}
+	secure := sockio.Wrap(tls.Client(sockio.UnderTLS(nc), conf))
+	if _, err := sockio.Handshake(ctx, secure); err != nil {
+		_ = nc.Close() // A cancelled handshake has closed it already.
+		return nil, err
+	}
+	return secure, nil
+}
+
+// Explain probes the node to tell why it has closed a connection that was opened at that time. Many callers share one
+// probe.
+func (n *Node) Explain(ctx context.Context, opened time.Time) relay.Loss {
+	ctx, cancel := context.WithTimeout(ctx, verdictTimeout)
+	defer cancel()
+	earlier := n.probes.Load()
+	signal(n.probeSoon)
+	loss := relay.Closed
+	_, _ = n.dir.await(ctx, func(time.Time) *Node {
+		switch {
+		case n.probed <= earlier:
+			return nil
+		case !n.up, n.replaced.After(opened):
+			loss = relay.Died
+		case n.rank() <= rankUntold:
+			loss = relay.Dismissed
+		}
+		return n
+	})
+	return loss
+}
+
+// watch probes the node until it is forgotten.
+func (n *Node) watch() {
+	side := sideConn{node: n}
+	defer side.close()
+	for forgotten := false; !forgotten; {
+		number := n.probes.Add(1)
+		info, err := side.probe()
+		if n.dir.ctx.Err() != nil {
+			return
+		}
+		n.dir.review(func() {
+			if !side.identity.told.IsZero() {
+				n.identify(side.identity)
+			}
+			n.view = side.view
+			n.record(number, info, err)
+			forgotten = n.forgetIfUnlisted()
+		})
+		if side.view != nil && side.view.Removed { // Its operator waits until no proxy has a connection there.
+			side.close()
+		}
+		select {
+		case <-time.After(n.dir.probePause()):
+		case <-n.probeSoon:
+		case <-n.dir.ctx.Done():
+			return
+		}
+	}
+}
+
+// record takes the result of a probe.
+func (n *Node) record(number uint64, info link.Info, err error) {
+	if err == nil && !n.seed && n.identity.unnamed() && info.ID != n.member {
+		err = fmt.Errorf("node %s answers in place of %s", info.ID, n.member)
+	}
+	_, isReply := errors.AsType[respclient.ReplyError](err)
+	tooOld := isReplyOf(err, "ERR unknown subcommand")
+	needsLogin := isReplyOf(err, "NOAUTH ")
+	if !n.up || info.ID != n.info.ID {
+		n.replaced = time.Now()
+	}
+	n.probed = number
+	n.up = err == nil || isReply
+	if n.up {
+		n.heard = time.Now()
+		n.info = info
+		n.needsLogin = needsLogin
+		n.refuses = err != nil && !tooOld && !needsLogin
+	}
+	switch {
+	case err == errForeign && n.identity.notRedoubt:
+		n.warn("a server that is not Redoubt answers, and is not used")
+	case err == errForeign, n.up && n.foreign:
+	case err == nil:
+		n.trouble = ""
+		n.dir.cfg.NoteLinks(info.Links)
+	case tooOld:
+		n.warn("a node is too old to protect writes, or to name the leader and the members")
+		n.dir.cfg.NoteLinks(false)
+	case needsLogin:
+		n.warn("the proxy needs a login of its own to find the leader, the members and any shards, and to leave a node that is cut off", "err", err)
+	case n.up:
+		n.warn("a node refuses the proxy", "err", err)
+	default:
+		n.warn("a node does not answer", "err", clusterclient.Explain(err, clusterclient.Proxy))
+	}
+}
+
+// warn logs a problem once, until there is another or none.
+func (n *Node) warn(trouble string, details ...any) {
+	if n.trouble != trouble {
+		n.trouble = trouble
+		n.dir.cfg.Log.Warn(trouble, append([]any{"addr", n.addr}, details...)...)
+	}
+}

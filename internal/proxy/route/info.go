@@ -1,0 +1,124 @@
+package route
+
+import (
+	"bytes"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/redoubtdb/redoubt/internal/proxy/relay"
+)
+
+const (
+	keyspaceHeading = "# Keyspace\r\n"
+	// infoDetourTimeMax is how long INFO waits for a move. Libraries send it when they connect, so it must answer even
+	// while a shard is down.
+	infoDetourTimeMax = 500 * time.Millisecond
+)
+
+// info is the job of INFO. The section on the keyspace covers all shards, and the others describe one node.
+func info(j *job) {
+	whole := j.send(j.table().liveHome(), j.head().Raw)
+	j.then(func() {
+		switch {
+		case whole.misrouted():
+			j.restart(info)
+		case whole.failed(), !strings.Contains(infoText(whole.reply), keyspaceHeading):
+			j.answer(whole.reply)
+		default:
+			countKeys(j, whole.reply)
+		}
+	})
+}
+
+func countKeys(j *job, whole relay.Reply) {
+	if !j.table().Routed {
+		return
+	}
+	var asked []*Owner
+	var missing []string
+	for _, o := range j.table().where(hasSlots) {
+		if o.Shard.Led() {
+			asked = append(asked, o)
+		} else {
+			missing = append(missing, o.ID)
+		}
+	}
+	errands := j.sendEach(asked, owning([]byte("INFO"), []byte("keyspace")))
+	j.then(func() {
+		if anyMisrouted(errands) && j.now.Sub(j.began) < infoDetourTimeMax && j.retry(func() { countKeys(j, whole) }) {
+			return
+		}
+		total := keyspace{}
+		for _, e := range errands {
+			if e.failed() {
+				missing = append(missing, e.id)
+			} else {
+				total.add(infoText(e.reply))
+			}
+		}
+		section := total.String()
+		for _, id := range missing {
+			section += "# The keys of shard " + id + " could not be counted\r\n"
+		}
+		j.answer(withKeyspace(whole, section))
+	})
+}
+
+// infoText returns the content of a bulk string, or of a verbatim one with its format.
+func infoText(reply relay.Reply) string {
+	_, text, _ := bytes.Cut(reply[:len(reply)-len("\r\n")], []byte("\r\n"))
+	return string(text)
+}
+
+// withKeyspace replaces the lines of that section.
+func withKeyspace(whole relay.Reply, lines string) relay.Reply {
+	before, rest, _ := strings.Cut(infoText(whole), keyspaceHeading)
+	for strings.HasPrefix(rest, "db") {
+		_, rest, _ = strings.Cut(rest, "\r\n")
+	}
+	text := before + keyspaceHeading + lines + rest
+	return fmt.Appendf(nil, "%c%d\r\n%s\r\n", whole[0], len(text), text)
+}
+
+// keyspace sums up the shards' databases by their numbers.
+type keyspace map[int]database
+
+type database struct {
+	keys, expires, subexpiry int64
+	ttlSum                   float64
+	hasSubexpiry             bool
+}
+
+func (k keyspace) add(text string) {
+	for line := range strings.Lines(text) {
+		var number int
+		var keys, expires, ttl, subexpiry int64
+		fields, _ := fmt.Sscanf(line, "db%d:keys=%d,expires=%d,avg_ttl=%d,subexpiry=%d", &number, &keys, &expires, &ttl, &subexpiry)
+		if fields < 4 {
+			continue
+		}
+		db := k[number]
+		db.keys += keys
+		db.expires += expires
+		db.subexpiry += subexpiry
+		db.ttlSum += float64(ttl) * float64(expires)
+		db.hasSubexpiry = fields == 5
+		k[number] = db
+	}
+}
+
+func (k keyspace) String() string {
+	var b strings.Builder
+	for _, number := range slices.Sorted(maps.Keys(k)) {
+		db := k[number]
+		fmt.Fprintf(&b, "db%d:keys=%d,expires=%d,avg_ttl=%.0f", number, db.keys, db.expires, db.ttlSum/float64(max(db.expires, 1)))
+		if db.hasSubexpiry {
+			fmt.Fprintf(&b, ",subexpiry=%d", db.subexpiry)
+		}
+		b.WriteString("\r\n")
+	}
+	return b.String()
+}

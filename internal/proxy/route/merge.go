@@ -1,0 +1,117 @@
+package route
+
+import (
+	"bytes"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/redoubtdb/redoubt/internal/proxy/relay"
+)
+
+// merger makes one reply of those of errands. There is at least one, and none has failed.
+type merger func([]*errand) relay.Reply
+
+func first(errands []*errand) relay.Reply { return errands[0].reply }
+
+var (
+	sum   = fold(func(a, b int64) int64 { return a + b })
+	least = fold(func(a, b int64) int64 { return min(a, b) })
+	most  = fold(func(a, b int64) int64 { return max(a, b) })
+)
+
+// fold combines integers, also within arrays of the same shape. Of anything else it takes the first.
+func fold(combine func(a, b int64) int64) merger {
+	return func(errands []*errand) relay.Reply {
+		result := errands[0].reply
+		for _, e := range errands[1:] {
+			result = foldPair(result, e.reply, combine)
+		}
+		return result
+	}
+}
+
+func foldPair(a, b relay.Reply, combine func(a, b int64) int64) relay.Reply {
+	if a[0] == ':' && b[0] == ':' {
+		return integer(combine(parseInt(a.Text()), parseInt(b.Text())))
+	}
+	left, right := a.Elements(), b.Elements()
+	if len(left) == 0 || len(left) != len(right) {
+		return a
+	}
+	for i := range left {
+		left[i] = foldPair(left[i], right[i], combine)
+	}
+	return array(left)
+}
+
+// concatenate joins arrays.
+func concatenate(errands []*errand) relay.Reply {
+	var length int64
+	pieces := [][]byte{nil}
+	for _, e := range errands {
+		header, elements, _ := bytes.Cut(e.reply, []byte("\r\n"))
+		length += parseInt(string(header[1:]))
+		pieces = append(pieces, elements)
+	}
+	pieces[0] = fmt.Appendf(nil, "*%d\r\n", length)
+	return slices.Concat(pieces...)
+}
+
+// anyKey chooses among the shards that have a key.
+func anyKey(errands []*errand) relay.Reply {
+	isNull := func(e *errand) bool { return e.reply[0] == '_' || e.reply[1] == '-' }
+	if keys := slices.DeleteFunc(slices.Clone(errands), isNull); len(keys) > 0 {
+		return keys[rand.N(len(keys))].reply
+	}
+	return first(errands)
+}
+
+// failuresNamedMax limits the length of an error.
+const failuresNamedMax = 16
+
+// outcomeOfWrite returns the reply to a write that had several parts. It is a refusal only if every part was refused.
+func outcomeOfWrite(errands []*errand, merge merger) relay.Reply {
+	var failures []string
+	refused := 0
+	for _, e := range errands {
+		if !e.failed() {
+			continue
+		}
+		if !e.reply.HasCode("UNKNOWN") {
+			refused++
+		}
+		if text := describeFailure(e); len(failures) < failuresNamedMax && !slices.Contains(failures, text) {
+			failures = append(failures, text)
+		}
+	}
+	switch {
+	case len(failures) == 0:
+		return merge(errands)
+	case refused == len(errands):
+		return errands[0].failure()
+	}
+	return relay.ErrorReply("UNKNOWN the command may have been applied in part: " + strings.Join(failures, "; "))
+}
+
+// describeFailure gives the code in lower case. Some libraries look for codes anywhere in an error, and then send the
+// command again.
+func describeFailure(e *errand) string {
+	code, text, _ := strings.Cut(e.failure().Text(), " ")
+	return fmt.Sprintf("it failed at shard %s (%s: %s)", e.id, strings.ToLower(code), text)
+}
+
+// parseInt parses a number that a node has written.
+func parseInt(text string) int64 {
+	n, _ := strconv.ParseInt(text, 10, 64)
+	return n
+}
+
+func integer(n int64) relay.Reply { return fmt.Appendf(nil, ":%d\r\n", n) }
+
+func array(elements [][]byte) relay.Reply {
+	header := fmt.Appendf(nil, "*%d\r\n", len(elements))
+	return slices.Concat(append([][]byte{header}, elements...)...)
+}

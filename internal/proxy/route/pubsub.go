@@ -1,0 +1,209 @@
+package route
+
+import (
+	"bytes"
+	"slices"
+	"strings"
+
+	"github.com/redoubtdb/redoubt/fsm/slots"
+	"github.com/redoubtdb/redoubt/internal/base/respclient"
+	"github.com/redoubtdb/redoubt/internal/proxy/relay"
+)
+
+// Channels and patterns are subscribed at the home shard, where PUBLISH goes too, so that it counts its receivers.
+// Those that can match keyspace events are also subscribed at every other shard, which sends nothing but its events. A
+// shard channel is subscribed at the owner of its slot.
+
+// subscriber is what a Router knows of the application's channels and patterns.
+type subscriber struct {
+	leg *Leg // has them all, or is nil
+	// events is set if one of them has been able to match keyspace events.
+	events bool
+	// ending is set once the application may have missed a message.
+	ending bool
+}
+
+// onlySubscribes reports whether the application may send nothing but commands for subscriptions, as RESP2 demands.
+func (r *Router) onlySubscribes() bool { return !r.main.RESP3() && r.Subscribes() }
+
+// hasChannels reports whether a Leg, which may be nil, has channels or patterns, or is about to.
+func (l *Leg) hasChannels() bool {
+	if l == nil || l.closed {
+		return false
+	}
+	global, _ := l.session().Subscriptions()
+	return global > 0 || l.session().Subscribing()
+}
+
+// noteSubscription precedes SUBSCRIBE and PSUBSCRIBE.
+func (r *Router) noteSubscription(c relay.Call) {
+	s := &r.subscriber
+	if s.leg == nil || s.leg.closed || !s.leg.Subscribes() {
+		s.leg = r.legAt(r.table.Home)
+		s.events = false
+	}
+	s.events = s.events || len(eventChannels(c)) > 0
+}
+
+// eventChannels returns those arguments of a command for channels or patterns that can match keyspace events.
+func eventChannels(c relay.Call) [][]byte {
+	hasPatterns := c.Spec.Name[0] == 'p'
+	return slices.DeleteFunc(c.Args()[1:], func(name []byte) bool {
+		wildcard := bytes.IndexAny(name, `*?[\`)
+		return !slices.ContainsFunc([]string{"__keyspace@", "__keyevent@"}, func(prefix string) bool {
+			mayMatch := hasPatterns && wildcard >= 0 && strings.HasPrefix(prefix, string(name[:wildcard]))
+			return mayMatch || bytes.HasPrefix(name, []byte(prefix))
+		})
+	})
+}
+
+// missesMessages reports whether the change from an earlier Table leaves subscriptions in the wrong place.
+func (r *Router) missesMessages(before *Table) bool {
+	s := &r.subscriber
+	added := slices.ContainsFunc(r.table.Owners, func(o *Owner) bool { return !before.Has(o.Shard) })
+	if s.leg.hasChannels() && (s.leg.shard != r.table.Home || (s.events && added)) {
+		return true
+	}
+	return slices.ContainsFunc(r.legs, func(l *Leg) bool { return l.Subscribes() && !r.table.Has(l.shard) })
+}
+
+func (r *Router) endSubscriber() {
+	if !r.subscriber.ending {
+		r.subscriber.ending = true
+		r.ports.EndSubscriber()
+	}
+}
+
+// push takes a message or a confirmation from a helper.
+func (r *Router) push(from *Leg, b []byte) {
+	if j := r.job; j != nil && j.hold != nil {
+		j.bytes += len(b)
+		j.hold(from, b)
+	} else {
+		r.main.Push(b)
+	}
+}
+
+// confirms reports whether a node has sent the confirmation of a command with that name.
+func confirms(b relay.Reply, name string) bool {
+	parts := b.Elements()
+	return len(parts) == 3 && relay.Reply(parts[0]).Text() == name
+}
+
+// change collects what the shards send while subscriptions change. No event may come before its subscription is
+// confirmed or after its end, and a confirmation must mean that all shards have the subscription.
+type change struct {
+	*job
+	errands []*errand
+	// own has the confirmations and the messages between them, and events the messages of the other shards.
+	own, events []byte
+}
+
+// changeChannels sends the application's command to the Leg of its channels, and what concerns events to others.
+func changeChannels(j *job, home *Leg, others []*Owner) *change {
+	head := j.head()
+	ch := &change{job: j, errands: []*errand{j.send(home.shard, head.Raw)}}
+	if events := eventChannels(head); len(events) > 0 || len(head.Args()) == 1 {
+		command := respclient.AppendCommand(nil, slices.Concat(head.Args()[:1], events)...)
+		ch.errands = append(ch.errands, j.sendEach(others, verbatim(command))...)
+	}
+	j.hold = func(from *Leg, b []byte) {
+		if from == home {
+			ch.own = append(ch.own, b...)
+		} else if !confirms(b, head.Spec.Name) {
+			ch.events = append(ch.events, b...)
+		}
+	}
+	return ch
+}
+
+// finish passes on what has been collected. If only some shards have made the change, it closes the application.
+func (ch *change) finish(start func(*job), collected []byte) {
+	r := ch.router
+	ch.hold = nil
+	failed := slices.DeleteFunc(slices.Clone(ch.errands), func(e *errand) bool { return !e.failed() })
+	switch {
+	case len(failed) == 0:
+		ch.answer(collected)
+	case len(failed) < len(ch.errands), failed[0].reply.HasCode("CLUSTERDOWN"), failed[0].reply.HasCode("UNKNOWN"):
+		ch.abandon(firstError(failed))
+	case failed[0].misrouted():
+		r.main.Push(collected)
+		ch.restart(start)
+	default:
+		r.main.Push(collected)
+		ch.answer(failed[0].reply)
+	}
+}
+
+// abandon closes the application. Workers survive that, but no error, so they get only one that would come again.
+func (ch *change) abandon(err relay.Reply) {
+	if err != nil && relay.Lasting(err.Text()) {
+		ch.answer(err)
+	}
+	ch.router.mustLeave = true
+}
+
+func subscribe(j *job) {
+	r := j.router
+	r.noteSubscription(j.head())
+	home := r.subscriber.leg
+	ch := changeChannels(j, home, j.table().where(func(o *Owner) bool { return o.Shard != home.shard }))
+	j.then(func() { ch.finish(subscribe, append(ch.own, ch.events...)) })
+}
+
+func unsubscribe(j *job) {
+	r := j.router
+	home := r.subscriber.leg
+	if !home.hasChannels() {
+		home = r.legAt(r.anyShard())
+	}
+	ch := changeChannels(j, home, j.table().where(func(o *Owner) bool {
+		return o.Shard != home.shard && r.subscriber.events && r.legAt(o.Shard).hasChannels()
+	}))
+	j.then(func() { ch.finish(unsubscribe, append(ch.events, ch.own...)) })
+}
+
+// changeShardChannels makes each confirmation count the shard channels of all shards.
+func changeShardChannels(j *job, start func(*job), errands ...*errand) {
+	ch := &change{job: j, errands: errands}
+	name := j.head().Spec.Name
+	j.hold = func(_ *Leg, b []byte) {
+		if confirms(b, name) {
+			var total int64
+			for _, l := range j.router.legs {
+				total += int64(l.shardChannels())
+			}
+			b = slices.Concat(b[:bytes.LastIndexByte(b, ':')], integer(total))
+		}
+		ch.own = append(ch.own, b...)
+	}
+	j.then(func() { ch.finish(start, ch.own) })
+}
+
+func (l *Leg) shardChannels() int {
+	_, count := l.session().Subscriptions()
+	return count
+}
+
+func subscribeToShard(j *job) {
+	shard := j.table().shardOf(slots.Of(j.head().Args()[1]))
+	changeShardChannels(j, subscribeToShard, j.send(shard, j.head().Raw))
+}
+
+func unsubscribeFromShards(j *job) {
+	var errands []*errand
+	channels := j.head().Args()[1:]
+	for _, channel := range channels {
+		errands = append(errands, j.send(j.table().shardOf(slots.Of(channel)), encode("SUNSUBSCRIBE", string(channel))))
+	}
+	for _, l := range j.router.legs {
+		if len(channels) == 0 && l.shardChannels() > 0 {
+			errands = append(errands, j.send(l.shard, j.head().Raw))
+		}
+	}
+	if len(errands) == 0 {
+		errands = append(errands, j.send(j.router.anyShard(), j.head().Raw))
+	}
+	changeShardChannels(j, unsubscribeFromShards, errands...)
+}

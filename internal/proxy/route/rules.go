@@ -1,0 +1,117 @@
+package route
+
+import (
+	"strings"
+
+	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/base/effect"
+	"github.com/redoubtdb/redoubt/internal/proxy/relay"
+)
+
+// jobs has the commands that need several shards. A command with keys goes to their owner, one that any shard answers
+// alike stays where the Session is, and all others go to the home shard.
+var jobs = map[string]func(*job){
+	"keys":      gather(concatenate),
+	"dbsize":    gather(sum),
+	"randomkey": gather(anyKey),
+	"info":      info,
+	"flushall":  flush,
+	"flushdb":   flush,
+	"wait":      wait,
+	"waitaof":   wait,
+
+	"script|load":   askLive(first),
+	"script|exists": askLive(least),
+	"script|show":   askUntilFound("NOSCRIPT"),
+	"script|kill":   askUntilFound("NOTBUSY"),
+	"function|kill": askUntilFound("NOTBUSY"),
+
+	"script|flush":     broadcast,
+	"function|load":    broadcast,
+	"function|delete":  broadcast,
+	"function|flush":   broadcast,
+	"function|restore": broadcast,
+	"acl|setuser":      broadcast,
+	"acl|deluser":      broadcast,
+	"acl|load":         broadcast,
+	"acl|save":         broadcast,
+	"config|set":       broadcast,
+	"config|rewrite":   broadcast,
+	"config|resetstat": broadcast,
+	"client|pause":     broadcast,
+	"client|unpause":   broadcast,
+	"save":             broadcast,
+	"bgsave":           broadcast,
+	"bgrewriteaof":     broadcast,
+
+	"subscribe":            subscribe,
+	"psubscribe":           subscribe,
+	"unsubscribe":          unsubscribe,
+	"punsubscribe":         unsubscribe,
+	"ssubscribe":           subscribeToShard,
+	"sunsubscribe":         unsubscribeFromShards,
+	"pubsub|shardchannels": askLive(concatenate),
+	"pubsub|shardnumsub":   askLive(sum),
+}
+
+// jobOf returns the job of a command, or nil.
+func jobOf(c relay.Call) func(*job) {
+	if c.Spec == nil || c.Spec.SingleKey() {
+		return nil
+	}
+	start := jobs[c.Spec.Name]
+	if start == nil || !c.Spec.ArityOK(len(c.Args())) { // A node words that error.
+		return nil
+	}
+	return start
+}
+
+// sameEverywhere reports whether any shard will do for a command without keys.
+func sameEverywhere(spec *command.Spec) bool {
+	switch spec.Effect {
+	case effect.Setting, effect.Label, effect.Multi, effect.Exec, effect.Control, effect.Quit:
+		return true
+	}
+	return spec.Name == "ping" || spec.Name == "echo" || spec.Name == "time" || strings.HasPrefix(spec.Name, "command")
+}
+
+// refusalOf returns the error for a command that cannot keep its promise with shards, or "".
+func refusalOf(c relay.Call) string {
+	switch {
+	case c.Unknown(): // It may be newer than the proxy, or renamed, and there is no telling which shards it needs.
+		return oneLine(command.ErrUnknownCommand(c.Args()))
+	case c.Spec == nil:
+	case c.Opaque(), c.Spec.Name == "client|unblock", c.Spec.Name == "redoubt|digest",
+		c.Spec.Name == "client|tracking" && !endsTracking(c.Args()):
+		return "ERR " + nameOf(c.Spec) + " is not supported through the proxy with shards"
+	}
+	return ""
+}
+
+func endsTracking(args [][]byte) bool { return len(args) > 2 && command.IsWord(args[2], "off") }
+
+// refusalInTransaction is refusalOf for a command behind MULTI. WAIT does not wait there, so any shard can answer it.
+func refusalInTransaction(c relay.Call) string {
+	if jobOf(c) != nil && !c.Blocks() {
+		return "ERR " + nameOf(c.Spec) + " covers all shards, so it cannot be part of a transaction"
+	}
+	return refusalOf(c)
+}
+
+// refusalForSubscriber returns a node's error for a subscriber in RESP2, or "". Only the shards at which the
+// application has subscribed would give it.
+func refusalForSubscriber(c relay.Call) string {
+	if s := c.Spec; s == nil || s.Effect == effect.Subscription || s.Name == "ping" || s.Name == "quit" || s.Name == "reset" {
+		return refusalOf(c)
+	}
+	return "ERR Can't execute '" + c.Spec.Name +
+		"': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context"
+}
+
+func nameOf(spec *command.Spec) string {
+	return strings.ToUpper(strings.ReplaceAll(spec.Name, "|", " "))
+}
+
+var oneLine = strings.NewReplacer("\r", " ", "\n", " ").Replace
+
+func is(c relay.Call, name string) bool { return c.Spec != nil && c.Spec.Name == name }

@@ -1,0 +1,182 @@
+package route
+
+import (
+	"cmp"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/proxy/relay"
+)
+
+// steering is the relay.Router of the application's Session.
+type steering struct{ *Router }
+
+func (r steering) Misrouted() { r.cluster.Refresh() }
+
+func (r steering) Answered(c relay.Call, reply relay.Reply) {
+	r.sought = nil
+	if c.Spec == nil {
+		return
+	}
+	if c.Spec.Group == "scripting" {
+		r.cluster.scripts.note(c, reply)
+	}
+	if reply.IsError() {
+		return
+	}
+	if c.Writes() && r.current != nil {
+		r.current.wrote = true
+	}
+	r.noteTransaction(c)
+	switch c.Spec.Name {
+	case "reset":
+		r.reset()
+	case "client|tracking": // It may have left just before the first shard came.
+		r.mustLeave = r.mustLeave || (r.table.Routed && !endsTracking(c.Args()))
+	}
+}
+
+func (r steering) Steer(now time.Time) int {
+	r.updateTable()
+	head := r.main.Head()
+	if !r.table.Routed {
+		r.moveTo(r.table.Home)
+		if is(head, "subscribe") || is(head, "psubscribe") {
+			r.noteSubscription(head)
+		}
+		return math.MaxInt
+	}
+	if refusal := r.refusal(head); refusal != "" {
+		r.refuse(now, head, refusal)
+		return 0
+	}
+	if start := r.jobFor(now, head); start != nil {
+		r.startJob(now, start)
+		return 0
+	}
+	if r.onlySubscribes() {
+		r.moveTo(r.anyShard())
+		return 1
+	}
+	run := r.nextRun()
+	if missing := r.missingScripts(now, run); len(missing) > 0 {
+		r.startJob(now, provideScript(missing[0]))
+		return 0
+	}
+	r.moveTo(run.shard)
+	return run.calls
+}
+
+// refusal returns the error that the first command gets from the proxy, or "".
+func (r *Router) refusal(head relay.Call) string {
+	switch {
+	case r.main.Queuing() && r.watchesTwoSlots() && is(head, "exec"):
+		return command.ErrCrossSlot
+	case r.main.Queuing():
+		return refusalInTransaction(head)
+	case r.onlySubscribes():
+		return refusalForSubscriber(head)
+	case is(head, "watch") && r.main.Watching():
+		if t := r.targetOf(head); t != noTarget && t != r.txn.watched {
+			r.txn.crossed = true
+			return command.ErrCrossSlot
+		}
+	case is(head, "hello") && r.Subscribes():
+		if args := head.Args(); len(args) > 1 && string(args[1]) == "2" { // Other shards would go on in RESP3.
+			return "ERR HELLO cannot change the protocol of a subscriber with shards"
+		}
+	}
+	return refusalOf(head)
+}
+
+func (r *Router) refuse(now time.Time, head relay.Call, refusal string) {
+	if head.Opaque() { // After CLIENT REPLY, the application would take each reply for that of another command.
+		r.main.Reject(refusal)
+	} else {
+		r.main.Answer(now, relay.ErrorReply(refusal))
+	}
+}
+
+// jobFor returns the job that the first command begins, or nil.
+func (r *Router) jobFor(now time.Time, head relay.Call) func(*job) {
+	switch {
+	case r.main.Queuing():
+		return nil
+	case is(head, "xread") && head.Blocks() && !r.main.Rewritten():
+		return resolveLastIDs(head)
+	case r.cluster.Shared.Splits && r.needsRound(now):
+		return startRound
+	}
+	return jobOf(head)
+}
+
+// run is the first pending commands, as far as they can go to one shard.
+type run struct {
+	shard   Shard
+	calls   int
+	scripts []scriptID // those that they call by their digest
+}
+
+// nextRun must be called only if the first command is neither refused nor a job.
+func (r *Router) nextRun() (next run) {
+	queuing := r.main.Queuing()
+	if queuing {
+		next.shard = r.transactionShard(0)
+		next.scripts = slices.Clip(r.txn.scripts)
+	}
+	for c := range r.main.Pending {
+		var shard Shard
+		joins := true
+		switch {
+		case queuing:
+			joins = refusalInTransaction(c) == "" && !r.watchesTwoSlots()
+			queuing = !is(c, "exec") // The Session ends a flight at whatever else ends a transaction.
+		case is(c, "multi"):
+			shard = r.transactionShard(next.calls)
+			queuing = true
+		default:
+			shard, joins = r.shardOfCall(c)
+		}
+		if next.calls > 0 && (!joins || (shard != nil && next.shard != nil && shard != next.shard)) {
+			break
+		}
+		next.shard = cmp.Or(next.shard, shard)
+		next.scripts = appendScript(next.scripts, c)
+		next.calls++
+		if !joins {
+			break
+		}
+	}
+	if next.shard == nil {
+		next.shard = r.anyShard()
+	}
+	return next
+}
+
+// shardOfCall returns the shard of a command outside a transaction, or nil if any will do. joins is set if the command
+// may share its flight with others.
+func (r *Router) shardOfCall(c relay.Call) (shard Shard, joins bool) {
+	t := r.targetOf(c)
+	switch {
+	case c.Spec == nil, jobOf(c) != nil:
+		return nil, false
+	case t != noTarget:
+		return r.shardFor(t), c.Simple() && t.slot != command.CrossSlot
+	case sameEverywhere(c.Spec), c.Spec.SingleKey():
+		return nil, c.Simple()
+	}
+	return r.table.Home, c.Simple() && !c.Spec.AllShards
+}
+
+// anyShard returns the shard for a command that all would answer alike.
+func (r *Router) anyShard() Shard {
+	if i := slices.IndexFunc(r.legs, (*Leg).Subscribes); i >= 0 && !r.main.RESP3() { // PING answers differently there.
+		return r.legs[i].shard
+	}
+	if l := r.current; l != nil && r.table.Has(l.shard) && l.shard.Led() {
+		return l.shard
+	}
+	return r.table.liveHome()
+}

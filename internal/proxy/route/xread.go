@@ -1,0 +1,58 @@
+package route
+
+import (
+	"slices"
+
+	"github.com/redoubtdb/redoubt/internal/base/respclient"
+	"github.com/redoubtdb/redoubt/internal/proxy/relay"
+)
+
+// resolveLastIDs returns a job that replaces each "$" of a blocking XREAD by the ID of the stream's last entry, or nil
+// if there is nothing to do. After a move, "$" would skip what was added before the command reached the new owner.
+func resolveLastIDs(head relay.Call) func(*job) {
+	args := head.Args()
+	t := findTarget(head.Spec, args)
+	if t.slot < 0 || t.feedShard != "" || !slices.ContainsFunc(args, isLastID) {
+		return nil
+	}
+	return askLastIDs
+}
+
+func isLastID(arg []byte) bool { return string(arg) == "$" }
+
+func askLastIDs(j *job) {
+	spec, args := j.head().Spec, j.head().Args()
+	shard := j.table().shardOf(spec.Slot(args))
+	keys, _ := spec.FindKeys(args) // A node words the error.
+	var errands []*errand
+	var places []int
+	for _, key := range keys {
+		if place := key.Pos + len(keys); isLastID(args[place]) {
+			places = append(places, place)
+			errands = append(errands, j.send(shard, encode("XREVRANGE", string(args[key.Pos]), "+", "-", "COUNT", "1")))
+		}
+	}
+	j.then(func() {
+		if anyMisrouted(errands) {
+			j.restart(askLastIDs)
+			return
+		}
+		args := j.head().Args()
+		for i, e := range errands {
+			if !e.failed() {
+				args[places[i]] = []byte(firstID(e.reply))
+			}
+		}
+		j.router.main.Rewrite(respclient.AppendCommand(nil, args...))
+	})
+}
+
+// firstID returns the ID of the first of some entries, or one below all IDs if there are none.
+func firstID(entries relay.Reply) string {
+	for _, entry := range entries.Elements() {
+		if fields := relay.Reply(entry).Elements(); len(fields) > 0 {
+			return relay.Reply(fields[0]).Text()
+		}
+	}
+	return "0-0"
+}

@@ -1,0 +1,279 @@
+package proxy
+
+import (
+	"context"
+	"errors"
+	"io"
+	"net"
+	"runtime"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/redoubtdb/redoubt/internal/base/mux"
+	"github.com/redoubtdb/redoubt/internal/base/sockio"
+	"github.com/redoubtdb/redoubt/internal/proxy/relay"
+	"github.com/redoubtdb/redoubt/resp/netpoll"
+)
+
+const (
+	// polledReadBytes is the size of the buffers that event loops share. A socket with a goroutine keeps a smaller one.
+	polledReadBytes = 64 << 10
+	ownReadBytes    = 4 << 10
+	// readsPerTurn keeps one busy socket from holding up its event loop.
+	readsPerTurn = 16
+	// flushTimeout bounds the last writes to a socket that is being closed.
+	flushTimeout = 30 * time.Second
+	// Input is then discarded until it pauses for lingerPause, or for lingerTimeMax. Unread input would reset the
+	// connection and destroy replies, such as the refusal of a command that is still being sent.
+	lingerPause   = 250 * time.Millisecond
+	lingerTimeMax = 10 * time.Second
+)
+
+var readBuffers = sync.Pool{New: func() any { return new([polledReadBytes]byte) }}
+
+// socket is one of the connections of a conn, whose lock guards it.
+//
+// A socket is read by an event loop, and written by whoever has something to send, so an idle one has no goroutine. A
+// connection that cannot be polled has a goroutine that reads. Writes that may block get one as needed.
+type socket struct {
+	conn   *conn
+	line   *line // is nil for the application's socket
+	nc     net.Conn
+	polled sockio.Stream // is nc, or nil unless an event loop reads
+	stream *mux.Stream   // is nc, or nil unless that is part of a shared connection
+	id     int64
+
+	out     relay.Buffer
+	sending int   // is the size of what a goroutine is writing
+	reset   error // is what a write has learned of a broken connection, or nil
+
+	paused     bool // Input is left unread until resume.
+	resumed    sync.Cond
+	peerClosed bool
+	ended      bool // No more input is reported.
+	closing    bool // The socket is closed once its output is sent.
+	closed     bool
+}
+
+// newSocket begins to read a connection.
+func newSocket(c *conn, l *line, nc net.Conn) *socket {
+	s := &socket{conn: c, line: l, nc: nc}
+	s.resumed.L = &c.mu
+	if stream, ok := nc.(*mux.Stream); ok {
+		s.stream = stream
+		s.polled = stream
+		stream.SetBatch(&c.loop.batch)
+		if stream.OnReadable(s.onReadable) {
+			c.proxy.wg.Go(func() { s.onReadable(false) })
+		}
+		return s
+	}
+	s.id = c.loop.add(nc, s.onReadable)
+	if s.id != 0 {
+		s.polled = nc.(sockio.Stream)
+		// No event tells of input that TLS has read together with its handshake.
+		c.proxy.wg.Go(func() { s.onReadable(false) })
+	} else {
+		c.proxy.wg.Go(s.readAlone)
+	}
+	return s
+}
+
+// onReadable reads until the socket is drained, because no further event comes before that.
+func (s *socket) onReadable(peerClosed bool) {
+	buffer := readBuffers.Get().(*[polledReadBytes]byte)
+	defer readBuffers.Put(buffer)
+	s.conn.mu.Lock()
+	defer s.conn.mu.Unlock()
+	s.peerClosed = s.peerClosed || peerClosed
+	for range readsPerTurn {
+		// What a closed peer has left is bounded, and its hang-up must be seen at once.
+		s.paused = !s.ended && !s.peerClosed && s.conn.throttles(s)
+		if p, ok := s.nc.(sockio.Peeker); ok && s.paused && p.Peek().Ended {
+			s.peerClosed = true
+			s.paused = false
+		}
+		if s.unread() > 0 {
+			s.conn.afterEvent() // It counts that memory.
+		}
+		if s.ended || s.paused {
+			return
+		}
+		n, drained, err := s.polled.ReadNow(buffer[:])
+		if err != sockio.ErrWouldBlock {
+			s.conn.received(s, buffer[:n], err)
+		}
+		if drained && (n == 0 || !s.peerClosed) {
+			return
+		}
+	}
+	s.paused = !s.ended
+	s.resume()
+}
+
+// readAlone is the goroutine of a socket that no event loop reads.
+func (s *socket) readAlone() {
+	buffer := make([]byte, ownReadBytes)
+	for ended := false; !ended; {
+		n, err := s.nc.Read(buffer)
+		s.conn.mu.Lock()
+		if !s.ended {
+			s.conn.received(s, buffer[:n], err)
+		}
+		s.paused = !s.ended && s.conn.throttles(s)
+		for s.paused {
+			s.resumed.Wait()
+		}
+		ended = s.ended
+		s.conn.mu.Unlock()
+	}
+}
+
+func (s *socket) resume() {
+	if !s.paused {
+		return
+	}
+	s.paused = false
+	if s.polled == nil {
+		s.resumed.Signal()
+	} else if !s.ended {
+		s.conn.proxy.wg.Go(func() { s.onReadable(false) })
+	}
+}
+
+// unsent returns the size of the output that the kernel has not taken. s may be nil.
+func (s *socket) unsent() int {
+	if s == nil {
+		return 0
+	}
+	return s.out.Len() + s.sending
+}
+
+// unread returns the input of a paused stream, which the kernel would hold for a socket. s may be nil.
+func (s *socket) unread() int {
+	if s == nil || s.stream == nil || !s.paused {
+		return 0
+	}
+	return s.stream.Unread()
+}
+
+// retireShared keeps new streams off the connection that carries this one, if any does. s may be nil.
+func (s *socket) retireShared() {
+	if s != nil && s.stream != nil {
+		s.stream.Conn().Retire()
+	}
+}
+
+// flush sends the output without blocking. Output that fails is dropped: the reader sees the end of the connection,
+// after the input that is left.
+func (s *socket) flush() {
+	if s.sending > 0 || s.closed {
+		return
+	}
+	lingers := s.closing && s == s.conn.client && !s.peerClosed
+	if s.polled != nil && s.out.Len() > 0 {
+		if lingers {
+			s.cork()
+		}
+		n, err := s.polled.WriteNow(s.out.Bytes())
+		if err != nil {
+			s.noteWriteError(err)
+			n = s.out.Len()
+		}
+		s.out.Discard(n)
+	}
+	if s.out.Len() > 0 {
+		s.sendLater()
+	} else if lingers {
+		s.release()
+		s.conn.proxy.wg.Go(s.linger)
+	} else if s.closing {
+		s.close()
+	}
+}
+
+// noteWriteError keeps the news of a reset. The kernel tells it only once, and the next read finds an orderly end.
+func (s *socket) noteWriteError(err error) {
+	if s.stream == nil && isBroken(err) {
+		s.reset = err
+	}
+}
+
+func isBroken(err error) bool {
+	return errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.ETIMEDOUT) || errors.Is(err, mux.ErrLost)
+}
+
+// cork makes the last reply arrive together with the end of the connection. A pool then sees that end before it sends
+// another command.
+func (s *socket) cork() {
+	const tcpCork = 3 // Package syscall has it only on Linux.
+	if raw := netpoll.SocketOf(s.nc); raw != nil && runtime.GOOS == "linux" {
+		_ = raw.Control(func(fd uintptr) { _ = syscall.SetsockoptInt(int(fd), syscall.IPPROTO_TCP, tcpCork, 1) })
+	}
+}
+
+func (s *socket) sendLater() {
+	out := s.out
+	s.out = relay.Buffer{}
+	s.sending = out.Len()
+	s.conn.proxy.wg.Go(func() {
+		_, err := s.nc.Write(out.Bytes())
+		out.Reset()
+		s.conn.handle(func(time.Time) {
+			s.sending = 0
+			s.noteWriteError(err)
+		})
+	})
+}
+
+// closeWhenSent stops reading, and lets flush close the socket.
+func (s *socket) closeWhenSent() {
+	s.closing = true
+	s.stopReading()
+	_ = s.nc.SetWriteDeadline(time.Now().Add(flushTimeout))
+}
+
+func (s *socket) stopReading() {
+	s.ended = true
+	s.resume()
+}
+
+// close drops the output that is left.
+func (s *socket) close() {
+	if s.closed {
+		return
+	}
+	s.release()
+	if s.polled != nil {
+		_ = s.nc.Close()
+	} else {
+		s.conn.proxy.wg.Go(func() { _ = s.nc.Close() }) // With TLS, even closing may block.
+	}
+}
+
+func (s *socket) release() {
+	s.closed = true
+	s.stopReading()
+	s.out.Reset()
+	s.conn.loop.remove(s.id)
+}
+
+func (s *socket) linger() {
+	defer s.nc.Close()
+	half, ok := s.nc.(interface{ CloseWrite() error })
+	if !ok {
+		return
+	}
+	ctx, cancel := context.WithTimeout(s.conn.proxy.running, lingerTimeMax)
+	defer cancel()
+	_ = s.nc.SetDeadline(time.Now().Add(lingerPause))
+	_ = half.CloseWrite()
+	for {
+		n, err := io.Copy(io.Discard, s.nc)
+		if n == 0 || err == nil || ctx.Err() != nil {
+			return
+		}
+		_ = s.nc.SetDeadline(time.Now().Add(lingerPause))
+	}
+}
