@@ -63,8 +63,8 @@ type Config struct {
 	ShareCert string
 	// Dedicated gives each application a connection of its own to its node, in place of a stream of a shared one.
 	Dedicated bool
-	// Split gives up atomicity and order across slots while there are shards. Commands such as MGET are split by slot, and
-	// a pipeline goes to its shards side by side.
+	// Split gives up atomicity and order across slots while there are shards. Commands such as MGET are split by slot,
+	// and a pipeline goes to its shards side by side.
 	Split bool
 
 	// Timeout is how long a command waits for a node that can run or settle it.

@@ -30,13 +30,13 @@ type conn struct {
 	memory atomic.Int64
 
 	// mu guards what follows, and the sockets. Nothing blocks while it is held.
-	mu       sync.Mutex
-	router   *route.Router
-	client   *socket
-	lines    []*line
-	timer    *time.Timer
-	deadline time.Time // is what timer is set to
-	removed  bool
+	mu         sync.Mutex
+	router     *route.Router
+	client     *socket
+	transports []*transport
+	timer      *time.Timer
+	deadline   time.Time // is what timer is set to
+	removed    bool
 	// popEnded, unless it is nil, is told once that no element is on its way to the client. It has room for that.
 	popEnded chan<- struct{}
 }
@@ -60,8 +60,8 @@ func (c *conn) received(from *socket, b []byte, end error) {
 	if len(b) > 0 && from == c.client {
 		c.router.FromClient(now, b)
 	} else if len(b) > 0 {
-		from.line.upstream.noteAnswer()
-		from.line.leg.FromNode(now, b)
+		from.transport.nodeConn.noteAnswer()
+		from.transport.upstream.FromNode(now, b)
 	}
 	if end != nil && !from.ended {
 		from.ended = true
@@ -69,9 +69,9 @@ func (c *conn) received(from *socket, b []byte, end error) {
 		if from == c.client {
 			c.router.ClientHungUp(now)
 		} else {
-			u := from.line.upstream
+			n := from.transport.nodeConn
 			cause := cmp.Or(from.reset, end)
-			c.proxy.wg.Go(func() { u.explainEnd(cause) })
+			c.proxy.wg.Go(func() { n.explainEnd(cause) })
 		}
 	}
 	c.afterEvent()
@@ -79,14 +79,14 @@ func (c *conn) received(from *socket, b []byte, end error) {
 
 func (c *conn) afterEvent() {
 	c.client.flush()
-	for _, l := range c.lines {
-		l.flush()
+	for _, t := range c.transports {
+		t.flush()
 	}
-	c.lines = slices.DeleteFunc(c.lines, (*line).ended)
+	c.transports = slices.DeleteFunc(c.transports, (*transport).ended)
 	c.resumeIfDue(c.client)
 	size := c.router.Memory() + c.client.unsent()
-	for _, l := range c.lines {
-		if s := l.socket(); s != nil {
+	for _, t := range c.transports {
+		if s := t.socket(); s != nil {
 			c.resumeIfDue(s)
 			size += s.unsent() + s.unread()
 		}
@@ -97,7 +97,7 @@ func (c *conn) afterEvent() {
 	}
 	c.setTimer(c.router.Deadline())
 	c.account(size)
-	if c.client.closed && len(c.lines) == 0 && !c.removed {
+	if c.client.closed && len(c.transports) == 0 && !c.removed {
 		c.removed = true
 		c.proxy.remove(c)
 	}
@@ -113,11 +113,11 @@ func (c *conn) resumeIfDue(s *socket) {
 func (c *conn) throttles(s *socket) bool {
 	repliesWait := c.client.unsent() >= replyBacklogBytes
 	if s != c.client {
-		return repliesWait || s.line.leg.Ahead()
+		return repliesWait || s.transport.upstream.Ahead()
 	}
 	backlog := c.router.Backlog()
-	for _, l := range c.lines {
-		backlog += l.socket().unsent()
+	for _, t := range c.transports {
+		backlog += t.socket().unsent()
 	}
 	if repliesWait {
 		return backlog >= pipelineBytesMax
@@ -152,8 +152,8 @@ func (c *conn) account(size int) {
 func (c *conn) abort() {
 	c.handle(func(time.Time) {
 		c.router.Abort()
-		for _, l := range c.lines {
-			l.Disconnect()
+		for _, t := range c.transports {
+			t.Disconnect()
 		}
 		c.client.close()
 	})
@@ -174,10 +174,10 @@ func (c *conn) ToClient(b []byte) { c.client.out.Append(b) }
 func (c *conn) Wake()             { c.proxy.wg.Go(func() { c.handle(c.tick) }) }
 func (c *conn) Close()            { c.client.closeWhenSent() }
 
-func (c *conn) NewLine(at route.Shard, leg *route.Leg) route.Line {
-	l := &line{conn: c, shard: at.(*shard), leg: leg}
-	c.lines = append(c.lines, l)
-	return l
+func (c *conn) NewTransport(at route.Shard, upstream *route.Upstream) route.Transport {
+	t := &transport{conn: c, shard: at.(*shard), upstream: upstream}
+	c.transports = append(c.transports, t)
+	return t
 }
 
 func (c *conn) EndSubscriber() {

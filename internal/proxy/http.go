@@ -42,7 +42,7 @@ func (p *Proxy) Handler() http.Handler {
 			reason := cmp.Or(p.Trouble(), "no node with a leader serves the proxy")
 			http.Error(w, reason, http.StatusServiceUnavailable)
 		case ready == 0:
-			http.Error(w, fenceOverdue, http.StatusServiceUnavailable)
+			http.Error(w, cancelOverdue, http.StatusServiceUnavailable)
 		case ready < all:
 			fmt.Fprintf(w, "ok, but only %d of %d shards serve the proxy\n", ready, all)
 		case !p.Protected():
@@ -85,14 +85,14 @@ func (p *Proxy) metrics() *prometheus.Registry {
 		opts := prometheus.CounterOpts{Name: "redoubt_proxy_" + name + "_total", Help: help}
 		r.MustRegister(prometheus.NewCounterFunc(opts, func() float64 { return float64(value.Load()) }))
 	}
-	flag("ready", "1 if a node with a leader serves the proxy, and no fence is overdue.", p.Ready)
+	flag("ready", "1 if a node with a leader serves the proxy, and no cancellation is overdue.", p.Ready)
 	flag("protected", "1 if the cluster can tell what became of a write.", p.Protected)
 	flag("leader_reachable", "1 if the leader of each shard answers the proxy.", func() bool { return p.status().Led })
 	gauge("shards", "Shards that are known; 1 without shards.", func() int64 { return int64(len(p.shards())) })
 	gauge("shards_ready", "Shards that serve the proxy.", func() int64 { return p.countShards((*shard).ready) })
 	gauge("nodes_known", "Addresses of nodes that are known.", func() int64 { return int64(p.status().Known) })
 	gauge("nodes_answering", "Addresses that answer.", func() int64 { return int64(p.status().Answering) })
-	gauge("fences_waiting", "Abandoned batches that later writes wait for.", p.shared.Fences.Standing)
+	gauge("fences_waiting", "Abandoned batches that later writes wait for.", p.shared.Cancellations.Standing)
 	r.MustRegister(prometheus.CollectorFunc(p.collectClusters))
 	gauge("clients", "Connections of applications.", p.clients.Load)
 	gauge("shared_connections", "Connections to nodes that applications share.", p.sharedConns)
@@ -115,10 +115,10 @@ func (p *Proxy) metrics() *prometheus.Registry {
 	counter("writes_unprotected", "Writes that were passed through, because the cluster could not protect them.", &c.Unprotected)
 	counter("clients_unprotected", "Connections that were passed through, as after CLIENT REPLY or MONITOR.", &c.Opaque)
 	counter("clients_dismissed", "Connections that a healthy node has closed, as CLIENT KILL does.", &c.Dismissed)
-	counter("timeouts", "Times that a connection found no node that would serve it, or waited too long for a fence.", &c.GivenUp)
+	counter("timeouts", "Times that a connection found no node that would serve it, or waited too long for a cancellation.", &c.GivenUp)
 	counter("writes_hung_up", "Times that a client has hung up on an unanswered write.", &c.HungUp)
-	counter("batches_fenced", "Abandoned batches that were closed.", &p.counts.fenced)
-	counter("batches_unfenced", "Abandoned batches that a node refused to close.", &p.counts.unfenced)
+	counter("batches_fenced", "Abandoned batches that were closed.", &p.counts.cancelled)
+	counter("batches_unfenced", "Abandoned batches that a node refused to close.", &p.counts.uncancelled)
 	counter("dials_failed", "Connections to nodes that could not be opened.", &c.FailedDials)
 	counter("commands_rerouted", "Times that a command was sent again, because its slot was moving.", &c.Rerouted)
 	counter("links_opened", "Links that were opened.", &c.LinksOpened)

@@ -65,7 +65,7 @@ type Proxy struct {
 
 	clients, memory atomic.Int64
 	evicting        atomic.Bool
-	counts          struct{ accepted, rejected, evicted, losses, fenced, unfenced atomic.Int64 }
+	counts          struct{ accepted, rejected, evicted, losses, cancelled, uncancelled atomic.Int64 }
 
 	// mu guards conns. A conn's lock may be held while it is taken, but not the other way round.
 	mu    sync.Mutex

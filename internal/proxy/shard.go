@@ -9,13 +9,13 @@ import (
 	"github.com/redoubtdb/redoubt/internal/proxy/route"
 )
 
-// shard is the route.Shard of the proxy. Each has its own dials and fences, so that one which is down holds up no
-// other.
+// shard is the route.Shard of the proxy. Each has its own dials and cancellations, so that one which is down holds up
+// no other.
 type shard struct {
 	*members.Directory
-	relay  relay.Shard
-	dials  dialQueue
-	fencer *fencer
+	relay     relay.Shard
+	dials     dialQueue
+	canceller *canceller
 	// watched ends when the proxy has forgotten the shard, or stops.
 	watched context.Context
 }
@@ -26,12 +26,12 @@ func (s *shard) Relay() *relay.Shard { return &s.relay }
 
 func (p *Proxy) newShard(watched context.Context, nodes *members.Directory) route.Shard {
 	s := &shard{Directory: nodes, watched: watched}
-	s.relay.FenceOrdered = make(chan struct{}, 1)
-	s.fencer = newFencer(p, s)
+	s.relay.CancellationOrdered = make(chan struct{}, 1)
+	s.canceller = newCanceller(p, s)
 	p.wg.Go(func() {
 		select {
 		case <-p.started:
-			s.fencer.run()
+			s.canceller.run()
 		case <-watched.Done():
 		}
 	})
@@ -39,7 +39,7 @@ func (p *Proxy) newShard(watched context.Context, nodes *members.Directory) rout
 }
 
 // ready reports whether a node can serve, and writes pass.
-func (s *shard) ready() bool { return s.Status().Ready && !s.fencer.overdue() }
+func (s *shard) ready() bool { return s.Status().Ready && !s.canceller.overdue() }
 
 // shards returns those that get commands. A cluster without shards counts as one.
 func (p *Proxy) shards() (shards []*shard) {

@@ -37,12 +37,12 @@ var readBuffers = sync.Pool{New: func() any { return new([polledReadBytes]byte) 
 // A socket is read by an event loop, and written by whoever has something to send, so an idle one has no goroutine. A
 // connection that cannot be polled has a goroutine that reads. Writes that may block get one as needed.
 type socket struct {
-	conn   *conn
-	line   *line // is nil for the application's socket
-	nc     net.Conn
-	polled sockio.Stream // is nc, or nil unless an event loop reads
-	stream *mux.Stream   // is nc, or nil unless that is part of a shared connection
-	id     int64
+	conn      *conn
+	transport *transport // is nil for the application's socket
+	nc        net.Conn
+	polled    sockio.Stream // is nc, or nil unless an event loop reads
+	stream    *mux.Stream   // is nc, or nil unless that is part of a shared connection
+	id        int64
 
 	out     relay.Buffer
 	sending int   // is the size of what a goroutine is writing
@@ -57,8 +57,8 @@ type socket struct {
 }
 
 // newSocket begins to read a connection.
-func newSocket(c *conn, l *line, nc net.Conn) *socket {
-	s := &socket{conn: c, line: l, nc: nc}
+func newSocket(c *conn, t *transport, nc net.Conn) *socket {
+	s := &socket{conn: c, transport: t, nc: nc}
 	s.resumed.L = &c.mu
 	if stream, ok := nc.(*mux.Stream); ok {
 		s.stream = stream

@@ -15,9 +15,9 @@ const (
 	queuedPatience = 300 * time.Millisecond
 	// admitTimeMax is how long the handshakes and HTTP requests that are under way get before the clients are closed.
 	admitTimeMax = 200 * time.Millisecond
-	// lastFencesTime is how long the last fences may take afterwards.
-	lastFencesTime = time.Second
-	stopPollPause  = 5 * time.Millisecond
+	// lastCancelsTime is how long the last cancellations may take afterwards.
+	lastCancelsTime = time.Second
+	stopPollPause   = 5 * time.Millisecond
 )
 
 // Shutdown closes each client when its pipeline has been answered. When ctx ends, it closes the rest at once.
@@ -35,7 +35,7 @@ func (p *Proxy) Shutdown(ctx context.Context) {
 		drain(p.allConns(), patience)
 	}
 	p.served.Wait()
-	poll(ctx, lastFencesTime, func() bool { return p.shared.Fences.Standing() == 0 })
+	poll(ctx, lastCancelsTime, func() bool { return p.shared.Cancellations.Standing() == 0 })
 }
 
 // finishLaggards closes the clients that would delay a Shutdown, while all others are still accepted and served. A

@@ -175,7 +175,7 @@ func (a *Atlas) review(now time.Time) {
 	}
 	for _, s := range a.shards() {
 		if a.layout.gone[s.id] {
-			a.cfg.Cluster.Shared.Fences.Remove(s.routed.Relay())
+			a.cfg.Cluster.Shared.Cancellations.Remove(s.routed.Relay())
 		}
 	}
 	if len(a.layout.slots) > 0 {
@@ -259,7 +259,7 @@ func (a *Atlas) forgetUnlisted(now time.Time) {
 			return false
 		}
 		s.stop()
-		a.cfg.Cluster.Shared.Fences.Remove(s.routed.Relay())
+		a.cfg.Cluster.Shared.Cancellations.Remove(s.routed.Relay())
 		a.forgetView(s.id)
 		return true
 	})))

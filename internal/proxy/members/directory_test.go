@@ -29,8 +29,8 @@ type fakeCluster struct {
 	views  map[string]link.Info // A node that has none is dead.
 	frozen map[string]bool
 	probes int
-	// clusters has the cluster of each node that is not in "ours". old nodes lack HELLO, and logins has those with AUTH.
-	// The cluster x-1 is a shard whose first shard is x.
+	// clusters has the cluster of each node that is not in "ours". old nodes lack HELLO, and logins has those with
+	// AUTH. The cluster x-1 is a shard whose first shard is x.
 	clusters    map[string]string
 	old, logins string
 	upgraded    bool

@@ -32,7 +32,7 @@ func TestWhatFliesTogether(t *testing.T) {
 		for _, k := range c.kinds {
 			calls = append(calls, call{kind: k})
 		}
-		if got := st.planFlight(calls, flightCallsMax, !c.noLink); got != c.want {
+		if got := st.planRoundTrip(calls, tripCallsMax, !c.noLink); got != c.want {
 			t.Errorf("%s: %+v, want %+v", name, got, c.want)
 		}
 	}
@@ -68,19 +68,19 @@ func TestWhenAnEarlierPieceWouldBeSentAgain(t *testing.T) {
 	}
 }
 
-func TestErrandsInFlightAreNeverRefused(t *testing.T) {
-	const errands = flightCallsMax + 1
+func TestSubrequestsInFlightAreNeverRefused(t *testing.T) {
+	const subrequests = tripCallsMax + 1
 	for risk, want := range map[risk]int{numbered: 1, inDoubt: 1, unprotected: 1, harmless: 0} {
 		var replies, unknown int
 		helper := idleSession("").NewHelper(new(Shard), new(recorder), func(r Reply) {
 			replies++
 			unknown += bytes.Count(r, []byte("-UNKNOWN"))
 		})
-		helper.Run(time.Unix(1e9, 0), bytes.Repeat([]byte("INCR n\r\n"), errands))
-		helper.flight = flight{calls: 1, risk: risk}
+		helper.Run(time.Unix(1e9, 0), bytes.Repeat([]byte("INCR n\r\n"), subrequests))
+		helper.trip = roundTrip{calls: 1, risk: risk}
 		helper.Abort()
-		if replies != errands || unknown != want {
-			t.Errorf("at risk %d, %d of %d errands are unknown, want %d of %d", risk, unknown, replies, want, errands)
+		if replies != subrequests || unknown != want {
+			t.Errorf("at risk %d, %d of %d subrequests are unknown, want %d of %d", risk, unknown, replies, want, subrequests)
 		}
 	}
 }
@@ -89,7 +89,7 @@ func TestHelpersWritesGoBeforeOthersOrNotAtAll(t *testing.T) {
 	now, owner := time.Unix(1e9, 0), idleSession("INCR n\r\n")
 	helper := owner.NewHelper(owner.shard, new(recorder), func(Reply) {})
 	helper.Run(now, []byte("INCR n\r\n"))
-	helper.flight.batchCalls, helper.link.id = 1, "7"
+	helper.trip.batchCalls, helper.link.id = 1, "7"
 	owner.ClientHungUp(now)
 
 	other := New(owner.shared, owner.shard, new(recorder), Client{})
@@ -99,7 +99,7 @@ func TestHelpersWritesGoBeforeOthersOrNotAtAll(t *testing.T) {
 	owner.giveWay()
 	for _, other.end.stage = range []stage{serving, hungUp} {
 		if other.prepareBatch(now, plan{}) {
-			t.Errorf("at stage %d, a write overtakes a batch that is not fenced yet", other.end.stage)
+			t.Errorf("at stage %d, a write overtakes a batch that is not cancelled yet", other.end.stage)
 		}
 	}
 	if helper.prepareBatch(now, plan{}) || helper.phase != closed {
@@ -107,26 +107,26 @@ func TestHelpersWritesGoBeforeOthersOrNotAtAll(t *testing.T) {
 	}
 }
 
-func TestFencesOfAShard(t *testing.T) {
-	var f Fences
+func TestCancellationsOfAShard(t *testing.T) {
+	var f Cancellations
 	here, there := scope{shard: new(Shard)}, scope{shard: new(Shard)}
 	for range link.FencesMax + 1 {
-		f.order(nil, here, Fence{})
+		f.order(nil, here, Cancellation{})
 	}
 	var first, second recorder
 	if f.pass(&ticket{scope: here}, &first) || f.pass(&ticket{scope: here}, &second) {
-		t.Fatal("a write passes the fences")
+		t.Fatal("a write passes the cancellations")
 	}
-	if fences, _ := f.Next(there.shard); fences != nil {
-		t.Error("batches are fenced at another shard than theirs")
+	if cancellations, _ := f.Next(there.shard); cancellations != nil {
+		t.Error("batches are cancelled at another shard than theirs")
 	}
-	fences, done := f.Next(here.shard)
+	cancellations, done := f.Next(here.shard)
 	done()
-	if len(fences) != link.FencesMax || first.woken {
-		t.Errorf("%d fences go at once, and a write is woken before the last: %t", len(fences), first.woken)
+	if len(cancellations) != link.FencesMax || first.woken {
+		t.Errorf("%d cancellations go at once, and a write is woken before the last: %t", len(cancellations), first.woken)
 	}
 	f.Remove(here.shard)
-	f.order(nil, here, Fence{})
+	f.order(nil, here, Cancellation{})
 	if f.Standing() > 0 || !first.woken || !second.woken {
 		t.Error("a shard that has left still holds writes back")
 	}

@@ -7,12 +7,12 @@ import (
 )
 
 const (
-	// hangUpCountsAfter is the wait from which an application that hangs up is taken to have timed out. It will send its
-	// commands again, so they must not run. One that hangs up sooner may only have closed its sending side.
+	// hangUpCountsAfter is the wait from which an application that hangs up is taken to have timed out. It will send
+	// its commands again, so they must not run. One that hangs up sooner may only have closed its sending side.
 	hangUpCountsAfter = 500 * time.Millisecond
-	// lastFlightsMax is how many flights of an application that has hung up go before the writes of others. One that
+	// lastTripsMax is how many round trips of an application that has hung up go before the writes of others. One that
 	// needs more is loading data, and is not going to repeat them.
-	lastFlightsMax = 8
+	lastTripsMax = 8
 	// closingTimeMax ends a Session whose node is gone for good, but whose application never pauses.
 	closingTimeMax = time.Second
 	// longPipelineFactor multiplies the patience of Drain for a pipeline in large pieces, and for a transaction.
@@ -26,7 +26,8 @@ const (
 // ending is what a Session needs to come to its end.
 type ending struct {
 	stage stage
-	// A pause of the application is awaited until patientUntil, and no flight begins after latest. Each may be zero.
+	// A pause of the application is awaited until patientUntil, and no round trip begins after latest. Each may be
+	// zero.
 	patientUntil, latest time.Time
 	// opened is when the Session was first idle. A young one is served as usual until requestUntil.
 	opened, requestUntil time.Time
@@ -34,10 +35,10 @@ type ending struct {
 	worker bool
 	// held is the last reply. An application that waits for it pauses, and one that goes on is still in its pipeline.
 	held Buffer
-	// barrier, unless it is nil, holds back the writes of others since the application hung up, lastFlights ago.
-	barrier     *barrier
-	lastFlights int
-	// progressed says that a command has been answered since the last flight that counted. One that only repeats
+	// barrier, unless it is nil, holds back the writes of others since the application hung up, lastTrips ago.
+	barrier   *barrier
+	lastTrips int
+	// progressed says that a command has been answered since the last round trip that counted. One that only repeats
 	// refused commands loads no data, and does not count.
 	progressed bool
 	checked    time.Time // is when Tick last looked whether anybody waits
@@ -56,7 +57,7 @@ func (s *Session) ClientHungUp(now time.Time) {
 	}
 	if slices.ContainsFunc(s.in.calls(), mayWrite) {
 		s.shared.noteHangUp(now, s.client, waited)
-		s.end.barrier = s.shared.Fences.raise(s.scopeOf(len(s.in.calls())))
+		s.end.barrier = s.shared.Cancellations.raise(s.scopeOf(len(s.in.calls())))
 	}
 	blocked := s.blocked() || (s.phase == delegating && s.headBlocks())
 	if s.phase == passing || waited >= hangUpCountsAfter || s.wait.failures > 0 || blocked {
@@ -82,23 +83,23 @@ func (s *Session) giveWay() {
 	s.abandonBatch()
 }
 
-// abandonBatch has the open batches of the Session and its helpers fenced. From then on, later writes wait for nothing
-// else of this Session.
+// abandonBatch has the open batches of the Session and its helpers cancelled. From then on, later writes wait for
+// nothing else of this Session.
 func (s *Session) abandonBatch() {
-	s.orderFence()
+	s.orderCancellation()
 	for _, helper := range s.helpers {
-		helper.orderFence()
+		helper.orderCancellation()
 	}
 	if s.end.barrier != nil {
-		s.shared.Fences.lift(s.end.barrier)
+		s.shared.Cancellations.lift(s.end.barrier)
 	}
 	s.end.barrier = nil
 }
 
-func (s *Session) orderFence() {
-	if s.flight.batchCalls > 0 && s.link.id != "" {
-		fence := Fence{Login: string(s.state.login), Link: s.link.id, Batch: s.link.batch}
-		s.shared.Fences.order(cmp.Or(s.owner, s).end.barrier, s.scopeOf(s.flight.batchCalls), fence)
+func (s *Session) orderCancellation() {
+	if s.trip.batchCalls > 0 && s.link.id != "" {
+		cancellation := Cancellation{Login: string(s.state.login), Link: s.link.id, Batch: s.link.batch}
+		s.shared.Cancellations.order(cmp.Or(s.owner, s).end.barrier, s.scopeOf(s.trip.batchCalls), cancellation)
 		s.link = heldLink{}
 	}
 }
@@ -120,7 +121,7 @@ func (s *Session) Leave(now time.Time) {
 	s.end.reach(leaving)
 	if s.phase == passing {
 		s.close()
-	} else if s.phase == flying && s.blocked() {
+	} else if s.phase == inFlight && s.blocked() {
 		s.NodeLost(now, Abandoned) // Settling ends the wait, and tells whether it has been served.
 	}
 	s.advance(now)
@@ -222,7 +223,7 @@ func (s *Session) Abort() { s.close() }
 
 // Reject closes the Session with an error for its next command, unless that has been sent. It reports whether it has.
 func (s *Session) Reject(text string) bool {
-	if s.phase >= flying || s.flight.calls > 0 || s.in.bytes.Len() == 0 {
+	if s.phase >= inFlight || s.trip.calls > 0 || s.in.bytes.Len() == 0 {
 		return false
 	}
 	s.toClient(errorReply(text))
@@ -240,11 +241,11 @@ func (s *Session) close() {
 	}
 	s.phase = closed
 	s.abandonBatch()
-	s.shared.Fences.forget(s.ports)
+	s.shared.Cancellations.forget(s.ports)
 	s.releaseLink()
 	s.releaseReply()
 	s.leaveOwner()
-	s.flight = flight{}
+	s.trip = roundTrip{}
 	s.in.bytes.Reset()
 	s.in = input{}
 	s.node.partial.Reset()

@@ -33,12 +33,12 @@ func (s *Session) isOutage(reply []byte) bool {
 	return isErrorOf(reply, outageCodes...) || isErrorOf(reply, "EXECABORT Transaction discarded because of: CLUSTERDOWN ")
 }
 
-// takeError handles an error in reply to the first command of the flight.
+// takeError handles an error in reply to the first command of the round trip.
 func (s *Session) takeError(now time.Time, reply []byte) {
 	reply, sealed := s.node.unseal(reply)
 	head := s.in.calls()[0]
 	mayBeScript := head.spec == nil || head.spec.RunsScript()
-	f := &s.flight
+	f := &s.trip
 	switch {
 	case sealed && isErrorText(reply, link.ErrElsewhere):
 		s.takeElsewhere(now, reply)

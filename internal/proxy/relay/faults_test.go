@@ -144,7 +144,7 @@ func (w *trial) step() bool {
 		w.session.Connected(true)
 	case w.node != nil && len(w.node.input) > 0:
 		w.serve()
-	case w.fence():
+	case w.cancellation():
 		w.session.Tick(w.now)
 	case !deadline.IsZero():
 		w.now = latest(w.now, deadline)
@@ -193,15 +193,15 @@ func (w *trial) runLate() {
 	w.left = nil
 }
 
-func (w *trial) fence() bool {
-	fences, done := w.session.shared.Fences.Next(w.session.shard)
-	for _, f := range fences {
+func (w *trial) cancellation() bool {
+	cancellations, done := w.session.shared.Cancellations.Next(w.session.shard)
+	for _, f := range cancellations {
 		if l := w.log.links[f.Link]; l != nil && l.user == f.User() {
 			l.reach(int(f.Batch) + 1)
 		}
 	}
 	done()
-	return len(fences) > 0
+	return len(cancellations) > 0
 }
 
 // explorer tries one pipeline with every sequence of faults.
@@ -254,8 +254,8 @@ func (e *explorer) run(w *trial) error {
 	w.runLate()
 	switch {
 	case len(w.log.applied) > applied:
-		return errors.New("a write runs after the fences")
-	case w.session.shared.Fences.Standing() > 0:
+		return errors.New("a write runs after the cancellations")
+	case w.session.shared.Cancellations.Standing() > 0:
 		return errors.New("a barrier stays")
 	case len(w.replies) > len(e.replies), len(w.replies) < len(e.replies) && !w.closed:
 		return errors.New("the replies do not match the commands")

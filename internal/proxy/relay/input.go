@@ -6,10 +6,10 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 )
 
-// A flight ends at the first of these limits, so the input is classified no further ahead.
+// A round trip ends at the first of these limits, so the input is classified no further ahead.
 const (
-	flightCallsMax = 1024
-	flightBytesMax = 256 << 10
+	tripCallsMax = 1024
+	tripBytesMax = 256 << 10
 )
 
 // input holds what the application has sent and has no reply to.
@@ -24,8 +24,8 @@ type input struct {
 	popArrivals []time.Time
 	// place is WithListeners for good after the first command that may have to do with them.
 	place Place
-	// errands is set if the commands are a Router's.
-	errands bool
+	// subrequests is set if the commands are a Router's.
+	subrequests bool
 }
 
 // calls returns the complete commands that are next.
@@ -41,7 +41,7 @@ func (in *input) scan(now time.Time, table *command.Table) {
 		in.all = in.all[:copy(in.all, in.calls())]
 		in.first = 0
 	}
-	for len(in.all) < flightCallsMax && in.scanned < min(in.bytes.Len(), flightBytesMax) {
+	for len(in.all) < tripCallsMax && in.scanned < min(in.bytes.Len(), tripBytesMax) {
 		rest := in.bytes.Bytes()[in.scanned:]
 		size, err := in.scanner.scan(rest)
 		if err == errIncomplete {
@@ -53,8 +53,8 @@ func (in *input) scan(now time.Time, table *command.Table) {
 		} else {
 			in.scanner = commandScanner{}
 		}
-		if in.errands && c.kind == kindLink {
-			c = classifyErrand(table, rest[:size])
+		if in.subrequests && c.kind == kindLink {
+			c = classifySubrequest(table, rest[:size])
 		}
 		if in.place == AtLeader && meetsListeners(c) {
 			in.place = WithListeners
@@ -86,6 +86,6 @@ func (in *input) pop() {
 	in.scanned -= size
 	in.bytes.Discard(size)
 	if in.bytes.Len() == 0 && cap(in.all) > idleCallsMax {
-		*in = input{place: in.place, errands: in.errands}
+		*in = input{place: in.place, subrequests: in.subrequests}
 	}
 }

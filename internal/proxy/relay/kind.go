@@ -20,7 +20,7 @@ const (
 	kindWrite
 	kindMulti
 
-	// The kinds from here on fly alone, unless a transaction queues them.
+	// The kinds from here on travel alone, unless a transaction queues them.
 	kindBlockingWrite
 	kindBlockingRead
 	kindSetting // It changes the connection in a way that state can restore.
@@ -81,9 +81,9 @@ func classify(table *command.Table, raw []byte) call {
 	return c
 }
 
-// classifyErrand classifies a Router's REDOUBT LINK. OWNING travels like the command that it wraps, and the others can
-// be repeated.
-func classifyErrand(table *command.Table, raw []byte) call {
+// classifySubrequest classifies a Router's REDOUBT LINK. OWNING travels like the command that it wraps, and the others
+// can be repeated.
+func classifySubrequest(table *command.Table, raw []byte) call {
 	c := call{kind: kindQuery}
 	if args := argsOf(raw); string(args[2]) == "OWNING" {
 		c = classify(table, respclient.AppendCommand(nil, args[4:]...))

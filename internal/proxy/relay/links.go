@@ -25,8 +25,8 @@ type Shared struct {
 	Splits bool
 	Routes atomic.Bool
 
-	Counters Counters
-	Fences   Fences
+	Counters      Counters
+	Cancellations Cancellations
 
 	protection atomic.Int32
 	// askAgain is when a cluster without links is next asked for one. deniedSince is when it first refused one since
@@ -39,13 +39,14 @@ type Shared struct {
 
 // Shard is what the Sessions have in common at one shard, or at a cluster without shards.
 type Shard struct {
-	// FenceOrdered, unless it is nil, is signalled when Fences.Next has something. It must have room for one signal.
-	FenceOrdered chan struct{}
+	// CancellationOrdered, unless it is nil, is signalled when Cancellations.Next has something. It must have room for
+	// one signal.
+	CancellationOrdered chan struct{}
 
 	links linkPool
 	// greeted is when a node has last taken a new connection, in nanoseconds of Unix time.
 	greeted atomic.Int64
-	// removed is set once no batch can run there any more. Fences.mu guards it.
+	// removed is set once no batch can run there any more. Cancellations.mu guards it.
 	removed bool
 }
 
@@ -60,7 +61,7 @@ type Counters struct {
 	Unknown     atomic.Int64 // commands whose fate was not found out
 	HungUp      atomic.Int64 // applications that have hung up on an unanswered write
 	Dismissed   atomic.Int64 // connections that a node has closed on purpose
-	GivenUp     atomic.Int64 // times that a Session has found no node, or has waited too long for a fence
+	GivenUp     atomic.Int64 // times that a Session has found no node, or has waited too long for a cancellation
 	FailedDials atomic.Int64
 	Rerouted    atomic.Int64 // times that a shard has sent a command elsewhere
 }

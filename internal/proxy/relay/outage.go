@@ -27,10 +27,10 @@ const (
 )
 
 const (
-	errInDoubt = "UNKNOWN the write may or may not have been applied: the proxy found no node that could tell"
-	errNotSent = "CLUSTERDOWN the command was not executed: the proxy could not reach the cluster"
-	errFenced  = "CLUSTERDOWN the command was not executed: the proxy could not yet cancel an earlier write that was given up"
-	errDeadly  = "ERR the command was not executed: the proxy does not send it again, because two nodes failed under it"
+	errInDoubt       = "UNKNOWN the write may or may not have been applied: the proxy found no node that could tell"
+	errNotSent       = "CLUSTERDOWN the command was not executed: the proxy could not reach the cluster"
+	errBehindBarrier = "CLUSTERDOWN the command was not executed: the proxy could not yet cancel an earlier write that was given up"
+	errDeadly        = "ERR the command was not executed: the proxy does not send it again, because two nodes failed under it"
 )
 
 // wait is what the first command has met so far.
@@ -116,9 +116,9 @@ func (s *Session) fail(now time.Time, how Loss, reply []byte) {
 		s.close()
 		return
 	}
-	switch f := &s.flight; f.risk {
+	switch f := &s.trip; f.risk {
 	case harmless:
-		s.land()
+		s.endRoundTrip()
 		s.stopIfDeadly(now)
 	case numbered, inDoubt:
 		f.calls = f.batchCalls
@@ -140,10 +140,10 @@ func (s *Session) countHarm(counter *atomic.Int64) {
 }
 
 func (s *Session) countFailure(now time.Time, how Loss, reply []byte) {
-	innocent := s.phase != flying || (s.blocked() && now.Sub(s.flight.sent) > waitIsInnocentAfter)
+	innocent := s.phase != inFlight || (s.blocked() && now.Sub(s.trip.sent) > waitIsInnocentAfter)
 	s.beginWait(now)
 	w := &s.wait
-	if s.phase == flying && now.Sub(s.flight.sent) > s.shared.Timeout && s.blocked() {
+	if s.phase == inFlight && now.Sub(s.trip.sent) > s.shared.Timeout && s.blocked() {
 		// The node has taken the command and let it wait, so an earlier outage is over.
 		*w = wait{since: w.since, blockEnd: w.blockEnd, rewritten: w.rewritten}
 	}
@@ -202,10 +202,10 @@ func (s *Session) Deadline() time.Time {
 	return earliest(deadline, earliest(s.pauseEnd(), s.barrierDeadline()))
 }
 
-// commandDeadline returns when the first command is given up, or zero. A flight at a working node may just be slow.
+// commandDeadline returns when the first command is given up, or zero. A round trip at a working node may just be slow.
 func (s *Session) commandDeadline() time.Time {
 	w := &s.wait
-	if s.phase >= flying || w.since.IsZero() || s.node.unwanted > 0 {
+	if s.phase >= inFlight || w.since.IsZero() || s.node.unwanted > 0 {
 		return time.Time{}
 	}
 	limit := w.limit
@@ -216,7 +216,7 @@ func (s *Session) commandDeadline() time.Time {
 	switch {
 	case !s.headPops(), s.end.wanted():
 		return limit
-	case w.blockEnd.IsZero(), s.flight.risk == inDoubt:
+	case w.blockEnd.IsZero(), s.trip.risk == inDoubt:
 		return latest(limit, w.blockEnd).Add(popWaitTime)
 	}
 	return latest(w.blockEnd, w.since.Add(graceTime))
@@ -227,20 +227,20 @@ func (s *Session) Tick(now time.Time) {
 	due := func(deadline time.Time) bool { return !deadline.IsZero() && !now.Before(deadline) }
 	if due(s.barrierDeadline()) {
 		s.end.checked = now
-		if s.shared.Fences.awaited() {
+		if s.shared.Cancellations.awaited() {
 			s.giveWay()
 		}
 	}
 	if due(s.wait.retryAt) {
 		s.wait.retryAt = time.Time{}
 	}
-	unsent := s.flight.risk != inDoubt
+	unsent := s.trip.risk != inDoubt
 	switch {
 	case !due(s.commandDeadline()):
 	case unsent && due(s.wait.blockEnd):
 		s.refuse(s.state.nullArray())
-	case unsent && s.ports.Led() && s.behindFence() && !s.headBlocks():
-		s.giveUpBehindFence(now)
+	case unsent && s.ports.Led() && s.behindBarrier() && !s.headBlocks():
+		s.giveUpBehindBarrier(now)
 	case unsent && s.ports.Led() && (s.phase.conversing() || s.inCrowd(now)):
 		s.wait.busyUntil = now.Add(recheckPause) // A long script holds up a login or a link like any command.
 	default:
@@ -255,24 +255,24 @@ func (s *Session) inCrowd(now time.Time) bool {
 	return s.phase == connecting && s.wait.failures <= 1 && now.Sub(time.Unix(0, s.shard.greeted.Load())) < queueStallsAfter
 }
 
-// behindFence reports whether only a barrier keeps the next batch from leaving.
-func (s *Session) behindFence() bool {
-	return s.phase == ready && s.wait.ticket.upTo != 0 && !s.shared.Fences.pass(&s.wait.ticket, s.ports)
+// behindBarrier reports whether only a barrier keeps the next batch from leaving.
+func (s *Session) behindBarrier() bool {
+	return s.phase == ready && s.wait.ticket.upTo != 0 && !s.shared.Cancellations.pass(&s.wait.ticket, s.ports)
 }
 
-// giveUpBehindFence refuses the rest of the pipeline. Both connections stay, because they work, and new ones may not.
+// giveUpBehindBarrier refuses the rest of the pipeline. Both connections stay, because they work, and new ones may not.
 //
-// If an outage has used up some of the timeout, the fence may have had a leader for only an instant. The command then
-// ends as in any other outage, because workers survive a closed connection, but no error.
-func (s *Session) giveUpBehindFence(now time.Time) {
-	s.shared.Fences.forget(s.ports)
+// If an outage has used up some of the timeout, the cancellation may have had a leader for only an instant. The command
+// then ends as in any other outage, because workers survive a closed connection, but no error.
+func (s *Session) giveUpBehindBarrier(now time.Time) {
+	s.shared.Cancellations.forget(s.ports)
 	if s.wait.leaderless || s.wait.failures > 0 {
 		s.giveUp(now, nil)
 		return
 	}
 	s.countHarm(&s.shared.Counters.GivenUp)
 	s.pipeline.refuseUntil = now.Add(refusalTimeMax)
-	s.refuse(errorReply(errFenced))
+	s.refuse(errorReply(errBehindBarrier))
 }
 
 // giveUp tells the application that its commands have failed. reason is a node's error, or nil.
@@ -281,7 +281,7 @@ func (s *Session) giveUp(now time.Time, reason []byte) {
 	s.countHarm(&s.shared.Counters.GivenUp)
 	s.pipeline.refuseUntil = now.Add(refusalTimeMax)
 	switch {
-	case s.flight.calls == 0:
+	case s.trip.calls == 0:
 		s.turnAway(reason)
 		return
 	case s.headBlocks() && s.repeatable(): // A worker survives a closed connection, but no error.
@@ -291,7 +291,7 @@ func (s *Session) giveUp(now time.Time, reason []byte) {
 	}
 	s.abandonBatch()
 	s.pipeline.wrote = true
-	for s.flight.calls > 0 {
+	for s.trip.calls > 0 {
 		if s.takesPosition() {
 			s.shared.Counters.Unknown.Add(1)
 			s.refuse(errorReply(errInDoubt))

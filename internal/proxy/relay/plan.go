@@ -21,7 +21,7 @@ type unit struct {
 	execs    bool
 }
 
-// plan is the part of the input that goes into the next flight.
+// plan is the part of the input that goes into the next round trip.
 type plan struct {
 	calls int
 	// The first batchCalls of them are the batch, which has batchUnits positions.
@@ -30,9 +30,9 @@ type plan struct {
 	execs                  bool
 }
 
-// planFlight chooses as many units as can fly together, up to unitsMax. Unless mayWrite is set, it stops in front of
-// the first write, and so may choose nothing.
-func (st *state) planFlight(calls []call, unitsMax int, mayWrite bool) (p plan) {
+// planRoundTrip chooses as many units as can travel together, up to unitsMax. Unless mayWrite is set, it stops in front
+// of the first write, and so may choose nothing.
+func (st *state) planRoundTrip(calls []call, unitsMax int, mayWrite bool) (p plan) {
 	loggable := true
 	for units := 1; units <= unitsMax && p.calls < len(calls); units++ {
 		u := st.unitAt(calls[p.calls:], units == 1, mayWrite)
@@ -77,7 +77,7 @@ func singleUnit(k kind) unit {
 }
 
 // restOfTransaction extends u to EXEC. If that cannot be sent now, u ends with the last command that is queued. It must
-// then fly alone, because the transaction stays open.
+// then travel alone, because the transaction stays open.
 func (st *state) restOfTransaction(u unit, calls []call, mayWrite bool) unit {
 	for u.calls < len(calls) && calls[u.calls].kind.queues() {
 		u.add(calls[u.calls].kind)

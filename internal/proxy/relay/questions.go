@@ -138,8 +138,8 @@ func (s *Session) takeUnknownGreeting(reply []byte) {
 
 // takeUnnumbered is for a node that has refused to number the batch, as after its user has lost the login.
 func (s *Session) takeUnnumbered() {
-	s.flight.batchCalls = 0
-	s.flight.risk = unprotected
+	s.trip.batchCalls = 0
+	s.trip.risk = unprotected
 	s.link = heldLink{}
 }
 
@@ -186,7 +186,7 @@ func (s *Session) takeSettlement(now time.Time, reply []byte) {
 	switch {
 	case isErrorText(reply, link.ErrNoLink):
 		s.shard.links.forget(s.link.user)
-		s.link = heldLink{} // It needs no fence.
+		s.link = heldLink{} // It needs no cancellation.
 		s.giveUp(now, nil)
 		return
 	case isError(reply):
@@ -195,27 +195,27 @@ func (s *Session) takeSettlement(now time.Time, reply []byte) {
 	}
 	s.shared.Counters.Settled.Add(1)
 	replies := elementsOf(reply)
-	for s.flight.batchCalls > 0 && s.flight.position < len(replies) {
+	for s.trip.batchCalls > 0 && s.trip.position < len(replies) {
 		switch {
-		case s.asksOthers(now, replies[s.flight.position]):
-			s.flight.turn++
+		case s.asksOthers(now, replies[s.trip.position]):
+			s.trip.turn++
 			s.disconnect()
 			return
 		case s.takesPosition():
 			s.shared.Counters.Recovered.Add(1)
-			s.answer(replies[s.flight.position])
+			s.answer(replies[s.trip.position])
 		case s.state.txn.open:
 			s.answer(queuedReply)
 		default:
 			s.answer(okReply)
 		}
 	}
-	if s.flight.calls > 0 && !s.state.txn.open && s.in.calls()[0].kind == kindUnknown {
+	if s.trip.calls > 0 && !s.state.txn.open && s.in.calls()[0].kind == kindUnknown {
 		// It may have changed its node without the log.
 		s.giveUp(now, nil)
 		return
 	}
-	s.land()
+	s.endRoundTrip()
 	s.link.used = now
 	s.stopIfDeadly(now)
 }
@@ -226,7 +226,7 @@ const turnsMax = 5
 // asksOthers reports whether another node should be asked for a settled reply. Close to the deadline, that would put
 // the replies behind it at risk.
 func (s *Session) asksOthers(now time.Time, reply []byte) bool {
-	return isErrorText(reply, link.ErrReplyLost) && s.flight.turn < turnsMax && s.commandDeadline().Sub(now) > graceTime
+	return isErrorText(reply, link.ErrReplyLost) && s.trip.turn < turnsMax && s.commandDeadline().Sub(now) > graceTime
 }
 
 // restoring reports whether the node has yet to accept the connection and its login.

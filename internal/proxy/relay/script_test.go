@@ -142,15 +142,15 @@ func play(t *testing.T, script string) {
 			newcomer.Connected(true)
 			newcomer.FromNode(now, encodeReplies("ours"))
 		case "abandons": // Another Session does.
-			shared.Fences.order(nil, scope{shard: shard}, Fence{Login: rest, Link: rest, Batch: 1})
+			shared.Cancellations.order(nil, scope{shard: shard}, Cancellation{Login: rest, Link: rest, Batch: 1})
 		case "writes": // Another Session wants to.
-			if !shared.Fences.pass(&ticket{scope: scope{shard: shard}}, other) {
+			if !shared.Cancellations.pass(&ticket{scope: scope{shard: shard}}, other) {
 				r.acts = append(r.acts, "waits")
 			}
-		case "fence":
-			fences, done := shared.Fences.Next(shard)
-			for _, f := range fences {
-				r.acts = append(r.acts, fmt.Sprint("fenced ", f.Link, " ", f.Batch))
+		case "cancel":
+			cancellations, done := shared.Cancellations.Next(shard)
+			for _, f := range cancellations {
+				r.acts = append(r.acts, fmt.Sprint("cancelled ", f.Link, " ", f.Batch))
 			}
 			done()
 			if r.woken {

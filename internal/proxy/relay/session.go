@@ -42,7 +42,8 @@ const (
 type Urgency uint8
 
 const (
-	// Settling is for a write that ends as unknown unless it is settled in time, and for fences, which hold up all writes.
+	// Settling is for a write that ends as unknown unless it is settled in time, and for cancellations, which hold up
+	// all writes.
 	Settling Urgency = iota
 	// Commanding is for any other command of an application that has been served before.
 	Commanding
@@ -92,12 +93,12 @@ const (
 type Session struct {
 	shared *Shared
 	client Client
-	*line
+	*upstream
 	team
 
-	in     input
-	state  state
-	flight flight
+	in    input
+	state state
+	trip  roundTrip
 	// unitsMax limits a batch. It shrinks when one is cut short, or a long pipeline would be sent again and again.
 	unitsMax int
 
@@ -109,14 +110,14 @@ type Session struct {
 	end      ending
 }
 
-// line is an application's way to one shard. It passes from one Session to another by Swap.
-type line struct {
+// upstream is an application's way to one shard. It passes from one Session to another by Swap.
+type upstream struct {
 	shard *Shard
 	ports Ports
 	mode  Mode
 	phase phase
 	node  node
-	link  heldLink // is the zero value unless the line holds one
+	link  heldLink // is the zero value unless the upstream holds one
 	// refusal is the error with which a node has refused a link. The next write gets it.
 	refusal []byte
 }
@@ -133,7 +134,7 @@ type node struct {
 	revision int
 	// leftWatch, unless it is 0, is the number of a watch that stayed here when its Session went to another shard.
 	leftWatch int
-	// The next replies are unwanted ones, then those to the Session's own questions, then those of the flight.
+	// The next replies are unwanted ones, then those to the Session's own questions, then those of the round trip.
 	unwanted  int
 	questions []question
 	scratch   [128]byte // for the command that begins a batch
@@ -141,8 +142,8 @@ type node struct {
 
 // New returns the Session of an application that has just connected, and asks for a connection to a node of shard.
 func New(shared *Shared, shard *Shard, ports Ports, client Client) *Session {
-	s := &Session{shared: shared, client: client, unitsMax: flightCallsMax}
-	s.line = &line{shard: shard, ports: ports, mode: Plain}
+	s := &Session{shared: shared, client: client, unitsMax: tripCallsMax}
+	s.upstream = &upstream{shard: shard, ports: ports, mode: Plain}
 	s.connect()
 	return s
 }
@@ -166,7 +167,7 @@ func (s *Session) FromClient(now time.Time, b []byte) {
 // wait. A pop that is held still times out, and a short one is held until it does.
 func (s *Session) HoldPops(now time.Time) {
 	s.popHolds++
-	if s.Pops() && s.phase == flying {
+	if s.Pops() && s.phase == inFlight {
 		s.NodeLost(now, Abandoned)
 	}
 }
@@ -178,7 +179,7 @@ func (s *Session) ReleasePops(now time.Time) {
 }
 
 // Pops reports whether a numbered blocking pop has been sent, and may yet bring an element.
-func (s *Session) Pops() bool { return s.flight.batchCalls > 0 && s.blocked() }
+func (s *Session) Pops() bool { return s.trip.batchCalls > 0 && s.blocked() }
 
 // Subscribes reports whether the application has subscriptions, and could learn of a lost node a little later without
 // harm. One with a cache could not, because that would serve old values meanwhile.
@@ -201,8 +202,8 @@ func (s *Session) Memory() int {
 	return s.in.bytes.Cap() + s.node.partial.Cap() + s.state.txn.queue.Cap() + s.end.held.Cap()
 }
 
-// blocked reports whether the flight is a command that waits.
-func (s *Session) blocked() bool { return s.flight.calls > 0 && s.headBlocks() }
+// blocked reports whether the command in flight is one that waits.
+func (s *Session) blocked() bool { return s.trip.calls > 0 && s.headBlocks() }
 
 func (s *Session) headBlocks() bool { return !s.state.txn.open && s.in.calls()[0].kind.blocks() }
 
@@ -211,12 +212,12 @@ func (s *Session) headPops() bool {
 }
 
 func (s *Session) awaitsReplies() bool {
-	return s.node.unwanted+len(s.node.questions) > 0 || s.phase == flying
+	return s.node.unwanted+len(s.node.questions) > 0 || s.phase == inFlight
 }
 
 // advance takes steps until the Session has to wait for an event.
 func (s *Session) advance(now time.Time) {
-	for s.phase < flying {
+	for s.phase < inFlight {
 		s.in.scan(now, s.shared.Table)
 		if len(s.in.calls()) == 0 {
 			s.idle(now)
@@ -235,7 +236,7 @@ func (s *Session) answerLocally(now time.Time) bool {
 	overdue := !s.end.latest.IsZero() && now.After(s.end.latest)
 	lingers := s.headBlocks() || head.kind == kindSubscription || head.kind == kindOpaque
 	switch {
-	case s.flight.risk == inDoubt:
+	case s.trip.risk == inDoubt:
 		return false
 	case (overdue || s.end.stage == dismissed) && s.repeatable(), s.end.stage >= hungUp && s.headBlocks():
 		s.close()
@@ -266,7 +267,7 @@ func (s *Session) step(now time.Time) bool {
 	case s.phase == connecting, s.awaitsReplies():
 	case s.phase == detached:
 		s.connect()
-	case s.flight.risk == inDoubt:
+	case s.trip.risk == inDoubt:
 		s.ask(askSettle, s.link.settleCommand())
 	case s.outdated():
 		s.tellMode()
@@ -285,14 +286,14 @@ func (s *Session) step(now time.Time) bool {
 
 func (s *Session) connect() {
 	s.phase = connecting
-	s.ports.Connect(Route{Place: s.in.place, Urgency: s.urgency(), Failures: s.wait.failures, Turn: s.flight.turn})
+	s.ports.Connect(Route{Place: s.in.place, Urgency: s.urgency(), Failures: s.wait.failures, Turn: s.trip.turn})
 }
 
 func (s *Session) urgency() Urgency {
 	switch {
 	case len(s.in.calls()) > 0 && s.headBlocks():
 		return Waiting
-	case s.client.Own, s.flight.risk == inDoubt:
+	case s.client.Own, s.trip.risk == inDoubt:
 		return Settling
 	case s.served:
 		return Commanding

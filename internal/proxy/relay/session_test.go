@@ -46,8 +46,8 @@ func TestLargeCommandsNeedALogin(t *testing.T) {
 	}
 }
 
-// roundTrip returns a function that takes a pipeline through a Session.
-func roundTrip() func() {
+// warmSession returns a function that takes a pipeline through a Session.
+func warmSession() func() {
 	now := time.Now()
 	r := new(recorder)
 	shared, shard := newShared(), new(Shard)
@@ -67,13 +67,13 @@ func roundTrip() func() {
 
 func TestCommandsAllocateNothing(t *testing.T) {
 	// The race detector makes pools drop a part of what they get, which is less than one buffer a run.
-	if n := testing.AllocsPerRun(1000, roundTrip()); n >= 1 {
+	if n := testing.AllocsPerRun(1000, warmSession()); n >= 1 {
 		t.Errorf("%v allocations", n)
 	}
 }
 
 func BenchmarkRoundTrip(b *testing.B) {
-	run := roundTrip()
+	run := warmSession()
 	for b.Loop() {
 		run()
 	}

@@ -17,7 +17,7 @@ type state struct {
 	subscribed [3]int
 	// watching is set after WATCH, and watchLost once no node watches those keys any more.
 	watching, watchLost bool
-	// watchAway is set while the keys are watched on another line than the Session's. watchNumber names that watch.
+	// watchAway is set while the keys are watched on another upstream than the Session's. watchNumber names that watch.
 	watchAway   bool
 	watchNumber int
 	txn         transaction

@@ -7,14 +7,15 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/respclient"
 )
 
-// With shards, an application has a line to each shard that it uses, and its Session holds one of them at a time. Each
-// other line is held by a helper: a Session without an application, which passes on messages and runs errands.
+// With shards, an application has an upstream to each shard that it uses, and its Session holds one of them at a time.
+// Each other upstream is held by a helper: a Session without an application, which passes on messages and runs
+// subrequests.
 
-// Router decides which line a Session holds (docs/adr/0078).
+// Router decides which upstream a Session holds (docs/adr/0078).
 type Router interface {
-	// Steer is called before the first command may leave, but never while a batch is in doubt. It may call Swap, SetMode,
-	// Answer, Rewrite and Reject. It returns how many commands may leave on the line that the Session then holds. That is
-	// 0 if it has answered the first, or has left the Session without a line until Resume.
+	// Steer is called before the first command may leave, but never while a batch is in doubt. It may call Swap,
+	// SetMode, Answer, Rewrite and Reject. It returns how many commands may leave on the upstream that the Session then
+	// holds. That is 0 if it has answered the first, or has left the Session without an upstream until Resume.
 	Steer(now time.Time) int
 	// Answered is told of each reply before the Session's state follows it.
 	Answered(c Call, reply Reply)
@@ -22,15 +23,16 @@ type Router interface {
 	Misrouted()
 }
 
-// Mode is what a line tells its node about the proxy's routing.
+// Mode is what an upstream tells its node about the proxy's routing.
 type Mode string
 
 const (
-	// Plain says that the proxy knows of no shards. A shard then runs nothing, so no reply covers only a part of the data.
+	// Plain says that the proxy knows of no shards. A shard then runs nothing, so no reply covers only a part of the
+	// data.
 	Plain Mode = "plain"
 	// Sharded says that the proxy routes.
 	Sharded Mode = "sharded"
-	// Events is Sharded for a line whose channels and patterns get nothing but the shard's keyspace events.
+	// Events is Sharded for an upstream whose channels and patterns get nothing but the shard's keyspace events.
 	Events Mode = "events"
 )
 
@@ -60,16 +62,17 @@ type team struct {
 // SetRouter must be called before the first event.
 func (s *Session) SetRouter(r Router) { s.router = r }
 
-// SetMode sets the Mode of the Session's line. The node is told before the next flight.
+// SetMode sets the Mode of the Session's upstream. The node is told before the next round trip.
 func (s *Session) SetMode(m Mode) { s.mode = m }
 
-// NewHelper returns a helper with a new line, which connects when it is first used. If shard is nil, the line leads
-// nowhere, and a Session that holds it sends nothing. done takes the reply to each errand, even if the helper closes.
+// NewHelper returns a helper with a new upstream, which connects when it is first used. If shard is nil, the upstream
+// leads nowhere, and a Session that holds it sends nothing. done takes the reply to each subrequest, even if the helper
+// closes.
 func (s *Session) NewHelper(shard *Shard, ports Ports, done func(Reply)) *Session {
-	h := &Session{shared: s.shared, client: s.client, unitsMax: flightCallsMax, team: team{owner: s, done: done}}
+	h := &Session{shared: s.shared, client: s.client, unitsMax: tripCallsMax, team: team{owner: s, done: done}}
 	h.client.AlwaysAnswered = true
-	h.in.errands = true
-	h.line = &line{shard: shard, ports: ports, mode: Sharded}
+	h.in.subrequests = true
+	h.upstream = &upstream{shard: shard, ports: ports, mode: Sharded}
 	if shard == nil {
 		h.phase = delegating
 	}
@@ -77,12 +80,12 @@ func (s *Session) NewHelper(shard *Shard, ports Ports, done func(Reply)) *Sessio
 	return h
 }
 
-// Swap exchanges lines with a helper. Neither may have a flight. Subscriptions and watches stay with their line, and
-// an open transaction is queued again on the new one.
+// Swap exchanges upstreams with a helper. Neither may have commands in flight. Subscriptions and watches stay with
+// their upstream, and an open transaction is queued again on the new one.
 func (s *Session) Swap(helper *Session) {
-	s.leaveLine()
+	s.leaveUpstream()
 	helper.followOwner()
-	s.line, helper.line = helper.line, s.line
+	s.upstream, helper.upstream = helper.upstream, s.upstream
 	s.state.subscribed, helper.state.subscribed = helper.state.subscribed, s.state.subscribed
 	s.wait.retryAt = time.Time{}
 	s.wait.failures = 0
@@ -98,7 +101,7 @@ func (s *Session) Swap(helper *Session) {
 
 var unwatchCommand = respclient.AppendCommand(nil, "UNWATCH")
 
-func (s *Session) leaveLine() {
+func (s *Session) leaveUpstream() {
 	st := &s.state
 	if i := slices.Index(s.node.questions, askMulti); i >= 0 {
 		s.node.questions[i] = askIgnored
@@ -114,7 +117,7 @@ func (s *Session) leaveLine() {
 		s.node.leftWatch = st.watchNumber
 	}
 	if s.wait.ticket.upTo != 0 {
-		s.shared.Fences.forget(s.ports)
+		s.shared.Cancellations.forget(s.ports)
 	}
 	s.releaseLink()
 	s.refusal = nil
@@ -130,7 +133,7 @@ func (s *Session) followOwner() {
 	s.served = owner.served
 }
 
-// Run gives errands to a helper that has none. When one is sent elsewhere, it and all later ones get a nil reply.
+// Run gives subrequests to a helper that has none. When one is sent elsewhere, it and all later ones get a nil reply.
 func (s *Session) Run(now time.Time, commands []byte) {
 	s.followOwner()
 	s.pipeline = pipeline{}
@@ -148,7 +151,7 @@ func (s *Session) Answer(now time.Time, reply Reply) {
 	}
 }
 
-// Push passes a message of a helper's line to the application.
+// Push passes a message of a helper's upstream to the application.
 func (s *Session) Push(message []byte) { s.toClient(message) }
 
 // Rewrite replaces the first command, which must block, by one with the same meaning.
@@ -160,15 +163,15 @@ func (s *Session) Rewritten() bool { return s.wait.rewritten != nil }
 // RefuseRest refuses the rest of the pipeline, which must not overtake a command that was given up.
 func (s *Session) RefuseRest(now time.Time) { s.pipeline.refuseUntil = now.Add(refusalTimeMax) }
 
-// Resume goes on when the errands are done, and the Session holds a line again.
+// Resume goes on when the subrequests are done, and the Session holds an upstream again.
 func (s *Session) Resume(now time.Time) {
-	s.countFlight(now)
+	s.countRoundTrip(now)
 	s.advance(now)
 }
 
-// steer reports whether the first command is to leave on the Session's line.
+// steer reports whether the first command is to leave on the Session's upstream.
 func (s *Session) steer(now time.Time) bool {
-	if s.router == nil || s.flight.risk == inDoubt {
+	if s.router == nil || s.trip.risk == inDoubt {
 		return true
 	}
 	s.steered = s.router.Steer(now)
@@ -183,7 +186,7 @@ func (s *Session) steer(now time.Time) bool {
 	return true
 }
 
-// steeredCalls returns the commands that may go into the next flight.
+// steeredCalls returns the commands that may go into the next round trip.
 func (s *Session) steeredCalls() []call {
 	calls := s.in.calls()
 	if s.router == nil {
@@ -195,7 +198,7 @@ func (s *Session) steeredCalls() []call {
 	return calls[:min(s.steered, len(calls))]
 }
 
-// outdated reports whether the node must be told something before the next flight.
+// outdated reports whether the node must be told something before the next round trip.
 func (s *Session) outdated() bool { return s.node.revision != s.state.revision || s.owesMode() }
 
 func (s *Session) owesMode() bool { return s.node.mode != s.mode && s.shared.Routes.Load() }
@@ -216,14 +219,14 @@ func (s *Session) tellMode() {
 // takeElsewhere handles a shard's word that the first command has not run, because its slot is not there.
 func (s *Session) takeElsewhere(now time.Time, reply []byte) {
 	s.shared.Counters.Rerouted.Add(1)
-	if s.flight.risk == unprotected && s.flight.calls > 1 && !s.state.onlySubscribes() {
+	if s.trip.risk == unprotected && s.trip.calls > 1 && !s.state.onlySubscribes() {
 		s.answer(errorReply(ErrNoOwner)) // The writes behind it have no numbers, so they may have run.
 		return
 	}
 	s.cutShort(reply)
 	if s.owner != nil {
 		s.releaseLink()
-		s.dropErrands(nil)
+		s.dropSubrequests(nil)
 		return
 	}
 	s.router.Misrouted()
@@ -263,14 +266,14 @@ func (s *Session) report(head call, reply []byte) {
 	s.deliver(reply)
 }
 
-// dropErrands gives one reply to all errands that are left, unless they may have run.
-func (s *Session) dropErrands(reply []byte) {
+// dropSubrequests gives one reply to all subrequests that are left, unless they may have run.
+func (s *Session) dropSubrequests(reply []byte) {
 	for ; s.in.bytes.Len() > 0; s.in.pop() {
 		if len(s.in.calls()) == 0 {
 			s.in.scan(time.Time{}, s.shared.Table)
 		}
-		if s.flight.calls > 0 && s.flight.risk != harmless {
-			s.flight.calls--
+		if s.trip.calls > 0 && s.trip.risk != harmless {
+			s.trip.calls--
 			s.pipeline.wrote = true
 			s.report(s.in.calls()[0], errorReply(errInDoubt))
 		} else {
@@ -283,7 +286,7 @@ func (s *Session) dropErrands(reply []byte) {
 // leaveOwner is called when a Session closes.
 func (s *Session) leaveOwner() {
 	if s.owner != nil {
-		s.dropErrands(errorReply(errNotSent))
+		s.dropSubrequests(errorReply(errNotSent))
 		s.owner.helpers = slices.DeleteFunc(s.owner.helpers, func(h *Session) bool { return h == s })
 	}
 }
@@ -296,6 +299,6 @@ func (s *Session) noteRefusedLogin(now time.Time, reply []byte) {
 	}
 	if s.owner != nil {
 		s.abandonBatch()
-		s.dropErrands(reply)
+		s.dropSubrequests(reply)
 	}
 }

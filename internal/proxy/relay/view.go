@@ -57,7 +57,7 @@ func (r Reply) Text() string { return textOf(r) }
 // Elements splits an array or push, and returns nil for any other reply.
 func (r Reply) Elements() [][]byte { return elementsOf(r) }
 
-// Pending yields the commands that have no reply yet, as far as they could go into one flight.
+// Pending yields the commands that have no reply yet, as far as they could go into one round trip.
 func (s *Session) Pending(yield func(Call) bool) {
 	rest := s.in.bytes.Bytes()
 	for _, c := range s.in.calls() {
@@ -74,8 +74,8 @@ func (s *Session) Head() Call {
 	return Call{c.spec, s.in.head(), c.kind}
 }
 
-// Idle reports whether every command has its reply, so that the Session could leave its line.
-func (s *Session) Idle() bool { return s.phase < flying && len(s.in.calls()) == 0 }
+// Idle reports whether every command has its reply, so that the Session could leave its upstream.
+func (s *Session) Idle() bool { return s.phase < inFlight && len(s.in.calls()) == 0 }
 
 // Detours counts how often a shard has sent the first command elsewhere.
 func (s *Session) Detours() int { return s.wait.detours }
@@ -95,13 +95,14 @@ func (s *Session) Watching() bool { return s.state.watching }
 // Unroutable reports whether the application relies on one node seeing all of its commands.
 func (s *Session) Unroutable() bool { return s.state.tracking || s.phase == passing }
 
-// Subscribing reports whether a change of subscriptions is bound to the Session's line, and has yet to be confirmed.
+// Subscribing reports whether a change of subscriptions is bound to the Session's upstream, and has yet to be
+// confirmed.
 func (s *Session) Subscribing() bool {
-	bound := s.phase == flying || (s.owner != nil && len(s.in.calls()) > 0)
+	bound := s.phase == inFlight || (s.owner != nil && len(s.in.calls()) > 0)
 	return bound && s.in.calls()[0].kind == kindSubscription
 }
 
-// Subscriptions counts those of the Session's line: channels and patterns, and shard channels.
+// Subscriptions counts those of the Session's upstream: channels and patterns, and shard channels.
 func (s *Session) Subscriptions() (global, ofShard int) {
 	return s.state.subscribed[channels] + s.state.subscribed[patterns], s.state.subscribed[shardChannels]
 }

@@ -60,7 +60,7 @@ func (w *world) randomPipeline() (pipeline []string) {
 // strike may cause a fault. A connection that is lost runs some of its commands before that, and the others later.
 func (w *world) strike(a *app) {
 	shard := w.shards[w.random.IntN(len(w.shards))]
-	switch l, n := a.lineAt(shard), w.random.IntN(40); {
+	switch l, n := a.transportAt(shard), w.random.IntN(40); {
 	case n < 2 && len(w.shards) < 3:
 		w.addShard()
 	case n < 6:

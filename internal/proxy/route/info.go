@@ -18,41 +18,41 @@ const (
 	infoDetourTimeMax = 500 * time.Millisecond
 )
 
-// info is the job of INFO. The section on the keyspace covers all shards, and the others describe one node.
-func info(j *job) {
-	whole := j.send(j.table().liveHome(), j.head().Raw)
-	j.then(func() {
+// info is the fan-out of INFO. The section on the keyspace covers all shards, and the others describe one node.
+func info(f *fanOut) {
+	whole := f.send(f.table().liveHome(), f.head().Raw)
+	f.then(func() {
 		switch {
 		case whole.misrouted():
-			j.restart(info)
+			f.restart(info)
 		case whole.failed(), !strings.Contains(infoText(whole.reply), keyspaceHeading):
-			j.answer(whole.reply)
+			f.answer(whole.reply)
 		default:
-			countKeys(j, whole.reply)
+			countKeys(f, whole.reply)
 		}
 	})
 }
 
-func countKeys(j *job, whole relay.Reply) {
-	if !j.table().Routed {
+func countKeys(f *fanOut, whole relay.Reply) {
+	if !f.table().Routed {
 		return
 	}
 	var asked []*Owner
 	var missing []string
-	for _, o := range j.table().where(hasSlots) {
+	for _, o := range f.table().where(hasSlots) {
 		if o.Shard.Led() {
 			asked = append(asked, o)
 		} else {
 			missing = append(missing, o.ID)
 		}
 	}
-	errands := j.sendEach(asked, owning([]byte("INFO"), []byte("keyspace")))
-	j.then(func() {
-		if anyMisrouted(errands) && j.now.Sub(j.began) < infoDetourTimeMax && j.retry(func() { countKeys(j, whole) }) {
+	subrequests := f.sendEach(asked, owning([]byte("INFO"), []byte("keyspace")))
+	f.then(func() {
+		if anyMisrouted(subrequests) && f.now.Sub(f.began) < infoDetourTimeMax && f.retry(func() { countKeys(f, whole) }) {
 			return
 		}
 		total := keyspace{}
-		for _, e := range errands {
+		for _, e := range subrequests {
 			if e.failed() {
 				missing = append(missing, e.id)
 			} else {
@@ -63,7 +63,7 @@ func countKeys(j *job, whole relay.Reply) {
 		for _, id := range missing {
 			section += "# The keys of shard " + id + " could not be counted\r\n"
 		}
-		j.answer(withKeyspace(whole, section))
+		f.answer(withKeyspace(whole, section))
 	})
 }
 

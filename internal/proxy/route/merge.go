@@ -11,10 +11,10 @@ import (
 	"github.com/redoubtdb/redoubt/internal/proxy/relay"
 )
 
-// merger makes one reply of those of errands. There is at least one, and none has failed.
-type merger func([]*errand) relay.Reply
+// merger makes one reply of those of subrequests. There is at least one, and none has failed.
+type merger func([]*subrequest) relay.Reply
 
-func first(errands []*errand) relay.Reply { return errands[0].reply }
+func first(subrequests []*subrequest) relay.Reply { return subrequests[0].reply }
 
 var (
 	sum   = fold(func(a, b int64) int64 { return a + b })
@@ -24,9 +24,9 @@ var (
 
 // fold combines integers, also within arrays of the same shape. Of anything else it takes the first.
 func fold(combine func(a, b int64) int64) merger {
-	return func(errands []*errand) relay.Reply {
-		result := errands[0].reply
-		for _, e := range errands[1:] {
+	return func(subrequests []*subrequest) relay.Reply {
+		result := subrequests[0].reply
+		for _, e := range subrequests[1:] {
 			result = foldPair(result, e.reply, combine)
 		}
 		return result
@@ -48,10 +48,10 @@ func foldPair(a, b relay.Reply, combine func(a, b int64) int64) relay.Reply {
 }
 
 // concatenate joins arrays.
-func concatenate(errands []*errand) relay.Reply {
+func concatenate(subrequests []*subrequest) relay.Reply {
 	var length int64
 	pieces := [][]byte{nil}
-	for _, e := range errands {
+	for _, e := range subrequests {
 		header, elements, _ := bytes.Cut(e.reply, []byte("\r\n"))
 		length += parseInt(string(header[1:]))
 		pieces = append(pieces, elements)
@@ -61,22 +61,22 @@ func concatenate(errands []*errand) relay.Reply {
 }
 
 // anyKey chooses among the shards that have a key.
-func anyKey(errands []*errand) relay.Reply {
-	isNull := func(e *errand) bool { return e.reply[0] == '_' || e.reply[1] == '-' }
-	if keys := slices.DeleteFunc(slices.Clone(errands), isNull); len(keys) > 0 {
+func anyKey(subrequests []*subrequest) relay.Reply {
+	isNull := func(e *subrequest) bool { return e.reply[0] == '_' || e.reply[1] == '-' }
+	if keys := slices.DeleteFunc(slices.Clone(subrequests), isNull); len(keys) > 0 {
 		return keys[rand.N(len(keys))].reply
 	}
-	return first(errands)
+	return first(subrequests)
 }
 
 // failuresNamedMax limits the length of an error.
 const failuresNamedMax = 16
 
 // outcomeOfWrite returns the reply to a write that had several parts. It is a refusal only if every part was refused.
-func outcomeOfWrite(errands []*errand, merge merger) relay.Reply {
+func outcomeOfWrite(subrequests []*subrequest, merge merger) relay.Reply {
 	var failures []string
 	refused := 0
-	for _, e := range errands {
+	for _, e := range subrequests {
 		if !e.failed() {
 			continue
 		}
@@ -89,16 +89,16 @@ func outcomeOfWrite(errands []*errand, merge merger) relay.Reply {
 	}
 	switch {
 	case len(failures) == 0:
-		return merge(errands)
-	case refused == len(errands):
-		return errands[0].failure()
+		return merge(subrequests)
+	case refused == len(subrequests):
+		return subrequests[0].failure()
 	}
 	return relay.ErrorReply("UNKNOWN the command may have been applied in part: " + strings.Join(failures, "; "))
 }
 
 // describeFailure gives the code in lower case. Some libraries look for codes anywhere in an error, and then send the
 // command again.
-func describeFailure(e *errand) string {
+func describeFailure(e *subrequest) string {
 	code, text, _ := strings.Cut(e.failure().Text(), " ")
 	return fmt.Sprintf("it failed at shard %s (%s: %s)", e.id, strings.ToLower(code), text)
 }

@@ -16,7 +16,7 @@ import (
 
 // subscriber is what a Router knows of the application's channels and patterns.
 type subscriber struct {
-	leg *Leg // has them all, or is nil
+	upstream *Upstream // has them all, or is nil
 	// events is set if one of them has been able to match keyspace events.
 	events bool
 	// ending is set once the application may have missed a message.
@@ -26,20 +26,20 @@ type subscriber struct {
 // onlySubscribes reports whether the application may send nothing but commands for subscriptions, as RESP2 demands.
 func (r *Router) onlySubscribes() bool { return !r.main.RESP3() && r.Subscribes() }
 
-// hasChannels reports whether a Leg, which may be nil, has channels or patterns, or is about to.
-func (l *Leg) hasChannels() bool {
-	if l == nil || l.closed {
+// hasChannels reports whether an Upstream, which may be nil, has channels or patterns, or is about to.
+func (u *Upstream) hasChannels() bool {
+	if u == nil || u.closed {
 		return false
 	}
-	global, _ := l.session().Subscriptions()
-	return global > 0 || l.session().Subscribing()
+	global, _ := u.session().Subscriptions()
+	return global > 0 || u.session().Subscribing()
 }
 
 // noteSubscription precedes SUBSCRIBE and PSUBSCRIBE.
 func (r *Router) noteSubscription(c relay.Call) {
 	s := &r.subscriber
-	if s.leg == nil || s.leg.closed || !s.leg.Subscribes() {
-		s.leg = r.legAt(r.table.Home)
+	if s.upstream == nil || s.upstream.closed || !s.upstream.Subscribes() {
+		s.upstream = r.upstreamAt(r.table.Home)
 		s.events = false
 	}
 	s.events = s.events || len(eventChannels(c)) > 0
@@ -61,10 +61,10 @@ func eventChannels(c relay.Call) [][]byte {
 func (r *Router) missesMessages(before *Table) bool {
 	s := &r.subscriber
 	added := slices.ContainsFunc(r.table.Owners, func(o *Owner) bool { return !before.Has(o.Shard) })
-	if s.leg.hasChannels() && (s.leg.shard != r.table.Home || (s.events && added)) {
+	if s.upstream.hasChannels() && (s.upstream.shard != r.table.Home || (s.events && added)) {
 		return true
 	}
-	return slices.ContainsFunc(r.legs, func(l *Leg) bool { return l.Subscribes() && !r.table.Has(l.shard) })
+	return slices.ContainsFunc(r.upstreams, func(u *Upstream) bool { return u.Subscribes() && !r.table.Has(u.shard) })
 }
 
 func (r *Router) endSubscriber() {
@@ -75,10 +75,10 @@ func (r *Router) endSubscriber() {
 }
 
 // push takes a message or a confirmation from a helper.
-func (r *Router) push(from *Leg, b []byte) {
-	if j := r.job; j != nil && j.hold != nil {
-		j.bytes += len(b)
-		j.hold(from, b)
+func (r *Router) push(from *Upstream, b []byte) {
+	if f := r.fanOut; f != nil && f.hold != nil {
+		f.bytes += len(b)
+		f.hold(from, b)
 	} else {
 		r.main.Push(b)
 	}
@@ -93,21 +93,21 @@ func confirms(b relay.Reply, name string) bool {
 // change collects what the shards send while subscriptions change. No event may come before its subscription is
 // confirmed or after its end, and a confirmation must mean that all shards have the subscription.
 type change struct {
-	*job
-	errands []*errand
+	*fanOut
+	subrequests []*subrequest
 	// own has the confirmations and the messages between them, and events the messages of the other shards.
 	own, events []byte
 }
 
-// changeChannels sends the application's command to the Leg of its channels, and what concerns events to others.
-func changeChannels(j *job, home *Leg, others []*Owner) *change {
-	head := j.head()
-	ch := &change{job: j, errands: []*errand{j.send(home.shard, head.Raw)}}
+// changeChannels sends the application's command to the Upstream of its channels, and what concerns events to others.
+func changeChannels(f *fanOut, home *Upstream, others []*Owner) *change {
+	head := f.head()
+	ch := &change{fanOut: f, subrequests: []*subrequest{f.send(home.shard, head.Raw)}}
 	if events := eventChannels(head); len(events) > 0 || len(head.Args()) == 1 {
 		command := respclient.AppendCommand(nil, slices.Concat(head.Args()[:1], events)...)
-		ch.errands = append(ch.errands, j.sendEach(others, verbatim(command))...)
+		ch.subrequests = append(ch.subrequests, f.sendEach(others, verbatim(command))...)
 	}
-	j.hold = func(from *Leg, b []byte) {
+	f.hold = func(from *Upstream, b []byte) {
 		if from == home {
 			ch.own = append(ch.own, b...)
 		} else if !confirms(b, head.Spec.Name) {
@@ -118,14 +118,14 @@ func changeChannels(j *job, home *Leg, others []*Owner) *change {
 }
 
 // finish passes on what has been collected. If only some shards have made the change, it closes the application.
-func (ch *change) finish(start func(*job), collected []byte) {
+func (ch *change) finish(start func(*fanOut), collected []byte) {
 	r := ch.router
 	ch.hold = nil
-	failed := slices.DeleteFunc(slices.Clone(ch.errands), func(e *errand) bool { return !e.failed() })
+	failed := slices.DeleteFunc(slices.Clone(ch.subrequests), func(e *subrequest) bool { return !e.failed() })
 	switch {
 	case len(failed) == 0:
 		ch.answer(collected)
-	case len(failed) < len(ch.errands), failed[0].reply.HasCode("CLUSTERDOWN"), failed[0].reply.HasCode("UNKNOWN"):
+	case len(failed) < len(ch.subrequests), failed[0].reply.HasCode("CLUSTERDOWN"), failed[0].reply.HasCode("UNKNOWN"):
 		ch.abandon(firstError(failed))
 	case failed[0].misrouted():
 		r.main.Push(collected)
@@ -144,66 +144,66 @@ func (ch *change) abandon(err relay.Reply) {
 	ch.router.mustLeave = true
 }
 
-func subscribe(j *job) {
-	r := j.router
-	r.noteSubscription(j.head())
-	home := r.subscriber.leg
-	ch := changeChannels(j, home, j.table().where(func(o *Owner) bool { return o.Shard != home.shard }))
-	j.then(func() { ch.finish(subscribe, append(ch.own, ch.events...)) })
+func subscribe(f *fanOut) {
+	r := f.router
+	r.noteSubscription(f.head())
+	home := r.subscriber.upstream
+	ch := changeChannels(f, home, f.table().where(func(o *Owner) bool { return o.Shard != home.shard }))
+	f.then(func() { ch.finish(subscribe, append(ch.own, ch.events...)) })
 }
 
-func unsubscribe(j *job) {
-	r := j.router
-	home := r.subscriber.leg
+func unsubscribe(f *fanOut) {
+	r := f.router
+	home := r.subscriber.upstream
 	if !home.hasChannels() {
-		home = r.legAt(r.anyShard())
+		home = r.upstreamAt(r.anyShard())
 	}
-	ch := changeChannels(j, home, j.table().where(func(o *Owner) bool {
-		return o.Shard != home.shard && r.subscriber.events && r.legAt(o.Shard).hasChannels()
+	ch := changeChannels(f, home, f.table().where(func(o *Owner) bool {
+		return o.Shard != home.shard && r.subscriber.events && r.upstreamAt(o.Shard).hasChannels()
 	}))
-	j.then(func() { ch.finish(unsubscribe, append(ch.events, ch.own...)) })
+	f.then(func() { ch.finish(unsubscribe, append(ch.events, ch.own...)) })
 }
 
 // changeShardChannels makes each confirmation count the shard channels of all shards.
-func changeShardChannels(j *job, start func(*job), errands ...*errand) {
-	ch := &change{job: j, errands: errands}
-	name := j.head().Spec.Name
-	j.hold = func(_ *Leg, b []byte) {
+func changeShardChannels(f *fanOut, start func(*fanOut), subrequests ...*subrequest) {
+	ch := &change{fanOut: f, subrequests: subrequests}
+	name := f.head().Spec.Name
+	f.hold = func(_ *Upstream, b []byte) {
 		if confirms(b, name) {
 			var total int64
-			for _, l := range j.router.legs {
-				total += int64(l.shardChannels())
+			for _, u := range f.router.upstreams {
+				total += int64(u.shardChannels())
 			}
 			b = slices.Concat(b[:bytes.LastIndexByte(b, ':')], integer(total))
 		}
 		ch.own = append(ch.own, b...)
 	}
-	j.then(func() { ch.finish(start, ch.own) })
+	f.then(func() { ch.finish(start, ch.own) })
 }
 
-func (l *Leg) shardChannels() int {
-	_, count := l.session().Subscriptions()
+func (u *Upstream) shardChannels() int {
+	_, count := u.session().Subscriptions()
 	return count
 }
 
-func subscribeToShard(j *job) {
-	shard := j.table().shardOf(slots.Of(j.head().Args()[1]))
-	changeShardChannels(j, subscribeToShard, j.send(shard, j.head().Raw))
+func subscribeToShard(f *fanOut) {
+	shard := f.table().shardOf(slots.Of(f.head().Args()[1]))
+	changeShardChannels(f, subscribeToShard, f.send(shard, f.head().Raw))
 }
 
-func unsubscribeFromShards(j *job) {
-	var errands []*errand
-	channels := j.head().Args()[1:]
+func unsubscribeFromShards(f *fanOut) {
+	var subrequests []*subrequest
+	channels := f.head().Args()[1:]
 	for _, channel := range channels {
-		errands = append(errands, j.send(j.table().shardOf(slots.Of(channel)), encode("SUNSUBSCRIBE", string(channel))))
+		subrequests = append(subrequests, f.send(f.table().shardOf(slots.Of(channel)), encode("SUNSUBSCRIBE", string(channel))))
 	}
-	for _, l := range j.router.legs {
-		if len(channels) == 0 && l.shardChannels() > 0 {
-			errands = append(errands, j.send(l.shard, j.head().Raw))
+	for _, u := range f.router.upstreams {
+		if len(channels) == 0 && u.shardChannels() > 0 {
+			subrequests = append(subrequests, f.send(u.shard, f.head().Raw))
 		}
 	}
-	if len(errands) == 0 {
-		errands = append(errands, j.send(j.router.anyShard(), j.head().Raw))
+	if len(subrequests) == 0 {
+		subrequests = append(subrequests, f.send(f.router.anyShard(), f.head().Raw))
 	}
-	changeShardChannels(j, unsubscribeFromShards, errands...)
+	changeShardChannels(f, unsubscribeFromShards, subrequests...)
 }

@@ -10,8 +10,8 @@ import (
 // Ports are a Router's means to act. Their methods must not block or call the Router, and must copy what they keep.
 type Ports interface {
 	ToClient(b []byte)
-	// NewLine returns a Line to a shard, whose events go to leg.
-	NewLine(shard Shard, leg *Leg) Line
+	// NewTransport returns a Transport to a shard, whose events go to upstream.
+	NewTransport(shard Shard, upstream *Upstream) Transport
 	// Wake asks for a call of Tick soon. Any goroutine may call it.
 	Wake()
 	// EndSubscriber asks for a call of Leave, once no blocking pop of any application is under way.
@@ -20,18 +20,18 @@ type Ports interface {
 	Close()
 }
 
-// Router is one application's connection. It is not safe for concurrent use, nor are its Legs.
+// Router is one application's connection. It is not safe for concurrent use, nor are its Upstreams.
 type Router struct {
 	cluster *Cluster
 	ports   Ports
 	table   *Table
 
-	main *relay.Session
-	legs []*Leg
-	// current is the Leg whose line main holds. It is nil exactly while there is a job.
-	current   *Leg
-	job       *job
-	lastHeard *Leg
+	main      *relay.Session
+	upstreams []*Upstream
+	// current is the Upstream that main holds. It is nil exactly while there is a fan-out.
+	current   *Upstream
+	fanOut    *fanOut
+	lastHeard *Upstream
 
 	txn        transaction
 	subscriber subscriber
@@ -45,9 +45,9 @@ type Router struct {
 // New returns the Router of an application that has just connected, and asks for a connection to a node.
 func New(cluster *Cluster, ports Ports, client relay.Client) *Router {
 	r := &Router{cluster: cluster, ports: ports, table: cluster.Table.Load()}
-	first := r.addLeg(r.table.liveHome())
-	r.current = first.leg
-	r.main = relay.New(cluster.Shared, first.leg.shard.Relay(), first, client)
+	first := r.addUpstream(r.table.liveHome())
+	r.current = first.upstream
+	r.main = relay.New(cluster.Shared, first.upstream.shard.Relay(), first, client)
 	r.main.SetRouter(steering{r})
 	return r
 }
@@ -79,7 +79,7 @@ func (r *Router) ReleasePops(now time.Time) {
 // Drain asks the Router to close once the application's pipeline, transaction or web request has ended.
 func (r *Router) Drain(now time.Time, patience time.Duration) {
 	if r.table.Routed && r.Subscribes() && !r.main.InTransaction() {
-		r.main.Leave(now) // The Session knows only the subscriptions of its own line.
+		r.main.Leave(now) // The Session knows only the subscriptions of its own upstream.
 	}
 	r.main.Drain(now, patience)
 	r.proceed(now)
@@ -97,9 +97,9 @@ func (r *Router) Tick(now time.Time) {
 		return
 	}
 	r.updateTable()
-	for _, l := range r.legs {
-		if l != r.current {
-			l.helper.Tick(now)
+	for _, u := range r.upstreams {
+		if u != r.current {
+			u.helper.Tick(now)
 		}
 	}
 	r.main.Tick(now)
@@ -109,13 +109,13 @@ func (r *Router) Tick(now time.Time) {
 // Deadline returns when Tick must be called, or the zero time.
 func (r *Router) Deadline() time.Time {
 	deadline := r.main.Deadline()
-	if r.job == nil || r.closed {
+	if r.fanOut == nil || r.closed {
 		return deadline
 	}
-	for _, l := range r.legs {
-		deadline = earliest(deadline, l.helper.Deadline())
+	for _, u := range r.upstreams {
+		deadline = earliest(deadline, u.helper.Deadline())
 	}
-	return earliest(deadline, r.job.restsUntil)
+	return earliest(deadline, r.fanOut.restsUntil)
 }
 
 // earliest ignores a time that is zero.
@@ -129,19 +129,19 @@ func earliest(a, b time.Time) time.Time {
 // Memory returns the size of the buffers.
 func (r *Router) Memory() int {
 	size := r.main.Memory()
-	for _, l := range r.legs {
-		if l != r.current {
-			size += l.helper.Memory()
+	for _, u := range r.upstreams {
+		if u != r.current {
+			size += u.helper.Memory()
 		}
 	}
-	if r.job != nil && !r.closed {
-		size += r.job.bytes
+	if r.fanOut != nil && !r.closed {
+		size += r.fanOut.bytes
 	}
 	return size
 }
 
 // Subscribes reports whether the application has subscriptions at any shard, and no cache.
-func (r *Router) Subscribes() bool { return slices.ContainsFunc(r.legs, (*Leg).Subscribes) }
+func (r *Router) Subscribes() bool { return slices.ContainsFunc(r.upstreams, (*Upstream).Subscribes) }
 
 // Pops reports whether a blocking pop has been sent, and may yet bring an element.
 func (r *Router) Pops() bool { return r.main.Pops() }
@@ -161,52 +161,53 @@ func (r *Router) Reject(text string) bool { return r.main.Reject(text) }
 // close follows the end of the Session.
 func (r *Router) close() {
 	r.closed = true
-	for _, l := range r.legs {
-		if l != r.current {
-			l.helper.Abort()
+	for _, u := range r.upstreams {
+		if u != r.current {
+			u.helper.Abort()
 		}
 	}
 	r.ports.Close()
 }
 
-func (r *Router) addLeg(shard Shard) *legPorts {
-	l := &Leg{router: r, shard: shard}
-	r.legs = append(r.legs, l)
-	return &legPorts{r.ports.NewLine(shard, l), l}
+func (r *Router) addUpstream(shard Shard) *upstreamPorts {
+	u := &Upstream{router: r, shard: shard}
+	r.upstreams = append(r.upstreams, u)
+	return &upstreamPorts{r.ports.NewTransport(shard, u), u}
 }
 
-// legAt returns the Leg of a shard, which it adds if there is none.
-func (r *Router) legAt(shard Shard) *Leg {
-	for _, l := range r.legs {
-		if l.shard == shard && !l.closed {
-			return l
+// upstreamAt returns the Upstream of a shard, which it adds if there is none.
+func (r *Router) upstreamAt(shard Shard) *Upstream {
+	for _, u := range r.upstreams {
+		if u.shard == shard && !u.closed {
+			return u
 		}
 	}
-	ports := r.addLeg(shard)
-	ports.leg.helper = r.main.NewHelper(shard.Relay(), ports, ports.leg.done)
-	return ports.leg
+	ports := r.addUpstream(shard)
+	ports.upstream.helper = r.main.NewHelper(shard.Relay(), ports, ports.upstream.done)
+	return ports.upstream
 }
 
-// moveTo gives the Session the line to a shard.
+// moveTo gives the Session the upstream to a shard.
 func (r *Router) moveTo(shard Shard) {
 	if r.current == nil || r.current.shard != shard {
-		r.putLineBack()
-		r.current = r.legAt(shard)
+		r.releaseUpstream()
+		r.current = r.upstreamAt(shard)
 		r.main.Swap(r.current.helper)
 	}
 	r.current.setMode()
 }
 
-// putLineBack leaves the Session with the line that leads nowhere. The current Leg's helper has that meanwhile.
-func (r *Router) putLineBack() {
-	l := r.current
-	if l == nil {
+// releaseUpstream leaves the Session with the upstream that leads nowhere. The current Upstream's helper has that
+// meanwhile.
+func (r *Router) releaseUpstream() {
+	u := r.current
+	if u == nil {
 		return
 	}
-	if l.helper == nil {
-		l.helper = r.main.NewHelper(nil, waitingPorts{router: r}, l.done)
+	if u.helper == nil {
+		u.helper = r.main.NewHelper(nil, waitingPorts{router: r}, u.done)
 	}
-	r.main.Swap(l.helper)
+	r.main.Swap(u.helper)
 	r.current = nil
 }
 
@@ -229,45 +230,46 @@ func (r *Router) updateTable() {
 // proceed carries out what follows from an event. The Sessions' callbacks only take notes, so none is entered twice.
 func (r *Router) proceed(now time.Time) {
 	for !r.closed {
-		r.pruneLegs()
+		r.pruneUpstreams()
 		switch {
 		case r.mustLeave:
 			r.mustLeave = false
 			r.main.Leave(now)
-		case r.job == nil, !r.job.proceed(now):
+		case r.fanOut == nil, !r.fanOut.proceed(now):
 			return
 		}
 	}
 }
 
-// pruneLegs forgets the Legs that have closed, and closes those at removed shards once nothing is in doubt there.
-func (r *Router) pruneLegs() {
-	if l := r.current; l != nil && !r.table.Has(l.shard) && r.main.Idle() {
+// pruneUpstreams forgets the Upstreams that have closed, and closes those at removed shards once nothing is in doubt
+// there.
+func (r *Router) pruneUpstreams() {
+	if u := r.current; u != nil && !r.table.Has(u.shard) && r.main.Idle() {
 		r.moveTo(r.table.liveHome())
 	}
-	if len(r.legs) == 1 && r.current != nil {
+	if len(r.upstreams) == 1 && r.current != nil {
 		return
 	}
-	r.legs = slices.DeleteFunc(r.legs, func(l *Leg) bool {
+	r.upstreams = slices.DeleteFunc(r.upstreams, func(u *Upstream) bool {
 		switch {
-		case l == r.current:
+		case u == r.current:
 			return false
-		case l.closed:
-			r.mustLeave = r.mustLeave || l.dismissed || l.Listens()
-		case len(l.errands) == 0 && !l.Listens() && !r.table.Has(l.shard):
-			l.helper.Abort()
+		case u.closed:
+			r.mustLeave = r.mustLeave || u.dismissed || u.Listens()
+		case len(u.subrequests) == 0 && !u.Listens() && !r.table.Has(u.shard):
+			u.helper.Abort()
 		}
-		return l.closed
+		return u.closed
 	})
 }
 
-// reset follows RESET, which has reached only the current Leg.
+// reset follows RESET, which has reached only the current Upstream.
 func (r *Router) reset() {
-	for _, l := range r.legs {
-		if l != r.current {
-			l.helper.Abort()
+	for _, u := range r.upstreams {
+		if u != r.current {
+			u.helper.Abort()
 		}
 	}
-	r.legs = []*Leg{r.current}
+	r.upstreams = []*Upstream{r.current}
 	r.subscriber = subscriber{}
 }

@@ -30,11 +30,11 @@ func TestEveryCommandWithoutKeysHasARule(t *testing.T) {
 		}
 		keyless := len(spec.Keys) == 0 && spec.KeysFunc == nil
 		if keyless && spec.InFSM() && spec.Is(command.Write|command.ReadOnly|command.MayReplicate) && !spec.AllShards &&
-			jobs[spec.Name] == nil && !slices.Contains(oneShardWillDo, spec.Name) {
-			t.Errorf("%s needs an entry in jobs, or in this test", spec.Name)
+			fanOuts[spec.Name] == nil && !slices.Contains(oneShardWillDo, spec.Name) {
+			t.Errorf("%s needs an entry in fanOuts, or in this test", spec.Name)
 		}
 	}
-	for name := range jobs {
+	for name := range fanOuts {
 		if commands().Get(name) == nil {
 			t.Errorf("there is no command %s", name)
 		}
@@ -49,11 +49,11 @@ func TestWatch(t *testing.T) {
 	client.do("WATCH b, WATCH a, "+transaction, "+OK -CROSSSLOT* +OK +QUEUED -CROSSSLOT*")
 	client.do("WATCH b, MULTI, KEYS x, EXEC", "+OK +OK -ERR KEYS covers all shards* -EXECABORT*")
 	client.do("WATCH b, GET a", "+OK x")
-	client.lineAt(a).lose(relay.Died)
+	client.transportAt(a).lose(relay.Died)
 	client.do(transaction, "+OK +QUEUED 1211")
 	for _, disturb := range []func(){
 		func() { w.values["b"] = "changed" },
-		func() { client.lineAt(b).lose(relay.Died) },
+		func() { client.transportAt(b).lose(relay.Died) },
 		func() { w.move("b", a) },
 		func() { w.move("b", b); w.publish() },
 	} {
@@ -97,7 +97,7 @@ func TestDeadShardHoldsUpOnlyThoseWhoNeedIt(t *testing.T) {
 	client.do("APPEND a 1", "1")
 	client.send("APPEND a 2")
 	a.down = true
-	client.lineAt(a).lose(relay.Died)
+	client.transportAt(a).lose(relay.Died)
 	w.pass(3 * time.Second)
 	client.expect("-UNKNOWN*")
 	other := w.connect()
@@ -107,7 +107,7 @@ func TestDeadShardHoldsUpOnlyThoseWhoNeedIt(t *testing.T) {
 	w.move("a", b) // The write that was given up could run if its slot came back.
 	w.publish()
 	other.do("APPEND a 3", "")
-	_, done := w.cluster.Shared.Fences.Next(&a.relay)
+	_, done := w.cluster.Shared.Cancellations.Next(&a.relay)
 	done()
 	other.expect("13")
 }
@@ -145,7 +145,7 @@ func TestChangesReachAllShardsOrSayWhereNot(t *testing.T) {
 	client.do("SCRIPT LOAD x", "-UNKNOWN*at shard B (oom: no)")
 	w.expectRan(a, "SCRIPT LOAD x")
 	b.down = true
-	client.lineAt(b).lose(relay.Died)
+	client.transportAt(b).lose(relay.Died)
 	for command, want := range map[string]string{
 		"FLUSHALL": "-CLUSTERDOWN nothing was flushed, because shard B*", "ACL DELUSER u": "-UNKNOWN*at shard B (clusterdown*",
 	} {
@@ -172,15 +172,15 @@ func TestSplitting(t *testing.T) {
 }
 
 func TestHangUpDuringARound(t *testing.T) {
-	for waited, wantFences := range map[time.Duration]int64{0: 0, time.Second: 2} {
+	for waited, wantCancellations := range map[time.Duration]int64{0: 0, time.Second: 2} {
 		w, client, _, _ := twoShards(t)
 		w.cluster.Shared.Splits = true
 		client.do("MSET a 1 b 1", "+OK")
 		client.send("MSET a 2 b 2")
 		client.router.ClientHungUp(w.now.Add(waited))
 		client.expect("*closed")
-		if got := w.cluster.Shared.Fences.Standing(); got != wantFences || (got == 0 && w.values["b"] != "2") {
-			t.Errorf("after %s there are %d fences, and the values %v", waited, got, w.values)
+		if got := w.cluster.Shared.Cancellations.Standing(); got != wantCancellations || (got == 0 && w.values["b"] != "2") {
+			t.Errorf("after %s there are %d cancellations, and the values %v", waited, got, w.values)
 		}
 	}
 }
@@ -230,14 +230,14 @@ func TestSubscriptions(t *testing.T) {
 	w, client, a, b := twoShards(t)
 	client.do("SUBSCRIBE ch __keyevent@0__:del", "subscribe ch :1 subscribe __keyevent@0__:del :2")
 	w.expectRan(b, "SUBSCRIBE __keyevent@0__:del")
-	if atA, atB := client.lineAt(a).conn.mode, client.lineAt(b).conn.mode; atA != "sharded" || atB != "events" {
+	if atA, atB := client.transportAt(a).conn.mode, client.transportAt(b).conn.mode; atA != "sharded" || atB != "events" {
 		t.Errorf("the modes are %s and %s", atA, atB)
 	}
-	client.lineAt(b).message("first")
+	client.transportAt(b).message("first")
 	client.do("GET b", "message ch first -ERR Can't execute 'get'*")
 	client.send("UNSUBSCRIBE")
-	client.lineAt(a).step()
-	client.lineAt(b).message("last")
+	client.transportAt(a).step()
+	client.transportAt(b).message("last")
 	client.expect("message ch last unsubscribe ch :1 unsubscribe __keyevent@0__:del :0")
 	client.do("SSUBSCRIBE a, SSUBSCRIBE b, SUNSUBSCRIBE, APPEND b 1", "ssubscribe a :1 ssubscribe b :2 sunsubscribe ? :1 sunsubscribe ? :0 1")
 }
@@ -264,7 +264,7 @@ func TestWhoIsClosed(t *testing.T) {
 	add := func(w *world, _ *app) { w.addShard() }
 	removeHome := func(w *world, _ *app) { w.shards = w.shards[1:] }
 	lose := func(how relay.Loss) func(*world, *app) {
-		return func(w *world, client *app) { client.lineAt(w.shards[1]).lose(how) }
+		return func(w *world, client *app) { client.transportAt(w.shards[1]).lose(how) }
 	}
 	idleOut := func(w *world, client *app) {
 		w.shards[1].closesIdle = true
@@ -297,7 +297,7 @@ func TestWhoIsClosed(t *testing.T) {
 			tc.event(w, client)
 			w.publish()
 			client.expect(tc.want)
-			if first != w.shards[0] && client.lineAt(first) != nil {
+			if first != w.shards[0] && client.transportAt(first) != nil {
 				t.Error("a connection to the removed shard stays")
 			}
 		})

@@ -8,9 +8,9 @@ import (
 	"github.com/redoubtdb/redoubt/internal/proxy/relay"
 )
 
-// jobs has the commands that need several shards. A command with keys goes to their owner, one that any shard answers
-// alike stays where the Session is, and all others go to the home shard.
-var jobs = map[string]func(*job){
+// fanOuts has the commands that need several shards. A command with keys goes to their owner, one that any shard
+// answers alike stays where the Session is, and all others go to the home shard.
+var fanOuts = map[string]func(*fanOut){
 	"keys":      gather(concatenate),
 	"dbsize":    gather(sum),
 	"randomkey": gather(anyKey),
@@ -54,12 +54,12 @@ var jobs = map[string]func(*job){
 	"pubsub|shardnumsub":   askLive(sum),
 }
 
-// jobOf returns the job of a command, or nil.
-func jobOf(c relay.Call) func(*job) {
+// fanOutOf returns the fan-out of a command, or nil.
+func fanOutOf(c relay.Call) func(*fanOut) {
 	if c.Spec == nil || c.Spec.SingleKey() {
 		return nil
 	}
-	start := jobs[c.Spec.Name]
+	start := fanOuts[c.Spec.Name]
 	if start == nil || !c.Spec.ArityOK(len(c.Args())) { // A node words that error.
 		return nil
 	}
@@ -92,7 +92,7 @@ func endsTracking(args [][]byte) bool { return len(args) > 2 && command.IsWord(a
 
 // refusalInTransaction is refusalOf for a command behind MULTI. WAIT does not wait there, so any shard can answer it.
 func refusalInTransaction(c relay.Call) string {
-	if jobOf(c) != nil && !c.Blocks() {
+	if fanOutOf(c) != nil && !c.Blocks() {
 		return "ERR " + nameOf(c.Spec) + " covers all shards, so it cannot be part of a transaction"
 	}
 	return refusalOf(c)

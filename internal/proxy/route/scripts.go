@@ -21,7 +21,7 @@ const (
 	placementsMax  = 20000
 	// placementLasts is how long a shard is believed to have a script. Another proxy may flush it.
 	placementLasts = time.Minute
-	// scriptsPerRunMax limits the scripts that are looked after for one flight or transaction.
+	// scriptsPerRunMax limits the scripts that are looked after for one round trip or transaction.
 	scriptsPerRunMax = 256
 )
 
@@ -149,7 +149,7 @@ func (s *scriptStore) place(now time.Time, p placedScript) {
 
 // missingScripts returns the scripts of a run that its shard may lack.
 func (r *Router) missingScripts(now time.Time, next run) (missing []placedScript) {
-	if r.main.Queuing() && r.main.Watching() { // A job would end the watch, so it is worth it only for a new script.
+	if r.main.Queuing() && r.main.Watching() { // A fan-out would end the watch, so it is worth it only for a new script.
 		now = time.Time{}
 	}
 	for _, id := range next.scripts {
@@ -160,47 +160,47 @@ func (r *Router) missingScripts(now time.Time, next run) (missing []placedScript
 	return missing
 }
 
-// provideScript returns a job that loads a script at a shard if that lacks it. It answers no command, and if it fails,
-// the application gets NOSCRIPT.
-func provideScript(p placedScript) func(*job) {
-	return func(j *job) {
-		r := j.router
+// provideScript returns a fan-out that loads a script at a shard if that lacks it. It answers no command, and if it
+// fails, the application gets NOSCRIPT.
+func provideScript(p placedScript) func(*fanOut) {
+	return func(f *fanOut) {
+		r := f.router
 		if r.sought == nil {
 			r.sought = make(map[placedScript]bool)
 		}
 		r.sought[p] = true
-		exists := j.send(p.shard, encode("SCRIPT", "EXISTS", p.id.String()))
-		j.then(func() {
+		exists := f.send(p.shard, encode("SCRIPT", "EXISTS", p.id.String()))
+		f.then(func() {
 			if string(exists.reply) != "*1\r\n:0\r\n" {
-				notePlacement(j, p, exists)
+				notePlacement(f, p, exists)
 			} else if source, kept := r.cluster.scripts.sourceOf(p.id); kept {
-				loadScript(j, p, source)
+				loadScript(f, p, source)
 			} else {
-				fetchScript(j, p)
+				fetchScript(f, p)
 			}
 		})
 	}
 }
 
-func fetchScript(j *job, p placedScript) {
-	others := j.table().where(func(o *Owner) bool { return o.Shard != p.shard && o.Shard.Led() })
-	errands := j.sendEach(others, verbatim(encode("SCRIPT", "SHOW", p.id.String())))
-	j.then(func() {
-		if found := slices.DeleteFunc(errands, (*errand).failed); len(found) > 0 {
+func fetchScript(f *fanOut, p placedScript) {
+	others := f.table().where(func(o *Owner) bool { return o.Shard != p.shard && o.Shard.Led() })
+	subrequests := f.sendEach(others, verbatim(encode("SCRIPT", "SHOW", p.id.String())))
+	f.then(func() {
+		if found := slices.DeleteFunc(subrequests, (*subrequest).failed); len(found) > 0 {
 			source := found[0].reply.Text()
-			j.router.cluster.scripts.keep([]byte(source))
-			loadScript(j, p, source)
+			f.router.cluster.scripts.keep([]byte(source))
+			loadScript(f, p, source)
 		}
 	})
 }
 
-func loadScript(j *job, p placedScript, source string) {
-	load := j.send(p.shard, encode("SCRIPT", "LOAD", source))
-	j.then(func() { notePlacement(j, p, load) })
+func loadScript(f *fanOut, p placedScript, source string) {
+	load := f.send(p.shard, encode("SCRIPT", "LOAD", source))
+	f.then(func() { notePlacement(f, p, load) })
 }
 
-func notePlacement(j *job, p placedScript, last *errand) {
+func notePlacement(f *fanOut, p placedScript, last *subrequest) {
 	if !last.failed() || last.reply.HasCode("NOPERM") {
-		j.router.cluster.scripts.place(j.now, p)
+		f.router.cluster.scripts.place(f.now, p)
 	}
 }

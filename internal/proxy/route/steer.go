@@ -52,8 +52,8 @@ func (r steering) Steer(now time.Time) int {
 		r.refuse(now, head, refusal)
 		return 0
 	}
-	if start := r.jobFor(now, head); start != nil {
-		r.startJob(now, start)
+	if start := r.fanOutFor(now, head); start != nil {
+		r.startFanOut(now, start)
 		return 0
 	}
 	if r.onlySubscribes() {
@@ -62,7 +62,7 @@ func (r steering) Steer(now time.Time) int {
 	}
 	run := r.nextRun()
 	if missing := r.missingScripts(now, run); len(missing) > 0 {
-		r.startJob(now, provideScript(missing[0]))
+		r.startFanOut(now, provideScript(missing[0]))
 		return 0
 	}
 	r.moveTo(run.shard)
@@ -99,17 +99,17 @@ func (r *Router) refuse(now time.Time, head relay.Call, refusal string) {
 	}
 }
 
-// jobFor returns the job that the first command begins, or nil.
-func (r *Router) jobFor(now time.Time, head relay.Call) func(*job) {
+// fanOutFor returns the fan-out that the first command begins, or nil.
+func (r *Router) fanOutFor(now time.Time, head relay.Call) func(*fanOut) {
 	switch {
 	case r.main.Queuing():
 		return nil
 	case is(head, "xread") && head.Blocks() && !r.main.Rewritten():
 		return resolveLastIDs(head)
-	case r.cluster.Shared.Splits && r.needsRound(now):
-		return startRound
+	case r.cluster.Shared.Splits && r.needsScatter(now):
+		return startScatter
 	}
-	return jobOf(head)
+	return fanOutOf(head)
 }
 
 // run is the first pending commands, as far as they can go to one shard.
@@ -119,7 +119,7 @@ type run struct {
 	scripts []scriptID // those that they call by their digest
 }
 
-// nextRun must be called only if the first command is neither refused nor a job.
+// nextRun must be called only if the first command is neither refused nor a fan-out.
 func (r *Router) nextRun() (next run) {
 	queuing := r.main.Queuing()
 	if queuing {
@@ -132,7 +132,7 @@ func (r *Router) nextRun() (next run) {
 		switch {
 		case queuing:
 			joins = refusalInTransaction(c) == "" && !r.watchesTwoSlots()
-			queuing = !is(c, "exec") // The Session ends a flight at whatever else ends a transaction.
+			queuing = !is(c, "exec") // The Session ends a round trip at whatever else ends a transaction.
 		case is(c, "multi"):
 			shard = r.transactionShard(next.calls)
 			queuing = true
@@ -156,11 +156,11 @@ func (r *Router) nextRun() (next run) {
 }
 
 // shardOfCall returns the shard of a command outside a transaction, or nil if any will do. joins is set if the command
-// may share its flight with others.
+// may share its round trip with others.
 func (r *Router) shardOfCall(c relay.Call) (shard Shard, joins bool) {
 	t := r.targetOf(c)
 	switch {
-	case c.Spec == nil, jobOf(c) != nil:
+	case c.Spec == nil, fanOutOf(c) != nil:
 		return nil, false
 	case t != noTarget:
 		return r.shardFor(t), c.Simple() && t.slot != command.CrossSlot
@@ -172,11 +172,11 @@ func (r *Router) shardOfCall(c relay.Call) (shard Shard, joins bool) {
 
 // anyShard returns the shard for a command that all would answer alike.
 func (r *Router) anyShard() Shard {
-	if i := slices.IndexFunc(r.legs, (*Leg).Subscribes); i >= 0 && !r.main.RESP3() { // PING answers differently there.
-		return r.legs[i].shard
+	if i := slices.IndexFunc(r.upstreams, (*Upstream).Subscribes); i >= 0 && !r.main.RESP3() { // PING answers differently there.
+		return r.upstreams[i].shard
 	}
-	if l := r.current; l != nil && r.table.Has(l.shard) && l.shard.Led() {
-		return l.shard
+	if u := r.current; u != nil && r.table.Has(u.shard) && u.shard.Led() {
+		return u.shard
 	}
 	return r.table.liveHome()
 }

@@ -95,7 +95,7 @@ func (w *world) step(until time.Time) bool {
 	}
 	for _, a := range w.apps {
 		deadline = earliest(deadline, a.router.Deadline())
-		for _, l := range a.lines {
+		for _, l := range a.transports {
 			if (l.dials && !l.shard.down) || (l.conn != nil && l.conn.ready()) {
 				events = append(events, l.step)
 			}
@@ -128,10 +128,10 @@ func (w *world) pass(d time.Duration) {
 
 // app is an application, and the Ports of its Router.
 type app struct {
-	world  *world
-	router *Router
-	lines  []*modelLine
-	got    []byte
+	world      *world
+	router     *Router
+	transports []*modelTransport
+	got        []byte
 }
 
 func (w *world) connect() *app {
@@ -154,16 +154,16 @@ func (a *app) soon(event func(time.Time)) {
 	a.world.later = append(a.world.later, func() { event(a.world.now) })
 }
 
-func (a *app) NewLine(shard Shard, leg *Leg) Line {
-	l := &modelLine{world: a.world, shard: shard.(*modelShard), leg: leg}
-	a.lines = append(a.lines, l)
+func (a *app) NewTransport(shard Shard, upstream *Upstream) Transport {
+	l := &modelTransport{world: a.world, shard: shard.(*modelShard), upstream: upstream}
+	a.transports = append(a.transports, l)
 	return l
 }
 
-// lineAt returns the open line to a shard, or nil.
-func (a *app) lineAt(s *modelShard) *modelLine {
-	if i := slices.IndexFunc(a.lines, func(l *modelLine) bool { return l.shard == s && l.conn != nil }); i >= 0 {
-		return a.lines[i]
+// transportAt returns the open Transport to a shard, or nil.
+func (a *app) transportAt(s *modelShard) *modelTransport {
+	if i := slices.IndexFunc(a.transports, func(l *modelTransport) bool { return l.shard == s && l.conn != nil }); i >= 0 {
+		return a.transports[i]
 	}
 	return nil
 }
@@ -213,22 +213,22 @@ func (w *world) expectRan(s *modelShard, want string) {
 	s.ran = nil
 }
 
-type modelLine struct {
-	world *world
-	shard *modelShard
-	leg   *Leg
-	dials bool
-	conn  *modelConn
+type modelTransport struct {
+	world    *world
+	shard    *modelShard
+	upstream *Upstream
+	dials    bool
+	conn     *modelConn
 }
 
-func (l *modelLine) Connect(relay.Route)        { l.dials = true }
-func (l *modelLine) Disconnect()                { l.dials, l.conn = false, nil }
-func (l *modelLine) Release()                   { l.Disconnect() }
-func (l *modelLine) Misplaced(relay.Place) bool { return false }
-func (l *modelLine) Admits(*link.Hello) bool    { return true }
-func (l *modelLine) Blame()                     {}
+func (l *modelTransport) Connect(relay.Route)        { l.dials = true }
+func (l *modelTransport) Disconnect()                { l.dials, l.conn = false, nil }
+func (l *modelTransport) Release()                   { l.Disconnect() }
+func (l *modelTransport) Misplaced(relay.Place) bool { return false }
+func (l *modelTransport) Admits(*link.Hello) bool    { return true }
+func (l *modelTransport) Blame()                     {}
 
-func (l *modelLine) ToNode(b []byte) {
+func (l *modelTransport) ToNode(b []byte) {
 	for len(b) > 0 {
 		words := relay.Reply(b).Elements()
 		b = b[len(fmt.Sprintf("*%d\r\n", len(words)))+len(bytes.Join(words, nil)):]
@@ -240,18 +240,18 @@ func (l *modelLine) ToNode(b []byte) {
 	}
 }
 
-func (l *modelLine) step() {
+func (l *modelTransport) step() {
 	if l.dials {
 		l.dials = false
 		l.conn = &modelConn{world: l.world, shard: l.shard, watched: map[string]string{}}
-		l.leg.Connected(true)
+		l.upstream.Connected(true)
 	} else {
-		l.leg.FromNode(l.world.now, []byte(l.conn.run()))
+		l.upstream.FromNode(l.world.now, []byte(l.conn.run()))
 	}
 }
 
-func (l *modelLine) lose(how relay.Loss) { l.leg.NodeLost(l.world.now, how) }
+func (l *modelTransport) lose(how relay.Loss) { l.upstream.NodeLost(l.world.now, how) }
 
-func (l *modelLine) message(text string) {
-	l.leg.FromNode(l.world.now, []byte(list(bulk("message"), bulk("ch"), bulk(text))))
+func (l *modelTransport) message(text string) {
+	l.upstream.FromNode(l.world.now, []byte(list(bulk("message"), bulk("ch"), bulk(text))))
 }

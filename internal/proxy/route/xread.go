@@ -7,9 +7,9 @@ import (
 	"github.com/redoubtdb/redoubt/internal/proxy/relay"
 )
 
-// resolveLastIDs returns a job that replaces each "$" of a blocking XREAD by the ID of the stream's last entry, or nil
-// if there is nothing to do. After a move, "$" would skip what was added before the command reached the new owner.
-func resolveLastIDs(head relay.Call) func(*job) {
+// resolveLastIDs returns a fan-out that replaces each "$" of a blocking XREAD by the ID of the stream's last entry, or
+// nil if there is nothing to do. After a move, "$" would skip what was added before the command reached the new owner.
+func resolveLastIDs(head relay.Call) func(*fanOut) {
 	args := head.Args()
 	t := findTarget(head.Spec, args)
 	if t.slot < 0 || t.feedShard != "" || !slices.ContainsFunc(args, isLastID) {
@@ -20,30 +20,30 @@ func resolveLastIDs(head relay.Call) func(*job) {
 
 func isLastID(arg []byte) bool { return string(arg) == "$" }
 
-func askLastIDs(j *job) {
-	spec, args := j.head().Spec, j.head().Args()
-	shard := j.table().shardOf(spec.Slot(args))
+func askLastIDs(f *fanOut) {
+	spec, args := f.head().Spec, f.head().Args()
+	shard := f.table().shardOf(spec.Slot(args))
 	keys, _ := spec.FindKeys(args) // A node words the error.
-	var errands []*errand
+	var subrequests []*subrequest
 	var places []int
 	for _, key := range keys {
 		if place := key.Pos + len(keys); isLastID(args[place]) {
 			places = append(places, place)
-			errands = append(errands, j.send(shard, encode("XREVRANGE", string(args[key.Pos]), "+", "-", "COUNT", "1")))
+			subrequests = append(subrequests, f.send(shard, encode("XREVRANGE", string(args[key.Pos]), "+", "-", "COUNT", "1")))
 		}
 	}
-	j.then(func() {
-		if anyMisrouted(errands) {
-			j.restart(askLastIDs)
+	f.then(func() {
+		if anyMisrouted(subrequests) {
+			f.restart(askLastIDs)
 			return
 		}
-		args := j.head().Args()
-		for i, e := range errands {
+		args := f.head().Args()
+		for i, e := range subrequests {
 			if !e.failed() {
 				args[places[i]] = []byte(firstID(e.reply))
 			}
 		}
-		j.router.main.Rewrite(respclient.AppendCommand(nil, args...))
+		f.router.main.Rewrite(respclient.AppendCommand(nil, args...))
 	})
 }
 

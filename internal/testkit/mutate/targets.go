@@ -45,13 +45,13 @@ const linkDecisions = "commands.go replies.go snapshot.go step.go table.go recor
 // linkTests selects the tests of links among the many of package fsm.
 const linkTests = "^Test.*(Link|KeptReplies|Settle|KeepsIts(Step|Position)|LaterBatch|PopWhoseSlot)"
 
-// relayDecisions is what decides whether a write is numbered, sent again, settled, given up or fenced. The rest of
+// relayDecisions is what decides whether a write is numbered, sent again, settled, given up or cancelled. The rest of
 // package relay parses, keeps a connection's state, and chooses when to wait or to close.
-const relayDecisions = `errors.go fences.go plan.go
-	Session.prepareBatch Session.countFlight Session.launch Session.findLink Session.takeLink Session.releaseLink
+const relayDecisions = `errors.go cancellations.go plan.go
+	Session.prepareBatch Session.countRoundTrip Session.transmit Session.findLink Session.takeLink Session.releaseLink
 	Shared.unprotect Shared.passesThrough
 	Session.answer Session.countReply Session.takesPosition Session.cutShort Session.refuse
-	Session.fail Session.takeSettlement Session.giveUp Session.dropErrands Session.abandonBatch Session.orderFence
+	Session.fail Session.takeSettlement Session.giveUp Session.dropSubrequests Session.abandonBatch Session.orderCancellation
 	Session.repeatable pipeline.noteInput pipeline.mayHaveWritten`
 
 // targetAt returns the target of that path. Any other package is mutated as a whole, against its own tests.

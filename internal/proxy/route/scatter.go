@@ -11,16 +11,16 @@ import (
 	"github.com/redoubtdb/redoubt/internal/proxy/relay"
 )
 
-// A proxy that splits sends consecutive commands to their shards side by side, as one round. Each key keeps its order:
-// one Table routes the whole round, a shard runs only a prefix of its parts, and nothing more is sent until all shards
-// have answered.
+// A proxy that splits sends consecutive commands to their shards side by side, as one scatter. Each key keeps its
+// order: one Table routes the whole scatter, a shard runs only a prefix of its parts, and nothing more is sent until
+// all shards have answered.
 
 // argsPerKey has the commands that are split by slot.
 var argsPerKey = map[string]int{"mget": 1, "mset": 2, "del": 1, "unlink": 1, "exists": 1, "touch": 1}
 
-// round has the commands of a job that have no reply yet.
-type round struct {
-	*job
+// scatter has the commands of a fan-out that have no reply yet.
+type scatter struct {
+	*fanOut
 	calls []splitCall
 }
 
@@ -36,14 +36,14 @@ type splitCall struct {
 }
 
 type part struct {
-	slot    int
-	command []byte
-	errand  *errand // is the latest attempt, or nil
+	slot       int
+	command    []byte
+	subrequest *subrequest // is the latest attempt, or nil
 }
 
-// roundSlot returns the slot of a command that may be in a round, or command.CrossSlot if it is split there. It returns
-// command.NoSlot for any other.
-func (r *Router) roundSlot(now time.Time, c relay.Call) int {
+// scatterSlot returns the slot of a command that may be scattered, or command.CrossSlot if it is split there. It
+// returns command.NoSlot for any other.
+func (r *Router) scatterSlot(now time.Time, c relay.Call) int {
 	if !c.Simple() {
 		return command.NoSlot
 	}
@@ -61,11 +61,11 @@ func (r *Router) roundSlot(now time.Time, c relay.Call) int {
 	return t.slot
 }
 
-// needsRound reports whether the first commands must be split, or go to several shards.
-func (r *Router) needsRound(now time.Time) bool {
+// needsScatter reports whether the first commands must be split, or go to several shards.
+func (r *Router) needsScatter(now time.Time) bool {
 	var shard Shard
 	for c := range r.main.Pending {
-		slot := r.roundSlot(now, c)
+		slot := r.scatterSlot(now, c)
 		if slot < 0 {
 			return slot == command.CrossSlot
 		}
@@ -77,10 +77,10 @@ func (r *Router) needsRound(now time.Time) bool {
 	return false
 }
 
-func startRound(j *job) {
-	rd := &round{job: j}
-	for c := range j.router.main.Pending {
-		slot := j.router.roundSlot(j.now, c)
+func startScatter(f *fanOut) {
+	sc := &scatter{fanOut: f}
+	for c := range f.router.main.Pending {
+		slot := f.router.scatterSlot(f.now, c)
 		if slot == command.NoSlot {
 			break
 		}
@@ -91,12 +91,12 @@ func startRound(j *job) {
 			call.parts = []part{{slot: slot, command: bytes.Clone(c.Raw)}}
 		}
 		for _, p := range call.parts {
-			j.bytes += len(p.command)
+			f.bytes += len(p.command)
 		}
-		rd.calls = append(rd.calls, call)
+		sc.calls = append(sc.calls, call)
 	}
-	j.emit = rd.answerReady
-	rd.dispatch()
+	f.emit = sc.answerReady
+	sc.dispatch()
 }
 
 func (c *splitCall) split(args [][]byte) {
@@ -119,84 +119,84 @@ func (c *splitCall) split(args [][]byte) {
 	}
 }
 
-// unanswered yields the parts that have not run. No errand may be open.
-func (rd *round) unanswered(yield func(*splitCall, *part) bool) {
-	for i := range rd.calls {
-		c := &rd.calls[i]
+// unanswered yields the parts that have not run. No subrequest may be open.
+func (sc *scatter) unanswered(yield func(*splitCall, *part) bool) {
+	for i := range sc.calls {
+		c := &sc.calls[i]
 		for k := range c.parts {
-			if p := &c.parts[k]; (p.errand == nil || p.errand.misrouted()) && !yield(c, p) {
+			if p := &c.parts[k]; (p.subrequest == nil || p.subrequest.misrouted()) && !yield(c, p) {
 				return
 			}
 		}
 	}
 }
 
-func (rd *round) dispatch() {
-	for c, p := range rd.unanswered {
-		owner := rd.table().ownerOf(p.slot)
-		p.errand = rd.send(owner.Shard, p.command)
-		p.errand.id = owner.ID
+func (sc *scatter) dispatch() {
+	for c, p := range sc.unanswered {
+		owner := sc.table().ownerOf(p.slot)
+		p.subrequest = sc.send(owner.Shard, p.command)
+		p.subrequest.id = owner.ID
 		if c.writes {
-			rd.router.legAt(owner.Shard).wrote = true
+			sc.router.upstreamAt(owner.Shard).wrote = true
 		}
 	}
-	rd.then(func() {
-		if len(rd.calls) == 0 || rd.retry(rd.dispatch) {
+	sc.then(func() {
+		if len(sc.calls) == 0 || sc.retry(sc.dispatch) {
 			return
 		}
-		rd.router.main.RefuseRest(rd.now)
-		for _, p := range rd.unanswered {
-			p.errand.reply = p.errand.failure()
+		sc.router.main.RefuseRest(sc.now)
+		for _, p := range sc.unanswered {
+			p.subrequest.reply = p.subrequest.failure()
 		}
 	})
 }
 
 // answerReady answers the first commands, as far as all their parts have a reply.
-func (rd *round) answerReady() {
-	rd.awaited = nil
-	for len(rd.calls) > 0 {
-		c := &rd.calls[0]
+func (sc *scatter) answerReady() {
+	sc.awaited = nil
+	for len(sc.calls) > 0 {
+		c := &sc.calls[0]
 		for ; c.answered < len(c.parts); c.answered++ {
-			e := c.parts[c.answered].errand
+			e := c.parts[c.answered].subrequest
 			if !e.ended {
-				rd.awaited = e.shard
+				sc.awaited = e.shard
 			}
 			if e.reply == nil {
 				return
 			}
 		}
-		rd.answer(c.reply())
+		sc.answer(c.reply())
 		for _, p := range c.parts {
-			rd.bytes -= len(p.command) + len(p.errand.reply)
+			sc.bytes -= len(p.command) + len(p.subrequest.reply)
 		}
 		*c = splitCall{}
-		rd.calls = rd.calls[1:]
+		sc.calls = sc.calls[1:]
 	}
 }
 
 func (c *splitCall) reply() relay.Reply {
 	if len(c.parts) == 1 {
-		return c.parts[0].errand.reply
+		return c.parts[0].subrequest.reply
 	}
-	errands := make([]*errand, len(c.parts))
+	subrequests := make([]*subrequest, len(c.parts))
 	for i, p := range c.parts {
-		errands[i] = p.errand
+		subrequests[i] = p.subrequest
 	}
-	switch err := firstError(errands); {
+	switch err := firstError(subrequests); {
 	case c.writes:
-		return outcomeOfWrite(errands, sum)
+		return outcomeOfWrite(subrequests, sum)
 	case err != nil:
 		return err
 	case c.spec.Name == "mget":
 		return c.valuesInOrder()
 	}
-	return sum(errands)
+	return sum(subrequests)
 }
 
 func (c *splitCall) valuesInOrder() relay.Reply {
 	valuesOfPart := make([][][]byte, len(c.parts))
 	for i, p := range c.parts {
-		valuesOfPart[i] = p.errand.reply.Elements()
+		valuesOfPart[i] = p.subrequest.reply.Elements()
 	}
 	values := make([][]byte, 0, len(c.partOfKey))
 	for _, i := range c.partOfKey {

@@ -9,8 +9,8 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/respclient"
 )
 
-// flight describes the commands at the start of the input that have been sent and not answered.
-type flight struct {
+// roundTrip describes the commands at the start of the input that have been sent and not answered.
+type roundTrip struct {
 	calls int
 	// batchCalls of them are numbered. position is the number of the batch's units that have been answered.
 	batchCalls, position int
@@ -31,10 +31,11 @@ var (
 	queuedReply    = []byte("+QUEUED\r\n")
 )
 
-// send begins the next flight, or asks for what that needs first. It returns true if it has answered a command instead.
+// send begins the next round trip, or asks for what that needs first. It returns true if it has answered a command
+// instead.
 func (s *Session) send(now time.Time) (answered bool) {
 	calls := s.steeredCalls()
-	p := s.state.planFlight(calls, s.unitsMax, s.refusal == nil)
+	p := s.state.planRoundTrip(calls, s.unitsMax, s.refusal == nil)
 	if p.calls == 0 {
 		s.refuse(s.refusal)
 		s.refusal = nil
@@ -52,16 +53,16 @@ func (s *Session) send(now time.Time) (answered bool) {
 		s.becomeOpaque()
 		return false
 	}
-	s.launch(now, p)
+	s.transmit(now, p)
 	return false
 }
 
 // prepareBatch reports whether a batch can leave now. If not, it has asked for what is missing, or closed the Session.
 func (s *Session) prepareBatch(now time.Time, p plan) bool {
 	stage := cmp.Or(s.owner, s).end.stage
-	s.wait.ticket.onlyFences = stage == hungUp
+	s.wait.ticket.onlyCancellations = stage == hungUp
 	s.wait.ticket.scope = scope{shard: s.shard}
-	if s.mode != Plain && s.shared.Fences.Standing() > 0 {
+	if s.mode != Plain && s.shared.Cancellations.Standing() > 0 {
 		s.wait.ticket.scope = s.scopeOf(p.batchCalls)
 	}
 	switch {
@@ -69,7 +70,7 @@ func (s *Session) prepareBatch(now time.Time, p plan) bool {
 		s.close()
 	case !s.findLink(now):
 		s.ask(askOpen, openCommand)
-	case !s.shared.Fences.pass(&s.wait.ticket, s.ports):
+	case !s.shared.Cancellations.pass(&s.wait.ticket, s.ports):
 		s.wait.resent = true
 	default:
 		return true
@@ -77,12 +78,12 @@ func (s *Session) prepareBatch(now time.Time, p plan) bool {
 	return false
 }
 
-// countFlight brings a Session that is to close nearer to its end. No batch may be open.
-func (s *Session) countFlight(now time.Time) {
+// countRoundTrip brings a Session that is to close nearer to its end. No batch may be open.
+func (s *Session) countRoundTrip(now time.Time) {
 	if s.end.barrier != nil && s.end.progressed {
 		s.end.progressed = false
-		s.end.lastFlights++
-		if s.end.lastFlights > lastFlightsMax {
+		s.end.lastTrips++
+		if s.end.lastTrips > lastTripsMax {
 			s.abandonBatch()
 		}
 	}
@@ -91,21 +92,21 @@ func (s *Session) countFlight(now time.Time) {
 	}
 }
 
-func (s *Session) launch(now time.Time, p plan) {
-	s.countFlight(now)
-	s.phase = flying
+func (s *Session) transmit(now time.Time, p plan) {
+	s.countRoundTrip(now)
+	s.phase = inFlight
 	s.wait.ticket = ticket{}
-	s.flight = flight{calls: p.calls, execs: p.execs, sent: now}
+	s.trip = roundTrip{calls: p.calls, execs: p.execs, sent: now}
 	if p.batchUnits > 0 && s.link.id != "" {
-		s.flight.risk = numbered
-		s.flight.batchCalls = p.batchCalls
+		s.trip.risk = numbered
+		s.trip.batchCalls = p.batchCalls
 		s.ask(askNext, s.link.appendNext(s.node.scratch[:0], p.batchUnits))
 		s.shared.Counters.Batches.Add(1)
 	} else if p.batchUnits > 0 || s.state.onlySubscribes() {
-		s.flight.risk = unprotected
+		s.trip.risk = unprotected
 		s.shared.Counters.Unprotected.Add(int64(p.batchUnits))
 	} else if p.once {
-		s.flight.risk = nodeBound
+		s.trip.risk = nodeBound
 	}
 	size := 0
 	for _, c := range s.in.calls()[:p.calls] {
@@ -117,7 +118,7 @@ func (s *Session) launch(now time.Time, p plan) {
 	}
 	switch head := s.in.calls()[0]; {
 	case head.kind == kindSubscription:
-		s.flight.confirmations = len(argsOf(commands)) - 1
+		s.trip.confirmations = len(argsOf(commands)) - 1
 	case !s.wait.blockEnd.IsZero() && s.wait.resent:
 		commands = withTimeout(head.spec, commands, s.wait.blockEnd.Sub(now))
 	}
@@ -191,7 +192,7 @@ func (s *Session) takeReplies(now time.Time, b []byte) (rest []byte) {
 }
 
 func (s *Session) takeReply(now time.Time, reply []byte) {
-	subscribing := s.phase == flying && s.in.calls()[0].kind == kindSubscription
+	subscribing := s.phase == inFlight && s.in.calls()[0].kind == kindSubscription
 	switch {
 	case subscribing && s.takeConfirmation(reply):
 	case s.state.isMessage(reply), !s.awaitsReplies():
@@ -216,9 +217,9 @@ func (s *Session) takeConfirmation(reply []byte) bool {
 	if !confirms {
 		return false
 	}
-	s.flight.confirmations--
-	endsAll := s.flight.confirmations < 0
-	if s.flight.confirmations == 0 || (endsAll && left == 0) {
+	s.trip.confirmations--
+	endsAll := s.trip.confirmations < 0
+	if s.trip.confirmations == 0 || (endsAll && left == 0) {
 		s.answer(reply)
 	} else {
 		s.toClient(reply)
@@ -226,19 +227,20 @@ func (s *Session) takeConfirmation(reply []byte) bool {
 	return true
 }
 
-// cutShort ends a flight at a command that has not run, because one before it was refused or the link is gone. No later
-// write of the batch can run either. The replies of later reads are dropped, because they must follow those writes.
+// cutShort ends a round trip at a command that has not run, because one before it was refused or the link is gone. No
+// later write of the batch can run either. The replies of later reads are dropped, because they must follow those
+// writes.
 func (s *Session) cutShort(reply []byte) {
-	s.node.unwanted = s.flight.calls - 1
-	s.unitsMax = max(s.flight.position, 1)
-	if s.flight.execs {
+	s.node.unwanted = s.trip.calls - 1
+	s.unitsMax = max(s.trip.position, 1)
+	if s.trip.execs {
 		s.state.leaveTransaction()
 	}
 	if isErrorText(reply, link.ErrNoLink) {
 		s.shard.links.forget(s.link.user)
 		s.link = heldLink{}
 	}
-	s.land()
+	s.endRoundTrip()
 	s.wait.resent = true
 }
 
@@ -251,8 +253,8 @@ func (s *Session) takesPosition() bool {
 // answer gives the application the reply to its first command.
 func (s *Session) answer(reply []byte) {
 	head := s.in.calls()[0]
-	fromNode := s.phase == flying
-	if s.flight.calls > 0 {
+	fromNode := s.phase == inFlight
+	if s.trip.calls > 0 {
 		s.countReply()
 		s.noteStanding(head, reply)
 	}
@@ -263,8 +265,8 @@ func (s *Session) answer(reply []byte) {
 	}
 	s.in.pop()
 	s.end.progressed = true
-	s.wait = wait{since: s.flight.sent} // The rest of a flight has been waiting as long.
-	if s.flight.batchCalls == 0 {
+	s.wait = wait{since: s.trip.sent} // The rest of a round trip has been waiting as long.
+	if s.trip.batchCalls == 0 {
 		s.releaseLink()
 	}
 	if head.kind == kindQuit {
@@ -273,7 +275,7 @@ func (s *Session) answer(reply []byte) {
 }
 
 func (s *Session) countReply() {
-	f := &s.flight
+	f := &s.trip
 	s.served = true
 	s.pipeline.wrote = s.pipeline.wrote || f.batchCalls > 0 || f.risk == unprotected
 	if f.batchCalls > 0 {
@@ -287,15 +289,15 @@ func (s *Session) countReply() {
 	}
 	f.calls--
 	if f.calls == 0 {
-		s.land()
-		s.unitsMax = min(2*s.unitsMax, flightCallsMax)
+		s.endRoundTrip()
+		s.unitsMax = min(2*s.unitsMax, tripCallsMax)
 	}
 }
 
-// land ends the flight. Those of its commands that have no reply go into the next.
-func (s *Session) land() {
-	s.flight = flight{}
-	if s.phase == flying {
+// endRoundTrip ends the round trip. Those of its commands that have no reply go into the next.
+func (s *Session) endRoundTrip() {
+	s.trip = roundTrip{}
+	if s.phase == inFlight {
 		s.phase = ready
 	}
 }

@@ -8,15 +8,15 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/link"
 )
 
-// Fences keeps the writes that nobody waits for any more from running after later ones (docs/adr/0067). Each raises a
-// barrier, and a batch leaves only when the barriers that were there before it are lifted. A barrier is lifted when
-// its writes have been answered after all, or when the caller has fenced their batch.
+// Cancellations keeps the writes that nobody waits for any more from running after later ones (docs/adr/0067). Each
+// raises a barrier, and a batch leaves only when the barriers that were there before it are lifted. A barrier is lifted
+// when its writes have been answered after all, or when the caller has cancelled their batch.
 //
 // A barrier holds back only the batches in its scope, so a shard that is down does not stop the others.
 //
 // No batch that begins behind a barrier leaves before it is lifted, so there are at most about two for each client.
 // The methods are safe for concurrent use.
-type Fences struct {
+type Cancellations struct {
 	standing atomic.Int64 // is len(barriers), and spares nearly all batches the lock
 	mu       sync.Mutex
 	raised   uint64
@@ -24,8 +24,8 @@ type Fences struct {
 	waiters  map[Ports]ticket
 }
 
-// Fence names a batch that must be closed.
-type Fence struct {
+// Cancellation names a batch that must be closed.
+type Cancellation struct {
 	// Login is the command that logs in as the link's user, or empty.
 	Login string
 	Link  string
@@ -33,7 +33,7 @@ type Fence struct {
 }
 
 // User returns the user whose password Login has, or "" if it has none.
-func (f Fence) User() string {
+func (f Cancellation) User() string {
 	var st state
 	if f.Login != "" && f.Login != string(resetCommand) {
 		st.logIn(argsOf([]byte(f.Login))[1:])
@@ -56,22 +56,23 @@ func (s scope) overlaps(other scope) bool {
 
 type barrier struct {
 	scope
-	number uint64
-	fence  *Fence // is nil while the Session itself is finishing its writes
+	number       uint64
+	cancellation *Cancellation // is nil while the Session itself is finishing its writes
 }
 
 // ticket says which barriers a batch waits for.
 type ticket struct {
 	scope
 	upTo uint64 // is the number of the last one, or 0 if the batch has not asked yet
-	// onlyFences is for applications that have hung up themselves. They would otherwise take a commit each, in a row.
-	onlyFences bool
+	// onlyCancellations is for applications that have hung up themselves. They would otherwise take a commit each, in a
+	// row.
+	onlyCancellations bool
 }
 
 // Standing returns the number of barriers.
-func (f *Fences) Standing() int64 { return f.standing.Load() }
+func (f *Cancellations) Standing() int64 { return f.standing.Load() }
 
-func (f *Fences) raise(s scope) *barrier {
+func (f *Cancellations) raise(s scope) *barrier {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.raised++
@@ -82,14 +83,14 @@ func (f *Fences) raise(s scope) *barrier {
 }
 
 // order raises a barrier that is left to the caller of Next. It is as old as earlier, unless that is nil.
-func (f *Fences) order(earlier *barrier, s scope, fence Fence) {
+func (f *Cancellations) order(earlier *barrier, s scope, cancellation Cancellation) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if s.shard.removed {
 		return
 	}
 	f.raised++
-	b := &barrier{scope: s, number: f.raised, fence: &fence}
+	b := &barrier{scope: s, number: f.raised, cancellation: &cancellation}
 	at := len(f.barriers)
 	if earlier != nil {
 		b.number = earlier.number
@@ -98,37 +99,37 @@ func (f *Fences) order(earlier *barrier, s scope, fence Fence) {
 	f.barriers = slices.Insert(f.barriers, at, b)
 	f.standing.Add(1)
 	select {
-	case s.shard.FenceOrdered <- struct{}{}:
+	case s.shard.CancellationOrdered <- struct{}{}:
 	default:
 	}
 }
 
-// Remove drops the present and future fences of a shard that has left the cluster.
-func (f *Fences) Remove(shard *Shard) {
+// Remove drops the present and future cancellations of a shard that has left the cluster.
+func (f *Cancellations) Remove(shard *Shard) {
 	f.mu.Lock()
 	shard.removed = true
 	f.mu.Unlock()
-	for fences, done := f.Next(shard); len(fences) > 0; fences, done = f.Next(shard) {
+	for cancellations, done := f.Next(shard); len(cancellations) > 0; cancellations, done = f.Next(shard) {
 		done()
 	}
 }
 
-// Next returns the oldest fences of a shard that have one login, if there are any. done lifts their barriers.
-func (f *Fences) Next(shard *Shard) (fences []Fence, done func()) {
+// Next returns the oldest cancellations of a shard that have one login, if there are any. done lifts their barriers.
+func (f *Cancellations) Next(shard *Shard) (cancellations []Cancellation, done func()) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	var taken []*barrier
 	for _, b := range f.barriers {
-		due := b.fence != nil && b.shard == shard
-		if due && len(fences) < link.FencesMax && (fences == nil || b.fence.Login == fences[0].Login) {
-			fences = append(fences, *b.fence)
+		due := b.cancellation != nil && b.shard == shard && len(cancellations) < link.FencesMax
+		if due && (cancellations == nil || b.cancellation.Login == cancellations[0].Login) {
+			cancellations = append(cancellations, *b.cancellation)
 			taken = append(taken, b)
 		}
 	}
-	return fences, func() { f.lift(taken...) }
+	return cancellations, func() { f.lift(taken...) }
 }
 
-func (f *Fences) lift(lifted ...*barrier) {
+func (f *Cancellations) lift(lifted ...*barrier) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.barriers = slices.DeleteFunc(f.barriers, func(b *barrier) bool { return slices.Contains(lifted, b) })
@@ -141,9 +142,9 @@ func (f *Fences) lift(lifted ...*barrier) {
 	f.standing.Store(int64(len(f.barriers)))
 }
 
-func (f *Fences) holds(t ticket) bool {
+func (f *Cancellations) holds(t ticket) bool {
 	for _, b := range f.barriers {
-		if (b.fence != nil || !t.onlyFences) && b.overlaps(t.scope) {
+		if (b.cancellation != nil || !t.onlyCancellations) && b.overlaps(t.scope) {
 			return b.number <= t.upTo
 		}
 	}
@@ -151,7 +152,7 @@ func (f *Fences) holds(t ticket) bool {
 }
 
 // pass reports whether a batch may leave. If not, waiter is woken when it may. It fills in a new ticket.
-func (f *Fences) pass(t *ticket, waiter Ports) bool {
+func (f *Cancellations) pass(t *ticket, waiter Ports) bool {
 	if f.Standing() == 0 {
 		return true
 	}
@@ -171,14 +172,14 @@ func (f *Fences) pass(t *ticket, waiter Ports) bool {
 	return false
 }
 
-func (f *Fences) forget(waiter Ports) {
+func (f *Cancellations) forget(waiter Ports) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	delete(f.waiters, waiter)
 }
 
 // awaited reports whether any batch is being held back.
-func (f *Fences) awaited() bool {
+func (f *Cancellations) awaited() bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return len(f.waiters) > 0
