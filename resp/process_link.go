@@ -2,6 +2,7 @@ package resp
 
 import (
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/base/sockio"
 	"github.com/redoubtdb/redoubt/resp/internal/commands/linkcmd"
 	"github.com/redoubtdb/redoubt/resp/internal/socket"
 )
@@ -111,6 +112,8 @@ func (v connView) SetSeal(seal string) {
 	v.outage.Seal = seal
 }
 
+func (v connView) ProbeOften() { sockio.ProbeOften(v.sock.Conn) }
+
 func (v connView) May(name string) bool {
 	return v.Rights == nil || v.Rights.CheckIn(v.DB, v.srv.table.Get(name), [][]byte{[]byte(name)}).Reason == 0
 }
@@ -121,6 +124,6 @@ func linkEnv(c *conn) linkcmd.Env {
 	s := c.srv
 	return linkcmd.Env{
 		Session: &c.Session, Batch: &c.link, Client: connView{c}, Backend: s.backend, Roles: s.roles, Users: s.users,
-		Router: s.router, Config: s.cfg, Serving: s.ctx,
+		Router: s.router, Config: s.cfg, Events: s.events, Serving: s.ctx,
 	}
 }

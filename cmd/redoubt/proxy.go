@@ -51,7 +51,7 @@ login too, only to ask for the leader, the members and the shards. Any user will
 
 On SIGTERM the proxy answers what it has received, and exits. To restart it without refusing a connection, use the
 socket activation of systemd, or --handover.`,
-		Example: `  redoubt proxy --nodes 10.0.0.1:6390,10.0.0.2:6390,10.0.0.3:6390
+		Example: `  redoubt proxy --nodes 10.0.0.1:6390,10.0.0.2:6390,10.0.0.3:6390 --pipeline-order slot
   redoubt proxy --nodes db.example.com:6390 --listen /run/proxy.sock --http 127.0.0.1:9122`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) > 0 && strings.HasPrefix(args[0], "#") {
@@ -96,6 +96,8 @@ func (p *proxyFlags) register(f *pflag.FlagSet) {
 	f.IntVar(&p.ClientsMax, "max-clients", proxy.ClientsMaxDefault, "most connections of applications")
 	f.Int64Var(&p.memoryMaxMB, "max-memory-mb", proxy.MemoryMaxDefault>>20, "`MiB` of buffers beyond which the client with the largest ones is closed")
 	f.BoolVar(&p.Dedicated, "dedicated-connections", false, "give each client its own connection to a node (default: clients share a few)")
+	f.StringVar(&p.PipelineOrder, "pipeline-order", "", "with shards, the `scope` in which commands keep their order: connection, "+
+		"or slot to send a pipeline to its shards side by side, which is much faster (default: connection)")
 	f.BoolVar(&p.Split, "split-without-atomicity-or-order", false, "with shards, split MGET, MSET, DEL, UNLINK, EXISTS and TOUCH by slot, "+
 		"and send a pipeline to its shards side by side; only the commands of one slot keep their order")
 	accessFlags(&p.Dial, f)

@@ -15,7 +15,8 @@ import (
 
 const (
 	manualIndex = "docs/README.md"
-	// pagesMax and wordsMax bound the manual without the ADRs. Words are counted as by wc, and those of cliPage are free.
+	// pagesMax and wordsMax bound the manual without the ADRs. Words are counted as by wc, and those of cliPage are
+	// free.
 	pagesMax = 49
 	wordsMax = 66_000
 	cliPage  = "docs/reference/CLI.md"

@@ -13,6 +13,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/certreload"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
+	"github.com/redoubtdb/redoubt/internal/proxy/relay"
 )
 
 // The defaults of Config.
@@ -34,6 +35,14 @@ const (
 	ShareAccess = "access"
 	// ShareLogin also makes them the user that the certificate names, if the nodes have tls-auth-clients-user.
 	ShareLogin = "login"
+)
+
+// The values of Config.PipelineOrder.
+const (
+	// OrderConnection lets all commands of a connection take effect in their order.
+	OrderConnection = "connection"
+	// OrderSlot keeps only the order of each slot, and sends a pipeline to its shards side by side.
+	OrderSlot = "slot"
 )
 
 // Config configures a Proxy. A number that is zero means its default.
@@ -66,6 +75,8 @@ type Config struct {
 	// Split gives up atomicity and order across slots while there are shards. Commands such as MGET are split by slot,
 	// and a pipeline goes to its shards side by side.
 	Split bool
+	// PipelineOrder is OrderConnection or OrderSlot. If it is empty, it is the first unless Split is set.
+	PipelineOrder string
 
 	// Timeout is how long a command waits for a node that can run or settle it.
 	Timeout    time.Duration
@@ -95,6 +106,10 @@ func (c *Config) validate() error {
 		return errors.New("--nodes must name the standalone port of at least one node, as host:port")
 	case c.Handover != "" && (len(c.Activated) > 0 || slices.Contains(c.Listen, c.Handover)):
 		return errors.New("--handover needs a path of its own, and is of no use with the sockets of systemd")
+	case c.PipelineOrder != "" && c.PipelineOrder != OrderConnection && c.PipelineOrder != OrderSlot:
+		return errors.New("--pipeline-order takes connection or slot")
+	case c.PipelineOrder == OrderConnection && c.Split:
+		return errors.New("--split-without-atomicity-or-order cannot keep --pipeline-order connection")
 	case isPath(c.HTTPAPI):
 		return errors.New("--http-api takes host:port")
 	case c.Timeout < timeoutMin:
@@ -107,6 +122,16 @@ func (c *Config) validate() error {
 		return errors.New("--listen-cacert needs --listen-cert and --listen-key")
 	}
 	return c.validateCertificate()
+}
+
+func (c *Config) order() relay.Order {
+	switch {
+	case c.Split:
+		return relay.Split
+	case c.PipelineOrder == OrderSlot:
+		return relay.BySlot
+	}
+	return relay.ByConnection
 }
 
 // validateCertificate makes sure that nobody passes for the holder of the proxy's certificate by accident.

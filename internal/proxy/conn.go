@@ -8,25 +8,16 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/redoubtdb/redoubt/internal/base/bufpool"
 	"github.com/redoubtdb/redoubt/internal/proxy/relay"
 	"github.com/redoubtdb/redoubt/internal/proxy/route"
-)
-
-const (
-	// commandBacklogBytes is how much of an application's input may wait before no more is read.
-	commandBacklogBytes = 1 << 20
-	// replyBacklogBytes is how many replies may wait for an application before its node is no longer read.
-	replyBacklogBytes = 8 << 20
-	// pipelineBytesMax replaces commandBacklogBytes then, because the application may read only when it has sent all.
-	pipelineBytesMax = 64 << 20
-	// memoryStepBytes is the precision with which buffers are counted. Small ones do not touch the shared counter.
-	memoryStepBytes = 4 << 10
 )
 
 // conn gives one route.Router its sockets and its clock, and is its route.Ports.
 type conn struct {
 	proxy  *Proxy
 	loop   *eventLoop
+	addr   string // is that of relay.Client
 	memory atomic.Int64
 
 	// mu guards what follows, and the sockets. Nothing blocks while it is held.
@@ -37,11 +28,18 @@ type conn struct {
 	timer      *time.Timer
 	deadline   time.Time // is what timer is set to
 	removed    bool
+	// waiting has the input that the Router has no room for yet. Once truncated is set, all further input is dropped.
+	waiting            bufpool.Chain
+	truncated, evicted bool
+	// lastInput is when the application last sent something. timedOut is set if it has hung up long after that.
+	lastInput time.Time
+	timedOut  bool
 	// popEnded, unless it is nil, is told once that no element is on its way to the client. It has room for that.
 	popEnded chan<- struct{}
 }
 
 func (c *conn) begin(cluster *route.Cluster, nc net.Conn, client relay.Client) {
+	c.addr = client.Addr
 	c.client = newSocket(c, nil, nc)
 	c.router = route.New(cluster, c, client)
 }
@@ -58,7 +56,7 @@ func (c *conn) handle(event func(now time.Time)) {
 func (c *conn) received(from *socket, b []byte, end error) {
 	now := time.Now()
 	if len(b) > 0 && from == c.client {
-		c.router.FromClient(now, b)
+		c.takeInput(now, b)
 	} else if len(b) > 0 {
 		from.transport.nodeConn.noteAnswer()
 		from.transport.upstream.FromNode(now, b)
@@ -66,8 +64,9 @@ func (c *conn) received(from *socket, b []byte, end error) {
 	if end != nil && !from.ended {
 		from.ended = true
 		from.peerClosed = true
+		from.broken = from.broken || isBroken(end)
 		if from == c.client {
-			c.router.ClientHungUp(now)
+			c.hangUp(now)
 		} else {
 			n := from.transport.nodeConn
 			cause := cmp.Or(from.reset, end)
@@ -77,18 +76,28 @@ func (c *conn) received(from *socket, b []byte, end error) {
 	c.afterEvent()
 }
 
-func (c *conn) afterEvent() {
+func (c *conn) flush() {
 	c.client.flush()
 	for _, t := range c.transports {
 		t.flush()
 	}
+}
+
+func (c *conn) afterEvent() {
+	c.flush()
+	if c.hasGivenUp() {
+		c.router.Abort()
+		c.flush()
+	}
+	for c.waiting.Len() > 0 && c.backlog() < commandBacklogBytes {
+		c.passInput(time.Now())
+		c.flush()
+	}
 	c.transports = slices.DeleteFunc(c.transports, (*transport).ended)
 	c.resumeIfDue(c.client)
-	size := c.router.Memory() + c.client.unsent()
 	for _, t := range c.transports {
 		if s := t.socket(); s != nil {
 			c.resumeIfDue(s)
-			size += s.unsent() + s.unread()
 		}
 	}
 	if c.popEnded != nil && !c.router.Pops() {
@@ -96,7 +105,7 @@ func (c *conn) afterEvent() {
 		c.popEnded = nil
 	}
 	c.setTimer(c.router.Deadline())
-	c.account(size)
+	c.account()
 	if c.client.closed && len(c.transports) == 0 && !c.removed {
 		c.removed = true
 		c.proxy.remove(c)
@@ -107,22 +116,6 @@ func (c *conn) resumeIfDue(s *socket) {
 	if s.paused && !c.throttles(s) {
 		s.resume()
 	}
-}
-
-// throttles reports whether a socket's input should be left with the kernel for now.
-func (c *conn) throttles(s *socket) bool {
-	repliesWait := c.client.unsent() >= replyBacklogBytes
-	if s != c.client {
-		return repliesWait || s.transport.upstream.Ahead()
-	}
-	backlog := c.router.Backlog()
-	for _, t := range c.transports {
-		backlog += t.socket().unsent()
-	}
-	if repliesWait {
-		return backlog >= pipelineBytesMax
-	}
-	return backlog >= commandBacklogBytes
 }
 
 func (c *conn) tick(now time.Time) { c.router.Tick(now) }
@@ -140,39 +133,24 @@ func (c *conn) setTimer(deadline time.Time) {
 	}
 }
 
-func (c *conn) account(size int) {
-	counted := int64(size / memoryStepBytes * memoryStepBytes)
-	if before := c.memory.Load(); counted != before {
-		c.memory.Store(counted)
-		c.proxy.account(counted - before)
-	}
-}
-
 // abort closes the connection without sending what is left.
-func (c *conn) abort() {
-	c.handle(func(time.Time) {
-		c.router.Abort()
-		for _, t := range c.transports {
-			t.Disconnect()
-		}
-		c.client.close()
-	})
-}
+func (c *conn) abort() { c.handle(func(time.Time) { c.drop() }) }
 
-// evict closes the connection to free its memory. A client whose command has not left is told why.
-func (c *conn) evict() {
-	told := false
-	c.handle(func(time.Time) { told = c.client.unsent() == 0 && c.router.Reject(errMemory) })
-	if !told {
-		c.abort()
+func (c *conn) drop() {
+	c.router.Abort()
+	for _, t := range c.transports {
+		t.Disconnect()
 	}
+	c.client.close()
 }
-
-const errMemory = "OOM the command was not executed: it does not fit into the memory of the proxy (--max-memory-mb)"
 
 func (c *conn) ToClient(b []byte) { c.client.out.Append(b) }
 func (c *conn) Wake()             { c.proxy.wg.Go(func() { c.handle(c.tick) }) }
-func (c *conn) Close()            { c.client.closeWhenSent() }
+
+func (c *conn) Close() {
+	c.waiting.Reset()
+	c.client.closeWhenSent()
+}
 
 func (c *conn) NewTransport(at route.Shard, upstream *route.Upstream) route.Transport {
 	t := &transport{conn: c, shard: at.(*shard), upstream: upstream}

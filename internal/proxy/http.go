@@ -121,6 +121,8 @@ func (p *Proxy) metrics() *prometheus.Registry {
 	counter("batches_unfenced", "Abandoned batches that a node refused to close.", &p.counts.uncancelled)
 	counter("dials_failed", "Connections to nodes that could not be opened.", &c.FailedDials)
 	counter("commands_rerouted", "Times that a command was sent again, because its slot was moving.", &c.Rerouted)
+	counter("node_connections_silent", "Connections to nodes that were given up because nothing arrived on them.", &c.Silent)
+	counter("pipelines_slow", "Pipelines that wait at many changes of their shard; see --pipeline-order.", &c.Slow)
 	counter("links_opened", "Links that were opened.", &c.LinksOpened)
 	return r
 }

@@ -37,7 +37,10 @@ func (p *Proxy) startLoops() {
 
 func (p *Proxy) startLoop(poller *netpoll.Poller) {
 	l := &eventLoop{poller: poller, readers: make(map[int64]func(bool))}
-	cfg := pool.Config[*members.Node]{Nodes: p.atlas.Sharing, Dial: p.dial, CertificatesChanged: p.cfg.Dial.Files.Changes()}
+	cfg := pool.Config[*members.Node]{
+		Nodes: p.atlas.Sharing, Dial: p.dial, CertificatesChanged: p.cfg.Dial.Files.Changes(), Runs: (*members.Node).Runs,
+		Ended: func(n *members.Node, cause error) { p.noteEnd(n.Addr(), cause) },
+	}
 	if p.cfg.Dedicated {
 		cfg.Nodes = func() map[*members.Node]bool { return nil }
 	}

@@ -1,13 +1,6 @@
-// Package proxy is "redoubt proxy": a process beside an application, which shows it the cluster as one Redis that does
-// not crash (docs/adr/0064). Package relay decides what is sent and answered, packages route and atlas at which shard,
-// and package members at which node. This package gives them sockets, a clock and limits.
-//
-// The proxy has no rights that it could lend. Each application has a session of its own at a node, logs in there
-// itself, and is announced with its address.
 package proxy
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -64,8 +57,10 @@ type Proxy struct {
 	wg        sync.WaitGroup
 
 	clients, memory atomic.Int64
-	evicting        atomic.Bool
-	counts          struct{ accepted, rejected, evicted, losses, cancelled, uncancelled atomic.Int64 }
+	// evicting lets one goroutine at a time close clients. evictionDue is set while one is about to begin.
+	evicting    sync.Mutex
+	evictionDue atomic.Bool
+	counts      struct{ accepted, rejected, evicted, losses, cancelled, uncancelled atomic.Int64 }
 
 	// mu guards conns. A conn's lock may be held while it is taken, but not the other way round.
 	mu    sync.Mutex
@@ -89,7 +84,7 @@ func Start(cfg Config) (*Proxy, error) {
 	p.lastPopHold = make(chan time.Time, 1)
 	p.lastPopHold <- time.Time{}
 	p.shared = &relay.Shared{
-		Table: cfg.Table, Timeout: cfg.Timeout, Log: cfg.Log, Splits: cfg.Split,
+		Table: cfg.Table, Timeout: cfg.Timeout, Log: cfg.Log, Order: cfg.order(),
 		DropCertificateLogin: cfg.Dial.Files.Cert != "" && cfg.ShareCert != ShareLogin,
 	}
 	p.cluster = &route.Cluster{Shared: p.shared}
@@ -99,7 +94,7 @@ func Start(cfg Config) (*Proxy, error) {
 		Cluster: p.cluster, NewShard: p.newShard, Changed: p.reroute,
 		Members: members.Config{
 			Seeds: cfg.Nodes, Dial: cfg.Dial, SilenceMax: cfg.Timeout - silenceMargin, NoteLinks: p.noteLinks,
-			Cluster: cfg.Cluster, Splits: cfg.Split, Log: cfg.Log,
+			Cluster: cfg.Cluster, Splits: cfg.Split, SlowPipelines: &p.shared.SlowPipelines, Log: cfg.Log,
 		},
 	})
 	p.wg.Go(p.atlas.Run)
@@ -209,35 +204,4 @@ func (p *Proxy) dial(ctx context.Context, node *members.Node) (net.Conn, error) 
 		p.shared.NoteFailedDial(time.Now(), err)
 	}
 	return nc, err
-}
-
-// account follows the size of the buffers.
-func (p *Proxy) account(change int64) {
-	if p.memory.Add(change) > p.cfg.MemoryMax && change > 0 && p.evicting.CompareAndSwap(false, true) {
-		p.wg.Go(p.evict)
-	}
-}
-
-// evict closes the clients with the largest buffers, until the rest fits.
-func (p *Proxy) evict() {
-	defer p.evicting.Store(false)
-	type usage struct {
-		conn *conn
-		size int64
-	}
-	var all []usage
-	for _, c := range p.allConns() {
-		all = append(all, usage{c, c.memory.Load()})
-	}
-	slices.SortFunc(all, func(a, b usage) int { return cmp.Compare(b.size, a.size) })
-	excess := p.memory.Load() - p.cfg.MemoryMax
-	for _, u := range all {
-		if excess <= 0 {
-			return
-		}
-		p.cfg.Log.Warn("closing the client with the largest buffers, to stay within --max-memory-mb", "bytes", u.size)
-		p.counts.evicted.Add(1)
-		u.conn.evict()
-		excess -= u.size
-	}
 }

@@ -13,7 +13,7 @@ import (
 const drainMargin = 5 * time.Second
 
 // baseMemoryBytes is about what the process needs besides its buffers.
-const baseMemoryBytes = 64 << 20
+const baseMemoryBytes = 40 << 20
 
 // Run is the whole process of a proxy. It serves until ctx ends or another process takes over, and
 // then answers what is in flight.

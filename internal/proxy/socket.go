@@ -10,9 +10,9 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/redoubtdb/redoubt/internal/base/bufpool"
 	"github.com/redoubtdb/redoubt/internal/base/mux"
 	"github.com/redoubtdb/redoubt/internal/base/sockio"
-	"github.com/redoubtdb/redoubt/internal/proxy/relay"
 	"github.com/redoubtdb/redoubt/resp/netpoll"
 )
 
@@ -22,6 +22,8 @@ const (
 	ownReadBytes    = 4 << 10
 	// readsPerTurn keeps one busy socket from holding up its event loop.
 	readsPerTurn = 16
+	// stallTime is the time for one write from which its peer counts as not reading.
+	stallTime = time.Second
 	// flushTimeout bounds the last writes to a socket that is being closed.
 	flushTimeout = 30 * time.Second
 	// Input is then discarded until it pauses for lingerPause, or for lingerTimeMax. Unread input would reset the
@@ -44,11 +46,15 @@ type socket struct {
 	stream    *mux.Stream   // is nc, or nil unless that is part of a shared connection
 	id        int64
 
-	out     relay.Buffer
+	out     bufpool.Chain
 	sending int   // is the size of what a goroutine is writing
+	stalled bool  // That write has taken stallTime.
+	broken  bool  // The peer reads no more.
+	watched bool  // checkDelivery is due.
 	reset   error // is what a write has learned of a broken connection, or nil
 
 	paused     bool // Input is left unread until resume.
+	behind     bool // The kernel may hold input that has waited for that.
 	resumed    sync.Cond
 	peerClosed bool
 	ended      bool // No more input is reported.
@@ -69,7 +75,7 @@ func newSocket(c *conn, t *transport, nc net.Conn) *socket {
 		}
 		return s
 	}
-	s.id = c.loop.add(nc, s.onReadable)
+	s.id = c.loop.add(nc, s.onEvent)
 	if s.id != 0 {
 		s.polled = nc.(sockio.Stream)
 		// No event tells of input that TLS has read together with its handshake.
@@ -80,12 +86,29 @@ func newSocket(c *conn, t *transport, nc net.Conn) *socket {
 	return s
 }
 
-// onReadable reads until the socket is drained, because no further event comes before that.
+// onEvent is called when input or its end has just arrived.
+func (s *socket) onEvent(peerClosed bool) {
+	s.conn.mu.Lock()
+	if s.behind && !peerClosed && s == s.conn.client {
+		s.conn.lastInput = time.Now()
+	}
+	s.read(peerClosed)
+	s.conn.mu.Unlock()
+	s.conn.proxy.evict()
+}
+
+// onReadable is called when there may be input.
 func (s *socket) onReadable(peerClosed bool) {
+	s.conn.mu.Lock()
+	s.read(peerClosed)
+	s.conn.mu.Unlock()
+	s.conn.proxy.evict()
+}
+
+// read goes on until the socket is drained, because no further event comes before that.
+func (s *socket) read(peerClosed bool) {
 	buffer := readBuffers.Get().(*[polledReadBytes]byte)
 	defer readBuffers.Put(buffer)
-	s.conn.mu.Lock()
-	defer s.conn.mu.Unlock()
 	s.peerClosed = s.peerClosed || peerClosed
 	for range readsPerTurn {
 		// What a closed peer has left is bounded, and its hang-up must be seen at once.
@@ -94,8 +117,9 @@ func (s *socket) onReadable(peerClosed bool) {
 			s.peerClosed = true
 			s.paused = false
 		}
-		if s.unread() > 0 {
-			s.conn.afterEvent() // It counts that memory.
+		s.behind = s.behind || s.paused
+		if s.paused && s.stream != nil {
+			s.conn.account() // Its input stays in this process.
 		}
 		if s.ended || s.paused {
 			return
@@ -105,6 +129,7 @@ func (s *socket) onReadable(peerClosed bool) {
 			s.conn.received(s, buffer[:n], err)
 		}
 		if drained && (n == 0 || !s.peerClosed) {
+			s.behind = false
 			return
 		}
 	}
@@ -150,12 +175,17 @@ func (s *socket) unsent() int {
 	return s.out.Len() + s.sending
 }
 
-// unread returns the input of a paused stream, which the kernel would hold for a socket. s may be nil.
-func (s *socket) unread() int {
-	if s == nil || s.stream == nil || !s.paused {
+// memory returns the size of the buffers, with the input of a paused stream, which the kernel would hold for a socket.
+// s may be nil.
+func (s *socket) memory() int {
+	if s == nil {
 		return 0
 	}
-	return s.stream.Unread()
+	size := s.out.Cap() + s.sending
+	if s.stream != nil && s.behind {
+		size += s.stream.Memory()
+	}
+	return size
 }
 
 // retireShared keeps new streams off the connection that carries this one, if any does. s may be nil.
@@ -176,12 +206,8 @@ func (s *socket) flush() {
 		if lingers {
 			s.cork()
 		}
-		n, err := s.polled.WriteNow(s.out.Bytes())
-		if err != nil {
-			s.noteWriteError(err)
-			n = s.out.Len()
-		}
-		s.out.Discard(n)
+		s.writeNow()
+		s.watchDelivery()
 	}
 	if s.out.Len() > 0 {
 		s.sendLater()
@@ -193,8 +219,26 @@ func (s *socket) flush() {
 	}
 }
 
+// writeNow sends as much of the output as the kernel takes.
+func (s *socket) writeNow() {
+	for s.out.Len() > 0 {
+		piece := s.out.First()
+		n, err := s.polled.WriteNow(piece)
+		if err != nil {
+			s.noteWriteError(err)
+			return
+		}
+		s.out.Discard(n)
+		if n < len(piece) {
+			return
+		}
+	}
+}
+
 // noteWriteError keeps the news of a reset. The kernel tells it only once, and the next read finds an orderly end.
 func (s *socket) noteWriteError(err error) {
+	s.broken = true
+	s.out.Reset()
 	if s.stream == nil && isBroken(err) {
 		s.reset = err
 	}
@@ -213,16 +257,23 @@ func (s *socket) cork() {
 	}
 }
 
+// sendLater gives the next piece of the output to a goroutine.
 func (s *socket) sendLater() {
-	out := s.out
-	s.out = relay.Buffer{}
-	s.sending = out.Len()
+	piece := s.out.TakeFirst()
+	s.sending = piece.Len()
 	s.conn.proxy.wg.Go(func() {
-		_, err := s.nc.Write(out.Bytes())
-		out.Reset()
+		sent := false // The conn's lock guards it.
+		stall := time.AfterFunc(stallTime, func() { s.conn.handle(func(time.Time) { s.stalled = s.stalled || !sent }) })
+		_, err := s.nc.Write(piece.Bytes())
+		stall.Stop()
+		piece.Reset()
 		s.conn.handle(func(time.Time) {
+			sent = true
 			s.sending = 0
-			s.noteWriteError(err)
+			s.stalled = false
+			if err != nil {
+				s.noteWriteError(err)
+			}
 		})
 	})
 }

@@ -198,6 +198,7 @@ func (n *nodeConn) adopt(now time.Time, nc net.Conn) {
 }
 
 func (n *nodeConn) explainEnd(end error) {
+	n.transport.conn.proxy.noteEnd(n.node.Addr(), end)
 	how := n.node.Explain(n.ctx, n.opened)
 	if how == relay.Dismissed && isBroken(end) { // A node closes in an orderly way, so this was the network.
 		how = relay.Closed
@@ -221,8 +222,9 @@ func (n *nodeConn) lose(how relay.Loss) {
 		}
 	}
 	c.handle(func(now time.Time) {
-		// A healthy shard closes its subscribers too, when it has missed messages or is removed.
-		killed := how == relay.Dismissed && !c.proxy.cluster.Table.Load().Routed
+		// A healthy shard closes all its subscribers when it has missed messages or is removed.
+		table := c.proxy.cluster.Table.Load()
+		killed := how == relay.Dismissed && (!table.Routed || table.Has(n.transport.shard) && !n.node.DismissesListeners())
 		if killed || n.ctx.Err() != nil || !n.transport.upstream.Subscribes() {
 			report(now)
 			return

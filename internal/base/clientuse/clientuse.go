@@ -36,4 +36,7 @@ type Proxy struct {
 	TLS    bool   `json:"tls"`
 	// Seeds has the shards that the proxy's --nodes reach. Only some of its connections tell them.
 	Seeds []string `json:"seeds,omitempty"`
+	// SlowPipelines is set if it keeps the order of long pipelines whose keys are in many slots. Likewise only some
+	// tell.
+	SlowPipelines bool `json:"slow_pipelines,omitempty"`
 }

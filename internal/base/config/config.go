@@ -136,6 +136,10 @@ func (c *Config) OutputLimit(class ClientClass) OutputLimit {
 	return cell.val.Load().limits[class]
 }
 
+// ClusterEventsName is the name under which CONFIG GET and CONFIG SET reach the value of notify-keyspace-events that
+// the log holds for all nodes. It is no setting, so no pattern matches it.
+const ClusterEventsName = "cluster-notify-keyspace-events"
+
 // EventLetters returns notify-keyspace-events, including an "n" that String omits after "A".
 func (c *Config) EventLetters() string {
 	_, cell := c.mustLookup("notify-keyspace-events")

@@ -71,6 +71,8 @@ type Hello struct {
 	Streams int `json:"streams,omitempty"`
 	// Routes is set if the node knows REDOUBT LINK ROUTES.
 	Routes bool `json:"routes,omitempty"`
+	// TakesSlow is set if ROUTES has the option SLOW.
+	TakesSlow bool `json:"takes_slow,omitempty"`
 	// FirstShard names the cluster of shards to which the node belongs or last belonged, even if that shard is removed.
 	FirstShard string `json:"first_shard,omitempty"`
 }
@@ -100,6 +102,8 @@ type Info struct {
 	Table uint64 `json:"table,omitempty"`
 	// IdleTimeout is the setting timeout, in seconds.
 	IdleTimeout int64 `json:"idle_timeout,omitempty"`
+	// ListenerEpoch counts from 1, and rises before the node closes subscribers that would miss messages.
+	ListenerEpoch uint64 `json:"listener_epoch,omitempty"`
 }
 
 // Member is an element of the reply to REDOUBT LINK MEMBERS, in JSON.

@@ -38,6 +38,11 @@ type Config struct {
 	Polled bool
 	// Memory, unless it is nil, counts the bytes that wait to be read or sent.
 	Memory *atomic.Int64
+	// SilenceMax, unless it is 0, ends a connection on which nothing has arrived for so long.
+	SilenceMax time.Duration
+	// PeerRuns, unless it is nil, reports whether the peer has shown otherwise that it runs, within the last
+	// PingPeriod. While it has not, silence only retires the connection.
+	PeerRuns func() bool
 }
 
 // Conn is one end of a shared connection.
@@ -55,7 +60,6 @@ type Conn struct {
 	lastID  uint32
 	retired bool
 	linger  *time.Timer // is set once the connection is retired and has no streams
-	pinged  time.Time   // is zero if anything has arrived since the last Ping
 	err     error
 }
 
@@ -73,6 +77,9 @@ func New(nc net.Conn, cfg Config) *Conn {
 func (c *Conn) Run() error {
 	var wg sync.WaitGroup
 	wg.Go(c.sendLoop)
+	if c.cfg.SilenceMax > 0 {
+		wg.Go(c.heartbeat)
+	}
 	if c.cfg.Polled {
 		c.receiveLeftovers()
 	} else {
@@ -114,19 +121,6 @@ func (c *Conn) Retired() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.retired
-}
-
-// Ping asks the peer for a sign of life. It returns how long earlier calls have been without one.
-func (c *Conn) Ping() (silence time.Duration) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if !c.pinged.IsZero() {
-		return time.Since(c.pinged)
-	}
-	c.pinged = time.Now()
-	c.queue(header{kind: kindPing}, nil)
-	c.flush()
-	return 0
 }
 
 // Close ends the connection at once. It runs the callbacks of the streams.

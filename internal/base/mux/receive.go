@@ -5,7 +5,6 @@ import (
 	"io"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/redoubtdb/redoubt/internal/base/sockio"
 )
@@ -26,6 +25,7 @@ var errNotReading = errors.New("the peer keeps sending, but does not read")
 type input struct {
 	left   chan struct{} // signals that Receive has left input in the socket
 	ending atomic.Bool
+	heard  atomic.Bool // is set by any input, and cleared by heartbeat
 
 	// mu is held from reading a polled socket until the callbacks have returned. It is taken before Conn.mu.
 	mu     sync.Mutex
@@ -124,7 +124,7 @@ func (c *Conn) applyAll(b []byte) error {
 	case queued > backlogBytesMax:
 		return errNotReading
 	}
-	c.pinged = time.Time{}
+	c.in.heard.Store(true)
 	err := c.in.parser.parse(b, c.apply)
 	if c.out.queued.Len() > queued || c.finished() {
 		c.flush()

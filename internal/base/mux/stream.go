@@ -109,6 +109,13 @@ func (s *Stream) Unread() int {
 	return s.unread.Len()
 }
 
+// Memory returns the size of the buffer for that input.
+func (s *Stream) Memory() int {
+	s.conn.mu.Lock()
+	defer s.conn.mu.Unlock()
+	return s.unread.Cap()
+}
+
 // Delivered waits until the peer has received all output. It returns false if the peer has gone instead, and true if
 // the time runs out, because the output may have arrived.
 func (s *Stream) Delivered(timeout time.Duration) bool {

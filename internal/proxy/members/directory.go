@@ -56,10 +56,12 @@ type Config struct {
 	NoteLinks func(exist bool)
 	// Changed, unless it is nil, is told of a new View. It must not block.
 	Changed func()
-	// The nodes are told whether the proxy splits commands, and which shards its seeds lead to. SeedShards may be nil.
-	Splits     bool
-	SeedShards *atomic.Pointer[[]string]
-	Log        *slog.Logger
+	// The nodes are told whether the proxy splits commands, whether it has seen pipelines that shards slow down, and
+	// which shards its seeds lead to. The pointers may be nil.
+	Splits        bool
+	SlowPipelines *atomic.Bool
+	SeedShards    *atomic.Pointer[[]string]
+	Log           *slog.Logger
 }
 
 // Directory knows the nodes.

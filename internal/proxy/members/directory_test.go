@@ -29,6 +29,8 @@ type fakeCluster struct {
 	views  map[string]link.Info // A node that has none is dead.
 	frozen map[string]bool
 	probes int
+	// Each connection has a number, and those up to silenced get no replies.
+	dials, silenced int
 	// clusters has the cluster of each node that is not in "ours". old nodes lack HELLO, and logins has those with
 	// AUTH. The cluster x-1 is a shard whose first shard is x.
 	clusters    map[string]string
@@ -67,6 +69,8 @@ func (f *fakeCluster) Dial(_ context.Context, addr string) (net.Conn, error) {
 		return nil, errors.New("refused")
 	}
 	near, far := net.Pipe()
+	f.dials++
+	number := f.dials
 	go func() {
 		defer far.Close()
 		for commands := respclient.NewConn(far); ; {
@@ -78,6 +82,11 @@ func (f *fakeCluster) Dial(_ context.Context, addr string) (net.Conn, error) {
 			if !alive {
 				return
 			}
+			f.change(func() {
+				if number <= f.silenced {
+					reply = nil
+				}
+			})
 			if err, failed := reply.(error); failed {
 				fmt.Fprintf(far, "-%v\r\n", err)
 			} else if b, _ := json.Marshal(reply); reply != nil {
@@ -269,5 +278,16 @@ func TestListenersStayTogether(t *testing.T) {
 		if s.dir.Misplaced(s.expectPick("b"), relay.WithListeners) {
 			s.t.Error("publishers stay with a node that fails them")
 		}
+	})
+}
+
+func TestSilentProbeDoesNotBlameItsNode(t *testing.T) {
+	inScene(t, func(s *scene) {
+		s.change(func() { s.silenced = s.dials })
+		for range 100 {
+			time.Sleep(100 * time.Millisecond)
+			s.expectPick("a")
+		}
+		s.expectAbandoned(0, false)
 	})
 }

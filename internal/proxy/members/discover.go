@@ -58,7 +58,7 @@ func (d *Directory) informant(now time.Time) *Node {
 
 // listMembers adds the members that a node lists. It must be told their shard unless that is its own.
 func (d *Directory) listMembers(from *Node, shard ...string) error {
-	side := sideConn{node: from}
+	side := sideConn{node: from, ctx: d.ctx}
 	defer side.close()
 	var members []link.Member
 	if err := side.ask(&members, append([]string{"MEMBERS"}, shard...)...); err != nil {

@@ -22,6 +22,8 @@ import (
 const (
 	// callTimeout bounds a dial, a probe, or a question for the members.
 	callTimeout = 2 * time.Second
+	// spareProbeAfter leaves a second probe the time to be answered before the node counts as silent.
+	spareProbeAfter = 300 * time.Millisecond
 	// verdictTimeout bounds the probe that tells why a connection has ended.
 	verdictTimeout = 500 * time.Millisecond
 	// loginPause is the time between two attempts with a wrong password.
@@ -50,6 +52,8 @@ type Node struct {
 	needsLogin  bool        // It tells nothing, because the proxy is not logged in.
 	trouble     string      // is the last problem that was logged
 	behindSince time.Time   // is zero unless others know a newer leader
+	// dismissedAt is when the node was last seen to have closed subscribers whom it could not serve any more.
+	dismissedAt time.Time
 	identity    identity
 	foreign     bool // It has told of a cluster that is not the one that is followed, or of none.
 	// listeners are those of the users that cannot move.
@@ -61,6 +65,9 @@ type User interface {
 	// Abandon is called on a goroutine of its own when the node has become unfit.
 	Abandon()
 }
+
+// Addr returns the node's address.
+func (n *Node) Addr() string { return n.addr }
 
 // Attach registers a connection until Detach, or until it is abandoned.
 func (n *Node) Attach(u User) {
@@ -141,6 +148,7 @@ func (n *Node) Dial(ctx context.Context) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	nc, err := network.Dial(ctx, n.dial.Network, new(net.Dialer), n.addr)
+	sockio.ProbeOften(nc)
 	if err != nil || !n.dial.TLS {
 		return sockio.Wrap(nc), err
 	}
@@ -180,11 +188,11 @@ func (n *Node) Explain(ctx context.Context, opened time.Time) relay.Loss {
 
 // watch probes the node until it is forgotten.
 func (n *Node) watch() {
-	side := sideConn{node: n}
+	side := &sideConn{node: n}
 	defer side.close()
 	for forgotten := false; !forgotten; {
 		number := n.probes.Add(1)
-		info, err := side.probe()
+		info, err := n.probe(side)
 		if n.dir.ctx.Err() != nil {
 			return
 		}
@@ -208,6 +216,49 @@ func (n *Node) watch() {
 	}
 }
 
+// probe tries a second connection if the first is slow to answer, and keeps the one that does. Otherwise the loss of
+// this one connection would make all clients leave a healthy node.
+func (n *Node) probe(side *sideConn) (link.Info, error) {
+	ctx, cancel := context.WithCancel(n.dir.ctx)
+	defer cancel()
+	if side.conn == nil {
+		return side.probe(ctx)
+	}
+	spare := &sideConn{node: n, wrongPass: side.wrongPass}
+	var spareInfo link.Info
+	var spareErr error
+	done := make(chan struct{})
+	timer := time.AfterFunc(spareProbeAfter, func() {
+		defer close(done)
+		spareInfo, spareErr = spare.probe(ctx)
+		if spare.conn != nil {
+			cancel()
+		}
+	})
+	info, err := side.probe(ctx)
+	if timer.Stop() {
+		return info, err
+	}
+	if side.conn != nil {
+		cancel()
+	}
+	<-done
+	if side.conn == nil && spare.conn != nil {
+		*side = *spare
+		return spareInfo, spareErr
+	}
+	spare.close()
+	return info, err
+}
+
+// DismissesListeners reports whether the node may just have closed all its subscribers, and not only one that is slow
+// or was killed. Nodes before 1.0.0 do not tell.
+func (n *Node) DismissesListeners() bool {
+	n.dir.mu.Lock()
+	defer n.dir.mu.Unlock()
+	return n.info.ListenerEpoch == 0 || time.Since(n.dismissedAt) < callTimeout || n.view != nil && n.view.Removed
+}
+
 // record takes the result of a probe.
 func (n *Node) record(number uint64, info link.Info, err error) {
 	if err == nil && !n.seed && n.identity.unnamed() && info.ID != n.member {
@@ -218,6 +269,9 @@ func (n *Node) record(number uint64, info link.Info, err error) {
 	needsLogin := isReplyOf(err, "NOAUTH ")
 	if !n.up || info.ID != n.info.ID {
 		n.replaced = time.Now()
+	}
+	if n.info.ListenerEpoch != 0 && info.ListenerEpoch != n.info.ListenerEpoch {
+		n.dismissedAt = time.Now()
 	}
 	n.probed = number
 	n.up = err == nil || isReply

@@ -133,6 +133,9 @@ func (s *sideConn) announce() bool {
 	if cfg.Splits {
 		command = append(command, "SPLITS")
 	}
+	if s.identity.TakesSlow && cfg.SlowPipelines != nil && cfg.SlowPipelines.Load() {
+		command = append(command, "SLOW")
+	}
 	if cfg.SeedShards != nil {
 		if ids := cfg.SeedShards.Load(); ids != nil && len(*ids) > 0 {
 			command = slices.Concat(command, []string{"SEEDS"}, *ids)

@@ -19,7 +19,8 @@ import (
 type sideConn struct {
 	node *Node
 	conn *respclient.Conn
-	stop func() bool
+	// ctx interrupts the calls, and closes the connection then.
+	ctx context.Context
 	// identity is that of the node at the other end. loggedIn is set once that has answered what needs a login.
 	identity identity
 	loggedIn bool
@@ -36,7 +37,8 @@ type sideConn struct {
 var errForeign = errors.New("the node is not known to belong to the proxy's cluster")
 
 // probe asks for the node's view, and keeps the identity up to date.
-func (s *sideConn) probe() (info link.Info, err error) {
+func (s *sideConn) probe(ctx context.Context) (info link.Info, err error) {
+	s.ctx = ctx
 	if err := s.ask(&info, "INFO"); err != nil {
 		return link.Info{}, err
 	}
@@ -74,7 +76,7 @@ func (s *sideConn) ask(result any, words ...string) error {
 			return err
 		}
 	}
-	ctx, cancel := context.WithTimeout(s.node.dir.ctx, callTimeout)
+	ctx, cancel := context.WithTimeout(s.ctx, callTimeout)
 	defer cancel()
 	anonymous := s.node.dial
 	anonymous.Password = ""
@@ -84,7 +86,6 @@ func (s *sideConn) ask(result any, words ...string) error {
 	}
 	conn.Timeout = callTimeout
 	s.conn = conn
-	s.stop = context.AfterFunc(s.node.dir.ctx, func() { _ = conn.Close() })
 	err = s.call(result, words...)
 	if s.conn == nil && s.node.neverHeard() {
 		return anonymous.DiagnoseNoReply(ctx, s.node.addr, err)
@@ -193,10 +194,12 @@ func (s *sideConn) decode(result any, words ...string) error {
 }
 
 func (s *sideConn) do(args ...string) (string, error) {
-	reply, err := s.conn.Do(args...)
-	if err != nil {
+	conn := s.conn
+	stop := context.AfterFunc(s.ctx, func() { _ = conn.Close() })
+	reply, err := conn.Do(args...)
+	if !stop() || err != nil {
 		s.close()
-		return "", err
+		return "", cmp.Or(err, net.ErrClosed)
 	}
 	if reply.IsError() {
 		return "", respclient.ReplyError(reply.Str)
@@ -212,8 +215,7 @@ func isReplyOf(err error, prefixes ...string) bool {
 
 func (s *sideConn) close() {
 	if s.conn != nil {
-		s.stop()
 		_ = s.conn.Close()
-		*s = sideConn{node: s.node, wrongPass: s.wrongPass}
+		*s = sideConn{node: s.node, ctx: s.ctx, wrongPass: s.wrongPass}
 	}
 }

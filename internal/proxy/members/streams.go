@@ -18,6 +18,13 @@ func (n *Node) Shares(r relay.Route) bool {
 
 func (n *Node) offersStreams() bool { return n.identity.Streams >= mux.Version && !n.foreign }
 
+// Runs reports whether the node has just answered a probe. A connection that is silent meanwhile has been lost.
+func (n *Node) Runs() bool {
+	n.dir.mu.Lock()
+	defer n.dir.mu.Unlock()
+	return n.up && time.Since(n.heard) < mux.PingPeriod
+}
+
 // Sharing returns the nodes that offer streams, and for each whether it serves at the moment.
 func (d *Directory) Sharing() map[*Node]bool {
 	d.mu.Lock()

@@ -20,7 +20,8 @@ import (
 
 const (
 	reviewPeriod = time.Second
-	// silenceMax retires a connection that a firewall has forgotten, while new ones and the probes still work.
+	// silenceMax ends a connection that a firewall has forgotten. It leaves time to settle its writes before a library
+	// gives them up.
 	silenceMax = 1500 * time.Millisecond
 	// upgradeTimeout bounds the command that turns streams on.
 	upgradeTimeout = time.Second
@@ -38,6 +39,10 @@ type Config[N comparable] struct {
 	Dial  func(context.Context, N) (net.Conn, error)
 	// CertificatesChanged reports whether Dial has got other certificates since the last call.
 	CertificatesChanged func() bool
+	// Runs reports whether a node has just answered on another connection.
+	Runs func(N) bool
+	// Ended is told why a connection has ended.
+	Ended func(N, error)
 	// Poll, unless it is nil, makes an event loop read a connection until stop is called.
 	Poll func(*mux.Conn) (stop func())
 }
@@ -125,7 +130,7 @@ func (p *Pool[N]) connect(node N) *attempt {
 			a.conn, a.err = p.dial(node)
 			close(a.done)
 			if a.err == nil {
-				p.serve(a.conn)
+				p.cfg.Ended(node, p.serve(a.conn))
 			}
 		})
 	}
@@ -151,10 +156,11 @@ func (p *Pool[N]) dial(node N) (*mux.Conn, error) {
 		return nil, ErrRefused
 	}
 	_ = nc.SetDeadline(time.Time{})
-	return mux.New(nc, mux.Config{Polled: p.cfg.Poll != nil}), nil
+	runs := func() bool { return p.cfg.Runs(node) }
+	return mux.New(nc, mux.Config{Polled: p.cfg.Poll != nil, SilenceMax: silenceMax, PeerRuns: runs}), nil
 }
 
-func (p *Pool[N]) serve(conn *mux.Conn) {
+func (p *Pool[N]) serve(conn *mux.Conn) error {
 	p.open.Add(1)
 	defer p.open.Add(-1)
 	if p.cfg.Poll != nil {
@@ -167,7 +173,7 @@ func (p *Pool[N]) serve(conn *mux.Conn) {
 		tick.Sleep(running, closeTimeout)
 		conn.Close()
 	})()
-	_ = conn.Run() // Its streams report the loss.
+	return conn.Run()
 }
 
 // review retires the connections that new streams should not use, and makes those that are missing.
@@ -191,7 +197,7 @@ func (p *Pool[N]) review() {
 
 // sound reports whether an attempt that has ended has a connection as good as a new one.
 func (a *attempt) sound() bool {
-	return a.err == nil && a.conn.Ping() < silenceMax && !sockio.Expired(sockio.TLSState(a.conn.NetConn()), time.Now())
+	return a.err == nil && !a.conn.Retired() && !sockio.Expired(sockio.TLSState(a.conn.NetConn()), time.Now())
 }
 
 func (a *attempt) retire() {

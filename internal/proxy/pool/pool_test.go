@@ -49,6 +49,7 @@ func TestConnectionIsKeptReadyAndReplaced(t *testing.T) {
 				go n.serve(far)
 				return near, nil
 			},
+			Runs: func(*node) bool { return false }, Ended: func(*node, error) {},
 			CertificatesChanged: func() bool { return n.renewed.Swap(false) },
 		})
 		go p.Run()

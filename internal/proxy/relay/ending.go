@@ -7,9 +7,9 @@ import (
 )
 
 const (
-	// hangUpCountsAfter is the wait from which an application that hangs up is taken to have timed out. It will send
+	// HangUpCountsAfter is the wait from which an application that hangs up is taken to have timed out. It will send
 	// its commands again, so they must not run. One that hangs up sooner may only have closed its sending side.
-	hangUpCountsAfter = 500 * time.Millisecond
+	HangUpCountsAfter = 500 * time.Millisecond
 	// lastTripsMax is how many round trips of an application that has hung up go before the writes of others. One that
 	// needs more is loading data, and is not going to repeat them.
 	lastTripsMax = 8
@@ -33,6 +33,10 @@ type ending struct {
 	opened, requestUntil time.Time
 	// worker is set once a blocking command has been answered during a Drain. Further ones would only be turned away.
 	worker bool
+	// diverged is set once a change of the database or the user was refused in an outage. What follows relies on it.
+	diverged bool
+	// lastError, unless it is nil, answers the first of the commands that were dropped.
+	lastError []byte
 	// held is the last reply. An application that waits for it pauses, and one that goes on is still in its pipeline.
 	held Buffer
 	// barrier, unless it is nil, holds back the writes of others since the application hung up, lastTrips ago.
@@ -60,7 +64,7 @@ func (s *Session) ClientHungUp(now time.Time) {
 		s.end.barrier = s.shared.Cancellations.raise(s.scopeOf(len(s.in.calls())))
 	}
 	blocked := s.blocked() || (s.phase == delegating && s.headBlocks())
-	if s.phase == passing || waited >= hangUpCountsAfter || s.wait.failures > 0 || blocked {
+	if s.phase == passing || waited >= HangUpCountsAfter || s.wait.failures > 0 || blocked {
 		s.close()
 	}
 	s.end.reach(hungUp)
@@ -74,7 +78,7 @@ func (s *Session) barrierDeadline() time.Time {
 	if s.end.barrier == nil {
 		return time.Time{}
 	}
-	return latest(s.wait.since.Add(hangUpCountsAfter), s.end.checked.Add(recheckPause))
+	return latest(s.wait.since.Add(HangUpCountsAfter), s.end.checked.Add(recheckPause))
 }
 
 // giveWay is called when the writes of an application that has hung up have taken too long to go before others.
@@ -138,6 +142,9 @@ func (s *Session) idle(now time.Time) {
 	}
 	s.limitStranger()
 	switch {
+	case s.end.lastError != nil:
+		s.toClient(s.end.lastError)
+		s.close()
 	case s.end.stage == serving:
 	case s.owner != nil:
 		s.close()
@@ -216,6 +223,16 @@ func (s *Session) releaseReply() {
 		s.ports.ToClient(s.end.held.Bytes())
 		s.end.held.Reset()
 	}
+}
+
+// Truncate reports that the rest of the input is dropped. The Session answers the commands that it has, gives the error
+// to the next one, and closes.
+func (s *Session) Truncate(now time.Time, text string) {
+	s.end.lastError = errorReply(text)
+	if s.phase == passing {
+		s.close()
+	}
+	s.advance(now)
 }
 
 // Abort closes the Session at once.

@@ -63,6 +63,9 @@ type call struct {
 	kind kind
 }
 
+// is reports whether the command has one of the names.
+func (c call) is(names ...string) bool { return c.spec != nil && slices.Contains(names, c.spec.Name) }
+
 // classify looks at no more of a command than its kind depends on.
 func classify(table *command.Table, raw []byte) call {
 	var first [2][]byte

@@ -21,9 +21,11 @@ type Shared struct {
 	DropCertificateLogin bool
 	Log                  *slog.Logger
 
-	// Splits is set if the proxy splits commands. Routes is set once it can learn of shards, which takes a login.
-	Splits bool
+	Order Order
+	// Routes is set once the proxy can learn of shards, which takes a login.
 	Routes atomic.Bool
+	// SlowPipelines is set once it has seen a pipeline that shards slow down, or would.
+	SlowPipelines atomic.Bool
 
 	Counters      Counters
 	Cancellations Cancellations
@@ -31,11 +33,23 @@ type Shared struct {
 	protection atomic.Int32
 	// askAgain is when a cluster without links is next asked for one. deniedSince is when it first refused one since
 	// any node has shown links, or zero. Both are nanoseconds of Unix time.
-	askAgain, deniedSince        atomic.Int64
-	hangUpLog, dialLog, loginLog logLimit
+	askAgain, deniedSince                                 atomic.Int64
+	hangUpLog, dialLog, loginLog, silenceLog, pipelineLog logLimit
 	// warnedOf has the names of the opaque commands that have been logged.
 	warnedOf sync.Map
 }
+
+// Order says which commands of a connection take effect in their order while there are shards.
+type Order uint8
+
+const (
+	// ByConnection keeps the order of all.
+	ByConnection Order = iota
+	// BySlot keeps that of each slot, and sends a pipeline to its shards side by side.
+	BySlot
+	// Split also splits commands such as MGET by their slots.
+	Split
+)
 
 // Shard is what the Sessions have in common at one shard, or at a cluster without shards.
 type Shard struct {
@@ -64,6 +78,8 @@ type Counters struct {
 	GivenUp     atomic.Int64 // times that a Session has found no node, or has waited too long for a cancellation
 	FailedDials atomic.Int64
 	Rerouted    atomic.Int64 // times that a shard has sent a command elsewhere
+	Silent      atomic.Int64 // connections to nodes that the network has dropped
+	Slow        atomic.Int64 // pipelines that have waited at many changes of their shard
 }
 
 // These are the values of Shared.protection.
@@ -144,6 +160,29 @@ func (sh *Shared) NoteFailedDial(now time.Time, err error) {
 	total := sh.Counters.FailedDials.Add(1)
 	if sh.dialLog.allows(now) {
 		sh.Log.Warn("a new connection to a node has failed", "err", err, "total", total)
+	}
+}
+
+// NoteSilence counts and logs a connection to a node that was given up for its silence.
+func (sh *Shared) NoteSilence(now time.Time, addr string) {
+	total := sh.Counters.Silent.Add(1)
+	if sh.silenceLog.allows(now) {
+		sh.Log.Warn("a connection to a node has fallen silent, and counts as lost; a firewall may have dropped it",
+			"addr", addr, "total", total)
+	}
+}
+
+// NoteSlowPipeline records a pipeline that changes its shard often. It is counted and logged only under the rules of
+// shards.
+func (sh *Shared) NoteSlowPipeline(now time.Time, routed bool, c Client) {
+	sh.SlowPipelines.Store(true)
+	if !routed {
+		return
+	}
+	total := sh.Counters.Slow.Add(1)
+	if sh.pipelineLog.allows(now) {
+		sh.Log.Warn("a long pipeline waits wherever its shard changes, and runs twice if its library times out and sends "+
+			"it again; use --pipeline-order slot", "client", cmp.Or(c.Addr, "local"), "total", total)
 	}
 }
 

@@ -161,7 +161,7 @@ func (s *Session) countFailure(now time.Time, how Loss, reply []byte) {
 		// The library's own timeout has been running since the command came, unless the command is meant to wait. If
 		// the application is still there long after the proxy's timeout, it has a longer one.
 		w.limit = latest(w.since.Add(s.shared.Timeout), now.Add(graceTime))
-		if s.headBlocks() || now.Sub(w.since) > s.shared.Timeout+hangUpCountsAfter {
+		if s.headBlocks() || now.Sub(w.since) > s.shared.Timeout+HangUpCountsAfter {
 			w.limit = now.Add(s.shared.Timeout)
 		}
 	}

@@ -1,11 +1,7 @@
 package relay
 
-// A Session's state has three parts: its phase, the risk of its round trip, and its stage.
-//
-//	             a command              Connected            our cluster         commands leave
-//	detached ------------> connecting ----------> greeting ------------> ready <--------------> inFlight
-//	   ^                                                                   |    their last reply
-//	   '---- the node is lost or left, in any phase up to inFlight         '--> passing --> closed
+// A Session's state has three parts: its phase, the risk of its round trip, and its stage. The comment of package proxy
+// draws the phases.
 //
 // This is what the events do. "Leave" means to go to detached, and from there to the next node if a command waits.
 //
@@ -50,7 +46,7 @@ func (p phase) conversing() bool { return p == greeting || p == ready || p == in
 type risk uint8
 
 const (
-	harmless    risk = iota // They change nothing. A numbered round trip becomes harmless with the last reply of its batch.
+	harmless    risk = iota // They change nothing. That includes what follows a batch that has been answered.
 	numbered                // The log can tell which of them have run.
 	inDoubt                 // They are numbered, and their connection is gone.
 	nodeBound               // They are meant for that one node.

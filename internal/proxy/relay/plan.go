@@ -87,7 +87,7 @@ func (st *state) restOfTransaction(u unit, calls []call, mayWrite bool) unit {
 	switch {
 	case u.calls == 0 && !atExec:
 		return singleUnit(calls[0].kind)
-	case u.calls == 0, atExec && !st.watchLost && (mayWrite || !u.writes):
+	case u.calls == 0, atExec && !st.doomed() && (mayWrite || !u.writes):
 		u.calls++
 		u.execs = true
 		u.once = u.once && !u.writes // If its writes have not run, nothing of it has.

@@ -145,7 +145,7 @@ func (s *Session) becomeOpaque() {
 	s.toClient(s.node.partial.Bytes())
 	s.node.partial.Reset()
 	s.wait = wait{}
-	if s.end.stage >= hungUp {
+	if s.end.stage >= hungUp || s.end.lastError != nil {
 		s.close()
 	}
 }
@@ -303,9 +303,11 @@ func (s *Session) endRoundTrip() {
 }
 
 // refuse answers the first command in place of a node. A transaction stays whole: MULTI is accepted, or the commands
-// behind it would run by themselves, and the node's queue is dropped, because it now differs from the application's.
+// behind it would run by themselves. So is DISCARD, or a later EXEC would run its queue. And the node's queue is
+// dropped, because it now differs from the application's.
 func (s *Session) refuse(reply []byte) {
-	k := s.in.calls()[0].kind
+	head := s.in.calls()[0]
+	k := head.kind
 	if k == kindOpaque { // It may not be known where the next command begins.
 		s.close()
 		return
@@ -314,8 +316,14 @@ func (s *Session) refuse(reply []byte) {
 		s.ask(askIgnored, discardCommand)
 		s.state.leaveTransaction()
 	}
-	if k == kindMulti && !s.state.txn.open {
+	switch open := s.state.txn.open; {
+	case k == kindMulti && !open, head.is("discard") && open:
 		reply = okReply
+	case head.is("reset"), head.is("select", "auth", "hello") && !open:
+		if isErrorOf(reply, "CLUSTERDOWN ", errDeadly) {
+			s.end.diverged = true
+			s.end.reach(leaving)
+		}
 	}
 	s.answer(reply)
 	s.state.txn.atNode = false

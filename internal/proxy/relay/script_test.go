@@ -158,6 +158,8 @@ func play(t *testing.T, script string) {
 			}
 		case "hangup":
 			s.ClientHungUp(now)
+		case "truncate":
+			s.Truncate(now, "OOM no room")
 		case "drain":
 			s.Drain(now, time.Second)
 		case "hold":

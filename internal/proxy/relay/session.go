@@ -3,6 +3,7 @@ package relay
 import (
 	"time"
 
+	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/link"
 )
 
@@ -49,7 +50,7 @@ const (
 	Commanding
 	// Arriving is for a new application.
 	Arriving
-	// Waiting is for a blocking command.
+	// Waiting is for a blocking command, and for a login that no command needs yet.
 	Waiting
 )
 
@@ -134,6 +135,7 @@ type node struct {
 	revision int
 	// leftWatch, unless it is 0, is the number of a watch that stayed here when its Session went to another shard.
 	leftWatch int
+	leftQueue bool // An open transaction has stayed here too.
 	// The next replies are unwanted ones, then those to the Session's own questions, then those of the round trip.
 	unwanted  int
 	questions []question
@@ -199,7 +201,11 @@ func (s *Session) Backlog() int {
 
 // Memory returns the size of the Session's buffers.
 func (s *Session) Memory() int {
-	return s.in.bytes.Cap() + s.node.partial.Cap() + s.state.txn.queue.Cap() + s.end.held.Cap()
+	size := s.in.bytes.Cap() + s.node.partial.Cap() + s.end.held.Cap() + len(s.wait.rewritten)
+	if s.owner == nil { // A helper shares its owner's state.
+		size += s.state.memory()
+	}
+	return size
 }
 
 // blocked reports whether the command in flight is one that waits.
@@ -247,13 +253,15 @@ func (s *Session) answerLocally(now time.Time) bool {
 		s.refuse(errorReply("ERR REDOUBT LINK is not allowed through the proxy"))
 	case head.kind == kindExec && s.state.txn.refused:
 		s.refuse(errorReply("EXECABORT Transaction discarded because of previous errors."))
-	case head.kind == kindExec && s.state.txn.open && s.state.watchLost:
+	case head.kind == kindExec && s.state.txn.open && s.state.watchCrossed:
+		s.refuse(errorReply(command.ErrCrossSlot))
+	case head.kind == kindExec && s.state.txn.open && s.state.doomed():
 		s.refuse(s.state.nullArray())
 	case s.popExpired(now):
 		s.refuse(s.state.nullArray())
 	case overdue, s.end.wanted() && lingers:
 		s.turnAway(errorReply("CLUSTERDOWN the proxy is closing this connection"))
-	case now.Before(s.pipeline.refuseUntil):
+	case now.Before(s.pipeline.refuseUntil), s.end.diverged:
 		s.refuse(errorReply(errNotSent))
 	default:
 		return false
@@ -291,7 +299,7 @@ func (s *Session) connect() {
 
 func (s *Session) urgency() Urgency {
 	switch {
-	case len(s.in.calls()) > 0 && s.headBlocks():
+	case len(s.in.calls()) > 0 && s.headBlocks(), len(s.in.calls()) == 0 && s.owner != nil:
 		return Waiting
 	case s.client.Own, s.trip.risk == inDoubt:
 		return Settling

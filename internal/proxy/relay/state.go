@@ -20,7 +20,11 @@ type state struct {
 	// watchAway is set while the keys are watched on another upstream than the Session's. watchNumber names that watch.
 	watchAway   bool
 	watchNumber int
-	txn         transaction
+	// watchRefused is set after a WATCH that one server would have taken. Its EXEC may be on its way already, and must
+	// not run without it. watchCrossed says that the keys were in several slots, which another attempt would not
+	// change.
+	watchRefused, watchCrossed bool
+	txn                        transaction
 }
 
 // profile is the part of the state that every node's connection gets. Copies share their slices, which never change.
@@ -52,7 +56,12 @@ type transaction struct {
 	queue    Buffer
 	count    int // of the commands in queue
 	settings []queuedSetting
+	// settingBytes is about their memory.
+	settingBytes int
 }
+
+// queuedSettingBytes is about the size of a queuedSetting without its command.
+const queuedSettingBytes = 64
 
 // queuedSetting is a command that will change the connection when EXEC runs it.
 type queuedSetting struct {
@@ -89,6 +98,27 @@ func (st *state) unwatch() {
 	st.watching = false
 	st.watchLost = false
 	st.watchAway = false
+	st.watchRefused = false
+	st.watchCrossed = false
+}
+
+// doomed reports whether the next EXEC must fail, because some key is not watched, or some command is not queued.
+func (st *state) doomed() bool { return st.watchLost || st.watchRefused || st.txn.refused }
+
+func (st *state) noteRefusedWatch(reply []byte) {
+	if !isErrorOf(reply, "ERR ", "NOAUTH ", "NOPERM ") || isErrorOf(reply, errDeadly) {
+		st.watchRefused = true
+		st.watchCrossed = st.watchCrossed || isErrorOf(reply, "CROSSSLOT ")
+	}
+}
+
+// memory returns the size of the commands that the state keeps.
+func (st *state) memory() int {
+	size := st.txn.queue.Cap() + st.txn.settingBytes + len(st.login)
+	for _, s := range st.settings {
+		size += len(s.command)
+	}
+	return size
 }
 
 // note follows a command that has been answered.
@@ -99,6 +129,8 @@ func (st *state) note(c call, raw, reply []byte) {
 	case c.kind == kindExec && st.txn.open:
 		st.noteQueue(reply)
 		st.endTransaction()
+	case isError(reply) && c.is("watch") && !st.txn.open:
+		st.noteRefusedWatch(reply)
 	case isError(reply):
 	case c.kind == kindMulti:
 		st.txn = transaction{open: true, atNode: true}
@@ -114,6 +146,7 @@ func (t *transaction) add(c call, raw, reply []byte) {
 	}
 	if c.kind == kindSetting {
 		t.settings = append(t.settings, queuedSetting{t.count, c.spec.Name, bytes.Clone(raw)})
+		t.settingBytes += queuedSettingBytes + len(raw)
 	}
 	t.holds.add(c.kind)
 	t.queue.Append(raw)

@@ -97,6 +97,17 @@ func (s *Session) Swap(helper *Session) {
 		s.ask(askIgnored, unwatchCommand)
 	}
 	s.node.leftWatch = 0
+	if s.node.leftQueue {
+		s.node.leftQueue = false
+		s.state.txn.atNode = true
+	}
+}
+
+// KeepQueue lets an open transaction stay at its node during the next Swap, since DISCARD would end its watch too. The
+// helper must then get no subrequest, and the Session must answer nothing, before they swap back.
+func (s *Session) KeepQueue() {
+	s.node.leftQueue = s.state.txn.atNode
+	s.state.txn.atNode = false
 }
 
 var unwatchCommand = respclient.AppendCommand(nil, "UNWATCH")
@@ -138,6 +149,17 @@ func (s *Session) Run(now time.Time, commands []byte) {
 	s.followOwner()
 	s.pipeline = pipeline{}
 	s.FromClient(now, commands)
+}
+
+// LogIn has a helper without subrequests make the application's login now. It may be refused later, when the password
+// has changed, although one server would keep the application logged in.
+func (s *Session) LogIn() {
+	s.followOwner()
+	if s.phase == detached {
+		s.connect()
+	} else if s.phase == ready && s.state.loginRevision > s.node.revision {
+		s.restoreState()
+	}
 }
 
 // Answer answers the first command in place of a node. An error makes an open transaction fail.
@@ -209,7 +231,7 @@ func (s *Session) tellMode() {
 		return
 	}
 	args := []string{"REDOUBT", "LINK", "ROUTES", string(s.mode)}
-	if s.shared.Splits {
+	if s.shared.Order == Split {
 		args = append(args, "SPLITS")
 	}
 	s.ask(askIgnored, respclient.AppendCommand(nil, args...))
@@ -218,6 +240,13 @@ func (s *Session) tellMode() {
 
 // takeElsewhere handles a shard's word that the first command has not run, because its slot is not there.
 func (s *Session) takeElsewhere(now time.Time, reply []byte) {
+	head := s.in.calls()[0]
+	if s.state.onlySubscribes() && head.kind != kindSubscription && head.spec != nil && !head.is("ping", "quit", "reset") {
+		// The slot's owner might run it, because it does not know that the application is a subscriber.
+		s.answer(errorReply("ERR Can't execute '" + head.spec.Name +
+			"': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context"))
+		return
+	}
 	s.shared.Counters.Rerouted.Add(1)
 	if s.trip.risk == unprotected && s.trip.calls > 1 && !s.state.onlySubscribes() {
 		s.answer(errorReply(ErrNoOwner)) // The writes behind it have no numbers, so they may have run.

@@ -1,6 +1,7 @@
 package relay
 
 import (
+	"bytes"
 	"slices"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
@@ -66,6 +67,20 @@ func (s *Session) Pending(yield func(Call) bool) {
 		}
 		rest = rest[c.size:]
 	}
+}
+
+// PendingCount returns the number of those commands.
+func (s *Session) PendingCount() int { return len(s.in.calls()) }
+
+// Client describes the application.
+func (s *Session) Client() Client { return s.client }
+
+// Login returns a number that changes with each login by password, or 0 if the application has none.
+func (s *Session) Login() int {
+	if bytes.Equal(s.state.login, resetCommand) {
+		return 0
+	}
+	return s.state.loginRevision
 }
 
 // Head returns the first command without a reply. There must be one.

@@ -64,13 +64,12 @@ func (f *fanOut) proceed(now time.Time) bool {
 	if f.emit != nil {
 		f.emit()
 	}
-	if f.open > 0 || now.Before(f.restsUntil) {
+	if r.closed || f.open > 0 || now.Before(f.restsUntil) {
 		return false
 	}
 	step := f.next
 	if step == nil {
-		r.fanOut = nil
-		r.moveTo(r.anyShard())
+		r.endFanOut()
 		r.main.Resume(now)
 		return true
 	}
@@ -124,6 +123,7 @@ func (f *fanOut) sendEach(owners []*Owner, commandFor func(*Owner) []byte) (subr
 func (u *Upstream) done(reply relay.Reply) {
 	f := u.router.fanOut
 	e := u.subrequests[0]
+	u.subrequests[0] = nil // The array would keep the reply after it has been passed on.
 	u.subrequests = u.subrequests[1:]
 	if len(u.subrequests) == 0 {
 		u.subrequests = nil

@@ -18,7 +18,7 @@ func TestFaultsDoNotShow(t *testing.T) {
 	for seed := range testenv.Size(150, 3000) {
 		w, single := newWorld(t, 1), newWorld(t, 1)
 		w.random = rand.New(rand.NewPCG(uint64(seed), 1))
-		w.cluster.Shared.Splits = seed%2 == 1
+		w.cluster.Shared.Order = relay.Order(seed % 3)
 		pipeline := w.randomPipeline()
 		a, reference := w.connect(), single.connect()
 		reference.send(strings.Join(pipeline, ","))
@@ -34,7 +34,7 @@ func TestFaultsDoNotShow(t *testing.T) {
 		if got, want := a.take(), reference.take(); got != want {
 			t.Fatalf("seed %d: %q\ngot  %s\nwant %s", seed, pipeline, got, want)
 		}
-		if !maps.Equal(w.values, single.values) || (!w.cluster.Shared.Splits && !slices.Equal(w.appended, single.appended)) {
+		if !maps.Equal(w.values, single.values) || (w.cluster.Shared.Order == relay.ByConnection && !slices.Equal(w.appended, single.appended)) {
 			t.Fatalf("seed %d: the writes ran as %v, and left %v", seed, w.appended, w.values)
 		}
 	}
@@ -47,7 +47,7 @@ func (w *world) randomPipeline() (pipeline []string) {
 		"APPEND k #", "APPEND k #", "APPEND k #", "GET k", "MULTI,PING,APPEND k #,GET k,EXEC", "MULTI,GET k,EXEC",
 		"MULTI,APPEND k #,DISCARD", "SELECT #", "PING", "DBSIZE", "APPEND k #,BLPOP k 0", "RESET",
 	}
-	if w.cluster.Shared.Splits {
+	if w.cluster.Shared.Order == relay.Split {
 		templates = append(templates, "MGET a k c b a", "MSET k # d #")
 	}
 	for i := range 20 {

@@ -2,6 +2,7 @@ package route
 
 import (
 	"bytes"
+	"github.com/redoubtdb/redoubt/internal/base/effect"
 	"slices"
 	"strings"
 
@@ -25,6 +26,10 @@ type subscriber struct {
 
 // onlySubscribes reports whether the application may send nothing but commands for subscriptions, as RESP2 demands.
 func (r *Router) onlySubscribes() bool { return !r.main.RESP3() && r.Subscribes() }
+
+func changesSubscriptions(c relay.Call) bool {
+	return fanOutOf(c) != nil && c.Spec.Effect == effect.Subscription
+}
 
 // hasChannels reports whether an Upstream, which may be nil, has channels or patterns, or is about to.
 func (u *Upstream) hasChannels() bool {

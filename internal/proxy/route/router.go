@@ -32,6 +32,12 @@ type Router struct {
 	current   *Upstream
 	fanOut    *fanOut
 	lastHeard *Upstream
+	// parked, unless it is nil, keeps a transaction and its watch during a fan-out, which must not use it.
+	parked *Upstream
+	// login is the Session's Login that all shards of loginTable have been given.
+	login      int
+	loginTable *Table
+	pipeline   changeCounter
 
 	txn        transaction
 	subscriber subscriber
@@ -54,6 +60,9 @@ func New(cluster *Cluster, ports Ports, client relay.Client) *Router {
 
 // FromClient takes bytes that the application has sent.
 func (r *Router) FromClient(now time.Time, b []byte) {
+	if r.main.PendingCount() == 0 {
+		r.pipeline = changeCounter{}
+	}
 	r.main.FromClient(now, b)
 	r.proceed(now)
 }
@@ -109,7 +118,7 @@ func (r *Router) Tick(now time.Time) {
 // Deadline returns when Tick must be called, or the zero time.
 func (r *Router) Deadline() time.Time {
 	deadline := r.main.Deadline()
-	if r.fanOut == nil || r.closed {
+	if r.fanOut == nil {
 		return deadline
 	}
 	for _, u := range r.upstreams {
@@ -134,7 +143,7 @@ func (r *Router) Memory() int {
 			size += u.helper.Memory()
 		}
 	}
-	if r.fanOut != nil && !r.closed {
+	if r.fanOut != nil {
 		size += r.fanOut.bytes
 	}
 	return size
@@ -158,6 +167,12 @@ func (r *Router) Abort() { r.main.Abort() }
 // Reject closes the Router with an error for the next command, unless that has been sent. It reports whether it has.
 func (r *Router) Reject(text string) bool { return r.main.Reject(text) }
 
+// Truncate reports that the rest of the input is dropped. Its first command gets an error, and the Router closes.
+func (r *Router) Truncate(now time.Time, text string) {
+	r.main.Truncate(now, text)
+	r.proceed(now)
+}
+
 // close follows the end of the Session.
 func (r *Router) close() {
 	r.closed = true
@@ -166,6 +181,7 @@ func (r *Router) close() {
 			u.helper.Abort()
 		}
 	}
+	r.fanOut = nil // The helpers have reported to it, and its replies need not wait for the socket to close.
 	r.ports.Close()
 }
 
@@ -178,7 +194,7 @@ func (r *Router) addUpstream(shard Shard) *upstreamPorts {
 // upstreamAt returns the Upstream of a shard, which it adds if there is none.
 func (r *Router) upstreamAt(shard Shard) *Upstream {
 	for _, u := range r.upstreams {
-		if u.shard == shard && !u.closed {
+		if u.shard == shard && !u.closed && u != r.parked {
 			return u
 		}
 	}
@@ -211,6 +227,45 @@ func (r *Router) releaseUpstream() {
 	r.current = nil
 }
 
+// parkTransaction precedes a fan-out in the middle of a transaction that watches keys.
+func (r *Router) parkTransaction() {
+	if r.main.Queuing() && r.main.Watching() {
+		r.main.KeepQueue()
+		r.parked = r.current
+	}
+}
+
+// endFanOut gives the Session an upstream again.
+func (r *Router) endFanOut() {
+	r.fanOut = nil
+	parked := r.parked
+	r.parked = nil
+	if parked == nil || parked.closed {
+		r.moveTo(r.anyShard())
+		return
+	}
+	for _, u := range r.upstreams {
+		if u != parked && u.shard == parked.shard {
+			u.helper.Abort()
+		}
+	}
+	r.moveTo(parked.shard)
+}
+
+// logInEverywhere passes a new login on to all shards, and the present one to a new shard.
+func (r *Router) logInEverywhere() {
+	login := r.main.Login()
+	if login == r.login && r.table == r.loginTable {
+		return
+	}
+	r.login, r.loginTable = login, r.table
+	for _, o := range r.table.Owners {
+		if login != 0 && o.Shard != r.current.shard {
+			r.upstreamAt(o.Shard).helper.LogIn()
+		}
+	}
+}
+
 // updateTable takes the newest Table, and ends an application whose promises it breaks.
 func (r *Router) updateTable() {
 	table := r.cluster.Table.Load()
@@ -235,7 +290,10 @@ func (r *Router) proceed(now time.Time) {
 		case r.mustLeave:
 			r.mustLeave = false
 			r.main.Leave(now)
-		case r.fanOut == nil, !r.fanOut.proceed(now):
+		case r.fanOut == nil:
+			r.logInEverywhere()
+			return
+		case !r.fanOut.proceed(now):
 			return
 		}
 	}
@@ -272,4 +330,5 @@ func (r *Router) reset() {
 	}
 	r.upstreams = []*Upstream{r.current}
 	r.subscriber = subscriber{}
+	r.login = 0
 }

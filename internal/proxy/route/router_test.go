@@ -48,6 +48,7 @@ func TestWatch(t *testing.T) {
 	client.do("WATCH b, WATCH a, GET a, UNWATCH, APPEND b 2, "+transaction, "+OK -CROSSSLOT* x +OK 12 +OK +QUEUED 121")
 	client.do("WATCH b, WATCH a, "+transaction, "+OK -CROSSSLOT* +OK +QUEUED -CROSSSLOT*")
 	client.do("WATCH b, MULTI, KEYS x, EXEC", "+OK +OK -ERR KEYS covers all shards* -EXECABORT*")
+	client.do("MULTI, KEYS x, APPEND b 1, EXEC", "+OK -ERR KEYS covers all shards* +QUEUED -EXECABORT*")
 	client.do("WATCH b, GET a", "+OK x")
 	client.transportAt(a).lose(relay.Died)
 	client.do(transaction, "+OK +QUEUED 1211")
@@ -159,7 +160,7 @@ func TestChangesReachAllShardsOrSayWhereNot(t *testing.T) {
 func TestSplitting(t *testing.T) {
 	w, client, a, b := twoShards(t)
 	client.do("MGET a b", "-CROSSSLOT*")
-	w.cluster.Shared.Splits = true
+	w.cluster.Shared.Order = relay.Split
 	client.do("MSET a 1 b 2 c 3, MGET b a c b, DEL a b {a}2, RENAME a b", "+OK 2 1 3 2 :3 -CROSSSLOT*")
 	client.do("MULTI, MGET a b, EXEC", "+OK +QUEUED -CROSSSLOT*")
 	b.replies["MSET"] = "-OOM no\r\n"
@@ -171,10 +172,10 @@ func TestSplitting(t *testing.T) {
 	}
 }
 
-func TestHangUpDuringARound(t *testing.T) {
+func TestHangUpDuringAScatter(t *testing.T) {
 	for waited, wantCancellations := range map[time.Duration]int64{0: 0, time.Second: 2} {
 		w, client, _, _ := twoShards(t)
-		w.cluster.Shared.Splits = true
+		w.cluster.Shared.Order = relay.Split
 		client.do("MSET a 1 b 1", "+OK")
 		client.send("MSET a 2 b 2")
 		client.router.ClientHungUp(w.now.Add(waited))
@@ -197,7 +198,7 @@ func TestAbandonedWriteWithoutOwnerNeverRunsLate(t *testing.T) {
 		for seed := range uint64(16) {
 			w, first, _, b := twoShards(t)
 			w.random = rand.New(rand.NewPCG(seed, 1))
-			w.cluster.Shared.Splits = seed%2 == 1
+			w.cluster.Shared.Order = relay.Order(seed % 3)
 			second := w.connect()
 			first.do("APPEND b 0", "0")
 			w.move("b", nil)
@@ -220,10 +221,66 @@ func TestScriptsFollowTheirCalls(t *testing.T) {
 	client, a := w.connect(), w.shards[0]
 	call := func(source string) string { return "EVALSHA " + digestOf(source) + " 1 b" }
 	client.do("EVAL seen 1 b, MULTI, "+call("seen"), "+OK +OK +QUEUED")
-	a.scripts = map[string]string{digestOf("unseen"): "unseen"}
+	a.scripts[digestOf("unseen")] = "unseen"
 	w.move("b", w.addShard())
 	client.do("EXEC, "+call("unseen")+", "+call("unknown"), "+OK +OK -NOSCRIPT*")
 	client.do("SCRIPT FLUSH, "+call("seen"), "+OK -NOSCRIPT*")
+}
+
+func TestScriptThatNoShardHas(t *testing.T) {
+	for removed, want := range map[bool]string{false: "-NOSCRIPT*", true: "+OK"} {
+		w, client, a, b := twoShards(t)
+		client.do("EVAL s 1 b", "+OK")
+		clear(b.scripts) // Another proxy has flushed it, or it has gone with its shard.
+		w.move("b", a)
+		if removed {
+			w.addShard()
+			w.shards = slices.Delete(w.shards, 1, 2)
+		}
+		w.publish()
+		client.do("EVALSHA "+digestOf("s")+" 1 b", want)
+	}
+}
+
+func TestScriptIsProvidedWhereverItIsCalled(t *testing.T) {
+	call := "EVALSHA " + digestOf("s") + " 1 "
+	w, client, _, _ := twoShards(t)
+	client.do("EVAL s 1 a, WATCH b, MULTI", "+OK +OK +OK")
+	client.do(call+"b, APPEND b 1, EXEC", "+QUEUED +QUEUED +OK 1")
+
+	w.cluster.Shared.Order = relay.BySlot
+	client.do(call+"a, "+call+"b", "+OK +OK")
+	w.move("b", w.addShard())
+	client.do(call+"a, "+call+"b", "+OK +OK")
+}
+
+func TestOrderOfPipelines(t *testing.T) {
+	long := strings.Repeat("APPEND a 1, APPEND b 1, ", slowChangesMin) + "PING"
+	for order, want := range map[relay.Order]struct{ batches, slow int64 }{
+		relay.ByConnection: {2 * slowChangesMin, 1}, relay.BySlot: {2, 0},
+	} {
+		w, client, _, _ := twoShards(t)
+		counters := &w.cluster.Shared.Counters
+		w.cluster.Shared.Order = order
+		client.do(long, "1 1 11 11 *")
+		batches := counters.Batches.Load()
+		client.do("MSET a 1 b 1, APPEND a 1, APPEND b 1", "-CROSSSLOT*")
+		if batches != want.batches || counters.Slow.Load() != want.slow {
+			t.Errorf("order %d: %d batches, %d slow pipelines", order, batches, counters.Slow.Load())
+		}
+	}
+}
+
+// A password may change before the application first needs a shard.
+func TestLoginReachesAllShardsAtOnce(t *testing.T) {
+	w, client, _, b := twoShards(t)
+	client.do("AUTH u p", "+OK")
+	c := w.addShard()
+	w.move("c", c)
+	w.publish()
+	client.expect("")
+	b.replies["AUTH"], c.replies["AUTH"] = "-WRONGPASS no\r\n", "-WRONGPASS no\r\n"
+	client.do("APPEND b 1, APPEND c 2", "1 2")
 }
 
 func TestSubscriptions(t *testing.T) {
@@ -234,7 +291,8 @@ func TestSubscriptions(t *testing.T) {
 		t.Errorf("the modes are %s and %s", atA, atB)
 	}
 	client.transportAt(b).message("first")
-	client.do("GET b", "message ch first -ERR Can't execute 'get'*")
+	a.replies["MULTI"] = "-ERR only SUBSCRIBE\r\n"
+	client.do("GET b, MULTI", "message ch first -ERR Can't execute 'get'* -ERR only SUBSCRIBE")
 	client.send("UNSUBSCRIBE")
 	client.transportAt(a).step()
 	client.transportAt(b).message("last")

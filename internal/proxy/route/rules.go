@@ -98,16 +98,6 @@ func refusalInTransaction(c relay.Call) string {
 	return refusalOf(c)
 }
 
-// refusalForSubscriber returns a node's error for a subscriber in RESP2, or "". Only the shards at which the
-// application has subscribed would give it.
-func refusalForSubscriber(c relay.Call) string {
-	if s := c.Spec; s == nil || s.Effect == effect.Subscription || s.Name == "ping" || s.Name == "quit" || s.Name == "reset" {
-		return refusalOf(c)
-	}
-	return "ERR Can't execute '" + c.Spec.Name +
-		"': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context"
-}
-
 func nameOf(spec *command.Spec) string {
 	return strings.ToUpper(strings.ReplaceAll(spec.Name, "|", " "))
 }

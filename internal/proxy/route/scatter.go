@@ -11,9 +11,9 @@ import (
 	"github.com/redoubtdb/redoubt/internal/proxy/relay"
 )
 
-// A proxy that splits sends consecutive commands to their shards side by side, as one scatter. Each key keeps its
-// order: one Table routes the whole scatter, a shard runs only a prefix of its parts, and nothing more is sent until
-// all shards have answered.
+// A proxy that keeps only the order of each slot sends consecutive commands to their shards side by side, as one
+// scatter. Each key keeps its order: one Table routes the whole scatter, a shard runs only a prefix of its parts, and
+// nothing more is sent until all shards have answered.
 
 // argsPerKey has the commands that are split by slot.
 var argsPerKey = map[string]int{"mget": 1, "mset": 2, "del": 1, "unlink": 1, "exists": 1, "touch": 1}
@@ -28,12 +28,17 @@ type scatter struct {
 type splitCall struct {
 	spec  *command.Spec
 	parts []part
+	// scripts has the script that it calls by its digest, if there is one.
+	scripts []scriptID
 	// partOfKey has an index into parts for each key, if there are several parts.
 	partOfKey []uint16
 	// answered counts the first parts that are known to have a reply.
 	answered int
 	writes   bool
 }
+
+// partBytes is about the memory of a part and its subrequest, without their bytes.
+const partBytes = 256
 
 type part struct {
 	slot       int
@@ -52,7 +57,8 @@ func (r *Router) scatterSlot(now time.Time, c relay.Call) int {
 	case t == noTarget, t.feedShard != "", is(c, "scan"):
 		return command.NoSlot
 	case t.slot == command.CrossSlot:
-		if step := argsPerKey[c.Spec.Name]; step == 0 || (len(c.Args())-1)%step != 0 {
+		step := argsPerKey[c.Spec.Name]
+		if r.cluster.Shared.Order != relay.Split || step == 0 || (len(c.Args())-1)%step != 0 {
 			return command.NoSlot
 		}
 	case len(r.missingScripts(now, run{shard: r.shardFor(t), scripts: appendScript(nil, c)})) > 0:
@@ -84,14 +90,14 @@ func startScatter(f *fanOut) {
 		if slot == command.NoSlot {
 			break
 		}
-		call := splitCall{spec: c.Spec, writes: c.Writes()}
+		call := splitCall{spec: c.Spec, writes: c.Writes(), scripts: appendScript(nil, c)}
 		if slot == command.CrossSlot {
 			call.split(c.Args())
 		} else {
 			call.parts = []part{{slot: slot, command: bytes.Clone(c.Raw)}}
 		}
 		for _, p := range call.parts {
-			f.bytes += len(p.command)
+			f.bytes += partBytes + len(p.command)
 		}
 		sc.calls = append(sc.calls, call)
 	}
@@ -132,6 +138,13 @@ func (sc *scatter) unanswered(yield func(*splitCall, *part) bool) {
 }
 
 func (sc *scatter) dispatch() {
+	for c, p := range sc.unanswered { // A slot may have moved to a shard that lacks its script.
+		next := run{shard: sc.table().shardOf(p.slot), scripts: c.scripts}
+		if missing := sc.router.missingScripts(sc.now, next); len(missing) > 0 {
+			provideScript(sc.fanOut, missing[0], sc.dispatch)
+			return
+		}
+	}
 	for c, p := range sc.unanswered {
 		owner := sc.table().ownerOf(p.slot)
 		p.subrequest = sc.send(owner.Shard, p.command)
@@ -158,6 +171,9 @@ func (sc *scatter) answerReady() {
 		c := &sc.calls[0]
 		for ; c.answered < len(c.parts); c.answered++ {
 			e := c.parts[c.answered].subrequest
+			if e == nil { // Its script is being looked for.
+				return
+			}
 			if !e.ended {
 				sc.awaited = e.shard
 			}
@@ -167,7 +183,7 @@ func (sc *scatter) answerReady() {
 		}
 		sc.answer(c.reply())
 		for _, p := range c.parts {
-			sc.bytes -= len(p.command) + len(p.subrequest.reply)
+			sc.bytes -= partBytes + len(p.command) + len(p.subrequest.reply)
 		}
 		*c = splitCall{}
 		sc.calls = sc.calls[1:]

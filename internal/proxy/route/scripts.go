@@ -1,7 +1,7 @@
 package route
 
 import (
-	"crypto/sha1" //nolint:gosec // Redis names scripts so.
+	"crypto/sha1" // Redis names scripts so.
 	"encoding/hex"
 	"slices"
 	"sync"
@@ -12,7 +12,8 @@ import (
 
 // Each shard has its own cache of scripts. Libraries take it that a script which has run once can be called by its
 // digest, and in a pipeline or transaction they cannot recover from NOSCRIPT. So before a shard first gets EVALSHA, the
-// proxy loads the script there. It takes the source from what it has seen, or else from another shard.
+// proxy loads the script there. It takes the source from what it has seen, or else from another shard. A script
+// that no shard has any more was flushed or evicted, and stays unknown as it would at one server.
 
 const (
 	// The sources that are kept have these limits, and so has the list of the shards that have them.
@@ -61,26 +62,42 @@ type placedScript struct {
 	user  string
 }
 
+// keptScript is a script whose source the proxy has seen, while the cluster had those shards.
+type keptScript struct {
+	id     scriptID
+	shards []Shard
+}
+
+// mayBeLost reports whether the only shard that had the script may have been removed.
+func (k keptScript) mayBeLost(table *Table) bool {
+	return slices.ContainsFunc(k.shards, func(s Shard) bool { return !table.Has(s) })
+}
+
 // scriptStore has what a proxy knows of scripts. The zero value is ready, and it is safe for concurrent use.
 type scriptStore struct {
 	mu sync.RWMutex
 	// ids has the sources, so that one which is sent again need not be hashed.
-	ids   map[string]scriptID
+	ids   map[string]keptScript
 	bytes int
 	// placed says when there was last nothing more to do for a script.
 	placed map[placedScript]time.Time
 }
 
-// note follows a command of the group scripting.
-func (s *scriptStore) note(c relay.Call, reply relay.Reply) {
+// noteScripting follows a command of the group scripting.
+func (r *Router) noteScripting(c relay.Call, reply relay.Reply) {
+	s := &r.cluster.scripts
 	switch {
 	case is(c, "script|flush") && (!reply.IsError() || reply.HasCode("UNKNOWN")):
 		s.flush()
+	case reply.HasCode("NOSCRIPT"): // The library loads it again, but at one shard only.
+		for _, id := range appendScript(nil, c) {
+			s.unplace(id, r.table, r.main.User())
+		}
 	case reply.IsError():
 	case is(c, "eval"), is(c, "eval_ro"):
-		s.keep(argAt(c, 1))
+		s.keep(argAt(c, 1), r.table)
 	case is(c, "script|load"):
-		s.keep(argAt(c, 2))
+		s.keep(argAt(c, 2), r.table)
 	}
 }
 
@@ -93,17 +110,21 @@ func (s *scriptStore) flush() {
 }
 
 // keep drops any sources to make room.
-func (s *scriptStore) keep(source []byte) {
+func (s *scriptStore) keep(source []byte, table *Table) {
 	s.mu.RLock()
-	_, kept := s.ids[string(source)]
+	known, kept := s.ids[string(source)]
 	s.mu.RUnlock()
-	if kept || len(source) > sourceBytesMax/8 {
+	if kept && !known.mayBeLost(table) || len(source) > sourceBytesMax/8 {
 		return
 	}
-	id := sha1.Sum(source) //nolint:gosec // See the import.
+	script := keptScript{id: sha1.Sum(source)}
+	for _, o := range table.Owners {
+		script.shards = append(script.shards, o.Shard)
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if _, kept := s.ids[string(source)]; kept {
+		s.ids[string(source)] = script
 		return
 	}
 	s.bytes += len(source)
@@ -115,20 +136,28 @@ func (s *scriptStore) keep(source []byte) {
 		delete(s.ids, other)
 	}
 	if s.ids == nil {
-		s.ids = make(map[string]scriptID)
+		s.ids = make(map[string]keptScript)
 	}
-	s.ids[string(source)] = id
+	s.ids[string(source)] = script
 }
 
-func (s *scriptStore) sourceOf(wanted scriptID) (source string, kept bool) {
+func (s *scriptStore) sourceOf(wanted scriptID) (source string, _ keptScript, kept bool) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	for source, id := range s.ids {
-		if id == wanted {
-			return source, true
+	for source, script := range s.ids {
+		if script.id == wanted {
+			return source, script, true
 		}
 	}
-	return "", false
+	return "", keptScript{}, false
+}
+
+func (s *scriptStore) unplace(id scriptID, table *Table, user string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, o := range table.Owners {
+		delete(s.placed, placedScript{id, o.Shard, user})
+	}
 }
 
 func (s *scriptStore) isPlaced(now time.Time, p placedScript) bool {
@@ -149,9 +178,6 @@ func (s *scriptStore) place(now time.Time, p placedScript) {
 
 // missingScripts returns the scripts of a run that its shard may lack.
 func (r *Router) missingScripts(now time.Time, next run) (missing []placedScript) {
-	if r.main.Queuing() && r.main.Watching() { // A fan-out would end the watch, so it is worth it only for a new script.
-		now = time.Time{}
-	}
 	for _, id := range next.scripts {
 		if p := (placedScript{id, next.shard, r.main.User()}); !r.sought[p] && !r.cluster.scripts.isPlaced(now, p) {
 			missing = append(missing, p)
@@ -160,47 +186,69 @@ func (r *Router) missingScripts(now time.Time, next run) (missing []placedScript
 	return missing
 }
 
-// provideScript returns a fan-out that loads a script at a shard if that lacks it. It answers no command, and if it
-// fails, the application gets NOSCRIPT.
-func provideScript(p placedScript) func(*fanOut) {
-	return func(f *fanOut) {
-		r := f.router
-		if r.sought == nil {
-			r.sought = make(map[placedScript]bool)
-		}
-		r.sought[p] = true
-		exists := f.send(p.shard, encode("SCRIPT", "EXISTS", p.id.String()))
-		f.then(func() {
-			if string(exists.reply) != "*1\r\n:0\r\n" {
-				notePlacement(f, p, exists)
-			} else if source, kept := r.cluster.scripts.sourceOf(p.id); kept {
-				loadScript(f, p, source)
-			} else {
-				fetchScript(f, p)
-			}
-		})
-	}
+// noScript is the reply to SCRIPT EXISTS of a shard that lacks the script.
+const noScript = "*1\r\n:0\r\n"
+
+// scriptSearch loads a script at a shard if that lacks it. If it fails, the application gets NOSCRIPT.
+type scriptSearch struct {
+	*fanOut
+	placedScript
+	// after is the step that follows the search, or nil.
+	after func()
 }
 
-func fetchScript(f *fanOut, p placedScript) {
-	others := f.table().where(func(o *Owner) bool { return o.Shard != p.shard && o.Shard.Led() })
-	subrequests := f.sendEach(others, verbatim(encode("SCRIPT", "SHOW", p.id.String())))
+// provideScript takes the next steps of a fan-out. They answer no command.
+func provideScript(f *fanOut, p placedScript, after func()) {
+	r, s := f.router, &scriptSearch{f, p, after}
+	if r.sought == nil {
+		r.sought = make(map[placedScript]bool)
+	}
+	r.sought[p] = true
+	exists := f.send(p.shard, encode("SCRIPT", "EXISTS", p.id.String()))
 	f.then(func() {
-		if found := slices.DeleteFunc(subrequests, (*subrequest).failed); len(found) > 0 {
-			source := found[0].reply.Text()
-			f.router.cluster.scripts.keep([]byte(source))
-			loadScript(f, p, source)
+		if string(exists.reply) != noScript {
+			s.finish(exists)
+		} else {
+			s.askOthers()
 		}
 	})
 }
 
-func loadScript(f *fanOut, p placedScript, source string) {
-	load := f.send(p.shard, encode("SCRIPT", "LOAD", source))
-	f.then(func() { notePlacement(f, p, load) })
+func (s *scriptSearch) askOthers() {
+	store, table := &s.router.cluster.scripts, s.table()
+	others := table.where(func(o *Owner) bool { return o.Shard != s.shard && o.Shard.Led() })
+	source, script, kept := store.sourceOf(s.id)
+	if kept && (script.mayBeLost(table) || len(others) < len(table.Owners)-1) {
+		s.load(source)
+		return
+	}
+	question, mayHave := "SHOW", func(e *subrequest) bool { return !e.failed() }
+	if kept {
+		question, mayHave = "EXISTS", func(e *subrequest) bool { return string(e.reply) != noScript }
+	}
+	answers := s.sendEach(others, verbatim(encode("SCRIPT", question, s.id.String())))
+	s.then(func() {
+		i := slices.IndexFunc(answers, mayHave)
+		if i < 0 {
+			s.then(s.after)
+			return
+		}
+		if !kept {
+			source = answers[i].reply.Text()
+			store.keep([]byte(source), table)
+		}
+		s.load(source)
+	})
 }
 
-func notePlacement(f *fanOut, p placedScript, last *subrequest) {
+func (s *scriptSearch) load(source string) {
+	load := s.send(s.shard, encode("SCRIPT", "LOAD", source))
+	s.then(func() { s.finish(load) })
+}
+
+func (s *scriptSearch) finish(last *subrequest) {
 	if !last.failed() || last.reply.HasCode("NOPERM") {
-		f.router.cluster.scripts.place(f.now, p)
+		s.router.cluster.scripts.place(s.now, s.placedScript)
 	}
+	s.then(s.after)
 }

@@ -21,7 +21,7 @@ func (r steering) Answered(c relay.Call, reply relay.Reply) {
 		return
 	}
 	if c.Spec.Group == "scripting" {
-		r.cluster.scripts.note(c, reply)
+		r.noteScripting(c, reply)
 	}
 	if reply.IsError() {
 		return
@@ -43,6 +43,7 @@ func (r steering) Steer(now time.Time) int {
 	head := r.main.Head()
 	if !r.table.Routed {
 		r.moveTo(r.table.Home)
+		r.noteRun(now, r.table.Home)
 		if is(head, "subscribe") || is(head, "psubscribe") {
 			r.noteSubscription(head)
 		}
@@ -52,35 +53,33 @@ func (r steering) Steer(now time.Time) int {
 		r.refuse(now, head, refusal)
 		return 0
 	}
+	if r.onlySubscribes() && !changesSubscriptions(head) {
+		r.moveTo(r.anyShard())
+		return 1
+	}
 	if start := r.fanOutFor(now, head); start != nil {
 		r.startFanOut(now, start)
 		return 0
 	}
-	if r.onlySubscribes() {
-		r.moveTo(r.anyShard())
-		return 1
-	}
 	run := r.nextRun()
 	if missing := r.missingScripts(now, run); len(missing) > 0 {
-		r.startFanOut(now, provideScript(missing[0]))
+		r.parkTransaction()
+		r.startFanOut(now, func(f *fanOut) { provideScript(f, missing[0], nil) })
 		return 0
 	}
 	r.moveTo(run.shard)
+	r.noteRun(now, run.shard)
 	return run.calls
 }
 
 // refusal returns the error that the first command gets from the proxy, or "".
 func (r *Router) refusal(head relay.Call) string {
 	switch {
-	case r.main.Queuing() && r.watchesTwoSlots() && is(head, "exec"):
-		return command.ErrCrossSlot
 	case r.main.Queuing():
 		return refusalInTransaction(head)
-	case r.onlySubscribes():
-		return refusalForSubscriber(head)
+	case r.onlySubscribes(): // Its node refuses the rest.
 	case is(head, "watch") && r.main.Watching():
 		if t := r.targetOf(head); t != noTarget && t != r.txn.watched {
-			r.txn.crossed = true
 			return command.ErrCrossSlot
 		}
 	case is(head, "hello") && r.Subscribes():
@@ -106,7 +105,7 @@ func (r *Router) fanOutFor(now time.Time, head relay.Call) func(*fanOut) {
 		return nil
 	case is(head, "xread") && head.Blocks() && !r.main.Rewritten():
 		return resolveLastIDs(head)
-	case r.cluster.Shared.Splits && r.needsScatter(now):
+	case r.cluster.Shared.Order != relay.ByConnection && r.needsScatter(now):
 		return startScatter
 	}
 	return fanOutOf(head)
@@ -131,7 +130,7 @@ func (r *Router) nextRun() (next run) {
 		joins := true
 		switch {
 		case queuing:
-			joins = refusalInTransaction(c) == "" && !r.watchesTwoSlots()
+			joins = refusalInTransaction(c) == ""
 			queuing = !is(c, "exec") // The Session ends a round trip at whatever else ends a transaction.
 		case is(c, "multi"):
 			shard = r.transactionShard(next.calls)
@@ -172,8 +171,8 @@ func (r *Router) shardOfCall(c relay.Call) (shard Shard, joins bool) {
 
 // anyShard returns the shard for a command that all would answer alike.
 func (r *Router) anyShard() Shard {
-	if i := slices.IndexFunc(r.upstreams, (*Upstream).Subscribes); i >= 0 && !r.main.RESP3() { // PING answers differently there.
-		return r.upstreams[i].shard
+	if r.onlySubscribes() { // Only a shard with a subscription answers as one server does.
+		return r.upstreams[slices.IndexFunc(r.upstreams, (*Upstream).Subscribes)].shard
 	}
 	if u := r.current; u != nil && r.table.Has(u.shard) && u.shard.Led() {
 		return u.shard

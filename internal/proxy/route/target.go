@@ -72,10 +72,8 @@ func (r *Router) shardFor(t target) Shard {
 
 // transaction is what a Router keeps of WATCH and MULTI. It does so without shards too, which may come at any time.
 type transaction struct {
-	// These count while the Session is watching.
+	// This counts while the Session is watching.
 	watched target
-	// crossed is set if a WATCH of another slot has been refused. EXEC may be on its way, and must not run without it.
-	crossed bool
 	// These count while it is queuing.
 	queued  target
 	scripts []scriptID
@@ -94,7 +92,6 @@ func (r *Router) noteTransaction(c relay.Call) {
 		t.queued = noTarget
 		t.scripts = nil
 	case is(c, "watch") && !r.main.Watching():
-		t.crossed = false
 		t.watched = r.targetOf(c)
 	}
 }
@@ -126,5 +123,3 @@ func (r *Router) transactionShard(from int) Shard {
 	}
 	return r.shardFor(t)
 }
-
-func (r *Router) watchesTwoSlots() bool { return r.main.Watching() && r.txn.crossed }

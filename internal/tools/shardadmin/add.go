@@ -141,8 +141,12 @@ func (o *Operation) describe(c *candidate, want *profile) {
 		o.printf("  Search indexes to define: %s", strings.Join(slices.Sorted(maps.Keys(indexes)), ", "))
 	}
 	after := profile{
-		users: maps.Clone(c.profile.users), libraries: maps.Clone(c.profile.libraries), settings: c.profile.settings,
+		users: maps.Clone(c.profile.users), libraries: maps.Clone(c.profile.libraries), settings: maps.Clone(c.profile.settings),
 		search: want.search,
+	}
+	if letters, differ := c.profile.eventsToCopy(want); differ {
+		o.printf("  Keyspace events to turn on: %q", letters)
+		delete(after.settings, "notify-keyspace-events")
 	}
 	maps.Copy(after.users, want.users)
 	maps.Copy(after.libraries, want.libraries)

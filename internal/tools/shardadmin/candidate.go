@@ -8,6 +8,7 @@ import (
 	"strconv"
 
 	"github.com/redoubtdb/redoubt/fsm/slots"
+	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/internal/base/terminal"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
 )
@@ -92,7 +93,13 @@ func (c *candidate) copyProfile(ctx context.Context, want *profile) error {
 	if c.profile == nil {
 		return nil
 	}
-	return c.profile.copyTo(ctx, c.admin.ForShard(c.shard), want)
+	a := c.admin.ForShard(c.shard)
+	if letters, differ := c.profile.eventsToCopy(want); differ {
+		if _, err := a.Do(ctx, a.Addr, "CONFIG", "SET", config.ClusterEventsName, letters); err != nil {
+			return fmt.Errorf("copy notify-keyspace-events, which needs 1.0.0 there: %w", err)
+		}
+	}
+	return c.profile.copyTo(ctx, a, want)
 }
 
 // ledShard returns a shard that has a leader. A cluster without other shards reports no error while it has none.

@@ -93,6 +93,10 @@ func (o *Operation) checkClients(ctx context.Context, st *slots.Status, chosen [
 				hostList(hosts))
 		}
 	}
+	if hosts := c.proxyHosts(func(p clientuse.Proxy) bool { return p.SlowPipelines }); len(hosts) > 0 {
+		o.printf("Warning: the proxies at %s get long pipelines, which will wait for a commit at each change of shard.\n"+
+			"A library may time out and send them again. Restart those proxies with --pipeline-order slot.", hostList(hosts))
+	}
 	for _, added := range chosen {
 		breaks = append(breaks, c.shutOutBy(added)...)
 	}

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/redoubtdb/redoubt/fsm/acl"
+	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/internal/base/definitions"
 	"github.com/redoubtdb/redoubt/internal/base/finding"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
@@ -47,7 +48,7 @@ func readProfile(ctx context.Context, a *clusterclient.Admin) (*profile, error) 
 	for _, words := range v.Elems {
 		p.search = append(p.search, words.Strings())
 	}
-	v, err = a.Inspect(ctx, a.Addr, append([]string{"CONFIG", "GET", "bootstrap-expect"}, comparedSettings...)...)
+	v, err = a.Inspect(ctx, a.Addr, append([]string{"CONFIG", "GET", "bootstrap-expect", config.ClusterEventsName}, comparedSettings...)...)
 	if retry.MayPass(err) { // CONFIG is often renamed or forbidden, and the settings are then not compared.
 		return nil, fmt.Errorf("read the settings: %w", err)
 	}
@@ -107,6 +108,13 @@ func (p *profile) checkFits(want *profile) error {
 		return errors.New("its default user has a different password; start its nodes with this cluster's requirepass")
 	}
 	return nil
+}
+
+// eventsToCopy returns the keyspace events that a client has chosen for the cluster of want, if p has others.
+func (p *profile) eventsToCopy(want *profile) (letters string, differ bool) {
+	letters, chosen := want.settings[config.ClusterEventsName]
+	has, hasChosen := p.settings[config.ClusterEventsName]
+	return letters, chosen && (!hasChosen || has != letters)
 }
 
 // copyCommands returns the commands that give a shard with profile p the users, functions and search indexes of want.

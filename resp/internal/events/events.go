@@ -45,6 +45,7 @@ type Router struct {
 	log     *slog.Logger
 	// lastWarning is the cause that was logged when listeners were last dismissed.
 	lastWarning atomic.Value
+	dismissals  atomic.Uint64
 
 	mu      sync.Mutex         // orders the calls of OnEvents, and guards classes
 	classes command.EventClass // the classes currently subscribed to
@@ -176,6 +177,7 @@ func (r *Router) EndShardSubscriptions() {
 			return
 		}
 		if client, ok := c.(Proxied); ok && client.Routes() {
+			r.dismissals.Add(1)
 			client.Dismiss()
 		} else {
 			d.Send(c, output.Push{Kind: output.UnsubscribeKind, Channel: name})

@@ -76,7 +76,13 @@ func (r *Router) subscribers(kinds ...pubsub.Kind) map[int64]Listener {
 	return found
 }
 
+// Dismissals counts the times that listeners were closed because they would miss messages.
+func (r *Router) Dismissals() uint64 { return r.dismissals.Load() }
+
 func (r *Router) dismiss(listeners map[int64]Listener, why string) {
+	if len(listeners) > 0 {
+		r.dismissals.Add(1)
+	}
 	for _, c := range listeners {
 		c.Dismiss()
 	}

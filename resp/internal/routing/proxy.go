@@ -49,7 +49,7 @@ func (r *Router) checkStandalone(s *session.Session, spec *command.Spec, args []
 	if text := refuseAnywhere(s, spec, slot); text != "" {
 		return Route{}, text
 	}
-	if s.Queues(spec) || concernsConnection(spec) {
+	if s.Queues(spec) || concernsConnection(spec) || spec.Name == "watch" && s.Txn.Open { // Every shard refuses that.
 		return Route{}, ""
 	}
 	return r.routeForProxy(s, spec, args, slot)

@@ -5,6 +5,8 @@ type Routing struct {
 	Mode RoutingMode
 	// Splits is set if the proxy splits commands such as MGET by their slots.
 	Splits bool
+	// SlowPipelines is set if it has seen pipelines that would wait at each change of their shard.
+	SlowPipelines bool
 	// Seeds has the ids of the shards that the proxy would find after a restart.
 	Seeds []string
 }

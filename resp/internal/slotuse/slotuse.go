@@ -140,7 +140,7 @@ func proxiesAmong(connected []*session.Session) (all []clientuse.Proxy) {
 		}
 		p := clientuse.Proxy{Host: hostOf(s.Addr), TLS: s.Secure}
 		if routing := s.Shared.ProxyFor.Routing.Load(); routing != nil {
-			p.Routes, p.Seeds = true, routing.Seeds
+			p.Routes, p.Seeds, p.SlowPipelines = true, routing.Seeds, routing.SlowPipelines
 		}
 		if key := fmt.Sprint(p); !seen[key] {
 			seen[key] = true

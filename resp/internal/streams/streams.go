@@ -53,12 +53,17 @@ type Shared struct {
 	Admit func(*Client)
 }
 
+// silenceMax is longer than a proxy waits, because a node cannot tell a lost connection from a proxy that stalls.
+const silenceMax = 5 * time.Second
+
 // Serve returns when the connection has ended. Once ctx ends, it does so with its last stream.
 func (h *Host) Serve(ctx context.Context, shared *Shared) {
 	accept := func(s *mux.Stream) {
 		shared.Admit(&Client{Stream: s, TLS: shared.TLS, host: h, addr: h.claimAddr(s.RemoteAddr())})
 	}
-	conn := mux.New(shared.Conn, mux.Config{Accept: accept, Polled: shared.Poll != nil, Memory: &h.memory.Used})
+	conn := mux.New(shared.Conn, mux.Config{
+		Accept: accept, Polled: shared.Poll != nil, Memory: &h.memory.Used, SilenceMax: silenceMax,
+	})
 	h.mu.Lock()
 	h.conns[conn] = shared
 	h.mu.Unlock()
@@ -66,7 +71,10 @@ func (h *Host) Serve(ctx context.Context, shared *Shared) {
 	if shared.Poll != nil {
 		shared.Poll(conn)
 	}
-	if err := conn.Run(); errors.Is(err, mux.ErrProtocol) {
+	switch err := conn.Run(); {
+	case errors.Is(err, mux.ErrSilent):
+		h.log.Warn("closing a proxy's connection that has fallen silent", "client", shared.Conn.RemoteAddr())
+	case errors.Is(err, mux.ErrProtocol):
 		h.log.Debug("closing a shared connection", "client", shared.Conn.RemoteAddr(), "err", err)
 	}
 	h.mu.Lock()

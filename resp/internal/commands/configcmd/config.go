@@ -89,6 +89,12 @@ func (e Env) get(w *wire.Writer, args [][]byte) {
 			pairs[i][1] = KeyspaceInEffect(e.Keyspace, e.Config)
 		}
 	}
+	if command.HasWord(args[2:], config.ClusterEventsName) {
+		e.Users.CatchUp(e.Session)
+		if letters, set := e.Keyspace.OfCluster(); set {
+			pairs = append(pairs, [2]string{config.ClusterEventsName, letters})
+		}
+	}
 	w.StringMap(pairs)
 }
 
@@ -115,6 +121,10 @@ func (e Env) set(w *wire.Writer, args [][]byte) {
 	pairs := make([][2]string, 0, (len(args)-2)/2)
 	for i := 2; i < len(args); i += 2 {
 		pairs = append(pairs, [2]string{string(args[i]), string(args[i+1])})
+	}
+	if len(pairs) == 1 && strings.EqualFold(pairs[0][0], config.ClusterEventsName) {
+		commands.ReplyOK(w, e.setWithCluster([][2]string{{events.KeyspaceSetting, pairs[0][1]}}, 0))
+		return
 	}
 	if i := e.clusterPair(pairs); i >= 0 {
 		commands.ReplyOK(w, e.setWithCluster(pairs, i))

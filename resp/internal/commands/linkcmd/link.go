@@ -42,6 +42,7 @@ type Env struct {
 	Router  *routing.Router
 	Users   *users.Registry
 	Config  *config.Config
+	Events  interface{ Dismissals() uint64 }
 	// Serving ends before the server closes its clients.
 	Serving context.Context
 }
@@ -52,6 +53,8 @@ type Client interface {
 	Propose(p *command.Proposal)
 	// SetSeal sets the seal of a link.Hello, or removes it.
 	SetSeal(seal string)
+	// ProbeOften has TCP notice within seconds that the proxy is gone.
+	ProbeOften()
 	// CarryStreams makes the connection a shared one after its last reply. It returns false if it is a stream itself.
 	CarryStreams() bool
 	// May reports whether the user may run a command without arguments.
@@ -179,6 +182,7 @@ func (e Env) hasLinks() bool { return e.Backend.Level() >= link.Level }
 func (e Env) client(w *wire.Writer, args [][]byte) {
 	e.Batch.proxied = true
 	e.Client.SetSeal("")
+	e.Client.ProbeOften()
 	e.Session.Shared.ProxyFor.Routing.Store(nil)
 	addr, err := netip.ParseAddrPort(string(args[3]))
 	switch {
@@ -207,6 +211,7 @@ func (e Env) hello(w *wire.Writer) {
 	hello := link.Hello{Cluster: e.clusterID(), Led: leader != "", Upgraded: e.upgraded(), Seal: " #" + rand.Text()}
 	hello.Streams = mux.Version
 	hello.Routes = true
+	hello.TakesSlow = true
 	if st := e.Router.LastSlots(); st != nil {
 		hello.FirstShard = st.Cluster
 	}
@@ -326,6 +331,7 @@ func (e Env) info(w *wire.Writer) {
 		Stopping: e.Serving.Err() != nil, Links: e.hasLinks(), Upgraded: e.upgraded(), Protected: e.Users.Protected(),
 		CertificateUsers: e.Config.String("tls-auth-clients-user") != "off",
 		Table:            e.Router.ProxyTable(e.shardID()).Version, IdleTimeout: e.Config.Int("timeout"),
+		ListenerEpoch: e.Events.Dismissals() + 1,
 	}
 	view.ID, view.Leader, view.Term = e.Roles.Leadership()
 	commands.ReplyJSON(w, view)

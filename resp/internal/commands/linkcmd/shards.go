@@ -43,6 +43,8 @@ func parseRouting(options [][]byte) (r session.Routing, ok bool) {
 			r.Mode = session.GathersEvents
 		case command.IsWord(option, "splits"):
 			r.Splits = true
+		case command.IsWord(option, "slow"):
+			r.SlowPipelines = true
 		case command.IsWord(option, "seeds"):
 			for _, id := range options[i+1:] {
 				r.Seeds = append(r.Seeds, string(id))
