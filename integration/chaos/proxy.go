@@ -56,6 +56,8 @@ func (s *sidecar) start() {
 	}
 	if s.run.o.sharded() && (s.run.o.seed+s.starts)%2 == 0 {
 		flags = append(slices.Clip(flags), "--split-without-atomicity-or-order")
+	} else if (s.run.o.seed+s.starts)%4 == 1 {
+		flags = append(slices.Clip(flags), "--pipeline-order", "slot")
 	}
 	s.starts++
 	s.proxy.Store(testcluster.StartProxy(s.program, testcluster.ProxyOptions{

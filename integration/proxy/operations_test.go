@@ -23,11 +23,13 @@ const (
 	password     = "secret"
 )
 
-func operate(t *testing.T, command ...string) {
+func operate(t *testing.T, command ...string) (output string) {
 	t.Helper()
-	if out, err := exec.Command(command[0], command[1:]...).CombinedOutput(); err != nil {
+	out, err := exec.Command(command[0], command[1:]...).CombinedOutput()
+	if err != nil {
 		t.Fatalf("%v: %v\n%s", command, err, out)
 	}
+	return string(out)
 }
 
 // The survivor lacks acknowledged writes, and the batches that the proxy asks it about.

@@ -245,3 +245,52 @@ func TestDeadShardHoldsUpOnlyItsClients(t *testing.T) {
 		hasty.AwaitNodes(2)
 	}
 }
+
+func TestNewShardTakesOverWhatClientsRelyOn(t *testing.T) {
+	testenv.FullOnly(t, "TestProxyFollowsTheShards")
+	s := startShards(t, 1)
+	first := s.All[0]
+	p := first.StartProxy()
+	admin, app := dial(t, p.Addr), dial(t, p.Addr)
+	admin.expect("CONFIG SET notify-keyspace-events E$; ACL SETUSER app on >old ~* +@all", "OK; OK")
+	app.expect("AUTH app old", "OK")
+
+	second := newShardOf(t, s)
+	s.Move(first, second, slotOf("a"))
+	second.Await("the application is logged in at the new shard", func() bool {
+		return strings.Contains(second.Do("CLIENT", "LIST").Str, "user=app")
+	})
+	admin.expect("ACL SETUSER app resetpass >new", "OK")
+	listener := dial(t, p.Addr)
+	listener.expect("SUBSCRIBE __keyevent@0__:set", "subscribe __keyevent@0__:set 1")
+	app.expect("SET a 1", "OK")
+	listener.next("message __keyevent@0__:set a")
+	dial(t, p.Addr).expect("AUTH app old", "WRONGPASS...")
+}
+
+// newShardOf adds a shard as an operator does.
+func newShardOf(t *testing.T, s *testcluster.Shards) *testcluster.Shard {
+	added := testcluster.NewShard(testcluster.Start(t, smallShard))
+	changeShards(t, s.All[0], "add-shard", added.Nodes[0].RespAddr)
+	s.All = append(s.All, added)
+	return added
+}
+
+func TestSlowSubscriberHoldsNoPops(t *testing.T) {
+	testenv.FullOnly(t, "TestProxyFollowsTheShards")
+	s := startShards(t, 2)
+	p := s.All[0].StartProxy()
+	c, subscriber, worker := dial(t, p.Addr), dial(t, p.Addr), dial(t, p.Addr)
+	c.do("CONFIG", "SET", "client-output-buffer-limit", "pubsub 1mb 0 0")
+	subscriber.expect("SUBSCRIBE news", "subscribe news 1")
+	worker.send("BLPOP a 0")
+	awaitBlocked(t, s.All[1].Nodes[0], 1)
+	for c.do("PUBLISH", "news", strings.Repeat("x", 256<<10)).Int > 0 {
+	}
+	for err := error(nil); err == nil; {
+		_, err = subscriber.Receive()
+	}
+	if p.Metric("batches_settled_total") != 0 {
+		t.Error("the pop was interrupted")
+	}
+}

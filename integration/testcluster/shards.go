@@ -27,7 +27,7 @@ type Shard struct {
 // ordinary cluster until Add is called.
 func StartShards(t T, n int, o Options) *Shards {
 	t.Helper()
-	s := &Shards{t: t, All: []*Shard{newShard(Start(t, o))}}
+	s := &Shards{t: t, All: []*Shard{NewShard(Start(t, o))}}
 	for range n - 1 {
 		s.Add(Start(t, o))
 	}
@@ -41,7 +41,8 @@ func StartShards(t T, n int, o Options) *Shards {
 // EvenSlots returns the i-th of n equal ranges of slots.
 func EvenSlots(i, n int) slots.Set { return slots.Range(i*slots.Count/n, (i+1)*slots.Count/n-1) }
 
-func newShard(c *Cluster) *Shard {
+// NewShard waits until a cluster has the id that it would have as a shard.
+func NewShard(c *Cluster) *Shard {
 	c.t.Helper()
 	s := &Shard{Cluster: c}
 	c.Await("the cluster has an id", func() bool {
@@ -56,7 +57,7 @@ func newShard(c *Cluster) *Shard {
 // Add makes an empty cluster a shard without slots.
 func (s *Shards) Add(c *Cluster) *Shard {
 	s.t.Helper()
-	shard := newShard(c)
+	shard := NewShard(c)
 	s.Admin(slots.Request{Action: slots.ActionAdd, RaftAddr: c.Leader().RaftAddr})
 	s.All = append(s.All, shard)
 	return shard

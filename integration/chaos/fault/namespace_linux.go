@@ -97,6 +97,10 @@ func (namespaces) drop(at, from *Node, percent int) error {
 	return steps(nft(at, append(rule, "drop")...))
 }
 
+func (namespaces) dropPort(at *Node, field, port string) error {
+	return steps(nft(at, "add", "rule", "inet", nftTable, nftChain, "tcp", field, port, "drop"))
+}
+
 func (namespaces) heal(nodes []*Node) error {
 	var errs []error
 	for _, n := range append([]*Node{clients}, nodes...) {

@@ -6,14 +6,15 @@ import (
 	"math/rand/v2"
 )
 
-// networkKinds are the network faults. Except in partition-clients, clients can still reach every node. That is the
-// harder case, because an isolated node keeps receiving requests.
+// networkKinds are the network faults. Except in partition-clients, clients can still connect to every node. That is
+// the harder case, because an isolated node keeps receiving requests.
 var networkKinds = []*Kind{
 	{Name: "partition-leader", needs: needsNetwork, inject: networkFault(isolateLeader)},
 	{Name: "partition-majority", needs: needsNetwork, inject: networkFault(halves)},
 	{Name: "partition-ring", needs: needsNetwork, inject: networkFault(ring)},
 	{Name: "partition-oneway", needs: needsNetwork, inject: networkFault(oneWay)},
 	{Name: "partition-clients", needs: needsNetwork, inject: networkFault(isolateClients)},
+	{Name: "silent-connection", needs: needsNetwork, inject: silenceConnection},
 	{Name: "loss", needs: needsNetwork, inject: networkFault(lossy)},
 }
 

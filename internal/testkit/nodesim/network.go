@@ -235,6 +235,8 @@ type conn struct {
 	closed bool
 	reset  bool // the stream that this end reads ends with ECONNRESET
 	lossy  bool // the network has swallowed some of what this end sent
+	// shared is set once this end has asked for streams. If silenced is set, nothing more that it sends arrives.
+	shared, silenced bool
 }
 
 // segment is the data of one write, or the end of the stream if it has none.
@@ -262,7 +264,8 @@ func (c *conn) sendLocked(data []byte) {
 	b := c.host.board
 	onNarrowLink := b.narrow != nil && c.peer.host.machine == b.narrow && c.host.machine != nil
 	tooLarge := onNarrowLink && len(data) > packetBytesMax
-	if tooLarge || b.cutLocked(c.host, c.peer.host) {
+	c.shared = c.shared || c.host.machine == nil && bytes.Contains(data, []byte("\r\nSTREAMS\r\n"))
+	if tooLarge || c.silenced || b.cutLocked(c.host, c.peer.host) {
 		c.lossy = true
 		return
 	}

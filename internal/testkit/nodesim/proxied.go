@@ -64,6 +64,9 @@ func (w *world) startProxied(seed uint64, tamper func(network.Network) network.N
 	cfg := proxy.Config{Table: server.CommandTable(), Dial: clusterclient.Options{Network: a.host}}
 	cfg.Dedicated = seed%3 == 2 || tamper != nil // Whoever tampers knows commands, but no frames.
 	cfg.Split = seed%2 == 1
+	if seed%4 == 0 {
+		cfg.PipelineOrder = proxy.OrderSlot
+	}
 	if tamper != nil {
 		cfg.Dial.Network = tamper(a.host)
 	}

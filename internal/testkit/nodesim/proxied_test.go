@@ -55,7 +55,7 @@ func TestKilledLeaderIsOnlyAPauseBehindTheProxy(t *testing.T) {
 	t.Logf("%d SETTLEs, %d jobs", settles, len(known.taken))
 }
 
-// Six seeds have shared and dedicated connections, each with and without splitting.
+// Six seeds have shared and dedicated connections, and each order of pipelines.
 func TestShardsComeAndGoBehindTheProxy(t *testing.T) {
 	testenv.FullOnly(t, "TestProxyFollowsTheShards of integration/proxy")
 	first := numberFromEnv(t, "REDOUBT_SIM_SEED", 0)
@@ -85,6 +85,24 @@ func TestBrokenConnectionsBeforeADeathCauseNoError(t *testing.T) {
 	r := Scenario{Beginning: "chart", Moves: []string{"break-and-kill:first"}, Brief: true, proxied: true}.Run(t)
 	if len(r.Violations) > 0 {
 		t.Errorf("%q:\n%s", r.Violations, strings.Join(r.Trace, "\n"))
+	}
+}
+
+func TestSilentConnectionIsOnlyAPause(t *testing.T) {
+	var settles uint64
+	moves = append(moves, move{name: "silences", make: func(w *world, m *machine) {
+		w.proxied.flawless.Store(true)
+		defer w.proxied.flawless.Store(false)
+		for range testenv.Size(3, 40) {
+			w.silenceConnection(w.leader(m.shard))
+		}
+		time.Sleep(patience) // A client that hangs has then got its error.
+		settles = w.nodeOf(m).Machine().LinkStats().Settles
+	}})
+	defer func() { moves = moves[:len(moves)-1] }()
+	r := Scenario{Beginning: "chart", Moves: []string{"silences:first"}, Brief: true, proxied: true}.Run(t)
+	if len(r.Violations) > 0 || settles == 0 {
+		t.Errorf("%q, with %d SETTLEs:\n%s", r.Violations, settles, strings.Join(r.Trace, "\n"))
 	}
 }
 
