@@ -31,7 +31,8 @@ var templates = strings.Split("AUTH app pass,AUTH app pass,AUTH reader pass,AUTH
 	"WATCH,UNWATCH,INCR K,INCR K,INCR K,INCR K,INCR K,GET K,GET K,DEL K,LPUSH K x,INCR,NO-SUCH K,MGET K L,MSET K 1 L 2,"+
 	"RENAME K L,BLPOP K 0.001,EVAL S 1 K,EVAL S 1 K,EVALSHA S 1 K,EVALSHA S 1 K,EVALSHA S 2 K L,SCRIPT LOAD S,"+
 	"SCRIPT EXISTS S,SCRIPT FLUSH,SUBSCRIBE ch,UNSUBSCRIBE ch,UNSUBSCRIBE,PSUBSCRIBE c?,PUNSUBSCRIBE c?,SSUBSCRIBE a,"+
-	"SUNSUBSCRIBE a,PUBLISH nobody x,PING,ECHO x,DBSIZE,CLIENT UNBLOCK 0", ",")
+	"SUNSUBSCRIBE a,PUBLISH nobody x,PING,ECHO x,DBSIZE,CLIENT UNBLOCK 0,MULTI x,DISCARD x,RESET x,SUBSCRIBE,"+
+	"HELLO 3 AUTH reader pass SETNAME é", ",")
 
 var allKeys = []string{"{m}1", "{m}2", "{a}1", "{a}2", "{b}1"}
 
@@ -50,6 +51,7 @@ func randomPipelines(seed uint64) (all []pipeline) {
 	chosen := slices.DeleteFunc(slices.Clone(templates), func(string) bool { return random.IntN(2) == 0 })
 	wrongLogins := int(seed%16) / 15 // A node delays each by up to a second.
 	lengthMax := []int{1, 4, 16}[random.IntN(3)]
+	var planned []string
 	for sent, last := 0, "RESET"; sent < 48; {
 		var p pipeline
 		if random.IntN(4) == 0 {
@@ -57,8 +59,13 @@ func randomPipelines(seed uint64) (all []pipeline) {
 		}
 		for range 1 + random.IntN(lengthMax) {
 			template := chosen[random.IntN(len(chosen))]
-			if last == "RESET" && random.IntN(4) > 0 {
+			switch {
+			case last == "RESET" && random.IntN(4) > 0:
 				template = "AUTH app pass"
+			case len(planned) > 0:
+				template, planned = planned[0], planned[1:]
+			case random.IntN(8) == 0: // Few transactions would come to their end by chance.
+				template, planned = "MULTI", []string{template, "INCR K", "EXEC"}
 			}
 			if strings.HasSuffix(template, "wrong") {
 				if wrongLogins--; wrongLogins < 0 {
@@ -169,7 +176,7 @@ func (j *judge) excuses(args []string, reply string) bool {
 	case "unknown command":
 		return args[0] == "NO-SUCH"
 	case "NOAUTH":
-		return len(args) == 1 && (args[0] == "INCR" || args[0] == "WATCH")
+		return len(args) == 1 && args[0] == "INCR"
 	}
 	return true
 }
@@ -177,7 +184,7 @@ func (j *judge) excuses(args []string, reply string) bool {
 func (j *judge) follow(args []string, reply string) {
 	accepted := strings.HasSuffix(reply, " OK")
 	switch name := args[0]; {
-	case name == "RESET", j.queuing && (name == "EXEC" || name == "DISCARD" && accepted):
+	case reply == "+ RESET", j.queuing && (name == "EXEC" || name == "DISCARD" && accepted):
 		*j = judge{exceptions: j.exceptions}
 	case strings.HasSuffix(reply, " QUEUED"):
 		j.queued = append(j.queued, tagsOf(args)...)

@@ -251,7 +251,7 @@ func (s *Session) answerLocally(now time.Time) bool {
 		s.wait = wait{}
 	case head.kind == kindLink && !s.client.Own:
 		s.refuse(errorReply("ERR REDOUBT LINK is not allowed through the proxy"))
-	case head.kind == kindExec && s.state.txn.refused:
+	case head.kind == kindExec && (s.state.txn.refused || s.state.txn.failed && s.state.doomed()):
 		s.refuse(errorReply("EXECABORT Transaction discarded because of previous errors."))
 	case head.kind == kindExec && s.state.txn.open && s.state.watchCrossed:
 		s.refuse(errorReply(command.ErrCrossSlot))

@@ -52,6 +52,7 @@ type transaction struct {
 	open     bool
 	atNode   bool   // The node's connection has the same queue.
 	refused  bool   // The Router has refused a command of the queue.
+	failed   bool   // A node has refused one.
 	holds    traits // of the queue
 	queue    Buffer
 	count    int // of the commands in queue
@@ -129,8 +130,15 @@ func (st *state) note(c call, raw, reply []byte) {
 	case c.kind == kindExec && st.txn.open:
 		st.noteQueue(reply)
 		st.endTransaction()
-	case isError(reply) && c.is("watch") && !st.txn.open:
+	case isError(reply) && st.txn.open:
+		// These are the only errors that leave a transaction intact.
+		if !isErrorOf(reply, "ERR MULTI calls can not be nested", "ERR WATCH inside MULTI") {
+			st.txn.add(c, raw, reply)
+		}
+	case isError(reply) && c.is("watch"):
 		st.noteRefusedWatch(reply)
+	case isError(reply) && c.is("hello"):
+		st.noteFailedHello(argsOf(raw), reply)
 	case isError(reply):
 	case c.kind == kindMulti:
 		st.txn = transaction{open: true, atNode: true}
@@ -141,6 +149,7 @@ func (st *state) note(c call, raw, reply []byte) {
 
 func (t *transaction) add(c call, raw, reply []byte) {
 	if isError(reply) {
+		t.failed = true
 		raw = failingCommand
 		c = call{kind: kindQuery}
 	}
@@ -160,8 +169,12 @@ func (st *state) noteQueue(reply []byte) {
 	}
 	replies := elementsOf(reply)
 	for _, queued := range st.txn.settings {
-		if queued.index < len(replies) && !isError(replies[queued.index]) {
+		switch {
+		case queued.index >= len(replies):
+		case !isError(replies[queued.index]):
 			st.noteSetting(queued.name, argsOf(queued.command))
+		case queued.name == "hello":
+			st.noteFailedHello(argsOf(queued.command), replies[queued.index])
 		}
 	}
 }
@@ -227,6 +240,15 @@ func (st *state) noteHello(args [][]byte) {
 	}
 	st.resp3 = string(args[1]) == "3"
 	st.set("hello", args[:2]...)
+}
+
+// noteFailedHello follows the login of a HELLO whose name is refused. As in Redis 7.0, that has been made by then.
+func (st *state) noteFailedHello(args [][]byte, reply []byte) {
+	if isErrorOf(reply, "ERR Client names ") {
+		settings, resp3 := st.settings, st.resp3
+		st.noteHello(args)
+		st.settings, st.resp3 = settings, resp3
+	}
 }
 
 func (st *state) set(name string, args ...[]byte) {

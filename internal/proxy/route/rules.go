@@ -92,7 +92,8 @@ func endsTracking(args [][]byte) bool { return len(args) > 2 && command.IsWord(a
 
 // refusalInTransaction is refusalOf for a command behind MULTI. WAIT does not wait there, so any shard can answer it.
 func refusalInTransaction(c relay.Call) string {
-	if fanOutOf(c) != nil && !c.Blocks() {
+	subscribes := c.Spec != nil && c.Spec.Effect == effect.Subscription // Even a malformed one must not leave.
+	if subscribes || fanOutOf(c) != nil && !c.Blocks() {
 		return "ERR " + nameOf(c.Spec) + " covers all shards, so it cannot be part of a transaction"
 	}
 	return refusalOf(c)
