@@ -31,7 +31,7 @@ var templates = strings.Split("AUTH app pass,AUTH app pass,AUTH reader pass,AUTH
 	"WATCH,UNWATCH,INCR K,INCR K,INCR K,INCR K,INCR K,GET K,GET K,DEL K,LPUSH K x,INCR,NO-SUCH K,MGET K L,MSET K 1 L 2,"+
 	"RENAME K L,BLPOP K 0.001,EVAL S 1 K,EVAL S 1 K,EVALSHA S 1 K,EVALSHA S 1 K,EVALSHA S 2 K L,SCRIPT LOAD S,"+
 	"SCRIPT EXISTS S,SCRIPT FLUSH,SUBSCRIBE ch,UNSUBSCRIBE ch,UNSUBSCRIBE,PSUBSCRIBE c?,PUNSUBSCRIBE c?,SSUBSCRIBE a,"+
-	"SUNSUBSCRIBE a,PUBLISH nobody x,PING,ECHO x,DBSIZE,CLIENT UNBLOCK 0,MULTI x,DISCARD x,RESET x,SUBSCRIBE,"+
+	"SUNSUBSCRIBE a,PUBLISH nobody x,PING,ECHO x,DBSIZE,CLIENT UNBLOCK 0,MULTI x,DISCARD x,RESET x,EXEC x,SUBSCRIBE,"+
 	"HELLO 3 AUTH reader pass SETNAME é", ",")
 
 var allKeys = []string{"{m}1", "{m}2", "{a}1", "{a}2", "{b}1"}
@@ -176,7 +176,7 @@ func (j *judge) excuses(args []string, reply string) bool {
 	case "unknown command":
 		return args[0] == "NO-SUCH"
 	case "NOAUTH":
-		return len(args) == 1 && args[0] == "INCR"
+		return len(args) == 1 && args[0] == "INCR" || len(args) == 2 && args[0] == "EXEC"
 	}
 	return true
 }
@@ -277,7 +277,7 @@ func TestShardsBehaveAsOneServer(t *testing.T) {
 			s, single := testcluster.StartShards(t, 2, o), testcluster.Start(t, o)
 			for _, c := range []*testcluster.Cluster{s.All[0].Cluster, s.All[1].Cluster, single} {
 				c.Do("ACL", "SETUSER", "app", "on", ">pass", "~*", "&*", "+@all")
-				c.Do("ACL", "SETUSER", "reader", "on", ">pass", "~{a}*", "~{m}*", "&*", "+@all", "-@write")
+				c.Do("ACL", "SETUSER", "reader", "on", ">pass", "~{a}*", "~{m}*", "&*", "+@all", "-@write", "-select", "-client")
 			}
 			var proxies []*testcluster.Proxy
 			for _, order := range []string{"--pipeline-order=connection", "--pipeline-order=slot", splitFlag} {

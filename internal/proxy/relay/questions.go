@@ -61,16 +61,26 @@ func (s *Session) takeHello(now time.Time, reply []byte) {
 	s.restoreState()
 }
 
-// restoreState sends the node what it lacks of the application's profile.
+// restoreState sends the node what it lacks of the application's profile. Earlier logins are a last resort, because
+// their passwords may have changed.
 func (s *Session) restoreState() {
-	if s.state.loginRevision > s.node.revision {
-		s.ask(askRestore, s.state.login)
+	loggedIn := s.node.revision
+	logIn := func(login []byte, revision int) {
+		if revision > loggedIn {
+			loggedIn = revision
+			s.ask(askRestore, login)
+		}
+	}
+	if !s.replaysLogins {
+		logIn(s.state.login, s.state.loginRevision)
 	}
 	for _, setting := range s.state.settings {
 		if setting.revision > s.node.revision {
+			logIn(setting.login, setting.loginRevision)
 			s.ask(askRestore, setting.command)
 		}
 	}
+	logIn(s.state.login, s.state.loginRevision)
 	s.node.revision = s.state.revision
 }
 
@@ -102,6 +112,9 @@ func (s *Session) takeAnswer(now time.Time, reply []byte) {
 		s.fail(now, Abandoned, nil)
 	case q == askGreeting && !isErrorOf(reply, "DENIED ", errMaxClients):
 		s.takeUnknownGreeting(reply)
+	case q == askRestore && isErrorOf(reply, "NOPERM ") && !s.replaysLogins && s.state.outlastsLogins():
+		s.replaysLogins = true
+		s.fail(now, Abandoned, nil)
 	case isErrorOf(reply, "WRONGPASS ", "NOAUTH ", "NOPERM "): // That is no reply to the command that waits.
 		s.noteRefusedLogin(now, reply)
 		s.giveUp(now, nil)

@@ -121,6 +121,8 @@ type upstream struct {
 	link  heldLink // is the zero value unless the upstream holds one
 	// refusal is the error with which a node has refused a link. The next write gets it.
 	refusal []byte
+	// replaysLogins is set once the present user has been refused a setting that an earlier one has made.
+	replaysLogins bool
 }
 
 // node is the state of the connection to a node.
@@ -251,6 +253,8 @@ func (s *Session) answerLocally(now time.Time) bool {
 		s.wait = wait{}
 	case head.kind == kindLink && !s.client.Own:
 		s.refuse(errorReply("ERR REDOUBT LINK is not allowed through the proxy"))
+	case head.kind == kindExec && s.state.txn.open && s.state.doomed() && len(argsOf(s.in.head())) > 1:
+		s.refuse(errorReply("EXECABORT Transaction discarded because of: wrong number of arguments for 'exec' command"))
 	case head.kind == kindExec && (s.state.txn.refused || s.state.txn.failed && s.state.doomed()):
 		s.refuse(errorReply("EXECABORT Transaction discarded because of previous errors."))
 	case head.kind == kindExec && s.state.txn.open && s.state.watchCrossed:

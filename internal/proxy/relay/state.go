@@ -37,6 +37,11 @@ type profile struct {
 	revision, loginRevision int
 }
 
+// outlastsLogins reports whether a setting was made before the last login.
+func (p *profile) outlastsLogins() bool {
+	return len(p.settings) > 0 && p.settings[0].loginRevision != p.loginRevision
+}
+
 // These index state.subscribed.
 const channels, patterns, shardChannels = 0, 1, 2
 
@@ -45,6 +50,9 @@ type setting struct {
 	name     string
 	command  []byte
 	revision int
+	// login and loginRevision are those of the profile at that time.
+	login         []byte
+	loginRevision int
 }
 
 // transaction is an open MULTI.
@@ -117,7 +125,7 @@ func (st *state) noteRefusedWatch(reply []byte) {
 func (st *state) memory() int {
 	size := st.txn.queue.Cap() + st.txn.settingBytes + len(st.login)
 	for _, s := range st.settings {
-		size += len(s.command)
+		size += len(s.command) + len(s.login)
 	}
 	return size
 }
@@ -130,6 +138,8 @@ func (st *state) note(c call, raw, reply []byte) {
 	case c.kind == kindExec && st.txn.open:
 		st.noteQueue(reply)
 		st.endTransaction()
+	case c.kind == kindExec && isErrorOf(reply, "EXECABORT "): // Even without MULTI, that ends the watches.
+		st.unwatch()
 	case isError(reply) && st.txn.open:
 		// These are the only errors that leave a transaction intact.
 		if !isErrorOf(reply, "ERR MULTI calls can not be nested", "ERR WATCH inside MULTI") {
@@ -254,7 +264,7 @@ func (st *state) noteFailedHello(args [][]byte, reply []byte) {
 func (st *state) set(name string, args ...[]byte) {
 	st.revision++
 	st.settings = slices.DeleteFunc(slices.Clone(st.settings), func(s setting) bool { return s.name == name })
-	st.settings = append(st.settings, setting{name, respclient.AppendCommand(nil, args...), st.revision})
+	st.settings = append(st.settings, setting{name, respclient.AppendCommand(nil, args...), st.revision, st.login, st.loginRevision})
 }
 
 // isMessage reports whether a reply comes unasked, or confirms a change of subscriptions in RESP3.
