@@ -89,6 +89,7 @@ func (d *directory) rebuildLocked() {
 	own := newInfo(&s.Report, []slots.Node{d.self()})
 	if written := d.infos[s.Shard]; written != nil {
 		own.Term, own.Serial, own.Nodes = written.Term, written.Serial, written.Nodes
+		own.ClusterID = written.ClusterID
 	}
 	infos := append(make([]*slots.ShardInfo, 0, 1+len(d.infos)), own)
 	for id, p := range d.infos {
@@ -117,7 +118,7 @@ func (d *directory) learn(clusterID string, infos ...*slots.ShardInfo) {
 	defer d.mu.Unlock()
 	s, changed := d.state(), false
 	for _, p := range infos {
-		if p == nil || s != nil && s.Peers[p.Shard].Removed {
+		if p == nil || s != nil && (s.Peers[p.Shard].Removed || isReplaced(p, s)) {
 			continue
 		}
 		old := d.infos[p.Shard]

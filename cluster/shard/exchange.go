@@ -74,7 +74,7 @@ func (m *Manager) observe(st exchangeMessage) error {
 	if r == nil {
 		return nil
 	}
-	if err := m.checkSuccession(r.Shard, r.Incarnation); err != nil {
+	if err := m.checkSuccession(r.Shard, r.Incarnation, r.Recovery); err != nil {
 		return err
 	}
 	us, listed := r.Peers[m.node.ShardID()]

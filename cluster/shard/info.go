@@ -45,7 +45,7 @@ func newInfo(r *slots.Report, nodes []slots.Node) *slots.ShardInfo {
 		nodes[i].ID = slots.NodeID(cmp.Or(r.Cluster, r.Shard), r.Shard, nodes[i].Name)
 	}
 	return &slots.ShardInfo{
-		Shard: r.Shard, Revision: r.Revision, Owned: r.Owned, Epoch: r.Epoch, Releases: r.Releases,
+		Shard: r.Shard, Revision: r.Revision, Recovery: r.Recovery, Owned: r.Owned, Epoch: r.Epoch, Releases: r.Releases,
 		Fenced: r.Fenced, Removed: r.Removed, Nodes: nodes,
 	}
 }
@@ -75,6 +75,7 @@ func (m *Manager) describe(r *slots.Report) *slots.ShardInfo {
 	slices.SortFunc(nodes, func(a, b slots.Node) int { return cmp.Compare(a.Name, b.Name) })
 	p := newInfo(r, nodes)
 	p.Term, _, _ = m.node.LeaderTerm()
+	p.ClusterID = m.machine.Cluster().ID
 	return p
 }
 

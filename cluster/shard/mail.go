@@ -98,7 +98,7 @@ func (m *Manager) handleMail(_ context.Context, peer transport.Identity, req []b
 	if !ok || h.Shard != shard {
 		return nil, errors.New("a malformed batch of messages")
 	}
-	if err := m.checkSuccession(shard, h.After.Incarnation); err != nil {
+	if err := m.checkMail(shard, h.After.Incarnation); err != nil {
 		return nil, err
 	}
 	if m.machine.Level() < fsm.LevelMail {

@@ -1,6 +1,7 @@
 package shard
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -10,14 +11,28 @@ import (
 
 // A shard's node that was only cut off may be recovered by mistake. If another shard acknowledged that recovery, it
 // would fence the original, and send clients to a copy that lacks their writes. So a leader hears nothing from a later
-// generation of a shard while the one that it knows still answers (docs/adr/0023). The recovered copy stays fenced.
+// recovery of a shard while the one that it knows still answers (docs/adr/0023). The recovered copy stays fenced.
+//
+// That includes a rival of the same generation. The log orders those two by their clocks, so it must not see the rival.
 
 var errTwoClusters = errors.New("TWO CLUSTERS: a recovery does not replace a shard that still has a leader")
 
-// checkSuccession returns an error if what a shard has sent in the given incarnation must not be acted on yet.
-func (m *Manager) checkSuccession(shard string, incarnation uint64) error {
+// wouldReplace reports whether a sender with that incarnation and recovery would take the place of the known one. An
+// ordinary fence raises only the incarnation.
+func wouldReplace(known *slots.ShardInfo, incarnation, recovery uint64) bool {
+	// An older leader does not tell its recovery, which is then its incarnation or lies before that.
+	return generationOf(incarnation) > generationOf(known.Incarnation) || recovery > cmp.Or(known.Recovery, known.Incarnation)
+}
+
+// isReplaced reports whether the log follows a later recovery than the one that has written a ShardInfo.
+func isReplaced(p *slots.ShardInfo, s *slots.State) bool {
+	return p.Recovery != 0 && p.Recovery < s.Peers[p.Shard].Recovery
+}
+
+// checkSuccession returns an error if what a shard has sent must not be acted on yet.
+func (m *Manager) checkSuccession(shard string, incarnation, recovery uint64) error {
 	s, known := m.machine.Slots(), m.dir.info(shard)
-	if known == nil || known.Fenced || generationOf(incarnation) <= generationOf(known.Incarnation) {
+	if known == nil || known.Fenced || !wouldReplace(known, incarnation, recovery) {
 		return nil
 	}
 	// Shards that are recovered together must not wait for each other, and only a link can find a shard silent.
@@ -41,8 +56,17 @@ func (m *Manager) checkSuccession(shard string, incarnation uint64) error {
 func (m *Manager) checkOwnInfo(sender string, infos []*slots.ShardInfo) error {
 	for _, p := range infos {
 		if p != nil && p.Shard == sender {
-			return m.checkSuccession(sender, p.Incarnation)
+			return m.checkSuccession(sender, p.Incarnation, p.Recovery)
 		}
 	}
 	return nil
+}
+
+// checkMail applies checkSuccession to a batch, which does not name its recovery. So one with a new incarnation waits
+// until a ShardInfo has shown that this is an ordinary fence.
+func (m *Manager) checkMail(sender string, incarnation uint64) error {
+	if known := m.dir.info(sender); known == nil || incarnation <= known.Incarnation {
+		return nil
+	}
+	return m.checkSuccession(sender, incarnation, incarnation)
 }

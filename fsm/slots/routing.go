@@ -14,7 +14,10 @@ type ShardInfo struct {
 	// Term is the leader's Raft term, and Serial numbers its ShardInfos.
 	Term   uint64 `json:"term"`
 	Serial uint64 `json:"serial"`
+	// ClusterID is that of the shard's generation. Like Recovery, it is missing if the leader is older than 1.0.0.
+	ClusterID string `json:"cluster_id,omitempty"`
 	// These are copied from the shard's Report.
+	Recovery uint64    `json:"recovery,omitempty"`
 	Owned    Set       `json:"slots"`
 	Epoch    uint64    `json:"epoch"`
 	Releases []Release `json:"releases,omitempty"`

@@ -119,6 +119,9 @@ func (a *Atlas) watch(cfg members.Config) *shard {
 	ctx, stop := context.WithCancel(a.ctx)
 	now := time.Now()
 	s := &shard{id: slots.ShardID(cfg.Cluster), nodes: members.Start(cfg), stop: stop, listed: now}
+	if cfg.Shard != nil {
+		s.id = cfg.Shard.ID
+	}
 	s.lastLed = now
 	s.routed = a.cfg.NewShard(ctx, s.nodes)
 	a.watched.Store(new(append(slices.Clip(a.shards()), s)))
@@ -142,10 +145,23 @@ func (a *Atlas) shardNamed(id string) *shard {
 		return a.shards()[i]
 	}
 	cfg := a.cfg.Members
-	cfg.Cluster = id
+	cfg.Shard = &members.Shard{ID: id, Named: cfg.Cluster != "", Followed: func() (string, bool) { return a.followed(id) }}
+	cfg.Cluster = ""
 	cfg.Seeds = nil
 	cfg.Log = cfg.Log.With("shard", id)
 	return a.watch(cfg)
+}
+
+// followed returns the generation of a shard that the shard of the seeds follows.
+func (a *Atlas) followed(id string) (cluster string, told bool) {
+	view := a.seeds.View()
+	if view == nil {
+		return "", false
+	}
+	if i := slices.IndexFunc(view.Shards, func(s link.Shard) bool { return s.ID == id }); i >= 0 && !view.Removed {
+		cluster = view.Shards[i].Cluster
+	}
+	return cluster, true
 }
 
 // search asks another shard for the addresses of one at which nobody answers.

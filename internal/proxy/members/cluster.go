@@ -5,13 +5,11 @@ import (
 	"slices"
 	"time"
 
-	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/internal/base/link"
 )
 
-// The proxy belongs to one cluster for life (docs/adr/0067). A recovery gives a cluster a new id with the same origin,
-// and the proxy follows one such generation at a time.
+// The proxy belongs to one cluster for life (docs/adr/0067). generation.go says which of its generations is followed.
 
 const (
 	// ballotTime is how long the first contact waits for the addresses that have not answered.
@@ -19,11 +17,6 @@ const (
 	// minorityWait replaces it while only a minority of the addresses names a cluster. The others may be starting too,
 	// as after a power cut, or be lost for good.
 	minorityWait = 5 * time.Second
-	// recoveryAfter is how long the present generation must lack a leader before a later one is followed. It outlasts
-	// an election.
-	recoveryAfter = 5 * time.Second
-	// returnAfter is how long all its nodes must be gone before any other one is followed. It outlasts a restart.
-	returnAfter = 10 * time.Second
 )
 
 // identity is what a node has last said about its cluster.
@@ -54,6 +47,8 @@ type allegiance struct {
 	firstContact, led, seen time.Time
 	// rivalSince is since when only another generation has had a leader, or zero.
 	rivalSince time.Time
+	// contested is when two generations last had leaders, before the choice.
+	contested time.Time
 	// trouble says why no cluster can be used, or is empty.
 	trouble string
 }
@@ -78,10 +73,12 @@ func (d *Directory) reviewCluster(now time.Time) {
 	switch {
 	case d.cluster.outvoted:
 		trouble = troubleOutvoted
-	case d.cluster.id == "":
-		trouble = d.chooseCluster(now)
+	case d.cluster.id != "":
+		trouble = d.followRecovery(now)
+	case d.cfg.Shard != nil:
+		trouble = d.chooseForShard(now)
 	default:
-		d.followRecovery(now)
+		trouble = d.chooseCluster(now)
 	}
 	for _, n := range d.nodes {
 		if n.isRelated(now) && n.identity.FirstShard != "" {
@@ -107,7 +104,7 @@ func (d *Directory) reviewCluster(now time.Time) {
 		trouble = cmp.Or(trouble, troubleReplaced)
 	}
 	if trouble != "" && trouble != d.cluster.trouble {
-		d.cfg.Log.Error(trouble, "cluster", d.cluster.id)
+		d.cfg.Log.Error(trouble, "cluster", d.cluster.id, "with_leaders", d.ledClusters(now))
 	}
 	d.cluster.trouble = trouble
 }
@@ -129,23 +126,26 @@ func (d *Directory) upgraded(origin string) bool {
 	})
 }
 
-// chooseCluster takes the cluster that most addresses name, once the missing answers cannot change that or are overdue.
+// chooseCluster takes the cluster that most addresses name, once all have answered or are overdue.
 func (d *Directory) chooseCluster(now time.Time) (trouble string) {
 	b := d.countVotes()
 	winner, most, second := b.lead()
 	waited := now.Sub(d.cluster.firstContact)
 	switch {
-	case most == 0, b.missing > 0 && most <= second+b.missing && waited < ballotTime:
-	case d.cluster.chosen: // Its nodes were unnamed, and may have been upgraded since.
-		if most > second {
-			d.follow(now, d.bestOfFamily(now, winner).Cluster)
-		}
+	case most == 0, b.missing > 0 && waited < ballotTime: // Any of them may be a second generation.
+		return ""
+	case most == second && d.cluster.chosen: // Its nodes were unnamed, and may have been upgraded since.
+		return ""
 	case most == second:
 		return troubleTie
-	case !b.isMinority(winner):
-		d.follow(now, d.bestOfFamily(now, winner).Cluster)
-	case waited >= minorityWait:
-		d.follow(now, d.bestOfFamily(now, winner).Cluster)
+	}
+	best := d.bestOfFamily(now, winner).Cluster
+	provisional := b.isMinority(winner) && !d.cluster.chosen
+	if clear, trouble := d.checkRivals(now, best); !clear || provisional && waited < minorityWait {
+		return trouble
+	}
+	d.follow(now, best)
+	if provisional {
 		d.cluster.provisional = true
 		d.cfg.Log.Warn("only a minority of the addresses of --nodes names this cluster; to be certain, give --cluster",
 			"cluster", d.cluster.id, "named_by", most, "addresses", b.voters)
@@ -219,47 +219,6 @@ func (d *Directory) countVotes() ballot {
 	return b
 }
 
-// bestGeneration prefers a generation that has a leader, and then a later one.
-func (d *Directory) bestGeneration(now time.Time, origin string) (best link.Hello) {
-	for _, n := range d.nodes {
-		hello := n.identity.Hello
-		hello.Led = hello.Led && n.identity.current(now)
-		later := hello.Led == best.Led && cluster.Supersedes(hello.Cluster, best.Cluster)
-		if originOf(hello.Cluster) == origin && (best.Cluster == "" || later || (hello.Led && !best.Led)) {
-			best = hello
-		}
-	}
-	return best
-}
-
-// followRecovery changes to another generation that has a leader, if the present one has none.
-func (d *Directory) followRecovery(now time.Time) {
-	c := &d.cluster
-	for _, n := range d.nodes {
-		if n.identity.Cluster == c.id && n.identity.current(now) {
-			c.seen = now
-			if n.identity.Led {
-				c.led = now
-				c.rivalSince = time.Time{}
-				return
-			}
-		}
-	}
-	other := d.bestGeneration(now, originOf(c.id))
-	if !other.Led {
-		c.rivalSince = time.Time{}
-		return
-	}
-	c.rivalSince = cmp.Or(c.rivalSince, now)
-	over := now.Sub(c.seen) > returnAfter
-	if cluster.Supersedes(other.Cluster, c.id) {
-		over = now.Sub(c.led) > recoveryAfter || now.Sub(c.seen) > ballotTime
-	}
-	if over && now.Sub(c.rivalSince) > ballotTime { // If the proxy itself was away, the first to answer must not win.
-		d.follow(now, other.Cluster)
-	}
-}
-
 func (d *Directory) follow(now time.Time, id string) {
 	if former := d.cluster.id; former != "" {
 		d.cfg.Log.Warn("following another generation of the cluster, because this one has no leader", "from", former, "to", id)
@@ -307,7 +266,7 @@ func (n *Node) mayLogIn(id identity) bool {
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return d.owns(id) || (id.old && !d.cluster.chosen)
+	return d.owns(id) || (id.old && !d.cluster.chosen && d.cfg.Shard == nil)
 }
 
 // Admits reports whether a new connection has reached the proxy's cluster. hello is nil if the node is too old for it.

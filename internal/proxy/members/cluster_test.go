@@ -50,7 +50,8 @@ func TestFirstContact(t *testing.T) {
 		"a tie is refused":                {clusters: "x,y", tie: true},
 		"the flag decides":                {clusters: "y,x,x", flag: "y", want: "y"},
 		"the flag outlasts a recovery":    {clusters: "x.2.5", flag: "x", want: "x.2.5"},
-		"generations count together":      {clusters: "x,y,x.2.5", want: "x.2.5"},
+		"the flag names the original":     {clusters: "x,x.2.5,x.2.5", flag: "x", want: "x"},
+		"the flag names the recovery":     {clusters: "x,x,x.2.5", flag: "x.2.5", want: "x.2.5"},
 		"shards count together":           {clusters: "x-1,x-2", want: "x-1"},
 		"empty nodes do not count":        {clusters: ",,x", want: "x", waits: true},
 		"a frozen node is not waited for": {clusters: "x,y", frozen: "b", want: "x"},
@@ -216,9 +217,64 @@ func TestRecoveryIsFollowedOnlyWithoutLeader(t *testing.T) {
 		s.set("ab", "a", 3)
 		s.expectCluster(11*time.Minute, recovered, true)
 		s.kill("c")
-		s.expectCluster(5*time.Second, recovered, false) // It may be a restart.
-		s.expectCluster(6*time.Second, "ours", true)
+		if status := s.expectCluster(time.Minute, recovered, false); status.Trouble != troubleEarlier {
+			s.t.Errorf("beside the returning original: %+v", status)
+		}
+		s.replace("c", "ours.2.6")
+		s.expectCluster(2*time.Second, "ours.2.6", true)
 	})
+}
+
+func TestTwoRecoveriesAreNotFollowed(t *testing.T) {
+	inScene(t, func(s *scene) {
+		s.replace("b", "ours.2.5")
+		s.replace("c", "ours.3.5")
+		s.kill("a")
+		s.expectCluster(time.Minute, "ours", false)
+		s.kill("c")
+		s.expectCluster(2*time.Second, "ours.2.5", true)
+	})
+}
+
+// besideRecovery starts a Directory while a and b have the original, and c has a recovery with a leader.
+func besideRecovery(t *testing.T, cfg Config, leader string, play func(s *scene)) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newScene(t)
+		s.clusters["c"] = "ours.2.5"
+		s.set("ab", leader, 1)
+		s.set("c", "c", 2)
+		cfg.Seeds = []string{"a:1", "b:1", "c:1"}
+		s.start(cfg)
+		play(s)
+	})
+}
+
+func TestStartBesideTwoGenerationsServesNeither(t *testing.T) {
+	further := &Shard{ID: "ours", Followed: func() (string, bool) { return "ours", true }}
+	for _, cfg := range []Config{{}, {Shard: further}} {
+		for stopped, want := range map[string]string{"c": "ours", "ab": "ours.2.5"} {
+			besideRecovery(t, cfg, "", func(s *scene) {
+				s.expectCluster(3*time.Second, "", false) // The original is electing.
+				s.set("ab", "a", 1)
+				if status := s.expectCluster(time.Minute, "", false); status.Trouble != troubleTwoClusters {
+					s.t.Errorf("%+v", status)
+				}
+				s.set("ab", "", 2)
+				s.expectCluster(3*time.Second, "", false)
+				s.set("ab", "b", 2)
+				s.kill(stopped)
+				s.expectCluster(3*time.Second, want, true)
+			})
+		}
+	}
+	besideRecovery(t, Config{}, "", func(s *scene) { s.expectCluster(6*time.Second, "ours.2.5", true) })
+}
+
+func TestFurtherShardTakesTheWordOfTheNamedOne(t *testing.T) {
+	for _, followed := range []string{"ours", "ours.2.5", ""} {
+		shard := &Shard{ID: "ours", Named: true, Followed: func() (string, bool) { return followed, true }}
+		besideRecovery(t, Config{Shard: shard}, "a", func(s *scene) { s.expectCluster(time.Minute, followed, followed != "") })
+	}
 }
 
 func TestNames(t *testing.T) {

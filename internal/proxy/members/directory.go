@@ -46,6 +46,8 @@ type Config struct {
 	Seeds []string
 	// Cluster is the id of the cluster to follow. If it is empty, the seeds decide.
 	Cluster string
+	// Shard replaces Cluster in the Directory of any further shard, and is nil otherwise.
+	Shard *Shard
 	// LookUp, unless it is nil, replaces the name server.
 	LookUp func(ctx context.Context, host string) ([]string, error)
 	// Dial has the proxy's own login, which applications never get.

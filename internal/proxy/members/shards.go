@@ -11,6 +11,23 @@ import (
 
 // A Directory follows one shard. This file has what it learns about the others.
 
+// Shard names a shard that the proxy has learned of at another one.
+type Shard struct {
+	ID string
+	// Followed returns the generation of it that the shard of the seeds follows, or "". told is false while that has no
+	// View. It must not block.
+	Followed func() (cluster string, told bool)
+	// Named is set if the operator has chosen the generation of that shard, and so of all that it follows.
+	Named bool
+}
+
+func (d *Directory) shardID() string {
+	if d.cfg.Shard != nil {
+		return d.cfg.Shard.ID
+	}
+	return originOf(d.Status().Cluster)
+}
+
 // family returns the same name for all shards of a cluster, and for all their generations.
 func (id *identity) family() string { return cmp.Or(id.FirstShard, originOf(id.Cluster)) }
 
@@ -103,7 +120,7 @@ func (d *Directory) LearnMembers(from *Directory) error {
 	if informant == nil {
 		return errors.New("no node answers")
 	}
-	if err := d.listMembers(informant, originOf(d.Status().Cluster)); err != nil {
+	if err := d.listMembers(informant, d.shardID()); err != nil {
 		return err
 	}
 	d.mu.Lock()

@@ -32,7 +32,8 @@ func (r *Router) ProxyTable(self string) link.Table {
 	}
 	t := link.Table{Sharded: true, Self: st.Shard, Removed: st.Removed, Gone: removedShards(st)}
 	for i, set := range routes.Routes() {
-		t.Shards = append(t.Shards, link.Shard{ID: routes.Shards[i].Shard, Slots: set.String(), Epoch: routes.Shards[i].Epoch})
+		info := routes.Shards[i]
+		t.Shards = append(t.Shards, link.Shard{ID: info.Shard, Cluster: info.ClusterID, Slots: set.String(), Epoch: info.Epoch})
 	}
 	t.Version = link.Digest(fmt.Sprint(t.Shards))
 	r.table.Store(&proxyTable{t, routes, st})

@@ -1,0 +1,127 @@
+package members
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/redoubtdb/redoubt/cluster"
+	"github.com/redoubtdb/redoubt/internal/base/link"
+)
+
+// A recovery gives a cluster a new id with the same origin, and the proxy follows one such generation at a time. A node
+// that was recovered by mistake looks just like a site that has taken over, so only a person can choose between two
+// generations that have leaders (docs/adr/0023).
+
+const (
+	// recoveryAfter is how long a generation must lack a leader before another one is taken. It outlasts an election.
+	recoveryAfter = 5 * time.Second
+	// rivalAfter is how long all its nodes must be gone before a recovery with the same number is followed. It outlasts
+	// a restart.
+	rivalAfter = 10 * time.Second
+)
+
+const (
+	troubleTwoClusters = "TWO CLUSTERS: a recovery and another generation of the cluster both have a leader, and neither " +
+		"is served; stop the wrong one, or restart the proxy with --cluster and the id of the right one"
+	troubleEarlier = "only a generation from before the recovery has a leader, and it lacks the writes since; " +
+		"if it is the one to keep, restart the proxy, and change --cluster if it has that flag"
+)
+
+// ledClusters returns the ids that have a leader.
+func (d *Directory) ledClusters(now time.Time) (ids []string) {
+	for _, n := range d.nodes {
+		if id := n.identity.Cluster; id != "" && n.identity.Led && n.identity.current(now) && !slices.Contains(ids, id) {
+			ids = append(ids, id)
+		}
+	}
+	return ids
+}
+
+// ledRivals returns the other generations of a cluster that have a leader.
+func (d *Directory) ledRivals(now time.Time, id string) []string {
+	return slices.DeleteFunc(d.ledClusters(now), func(other string) bool { return !areRivals(id, other) })
+}
+
+func areRivals(a, b string) bool { return a != b && originOf(a) == originOf(b) }
+
+// bestGeneration prefers a generation that has a leader, and then a later one.
+func (d *Directory) bestGeneration(now time.Time, origin string) (best link.Hello) {
+	for _, n := range d.nodes {
+		hello := n.identity.Hello
+		hello.Led = hello.Led && n.identity.current(now)
+		later := hello.Led == best.Led && cluster.Supersedes(hello.Cluster, best.Cluster)
+		if originOf(hello.Cluster) == origin && (best.Cluster == "" || later || (hello.Led && !best.Led)) {
+			best = hello
+		}
+	}
+	return best
+}
+
+// checkRivals reports whether a proxy that starts may take a generation. A rival gets the time for an election.
+func (d *Directory) checkRivals(now time.Time, id string) (clear bool, trouble string) {
+	c := &d.cluster
+	led := d.ledRivals(now, id)
+	if len(led) > 1 || len(led) == 1 && slices.Contains(d.ledClusters(now), id) {
+		c.contested = now
+		return false, troubleTwoClusters
+	}
+	answers := slices.ContainsFunc(d.nodes, func(n *Node) bool {
+		return n.identity.current(now) && areRivals(id, n.identity.Cluster)
+	})
+	return !answers || now.Sub(c.firstContact) > recoveryAfter && now.Sub(c.contested) > recoveryAfter, ""
+}
+
+// chooseForShard begins with the generation of a further shard that the shard of the seeds follows.
+func (d *Directory) chooseForShard(now time.Time) (trouble string) {
+	shard := d.cfg.Shard
+	followed, told := shard.Followed()
+	complete := told && !slices.ContainsFunc(d.nodes, func(n *Node) bool { return n.probed == 0 })
+	if d.cluster.firstContact.IsZero() || !complete && now.Sub(d.cluster.firstContact) < ballotTime {
+		return ""
+	}
+	id := cmp.Or(followed, d.bestGeneration(now, shard.ID).Cluster, shard.ID)
+	if followed == "" || !shard.Named {
+		if clear, trouble := d.checkRivals(now, id); !clear {
+			return trouble
+		}
+	}
+	d.follow(now, id)
+	return ""
+}
+
+// followRecovery changes to another generation that has a leader, if the present one has none. It never goes back.
+func (d *Directory) followRecovery(now time.Time) (trouble string) {
+	c := &d.cluster
+	for _, n := range d.nodes {
+		if n.identity.Cluster == c.id && n.identity.current(now) {
+			c.seen = now
+			if n.identity.Led {
+				c.led = now
+				c.rivalSince = time.Time{}
+				return ""
+			}
+		}
+	}
+	rivals := d.ledRivals(now, c.id)
+	if len(rivals) == 0 {
+		c.rivalSince = time.Time{}
+		return ""
+	}
+	c.rivalSince = cmp.Or(c.rivalSince, now)
+	rivals = slices.DeleteFunc(rivals, func(id string) bool { return cluster.Supersedes(c.id, id) })
+	over := now.Sub(c.seen) > rivalAfter
+	if slices.ContainsFunc(rivals, func(id string) bool { return cluster.Supersedes(id, c.id) }) {
+		over = now.Sub(c.led) > recoveryAfter || now.Sub(c.seen) > ballotTime
+	}
+	switch {
+	case !over, now.Sub(c.rivalSince) <= ballotTime: // If the proxy itself was away, the first to answer must not win.
+	case len(rivals) == 0:
+		return troubleEarlier
+	case len(rivals) > 1:
+		return troubleTwoClusters
+	default:
+		d.follow(now, rivals[0])
+	}
+	return ""
+}
