@@ -3,13 +3,14 @@ package clusterclient
 import (
 	"encoding/binary"
 	"fmt"
+	"github.com/redoubtdb/redoubt/internal/clusterclient/agreement"
 	"io"
 	"time"
 
 	"github.com/redoubtdb/redoubt/internal/archive"
 )
 
-// The operations of REDOUBT ADMIN by which running nodes are recovered, in their order. promise.go has the protocol.
+// The operations of REDOUBT ADMIN by which running nodes are recovered, in their order. Package agreement has the rules.
 // Older commands leave out the first operation and the ballot, and older nodes know neither.
 const (
 	// OpPrepareTakeover takes a Takeover as JSON. The node refuses lower ballots from then on.
@@ -28,30 +29,12 @@ const (
 // longer than an idle leader's pauses.
 const LeaderSilenceMin = 1500 * time.Millisecond
 
-// Takeover describes the recovery of a cluster from one running node, the survivor.
-type Takeover struct {
-	// From is the id of the lost cluster, and To that of its successor.
-	From string `json:"from"`
-	To   string `json:"to"`
-	// Term is the successor's first term. It is higher than that of any entry on a node that takes part.
-	Term uint64 `json:"term"`
-	// Voters are to vote once they have caught up, and all other members become standbys. Without Voters, the members
-	// keep their roles, and those that are not in Members are removed.
-	Voters []string `json:"voters"`
-	// StagedBytes is the size of the entries that the survivor was given with OpStageEntries.
-	StagedBytes int64 `json:"staged_bytes,omitempty"`
-
-	// Ballot orders the recoveries of one cluster. It is 0 from an older command, which sets none of the fields below.
-	Ballot uint64 `json:"ballot,omitempty"`
-	// Survivor is the node that takes over, and Last the end of its log. No node that has more takes part.
-	Survivor string   `json:"survivor,omitempty"`
-	Last     Position `json:"last,omitzero"`
-	// Members are the nodes that take part. All of them have prepared the ballot before any is asked for its promise.
-	Members []string `json:"members,omitempty"`
-	// Force is the operator's word that the nodes which do not take part are off for good.
-	Force bool `json:"force,omitempty"`
-	// Alone is set if the survivor is stopped and becomes a cluster of one, which the others do not follow.
-	Alone bool `json:"alone,omitempty"`
+// Unwrap returns the agreement.Conflict that the reply carries, if any.
+func (r *Refusal) Unwrap() error {
+	if c := agreement.ConflictIn(r.ErrorReply()); c != nil {
+		return c
+	}
+	return nil
 }
 
 // A staged entry is its index u64, term u64, type u8 and length u32, little-endian, and its data.

@@ -12,6 +12,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"github.com/redoubtdb/redoubt/internal/clusterclient/agreement"
 	"io"
 	"slices"
 	"strconv"
@@ -61,15 +62,15 @@ func NewAgent(dir *storage.Dir) *Agent {
 	return a
 }
 
-func (a *Agent) promise() (clusterclient.Promise, error) {
+func (a *Agent) promise() (agreement.Promise, error) {
 	last, err := lastEntry(a.dir)
 	if err != nil {
-		return clusterclient.Promise{}, err
+		return agreement.Promise{}, err
 	}
-	return clusterclient.LoadPromise(a.dir.Stable(), last)
+	return agreement.LoadPromise(a.dir.Stable(), last)
 }
 
-func (a *Agent) expectOnly(t clusterclient.Takeover) {
+func (a *Agent) expectOnly(t agreement.Takeover) {
 	var orders []*Order
 	if !t.Alone && t.Survivor != a.dir.Identity().NodeID {
 		orders = append(orders, &Order{Takeover: t})
@@ -90,14 +91,14 @@ func (a *Agent) Admin(n Node, op string, args []string) (*Order, error) {
 	if err = a.checkLocked(op, t, up && ago < clusterclient.LeaderSilenceMin); err == nil {
 		order, err = a.runLocked(op, t, args)
 	}
-	if c, ok := errors.AsType[*clusterclient.Conflict](err); ok && t.Ballot != 0 {
+	if c, ok := errors.AsType[*agreement.Conflict](err); ok && t.Ballot != 0 {
 		err = c.Reply()
 	}
 	return order, err
 }
 
 // parse returns the recovery that an operation belongs to. Of a piece of staged entries only the ballot is known.
-func parse(op string, args []string) (t clusterclient.Takeover, err error) {
+func parse(op string, args []string) (t agreement.Takeover, err error) {
 	if op != clusterclient.OpStageEntries {
 		if len(args) != 1 || json.Unmarshal([]byte(args[0]), &t) != nil {
 			err = fmt.Errorf("%s takes a description of the recovery as JSON", op)
@@ -114,12 +115,12 @@ func parse(op string, args []string) (t clusterclient.Takeover, err error) {
 }
 
 // checkLocked returns the reason why this node takes no part in the recovery.
-func (a *Agent) checkLocked(op string, t clusterclient.Takeover, led bool) error {
+func (a *Agent) checkLocked(op string, t agreement.Takeover, led bool) error {
 	switch own := a.dir.Identity().ClusterID; {
 	case a.takingOver != "":
-		return &clusterclient.Conflict{Recovered: a.takingOver}
+		return &agreement.Conflict{Recovered: a.takingOver}
 	case cluster.Supersedes(own, t.From):
-		return &clusterclient.Conflict{Recovered: own}
+		return &agreement.Conflict{Recovered: own}
 	case led:
 		return errors.New("this node's cluster has a leader, so it needs no recovery")
 	case op == clusterclient.OpStageEntries:
@@ -132,7 +133,7 @@ func (a *Agent) checkLocked(op string, t clusterclient.Takeover, led bool) error
 	return nil
 }
 
-func (a *Agent) runLocked(op string, t clusterclient.Takeover, args []string) (*Order, error) {
+func (a *Agent) runLocked(op string, t agreement.Takeover, args []string) (*Order, error) {
 	p, err := a.promise()
 	if err != nil {
 		return nil, err
@@ -171,13 +172,13 @@ const olderRivalTime = 30 * time.Second
 
 // checkOlderLocked refuses a recovery that misses a node which an older command may have made take over. Such a command
 // does not name its survivor, which is as a rule one of its voters.
-func (a *Agent) checkOlderLocked(t clusterclient.Takeover) error {
+func (a *Agent) checkOlderLocked(t agreement.Takeover) error {
 	for _, o := range *a.expected.Load() {
 		for _, voter := range o.Voters {
 			switch {
 			case o.Ballot != 0 || t.Excludes(voter) || slices.Contains(t.Voters, voter):
 			case t.Ballot != 0:
-				return &clusterclient.Conflict{Survivor: voter}
+				return &agreement.Conflict{Survivor: voter}
 			case time.Since(a.expectedAt) < olderRivalTime:
 				return fmt.Errorf("another recovery has begun with node %s: if the cluster has no leader in %s, "+
 					"run the command again", voter, olderRivalTime)
@@ -187,7 +188,7 @@ func (a *Agent) checkOlderLocked(t clusterclient.Takeover) error {
 	return nil
 }
 
-func (a *Agent) promiseLocked(p clusterclient.Promise, t clusterclient.Takeover) error {
+func (a *Agent) promiseLocked(p agreement.Promise, t agreement.Takeover) error {
 	if err := p.Give(t); err != nil {
 		return err
 	}
@@ -198,7 +199,7 @@ func (a *Agent) promiseLocked(p clusterclient.Promise, t clusterclient.Takeover)
 	return nil
 }
 
-func (a *Agent) takeOverLocked(p clusterclient.Promise, t clusterclient.Takeover) (*Order, error) {
+func (a *Agent) takeOverLocked(p agreement.Promise, t agreement.Takeover) (*Order, error) {
 	if t.Ballot != 0 && (p.To == nil || p.To.To != t.To || p.To.Survivor != a.dir.Identity().NodeID) {
 		return nil, errors.New("this node has not promised to take over for this recovery")
 	}

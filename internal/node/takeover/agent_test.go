@@ -2,6 +2,7 @@ package takeover
 
 import (
 	"fmt"
+	"github.com/redoubtdb/redoubt/internal/clusterclient/agreement"
 	"testing"
 	"time"
 
@@ -11,15 +12,15 @@ import (
 )
 
 // recoveryBy returns a recovery of farNode's cluster, in which that node and the survivor take part.
-func recoveryBy(survivor string, ballot uint64) clusterclient.Takeover {
-	return clusterclient.Takeover{
+func recoveryBy(survivor string, ballot uint64) agreement.Takeover {
+	return agreement.Takeover{
 		From: "c", To: cluster.NextGeneration("c", time.UnixMilli(0), 0, ballot), Term: 5, Ballot: ballot,
-		Survivor: survivor, Members: []string{"far", survivor}, Last: clusterclient.Position{Term: 2, Index: 5},
+		Survivor: survivor, Members: []string{"far", survivor}, Last: agreement.Position{Term: 2, Index: 5},
 	}
 }
 
 // promise runs both phases, and returns the text of the first error.
-func promise(a *Agent, req clusterclient.Takeover) string {
+func promise(a *Agent, req agreement.Takeover) string {
 	_, err := admin(a, false, clusterclient.OpPrepareTakeover, req)
 	if err == nil {
 		_, err = admin(a, false, clusterclient.OpExpectTakeover, req)
@@ -84,7 +85,7 @@ func TestOlderCommandsAtOnce(t *testing.T) {
 	first.Voters = []string{"far", "x"}
 	a, second := NewAgent(d), first
 	second.To += "1"
-	for _, req := range []clusterclient.Takeover{first, second} {
+	for _, req := range []agreement.Takeover{first, second} {
 		_, err := admin(a, false, clusterclient.OpExpectTakeover, req)
 		testenv.Must(t, err)
 	}

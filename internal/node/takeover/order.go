@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"github.com/redoubtdb/redoubt/internal/clusterclient/agreement"
 	"io"
 	"iter"
 	"slices"
@@ -20,7 +21,7 @@ import (
 
 // Order moves a stopped node into a recovered cluster. It is an error, because it ends the running node like one.
 type Order struct {
-	clusterclient.Takeover
+	agreement.Takeover
 	entries func() io.Reader // the staged entries; nil unless this node is the survivor
 }
 
@@ -102,15 +103,15 @@ func newestSnapshot(d *storage.Dir) (raft.SnapshotMeta, error) {
 }
 
 // lastEntry returns the position of the last entry in the log or, if the log has nothing newer, in the newest snapshot.
-func lastEntry(d *storage.Dir) (clusterclient.Position, error) {
+func lastEntry(d *storage.Dir) (agreement.Position, error) {
 	snapshot, err1 := newestSnapshot(d)
 	last, err2 := d.Log().LastIndex()
 	if err := errors.Join(err1, err2); err != nil || last <= snapshot.Index {
-		return clusterclient.Position{Term: snapshot.Term, Index: snapshot.Index}, err
+		return agreement.Position{Term: snapshot.Term, Index: snapshot.Index}, err
 	}
 	var e raft.Log
 	err := d.Log().GetLog(last, &e)
-	return clusterclient.Position{Term: e.Term, Index: last}, err
+	return agreement.Position{Term: e.Term, Index: last}, err
 }
 
 func endOf(d *storage.Dir) (logEnd, error) {

@@ -3,6 +3,7 @@ package takeover
 import (
 	"encoding/json"
 	"fmt"
+	"github.com/redoubtdb/redoubt/internal/clusterclient/agreement"
 	"strings"
 	"testing"
 	"time"
@@ -36,7 +37,7 @@ func entries(first uint64, terms string) (out []*raft.Log) {
 }
 
 // farNode opens a directory whose log has the terms 1 1 2 2 2, of which two entries are known to be committed.
-func farNode(t *testing.T) (*storage.Dir, storage.Options, clusterclient.Takeover) {
+func farNode(t *testing.T) (*storage.Dir, storage.Options, agreement.Takeover) {
 	opts := storage.Options{Path: t.TempDir(), NodeID: "far"}
 	d, err := storage.Open(opts)
 	testenv.Must(t, err)
@@ -48,10 +49,10 @@ func farNode(t *testing.T) (*storage.Dir, storage.Options, clusterclient.Takeove
 		testenv.Must(t, err)
 	}
 	to := cluster.NextGeneration("c", time.Now(), 0, 0)
-	return d, opts, clusterclient.Takeover{From: "c", To: to, Term: 5, Voters: []string{"far"}}
+	return d, opts, agreement.Takeover{From: "c", To: to, Term: 5, Voters: []string{"far"}}
 }
 
-func admin(a *Agent, led link, op string, req clusterclient.Takeover) (*Order, error) {
+func admin(a *Agent, led link, op string, req agreement.Takeover) (*Order, error) {
 	body, _ := json.Marshal(req)
 	return a.Admin(led, op, []string{string(body)})
 }
@@ -125,7 +126,7 @@ func TestFollowerKeepsItsLog(t *testing.T) {
 func TestRefusals(t *testing.T) {
 	d, opts, req := farNode(t)
 	a := NewAgent(d)
-	refused := func(want string, led link, edit func(*clusterclient.Takeover)) {
+	refused := func(want string, led link, edit func(*agreement.Takeover)) {
 		t.Helper()
 		edited := req
 		edit(&edited)
@@ -133,10 +134,10 @@ func TestRefusals(t *testing.T) {
 			t.Errorf("%v, want %q", err, want)
 		}
 	}
-	refused("has a leader", true, func(*clusterclient.Takeover) {})
-	refused("does not fit", false, func(r *clusterclient.Takeover) { r.From = "other" })
-	refused("does not fit", false, func(r *clusterclient.Takeover) { r.To = "c" })
-	refused("incomplete", false, func(r *clusterclient.Takeover) { r.StagedBytes = 21 })
+	refused("has a leader", true, func(*agreement.Takeover) {})
+	refused("does not fit", false, func(r *agreement.Takeover) { r.From = "other" })
+	refused("does not fit", false, func(r *agreement.Takeover) { r.To = "c" })
+	refused("incomplete", false, func(r *agreement.Takeover) { r.StagedBytes = 21 })
 	if _, err := a.Admin(link(false), clusterclient.OpStageEntries, []string{"7", "x"}); err == nil {
 		t.Error("a piece was taken out of order")
 	}

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"github.com/redoubtdb/redoubt/internal/clusterclient/agreement"
 	"math/rand/v2"
 	"time"
 
@@ -29,7 +30,7 @@ func idsOf(nodes []participant) (ids []string) {
 }
 
 // sendToAll sends an operation to one node after the other, and stops at the first failure.
-func sendToAll(ctx context.Context, a *clusterclient.Admin, to []participant, op string, t clusterclient.Takeover) error {
+func sendToAll(ctx context.Context, a *clusterclient.Admin, to []participant, op string, t agreement.Takeover) error {
 	body, err := json.Marshal(t)
 	if err != nil {
 		return err
@@ -39,7 +40,7 @@ func sendToAll(ctx context.Context, a *clusterclient.Admin, to []participant, op
 			continue
 		}
 		_, err := a.Do(ctx, n.addr, "REDOUBT", "ADMIN", op, string(body))
-		if c, ok := errors.AsType[*clusterclient.Conflict](err); ok {
+		if c, ok := errors.AsType[*agreement.Conflict](err); ok {
 			return c
 		}
 		if err != nil {
@@ -68,7 +69,7 @@ func nextBallot(above uint64) uint64 {
 func bid(ctx context.Context, above uint64, attempt func(ballot uint64) error, giveUp func(time.Duration) bool) error {
 	for wait := rivalTime; ; wait *= 2 {
 		err := attempt(nextBallot(above))
-		c, conflict := errors.AsType[*clusterclient.Conflict](err)
+		c, conflict := errors.AsType[*agreement.Conflict](err)
 		if !conflict || c.Survivor != "" || c.Recovered != "" || giveUp(wait) || ctx.Err() != nil {
 			return err
 		}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"github.com/redoubtdb/redoubt/internal/clusterclient/agreement"
 	"maps"
 	"slices"
 	"strings"
@@ -259,11 +260,11 @@ func own(st *cluster.ClusterStatus) cluster.MemberStatus {
 func compareLogs(a, b *cluster.LogEnd) int { return positionOf(a).Compare(positionOf(b)) }
 
 // positionOf returns the lowest position for the nil of a node that does not answer.
-func positionOf(end *cluster.LogEnd) clusterclient.Position {
+func positionOf(end *cluster.LogEnd) agreement.Position {
 	if end == nil {
-		return clusterclient.Position{}
+		return agreement.Position{}
 	}
-	return clusterclient.Position{Term: end.Term, Index: end.Index}
+	return agreement.Position{Term: end.Term, Index: end.Index}
 }
 
 func (p *Plan) look(ctx context.Context, o Options) (views, error) {

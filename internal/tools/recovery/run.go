@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"github.com/redoubtdb/redoubt/internal/clusterclient/agreement"
 	"math/rand/v2"
 	"slices"
 	"time"
@@ -53,7 +54,7 @@ func (p *Plan) takeOver(ctx context.Context, o Options, ui *terminal.UI) error {
 	}
 	// A node that does not answer may be restarting for another recovery.
 	wait := rivalTime
-	if c, ok := errors.AsType[*clusterclient.Conflict](err); ok && c.Recovered != "" {
+	if c, ok := errors.AsType[*agreement.Conflict](err); ok && c.Recovered != "" {
 		wait = o.Patience
 	} else if _, refused := errors.AsType[*clusterclient.Refusal](err); refused {
 		wait = 0
@@ -86,9 +87,9 @@ func (p *Plan) awaitRival(ctx context.Context, wait time.Duration) bool {
 }
 
 // describe returns the recovery as the nodes are told of it.
-func (p *Plan) describe(ballot uint64, o Options) clusterclient.Takeover {
+func (p *Plan) describe(ballot uint64, o Options) agreement.Takeover {
 	end := p.survivor().Log
-	t := clusterclient.Takeover{
+	t := agreement.Takeover{
 		From: p.ClusterID, To: cluster.NextGeneration(p.ClusterID, time.Now(), p.LastMillis, rand.Uint64()),
 		Term: end.Term + 1, Ballot: ballot, Survivor: p.Survivor, Last: positionOf(end),
 		Members: idsOf(p.participants()), Force: o.Force,
@@ -124,7 +125,7 @@ func (p *Plan) attempt(ctx context.Context, ballot uint64, o Options, ui *termin
 		return err
 	}
 	err = sendToAll(ctx, p.admin, nodes[:1], clusterclient.OpTakeOver, t)
-	if errors.As(err, new(*clusterclient.Refusal)) || errors.As(err, new(*clusterclient.Conflict)) {
+	if errors.As(err, new(*clusterclient.Refusal)) || errors.As(err, new(*agreement.Conflict)) {
 		return err // The restart may cut off any other reply.
 	}
 	if err == nil {
@@ -136,7 +137,7 @@ func (p *Plan) attempt(ctx context.Context, ballot uint64, o Options, ui *termin
 // errNotBack means that the survivor was ordered to take over, and was not seen to do so.
 var errNotBack = errors.New("has not come back as the recovered cluster")
 
-func (p *Plan) awaitRestart(ctx context.Context, t clusterclient.Takeover, started int64, patience time.Duration) error {
+func (p *Plan) awaitRestart(ctx context.Context, t agreement.Takeover, started int64, patience time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	addr := p.survivor().RespAddr
@@ -148,7 +149,7 @@ func (p *Plan) awaitRestart(ctx context.Context, t clusterclient.Takeover, start
 			p.ClusterID, p.admin.Addr = t.To, addr
 			return nil
 		case cluster.Supersedes(st.ClusterID, t.From):
-			return &clusterclient.Conflict{Recovered: st.ClusterID}
+			return &agreement.Conflict{Recovered: st.ClusterID}
 		case own(st).StartedMillis != started:
 			return fmt.Errorf("node %s has restarted, but %w: its log says why", t.Survivor, errNotBack)
 		}

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"github.com/redoubtdb/redoubt/internal/clusterclient/agreement"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -203,9 +204,9 @@ func (s *Survivor) Recover(ctx context.Context, force bool) (clusterID string, e
 		return "", errors.Join(err, fmt.Errorf("%s has changed since it was read; run the command again", s.Dir))
 	}
 	now := time.Now()
-	t := clusterclient.Takeover{
+	t := agreement.Takeover{
 		From: s.ClusterID, To: cluster.NextGeneration(s.ClusterID, now, s.LastStamp, rand.Uint64()), Term: s.Term + 1,
-		Survivor: s.NodeID, Last: clusterclient.Position{Term: s.LastTerm, Index: s.LastIndex}, Force: force, Alone: true,
+		Survivor: s.NodeID, Last: agreement.Position{Term: s.LastTerm, Index: s.LastIndex}, Force: force, Alone: true,
 	}
 	if err := s.takePromises(ctx, d.Stable(), t); err != nil && !force {
 		return "", fmt.Errorf("refused: %w", err)
@@ -223,8 +224,8 @@ func (s *Survivor) Recover(ctx context.Context, force bool) (clusterID string, e
 }
 
 // takePromises runs both phases. The command acts for the stopped node, whose directory it has locked.
-func (s *Survivor) takePromises(ctx context.Context, stable clusterclient.StableStore, t clusterclient.Takeover) error {
-	local, err := clusterclient.LoadPromise(stable, t.Last)
+func (s *Survivor) takePromises(ctx context.Context, stable agreement.StableStore, t agreement.Takeover) error {
+	local, err := agreement.LoadPromise(stable, t.Last)
 	if err != nil {
 		return err
 	}

@@ -1,8 +1,6 @@
-package clusterclient
+package agreement
 
 import (
-	"errors"
-	"fmt"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -78,16 +76,5 @@ func TestOneRecoveryWins(t *testing.T) {
 				taken[name] = true
 			}
 		}
-	}
-}
-
-func TestConflictTravelsInAReply(t *testing.T) {
-	sent := &Conflict{Survivor: `n "1"`}
-	got, ok := errors.AsType[*Conflict](fmt.Errorf("node: %w", &Refusal{Text: "ERR " + sent.Reply().Error()}))
-	if !ok || *got != *sent {
-		t.Errorf("%+v", got)
-	}
-	if errors.As(&Refusal{Text: "ERR no"}, new(*Conflict)) {
-		t.Error("any refusal counts as a conflict")
 	}
 }

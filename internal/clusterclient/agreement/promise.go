@@ -1,15 +1,6 @@
-package clusterclient
-
-import (
-	"cmp"
-	"encoding/json"
-	"errors"
-	"fmt"
-	"slices"
-
-	"github.com/redoubtdb/redoubt/internal/clusterclient/errcode"
-)
-
+// Package agreement lets running nodes agree on one recovery of their cluster (docs/adr/0056). It has the rules alone:
+// package recovery sends the messages, and package takeover answers them.
+//
 // Of several recoveries of one cluster, at most one may take effect. No majority is left to decide that, so a recovery
 // needs the promise of every node that runs. It is Paxos's two phases, with the survivor as the place of the decision:
 //
@@ -21,6 +12,17 @@ import (
 // So once a recovery has taken over, none of its nodes promises another one. A command may die at any step, since the
 // next one outbids it. Only a survivor that has fallen silent leaves its nodes bound: it may be restarting as the new
 // cluster, and only the operator can know that it is not.
+package agreement
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/redoubtdb/redoubt/internal/clusterclient/errcode"
+)
 
 // Position names a log entry.
 type Position struct {
@@ -31,6 +33,32 @@ type Position struct {
 // Compare orders the ends of two logs as an election does.
 func (p Position) Compare(o Position) int {
 	return cmp.Or(cmp.Compare(p.Term, o.Term), cmp.Compare(p.Index, o.Index))
+}
+
+// Takeover describes the recovery of a cluster from one running node, the survivor.
+type Takeover struct {
+	// From is the id of the lost cluster, and To that of its successor.
+	From string `json:"from"`
+	To   string `json:"to"`
+	// Term is the successor's first term. It is higher than that of any entry on a node that takes part.
+	Term uint64 `json:"term"`
+	// Voters are to vote once they have caught up, and all other members become standbys. Without Voters, the members
+	// keep their roles, and those that are not in Members are removed.
+	Voters []string `json:"voters"`
+	// StagedBytes is the size of the entries that the survivor was given from the archive.
+	StagedBytes int64 `json:"staged_bytes,omitempty"`
+
+	// Ballot orders the recoveries of one cluster. It is 0 from an older command, which sets none of the fields below.
+	Ballot uint64 `json:"ballot,omitempty"`
+	// Survivor is the node that takes over, and Last the end of its log. No node that has more takes part.
+	Survivor string   `json:"survivor,omitempty"`
+	Last     Position `json:"last,omitzero"`
+	// Members are the nodes that take part. All of them have prepared the ballot before any is asked for its promise.
+	Members []string `json:"members,omitempty"`
+	// Force is the operator's word that the nodes which do not take part are off for good.
+	Force bool `json:"force,omitempty"`
+	// Alone is set if the survivor is stopped and becomes a cluster of one, which the others do not follow.
+	Alone bool `json:"alone,omitempty"`
 }
 
 // Promise is what one node has told the recoveries of its cluster. It is kept in the node's stable store.
@@ -133,16 +161,16 @@ func (c *Conflict) Error() string {
 // conflictCode follows ERR in the reply that carries a Conflict.
 const conflictCode = "RECOVERYCONFLICT"
 
-// Reply returns the error that a node sends, which Do turns into the Conflict again.
+// Reply returns the error that a node sends, which ConflictIn turns into the Conflict again.
 func (c *Conflict) Reply() error {
 	encoded, err := json.Marshal(c)
 	return cmp.Or(err, errors.New(conflictCode+" "+string(encoded)))
 }
 
-// Unwrap returns the Conflict that the reply carries, if any.
-func (r *Refusal) Unwrap() error {
+// ConflictIn returns the Conflict that an error reply carries, or nil.
+func ConflictIn(reply errcode.Reply) *Conflict {
 	c := new(Conflict)
-	inner := errcode.Reply(r.ErrorReply().Detail())
+	inner := errcode.Reply(reply.Detail())
 	if inner.Is(conflictCode) && json.Unmarshal([]byte(inner.Detail()), c) == nil {
 		return c
 	}
