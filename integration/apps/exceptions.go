@@ -18,8 +18,7 @@ var exceptions = []exception{
 		why:     "Concurrent calls on one connection are a pipeline, which is not closed once one of its writes has run.",
 	},
 	{
-		measures: []measure{replies}, faults: scenario.losesMajority,
-		only:    `the proxy could not (reach the cluster|yet cancel an earlier write)`,
+		measures: []measure{replies}, faults: scenario.losesMajority, only: `the proxy could not reach the cluster`,
 		proxied: scenario.losesMajority,
 		why:     "The proxy refuses a command that has waited for a majority for as long as its timeout allows.",
 	},
