@@ -1,6 +1,7 @@
 package shard_test
 
 import (
+	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 	"testing"
 	"time"
 
@@ -18,7 +19,7 @@ func TestSimRecoveryWaitsForTheOriginalsEnd(t *testing.T) {
 			c.Migrate(other, original, quarter(moving))
 			time.Sleep(time.Second) // All members save the routing table.
 			original.Members()[0].Crash()
-			recovered := recoverBeside(c, original)
+			recovered := recoverBeside(c, original, 0)
 			survivor := recovered.Members()[0]
 			survivor.Start()
 
@@ -50,10 +51,49 @@ func TestSimRecoveryWaitsForTheOriginalsEnd(t *testing.T) {
 	})
 }
 
-// recoverBeside recovers a shard's first member, which must be down, while the others go on. It returns the recovered
-// cluster, which has checkers of its own and is not started yet. Its only member has taken the first one's addresses.
-func recoverBeside(c *simtest.Shards, original *simtest.Shard) *simtest.Shard {
-	first := original.Members()[0]
+// Two nodes of a lost shard are recovered, and the one that starts first takes over. The other must not displace it,
+// whichever has the later time. An ordinary fence still passes.
+func TestSimRivalRecoveryDisplacesNothing(t *testing.T) {
+	eachSeed(t, "rival", 2, func(t *testing.T, seed uint64) {
+		simtest.RunShards(t, seed, simOptions(seed), func(c *simtest.Shards) {
+			other, original := c.NewShard(3), c.NewShard(3)
+			c.Admin(addFirstNode(original))
+			c.Migrate(other, original, quarter(moving))
+			time.Sleep(time.Second) // All members save the routing table.
+			original.CrashAll()
+			both := []*simtest.Shard{recoverBeside(c, original, 0), recoverBeside(c, original, 1)}
+			chosen, rival := both[seed%2], both[1-seed%2]
+			serves := func() bool {
+				s := chosen.State()
+				return s != nil && s.Recovery != 0 && s.Owned == quarter(moving)
+			}
+			chosen.Members()[0].Start()
+			other.WaitFor("the recovery to be accepted", 30*time.Second, serves)
+			time.Sleep(2 * time.Second)
+
+			rival.Members()[0].Start()
+			for range 100 {
+				time.Sleep(100 * time.Millisecond)
+				if !serves() {
+					t.Fatal("the rival has displaced the shard")
+				}
+				awaitRoutes(other, original, "the shard and not its rival", time.Millisecond, func(p *slots.ShardInfo) bool {
+					return p.Nodes[0].RespAddr == chosen.Members()[0].Self().RespAddr
+				})
+			}
+			testenv.Must(t, chosen.WaitLeader().Node().ApplySlots(slots.Step{Op: slots.OpFence}, nil))
+			other.WaitFor("an ordinary fence to pass", 2*time.Second, serves)
+			if !rival.State().Fenced {
+				t.Error("the rival serves")
+			}
+		})
+	})
+}
+
+// recoverBeside recovers a member of a shard, which must be down, while the others go on. It returns the recovered
+// cluster, which has checkers of its own and is not started yet. Its only member has taken that one's addresses.
+func recoverBeside(c *simtest.Shards, original *simtest.Shard, member int) *simtest.Shard {
+	first := original.Members()[member]
 	recovered := c.NewShard(1)
 	recovered.CrashAll()
 	recovered.ID = original.ID
