@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"regexp"
 	"strconv"
 	"syscall"
 	"time"
@@ -165,10 +166,24 @@ func (n *Node) Do(args ...string) respclient.Value {
 			return v
 		}
 		closed := errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
-		if !closed || attempt == doTries || n.State() == "leader" {
+		if !closed || attempt == doTries || !n.hasJustHandedOver() {
 			n.c.t.Fatalf("%s: %q: %v", n.ID, args, err)
 		}
 	}
+}
+
+// drainTimeMax is how long a former leader may go on closing its clients, with room for a busy machine.
+const drainTimeMax = 5 * time.Second
+
+var steppedDown = regexp.MustCompile(`time=(\S+) .*msg="no longer the leader"`)
+
+func (n *Node) hasJustHandedOver() bool {
+	all := steppedDown.FindAllStringSubmatch(n.Log(), -1)
+	if len(all) == 0 || n.State() == "leader" {
+		return false
+	}
+	at, err := time.Parse(time.RFC3339, all[len(all)-1][1])
+	return err == nil && time.Since(at) < drainTimeMax
 }
 
 // Promote makes the node the leader with REPLICAOF NO ONE.
