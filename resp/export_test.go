@@ -10,8 +10,15 @@ import (
 func (s *Server) SetTimeouts(d time.Duration) {
 	s.life.mu.Lock()
 	defer s.life.mu.Unlock()
-	s.timeouts = timeouts{d, d, d, d}
+	s.timeouts = timeouts{d, d, d, d, s.timeouts.departure}
 	s.scripts.ReadTimeMax = d
+}
+
+// SetDepartureTimeout replaces the time for which the blocking write of a client that has left is awaited.
+func (s *Server) SetDepartureTimeout(d time.Duration) {
+	s.life.mu.Lock()
+	defer s.life.mu.Unlock()
+	s.timeouts.departure = d
 }
 
 // OpenConns counts connections, including the closing ones that CLIENT LIST hides.

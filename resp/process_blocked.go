@@ -258,7 +258,7 @@ func (c *conn) awaitProposal(over <-chan time.Time) (ended bool) {
 		asked = how
 		c.srv.backend.Unblock(c.prop, how)
 		if how == command.UnblockGone {
-			limit = time.After(killTimeout)
+			limit = time.After(c.srv.timeouts.departure)
 		} else if c.Standalone() {
 			limit = time.After(c.outage.BlockedTimeout())
 		}

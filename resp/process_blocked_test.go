@@ -264,6 +264,7 @@ func testPushWaitsForDeparture(t *testing.T) {
 
 func checkPushWaitsForDeparture(t *testing.T, killed bool) {
 	s, b, _ := startHooked(t)
+	s.SetDepartureTimeout(time.Hour) // The test holds the pop back, and a busy machine may take long meanwhile.
 	c, other, worker := s.Dial(t), s.Dial(t), dialEitherWay(t, s)
 	inFlight := make(chan *command.Proposal)
 	b.meanwhile.Store(new(func(p *command.Proposal) bool { inFlight <- p; return true }))

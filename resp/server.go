@@ -130,7 +130,7 @@ type lifeCycle struct {
 }
 
 // timeouts are constant in production. Tests change them, so that a stalled machine cannot decide their outcome.
-type timeouts struct{ closeGrace, reject, abortFailover, slotHold time.Duration }
+type timeouts struct{ closeGrace, reject, abortFailover, slotHold, departure time.Duration }
 
 // liveSettings are handles for the settings on the hot path.
 type liveSettings struct {
@@ -154,7 +154,7 @@ func NewServer(o Options) *Server {
 		s.now = time.Now
 	}
 	s.started = s.now()
-	s.timeouts = timeouts{closeGracePeriod, reject.Timeout, replcmd.AbortTimeout, slotHoldTimeout}
+	s.timeouts = timeouts{closeGracePeriod, reject.Timeout, replcmd.AbortTimeout, slotHoldTimeout, killTimeout}
 	s.live = liveSettings{
 		timeout: s.cfg.Live("timeout"), maxclients: s.cfg.Live("maxclients"),
 		bulkMax: s.cfg.Live("proto-max-bulk-len"), queryMax: s.cfg.Live("client-query-buffer-limit"),

@@ -32,7 +32,8 @@ func newThinDisk(t *testing.T) *thinDisk {
 	if out, err := exec.Command("mount", "-t", "tmpfs", "-o", "size=96m", "tmpfs", d.back).CombinedOutput(); err != nil {
 		testenv.Skipf(t, "nothing may be mounted here: %s", out)
 	}
-	t.Cleanup(func() { d.run("umount", d.back) })
+	// The kernel frees a loop device some time after its file system is unmounted, and the image is open until then.
+	t.Cleanup(func() { d.run("umount", "--lazy", d.back) })
 	d.run("truncate", "-s", "80M", d.image)
 	d.run("mkfs.ext4", "-q", "-b", "4096", "-E", "lazy_itable_init=0,lazy_journal_init=0,nodiscard", d.image)
 	d.run("fallocate", "-l", "80M", d.image)
@@ -86,6 +87,7 @@ func (d *thinDisk) repair() { testenv.Must(d.t, os.Remove(filepath.Join(d.back, 
 func (d *thinDisk) powerCycle() {
 	d.t.Helper()
 	d.run("umount", d.path)
+	testenv.Eventually(d.t, "the loop device is free", func() bool { return d.run("losetup", "-j", d.image) == "" })
 	d.run("mount", "-o", "loop", d.image, d.path)
 }
 
