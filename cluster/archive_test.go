@@ -226,7 +226,7 @@ func TestArchiveGoesOnThroughAnUpgrade(t *testing.T) {
 
 func TestArchiveHasTheStandInOfAVoidEntry(t *testing.T) {
 	b := &bucket{}
-	runCluster(t, 3, simtest.Options{Tune: b.tune(), ExpectViolations: true}, func(t testing.TB, s *simtest.Sim) {
+	runCluster(t, 3, simtest.Options{Tune: b.tune(), Expected: []string{"XXX"}}, func(t testing.TB, s *simtest.Sim) {
 		b.await(s)
 		b.goDown() // A simulated process that is killed still finishes its entry, and would upload it.
 		poison(s, s.Members()...)
@@ -260,7 +260,7 @@ func TestArchiveOfAClusterThatGoesBack(t *testing.T) {
 		},
 	} {
 		b := &bucket{}
-		runCluster(t, 3, simtest.Options{Tune: b.tune(), ExpectViolations: true}, func(t testing.TB, s *simtest.Sim) {
+		runCluster(t, 3, simtest.Options{Tune: b.tune(), Expected: twoHistories}, func(t testing.TB, s *simtest.Sim) {
 			writeFor(s, 2*time.Second)
 			kept := b.await(s).Timelines[0].End.Index
 			goBack(s, func() {

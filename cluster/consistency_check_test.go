@@ -19,7 +19,7 @@ func TestConsistencyCheck(t *testing.T) {
 		smallLogs(id, c)
 		c.CompareInterval = func() time.Duration { return 5 * time.Second }
 	}
-	runCluster(t, 3, simtest.Options{Tune: tune, ExpectViolations: true}, func(t testing.TB, s *simtest.Sim) {
+	runCluster(t, 3, simtest.Options{Tune: tune, Expected: []string{"the state machines of"}}, func(t testing.TB, s *simtest.Sim) {
 		fill(s, "a", 100)
 		compared := func(ok func(m *simtest.Member, c cluster.CheckResult) bool) func() bool {
 			after := s.WaitLeader().Node().Machine().Index()

@@ -15,6 +15,17 @@ import (
 
 // These tests break guarantees on purpose, to prove that the harness detects violations.
 
+// These are the violations that some tests cause on purpose.
+var (
+	// twoHistories are those of nodes that have gone on from one entry in two ways.
+	twoHistories = []string{
+		"was applied as of term", "the state machines of", "two entries at index", "follows term", "others of that term from",
+		"has made entries", "two leaders of term",
+	}
+	// lostWrites are those that the clients of the workload then see.
+	lostWrites = []string{"has lost line", "its reply was", "INCR replied", "swaps were acknowledged", "counter is"}
+)
+
 // Nodes that acknowledge unsynced writes lose them when all crash.
 //
 //test:harness
@@ -22,7 +33,7 @@ func TestHarnessFindsUnsyncedLogs(t *testing.T) {
 	testenv.FullOnly(t, "TestChaos")
 	found := 0
 	for range 5 {
-		runCluster(t, 3, simtest.Options{Tune: smallLogs, Supervised: true, ExpectViolations: true}, func(t testing.TB, s *simtest.Sim) {
+		runCluster(t, 3, simtest.Options{Tune: smallLogs, Supervised: true, Expected: slices.Concat(twoHistories, lostWrites)}, func(t testing.TB, s *simtest.Sim) {
 			for _, m := range s.Members() {
 				m.Disk().Lazy()
 			}
@@ -52,7 +63,7 @@ func TestHarnessFindsStaleReads(t *testing.T) {
 	testenv.FullOnly(t, "TestChaos")
 	for range 5 {
 		var w *workload
-		runCluster(t, 3, simtest.Options{Tune: smallLogs, Supervised: true, ExpectViolations: true}, func(t testing.TB, s *simtest.Sim) {
+		runCluster(t, 3, simtest.Options{Tune: smallLogs, Supervised: true, Expected: []string{"XXX"}}, func(t testing.TB, s *simtest.Sim) {
 			w = startWorkload(s, 5, simtest.Stale)
 			s.InjectFaults(20*time.Second, simtest.LinkFaults)
 			w.end()
@@ -90,7 +101,7 @@ func TestHarnessFindsRetries(t *testing.T) {
 // expectViolation runs f on a healthy cluster and requires a violation that mentions what.
 func expectViolation(t *testing.T, what string, f func(s *simtest.Sim, w *workload)) {
 	t.Helper()
-	runCluster(t, 3, simtest.Options{Tune: smallLogs, ExpectViolations: true, Forward: true}, func(t testing.TB, s *simtest.Sim) {
+	runCluster(t, 3, simtest.Options{Tune: smallLogs, Expected: []string{what}, Forward: true}, func(t testing.TB, s *simtest.Sim) {
 		w := newWorkload(s, simtest.Strong)
 		f(s, w)
 		w.end()

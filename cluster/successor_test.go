@@ -32,7 +32,7 @@ func recoverFrom(s *simtest.Sim, m *simtest.Member) {
 // A member of the old generation stops on first contact, even if its log is ahead of the survivor's in both index and
 // time.
 func TestSupersededMemberStops(t *testing.T) {
-	runCluster(t, 3, simtest.Options{ExpectViolations: true}, func(t testing.TB, s *simtest.Sim) {
+	runCluster(t, 3, simtest.Options{Expected: []string{"XXX"}}, func(t testing.TB, s *simtest.Sim) {
 		for _, m := range s.Members() {
 			m.Clock.Set(10 * time.Minute)
 		}
@@ -58,7 +58,7 @@ func TestSupersededMemberStops(t *testing.T) {
 // A cluster with a quorum survives the mistaken recovery of one member, even if it loses that quorum later.
 func TestMistakenRecovery(t *testing.T) {
 	var noted sync.Map // by node id
-	opts := simtest.Options{ExpectViolations: true, Tune: func(id string, c *cluster.Config) {
+	opts := simtest.Options{Expected: twoHistories, Tune: func(id string, c *cluster.Config) {
 		if other, there := noted.Load(id); there {
 			c.NotSuccessor = other.(string)
 		}
@@ -88,7 +88,7 @@ func TestMistakenRecovery(t *testing.T) {
 // A second recovery from data that predate the first makes the same generation again. It lacks the writes of the first,
 // so it must not stop that cluster, however much later it is.
 func TestRecoveriesOfOneGenerationAreRivals(t *testing.T) {
-	runCluster(t, 3, simtest.Options{ExpectViolations: true}, func(t testing.TB, s *simtest.Sim) {
+	runCluster(t, 3, simtest.Options{Expected: twoHistories}, func(t testing.TB, s *simtest.Sim) {
 		for _, m := range s.Members() {
 			m.Crash()
 		}

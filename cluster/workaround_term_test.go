@@ -77,7 +77,7 @@ func shortTimeouts(_ string, c *cluster.Config) {
 func TestWorkaround695(t *testing.T) {
 	run := func(t *testing.T, fast bool) []string {
 		var found []string
-		runCluster(t, 3, simtest.Options{FastHeartbeats: fast, ExpectViolations: true, KeepFailed: true, Tune: shortTimeouts}, func(t testing.TB, s *simtest.Sim) {
+		runCluster(t, 3, simtest.Options{FastHeartbeats: fast, Expected: twoHistories, KeepFailed: true, Tune: shortTimeouts}, func(t testing.TB, s *simtest.Sim) {
 			s.WaitConverged()
 			moments := 0
 			// Few attempts produce two leaders, and not all of those hit the race, so keep trying until one does.

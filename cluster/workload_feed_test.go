@@ -55,7 +55,7 @@ func TestHarnessFindsDroppedRecords(t *testing.T) {
 		{"half a transfer", func(r feedmirror.Record) bool { return r.Left == 2 }, []int{0, 1}, "do not balance"},
 	} {
 		t.Run(control.name, func(t *testing.T) {
-			runCluster(t, 1, simtest.Options{ExpectViolations: true}, func(t testing.TB, s *simtest.Sim) {
+			runCluster(t, 1, simtest.Options{Expected: []string{"the feed's consumer"}}, func(t testing.TB, s *simtest.Sim) {
 				var pending [2]bool
 				for _, consumer := range control.from {
 					pending[consumer] = true

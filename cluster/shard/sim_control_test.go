@@ -15,8 +15,8 @@ import (
 func expectViolations(t *testing.T, f func(s *scene), wanted ...string) {
 	eachSeed(t, "seed", 1, func(t *testing.T, seed uint64) {
 		opts := simOptions(seed)
-		opts.ExpectViolations = true
-		opts.TuneShard = nil // With small batches, a move over slow links would never catch up with the clients.
+		opts.Expected = append(wanted, "swaps were acknowledged") // The workload may miss its writes too.
+		opts.TuneShard = nil                                      // With small batches, a move over slow links would never catch up with the clients.
 		runScene(t, seed, opts, func(s *scene) {
 			f(s)
 			for _, want := range wanted {

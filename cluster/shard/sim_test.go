@@ -92,7 +92,7 @@ func runScene(t *testing.T, seed uint64, opts simtest.Options, f func(s *scene))
 	t.Helper()
 	s, violations := &scene{}, 0
 	opts.OnFault = total.Faults.Add
-	if !opts.ExpectViolations {
+	if opts.Expected == nil {
 		defer func() { total.Add(s.operations, violations, t.Failed()) }()
 	}
 	simtest.RunShards(t, seed, opts, func(c *simtest.Shards) {
@@ -108,7 +108,7 @@ func runScene(t *testing.T, seed uint64, opts simtest.Options, f func(s *scene))
 		s.request = c.NewMigration(s.source, s.target, quarter(moving))
 		f(s)
 	})
-	if opts.ExpectViolations || t.Failed() {
+	if opts.Expected != nil || t.Failed() {
 		return
 	}
 	if why := s.history.Verdict(); why != "" {

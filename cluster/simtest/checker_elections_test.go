@@ -9,7 +9,7 @@ import (
 )
 
 func TestReportTellsACloneFromTheOriginal(t *testing.T) {
-	Run(t, Options{ExpectViolations: true}, func(s *Sim) {
+	Run(t, Options{Expected: []string{"the clone of"}}, func(s *Sim) {
 		s.Start(1)
 		m := s.WaitLeader()
 		m.Crash()

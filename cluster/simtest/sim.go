@@ -58,7 +58,9 @@ type Options struct {
 	// Forward makes all members forward writes, as with follower-writes forward. ForwardSome makes every second one do
 	// so.
 	Forward, ForwardSome bool
-	// ExpectViolations keeps violations from failing the test, which inspects them with Violations instead.
+	// Expected has parts of the texts of those violations that the test causes on purpose. Any other still fails it.
+	Expected []string
+	// ExpectViolations keeps all violations from failing the test. It turns off every checker, so prefer Expected.
 	ExpectViolations bool
 }
 
@@ -141,6 +143,7 @@ func newSim(t testing.TB, seed uint64, opts Options, events *trace) *Sim {
 	s := &Sim{
 		T: t, opts: opts, rng: rand.New(rand.NewPCG(seed, 2)), trace: events, done: make(chan struct{}),
 	}
+	events.expect(opts.Expected)
 	s.checker = newChecker(s.trace.violation)
 	s.checker.beforeWrite = s.checkApplied
 	s.Net = newNetwork(seed, s.checker)

@@ -2,6 +2,7 @@ package simtest
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -23,6 +24,15 @@ type eventLog struct {
 	mu         sync.Mutex
 	events     []event
 	violations []event
+	// Violations whose text contains one of expected go to tolerated instead.
+	expected  []string
+	tolerated []event
+}
+
+func (t *trace) expect(parts []string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.expected = parts
 }
 
 type event struct {
@@ -57,8 +67,12 @@ func (t *trace) addLocked(format string, args ...any) event {
 func (t *trace) violation(format string, args ...any) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if len(t.violations) < violationsMax { // More would push the cause of the first out of the report.
-		t.violations = append(t.violations, t.addLocked("VIOLATION "+format, args...))
+	text, list := fmt.Sprintf(format, args...), &t.violations
+	if slices.ContainsFunc(t.expected, func(part string) bool { return strings.Contains(text, part) }) {
+		list = &t.tolerated
+	}
+	if len(*list) < violationsMax { // More would push the cause of the first out of the report.
+		*list = append(*list, t.addLocked("VIOLATION %s", text))
 	}
 }
 
@@ -103,9 +117,9 @@ func (t *trace) failure() string {
 func (t *trace) violationTexts() []string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	out := make([]string, len(t.violations))
-	for i, v := range t.violations {
-		out[i] = v.text
+	out := []string{}
+	for _, v := range slices.Concat(t.violations, t.tolerated) {
+		out = append(out, v.text)
 	}
 	return out
 }
