@@ -9,6 +9,12 @@ export GOFLAGS += -trimpath -gcflags=all=-dwarf=false
 # Only tests use go-redis, which takes twice as long to compile with inlining.
 export GOFLAGS += -gcflags=github.com/redis/go-redis/...=-l
 export CGO_ENABLED := 0
+# An older Go would fetch 1.26.0, which lacks later fixes of crypto/tls. A toolchain line in go.mod would make every
+# earlier 1.26 fetch too, and so break builds without a network.
+OLD_GO := $(shell cd / && $(GO) env GOVERSION GOTOOLCHAIN 2>/dev/null | xargs | grep -E '^go1\.2[1-5][^0-9].*auto$$')
+ifneq ($(OLD_GO),)
+export GOTOOLCHAIN := go1.26.8
+endif
 MAKEFLAGS   += --no-print-directory
 BUILD_FLAGS := -ldflags '-s -w$(if $(VERSION), -X main.version=$(VERSION))'
 STATICCHECK := honnef.co/go/tools/cmd/staticcheck@v0.8.2
@@ -76,9 +82,10 @@ PLAIN  += ./internal/testkit/nodesim ./resp/internal/commands/... ./internal/too
 RACED_PACKAGES = $(filter-out $(shell $(GO) list $(PLAIN) ./cmd/redoubt),$(UNIT)) ./fsm/store
 
 # Linking a package's tests takes about as long as running them. So make test leaves some packages to make check: the
-# tools behind the command line, and the harness of the tests.
+# harness of the tests, and the tools that neither write, delete nor compare users' data.
 MODULE := github.com/redoubtdb/redoubt
-TOOLS  := $(addprefix $(MODULE)/,internal/tools/% internal/testkit/% cluster/simtest% deploy/%)
+TOOLS  := $(addprefix $(MODULE)/,internal/testkit/% cluster/simtest% deploy/%)
+TOOLS  += $(addprefix $(MODULE)/internal/tools/,certgen checklist clusterconfig feedtail% inspect)
 VITAL  := $(addprefix $(MODULE)/,internal/testkit/nodesim internal/testkit/cmddocs)
 tools-among   = $(filter-out $(VITAL),$(filter $(TOOLS),$1))
 without-tools = $(filter-out $(call tools-among,$1),$1)
@@ -156,7 +163,10 @@ check-processes: test-deps under-test
 check-race: test-deps
 	$(GO_TEST) -run $(call marked,check) $(sort $(dir $(shell grep -rl --include='*_test.go' '^//test:check' .)))
 	@$(GO_TEST) $(NORMAL_GC) $(call tools-among,$(UNIT))
-	@$(MAKE) unit-race
+	@$(MAKE) unit-race unit-other-platforms
+
+unit-other-platforms:
+	$(GO_TEST) $(NORMAL_GC) $$(scripts/other-platforms.sh)
 
 unit-race:
 	$(GO_TEST) $(NORMAL_GC) -tags portable -run $(call marked,portable) ./resp

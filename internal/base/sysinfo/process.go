@@ -3,23 +3,24 @@ package sysinfo
 import (
 	"os"
 	"runtime"
+	"runtime/metrics"
 	"strconv"
 	"strings"
+	"syscall"
 	"time"
 )
 
 // CPUTimes are processor times since the process started. The main thread is one of many that serve clients.
 type CPUTimes struct{ Sys, User, SysChildren, UserChildren, SysMain, UserMain time.Duration }
 
-// ProcessRSS returns the resident set size in bytes.
+// ProcessRSS returns the resident set size in bytes. Where the system does not say, it is what the runtime holds.
 func ProcessRSS() int64 {
-	b, err := os.ReadFile("/proc/self/statm")
-	if err != nil {
-		return 0
-	}
-	f := strings.Fields(string(b))
+	statm, _ := os.ReadFile("/proc/self/statm")
+	f := strings.Fields(string(statm))
 	if len(f) < 2 {
-		return 0
+		samples := []metrics.Sample{{Name: "/memory/classes/total:bytes"}, {Name: "/memory/classes/heap/released:bytes"}}
+		metrics.Read(samples)
+		return int64(samples[0].Value.Uint64() - samples[1].Value.Uint64())
 	}
 	pages, _ := strconv.ParseInt(f[1], 10, 64)
 	return pages * int64(os.Getpagesize())
@@ -37,4 +38,17 @@ func PeakRSS() int64 {
 	var m runtime.MemStats
 	runtime.ReadMemStats(&m)
 	return int64(m.Sys)
+}
+
+// ResourceUsage returns the processor times of the process.
+func ResourceUsage() CPUTimes {
+	var self, children syscall.Rusage
+	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &self)
+	_ = syscall.Getrusage(syscall.RUSAGE_CHILDREN, &children)
+	sysMain, userMain := mainThread()
+	return CPUTimes{
+		SysMain: sysMain, UserMain: userMain,
+		Sys: time.Duration(self.Stime.Nano()), User: time.Duration(self.Utime.Nano()),
+		SysChildren: time.Duration(children.Stime.Nano()), UserChildren: time.Duration(children.Utime.Nano()),
+	}
 }

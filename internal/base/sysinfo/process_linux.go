@@ -21,15 +21,6 @@ func OSName() string {
 	return text(u.Sysname[:]) + " " + text(u.Release[:]) + " " + text(u.Machine[:])
 }
 
-// TotalMemory returns the host's memory in bytes.
-func TotalMemory() int64 {
-	var si syscall.Sysinfo_t
-	if syscall.Sysinfo(&si) != nil {
-		return 0
-	}
-	return int64(uint64(si.Totalram) * uint64(si.Unit)) //nolint:unconvert // 32-bit systems have narrower fields
-}
-
 // MachineMemory returns the host's memory with its swap space, in bytes.
 func MachineMemory() int64 {
 	var si syscall.Sysinfo_t
@@ -46,19 +37,6 @@ func AvailableMemory() int64 {
 		return limit
 	}
 	return total
-}
-
-// ResourceUsage returns the processor times of the process.
-func ResourceUsage() CPUTimes {
-	var self, children syscall.Rusage
-	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &self)
-	_ = syscall.Getrusage(syscall.RUSAGE_CHILDREN, &children)
-	sysMain, userMain := mainThread()
-	return CPUTimes{
-		SysMain: sysMain, UserMain: userMain,
-		Sys: time.Duration(self.Stime.Nano()), User: time.Duration(self.Utime.Nano()),
-		SysChildren: time.Duration(children.Stime.Nano()), UserChildren: time.Duration(children.Utime.Nano()),
-	}
 }
 
 // mainThread returns the CPU times of the initial thread, which /proc reports in hundredths of a second.

@@ -2,14 +2,15 @@
 
 package sysinfo
 
-import "runtime"
+import (
+	"runtime"
+	"time"
+)
 
 func OSName() string { return runtime.GOOS + " " + runtime.GOARCH }
-
-func TotalMemory() int64 { return 0 }
 
 func MachineMemory() int64 { return 0 }
 
 func AvailableMemory() int64 { return 0 }
 
-func ResourceUsage() CPUTimes { return CPUTimes{} }
+func mainThread() (sys, user time.Duration) { return 0, 0 }

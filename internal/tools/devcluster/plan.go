@@ -10,6 +10,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
+	"syscall"
+	"time"
 
 	"github.com/redoubtdb/redoubt/cluster/storage"
 	"github.com/redoubtdb/redoubt/internal/base/config"
@@ -122,7 +124,16 @@ func findFreePorts(port, n int) int {
 
 const devPortsTried = 100
 
+// checkFree dials first, because macOS lets a program listen at 127.0.0.1 beside a server that has the same port at all
+// addresses. Clients could then reach either.
 func checkFree(addr string) error {
+	if c, err := net.DialTimeout("tcp", addr, time.Second); err == nil {
+		itself := c.LocalAddr().String() == c.RemoteAddr().String() // TCP allows that for a port that nobody has.
+		_ = c.Close()
+		if !itself {
+			return fmt.Errorf("something answers there: %w", syscall.EADDRINUSE)
+		}
+	}
 	l, err := net.Listen("tcp", addr)
 	if err != nil {
 		return err
