@@ -311,6 +311,37 @@ func TestImportBatchFormat(t *testing.T) {
 	}
 }
 
+func TestImportBatchIsCheckedBeforeItRuns(t *testing.T) {
+	const (
+		head     = "\x01\x07\x00"
+		minusOne = "\xff\xff\xff\xff\xff\xff\xff\xff\xff\x01"
+		incr     = "\x02\x04incr\x01k"
+	)
+	newer := newTransfer(t)
+	newer.do("JSON.SET k $ 1")
+	newer.open()
+	for _, c := range []struct{ name, data, want string }{
+		{"the last database", head + "\x03\x03\x01k", ""},
+		{"all flags", head + "\x02\x00\x03\x09\x05\x01k" + incr, ""},
+		{"half a header", "\x01\x07", "malformed"},
+		{"a byte too many", head + "\x03\x00\x01k\x03", "malformed"},
+		{"a negative deadline", head + "\x01\x00\x01k" + minusOne + "\x00\x01\x05\x00", "malformed"},
+		{"a type of a later level", head + string(newer.send(1000)[len(head):]), "malformed"},
+		{"fields of no hash", head + "\x04\x00\x01k\x01\x01f", "malformed"},
+		{"a call without a name", head + "\x02\x00\x00\x09\x00", "malformed"},
+		{"a negative time", head + "\x02\x00\x00" + minusOne + incr, "malformed"},
+		{"an unknown flag", head + "\x02\x00\x04\x09" + incr, "malformed"},
+		{"an unknown command", head + "\x02\x00\x00\x09\x01\x01x", "cannot apply"},
+		{"a later command", head + "\x02\x00\x00\x09\x04\x08json.set\x01k\x01$\x011", "cannot apply"},
+	} {
+		x := newTransfer(t)
+		got := x.offer(c.data)
+		if p := x.target.TakePanic(); p != "" || !strings.Contains(got, c.want) || (got == "") != (c.want == "") {
+			t.Errorf("%s: got %q and the panic %q, want %q", c.name, got, p, c.want)
+		}
+	}
+}
+
 // FuzzImportBatch checks that any two batches leave replicas equal, their snapshots loadable and other slots untouched.
 func FuzzImportBatch(f *testing.F) {
 	x := newTransfer(f)
