@@ -48,3 +48,13 @@ func TestStreamsThatWaitOrAreNotReadKeepTheirConnection(t *testing.T) {
 		})
 	}
 }
+
+func TestInputThatWaitsForABusyLoopIsNoSilence(t *testing.T) {
+	inMemory(t, func(t *testing.T, outer *pair) {
+		near, far := outer.open()
+		c := run(t, near, Config{SilenceMax: testSilenceMax, Polled: true})
+		run(t, far, Config{Accept: func(*Stream) {}})
+		time.Sleep(3 * testSilenceMax)
+		expect(t, "retired", c.Retired(), false)
+	})
+}

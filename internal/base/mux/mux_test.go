@@ -60,6 +60,7 @@ func sockets(t *testing.T) (near, far net.Conn) {
 	testenv.Must(t, err)
 	far, err = l.Accept()
 	testenv.Must(t, err)
+	testenv.Must(t, far.SetDeadline(time.Now().Add(20*time.Second))) // A test that hangs then fails.
 	return sockio.Wrap(near), sockio.Wrap(far)
 }
 
