@@ -35,6 +35,8 @@ func TestLayout(t *testing.T) {
 		{"a source's view is stale", "B A=1=0-4 B=2=5-9; A A=1=0-9 B=0=", "true map[A:0-4 B:5-9]"},
 		{"a copy from before the shards", "B A=1=0-4 B=2=5-9; A", "true map[A:0-4 B:5-9]"},
 		{"only a removed shard answers", "A removed B=2=0-9", "true map[B:0-9]"},
+		{"its view is outdated", "B C=1=0-9; A removed B=2=0-4 D=2=5-9", "true map[C:0-9]"},
+		{"another still lists it", "A removed; B A=1=0-4 B=2=5-9", "true map[B:5-9]"},
 		{"the removal was missed", "A A=1=0-9 B=0=; B gone=A", "false map[B:0-16383]"},
 	} {
 		var views []*link.Table
@@ -45,5 +47,15 @@ func TestLayout(t *testing.T) {
 		if got := fmt.Sprint(l.routed, " ", l.slots); got != tc.want {
 			t.Errorf("%s: got %s, want %s", tc.name, got, tc.want)
 		}
+	}
+}
+
+// A cluster without shards lists itself with all slots, and so does one that is being added.
+func TestClusterThatIsBeingAddedTakesNoSlots(t *testing.T) {
+	added := parseView("B B=9=0-16383")
+	added.Sharded = false
+	l := layout{}.next([]*link.Table{parseView("A A=1=0-4 B=0= C=1=5-9"), added})
+	if got := fmt.Sprint(l.slots); got != "map[A:0-4 B: C:5-9]" {
+		t.Errorf("got %s", got)
 	}
 }
