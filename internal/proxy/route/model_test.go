@@ -26,6 +26,8 @@ type modelShard struct {
 	// ran has the commands that it has run, and replies replaces the reply to those with a name.
 	ran     []string
 	replies map[string]string
+	// arrived counts the commands that it has got, by their names. That of REDOUBT LINK is its subcommand.
+	arrived map[string]int
 }
 
 func (s *modelShard) Relay() *relay.Shard { return &s.relay }
@@ -89,7 +91,12 @@ func (c *modelConn) ready() bool {
 func (c *modelConn) run() string {
 	args := c.input[0]
 	c.input = c.input[1:]
-	if reply, replaced := c.shard.replies[args[0]]; replaced {
+	name := args[0]
+	if name == "REDOUBT" {
+		name = args[2]
+	}
+	c.shard.arrived[name]++
+	if reply, replaced := c.shard.replies[name]; replaced {
 		c.position++
 		return reply
 	}

@@ -335,6 +335,8 @@ func TestWhoIsClosed(t *testing.T) {
 		want     string
 	}{
 		{1, "SUBSCRIBE ch", add, ""},
+		{1, "SUBSCRIBE ch, PING __keyevent@0__:del", add, ""},
+		{1, "SUBSCRIBE __keyevent@0__:del", add, "pops-held closed"},
 		{1, "PSUBSCRIBE __key*", add, "pops-held closed"},
 		{1, "CLIENT TRACKING on", add, "closed"},
 		{1, "MONITOR", add, "closed"},

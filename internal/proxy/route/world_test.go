@@ -52,6 +52,7 @@ func newWorld(t *testing.T, shards int) *world {
 
 func (w *world) addShard() *modelShard {
 	s := &modelShard{id: string(rune('A' + len(w.shards))), scripts: map[string]string{}, replies: map[string]string{}}
+	s.arrived = map[string]int{}
 	w.shards = append(w.shards, s)
 	return s
 }
@@ -211,6 +212,19 @@ func (w *world) expectRan(s *modelShard, want string) {
 		w.t.Fatalf("shard %s has run %q, want %q", s.id, got, want)
 	}
 	s.ran = nil
+}
+
+// expectArrived compares how often each shard has got a command since the last call, whether it has run it or not.
+func (w *world) expectArrived(name string, want ...int) {
+	w.t.Helper()
+	var got []int
+	for _, s := range w.shards {
+		got = append(got, s.arrived[name])
+		delete(s.arrived, name)
+	}
+	if !slices.Equal(got, want) {
+		w.t.Fatalf("the shards have got %s %v times, want %v", name, got, want)
+	}
 }
 
 type modelTransport struct {
