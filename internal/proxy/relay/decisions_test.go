@@ -173,3 +173,55 @@ func TestLocalAnswerSaysNothingOfTheNode(t *testing.T) {
 		t.Error("the proxy's own answer counts as one of the node")
 	}
 }
+
+// The application may have sent EXEC already, and relies on a WATCH that one server would have taken.
+func TestWhichRefusalsOfWatchStopItsTransaction(t *testing.T) {
+	for refusal, stops := range map[string]bool{
+		"ERR wrong number of arguments": false, "NOAUTH no": false, "NOPERM no": false,
+		"CROSSSLOT no": true, errNotSent: true, ErrNoOwner: true, errDeadly: true,
+	} {
+		s := idleSession("WATCH k\r\n")
+		s.refuse(errorReply(refusal))
+		if s.state.doomed() != stops || s.state.watchCrossed != (refusal == "CROSSSLOT no") {
+			t.Errorf("after a WATCH that gets %q, the transaction runs: %t", refusal, !s.state.doomed())
+		}
+	}
+	s := idleSession("WATCH a b\r\nWATCH k\r\n")
+	s.refuse(errorReply("CROSSSLOT no"))
+	s.refuse(errorReply(errNotSent))
+	if !s.state.watchCrossed {
+		t.Error("a second refusal hides that the transaction can never run")
+	}
+}
+
+// The writes behind such a command rely on it, and would reach another database or run as another user.
+func TestWhichRefusalsEndAConnection(t *testing.T) {
+	for _, c := range []struct {
+		command, refusal string
+		queuing, ends    bool
+	}{
+		{"SELECT 1", errNotSent, false, true},
+		{"AUTH p", errDeadly, false, true},
+		{"RESET", errNotSent, false, true},
+		{"RESET", errNotSent, true, true},
+		{"SELECT 1", errNotSent, true, false},
+		{"HELLO 2", "ERR no", false, false},
+		{"GET k", errNotSent, false, false},
+	} {
+		s := idleSession(c.command + "\r\n")
+		s.state.txn.open = c.queuing
+		s.refuse(errorReply(c.refusal))
+		if s.end.diverged != c.ends {
+			t.Errorf("%+v: the connection ends: %t", c, !c.ends)
+		}
+	}
+}
+
+func TestDiscardWithoutMultiKeepsTheWatch(t *testing.T) {
+	s := idleSession("DISCARD\r\n")
+	s.state.watching = true
+	s.refuse(errorReply(errNotSent))
+	if !s.state.watching {
+		t.Error("a DISCARD that one server would refuse has ended the watch")
+	}
+}
