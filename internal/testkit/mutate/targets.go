@@ -32,11 +32,14 @@ var targets = []target{
 	{path: "./cluster/internal/rpcfilter"},
 	{path: "./fsm/internal/links", only: linkDecisions, testPaths: "./fsm/internal/links ./fsm", tests: linkTests},
 	{path: "./internal/archive", only: "tidy.go", tests: "^Test(Tidy|Retention)"},
+	{path: "./internal/base/mux", only: muxDecisions},
 	{path: "./internal/node/join"},
+	{path: "./internal/proxy/atlas", only: atlasDecisions},
 	{
 		path: "./internal/proxy/relay", only: relayDecisions,
 		testPaths: "./internal/proxy/relay ./internal/proxy/route",
 	},
+	{path: "./internal/proxy/route", only: routeDecisions},
 }
 
 // linkDecisions leaves out the statistics, and the methods that pass a reply on to its client.
@@ -45,6 +48,17 @@ const linkDecisions = "commands.go replies.go snapshot.go step.go table.go recor
 // linkTests selects the tests of links among the many of package fsm.
 const linkTests = "^Test.*(Link|KeptReplies|Settle|KeepsIts(Step|Position)|LaterBatch|PopWhoseSlot)"
 
+// muxDecisions is what decides which bytes a stream gets, and what it learns of their delivery and of its end. It
+// leaves out the size of windows, turns, batching, deadlines, and when a socket is read, written or closed.
+const muxDecisions = `frame.go Conn.Open Conn.end Conn.heartbeat Conn.takeQueued
+	Conn.apply Conn.applyOpen Stream.apply Stream.notify Stream.OnReadable Stream.OnHangUp Stream.Presence
+	Stream.Delivered Stream.CloseWrite Stream.Close Stream.ReadNow Stream.take Stream.WritevNow Stream.put`
+
+// atlasDecisions is what decides who owns a slot, and which shards are removed. It leaves out the search for addresses
+// and the choice of the home shard.
+const atlasDecisions = `layout.go Atlas.shardNamed Atlas.followed Atlas.review Atlas.collectViews Atlas.forgetView
+	Atlas.newTable Atlas.publish Atlas.forgetUnlisted`
+
 // relayDecisions is what decides whether a write is numbered, sent again, settled, given up or cancelled. The rest of
 // package relay parses, keeps a connection's state, and chooses when to wait or to close.
 const relayDecisions = `errors.go cancellations.go plan.go
@@ -52,7 +66,14 @@ const relayDecisions = `errors.go cancellations.go plan.go
 	Shared.unprotect Shared.passesThrough
 	Session.answer Session.countReply Session.takesPosition Session.cutShort Session.refuse
 	Session.fail Session.takeSettlement Session.giveUp Session.dropSubrequests Session.abandonBatch Session.orderCancellation
-	Session.repeatable pipeline.noteInput pipeline.mayHaveWritten`
+	Session.repeatable pipeline.noteInput pipeline.mayHaveWritten state.doomed state.noteRefusedWatch`
+
+// routeDecisions is what chooses the shard of a command, sends it to several, splits it, and merges the replies. It
+// leaves out subscriptions, INFO, the supply of scripts, the wording of refusals, and the upkeep of connections.
+const routeDecisions = `everywhere.go fan_out.go merge.go scatter.go
+	Table.Equal Table.Has Table.ownerOf Table.named NewTable fanOutOf refusalInTransaction
+	steering.Steer Router.fanOutFor Router.nextRun Router.shardOfCall
+	findTarget Router.shardFor Router.noteTransaction Router.transactionShard`
 
 // targetAt returns the target of that path. Any other package is mutated as a whole, against its own tests.
 func targetAt(path string) target {
