@@ -20,9 +20,11 @@ type target struct {
 // targets is the code whose decisions keep writes safe.
 var targets = []target{
 	{path: "./cluster/internal/clones"},
+	{path: "./cluster/internal/compaction", only: compactionDecisions},
 	{path: "./cluster/internal/election"},
 	{path: "./cluster/internal/former"},
 	{path: "./cluster/internal/forward"},
+	{path: "./cluster/internal/generation"},
 	{path: "./cluster/internal/logtail"},
 	{path: "./cluster/internal/membership"},
 	{path: "./cluster/internal/outbound"},
@@ -30,7 +32,9 @@ var targets = []target{
 	{path: "./cluster/internal/rollback"},
 	{path: "./cluster/internal/roster"},
 	{path: "./cluster/internal/rpcfilter"},
+	{path: "./cluster/internal/transfer", only: transferDecisions},
 	{path: "./fsm/internal/links", only: linkDecisions, testPaths: "./fsm/internal/links ./fsm", tests: linkTests},
+	{path: "./fsm/slotdata", testPaths: "./fsm/slotdata ./fsm", tests: moveTests},
 	{path: "./internal/archive", only: "tidy.go", tests: "^Test(Tidy|Retention)"},
 	{path: "./internal/base/mux", only: muxDecisions},
 	{path: "./internal/node/join"},
@@ -41,6 +45,13 @@ var targets = []target{
 	},
 	{path: "./internal/proxy/route", only: routeDecisions},
 }
+
+// compactionDecisions leaves out when a snapshot is due and how much log is kept, which cost only time or space.
+const compactionDecisions = "applied.go compactor.go rewrite.go"
+
+// transferDecisions leaves out the wording of failures, the survey before a choice, and the grace period for clients.
+const transferDecisions = `stuck.go target.go Coordinator.obstacle position.shortfall
+	Coordinator.Transfer Coordinator.transferOnce Coordinator.ResignAsWitness Coordinator.HandOver`
 
 // linkDecisions leaves out the statistics, and the methods that pass a reply on to its client.
 const linkDecisions = "commands.go replies.go snapshot.go step.go table.go recorder.fits recorder.record recorder.end replay"
@@ -58,6 +69,9 @@ const muxDecisions = `frame.go Conn.Open Conn.end Conn.heartbeat Conn.takeQueued
 // and the choice of the home shard.
 const atlasDecisions = `layout.go Atlas.shardNamed Atlas.followed Atlas.review Atlas.collectViews Atlas.forgetView
 	Atlas.newTable Atlas.publish Atlas.forgetUnlisted`
+// moveTests selects the tests of moves, except those of package fsm that would take seconds for each survivor.
+const moveTests = "^Test(Move(Carries|Expires|Follows|Is|Keeps|Leaves|Revives|Served|Spreads)|" +
+	"SlotExportFails|ImportBatch|Journal)"
 
 // relayDecisions is what decides whether a write is numbered, sent again, settled, given up or cancelled. The rest of
 // package relay parses, keeps a connection's state, and chooses when to wait or to close.
