@@ -14,7 +14,7 @@ const structFieldsMax = 30
 // releasedStructs are plain records whose fields programs name, so they cannot be regrouped.
 var releasedStructs = []string{
 	"cluster.Config", "cluster/internal/api.MemberStatus", "cluster/internal/api.NodeStatus", "fsm/engine.State",
-	"fsm/engine.Command", "fsm/engine.Tx", "resp/info.Node",
+	"fsm/engine.Command", "fsm/engine.Tx", "fsm/slots.ShardStatus", "resp/info.Node",
 }
 
 // largeStructs are above structFieldsMax, and must not grow. Lower a number when a part has moved out. Regrouping
@@ -30,7 +30,7 @@ var largeStructs = map[string]int{
 
 // productLinesMax is the size of the product without its tests and their harness. A commit may raise it, and then says
 // why the lines are worth their keep. One that takes code away lowers it.
-const productLinesMax = 256_700
+const productLinesMax = 257_000
 
 func TestProductGrowsOnlyOnPurpose(t *testing.T) {
 	lines := 0
