@@ -226,7 +226,7 @@ func TestArchiveGoesOnThroughAnUpgrade(t *testing.T) {
 
 func TestArchiveHasTheStandInOfAVoidEntry(t *testing.T) {
 	b := &bucket{}
-	runCluster(t, 3, simtest.Options{Tune: b.tune(), Expected: []string{"XXX"}}, func(t testing.TB, s *simtest.Sim) {
+	runCluster(t, 3, simtest.Options{Tune: b.tune()}, func(t testing.TB, s *simtest.Sim) {
 		b.await(s)
 		b.goDown() // A simulated process that is killed still finishes its entry, and would upload it.
 		poison(s, s.Members()...)

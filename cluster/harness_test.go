@@ -63,7 +63,7 @@ func TestHarnessFindsStaleReads(t *testing.T) {
 	testenv.FullOnly(t, "TestChaos")
 	for range 5 {
 		var w *workload
-		runCluster(t, 3, simtest.Options{Tune: smallLogs, Supervised: true, Expected: []string{"XXX"}}, func(t testing.TB, s *simtest.Sim) {
+		runCluster(t, 3, simtest.Options{Tune: smallLogs, Supervised: true}, func(t testing.TB, s *simtest.Sim) {
 			w = startWorkload(s, 5, simtest.Stale)
 			s.InjectFaults(20*time.Second, simtest.LinkFaults)
 			w.end()

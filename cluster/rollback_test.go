@@ -142,7 +142,7 @@ func TestOldCopyCatchesUpWithoutAllVoters(t *testing.T) {
 func TestRestoreOfEverything(t *testing.T) {
 	for _, told := range []bool{false, true} {
 		t.Run(fmt.Sprint("told ", told), func(t *testing.T) {
-			runCluster(t, 3, simtest.Options{Expected: []string{"XXX"}}, func(t testing.TB, s *simtest.Sim) {
+			runCluster(t, 3, simtest.Options{}, func(t testing.TB, s *simtest.Sim) {
 				var copies []simtest.Copy
 				for i, m := range s.Members() {
 					fill(s, fmt.Sprint("before", i), 5)
@@ -248,7 +248,7 @@ func logOf(m *simtest.Member) (entries []string) {
 
 // Copies that are taken a moment apart remember nothing against each other, but the newest knows what was committed.
 func TestRestoreOfCopiesTakenTogether(t *testing.T) {
-	runCluster(t, 3, simtest.Options{Expected: []string{"XXX"}}, func(t testing.TB, s *simtest.Sim) {
+	runCluster(t, 3, simtest.Options{}, func(t testing.TB, s *simtest.Sim) {
 		newest := s.Member("n3") // It campaigns last.
 		s.Admin(op(cluster.OpTransfer, newest.ID))
 		time.Sleep(settle)

@@ -66,7 +66,7 @@ func TestWorkaroundStalledStore(t *testing.T) {
 //test:workaround
 func TestWorkaroundLostData(t *testing.T) {
 	withAndWithout(t, func(t *testing.T) {
-		simtest.Run(t, simtest.Options{Expected: []string{"XXX"}}, func(s *simtest.Sim) {
+		simtest.Run(t, simtest.Options{}, func(s *simtest.Sim) {
 			all := s.StartBare(simtest.BareConfig{}, 3, 0)
 			l := bareLeader(s, all)
 			rest := others(all, l)
@@ -128,7 +128,7 @@ func TestWorkaroundLateSnapshot(t *testing.T) {
 //test:workaround
 func TestWorkaroundCommitRule(t *testing.T) {
 	withAndWithout(t, func(t *testing.T) {
-		simtest.Run(t, simtest.Options{Expected: []string{"XXX"}}, func(s *simtest.Sim) {
+		simtest.Run(t, simtest.Options{}, func(s *simtest.Sim) {
 			all := s.StartBare(simtest.BareConfig{}, 3, 0)
 			old := bareLeader(s, all)
 			mustApply(s, old, "before")

@@ -83,7 +83,7 @@ func TestDropEndsCallsAndPipelines(t *testing.T) {
 }
 
 func TestStatusShowsDeferredSyncs(t *testing.T) {
-	Run(t, Options{Expected: []string{"XXX"}}, func(s *Sim) {
+	Run(t, Options{}, func(s *Sim) {
 		s.Start(1)
 		m := s.WaitLeader()
 		before := m.Node().Status().LogSync

@@ -54,12 +54,12 @@ func testAbandonedWriteIsFencedAtTheSameNode(t *testing.T) {
 	testenv.Contains(t, c.Do("INFO", "errorstats").Text(), "errorstat_WRONGPASS:count=2\r")
 }
 
-func TestFencesWithoutNewConnections(t *testing.T) {
+func TestCancellationsWithoutNewConnections(t *testing.T) {
 	testenv.FullOnly(t, "TestSession of package relay")
-	bothways.RunParallel(t, testFencesWithoutNewConnections)
+	bothways.RunParallel(t, testCancellationsWithoutNewConnections)
 }
 
-func testFencesWithoutNewConnections(t *testing.T) {
+func testCancellationsWithoutNewConnections(t *testing.T) {
 	c := startCluster(t, testcluster.Options{Nodes: 1})
 	c.Do("ACL", "SETUSER", "ann", "on", ">pass", "~*", "+blpop")
 	p := startEitherWay(t, c, "--timeout", "2s")
@@ -74,15 +74,15 @@ func testFencesWithoutNewConnections(t *testing.T) {
 	admin.expect("CONFIG SET maxclients 1", "OK")
 	for i, worker := range workers[:3] {
 		testenv.Must(t, worker.Close())
-		c.Await("the pop is fenced", func() bool { return p.Metric("batches_fenced_total") == int64(i+1) })
+		c.Await("the pop is cancelled", func() bool { return p.Metric("batches_fenced_total") == int64(i+1) })
 	}
 	writer.expect("INCR n", "2")
 
-	admin.expect("CLIENT KILL USER ann", "...") // That is the fencer's login by now.
+	admin.expect("CLIENT KILL USER ann", "...") // That is the canceller's login by now.
 	testenv.Must(t, workers[3].Close())
 	c.Await("the proxy is not ready", func() bool {
 		status, reason := p.Get("/readyz")
-		return status == http.StatusServiceUnavailable && strings.Contains(reason, "fenced")
+		return status == http.StatusServiceUnavailable && strings.Contains(reason, "cancelled")
 	})
 	writer.expect("INCR n", "CLUSTERDOWN the command was not executed...")
 	writer.expect("GET n", "2")

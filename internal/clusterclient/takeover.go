@@ -10,8 +10,8 @@ import (
 	"github.com/redoubtdb/redoubt/internal/archive"
 )
 
-// The operations of REDOUBT ADMIN by which running nodes are recovered, in their order. Package agreement has the rules.
-// Older commands leave out the first operation and the ballot, and older nodes know neither.
+// The operations of REDOUBT ADMIN by which running nodes are recovered, in their order. Package agreement has the
+// rules. Older commands leave out the first operation and the ballot, and older nodes know neither.
 const (
 	// OpPrepareTakeover takes a Takeover as JSON. The node refuses lower ballots from then on.
 	OpPrepareTakeover = "prepare-takeover"

@@ -69,6 +69,7 @@ const muxDecisions = `frame.go Conn.Open Conn.end Conn.heartbeat Conn.takeQueued
 // and the choice of the home shard.
 const atlasDecisions = `layout.go Atlas.shardNamed Atlas.followed Atlas.review Atlas.collectViews Atlas.forgetView
 	Atlas.newTable Atlas.publish Atlas.forgetUnlisted`
+
 // moveTests selects the tests of moves, except those of package fsm that would take seconds for each survivor.
 const moveTests = "^Test(Move(Carries|Expires|Follows|Is|Keeps|Leaves|Revives|Served|Spreads)|" +
 	"SlotExportFails|ImportBatch|Journal)"
