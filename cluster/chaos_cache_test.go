@@ -67,7 +67,7 @@ func TestChaosOfACache(t *testing.T) {
 
 //test:harness
 func TestHarnessFindsAFeedThatDoesNotRefuse(t *testing.T) {
-	runCluster(t, 1, simtest.Options{Expected: []string{"has not kept what the group needs"}}, func(t testing.TB, s *simtest.Sim) {
+	runCluster(t, 1, simtest.Options{Expected: []string{"has not kept what the group needs", "the consumer lacks"}}, func(t testing.TB, s *simtest.Sim) {
 		finish := startCache(s, true)
 		time.Sleep(time.Minute)
 		finish()

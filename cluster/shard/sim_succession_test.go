@@ -62,6 +62,7 @@ func TestSimRivalRecoveryDisplacesNothing(t *testing.T) {
 			time.Sleep(time.Second) // All members save the routing table.
 			original.CrashAll()
 			both := []*simtest.Shard{recoverBeside(c, original, 0), recoverBeside(c, original, 1)}
+			original.PutBack(nil) // It is lost with all its disks.
 			chosen, rival := both[seed%2], both[1-seed%2]
 			serves := func() bool {
 				s := chosen.State()

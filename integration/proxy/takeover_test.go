@@ -34,10 +34,11 @@ func TestOldSiteReturnsWithLeaders(t *testing.T) {
 	steady := start()
 	dial(t, steady.Addr).expect("INCR a; INCR b", "1; 1")
 	for _, n := range far {
-		n.AwaitCaughtUp()
 		testcluster.Await(t, "the standby knows both shards", func() bool {
-			return strings.Count(n.Do("CLUSTER", "NODES").Str, "slave") == len(far)
+			nodes, _ := n.Try("CLUSTER", "NODES")
+			return strings.Count(nodes.Str, "slave") == len(far)
 		})
+		n.AwaitCaughtUp()
 	}
 	testcluster.Kill9(old...)
 	operate(t, testcluster.Binary(t), "cluster", "recover", "--zone", "b", "--yes", "--addr", far[0].RespAddr)
