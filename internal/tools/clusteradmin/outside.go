@@ -53,20 +53,27 @@ func (o *Overview) wrongAddresses() (found []finding.Finding) {
 
 // missedAddresses tries the client address of each member. That no address works may say only that this machine is not
 // where the clients are, so it is only a warning, unless one names the host that was given to reach the cluster. A
-// loopback address may likewise be meant for another machine.
+// loopback address is tried only if that one is such too, and even then a port may be forwarded.
 func (o *Overview) missedAddresses(
 	given string, ask func(addr string) (*cluster.ClusterStatus, error),
 ) (found []finding.Finding) {
 	givenHost, _, _ := net.SplitHostPort(given)
+	local := finding.Announcement{Addr: given}.IsLoopback()
 	for shard, st := range o.statuses() {
 		problems := make([]string, len(st.Members))
 		var reached atomic.Bool
 		var all sync.WaitGroup
 		for i, m := range st.Members {
-			if m.State == cluster.StateUnreachable || (finding.Announcement{Addr: m.RespAddr}).IsLoopback() {
+			if m.State == cluster.StateUnreachable {
 				continue
 			}
-			if host, _, err := net.SplitHostPort(m.RespAddr); err == nil && host == givenHost {
+			if (finding.Announcement{Addr: m.RespAddr}).IsLoopback() && !local {
+				if !m.Witness {
+					o.Unreached = append(o.Unreached, announces(shard, m)+", which works only on its own machine")
+				}
+				continue
+			}
+			if host, _, err := net.SplitHostPort(m.RespAddr); err == nil && host == givenHost && !local {
 				reached.Store(true)
 			}
 			all.Go(func() {
@@ -83,7 +90,7 @@ func (o *Overview) missedAddresses(
 		}
 		all.Wait()
 		for i, m := range st.Members {
-			text := fmt.Sprintf("%s: it announces %s to clients, but %s", NodeName(shard, m.ID), m.RespAddr, problems[i])
+			text := announces(shard, m) + ", but " + problems[i]
 			switch {
 			case problems[i] == "", m.Witness:
 			case reached.Load():
@@ -95,6 +102,10 @@ func (o *Overview) missedAddresses(
 	}
 	slices.SortFunc(found, func(a, b finding.Finding) int { return strings.Compare(a.Text, b.Text) })
 	return found
+}
+
+func announces(shard string, m cluster.MemberStatus) string {
+	return fmt.Sprintf("%s: it announces %s to clients", NodeName(shard, m.ID), m.RespAddr)
 }
 
 // futureWrites returns a finding for each shard whose newest write is dated long after now, unless its status has one.

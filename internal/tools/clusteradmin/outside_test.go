@@ -67,8 +67,12 @@ func TestAddressesThatLeadElsewhere(t *testing.T) {
 		for _, f := range o.missedAddresses("given:1", ask) {
 			got += f.Text
 		}
-		if warns := len(o.Unreached) > 0; got != want || warns != (addrs[0] == "a:2") {
+		if warns := len(o.Unreached) > 0; got != want || warns != (addrs[0] == "a:2" || addrs[1] == "127.0.0.1:2") {
 			t.Errorf("%s: %q, with the warnings %q", addrs, got, o.Unreached)
 		}
+	}
+	members := []cluster.MemberStatus{{ID: "127.0.0.1", RespAddr: "127.0.0.1:1"}, {ID: "b", RespAddr: "127.0.0.1:2"}}
+	if o := (&Overview{ClusterStatus: &cluster.ClusterStatus{Members: members}}); len(o.missedAddresses("localhost:1", ask)) != 1 {
+		t.Error("a wrong port passes on the nodes' own machine")
 	}
 }

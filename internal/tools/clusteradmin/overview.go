@@ -27,7 +27,7 @@ type Overview struct {
 	// Inspect sets these. Uncompared names what the user may not read.
 	ShardFindings []finding.Finding `json:"-"`
 	Uncompared    []string          `json:"-"`
-	// Unreached names the announced addresses if a strict check has reached none of them.
+	// Unreached names the announced addresses of which a strict check cannot tell whether they work for the clients.
 	Unreached []string `json:"-"`
 
 	slots *slots.Status // nil unless there are Shards
