@@ -51,6 +51,8 @@ type Admin struct {
 	members []string // further addresses of the same Raft cluster; copies of the Admin share the array
 	shards  knownShards
 	given   []string // see Given
+	// membersOf is the cluster that has listed the members, or "". One of them may have been recovered since.
+	membersOf string
 }
 
 // Refusal is an error reply from a node, as opposed to a network failure.
@@ -190,6 +192,9 @@ func (a *Admin) AwaitStatus(ctx context.Context, timeout time.Duration, accept f
 				}
 				continue
 			}
+			if addr != a.Addr && a.membersOf != "" && st.ClusterID != a.membersOf {
+				continue
+			}
 			if len(st.Members) == 0 && len(addrs) == 1 {
 				return nil, fmt.Errorf("the node at %s is not in a cluster", addr)
 			}
@@ -240,7 +245,7 @@ func (e removedError) Error() string {
 func (removedError) Unwrap() error { return ErrNoLeader }
 
 func (a *Admin) rememberMembers(st *cluster.ClusterStatus) {
-	a.reached, a.members = true, nil
+	a.reached, a.members, a.membersOf = true, nil, st.ClusterID
 	for _, m := range st.Members {
 		if m.RespAddr != "" && m.RespAddr != a.Addr {
 			a.members = append(a.members, m.RespAddr)

@@ -35,6 +35,15 @@ func TestAddressOfAnotherShardIsSkipped(t *testing.T) {
 	}
 }
 
+func TestMemberThatWasRecoveredIsSkipped(t *testing.T) {
+	a := &Admin{Addr: resptest.Fake(t, func([]string) string { return "-LOADING it has restarted\r\n" })}
+	members := []cluster.MemberStatus{{RespAddr: fakeLeader(t, "a.2.5", "wrong")}, {RespAddr: fakeLeader(t, "a", "right")}}
+	a.rememberMembers(&cluster.ClusterStatus{ClusterID: "a", Members: members})
+	if addr, err := a.LeaderAddr(t.Context()); addr != "right" {
+		t.Error(addr, err)
+	}
+}
+
 func TestLeaderIsAwaitedAtANodeThatLoads(t *testing.T) {
 	st, _ := json.Marshal(cluster.ClusterStatus{LeaderID: "n", Members: []cluster.MemberStatus{{ID: "n", State: "leader", RespAddr: "right"}}})
 	for _, password := range []string{"", "secret"} {

@@ -47,8 +47,9 @@ type allegiance struct {
 	firstContact, led, seen time.Time
 	// rivalSince is since when only another generation has had a leader, or zero.
 	rivalSince time.Time
-	// contested is when two generations last had leaders, before the choice.
-	contested time.Time
+	// contested is when two generations last had leaders, before the choice. Both have contestedOrigin.
+	contested       time.Time
+	contestedOrigin string
 	// trouble says why no cluster can be used, or is empty.
 	trouble string
 }
@@ -221,7 +222,7 @@ func (d *Directory) countVotes() ballot {
 
 func (d *Directory) follow(now time.Time, id string) {
 	if former := d.cluster.id; former != "" {
-		d.cfg.Log.Warn("following another generation of the cluster, because this one has no leader", "from", former, "to", id)
+		d.cfg.Log.Warn("following another generation of the cluster, because no leader of this one answers", "from", former, "to", id)
 	} else if id != "" {
 		d.cfg.Log.Info("following the cluster", "cluster", id)
 	}
@@ -266,7 +267,7 @@ func (n *Node) mayLogIn(id identity) bool {
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return d.owns(id) || (id.old && !d.cluster.chosen && d.cfg.Shard == nil)
+	return d.owns(id) || d.isContender(id) || (id.old && !d.cluster.chosen && d.cfg.Shard == nil)
 }
 
 // Admits reports whether a new connection has reached the proxy's cluster. hello is nil if the node is too old for it.

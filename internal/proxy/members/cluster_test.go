@@ -270,6 +270,21 @@ func TestStartBesideTwoGenerationsServesNeither(t *testing.T) {
 	besideRecovery(t, Config{}, "", func(s *scene) { s.expectCluster(6*time.Second, "ours.2.5", true) })
 }
 
+func TestLossOfOneAddressDecidesNoContest(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newScene(t)
+		s.clusters["c"] = "ours.2.5"
+		s.set("ab", "a", 1)
+		s.set("c", "c", 2)
+		s.start(Config{Seeds: []string{"c:1", "a:1"}})
+		s.expectCluster(2*time.Second, "", false)
+		s.set("b", "", 2)
+		s.kill("a")
+		s.set("b", "b", 2)
+		s.expectCluster(time.Minute, "", false)
+	})
+}
+
 func TestFurtherShardTakesTheWordOfTheNamedOne(t *testing.T) {
 	for _, followed := range []string{"ours", "ours.2.5", ""} {
 		shard := &Shard{ID: "ours", Named: true, Followed: func() (string, bool) { return followed, true }}

@@ -44,7 +44,7 @@ func (d *Directory) awaitRefresh() {
 
 // awaitInformant returns a node that can list the members, or nil when the Directory closes.
 func (d *Directory) awaitInformant() *Node {
-	n, _ := d.await(d.ctx, d.informant)
+	n, _ := d.await(d.ctx, func(now time.Time) *Node { return cmp.Or(d.informant(now), d.nextContender(now)) })
 	return n
 }
 

@@ -63,13 +63,32 @@ func (d *Directory) checkRivals(now time.Time, id string) (clear bool, trouble s
 	c := &d.cluster
 	led := d.ledRivals(now, id)
 	if len(led) > 1 || len(led) == 1 && slices.Contains(d.ledClusters(now), id) {
-		c.contested = now
+		c.contested, c.contestedOrigin = now, originOf(id)
 		return false, troubleTwoClusters
 	}
 	answers := slices.ContainsFunc(d.nodes, func(n *Node) bool {
 		return n.identity.current(now) && areRivals(id, n.identity.Cluster)
 	})
 	return !answers || now.Sub(c.firstContact) > recoveryAfter && now.Sub(c.contested) > recoveryAfter, ""
+}
+
+// isContender reports whether a node belongs to one of the generations between which the proxy cannot choose. Their
+// members are listed all the same, or the loss of one address would pass for the end of its generation.
+func (d *Directory) isContender(id identity) bool {
+	return d.cluster.id == "" && id.Cluster != "" && originOf(id.Cluster) == d.cluster.contestedOrigin
+}
+
+// nextContender returns the node of theirs that was asked for its members longest ago, or nil.
+func (d *Directory) nextContender(now time.Time) (next *Node) {
+	for _, n := range d.nodes {
+		if d.isContender(n.identity) && n.identity.current(now) && (next == nil || n.asked.Before(next.asked)) {
+			next = n
+		}
+	}
+	if next != nil {
+		next.asked = now
+	}
+	return next
 }
 
 // chooseForShard begins with the generation of a further shard that the shard of the seeds follows.

@@ -54,6 +54,7 @@ type Node struct {
 	behindSince time.Time   // is zero unless others know a newer leader
 	// dismissedAt is when the node was last seen to have closed subscribers whom it could not serve any more.
 	dismissedAt time.Time
+	asked       time.Time // is when nextContender last chose it
 	identity    identity
 	foreign     bool // It has told of a cluster that is not the one that is followed, or of none.
 	// listeners are those of the users that cannot move.
