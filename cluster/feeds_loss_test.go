@@ -13,7 +13,7 @@ import (
 func TestOldCopiesBreakFeeds(t *testing.T) {
 	for copies := 1; copies <= 3; copies++ {
 		t.Run(fmt.Sprint(copies), func(t *testing.T) {
-			runCluster(t, 3, simtest.Options{}, func(t testing.TB, s *simtest.Sim) {
+			runCluster(t, 3, simtest.Options{Expected: twoHistories}, func(t testing.TB, s *simtest.Sim) {
 				s.MustWrite("FEED", "CREATE", "f", "MAXBYTES", "64kb")
 				s.MustWrite("SET", "before", "v")
 				time.Sleep(settle)

@@ -142,7 +142,7 @@ func TestOldCopyCatchesUpWithoutAllVoters(t *testing.T) {
 func TestRestoreOfEverything(t *testing.T) {
 	for _, told := range []bool{false, true} {
 		t.Run(fmt.Sprint("told ", told), func(t *testing.T) {
-			runCluster(t, 3, simtest.Options{}, func(t testing.TB, s *simtest.Sim) {
+			runCluster(t, 3, simtest.Options{Expected: twoHistories}, func(t testing.TB, s *simtest.Sim) {
 				var copies []simtest.Copy
 				for i, m := range s.Members() {
 					fill(s, fmt.Sprint("before", i), 5)

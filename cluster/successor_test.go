@@ -32,7 +32,7 @@ func recoverFrom(s *simtest.Sim, m *simtest.Member) {
 // A member of the old generation stops on first contact, even if its log is ahead of the survivor's in both index and
 // time.
 func TestSupersededMemberStops(t *testing.T) {
-	runCluster(t, 3, simtest.Options{}, func(t testing.TB, s *simtest.Sim) {
+	runCluster(t, 3, simtest.Options{Expected: twoHistories}, func(t testing.TB, s *simtest.Sim) {
 		for _, m := range s.Members() {
 			m.Clock.Set(10 * time.Minute)
 		}
