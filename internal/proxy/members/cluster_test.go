@@ -53,6 +53,7 @@ func TestFirstContact(t *testing.T) {
 		"the flag names the original":     {clusters: "x,x.2.5,x.2.5", flag: "x", want: "x"},
 		"the flag names the recovery":     {clusters: "x,x,x.2.5", flag: "x.2.5", want: "x.2.5"},
 		"shards count together":           {clusters: "x-1,x-2", want: "x-1"},
+		"a recovered shard comes last":    {clusters: "x-1.2.5,x-2", want: "x-2"},
 		"empty nodes do not count":        {clusters: ",,x", want: "x", waits: true},
 		"a frozen node is not waited for": {clusters: "x,y", frozen: "b", want: "x"},
 		"old nodes agree":                 {clusters: "x,x,x", old: "ab", want: "x"},

@@ -38,14 +38,22 @@ func (n *Node) isSibling() bool {
 	return other && c.id != "" && !c.outvoted && n.identity.family() == c.family
 }
 
-// bestOfFamily prefers a shard that has a leader, and then the lowest id.
+// bestOfFamily prefers a shard that has a leader, then one that was never recovered, and then the lowest id. A shard
+// that was never recovered can tell which generations of the others are the right ones.
 func (d *Directory) bestOfFamily(now time.Time, family string) (best link.Hello) {
+	recovered := func(h link.Hello) bool { return originOf(h.Cluster) != h.Cluster }
 	for _, n := range d.nodes {
 		if n.identity.family() != family {
 			continue
 		}
 		hello := d.bestGeneration(now, originOf(n.identity.Cluster))
-		if best.Cluster == "" || (hello.Led && !best.Led) || (hello.Led == best.Led && hello.Cluster < best.Cluster) {
+		better := hello.Cluster < best.Cluster
+		if hello.Led != best.Led {
+			better = hello.Led
+		} else if recovered(hello) != recovered(best) {
+			better = recovered(best)
+		}
+		if best.Cluster == "" || better {
 			best = hello
 		}
 	}
