@@ -1,12 +1,13 @@
 #!/bin/sh
 # Prints the arguments with which "go test" on Linux runs the packages that differ on other platforms, with their files
 # for those. An overlay puts each NAME_other.go in the place of NAME_linux.go, and takes /proc and Linux's tests away.
-# The poller is left to the build tag portable.
+# The poller is left to the build tag portable, and a file that calls sysctl cannot be compiled here.
 set -eu
 cd "$(dirname "$0")/.."
 dir=.cache/other-platforms
 mkdir -p $dir
-others=$(grep -rlE --include='*_other.go' '^//go:build (unix && )?!linux$' cluster internal resp/internal transport | sort)
+others=$(grep -rlE --include='*_other.go' '^//go:build (unix && )?!linux$' cluster internal resp/internal transport |
+	xargs grep -L Sysctl | sort)
 packages=$(for file in $others; do dirname "./$file"; done | uniq)
 
 # replace FILE SED-SCRIPT SOURCE prints one member of the overlay.
