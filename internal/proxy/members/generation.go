@@ -95,7 +95,8 @@ func (d *Directory) nextContender(now time.Time) (next *Node) {
 func (d *Directory) chooseForShard(now time.Time) (trouble string) {
 	shard := d.cfg.Shard
 	followed, told := shard.Followed()
-	complete := told && !slices.ContainsFunc(d.nodes, func(n *Node) bool { return n.probed == 0 })
+	complete := told && !slices.ContainsFunc(d.sources, func(s *source) bool { return !s.tried }) &&
+		!slices.ContainsFunc(d.nodes, func(n *Node) bool { return n.probed == 0 })
 	if d.cluster.firstContact.IsZero() || !complete && now.Sub(d.cluster.firstContact) < ballotTime {
 		return ""
 	}
