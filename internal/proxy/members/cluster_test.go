@@ -263,8 +263,10 @@ func TestStartBesideTwoGenerationsServesNeither(t *testing.T) {
 				s.set("ab", "", 2)
 				s.expectCluster(3*time.Second, "", false)
 				s.set("ab", "b", 2)
+				time.Sleep(time.Second)
 				s.kill(stopped)
-				s.expectCluster(3*time.Second, want, true)
+				s.expectCluster(7*time.Second, "", false) // It may be a stall.
+				s.expectCluster(4*time.Second, want, true)
 			})
 		}
 	}

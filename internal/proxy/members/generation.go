@@ -16,8 +16,8 @@ import (
 const (
 	// recoveryAfter is how long a generation must lack a leader before another one is taken. It outlasts an election.
 	recoveryAfter = 5 * time.Second
-	// rivalAfter is how long all its nodes must be gone before a recovery with the same number is followed. It outlasts
-	// a restart.
+	// rivalAfter is how long all its nodes must be gone before a recovery with the same number is followed, or before a
+	// proxy that could not choose takes the other one. It outlasts a restart.
 	rivalAfter = 10 * time.Second
 )
 
@@ -69,7 +69,8 @@ func (d *Directory) checkRivals(now time.Time, id string) (clear bool, trouble s
 	answers := slices.ContainsFunc(d.nodes, func(n *Node) bool {
 		return n.identity.current(now) && areRivals(id, n.identity.Cluster)
 	})
-	return !answers || now.Sub(c.firstContact) > recoveryAfter && now.Sub(c.contested) > recoveryAfter, ""
+	hasStopped := now.Sub(c.contested) > rivalAfter // One that has had a leader may only be stalled.
+	return hasStopped && (!answers || now.Sub(c.firstContact) > recoveryAfter), ""
 }
 
 // isContender reports whether a node belongs to one of the generations between which the proxy cannot choose. Their
