@@ -63,6 +63,9 @@ func (n *Node) VerifyPeer(peer transport.Identity) error {
 	return n.clones.Check(peer)
 }
 
+// Predecessor returns the ID of a cluster from which this one was recovered, if nodes of that are seen to run.
+func (n *Node) Predecessor() string { return n.generations.Predecessor() }
+
 func (n *Node) noteOtherCluster(peer transport.Identity) {
 	what := "calls this node as its member"
 	if peer.DialedAt != "" {

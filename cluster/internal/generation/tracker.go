@@ -42,9 +42,28 @@ type Tracker struct {
 	cfg  Config
 	host Host
 
-	successorSeenAt   atomic.Int64           // the last contact with a later generation, by Clock.Elapsed
-	notSuccessor      atomic.Pointer[string] // see Config.NotSuccessor
-	newestClusterSeen atomic.Pointer[string] // see Observe
+	successorSeenAt   atomic.Int64            // the last contact with a later generation, by Clock.Elapsed
+	notSuccessor      atomic.Pointer[string]  // see Config.NotSuccessor
+	newestClusterSeen atomic.Pointer[string]  // see Observe
+	predecessor       atomic.Pointer[contact] // the last one with an earlier generation
+}
+
+// contact is a handshake with a node of another cluster, timed by Clock.Elapsed.
+type contact struct {
+	clusterID string
+	at        time.Duration
+}
+
+// predecessorGoneAfter is several times the longest pause between two calls of a node that looks for its peers.
+const predecessorGoneAfter = 10 * time.Second
+
+// Predecessor returns the ID of an earlier generation whose nodes still run, or "". They would stop within seconds of
+// meeting this node, unless they have had a quorum since.
+func (t *Tracker) Predecessor() string {
+	if c := t.predecessor.Load(); c != nil && t.cfg.Clock.Elapsed()-c.at < predecessorGoneAfter {
+		return c.clusterID
+	}
+	return ""
 }
 
 // NewTracker returns a tracker that has met no peer yet.
@@ -86,6 +105,7 @@ func (t *Tracker) Superseded(id string) bool {
 func (t *Tracker) Reject(peer transport.Identity, own string) error {
 	switch {
 	case Supersedes(own, peer.ClusterID):
+		t.predecessor.Store(&contact{peer.ClusterID, t.cfg.Clock.Elapsed()})
 		return fmt.Errorf("the data of node %s predate the recovery of this cluster: start it with --rejoin",
 			peer.NodeID)
 	case Supersedes(peer.ClusterID, own):

@@ -75,11 +75,18 @@ type Hello struct {
 	TakesSlow bool `json:"takes_slow,omitempty"`
 	// FirstShard names the cluster of shards to which the node belongs or last belonged, even if that shard is removed.
 	FirstShard string `json:"first_shard,omitempty"`
+	// Fenced is set while the node's shard serves no keys, because it awaits the other shards or they follow another
+	// generation of it.
+	Fenced bool `json:"fenced,omitempty"`
+	// Predecessor is the id of a cluster from which this one was recovered, if nodes of that are seen to run.
+	Predecessor string `json:"predecessor,omitempty"`
 }
 
 // ClusterNamer is a server's backend that tells its cluster without the state machine's lock, even while it loads.
 type ClusterNamer interface {
 	ClusterID() string
+	// Predecessor is as in Hello.
+	Predecessor() string
 }
 
 // Info is the reply to REDOUBT LINK INFO, in JSON. It is the view of one node.
@@ -92,8 +99,9 @@ type Info struct {
 	Stopping bool `json:"stopping"`
 	// Links is set once the node has seen the cluster reach Level.
 	Links bool `json:"links"`
-	// Upgraded is as in Hello.
+	// Upgraded and Fenced are as in Hello.
 	Upgraded bool `json:"upgraded"`
+	Fenced   bool `json:"fenced,omitempty"`
 	// Protected is set while the node accepts only clients on its own machine, because it has no password.
 	Protected bool `json:"protected"`
 	// CertificateUsers is set if a client's certificate can log it in.

@@ -38,6 +38,8 @@ type allegiance struct {
 	// id is that of the generation. It is empty before the choice, and if the nodes that were chosen are unnamed.
 	id     string
 	chosen bool
+	// met is set once a node of that generation has answered. Until then, only the operator has named it.
+	met bool
 	// family is what its nodes have in common with those of the other shards.
 	family string
 	// provisional is set while only a minority of the seeds has named the cluster. If most of them then name another,

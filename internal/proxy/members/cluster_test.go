@@ -226,6 +226,37 @@ func TestRecoveryIsFollowedOnlyWithoutLeader(t *testing.T) {
 	})
 }
 
+func TestProxyFollowsTheGenerationThatTheShardsFollow(t *testing.T) {
+	inScene(t, func(s *scene) {
+		s.change(func() { s.fenced = "c" })
+		s.replace("c", "ours.2.5")
+		s.kill("ab")
+		s.expectCluster(time.Minute, "ours", false)
+		s.change(func() { s.fenced = "abc" })
+		s.set("ab", "a", 2)
+		if status := s.expectCluster(time.Minute, "ours", false); status.Trouble != troubleFenced {
+			s.t.Errorf("while both are fenced: %+v", status)
+		}
+		s.change(func() { s.fenced = "ab" })
+		s.expectCluster(2*time.Second, "ours.2.5", true)
+	})
+}
+
+func TestNamedClusterIsNotDisplacedWhileItRuns(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newScene(t)
+		s.clusters["c"] = "ours.2.5"
+		s.predecessor = "ours"
+		s.set("c", "c", 2)
+		s.start(Config{Seeds: []string{"c:1"}, Cluster: "ours"})
+		if status := s.expectCluster(time.Minute, "ours", false); status.Trouble != troubleUnlisted {
+			t.Errorf("%+v", status)
+		}
+		s.change(func() { s.predecessor = "" })
+		s.expectCluster(time.Second, "ours.2.5", true)
+	})
+}
+
 func TestTwoRecoveriesAreNotFollowed(t *testing.T) {
 	inScene(t, func(s *scene) {
 		s.replace("b", "ours.2.5")

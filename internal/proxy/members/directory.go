@@ -293,7 +293,7 @@ func (d *Directory) Led() bool {
 type Status struct {
 	Known, Answering int // addresses
 	Led              bool
-	// Ready is set if a node answers that has a leader, as far as it tells.
+	// Ready is set if a node answers that has a leader and is not fenced, as far as it tells.
 	Ready bool
 	// LoggedIn is set if a node answers the proxy's own questions, or is too old for them, without asking for a login.
 	LoggedIn bool
@@ -323,7 +323,7 @@ func (d *Directory) Status() Status {
 		if n.answers(now) {
 			s.Answering++
 			s.LoggedIn = s.LoggedIn || (!n.needsLogin && !n.refuses)
-			s.Ready = s.Ready || n.rank() <= rankUntold
+			s.Ready = s.Ready || n.rank() <= rankUntold && !n.identity.Fenced
 		}
 	}
 	return s

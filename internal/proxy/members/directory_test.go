@@ -36,6 +36,8 @@ type fakeCluster struct {
 	clusters    map[string]string
 	old, logins string
 	upgraded    bool
+	// fenced has the nodes that say so, and predecessor is what all say.
+	fenced, predecessor string
 	// redis has the error with which a server of another kind answers everything but AUTH.
 	redis map[string]string
 }
@@ -117,12 +119,15 @@ func (f *fakeCluster) answer(id, word string) (reply any, alive bool) {
 		if first, _, isShard := strings.Cut(hello.Cluster, "-"); isShard {
 			hello.FirstShard = first
 		}
+		hello.Fenced = strings.Contains(f.fenced, id)
+		hello.Predecessor = f.predecessor
 		return hello, alive
 	case word == "secret":
 		f.logins += id
 		return "OK", alive
 	case word == "INFO":
 		view.Upgraded = f.upgraded && !strings.Contains(f.old, id)
+		view.Fenced = strings.Contains(f.fenced, id)
 		f.probes++
 		return view, alive
 	case word == "MEMBERS":

@@ -26,6 +26,9 @@ const (
 		"is served; stop the wrong one, or restart the proxy with --cluster and the id of the right one"
 	troubleEarlier = "only a generation from before the recovery has a leader, and it lacks the writes since; " +
 		"if it is the one to keep, restart the proxy, and change --cluster if it has that flag"
+	troubleUnlisted = "TWO CLUSTERS: only a recovery answers, but the cluster that --cluster names still runs; " +
+		"add its addresses to --nodes, or change --cluster"
+	troubleFenced = "the shard is fenced, and serves no keys; redoubt cluster shards says why"
 )
 
 // ledClusters returns the ids that have a leader.
@@ -111,24 +114,43 @@ func (d *Directory) chooseForShard(now time.Time) (trouble string) {
 	return ""
 }
 
-// followRecovery changes to another generation that has a leader, if the present one has none. It never goes back.
+// anySays reports whether a node of a cluster has just said something for which holds is true.
+func (d *Directory) anySays(now time.Time, id string, holds func(link.Hello) bool) bool {
+	return slices.ContainsFunc(d.nodes, func(n *Node) bool {
+		return n.identity.Cluster == id && n.identity.current(now) && holds(n.identity.Hello)
+	})
+}
+
+// serves leaves out a fenced shard. The other shards have not accepted its generation, or have replaced it.
+func serves(h link.Hello) bool { return h.Led && !h.Fenced }
+
+// followRecovery changes to another generation that serves, if the present one does not. It never goes back.
 func (d *Directory) followRecovery(now time.Time) (trouble string) {
 	c := &d.cluster
-	for _, n := range d.nodes {
-		if n.identity.Cluster == c.id && n.identity.current(now) {
-			c.seen = now
-			if n.identity.Led {
-				c.led = now
-				c.rivalSince = time.Time{}
-				return ""
-			}
-		}
+	if d.anySays(now, c.id, func(link.Hello) bool { return true }) {
+		c.seen = now
+		c.met = true
 	}
-	rivals := d.ledRivals(now, c.id)
-	if len(rivals) == 0 {
+	if d.anySays(now, c.id, serves) {
+		c.led = now
 		c.rivalSince = time.Time{}
 		return ""
 	}
+	rivals := slices.DeleteFunc(d.ledRivals(now, c.id), func(id string) bool { return !d.anySays(now, id, serves) })
+	if len(rivals) > 0 {
+		trouble = d.chooseSuccessor(now, rivals)
+	} else {
+		c.rivalSince = time.Time{}
+	}
+	if now.Sub(c.led) > recoveryAfter && d.anySays(now, c.id, func(h link.Hello) bool { return h.Fenced }) {
+		return cmp.Or(trouble, troubleFenced)
+	}
+	return trouble
+}
+
+// chooseSuccessor follows one of the generations that serve, once the present one has had its time.
+func (d *Directory) chooseSuccessor(now time.Time, rivals []string) (trouble string) {
+	c := &d.cluster
 	c.rivalSince = cmp.Or(c.rivalSince, now)
 	rivals = slices.DeleteFunc(rivals, func(id string) bool { return cluster.Supersedes(c.id, id) })
 	over := now.Sub(c.seen) > rivalAfter
@@ -141,6 +163,8 @@ func (d *Directory) followRecovery(now time.Time) (trouble string) {
 		return troubleEarlier
 	case len(rivals) > 1:
 		return troubleTwoClusters
+	case !c.met && d.cfg.Cluster == c.id && d.anySays(now, rivals[0], func(h link.Hello) bool { return h.Predecessor == c.id }):
+		return troubleUnlisted
 	default:
 		d.follow(now, rivals[0])
 	}

@@ -44,6 +44,7 @@ func (s *sideConn) probe(ctx context.Context) (info link.Info, err error) {
 	}
 	s.identity.Led = info.Leader != ""
 	s.identity.Upgraded = info.Upgraded
+	s.identity.Fenced = info.Fenced
 	s.identity.told = time.Now()
 	if s.identity.Routes {
 		s.updateView(info.Table)

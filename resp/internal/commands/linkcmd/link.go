@@ -215,6 +215,10 @@ func (e Env) hello(w *wire.Writer) {
 	if st := e.Router.LastSlots(); st != nil {
 		hello.FirstShard = st.Cluster
 	}
+	hello.Fenced = e.fenced()
+	if namer, ok := e.Backend.(link.ClusterNamer); ok {
+		hello.Predecessor = namer.Predecessor()
+	}
 	e.Client.SetSeal(hello.Seal)
 	commands.ReplyJSON(w, hello)
 }
@@ -331,7 +335,7 @@ func (e Env) info(w *wire.Writer) {
 		Stopping: e.Serving.Err() != nil, Links: e.hasLinks(), Upgraded: e.upgraded(), Protected: e.Users.Protected(),
 		CertificateUsers: e.Config.String("tls-auth-clients-user") != "off",
 		Table:            e.Router.ProxyTable(e.shardID()).Version, IdleTimeout: e.Config.Int("timeout"),
-		ListenerEpoch: e.Events.Dismissals() + 1,
+		ListenerEpoch: e.Events.Dismissals() + 1, Fenced: e.fenced(),
 	}
 	view.ID, view.Leader, view.Term = e.Roles.Leadership()
 	commands.ReplyJSON(w, view)

@@ -67,6 +67,11 @@ func CutOwning(s *session.Session, args [][]byte) (digest uint64, wrapped [][]by
 
 func (e Env) shardID() string { return slots.ShardID(e.clusterID()) }
 
+func (e Env) fenced() bool {
+	st := e.Router.LastSlots()
+	return st != nil && st.Fenced && !st.Removed
+}
+
 func (e Env) shards(w *wire.Writer) {
 	if e.Backend.Loading() && !e.Backend.Importing() {
 		w.Error(errBehind)
