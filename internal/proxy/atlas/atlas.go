@@ -164,11 +164,11 @@ func (a *Atlas) followed(id string) (cluster string, told bool) {
 	return cluster, true
 }
 
-// search asks another shard for the addresses of one at which nobody answers.
+// search asks another shard for the addresses of one at which nobody answers, or only a generation that is fenced.
 func (a *Atlas) search(s *shard, turn int) error {
 	wanted := turn == 0 || a.cfg.Cluster.Table.Load().Has(s.routed) // The first turn comes before its Table.
 	others := slices.DeleteFunc(slices.Clone(a.shards()), func(o *shard) bool { return o == s || o.nodes.View() == nil })
-	if !wanted || len(others) == 0 || s.nodes.Status().Answering > 0 {
+	if status := s.nodes.Status(); !wanted || len(others) == 0 || status.Answering > 0 && !status.Fenced {
 		return nil
 	}
 	return s.nodes.LearnMembers(others[turn%len(others)].nodes)

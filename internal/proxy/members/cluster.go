@@ -47,10 +47,12 @@ type allegiance struct {
 	provisional, outvoted bool
 	// These are when any node first spoke, when the generation last had a leader, and when it last had a node.
 	firstContact, led, seen time.Time
-	// rivalSince is since when only another generation has had a leader, or zero.
-	rivalSince time.Time
-	// contested is when two generations last had leaders, before the choice. Both have contestedOrigin.
-	contested       time.Time
+	// sole is the only generation that has had a leader in each review from soleSince to soleUntil.
+	sole                 string
+	soleSince, soleUntil time.Time
+	// contenders are the generations that were seen with a leader beside another. Those between which a proxy that starts
+	// cannot choose have contestedOrigin.
+	contenders      []string
 	contestedOrigin string
 	// trouble says why no cluster can be used, or is empty.
 	trouble string

@@ -212,7 +212,7 @@ func TestRecoveryIsFollowedOnlyWithoutLeader(t *testing.T) {
 		s.replace("c", recovered)
 		s.expectCluster(time.Minute, "ours", true)
 		s.set("ab", "", 2)
-		s.expectCluster(3*time.Second, "ours", false) // It may be an election.
+		s.expectCluster(9*time.Second, "ours", false) // It may be an election.
 		s.expectCluster(3*time.Second, recovered, true)
 		s.expectAbandoned(0, true)
 		s.set("ab", "a", 3)
@@ -264,7 +264,8 @@ func TestTwoRecoveriesAreNotFollowed(t *testing.T) {
 		s.kill("a")
 		s.expectCluster(time.Minute, "ours", false)
 		s.kill("c")
-		s.expectCluster(2*time.Second, "ours.2.5", true)
+		s.expectCluster(7*time.Second, "ours", false) // It may be a stall.
+		s.expectCluster(4*time.Second, "ours.2.5", true)
 	})
 }
 
@@ -302,6 +303,47 @@ func TestStartBesideTwoGenerationsServesNeither(t *testing.T) {
 		}
 	}
 	besideRecovery(t, Config{}, "", func(s *scene) { s.expectCluster(6*time.Second, "ours.2.5", true) })
+}
+
+func TestOnlyARecoveryThatWasNoRivalIsFollowedAtOnce(t *testing.T) {
+	inScene(t, func(s *scene) {
+		s.kill("ab")
+		s.replace("c", "ours.2.5")
+		s.expectCluster(2*time.Second, "ours.2.5", true)
+	})
+	besideRecovery(t, Config{Cluster: "ours"}, "a", func(s *scene) {
+		s.expectCluster(time.Second, "ours", true)
+		s.kill("ab")
+		s.expectCluster(8*time.Second, "ours", false)
+	})
+}
+
+func TestAbsenceOfTheProxyDecidesNoContest(t *testing.T) {
+	besideRecovery(t, Config{}, "a", func(s *scene) {
+		s.expectCluster(2*time.Second, "", false)
+		s.kill("abc")
+		s.expectCluster(time.Minute, "", false)
+		s.set("c", "c", 2)
+		s.expectCluster(9*time.Second, "", false)
+	})
+	var c allegiance
+	c.noteLeaders(time.Now(), []string{"ours"})
+	if alone := c.noteLeaders(time.Now().Add(time.Minute), []string{"ours"}); alone != 0 {
+		t.Errorf("a pause of the process counts as %v", alone)
+	}
+}
+
+func TestStartWaitsForAGenerationThatMayRunUnseen(t *testing.T) {
+	for flag, wait := range map[string]time.Duration{"": 9 * time.Second, "ours.2.6": time.Minute} {
+		synctest.Test(t, func(t *testing.T) {
+			s := newScene(t)
+			s.clusters["c"] = "ours.2.5"
+			s.predecessor = "ours"
+			s.set("c", "c", 2)
+			s.start(Config{Seeds: []string{"a:1", "c:1"}, Cluster: flag})
+			s.expectCluster(wait, flag, false)
+		})
+	}
 }
 
 func TestLossOfOneAddressDecidesNoContest(t *testing.T) {

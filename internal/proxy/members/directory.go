@@ -295,6 +295,8 @@ type Status struct {
 	Led              bool
 	// Ready is set if a node answers that has a leader and is not fenced, as far as it tells.
 	Ready bool
+	// Fenced is set if a node that answers says so.
+	Fenced bool
 	// LoggedIn is set if a node answers the proxy's own questions, or is too old for them, without asking for a login.
 	LoggedIn bool
 	// Cluster is the id of the cluster that is followed, if that is known. Trouble says why none can be used.
@@ -322,6 +324,7 @@ func (d *Directory) Status() Status {
 		}
 		if n.answers(now) {
 			s.Answering++
+			s.Fenced = s.Fenced || n.identity.Fenced
 			s.LoggedIn = s.LoggedIn || (!n.needsLogin && !n.refuses)
 			s.Ready = s.Ready || n.rank() <= rankUntold && !n.identity.Fenced
 		}

@@ -16,8 +16,8 @@ import (
 const (
 	// recoveryAfter is how long a generation must lack a leader before another one is taken. It outlasts an election.
 	recoveryAfter = 5 * time.Second
-	// rivalAfter is how long all its nodes must be gone before a recovery with the same number is followed, or before a
-	// proxy that could not choose takes the other one. It outlasts a restart.
+	// rivalAfter is how long all its nodes must be gone before a recovery with the same number is followed. One of two
+	// that have had leaders side by side must be alone for as long. It outlasts a restart.
 	rivalAfter = 10 * time.Second
 )
 
@@ -26,7 +26,7 @@ const (
 		"is served; stop the wrong one, or restart the proxy with --cluster and the id of the right one"
 	troubleEarlier = "only a generation from before the recovery has a leader, and it lacks the writes since; " +
 		"if it is the one to keep, restart the proxy, and change --cluster if it has that flag"
-	troubleUnlisted = "TWO CLUSTERS: only a recovery answers, but the cluster that --cluster names still runs; " +
+	troubleUnlisted = "TWO CLUSTERS: only a recovery answers, but the cluster that --cluster names may still run; " +
 		"add its addresses to --nodes, or change --cluster"
 	troubleFenced = "the shard is fenced, and serves no keys; redoubt cluster shards says why"
 )
@@ -41,9 +41,9 @@ func (d *Directory) ledClusters(now time.Time) (ids []string) {
 	return ids
 }
 
-// ledRivals returns the other generations of a cluster that have a leader.
-func (d *Directory) ledRivals(now time.Time, id string) []string {
-	return slices.DeleteFunc(d.ledClusters(now), func(other string) bool { return !areRivals(id, other) })
+// ledGenerations returns the generations of a cluster that have a leader.
+func (d *Directory) ledGenerations(now time.Time, id string) []string {
+	return slices.DeleteFunc(d.ledClusters(now), func(other string) bool { return originOf(other) != originOf(id) })
 }
 
 func areRivals(a, b string) bool { return a != b && originOf(a) == originOf(b) }
@@ -61,19 +61,45 @@ func (d *Directory) bestGeneration(now time.Time, origin string) (best link.Hell
 	return best
 }
 
+// noteLeaders records which generations have a leader, and returns for how long just one of them has had one. Time in
+// which the proxy was paused or heard nobody does not count, or the first to answer afterwards would win.
+func (c *allegiance) noteLeaders(now time.Time, ids []string) (alone time.Duration) {
+	if len(ids) != 1 {
+		c.sole = ""
+		for _, id := range ids {
+			if !slices.Contains(c.contenders, id) && len(c.contenders) < nodesMax {
+				c.contenders = append(c.contenders, id)
+			}
+		}
+		return 0
+	}
+	if c.sole != ids[0] || now.Sub(c.soleUntil) > silentAfter {
+		c.sole = ids[0]
+		c.soleSince = now
+	}
+	c.soleUntil = now
+	return now.Sub(c.soleSince)
+}
+
 // checkRivals reports whether a proxy that starts may take a generation. A rival gets the time for an election.
 func (d *Directory) checkRivals(now time.Time, id string) (clear bool, trouble string) {
 	c := &d.cluster
-	led := d.ledRivals(now, id)
-	if len(led) > 1 || len(led) == 1 && slices.Contains(d.ledClusters(now), id) {
-		c.contested, c.contestedOrigin = now, originOf(id)
+	led := d.ledGenerations(now, id)
+	alone := c.noteLeaders(now, led)
+	if len(led) > 1 {
+		c.contestedOrigin = originOf(id)
 		return false, troubleTwoClusters
+	}
+	// A generation that has had a leader, or has just called this one, may only be stalled.
+	unheard := slices.ContainsFunc(d.nodes, func(n *Node) bool { return n.identity.told.IsZero() })
+	called := unheard && d.anySays(now, id, func(h link.Hello) bool { return h.Led && h.Predecessor != "" })
+	if called || id != "" && c.contestedOrigin == originOf(id) {
+		return alone > rivalAfter, ""
 	}
 	answers := slices.ContainsFunc(d.nodes, func(n *Node) bool {
 		return n.identity.current(now) && areRivals(id, n.identity.Cluster)
 	})
-	hasStopped := now.Sub(c.contested) > rivalAfter // One that has had a leader may only be stalled.
-	return hasStopped && (!answers || now.Sub(c.firstContact) > recoveryAfter), ""
+	return !answers || now.Sub(c.firstContact) > recoveryAfter, ""
 }
 
 // isContender reports whether a node belongs to one of the generations between which the proxy cannot choose. Their
@@ -131,42 +157,42 @@ func (d *Directory) followRecovery(now time.Time) (trouble string) {
 		c.seen = now
 		c.met = true
 	}
-	if d.anySays(now, c.id, serves) {
+	serving := slices.DeleteFunc(d.ledGenerations(now, c.id), func(id string) bool { return !d.anySays(now, id, serves) })
+	eligible := slices.DeleteFunc(slices.Clone(serving), func(id string) bool { return cluster.Supersedes(c.id, id) })
+	alone := c.noteLeaders(now, eligible)
+	lost := now.Sub(c.led) > recoveryAfter
+	switch {
+	case slices.Contains(eligible, c.id):
 		c.led = now
-		c.rivalSince = time.Time{}
-		return ""
+	case len(eligible) == 1:
+		return d.chooseSuccessor(now, eligible[0], alone)
+	case len(eligible) > 1 && lost:
+		return troubleTwoClusters
+	case len(serving) > 0 && now.Sub(c.seen) > rivalAfter:
+		return troubleEarlier
+	case lost && d.anySays(now, c.id, func(h link.Hello) bool { return h.Fenced }):
+		return troubleFenced
 	}
-	rivals := slices.DeleteFunc(d.ledRivals(now, c.id), func(id string) bool { return !d.anySays(now, id, serves) })
-	if len(rivals) > 0 {
-		trouble = d.chooseSuccessor(now, rivals)
-	} else {
-		c.rivalSince = time.Time{}
-	}
-	if now.Sub(c.led) > recoveryAfter && d.anySays(now, c.id, func(h link.Hello) bool { return h.Fenced }) {
-		return cmp.Or(trouble, troubleFenced)
-	}
-	return trouble
+	return ""
 }
 
-// chooseSuccessor follows one of the generations that serve, once the present one has had its time.
-func (d *Directory) chooseSuccessor(now time.Time, rivals []string) (trouble string) {
+// chooseSuccessor follows the generation that has served alone for so long, once the present one has had its time.
+func (d *Directory) chooseSuccessor(now time.Time, id string, alone time.Duration) (trouble string) {
 	c := &d.cluster
-	c.rivalSince = cmp.Or(c.rivalSince, now)
-	rivals = slices.DeleteFunc(rivals, func(id string) bool { return cluster.Supersedes(c.id, id) })
+	later := cluster.Supersedes(id, c.id)
 	over := now.Sub(c.seen) > rivalAfter
-	if slices.ContainsFunc(rivals, func(id string) bool { return cluster.Supersedes(id, c.id) }) {
+	if later {
 		over = now.Sub(c.led) > recoveryAfter || now.Sub(c.seen) > ballotTime
 	}
+	// Only a later generation can tell whether the present one still runs.
+	mayRun := !later || d.anySays(now, id, func(h link.Hello) bool { return h.Predecessor == c.id })
 	switch {
-	case !over, now.Sub(c.rivalSince) <= ballotTime: // If the proxy itself was away, the first to answer must not win.
-	case len(rivals) == 0:
-		return troubleEarlier
-	case len(rivals) > 1:
-		return troubleTwoClusters
-	case !c.met && d.cfg.Cluster == c.id && d.anySays(now, rivals[0], func(h link.Hello) bool { return h.Predecessor == c.id }):
+	case !over, alone <= ballotTime:
+	case alone <= rivalAfter && slices.Contains(c.contenders, id): // It may be a mistake, and the other only stalled.
+	case !c.met && d.cfg.Cluster == c.id && mayRun:
 		return troubleUnlisted
 	default:
-		d.follow(now, rivals[0])
+		d.follow(now, id)
 	}
 	return ""
 }

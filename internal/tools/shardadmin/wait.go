@@ -98,7 +98,7 @@ func checkAnswers(st *slots.Status, id string) error {
 
 func checkUnfenced(s *slots.ShardStatus) error {
 	if s.Fenced {
-		return notYetf("shard %s is fenced until it hears from %s; no shard answers while it follows another generation of this one",
+		return notYetf("shard %s is fenced until it hears from %s, which may be down or follow another generation of it",
 			Name(s.Shard), cmp.Or(names(s.WaitingFor), "all other shards"))
 	}
 	return nil
