@@ -144,7 +144,7 @@ func (h raftHost) NewestSnapshot() uint64 { return h.compactor.Index() }
 // For packages clones and generation.
 
 func (h raftHost) dropProcess(process string) {
-	if t, ok := h.cfg.Peers.(capability.Peers[transport.Identity]); ok {
+	if t, ok := h.cfg.Peers.(capability.Dropper[transport.Identity]); ok {
 		t.Drop(func(peer transport.Identity) bool { return peer.Process == process })
 	}
 }

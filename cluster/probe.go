@@ -15,10 +15,8 @@ func (n *Node) handleProbe(peer transport.Identity, req, dst []byte) ([]byte, er
 	}
 	before := n.view.Leadership()
 	p := probe.Response{Term: before.Term, ContactAge: probe.NoContact}
-	if !n.roster.Admitted() || !n.rollback.Load().Guard().MayFollow(peer.NodeID, before.Term) {
-		// An old copy has forgotten later terms, so it confirms no leader. Without a term a node is not promoted
-		// either, whichever build leads.
-		p.Term = 0
+	if !n.mayConfirm(peer.NodeID, before.Term) {
+		p.Term = 0 // Without a term a node is not promoted either, whichever build leads.
 	} else if before.ID != "" && string(before.ID) == peer.NodeID {
 		short := n.voter.GivePromise(req)
 		if n.view.Leadership() == before { // otherwise this node may already be voting for another
@@ -28,4 +26,9 @@ func (n *Node) handleProbe(peer transport.Identity, req, dst []byte) ([]byte, er
 	p.LastIndex, p.WallMillis = n.raft.LastIndex(), n.cfg.Clock.Now().UnixMilli()
 	p.Applied = n.applier.reached(n.logs.Durable(n.raft.AppliedIndex()))
 	return p.Append(dst), nil
+}
+
+// mayConfirm reports whether this node's term counts for a leader. An old copy has forgotten later terms.
+func (n *Node) mayConfirm(leader string, term uint64) bool {
+	return n.roster.Admitted() && n.rollback.Load().Guard().MayFollow(leader, term)
 }

@@ -33,13 +33,22 @@ func (n *Node) ConfirmReadAsync(done func(error)) {
 	}
 	index := n.commitIndex()
 	n.readIndex.Join(l.id(), func(err error) {
-		// Later entries matter too, because a read has to wait while they are applied.
-		if err == nil && n.applier.index() < max(index, n.raft.LastIndex()) {
-			n.life.Go(func() { done(n.awaitApplied(l, index)) })
+		if err != nil {
+			done(err)
 			return
 		}
-		done(err)
+		n.whenApplied(l, index, done)
 	})
+}
+
+// whenApplied is awaitApplied with a callback.
+func (n *Node) whenApplied(l *leaderTerm, index uint64, done func(error)) {
+	// Later entries matter too, because a read has to wait while they are applied.
+	if n.applier.index() < max(index, n.raft.LastIndex()) {
+		n.life.Go(func() { done(n.awaitApplied(l, index)) })
+		return
+	}
+	done(nil)
 }
 
 // commitIndex returns the highest index that any node can know to be committed. That is Raft's commit index capped at

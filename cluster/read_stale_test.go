@@ -106,7 +106,7 @@ func TestFailedNodeConfirmsNoLeader(t *testing.T) {
 		s.WaitConverged()
 		l, f := s.WaitLeader(), follower(s)
 		f.Node().StorageFailed(io.ErrShortWrite)
-		if _, err := f.Node().ContactAge(l.ID); err == nil {
+		if _, err := f.Node().ContactAge(l.ID); err == nil || confirms(f, readQuorumOf(l)) {
 			t.Error("a node that has failed confirms a leader")
 		}
 	})

@@ -112,6 +112,9 @@ func TestOldCopyDoesNotCount(t *testing.T) {
 		if !deposed.Node().Leading() {
 			t.Fatal("the deposed leader has noticed too early")
 		}
+		if got := old.Node().QuorumMember().Term(); got.Term != 0 {
+			t.Errorf("an old copy names a term to a proxy: %+v", got)
+		}
 		if got, err := deposed.Read(simtest.Strong, "DBSIZE"); err == nil {
 			t.Errorf("a read was confirmed: %v", got)
 		}

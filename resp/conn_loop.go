@@ -34,6 +34,7 @@ type eventLoop struct {
 	proposals []*command.Proposal
 	rounds    reads.Queue[*conn] // reads that wait for a read-index round
 	leases    reads.Queue[*conn] // reads that wait for the lease, or for committed entries to be applied
+	proxied   reads.Queue[*conn] // reads whose round a proxy makes
 
 	// shared has the *mux.Conn of each id that carries streams, and batch gathers the replies to those streams.
 	shared sync.Map
@@ -152,7 +153,7 @@ func (l *eventLoop) close() {
 func (l *eventLoop) readLoop() {
 	var ready []*conn
 	for {
-		err := l.poller.Wait(!l.rounds.Gathering() && !l.leases.Gathering(), l.onEvent)
+		err := l.poller.Wait(!l.rounds.Gathering() && !l.leases.Gathering() && !l.proxied.Gathering(), l.onEvent)
 		l.mu.Lock()
 		closed := l.closed
 		l.mu.Unlock()
@@ -333,8 +334,9 @@ func (l *eventLoop) dispatch(c *conn) {
 // submit passes on the batches of this round together, so that writes share an entry and reads share a confirmation.
 func (l *eventLoop) submit() {
 	l.proposeWrites()
-	l.confirm(&l.rounds, Backend.ConfirmReadAsync)
-	l.confirm(&l.leases, confirmLeaseAsync)
+	l.confirm(&l.rounds, confirmByRound)
+	l.confirm(&l.leases, confirmByLease)
+	l.confirm(&l.proxied, confirmByProxy)
 }
 
 func (l *eventLoop) proposeWrites() {

@@ -13,6 +13,8 @@ func (l *eventLoop) dispatchReads(c *conn) {
 	switch {
 	case len(c.reads) > readRunMax:
 		l.offload(c, c.flushAndSend)
+	case mode == reads.Round && c.link.ReadQuorum() != 0:
+		l.proxied.Collect(c)
 	case mode == reads.Round:
 		l.rounds.Collect(c)
 	case mode == reads.Lease && !l.srv.backend.LeaseHolds():
@@ -45,13 +47,13 @@ const callbackConnsMax = 8
 
 // confirm starts a confirmation if one is due. Its callback owns the connections of the batch until it has answered
 // them. Close waits for all connections, and so for the callback.
-func (l *eventLoop) confirm(q *reads.Queue[*conn], start func(Backend, func(error))) {
+func (l *eventLoop) confirm(q *reads.Queue[*conn], start func(*Server, []*conn, func(error))) {
 	batch := q.NextBatch()
 	if batch == nil {
 		return
 	}
 	began := time.Now()
-	start(l.srv.backend, func(err error) {
+	start(l.srv, batch, func(err error) {
 		if len(batch) > callbackConnsMax {
 			go l.confirmed(q, batch, time.Since(began), err)
 		} else {
@@ -60,7 +62,21 @@ func (l *eventLoop) confirm(q *reads.Queue[*conn], start func(Backend, func(erro
 	})
 }
 
-func confirmLeaseAsync(b Backend, done func(error)) { go func() { done(b.ConfirmLease()) }() }
+func confirmByRound(s *Server, _ []*conn, done func(error)) { s.backend.ConfirmReadAsync(done) }
+
+func confirmByLease(s *Server, _ []*conn, done func(error)) {
+	go func() { done(s.backend.ConfirmLease()) }()
+}
+
+// confirmByProxy makes a round after all if the proxies differ in their read quorums, as they do just after a change.
+func confirmByProxy(s *Server, batch []*conn, done func(error)) {
+	digest := batch[0].link.ReadQuorum()
+	if slices.ContainsFunc(batch, func(c *conn) bool { return c.link.ReadQuorum() != digest }) {
+		confirmByRound(s, batch, done)
+		return
+	}
+	s.reads.PrepareForProxy(digest, done)
+}
 
 // confirmed answers a batch. It leaves the next confirmation to the reader, which first adds the reads that have
 // arrived meanwhile.

@@ -29,6 +29,10 @@ func (c *conn) confirm() (leaderClock bool, err error) {
 		return leaderClock, c.srv.roles.WrapCause(err)
 	}
 	err = c.outage.Await(false, func(deadline time.Time) (err error) {
+		if digest := c.link.ReadQuorum(); digest != 0 && c.srv.reads.AwaitForProxy(digest) == nil {
+			leaderClock = true
+			return nil
+		}
 		leaderClock, err = c.srv.reads.ConfirmOnce(&c.Session, deadline)
 		return err
 	})

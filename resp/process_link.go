@@ -35,7 +35,7 @@ func (c *conn) processOwning(digest uint64, args [][]byte) bool {
 
 // tryLink executes REDOUBT LINK on an event loop, unless it may wait, or a batch has to be answered first.
 func (c *conn) tryLink(spec *command.Spec, args [][]byte) bool {
-	if !linkcmd.IsNext(args) || len(c.reads)+len(c.pending) > 0 || c.w.Len() >= socket.SendBytesMax {
+	if !linkcmd.Frequent(args) || len(c.reads)+len(c.pending) > 0 || c.w.Len() >= socket.SendBytesMax {
 		return false
 	}
 	mark := c.w.Len()
@@ -58,6 +58,7 @@ var places = [...]linkcmd.Place{
 // classify decides what becomes of a command. processCommand and processCommandInLoop both act on its answer.
 func (c *conn) classify(spec *command.Spec, args [][]byte) action {
 	act := c.classifyUnnumbered(spec, args)
+	c.link.Cover(spec, places[act])
 	if !c.link.Active() {
 		return act
 	}
@@ -124,6 +125,6 @@ func linkEnv(c *conn) linkcmd.Env {
 	s := c.srv
 	return linkcmd.Env{
 		Session: &c.Session, Batch: &c.link, Client: connView{c}, Backend: s.backend, Roles: s.roles, Users: s.users,
-		Router: s.router, Config: s.cfg, Events: s.events, Serving: s.ctx,
+		Router: s.router, Config: s.cfg, Events: s.events, Keyspace: &s.events.Keyspace, Serving: s.ctx,
 	}
 }

@@ -250,6 +250,9 @@ func (t *Transport) register(s *stream) error {
 	return nil
 }
 
+// Process returns the Identity.Process that peers see.
+func (t *Transport) Process() string { return t.process }
+
 func (t *Transport) self() Identity {
 	id := t.cfg.Self()
 	id.Process = t.process

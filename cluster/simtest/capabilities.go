@@ -20,6 +20,9 @@ func (t raftTransport) SetPipelineDepth(requests int) { t.e.depth.Store(int64(re
 // Release implements capability.Releaser. This transport retries nothing, so it only refuses further snapshots.
 func (t raftTransport) Release() { t.e.released.Store(true) }
 
+// Process implements capability.Peers.
+func (p peers) Process() string { return p.e.identity().Process }
+
 // Drop implements capability.Peers. The calls and pipelines on a dropped connection fail at both ends.
 func (p peers) Drop(match func(peer transport.Identity) bool) int {
 	dropped := 0

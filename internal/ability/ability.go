@@ -44,6 +44,7 @@ type Backend interface {
 	ModuleSource
 	PopReverser
 	ProxyGuide
+	QuorumReader
 	RestoreChecker
 	RestoreLocator
 	RollCaller
@@ -165,6 +166,9 @@ type ProxyGuide interface {
 	ShardMembers(ctx context.Context, shard string) ([]link.Member, error)
 	PinSlots(ctx context.Context, pin link.Pin) (holds bool, err error)
 }
+
+// QuorumReader takes part in the reads that a proxy confirms.
+type QuorumReader interface{ QuorumMember() link.QuorumMember }
 
 // RestoreChecker returns why a backup whose keys take the given memory cannot be restored.
 type RestoreChecker interface {

@@ -216,3 +216,23 @@ func TestVerificationEndsWithTheNode(t *testing.T) {
 		})
 	}
 }
+
+func TestOnlyAVerifiedProcessIsNamedToAProxy(t *testing.T) {
+	withMember(t, func(t *testing.T, m *member) {
+		expect := func(instance, want string) {
+			t.Helper()
+			synctest.Wait()
+			if got := m.Accepted("n3", instance); got != want {
+				t.Errorf("accepted %q, want %q", got, want)
+			}
+		}
+		expect("", "")
+		m.meet("first")
+		expect("", "first")
+		expect("new", "")
+		<-m.call(transport.Identity{NodeID: "n3", Instance: "new", Process: "copy"})
+		expect("new", "")
+		m.answer("original", nil)
+		expect("new", "original")
+	})
+}

@@ -181,6 +181,17 @@ func (d *Detector) isAccepted(peer transport.Identity) bool {
 	return p.current == peer.Process
 }
 
+// Accepted returns the accepted process of a data directory, or "" while there is none. It does not wait.
+func (d *Detector) Accepted(nodeID, instance string) string {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	p := d.byNode[nodeID]
+	if p == nil || p.instance != instance || p.first != nil && !lifecycle.IsClosed(p.first.verified) {
+		return ""
+	}
+	return p.current
+}
+
 // beginVerify marks a node as being verified. It returns a copy of its state, or nil if the node is not tracked.
 func (d *Detector) beginVerify(nodeID string) (*nodeProcesses, error) {
 	d.mu.Lock()

@@ -37,8 +37,14 @@ func (rd *Indexer) newRound(term api.Term, done func(error)) *round {
 	t := &round{
 		rd: rd, term: term, began: rd.cfg.Clock.Elapsed(), config: rd.cfg.Host.ConfigurationChanges(), done: done,
 	}
+	t.peers, t.need = rd.voters()
+	return t
+}
+
+// voters returns the other voters of the latest configuration, and how many of them complete a majority.
+func (rd *Indexer) voters() (peers []raft.Server, need int) {
 	servers := rd.cfg.Host.Servers()
-	t.peers = make([]raft.Server, 0, len(servers))
+	peers = make([]raft.Server, 0, len(servers))
 	voters, self := 0, false
 	for _, s := range servers {
 		if s.Suffrage != raft.Voter {
@@ -49,13 +55,20 @@ func (rd *Indexer) newRound(term api.Term, done func(error)) *round {
 			self = true
 			continue
 		}
-		t.peers = append(t.peers, s)
+		peers = append(peers, s)
 	}
-	t.need = voters/2 + 1
+	need = voters/2 + 1
 	if self {
-		t.need--
+		need--
 	}
-	return t
+	return peers, need
+}
+
+// Quorum is this node's part of a round that another process makes. It returns whom that must ask, and how many of them
+// must name the term.
+func (rd *Indexer) Quorum(term api.Term) (peers []raft.Server, need int, err error) {
+	peers, need = rd.voters()
+	return peers, need, rd.checkTerm(term) // The check comes last, so that the voters are those of this term.
 }
 
 func (t *round) start() {

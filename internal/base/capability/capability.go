@@ -118,6 +118,14 @@ type ResponseTimer interface{ LastResponse() time.Time }
 
 // Peers is all that the calls between nodes offer beyond cluster.Peers. Peer is transport.Identity.
 type Peers[Peer any] interface {
-	// Drop closes the connections whose peer matches, and returns their number.
+	Dropper[Peer]
+	ProcessNamer
+}
+
+// Dropper closes the connections whose peer matches, and returns their number.
+type Dropper[Peer any] interface {
 	Drop(match func(peer Peer) bool) int
 }
+
+// ProcessNamer returns the id by which peers tell this process from another one on a copy of its directory.
+type ProcessNamer interface{ Process() string }

@@ -112,6 +112,8 @@ type Info struct {
 	IdleTimeout int64 `json:"idle_timeout,omitempty"`
 	// ListenerEpoch counts from 1, and rises before the node closes subscribers that would miss messages.
 	ListenerEpoch uint64 `json:"listener_epoch,omitempty"`
+	// ReadQuorum is set by a leader whose reads the proxy may confirm.
+	ReadQuorum *ReadQuorum `json:"read_quorum,omitempty"`
 }
 
 // Member is an element of the reply to REDOUBT LINK MEMBERS, in JSON.

@@ -75,3 +75,9 @@ func (k *Keyspace) OfCluster() (letters string, ok bool) {
 }
 
 func (k *Keyspace) inEffect() *selection { return cmp.Or(k.cluster.Load(), k.own.Load()) }
+
+// TellsOfMisses reports whether a read of a missing key causes an event.
+func (k *Keyspace) TellsOfMisses() bool {
+	s := k.inEffect()
+	return s != nil && s.classes&command.EventMiss != 0
+}

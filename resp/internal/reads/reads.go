@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/ability"
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/internal/base/tick"
 	"github.com/redoubtdb/redoubt/resp/internal/longread"
@@ -108,6 +109,23 @@ func (c *Confirmer) ConfirmOnce(s *session.Session, deadline time.Time) (leaderC
 		err = b.ConfirmFollowerRead(ctx)
 	}
 	return leaderClock, err
+}
+
+// PrepareForProxy calls done when reads may run that a proxy confirms with the read quorum of that digest. After an
+// error they need the node's own confirmation.
+func (c *Confirmer) PrepareForProxy(digest uint64, done func(error)) {
+	if node, ok := c.backend.(ability.QuorumReader); ok {
+		node.QuorumMember().PrepareRead(digest, done)
+	} else {
+		done(command.ErrNotConfirmed)
+	}
+}
+
+// AwaitForProxy waits for the result of PrepareForProxy.
+func (c *Confirmer) AwaitForProxy(digest uint64) error {
+	result := make(chan error, 1)
+	c.PrepareForProxy(digest, func(err error) { result <- err })
+	return <-result
 }
 
 // Consistency returns the level of consistency at which the leader serves a client.

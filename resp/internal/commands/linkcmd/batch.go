@@ -22,6 +22,7 @@ type Batch struct {
 	noLinks bool
 	// proxied is set once the connection has said whom it stands for.
 	proxied bool
+	reads   proxyReads
 }
 
 // Place says where a command would be executed if it had no number.
@@ -113,6 +114,9 @@ func (b *Batch) Stamp(p *command.Proposal, n Number, rules link.Rules) {
 
 // Advance must follow every command other than REDOUBT LINK. spec is nil for an unknown one.
 func (b *Batch) Advance(spec *command.Spec) {
+	if b.reads.left > 0 {
+		b.reads.left--
+	}
 	if b.Active() {
 		b.advance(spec)
 	}

@@ -34,15 +34,16 @@ import (
 
 // Env is what the handlers may use.
 type Env struct {
-	Session *session.Session
-	Batch   *Batch
-	Client  Client
-	Backend Backend
-	Roles   *role.View
-	Router  *routing.Router
-	Users   *users.Registry
-	Config  *config.Config
-	Events  interface{ Dismissals() uint64 }
+	Session  *session.Session
+	Batch    *Batch
+	Client   Client
+	Backend  Backend
+	Roles    *role.View
+	Router   *routing.Router
+	Users    *users.Registry
+	Config   *config.Config
+	Events   interface{ Dismissals() uint64 }
+	Keyspace interface{ TellsOfMisses() bool }
 	// Serving ends before the server closes its clients.
 	Serving context.Context
 }
@@ -78,7 +79,7 @@ var Commands = []commands.Entry[Env]{{
 	Subs: []commands.Entry[Env]{commands.New("cluster",
 		Name+" (CLIENT address | HELLO | INFO | MEMBERS [shard] | OPEN | NEXT link batch count | SETTLE link batch | "+
 			"FENCE batches(link batch)... | STREAMS version | ROUTES [option...] | SHARDS | "+
-			"OWNING digest command... | PIN token digest | UNPIN token)", -3,
+			"OWNING digest command... | PIN token digest | UNPIN token | READ digest count | TERM)", -3,
 		commands.Unscripted|command.AllowBusy|command.SkipSlowlog|command.SkipMonitor, "0.5.0", Env.link,
 		"Numbers the commands of redoubt proxy, and tells it which of them have run.").
 		WithComplexity("O(N) for N commands of a batch").As(effect.OwnProtocol)},
@@ -89,13 +90,16 @@ func Is(spec *command.Spec) bool { return spec != nil && spec.Name == Name }
 
 // Unchecked reports whether a call runs without the checks. None of these may fail for the state of the node or the
 // login: CLIENT, HELLO, STREAMS and ROUTES precede AUTH, and the commands behind a failed NEXT would run unnumbered.
+// READ tells nothing, and the commands behind it are checked.
 func Unchecked(args [][]byte) bool {
-	return IsNext(args) || hasWord(args, "client") || hasWord(args, "hello") || hasWord(args, "streams") ||
-		hasWord(args, "routes")
+	return hasWord(args, "next") || hasWord(args, "read") || hasWord(args, "client") || hasWord(args, "hello") ||
+		hasWord(args, "streams") || hasWord(args, "routes")
 }
 
-// IsNext reports whether a call is a NEXT, which precedes nearly every write of a proxy.
-func IsNext(args [][]byte) bool { return hasWord(args, "next") }
+// Frequent reports whether a call is one of those that come with nearly every write or read. None of them waits.
+func Frequent(args [][]byte) bool {
+	return hasWord(args, "next") || hasWord(args, "read") || hasWord(args, "term")
+}
 
 func hasWord(args [][]byte, word string) bool { return len(args) > 2 && command.IsWord(args[2], word) }
 
@@ -109,6 +113,10 @@ func (e Env) link(w *wire.Writer, args [][]byte) {
 		e.fail(w, args, "ERR REDOUBT LINK works only at a standalone port")
 	case is("next", 6):
 		e.next(w, args)
+	case is("read", 5):
+		e.read(w, args)
+	case is("term", 3):
+		e.term(w)
 	case is("client", 4):
 		e.client(w, args)
 	case is("hello", 3):
@@ -335,7 +343,7 @@ func (e Env) info(w *wire.Writer) {
 		Stopping: e.Serving.Err() != nil, Links: e.hasLinks(), Upgraded: e.upgraded(), Protected: e.Users.Protected(),
 		CertificateUsers: e.Config.String("tls-auth-clients-user") != "off",
 		Table:            e.Router.ProxyTable(e.shardID()).Version, IdleTimeout: e.Config.Int("timeout"),
-		ListenerEpoch: e.Events.Dismissals() + 1, Fenced: e.fenced(),
+		ListenerEpoch: e.Events.Dismissals() + 1, Fenced: e.fenced(), ReadQuorum: e.readQuorum(),
 	}
 	view.ID, view.Leader, view.Term = e.Roles.Leadership()
 	commands.ReplyJSON(w, view)

@@ -1,0 +1,56 @@
+package linkcmd
+
+import (
+	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/ability"
+	"github.com/redoubtdb/redoubt/internal/base/link"
+	"github.com/redoubtdb/redoubt/resp/internal/commands"
+	"github.com/redoubtdb/redoubt/resp/wire"
+)
+
+// These subcommands are for a proxy that confirms reads in the leader's place (docs/adr/0085).
+
+// proxyReads are the commands that follow a READ.
+type proxyReads struct {
+	digest uint64
+	left   uint64
+}
+
+// ReadQuorum returns the digest of the link.ReadQuorum with which the proxy confirms all of the connection's pending
+// reads, or 0 if that is up to the node.
+func (b *Batch) ReadQuorum() uint64 { return b.reads.digest }
+
+// Cover must be told of each command before it runs or joins others. One that READ does not cover leaves all pending
+// reads to the node.
+func (b *Batch) Cover(spec *command.Spec, place Place) {
+	if b.reads.left == 0 || place != OnState || !isShortRead(spec) {
+		b.reads = proxyReads{}
+	}
+}
+
+func (e Env) read(w *wire.Writer, args [][]byte) {
+	reads := proxyReads{digest: positive(args[3]), left: positive(args[4])}
+	if reads.digest == 0 || reads.left == 0 || reads.left > link.CommandsMax {
+		e.fail(w, args, command.ErrNotInteger)
+		return
+	}
+	e.Batch.reads = reads
+	w.Simple("OK")
+}
+
+func (e Env) term(w *wire.Writer) {
+	var reply link.TermReply
+	if node, ok := e.Backend.(ability.QuorumReader); ok {
+		reply = node.QuorumMember().Term()
+	}
+	commands.ReplyJSON(w, reply)
+}
+
+// readQuorum returns nil unless the proxy should confirm reads. It may repeat them, which would double keymiss events.
+func (e Env) readQuorum() *link.ReadQuorum {
+	node, ok := e.Backend.(ability.QuorumReader)
+	if !ok || e.Config.String("read-consistency") != "linearizable" || e.Keyspace.TellsOfMisses() {
+		return nil
+	}
+	return node.QuorumMember().ReadQuorum()
+}
