@@ -96,6 +96,8 @@ func (p *proxyFlags) register(f *pflag.FlagSet) {
 	f.IntVar(&p.ClientsMax, "max-clients", proxy.ClientsMaxDefault, "most connections of applications")
 	f.Int64Var(&p.memoryMaxMB, "max-memory-mb", proxy.MemoryMaxDefault>>20, "`MiB` of buffers beyond which the client with the largest ones is closed")
 	f.BoolVar(&p.Dedicated, "dedicated-connections", false, "give each client its own connection to a node (default: clients share a few)")
+	f.BoolVar(&p.LeaderConfirmsReads, "leader-confirms-reads", false, "leave it to the leader to confirm each read with its followers, "+
+		"which takes a second round trip (default: the proxy asks them meanwhile)")
 	f.StringVar(&p.PipelineOrder, "pipeline-order", "", "with shards, the `scope` in which commands keep their order: connection, "+
 		"or slot to send a pipeline to its shards side by side, which is much faster (default: connection)")
 	f.BoolVar(&p.Split, "split-without-atomicity-or-order", false, "with shards, split MGET, MSET, DEL, UNLINK, EXISTS and TOUCH by slot, "+

@@ -95,6 +95,7 @@ func (s *sidecar) stop() {
 	s.run.logf("proxy: %d batches, %d settled, %d replies recovered, %d unknown, %d fenced", p.Metric("batches_total"),
 		p.Metric("batches_settled_total"), p.Metric("replies_recovered_total"), p.Metric("writes_unknown_total"),
 		p.Metric("batches_fenced_total"))
+	s.run.logf("proxy: %d reads confirmed, %d repeated", p.Metric("reads_confirmed_total"), p.Metric("reads_repeated_total"))
 	if !p.Running() {
 		s.program.Fatal("it has crashed")
 	}

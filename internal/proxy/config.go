@@ -72,6 +72,8 @@ type Config struct {
 	ShareCert string
 	// Dedicated gives each application a connection of its own to its node, in place of a stream of a shared one.
 	Dedicated bool
+	// LeaderConfirmsReads keeps the proxy from asking the voters while a read travels to the leader.
+	LeaderConfirmsReads bool
 	// Split gives up atomicity and order across slots while there are shards. Commands such as MGET are split by slot,
 	// and a pipeline goes to its shards side by side.
 	Split bool

@@ -26,6 +26,7 @@
 //	   '- shard                exists for each shard, or once for a cluster without shards
 //	      |- members.Directory probes each members.Node, and knows the leader
 //	      |- relay.Shard       keeps the links that are not in use
+//	      |- readquorum.Confirmer exists for each eventLoop, and asks the voters while reads travel to the leader
 //	      '- canceller         closes those batches in the log
 //
 // # States

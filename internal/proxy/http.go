@@ -123,6 +123,8 @@ func (p *Proxy) metrics() *prometheus.Registry {
 	counter("commands_rerouted", "Times that a command was sent again, because its slot was moving.", &c.Rerouted)
 	counter("node_connections_silent", "Connections to nodes that were given up because nothing arrived on them.", &c.Silent)
 	counter("pipelines_slow", "Pipelines that wait at many changes of their shard; see --pipeline-order.", &c.Slow)
+	counter("reads_confirmed", "Reads that took one round trip, because the proxy has asked the voters itself.", &c.ReadsConfirmed)
+	counter("reads_repeated", "Reads that were sent again, because the voters did not confirm them in time.", &c.ReadsRepeated)
 	counter("links_opened", "Links that were opened.", &c.LinksOpened)
 	return r
 }

@@ -3,12 +3,14 @@ package proxy
 import (
 	"net"
 	"runtime"
+	"slices"
 	"sync"
 
 	"github.com/redoubtdb/redoubt/internal/base/mux"
 	"github.com/redoubtdb/redoubt/internal/base/sockio"
 	"github.com/redoubtdb/redoubt/internal/proxy/members"
 	"github.com/redoubtdb/redoubt/internal/proxy/pool"
+	"github.com/redoubtdb/redoubt/internal/proxy/readquorum"
 	"github.com/redoubtdb/redoubt/resp/netpoll"
 )
 
@@ -21,6 +23,9 @@ type eventLoop struct {
 	mu      sync.Mutex
 	readers map[int64]func(peerClosed bool)
 	lastID  int64
+	// busy is set while the loop serves sockets. It then flushes the Confirmers of unflushed.
+	busy      bool
+	unflushed []*readquorum.Confirmer
 }
 
 // startLoops starts an event loop for every two cores.
@@ -74,6 +79,7 @@ func (l *eventLoop) run() {
 			l.batch.Begin()
 		}
 		l.mu.Lock()
+		l.busy = true
 		read := l.readers[id]
 		l.mu.Unlock()
 		if read != nil {
@@ -84,8 +90,39 @@ func (l *eventLoop) run() {
 		if inRound {
 			inRound = false
 			l.batch.End()
+			l.flushConfirmers()
 		}
 	}
+}
+
+// flushLater is readquorum.Config.Defer.
+func (l *eventLoop) flushLater(c *readquorum.Confirmer) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.busy && !slices.Contains(l.unflushed, c) {
+		l.unflushed = append(l.unflushed, c)
+	}
+	return l.busy
+}
+
+func (l *eventLoop) flushConfirmers() {
+	l.mu.Lock()
+	due := l.unflushed
+	l.unflushed = due[:0] // Nothing is added before the loop is busy again.
+	l.busy = false
+	l.mu.Unlock()
+	for _, c := range due {
+		c.Flush()
+	}
+}
+
+// poll is readquorum.Config.Poll.
+func (l *eventLoop) poll(nc net.Conn, read func(peerClosed bool)) (stop func()) {
+	id := l.add(nc, read)
+	if id == 0 {
+		return nil
+	}
+	return func() { l.remove(id) }
 }
 
 // add has read called whenever a socket gets input. It returns an id for remove, or 0 if nc cannot be polled.

@@ -3,6 +3,7 @@ package proxy
 import (
 	"context"
 	"maps"
+	"sync"
 
 	"github.com/redoubtdb/redoubt/internal/proxy/members"
 	"github.com/redoubtdb/redoubt/internal/proxy/relay"
@@ -16,6 +17,8 @@ type shard struct {
 	relay     relay.Shard
 	dials     dialQueue
 	canceller *canceller
+	// confirmers has a *readquorum.Confirmer for each *eventLoop whose clients have read.
+	confirmers sync.Map
 	// watched ends when the proxy has forgotten the shard, or stops.
 	watched context.Context
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/tick"
 	"github.com/redoubtdb/redoubt/internal/proxy/members"
 	"github.com/redoubtdb/redoubt/internal/proxy/pool"
+	"github.com/redoubtdb/redoubt/internal/proxy/readquorum"
 	"github.com/redoubtdb/redoubt/internal/proxy/relay"
 	"github.com/redoubtdb/redoubt/internal/proxy/route"
 )
@@ -29,6 +30,9 @@ type transport struct {
 	upstream *route.Upstream
 	nodeConn *nodeConn // is nil while no node is wanted
 	released bool
+	// round is the last one that the client's reads have joined. awaitsRound is set once it knows whom to wake.
+	round       *readquorum.Round
+	awaitsRound bool
 }
 
 // nodeConn is one attempt to use a node. Its events count only while it is its transport's.

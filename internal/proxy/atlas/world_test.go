@@ -211,6 +211,8 @@ type hangingNode struct {
 }
 
 func (n *hangingNode) Connect(relay.Route)        {}
+func (n *hangingNode) AskVoters() uint64          { return 0 }
+func (n *hangingNode) Verdict() relay.Verdict     { return relay.Unconfirmed }
 func (n *hangingNode) Misplaced(relay.Place) bool { return false }
 func (n *hangingNode) Admits(*link.Hello) bool    { return true }
 func (n *hangingNode) Led() bool                  { return true }

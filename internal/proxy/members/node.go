@@ -16,6 +16,7 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/respclient"
 	"github.com/redoubtdb/redoubt/internal/base/sockio"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
+	"github.com/redoubtdb/redoubt/internal/proxy/readquorum"
 	"github.com/redoubtdb/redoubt/internal/proxy/relay"
 )
 
@@ -37,6 +38,7 @@ type Node struct {
 	dial      clusterclient.Options
 	probeSoon chan struct{}
 	probes    atomic.Uint64 // counts those that have begun
+	offer     atomic.Pointer[readquorum.Offer]
 
 	// dir.mu guards the rest.
 	seed   bool
@@ -55,6 +57,7 @@ type Node struct {
 	// dismissedAt is when the node was last seen to have closed subscribers whom it could not serve any more.
 	dismissedAt time.Time
 	asked       time.Time // is when nextContender last chose it
+	distance    readquorum.Distance
 	identity    identity
 	foreign     bool // It has told of a cluster that is not the one that is followed, or of none.
 	// listeners are those of the users that cannot move.
@@ -193,7 +196,9 @@ func (n *Node) watch() {
 	defer side.close()
 	for forgotten := false; !forgotten; {
 		number := n.probes.Add(1)
+		began := time.Now()
 		info, err := n.probe(side)
+		took := time.Since(began)
 		if n.dir.ctx.Err() != nil {
 			return
 		}
@@ -203,6 +208,7 @@ func (n *Node) watch() {
 			}
 			n.view = side.view
 			n.record(number, info, err)
+			n.recordOffer(info.ReadQuorum, took)
 			forgotten = n.forgetIfUnlisted()
 		})
 		if side.view != nil && side.view.Removed { // Its operator waits until no proxy has a connection there.

@@ -18,6 +18,8 @@
 // again when its connection closes, so a connection is closed only if its pipeline has written nothing. Otherwise
 // commands in doubt get UNKNOWN, and those behind them CLUSTERDOWN. A batch that is given up is left to Cancellations.
 //
+// The proxy may confirm a round trip of reads in the leader's place (reads.go).
+//
 // With shards, a Router moves the Session from one shard to another between its round trips (steer.go).
 //
 // The file phase.go has the states of a Session, and what each event does in each of them.

@@ -70,6 +70,8 @@ type trial struct {
 }
 
 func (w *trial) Connect(Route)           { w.dialing = true }
+func (w *trial) AskVoters() uint64       { return 0 }
+func (w *trial) Verdict() Verdict        { return Unconfirmed }
 func (w *trial) Misplaced(Place) bool    { return false }
 func (w *trial) Admits(*link.Hello) bool { return true }
 func (w *trial) Blame()                  {}

@@ -224,6 +224,9 @@ func (s *Session) commandDeadline() time.Time {
 
 // Tick reports the time.
 func (s *Session) Tick(now time.Time) {
+	if s.trip.awaitsVoters {
+		s.FromNode(now, nil)
+	}
 	due := func(deadline time.Time) bool { return !deadline.IsZero() && !now.Before(deadline) }
 	if due(s.barrierDeadline()) {
 		s.end.checked = now

@@ -22,6 +22,8 @@ type roundTrip struct {
 	// confirmations counts those that a subscription command still lacks. It is negative if that ends all
 	// subscriptions.
 	confirmations int
+	// awaitsVoters is set while the replies may be those of a leader that has been replaced.
+	awaitsVoters bool
 }
 
 var (
@@ -107,6 +109,8 @@ func (s *Session) transmit(now time.Time, p plan) {
 		s.shared.Counters.Unprotected.Add(int64(p.batchUnits))
 	} else if p.once {
 		s.trip.risk = nodeBound
+	} else {
+		s.askVoters()
 	}
 	size := 0
 	for _, c := range s.in.calls()[:p.calls] {
@@ -176,6 +180,9 @@ func (s *Session) FromNode(now time.Time, b []byte) {
 
 // takeReplies handles the complete replies in b, and returns the beginning of the next.
 func (s *Session) takeReplies(now time.Time, b []byte) (rest []byte) {
+	if s.trip.awaitsVoters && !s.takeVerdict() {
+		return b
+	}
 	for s.phase.conversing() && len(b) > 0 {
 		size, err := s.node.scanner.scan(b)
 		if err == errIncomplete {

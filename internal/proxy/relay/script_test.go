@@ -29,6 +29,8 @@ type recorder struct {
 	client, node          []byte
 	acts                  []string
 	misplaced, led, woken bool
+	quorum                uint64
+	verdict               Verdict
 }
 
 func (r *recorder) ToClient(b []byte)         { r.client = append(r.client, b...) }
@@ -40,6 +42,13 @@ func (r *recorder) Admits(h *link.Hello) bool { return h == nil || h.Cluster == 
 func (r *recorder) Disconnect()               { r.misplaced = false }
 func (r *recorder) Misplaced(Place) bool      { return r.misplaced }
 func (r *recorder) Close()                    { r.acts = append(r.acts, "close") }
+
+func (r *recorder) Verdict() Verdict { return r.verdict }
+
+func (r *recorder) AskVoters() uint64 {
+	r.verdict = Pending
+	return r.quorum
+}
 
 func (r *recorder) Connect(route Route) {
 	r.acts = append(r.acts, "connect"+strings.Repeat(" on", route.Turn))
@@ -67,7 +76,7 @@ func (r *recorder) take() string {
 		parts = append(parts, "node "+strings.Replace(strings.Join(commands, ", "), "CLIENT local, HELLO", "greeting", 1))
 	}
 	parts = append(parts, r.acts...)
-	*r = recorder{misplaced: r.misplaced, led: r.led}
+	*r = recorder{misplaced: r.misplaced, led: r.led, quorum: r.quorum, verdict: r.verdict}
 	return strings.Join(parts, "; ")
 }
 
@@ -135,6 +144,11 @@ func play(t *testing.T, script string) {
 			if deadline := s.Deadline(); !deadline.IsZero() && !now.Before(deadline) {
 				s.Tick(now)
 			}
+		case "quorum":
+			r.quorum = 9
+		case "confirmed", "unconfirmed":
+			r.verdict = map[string]Verdict{"confirmed": Confirmed, "unconfirmed": Unconfirmed}[verb]
+			s.Tick(now)
 		case "led":
 			r.led = true
 		case "greeted": // Another Session is.

@@ -9,6 +9,7 @@ import (
 
 // Ports are a Session's means to act. Their methods must not block or call the Session, and must copy what they keep.
 type Ports interface {
+	Voters
 	ToClient(b []byte)
 	ToNode(b []byte)
 	// Connect asks for a connection to a node, which is reported by Connected. It keeps trying until Disconnect.

@@ -9,6 +9,7 @@ import (
 
 // Transport is an Upstream's means to reach the nodes of its shard. relay.Ports describes the methods.
 type Transport interface {
+	relay.Voters
 	ToNode(b []byte)
 	Connect(r relay.Route)
 	Disconnect()
@@ -84,6 +85,9 @@ const aheadBytesMax = 8 << 20
 
 // Ahead reports whether the node should not be read for now, because its replies could only be kept.
 func (u *Upstream) Ahead() bool {
+	if u.session().HoldsReplies() {
+		return true
+	}
 	f := u.router.fanOut
 	return f != nil && f.bytes >= aheadBytesMax && f.awaited != nil && f.awaited != u.shard
 }

@@ -238,6 +238,8 @@ type modelTransport struct {
 func (l *modelTransport) Connect(relay.Route)        { l.dials = true }
 func (l *modelTransport) Disconnect()                { l.dials, l.conn = false, nil }
 func (l *modelTransport) Release()                   { l.Disconnect() }
+func (l *modelTransport) AskVoters() uint64          { return 0 }
+func (l *modelTransport) Verdict() relay.Verdict     { return relay.Unconfirmed }
 func (l *modelTransport) Misplaced(relay.Place) bool { return false }
 func (l *modelTransport) Admits(*link.Hello) bool    { return true }
 func (l *modelTransport) Blame()                     {}

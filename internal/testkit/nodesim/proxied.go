@@ -77,6 +77,7 @@ func (w *world) startProxied(seed uint64, tamper func(network.Network) network.N
 	w.proxied = a
 	w.running.Go(func() { a.runClerk(rand.New(rand.NewPCG(seed, 3))) })
 	w.running.Go(a.runWorker)
+	w.running.Go(a.runReader)
 	w.running.Go(a.runSubscriber)
 	w.running.Go(func() { a.runImpatient(rand.New(rand.NewPCG(seed, 4))) })
 	w.running.Go(func() { a.tend(cfg) })
