@@ -63,8 +63,8 @@ func (n *Node) VerifyPeer(peer transport.Identity) error {
 	return n.clones.Check(peer)
 }
 
-// Predecessor returns the ID of a cluster from which this one was recovered, if nodes of that are seen to run.
-func (n *Node) Predecessor() string { return n.generations.Predecessor() }
+// Rival returns the ID of another generation of this cluster, if nodes of that are seen to run.
+func (n *Node) Rival() string { return n.generations.Rival() }
 
 func (n *Node) noteOtherCluster(peer transport.Identity) {
 	what := "calls this node as its member"

@@ -73,7 +73,12 @@ func (m *Manager) askNode(ctx context.Context, q shardRequest, to transport.Targ
 	ctx, cancel := context.WithTimeout(ctx, timeoutOf(q.method))
 	defer cancel()
 	resp := response{Body: q.out}
-	body, err := json.Marshal(request[any]{Cluster: m.dir.clusterID(), To: q.shard, Body: q.in})
+	req := request[any]{Cluster: m.dir.clusterID(), To: q.shard, Body: q.in}
+	if known := m.dir.info(q.shard); known != nil && q.shard != m.node.ShardID() {
+		req.Follows = known.ClusterID
+		req.OrSuccessor = mayAskSuccessor(q.method)
+	}
+	body, err := json.Marshal(req)
 	switch {
 	case err != nil:
 	case to == thisNode:

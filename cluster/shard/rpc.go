@@ -82,8 +82,12 @@ type request[T any] struct {
 	// Cluster is the sender's cluster of shards. It is empty only before the sender has one.
 	Cluster string `json:"cluster,omitempty"`
 	// To is the shard that is meant. It is empty only in the first invitation.
-	To   string `json:"to,omitempty"`
-	Body T      `json:"body"`
+	To string `json:"to,omitempty"`
+	// Follows is the cluster id of the generation of that shard which the sender follows, or empty. With OrSuccessor, a
+	// generation that might replace it may answer too.
+	Follows     string `json:"follows,omitempty"`
+	OrSuccessor bool   `json:"or_successor,omitempty"`
+	Body        T      `json:"body"`
 
 	from string // the sender's shard, by its handshake
 }
@@ -143,6 +147,9 @@ func serve[In, Out any](m *Manager, admit func(transport.Identity) error, h func
 		if err := admit(peer); err != nil {
 			leader, _ := m.node.LeaderTarget()
 			return json.Marshal(response{Error: err.Error(), Elsewhere: true, LeaderName: leader.NodeID, LeaderAddr: leader.Addr})
+		}
+		if !m.mayAnswerFor(req.Follows, req.OrSuccessor) {
+			return nil, errOtherGeneration
 		}
 		out, err := h(ctx, req)
 		if err != nil {

@@ -1,6 +1,7 @@
 package shard_test
 
 import (
+	"context"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 	"testing"
 	"time"
@@ -30,7 +31,14 @@ func TestSimRecoveryWaitsForTheOriginalsEnd(t *testing.T) {
 			time.Sleep(5 * time.Second)
 			// Without a leader for longer than a check's period, the search for one ends at the recovered node.
 			original.CrashAll()
-			time.Sleep(1200 * time.Millisecond)
+			outage, cancel := context.WithTimeout(context.Background(), 1200*time.Millisecond)
+			defer cancel()
+			for _, s := range other.WaitLeader().Manager().Status(outage).Shards {
+				if s.Shard == original.ID && s.Error == "" {
+					t.Errorf("the recovered node answers for the original: %+v", s)
+				}
+			}
+			<-outage.Done()
 			for _, m := range original.Members()[1:] {
 				m.Start()
 			}

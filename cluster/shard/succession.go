@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/redoubtdb/redoubt/cluster/internal/generation"
 	"github.com/redoubtdb/redoubt/fsm/slots"
 )
 
@@ -69,4 +70,21 @@ func (m *Manager) checkMail(sender string, incarnation uint64) error {
 		return nil
 	}
 	return m.checkSuccession(sender, incarnation, incarnation)
+}
+
+var errOtherGeneration = errors.New("TWO CLUSTERS: another generation of the shard answers than the one that is followed")
+
+// mayAskSuccessor reports whether a method is one by which shards find a recovery, or a recovery finds them.
+func mayAskSuccessor(method byte) bool {
+	return method == methodGossip || method == methodExchange || method == methodRemind || method == methodRemoved
+}
+
+// mayAnswerFor reports whether this node may answer a request for a generation of its shard. Generations share their
+// members' names and addresses, so the search for a leader can end at any of them.
+func (m *Manager) mayAnswerFor(followed string, orSuccessor bool) bool {
+	if followed == "" {
+		return true
+	}
+	own := m.machine.Cluster().ID
+	return own == followed || orSuccessor && !generation.Supersedes(followed, own)
 }

@@ -60,6 +60,12 @@ func TestOldSiteReturnsWithLeaders(t *testing.T) {
 		_, reason := restarted.Get("/readyz")
 		return strings.Contains(reason, "TWO CLUSTERS")
 	})
+	far[0].Pause() // The search for its leader goes on to the old site, which must not pass for it.
+	testcluster.Await(t, "the other shard finds it unreachable", func() bool {
+		nodes, _ := far[1].Try("CLUSTER", "NODES")
+		return strings.Contains(nodes.Str, "master,fail")
+	})
+	far[0].Continue()
 	for i, want := range []string{"4; 4", "5; 5"} {
 		dial(t, start("--cluster", clusterOf(t, far[i])).Addr).expect("INCR a; INCR b", want)
 	}

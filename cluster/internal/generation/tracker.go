@@ -45,7 +45,7 @@ type Tracker struct {
 	successorSeenAt   atomic.Int64            // the last contact with a later generation, by Clock.Elapsed
 	notSuccessor      atomic.Pointer[string]  // see Config.NotSuccessor
 	newestClusterSeen atomic.Pointer[string]  // see Observe
-	predecessor       atomic.Pointer[contact] // the last one with an earlier generation
+	rival             atomic.Pointer[contact] // the last one with another generation
 }
 
 // contact is a handshake with a node of another cluster, timed by Clock.Elapsed.
@@ -54,13 +54,12 @@ type contact struct {
 	at        time.Duration
 }
 
-// predecessorGoneAfter is several times the longest pause between two calls of a node that looks for its peers.
-const predecessorGoneAfter = 10 * time.Second
+// rivalGoneAfter is several times the longest pause between two calls of a node that looks for its peers.
+const rivalGoneAfter = 10 * time.Second
 
-// Predecessor returns the ID of an earlier generation whose nodes still run, or "". They would stop within seconds of
-// meeting this node, unless they have had a quorum since.
-func (t *Tracker) Predecessor() string {
-	if c := t.predecessor.Load(); c != nil && t.cfg.Clock.Elapsed()-c.at < predecessorGoneAfter {
+// Rival returns the ID of another generation whose nodes are seen to run, or "".
+func (t *Tracker) Rival() string {
+	if c := t.rival.Load(); c != nil && t.cfg.Clock.Elapsed()-c.at < rivalGoneAfter {
 		return c.clusterID
 	}
 	return ""
@@ -103,9 +102,11 @@ func (t *Tracker) Superseded(id string) bool {
 
 // Reject returns the error for a peer of another cluster or generation.
 func (t *Tracker) Reject(peer transport.Identity, own string) error {
+	if generationOf(own).origin == generationOf(peer.ClusterID).origin {
+		t.rival.Store(&contact{peer.ClusterID, t.cfg.Clock.Elapsed()})
+	}
 	switch {
 	case Supersedes(own, peer.ClusterID):
-		t.predecessor.Store(&contact{peer.ClusterID, t.cfg.Clock.Elapsed()})
 		return fmt.Errorf("the data of node %s predate the recovery of this cluster: start it with --rejoin",
 			peer.NodeID)
 	case Supersedes(peer.ClusterID, own):

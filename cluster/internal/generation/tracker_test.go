@@ -156,16 +156,16 @@ func TestNewestGenerationIsRememberedInAnyOrder(t *testing.T) {
 	}
 }
 
-func TestPredecessorIsNamedWhileItCalls(t *testing.T) {
+func TestRivalIsNamedWhileItCalls(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newMember(t, 0)
 		for _, step := range []struct {
 			peer string
 			wait time.Duration
 			want string
-		}{{"c2", 0, ""}, {"c1", predecessorGoneAfter - 1, "c1"}, {"c1.2.6", 1, ""}} {
+		}{{"c2", 0, ""}, {"c1", rivalGoneAfter - 1, "c1"}, {"c2", 1, ""}, {"c1.3.5", 0, "c1.3.5"}} {
 			_ = m.meet(step.peer, step.wait)
-			if got := m.Predecessor(); got != step.want {
+			if got := m.Rival(); got != step.want {
 				t.Errorf("after %+v: %q", step, got)
 			}
 		}

@@ -78,15 +78,15 @@ type Hello struct {
 	// Fenced is set while the node's shard serves no keys, because it awaits the other shards or they follow another
 	// generation of it.
 	Fenced bool `json:"fenced,omitempty"`
-	// Predecessor is the id of a cluster from which this one was recovered, if nodes of that are seen to run.
-	Predecessor string `json:"predecessor,omitempty"`
+	// Rival is the id of another generation of this cluster, if nodes of that are seen to run.
+	Rival string `json:"rival,omitempty"`
 }
 
 // ClusterNamer is a server's backend that tells its cluster without the state machine's lock, even while it loads.
 type ClusterNamer interface {
 	ClusterID() string
-	// Predecessor is as in Hello.
-	Predecessor() string
+	// Rival is as in Hello.
+	Rival() string
 }
 
 // Info is the reply to REDOUBT LINK INFO, in JSON. It is the view of one node.

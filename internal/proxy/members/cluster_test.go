@@ -246,13 +246,13 @@ func TestNamedClusterIsNotDisplacedWhileItRuns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newScene(t)
 		s.clusters["c"] = "ours.2.5"
-		s.predecessor = "ours"
+		s.rival = "ours"
 		s.set("c", "c", 2)
 		s.start(Config{Seeds: []string{"c:1"}, Cluster: "ours"})
 		if status := s.expectCluster(time.Minute, "ours", false); status.Trouble != troubleUnlisted {
 			t.Errorf("%+v", status)
 		}
-		s.change(func() { s.predecessor = "" })
+		s.change(func() { s.rival = "" })
 		s.expectCluster(time.Second, "ours.2.5", true)
 	})
 }
@@ -338,12 +338,40 @@ func TestStartWaitsForAGenerationThatMayRunUnseen(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			s := newScene(t)
 			s.clusters["c"] = "ours.2.5"
-			s.predecessor = "ours"
+			s.rival = "ours"
 			s.set("c", "c", 2)
 			s.start(Config{Seeds: []string{"a:1", "c:1"}, Cluster: flag})
 			s.expectCluster(wait, flag, false)
 		})
 	}
+}
+
+func TestNamedClusterMayBeStalledAtTheStart(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newScene(t)
+		s.clusters["c"] = "ours.3.5"
+		s.set("c", "c", 2)
+		s.start(Config{Seeds: []string{"a:1", "c:1"}, Cluster: "ours.2.5"})
+		s.expectCluster(9*time.Second, "ours.2.5", false)
+		s.expectCluster(3*time.Second, "ours.3.5", true)
+	})
+}
+
+func TestContestOfTwoSitesCoversAllTheirShards(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newScene(t)
+		s.clusters = map[string]string{"a": "x-1", "b": "x-1.2.5", "c": "x-2", "d": "x-2.2.5"}
+		for id := range s.clusters {
+			s.set(id, id, 1)
+		}
+		s.start(Config{Seeds: []string{"a:1", "b:1", "c:1", "d:1"}})
+		s.expectCluster(2*time.Second, "", false)
+		s.kill("b")
+		s.expectCluster(time.Minute, "", false)
+		s.kill("ad")
+		s.expectCluster(7*time.Second, "", false)
+		s.expectCluster(4*time.Second, "x-2", true)
+	})
 }
 
 func TestLossOfOneAddressDecidesNoContest(t *testing.T) {

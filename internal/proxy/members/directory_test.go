@@ -36,8 +36,8 @@ type fakeCluster struct {
 	clusters    map[string]string
 	old, logins string
 	upgraded    bool
-	// fenced has the nodes that say so, and predecessor is what all say.
-	fenced, predecessor string
+	// fenced has the nodes that say so, and rival is what all say.
+	fenced, rival string
 	// redis has the error with which a server of another kind answers everything but AUTH.
 	redis map[string]string
 }
@@ -120,7 +120,7 @@ func (f *fakeCluster) answer(id, word string) (reply any, alive bool) {
 			hello.FirstShard = first
 		}
 		hello.Fenced = strings.Contains(f.fenced, id)
-		hello.Predecessor = f.predecessor
+		hello.Rival = f.rival
 		return hello, alive
 	case word == "secret":
 		f.logins += id

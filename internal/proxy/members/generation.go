@@ -86,20 +86,38 @@ func (d *Directory) checkRivals(now time.Time, id string) (clear bool, trouble s
 	c := &d.cluster
 	led := d.ledGenerations(now, id)
 	alone := c.noteLeaders(now, led)
-	if len(led) > 1 {
+	if len(led) > 1 || d.cfg.Shard == nil && d.anyShardServesTwice(now, id) {
+		c.sole = ""
 		c.contestedOrigin = originOf(id)
 		return false, troubleTwoClusters
 	}
 	// A generation that has had a leader, or has just called this one, may only be stalled.
-	unheard := slices.ContainsFunc(d.nodes, func(n *Node) bool { return n.identity.told.IsZero() })
-	called := unheard && d.anySays(now, id, func(h link.Hello) bool { return h.Led && h.Predecessor != "" })
-	if called || id != "" && c.contestedOrigin == originOf(id) {
+	called := d.anyUnheard() && d.anySays(now, id, func(h link.Hello) bool { return h.Led && h.Rival != "" })
+	if called || id != "" && c.contestedOrigin != "" {
 		return alone > rivalAfter, ""
 	}
 	answers := slices.ContainsFunc(d.nodes, func(n *Node) bool {
 		return n.identity.current(now) && areRivals(id, n.identity.Cluster)
 	})
 	return !answers || now.Sub(c.firstContact) > recoveryAfter, ""
+}
+
+// anyShardServesTwice reports whether two generations serve for any shard of the same cluster as id. A shard ends its
+// fence only with all others, so those have two generations as well, even if only one answers.
+func (d *Directory) anyShardServesTwice(now time.Time, id string) bool {
+	return slices.ContainsFunc(d.nodes, func(n *Node) bool {
+		related := d.anySays(now, id, func(h link.Hello) bool { return h.FirstShard == n.identity.family() })
+		return related && len(d.servingGenerations(now, n.identity.Cluster)) > 1
+	})
+}
+
+func (d *Directory) servingGenerations(now time.Time, id string) []string {
+	return slices.DeleteFunc(d.ledGenerations(now, id), func(id string) bool { return !d.anySays(now, id, serves) })
+}
+
+// anyUnheard reports whether an address has never answered.
+func (d *Directory) anyUnheard() bool {
+	return slices.ContainsFunc(d.nodes, func(n *Node) bool { return n.identity.told.IsZero() })
 }
 
 // isContender reports whether a node belongs to one of the generations between which the proxy cannot choose. Their
@@ -157,7 +175,7 @@ func (d *Directory) followRecovery(now time.Time) (trouble string) {
 		c.seen = now
 		c.met = true
 	}
-	serving := slices.DeleteFunc(d.ledGenerations(now, c.id), func(id string) bool { return !d.anySays(now, id, serves) })
+	serving := d.servingGenerations(now, c.id)
 	eligible := slices.DeleteFunc(slices.Clone(serving), func(id string) bool { return cluster.Supersedes(c.id, id) })
 	alone := c.noteLeaders(now, eligible)
 	lost := now.Sub(c.led) > recoveryAfter
@@ -185,10 +203,11 @@ func (d *Directory) chooseSuccessor(now time.Time, id string, alone time.Duratio
 		over = now.Sub(c.led) > recoveryAfter || now.Sub(c.seen) > ballotTime
 	}
 	// Only a later generation can tell whether the present one still runs.
-	mayRun := !later || d.anySays(now, id, func(h link.Hello) bool { return h.Predecessor == c.id })
+	mayRun := !later || d.anySays(now, id, func(h link.Hello) bool { return h.Rival == c.id })
 	switch {
 	case !over, alone <= ballotTime:
 	case alone <= rivalAfter && slices.Contains(c.contenders, id): // It may be a mistake, and the other only stalled.
+	case alone <= rivalAfter && !c.met && d.anyUnheard():
 	case !c.met && d.cfg.Cluster == c.id && mayRun:
 		return troubleUnlisted
 	default:

@@ -225,7 +225,7 @@ func (e Env) hello(w *wire.Writer) {
 	}
 	hello.Fenced = e.fenced()
 	if namer, ok := e.Backend.(link.ClusterNamer); ok {
-		hello.Predecessor = namer.Predecessor()
+		hello.Rival = namer.Rival()
 	}
 	e.Client.SetSeal(hello.Seal)
 	commands.ReplyJSON(w, hello)
