@@ -42,7 +42,7 @@ func TestProxyConfirmsReads(t *testing.T) {
 		awaitReads(app, p, "k", true)
 		other.expect("GET k", "1")
 	}
-	if n := without.Metric("reads_confirmed_total"); n != 0 {
+	if n := without.Metric("reads_confirmed_total"); n != 0 || without.Metric("reads_left_to_leader_total") != 4 {
 		t.Errorf("%d reads were confirmed in spite of the flag", n)
 	}
 

@@ -125,6 +125,7 @@ func (p *Proxy) metrics() *prometheus.Registry {
 	counter("pipelines_slow", "Pipelines that wait at many changes of their shard; see --pipeline-order.", &c.Slow)
 	counter("reads_confirmed", "Reads that took one round trip, because the proxy has asked the voters itself.", &c.ReadsConfirmed)
 	counter("reads_repeated", "Reads that were sent again, because the voters did not confirm them in time.", &c.ReadsRepeated)
+	counter("reads_left_to_leader", "Plain reads for which the proxy had no voters to ask.", &c.ReadsUnasked)
 	counter("links_opened", "Links that were opened.", &c.LinksOpened)
 	return r
 }

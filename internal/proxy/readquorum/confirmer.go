@@ -31,6 +31,8 @@ const (
 	lateAfter = 25 * time.Millisecond
 	// Rounds overlap if the voters are farther away than this. Otherwise larger rounds save more.
 	overlapAfter = time.Millisecond
+	// idlePause is the time between two questions while nobody reads. It is below any timeout for idle clients.
+	idlePause = 700 * time.Millisecond
 	// roundsMax limits the rounds in flight.
 	roundsMax = 256
 )
@@ -74,6 +76,7 @@ type Confirmer struct {
 	flying []*Round // the oldest first
 	// wanted is set if a read has come since the last review, and watching while a timer looks after flying.
 	wanted, watching bool
+	tried            time.Time
 }
 
 // New returns a Confirmer without connections. The caller must call Run.
@@ -236,7 +239,7 @@ func (c *Confirmer) Run(ctx context.Context) {
 	}
 }
 
-// review follows the leader's Offer, which may be nil. While there are reads, it tries the voters that are not in use.
+// review follows the leader's Offer, which may be nil. It also tries the voters that are not in use.
 func (c *Confirmer) review(ctx context.Context, offer *Offer) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -244,9 +247,10 @@ func (c *Confirmer) review(ctx context.Context, offer *Offer) {
 		c.replaceVoters(offer)
 	}
 	c.offer = offer
-	if !c.wanted {
+	if !c.wanted && time.Since(c.tried) < idlePause {
 		return
 	}
+	c.tried = time.Now()
 	c.wanted = false
 	for _, v := range c.voters {
 		v.try(ctx)

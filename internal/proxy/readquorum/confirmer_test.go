@@ -220,6 +220,10 @@ func TestLostConnectionEndsItsRoundAtOnce(t *testing.T) {
 		r := s.Join()
 		s.change("a", func(f *follower) { _ = f.conn.Close() })
 		s.expect(r, 0, relay.Unconfirmed)
+		time.Sleep(time.Second)
+		s.change("ab", func(f *follower) { _ = f.conn.Close() })
+		time.Sleep(time.Minute)
+		s.expect(s.Join(), 2*far, relay.Confirmed) // Even a rare read finds its voters ready.
 	})
 }
 

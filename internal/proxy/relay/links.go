@@ -80,8 +80,8 @@ type Counters struct {
 	Rerouted    atomic.Int64 // times that a shard has sent a command elsewhere
 	Silent      atomic.Int64 // connections to nodes that the network has dropped
 	Slow        atomic.Int64 // pipelines that have waited at many changes of their shard
-	// These count the reads for which the proxy has asked the voters, by the verdict.
-	ReadsConfirmed, ReadsRepeated atomic.Int64
+	// These count the reads that the proxy may confirm: by the voters' verdict, or as unasked.
+	ReadsConfirmed, ReadsRepeated, ReadsUnasked atomic.Int64
 }
 
 // These are the values of Shared.protection.

@@ -42,6 +42,7 @@ func (s *Session) askVoters() {
 	}
 	digest := s.ports.AskVoters()
 	if digest == 0 {
+		s.shared.Counters.ReadsUnasked.Add(int64(s.trip.calls))
 		return
 	}
 	var digits [20]byte
