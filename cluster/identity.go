@@ -63,6 +63,10 @@ func (n *Node) VerifyPeer(peer transport.Identity) error {
 	return n.clones.Check(peer)
 }
 
+// ClusterID returns the ID in the data directory. It does not wait for the state machine, which also has an earlier one
+// while it replays a recovery.
+func (n *Node) ClusterID() string { return n.cfg.Storage.ClusterID() }
+
 // Rival returns the ID of another generation of this cluster, if nodes of that are seen to run.
 func (n *Node) Rival() string { return n.generations.Rival() }
 

@@ -74,10 +74,7 @@ func (m *Manager) askNode(ctx context.Context, q shardRequest, to transport.Targ
 	defer cancel()
 	resp := response{Body: q.out}
 	req := request[any]{Cluster: m.dir.clusterID(), To: q.shard, Body: q.in}
-	if known := m.dir.info(q.shard); known != nil && q.shard != m.node.ShardID() {
-		req.Follows = known.ClusterID
-		req.OrSuccessor = mayAskSuccessor(q.method)
-	}
+	req.Follows, req.OrSuccessor = m.generationFor(q)
 	body, err := json.Marshal(req)
 	switch {
 	case err != nil:

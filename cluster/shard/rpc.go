@@ -149,7 +149,7 @@ func serve[In, Out any](m *Manager, admit func(transport.Identity) error, h func
 			return json.Marshal(response{Error: err.Error(), Elsewhere: true, LeaderName: leader.NodeID, LeaderAddr: leader.Addr})
 		}
 		if !m.mayAnswerFor(req.Follows, req.OrSuccessor) {
-			return nil, errOtherGeneration
+			return json.Marshal(response{Error: errOtherGeneration.Error(), Elsewhere: true})
 		}
 		out, err := h(ctx, req)
 		if err != nil {

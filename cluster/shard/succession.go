@@ -74,17 +74,19 @@ func (m *Manager) checkMail(sender string, incarnation uint64) error {
 
 var errOtherGeneration = errors.New("TWO CLUSTERS: another generation of the shard answers than the one that is followed")
 
-// mayAskSuccessor reports whether a method is one by which shards find a recovery, or a recovery finds them.
-func mayAskSuccessor(method byte) bool {
-	return method == methodGossip || method == methodExchange || method == methodRemind || method == methodRemoved
+// generationFor returns the generation that a request is meant for, or "" if any will do. Gossip and exchanges are how
+// a recovery is found, and their answers pass checkSuccession.
+func (m *Manager) generationFor(q shardRequest) (followed string, orSuccessor bool) {
+	known := m.dir.info(q.shard)
+	if known == nil || q.shard == m.node.ShardID() || q.method == methodRemind || q.method == methodRemoved {
+		return "", false
+	}
+	return known.ClusterID, q.method == methodGossip || q.method == methodExchange
 }
 
 // mayAnswerFor reports whether this node may answer a request for a generation of its shard. Generations share their
 // members' names and addresses, so the search for a leader can end at any of them.
 func (m *Manager) mayAnswerFor(followed string, orSuccessor bool) bool {
-	if followed == "" {
-		return true
-	}
-	own := m.machine.Cluster().ID
-	return own == followed || orSuccessor && !generation.Supersedes(followed, own)
+	own := m.node.ClusterID()
+	return followed == "" || own == followed || orSuccessor && !generation.Supersedes(followed, own)
 }
