@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -23,6 +24,8 @@ type ProxyOptions struct {
 	Flags []string
 	// Binary and Log, if set, replace the program under test and a temporary log file.
 	Binary, Log string
+	// Wrapper is a command to which the proxy's command line is appended.
+	Wrapper []string
 }
 
 // DedicatedEnv names a variable that gives --dedicated-connections to the proxies of the program under test.
@@ -39,7 +42,7 @@ func StartProxy(t T, o ProxyOptions) *Proxy {
 	}
 	p := &Proxy{Addr: FreeAddr(t), HTTPAddr: FreeAddr(t)}
 	command := []string{o.Binary, "proxy", "--listen", p.Addr, "--http", p.HTTPAddr, "--nodes", strings.Join(o.Nodes, ",")}
-	p.Process = Execute(t, "proxy", cmp.Or(o.Log, filepath.Join(t.TempDir(), "proxy.log")), append(command, o.Flags...)...)
+	p.Process = Execute(t, "proxy", cmp.Or(o.Log, filepath.Join(t.TempDir(), "proxy.log")), slices.Concat(o.Wrapper, command, o.Flags)...)
 	Await(t, "the proxy listens", func() bool {
 		if !p.Running() {
 			t.Fatal("the proxy has exited")
