@@ -35,6 +35,24 @@ type entrance struct {
 	flags []string
 }
 
+// behindProxy starts a proxy that begins at the given standalone ports. Only the program under test gets -proxy-args,
+// because a baseline may not know them.
+func (s *system) behindProxy(program string, standalone []string, flags ...string) entrance {
+	if program == "" {
+		flags = slices.Concat(flags, s.proxyArgs)
+	}
+	proxy := testcluster.StartProxy(s, testcluster.ProxyOptions{Binary: program, Nodes: standalone, Flags: flags})
+	proxy.AwaitNodes(s.nodes)
+	return entrance{system: s, addr: proxy.Addr}
+}
+
+// measureThrough measures an application that connects to the entrance.
+func (e entrance) measureThrough(a application) {
+	run := a.run
+	a.run = func(b *bench, _ string, count int) float64 { return run(b, e.addr, count) }
+	e.measureApplication(a)
+}
+
 // deployment starts systems that share a certificate.
 type deployment struct {
 	*bench
@@ -57,9 +75,7 @@ func (b *bench) throughProxy() {
 	d := b.newDeployment()
 	ours := d.eachBuild(func(name, program string) entrance {
 		s, standalone := d.startNodes(name, program)
-		proxy := testcluster.StartProxy(b, testcluster.ProxyOptions{Binary: program, Nodes: standalone, Flags: d.clientFlags})
-		proxy.AwaitNodes(b.nodes)
-		return entrance{system: s, addr: proxy.Addr}
+		return s.behindProxy(program, standalone, d.clientFlags...)
 	})
 	d.compare(append(ours, d.startValkeys(valkeyTrio, d.nodes))...)
 }
@@ -137,8 +153,7 @@ func (d deployment) compare(entrances ...entrance) {
 		for range d.rounds {
 			for _, e := range entrances {
 				load := redisBenchmark(l.conns, slices.Concat(e.flags, common, strings.Fields(l.args))...)
-				run := func(b *bench, _ string, count int) float64 { return load(b, e.addr, count) }
-				e.measureApplication(application{name: l.name, perSecond: l.perSecond, run: run})
+				e.measureThrough(application{name: l.name, perSecond: l.perSecond, run: load})
 			}
 		}
 	}

@@ -49,18 +49,27 @@ func (b *bench) startDistant(rtt time.Duration) *system {
 	o := b.redoubtOptions(b.nodes)
 	if rtt > 0 {
 		o.Prepare = func(n *testcluster.Node) {
-			n.Flags = []string{"--raft-advertise", startProxy(b, n.RaftAddr, func(caller, node net.Conn) {
-				go delayedCopy(caller, node, rtt/2)
-				delayedCopy(node, caller, rtt/2)
-			})}
+			n.Flags = []string{"--raft-advertise", startProxy(b, n.RaftAddr, delayedRelay(rtt))}
 		}
 	}
 	return b.startCluster(redoubt, o)
 }
 
+// delayedRelay returns a relay for startProxy with the given round-trip time.
+func delayedRelay(rtt time.Duration) func(caller, node net.Conn) {
+	return func(caller, node net.Conn) {
+		go delayedCopy(caller, node, rtt/2)
+		delayedCopy(node, caller, rtt/2)
+	}
+}
+
 // startProxy returns an address that leads to nodeAddr until t ends. Both connections are closed when relay returns.
 func startProxy(t testcluster.T, nodeAddr string, relay func(caller, node net.Conn)) string {
-	l, err := net.Listen("tcp", testcluster.FreeAddr(t))
+	return startProxyAt(t, testcluster.FreeAddr(t), nodeAddr, relay)
+}
+
+func startProxyAt(t testcluster.T, addr, nodeAddr string, relay func(caller, node net.Conn)) string {
+	l, err := net.Listen("tcp", addr)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -49,7 +49,7 @@ type options struct {
 	nodes, rounds, failures       int
 	cell, rest                    time.Duration
 	only                          *regexp.Regexp
-	serverArgs                    []string
+	serverArgs, proxyArgs         []string
 	dir, out                      string
 	shards                        int
 	peers                         peerOptions
@@ -89,6 +89,8 @@ var modes = map[string]mode{
 	"valkey":      {(*bench).besideValkey, []int{50}, []int{1}, []int{3}, []int{100_000}, 2 * time.Second},
 	"as-deployed": {measure: (*bench).asDeployed, cell: time.Second},
 	"proxy":       {measure: (*bench).throughProxy, cell: time.Second},
+	"jobs":        {measure: (*bench).jobsThroughProxy, cell: 2 * time.Second},
+	"network":     {(*bench).readsOverNetwork, []int{1}, []int{1}, []int{256}, []int{1000}, 2 * time.Second},
 	"routing":     {(*bench).routing, []int{50}, []int{1}, []int{256}, []int{10_000}, 700 * time.Millisecond},
 	"modules":     {(*bench).besideModules, []int{50}, []int{1, 16}, []int{10}, []int{1_000_000}, 2 * time.Second},
 	"series":      {(*bench).timeSeries, []int{1}, []int{50}, []int{3}, []int{10_000}, time.Second},
@@ -120,9 +122,10 @@ func parseOptions(args []string, errOut io.Writer) (o options, err error) {
 	fs.StringVar(&o.dir, "dir", "data/bench", "where the data goes; a real disk")
 	binary := fs.String("redoubt", "", "the redoubt program (default: built from the module)")
 	serverArgs := fs.String("server-args", "", "further flags for every Redoubt node")
+	proxyArgs := fs.String("proxy-args", "", "proxy, jobs, network: further flags for the proxy, but not for that of -baseline")
 	fs.StringVar(&o.out, "o", "", "file that the table is written to as well")
 	fs.IntVar(&o.shards, "shards", 16, "shards: how many there are, the measured one included")
-	fs.StringVar(&o.peers.baseline, "baseline", "", "matrix, commands, as-deployed, proxy, routing, shards, data-sets, failover, series: another redoubt program to compare with")
+	fs.StringVar(&o.peers.baseline, "baseline", "", "matrix, commands, as-deployed, proxy, jobs, network, routing, shards, data-sets, failover, series: another redoubt program to compare with")
 	fs.Func("module", "modules, series: a module that the server of -valkey loads; may be repeated", func(path string) error {
 		o.peers.modules = append(o.peers.modules, path)
 		return nil
@@ -159,6 +162,7 @@ func parseOptions(args []string, errOut io.Writer) (o options, err error) {
 		}
 	}
 	o.cell, o.serverArgs = cmp.Or(o.cell, m.cell), strings.Fields(*serverArgs)
+	o.proxyArgs = strings.Fields(*proxyArgs)
 	if *binary != "" {
 		err = os.Setenv("REDOUBT_BIN", *binary) // testcluster takes it from there
 	}

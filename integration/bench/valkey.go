@@ -55,9 +55,14 @@ var applications = []application{
 	{name: "script with cjson", perSecond: 3000, run: redisBenchmark(50, "eval", jsonScript, "1", "j:__rand_int__")},
 	{name: "PUBLISH", perSecond: 60_000, run: redisBenchmark(50, "publish", "c", "hello")},
 	{name: "LRANGE of 100", perSecond: 40_000, run: lrange},
-	{name: "BullMQ jobs", perSecond: 1500, run: bullMQ},
-	{name: "Sidekiq jobs", perSecond: 1500, run: sidekiq},
+	bullMQJobs,
+	sidekiqJobs,
 }
+
+var (
+	bullMQJobs  = application{name: "BullMQ jobs", perSecond: 1500, run: bullMQ}
+	sidekiqJobs = application{name: "Sidekiq jobs", perSecond: 1500, run: sidekiq}
+)
 
 // besideValkey measures the applications on Redoubt, on one Valkey, and on a Valkey with replicas.
 func (b *bench) besideValkey() {
