@@ -6,6 +6,10 @@ bench: ## redoubt beside Redis and etcd, about 15 minutes; needs redis-server 7.
 bench-deps: ## install what only the benchmarks need: etcd, Valkey, BullMQ and Sidekiq
 	integration/bench/deps.sh
 
+# WRITE=1 makes the counts the new budgets.
+budget: ## count the allocations, system calls and log entries of everyday operations, as make check does; RUN narrows it
+	$(GO_TEST) $(NORMAL_GC) -count=1 -v -run 'TestBudgets/($(RUN))' ./integration/budget $(if $(WRITE),-rewrite)
+
 BENCH_SETS := $(GO) run ./integration/bench -mode commands -run '^[SG]ET$$'
 bench-growth: ## cost of SET and GET by nodes, values, connections and keys, about 15 minutes
 	for nodes in 3 5 7; do $(BENCH_SETS) -nodes $$nodes $(BENCHFLAGS) || exit 1; done

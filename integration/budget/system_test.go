@@ -1,0 +1,219 @@
+//go:build linux
+
+package budget
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"strconv"
+	"testing"
+
+	"github.com/redoubtdb/redoubt/integration/testcluster"
+	"github.com/redoubtdb/redoubt/internal/base/respclient"
+	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
+)
+
+const (
+	// An operation is repeated in rounds of this size, until it is within its budget or roundsMax have passed.
+	operationsInRound = 40
+	roundsMax         = 20
+	// Timers only add work, so the low readings are the true ones. But the very lowest may lack work that was finished
+	// after the reply. So the reading of this rank counts.
+	countedRank = 10
+
+	shards = 3
+	// restartKeys is large enough to make the fixed cost of a start a small part of each key's share.
+	restartKeys = 100_000
+)
+
+// system is a cluster whose processes have meters.
+type system struct {
+	nodes  []*testcluster.Node
+	meters []*meter // in the order of nodes
+	// logs has one node of each shard, whose copy of the log counts.
+	logs       []*testcluster.Node
+	proxy      *testcluster.Proxy // may be nil
+	proxyMeter *meter
+}
+
+// systems are shared by the operations, because a start takes longer than a measurement.
+type systems struct {
+	pair, shards system
+	cluster      *testcluster.Cluster // that of pair
+}
+
+func startSystems(t *testing.T) *systems {
+	all := new(systems)
+	all.cluster = testcluster.Start(t, all.pair.options(t, 2))
+	all.pair.logs = all.cluster.Nodes[:1]
+	all.pair.startProxy(t)
+	for _, shard := range testcluster.StartShards(t, shards, all.shards.options(t, 1)).All {
+		all.shards.logs = append(all.shards.logs, shard.Nodes[0])
+	}
+	all.shards.startProxy(t, "--pipeline-order", "slot")
+	return all
+}
+
+// options returns those of a cluster whose nodes belong to s.
+func (s *system) options(t *testing.T, nodes int) testcluster.Options {
+	return testcluster.Options{
+		Nodes: nodes, StandalonePorts: true, Unchecked: true,
+		Prepare: func(n *testcluster.Node) { s.add(t, n) },
+	}
+}
+
+// add gives a node a meter for its next run.
+func (s *system) add(t *testing.T, n *testcluster.Node) {
+	m := newMeter(t)
+	n.Wrapper = m.wrapper()
+	s.nodes, s.meters = append(s.nodes, n), append(s.meters, m)
+}
+
+func (s *system) startProxy(t *testing.T, flags ...string) {
+	s.proxyMeter = newMeter(t)
+	s.proxy = testcluster.StartProxy(t, testcluster.ProxyOptions{
+		Nodes: []string{s.logs[0].StandaloneAddr}, Flags: append(flags, "--timeout", "20s"), Wrapper: s.proxyMeter.wrapper(),
+	})
+	s.proxy.AwaitNodes(len(s.meters))
+}
+
+// readMeters returns what each process has done since its last call.
+func (s *system) readMeters(t *testing.T) (all []counts) {
+	if s.proxy != nil {
+		c := counts{proxyAllocations: s.proxyMeter.newAllocations(t)}
+		c[proxyCalls], _ = s.proxyMeter.newCalls(t)
+		all = append(all, c)
+	}
+	for i, m := range s.meters {
+		c := counts{nodeAllocations: m.newAllocations(t)}
+		c[nodeCalls], c[logBytes] = m.newCalls(t)
+		if !slices.Contains(s.logs, s.nodes[i]) {
+			c[logBytes] = 0
+		}
+		all = append(all, c)
+	}
+	return all
+}
+
+// entries returns how many entries have ever been logged.
+func (s *system) entries(t *testing.T) (sum float64) {
+	for _, n := range s.logs {
+		index, err := strconv.ParseFloat(respclient.ParseInfo(n.Do("INFO", "raft").Str)["raft_last_index"], 64)
+		testenv.Must(t, err)
+		sum += index
+	}
+	return sum
+}
+
+// part is the share of one process in one step of an operation.
+type part struct{ step, process int }
+
+// readings keeps the parts apart, because on a busy machine it is rare that no timer meets any of them.
+type readings map[part][]counts
+
+func (r readings) cost() (sum counts) {
+	for _, all := range r {
+		sum = sum.plus(nthLowest(all, countedRank))
+	}
+	return sum
+}
+
+// runRound adds a round to r, and returns the log entries of one operation.
+func (s *system) runRound(t *testing.T, op steps, r readings) float64 {
+	before := s.entries(t) // INFO allocates a lot, so it is not asked at every step.
+	s.readMeters(t)
+	for range operationsInRound {
+		for step, run := range op {
+			run()
+			for process, c := range s.readMeters(t) {
+				at := part{step, process}
+				r[at] = append(r[at], c)
+			}
+		}
+	}
+	return math.Floor((s.entries(t) - before) / operationsInRound) // The rest are entries that timers have added.
+}
+
+// measure returns the cost of an operation whose client connects to addr.
+func (s *system) measure(t *testing.T, addr string, prepare operation, budget counts) (cost counts) {
+	c := dial(t, addr)
+	defer c.conn.Close()
+	op, r := prepare(c), readings{}
+	for round := range roundsMax {
+		entries := s.runRound(t, op, r)
+		cost = r.cost()
+		cost[logEntries] = entries
+		// A new budget comes from one round. The lowest readings of many would be hard to meet again.
+		if *rewrite || len(cost.excesses(budget)) == 0 {
+			break
+		}
+		t.Logf("after round %d: %v", round+1, cost)
+	}
+	// A meter that has gone blind would pass every budget.
+	if cost[nodeCalls] == 0 || cost[logEntries] >= 1 && cost[logBytes] == 0 {
+		t.Fatalf("the trace lacks the system calls or the writes to the log: %v", cost)
+	}
+	return cost
+}
+
+// A measurement returns the cost of an operation. It gets the budget only to know when it has measured enough.
+type measurement func(t *testing.T, all *systems, budget counts) counts
+
+// direct measures an operation at the leader.
+func direct(op operation) measurement {
+	return func(t *testing.T, all *systems, budget counts) counts {
+		nodes := system{nodes: all.pair.nodes, meters: all.pair.meters, logs: all.pair.logs}
+		return nodes.measure(t, all.cluster.Leader().RespAddr, op, budget)
+	}
+}
+
+// proxied measures an operation through the proxy.
+func proxied(op operation) measurement {
+	return func(t *testing.T, all *systems, budget counts) counts {
+		return all.pair.measure(t, all.pair.proxy.Addr, op, budget)
+	}
+}
+
+// sharded measures an operation through a proxy whose shards have one node each.
+func sharded(op operation) measurement {
+	return func(t *testing.T, all *systems, budget counts) counts {
+		return all.shards.measure(t, all.shards.proxy.Addr, op, budget)
+	}
+}
+
+func restartFromLog(t *testing.T, _ *systems, _ counts) counts {
+	return restart(t, func(*testcluster.Node) {})
+}
+
+func restartFromSnapshot(t *testing.T, _ *systems, _ counts) counts {
+	return restart(t, func(n *testcluster.Node) { n.Do("SAVE") })
+}
+
+// restart kills a lone node, half of whose keys are strings with a TTL and half small hashes. It counts from the next
+// start until the node serves them.
+func restart(t *testing.T, beforeKill func(*testcluster.Node)) counts {
+	cluster := testcluster.Start(t, testcluster.Options{Nodes: 1, Unchecked: true})
+	defer cluster.KillAll() // This spares the time of an orderly end.
+	n := cluster.Leader()
+	c := dial(t, n.RespAddr)
+	defer c.conn.Close()
+	var fill [][]string
+	for i := range restartKeys / 2 {
+		fill = append(fill, []string{"SET", fmt.Sprint("session:", i), value, "EX", "86400"},
+			[]string{"HSET", fmt.Sprint("user:", i), "name", "Ada", "city", "London", "visits", "7"})
+	}
+	for batch := range slices.Chunk(fill, 2000) {
+		c.pipeline(batch)
+	}
+	beforeKill(n)
+	n.Kill9()
+
+	var s system
+	s.add(t, n)
+	n.Restart("--raft-profile", "lan") // It elects itself sooner.
+	if keys := cluster.Do("DBSIZE").Int; keys != restartKeys {
+		t.Fatalf("%d keys after the restart, want %d", keys, restartKeys)
+	}
+	return s.readMeters(t)[0].each(restartKeys)
+}
