@@ -24,7 +24,7 @@ import (
 func TestOptions(t *testing.T) {
 	o, err := parseOptions([]string{"-quick", "-conns", "1, 50", "-rounds", "5", "-server-args", "--a b"}, io.Discard)
 	if err != nil || !slices.Equal(o.conns, []int{1, 50}) || !slices.Equal(o.sizes, []int{3}) || o.rounds != 5 ||
-		o.cell != 400*time.Millisecond || !slices.Equal(o.serverArgs, []string{"--a", "b"}) {
+		o.cell != 400*time.Millisecond || !slices.Equal(o.extra.server, []string{"--a", "b"}) {
 		t.Errorf("%+v, %v", o, err)
 	}
 	for name, m := range modes {

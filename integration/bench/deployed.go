@@ -39,7 +39,7 @@ type entrance struct {
 // because a baseline may not know them.
 func (s *system) behindProxy(program string, standalone []string, flags ...string) entrance {
 	if program == "" {
-		flags = slices.Concat(flags, s.proxyArgs)
+		flags = slices.Concat(flags, s.extra.proxy)
 	}
 	proxy := testcluster.StartProxy(s, testcluster.ProxyOptions{Binary: program, Nodes: standalone, Flags: flags})
 	proxy.AwaitNodes(s.nodes)

@@ -44,7 +44,7 @@
 // The mode "proxy" adds a proxy on Redoubt's side.
 // The mode "routing" compares the proxy with a cluster client at three shards, or with the proxy of -baseline at one.
 //
-// The mode "jobs" measures the jobs a second of BullMQ and Sidekiq through the proxy, beside a Valkey with two replicas.
+// The mode "jobs" measures the jobs a second of BullMQ and Sidekiq through the proxy, beside a Valkey with replicas.
 // The mode "network" measures a lone GET through the proxy and at a Valkey, when the application and the nodes are each
 // 20 ms apart. Both run in the module's root after "make bench-deps".
 //

@@ -49,7 +49,7 @@ type options struct {
 	nodes, rounds, failures       int
 	cell, rest                    time.Duration
 	only                          *regexp.Regexp
-	serverArgs, proxyArgs         []string
+	extra                         extraFlags
 	dir, out                      string
 	shards                        int
 	peers                         peerOptions
@@ -57,6 +57,9 @@ type options struct {
 	search                        searchOptions
 	pausing                       pauseOptions
 }
+
+// extraFlags are passed on to the processes of Redoubt.
+type extraFlags struct{ server, proxy []string }
 
 // peerOptions name the programs that a mode compares with.
 type peerOptions struct {
@@ -161,8 +164,8 @@ func parseOptions(args []string, errOut io.Writer) (o options, err error) {
 			*list = usual
 		}
 	}
-	o.cell, o.serverArgs = cmp.Or(o.cell, m.cell), strings.Fields(*serverArgs)
-	o.proxyArgs = strings.Fields(*proxyArgs)
+	o.cell, o.extra.server = cmp.Or(o.cell, m.cell), strings.Fields(*serverArgs)
+	o.extra.proxy = strings.Fields(*proxyArgs)
 	if *binary != "" {
 		err = os.Setenv("REDOUBT_BIN", *binary) // testcluster takes it from there
 	}

@@ -60,7 +60,7 @@ func (b *bench) startRedoubt(nodes int, flags ...string) *system {
 
 func (b *bench) redoubtOptions(nodes int, flags ...string) testcluster.Options {
 	flags = append(flags, "--maxclients", clientsMax)
-	return testcluster.Options{Nodes: nodes, DefaultTimeouts: true, Unchecked: true, Flags: append(flags, b.serverArgs...)}
+	return testcluster.Options{Nodes: nodes, DefaultTimeouts: true, Unchecked: true, Flags: append(flags, b.extra.server...)}
 }
 
 // build is a redoubt program to measure. The program under test has no path.

@@ -14,8 +14,8 @@
 //   - A cluster has two nodes. A third would get its entries in batches that depend on time (ADR 46).
 //   - System calls count only if they succeed, and not if they serve to wait, to wake a thread or to manage memory.
 //   - Syncs are counted but not made, and the most frequent timer of a node is turned off (meter_test.go).
-//   - The counters are read after every reply, and one of the lowest readings counts. That leaves out heartbeats and other
-//     work that a timer starts.
+//   - The counters are read after every reply, and one of the lower readings counts. That leaves out heartbeats and
+//     other work that a timer starts.
 //   - An operation that is over its budget is repeated many more times. A real excess shows in all of them.
 //
 // So the test does not see work that only computes, work that only some of the operations do, or a loss of batching

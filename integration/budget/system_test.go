@@ -19,8 +19,8 @@ const (
 	operationsInRound = 40
 	roundsMax         = 20
 	// Timers only add work, so the low readings are the true ones. But the very lowest may lack work that was finished
-	// after the reply. So the reading of this rank counts.
-	countedRank = 10
+	// after the reply. So the reading of this rank in a round counts.
+	countedRank = operationsInRound / 3
 
 	shards = 3
 	// restartKeys is large enough to make the fixed cost of a start a small part of each key's share.
@@ -79,21 +79,27 @@ func (s *system) startProxy(t *testing.T, flags ...string) {
 }
 
 // readMeters returns what each process has done since its last call.
-func (s *system) readMeters(t *testing.T) (all []counts) {
+func (s *system) readMeters(t *testing.T) []counts {
+	var proxy counts
 	if s.proxy != nil {
-		c := counts{proxyAllocations: s.proxyMeter.newAllocations(t)}
-		c[proxyCalls], _ = s.proxyMeter.newCalls(t)
-		all = append(all, c)
+		proxy[proxyAllocations] = s.proxyMeter.newAllocations(t)
 	}
+	nodes := make([]counts, len(s.meters))
 	for i, m := range s.meters {
-		c := counts{nodeAllocations: m.newAllocations(t)}
-		c[nodeCalls], c[logBytes] = m.newCalls(t)
-		if !slices.Contains(s.logs, s.nodes[i]) {
-			c[logBytes] = 0
-		}
-		all = append(all, c)
+		nodes[i][nodeAllocations] = m.newAllocations(t)
 	}
-	return all
+	// The traces come last, by when they also have what follows a reply, such as the notice of a commit.
+	for i, m := range s.meters {
+		calls, logged := m.newCalls(t)
+		nodes[i][nodeCalls] = calls
+		if slices.Contains(s.logs, s.nodes[i]) {
+			nodes[i][logBytes] = logged
+		}
+	}
+	if s.proxy != nil {
+		proxy[proxyCalls], _ = s.proxyMeter.newCalls(t)
+	}
+	return append(nodes, proxy)
 }
 
 // entries returns how many entries have ever been logged.
@@ -109,28 +115,34 @@ func (s *system) entries(t *testing.T) (sum float64) {
 // part is the share of one process in one step of an operation.
 type part struct{ step, process int }
 
-// readings keeps the parts apart, because on a busy machine it is rare that no timer meets any of them.
-type readings map[part][]counts
+// results has the result of each round. It keeps the parts apart, because on a busy machine it is rare that all of them
+// have a quiet round at once.
+type results map[part][]counts
 
-func (r readings) cost() (sum counts) {
+// cost adds up the best round of each part.
+func (r results) cost() (sum counts) {
 	for _, all := range r {
-		sum = sum.plus(nthLowest(all, countedRank))
+		sum = sum.plus(nthLowest(all, 1))
 	}
 	return sum
 }
 
 // runRound adds a round to r, and returns the log entries of one operation.
-func (s *system) runRound(t *testing.T, op steps, r readings) float64 {
+func (s *system) runRound(t *testing.T, op steps, r results) float64 {
 	before := s.entries(t) // INFO allocates a lot, so it is not asked at every step.
 	s.readMeters(t)
+	readings := map[part][]counts{}
 	for range operationsInRound {
 		for step, run := range op {
 			run()
 			for process, c := range s.readMeters(t) {
 				at := part{step, process}
-				r[at] = append(r[at], c)
+				readings[at] = append(readings[at], c)
 			}
 		}
+	}
+	for at, all := range readings {
+		r[at] = append(r[at], nthLowest(all, countedRank))
 	}
 	return math.Floor((s.entries(t) - before) / operationsInRound) // The rest are entries that timers have added.
 }
@@ -139,16 +151,15 @@ func (s *system) runRound(t *testing.T, op steps, r readings) float64 {
 func (s *system) measure(t *testing.T, addr string, prepare operation, budget counts) (cost counts) {
 	c := dial(t, addr)
 	defer c.conn.Close()
-	op, r := prepare(c), readings{}
-	for round := range roundsMax {
+	op, r := prepare(c), results{}
+	for range roundsMax {
 		entries := s.runRound(t, op, r)
 		cost = r.cost()
 		cost[logEntries] = entries
-		// A new budget comes from one round. The lowest readings of many would be hard to meet again.
+		// A new budget comes from one round. The best of many would be hard to meet again.
 		if *rewrite || len(cost.excesses(budget)) == 0 {
 			break
 		}
-		t.Logf("after round %d: %v", round+1, cost)
 	}
 	// A meter that has gone blind would pass every budget.
 	if cost[nodeCalls] == 0 || cost[logEntries] >= 1 && cost[logBytes] == 0 {
