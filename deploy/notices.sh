@@ -28,7 +28,8 @@ licenses save --save_path "$work/saved"
 
 cat <<-END
 	Redoubt's own code is under the Apache License 2.0. The program also contains Go's
-	runtime and standard library and the modules below, whose licenses and notices follow.
+	runtime and standard library, tables from the Unicode Character Database, and the modules
+	below. Their licenses and notices follow.
 
 	The modules are unmodified. The source code of each, including those under the Mozilla
 	Public License 2.0, is available under its license with "go mod download MODULE@VERSION".
@@ -42,6 +43,7 @@ section() {
 }
 # Distributions move the license out of GOROOT. The Go project's modules have the same text.
 section "Go's runtime and standard library" "$(go list -m -f '{{.Dir}}' golang.org/x/sys)/LICENSE"
+section "The Unicode Character Database" fsm/internal/unicode15/LICENSE.unicode
 
 # For a module under the MPL, go-licenses saves the whole source.
 cd "$work/saved"

@@ -8,7 +8,7 @@ priority: optional
 maintainer: The Redoubt authors <maintainers@redoubt.invalid>
 homepage: https://github.com/redoubtdb/redoubt
 # These cover all code that the program links. deploy/notices.sh refuses any other.
-license: Apache-2.0 AND BSD-2-Clause AND BSD-3-Clause AND CC0-1.0 AND MIT AND MPL-2.0
+license: Apache-2.0 AND BSD-2-Clause AND BSD-3-Clause AND CC0-1.0 AND MIT AND MPL-2.0 AND Unicode-3.0
 description: |
   replicated key-value store for Redis clients
   Redoubt is a cluster that any Redis client can use unchanged. Every write is on
