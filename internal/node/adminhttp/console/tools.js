@@ -12,7 +12,7 @@ function connectLines(members, user) {
   const settings = [target, ...members].find((m) => m.picture?.master_name)?.picture || {};
   const colon = target.resp_addr.lastIndexOf(":"), port = target.resp_addr.slice(colon + 1);
   const cli = ["redis-cli", ...ownShard ? ["-c"] : [], "-h", target.resp_addr.slice(0, colon).replace(/[[\]]/g, ""), "-p", port];
-  if (settings.tls) cli.push("--tls");
+  if (settings.tls) cli.push("--tls", "--cacert", "ca.crt");
   if (user && user !== "default") cli.push("--user", user);
   if (user) cli.push("--askpass");
   return [

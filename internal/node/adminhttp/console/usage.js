@@ -21,7 +21,7 @@ function prefixRows(p, colour, depth) {
   const name = make("td", "wide", make("i", "swatch " + colour), make(p.others ? "span" : "code", "", prefixName(p)));
   name.style.paddingLeft = depth + "rem";
   const figures = [bytes(p.bytes), count(p.keys), percent(p.bytes_without_ttl / p.bytes)].map((text) => make("td", "number", text));
-  const row = make("tr", "", name, ...figures, make("td", "", typesOf(p)));
+  const row = make("tr", "", name, ...figures, make("td", "types", typesOf(p)));
   return [row, ...(p.children || []).flatMap((c) => prefixRows(c, colour, depth + 1))];
 }
 
