@@ -14,7 +14,39 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/seriesinfo"
 )
 
-// The versions of Redis's encoding, which docs/internals/FORMATS.md describes.
+// A series is stored in Redis's encoding. A field is an unsigned integer, unless it is marked as a float (f) or a
+// string (s):
+//
+//	series: key s  retention  chunk size  encoding  last time  last value f  samples  duplicate policy
+//	        0 | 1 source s   ignored time  ignored difference f   labels { name s  value s }*
+//	        rules { rule }*   chunks { chunk }*
+//	rule:   destination s  duration  alignment  function  start of the open bucket  state
+//
+// The key is empty in a payload, and DUMP also leaves out the source and the rules. The policies are none, block, last,
+// first, min, max and sum, from 0. The two ignored amounts came with version 8. The start has all bits set if no bucket
+// is open, and in version 9 a flag follows it. The last sample and the number of samples follow from the chunks.
+// A series without samples has one empty chunk. The state of the open bucket depends on the function:
+//
+//	1 min, 2 max, 8 range    highest f, lowest f; they begin at the finite extremes
+//	3 sum, 5 count, 7 last   the result f; in version 6 also an unused flag
+//	4 avg                    sum f, count f, and a flag that the sum has overflowed and is now the mean
+//	6 first                  the result f, and a flag that the bucket is empty
+//	9 std.p, 10 std.s        sum f, sum of squares f, count
+//	11 var.p, 12 var.s       the same
+//	13 twa                   area f, time and value f of the latest sample, start and end of the bucket,
+//	                         start and end of the area, a flag that no sample precedes the bucket, count, 0
+//
+// An uncompressed chunk has its first time, its number of samples, a size, and a string of that size. Each sample takes
+// 16 bytes of it: the time and the bits of the value, little-endian.
+//
+// A compressed chunk has a size, the number of samples, the number of bits in use, the first value's bits, the first
+// time, the last time, the last interval, the last value's bits, the zeros above and below the window, and a string of
+// that size. The string is the stream of samples/bits.go. Redis pads it to the chunk size, and Redoubt does not.
+//
+// Moves and TS._LOADCHUNK have a short form of a chunk: the number of samples, the first time and the first value's
+// bits as uvarints, and the stream as a string.
+
+// The versions of that encoding.
 const (
 	versionOldest  = 6
 	versionWritten = 8

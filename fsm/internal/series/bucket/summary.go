@@ -189,7 +189,7 @@ type Fields interface {
 	Flag(*bool)
 }
 
-// Transfer passes the state to f as docs/internals/FORMATS.md lists it, and returns it as f has left it.
+// Transfer passes the state to f as fsm/internal/series/codec.go lists it, and returns it as f has left it.
 func (s Summary) Transfer(f Fields) Summary {
 	switch s.Func {
 	case Min, Max, Range:

@@ -5,7 +5,15 @@ import (
 	"math/bits"
 )
 
-// This file has the stream of bits that docs/internals/FORMATS.md describes.
+// A compressed chunk is a stream of bits, lowest first, in 64-bit words. It codes each sample after the first in two
+// parts, in the manner of Facebook's Gorilla:
+//
+//  1. The change of the interval between times, which begins at 0. There are 0 to 6 ones, and a zero unless there
+//     are 6. The change follows in two's complement, with 0, 5, 8, 11, 15, 32 or 64 bits respectively.
+//  2. The value's bits, XORed with the previous value's. A zero says that they are equal. A one and a zero precede the
+//     bits inside the window. Two ones precede a new window, as 5 bits for the zeros above it and 6 for its width less
+//     one, and then the bits inside it. The first window has 32 zeros on both sides. A writer keeps the window if the
+//     bits fit and that is shorter.
 
 // changeWidths has the number of bits of a change of the interval, by the number of ones that precede it.
 var changeWidths = [...]uint{0, jitterBits, 8, 11, 15, 32, 64}
