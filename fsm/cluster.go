@@ -2,7 +2,7 @@ package fsm
 
 import (
 	"cmp"
-	"crypto/sha1" //nolint:gosec // an identifier of Redis's length, no secret
+	"crypto/sha1" // an identifier of Redis's length, no secret
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
@@ -306,6 +306,6 @@ const noReplID = "0000000000000000000000000000000000000000"
 
 // replID derives a replication id that is equal on all nodes and changes with each term.
 func replID(clusterID string, l termStart) string {
-	sum := sha1.Sum(fmt.Appendf(nil, "%s/%d/%d", clusterID, l.Term, l.Index)) //nolint:gosec // see import
+	sum := sha1.Sum(fmt.Appendf(nil, "%s/%d/%d", clusterID, l.Term, l.Index))
 	return hex.EncodeToString(sum[:])
 }

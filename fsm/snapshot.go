@@ -1,7 +1,7 @@
 package fsm
 
 import (
-	"crypto/sha1" //nolint:gosec // a fingerprint for comparing replicas, no secret
+	"crypto/sha1" // a fingerprint for comparing replicas, no secret
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
@@ -220,7 +220,7 @@ func (m *machine) DigestAt() (index uint64, sum string) {
 func (s *machineSnapshot) Digest(through func(io.Writer) io.Writer) string {
 	of := *s
 	of.meta.Index = 0 // Raft's own entries may be counted differently after a restore
-	h := sha1.New()   //nolint:gosec // see import
+	h := sha1.New()
 	if _, err := of.WriteTo(through(h)); err != nil {
 		return ""
 	}

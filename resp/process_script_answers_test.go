@@ -1,7 +1,7 @@
 package resp_test
 
 import (
-	"crypto/sha1" //nolint:gosec // Redis names scripts by it
+	"crypto/sha1" // Redis names scripts by it
 	"fmt"
 	"strconv"
 	"testing"
@@ -129,7 +129,7 @@ func TestScriptsSeeDifferentTimes(t *testing.T) {
 func TestEvaluatedScriptsAreEvicted(t *testing.T) {
 	s := resptest.Start(t, "enable-debug-command yes")
 	c := s.Dial(t)
-	sha := func(source string) string { return fmt.Sprintf("%x", sha1.Sum([]byte(source))) } //nolint:gosec // see import
+	sha := func(source string) string { return fmt.Sprintf("%x", sha1.Sum([]byte(source))) }
 	const loaded, hot, cold = "return 'loaded'", "return redis.call('del', 'hot')", "return 'cold'"
 	for _, source := range []string{loaded, hot, cold} {
 		text(t, c, "EVAL", source, "0")

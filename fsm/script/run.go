@@ -2,7 +2,7 @@ package script
 
 import (
 	"bytes"
-	"crypto/sha1" //nolint:gosec // Redis names scripts by it
+	"crypto/sha1" // Redis names scripts by it
 	"encoding/hex"
 	"strconv"
 	"strings"
@@ -75,7 +75,7 @@ func runOf(c *lua.Call) *scriptRun { return c.State().Host.(*scriptRun) }
 
 // SHA returns the hexadecimal SHA-1 that identifies a script.
 func SHA[S ~string | ~[]byte](s S) string {
-	sum := sha1.Sum([]byte(s)) //nolint:gosec // see import
+	sum := sha1.Sum([]byte(s))
 	var text [shaBytes]byte
 	hex.Encode(text[:], sum[:])
 	return string(text[:])

@@ -2,7 +2,7 @@ package slots
 
 import (
 	"cmp"
-	"crypto/sha1" //nolint:gosec // an identifier of Redis's length, no secret
+	"crypto/sha1" // an identifier of Redis's length, no secret
 	"encoding/hex"
 	"slices"
 )
@@ -54,7 +54,7 @@ func NodeID(cluster, shard, name string) string {
 	if shard != cluster {
 		name = shard + " " + name
 	}
-	sum := sha1.Sum([]byte("redoubt node " + name)) //nolint:gosec // see import
+	sum := sha1.Sum([]byte("redoubt node " + name))
 	return hex.EncodeToString(sum[:])
 }
 

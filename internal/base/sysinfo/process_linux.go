@@ -27,7 +27,7 @@ func MachineMemory() int64 {
 	if syscall.Sysinfo(&si) != nil {
 		return 0
 	}
-	return int64((uint64(si.Totalram) + uint64(si.Totalswap)) * uint64(si.Unit)) //nolint:unconvert // see TotalMemory
+	return int64((uint64(si.Totalram) + uint64(si.Totalswap)) * uint64(si.Unit)) // 32-bit systems have narrower fields
 }
 
 // AvailableMemory returns the smaller of the host's memory and the container's limit, in bytes.

@@ -8,5 +8,5 @@ func TotalMemory() int64 {
 	if syscall.Sysinfo(&si) != nil {
 		return 0
 	}
-	return int64(uint64(si.Totalram) * uint64(si.Unit)) //nolint:unconvert // 32-bit systems have narrower fields
+	return int64(uint64(si.Totalram) * uint64(si.Unit)) // 32-bit systems have narrower fields
 }

@@ -1,7 +1,7 @@
 package s3test
 
 import (
-	"crypto/md5" //nolint:gosec // S3's checksum of a request
+	"crypto/md5" // S3's checksum of a request
 	"encoding/base64"
 	"encoding/xml"
 	"errors"
@@ -138,7 +138,7 @@ func (s *Server) put(r *http.Request, name string) error {
 	if err != nil {
 		return err
 	}
-	if sum := md5.Sum(data); r.Header.Get("Content-Md5") != base64.StdEncoding.EncodeToString(sum[:]) { //nolint:gosec
+	if sum := md5.Sum(data); r.Header.Get("Content-Md5") != base64.StdEncoding.EncodeToString(sum[:]) {
 		return Error{http.StatusBadRequest, "BadDigest"}
 	}
 	return s.Put(r.Context(), name, data)

@@ -186,7 +186,7 @@ func (s *liveSource) checkNotCutOver(ctx context.Context) error {
 		return err
 	}
 	if err != nil {
-		return nil //nolint:nilerr // The cluster may still reach it, and reports an error if not.
+		return nil // The cluster may still reach it, and reports an error if not.
 	}
 	defer c.Close()
 	return c.checkNotCutOver()

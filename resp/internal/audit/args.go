@@ -2,7 +2,7 @@ package audit
 
 import (
 	"bytes"
-	"crypto/sha1" //nolint:gosec // Redis names scripts by it.
+	"crypto/sha1" // Redis names scripts by it.
 	"encoding/hex"
 	"encoding/json"
 	"regexp"
@@ -158,7 +158,7 @@ func fields(names ...string) shower {
 // scriptName returns the SHA-1 of a script, or the name of a function.
 func scriptName(spec *command.Spec, args [][]byte) string {
 	if spec.Name == "eval" || spec.Name == "eval_ro" {
-		sum := sha1.Sum(args[1]) //nolint:gosec // see the import
+		sum := sha1.Sum(args[1])
 		return hex.EncodeToString(sum[:])
 	}
 	return identifiers(args[1:2], true)[0]

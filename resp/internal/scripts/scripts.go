@@ -7,7 +7,7 @@ package scripts
 
 import (
 	"cmp"
-	"crypto/sha1" //nolint:gosec // Redis names scripts by it
+	"crypto/sha1" // Redis names scripts by it
 	"encoding/hex"
 	"log/slog"
 	"strconv"
@@ -103,7 +103,7 @@ type knownScript struct {
 
 // sha1Hex returns the SHA-1 by which Redis identifies a script.
 func sha1Hex(text []byte) string {
-	sum := sha1.Sum(text) //nolint:gosec // see import
+	sum := sha1.Sum(text)
 	return hex.EncodeToString(sum[:])
 }
 

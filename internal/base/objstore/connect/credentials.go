@@ -114,7 +114,7 @@ func (k *keychain) load(ctx context.Context) error {
 		}),
 	}, k.options...)
 	p, err := readProfile(ctx)
-	_, missing := err.(config.SharedConfigProfileNotExistError) //nolint:errorlint // One that is wrapped is another's.
+	_, missing := err.(config.SharedConfigProfileNotExistError) // A wrapped error is about another profile.
 	k.provider, k.staleAt, k.source = nil, time.Time{}, fmt.Sprintf("the profile %q", p.Profile)
 	switch {
 	case err != nil && (!missing || os.Getenv("AWS_PROFILE") != ""):

@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"crypto/md5" //nolint:gosec // S3's checksum of a request
+	"crypto/md5" // S3's checksum of a request
 	"crypto/sha256"
 	"crypto/x509"
 	"encoding/base64"
@@ -85,7 +85,7 @@ func (b *bucket) Close() error {
 
 // Put implements objstore.Store. The server checks both sums, and a bucket with object lock requires the MD5.
 func (b *bucket) Put(ctx context.Context, name string, data []byte) error {
-	sumMD5, sumSHA := md5.Sum(data), sha256.Sum256(data)          //nolint:gosec // see import
+	sumMD5, sumSHA := md5.Sum(data), sha256.Sum256(data)
 	options := minio.PutObjectOptions{DisableContentSha256: true} // Not every service takes a signature in chunks.
 	if b.SSE != "" {
 		options.ServerSideEncryption = serverSide{b.SSE, b.KMSKey}
