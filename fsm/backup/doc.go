@@ -11,4 +11,6 @@
 //	                 the usual RDB trailer with its CRC-64
 //
 // The offset of the checksums follows from the file size, so they can be found however damaged the rest is.
+//
+// This package is meant for use by other programs, as its example shows.
 package backup

@@ -24,4 +24,6 @@
 //
 // Memory use is proportional to the bytes received and never to a claimed length. The factor is at most 88, the highest
 // expansion of LZF. Errors for malformed input include the offset.
+//
+// This package is meant for use by other programs, as its example shows.
 package rdb
