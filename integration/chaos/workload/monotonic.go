@@ -4,6 +4,7 @@ import (
 	"context"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/redoubtdb/redoubt/integration/chaos/workload/check"
 	"github.com/redoubtdb/redoubt/internal/base/respclient"
@@ -13,6 +14,7 @@ import (
 const sessionReads = 500
 
 // monotonic has one client increment two counters atomically, while each other client reads them from a single node.
+// If there is a proxy, a second client writes too.
 type monotonic struct {
 	*run
 	a, b        string
@@ -36,6 +38,10 @@ func (w *monotonic) Run(ctx context.Context) {
 			w.write(c)
 			return
 		}
+		if w.o.Proxy != nil && c.id <= standaloneEvery && (uint64(c.id)+w.o.Seed)%standaloneEvery == 2 {
+			w.writeEagerly(c) // This client uses neither the proxy nor a standalone port.
+			return
+		}
 		for number := 0; c.connect(ctx, anyNode); number++ {
 			w.session(c, number)
 			c.disconnect()
@@ -46,11 +52,31 @@ func (w *monotonic) Run(ctx context.Context) {
 
 func (w *monotonic) write(c *client) {
 	for c.begin() {
-		w.sent.Add(1)
-		if _, executed, _, _ := c.txn([]string{"INCR", w.a}, []string{"INCR", w.b}); executed {
-			w.acked.Add(1)
+		w.increment(c)
+	}
+}
+
+// eagerTimeout is less than the proxy takes to learn of a new leader.
+const eagerTimeout = 40 * time.Millisecond
+
+// writeEagerly writes at a new leader while the proxy still reads at the old one.
+func (w *monotonic) writeEagerly(c *client) {
+	for c.begin() {
+		c.conn.Timeout = eagerTimeout
+		if !w.increment(c) {
+			c.disconnect()
+			c.turn++
 		}
 	}
+}
+
+func (w *monotonic) increment(c *client) (acked bool) {
+	w.sent.Add(1)
+	_, acked, _, _ = c.txn([]string{"INCR", w.a}, []string{"INCR", w.b})
+	if acked {
+		w.acked.Add(1)
+	}
+	return acked
 }
 
 // session reads on one connection. If the node was the leader at the start, the reads must also be linearizable.
