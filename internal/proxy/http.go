@@ -45,6 +45,11 @@ func (p *Proxy) Handler() http.Handler {
 			http.Error(w, cancelOverdue, http.StatusServiceUnavailable)
 		case ready < all:
 			fmt.Fprintf(w, "ok, but only %d of %d shards serve the proxy\n", ready, all)
+			for _, s := range p.shards() {
+				if trouble := s.Status().Trouble; trouble != "" {
+					fmt.Fprintln(w, trouble)
+				}
+			}
 		case !p.Protected():
 			fmt.Fprintln(w, "ok, but writes are not known to be protected")
 		default:

@@ -146,6 +146,7 @@ func (a *Atlas) shardNamed(id string) *shard {
 	}
 	cfg := a.cfg.Members
 	cfg.Shard = &members.Shard{ID: id, Named: cfg.Cluster != "", Followed: func() (string, bool) { return a.followed(id) }}
+	cfg.Shard.Disputed = a.seeds.Disputed
 	cfg.Cluster = ""
 	cfg.Seeds = nil
 	cfg.Log = cfg.Log.With("shard", id)

@@ -146,7 +146,7 @@ func (d *Directory) chooseCluster(now time.Time) (trouble string) {
 	}
 	best := d.bestOfFamily(now, winner).Cluster
 	provisional := b.isMinority(winner) && !d.cluster.chosen
-	if clear, trouble := d.checkRivals(now, best); !clear || provisional && waited < minorityWait {
+	if clear, trouble := d.checkRivals(now, best, false); !clear || provisional && waited < minorityWait {
 		return trouble
 	}
 	d.follow(now, best)

@@ -396,6 +396,21 @@ func TestFurtherShardTakesTheWordOfTheNamedOne(t *testing.T) {
 	}
 }
 
+func TestFurtherShardWaitsWhileTheNamedSiteIsSilent(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newScene(t)
+		s.clusters = map[string]string{"a": "x-1", "b": "x-2"}
+		s.set("a", "a", 1)
+		s.set("b", "b", 1)
+		s.start(Config{Seeds: []string{"a:1"}, Cluster: "x-1.2.5"})
+		silent := func() (string, bool) { return "", false }
+		s.start(Config{Seeds: []string{"b:1"}, Shard: &Shard{ID: "x-2", Named: true, Followed: silent, Disputed: s.dir.Disputed}})
+		s.expectCluster(time.Minute, "", false)
+		s.kill("a") // A shard that is only down holds up no other.
+		s.expectCluster(time.Second, "x-2", true)
+	})
+}
+
 func TestNames(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newScene(t)

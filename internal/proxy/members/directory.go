@@ -75,9 +75,10 @@ type Directory struct {
 	// discoverSoon asks for the list of members.
 	discoverSoon chan struct{}
 	// leader is nil unless a node that answers leads in the newest term.
-	leader atomic.Pointer[Node]
-	home   atomic.Pointer[Node] // see findHome
-	view   atomic.Pointer[link.Table]
+	leader   atomic.Pointer[Node]
+	home     atomic.Pointer[Node] // see findHome
+	view     atomic.Pointer[link.Table]
+	disputed atomic.Bool
 	// passwordForm is the index among Dial.Passwords that was last accepted. Nodes count and delay failed logins.
 	passwordForm atomic.Int32
 

@@ -82,7 +82,8 @@ func (c *allegiance) noteLeaders(now time.Time, ids []string) (alone time.Durati
 }
 
 // checkRivals reports whether a proxy that starts may take a generation. A rival gets the time for an election.
-func (d *Directory) checkRivals(now time.Time, id string) (clear bool, trouble string) {
+// partial says that some of the addresses may not be known yet.
+func (d *Directory) checkRivals(now time.Time, id string, partial bool) (clear bool, trouble string) {
 	c := &d.cluster
 	led := d.ledGenerations(now, id)
 	alone := c.noteLeaders(now, led)
@@ -92,7 +93,7 @@ func (d *Directory) checkRivals(now time.Time, id string) (clear bool, trouble s
 		return false, troubleTwoClusters
 	}
 	// A generation that has had a leader, or has just called this one, may only be stalled.
-	called := d.anyUnheard() && d.anySays(now, id, func(h link.Hello) bool { return h.Led && h.Rival != "" })
+	called := (partial || d.anyUnheard()) && d.anySays(now, id, func(h link.Hello) bool { return h.Led && h.Rival != "" })
 	if called || id != "" && c.contestedOrigin != "" {
 		return alone > rivalAfter, ""
 	}
@@ -148,9 +149,12 @@ func (d *Directory) chooseForShard(now time.Time) (trouble string) {
 	if d.cluster.firstContact.IsZero() || !complete && now.Sub(d.cluster.firstContact) < ballotTime {
 		return ""
 	}
+	if !told && shard.Disputed != nil && shard.Disputed() { // Whichever answers here may be of the wrong site.
+		return ""
+	}
 	id := cmp.Or(followed, d.bestGeneration(now, shard.ID).Cluster, shard.ID)
 	if followed == "" || !shard.Named {
-		if clear, trouble := d.checkRivals(now, id); !clear {
+		if clear, trouble := d.checkRivals(now, id, !told); !clear {
 			return trouble
 		}
 	}
@@ -168,6 +172,9 @@ func (d *Directory) anySays(now time.Time, id string, holds func(link.Hello) boo
 // serves leaves out a fenced shard. The other shards have not accepted its generation, or have replaced it.
 func serves(h link.Hello) bool { return h.Led && !h.Fenced }
 
+// Disputed reports whether another generation serves than the one that is followed. It does not block.
+func (d *Directory) Disputed() bool { return d.disputed.Load() }
+
 // followRecovery changes to another generation that serves, if the present one does not. It never goes back.
 func (d *Directory) followRecovery(now time.Time) (trouble string) {
 	c := &d.cluster
@@ -176,6 +183,7 @@ func (d *Directory) followRecovery(now time.Time) (trouble string) {
 		c.met = true
 	}
 	serving := d.servingGenerations(now, c.id)
+	d.disputed.Store(len(serving) > 0 && !slices.Equal(serving, []string{c.id}))
 	eligible := slices.DeleteFunc(slices.Clone(serving), func(id string) bool { return cluster.Supersedes(c.id, id) })
 	alone := c.noteLeaders(now, eligible)
 	lost := now.Sub(c.led) > recoveryAfter

@@ -17,6 +17,8 @@ type Shard struct {
 	// Followed returns the generation of it that the shard of the seeds follows, or "". told is false while that has no
 	// View. It must not block.
 	Followed func() (cluster string, told bool)
+	// Disputed, unless it is nil, is the method of that shard's Directory.
+	Disputed func() bool
 	// Named is set if the operator has chosen the generation of that shard, and so of all that it follows.
 	Named bool
 }

@@ -43,26 +43,30 @@ func PlanAbandonment(ctx context.Context, a *clusterclient.Admin, clusterID, suc
 		return nil, fmt.Errorf("node %s is a member of that cluster, and gives way only to one that was recovered from it: "+
 			"name a node of that one with --for", st.NodeID)
 	}
-	if plan.Successor, err = findSuccessor(ctx, a, successorAddr, clusterID); err != nil {
+	successor, err := findSuccessor(ctx, a, successorAddr, clusterID)
+	if err != nil {
 		return nil, err
 	}
+	plan.Successor = successor.ClusterID
 	plan.addMembers(st)
+	// The survivor is silent there because it has left.
+	plan.Silent = slices.DeleteFunc(plan.Silent, func(id string) bool { return id == successor.NodeID })
 	return plan, nil
 }
 
-// findSuccessor returns the id of the cluster at addr, if that can take the place of the abandoned one.
-func findSuccessor(ctx context.Context, a *clusterclient.Admin, addr, abandoned string) (string, error) {
+// findSuccessor returns the status of the cluster at addr, if that can take the place of the abandoned one.
+func findSuccessor(ctx context.Context, a *clusterclient.Admin, addr, abandoned string) (*cluster.ClusterStatus, error) {
 	st, err := a.Status(ctx, addr)
 	if err != nil {
-		return "", err
+		return nil, err
 	}
 	if !cluster.Supersedes(st.ClusterID, abandoned) {
-		return "", fmt.Errorf("the node at %s is not in a cluster that was recovered from %s", addr, abandoned)
+		return nil, fmt.Errorf("the node at %s is not in a cluster that was recovered from %s", addr, abandoned)
 	}
 	if _, led := st.Leader(); !led {
-		return "", fmt.Errorf("the recovered cluster at %s has no leader, so nothing would serve", addr)
+		return nil, fmt.Errorf("the recovered cluster at %s has no leader, so nothing would serve", addr)
 	}
-	return st.ClusterID, nil
+	return st, nil
 }
 
 // addMembers puts the leader first, so that the cluster takes no more writes while the others are told.
