@@ -1,6 +1,7 @@
 package socket
 
 import (
+	"io"
 	"net"
 	"slices"
 	"time"
@@ -109,6 +110,7 @@ func (s *Socket) Read(p []byte) (n int, err error) {
 func (s *Socket) readNow(p []byte) (int, error) {
 	n, drained, err := s.stream.ReadNow(p)
 	s.drained = drained && (n == 0 || !s.toEnd)
+	s.inputEnded = err == io.EOF
 	s.countRead(n)
 	return n, err
 }

@@ -49,6 +49,8 @@ type Socket struct {
 	// drained is set once a polled socket is empty, which a short read normally proves. toEnd is set after a hang-up,
 	// when reading must go on until EOF.
 	drained, toEnd bool
+	// inputEnded is set once a polled read has met EOF.
+	inputEnded bool
 	// ahead holds input that was read while the client was backpressured.
 	ahead  []byte
 	limits wire.Limits // of Reader
@@ -90,12 +92,17 @@ const (
 )
 
 // CloseWrite shuts down the sending side, unless replies are still queued. A stream is left to Close, which destroys no
-// reply, and so it does not linger.
+// reply, and so it does not linger. Nor does a socket that has been read to its end, which is closed at once.
 func (s *Socket) CloseWrite() {
-	if s.Stream != nil {
+	if s.Stream != nil || s.halfClosed || s.Out.Active.Load() {
 		return
 	}
-	if half, ok := s.Conn.(interface{ CloseWrite() error }); ok && !s.halfClosed && !s.Out.Active.Load() {
+	// With TLS, the end may be a closing alert that has more bytes behind it.
+	if _, secure := s.Conn.(sockio.Peeker); s.inputEnded && !secure {
+		_ = s.Conn.Close()
+		return
+	}
+	if half, ok := s.Conn.(interface{ CloseWrite() error }); ok {
 		s.halfClosed = half.CloseWrite() == nil
 	}
 }

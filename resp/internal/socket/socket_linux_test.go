@@ -116,3 +116,27 @@ func TestLingerDeliversQueuedRepliesDespiteUnreadInput(t *testing.T) {
 	}
 	_ = client.Close()
 }
+
+// Input that is still unread would turn the close into a reset, even if the client has already closed its side.
+func TestOnlyUnreadInputNeedsLingering(t *testing.T) {
+	for _, readToEnd := range []bool{false, true} {
+		client, s := open(t)
+		s.Poll()
+		send(t, client, s, "ping\r\n")
+		testenv.Must(t, client.(*net.TCPConn).CloseWrite())
+		testenv.Eventually(t, "the input has been read", func() bool {
+			s.BeginTurn(true)
+			_, err := s.Read(make([]byte, 4))
+			return !readToEnd || err == io.EOF
+		})
+		_, err := io.WriteString(s.Conn, "+PONG\r\n")
+		testenv.Must(t, err)
+		s.CloseWrite()
+		if closed := netpoll.Descriptor(s.Raw) < 0; closed != readToEnd {
+			t.Errorf("read to the end: %v, closed: %v", readToEnd, closed)
+		}
+		if reply, err := io.ReadAll(client); string(reply) != "+PONG\r\n" || err != nil {
+			t.Errorf("read to the end: %v, the client gets %q, %v", readToEnd, reply, err)
+		}
+	}
+}
