@@ -126,7 +126,9 @@ func (l *eventLoop) start(c *conn) {
 		stream.OnReadable(func(bool) { l.wakeConn(c) })
 		return
 	}
-	c.sock.KeepAlive(c.srv.cfg.Duration("tcp-keepalive"))
+	if c.Standalone() { // A proxy asks for faster probes here, which startKeepAlives must not replace.
+		c.sock.KeepAlive(c.srv.cfg.Duration("tcp-keepalive"))
+	}
 	// Polling comes first, so that the loop also sees the end of a connection whose handshake fails.
 	if err := l.poller.Add(c.sock.Raw, c.ID()); err != nil { // perhaps it is closed already
 		l.srv.log.Debug("cannot poll a connection", "client", c.Addr, "err", err)

@@ -27,6 +27,11 @@ func (s *Server) OpenConns() (n int) {
 	return n
 }
 
+// EachSocket calls f with the descriptor of each connection.
+func (s *Server) EachSocket(f func(fd uintptr)) {
+	s.forEachConn(func(c *conn) { _ = c.sock.Raw.Control(f) })
+}
+
 // Admit serves a connection that the test has accepted.
 func (s *Server) Admit(nc net.Conn) { s.admit(nc) }
 

@@ -25,6 +25,7 @@ func (s *Server) cron() {
 		s.calls.HotKeys.Expire()
 		if step%peakEverySteps == 0 {
 			s.reporter.Memory()
+			s.startKeepAlives()
 			s.closeIdle()
 			s.closeSlow()
 			s.backlog.Cron()
@@ -39,6 +40,13 @@ func (s *Server) cron() {
 			return
 		}
 	}
+}
+
+// startKeepAlives applies tcp-keepalive to the connections that have come in the last second. Those that are gone
+// again needed no probes, and are spared four system calls.
+func (s *Server) startKeepAlives() {
+	every := s.cfg.Duration("tcp-keepalive")
+	s.forEachConn(func(c *conn) { c.sock.StartKeepAlive(every) })
 }
 
 // Stats returns the current metrics. It delays commands no more than INFO does.

@@ -31,7 +31,7 @@ func OpenOn(
 		return nil, errors.New("tls-port needs tls-cert-file and tls-key-file")
 	}
 	for _, e := range endpoints(cfg) {
-		switch l, err := network.Listen(on, new(net.ListenConfig), e.network, e.addr); {
+		switch l, err := network.Listen(on, e.options(), e.network, e.addr); {
 		case err != nil && e.optional:
 			log.Debug("address not available", "addr", e.addr, "err", err)
 		case err != nil:
@@ -69,6 +69,15 @@ type endpoint struct {
 	setting, network, addr string
 	tls                    bool
 	optional               bool // written as "-addr" in bind, so it may be unavailable
+}
+
+// options leaves out Go's keep-alive probes where the server applies tcp-keepalive in their place. They would cost each
+// new connection four system calls.
+func (e endpoint) options() *net.ListenConfig {
+	if e.setting == "http-api-port" || e.setting == "tls-http-api-port" {
+		return new(net.ListenConfig)
+	}
+	return &net.ListenConfig{KeepAlive: -1}
 }
 
 func endpoints(cfg *config.Config) (all []endpoint) {

@@ -9,6 +9,7 @@ import (
 	"context"
 	"io"
 	"net"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -58,6 +59,8 @@ type Socket struct {
 	stall stall
 	// halfClosed is set once the sending side has been shut down.
 	halfClosed bool
+	// firstKeepAlive keeps StartKeepAlive from replacing probes that are already set.
+	firstKeepAlive sync.Once
 	// probing is set once Presence has made keep-alive probes frequent.
 	probing atomic.Bool
 }
@@ -72,8 +75,18 @@ func (s *Socket) Init(nc net.Conn, table *command.Table, counters *stats.Counter
 	s.Out.Init(queuedBytes)
 }
 
+// StartKeepAlive is KeepAlive, unless either has been called before. Any goroutine may call them.
+func (s *Socket) StartKeepAlive(every time.Duration) {
+	s.firstKeepAlive.Do(func() { s.setProbes(every) })
+}
+
 // KeepAlive applies tcp-keepalive. Go's listeners enable probes by default, so 0 has to disable them.
 func (s *Socket) KeepAlive(every time.Duration) {
+	s.firstKeepAlive.Do(func() {})
+	s.setProbes(every)
+}
+
+func (s *Socket) setProbes(every time.Duration) {
 	if s.stream == nil {
 		return
 	}

@@ -40,6 +40,17 @@ func TestKeepAlive(t *testing.T) {
 	}
 }
 
+func TestStartKeepAliveKeepsEarlierProbes(t *testing.T) {
+	_, accepted := pair(t)
+	var s Socket
+	s.Init(accepted, nil, nil, nil)
+	s.KeepAlive(6 * time.Second)
+	s.StartKeepAlive(300 * time.Second)
+	if idle := socketOption(t, accepted, syscall.IPPROTO_TCP, syscall.TCP_KEEPIDLE); idle != 6 {
+		t.Errorf("probes begin after %d s", idle)
+	}
+}
+
 func socketOption(t *testing.T, nc net.Conn, level, option int) (value int) {
 	t.Helper()
 	raw, err := nc.(*net.TCPConn).SyscallConn()
