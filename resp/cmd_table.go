@@ -62,8 +62,11 @@ func families() [][]commands.Entry[*conn] {
 	}
 }
 
+// handler executes a command that the server answers itself.
+type handler = commands.Handler[*conn]
+
 // handlers has the commands that this package executes. It does not change once a server has started.
-var handlers = map[*command.Spec]commands.Handler[*conn]{}
+var handlers = map[*command.Spec]handler{}
 
 // BuildTable builds the table of all commands. fsmCommands adds those of the state machine, and is given the server's
 // subcommands of shared containers such as MEMORY. BuildTable must be called once, before any server starts.

@@ -2,8 +2,10 @@ package resp
 
 import (
 	"github.com/redoubtdb/redoubt/fsm/acl"
+	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/resp/internal/transaction"
 	"github.com/redoubtdb/redoubt/resp/internal/users"
+	"github.com/redoubtdb/redoubt/resp/wire"
 )
 
 // logPendingDenial adds the current command to the ACL log if it was denied.
@@ -29,6 +31,28 @@ func (c *conn) login(name, user, pass []byte) bool {
 	c.logDenial(acl.Denial{Reason: acl.ByPassword, Object: string(name)}, string(user), c.ACLContext())
 	c.srv.users.DelayFailure(&c.Session)
 	return false
+}
+
+// tryLogin answers the AUTH of a new client in an event loop, if its password is right. Otherwise it does nothing and
+// returns false, because any other AUTH may take long: a failure is delayed, the standalone port first catches up with
+// the leader, and a client that has logged in may send a password of any length.
+func (c *conn) tryLogin(spec *command.Spec, args [][]byte) bool {
+	if c.Authenticated || c.Standalone() || len(args) > 3 || c.srv.users.Open() {
+		return false
+	}
+	user, pass := []byte(acl.DefaultName), args[1]
+	if len(args) == 3 {
+		user, pass = args[1], args[2]
+	}
+	accounts, account := c.srv.users.Credentials(user, pass)
+	if account == nil {
+		return false
+	}
+	// The usual handler would check again, and delay the whole loop if the password had just been changed.
+	return c.tryLocal(actLocal, spec, args, func(c *conn, w *wire.Writer, _ [][]byte) {
+		c.SetUser(accounts, account, true)
+		w.Simple("OK")
+	})
 }
 
 // checkQueuedACL checks a queued command again at EXEC. It returns the error that replaces its reply, or "".

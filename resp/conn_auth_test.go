@@ -1,10 +1,13 @@
 package resp
 
 import (
+	"bytes"
 	"io"
 	"net"
 	"strings"
 	"testing"
+
+	"github.com/redoubtdb/redoubt/resp/internal/session"
 )
 
 // remoteConn is a pipe that claims a remote address.
@@ -46,5 +49,33 @@ func TestProtectedMode(t *testing.T) {
 				t.Errorf("%q", b)
 			}
 		})
+	}
+}
+
+func TestLoopAnswersOnlyLoginsThatCannotWait(t *testing.T) {
+	s := newRoleServer(t, fakeLeader(), [2]string{"requirepass", "right"})
+	for _, tc := range []struct {
+		call   string
+		port   session.Port
+		inLoop bool
+	}{
+		{"AUTH right", session.DataPort, true},
+		{"AUTH default right", session.DataPort, true},
+		{"AUTH wrong", session.DataPort, false},
+		{"AUTH nobody right", session.DataPort, false},
+		{"AUTH right right right", session.DataPort, false},
+		{"AUTH", session.DataPort, false},
+		{"AUTH right", session.StandalonePort, false},
+	} {
+		_, server := net.Pipe()
+		c, args := newConn(s.Server, server), bytes.Fields([]byte(tc.call))
+		c.Port = tc.port
+		done, _ := c.processCommandInLoop(args)
+		if replied := c.w.Len() > 0; done != tc.inLoop || replied != done || c.Authenticated != done {
+			t.Errorf("%+v: done %v, replied %v, logged in %v", tc, done, replied, c.Authenticated)
+		}
+		if again, _ := c.processCommandInLoop(args); again {
+			t.Errorf("%+v: the loop answers a second login", tc)
+		}
 	}
 }

@@ -11,9 +11,9 @@ import (
 )
 
 // execute runs a connection or server command.
-func (c *conn) execute(spec *command.Spec, args [][]byte, start time.Time) {
+func (c *conn) execute(spec *command.Spec, args [][]byte, handle handler, start time.Time) {
 	mark := c.w.Len()
-	took := c.runHandler(spec, start, func() { handlers[spec](c, c.w, args) })
+	took := c.runHandler(spec, start, func() { handle(c, c.w, args) })
 	c.renewReplyDeadline()
 	c.pending = append(c.pending, pendingCall{spec: spec, args: args})
 	c.recordCalls(took)

@@ -167,7 +167,9 @@ func (c *conn) processCommandInLoop(args [][]byte) (done bool, blocking *command
 	}
 	switch act := c.classify(spec, args); {
 	case act == actQueue, act == actLocal && loopCommands[spec.Name]:
-		return c.tryLocal(act, spec, args), nil
+		return c.tryLocal(act, spec, args, handlers[spec]), nil
+	case act == actLocal && spec.Name == "auth":
+		return c.tryLogin(spec, args), nil
 	case spec.Is(command.Blocking):
 		alone := len(c.reads)+len(c.pending)+c.w.Len() == 0
 		if act == actBlockWrite && alone && writes.CallBytes(args) <= c.srv.limits.EntryBytesMax {
@@ -199,8 +201,8 @@ func (c *conn) processCommandInLoop(args [][]byte) (done bool, blocking *command
 	return true, nil
 }
 
-// tryLocal executes one of loopCommands, or queues a command for EXEC, unless a batch must be answered first.
-func (c *conn) tryLocal(act action, spec *command.Spec, args [][]byte) bool {
+// tryLocal runs a handler that never waits, or queues a command for EXEC, unless a batch must be answered first.
+func (c *conn) tryLocal(act action, spec *command.Spec, args [][]byte, handle handler) bool {
 	if len(c.reads)+len(c.pending) > 0 || c.w.Len() >= socket.SendBytesMax {
 		return false
 	}
@@ -211,7 +213,7 @@ func (c *conn) tryLocal(act action, spec *command.Spec, args [][]byte) bool {
 	if act == actQueue {
 		c.enqueue(spec, args)
 	} else {
-		c.execute(spec, args, now)
+		c.execute(spec, args, handle, now)
 	}
 	c.link.Advance(spec)
 	c.ev.mark = c.w.Len() // If a later write fails, this reply must stay.
@@ -345,5 +347,5 @@ func (c *conn) executeInTurn(spec *command.Spec, args [][]byte) {
 		return
 	}
 	defer endTurn()
-	c.execute(spec, args, c.srv.now())
+	c.execute(spec, args, handlers[spec], c.srv.now())
 }

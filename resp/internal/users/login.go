@@ -74,7 +74,7 @@ func (r *Registry) LoginByCertificate(s *session.Session, state tls.ConnectionSt
 	}
 }
 
-// DelayFailure delays the reply to a wrong password. AUTH runs on its own goroutine, so no event loop is held up.
+// DelayFailure delays the reply to a wrong password. Event loops leave such a login to a goroutine.
 func (r *Registry) DelayFailure(s *session.Session) {
 	if s.Standalone() {
 		r.Barrier.SlowDown()
