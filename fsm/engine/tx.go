@@ -275,7 +275,10 @@ func (tx *Tx) journalChange(key string) {
 
 // SetKeepTTL replaces the value of an existing key and keeps its deadline.
 func (tx *Tx) SetKeepTTL(it *store.Item, v store.Value) {
-	hash := tx.HashOf(store.UnsafeBytes(it.Key()))
+	tx.setKeepTTL(tx.HashOf(store.UnsafeBytes(it.Key())), it, v)
+}
+
+func (tx *Tx) setKeepTTL(hash uint64, it *store.Item, v store.Value) {
 	tx.feedChange(it.Key(), ChangeEdit)
 	if _, long := v.Obj.(*store.Blob); long {
 		tx.State.Undo.markOwned(v.Obj)

@@ -76,7 +76,8 @@ func (tx *Tx) Store(key []byte, it *store.Item, c store.Collection) bool {
 	case stays && it == nil:
 		tx.Set(key, store.Value{Obj: c}, 0)
 	case stays:
-		tx.SetKeepTTL(it, store.Value{Obj: c})
+		// The lookup has cached the hash of key. The item's own copy of the key would be hashed again.
+		tx.setKeepTTL(tx.HashOf(key), it, store.Value{Obj: c})
 	case it != nil:
 		tx.Delete(it)
 	}
