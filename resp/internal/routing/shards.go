@@ -17,12 +17,11 @@ import (
 
 const (
 	// ErrSlotInDoubt makes the server hold the command. A client sees it only if that takes too long.
-	ErrSlotInDoubt    = "TRYAGAIN the slot is passing from one shard to another; nothing was done"
-	errSlotUnowned    = "CLUSTERDOWN Hash slot not served"
-	errFenced         = "CLUSTERDOWN this shard was recovered and waits for the other shards; nothing was done"
-	errFencedOriginal = "CLUSTERDOWN this shard is fenced: it waits for the other shards, or a recovery has replaced it; nothing was done"
-	errShardLost      = "CLUSTERDOWN the shard of this slot is gone from its address, where another cluster answers"
-	errShardRemoved   = "CLUSTERDOWN this shard was removed from its cluster; nothing was done"
+	ErrSlotInDoubt  = "TRYAGAIN the slot is passing from one shard to another; nothing was done"
+	errSlotUnowned  = "CLUSTERDOWN Hash slot not served"
+	errFenced       = "CLUSTERDOWN this shard was recovered and waits for the other shards, or a recovery has replaced it; nothing was done"
+	errShardLost    = "CLUSTERDOWN the shard of this slot is gone from its address, where another cluster answers"
+	errShardRemoved = "CLUSTERDOWN this shard was removed from its cluster; nothing was done"
 )
 
 // route is Check on a node of a shard.
@@ -158,8 +157,6 @@ func (r *Router) HoldFailure(slot int) string {
 		return movedTo(slot, owner)
 	case r.ownerIsLost(slot):
 		return errShardLost
-	case st != nil && st.Fenced && st.Recovery == 0:
-		return errFencedOriginal
 	case st != nil && st.Fenced:
 		return errFenced
 	case routes == nil || routes.Owner(slot) == nil:
