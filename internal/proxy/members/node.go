@@ -292,6 +292,7 @@ func (n *Node) record(number uint64, info link.Info, err error) {
 	case err == errForeign && n.identity.notRedoubt:
 		n.warn("a server that is not Redoubt answers, and is not used")
 	case err == errForeign, n.up && n.foreign:
+	case n.isStranger(time.Now()): // It has just died. The two warnings would take turns until its word is old.
 	case err == nil:
 		n.trouble = ""
 		n.dir.cfg.NoteLinks(info.Links)
