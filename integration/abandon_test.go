@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/redoubtdb/redoubt/fsm/slots"
+	"github.com/redoubtdb/redoubt/integration/internal/operator"
+	"github.com/redoubtdb/redoubt/integration/internal/testnode"
 	"github.com/redoubtdb/redoubt/integration/testcluster"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
@@ -15,7 +17,7 @@ import (
 func awaitCall(t *testing.T, n *testcluster.Node, clusterID string) {
 	t.Helper()
 	testcluster.Await(t, n.ID+" waits for its cluster", func() bool {
-		out, _, _ := cli(t, n, "status")
+		out, _, _ := operator.Cluster(t, n, "status")
 		return strings.Contains(out, "begins none") && strings.Contains(out, clusterID)
 	}, n.Log)
 }
@@ -34,23 +36,23 @@ func TestEmptyNodeRemembersCall(t *testing.T) {
 	t.Parallel()
 	c := testcluster.Start(t, testcluster.Options{Nodes: 2})
 	first, survivor := c.Nodes[0], c.Nodes[1]
-	old := mustStatus(t, survivor).ClusterID
+	old := testnode.MustStatus(t, survivor).ClusterID
 	restartEmpty(t, first)
 	awaitCall(t, first, old)
 	testcluster.Kill9(survivor, first)
 
 	first.Restart("--bootstrap")
 	awaitCall(t, first, old)
-	refusedCLI(t, first, "does not wait for cluster 123", "abandon", "123", "--yes")
-	if _, errs, code := cli(t, first, "abandon", old); code != 1 || !strings.Contains(errs, "nothing was changed") {
+	operator.RefusedCluster(t, first, "does not wait for cluster 123", "abandon", "123", "--yes")
+	if _, errs, code := operator.Cluster(t, first, "abandon", old); code != 1 || !strings.Contains(errs, "nothing was changed") {
 		t.Errorf("without --yes: exit status %d\n%s", code, errs)
 	}
 	awaitCall(t, first, old)
 
-	mustCLI(t, first, "abandon", old, "--yes")
+	operator.MustCluster(t, first, "abandon", old, "--yes")
 	c.Await("the node begins a cluster", func() bool { return first.State() == "leader" })
-	mustCLI(t, first, "check", "--patience", "30s")
-	refusedCLI(t, first, "not in "+old, "abandon", old, "--yes")
+	operator.MustCluster(t, first, "check", "--patience", "30s")
+	operator.RefusedCluster(t, first, "not in "+old, "abandon", old, "--yes")
 }
 
 // TestEmptyNodeLearnsOfRemovedShard gives a shard up while its empty node is off.
@@ -68,7 +70,7 @@ func TestEmptyNodeLearnsOfRemovedShard(t *testing.T) {
 	awaitCall(t, n, heir.ID)
 	n.Kill9()
 
-	mustCLI(t, heir.Nodes[0], "remove-shard", lost.ID, "--lose-its-data", "--yes")
+	operator.MustCluster(t, heir.Nodes[0], "remove-shard", lost.ID, "--lose-its-data", "--yes")
 	n.Restart("--bootstrap")
 	lost.Await("the node begins a cluster", func() bool { return n.State() == "leader" })
 	s.All = s.All[:1]
@@ -84,7 +86,7 @@ func TestMajorityGivesWayOnlyOnCommand(t *testing.T) {
 		Nodes: 3, Prepare: func(n *testcluster.Node) { n.Flags = append(n.Flags, "--rejoin") },
 	})
 	recovered, majority := c.Nodes[0], c.Nodes[1:]
-	old := mustStatus(t, recovered).ClusterID
+	old := testnode.MustStatus(t, recovered).ClusterID
 	recovered.Kill9()
 	c.Do("SET", "later", "1")
 	out, err := exec.Command(testcluster.Binary(t), "cluster", "recover", recovered.Dir, "--yes", "--force").CombinedOutput()
@@ -102,20 +104,20 @@ func TestMajorityGivesWayOnlyOnCommand(t *testing.T) {
 	}
 	c.Await("the majority serves its write again", func() bool {
 		v, _ := majority[0].Try("GET", "later")
-		return v.Str == "1" && mustStatus(t, majority[0]).LeaderID != ""
+		return v.Str == "1" && testnode.MustStatus(t, majority[0]).LeaderID != ""
 	})
 
-	refusedCLI(t, majority[0], "--for", "abandon", old, "--yes")
-	refusedCLI(t, majority[0], "not in a cluster that was recovered", "abandon", old, "--for", majority[1].RespAddr, "--yes")
-	refusedCLI(t, recovered, "not in "+old, "abandon", old, "--for", recovered.RespAddr, "--yes")
-	testenv.Contains(t, mustCLI(t, majority[0], "abandon", old, "--for", recovered.RespAddr, "--yes"), "n2", "n3", "--rejoin")
+	operator.RefusedCluster(t, majority[0], "--for", "abandon", old, "--yes")
+	operator.RefusedCluster(t, majority[0], "not in a cluster that was recovered", "abandon", old, "--for", majority[1].RespAddr, "--yes")
+	operator.RefusedCluster(t, recovered, "not in "+old, "abandon", old, "--for", recovered.RespAddr, "--yes")
+	testenv.Contains(t, operator.MustCluster(t, majority[0], "abandon", old, "--for", recovered.RespAddr, "--yes"), "n2", "n3", "--rejoin")
 	for _, n := range majority {
 		n.Wait()
 		n.Restart()
 	}
 	c.AwaitVoters(3)
 	c.Await("check names the former data", func() bool {
-		out, _, code := cli(t, recovered, "check")
+		out, _, code := operator.Cluster(t, recovered, "check")
 		return code == 0 && strings.Count(out, "keeps former data") == len(majority)
 	})
 }

@@ -11,6 +11,8 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/redoubtdb/redoubt/integration/internal/standalone"
+	"github.com/redoubtdb/redoubt/integration/internal/talk"
 	"github.com/redoubtdb/redoubt/integration/testcluster"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
@@ -23,12 +25,12 @@ func TestWaitsAtATransfer(t *testing.T) {
 	c := testcluster.Start(t, testcluster.Options{Nodes: 3})
 	leader := c.Leader()
 	c.Do("XGROUP", "CREATE", "s", "g", "$", "MKSTREAM")
-	wait := func(call string) standaloneClient {
-		client := standaloneClient{dial(t, leader.RespAddr), t}
+	wait := func(call string) standalone.Client {
+		client := standalone.Client{Conn: talk.Dial(t, leader.RespAddr), T: t}
 		testenv.Must(t, client.Send(strings.Fields(call)...))
 		return client
 	}
-	endless := map[string]standaloneClient{}
+	endless := map[string]standalone.Client{}
 	for _, call := range []string{
 		"BLPOP q 0", "BLMOVE q r LEFT LEFT 0.0", "BZMPOP 0 1 z MIN", "XREAD BLOCK 0 STREAMS s $",
 		"XREADGROUP GROUP g c BLOCK 0 STREAMS s >",
@@ -38,10 +40,10 @@ func TestWaitsAtATransfer(t *testing.T) {
 	timed := wait("BLPOP q 600")
 	c.Await("all wait", func() bool { return int(leader.InfoInt("clients", "blocked_clients")) == len(endless)+1 })
 	c.Followers()[0].Promote()
-	timed.next("nil")
+	timed.Next("nil")
 	for call, client := range endless {
 		if v, err := client.Receive(); !errors.Is(err, io.EOF) {
-			t.Errorf("%s got %s, %v", call, flatText(v), err)
+			t.Errorf("%s got %s, %v", call, talk.FlatText(v), err)
 		}
 	}
 }
@@ -55,7 +57,7 @@ func TestPromotionClosesClientsBetweenTheirWrites(t *testing.T) {
 	var clients sync.WaitGroup
 	promoted := make(chan struct{})
 	for range 8 {
-		conn := dial(t, next.RespAddr)
+		conn := talk.Dial(t, next.RespAddr)
 		_, err := conn.Do("INFO", "replication")
 		testenv.Must(t, err)
 		clients.Go(func() {
@@ -72,13 +74,13 @@ func TestPromotionClosesClientsBetweenTheirWrites(t *testing.T) {
 			t.Error("the client is never closed")
 		})
 	}
-	subscriber := standaloneClient{dial(t, next.RespAddr), t}
-	subscriber.expect("HELLO 3", "server redis...")
-	subscriber.expect("SUBSCRIBE news", "subscribe...")
+	subscriber := standalone.Client{Conn: talk.Dial(t, next.RespAddr), T: t}
+	subscriber.Expect("HELLO 3", "server redis...")
+	subscriber.Expect("SUBSCRIBE news", "subscribe...")
 	next.Promote()
 	close(promoted)
 	clients.Wait()
-	subscriber.expect("ROLE", "master...")
+	subscriber.Expect("ROLE", "master...")
 	if got := c.Do("INCRBY", "n", "0").Int; got != acknowledged.Load() {
 		t.Errorf("%d writes have run, and whole pipelines had %d", got, acknowledged.Load())
 	}
@@ -87,38 +89,38 @@ func TestPromotionClosesClientsBetweenTheirWrites(t *testing.T) {
 func TestWaitAOFCountsOnlyNodesThatSync(t *testing.T) {
 	t.Parallel()
 	c := testcluster.Start(t, testcluster.Options{Nodes: 3})
-	client := standaloneClient{dial(t, c.Leader().RespAddr), t}
-	client.expect("SET k 1", "OK")
-	client.expect("WAITAOF 1 2 0", "1 2")
+	client := standalone.Client{Conn: talk.Dial(t, c.Leader().RespAddr), T: t}
+	client.Expect("SET k 1", "OK")
+	client.Expect("WAITAOF 1 2 0", "1 2")
 	c.Followers()[0].Do("CONFIG", "SET", "lose-acknowledged-writes", "yes", "appendfsync", "no")
-	client.expect("SET k 2", "OK")
-	client.expect("WAIT 2 0", "2")
-	client.expect("WAITAOF 1 1 0", "1 1")
-	client.expect("CONFIG SET lose-acknowledged-writes yes appendfsync no", "OK")
-	client.expect("WAITAOF 0 1 0", "0 1")
+	client.Expect("SET k 2", "OK")
+	client.Expect("WAIT 2 0", "2")
+	client.Expect("WAITAOF 1 1 0", "1 1")
+	client.Expect("CONFIG SET lose-acknowledged-writes yes appendfsync no", "OK")
+	client.Expect("WAITAOF 0 1 0", "0 1")
 }
 
 func TestGuestsOfTheSentinelPort(t *testing.T) {
 	t.Parallel()
 	c := testcluster.Start(t, testcluster.Options{Nodes: 3, SentinelPorts: true, Password: "correct-horse"})
 	sentinels := c.SentinelAddrs()
-	guest := standaloneClient{dial(t, sentinels[0]), t}
-	guest.expect("SENTINEL MASTERS", "NOAUTH...")
+	guest := standalone.Client{Conn: talk.Dial(t, sentinels[0]), T: t}
+	guest.Expect("SENTINEL MASTERS", "NOAUTH...")
 	for _, n := range c.Nodes {
 		n.Do("CONFIG", "SET", "sentinel-open-discovery", "yes")
 	}
-	standaloneClient{dial(t, c.Nodes[0].RespAddr), t}.expect("SENTINEL MASTERS", "NOAUTH...")
+	standalone.Client{Conn: talk.Dial(t, c.Nodes[0].RespAddr), T: t}.Expect("SENTINEL MASTERS", "NOAUTH...")
 	for _, call := range []string{
 		"SENTINEL FAILOVER mymaster", "SENTINEL INFO-CACHE mymaster", "SENTINEL CONFIG GET *", "CLIENT LIST",
 		"CLIENT TRACKING ON BCAST", "CLIENT NO-EVICT ON", "SUBSCRIBE " + strings.Repeat("x", 65),
 	} {
-		guest.expect(call, "NOAUTH...")
+		guest.Expect(call, "NOAUTH...")
 	}
-	guest.expect("GET k", "ERR unknown command...")
-	guest.expect("HELLO 3 SETNAME app", "server redis...")
-	guest.expect("INFO keyspace", "")
-	guest.expect("ROLE", "sentinel mymaster")
-	guest.expect("SENTINEL GET-MASTER-ADDR-BY-NAME mymaster", strings.Replace(c.Leader().RespAddr, ":", " ", 1))
+	guest.Expect("GET k", "ERR unknown command...")
+	guest.Expect("HELLO 3 SETNAME app", "server redis...")
+	guest.Expect("INFO keyspace", "")
+	guest.Expect("ROLE", "sentinel mymaster")
+	guest.Expect("SENTINEL GET-MASTER-ADDR-BY-NAME mymaster", strings.Replace(c.Leader().RespAddr, ":", " ", 1))
 	c.Await("the guest learns the other Sentinel ports", func() bool {
 		v, err := guest.Do("SENTINEL", "SENTINELS", "mymaster")
 		testenv.Must(t, err)
@@ -128,11 +130,11 @@ func TestGuestsOfTheSentinelPort(t *testing.T) {
 		}
 		return len(others) == 2 && slices.Contains(others, sentinels[1]) && slices.Contains(others, sentinels[2])
 	})
-	guest.expect("SUBSCRIBE news", "subscribe news 1")
-	guest.expect("SUBSCRIBE +switch-master", "subscribe +switch-master 2")
+	guest.Expect("SUBSCRIBE news", "subscribe news 1")
+	guest.Expect("SUBSCRIBE +switch-master", "subscribe +switch-master 2")
 	c.Do("PUBLISH", "news", "not for guests")
 	c.Followers()[0].Promote()
-	guest.next("message +switch-master...")
+	guest.Next("message +switch-master...")
 }
 
 func TestMoreThanAMillionArguments(t *testing.T) {
@@ -144,6 +146,6 @@ func TestMoreThanAMillionArguments(t *testing.T) {
 	}
 	c.Do("SET", call[len(call)-1], "v")
 	if got := c.Do(call...); got.Int != 1 {
-		t.Errorf("DEL answers %s", flatText(got))
+		t.Errorf("DEL answers %s", talk.FlatText(got))
 	}
 }

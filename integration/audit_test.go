@@ -1,44 +1,31 @@
 package integration
 
 import (
-	"encoding/json"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 
+	"github.com/redoubtdb/redoubt/integration/internal/operator"
+	"github.com/redoubtdb/redoubt/integration/internal/talk"
+	"github.com/redoubtdb/redoubt/integration/internal/testnode"
 	"github.com/redoubtdb/redoubt/integration/testcluster"
 	"github.com/redoubtdb/redoubt/internal/base/objstore"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
-
-type auditLine struct{ Msg, Command, Args, Outcome, Position, User, Client, Via string }
-
-// audited returns the audit lines of nodes that log in JSON, for one command.
-func audited(name string, nodes ...*testcluster.Node) (lines []auditLine) {
-	for _, n := range nodes {
-		for text := range strings.Lines(n.Log()) {
-			var l auditLine
-			if json.Unmarshal([]byte(text), &l) == nil && l.Msg == "audit" && l.Command == name {
-				lines = append(lines, l)
-			}
-		}
-	}
-	return lines
-}
 
 // expectPositions checks that the applied lines of a command have exactly the positions that "archive search" prints.
 func expectPositions(t *testing.T, archive, name string, count int, nodes ...*testcluster.Node) {
 	t.Helper()
 	var found struct{ Matches []struct{ Position string } }
 	testcluster.Await(t, "the archive has each "+name, func() bool {
-		return runJSON(t, &found, "archive", "search", archive, "--command", name) == nil && len(found.Matches) >= count
+		return operator.RunJSON(t, &found, "archive", "search", archive, "--command", name) == nil && len(found.Matches) >= count
 	})
 	var got, want []string
 	for _, m := range found.Matches {
 		want = append(want, m.Position)
 	}
-	for _, l := range audited(name, nodes...) {
+	for _, l := range testnode.Audited(name, nodes...) {
 		if l.Outcome == "applied" {
 			got = append(got, l.Position)
 		}
@@ -64,7 +51,7 @@ func TestAuditTrail(t *testing.T) {
 	o.StandalonePorts = true
 	c := testcluster.Start(t, o)
 	lead, follower := c.Leader(), c.Followers()[0]
-	awaitArchive(t, lead)
+	testnode.AwaitArchive(t, lead)
 
 	const rounds = 3
 	var pipeline strings.Builder
@@ -74,7 +61,7 @@ func TestAuditTrail(t *testing.T) {
 	addrs := []string{lead.RespAddr, lead.RespAddr, follower.StandaloneAddr, follower.StandaloneAddr}
 	var awaitReplies []func()
 	for _, addr := range addrs {
-		conn := dial(t, addr)
+		conn := talk.Dial(t, addr)
 		testenv.Must(t, conn.SendRaw([]byte(pipeline.String())))
 		awaitReplies = append(awaitReplies, func() {
 			for range 6 * rounds {
@@ -90,10 +77,10 @@ func TestAuditTrail(t *testing.T) {
 	expectPositions(t, archive, "FLUSHDB", 3*rounds*len(addrs), c.Nodes...)
 	expectPositions(t, archive, "ACL SETUSER", 1, follower)
 
-	expect := func(n *testcluster.Node, name, args, outcome string) auditLine {
+	expect := func(n *testcluster.Node, name, args, outcome string) testnode.AuditLine {
 		t.Helper()
-		lines := audited(name, n)
-		i := slices.IndexFunc(lines, func(l auditLine) bool { return strings.HasPrefix(l.Args, args) && l.Outcome == outcome })
+		lines := testnode.Audited(name, n)
+		i := slices.IndexFunc(lines, func(l testnode.AuditLine) bool { return strings.HasPrefix(l.Args, args) && l.Outcome == outcome })
 		if i < 0 {
 			t.Fatalf("%s has no line that says %s %s was %s: %+v", n.ID, name, args, outcome, lines)
 		}
@@ -107,24 +94,24 @@ func TestAuditTrail(t *testing.T) {
 	expect(follower, "REDOUBT IMPORT", "ABORT", "refused")
 
 	file := filepath.Join(t.TempDir(), "backup.rdb")
-	mustRun(t, "backup", "--addr", lead.RespAddr, "-o", file)
+	operator.MustRun(t, "backup", "--addr", lead.RespAddr, "-o", file)
 	lead.Do("SET", "b", "1")
-	mustRun(t, "restore", "--addr", lead.RespAddr, "--yes", file)
+	operator.MustRun(t, "restore", "--addr", lead.RespAddr, "--yes", file)
 	restored := expect(lead, "REDOUBT RESTORE END", "", "applied").Position
 	testcluster.Await(t, "the archive has the restore at "+restored, func() bool {
 		type match struct{ Position, Cause string }
 		var found struct{ Matches []match }
-		err := runJSON(t, &found, "archive", "search", archive, "--key", "b")
+		err := operator.RunJSON(t, &found, "archive", "search", archive, "--key", "b")
 		return err == nil && slices.Contains(found.Matches, match{restored, "restore"})
 	})
 	follower.Do("REDOUBT", "ADMIN", "transfer-leader", follower.ID)
 	expect(follower, "REDOUBT ADMIN TRANSFER-LEADER", follower.ID, "applied")
 
-	before := len(audited("FLUSHDB", c.Nodes...))
+	before := len(testnode.Audited("FLUSHDB", c.Nodes...))
 	follower.Kill9()
 	follower.Restart()
 	follower.AwaitCaughtUp()
-	if after := len(audited("FLUSHDB", c.Nodes...)); after != before {
+	if after := len(testnode.Audited("FLUSHDB", c.Nodes...)); after != before {
 		t.Errorf("the replay of the log has made %d lines of %d", after, before)
 	}
 	if strings.Contains(follower.Log(), "hunter2") {
@@ -139,20 +126,20 @@ func TestAuditTrailOfShards(t *testing.T) {
 	s := testcluster.StartShards(t, 2, o)
 	nodes := []*testcluster.Node{s.All[0].Nodes[0], s.All[1].Nodes[0]}
 	for _, n := range nodes {
-		awaitArchive(t, n)
+		testnode.AwaitArchive(t, n)
 		n.Do("FLUSHALL")
 	}
 	expectPositions(t, archive, "FLUSHALL", 2, nodes...)
 
 	nodes[1].Do("FT.CREATE", "books", "SCHEMA", "title", "TEXT")
-	lines := audited("FT.CREATE", nodes...)
+	lines := testnode.Audited("FT.CREATE", nodes...)
 	if len(lines) != 1 || !strings.HasPrefix(lines[0].Position, s.All[0].ID[:8]+":") {
 		t.Fatalf("an index on all shards has the lines %+v", lines)
 	}
 	testcluster.Await(t, "the archive has the index at "+lines[0].Position, func() bool {
-		return strings.Contains(mustRun(t, "archive", "search", archive, "--command", "FT.CREATE"), lines[0].Position+" ")
+		return strings.Contains(operator.MustRun(t, "archive", "search", archive, "--command", "FT.CREATE"), lines[0].Position+" ")
 	})
-	if len(audited("REDOUBT SHARDS ADMIN", nodes...)) == 0 {
+	if len(testnode.Audited("REDOUBT SHARDS ADMIN", nodes...)) == 0 {
 		t.Error("adding the shard has no line")
 	}
 }

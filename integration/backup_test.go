@@ -6,13 +6,17 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
 	"sync"
 	"testing"
 
+	"github.com/redoubtdb/redoubt/integration/internal/dataset"
+	"github.com/redoubtdb/redoubt/integration/internal/operator"
+	"github.com/redoubtdb/redoubt/integration/internal/oracle"
+	"github.com/redoubtdb/redoubt/integration/internal/pace"
+	"github.com/redoubtdb/redoubt/integration/internal/talk"
 	"github.com/redoubtdb/redoubt/integration/testcluster"
 	"github.com/redoubtdb/redoubt/internal/base/respclient"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
@@ -32,14 +36,14 @@ const pairWriters = 3
 
 func startPairLoad(t *testing.T, c *testcluster.Cluster) *pairLoad {
 	p := &pairLoad{c: c, acked: make(map[string]int), sent: make(map[string]int)}
-	p.stop = startWorkers(t, pairWriters, p.write)
+	p.stop = pace.StartWorkers(t, pairWriters, p.write)
 	return p
 }
 
 func (p *pairLoad) write(ctx context.Context, worker int) {
 	name, addrs := fmt.Sprint("twin:", worker), p.c.Addrs()
 	var conn *respclient.Conn
-	for n, at := 1, 0; paced(ctx); n++ {
+	for n, at := 1, 0; pace.Next(ctx); n++ {
 		text := strconv.Itoa(n)
 		p.note(p.sent, name, n)
 		var v respclient.Value
@@ -109,7 +113,7 @@ func (p *pairLoad) check(t *testing.T, what string, do func(args ...string) resp
 func TestBackupAndRestore(t *testing.T) {
 	t.Parallel()
 	c := testcluster.Start(t, testcluster.Options{Nodes: 3})
-	blobs := scaled(24)
+	blobs := pace.Scaled(24)
 	rng := rand.NewChaCha8([32]byte{})
 	blob := make([]byte, 512<<10)
 	for i := range blobs {
@@ -122,21 +126,21 @@ func TestBackupAndRestore(t *testing.T) {
 	dir := t.TempDir()
 	file := filepath.Join(dir, "backup.rdb")
 	follower := c.Followers()[0]
-	if output := mustRun(t, "backup", "--addr", follower.RespAddr, "-o", file); !strings.Contains(output, "by node "+follower.ID) {
+	if output := operator.MustRun(t, "backup", "--addr", follower.RespAddr, "-o", file); !strings.Contains(output, "by node "+follower.ID) {
 		t.Errorf("the backup is of another node: %s", output)
 	}
-	redis := dial(t, startRedis(t, "--enable-debug-command", "yes"))
-	loadRDB(t, redis, testenv.ReadFile(t, file))
-	load.check(t, "redis-server with the backup", func(args ...string) respclient.Value { return mustDo(t, redis, args...) }, false)
-	offset := scaled(7_000_000)
+	redis := talk.Dial(t, oracle.StartRedis(t, "--enable-debug-command", "yes"))
+	oracle.LoadRDB(t, redis, testenv.ReadFile(t, file))
+	load.check(t, "redis-server with the backup", func(args ...string) respclient.Value { return talk.MustDo(t, redis, args...) }, false)
+	offset := pace.Scaled(7_000_000)
 	flipped, want := flipBit(t, file, offset), fmt.Sprintf("at byte %d: bit 4 was flipped", offset)
-	if output, status := runRedoubt(t, "backup", "verify", file, flipped); status != 1 || !strings.Contains(output, want) || !strings.Contains(output, "whole") {
+	if output, status := operator.Run(t, "backup", "verify", file, flipped); status != 1 || !strings.Contains(output, want) || !strings.Contains(output, "whole") {
 		t.Errorf("exit status %d", status)
 	}
-	if _, status := runRedoubt(t, "restore", file, "--addr", follower.RespAddr); status != 1 {
+	if _, status := operator.Run(t, "restore", file, "--addr", follower.RespAddr); status != 1 {
 		t.Error("data are replaced without a word")
 	}
-	if _, status := runRedoubt(t, "restore", flipped, "--addr", follower.RespAddr, "--yes"); status != 1 || c.Do("EXISTS", "blob:0").Int != 1 {
+	if _, status := operator.Run(t, "restore", flipped, "--addr", follower.RespAddr, "--yes"); status != 1 || c.Do("EXISTS", "blob:0").Int != 1 {
 		t.Error("a damaged backup was taken")
 	}
 
@@ -206,45 +210,34 @@ func flipBit(t *testing.T, path string, at int) string {
 	return path + ".flipped"
 }
 
-// loadRDB checks an RDB file with redis-check-rdb and loads it into a running redis-server.
-func loadRDB(t *testing.T, redis *respclient.Conn, b []byte) {
-	t.Helper()
-	to := filepath.Join(dirOf(t, redis), "dump.rdb")
-	testenv.Must(t, os.WriteFile(to, b, 0o600))
-	if output, err := exec.Command("redis-check-rdb", to).CombinedOutput(); err != nil {
-		t.Errorf("redis-check-rdb: %v\n%s", err, output)
-	}
-	sendAll(t, redis, []string{"FUNCTION", "FLUSH"}, []string{"DEBUG", "RELOAD", "NOSAVE"})
-}
-
 // TestRestoreIntoNewCluster checks that an empty cluster accepts a restore without confirmation, and that nodes that
 // join later receive the data.
 func TestRestoreIntoNewCluster(t *testing.T) {
 	t.Parallel()
-	redis := dial(t, startRedis(t, "--enable-debug-command", "yes"))
+	redis := talk.Dial(t, oracle.StartRedis(t, "--enable-debug-command", "yes"))
 	from := testcluster.Start(t, testcluster.Options{Nodes: 1, Password: "secret"}).Nodes[0]
 	source := from.Dial()
-	fillRedis(t, source, false)
-	sendAll(t, source, []string{"SELECT", "0"}, []string{"SCRIPT", "LOAD", "return 7"})
+	dataset.FillRedis(t, source, false)
+	talk.SendAll(t, source, []string{"SELECT", "0"}, []string{"SCRIPT", "LOAD", "return 7"})
 	file := filepath.Join(t.TempDir(), "backup.rdb")
-	if _, status := runRedoubt(t, "backup", "--addr", from.RespAddr, "-o", file); status != 1 {
+	if _, status := operator.Run(t, "backup", "--addr", from.RespAddr, "-o", file); status != 1 {
 		t.Error("a backup without the password")
 	}
-	mustRun(t, "backup", "--addr", from.RespAddr, "--password", "secret", "-o", file)
-	loadRDB(t, redis, testenv.ReadFile(t, file))
+	operator.MustRun(t, "backup", "--addr", from.RespAddr, "--password", "secret", "-o", file)
+	oracle.LoadRDB(t, redis, testenv.ReadFile(t, file))
 
 	c := testcluster.Start(t, testcluster.Options{Nodes: 1})
-	mustRun(t, "restore", file, "--addr", c.Nodes[0].RespAddr)
+	operator.MustRun(t, "restore", file, "--addr", c.Nodes[0].RespAddr)
 	for range 2 {
 		c.Join(c.Nodes[0])
 	}
 	c.AwaitVoters(3)
 	c.CheckDigests()
 	redoubt := c.Leader().Dial()
-	if keys := sameData(t, redis, redoubt); keys < testenv.Size(39, 45) {
+	if keys := dataset.Same(t, redis, redoubt); keys < testenv.Size(39, 45) {
 		t.Errorf("only %d keys were compared", keys)
 	}
-	if v := mustDo(t, redoubt, "EVALSHA", mustDo(t, source, "SCRIPT", "LOAD", "return 7").Str, "0"); v.Int != 7 {
+	if v := talk.MustDo(t, redoubt, "EVALSHA", talk.MustDo(t, source, "SCRIPT", "LOAD", "return 7").Str, "0"); v.Int != 7 {
 		t.Errorf("a script of the cache: %+v", v)
 	}
 }

@@ -7,6 +7,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/redoubtdb/redoubt/integration/internal/oracle"
+	"github.com/redoubtdb/redoubt/integration/internal/talk"
+	"github.com/redoubtdb/redoubt/integration/internal/testnode"
 	"github.com/redoubtdb/redoubt/integration/testcluster"
 	"github.com/redoubtdb/redoubt/internal/base/respclient"
 	"github.com/redoubtdb/redoubt/internal/testkit/bothways"
@@ -29,7 +32,7 @@ var disconnects = map[string]func(t *testing.T, worker bothways.Conn, other *res
 		_ = worker.CloseWrite()
 	},
 	"is killed": func(t *testing.T, worker bothways.Conn, other *respclient.Conn) {
-		if v := mustDo(t, other, "CLIENT", "KILL", "ADDR", worker.LocalAddr().String()); v.Text() != "1" {
+		if v := talk.MustDo(t, other, "CLIENT", "KILL", "ADDR", worker.LocalAddr().String()); v.Text() != "1" {
 			t.Errorf("CLIENT KILL: %s", v.Text())
 		}
 	},
@@ -45,7 +48,7 @@ var blockingCalls = [][]string{
 // checkDisconnects blocks workers at workersAt, disconnects them and pushes elements at once. It checks at addr that
 // the disconnected workers have not consumed the elements.
 func checkDisconnects(t *testing.T, workersAt, addr string, isRedis bool) {
-	c := dial(t, addr)
+	c := talk.Dial(t, addr)
 	calls := blockingCalls[:testenv.Size(3, len(blockingCalls))]
 	for how, leave := range disconnects {
 		if isRedis && strings.HasPrefix(how, "sends") { // Redis reads all pending input before it sees EOF
@@ -53,25 +56,25 @@ func checkDisconnects(t *testing.T, workersAt, addr string, isRedis bool) {
 		}
 		lost := 0
 		for _, call := range calls {
-			mustDo(t, c, "FLUSHALL")
-			mustDo(t, c, "XGROUP", "CREATE", "s", "g", "$", "MKSTREAM")
+			talk.MustDo(t, c, "FLUSHALL")
+			talk.MustDo(t, c, "XGROUP", "CREATE", "s", "g", "$", "MKSTREAM")
 			worker := bothways.Dial(t, workersAt)
 			if _, err := worker.Write(respclient.AppendCommand(nil, call...)); err != nil {
 				t.Fatal(err)
 			}
-			at := dial(t, workersAt)
-			awaitBlocked(t, workersAt)
+			at := talk.Dial(t, workersAt)
+			talk.AwaitBlocked(t, workersAt)
 			leave(t, worker, at)
-			mustDo(t, at, "RPUSH", "q", "job")
-			mustDo(t, at, "ZADD", "z", "1", "job")
-			mustDo(t, at, "XADD", "s", "*", "job", "1")
+			talk.MustDo(t, at, "RPUSH", "q", "job")
+			talk.MustDo(t, at, "ZADD", "z", "1", "job")
+			talk.MustDo(t, at, "XADD", "s", "*", "job", "1")
 			left := []string{
-				mustDo(t, c, "LLEN", "q").Text(), mustDo(t, c, "ZCARD", "z").Text(), mustDo(t, c, "XPENDING", "s", "g").Elems[0].Text(),
+				talk.MustDo(t, c, "LLEN", "q").Text(), talk.MustDo(t, c, "ZCARD", "z").Text(), talk.MustDo(t, c, "XPENDING", "s", "g").Elems[0].Text(),
 			}
 			if !slices.Equal(left, []string{"1", "1", "0"}) { // It was served, so its next command runs too.
 				lost++
 				t.Logf("%s: who %s has taken something: %q", call[0], how, left)
-			} else if v := mustDo(t, c, "EXISTS", "executed"); v.Text() != "0" {
+			} else if v := talk.MustDo(t, c, "EXISTS", "executed"); v.Text() != "0" {
 				t.Errorf("%s: what was sent behind it was executed although the client had gone", call[0])
 			}
 			if how == "closes its half" { // the server closes its side without a reply
@@ -96,7 +99,7 @@ func TestBlockedClientDisconnects(t *testing.T) {
 
 func testBlockedClientDisconnects(t *testing.T) {
 	t.Parallel()
-	c := startEitherWay(t, testcluster.Options{Nodes: 3, Flags: []string{"--follower-writes", "forward", "--shutdown-timeout", "120"}})
+	c := testnode.StartEitherWay(t, testcluster.Options{Nodes: 3, Flags: []string{"--follower-writes", "forward", "--shutdown-timeout", "120"}})
 	t.Run("leader", func(t *testing.T) { checkDisconnects(t, c.Leader().RespAddr, c.Leader().RespAddr, false) })
 	t.Run("follower", func(t *testing.T) { checkDisconnects(t, c.Followers()[0].RespAddr, c.Leader().RespAddr, false) })
 	t.Run("stop", func(t *testing.T) { stopWhileClientsWait(t, c) })
@@ -115,7 +118,7 @@ func stopWhileClientsWait(t *testing.T, c *testcluster.Cluster) {
 	for _, n := range []*testcluster.Node{c.Followers()[0], c.Leader()} {
 		var conns []*respclient.Conn
 		for _, call := range waits {
-			w := dialEitherWay(t, n.RespAddr)
+			w := talk.DialEitherWay(t, n.RespAddr)
 			testenv.Must(t, w.Send(call...))
 			conns = append(conns, w)
 		}
@@ -143,6 +146,6 @@ func stopWhileClientsWait(t *testing.T, c *testcluster.Cluster) {
 func TestBlockedClientDisconnectsFromRedis(t *testing.T) {
 	testenv.FullOnly(t, "TestBlockedClientDisconnects")
 	t.Parallel()
-	addr := startRedis(t)
+	addr := oracle.StartRedis(t)
 	checkDisconnects(t, addr, addr, true)
 }

@@ -7,6 +7,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/redoubtdb/redoubt/integration/internal/operator"
+	"github.com/redoubtdb/redoubt/integration/internal/talk"
+	"github.com/redoubtdb/redoubt/integration/internal/testnode"
 	"github.com/redoubtdb/redoubt/integration/testcluster"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
@@ -105,10 +108,10 @@ func TestWitnessOfTwo(t *testing.T) {
 	if n := one.Info("replication", "connected_slaves"); n != "1" {
 		t.Errorf("%s replicas are shown, and one serves clients", n)
 	}
-	if out := mustCLI(t, witness, "status"); !strings.Contains(out, "witness") {
+	if out := operator.MustCluster(t, witness, "status"); !strings.Contains(out, "witness") {
 		t.Error(out)
 	}
-	refusedCLI(t, one, "is a witness", "transfer-leader", "--to", witness.ID)
+	operator.RefusedCluster(t, one, "is a witness", "transfer-leader", "--to", witness.ID)
 	one.Kill9()
 	c.Await("the other one leads", func() bool { return two.State() == "leader" })
 	if v := two.Do("GET", "k"); v.Str != "v" {
@@ -135,11 +138,11 @@ func TestDNSDiscovery(t *testing.T) {
 }
 
 func testDNSDiscovery(t *testing.T, named bool, networks ...string) {
-	c := testcluster.New(t, testcluster.Options{Password: secret}) // they do not listen on 127.0.0.1
+	c := testcluster.New(t, testcluster.Options{Password: testnode.Secret}) // they do not listen on 127.0.0.1
 	hosts := filepath.Join(t.TempDir(), "hosts")
 	first := c.Add()
-	_, port := splitAddr(t, first.RespAddr)
-	_, raftPort := splitAddr(t, first.RaftAddr)
+	_, port := talk.SplitAddr(t, first.RespAddr)
+	_, raftPort := talk.SplitAddr(t, first.RaftAddr)
 	c.Add()
 	c.Add()
 	for _, n := range c.Nodes {

@@ -8,6 +8,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/redoubtdb/redoubt/integration/internal/operator"
+	"github.com/redoubtdb/redoubt/integration/internal/oracle"
+	"github.com/redoubtdb/redoubt/integration/internal/talk"
 	"github.com/redoubtdb/redoubt/integration/testcluster"
 	"github.com/redoubtdb/redoubt/internal/base/respclient"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
@@ -17,23 +20,23 @@ import (
 func writeSparse(t *testing.T, c *respclient.Conn, from, to int) {
 	t.Helper()
 	for i := from; i < to; i++ {
-		mustDo(t, c, "SETRANGE", "sparse"+strconv.Itoa(i), "1048575", "x")
+		talk.MustDo(t, c, "SETRANGE", "sparse"+strconv.Itoa(i), "1048575", "x")
 	}
 }
 
 // TestBulkDataWithinMemoryLimit runs restores and imports against a node with a limit of 100 MiB, half of which data
 // may take.
 func TestBulkDataWithinMemoryLimit(t *testing.T) {
-	from, redisAddr := testcluster.Start(t, testcluster.Options{Nodes: 1}).Nodes[0], startRedis(t)
+	from, redisAddr := testcluster.Start(t, testcluster.Options{Nodes: 1}).Nodes[0], oracle.StartRedis(t)
 	fits, tooLarge := filepath.Join(t.TempDir(), "fits.rdb"), filepath.Join(t.TempDir(), "large.rdb")
 	writeSparse(t, from.Dial(), 0, 44)
-	mustRun(t, "backup", "--addr", from.RespAddr, "-o", fits)
+	operator.MustRun(t, "backup", "--addr", from.RespAddr, "-o", fits)
 	writeSparse(t, from.Dial(), 44, 60)
-	mustRun(t, "backup", "--addr", from.RespAddr, "-o", tooLarge)
+	operator.MustRun(t, "backup", "--addr", from.RespAddr, "-o", tooLarge)
 
 	t.Setenv("GOMEMLIMIT", "90MiB")
 	to := testcluster.Start(t, testcluster.Options{Nodes: 1, Flags: []string{"--maxmemory", "48mb"}}).Nodes[0]
-	redoubt, redis := to.Dial(), dial(t, redisAddr)
+	redoubt, redis := to.Dial(), talk.Dial(t, redisAddr)
 	writeSparse(t, redoubt, 100, 143)
 	writeSparse(t, redis, 0, 60)
 	for want, args := range map[string][]string{
@@ -42,28 +45,28 @@ func TestBulkDataWithinMemoryLimit(t *testing.T) {
 		"the keys would take 60.":   {"import", tooLarge, "--replace"},
 		"its data would take":       {"import", "redis://" + redisAddr, "--remove-all-data"},
 	} {
-		output, status := runRedoubt(t, append(args, "--addr", to.RespAddr)...)
-		if keys := mustDo(t, redoubt, "DBSIZE").Int; status != 1 || !strings.Contains(output, want) || keys != 43 {
+		output, status := operator.Run(t, append(args, "--addr", to.RespAddr)...)
+		if keys := talk.MustDo(t, redoubt, "DBSIZE").Int; status != 1 || !strings.Contains(output, want) || keys != 43 {
 			t.Errorf("%v: exit status %d, %d keys: %s", args, status, keys, output)
 		}
 	}
-	mustRun(t, "restore", fits, "--yes", "--drop-first", "--addr", to.RespAddr)
-	if keys := mustDo(t, redoubt, "DBSIZE").Int; keys != 44 {
+	operator.MustRun(t, "restore", fits, "--yes", "--drop-first", "--addr", to.RespAddr)
+	if keys := talk.MustDo(t, redoubt, "DBSIZE").Int; keys != 44 {
 		t.Errorf("%d keys after the restore", keys)
 	}
 
 	// A source that outgrows the node blocks the import, which then stays close to the capacity.
-	mustDo(t, redis, "FLUSHALL")
-	mustDo(t, redis, "CONFIG", "SET", "repl-diskless-sync-delay", "0")
-	mustRun(t, "import", "redis://"+redisAddr, "--remove-all-data", "--addr", to.RespAddr)
+	talk.MustDo(t, redis, "FLUSHALL")
+	talk.MustDo(t, redis, "CONFIG", "SET", "repl-diskless-sync-delay", "0")
+	operator.MustRun(t, "import", "redis://"+redisAddr, "--remove-all-data", "--addr", to.RespAddr)
 	for i := range 60 {
-		mustDo(t, redis, "SET", strconv.Itoa(i), strings.Repeat("v", 1<<20))
+		talk.MustDo(t, redis, "SET", strconv.Itoa(i), strings.Repeat("v", 1<<20))
 	}
 	redoubt = to.Dial()
 	testenv.Eventually(t, "the import is blocked", func() bool {
-		return strings.Contains(mustDo(t, redoubt, "INFO", "replication").Str, "import_blocked:1")
+		return strings.Contains(talk.MustDo(t, redoubt, "INFO", "replication").Str, "import_blocked:1")
 	})
-	if keys := mustDo(t, redoubt, "DBSIZE").Int; keys > 51 {
+	if keys := talk.MustDo(t, redoubt, "DBSIZE").Int; keys > 51 {
 		t.Errorf("%d keys were imported", keys)
 	}
 }
@@ -75,8 +78,8 @@ func TestStalledReplicaIsGivenUpForMemory(t *testing.T) {
 	t.Setenv("GOMEMLIMIT", "135MiB")
 	node := testcluster.Start(t, testcluster.Options{Nodes: 1}).Nodes[0]
 	c := node.Dial()
-	replicas := func() string { return mustDo(t, c, "INFO", "replication").Str }
-	mustDo(t, c, "SETRANGE", "source", "1048575", "x")
+	replicas := func() string { return talk.MustDo(t, c, "INFO", "replication").Str }
+	talk.MustDo(t, c, "SETRANGE", "source", "1048575", "x")
 	replica, err := net.Dial("tcp", node.RespAddr)
 	testenv.Must(t, err)
 	defer replica.Close()
@@ -85,7 +88,7 @@ func TestStalledReplicaIsGivenUpForMemory(t *testing.T) {
 	testenv.Eventually(t, "the replica is there", func() bool { return strings.Contains(replicas(), "redis_replicas:1") })
 	saved, saver := make(chan string, 1), node.Dial()
 	for i := range 200 {
-		mustDo(t, c, "BITOP", "NOT", strconv.Itoa(i%50), "source")
+		talk.MustDo(t, c, "BITOP", "NOT", strconv.Itoa(i%50), "source")
 		if i == 100 {
 			go func() {
 				v, err := saver.Do("SAVE")

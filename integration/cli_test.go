@@ -11,24 +11,15 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/redoubtdb/redoubt/integration/internal/dataset"
+	"github.com/redoubtdb/redoubt/integration/internal/operator"
+	"github.com/redoubtdb/redoubt/integration/internal/oracle"
+	"github.com/redoubtdb/redoubt/integration/internal/talk"
 	"github.com/redoubtdb/redoubt/integration/testcluster"
 	"github.com/redoubtdb/redoubt/internal/base/respclient"
 	"github.com/redoubtdb/redoubt/internal/testkit/replytest"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
-
-// redisCLI runs redis-cli against a node and returns its output.
-func redisCLI(t *testing.T, n *testcluster.Node, input string, args ...string) string {
-	t.Helper()
-	host, port := splitAddr(t, n.RespAddr)
-	cmd := exec.Command("redis-cli", append([]string{"-h", host, "-p", port}, args...)...)
-	cmd.Stdin = strings.NewReader(input)
-	out, err := cmd.CombinedOutput()
-	if err != nil {
-		t.Errorf("redis-cli %q: %v\n%s", args, err, out)
-	}
-	return string(out)
-}
 
 // startRedisFrom starts a redis-server on an RDB file.
 func startRedisFrom(t *testing.T, file string) *respclient.Conn {
@@ -36,7 +27,7 @@ func startRedisFrom(t *testing.T, file string) *respclient.Conn {
 	dir := t.TempDir()
 	b := testenv.ReadFile(t, file)
 	testenv.Must(t, os.WriteFile(filepath.Join(dir, "dump.rdb"), b, 0o600))
-	return dial(t, startRedis(t, "--dir", dir, "--enable-debug-command", "yes"))
+	return talk.Dial(t, oracle.StartRedis(t, "--dir", dir, "--enable-debug-command", "yes"))
 }
 
 // TestRedisCLI runs the special modes of redis-cli, such as --bigkeys and --rdb, and redoubt export.
@@ -51,7 +42,7 @@ func TestRedisCLI(t *testing.T) {
 	for i := range keys {
 		fmt.Fprintf(&commands, "SET piped:%d %d\r\n", i, i)
 	}
-	if output := redisCLI(t, leader, commands.String(), "--pipe"); !strings.Contains(output, fmt.Sprint("errors: 0, replies: ", keys)) {
+	if output := operator.RedisCLI(t, leader, commands.String(), "--pipe"); !strings.Contains(output, fmt.Sprint("errors: 0, replies: ", keys)) {
 		t.Errorf("--pipe: %s", output)
 	}
 	c.CheckDigests()
@@ -60,26 +51,26 @@ func TestRedisCLI(t *testing.T) {
 		for mode, want := range map[string]string{
 			"--bigkeys": `Biggest   list found '"biggest"' has 3 items`, "--memkeys": `Biggest string found`, "--latency": "",
 		} {
-			if output := redisCLI(t, n, "", mode); !strings.Contains(output, want) || output == "" {
+			if output := operator.RedisCLI(t, n, "", mode); !strings.Contains(output, want) || output == "" {
 				t.Errorf("%s of %s: %s", mode, n.ID, output)
 			}
 		}
-		if lines := strings.Fields(redisCLI(t, n, "", "--scan", "--pattern", "piped:*")); len(lines) != keys {
+		if lines := strings.Fields(operator.RedisCLI(t, n, "", "--scan", "--pattern", "piped:*")); len(lines) != keys {
 			t.Errorf("--scan of %s: %d keys", n.ID, len(lines))
 		}
 		checkStat(t, n)
 		file := filepath.Join(t.TempDir(), "cli.rdb")
-		redisCLI(t, n, "", "--rdb", file)
+		operator.RedisCLI(t, n, "", "--rdb", file)
 		redis, redoubt := startRedisFrom(t, file), n.Dial()
-		if sameData(t, redis, redoubt) < keys {
+		if dataset.Same(t, redis, redoubt) < keys {
 			t.Errorf("--rdb of %s: keys are missing", n.ID)
 		}
 		library := "#!lua name=cli\nredis.register_function('of_cli', function() return 1 end)"
 		c.Do("FUNCTION", "LOAD", "REPLACE", library)
 		n.AwaitCaughtUp()
-		redisCLI(t, n, "", "--functions-rdb", file)
+		operator.RedisCLI(t, n, "", "--functions-rdb", file)
 		redis = startRedisFrom(t, file)
-		if size, list := mustDo(t, redis, "DBSIZE").Text(), replytest.Render(mustDo(t, redis, "FUNCTION", "LIST", "WITHCODE")); size != "0" || !strings.Contains(list, "of_cli") {
+		if size, list := talk.MustDo(t, redis, "DBSIZE").Text(), replytest.Render(talk.MustDo(t, redis, "FUNCTION", "LIST", "WITHCODE")); size != "0" || !strings.Contains(list, "of_cli") {
 			t.Errorf("--functions-rdb of %s: %s keys, functions %s", n.ID, size, list)
 		}
 		_ = redoubt.Close()
@@ -115,7 +106,7 @@ func checkStat(t *testing.T, n *testcluster.Node) {
 func testExport(t *testing.T, n *testcluster.Node) {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "export.rdb")
-	output := mustRun(t, "export", "--addr", n.RespAddr, "-o", file)
+	output := operator.MustRun(t, "export", "--addr", n.RespAddr, "-o", file)
 	testenv.Contains(t, output, "log index ", fmt.Sprintf("%d bytes", len(testenv.ReadFile(t, file))))
 	cmd := exec.Command(testcluster.Binary(t), "export", "--addr", n.RespAddr, "-o", "-")
 	out, err := cmd.Output()
@@ -123,5 +114,5 @@ func testExport(t *testing.T, n *testcluster.Node) {
 		t.Errorf("export to the standard output: %v, %d bytes", err, len(out))
 	}
 	redoubt := n.Dial()
-	sameData(t, startRedisFrom(t, file), redoubt)
+	dataset.Same(t, startRedisFrom(t, file), redoubt)
 }

@@ -4,6 +4,8 @@ import (
 	"os/exec"
 	"testing"
 
+	"github.com/redoubtdb/redoubt/integration/internal/operator"
+	"github.com/redoubtdb/redoubt/integration/internal/testnode"
 	"github.com/redoubtdb/redoubt/integration/testcluster"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
@@ -25,7 +27,7 @@ func TestClonedNode(t *testing.T) {
 	original.Restart()
 	c.AwaitVoters(3)
 	for _, state := range []string{"runs", "is gone"} {
-		testenv.Contains(t, mustNotStart(t, clone), "this node is a copy of one that runs: ", original.RaftAddr)
+		testenv.Contains(t, testnode.MustNotStart(t, clone), "this node is a copy of one that runs: ", original.RaftAddr)
 		if state == "runs" {
 			original.Kill9()
 		}
@@ -35,8 +37,8 @@ func TestClonedNode(t *testing.T) {
 
 	// When nothing else is left, the clone is better than no data.
 	c.KillAll()
-	mustFail(t, "it is a clone", "cluster", "recover", clone.Dir, "--yes")
-	mustRun(t, "cluster", "recover", clone.Dir, "--yes", "--force")
+	operator.MustFail(t, "it is a clone", "cluster", "recover", clone.Dir, "--yes")
+	operator.MustRun(t, "cluster", "recover", clone.Dir, "--yes", "--force")
 	clone.Restart()
 	c.Await("the recovered clone serves its data", func() bool {
 		v, err := clone.Try("GET", "key")

@@ -5,20 +5,25 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/integration/internal/oracle"
+	"github.com/redoubtdb/redoubt/integration/internal/talk"
+	"github.com/redoubtdb/redoubt/integration/internal/testnode"
 	"github.com/redoubtdb/redoubt/internal/base/respclient"
 	"github.com/redoubtdb/redoubt/internal/testkit/replytest"
+	"github.com/redoubtdb/redoubt/resp"
 )
 
 // TestCommandTable compares the state machine's command table with COMMAND INFO and COMMAND DOCS of real Redis.
 func TestCommandTable(t *testing.T) {
 	t.Parallel()
-	addr := startRedis(t)
+	addr := oracle.StartRedis(t)
 	version := versionOf(t, addr)
-	c := dial(t, addr)
+	c := talk.Dial(t, addr)
 	tab := command.NewTable()
 	fsm.Commands(tab)
 	for _, s := range tab.All() {
@@ -43,7 +48,7 @@ func TestCommandTable(t *testing.T) {
 var newerArity = map[string]int{"zrank": -3, "zrevrank": -3} // WITHSCORE, 7.2
 
 func compareSpec(t *testing.T, c *respclient.Conn, s *command.Spec) {
-	v := mustDo(t, c, "COMMAND", "INFO", s.Name)
+	v := talk.MustDo(t, c, "COMMAND", "INFO", s.Name)
 	if len(v.Elems) != 1 || len(v.Elems[0].Elems) != 10 {
 		t.Fatalf("redis-server does not know it: %+v", v)
 	}
@@ -62,7 +67,7 @@ func compareSpec(t *testing.T, c *respclient.Conn, s *command.Spec) {
 	checkEqual(t, "tips", s.Tips, info[7].Strings())
 	checkEqual(t, "key specifications", describeKeys(s), redisKeys(info[8]))
 
-	v = mustDo(t, c, "COMMAND", "DOCS", s.Name)
+	v = talk.MustDo(t, c, "COMMAND", "DOCS", s.Name)
 	if len(v.Elems) != 2 {
 		t.Fatalf("COMMAND DOCS: %+v", v)
 	}
@@ -85,14 +90,14 @@ var differentArguments = map[string]string{
 // TestCommandArguments compares the arguments in COMMAND DOCS with Redis, in RESP2 and RESP3.
 func TestCommandArguments(t *testing.T) {
 	t.Parallel()
-	addr := startRedis(t)
+	addr := oracle.StartRedis(t)
 	version := versionOf(t, addr)
-	redis, redoubt := dial(t, addr), dial(t, startRedoubt(t))
+	redis, redoubt := talk.Dial(t, addr), talk.Dial(t, testnode.Start(t))
 	for _, protocol := range []string{"2", "3"} {
-		mustDo(t, redis, "HELLO", protocol)
-		mustDo(t, redoubt, "HELLO", protocol)
-		theirs, compared := argumentsOf(mustDo(t, redis, "COMMAND", "DOCS")), 0
-		for name, args := range argumentsOf(mustDo(t, redoubt, "COMMAND", "DOCS")) {
+		talk.MustDo(t, redis, "HELLO", protocol)
+		talk.MustDo(t, redoubt, "HELLO", protocol)
+		theirs, compared := argumentsOf(talk.MustDo(t, redis, "COMMAND", "DOCS")), 0
+		for name, args := range argumentsOf(talk.MustDo(t, redoubt, "COMMAND", "DOCS")) {
 			want, there := theirs[name]
 			if !there {
 				continue
@@ -213,3 +218,25 @@ func formatKeySpecPart(v respclient.Value) string {
 	}
 	return fmt.Sprint(half["type"].Str, " ", fields)
 }
+
+// TestDiscoveryTable compares the metadata of the cluster and Sentinel commands with Redis.
+func TestDiscoveryTable(t *testing.T) {
+	t.Parallel()
+	server := oracle.StartRedis(t)
+	for addr, names := range map[string][]string{
+		server: {"asking", "cluster", "readonly", "readwrite"}, oracle.StartSentinel(t, server): {"sentinel"},
+	} {
+		c := talk.Dial(t, addr)
+		defer c.Close()
+		for _, name := range names {
+			s := allCommands().Get(name)
+			for _, spec := range append([]*command.Spec{s}, s.Subcommands...) {
+				if !replytest.Newer(spec.Since, "7.0.0") {
+					t.Run(spec.Name, func(t *testing.T) { compareSpec(t, c, spec) })
+				}
+			}
+		}
+	}
+}
+
+var allCommands = sync.OnceValue(func() *command.Table { return resp.BuildTable(fsm.Commands) })

@@ -13,6 +13,9 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/integration/internal/browser"
+	"github.com/redoubtdb/redoubt/integration/internal/operator"
+	"github.com/redoubtdb/redoubt/integration/internal/talk"
+	"github.com/redoubtdb/redoubt/integration/internal/testnode"
 	"github.com/redoubtdb/redoubt/integration/testcluster"
 	"github.com/redoubtdb/redoubt/internal/base/objstore"
 	"github.com/redoubtdb/redoubt/internal/base/respclient"
@@ -22,7 +25,7 @@ import (
 // serveConsole restarts a node with an HTTP port, and returns the port.
 func serveConsole(t *testing.T, n *testcluster.Node) string {
 	t.Helper()
-	_, port := splitAddr(t, testcluster.FreeAddr(t))
+	_, port := talk.SplitAddr(t, testcluster.FreeAddr(t))
 	n.Term()
 	n.Flags = append(slices.Clip(n.Flags), "--http-port", port)
 	n.Restart()
@@ -86,7 +89,7 @@ func TestConsole(t *testing.T) {
 		return len(saved) == 1
 	})
 	saved, _ := filepath.Glob(filepath.Join(downloads, "*.rdb"))
-	mustRun(t, "backup", "verify", saved[0])
+	operator.MustRun(t, "backup", "verify", saved[0])
 	lead := c.Leader()
 	next, victim := watcher, c.Followers()[1]
 	card := fmt.Sprintf(`document.querySelector("[data-node=%s]")`, next.ID)
@@ -204,10 +207,10 @@ func checkFullMemory(t *testing.T, c *testcluster.Cluster, p *browser.Page, pref
 }
 
 func startWithArchiveAndProxyPorts(t *testing.T) *testcluster.Cluster {
-	o := archivingTo(objstore.FolderURL(t.TempDir()))
+	o := testnode.ArchivingTo(objstore.FolderURL(t.TempDir()))
 	o.Nodes, o.StandalonePorts = 3, true
 	c := testcluster.Start(t, o)
-	awaitArchive(t, c.Leader())
+	testnode.AwaitArchive(t, c.Leader())
 	return c
 }
 
@@ -280,7 +283,7 @@ func saveScreenshots(t *testing.T, dir string) {
 	lead.Restart()
 	p.Visit(url)
 	awaitShown(p, "events", "answers again")
-	sendAll(t, c.Leader().Dial(), []string{"ACL", "SETUSER", "reports", "+@read"}, []string{"SELECT", "2"}, []string{"FLUSHDB"})
+	talk.SendAll(t, c.Leader().Dial(), []string{"ACL", "SETUSER", "reports", "+@read"}, []string{"SELECT", "2"}, []string{"FLUSHDB"})
 	awaitShown(p, "audit-rows", "FLUSHDB")
 	lookAtKey(p, "user:42", "Ada")
 	time.Sleep(20 * time.Second)

@@ -14,6 +14,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/redoubtdb/redoubt/integration/internal/oracle"
+	"github.com/redoubtdb/redoubt/integration/internal/talk"
+	"github.com/redoubtdb/redoubt/integration/internal/testnode"
 	"github.com/redoubtdb/redoubt/internal/base/respclient"
 	"github.com/redoubtdb/redoubt/internal/testkit/replytest"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
@@ -32,7 +35,7 @@ const (
 func TestCrowdRedisAlone(t *testing.T) {
 	testenv.FullOnly(t, "TestCrowd")
 	t.Parallel()
-	testCrowds(t, startRedis(t), startRedis(t))
+	testCrowds(t, oracle.StartRedis(t), oracle.StartRedis(t))
 }
 
 // TestCrowd runs the same random clients against Redis and Redoubt. They block, disconnect, get killed, stop reading
@@ -40,7 +43,7 @@ func TestCrowdRedisAlone(t *testing.T) {
 // data.
 func TestCrowd(t *testing.T) {
 	t.Parallel()
-	testCrowds(t, startRedis(t), startRedoubt(t))
+	testCrowds(t, oracle.StartRedis(t), testnode.Start(t))
 }
 
 func testCrowds(t *testing.T, oracle, subject string) {
@@ -79,10 +82,10 @@ type crowdClient struct {
 }
 
 func newCrowd(t *testing.T, addr string) *crowd {
-	c := &crowd{t: t, addr: addr, control: dial(t, addr)}
-	mustDo(t, c.control, "FLUSHALL")
-	mustDo(t, c.control, "SET", "big", strings.Repeat("v", 100_000))
-	mustDo(t, c.control, "XGROUP", "CREATE", "s", "g", "$", "MKSTREAM")
+	c := &crowd{t: t, addr: addr, control: talk.Dial(t, addr)}
+	talk.MustDo(t, c.control, "FLUSHALL")
+	talk.MustDo(t, c.control, "SET", "big", strings.Repeat("v", 100_000))
+	talk.MustDo(t, c.control, "XGROUP", "CREATE", "s", "g", "$", "MKSTREAM")
 	for i := range c.clients {
 		c.join(i)
 	}
@@ -93,7 +96,7 @@ func (c *crowd) join(i int) {
 	c.t.Helper()
 	nc, err := net.Dial("tcp", c.addr)
 	testenv.Must(c.t, err)
-	v := mustDo(c.t, respclient.NewConn(nc), "CLIENT", "ID")
+	v := talk.MustDo(c.t, respclient.NewConn(nc), "CLIENT", "ID")
 	_ = nc.SetDeadline(time.Time{})
 	g := &crowdClient{nc: nc.(*net.TCPConn), id: v.Text(), done: make(chan struct{}), sum: fnv.New64a()}
 	_ = g.nc.SetReadBuffer(64 << 10)
@@ -173,7 +176,7 @@ type crowdState struct {
 func (c *crowd) state() (s crowdState) {
 	c.t.Helper()
 	listed := map[string]map[string]string{}
-	for line := range strings.Lines(mustDo(c.t, c.control, "CLIENT", "LIST").Str) {
+	for line := range strings.Lines(talk.MustDo(c.t, c.control, "CLIENT", "LIST").Str) {
 		fields := map[string]string{}
 		for _, f := range strings.Fields(line) {
 			name, value, _ := strings.Cut(f, "=")
@@ -182,7 +185,7 @@ func (c *crowd) state() (s crowdState) {
 		listed[fields["id"]] = fields
 	}
 	for _, call := range crowdKeys {
-		v := mustDo(c.t, c.control, call...)
+		v := talk.MustDo(c.t, c.control, call...)
 		if call[0] == "XPENDING" {
 			for i := range v.Elems {
 				v.Elems[i].Elems = slices.Delete(v.Elems[i].Elems, 2, 3) // the idle time
@@ -345,7 +348,7 @@ func (p *scenario) step() {
 	case dice < 35: // the control connection pushes an element
 		call := p.call(i, crowdPushes)
 		output := make([]string, 0, 2)
-		p.both(func(c *crowd) { output = append(output, mustDo(c.t, c.control, call...).Text()) })
+		p.both(func(c *crowd) { output = append(output, talk.MustDo(c.t, c.control, call...).Text()) })
 		p.note("%q: %q", call, output)
 	case listed == nil || p.gone[i]:
 		p.both(func(c *crowd) {
@@ -417,12 +420,12 @@ func (p *scenario) disconnect(i, dice int) {
 		p.both(func(c *crowd) { _ = c.clients[i].nc.CloseWrite() })
 	case 4:
 		how = "is killed"
-		p.both(func(c *crowd) { mustDo(c.t, c.control, "CLIENT", "KILL", "ID", id(c)) })
+		p.both(func(c *crowd) { talk.MustDo(c.t, c.control, "CLIENT", "KILL", "ID", id(c)) })
 	case 5:
 		p.send(i, "", []string{"QUIT"})
 		return
 	case 6:
-		p.both(func(c *crowd) { mustDo(c.t, c.control, "CLIENT", "UNBLOCK", id(c), "ERROR") })
+		p.both(func(c *crowd) { talk.MustDo(c.t, c.control, "CLIENT", "UNBLOCK", id(c), "ERROR") })
 		p.note("client %d is unblocked", i)
 		return
 	case 7:

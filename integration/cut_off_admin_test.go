@@ -10,6 +10,8 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/integration/internal/cutoff"
+	"github.com/redoubtdb/redoubt/integration/internal/operator"
+	"github.com/redoubtdb/redoubt/integration/internal/talk"
 	"github.com/redoubtdb/redoubt/integration/testcluster"
 	"github.com/redoubtdb/redoubt/internal/base/respclient"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
@@ -26,25 +28,25 @@ func TestConfigSetIsCutOff(t *testing.T) {
 	}
 	reset := func() {
 		for _, conn := range conns {
-			sendAll(t, conn, []string{"CONFIG", "SET", "requirepass", "old", "maxmemory", "0"})
+			talk.SendAll(t, conn, []string{"CONFIG", "SET", "requirepass", "old", "maxmemory", "0"})
 		}
 	}
 	defer reset()
 	allHave := func(want string) error {
 		for i, conn := range conns {
-			got := mustDo(t, conn, "CONFIG", "GET", "requirepass", "maxmemory").Fields()
+			got := talk.MustDo(t, conn, "CONFIG", "GET", "requirepass", "maxmemory").Fields()
 			if got["requirepass"]+" "+got["maxmemory"] != want {
 				return fmt.Errorf("node %d has %v", i+1, got)
 			}
 		}
 		return nil
 	}
-	mustRun(t, append(set, "maxmemory", "1g", "--dry-run")...)
+	operator.MustRun(t, append(set, "maxmemory", "1g", "--dry-run")...)
 	for args, why := range map[string]string{
 		"maxmemory 1": "OOM", "maxmemory much": "memory value", "maxmemroy 1": "no setting", "databases 3": "immutable",
 		"maxmemory 1g --rewrite": "without a configuration file",
 	} {
-		mustFail(t, why, append(set, strings.Fields(args+" --dry-run")...)...)
+		operator.MustFail(t, why, append(set, strings.Fields(args+" --dry-run")...)...)
 	}
 	// A value that is refused must not be on any node at any time, or a kill would leave it there.
 	harmful := append(set, "maxmemory", "1")
@@ -58,19 +60,12 @@ func TestConfigSetIsCutOff(t *testing.T) {
 			reset()
 			return append(set, "maxmemory", "1g")
 		},
-		Check: func(last cutoff.Result) error { return errors.Join(succeeded(last), allHave("old 1000000000")) },
+		Check: func(last cutoff.Result) error { return errors.Join(cutoff.Succeeded(last), allHave("old 1000000000")) },
 	}.Run(t)
 	// Failed logins are delayed, so a change of the password is repeated from one point only: after the node at --addr.
 	c.Followers()[0].Do("CONFIG", "SET", "requirepass", "new")
-	mustRun(t, append(set, "requirepass", "new")...)
+	operator.MustRun(t, append(set, "requirepass", "new")...)
 	testenv.Must(t, allHave("new 1000000000"))
-}
-
-func succeeded(r cutoff.Result) error {
-	if r.Status != 0 {
-		return errors.New("the command has failed")
-	}
-	return nil
 }
 
 // movingKeys are counters in all parts of the range of slots.
@@ -117,13 +112,13 @@ func TestMovesAreCutOff(t *testing.T) {
 			cutoff.Sweep{
 				First: 25, Later: 8,
 				Prepare: func() []string {
-					mustRun(t, shardsCommand(s, "move-slots", "0-16383", "--to", s.All[0].ID)...)
+					operator.MustRun(t, shardsCommand(s, "move-slots", "0-16383", "--to", s.All[0].ID)...)
 					if command == "rebalance" {
 						return shardsCommand(s, command)
 					}
 					return shardsCommand(s, command, "0-9999", "--to", s.All[1].ID)
 				},
-				Check: func(last cutoff.Result) error { return errors.Join(succeeded(last), checkLayout(s, want...)) },
+				Check: func(last cutoff.Result) error { return errors.Join(cutoff.Succeeded(last), checkLayout(s, want...)) },
 			}.Run(t)
 		})
 	}
@@ -142,8 +137,8 @@ func TestChangesOfShardsAreCutOff(t *testing.T) {
 				other = testcluster.Start(t, testcluster.Options{Nodes: 1, Unchecked: true, Prepare: advertiseLocalhost})
 				addr = other.Leader().RespAddr
 				if command != "add-shard" {
-					mustRun(t, shardsCommand(s, "add-shard", addr)...)
-					mustRun(t, shardsCommand(s, "rebalance")...)
+					operator.MustRun(t, shardsCommand(s, "add-shard", addr)...)
+					operator.MustRun(t, shardsCommand(s, "rebalance")...)
 				}
 				if command == "retire-shards" {
 					addr = strings.Replace(addr, "127.0.0.1", "localhost", 1)
@@ -153,15 +148,15 @@ func TestChangesOfShardsAreCutOff(t *testing.T) {
 			check := func(last cutoff.Result) error {
 				defer other.KillAll()
 				if command == "add-shard" {
-					defer mustRun(t, shardsCommand(s, "remove-shard", addr)...)
+					defer operator.MustRun(t, shardsCommand(s, "remove-shard", addr)...)
 					s.All = append(s.All, &testcluster.Shard{Cluster: other})
 					defer func() { s.All = s.All[:1] }()
-					return errors.Join(succeeded(last), checkLayout(s, 0, slots.Count))
+					return errors.Join(cutoff.Succeeded(last), checkLayout(s, 0, slots.Count))
 				}
 				if command == "remove-shard" && strings.Contains(last.Output, `"redoubt cluster shards" lists them`) {
 					return checkLayout(s, slots.Count)
 				}
-				return errors.Join(succeeded(last), checkLayout(s, slots.Count))
+				return errors.Join(cutoff.Succeeded(last), checkLayout(s, slots.Count))
 			}
 			cutoff.Sweep{First: 4, Later: 12, Prepare: prepare, Check: check}.Run(t)
 		})
@@ -183,6 +178,6 @@ func TestPlanOfAMoveKnowsTheMemoryLimit(t *testing.T) {
 	limited := func(n *testcluster.Node) { n.Wrapper = []string{"env", "GOMEMLIMIT=128MiB"} }
 	small := s.Add(testcluster.Start(t, testcluster.Options{Nodes: 1, Prepare: limited}))
 	small.Await("it has a budget", func() bool { return small.Leader().InfoInt("memory", "maxmemory_budget") > 0 })
-	mustFail(t, "memory limit", shardsCommand(s, "move-slots", "0-16383", "--to", small.ID, "--dry-run")...)
-	mustRun(t, shardsCommand(s, "move-slots", "0-999", "--to", small.ID)...)
+	operator.MustFail(t, "memory limit", shardsCommand(s, "move-slots", "0-16383", "--to", small.ID, "--dry-run")...)
+	operator.MustRun(t, shardsCommand(s, "move-slots", "0-999", "--to", small.ID)...)
 }

@@ -8,6 +8,9 @@ import (
 	"testing"
 
 	"github.com/redoubtdb/redoubt/cluster/storage"
+	"github.com/redoubtdb/redoubt/integration/internal/operator"
+	"github.com/redoubtdb/redoubt/integration/internal/pace"
+	"github.com/redoubtdb/redoubt/integration/internal/testnode"
 	"github.com/redoubtdb/redoubt/integration/testcluster"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
@@ -80,7 +83,7 @@ func TestNewNodeGetsPastDamage(t *testing.T) {
 			leader := c.Leader()
 			writeMarker(c)
 			if name == "Snapshot" {
-				mustCLI(t, leader, "snapshot")
+				operator.MustCluster(t, leader, "snapshot")
 			}
 			restartAllAndCheck(t, c) // No entry is left in memory.
 			spoil(t, leader, tc.pattern)
@@ -107,14 +110,14 @@ func TestAllNodesFindDamageByThemselves(t *testing.T) {
 			writeMarker(c)
 			for _, n := range c.Nodes {
 				if name == "Snapshot" {
-					mustCLI(t, n, "snapshot")
+					operator.MustCluster(t, n, "snapshot")
 					spoil(t, n, "snapshots/*/state")
 				} else {
 					spoil(t, n, "log/*.wal")
 				}
 			}
 			if name == "Busy" {
-				load := startLoad(c, testcluster.LoadOptions{Writers: 2})
+				load := pace.StartLoad(c, testcluster.LoadOptions{Writers: 2})
 				awaitRepair(c, c.Nodes...)
 				defer load.Stop().Verify(c)
 			}
@@ -130,11 +133,11 @@ func TestIdleNodeRewritesItsSnapshot(t *testing.T) {
 	c := testcluster.Start(t, testcluster.Options{Nodes: 2, Flags: []string{"--trailing-logs", "10"}})
 	writeMarker(c)
 	n := c.Followers()[0]
-	mustCLI(t, n, "snapshot")
+	operator.MustCluster(t, n, "snapshot")
 	c.KillAll()
 	n.Launch() // It has no leader, and so gets no entry.
 	n.AwaitUp()
-	testenv.Must(t, os.RemoveAll(snapshots(t, n)[0]))
+	testenv.Must(t, os.RemoveAll(testnode.Snapshots(t, n)[0]))
 	awaitRepair(c, n)
 	restartAllAndCheck(t, c)
 }
@@ -146,7 +149,7 @@ func TestDamageOnAFullDisk(t *testing.T) {
 	c, disks := startOnSmallDisks(t, 1, "--trailing-logs", "10")
 	n, other := c.Nodes[0], c.Nodes[1]
 	writeMarker(c)
-	mustCLI(t, n, "snapshot")
+	operator.MustCluster(t, n, "snapshot")
 	filler := filepath.Join(disks[0].dir, "filler")
 	free, _, err := storage.DiskSpace(n.Dir)
 	testenv.Must(t, err)
@@ -176,7 +179,7 @@ func TestDamagedIdentityIsNotHealthy(t *testing.T) {
 	intact := testenv.ReadFile(t, path)
 	testenv.Must(t, os.WriteFile(path, intact[:len(intact)/2], 0o600))
 	check := func() (string, bool) {
-		out, errs, code := cli(t, c.Leader(), "check", "--patience", "1s")
+		out, errs, code := operator.Cluster(t, c.Leader(), "check", "--patience", "1s")
 		return out + errs, code == 0
 	}
 	c.Await("the check names the file", func() bool {

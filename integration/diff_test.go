@@ -9,6 +9,11 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/redoubtdb/redoubt/integration/internal/dataset"
+	"github.com/redoubtdb/redoubt/integration/internal/operator"
+	"github.com/redoubtdb/redoubt/integration/internal/oracle"
+	"github.com/redoubtdb/redoubt/integration/internal/talk"
+	"github.com/redoubtdb/redoubt/integration/internal/testnode"
 	"github.com/redoubtdb/redoubt/integration/testcluster"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
@@ -20,23 +25,23 @@ func TestDiffDuringAnImport(t *testing.T) {
 	for _, program := range append(filepath.SplitList(os.Getenv("REDOUBT_ORACLE")), "redis-server") {
 		t.Run(filepath.Base(program), func(t *testing.T) {
 			t.Parallel()
-			addr := startOracle(t, program, "")
-			source, redis := "redis://"+addr, dial(t, addr)
-			dir := mustDo(t, redis, "CONFIG", "GET", "dir").Fields()["dir"]
-			fillEncodings(t, redis)
-			sendAll(t, redis, []string{"SELECT", "0"}, []string{"SET", "soon", "1", "PX", "500"}, []string{"SAVE"})
-			testcluster.Await(t, "the key has expired", func() bool { return mustDo(t, redis, "EXISTS", "soon").Int == 0 })
-			mustRun(t, "diff", dir+"/dump.rdb", source)
+			addr := oracle.Start(t, program, "")
+			source, redis := "redis://"+addr, talk.Dial(t, addr)
+			dir := talk.MustDo(t, redis, "CONFIG", "GET", "dir").Fields()["dir"]
+			dataset.FillEncodings(t, redis)
+			talk.SendAll(t, redis, []string{"SELECT", "0"}, []string{"SET", "soon", "1", "PX", "500"}, []string{"SAVE"})
+			testcluster.Await(t, "the key has expired", func() bool { return talk.MustDo(t, redis, "EXISTS", "soon").Int == 0 })
+			operator.MustRun(t, "diff", dir+"/dump.rdb", source)
 
 			c := testcluster.Start(t, testcluster.Options{Nodes: 3})
 			follower := c.Followers()[0].RespAddr
-			mustRun(t, "import", source, "--addr", follower)
-			load := startSourceLoad(t, addr)
-			load.awaitRounds(c, 20)
-			output, _ := runRedoubt(t, "diff", source, "redis://"+follower)
+			operator.MustRun(t, "import", source, "--addr", follower)
+			load := dataset.StartSourceLoad(t, addr)
+			load.AwaitRounds(c, 20)
+			output, _ := operator.Run(t, "diff", source, "redis://"+follower)
 			testenv.Contains(t, output, " 0 different, 0 only in A, 0 only in B")
-			load.stop()
-			mustRun(t, "diff", source, "redis://"+follower)
+			load.Stop()
+			operator.MustRun(t, "diff", source, "redis://"+follower)
 		})
 	}
 }
@@ -45,19 +50,19 @@ func TestDiffOfARedisCluster(t *testing.T) {
 	testenv.FullOnly(t, "TestDiffOfEverySource")
 	t.Parallel()
 	addrs, masters := startRedisCluster(t)
-	ours := startRedoubt(t)
-	all := append(masters, dial(t, ours))
+	ours := testnode.Start(t)
+	all := append(masters, talk.Dial(t, ours))
 	for i := range 100 {
 		for _, c := range all {
-			mustDo(t, c, "SET", fmt.Sprint("k", i), "v") // Only the key's owner among the masters accepts it.
+			talk.MustDo(t, c, "SET", fmt.Sprint("k", i), "v") // Only the key's owner among the masters accepts it.
 		}
 	}
-	sendAll(t, dial(t, ours), []string{"MOVE", "k7", "1"})
-	output, status := runRedoubt(t, "diff", "redis://"+addrs[0], "redis://"+ours, "--settle", "0")
+	talk.SendAll(t, talk.Dial(t, ours), []string{"MOVE", "k7", "1"})
+	output, status := operator.Run(t, "diff", "redis://"+addrs[0], "redis://"+ours, "--settle", "0")
 	if status != 1 || !strings.Contains(output, "99 equal, 0 different, 1 only in A, 1 only in B") {
 		t.Errorf("status %d: %s", status, output)
 	}
-	if output, status = runRedoubt(t, "diff", addrs[0], addrs[1]); status != 2 || !strings.Contains(output, "the same cluster") {
+	if output, status = operator.Run(t, "diff", addrs[0], addrs[1]); status != 2 || !strings.Contains(output, "the same cluster") {
 		t.Errorf("status %d: %s", status, output)
 	}
 }
@@ -70,10 +75,10 @@ func TestDiffAndUsageOfSingleNodes(t *testing.T) {
 			t.Parallel()
 			c := testcluster.Start(t, testcluster.Options{Nodes: 3, Flags: []string{"--cluster-enabled", mode}})
 			leader, followers := c.Leader(), c.Followers()
-			sendAll(t, dial(t, leader.RespAddr), []string{"SET", "k", "v"})
+			talk.SendAll(t, talk.Dial(t, leader.RespAddr), []string{"SET", "k", "v"})
 			expect := func(status int, want string, args ...string) {
 				t.Helper()
-				if output, got := runRedoubt(t, args...); got != status || !strings.Contains(output, want) {
+				if output, got := operator.Run(t, args...); got != status || !strings.Contains(output, want) {
 					t.Errorf("%q: status %d, want %d and %q", args, got, status, want)
 				}
 			}
@@ -82,7 +87,7 @@ func TestDiffAndUsageOfSingleNodes(t *testing.T) {
 			expect(2, "the same server", "diff", alone, alone)
 			expect(0, "in 1 key", "usage", "--addr", alone, "--require-leader")
 			file := filepath.Join(t.TempDir(), "backup.rdb")
-			mustRun(t, "backup", "--addr", leader.RespAddr, "-o", file)
+			operator.MustRun(t, "backup", "--addr", leader.RespAddr, "-o", file)
 
 			leader.Kill9()
 			followers[1].Kill9()
@@ -99,11 +104,11 @@ func TestDiffAndUsageOfSingleNodes(t *testing.T) {
 func TestUsageFindsTheSizeOfAnUnevenHash(t *testing.T) {
 	testenv.FullOnly(t, "TestUsageOfEverySource")
 	t.Parallel()
-	addr := startRedis(t)
+	addr := oracle.StartRedis(t)
 	const fill = "for i = 1, 2000 do redis.call('HSET', 'carts', i, ('x'):rep(i == 1 and 8000000 or 10)) end"
-	sendAll(t, dial(t, addr), []string{"EVAL", fill, "0"})
-	testenv.Contains(t, mustRun(t, "usage", addr), "--all has it look at all")
-	if output := mustRun(t, "usage", addr, "--all"); !regexp.MustCompile(`: [78]\.\d MiB in 1 key`).MatchString(output) {
+	talk.SendAll(t, talk.Dial(t, addr), []string{"EVAL", fill, "0"})
+	testenv.Contains(t, operator.MustRun(t, "usage", addr), "--all has it look at all")
+	if output := operator.MustRun(t, "usage", addr, "--all"); !regexp.MustCompile(`: [78]\.\d MiB in 1 key`).MatchString(output) {
 		t.Error(output)
 	}
 }

@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/redoubtdb/redoubt/integration/internal/pace"
+	"github.com/redoubtdb/redoubt/integration/internal/testnode"
 	"github.com/redoubtdb/redoubt/integration/testcluster"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
@@ -17,8 +19,8 @@ import (
 func TestMajorityLost(t *testing.T) {
 	t.Parallel()
 	c := testcluster.Start(t, testcluster.Options{Nodes: 3, Password: "secret"})
-	load := startLoad(c, testcluster.LoadOptions{Writers: 4, Pause: time.Millisecond})
-	load.AwaitAcks(scaled(500))
+	load := pace.StartLoad(c, testcluster.LoadOptions{Writers: 4, Pause: time.Millisecond})
+	load.AwaitAcks(pace.Scaled(500))
 	survivor, lost := c.Leader(), c.Followers()
 	for _, n := range lost {
 		n.Kill9()
@@ -33,15 +35,15 @@ func TestMajorityLost(t *testing.T) {
 	survivor.Flags = nil
 	survivor.Restart()
 	c.AwaitVoters(1)
-	load.AwaitAcks(scaled(100))
+	load.AwaitAcks(pace.Scaled(100))
 
 	lost[0].Flags = []string{"--join", survivor.RespAddr}
 	lost[0].Launch()
 	lost[1].Flags = nil
-	testenv.Contains(t, mustNotStart(t, lost[1]), "recovered without it", "--rejoin")
+	testenv.Contains(t, testnode.MustNotStart(t, lost[1]), "recovered without it", "--rejoin")
 	lost[1].Restart("--rejoin") // it finds the others through its address book
 	c.AwaitVoters(3)
-	load.AwaitAcks(scaled(100))
+	load.AwaitAcks(pace.Scaled(100))
 	record := load.Stop()
 	t.Log(record)
 	record.Verify(c)
@@ -53,25 +55,25 @@ func TestMajorityLost(t *testing.T) {
 func TestRejoin(t *testing.T) {
 	t.Parallel()
 	c := testcluster.Start(t, testcluster.Options{Nodes: 3})
-	load := startLoad(c, testcluster.LoadOptions{Writers: 4, Pause: time.Millisecond})
-	load.AwaitAcks(scaled(200))
+	load := pace.StartLoad(c, testcluster.LoadOptions{Writers: 4, Pause: time.Millisecond})
+	load.AwaitAcks(pace.Scaled(200))
 	victim, other := c.Followers()[0], c.Followers()[1]
 	victim.AwaitCaughtUp()
 	victim.Term()
-	segment := newestSegment(t, victim)
+	segment := testnode.NewestSegment(t, victim)
 	testenv.FlipBit(t, segment, "SET")
 	victim.Flags = nil
-	testenv.Contains(t, mustNotStart(t, victim), "damaged", filepath.Dir(segment), "--rejoin")
+	testenv.Contains(t, testnode.MustNotStart(t, victim), "damaged", filepath.Dir(segment), "--rejoin")
 
 	if !testing.Short() { // this refusal takes seconds; TestRejoinAlone has a quick one
 		other.Kill9()
-		testenv.Contains(t, mustNotStart(t, victim, "--rejoin"), "rejoin is refused", "majority")
+		testenv.Contains(t, testnode.MustNotStart(t, victim, "--rejoin"), "rejoin is refused", "majority")
 		if _, err := os.Stat(segment); err != nil {
 			t.Errorf("the data of a node that could not rejoin were touched: %v", err)
 		}
 		other.Restart()
 	}
-	load.AwaitAcks(scaled(100))
+	load.AwaitAcks(pace.Scaled(100))
 	rejoin(t, c, victim)
 	victim.Term()
 	victim.Restart("--rejoin") // the flag has no effect while the data is intact
@@ -94,9 +96,9 @@ func TestRejoinAlone(t *testing.T) {
 	c.AwaitVoters(1)
 	n.Do("SET", "k", "v")
 	n.Term()
-	segment := newestSegment(t, n)
+	segment := testnode.NewestSegment(t, n)
 	testenv.FlipBit(t, segment, "SET")
-	testenv.Contains(t, mustNotStart(t, n, "--rejoin"), "rejoin is refused", "the only copy of the data")
+	testenv.Contains(t, testnode.MustNotStart(t, n, "--rejoin"), "rejoin is refused", "the only copy of the data")
 	if _, err := os.Stat(segment); err != nil {
 		t.Error(err)
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/redoubtdb/redoubt/integration/internal/operator"
 	"github.com/redoubtdb/redoubt/integration/testcluster"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
@@ -84,10 +85,10 @@ func TestClusterTools(t *testing.T) {
 	t.Parallel()
 	c := testcluster.Start(t, testcluster.Options{Nodes: 3, Flags: []string{"--cluster-enabled", "yes"}})
 	follower := c.Followers()[0]
-	if got := redisCLI(t, follower, "", "-c", "SET", "foo", "bar"); strings.TrimSpace(got) != "OK" {
+	if got := operator.RedisCLI(t, follower, "", "-c", "SET", "foo", "bar"); strings.TrimSpace(got) != "OK" {
 		t.Errorf("redis-cli -c SET on a follower: %q", got)
 	}
-	if got := redisCLI(t, follower, "", "-c", "GET", "foo"); strings.TrimSpace(got) != "bar" {
+	if got := operator.RedisCLI(t, follower, "", "-c", "GET", "foo"); strings.TrimSpace(got) != "bar" {
 		t.Errorf("redis-cli -c GET on a follower: %q", got)
 	}
 	if got := follower.Do("CLUSTER", "KEYSLOT", "foo").Int; got != 12182 {
@@ -107,7 +108,7 @@ func TestClusterTools(t *testing.T) {
 	follower.Kill9()
 	c.Leader()
 	for _, n := range c.Up() {
-		redisCLI(t, n, "", "-c", "APPEND", "foo", "!")
+		operator.RedisCLI(t, n, "", "-c", "APPEND", "foo", "!")
 	}
 	if got := c.Do("GET", "foo").Str; got != "bar!!" {
 		t.Errorf("after redis-cli -c APPEND at both nodes that are left: %q", got)
@@ -121,7 +122,7 @@ func TestClusterTools(t *testing.T) {
 func checkCluster(t *testing.T, c *testcluster.Cluster, at *testcluster.Node, up int) {
 	t.Helper()
 	c.Await("the node knows who is there", func() bool { return len(at.Do("CLUSTER", "SLOTS").Elems[0].Elems) == 2+up })
-	check := redisCLI(t, at, "", "--cluster", "check", at.RespAddr)
+	check := operator.RedisCLI(t, at, "", "--cluster", "check", at.RespAddr)
 	testenv.Contains(t, check, "[OK] 1 keys in 1 masters.", "[OK] All nodes agree about slots configuration.",
 		"[OK] All 16384 slots covered.", fmt.Sprintf("%d additional replica(s)", up-1))
 }

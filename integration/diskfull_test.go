@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/redoubtdb/redoubt/integration/internal/operator"
+	"github.com/redoubtdb/redoubt/integration/internal/pace"
 	"github.com/redoubtdb/redoubt/integration/testcluster"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
@@ -57,7 +59,7 @@ func startOnSmallDisks(t *testing.T, small int, flags ...string) (*testcluster.C
 	}
 	c.AwaitVoters(3)
 	if c.Leader() != c.Nodes[0] {
-		mustCLI(t, c.Nodes[0], "transfer-leader", "--to", c.Nodes[0].ID)
+		operator.MustCluster(t, c.Nodes[0], "transfer-leader", "--to", c.Nodes[0].ID)
 	}
 	return c, disks
 }
@@ -67,7 +69,7 @@ func lowOnDisk(n *testcluster.Node) bool { return n.Info("raft", "raft_disk_shor
 // TestDiskNearlyFull fills the leader's disk. The node must transfer leadership, stay in the cluster, decline entries
 // before a log write would fail, and catch up once space is available.
 func TestDiskNearlyFull(t *testing.T) {
-	measuresTime(t)
+	pace.MeasuresTime(t)
 	c, disks := startOnSmallDisks(t, 1, "--disk-reserve-bytes", "48mb")
 	full := c.Nodes[0]
 	pid := full.Pid()
@@ -76,12 +78,12 @@ func TestDiskNearlyFull(t *testing.T) {
 		load.AwaitAcks(100)
 		return lowOnDisk(full) && full.Info("raft", "raft_state") == "follower" && c.Leader() != full
 	})
-	load.AwaitAcks(scaled(50))
+	load.AwaitAcks(pace.Scaled(50))
 	// The first rejection need not be final, because a snapshot that is just being written can make room once more.
 	c.Await("the node with the full disk takes no more entries", func() bool {
 		declines := strings.Contains(full.Log(), "rejecting data from the leader")
 		behind := full.InfoInt("raft", "raft_last_index")
-		load.AwaitAcks(scaled(200))
+		load.AwaitAcks(pace.Scaled(200))
 		return declines && full.InfoInt("raft", "raft_last_index") == behind
 	})
 	if state := full.Info("raft", "raft_state"); state != "follower" {
@@ -89,7 +91,7 @@ func TestDiskNearlyFull(t *testing.T) {
 	}
 	disks[0].enlarge()
 	c.Await("there is room again", func() bool { return !lowOnDisk(full) })
-	load.AwaitAcks(scaled(50))
+	load.AwaitAcks(pace.Scaled(50))
 	record := load.Stop()
 	t.Logf("%s; caught up after %s", record, full.AwaitCaughtUp())
 	record.VerifyAt(c, full)
@@ -102,7 +104,7 @@ func TestDiskNearlyFull(t *testing.T) {
 // TestDisksFull fills the disks of all nodes. Writes must be refused with a reason, reads must be served, and the
 // cluster must recover once space is available.
 func TestDisksFull(t *testing.T) {
-	measuresTime(t)
+	pace.MeasuresTime(t)
 	c, disks := startOnSmallDisks(t, 3, "--disk-reserve-bytes", "48mb")
 	load := fillDisks(c, 4, 4*time.Millisecond)
 	withRoom := func() []*testcluster.Node { return slices.DeleteFunc(slices.Clone(c.Nodes), lowOnDisk) }
@@ -125,13 +127,13 @@ func TestDisksFull(t *testing.T) {
 	if status := lead.Info("persistence", "aof_last_write_status"); status != "err" {
 		t.Errorf("aof_last_write_status is %s", status)
 	}
-	if out := mustCLI(t, lead, "status"); strings.Count(out, "disk full") != 3 {
+	if out := operator.MustCluster(t, lead, "status"); strings.Count(out, "disk full") != 3 {
 		t.Errorf("the status does not tell:\n%s", out)
 	}
 	for _, d := range disks {
 		d.enlarge()
 	}
-	load.AwaitAcks(scaled(50))
+	load.AwaitAcks(pace.Scaled(50))
 	record := load.Stop()
 	t.Log(record)
 	record.Verify(c)
@@ -146,7 +148,7 @@ func TestDisksFull(t *testing.T) {
 // others continue. Its process must keep running, tell clients the reason, and restart the node once space is
 // available.
 func TestDiskFullWithoutReserve(t *testing.T) {
-	measuresTime(t)
+	pace.MeasuresTime(t)
 	for _, store := range logStores() {
 		t.Run(store, func(t *testing.T) {
 			t.Parallel()
@@ -163,14 +165,14 @@ func TestDiskFullWithoutReserve(t *testing.T) {
 			})
 			moment := time.Now()
 			t.Logf("writes elsewhere %s after that", load.AwaitAckAfter(moment, full.RespAddr))
-			load.AwaitAcks(scaled(50))
+			load.AwaitAcks(pace.Scaled(50))
 			c.Await("it says so", func() bool {
 				_, err := full.Try("PING")
 				return err != nil && strings.Contains(err.Error(), "MISCONF no room on disk: node "+full.ID)
 			})
 			disks[0].enlarge()
 			full.AwaitUp()
-			load.AwaitAcks(scaled(50))
+			load.AwaitAcks(pace.Scaled(50))
 			record := load.Stop()
 			t.Logf("%s; caught up after %s", record, awaitReads(c, full))
 			record.VerifyAt(c, full)

@@ -9,6 +9,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/redoubtdb/redoubt/integration/internal/operator"
+	"github.com/redoubtdb/redoubt/integration/internal/oracle"
+	"github.com/redoubtdb/redoubt/integration/internal/talk"
+	"github.com/redoubtdb/redoubt/integration/internal/testnode"
 	"github.com/redoubtdb/redoubt/integration/testcluster"
 	"github.com/redoubtdb/redoubt/internal/base/respclient"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
@@ -72,7 +76,7 @@ func sweptKeys() (keys []sweptKey) {
 func compareSwept(t *testing.T, way string, keys []sweptKey, original, copied *respclient.Conn) {
 	t.Helper()
 	for _, k := range keys {
-		if want, got := mustDo(t, original, k.read...).Flat(), mustDo(t, copied, k.read...).Flat(); !slices.Equal(got, want) {
+		if want, got := talk.MustDo(t, original, k.read...).Flat(), talk.MustDo(t, copied, k.read...).Flat(); !slices.Equal(got, want) {
 			t.Fatalf("%s: %s is %.40q, want %.40q", way, k.name, got, want)
 		}
 	}
@@ -82,9 +86,9 @@ func restoreSwept(t *testing.T, keys []sweptKey, from, to *respclient.Conn) {
 	t.Helper()
 	calls := [][]string{{"FLUSHALL"}}
 	for _, k := range keys {
-		calls = append(calls, []string{"RESTORE", k.name, "0", mustDo(t, from, "DUMP", k.name).Str})
+		calls = append(calls, []string{"RESTORE", k.name, "0", talk.MustDo(t, from, "DUMP", k.name).Str})
 	}
-	sendAll(t, to, calls...)
+	talk.SendAll(t, to, calls...)
 }
 
 // TestElementSizes moves elements of all critical sizes to and from Redis 7.0 and the servers of REDOUBT_ORACLE.
@@ -99,50 +103,50 @@ func TestElementSizes(t *testing.T) {
 }
 
 func sweepSizes(t *testing.T, program, packedBytes string) {
-	source, addr, keys := startOracle(t, program, ""), startRedoubt(t), sweptKeys()
-	theirs, ours := dial(t, source), dial(t, addr)
+	source, addr, keys := oracle.Start(t, program, ""), testnode.Start(t), sweptKeys()
+	theirs, ours := talk.Dial(t, source), talk.Dial(t, addr)
 	isNewer := !strings.HasPrefix(serverField(t, source, "redis_version"), "7.0.")
-	sendAll(t, theirs, []string{
+	talk.SendAll(t, theirs, []string{
 		"CONFIG", "SET", "repl-diskless-sync-delay", "0", "hash-max-listpack-value", packedBytes, "zset-max-listpack-value", packedBytes,
 	})
 	if isNewer {
-		sendAll(t, theirs, []string{"CONFIG", "SET", "set-max-listpack-value", packedBytes})
+		talk.SendAll(t, theirs, []string{"CONFIG", "SET", "set-max-listpack-value", packedBytes})
 	}
 	if packedBytes != "64" { // Without compression, the largest values are imported in parts.
-		sendAll(t, theirs, []string{"CONFIG", "SET", "list-max-listpack-size", "-5", "rdbcompression", "no"})
+		talk.SendAll(t, theirs, []string{"CONFIG", "SET", "list-max-listpack-size", "-5", "rdbcompression", "no"})
 	}
 	for _, k := range keys {
-		sendAll(t, theirs, k.write)
+		talk.SendAll(t, theirs, k.write)
 	}
-	sendAll(t, theirs, []string{"SAVE"})
-	mustRun(t, "import", filepath.Join(dirOf(t, theirs), "dump.rdb"), "--addr", addr)
+	talk.SendAll(t, theirs, []string{"SAVE"})
+	operator.MustRun(t, "import", filepath.Join(oracle.DirOf(t, theirs), "dump.rdb"), "--addr", addr)
 	compareSwept(t, "a file", keys, theirs, ours)
 	restoreSwept(t, keys, theirs, ours)
 	compareSwept(t, "RESTORE", keys, theirs, ours)
-	mustRun(t, "import", source, "--addr", addr, "--remove-all-data")
-	sendAll(t, dial(t, addr), []string{"REPLICAOF", "NO", "ONE"})
-	compareSwept(t, "a live import", keys, theirs, dial(t, addr))
+	operator.MustRun(t, "import", source, "--addr", addr, "--remove-all-data")
+	talk.SendAll(t, talk.Dial(t, addr), []string{"REPLICAOF", "NO", "ONE"})
+	compareSwept(t, "a live import", keys, theirs, talk.Dial(t, addr))
 
 	dir := t.TempDir()
 	export := []string{"export", "--addr", addr, "-o", filepath.Join(dir, "dump.rdb")}
-	warnings := mustRun(t, export...)
+	warnings := operator.MustRun(t, export...)
 	for _, k := range keys {
 		if strings.Contains(warnings, `"`+k.name+`"`) != k.ambiguous {
 			t.Errorf("%s is ambiguous: %t, but the export says: %s", k.name, k.ambiguous, warnings)
 		}
 		if k.ambiguous && isNewer {
-			sendAll(t, dial(t, addr), []string{"DEL", k.name})
+			talk.SendAll(t, talk.Dial(t, addr), []string{"DEL", k.name})
 		}
 	}
 	if isNewer {
 		keys = slices.DeleteFunc(keys, func(k sweptKey) bool { return k.ambiguous })
-		mustRun(t, export...)
+		operator.MustRun(t, export...)
 	}
-	back := dial(t, runOracle(t, program, func(host, port, _ string) []string {
+	back := talk.Dial(t, oracle.Run(t, program, func(host, port, _ string) []string {
 		return []string{"--port", port, "--bind", host, "--dir", dir, "--save", "", "--sanitize-dump-payload", "yes"}
 	}))
-	testcluster.Await(t, "the export is loaded", func() bool { return !mustDo(t, back, "DBSIZE").IsError() })
+	testcluster.Await(t, "the export is loaded", func() bool { return !talk.MustDo(t, back, "DBSIZE").IsError() })
 	compareSwept(t, "an export", keys, theirs, back)
-	restoreSwept(t, keys, dial(t, addr), back)
+	restoreSwept(t, keys, talk.Dial(t, addr), back)
 	compareSwept(t, "DUMP", keys, theirs, back)
 }

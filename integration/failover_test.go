@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/redoubtdb/redoubt/integration/internal/pace"
 	"github.com/redoubtdb/redoubt/integration/testcluster"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
@@ -17,16 +18,16 @@ import (
 //
 //test:core
 func TestFailoverUnderLoad(t *testing.T) {
-	measuresTime(t)
+	pace.MeasuresTime(t)
 	kills := testenv.Size(2, 3)
 	if testcluster.Long() {
 		kills = 20
 	}
 	c := testcluster.Start(t, testcluster.Options{Nodes: 3, DefaultTimeouts: true})
-	load := startLoad(c, testcluster.LoadOptions{Writers: 4})
+	load := pace.StartLoad(c, testcluster.LoadOptions{Writers: 4})
 	var took []time.Duration
 	for range kills {
-		load.AwaitAcks(scaled(200))
+		load.AwaitAcks(pace.Scaled(200))
 		lead := c.Leader()
 		moment := time.Now()
 		lead.Kill9()
@@ -38,7 +39,7 @@ func TestFailoverUnderLoad(t *testing.T) {
 	t.Logf("from kill -9 of the leader to the first acknowledged write: %v", took)
 	slices.Sort(took)
 	t.Logf("min %s, median %s, max %s; %s", took[0], took[len(took)/2], took[len(took)-1], record)
-	if median := took[len(took)/2]; tooSlow(median, time.Second) {
+	if median := took[len(took)/2]; pace.TooSlow(median, time.Second) {
 		t.Errorf("the median failover took %s; README.md promises less than a second", median)
 	}
 	record.Verify(c)
@@ -80,8 +81,8 @@ func TestLargeWritesKeepTheLeader(t *testing.T) {
 func TestMajorityKilled(t *testing.T) {
 	t.Parallel()
 	c := testcluster.Start(t, testcluster.Options{Nodes: 3, DefaultTimeouts: true})
-	load := startLoad(c, testcluster.LoadOptions{Writers: 4})
-	load.AwaitAcks(scaled(500))
+	load := pace.StartLoad(c, testcluster.LoadOptions{Writers: 4})
+	load.AwaitAcks(pace.Scaled(500))
 	lead := c.Leader()
 	killed := c.Followers()
 	for _, n := range killed {
@@ -99,7 +100,7 @@ func TestMajorityKilled(t *testing.T) {
 		n.Restart()
 	}
 	c.AwaitVoters(3)
-	load.AwaitAcks(scaled(200))
+	load.AwaitAcks(pace.Scaled(200))
 	record := load.Stop()
 	t.Log(record)
 	record.Verify(c)
@@ -111,16 +112,16 @@ func TestMajorityKilled(t *testing.T) {
 func TestAllKilled(t *testing.T) {
 	t.Parallel()
 	c := testcluster.Start(t, testcluster.Options{Nodes: 3, DefaultTimeouts: true})
-	load := startLoad(c, testcluster.LoadOptions{Writers: 4})
+	load := pace.StartLoad(c, testcluster.LoadOptions{Writers: 4})
 	for range testenv.Size(1, 2) {
-		load.AwaitAcks(scaled(500))
+		load.AwaitAcks(pace.Scaled(500))
 		c.KillAll()
 		start := time.Now()
 		c.LaunchAll()
 		c.AwaitVoters(3)
 		t.Logf("all nodes were killed and are back after %s", time.Since(start))
 	}
-	load.AwaitAcks(scaled(100))
+	load.AwaitAcks(pace.Scaled(100))
 	record := load.Stop()
 	t.Log(record)
 	record.Verify(c)

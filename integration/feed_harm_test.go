@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/redoubtdb/redoubt/integration/internal/operator"
+	"github.com/redoubtdb/redoubt/integration/internal/talk"
 	"github.com/redoubtdb/redoubt/integration/testcluster"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
@@ -13,9 +15,9 @@ func TestFeedPermissionsShow(t *testing.T) {
 	t.Parallel()
 	c := testcluster.Start(t, testcluster.Options{Nodes: 1})
 	n := c.Leader()
-	admin, reader := dial(t, n.RespAddr), dial(t, n.RespAddr)
+	admin, reader := talk.Dial(t, n.RespAddr), talk.Dial(t, n.RespAddr)
 	const read, readGroup = "XREAD BLOCK 0 STREAMS __feed__:f $", "XREADGROUP GROUP g c BLOCK 0 STREAMS __feed__:f >"
-	status := func() string { return mustRun(t, "cluster", "status", "--addr", n.RespAddr) }
+	status := func() string { return operator.MustRun(t, "cluster", "status", "--addr", n.RespAddr) }
 	blocks := func(line string) {
 		testenv.Must(t, reader.Send(strings.Fields(line)...))
 		c.Await("the reader waits", func() bool { return n.Info("clients", "blocked_clients") == "1" })
@@ -55,7 +57,7 @@ func TestFeedPermissionsShow(t *testing.T) {
 	} {
 		expectText(t, admin, "ACL LOG RESET", "OK")
 		for _, line := range lines[:len(lines)-1] {
-			mustDo(t, reader, strings.Fields(line)...)
+			talk.MustDo(t, reader, strings.Fields(line)...)
 		}
 		testenv.Must(t, reader.Send(strings.Fields(lines[len(lines)-1])...))
 		expectReply("NOPERM")
@@ -79,7 +81,7 @@ func TestFeedGroupWithoutRoomShows(t *testing.T) {
 	n.Do("XGROUP", "CREATE", "__feed__:f", "g", "$")
 	n.Do("EVAL", "for i = 1, 2000 do redis.call('SET', i, i) end", "0")
 	n.Do("XREADGROUP", "GROUP", "g", "c", "STREAMS", "__feed__:f", ">")
-	testenv.Contains(t, mustRun(t, "cluster", "status", "--addr", n.RespAddr), "group g of feed f has no room", "FEEDPENDING")
+	testenv.Contains(t, operator.MustRun(t, "cluster", "status", "--addr", n.RespAddr), "group g of feed f has no room", "FEEDPENDING")
 	testenv.Contains(t, n.Info("default", "feed0_group0"), "full=1")
 }
 
@@ -90,7 +92,7 @@ func TestFeedCutsACostlyPipeline(t *testing.T) {
 	c := testcluster.Start(t, testcluster.Options{Nodes: 1})
 	n := c.Leader()
 	n.Do("FEED", "CREATE", "f", "WHOLE", "1mb")
-	before, conn := n.InfoInt("raft", "raft_applied_index"), dialRaw(t, n)
+	before, conn := n.InfoInt("raft", "raft_applied_index"), talk.DialRaw(t, n)
 	_, err := conn.Write([]byte(strings.Repeat("HINCRBY h f 1\r\n", writes)))
 	testenv.Must(t, err)
 	c.Await("the pipeline ends", func() bool { return n.Do("HGET", "h", "f").Str == fmt.Sprint(writes) })

@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/redoubtdb/redoubt/cluster"
+	"github.com/redoubtdb/redoubt/integration/internal/operator"
+	"github.com/redoubtdb/redoubt/integration/internal/talk"
 	"github.com/redoubtdb/redoubt/integration/testcluster"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
@@ -15,14 +17,14 @@ import (
 // A group falls behind, stops the writes and loses records. Each stage must show wherever an operator looks.
 func TestSlowConsumerShows(t *testing.T) {
 	t.Parallel()
-	_, port := splitAddr(t, testcluster.FreeAddr(t))
+	_, port := talk.SplitAddr(t, testcluster.FreeAddr(t))
 	c := testcluster.Start(t, testcluster.Options{Nodes: 1, Flags: []string{"--http-port", port}})
 	n := c.Leader()
 	const group, shown = "a,b=\xff\r\n", `"a,b=\xff\r\n"`
 	write := func(records string) {
 		n.Do("EVAL", "for i = 1, ARGV[1] do redis.call('SET', 'k' .. i, string.rep('x', 1000)) end", "0", records)
 	}
-	status := func() string { return mustRun(t, "cluster", "status", "--addr", n.RespAddr) }
+	status := func() string { return operator.MustRun(t, "cluster", "status", "--addr", n.RespAddr) }
 	metrics := func() string {
 		resp, err := http.Get("http://127.0.0.1:" + port + "/metrics")
 		testenv.Must(t, err)
@@ -60,13 +62,13 @@ func TestSlowConsumerShows(t *testing.T) {
 	}
 	testenv.Contains(t, metrics(), `redoubt_feed_refusing{feed="orders"} 0`, `redoubt_feed_records_total{feed="orders"} 145`)
 	var st cluster.ClusterStatus
-	testenv.Must(t, json.Unmarshal([]byte(mustRun(t, "cluster", "status", "--addr", n.RespAddr, "--output", "json")), &st))
+	testenv.Must(t, json.Unmarshal([]byte(operator.MustRun(t, "cluster", "status", "--addr", n.RespAddr, "--output", "json")), &st))
 	testenv.Contains(t, strings.Join(st.Problems, "\n"), "group "+shown+" of feed orders has missed records")
 	if groups := st.Feeds[0].Groups; !groups[0].Gap || groups[1].Gap || len(groups[1].Name) > 100 {
 		t.Errorf("%+v", groups)
 	}
 
-	mustRun(t, "cluster", "snapshot", "--addr", n.RespAddr)
+	operator.MustRun(t, "cluster", "snapshot", "--addr", n.RespAddr)
 	c.Stop()
-	testenv.Contains(t, mustRun(t, "inspect", "snapshot", n.Dir), "orders", shown, "GAP")
+	testenv.Contains(t, operator.MustRun(t, "inspect", "snapshot", n.Dir), "orders", shown, "GAP")
 }

@@ -17,6 +17,11 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/redoubtdb/redoubt/integration/internal/operator"
+	"github.com/redoubtdb/redoubt/integration/internal/scripted"
+	"github.com/redoubtdb/redoubt/integration/internal/standalone"
+	"github.com/redoubtdb/redoubt/integration/internal/talk"
+	"github.com/redoubtdb/redoubt/integration/internal/testnode"
 	"github.com/redoubtdb/redoubt/integration/testcluster"
 	"github.com/redoubtdb/redoubt/internal/base/link"
 	"github.com/redoubtdb/redoubt/internal/base/objstore"
@@ -28,12 +33,12 @@ import (
 var makeFormat = flag.String("make-format", "", "write the data directory and the replies of testdata/format-`N` with this build")
 
 // noFlushTarget is a script target that preserves the server's existing data.
-type noFlushTarget struct{ serverTarget }
+type noFlushTarget struct{ scripted.Target }
 
 type noFlushConn struct{ replytest.Conn }
 
 func (k noFlushTarget) Open() (replytest.Conn, error) {
-	c, err := k.serverTarget.Open()
+	c, err := k.Target.Open()
 	return noFlushConn{c}, err
 }
 
@@ -125,7 +130,7 @@ func TestOldArchivesGoOn(t *testing.T) {
 		url := objstore.FolderURL(folder)
 		restore := func(moment ...string) *testcluster.Node {
 			n := testcluster.Start(t, testcluster.Options{Nodes: 1}).Nodes[0]
-			mustRun(t, append([]string{"restore", "--archive", url, "--addr", n.RespAddr}, moment...)...)
+			operator.MustRun(t, append([]string{"restore", "--archive", url, "--addr", n.RespAddr}, moment...)...)
 			runScriptOnData(t, filepath.Join(dir, "read.txt"), n.RespAddr)
 			return n
 		}
@@ -205,7 +210,7 @@ func TestOldRestoresGoOn(t *testing.T) {
 }
 
 func restoreBeside(t *testing.T, backup string, n *testcluster.Node) {
-	mustRun(t, "restore", backup, "--keys", "number", "--only-missing", "--as", "old:*", "--addr", n.RespAddr)
+	operator.MustRun(t, "restore", backup, "--keys", "number", "--only-missing", "--as", "old:*", "--addr", n.RespAddr)
 }
 
 func archiveFlags(url string) []string {
@@ -221,7 +226,7 @@ type verifiedShard struct {
 func verifyArchive(t *testing.T, url string) []verifiedShard {
 	t.Helper()
 	var result struct{ Shards []verifiedShard }
-	testenv.Must(t, runJSON(t, &result, "archive", "verify", url))
+	testenv.Must(t, operator.RunJSON(t, &result, "archive", "verify", url))
 	return result.Shards
 }
 
@@ -249,7 +254,7 @@ func startFromDirectory(t *testing.T, file string, flags ...string) *testcluster
 
 func startFromBackup(t *testing.T, file string) *testcluster.Cluster {
 	c := testcluster.Start(t, testcluster.Options{Nodes: 1})
-	mustRun(t, "restore", file, "--addr", c.Nodes[0].RespAddr)
+	operator.MustRun(t, "restore", file, "--addr", c.Nodes[0].RespAddr)
 	return c
 }
 
@@ -259,7 +264,7 @@ func runScriptOnData(t *testing.T, file, addr string) {
 	text := testenv.ReadFile(t, file)
 	s, err := replytest.Parse(filepath.Base(file), bytes.NewReader(text))
 	testenv.Must(t, err)
-	res, err := s.Run(noFlushTarget{serverTarget{addr}})
+	res, err := s.Run(noFlushTarget{scripted.Target{Addr: addr}})
 	testenv.Must(t, err)
 	if *makeFormat != "" {
 		testenv.Must(t, os.WriteFile(file, res.Rewritten, 0o644))
@@ -281,20 +286,20 @@ func startRecorded(t *testing.T, flags ...string) *testcluster.Cluster {
 func startWithScripts(t *testing.T, dir string, flags ...string) *testcluster.Cluster {
 	c := startRecorded(t, flags...)
 	n := c.Nodes[0]
-	proxy := dialStandalone(t, n)
+	proxy := standalone.Dial(t, n)
 	defer proxy.Close()
 	id, err := proxy.Do("REDOUBT", "LINK", "OPEN")
 	testenv.Must(t, err)
-	proxy.expect("SELECT 4", "OK")
+	proxy.Expect("SELECT 4", "OK")
 	increment := func(batch, want string) {
-		proxy.expect("REDOUBT LINK NEXT "+flatText(id)+" "+batch+" 1", "OK")
-		proxy.expect("INCR numbered", want)
+		proxy.Expect("REDOUBT LINK NEXT "+talk.FlatText(id)+" "+batch+" 1", "OK")
+		proxy.Expect("INCR numbered", want)
 	}
 	increment("1", "1")
 	runScriptOnData(t, filepath.Join(dir, "write.txt"), n.RespAddr)
 	c.Await("the snapshot", func() bool { return n.InfoInt("raft", "raft_snapshot_index") > 0 })
 	increment("1", "...") // Only the link in the snapshot keeps a replay from running this again.
-	proxy.expect("REDOUBT LINK ROUTES plain", "OK")
+	proxy.Expect("REDOUBT LINK ROUTES plain", "OK")
 	increment("2", "2")
 	runScriptOnData(t, filepath.Join(dir, "tail.txt"), n.RespAddr)
 	runScriptOnData(t, filepath.Join(dir, "read.txt"), n.RespAddr)
@@ -310,7 +315,7 @@ func writeFormat(t *testing.T, dir string) {
 	c = startWithScripts(t, dir)
 	n := c.Nodes[0]
 	backup := filepath.Join(dir, "backup.rdb")
-	mustRun(t, "backup", "--addr", n.RespAddr, "-o", backup)
+	operator.MustRun(t, "backup", "--addr", n.RespAddr, "-o", backup)
 	c.Do("INCR", "number")
 	restoreBeside(t, backup, n)
 	if c.Do("DEL", "old:number").Int != 1 {
@@ -328,7 +333,7 @@ func writeFormat(t *testing.T, dir string) {
 	writeShard(t, dir)
 
 	c = startFromDirectory(t, filepath.Join(dir, "shard.tgz"))
-	mustRun(t, "cluster", "unshard", "--addr", c.Nodes[0].RespAddr, "--yes")
+	operator.MustRun(t, "cluster", "unshard", "--addr", c.Nodes[0].RespAddr, "--yes")
 	c.Do("SAVE")
 	c.Stop()
 	pack(t, c.Nodes[0].Dir, filepath.Join(dir, "unsharded.tgz"))
@@ -341,13 +346,13 @@ func writeShard(t *testing.T, dir string) {
 	source := startWithScripts(t, dir, archiveFlags(url)...)
 	c := startRecorded(t, archiveFlags(url)...)
 	first, n := source.Nodes[0], c.Nodes[0]
-	awaitArchive(t, first)
-	awaitArchive(t, n)
+	testnode.AwaitArchive(t, first)
+	testnode.AwaitArchive(t, n)
 	source.Do("XGROUP", "DESTROY", "__feed__:orders", "copy") // remove-shard would wait for this group to read.
-	mustRun(t, "cluster", "add-shard", n.RespAddr, "--addr", first.RespAddr, "--yes")
-	mustRun(t, "cluster", "rebalance", "--addr", first.RespAddr, "--yes")
+	operator.MustRun(t, "cluster", "add-shard", n.RespAddr, "--addr", first.RespAddr, "--yes")
+	operator.MustRun(t, "cluster", "rebalance", "--addr", first.RespAddr, "--yes")
 	c.Do("SAVE")
-	mustRun(t, "cluster", "remove-shard", first.RespAddr, "--addr", n.RespAddr, "--yes")
+	operator.MustRun(t, "cluster", "remove-shard", first.RespAddr, "--addr", n.RespAddr, "--yes")
 	flushAsProxy(t, n)
 	compared := verifyArchive(t, url)
 	c.Await("both shards have archived a digest since the move", func() bool {
@@ -364,15 +369,15 @@ func writeShard(t *testing.T, dir string) {
 
 // flushAsProxy logs a step that requires a shard to own all slots. Database 6 is empty only if that step is applied.
 func flushAsProxy(t *testing.T, n *testcluster.Node) {
-	proxy := dialStandalone(t, n)
+	proxy := standalone.Dial(t, n)
 	defer proxy.Close()
-	proxy.expect("REDOUBT LINK ROUTES sharded", "OK")
+	proxy.Expect("REDOUBT LINK ROUTES sharded", "OK")
 	id, err := proxy.Do("REDOUBT", "LINK", "OPEN")
 	testenv.Must(t, err)
-	proxy.expect("SELECT 6", "OK")
-	proxy.expect("REDOUBT LINK NEXT "+flatText(id)+" 1 2", "OK")
-	proxy.expect("SET flushed v", "OK")
-	proxy.expect(fmt.Sprint("REDOUBT LINK OWNING ", link.Digest("0-16383"), " FLUSHDB"), "OK")
+	proxy.Expect("SELECT 6", "OK")
+	proxy.Expect("REDOUBT LINK NEXT "+talk.FlatText(id)+" 1 2", "OK")
+	proxy.Expect("SET flushed v", "OK")
+	proxy.Expect(fmt.Sprint("REDOUBT LINK OWNING ", link.Digest("0-16383"), " FLUSHDB"), "OK")
 }
 
 // sizeRecord is the PAX record with a file's real size. The archive omits the trailing zeros of preallocated files.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/redoubtdb/redoubt/integration/internal/pace"
 	"github.com/redoubtdb/redoubt/integration/testcluster"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
@@ -51,7 +52,7 @@ func TestFollowerWritesForward(t *testing.T) {
 	}
 
 	var wg sync.WaitGroup
-	clients, each := 8, scaled(300)
+	clients, each := 8, pace.Scaled(300)
 	lead := c.Leader()
 	var mu sync.Mutex
 	seen := map[int64]bool{}

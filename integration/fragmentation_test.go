@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/redoubtdb/redoubt/integration/internal/talk"
 	"github.com/redoubtdb/redoubt/integration/testcluster"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
@@ -93,20 +94,20 @@ func TestWritesResumeAfterABurstOnAFragmentedHeap(t *testing.T) {
 	client := node.Dial()
 	hasRoom := func() bool {
 		if node.InfoInt("memory", "allocator_active") >= heapGoal {
-			mustDo(t, client, "MEMORY", "PURGE")
+			talk.MustDo(t, client, "MEMORY", "PURGE")
 		}
 		return node.InfoInt("memory", "allocator_active") < heapGoal && node.InfoInt("memory", "used_memory") < 90<<20
 	}
-	mustDo(t, client, append([]string{"RPUSH", "report"}, slices.Repeat([]string{strings.Repeat("r", 1000)}, 2000)...)...)
+	talk.MustDo(t, client, append([]string{"RPUSH", "report"}, slices.Repeat([]string{strings.Repeat("r", 1000)}, 2000)...)...)
 	for _, size := range []string{"300", "400", "500", "600", "740", "860", "340", "460"} {
 		fields := 0
 		for ; hasRoom(); fields += batch {
-			mustDo(t, client, "EVAL", fill, "1", size, fmt.Sprint(fields), size)
+			talk.MustDo(t, client, "EVAL", fill, "1", size, fmt.Sprint(fields), size)
 		}
 		for i := 0; i < fields; i += batch {
-			mustDo(t, client, "EVAL", thin, "1", size, fmt.Sprint(i))
+			talk.MustDo(t, client, "EVAL", thin, "1", size, fmt.Sprint(i))
 		}
-		mustDo(t, client, "SAVE")
+		talk.MustDo(t, client, "SAVE")
 	}
 	writes := func() bool {
 		v, err := client.Do("SET", "k", "v")

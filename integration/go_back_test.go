@@ -2,10 +2,8 @@ package integration
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"net"
-	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -16,6 +14,11 @@ import (
 	"filippo.io/age"
 
 	"github.com/redoubtdb/redoubt/fsm/slots"
+	"github.com/redoubtdb/redoubt/integration/internal/dataset"
+	"github.com/redoubtdb/redoubt/integration/internal/operator"
+	"github.com/redoubtdb/redoubt/integration/internal/oracle"
+	"github.com/redoubtdb/redoubt/integration/internal/talk"
+	"github.com/redoubtdb/redoubt/integration/internal/testnode"
 	"github.com/redoubtdb/redoubt/integration/testcluster"
 	"github.com/redoubtdb/redoubt/internal/base/objstore"
 	"github.com/redoubtdb/redoubt/internal/base/respclient"
@@ -23,41 +26,16 @@ import (
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
-// runJSON runs a command with --output json, and decodes its standard output.
-func runJSON(t *testing.T, result any, args ...string) error {
-	t.Helper()
-	var errs strings.Builder
-	cmd := exec.Command(testcluster.Binary(t), append(args, "--output", "json")...)
-	cmd.Stderr = &errs
-	out, err := cmd.Output()
-	if err != nil {
-		return fmt.Errorf("redoubt %q: %w: %s", args, err, &errs)
-	}
-	return json.Unmarshal(out, result)
-}
-
 // awaitPosition returns the position of the first command of a name, once the history has it.
 func awaitPosition(t *testing.T, command string, source ...string) string {
 	t.Helper()
 	var found struct{ Matches []struct{ Position string } }
 	var err error
 	testcluster.Await(t, "the history has "+command, func() bool {
-		err = runJSON(t, &found, append([]string{"archive", "search", "--command", command}, source...)...)
+		err = operator.RunJSON(t, &found, append([]string{"archive", "search", "--command", command}, source...)...)
 		return len(found.Matches) > 0
 	}, func() string { return fmt.Sprint(err) })
 	return found.Matches[0].Position
-}
-
-func awaitArchive(t *testing.T, n *testcluster.Node) {
-	t.Helper()
-	testcluster.Await(t, "the archive has begun", func() bool { return n.Info("archive", "archive_state") == "ok" })
-}
-
-func mustFail(t *testing.T, want string, args ...string) {
-	t.Helper()
-	if output, status := runRedoubt(t, args...); status != 1 || !strings.Contains(output, want) {
-		t.Errorf("redoubt %q: exit status %d, without %q", args, status, want)
-	}
 }
 
 // All nodes are lost. Their replacement has the same settings, and so the same archive, which is encrypted.
@@ -72,63 +50,63 @@ func TestRestoreAfterADisaster(t *testing.T) {
 		"--archive-url", url, "--archive-interval", "20ms", "--archive-recipient", key.Recipient().String(),
 	}}
 	old := testcluster.Start(t, o)
-	awaitArchive(t, old.Leader())
-	fillRedis(t, old.Leader().Dial(), false)
+	testnode.AwaitArchive(t, old.Leader())
+	dataset.FillRedis(t, old.Leader().Dial(), false)
 	old.Do("SET", "session", "1", "PX", "600000")
 	old.Do("HSET", "cart", "book", "1")
-	redis, file := dial(t, startRedis(t, "--enable-debug-command", "yes")), filepath.Join(t.TempDir(), "dump.rdb")
-	mustRun(t, "export", "--addr", old.Leader().RespAddr, "-o", file)
-	loadRDB(t, redis, testenv.ReadFile(t, file))
+	redis, file := talk.Dial(t, oracle.StartRedis(t, "--enable-debug-command", "yes")), filepath.Join(t.TempDir(), "dump.rdb")
+	operator.MustRun(t, "export", "--addr", old.Leader().RespAddr, "-o", file)
+	oracle.LoadRDB(t, redis, testenv.ReadFile(t, file))
 	old.Do("UNLINK", "cart")
 	position := awaitPosition(t, "UNLINK", url, "--identity", keyFile)
 	old.KillAll()
 
-	testenv.Contains(t, mustRun(t, "archive", "status", url), "encrypted", "(current, 1 base)", "from 20")
-	testenv.Contains(t, mustRun(t, "archive", "verify", url, "--identity", keyFile), ": whole")
-	testenv.Contains(t, mustRun(t, "archive", "verify", url), "only checksums were verified", "--identity")
+	testenv.Contains(t, operator.MustRun(t, "archive", "status", url), "encrypted", "(current, 1 base)", "from 20")
+	testenv.Contains(t, operator.MustRun(t, "archive", "verify", url, "--identity", keyFile), ": whole")
+	testenv.Contains(t, operator.MustRun(t, "archive", "verify", url), "only checksums were verified", "--identity")
 	moment := []string{"--identity", keyFile, "--before", position}
 
 	addr, log := testcluster.FreeAddr(t), filepath.Join(t.TempDir(), "serve.log")
 	host, port, _ := net.SplitHostPort(addr)
 	serve := testcluster.Execute(t, "serve", log,
 		append([]string{testcluster.Binary(t), "archive", "serve", url, "--bind", host, "--port", port}, moment...)...)
-	awaitText(t, log, "Serving it read-only")
-	past := dial(t, addr)
-	left := mustDo(t, past, "PTTL", "session").Int
+	testnode.AwaitText(t, log, "Serving it read-only")
+	past := talk.Dial(t, addr)
+	left := talk.MustDo(t, past, "PTTL", "session").Int
 	if v, err := past.Do("DEL", "cart"); err != nil || !strings.HasPrefix(v.Str, "READONLY") {
 		t.Errorf("a write: %v, %v", v, err)
 	}
-	mustRun(t, append([]string{"export", "--archive", url, "-o", file}, moment...)...)
-	if now := mustDo(t, past, "PTTL", "session").Int; now != left || mustDo(t, past, "HLEN", "cart").Int != 1 {
+	operator.MustRun(t, append([]string{"export", "--archive", url, "-o", file}, moment...)...)
+	if now := talk.MustDo(t, past, "PTTL", "session").Int; now != left || talk.MustDo(t, past, "HLEN", "cart").Int != 1 {
 		t.Errorf("the time to live went from %d to %d, or the key is missing", left, now)
 	}
 	serve.Term()
 
 	fresh := testcluster.Start(t, o).Leader()
-	awaitArchive(t, fresh)
+	testnode.AwaitArchive(t, fresh)
 	restore := []string{"restore", "--addr", fresh.RespAddr, "--archive", url, "--identity", keyFile}
-	mustFail(t, "needs --archive", "restore", file, "--addr", fresh.RespAddr, "--users")
-	mustFail(t, "it is empty", append(restore, "--to-time", "")...)
+	operator.MustFail(t, "needs --archive", "restore", file, "--addr", fresh.RespAddr, "--users")
+	operator.MustFail(t, "it is empty", append(restore, "--to-time", "")...)
 	var result struct {
 		Cluster string
 		Written int `json:"keys_written"`
 	}
-	testenv.Must(t, runJSON(t, &result, append(restore, "--dry-run")...))
+	testenv.Must(t, operator.RunJSON(t, &result, append(restore, "--dry-run")...))
 	if keys := fresh.Do("DBSIZE").Int; keys != 0 || result.Written != 0 {
 		t.Errorf("a dry run has left %d keys: %+v", keys, result)
 	}
-	mustRun(t, restore...)
-	mustFail(t, "holds data", restore...)
-	mustFail(t, "--cluster", append(restore, "--yes")...)
+	operator.MustRun(t, restore...)
+	operator.MustFail(t, "holds data", restore...)
+	operator.MustFail(t, "--cluster", append(restore, "--yes")...)
 
 	restore = append(restore, "--cluster", result.Cluster, "--before", position, "--keys", "cart")
 	fresh.Do("SET", "cart", "newer")
-	testenv.Contains(t, mustRun(t, append(restore, "--only-missing")...), "0 keys restored", "1 in the cluster already")
-	mustFail(t, "holds data", restore...)
-	testenv.Contains(t, mustRun(t, append(restore, "--yes")...), "1 key restored")
-	sameData(t, redis, fresh.Dial())
-	loadRDB(t, redis, testenv.ReadFile(t, file))
-	sameData(t, redis, fresh.Dial())
+	testenv.Contains(t, operator.MustRun(t, append(restore, "--only-missing")...), "0 keys restored", "1 in the cluster already")
+	operator.MustFail(t, "holds data", restore...)
+	testenv.Contains(t, operator.MustRun(t, append(restore, "--yes")...), "1 key restored")
+	dataset.Same(t, redis, fresh.Dial())
+	oracle.LoadRDB(t, redis, testenv.ReadFile(t, file))
+	dataset.Same(t, redis, fresh.Dial())
 }
 
 // The archive alone cannot tell a cluster that has stopped uploading from an idle one.
@@ -140,9 +118,9 @@ func TestRestoreRefusesATimeThatTheArchiveLacks(t *testing.T) {
 	c := testcluster.Start(t, testcluster.Options{Nodes: 1, Flags: []string{"--archive-url", bucket.URL("")}})
 	c.Do("SET", "a", "1")
 	restore := []string{"restore", "--addr", c.Leader().RespAddr, "--archive", bucket.URL(""), "--dry-run"}
-	awaitArchive(t, c.Leader())
+	testnode.AwaitArchive(t, c.Leader())
 	c.Do("SET", "b", "1")
-	testenv.Contains(t, mustRun(t, append(restore, "--to-time", "now")...), "2 keys")
+	testenv.Contains(t, operator.MustRun(t, append(restore, "--to-time", "now")...), "2 keys")
 	bucket.SetFault(func(_ context.Context, op s3test.Op, _ string) error {
 		if op == s3test.Put {
 			return s3test.Error{Status: 403, Code: "AccessDenied"}
@@ -150,8 +128,8 @@ func TestRestoreRefusesATimeThatTheArchiveLacks(t *testing.T) {
 		return nil
 	})
 	c.Do("SET", "c", "1")
-	mustFail(t, "have not reached the archive", append(restore, "--to-time", "now")...)
-	testenv.Contains(t, mustRun(t, restore...), "warning: the archive lacks the writes")
+	operator.MustFail(t, "have not reached the archive", append(restore, "--to-time", "now")...)
+	testenv.Contains(t, operator.MustRun(t, restore...), "warning: the archive lacks the writes")
 }
 
 // Nobody has set up an archive. The node keeps running, and its log no longer begins with the first entry.
@@ -174,13 +152,13 @@ func TestGoBackFromADataDirectory(t *testing.T) {
 			load.AwaitAcks(1)
 			position := awaitPosition(t, "DEL", n.Dir, "--key", "n")
 			restore := []string{"restore", "--addr", n.RespAddr, "--archive", n.Dir, "--only-missing", "--before"}
-			mustFail(t, "begins later", append(restore, "5")...)
-			mustRun(t, append(restore, position)...)
+			operator.MustFail(t, "begins later", append(restore, "5")...)
+			operator.MustRun(t, append(restore, position)...)
 			load.Stop().Verify(c)
 			if c.Do("GET", "n").Str != "12" {
 				t.Errorf("n is %v", c.Do("GET", "n"))
 			}
-			mustRun(t, "archive", "verify", n.Dir)
+			operator.MustRun(t, "archive", "verify", n.Dir)
 		})
 	}
 }
@@ -199,7 +177,7 @@ func (q *sequence) run(t *testing.T, addr string, stop <-chan struct{}) {
 		default:
 		}
 		if conns[addr] == nil {
-			conns[addr] = dial(t, addr)
+			conns[addr] = talk.Dial(t, addr)
 		}
 		sent := time.Now().UnixMilli()
 		switch v, err := conns[addr].Do("SET", fmt.Sprint("seq:", len(q.acked)), "1"); {
@@ -222,11 +200,11 @@ func TestMomentOfShardsInAMove(t *testing.T) {
 	o := testcluster.Options{Nodes: 1, Flags: []string{"--archive-url", url, "--archive-interval", "20ms"}}
 	s := testcluster.StartShards(t, 2, o)
 	for _, shard := range s.All {
-		awaitArchive(t, shard.Leader())
+		testnode.AwaitArchive(t, shard.Leader())
 	}
 	var q sequence
 	var writer sync.WaitGroup
-	addr, stop := anyAddr(s), make(chan struct{})
+	addr, stop := testnode.AnyAddr(s), make(chan struct{})
 	writer.Go(func() { q.run(t, addr, stop) })
 	end := sync.OnceFunc(func() { close(stop); writer.Wait() })
 	defer end()
@@ -247,7 +225,7 @@ func TestMomentOfShardsInAMove(t *testing.T) {
 	three := testcluster.StartShards(t, 3, testcluster.Options{Nodes: 1})
 	restore := func(into *testcluster.Shards, least, most int, args ...string) {
 		t.Helper()
-		mustRun(t, append([]string{"restore", "--yes", "--addr", anyAddr(into)}, args...)...)
+		operator.MustRun(t, append([]string{"restore", "--yes", "--addr", testnode.AnyAddr(into)}, args...)...)
 		have := map[string]int{}
 		for _, shard := range into.All {
 			for _, key := range shard.Do("KEYS", "*").Strings() {
@@ -275,6 +253,6 @@ func TestMomentOfShardsInAMove(t *testing.T) {
 			"--archive", url, "--to-time", fmt.Sprint(at))
 	}
 	all, dirs := len(q.acked), s.All[0].Leader().Dir+","+s.All[1].Leader().Dir
-	mustFail(t, "other shards are missing", "restore", "--yes", "--addr", addr, "--archive", s.All[0].Leader().Dir)
+	operator.MustFail(t, "other shards are missing", "restore", "--yes", "--addr", addr, "--archive", s.All[0].Leader().Dir)
 	restore(s, all, all, "--archive", dirs, "--only-missing", "--before", awaitPosition(t, "FLUSHALL", dirs))
 }

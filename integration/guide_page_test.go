@@ -1,7 +1,6 @@
 package integration
 
 import (
-	"bytes"
 	"fmt"
 	"net"
 	"os"
@@ -11,6 +10,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/redoubtdb/redoubt/integration/internal/operator"
+	"github.com/redoubtdb/redoubt/integration/internal/testnode"
 	"github.com/redoubtdb/redoubt/integration/testcluster"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
@@ -109,11 +110,6 @@ func portsInARow(t *testing.T, n int) int {
 	}
 }
 
-func awaitText(t *testing.T, file, text string) {
-	t.Helper()
-	testcluster.Await(t, file+" contains "+text, func() bool { return bytes.Contains(testenv.ReadFile(t, file), []byte(text)) })
-}
-
 // TestSecurityPage runs the commands of docs/operate/SECURITY.md that create users and reset a lost password, and then
 // joins a second node.
 func TestSecurityPage(t *testing.T) {
@@ -126,11 +122,11 @@ func TestSecurityPage(t *testing.T) {
 		testcluster.Execute(t, name, log, append(args, more...)...)
 		return log
 	}
-	awaitText(t, server("first", port), "serving as the leader")
+	testnode.AwaitText(t, server("first", port), "serving as the leader")
 	r := newPageRunner(t, "../docs/operate/SECURITY.md", "redis-cli", fmt.Sprint("redis-cli -p ", port), `"6379"`, fmt.Sprintf("%q", strconv.Itoa(port)),
 		"/var/lib/redoubt", filepath.Join(dir, "first"))
 	r.follow("\n## Users\n", "\n## Permission checks\n")
-	awaitText(t, server("second", port+2, "--masteruser", "node", "--join", fmt.Sprint("127.0.0.1:", port)), "joined the cluster")
+	testnode.AwaitText(t, server("second", port+2, "--masteruser", "node", "--join", fmt.Sprint("127.0.0.1:", port)), "joined the cluster")
 }
 
 // TestHAProxyExample runs deploy/haproxy.cfg in front of a leader, a follower and a witness.
@@ -156,7 +152,7 @@ func TestHAProxyExample(t *testing.T) {
 	text = strings.Replace(text, "bind :6402", "bind "+standalone, 1)
 	file := filepath.Join(t.TempDir(), "haproxy.cfg")
 	testenv.Must(t, os.WriteFile(file, []byte(text), 0o600))
-	testcluster.Execute(t, "haproxy", file+".log", lookPath(t, "haproxy"), "-db", "-f", file)
+	testcluster.Execute(t, "haproxy", file+".log", operator.LookPath(t, "haproxy"), "-db", "-f", file)
 	role := func(addr string) string {
 		v, err := testcluster.Ask(addr, "ROLE")
 		if err != nil || len(v.Elems) == 0 {
@@ -176,4 +172,10 @@ func TestHAProxyExample(t *testing.T) {
 		})
 	}
 	c.Await("a client of the standalone ports is at a master", func() bool { return role(standalone) == "master" })
+}
+
+func TestHTTPPage(t *testing.T) {
+	t.Parallel()
+	n := testcluster.Start(t, testcluster.Options{Nodes: 1, HTTPAPIPorts: true}).Nodes[0]
+	newPageRunner(t, "../docs/build/HTTP.md", "127.0.0.1:8079", n.HTTPAPIAddr).follow("## With curl", "## A rate limiter")
 }

@@ -7,6 +7,10 @@ import (
 	"strconv"
 	"testing"
 
+	"github.com/redoubtdb/redoubt/integration/internal/oracle"
+	"github.com/redoubtdb/redoubt/integration/internal/pace"
+	"github.com/redoubtdb/redoubt/integration/internal/talk"
+	"github.com/redoubtdb/redoubt/integration/internal/testnode"
 	"github.com/redoubtdb/redoubt/internal/base/respclient"
 )
 
@@ -15,7 +19,7 @@ import (
 func TestHLLBytes(t *testing.T) {
 	t.Parallel()
 	p := startBoth(t)
-	for range scaled(200) {
+	for range pace.Scaled(200) {
 		p.hllStep()
 	}
 }
@@ -31,14 +35,14 @@ type twoServers struct {
 
 func startBoth(t *testing.T) *twoServers {
 	t.Helper()
-	p := &twoServers{t: t, redis: dial(t, startRedis(t)), redoubt: dial(t, startRedoubt(t)), rng: rand.New(rand.NewPCG(7, 7))}
+	p := &twoServers{t: t, redis: talk.Dial(t, oracle.StartRedis(t)), redoubt: talk.Dial(t, testnode.Start(t)), rng: rand.New(rand.NewPCG(7, 7))}
 	return p
 }
 
 // both sends a command to both servers, whose replies must agree.
 func (p *twoServers) both(args ...string) respclient.Value {
 	p.t.Helper()
-	a, b := mustDo(p.t, p.redis, args...), mustDo(p.t, p.redoubt, args...)
+	a, b := talk.MustDo(p.t, p.redis, args...), talk.MustDo(p.t, p.redoubt, args...)
 	if x, y := fmt.Sprintf("%+v", a), fmt.Sprintf("%+v", b); x != y {
 		p.t.Fatalf("%.100q: redis %.3000s, ours %.3000s", args, x, y)
 	}
@@ -88,13 +92,13 @@ func (p *twoServers) elements() []string {
 // the same count.
 func (p *twoServers) copyFromRedis(key string) {
 	p.t.Helper()
-	n := mustDo(p.t, p.redis, "PFCOUNT", key)
-	v := mustDo(p.t, p.redis, "GET", key)
+	n := talk.MustDo(p.t, p.redis, "PFCOUNT", key)
+	v := talk.MustDo(p.t, p.redis, "GET", key)
 	if v.IsNull() {
 		return
 	}
-	mustDo(p.t, p.redoubt, "SET", key, v.Str)
-	if got := mustDo(p.t, p.redoubt, "PFCOUNT", key); got.Int != n.Int {
+	talk.MustDo(p.t, p.redoubt, "SET", key, v.Str)
+	if got := talk.MustDo(p.t, p.redoubt, "PFCOUNT", key); got.Int != n.Int {
 		p.t.Fatalf("a string of Redis: %d elements by ours, %d by Redis", got.Int, n.Int)
 	}
 }

@@ -9,6 +9,8 @@ import (
 	"testing"
 	"unsafe"
 
+	"github.com/redoubtdb/redoubt/integration/internal/pace"
+	"github.com/redoubtdb/redoubt/integration/internal/talk"
 	"github.com/redoubtdb/redoubt/integration/testcluster"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
@@ -33,7 +35,7 @@ func limitFiles(t *testing.T, pid int, files uint64) (before uint64) {
 // TestNoDescriptorsLeft checks that a server that runs out of file descriptors does not spin, keeps serving connected
 // clients, and accepts new ones once others have disconnected.
 func TestNoDescriptorsLeft(t *testing.T) {
-	measuresTime(t)
+	pace.MeasuresTime(t)
 	const spare, clients = 10, 40
 	c := testcluster.Start(t, testcluster.Options{Nodes: 1})
 	n := c.Leader()
@@ -43,7 +45,7 @@ func TestNoDescriptorsLeft(t *testing.T) {
 	measureAttack(t, c, cpuMax, func() {
 		var conns []net.Conn
 		for range clients {
-			conns = append(conns, dialRaw(t, n)) // they wait in the accept queue
+			conns = append(conns, talk.DialRaw(t, n)) // they wait in the accept queue
 		}
 		c.Await("the server has noticed", func() bool { return strings.Contains(n.Log(), "too many open files") })
 		for _, conn := range conns {
@@ -67,7 +69,7 @@ func TestClientsLeaveDescriptors(t *testing.T) {
 	n.Launch("--bootstrap")
 	admin := c.Leader().Dial()
 	for range limit + more {
-		dialRaw(t, n)
+		talk.DialRaw(t, n)
 	}
 	for _, args := range [][]string{{"SET", "k", "v"}, {"SAVE"}, {"SET", "k", "w"}} {
 		if v, err := admin.Do(args...); err != nil || v.Str != "OK" {

@@ -13,22 +13,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/redoubtdb/redoubt/integration/internal/pace"
+	"github.com/redoubtdb/redoubt/integration/internal/talk"
+	"github.com/redoubtdb/redoubt/integration/internal/testnode"
 	"github.com/redoubtdb/redoubt/integration/testcluster"
 	"github.com/redoubtdb/redoubt/internal/base/respclient"
 	"github.com/redoubtdb/redoubt/internal/testkit/bothways"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
-
-const hostileTimeout = 20 * time.Second
-
-func dialRaw(t *testing.T, n *testcluster.Node) net.Conn {
-	t.Helper()
-	c, err := bothways.Connect(t, n.RespAddr)
-	testenv.Must(t, err)
-	t.Cleanup(func() { _ = c.Close() })
-	_ = c.SetDeadline(time.Now().Add(hostileTimeout))
-	return c
-}
 
 // malformed lists inputs that the server must reject promptly and cheaply. After head, body is repeated until the
 // server closes the connection or bodyBytes have been sent.
@@ -59,7 +51,7 @@ const (
 
 // TestHostileBytes sends input that would crash or exhaust a naive parser.
 func TestHostileBytes(t *testing.T) {
-	measuresTime(t)
+	pace.MeasuresTime(t)
 	attackAll(t, testcluster.Start(t, testcluster.Options{Nodes: 1}), testenv.Size(1, hostileRounds))
 }
 
@@ -100,7 +92,7 @@ func attackOnce(t *testing.T, n *testcluster.Node, head, body string, bodyBytes 
 		t.Error(err)
 		return
 	}
-	_ = conn.SetDeadline(time.Now().Add(hostileTimeout))
+	_ = conn.SetDeadline(time.Now().Add(talk.RawTimeout))
 	if got := attack(conn, head, body, bodyBytes); got != want {
 		t.Errorf("answer %q, want %q", got, want)
 	}
@@ -131,12 +123,12 @@ func attack(conn net.Conn, head, body string, bodyBytes int) string {
 
 // TestOneBytePerPacket sends a long argument byte by byte. Parsing must take linear time and constant stack.
 func TestOneBytePerPacket(t *testing.T) {
-	measuresTime(t)
+	pace.MeasuresTime(t)
 	c := testcluster.Start(t, testcluster.Options{Nodes: 1})
 	n := c.Leader()
-	size := scaled(100_000)
-	measureAttack(t, c, hostileTimeout, func() {
-		conn := dialRaw(t, n)
+	size := pace.Scaled(100_000)
+	measureAttack(t, c, talk.RawTimeout, func() {
+		conn := talk.DialRaw(t, n)
 		for _, b := range respclient.AppendCommand(nil, "SET", "k", strings.Repeat("v", size)) {
 			if _, err := conn.Write([]byte{b}); err != nil { // TCP_NODELAY makes most bytes a packet of their own
 				t.Fatal(err)
@@ -156,7 +148,7 @@ func TestOneBytePerPacket(t *testing.T) {
 // client, and must still shut down cleanly. The limit allows six times that size, for a buffer that grows by doubling,
 // the buffers that it outgrew, and garbage that has not been collected yet.
 func TestUnreadReplies(t *testing.T) {
-	measuresTime(t)
+	pace.MeasuresTime(t)
 	clients := testenv.Size(2, 20)
 	const (
 		gets   = 1000
@@ -171,7 +163,7 @@ func TestUnreadReplies(t *testing.T) {
 	pipeline := bytes.Repeat(respclient.AppendCommand(nil, "GET", "k"), gets)
 	var stuck []net.Conn
 	for range clients {
-		conn := dialRaw(t, n)
+		conn := talk.DialRaw(t, n)
 		if _, err := conn.Write(pipeline); err != nil {
 			t.Fatal(err)
 		}
@@ -184,13 +176,13 @@ func TestUnreadReplies(t *testing.T) {
 	now := awaitSteady(t, n, "its memory has stopped growing", func(from, to usage) bool { return to.rss > from.rss+1<<20 })
 	seen := ping.end(t)
 	t.Logf("%d clients that do not read %d GiB: %d MiB; %s", clients, clients*gets*value>>30, (now.rss-before.rss)>>20, seen)
-	if tooSlow(seen.p50, pingMax) {
+	if pace.TooSlow(seen.p50, pingMax) {
 		t.Errorf("%s", seen)
 	}
 	if limit := int64(clients*6*runMax*value + rssSlack); now.rss > before.rss+limit {
 		t.Errorf("it cost %d MiB", (now.rss-before.rss)>>20)
 	}
-	if exit := n.Term(); exit.Code != 0 || tooSlow(exit.Took, hostileTimeout/2) {
+	if exit := n.Term(); exit.Code != 0 || pace.TooSlow(exit.Took, talk.RawTimeout/2) {
 		t.Errorf("with clients that do not read: exit status %d after %s", exit.Code, exit.Took)
 	}
 	for _, conn := range stuck {
@@ -203,7 +195,7 @@ func TestUnreadReplies(t *testing.T) {
 // TestBeforeAuthentication checks the tighter request limits for unauthenticated clients.
 func TestBeforeAuthentication(t *testing.T) {
 	t.Parallel()
-	c := testcluster.Start(t, testcluster.Options{Nodes: 1, Password: secret})
+	c := testcluster.Start(t, testcluster.Options{Nodes: 1, Password: testnode.Secret})
 	n := c.Leader()
 	big := strings.Repeat("x", 64<<10)
 	for _, a := range []struct{ head, body, want string }{
@@ -212,7 +204,7 @@ func TestBeforeAuthentication(t *testing.T) {
 	} {
 		measureAttack(t, c, cpuMax, func() { attackOnce(t, n, a.head, a.body, 300<<20, a.want) })
 	}
-	conn := dialRaw(t, n)
+	conn := talk.DialRaw(t, n)
 	if _, err := io.WriteString(conn, "SET k v\r\n"); err != nil {
 		t.Fatal(err)
 	}
@@ -226,7 +218,7 @@ func TestBeforeAuthentication(t *testing.T) {
 // TestDeclaredLengthsAllocateNothing checks that the lengths in a request's headers allocate no memory before the data
 // arrives.
 func TestDeclaredLengthsAllocateNothing(t *testing.T) {
-	measuresTime(t)
+	pace.MeasuresTime(t)
 	const clients = 200
 	c := testcluster.Start(t, testcluster.Options{Nodes: 1})
 	n := c.Leader()
@@ -234,7 +226,7 @@ func TestDeclaredLengthsAllocateNothing(t *testing.T) {
 		var open []net.Conn
 		for _, head := range []string{"*2\r\n$3\r\nGET\r\n$536870912\r\n", "*1048576\r\n$3\r\nDEL\r\n"} {
 			for range clients / 2 {
-				conn := dialRaw(t, n)
+				conn := talk.DialRaw(t, n)
 				open = append(open, conn)
 				if _, err := io.WriteString(conn, head+"$1"); err != nil {
 					t.Fatal(err)
@@ -261,9 +253,9 @@ func TestPipelineSharesEntries(t *testing.T) {
 func testPipelineSharesEntries(t *testing.T) {
 	t.Parallel()
 	const sets = 1000
-	n := startEitherWay(t, testcluster.Options{Nodes: 1}).Leader()
+	n := testnode.StartEitherWay(t, testcluster.Options{Nodes: 1}).Leader()
 	before := n.InfoInt("raft", "raft_last_index")
-	conn := dialRaw(t, n)
+	conn := talk.DialRaw(t, n)
 	if _, err := conn.Write(bytes.Repeat(respclient.AppendCommand(nil, "SET", "k", "v"), sets)); err != nil {
 		t.Fatal(err)
 	}
@@ -286,7 +278,7 @@ func TestHalfOpen(t *testing.T) {
 
 func testHalfOpen(t *testing.T) {
 	t.Parallel()
-	c := startEitherWay(t, testcluster.Options{Nodes: 1, Flags: []string{"--timeout", "1"}})
+	c := testnode.StartEitherWay(t, testcluster.Options{Nodes: 1, Flags: []string{"--timeout", "1"}})
 	var wg sync.WaitGroup
 	for _, half := range []string{"", "*2\r\n$3\r\nGET\r\n", "PIN"} {
 		wg.Go(func() {
@@ -302,7 +294,7 @@ func testHalfOpen(t *testing.T) {
 
 // TestManyClients opens as many connections as maxclients allows, all idle, and one more.
 func TestManyClients(t *testing.T) {
-	measuresTime(t)
+	pace.MeasuresTime(t)
 	count := testenv.Size(1000, 10_000)
 	var limit syscall.Rlimit
 	testenv.Must(t, syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit))
@@ -326,7 +318,7 @@ func TestManyClients(t *testing.T) {
 	}()
 	start := time.Now()
 	for i := range count {
-		conn, err := net.DialTimeout("tcp", n.RespAddr, hostileTimeout)
+		conn, err := net.DialTimeout("tcp", n.RespAddr, talk.RawTimeout)
 		testenv.Must(t, err)
 		idle = append(idle, conn)
 		if i%2 == 0 { // every other client sends a partial command
@@ -336,13 +328,13 @@ func TestManyClients(t *testing.T) {
 		}
 	}
 	took := time.Since(start)
-	if seen := ping.end(t); tooSlow(seen.p50, pingMax) {
+	if seen := ping.end(t); pace.TooSlow(seen.p50, pingMax) {
 		t.Errorf("%s", seen)
 	} else {
 		t.Log(seen)
 	}
 	const want = "-ERR max number of clients reached\r\n"
-	if got := attack(dialRaw(t, n), "", "", 0); got != want {
+	if got := attack(talk.DialRaw(t, n), "", "", 0); got != want {
 		t.Errorf("one more: %q", got)
 	}
 	now := usageOf(t, n.Pid())

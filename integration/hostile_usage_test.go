@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/redoubtdb/redoubt/integration/internal/pace"
 	"github.com/redoubtdb/redoubt/integration/testcluster"
 	"github.com/redoubtdb/redoubt/internal/base/respclient"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
@@ -140,7 +141,7 @@ func measureAttack(t *testing.T, c *testcluster.Cluster, cpuMax time.Duration, a
 		if now.peak > before.rss+rssSlack || now.cpu > before.cpu+cpuMax {
 			t.Errorf("it cost %d MiB and %s of a processor", (now.peak-before.rss)>>20, now.cpu-before.cpu)
 		}
-		if t.Failed() || !tooSlow(seen.max, pingMax) {
+		if t.Failed() || !pace.TooSlow(seen.max, pingMax) {
 			return
 		}
 		if attempt == pingAttemptsMax {

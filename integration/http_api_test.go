@@ -7,17 +7,13 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/redoubtdb/redoubt/integration/internal/talk"
+	"github.com/redoubtdb/redoubt/integration/internal/testnode"
 	"github.com/redoubtdb/redoubt/integration/testcluster"
 	"github.com/redoubtdb/redoubt/internal/base/respclient"
 	"github.com/redoubtdb/redoubt/internal/testkit/httpcall"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
-
-func dialHTTP(t *testing.T, addr, token string) *httpcall.Client {
-	c := &httpcall.Client{Addr: addr, Token: token, Timeout: testcluster.AwaitTimeout}
-	t.Cleanup(c.Close)
-	return c
-}
 
 // The leader is killed under writers at a node that survives, and under writers of a proxy, which uses the leader.
 func TestHTTPWritesSurviveKills(t *testing.T) {
@@ -32,7 +28,7 @@ func TestHTTPWritesSurviveKills(t *testing.T) {
 		var stop atomic.Bool
 		var acks [6]atomic.Int64
 		for i := range acks {
-			client := dialHTTP(t, []string{survivor.HTTPAPIAddr, proxyAddr}[i%2], "any")
+			client := talk.DialHTTP(t, []string{survivor.HTTPAPIAddr, proxyAddr}[i%2], "any")
 			writers.Go(func() { writeInOrder(t, client, fmt.Sprint("list:", round, ":", i), i/2, &acks[i], &stop) })
 		}
 		awaitProgress := func() {
@@ -84,7 +80,7 @@ func TestHTTPSessionsAreOrdinary(t *testing.T) {
 	t.Parallel()
 	c := testcluster.Start(t, testcluster.Options{Nodes: 3, HTTPAPIPorts: true, Flags: []string{"--log-format", "json"}})
 	follower := c.Followers()[0]
-	client := dialHTTP(t, follower.HTTPAPIAddr, "")
+	client := talk.DialHTTP(t, follower.HTTPAPIAddr, "")
 	for i := range 4 { // A follower may not have applied a change when the leader acknowledges it.
 		password := fmt.Sprint("secret", i)
 		c.Do("ACL", "SETUSER", "app", "on", "resetpass", ">"+password, "~*", "+@all")
@@ -101,11 +97,5 @@ func TestHTTPSessionsAreOrdinary(t *testing.T) {
 	_, err = respclient.Check(client.Do("FLUSHALL"))
 	testenv.Must(t, err)
 	addr := strings.TrimPrefix(strings.Fields(info.Str)[1], "addr=")
-	testenv.Contains(t, fmt.Sprint(audited("FLUSHALL", follower)), addr, "app", "http-api-port")
-}
-
-func TestHTTPPage(t *testing.T) {
-	t.Parallel()
-	n := testcluster.Start(t, testcluster.Options{Nodes: 1, HTTPAPIPorts: true}).Nodes[0]
-	newPageRunner(t, "../docs/build/HTTP.md", "127.0.0.1:8079", n.HTTPAPIAddr).follow("## With curl", "## A rate limiter")
+	testenv.Contains(t, fmt.Sprint(testnode.Audited("FLUSHALL", follower)), addr, "app", "http-api-port")
 }

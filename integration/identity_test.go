@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/redoubtdb/redoubt/cluster/storage"
+	"github.com/redoubtdb/redoubt/integration/internal/operator"
+	"github.com/redoubtdb/redoubt/integration/internal/testnode"
 	"github.com/redoubtdb/redoubt/integration/testcluster"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
@@ -52,7 +54,7 @@ func TestWrongServerIDIsCorrected(t *testing.T) {
 	c.AwaitVoters(2)
 	c.Do("SET", "k", "v")
 	c.CheckDigests()
-	mustCLI(t, n, "snapshot")
+	operator.MustCluster(t, n, "snapshot")
 	c.KillAll()
 
 	dir, err := storage.Open(storage.Options{Path: n.Dir})
@@ -98,7 +100,7 @@ func TestRemovedWhileDown(t *testing.T) {
 	c := testcluster.Start(t, testcluster.Options{Nodes: 3})
 	gone := c.Followers()[0]
 	gone.Term()
-	mustCLI(t, c.Leader(), "remove", gone.ID)
+	operator.MustCluster(t, c.Leader(), "remove", gone.ID)
 	gone.Restart()
 	c.Await("the removed node knows", func() bool { return gone.State() == "removed" })
 }
@@ -114,7 +116,7 @@ func TestStaleDirectory(t *testing.T) {
 	n.Term()
 	old := n.Dir + ".old"
 	testenv.Must(t, os.Rename(n.Dir, old))
-	mustCLI(t, lead, "remove", n.ID)
+	operator.MustCluster(t, lead, "remove", n.ID)
 	n.Flags = []string{"--join", lead.RespAddr}
 	n.Restart()
 	c.AwaitVoters(3)
@@ -123,13 +125,13 @@ func TestStaleDirectory(t *testing.T) {
 	n.Term()
 
 	n.Dir, old = old, n.Dir
-	term := mustStatus(t, lead).Term
+	term := testnode.MustStatus(t, lead).Term
 	n.Restart()
 	c.Await("the node is told why it is kept out", func() bool { return strings.Contains(n.Log(), "is out of date") })
 	if v, err := n.Try("GET", "k"); err == nil {
 		t.Errorf("it serves reads: %+v", v)
 	}
-	st := mustStatus(t, lead)
+	st := testnode.MustStatus(t, lead)
 	if st.Term != term {
 		t.Errorf("it raised the term from %d to %d", term, st.Term)
 	}
@@ -161,11 +163,11 @@ func TestBootstrapTwice(t *testing.T) {
 		return waits()
 	})
 	testenv.Contains(t, first.Log(), "--join", "--bootstrap-force")
-	testenv.Contains(t, mustCLI(t, first, "status"), "begins none")
+	testenv.Contains(t, operator.MustCluster(t, first, "status"), "begins none")
 	first.Term()
 	first.Launch("--bootstrap-force")
 	c.Await("both clusters report the other", func() bool {
-		return strings.Contains(first.Log(), "TWO CLUSTERS") && strings.Contains(mustCLI(t, c.Nodes[1], "status"), "another cluster")
+		return strings.Contains(first.Log(), "TWO CLUSTERS") && strings.Contains(operator.MustCluster(t, c.Nodes[1], "status"), "another cluster")
 	})
 	first.Term()
 	testenv.Must(t, os.RemoveAll(first.Dir))
@@ -174,7 +176,7 @@ func TestBootstrapTwice(t *testing.T) {
 	c.Await("it joins, and is told to be removed before", func() bool {
 		return strings.Contains(first.Log(), "skipping bootstrap") && strings.Contains(first.Log(), "remove it first")
 	})
-	mustCLI(t, c.Leader(), "remove", first.ID)
+	operator.MustCluster(t, c.Leader(), "remove", first.ID)
 	c.AwaitVoters(3)
 	if v := first.Do("GET", "k"); v.Str != "v" {
 		t.Errorf("GET k: %+v", v)
@@ -218,7 +220,7 @@ func TestStatusOfPausedMember(t *testing.T) {
 		}
 		return len(st.Members) == 3
 	})
-	if out := mustCLI(t, lead, "status"); !strings.Contains(out, " ago)") {
+	if out := operator.MustCluster(t, lead, "status"); !strings.Contains(out, " ago)") {
 		t.Errorf("the table does not say how old the figures are:\n%s", out)
 	}
 	paused.Continue()

@@ -16,6 +16,11 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/redoubtdb/redoubt/integration/internal/dataset"
+	"github.com/redoubtdb/redoubt/integration/internal/operator"
+	"github.com/redoubtdb/redoubt/integration/internal/oracle"
+	"github.com/redoubtdb/redoubt/integration/internal/pace"
+	"github.com/redoubtdb/redoubt/integration/internal/talk"
 	"github.com/redoubtdb/redoubt/integration/testcluster"
 	"github.com/redoubtdb/redoubt/internal/base/respclient"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
@@ -40,13 +45,13 @@ func startApp(t *testing.T, sentinel string) *sentinelApp {
 	a := &sentinelApp{client: redis.NewFailoverClient(&redis.FailoverOptions{
 		MasterName: "mymaster", SentinelAddrs: []string{sentinel}, DB: appDB, Password: appPassword,
 	})}
-	a.stop = startWorkers(t, 1, a.write)
+	a.stop = pace.StartWorkers(t, 1, a.write)
 	return a
 }
 
 func (a *sentinelApp) write(ctx context.Context, _ int) {
 	defer a.client.Close()
-	for n := 1; paced(ctx); {
+	for n := 1; pace.Next(ctx); {
 		if a.client.HSet(context.Background(), "app", strconv.Itoa(n), n).Err() != nil {
 			continue // retry
 		}
@@ -70,7 +75,7 @@ func (a *sentinelApp) writes() int {
 // awaitWrites waits until the application has written more, and returns its longest pause since the last call.
 func (a *sentinelApp) awaitWrites(c *testcluster.Cluster) time.Duration {
 	from := a.writes()
-	c.Await("the application writes", func() bool { return a.writes() > from+scaled(20) })
+	c.Await("the application writes", func() bool { return a.writes() > from+pace.Scaled(20) })
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	pause := a.pause
@@ -81,7 +86,7 @@ func (a *sentinelApp) awaitWrites(c *testcluster.Cluster) time.Duration {
 // masterOf returns the master's address according to a Sentinel.
 func masterOf(t *testing.T, sentinel *respclient.Conn) string {
 	t.Helper()
-	words := mustDo(t, sentinel, "SENTINEL", "GET-MASTER-ADDR-BY-NAME", "mymaster").Strings()
+	words := talk.MustDo(t, sentinel, "SENTINEL", "GET-MASTER-ADDR-BY-NAME", "mymaster").Strings()
 	return strings.Join(words, ":")
 }
 
@@ -89,14 +94,14 @@ func masterOf(t *testing.T, sentinel *respclient.Conn) string {
 func awaitWatched(t *testing.T, source *respclient.Conn) {
 	t.Helper()
 	testcluster.Await(t, "the Sentinel monitors the source", func() bool {
-		return mustDo(t, source, "PUBSUB", "NUMSUB", "__sentinel__:hello").Elems[1].Int == 1
+		return talk.MustDo(t, source, "PUBSUB", "NUMSUB", "__sentinel__:hello").Elems[1].Int == 1
 	})
 }
 
 // infoOf returns INFO replication, or "" if a Sentinel kills the connection meanwhile.
 func infoOf(t *testing.T, addr string) string {
 	t.Helper()
-	c := dial(t, addr)
+	c := talk.Dial(t, addr)
 	defer c.Close()
 	_, _ = c.Do("AUTH", appPassword)
 	v, _ := c.Do("INFO", "replication")
@@ -107,27 +112,27 @@ func infoOf(t *testing.T, addr string) string {
 // replica. It then transfers the cluster's leadership.
 func TestCutOverBehindSentinel(t *testing.T) {
 	t.Parallel()
-	master := startRedis(t, "--masterauth", appPassword)
-	host, port := splitAddr(t, master)
-	replica := startRedis(t, "--replicaof", host, port, "--masterauth", appPassword)
+	master := oracle.StartRedis(t, "--masterauth", appPassword)
+	host, port := talk.SplitAddr(t, master)
+	replica := oracle.StartRedis(t, "--replicaof", host, port, "--masterauth", appPassword)
 	for _, addr := range []string{master, replica} {
-		sendAll(t, dial(t, addr), []string{"CONFIG", "SET", "requirepass", appPassword})
+		talk.SendAll(t, talk.Dial(t, addr), []string{"CONFIG", "SET", "requirepass", appPassword})
 	}
-	sentinelAddr := startSentinel(t, master)
-	sentinel := dial(t, sentinelAddr)
-	sendAll(t, sentinel, []string{"SENTINEL", "DEBUG", "INFO-PERIOD", "1000", "PUBLISH-PERIOD", testenv.Size("200", "2000")},
+	sentinelAddr := oracle.StartSentinel(t, master)
+	sentinel := talk.Dial(t, sentinelAddr)
+	talk.SendAll(t, sentinel, []string{"SENTINEL", "DEBUG", "INFO-PERIOD", "1000", "PUBLISH-PERIOD", testenv.Size("200", "2000")},
 		[]string{"SENTINEL", "SET", "mymaster", "auth-pass", appPassword, "down-after-milliseconds", "5000"})
 	c := testcluster.Start(t, testcluster.Options{Nodes: 3, Password: appPassword})
 	importTo := func(args ...string) (output string, status int) {
-		return runImport(t, append([]string{"redis://:" + appPassword + "@" + replica, "--addr", c.Nodes[1].RespAddr, "--password", appPassword}, args...)...)
+		return operator.Import(t, append([]string{"redis://:" + appPassword + "@" + replica, "--addr", c.Nodes[1].RespAddr, "--password", appPassword}, args...)...)
 	}
 	app := startApp(t, sentinelAddr)
 	app.awaitWrites(c)
 	c.Await("the replica follows", func() bool {
 		return strings.Contains(infoOf(t, replica), "master_link_status:up")
 	})
-	source := dial(t, master)
-	sendAll(t, source, []string{"AUTH", appPassword})
+	source := talk.Dial(t, master)
+	talk.SendAll(t, source, []string{"AUTH", appPassword})
 	awaitWatched(t, source)
 	output, status := importTo("--check")
 	for _, want := range []string{"the writes go to its master, " + master, "replica: " + replica, "Sentinel: " + sentinelAddr, "nothing stands in the way"} {
@@ -150,7 +155,7 @@ func TestCutOverBehindSentinel(t *testing.T) {
 	if output, status := importTo("--replace", "--cut-over"); status == 0 || !strings.Contains(output, "Redoubt") {
 		t.Errorf("the command is given again: exit status %d, %s", status, output)
 	}
-	mHost, mPort := splitAddr(t, master)
+	mHost, mPort := talk.SplitAddr(t, master)
 	if v, err := lead.Try("REDOUBT", "IMPORT", mHost, mPort, "REPLACE"); err == nil || !strings.Contains(err.Error(), "replica of this cluster") {
 		t.Errorf("an import from the cluster's own replica: %v, %v", v, err)
 	}
@@ -164,8 +169,8 @@ func TestCutOverBehindSentinel(t *testing.T) {
 		t.Errorf("leadership was given to %s, and went on to %s", next.ID, is.ID)
 	}
 	redoubt := next.Dial()
-	sendAll(t, redoubt, []string{"SELECT", strconv.Itoa(appDB)})
-	if n := mustDo(t, redoubt, "HLEN", "app").Int; n < int64(app.acked) {
+	talk.SendAll(t, redoubt, []string{"SELECT", strconv.Itoa(appDB)})
+	if n := talk.MustDo(t, redoubt, "HLEN", "app").Int; n < int64(app.acked) {
 		t.Errorf("%d writes were acknowledged, the cluster has %d", app.acked, n)
 	}
 }
@@ -174,9 +179,9 @@ func TestCutOverBehindSentinel(t *testing.T) {
 func TestLeaderDiesAtCutOver(t *testing.T) {
 	t.Parallel()
 	c := testcluster.Start(t, testcluster.Options{Nodes: 3})
-	master := startRedis(t)
-	sentinel, source := dial(t, startSentinel(t, master)), dial(t, master)
-	sendAll(t, sentinel, []string{"SENTINEL", "DEBUG", "INFO-PERIOD", "600000", "PUBLISH-PERIOD", "200"},
+	master := oracle.StartRedis(t)
+	sentinel, source := talk.Dial(t, oracle.StartSentinel(t, master)), talk.Dial(t, master)
+	talk.SendAll(t, sentinel, []string{"SENTINEL", "DEBUG", "INFO-PERIOD", "600000", "PUBLISH-PERIOD", "200"},
 		[]string{"SENTINEL", "SET", "mymaster", "down-after-milliseconds", "600000"})
 	awaitWatched(t, source)
 	lead := c.Leader()
@@ -187,7 +192,7 @@ func TestLeaderDiesAtCutOver(t *testing.T) {
 	c.Await("the Sentinel names the leader", func() bool { return masterOf(t, sentinel) == lead.RespAddr })
 	lead.Kill9()
 	c.Await("the Sentinel names the next leader", func() bool { return masterOf(t, sentinel) == c.Leader().RespAddr })
-	sendAll(t, sentinel, []string{"SENTINEL", "DEBUG", "INFO-PERIOD", "100"})
+	talk.SendAll(t, sentinel, []string{"SENTINEL", "DEBUG", "INFO-PERIOD", "100"})
 	if err := cmd.Wait(); err != nil || !strings.Contains(output.String(), "from now on the cluster tells") {
 		t.Errorf("%v: %s", err, output.String())
 	}
@@ -196,72 +201,72 @@ func TestLeaderDiesAtCutOver(t *testing.T) {
 // TestImportFailedOver checks that an import follows a Sentinel failover of its source.
 func TestImportFailedOver(t *testing.T) {
 	t.Parallel()
-	master := startRedis(t)
-	host, port := splitAddr(t, master)
-	replica := startRedis(t, "--replicaof", host, port)
-	sentinelAddr := startSentinel(t, master)
-	sentinel := dial(t, sentinelAddr)
-	sendAll(t, sentinel, []string{"SENTINEL", "DEBUG", "INFO-PERIOD", "200"})
+	master := oracle.StartRedis(t)
+	host, port := talk.SplitAddr(t, master)
+	replica := oracle.StartRedis(t, "--replicaof", host, port)
+	sentinelAddr := oracle.StartSentinel(t, master)
+	sentinel := talk.Dial(t, sentinelAddr)
+	talk.SendAll(t, sentinel, []string{"SENTINEL", "DEBUG", "INFO-PERIOD", "200"})
 	c := testcluster.Start(t, testcluster.Options{Nodes: 1})
 	replicaOfSource(t, c, master)
 	awaitLink(c)
 	c.Await("the Sentinel knows both replicas", func() bool {
-		all := instances(t, sentinelAddr, "REPLICAS", "mymaster") // the importing leader is not announced
+		all := oracle.Instances(t, sentinelAddr, "REPLICAS", "mymaster") // the importing leader is not announced
 		return len(all) == 1 && strings.Contains(all[0], "master-link-status=ok") &&
-			strings.Contains(strings.Join(mustDo(t, sentinel, "SENTINEL", "MASTER", "mymaster").Strings(), " "), "num-slaves 2")
+			strings.Contains(strings.Join(talk.MustDo(t, sentinel, "SENTINEL", "MASTER", "mymaster").Strings(), " "), "num-slaves 2")
 	})
-	c.Await("it fails over", func() bool { return mustDo(t, sentinel, "SENTINEL", "FAILOVER", "mymaster").Str == "OK" })
+	c.Await("it fails over", func() bool { return talk.MustDo(t, sentinel, "SENTINEL", "FAILOVER", "mymaster").Str == "OK" })
 	c.Await("the replica is the master", func() bool { return masterOf(t, sentinel) == replica })
-	_, newPort := splitAddr(t, replica)
+	_, newPort := talk.SplitAddr(t, replica)
 	c.Await("the import has gone on there", func() bool {
 		info := c.Leader().Fields("replication")
 		return info["master_port"] == newPort && info["master_link_status"] == "up"
 	})
-	sendAll(t, dial(t, replica), []string{"SET", "late", "1"})
+	talk.SendAll(t, talk.Dial(t, replica), []string{"SET", "late", "1"})
 	c.Await("what is written there is here", func() bool {
 		v, err := c.Leader().Try("GET", "late")
 		return err == nil && v.Str == "1"
 	})
-	mustRun(t, "import", "redis://"+replica, "--addr", c.Nodes[0].RespAddr, "--cut-over")
+	operator.MustRun(t, "import", "redis://"+replica, "--addr", c.Nodes[0].RespAddr, "--cut-over")
 }
 
 // TestCutOverRefuses checks that a cut-over that would lose writes is refused and leaves the source writable.
 func TestCutOverRefuses(t *testing.T) {
 	t.Parallel()
-	addr, other := startRedis(t), startRedis(t) // on the same host
+	addr, other := oracle.StartRedis(t), oracle.StartRedis(t) // on the same host
 	c := testcluster.Start(t, testcluster.Options{Nodes: 1, Flags: []string{"--raft-max-entry-bytes", "2097152"}})
 	to := []string{"--addr", c.Nodes[0].RespAddr}
-	source := dial(t, addr)
-	sendAll(t, source, []string{"SET", "k", "v"})
+	source := talk.Dial(t, addr)
+	talk.SendAll(t, source, []string{"SET", "k", "v"})
 	refused := func(what string, words []string, want ...string) {
 		t.Helper()
-		output, status := runImport(t, slices.Concat(words, to)...)
+		output, status := operator.Import(t, slices.Concat(words, to)...)
 		for _, w := range want {
 			if status == 0 || !strings.Contains(output, w) {
 				t.Errorf("%s: exit status %d, %q; want %q", what, status, output, w)
 			}
 		}
-		sendAll(t, source, []string{"SET", "k", "v"})
+		talk.SendAll(t, source, []string{"SET", "k", "v"})
 	}
-	if output, status := runImport(t, slices.Concat([]string{addr}, to)...); status != 0 { // redis:// is implied
+	if output, status := operator.Import(t, slices.Concat([]string{addr}, to)...); status != 0 { // redis:// is implied
 		t.Fatalf("exit status %d: %s", status, output)
 	}
 	refused("another Redis of the host", []string{"redis://" + other, "--cut-over"}, "another Redis", "--stop")
 	if !testing.Short() { // the source has to allocate 512 MiB
-		sendAll(t, source, []string{"CONFIG", "SET", "proto-max-bulk-len", "1gb"},
+		talk.SendAll(t, source, []string{"CONFIG", "SET", "proto-max-bulk-len", "1gb"},
 			[]string{"SETRANGE", "longest", strconv.Itoa(512 << 20), "x"}, []string{"DEL", "longest"})
 		c.Await("it has failed here", func() bool { return c.Leader().Info("replication", "import_failed_commands") == "1" })
 		refused("a write that failed here", []string{"redis://" + addr, "--cut-over"}, "SETRANGE", "longest", "--lose-failed-writes")
 	}
-	sendAll(t, source, []string{"SET", "large", strings.Repeat("x", 3<<20)})
+	talk.SendAll(t, source, []string{"SET", "large", strings.Repeat("x", 3<<20)})
 	c.Await("the import is blocked", func() bool { return c.Leader().Info("replication", "import_blocked") == "1" })
 	refused("a value over the limit", []string{"redis://" + addr, "--cut-over"}, "SET", "large", "raft-max-entry-bytes")
-	if output, status := runImport(t, slices.Concat([]string{"--stop"}, to)...); status != 0 {
+	if output, status := operator.Import(t, slices.Concat([]string{"--stop"}, to)...); status != 0 {
 		t.Errorf("exit status %d: %s", status, output)
 	}
 	c.Do("SET", "k", "own")
 	refused("a cluster with data", []string{"redis://" + addr}, "--remove-all-data")
-	if output, status := runImport(t, slices.Concat([]string{"redis://" + addr, "--check"}, to)...); status == 0 || !strings.Contains(output, "holds data") {
+	if output, status := operator.Import(t, slices.Concat([]string{"redis://" + addr, "--check"}, to)...); status == 0 || !strings.Contains(output, "holds data") {
 		t.Errorf("exit status %d: %s", status, output)
 	}
 }
@@ -269,38 +274,38 @@ func TestCutOverRefuses(t *testing.T) {
 // TestImportWithoutPsync checks the key-by-key copy of a Redis that has PSYNC disabled, as managed services do.
 func TestImportWithoutPsync(t *testing.T) {
 	t.Parallel()
-	addr := startRedis(t, "--rename-command", "PSYNC", "", "--rename-command", "SYNC", "", "--enable-debug-command", "yes")
-	source := dial(t, addr)
-	fillRedis(t, source, false)
+	addr := oracle.StartRedis(t, "--rename-command", "PSYNC", "", "--rename-command", "SYNC", "", "--enable-debug-command", "yes")
+	source := talk.Dial(t, addr)
+	dataset.FillRedis(t, source, false)
 	c := testcluster.Start(t, testcluster.Options{Nodes: 1})
 	host, port, _ := net.SplitHostPort(addr)
 	if v, err := c.Leader().Try("REPLICAOF", host, port); err == nil || !strings.HasPrefix(err.Error(), "NOPSYNC") {
 		t.Errorf("REPLICAOF: %v, %v", v, err)
 	}
-	if output, status := runImport(t, "redis://"+addr, "--addr", c.Nodes[0].RespAddr); status != 0 || !strings.Contains(output, "may be missed") {
+	if output, status := operator.Import(t, "redis://"+addr, "--addr", c.Nodes[0].RespAddr); status != 0 || !strings.Contains(output, "may be missed") {
 		t.Fatalf("exit status %d: %s", status, output)
 	}
 	redoubt := c.Leader().Dial()
-	t.Logf("%d keys compared", sameData(t, source, redoubt))
-	mustDo(t, source, "ACL", "SETUSER", "reader", "on", ">pw", "~*", "+@all", "-function")
-	warnings, _ := runImport(t, "redis://reader:pw@"+addr, "--addr", c.Nodes[0].RespAddr, "--replace")
+	t.Logf("%d keys compared", dataset.Same(t, source, redoubt))
+	talk.MustDo(t, source, "ACL", "SETUSER", "reader", "on", ">pw", "~*", "+@all", "-function")
+	warnings, _ := operator.Import(t, "redis://reader:pw@"+addr, "--addr", c.Nodes[0].RespAddr, "--replace")
 	testenv.Contains(t, warnings, "function libraries are not copied", "NOPERM")
-	sendAll(t, source, []string{"CONFIG", "SET", "notify-keyspace-events", "KA"}, []string{"SELECT", "3"}, []string{"SET", "stays", "1"}, []string{"SET", "goes", "1"})
+	talk.SendAll(t, source, []string{"CONFIG", "SET", "notify-keyspace-events", "KA"}, []string{"SELECT", "3"}, []string{"SET", "stays", "1"}, []string{"SET", "goes", "1"})
 	cmd := exec.Command(testcluster.Binary(t), "import", "redis://"+addr, "--addr", c.Nodes[0].RespAddr, "--replace")
 	var output bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &output, &output
 	testenv.Must(t, cmd.Start())
-	sendAll(t, redoubt, []string{"SELECT", "3"})
-	c.Await("the copy has the database's last key", func() bool { return mustDo(t, redoubt, "EXISTS", "stays", "goes").Int == 2 })
-	sendAll(t, source, []string{"SET", "stays", "2"}, []string{"DEL", "goes"}, []string{"RPUSH", "new", "a"})
+	talk.SendAll(t, redoubt, []string{"SELECT", "3"})
+	c.Await("the copy has the database's last key", func() bool { return talk.MustDo(t, redoubt, "EXISTS", "stays", "goes").Int == 2 })
+	talk.SendAll(t, source, []string{"SET", "stays", "2"}, []string{"DEL", "goes"}, []string{"RPUSH", "new", "a"})
 	c.Await("changes are followed", func() bool {
-		return mustDo(t, redoubt, "EXISTS", "goes", "new").Int == 1 && mustDo(t, redoubt, "GET", "stays").Str == "2"
+		return talk.MustDo(t, redoubt, "EXISTS", "goes", "new").Int == 1 && talk.MustDo(t, redoubt, "GET", "stays").Str == "2"
 	})
-	sendAll(t, source, []string{"SET", "stays", "3"})
+	talk.SendAll(t, source, []string{"SET", "stays", "3"})
 	if err := errors.Join(cmd.Process.Signal(os.Interrupt), cmd.Wait()); err != nil {
 		t.Errorf("%v: %s", err, output.String())
 	}
-	t.Logf("%d keys compared after %s", sameData(t, source, redoubt), output.String())
+	t.Logf("%d keys compared after %s", dataset.Same(t, source, redoubt), output.String())
 }
 
 // An import from a replica of the cluster's own replica would erase the data, also while their link is down.
@@ -308,10 +313,10 @@ func TestImportRefusesAnIndirectReplica(t *testing.T) {
 	t.Parallel()
 	c := testcluster.Start(t, testcluster.Options{Nodes: 1})
 	c.Do("SET", "k", "v")
-	host, port := splitAddr(t, c.Nodes[0].RespAddr)
-	host, port = splitAddr(t, startRedis(t, "--replicaof", host, port))
-	source := startRedis(t, "--replicaof", host, port, "--masterauth", "keeps the link down")
-	output, status := runImport(t, "redis://"+source, "--addr", c.Nodes[0].RespAddr, "--remove-all-data")
+	host, port := talk.SplitAddr(t, c.Nodes[0].RespAddr)
+	host, port = talk.SplitAddr(t, oracle.StartRedis(t, "--replicaof", host, port))
+	source := oracle.StartRedis(t, "--replicaof", host, port, "--masterauth", "keeps the link down")
+	output, status := operator.Import(t, "redis://"+source, "--addr", c.Nodes[0].RespAddr, "--remove-all-data")
 	if status == 0 || !strings.Contains(output, "replica of a Redoubt cluster") || c.Leader().Info("replication", "role") != "master" {
 		t.Errorf("exit status %d: %s", status, output)
 	}

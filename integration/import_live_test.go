@@ -1,97 +1,24 @@
 package integration
 
 import (
-	"context"
-	"fmt"
 	"net"
-	"strconv"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
+	"github.com/redoubtdb/redoubt/integration/internal/dataset"
+	"github.com/redoubtdb/redoubt/integration/internal/operator"
+	"github.com/redoubtdb/redoubt/integration/internal/oracle"
+	"github.com/redoubtdb/redoubt/integration/internal/talk"
+	"github.com/redoubtdb/redoubt/integration/internal/testnode"
 	"github.com/redoubtdb/redoubt/integration/testcluster"
 	"github.com/redoubtdb/redoubt/internal/base/respclient"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
-// sourceLoad writes to a redis-server until it is stopped, and remembers what was acknowledged.
-type sourceLoad struct {
-	addr string
-	stop func()
-	mu   sync.Mutex
-	// acked counts the INCRs of each writer that the source has answered.
-	acked map[string]int
-}
-
-func startSourceLoad(t *testing.T, addr string) *sourceLoad {
-	l := &sourceLoad{addr: addr, acked: make(map[string]int)}
-	l.stop = startWorkers(t, testenv.Size(1, 3), l.write)
-	return l
-}
-
-func (l *sourceLoad) write(ctx context.Context, worker int) {
-	name := fmt.Sprint("writer:", worker)
-	var c *respclient.Conn
-	for n := 0; paced(ctx); n++ {
-		if c == nil {
-			var err error
-			if c, err = respclient.Dial(l.addr); err != nil {
-				c = nil
-				time.Sleep(10 * time.Millisecond) // the source is restarting
-				continue
-			}
-		}
-		if !l.writeRound(c, name, n) {
-			_ = c.Close()
-			c = nil
-		}
-	}
-}
-
-// writeRound sends one round of writes that Redis rewrites or wraps when it propagates them: expiry times, pops,
-// scripts, transactions and other databases. It reports whether all succeeded.
-func (l *sourceLoad) writeRound(c *respclient.Conn, name string, n int) bool {
-	i := strconv.Itoa(n)
-	for _, words := range [][]string{
-		{"SELECT", strconv.Itoa(n % 3)},
-		{"SET", name + ":short:" + strconv.Itoa(n%50), i, "PX", strconv.Itoa(1 + n%30)},
-		{"INCR", name + ":short:" + strconv.Itoa((n+25)%50)},
-		{"RPUSH", name + ":list", i}, {"LPOP", name + ":list"}, {"SADD", name + ":set", i}, {"SPOP", name + ":set"},
-		{"SADD", name + ":kept", strconv.Itoa(n % 1000)},
-		{"EVAL", "redis.call('incrbyfloat', KEYS[1], 0.1) return redis.call('hset', KEYS[2], ARGV[1], redis.call('time')[2])", "2", name + ":float", name + ":hash", strconv.Itoa(n % 100)},
-		{"XADD", name + ":stream", "MAXLEN", "100", "*", "n", i},
-		{"MULTI"}, {"INCR", name + ":a"}, {"INCR", name + ":b"}, {"EXEC"},
-		{"SELECT", "0"}, {"INCR", name},
-	} {
-		if v, err := c.Do(words...); err != nil || v.IsError() {
-			return false
-		}
-	}
-	l.mu.Lock()
-	l.acked[name]++
-	l.mu.Unlock()
-	return true
-}
-
-func (l *sourceLoad) rounds() (n int) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	for _, acked := range l.acked {
-		n += acked
-	}
-	return n
-}
-
-// awaitRounds waits until the writers have completed more rounds.
-func (l *sourceLoad) awaitRounds(c *testcluster.Cluster, more int) {
-	from := l.rounds()
-	c.Await("the source is written to", func() bool { return l.rounds() >= from+scaled(more) })
-}
-
 func replicaOfSource(t *testing.T, c *testcluster.Cluster, addr string) {
 	t.Helper()
-	host, port := splitAddr(t, addr)
+	host, port := talk.SplitAddr(t, addr)
 	if v, err := c.Leader().Try("REPLICAOF", host, port); err != nil || v.Str != "OK" {
 		t.Fatalf("REPLICAOF: %v, %v", v, err)
 	}
@@ -105,12 +32,12 @@ func awaitLink(c *testcluster.Cluster) {
 }
 
 // cutOver performs a manual cut-over: it stops the writers, waits for the import to catch up and ends replication.
-func cutOver(t *testing.T, c *testcluster.Cluster, redis *respclient.Conn, l *sourceLoad) {
+func cutOver(t *testing.T, c *testcluster.Cluster, redis *respclient.Conn, l *dataset.SourceLoad) {
 	t.Helper()
-	l.stop()
+	l.Stop()
 	began := time.Now()
 	c.Await("the cluster has all of the source's stream", func() bool {
-		offset := respclient.ParseInfo(mustDo(t, redis, "INFO", "replication").Str)["master_repl_offset"]
+		offset := respclient.ParseInfo(talk.MustDo(t, redis, "INFO", "replication").Str)["master_repl_offset"]
 		return c.Leader().Info("replication", "slave_repl_offset") == offset
 	})
 	if v, err := c.Leader().Try("REPLICAOF", "NO", "ONE"); err != nil || v.Str != "OK" {
@@ -121,40 +48,16 @@ func cutOver(t *testing.T, c *testcluster.Cluster, redis *respclient.Conn, l *so
 	c.Do("DEL", "after")
 }
 
-// verify checks the counters against the acknowledged writes, and compares all data with the source.
-func (l *sourceLoad) verify(t *testing.T, c *testcluster.Cluster, redis *respclient.Conn) {
-	t.Helper()
-	redoubt := c.Leader().Dial()
-	for name, acked := range l.acked {
-		if v := mustDo(t, redoubt, "GET", name); v.Str == "" || atoi(t, v.Str) < acked {
-			t.Errorf("%s: %q, the source has acknowledged %d", name, v.Str, acked)
-		}
-	}
-	awaitExpired(t, redis)
-	t.Logf("%d turns of the writers, %d keys compared", l.rounds(), sameData(t, redis, redoubt))
-}
-
-// awaitExpired waits until the short-lived keys of a sourceLoad have expired.
-func awaitExpired(t *testing.T, redis *respclient.Conn) {
-	t.Helper()
-	for db := range 3 {
-		sendAll(t, redis, []string{"SELECT", strconv.Itoa(db)})
-		for _, key := range mustDo(t, redis, "KEYS", "*:short:*").Elems {
-			testcluster.Await(t, key.Str+" expires", func() bool { return mustDo(t, redis, "PTTL", key.Str).Int < 0 })
-		}
-	}
-}
-
 // TestImportLive imports a Redis under load, while leaders are killed and the source restarts.
 func TestImportLive(t *testing.T) {
 	t.Parallel()
-	addr := startRedis(t, "--enable-debug-command", "yes", "--save", "3600 1",
+	addr := oracle.StartRedis(t, "--enable-debug-command", "yes", "--save", "3600 1",
 		"--repl-backlog-size", "64mb") // enough for the writes during an election
-	redis := dial(t, addr)
-	fillRedis(t, redis, false)
+	redis := talk.Dial(t, addr)
+	dataset.FillRedis(t, redis, false)
 	c := testcluster.Start(t, testcluster.Options{Nodes: 3})
-	load := startSourceLoad(t, addr)
-	load.awaitRounds(c, 50)
+	load := dataset.StartSourceLoad(t, addr)
+	load.AwaitRounds(c, 50)
 	replicaOfSource(t, c, addr)
 	if _, err := c.Leader().Try("SET", "k", "v"); err == nil || !strings.HasPrefix(err.Error(), "READONLY") {
 		t.Errorf("a write during the import: %v", err)
@@ -165,27 +68,27 @@ func TestImportLive(t *testing.T) {
 	awaitLink(c)
 	killed.Restart()
 	c.AwaitVoters(3)
-	load.awaitRounds(c, 50)
-	copies := strings.Count(logs(c), fullSyncMessage)
+	load.AwaitRounds(c, 50)
+	copies := strings.Count(testnode.Logs(c), fullSyncMessage)
 	killed = c.Leader()
 	killed.Kill9()
-	load.awaitRounds(c, 50)
+	load.AwaitRounds(c, 50)
 	awaitLink(c)
 	killed.Restart()
-	if n := strings.Count(logs(c), fullSyncMessage); n != copies {
+	if n := strings.Count(testnode.Logs(c), fullSyncMessage); n != copies {
 		t.Errorf("the source has sent all its data %d times, %d before the leader died", n, copies)
 	}
-	if role := mustDo(t, c.Leader().Dial(), "ROLE"); role.Elems[0].Str != "slave" || role.Elems[3].Str != "connected" {
+	if role := talk.MustDo(t, c.Leader().Dial(), "ROLE"); role.Elems[0].Str != "slave" || role.Elems[3].Str != "connected" {
 		t.Errorf("ROLE: %v", role)
 	}
 	_, _ = redis.Do("DEBUG", "RESTART")
-	c.Await("the source is back", func() bool { return answers(addr) })
-	redis = dial(t, addr)
-	load.awaitRounds(c, 50)
+	c.Await("the source is back", func() bool { return talk.Answers(addr) })
+	redis = talk.Dial(t, addr)
+	load.AwaitRounds(c, 50)
 	awaitLink(c)
-	load.awaitRounds(c, 50)
+	load.AwaitRounds(c, 50)
 	cutOver(t, c, redis, load)
-	load.verify(t, c, redis)
+	load.Verify(t, c, redis)
 }
 
 // fullSyncMessage is logged by the leader for each full resynchronization.
@@ -194,40 +97,40 @@ const fullSyncMessage = "starting a full sync from the import source"
 // withPassword starts a redis-server that asks for the password "secret".
 func withPassword(t *testing.T) string {
 	t.Helper()
-	addr := startRedis(t)
-	c := dial(t, addr)
+	addr := oracle.StartRedis(t)
+	c := talk.Dial(t, addr)
 	defer c.Close()
-	sendAll(t, c, []string{"CONFIG", "SET", "requirepass", "secret"})
+	talk.SendAll(t, c, []string{"CONFIG", "SET", "requirepass", "secret"})
 	return addr
 }
 
 // TestImportCutOver migrates with redoubt import under load, as docs/start/MIGRATION.md describes.
 func TestImportCutOver(t *testing.T) {
 	t.Parallel()
-	addr := startRedis(t, "--enable-debug-command", "yes", "--repl-diskless-sync", "no")
-	redis := dial(t, addr)
-	fillRedis(t, redis, false)
+	addr := oracle.StartRedis(t, "--enable-debug-command", "yes", "--repl-diskless-sync", "no")
+	redis := talk.Dial(t, addr)
+	dataset.FillRedis(t, redis, false)
 	c := testcluster.Start(t, testcluster.Options{Nodes: 3})
-	load := startSourceLoad(t, addr)
-	load.awaitRounds(c, 50)
+	load := dataset.StartSourceLoad(t, addr)
+	load.AwaitRounds(c, 50)
 	to := c.Followers()[0].RespAddr
-	mustRun(t, "import", "redis://"+addr, "--addr", to)
-	load.awaitRounds(c, 50)
-	worker := dial(t, addr)
+	operator.MustRun(t, "import", "redis://"+addr, "--addr", to)
+	load.AwaitRounds(c, 50)
+	worker := talk.Dial(t, addr)
 	testenv.Must(t, worker.Send("BLPOP", "jobs", "0"))
-	awaitBlocked(t, addr)
-	mustRun(t, "import", "redis://"+addr, "--addr", to, "--cut-over")
+	talk.AwaitBlocked(t, addr)
+	operator.MustRun(t, "import", "redis://"+addr, "--addr", to, "--cut-over")
 	if v, err := worker.Receive(); err != nil || !v.IsError() {
 		t.Errorf("a worker waits on at the source: %v, %v", v, err)
 	}
-	if v := mustDo(t, redis, "SET", "late", "1"); !strings.HasPrefix(v.Str, "NOREPLICAS") {
+	if v := talk.MustDo(t, redis, "SET", "late", "1"); !strings.HasPrefix(v.Str, "NOREPLICAS") {
 		t.Errorf("the source takes writes: %v", v)
 	}
-	load.stop()
+	load.Stop()
 	c.Do("SET", "after", "1")
 	c.Do("DEL", "after")
-	sendAll(t, redis, []string{"CONFIG", "SET", "min-replicas-to-write", "0"}) // the comparison writes
-	load.verify(t, c, redis)
+	talk.SendAll(t, redis, []string{"CONFIG", "SET", "min-replicas-to-write", "0"}) // the comparison writes
+	load.Verify(t, c, redis)
 }
 
 // TestImportRefusals checks that unsuitable sources are rejected at once and leave the cluster writable.
@@ -238,7 +141,7 @@ func TestImportRefusals(t *testing.T) {
 	_, busPort, _ := net.SplitHostPort(testcluster.FreeAddr(t))
 	for name, s := range map[string]struct{ addr, want string }{
 		"a password":      {withPassword(t), "NOAUTH"},
-		"a Redis Cluster": {startRedis(t, "--cluster-enabled", "yes", "--cluster-port", busPort), "Redis Cluster"},
+		"a Redis Cluster": {oracle.StartRedis(t, "--cluster-enabled", "yes", "--cluster-port", busPort), "Redis Cluster"},
 		"another of ours": {other.Nodes[0].RespAddr, "Redoubt"},
 		"nobody is there": {testcluster.FreeAddr(t), "refused"},
 	} {

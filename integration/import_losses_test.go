@@ -9,20 +9,13 @@ import (
 	"testing"
 
 	"github.com/redoubtdb/redoubt/fsm/redisimport"
+	"github.com/redoubtdb/redoubt/integration/internal/operator"
+	"github.com/redoubtdb/redoubt/integration/internal/oracle"
+	"github.com/redoubtdb/redoubt/integration/internal/talk"
 	"github.com/redoubtdb/redoubt/integration/testcluster"
 	"github.com/redoubtdb/redoubt/internal/base/respclient"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
-
-// failedImport runs an import that must fail, and returns its output.
-func failedImport(t *testing.T, args ...string) string {
-	t.Helper()
-	output, status := runImport(t, args...)
-	if status != 1 {
-		t.Fatalf("import %q: exit status %d: %s", args, status, output)
-	}
-	return output
-}
 
 // answerWithBadKey imitates a Redis with time series that refuses CONFIG GET, and whose hash "bad" cannot be decoded.
 func answerWithBadKey(c net.Conn) {
@@ -52,50 +45,50 @@ func TestIncompleteImportEndsOnlyOnRequest(t *testing.T) {
 	const key = `"bad" (database 0)`
 	source, c := testenv.Serve(t, answerWithBadKey), testcluster.Start(t, testcluster.Options{Nodes: 1})
 	to := c.Leader().RespAddr
-	testenv.Contains(t, failedImport(t, source, "--addr", to), key, "ts-* settings could not be checked")
-	testenv.Contains(t, failedImport(t, source, "--addr", to, "--cut-over"), key)
-	testenv.Contains(t, mustDo(t, dial(t, to), "REPLICAOF", "NO", "ONE").Str, key, "ACCEPT-LOSS")
+	testenv.Contains(t, operator.FailedImport(t, source, "--addr", to), key, "ts-* settings could not be checked")
+	testenv.Contains(t, operator.FailedImport(t, source, "--addr", to, "--cut-over"), key)
+	testenv.Contains(t, talk.MustDo(t, talk.Dial(t, to), "REPLICAOF", "NO", "ONE").Str, key, "ACCEPT-LOSS")
 	c.Await("the status names the key", func() bool {
-		output, _, _ := cli(t, c.Leader(), "status")
+		output, _, _ := operator.Cluster(t, c.Leader(), "status")
 		return strings.Contains(output, `"bad"`)
 	})
-	testenv.Contains(t, mustRun(t, "import", source, "--addr", to, "--cut-over", "--lose-failed-writes"), key)
+	testenv.Contains(t, operator.MustRun(t, "import", source, "--addr", to, "--cut-over", "--lose-failed-writes"), key)
 	c.Do("SET", "k", "own")
 
 	file := filepath.Join(t.TempDir(), "appendonly.aof")
 	testenv.WriteFile(t, file, string(respclient.AppendCommand(nil, "RESTORE", "bad", "0", "x")))
-	testenv.Contains(t, failedImport(t, file, "--addr", to, "--merge"), key, "nothing was sent")
-	testenv.Contains(t, mustRun(t, "import", file, "--addr", to, "--merge", "--lose-failed-writes"), key)
+	testenv.Contains(t, operator.FailedImport(t, file, "--addr", to, "--merge"), key, "nothing was sent")
+	testenv.Contains(t, operator.MustRun(t, "import", file, "--addr", to, "--merge", "--lose-failed-writes"), key)
 }
 
 func TestImportDryRunMakesTheRealChecks(t *testing.T) {
 	testenv.FullOnly(t, "TestCutOverRefuses")
 	t.Parallel()
-	source := startRedis(t, "--enable-debug-command", "yes")
-	redis := dial(t, source)
+	source := oracle.StartRedis(t, "--enable-debug-command", "yes")
+	redis := talk.Dial(t, source)
 	c := testcluster.Start(t, testcluster.Options{Nodes: 1, Flags: []string{"--maxmemory", "10mb"}})
-	to, file := c.Leader().RespAddr, filepath.Join(dirOf(t, redis), "dump.rdb")
+	to, file := c.Leader().RespAddr, filepath.Join(oracle.DirOf(t, redis), "dump.rdb")
 	bothRefuse := func(want string, args ...string) {
 		t.Helper()
-		testenv.Contains(t, failedImport(t, append(args, "--addr", to, "--dry-run")...), want)
-		testenv.Contains(t, failedImport(t, append(args, "--addr", to)...), want)
+		testenv.Contains(t, operator.FailedImport(t, append(args, "--addr", to, "--dry-run")...), want)
+		testenv.Contains(t, operator.FailedImport(t, append(args, "--addr", to)...), want)
 	}
 	bothRefuse("--merge is for files", source, "--merge")
-	sendAll(t, redis, []string{"DEBUG", "POPULATE", "6000", "a", "1000"}, []string{"SAVE"})
+	talk.SendAll(t, redis, []string{"DEBUG", "POPULATE", "6000", "a", "1000"}, []string{"SAVE"})
 	for range 2 { // The same keys need no more room.
-		mustRun(t, "import", file, "--addr", to, "--replace")
+		operator.MustRun(t, "import", file, "--addr", to, "--replace")
 	}
-	sendAll(t, redis, []string{"FLUSHALL"}, []string{"DEBUG", "POPULATE", "6000", "b", "1000"}, []string{"SAVE"})
+	talk.SendAll(t, redis, []string{"FLUSHALL"}, []string{"DEBUG", "POPULATE", "6000", "b", "1000"}, []string{"SAVE"})
 	bothRefuse("not enough memory", file, "--merge")
 	if n := c.Do("DBSIZE").Int; n != 6000 {
 		t.Errorf("%d keys after the refusal", n)
 	}
-	mustRun(t, "import", source, "--addr", to, "--remove-all-data", "--dry-run")
+	operator.MustRun(t, "import", source, "--addr", to, "--remove-all-data", "--dry-run")
 	if c.Do("EXISTS", "a:1").Int != 1 {
 		t.Error("the dry run has removed data")
 	}
-	mustRun(t, "import", source, "--addr", to, "--remove-all-data")
-	bothRefuse("another Redis", startRedis(t), "--remove-all-data")
-	mustRun(t, "import", source, "--addr", to, "--cut-over")
+	operator.MustRun(t, "import", source, "--addr", to, "--remove-all-data")
+	bothRefuse("another Redis", oracle.StartRedis(t), "--remove-all-data")
+	operator.MustRun(t, "import", source, "--addr", to, "--cut-over")
 	bothRefuse("has taken over", source, "--remove-all-data")
 }

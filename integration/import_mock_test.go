@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/redisimport"
+	"github.com/redoubtdb/redoubt/integration/internal/operator"
+	"github.com/redoubtdb/redoubt/integration/internal/talk"
 	"github.com/redoubtdb/redoubt/integration/testcluster"
 	"github.com/redoubtdb/redoubt/internal/base/respclient"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
@@ -50,11 +52,11 @@ func TestImportSkips(t *testing.T) {
 	t.Parallel()
 	addr, c := testenv.Serve(t, answerReplica), testcluster.Start(t, testcluster.Options{Nodes: 1})
 	to := c.Leader().RespAddr
-	if output, status := runImport(t, "redis://"+addr, "--addr", to); status != 1 || !strings.Contains(output, `key "vs"`) || !strings.Contains(output, "--skip-unsupported") {
+	if output, status := operator.Import(t, "redis://"+addr, "--addr", to); status != 1 || !strings.Contains(output, `key "vs"`) || !strings.Contains(output, "--skip-unsupported") {
 		t.Errorf("exit status %d: %s", status, output)
 	}
 	c.Do("REDOUBT", "IMPORT", "ABORT")
-	if output, status := runImport(t, "redis://"+addr, "--addr", to, "--skip-unsupported"); status != 0 || !strings.Contains(output, `key "vs"`) {
+	if output, status := operator.Import(t, "redis://"+addr, "--addr", to, "--skip-unsupported"); status != 0 || !strings.Contains(output, `key "vs"`) {
 		t.Errorf("exit status %d: %s", status, output)
 	}
 	c.Await("its writes are here", func() bool {
@@ -112,7 +114,7 @@ type silentSource struct {
 
 func startSilentSource(t *testing.T) *silentSource {
 	s := &silentSource{}
-	_, s.port = splitAddr(t, testenv.Serve(t, s.serve))
+	_, s.port = talk.SplitAddr(t, testenv.Serve(t, s.serve))
 	return s
 }
 

@@ -7,6 +7,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/redoubtdb/redoubt/integration/internal/operator"
+	"github.com/redoubtdb/redoubt/integration/internal/oracle"
+	"github.com/redoubtdb/redoubt/integration/internal/talk"
 	"github.com/redoubtdb/redoubt/integration/testcluster"
 	"github.com/redoubtdb/redoubt/internal/base/objstore"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
@@ -41,10 +44,10 @@ func TestCutOverPrintsItsProof(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			addr := startRedis(t, "--repl-diskless-sync-delay", "0")
-			source, to := dial(t, addr), start(t)
-			sendAll(t, source, strings.Fields("ACL SETUSER mover on >s3cr3t ~* &* +@all"), strings.Fields("MSET a 1 b 2 later old"))
-			busy := dial(t, addr)
+			addr := oracle.StartRedis(t, "--repl-diskless-sync-delay", "0")
+			source, to := talk.Dial(t, addr), start(t)
+			talk.SendAll(t, source, strings.Fields("ACL SETUSER mover on >s3cr3t ~* &* +@all"), strings.Fields("MSET a 1 b 2 later old"))
+			busy := talk.Dial(t, addr)
 			refused := make(chan struct{})
 			go func() {
 				defer close(refused)
@@ -54,17 +57,17 @@ func TestCutOverPrintsItsProof(t *testing.T) {
 					}
 				}
 			}()
-			output, status := runImport(t, "redis://mover:s3cr3t@"+addr, "--addr", to, "--cut-over")
+			output, status := operator.Import(t, "redis://mover:s3cr3t@"+addr, "--addr", to, "--cut-over")
 			if status != 0 || strings.Contains(output, "s3cr3t") {
 				t.Fatalf("exit status %d: %s", status, output)
 			}
 			<-refused
-			sendAll(t, dial(t, to), []string{"SET", "later", "new"})
+			talk.SendAll(t, talk.Dial(t, to), []string{"SET", "later", "new"})
 			const password = "REDOUBT_SOURCE_PASSWORD=s3cr3t"
 			if report, equal := runPrintedDiff(t, output, "", password); !equal || !strings.Contains(report, "4 equal") {
 				t.Errorf("%s\n%s", output, report)
 			}
-			sendAll(t, source, strings.Fields("CONFIG SET min-replicas-to-write 0"), []string{"INCR", "busy"})
+			talk.SendAll(t, source, strings.Fields("CONFIG SET min-replicas-to-write 0"), []string{"INCR", "busy"})
 			if report, equal := runPrintedDiff(t, output, "", password); equal || !strings.Contains(report, "1 different") {
 				t.Errorf("a write that the cluster lacks: %s", report)
 			}
@@ -76,11 +79,11 @@ func TestCutOverBehindSentinelsPrintsAProofForADump(t *testing.T) {
 	t.Parallel()
 	addr, source, _ := startWatchedRedis(t)
 	to := testcluster.Start(t, withArchive(t)).Leader().RespAddr
-	sendAll(t, source, strings.Fields("MSET a 1 b 2"), []string{"SAVE"})
+	talk.SendAll(t, source, strings.Fields("MSET a 1 b 2"), []string{"SAVE"})
 	dir := t.TempDir()
-	testenv.WriteFile(t, filepath.Join(dir, "dump.rdb"), testenv.ReadFile(t, filepath.Join(dirOf(t, source), "dump.rdb")))
-	output, _ := runImport(t, addr, "--addr", to, "--cut-over")
-	sendAll(t, dial(t, to), []string{"SET", "a", "new"})
+	testenv.WriteFile(t, filepath.Join(dir, "dump.rdb"), testenv.ReadFile(t, filepath.Join(oracle.DirOf(t, source), "dump.rdb")))
+	output, _ := operator.Import(t, addr, "--addr", to, "--cut-over")
+	talk.SendAll(t, talk.Dial(t, to), []string{"SET", "a", "new"})
 	if report, equal := runPrintedDiff(t, output, dir); !equal || !strings.Contains(report, "2 equal") {
 		t.Errorf("%s\n%s", output, report)
 	}

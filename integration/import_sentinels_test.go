@@ -6,6 +6,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/redoubtdb/redoubt/integration/internal/operator"
+	"github.com/redoubtdb/redoubt/integration/internal/oracle"
+	"github.com/redoubtdb/redoubt/integration/internal/talk"
 	"github.com/redoubtdb/redoubt/integration/testcluster"
 	"github.com/redoubtdb/redoubt/internal/base/respclient"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
@@ -13,9 +16,9 @@ import (
 
 // startWatchedRedis returns the address of a Redis, and connections to it and to its Sentinel.
 func startWatchedRedis(t *testing.T) (addr string, source, sentinel *respclient.Conn) {
-	addr = startRedis(t)
-	source, sentinel = dial(t, addr), dial(t, startSentinel(t, addr))
-	sendAll(t, sentinel, []string{"SENTINEL", "DEBUG", "INFO-PERIOD", "500", "PUBLISH-PERIOD", "200"})
+	addr = oracle.StartRedis(t)
+	source, sentinel = talk.Dial(t, addr), talk.Dial(t, oracle.StartSentinel(t, addr))
+	talk.SendAll(t, sentinel, []string{"SENTINEL", "DEBUG", "INFO-PERIOD", "500", "PUBLISH-PERIOD", "200"})
 	awaitWatched(t, source)
 	return addr, source, sentinel
 }
@@ -25,16 +28,16 @@ func TestCutOverComparesLogins(t *testing.T) {
 	addr, source, sentinel := startWatchedRedis(t)
 	c := testcluster.Start(t, testcluster.Options{Nodes: 1, Password: "own", Unchecked: true})
 	cutOver := []string{"import", addr, "--addr", c.Leader().RespAddr, "-a", "own", "--cut-over"}
-	mustFail(t, "clients and Sentinels send none", cutOver...)
+	operator.MustFail(t, "clients and Sentinels send none", cutOver...)
 	admin := c.Leader().Dial()
-	mustDo(t, admin, "ACL", "SETUSER", "default", "nopass")
-	sendAll(t, source, strings.Fields("ACL SETUSER shop on >pw ~* +@all"), []string{"AUTH", "shop", "pw"})
-	mustDo(t, admin, "ACL", "SETUSER", "shop", "on", ">other")
-	mustFail(t, `the user "shop"`, cutOver...)
-	sendAll(t, source, []string{"SET", "k", "v"})
-	mustDo(t, admin, "ACL", "SETUSER", "shop", ">pw")
-	mustRun(t, cutOver...)
-	if n := len(mustDo(t, sentinel, "SENTINEL", "MASTERS").Elems); n != 1 {
+	talk.MustDo(t, admin, "ACL", "SETUSER", "default", "nopass")
+	talk.SendAll(t, source, strings.Fields("ACL SETUSER shop on >pw ~* +@all"), []string{"AUTH", "shop", "pw"})
+	talk.MustDo(t, admin, "ACL", "SETUSER", "shop", "on", ">other")
+	operator.MustFail(t, `the user "shop"`, cutOver...)
+	talk.SendAll(t, source, []string{"SET", "k", "v"})
+	talk.MustDo(t, admin, "ACL", "SETUSER", "shop", ">pw")
+	operator.MustRun(t, cutOver...)
+	if n := len(talk.MustDo(t, sentinel, "SENTINEL", "MASTERS").Elems); n != 1 {
 		t.Errorf("the Sentinel is left with %d masters", n)
 	}
 }
@@ -43,14 +46,14 @@ func TestCutOverBehindSentinelWithAPassword(t *testing.T) {
 	testenv.FullOnly(t, "TestCutOverBehindSentinel")
 	t.Parallel()
 	addr, _, sentinel := startWatchedRedis(t)
-	sendAll(t, sentinel, []string{"ACL", "SETUSER", "default", ">own"})
+	talk.SendAll(t, sentinel, []string{"ACL", "SETUSER", "default", ">own"})
 	to := testcluster.Start(t, testcluster.Options{Nodes: 1}).Leader().RespAddr
 	dryRun := exec.Command(testcluster.Binary(t), "import", addr, "--addr", to, "--dry-run")
 	dryRun.Env = append(dryRun.Environ(), "REDOUBT_SOURCE_SENTINEL_PASSWORD=own")
 	if output, err := dryRun.CombinedOutput(); err != nil || strings.Contains(string(output), "NOT known") {
 		t.Errorf("%v: %s", err, output)
 	}
-	output, status := runImport(t, addr, "--addr", to, "--cut-over")
+	output, status := operator.Import(t, addr, "--addr", to, "--cut-over")
 	if status != 0 || !strings.Contains(output, "NOT known") || masterOf(t, sentinel) != to {
 		t.Errorf("exit status %d: %s", status, output)
 	}
@@ -61,22 +64,22 @@ func TestStrandedSentinelsGetTheWayBack(t *testing.T) {
 	testenv.FullOnly(t, "TestCutOverComparesLogins; it waits for a timeout")
 	t.Parallel()
 	addr, _, sentinel := startWatchedRedis(t)
-	sendAll(t, sentinel, strings.Fields("SENTINEL SET mymaster rename-command INFO unknown"))
+	talk.SendAll(t, sentinel, strings.Fields("SENTINEL SET mymaster rename-command INFO unknown"))
 	c := testcluster.Start(t, testcluster.Options{Nodes: 1})
-	output, status := runImport(t, addr, "--addr", c.Leader().RespAddr, "--cut-over")
+	output, status := operator.Import(t, addr, "--addr", c.Leader().RespAddr, "--cut-over")
 	if status == 0 || !strings.Contains(output, "NO MASTER") {
 		t.Fatalf("exit status %d: %s", status, output)
 	}
-	source := dial(t, addr)
+	source := talk.Dial(t, addr)
 	for _, step := range regexp.MustCompile(`(?m)^\d\. On (.*): (.*)$`).FindAllStringSubmatch(output, -1) {
 		if step[1] == "each Sentinel" {
-			sendAll(t, sentinel, strings.Fields(step[2]))
+			talk.SendAll(t, sentinel, strings.Fields(step[2]))
 		} else if step[1] != "its replicas" {
-			sendAll(t, source, strings.Fields(step[2]))
+			talk.SendAll(t, source, strings.Fields(step[2]))
 		}
 	}
 	if now := masterOf(t, sentinel); now != addr {
 		t.Errorf("the master is %s", now)
 	}
-	sendAll(t, source, []string{"SET", "k", "v"})
+	talk.SendAll(t, source, []string{"SET", "k", "v"})
 }

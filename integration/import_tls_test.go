@@ -5,6 +5,11 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/redoubtdb/redoubt/integration/internal/dataset"
+	"github.com/redoubtdb/redoubt/integration/internal/operator"
+	"github.com/redoubtdb/redoubt/integration/internal/oracle"
+	"github.com/redoubtdb/redoubt/integration/internal/talk"
+	"github.com/redoubtdb/redoubt/integration/internal/testnode"
 	"github.com/redoubtdb/redoubt/integration/testcluster"
 )
 
@@ -13,27 +18,27 @@ func TestImportOverTLS(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	file := func(name string) string { return filepath.Join(dir, name) }
-	runCert(t, "ca", "--dir", dir)
-	runCert(t, "node", "redis", "--host", "127.0.0.1", "--dir", dir)
-	runCert(t, "node", "n1", "--host", "127.0.0.1", "--dir", dir)
-	runCert(t, "node", "elsewhere", "--host", "10.0.0.1", "--dir", dir)
+	operator.Cert(t, "ca", "--dir", dir)
+	operator.Cert(t, "node", "redis", "--host", "127.0.0.1", "--dir", dir)
+	operator.Cert(t, "node", "n1", "--host", "127.0.0.1", "--dir", dir)
+	operator.Cert(t, "node", "elsewhere", "--host", "10.0.0.1", "--dir", dir)
 	source := func(name string) (plain, secure string) {
 		secure = testcluster.FreeAddr(t)
-		_, port := splitAddr(t, secure)
-		return startRedis(t, append(tlsFlags(file("ca.crt"), file(name+".crt"), file(name+".key")), "--tls-port", port,
+		_, port := talk.SplitAddr(t, secure)
+		return oracle.StartRedis(t, append(testnode.TLSFlags(file("ca.crt"), file(name+".crt"), file(name+".key")), "--tls-port", port,
 			"--enable-debug-command", "yes")...), secure
 	}
 	plain, secure := source("redis")
-	redis := dial(t, plain)
-	fillRedis(t, redis, false)
-	c := testcluster.Start(t, testcluster.Options{Nodes: 1, Flags: tlsFlags(file("ca.crt"), file("n1.crt"), file("n1.key"))})
-	host, port := splitAddr(t, secure)
+	redis := talk.Dial(t, plain)
+	dataset.FillRedis(t, redis, false)
+	c := testcluster.Start(t, testcluster.Options{Nodes: 1, Flags: testnode.TLSFlags(file("ca.crt"), file("n1.crt"), file("n1.key"))})
+	host, port := talk.SplitAddr(t, secure)
 	if _, err := c.Leader().Try("REPLICAOF", host, port); err == nil {
 		t.Error("a port for TLS was reached without")
 	}
 	c.Do("CONFIG", "SET", "import-tls", "yes")
 	_, other := source("elsewhere")
-	_, otherPort := splitAddr(t, other)
+	_, otherPort := talk.SplitAddr(t, other)
 	if _, err := c.Leader().Try("REPLICAOF", host, otherPort); err == nil || !strings.Contains(err.Error(), "certificate is valid for 10.0.0.1") {
 		t.Errorf("the certificate of another server: %v", err)
 	}
@@ -45,13 +50,13 @@ func TestImportOverTLS(t *testing.T) {
 	awaitLink(c)
 	c.Do("REDOUBT", "IMPORT", "ABORT")
 
-	load := startSourceLoad(t, plain)
-	load.awaitRounds(c, 20)
+	load := dataset.StartSourceLoad(t, plain)
+	load.AwaitRounds(c, 20)
 	args := []string{"rediss://" + secure, "--addr", c.Leader().RespAddr, "--cacert", file("ca.crt"), "--cert", file("n1.crt"), "--key", file("n1.key")}
-	if output, status := runImport(t, append(args, "--cut-over")...); status != 0 {
+	if output, status := operator.Import(t, append(args, "--cut-over")...); status != 0 {
 		t.Fatalf("exit status %d: %s", status, output)
 	}
-	load.stop()
-	sendAll(t, redis, []string{"CONFIG", "SET", "min-replicas-to-write", "0"}) // the comparison writes
-	load.verify(t, c, redis)
+	load.Stop()
+	talk.SendAll(t, redis, []string{"CONFIG", "SET", "min-replicas-to-write", "0"}) // the comparison writes
+	load.Verify(t, c, redis)
 }

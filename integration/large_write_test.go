@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/redoubtdb/redoubt/integration/internal/pace"
 	"github.com/redoubtdb/redoubt/integration/testcluster"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
@@ -14,7 +15,7 @@ import (
 // through a follower. Other writes go on meanwhile, and the leader stays.
 func TestWritesLargerThanAnEntry(t *testing.T) {
 	c := testcluster.Start(t, testcluster.Options{Nodes: 3, Flags: []string{"--follower-writes", "forward"}})
-	load := startLoad(c, testcluster.LoadOptions{Writers: 2, Pause: time.Millisecond})
+	load := pace.StartLoad(c, testcluster.LoadOptions{Writers: 2, Pause: time.Millisecond})
 	leader := c.Leader()
 	term := leader.Info("raft", "raft_term")
 	result := strings.Repeat("0123456789abcdef", testenv.Size(17<<20, 300<<20)/16)

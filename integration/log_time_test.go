@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/redoubtdb/redoubt/integration/internal/operator"
+	"github.com/redoubtdb/redoubt/integration/internal/testnode"
 	"github.com/redoubtdb/redoubt/integration/testcluster"
 	"github.com/redoubtdb/redoubt/internal/base/finding"
 	"github.com/redoubtdb/redoubt/internal/base/objstore"
@@ -28,21 +30,21 @@ func TestWayOutOfALogTimeThatIsAhead(t *testing.T) {
 			n.Do("DEBUG", "CLOCK-OFFSET", strconv.FormatInt(offset.Milliseconds(), 10))
 		}
 	}
-	awaitArchive(t, old.Leader())
-	mustRun(t, append(check, "--patience", "20s")...)
+	testnode.AwaitArchive(t, old.Leader())
+	operator.MustRun(t, append(check, "--patience", "20s")...)
 
 	setClocks(year)
 	old.Await("log time follows the clocks", func() bool {
 		old.Do("SET", "plain", "v")
 		return time.Until(time.UnixMilli(int64(old.Leader().InfoInt("raft", "raft_log_time_ms")))) > year/2
 	})
-	mustFail(t, finding.LogTimePage, check...)
+	operator.MustFail(t, finding.LogTimePage, check...)
 	setClocks(0)
 	old.Await("the leader sees the corrected clocks", func() bool {
 		return int64(old.Leader().InfoInt("raft", "raft_log_time_ahead_ms")) > (year / 2).Milliseconds()
 	})
-	mustFail(t, "ahead of the clocks", check...)
-	mustRun(t, append(check, "--except", "clocks")...)
+	operator.MustFail(t, "ahead of the clocks", check...)
+	operator.MustRun(t, append(check, "--except", "clocks")...)
 
 	old.Do("SET", "session", "v", "EX", "3600")
 	old.Do("HSETEX", "hash", "EX", "3600", "FIELDS", "1", "f", "v")
@@ -50,9 +52,9 @@ func TestWayOutOfALogTimeThatIsAhead(t *testing.T) {
 	old.Do("XGROUP", "CREATE", "jobs", "workers", "0")
 	old.Do("XREADGROUP", "GROUP", "workers", "dead", "STREAMS", "jobs", ">")
 	file := filepath.Join(t.TempDir(), "ahead.rdb")
-	mustRun(t, "backup", "--addr", old.Leader().RespAddr, "-o", file)
+	operator.MustRun(t, "backup", "--addr", old.Leader().RespAddr, "-o", file)
 	restore := func(t *testing.T, into *testcluster.Node, args ...string) string {
-		return mustRun(t, append([]string{"restore", "--yes", "--addr", into.RespAddr}, args...)...)
+		return operator.MustRun(t, append([]string{"restore", "--yes", "--addr", into.RespAddr}, args...)...)
 	}
 
 	// The old cluster's own time counts when its keys come back there.
@@ -82,7 +84,7 @@ func TestWayOutOfALogTimeThatIsAhead(t *testing.T) {
 			if n.Do("EXISTS", "plain", "new").Int != 2 {
 				t.Error("a key is missing")
 			}
-			mustRun(t, "cluster", "check", "--strict", "--addr", n.RespAddr)
+			operator.MustRun(t, "cluster", "check", "--strict", "--addr", n.RespAddr)
 		})
 	}
 }
@@ -95,23 +97,23 @@ func TestWayOutWithOneShardAhead(t *testing.T) {
 		return testcluster.Start(t, testcluster.Options{Nodes: 1, Flags: flags}).Nodes[0]
 	}
 	right, ahead := start(), start("--enable-debug-command", "yes")
-	mustRun(t, "cluster", "add-shard", ahead.RespAddr, "--addr", right.RespAddr, "--yes")
+	operator.MustRun(t, "cluster", "add-shard", ahead.RespAddr, "--addr", right.RespAddr, "--yes")
 	slot := strconv.FormatInt(right.Do("CLUSTER", "KEYSLOT", "session").Int, 10)
-	mustRun(t, "cluster", "move-slots", slot, "--to", ahead.RespAddr, "--addr", right.RespAddr, "--yes")
+	operator.MustRun(t, "cluster", "move-slots", slot, "--to", ahead.RespAddr, "--addr", right.RespAddr, "--yes")
 	ahead.Do("DEBUG", "CLOCK-OFFSET", strconv.FormatInt(year.Milliseconds(), 10))
 	testcluster.Await(t, "log time follows the clock", func() bool {
 		ahead.Do("SET", "session", "v", "EX", "3600")
 		return time.Until(time.UnixMilli(ahead.Do("PEXPIRETIME", "session").Int)) > year
 	})
 	right.Do("HSETEX", "hash", "EX", "3600", "FIELDS", "1", "f", "v")
-	mustFail(t, finding.LogTimePage, "cluster", "check", "--strict", "--addr", right.RespAddr)
+	operator.MustFail(t, finding.LogTimePage, "cluster", "check", "--strict", "--addr", right.RespAddr)
 	file := filepath.Join(t.TempDir(), "ahead.rdb")
-	mustRun(t, "backup", "--addr", right.RespAddr, "-o", file)
+	operator.MustRun(t, "backup", "--addr", right.RespAddr, "-o", file)
 	restore := []string{"restore", file, "--shift-deadlines", "--addr"}
-	testenv.Contains(t, mustRun(t, append(restore, right.RespAddr, "--dry-run")...), "apart")
+	testenv.Contains(t, operator.MustRun(t, append(restore, right.RespAddr, "--dry-run")...), "apart")
 
 	n := start("--await-restore", "yes")
-	mustRun(t, append(restore, n.RespAddr)...)
+	operator.MustRun(t, append(restore, n.RespAddr)...)
 	expectAnHourLeft(t, n)
 }
 

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/redoubtdb/redoubt/integration/internal/operator"
 	"github.com/redoubtdb/redoubt/integration/testcluster"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
@@ -78,7 +79,7 @@ func TestMaxMemory(t *testing.T) {
 		c.CheckDigests()
 
 		next := c.Followers()[0]
-		mustCLI(t, lead, "transfer-leader", "--to", next.ID)
+		operator.MustCluster(t, lead, "transfer-leader", "--to", next.ID)
 		c.Await("the next one leads", func() bool { return c.Leader() == next })
 		fillKeys(t, c, "later", memoryKeys, 30_000)
 		c.Await("the limit holds on the next leader", func() bool { return next.InfoInt("memory", "used_memory") <= limit })

@@ -9,6 +9,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/redoubtdb/redoubt/integration/internal/operator"
+	"github.com/redoubtdb/redoubt/integration/internal/pace"
+	"github.com/redoubtdb/redoubt/integration/internal/testnode"
 	"github.com/redoubtdb/redoubt/integration/testcluster"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
@@ -28,13 +31,13 @@ func join(t *testing.T, c *testcluster.Cluster, by *testcluster.Node, voters int
 func TestGrowAndShrink(t *testing.T) {
 	t.Parallel()
 	c := testcluster.Start(t, testcluster.Options{Nodes: 3})
-	load := startLoad(c, testcluster.LoadOptions{Writers: 2, Pause: time.Millisecond})
-	load.AwaitAcks(scaled(100))
+	load := pace.StartLoad(c, testcluster.LoadOptions{Writers: 2, Pause: time.Millisecond})
+	load.AwaitAcks(pace.Scaled(100))
 	join(t, c, c.Followers()[0], 4) // through a follower
 	join(t, c, c.Followers()[1], 5)
 	small := load.Stop() // its clients know the first three nodes only
-	load = startLoad(c, testcluster.LoadOptions{Writers: 2, Pause: time.Millisecond})
-	load.AwaitAcks(scaled(100))
+	load = pace.StartLoad(c, testcluster.LoadOptions{Writers: 2, Pause: time.Millisecond})
+	load.AwaitAcks(pace.Scaled(100))
 
 	lost := []*testcluster.Node{c.Leader(), c.Followers()[0]}
 	moment := time.Now()
@@ -42,7 +45,7 @@ func TestGrowAndShrink(t *testing.T) {
 		n.Kill9()
 	}
 	t.Logf("two of five killed, the leader among them: writes again after %s", load.AwaitAckAfter(moment, lost[0].RespAddr))
-	load.AwaitAcks(scaled(100))
+	load.AwaitAcks(pace.Scaled(100))
 	for _, n := range lost {
 		n.Restart()
 	}
@@ -50,31 +53,31 @@ func TestGrowAndShrink(t *testing.T) {
 
 	record := load.Stop()
 	t.Log(record)
-	term := mustStatus(t, c.Leader()).Term
+	term := testnode.MustStatus(t, c.Leader()).Term
 
 	follower := c.Followers()[0]
-	mustCLI(t, c.Leader(), "remove", follower.ID)
+	operator.MustCluster(t, c.Leader(), "remove", follower.ID)
 	c.Await("the removed follower knows", func() bool { return follower.State() == "removed" })
 	if role := follower.Info("replication", "role"); role != "slave" {
 		t.Errorf("role of a removed node: %q", role)
 	}
 	follower.Term()
 	c.AwaitVoters(4)
-	if now := mustStatus(t, c.Leader()).Term; now != term {
+	if now := testnode.MustStatus(t, c.Leader()).Term; now != term {
 		t.Errorf("the removal of a follower raised the term from %d to %d", term, now)
 	}
 
 	lead := c.Leader()
-	mustCLI(t, lead, "remove", lead.ID)
+	operator.MustCluster(t, lead, "remove", lead.ID)
 	c.Await("the removed leader knows", func() bool { return lead.State() == "removed" })
 	if _, err := lead.Try("SET", "k", "v"); err == nil {
 		t.Error("a removed node took a write")
 	}
-	term = mustStatus(t, c.Leader()).Term
+	term = testnode.MustStatus(t, c.Leader()).Term
 	lead.Kill9()
 	lead.Restart() // the removal is persistent, so the node must not disturb the others
 	c.Await("the removed leader knows still", func() bool { return lead.State() == "removed" })
-	if now := mustStatus(t, c.Leader()).Term; now != term {
+	if now := testnode.MustStatus(t, c.Leader()).Term; now != term {
 		t.Errorf("the restart of a removed node raised the term from %d to %d", term, now)
 	}
 	lead.Term()
@@ -89,53 +92,53 @@ func TestOperateByCLI(t *testing.T) {
 	c := testcluster.Start(t, testcluster.Options{Nodes: 3})
 	other := c.Followers()[0]
 
-	if out := mustCLI(t, other, "status"); !strings.Contains(out, "leader "+c.Leader().ID) || !strings.Contains(out, "majority 2 of 3 voters") {
+	if out := operator.MustCluster(t, other, "status"); !strings.Contains(out, "leader "+c.Leader().ID) || !strings.Contains(out, "majority 2 of 3 voters") {
 		t.Errorf("status:\n%s", out)
 	}
 	var st testcluster.Status
-	if err := json.Unmarshal([]byte(mustCLI(t, other, "status", "--output", "json")), &st); err != nil || st.NodeID != other.ID || len(st.Members) != 3 {
+	if err := json.Unmarshal([]byte(operator.MustCluster(t, other, "status", "--output", "json")), &st); err != nil || st.NodeID != other.ID || len(st.Members) != 3 {
 		t.Errorf("status --output json: %+v, %v", st, err)
 	}
 
-	mustCLI(t, c.Leader(), "transfer-leader", "--to", other.ID)
+	operator.MustCluster(t, c.Leader(), "transfer-leader", "--to", other.ID)
 	if lead := c.Leader(); lead != other {
 		t.Errorf("%s leads after a transfer to %s", lead.ID, other.ID)
 	}
 
-	mustCLI(t, other, "drain", other.ID)
+	operator.MustCluster(t, other, "drain", other.ID)
 	if lead := c.Leader(); lead == other {
 		t.Errorf("%s leads although it is drained", other.ID)
 	}
-	refusedCLI(t, c.Leader(), "is drained", "transfer-leader", "--to", other.ID)
+	operator.RefusedCluster(t, c.Leader(), "is drained", "transfer-leader", "--to", other.ID)
 	c.Leader().Kill9() // a drained node may win the election, but must then transfer leadership
 	c.Await("a node that is not drained leads", func() bool {
 		return len(c.Up()) == 2 && c.Leader() != other
 	})
 	c.LaunchAll()
 	c.AwaitVoters(3)
-	mustCLI(t, other, "undrain", other.ID)
+	operator.MustCluster(t, other, "undrain", other.ID)
 
-	mustCLI(t, other, "demote", other.ID)
+	operator.MustCluster(t, other, "demote", other.ID)
 	c.AwaitVoters(2)
-	if m, _ := mustStatus(t, c.Leader()).Member(other.ID); m.Voter || !m.Standby {
+	if m, _ := testnode.MustStatus(t, c.Leader()).Member(other.ID); m.Voter || !m.Standby {
 		t.Errorf("demoted: %+v", m)
 	}
-	refusedCLI(t, c.Leader(), "is a non-voter", "transfer-leader", "--to", other.ID)
-	mustCLI(t, c.Leader(), "promote", other.ID)
+	operator.RefusedCluster(t, c.Leader(), "is a non-voter", "transfer-leader", "--to", other.ID)
+	operator.MustCluster(t, c.Leader(), "promote", other.ID)
 	c.AwaitVoters(3)
 
-	mustCLI(t, other, "snapshot")
+	operator.MustCluster(t, other, "snapshot")
 	if i := other.InfoInt("raft", "raft_snapshot_index"); i == 0 {
 		t.Error("no snapshot after redoubt cluster snapshot")
 	}
 
-	refusedCLI(t, c.Leader(), "no such node", "remove", "nobody")
+	operator.RefusedCluster(t, c.Leader(), "no such node", "remove", "nobody")
 	// A node that has only just died must not count toward the quorum that a removal leaves.
 	lead := c.Leader()
 	down, stays := c.Followers()[0], c.Followers()[1]
 	down.Kill9()
-	refusedCLI(t, lead, "not a majority", "remove", stays.ID)
-	refusedCLI(t, lead, "not a majority", "demote", stays.ID)
+	operator.RefusedCluster(t, lead, "not a majority", "remove", stays.ID)
+	operator.RefusedCluster(t, lead, "not a majority", "demote", stays.ID)
 	down.Restart()
 	c.AwaitVoters(3)
 }
@@ -144,8 +147,8 @@ func TestOperateByCLI(t *testing.T) {
 func TestNodesMove(t *testing.T) {
 	t.Parallel()
 	c := testcluster.Start(t, testcluster.Options{Nodes: 3})
-	load := startLoad(c, testcluster.LoadOptions{Writers: 2, Pause: time.Millisecond})
-	load.AwaitAcks(scaled(100))
+	load := pace.StartLoad(c, testcluster.LoadOptions{Writers: 2, Pause: time.Millisecond})
+	load.AwaitAcks(pace.Scaled(100))
 	var moved []*testcluster.Node
 	move := func(n *testcluster.Node) {
 		n.Term()
@@ -160,7 +163,7 @@ func TestNodesMove(t *testing.T) {
 		awaitAddresses(t, c)
 		c.Await("the log has all addresses", func() bool { // restarted nodes will look each other up there
 			return !slices.ContainsFunc(moved, func(n *testcluster.Node) bool {
-				return !strings.Contains(logs(c), "member="+n.ID+" raft_addr="+n.RaftAddr)
+				return !strings.Contains(testnode.Logs(c), "member="+n.ID+" raft_addr="+n.RaftAddr)
 			})
 		})
 		t.Logf("%s: settled after %s", what, time.Since(start))
@@ -211,7 +214,7 @@ func TestLostDirectory(t *testing.T) {
 	c.LaunchAll()
 	// The leader refuses the removal until it has reconnected to the restarted voter. Afterwards the node may join.
 	c.Await("the node is removed", func() bool {
-		_, errs, code := cli(t, c.Leader(), "remove", lost.ID)
+		_, errs, code := operator.Cluster(t, c.Leader(), "remove", lost.ID)
 		if code != 0 && !strings.Contains(errs, "not a majority") {
 			t.Fatal(errs)
 		}
@@ -243,7 +246,7 @@ func TestStateWinsOverFlags(t *testing.T) {
 	if !strings.Contains(lead.Log(), "it does not join again") {
 		t.Error("the log does not say that the node does not join again")
 	}
-	if st := mustStatus(t, c.Leader()); len(st.Members) != 2 {
+	if st := testnode.MustStatus(t, c.Leader()); len(st.Members) != 2 {
 		t.Errorf("%+v", st)
 	}
 }

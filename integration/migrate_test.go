@@ -6,6 +6,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/redoubtdb/redoubt/integration/internal/dataset"
+	"github.com/redoubtdb/redoubt/integration/internal/oracle"
+	"github.com/redoubtdb/redoubt/integration/internal/talk"
+	"github.com/redoubtdb/redoubt/integration/internal/testnode"
 	"github.com/redoubtdb/redoubt/integration/testcluster"
 	"github.com/redoubtdb/redoubt/internal/base/respclient"
 )
@@ -13,8 +17,8 @@ import (
 // TestMigrate runs the same MIGRATE commands from Redis to Redoubt and the other way, and compares the replies.
 func TestMigrate(t *testing.T) {
 	t.Parallel()
-	theirAddr, ourAddr := startRedis(t, "--enable-debug-command", "yes"), startRedoubt(t)
-	redis, redoubt := dial(t, theirAddr), dial(t, ourAddr)
+	theirAddr, ourAddr := oracle.StartRedis(t, "--enable-debug-command", "yes"), testnode.Start(t)
+	redis, redoubt := talk.Dial(t, theirAddr), talk.Dial(t, ourAddr)
 	closed := testcluster.FreeAddr(t)
 	output := map[string]string{}
 	for _, from := range []struct {
@@ -24,8 +28,8 @@ func TestMigrate(t *testing.T) {
 	}{{"redis", redis, redoubt, ourAddr}, {"ours", redoubt, redis, theirAddr}} {
 		host, port, _ := net.SplitHostPort(from.to)
 		_, nobody, _ := net.SplitHostPort(closed)
-		sendAll(t, from.c, []string{"FLUSHALL"})
-		sendAll(t, from.other, []string{"FLUSHALL"})
+		talk.SendAll(t, from.c, []string{"FLUSHALL"})
+		talk.SendAll(t, from.other, []string{"FLUSHALL"})
 		say := func(words string) {
 			words = strings.NewReplacer("HOST", host, "PORT", port, "CLOSED", nobody).Replace(words)
 			args := strings.Fields(words)
@@ -34,7 +38,7 @@ func TestMigrate(t *testing.T) {
 					args[i] = ""
 				}
 			}
-			v := mustDo(t, from.c, args...)
+			v := talk.MustDo(t, from.c, args...)
 			output[from.name] += fmt.Sprintf("%s: %c%s\n", strings.Replace(words, port, "PORT", 1), v.Kind, v.Text())
 		}
 		for _, words := range []string{
@@ -48,40 +52,40 @@ func TestMigrate(t *testing.T) {
 			say(words)
 		}
 		for _, question := range []string{"GET a", "LRANGE b 0 -1", "SMEMBERS c", "GET d", "DBSIZE"} {
-			output[from.name] += fmt.Sprintf("there, %s: %v\n", question, mustDo(t, from.other, strings.Fields(question)...))
+			output[from.name] += fmt.Sprintf("there, %s: %v\n", question, talk.MustDo(t, from.other, strings.Fields(question)...))
 		}
-		sendAll(t, from.other, []string{"SELECT", "3"})
-		if ttl := mustDo(t, from.other, "PTTL", "a").Int; ttl <= 0 || ttl > 100000 {
+		talk.SendAll(t, from.other, []string{"SELECT", "3"})
+		if ttl := talk.MustDo(t, from.other, "PTTL", "a").Int; ttl <= 0 || ttl > 100000 {
 			t.Errorf("%s: the key lives for %d ms more", from.name, ttl)
 		}
-		sendAll(t, from.other, []string{"SELECT", "0"})
+		talk.SendAll(t, from.other, []string{"SELECT", "0"})
 	}
 	a, b := strings.ReplaceAll(output["redis"], closed[strings.LastIndex(closed, ":")+1:], "CLOSED"), strings.ReplaceAll(output["ours"], closed[strings.LastIndex(closed, ":")+1:], "CLOSED")
 	if a != b {
 		t.Errorf("Redis says\n%s\nours says\n%s", a, b)
 	}
-	sendAll(t, redoubt, []string{"MULTI"}, []string{"SET", "half", "1"})
-	host, port := splitAddr(t, closed)
-	if v := mustDo(t, redoubt, "MIGRATE", host, port, "half", "0", "1000"); !strings.Contains(v.Str, "inside a transaction") {
+	talk.SendAll(t, redoubt, []string{"MULTI"}, []string{"SET", "half", "1"})
+	host, port := talk.SplitAddr(t, closed)
+	if v := talk.MustDo(t, redoubt, "MIGRATE", host, port, "half", "0", "1000"); !strings.Contains(v.Str, "inside a transaction") {
 		t.Errorf("MIGRATE inside MULTI: %v", v)
 	}
-	if v := mustDo(t, redoubt, "EXEC"); !strings.HasPrefix(v.Str, "EXECABORT") || mustDo(t, redoubt, "EXISTS", "half").Int != 0 {
+	if v := talk.MustDo(t, redoubt, "EXEC"); !strings.HasPrefix(v.Str, "EXECABORT") || talk.MustDo(t, redoubt, "EXISTS", "half").Int != 0 {
 		t.Errorf("EXEC with MIGRATE: %v", v)
 	}
 	// A value of each encoding must survive the round trip.
-	sendAll(t, redis, []string{"FLUSHALL"})
-	sendAll(t, redoubt, []string{"FLUSHALL"})
-	for name, calls := range valuesOfAllEncodings() {
-		sendAll(t, redis, withKey(name, calls)...)
-		sendAll(t, redis, withKey("copy of "+name, calls)...)
+	talk.SendAll(t, redis, []string{"FLUSHALL"})
+	talk.SendAll(t, redoubt, []string{"FLUSHALL"})
+	for name, calls := range dataset.ValuesOfAllEncodings() {
+		talk.SendAll(t, redis, dataset.WithKey(name, calls)...)
+		talk.SendAll(t, redis, dataset.WithKey("copy of "+name, calls)...)
 		there, here := strings.Split(ourAddr, ":"), strings.Split(theirAddr, ":")
-		if v := mustDo(t, redis, "MIGRATE", there[0], there[1], name, "0", "20000"); v.Str != "OK" {
+		if v := talk.MustDo(t, redis, "MIGRATE", there[0], there[1], name, "0", "20000"); v.Str != "OK" {
 			t.Fatalf("%s: %v", name, v)
 		}
-		if v := mustDo(t, redoubt, "MIGRATE", here[0], here[1], name, "0", "20000"); v.Str != "OK" {
+		if v := talk.MustDo(t, redoubt, "MIGRATE", here[0], here[1], name, "0", "20000"); v.Str != "OK" {
 			t.Fatalf("%s: %v", name, v)
 		}
-		if d := mustDo(t, redis, "DEBUG", "DIGEST-VALUE", name, "copy of "+name).Elems; d[0].Str != d[1].Str {
+		if d := talk.MustDo(t, redis, "DEBUG", "DIGEST-VALUE", name, "copy of "+name).Elems; d[0].Str != d[1].Str {
 			t.Errorf("%s comes back as something else", name)
 		}
 	}
@@ -90,10 +94,10 @@ func TestMigrate(t *testing.T) {
 // TestMigrateUnderWrites checks that writes to a key during its migration are not lost.
 func TestMigrateUnderWrites(t *testing.T) {
 	t.Parallel()
-	theirAddr, ourAddr := startRedis(t), startRedoubt(t)
-	redis, redoubt, writer := dial(t, theirAddr), dial(t, ourAddr), dial(t, ourAddr)
+	theirAddr, ourAddr := oracle.StartRedis(t), testnode.Start(t)
+	redis, redoubt, writer := talk.Dial(t, theirAddr), talk.Dial(t, ourAddr), talk.Dial(t, ourAddr)
 	host, port, _ := net.SplitHostPort(theirAddr)
-	sendAll(t, redoubt, []string{"RPUSH", "list", strings.Repeat("x", 1<<20)})
+	talk.SendAll(t, redoubt, []string{"RPUSH", "list", strings.Repeat("x", 1<<20)})
 	const pushes = 200
 	done := make(chan int)
 	go func() {
@@ -105,9 +109,9 @@ func TestMigrateUnderWrites(t *testing.T) {
 		}
 		done <- acked
 	}()
-	v := mustDo(t, redoubt, "MIGRATE", host, port, "list", "0", "20000")
+	v := talk.MustDo(t, redoubt, "MIGRATE", host, port, "list", "0", "20000")
 	acked := <-done
-	there, here := mustDo(t, redis, "LLEN", "list").Int, mustDo(t, redoubt, "LLEN", "list").Int
+	there, here := talk.MustDo(t, redis, "LLEN", "list").Int, talk.MustDo(t, redoubt, "LLEN", "list").Int
 	if v.Str != "OK" || here != 0 || int(there) != 1+acked {
 		t.Errorf("%v: %d elements there, %d here, %d pushes were acknowledged", v, there, here, acked)
 	}

@@ -11,6 +11,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/redoubtdb/redoubt/integration/internal/operator"
+	"github.com/redoubtdb/redoubt/integration/internal/pace"
+	"github.com/redoubtdb/redoubt/integration/internal/talk"
 	"github.com/redoubtdb/redoubt/integration/testcluster"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
@@ -30,7 +33,7 @@ func wantNoWrite(t *testing.T, n *testcluster.Node) {
 
 func wantToolFails(t *testing.T, n *testcluster.Node, want string, args ...string) {
 	t.Helper()
-	stdout, stderr, code := cli(t, n, args...)
+	stdout, stderr, code := operator.Cluster(t, n, args...)
 	if code == 0 {
 		t.Errorf("cluster %s has succeeded", args[0])
 	}
@@ -43,7 +46,7 @@ func TestAllDirectoriesDeleted(t *testing.T) {
 	t.Parallel()
 	ports := map[string]string{}
 	c := testcluster.Start(t, testcluster.Options{Nodes: 3, Unchecked: true, Prepare: func(n *testcluster.Node) {
-		_, ports[n.ID] = splitAddr(t, testcluster.FreeAddr(t))
+		_, ports[n.ID] = talk.SplitAddr(t, testcluster.FreeAddr(t))
 		n.Flags = append(n.Flags, "--http-port", ports[n.ID])
 	}})
 	c.Do("SET", "order", "17")
@@ -69,10 +72,10 @@ func TestAllDirectoriesDeleted(t *testing.T) {
 	}
 	wantToolFails(t, leader, "swapped or deleted", "check")
 	wantToolFails(t, leader, "nothing was restarted", "roll", "--restart-command", "false")
-	status, _, _ := cli(t, leader, "status")
+	status, _, _ := operator.Cluster(t, leader, "status")
 	testenv.Contains(t, status, "stop no node before you have run redoubt backup")
 	file := filepath.Join(t.TempDir(), "backup.rdb")
-	mustRun(t, "backup", "--addr", leader.RespAddr, "-o", file)
+	operator.MustRun(t, "backup", "--addr", leader.RespAddr, "-o", file)
 	for _, n := range c.Nodes {
 		if exit := n.Term(); exit.Code != 0 {
 			t.Errorf("%s: exit status %d", n.ID, exit.Code)
@@ -80,7 +83,7 @@ func TestAllDirectoriesDeleted(t *testing.T) {
 	}
 
 	fresh := testcluster.Start(t, testcluster.Options{Nodes: 1})
-	mustRun(t, "restore", file, "--addr", fresh.Leader().RespAddr, "--yes")
+	operator.MustRun(t, "restore", file, "--addr", fresh.Leader().RespAddr, "--yes")
 	if got := fresh.Do("GET", "order"); got.Str != "17" {
 		t.Errorf("the backup has %v", got)
 	}
@@ -93,12 +96,12 @@ func TestSwappedDirectoryHasNoVote(t *testing.T) {
 	c := testcluster.Start(t, testcluster.Options{Nodes: 3, DefaultTimeouts: true, Prepare: func(n *testcluster.Node) {
 		n.Flags = append(n.Flags, "--logfile", filepath.Join(n.Dir, "redoubt.log"))
 	}})
-	load := startLoad(c, testcluster.LoadOptions{Writers: 4})
-	load.AwaitAcks(scaled(100))
+	load := pace.StartLoad(c, testcluster.LoadOptions{Writers: 4})
+	load.AwaitAcks(pace.Scaled(100))
 	swapped, hidden := c.Leader(), filepath.Join(t.TempDir(), "hidden")
 	testenv.Must(t, errors.Join(os.Rename(swapped.Dir, hidden), os.Mkdir(swapped.Dir, 0o700)))
 	awaitDisplaced(c, swapped)
-	load.AwaitAcks(scaled(100))
+	load.AwaitAcks(pace.Scaled(100))
 	record := load.Stop()
 
 	leader := c.Leader()
@@ -129,14 +132,14 @@ func TestRenamedParentFailsOnlyTheCheck(t *testing.T) {
 	c := testcluster.Start(t, testcluster.Options{Nodes: 1, Prepare: func(n *testcluster.Node) { n.Dir = filepath.Join(parent, "data") }})
 	n := c.Leader()
 	passes := func() bool {
-		_, _, code := cli(t, n, "check")
+		_, _, code := operator.Cluster(t, n, "check")
 		return code == 0
 	}
 	testenv.Must(t, os.Rename(parent, parent+".new"))
 	c.Await("the check fails", func() bool { return !passes() })
 	wantToolFails(t, n, "was moved", "roll", "--allow-pause", "--restart-command", "false")
 	writeSegments(n)
-	mustRun(t, "cluster", "snapshot", "--addr", n.RespAddr)
+	operator.MustRun(t, "cluster", "snapshot", "--addr", n.RespAddr)
 	testenv.Must(t, os.Rename(parent+".new", parent))
 	c.Await("the check passes", passes)
 	n.Kill9()
@@ -159,7 +162,7 @@ func writeSegments(n *testcluster.Node) {
 func TestMountsUnderARunningNode(t *testing.T) {
 	testenv.FullOnly(t, "TestAllDirectoriesDeleted and the tests of cluster/storage")
 	t.Parallel()
-	if err := exec.Command(lookPath(t, "unshare"), "--mount", "true").Run(); err != nil {
+	if err := exec.Command(operator.LookPath(t, "unshare"), "--mount", "true").Run(); err != nil {
 		testenv.Skipf(t, "cannot make a mount namespace: %v", err)
 	}
 	volume, newcomer := t.TempDir(), t.TempDir()
@@ -170,7 +173,7 @@ func TestMountsUnderARunningNode(t *testing.T) {
 	n := c.Leader()
 	inNamespace := func(script string) {
 		t.Helper()
-		cmd := exec.Command(lookPath(t, "nsenter"), "--mount", "--target", strconv.Itoa(n.Pid()), "sh", "-ec", script, n.Dir, volume, newcomer)
+		cmd := exec.Command(operator.LookPath(t, "nsenter"), "--mount", "--target", strconv.Itoa(n.Pid()), "sh", "-ec", script, n.Dir, volume, newcomer)
 		if out, err := cmd.CombinedOutput(); err != nil {
 			t.Fatalf("%s: %v: %s", script, err, out)
 		}
@@ -178,7 +181,7 @@ func TestMountsUnderARunningNode(t *testing.T) {
 	// The pause is how long the node may take to notice anything.
 	inNamespace(`mount -o remount,bind,noatime "$0"; mount --bind "$1" "$0"; umount "$0"; sleep 2`)
 	writeSegments(n)
-	mustRun(t, "cluster", "check", "--addr", n.RespAddr)
+	operator.MustRun(t, "cluster", "check", "--addr", n.RespAddr)
 
 	inNamespace(`mount --bind "$2" "$0"`)
 	c.Await("writes are refused", func() bool {

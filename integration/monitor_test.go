@@ -6,7 +6,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/redoubtdb/redoubt/integration/testcluster"
+	"github.com/redoubtdb/redoubt/integration/internal/oracle"
+	"github.com/redoubtdb/redoubt/integration/internal/talk"
+	"github.com/redoubtdb/redoubt/integration/internal/testnode"
 	"github.com/redoubtdb/redoubt/internal/base/respclient"
 	"github.com/redoubtdb/redoubt/internal/base/splitargs"
 	"github.com/redoubtdb/redoubt/internal/testkit/replytest"
@@ -34,7 +36,7 @@ func monitoredBy(t *testing.T, addr string) (lines []string) {
 	t.Helper()
 	conns := map[string]*respclient.Conn{}
 	for _, name := range []string{"m", "a", "b"} {
-		conns[name] = dial(t, addr)
+		conns[name] = talk.Dial(t, addr)
 	}
 	line := func(v respclient.Value) bool {
 		if v.Kind != respclient.Simple || !monitorNoise.MatchString(v.Str) {
@@ -72,7 +74,7 @@ func monitoredBy(t *testing.T, addr string) (lines []string) {
 		case i == 1, args[0] == "BLPOP": // no reply, or a later one
 			awaited = awaited || i != 1
 			if awaited {
-				awaitBlocked(t, addr)
+				talk.AwaitBlocked(t, addr)
 			}
 			continue
 		case awaited && name == "a":
@@ -92,20 +94,10 @@ func monitoredBy(t *testing.T, addr string) (lines []string) {
 	return lines
 }
 
-// awaitBlocked waits until a client is blocked.
-func awaitBlocked(t *testing.T, addr string) {
-	t.Helper()
-	c := dial(t, addr)
-	defer c.Close()
-	testcluster.Await(t, "a client is blocked", func() bool {
-		return strings.Contains(mustDo(t, c, "INFO", "clients").Str, "blocked_clients:1")
-	})
-}
-
 // TestMonitor compares the output of MONITOR with Redis.
 func TestMonitor(t *testing.T) {
 	t.Parallel()
-	want, got := monitoredBy(t, startRedis(t)), monitoredBy(t, startRedoubt(t))
+	want, got := monitoredBy(t, oracle.StartRedis(t)), monitoredBy(t, testnode.Start(t))
 	if !slices.Equal(got, want) {
 		t.Errorf("got:\n%s\nRedis:\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
 	}

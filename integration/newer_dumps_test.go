@@ -8,6 +8,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/redoubtdb/redoubt/integration/internal/operator"
+	"github.com/redoubtdb/redoubt/integration/internal/oracle"
+	"github.com/redoubtdb/redoubt/integration/internal/talk"
+	"github.com/redoubtdb/redoubt/integration/internal/testnode"
 	"github.com/redoubtdb/redoubt/integration/testcluster"
 	"github.com/redoubtdb/redoubt/internal/base/respclient"
 	"github.com/redoubtdb/redoubt/internal/testkit/replytest"
@@ -90,9 +94,9 @@ func TestMigrateFromNewerServers(t *testing.T) {
 		testenv.Skipf(t, "REDOUBT_ORACLE names no newer server; see scripts/newer-servers.sh")
 	}
 	t.Parallel()
-	ours := startRedoubt(t)
+	ours := testnode.Start(t)
 	for _, program := range programs {
-		theirs := startOracle(t, program, "")
+		theirs := oracle.Start(t, program, "")
 		valkey := serverField(t, theirs, "valkey_version") != ""
 		var recorded []dumpedValue
 		for _, recipe := range valueRecipes {
@@ -100,7 +104,7 @@ func TestMigrateFromNewerServers(t *testing.T) {
 				recorded = append(recorded, migrateValue(t, recipe, theirs, ours, valkey))
 			}
 		}
-		restoreLibrary(t, dial(t, theirs), dial(t, ours))
+		restoreLibrary(t, talk.Dial(t, theirs), talk.Dial(t, ours))
 		if *rewrite {
 			data, err := json.MarshalIndent(recorded, "", "")
 			testenv.Must(t, err)
@@ -110,20 +114,20 @@ func TestMigrateFromNewerServers(t *testing.T) {
 }
 
 func migrateValue(t *testing.T, recipe valueRecipe, theirAddr, ourAddr string, valkey bool) dumpedValue {
-	theirs, ours := dial(t, theirAddr), dial(t, ourAddr)
+	theirs, ours := talk.Dial(t, theirAddr), talk.Dial(t, ourAddr)
 	migrate := func(from *respclient.Conn, to string) respclient.Value {
-		host, port := splitAddr(t, to)
-		return mustDo(t, from, "MIGRATE", host, port, "k", "0", "60000", "COPY", "REPLACE")
+		host, port := talk.SplitAddr(t, to)
+		return talk.MustDo(t, from, "MIGRATE", host, port, "k", "0", "60000", "COPY", "REPLACE")
 	}
-	sendAll(t, theirs, []string{"DEL", "k"})
-	sendAll(t, theirs, recipe.commands()...)
-	v := dumpedValue{Name: recipe.name, Payload: []byte(mustDo(t, theirs, "DUMP", "k").Str)}
+	talk.SendAll(t, theirs, []string{"DEL", "k"})
+	talk.SendAll(t, theirs, recipe.commands()...)
+	v := dumpedValue{Name: recipe.name, Payload: []byte(talk.MustDo(t, theirs, "DUMP", "k").Str)}
 	if reply := migrate(theirs, ourAddr); reply.Str != "OK" {
 		t.Errorf("%s: MIGRATE: %s", recipe.name, reply.Str)
 	}
 	for line := range strings.SplitSeq(recipe.probe, ";") {
-		want := replytest.Render(mustDo(t, theirs, strings.Fields(line)...))
-		if got := replytest.Render(mustDo(t, ours, strings.Fields(line)...)); got != want {
+		want := replytest.Render(talk.MustDo(t, theirs, strings.Fields(line)...))
+		if got := replytest.Render(talk.MustDo(t, ours, strings.Fields(line)...)); got != want {
 			t.Errorf("%s: %s: %s, want %s", recipe.name, line, got, want)
 		}
 		v.Replies = append(v.Replies, [2]string{line, want})
@@ -136,15 +140,15 @@ func migrateValue(t *testing.T, recipe valueRecipe, theirAddr, ourAddr string, v
 }
 
 func restoreLibrary(t *testing.T, theirs, ours *respclient.Conn) {
-	sendAll(t, theirs, []string{"FUNCTION", "LOAD", "#!lua name=l\nredis.register_function('f', function() return 'restored' end)"})
-	sendAll(t, ours, []string{"FUNCTION", "FLUSH"}, []string{"FUNCTION", "RESTORE", mustDo(t, theirs, "FUNCTION", "DUMP").Str})
-	testenv.Contains(t, mustDo(t, ours, "FCALL", "f", "0").Str, "restored")
+	talk.SendAll(t, theirs, []string{"FUNCTION", "LOAD", "#!lua name=l\nredis.register_function('f', function() return 'restored' end)"})
+	talk.SendAll(t, ours, []string{"FUNCTION", "FLUSH"}, []string{"FUNCTION", "RESTORE", talk.MustDo(t, theirs, "FUNCTION", "DUMP").Str})
+	testenv.Contains(t, talk.MustDo(t, ours, "FCALL", "f", "0").Str, "restored")
 }
 
 func TestExportWarnsOfFieldTTLs(t *testing.T) {
 	t.Parallel()
-	addr := startRedoubt(t)
-	sendAll(t, dial(t, addr), []string{"HSET", "plain", "f", "v"}, []string{"XADD", "s", "IDMP", "p", "i", "*", "f", "v"})
+	addr := testnode.Start(t)
+	talk.SendAll(t, talk.Dial(t, addr), []string{"HSET", "plain", "f", "v"}, []string{"XADD", "s", "IDMP", "p", "i", "*", "f", "v"})
 	checkExportWarning(t, addr)
 }
 
@@ -156,24 +160,24 @@ func TestExportOfShardsWarnsOfFieldTTLs(t *testing.T) {
 
 func checkExportWarning(t *testing.T, addr string) {
 	file := filepath.Join(t.TempDir(), "dump.rdb")
-	if output := mustRun(t, "export", "--addr", addr, "-o", file); strings.Contains(output, "warning") {
+	if output := operator.MustRun(t, "export", "--addr", addr, "-o", file); strings.Contains(output, "warning") {
 		t.Errorf("without TTLs: %s", output)
 	}
-	sendAll(t, dial(t, addr), []string{"HSETEX", "h", "EX", "9999", "FIELDS", "2", "f", "v", "g", "w"})
+	talk.SendAll(t, talk.Dial(t, addr), []string{"HSETEX", "h", "EX", "9999", "FIELDS", "2", "f", "v", "g", "w"})
 	const warning = "warning: the TTLs of hash fields are dropped (keys affected: 1)"
-	testenv.Contains(t, mustRun(t, "export", "--addr", addr, "-o", file), warning)
-	testenv.Contains(t, mustRun(t, "import", file, "--addr", addr, "--dry-run", "--replace", "--skip-unsupported"), warning)
-	testenv.Contains(t, failedImport(t, file, "--addr", addr, "--dry-run", "--replace"), warning, "incomplete")
+	testenv.Contains(t, operator.MustRun(t, "export", "--addr", addr, "-o", file), warning)
+	testenv.Contains(t, operator.MustRun(t, "import", file, "--addr", addr, "--dry-run", "--replace", "--skip-unsupported"), warning)
+	testenv.Contains(t, operator.FailedImport(t, file, "--addr", addr, "--dry-run", "--replace"), warning, "incomplete")
 }
 
 // total_blocking_keys comes from an optional method of the backend, which only a real node is sure to have.
 func TestInfoHasTheNewerFieldsOfExporters(t *testing.T) {
 	t.Parallel()
-	addr := startRedoubt(t)
-	c := dial(t, addr)
-	sendAll(t, c, []string{"HSETEX", "h", "PX", "1", "FIELDS", "1", "f", "v"})
-	testenv.Must(t, dial(t, addr).Send("XREAD", "BLOCK", "0", "STREAMS", "a", "b", "$", "$"))
+	addr := testnode.Start(t)
+	c := talk.Dial(t, addr)
+	talk.SendAll(t, c, []string{"HSETEX", "h", "PX", "1", "FIELDS", "1", "f", "v"})
+	testenv.Must(t, talk.Dial(t, addr).Send("XREAD", "BLOCK", "0", "STREAMS", "a", "b", "$", "$"))
 	for _, field := range []string{"expired_subkeys:1", "total_blocking_keys:2"} {
-		testcluster.Await(t, field, func() bool { return strings.Contains(mustDo(t, c, "INFO").Str, field+"\r\n") })
+		testcluster.Await(t, field, func() bool { return strings.Contains(talk.MustDo(t, c, "INFO").Str, field+"\r\n") })
 	}
 }

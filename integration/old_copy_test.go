@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/redoubtdb/redoubt/integration/internal/operator"
+	"github.com/redoubtdb/redoubt/integration/internal/testnode"
 	"github.com/redoubtdb/redoubt/integration/testcluster"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
@@ -60,7 +62,7 @@ func TestLostWritesAreKept(t *testing.T) {
 	behind.Restart()
 	c.Do("SET", "other", "branch")
 	for range 2 { // The second start is refused from the directory alone.
-		testenv.Contains(t, mustNotStart(t, leader), "ACKNOWLEDGED WRITES THAT THE CLUSTER HAS LOST", leader.Dir)
+		testenv.Contains(t, testnode.MustNotStart(t, leader), "ACKNOWLEDGED WRITES THAT THE CLUSTER HAS LOST", leader.Dir)
 	}
 	leader.Restart("--rejoin")
 	var kept []string
@@ -74,12 +76,12 @@ func TestLostWritesAreKept(t *testing.T) {
 	c.AwaitVoters(3)
 	c.CheckDigests()
 
-	c.Await("the status to name the folder", func() bool { return strings.Contains(mustCLI(t, old, "status"), kept[0]) })
-	if _, errs, code := cli(t, old, "discard", leader.ID); code != 1 || !strings.Contains(errs, "--yes") {
+	c.Await("the status to name the folder", func() bool { return strings.Contains(operator.MustCluster(t, old, "status"), kept[0]) })
+	if _, errs, code := operator.Cluster(t, old, "discard", leader.ID); code != 1 || !strings.Contains(errs, "--yes") {
 		t.Errorf("discard without --yes: exit status %d, %s", code, errs)
 	}
-	refusedCLI(t, old, "keeps no", "discard", leader.ID, filepath.Join(leader.Dir, "log"), "--yes")
-	testenv.Contains(t, mustCLI(t, old, "discard", leader.ID, "--yes"), "deleted 1 folder")
+	operator.RefusedCluster(t, old, "keeps no", "discard", leader.ID, filepath.Join(leader.Dir, "log"), "--yes")
+	testenv.Contains(t, operator.MustCluster(t, old, "discard", leader.ID, "--yes"), "deleted 1 folder")
 	if left, _ := filepath.Glob(filepath.Join(leader.Dir, "lost-writes-*")); len(left) > 0 {
 		t.Errorf("discard has left %q", left)
 	}

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/redoubtdb/redoubt/integration/internal/scripted"
 	"github.com/redoubtdb/redoubt/internal/testkit/replytest"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
@@ -64,7 +65,7 @@ func pinnedVersion(t *testing.T, server string) string {
 func TestEveryCommandRunsOnARealServer(t *testing.T) {
 	redis, valkey := pinnedVersion(t, "redis-server"), pinnedVersion(t, "valkey-server")
 	called, excused := map[string]bool{}, map[string]bool{}
-	for _, s := range loadScripts(t, func(s *replytest.Script) bool {
+	for _, s := range scripted.Load(t, func(s *replytest.Script) bool {
 		if isValkeys(s) {
 			return !replytest.Newer(s.Since, valkey)
 		}
@@ -84,7 +85,7 @@ func TestEveryCommandRunsOnARealServer(t *testing.T) {
 	}
 	for spec := range allCommands().Each {
 		if !called[spec.Name] && !excused[spec.Name] && !strings.HasPrefix(spec.Name, "redoubt") {
-			t.Errorf("no script in %s sends %s to a real server", scriptDir, spec.Name)
+			t.Errorf("no script in %s sends %s to a real server", scripted.Dir, spec.Name)
 		}
 	}
 }

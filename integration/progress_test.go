@@ -8,6 +8,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/redoubtdb/redoubt/integration/internal/operator"
+	"github.com/redoubtdb/redoubt/integration/internal/talk"
+	"github.com/redoubtdb/redoubt/integration/internal/testnode"
 	"github.com/redoubtdb/redoubt/integration/testcluster"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
@@ -18,12 +21,12 @@ func TestStuckFollower(t *testing.T) {
 	t.Parallel()
 	c, disks := startOnSmallDisks(t, 1, "--disk-reserve-bytes", "16mb")
 	full, leader := c.Nodes[0], c.Nodes[1]
-	mustCLI(t, leader, "transfer-leader", "--to", leader.ID)
+	operator.MustCluster(t, leader, "transfer-leader", "--to", leader.ID)
 	web := testcluster.FreeAddr(t)
-	_, port := splitAddr(t, web)
+	_, port := talk.SplitAddr(t, web)
 	full.Term()
 	full.Restart("--http-port", port)
-	mustCLI(t, leader, "check", "--patience", "1m")
+	operator.MustCluster(t, leader, "check", "--patience", "1m")
 	get := func(path string) (int, string) {
 		resp, err := http.Get("http://" + web + path)
 		testenv.Must(t, err)
@@ -40,7 +43,7 @@ func TestStuckFollower(t *testing.T) {
 	c.Do("SET", "k", "v")
 	for _, n := range c.Nodes {
 		c.Await(n.ID+" calls it stuck", func() bool {
-			st := mustStatus(t, n)
+			st := testnode.MustStatus(t, n)
 			m, _ := st.Member(full.ID)
 			return st.CanLose == 0 && strings.Contains(strings.Join(m.Problems, "; "), "its disk is too full to take entries")
 		})
@@ -55,13 +58,13 @@ func TestStuckFollower(t *testing.T) {
 	_, metrics := get("/metrics")
 	testenv.Contains(t, metrics, "\nredoubt_stuck 1\n")
 	for _, command := range [][]string{{"check"}, {"roll", "--allow-pause", "--restart-command", "true"}} {
-		if out, errs, code := cli(t, leader, command...); code == 0 || !strings.Contains(errs, full.ID+" is not healthy") {
+		if out, errs, code := operator.Cluster(t, leader, command...); code == 0 || !strings.Contains(errs, full.ID+" is not healthy") {
 			t.Errorf("%s ends with %d: %s%s", command[0], code, out, errs)
 		}
 	}
 
 	disks[0].enlarge()
-	mustCLI(t, leader, "check", "--patience", "1m")
+	operator.MustCluster(t, leader, "check", "--patience", "1m")
 	if code, why := get("/readyz"); code != http.StatusOK {
 		t.Errorf("/readyz: %d %s", code, why)
 	}
@@ -77,6 +80,6 @@ func TestSmallWitnessIsNamed(t *testing.T) {
 	witness.Launch()
 	c.AwaitVoters(3)
 	c.Await("the status names the witness", func() bool {
-		return strings.Contains(mustCLI(t, c.Nodes[0], "status"), "the memory budget is set by "+witness.ID)
+		return strings.Contains(operator.MustCluster(t, c.Nodes[0], "status"), "the memory budget is set by "+witness.ID)
 	})
 }

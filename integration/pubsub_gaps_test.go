@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/redoubtdb/redoubt/integration/internal/standalone"
+	"github.com/redoubtdb/redoubt/integration/internal/talk"
 	"github.com/redoubtdb/redoubt/integration/testcluster"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
@@ -16,23 +18,23 @@ import (
 // those that it must keep.
 type audience struct {
 	t         *testing.T
-	listeners map[string]standaloneClient
+	listeners map[string]standalone.Client
 	// sentinel, monitor and plain are at the main port.
-	sentinel, monitor, plain standaloneClient
+	sentinel, monitor, plain standalone.Client
 }
 
 func gatherAudience(t *testing.T, n *testcluster.Node) audience {
-	a := audience{t: t, listeners: map[string]standaloneClient{}}
-	open := func(addr string, lines ...string) standaloneClient {
-		c := standaloneClient{dial(t, addr), t}
+	a := audience{t: t, listeners: map[string]standalone.Client{}}
+	open := func(addr string, lines ...string) standalone.Client {
+		c := standalone.Client{Conn: talk.Dial(t, addr), T: t}
 		for _, line := range lines {
-			c.expect(line, "...")
+			c.Expect(line, "...")
 		}
 		return c
 	}
 	for port, addr := range map[string]string{"main": n.RespAddr, "standalone": n.StandaloneAddr} {
 		target := open(addr, "HELLO 3")
-		id := mustDo(t, target.Conn, "CLIENT", "ID").Text()
+		id := talk.MustDo(t, target.Conn, "CLIENT", "ID").Text()
 		a.listeners["the target of REDIRECT at the "+port+" port"] = target
 		for _, lines := range [][]string{
 			{"SUBSCRIBE news"}, {"PSUBSCRIBE n*"}, {"SSUBSCRIBE news"}, {"SUBSCRIBE __keyevent@0__:set"},
@@ -56,17 +58,17 @@ func (a audience) expectClosed() {
 	for name, c := range a.listeners {
 		v, err := c.Receive()
 		for ; err == nil; v, err = c.Receive() {
-			if strings.HasSuffix(flatText(v), "after") {
-				a.t.Errorf("%s: got %q behind a gap", name, flatText(v))
+			if strings.HasSuffix(talk.FlatText(v), "after") {
+				a.t.Errorf("%s: got %q behind a gap", name, talk.FlatText(v))
 			}
 		}
 		if !errors.Is(err, io.EOF) {
 			a.t.Fatalf("%s: %v, want the end of the connection", name, err)
 		}
 	}
-	a.plain.expect("PING", "PONG")
-	a.monitor.next("...")
-	mustDo(a.t, a.sentinel.Conn, "PING")
+	a.plain.Expect("PING", "PONG")
+	a.monitor.Next("...")
+	talk.MustDo(a.t, a.sentinel.Conn, "PING")
 }
 
 func TestSnapshotClosesListeners(t *testing.T) {
@@ -80,14 +82,14 @@ func TestSnapshotClosesListeners(t *testing.T) {
 	// What fits into the sockets' buffers still reaches the follower.
 	filler := strings.Repeat("x", 1<<20)
 	for range 32 {
-		mustDo(t, leader, "SET", "filler", filler)
+		talk.MustDo(t, leader, "SET", "filler", filler)
 	}
 	reach := lead.InfoInt("raft", "raft_applied_index") + 1
 	c.Await("the leader drops what the follower needs", func() bool {
 		for i := range 300 {
-			mustDo(t, leader, "PUBLISH", "news", strconv.Itoa(i))
+			talk.MustDo(t, leader, "PUBLISH", "news", strconv.Itoa(i))
 		}
-		mustDo(t, leader, "SAVE")
+		talk.MustDo(t, leader, "SAVE")
 		return lead.InfoInt("raft", "raft_first_index") > reach
 	})
 	behind.Continue()
@@ -96,7 +98,7 @@ func TestSnapshotClosesListeners(t *testing.T) {
 		t.Fatal("the follower has caught up without a snapshot")
 	}
 	again := subscribe(t, behind, "SUBSCRIBE", "news")
-	mustDo(t, leader, "PUBLISH", "news", "after")
+	talk.MustDo(t, leader, "PUBLISH", "news", "after")
 	again.await(c, "news after")
 	a.expectClosed()
 }
@@ -110,11 +112,11 @@ func TestCutOffNodeClosesListeners(t *testing.T) {
 	a := gatherAudience(t, alone)
 	leader.Pause()
 	a.expectClosed()
-	late := standaloneClient{dial(t, alone.RespAddr), t}
-	late.expect("SUBSCRIBE +sdown", "subscribe +sdown 1")
-	late = standaloneClient{dial(t, alone.RespAddr), t}
-	late.send("SUBSCRIBE news")
-	late.expectClosed()
+	late := standalone.Client{Conn: talk.Dial(t, alone.RespAddr), T: t}
+	late.Expect("SUBSCRIBE +sdown", "subscribe +sdown 1")
+	late = standalone.Client{Conn: talk.Dial(t, alone.RespAddr), T: t}
+	late.SendLine("SUBSCRIBE news")
+	late.ExpectClosed()
 	leader.Continue()
 	c.AwaitVoters(2)
 	again := subscribe(t, alone, "SUBSCRIBE", "news")

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/redoubtdb/redoubt/integration/internal/pace"
 	"github.com/redoubtdb/redoubt/integration/testcluster"
 	"github.com/redoubtdb/redoubt/internal/base/respclient"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
@@ -75,7 +76,7 @@ func TestPubSub(t *testing.T) {
 	for _, n := range c.Nodes {
 		subscribers = append(subscribers, subscribe(t, n, "SUBSCRIBE", "ch"), subscribe(t, n, "PSUBSCRIBE", "c?"))
 	}
-	each := scaled(100)
+	each := pace.Scaled(100)
 	var publishers sync.WaitGroup
 	for i, n := range c.Nodes {
 		conn := n.Dial()
@@ -111,7 +112,7 @@ func TestPubSub(t *testing.T) {
 	t.Log("a read behind a message")
 	lead, follower := c.Leader(), c.Followers()[0]
 	reader := follower.Dial()
-	for k := range scaled(50) {
+	for k := range pace.Scaled(50) {
 		lead.Do("SET", "k", fmt.Sprint(k))
 		message := fmt.Sprintf("ch read %d", k)
 		lead.Do("PUBLISH", "ch", fmt.Sprintf("read %d", k))
@@ -138,8 +139,8 @@ func TestPubSubFailover(t *testing.T) {
 	var mu sync.Mutex
 	acked, refused := map[string]bool{}, map[string]bool{}
 	conns := []*respclient.Conn{stay[0].Dial(), stay[1].Dial()}
-	stop := startWorkers(t, len(conns), func(ctx context.Context, i int) {
-		for k := 0; paced(ctx); k++ {
+	stop := pace.StartWorkers(t, len(conns), func(ctx context.Context, i int) {
+		for k := 0; pace.Next(ctx); k++ {
 			text := fmt.Sprintf("%d:%d", i, k)
 			v, err := conns[i].Do("PUBLISH", "ch", text)
 			if err != nil {
@@ -163,7 +164,7 @@ func TestPubSubFailover(t *testing.T) {
 	}
 	awaitMore := func() {
 		from := count()
-		c.Await("more messages are acknowledged", func() bool { return count() >= from+scaled(100) })
+		c.Await("more messages are acknowledged", func() bool { return count() >= from+pace.Scaled(100) })
 	}
 	awaitMore()
 	old.Kill9()

@@ -7,6 +7,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/redoubtdb/redoubt/integration/internal/oracle"
+	"github.com/redoubtdb/redoubt/integration/internal/talk"
+	"github.com/redoubtdb/redoubt/integration/internal/testnode"
 	"github.com/redoubtdb/redoubt/internal/base/respclient"
 )
 
@@ -62,11 +65,11 @@ SUNIONCARD 2 set set APPROX LIMIT 0|1|3|100
 // The calls are in transactions, so that none blocks. Odd seeds use RESP3.
 func TestRandomEmulated(t *testing.T) {
 	t.Parallel()
-	a, b := dial(t, startRedis(t)), dial(t, startRedoubt(t))
+	a, b := talk.Dial(t, oracle.StartRedis(t)), talk.Dial(t, testnode.Start(t))
 	for seed := range randomSeedsOf(typeSeeds) {
 		g := &typeGenerator{rng: rand.New(rand.NewPCG(seed, 8))}
 		for _, c := range []*respclient.Conn{a, b} {
-			pipeline(t, c, [][]string{{"FLUSHALL"}, {"HELLO", fmt.Sprint(2 + seed%2)}})
+			talk.Pipeline(t, c, [][]string{{"FLUSHALL"}, {"HELLO", fmt.Sprint(2 + seed%2)}})
 		}
 		for range typeBatches {
 			var batch [][]string

@@ -8,6 +8,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/redoubtdb/redoubt/integration/internal/oracle"
+	"github.com/redoubtdb/redoubt/integration/internal/talk"
+	"github.com/redoubtdb/redoubt/integration/internal/testnode"
 	"github.com/redoubtdb/redoubt/internal/base/respclient"
 	"github.com/redoubtdb/redoubt/internal/testkit/replytest"
 )
@@ -15,7 +18,7 @@ import (
 // TestRandomStreams compares random stream commands with Redis. It batches them into transactions to save fsyncs.
 func TestRandomStreams(t *testing.T) {
 	t.Parallel()
-	oracle, subject := startRedis(t), startRedoubt(t)
+	oracle, subject := oracle.StartRedis(t), testnode.Start(t)
 	for seed := range randomSeedsOf(streamSeeds) {
 		if diff := runRandomStreams(t, oracle, subject, seed); diff != "" {
 			t.Fatalf("seed %d: %s", seed, diff)
@@ -31,7 +34,7 @@ const (
 
 func runRandomStreams(t *testing.T, oracle, subject string, seed uint64) string {
 	t.Helper()
-	a, b := dial(t, oracle), dial(t, subject)
+	a, b := talk.Dial(t, oracle), talk.Dial(t, subject)
 	defer a.Close()
 	defer b.Close()
 	g := &streamGenerator{rng: rand.New(rand.NewPCG(seed, 3))}
@@ -70,7 +73,7 @@ func firstDifference(batch [][]string, x, y []respclient.Value) string {
 // runTxn returns the replies to commands that run in a transaction.
 func runTxn(t *testing.T, c *respclient.Conn, batch [][]string) []respclient.Value {
 	t.Helper()
-	replies := pipeline(t, c, slices.Concat([][]string{{"MULTI"}}, batch, [][]string{{"EXEC"}}))
+	replies := talk.Pipeline(t, c, slices.Concat([][]string{{"MULTI"}}, batch, [][]string{{"EXEC"}}))
 	for i, args := range batch {
 		if v := replies[i+1]; v.IsError() {
 			t.Fatalf("%q: %s", args, v.Str)

@@ -8,6 +8,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/redoubtdb/redoubt/integration/internal/oracle"
+	"github.com/redoubtdb/redoubt/integration/internal/pace"
+	"github.com/redoubtdb/redoubt/integration/internal/talk"
+	"github.com/redoubtdb/redoubt/integration/internal/testnode"
 	"github.com/redoubtdb/redoubt/internal/base/respclient"
 	"github.com/redoubtdb/redoubt/internal/testkit/replytest"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
@@ -28,13 +32,13 @@ const (
 func TestRandomCommandsRedisAlone(t *testing.T) {
 	testenv.FullOnly(t, "TestRandomCommands")
 	t.Parallel()
-	testRandomCommands(t, startRedis(t), startRedis(t))
+	testRandomCommands(t, oracle.StartRedis(t), oracle.StartRedis(t))
 }
 
 // TestRandomCommands compares random string and keyspace commands with Redis.
 func TestRandomCommands(t *testing.T) {
 	t.Parallel()
-	testRandomCommands(t, startRedis(t), startRedoubt(t))
+	testRandomCommands(t, oracle.StartRedis(t), testnode.Start(t))
 }
 
 func testRandomCommands(t *testing.T, oracle, subject string) {
@@ -67,12 +71,12 @@ func randomSeedsOf(n uint64) iter.Seq[uint64] {
 // difference, or returns "".
 func runRandomCommands(t *testing.T, oracle, subject string, seed uint64) string {
 	t.Helper()
-	a, b := dial(t, oracle), dial(t, subject)
+	a, b := talk.Dial(t, oracle), talk.Dial(t, subject)
 	defer a.Close()
 	defer b.Close()
 	g := &generator{rng: rand.New(rand.NewPCG(seed, 2))}
 	send := func(args ...string) string {
-		va, vb := mustDo(t, a, args...), mustDo(t, b, args...)
+		va, vb := talk.MustDo(t, a, args...), talk.MustDo(t, b, args...)
 		if x, y := normalizeKeyReply(args[0], va), normalizeKeyReply(args[0], vb); x != y && !near(args[0], va, vb) {
 			return fmt.Sprintf("%.300q: redis %.600s, ours %.600s", args, x, y)
 		}
@@ -81,7 +85,7 @@ func runRandomCommands(t *testing.T, oracle, subject string, seed uint64) string
 	if diff := send("FLUSHALL"); diff != "" {
 		return diff
 	}
-	for n := range scaled(randomCommands) {
+	for n := range pace.Scaled(randomCommands) {
 		if diff := send(g.next()...); diff != "" {
 			return fmt.Sprintf("command %d %s", n, diff)
 		}

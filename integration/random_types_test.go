@@ -8,6 +8,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/redoubtdb/redoubt/integration/internal/oracle"
+	"github.com/redoubtdb/redoubt/integration/internal/talk"
+	"github.com/redoubtdb/redoubt/integration/internal/testnode"
 	"github.com/redoubtdb/redoubt/internal/base/respclient"
 	"github.com/redoubtdb/redoubt/internal/testkit/replytest"
 )
@@ -24,7 +27,7 @@ var eachFlag = flag.Bool("each", false, "compare the state after each random com
 // RESP3.
 func TestRandomTypes(t *testing.T) {
 	t.Parallel()
-	oracle, subject := startRedis(t), startRedoubt(t)
+	oracle, subject := oracle.StartRedis(t), testnode.Start(t)
 	calls := 0
 	for seed := range randomSeedsOf(typeSeeds) {
 		diff := runRandomTypes(t, oracle, subject, seed, &calls)
@@ -37,12 +40,12 @@ func TestRandomTypes(t *testing.T) {
 
 func runRandomTypes(t *testing.T, oracle, subject string, seed uint64, calls *int) string {
 	t.Helper()
-	a, b := dial(t, oracle), dial(t, subject)
+	a, b := talk.Dial(t, oracle), talk.Dial(t, subject)
 	defer a.Close()
 	defer b.Close()
 	g := &typeGenerator{rng: rand.New(rand.NewPCG(seed, 4))}
 	for _, c := range []*respclient.Conn{a, b} {
-		pipeline(t, c, [][]string{{"FLUSHALL"}, {"HELLO", fmt.Sprint(2 + seed%2)}})
+		talk.Pipeline(t, c, [][]string{{"FLUSHALL"}, {"HELLO", fmt.Sprint(2 + seed%2)}})
 	}
 	for n := range typeBatches {
 		var batch [][]string
@@ -75,7 +78,7 @@ func runRandomTypes(t *testing.T, oracle, subject string, seed uint64, calls *in
 // samePipeline runs a pipeline on both servers and describes the first difference, or returns "".
 func samePipeline(t *testing.T, a, b *respclient.Conn, batch [][]string) string {
 	t.Helper()
-	return firstDifference(batch, pipeline(t, a, batch), pipeline(t, b, batch))
+	return firstDifference(batch, talk.Pipeline(t, a, batch), talk.Pipeline(t, b, batch))
 }
 
 // typeForms are command templates. Lowercase words are placeholders that typeGenerator.word expands.

@@ -7,6 +7,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/redoubtdb/redoubt/integration/internal/pace"
+	"github.com/redoubtdb/redoubt/integration/internal/talk"
+	"github.com/redoubtdb/redoubt/integration/internal/testnode"
 	"github.com/redoubtdb/redoubt/integration/testcluster"
 	"github.com/redoubtdb/redoubt/internal/testkit/netfault"
 )
@@ -52,12 +55,12 @@ func TestRollingRebootWaitsForTheLink(t *testing.T) {
 	random := rand.NewChaCha8([32]byte{}) // Random values do not compress.
 	for i := range keys {
 		_, _ = random.Read(value)
-		sendAll(t, conn, []string{"SET", fmt.Sprint("key:", i), string(value)})
+		talk.SendAll(t, conn, []string{"SET", fmt.Sprint("key:", i), string(value)})
 	}
 	c.Await("a snapshot", func() bool { return lead.Do("SAVE").Str == "OK" })
 	awaitTruncated(c, lead, missed+entriesHeld)
 
-	load := startLoad(c, testcluster.LoadOptions{Writers: 2, ValueBytes: 100})
+	load := pace.StartLoad(c, testcluster.LoadOptions{Writers: 2, ValueBytes: 100})
 	for _, n := range slices.Backward(c.Nodes) {
 		if n != far {
 			n.Kill9()
@@ -79,9 +82,9 @@ func TestFollowerRelaysTheMessagesOfAScript(t *testing.T) {
 	const script = "return redis.call('publish', 'news', 'hello')"
 	c := testcluster.Start(t, testcluster.Options{Nodes: 2, Flags: []string{"--write-timeout-ms", "2000"}})
 	lead, follower := c.Leader(), c.Followers()[0]
-	awaitFollower(c, follower, lead)
+	testnode.AwaitFollower(c, follower, lead)
 	listener := lead.Dial()
-	mustDo(t, listener, "SUBSCRIBE", "news")
+	talk.MustDo(t, listener, "SUBSCRIBE", "news")
 	follower.Do("EVAL", script, "0")
 	if v, err := listener.Receive(); err != nil || !slices.Equal(v.Strings(), []string{"message", "news", "hello"}) {
 		t.Errorf("the subscriber got %q, %v", v.Strings(), err)

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/redoubtdb/redoubt/integration/internal/operator"
+	"github.com/redoubtdb/redoubt/integration/internal/talk"
 	"github.com/redoubtdb/redoubt/integration/testcluster"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
@@ -28,7 +30,7 @@ func TestRecipesPage(t *testing.T) {
 	if !found {
 		t.Fatal("the page has another address")
 	}
-	host, port := splitAddr(t, c.StartProxy().Addr)
+	host, port := talk.SplitAddr(t, c.StartProxy().Addr)
 	dir := t.TempDir()
 	program := testenv.WriteFile(t, filepath.Join(dir, "recipes.py"),
 		fmt.Sprintf("%s%q, %s%s\n%s", before, host, port, after, testenv.ReadText(t, "testdata/recipes.py")))
@@ -48,8 +50,8 @@ func TestRecipesPage(t *testing.T) {
 		testenv.WriteFile(t, filepath.Join(dir, request), "")
 	}
 	backup := filepath.Join(dir, "backup.rdb")
-	serve("backup", func() { mustRun(t, "backup", "--addr", c.Leader().RespAddr, "-o", backup) })
-	serve("restore", func() { mustRun(t, "restore", backup, "--addr", c.Leader().RespAddr, "--yes") })
+	serve("backup", func() { operator.MustRun(t, "backup", "--addr", c.Leader().RespAddr, "-o", backup) })
+	serve("restore", func() { operator.MustRun(t, "restore", backup, "--addr", c.Leader().RespAddr, "--yes") })
 	serve("failover", func() { c.Leader().Kill9() })
 	await("nothing")
 }

@@ -6,6 +6,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/redoubtdb/redoubt/integration/internal/dataset"
+	"github.com/redoubtdb/redoubt/integration/internal/oracle"
+	"github.com/redoubtdb/redoubt/integration/internal/pace"
+	"github.com/redoubtdb/redoubt/integration/internal/talk"
 	"github.com/redoubtdb/redoubt/integration/testcluster"
 	"github.com/redoubtdb/redoubt/internal/base/respclient"
 )
@@ -22,22 +26,22 @@ type redisReplica struct {
 func followNode(t *testing.T, c *testcluster.Cluster, n *testcluster.Node, more ...string) *redisReplica {
 	t.Helper()
 	r := &redisReplica{t: t, c: c, node: n}
-	r.addr = startRedis(t, append([]string{"--enable-debug-command", "yes"}, more...)...)
-	r.conn = dial(t, r.addr)
+	r.addr = oracle.StartRedis(t, append([]string{"--enable-debug-command", "yes"}, more...)...)
+	r.conn = talk.Dial(t, r.addr)
 	r.replicaOf(n)
 	return r
 }
 
 func (r *redisReplica) replicaOf(n *testcluster.Node) {
 	r.t.Helper()
-	host, port := splitAddr(r.t, n.RespAddr)
+	host, port := talk.SplitAddr(r.t, n.RespAddr)
 	r.node = n
-	sendAll(r.t, r.conn, []string{"REPLICAOF", host, port})
+	talk.SendAll(r.t, r.conn, []string{"REPLICAOF", host, port})
 }
 
 func (r *redisReplica) info(section, field string) string {
 	r.t.Helper()
-	return respclient.ParseInfo(mustDo(r.t, r.conn, "INFO", section).Str)[field]
+	return respclient.ParseInfo(talk.MustDo(r.t, r.conn, "INFO", section).Str)[field]
 }
 
 func (r *redisReplica) awaitLink() {
@@ -59,13 +63,13 @@ func (r *redisReplica) promoteAndCompare() {
 	r.t.Helper()
 	r.awaitAll()
 	// The node hides the field that writeRandomly lets expire before it removes it and propagates the removal.
-	r.c.Await("the replica has removed the expired field", func() bool { return mustDo(r.t, r.conn, "HLEN", "fields").Int == 2 })
+	r.c.Await("the replica has removed the expired field", func() bool { return talk.MustDo(r.t, r.conn, "HLEN", "fields").Int == 2 })
 	if n := r.info("stats", "unexpected_error_replies"); n != "0" {
 		r.t.Errorf("the replica of %s has refused %s commands", r.node.ID, n)
 	}
-	sendAll(r.t, r.conn, []string{"REPLICAOF", "NO", "ONE"}, []string{"SET", "after", "1"}, []string{"DEL", "after"})
+	talk.SendAll(r.t, r.conn, []string{"REPLICAOF", "NO", "ONE"}, []string{"SET", "after", "1"}, []string{"DEL", "after"})
 	redoubt := r.node.Dial()
-	if n := sameData(r.t, r.conn, redoubt); n == 0 {
+	if n := dataset.Same(r.t, r.conn, redoubt); n == 0 {
 		r.t.Error("there was nothing to compare")
 	}
 }
@@ -82,15 +86,15 @@ func writeRandomly(t *testing.T, c *testcluster.Cluster, seed uint64) {
 	logs := &streamGenerator{rng: rand.New(rand.NewPCG(seed, 5))}
 	texts := &generator{rng: rand.New(rand.NewPCG(seed, 6))}
 	for db, next := range []func() []string{types.next, logs.next, texts.next} {
-		sendAll(t, conn, []string{"SELECT", fmt.Sprint(5 + db)})
-		for range scaled(20) {
+		talk.SendAll(t, conn, []string{"SELECT", fmt.Sprint(5 + db)})
+		for range pace.Scaled(20) {
 			var batch [][]string
 			for range 50 {
 				if args := next(); !excluded(args[0]) {
 					batch = append(batch, args)
 				}
 			}
-			pipeline(t, conn, batch)
+			talk.Pipeline(t, conn, batch)
 		}
 	}
 	for _, words := range [][]string{
@@ -121,16 +125,16 @@ func TestRedisReplicas(t *testing.T) {
 	writeRandomly(t, c, 1)
 	a := followNode(t, c, leader, "--repl-diskless-load", "swapdb")
 	b := followNode(t, c, follower)
-	load := startSourceLoad(t, leader.RespAddr)
+	load := dataset.StartSourceLoad(t, leader.RespAddr)
 	a.awaitLink()
 	b.awaitLink()
 	writeRandomly(t, c, 2)
-	load.awaitRounds(c, 20)
+	load.AwaitRounds(c, 20)
 	before := fullSyncs(leader)
 	if n := leader.Do("CLIENT", "KILL", "TYPE", "replica").Int; n != 1 {
 		t.Errorf("%d replicas", n)
 	}
-	load.awaitRounds(c, 20)
+	load.AwaitRounds(c, 20)
 	c.Await("the replica has reconnected", func() bool { return leader.Info("replication", "redis_replicas") == "1" })
 	a.awaitLink()
 	if after := fullSyncs(leader); after != before || before == "0" {
@@ -139,13 +143,13 @@ func TestRedisReplicas(t *testing.T) {
 	if info := leader.Fields("replication"); info["connected_slaves"] != "2" || info["redis_replicas"] != "1" {
 		t.Errorf("INFO replication: %v", info)
 	}
-	load.stop()
+	load.Stop()
 	leader.Kill9()
 	writeRandomly(t, c, 3)
 	leader.Restart()
 	c.AwaitVoters(3)
 	writeRandomly(t, c, 4)
-	awaitExpired(t, c.Leader().Dial())
+	dataset.AwaitExpired(t, c.Leader().Dial())
 	c.Await("expired keys are removed", func() bool { return allRemoved(t, c) })
 	c.CheckDigests() // this waits until all nodes have applied everything
 	a.promoteAndCompare()
@@ -158,8 +162,8 @@ func allRemoved(t *testing.T, c *testcluster.Cluster) bool {
 	conn := c.Leader().Dial()
 	defer conn.Close()
 	for db := range 16 {
-		sendAll(t, conn, []string{"SELECT", fmt.Sprint(db)})
-		if int(mustDo(t, conn, "DBSIZE").Int) != len(mustDo(t, conn, "KEYS", "*").Elems) {
+		talk.SendAll(t, conn, []string{"SELECT", fmt.Sprint(db)})
+		if int(talk.MustDo(t, conn, "DBSIZE").Int) != len(talk.MustDo(t, conn, "KEYS", "*").Elems) {
 			return false
 		}
 	}

@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/redoubtdb/redoubt/integration/internal/oracle"
+	"github.com/redoubtdb/redoubt/integration/internal/talk"
 	"github.com/redoubtdb/redoubt/integration/testcluster"
 	"github.com/redoubtdb/redoubt/internal/base/respclient"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
@@ -18,8 +20,8 @@ import (
 func TestRestartingWorker(t *testing.T) {
 	testenv.FullOnly(t, "TestBlockedClientDisconnects")
 	c := testcluster.Start(t, testcluster.Options{Nodes: 3, StandalonePorts: true, Flags: []string{"--follower-writes", "forward"}})
-	redis, syncing, leader := startRedis(t), startRedis(t), c.Leader().RespAddr
-	mustDo(t, dial(t, syncing), "CONFIG", "SET", "appendonly", "yes", "appendfsync", "always")
+	redis, syncing, leader := oracle.StartRedis(t), oracle.StartRedis(t), c.Leader().RespAddr
+	talk.MustDo(t, talk.Dial(t, syncing), "CONFIG", "SET", "appendonly", "yes", "appendfsync", "always")
 	proxy := c.StartProxy().Addr
 	dedicated := c.StartProxy("--dedicated-connections").Addr
 	for _, gap := range []time.Duration{50 * time.Millisecond, 2 * time.Millisecond} {
@@ -44,22 +46,22 @@ func feedRestartingWorker(t *testing.T, workerAddr, producerAddr string, jobs in
 			received = append(received, workUntil(workerAddr, time.Now().Add(20*time.Millisecond+rand.N(30*time.Millisecond)))...)
 		}
 	})
-	producer := dial(t, producerAddr)
+	producer := talk.Dial(t, producerAddr)
 	for job := range jobs {
 		time.Sleep(gap/2 + rand.N(gap))
-		mustDo(t, producer, "RPUSH", "jobs", strconv.Itoa(job))
+		talk.MustDo(t, producer, "RPUSH", "jobs", strconv.Itoa(job))
 	}
 	stop.Store(true)
 	wg.Wait()
 	time.Sleep(100 * time.Millisecond) // Looking at the queue would prevent a last put-back.
 	found := map[string]bool{}
-	for _, job := range append(received, mustDo(t, producer, "LRANGE", "jobs", "0", "-1").Strings()...) {
+	for _, job := range append(received, talk.MustDo(t, producer, "LRANGE", "jobs", "0", "-1").Strings()...) {
 		if found[job] {
 			t.Errorf("job %s arrived twice", job)
 		}
 		found[job] = true
 	}
-	mustDo(t, producer, "DEL", "jobs")
+	talk.MustDo(t, producer, "DEL", "jobs")
 	return jobs - len(found), restarts
 }
 

@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"github.com/redoubtdb/redoubt/integration/internal/cutoff"
+	"github.com/redoubtdb/redoubt/integration/internal/operator"
+	"github.com/redoubtdb/redoubt/integration/internal/testnode"
 	"github.com/redoubtdb/redoubt/integration/testcluster"
 	"github.com/redoubtdb/redoubt/internal/base/objstore"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
@@ -24,7 +26,7 @@ func doLines(c *testcluster.Cluster, lines ...string) {
 // restorerOf makes a backup, and returns a function that gives the arguments of its restore.
 func restorerOf(t *testing.T, c *testcluster.Cluster) func(flags string) []string {
 	file := filepath.Join(t.TempDir(), "backup.rdb")
-	mustRun(t, "backup", "--addr", c.Leader().RespAddr, "-o", file)
+	operator.MustRun(t, "backup", "--addr", c.Leader().RespAddr, "-o", file)
 	return func(flags string) []string {
 		return append([]string{"restore", file, "--addr", c.Leader().RespAddr}, strings.Fields(flags)...)
 	}
@@ -55,31 +57,31 @@ func TestSecondUndoDoesOnlyTheRest(t *testing.T) {
 		testenv.Contains(t, fmt.Sprint(stringsIn(c)), "map["+want+"]")
 	}
 	doLines(c, "FLUSHALL", "MSET joined 5 same 1")
-	testenv.Contains(t, mustRun(t, restore(undoFlags)...), "2 keys missing", "1 key different", "joined (database 0): is", "1 key equal")
+	testenv.Contains(t, operator.MustRun(t, restore(undoFlags)...), "2 keys missing", "1 key different", "joined (database 0): is", "1 key equal")
 	testenv.Contains(t, c.Leader().Log(), "REDOUBT RESTORE KEYS", "state=begun kind=only-missing from=backup.rdb", "written=4")
 	doLines(c, "INCR changed", "DEL deleted", "INCR joined", "DEL old:joined")
-	testenv.Contains(t, mustRun(t, restore(undoFlags)...), "2 by an earlier run", "deleted (database 0), went missing")
+	testenv.Contains(t, operator.MustRun(t, restore(undoFlags)...), "2 by an earlier run", "deleted (database 0), went missing")
 	expect("changed:2 joined:6 old:same:1 same:1")
-	mustFail(t, "another restore", restore(undoFlags+" --keys s*")...)
+	operator.MustFail(t, "another restore", restore(undoFlags+" --keys s*")...)
 
 	doLines(c, "FLUSHALL", "SET same 7")
-	mustFail(t, "--start-over", restore(undoFlags+" --dry-run")...)
-	mustRun(t, restore(undoFlags+" --start-over")...)
+	operator.MustFail(t, "--start-over", restore(undoFlags+" --dry-run")...)
+	operator.MustRun(t, restore(undoFlags+" --start-over")...)
 	expect("changed:1 deleted:1 joined:1 old:same:1 same:7")
 	doLines(c, "FLUSHALL")
-	mustRun(t, restore(undoFlags)...)
+	operator.MustRun(t, restore(undoFlags)...)
 	expect("changed:1 deleted:1 joined:1 same:1")
 
 	doLines(c, "FLUSHALL", "ACL SETUSER default -restore-record")
-	testenv.Contains(t, mustRun(t, restore(undoFlags)...), "no record can be kept", "4 keys restored")
-	mustFail(t, "no record of earlier runs", restore(undoFlags)...)
+	testenv.Contains(t, operator.MustRun(t, restore(undoFlags)...), "no record can be kept", "4 keys restored")
+	operator.MustFail(t, "no record of earlier runs", restore(undoFlags)...)
 	doLines(c, "SET new 1")
-	testenv.Contains(t, mustRun(t, restore("--dry-run")...), "4 keys equal", "1 key only in the cluster", "The keys fit")
+	testenv.Contains(t, operator.MustRun(t, restore("--dry-run")...), "4 keys equal", "1 key only in the cluster", "The keys fit")
 	doLines(c, "DEL same", "ACL SETUSER default -type")
-	testenv.Contains(t, mustRun(t, restore("--only-missing")...), "1 key missing", "3 keys not compared", "1 key restored")
+	testenv.Contains(t, operator.MustRun(t, restore("--only-missing")...), "1 key missing", "3 keys not compared", "1 key restored")
 	doLines(c, "DEL same changed", "ACL SETUSER default resetkeys %R~* ~changed")
-	mustFail(t, "same (database 0) cannot be restored", restore("--only-missing --dry-run")...)
-	mustFail(t, "nothing was changed", restore("--only-missing")...)
+	operator.MustFail(t, "same (database 0) cannot be restored", restore("--only-missing --dry-run")...)
+	operator.MustFail(t, "nothing was changed", restore("--only-missing")...)
 }
 
 func TestRestoreLeavesMemoryToTheApplication(t *testing.T) {
@@ -92,10 +94,10 @@ func TestRestoreLeavesMemoryToTheApplication(t *testing.T) {
 	used := c.Leader().InfoInt("memory", "used_memory")
 	copies := 10 * uint64(c.Do("MEMORY", "USAGE", "k0").Int)
 	c.Do("CONFIG", "SET", "maxmemory", fmt.Sprint(used+copies+20_000))
-	mustFail(t, "not enough memory", restore("--as old:* --dry-run")...)
-	mustFail(t, "nothing was changed", restore("--as old:*")...)
-	testenv.Contains(t, mustRun(t, restore("--keys * --yes")...), "which fits")
-	testenv.Contains(t, mustRun(t, restore("--as old:* --use-all-memory")...), "10 old values copied")
+	operator.MustFail(t, "not enough memory", restore("--as old:* --dry-run")...)
+	operator.MustFail(t, "nothing was changed", restore("--as old:*")...)
+	testenv.Contains(t, operator.MustRun(t, restore("--keys * --yes")...), "which fits")
+	testenv.Contains(t, operator.MustRun(t, restore("--as old:* --use-all-memory")...), "10 old values copied")
 }
 
 // The plan cannot know what an index takes that is newer than the backup.
@@ -107,10 +109,10 @@ func TestRestoreStopsWhenMemoryRunsShort(t *testing.T) {
 	restore := restorerOf(t, c)
 	c.Do("CONFIG", "SET", "maxmemory", fmt.Sprint(c.Leader().InfoInt("memory", "used_memory")*6/5))
 	doLines(c, "FLUSHALL", "FT.CREATE i SCHEMA v VECTOR FLAT 6 TYPE FLOAT32 DIM 256 DISTANCE_METRIC L2")
-	mustFail(t, "not enough memory to go on", restore(undoFlags)...)
+	operator.MustFail(t, "not enough memory to go on", restore(undoFlags)...)
 	doLines(c, "SET order 1", "CONFIG SET maxmemory 0")
-	mustFail(t, "is incomplete", restore(undoFlags+" --keys k1*")...)
-	mustRun(t, restore(undoFlags+" --start-over")...)
+	operator.MustFail(t, "is incomplete", restore(undoFlags+" --keys k1*")...)
+	operator.MustRun(t, restore(undoFlags+" --start-over")...)
 	if n := c.Do("DBSIZE").Int; n != 4001 {
 		t.Errorf("%d keys", n)
 	}
@@ -123,7 +125,7 @@ func TestUndoKeepsRulesAndAnnouncesCopies(t *testing.T) {
 		"FT.CREATE all SCHEMA name TAG", "FT.CREATE users PREFIX 1 user SCHEMA name TAG", "FT.CREATE docs ON JSON SCHEMA $.a TAG")
 	restore := restorerOf(t, c)
 	doLines(c, "FLUSHALL", "TS.ADD meter 21 3", "HSET user name bob")
-	output := mustRun(t, restore(undoFlags)...)
+	output := operator.MustRun(t, restore(undoFlags)...)
 	testenv.Contains(t, output, `"sums" is in force again`, "count them: old:meter.", `index "all" covers the copies of 1 key`)
 	if strings.Count(output, "covers the copies") != 1 {
 		t.Errorf("other indexes are named: %s", output)
@@ -132,7 +134,7 @@ func TestUndoKeepsRulesAndAnnouncesCopies(t *testing.T) {
 	testenv.Contains(t, fmt.Sprint(c.Do("TS.GET", "sums").Flat()), "[30 2]")
 
 	doLines(c, "DEL sums", "TS.CREATE peaks", "TS.CREATERULE meter peaks AGGREGATION max 5")
-	testenv.Contains(t, mustRun(t, restore("--keys meter --yes")...),
+	testenv.Contains(t, operator.MustRun(t, restore("--keys meter --yes")...),
 		`"peaks" will end`, `"sums" is not in force`, "TS.CREATERULE meter peaks AGGREGATION")
 }
 
@@ -148,8 +150,8 @@ func TestRestoresThatAreCutOff(t *testing.T) {
 	} {
 		t.Run(flags, func(t *testing.T) {
 			t.Parallel()
-			c := testcluster.Start(t, archivingTo(objstore.FolderURL(t.TempDir())))
-			awaitArchive(t, c.Leader())
+			c := testcluster.Start(t, testnode.ArchivingTo(objstore.FolderURL(t.TempDir())))
+			testnode.AwaitArchive(t, c.Leader())
 			cutoff.Sweep{
 				First: 5, Later: 15,
 				Prepare: func() []string {
@@ -248,7 +250,7 @@ func TestUndoThatIsOvertaken(t *testing.T) {
 			testcluster.Kill9(leader)
 			leader.Restart()
 		},
-		"has taken over": func() { mustRun(t, restore(undoFlags)...) },
+		"has taken over": func() { operator.MustRun(t, restore(undoFlags)...) },
 	} {
 		from.Do("FLUSHALL")
 		to.Do("FLUSHALL")

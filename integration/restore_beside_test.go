@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/redoubtdb/redoubt/integration/internal/operator"
+	"github.com/redoubtdb/redoubt/integration/internal/testnode"
 	"github.com/redoubtdb/redoubt/integration/testcluster"
 	"github.com/redoubtdb/redoubt/internal/base/objstore"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
@@ -16,9 +18,9 @@ import (
 func TestUndoOfKeysThatWereWrittenSince(t *testing.T) {
 	t.Parallel()
 	url := objstore.FolderURL(t.TempDir())
-	neighbour, c := testcluster.Start(t, archivingTo(url)), testcluster.Start(t, archivingTo(url))
-	awaitArchive(t, neighbour.Leader())
-	awaitArchive(t, c.Leader())
+	neighbour, c := testcluster.Start(t, testnode.ArchivingTo(url)), testcluster.Start(t, testnode.ArchivingTo(url))
+	testnode.AwaitArchive(t, neighbour.Leader())
+	testnode.AwaitArchive(t, c.Leader())
 	c.Do("RPUSH", "queue", "a", "b")
 	c.Do("MSET", "gone", "1", "\xff *", "old")
 	c.Do("FLUSHALL")
@@ -27,17 +29,17 @@ func TestUndoOfKeysThatWereWrittenSince(t *testing.T) {
 	restore := func(flags string) []string {
 		return strings.Fields("restore --before FLUSHALL --addr " + c.Leader().RespAddr + " " + flags)
 	}
-	testenv.Contains(t, mustRun(t, restore("--only-missing --as old:* --dry-run")...), "1 key would be restored", "queue (database 0)")
-	mustFail(t, "one *", restore("--only-missing --as old:")...)
-	mustFail(t, "--to-db", restore("--only-missing --to-db 16")...)
-	testenv.Contains(t, mustRun(t, restore("--only-missing --as old:*")...), "1 key restored", `"\xff *" (database 0)`, "2 old values copied")
+	testenv.Contains(t, operator.MustRun(t, restore("--only-missing --as old:* --dry-run")...), "1 key would be restored", "queue (database 0)")
+	operator.MustFail(t, "one *", restore("--only-missing --as old:")...)
+	operator.MustFail(t, "--to-db", restore("--only-missing --to-db 16")...)
+	testenv.Contains(t, operator.MustRun(t, restore("--only-missing --as old:*")...), "1 key restored", `"\xff *" (database 0)`, "2 old values copied")
 	keys := slices.Sorted(slices.Values(c.Do("KEYS", "*").Strings()))
 	got := fmt.Sprint(keys, c.Do("LRANGE", "old:queue", "0", "-1").Strings(), c.Do("LRANGE", "queue", "0", "-1").Strings())
 	if got != "[gone old:queue old:\xff * queue \xff *] [a b] [c]" {
 		t.Errorf("%q", got)
 	}
-	mustFail(t, "not every old value has a place", restore("--keys queue --as old:*")...)
-	mustRun(t, restore("--to-db 9")...)
+	operator.MustFail(t, "not every old value has a place", restore("--keys queue --as old:*")...)
+	operator.MustRun(t, restore("--to-db 9")...)
 	testenv.Contains(t, c.Leader().Info("keyspace", "db9"), "keys=3,")
 }
 
@@ -51,10 +53,10 @@ func TestLargeValueBesideTheNewOne(t *testing.T) {
 	for i := range 30 {
 		c.Do("SET", fmt.Sprint("k", i), "v")
 	}
-	mustRun(t, "backup", "--addr", addr, "-o", file)
+	operator.MustRun(t, "backup", "--addr", addr, "-o", file)
 	c.Do("LPOP", "list")
-	mustFail(t, "no archive-url", "restore", "--before", "LPOP", "--addr", addr)
-	_, rest, _ := strings.Cut(mustRun(t, "restore", file, "--addr", addr, "--only-missing", "--as", "*.old"), "and 11 more; all are listed in ")
+	operator.MustFail(t, "no archive-url", "restore", "--before", "LPOP", "--addr", addr)
+	_, rest, _ := strings.Cut(operator.MustRun(t, "restore", file, "--addr", addr, "--only-missing", "--as", "*.old"), "and 11 more; all are listed in ")
 	listed, _, _ := strings.Cut(rest, "\n")
 	defer os.Remove(listed)
 	testenv.Contains(t, testenv.ReadText(t, listed), "list (database 0)")

@@ -9,6 +9,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/redoubtdb/redoubt/integration/internal/operator"
+	"github.com/redoubtdb/redoubt/integration/internal/talk"
+	"github.com/redoubtdb/redoubt/integration/internal/testnode"
 	"github.com/redoubtdb/redoubt/integration/testcluster"
 	"github.com/redoubtdb/redoubt/internal/base/objstore"
 	"github.com/redoubtdb/redoubt/internal/base/respclient"
@@ -17,53 +20,49 @@ import (
 
 const restoredLibrary = "#!lua name=lib\nredis.register_function('one', function() return 1 end)"
 
-func archivingTo(url string) testcluster.Options {
-	return testcluster.Options{Nodes: 1, Unchecked: true, Flags: []string{"--archive-url", url, "--archive-interval", "20ms"}}
-}
-
 func TestRestoreNamesWhatItLeavesOut(t *testing.T) {
 	t.Parallel()
 	url := objstore.FolderURL(t.TempDir())
-	old := testcluster.Start(t, archivingTo(url))
-	awaitArchive(t, old.Leader())
+	old := testcluster.Start(t, testnode.ArchivingTo(url))
+	testnode.AwaitArchive(t, old.Leader())
 	old.Do("FT.CREATE", "people", "ON", "HASH", "PREFIX", "1", "user:", "SCHEMA", "name", "TAG")
 	old.Do("FT.ALIASADD", "folk", "people")
 	old.Do("FUNCTION", "LOAD", restoredLibrary)
 	old.Do("HSET", "user:1", "name", "ann")
 	old.Do("SET", "", "nameless")
 	conn := old.Leader().Dial()
-	mustDo(t, conn, "ACL", "SETUSER", "root", "on", ">rootpw", "~*", "&*", "+@all")
-	mustDo(t, conn, "ACL", "SETUSER", "app", "on", ">apppw", "%R~user:*", "+@read", "(~x* &c +set)")
-	mustDo(t, conn, "AUTH", "root", "rootpw")
-	mustDo(t, conn, "ACL", "SETUSER", "default", "off")
-	users := mustDo(t, conn, "ACL", "LIST").Strings()
-	mustDo(t, conn, "FLUSHALL")
+	talk.MustDo(t, conn, "ACL", "SETUSER", "root", "on", ">rootpw", "~*", "&*", "+@all")
+	talk.MustDo(t, conn, "ACL", "SETUSER", "app", "on", ">apppw", "%R~user:*", "+@read", "(~x* &c +set)")
+	talk.MustDo(t, conn, "AUTH", "root", "rootpw")
+	talk.MustDo(t, conn, "ACL", "SETUSER", "default", "off")
+	users := talk.MustDo(t, conn, "ACL", "LIST").Strings()
+	talk.MustDo(t, conn, "FLUSHALL")
 	position := awaitPosition(t, "FLUSHALL", url)
 
-	fresh := testcluster.Start(t, archivingTo(url))
-	awaitArchive(t, fresh.Leader())
+	fresh := testcluster.Start(t, testnode.ArchivingTo(url))
+	testnode.AwaitArchive(t, fresh.Leader())
 	restore := []string{"restore", "--addr", fresh.Leader().RespAddr, "--archive", url, "--before", position}
-	testenv.Contains(t, mustRun(t, append(restore, "--keys", "user:*")...), "left out: 3 users (app, default, root)",
+	testenv.Contains(t, operator.MustRun(t, append(restore, "--keys", "user:*")...), "left out: 3 users (app, default, root)",
 		"left out: 1 function library (lib)", "left out: 1 search index (people)", "the default user was off")
 
 	// Now it is empty again, but has a past of its own.
 	fresh.Do("FLUSHALL")
-	mustFail(t, "(the cluster at --addr)", append(restore, "--only-missing", "--yes")...)
-	restore = append(restore, "--cluster", respclient.ParseInfo(mustDo(t, conn, "INFO", "raft").Str)["raft_cluster_id"])
-	testenv.Contains(t, mustRun(t, append(restore, "--only-missing", "--functions")...), "2 keys restored")
+	operator.MustFail(t, "(the cluster at --addr)", append(restore, "--only-missing", "--yes")...)
+	restore = append(restore, "--cluster", respclient.ParseInfo(talk.MustDo(t, conn, "INFO", "raft").Str)["raft_cluster_id"])
+	testenv.Contains(t, operator.MustRun(t, append(restore, "--only-missing", "--functions")...), "2 keys restored")
 	got := fmt.Sprint(fresh.Do("FT.SEARCH", "folk", "@name:{ann}").Elems[0].Int, fresh.Do("FCALL", "one", "0").Int,
 		fresh.Do("GET", "").Str, fresh.Do("ACL", "USERS").Strings())
 	if got != "1 1nameless[default]" {
 		t.Error(got)
 	}
 
-	mustRun(t, append(restore, "--users", "--yes")...)
-	conn = dial(t, fresh.Leader().RespAddr)
+	operator.MustRun(t, append(restore, "--users", "--yes")...)
+	conn = talk.Dial(t, fresh.Leader().RespAddr)
 	if v, _ := conn.Do("GET", "user:1"); !strings.HasPrefix(v.Str, "NOAUTH") {
 		t.Errorf("without a login: %v", v)
 	}
-	mustDo(t, conn, "AUTH", "root", "rootpw")
-	if got := mustDo(t, conn, "ACL", "LIST").Strings(); !slices.Equal(got, users) {
+	talk.MustDo(t, conn, "AUTH", "root", "rootpw")
+	if got := talk.MustDo(t, conn, "ACL", "LIST").Strings(); !slices.Equal(got, users) {
 		t.Errorf("the users are %q, not %q", got, users)
 	}
 }
@@ -86,7 +85,7 @@ func TestRestoreKeysFromABackup(t *testing.T) {
 	c.Do("PEXPIREAT", "small", fmt.Sprint(end.UnixMilli()))
 	c.Do("PEXPIREAT", "large", fmt.Sprint(end.UnixMilli()))
 	c.Do("HPEXPIREAT", "fields", fmt.Sprint(end.UnixMilli()), "FIELDS", "1", "f")
-	mustRun(t, "backup", "--addr", addr, "-o", file)
+	operator.MustRun(t, "backup", "--addr", addr, "-o", file)
 	if !time.Now().Before(end) { // The machine was so slow that the backup has them as expired.
 		lapsing = nil
 	}
@@ -95,15 +94,15 @@ func TestRestoreKeysFromABackup(t *testing.T) {
 	}
 
 	restore := []string{"restore", file, "--addr", addr}
-	testenv.Contains(t, mustRun(t, append(restore, "--dry-run")...), "dry run", "no users")
-	testenv.Contains(t, mustRun(t, append(restore, "--dry-run", "--keys", "a?b")...), "2 keys of cluster")
-	mustFail(t, "holds data", append(restore, "--keys", "doc")...)
-	mustRun(t, append(restore, "--keys", "doc", "--yes")...)
+	testenv.Contains(t, operator.MustRun(t, append(restore, "--dry-run")...), "dry run", "no users")
+	testenv.Contains(t, operator.MustRun(t, append(restore, "--dry-run", "--keys", "a?b")...), "2 keys of cluster")
+	operator.MustFail(t, "holds data", append(restore, "--keys", "doc")...)
+	operator.MustRun(t, append(restore, "--keys", "doc", "--yes")...)
 	if doc, other := c.Do("JSON.GET", "doc").Str, c.Do("GET", "a b").Str; doc != `{"a":1}` || other != "bad" {
 		t.Errorf("%q, %q", doc, other)
 	}
 	c.Await("the deadlines have passed", func() bool { return time.Now().After(end) })
-	mustRun(t, append(restore, "--keys", "*", "--yes")...)
+	operator.MustRun(t, append(restore, "--keys", "*", "--yes")...)
 	for _, name := range names {
 		if got := c.Do("GET", name).Str; got != "good" {
 			t.Errorf("%q is %q", name, got)

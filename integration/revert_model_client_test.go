@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/integration/internal/revertmodel"
+	"github.com/redoubtdb/redoubt/integration/internal/talk"
 	"github.com/redoubtdb/redoubt/integration/testcluster"
 	"github.com/redoubtdb/redoubt/internal/archive"
 	"github.com/redoubtdb/redoubt/internal/base/respclient"
@@ -28,10 +29,10 @@ type modelClient struct {
 }
 
 func newModelClient(t *testing.T, n *testcluster.Node) *modelClient {
-	c := &modelClient{t: t, node: n, conn: dial(t, n.RespAddr), dumps: map[string]string{}}
+	c := &modelClient{t: t, node: n, conn: talk.Dial(t, n.RespAddr), dumps: map[string]string{}}
 	for _, text := range revertmodel.Notes {
-		mustDo(t, c.conn, "SET", "note", text)
-		c.dumps["dump:"+text] = mustDo(t, c.conn, "DUMP", "note").Str
+		talk.MustDo(t, c.conn, "SET", "note", text)
+		c.dumps["dump:"+text] = talk.MustDo(t, c.conn, "DUMP", "note").Str
 	}
 	return c
 }
@@ -41,7 +42,7 @@ func newModelClient(t *testing.T, n *testcluster.Node) *modelClient {
 func (c *modelClient) play(s revertmodel.Scenario) (since, until string) {
 	for c.grace = 100 * time.Millisecond; ; c.grace *= 2 {
 		c.deadlines, c.lapses = map[int]int64{}, 0
-		mustDo(c.t, c.conn, "FLUSHALL")
+		talk.MustDo(c.t, c.conn, "FLUSHALL")
 		inTime := c.sendAll(s.Before)
 		since = c.nextMilli()
 		inTime = inTime && c.sendAll(s.Window)
@@ -70,7 +71,7 @@ func (c *modelClient) sendAll(steps []revertmodel.Step) (inTime bool) {
 }
 
 func (c *modelClient) now() int64 {
-	parts := mustDo(c.t, c.conn, "TIME").Strings()
+	parts := talk.MustDo(c.t, c.conn, "TIME").Strings()
 	seconds, _ := strconv.ParseInt(parts[0], 10, 64)
 	micros, _ := strconv.ParseInt(parts[1], 10, 64)
 	return seconds*1000 + micros/1000
@@ -142,7 +143,7 @@ func (c *modelClient) send(step revertmodel.Step) {
 	default:
 		lines = append(lines, calls...)
 	}
-	pipeline(c.t, c.conn, lines)
+	talk.Pipeline(c.t, c.conn, lines)
 }
 
 // readKeys is a script that returns the name, the expiry time and the contents of each key.
@@ -157,8 +158,8 @@ return all`
 func (c *modelClient) read() revertmodel.Data {
 	data := revertmodel.Data{}
 	for db := range revertmodel.Databases {
-		mustDo(c.t, c.conn, "SELECT", strconv.Itoa(db))
-		for _, key := range mustDo(c.t, c.conn, "EVAL_RO", readKeys, "0").Elems {
+		talk.MustDo(c.t, c.conn, "SELECT", strconv.Itoa(db))
+		for _, key := range talk.MustDo(c.t, c.conn, "EVAL_RO", readKeys, "0").Elems {
 			data[revertmodel.Key{DB: db, Name: key.Elems[0].Str}] = revertmodel.Value{
 				Text: strings.Join(key.Elems[2].Flat(), " "), Deadline: c.modelDeadline(key.Elems[1].Int),
 			}
@@ -179,9 +180,9 @@ func (c *modelClient) modelDeadline(expireAt int64) int {
 
 // awaitOthersGone waits until all that a dead client has sent is applied or dropped.
 func (c *modelClient) awaitOthersGone() {
-	own := mustDo(c.t, c.conn, "CLIENT", "ID").Int
+	own := talk.MustDo(c.t, c.conn, "CLIENT", "ID").Int
 	testcluster.AwaitWithin(c.t, testcluster.AwaitTimeout, "the command's connections are closed", func() bool {
-		for line := range strings.Lines(mustDo(c.t, c.conn, "CLIENT", "LIST").Str) {
+		for line := range strings.Lines(talk.MustDo(c.t, c.conn, "CLIENT", "LIST").Str) {
 			var id int64
 			if _, err := fmt.Sscanf(line, "id=%d", &id); err == nil && id > own {
 				return false
@@ -189,7 +190,7 @@ func (c *modelClient) awaitOthersGone() {
 		}
 		return true
 	})
-	mustDo(c.t, c.conn, "DEL", "nothing") // It follows in the log whatever is still on its way.
+	talk.MustDo(c.t, c.conn, "DEL", "nothing") // It follows in the log whatever is still on its way.
 }
 
 func (c *modelClient) skipLog() { c.logLength = len(c.node.Log()) }

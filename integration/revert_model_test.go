@@ -16,6 +16,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/integration/internal/cutoff"
 	"github.com/redoubtdb/redoubt/integration/internal/revertmodel"
+	"github.com/redoubtdb/redoubt/integration/internal/testnode"
 	"github.com/redoubtdb/redoubt/integration/testcluster"
 	"github.com/redoubtdb/redoubt/internal/base/objstore"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
@@ -67,8 +68,8 @@ func TestRevertAgainstItsModel(t *testing.T) {
 	for batch := range slices.Chunk(seeds, seedsPerNode) {
 		t.Run(fmt.Sprint("from ", batch[0]), func(t *testing.T) {
 			t.Parallel()
-			n := testcluster.Start(t, archivingTo(objstore.FolderURL(t.TempDir()))).Leader()
-			awaitArchive(t, n)
+			n := testcluster.Start(t, testnode.ArchivingTo(objstore.FolderURL(t.TempDir()))).Leader()
+			testnode.AwaitArchive(t, n)
 			for _, seed := range batch {
 				t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) { tryRevert(t, n, seed, tally) })
 			}

@@ -10,6 +10,9 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/integration/internal/cutoff"
+	"github.com/redoubtdb/redoubt/integration/internal/operator"
+	"github.com/redoubtdb/redoubt/integration/internal/talk"
+	"github.com/redoubtdb/redoubt/integration/internal/testnode"
 	"github.com/redoubtdb/redoubt/integration/testcluster"
 	"github.com/redoubtdb/redoubt/internal/archive"
 	"github.com/redoubtdb/redoubt/internal/base/objstore"
@@ -37,7 +40,7 @@ func sendLine(t *testing.T, conn *respclient.Conn, line string) string {
 		calls = append(calls, strings.Fields(call))
 	}
 	var texts []string
-	for _, reply := range pipeline(t, conn, calls) {
+	for _, reply := range talk.Pipeline(t, conn, calls) {
 		if reply.IsError() {
 			t.Fatalf("%.200s: %s", line, reply.Str)
 		}
@@ -58,11 +61,11 @@ func awaitFirstExpiry(t *testing.T, n *testcluster.Node) {
 }
 
 func startArchived(t *testing.T, flags ...string) (*testcluster.Node, *respclient.Conn) {
-	o := archivingTo(objstore.FolderURL(t.TempDir()))
+	o := testnode.ArchivingTo(objstore.FolderURL(t.TempDir()))
 	o.Flags = append(o.Flags, flags...)
 	n := testcluster.Start(t, o).Leader()
-	awaitArchive(t, n)
-	return n, dial(t, n.RespAddr)
+	testnode.AwaitArchive(t, n)
+	return n, talk.Dial(t, n.RespAddr)
 }
 
 func TestRevertOfABadDeploy(t *testing.T) {
@@ -75,16 +78,16 @@ func TestRevertOfABadDeploy(t *testing.T) {
 	awaitFirstExpiry(t, n)
 	sendLine(t, conn, "INCRBY a:from 10; INCR a:good; DEL a:left") // The deposit makes a:from look as if it were back.
 	const all = "MGET a:from a:to a:count a:good a:left a:lost a:ttl a:new other"
-	output, status := runRedoubt(t, revert...)
+	output, status := operator.Run(t, revert...)
 	testenv.Contains(t, fmt.Sprint(output, "status ", status), "6 matching keys", "Good writes", "1 key will be DELETED", "a:new",
 		"a:from (database 0)\n    before: string \"100\"\n    after:  string \"90\"\n    now:    string \"100\"", "--partial", "status 1")
-	mustRun(t, append(revert, "--partial", "--dry-run")...)
+	operator.MustRun(t, append(revert, "--partial", "--dry-run")...)
 	expectLine(t, conn, all, "100,110,6,2,,,,1,2")
-	testenv.Contains(t, mustRun(t, append(revert, "--partial")...), "5 of 6 keys reverted; 1 key left")
+	testenv.Contains(t, operator.MustRun(t, append(revert, "--partial")...), "5 of 6 keys reverted; 1 key left")
 	expectLine(t, conn, all, "100,100,5,2,,1,1,,2")
 	testenv.Contains(t, n.Log(), "revert", "a:*", "state=incomplete", "written=5 left=1")
 	sendLine(t, conn, "INCR a:count; SET a:new 1") // Both look as if they had never been reverted.
-	testenv.Contains(t, mustRun(t, append(revert, "--partial")...), "5 keys went back earlier")
+	testenv.Contains(t, operator.MustRun(t, append(revert, "--partial")...), "5 keys went back earlier")
 	expectLine(t, conn, all, "100,100,6,2,,1,1,1,2")
 }
 
@@ -98,18 +101,18 @@ func TestRevertKeepsGroupsWhole(t *testing.T) {
 	})
 	sendLine(t, conn, "UNLINK a:escrow") // A revert would send the same command.
 	const all, damaged = "MGET a:1 a:2 a:3 b:shop a:moved; SELECT 2; GET a:moved; SELECT 0", "60,95,1,5,,OK,7,OK"
-	output, status := runRedoubt(t, append(revert, "--db", "0", "--skip-conflicts")...)
+	output, status := operator.Run(t, append(revert, "--db", "0", "--skip-conflicts")...)
 	testenv.Contains(t, fmt.Sprint(output, "status ", status), "2 other keys", "b:shop (database 0)", "a:moved (database 2)",
 		"--db 2 --keys 'b:*'", "the search index index", "the consumer worker", "status 1")
-	mustFail(t, "1 key changed again", append(revert, "--allow-outside")...)
+	operator.MustFail(t, "1 key changed again", append(revert, "--allow-outside")...)
 	expectLine(t, conn, all, damaged)
 	revert = append(revert, "--keys", "b:*", "--skip-conflicts")
-	testenv.Contains(t, mustRun(t, revert...), "one transaction", "5 of 7 keys reverted; 2 keys left, with 1 conflict")
+	testenv.Contains(t, operator.MustRun(t, revert...), "one transaction", "5 of 7 keys reverted; 2 keys left, with 1 conflict")
 	expectLine(t, conn, all, "60,100,100,0,7,OK,,OK")
-	testenv.Contains(t, mustRun(t, append(revert, "--undo")...), "5 of 5 keys reverted")
+	testenv.Contains(t, operator.MustRun(t, append(revert, "--undo")...), "5 of 5 keys reverted")
 	expectLine(t, conn, all, damaged)
 	// The revert and its undo are no conflicts for a wider window.
-	mustRun(t, append(revert, "--until", archive.FormatTime(time.Now().UnixMilli()))...)
+	operator.MustRun(t, append(revert, "--until", archive.FormatTime(time.Now().UnixMilli()))...)
 	expectLine(t, conn, all, "100,100,100,0,7,OK,,OK")
 }
 
@@ -120,10 +123,10 @@ func TestRevertFollowsAGroupThroughASwap(t *testing.T) {
 	revert := revertOf(t, n.RespAddr, func() {
 		sendLine(t, conn, "SWAPDB 0 1; SELECT 1; MULTI; DECRBY a:1 5; INCRBY b:1 5; EXEC; SWAPDB 0 1; SELECT 0")
 	})
-	mustFail(t, "changed together with chosen keys", revert...)
-	mustFail(t, "the other database of SWAPDB 0 1", append(revert, "--db", "0")...)
+	operator.MustFail(t, "changed together with chosen keys", revert...)
+	operator.MustFail(t, "the other database of SWAPDB 0 1", append(revert, "--db", "0")...)
 	sendLine(t, conn, "INCR b:1")
-	mustRun(t, append(revert, "--keys", "b:*", "--skip-conflicts")...)
+	operator.MustRun(t, append(revert, "--keys", "b:*", "--skip-conflicts")...)
 	expectLine(t, conn, "MGET a:1 b:1", "95,106")
 }
 
@@ -136,7 +139,7 @@ func TestRevertSeesAKeyThatWasProlonged(t *testing.T) {
 	})
 	confirmed := sendLine(t, conn, "PERSIST a:hold") == "1" // A slow machine may come too late.
 	awaitFirstExpiry(t, n)
-	output, status := runRedoubt(t, revert...)
+	output, status := operator.Run(t, revert...)
 	if got := sendLine(t, conn, "GET a:payer"); confirmed != (got == "60") || confirmed != (status == 1) {
 		t.Errorf("confirmed: %t, but the payer has %s after status %d:\n%s", confirmed, got, status, output)
 	}
@@ -146,7 +149,7 @@ func TestRevertKeepsTheOpenBucketOfARule(t *testing.T) {
 	t.Parallel()
 	n, conn := startArchived(t)
 	sendLine(t, conn, "TS.CREATE a:raw; TS.CREATE sum; TS.CREATERULE a:raw sum AGGREGATION sum 1000; TS.ADD a:raw 10 500; TS.ADD a:raw 20 500")
-	mustRun(t, revertOf(t, n.RespAddr, func() { sendLine(t, conn, "TS.ADD a:raw 30 999") })...)
+	operator.MustRun(t, revertOf(t, n.RespAddr, func() { sendLine(t, conn, "TS.ADD a:raw 30 999") })...)
 	expectLine(t, conn, "TS.ADD a:raw 40 1; TS.ADD a:raw 1500 1; TS.RANGE sum 0 0", "40,1500,0,1001")
 }
 
@@ -157,7 +160,7 @@ func TestRevertOfManyKeysIsOneTransaction(t *testing.T) {
 	const keys = 100_000
 	n, conn := startArchived(t)
 	setAll := func(value string) {
-		mustDo(t, conn, "EVAL", "for i = 1, ARGV[1] do redis.call('SET', 'a:' .. i, ARGV[2]) end", "0", strconv.Itoa(keys), value)
+		talk.MustDo(t, conn, "EVAL", "for i = 1, ARGV[1] do redis.call('SET', 'a:' .. i, ARGV[2]) end", "0", strconv.Itoa(keys), value)
 	}
 	setAll("5")
 	revert := revertOf(t, n.RespAddr, func() {
@@ -183,9 +186,9 @@ func TestRevertOfManyKeysIsOneTransaction(t *testing.T) {
 	if len(commands) != 2 || strings.Contains(first.Log(), "--password") {
 		t.Fatalf("want two commands without a password:\n%s", first.Log())
 	}
-	mustRun(t, commands[0]...)
+	operator.MustRun(t, commands[0]...)
 	expectLine(t, conn, "MGET a:1 a:100000 a:alone", "6,6,")
-	mustRun(t, commands[1]...)
+	operator.MustRun(t, commands[1]...)
 	expectLine(t, conn, "MGET a:1 a:100000 a:alone", "6,6,1")
 }
 
@@ -194,9 +197,9 @@ func TestRevertWithSmallEntries(t *testing.T) {
 	t.Parallel()
 	n, conn := startArchived(t, "--raft-max-entry-bytes", "65536", "--batch-entry-bytes", "32768")
 	revert := revertOf(t, n.RespAddr, func() {
-		mustDo(t, conn, "EVAL", "for i = 1, 3000 do redis.call('SET', 'a:' .. ('x'):rep(80) .. i, 1) end", "0")
+		talk.MustDo(t, conn, "EVAL", "for i = 1, 3000 do redis.call('SET', 'a:' .. ('x'):rep(80) .. i, 1) end", "0")
 	})
-	testenv.Contains(t, mustRun(t, revert...), "raft-max-entry-bytes", "cannot hold 1 group", "3000 of 3000 keys")
+	testenv.Contains(t, operator.MustRun(t, revert...), "raft-max-entry-bytes", "cannot hold 1 group", "3000 of 3000 keys")
 	expectLine(t, conn, "DBSIZE", "0")
 }
 
@@ -204,25 +207,25 @@ func TestRevertRefusesAnArchiveThatStaysBehind(t *testing.T) {
 	testenv.FullOnly(t, "TestRevertKeepsGroupsWhole")
 	t.Parallel()
 	folder, saved := t.TempDir(), t.TempDir()
-	n := testcluster.Start(t, archivingTo(objstore.FolderURL(folder))).Leader()
-	awaitArchive(t, n)
-	conn := dial(t, n.RespAddr)
+	n := testcluster.Start(t, testnode.ArchivingTo(objstore.FolderURL(folder))).Leader()
+	testnode.AwaitArchive(t, n)
+	conn := talk.Dial(t, n.RespAddr)
 	revert := revertOf(t, n.RespAddr, func() { sendLine(t, conn, "SET a:1 bad") })
-	mustRun(t, append(revert, "--dry-run")...)
+	operator.MustRun(t, append(revert, "--dry-run")...)
 	testenv.Must(t, os.CopyFS(saved, os.DirFS(folder)))
 	sendLine(t, conn, "SET a:1 bad")
-	mustFail(t, "conflicts cannot be told", append(revert, "--archive", saved)...)
+	operator.MustFail(t, "conflicts cannot be told", append(revert, "--archive", saved)...)
 	expectLine(t, conn, "GET a:1", "bad")
 }
 
 func TestRevertRefusesTheArchiveOfAnotherCluster(t *testing.T) {
 	t.Parallel()
 	folder := t.TempDir()
-	other := testcluster.Start(t, archivingTo(objstore.FolderURL(folder))).Leader()
-	awaitArchive(t, other)
+	other := testcluster.Start(t, testnode.ArchivingTo(objstore.FolderURL(folder))).Leader()
+	testnode.AwaitArchive(t, other)
 	n, conn := startArchived(t)
 	revert := revertOf(t, n.RespAddr, func() { sendLine(t, conn, "SET a:1 bad") })
-	mustFail(t, "not the cluster at --addr", append(revert, "--archive", folder)...)
+	operator.MustFail(t, "not the cluster at --addr", append(revert, "--archive", folder)...)
 }
 
 // The commands of a pipeline share a log entry, so both commands must look inside of one.
@@ -232,7 +235,7 @@ func TestHistoryAndRevertByPosition(t *testing.T) {
 	n, conn := startArchived(t)
 	sendLine(t, conn, "SET k* 1; SET kx 1; INCR k*; INCR kx; MULTI; INCR k*; INCR k*; EXEC; SET ky 1")
 	history := func() (positions []string, values string) {
-		_, text, _ := strings.Cut(mustRun(t, "archive", "history", "k*", "--addr", n.RespAddr), "VALUE AFTER IT\n")
+		_, text, _ := strings.Cut(operator.MustRun(t, "archive", "history", "k*", "--addr", n.RespAddr), "VALUE AFTER IT\n")
 		for line := range strings.Lines(text) {
 			words := strings.Fields(line)
 			positions = append(positions, words[1])
@@ -242,11 +245,11 @@ func TestHistoryAndRevertByPosition(t *testing.T) {
 	}
 	at, _ := history()
 	revert := []string{"revert", "--addr", n.RespAddr, "--keys", "*", "--yes"}
-	mustFail(t, "ends before it begins", append(revert, "--first", at[3], "--last", at[1])...)
-	mustFail(t, "no write at", append(revert, "--first", at[1], "--last", at[3]+"0")...)
-	mustFail(t, "write it as", append(revert, "--first", at[1], "--until", "1s ago")...)
-	mustFail(t, "changed again", append(revert, "--first", at[1], "--last", at[1], "--dry-run")...)
-	mustRun(t, append(revert, "--first", at[1], "--last", at[3])...)
+	operator.MustFail(t, "ends before it begins", append(revert, "--first", at[3], "--last", at[1])...)
+	operator.MustFail(t, "no write at", append(revert, "--first", at[1], "--last", at[3]+"0")...)
+	operator.MustFail(t, "write it as", append(revert, "--first", at[1], "--until", "1s ago")...)
+	operator.MustFail(t, "changed again", append(revert, "--first", at[1], "--last", at[1], "--dry-run")...)
+	operator.MustRun(t, append(revert, "--first", at[1], "--last", at[3])...)
 	expectLine(t, conn, "MGET k* kx ky; FLUSHALL; SET k* 9 PX 20", "1,1,1,OK,OK")
 	awaitFirstExpiry(t, n)
 	sendLine(t, conn, "SET other 1") // An expiry alone is not uploaded at once.
@@ -261,33 +264,33 @@ func TestRevertOfEveryType(t *testing.T) {
 	sendLine(t, conn, `SELECT 3; HSET a:h f 1 g 2; HEXPIRE a:h 9000 FIELDS 1 f; RPUSH a:l x; EXPIRE a:l 9000; SADD a:s x; ZADD a:z 1 x;
 		XADD a:x 1 f v; XGROUP CREATE a:x g 0; JSON.SET a:j $ [1]; BF.ADD a:b x; CF.ADD a:c x; CMS.INITBYDIM a:m 9 2; TOPK.RESERVE a:k 2;
 		TDIGEST.CREATE a:d; FT.SUGADD a:g xx 1; TS.CREATE a:t; TS.CREATE a:u; TS.CREATERULE a:t a:u AGGREGATION sum 10; TS.ADD a:t 1 1`)
-	sendAll(t, conn, []string{"SET", "a:\xff large", incompressible(6 << 20)})
+	talk.SendAll(t, conn, []string{"SET", "a:\xff large", incompressible(6 << 20)})
 	const all = `HGETALL a:h; HPEXPIRETIME a:h FIELDS 2 f g; PEXPIRETIME a:l; SMEMBERS a:s; ZSCORE a:z x; XINFO GROUPS a:x; JSON.GET a:j;
 		BF.CARD a:b; CF.COUNT a:c y; CMS.QUERY a:m x; TOPK.LIST a:k; TDIGEST.MAX a:d; FT.SUGLEN a:g; TS.RANGE a:t - +; DBSIZE`
 	want := sendLine(t, conn, all)
 	revert := revertOf(t, n.RespAddr, func() {
 		sendLine(t, conn, `HPERSIST a:h FIELDS 1 f; PERSIST a:l; SET a:s x; ZADD a:z 2 x; XREADGROUP GROUP g c STREAMS a:x >; JSON.SET a:j $ 2;
 			BF.ADD a:b y; CF.ADD a:c y; CMS.INCRBY a:m x 1; TOPK.ADD a:k x; TDIGEST.ADD a:d 1; FT.SUGADD a:g yy 1; TS.ADD a:t 2 5`)
-		sendAll(t, conn, []string{"DEL", "a:\xff large"})
+		talk.SendAll(t, conn, []string{"DEL", "a:\xff large"})
 	})
 	sendLine(t, conn, "ACL SETUSER reader on >pw ~* +@all -restore; CONFIG SET maxmemory 5mb")
-	mustFail(t, "not enough memory", append(revert, "--dry-run")...)
+	operator.MustFail(t, "not enough memory", append(revert, "--dry-run")...)
 	sendLine(t, conn, "CONFIG SET maxmemory 0")
-	mustFail(t, "NOPERM", append(revert, "--dry-run", "--user", "reader", "--password", "pw")...)
-	testenv.Contains(t, mustRun(t, revert...), "14 of 14 keys")
+	operator.MustFail(t, "NOPERM", append(revert, "--dry-run", "--user", "reader", "--password", "pw")...)
+	testenv.Contains(t, operator.MustRun(t, revert...), "14 of 14 keys")
 	expectLine(t, conn, all, want)
 	testenv.Contains(t, sendLine(t, conn, "TS.INFO a:t"), "a:u,10")
-	testenv.Contains(t, mustRun(t, revert...), "14 keys went back earlier")
+	testenv.Contains(t, operator.MustRun(t, revert...), "14 keys went back earlier")
 }
 
 func TestRevertOverTLS(t *testing.T) {
 	testenv.FullOnly(t, "TestRevertOfABadDeploy")
 	t.Parallel()
-	s := startSecure(t)
+	s := testnode.StartSecure(t)
 	sendLine(t, s.Conn, "SET a:1 good")
-	revert := revertOf(t, s.addr, func() { sendLine(t, s.Conn, "SET a:1 bad") })
-	mustRun(t, append(revert, "--archive", s.c.Nodes[0].Dir, "--password", "secret", "--tls",
-		"--cacert", s.file("ca.crt"), "--cert", s.file("app.crt"), "--key", s.file("app.key"))...)
+	revert := revertOf(t, s.Addr, func() { sendLine(t, s.Conn, "SET a:1 bad") })
+	operator.MustRun(t, append(revert, "--archive", s.Cluster.Nodes[0].Dir, "--password", "secret", "--tls",
+		"--cacert", s.File("ca.crt"), "--cert", s.File("app.crt"), "--key", s.File("app.key"))...)
 	expectLine(t, s.Conn, "GET a:1", "good")
 }
 
@@ -296,31 +299,31 @@ func TestRevertBesideWritesAndAFailover(t *testing.T) {
 	testenv.FullOnly(t, "the tests of package revert")
 	t.Parallel()
 	const keys, damage = 3000, 1000
-	o := archivingTo(objstore.FolderURL(t.TempDir()))
+	o := testnode.ArchivingTo(objstore.FolderURL(t.TempDir()))
 	o.Nodes, o.Flags = 3, append(o.Flags, "--cluster-enabled", "yes", "--cluster-enforce-slots", "yes")
 	c := testcluster.Start(t, o)
 	leader := c.Leader()
-	awaitArchive(t, leader)
+	testnode.AwaitArchive(t, leader)
 	forAll := func(command string, args ...string) []respclient.Value {
 		var calls [][]string
 		for i := range keys {
 			calls = append(calls, append([]string{command, fmt.Sprint("a:", i)}, args...))
 		}
-		return pipeline(t, dial(t, c.Leader().RespAddr), calls)
+		return talk.Pipeline(t, talk.Dial(t, c.Leader().RespAddr), calls)
 	}
 	forAll("SET", "0")
 	revert := append(revertOf(t, c.Followers()[0].RespAddr, func() { forAll("INCRBY", strconv.Itoa(damage)) }), "--partial")
 	first := testcluster.Execute(t, "revert", t.TempDir()+"/log", append([]string{testcluster.Binary(t)}, revert...)...)
 	c.Await("it writes", func() bool { return leader.Info("commandstats", "cmdstat_restore") != "" || !first.Running() })
-	want, conn := make([]int64, keys), dial(t, leader.RespAddr)
+	want, conn := make([]int64, keys), talk.Dial(t, leader.RespAddr)
 	for i := range 40 {
-		want[i] = mustDo(t, conn, "INCR", fmt.Sprint("a:", i)).Int
+		want[i] = talk.MustDo(t, conn, "INCR", fmt.Sprint("a:", i)).Int
 	}
 	leader.Kill9()
 	first.Wait()
 	t.Log(first.Log())
-	awaitArchive(t, c.Leader())
-	output := mustRun(t, revert...)
+	testnode.AwaitArchive(t, c.Leader())
+	output := operator.MustRun(t, revert...)
 	for i, got := range forAll("INCRBY", "0") {
 		named := strings.Contains(output, fmt.Sprintf(" a:%d (database 0)\n", i))
 		if got.Int != want[i] || got.Int > damage && !named {
@@ -332,11 +335,11 @@ func TestRevertBesideWritesAndAFailover(t *testing.T) {
 func TestRevertIsCutOff(t *testing.T) {
 	testenv.FullOnly(t, "TestRevertOfABadDeploy")
 	t.Parallel()
-	o := archivingTo(objstore.FolderURL(t.TempDir()))
+	o := testnode.ArchivingTo(objstore.FolderURL(t.TempDir()))
 	o.Password = "secret"
 	s := testcluster.StartShards(t, 2, o)
 	for _, shard := range s.All {
-		awaitArchive(t, shard.Leader())
+		testnode.AwaitArchive(t, shard.Leader())
 	}
 	want := map[string]string{"a:1": "", "a:2": "", "a:3": "", "a:4": ""}
 	forAll := func(command string, args ...string) {
@@ -360,7 +363,7 @@ func TestRevertIsCutOff(t *testing.T) {
 			}
 		},
 		Check: func(last cutoff.Result) error {
-			err := succeeded(last)
+			err := cutoff.Succeeded(last)
 			for key := range want {
 				if got := s.Owner(key).Do("GET", key).Str; got != want[key] {
 					err = errors.Join(err, fmt.Errorf("%s is %s, want %s", key, got, want[key]))
@@ -372,7 +375,7 @@ func TestRevertIsCutOff(t *testing.T) {
 	for _, shard := range s.All {
 		shard.Do("FLUSHALL")
 	}
-	if output := mustRun(t, "archive", "history", "a:1", "--addr", addr, "--password", "secret"); strings.Count(output, "FLUSHALL") != 1 {
+	if output := operator.MustRun(t, "archive", "history", "a:1", "--addr", addr, "--password", "secret"); strings.Count(output, "FLUSHALL") != 1 {
 		t.Errorf("only the flush of its own shard belongs to a key's history:\n%s", output)
 	}
 }

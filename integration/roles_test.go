@@ -1,37 +1,26 @@
 package integration
 
 import (
-	"net"
 	"os/exec"
 	"slices"
 	"strings"
 	"testing"
 
+	"github.com/redoubtdb/redoubt/integration/internal/oracle"
+	"github.com/redoubtdb/redoubt/integration/internal/talk"
+	"github.com/redoubtdb/redoubt/integration/internal/testnode"
 	"github.com/redoubtdb/redoubt/integration/testcluster"
 	"github.com/redoubtdb/redoubt/internal/base/respclient"
 	"github.com/redoubtdb/redoubt/internal/testkit/bothways"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
-// awaitFollower waits until INFO and ROLE show n as a connected replica of lead, at the leader's offset.
-func awaitFollower(c *testcluster.Cluster, n, lead *testcluster.Node) {
-	host, port, _ := net.SplitHostPort(lead.RespAddr)
-	c.Await(n.ID+" follows "+lead.ID, func() bool {
-		master, f := lead.Fields("replication"), n.Fields("replication")
-		role, err := n.Try("ROLE")
-		return err == nil && f["role"] == "slave" && f["master_host"] == host && f["master_port"] == port &&
-			f["master_link_status"] == "up" && f["slave_repl_offset"] == master["master_repl_offset"] &&
-			f["master_replid"] == master["master_replid"] &&
-			slices.Equal(role.Strings(), []string{"slave", host, port, "connected", f["slave_repl_offset"]})
-	})
-}
-
 // awaitLeader waits until n is the leader and all other running nodes follow it.
 func awaitLeader(c *testcluster.Cluster, n *testcluster.Node) {
 	c.Await(n.ID+" leads", func() bool { return n.Info("replication", "role") == "master" })
 	for _, other := range c.Up() {
 		if other != n {
-			awaitFollower(c, other, n)
+			testnode.AwaitFollower(c, other, n)
 		}
 	}
 }
@@ -60,7 +49,7 @@ func TestRoles(t *testing.T) {
 	awaitLeader(c, second)
 
 	t.Log("REPLICAOF of a member, on a follower: that member leads")
-	host, port := splitAddr(t, lead.RespAddr)
+	host, port := talk.SplitAddr(t, lead.RespAddr)
 	followers[1].Do("REPLICAOF", host, port)
 	awaitLeader(c, lead)
 	if v := followers[1].Do("SLAVEOF", host, port); v.Str != "OK Already connected to specified master" {
@@ -68,7 +57,7 @@ func TestRoles(t *testing.T) {
 	}
 
 	t.Log("FAILOVER TO")
-	host, port = splitAddr(t, followers[1].RespAddr)
+	host, port = talk.SplitAddr(t, followers[1].RespAddr)
 	lead.Do("FAILOVER", "TO", host, port, "TIMEOUT", "20000")
 	awaitLeader(c, followers[1])
 	c.Await("the failover is over", func() bool {
@@ -93,7 +82,7 @@ func TestFailoverAbort(t *testing.T) {
 	lead, paused := c.Leader(), c.Followers()[0]
 	paused.Pause()
 	lead.Do("SET", "a", "1") // the target lacks it
-	host, port := splitAddr(t, paused.RespAddr)
+	host, port := talk.SplitAddr(t, paused.RespAddr)
 	lead.Do("FAILOVER", "TO", host, port)
 	if got := lead.Info("replication", "master_failover_state"); got != "waiting-for-sync" {
 		t.Errorf("master_failover_state:%s", got)
@@ -127,7 +116,7 @@ func TestFailoverToAReplicaThatHasJustDied(t *testing.T) {
 	c := testcluster.Start(t, testcluster.Options{Nodes: 3})
 	lead, dead := c.Leader(), c.Followers()[0]
 	dead.Kill9()
-	host, port := splitAddr(t, dead.RespAddr)
+	host, port := talk.SplitAddr(t, dead.RespAddr)
 	if _, err := lead.Try("FAILOVER", "TO", host, port); err == nil || !strings.Contains(err.Error(), "is not online") {
 		t.Errorf("FAILOVER: %v", err)
 	}
@@ -137,20 +126,20 @@ func TestFailoverToAReplicaThatHasJustDied(t *testing.T) {
 func TestReplicaOfJoins(t *testing.T) {
 	t.Parallel()
 	c := testcluster.Start(t, testcluster.Options{Nodes: 1})
-	host, port := splitAddr(t, c.Nodes[0].RespAddr)
+	host, port := talk.SplitAddr(t, c.Nodes[0].RespAddr)
 	n := c.Add()
 	n.Launch()
 	n.AwaitUp()
 	if role := n.Do("ROLE").Strings(); !slices.Equal(role, []string{"slave", "", "0", "connect", "-1"}) {
 		t.Errorf("ROLE of a node in no cluster: %q", role)
 	}
-	_, closedPort := splitAddr(t, testcluster.FreeAddr(t))
+	_, closedPort := talk.SplitAddr(t, testcluster.FreeAddr(t))
 	if _, err := n.Try("REPLICAOF", host, closedPort); err == nil {
 		t.Error("joined where nobody listens")
 	}
 	n.Do("REPLICAOF", host, port)
 	c.AwaitVoters(2)
-	awaitFollower(c, n, c.Nodes[0])
+	testnode.AwaitFollower(c, n, c.Nodes[0])
 	if _, err := n.Try("REPLICAOF", host, closedPort); err == nil || !strings.Contains(err.Error(), "is not a member of this cluster") {
 		t.Errorf("REPLICAOF a stranger: %v", err)
 	}
@@ -163,7 +152,7 @@ func TestWaitEndsOnDisconnect(t *testing.T) {
 
 func testWaitEndsOnDisconnect(t *testing.T) {
 	t.Parallel()
-	c := startEitherWay(t, testcluster.Options{Nodes: 1})
+	c := testnode.StartEitherWay(t, testcluster.Options{Nodes: 1})
 	lead := c.Nodes[0]
 	conn := bothways.Dial(t, lead.RespAddr)
 	testenv.Must(t, respclient.NewConn(conn).Send("WAIT", "1", "0"))
@@ -182,10 +171,10 @@ var omittedInfoFields = map[string]bool{
 func TestInfoFields(t *testing.T) {
 	t.Parallel()
 	infos := make(map[string]string)
-	for name, addr := range map[string]string{"redis": startRedis(t), "redoubt": startRedoubt(t)} {
-		conn := dial(t, addr)
+	for name, addr := range map[string]string{"redis": oracle.StartRedis(t), "redoubt": testnode.Start(t)} {
+		conn := talk.Dial(t, addr)
 		for _, cmd := range []string{"CONFIG RESETSTAT", "SET a 1", "GET a", "INCRBY a x", "INFO everything"} {
-			v := mustDo(t, conn, strings.Fields(cmd)...)
+			v := talk.MustDo(t, conn, strings.Fields(cmd)...)
 			infos[name] = v.Str
 		}
 	}

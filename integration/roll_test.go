@@ -9,6 +9,9 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/redoubtdb/redoubt/integration/internal/operator"
+	"github.com/redoubtdb/redoubt/integration/internal/pace"
+	"github.com/redoubtdb/redoubt/integration/internal/testnode"
 	"github.com/redoubtdb/redoubt/integration/testcluster"
 )
 
@@ -17,16 +20,16 @@ func TestRoll(t *testing.T) {
 	t.Parallel()
 	c := testcluster.Start(t, testcluster.Options{Nodes: 3})
 	sentinels := c.Addrs()
-	load := startLoad(c, testcluster.LoadOptions{Writers: 4, Pause: time.Millisecond, Dial: func(string) (testcluster.Client, error) {
+	load := pace.StartLoad(c, testcluster.LoadOptions{Writers: 4, Pause: time.Millisecond, Dial: func(string) (testcluster.Client, error) {
 		return &goRedis{redis.NewFailoverClient(&redis.FailoverOptions{MasterName: "mymaster", SentinelAddrs: sentinels, Protocol: 2}), true}, nil
 	}})
-	load.AwaitAcks(scaled(300))
+	load.AwaitAcks(pace.Scaled(300))
 
 	// This test acts as the service manager. The restart command signals it by creating a file.
 	asked, ended, start := t.TempDir(), make(chan string, 1), time.Now()
 	lead := c.Leader().ID
 	go func() {
-		out, errs, code := cli(t, c.Nodes[0], "roll", "--restart-command", "touch "+asked+"/{id}")
+		out, errs, code := operator.Cluster(t, c.Nodes[0], "roll", "--restart-command", "touch "+asked+"/{id}")
 		if code != 0 {
 			out += errs
 		}
@@ -49,7 +52,7 @@ func TestRoll(t *testing.T) {
 			t.Errorf("%s ends with status %d", id, exit.Code)
 		}
 		c.ByID(id).Launch()
-		load.AwaitAcks(scaled(100))
+		load.AwaitAcks(pace.Scaled(100))
 		t.Logf("%s: longest pause in writes %s", id, load.LongestPause(from, time.Now()))
 	}
 	out := <-ended
@@ -63,10 +66,10 @@ func TestRoll(t *testing.T) {
 		t.Errorf("writes failed: %s", record)
 	}
 	record.Verify(c)
-	if st := mustStatus(t, c.Leader()); len(st.Members) != 3 {
+	if st := testnode.MustStatus(t, c.Leader()); len(st.Members) != 3 {
 		t.Errorf("%+v", st)
 	}
-	for _, m := range mustStatus(t, c.Leader()).Members {
+	for _, m := range testnode.MustStatus(t, c.Leader()).Members {
 		if m.Drained {
 			t.Errorf("%s is left drained", m.ID)
 		}

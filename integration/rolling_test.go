@@ -13,6 +13,8 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/redoubtdb/redoubt/integration/internal/pace"
+	"github.com/redoubtdb/redoubt/integration/internal/testnode"
 	"github.com/redoubtdb/redoubt/integration/testcluster"
 	"github.com/redoubtdb/redoubt/internal/base/respclient"
 	"github.com/redoubtdb/redoubt/internal/testkit/bothways"
@@ -24,13 +26,6 @@ type goRedis struct {
 	rdb     *redis.Client
 	retries bool
 }
-
-// go-redis would log the errors that it also returns.
-func init() { redis.SetLogger(quiet{}) }
-
-type quiet struct{}
-
-func (quiet) Printf(context.Context, string, ...any) {}
 
 // dialGoRedis returns a dialer of go-redis clients, with the default retries or without any.
 func dialGoRedis(retries bool) func(addr string) (testcluster.Client, error) {
@@ -87,16 +82,16 @@ func TestRollingRestart(t *testing.T) {
 const orderlyStopMax = 4 * time.Second // far above the usual time, but below every shutdown timeout
 
 func rolling(t *testing.T, c *testcluster.Cluster, order []*testcluster.Node, retries bool) {
-	load := startLoad(c, testcluster.LoadOptions{Writers: 4, Dial: dialGoRedis(retries), Pause: time.Millisecond})
+	load := pace.StartLoad(c, testcluster.LoadOptions{Writers: 4, Dial: dialGoRedis(retries), Pause: time.Millisecond})
 	for _, n := range order {
-		load.AwaitAcks(scaled(300))
+		load.AwaitAcks(pace.Scaled(300))
 		led := c.Leader() == n
 		from := time.Now()
 		exit := n.Term()
-		if exit.Code != 0 || tooSlow(exit.Took, orderlyStopMax) {
+		if exit.Code != 0 || pace.TooSlow(exit.Took, orderlyStopMax) {
 			t.Errorf("%s: exit status %d after %s", n.ID, exit.Code, exit.Took)
 		}
-		load.AwaitAcks(scaled(100))
+		load.AwaitAcks(pace.Scaled(100))
 		pause := load.LongestPause(from, time.Now())
 		start := time.Now()
 		n.Restart()
@@ -121,16 +116,16 @@ func rolling(t *testing.T, c *testcluster.Cluster, order []*testcluster.Node, re
 func TestHandOverUnderLoad(t *testing.T) {
 	t.Parallel()
 	c := testcluster.Start(t, testcluster.Options{Nodes: 3})
-	load := startLoad(c, testcluster.LoadOptions{Writers: 4})
+	load := pace.StartLoad(c, testcluster.LoadOptions{Writers: 4})
 	for range testenv.Size(2, 5) {
-		load.AwaitAcks(scaled(300))
+		load.AwaitAcks(pace.Scaled(300))
 		to := c.Followers()[0]
 		from := time.Now()
 		to.Promote()
 		if state := to.State(); state != "leader" {
 			t.Errorf("REPLICAOF NO ONE was answered by %s, whose state is %s", to.ID, state)
 		}
-		load.AwaitAcks(scaled(100))
+		load.AwaitAcks(pace.Scaled(100))
 		t.Logf("hand-over: longest pause in writes %s", load.LongestPause(from, time.Now()))
 	}
 	record := load.Stop()
@@ -152,7 +147,7 @@ func testPipelinesAtHandOver(t *testing.T) {
 	t.Parallel()
 	const depth = 100
 	clients, handOvers := testenv.Size(2, 4), testenv.Size(2, 5)
-	c := startEitherWay(t, testcluster.Options{Nodes: 3})
+	c := testnode.StartEitherWay(t, testcluster.Options{Nodes: 3})
 	stop := make(chan struct{})
 	var wg sync.WaitGroup
 	counts := make([]int, clients)

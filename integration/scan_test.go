@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/redoubtdb/redoubt/integration/internal/standalone"
 	"github.com/redoubtdb/redoubt/integration/testcluster"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
@@ -17,7 +18,7 @@ func TestScanGoesOnAtOtherNodesAndAfterAFailover(t *testing.T) {
 	c := testcluster.Start(t, testcluster.Options{Nodes: 3, StandalonePorts: true})
 	nodes := append(c.Followers(), c.Leader())
 	fill := fmt.Sprintf("for i = 1, %d do redis.call('set', 'k' .. i, 1) end return 1", keys)
-	dialStandalone(t, nodes[0]).expectScript(fill, "1")
+	standalone.Dial(t, nodes[0]).ExpectScript(fill, "1")
 	seen := map[string]bool{}
 	for page, cursor := 0, 0.0; page == 0 || cursor != 0; page++ {
 		if page == 20 {
@@ -25,9 +26,9 @@ func TestScanGoesOnAtOtherNodesAndAfterAFailover(t *testing.T) {
 			nodes = nodes[:2]
 			c.Leader()
 		}
-		client := dialStandalone(t, nodes[page%len(nodes)])
-		client.expect(fmt.Sprintf("SET new%d 1", page), "OK")
-		reply := strings.Fields(client.text(fmt.Sprintf("SCAN %.14g MATCH k*", cursor)))
+		client := standalone.Dial(t, nodes[page%len(nodes)])
+		client.Expect(fmt.Sprintf("SET new%d 1", page), "OK")
+		reply := strings.Fields(client.Text(fmt.Sprintf("SCAN %.14g MATCH k*", cursor)))
 		var err error
 		cursor, err = strconv.ParseFloat(reply[0], 64)
 		testenv.Must(t, err)

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/redoubtdb/redoubt/integration/internal/oracle"
+	"github.com/redoubtdb/redoubt/integration/internal/talk"
 	"github.com/redoubtdb/redoubt/integration/testcluster"
 	"github.com/redoubtdb/redoubt/internal/base/respclient"
 	"github.com/redoubtdb/redoubt/internal/testkit/replytest"
@@ -40,13 +42,13 @@ func (p scriptPattern) run(t *testing.T, addr, prefix string, clients []*respcli
 	t.Helper()
 	const rounds = 4
 	keys := []string{"4", prefix + "a", prefix + "b", prefix + "c", prefix + "d"}
-	channel, listener := keys[4], dial(t, addr)
-	mustDo(t, listener, "SUBSCRIBE", channel)
-	sendAll(t, clients[0], slices.Concat([]string{"EVAL", p.first}, keys))
+	channel, listener := keys[4], talk.Dial(t, addr)
+	talk.MustDo(t, listener, "SUBSCRIBE", channel)
+	talk.SendAll(t, clients[0], slices.Concat([]string{"EVAL", p.first}, keys))
 	call := []string{"EVAL", p.script}
 	if p.function {
 		call = []string{"FCALL", "f"}
-		sendAll(t, clients[0], []string{"FUNCTION", "LOAD", "REPLACE",
+		talk.SendAll(t, clients[0], []string{"FUNCTION", "LOAD", "REPLACE",
 			"#!lua name=l\nredis.register_function('f', function(KEYS, ARGV)\n" + p.script + "end)"})
 	}
 	for round := range rounds {
@@ -64,8 +66,8 @@ func (p scriptPattern) run(t *testing.T, addr, prefix string, clients []*respcli
 		}
 	}
 	slices.Sort(replies)
-	last := mustDo(t, clients[0], slices.Concat([]string{"EVAL", p.last}, keys)...)
-	mustDo(t, clients[0], "PUBLISH", channel, "the end")
+	last := talk.MustDo(t, clients[0], slices.Concat([]string{"EVAL", p.last}, keys)...)
+	talk.MustDo(t, clients[0], "PUBLISH", channel, "the end")
 	for messages := 0; ; messages++ {
 		v, err := listener.Receive()
 		testenv.Must(t, err)
@@ -82,11 +84,11 @@ func TestScriptPatterns(t *testing.T) {
 	c := testcluster.Start(t, testcluster.Options{
 		Nodes: 3, DefaultTimeouts: true, Flags: []string{"--follower-writes", "forward"},
 	})
-	addrs := []string{startRedis(t), c.Leader().RespAddr, c.Followers()[0].RespAddr}
+	addrs := []string{oracle.StartRedis(t), c.Leader().RespAddr, c.Followers()[0].RespAddr}
 	clients := make([][]*respclient.Conn, len(addrs))
 	for i, addr := range addrs {
 		for range 50 {
-			clients[i] = append(clients[i], dial(t, addr))
+			clients[i] = append(clients[i], talk.Dial(t, addr))
 		}
 	}
 	for n, p := range readScriptPatterns(t) {
@@ -118,22 +120,22 @@ func TestScriptsAtFollowers(t *testing.T) {
 	c := testcluster.Start(t, testcluster.Options{Nodes: 3, DefaultTimeouts: true})
 	leader, follower := c.Leader(), c.Followers()[0]
 	sha := follower.Do("SCRIPT", "LOAD", "return redis.call('publish', ARGV[1], 'm')").Str
-	f := dial(t, follower.RespAddr)
-	inExec := pipeline(t, f, [][]string{{"MULTI"}, {"SCRIPT", "LOAD", "return ("}, {"EXEC"}})[2]
+	f := talk.Dial(t, follower.RespAddr)
+	inExec := talk.Pipeline(t, f, [][]string{{"MULTI"}, {"SCRIPT", "LOAD", "return ("}, {"EXEC"}})[2]
 	if len(inExec.Elems) != 1 || !strings.Contains(inExec.Elems[0].Str, "Error compiling") {
 		t.Errorf("a malformed script: %s", replytest.Render(inExec))
 	}
 	for _, n := range []*testcluster.Node{leader, follower} {
-		mustDo(t, dial(t, n.RespAddr), "SUBSCRIBE", "news")
+		talk.MustDo(t, talk.Dial(t, n.RespAddr), "SUBSCRIBE", "news")
 	}
 	if got := leader.Do("EVALSHA", sha, "0", "news"); got.Int != 1 {
 		t.Errorf("on the leader: %s", replytest.Render(got))
 	}
-	sendAll(t, f, []string{"CONFIG", "SET", "follower-writes", "forward"})
-	if got := mustDo(t, f, "EVALSHA", sha, "0", "news"); got.Int != 2 {
+	talk.SendAll(t, f, []string{"CONFIG", "SET", "follower-writes", "forward"})
+	if got := talk.MustDo(t, f, "EVALSHA", sha, "0", "news"); got.Int != 2 {
 		t.Errorf("through a follower: %s", replytest.Render(got))
 	}
-	sendAll(t, dial(t, c.Followers()[1].RespAddr), []string{"SCRIPT", "FLUSH"})
+	talk.SendAll(t, talk.Dial(t, c.Followers()[1].RespAddr), []string{"SCRIPT", "FLUSH"})
 	c.Await("the script is gone", func() bool { return leader.Do("SCRIPT", "EXISTS", sha).Elems[0].Int == 0 })
 	c.CheckDigests()
 }

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -18,12 +17,13 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/redoubtdb/redoubt/fsm"
+	"github.com/redoubtdb/redoubt/integration/internal/operator"
+	"github.com/redoubtdb/redoubt/integration/internal/pace"
+	"github.com/redoubtdb/redoubt/integration/internal/testnode"
 	"github.com/redoubtdb/redoubt/integration/testcluster"
 	"github.com/redoubtdb/redoubt/internal/testkit/testcert"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
-
-const secret = "correct horse battery staple"
 
 // attackLayer is a raft.StreamLayer without credentials. It uses plain TCP, or TLS without a client certificate.
 type attackLayer struct {
@@ -48,9 +48,9 @@ func TestForgedRaftMessages(t *testing.T) {
 		mutualTLS bool
 		testcluster.Options
 	}{
-		"masterauth": {false, testcluster.Options{Password: secret, Nodes: 3}},
+		"masterauth": {false, testcluster.Options{Password: testnode.Secret, Nodes: 3}},
 		"mutual TLS": {true, testcluster.Options{}},
-		"everything": {true, testcluster.Options{Password: secret, Flags: openToClients, SentinelPorts: true}},
+		"everything": {true, testcluster.Options{Password: testnode.Secret, Flags: openToClients, SentinelPorts: true}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -72,7 +72,7 @@ func TestForgedRaftMessages(t *testing.T) {
 func forge(t *testing.T, c *testcluster.Cluster, byTLS bool) {
 	lead := c.Leader()
 	lead.Do("SET", "k", "v")
-	sum, term := c.CheckDigests(), mustStatus(t, lead).Term
+	sum, term := c.CheckDigests(), testnode.MustStatus(t, lead).Term
 
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	testenv.Must(t, err)
@@ -106,7 +106,7 @@ func forge(t *testing.T, c *testcluster.Cluster, byTLS bool) {
 	if now := c.CheckDigests(); now != sum {
 		t.Errorf("the state changed from %s to %s", sum, now)
 	}
-	if st := mustStatus(t, c.Leader()); st.Term != term || st.LeaderID != lead.ID {
+	if st := testnode.MustStatus(t, c.Leader()); st.Term != term || st.LeaderID != lead.ID {
 		t.Errorf("%s led in term %d, %s leads in term %d", lead.ID, term, st.LeaderID, st.Term)
 	}
 }
@@ -114,21 +114,21 @@ func forge(t *testing.T, c *testcluster.Cluster, byTLS bool) {
 // TestPasswords runs a cluster with requirepass and masterauth end to end, and tries to get in without them.
 func TestPasswords(t *testing.T) {
 	t.Parallel()
-	c := testcluster.Start(t, testcluster.Options{Nodes: 3, Password: secret})
+	c := testcluster.Start(t, testcluster.Options{Nodes: 3, Password: testnode.Secret})
 	lead := c.Leader()
 
-	if out := mustCLI(t, lead, "status", "--password", secret); !strings.Contains(out, "leader "+lead.ID) {
+	if out := operator.MustCluster(t, lead, "status", "--password", testnode.Secret); !strings.Contains(out, "leader "+lead.ID) {
 		t.Errorf("status:\n%s", out)
 	}
-	refusedCLI(t, lead, "the node asks for a password", "status")
-	refusedCLI(t, lead, "WRONGPASS", "transfer-leader", "--password", "guess")
-	mustCLI(t, lead, "transfer-leader", "--password", secret)
+	operator.RefusedCluster(t, lead, "the node asks for a password", "status")
+	operator.RefusedCluster(t, lead, "WRONGPASS", "transfer-leader", "--password", "guess")
+	operator.MustCluster(t, lead, "transfer-leader", "--password", testnode.Secret)
 
 	stranger := testcluster.New(t, testcluster.Options{Password: "guess", Unchecked: true}).Add()
 	stranger.ID, stranger.Flags = "stranger", []string{"--join", lead.RespAddr}
 	stranger.Launch()
 	c.Await("the stranger is told why", func() bool { return strings.Contains(stranger.Log(), "WRONGPASS") })
-	if st := mustStatus(t, c.Leader()); len(st.Members) != 3 {
+	if st := testnode.MustStatus(t, c.Leader()); len(st.Members) != 3 {
 		t.Errorf("%+v", st)
 	}
 
@@ -145,7 +145,7 @@ func TestPasswords(t *testing.T) {
 	if index := insider.InfoInt("raft", "raft_last_index"); index != 0 {
 		t.Errorf("a node with another secret has log entries up to %d", index)
 	}
-	if st := mustStatus(t, c.Leader()); len(st.Members) != 3 {
+	if st := testnode.MustStatus(t, c.Leader()); len(st.Members) != 3 {
 		t.Errorf("%+v", st)
 	}
 }
@@ -180,10 +180,6 @@ func (a *authority) issue(dir, name string) (cert, key string) {
 	return a.Issue(name, net.IPv4(127, 0, 0, 1)).Write(filepath.Join(dir, name+".crt"), filepath.Join(dir, name+".key"))
 }
 
-func tlsFlags(ca, cert, key string) []string {
-	return []string{"--tls-ca-cert-file", ca, "--tls-cert-file", cert, "--tls-key-file", key}
-}
-
 // TestTLSClients checks each tls-auth-clients mode with no, a trusted and an untrusted client certificate.
 func TestTLSClients(t *testing.T) {
 	t.Parallel()
@@ -201,13 +197,13 @@ func TestTLSClients(t *testing.T) {
 		t.Run(auth, func(t *testing.T) {
 			secure := testcluster.FreeAddr(t)
 			_, port, _ := net.SplitHostPort(secure)
-			c := testcluster.Start(t, testcluster.Options{Nodes: 1, Flags: append(tlsFlags(ca.file, cert, key), "--tls-port", port, "--tls-auth-clients", auth)})
+			c := testcluster.Start(t, testcluster.Options{Nodes: 1, Flags: append(testnode.TLSFlags(ca.file, cert, key), "--tls-port", port, "--tls-auth-clients", auth)})
 			c.Do("SET", "k", "v")
 			for _, try := range []struct {
 				what, cert, key string
 				want            bool
 			}{{"no certificate", "", "", tc.none}, {"an own certificate", clientCert, clientKey, tc.own}, {"a foreign certificate", foreignCert, foreignKey, tc.foreign}} {
-				out, err := redisCLITLS(secure, ca.file, try.cert, try.key)
+				out, err := operator.RedisCLITLS(secure, ca.file, try.cert, try.key)
 				if (err == nil && out == "v") != try.want {
 					t.Errorf("redis-cli with %s: %q, %v; want %v", try.what, out, err, try.want)
 				}
@@ -218,17 +214,6 @@ func TestTLSClients(t *testing.T) {
 			}
 		})
 	}
-}
-
-// redisCLITLS runs GET k with redis-cli over TLS.
-func redisCLITLS(addr, ca, cert, key string) (string, error) {
-	host, port, _ := net.SplitHostPort(addr)
-	args := []string{"-h", host, "-p", port, "--tls", "--cacert", ca}
-	if cert != "" {
-		args = append(args, "--cert", cert, "--key", key)
-	}
-	out, err := exec.Command("redis-cli", append(args, "GET", "k")...).Output()
-	return strings.TrimSpace(string(out)), err
 }
 
 func goRedisTLS(t *testing.T, addr string, ca *authority, cert, key string) (string, error) {
@@ -248,7 +233,7 @@ func goRedisTLS(t *testing.T, addr string, ca *authority, cert, key string) (str
 func startNodeTLS(t *testing.T, ca *authority, dir string, o testcluster.Options) (c *testcluster.Cluster, securePort string) {
 	t.Helper()
 	cert, key := ca.issue(dir, "node")
-	o.Flags = slices.Concat(o.Flags, tlsFlags(ca.file, cert, key), []string{"--node-tls"})
+	o.Flags = slices.Concat(o.Flags, testnode.TLSFlags(ca.file, cert, key), []string{"--node-tls"})
 	c = testcluster.New(t, o)
 	for i := range 3 {
 		n := c.Add()
@@ -273,8 +258,8 @@ func TestTLSBetweenNodes(t *testing.T) {
 	dir := t.TempDir()
 	ca := newAuthority(t, dir, "ca")
 	c, securePort := startNodeTLS(t, ca, dir, testcluster.Options{})
-	load := startLoad(c, testcluster.LoadOptions{Writers: 2})
-	load.AwaitAcks(scaled(100))
+	load := pace.StartLoad(c, testcluster.LoadOptions{Writers: 2})
+	load.AwaitAcks(pace.Scaled(100))
 	moment := time.Now()
 	lead := c.Leader()
 	lead.Kill9()
@@ -286,11 +271,11 @@ func TestTLSBetweenNodes(t *testing.T) {
 
 	other := newAuthority(t, dir, "other-ca")
 	otherCert, otherKey := other.issue(dir, "other")
-	stranger := testcluster.New(t, testcluster.Options{Unchecked: true, Flags: append(tlsFlags(other.file, otherCert, otherKey), "--node-tls")}).Add()
+	stranger := testcluster.New(t, testcluster.Options{Unchecked: true, Flags: append(testnode.TLSFlags(other.file, otherCert, otherKey), "--node-tls")}).Add()
 	stranger.ID, stranger.Flags = "stranger", []string{"--join", securePort}
 	stranger.Launch()
 	c.Await("the stranger is told why", func() bool { return strings.Contains(stranger.Log(), "certificate signed by unknown authority") })
-	if st := mustStatus(t, c.Leader()); len(st.Members) != 3 {
+	if st := testnode.MustStatus(t, c.Leader()); len(st.Members) != 3 {
 		t.Errorf("%+v", st)
 	}
 
@@ -301,7 +286,7 @@ func TestTLSBetweenNodes(t *testing.T) {
 	if index := stranger.InfoInt("raft", "raft_last_index"); index != 0 {
 		t.Errorf("a node with another authority's certificate has log entries up to %d", index)
 	}
-	if st := mustStatus(t, c.Leader()); len(st.Members) != 3 {
+	if st := testnode.MustStatus(t, c.Leader()); len(st.Members) != 3 {
 		t.Errorf("%+v", st)
 	}
 }

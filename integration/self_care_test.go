@@ -7,6 +7,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/redoubtdb/redoubt/integration/internal/operator"
 	"github.com/redoubtdb/redoubt/integration/testcluster"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
@@ -19,15 +20,15 @@ func TestRemovedNodeComesBack(t *testing.T) {
 	c.AwaitVoters(3)
 	n, lead := c.Followers()[0], c.Leader()
 	n.Term()
-	mustCLI(t, lead, "remove", n.ID)
+	operator.MustCluster(t, lead, "remove", n.ID)
 	c.Do("SET", "k", "v")
-	if _, errs, code := cli(t, lead, "check", "--voters", "3"); code != 1 || !strings.Contains(errs, "2 nodes vote") {
+	if _, errs, code := operator.Cluster(t, lead, "check", "--voters", "3"); code != 1 || !strings.Contains(errs, "2 nodes vote") {
 		t.Errorf("check: exit status %d, %s", code, errs)
 	}
-	testenv.Contains(t, mustCLI(t, lead, "check", "--patience", "1m"), "the cluster is healthy\nwarning: ")
+	testenv.Contains(t, operator.MustCluster(t, lead, "check", "--patience", "1m"), "the cluster is healthy\nwarning: ")
 	n.Launch()
 	c.Await("the node has copied the data", func() bool { return strings.Contains(n.Log(), "removed its old data") })
-	mustCLI(t, n, "check", "--voters", "3", "--patience", "1m")
+	operator.MustCluster(t, n, "check", "--voters", "3", "--patience", "1m")
 	if v := n.Do("GET", "k"); v.Str != "v" {
 		t.Errorf("GET k: %+v", v)
 	}
@@ -42,7 +43,7 @@ func TestRemovedNodeIsNotNeeded(t *testing.T) {
 	c.AwaitVoters(3)
 	n := c.Followers()[0]
 	n.Term()
-	mustCLI(t, c.Leader(), "remove", n.ID)
+	operator.MustCluster(t, c.Leader(), "remove", n.ID)
 	c.Join(c.Leader())
 	c.AwaitVoters(3)
 	n.Launch()
@@ -73,8 +74,8 @@ func TestLostNodeReplacesItself(t *testing.T) {
 	lost.Term()
 	testenv.Must(t, os.RemoveAll(lost.Dir))
 	lost.Restart("--join", lead.RespAddr)
-	mustCLI(t, lost, "check", "--voters", "3", "--patience", "1m")
-	mustCLI(t, lead, "remove", lost.ID)
+	operator.MustCluster(t, lost, "check", "--voters", "3", "--patience", "1m")
+	operator.MustCluster(t, lead, "remove", lost.ID)
 	c.Await("the node is back", func() bool { return strings.Contains(lost.Log(), "removed its old data") })
 	if v := lost.Do("GET", "k"); v.Str != "v" {
 		t.Errorf("GET k: %+v", v)
@@ -92,7 +93,7 @@ func TestStopWaitsForMajority(t *testing.T) {
 	testenv.Must(t, syscall.Kill(second.Pid(), syscall.SIGTERM))
 	c.Await("the node waits", func() bool { return strings.Contains(second.Log(), "not available: "+third.ID) })
 	c.Do("SET", "k", "v")
-	testenv.Contains(t, mustCLI(t, first, "status"), "waits until the others have a majority")
+	testenv.Contains(t, operator.MustCluster(t, first, "status"), "waits until the others have a majority")
 	third.Restart()
 	if exit := second.Wait(); exit.Code != 0 {
 		t.Errorf("exit status %d", exit.Code)

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/redoubtdb/redoubt/integration/internal/operator"
 	"github.com/redoubtdb/redoubt/integration/testcluster"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
@@ -24,7 +25,7 @@ func TestRulesAreRestoredOrNamed(t *testing.T) {
 	lead := source.Leader()
 	index := uint64(lead.Do("REDOUBT", "DIGEST").Elems[0].Int)
 	source.Await("the archive has all", func() bool { return lead.InfoInt("archive", "archive_to_index") >= index })
-	mustRun(t, "backup", file, "--addr", lead.RespAddr)
+	operator.MustRun(t, "backup", file, "--addr", lead.RespAddr)
 
 	plain := testcluster.Start(t, testcluster.Options{Nodes: 1}).Leader()
 	sharded := testcluster.StartShards(t, 2, testcluster.Options{Nodes: 1}).Owner("a").Leader()

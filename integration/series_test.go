@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"github.com/redoubtdb/redoubt/fsm/redisimport"
+	"github.com/redoubtdb/redoubt/integration/internal/operator"
+	"github.com/redoubtdb/redoubt/integration/internal/talk"
 	"github.com/redoubtdb/redoubt/integration/testcluster"
 	"github.com/redoubtdb/redoubt/internal/base/respclient"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
@@ -20,31 +22,31 @@ func TestTimeSeriesGetShards(t *testing.T) {
 	t.Parallel()
 	first := testcluster.Start(t, testcluster.Options{Nodes: 1}).Leader().RespAddr
 	second := testcluster.Start(t, testcluster.Options{Nodes: 1}).Leader().RespAddr
-	c, file := dial(t, first), filepath.Join(t.TempDir(), "dump.rdb")
+	c, file := talk.Dial(t, first), filepath.Join(t.TempDir(), "dump.rdb")
 	send := func(lines ...string) {
 		for _, line := range lines {
-			sendAll(t, c, strings.Fields(line))
+			talk.SendAll(t, c, strings.Fields(line))
 		}
 	}
 	send("SELECT 2", "TS.CREATE a LABELS all yes", "TS.CREATE b LABELS all yes", "TS.CREATERULE a b AGGREGATION sum 10", "TS.ADD a 1 5")
-	mustRun(t, "export", file, "--addr", first)
+	operator.MustRun(t, "export", file, "--addr", first)
 	refusal := testcluster.Execute(t, "add-shard", file+".log", testcluster.Binary(t),
 		"cluster", "add-shard", second, "--addr", first, "--yes")
 	if refusal.Wait().Code == 0 || !strings.Contains(refusal.Log(), `database 2: "a" to "b"`) {
 		t.Fatal(refusal.Log())
 	}
 	send("RENAME b {a}b", "TS.ADD b 7 1 LABELS all yes")
-	mustRun(t, "cluster", "add-shard", second, "--addr", first, "--yes")
-	mustRun(t, "cluster", "rebalance", "--addr", first, "--yes")
-	if output, status := runImport(t, file, "--addr", first, "--replace"); status != 1 || !strings.Contains(output, `rule to "b"`) {
+	operator.MustRun(t, "cluster", "add-shard", second, "--addr", first, "--yes")
+	operator.MustRun(t, "cluster", "rebalance", "--addr", first, "--yes")
+	if output, status := operator.Import(t, file, "--addr", first, "--replace"); status != 1 || !strings.Contains(output, `rule to "b"`) {
 		t.Errorf("exit status %d: %s", status, output)
 	}
-	if got := fmt.Sprint(mustDo(t, c, "TS.MGET", "LATEST", "FILTER", "all=yes").Flat()); got != "[a 1 5 b 7 1 {a}b 0 5]" {
+	if got := fmt.Sprint(talk.MustDo(t, c, "TS.MGET", "LATEST", "FILTER", "all=yes").Flat()); got != "[a 1 5 b 7 1 {a}b 0 5]" {
 		t.Error(got)
 	}
 	send("ACL SETUSER u on nopass +@all ~a", "AUTH u any")
-	testenv.Contains(t, fmt.Sprint(mustDo(t, c, "TS.QUERYINDEX", "all=yes").Flat()), "[a]")
-	testenv.Contains(t, mustDo(t, c, "TS.MRANGE", "-", "+", "FILTER", "all=yes").Str, "NOPERM")
+	testenv.Contains(t, fmt.Sprint(talk.MustDo(t, c, "TS.QUERYINDEX", "all=yes").Flat()), "[a]")
+	testenv.Contains(t, talk.MustDo(t, c, "TS.MRANGE", "-", "+", "FILTER", "all=yes").Str, "NOPERM")
 }
 
 // seriesSource imitates a Redis 8 without PSYNC. It answers what replies has, and passes the rest on to a node.
@@ -85,7 +87,7 @@ func TestImportOfTimeSeriesByDump(t *testing.T) {
 	}
 	run := func(replies map[string][]string, flags ...string) string {
 		from := seriesSource(t, source.Leader().RespAddr, replies)
-		output, _ := runImport(t, append([]string{from, "--addr", target.Leader().RespAddr}, flags...)...)
+		output, _ := operator.Import(t, append([]string{from, "--addr", target.Leader().RespAddr}, flags...)...)
 		return output
 	}
 	testenv.Contains(t, run(map[string][]string{"CONFIG GET ts-*": {"ts-duplicate-policy", "last"}}), `ts-duplicate-policy "last"`)
@@ -94,5 +96,5 @@ func TestImportOfTimeSeriesByDump(t *testing.T) {
 	testenv.Contains(t, run(nil), "2 keys were copied")
 	target.Do("TS.ADD", "a", "10", "0")
 	testenv.Contains(t, fmt.Sprint(target.Do("TS.GET", "b").Flat()), "[0 1.5]")
-	testenv.Contains(t, mustDo(t, dial(t, target.Leader().RespAddr), "CONFIG", "SET", "ts-retention-policy", "5").Str, "is fixed")
+	testenv.Contains(t, talk.MustDo(t, talk.Dial(t, target.Leader().RespAddr), "CONFIG", "SET", "ts-retention-policy", "5").Str, "is fixed")
 }

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/redoubtdb/redoubt/integration/internal/talk"
 	"github.com/redoubtdb/redoubt/integration/testcluster"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
@@ -24,17 +25,17 @@ func TestAddShardNamesWhatWillBreak(t *testing.T) {
 	c.Do("CLUSTER", "SLOTS")
 	testenv.Contains(t, operate(add+" --protect-clients --dry-run"), "This was a dry run")
 
-	mustDo(t, dial(t, node.StandaloneAddr), "SUBSCRIBE", "news")
+	talk.MustDo(t, talk.Dial(t, node.StandaloneAddr), "SUBSCRIBE", "news")
 	c.Do("CONFIG", "RESETSTAT") // That hides no client that is still connected.
-	web := dialHTTP(t, node.HTTPAPIAddr, "any")
+	web := talk.DialHTTP(t, node.HTTPAPIAddr, "any")
 	_, err := web.Do("GET", "k")
 	testenv.Must(t, err)
 	web.Close()
-	mustDo(t, dial(t, node.StandaloneAddr), "REDOUBT", "LINK", "INFO") // An idle proxy of 0.6.0 does no more.
-	router := dial(t, node.StandaloneAddr)
-	mustDo(t, router, "REDOUBT", "LINK", "ROUTES", "plain", "SPLITS")
-	mustDo(t, router, "MGET", "a", "b")
-	mustDo(t, router, "SUNION", "a", "b")
+	talk.MustDo(t, talk.Dial(t, node.StandaloneAddr), "REDOUBT", "LINK", "INFO") // An idle proxy of 0.6.0 does no more.
+	router := talk.Dial(t, node.StandaloneAddr)
+	talk.MustDo(t, router, "REDOUBT", "LINK", "ROUTES", "plain", "SPLITS")
+	talk.MustDo(t, router, "MGET", "a", "b")
+	talk.MustDo(t, router, "SUNION", "a", "b")
 	testenv.Contains(t, operate(add+" --protect-clients"), "nothing was changed", "Proxies that cannot route",
 		"Clients of the standalone port", "Clients of the nodes' HTTP API", "their applications get CROSSSLOT",
 		"CROSSSLOT: SUNION (1)\n", "has no standalone-port")

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/redoubtdb/redoubt/fsm/slots"
+	"github.com/redoubtdb/redoubt/integration/internal/talk"
 	"github.com/redoubtdb/redoubt/integration/testcluster"
 	"github.com/redoubtdb/redoubt/internal/base/changefeed"
 	"github.com/redoubtdb/redoubt/internal/base/respclient"
@@ -20,7 +21,7 @@ import (
 // expectText sends a command whose reply, or error, must contain a text.
 func expectText(t *testing.T, c *respclient.Conn, line, want string) {
 	t.Helper()
-	if v := mustDo(t, c, strings.Fields(line)...); !strings.Contains(fmt.Sprint(v), want) {
+	if v := talk.MustDo(t, c, strings.Fields(line)...); !strings.Contains(fmt.Sprint(v), want) {
 		t.Errorf("%s: got %v, want %s", line, v, want)
 	}
 }
@@ -72,7 +73,7 @@ func countUp(t *testing.T, s *testcluster.Shards) (acks *atomic.Int64, stop func
 	var stopped atomic.Bool
 	var wg sync.WaitGroup
 	acks = new(atomic.Int64)
-	conns := []*respclient.Conn{dial(t, s.All[0].Leader().RespAddr), dial(t, s.All[1].Leader().RespAddr)}
+	conns := []*respclient.Conn{talk.Dial(t, s.All[0].Leader().RespAddr), talk.Dial(t, s.All[1].Leader().RespAddr)}
 	wg.Go(func() {
 		for at := 0; !stopped.Load(); {
 			switch v, err := conns[at].Do("INCR", fmt.Sprint("n:", acks.Load()%16)); {
@@ -155,8 +156,8 @@ func TestFeedClientsOnShards(t *testing.T) {
 	t.Parallel()
 	s := testcluster.StartShards(t, 2, testcluster.Options{Nodes: 2})
 	first, second := s.All[0], s.All[1] // The first has the slot of {b}, the second that of {a}.
-	leader, follower := dial(t, first.Leader().RespAddr), dial(t, first.Followers()[0].RespAddr)
-	other := dial(t, second.Leader().RespAddr)
+	leader, follower := talk.Dial(t, first.Leader().RespAddr), talk.Dial(t, first.Followers()[0].RespAddr)
+	other := talk.Dial(t, second.Leader().RespAddr)
 	stream := changefeed.StreamName("f", first.ID)
 	ask := fmt.Sprint("ASK ", slots.Of([]byte(stream)), " ", first.Leader().RespAddr)
 
@@ -179,21 +180,21 @@ func TestFeedClientsOnShards(t *testing.T) {
 		t.Errorf("XREAD at a follower: %v %v", v, err)
 	}
 	for _, line := range []string{"ASKING", "MULTI", "SET {b}2 v", "XREADGROUP GROUP g c STREAMS " + stream + " >"} {
-		mustDo(t, leader, strings.Fields(line)...)
+		talk.MustDo(t, leader, strings.Fields(line)...)
 	}
 	expectText(t, leader, "EXEC", "{b}1")
 	expectText(t, leader, "XREADGROUP GROUP g c STREAMS "+stream+" >", "{b}2")
-	expectText(t, dial(t, s.Owner("__feed__:f").Leader().RespAddr), "XLEN __feed__:f", changefeed.CodeNoFeed)
+	expectText(t, talk.Dial(t, s.Owner("__feed__:f").Leader().RespAddr), "XLEN __feed__:f", changefeed.CodeNoFeed)
 	elsewhere := changefeed.StreamName("f", second.ID)
 	for _, name := range []string{stream, elsewhere} {
-		expectText(t, dial(t, s.Owner(name).Leader().RespAddr), "XADD "+name+" * f v", "can only be read")
+		expectText(t, talk.Dial(t, s.Owner(name).Leader().RespAddr), "XADD "+name+" * f v", "can only be read")
 	}
 
 	for user, keys := range map[string]string{
 		"whole": "~__feed__:f:* %R~{a}* %R~{b}*", "part": "~__feed__:f:* %R~{b}*", "unnamed": "%R~{a}* %R~{b}*",
 	} {
 		expectText(t, leader, "ACL SETUSER "+user+" on nopass +@stream +get "+keys, "OK")
-		c, want := dial(t, first.Leader().RespAddr), "NOPERM"
+		c, want := talk.Dial(t, first.Leader().RespAddr), "NOPERM"
 		if user == "whole" {
 			want = "{b}" + user
 		}
@@ -212,12 +213,12 @@ func TestFeedClientsOnShards(t *testing.T) {
 	}
 
 	// The stream is no key for keyspace events, but a client that caches it learns of new records.
-	events, tracker := dial(t, first.Leader().RespAddr), dial(t, first.Leader().RespAddr)
+	events, tracker := talk.Dial(t, first.Leader().RespAddr), talk.Dial(t, first.Leader().RespAddr)
 	expectText(t, leader, "CONFIG SET notify-keyspace-events KA", "OK")
-	mustDo(t, events, "PSUBSCRIBE", "__keyspace@*")
-	mustDo(t, tracker, "HELLO", "3")
+	talk.MustDo(t, events, "PSUBSCRIBE", "__keyspace@*")
+	talk.MustDo(t, tracker, "HELLO", "3")
 	expectText(t, tracker, "CLIENT TRACKING ON", "OK")
-	mustDo(t, tracker, "XLEN", stream)
+	talk.MustDo(t, tracker, "XLEN", stream)
 	expectText(t, leader, "XGROUP CREATECONSUMER "+stream+" g new", "1")
 	expectText(t, leader, "SET {b}3 v", "OK")
 	for c, want := range map[*respclient.Conn]string{events: "__keyspace@0__:{b}3", tracker: stream} {
@@ -228,6 +229,6 @@ func TestFeedClientsOnShards(t *testing.T) {
 
 	expectText(t, other, "FEED DROP f", "OK")
 	expectText(t, other, "FEED DROP f", changefeed.CodeNoFeed)
-	expectText(t, dial(t, s.Owner(stream).Leader().RespAddr), "XADD "+stream+" 1-1 f v", "1-1")
-	expectText(t, dial(t, s.Owner(stream).Leader().RespAddr), "XRANGE "+stream+" - +", "1-1")
+	expectText(t, talk.Dial(t, s.Owner(stream).Leader().RespAddr), "XADD "+stream+" 1-1 f v", "1-1")
+	expectText(t, talk.Dial(t, s.Owner(stream).Leader().RespAddr), "XRANGE "+stream+" - +", "1-1")
 }

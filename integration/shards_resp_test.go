@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/redoubtdb/redoubt/integration/internal/operator"
 	"github.com/redoubtdb/redoubt/integration/testcluster"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
@@ -21,7 +22,7 @@ func TestClusterToolsOnShards(t *testing.T) {
 		t.Helper()
 		var got string
 		testcluster.Await(t, line+" prints "+want, func() bool {
-			got = redisCLI(t, n, "", strings.Fields(line)...)
+			got = operator.RedisCLI(t, n, "", strings.Fields(line)...)
 			return strings.Contains(got, want)
 		}, func() string { return got })
 	}
@@ -31,7 +32,7 @@ func TestClusterToolsOnShards(t *testing.T) {
 		var err error
 		testcluster.Await(t, request+" is accepted", func() bool {
 			_, err = first.Try(strings.Fields(request)...)
-			return strings.Contains(redisCLI(t, first, "", "CLUSTER", "GETSLOTMIGRATIONS"), listed)
+			return strings.Contains(operator.RedisCLI(t, first, "", "CLUSTER", "GETSLOTMIGRATIONS"), listed)
 		}, func() string { return fmt.Sprint(err) })
 	}
 	await(first, "-c SET a alpha", "OK")
@@ -69,9 +70,9 @@ func TestRestartedShardClaimsNoSlots(t *testing.T) {
 	n.Term()
 	other.Kill9()
 	n.Restart()
-	testenv.Contains(t, redisCLI(t, n, "", "INFO", "cluster"), "cluster_enabled:1")
-	testenv.Contains(t, redisCLI(t, n, "", "CLUSTER", "SLOTS"), "LOADING")
-	testenv.Contains(t, redisCLI(t, n, "", "GET", "a"), "CLUSTERDOWN")
+	testenv.Contains(t, operator.RedisCLI(t, n, "", "INFO", "cluster"), "cluster_enabled:1")
+	testenv.Contains(t, operator.RedisCLI(t, n, "", "CLUSTER", "SLOTS"), "LOADING")
+	testenv.Contains(t, operator.RedisCLI(t, n, "", "GET", "a"), "CLUSTERDOWN")
 	if st, err := n.Try("REDOUBT", "SHARDS", "STATUS"); err == nil && strings.Contains(st.Str, `"0-16383"`) {
 		t.Errorf("the status gives all slots to one shard: %s", st.Str)
 	}

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/redoubtdb/redoubt/integration/internal/operator"
 	"github.com/redoubtdb/redoubt/integration/testcluster"
 )
 
@@ -13,7 +14,7 @@ func TestStrictCheckFailsNodesThatShareAnAddress(t *testing.T) {
 	c := testcluster.Start(t, testcluster.Options{Nodes: 3})
 	leader, follower := c.Leader(), c.Followers()[0]
 	check := []string{"cluster", "check", "--strict", "--addr", leader.RespAddr}
-	mustRun(t, append(check, "--patience", "20s")...)
+	operator.MustRun(t, append(check, "--patience", "20s")...)
 
 	host, port, _ := net.SplitHostPort(leader.RespAddr)
 	follower.Do("CONFIG", "SET", "replica-announce-ip", host, "replica-announce-port", port)
@@ -21,9 +22,9 @@ func TestStrictCheckFailsNodesThatShareAnAddress(t *testing.T) {
 	if status := leader.Do("REDOUBT", "STATUS").Str; !strings.Contains(status, shares) {
 		t.Errorf("the status lacks the finding: %s", status)
 	}
-	mustFail(t, follower.ID+": "+shares, check...)
-	mustRun(t, append(check, "--except", "addresses")...)
+	operator.MustFail(t, follower.ID+": "+shares, check...)
+	operator.MustRun(t, append(check, "--except", "addresses")...)
 
 	follower.Do("CONFIG", "SET", "replica-announce-port", "0")
-	mustRun(t, append(check, "--patience", "20s")...)
+	operator.MustRun(t, append(check, "--patience", "20s")...)
 }

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/redoubtdb/redoubt/integration/internal/pace"
 	"github.com/redoubtdb/redoubt/integration/testcluster"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
@@ -75,7 +76,7 @@ func TestTwoSites(t *testing.T) {
 	out, _, _ := clusterTool(t, b[0], "status")
 	testenv.Contains(t, out, "ITS LOSS WOULD COST", "ms of writes if it is gone for good", "nothing")
 
-	load := startLoad(c, testcluster.LoadOptions{Writers: 2, Pause: time.Millisecond})
+	load := pace.StartLoad(c, testcluster.LoadOptions{Writers: 2, Pause: time.Millisecond})
 	load.AwaitAcks(20)
 	_, errs, _ := clusterTool(t, b[0], "recover", "--zone", "b", "--yes")
 	testenv.Contains(t, errs, "the cluster is not lost")

@@ -11,6 +11,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/redoubtdb/redoubt/integration/internal/operator"
+	"github.com/redoubtdb/redoubt/integration/internal/pace"
+	"github.com/redoubtdb/redoubt/integration/internal/talk"
+	"github.com/redoubtdb/redoubt/integration/internal/testnode"
 	"github.com/redoubtdb/redoubt/integration/testcluster"
 	"github.com/redoubtdb/redoubt/internal/testkit/netfault"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
@@ -42,7 +46,7 @@ func TestSnapshotReachesFollower(t *testing.T) {
 	for i := range 300 {
 		sets = append(sets, []string{"SET", fmt.Sprintf("deadline:%d", i), "v", "EX", fmt.Sprint(1000 + i)})
 	}
-	sendAll(t, lead.Dial(), sets...)
+	talk.SendAll(t, lead.Dial(), sets...)
 	lead.Do("SET", "short", "v", "PX", "300")
 	watching := lead.Dial()
 	for _, words := range [][]string{{"SET", "watched", "1"}, {"WATCH", "watched"}, {"MULTI"}, {"SET", "mine", "1"}} {
@@ -54,9 +58,9 @@ func TestSnapshotReachesFollower(t *testing.T) {
 	away := c.Followers()[0]
 	index := away.InfoInt("raft", "raft_last_index")
 	away.Kill9()
-	load := startLoad(c, testcluster.LoadOptions{Writers: 4, ValueBytes: 100})
+	load := pace.StartLoad(c, testcluster.LoadOptions{Writers: 4, ValueBytes: 100})
 	c.Await("the log has grown", func() bool {
-		load.AwaitAcks(scaled(500))
+		load.AwaitAcks(pace.Scaled(500))
 		return lead.InfoInt("raft", "raft_last_index") > index+entriesHeld+100
 	})
 	lead.Do("SAVE")
@@ -68,7 +72,7 @@ func TestSnapshotReachesFollower(t *testing.T) {
 	if got := away.InfoInt("raft", "raft_snapshot_index"); got <= index {
 		t.Errorf("it has a snapshot of index %d, its log ended at %d", got, index)
 	}
-	load.AwaitAcks(scaled(200))
+	load.AwaitAcks(pace.Scaled(200))
 	record := load.Stop()
 	c.CheckDigests()
 	record.VerifyAt(c, away)
@@ -84,7 +88,7 @@ func TestSnapshotReachesFollower(t *testing.T) {
 		t.Errorf("EXEC although nobody has touched the key: %+v %v", v, err)
 	}
 	c.AwaitVoters(3)
-	mustCLI(t, away, "transfer-leader", "--to", away.ID)
+	operator.MustCluster(t, away, "transfer-leader", "--to", away.ID)
 	if v := c.Do("GET", "mine"); v.Str != "1" {
 		t.Errorf("GET mine: %+v", v)
 	}
@@ -103,7 +107,7 @@ func TestSnapshotOverABadLink(t *testing.T) {
 	rng := rand.NewChaCha8([32]byte{})
 	for i := range keys {
 		_, _ = rng.Read(value)
-		sendAll(t, conn, []string{"SET", fmt.Sprintf("key:%d", i), string(value)})
+		talk.SendAll(t, conn, []string{"SET", fmt.Sprintf("key:%d", i), string(value)})
 	}
 	// Snapshot everything now. A snapshot taken during the transfer would have to be sent as well.
 	c.Await("a snapshot", func() bool { return lead.Do("SAVE").Str == "OK" })
@@ -130,8 +134,8 @@ func TestSnapshotOverABadLink(t *testing.T) {
 func TestRestartFromSnapshots(t *testing.T) {
 	t.Parallel()
 	c := testcluster.Start(t, testcluster.Options{Nodes: 3, Flags: frequentSnapshots})
-	load := startLoad(c, testcluster.LoadOptions{Writers: 4, ValueBytes: 100})
-	load.AwaitAcks(scaled(2000))
+	load := pace.StartLoad(c, testcluster.LoadOptions{Writers: 4, ValueBytes: 100})
+	load.AwaitAcks(pace.Scaled(2000))
 	c.Await("all have taken snapshots", func() bool {
 		return !slices.ContainsFunc(c.Nodes, func(n *testcluster.Node) bool { return n.InfoInt("raft", "raft_snapshot_index") == 0 })
 	})
@@ -178,20 +182,20 @@ func TestDamagedSnapshot(t *testing.T) {
 func damageSnapshot(t *testing.T, trailing string) (*testcluster.Cluster, *testcluster.Node, testcluster.Record) {
 	t.Helper()
 	c := testcluster.Start(t, testcluster.Options{Nodes: 3, Flags: []string{"--trailing-logs", trailing}})
-	load := startLoad(c, testcluster.LoadOptions{Writers: 4, ValueBytes: 100})
+	load := pace.StartLoad(c, testcluster.LoadOptions{Writers: 4, ValueBytes: 100})
 	victim := c.Followers()[0]
 	for range 2 {
 		// The snapshots are further apart than the shorter of the trailing logs.
 		index := victim.InfoInt("raft", "raft_applied_index") + 60
 		c.Await("the log has grown", func() bool {
-			load.AwaitAcks(scaled(100))
+			load.AwaitAcks(pace.Scaled(100))
 			return victim.InfoInt("raft", "raft_applied_index") > index
 		})
-		mustCLI(t, victim, "snapshot")
+		operator.MustCluster(t, victim, "snapshot")
 	}
 	victim.Term()
 	record := load.Stop()
-	newest := snapshots(t, victim)[0]
+	newest := testnode.Snapshots(t, victim)[0]
 	path := filepath.Join(newest, "state")
 	state := testenv.ReadFile(t, path)
 	state[len(state)/2] ^= 4
@@ -212,18 +216,4 @@ func rejoin(t *testing.T, c *testcluster.Cluster, n *testcluster.Node) {
 		_, err := os.Stat(filepath.Join(n.Dir, "before-rejoin"))
 		return errors.Is(err, os.ErrNotExist)
 	})
-}
-
-// snapshots lists the directories of a node's snapshots, newest first.
-func snapshots(t *testing.T, n *testcluster.Node) []string {
-	t.Helper()
-	all, err := filepath.Glob(filepath.Join(n.Dir, "snapshots", "*"))
-	testenv.Must(t, err)
-	all = slices.DeleteFunc(all, func(p string) bool {
-		_, err := os.Stat(filepath.Join(p, "meta"))
-		return err != nil || strings.HasSuffix(p, ".tmp")
-	})
-	slices.Sort(all)
-	slices.Reverse(all)
-	return all
 }

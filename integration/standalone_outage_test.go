@@ -4,6 +4,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/redoubtdb/redoubt/integration/internal/standalone"
+	"github.com/redoubtdb/redoubt/integration/internal/testnode"
 	"github.com/redoubtdb/redoubt/integration/testcluster"
 	"github.com/redoubtdb/redoubt/internal/testkit/bothways"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
@@ -19,7 +21,7 @@ func testHungLeaderIsOnlyAPause(t *testing.T) {
 		t.Run(profile, func(t *testing.T) {
 			// The default timeouts leave a second for an election, which a crowded test run may not.
 			testenv.FullOnly(t, "TestLeaderIsReplacedWithinTheStandaloneTimeout")
-			c := startEitherWay(t, testcluster.Options{
+			c := testnode.StartEitherWay(t, testcluster.Options{
 				Nodes: 3, StandalonePorts: true, DefaultTimeouts: true, Flags: []string{"--raft-profile", profile},
 			})
 			leader := c.Leader()
@@ -27,10 +29,10 @@ func testHungLeaderIsOnlyAPause(t *testing.T) {
 			var sends []func()
 			for _, n := range c.Followers() {
 				for _, call := range callsOfEveryKind(n.ID) {
-					client := dialStandalone(t, n)
-					client.expect("WAIT 0 0", "...")
-					sends = append(sends, func() { client.sendAll(call.lines) })
-					checks = append(checks, func() { client.nextAll(call.replies) })
+					client := standalone.Dial(t, n)
+					client.Expect("WAIT 0 0", "...")
+					sends = append(sends, func() { client.SendAll(call.lines) })
+					checks = append(checks, func() { client.NextAll(call.replies) })
 				}
 			}
 			leader.Pause()
@@ -41,7 +43,7 @@ func testHungLeaderIsOnlyAPause(t *testing.T) {
 			c.AwaitVoters(len(c.Nodes))
 			for _, n := range c.Nodes {
 				if n != leader {
-					dialStandalone(t, n).expect("MGET n"+n.ID+" txn"+n.ID+" script"+n.ID, "1 1 1")
+					standalone.Dial(t, n).Expect("MGET n"+n.ID+" txn"+n.ID+" script"+n.ID, "1 1 1")
 				}
 			}
 		})
@@ -72,20 +74,6 @@ func callsOfEveryKind(id string) (calls []struct{ lines, replies string }) {
 	return calls
 }
 
-func (c standaloneClient) sendAll(lines string) {
-	c.t.Helper()
-	for line := range strings.SplitSeq(lines, "; ") {
-		c.send(line)
-	}
-}
-
-func (c standaloneClient) nextAll(replies string) {
-	c.t.Helper()
-	for reply := range strings.SplitSeq(replies, "; ") {
-		c.next(reply)
-	}
-}
-
 // A client that has timed out sends its write again on a new connection, so the first one must not reach the next leader.
 func TestAbandonedWriteIsNotRepeated(t *testing.T) {
 	testenv.FullOnly(t, "TestVoidProposalGoesBackToItsSubmitter")
@@ -94,16 +82,16 @@ func TestAbandonedWriteIsNotRepeated(t *testing.T) {
 
 func testAbandonedWriteIsNotRepeated(t *testing.T) {
 	t.Parallel()
-	c := startEitherWay(t, testcluster.Options{Nodes: 3, StandalonePorts: true})
+	c := testnode.StartEitherWay(t, testcluster.Options{Nodes: 3, StandalonePorts: true})
 	leader, n := c.Leader(), c.Followers()[0]
-	first, second := dialStandalone(t, n), dialStandalone(t, n)
+	first, second := standalone.Dial(t, n), standalone.Dial(t, n)
 	leader.Pause()
-	first.send("INCR n")
+	first.SendLine("INCR n")
 	testenv.Must(t, first.Close())
-	second.expect("INCR n", "1")
+	second.Expect("INCR n", "1")
 	leader.Continue()
 	c.AwaitVoters(len(c.Nodes))
-	second.expect("GET n", "1")
+	second.Expect("GET n", "1")
 }
 
 // Without a leader, what has not run gets no error reply, and is never applied.
@@ -114,22 +102,22 @@ func TestStandalonePortWithoutLeader(t *testing.T) {
 
 func testStandalonePortWithoutLeader(t *testing.T) {
 	t.Parallel()
-	c := startEitherWay(t, testcluster.Options{Nodes: 2, StandalonePorts: true, DefaultTimeouts: true})
+	c := testnode.StartEitherWay(t, testcluster.Options{Nodes: 2, StandalonePorts: true, DefaultTimeouts: true})
 	last := c.Followers()[0]
 	c.Leader().Do("RPUSH", "jobs", "job")
 	c.Leader().Kill9()
 	c.Await("the node misses the leader", func() bool { return last.Info("raft", "raft_leader_id") == "" })
-	var closed []standaloneClient
+	var closed []standalone.Client
 	for _, line := range []string{"SET k v", "GET k", "PUBLISH c m", "XREAD BLOCK 0 STREAMS s $", "BLPOP jobs 0", "ACL SETUSER u"} {
-		closed = append(closed, dialStandalone(t, last))
-		closed[len(closed)-1].send(line)
+		closed = append(closed, standalone.Dial(t, last))
+		closed[len(closed)-1].SendLine(line)
 	}
-	dialStandalone(t, last).expect("BLPOP jobs 1", "nil")
+	standalone.Dial(t, last).Expect("BLPOP jobs 1", "nil")
 	for _, client := range closed {
-		client.expectClosed()
+		client.ExpectClosed()
 	}
 	c.LaunchAll()
 	c.AwaitVoters(len(c.Nodes))
-	dialStandalone(t, last).expect("GET k", "nil")
-	dialStandalone(t, last).expect("LLEN jobs", "1")
+	standalone.Dial(t, last).Expect("GET k", "nil")
+	standalone.Dial(t, last).Expect("LLEN jobs", "1")
 }

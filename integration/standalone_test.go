@@ -1,81 +1,19 @@
 package integration
 
 import (
-	"errors"
-	"io"
 	"strconv"
 	"strings"
 	"testing"
 
+	"github.com/redoubtdb/redoubt/integration/internal/operator"
+	"github.com/redoubtdb/redoubt/integration/internal/scripted"
+	"github.com/redoubtdb/redoubt/integration/internal/standalone"
+	"github.com/redoubtdb/redoubt/integration/internal/talk"
+	"github.com/redoubtdb/redoubt/integration/internal/testnode"
 	"github.com/redoubtdb/redoubt/integration/testcluster"
-	"github.com/redoubtdb/redoubt/internal/base/respclient"
 	"github.com/redoubtdb/redoubt/internal/testkit/replytest"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
-
-// standaloneClient is a connection to a node's standalone port. It never reconnects.
-type standaloneClient struct {
-	*respclient.Conn
-	t *testing.T
-}
-
-func dialStandalone(t *testing.T, n *testcluster.Node) standaloneClient {
-	return standaloneClient{dialEitherWay(t, n.StandaloneAddr), t}
-}
-
-// flatText returns the scalars of a reply, separated by spaces.
-func flatText(v respclient.Value) string {
-	if v.IsNull() {
-		return "nil"
-	}
-	words := strings.Fields(v.Text())
-	for _, e := range v.Elems {
-		words = append(words, flatText(e))
-	}
-	return strings.Join(words, " ")
-}
-
-// next checks the next reply or push. A want that ends in "..." is a prefix.
-func (c standaloneClient) next(want string) {
-	c.t.Helper()
-	v, err := c.Receive()
-	testenv.Must(c.t, err)
-	prefix, open := strings.CutSuffix(want, "...")
-	if got := flatText(v); got != want && (!open || !strings.HasPrefix(got, prefix)) {
-		c.t.Errorf("got %q, want %q", got, want)
-	}
-}
-
-// send sends a command, whose words are separated by spaces.
-func (c standaloneClient) send(line string) {
-	c.t.Helper()
-	testenv.Must(c.t, c.Send(strings.Fields(line)...))
-}
-
-func (c standaloneClient) expect(line, want string) {
-	c.t.Helper()
-	c.send(line)
-	c.next(want)
-}
-
-// expectMaster checks what the node says of itself.
-func (c standaloneClient) expectMaster(n *testcluster.Node) {
-	c.t.Helper()
-	_, port := splitAddr(c.t, n.StandaloneAddr)
-	testenv.Contains(c.t, mustDo(c.t, c.Conn, "INFO").Str,
-		"role:master", "connected_slaves:0", "redis_mode:standalone", "cluster_enabled:0", "tcp_port:"+port)
-	testenv.Contains(c.t, flatText(mustDo(c.t, c.Conn, "HELLO")), "mode standalone role master")
-	if v := mustDo(c.t, c.Conn, "ROLE"); len(v.Elems) != 3 || v.Elems[0].Str != "master" || len(v.Elems[2].Elems) > 0 {
-		c.t.Errorf("ROLE at %s: %s", n.ID, flatText(v))
-	}
-}
-
-func (c standaloneClient) expectClosed() {
-	c.t.Helper()
-	if v, err := c.Receive(); !errors.Is(err, io.EOF) {
-		c.t.Errorf("got %q, %v; want the end of the connection", flatText(v), err)
-	}
-}
 
 // TestStandalonePort runs on nodes whose other settings all ask for something else than a standalone master.
 func TestStandalonePort(t *testing.T) {
@@ -87,48 +25,48 @@ func TestStandalonePort(t *testing.T) {
 	leader := c.Leader()
 	leader.Do("DEBUG", "SET-ACTIVE-EXPIRE", "0")
 	for i, n := range c.Nodes {
-		a, other := dialStandalone(t, n), dialStandalone(t, c.Nodes[(i+1)%len(c.Nodes)])
-		a.expect("CLIENT CAPA redirect", "OK")
-		a.expectMaster(n)
-		a.expect("REDOUBT CONSISTENCY", "linearizable")
-		a.expect("SENTINEL MASTERS", "ERR unknown command...")
-		a.expect("CLUSTER SLOTS", "ERR This instance has cluster support disabled")
-		a.expect("REPLICAOF NO ONE", "OK")
-		a.expect("REPLICAOF "+strings.Replace(c.Followers()[0].RespAddr, ":", " ", 1), "ERR roles cannot be changed...")
-		a.expect("FAILOVER", "ERR FAILOVER requires connected replicas.")
+		a, other := standalone.Dial(t, n), standalone.Dial(t, c.Nodes[(i+1)%len(c.Nodes)])
+		a.Expect("CLIENT CAPA redirect", "OK")
+		a.ExpectMaster(n)
+		a.Expect("REDOUBT CONSISTENCY", "linearizable")
+		a.Expect("SENTINEL MASTERS", "ERR unknown command...")
+		a.Expect("CLUSTER SLOTS", "ERR This instance has cluster support disabled")
+		a.Expect("REPLICAOF NO ONE", "OK")
+		a.Expect("REPLICAOF "+strings.Replace(c.Followers()[0].RespAddr, ":", " ", 1), "ERR roles cannot be changed...")
+		a.Expect("FAILOVER", "ERR FAILOVER requires connected replicas.")
 
-		a.expect("WAIT 2 0", "2")
-		a.expect("MSET k "+n.ID+" l 1", "OK")
-		a.expect("WAIT 2 0", "2")
-		a.expect("WAITAOF 1 2 0", "1 2")
-		a.expect("WAIT 3 1", "2")
+		a.Expect("WAIT 2 0", "2")
+		a.Expect("MSET k "+n.ID+" l 1", "OK")
+		a.Expect("WAIT 2 0", "2")
+		a.Expect("WAITAOF 1 2 0", "1 2")
+		a.Expect("WAIT 3 1", "2")
 		for round := range 20 { // A follower that watched or read its own state would lag in some rounds.
 			value := strconv.Itoa(round)
-			other.expect("SET k "+value, "OK")
+			other.Expect("SET k "+value, "OK")
 			if round%2 == 0 {
-				a.expect("WATCH k", "OK")
+				a.Expect("WATCH k", "OK")
 			}
-			a.expect("GET k", value)
-			a.expect("MULTI", "OK")
-			a.expect("SET k mine", "QUEUED")
-			a.expect("EXEC", "OK")
+			a.Expect("GET k", value)
+			a.Expect("MULTI", "OK")
+			a.Expect("SET k mine", "QUEUED")
+			a.Expect("EXEC", "OK")
 		}
-		a.expect("WATCH k", "OK")
-		other.expect("SET k theirs", "OK")
-		a.expect("MULTI", "OK")
-		a.expect("SET k mine", "QUEUED")
-		a.expect("EXEC", "nil")
+		a.Expect("WATCH k", "OK")
+		other.Expect("SET k theirs", "OK")
+		a.Expect("MULTI", "OK")
+		a.Expect("SET k mine", "QUEUED")
+		a.Expect("EXEC", "nil")
 
-		a.expect("SCRIPT FLUSH", "OK")
-		a.expect("EVAL return(1) 0", "1")
-		other.expect("EVALSHA 930269f31393d0be681588b6ab08dccee7d6bb67 0", "1")
-		a.expect("EVAL return(redis.call('INCR',KEYS[1])) 1 l", "2")
+		a.Expect("SCRIPT FLUSH", "OK")
+		a.Expect("EVAL return(1) 0", "1")
+		other.Expect("EVALSHA 930269f31393d0be681588b6ab08dccee7d6bb67 0", "1")
+		a.Expect("EVAL return(redis.call('INCR',KEYS[1])) 1 l", "2")
 
 		// Nothing else moves log time here, so the read has to.
-		a.expect("SET brief v PX 20", "OK")
-		c.Await("the key's time is over", func() bool { return mustDo(t, a.Conn, "PTTL", "brief").Int <= 0 })
-		a.expect("GET brief", "nil")
-		a.expect("SELECT 1", "OK")
+		a.Expect("SET brief v PX 20", "OK")
+		c.Await("the key's time is over", func() bool { return talk.MustDo(t, a.Conn, "PTTL", "brief").Int <= 0 })
+		a.Expect("GET brief", "nil")
+		a.Expect("SELECT 1", "OK")
 	}
 	if c.Leader() != leader {
 		t.Error("leadership has moved")
@@ -143,38 +81,38 @@ func TestStandalonePort(t *testing.T) {
 // listeners are clients of one node that wait for others' writes.
 type listeners struct {
 	node                              *testcluster.Node
-	writer, subscriber, cache, worker standaloneClient
+	writer, subscriber, cache, worker standalone.Client
 }
 
 func startListeners(t *testing.T, n *testcluster.Node) listeners {
-	l := listeners{n, dialStandalone(t, n), dialStandalone(t, n), dialStandalone(t, n), dialStandalone(t, n)}
-	l.subscriber.expect("PSUBSCRIBE *", "psubscribe * 1")
-	l.cache.expect("HELLO 3", "...")
-	l.cache.expect("CLIENT TRACKING ON", "OK")
+	l := listeners{n, standalone.Dial(t, n), standalone.Dial(t, n), standalone.Dial(t, n), standalone.Dial(t, n)}
+	l.subscriber.Expect("PSUBSCRIBE *", "psubscribe * 1")
+	l.cache.Expect("HELLO 3", "...")
+	l.cache.Expect("CLIENT TRACKING ON", "OK")
 	l.arm()
 	return l
 }
 
 func (l listeners) arm() {
-	l.cache.expect("EXISTS jobs:"+l.node.ID, "0")
-	l.worker.send("BLPOP jobs:" + l.node.ID + " 0")
-	testcluster.Await(l.writer.t, "the worker waits", func() bool { return l.node.Info("clients", "blocked_clients") == "1" })
+	l.cache.Expect("EXISTS jobs:"+l.node.ID, "0")
+	l.worker.SendLine("BLPOP jobs:" + l.node.ID + " 0")
+	testcluster.Await(l.writer.T, "the worker waits", func() bool { return l.node.Info("clients", "blocked_clients") == "1" })
 }
 
 // serveAll pushes a job at each node, and checks that every listener hears of it and of nothing else.
 func serveAll(all []listeners) {
 	for _, l := range all {
 		key := "jobs:" + l.node.ID
-		l.writer.expectMaster(l.node)
-		l.writer.expect("RPUSH "+key+" job", "1")
-		l.writer.expect("WAIT 1 0", "...")
-		l.worker.next(key + " job") // After a failover its pop may reach the leader later than the push.
-		l.writer.expect("PUBLISH news "+key, "1")
-		l.cache.next("invalidate " + key)
+		l.writer.ExpectMaster(l.node)
+		l.writer.Expect("RPUSH "+key+" job", "1")
+		l.writer.Expect("WAIT 1 0", "...")
+		l.worker.Next(key + " job") // After a failover its pop may reach the leader later than the push.
+		l.writer.Expect("PUBLISH news "+key, "1")
+		l.cache.Next("invalidate " + key)
 		for _, each := range all {
-			each.subscriber.next("pmessage * __keyevent@0__:rpush " + key)
-			each.subscriber.next("pmessage * __keyevent@0__:lpop " + key)
-			each.subscriber.next("pmessage * news " + key)
+			each.subscriber.Next("pmessage * __keyevent@0__:rpush " + key)
+			each.subscriber.Next("pmessage * __keyevent@0__:lpop " + key)
+			each.subscriber.Next("pmessage * news " + key)
 		}
 		l.arm()
 	}
@@ -210,14 +148,14 @@ func TestStandalonePortFailover(t *testing.T) {
 		frozen.Pause()
 		// These are sent while the nodes still take the leader for alive.
 		reader, writer := byNode[c.Up()[0]].writer, byNode[c.Up()[1]].writer
-		writer.send("INCR once")
-		reader.expect("EXISTS absent", "0")
-		writer.next("1")
+		writer.SendLine("INCR once")
+		reader.Expect("EXISTS absent", "0")
+		writer.Next("1")
 		c.Leader()
 		frozen.Continue()
 		c.AwaitVoters(len(c.Nodes))
 		serve()
-		writer.expect("GET once", "1")
+		writer.Expect("GET once", "1")
 	}
 
 	c.Leader().Kill9()
@@ -226,8 +164,8 @@ func TestStandalonePortFailover(t *testing.T) {
 	if !testing.Short() { // The last node cannot know what the others do, so its listeners must not stay.
 		c.Leader().Kill9()
 		last := byNode[c.Up()[0]]
-		last.subscriber.expectClosed()
-		last.cache.expectClosed()
+		last.subscriber.ExpectClosed()
+		last.cache.ExpectClosed()
 	}
 	c.LaunchAll()
 	c.AwaitVoters(len(c.Nodes))
@@ -238,13 +176,13 @@ func TestStandalonePortOfShard(t *testing.T) {
 	o := testcluster.Options{Nodes: 1, StandalonePorts: true}
 	s := testcluster.StartShards(t, 1, o)
 	first := s.All[0].Nodes[0]
-	subscriber := dialStandalone(t, first)
-	subscriber.expect("SUBSCRIBE news", "subscribe news 1")
+	subscriber := standalone.Dial(t, first)
+	subscriber.Expect("SUBSCRIBE news", "subscribe news 1")
 	second := s.Add(testcluster.Start(t, o)).Nodes[0]
-	subscriber.expectClosed()
+	subscriber.ExpectClosed()
 	for _, n := range []*testcluster.Node{first, second} {
 		for _, line := range []string{"SET k v", "GET k", "PING", "HELLO 3", "INFO"} {
-			dialStandalone(t, n).expect(line, "ERR the standalone port serves no cluster of several shards...")
+			standalone.Dial(t, n).Expect(line, "ERR the standalone port serves no cluster of several shards...")
 		}
 	}
 }
@@ -252,20 +190,20 @@ func TestStandalonePortOfShard(t *testing.T) {
 // The TLS port needs no other TLS port, and asks for the client's certificate and password as tls-port does.
 func TestStandalonePortWithTLS(t *testing.T) {
 	t.Parallel()
-	s := &secureNode{dir: t.TempDir(), addr: testcluster.FreeAddr(t)}
-	runCert(t, "ca", "--dir", s.dir)
-	runCert(t, "client", "app", "--dir", s.dir)
-	runCert(t, "node", "n1", "--host", "127.0.0.1", "--dir", s.dir)
-	_, port := splitAddr(t, s.addr)
+	s := &testnode.Secure{Dir: t.TempDir(), Addr: testcluster.FreeAddr(t)}
+	operator.Cert(t, "ca", "--dir", s.Dir)
+	operator.Cert(t, "client", "app", "--dir", s.Dir)
+	operator.Cert(t, "node", "n1", "--host", "127.0.0.1", "--dir", s.Dir)
+	_, port := talk.SplitAddr(t, s.Addr)
 	c := testcluster.Start(t, testcluster.Options{
-		Nodes: 1, Password: "secret", Flags: append(s.files("n1"), "--tls-standalone-port", port),
+		Nodes: 1, Password: "secret", Flags: append(s.Files("n1"), "--tls-standalone-port", port),
 	})
-	c.Nodes[0].StandaloneAddr = s.addr
-	client := standaloneClient{dialTLS(t, s.addr, s.dir), t}
-	client.expect("SET k v", "NOAUTH...")
-	client.expect("AUTH secret", "OK")
-	client.expectMaster(c.Nodes[0])
-	if out, _ := redisCLITLS(s.addr, s.file("ca.crt"), "", ""); strings.Contains(out, "NOAUTH") {
+	c.Nodes[0].StandaloneAddr = s.Addr
+	client := standalone.Client{Conn: talk.DialTLS(t, s.Addr, s.Dir), T: t}
+	client.Expect("SET k v", "NOAUTH...")
+	client.Expect("AUTH secret", "OK")
+	client.ExpectMaster(c.Nodes[0])
+	if out, _ := operator.RedisCLITLS(s.Addr, s.File("ca.crt"), "", ""); strings.Contains(out, "NOAUTH") {
 		t.Errorf("a client without a certificate got %q", out)
 	}
 }
@@ -275,8 +213,8 @@ func TestScriptsAtStandalonePort(t *testing.T) {
 	testenv.FullOnly(t, "TestStandalonePort")
 	t.Parallel()
 	// One script has the replies of WAIT on a server without replicas.
-	scripts := loadScripts(t, func(s *replytest.Script) bool { return s.Mode == "" && s.Name != "server_connection.txt" })
-	runScripts(t, scripts, func(string) string {
+	scripts := scripted.Load(t, func(s *replytest.Script) bool { return s.Mode == "" && s.Name != "server_connection.txt" })
+	scripted.Run(t, scripts, func(string) string {
 		return testcluster.Start(t, testcluster.Options{Nodes: 2, StandalonePorts: true}).Followers()[0].StandaloneAddr
-	}, checkReplies)
+	}, scripted.CheckReplies)
 }

@@ -12,6 +12,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/redoubtdb/redoubt/integration/internal/operator"
+	"github.com/redoubtdb/redoubt/integration/internal/pace"
+	"github.com/redoubtdb/redoubt/integration/internal/testnode"
 	"github.com/redoubtdb/redoubt/integration/testcluster"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
@@ -28,7 +31,7 @@ func TestStorageRefusals(t *testing.T) {
 
 	refused := func(what string, n *testcluster.Node, want ...string) {
 		t.Helper()
-		out := mustNotStart(t, n)
+		out := testnode.MustNotStart(t, n)
 		if strings.Count(out, "\n") != 1 || !strings.HasPrefix(out, "redoubt: ") {
 			t.Errorf("%s: not one line that begins with the program's name:\n%s", what, out)
 		}
@@ -64,19 +67,9 @@ func TestStorageRefusals(t *testing.T) {
 	refused("a peer port that is taken", port, "peer port", owner.RaftAddr, "address already in use")
 	owner.Term()
 
-	log := newestSegment(t, owner)
+	log := testnode.NewestSegment(t, owner)
 	testenv.FlipBit(t, log, "SET")
 	refused("a log with a flipped bit", owner, filepath.Dir(log), "damaged")
-}
-
-// newestSegment returns the path of a node's last WAL segment.
-func newestSegment(t *testing.T, n *testcluster.Node) string {
-	t.Helper()
-	all, err := filepath.Glob(filepath.Join(n.Dir, "log", "*.wal"))
-	if err != nil || len(all) == 0 {
-		t.Fatalf("no log segments in %s: %v", n.Dir, err)
-	}
-	return slices.Max(all)
 }
 
 // logStores returns the log stores to test. The short run has boltdb in TestSnapshotReachesFollower.
@@ -90,12 +83,12 @@ func TestFsyncFails(t *testing.T) {
 		t.Run(store, func(t *testing.T) {
 			t.Parallel()
 			c := testcluster.Start(t, testcluster.Options{Nodes: 3, Flags: []string{"--log-store", store}})
-			load := startLoad(c, testcluster.LoadOptions{Writers: 4})
-			load.AwaitAcks(scaled(100))
+			load := pace.StartLoad(c, testcluster.LoadOptions{Writers: 4})
+			load.AwaitAcks(pace.Scaled(100))
 			failing := c.Leader()
 			file := filepath.Join(failing.Dir, "log", "log.db")
 			if store == "wal" {
-				file = newestSegment(t, failing)
+				file = testnode.NewestSegment(t, failing)
 			}
 			moment := time.Now()
 			failSyncs(t, failing.Pid(), file)
@@ -105,7 +98,7 @@ func TestFsyncFails(t *testing.T) {
 			lines := strings.Split(strings.TrimSpace(failing.Log()), "\n")
 			testenv.Contains(t, lines[len(lines)-1], "redoubt: ", "storage has failed", file, "input/output error")
 			t.Logf("writes elsewhere %s after strace attached", load.AwaitAckAfter(moment, failing.RespAddr))
-			load.AwaitAcks(scaled(50))
+			load.AwaitAcks(pace.Scaled(50))
 			failing.Restart()
 			record := load.Stop()
 			t.Logf("%s; caught up after %s", record, awaitReads(c, failing))
@@ -177,7 +170,7 @@ func failSyncs(t *testing.T, pid int, path string) {
 		testenv.Skipf(t, "strace, which makes syncs fail, is for Linux")
 	}
 	dir := t.TempDir()
-	strace := testcluster.Execute(t, "strace", filepath.Join(dir, "log"), lookPath(t, "strace"),
+	strace := testcluster.Execute(t, "strace", filepath.Join(dir, "log"), operator.LookPath(t, "strace"),
 		"-f", "-qq", "-p", strconv.Itoa(pid), "-P", path, "-o", filepath.Join(dir, "trace"),
 		"-e", "trace=fsync,fdatasync", "-e", "inject=fsync,fdatasync:error=EIO")
 	// Under load a failed sync may end both processes before strace has attached to all threads.

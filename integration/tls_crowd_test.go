@@ -16,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/redoubtdb/redoubt/integration/internal/talk"
 	"github.com/redoubtdb/redoubt/integration/testcluster"
 	"github.com/redoubtdb/redoubt/internal/base/respclient"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
@@ -65,7 +66,7 @@ func TestCrowdOfHandshakes(t *testing.T) {
 		testenv.Must(t, err)
 		defer nc.Close()
 		writer := respclient.NewConn(nc)
-		mustDo(t, writer, "AUTH", "secret")
+		talk.MustDo(t, writer, "AUTH", "secret")
 		writeBesideCrowd(t, writer, p.Addr, "AUTH secret\r\n")
 	})
 	if now := c.Leader().InfoInt("raft", "raft_term"); now != term {

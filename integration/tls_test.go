@@ -2,26 +2,21 @@ package integration
 
 import (
 	"crypto/tls"
-	"crypto/x509"
 	"fmt"
-	"net"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/redoubtdb/redoubt/integration/internal/operator"
+	"github.com/redoubtdb/redoubt/integration/internal/talk"
+	"github.com/redoubtdb/redoubt/integration/internal/testnode"
 	"github.com/redoubtdb/redoubt/integration/testcluster"
 	"github.com/redoubtdb/redoubt/internal/base/respclient"
 	"github.com/redoubtdb/redoubt/internal/testkit/testcert"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
-
-// runCert runs redoubt cert.
-func runCert(t *testing.T, args ...string) {
-	t.Helper()
-	mustRun(t, append([]string{"cert"}, args...)...)
-}
 
 // TestCertificatesReplaced runs three nodes with mutual TLS and certificates from redoubt cert. It rotates all
 // certificates, including the CA, without a restart.
@@ -29,18 +24,18 @@ func TestCertificatesReplaced(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	at := func(parts ...string) string { return filepath.Join(append([]string{dir}, parts...)...) }
-	runCert(t, "ca", "--dir", at("tls"))
-	runCert(t, "client", "app", "--dir", at("tls"))
+	operator.Cert(t, "ca", "--dir", at("tls"))
+	operator.Cert(t, "client", "app", "--dir", at("tls"))
 	c := testcluster.New(t, testcluster.Options{})
 	tlsAddr, webAddr := make(map[*testcluster.Node]string), make(map[*testcluster.Node]string)
 	for i := range 3 {
 		n := c.Add()
-		runCert(t, "node", n.ID, "--host", "127.0.0.1", "--dir", at("tls"))
+		operator.Cert(t, "node", n.ID, "--host", "127.0.0.1", "--dir", at("tls"))
 		tlsAddr[n] = testcluster.FreeAddr(t)
 		webAddr[n] = testcluster.FreeAddr(t)
-		_, port := splitAddr(t, tlsAddr[n])
-		_, webPort := splitAddr(t, webAddr[n])
-		n.Flags = append(tlsFlags(at("tls", "ca.crt"), at("tls", n.ID+".crt"), at("tls", n.ID+".key")), "--node-tls", "--tls-port", port,
+		_, port := talk.SplitAddr(t, tlsAddr[n])
+		_, webPort := talk.SplitAddr(t, webAddr[n])
+		n.Flags = append(testnode.TLSFlags(at("tls", "ca.crt"), at("tls", n.ID+".crt"), at("tls", n.ID+".key")), "--node-tls", "--tls-port", port,
 			"--http-port", webPort, "--http-tls")
 		if i == 0 {
 			n.Flags = append(n.Flags, "--bootstrap")
@@ -53,17 +48,17 @@ func TestCertificatesReplaced(t *testing.T) {
 	lead := c.Leader()
 	lead.Do("SET", "k", "v")
 	asked := func(dir string) (string, error) {
-		return redisCLITLS(tlsAddr[lead], at(dir, "ca.crt"), at(dir, "app.crt"), at(dir, "app.key"))
+		return operator.RedisCLITLS(tlsAddr[lead], at(dir, "ca.crt"), at(dir, "app.crt"), at(dir, "app.key"))
 	}
 	if out, err := asked("tls"); err != nil || out != "v" {
 		t.Fatalf("redis-cli --tls: %q, %v", out, err)
 	}
 	testenv.Contains(t, lead.Do("INFO", "tls").Str, "tls_certificate_days_left:", "use=server,days_left=", "use=ca,days_left=")
-	testenv.Contains(t, mustCLI(t, lead, "status"), "DAYS LEFT")
+	testenv.Contains(t, operator.MustCluster(t, lead, "status"), "DAYS LEFT")
 	if who := issuer(t, webAddr[lead]); who == "Next CA" {
 		t.Fatalf("the certificate of the HTTP port is by %q", who)
 	}
-	old := dialTLS(t, tlsAddr[lead], at("tls"))
+	old := talk.DialTLS(t, tlsAddr[lead], at("tls"))
 
 	t.Log("a broken file changes nothing, and the log says so")
 	key := testenv.ReadFile(t, at("tls", lead.ID+".key"))
@@ -77,18 +72,18 @@ func TestCertificatesReplaced(t *testing.T) {
 	replaceFile(t, key, at("tls", lead.ID+".key"))
 
 	t.Log("another authority: first it is trusted beside the old one, then it signs")
-	runCert(t, "ca", "--dir", at("next"), "--name", "Next CA")
-	runCert(t, "client", "app", "--dir", at("next"))
+	operator.Cert(t, "ca", "--dir", at("next"), "--name", "Next CA")
+	operator.Cert(t, "client", "app", "--dir", at("next"))
 	both := append(testenv.ReadFile(t, at("tls", "ca.crt")), testenv.ReadFile(t, at("next", "ca.crt"))...)
 	replaceFile(t, both, at("tls", "ca.crt"))
 	for _, n := range c.Nodes {
 		c.Await(n.ID+" trusts the next authority", func() bool {
-			_, err := redisCLITLS(tlsAddr[n], at("tls", "ca.crt"), at("next", "app.crt"), at("next", "app.key"))
+			_, err := operator.RedisCLITLS(tlsAddr[n], at("tls", "ca.crt"), at("next", "app.crt"), at("next", "app.key"))
 			return err == nil
 		})
 	}
 	for _, n := range c.Nodes {
-		runCert(t, "node", n.ID, "--host", "127.0.0.1", "--dir", at("next"))
+		operator.Cert(t, "node", n.ID, "--host", "127.0.0.1", "--dir", at("next"))
 		for _, end := range []string{".crt", ".key"} {
 			replaceFile(t, testenv.ReadFile(t, at("next", n.ID+end)), at("tls", n.ID+end))
 		}
@@ -110,7 +105,7 @@ func TestCertificatesReplaced(t *testing.T) {
 	lead.Do("SET", "k", "w")
 	down.Restart()
 	c.AwaitVoters(3)
-	awaitFollower(c, down, lead)
+	testnode.AwaitFollower(c, down, lead)
 
 	t.Log("CONFIG SET takes files that are good, and no others")
 	if _, err := lead.Try("CONFIG", "SET", "tls-cert-file", at("next", "app.key")); err == nil {
@@ -138,20 +133,6 @@ func replaceFile(t *testing.T, b []byte, path string) {
 	testenv.Must(t, os.Rename(path+".new", path))
 }
 
-// dialTLS connects with the client certificate in dir. The connection is closed when the test ends.
-func dialTLS(t *testing.T, addr, dir string) *respclient.Conn {
-	t.Helper()
-	pair, err := tls.LoadX509KeyPair(filepath.Join(dir, "app.crt"), filepath.Join(dir, "app.key"))
-	testenv.Must(t, err)
-	conf := &tls.Config{RootCAs: x509.NewCertPool(), Certificates: []tls.Certificate{pair}}
-	conf.RootCAs.AppendCertsFromPEM(testenv.ReadFile(t, filepath.Join(dir, "ca.crt")))
-	nc, err := tls.DialWithDialer(&net.Dialer{Timeout: testcluster.AwaitTimeout}, "tcp", addr, conf)
-	testenv.Must(t, err)
-	conn := respclient.NewConn(nc)
-	t.Cleanup(func() { _ = conn.Close() })
-	return conn
-}
-
 // TestTLSClientsGetTLSPorts runs two shards whose nodes have both kinds of port.
 func TestTLSClientsGetTLSPorts(t *testing.T) {
 	t.Parallel()
@@ -160,7 +141,7 @@ func TestTLSClientsGetTLSPorts(t *testing.T) {
 	tlsAddr := map[*testcluster.Node]string{}
 	s := testcluster.StartShards(t, 2, testcluster.Options{Nodes: 1, Prepare: func(n *testcluster.Node) {
 		tlsAddr[n] = testcluster.FreeAddr(t)
-		_, port := splitAddr(t, tlsAddr[n])
+		_, port := talk.SplitAddr(t, tlsAddr[n])
 		n.Flags = append(n.Flags, "--tls-port", port, "--tls-cert-file", cert, "--tls-key-file", key, "--tls-auth-clients", "no")
 	}})
 	asked, owner := s.Owner("b").Nodes[0], s.Owner("a").Nodes[0]
@@ -168,16 +149,16 @@ func TestTLSClientsGetTLSPorts(t *testing.T) {
 	testenv.Must(t, err)
 	secure := respclient.NewConn(nc)
 	defer secure.Close()
-	for c, want := range map[*respclient.Conn]string{secure: tlsAddr[owner], dial(t, asked.RespAddr): owner.RespAddr} {
-		_, port := splitAddr(t, want)
-		testenv.Contains(t, mustDo(t, c, "GET", "a").Str, want)
-		testenv.Contains(t, mustDo(t, c, "CLUSTER", "NODES").Str, want)
-		testenv.Contains(t, fmt.Sprint(mustDo(t, c, "CLUSTER", "SLOTS")), port)
-		testenv.Contains(t, fmt.Sprint(mustDo(t, c, "CLUSTER", "SHARDS")), "tls-port", port)
+	for c, want := range map[*respclient.Conn]string{secure: tlsAddr[owner], talk.Dial(t, asked.RespAddr): owner.RespAddr} {
+		_, port := talk.SplitAddr(t, want)
+		testenv.Contains(t, talk.MustDo(t, c, "GET", "a").Str, want)
+		testenv.Contains(t, talk.MustDo(t, c, "CLUSTER", "NODES").Str, want)
+		testenv.Contains(t, fmt.Sprint(talk.MustDo(t, c, "CLUSTER", "SLOTS")), port)
+		testenv.Contains(t, fmt.Sprint(talk.MustDo(t, c, "CLUSTER", "SHARDS")), "tls-port", port)
 	}
 	redirects := func(port string) {
 		testcluster.Await(t, "TLS clients are sent to port "+port, func() bool {
-			return strings.HasSuffix(mustDo(t, secure, "GET", "a").Str, ":"+port)
+			return strings.HasSuffix(talk.MustDo(t, secure, "GET", "a").Str, ":"+port)
 		})
 	}
 	owner.Do("CONFIG", "SET", "cluster-announce-tls-port", "7001")

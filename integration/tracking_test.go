@@ -11,6 +11,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/redoubtdb/redoubt/integration/internal/oracle"
+	"github.com/redoubtdb/redoubt/integration/internal/pace"
+	"github.com/redoubtdb/redoubt/integration/internal/talk"
+	"github.com/redoubtdb/redoubt/integration/internal/testnode"
 	"github.com/redoubtdb/redoubt/integration/testcluster"
 	"github.com/redoubtdb/redoubt/internal/base/respclient"
 	"github.com/redoubtdb/redoubt/internal/testkit/replytest"
@@ -35,11 +39,11 @@ var redirections = []string{
 
 func redirected(t *testing.T, addr string) (transcript []string) {
 	t.Helper()
-	conns := map[string]*respclient.Conn{"c": dial(t, addr), "w": dial(t, addr)}
+	conns := map[string]*respclient.Conn{"c": talk.Dial(t, addr), "w": talk.Dial(t, addr)}
 	var id respclient.Value
 	for id.Int < 100 { // the ID must not be confused with other numbers in the replies
-		conns["to"] = dial(t, addr)
-		id = mustDo(t, conns["to"], "CLIENT", "ID")
+		conns["to"] = talk.Dial(t, addr)
+		id = talk.MustDo(t, conns["to"], "CLIENT", "ID")
 	}
 	number := strconv.FormatInt(id.Int, 10)
 	for _, step := range redirections {
@@ -62,7 +66,7 @@ func redirected(t *testing.T, addr string) (transcript []string) {
 		transcript = append(transcript, step+"\n\t"+strings.ReplaceAll(text, number, "%s"))
 		if what == "QUIT" {
 			testcluster.Await(t, "the client is gone", func() bool {
-				return mustDo(t, conns["w"], "CLIENT", "LIST", "ID", number).Str == ""
+				return talk.MustDo(t, conns["w"], "CLIENT", "LIST", "ID", number).Str == ""
 			})
 		}
 	}
@@ -72,7 +76,7 @@ func redirected(t *testing.T, addr string) (transcript []string) {
 // TestTrackingRedirected compares CLIENT TRACKING REDIRECT with Redis.
 func TestTrackingRedirected(t *testing.T) {
 	t.Parallel()
-	want, got := redirected(t, startRedis(t)), redirected(t, startRedoubt(t))
+	want, got := redirected(t, oracle.StartRedis(t)), redirected(t, testnode.Start(t))
 	for i := range want {
 		if got[i] != want[i] {
 			t.Errorf("%s\nRedis: %s", got[i], want[i])
@@ -91,7 +95,7 @@ type clientCache struct {
 func newClientCache(t *testing.T, n *testcluster.Node, mode ...string) *clientCache {
 	t.Helper()
 	k := &clientCache{t: t, node: n, conn: n.Dial(), values: map[string]string{}}
-	sendAll(t, k.conn, []string{"HELLO", "3"}, append([]string{"CLIENT", "TRACKING", "ON"}, mode...))
+	talk.SendAll(t, k.conn, []string{"HELLO", "3"}, append([]string{"CLIENT", "TRACKING", "ON"}, mode...))
 	return k
 }
 
@@ -139,7 +143,7 @@ func (k *clientCache) read(keys ...string) (received []string) {
 
 // await reads key until it has value. The cache has then received the invalidations of all earlier writes.
 func (k *clientCache) await(key, value string) {
-	for deadline := time.Now().Add(time.Minute); k.values[key] != value && paced(k.t.Context()); k.read(key) {
+	for deadline := time.Now().Add(time.Minute); k.values[key] != value && pace.Next(k.t.Context()); k.read(key) {
 		if time.Now().After(deadline) {
 			k.t.Errorf("%s does not get %s", k.node.ID, key)
 			return
@@ -158,7 +162,7 @@ func TestTrackingOnFollowers(t *testing.T) {
 	c := testcluster.Start(t, testcluster.Options{Nodes: 3})
 	lead := c.Leader()
 	k := newClientCache(t, c.Followers()[0])
-	for n := range scaled(100) {
+	for n := range pace.Scaled(100) {
 		value := strconv.Itoa(n)
 		lead.Do("SET", "k", value)
 		notified, seen := false, 0
@@ -239,7 +243,7 @@ func TestNoStaleCaches(t *testing.T) {
 		all.Wait()
 		for key := range keys {
 			name := strconv.Itoa(key)
-			v := mustDo(t, writer, "GET", name)
+			v := talk.MustDo(t, writer, "GET", name)
 			for i, k := range caches {
 				if got, there := k.values[name]; there && got != v.Str {
 					t.Errorf("round %d: cache %d on %s has %q for %s, which is %q", round, i, k.node.ID, got, name, v.Str)

@@ -10,6 +10,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/redoubtdb/redoubt/integration/internal/pace"
+	"github.com/redoubtdb/redoubt/integration/internal/talk"
+	"github.com/redoubtdb/redoubt/integration/internal/testnode"
 	"github.com/redoubtdb/redoubt/integration/testcluster"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
@@ -24,14 +27,14 @@ func TestUpgradeAndRollback(t *testing.T) {
 	testenv.Must(t, os.Symlink(released, installed))
 	c := testcluster.Start(t, testcluster.Options{Nodes: 3, Binary: installed, Flags: []string{"--auto-finalize-upgrade", "no"}})
 	rng := rand.New(rand.NewPCG(1, 2))
-	firstLevel := mustStatus(t, c.Leader()).Level
+	firstLevel := testnode.MustStatus(t, c.Leader()).Level
 	var records []testcluster.Record
 	for _, program := range []string{current, released, current} {
 		testenv.Must(t, os.Remove(installed))
 		testenv.Must(t, os.Symlink(program, installed))
 		for _, n := range append(c.Followers(), c.Leader()) {
 			n.Do("SAVE") // The other build loads this snapshot, and replays the load's entries behind it.
-			load := startLoad(c, testcluster.LoadOptions{Writers: 4, Pause: time.Millisecond})
+			load := pace.StartLoad(c, testcluster.LoadOptions{Writers: 4, Pause: time.Millisecond})
 			load.AwaitAcks(100)
 			n.Term()
 			n.Restart()
@@ -45,7 +48,7 @@ func TestUpgradeAndRollback(t *testing.T) {
 	for _, n := range c.Nodes {
 		n.Do("CONFIG", "SET", "auto-finalize-upgrade", "yes")
 	}
-	c.Await("the upgrade is final", func() bool { return mustStatus(t, c.Leader()).Level > firstLevel })
+	c.Await("the upgrade is final", func() bool { return testnode.MustStatus(t, c.Leader()).Level > firstLevel })
 	churnSmallKeys(t, c, rng)
 	c.KillAll()
 	c.LaunchAll()
@@ -80,7 +83,7 @@ func churnSmallKeys(t *testing.T, c *testcluster.Cluster, rng *rand.Rand) {
 				[]string{"RPUSH", "list:" + id, value[:len(value)/10]},
 			)
 		}
-		sendAll(t, conn, calls...)
+		talk.SendAll(t, conn, calls...)
 	}
 	c.Await("the brief keys are removed", func() bool {
 		lasting := len(c.Do("KEYS", "string:*").Strings()) + len(c.Do("KEYS", "hash:*").Strings())

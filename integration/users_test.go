@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/redoubtdb/redoubt/integration/internal/talk"
 	"github.com/redoubtdb/redoubt/integration/testcluster"
 	"github.com/redoubtdb/redoubt/internal/base/respclient"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
@@ -20,7 +21,7 @@ func checkReadOnlyUser(t *testing.T, n *testcluster.Node, leads bool) {
 	defer c.Close()
 	ask := func(args ...string) string {
 		t.Helper()
-		return fmt.Sprint(mustDo(t, c, args...))
+		return fmt.Sprint(talk.MustDo(t, c, args...))
 	}
 	if got := ask("GET", "r:1"); !strings.Contains(got, "there") {
 		t.Errorf("%s: it may not read: %s", n.ID, got)
@@ -60,8 +61,8 @@ func checkReadOnlyUser(t *testing.T, n *testcluster.Node, leads bool) {
 
 func logIn(t *testing.T, n *testcluster.Node) *respclient.Conn {
 	t.Helper()
-	c := dial(t, n.RespAddr)
-	sendAll(t, c, []string{"AUTH", "reader", "secret"})
+	c := talk.Dial(t, n.RespAddr)
+	talk.SendAll(t, c, []string{"AUTH", "reader", "secret"})
 	return c
 }
 
@@ -143,10 +144,10 @@ func TestACLFileRolledOut(t *testing.T) {
 		"node secret": {"STATUS DETAIL", "ADMIN remove " + second.ID, "ADMIN drain " + first.ID, "ADMIN transfer", "BACKUP"},
 		"backup b":    {"STATUS", "ADMIN join {}"},
 	} {
-		conn := dial(t, first.RespAddr)
-		sendAll(t, conn, strings.Fields("AUTH "+login))
+		conn := talk.Dial(t, first.RespAddr)
+		talk.SendAll(t, conn, strings.Fields("AUTH "+login))
 		for _, call := range calls {
-			if v := mustDo(t, conn, strings.Fields("REDOUBT "+call)...); !strings.HasPrefix(v.Str, "NOPERM") {
+			if v := talk.MustDo(t, conn, strings.Fields("REDOUBT "+call)...); !strings.HasPrefix(v.Str, "NOPERM") {
 				t.Errorf("%s: %s: %.100s", login, call, v.Str)
 			}
 		}

@@ -115,3 +115,11 @@ func (s Sweep) try(t testing.TB, c Cut) error {
 	}
 	return nil
 }
+
+// Succeeded returns an error unless the command has exited with status 0.
+func Succeeded(r Result) error {
+	if r.Status != 0 {
+		return errors.New("the command has failed")
+	}
+	return nil
+}
