@@ -58,7 +58,7 @@ clean: ## remove what was built
 #
 # A test runs with the rest of its package, unless its comment ends with one of these marks:
 #
-#   //test:core        make test runs this test of ./integration. It may start no program but Redoubt.
+#   //test:core        make test runs this test below integration/. It may start no program but Redoubt.
 #   //test:check       make test leaves this slow test of a PLAIN package to make check.
 #   //test:race        make check runs it with the race detector, although its package is only PARTLY_RACED.
 #   //test:portable    make check also runs this test of ./resp with the poller of the platforms other than Linux.
@@ -72,6 +72,7 @@ clean: ## remove what was built
 #   //test:levels      make rewrite runs it first, because what it writes is compiled into the rest.
 #   //test:pin         make rewrite runs it with -pin.
 marked = '$(or $(shell scripts/marked-tests.sh $1),$(error no test has the mark //test:$1))'
+packages-marked = $(sort $(dir $(shell grep -rl --include='*_test.go' --exclude-dir='.?*' '^//test:$1$$' .)))
 
 UNIT = $(shell $(GO) list ./... | grep -v '/integration')
 # The race detector makes tests six times as slow, so make check uses it where goroutines meet. The state machine has
@@ -116,7 +117,7 @@ test: go-version ## unit tests, short simulations and failovers of real processe
 	@$(MAKE) compile
 	@$(MAKE) -j2 unit-state unit-servers
 	@$(MAKE) under-test
-	$(PROCESS_TEST) -run $(call marked,core) ./integration
+	$(PROCESS_TEST) -run $(call marked,core) $(call packages-marked,core)
 	@$(PASSED)
 	@echo "make check adds the race detector, the linters, real Redis, real clients, the browser, the command line, and more simulations and tests of real processes"
 
@@ -161,7 +162,7 @@ check-processes: test-deps under-test
 	$(PROCESS_TEST) -skip $(call marked,core) ./integration/... ./cmd/redoubt
 
 check-race: test-deps
-	$(GO_TEST) -run $(call marked,check) $(sort $(dir $(shell grep -rl --include='*_test.go' '^//test:check' .)))
+	$(GO_TEST) -run $(call marked,check) $(call packages-marked,check)
 	@$(GO_TEST) $(NORMAL_GC) $(call tools-among,$(UNIT))
 	@$(MAKE) unit-race unit-other-platforms
 
@@ -264,7 +265,7 @@ rewrite: test-deps ## regenerate the methods of fsm's handles, the levels of com
 	$(GO) test -vet=off ./internal/testkit/cmddocs ./internal/base/config ./internal/node/metrics -rewrite
 	$(GO) test -vet=off ./fsm ./internal/httpapi ./internal/proxy/relay -run $(call marked,pin) -pin
 	$(GO) test -vet=off ./cmd/redoubt -run $(call marked,rewrite) -rewrite
-	$(NEWER_SERVERS) $(GO) test -vet=off ./integration -run $(call marked,rewrite) -rewrite
+	$(NEWER_SERVERS) $(GO) test -vet=off ./integration/compat -run $(call marked,rewrite) -rewrite
 	$(GO) test -vet=off ./fsm -run $(call marked,rewrite) -rewrite
 
 include $(wildcard scripts/make/*.mk)

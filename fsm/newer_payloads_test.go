@@ -33,7 +33,7 @@ func (r *replicas) expectError(want string, args ...string) {
 	}
 }
 
-// TestMigrateFromNewerServers in package integration records the payloads, under -rewrite.
+// TestMigrateFromNewerServers in integration/compat records the payloads, under -rewrite.
 func TestRestoreOfRecordedPayloads(t *testing.T) {
 	for _, server := range []string{"redis-server", "valkey-server"} {
 		var values []struct {

@@ -17,7 +17,7 @@ import (
 )
 
 // A machine that executes only the replication stream must hold the same data after every entry. The stream may use
-// only the commands of Redis 7.0 and of modules; package integration also feeds it to a real Redis.
+// only the commands of Redis 7.0 and of modules; integration/compat also feeds it to a real Redis.
 //
 //test:check
 func TestPropagateRandomPrograms(t *testing.T) {

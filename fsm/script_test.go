@@ -44,7 +44,7 @@ func loadScripts(t testing.TB) []*replytest.Script {
 	return scripts
 }
 
-// TestScripts runs every script on the bare state machine. Package integration runs the same scripts against
+// TestScripts runs every script on the bare state machine. integration/compat runs the same scripts against
 // redis-server.
 func TestScripts(t *testing.T) {
 	for _, s := range loadScripts(t) {

@@ -41,7 +41,7 @@ type target struct {
 func (t target) Open() (replytest.Conn, error) { return respclient.Dial(t.s.Addr) }
 func (t target) Wait(time.Duration)            { t.t.Error("a script waits for time to pass") }
 
-// TestPushScripts runs the reply scripts that involve pushes. Package integration checks them against Redis.
+// TestPushScripts runs the reply scripts that involve pushes. integration/compat checks them against Redis.
 func TestPushScripts(t *testing.T) {
 	scripts, err := replytest.Load("../fsm/testdata/script")
 	testenv.Must(t, err)

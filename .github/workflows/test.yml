@@ -30,4 +30,4 @@ jobs:
       - run: .ci/run ${{ matrix.part }}
       # Only root can make the machines on which the commands of the manual run.
       - if: matrix.part == 'check-processes'
-        run: REDOUBT_BIN="$PWD/bin/redoubt-under-test" go test -exec 'sudo --preserve-env=REDOUBT_BIN' -run '^TestPage' ./integration
+        run: REDOUBT_BIN="$PWD/bin/redoubt-under-test" go test -exec 'sudo --preserve-env=REDOUBT_BIN' -run '^TestPage' ./integration/manual

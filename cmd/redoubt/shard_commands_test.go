@@ -73,7 +73,7 @@ func TestUnshard(t *testing.T) {
 }
 
 func TestShardCommandsWithFeeds(t *testing.T) {
-	testenv.FullOnly(t, "TestFeedAcrossMoves of package integration")
+	testenv.FullOnly(t, "TestFeedAcrossMoves of integration/feeds")
 	t.Parallel()
 	first, second := newNode(t, "n1").start(t, "--bootstrap"), newNode(t, "n1").start(t, "--bootstrap")
 	line := func(words string) []string { return strings.Fields(words + " --yes --addr " + first.resp) }

@@ -17,7 +17,7 @@ import (
 // INFO, makes its ordered group, and reads each stream until a counter has gone from 1 to 20. Then it copies the keys
 // with FEED READ. With shards it must follow ASK. Without, it loses replies to both commands.
 func TestClientsReadFeeds(t *testing.T) {
-	testenv.FullOnly(t, "TestFeedsPage of package integration")
+	testenv.FullOnly(t, "TestFeedsPage of integration/manual")
 	prepare(t)
 	testenv.Must(t, installNodeModules("glide"))
 	for shards, way := range map[int]string{1: "plain", 2: "shards"} {

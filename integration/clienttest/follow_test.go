@@ -29,7 +29,7 @@ func followers() []program {
 // TestClientsFollow runs Sentinel and cluster clients while the leader is killed and leadership is transferred. They
 // must recover and lose no acknowledged write. The test logs their recovery times.
 func TestClientsFollow(t *testing.T) {
-	testenv.FullOnly(t, "TestSentinelClient and TestClusterClient of package integration")
+	testenv.FullOnly(t, "TestSentinelClient and TestClusterClient of integration/clients")
 	prepare(t)
 	t.Run("Sentinel", func(t *testing.T) {
 		t.Parallel()
@@ -57,7 +57,7 @@ func follow(t *testing.T, c *testcluster.Cluster, ways map[string][]string) {
 // TestClientsAtOneAddress gives the clients that ask for the server's role or protocol one address: the standalone port
 // of a follower, or the proxy. Each first tries what applications do at a master, and then writes through failovers.
 func TestClientsAtOneAddress(t *testing.T) {
-	testenv.FullOnly(t, "TestStandalonePort and TestStandalonePortFailover of package integration")
+	testenv.FullOnly(t, "TestStandalonePort and TestStandalonePortFailover of integration/clients")
 	prepare(t)
 	testenv.Must(t, installNodeModules("glide"))
 	c := testcluster.Start(t, testcluster.Options{Nodes: 3, DefaultTimeouts: true, StandalonePorts: true})

@@ -47,7 +47,7 @@ func TestClientsDuringTransfers(t *testing.T) {
 		handOver(t, c, all, nil)
 	})
 	t.Run("forward", func(t *testing.T) {
-		testenv.FullOnly(t, "TestFollowerWritesForward of package integration")
+		testenv.FullOnly(t, "TestFollowerWritesForward of integration/clients")
 		t.Parallel()
 		c := testcluster.Start(t, testcluster.Options{
 			Nodes: 3, Flags: []string{"--follower-writes", "forward", "--follower-read-consistency", "linearizable"},

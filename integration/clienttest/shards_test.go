@@ -13,7 +13,7 @@ import (
 // TestClientsOnShards runs cluster clients while their slots move and then each shard loses its leader. They must lose
 // no acknowledged write and keep getting messages, and a move must not fail any call.
 func TestClientsOnShards(t *testing.T) {
-	testenv.FullOnly(t, "TestClusterToolsOnShards of package integration")
+	testenv.FullOnly(t, "TestClusterToolsOnShards of integration/shards")
 	prepare(t)
 	s := testcluster.StartShards(t, 3, testcluster.Options{Nodes: 3, DefaultTimeouts: true})
 	var all []*running

@@ -44,7 +44,7 @@ flips: ## FLIPS random bit flips in every kind of file of a data directory, and 
 REVERT_SEEDS ?= 3000
 revert-model: under-test ## REVERT_SEEDS random histories from SEED on, whose reverts must end as a model says
 	REDOUBT_BIN="$${REDOUBT_BIN:-$(CURDIR)/bin/redoubt-under-test}" $(GO) test -vet=off -count=1 -v -parallel 8 -timeout $(SIM_LIMIT) \
-	-run '^TestRevertAgainstItsModel$$' ./integration -revert-seed $(or $(SEED),$$$$000) -revert-seeds $(REVERT_SEEDS)
+	-run '^TestRevertAgainstItsModel$$' ./integration/backup -revert-seed $(or $(SEED),$$$$000) -revert-seeds $(REVERT_SEEDS)
 
 CHAOS_MINUTES ?= 10
 # For instance: make chaos CHAOS_MINUTES=1 CHAOS_FLAGS="-nodes 5 -faults power-cut,mixed". "-h" tells all.

@@ -15,7 +15,7 @@ import (
 )
 
 // Dir has the scripts. It is relative to the test's package.
-const Dir = "../fsm/testdata/script"
+const Dir = "../../fsm/testdata/script"
 
 // Target runs scripts on a server.
 type Target struct{ Addr string }

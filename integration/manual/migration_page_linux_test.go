@@ -1,0 +1,87 @@
+package manual
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
+)
+
+// sentinelApplication adds one number after another to a set, at the master that a Sentinel names, and prints each that
+// was acknowledged.
+const sentinelApplication = `/usr/bin/python3 -uc '
+import os, time, redis.sentinel
+sentinels = redis.sentinel.Sentinel([("10.0.0.9", port) for port in (26379, 26380, 26381)], socket_timeout=2)
+master, n = sentinels.master_for("mymaster", password="secret"), 1
+while not os.path.exists("stop"):
+    try:
+        master.sadd("app", n)
+        print(n)
+        n += 1
+    except redis.RedisError:
+        pass
+    time.sleep(0.01)'`
+
+// A plain Redis with three Sentinels and an application moves into the guide's cluster, and back.
+func TestPageMigrationIntoTheGuidesCluster(t *testing.T) {
+	testenv.FullOnly(t, "TestCutOverBehindSentinel and the tests of Redis replicas")
+	t.Parallel()
+	all := bootServers(t, "server1", "server2", "server3", "redis")
+	servers, operator, old := all[:3], all[0], all[3]
+	guide, _, _ := strings.Cut(testenv.ReadText(t, guidePage), "Clients see the leader")
+	page := testenv.ReadText(t, "../../docs/start/MIGRATION.md")
+	follow := func(text string) {
+		followPage(t, testenv.WriteFile(t, t.TempDir()+"/part.md", text), servers...)
+	}
+	followUpTo := func(mark string) {
+		part, rest, _ := strings.Cut(page, mark)
+		follow(part)
+		page = rest
+	}
+	awaitWrites := func() { old.must(`n=$(wc -l <$log); until [ $(wc -l <$log) -gt $((n+10)) ]; do sleep 0.1; done`) }
+	refused := func(flag, why string) {
+		output, ok := operator.run("redoubt import redis://:secret@10.0.0.9 " + flag)
+		t.Log(output)
+		if ok || !strings.Contains(output, why) {
+			t.Fatalf("%s was not refused with %q", flag, why)
+		}
+		awaitWrites()
+	}
+	follow(guide)
+	testenv.Contains(t, operator.must("sudo redoubt cluster config --config /etc/redoubt/redoubt.conf"), "are the same")
+	startRedisWithSentinels(old)
+	old.start(sentinelApplication, "^10$")
+
+	followUpTo("## If you have Sentinels")
+	refused("--dry-run", "rejects the source's password")
+	followUpTo("Give each node a port")
+	refused("--cut-over", "The nodes take only TLS")
+	operator.must("redoubt import --stop")
+	const openPort = "sudo nft insert rule ip page in tcp dport 6380 accept"
+	servers[0].must(openPort)
+	servers[1].must(openPort)
+	followUpTo("## Prepare")
+	refused("--dry-run", "cannot reach or log in to 10.0.0.3:6380")
+	servers[2].must(openPort)
+	testenv.Contains(t, operator.must("redoubt import redis://:secret@10.0.0.9 --dry-run"), "the cluster lacks the users shop")
+
+	followUpTo("## Going back to Redis")
+	awaitWrites()
+	operator.must("redoubt cluster transfer-leader")
+	awaitWrites()
+	acknowledged := strings.TrimSpace(old.must("touch stop; wait $!; tail -n 1 $log"))
+	testenv.Contains(t, operator.must("new SCARD app"), " "+acknowledged+"\n")
+	old.must("for port in 26380 26381; do redis-cli -h 10.0.0.9 -p $port SENTINEL REMOVE mymaster; done")
+	follow(page)
+	testenv.Contains(t, operator.must("old SCARD app"), " "+acknowledged+"\n")
+}
+
+func startRedisWithSentinels(m *machine) {
+	m.must("sudo nft delete table ip page; sudo ip address flush dev eth0; sudo ip address add 10.0.0.9/24 dev eth0")
+	m.start("redis-server --bind 10.0.0.9 --requirepass secret --repl-diskless-sync-delay 0", "Ready to accept")
+	m.must("redis-cli -h 10.0.0.9 -a secret ACL SETUSER shop on '>pw' '~*' +@all")
+	for _, port := range []string{"26379", "26380", "26381"} {
+		m.must(`printf 'sentinel monitor mymaster 10.0.0.9 6379 2\nsentinel auth-pass mymaster secret\n' >` + port)
+		m.start("redis-server ./"+port+" --sentinel --bind 10.0.0.9 --port "+port, "+monitor")
+	}
+}
