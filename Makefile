@@ -100,7 +100,9 @@ RACE_OVERLAY = $(shell scripts/race-overlay.sh '$(GO)')
 RACE    = -race $(RACE_OVERLAY) -gcflags='all=-l -dwarf=false'
 GO_TEST = $(LAZY_GC) $(GO) test $(SHORT) -vet=off -timeout $(TEST_LIMIT)
 GO_RACE = CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 $(GO_TEST) $(NORMAL_GC) $(RACE)
-PROCESS_TEST = REDOUBT_BIN="$(CURDIR)/bin/redoubt-under-test" $(GO_TEST) $(NORMAL_GC) -count=1 -parallel $(if $(SHORT),10,6)
+PROCESS_TEST = REDOUBT_BIN="$(CURDIR)/bin/redoubt-under-test" $(GO_TEST) $(NORMAL_GC) -count=1 -parallel $(AT_ONCE)
+# How many tests of one package overlap.
+AT_ONCE = $(if $(SHORT),10,6)
 # The references for commands newer than Redis 7.0.
 NEWER_SERVERS = REDOUBT_ORACLE="$$(scripts/newer-servers.sh)"
 # A real S3 server for the client of the archive.
@@ -117,7 +119,7 @@ test: go-version ## unit tests, short simulations and failovers of real processe
 	@$(MAKE) compile
 	@$(MAKE) -j2 unit-state unit-servers
 	@$(MAKE) under-test
-	$(PROCESS_TEST) -run $(call marked,core) $(call packages-marked,core)
+	@$(MAKE) -j2 core-backup core-others
 	@$(PASSED)
 	@echo "make check adds the race detector, the linters, real Redis, real clients, the browser, the command line, and more simulations and tests of real processes"
 
@@ -157,6 +159,15 @@ unit-state:
 
 unit-servers:
 	@$(GO_TEST) $(NORMAL_GC) $(call without-tools,$(filter-out ./fsm/store,$(RACED_PACKAGES)))
+
+# About ten clusters run at once. Package backup gets most of them, because it has two thirds of the work.
+core-backup: AT_ONCE := 7
+core-backup:
+	$(PROCESS_TEST) -run $(call marked,core) ./integration/backup
+
+core-others: AT_ONCE := 2
+core-others:
+	$(PROCESS_TEST) -p 3 -run $(call marked,core) $(filter-out ./integration/backup/,$(call packages-marked,core))
 
 check-processes: test-deps under-test
 	$(PROCESS_TEST) -skip $(call marked,core) ./integration/... ./cmd/redoubt
@@ -232,8 +243,9 @@ FUZZTIME ?= 2s
 fuzz: ## every fuzz target, or those of the FUZZED packages, for FUZZTIME
 	scripts/fuzz.sh $(FUZZTIME) $(FUZZED)
 
+# At full size the packages take turns, because some of their tests measure latencies and must run alone.
 integration: test-deps under-test ## whole clusters of real processes, the command line, and the comparison with redis-server
-	$(if $(SHORT),,$(NEWER_SERVERS)) $(PROCESS_TEST) ./integration/... $(if $(SHORT),./cmd/redoubt)
+	$(if $(SHORT),,$(NEWER_SERVERS)) $(PROCESS_TEST) $(if $(SHORT),,-p 1) ./integration/... $(if $(SHORT),./cmd/redoubt)
 
 # For instance: make applications APPS_FLAGS="-v -systems lan -faults frozen-leader -apps go-redis". "-h" tells all.
 applications: SHORT :=
