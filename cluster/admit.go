@@ -1,8 +1,8 @@
 package cluster
 
 import (
-	"github.com/redoubtdb/redoubt/cluster/internal/capacity"
-	"github.com/redoubtdb/redoubt/cluster/internal/diskspace"
+	"github.com/redoubtdb/redoubt/cluster/internal/dataset/capacity"
+	"github.com/redoubtdb/redoubt/cluster/internal/disk/diskspace"
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/command"
 )

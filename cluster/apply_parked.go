@@ -6,7 +6,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/redoubtdb/redoubt/cluster/internal/poison"
+	"github.com/redoubtdb/redoubt/cluster/internal/writes/poison"
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/capability"

@@ -8,9 +8,9 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/redoubtdb/redoubt/cluster/internal/compaction"
-	"github.com/redoubtdb/redoubt/cluster/internal/diskspace"
-	"github.com/redoubtdb/redoubt/cluster/internal/poison"
+	"github.com/redoubtdb/redoubt/cluster/internal/disk/compaction"
+	"github.com/redoubtdb/redoubt/cluster/internal/disk/diskspace"
+	"github.com/redoubtdb/redoubt/cluster/internal/writes/poison"
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"

@@ -6,7 +6,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/redoubtdb/redoubt/cluster/internal/logtail"
+	"github.com/redoubtdb/redoubt/cluster/internal/consensus/logtail"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 

@@ -4,8 +4,8 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/redoubtdb/redoubt/cluster/internal/forward"
 	"github.com/redoubtdb/redoubt/cluster/internal/peerrpc"
+	"github.com/redoubtdb/redoubt/cluster/internal/writes/forward"
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/transport"
 )

@@ -4,8 +4,8 @@ import (
 	"math"
 	"testing"
 
-	"github.com/redoubtdb/redoubt/cluster/internal/diskspace"
-	"github.com/redoubtdb/redoubt/cluster/internal/evict"
+	"github.com/redoubtdb/redoubt/cluster/internal/dataset/evict"
+	"github.com/redoubtdb/redoubt/cluster/internal/disk/diskspace"
 	"github.com/redoubtdb/redoubt/fsm"
 )
 

@@ -5,7 +5,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/redoubtdb/redoubt/cluster/internal/bootstrap"
+	"github.com/redoubtdb/redoubt/cluster/internal/consensus/bootstrap"
 )
 
 // Bootstrap turns a running node without state into a single-node cluster that others can join. The caller must ensure

@@ -1,10 +1,10 @@
 package cluster
 
 import (
-	"github.com/redoubtdb/redoubt/cluster/internal/diskspace"
-	"github.com/redoubtdb/redoubt/cluster/internal/outbound"
-	"github.com/redoubtdb/redoubt/cluster/internal/rollback"
-	"github.com/redoubtdb/redoubt/cluster/internal/thrifty"
+	"github.com/redoubtdb/redoubt/cluster/internal/consensus/outbound"
+	"github.com/redoubtdb/redoubt/cluster/internal/consensus/thrifty"
+	"github.com/redoubtdb/redoubt/cluster/internal/disk/diskspace"
+	"github.com/redoubtdb/redoubt/cluster/internal/members/rollback"
 	"github.com/redoubtdb/redoubt/internal/base/capability"
 	"github.com/redoubtdb/redoubt/transport"
 )

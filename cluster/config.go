@@ -13,9 +13,9 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
-	"github.com/redoubtdb/redoubt/cluster/internal/compaction"
-	"github.com/redoubtdb/redoubt/cluster/internal/outbound"
-	"github.com/redoubtdb/redoubt/cluster/internal/rollback"
+	"github.com/redoubtdb/redoubt/cluster/internal/consensus/outbound"
+	"github.com/redoubtdb/redoubt/cluster/internal/disk/compaction"
+	"github.com/redoubtdb/redoubt/cluster/internal/members/rollback"
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/internal/archive/upload"
 	"github.com/redoubtdb/redoubt/internal/base/capability"

@@ -5,9 +5,9 @@ import (
 	"fmt"
 
 	"github.com/redoubtdb/redoubt/cluster/internal/api"
-	"github.com/redoubtdb/redoubt/cluster/internal/clones"
-	"github.com/redoubtdb/redoubt/cluster/internal/generation"
-	"github.com/redoubtdb/redoubt/cluster/internal/rollback"
+	"github.com/redoubtdb/redoubt/cluster/internal/members/clones"
+	"github.com/redoubtdb/redoubt/cluster/internal/members/generation"
+	"github.com/redoubtdb/redoubt/cluster/internal/members/rollback"
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/transport"
 )

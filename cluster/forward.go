@@ -9,9 +9,9 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/redoubtdb/redoubt/cluster/internal/forward"
 	"github.com/redoubtdb/redoubt/cluster/internal/lifecycle"
 	"github.com/redoubtdb/redoubt/cluster/internal/peerrpc"
+	"github.com/redoubtdb/redoubt/cluster/internal/writes/forward"
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/transport"

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/redoubtdb/redoubt/cluster/internal/forward"
+	"github.com/redoubtdb/redoubt/cluster/internal/writes/forward"
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"

@@ -3,7 +3,7 @@ package cluster
 import (
 	"context"
 
-	"github.com/redoubtdb/redoubt/cluster/internal/scrub"
+	"github.com/redoubtdb/redoubt/cluster/internal/disk/scrub"
 	"github.com/redoubtdb/redoubt/internal/base/capability"
 )
 

@@ -7,11 +7,11 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/redoubtdb/redoubt/cluster/internal/admission"
 	"github.com/redoubtdb/redoubt/cluster/internal/api"
-	"github.com/redoubtdb/redoubt/cluster/internal/former"
-	"github.com/redoubtdb/redoubt/cluster/internal/generation"
-	"github.com/redoubtdb/redoubt/cluster/internal/rollback"
+	"github.com/redoubtdb/redoubt/cluster/internal/members/admission"
+	"github.com/redoubtdb/redoubt/cluster/internal/members/former"
+	"github.com/redoubtdb/redoubt/cluster/internal/members/generation"
+	"github.com/redoubtdb/redoubt/cluster/internal/members/rollback"
 	"github.com/redoubtdb/redoubt/internal/base/serverid"
 	"github.com/redoubtdb/redoubt/transport"
 )

@@ -3,7 +3,7 @@ package cluster
 import (
 	"context"
 
-	"github.com/redoubtdb/redoubt/cluster/internal/liveimport"
+	"github.com/redoubtdb/redoubt/cluster/internal/dataset/liveimport"
 	"github.com/redoubtdb/redoubt/fsm"
 )
 

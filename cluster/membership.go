@@ -3,8 +3,8 @@ package cluster
 import (
 	"context"
 
-	"github.com/redoubtdb/redoubt/cluster/internal/addrbook"
-	"github.com/redoubtdb/redoubt/cluster/internal/membership"
+	"github.com/redoubtdb/redoubt/cluster/internal/members/addrbook"
+	"github.com/redoubtdb/redoubt/cluster/internal/members/membership"
 	"github.com/redoubtdb/redoubt/fsm"
 )
 

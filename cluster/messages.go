@@ -2,8 +2,8 @@ package cluster
 
 import (
 	"github.com/redoubtdb/redoubt/cluster/internal/api"
-	"github.com/redoubtdb/redoubt/cluster/internal/audience"
 	"github.com/redoubtdb/redoubt/cluster/internal/peerrpc"
+	"github.com/redoubtdb/redoubt/cluster/internal/writes/audience"
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/transport"

@@ -1,7 +1,7 @@
 package cluster
 
 import (
-	"github.com/redoubtdb/redoubt/cluster/internal/probe"
+	"github.com/redoubtdb/redoubt/cluster/internal/consensus/probe"
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/transport"
 )

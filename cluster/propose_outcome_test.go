@@ -6,8 +6,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/redoubtdb/redoubt/cluster/internal/forward"
-	"github.com/redoubtdb/redoubt/cluster/internal/logtail"
+	"github.com/redoubtdb/redoubt/cluster/internal/consensus/logtail"
+	"github.com/redoubtdb/redoubt/cluster/internal/writes/forward"
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"

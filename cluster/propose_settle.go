@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/redoubtdb/redoubt/cluster/internal/absence"
+	"github.com/redoubtdb/redoubt/cluster/internal/consensus/absence"
 	"github.com/redoubtdb/redoubt/cluster/internal/lifecycle"
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/command"

@@ -5,7 +5,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/redoubtdb/redoubt/cluster/internal/generation"
+	"github.com/redoubtdb/redoubt/cluster/internal/members/generation"
 )
 
 // NextGeneration returns the ID for a cluster that is recovered from one survivor (docs/adr/0023). last is the

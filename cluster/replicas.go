@@ -3,7 +3,7 @@ package cluster
 import (
 	"context"
 
-	"github.com/redoubtdb/redoubt/cluster/internal/followers"
+	"github.com/redoubtdb/redoubt/cluster/internal/status/followers"
 )
 
 // Replica is what the leader knows of a follower.

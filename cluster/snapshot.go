@@ -4,9 +4,9 @@ import (
 	"io"
 	"time"
 
-	"github.com/redoubtdb/redoubt/cluster/internal/consistency"
-	"github.com/redoubtdb/redoubt/cluster/internal/export"
-	"github.com/redoubtdb/redoubt/cluster/internal/restore"
+	"github.com/redoubtdb/redoubt/cluster/internal/dataset/consistency"
+	"github.com/redoubtdb/redoubt/cluster/internal/dataset/export"
+	"github.com/redoubtdb/redoubt/cluster/internal/dataset/restore"
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/command"
 )

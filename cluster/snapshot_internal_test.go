@@ -5,8 +5,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/redoubtdb/redoubt/cluster/internal/compaction"
-	"github.com/redoubtdb/redoubt/cluster/internal/diskspace"
+	"github.com/redoubtdb/redoubt/cluster/internal/disk/compaction"
+	"github.com/redoubtdb/redoubt/cluster/internal/disk/diskspace"
 )
 
 // Stopping the node interrupts a sleep, and a tight disk makes snapshots urgent.

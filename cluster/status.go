@@ -7,7 +7,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/redoubtdb/redoubt/cluster/internal/api"
-	"github.com/redoubtdb/redoubt/cluster/internal/health"
+	"github.com/redoubtdb/redoubt/cluster/internal/status/health"
 	"github.com/redoubtdb/redoubt/internal/base/capability"
 )
 

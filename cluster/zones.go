@@ -8,7 +8,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/redoubtdb/redoubt/cluster/internal/api"
-	"github.com/redoubtdb/redoubt/cluster/internal/zones"
+	"github.com/redoubtdb/redoubt/cluster/internal/members/zones"
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/internal/base/capability"
 )

@@ -6,7 +6,7 @@ import (
 	"fmt"
 
 	"github.com/redoubtdb/redoubt/cluster"
-	"github.com/redoubtdb/redoubt/cluster/internal/allshards"
+	"github.com/redoubtdb/redoubt/cluster/internal/dataset/allshards"
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/transport"

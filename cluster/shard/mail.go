@@ -6,7 +6,7 @@ import (
 	"errors"
 	"strings"
 
-	"github.com/redoubtdb/redoubt/cluster/internal/outbox"
+	"github.com/redoubtdb/redoubt/cluster/internal/writes/outbox"
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/slots"

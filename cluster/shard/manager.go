@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/cluster"
-	"github.com/redoubtdb/redoubt/cluster/internal/allshards"
-	"github.com/redoubtdb/redoubt/cluster/internal/outbox"
+	"github.com/redoubtdb/redoubt/cluster/internal/dataset/allshards"
+	"github.com/redoubtdb/redoubt/cluster/internal/writes/outbox"
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/slots"

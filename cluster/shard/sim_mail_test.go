@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/cluster"
-	"github.com/redoubtdb/redoubt/cluster/internal/outbox"
+	"github.com/redoubtdb/redoubt/cluster/internal/writes/outbox"
 	"github.com/redoubtdb/redoubt/cluster/simtest"
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"

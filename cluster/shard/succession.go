@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/redoubtdb/redoubt/cluster/internal/generation"
+	"github.com/redoubtdb/redoubt/cluster/internal/members/generation"
 	"github.com/redoubtdb/redoubt/fsm/slots"
 )
 

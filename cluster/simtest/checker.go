@@ -9,7 +9,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/redoubtdb/redoubt/cluster/internal/poison"
+	"github.com/redoubtdb/redoubt/cluster/internal/writes/poison"
 	"github.com/redoubtdb/redoubt/cluster/simtest/internal/simdisk"
 	"github.com/redoubtdb/redoubt/cluster/simtest/internal/vtime"
 )

@@ -11,7 +11,7 @@ import (
 )
 
 // Only synced data is sure to survive a crash. A leader that replicates entries while still writing them
-// (cluster/internal/logtail/log.go) could break the following rules without a run happening to lose data, so we check
+// (cluster/internal/consensus/logtail/log.go) could break the following rules without a run happening to lose data, so we check
 // them directly:
 //
 //   - An entry is applied or acknowledged only after a majority of the voters has synced it. Durability only grows, so

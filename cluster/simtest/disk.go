@@ -3,7 +3,7 @@ package simtest
 import (
 	"time"
 
-	"github.com/redoubtdb/redoubt/cluster/internal/rollback"
+	"github.com/redoubtdb/redoubt/cluster/internal/members/rollback"
 	"github.com/redoubtdb/redoubt/cluster/simtest/internal/simdisk"
 )
 

@@ -6,7 +6,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/redoubtdb/redoubt/cluster/internal/poison"
+	"github.com/redoubtdb/redoubt/cluster/internal/writes/poison"
 )
 
 // ErrPoisoned is the Fatal of a member that died while applying an entry; see Member.DieOn.

@@ -36,7 +36,7 @@ func useCountingProgram(t *testing.T) {
 	t.Setenv("REDOUBT_BIN", program)
 }
 
-const commitSaver = "../../cluster/internal/rollback/fork.go"
+const commitSaver = "../../cluster/internal/members/rollback/fork.go"
 
 // withoutCommitSaves returns the path of a copy of commitSaver whose timer does not fire during the test. While writes
 // arrive, a node saves its commit index every 20 ms. On a busy machine a traced write takes longer than that, so every

@@ -14,7 +14,7 @@ const objectBytesMax = 2 << 20
 // TestImportersStaySmall checks that a small package that holds an fsm.Machine cannot reach its containers. If it
 // fails, a signature or a field of a handle leads to engine.Tx, store.Keyspace or their like: see fsm/handles.go.
 func TestImportersStaySmall(t *testing.T) {
-	list := exec.Command("go", "list", "-export", "-f", "{{.Export}}", "./cluster/internal/feeds")
+	list := exec.Command("go", "list", "-export", "-f", "{{.Export}}", "./cluster/internal/dataset/feeds")
 	list.Dir = root
 	list.Stderr = os.Stderr
 	path, err := list.Output()
@@ -26,6 +26,6 @@ func TestImportersStaySmall(t *testing.T) {
 		t.Fatal(err)
 	}
 	if object.Size() > objectBytesMax {
-		t.Errorf("cluster/internal/feeds compiles to %d bytes, want at most %d", object.Size(), objectBytesMax)
+		t.Errorf("cluster/internal/dataset/feeds compiles to %d bytes, want at most %d", object.Size(), objectBytesMax)
 	}
 }

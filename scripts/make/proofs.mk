@@ -33,7 +33,7 @@ replay: ## one simulation with its logs, the same each time: SEED=7, or what a f
 	@$(SOAK) -limit $(SIM_LIMIT) -sim '$(SIM)' -test "$$TEST" -seed $(or $(SEED),1) -scenario '$(SCENARIO)' replay
 
 # MUTATED has packages or the word slips. The default is the slips and all of internal/testkit/mutate/targets.go.
-# For instance: make mutate MUTATED=./cluster/internal/former RUN=CheckHeld. PART=2/4 takes a quarter of the faults.
+# For instance: make mutate MUTATED=./cluster/internal/members/former RUN=CheckHeld. PART=2/4 takes a quarter of the faults.
 mutate: ## faults in the code that keeps writes safe, each of which the short tests must notice
 	$(GO) run ./internal/testkit/mutate -run '$(RUN)' -part $(PART) $(MUTATED)
 

@@ -13,10 +13,10 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/redoubtdb/redoubt/cluster/internal/api"
+	"github.com/redoubtdb/redoubt/cluster/internal/consensus/probe"
+	"github.com/redoubtdb/redoubt/cluster/internal/consensus/raftview"
 	"github.com/redoubtdb/redoubt/cluster/internal/lifecycle"
 	"github.com/redoubtdb/redoubt/cluster/internal/peerrpc"
-	"github.com/redoubtdb/redoubt/cluster/internal/probe"
-	"github.com/redoubtdb/redoubt/cluster/internal/raftview"
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/transport"
 )

@@ -5,7 +5,7 @@ import (
 	"encoding/json"
 	"sync/atomic"
 
-	"github.com/redoubtdb/redoubt/cluster/internal/poison"
+	"github.com/redoubtdb/redoubt/cluster/internal/writes/poison"
 )
 
 // LoadProgress, SaveProgress, Committed and SaveCommitted keep hints as package storage does. They are never slow.

@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/redoubtdb/redoubt/cluster/internal/poison"
+	"github.com/redoubtdb/redoubt/cluster/internal/writes/poison"
 )
 
 // errNotFound has the text that raft compares with.

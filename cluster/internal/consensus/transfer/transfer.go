@@ -1,0 +1,234 @@
+// Package transfer moves leadership to another voter. It chooses a target that is up and has the whole log, pauses
+// writes and leases meanwhile, and works around the ways in which a transfer can block hashicorp/raft (#696).
+//
+// One transfer runs at a time. All methods of Coordinator are safe for concurrent use, unless they say otherwise.
+package transfer
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/redoubtdb/redoubt/cluster/internal/api"
+	"github.com/redoubtdb/redoubt/cluster/internal/consensus/probe"
+	"github.com/redoubtdb/redoubt/cluster/internal/consensus/raftview"
+	"github.com/redoubtdb/redoubt/cluster/internal/lifecycle"
+	"github.com/redoubtdb/redoubt/cluster/internal/peerrpc"
+	"github.com/redoubtdb/redoubt/fsm"
+	"github.com/redoubtdb/redoubt/fsm/command"
+)
+
+// Host is the node that gives up its leadership.
+type Host interface {
+	// Term returns the current period of leadership, which is zero if the node does not serve.
+	Term() api.Term
+	// PauseWrites holds new writes back. DrainWrites waits a short time for those in flight.
+	PauseWrites(on bool)
+	DrainWrites(ctx context.Context)
+	// SuspendLease makes reads ask a quorum.
+	SuspendLease(on bool)
+	// Applied returns the last applied index.
+	Applied() uint64
+	// Handicap is higher the less a member's disk suits a leader.
+	Handicap(id string) int
+	// Shortcomings counts for each member what it lacks as a leader, such as a port that the others have.
+	Shortcomings() map[string]int
+	// PollMembers begins to bring Handicap and Shortcomings up to date.
+	PollMembers(limit time.Duration) (wait func())
+	// Fail stops the node.
+	Fail(err error)
+}
+
+// Replication is the leader's pipelines to its followers.
+type Replication interface {
+	KeepAwake(on bool)
+	NotifyCommit(id string)
+}
+
+// Probes knows how far the other members have come. *probe.Table implements it.
+type Probes interface {
+	Get(id string) (probe.Record, bool)
+	Alive(id string) bool
+	All(ctx context.Context, limit time.Duration)
+}
+
+// Config configures a Coordinator. All fields are required.
+type Config struct {
+	ID      string
+	Profile api.Profile
+	// Member returns a member's record in the applied log.
+	Member func(id string) (fsm.Member, bool)
+	// TransferTo asks Raft to transfer leadership, and waits for its result.
+	TransferTo func(target raft.Server) error
+
+	Raft        *raftview.View
+	Replication Replication
+	Probes      Probes
+	RPC         *peerrpc.Client
+	Life        *lifecycle.Group
+	Clock       api.Clock
+	Logger      *slog.Logger
+}
+
+// Coordinator runs the leadership transfers of one node.
+type Coordinator struct {
+	cfg  Config
+	host Host
+
+	transferring atomic.Bool
+	// timeoutNowSent is the term in which a transfer has last reached Raft. A delayed TimeoutNow overrides vote
+	// promises, so it rules out leases for the rest of that term. It belongs to the goroutine that has set
+	// transferring.
+	timeoutNowSent api.Term
+	transferredAt  atomic.Pointer[time.Time] // when leadership was last transferred, or nil
+	failed         atomic.Bool               // a transfer has failed; see CheckStuck
+	stuckSince     time.Time                 // owned by CheckStuck
+}
+
+// New returns a coordinator.
+func New(cfg Config, host Host) *Coordinator { return &Coordinator{cfg: cfg, host: host} }
+
+// InProgress reports whether a transfer is running.
+func (c *Coordinator) InProgress() bool { return c.transferring.Load() }
+
+// SteppingDown must be called before the node ends a term.
+func (c *Coordinator) SteppingDown() {
+	if c.transferring.Load() {
+		now := c.cfg.Clock.Now()
+		c.transferredAt.Store(&now)
+	}
+}
+
+// attemptsMax limits the targets that one transfer tries.
+const attemptsMax = 3
+
+// Transfer transfers leadership to the given node or, if id is empty, to the most up-to-date reachable voter;
+// Raft's own choice ignores reachability. Writes in flight complete first. New ones wait, and are then forwarded or
+// refused as on any follower. On success this node no longer leads.
+func (c *Coordinator) Transfer(ctx context.Context, id string) error {
+	if !c.host.Term().Serving() {
+		return command.ErrNotLeader
+	}
+	if id == c.cfg.ID {
+		return nil
+	}
+	if !c.transferring.CompareAndSwap(false, true) {
+		return command.ErrTransferInProgress
+	}
+	defer c.transferring.Store(false)
+	c.cfg.Replication.KeepAwake(true)
+	defer c.cfg.Replication.KeepAwake(false)
+	c.survey(ctx, id)
+	term := c.host.Term()
+	if !term.Serving() {
+		return nil
+	}
+	c.host.PauseWrites(true)
+	c.host.SuspendLease(true)
+	defer func() {
+		c.host.PauseWrites(false) // also on success, so that a later term does not start paused
+		if c.host.Term() != term {
+			return
+		}
+		// The transfer has failed, so this node keeps leading.
+		c.failed.Store(true)
+		if c.timeoutNowSent != term {
+			c.host.SuspendLease(false)
+		}
+	}()
+	failed := make(map[string]error, attemptsMax)
+	for range attemptsMax {
+		target, ok := c.chooseTarget(id, failed)
+		if !ok {
+			break
+		}
+		err := c.transferOnce(ctx, term, target)
+		if err == nil {
+			return nil
+		}
+		failed[string(target.ID)] = err
+		if ctx.Err() != nil {
+			return fmt.Errorf("%v (%w)", c.explainFailure(id, failed), ctx.Err())
+		}
+		if id == "" && c.host.Term() != term {
+			return nil // An earlier target has taken over after all, as a far one may.
+		}
+		c.cfg.Logger.Warn("leadership transfer failed", "err", err)
+	}
+	return c.explainFailure(id, failed)
+}
+
+// survey asks the members for what chooseTarget needs to know.
+func (c *Coordinator) survey(ctx context.Context, id string) {
+	if id == "" {
+		wait := c.host.PollMembers(c.cfg.Profile.Suspicion)
+		defer wait()
+	}
+	c.cfg.Probes.All(ctx, c.cfg.Profile.Suspicion)
+}
+
+func (c *Coordinator) transferOnce(ctx context.Context, term api.Term, target raft.Server) error {
+	c.host.DrainWrites(ctx)
+	if err := c.awaitTarget(ctx, target); err != nil {
+		return err
+	}
+	c.cfg.Logger.Info("transferring leadership", "to", target.ID)
+	c.timeoutNowSent = term
+	if err := c.cfg.TransferTo(target); err != nil {
+		return fmt.Errorf("transfer to %s: %w", target.ID, err)
+	}
+	select {
+	case <-term.Ended:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	case <-time.After(4 * c.cfg.Profile.Suspicion):
+		return fmt.Errorf("transfer to %s: leadership did not move", target.ID)
+	}
+}
+
+// graceMin is roughly how long clients and proxies on a LAN take to find the new leader.
+const graceMin = 300 * time.Millisecond
+
+// Recent reports whether this node transferred leadership so recently that clients may not have noticed.
+func (c *Coordinator) Recent() bool {
+	at := c.transferredAt.Load()
+	return at != nil && !c.host.Term().Serving() && c.cfg.Clock.Now().Sub(*at) < graceMin+c.cfg.Profile.Suspicion
+}
+
+// ResignAsWitness tries to transfer leadership until the term ends. A witness votes and stores the log and data like
+// any node, but serves no clients (docs/adr/0029). If it alone has the latest entries, it leads just long enough to
+// replicate them.
+func (c *Coordinator) ResignAsWitness(term api.Term) {
+	for c.host.Term() == term {
+		ctx, cancel := context.WithTimeout(context.Background(), api.AdminTimeout)
+		err := c.Transfer(ctx, "")
+		cancel()
+		if err == nil {
+			return
+		}
+		c.cfg.Logger.Debug("this witness is the leader, and no other node can take over yet", "err", err)
+		if !lifecycle.Sleep(c.cfg.Profile.Suspicion/4, term.Ended, c.cfg.Life.Closing()) {
+			return
+		}
+	}
+}
+
+// HandOver transfers the leadership of a parked node, which serves no clients and so has nothing to drain.
+func (c *Coordinator) HandOver(id string) {
+	s, _ := c.cfg.Raft.Server(id)
+	s.Address = raft.ServerAddress(c.cfg.RPC.Resolve(s))
+	c.cfg.Replication.KeepAwake(true)
+	defer c.cfg.Replication.KeepAwake(false)
+	err := c.awaitTarget(context.Background(), s)
+	if err == nil {
+		err = c.cfg.TransferTo(s)
+	}
+	if err != nil {
+		c.cfg.Logger.Warn("this node is parked, but the leadership transfer failed", "to", id, "err", err)
+	}
+}

@@ -1,0 +1,147 @@
+package liveimport
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/netip"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/redoubtdb/redoubt/cluster/internal/dataset/capacity"
+	"github.com/redoubtdb/redoubt/cluster/internal/parttest"
+	"github.com/redoubtdb/redoubt/fsm"
+	"github.com/redoubtdb/redoubt/internal/base/psync"
+	"github.com/redoubtdb/redoubt/internal/base/respclient"
+	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
+)
+
+type host struct{ *parttest.Node }
+
+func (host) MaxMemory() int64                    { return 0 }
+func (host) AwaitDisk(int) error                 { return nil }
+func (host) RespAddr() string                    { return "127.0.0.1:1" }
+func (host) NodeIDAt(addr string) (string, bool) { return "n1", addr == "127.0.0.1:1" }
+
+// dump is an RDB file without a checksum that holds the key a.
+const dump = "REDIS0009\xfe\x00\x00\x01a\x011\xff\x00\x00\x00\x00\x00\x00\x00\x00"
+
+// source starts a Redis that adds info to its INFO, and sends a replica dump and then stream.
+func source(t *testing.T, info, stream string) fsm.ImportSource {
+	info = "redis_version:7.0.0\r\nredis_mode:standalone\r\nrole:master\r\nloading:0\r\n" + info
+	addr := testenv.Serve(t, func(c net.Conn) {
+		for lines := bufio.NewScanner(c); lines.Scan(); {
+			switch lines.Text() {
+			case "PING":
+				fmt.Fprint(c, "+PONG\r\n")
+			case "REPLCONF":
+				fmt.Fprint(c, "+OK\r\n")
+			case "INFO":
+				fmt.Fprintf(c, "$%d\r\n%s\r\n", len(info), info)
+			case "CONFIG": // The settings are among the fields of info.
+				fmt.Fprintf(c, "*2\r\n+min-replicas-to-write\r\n+%s\r\n", respclient.ParseInfo(info)["min-replicas-to-write"])
+			case "PSYNC":
+				fmt.Fprintf(c, "+FULLRESYNC %040d 100\r\n$%d\r\n%s%s", 1, len(dump), dump, stream)
+				_, _ = io.Copy(io.Discard, c)
+			}
+		}
+	})
+	at := netip.MustParseAddrPort(addr)
+	return fsm.ImportSource{Host: at.Addr().String(), Port: int(at.Port())}
+}
+
+func start(t *testing.T) (*Importer, host) {
+	h := host{parttest.New(t, fsm.LevelGuards)}
+	var serial atomic.Uint64
+	im := New(Config{
+		Host: h, Machine: h.Machine, Capacity: capacity.New(h, h.Machine, 0, h.Log), Group: h.Group, Log: h.Log,
+		Entropy: func() uint64 { return serial.Add(1) }, EntryBytesMax: 1 << 20,
+	})
+	h.Group.Go(im.Run)
+	return im, h
+}
+
+func TestDumpAndStreamAreLogged(t *testing.T) {
+	const set = "*3\r\n$3\r\nSET\r\n$1\r\nb\r\n$1\r\n2\r\n"
+	from := source(t, "", set)
+	im, h := start(t)
+	testenv.Must(t, im.Start(t.Context(), from, false))
+	end := 100 + int64(len(set))
+	testenv.Eventually(t, "the stream's offset", func() bool { return h.Machine.Import().Offset == end })
+	if err := im.Start(t.Context(), from, true); !errors.Is(err, ErrImporting) {
+		t.Errorf("a second import: %v", err)
+	}
+	testenv.Must(t, im.End(t.Context(), false))
+	if h.Machine.Import() != nil || h.Keys() != 2 {
+		t.Errorf("%d keys after the end, and the import is %+v", h.Keys(), h.Machine.Import())
+	}
+	if err := im.Start(t.Context(), from, false); !errors.Is(err, ErrHoldsData) {
+		t.Errorf("an import over data: %v", err)
+	}
+}
+
+func TestUnknownCommandBlocksTheImport(t *testing.T) {
+	from := source(t, "", "*1\r\n$4\r\nWHAT\r\n")
+	im, h := start(t)
+	testenv.Must(t, im.Start(t.Context(), from, false))
+	testenv.Eventually(t, "a blocked link", func() bool { _, link := im.State(); return link.Blocked })
+	testenv.Contains(t, fmt.Sprint(im.End(t.Context(), false)), "latest writes are missing", "WHAT")
+	testenv.Must(t, im.End(t.Context(), true))
+	if h.Keys() != 0 {
+		t.Errorf("%d keys after it was abandoned", h.Keys())
+	}
+}
+
+func TestOwnReplicaIsNoSource(t *testing.T) {
+	from := source(t, "master_host:127.0.0.1\r\nmaster_port:1\r\n", "")
+	im, _ := start(t)
+	testenv.Contains(t, fmt.Sprint(im.Start(t.Context(), from, false)), "replica of this cluster")
+}
+
+func TestImportResumesWhenItHasRoom(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		im, h := start(t)
+		h.Put(fsm.EntryMember, fsm.Member{ID: "n2", MemoryLimit: 1000})
+		// No socket can be opened to this port, so an attempt shows as another problem.
+		begin, err := fsm.AppendImport(nil, &fsm.ImportStep{Begin: &fsm.ImportSource{Host: "127.0.0.1", Port: 1 << 16}})
+		testenv.Must(t, err)
+		testenv.Must(t, h.Append(fsm.EntryImport, begin))
+		time.Sleep(time.Second)
+		if _, link := im.State(); !link.Blocked {
+			t.Fatalf("without room: %+v", link)
+		}
+		h.Put(fsm.EntryMember, fsm.Member{ID: "n2", MemoryLimit: 1 << 30})
+		time.Sleep(time.Second)
+		if _, link := im.State(); link.Blocked {
+			t.Errorf("with room: %+v", link)
+		}
+	})
+}
+
+func TestImportThatLagsEndsOnlyOnRequest(t *testing.T) {
+	from := source(t, fmt.Sprintf("master_replid:%040d\r\nmaster_repl_offset:130\r\n", 1), "")
+	im, h := start(t)
+	testenv.Must(t, im.Start(t.Context(), from, false))
+	testenv.Eventually(t, "the first copy", func() bool { return h.Machine.Import().Synced })
+	ctx, cancel := context.WithTimeout(t.Context(), lookTimeout)
+	defer cancel()
+	testenv.Contains(t, fmt.Sprint(im.End(ctx, false)), "30 bytes of the source's writes")
+	testenv.Must(t, im.EndWithLoss(t.Context()))
+}
+
+func TestCutOverOfAnOlderToolMayLoseFailedWrites(t *testing.T) {
+	failing := string(respclient.AppendCommand(nil, "LPUSH", "a", "x"))
+	for setting, ends := range map[string]bool{"0": false, psync.NoWrites: true} {
+		im, h := start(t)
+		testenv.Must(t, im.Start(t.Context(), source(t, "min-replicas-to-write:"+setting+"\r\n", failing), false))
+		testenv.Eventually(t, "a failed write", func() bool { return h.Machine.Import().Failed > 0 })
+		if err := im.End(t.Context(), false); (err == nil) != ends {
+			t.Errorf("with min-replicas-to-write %s: %v", setting, err)
+		}
+	}
+}
