@@ -43,7 +43,7 @@ section() {
 }
 # Distributions move the license out of GOROOT. The Go project's modules have the same text.
 section "Go's runtime and standard library" "$(go list -m -f '{{.Dir}}' golang.org/x/sys)/LICENSE"
-section "The Unicode Character Database" fsm/internal/unicode15/LICENSE.unicode
+section "The Unicode Character Database" fsm/internal/stable/unicode15/LICENSE.unicode
 
 # For a module under the MPL, go-licenses saves the whole source.
 cd "$work/saved"

@@ -6,8 +6,8 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/engine"
-	"github.com/redoubtdb/redoubt/fsm/internal/links"
-	"github.com/redoubtdb/redoubt/fsm/internal/units"
+	"github.com/redoubtdb/redoubt/fsm/internal/entries/links"
+	"github.com/redoubtdb/redoubt/fsm/internal/entries/units"
 )
 
 // Target receives the replies of one proposal, which occupies Units consecutive units of an entry.

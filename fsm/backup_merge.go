@@ -6,9 +6,9 @@ import (
 	"slices"
 
 	"github.com/redoubtdb/redoubt/fsm/backup"
+	"github.com/redoubtdb/redoubt/fsm/internal/bulk/snapfile"
 	indexes "github.com/redoubtdb/redoubt/fsm/internal/search/catalog"
-	"github.com/redoubtdb/redoubt/fsm/internal/series"
-	"github.com/redoubtdb/redoubt/fsm/internal/snapfile"
+	"github.com/redoubtdb/redoubt/fsm/internal/types/series"
 	"github.com/redoubtdb/redoubt/fsm/script"
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/fsm/store"

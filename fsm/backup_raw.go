@@ -5,7 +5,7 @@ import (
 	"io"
 
 	"github.com/redoubtdb/redoubt/fsm/backup"
-	"github.com/redoubtdb/redoubt/fsm/internal/snapfile"
+	"github.com/redoubtdb/redoubt/fsm/internal/bulk/snapfile"
 	"github.com/redoubtdb/redoubt/fsm/rdb"
 	"github.com/redoubtdb/redoubt/fsm/store"
 )

@@ -4,8 +4,8 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/redoubtdb/redoubt/fsm/internal/slotmove"
-	"github.com/redoubtdb/redoubt/fsm/internal/spool"
+	"github.com/redoubtdb/redoubt/fsm/internal/bulk/slotmove"
+	"github.com/redoubtdb/redoubt/fsm/internal/bulk/spool"
 	"github.com/redoubtdb/redoubt/fsm/rdb"
 	"github.com/redoubtdb/redoubt/fsm/store"
 	"github.com/redoubtdb/redoubt/internal/base/restorerecord"

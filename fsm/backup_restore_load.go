@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/redoubtdb/redoubt/fsm/internal/restore"
-	"github.com/redoubtdb/redoubt/fsm/internal/spool"
+	"github.com/redoubtdb/redoubt/fsm/internal/bulk/restore"
+	"github.com/redoubtdb/redoubt/fsm/internal/bulk/spool"
 	"github.com/redoubtdb/redoubt/fsm/rdb"
 )
 

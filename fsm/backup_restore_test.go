@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/redoubtdb/redoubt/fsm/backup"
-	"github.com/redoubtdb/redoubt/fsm/internal/spool"
+	"github.com/redoubtdb/redoubt/fsm/internal/bulk/spool"
 	"github.com/redoubtdb/redoubt/fsm/script"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )

@@ -5,8 +5,8 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/engine"
-	"github.com/redoubtdb/redoubt/fsm/internal/oom"
-	"github.com/redoubtdb/redoubt/fsm/internal/units"
+	"github.com/redoubtdb/redoubt/fsm/internal/entries/units"
+	"github.com/redoubtdb/redoubt/fsm/internal/memory/oom"
 	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 

@@ -5,10 +5,10 @@ import (
 	"math"
 
 	"github.com/redoubtdb/redoubt/fsm/engine"
-	"github.com/redoubtdb/redoubt/fsm/internal/rdbsize"
-	"github.com/redoubtdb/redoubt/fsm/internal/segment"
-	"github.com/redoubtdb/redoubt/fsm/internal/slotmove"
-	"github.com/redoubtdb/redoubt/fsm/internal/spool"
+	"github.com/redoubtdb/redoubt/fsm/internal/bulk/slotmove"
+	"github.com/redoubtdb/redoubt/fsm/internal/bulk/spool"
+	"github.com/redoubtdb/redoubt/fsm/internal/memory/rdbsize"
+	"github.com/redoubtdb/redoubt/fsm/internal/structures/segment"
 	"github.com/redoubtdb/redoubt/internal/base/heaproom"
 )
 

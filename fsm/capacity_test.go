@@ -11,7 +11,7 @@ import (
 	"testing"
 	"weak"
 
-	"github.com/redoubtdb/redoubt/fsm/internal/snapfile"
+	"github.com/redoubtdb/redoubt/fsm/internal/bulk/snapfile"
 	"github.com/redoubtdb/redoubt/fsm/rdb"
 	"github.com/redoubtdb/redoubt/fsm/store"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"

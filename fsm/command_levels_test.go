@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/fsm/internal/typeregistry"
+	"github.com/redoubtdb/redoubt/fsm/internal/types/typeregistry"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 

@@ -7,10 +7,10 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/commands/generic"
 	"github.com/redoubtdb/redoubt/fsm/engine"
-	"github.com/redoubtdb/redoubt/fsm/internal/datatype"
-	"github.com/redoubtdb/redoubt/fsm/internal/restoreonce"
-	"github.com/redoubtdb/redoubt/fsm/internal/typeregistry"
-	"github.com/redoubtdb/redoubt/fsm/internal/unicode15"
+	"github.com/redoubtdb/redoubt/fsm/internal/bulk/restoreonce"
+	"github.com/redoubtdb/redoubt/fsm/internal/stable/unicode15"
+	"github.com/redoubtdb/redoubt/fsm/internal/types/datatype"
+	"github.com/redoubtdb/redoubt/fsm/internal/types/typeregistry"
 	"github.com/redoubtdb/redoubt/fsm/script"
 )
 

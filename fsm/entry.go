@@ -5,8 +5,8 @@ import (
 	"encoding/json"
 	"fmt"
 
-	"github.com/redoubtdb/redoubt/fsm/internal/entry"
-	"github.com/redoubtdb/redoubt/fsm/internal/units"
+	"github.com/redoubtdb/redoubt/fsm/internal/entries/entry"
+	"github.com/redoubtdb/redoubt/fsm/internal/entries/units"
 	"github.com/redoubtdb/redoubt/fsm/store"
 )
 
@@ -20,7 +20,7 @@ type (
 // EntryHeaderBytes is the length of an entry's fixed part.
 const EntryHeaderBytes = entry.HeaderBytes
 
-// The entry kinds. Package fsm/internal/entry describes their bodies.
+// The entry kinds. Package fsm/internal/entries/entry describes their bodies.
 const (
 	EntryCalls     = entry.Calls
 	EntryTick      = entry.Tick

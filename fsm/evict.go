@@ -3,9 +3,9 @@ package fsm
 import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/engine"
-	"github.com/redoubtdb/redoubt/fsm/internal/evict"
+	"github.com/redoubtdb/redoubt/fsm/internal/entries/units"
 	"github.com/redoubtdb/redoubt/fsm/internal/feed"
-	"github.com/redoubtdb/redoubt/fsm/internal/units"
+	"github.com/redoubtdb/redoubt/fsm/internal/memory/evict"
 )
 
 // Eviction holds maxmemory and the related settings.

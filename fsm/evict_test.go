@@ -8,7 +8,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/engine"
-	"github.com/redoubtdb/redoubt/fsm/internal/evict"
+	"github.com/redoubtdb/redoubt/fsm/internal/memory/evict"
 )
 
 // evict applies the victims that replica 0 chooses until it finds no more.

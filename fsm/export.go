@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/redoubtdb/redoubt/fsm/internal/slotmove"
-	"github.com/redoubtdb/redoubt/fsm/internal/snapfile"
-	"github.com/redoubtdb/redoubt/fsm/internal/spool"
+	"github.com/redoubtdb/redoubt/fsm/internal/bulk/slotmove"
+	"github.com/redoubtdb/redoubt/fsm/internal/bulk/snapfile"
+	"github.com/redoubtdb/redoubt/fsm/internal/bulk/spool"
 	"github.com/redoubtdb/redoubt/fsm/rdb"
 	"github.com/redoubtdb/redoubt/fsm/store"
 	"github.com/redoubtdb/redoubt/internal/base/shardmail"

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"io"
 
-	"github.com/redoubtdb/redoubt/fsm/internal/extract"
+	"github.com/redoubtdb/redoubt/fsm/internal/bulk/extract"
 	"github.com/redoubtdb/redoubt/fsm/internal/search/live"
 	"github.com/redoubtdb/redoubt/fsm/slots"
 )

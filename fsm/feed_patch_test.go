@@ -10,8 +10,8 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/internal/feed/encode"
-	"github.com/redoubtdb/redoubt/fsm/internal/jsondoc"
-	"github.com/redoubtdb/redoubt/fsm/internal/jsondoc/jsonval"
+	"github.com/redoubtdb/redoubt/fsm/internal/types/jsondoc"
+	"github.com/redoubtdb/redoubt/fsm/internal/types/jsondoc/jsonval"
 	"github.com/redoubtdb/redoubt/internal/testkit/feedmirror"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )

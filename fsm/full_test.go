@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/fsm/internal/oom"
+	"github.com/redoubtdb/redoubt/fsm/internal/memory/oom"
 	"github.com/redoubtdb/redoubt/fsm/script"
 	"github.com/redoubtdb/redoubt/internal/testkit/replytest"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"

@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/fsm/internal/evict"
+	"github.com/redoubtdb/redoubt/fsm/internal/memory/evict"
 	"github.com/redoubtdb/redoubt/fsm/store"
 	"github.com/redoubtdb/redoubt/internal/base/respclient"
 	"github.com/redoubtdb/redoubt/internal/base/splitargs"

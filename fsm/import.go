@@ -3,7 +3,7 @@ package fsm
 import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/engine"
-	"github.com/redoubtdb/redoubt/fsm/internal/importstate"
+	"github.com/redoubtdb/redoubt/fsm/internal/bulk/importstate"
 	"github.com/redoubtdb/redoubt/fsm/script"
 	"github.com/redoubtdb/redoubt/internal/base/release"
 )

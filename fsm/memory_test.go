@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"github.com/redoubtdb/redoubt/fsm/engine"
-	"github.com/redoubtdb/redoubt/fsm/internal/segment"
-	"github.com/redoubtdb/redoubt/fsm/internal/units"
+	"github.com/redoubtdb/redoubt/fsm/internal/entries/units"
+	"github.com/redoubtdb/redoubt/fsm/internal/structures/segment"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/engine"
-	"github.com/redoubtdb/redoubt/fsm/internal/evict"
+	"github.com/redoubtdb/redoubt/fsm/internal/memory/evict"
 )
 
 // effectsOf returns a machine and a string that receives the commands propagated by its last entry, joined by " | ".

@@ -2,7 +2,7 @@ package fsm
 
 import (
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/fsm/internal/units"
+	"github.com/redoubtdb/redoubt/fsm/internal/entries/units"
 	"github.com/redoubtdb/redoubt/internal/base/piecewise"
 )
 

@@ -10,8 +10,8 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/fsm/internal/evict"
-	"github.com/redoubtdb/redoubt/fsm/internal/oom"
+	"github.com/redoubtdb/redoubt/fsm/internal/memory/evict"
+	"github.com/redoubtdb/redoubt/fsm/internal/memory/oom"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 

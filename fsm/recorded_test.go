@@ -16,7 +16,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/fsm/internal/typeregistry"
+	"github.com/redoubtdb/redoubt/fsm/internal/types/typeregistry"
 	"github.com/redoubtdb/redoubt/fsm/store"
 	"github.com/redoubtdb/redoubt/internal/base/release"
 	"github.com/redoubtdb/redoubt/internal/base/respclient"

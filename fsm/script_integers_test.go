@@ -8,7 +8,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/command/syntax"
-	"github.com/redoubtdb/redoubt/fsm/internal/intargs"
+	"github.com/redoubtdb/redoubt/fsm/internal/entries/intargs"
 	"github.com/redoubtdb/redoubt/internal/base/release"
 	"github.com/redoubtdb/redoubt/internal/testkit/pinned"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"

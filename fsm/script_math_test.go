@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/fsm/internal/portable"
+	"github.com/redoubtdb/redoubt/fsm/internal/stable/portable"
 )
 
 func TestScriptMathFollowsTheLevel(t *testing.T) {

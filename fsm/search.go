@@ -5,10 +5,10 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/fsm/internal/bulk/snapfile"
 	indexes "github.com/redoubtdb/redoubt/fsm/internal/search/catalog"
 	"github.com/redoubtdb/redoubt/fsm/internal/search/ft"
 	"github.com/redoubtdb/redoubt/fsm/internal/search/live"
-	"github.com/redoubtdb/redoubt/fsm/internal/snapfile"
 	"github.com/redoubtdb/redoubt/internal/base/indexwork"
 )
 

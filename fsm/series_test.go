@@ -10,7 +10,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/fsm/internal/series/bucket"
+	"github.com/redoubtdb/redoubt/fsm/internal/types/series/bucket"
 	"github.com/redoubtdb/redoubt/fsm/rdb"
 	"github.com/redoubtdb/redoubt/fsm/rdb/rdbtest"
 	"github.com/redoubtdb/redoubt/fsm/slots"

@@ -1,7 +1,7 @@
 package fsm
 
 import (
-	"github.com/redoubtdb/redoubt/fsm/internal/slotmove"
+	"github.com/redoubtdb/redoubt/fsm/internal/bulk/slotmove"
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/fsm/store"
 )

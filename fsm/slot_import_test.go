@@ -12,8 +12,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/redoubtdb/redoubt/fsm/internal/evict"
-	"github.com/redoubtdb/redoubt/fsm/internal/slotmove"
+	"github.com/redoubtdb/redoubt/fsm/internal/bulk/slotmove"
+	"github.com/redoubtdb/redoubt/fsm/internal/memory/evict"
 	"github.com/redoubtdb/redoubt/fsm/script"
 	"github.com/redoubtdb/redoubt/fsm/slotdata"
 	"github.com/redoubtdb/redoubt/fsm/slots"

@@ -8,8 +8,8 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/engine"
-	"github.com/redoubtdb/redoubt/fsm/internal/evict"
 	"github.com/redoubtdb/redoubt/fsm/internal/lua"
+	"github.com/redoubtdb/redoubt/fsm/internal/memory/evict"
 	"github.com/redoubtdb/redoubt/fsm/script"
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"sync/atomic"
 
-	"github.com/redoubtdb/redoubt/fsm/internal/slotmove"
+	"github.com/redoubtdb/redoubt/fsm/internal/bulk/slotmove"
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/fsm/store"
 	"github.com/redoubtdb/redoubt/internal/base/shardmail"

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/fsm/internal/snapfile"
+	"github.com/redoubtdb/redoubt/fsm/internal/bulk/snapfile"
 	"github.com/redoubtdb/redoubt/fsm/rdb/rdbtest"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )

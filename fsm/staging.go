@@ -6,9 +6,9 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/engine"
-	"github.com/redoubtdb/redoubt/fsm/internal/oom"
-	"github.com/redoubtdb/redoubt/fsm/internal/staging"
-	"github.com/redoubtdb/redoubt/fsm/internal/units"
+	"github.com/redoubtdb/redoubt/fsm/internal/entries/staging"
+	"github.com/redoubtdb/redoubt/fsm/internal/entries/units"
+	"github.com/redoubtdb/redoubt/fsm/internal/memory/oom"
 )
 
 // WriteBytesMax limits the encoded units of a write that is too large for one entry, and is staged in several. It is

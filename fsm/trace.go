@@ -2,7 +2,7 @@ package fsm
 
 import (
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/fsm/internal/trace"
+	"github.com/redoubtdb/redoubt/fsm/internal/entries/trace"
 )
 
 // Effect is a call that an entry has run, with the keys that it changed.

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/fsm/internal/units"
+	"github.com/redoubtdb/redoubt/fsm/internal/entries/units"
 )
 
 // Reading ahead sees calls before they are checked. It must tolerate them all, and change nothing.

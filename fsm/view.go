@@ -3,8 +3,8 @@ package fsm
 import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/engine"
+	"github.com/redoubtdb/redoubt/fsm/internal/entries/units"
 	"github.com/redoubtdb/redoubt/fsm/internal/search/ft"
-	"github.com/redoubtdb/redoubt/fsm/internal/units"
 	"github.com/redoubtdb/redoubt/internal/base/link"
 )
 

@@ -6,7 +6,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/engine"
-	"github.com/redoubtdb/redoubt/fsm/internal/readcopy"
+	"github.com/redoubtdb/redoubt/fsm/internal/memory/readcopy"
 	"github.com/redoubtdb/redoubt/fsm/script"
 )
 

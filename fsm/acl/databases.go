@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/fsm/internal/unicode15"
+	"github.com/redoubtdb/redoubt/fsm/internal/stable/unicode15"
 )
 
 // A selector may be confined to some databases, with the rules of Valkey 9.1: db=0,2, resetdbs and alldbs. Without such

@@ -3,7 +3,7 @@ package command
 import (
 	"slices"
 
-	"github.com/redoubtdb/redoubt/fsm/internal/unicode15"
+	"github.com/redoubtdb/redoubt/fsm/internal/stable/unicode15"
 )
 
 // Categories are the ACL categories that a command belongs to: those of Redis 7.0, and then those of modules.

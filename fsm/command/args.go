@@ -4,7 +4,7 @@ import (
 	"math"
 	"slices"
 
-	"github.com/redoubtdb/redoubt/fsm/internal/unicode15"
+	"github.com/redoubtdb/redoubt/fsm/internal/stable/unicode15"
 )
 
 // intDigitsMax is the number of digits of the largest int64, 9223372036854775807.

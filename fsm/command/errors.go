@@ -3,7 +3,7 @@ package command
 import (
 	"strings"
 
-	"github.com/redoubtdb/redoubt/fsm/internal/unicode15"
+	"github.com/redoubtdb/redoubt/fsm/internal/stable/unicode15"
 )
 
 // Error texts of Redis 7.0, code included, as clients match them.

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/fsm/internal/tree"
+	"github.com/redoubtdb/redoubt/fsm/internal/structures/tree"
 	"github.com/redoubtdb/redoubt/fsm/store"
 )
 

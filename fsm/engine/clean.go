@@ -1,8 +1,8 @@
 package engine
 
 import (
-	"github.com/redoubtdb/redoubt/fsm/internal/defrag"
-	"github.com/redoubtdb/redoubt/fsm/internal/segment"
+	"github.com/redoubtdb/redoubt/fsm/internal/memory/defrag"
+	"github.com/redoubtdb/redoubt/fsm/internal/structures/segment"
 	"github.com/redoubtdb/redoubt/internal/base/heaproom"
 )
 

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/fsm/internal/unicode15"
+	"github.com/redoubtdb/redoubt/fsm/internal/stable/unicode15"
 	"github.com/redoubtdb/redoubt/fsm/store"
 )
 

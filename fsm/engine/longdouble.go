@@ -4,7 +4,7 @@ import (
 	"math/big"
 	"strings"
 
-	"github.com/redoubtdb/redoubt/fsm/internal/unicode15"
+	"github.com/redoubtdb/redoubt/fsm/internal/stable/unicode15"
 )
 
 // Redis computes INCRBYFLOAT in x86 long double, with a 64-bit mantissa and a 15-bit exponent. This file emulates it

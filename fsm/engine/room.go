@@ -2,7 +2,7 @@ package engine
 
 import (
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/fsm/internal/segment"
+	"github.com/redoubtdb/redoubt/fsm/internal/structures/segment"
 	"github.com/redoubtdb/redoubt/internal/base/heaproom"
 )
 

@@ -3,7 +3,7 @@ package engine
 import (
 	"sync/atomic"
 
-	"github.com/redoubtdb/redoubt/fsm/internal/defrag"
+	"github.com/redoubtdb/redoubt/fsm/internal/memory/defrag"
 	"github.com/redoubtdb/redoubt/fsm/internal/search/catalog"
 	"github.com/redoubtdb/redoubt/fsm/rdb"
 	"github.com/redoubtdb/redoubt/fsm/slots"

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"strconv"
 
-	"github.com/redoubtdb/redoubt/fsm/internal/datatype"
-	"github.com/redoubtdb/redoubt/fsm/internal/typeregistry"
+	"github.com/redoubtdb/redoubt/fsm/internal/types/datatype"
+	"github.com/redoubtdb/redoubt/fsm/internal/types/typeregistry"
 	"github.com/redoubtdb/redoubt/fsm/slots"
 )
 

@@ -6,9 +6,9 @@ import (
 	"io"
 	"strconv"
 
-	"github.com/redoubtdb/redoubt/fsm/internal/datatype"
+	"github.com/redoubtdb/redoubt/fsm/internal/bulk/snapfile"
 	"github.com/redoubtdb/redoubt/fsm/internal/search/redisrdb"
-	"github.com/redoubtdb/redoubt/fsm/internal/snapfile"
+	"github.com/redoubtdb/redoubt/fsm/internal/types/datatype"
 	"github.com/redoubtdb/redoubt/fsm/rdb"
 )
 

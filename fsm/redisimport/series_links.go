@@ -1,7 +1,7 @@
 package redisimport
 
 import (
-	"github.com/redoubtdb/redoubt/fsm/internal/series"
+	"github.com/redoubtdb/redoubt/fsm/internal/types/series"
 	"github.com/redoubtdb/redoubt/internal/base/seriesinfo"
 )
 

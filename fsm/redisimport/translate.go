@@ -4,8 +4,8 @@ import (
 	"bytes"
 	"slices"
 
-	"github.com/redoubtdb/redoubt/fsm/internal/typeregistry"
-	"github.com/redoubtdb/redoubt/fsm/internal/unicode15"
+	"github.com/redoubtdb/redoubt/fsm/internal/stable/unicode15"
+	"github.com/redoubtdb/redoubt/fsm/internal/types/typeregistry"
 	"github.com/redoubtdb/redoubt/fsm/rdb"
 )
 

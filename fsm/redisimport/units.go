@@ -5,7 +5,7 @@ import (
 	"strconv"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/fsm/internal/unicode15"
+	"github.com/redoubtdb/redoubt/fsm/internal/stable/unicode15"
 )
 
 // Batch encodes commands into the body of a log entry. It interprets SELECT, MULTI and EXEC itself, to track the

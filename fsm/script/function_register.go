@@ -2,7 +2,7 @@ package script
 
 import (
 	"github.com/redoubtdb/redoubt/fsm/internal/lua"
-	"github.com/redoubtdb/redoubt/fsm/internal/unicode15"
+	"github.com/redoubtdb/redoubt/fsm/internal/stable/unicode15"
 )
 
 // registration holds the arguments of redis.register_function.

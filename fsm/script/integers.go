@@ -6,7 +6,7 @@ import (
 	"strconv"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/fsm/internal/intargs"
+	"github.com/redoubtdb/redoubt/fsm/internal/entries/intargs"
 	"github.com/redoubtdb/redoubt/fsm/internal/lua"
 	"github.com/redoubtdb/redoubt/internal/base/release"
 )

@@ -6,7 +6,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/internal/lua"
-	"github.com/redoubtdb/redoubt/fsm/internal/oom"
+	"github.com/redoubtdb/redoubt/fsm/internal/memory/oom"
 	"github.com/redoubtdb/redoubt/internal/base/release"
 	"github.com/redoubtdb/redoubt/internal/base/scriptlimit"
 )

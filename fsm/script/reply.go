@@ -8,7 +8,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/internal/lua"
-	"github.com/redoubtdb/redoubt/fsm/internal/segment"
+	"github.com/redoubtdb/redoubt/fsm/internal/structures/segment"
 	"github.com/redoubtdb/redoubt/fsm/store"
 )
 

@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/redoubtdb/redoubt/fsm/internal/unicode15"
+	"github.com/redoubtdb/redoubt/fsm/internal/stable/unicode15"
 )
 
 // Set is a set of slots. The zero value is empty, and == compares sets. Its text form is "0-99,200,300-399".

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"sync/atomic"
 
-	"github.com/redoubtdb/redoubt/fsm/internal/deadlines"
-	"github.com/redoubtdb/redoubt/fsm/internal/tree"
+	"github.com/redoubtdb/redoubt/fsm/internal/structures/deadlines"
+	"github.com/redoubtdb/redoubt/fsm/internal/structures/tree"
 )
 
 // ExpiryIndex orders keys by (deadline, hash, key). It stores only deadlines and hashes, and asks its keyspace for the

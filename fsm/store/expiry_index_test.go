@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/redoubtdb/redoubt/fsm/internal/tree"
+	"github.com/redoubtdb/redoubt/fsm/internal/structures/tree"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 

@@ -4,7 +4,7 @@ import (
 	"math"
 	"slices"
 
-	"github.com/redoubtdb/redoubt/fsm/internal/tree"
+	"github.com/redoubtdb/redoubt/fsm/internal/structures/tree"
 )
 
 // expiryTree is ExpiryIndex.Tree. The keyspace maintains its indexes itself, so the methods that modify one serve only

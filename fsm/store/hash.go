@@ -3,7 +3,7 @@ package store
 import (
 	"iter"
 
-	"github.com/redoubtdb/redoubt/fsm/internal/dict"
+	"github.com/redoubtdb/redoubt/fsm/internal/structures/dict"
 )
 
 // Hash is a Redis hash. While it is small (a listpack) it keeps its fields in insertion order, as Redis does.

@@ -4,7 +4,7 @@ import (
 	"encoding/binary"
 	"slices"
 
-	"github.com/redoubtdb/redoubt/fsm/internal/dict"
+	"github.com/redoubtdb/redoubt/fsm/internal/structures/dict"
 	"github.com/redoubtdb/redoubt/fsm/rdb"
 )
 

@@ -4,8 +4,8 @@ import (
 	"iter"
 	"strings"
 
-	"github.com/redoubtdb/redoubt/fsm/internal/dict"
-	"github.com/redoubtdb/redoubt/fsm/internal/tree"
+	"github.com/redoubtdb/redoubt/fsm/internal/structures/dict"
+	"github.com/redoubtdb/redoubt/fsm/internal/structures/tree"
 )
 
 // fieldDeadlines holds the deadlines of a hash's fields. It is allocated with the first deadline, so other hashes pay

@@ -3,7 +3,7 @@ package store
 import (
 	"cmp"
 
-	"github.com/redoubtdb/redoubt/fsm/internal/prefixset"
+	"github.com/redoubtdb/redoubt/fsm/internal/structures/prefixset"
 	"github.com/redoubtdb/redoubt/fsm/slots"
 )
 

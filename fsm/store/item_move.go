@@ -4,8 +4,8 @@ import (
 	"strings"
 	"unsafe"
 
-	"github.com/redoubtdb/redoubt/fsm/internal/defrag"
-	"github.com/redoubtdb/redoubt/fsm/internal/segment"
+	"github.com/redoubtdb/redoubt/fsm/internal/memory/defrag"
+	"github.com/redoubtdb/redoubt/fsm/internal/structures/segment"
 )
 
 // Strings and packed collections that are objects of the heap move too, by being copied (docs/adr/0071). The rules are

@@ -1,6 +1,6 @@
 package store
 
-import "github.com/redoubtdb/redoubt/fsm/internal/dict"
+import "github.com/redoubtdb/redoubt/fsm/internal/structures/dict"
 
 // A small collection is packed: its bytes are stored inline in the item, like a string. That saves three of four
 // allocations and all pointers. Executors get a collection that aliases those bytes. Modifying it leaves them intact,

@@ -3,8 +3,8 @@ package store
 import (
 	"math"
 
-	"github.com/redoubtdb/redoubt/fsm/internal/exthash"
-	"github.com/redoubtdb/redoubt/fsm/internal/segment"
+	"github.com/redoubtdb/redoubt/fsm/internal/structures/exthash"
+	"github.com/redoubtdb/redoubt/fsm/internal/structures/segment"
 	"github.com/redoubtdb/redoubt/internal/base/vecmath"
 )
 

@@ -6,8 +6,8 @@ import (
 
 	"github.com/dchest/siphash"
 
-	"github.com/redoubtdb/redoubt/fsm/internal/deadlines"
-	"github.com/redoubtdb/redoubt/fsm/internal/series/labels"
+	"github.com/redoubtdb/redoubt/fsm/internal/structures/deadlines"
+	"github.com/redoubtdb/redoubt/fsm/internal/types/series/labels"
 	"github.com/redoubtdb/redoubt/fsm/slots"
 )
 

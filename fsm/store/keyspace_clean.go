@@ -3,8 +3,8 @@ package store
 import (
 	"math"
 
-	"github.com/redoubtdb/redoubt/fsm/internal/exthash"
-	"github.com/redoubtdb/redoubt/fsm/internal/segment"
+	"github.com/redoubtdb/redoubt/fsm/internal/structures/exthash"
+	"github.com/redoubtdb/redoubt/fsm/internal/structures/segment"
 )
 
 // segmentedBytesMin is the size from which a database puts new items into segments. In a smaller one the two heads

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"weak"
 
-	"github.com/redoubtdb/redoubt/fsm/internal/segment"
+	"github.com/redoubtdb/redoubt/fsm/internal/structures/segment"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 

@@ -1,7 +1,7 @@
 package store
 
 import (
-	"github.com/redoubtdb/redoubt/fsm/internal/segment"
+	"github.com/redoubtdb/redoubt/fsm/internal/structures/segment"
 )
 
 // When most keys have gone, the buckets, the leaves of deadlines and the heads of long strings that remain are spread

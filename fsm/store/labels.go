@@ -1,6 +1,6 @@
 package store
 
-import "github.com/redoubtdb/redoubt/fsm/internal/series/labels"
+import "github.com/redoubtdb/redoubt/fsm/internal/types/series/labels"
 
 // Labels returns the index of the keys whose values have labels. It includes those that are hidden or have expired.
 func (ks *Keyspace) Labels() *labels.Index { return &ks.labels }

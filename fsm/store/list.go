@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"iter"
 
-	"github.com/redoubtdb/redoubt/fsm/internal/quicklist"
+	"github.com/redoubtdb/redoubt/fsm/internal/structures/quicklist"
 )
 
 // List is a Redis list. Its chunk boundaries depend on the node's history and are not replicated state.

@@ -1,7 +1,7 @@
 package store
 
 import (
-	"github.com/redoubtdb/redoubt/fsm/internal/quicklist"
+	"github.com/redoubtdb/redoubt/fsm/internal/structures/quicklist"
 	"github.com/redoubtdb/redoubt/fsm/rdb"
 )
 

@@ -6,7 +6,7 @@ import (
 	"strconv"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/fsm/internal/dict"
+	"github.com/redoubtdb/redoubt/fsm/internal/structures/dict"
 )
 
 // Set is a Redis set. A small set of integers is a sorted slice, like Redis's intset. The first member that does not

@@ -4,7 +4,7 @@ import (
 	"iter"
 	"math"
 
-	"github.com/redoubtdb/redoubt/fsm/internal/prefixset"
+	"github.com/redoubtdb/redoubt/fsm/internal/structures/prefixset"
 	"github.com/redoubtdb/redoubt/fsm/slots"
 )
 

@@ -1,8 +1,8 @@
 package store
 
 import (
-	"github.com/redoubtdb/redoubt/fsm/internal/stream"
-	"github.com/redoubtdb/redoubt/fsm/internal/tree"
+	"github.com/redoubtdb/redoubt/fsm/internal/structures/stream"
+	"github.com/redoubtdb/redoubt/fsm/internal/structures/tree"
 )
 
 // Stream is a Redis stream. Its key remains when it has no entries.

@@ -1,6 +1,6 @@
 package store
 
-import "github.com/redoubtdb/redoubt/fsm/internal/stream"
+import "github.com/redoubtdb/redoubt/fsm/internal/structures/stream"
 
 // Redis 7.0 counts entries that were trimmed before a group read them as its lag for ever. The methods in this file
 // count as Redis 8 does. Lag and Deliver remain for the log entries of lower levels.

@@ -1,6 +1,6 @@
 package store
 
-import "github.com/redoubtdb/redoubt/fsm/internal/stream"
+import "github.com/redoubtdb/redoubt/fsm/internal/structures/stream"
 
 func (s *Stream) WriteParts(w *PartWriter) {
 	var p stream.Producers // A window of zero stands for a stream without producers.

@@ -4,7 +4,7 @@ import (
 	"iter"
 	"slices"
 
-	"github.com/redoubtdb/redoubt/fsm/internal/stream"
+	"github.com/redoubtdb/redoubt/fsm/internal/structures/stream"
 	"github.com/redoubtdb/redoubt/fsm/rdb"
 )
 

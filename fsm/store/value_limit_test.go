@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/redoubtdb/redoubt/fsm/internal/quicklist"
-	"github.com/redoubtdb/redoubt/fsm/internal/zset"
+	"github.com/redoubtdb/redoubt/fsm/internal/structures/quicklist"
+	"github.com/redoubtdb/redoubt/fsm/internal/structures/zset"
 	"github.com/redoubtdb/redoubt/fsm/rdb"
 )
 

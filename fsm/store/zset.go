@@ -4,7 +4,7 @@ import (
 	"iter"
 	"slices"
 
-	"github.com/redoubtdb/redoubt/fsm/internal/zset"
+	"github.com/redoubtdb/redoubt/fsm/internal/structures/zset"
 )
 
 // ZSet is a sorted set.

@@ -4,7 +4,7 @@ import (
 	"iter"
 	"math"
 
-	"github.com/redoubtdb/redoubt/fsm/internal/zset"
+	"github.com/redoubtdb/redoubt/fsm/internal/structures/zset"
 	"github.com/redoubtdb/redoubt/fsm/rdb"
 )
 

@@ -19,7 +19,7 @@ import (
 // TestChurnStaysWithinMemoryLimit fills a node to its budget with the items whose dead space counts most, and replaces
 // them in the worst ways while readers that never finish hold copies. A container of that size would not be killed.
 func TestChurnStaysWithinMemoryLimit(t *testing.T) {
-	testenv.FullOnly(t, "the tests of fsm/internal/heaptest")
+	testenv.FullOnly(t, "the tests of fsm/internal/memory/heaptest")
 	const limitMiB = 800
 	t.Setenv("GOMEMLIMIT", fmt.Sprint(limitMiB*9/10, "MiB"))
 	node := testcluster.Start(t, testcluster.Options{Nodes: 1}).Nodes[0]

@@ -82,7 +82,7 @@ func embeddedInterfaces(f *file, declared *ast.InterfaceType) (names []string) {
 // Without a check, renaming a method would switch a feature off and the program would still build.
 func TestAssertedInterfacesAreChecked(t *testing.T) {
 	// Each type of values has other abilities, and the recorded log holds it to them.
-	ofValues := func(f *file) bool { return f.dir == "fsm/store" || f.dir == "fsm/internal/sketch" }
+	ofValues := func(f *file) bool { return f.dir == "fsm/store" || f.dir == "fsm/internal/types/sketch" }
 	for _, what := range uncheckedAssertions(slices.DeleteFunc(productSources(t), ofValues)) {
 		t.Errorf("%s needs a line such as var _ I = T{}; an ability of the backend belongs in ability.Backend", what)
 	}

@@ -66,7 +66,7 @@ func sources(t *testing.T, below string) []*file {
 // productSources leaves out the harness as well.
 func productSources(t *testing.T) []*file {
 	t.Helper()
-	harness := append([]string{"deploy", "internal/archtest", "fsm/internal/heaptest", serverCommands + "/cmdtest"}, testHelpers...)
+	harness := append([]string{"deploy", "internal/archtest", "fsm/internal/memory/heaptest", serverCommands + "/cmdtest"}, testHelpers...)
 	return slices.DeleteFunc(sources(t, "."), func(f *file) bool { return withinAny(f.dir, harness) })
 }
 

@@ -23,8 +23,8 @@ var unpinned = []struct {
 			strings.ToUpper strings.TrimSpace bytes.EqualFold bytes.Fields bytes.FieldsSeq bytes.Title bytes.ToLower
 			bytes.ToTitle bytes.ToUpper bytes.TrimSpace strconv.AppendQuote strconv.AppendQuoteRune strconv.IsGraphic
 			strconv.IsPrint strconv.Quote strconv.QuoteRune strconv.QuoteToGraphic`,
-		instead: "use fsm/internal/unicode15",
-		allowed: []string{"fsm/internal/unicode15"}, // only for ASCII
+		instead: "use fsm/internal/stable/unicode15",
+		allowed: []string{"fsm/internal/stable/unicode15"}, // only for ASCII
 	},
 	{
 		names:   "%q",
@@ -35,16 +35,16 @@ var unpinned = []struct {
 			"fsm/snapshot_load.go",
 		},
 	},
-	{names: "regexp. regexp/syntax", instead: "use fsm/internal/pattern", allowed: []string{"fsm/internal/pattern"}},
+	{names: "regexp. regexp/syntax", instead: "use fsm/internal/stable/pattern", allowed: []string{"fsm/internal/stable/pattern"}},
 	{names: "compress/", instead: "its output may change; fsm/rdb has LZF"},
 	{
 		names:   "slices.SortFunc slices.SortedFunc sort.Slice sort.Sort",
 		instead: "the order of equal elements may change, so use a stable sort",
 		allowed: []string{
 			// No two elements are equal here: they are members, shards, keys or ranks.
-			"fsm/cluster.go", "fsm/commands/zsets/cmd_zset_algebra.go", "fsm/internal/jsondoc/jsonval/edit.go",
-			"fsm/internal/jsondoc/jsonval/large.go", "fsm/rdb/rdbtest", "fsm/slots/routing.go", "fsm/store/keyspace.go",
-			"fsm/internal/jsondoc/jsonval/names.go",
+			"fsm/cluster.go", "fsm/commands/zsets/cmd_zset_algebra.go", "fsm/internal/types/jsondoc/jsonval/edit.go",
+			"fsm/internal/types/jsondoc/jsonval/large.go", "fsm/rdb/rdbtest", "fsm/slots/routing.go", "fsm/store/keyspace.go",
+			"fsm/internal/types/jsondoc/jsonval/names.go",
 			// What an index says never reaches a write.
 			"fsm/internal/search/index", "fsm/internal/search/plan", "fsm/internal/search/vector",
 		},
@@ -53,9 +53,9 @@ var unpinned = []struct {
 		names: `math.Acos math.Acosh math.Asin math.Asinh math.Atan math.Atan2 math.Atanh math.Cbrt math.Cos math.Cosh
 			math.Erf math.Erfc math.Exp math.Exp2 math.Expm1 math.Gamma math.Hypot math.Lgamma math.Log math.Log10
 			math.Log1p math.Log2 math.Pow math.Sin math.Sincos math.Sinh math.Tan math.Tanh`,
-		instead: "its last bits may change, so use fsm/internal/portable",
+		instead: "its last bits may change, so use fsm/internal/stable/portable",
 		allowed: []string{
-			"fsm/internal/portable",                                   // only for exact special cases
+			"fsm/internal/stable/portable",                            // only for exact special cases
 			"fsm/internal/lua/mathlib.go", "fsm/internal/lua/meta.go", // only below level 11
 			"fsm/internal/search/expr", // refused in the FILTER of an index
 			"fsm/internal/search/index", "fsm/internal/search/plan", "fsm/internal/search/vector",

@@ -4,9 +4,9 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/commands/cmdutil"
 	"github.com/redoubtdb/redoubt/fsm/engine"
-	"github.com/redoubtdb/redoubt/fsm/internal/datatype"
 	"github.com/redoubtdb/redoubt/fsm/internal/feed"
-	"github.com/redoubtdb/redoubt/fsm/internal/series/labels"
+	"github.com/redoubtdb/redoubt/fsm/internal/types/datatype"
+	"github.com/redoubtdb/redoubt/fsm/internal/types/series/labels"
 	"github.com/redoubtdb/redoubt/fsm/store"
 )
 

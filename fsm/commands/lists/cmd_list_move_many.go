@@ -8,7 +8,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/commands/cmdutil"
 	"github.com/redoubtdb/redoubt/fsm/engine"
-	"github.com/redoubtdb/redoubt/fsm/internal/quicklist"
+	"github.com/redoubtdb/redoubt/fsm/internal/structures/quicklist"
 	"github.com/redoubtdb/redoubt/fsm/store"
 	"github.com/redoubtdb/redoubt/internal/base/effect"
 )

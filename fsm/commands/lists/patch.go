@@ -4,7 +4,7 @@ import (
 	"bytes"
 
 	"github.com/redoubtdb/redoubt/fsm/internal/feed/patch"
-	"github.com/redoubtdb/redoubt/fsm/internal/quicklist"
+	"github.com/redoubtdb/redoubt/fsm/internal/structures/quicklist"
 	"github.com/redoubtdb/redoubt/fsm/store"
 )
 

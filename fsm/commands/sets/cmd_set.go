@@ -6,7 +6,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/commands/cmdutil"
 	"github.com/redoubtdb/redoubt/fsm/engine"
-	"github.com/redoubtdb/redoubt/fsm/internal/scanpage"
+	"github.com/redoubtdb/redoubt/fsm/internal/structures/scanpage"
 	"github.com/redoubtdb/redoubt/fsm/store"
 )
 

@@ -7,8 +7,8 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/commands/cmdutil"
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/internal/feed"
-	"github.com/redoubtdb/redoubt/fsm/internal/stream"
-	"github.com/redoubtdb/redoubt/fsm/internal/unicode15"
+	"github.com/redoubtdb/redoubt/fsm/internal/stable/unicode15"
+	"github.com/redoubtdb/redoubt/fsm/internal/structures/stream"
 	"github.com/redoubtdb/redoubt/fsm/store"
 )
 

@@ -7,7 +7,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/commands/cmdutil"
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/internal/feed"
-	"github.com/redoubtdb/redoubt/fsm/internal/stream"
+	"github.com/redoubtdb/redoubt/fsm/internal/structures/stream"
 	"github.com/redoubtdb/redoubt/fsm/store"
 	"github.com/redoubtdb/redoubt/internal/base/effect"
 )

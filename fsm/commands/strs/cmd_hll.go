@@ -3,7 +3,7 @@ package strs
 import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/engine"
-	"github.com/redoubtdb/redoubt/fsm/internal/hll"
+	"github.com/redoubtdb/redoubt/fsm/internal/structures/hll"
 	"github.com/redoubtdb/redoubt/fsm/store"
 )
 

@@ -2,7 +2,7 @@ package strs
 
 import (
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/fsm/internal/datatype"
+	"github.com/redoubtdb/redoubt/fsm/internal/types/datatype"
 	"github.com/redoubtdb/redoubt/fsm/rdb"
 	"github.com/redoubtdb/redoubt/fsm/store"
 )

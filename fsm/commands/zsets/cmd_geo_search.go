@@ -7,8 +7,8 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/commands/cmdutil"
 	"github.com/redoubtdb/redoubt/fsm/engine"
-	"github.com/redoubtdb/redoubt/fsm/internal/geohash"
-	"github.com/redoubtdb/redoubt/fsm/internal/zset"
+	"github.com/redoubtdb/redoubt/fsm/internal/structures/geohash"
+	"github.com/redoubtdb/redoubt/fsm/internal/structures/zset"
 	"github.com/redoubtdb/redoubt/fsm/store"
 )
 

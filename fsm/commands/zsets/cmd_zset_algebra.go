@@ -9,7 +9,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/commands/cmdutil"
 	"github.com/redoubtdb/redoubt/fsm/engine"
-	"github.com/redoubtdb/redoubt/fsm/internal/zset"
+	"github.com/redoubtdb/redoubt/fsm/internal/structures/zset"
 	"github.com/redoubtdb/redoubt/fsm/store"
 )
 

@@ -4,7 +4,7 @@ import (
 	"strconv"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/fsm/internal/datatype"
+	"github.com/redoubtdb/redoubt/fsm/internal/types/datatype"
 	"github.com/redoubtdb/redoubt/fsm/rdb"
 	"github.com/redoubtdb/redoubt/fsm/store"
 )

@@ -8,7 +8,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/engine"
-	"github.com/redoubtdb/redoubt/fsm/internal/snapfile"
+	"github.com/redoubtdb/redoubt/fsm/internal/bulk/snapfile"
 	"github.com/redoubtdb/redoubt/fsm/rdb"
 	"github.com/redoubtdb/redoubt/fsm/script"
 	"github.com/redoubtdb/redoubt/fsm/store"

@@ -3,7 +3,7 @@ package feed
 import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/engine"
-	"github.com/redoubtdb/redoubt/fsm/internal/stream"
+	"github.com/redoubtdb/redoubt/fsm/internal/structures/stream"
 	"github.com/redoubtdb/redoubt/internal/base/changefeed"
 )
 

@@ -8,8 +8,8 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/internal/feed/encode"
 	"github.com/redoubtdb/redoubt/fsm/internal/feed/patch"
-	"github.com/redoubtdb/redoubt/fsm/internal/jsondoc"
-	"github.com/redoubtdb/redoubt/fsm/internal/jsondoc/jsonval"
+	"github.com/redoubtdb/redoubt/fsm/internal/types/jsondoc"
+	"github.com/redoubtdb/redoubt/fsm/internal/types/jsondoc/jsonval"
 	"github.com/redoubtdb/redoubt/fsm/store"
 )
 

@@ -9,7 +9,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/internal/feed/encode"
-	"github.com/redoubtdb/redoubt/fsm/internal/stream"
+	"github.com/redoubtdb/redoubt/fsm/internal/structures/stream"
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/fsm/store"
 	"github.com/redoubtdb/redoubt/internal/base/changefeed"

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/redoubtdb/redoubt/fsm/internal/lua/syntax"
-	"github.com/redoubtdb/redoubt/fsm/internal/unicode15"
+	"github.com/redoubtdb/redoubt/fsm/internal/stable/unicode15"
 )
 
 // stringFormat implements string.format with the semantics of C's printf.

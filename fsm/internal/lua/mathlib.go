@@ -3,7 +3,7 @@ package lua
 import (
 	"math"
 
-	"github.com/redoubtdb/redoubt/fsm/internal/portable"
+	"github.com/redoubtdb/redoubt/fsm/internal/stable/portable"
 )
 
 func (l *Library) openMath() {

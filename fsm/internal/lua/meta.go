@@ -4,7 +4,7 @@ import (
 	"math"
 	"strings"
 
-	"github.com/redoubtdb/redoubt/fsm/internal/portable"
+	"github.com/redoubtdb/redoubt/fsm/internal/stable/portable"
 )
 
 // metatable returns a value's metatable, nil if it has none.

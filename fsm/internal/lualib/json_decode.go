@@ -7,7 +7,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/internal/lua"
 	"github.com/redoubtdb/redoubt/fsm/internal/lua/syntax"
-	"github.com/redoubtdb/redoubt/fsm/internal/unicode15"
+	"github.com/redoubtdb/redoubt/fsm/internal/stable/unicode15"
 )
 
 // decoder parses one JSON value. kind, begin and val describe the current token.

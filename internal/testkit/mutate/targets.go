@@ -33,7 +33,7 @@ var targets = []target{
 	{path: "./cluster/internal/members/roster"},
 	{path: "./cluster/internal/consensus/rpcfilter"},
 	{path: "./cluster/internal/consensus/transfer", only: transferDecisions},
-	{path: "./fsm/internal/links", only: linkDecisions, testPaths: "./fsm/internal/links ./fsm", tests: linkTests},
+	{path: "./fsm/internal/entries/links", only: linkDecisions, testPaths: "./fsm/internal/entries/links ./fsm", tests: linkTests},
 	{path: "./fsm/slotdata", testPaths: "./fsm/slotdata ./fsm", tests: moveTests},
 	{path: "./internal/archive", only: "tidy.go", tests: "^Test(Tidy|Retention)"},
 	{path: "./internal/base/mux", only: muxDecisions},

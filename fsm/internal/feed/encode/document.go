@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/redoubtdb/redoubt/fsm/internal/jsondoc/jsonval"
+	"github.com/redoubtdb/redoubt/fsm/internal/types/jsondoc/jsonval"
 )
 
 // DocumentPatch encodes the JSON Patch (RFC 6902) that turns one document into another, and reports whether it takes at

@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"github.com/redoubtdb/redoubt/fsm/internal/feed/patch"
-	"github.com/redoubtdb/redoubt/fsm/internal/series"
-	"github.com/redoubtdb/redoubt/fsm/internal/stream"
+	"github.com/redoubtdb/redoubt/fsm/internal/structures/stream"
+	"github.com/redoubtdb/redoubt/fsm/internal/types/series"
 	"github.com/redoubtdb/redoubt/fsm/store"
 )
 

@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"github.com/redoubtdb/redoubt/fsm/internal/feed/patch"
-	"github.com/redoubtdb/redoubt/fsm/internal/series"
-	"github.com/redoubtdb/redoubt/fsm/internal/series/samples"
+	"github.com/redoubtdb/redoubt/fsm/internal/types/series"
+	"github.com/redoubtdb/redoubt/fsm/internal/types/series/samples"
 )
 
 func (w *writer) series(s *series.Series) {

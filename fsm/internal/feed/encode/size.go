@@ -3,8 +3,8 @@ package encode
 import (
 	"slices"
 
-	"github.com/redoubtdb/redoubt/fsm/internal/jsondoc"
-	"github.com/redoubtdb/redoubt/fsm/internal/series"
+	"github.com/redoubtdb/redoubt/fsm/internal/types/jsondoc"
+	"github.com/redoubtdb/redoubt/fsm/internal/types/series"
 	"github.com/redoubtdb/redoubt/fsm/store"
 )
 

@@ -3,10 +3,10 @@ package encode
 import (
 	"iter"
 
-	"github.com/redoubtdb/redoubt/fsm/internal/jsondoc"
-	"github.com/redoubtdb/redoubt/fsm/internal/jsondoc/jsonval"
-	"github.com/redoubtdb/redoubt/fsm/internal/series"
-	"github.com/redoubtdb/redoubt/fsm/internal/stream"
+	"github.com/redoubtdb/redoubt/fsm/internal/structures/stream"
+	"github.com/redoubtdb/redoubt/fsm/internal/types/jsondoc"
+	"github.com/redoubtdb/redoubt/fsm/internal/types/jsondoc/jsonval"
+	"github.com/redoubtdb/redoubt/fsm/internal/types/series"
 	"github.com/redoubtdb/redoubt/fsm/rdb"
 	"github.com/redoubtdb/redoubt/fsm/store"
 )

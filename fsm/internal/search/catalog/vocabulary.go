@@ -6,7 +6,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/redoubtdb/redoubt/fsm/internal/tree"
+	"github.com/redoubtdb/redoubt/fsm/internal/structures/tree"
 	"github.com/redoubtdb/redoubt/fsm/store"
 )
 

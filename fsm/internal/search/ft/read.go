@@ -10,7 +10,6 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/engine"
-	"github.com/redoubtdb/redoubt/fsm/internal/exthash"
 	"github.com/redoubtdb/redoubt/fsm/internal/search/catalog"
 	"github.com/redoubtdb/redoubt/fsm/internal/search/cmdargs"
 	"github.com/redoubtdb/redoubt/fsm/internal/search/index"
@@ -18,7 +17,8 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/internal/search/plan"
 	"github.com/redoubtdb/redoubt/fsm/internal/search/schema"
 	"github.com/redoubtdb/redoubt/fsm/internal/search/spell"
-	"github.com/redoubtdb/redoubt/fsm/internal/unicode15"
+	"github.com/redoubtdb/redoubt/fsm/internal/stable/unicode15"
+	"github.com/redoubtdb/redoubt/fsm/internal/structures/exthash"
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/fsm/store"
 )

@@ -1,8 +1,8 @@
 package ft
 
 import (
+	"github.com/redoubtdb/redoubt/fsm/internal/bulk/snapfile"
 	"github.com/redoubtdb/redoubt/fsm/internal/search/catalog"
-	"github.com/redoubtdb/redoubt/fsm/internal/snapfile"
 	"github.com/redoubtdb/redoubt/fsm/rdb"
 )
 

@@ -7,8 +7,8 @@ package ft
 import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/engine"
-	"github.com/redoubtdb/redoubt/fsm/internal/datatype"
 	"github.com/redoubtdb/redoubt/fsm/internal/search/cmdargs"
+	"github.com/redoubtdb/redoubt/fsm/internal/types/datatype"
 	"github.com/redoubtdb/redoubt/internal/base/effect"
 )
 

@@ -6,7 +6,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/internal/search/cow"
 	"github.com/redoubtdb/redoubt/fsm/internal/search/text"
-	"github.com/redoubtdb/redoubt/fsm/internal/tree"
+	"github.com/redoubtdb/redoubt/fsm/internal/structures/tree"
 )
 
 // dictionary numbers the words or tags that some document has, and knows the documents of each.

@@ -6,11 +6,11 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/redoubtdb/redoubt/fsm/internal/geohash"
 	"github.com/redoubtdb/redoubt/fsm/internal/search/cmdargs"
 	"github.com/redoubtdb/redoubt/fsm/internal/search/cow"
 	"github.com/redoubtdb/redoubt/fsm/internal/search/query"
 	"github.com/redoubtdb/redoubt/fsm/internal/search/vector"
+	"github.com/redoubtdb/redoubt/fsm/internal/structures/geohash"
 )
 
 type setMatcher struct {

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/redoubtdb/redoubt/fsm/internal/search/cow"
-	"github.com/redoubtdb/redoubt/fsm/internal/tree"
+	"github.com/redoubtdb/redoubt/fsm/internal/structures/tree"
 )
 
 // numberField holds numbers, or points as their geohashes.

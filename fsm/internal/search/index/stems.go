@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/redoubtdb/redoubt/fsm/internal/search/text"
-	"github.com/redoubtdb/redoubt/fsm/internal/tree"
+	"github.com/redoubtdb/redoubt/fsm/internal/structures/tree"
 )
 
 // stemIndex finds the words that have a stem. Documents have words as they were written, and a query looks up the other

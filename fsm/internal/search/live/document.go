@@ -6,13 +6,13 @@ import (
 	"strings"
 
 	"github.com/redoubtdb/redoubt/fsm/engine"
-	"github.com/redoubtdb/redoubt/fsm/internal/jsondoc"
-	"github.com/redoubtdb/redoubt/fsm/internal/jsondoc/jsonpath"
-	"github.com/redoubtdb/redoubt/fsm/internal/jsondoc/jsonval"
 	"github.com/redoubtdb/redoubt/fsm/internal/search/catalog"
 	"github.com/redoubtdb/redoubt/fsm/internal/search/cmdargs"
 	"github.com/redoubtdb/redoubt/fsm/internal/search/expr"
 	"github.com/redoubtdb/redoubt/fsm/internal/search/schema"
+	"github.com/redoubtdb/redoubt/fsm/internal/types/jsondoc"
+	"github.com/redoubtdb/redoubt/fsm/internal/types/jsondoc/jsonpath"
+	"github.com/redoubtdb/redoubt/fsm/internal/types/jsondoc/jsonval"
 	"github.com/redoubtdb/redoubt/fsm/store"
 )
 

@@ -9,7 +9,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/internal/search/expr"
 	"github.com/redoubtdb/redoubt/fsm/internal/search/index"
 	"github.com/redoubtdb/redoubt/fsm/internal/search/schema"
-	"github.com/redoubtdb/redoubt/fsm/internal/unicode15"
+	"github.com/redoubtdb/redoubt/fsm/internal/stable/unicode15"
 )
 
 // pipeline is the steps of FT.AGGREGATE.

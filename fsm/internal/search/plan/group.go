@@ -11,7 +11,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/internal/search/cmdargs"
 	"github.com/redoubtdb/redoubt/fsm/internal/search/expr"
 	"github.com/redoubtdb/redoubt/fsm/internal/search/index"
-	"github.com/redoubtdb/redoubt/fsm/internal/unicode15"
+	"github.com/redoubtdb/redoubt/fsm/internal/stable/unicode15"
 )
 
 // Group is the state of one group of GROUPBY. Those of different shards can be merged.

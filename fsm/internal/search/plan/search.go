@@ -11,7 +11,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/internal/search/index"
 	"github.com/redoubtdb/redoubt/fsm/internal/search/query"
 	"github.com/redoubtdb/redoubt/fsm/internal/search/schema"
-	"github.com/redoubtdb/redoubt/fsm/internal/unicode15"
+	"github.com/redoubtdb/redoubt/fsm/internal/stable/unicode15"
 )
 
 type searchOptions struct {

@@ -6,7 +6,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/internal/search/cmdargs"
 	"github.com/redoubtdb/redoubt/fsm/internal/search/schema"
 	"github.com/redoubtdb/redoubt/fsm/internal/search/text"
-	"github.com/redoubtdb/redoubt/fsm/internal/unicode15"
+	"github.com/redoubtdb/redoubt/fsm/internal/stable/unicode15"
 )
 
 // The dialects differ in precedence. From dialect 2 on, "-", "~" and "@field:" take one operand, and "|" binds less

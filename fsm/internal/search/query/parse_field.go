@@ -8,7 +8,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/internal/search/cmdargs"
 	"github.com/redoubtdb/redoubt/fsm/internal/search/schema"
 	"github.com/redoubtdb/redoubt/fsm/internal/search/text"
-	"github.com/redoubtdb/redoubt/fsm/internal/unicode15"
+	"github.com/redoubtdb/redoubt/fsm/internal/stable/unicode15"
 )
 
 // fieldRef is a field as a query names it.

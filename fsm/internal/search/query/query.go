@@ -6,12 +6,12 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/redoubtdb/redoubt/fsm/internal/geohash"
 	"github.com/redoubtdb/redoubt/fsm/internal/search/cmdargs"
 	"github.com/redoubtdb/redoubt/fsm/internal/search/schema"
 	"github.com/redoubtdb/redoubt/fsm/internal/search/text"
 	"github.com/redoubtdb/redoubt/fsm/internal/search/vector"
-	"github.com/redoubtdb/redoubt/fsm/internal/unicode15"
+	"github.com/redoubtdb/redoubt/fsm/internal/stable/unicode15"
+	"github.com/redoubtdb/redoubt/fsm/internal/structures/geohash"
 )
 
 // The limits of a query.

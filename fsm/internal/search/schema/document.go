@@ -7,11 +7,11 @@ import (
 	"strings"
 	"unsafe"
 
-	"github.com/redoubtdb/redoubt/fsm/internal/geohash"
 	"github.com/redoubtdb/redoubt/fsm/internal/search/cmdargs"
 	"github.com/redoubtdb/redoubt/fsm/internal/search/expr"
 	"github.com/redoubtdb/redoubt/fsm/internal/search/text"
 	"github.com/redoubtdb/redoubt/fsm/internal/search/vector"
+	"github.com/redoubtdb/redoubt/fsm/internal/structures/geohash"
 )
 
 // The limits of what one index takes from one document.

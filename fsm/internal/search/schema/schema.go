@@ -14,7 +14,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/internal/search/expr"
 	"github.com/redoubtdb/redoubt/fsm/internal/search/text"
 	"github.com/redoubtdb/redoubt/fsm/internal/search/vector"
-	"github.com/redoubtdb/redoubt/fsm/internal/unicode15"
+	"github.com/redoubtdb/redoubt/fsm/internal/stable/unicode15"
 )
 
 // The limits of a definition.

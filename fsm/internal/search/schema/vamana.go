@@ -7,7 +7,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/internal/search/cmdargs"
 	"github.com/redoubtdb/redoubt/fsm/internal/search/vector"
-	"github.com/redoubtdb/redoubt/fsm/internal/unicode15"
+	"github.com/redoubtdb/redoubt/fsm/internal/stable/unicode15"
 )
 
 // Vamana has the options of a field of Redis's algorithm SVS-VAMANA, as FT.INFO repeats them. Such a field gets the
