@@ -78,7 +78,7 @@ UNIT = $(shell $(GO) list ./... | grep -v '/integration')
 # The race detector makes tests six times as slow, so make check uses it where goroutines meet. The state machine has
 # none, the simulations cover the same paths many times over, and the command line's tests start hundreds of processes.
 PARTLY_RACED := ./fsm ./cluster ./cmd/redoubt
-PLAIN  := ./fsm/... ./cluster ./cluster/shard ./internal/archtest ./internal/testkit/cmddocs ./internal/base/sockio
+PLAIN  := ./fsm/... ./cluster ./cluster/shard ./internal/archtest ./internal/testkit/cmddocs ./internal/base/netio/sockio
 PLAIN  += ./internal/testkit/nodesim ./resp/internal/commands/... ./internal/tools/clusteradmin ./internal/testkit/apidiff
 RACED_PACKAGES = $(filter-out $(shell $(GO) list $(PLAIN) ./cmd/redoubt),$(UNIT)) ./fsm/store
 
@@ -138,7 +138,7 @@ test-full: KUBERNETES_FLAGS := -may-skip
 # The run fails below this percentage of Redis's checks.
 CONFORMANCE_FLOOR ?= 96
 test-full conformance-quick: CONFORMANCE_FLAGS = -quick -floor $(CONFORMANCE_FLOOR)
-test-full fuzz-short: FUZZED := ./resp ./resp/wire ./fsm ./fsm/engine ./fsm/rdb ./fsm/redisimport ./transport ./internal/base/mux
+test-full fuzz-short: FUZZED := ./resp ./resp/wire ./fsm ./fsm/engine ./fsm/rdb ./fsm/redisimport ./transport ./internal/base/netio/mux
 test-full: check-lint cross unit test-arm64 fuzz integration applications conformance test-kubernetes test-release ## make check at full size, and the slow tests
 	@$(PASSED)
 

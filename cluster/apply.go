@@ -14,8 +14,8 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/internal/writes/poison"
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/internal/base/capability"
-	"github.com/redoubtdb/redoubt/internal/base/workqueue"
+	"github.com/redoubtdb/redoubt/internal/base/contract/capability"
+	"github.com/redoubtdb/redoubt/internal/base/process/workqueue"
 )
 
 // applier adapts the state machine to raft.FSM. Raft calls Apply, ApplyBatch, Snapshot and Restore from one goroutine.

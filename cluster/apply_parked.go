@@ -9,7 +9,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/internal/writes/poison"
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/internal/base/capability"
+	"github.com/redoubtdb/redoubt/internal/base/contract/capability"
 )
 
 // A parked applier returns committed entries to Raft unapplied, so that the node keeps voting and storing entries. It

@@ -5,7 +5,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/internal/consensus/thrifty"
 	"github.com/redoubtdb/redoubt/cluster/internal/disk/diskspace"
 	"github.com/redoubtdb/redoubt/cluster/internal/members/rollback"
-	"github.com/redoubtdb/redoubt/internal/base/capability"
+	"github.com/redoubtdb/redoubt/internal/base/contract/capability"
 	"github.com/redoubtdb/redoubt/transport"
 )
 

@@ -10,7 +10,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/cluster/simtest"
 	"github.com/redoubtdb/redoubt/fsm"
-	"github.com/redoubtdb/redoubt/internal/base/heaproom"
+	"github.com/redoubtdb/redoubt/internal/base/process/heaproom"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 

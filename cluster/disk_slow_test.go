@@ -8,7 +8,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/cluster/simtest"
-	"github.com/redoubtdb/redoubt/internal/base/writetime"
+	"github.com/redoubtdb/redoubt/internal/base/measure/writetime"
 )
 
 // writeSteadily sends the leader a write every period until the test ends.

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/redoubtdb/redoubt/cluster/internal/disk/scrub"
-	"github.com/redoubtdb/redoubt/internal/base/capability"
+	"github.com/redoubtdb/redoubt/internal/base/contract/capability"
 )
 
 func (n *Node) newScrubber() *scrub.Scrubber {

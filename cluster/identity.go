@@ -12,7 +12,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/internal/members/former"
 	"github.com/redoubtdb/redoubt/cluster/internal/members/generation"
 	"github.com/redoubtdb/redoubt/cluster/internal/members/rollback"
-	"github.com/redoubtdb/redoubt/internal/base/serverid"
+	"github.com/redoubtdb/redoubt/internal/base/contract/serverid"
 	"github.com/redoubtdb/redoubt/transport"
 )
 

@@ -27,7 +27,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/internal/writes/blocked"
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/internal/base/capability"
+	"github.com/redoubtdb/redoubt/internal/base/contract/capability"
 )
 
 // Node is one member of a cluster. It proposes, applies and reads. All else is the work of its parts, each a package

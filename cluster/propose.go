@@ -19,7 +19,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/internal/writes/forward"
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/internal/base/writetime"
+	"github.com/redoubtdb/redoubt/internal/base/measure/writetime"
 )
 
 // proposer implements group commit: it batches the proposals of all connections into log entries. While an entry is in

@@ -19,8 +19,8 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/internal/peerrpc"
 	"github.com/redoubtdb/redoubt/cluster/internal/status/health"
 	"github.com/redoubtdb/redoubt/cluster/internal/writes/poison"
-	"github.com/redoubtdb/redoubt/internal/base/capability"
-	"github.com/redoubtdb/redoubt/internal/base/tick"
+	"github.com/redoubtdb/redoubt/internal/base/contract/capability"
+	"github.com/redoubtdb/redoubt/internal/base/process/tick"
 )
 
 // raftParts are the parts that guard Raft and manage the members. Each is a package under cluster/internal that reaches

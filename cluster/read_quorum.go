@@ -2,8 +2,8 @@ package cluster
 
 import (
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/internal/base/capability"
-	"github.com/redoubtdb/redoubt/internal/base/link"
+	"github.com/redoubtdb/redoubt/internal/base/contract/capability"
+	"github.com/redoubtdb/redoubt/internal/base/contract/link"
 )
 
 // QuorumMember returns the node's part in the reads that "redoubt proxy" confirms (docs/adr/0085).

@@ -26,7 +26,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/internal/writes/blocked"
 	"github.com/redoubtdb/redoubt/cluster/internal/writes/putback"
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/internal/base/capability"
+	"github.com/redoubtdb/redoubt/internal/base/contract/capability"
 )
 
 // services are the parts that work on the data beside the paths of writes and reads. Each is a package under

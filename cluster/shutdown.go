@@ -11,7 +11,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/cluster/internal/lifecycle"
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/internal/base/capability"
+	"github.com/redoubtdb/redoubt/internal/base/contract/capability"
 )
 
 // shutdown is how far the node has come on the three ways to its end: Raft stops, the node fails, the node is closed.

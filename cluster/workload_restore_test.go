@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/internal/base/restorerecord"
+	"github.com/redoubtdb/redoubt/internal/base/contract/restorerecord"
 )
 
 // restoreOnce takes each step of a restore until it is acknowledged, deletes its key, and repeats an earlier step. No

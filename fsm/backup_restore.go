@@ -8,7 +8,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/internal/bulk/spool"
 	"github.com/redoubtdb/redoubt/fsm/rdb"
 	"github.com/redoubtdb/redoubt/fsm/store"
-	"github.com/redoubtdb/redoubt/internal/base/restorerecord"
+	"github.com/redoubtdb/redoubt/internal/base/contract/restorerecord"
 )
 
 // A backup enters a running cluster through the log, in parts. The parts are staged on disk until a final entry swaps

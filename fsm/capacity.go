@@ -9,7 +9,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/internal/bulk/spool"
 	"github.com/redoubtdb/redoubt/fsm/internal/memory/rdbsize"
 	"github.com/redoubtdb/redoubt/fsm/internal/structures/segment"
-	"github.com/redoubtdb/redoubt/internal/base/heaproom"
+	"github.com/redoubtdb/redoubt/internal/base/process/heaproom"
 )
 
 // Restores and snapshots replace the whole dataset. A node with a memory limit may have no room for both, so it drops

@@ -10,7 +10,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/internal/bulk/spool"
 	"github.com/redoubtdb/redoubt/fsm/rdb"
 	"github.com/redoubtdb/redoubt/fsm/store"
-	"github.com/redoubtdb/redoubt/internal/base/shardmail"
+	"github.com/redoubtdb/redoubt/internal/base/contract/shardmail"
 )
 
 // ErrSnapshotReleased means that a snapshot had to give up its keys before it was written.

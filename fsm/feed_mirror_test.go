@@ -11,7 +11,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/script"
-	"github.com/redoubtdb/redoubt/internal/base/respclient"
+	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
 	"github.com/redoubtdb/redoubt/internal/testkit/feedmirror"
 	"github.com/redoubtdb/redoubt/internal/testkit/replytest"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"

@@ -3,7 +3,7 @@ package fsm
 import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/store"
-	"github.com/redoubtdb/redoubt/internal/base/shardmail"
+	"github.com/redoubtdb/redoubt/internal/base/contract/shardmail"
 )
 
 // OnPublish sets the listener for the messages that other shards must get. It sees what this shard's clients and

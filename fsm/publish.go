@@ -3,7 +3,7 @@ package fsm
 import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/internal/entries/units"
-	"github.com/redoubtdb/redoubt/internal/base/piecewise"
+	"github.com/redoubtdb/redoubt/internal/base/process/piecewise"
 )
 
 // OnlyPublishes reports whether all units of a proposal are plain PUBLISH commands to channels of applications.

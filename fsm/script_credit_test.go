@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"github.com/redoubtdb/redoubt/fsm/script"
+	"github.com/redoubtdb/redoubt/internal/base/contract/scriptlimit"
 	"github.com/redoubtdb/redoubt/internal/base/release"
-	"github.com/redoubtdb/redoubt/internal/base/scriptlimit"
 )
 
 func lowerScriptLimits(t *testing.T, steps, bytes int64) {

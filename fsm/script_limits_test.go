@@ -7,8 +7,8 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/internal/lua"
 	"github.com/redoubtdb/redoubt/fsm/script"
+	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
 	"github.com/redoubtdb/redoubt/internal/base/release"
-	"github.com/redoubtdb/redoubt/internal/base/respclient"
 )
 
 // These tests follow the rows on scripts in docs/reference/LIMITS.md. Those that need a node are in package resp.

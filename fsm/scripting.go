@@ -6,7 +6,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/script"
-	"github.com/redoubtdb/redoubt/internal/base/scriptlimit"
+	"github.com/redoubtdb/redoubt/internal/base/contract/scriptlimit"
 )
 
 // ScriptStats are the statistics of scripts and functions.

@@ -9,7 +9,7 @@ import (
 	indexes "github.com/redoubtdb/redoubt/fsm/internal/search/catalog"
 	"github.com/redoubtdb/redoubt/fsm/internal/search/ft"
 	"github.com/redoubtdb/redoubt/fsm/internal/search/live"
-	"github.com/redoubtdb/redoubt/internal/base/indexwork"
+	"github.com/redoubtdb/redoubt/internal/base/contract/indexwork"
 )
 
 // limitIndexes sets what the data and the indexes of this node may take together.

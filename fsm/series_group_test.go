@@ -8,8 +8,8 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/slots"
+	"github.com/redoubtdb/redoubt/internal/base/contract/seriesinfo"
 	"github.com/redoubtdb/redoubt/internal/base/release"
-	"github.com/redoubtdb/redoubt/internal/base/seriesinfo"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 

@@ -9,7 +9,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/internal/bulk/slotmove"
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/fsm/store"
-	"github.com/redoubtdb/redoubt/internal/base/shardmail"
+	"github.com/redoubtdb/redoubt/internal/base/contract/shardmail"
 )
 
 // slotState publishes the slot state to readers that take no lock.

@@ -26,7 +26,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/script"
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/fsm/store"
-	"github.com/redoubtdb/redoubt/internal/base/shardmail"
+	"github.com/redoubtdb/redoubt/internal/base/contract/shardmail"
 )
 
 // A snapshot is an RDB file (fsm/rdb) that redis-server 7.0 can load. State that Redis has no format for is stored in

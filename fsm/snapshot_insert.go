@@ -4,7 +4,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/internal/bulk/snapfile"
 	"github.com/redoubtdb/redoubt/fsm/store"
-	"github.com/redoubtdb/redoubt/internal/base/workqueue"
+	"github.com/redoubtdb/redoubt/internal/base/process/workqueue"
 )
 
 // A loader decodes keys into batches, and its queue inserts those in order, perhaps on another core (docs/adr/0072).

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/redoubtdb/redoubt/internal/base/workqueue"
+	"github.com/redoubtdb/redoubt/internal/base/process/workqueue"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 

@@ -21,7 +21,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/rdb"
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/fsm/store"
-	"github.com/redoubtdb/redoubt/internal/base/workqueue"
+	"github.com/redoubtdb/redoubt/internal/base/process/workqueue"
 )
 
 // Sentinel errors of Restore.

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/internal/base/mux"
-	"github.com/redoubtdb/redoubt/internal/base/sockio"
-	"github.com/redoubtdb/redoubt/internal/base/sparethread"
+	"github.com/redoubtdb/redoubt/internal/base/netio/mux"
+	"github.com/redoubtdb/redoubt/internal/base/netio/sockio"
+	"github.com/redoubtdb/redoubt/internal/base/process/sparethread"
 	"github.com/redoubtdb/redoubt/resp/internal/reads"
 	"github.com/redoubtdb/redoubt/resp/internal/socket"
 	"github.com/redoubtdb/redoubt/resp/netpoll"

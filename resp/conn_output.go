@@ -4,8 +4,8 @@ import (
 	"bytes"
 	"time"
 
-	"github.com/redoubtdb/redoubt/internal/base/bufpool"
 	"github.com/redoubtdb/redoubt/internal/base/config"
+	"github.com/redoubtdb/redoubt/internal/base/process/bufpool"
 	"github.com/redoubtdb/redoubt/resp/internal/socket"
 	"github.com/redoubtdb/redoubt/resp/output"
 	"github.com/redoubtdb/redoubt/resp/wire"

@@ -3,8 +3,8 @@ package resp
 import (
 	"time"
 
-	"github.com/redoubtdb/redoubt/internal/base/mux"
-	"github.com/redoubtdb/redoubt/internal/base/sockio"
+	"github.com/redoubtdb/redoubt/internal/base/netio/mux"
+	"github.com/redoubtdb/redoubt/internal/base/netio/sockio"
 	"github.com/redoubtdb/redoubt/resp/internal/streams"
 )
 

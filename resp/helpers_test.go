@@ -16,8 +16,8 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/redoubtdb/redoubt/internal/base/config"
-	"github.com/redoubtdb/redoubt/internal/base/respclient"
-	"github.com/redoubtdb/redoubt/internal/base/sockio"
+	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
+	"github.com/redoubtdb/redoubt/internal/base/netio/sockio"
 	"github.com/redoubtdb/redoubt/internal/testkit/bothways"
 	"github.com/redoubtdb/redoubt/internal/testkit/replytest"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/internal/base/tick"
+	"github.com/redoubtdb/redoubt/internal/base/process/tick"
 	"github.com/redoubtdb/redoubt/resp/internal/longread"
 	"github.com/redoubtdb/redoubt/resp/internal/outage"
 	"github.com/redoubtdb/redoubt/resp/internal/reads"

@@ -1,7 +1,7 @@
 package resp
 
 import (
-	"github.com/redoubtdb/redoubt/internal/base/loading"
+	"github.com/redoubtdb/redoubt/internal/base/measure/loading"
 	"github.com/redoubtdb/redoubt/resp/internal/lobby"
 	"github.com/redoubtdb/redoubt/resp/internal/session"
 )

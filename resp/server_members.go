@@ -4,7 +4,7 @@ import (
 	"context"
 	"net"
 
-	"github.com/redoubtdb/redoubt/internal/base/link"
+	"github.com/redoubtdb/redoubt/internal/base/contract/link"
 	"github.com/redoubtdb/redoubt/resp/internal/commands/configcmd"
 	"github.com/redoubtdb/redoubt/resp/internal/commands/pubsubcmd"
 	"github.com/redoubtdb/redoubt/resp/internal/members"

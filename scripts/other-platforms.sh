@@ -25,7 +25,7 @@ replace() {
 	for file in $(find $packages -maxdepth 1 -name '*_linux_test.go'); do
 		printf '"%s": "",\n' "$PWD/${file#./}"
 	done
-	replace internal/base/sysinfo/process.go 's,"/proc/,"/absent/,' internal/base/sysinfo/process.go | sed 's/,$//'
+	replace internal/base/process/sysinfo/process.go 's,"/proc/,"/absent/,' internal/base/process/sysinfo/process.go | sed 's/,$//'
 	echo '}}'
 } >$dir/overlay.json
 echo -overlay=$dir/overlay.json $packages ./resp/info

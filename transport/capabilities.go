@@ -1,6 +1,6 @@
 package transport
 
-import "github.com/redoubtdb/redoubt/internal/base/capability"
+import "github.com/redoubtdb/redoubt/internal/base/contract/capability"
 
 var (
 	_ capability.Peers[Identity] = (*Transport)(nil)

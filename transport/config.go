@@ -12,7 +12,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"github.com/redoubtdb/redoubt/internal/base/network"
+	"github.com/redoubtdb/redoubt/internal/base/netio/network"
 )
 
 // Defaults of Config, and limits that have no setting.

@@ -3,7 +3,7 @@ package transport
 import (
 	"github.com/hashicorp/raft"
 
-	"github.com/redoubtdb/redoubt/internal/base/serverid"
+	"github.com/redoubtdb/redoubt/internal/base/contract/serverid"
 )
 
 // Raft credits a response to the server it asked, so an RPC must reach that node and not just its address.

@@ -9,7 +9,7 @@ import (
 	"io"
 	"net"
 
-	"github.com/redoubtdb/redoubt/internal/base/sockio"
+	"github.com/redoubtdb/redoubt/internal/base/netio/sockio"
 )
 
 // bindingLabel names the keying material that ties a proof to its TLS session (RFC 5705, RFC 9266 in spirit).

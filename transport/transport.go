@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/redoubtdb/redoubt/internal/base/network"
+	"github.com/redoubtdb/redoubt/internal/base/netio/network"
 	"github.com/redoubtdb/redoubt/transport/internal/resolve"
 )
 

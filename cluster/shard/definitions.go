@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/redoubtdb/redoubt/internal/base/definitions"
+	"github.com/redoubtdb/redoubt/internal/base/contract/definitions"
 )
 
 // checkDefinitions refuses to take slots from a shard whose clients would miss users or functions here.

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/slots"
-	proxylink "github.com/redoubtdb/redoubt/internal/base/link"
+	proxylink "github.com/redoubtdb/redoubt/internal/base/contract/link"
 )
 
 // ShardMembers returns the standalone ports of a shard, at which a proxy reaches it.

@@ -11,7 +11,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/internal/base/callnotes"
+	"github.com/redoubtdb/redoubt/internal/base/contract/callnotes"
 )
 
 // searchTimeout bounds one shard's part of a search, with its wait for an index.

@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 
-	"github.com/redoubtdb/redoubt/internal/base/objstore"
+	"github.com/redoubtdb/redoubt/internal/base/files/objstore"
 )
 
 // mortalStore keeps a killed process from changing the archive. Its goroutines run on for a moment, with a disk that

@@ -2,7 +2,7 @@ package simtest
 
 import (
 	"github.com/redoubtdb/redoubt/cluster"
-	"github.com/redoubtdb/redoubt/internal/base/capability"
+	"github.com/redoubtdb/redoubt/internal/base/contract/capability"
 	"github.com/redoubtdb/redoubt/transport"
 )
 

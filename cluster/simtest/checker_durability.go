@@ -7,7 +7,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/cluster/simtest/internal/simdisk"
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/internal/base/serverid"
+	"github.com/redoubtdb/redoubt/internal/base/contract/serverid"
 )
 
 // Only synced data is sure to survive a crash. A leader that replicates entries while still writing them

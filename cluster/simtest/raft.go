@@ -9,7 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/redoubtdb/redoubt/cluster/simtest/internal/simdisk"
-	"github.com/redoubtdb/redoubt/internal/base/serverid"
+	"github.com/redoubtdb/redoubt/internal/base/contract/serverid"
 	"github.com/redoubtdb/redoubt/transport"
 )
 

@@ -9,7 +9,7 @@ import (
 	"go.etcd.io/bbolt"
 
 	"github.com/redoubtdb/redoubt/cluster/storage/internal/boltcheck"
-	"github.com/redoubtdb/redoubt/internal/base/dirfd"
+	"github.com/redoubtdb/redoubt/internal/base/files/dirfd"
 )
 
 // openBolt verifies the pages of a raft-boltdb file and opens it. A missing file is created under a temporary name and

@@ -6,7 +6,7 @@ import (
 	"os"
 	"slices"
 
-	"github.com/redoubtdb/redoubt/internal/base/dirfd"
+	"github.com/redoubtdb/redoubt/internal/base/files/dirfd"
 )
 
 // cacheName is the folder of the files that only save time. Nothing in it is synced, so readers must check what they

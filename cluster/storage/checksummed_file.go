@@ -9,7 +9,7 @@ import (
 	"io"
 	"os"
 
-	"github.com/redoubtdb/redoubt/internal/base/dirfd"
+	"github.com/redoubtdb/redoubt/internal/base/files/dirfd"
 )
 
 // castagnoli selects CRC32C, which amd64 and arm64 compute in hardware.

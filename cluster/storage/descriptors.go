@@ -6,7 +6,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/redoubtdb/redoubt/internal/base/dirfd"
+	"github.com/redoubtdb/redoubt/internal/base/files/dirfd"
 )
 
 // An operation that finds no free file descriptor waits for one before it fails the directory. Unlike a failed sync, a

@@ -10,8 +10,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/redoubtdb/redoubt/internal/base/dirfd"
-	"github.com/redoubtdb/redoubt/internal/base/tick"
+	"github.com/redoubtdb/redoubt/internal/base/files/dirfd"
+	"github.com/redoubtdb/redoubt/internal/base/process/tick"
 )
 
 const (

@@ -5,8 +5,8 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/redoubtdb/redoubt/internal/base/dirfd"
-	"github.com/redoubtdb/redoubt/internal/base/tick"
+	"github.com/redoubtdb/redoubt/internal/base/files/dirfd"
+	"github.com/redoubtdb/redoubt/internal/base/process/tick"
 )
 
 // Writes to open files succeed whatever has become of their names, so nothing fails when a directory is deleted or

@@ -8,7 +8,7 @@ import (
 	"os"
 	"sync"
 
-	"github.com/redoubtdb/redoubt/internal/base/dirfd"
+	"github.com/redoubtdb/redoubt/internal/base/files/dirfd"
 )
 
 // The high-water mark records the highest log index known to be durable. Both log stores treat a damaged or missing

@@ -3,7 +3,7 @@ package storage
 import (
 	"encoding/json"
 
-	"github.com/redoubtdb/redoubt/internal/base/dirfd"
+	"github.com/redoubtdb/redoubt/internal/base/files/dirfd"
 )
 
 // These checksummed files are optional. The name of each is also its kind.

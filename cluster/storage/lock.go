@@ -8,7 +8,7 @@ import (
 	"os"
 	"syscall"
 
-	"github.com/redoubtdb/redoubt/internal/base/dirfd"
+	"github.com/redoubtdb/redoubt/internal/base/files/dirfd"
 )
 
 const lockName = "LOCK"

@@ -13,7 +13,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/redoubtdb/redoubt/cluster/storage/internal/readback"
-	"github.com/redoubtdb/redoubt/internal/base/dirfd"
+	"github.com/redoubtdb/redoubt/internal/base/files/dirfd"
 )
 
 // logStore adds checksums, the guard against failing disks and the high-water mark to raft-wal or raft-boltdb. It

@@ -14,7 +14,7 @@ import (
 	"github.com/hashicorp/raft-wal/segment"
 
 	"github.com/redoubtdb/redoubt/cluster/storage/internal/boltcheck"
-	"github.com/redoubtdb/redoubt/internal/base/dirfd"
+	"github.com/redoubtdb/redoubt/internal/base/files/dirfd"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"go.etcd.io/bbolt"
 
-	"github.com/redoubtdb/redoubt/internal/base/dirfd"
+	"github.com/redoubtdb/redoubt/internal/base/files/dirfd"
 )
 
 // Open opens or creates a data directory, verifies it, and starts its goroutines. Errors wrap either a sentinel of

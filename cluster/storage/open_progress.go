@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/redoubtdb/redoubt/internal/base/dirfd"
+	"github.com/redoubtdb/redoubt/internal/base/files/dirfd"
 )
 
 // openProgressInterval is how long a step of Open may take before it is logged, and how often the warning repeats.

@@ -12,7 +12,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
-	"github.com/redoubtdb/redoubt/internal/base/dirfd"
+	"github.com/redoubtdb/redoubt/internal/base/files/dirfd"
 	"github.com/redoubtdb/redoubt/internal/testkit/powerfs"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )

@@ -7,8 +7,8 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/redoubtdb/redoubt/cluster/storage/internal/readback"
-	"github.com/redoubtdb/redoubt/internal/base/capability"
-	"github.com/redoubtdb/redoubt/internal/base/dirfd"
+	"github.com/redoubtdb/redoubt/internal/base/contract/capability"
+	"github.com/redoubtdb/redoubt/internal/base/files/dirfd"
 )
 
 // damagedName is the folder of the files that are saved for inspection.

@@ -6,7 +6,7 @@ import (
 	"os"
 
 	"github.com/redoubtdb/redoubt/cluster/storage/internal/boltcheck"
-	"github.com/redoubtdb/redoubt/internal/base/dirfd"
+	"github.com/redoubtdb/redoubt/internal/base/files/dirfd"
 )
 
 // After a failed sync, Linux marks the pages clean but keeps them cached. The next process reads them as if they were

@@ -7,7 +7,7 @@ import (
 
 	"github.com/hashicorp/raft-wal/types"
 
-	"github.com/redoubtdb/redoubt/internal/base/dirfd"
+	"github.com/redoubtdb/redoubt/internal/base/files/dirfd"
 )
 
 // segmentFiles replaces raft-wal's own file system, which finds the log's folder by its name at every step. It ignores

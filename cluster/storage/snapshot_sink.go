@@ -9,7 +9,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/redoubtdb/redoubt/internal/base/dirfd"
+	"github.com/redoubtdb/redoubt/internal/base/files/dirfd"
 )
 
 // snapshotSeqMax bounds the search for a free name among snapshots with the same index and term.

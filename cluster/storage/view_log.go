@@ -12,7 +12,7 @@ import (
 	"github.com/hashicorp/raft-wal/types"
 
 	"github.com/redoubtdb/redoubt/cluster/storage/internal/walformat"
-	"github.com/redoubtdb/redoubt/internal/base/dirfd"
+	"github.com/redoubtdb/redoubt/internal/base/files/dirfd"
 )
 
 // LogEntry is a log entry and its location on disk. Offset is -1 for raft-boltdb.

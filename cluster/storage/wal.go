@@ -17,8 +17,8 @@ import (
 
 	"github.com/redoubtdb/redoubt/cluster/storage/internal/readahead"
 	"github.com/redoubtdb/redoubt/cluster/storage/internal/walformat"
-	"github.com/redoubtdb/redoubt/internal/base/bufpool"
-	"github.com/redoubtdb/redoubt/internal/base/dirfd"
+	"github.com/redoubtdb/redoubt/internal/base/files/dirfd"
+	"github.com/redoubtdb/redoubt/internal/base/process/bufpool"
 )
 
 const (

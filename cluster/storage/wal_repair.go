@@ -13,7 +13,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/cluster/storage/internal/readahead"
 	"github.com/redoubtdb/redoubt/cluster/storage/internal/walformat"
-	"github.com/redoubtdb/redoubt/internal/base/dirfd"
+	"github.com/redoubtdb/redoubt/internal/base/files/dirfd"
 )
 
 // raft-wal v0.4.2 finds the end of its newest segment as we do below, but fails to repair two effects of a crash:

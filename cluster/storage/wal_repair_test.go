@@ -13,7 +13,7 @@ import (
 	"github.com/hashicorp/raft-wal/types"
 
 	"github.com/redoubtdb/redoubt/cluster/storage/internal/walformat"
-	"github.com/redoubtdb/redoubt/internal/base/dirfd"
+	"github.com/redoubtdb/redoubt/internal/base/files/dirfd"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 

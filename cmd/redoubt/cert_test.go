@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/redoubtdb/redoubt/internal/base/certreload"
+	"github.com/redoubtdb/redoubt/internal/base/netio/certreload"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 

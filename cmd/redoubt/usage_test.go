@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/redoubtdb/redoubt/internal/base/keyusage"
+	"github.com/redoubtdb/redoubt/internal/base/measure/keyusage"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/internal/base/glob"
+	"github.com/redoubtdb/redoubt/internal/base/text/glob"
 )
 
 // AllowsPrefix reports whether the user may use, as f describes, every indexed key that begins with a prefix. A pattern

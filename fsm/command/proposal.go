@@ -7,9 +7,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/redoubtdb/redoubt/internal/base/bufpool"
-	"github.com/redoubtdb/redoubt/internal/base/link"
-	"github.com/redoubtdb/redoubt/internal/base/piecewise"
+	"github.com/redoubtdb/redoubt/internal/base/contract/link"
+	"github.com/redoubtdb/redoubt/internal/base/process/bufpool"
+	"github.com/redoubtdb/redoubt/internal/base/process/piecewise"
 )
 
 // Outcome says how a proposal ended. No code path may blur the three outcomes: clients retry what was certainly not

@@ -1,6 +1,6 @@
 package command
 
-import "github.com/redoubtdb/redoubt/internal/base/link"
+import "github.com/redoubtdb/redoubt/internal/base/contract/link"
 
 // ReadOptions say how read commands are executed on the applied state.
 type ReadOptions struct {

@@ -3,7 +3,7 @@ package engine
 import (
 	"github.com/redoubtdb/redoubt/fsm/internal/memory/defrag"
 	"github.com/redoubtdb/redoubt/fsm/internal/structures/segment"
-	"github.com/redoubtdb/redoubt/internal/base/heaproom"
+	"github.com/redoubtdb/redoubt/internal/base/process/heaproom"
 )
 
 // Replaced items leave dead space in their segments, which the budget does not count (docs/adr/0063). The cleaner runs

@@ -1,7 +1,7 @@
 package engine
 
 import (
-	"github.com/redoubtdb/redoubt/internal/base/changefeed"
+	"github.com/redoubtdb/redoubt/internal/base/contract/changefeed"
 	"github.com/redoubtdb/redoubt/internal/base/redisversion"
 	"github.com/redoubtdb/redoubt/internal/base/release"
 )

@@ -2,8 +2,8 @@ package engine
 
 import (
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/internal/base/callnotes"
-	"github.com/redoubtdb/redoubt/internal/base/link"
+	"github.com/redoubtdb/redoubt/internal/base/contract/callnotes"
+	"github.com/redoubtdb/redoubt/internal/base/contract/link"
 )
 
 // Links follows the blocked calls that a proxy has numbered (docs/adr/0064). Package fsm/internal/entries/links implements it.

@@ -1,6 +1,6 @@
 package engine
 
-import "github.com/redoubtdb/redoubt/internal/base/restorerecord"
+import "github.com/redoubtdb/redoubt/internal/base/contract/restorerecord"
 
 // RestoreRecords says which keys the restores have written (ADR 77). Package fsm/internal/bulk/restoreonce implements it.
 type RestoreRecords interface {

@@ -3,7 +3,7 @@ package engine
 import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/internal/structures/segment"
-	"github.com/redoubtdb/redoubt/internal/base/heaproom"
+	"github.com/redoubtdb/redoubt/internal/base/process/heaproom"
 )
 
 // A node holds more than the budget counts: its search indexes, and the old values that snapshots and long reads keep

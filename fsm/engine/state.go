@@ -8,8 +8,8 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/rdb"
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/fsm/store"
+	"github.com/redoubtdb/redoubt/internal/base/contract/shardmail"
 	"github.com/redoubtdb/redoubt/internal/base/redisversion"
-	"github.com/redoubtdb/redoubt/internal/base/shardmail"
 )
 
 // Data is the replicated state of keys and blocked calls.

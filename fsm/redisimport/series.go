@@ -7,7 +7,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/internal/types/series"
 	"github.com/redoubtdb/redoubt/fsm/rdb"
 	"github.com/redoubtdb/redoubt/fsm/store"
-	"github.com/redoubtdb/redoubt/internal/base/seriesinfo"
+	"github.com/redoubtdb/redoubt/internal/base/contract/seriesinfo"
 )
 
 // CutCrossingRules removes the rules that cross slots from a call that creates a time series, and returns their

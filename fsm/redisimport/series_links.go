@@ -2,7 +2,7 @@ package redisimport
 
 import (
 	"github.com/redoubtdb/redoubt/fsm/internal/types/series"
-	"github.com/redoubtdb/redoubt/internal/base/seriesinfo"
+	"github.com/redoubtdb/redoubt/internal/base/contract/seriesinfo"
 )
 
 // LinksOf returns the ends of rules in the payload of a time series, whether or not those are in force. Any other

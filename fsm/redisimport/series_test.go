@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/redoubtdb/redoubt/fsm/rdb"
-	"github.com/redoubtdb/redoubt/internal/base/seriesinfo"
+	"github.com/redoubtdb/redoubt/internal/base/contract/seriesinfo"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 

@@ -6,7 +6,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/internal/lua"
 	"github.com/redoubtdb/redoubt/fsm/internal/stable/unicode15"
-	"github.com/redoubtdb/redoubt/internal/base/glob"
+	"github.com/redoubtdb/redoubt/internal/base/text/glob"
 )
 
 // A logged script learns what only a node knows from the answers in its entry (ADR 48).

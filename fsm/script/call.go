@@ -8,7 +8,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/internal/lua"
 	"github.com/redoubtdb/redoubt/fsm/internal/memory/oom"
 	"github.com/redoubtdb/redoubt/fsm/store"
-	"github.com/redoubtdb/redoubt/internal/base/callnotes"
+	"github.com/redoubtdb/redoubt/internal/base/contract/callnotes"
 )
 
 // These are Redis's errors for a rejected redis.call.

@@ -7,8 +7,8 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/internal/lua"
 	"github.com/redoubtdb/redoubt/fsm/internal/memory/oom"
+	"github.com/redoubtdb/redoubt/internal/base/contract/scriptlimit"
 	"github.com/redoubtdb/redoubt/internal/base/release"
-	"github.com/redoubtdb/redoubt/internal/base/scriptlimit"
 )
 
 // A run's memory is limited by the cluster's budget (docs/adr/0041), or by Limits.Bytes if there is none.

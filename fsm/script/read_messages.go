@@ -6,7 +6,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/internal/lua"
-	"github.com/redoubtdb/redoubt/internal/base/scriptrelay"
+	"github.com/redoubtdb/redoubt/internal/base/contract/scriptrelay"
 )
 
 // A script may publish on a node that refuses writes, as on a Redis replica. It runs as a read there, and the node

@@ -11,10 +11,10 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/internal/lua"
 	"github.com/redoubtdb/redoubt/fsm/store"
-	"github.com/redoubtdb/redoubt/internal/base/callnotes"
-	"github.com/redoubtdb/redoubt/internal/base/changefeed"
+	"github.com/redoubtdb/redoubt/internal/base/contract/callnotes"
+	"github.com/redoubtdb/redoubt/internal/base/contract/changefeed"
+	"github.com/redoubtdb/redoubt/internal/base/contract/scriptlimit"
 	"github.com/redoubtdb/redoubt/internal/base/release"
-	"github.com/redoubtdb/redoubt/internal/base/scriptlimit"
 )
 
 // A logged script runs on every node. Its limits are counted rather than timed, and come from the log, so that all

@@ -6,7 +6,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/commands/cmdutil"
 	"github.com/redoubtdb/redoubt/fsm/engine"
-	"github.com/redoubtdb/redoubt/internal/base/scriptlimit"
+	"github.com/redoubtdb/redoubt/internal/base/contract/scriptlimit"
 )
 
 const group cmdutil.Group = "scripting"

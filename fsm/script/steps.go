@@ -4,8 +4,8 @@ import (
 	"fmt"
 
 	"github.com/redoubtdb/redoubt/fsm/internal/lua"
+	"github.com/redoubtdb/redoubt/internal/base/contract/scriptlimit"
 	"github.com/redoubtdb/redoubt/internal/base/release"
-	"github.com/redoubtdb/redoubt/internal/base/scriptlimit"
 )
 
 // levelCredit is the cluster level from which a script earns steps by removing data, and a setting raises its limit.

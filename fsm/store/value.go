@@ -4,7 +4,7 @@ import (
 	"strconv"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/internal/base/piecewise"
+	"github.com/redoubtdb/redoubt/internal/base/process/piecewise"
 )
 
 // Value is a key's value as executors pass it around: an integer (if Enc is EncodingInt), an object or a string. It is

@@ -10,8 +10,8 @@ import (
 	"github.com/redoubtdb/redoubt/integration/internal/operator"
 	"github.com/redoubtdb/redoubt/integration/internal/testnode"
 	"github.com/redoubtdb/redoubt/integration/testcluster"
-	"github.com/redoubtdb/redoubt/internal/base/finding"
-	"github.com/redoubtdb/redoubt/internal/base/objstore"
+	"github.com/redoubtdb/redoubt/internal/base/contract/finding"
+	"github.com/redoubtdb/redoubt/internal/base/files/objstore"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 

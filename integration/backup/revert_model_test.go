@@ -18,7 +18,7 @@ import (
 	"github.com/redoubtdb/redoubt/integration/internal/revertmodel"
 	"github.com/redoubtdb/redoubt/integration/internal/testnode"
 	"github.com/redoubtdb/redoubt/integration/testcluster"
-	"github.com/redoubtdb/redoubt/internal/base/objstore"
+	"github.com/redoubtdb/redoubt/internal/base/files/objstore"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 

@@ -11,7 +11,7 @@ import (
 	"github.com/redoubtdb/redoubt/integration/internal/pace"
 	"github.com/redoubtdb/redoubt/integration/internal/talk"
 	"github.com/redoubtdb/redoubt/integration/internal/testnode"
-	"github.com/redoubtdb/redoubt/internal/base/respclient"
+	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
 )
 
 // TestHLLBytes runs random PFADD and PFMERGE commands on Redis and Redoubt. The encoded strings and the estimates must

@@ -11,7 +11,7 @@ import (
 	"github.com/redoubtdb/redoubt/integration/internal/talk"
 	"github.com/redoubtdb/redoubt/integration/internal/testnode"
 	"github.com/redoubtdb/redoubt/integration/testcluster"
-	"github.com/redoubtdb/redoubt/internal/base/respclient"
+	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
 )
 
 // TestMigrate runs the same MIGRATE commands from Redis to Redoubt and the other way, and compares the replies.

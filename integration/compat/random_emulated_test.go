@@ -10,7 +10,7 @@ import (
 	"github.com/redoubtdb/redoubt/integration/internal/oracle"
 	"github.com/redoubtdb/redoubt/integration/internal/talk"
 	"github.com/redoubtdb/redoubt/integration/internal/testnode"
-	"github.com/redoubtdb/redoubt/internal/base/respclient"
+	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
 )
 
 // emulateMove defines LMOVEM and BLMOVEM. The elements pass through a spare list, because all are popped before any is

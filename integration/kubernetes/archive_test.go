@@ -7,7 +7,7 @@ import (
 	"net/http"
 	"testing"
 
-	"github.com/redoubtdb/redoubt/internal/base/respclient"
+	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
 )
 
 const awaitsRestore = "LOADING the cluster waits"

@@ -18,7 +18,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/redoubtdb/redoubt/internal/base/tick"
+	"github.com/redoubtdb/redoubt/internal/base/process/tick"
 )
 
 // refreshPeriod is how often ConfigMaps and Secrets reach a running pod. A kubelet takes about a minute. This is still

@@ -6,7 +6,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/redoubtdb/redoubt/internal/base/tick"
+	"github.com/redoubtdb/redoubt/internal/base/process/tick"
 )
 
 // startSidecar runs an init container that is always restarted, and waits until its probes have succeeded. It gets

@@ -12,7 +12,7 @@ import (
 	"github.com/redoubtdb/redoubt/integration/internal/oracle"
 	"github.com/redoubtdb/redoubt/integration/internal/talk"
 	"github.com/redoubtdb/redoubt/integration/testcluster"
-	"github.com/redoubtdb/redoubt/internal/base/respclient"
+	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
@@ -74,7 +74,7 @@ func TestBulkDataWithinMemoryLimit(t *testing.T) {
 // A replica that reads nothing is given up long before client-output-buffer-limit, which exceeds the node's memory.
 // Snapshots finish although the same writes overwrite what they keep alive.
 func TestStalledReplicaIsGivenUpForMemory(t *testing.T) {
-	testenv.FullOnly(t, "the tests of internal/base/heaproom and fsm/internal/memory/heaptest")
+	testenv.FullOnly(t, "the tests of internal/base/process/heaproom and fsm/internal/memory/heaptest")
 	t.Setenv("GOMEMLIMIT", "135MiB")
 	node := testcluster.Start(t, testcluster.Options{Nodes: 1}).Nodes[0]
 	c := node.Dial()

@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"github.com/redoubtdb/redoubt/fsm/slots"
-	"github.com/redoubtdb/redoubt/internal/base/respclient"
+	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
 )
 
 // Shards is a cluster of shards. Each is a Cluster of its own, so node ids repeat.

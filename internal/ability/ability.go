@@ -12,10 +12,10 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/slots"
-	"github.com/redoubtdb/redoubt/internal/base/changefeed"
-	"github.com/redoubtdb/redoubt/internal/base/link"
-	"github.com/redoubtdb/redoubt/internal/base/loading"
-	"github.com/redoubtdb/redoubt/internal/base/writetime"
+	"github.com/redoubtdb/redoubt/internal/base/contract/changefeed"
+	"github.com/redoubtdb/redoubt/internal/base/contract/link"
+	"github.com/redoubtdb/redoubt/internal/base/measure/loading"
+	"github.com/redoubtdb/redoubt/internal/base/measure/writetime"
 )
 
 // Backend has every ability of a backend.

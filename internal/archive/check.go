@@ -7,7 +7,7 @@ import (
 	"iter"
 	"slices"
 
-	"github.com/redoubtdb/redoubt/internal/base/objstore"
+	"github.com/redoubtdb/redoubt/internal/base/files/objstore"
 )
 
 // Nothing in this file needs a private key.

@@ -13,7 +13,7 @@ import (
 
 	"filippo.io/age"
 
-	"github.com/redoubtdb/redoubt/internal/base/textfile"
+	"github.com/redoubtdb/redoubt/internal/base/text/textfile"
 )
 
 // Recipients are the public keys for which a Writer encrypts. The zero value encrypts nothing.

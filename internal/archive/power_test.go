@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/internal/archive"
-	"github.com/redoubtdb/redoubt/internal/base/objstore"
+	"github.com/redoubtdb/redoubt/internal/base/files/objstore"
 	"github.com/redoubtdb/redoubt/internal/testkit/archivetest"
 	"github.com/redoubtdb/redoubt/internal/testkit/powerfs"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"

@@ -11,7 +11,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/redoubtdb/redoubt/internal/base/objstore"
+	"github.com/redoubtdb/redoubt/internal/base/files/objstore"
 )
 
 // Reader reads the objects of a store. Its methods are safe for concurrent use.

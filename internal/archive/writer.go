@@ -8,7 +8,7 @@ import (
 	"iter"
 	"slices"
 
-	"github.com/redoubtdb/redoubt/internal/base/objstore"
+	"github.com/redoubtdb/redoubt/internal/base/files/objstore"
 )
 
 // objectBytesGoal is the size after which a Batch is full, and a part of a base ends.

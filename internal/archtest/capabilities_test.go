@@ -27,7 +27,7 @@ func TestOptionalCapabilitiesAreNamed(t *testing.T) {
 			continue
 		}
 		for _, at := range unnamedAssertions(f) {
-			t.Errorf("%s: name this interface in internal/base/capability or internal/ability", at)
+			t.Errorf("%s: name this interface in internal/base/contract/capability or internal/ability", at)
 		}
 	}
 	const control = "package p; var _, _ = x.(interface{ Probe() }); var _, _ = x.(Prober)"

@@ -104,7 +104,7 @@ func TestImportsRunDown(t *testing.T) {
 
 // Only cmd knows cobra, and it has none of the means to do a command's work: sockets, processes, locks and retry loops.
 func TestCmdOnlyWires(t *testing.T) {
-	work := []string{"net", "os/exec", "sync", "sync/atomic", module + "/internal/base/respclient", module + "/internal/base/tick"}
+	work := []string{"net", "os/exec", "sync", "sync/atomic", module + "/internal/base/netio/respclient", module + "/internal/base/process/tick"}
 	for _, f := range sources(t, ".") {
 		inCmd := strings.HasPrefix(f.dir, "cmd/")
 		if inCmd && f.tree.Name.Name != "main" {
@@ -124,7 +124,7 @@ func TestMayImport(t *testing.T) {
 		want     bool
 	}{
 		{"fsm", "fsm/command", true},
-		{"fsm/engine", "internal/base/glob", true},
+		{"fsm/engine", "internal/base/text/glob", true},
 		{"fsm", "cluster", false},
 		{"fsm/commands/lists", "fsm/commands/sets", false},
 		{"cluster", "cluster/storage", false},
@@ -139,7 +139,7 @@ func TestMayImport(t *testing.T) {
 		{"internal/base/config", "resp", false},
 		{"internal/node/server", "internal/testkit/testenv", false},
 		{"cluster/simtest", "internal/testkit/testenv", true},
-		{"fsmother", "internal/base/glob", false},
+		{"fsmother", "internal/base/text/glob", false},
 	} {
 		if got := mayImport(tc.from, tc.to); got != tc.want {
 			t.Errorf("%s may import %s: %v", tc.from, tc.to, got)

@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 
-	"github.com/redoubtdb/redoubt/internal/base/respclient"
+	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
 	"github.com/redoubtdb/redoubt/internal/clusterclient/retry"
 )
 

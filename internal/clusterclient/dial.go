@@ -9,9 +9,9 @@ import (
 	"net"
 	"time"
 
-	"github.com/redoubtdb/redoubt/internal/base/certreload"
-	"github.com/redoubtdb/redoubt/internal/base/network"
-	"github.com/redoubtdb/redoubt/internal/base/respclient"
+	"github.com/redoubtdb/redoubt/internal/base/netio/certreload"
+	"github.com/redoubtdb/redoubt/internal/base/netio/network"
+	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
 	"github.com/redoubtdb/redoubt/internal/clusterclient/errcode"
 )
 

@@ -6,7 +6,7 @@ import (
 	"io"
 	"syscall"
 
-	"github.com/redoubtdb/redoubt/internal/base/respclient"
+	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
 )
 
 // inspectTries outlasts a node that has transferred leadership. It disconnects its clients five times a second while it

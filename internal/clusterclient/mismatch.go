@@ -14,7 +14,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/redoubtdb/redoubt/internal/base/network"
+	"github.com/redoubtdb/redoubt/internal/base/netio/network"
 )
 
 // These errors describe a server that is not what the client expected. Each has a line in cures.

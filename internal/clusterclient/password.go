@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/redoubtdb/redoubt/internal/base/textfile"
+	"github.com/redoubtdb/redoubt/internal/base/text/textfile"
 )
 
 // FileSuffix turns the name of a variable with a password into that of one which names a file with it.

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"net"
 
-	"github.com/redoubtdb/redoubt/internal/base/network"
+	"github.com/redoubtdb/redoubt/internal/base/netio/network"
 )
 
 // PortIsOpen reports whether something accepts connections at addr. It sends nothing.

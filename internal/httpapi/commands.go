@@ -4,7 +4,7 @@ import (
 	"bytes"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/internal/base/effect"
+	"github.com/redoubtdb/redoubt/internal/base/contract/effect"
 )
 
 // leavesState reports whether a command is allowed although it may change the session. An unknown name may be that of

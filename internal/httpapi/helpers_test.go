@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/redoubtdb/redoubt/internal/base/respclient"
+	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
 	"github.com/redoubtdb/redoubt/internal/httpapi"
 	"github.com/redoubtdb/redoubt/internal/testkit/bothways"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"

@@ -8,7 +8,7 @@ import (
 	"unicode"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/internal/base/respclient"
+	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
 )
 
 // form is the kind of a request, which its path decides.

@@ -19,7 +19,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/internal/base/reject"
+	"github.com/redoubtdb/redoubt/internal/base/netio/reject"
 )
 
 // The limits, which docs/build/HTTP.md lists.

@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/redoubtdb/redoubt/internal/base/bufpool"
+	"github.com/redoubtdb/redoubt/internal/base/process/bufpool"
 	"github.com/redoubtdb/redoubt/internal/proxy/relay"
 	"github.com/redoubtdb/redoubt/internal/proxy/route"
 )

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"net"
 
-	"github.com/redoubtdb/redoubt/internal/base/sockio"
+	"github.com/redoubtdb/redoubt/internal/base/netio/sockio"
 	"github.com/redoubtdb/redoubt/internal/httpapi"
 )
 

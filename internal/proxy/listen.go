@@ -11,10 +11,10 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/redoubtdb/redoubt/internal/base/certreload"
-	"github.com/redoubtdb/redoubt/internal/base/network"
-	"github.com/redoubtdb/redoubt/internal/base/reject"
-	"github.com/redoubtdb/redoubt/internal/base/sockio"
+	"github.com/redoubtdb/redoubt/internal/base/netio/certreload"
+	"github.com/redoubtdb/redoubt/internal/base/netio/network"
+	"github.com/redoubtdb/redoubt/internal/base/netio/reject"
+	"github.com/redoubtdb/redoubt/internal/base/netio/sockio"
 	"github.com/redoubtdb/redoubt/internal/proxy/relay"
 	"github.com/redoubtdb/redoubt/resp/listen"
 )

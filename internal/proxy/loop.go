@@ -6,8 +6,8 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/redoubtdb/redoubt/internal/base/mux"
-	"github.com/redoubtdb/redoubt/internal/base/sockio"
+	"github.com/redoubtdb/redoubt/internal/base/netio/mux"
+	"github.com/redoubtdb/redoubt/internal/base/netio/sockio"
 	"github.com/redoubtdb/redoubt/internal/proxy/members"
 	"github.com/redoubtdb/redoubt/internal/proxy/pool"
 	"github.com/redoubtdb/redoubt/internal/proxy/readquorum"

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/redoubtdb/redoubt/internal/base/tick"
+	"github.com/redoubtdb/redoubt/internal/base/process/tick"
 )
 
 // Some workers close all of their connections when their subscription ends, as those of Celery do. They would lose a

@@ -6,7 +6,7 @@ import (
 	"runtime/debug"
 	"time"
 
-	"github.com/redoubtdb/redoubt/internal/base/sdnotify"
+	"github.com/redoubtdb/redoubt/internal/base/process/sdnotify"
 )
 
 // drainMargin is added to the timeout to give the time that clients get at a shutdown.

@@ -5,8 +5,8 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/redoubtdb/redoubt/internal/base/mux"
-	"github.com/redoubtdb/redoubt/internal/base/sockio"
+	"github.com/redoubtdb/redoubt/internal/base/netio/mux"
+	"github.com/redoubtdb/redoubt/internal/base/netio/sockio"
 )
 
 // A dedicated connection cannot carry pings, since its command may be waiting. So TCP tells whether the network has

@@ -10,9 +10,9 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/redoubtdb/redoubt/internal/base/bufpool"
-	"github.com/redoubtdb/redoubt/internal/base/mux"
-	"github.com/redoubtdb/redoubt/internal/base/sockio"
+	"github.com/redoubtdb/redoubt/internal/base/netio/mux"
+	"github.com/redoubtdb/redoubt/internal/base/netio/sockio"
+	"github.com/redoubtdb/redoubt/internal/base/process/bufpool"
 	"github.com/redoubtdb/redoubt/resp/netpoll"
 )
 

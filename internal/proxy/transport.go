@@ -5,9 +5,9 @@ import (
 	"net"
 	"time"
 
-	"github.com/redoubtdb/redoubt/internal/base/link"
-	"github.com/redoubtdb/redoubt/internal/base/mux"
-	"github.com/redoubtdb/redoubt/internal/base/tick"
+	"github.com/redoubtdb/redoubt/internal/base/contract/link"
+	"github.com/redoubtdb/redoubt/internal/base/netio/mux"
+	"github.com/redoubtdb/redoubt/internal/base/process/tick"
 	"github.com/redoubtdb/redoubt/internal/proxy/members"
 	"github.com/redoubtdb/redoubt/internal/proxy/pool"
 	"github.com/redoubtdb/redoubt/internal/proxy/readquorum"

@@ -8,7 +8,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/config"
-	"github.com/redoubtdb/redoubt/internal/base/textfile"
+	"github.com/redoubtdb/redoubt/internal/base/text/textfile"
 )
 
 // ConfiguredUsers returns the users that "user" lines or the aclfile declare, or nil if there are none.

@@ -1,7 +1,7 @@
 package info
 
 import (
-	"github.com/redoubtdb/redoubt/internal/base/splitargs"
+	"github.com/redoubtdb/redoubt/internal/base/text/splitargs"
 	"github.com/redoubtdb/redoubt/resp/stats"
 )
 

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/redoubtdb/redoubt/internal/base/changefeed"
-	"github.com/redoubtdb/redoubt/internal/base/splitargs"
+	"github.com/redoubtdb/redoubt/internal/base/contract/changefeed"
+	"github.com/redoubtdb/redoubt/internal/base/text/splitargs"
 )
 
 // Feeds writes a line for each change feed, and one for each of its groups.

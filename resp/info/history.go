@@ -6,7 +6,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/ability"
-	"github.com/redoubtdb/redoubt/internal/base/writetime"
+	"github.com/redoubtdb/redoubt/internal/base/measure/writetime"
 	"github.com/redoubtdb/redoubt/resp/stats"
 )
 

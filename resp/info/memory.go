@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"github.com/redoubtdb/redoubt/internal/base/config"
-	"github.com/redoubtdb/redoubt/internal/base/heaproom"
-	"github.com/redoubtdb/redoubt/internal/base/sysinfo"
+	"github.com/redoubtdb/redoubt/internal/base/process/heaproom"
+	"github.com/redoubtdb/redoubt/internal/base/process/sysinfo"
 	"github.com/redoubtdb/redoubt/resp/wire"
 )
 

@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/redoubtdb/redoubt/internal/base/loading"
+	"github.com/redoubtdb/redoubt/internal/base/measure/loading"
 	"github.com/redoubtdb/redoubt/resp/wire"
 )
 

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/internal/base/config"
-	"github.com/redoubtdb/redoubt/internal/base/sysinfo"
+	"github.com/redoubtdb/redoubt/internal/base/process/sysinfo"
 )
 
 // buildInfo identifies the build of this binary.

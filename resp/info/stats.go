@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/internal/base/config"
-	"github.com/redoubtdb/redoubt/internal/base/heaproom"
+	"github.com/redoubtdb/redoubt/internal/base/process/heaproom"
 	"github.com/redoubtdb/redoubt/resp/pubsub"
 	"github.com/redoubtdb/redoubt/resp/stats"
 	"github.com/redoubtdb/redoubt/resp/tracking"

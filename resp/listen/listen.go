@@ -16,8 +16,8 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/internal/base/config"
-	"github.com/redoubtdb/redoubt/internal/base/network"
-	"github.com/redoubtdb/redoubt/internal/base/sockio"
+	"github.com/redoubtdb/redoubt/internal/base/netio/network"
+	"github.com/redoubtdb/redoubt/internal/base/netio/sockio"
 )
 
 // Open listens on every configured port of every address in bind. If it fails, no listener is left open.

@@ -4,7 +4,7 @@ import (
 	"net"
 	"syscall"
 
-	"github.com/redoubtdb/redoubt/internal/base/sockio"
+	"github.com/redoubtdb/redoubt/internal/base/netio/sockio"
 )
 
 // SocketOf returns the socket under a connection, or nil if it has none or is closed.

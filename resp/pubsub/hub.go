@@ -5,7 +5,7 @@ import (
 	"sync"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/internal/base/glob"
+	"github.com/redoubtdb/redoubt/internal/base/text/glob"
 	"github.com/redoubtdb/redoubt/resp/output"
 )
 

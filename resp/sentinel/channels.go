@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/redoubtdb/redoubt/internal/base/glob"
+	"github.com/redoubtdb/redoubt/internal/base/text/glob"
 )
 
 // channels are those of a Redis Sentinel. Libraries also subscribe to some that Events never uses. A sign at the

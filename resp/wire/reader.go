@@ -5,7 +5,7 @@ import (
 	"io"
 	"math"
 
-	"github.com/redoubtdb/redoubt/internal/base/piecewise"
+	"github.com/redoubtdb/redoubt/internal/base/process/piecewise"
 )
 
 // Limits bound what one client may make a Reader hold. A field that is zero or negative means its default. Limits are

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/internal/base/splitargs"
+	"github.com/redoubtdb/redoubt/internal/base/text/splitargs"
 )
 
 // step is the result of one stage of the parser.

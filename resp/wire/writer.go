@@ -9,8 +9,8 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/internal/base/bufpool"
-	"github.com/redoubtdb/redoubt/internal/base/callnotes"
+	"github.com/redoubtdb/redoubt/internal/base/contract/callnotes"
+	"github.com/redoubtdb/redoubt/internal/base/process/bufpool"
 	"github.com/redoubtdb/redoubt/resp/internal/stopwatch"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"github.com/tidwall/redcon"
 
-	"github.com/redoubtdb/redoubt/internal/base/piecewise"
+	"github.com/redoubtdb/redoubt/internal/base/process/piecewise"
 )
 
 // line writes a type byte, text without line ends and CR LF.

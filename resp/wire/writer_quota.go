@@ -5,9 +5,9 @@ import (
 	"slices"
 	"sync/atomic"
 
-	"github.com/redoubtdb/redoubt/internal/base/bufpool"
-	"github.com/redoubtdb/redoubt/internal/base/heaproom"
-	"github.com/redoubtdb/redoubt/internal/base/piecewise"
+	"github.com/redoubtdb/redoubt/internal/base/process/bufpool"
+	"github.com/redoubtdb/redoubt/internal/base/process/heaproom"
+	"github.com/redoubtdb/redoubt/internal/base/process/piecewise"
 )
 
 // Quota bounds the memory of the large replies that the Writers of a server hold at one time. A short command can ask

@@ -6,7 +6,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/internal/base/callnotes"
+	"github.com/redoubtdb/redoubt/internal/base/contract/callnotes"
 )
 
 // Errors of administrative operations; see the variables of these names in package cluster.

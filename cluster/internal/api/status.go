@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/internal/archive/upload"
-	"github.com/redoubtdb/redoubt/internal/base/changefeed"
-	"github.com/redoubtdb/redoubt/internal/base/finding"
+	"github.com/redoubtdb/redoubt/internal/base/contract/changefeed"
+	"github.com/redoubtdb/redoubt/internal/base/contract/finding"
 )
 
 // StateUnreachable is the State of a member that has not responded.

@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/internal/base/sparethread"
+	"github.com/redoubtdb/redoubt/internal/base/process/sparethread"
 )
 
 // Pace is the least and the most that work sleeps, as multiples of the time that it runs.

@@ -5,7 +5,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/engine"
-	"github.com/redoubtdb/redoubt/internal/base/restorerecord"
+	"github.com/redoubtdb/redoubt/internal/base/contract/restorerecord"
 )
 
 var flushCommands = []engine.Command{

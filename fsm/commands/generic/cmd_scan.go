@@ -7,9 +7,9 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/internal/structures/scanpage"
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/fsm/store"
-	"github.com/redoubtdb/redoubt/internal/base/glob"
-	"github.com/redoubtdb/redoubt/internal/base/link"
+	"github.com/redoubtdb/redoubt/internal/base/contract/link"
 	"github.com/redoubtdb/redoubt/internal/base/release"
+	"github.com/redoubtdb/redoubt/internal/base/text/glob"
 )
 
 var scanCommands = []engine.Command{

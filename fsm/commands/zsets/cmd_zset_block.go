@@ -5,7 +5,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/commands/cmdutil"
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/store"
-	"github.com/redoubtdb/redoubt/internal/base/effect"
+	"github.com/redoubtdb/redoubt/internal/base/contract/effect"
 )
 
 var zsetBlockCommands = []engine.Command{

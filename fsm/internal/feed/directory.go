@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/redoubtdb/redoubt/internal/base/changefeed"
+	"github.com/redoubtdb/redoubt/internal/base/contract/changefeed"
 )
 
 // Directory has the definitions of the feeds, for those who must not wait for the machine's lock. It is immutable, and

@@ -6,7 +6,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/internal/types/jsondoc"
 	"github.com/redoubtdb/redoubt/fsm/internal/types/jsondoc/jsonval"
 	"github.com/redoubtdb/redoubt/fsm/store"
-	"github.com/redoubtdb/redoubt/internal/base/changefeed"
+	"github.com/redoubtdb/redoubt/internal/base/contract/changefeed"
 )
 
 const (

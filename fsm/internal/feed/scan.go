@@ -8,7 +8,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/internal/structures/stream"
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/fsm/store"
-	"github.com/redoubtdb/redoubt/internal/base/changefeed"
+	"github.com/redoubtdb/redoubt/internal/base/contract/changefeed"
 )
 
 // scan is the progress of a scan. It passes over the keys in the order of their hashes, which is alike on all nodes.

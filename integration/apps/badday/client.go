@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/redoubtdb/redoubt/integration/testcluster"
-	"github.com/redoubtdb/redoubt/internal/base/respclient"
+	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
 )
 
 // client is the operator's connection to Redis, or to the main port of the leader.

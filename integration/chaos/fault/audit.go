@@ -9,7 +9,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/redoubtdb/redoubt/internal/base/respclient"
+	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
 )
 
 // auditedCommands are the commands of the faults that must get a line in the audit trail, by their first words.

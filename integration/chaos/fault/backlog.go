@@ -6,7 +6,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/redoubtdb/redoubt/internal/base/tick"
+	"github.com/redoubtdb/redoubt/internal/base/process/tick"
 	"github.com/redoubtdb/redoubt/internal/testkit/workloads"
 )
 

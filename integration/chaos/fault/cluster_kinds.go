@@ -8,7 +8,7 @@ import (
 	"net"
 	"time"
 
-	"github.com/redoubtdb/redoubt/internal/base/tick"
+	"github.com/redoubtdb/redoubt/internal/base/process/tick"
 )
 
 // clusterKinds are administrative operations.

@@ -11,7 +11,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/redoubtdb/redoubt/internal/base/tick"
+	"github.com/redoubtdb/redoubt/internal/base/process/tick"
 )
 
 // exposedWithin is how long oldCopy waits for the other members to know that a copy is out of date.

@@ -11,7 +11,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/redoubtdb/redoubt/internal/base/tick"
+	"github.com/redoubtdb/redoubt/internal/base/process/tick"
 )
 
 // operatorKinds are an operator's moves, including mistaken ones. After each of them some disk that the operator has

@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"github.com/redoubtdb/redoubt/fsm/slots"
-	"github.com/redoubtdb/redoubt/internal/base/respclient"
+	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
 )
 
 // awaitStatus waits for a status that all leaders have contributed to and that check accepts.

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/redoubtdb/redoubt/integration/chaos/workload/check"
-	"github.com/redoubtdb/redoubt/internal/base/respclient"
+	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
 )
 
 // refusals are the prefixes of errors which guarantee that a write is never applied. An unrecognized error is a

@@ -9,7 +9,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/integration/chaos/workload"
 	"github.com/redoubtdb/redoubt/integration/testcluster"
-	"github.com/redoubtdb/redoubt/internal/base/tick"
+	"github.com/redoubtdb/redoubt/internal/base/process/tick"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 

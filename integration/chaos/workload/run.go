@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/integration/chaos/workload/check"
-	"github.com/redoubtdb/redoubt/internal/base/respclient"
-	"github.com/redoubtdb/redoubt/internal/base/tick"
+	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
+	"github.com/redoubtdb/redoubt/internal/base/process/tick"
 )
 
 const (

@@ -8,7 +8,7 @@ import (
 	"github.com/redoubtdb/redoubt/integration/internal/operator"
 	"github.com/redoubtdb/redoubt/integration/internal/talk"
 	"github.com/redoubtdb/redoubt/integration/testcluster"
-	"github.com/redoubtdb/redoubt/internal/base/respclient"
+	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
 )
 
 // Secure is a TLS-only node that requires client certificates and the password "secret".

@@ -10,11 +10,11 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/redoubtdb/redoubt/internal/base/dirfd"
-	"github.com/redoubtdb/redoubt/internal/base/glob"
-	"github.com/redoubtdb/redoubt/internal/base/readonce"
-	"github.com/redoubtdb/redoubt/internal/base/splitargs"
-	"github.com/redoubtdb/redoubt/internal/base/textfile"
+	"github.com/redoubtdb/redoubt/internal/base/files/dirfd"
+	"github.com/redoubtdb/redoubt/internal/base/files/readonce"
+	"github.com/redoubtdb/redoubt/internal/base/text/glob"
+	"github.com/redoubtdb/redoubt/internal/base/text/splitargs"
+	"github.com/redoubtdb/redoubt/internal/base/text/textfile"
 )
 
 // Limits of configuration files.

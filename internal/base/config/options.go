@@ -5,7 +5,7 @@ import (
 	"io"
 	"os"
 
-	"github.com/redoubtdb/redoubt/internal/base/readonce"
+	"github.com/redoubtdb/redoubt/internal/base/files/readonce"
 )
 
 // ParseMore loads r as if it continued what was loaded before, using name in errors.

@@ -10,7 +10,7 @@ import (
 	"time"
 	"unicode"
 
-	"github.com/redoubtdb/redoubt/internal/base/splitargs"
+	"github.com/redoubtdb/redoubt/internal/base/text/splitargs"
 )
 
 // ClientClass is a class of client-output-buffer-limit.

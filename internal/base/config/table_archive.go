@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/redoubtdb/redoubt/internal/base/objstore"
+	"github.com/redoubtdb/redoubt/internal/base/files/objstore"
 )
 
 const (

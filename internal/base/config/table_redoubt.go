@@ -1,9 +1,9 @@
 package config
 
 import (
+	"github.com/redoubtdb/redoubt/internal/base/contract/scriptlimit"
 	"github.com/redoubtdb/redoubt/internal/base/defaults"
 	"github.com/redoubtdb/redoubt/internal/base/redisversion"
-	"github.com/redoubtdb/redoubt/internal/base/scriptlimit"
 )
 
 // The bounds of settings that size buffers and entries.

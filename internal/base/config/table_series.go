@@ -1,6 +1,6 @@
 package config
 
-import "github.com/redoubtdb/redoubt/internal/base/seriesinfo"
+import "github.com/redoubtdb/redoubt/internal/base/contract/seriesinfo"
 
 // seriesSettings returns the settings of Redis's time series.
 func seriesSettings() []*Setting {

@@ -1,6 +1,6 @@
 package config
 
-import "github.com/redoubtdb/redoubt/internal/base/certreload"
+import "github.com/redoubtdb/redoubt/internal/base/netio/certreload"
 
 const (
 	whySessions = "sessions are stored by clients, as tickets"

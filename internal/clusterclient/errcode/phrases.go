@@ -6,7 +6,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/internal/base/restorerecord"
+	"github.com/redoubtdb/redoubt/internal/base/contract/restorerecord"
 )
 
 // The codes of refusals that Redis sends as a plain ERR.

@@ -6,7 +6,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/redoubtdb/redoubt/internal/base/tick"
+	"github.com/redoubtdb/redoubt/internal/base/process/tick"
 )
 
 const defaultPause = 100 * time.Millisecond

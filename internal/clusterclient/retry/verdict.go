@@ -16,7 +16,7 @@ import (
 	"net"
 	"os"
 
-	"github.com/redoubtdb/redoubt/internal/base/respclient"
+	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
 	"github.com/redoubtdb/redoubt/internal/clusterclient/errcode"
 )
 

@@ -7,7 +7,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/redoubtdb/redoubt/internal/base/respclient"
+	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
 )
 
 //go:embed console

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/redoubtdb/redoubt/internal/base/respclient"
+	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
 )
 
 // indexesMax limits the indexes that the console describes, since each takes a call that goes to all shards.

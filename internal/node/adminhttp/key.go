@@ -9,8 +9,8 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/internal/base/respclient"
-	"github.com/redoubtdb/redoubt/internal/base/splitargs"
+	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
+	"github.com/redoubtdb/redoubt/internal/base/text/splitargs"
 )
 
 // Limits of the key viewer.

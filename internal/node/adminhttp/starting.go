@@ -6,7 +6,7 @@ import (
 	"net"
 	"net/http"
 
-	"github.com/redoubtdb/redoubt/internal/base/sockio"
+	"github.com/redoubtdb/redoubt/internal/base/netio/sockio"
 )
 
 // AnswerWhileStarting holds the port of a node that cannot serve it yet, until end is called. Every request gets 503

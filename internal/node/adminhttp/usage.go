@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/redoubtdb/redoubt/internal/base/keyusage"
-	"github.com/redoubtdb/redoubt/internal/base/respclient"
+	"github.com/redoubtdb/redoubt/internal/base/measure/keyusage"
+	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
 )
 
 // countTimeMax turns a count of all keys into a sample while the answer can still be written.

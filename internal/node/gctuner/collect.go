@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/redoubtdb/redoubt/internal/base/sparethread"
+	"github.com/redoubtdb/redoubt/internal/base/process/sparethread"
 )
 
 // Marking takes a tenth of a second for each million objects, so the tuner starts the collections of a large heap.

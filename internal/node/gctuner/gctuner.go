@@ -15,7 +15,7 @@ import (
 	"runtime/metrics"
 	"time"
 
-	"github.com/redoubtdb/redoubt/internal/base/heaproom"
+	"github.com/redoubtdb/redoubt/internal/base/process/heaproom"
 )
 
 const (

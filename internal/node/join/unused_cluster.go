@@ -10,7 +10,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/cluster/storage"
 	"github.com/redoubtdb/redoubt/fsm"
-	"github.com/redoubtdb/redoubt/internal/base/tick"
+	"github.com/redoubtdb/redoubt/internal/base/process/tick"
 )
 
 // LeaveUnusedCluster lets a node that bootstrapped earlier join another cluster, provided its own has never had a write

@@ -1,6 +1,6 @@
 package metrics
 
-import "github.com/redoubtdb/redoubt/internal/base/changefeed"
+import "github.com/redoubtdb/redoubt/internal/base/contract/changefeed"
 
 // ofFeed defines a metric of each change feed.
 func ofFeed(name string, t Type, help string, value func(changefeed.Status) float64) family {

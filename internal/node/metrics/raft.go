@@ -10,7 +10,7 @@ import (
 	gometrics "github.com/armon/go-metrics"
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/redoubtdb/redoubt/internal/base/serverid"
+	"github.com/redoubtdb/redoubt/internal/base/contract/serverid"
 )
 
 // RaftSink is a go-metrics sink that exports hashicorp/raft's metrics to Prometheus under the same names. Raft calls it

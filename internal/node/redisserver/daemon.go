@@ -8,7 +8,7 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/redoubtdb/redoubt/internal/base/readonce"
+	"github.com/redoubtdb/redoubt/internal/base/files/readonce"
 	"github.com/redoubtdb/redoubt/internal/node/server"
 )
 

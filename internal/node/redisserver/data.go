@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 
 	"github.com/redoubtdb/redoubt/cluster/storage"
-	"github.com/redoubtdb/redoubt/internal/base/terminal"
+	"github.com/redoubtdb/redoubt/internal/base/text/terminal"
 	"github.com/redoubtdb/redoubt/internal/node/join"
 	"github.com/redoubtdb/redoubt/internal/node/server"
 )

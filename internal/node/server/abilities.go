@@ -3,7 +3,7 @@ package server
 import (
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/internal/ability"
-	"github.com/redoubtdb/redoubt/internal/base/link"
+	"github.com/redoubtdb/redoubt/internal/base/contract/link"
 )
 
 // The RESP server would do without a missing ability in silence.

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/redoubtdb/redoubt/internal/base/config"
-	"github.com/redoubtdb/redoubt/internal/base/terminal"
+	"github.com/redoubtdb/redoubt/internal/base/text/terminal"
 )
 
 // Cautions describes what a node is started with that does not do what its operator probably expects.

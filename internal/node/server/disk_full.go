@@ -9,7 +9,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/cluster/storage"
 	"github.com/redoubtdb/redoubt/internal/base/config"
-	"github.com/redoubtdb/redoubt/internal/base/sdnotify"
+	"github.com/redoubtdb/redoubt/internal/base/process/sdnotify"
 	"github.com/redoubtdb/redoubt/resp/listen"
 )
 

@@ -3,9 +3,9 @@ package server
 import (
 	"fmt"
 
-	"github.com/redoubtdb/redoubt/internal/base/finding"
-	"github.com/redoubtdb/redoubt/internal/base/heaproom"
-	"github.com/redoubtdb/redoubt/internal/base/scriptlimit"
+	"github.com/redoubtdb/redoubt/internal/base/contract/finding"
+	"github.com/redoubtdb/redoubt/internal/base/contract/scriptlimit"
+	"github.com/redoubtdb/redoubt/internal/base/process/heaproom"
 	"github.com/redoubtdb/redoubt/internal/node/writable"
 )
 

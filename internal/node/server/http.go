@@ -10,7 +10,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/internal/base/changefeed"
+	"github.com/redoubtdb/redoubt/internal/base/contract/changefeed"
 	"github.com/redoubtdb/redoubt/internal/node/activity"
 	"github.com/redoubtdb/redoubt/internal/node/adminhttp"
 	"github.com/redoubtdb/redoubt/internal/node/history"

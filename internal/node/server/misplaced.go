@@ -3,7 +3,7 @@ package server
 import (
 	"time"
 
-	"github.com/redoubtdb/redoubt/internal/base/sdnotify"
+	"github.com/redoubtdb/redoubt/internal/base/process/sdnotify"
 )
 
 // A node that cannot go on usually exits, since a restart finds its data. If its data directory is misplaced, the

@@ -6,7 +6,7 @@ import (
 	"errors"
 
 	"github.com/redoubtdb/redoubt/cluster"
-	"github.com/redoubtdb/redoubt/internal/base/callnotes"
+	"github.com/redoubtdb/redoubt/internal/base/contract/callnotes"
 	"github.com/redoubtdb/redoubt/internal/node/peerport"
 )
 

@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 	"syscall"
 
-	"github.com/redoubtdb/redoubt/internal/base/readonce"
+	"github.com/redoubtdb/redoubt/internal/base/files/readonce"
 )
 
 // RedisName is the file name under which the program stands in for Redis.

@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	"github.com/redoubtdb/redoubt/internal/base/loading"
-	"github.com/redoubtdb/redoubt/internal/base/tick"
+	"github.com/redoubtdb/redoubt/internal/base/measure/loading"
+	"github.com/redoubtdb/redoubt/internal/base/process/tick"
 	"github.com/redoubtdb/redoubt/internal/node/adminhttp"
 )
 

@@ -3,7 +3,7 @@ package server
 import (
 	"context"
 
-	"github.com/redoubtdb/redoubt/internal/base/link"
+	"github.com/redoubtdb/redoubt/internal/base/contract/link"
 )
 
 func (b *backend) ShardMembers(ctx context.Context, shard string) ([]link.Member, error) {

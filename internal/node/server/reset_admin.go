@@ -14,9 +14,9 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/acl"
-	"github.com/redoubtdb/redoubt/internal/base/atomicfile"
-	"github.com/redoubtdb/redoubt/internal/base/dirfd"
-	"github.com/redoubtdb/redoubt/internal/base/tick"
+	"github.com/redoubtdb/redoubt/internal/base/files/atomicfile"
+	"github.com/redoubtdb/redoubt/internal/base/files/dirfd"
+	"github.com/redoubtdb/redoubt/internal/base/process/tick"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
 )
 

@@ -15,9 +15,9 @@ import (
 
 	"github.com/redoubtdb/redoubt/cluster/storage"
 	"github.com/redoubtdb/redoubt/internal/base/config"
-	"github.com/redoubtdb/redoubt/internal/base/heaproom"
-	"github.com/redoubtdb/redoubt/internal/base/sdnotify"
-	"github.com/redoubtdb/redoubt/internal/base/sysinfo"
+	"github.com/redoubtdb/redoubt/internal/base/process/heaproom"
+	"github.com/redoubtdb/redoubt/internal/base/process/sdnotify"
+	"github.com/redoubtdb/redoubt/internal/base/process/sysinfo"
 	"github.com/redoubtdb/redoubt/internal/node/gctuner"
 	"github.com/redoubtdb/redoubt/internal/node/join"
 	"github.com/redoubtdb/redoubt/internal/node/ownaddr"

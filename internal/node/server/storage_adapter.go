@@ -7,8 +7,8 @@ import (
 
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/cluster/storage"
-	"github.com/redoubtdb/redoubt/internal/base/capability"
-	"github.com/redoubtdb/redoubt/internal/base/loading"
+	"github.com/redoubtdb/redoubt/internal/base/contract/capability"
+	"github.com/redoubtdb/redoubt/internal/base/measure/loading"
 )
 
 // storageAdapter adapts the data directory to the storage interface of package cluster.

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/cluster"
-	"github.com/redoubtdb/redoubt/internal/base/loading"
-	"github.com/redoubtdb/redoubt/internal/base/tick"
+	"github.com/redoubtdb/redoubt/internal/base/measure/loading"
+	"github.com/redoubtdb/redoubt/internal/base/process/tick"
 )
 
 // catchUp is a proof that the node has applied an index which it got from the leader.

@@ -3,7 +3,7 @@ package members
 import (
 	"time"
 
-	"github.com/redoubtdb/redoubt/internal/base/mux"
+	"github.com/redoubtdb/redoubt/internal/base/netio/mux"
 	"github.com/redoubtdb/redoubt/internal/proxy/relay"
 )
 

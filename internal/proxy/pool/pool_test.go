@@ -10,7 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/redoubtdb/redoubt/internal/base/mux"
+	"github.com/redoubtdb/redoubt/internal/base/netio/mux"
 )
 
 // node is what a Pool dials. Its switches apply to new connections.

@@ -6,8 +6,8 @@ import (
 	"net"
 	"sync"
 
-	"github.com/redoubtdb/redoubt/internal/base/respclient"
-	"github.com/redoubtdb/redoubt/internal/base/sockio"
+	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
+	"github.com/redoubtdb/redoubt/internal/base/netio/sockio"
 )
 
 // answerBytesMax is far more than a link.TermReply takes.

@@ -1,6 +1,6 @@
 package relay
 
-import "github.com/redoubtdb/redoubt/internal/base/bufpool"
+import "github.com/redoubtdb/redoubt/internal/base/process/bufpool"
 
 // Buffer holds no memory while it is empty, so that idle connections cost little.
 type Buffer = bufpool.Queue

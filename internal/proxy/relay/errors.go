@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"time"
 
-	"github.com/redoubtdb/redoubt/internal/base/link"
+	"github.com/redoubtdb/redoubt/internal/base/contract/link"
 )
 
 // outageCodes begin the errors that another attempt, or another node, may not give.

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/internal/base/effect"
-	"github.com/redoubtdb/redoubt/internal/base/respclient"
+	"github.com/redoubtdb/redoubt/internal/base/contract/effect"
+	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
 )
 
 // kind says how a command travels, and whether it may be sent again.

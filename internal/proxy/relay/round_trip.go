@@ -5,8 +5,8 @@ import (
 	"cmp"
 	"time"
 
-	"github.com/redoubtdb/redoubt/internal/base/link"
-	"github.com/redoubtdb/redoubt/internal/base/respclient"
+	"github.com/redoubtdb/redoubt/internal/base/contract/link"
+	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
 )
 
 // roundTrip describes the commands at the start of the input that have been sent and not answered.

@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"errors"
 
-	"github.com/redoubtdb/redoubt/internal/base/splitargs"
+	"github.com/redoubtdb/redoubt/internal/base/text/splitargs"
 )
 
 // These limits are a node's defaults. What exceeds them is left to the node to judge.

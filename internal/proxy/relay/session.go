@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/internal/base/link"
+	"github.com/redoubtdb/redoubt/internal/base/contract/link"
 )
 
 // Ports are a Session's means to act. Their methods must not block or call the Session, and must copy what they keep.

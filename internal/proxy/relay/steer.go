@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/redoubtdb/redoubt/internal/base/respclient"
+	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
 )
 
 // With shards, an application has an upstream to each shard that it uses, and its Session holds one of them at a time.

@@ -1,6 +1,6 @@
 package relay
 
-import "github.com/redoubtdb/redoubt/internal/base/respclient"
+import "github.com/redoubtdb/redoubt/internal/base/netio/respclient"
 
 // standing says whether an application has shown that it may use the cluster. Until then it gets as little memory as a
 // node would give it.

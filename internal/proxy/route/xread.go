@@ -3,7 +3,7 @@ package route
 import (
 	"slices"
 
-	"github.com/redoubtdb/redoubt/internal/base/respclient"
+	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
 	"github.com/redoubtdb/redoubt/internal/proxy/relay"
 )
 

@@ -6,7 +6,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/redoubtdb/redoubt/internal/base/respclient"
+	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
 )
 
 // Do runs a command that only reads, in RESP2 or RESP3.

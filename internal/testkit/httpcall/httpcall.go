@@ -15,7 +15,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/redoubtdb/redoubt/internal/base/respclient"
+	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
 )
 
 // ErrNotSent wraps the error of a request for which no connection could be made.

@@ -36,7 +36,7 @@ var targets = []target{
 	{path: "./fsm/internal/entries/links", only: linkDecisions, testPaths: "./fsm/internal/entries/links ./fsm", tests: linkTests},
 	{path: "./fsm/slotdata", testPaths: "./fsm/slotdata ./fsm", tests: moveTests},
 	{path: "./internal/archive", only: "tidy.go", tests: "^Test(Tidy|Retention)"},
-	{path: "./internal/base/mux", only: muxDecisions},
+	{path: "./internal/base/netio/mux", only: muxDecisions},
 	{path: "./internal/node/join"},
 	{path: "./internal/proxy/atlas", only: atlasDecisions},
 	{

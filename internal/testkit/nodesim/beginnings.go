@@ -4,7 +4,7 @@ import (
 	_ "embed" // for the recorded volumes
 	"time"
 
-	"github.com/redoubtdb/redoubt/internal/base/terminal"
+	"github.com/redoubtdb/redoubt/internal/base/text/terminal"
 	"github.com/redoubtdb/redoubt/internal/tools/clusteradmin"
 	"github.com/redoubtdb/redoubt/internal/tools/shardadmin"
 )

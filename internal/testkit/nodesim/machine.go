@@ -16,7 +16,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/redoubtdb/redoubt/cluster"
-	"github.com/redoubtdb/redoubt/internal/base/objstore"
+	"github.com/redoubtdb/redoubt/internal/base/files/objstore"
 	"github.com/redoubtdb/redoubt/internal/node/server"
 )
 

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/redoubtdb/redoubt/internal/base/network"
+	"github.com/redoubtdb/redoubt/internal/base/netio/network"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 

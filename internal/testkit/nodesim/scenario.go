@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/redoubtdb/redoubt/internal/base/network"
+	"github.com/redoubtdb/redoubt/internal/base/netio/network"
 	"github.com/redoubtdb/redoubt/internal/testkit/bubble"
 	"github.com/redoubtdb/redoubt/internal/testkit/registers"
 	"github.com/redoubtdb/redoubt/internal/testkit/replay"

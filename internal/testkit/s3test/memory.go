@@ -10,7 +10,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/redoubtdb/redoubt/internal/base/objstore"
+	"github.com/redoubtdb/redoubt/internal/base/files/objstore"
 )
 
 // Op is a kind of request.

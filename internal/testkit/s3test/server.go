@@ -14,7 +14,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/redoubtdb/redoubt/internal/base/objstore"
+	"github.com/redoubtdb/redoubt/internal/base/files/objstore"
 )
 
 // The only bucket of a Server, and the keys that it takes. It checks the key's id, but not the signature.

@@ -7,8 +7,8 @@ import (
 	"io"
 	"os"
 
-	"github.com/redoubtdb/redoubt/internal/base/atomicfile"
-	"github.com/redoubtdb/redoubt/internal/base/terminal"
+	"github.com/redoubtdb/redoubt/internal/base/files/atomicfile"
+	"github.com/redoubtdb/redoubt/internal/base/text/terminal"
 )
 
 // syncIntervalBytes is how much is written between two syncs.

@@ -17,7 +17,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/redoubtdb/redoubt/internal/base/certreload"
+	"github.com/redoubtdb/redoubt/internal/base/netio/certreload"
 )
 
 // certificate is a certificate with its private key.

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/redoubtdb/redoubt/internal/base/terminal"
+	"github.com/redoubtdb/redoubt/internal/base/text/terminal"
 	"github.com/redoubtdb/redoubt/internal/tools/unconfirmed"
 )
 

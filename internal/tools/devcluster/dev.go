@@ -13,9 +13,9 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/redoubtdb/redoubt/internal/base/dirfd"
-	"github.com/redoubtdb/redoubt/internal/base/objstore"
-	"github.com/redoubtdb/redoubt/internal/base/terminal"
+	"github.com/redoubtdb/redoubt/internal/base/files/dirfd"
+	"github.com/redoubtdb/redoubt/internal/base/files/objstore"
+	"github.com/redoubtdb/redoubt/internal/base/text/terminal"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
 	"github.com/redoubtdb/redoubt/internal/proxy"
 )

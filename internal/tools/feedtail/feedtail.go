@@ -15,8 +15,8 @@ import (
 	"io/fs"
 	"os"
 
-	"github.com/redoubtdb/redoubt/internal/base/atomicfile"
-	"github.com/redoubtdb/redoubt/internal/base/textfile"
+	"github.com/redoubtdb/redoubt/internal/base/files/atomicfile"
+	"github.com/redoubtdb/redoubt/internal/base/text/textfile"
 	"github.com/redoubtdb/redoubt/internal/tools/feedtail/follow"
 )
 

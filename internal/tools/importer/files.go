@@ -15,7 +15,7 @@ import (
 	"strings"
 
 	"github.com/redoubtdb/redoubt/fsm/rdb"
-	"github.com/redoubtdb/redoubt/internal/base/splitargs"
+	"github.com/redoubtdb/redoubt/internal/base/text/splitargs"
 )
 
 // dump is an RDB file, or the files of an AOF in replay order.

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/redisimport"
-	"github.com/redoubtdb/redoubt/internal/base/certreload"
-	"github.com/redoubtdb/redoubt/internal/base/terminal"
+	"github.com/redoubtdb/redoubt/internal/base/netio/certreload"
+	"github.com/redoubtdb/redoubt/internal/base/text/terminal"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
 	"github.com/redoubtdb/redoubt/internal/tools/unconfirmed"
 )

@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/redoubtdb/redoubt/internal/base/psync"
+	"github.com/redoubtdb/redoubt/internal/base/netio/psync"
 	"github.com/redoubtdb/redoubt/internal/clusterclient/retry"
 )
 

@@ -15,10 +15,10 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/storage"
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/internal/base/link"
+	"github.com/redoubtdb/redoubt/internal/base/contract/link"
+	"github.com/redoubtdb/redoubt/internal/base/contract/serverid"
+	"github.com/redoubtdb/redoubt/internal/base/contract/shardmail"
 	"github.com/redoubtdb/redoubt/internal/base/redisversion"
-	"github.com/redoubtdb/redoubt/internal/base/serverid"
-	"github.com/redoubtdb/redoubt/internal/base/shardmail"
 )
 
 // Limits on how much of an entry is shown.

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/redoubtdb/redoubt/internal/archive"
-	"github.com/redoubtdb/redoubt/internal/base/objstore"
+	"github.com/redoubtdb/redoubt/internal/base/files/objstore"
 )
 
 func isEncrypted(r *archive.Run) bool { return r.Key != "" }

@@ -16,7 +16,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/internal/archive"
-	"github.com/redoubtdb/redoubt/internal/base/glob"
+	"github.com/redoubtdb/redoubt/internal/base/text/glob"
 	"github.com/redoubtdb/redoubt/internal/tools/backup"
 	"github.com/redoubtdb/redoubt/internal/tools/unconfirmed"
 )

@@ -6,7 +6,7 @@ import (
 	"fmt"
 
 	"github.com/redoubtdb/redoubt/internal/archive"
-	"github.com/redoubtdb/redoubt/internal/base/tick"
+	"github.com/redoubtdb/redoubt/internal/base/process/tick"
 )
 
 // AwaitUploads gives the writes that were made just now the time to reach the archive, and lists it again. People look

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/backup"
-	"github.com/redoubtdb/redoubt/internal/base/clientuse"
+	"github.com/redoubtdb/redoubt/internal/base/contract/clientuse"
 	"github.com/redoubtdb/redoubt/internal/testkit/s3test"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )

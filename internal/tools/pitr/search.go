@@ -14,7 +14,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/internal/archive"
-	"github.com/redoubtdb/redoubt/internal/base/clientuse"
+	"github.com/redoubtdb/redoubt/internal/base/contract/clientuse"
 )
 
 // Query corresponds to the flags of "redoubt archive search". A match must fit each kind of condition that is given.

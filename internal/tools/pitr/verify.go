@@ -10,7 +10,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/internal/archive"
-	"github.com/redoubtdb/redoubt/internal/base/objstore"
+	"github.com/redoubtdb/redoubt/internal/base/files/objstore"
 )
 
 // Verification is the result of Verify for one shard.

@@ -12,7 +12,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/internal/archive"
-	"github.com/redoubtdb/redoubt/internal/base/objstore/connect"
+	"github.com/redoubtdb/redoubt/internal/base/files/objstore/connect"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
 )
 

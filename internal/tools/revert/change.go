@@ -11,9 +11,9 @@ import (
 	"strings"
 
 	"github.com/redoubtdb/redoubt/fsm"
-	"github.com/redoubtdb/redoubt/internal/base/respclient"
-	"github.com/redoubtdb/redoubt/internal/base/seriesinfo"
-	"github.com/redoubtdb/redoubt/internal/base/splitargs"
+	"github.com/redoubtdb/redoubt/internal/base/contract/seriesinfo"
+	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
+	"github.com/redoubtdb/redoubt/internal/base/text/splitargs"
 	"github.com/redoubtdb/redoubt/internal/tools/content"
 	"github.com/redoubtdb/redoubt/internal/tools/pitr"
 )

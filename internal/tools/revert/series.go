@@ -5,7 +5,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/redisimport"
-	"github.com/redoubtdb/redoubt/internal/base/seriesinfo"
+	"github.com/redoubtdb/redoubt/internal/base/contract/seriesinfo"
 	"github.com/redoubtdb/redoubt/internal/tools/content"
 	"github.com/redoubtdb/redoubt/internal/tools/seriesrules"
 )

@@ -8,7 +8,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/slots"
-	"github.com/redoubtdb/redoubt/internal/base/definitions"
+	"github.com/redoubtdb/redoubt/internal/base/contract/definitions"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
 )
 

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/slots"
-	"github.com/redoubtdb/redoubt/internal/base/clientuse"
+	"github.com/redoubtdb/redoubt/internal/base/contract/clientuse"
 )
 
 // proxyLeaveMax is how long a proxy may need a removed shard, to learn what became of its last writes there.

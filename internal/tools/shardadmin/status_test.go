@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"github.com/redoubtdb/redoubt/fsm/slots"
-	"github.com/redoubtdb/redoubt/internal/base/clientuse"
-	"github.com/redoubtdb/redoubt/internal/base/definitions"
+	"github.com/redoubtdb/redoubt/internal/base/contract/clientuse"
+	"github.com/redoubtdb/redoubt/internal/base/contract/definitions"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 

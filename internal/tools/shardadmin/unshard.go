@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"github.com/redoubtdb/redoubt/fsm/slots"
-	"github.com/redoubtdb/redoubt/internal/base/changefeed"
+	"github.com/redoubtdb/redoubt/internal/base/contract/changefeed"
 )
 
 const unshardNotice = `The cluster will have no shards again:

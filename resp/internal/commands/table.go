@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/internal/base/effect"
+	"github.com/redoubtdb/redoubt/internal/base/contract/effect"
 	"github.com/redoubtdb/redoubt/resp/cmdinfo"
 	"github.com/redoubtdb/redoubt/resp/wire"
 )

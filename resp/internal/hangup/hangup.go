@@ -12,8 +12,8 @@ import (
 	"syscall"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/internal/base/caller"
-	"github.com/redoubtdb/redoubt/internal/base/mux"
+	"github.com/redoubtdb/redoubt/internal/base/contract/caller"
+	"github.com/redoubtdb/redoubt/internal/base/netio/mux"
 	"github.com/redoubtdb/redoubt/resp/internal/streams"
 	"github.com/redoubtdb/redoubt/resp/netpoll"
 )

@@ -3,7 +3,7 @@ package hangup
 import (
 	"golang.org/x/sys/unix"
 
-	"github.com/redoubtdb/redoubt/internal/base/mux"
+	"github.com/redoubtdb/redoubt/internal/base/netio/mux"
 	"github.com/redoubtdb/redoubt/resp/netpoll"
 )
 

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/internal/base/caller"
+	"github.com/redoubtdb/redoubt/internal/base/contract/caller"
 )
 
 type client struct {

@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/internal/base/heaproom"
+	"github.com/redoubtdb/redoubt/internal/base/process/heaproom"
 )
 
 func TestReadIsGivenUpWhenMemoryIsScarce(t *testing.T) { synctest.Test(t, testReadIsGivenUp) }

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/redoubtdb/redoubt/internal/base/caller"
+	"github.com/redoubtdb/redoubt/internal/base/contract/caller"
 )
 
 // schedule decides which large reads run. Nobody knows how long a read will take, so the best guess is the work that it

@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/internal/ability"
-	"github.com/redoubtdb/redoubt/internal/base/tick"
+	"github.com/redoubtdb/redoubt/internal/base/process/tick"
 	"github.com/redoubtdb/redoubt/resp/internal/session"
 )
 

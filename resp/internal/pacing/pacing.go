@@ -7,8 +7,8 @@ import (
 	"context"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/internal/base/sparethread"
-	"github.com/redoubtdb/redoubt/internal/base/turns"
+	"github.com/redoubtdb/redoubt/internal/base/process/sparethread"
+	"github.com/redoubtdb/redoubt/internal/base/process/turns"
 )
 
 // reports are the server's own commands, or their containers, whose replies take long to make. Libraries send several

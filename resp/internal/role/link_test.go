@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/internal/base/config"
-	"github.com/redoubtdb/redoubt/internal/base/loading"
+	"github.com/redoubtdb/redoubt/internal/base/measure/loading"
 	"github.com/redoubtdb/redoubt/resp/info"
 	"github.com/redoubtdb/redoubt/resp/sentinel"
 	"github.com/redoubtdb/redoubt/resp/wire"

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/internal/base/scriptrelay"
+	"github.com/redoubtdb/redoubt/internal/base/contract/scriptrelay"
 	"github.com/redoubtdb/redoubt/resp/internal/writes"
 )
 

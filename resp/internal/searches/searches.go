@@ -10,9 +10,9 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/internal/base/caller"
-	"github.com/redoubtdb/redoubt/internal/base/seriesinfo"
-	"github.com/redoubtdb/redoubt/internal/base/tick"
+	"github.com/redoubtdb/redoubt/internal/base/contract/caller"
+	"github.com/redoubtdb/redoubt/internal/base/contract/seriesinfo"
+	"github.com/redoubtdb/redoubt/internal/base/process/tick"
 	"github.com/redoubtdb/redoubt/resp/internal/longread"
 )
 

@@ -16,9 +16,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/redoubtdb/redoubt/internal/base/mux"
-	"github.com/redoubtdb/redoubt/internal/base/sockio"
-	"github.com/redoubtdb/redoubt/internal/base/tick"
+	"github.com/redoubtdb/redoubt/internal/base/netio/mux"
+	"github.com/redoubtdb/redoubt/internal/base/netio/sockio"
+	"github.com/redoubtdb/redoubt/internal/base/process/tick"
 	"github.com/redoubtdb/redoubt/resp/internal/clientmem"
 )
 

@@ -12,7 +12,7 @@ import (
 	"unsafe"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/internal/base/piecewise"
+	"github.com/redoubtdb/redoubt/internal/base/process/piecewise"
 	"github.com/redoubtdb/redoubt/resp/internal/writes"
 )
 

@@ -11,7 +11,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/internal/api"
 	"github.com/redoubtdb/redoubt/cluster/internal/consensus/raftview"
 	"github.com/redoubtdb/redoubt/cluster/internal/lifecycle"
-	"github.com/redoubtdb/redoubt/internal/base/tick"
+	"github.com/redoubtdb/redoubt/internal/base/process/tick"
 )
 
 // failureDetector distinguishes a dead leader from a slow one and starts an election at once. Raft only has a timeout,

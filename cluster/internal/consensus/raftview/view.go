@@ -14,7 +14,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/redoubtdb/redoubt/cluster/internal/api"
-	"github.com/redoubtdb/redoubt/internal/base/serverid"
+	"github.com/redoubtdb/redoubt/internal/base/contract/serverid"
 )
 
 // Raft is the part of *raft.Raft that only reads.

@@ -39,8 +39,8 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/internal/lifecycle"
 	"github.com/redoubtdb/redoubt/cluster/internal/members/addrbook"
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/internal/base/capability"
-	"github.com/redoubtdb/redoubt/internal/base/serverid"
+	"github.com/redoubtdb/redoubt/internal/base/contract/capability"
+	"github.com/redoubtdb/redoubt/internal/base/contract/serverid"
 	"github.com/redoubtdb/redoubt/transport"
 )
 

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/internal/base/callnotes"
-	"github.com/redoubtdb/redoubt/internal/base/tick"
+	"github.com/redoubtdb/redoubt/internal/base/contract/callnotes"
+	"github.com/redoubtdb/redoubt/internal/base/process/tick"
 )
 
 // Answer is what a shard has made of a Query or a Call.

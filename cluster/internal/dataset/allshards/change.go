@@ -11,8 +11,8 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/slots"
-	"github.com/redoubtdb/redoubt/internal/base/callnotes"
-	"github.com/redoubtdb/redoubt/internal/base/changefeed"
+	"github.com/redoubtdb/redoubt/internal/base/contract/callnotes"
+	"github.com/redoubtdb/redoubt/internal/base/contract/changefeed"
 )
 
 // Changes of indexes and feeds have one order, which is that of the log of one shard, the First. Its leader carries

@@ -9,7 +9,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/internal/base/definitions"
+	"github.com/redoubtdb/redoubt/internal/base/contract/definitions"
 )
 
 // Catalog holds the definitions of a shard, as the commands of FT._DUMP: the name of a command, that of an index or an

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/internal/base/caller"
+	"github.com/redoubtdb/redoubt/internal/base/contract/caller"
 )
 
 // serving are two shards that answer through Running. The first has the given data, and speaks formats up to format.

@@ -13,8 +13,8 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/slots"
-	"github.com/redoubtdb/redoubt/internal/base/caller"
-	"github.com/redoubtdb/redoubt/internal/base/tick"
+	"github.com/redoubtdb/redoubt/internal/base/contract/caller"
+	"github.com/redoubtdb/redoubt/internal/base/process/tick"
 )
 
 // Query is a read for the leader of a shard: a search, or one of time series by their labels.

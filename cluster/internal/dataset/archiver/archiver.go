@@ -27,7 +27,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/internal/archive"
 	"github.com/redoubtdb/redoubt/internal/archive/upload"
-	"github.com/redoubtdb/redoubt/internal/base/heaproom"
+	"github.com/redoubtdb/redoubt/internal/base/process/heaproom"
 	"github.com/redoubtdb/redoubt/transport"
 )
 

@@ -5,8 +5,8 @@ import (
 	"encoding/json"
 
 	"github.com/redoubtdb/redoubt/fsm"
+	"github.com/redoubtdb/redoubt/internal/base/contract/scriptlimit"
 	"github.com/redoubtdb/redoubt/internal/base/release"
-	"github.com/redoubtdb/redoubt/internal/base/scriptlimit"
 )
 
 // These are shares of the smallest member's memory limit, in percent (docs/adr/0041).

@@ -12,8 +12,8 @@ import (
 	"log/slog"
 
 	"github.com/redoubtdb/redoubt/fsm"
-	"github.com/redoubtdb/redoubt/internal/base/capability"
-	"github.com/redoubtdb/redoubt/internal/base/heaproom"
+	"github.com/redoubtdb/redoubt/internal/base/contract/capability"
+	"github.com/redoubtdb/redoubt/internal/base/process/heaproom"
 )
 
 // ErrNoMemory means that data do not fit into the memory limit of a member.

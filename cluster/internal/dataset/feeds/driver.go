@@ -8,7 +8,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/cluster/internal/pacer"
 	"github.com/redoubtdb/redoubt/fsm"
-	"github.com/redoubtdb/redoubt/internal/base/tick"
+	"github.com/redoubtdb/redoubt/internal/base/process/tick"
 )
 
 // An entry scans busyKeys while clients write, so that it hardly delays them, and up to idleKeys otherwise.

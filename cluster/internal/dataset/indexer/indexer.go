@@ -11,9 +11,9 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/internal/lifecycle"
 	"github.com/redoubtdb/redoubt/cluster/internal/pacer"
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/internal/base/capability"
-	"github.com/redoubtdb/redoubt/internal/base/indexwork"
-	"github.com/redoubtdb/redoubt/internal/base/sparethread"
+	"github.com/redoubtdb/redoubt/internal/base/contract/capability"
+	"github.com/redoubtdb/redoubt/internal/base/contract/indexwork"
+	"github.com/redoubtdb/redoubt/internal/base/process/sparethread"
 )
 
 // Machine is the state machine. fsm.Machine describes the methods.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/cluster/internal/parttest"
 	"github.com/redoubtdb/redoubt/fsm"
-	"github.com/redoubtdb/redoubt/internal/base/indexwork"
+	"github.com/redoubtdb/redoubt/internal/base/contract/indexwork"
 )
 
 // crampedMachine has an index that is always worth another attempt, which fails after a second.

@@ -10,8 +10,8 @@ import (
 	"strings"
 
 	"github.com/redoubtdb/redoubt/fsm"
-	"github.com/redoubtdb/redoubt/internal/base/psync"
-	"github.com/redoubtdb/redoubt/internal/base/seriesinfo"
+	"github.com/redoubtdb/redoubt/internal/base/contract/seriesinfo"
+	"github.com/redoubtdb/redoubt/internal/base/netio/psync"
 )
 
 func (im *Importer) dialSource(ctx context.Context, from fsm.ImportSource) (*psync.Link, error) {

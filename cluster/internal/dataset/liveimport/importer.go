@@ -24,9 +24,9 @@ import (
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/redisimport"
-	"github.com/redoubtdb/redoubt/internal/base/callnotes"
-	"github.com/redoubtdb/redoubt/internal/base/psync"
-	"github.com/redoubtdb/redoubt/internal/base/tick"
+	"github.com/redoubtdb/redoubt/internal/base/contract/callnotes"
+	"github.com/redoubtdb/redoubt/internal/base/netio/psync"
+	"github.com/redoubtdb/redoubt/internal/base/process/tick"
 )
 
 const (

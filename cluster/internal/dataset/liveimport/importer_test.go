@@ -16,8 +16,8 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/internal/dataset/capacity"
 	"github.com/redoubtdb/redoubt/cluster/internal/parttest"
 	"github.com/redoubtdb/redoubt/fsm"
-	"github.com/redoubtdb/redoubt/internal/base/psync"
-	"github.com/redoubtdb/redoubt/internal/base/respclient"
+	"github.com/redoubtdb/redoubt/internal/base/netio/psync"
+	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 

@@ -27,7 +27,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/internal/pacer"
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/internal/base/heaproom"
+	"github.com/redoubtdb/redoubt/internal/base/process/heaproom"
 )
 
 // Raft is the node's Raft instance and its log.

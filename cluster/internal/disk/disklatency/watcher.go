@@ -12,7 +12,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/internal/disk/diskpeers"
 	"github.com/redoubtdb/redoubt/cluster/internal/lifecycle"
 	"github.com/redoubtdb/redoubt/fsm"
-	"github.com/redoubtdb/redoubt/internal/base/tick"
+	"github.com/redoubtdb/redoubt/internal/base/process/tick"
 )
 
 const (

@@ -21,7 +21,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/redoubtdb/redoubt/cluster/internal/lifecycle"
-	"github.com/redoubtdb/redoubt/internal/base/capability"
+	"github.com/redoubtdb/redoubt/internal/base/contract/capability"
 )
 
 // Damage is noticed within passPause, plus one second for each readBytesPerSecond of the snapshot and the log.

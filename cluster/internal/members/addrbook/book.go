@@ -14,7 +14,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/redoubtdb/redoubt/fsm"
-	"github.com/redoubtdb/redoubt/internal/base/serverid"
+	"github.com/redoubtdb/redoubt/internal/base/contract/serverid"
 )
 
 // Book maps node IDs to their latest Raft addresses. It is safe for concurrent use.

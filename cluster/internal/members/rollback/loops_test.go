@@ -15,7 +15,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/internal/consensus/probe"
 	"github.com/redoubtdb/redoubt/cluster/internal/parttest"
 	"github.com/redoubtdb/redoubt/cluster/internal/peerrpc"
-	"github.com/redoubtdb/redoubt/internal/base/tick"
+	"github.com/redoubtdb/redoubt/internal/base/process/tick"
 	"github.com/redoubtdb/redoubt/transport"
 )
 

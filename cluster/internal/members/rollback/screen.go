@@ -9,7 +9,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/cluster/internal/api"
 	"github.com/redoubtdb/redoubt/cluster/internal/lifecycle"
-	"github.com/redoubtdb/redoubt/internal/base/serverid"
+	"github.com/redoubtdb/redoubt/internal/base/contract/serverid"
 )
 
 // Screen returns an error for an inbound message that an old copy must not act on, or that comes from across a fork.

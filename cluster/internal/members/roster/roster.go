@@ -37,7 +37,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/cluster/internal/consensus/raftview"
 	"github.com/redoubtdb/redoubt/fsm"
-	"github.com/redoubtdb/redoubt/internal/base/serverid"
+	"github.com/redoubtdb/redoubt/internal/base/contract/serverid"
 )
 
 // Config describes the node. All fields are required.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/cluster/internal/parttest"
 	"github.com/redoubtdb/redoubt/fsm"
-	"github.com/redoubtdb/redoubt/internal/base/serverid"
+	"github.com/redoubtdb/redoubt/internal/base/contract/serverid"
 )
 
 var former, present = strings.Repeat("a", 32), strings.Repeat("b", 32)

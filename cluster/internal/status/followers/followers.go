@@ -13,7 +13,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/internal/consensus/probe"
 	"github.com/redoubtdb/redoubt/cluster/internal/lifecycle"
 	"github.com/redoubtdb/redoubt/fsm"
-	"github.com/redoubtdb/redoubt/internal/base/tick"
+	"github.com/redoubtdb/redoubt/internal/base/process/tick"
 )
 
 // Replica is what the leader knows of a follower.

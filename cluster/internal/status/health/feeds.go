@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/cluster/internal/api"
-	"github.com/redoubtdb/redoubt/internal/base/changefeed"
-	"github.com/redoubtdb/redoubt/internal/base/terminal"
+	"github.com/redoubtdb/redoubt/internal/base/contract/changefeed"
+	"github.com/redoubtdb/redoubt/internal/base/text/terminal"
 )
 
 // evaluateFeeds sets the status of the change feeds, and reports their slow consumers. Those are the cluster's problems

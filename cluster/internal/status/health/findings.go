@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/cluster/internal/api"
-	"github.com/redoubtdb/redoubt/internal/base/finding"
+	"github.com/redoubtdb/redoubt/internal/base/contract/finding"
 )
 
 // logTimeAheadMax is the lead of log time that is no finding. It passes by itself within two minutes.

@@ -10,7 +10,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/internal/consensus/logclock"
 	"github.com/redoubtdb/redoubt/cluster/internal/consensus/probe"
 	"github.com/redoubtdb/redoubt/cluster/internal/writes/poison"
-	"github.com/redoubtdb/redoubt/internal/base/terminal"
+	"github.com/redoubtdb/redoubt/internal/base/text/terminal"
 )
 
 // SingleNodeWarning is the warning for a cluster of one node.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/cluster/internal/api"
 	"github.com/redoubtdb/redoubt/fsm"
-	"github.com/redoubtdb/redoubt/internal/base/finding"
+	"github.com/redoubtdb/redoubt/internal/base/contract/finding"
 )
 
 // peerSettings are those with which nodes accept each other. They are the only ones that matter on a witness.

@@ -4,7 +4,7 @@ import (
 	"io"
 	"time"
 
-	"github.com/redoubtdb/redoubt/internal/base/loading"
+	"github.com/redoubtdb/redoubt/internal/base/measure/loading"
 )
 
 const (

@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"sync"
 
-	"github.com/redoubtdb/redoubt/internal/base/capability"
+	"github.com/redoubtdb/redoubt/internal/base/contract/capability"
 )
 
 // Scratch implements capability.Scratcher.

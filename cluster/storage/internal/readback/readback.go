@@ -18,8 +18,8 @@ import (
 	"github.com/hashicorp/raft-wal/types"
 
 	"github.com/redoubtdb/redoubt/cluster/storage/internal/walformat"
-	"github.com/redoubtdb/redoubt/internal/base/capability"
-	"github.com/redoubtdb/redoubt/internal/base/dirfd"
+	"github.com/redoubtdb/redoubt/internal/base/contract/capability"
+	"github.com/redoubtdb/redoubt/internal/base/files/dirfd"
 )
 
 // Snapshot is the state file of a snapshot, with the size and the CRC32C that it was written with.

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/redoubtdb/redoubt/fsm/engine"
-	"github.com/redoubtdb/redoubt/internal/base/restorerecord"
+	"github.com/redoubtdb/redoubt/internal/base/contract/restorerecord"
 )
 
 const (

@@ -10,7 +10,7 @@ import (
 	"weak"
 
 	"github.com/redoubtdb/redoubt/fsm/store"
-	"github.com/redoubtdb/redoubt/internal/base/heaproom"
+	"github.com/redoubtdb/redoubt/internal/base/process/heaproom"
 )
 
 // ErrReleased means that a snapshot had to give up its keys before it was written.

@@ -3,7 +3,7 @@ package links
 import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/engine"
-	"github.com/redoubtdb/redoubt/internal/base/link"
+	"github.com/redoubtdb/redoubt/internal/base/contract/link"
 )
 
 // Begin decides whether a numbered unit runs. If so, it returns the receiver of the unit's reply, and End must follow

@@ -16,7 +16,7 @@ import (
 	"strings"
 
 	"github.com/redoubtdb/redoubt/fsm/engine"
-	"github.com/redoubtdb/redoubt/internal/base/link"
+	"github.com/redoubtdb/redoubt/internal/base/contract/link"
 )
 
 // These limits are part of the replicated behaviour, so changing one takes a new cluster level.

@@ -11,7 +11,7 @@ package defrag
 import (
 	"math"
 
-	"github.com/redoubtdb/redoubt/internal/base/heaproom"
+	"github.com/redoubtdb/redoubt/internal/base/process/heaproom"
 )
 
 // Allocation is a heap object without pointers. The zero value stands for a key that cannot move.

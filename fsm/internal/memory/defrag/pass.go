@@ -1,7 +1,7 @@
 package defrag
 
 import (
-	"github.com/redoubtdb/redoubt/internal/base/heaproom"
+	"github.com/redoubtdb/redoubt/internal/base/process/heaproom"
 )
 
 const (

@@ -3,7 +3,7 @@ package defrag
 import (
 	"slices"
 
-	"github.com/redoubtdb/redoubt/internal/base/heaproom"
+	"github.com/redoubtdb/redoubt/internal/base/process/heaproom"
 )
 
 // The runtime does not tell which span an object is in, but that follows from its address and size: a span is the

@@ -6,7 +6,7 @@ import (
 	"io"
 
 	"github.com/redoubtdb/redoubt/fsm/internal/search/schema"
-	"github.com/redoubtdb/redoubt/internal/base/indexwork"
+	"github.com/redoubtdb/redoubt/internal/base/contract/indexwork"
 )
 
 // graphName names the saved graph of a field. It changes with everything that would make the links useless.

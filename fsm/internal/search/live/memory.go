@@ -10,7 +10,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/internal/search/index"
 	"github.com/redoubtdb/redoubt/fsm/internal/search/schema"
 	"github.com/redoubtdb/redoubt/fsm/store"
-	"github.com/redoubtdb/redoubt/internal/base/indexwork"
+	"github.com/redoubtdb/redoubt/internal/base/contract/indexwork"
 )
 
 // An index may never decide a write, so a node that has no room for one gives it up. That is the index that is growing,

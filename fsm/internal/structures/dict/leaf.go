@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/redoubtdb/redoubt/fsm/internal/structures/listpack"
-	"github.com/redoubtdb/redoubt/internal/base/piecewise"
+	"github.com/redoubtdb/redoubt/internal/base/process/piecewise"
 )
 
 // leaf holds entries in key order. Short ones share one buffer, so the garbage collector follows a few pointers per

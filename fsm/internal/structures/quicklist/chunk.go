@@ -5,7 +5,7 @@ import (
 	"encoding/binary"
 	"slices"
 
-	"github.com/redoubtdb/redoubt/internal/base/piecewise"
+	"github.com/redoubtdb/redoubt/internal/base/process/piecewise"
 )
 
 // chunk packs consecutive elements into one buffer. Each has its length at both ends, for iteration in both directions:

@@ -11,7 +11,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/internal/types/sketch"
 	"github.com/redoubtdb/redoubt/fsm/rdb"
 	"github.com/redoubtdb/redoubt/fsm/store"
-	"github.com/redoubtdb/redoubt/internal/base/seriesinfo"
+	"github.com/redoubtdb/redoubt/internal/base/contract/seriesinfo"
 )
 
 // A series is stored in Redis's encoding. A field is an unsigned integer, unless it is marked as a float (f) or a

@@ -10,7 +10,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/internal/types/series/labels"
 	"github.com/redoubtdb/redoubt/fsm/internal/types/series/samples"
 	"github.com/redoubtdb/redoubt/fsm/store"
-	"github.com/redoubtdb/redoubt/internal/base/seriesinfo"
+	"github.com/redoubtdb/redoubt/internal/base/contract/seriesinfo"
 )
 
 // answerGroups implements GROUPBY.

@@ -6,7 +6,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/internal/types/datatype"
 	"github.com/redoubtdb/redoubt/fsm/internal/types/series/samples"
 	"github.com/redoubtdb/redoubt/fsm/internal/types/sketch"
-	"github.com/redoubtdb/redoubt/internal/base/seriesinfo"
+	"github.com/redoubtdb/redoubt/internal/base/contract/seriesinfo"
 )
 
 // Type describes time series to the state machine.

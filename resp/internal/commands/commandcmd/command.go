@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/internal/base/effect"
-	"github.com/redoubtdb/redoubt/internal/base/glob"
+	"github.com/redoubtdb/redoubt/internal/base/contract/effect"
+	"github.com/redoubtdb/redoubt/internal/base/text/glob"
 	"github.com/redoubtdb/redoubt/resp/cmdinfo"
 	"github.com/redoubtdb/redoubt/resp/internal/commands"
 	"github.com/redoubtdb/redoubt/resp/wire"

@@ -2,7 +2,7 @@ package linkcmd
 
 import (
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/internal/base/link"
+	"github.com/redoubtdb/redoubt/internal/base/contract/link"
 )
 
 // Batch numbers the commands that follow a NEXT on one connection. Only the connection's owner may use it. The zero

@@ -9,7 +9,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/internal/ability"
 	"github.com/redoubtdb/redoubt/internal/base/config"
-	"github.com/redoubtdb/redoubt/internal/base/tick"
+	"github.com/redoubtdb/redoubt/internal/base/process/tick"
 	"github.com/redoubtdb/redoubt/resp/internal/commands/cmdtest"
 	"github.com/redoubtdb/redoubt/resp/internal/members"
 )

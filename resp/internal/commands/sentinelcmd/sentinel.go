@@ -12,8 +12,8 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/config"
-	"github.com/redoubtdb/redoubt/internal/base/effect"
-	"github.com/redoubtdb/redoubt/internal/base/glob"
+	"github.com/redoubtdb/redoubt/internal/base/contract/effect"
+	"github.com/redoubtdb/redoubt/internal/base/text/glob"
 	"github.com/redoubtdb/redoubt/resp/info"
 	"github.com/redoubtdb/redoubt/resp/internal/commands"
 	"github.com/redoubtdb/redoubt/resp/internal/failover"

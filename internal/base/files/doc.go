@@ -1,0 +1,2 @@
+// Package files groups the ways to read, replace and delete files and objects, whatever those contain.
+package files

@@ -1,0 +1,2 @@
+// Package measure groups what adds up memory, progress and time for reports.
+package measure
