@@ -10,7 +10,7 @@
 // Imports run downwards through these packages:
 //
 //	fsm           Machine: entries, reads, snapshots, imports, users
-//	fsm/internal  the machine's parts, such as snapfile, staging and evict; typeregistry lists the types of values
+//	fsm/internal  the machine's parts, in groups such as types, structures, entries and memory
 //	fsm/script    EVAL, FCALL, the script cache and function libraries
 //	fsm/commands  command tables and executors, one package per data type
 //	fsm/engine    Tx, the executors' API: keys, time, events, blocking, propagation

@@ -11,8 +11,8 @@ import (
 )
 
 // Only synced data is sure to survive a crash. A leader that replicates entries while still writing them
-// (cluster/internal/consensus/logtail/log.go) could break the following rules without a run happening to lose data, so we check
-// them directly:
+// (cluster/internal/consensus/logtail/log.go) could break the following rules without a run happening to lose data, so
+// we check them directly:
 //
 //   - An entry is applied or acknowledged only after a majority of the voters has synced it. Durability only grows, so
 //     it is enough to check before each disk write and at each acknowledgement.

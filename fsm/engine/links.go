@@ -6,7 +6,8 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/contract/link"
 )
 
-// Links follows the blocked calls that a proxy has numbered (docs/adr/0064). Package fsm/internal/entries/links implements it.
+// Links follows the blocked calls that a proxy has numbered (docs/adr/0064). Package fsm/internal/entries/links
+// implements it.
 type Links interface {
 	// Resume precedes each further attempt of a blocked call, and returns the receiver of its reply. EndRun follows it.
 	Resume(waiter uint64, client command.Reply) command.Reply

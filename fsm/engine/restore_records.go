@@ -2,7 +2,8 @@ package engine
 
 import "github.com/redoubtdb/redoubt/internal/base/contract/restorerecord"
 
-// RestoreRecords says which keys the restores have written (ADR 77). Package fsm/internal/bulk/restoreonce implements it.
+// RestoreRecords says which keys the restores have written (ADR 77). Package fsm/internal/bulk/restoreonce implements
+// it.
 type RestoreRecords interface {
 	Erased(restorerecord.Databases)
 }
