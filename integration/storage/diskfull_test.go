@@ -1,10 +1,12 @@
 package storage
 
 import (
+	"crypto/rand"
 	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -34,6 +36,15 @@ func (d *smallDisk) enlarge() {
 	d.t.Helper()
 	if out, err := exec.Command("mount", "-o", "remount,size=2g", d.dir).CombinedOutput(); err != nil {
 		d.t.Fatalf("remount: %v %s", err, out)
+	}
+}
+
+// addBallast takes a little room, unless the disk is nearly full. The node learns of that late, and may be writing.
+func (d *smallDisk) addBallast() {
+	var fs syscall.Statfs_t
+	testenv.Must(d.t, syscall.Statfs(d.dir, &fs))
+	if fs.Bavail > fs.Blocks/8 {
+		testenv.WriteFile(d.t, filepath.Join(d.dir, "ballast-"+rand.Text()), make([]byte, smallDiskBytes()/40))
 	}
 }
 
@@ -110,10 +121,13 @@ func TestDisksFull(t *testing.T) {
 	withRoom := func() []*testcluster.Node { return slices.DeleteFunc(slices.Clone(c.Nodes), lowOnDisk) }
 	c.Await("a majority of the disks are full", func() bool { return len(withRoom()) < 2 })
 	// The cluster refuses writes from now on, so they may never fill the last disk.
-	for _, n := range withRoom() {
-		testenv.WriteFile(t, filepath.Join(filepath.Dir(n.Dir), "ballast"), make([]byte, smallDiskBytes()/5))
-	}
-	c.Await("all disks are full", func() bool { return len(withRoom()) == 0 })
+	c.Await("all disks are full", func() bool {
+		nodes := withRoom()
+		for _, n := range nodes {
+			disks[slices.Index(c.Nodes, n)].addBallast()
+		}
+		return len(nodes) == 0
+	})
 	lead := c.Leader()
 	if v, err := lead.Try("SET", "k", "v"); err == nil || !strings.Contains(err.Error(), "MISCONF no room on disk") {
 		t.Errorf("SET on full disks: %+v, %v", v, err)
