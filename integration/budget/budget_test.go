@@ -27,16 +27,16 @@ var budgets = []struct {
 	{"pipeline of 100 SET", direct(setPipeline), counts{331, 16, 0, 0, 1, 7976}},
 	{"pipeline of 100 GET", direct(getPipeline), counts{53, 6, 0, 0, 0, 0}},
 	{"TS.MADD of 100 samples", direct(addSamples), counts{127, 16, 0, 0, 1, 2688}},
-	{"GET on a new connection", direct(connectAndGet), counts{72, 24, 0, 0, 0, 0}},
+	{"GET on a new connection", direct(connectAndGet), counts{69, 14, 0, 0, 0, 0}},
 
 	{"proxy: SET", proxied(set), counts{128, 16, 7, 4, 1, 176}},
-	{"proxy: GET", proxied(get), counts{24, 6, 7, 4, 0, 0}},
-	{"proxy: GET on a new connection", proxied(connectAndGet), counts{82, 9, 84, 19, 0, 0}},
-	{"proxy: the life of a job", proxied(job), counts{735, 67, 38, 17, 4, 672}},
-	{"proxy: pipeline of 100 SET over shards", sharded(setPipeline), counts{232, 15, 453, 9, 3, 10136}},
+	{"proxy: GET", proxied(get), counts{23, 4, 12, 6, 0, 0}},
+	{"proxy: GET on a new connection", proxied(connectAndGet), counts{82, 7, 88, 21, 0, 0}},
+	{"proxy: the life of a job", proxied(job), counts{734, 67, 38, 17, 4, 664}},
+	{"proxy: pipeline of 100 SET over shards", sharded(setPipeline), counts{232, 15, 456, 9, 3, 10136}},
 
 	{"restart from the log, for each key", restartFromLog, counts{1.1, 0, 0, 0, 0, 0}},
-	{"restart from a snapshot, for each key", restartFromSnapshot, counts{0.6, 0, 0, 0, 0, 0}},
+	{"restart from a snapshot, for each key", restartFromSnapshot, counts{0.5, 0, 0, 0, 0, 0}},
 }
 
 var rewrite = flag.Bool("rewrite", false, "write the measured counts into the table of budgets")

@@ -48,6 +48,9 @@ func (e Env) term(w *wire.Writer) {
 
 // readQuorum returns nil unless the proxy should confirm reads. It may repeat them, which would double keymiss events.
 func (e Env) readQuorum() *link.ReadQuorum {
+	if e.Batch.proxied { // Each new client's connection sends INFO too, only to learn whether it needs a login.
+		return nil
+	}
 	node, ok := e.Backend.(ability.QuorumReader)
 	if !ok || e.Config.String("read-consistency") != "linearizable" || e.Keyspace.TellsOfMisses() {
 		return nil
