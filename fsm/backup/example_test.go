@@ -12,7 +12,7 @@ import (
 
 // This describes and verifies a file of "redoubt backup", and then finds a bit that was flipped in it.
 func Example() {
-	data, err := os.ReadFile("../../integration/testdata/format-4/backup.rdb")
+	data, err := os.ReadFile("../../integration/backup/testdata/format-4/backup.rdb")
 	if err != nil {
 		log.Fatal(err)
 	}
