@@ -94,7 +94,7 @@ func (d *Directory) reviewCluster(now time.Time) {
 	for _, n := range d.nodes {
 		foreign := !n.identity.told.IsZero() && !d.owns(n.identity)
 		if n.foreign && !foreign {
-			signal(n.probeSoon)
+			n.adopt()
 		}
 		n.foreign = foreign
 		if n.isStranger(now) {
@@ -112,6 +112,15 @@ func (d *Directory) reviewCluster(now time.Time) {
 		d.cfg.Log.Error(trouble, "cluster", d.cluster.id, "with_leaders", d.ledClusters(now))
 	}
 	d.cluster.trouble = trouble
+}
+
+// adopt is called when a foreign node has become one of the proxy's own. A contender has answered probes meanwhile, and
+// so gets clients before the next one.
+func (n *Node) adopt() {
+	signal(n.probeSoon)
+	if n.up && n.info.ID != "" {
+		n.dir.cfg.NoteLinks(n.info.Links)
+	}
 }
 
 func (d *Directory) owns(id identity) bool {

@@ -374,6 +374,19 @@ func TestContestOfTwoSitesCoversAllTheirShards(t *testing.T) {
 	})
 }
 
+// Until it has heard of links, the proxy does not tell a shard that it routes, and its clients get an error there.
+func TestWinnerOfAContestGetsNoClientBeforeItsLinksAreKnown(t *testing.T) {
+	var known atomic.Bool
+	besideRecovery(t, Config{NoteLinks: known.Store}, "a", func(s *scene) {
+		s.expectCluster(2*time.Second, "", false)
+		s.change(func() { s.frozen["c"] = true })
+		s.dir.review(func() { s.dir.follow(time.Now(), "ours.2.5") })
+		if s.expectCluster(0, "ours.2.5", true); !known.Load() {
+			s.t.Error("it is ready too early")
+		}
+	})
+}
+
 func TestLossOfOneAddressDecidesNoContest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newScene(t)

@@ -163,7 +163,9 @@ func newScene(t *testing.T) *scene {
 func (s *scene) start(cfg Config) {
 	cfg.Dial = clusterclient.Options{Network: s.fakeCluster, Password: cmp.Or(cfg.Dial.Password, "secret")}
 	cfg.SilenceMax = 10 * time.Second
-	cfg.NoteLinks = func(bool) {}
+	if cfg.NoteLinks == nil {
+		cfg.NoteLinks = func(bool) {}
+	}
 	cfg.Log = slog.New(slog.DiscardHandler)
 	s.dir = Start(cfg)
 	s.t.Cleanup(s.dir.Close)
