@@ -78,6 +78,7 @@ func TestLongReadsTakeTurns(t *testing.T) {
 	var all sync.WaitGroup
 	for range 6 {
 		c := s.Dial(t)
+		c.Timeout = 2 * time.Minute // The last one waits for all scripts, which take seconds under the race detector.
 		all.Go(func() {
 			v, err := c.Do("EVAL_RO", script, "0")
 			if err != nil || v.Int != longListLen {
