@@ -381,7 +381,8 @@ func TestWinnerOfAContestGetsNoClientBeforeItsLinksAreKnown(t *testing.T) {
 		s.expectCluster(2*time.Second, "", false)
 		s.change(func() { s.frozen["c"] = true })
 		s.dir.review(func() { s.dir.follow(time.Now(), "ours.2.5") })
-		if s.expectCluster(0, "ours.2.5", true); !known.Load() {
+		s.expectCluster(0, "ours.2.5", true)
+		if !known.Load() {
 			s.t.Error("it is ready too early")
 		}
 	})
