@@ -65,12 +65,19 @@ func Perform(ctx context.Context, a *clusterclient.Admin, op, node string) error
 				return nil
 			}
 		}
+		leaving := errcode.Is(err, errcode.NotLeader, errcode.LeadershipLost)
+		if leaving { // The status may still name that leader. It stays if its transfer fails, so a timeout is no error.
+			_, _ = a.AwaitStatus(ctx, confirmTimeout, func(now *cluster.ClusterStatus) bool { return now.Term != last.Term })
+		}
 		now, viewErr := a.AwaitLeader(ctx)
 		if viewErr != nil {
 			return retry.Final(fmt.Errorf("%w; checking the result also failed: %w", err, viewErr))
 		}
-		// A refusal is final unless the leader changed, or the node has just started and did not know it yet.
-		if refused && now.Term == last.Term && !errcode.Is(err, errcode.NoLeader) {
+		if leaving && op == cluster.OpTransfer && happened(op, node, before, now) {
+			return nil // Another try could move the leadership back.
+		}
+		// A refusal is final unless the leader changes, or the node has just started and did not know it yet.
+		if refused && !leaving && now.Term == last.Term && !errcode.Is(err, errcode.NoLeader) {
 			return retry.Final(err)
 		}
 		last = now

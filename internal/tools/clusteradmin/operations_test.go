@@ -68,6 +68,7 @@ func (f *fakeCluster) transfer() (asked int, err error) {
 
 func TestOperationWhoseAnswerIsLost(t *testing.T) {
 	move := func(f *fakeCluster) { f.leader, f.term = "n2", f.term+1 }
+	handingOver := "-ERR " + command.ErrTransferInProgress.Error() + "\r\n"
 	for _, tc := range []struct {
 		name  string
 		admin func(*fakeCluster) string
@@ -79,6 +80,14 @@ func TestOperationWhoseAnswerIsLost(t *testing.T) {
 			if f.asked == 1 {
 				f.term++
 				return "-ERR not the leader\r\n"
+			}
+			move(f)
+			return "+OK\r\n"
+		}, 2, ""},
+		{"another transfer succeeds", func(f *fakeCluster) string { move(f); return handingOver }, 1, ""},
+		{"another transfer fails", func(f *fakeCluster) string {
+			if f.asked == 1 {
+				return handingOver
 			}
 			move(f)
 			return "+OK\r\n"

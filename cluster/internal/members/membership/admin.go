@@ -40,8 +40,7 @@ type Request struct {
 // Admin runs an operation on the leader, from any node, and returns once it is committed.
 func (m *Manager) Admin(ctx context.Context, req Request) error {
 	if m.host.Leading() {
-		_, err := api.OutcomeOf(m.adminAsLeader(ctx, req))
-		return err
+		return m.adminAsLeader(ctx, req)
 	}
 	leader, known := m.cfg.RPC.Leader()
 	if !known {
@@ -64,12 +63,18 @@ func (m *Manager) HandleAdmin(_ transport.Identity, body []byte) ([]byte, error)
 	return nil, m.adminAsLeader(ctx, req)
 }
 
+// adminAsLeader translates Raft's errors, because a client decides by the text whether to try again.
 func (m *Manager) adminAsLeader(ctx context.Context, req Request) error {
 	if err := m.Lock(ctx); err != nil {
 		return err
 	}
 	defer m.Unlock()
 	m.cfg.Probes.All(ctx, m.cfg.Profile.Suspicion)
+	_, err := api.OutcomeOf(m.perform(ctx, req))
+	return err
+}
+
+func (m *Manager) perform(ctx context.Context, req Request) error {
 	switch req.Op {
 	case OpJoin:
 		return m.join(ctx, req.Member)

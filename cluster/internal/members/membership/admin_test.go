@@ -11,6 +11,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/hashicorp/raft"
+
 	"github.com/redoubtdb/redoubt/cluster/internal/api"
 	"github.com/redoubtdb/redoubt/cluster/internal/consensus/probe"
 	"github.com/redoubtdb/redoubt/fsm"
@@ -247,6 +249,16 @@ func TestFollowerForwardsOnce(t *testing.T) {
 	testenv.Must(t, err)
 	if _, err := n.HandleAdmin(transport.Identity{}, []byte(`{"op": "drain", "node": 2}`)); err == nil || len(n.steps) != 1 {
 		t.Errorf("a malformed request: %v, after the steps %q", err, n.steps)
+	}
+}
+
+func TestForwardedOperationGetsTheSameError(t *testing.T) {
+	n := changed(t)
+	n.transferErr = raft.ErrLeadershipTransferInProgress
+	own := n.Admin(t.Context(), Request{Op: OpTransfer})
+	_, forwarded := n.HandleAdmin(transport.Identity{}, []byte(`{"op": "transfer-leader"}`))
+	if own != command.ErrTransferInProgress || forwarded != own {
+		t.Errorf("the leader's client gets %q, and that of a follower %q", own, forwarded)
 	}
 }
 
