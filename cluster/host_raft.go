@@ -208,6 +208,12 @@ func (h raftHost) Handicap(id string) int {
 	return h.peerDisks.Handicap(id)*zones.Ranks + h.LeaderRank(id)
 }
 
+func (h raftHost) IsCandidate(id string) bool {
+	return slices.ContainsFunc(h.peerDisks.Statuses(h.view.Servers()), func(st *NodeStatus) bool {
+		return st.ID == id && st.State == "candidate" && st.Term == h.raft.CurrentTerm()
+	})
+}
+
 func (h raftHost) PollMembers(limit time.Duration) (wait func()) {
 	return h.peerDisks.PollWithin(h.view.Servers(), limit)
 }

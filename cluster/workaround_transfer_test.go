@@ -1,7 +1,10 @@
 package cluster_test
 
 import (
+	"cmp"
+	"context"
 	"errors"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -83,4 +86,50 @@ func TestStuckTransferFlag(t *testing.T) {
 	if stuck == 0 {
 		t.Error("the flag was never stuck: the bug did not reproduce")
 	}
+}
+
+// A node that has campaigned after a TimeoutNow and lost ignores the next TimeoutNow, until its election timeout.
+func TestTransferToTheLoserOfAnElection(t *testing.T) {
+	run := func(t *testing.T, transfer func(winner, loser *simtest.Member) error) (err error) {
+		runCluster(t, 3, simtest.Options{RaftTimeout: 200 * time.Millisecond}, func(t testing.TB, s *simtest.Sim) {
+			s.WaitConverged()
+			first, loser := s.WaitLeader(), follower(s)
+			i := slices.IndexFunc(s.Members(), func(m *simtest.Member) bool { return m != first && m != loser })
+			winner := s.Members()[i]
+			s.Net.CutOneWay(loser.ID, first.ID)
+			s.Net.CutOneWay(loser.ID, winner.ID)
+			_ = transferByRaft(first, loser) // The reply is lost, like the requests for votes.
+			synctest.Wait()
+			testenv.Must(t, transferByRaft(first, winner))
+			s.WaitOtherLeader(first)
+			s.Net.Heal()
+			s.WaitFor("the loser has the winner's log", time.Second, func() bool {
+				return loser.Node().Raft().LastIndex() == winner.Node().Raft().LastIndex()
+			})
+			if state := loser.Node().State(); state != "candidate" {
+				t.Fatalf("the loser is a %s", state)
+			}
+			err = transfer(winner, loser)
+		})
+		return err
+	}
+	withAndWithout(t, func(t *testing.T) {
+		_ = run(t, func(winner, loser *simtest.Member) error {
+			began := time.Now()
+			err := transferByRaft(winner, loser) // It may succeed late, if the loser wins its next election.
+			if time.Since(began) < 100*time.Millisecond {
+				t.Errorf("the transfer has ended at once (%v): the bug did not reproduce", err)
+			}
+			return err
+		})
+	}, func(t *testing.T) {
+		testenv.Must(t, run(t, func(winner, loser *simtest.Member) error {
+			return winner.Node().TransferLeadership(context.Background(), loser.ID)
+		}))
+	})
+}
+
+func transferByRaft(from, to *simtest.Member) error {
+	id, addr := cmp.Or(to.Self().ServerID, to.ID), to.Self().RaftAddr
+	return from.Node().Raft().LeadershipTransferToServer(raft.ServerID(id), raft.ServerAddress(addr)).Error()
 }

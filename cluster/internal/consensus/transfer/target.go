@@ -17,7 +17,7 @@ func (c *Coordinator) BestTarget() (raft.Server, bool) { return c.chooseTarget("
 
 // chooseTarget picks a member that has no obstacle and has not failed before. If id is set, only that node
 // qualifies. It prefers nodes with free disk space, then a disk that is not slow, then the zones of leader-zones,
-// then the fewest shortcomings, and then the longest log.
+// then the fewest shortcomings, then a follower to a candidate, and then the longest log.
 func (c *Coordinator) chooseTarget(id string, failed map[string]error) (raft.Server, bool) {
 	var best raft.Server
 	var least []int64
@@ -28,7 +28,11 @@ func (c *Coordinator) chooseTarget(id string, failed map[string]error) (raft.Ser
 			continue
 		}
 		seen, ok := c.cfg.Probes.Get(sid)
-		rank := []int64{int64(c.host.Handicap(sid)), int64(shortcomings[sid]), -int64(seen.LastIndex)}
+		var delay int64
+		if c.host.IsCandidate(sid) {
+			delay = 1
+		}
+		rank := []int64{int64(c.host.Handicap(sid)), int64(shortcomings[sid]), delay, -int64(seen.LastIndex)}
 		if ok && (least == nil || slices.Compare(rank, least) < 0) {
 			best, least = s, rank
 		}

@@ -37,7 +37,9 @@ type Host interface {
 	Handicap(id string) int
 	// Shortcomings counts for each member what it lacks as a leader, such as a port that the others have.
 	Shortcomings() map[string]int
-	// PollMembers begins to bring Handicap and Shortcomings up to date.
+	// IsCandidate reports whether a member still campaigns in the election that this node has won.
+	IsCandidate(id string) bool
+	// PollMembers begins to bring Handicap, Shortcomings and IsCandidate up to date.
 	PollMembers(limit time.Duration) (wait func())
 	// Fail stops the node.
 	Fail(err error)
@@ -162,13 +164,23 @@ func (c *Coordinator) Transfer(ctx context.Context, id string) error {
 	return c.explainFailure(id, failed)
 }
 
-// survey asks the members for what chooseTarget needs to know.
+// survey asks the members for what chooseTarget needs to know, and waits while the best target is a candidate. A node
+// that has campaigned after a TimeoutNow and lost stays a candidate until its election timeout, although it takes the
+// winner's entries. Meanwhile it acknowledges another TimeoutNow, but does not act on it (v1.7.3, runCandidate).
 func (c *Coordinator) survey(ctx context.Context, id string) {
-	if id == "" {
-		wait := c.host.PollMembers(c.cfg.Profile.Suspicion)
-		defer wait()
+	profile := c.cfg.Profile
+	// Raft draws each timeout from between one and two times the configured one.
+	patience, cancel := context.WithTimeout(ctx, 2*profile.Election)
+	defer cancel()
+	for {
+		wait := c.host.PollMembers(profile.Suspicion)
+		c.cfg.Probes.All(ctx, profile.Suspicion)
+		wait()
+		target, _ := c.chooseTarget(id, nil)
+		if !c.host.IsCandidate(string(target.ID)) || !c.cfg.Life.Sleep(patience, profile.Suspicion/4) {
+			return
+		}
 	}
-	c.cfg.Probes.All(ctx, c.cfg.Profile.Suspicion)
 }
 
 func (c *Coordinator) transferOnce(ctx context.Context, term api.Term, target raft.Server) error {

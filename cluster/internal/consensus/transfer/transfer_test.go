@@ -23,17 +23,18 @@ type leader struct {
 	members           parttest.State
 	probes            parttest.Probes
 	handicaps, lacks  map[string]int
+	candidateUntil    time.Time // is when n3 becomes a follower
 	fails             []raft.ServerID
 	raft              *parttest.Raft
 	answer            *probe.Response // of every member; nil if none answers
 	tried             []raft.ServerID
 	term              api.Term
 	paused, suspended bool
+	pausedAt          time.Time
 	failed            error
 }
 
 func (l *leader) Term() api.Term            { return l.term }
-func (l *leader) PauseWrites(on bool)       { l.paused = on }
 func (*leader) DrainWrites(context.Context) {}
 func (l *leader) SuspendLease(on bool)      { l.suspended = on }
 func (*leader) Applied() uint64             { return 9 }
@@ -44,6 +45,17 @@ func (*leader) NotifyCommit(string)         {}
 
 func (l *leader) Shortcomings() map[string]int   { return l.lacks }
 func (*leader) PollMembers(time.Duration) func() { return func() {} }
+
+func (l *leader) IsCandidate(id string) bool {
+	return id == "n3" && time.Now().Before(l.candidateUntil)
+}
+
+func (l *leader) PauseWrites(on bool) {
+	l.paused = on
+	if on {
+		l.pausedAt = time.Now()
+	}
+}
 
 func newLeader(t *testing.T) *leader {
 	ended := make(chan struct{})
@@ -87,6 +99,7 @@ func TestChoiceOfTarget(t *testing.T) {
 		"a poor disk":     {func(l *leader) { l.handicaps["n3"] = 1 }, []raft.ServerID{"n2"}},
 		"a shortcoming":   {func(l *leader) { l.lacks = map[string]int{"n3": 1} }, []raft.ServerID{"n2"}},
 		"all have some":   {func(l *leader) { l.lacks = map[string]int{"n2": 1, "n3": 2} }, []raft.ServerID{"n2"}},
+		"a candidate":     {func(l *leader) { l.candidateUntil = time.Now().Add(time.Hour) }, []raft.ServerID{"n2"}},
 		"the first fails": {func(l *leader) { l.fails = []raft.ServerID{"n3"} }, []raft.ServerID{"n3", "n2"}},
 	} {
 		l := newLeader(t)
@@ -94,6 +107,20 @@ func TestChoiceOfTarget(t *testing.T) {
 		if err := l.Transfer(t.Context(), ""); err != nil || !slices.Equal(l.tried, c.want) || l.paused {
 			t.Errorf("%s: tried %v, paused %t, %v", name, l.tried, l.paused, err)
 		}
+	}
+}
+
+func TestTransferWaitsForACandidateWhileWritesGoOn(t *testing.T) {
+	election := parttest.Profile.Election
+	for campaign, want := range map[time.Duration]time.Duration{0: 0, election: election, time.Hour: 2 * election} {
+		synctest.Test(t, func(t *testing.T) {
+			l, began := newLeader(t), time.Now()
+			l.candidateUntil = began.Add(campaign)
+			err := l.Transfer(t.Context(), "n3")
+			if waited := l.pausedAt.Sub(began).Truncate(election); err != nil || waited != want {
+				t.Errorf("a campaign of %v: writes went on for %v, want %v; %v", campaign, waited, want, err)
+			}
+		})
 	}
 }
 
