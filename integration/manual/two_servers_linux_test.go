@@ -45,6 +45,12 @@ func (m *machine) await(command string, texts ...string) (output string) {
 	return output
 }
 
+// awaitReadOnly waits out the moment after a transfer in which the former leader closes its clients.
+func (m *machine) awaitReadOnly() {
+	m.t.Helper()
+	m.await("redis-cli DEL absent", "READONLY")
+}
+
 // addLines gives both machines the lines of a tutorial for Redis, in which the passwords differ.
 func (u tutorial) addLines() {
 	for _, m := range []*machine{u.master, u.replica} {
@@ -117,6 +123,7 @@ func TestTutorialWithABareFile(t *testing.T) {
 	u.restart(u.replica)
 	u.master.await("redis-cli SLAVEOF NO ONE", "OK")
 	u.master.await("redis-cli SET test first", "OK")
+	u.replica.awaitReadOnly() // It may have won the election after the restarts.
 	u.checkPair()
 }
 
@@ -152,6 +159,7 @@ func TestReplicaOfTakesAnyBoundAddress(t *testing.T) {
 	u.restart(u.master)
 	u.restart(u.replica)
 	u.master.await("redis-cli INFO raft", "raft_voters:2")
+	other := map[*machine]*machine{u.master: u.replica, u.replica: u.master}
 	for _, move := range []struct {
 		at, to *machine
 		words  string
@@ -163,6 +171,7 @@ func TestReplicaOfTakesAnyBoundAddress(t *testing.T) {
 	} {
 		testenv.Contains(t, move.at.must("redis-cli "+move.words), "OK")
 		move.to.await("redis-cli SET test moved", "OK")
+		other[move.to].awaitReadOnly()
 	}
 }
 
