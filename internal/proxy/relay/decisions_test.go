@@ -2,6 +2,8 @@ package relay
 
 import (
 	"bytes"
+	"log/slog"
+	"strings"
 	"testing"
 	"time"
 
@@ -223,5 +225,16 @@ func TestDiscardWithoutMultiKeepsTheWatch(t *testing.T) {
 	s.refuse(errorReply(errNotSent))
 	if !s.state.watching {
 		t.Error("a DISCARD that one server would refuse has ended the watch")
+	}
+}
+
+func TestOnlyAClientThatHasWaitedIsSaidToHaveTimedOut(t *testing.T) {
+	for waited, want := range map[time.Duration]bool{0: false, 50 * time.Millisecond: true} {
+		var log strings.Builder
+		shared := &Shared{Log: slog.New(slog.NewTextHandler(&log, nil))}
+		shared.noteHangUp(time.Unix(1e9, 0), Client{}, waited)
+		if strings.Contains(log.String(), "timeout") != want {
+			t.Errorf("after %v the log has %q", waited, &log)
+		}
 	}
 }

@@ -188,9 +188,13 @@ func (sh *Shared) NoteSlowPipeline(now time.Time, routed bool, c Client) {
 	}
 }
 
+// clientTimeoutMin is below any timeout that a library would have. A client that hangs up sooner never meant to wait,
+// or has only closed its sending side, as nc does.
+const clientTimeoutMin = 10 * time.Millisecond
+
 func (sh *Shared) noteHangUp(now time.Time, c Client, waited time.Duration) {
 	total := sh.Counters.HungUp.Add(1)
-	if sh.hangUpLog.allows(now) {
+	if waited >= clientTimeoutMin && sh.hangUpLog.allows(now) {
 		sh.Log.Warn("a client has hung up on an unanswered write, which can run twice if it is sent again; "+
 			"set the timeout of its library above --timeout", "client", cmp.Or(c.Addr, "local"),
 			"waited", waited.Round(time.Millisecond), "timeout", sh.Timeout, "total", total)
