@@ -92,7 +92,10 @@ func (im *importer) checkSource(ctx context.Context, s *liveSource, relayed bool
 	for _, p := range problems {
 		im.ui.Printf("REFUSED: %s", p)
 	}
-	if len(problems) > 0 {
+	if len(problems) == 1 {
+		return fmt.Errorf("1 problem prevents an import from %s", s.addr())
+	}
+	if len(problems) > 1 {
 		return fmt.Errorf("%d problems prevent an import from %s", len(problems), s.addr())
 	}
 	im.ui.Printf("nothing stands in the way")
