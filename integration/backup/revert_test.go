@@ -283,6 +283,31 @@ func TestRevertOfEveryType(t *testing.T) {
 	testenv.Contains(t, operator.MustRun(t, revert...), "14 keys went back earlier")
 }
 
+// The plan of add-shard names the applications that shards will break.
+func TestToolsDoNotCountAsApplications(t *testing.T) {
+	t.Parallel()
+	c := testcluster.Start(t, testcluster.Options{Nodes: 1})
+	node, dump := c.Leader(), t.TempDir()+"/dump.rdb"
+	app := talk.Dial(t, node.RespAddr)
+	sendLine(t, app, "MSET a:1 good a:2 good")
+	revert := revertOf(t, node.RespAddr, func() { sendLine(t, app, "MSET a:1 bad a:2 bad") })
+	testenv.Contains(t, sendLine(t, app, "REDOUBT SHARDS CLIENTS"), "mset", "127.0.0.1")
+	sendLine(t, app, "CONFIG RESETSTAT")
+	none := sendLine(t, app, "REDOUBT SHARDS CLIENTS")
+	for _, tool := range [][]string{
+		append(revert, "--archive", node.Dir),
+		{"export", dump, "--addr", node.RespAddr},
+		{"import", dump, "--replace", "--addr", node.RespAddr},
+		{"diff", dump, "redis://" + node.RespAddr},
+		{"usage", "redis://" + node.RespAddr},
+	} {
+		operator.MustRun(t, tool...)
+		if got := sendLine(t, app, "REDOUBT SHARDS CLIENTS"); got != none {
+			t.Fatalf("%s has left %s", tool[0], got)
+		}
+	}
+}
+
 func TestRevertOverTLS(t *testing.T) {
 	testenv.FullOnly(t, "TestRevertOfABadDeploy")
 	t.Parallel()

@@ -9,6 +9,7 @@ import (
 	"net"
 	"time"
 
+	"github.com/redoubtdb/redoubt/internal/base/contract/clientuse"
 	"github.com/redoubtdb/redoubt/internal/base/netio/certreload"
 	"github.com/redoubtdb/redoubt/internal/base/netio/network"
 	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
@@ -72,6 +73,29 @@ func Dial(ctx context.Context, addr string, o Options) (*respclient.Conn, error)
 		}
 	}
 	return c, nil
+}
+
+// DialForKeys is Dial followed by Introduce.
+func DialForKeys(ctx context.Context, addr string, o Options) (*respclient.Conn, error) {
+	c, err := Dial(ctx, addr, o)
+	if err != nil {
+		return nil, err
+	}
+	defer closeOnCancel(ctx, c)()
+	if err := Introduce(c); err != nil {
+		return nil, errors.Join(err, c.Close())
+	}
+	return c, nil
+}
+
+// Introduce tells a node that a tool uses the connection, so that add-shard does not report it as an application that
+// will break. It is no error if the user lacks the permission, or the server the command.
+func Introduce(c *respclient.Conn) error {
+	reply, err := c.Do("CLIENT", "SETINFO", "LIB-NAME", clientuse.ToolLibrary)
+	if errcode.OfValue(reply).Is(errcode.MaxClients) {
+		return ReplyError(reply)
+	}
+	return err
 }
 
 func (o Options) logIn(ctx context.Context, c *respclient.Conn, addr, password string) error {

@@ -88,7 +88,7 @@ func (l *shardLink) connect(ctx context.Context, a *clusterclient.Admin, conns i
 		l.addr, l.silent = addr, nil
 	}
 	for len(l.conns) < conns {
-		c, err := clusterclient.Dial(ctx, l.addr, a.Options)
+		c, err := clusterclient.DialForKeys(ctx, l.addr, a.Options)
 		if err != nil {
 			return err
 		}

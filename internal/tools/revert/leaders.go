@@ -80,7 +80,7 @@ const barrierConn = connectionsMax
 // conn returns the connection with a number, and dials it if necessary.
 func (l *leader) conn(ctx context.Context, i int) (*respclient.Conn, error) {
 	if l.conns[i] == nil {
-		conn, err := clusterclient.Dial(ctx, l.addr, l.Admin.Options)
+		conn, err := clusterclient.DialForKeys(ctx, l.addr, l.Admin.Options)
 		if err != nil {
 			return nil, err
 		}

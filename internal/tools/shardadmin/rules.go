@@ -42,7 +42,7 @@ func findCrossingRules(ctx context.Context, a *clusterclient.Admin, report func(
 	if err != nil {
 		return err
 	}
-	conn, err := clusterclient.Dial(ctx, a.Addr, a.Options)
+	conn, err := clusterclient.DialForKeys(ctx, a.Addr, a.Options)
 	if err != nil {
 		return err
 	}

@@ -91,6 +91,7 @@ func (s *Source) Conn(ctx context.Context, addr string) (*Conn, error) {
 		}
 		c.Timeout = clusterclient.ReplyTimeout
 		_, _ = c.Do("CLIENT", "NO-TOUCH", "ON") // Reading all keys should not disturb eviction. Older servers refuse this.
+		_ = clusterclient.Introduce(c.Conn)     // The next command reports a broken connection.
 		s.conns[addr] = c
 	}
 	return s.conns[addr], nil

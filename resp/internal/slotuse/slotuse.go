@@ -51,8 +51,17 @@ func hostOf(client net.Addr) string {
 	return "a Unix socket"
 }
 
+func isTool(s *session.Session) bool {
+	s.Shared.Mu.Lock()
+	defer s.Shared.Mu.Unlock()
+	return s.Shared.LibName == clientuse.ToolLibrary
+}
+
 // CrossSlot counts a call of a command whose keys are in several slots, unless its proxy would split it.
 func (r *Recorder) CrossSlot(s *session.Session, name string) {
+	if isTool(s) {
+		return
+	}
 	if routing := s.Shared.ProxyFor.Routing.Load(); routing != nil && routing.Splits && !s.Txn.Open {
 		switch name {
 		case "mget", "mset", "del", "unlink", "exists", "touch":
@@ -73,7 +82,7 @@ func (r *Recorder) Uses(s *session.Session, spec *command.Spec, args [][]byte) {
 		return
 	}
 	s.UsedKeys = true
-	if s.Proxied() {
+	if s.Proxied() || isTool(s) {
 		return
 	}
 	r.mu.Lock()
@@ -87,10 +96,13 @@ func needsOneShard(s *session.Session, spec *command.Spec) bool {
 }
 
 // AsksForSlots notes the host of a cluster client.
-func (r *Recorder) AsksForSlots(client net.Addr) {
+func (r *Recorder) AsksForSlots(s *session.Session) {
+	if isTool(s) { // It would vouch for the applications on its host.
+		return
+	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.asking.add(client)
+	r.asking.add(s.Addr)
 }
 
 // Refuses notes a client of a standalone or HTTP port that a shard cannot serve.
@@ -121,7 +133,10 @@ func (r *Recorder) Report(connected []*session.Session) (report Report) {
 	r.mu.Unlock()
 
 	for _, s := range connected {
-		if last := s.Shared.LastCmd.Load(); last != nil && !s.Proxied() && (s.Standalone() || needsOneShard(s, last)) {
+		if s.Proxied() || isTool(s) {
+			continue
+		}
+		if last := s.Shared.LastCmd.Load(); last != nil && (s.Standalone() || needsOneShard(s, last)) {
 			using[s.Port].add(s.Addr)
 		}
 	}

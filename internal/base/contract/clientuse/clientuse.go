@@ -10,6 +10,9 @@ import (
 // RefusalSpan is how long a node reports a client that it has refused.
 const RefusalSpan = time.Minute
 
+// ToolLibrary is the lib-name of the connections on which our tools use keys. They follow shards by themselves.
+const ToolLibrary = "redoubt-tools"
+
 // CheckKeyPrefix begins the key of the test write of "redoubt cluster check", which is no application.
 const CheckKeyPrefix = "redoubt:check:"
 

@@ -206,6 +206,6 @@ func (e Env) failover(w *wire.Writer, args [][]byte) {
 // noteSlotsRequest records that a client has asked for the slots. A script's own client has no address.
 func (e Env) noteSlotsRequest() {
 	if e.Session.Addr != nil {
-		e.SlotUse.AsksForSlots(e.Session.Addr)
+		e.SlotUse.AsksForSlots(e.Session)
 	}
 }
