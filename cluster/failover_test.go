@@ -196,6 +196,17 @@ func TestTransferToDeadNode(t *testing.T) {
 	}
 }
 
+func TestLeaderThatIsCutOffDoesNotAcquireLeadership(t *testing.T) {
+	runCluster(t, 3, simtest.Options{}, func(t testing.TB, s *simtest.Sim) {
+		l := s.WaitLeader()
+		testenv.Must(t, l.Node().AcquireLeadership(t.Context()))
+		isolate(s, l)
+		if l.Node().AcquireLeadership(t.Context()) == nil {
+			t.Error("it claims to lead without a majority")
+		}
+	})
+}
+
 // A drained node gives up leadership, even after winning an election, and may lead again once undrained.
 func TestDrain(t *testing.T) {
 	runCluster(t, 3, simtest.Options{}, func(t testing.TB, s *simtest.Sim) {

@@ -14,6 +14,9 @@ func (n *Node) TransferLeadership(ctx context.Context, id string) error {
 
 // AcquireLeadership asks the leader to transfer leadership to this node, and returns once this node serves.
 func (n *Node) AcquireLeadership(ctx context.Context) error {
+	if l := n.serving.Load(); l != nil {
+		return n.readIndex.Confirm(l.id()) // A leader that is cut off may have a successor already.
+	}
 	return n.explainNoLeader(n.members.AcquireLeadership(ctx))
 }
 
