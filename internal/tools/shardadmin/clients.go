@@ -89,8 +89,8 @@ func (o *Operation) checkClients(ctx context.Context, st *slots.Status, chosen [
 		keyspace, _ := o.Info(ctx, o.ForShard(own).Addr, "keyspace") // A user who may not ask is not warned of databases.
 		breaks, unknown = c.brokenByShards(keyspace), c.unknown
 		if hosts := c.proxyHosts(routes); len(hosts) > 0 {
-			o.printf("\nThe proxies at %s keep working, but their applications get CROSSSLOT for keys of several slots.",
-				hostList(hosts))
+			o.printf("\nThe proxies at %s keep working, but their applications get CROSSSLOT for keys of several slots.\n"+
+				"With --split-without-atomicity-or-order, a proxy splits MGET, MSET, DEL and the like.", hostList(hosts))
 		}
 	}
 	if hosts := c.proxyHosts(func(p clientuse.Proxy) bool { return p.SlowPipelines }); len(hosts) > 0 {
