@@ -283,6 +283,32 @@ func TestRevertOfEveryType(t *testing.T) {
 	testenv.Contains(t, operator.MustRun(t, revert...), "14 keys went back earlier")
 }
 
+func TestRevertWithThePermissionsOfTheManual(t *testing.T) {
+	t.Parallel()
+	page, err := os.ReadFile("../../docs/operate/BACKUP.md")
+	testenv.Must(t, err)
+	_, rest, _ := strings.Cut(string(page), "the user needs these permissions:\n`")
+	permissions, _, _ := strings.Cut(rest, "`")
+	n, conn := startArchived(t)
+	sendLine(t, conn, "ACL SETUSER mender on >pw ~a:* "+permissions+"; SELECT 1; SET a:1 good EX 9000")
+	revert := revertOf(t, n.RespAddr, func() { sendLine(t, conn, "MSET a:1 bad a:2 new") })
+	output := operator.MustRun(t, append(revert, "--user", "mender", "--password", "pw")...)
+	if strings.Contains(output, "NOPERM") {
+		t.Error(output)
+	}
+	expectLine(t, conn, "MGET a:1 a:2", "good,")
+}
+
+func TestRevertNamesOnlyUsersWhoseRulesDiffer(t *testing.T) {
+	t.Parallel()
+	n, conn := startArchived(t)
+	sendLine(t, conn, "ACL SETUSER same on +get; ACL SETUSER wider on +get")
+	output := operator.MustRun(t, revertOf(t, n.RespAddr, func() {
+		sendLine(t, conn, "SET a:1 bad; ACL DELUSER same; ACL SETUSER same on +get; ACL SETUSER wider +set")
+	})...)
+	testenv.Contains(t, output, "bring them back:\n  the user wider\n")
+}
+
 // The plan of add-shard names the applications that shards will break.
 func TestToolsDoNotCountAsApplications(t *testing.T) {
 	t.Parallel()

@@ -104,6 +104,15 @@ func (d *definitions) add(shard fsm.Definitions) (differing []string) {
 	return differing
 }
 
+// userRules returns what each user may do. The records of equal users differ between shards, and after a new SETUSER.
+func (d *definitions) userRules() map[string][]string {
+	rules := make(map[string][]string, len(d.users))
+	for name, u := range d.users {
+		rules[name] = u.Rules()
+	}
+	return rules
+}
+
 // divide returns the names that a selection takes, and those that it leaves out.
 func (d *definitions) divide(sel *Selection) (taken, left Names) {
 	side := func(takes bool) *Names {

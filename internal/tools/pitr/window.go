@@ -123,7 +123,7 @@ func (w *Window) Load(ctx context.Context, keys Selection, also map[fsm.ChangedK
 	w.Redefined = slices.Concat(
 		differing("the search index", before.indexes, after.indexes),
 		differing("the function library", before.libraries, after.libraries),
-		differing("the user", before.users, after.users),
+		differing("the user", before.userRules(), after.userRules()),
 	)
 	return err
 }
