@@ -11,6 +11,7 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/text/terminal"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
 	"github.com/redoubtdb/redoubt/internal/clusterclient/errcode"
+	"github.com/redoubtdb/redoubt/internal/clusterclient/retry"
 )
 
 const (
@@ -157,6 +158,21 @@ func (im *importer) replication(ctx context.Context) (map[string]string, error) 
 	return im.Info(ctx, addr, "replication")
 }
 
+// progress is replication for a wait that must outlast the death of a leader, as the import itself does.
+func (im *importer) progress(ctx context.Context) (info map[string]string, err error) {
+	loop := retry.Loop{Patience: clusterclient.LeaderTimeout, Tries: 2, Idempotent: true}
+	err = loop.Run(ctx, func() error {
+		info, err = im.replication(ctx)
+		return err
+	})
+	if err != nil {
+		return nil, fmt.Errorf("%w; %s", err, mayGoOn)
+	}
+	return info, nil
+}
+
+const mayGoOn = "the import may be running all the same; repeat this command to go on"
+
 // mayRemove reports whether the user has agreed to replace all data of the cluster. For files --replace only overwrites
 // matching keys, so an interactive user is asked to confirm it. Scripts get a warning.
 func (im *importer) mayRemove(ctx context.Context) (bool, error) {
@@ -216,6 +232,9 @@ func (im *importer) beginLive(ctx context.Context, s *liveSource) error {
 	if errcode.Is(err, errcode.HoldsData) {
 		return fmt.Errorf("%w; use --remove-all-data to allow that", err)
 	}
+	if err != nil && retry.Judge(err) == retry.Unknown {
+		return fmt.Errorf("%w; %s", err, mayGoOn)
+	}
 	return explainSourceLogin(err)
 }
 
@@ -231,7 +250,7 @@ func (im *importer) awaitSynced(ctx context.Context) error {
 	defer im.ui.Progress.End()
 	problem, since := "", time.Now()
 	for {
-		info, err := im.replication(ctx)
+		info, err := im.progress(ctx)
 		switch {
 		case err != nil:
 			return err
