@@ -1,6 +1,7 @@
 package cluster_test
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"sync/atomic"
@@ -8,6 +9,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/cluster"
+	"github.com/redoubtdb/redoubt/cluster/internal/peerrpc"
 	"github.com/redoubtdb/redoubt/cluster/simtest"
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
@@ -196,15 +198,37 @@ func TestTransferToDeadNode(t *testing.T) {
 	}
 }
 
-func TestLeaderThatIsCutOffDoesNotAcquireLeadership(t *testing.T) {
-	runCluster(t, 3, simtest.Options{}, func(t testing.TB, s *simtest.Sim) {
-		l := s.WaitLeader()
-		testenv.Must(t, l.Node().AcquireLeadership(t.Context()))
-		isolate(s, l)
-		if l.Node().AcquireLeadership(t.Context()) == nil {
-			t.Error("it claims to lead without a majority")
-		}
-	})
+func TestLeaderThatIsCutOffDoesNotClaimToLead(t *testing.T) {
+	for name, claim := range map[string]func(*cluster.Node, context.Context) error{
+		"REPLICAOF NO ONE": (*cluster.Node).AcquireLeadership,
+		"transfer-leader": func(n *cluster.Node, ctx context.Context) error {
+			return n.Admin(ctx, cluster.AdminRequest{Op: cluster.OpTransfer, Node: n.Self().ID})
+		},
+	} {
+		runCluster(t, 3, simtest.Options{}, func(t testing.TB, s *simtest.Sim) {
+			l := s.WaitLeader()
+			testenv.Must(t, claim(l.Node(), t.Context()))
+			isolate(s, l)
+			if claim(l.Node(), t.Context()) == nil {
+				t.Errorf("%s succeeds without a majority", name)
+			}
+		})
+	}
+}
+
+// The caller tries again after ErrLeaderReplaced, which is of no use once its time is up.
+func TestAcquireLeadershipDoesNotWaitForAReplacedLeader(t *testing.T) {
+	for _, id := range []string{"n2", "n3"} {
+		runCluster(t, 3, simtest.Options{}, func(t testing.TB, s *simtest.Sim) {
+			s.WaitConverged()
+			isolate(s, s.WaitLeader())
+			n := s.Member(id).Node()
+			err := n.AcquireLeadership(within(s, time.Minute))
+			if n.Leading() != (err == nil) || err != nil && !errors.Is(err, peerrpc.ErrLeaderReplaced) {
+				t.Errorf("%s leads: %t, and has got %v", id, n.Leading(), err)
+			}
+		})
+	}
 }
 
 // A drained node gives up leadership, even after winning an election, and may lead again once undrained.

@@ -164,6 +164,9 @@ during the transfer, usually for some tens of milliseconds. Clients of the old l
 			if err != nil {
 				return fmt.Errorf("leadership was transferred, but no new leader was found: %w", err)
 			}
+			if to != "" && now.LeaderID != to {
+				return fmt.Errorf("leadership has moved, but %s leads now, and not %s", now.LeaderID, to)
+			}
 			return report(cmd, cluster.OpTransfer, now.LeaderID, "%s leads", now.LeaderID)
 		},
 	}

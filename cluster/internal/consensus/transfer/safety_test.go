@@ -86,14 +86,16 @@ type deposingProbes struct {
 func (p deposingProbes) All(context.Context, time.Duration) { p.l.term = api.Term{} }
 
 func TestTransferWithNothingToDo(t *testing.T) {
+	depose := func(l *leader) { l.cfg.Probes = deposingProbes{l.probes, l} }
 	for name, c := range map[string]struct {
 		change func(*leader)
 		target string
 		want   error
 	}{
-		"to itself":         {func(*leader) {}, "n1", nil},
-		"by a follower":     {func(l *leader) { l.term = api.Term{} }, "n2", command.ErrNotLeader},
-		"deposed meanwhile": {func(l *leader) { l.cfg.Probes = deposingProbes{l.probes, l} }, "n2", nil},
+		"to itself":              {func(*leader) {}, "n1", nil},
+		"by a follower":          {func(l *leader) { l.term = api.Term{} }, "n2", command.ErrNotLeader},
+		"deposed meanwhile":      {depose, "", nil},
+		"deposed, with a target": {depose, "n2", command.ErrNotLeader},
 	} {
 		l := newLeader(t)
 		c.change(l)

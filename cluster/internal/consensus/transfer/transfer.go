@@ -127,6 +127,9 @@ func (c *Coordinator) Transfer(ctx context.Context, id string) error {
 	c.survey(ctx, id)
 	term := c.host.Term()
 	if !term.Serving() {
+		if id != "" { // The successor may be another node.
+			return command.ErrNotLeader
+		}
 		return nil
 	}
 	c.host.PauseWrites(true)

@@ -85,6 +85,9 @@ func (m *Manager) perform(ctx context.Context, req Request) error {
 	case OpDemote:
 		return m.demote(ctx, req.Node)
 	case OpTransfer:
+		if req.Node == m.cfg.Self.ID {
+			return m.host.ConfirmRead() // A leader that is cut off may have a successor already.
+		}
 		return m.cfg.Transfers.Transfer(ctx, req.Node)
 	case OpDrain:
 		return m.drain(ctx, req.Node, true)
@@ -364,7 +367,7 @@ func (m *Manager) AcquireLeadership(ctx context.Context) error {
 	if m.host.Leading() {
 		return nil
 	}
-	if err := m.Admin(ctx, Request{Op: OpTransfer, Node: m.cfg.Self.ID}); err != nil {
+	if err := m.requestTransfer(ctx); err != nil {
 		return err
 	}
 	for !m.host.Leading() {
@@ -373,4 +376,18 @@ func (m *Manager) AcquireLeadership(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// requestTransfer asks the leader to hand over to this node. It does not wait for a silent leader that was replaced.
+func (m *Manager) requestTransfer(ctx context.Context) error {
+	leader, known := m.cfg.RPC.Leader()
+	if !known {
+		return command.ErrLeaderUnknown
+	}
+	body, _ := json.Marshal(Request{Op: OpTransfer, Node: m.cfg.Self.ID}) // A Request always encodes.
+	_, err := m.cfg.RPC.CallLeader(ctx, leader, peerrpc.MethodAdmin, body)
+	if _, now := m.cfg.RPC.LeaderWithID(); serverid.Name(now) == m.cfg.Self.ID {
+		return nil
+	}
+	return err
 }

@@ -262,6 +262,14 @@ func TestForwardedOperationGetsTheSameError(t *testing.T) {
 	}
 }
 
+func TestTransferToTheLeaderNeedsAMajority(t *testing.T) {
+	n := changed(t)
+	n.confirmErr = command.ErrNotConfirmed
+	if err := n.Admin(t.Context(), Request{Op: OpTransfer, Node: "n1"}); err != n.confirmErr {
+		t.Errorf("got %v", err)
+	}
+}
+
 func TestOperationsTakeTurns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := changed(t, unconfigured("n3"))
@@ -303,6 +311,13 @@ func TestLeaderHasItsSuccessorRemoveIt(t *testing.T) {
 
 func TestAcquireLeadership(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
+		winsUnasked := func(n *node) {
+			n.answer = func(transport.Target, []byte) ([]byte, error) {
+				n.follow("n1")
+				n.follows = false
+				return nil, io.EOF
+			}
+		}
 		elected := func(n *node) {
 			n.answer = func(transport.Target, []byte) ([]byte, error) {
 				n.follows = false
@@ -313,10 +328,12 @@ func TestAcquireLeadership(t *testing.T) {
 			given []change
 			want  error
 		}{
-			"it leads":       {nil, nil},
-			"it is elected":  {given(follower("n2"), elected), nil},
-			"it is refused":  {given(follower("n2"), callsFail(io.EOF)), io.EOF},
-			"it never leads": {given(follower("n2")), context.DeadlineExceeded},
+			"it leads":           {nil, nil},
+			"it is elected":      {given(follower("n2"), elected), nil},
+			"it wins unasked":    {given(follower("n2"), winsUnasked), nil},
+			"it knows no leader": {given(follower("")), command.ErrLeaderUnknown},
+			"it is refused":      {given(follower("n2"), callsFail(io.EOF)), io.EOF},
+			"it never leads":     {given(follower("n2")), context.DeadlineExceeded},
 		} {
 			n := changed(t, c.given...)
 			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
