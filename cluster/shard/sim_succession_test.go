@@ -2,12 +2,12 @@ package shard_test
 
 import (
 	"context"
-	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 	"testing"
 	"time"
 
 	"github.com/redoubtdb/redoubt/cluster/simtest"
 	"github.com/redoubtdb/redoubt/fsm/slots"
+	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
 // A node is recovered by mistake. The other shards stay with the original through everyone's elections, and accept the
@@ -21,7 +21,7 @@ func TestSimRecoveryWaitsForTheOriginalsEnd(t *testing.T) {
 			time.Sleep(time.Second) // All members save the routing table.
 			original.Members()[0].Crash()
 			recovered := recoverBeside(c, original, 0)
-			survivor := recovered.Members()[0]
+			survivor := survivorOf(recovered)
 			survivor.Start()
 
 			for _, elects := range []*simtest.Shard{original, other, original} {
@@ -76,18 +76,18 @@ func TestSimRivalRecoveryDisplacesNothing(t *testing.T) {
 				s := chosen.State()
 				return s != nil && s.Recovery != 0 && s.Owned == quarter(moving)
 			}
-			chosen.Members()[0].Start()
+			survivorOf(chosen).Start()
 			other.WaitFor("the recovery to be accepted", 30*time.Second, serves)
 			time.Sleep(2 * time.Second)
 
-			rival.Members()[0].Start()
+			survivorOf(rival).Start()
 			for range 100 {
 				time.Sleep(100 * time.Millisecond)
 				if !serves() {
 					t.Fatal("the rival has displaced the shard")
 				}
 				awaitRoutes(other, original, "the shard and not its rival", time.Millisecond, func(p *slots.ShardInfo) bool {
-					return p.Nodes[0].RespAddr == chosen.Members()[0].Self().RespAddr
+					return p.Nodes[0].RespAddr == survivorOf(chosen).Self().RespAddr
 				})
 			}
 			testenv.Must(t, chosen.WaitLeader().Node().ApplySlots(slots.Step{Op: slots.OpFence}, nil))
@@ -100,14 +100,19 @@ func TestSimRivalRecoveryDisplacesNothing(t *testing.T) {
 }
 
 // recoverBeside recovers a member of a shard, which must be down, while the others go on. It returns the recovered
-// cluster, which has checkers of its own and is not started yet. Its only member has taken that one's addresses.
+// cluster, which has checkers of its own and is not started yet. Its last member has taken that one's addresses.
 func recoverBeside(c *simtest.Shards, original *simtest.Shard, member int) *simtest.Shard {
 	first := original.Members()[member]
-	recovered := c.NewShard(1)
+	recovered := c.NewShard(member + 1) // The survivor needs the name that is on its disk.
 	recovered.CrashAll()
 	recovered.ID = original.ID
-	survivor := recovered.Members()[0]
+	survivor := survivorOf(recovered)
 	survivor.MoveTo(first.Self().RaftAddr, first.Self().RespAddr)
 	recovered.Recover(simtest.Image{survivor: first.Disk().Copy()}, survivor)
 	return recovered
+}
+
+func survivorOf(recovered *simtest.Shard) *simtest.Member {
+	members := recovered.Members()
+	return members[len(members)-1]
 }
