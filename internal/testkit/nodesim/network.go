@@ -237,6 +237,22 @@ type conn struct {
 	lossy  bool // the network has swallowed some of what this end sent
 	// shared is set once this end has asked for streams. If silenced is set, nothing more that it sends arrives.
 	shared, silenced bool
+	// unacknowledgedSince is when this end first sent something after its peer was silenced.
+	unacknowledgedSince time.Time
+}
+
+// retransmissionTimeout is the time without acknowledgements after which Linux sends no new data.
+const retransmissionTimeout = 200 * time.Millisecond
+
+// noteSendLocked silences an end whose peer is silenced, because TCP's acknowledgements are dropped with the data.
+func (c *conn) noteSendLocked() {
+	switch {
+	case !c.peer.silenced:
+	case c.unacknowledgedSince.IsZero():
+		c.unacknowledgedSince = time.Now()
+	case time.Since(c.unacknowledgedSince) > retransmissionTimeout:
+		c.silenced = true
+	}
 }
 
 // segment is the data of one write, or the end of the stream if it has none.
@@ -265,6 +281,7 @@ func (c *conn) sendLocked(data []byte) {
 	onNarrowLink := b.narrow != nil && c.peer.host.machine == b.narrow && c.host.machine != nil
 	tooLarge := onNarrowLink && len(data) > packetBytesMax
 	c.shared = c.shared || c.host.machine == nil && bytes.Contains(data, []byte("\r\nSTREAMS\r\n"))
+	c.noteSendLocked()
 	if tooLarge || c.silenced || b.cutLocked(c.host, c.peer.host) {
 		c.lossy = true
 		return
