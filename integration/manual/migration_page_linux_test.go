@@ -72,7 +72,7 @@ func TestPageMigrationIntoTheGuidesCluster(t *testing.T) {
 	acknowledged := strings.TrimSpace(old.must("touch stop; wait $!; tail -n 1 $log"))
 	testenv.Contains(t, operator.must("new SCARD app"), " "+acknowledged+"\n")
 	old.must("for port in 26380 26381; do redis-cli -h 10.0.0.9 -p $port SENTINEL REMOVE mymaster; done")
-	follow(page)
+	followUpTo("## Prove the migration") // Its command only shows the form of the one that a cutover prints.
 	testenv.Contains(t, operator.must("old SCARD app"), " "+acknowledged+"\n")
 }
 
