@@ -151,9 +151,11 @@ func TestDamageOnAFullDisk(t *testing.T) {
 	writeMarker(c)
 	operator.MustCluster(t, n, "snapshot")
 	filler := filepath.Join(disks[0].dir, "filler")
+	n.Pause() // A node that saw the disk half filled would begin a log segment, and stop if the rest went meanwhile.
 	free, _, err := storage.DiskSpace(n.Dir)
 	testenv.Must(t, err)
 	testenv.Must(t, os.WriteFile(filler, make([]byte, free-256<<10), 0o600))
+	n.Continue()
 	spoil(t, n, "snapshots/*/state") // Not earlier, because the node may take a snapshot while its disk fills up.
 	c.Await("the status says that the snapshot cannot be replaced", func() bool {
 		st, err := other.Status()
