@@ -1,6 +1,7 @@
 package main
 
 import (
+	"os"
 	"testing"
 
 	"github.com/redoubtdb/redoubt/integration/chaos/fault"
@@ -16,6 +17,8 @@ func TestSilentConnectionsAreOnlyAPause(t *testing.T) {
 		return
 	}
 	testenv.Must(t, fault.Enter())
+	// With so few ports, connections of the application share their numbers with those that are silenced.
+	testenv.Must(t, os.WriteFile("/proc/sys/net/ipv4/ip_local_port_range", []byte("40000 40999"), 0))
 	shards, err := fault.Start(t.Context(), fault.Options{
 		Binary: testcluster.Binary(t), Dir: t.TempDir(), Nodes: 1, Standalone: true, Isolated: true,
 	})
@@ -38,8 +41,10 @@ func TestSilentConnectionsAreOnlyAPause(t *testing.T) {
 			for _, port := range ports {
 				testenv.Must(t, node.Silence(port, d))
 			}
-			_, err = testcluster.Ask(addr, "RPUSH", "rare", "job")
-			testenv.Must(t, err)
+			testcluster.Await(t, "a connection gets a port that is not silenced", func() bool {
+				_, err := testcluster.Ask(addr, "RPUSH", "rare", "job")
+				return err == nil
+			})
 			waiter.next("rare job")
 			a.awaitProgress()
 		}

@@ -97,8 +97,8 @@ func (namespaces) drop(at, from *Node, percent int) error {
 	return steps(nft(at, append(rule, "drop")...))
 }
 
-func (namespaces) dropPort(at *Node, field, port string) error {
-	return steps(nft(at, "add", "rule", "inet", nftTable, nftChain, "tcp", field, port, "drop"))
+func (namespaces) dropPort(at, from *Node, field, port string) error {
+	return steps(nft(at, "add", "rule", "inet", nftTable, nftChain, "ip", "saddr", from.ip, "tcp", field, port, "drop"))
 }
 
 func (namespaces) heal(nodes []*Node) error {

@@ -18,8 +18,9 @@ type network interface {
 	clients() *Node
 	// drop makes at discard a percentage (1 to 100) of the packets sent by from, until heal is called.
 	drop(at, from *Node, percent int) error
-	// dropPort makes at discard the TCP packets whose field, sport or dport, has a value, until heal is called.
-	dropPort(at *Node, field, port string) error
+	// dropPort is like drop for all TCP packets whose field, sport or dport, has a value. The port alone would not name
+	// a connection, because those to different hosts may share one.
+	dropPort(at, from *Node, field, port string) error
 	heal(nodes []*Node) error
 }
 
@@ -37,11 +38,11 @@ func (loopback) add(string, int) (ip, resp, raft string, err error) {
 	return "127.0.0.1", resp, raft, err
 }
 
-func (loopback) clients() *Node                           { return &Node{ID: clientsID} }
-func (loopback) remove(string) error                      { return nil }
-func (loopback) enter(_ *Node, command []string) []string { return command }
-func (loopback) heal([]*Node) error                       { return nil }
-func (loopback) dropPort(*Node, string, string) error     { return errNoNamespaces }
-func (loopback) drop(*Node, *Node, int) error             { return errNoNamespaces }
+func (loopback) clients() *Node                              { return &Node{ID: clientsID} }
+func (loopback) remove(string) error                         { return nil }
+func (loopback) enter(_ *Node, command []string) []string    { return command }
+func (loopback) heal([]*Node) error                          { return nil }
+func (loopback) dropPort(*Node, *Node, string, string) error { return errNoNamespaces }
+func (loopback) drop(*Node, *Node, int) error                { return errNoNamespaces }
 
 var errNoNamespaces = errors.New("the nodes share loopback: nothing can be cut")

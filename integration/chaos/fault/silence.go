@@ -34,10 +34,10 @@ func ClientPorts(ctx context.Context, addr string) (ports []string, err error) {
 // has forgotten it.
 func (n *Node) Silence(port string, d Direction) (err error) {
 	if d&ToNode != 0 {
-		err = n.c.net.dropPort(n, "sport", port)
+		err = n.c.net.dropPort(n, n.c.net.clients(), "sport", port)
 	}
 	if d&ToClient != 0 && err == nil {
-		err = n.c.net.dropPort(n.c.net.clients(), "dport", port)
+		err = n.c.net.dropPort(n.c.net.clients(), n, "dport", port)
 	}
 	return err
 }
