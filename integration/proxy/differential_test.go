@@ -301,3 +301,27 @@ func TestShardsBehaveAsOneServer(t *testing.T) {
 		})
 	}
 }
+
+// The keys a and b are at different shards.
+func TestSettingReachesAllShardsAfterItsUserHasLeft(t *testing.T) {
+	t.Parallel()
+	s := testcluster.StartShards(t, 2, smallShard)
+	for _, shard := range s.All {
+		shard.Do("ACL", "SETUSER", "reader", "on", ">pass", "~*", "&*", "+@all", "-select")
+	}
+	p := s.All[0].StartProxy()
+	dial(t, p.Addr).expect("SELECT 1; SET a 1; SET b 2", "OK; OK; OK")
+
+	queuer := dial(t, p.Addr)
+	queuer.expect("MULTI; AUTH reader pass; SELECT 1; EXEC", "OK; QUEUED; QUEUED; OK OK")
+	queuer.expect("GET a; GET b; ACL WHOAMI", "1; 2; reader")
+
+	for _, keys := range [][2]string{{"a", "b"}, {"b", "a"}} {
+		for _, hold := range []string{"SSUBSCRIBE", "WATCH"} {
+			c := dial(t, p.Addr)
+			c.exchange([]string{"HELLO", "3"}, []string{hold, keys[0]}, []string{"GET", keys[1]})
+			c.expect("SELECT 1; AUTH reader pass; GET a; GET b", "OK; OK; 1; 2")
+			c.expect("MULTI; EXISTS "+keys[0]+"; EXEC", "OK; QUEUED; 1")
+		}
+	}
+}

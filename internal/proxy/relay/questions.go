@@ -71,7 +71,9 @@ func (s *Session) restoreState() {
 			s.ask(askRestore, login)
 		}
 	}
-	if !s.replaysLogins {
+	// A refused setting costs the connection, and with it any subscription or watch.
+	replaceable := !s.state.pinned() && !s.state.watchesHere() && s.node.leftWatch == 0
+	if replaceable && !s.replaysLogins {
 		logIn(s.state.login, s.state.loginRevision)
 	}
 	for _, setting := range s.state.settings {

@@ -91,6 +91,9 @@ func (st *state) onlySubscribes() bool { return !st.resp3 && st.subscribed != [3
 // movable reports whether nothing is lost if the connection moves to another node.
 func (st *state) movable() bool { return !st.pinned() && !st.watching }
 
+// watchesHere reports whether keys are watched on the upstream that the Session holds.
+func (st *state) watchesHere() bool { return st.watching && !st.watchLost && !st.watchAway }
+
 // leaveTransaction records that the node has forgotten the queue and the watched keys.
 func (st *state) leaveTransaction() {
 	st.txn.atNode = false
@@ -177,6 +180,7 @@ func (st *state) noteQueue(reply []byte) {
 	if len(st.txn.settings) == 0 {
 		return
 	}
+	before := st.profile
 	replies := elementsOf(reply)
 	for _, queued := range st.txn.settings {
 		switch {
@@ -185,6 +189,12 @@ func (st *state) noteQueue(reply []byte) {
 			st.noteSetting(queued.name, argsOf(queued.command))
 		case queued.name == "hello":
 			st.noteFailedHello(argsOf(queued.command), replies[queued.index])
+		}
+	}
+	// The whole queue has run with the permissions of the user who sent it, even if it has logged in as another.
+	for i := range st.settings {
+		if made := &st.settings[i]; made.revision > before.revision {
+			made.login, made.loginRevision = before.login, before.loginRevision
 		}
 	}
 }

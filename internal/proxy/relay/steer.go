@@ -122,7 +122,7 @@ func (s *Session) leaveUpstream() {
 		s.ask(askIgnored, discardCommand)
 		st.leaveTransaction()
 	}
-	if st.watching && !st.watchLost && !st.watchAway {
+	if st.watchesHere() {
 		st.watchAway = true
 		st.watchNumber++
 		s.node.leftWatch = st.watchNumber
@@ -200,12 +200,17 @@ func (s *Session) steer(now time.Time) bool {
 	if s.steered == 0 {
 		return false
 	}
-	// These commands go to the owner of the watched keys, so the keys have moved, or their node is lost.
-	if k := s.in.calls()[0].kind; s.state.watchAway && (s.state.txn.open || k == kindMulti || k == kindControl) {
+	if s.state.watchAway && s.headFollowsWatch() { // The keys have moved, or their node is lost.
 		s.state.watchAway = false
 		s.state.watchLost = true
 	}
 	return true
+}
+
+// headFollowsWatch reports whether the first command goes to the owner of the watched keys.
+func (s *Session) headFollowsWatch() bool {
+	head := s.in.calls()[0]
+	return s.state.txn.open || head.kind == kindMulti || head.is("watch") && len(argsOf(s.in.head())) > 1
 }
 
 // steeredCalls returns the commands that may go into the next round trip.

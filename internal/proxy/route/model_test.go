@@ -109,13 +109,21 @@ func (c *modelConn) run() string {
 	case "SELECT":
 		c.db = args[1]
 	case "WATCH":
+		if len(args) == 1 {
+			return "-ERR wrong number of arguments\r\n"
+		}
 		if refusal := c.checkSlots(args); refusal != "" {
 			return refusal
 		}
 		c.watched[args[1]] = c.world.values[args[1]]
 	case "MULTI":
 		c.queue = [][]string{}
-	case "DISCARD", "UNWATCH":
+	case "DISCARD":
+		if c.queue == nil {
+			return "-ERR DISCARD without MULTI\r\n"
+		}
+		c.endTransaction()
+	case "UNWATCH":
 		c.endTransaction()
 	case "EXEC":
 		defer c.endTransaction()

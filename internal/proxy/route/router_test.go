@@ -64,6 +64,28 @@ func TestWatch(t *testing.T) {
 	}
 }
 
+func TestWatchOutlastsAnErrorAtAnotherShard(t *testing.T) {
+	for _, mistake := range []string{"DISCARD", "WATCH"} {
+		w, client, _, _ := twoShards(t)
+		client.do("WATCH b, APPEND a x, "+mistake, "+OK x -ERR*")
+		client.do("MULTI, APPEND b 1, EXEC", "+OK +QUEUED 1")
+
+		client.do("WATCH b, GET a, "+mistake, "+OK x -ERR*")
+		w.values["b"] = "changed"
+		client.do("MULTI, APPEND b 1, EXEC", "+OK +QUEUED nil")
+	}
+}
+
+func TestWatchDoesNotReturnWithItsSlot(t *testing.T) {
+	w, client, a, b := twoShards(t)
+	client.do("WATCH b", "+OK")
+	w.move("b", a)
+	client.do("WATCH b", "+OK")
+	w.move("b", b)
+	w.publish()
+	client.do("MULTI, APPEND b 1, EXEC", "+OK +QUEUED nil")
+}
+
 func TestWaitsFollowTheirSlot(t *testing.T) {
 	w, client, a, b := twoShards(t)
 	client.send("BLPOP b 60")
@@ -252,6 +274,13 @@ func TestScriptIsProvidedWhereverItIsCalled(t *testing.T) {
 	client.do(call+"a, "+call+"b", "+OK +OK")
 	w.move("b", w.addShard())
 	client.do(call+"a, "+call+"b", "+OK +OK")
+}
+
+func TestScriptIsKnownFromItsPlaceInAPipeline(t *testing.T) {
+	w, client, _, _ := twoShards(t)
+	w.cluster.Shared.Order = relay.BySlot
+	call := "EVALSHA " + digestOf("s") + " 1 b"
+	client.do(call+", EVAL s 1 a, "+call, "-NOSCRIPT* +OK +OK")
 }
 
 func TestOrderOfPipelines(t *testing.T) {

@@ -61,7 +61,7 @@ func (r *Router) scatterSlot(now time.Time, c relay.Call) int {
 		if r.cluster.Shared.Order != relay.Split || step == 0 || (len(c.Args())-1)%step != 0 {
 			return command.NoSlot
 		}
-	case len(r.missingScripts(now, run{shard: r.shardFor(t), scripts: appendScript(nil, c)})) > 0:
+	case r.mayLackScript(now, r.shardFor(t), c): // Its reply depends on its order with an EVAL at another shard.
 		return command.NoSlot
 	}
 	return t.slot

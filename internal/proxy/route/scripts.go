@@ -186,6 +186,13 @@ func (r *Router) missingScripts(now time.Time, next run) (missing []placedScript
 	return missing
 }
 
+// mayLackScript reports whether a command calls a script that is not known to be at a shard.
+func (r *Router) mayLackScript(now time.Time, shard Shard, c relay.Call) bool {
+	return slices.ContainsFunc(appendScript(nil, c), func(id scriptID) bool {
+		return !r.cluster.scripts.isPlaced(now, placedScript{id, shard, r.main.User()})
+	})
+}
+
 // noScript is the reply to SCRIPT EXISTS of a shard that lacks the script.
 const noScript = "*1\r\n:0\r\n"
 
