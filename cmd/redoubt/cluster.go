@@ -157,17 +157,11 @@ during the transfer, usually for some tens of milliseconds. Clients of the old l
 		Example: "  redoubt cluster transfer-leader\n  redoubt cluster transfer-leader --to n2",
 		Args:    argAsFlag("to"),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if err := clusteradmin.Perform(cmd.Context(), a, cluster.OpTransfer, to); err != nil {
+			leader, err := clusteradmin.Transfer(cmd.Context(), a, to)
+			if err != nil {
 				return err
 			}
-			now, err := a.AwaitLeader(cmd.Context())
-			if err != nil {
-				return fmt.Errorf("leadership was transferred, but no new leader was found: %w", err)
-			}
-			if to != "" && now.LeaderID != to {
-				return fmt.Errorf("leadership has moved, but %s leads now, and not %s", now.LeaderID, to)
-			}
-			return report(cmd, cluster.OpTransfer, now.LeaderID, "%s leads", now.LeaderID)
+			return report(cmd, cluster.OpTransfer, leader, "%s leads", leader)
 		},
 	}
 	cmd.Flags().StringVar(&to, "to", "", "`ID` of the new leader (default: the cluster chooses)")

@@ -43,17 +43,45 @@ func happened(op, node string, before, now *cluster.ClusterStatus) bool {
 // idempotent, so one is retried if its reply was lost and the cluster does not show its effect, or if it was refused
 // during a leader change.
 func Perform(ctx context.Context, a *clusterclient.Admin, op, node string) error {
-	words := []string{"REDOUBT", "ADMIN", op}
-	if node != "" {
-		words = append(words, node)
-	}
 	before, err := a.AwaitLeader(ctx)
 	if err != nil {
 		return fmt.Errorf("%s: %w", op, err)
 	}
+	return perform(ctx, a, op, node, before)
+}
+
+// Transfer moves the leadership to a node, or to any other if to is empty. It returns the leader that it has then seen.
+func Transfer(ctx context.Context, a *clusterclient.Admin, to string) (string, error) {
+	before, err := a.AwaitLeader(ctx)
+	if err != nil {
+		return "", fmt.Errorf("%s: %w", cluster.OpTransfer, err)
+	}
+	if err := perform(ctx, a, cluster.OpTransfer, to, before); err != nil {
+		return "", err
+	}
+	done := func(now *cluster.ClusterStatus) bool { return happened(cluster.OpTransfer, to, before, now) }
+	now, err := a.AwaitStatus(ctx, clusterclient.LeaderTimeout, func(now *cluster.ClusterStatus) bool {
+		return done(now) || now.Term > before.Term
+	})
+	switch {
+	case err != nil:
+		return "", fmt.Errorf("leadership was transferred, but no new leader was found: %w", err)
+	case done(now):
+		return now.LeaderID, nil
+	case to == "":
+		return "", fmt.Errorf("%s has given up leadership, but leads again", now.LeaderID)
+	}
+	return "", fmt.Errorf("leadership has moved, but %s leads now, and not %s", now.LeaderID, to)
+}
+
+func perform(ctx context.Context, a *clusterclient.Admin, op, node string, before *cluster.ClusterStatus) error {
+	words := []string{"REDOUBT", "ADMIN", op}
+	if node != "" {
+		words = append(words, node)
+	}
 	last, addr := before, a.Addr
 	loop := retry.Loop{Tries: operationTries, Idempotent: true}
-	err = loop.Run(ctx, func() error {
+	err := loop.Run(ctx, func() error {
 		_, err := a.Do(ctx, addr, words...)
 		if err == nil {
 			return nil
@@ -73,7 +101,7 @@ func Perform(ctx context.Context, a *clusterclient.Admin, op, node string) error
 		if viewErr != nil {
 			return retry.Final(fmt.Errorf("%w; checking the result also failed: %w", err, viewErr))
 		}
-		if leaving && op == cluster.OpTransfer && happened(op, node, before, now) {
+		if op == cluster.OpTransfer && happened(op, node, before, now) {
 			return nil // Another try could move the leadership back.
 		}
 		// A refusal is final unless the leader changes, or the node has just started and did not know it yet.

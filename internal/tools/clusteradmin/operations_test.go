@@ -84,6 +84,7 @@ func TestOperationWhoseAnswerIsLost(t *testing.T) {
 			move(f)
 			return "+OK\r\n"
 		}, 2, ""},
+		{"it happened after its timeout", func(f *fakeCluster) string { move(f); return "-ERR no answer in time\r\n" }, 1, ""},
 		{"another transfer succeeds", func(f *fakeCluster) string { move(f); return handingOver }, 1, ""},
 		{"another transfer fails", func(f *fakeCluster) string {
 			if f.asked == 1 {
@@ -118,6 +119,28 @@ func TestRefusedDrainSaysWhatItLeaves(t *testing.T) {
 		err := Perform(t.Context(), &clusterclient.Admin{Addr: f.addrs["n1"]}, cluster.OpDrain, "n1")
 		if err == nil || strings.Contains(err.Error(), "marked as drained, but still leads") != (marked != "") {
 			t.Errorf("with %q marked: %v", marked, err)
+		}
+	}
+}
+
+func TestTransferGoesByTheWinner(t *testing.T) {
+	for _, tc := range []struct{ to, winner, want string }{
+		{"", "n2", "n2"},
+		{"n2", "n2", "n2"},
+		{"", "n1", "n1 has given up leadership, but leads again"},
+		{"n2", "n1", "leadership has moved, but n1 leads now, and not n2"},
+	} {
+		f := newFakeCluster(t, func(f *fakeCluster) string {
+			f.leader = tc.winner
+			f.term++
+			return "+OK\r\n"
+		})
+		got, err := Transfer(t.Context(), &clusterclient.Admin{Addr: f.addrs["n1"]}, tc.to)
+		if err != nil {
+			got = err.Error()
+		}
+		if got != tc.want {
+			t.Errorf("%+v: got %q", tc, got)
 		}
 	}
 }
