@@ -87,12 +87,15 @@ func (w *world) must(err error) {
 // printsTrace shows the trace as it grows, so that a panic does not take it along.
 var printsTrace = os.Getenv("REDOUBT_SIM_LOG") != ""
 
+// ownPID is part of the error about a locked directory. Like the root, it differs between two runs of one seed.
+var ownPID = fmt.Sprintf("(pid %d)", os.Getpid())
+
 func (w *world) notef(format string, args ...any) {
 	line := fmt.Sprintf("%8.3f ", time.Since(w.began).Seconds()) + fmt.Sprintf(format, args...)
 	w.traceMu.Lock()
 	defer w.traceMu.Unlock()
 	w.trace = append(w.trace, line)
-	replay.Notef("%s", strings.ReplaceAll(line, w.root, ""))
+	replay.Notef("%s", strings.ReplaceAll(strings.ReplaceAll(line, w.root, ""), ownPID, ""))
 	if printsTrace {
 		_, _ = os.Stderr.WriteString(line + "\n")
 	}

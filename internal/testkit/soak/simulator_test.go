@@ -39,6 +39,7 @@ func TestSeedRepeats(t *testing.T) {
 	}
 	for name, scenario := range map[string]string{
 		"the path of an archive":    "expiring/false/recover-running:follower/false/0/false/494079/45",
+		"the ID of the process":     "sites/true/clone:first,remove:follower/false/0/false/867031/45",
 		"the memory of the process": "outgrown/true/reshard:first/false/0/false/10491/8",
 	} {
 		t.Run(name+" does not show", func(t *testing.T) {
