@@ -180,11 +180,14 @@ check-race: test-deps
 unit-other-platforms:
 	$(GO_TEST) $(NORMAL_GC) $$(scripts/other-platforms.sh)
 
+# With the detector, more nodes at once would starve two cores and miss their own timeouts.
+FEW_RACED_NODES := -parallel 3 -worlds 2
 unit-race:
 	$(GO_TEST) $(NORMAL_GC) -tags portable -run $(call marked,portable) ./resp
 	$(if $(SHORT),,$(S3_SERVER)) $(GO_RACE) $(RACED_PACKAGES)
 	$(GO_RACE) -run $(call marked,race) $(PARTLY_RACED)
-	$(if $(SHORT),,$(GO_RACE) -skip $(call marked,race harness workaround) ./cluster ./cmd/redoubt)
+	$(if $(SHORT),,$(GO_RACE) -skip $(call marked,race harness workaround) ./cluster)
+	$(if $(SHORT),,$(GO_RACE) -skip $(call marked,race) ./cmd/redoubt $(FEW_RACED_NODES))
 	$(if $(SHORT),,$(GO_RACE) -short ./cluster/shard ./resp/internal/commands/... ./internal/tools/clusteradmin)
 
 # Tests leave cores idle. The compiler and the linters use them at the lowest priority, so that they delay no test.

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"flag"
 	"maps"
 	"os"
 	"regexp"
@@ -93,7 +94,7 @@ func TestEveryCommandHasRowForFirstAddress(t *testing.T) {
 func TestFirstAddress(t *testing.T) {
 	t.Parallel()
 	var all sync.WaitGroup // These mostly wait, so they do not take the places of parallel tests.
-	running := make(chan struct{}, worldsAtOnce)
+	running := make(chan struct{}, *worldsAtOnce)
 	for _, f := range faults {
 		for name, track := range tracks {
 			running <- struct{}{}
@@ -107,7 +108,9 @@ func TestFirstAddress(t *testing.T) {
 }
 
 // More at once would starve two cores, and the commands would take slow nodes for dead ones.
-const worldsAtOnce, rowsAtOnce = 8, 4
+var worldsAtOnce = flag.Int("worlds", 8, "how many clusters TestFirstAddress runs at once")
+
+const rowsAtOnce = 4
 
 func (k track) run(t *testing.T, f fault) {
 	w := newWorld(t, f, k.members)
