@@ -101,7 +101,8 @@ func perform(ctx context.Context, a *clusterclient.Admin, op, node string, befor
 		if viewErr != nil {
 			return retry.Final(fmt.Errorf("%w; checking the result also failed: %w", err, viewErr))
 		}
-		if op == cluster.OpTransfer && happened(op, node, before, now) {
+		mayHaveMoved := leaving || now.Term != before.Term
+		if mayHaveMoved && op == cluster.OpTransfer && happened(op, node, before, now) {
 			return nil // Another try could move the leadership back.
 		}
 		// A refusal is final unless the leader changes, or the node has just started and did not know it yet.

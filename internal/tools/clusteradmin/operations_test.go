@@ -144,3 +144,11 @@ func TestTransferGoesByTheWinner(t *testing.T) {
 		}
 	}
 }
+
+// A leader that cannot confirm its leadership may still name itself in its status.
+func TestRefusedTransferToTheLeaderFails(t *testing.T) {
+	f := newFakeCluster(t, func(*fakeCluster) string { return "-ERR refused: no\r\n" })
+	if leader, err := Transfer(t.Context(), &clusterclient.Admin{Addr: f.addrs["n1"]}, "n1"); err == nil {
+		t.Errorf("it says that %s leads", leader)
+	}
+}
