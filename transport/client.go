@@ -125,7 +125,7 @@ func (t *Transport) connTo(to Target) (*clientConn, error) {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.conn != nil {
+	if p.conn != nil && !p.conn.closeIfOutdated() {
 		return p.conn, nil
 	}
 	if time.Now().Before(p.retryAt) {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -24,6 +25,8 @@ type clientConn struct {
 	out  *writeQueue
 	peer Identity      // set before reading starts
 	done chan struct{} // closed by run to stop sweep
+	// unjoined is the stream, if it was dialed to another shard while this node had no cluster id.
+	unjoined atomic.Pointer[stream]
 
 	mu      sync.Mutex
 	calls   map[uint64]call // nil after failAll
@@ -48,8 +51,12 @@ func (c *clientConn) run() {
 	t := c.p.t
 	defer close(c.done)
 	t.wg.Go(c.sweep)
+	unjoined := c.p.to.Shard && t.cfg.Self().ClusterID == ""
 	s, err := t.dial(t.ctx, c.p.to, c.p.to.purpose(), t.cfg.HandshakeTimeout)
 	if err == nil {
+		if unjoined {
+			c.unjoined.Store(s)
+		}
 		c.peer = s.peer
 		c.p.connected()
 		c.out.attach(s)
@@ -67,6 +74,17 @@ func (c *clientConn) run() {
 	c.p.disconnected(c, err)
 	c.failAll(err)
 	c.out.close(err)
+}
+
+// closeIfOutdated closes a connection to another shard if this node has joined a cluster since it dialed, and reports
+// whether it did. The peer knows a caller's shard only from the handshake, so it would refuse our calls for good.
+func (c *clientConn) closeIfOutdated() bool {
+	s := c.unjoined.Load()
+	if s == nil || c.p.t.cfg.Self().ClusterID == "" {
+		return false
+	}
+	_ = s.Close()
+	return true
 }
 
 // read completes calls until the connection ends.

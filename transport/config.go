@@ -42,7 +42,7 @@ const (
 //   - Our own NodeID and Instance mean that we reached ourselves, through a wrong address or a relay.
 //
 // A connection keeps the identities from its handshake. When the result of Self or Verify changes, for example after a
-// node is removed, call Drop to force new handshakes.
+// node is removed, call Drop to force new handshakes. A node that has joined a cluster redials other shards by itself.
 type Identity struct {
 	ClusterID string // empty until the node joins a cluster
 	NodeID    string
@@ -89,7 +89,8 @@ type Config struct {
 	// AllowInsecure permits a non-loopback Listen with neither Secret nor TLS.
 	AllowInsecure bool
 
-	// Self returns this node's identity. It is called concurrently for each handshake, possibly before Listen returns.
+	// Self returns this node's identity. It is called concurrently for each handshake, possibly before Listen returns,
+	// and for some calls to other shards.
 	Self func() Identity
 	// Verify, if set, decides whether to accept an authenticated peer. It is called concurrently, on both sides of each
 	// handshake, and on the dialer even if the peer has refused it. An error closes the connection, and the peer

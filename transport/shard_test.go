@@ -1,8 +1,10 @@
 package transport
 
 import (
+	"errors"
 	"io"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -53,5 +55,35 @@ func TestShardCallToOldBuild(t *testing.T) {
 	wantErr(t, err, ErrNoShards, "version without shards")
 	if !NeverSent(err) {
 		t.Error("the call counts as possibly sent")
+	}
+}
+
+// Other shards refuse the moves and messages of a node whose handshake names no cluster.
+func TestShardLearnsThatCallerHasJoined(t *testing.T) {
+	var cluster atomic.Value
+	cluster.Store("")
+	a := startNode(t, "a", func(c *Config) {
+		c.Self = func() Identity { return Identity{ClusterID: cluster.Load().(string), NodeID: "a"} }
+	})
+	var handshakes atomic.Int32
+	b := startNode(t, "b", func(c *Config) { c.OnShardCall = func(Identity) { handshakes.Add(1) } })
+	b.Handle(ShardMethodMin, func(peer Identity, _ []byte) ([]byte, error) { return []byte(peer.ClusterID), nil })
+	b.Handle(ShardMethodMin+1, b.handlers[methodBlock].Load().slow)
+	inFlight := make(chan error, 1)
+	a.Go(Target{Addr: b.Addr(), Shard: true}, ShardMethodMin+1, nil, time.Time{},
+		func(_ []byte, _ Identity, err error) { inFlight <- err })
+	<-b.entered
+
+	for _, id := range []string{"", "c2", "c2"} {
+		cluster.Store(id)
+		if seen, err := callShard(t, a, b, ShardMethodMin); err != nil || string(seen) != id {
+			t.Fatalf("a node of cluster %q was seen as one of %q: %v", id, seen, err)
+		}
+	}
+	if n := handshakes.Load(); n != 2 {
+		t.Errorf("%d handshakes, want one for each identity", n)
+	}
+	if err := <-inFlight; !errors.Is(err, ErrLost) || NeverSent(err) {
+		t.Errorf("the outcome of the call in flight must be unknown, got %v", err)
 	}
 }
