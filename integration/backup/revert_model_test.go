@@ -49,6 +49,7 @@ var rareSeeds = []uint64{
 	501838, // So does a flush.
 	500676, // A swap brings back the earlier values.
 	500118, // A series loses the source of its rule, and is then created again.
+	1261,   // A series loses that source after the window, which is a conflict.
 }
 
 // Each seed is a history and a revert of its window, which must end as the model says.

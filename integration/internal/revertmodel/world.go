@@ -125,8 +125,14 @@ func (w *World) Apply(s Step) []Key {
 		w.lapses++
 		maps.DeleteFunc(w.Data, func(_ Key, v Value) bool { return !v.at(w.lapses).exists })
 	}
+	fed := w.fedSeries()
 	for _, c := range s.Calls {
 		change.run(c)
+	}
+	for _, k := range fed {
+		if !slices.Contains(w.fedSeries(), k) {
+			w.written[k] = true // The loss of its rule changes a series after the window as it does within it.
+		}
 	}
 	for _, k := range change.keys {
 		w.written[k] = true
@@ -160,10 +166,18 @@ func (w *World) takeBack(keys []Key) {
 // Probe returns samples that close the open bucket of each rule that is in force, which shows the bucket's sum.
 func (w *World) Probe() (steps []Step) {
 	const late = "100000"
-	for db := range Databases {
-		if w.Data[Key{db, rawSeries}].linked && w.Data[Key{db, sumSeries}].linked {
-			steps = append(steps, plain(db, "TS.ADD", rawSeries, late, "1"))
-		}
+	for _, k := range w.fedSeries() {
+		steps = append(steps, plain(k.DB, "TS.ADD", rawSeries, late, "1"))
 	}
 	return steps
+}
+
+// fedSeries returns the destinations of the rules that are in force.
+func (w *World) fedSeries() (keys []Key) {
+	for db := range Databases {
+		if w.Data[Key{db, rawSeries}].linked && w.Data[Key{db, sumSeries}].linked {
+			keys = append(keys, Key{db, sumSeries})
+		}
+	}
+	return keys
 }
