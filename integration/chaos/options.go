@@ -28,6 +28,7 @@ type options struct {
 	rate, clients     int
 	memoryMiB         int64
 	dir, binary       string
+	toolBinary        string
 	control           string
 	flags             []string // server flags
 	replayArgs        []string // the flags that reproduce this run, including the seed
@@ -61,6 +62,7 @@ func parseOptions(args []string, errOut io.Writer) (options, error) {
 	fs.BoolVar(&o.evicts, "evict", false, "make the nodes a small cache that evicts; only the workload "+workload.WriteBehind+" runs")
 	fs.StringVar(&o.dir, "o", "", "`directory` for logs and histories (default: a temporary one, kept on failure)")
 	fs.StringVar(&o.binary, "binary", "", "redoubt binary to test instead of a fresh build")
+	fs.StringVar(&o.toolBinary, "tool-binary", "", "absolute `path` of another binary for the operator's commands")
 	fs.StringVar(&o.control, "control", "", "a negative control: "+strings.Join(controlNames(), ", "))
 	if err := fs.Parse(args); err != nil {
 		return o, err

@@ -84,7 +84,7 @@ func (r *run) do(ctx, after context.Context) (err error) {
 	}
 	r.shards, err = fault.Start(after, fault.Options{
 		Binary: r.o.binary, Dir: r.o.dir, Nodes: r.o.nodes, Shards: r.o.shards, Tags: r.o.tags(), Flags: r.o.flags,
-		Zones:      r.o.zones(),
+		Zones: r.o.zones(), ToolBinary: r.o.toolBinary,
 		Standalone: r.o.standalone(), Secured: r.o.secured(),
 		Isolated: fault.Inside(), Disk: fault.DiskFor(r.kinds), MemoryLimit: r.o.memoryMiB << 20, Log: r.logf,
 	})

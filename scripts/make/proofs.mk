@@ -53,10 +53,11 @@ chaos: ## faults and checked workloads on real processes for CHAOS_MINUTES; with
 
 # With the tag moveitems every item moves after every entry (docs/adr/0063). The race detector also turns on checkptr.
 # Both together make a node too slow for real time, so chaos runs once with all moves and once with the detector and fewer.
+# The operator's commands get a plain build, because a revert replays the whole history three times.
 MOVING_CHECKPTR := -tags moveitems -gcflags='./fsm/...=-d=checkptr'
 MOVING_CHAOS     = $(GO) run ./integration/chaos -binary "$(CURDIR)/bin/redoubt-moving" -memory 0 -rate 100 \
-	-minutes $(CHAOS_MINUTES) $(CHAOS_FLAGS)
-test-moves: ## the state machine's tests, the simulation and chaos while items keep moving, with the race detector
+	-tool-binary "$(CURDIR)/bin/redoubt" -minutes $(CHAOS_MINUTES) $(CHAOS_FLAGS)
+test-moves: build ## the state machine's tests, the simulation and chaos while items keep moving, with the race detector
 	$(GO_TEST) $(MOVING_CHECKPTR) -run $(call marked,checkptr) ./fsm
 	CGO_ENABLED=1 $(GO_TEST) -tags moveitems -race $(RACE_OVERLAY) -skip $(call marked,checkptr) \
 	./fsm ./fsm/store ./cluster ./cluster/shard

@@ -22,6 +22,8 @@ const secret = "the nodes of one chaos run"
 type Options struct {
 	// Binary is the program under test, Dir the directory for data and logs.
 	Binary, Dir string
+	// ToolBinary runs the operator's commands. It defaults to Binary.
+	ToolBinary string
 	// Nodes is the size of each shard, which faults may change temporarily.
 	Nodes int
 	// Shards is the number of shards. Up to 1 means a cluster without other shards.

@@ -2,6 +2,7 @@ package fault
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -159,7 +160,8 @@ func (n *Node) startOverUnlessBack() error {
 
 // command runs the program beside a node, as an operator on its host would.
 func (n *Node) command(ctx context.Context, args ...string) error {
-	words := n.c.net.enter(n, slices.Concat([]string{n.c.o.Binary}, args, n.c.shards.ToolFlags()))
+	binary := cmp.Or(n.c.o.ToolBinary, n.c.o.Binary)
+	words := n.c.net.enter(n, slices.Concat([]string{binary}, args, n.c.shards.ToolFlags()))
 	out, err := exec.CommandContext(ctx, words[0], words[1:]...).CombinedOutput()
 	if err != nil {
 		return fmt.Errorf("%q: %w: %s", args, err, bytes.TrimSpace(out))
