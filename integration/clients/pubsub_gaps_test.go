@@ -94,9 +94,10 @@ func TestSnapshotClosesListeners(t *testing.T) {
 	})
 	behind.Continue()
 	behind.AwaitCaughtUp()
-	if !strings.Contains(behind.Log(), "a snapshot has replaced") {
-		t.Fatal("the follower has caught up without a snapshot")
-	}
+	// INFO shows the index as soon as the state is loaded, which is a moment before the node logs that.
+	c.Await("the follower has caught up by a snapshot", func() bool {
+		return strings.Contains(behind.Log(), "a snapshot has replaced")
+	})
 	again := subscribe(t, behind, "SUBSCRIBE", "news")
 	talk.MustDo(t, leader, "PUBLISH", "news", "after")
 	again.await(c, "news after")

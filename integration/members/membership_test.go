@@ -243,9 +243,9 @@ func TestStateWinsOverFlags(t *testing.T) {
 	lead.Flags = []string{"--join", follower.RespAddr}
 	lead.Restart()
 	c.AwaitVoters(2)
-	if !strings.Contains(lead.Log(), "it does not join again") {
-		t.Error("the log does not say that the node does not join again")
-	}
+	c.Await("the log says that the node does not join again", func() bool {
+		return strings.Contains(lead.Log(), "it does not join again")
+	})
 	if st := testnode.MustStatus(t, c.Leader()); len(st.Members) != 2 {
 		t.Errorf("%+v", st)
 	}
