@@ -99,7 +99,7 @@ func (n *Node) halt(err error) {
 	close(n.failing)
 }
 
-// logFailed handles the failure of a background log write.
+// logFailed handles an error of the log that cannot be returned to Raft.
 func (n *Node) logFailed(err error) {
 	n.filter.Break()
 	n.fatal(fmt.Errorf("%w: the log: %w", command.ErrFailed, err))

@@ -99,6 +99,32 @@ func TestNewNodeGetsPastDamage(t *testing.T) {
 	}
 }
 
+// TestDamagedEntryThatIsNotApplied damages an entry while a restarted node waits for a majority. Its memory lacks that
+// entry, so the node can only stop.
+func TestDamagedEntryThatIsNotApplied(t *testing.T) {
+	t.Parallel()
+	for _, store := range []string{"wal", "boltdb"} {
+		t.Run(store, func(t *testing.T) {
+			t.Parallel()
+			c := testcluster.Start(t, testcluster.Options{Nodes: 3, Flags: []string{"--log-store", store}})
+			writeMarker(c)
+			c.KillAll()
+			victim := c.Nodes[0]
+			victim.Restart()
+			spoil(t, victim, "log/*")
+			c.Await("the node has read its log back", func() bool { return strings.Contains(victim.Log(), "is damaged") })
+			c.LaunchAll()
+			if exit := victim.Wait(); exit.Code != 1 {
+				t.Errorf("exit status %d", exit.Code)
+			}
+			testenv.Contains(t, victim.Log(), "this node stops", "start the node with --rejoin")
+			if got := c.Do("GET", "marker").Str; got != marker {
+				t.Errorf("the marker is %q", got)
+			}
+		})
+	}
+}
+
 // TestAllNodesFindDamageByThemselves damages the same data on all nodes of a cluster that has no reason to read them.
 func TestAllNodesFindDamageByThemselves(t *testing.T) {
 	testenv.FullOnly(t, "TestNewNodeGetsPastDamage")

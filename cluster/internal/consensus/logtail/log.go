@@ -47,7 +47,7 @@ type Hooks struct {
 	OnAppend func()
 	// OnError is called before StoreLogs or DeleteRange returns an error.
 	OnError func()
-	// OnAsyncError is called from Run when a background write fails.
+	// OnAsyncError is called when a background write fails, or when Raft cannot read an entry that it must apply.
 	OnAsyncError func(error)
 	// OnSynced is optional. It is told how long an entry has waited for the disk, before the entry counts as durable.
 	OnSynced func(index uint64, took time.Duration)

@@ -1,7 +1,9 @@
 package logtail
 
 import (
+	"errors"
 	"fmt"
+	"runtime"
 
 	"github.com/hashicorp/raft"
 )
@@ -18,13 +20,25 @@ func (l *Log) Stubs() raft.LogStore { return stubLog{l} }
 
 type stubLog struct{ *Log }
 
-// GetLog implements raft.LogStore.
+// GetLog implements raft.LogStore. If Raft cannot read an entry that it must apply, it panics before the node has
+// answered its clients. So GetLog fails the node instead, and ends Raft's main goroutine.
 func (l stubLog) GetLog(index uint64, out *raft.Log) error {
 	err := l.Log.GetLog(index, out)
+	if err != nil && !errors.Is(err, raft.ErrLogNotFound) && raftWouldPanic() {
+		l.hooks.OnAsyncError(err)
+		runtime.Goexit()
+	}
 	if err == nil && out.Type == raft.LogCommand && len(out.Data) >= stubBytesMin {
 		out.Data, out.Extensions = nil, nil // They may share a buffer.
 	}
 	return err
+}
+
+// raftWouldPanic reports whether the caller of GetLog is the one that panics (v1.7.3). The others must get the error,
+// because Raft's shutdown would wait forever for a pipeline whose sender has ended abruptly.
+func raftWouldPanic() bool {
+	caller, _, _, _ := runtime.Caller(2)
+	return runtime.FuncForPC(caller).Name() == "github.com/hashicorp/raft.(*Raft).processLogs"
 }
 
 // isStub relies on commands never being empty. An empty one would merely be read twice.
