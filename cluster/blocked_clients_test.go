@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/cluster/simtest"
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
@@ -144,6 +145,39 @@ func TestWaiterServedByAnEntryInFlight(t *testing.T) {
 			}
 		})
 	}
+}
+
+// A pop that times out before it commits has an unknown outcome, and a push that is already behind it in the log serves
+// it. Its wait ends once it is applied, so that it takes nothing from a later push.
+func TestWaitersWithAnUnknownOutcome(t *testing.T) {
+	hasty := func(_ string, c *cluster.Config) {
+		c.WriteTimeout = func() time.Duration { return 300 * time.Millisecond }
+	}
+	runCluster(t, 3, simtest.Options{Tune: hasty}, func(t testing.TB, s *simtest.Sim) {
+		l, w := s.WaitLeader(), newWorkload(s, simtest.Strong)
+		q := newQueues(w)
+		for _, m := range s.Members() {
+			m.Disk().Hang()
+		}
+		pops := []*simtest.Pending{l.ProposeBlocking("BLPOP", "jobs", "0"), l.ProposeBlocking("BLPOP", "jobs", "0")}
+		for _, pop := range pops {
+			wantWrite(s, pop, command.Unknown)
+			q.loseUnknown(0, l)
+		}
+		time.Sleep(time.Millisecond)
+		time.AfterFunc(20*time.Millisecond, func() {
+			for _, m := range s.Members() {
+				m.Disk().Unhang()
+			}
+		})
+		q.push(0, l)
+		q.push(0, l)
+		if got := elementsOf(q.final("LRANGE", "jobs")); !slices.Equal(got, []string{"e2"}) {
+			t.Errorf("the queue has %q, want only the second element", got)
+		}
+		w.end()
+		q.check()
+	})
 }
 
 // Snapshots include waiters, so a follower that installs one serves the same calls as the others.

@@ -62,6 +62,8 @@ type lostWait struct {
 	kind int
 	at   *simtest.Member
 	gone time.Time
+	// unknown is set if the call's outcome was unknown. Its entry may then still be on its way, ahead of later pushes.
+	unknown bool
 }
 
 // goneWithin is how long a vanished client's call may still consume elements pushed on another node. It covers
@@ -144,7 +146,7 @@ func (q *queues) consume(who string) {
 		}
 		switch got := call.Wait(); got.Outcome {
 		case command.Unknown:
-			q.lose(kind, m)
+			q.loseUnknown(kind, m)
 		case command.Applied:
 			q.take(fmt.Sprintf("%s by %s at %s from %s to %s", who, way[0], m.ID, simtest.SinceStart(began), simtest.SinceStart(time.Now())), got.Replies)
 			q.present(who, began, got.Replies)
@@ -178,7 +180,9 @@ func (q *queues) leave(kind int, m *simtest.Member, way []string, call *simtest.
 		outcome = call.PutBack(queueKinds[kind].push(texts[0])...)
 	}
 	switch {
-	case got.Outcome == command.Unknown, outcome == command.Unknown:
+	case got.Outcome == command.Unknown:
+		q.loseUnknown(kind, m)
+	case outcome == command.Unknown:
 		q.lose(kind, m)
 	case outcome == command.Applied:
 		q.mu.Lock()
@@ -299,7 +303,13 @@ func (q *queues) final(look, key string) []string {
 func (q *queues) lose(kind int, m *simtest.Member) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	q.lost = append(q.lost, lostWait{kind, m, time.Now()})
+	q.lost = append(q.lost, lostWait{kind: kind, at: m, gone: time.Now()})
+}
+
+func (q *queues) loseUnknown(kind int, m *simtest.Member) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.lost = append(q.lost, lostWait{kind: kind, at: m, gone: time.Now(), unknown: true})
 }
 
 // take records the delivery of the element in a reply, if any.
@@ -398,10 +408,10 @@ func (q *queues) assign(e *element, holder []*element, tried []bool) bool {
 }
 
 // mayHave reports whether the call could have consumed e. Its own node knows at once that the client has left, and
-// others within goneWithin.
+// others within goneWithin. A call with an unknown outcome can be ended only after it has been applied.
 func (l lostWait) mayHave(e *element) bool {
 	until := l.gone
-	if l.at != e.at {
+	if l.at != e.at || l.unknown {
 		until = until.Add(goneWithin)
 	}
 	return l.kind == e.kind && !e.began.After(until)
