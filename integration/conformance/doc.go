@@ -29,6 +29,7 @@
 //   - "trim on SET with big value": It needs jemalloc.
 //   - "key already expired", "lazy expire", "expires are skipped during client pause": Only a log entry removes an
 //     expired key, and DBSIZE counts the key until then.
+//   - "Lazy-expire should not be wrapped": They expect a read to send DEL to a replica, but a read removes no key here.
 //   - "only increase dirty": rdb_changes_since_last_save counts log entries here.
 //   - "not enough good replicas": The check expects no replicas, but the cluster has two.
 //   - Blocking commands in scripts, and one check of consumer groups: Redoubt follows Redis 8 in these.
@@ -43,6 +44,8 @@
 //     which is safe.
 //   - "BRPOPLPUSH does not affect WATCH": The check sends LPUSH without waiting for another connection's EXEC, which
 //     then answers nil.
+//   - Some checks of "Blocking XREAD" and "Blocking XREADGROUP", which vary between runs: They change the key without
+//     waiting until the other connection blocks. Neither a node nor the proxy keeps an order across connections.
 //   - The sizes of connection buffers: They are specific to Redis.
 //   - Six of the 28 checks of maxmemory: maxmemory counts only data here, and not unread replies.
 //
@@ -55,10 +58,7 @@
 //
 // These also fail through the proxy:
 //
-//   - Some checks of "Blocking XREAD" and "Blocking XREADGROUP", which vary between runs: They change the key without
-//     waiting until the other connection blocks. The proxy keeps no order across connections.
 //   - "CLIENT KILL SKIPME": As at a standalone port, CLIENT KILL counts more clients than the INFO of one node.
-//   - Two checks of "Lazy-expire should not be wrapped": They fail at the leader too, which the proxy uses.
 //
 // These also fail in the suite of 8.6:
 //
@@ -66,6 +66,7 @@
 //   - The texts of errors, the form of ACL LIST, stricter checks of arguments, and ENTRIESREAD beyond a stream's
 //     length: These stay as in Redis 7.0, so that existing programs keep working.
 //   - INFO keysizes, some newer counters, and newer settings and DEBUG subcommands: They are not supported.
+//   - "command-line hinting": COMMAND DOCS names some arguments differently, such as the value of SET's IFEQ.
 //   - WAIT and WAITAOF in scripts: Their replies would depend on the node.
 //   - The tracked keys of a script: Keys that a script declares are tracked too, as in Redis 7.0.
 //   - "publish to self": The message comes before the reply to PUBLISH, as in Redis 7.0.
