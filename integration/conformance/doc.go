@@ -54,6 +54,7 @@
 //   - Two checks of scripts above maxmemory: They set maxmemory only on the follower, but the leader's value counts. A
 //     follower also runs a script that writes nothing.
 //   - "CLIENT KILL SKIPME": CLIENT KILL covers all nodes, but INFO counts the clients of one.
+//   - "after UNSUBSCRIBE without arguments", in some runs: It publishes without waiting for the reply to UNSUBSCRIBE.
 //   - "Rewritten commands are logged": BLPOP is logged before the SLOWLOG RESET in the transaction that serves it.
 //
 // These also fail through the proxy:
