@@ -188,7 +188,10 @@ func (c *cell) runToEnd(args []string) result {
 	return result{stdout + stderr, status}
 }
 
-const spansTwo = "span two clusters"
+const (
+	spansTwo    = "span two clusters"
+	rollRefused = "nothing was restarted: n[0-9] is not healthy"
+)
 
 func (c *cell) judge(got result, outageOver <-chan struct{}) {
 	says := func(pattern string) bool { return pattern != "" && regexp.MustCompile(pattern).MatchString(got.output) }
@@ -203,7 +206,15 @@ func (c *cell) judge(got result, outageOver <-chan struct{}) {
 	case c.fault == election && failed && isClosed(outageOver) && says(noLeader) && !says(c.declines):
 		// The command has outlasted the outage. On a busy machine the election can still take longer than it waits.
 		c.t.Logf("the election was slow:\n%s", got.output)
-		c.leader(c.t)
+		c.awaitFollowers(c.t)
+		got = c.execute(c.members)
+	case c.fault == election && failed && isClosed(outageOver) && says(rollRefused):
+		// A majority can elect a leader before the last member hears of it. To restart a node then would be unsafe.
+		c.t.Logf("a member was late:\n%s", got.output)
+		c.awaitFollowers(c.t)
+		if c.done(c) {
+			c.t.Fatalf("it has failed, but taken effect:\n%s", got.output)
+		}
 		got = c.execute(c.members)
 	case failed && says(c.excuses[c.fault]):
 		if c.done != nil && c.done(c) {

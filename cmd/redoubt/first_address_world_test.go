@@ -211,6 +211,16 @@ func (w *world) status(t *testing.T) (st *cluster.ClusterStatus) {
 	return st
 }
 
+// awaitFollowers waits until there is a leader, and it is in touch with all other members.
+func (w *world) awaitFollowers(t *testing.T) {
+	t.Helper()
+	late := func(m cluster.MemberStatus) bool {
+		inTouch := m.LastContactMillis >= 0 && m.LastContactMillis < time.Second.Milliseconds()
+		return m.State != "leader" && (m.State != "follower" || !inTouch)
+	}
+	pollUntil(t, "all members follow the leader", func() bool { return !slices.ContainsFunc(w.status(t).Members, late) })
+}
+
 // pollUntil is testenv.Eventually at a pace that many clusters can share.
 func pollUntil(t *testing.T, what string, holds func() bool) {
 	t.Helper()
