@@ -233,7 +233,9 @@ func TestImportFailedOver(t *testing.T) {
 // TestCutOverRefuses checks that a cut-over that would lose writes is refused and leaves the source writable.
 func TestCutOverRefuses(t *testing.T) {
 	t.Parallel()
-	addr, other := oracle.StartRedis(t), oracle.StartRedis(t) // on the same host
+	// The backlog holds the large write below. Otherwise a retry would get the value by a full sync, and end the block.
+	addr := oracle.StartRedis(t, "--repl-backlog-size", "16mb")
+	other := oracle.StartRedis(t) // on the same host
 	c := testcluster.Start(t, testcluster.Options{Nodes: 1, Flags: []string{"--raft-max-entry-bytes", "2097152"}})
 	to := []string{"--addr", c.Nodes[0].RespAddr}
 	source := talk.Dial(t, addr)

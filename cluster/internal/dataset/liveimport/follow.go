@@ -46,7 +46,7 @@ func (s *session) turnTo(from *fsm.ImportSource) error {
 	return nil
 }
 
-// connectNow has Run start a session without its usual delays.
+// connectNow has Run look at a new source without waiting for its next poll.
 func (im *Importer) connectNow() {
 	select {
 	case im.newSource <- struct{}{}:

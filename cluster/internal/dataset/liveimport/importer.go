@@ -102,7 +102,7 @@ type Config struct {
 type Importer struct {
 	cfg       Config
 	wake      chan struct{} // signals a request to end the import
-	newSource chan struct{} // signals that the import has a source that has not been tried yet
+	newSource chan struct{} // signals that the import has a new source
 	// received counts the bytes read from sources.
 	received atomic.Int64
 	// promoted is the source that a Sentinel named last, or nil.
@@ -336,8 +336,7 @@ func (im *Importer) Run() {
 		select {
 		case <-tick.After(pollPeriod):
 		case <-im.wake:
-		case <-im.newSource:
-			after = time.Time{}
+		case <-im.newSource: // A poll may have tried that source already, so the delay stays.
 		case <-im.cfg.Group.Closing():
 			im.completeEnd(command.ErrClosed)
 			im.offer(nil, 0)
@@ -354,7 +353,11 @@ func (im *Importer) Run() {
 			im.promoted.Store(nil)
 			after = time.Time{}
 		case end != nil:
-			im.completeEnd(im.end(end))
+			err := im.end(end)
+			if err == nil {
+				after = time.Time{} // The delay was meant for the former source.
+			}
+			im.completeEnd(err)
 		case time.Now().After(after), full && im.checkCapacity() == nil:
 			err := im.runSession(term)
 			full = errors.Is(err, capacity.ErrNoMemory) && im.checkCapacity() != nil

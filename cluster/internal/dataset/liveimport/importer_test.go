@@ -56,13 +56,18 @@ func source(t *testing.T, info, stream string) fsm.ImportSource {
 }
 
 func start(t *testing.T) (*Importer, host) {
+	im, h := newImporter(t)
+	h.Group.Go(im.Run)
+	return im, h
+}
+
+func newImporter(t *testing.T) (*Importer, host) {
 	h := host{parttest.New(t, fsm.LevelGuards)}
 	var serial atomic.Uint64
 	im := New(Config{
 		Host: h, Machine: h.Machine, Capacity: capacity.New(h, h.Machine, 0, h.Log), Group: h.Group, Log: h.Log,
 		Entropy: func() uint64 { return serial.Add(1) }, EntryBytesMax: 1 << 20,
 	})
-	h.Group.Go(im.Run)
 	return im, h
 }
 
@@ -121,6 +126,59 @@ func TestImportResumesWhenItHasRoom(t *testing.T) {
 			t.Errorf("with room: %+v", link)
 		}
 	})
+}
+
+// countingHost counts the attempts to connect, each of which asks for the node's address. Its Append returns only when
+// lag has passed since the entry was applied.
+type countingHost struct {
+	host
+	lag      time.Duration
+	attempts atomic.Int64
+}
+
+func (h *countingHost) RespAddr() string {
+	h.attempts.Add(1)
+	return h.host.RespAddr()
+}
+
+func (h *countingHost) Append(kind fsm.EntryKind, body []byte) error {
+	defer time.Sleep(h.lag)
+	return h.host.Append(kind, body)
+}
+
+// Each attempt may make the source dump all its data, so only a new source or a new import skips the delay. With a lag,
+// Run finds the import by polling before it is told of it.
+func TestSourceIsRetriedAfterTheDelay(t *testing.T) {
+	const port = 1 << 16 // No socket can be opened to this port or a higher one.
+	for _, lag := range []time.Duration{0, pollPeriod + time.Millisecond} {
+		synctest.Test(t, func(t *testing.T) {
+			im, node := newImporter(t)
+			h := &countingHost{host: node, lag: lag}
+			im.cfg.Host = h
+			h.Group.Go(im.Run)
+			follow := func(port int) {
+				testenv.Must(t, im.Follow(t.Context(), fsm.ImportSource{Host: "127.0.0.1", Port: port}, false))
+			}
+			wantAttempts := func(when string, want int64) {
+				t.Helper()
+				synctest.Wait()
+				if got := h.attempts.Swap(0); got != want {
+					t.Errorf("with a lag of %s: %d attempts %s, want %d", lag, got, when, want)
+				}
+			}
+			follow(port)
+			wantAttempts("at the start", 1)
+			time.Sleep(retryDelay)
+			wantAttempts("during the delay", 0)
+			time.Sleep(pollPeriod)
+			wantAttempts("after the delay", 1)
+			follow(port + 1)
+			wantAttempts("for another source", 1)
+			testenv.Must(t, im.End(t.Context(), true))
+			follow(port + 1)
+			wantAttempts("for another import", 1)
+		})
+	}
 }
 
 func TestImportThatLagsEndsOnlyOnRequest(t *testing.T) {
