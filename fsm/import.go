@@ -60,6 +60,9 @@ func (m *machine) applyImport(index uint64, body []byte, seed uint64) error {
 	}
 	next := *current
 	next.Step, next.By, next.ImportPosition = current.Step+1, s.By, s.Position
+	if m.cluster.Level < release.Level100 {
+		next.Obstacle = "" // Older builds ignore the field, and all nodes must have the same state.
+	}
 	if s.Source != nil {
 		next.ImportSource = *s.Source
 	}

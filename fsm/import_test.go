@@ -146,3 +146,12 @@ func TestWriteRDB(t *testing.T) {
 		t.Errorf("%d keys", keys)
 	}
 }
+
+func TestImportObstacleNeedsItsLevel(t *testing.T) {
+	step := ImportStep{Begin: &ImportSource{}, Position: ImportPosition{Obstacle: "too large"}}
+	for level, want := range map[Level]string{release.Level100: "too large", release.Level070: ""} {
+		if got := importStep(t, replicasAt(t, level), step).Obstacle; got != want {
+			t.Errorf("level %d: the obstacle is %q, want %q", level, got, want)
+		}
+	}
+}

@@ -273,6 +273,44 @@ func TestCutOverRefuses(t *testing.T) {
 	}
 }
 
+// TestMissingWritesOutliveTheLeader checks that no leader ends a blocked import as if it were complete, although the
+// source cannot be asked, and that the import recovers once the writes can be applied.
+func TestMissingWritesOutliveTheLeader(t *testing.T) {
+	t.Parallel()
+	addr := oracle.StartRedis(t, "--repl-backlog-size", "16mb")
+	c := testcluster.Start(t, testcluster.Options{Nodes: 3, Flags: []string{"--raft-max-entry-bytes", "2097152"}})
+	operator.MustRun(t, "import", addr, "--addr", c.Nodes[0].RespAddr)
+	source := talk.Dial(t, addr)
+	large := strings.Repeat("x", 3<<20)
+	talk.SendAll(t, source, []string{"SET", "large", large})
+	c.Await("the import is blocked", func() bool { return c.Leader().Info("replication", "import_blocked") == "1" })
+	talk.SendAll(t, source, []string{"CONFIG", "SET", "requirepass", "keeps the cluster out"})
+	awaitRefusal := func(when string) {
+		t.Helper()
+		c.Await("the leader names the missing writes "+when, func() bool {
+			_, err := c.Leader().Try("REPLICAOF", "NO", "ONE")
+			return err != nil && strings.Contains(err.Error(), "latest writes are missing")
+		})
+	}
+	c.Leader().Kill9()
+	awaitRefusal("after a failover")
+	for _, n := range c.Up() {
+		n.Do("SAVE")
+	}
+	c.KillAll()
+	for _, n := range c.Nodes {
+		n.Flags = append(n.Flags, "--raft-max-entry-bytes", "8388608")
+	}
+	c.LaunchAll()
+	awaitRefusal("after a restart of all nodes")
+	talk.SendAll(t, source, []string{"CONFIG", "SET", "requirepass", ""})
+	operator.MustRun(t, "import", addr, "--addr", c.Leader().RespAddr, "--cut-over")
+	if got := c.Do("GET", "large").Str; got != large {
+		t.Errorf("the value has %d bytes and differs from the source's", len(got))
+	}
+	c.CheckDigests()
+}
+
 // TestImportWithoutPsync checks the key-by-key copy of a Redis that has PSYNC disabled, as managed services do.
 func TestImportWithoutPsync(t *testing.T) {
 	t.Parallel()

@@ -114,7 +114,8 @@ func (s *liveSource) hasOtherName() bool {
 // checkSameSource checks that s is the source of the import in progress. It compares replication ids, and falls back to
 // addresses if the source is unreachable from here or the initial sync has only just begun.
 func (im *importer) checkSameSource(ctx context.Context, s *liveSource, info map[string]string) error {
-	same := info["master_host"] == s.host && info["master_port"] == s.port
+	sameAddr := info["master_host"] == s.host && info["master_port"] == s.port
+	same := sameAddr
 	if id := info["import_replid"]; id != "" {
 		c, err := s.dial(ctx, s.addr())
 		switch {
@@ -127,6 +128,10 @@ func (im *importer) checkSameSource(ctx context.Context, s *liveSource, info map
 	}
 	if same {
 		return nil
+	}
+	if sameAddr {
+		return errors.New("the cluster's copy is of another Redis at that address. If the source has restarted, repeat this " +
+			"command once the cluster has reconnected. Otherwise redoubt import --stop aborts that import")
 	}
 	return fmt.Errorf("the cluster is importing from another Redis, %s:%s; redoubt import --stop aborts that import", info["master_host"], info["master_port"])
 }

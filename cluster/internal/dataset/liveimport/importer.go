@@ -6,6 +6,7 @@
 package liveimport
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -138,7 +139,13 @@ func (im *Importer) leading() bool { return im.cfg.Host.Term().Serving() }
 func (im *Importer) State() (*fsm.Import, Link) {
 	im.mu.Lock()
 	defer im.mu.Unlock()
-	return im.cfg.Machine.Import(), im.link
+	state, link := im.cfg.Machine.Import(), im.link
+	if state != nil && state.Obstacle != "" { // A new connection or a new leader does not bring the missing writes.
+		link.Up = false
+		link.Problem = cmp.Or(link.Problem, state.Obstacle)
+		link.obstacle = cmp.Or(link.obstacle, state.Obstacle)
+	}
+	return state, link
 }
 
 // ReceivedBytes returns the bytes read from sources since the process started.

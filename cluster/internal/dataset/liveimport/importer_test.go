@@ -8,6 +8,7 @@ import (
 	"io"
 	"net"
 	"net/netip"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -56,19 +57,18 @@ func source(t *testing.T, info, stream string) fsm.ImportSource {
 }
 
 func start(t *testing.T) (*Importer, host) {
-	im, h := newImporter(t)
+	h := host{parttest.New(t, fsm.LevelGuards)}
+	im := newImporter(h)
 	h.Group.Go(im.Run)
 	return im, h
 }
 
-func newImporter(t *testing.T) (*Importer, host) {
-	h := host{parttest.New(t, fsm.LevelGuards)}
+func newImporter(h host) *Importer {
 	var serial atomic.Uint64
-	im := New(Config{
+	return New(Config{
 		Host: h, Machine: h.Machine, Capacity: capacity.New(h, h.Machine, 0, h.Log), Group: h.Group, Log: h.Log,
 		Entropy: func() uint64 { return serial.Add(1) }, EntryBytesMax: 1 << 20,
 	})
-	return im, h
 }
 
 func TestDumpAndStreamAreLogged(t *testing.T) {
@@ -99,6 +99,28 @@ func TestUnknownCommandBlocksTheImport(t *testing.T) {
 	testenv.Must(t, im.End(t.Context(), true))
 	if h.Keys() != 0 {
 		t.Errorf("%d keys after it was abandoned", h.Keys())
+	}
+}
+
+func TestNextLeaderKnowsOfMissingWrites(t *testing.T) {
+	for want, words := range map[string][]string{
+		"WHAT":      {"WHAT"},
+		"too large": {"SET", "large", strings.Repeat("x", 1<<20)},
+	} {
+		stream := respclient.AppendCommand(nil, "MULTI")
+		stream = respclient.AppendCommand(stream, "SET", "half", "1")
+		stream = respclient.AppendCommand(stream, words...)
+		h := host{parttest.New(t, fsm.LevelNewest)}
+		im := newImporter(h)
+		h.Group.Go(im.Run)
+		testenv.Must(t, im.Start(t.Context(), source(t, "", string(stream)), false))
+		testenv.Eventually(t, "a blocked link", func() bool { _, link := im.State(); return link.Blocked })
+		next := newImporter(h)
+		next.updateLink(func(l *Link) { l.Up = true })
+		testenv.Contains(t, next.Loss(), "latest writes are missing", want)
+		if state, link := next.State(); link.Up || link.Problem == "" || state.Offset != 100 || h.Keys() != 1 {
+			t.Errorf("%s: %d keys at offset %d, and the link is %+v", want, h.Keys(), state.Offset, link)
+		}
 	}
 }
 
@@ -152,8 +174,8 @@ func TestSourceIsRetriedAfterTheDelay(t *testing.T) {
 	const port = 1 << 16 // No socket can be opened to this port or a higher one.
 	for _, lag := range []time.Duration{0, pollPeriod + time.Millisecond} {
 		synctest.Test(t, func(t *testing.T) {
-			im, node := newImporter(t)
-			h := &countingHost{host: node, lag: lag}
+			h := &countingHost{host: host{parttest.New(t, fsm.LevelGuards)}, lag: lag}
+			im := newImporter(h.host)
 			im.cfg.Host = h
 			h.Group.Go(im.Run)
 			follow := func(port int) {

@@ -17,6 +17,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/rdb"
 	"github.com/redoubtdb/redoubt/fsm/redisimport"
 	"github.com/redoubtdb/redoubt/internal/base/netio/psync"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
 const (
@@ -26,6 +27,8 @@ const (
 	entryCallsGoal = 2000
 	// valueBytesMax is the largest value of a dump that is imported by a single command.
 	valueBytesMax = 4 << 20
+	// obstacleRunesMax limits the description of an obstacle in the log.
+	obstacleRunesMax = 500
 	// headBytes is an upper bound on the size of a step without its commands.
 	headBytes = 4 << 10
 	tempKey   = "redoubt:import:part"
@@ -176,7 +179,25 @@ func (s *session) run() error {
 	s.acked.Store(s.state.Offset)
 	s.ack() // After a dump that ends with a mark, the source sends nothing until it gets this.
 	s.im.attach(s.link)
-	return s.follow(src)
+	err = s.follow(src)
+	if isBlocked(err) {
+		return errors.Join(err, s.recordObstacle(err))
+	}
+	return err
+}
+
+// recordObstacle logs why the stream cannot go on, so that a later leader knows of the missing writes even if the
+// source is gone. The next position replaces the record.
+func (s *session) recordObstacle(cause error) error {
+	if s.state.Obstacle != "" || s.im.cfg.Machine.Level() < release.Level100 {
+		return nil
+	}
+	p := s.state.ImportPosition
+	p.Obstacle = fmt.Sprintf("%.*s", obstacleRunesMax, cause)
+	// What was read beyond the position will be read again.
+	s.units.Reset()
+	s.skipped = p
+	return s.apply(p, false, false)
 }
 
 // fullSync streams the source's dump into the log, and returns the reader of the commands that follow it.

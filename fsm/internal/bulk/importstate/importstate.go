@@ -52,6 +52,8 @@ type ImportPosition struct {
 	// Skipped counts the skipped keys and writes, and FirstSkipped describes the first.
 	Skipped      uint64 `json:"skipped,omitempty"`
 	FirstSkipped string `json:"first_skipped,omitempty"`
+	// Obstacle says why the writes that the source has sent after Offset cannot be applied. It needs level 16.
+	Obstacle string `json:"obstacle,omitempty"`
 }
 
 // Skip records a skipped key or write.
