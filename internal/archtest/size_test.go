@@ -30,7 +30,7 @@ var largeStructs = map[string]int{
 
 // productLinesMax is the size of the product without its tests and their harness. A commit may raise it, and then says
 // why the lines are worth their keep. One that takes code away lowers it.
-const productLinesMax = 258_800
+const productLinesMax = 258_850
 
 func TestProductGrowsOnlyOnPurpose(t *testing.T) {
 	lines := 0

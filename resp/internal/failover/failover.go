@@ -243,7 +243,29 @@ const opTransfer = "transfer-leader"
 func (c *Coordinator) Transfer(ctx context.Context, to role.Target) error {
 	ctx, cancel := c.withHandoverTimeout(ctx)
 	defer cancel()
-	return c.explain(c.transfer(ctx, to))
+	elections, ok := c.Backend.(ability.LeadershipSource)
+	if !ok {
+		return c.explain(c.transfer(ctx, to))
+	}
+	_, former, _ := elections.Leadership()
+	if err := c.transfer(ctx, to); err != nil {
+		return c.explain(err)
+	}
+	return c.explain(awaitElected(ctx, elections, to.ID, former))
+}
+
+// awaitElected waits until the node with the id leads or, without an id, another one than the former leader. That
+// steps down as soon as the election begins, when the target would still refuse a write and may yet lose.
+func awaitElected(ctx context.Context, elections ability.LeadershipSource, id, former string) error {
+	for {
+		_, leader, _ := elections.Leadership()
+		if leader != "" && (leader == id || id == "" && leader != former) {
+			return nil
+		}
+		if !tick.Sleep(ctx, role.LeaderRetry) {
+			return ctx.Err()
+		}
+	}
 }
 
 func (c *Coordinator) transfer(ctx context.Context, to role.Target) error {

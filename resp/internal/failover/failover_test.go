@@ -104,3 +104,37 @@ func TestLastTimeoutDoesNotHideTheRefusal(t *testing.T) {
 		}
 	})
 }
+
+// resigning is the leader n1. The election that its transfer begins ends at a given time.
+type resigning struct {
+	leader
+	decided time.Time
+	winner  string
+}
+
+func (r *resigning) Leadership() (self, leader string, term uint64) {
+	switch {
+	case r.transfers == 0:
+		return "n1", "n1", 1
+	case time.Now().Before(r.decided):
+		return "n1", "", 2
+	}
+	return "n1", r.winner, 2
+}
+
+func TestTransferSucceedsOnceTheTargetIsElected(t *testing.T) {
+	for _, c := range []struct {
+		target, winner string
+		succeeds       bool
+	}{{"n2", "n2", true}, {"n2", "n3", false}, {"n2", "", false}, {"", "n3", true}, {"", "n1", false}} {
+		synctest.Test(t, func(t *testing.T) {
+			cfg := config.New()
+			r := &resigning{decided: time.Now().Add(time.Second), winner: c.winner}
+			coordinator := &Coordinator{Backend: r, Config: cfg, Roles: role.NewView(nil, cfg, time.Now)}
+			err := coordinator.Transfer(t.Context(), role.Target{ID: c.target, Addr: c.target})
+			if _, leader, _ := r.Leadership(); (err == nil) != c.succeeds || leader != c.winner {
+				t.Errorf("%+v: %v, and the leader is %q", c, err, leader)
+			}
+		})
+	}
+}

@@ -50,12 +50,22 @@ func (v *View) Drain(ctx context.Context, closeClients CloseClients) {
 			unknownAt = time.Now()
 		}
 	}
-	for v.quiesceWrites(ctx, &v.holdWrites); !v.backend.Leading(); {
+	for v.quiesceWrites(ctx, &v.holdWrites); !v.leadsAgain(ctx); {
 		closeClients(followsLeader)
 		if !v.stillForwards(ctx, SettleTime) {
 			return
 		}
 	}
+}
+
+// leadsAgain reports whether leadership has come back. It waits for a node that is elected but does not serve yet,
+// because the other nodes already send clients to it.
+func (v *View) leadsAgain(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, LeaderWaitTimeout)
+	defer cancel()
+	for v.elected() && tick.Sleep(ctx, drainPollPeriod) {
+	}
+	return v.backend.Leading()
 }
 
 // stillForwards waits for d if leadership has just been transferred. It returns false if not, or if ctx ends.

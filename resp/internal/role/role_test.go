@@ -83,3 +83,39 @@ func TestDrainClosesFollowersOfTheLeaderBetweenWrites(t *testing.T) {
 		}
 	})
 }
+
+// reelected is a former leader that has won the next election. At a given time it begins to serve, or is deposed.
+type reelected struct {
+	node
+	until  time.Time
+	serves bool
+}
+
+func (n *reelected) Leading() bool { return n.serves && time.Now().After(n.until) }
+
+func (n *reelected) LeaderAddr() string {
+	if !n.serves && time.Now().After(n.until) {
+		return "b:1"
+	}
+	return "a:1"
+}
+
+func TestDrainSparesClientsIfLeadershipComesBack(t *testing.T) {
+	for name, c := range map[string]struct {
+		after          time.Duration
+		serves, closed bool
+	}{
+		"it serves":     {after: SettleTime, serves: true},
+		"it is deposed": {after: SettleTime, closed: true},
+		"it is stuck":   {after: time.Hour, serves: true, closed: true},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			v := NewView(&reelected{until: time.Now().Add(c.after), serves: c.serves}, config.New(), time.Now)
+			closed := false
+			v.Drain(t.Context(), func(func(*session.Session) bool) { closed = true })
+			if closed != c.closed {
+				t.Errorf("%s: closed is %t", name, closed)
+			}
+		})
+	}
+}
