@@ -108,6 +108,8 @@ type Importer struct {
 	received atomic.Int64
 	// promoted is the source that a Sentinel named last, or nil.
 	promoted atomic.Pointer[fsm.ImportSource]
+	// blockedAt is the import with an obstacle that may not be in the log yet, or nil. It belongs to Run.
+	blockedAt *fsm.Import
 
 	mu   sync.Mutex
 	link Link
@@ -351,7 +353,9 @@ func (im *Importer) Run() {
 		}
 		term := im.cfg.Host.Term()
 		state := im.cfg.Machine.Import()
-		if !term.Serving() {
+		if term.Serving() {
+			im.recordObstacle()
+		} else {
 			im.offer(nil, 0) // the new leader opens its own link
 		}
 		switch end := im.endRequest(); {

@@ -124,6 +124,15 @@ func TestNextLeaderKnowsOfMissingWrites(t *testing.T) {
 	}
 }
 
+func TestObstacleIsRecordedOnceTheUpgradeIsFinal(t *testing.T) {
+	im, h := start(t)
+	testenv.Must(t, im.Start(t.Context(), source(t, "", "*1\r\n$4\r\nWHAT\r\n"), false))
+	testenv.Eventually(t, "a blocked link", func() bool { _, link := im.State(); return link.Blocked })
+	im.SourcePromoted("127.0.0.1", 1<<16) // No retry reaches a source, so none meets the obstacle again.
+	testenv.Must(t, h.Append(fsm.EntryLevel, fsm.AppendLevel(nil, fsm.LevelNewest)))
+	testenv.Eventually(t, "the obstacle is in the log", func() bool { return h.Machine.Import().Obstacle != "" })
+}
+
 func TestOwnReplicaIsNoSource(t *testing.T) {
 	from := source(t, "master_host:127.0.0.1\r\nmaster_port:1\r\n", "")
 	im, _ := start(t)

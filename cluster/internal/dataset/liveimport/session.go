@@ -181,23 +181,26 @@ func (s *session) run() error {
 	s.im.attach(s.link)
 	err = s.follow(src)
 	if isBlocked(err) {
-		return errors.Join(err, s.recordObstacle(err))
+		s.state.Obstacle = fmt.Sprintf("%.*s", obstacleRunesMax, err)
+		s.im.blockedAt = new(s.state)
+		s.im.recordObstacle()
 	}
 	return err
 }
 
 // recordObstacle logs why the stream cannot go on, so that a later leader knows of the missing writes even if the
-// source is gone. The next position replaces the record.
-func (s *session) recordObstacle(cause error) error {
-	if s.state.Obstacle != "" || s.im.cfg.Machine.Level() < release.Level100 {
-		return nil
+// source is gone. The next position replaces the record. Run calls this again, since an upgrade may have to end first.
+func (im *Importer) recordObstacle() {
+	at := im.blockedAt
+	if at == nil || im.cfg.Machine.Level() < release.Level100 {
+		return
 	}
-	p := s.state.ImportPosition
-	p.Obstacle = fmt.Sprintf("%.*s", obstacleRunesMax, cause)
-	// What was read beyond the position will be read again.
-	s.units.Reset()
-	s.skipped = p
-	return s.apply(p, false, false)
+	s := newSession(im)
+	if s == nil || s.state.ID != at.ID || s.state.Step != at.Step || s.state.Obstacle != "" {
+		im.blockedAt = nil
+		return
+	}
+	_ = s.apply(at.ImportPosition, false, false) // The next call finds out whether it was applied.
 }
 
 // fullSync streams the source's dump into the log, and returns the reader of the commands that follow it.
