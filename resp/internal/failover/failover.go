@@ -251,15 +251,16 @@ func (c *Coordinator) Transfer(ctx context.Context, to role.Target) error {
 	if err := c.transfer(ctx, to); err != nil {
 		return c.explain(err)
 	}
-	return c.explain(awaitElected(ctx, elections, to.ID, former))
+	return c.explain(c.awaitElected(ctx, elections, to.ID, former))
 }
 
 // awaitElected waits until the node with the id leads or, without an id, another one than the former leader. That
 // steps down as soon as the election begins, when the target would still refuse a write and may yet lose.
-func awaitElected(ctx context.Context, elections ability.LeadershipSource, id, former string) error {
+func (c *Coordinator) awaitElected(ctx context.Context, elections ability.LeadershipSource, id, former string) error {
 	for {
-		_, leader, _ := elections.Leadership()
-		if leader != "" && (leader == id || id == "" && leader != former) {
+		self, leader, _ := elections.Leadership()
+		known := leader != "" && (leader != self || c.Backend.Leading()) // A node names itself only once it serves.
+		if known && (leader == id || id == "" && leader != former) {
 			return nil
 		}
 		if !tick.Sleep(ctx, role.LeaderRetry) {

@@ -138,3 +138,29 @@ func TestTransferSucceedsOnceTheTargetIsElected(t *testing.T) {
 		})
 	}
 }
+
+// successor is the follower n2, which is elected as soon as it asks for a transfer, and serves from a given time.
+type successor struct {
+	Backend
+	leader string
+	serves time.Time
+}
+
+func (s *successor) Leading() bool                                  { return time.Now().After(s.serves) }
+func (s *successor) Leadership() (self, leader string, term uint64) { return "n2", s.leader, 1 }
+
+func (s *successor) Admin(context.Context, string, []string) error {
+	s.leader = "n2"
+	return nil
+}
+
+func TestTransferToThisNodeEndsOnceItServes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cfg := config.New()
+		s := &successor{leader: "n1", serves: time.Now().Add(time.Second)}
+		c := &Coordinator{Backend: s, Config: cfg, Roles: role.NewView(nil, cfg, time.Now)}
+		if err := c.Transfer(t.Context(), role.Target{}); err != nil || !s.Leading() {
+			t.Errorf("%v, and leading is %t", err, s.Leading())
+		}
+	})
+}
