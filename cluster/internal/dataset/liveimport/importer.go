@@ -144,7 +144,9 @@ func (im *Importer) State() (*fsm.Import, Link) {
 	state, link := im.cfg.Machine.Import(), im.link
 	if state != nil && state.Obstacle != "" { // A new connection or a new leader does not bring the missing writes.
 		link.Up = false
-		link.Problem = cmp.Or(link.Problem, state.Obstacle)
+		if !link.Blocked {
+			link.Problem = strings.TrimSuffix(state.Obstacle+"; "+link.Problem, "; ")
+		}
 		link.obstacle = cmp.Or(link.obstacle, state.Obstacle)
 	}
 	return state, link

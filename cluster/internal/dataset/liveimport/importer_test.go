@@ -121,6 +121,9 @@ func TestNextLeaderKnowsOfMissingWrites(t *testing.T) {
 		if state, link := next.State(); link.Up || link.Problem == "" || state.Offset != 100 || h.Keys() != 1 {
 			t.Errorf("%s: %d keys at offset %d, and the link is %+v", want, h.Keys(), state.Offset, link)
 		}
+		next.sessionEnded(errors.New("connection refused"))
+		_, link := next.State()
+		testenv.Contains(t, link.Problem, want, "connection refused")
 	}
 }
 
