@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/redoubtdb/redoubt/integration/internal/operator"
 	"github.com/redoubtdb/redoubt/integration/internal/oracle"
 	"github.com/redoubtdb/redoubt/integration/internal/talk"
 	"github.com/redoubtdb/redoubt/integration/internal/testnode"
@@ -91,7 +92,13 @@ func TestFailoverAbort(t *testing.T) {
 	if _, err := lead.Try("REPLICAOF", "NO", "ONE"); err == nil || !strings.Contains(err.Error(), "ERR REPLICAOF not allowed while failing over.") {
 		t.Errorf("REPLICAOF: %v", err)
 	}
+	stay := []string{"cluster", "transfer-leader", lead.ID, "--addr", lead.RespAddr}
+	out, err := exec.Command(testcluster.Binary(t), stay...).CombinedOutput()
+	if err == nil || !strings.Contains(string(out), "FAILOVER ABORT") {
+		t.Errorf("a transfer to the leader: %v: %s", err, out)
+	}
 	lead.Do("FAILOVER", "ABORT")
+	operator.MustRun(t, stay...)
 	if got := lead.Info("replication", "master_failover_state"); got != "no-failover" {
 		t.Errorf("after ABORT master_failover_state:%s", got)
 	}

@@ -66,12 +66,22 @@ func Transfer(ctx context.Context, a *clusterclient.Admin, to string) (string, e
 	switch {
 	case err != nil:
 		return "", fmt.Errorf("leadership was transferred, but no new leader was found: %w", err)
+	case now.Term == before.Term && awaitsFailover(ctx, a, now):
+		return "", fmt.Errorf("%s leads, but a FAILOVER is waiting to move the leadership away; "+
+			"send FAILOVER ABORT to that node", now.LeaderID)
 	case done(now):
 		return now.LeaderID, nil
 	case to == "":
 		return "", fmt.Errorf("%s has given up leadership, but leads again", now.LeaderID)
 	}
 	return "", fmt.Errorf("leadership has moved, but %s leads now, and not %s", now.LeaderID, to)
+}
+
+// awaitsFailover reports whether the leader is seen to wait for the target of a FAILOVER.
+func awaitsFailover(ctx context.Context, a *clusterclient.Admin, st *cluster.ClusterStatus) bool {
+	lead, _ := st.Leader()
+	fields, _ := a.Info(ctx, lead.RespAddr, "replication") // A transfer must also work for a user who may not run INFO.
+	return fields["master_failover_state"] == "waiting-for-sync"
 }
 
 func perform(ctx context.Context, a *clusterclient.Admin, op, node string, before *cluster.ClusterStatus) error {
