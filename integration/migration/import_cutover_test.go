@@ -268,6 +268,7 @@ func TestCutOverRefuses(t *testing.T) {
 	}
 	c.Do("SET", "k", "own")
 	refused("a cluster with data", []string{"redis://" + addr}, "--remove-all-data")
+	refused("a cut-over after the end", []string{"redis://" + addr, "--cut-over"}, "starts a new import", "only copy")
 	if output, status := operator.Import(t, slices.Concat([]string{"redis://" + addr, "--check"}, to)...); status == 0 || !strings.Contains(output, "holds data") {
 		t.Errorf("exit status %d: %s", status, output)
 	}

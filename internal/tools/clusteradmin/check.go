@@ -135,7 +135,7 @@ func ImportText(ctx context.Context, a *clusterclient.Admin, st *cluster.Cluster
 		return ""
 	}
 	return fmt.Sprintf(`importing from the Redis at %s (link %s); writes are refused until "redoubt import --cut-over" `+
-		"or REPLICAOF NO ONE", source, fields["master_link_status"])
+		"or REPLICAOF NO ONE, for which you must first stop the source's writers", source, fields["master_link_status"])
 }
 
 // judge names the nodes at fault before what follows from that for their shards.

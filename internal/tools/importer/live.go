@@ -235,7 +235,7 @@ func (im *importer) beginLive(ctx context.Context, s *liveSource) error {
 	}
 	_, err = im.Do(ctx, addr, words...)
 	if errcode.Is(err, errcode.HoldsData) {
-		return fmt.Errorf("%w; use --remove-all-data to allow that", err)
+		return fmt.Errorf("%w; %s", err, removalHint)
 	}
 	if err != nil && retry.Judge(err) == retry.Unknown {
 		return fmt.Errorf("%w; %s", err, mayGoOn)

@@ -99,7 +99,11 @@ func (im *importer) runRelay(ctx context.Context, s *liveSource) error {
 	return errors.Join(err, r.marker.release(summary, r.fenced, err))
 }
 
-var errHoldsData = errors.New("the cluster holds data, which the import would remove; use --remove-all-data to allow that")
+// removalHint also warns those who repeat the command after their import has ended.
+const removalHint = "use --remove-all-data to allow that. This command starts a new import. " +
+	"If an earlier one has ended, the cluster may hold the only copy of the writes since then"
+
+var errHoldsData = errors.New("the cluster holds data, which the import would remove; " + removalHint)
 
 func otherRelayError(source string) error {
 	return fmt.Errorf("an import from %s is running or was killed: complete it with that address and --cut-over, or abort it with redoubt import --stop", source)
