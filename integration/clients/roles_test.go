@@ -97,6 +97,12 @@ func TestFailoverAbort(t *testing.T) {
 	if err == nil || !strings.Contains(string(out), "FAILOVER ABORT") {
 		t.Errorf("a transfer to the leader: %v: %s", err, out)
 	}
+	lead.Do("ACL", "SETUSER", "mover", "on", ">secret", "+redoubt|admin", "+redoubt|status")
+	withoutInfo := slices.Concat(stay, []string{"--user", "mover", "--password", "secret"})
+	out, err = exec.Command(testcluster.Binary(t), withoutInfo...).CombinedOutput()
+	if err != nil || !strings.Contains(string(out), "could not check whether a FAILOVER") {
+		t.Errorf("a user who may not run INFO: %v: %s", err, out)
+	}
 	lead.Do("FAILOVER", "ABORT")
 	operator.MustRun(t, stay...)
 	if got := lead.Info("replication", "master_failover_state"); got != "no-failover" {

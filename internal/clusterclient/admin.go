@@ -39,7 +39,7 @@ const OpAbandon = "abandon"
 type Admin struct {
 	Addr    string
 	Options Options
-	// Purpose and Warn are for ChooseAddr. Warn may be nil.
+	// Purpose is for ChooseAddr. Warn tells the user of a doubt, and may be nil.
 	Purpose Purpose
 	Warn    func(text string)
 	// SpareUser and SparePassword are for ChooseAddr too. If Options has no password, they go to a server that asks for

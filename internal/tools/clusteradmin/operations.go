@@ -80,7 +80,10 @@ func Transfer(ctx context.Context, a *clusterclient.Admin, to string) (string, e
 // awaitsFailover reports whether the leader is seen to wait for the target of a FAILOVER.
 func awaitsFailover(ctx context.Context, a *clusterclient.Admin, st *cluster.ClusterStatus) bool {
 	lead, _ := st.Leader()
-	fields, _ := a.Info(ctx, lead.RespAddr, "replication") // A transfer must also work for a user who may not run INFO.
+	fields, err := a.Info(ctx, lead.RespAddr, "replication")
+	if err != nil && a.Warn != nil { // A transfer must also work for a user who may not run INFO.
+		a.Warn(fmt.Sprintf("could not check whether a FAILOVER is waiting to move the leadership away: %v", err))
+	}
 	return fields["master_failover_state"] == "waiting-for-sync"
 }
 
