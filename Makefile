@@ -116,7 +116,7 @@ PASSED = touch "$$REDOUBT_SKIPPED"; echo "make $@: all passed;" $$(sort -u "$$RE
 	"skipped for want of root, namespaces or tools" $$(sort -u "$$REDOUBT_SKIPPED"); rm "$$REDOUBT_SKIPPED"
 
 test: go-version ## unit tests, short simulations and failovers of real processes; needs only Go, git and make
-	@$(MAKE) compile
+	@$(MAKE) compile-for-test
 	@$(MAKE) -j2 unit-state unit-servers
 	@$(MAKE) under-test
 	@$(MAKE) -j2 core-backup core-others
@@ -149,6 +149,11 @@ test-deps: ## install what the tests need beside Go, or say what is missing
 
 compile:
 	$(LAZY_GC) $(GO) list -export -test ./... >/dev/null
+
+# The tests that only make check runs are compiled there.
+compile-for-test:
+	@$(LAZY_GC) $(GO) list -export -test $(call without-tools,$(filter-out %/cmd/redoubt,$(UNIT))) \
+		$(call packages-marked,core) >/dev/null
 
 under-test:
 	$(LAZY_GC) $(GO) build -ldflags=-w -o bin/redoubt-under-test ./cmd/redoubt
