@@ -125,6 +125,7 @@ func (c chaos) run(t *testing.T, total *simload.Totals) {
 			s.RequireStableLeader()
 		}
 		w = startWorkload(s, 5, simtest.Strong, simtest.Strong, simtest.Lease, simtest.Follower)
+		w.smallDisks = c.small
 		w.wg.Go(w.restoreOnce)
 		q = startQueues(w, 3)
 		typed = startTypes(w, cmp.Or(c.EntryBytes, chaosEntryBytes), publisher)

@@ -87,6 +87,28 @@ func TestAllLowOnDisk(t *testing.T) {
 	})
 }
 
+// While all disks are low, a script may still delete. One that begins by adding data fails and changes nothing.
+func TestScriptsWhileLowOnDisk(t *testing.T) {
+	runCluster(t, 3, simtest.Options{}, func(t testing.TB, s *simtest.Sim) {
+		s.MustWrite("SET", "old", "1")
+		l := s.WaitLeader()
+		for _, m := range s.Members() {
+			m.Disk().SetFree(spaceLow)
+		}
+		s.WaitFor("the leader to refuse writes", time.Second, func() bool { return refusing(l) })
+		s.WaitFor("the leader to admit scripts", observeTime, func() bool { return l.Write("EVAL", "return 1", "0").Err == nil })
+		got := s.MustWrite("EVAL", "redis.call('SET', KEYS[1], 1) redis.call('DEL', KEYS[2])", "2", "new", "old")
+		if !strings.HasPrefix(got.Replies[0], "-OOM ") {
+			t.Errorf("a script that adds a key got %q", got.Replies)
+		}
+		for key, want := range map[string]string{"new": ":0", "old": ":1"} {
+			if got := s.MustWrite("EVAL", "return redis.call('DEL', KEYS[1])", "1", key); got.Replies[0] != want {
+				t.Errorf("a script that deletes %s got %q, want %s", key, got.Replies, want)
+			}
+		}
+	})
+}
+
 // A leader with space refuses writes that no quorum could store.
 func TestMajorityLowOnDisk(t *testing.T) {
 	runCluster(t, 3, simtest.Options{}, func(t testing.TB, s *simtest.Sim) {

@@ -49,6 +49,8 @@ type workload struct {
 	stop    atomic.Bool
 	// forwarding is set if followers accept writes.
 	forwarding bool
+	// smallDisks is set if the disks may run short.
+	smallDisks bool
 	wg         sync.WaitGroup
 
 	mu                        sync.Mutex

@@ -22,10 +22,16 @@ type typedConn struct{ w *workload }
 func (c typedConn) Write(words ...string) command.Outcome {
 	got := c.w.member().Write(words...)
 	c.w.countOutcome(got)
-	if got.Outcome == command.Applied && c.failed(words, got.Replies) {
+	if got.Outcome == command.Applied && (c.lackedRoom(words, got.Replies) || c.failed(words, got.Replies)) {
 		return command.Refused
 	}
 	return got.Outcome
+}
+
+// lackedRoom reports whether a nearly full disk has stopped a script at its first write. Other writes are refused before
+// they are logged, but a script is let in because it might only delete.
+func (c typedConn) lackedRoom(words, reply []string) bool {
+	return c.w.smallDisks && words[0] == "EVAL" && strings.HasPrefix(reply[0], "-OOM ")
 }
 
 func (c typedConn) Read(words ...string) ([]string, bool) {
