@@ -104,10 +104,10 @@ func TestFailoverAbort(t *testing.T) {
 		t.Errorf("a user who may not run INFO: %v: %s", err, out)
 	}
 	lead.Do("FAILOVER", "ABORT")
-	operator.MustRun(t, stay...)
 	if got := lead.Info("replication", "master_failover_state"); got != "no-failover" {
 		t.Errorf("after ABORT master_failover_state:%s", got)
 	}
+	operator.MustRun(t, stay...)
 	paused.Continue()
 	awaitLeader(c, lead)
 }
