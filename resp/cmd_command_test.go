@@ -13,6 +13,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
+	"github.com/redoubtdb/redoubt/internal/testkit/testport"
 	"github.com/redoubtdb/redoubt/resp/resptest"
 )
 
@@ -74,10 +75,7 @@ func startRedis(t *testing.T) string {
 	if v, err := exec.Command(path, "--version").Output(); err != nil || !strings.Contains(string(v), "v=7.0.") {
 		testenv.Skipf(t, "redis-server 7.0 is needed to compare with: %s %v", v, err)
 	}
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	testenv.Must(t, err)
-	addr := l.Addr().String()
-	_ = l.Close()
+	addr := testport.Addr(t)
 	_, port, _ := net.SplitHostPort(addr)
 	cmd := exec.Command(path, "--port", port, "--bind", "127.0.0.1", "--save", "", "--appendonly", "no", "--dir", t.TempDir())
 	out, err := cmd.StdoutPipe()

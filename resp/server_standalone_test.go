@@ -14,6 +14,7 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
 	"github.com/redoubtdb/redoubt/internal/testkit/bothways"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
+	"github.com/redoubtdb/redoubt/internal/testkit/testport"
 	"github.com/redoubtdb/redoubt/resp"
 	"github.com/redoubtdb/redoubt/resp/resptest"
 )
@@ -33,10 +34,8 @@ func startStandalone(t *testing.T, wrap func(resp.Backend) resp.Backend) (*respt
 func startStandaloneWith(
 	t *testing.T, wrap func(resp.Backend) resp.Backend, lines ...string,
 ) (*resptest.Server, func() *respclient.Conn) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	testenv.Must(t, err)
-	testenv.Must(t, l.Close())
-	_, port, _ := net.SplitHostPort(l.Addr().String())
+	addr := testport.Addr(t)
+	_, port, _ := net.SplitHostPort(addr)
 	setting := "standalone-port "
 	if bothways.Secure(t) {
 		setting = "tls-" + setting
@@ -50,7 +49,7 @@ func startStandaloneWith(
 		o.Backend = wrap(o.Backend)
 	}, append(lines, setting+port, "write-timeout-ms 20")...)
 	return s, func() *respclient.Conn {
-		return respclient.NewConn(bothways.Dial(t, l.Addr().String()))
+		return respclient.NewConn(bothways.Dial(t, addr))
 	}
 }
 

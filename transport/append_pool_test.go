@@ -45,7 +45,7 @@ func TestHeartbeatsOvertakeEntries(t *testing.T) {
 // A running peer is reachable. When it stops, the disconnect is reported and a probe fails without a timeout.
 func TestReach(t *testing.T) {
 	a, ra := raftNode(t, "a", nil)
-	b, rb := raftNode(t, "b", nil, reusablePort)
+	b, rb := raftNode(t, "b", nil, reusablePort(t))
 	gone := make(chan string, 1)
 	ra.OnDisconnect(func(id string) { gone <- id })
 	ra.SetHandler(func(rpc raft.RPC) { rpc.Respond(&raft.AppendEntriesResponse{Term: 1, Success: true}, nil) })

@@ -222,7 +222,7 @@ func TestCloseDuringDial(t *testing.T) {
 }
 
 func TestBackoffFailsFastAndRecovers(t *testing.T) {
-	a, b := startNode(t, "a"), startNode(t, "b", reusablePort)
+	a, b := startNode(t, "a"), startNode(t, "b", reusablePort(t))
 	addr := b.Addr()
 	_ = b.Close()
 	_, err := a.echo(addr, "hi")

@@ -5,10 +5,8 @@ import (
 	"errors"
 	"io"
 	"log/slog"
-	"math/rand/v2"
 	"net"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -16,6 +14,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
+	"github.com/redoubtdb/redoubt/internal/testkit/testport"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -122,16 +121,9 @@ func verify(err error) func(*Config) {
 	return func(c *Config) { c.Verify = func(Identity) error { return err } }
 }
 
-// reusablePort picks a port below the ephemeral range, so that it stays free after the node is closed.
-func reusablePort(c *Config) {
-	const first, last = 11000, 12000
-	for range last - first {
-		c.Listen = net.JoinHostPort("127.0.0.1", strconv.Itoa(first+rand.IntN(last-first)))
-		if l, err := net.Listen("tcp", c.Listen); err == nil {
-			_ = l.Close()
-			return
-		}
-	}
+// reusablePort picks a port that stays free after the node is closed.
+func reusablePort(t *testing.T) func(*Config) {
+	return func(c *Config) { c.Listen = testport.Addr(t) }
 }
 
 func callsMax(n int) func(*Config) { return func(c *Config) { c.CallsMax = n } }

@@ -27,7 +27,7 @@ func TestNameServerSaysNothingAboutAPeer(t *testing.T) {
 	for name, fault := range broken {
 		t.Run(name, func(t *testing.T) {
 			a, _ := raftNode(t, "a", nil)
-			b, _ := raftNode(t, "b", nil, reusablePort)
+			b, _ := raftNode(t, "b", nil, reusablePort(t))
 			var dns atomic.Pointer[nameServer]
 			a.names.Lookup = func(_ context.Context, host string) ([]string, error) { return (*dns.Load())(a.ctx, host) }
 			ip, port, _ := net.SplitHostPort(b.Addr())

@@ -66,7 +66,7 @@ func TestReleaseEndsTheWait(t *testing.T) {
 
 // stoppedNodeAddr returns an address that refuses connections and that a later node can listen on.
 func stoppedNodeAddr(t *testing.T) string {
-	n := startNode(t, "stopped", reusablePort)
+	n := startNode(t, "stopped", reusablePort(t))
 	testenv.Must(t, n.Close())
 	return n.Addr()
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
+	"github.com/redoubtdb/redoubt/internal/testkit/testport"
 )
 
 // hostPort returns the node's client address as the arguments of a command.
@@ -39,7 +40,7 @@ func TestJoinRefusalsAndRepeats(t *testing.T) {
 	other := newNode(t, "n2").start(t, "--bootstrap")
 	locked := newNode(t, "n5").start(t, "--bootstrap", "--requirepass", "secret")
 	other.awaitReply("OK", "SET", "k", "v")
-	nobody := localAddr(freePorts(t, 1))
+	nobody := testport.Addr(t)
 	checkRefusals(t, []refusal{
 		{fresh, "cluster join --to " + nobody, "connection refused"},
 		{fresh, "cluster join --to " + fresh.resp, "the joining node itself"},

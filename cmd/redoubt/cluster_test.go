@@ -15,6 +15,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
+	"github.com/redoubtdb/redoubt/internal/testkit/testport"
 	"github.com/redoubtdb/redoubt/resp/resptest"
 )
 
@@ -74,7 +75,7 @@ func TestClusterCommands(t *testing.T) {
 	runClusterFails(t, "last voter", at(0, "remove", "n1")...)
 	runClusterFails(t, "last voter", at(0, "remove", "n1", "--dry-run")...)
 	runClusterFails(t, "in a cluster already", at(0, "join", "--to", nodes[2].resp)...)
-	runClusterFails(t, "connection refused", "status", "--addr", localAddr(freePorts(t, 1)))
+	runClusterFails(t, "connection refused", "status", "--addr", testport.Addr(t))
 }
 
 func TestClusterJoinAndSnapshot(t *testing.T) {
@@ -135,7 +136,7 @@ func TestWrongServerIsDiagnosed(t *testing.T) {
 
 	plain := newNode(t, "n1").start(t, "--bootstrap")
 	plain.awaitCluster("n1 leads", anyStatus)
-	testenv.Contains(t, runCluster(t, "status", "--addr", localAddr(freePorts(t, 1))+","+plain.resp), "leader n1")
+	testenv.Contains(t, runCluster(t, "status", "--addr", testport.Addr(t)+","+plain.resp), "leader n1")
 }
 
 func TestTyposGetSuggestions(t *testing.T) {

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
+	"github.com/redoubtdb/redoubt/internal/testkit/testport"
 )
 
 func TestConnectionDefaults(t *testing.T) {
@@ -44,7 +45,7 @@ func TestConnectionDefaults(t *testing.T) {
 }
 
 func TestEveryToolReadsTheURL(t *testing.T) {
-	nobody := localAddr(freePorts(t, 1))
+	nobody := testport.Addr(t)
 	for url, want := range map[string]string{
 		"redis://:s3cret@" + nobody: nobody, "http://:s3cret@" + nobody: urlEnv, "redis://:s3cret/@" + nobody: "%2F",
 	} {

@@ -5,12 +5,13 @@ import (
 	"testing"
 
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
+	"github.com/redoubtdb/redoubt/internal/testkit/testport"
 )
 
 func TestDevHasAProxyForShards(t *testing.T) {
 	testenv.FullOnly(t, "TestShardCommands")
 	t.Parallel()
-	dir, port := t.TempDir(), freePorts(t, 10)
+	dir, port := t.TempDir(), testport.Reserve(t, 10)
 	at := func(offset int) string { return strconv.Itoa(port + offset) }
 	for _, count := range []string{"1", "2"} {
 		proxy := &node{resp: localAddr(port + 9), process: launch(t, "dev", "--shards", "3", "--nodes", "1", "--dir", dir,

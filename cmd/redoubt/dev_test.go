@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
+	"github.com/redoubtdb/redoubt/internal/testkit/testport"
 )
 
 var (
@@ -44,7 +45,7 @@ func (p *process) assertCleanStop(t *testing.T) {
 //test:race
 func TestDev(t *testing.T) {
 	t.Parallel()
-	dir, port := filepath.Join(t.TempDir(), "play ground"), freePorts(t, 9)
+	dir, port := filepath.Join(t.TempDir(), "play ground"), testport.Reserve(t, 9)
 	p, leader, pid := startDev(t, "--dir", dir, "--port", strconv.Itoa(port), "--raft-port", strconv.Itoa(port+6))
 
 	_, stderr, code := run(t, "dev", "--http-port", "0", "--dir", filepath.Join(t.TempDir(), "x"), "--port", strconv.Itoa(port+2), "--raft-port", strconv.Itoa(port+6))
@@ -95,7 +96,7 @@ func TestDev(t *testing.T) {
 //test:race
 func TestDevReportsStartFailure(t *testing.T) {
 	t.Parallel()
-	dir, port := t.TempDir(), freePorts(t, 2)
+	dir, port := t.TempDir(), testport.Reserve(t, 2)
 	testenv.WriteFile(t, filepath.Join(dir, "n1", "thesis.tex"), "")
 	runFails(t, []string{"dev", "--http-port", "0", "--nodes", "1", "--dir", dir, "--port", strconv.Itoa(port), "--raft-port", strconv.Itoa(port + 1)},
 		"n1 did not start", "thesis.tex")

@@ -10,6 +10,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/internal/testkit/testcert"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
+	"github.com/redoubtdb/redoubt/internal/testkit/testport"
 )
 
 func expectDiff(t *testing.T, args string, status int, want ...string) {
@@ -23,7 +24,7 @@ func expectDiff(t *testing.T, args string, status int, want ...string) {
 
 func TestDiffOfEverySource(t *testing.T) {
 	t.Parallel()
-	dir, port := t.TempDir(), freePorts(t, 6)
+	dir, port := t.TempDir(), testport.Reserve(t, 6)
 	archive, file := t.TempDir(), dir+"/backup.rdb.gz"
 	host := net.ParseIP(localHost)
 	authority := testcert.SelfSigned(t, "ca", time.Hour)

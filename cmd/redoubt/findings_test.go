@@ -11,11 +11,12 @@ import (
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
+	"github.com/redoubtdb/redoubt/internal/testkit/testport"
 )
 
 func TestStrictCheck(t *testing.T) {
 	t.Parallel()
-	port := freePorts(t, 2)
+	port := testport.Reserve(t, 2)
 	n1 := newNode(t, "n1").start(t, "--bootstrap", "--maxmemory", "1gb", "--standalone-port", strconv.Itoa(port))
 	n2 := newNode(t, "n2").start(t, "--join", n1.resp)
 	n3 := newNode(t, "n3").start(t, "--join", n1.resp, "--maxmemory", "1gb", "--standalone-port", strconv.Itoa(port+1))

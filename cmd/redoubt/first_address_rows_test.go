@@ -12,6 +12,7 @@ import (
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
 	"github.com/redoubtdb/redoubt/internal/clusterclient/retry"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
+	"github.com/redoubtdb/redoubt/internal/testkit/testport"
 )
 
 // tracks is the table of TestFirstAddress.
@@ -63,7 +64,7 @@ func prepareData(t *testing.T, w *world) {
 	now := func() string { return time.Now().UTC().Format("2006-01-02T15:04:05.000Z") }
 	dir := t.TempDir()
 	w.words["BACKUP"], w.words["DUMP"] = dir+"/backup.rdb", dir+"/dump.rdb"
-	w.words["SERVE_PORT"], w.words["PROXY_PORT"] = strconv.Itoa(freePorts(t, 1)), strconv.Itoa(freePorts(t, 1))
+	w.words["SERVE_PORT"], w.words["PROXY_PORT"] = strconv.Itoa(testport.Reserve(t, 1)), strconv.Itoa(testport.Reserve(t, 1))
 	w.do(t, "MSET", "spoiled", "good", "imported", "v")
 	run(t, "export", "--addr", w.leader(t).resp, "-o", w.words["DUMP"])
 	w.do(t, "MSET", "lost", "v")

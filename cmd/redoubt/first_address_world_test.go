@@ -15,6 +15,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
+	"github.com/redoubtdb/redoubt/internal/testkit/testport"
 )
 
 // fault is what is wrong with the first address of a list.
@@ -98,7 +99,7 @@ func newWorld(t *testing.T, f fault, members int) *world {
 
 // startNode starts a node. If it is linked, its peers reach it through w.links.
 func (w *world) startNode(id string, linked bool, more ...string) *node {
-	n, port := newNode(w.t, id), freePorts(w.t, 1)
+	n, port := newNode(w.t, id), testport.Reserve(w.t, 1)
 	flags := []string{
 		"--raft-profile", "wan", "--stabilization-ms", "50", "--handover-timeout-ms", "1", "--standalone-port", strconv.Itoa(port),
 		"--archive-url", "file://" + w.archive, "--archive-interval", "200ms",

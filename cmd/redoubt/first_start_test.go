@@ -7,6 +7,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
+	"github.com/redoubtdb/redoubt/internal/testkit/testport"
 	"github.com/redoubtdb/redoubt/resp/resptest"
 )
 
@@ -92,7 +93,7 @@ func TestReachableServerNeedsBootstrapOrJoin(t *testing.T) {
 func TestPortsInUse(t *testing.T) {
 	t.Parallel()
 	there, n := newNode(t, "n1"), newNode(t, "n2")
-	http := localAddr(freePorts(t, 1))
+	http := testport.Addr(t)
 	there.start(t, "--bootstrap", "--http-port", http[len(localHost)+1:])
 	for _, c := range []struct {
 		flag, value string

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
+	"github.com/redoubtdb/redoubt/internal/testkit/testport"
 )
 
 func TestHabitsAreTranslated(t *testing.T) {
@@ -50,7 +51,7 @@ func runHere(args ...string) (int, string) {
 }
 
 func TestNearMissesNameTheCure(t *testing.T) {
-	dir, nobody := t.TempDir(), localAddr(freePorts(t, 1))
+	dir, nobody := t.TempDir(), testport.Addr(t)
 	dump := testenv.WriteFile(t, filepath.Join(dir, "dump.rdb"), "REDIS0010\xfa\x01a\x01b\xfa\x01c\x01d\xff\x00\x00\x00\x00\x00\x00\x00\x00")
 	for typed, want := range map[string]string{
 		"remove n3":                         `did you mean "redoubt cluster remove"?`,

@@ -5,14 +5,12 @@ import (
 	"context"
 	"errors"
 	"flag"
-	"math/rand/v2"
 	"net"
 	"os"
 	"os/exec"
 	"regexp"
 	"strconv"
 	"strings"
-	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -23,6 +21,7 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
+	"github.com/redoubtdb/redoubt/internal/testkit/testport"
 )
 
 // runMainEnv makes the test binary behave as the program, so that tests run real processes of what was just compiled.
@@ -182,43 +181,6 @@ func (p *process) awaitOutput(text string) {
 	p.await("it prints "+strconv.Quote(text), func() bool { return strings.Contains(p.out.String(), text) })
 }
 
-// Test ports lie below Linux's ephemeral range, so that a restarted node finds its port free.
-const portMin, portMax = 12000, 32000
-
-var ports struct {
-	mu   sync.Mutex
-	next int // 0 before the first call
-}
-
-// freePorts returns the first of n consecutive loopback ports that are unused and were not returned recently.
-func freePorts(t testing.TB, n int) int {
-	t.Helper()
-	ports.mu.Lock()
-	defer ports.mu.Unlock()
-	if ports.next == 0 {
-		ports.next = portMin + rand.IntN(portMax-portMin)
-	}
-	for range 100 {
-		first := ports.next
-		if first+n > portMax {
-			first = portMin
-		}
-		ports.next = first + n
-		free := true
-		for i := 0; i < n && free; i++ {
-			l, err := net.Listen("tcp", localAddr(first+i))
-			if free = err == nil; free {
-				_ = l.Close()
-			}
-		}
-		if free {
-			return first
-		}
-	}
-	t.Fatal("no free ports")
-	return 0
-}
-
 // node is a server process.
 type node struct {
 	*process
@@ -226,7 +188,7 @@ type node struct {
 }
 
 func newNode(t testing.TB, id string) *node {
-	port := freePorts(t, 2)
+	port := testport.Reserve(t, 2)
 	return &node{id: id, dir: t.TempDir(), resp: localAddr(port), raft: localAddr(port + 1)}
 }
 

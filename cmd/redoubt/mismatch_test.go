@@ -10,6 +10,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
+	"github.com/redoubtdb/redoubt/internal/testkit/testport"
 )
 
 // site has two clusters of one node to disagree with. The plain one has passwords, and the secure one has only TLS.
@@ -32,7 +33,7 @@ func startSite(t *testing.T) *site {
 			t.Fatal(out)
 		}
 	}
-	http := freePorts(t, 2)
+	http := testport.Reserve(t, 2)
 	s.plainHTTP, s.secureHTTP = localAddr(http), localAddr(http+1)
 	s.plain.start(t, "--bootstrap", "--requirepass", "pw", "--masterauth", "secret", "--http-port", strconv.Itoa(http))
 	s.secure.process = launch(t, s.secure.args(slices.Concat(s.keys("own/n", "own"), onlyTLS(s.secure),
@@ -89,7 +90,7 @@ func (s *site) testTool(t *testing.T) {
 		{status + s.secureHTTP, "", "not its http-port"},
 		{status + s.secureHTTP, trusting, "not its http-port"},
 		{"export -o - --addr " + s.plainHTTP, "", "not its http-port"},
-		{status + localAddr(freePorts(t, 1)), "", "its bind and port differ from --addr"},
+		{status + testport.Addr(t), "", "its bind and port differ from --addr"},
 		{dryRun, "redis://" + s.secure.resp, "begin the source's address with rediss://"},
 		{dryRun, "rediss://" + s.plain.resp, "begin the source's address with redis://"},
 		{dryRun, "redis://:wrong@" + s.plain.resp, "the source's password goes into its address"},
@@ -129,11 +130,11 @@ func (s *site) testNode(t *testing.T) {
 			want: "this node's tls-cert-file must be valid, and signed by an authority in the member's tls-ca-cert-file"},
 		{join: s.secure.resp, flags: append(s.keys("own/far", "own"), nodeTLS...),
 			want: "peer port of m9, so compare their masterauth, node-tls, tls-cert-file"},
-		{join: s.secure.resp, flags: append(s.keys("own/n", "own"), "--port", "0", "--tls-port", strconv.Itoa(freePorts(t, 1))),
+		{join: s.secure.resp, flags: append(s.keys("own/n", "own"), "--port", "0", "--tls-port", strconv.Itoa(testport.Reserve(t, 1))),
 			want: "it speaks TLS, and this node has node-tls no"},
 		{join: s.plain.resp, flags: slices.Concat(passwords, s.keys("own/n", "own"), nodeTLS), slow: true,
 			want: "the server does not use TLS, but this node does, because it has node-tls yes"},
-		{join: s.plain.resp, flags: slices.Concat(passwords, []string{"--raft-advertise", localAddr(freePorts(t, 1))}), slow: true,
+		{join: s.plain.resp, flags: slices.Concat(passwords, []string{"--raft-advertise", testport.Addr(t)}), slow: true,
 			want: "has not reached its peer port"},
 		{join: s.secure.resp, flags: []string{"--bootstrap-expect", "2"}, want: "but this node has node-tls no"},
 	} {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
+	"github.com/redoubtdb/redoubt/internal/testkit/testport"
 	"github.com/redoubtdb/redoubt/internal/tools/checklist"
 )
 
@@ -105,5 +106,5 @@ func TestKeyMeansOneThing(t *testing.T) {
 	if got := search.Flag("keys").Value.String(); got != "[a*,b*]" {
 		t.Errorf("the patterns are %s", got)
 	}
-	runClusterFails(t, "--keys", "status", "--key", "user:*", "--addr", localAddr(freePorts(t, 1)))
+	runClusterFails(t, "--keys", "status", "--key", "user:*", "--addr", testport.Addr(t))
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
+	"github.com/redoubtdb/redoubt/internal/testkit/testport"
 )
 
 // standIn is a server under Redis's name, which can be started again on its data.
@@ -23,7 +24,7 @@ type standIn struct {
 }
 
 func newStandIn(t *testing.T) *standIn {
-	return &standIn{t: t, dir: t.TempDir(), port: strconv.Itoa(freePorts(t, 1))}
+	return &standIn{t: t, dir: t.TempDir(), port: strconv.Itoa(testport.Reserve(t, 1))}
 }
 
 func (s *standIn) start(args ...string) *standIn {

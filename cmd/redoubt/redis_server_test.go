@@ -16,6 +16,7 @@ import (
 	"testing"
 
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
+	"github.com/redoubtdb/redoubt/internal/testkit/testport"
 )
 
 const redisReadyLine = "* Ready to accept connections"
@@ -31,7 +32,7 @@ func TestRedisServersSideBySide(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	servers := make([]*process, testenv.Size(2, 20))
-	first := freePorts(t, len(servers))
+	first := testport.Reserve(t, len(servers))
 	start := func(i int) *process {
 		return launchCommand(t, redisServer(t, dir, "--port", strconv.Itoa(first+i), "--save", "", "--appendfsync", "no"))
 	}
@@ -71,7 +72,7 @@ func TestRedisServersSideBySide(t *testing.T) {
 func TestRedisServerAsDaemon(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	cmd := redisServer(t, dir, "-", "--daemonize", "yes", "--port", strconv.Itoa(freePorts(t, 1)))
+	cmd := redisServer(t, dir, "-", "--daemonize", "yes", "--port", strconv.Itoa(testport.Reserve(t, 1)))
 	cmd.Stdin = strings.NewReader("pidfile pid\nunixsocket s\nunixsocketperm 700\nlogfile log\nrequirepass secret\n")
 	out, err := cmd.Output()
 	testenv.Must(t, err)

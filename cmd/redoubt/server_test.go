@@ -9,6 +9,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
+	"github.com/redoubtdb/redoubt/internal/testkit/testport"
 )
 
 // assertStartRefused runs a server that must not start. It expects exit status 1 and the reason once, on the last line
@@ -139,7 +140,7 @@ func TestServerIgnoresBootstrapAndJoinOnceItHasState(t *testing.T) {
 	n.start(t, "--bootstrap")
 	n.awaitCluster("n1 leads as before", anyStatus)
 	n.stop()
-	n.start(t, "--join", localAddr(freePorts(t, 1)))
+	n.start(t, "--join", testport.Addr(t))
 	again := n.awaitCluster("n1 leads again", named)
 	if again.ClusterID != first.ClusterID || len(again.Members) != 1 {
 		t.Errorf("%+v, then %+v", first, again)

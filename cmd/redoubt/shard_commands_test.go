@@ -8,12 +8,13 @@ import (
 	"testing"
 
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
+	"github.com/redoubtdb/redoubt/internal/testkit/testport"
 )
 
 // TestShardCommands grows a cluster of "redoubt dev" by a third shard, shrinks it again and restarts it.
 func TestShardCommands(t *testing.T) {
 	t.Parallel()
-	dir, port := t.TempDir(), freePorts(t, 4)
+	dir, port := t.TempDir(), testport.Reserve(t, 4)
 	devArgs := []string{"dev", "--http-port", "0", "--dir", dir, "--port", strconv.Itoa(port), "--raft-port", strconv.Itoa(port + 2)}
 	first := &node{resp: localAddr(port), process: launch(t, append(devArgs, "--shards", "2", "--nodes", "1")...)}
 	third := newNode(t, "n1").start(t, "--bootstrap")

@@ -12,6 +12,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/internal/base/measure/writetime"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
+	"github.com/redoubtdb/redoubt/internal/testkit/testport"
 	"github.com/redoubtdb/redoubt/internal/tools/clusteradmin"
 	"github.com/redoubtdb/redoubt/resp/info"
 )
@@ -19,7 +20,7 @@ import (
 // TestMonitoring covers the HTTP port, redoubt top and JSON logging.
 func TestMonitoring(t *testing.T) {
 	t.Parallel()
-	port := freePorts(t, 1)
+	port := testport.Reserve(t, 1)
 	n := newNode(t, "n1").start(t, "--bootstrap", "--http-port", strconv.Itoa(port), "--log-format", "json", "--io-threads", "1")
 	get := func(path string) (int, string) {
 		a, err := http.Get("http://" + localAddr(port) + path)

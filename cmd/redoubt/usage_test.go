@@ -7,6 +7,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/internal/base/measure/keyusage"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
+	"github.com/redoubtdb/redoubt/internal/testkit/testport"
 )
 
 func TestUsageSaysWhatASampleMisses(t *testing.T) {
@@ -28,7 +29,7 @@ func TestUsageOfEverySource(t *testing.T) {
 		}
 		testenv.Contains(t, output, want...)
 	}
-	archive, file, port := t.TempDir(), t.TempDir()+"/backup.rdb.gz", freePorts(t, 4)
+	archive, file, port := t.TempDir(), t.TempDir()+"/backup.rdb.gz", testport.Reserve(t, 4)
 	shards := launch(t, "dev", "--http-port", "0", "--dir", t.TempDir(), "--port", strconv.Itoa(port),
 		"--raft-port", strconv.Itoa(port+2), "--shards", "2", "--nodes", "1")
 	n := newNode(t, "n1").start(t, "--bootstrap", "--archive-url", "file://"+archive)

@@ -2,7 +2,6 @@ package manual
 
 import (
 	"fmt"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -14,6 +13,7 @@ import (
 	"github.com/redoubtdb/redoubt/integration/internal/testnode"
 	"github.com/redoubtdb/redoubt/integration/testcluster"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
+	"github.com/redoubtdb/redoubt/internal/testkit/testport"
 )
 
 // shellSetup makes redis-cli format its output for a terminal, unless a command pipes or captures that.
@@ -93,28 +93,11 @@ func (r *pageRunner) run(command string) string {
 	return r.toPage.Replace(strings.ReplaceAll(string(out), "\r\n", "\n"))
 }
 
-// portsInARow returns the first of n consecutive free ports.
-func portsInARow(t *testing.T, n int) int {
-	t.Helper()
-	for last, run := 0, 0; ; {
-		_, p, _ := net.SplitHostPort(testcluster.FreeAddr(t))
-		port, _ := strconv.Atoi(p)
-		run++
-		if port != last+1 {
-			run = 1
-		}
-		last = port
-		if run == n {
-			return port - n + 1
-		}
-	}
-}
-
 // TestSecurityPage runs the commands of docs/operate/SECURITY.md that create users and reset a lost password, and then
 // joins a second node.
 func TestSecurityPage(t *testing.T) {
 	t.Parallel()
-	port, dir := portsInARow(t, 4), t.TempDir()
+	port, dir := testport.Reserve(t, 4), t.TempDir()
 	server := func(name string, at int, more ...string) string {
 		log := filepath.Join(dir, name+".log")
 		args := []string{testcluster.Binary(t), "server", "--dir", filepath.Join(dir, name), "--port", strconv.Itoa(at), "--raft-addr", fmt.Sprint("127.0.0.1:", at+1),
@@ -136,7 +119,7 @@ func TestHAProxyExample(t *testing.T) {
 	conf := testenv.ReadFile(t, "../../deploy/haproxy.cfg")
 	text := string(conf)
 	for i, more := range [][]string{{"--bootstrap"}, nil, {"--witness"}} {
-		n, http := c.Add(), portsInARow(t, 1)
+		n, http := c.Add(), testport.Reserve(t, 1)
 		n.Flags = append(more, "--http-port", strconv.Itoa(http))
 		if i > 0 {
 			n.Flags = append(n.Flags, "--join", c.Nodes[0].RespAddr)

@@ -1,14 +1,13 @@
 package testcluster
 
 import (
-	"errors"
 	"fmt"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strconv"
 	"sync"
+
+	"github.com/redoubtdb/redoubt/internal/testkit/testport"
 )
 
 const (
@@ -47,60 +46,8 @@ func Binary(t T) string {
 // Long reports whether REDOUBT_LONG=1 requests the soak versions of the tests.
 func Long() bool { return os.Getenv("REDOUBT_LONG") == "1" }
 
-// The ports are below the ephemeral range, so that no outgoing connection takes the port of a node that is down, and
-// above the port of the conformance tool. Test processes run concurrently. Each reserves a block of ports by listening
-// on the block's first port until it exits.
-const (
-	portMin   = 22000
-	portMax   = 31000
-	portBlock = 50
-)
-
-var ports struct {
-	mu         sync.Mutex
-	next, last int            // within the current block
-	blocks     []net.Listener // one per reserved block
-}
-
-// nextPort returns the next reserved port. It reserves another block when the current one is used up.
-func nextPort() (int, error) {
-	for range (portMax - portMin) / portBlock {
-		if ports.next < ports.last {
-			ports.next++
-			return ports.next, nil
-		}
-		if ports.last == 0 {
-			ports.last = portMin + os.Getpid()*61%((portMax-portMin)/portBlock)*portBlock - 1
-		}
-		first := ports.last + 1
-		if first >= portMax {
-			first = portMin
-		}
-		ports.next, ports.last = first, first+portBlock-1
-		l, err := net.Listen("tcp", net.JoinHostPort("127.0.0.1", strconv.Itoa(first)))
-		if err != nil {
-			ports.next = ports.last // another process has this block
-			continue
-		}
-		ports.blocks = append(ports.blocks, l)
-	}
-	return 0, errors.New("no free block of ports")
-}
-
 // FreeAddr returns an unused loopback address. No two calls return the same address.
 func FreeAddr(t T) string {
 	t.Helper()
-	ports.mu.Lock()
-	defer ports.mu.Unlock()
-	for {
-		port, err := nextPort()
-		if err != nil {
-			t.Fatal(err)
-		}
-		addr := net.JoinHostPort("127.0.0.1", strconv.Itoa(port))
-		if l, err := net.Listen("tcp", addr); err == nil { // an unrelated program may use the port
-			_ = l.Close()
-			return addr
-		}
-	}
+	return testport.Addr(t)
 }

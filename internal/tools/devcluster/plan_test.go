@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
+	"github.com/redoubtdb/redoubt/internal/testkit/testport"
 )
 
 func TestDevOptions(t *testing.T) {
@@ -52,7 +53,7 @@ func TestDefaultHTTPAPIPortYields(t *testing.T) {
 }
 
 func TestPlanSuppliesDefaults(t *testing.T) {
-	d := &dev{o: Options{Dir: t.TempDir(), Port: findFreePorts(11000, 5), RaftPort: findFreePorts(11200, 5), Nodes: 3, Shards: 1}}
+	d := &dev{o: Options{Dir: t.TempDir(), Port: testport.Reserve(t, 5), RaftPort: testport.Reserve(t, 5), Nodes: 3, Shards: 1}}
 	testenv.Must(t, d.writeDevPlan())
 	o := Options{Dir: d.o.Dir, Port: 6379, RaftPort: 7379, Nodes: 3}
 	if err := o.resolve(func(string) bool { return false }); err != nil || o != d.o {

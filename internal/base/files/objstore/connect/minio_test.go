@@ -2,7 +2,6 @@ package connect
 
 import (
 	"fmt"
-	"net"
 	"os"
 	"os/exec"
 	"testing"
@@ -11,6 +10,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/internal/testkit/s3test"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
+	"github.com/redoubtdb/redoubt/internal/testkit/testport"
 )
 
 // startMinio runs the server that REDOUBT_MINIO names, and returns its address.
@@ -20,10 +20,7 @@ func startMinio(t *testing.T) string {
 		testenv.FullOnly(t, "the tests with internal/testkit/s3test")
 		testenv.Skipf(t, "REDOUBT_MINIO names no S3 server; make test-full installs one")
 	}
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	testenv.Must(t, err)
-	addr := l.Addr().String()
-	testenv.Must(t, l.Close())
+	addr := testport.Addr(t)
 	var log testenv.Output
 	cmd := exec.Command(program, "server", "--address", addr, "--console-address", "127.0.0.1:0", t.TempDir())
 	cmd.Env = append(s3test.Env(), "HOME="+t.TempDir(), "MINIO_UPDATE=off", "MINIO_BROWSER=off", "MINIO_CALLHOME_ENABLE=off",
