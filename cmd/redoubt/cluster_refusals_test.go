@@ -92,8 +92,12 @@ func TestTransferRefusals(t *testing.T) {
 		checkRefusals(t, []refusal{
 			{follower, "cluster transfer-leader " + target.id, why},
 			{leader, "REPLICAOF " + target.hostPort(), why},
-			{follower, "REPLICAOF " + target.hostPort(), why},
 			{leader, "FAILOVER TO " + target.hostPort(), whyNoFailover},
+			{follower, "REPLICAOF " + target.hostPort(), why},
+		})
+		// A follower that names itself retries up to its timeout, so the leader may still work on the last attempt.
+		leader.await("no transfer is in progress", func() bool {
+			return strings.Contains(leader.ask("INFO", "replication"), "master_failover_state:no-failover")
 		})
 	}
 	runCluster(t, "check", "--addr", witness.resp, "--patience", "1m")
