@@ -88,8 +88,25 @@ func (v Value) keyGap(o Value) int64 {
 	return gap
 }
 
+// deadlineKinds is a choice among the deadlines of keys and those of fields.
+type deadlineKinds struct{ ofKeys, ofFields bool }
+
+// deadlinesLacking returns the kinds of which a database surely has none. Only a state machine can tell that.
+func deadlinesLacking(s Server, db int) deadlineKinds {
+	if s, ok := s.(*machineServer); ok {
+		for _, counts := range s.machine.Keyspaces() {
+			if counts.DB == db {
+				return deadlineKinds{ofKeys: counts.Expires == 0, ofFields: counts.FieldExpires == 0}
+			}
+		}
+	}
+	return deadlineKinds{}
+}
+
 func (r *reading) readDeadline() {
-	r.askOr(r.setDeadline, r.estimateDeadline, "PEXPIRETIME", r.key)
+	if !r.queue.lacks.ofKeys {
+		r.askOr(r.setDeadline, r.estimateDeadline, "PEXPIRETIME", r.key)
+	}
 }
 
 func (r *reading) setDeadline(v reply) {

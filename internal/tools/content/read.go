@@ -30,8 +30,11 @@ func ReadWithBuckets(s Server, db int, keys []string, isChosen func(key string) 
 	values := make([]Value, len(keys))
 	w := workspaces.Get().(*workspace)
 	defer w.release()
+	w.lacks = deadlinesLacking(s, db)
+	w.beginRead(len(keys))
 	for i, key := range keys {
-		r := &reading{Value: &values[i], key: key, queue: &w.queue, isChosen: isChosen}
+		r := &w.readings[i]
+		*r = reading{Value: &values[i], key: key, queue: &w.queue, isChosen: isChosen}
 		r.ask(r.begin, "TYPE", key)
 	}
 	for batch := w.next(); len(batch) > 0; batch = w.next() {
@@ -75,7 +78,11 @@ func (r *request) deliver(v reply) {
 	}
 }
 
-type queue struct{ small, large lane }
+type queue struct {
+	small, large lane
+	// lacks says which deadlines need not be asked for.
+	lacks deadlineKinds
+}
 
 // next returns requests that are valid until it is called again.
 func (q *queue) next() []request {

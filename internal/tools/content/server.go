@@ -60,7 +60,7 @@ func (s *connServer) pipelineIn(w *workspace, db int, calls [][]string) ([]respc
 	// A server may stop reading until its replies are taken, so the two must overlap.
 	sent := make(chan error, 1)
 	go func() { sent <- s.conn.SendRaw(w.text) }()
-	if err := receive(s.conn, all); err != nil {
+	if err := w.receive(s.conn, all); err != nil {
 		_ = s.conn.Close() // This ends the sending.
 		<-sent
 		return nil, err
@@ -81,10 +81,10 @@ func (s *connServer) pipelineIn(w *workspace, db int, calls [][]string) ([]respc
 }
 
 // receive fills in the replies that are still missing.
-func receive(c *respclient.Conn, replies []respclient.Value) (err error) {
+func (w *workspace) receive(c *respclient.Conn, replies []respclient.Value) (err error) {
 	for i := 0; i < len(replies) && err == nil; i++ {
 		if replies[i].Kind == 0 {
-			replies[i], err = c.ReceiveNext()
+			replies[i], w.room, err = c.ReceiveNextInto(w.room)
 		}
 	}
 	return err
@@ -142,5 +142,5 @@ func (s *machineServer) pipelineIn(w *workspace, db int, calls [][]string) ([]re
 	}
 	s.in.data.Reset(s.out.Bytes())
 	replies := w.emptyReplies(len(calls))
-	return replies, receive(s.parser, replies)
+	return replies, w.receive(s.parser, replies)
 }

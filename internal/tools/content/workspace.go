@@ -11,11 +11,25 @@ import (
 // workspace has the buffers of one Read or Pipeline. For small keys they would be most of the garbage.
 type workspace struct {
 	queue
-	calls   [][]string
-	replies []respclient.Value
-	text    []byte
-	args    [][]byte
-	reads   []command.Call
+	calls    [][]string
+	replies  []respclient.Value
+	text     []byte
+	args     [][]byte
+	reads    []command.Call
+	readings []reading
+	// elements has those of the short arrays of one Read, and room is the part of it that is still free.
+	elements, room []respclient.Value
+}
+
+// elementsMax is enough for a pipeline of small hashes.
+const elementsMax = 16 << 10
+
+// beginRead makes room for the keys of a Read, none of whose replies outlives it.
+func (w *workspace) beginRead(keys int) {
+	w.readings = slices.Grow(w.readings[:0], keys)[:keys]
+	n := min(16*keys, elementsMax)
+	w.elements = slices.Grow(w.elements[:0], n)[:n]
+	w.room = w.elements
 }
 
 var workspaces = sync.Pool{New: func() any { return new(workspace) }}
@@ -50,6 +64,11 @@ func ownReplies(s Server, db int, calls [][]string) ([]respclient.Value, error) 
 func (w *workspace) release() {
 	clear(w.replies)
 	clear(w.calls)
+	clear(w.readings)
+	clear(w.elements[:len(w.elements)-len(w.room)])
+	w.readings = w.readings[:0]
+	w.elements = w.elements[:0]
+	w.room = nil
 	w.small.reset()
 	w.large.reset()
 	workspaces.Put(w)

@@ -119,9 +119,10 @@ func (r *run) findChanges(ctx context.Context, partners map[fsm.ChangedKey]bool)
 	}
 	bar := r.beginBar("compared", totalBytes)
 	defer bar.end()
+	both := r.ends()
 	for db, keys := range byDatabase {
 		for part := range slices.Chunk(keys, compareKeysMax) {
-			changes, err := r.compare(db, part, partners)
+			changes, err := r.compare(both, db, part, partners)
 			if err = cmp.Or(err, ctx.Err()); err != nil {
 				return nil, err
 			}
@@ -149,6 +150,10 @@ func (r *run) listKeys(partners map[fsm.ChangedKey]bool) (byDatabase [][]sizedKe
 	places := make([]map[string]int, len(byDatabase))
 	for db := range places {
 		places[db] = map[string]int{}
+	}
+	for _, counts := range w.Before.Keyspaces() {
+		places[counts.DB] = make(map[string]int, counts.Keys)
+		byDatabase[counts.DB] = make([]sizedKey, 0, counts.Keys)
 	}
 	anyChosen := false
 	for _, m := range []*fsm.Machine{w.Before, w.After} {
@@ -183,12 +188,12 @@ func (r *run) listKeys(partners map[fsm.ChangedKey]bool) (byDatabase [][]sizedKe
 }
 
 // compare returns a change for each of the keys that differs between the ends.
-func (r *run) compare(db int, keys []sizedKey, partners map[fsm.ChangedKey]bool) (changes batch, _ error) {
+func (r *run) compare(both ends, db int, keys []sizedKey, partners map[fsm.ChangedKey]bool) (changes batch, _ error) {
 	names := make([]string, len(keys))
 	for i, k := range keys {
-		names[i] = k.name
+		names[i] = strings.Clone(k.name) // All later passes go in this order, and so find them side by side.
 	}
-	before, after, err := r.readEnds(db, names)
+	before, after, err := both.read(db, names)
 	if err != nil {
 		return nil, err
 	}
@@ -196,7 +201,7 @@ func (r *run) compare(db int, keys []sizedKey, partners map[fsm.ChangedKey]bool)
 		if before[i].Equal(after[i]) {
 			continue
 		}
-		key := fsm.ChangedKey{DB: db, Name: k.name}
+		key := fsm.ChangedKey{DB: db, Name: names[i]}
 		c := &change{ChangedKey: key, before: before[i].Pack(), after: after[i].Pack(), undo: r.Undo, outside: partners[key]}
 		c.growth = k.beforeBytes - k.afterBytes
 		if r.Undo {
@@ -214,11 +219,18 @@ func (r *run) advance(timeMilli int64) error {
 	return cmp.Or(pitr.Advance(r.window.Before, timeMilli), pitr.Advance(r.window.After, timeMilli))
 }
 
-func (r *run) readEnds(db int, names []string) (before, after []content.Value, err error) {
-	if before, err = read(content.OnMachine(r.window.Before), db, names); err != nil {
+// ends reads the states before and after the window.
+type ends struct{ before, after content.Server }
+
+func (r *run) ends() ends {
+	return ends{content.OnMachine(r.window.Before), content.OnMachine(r.window.After)}
+}
+
+func (e ends) read(db int, names []string) (before, after []content.Value, err error) {
+	if before, err = read(e.before, db, names); err != nil {
 		return nil, nil, err
 	}
-	after, err = read(content.OnMachine(r.window.After), db, names)
+	after, err = read(e.after, db, names)
 	return before, after, err
 }
 
@@ -230,8 +242,9 @@ func (r *run) bringToPresent(all batch) error {
 	aged := all.where(func(c *change) bool {
 		return c.before.Brief().HasLapsed(r.follower.now) || c.after.Brief().HasLapsed(r.follower.now)
 	})
+	both := r.ends()
 	for _, part := range aged.byDatabase() {
-		before, after, err := r.readEnds(part[0].DB, part.names())
+		before, after, err := both.read(part[0].DB, part.names())
 		if err != nil {
 			return err
 		}
@@ -241,9 +254,9 @@ func (r *run) bringToPresent(all batch) error {
 			}
 		}
 	}
-	source := content.OnMachine(r.window.Before)
+	source := both.before
 	if r.Undo {
-		source = content.OnMachine(r.window.After)
+		source = both.after
 	}
 	r.window.Before, r.window.After = nil, nil // The payloads can take the memory of the other end.
 	for _, part := range all.where(func(c *change) bool { return !c.outside && !c.lapsed && c.to().Exists() }).byDatabase() {

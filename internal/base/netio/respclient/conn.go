@@ -48,6 +48,8 @@ type Conn struct {
 	received int
 	// deadlineDue is set while the read deadline is still that of an earlier call.
 	deadlineDue bool
+	// room is memory for the elements of aggregates, which the caller of ReceiveNextInto has lent.
+	room []Value
 }
 
 // Dial connects to a server's RESP address.
@@ -131,6 +133,16 @@ func (c *Conn) Receive() (Value, error) {
 func (c *Conn) ReceiveNext() (Value, error) {
 	c.deadlineDue = true
 	return c.value(0)
+}
+
+// ReceiveNextInto is ReceiveNext, but keeps the elements of aggregates in room as far as they fit. It returns the part
+// of room that is still free.
+func (c *Conn) ReceiveNextInto(room []Value) (v Value, free []Value, err error) {
+	c.room = room
+	v, err = c.ReceiveNext()
+	free = c.room
+	c.room = nil
+	return v, free, err
 }
 
 // SkipOK discards the next reply if it is a buffered OK. It never blocks and is much cheaper than Receive.
@@ -316,7 +328,12 @@ func (c *Conn) aggregate(v Value, depth int) (Value, error) {
 	if n < 0 || depth == depthMax {
 		return v, malformed("aggregate of %d elements at depth %d", n, depth)
 	}
-	v.Elems = make([]Value, 0, min(n, elemsHint))
+	if n > 0 && n <= int64(len(c.room)) {
+		v.Elems = c.room[:0:n]
+		c.room = c.room[n:]
+	} else {
+		v.Elems = make([]Value, 0, min(n, elemsHint))
+	}
 	for ; n > 0; n-- {
 		e, err := c.value(depth + 1)
 		if err != nil {
