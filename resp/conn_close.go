@@ -3,7 +3,7 @@ package resp
 import (
 	"time"
 
-	"github.com/redoubtdb/redoubt/resp/internal/socket"
+	"github.com/redoubtdb/redoubt/resp/internal/clients/socket"
 )
 
 // release closes a connection from a goroutine that may block.

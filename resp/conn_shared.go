@@ -5,7 +5,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/internal/base/netio/mux"
 	"github.com/redoubtdb/redoubt/internal/base/netio/sockio"
-	"github.com/redoubtdb/redoubt/resp/internal/streams"
+	"github.com/redoubtdb/redoubt/resp/internal/clients/streams"
 )
 
 // A proxy's clients share a few connections: docs/adr/0075-shared-connections.md.

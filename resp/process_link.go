@@ -7,8 +7,8 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/contract/link"
 	"github.com/redoubtdb/redoubt/internal/base/netio/sockio"
 	"github.com/redoubtdb/redoubt/resp/internal/batch"
+	"github.com/redoubtdb/redoubt/resp/internal/clients/socket"
 	"github.com/redoubtdb/redoubt/resp/internal/commands/linkcmd"
-	"github.com/redoubtdb/redoubt/resp/internal/socket"
 )
 
 // A proxy numbers the commands of its clients: docs/adr/0064-links.md.

@@ -4,10 +4,10 @@ import (
 	"errors"
 	"net"
 
+	"github.com/redoubtdb/redoubt/resp/internal/clients/session"
+	"github.com/redoubtdb/redoubt/resp/internal/clients/socket"
+	"github.com/redoubtdb/redoubt/resp/internal/clients/streams"
 	"github.com/redoubtdb/redoubt/resp/internal/commands/peercmd"
-	"github.com/redoubtdb/redoubt/resp/internal/session"
-	"github.com/redoubtdb/redoubt/resp/internal/socket"
-	"github.com/redoubtdb/redoubt/resp/internal/streams"
 	"github.com/redoubtdb/redoubt/resp/internal/users"
 )
 

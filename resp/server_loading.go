@@ -2,8 +2,8 @@ package resp
 
 import (
 	"github.com/redoubtdb/redoubt/internal/base/measure/loading"
-	"github.com/redoubtdb/redoubt/resp/internal/lobby"
-	"github.com/redoubtdb/redoubt/resp/internal/session"
+	"github.com/redoubtdb/redoubt/resp/internal/clients/lobby"
+	"github.com/redoubtdb/redoubt/resp/internal/clients/session"
 )
 
 // AnswerWhileLoading may be called once between Listen and Serve. Until Serve, the data ports then answer LOADING, and

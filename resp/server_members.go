@@ -5,10 +5,10 @@ import (
 	"net"
 
 	"github.com/redoubtdb/redoubt/internal/base/contract/link"
+	"github.com/redoubtdb/redoubt/resp/internal/clients/session"
 	"github.com/redoubtdb/redoubt/resp/internal/commands/configcmd"
 	"github.com/redoubtdb/redoubt/resp/internal/commands/pubsubcmd"
 	"github.com/redoubtdb/redoubt/resp/internal/members"
-	"github.com/redoubtdb/redoubt/resp/internal/session"
 	"github.com/redoubtdb/redoubt/resp/listen"
 )
 

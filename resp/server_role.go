@@ -1,8 +1,8 @@
 package resp
 
 import (
+	"github.com/redoubtdb/redoubt/resp/internal/clients/session"
 	"github.com/redoubtdb/redoubt/resp/internal/role"
-	"github.com/redoubtdb/redoubt/resp/internal/session"
 )
 
 // Demoted must be called when this node has lost leadership, so that no client keeps taking it for the leader.

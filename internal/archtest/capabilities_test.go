@@ -21,7 +21,7 @@ func unnamedAssertions(f *file) (found []string) {
 
 // A type can only be held to a capability that has a name.
 func TestOptionalCapabilitiesAreNamed(t *testing.T) {
-	aboutSockets := []string{"resp/netpoll", "resp/internal/socket"} // They ask types of the standard library.
+	aboutSockets := []string{"resp/netpoll", "resp/internal/clients/socket"} // They ask types of the standard library.
 	for _, f := range append(sources(t, "cluster"), sources(t, "resp")...) {
 		if withinAny(f.dir, aboutSockets) {
 			continue

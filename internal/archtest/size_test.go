@@ -24,7 +24,7 @@ var largeStructs = map[string]int{
 	"cluster/simtest/internal/simdisk.Disk": 31,
 	"fsm.machine":                           36,
 	"resp.conn":                             58,
-	"resp/internal/session.Session":         32,
+	"resp/internal/clients/session.Session": 32,
 	"resp/resptest.Server":                  33,
 }
 

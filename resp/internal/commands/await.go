@@ -1,6 +1,6 @@
 package commands
 
-import "github.com/redoubtdb/redoubt/resp/internal/session"
+import "github.com/redoubtdb/redoubt/resp/internal/clients/session"
 
 // Await returns the result of work that reads all data and cannot be interrupted. If the connection is closed first, it
 // returns session.ErrKilled and leaves the work to end by itself, so that the work cannot delay a shutdown.

@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/redoubtdb/redoubt/resp/internal/session"
+	"github.com/redoubtdb/redoubt/resp/internal/clients/session"
 )
 
 // cluster has a function for each other member.

@@ -6,8 +6,8 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/internal/base/contract/link"
+	"github.com/redoubtdb/redoubt/resp/internal/clients/session"
 	"github.com/redoubtdb/redoubt/resp/internal/role"
-	"github.com/redoubtdb/redoubt/resp/internal/session"
 )
 
 // A routing proxy chooses the shard itself, so its commands are never held or redirected. They get link.ErrElsewhere.

@@ -9,7 +9,7 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/netio/certuser"
 	"github.com/redoubtdb/redoubt/internal/base/process/tick"
 	"github.com/redoubtdb/redoubt/resp/auth"
-	"github.com/redoubtdb/redoubt/resp/internal/session"
+	"github.com/redoubtdb/redoubt/resp/internal/clients/session"
 )
 
 // Open reports whether the default user accepts any password.

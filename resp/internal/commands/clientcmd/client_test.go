@@ -3,8 +3,8 @@ package clientcmd
 import (
 	"testing"
 
+	"github.com/redoubtdb/redoubt/resp/internal/clients/session"
 	"github.com/redoubtdb/redoubt/resp/internal/commands/cmdtest"
-	"github.com/redoubtdb/redoubt/resp/internal/session"
 )
 
 type conn struct {

@@ -2,7 +2,7 @@ package infocmd
 
 import (
 	"github.com/redoubtdb/redoubt/resp/info"
-	"github.com/redoubtdb/redoubt/resp/internal/session"
+	"github.com/redoubtdb/redoubt/resp/internal/clients/session"
 )
 
 // Tally sums up clients for INFO clients. The zero value is ready.

@@ -14,7 +14,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/contract/caller"
 	"github.com/redoubtdb/redoubt/internal/base/netio/mux"
-	"github.com/redoubtdb/redoubt/resp/internal/streams"
+	"github.com/redoubtdb/redoubt/resp/internal/clients/streams"
 	"github.com/redoubtdb/redoubt/resp/netpoll"
 )
 

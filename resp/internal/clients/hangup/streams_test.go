@@ -8,7 +8,7 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/netio/mux"
 	"github.com/redoubtdb/redoubt/internal/base/netio/sockio"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
-	"github.com/redoubtdb/redoubt/resp/internal/streams"
+	"github.com/redoubtdb/redoubt/resp/internal/clients/streams"
 )
 
 // No event loop reads the shared connection here, so only a proposal can find the close.

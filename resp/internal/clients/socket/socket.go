@@ -16,7 +16,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/netio/sockio"
-	"github.com/redoubtdb/redoubt/resp/internal/streams"
+	"github.com/redoubtdb/redoubt/resp/internal/clients/streams"
 	"github.com/redoubtdb/redoubt/resp/netpoll"
 	"github.com/redoubtdb/redoubt/resp/output"
 	"github.com/redoubtdb/redoubt/resp/stats"

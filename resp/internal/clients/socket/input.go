@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/internal/base/netio/sockio"
-	"github.com/redoubtdb/redoubt/resp/internal/streams"
+	"github.com/redoubtdb/redoubt/resp/internal/clients/streams"
 	"github.com/redoubtdb/redoubt/resp/netpoll"
 	"github.com/redoubtdb/redoubt/resp/wire"
 )
