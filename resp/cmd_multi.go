@@ -4,8 +4,8 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/contract/effect"
 	"github.com/redoubtdb/redoubt/resp/internal/commands"
-	"github.com/redoubtdb/redoubt/resp/internal/reads"
-	"github.com/redoubtdb/redoubt/resp/internal/transaction"
+	"github.com/redoubtdb/redoubt/resp/internal/request/reads"
+	"github.com/redoubtdb/redoubt/resp/internal/request/transaction"
 	"github.com/redoubtdb/redoubt/resp/wire"
 )
 

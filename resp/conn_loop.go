@@ -10,9 +10,9 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/netio/mux"
 	"github.com/redoubtdb/redoubt/internal/base/netio/sockio"
 	"github.com/redoubtdb/redoubt/internal/base/process/sparethread"
-	"github.com/redoubtdb/redoubt/resp/internal/batch"
 	"github.com/redoubtdb/redoubt/resp/internal/clients/socket"
-	"github.com/redoubtdb/redoubt/resp/internal/reads"
+	"github.com/redoubtdb/redoubt/resp/internal/request/batch"
+	"github.com/redoubtdb/redoubt/resp/internal/request/reads"
 	"github.com/redoubtdb/redoubt/resp/netpoll"
 	"github.com/redoubtdb/redoubt/resp/wire"
 )

@@ -2,7 +2,7 @@ package resp
 
 import (
 	"github.com/redoubtdb/redoubt/resp/internal/clientmem"
-	"github.com/redoubtdb/redoubt/resp/internal/transaction"
+	"github.com/redoubtdb/redoubt/resp/internal/request/transaction"
 	"github.com/redoubtdb/redoubt/resp/wire"
 )
 

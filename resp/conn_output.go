@@ -7,7 +7,7 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/internal/base/process/bufpool"
 	"github.com/redoubtdb/redoubt/resp/internal/clients/socket"
-	"github.com/redoubtdb/redoubt/resp/internal/reads"
+	"github.com/redoubtdb/redoubt/resp/internal/request/reads"
 	"github.com/redoubtdb/redoubt/resp/output"
 	"github.com/redoubtdb/redoubt/resp/wire"
 )

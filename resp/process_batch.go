@@ -7,8 +7,8 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/ability"
 	"github.com/redoubtdb/redoubt/internal/base/contract/pipelined"
-	"github.com/redoubtdb/redoubt/resp/internal/batch"
 	"github.com/redoubtdb/redoubt/resp/internal/commands/servercmd"
+	"github.com/redoubtdb/redoubt/resp/internal/request/batch"
 )
 
 // A batch is answered in steps, each of which is one proposal or one confirmed read (docs/adr/0086).

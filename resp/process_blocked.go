@@ -7,12 +7,12 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/resp/internal/batch"
 	"github.com/redoubtdb/redoubt/resp/internal/clients/hangup"
 	"github.com/redoubtdb/redoubt/resp/internal/clients/session"
 	"github.com/redoubtdb/redoubt/resp/internal/commands"
-	"github.com/redoubtdb/redoubt/resp/internal/outage"
-	"github.com/redoubtdb/redoubt/resp/internal/reads"
+	"github.com/redoubtdb/redoubt/resp/internal/request/batch"
+	"github.com/redoubtdb/redoubt/resp/internal/request/outage"
+	"github.com/redoubtdb/redoubt/resp/internal/request/reads"
 	"github.com/redoubtdb/redoubt/resp/undo"
 	"github.com/redoubtdb/redoubt/resp/wire"
 )

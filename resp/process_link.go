@@ -6,9 +6,9 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/contract/link"
 	"github.com/redoubtdb/redoubt/internal/base/netio/sockio"
-	"github.com/redoubtdb/redoubt/resp/internal/batch"
 	"github.com/redoubtdb/redoubt/resp/internal/clients/socket"
 	"github.com/redoubtdb/redoubt/resp/internal/commands/linkcmd"
+	"github.com/redoubtdb/redoubt/resp/internal/request/batch"
 )
 
 // A proxy numbers the commands of its clients: docs/adr/0064-links.md.

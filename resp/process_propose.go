@@ -8,13 +8,13 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/contract/pipelined"
-	"github.com/redoubtdb/redoubt/resp/internal/batch"
 	"github.com/redoubtdb/redoubt/resp/internal/clients/session"
-	"github.com/redoubtdb/redoubt/resp/internal/outage"
-	"github.com/redoubtdb/redoubt/resp/internal/reads"
+	"github.com/redoubtdb/redoubt/resp/internal/request/batch"
+	"github.com/redoubtdb/redoubt/resp/internal/request/outage"
+	"github.com/redoubtdb/redoubt/resp/internal/request/reads"
+	"github.com/redoubtdb/redoubt/resp/internal/request/writes"
 	"github.com/redoubtdb/redoubt/resp/internal/scripts"
 	"github.com/redoubtdb/redoubt/resp/internal/stopwatch"
-	"github.com/redoubtdb/redoubt/resp/internal/writes"
 )
 
 // flight is the step whose proposal is under way.

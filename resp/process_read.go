@@ -6,10 +6,10 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/process/tick"
-	"github.com/redoubtdb/redoubt/resp/internal/batch"
 	"github.com/redoubtdb/redoubt/resp/internal/longread"
-	"github.com/redoubtdb/redoubt/resp/internal/outage"
-	"github.com/redoubtdb/redoubt/resp/internal/reads"
+	"github.com/redoubtdb/redoubt/resp/internal/request/batch"
+	"github.com/redoubtdb/redoubt/resp/internal/request/outage"
+	"github.com/redoubtdb/redoubt/resp/internal/request/reads"
 	"github.com/redoubtdb/redoubt/resp/internal/role"
 	"github.com/redoubtdb/redoubt/resp/internal/scripts"
 )

@@ -6,7 +6,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/contract/caller"
 	"github.com/redoubtdb/redoubt/resp/internal/clients/session"
-	"github.com/redoubtdb/redoubt/resp/internal/reads"
+	"github.com/redoubtdb/redoubt/resp/internal/request/reads"
 )
 
 // Long reads run on copies of the state: docs/adr/0044-long-reads-on-copies.md.

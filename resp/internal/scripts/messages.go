@@ -5,7 +5,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/contract/scriptrelay"
-	"github.com/redoubtdb/redoubt/resp/internal/writes"
+	"github.com/redoubtdb/redoubt/resp/internal/request/writes"
 )
 
 // Message is a call of PUBLISH or SPUBLISH that a script has made on a node that refuses writes.

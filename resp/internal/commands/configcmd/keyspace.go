@@ -8,8 +8,8 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/resp/internal/events"
 	"github.com/redoubtdb/redoubt/resp/internal/members"
+	"github.com/redoubtdb/redoubt/resp/internal/request/writes"
 	"github.com/redoubtdb/redoubt/resp/internal/role"
-	"github.com/redoubtdb/redoubt/resp/internal/writes"
 )
 
 func isKeyspace(pair [2]string) bool { return strings.EqualFold(pair[0], events.KeyspaceSetting) }

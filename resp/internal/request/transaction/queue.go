@@ -13,7 +13,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/process/piecewise"
-	"github.com/redoubtdb/redoubt/resp/internal/writes"
+	"github.com/redoubtdb/redoubt/resp/internal/request/writes"
 )
 
 // Queue is a transaction before its EXEC. The zero value is that of a client outside MULTI that watches nothing.

@@ -6,7 +6,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
-	"github.com/redoubtdb/redoubt/resp/internal/writes"
+	"github.com/redoubtdb/redoubt/resp/internal/request/writes"
 )
 
 func words(line string) [][]byte { return bytes.Fields([]byte(line)) }

@@ -16,7 +16,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/resp/internal/audit"
 	"github.com/redoubtdb/redoubt/resp/internal/commands/linkcmd"
-	"github.com/redoubtdb/redoubt/resp/internal/transaction"
+	"github.com/redoubtdb/redoubt/resp/internal/request/transaction"
 )
 
 // Kind says what an item still needs.

@@ -4,7 +4,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/contract/link"
 	"github.com/redoubtdb/redoubt/internal/base/contract/pipelined"
-	"github.com/redoubtdb/redoubt/resp/internal/writes"
+	"github.com/redoubtdb/redoubt/resp/internal/request/writes"
 )
 
 // These are the limits of a step that is proposed. All clients wait while its entry is applied, and all its replies are
