@@ -1,7 +1,7 @@
 package resp
 
 import (
-	"github.com/redoubtdb/redoubt/resp/internal/clientmem"
+	"github.com/redoubtdb/redoubt/resp/internal/limits/clientmem"
 	"github.com/redoubtdb/redoubt/resp/internal/request/transaction"
 	"github.com/redoubtdb/redoubt/resp/wire"
 )

@@ -6,7 +6,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/process/tick"
-	"github.com/redoubtdb/redoubt/resp/internal/longread"
+	"github.com/redoubtdb/redoubt/resp/internal/limits/longread"
 	"github.com/redoubtdb/redoubt/resp/internal/request/batch"
 	"github.com/redoubtdb/redoubt/resp/internal/request/outage"
 	"github.com/redoubtdb/redoubt/resp/internal/request/reads"

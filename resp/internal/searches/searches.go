@@ -13,7 +13,7 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/contract/caller"
 	"github.com/redoubtdb/redoubt/internal/base/contract/seriesinfo"
 	"github.com/redoubtdb/redoubt/internal/base/process/tick"
-	"github.com/redoubtdb/redoubt/resp/internal/longread"
+	"github.com/redoubtdb/redoubt/resp/internal/limits/longread"
 )
 
 // Reads controls the searches of one client. It belongs to whoever owns the connection.

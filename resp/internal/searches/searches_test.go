@@ -8,7 +8,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/contract/caller"
-	"github.com/redoubtdb/redoubt/resp/internal/longread"
+	"github.com/redoubtdb/redoubt/resp/internal/limits/longread"
 )
 
 // blocked imitates a search with a TIMEOUT of 500 ms that obstacle keeps from running.

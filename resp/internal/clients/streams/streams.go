@@ -19,7 +19,7 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/netio/mux"
 	"github.com/redoubtdb/redoubt/internal/base/netio/sockio"
 	"github.com/redoubtdb/redoubt/internal/base/process/tick"
-	"github.com/redoubtdb/redoubt/resp/internal/clientmem"
+	"github.com/redoubtdb/redoubt/resp/internal/limits/clientmem"
 )
 
 // Host has a node's shared connections.

@@ -13,7 +13,7 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/internal/base/process/tick"
 	"github.com/redoubtdb/redoubt/resp/internal/clients/session"
-	"github.com/redoubtdb/redoubt/resp/internal/longread"
+	"github.com/redoubtdb/redoubt/resp/internal/limits/longread"
 	"github.com/redoubtdb/redoubt/resp/internal/role"
 )
 

@@ -14,7 +14,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/contract/caller"
-	"github.com/redoubtdb/redoubt/resp/internal/quota"
+	"github.com/redoubtdb/redoubt/resp/internal/limits/quota"
 )
 
 // Limiter holds all long reads of a node. Any goroutine may use it.

@@ -11,7 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/redoubtdb/redoubt/resp/internal/quota"
+	"github.com/redoubtdb/redoubt/resp/internal/limits/quota"
 )
 
 const (

@@ -14,8 +14,8 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/contract/link"
 	"github.com/redoubtdb/redoubt/internal/base/process/sparethread"
 	"github.com/redoubtdb/redoubt/internal/base/process/sysinfo"
-	"github.com/redoubtdb/redoubt/resp/internal/inflow"
-	"github.com/redoubtdb/redoubt/resp/internal/longread"
+	"github.com/redoubtdb/redoubt/resp/internal/limits/inflow"
+	"github.com/redoubtdb/redoubt/resp/internal/limits/longread"
 	"github.com/redoubtdb/redoubt/resp/wire"
 )
 
