@@ -6,7 +6,6 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/ability"
-	"github.com/redoubtdb/redoubt/resp/internal/callstats"
 	"github.com/redoubtdb/redoubt/resp/internal/clients/session"
 	"github.com/redoubtdb/redoubt/resp/internal/commands"
 	"github.com/redoubtdb/redoubt/resp/internal/commands/aclcmd"
@@ -30,6 +29,7 @@ import (
 	"github.com/redoubtdb/redoubt/resp/internal/failover"
 	"github.com/redoubtdb/redoubt/resp/internal/imports"
 	"github.com/redoubtdb/redoubt/resp/internal/members"
+	"github.com/redoubtdb/redoubt/resp/internal/observe/callstats"
 	"github.com/redoubtdb/redoubt/resp/replication"
 	"github.com/redoubtdb/redoubt/resp/sentinel"
 )

@@ -10,8 +10,8 @@ import (
 	"github.com/redoubtdb/redoubt/resp/internal/clients/session"
 	"github.com/redoubtdb/redoubt/resp/internal/commands/clientcmd"
 	"github.com/redoubtdb/redoubt/resp/internal/commands/infocmd"
+	"github.com/redoubtdb/redoubt/resp/internal/observe/slotuse"
 	"github.com/redoubtdb/redoubt/resp/internal/role"
-	"github.com/redoubtdb/redoubt/resp/internal/slotuse"
 	"github.com/redoubtdb/redoubt/resp/netpoll"
 )
 

@@ -8,7 +8,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/contract/callnotes"
 	"github.com/redoubtdb/redoubt/internal/base/contract/effect"
-	"github.com/redoubtdb/redoubt/resp/internal/audit"
+	"github.com/redoubtdb/redoubt/resp/internal/observe/audit"
 	"github.com/redoubtdb/redoubt/resp/internal/request/batch"
 	"github.com/redoubtdb/redoubt/resp/wire"
 )

@@ -5,9 +5,9 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/contract/link"
-	"github.com/redoubtdb/redoubt/resp/internal/audit"
 	"github.com/redoubtdb/redoubt/resp/internal/commands/linkcmd"
 	"github.com/redoubtdb/redoubt/resp/internal/commands/migratecmd"
+	"github.com/redoubtdb/redoubt/resp/internal/observe/audit"
 	"github.com/redoubtdb/redoubt/resp/internal/request/batch"
 	"github.com/redoubtdb/redoubt/resp/internal/request/transaction"
 	"github.com/redoubtdb/redoubt/resp/internal/request/writes"

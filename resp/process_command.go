@@ -4,9 +4,9 @@ import (
 	"strings"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/resp/internal/audit"
 	"github.com/redoubtdb/redoubt/resp/internal/clients/session"
 	"github.com/redoubtdb/redoubt/resp/internal/commands/linkcmd"
+	"github.com/redoubtdb/redoubt/resp/internal/observe/audit"
 	"github.com/redoubtdb/redoubt/resp/internal/request/batch"
 	"github.com/redoubtdb/redoubt/resp/internal/request/reads"
 	"github.com/redoubtdb/redoubt/resp/internal/request/routing"

@@ -12,7 +12,7 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/contract/callnotes"
 	"github.com/redoubtdb/redoubt/internal/base/contract/pipelined"
 	"github.com/redoubtdb/redoubt/internal/base/process/bufpool"
-	"github.com/redoubtdb/redoubt/resp/internal/stopwatch"
+	"github.com/redoubtdb/redoubt/resp/internal/observe/stopwatch"
 )
 
 // The protocol versions that HELLO knows.

@@ -16,8 +16,8 @@ import (
 	"github.com/redoubtdb/redoubt/resp/internal/clients/session"
 	"github.com/redoubtdb/redoubt/resp/internal/commands"
 	"github.com/redoubtdb/redoubt/resp/internal/imports"
+	"github.com/redoubtdb/redoubt/resp/internal/observe/slotuse"
 	"github.com/redoubtdb/redoubt/resp/internal/request/reads"
-	"github.com/redoubtdb/redoubt/resp/internal/slotuse"
 	"github.com/redoubtdb/redoubt/resp/wire"
 )
 

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/internal/base/config"
-	"github.com/redoubtdb/redoubt/resp/internal/callstats"
+	"github.com/redoubtdb/redoubt/resp/internal/observe/callstats"
 	"github.com/redoubtdb/redoubt/resp/stats"
 )
 

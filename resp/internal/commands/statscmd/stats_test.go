@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	"github.com/redoubtdb/redoubt/internal/base/config"
-	"github.com/redoubtdb/redoubt/resp/internal/callstats"
 	"github.com/redoubtdb/redoubt/resp/internal/commands/cmdtest"
+	"github.com/redoubtdb/redoubt/resp/internal/observe/callstats"
 	"github.com/redoubtdb/redoubt/resp/stats"
 )
 

@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/resp/internal/audit"
 	"github.com/redoubtdb/redoubt/resp/internal/commands/linkcmd"
+	"github.com/redoubtdb/redoubt/resp/internal/observe/audit"
 	"github.com/redoubtdb/redoubt/resp/internal/request/transaction"
 )
 

@@ -14,8 +14,8 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/resp/info"
 	"github.com/redoubtdb/redoubt/resp/internal/clients/session"
+	"github.com/redoubtdb/redoubt/resp/internal/observe/slotuse"
 	"github.com/redoubtdb/redoubt/resp/internal/role"
-	"github.com/redoubtdb/redoubt/resp/internal/slotuse"
 	"github.com/redoubtdb/redoubt/resp/wire"
 )
 

@@ -1,0 +1,2 @@
+// Package observe groups what times, counts and records the commands of clients.
+package observe
