@@ -26,10 +26,10 @@ import (
 	"github.com/redoubtdb/redoubt/resp/internal/commands/sentinelcmd"
 	"github.com/redoubtdb/redoubt/resp/internal/commands/servercmd"
 	"github.com/redoubtdb/redoubt/resp/internal/commands/statscmd"
-	"github.com/redoubtdb/redoubt/resp/internal/failover"
-	"github.com/redoubtdb/redoubt/resp/internal/imports"
-	"github.com/redoubtdb/redoubt/resp/internal/members"
 	"github.com/redoubtdb/redoubt/resp/internal/observe/callstats"
+	"github.com/redoubtdb/redoubt/resp/internal/replication/failover"
+	"github.com/redoubtdb/redoubt/resp/internal/replication/imports"
+	"github.com/redoubtdb/redoubt/resp/internal/replication/members"
 	"github.com/redoubtdb/redoubt/resp/replication"
 	"github.com/redoubtdb/redoubt/resp/sentinel"
 )

@@ -11,7 +11,7 @@ import (
 	"github.com/redoubtdb/redoubt/resp/internal/commands/clientcmd"
 	"github.com/redoubtdb/redoubt/resp/internal/commands/infocmd"
 	"github.com/redoubtdb/redoubt/resp/internal/observe/slotuse"
-	"github.com/redoubtdb/redoubt/resp/internal/role"
+	"github.com/redoubtdb/redoubt/resp/internal/replication/role"
 	"github.com/redoubtdb/redoubt/resp/netpoll"
 )
 

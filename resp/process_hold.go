@@ -7,9 +7,9 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/process/tick"
+	"github.com/redoubtdb/redoubt/resp/internal/replication/role"
 	"github.com/redoubtdb/redoubt/resp/internal/request/routing"
 	"github.com/redoubtdb/redoubt/resp/internal/request/transaction"
-	"github.com/redoubtdb/redoubt/resp/internal/role"
 )
 
 // slotHoldTimeout is how long a command waits for its slot to get an owner. Many client libraries pass TRYAGAIN on to

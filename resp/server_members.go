@@ -8,7 +8,7 @@ import (
 	"github.com/redoubtdb/redoubt/resp/internal/clients/session"
 	"github.com/redoubtdb/redoubt/resp/internal/commands/configcmd"
 	"github.com/redoubtdb/redoubt/resp/internal/commands/pubsubcmd"
-	"github.com/redoubtdb/redoubt/resp/internal/members"
+	"github.com/redoubtdb/redoubt/resp/internal/replication/members"
 	"github.com/redoubtdb/redoubt/resp/listen"
 )
 

@@ -2,7 +2,7 @@ package resp
 
 import (
 	"github.com/redoubtdb/redoubt/resp/internal/clients/session"
-	"github.com/redoubtdb/redoubt/resp/internal/role"
+	"github.com/redoubtdb/redoubt/resp/internal/replication/role"
 )
 
 // Demoted must be called when this node has lost leadership, so that no client keeps taking it for the leader.

@@ -5,8 +5,8 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/resp/internal/clients/session"
-	"github.com/redoubtdb/redoubt/resp/internal/members"
 	"github.com/redoubtdb/redoubt/resp/internal/nodecall"
+	"github.com/redoubtdb/redoubt/resp/internal/replication/members"
 )
 
 func isPubSub(question [][]byte) bool { return command.IsWord(question[0], "pubsub") }

@@ -15,8 +15,8 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/contract/effect"
 	"github.com/redoubtdb/redoubt/resp/internal/clients/session"
 	"github.com/redoubtdb/redoubt/resp/internal/commands"
-	"github.com/redoubtdb/redoubt/resp/internal/imports"
 	"github.com/redoubtdb/redoubt/resp/internal/observe/slotuse"
+	"github.com/redoubtdb/redoubt/resp/internal/replication/imports"
 	"github.com/redoubtdb/redoubt/resp/internal/request/reads"
 	"github.com/redoubtdb/redoubt/resp/wire"
 )

@@ -5,7 +5,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/resp/internal/commands"
-	"github.com/redoubtdb/redoubt/resp/internal/imports"
+	"github.com/redoubtdb/redoubt/resp/internal/replication/imports"
 	"github.com/redoubtdb/redoubt/resp/wire"
 )
 

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/redoubtdb/redoubt/resp/internal/members"
+	"github.com/redoubtdb/redoubt/resp/internal/replication/members"
 )
 
 // shownID returns the id by which the caller knows the client that has the given one. At the standalone port that is

@@ -7,9 +7,9 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/resp/internal/events"
-	"github.com/redoubtdb/redoubt/resp/internal/members"
+	"github.com/redoubtdb/redoubt/resp/internal/replication/members"
+	"github.com/redoubtdb/redoubt/resp/internal/replication/role"
 	"github.com/redoubtdb/redoubt/resp/internal/request/writes"
-	"github.com/redoubtdb/redoubt/resp/internal/role"
 )
 
 func isKeyspace(pair [2]string) bool { return strings.EqualFold(pair[0], events.KeyspaceSetting) }

@@ -17,10 +17,10 @@ import (
 	"github.com/redoubtdb/redoubt/resp/info"
 	"github.com/redoubtdb/redoubt/resp/internal/clients/session"
 	"github.com/redoubtdb/redoubt/resp/internal/commands"
-	"github.com/redoubtdb/redoubt/resp/internal/failover"
-	"github.com/redoubtdb/redoubt/resp/internal/imports"
-	"github.com/redoubtdb/redoubt/resp/internal/members"
-	"github.com/redoubtdb/redoubt/resp/internal/role"
+	"github.com/redoubtdb/redoubt/resp/internal/replication/failover"
+	"github.com/redoubtdb/redoubt/resp/internal/replication/imports"
+	"github.com/redoubtdb/redoubt/resp/internal/replication/members"
+	"github.com/redoubtdb/redoubt/resp/internal/replication/role"
 	"github.com/redoubtdb/redoubt/resp/wire"
 )
 

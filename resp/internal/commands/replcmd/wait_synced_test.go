@@ -11,7 +11,7 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/internal/base/process/tick"
 	"github.com/redoubtdb/redoubt/resp/internal/commands/cmdtest"
-	"github.com/redoubtdb/redoubt/resp/internal/members"
+	"github.com/redoubtdb/redoubt/resp/internal/replication/members"
 )
 
 // slowMembers is a leader whose followers take these times for an answer. Each has the entry from its second answer on.

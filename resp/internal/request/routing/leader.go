@@ -4,8 +4,8 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/resp/internal/clients/session"
+	"github.com/redoubtdb/redoubt/resp/internal/replication/role"
 	"github.com/redoubtdb/redoubt/resp/internal/request/transaction"
-	"github.com/redoubtdb/redoubt/resp/internal/role"
 )
 
 // A follower redirects clients to the leader in cluster mode, after CLIENT CAPA redirect, or with follower-writes

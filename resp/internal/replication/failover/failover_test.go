@@ -11,7 +11,7 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/internal/leadership"
 	"github.com/redoubtdb/redoubt/resp/info"
-	"github.com/redoubtdb/redoubt/resp/internal/role"
+	"github.com/redoubtdb/redoubt/resp/internal/replication/role"
 )
 
 // leader is at index 100. Its only follower has applied 40, and the witness all.

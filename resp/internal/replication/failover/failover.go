@@ -16,7 +16,7 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/process/tick"
 	"github.com/redoubtdb/redoubt/internal/leadership"
 	"github.com/redoubtdb/redoubt/resp/info"
-	"github.com/redoubtdb/redoubt/resp/internal/role"
+	"github.com/redoubtdb/redoubt/resp/internal/replication/role"
 )
 
 // Backend is the part of resp.Backend that moves leadership.
