@@ -6,12 +6,12 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/process/tick"
+	"github.com/redoubtdb/redoubt/resp/internal/features/scripts"
 	"github.com/redoubtdb/redoubt/resp/internal/limits/longread"
 	"github.com/redoubtdb/redoubt/resp/internal/replication/role"
 	"github.com/redoubtdb/redoubt/resp/internal/request/batch"
 	"github.com/redoubtdb/redoubt/resp/internal/request/outage"
 	"github.com/redoubtdb/redoubt/resp/internal/request/reads"
-	"github.com/redoubtdb/redoubt/resp/internal/scripts"
 )
 
 // readRunMax is the most reads that run under one hold of the state machine's lock. Large replies end a run early and

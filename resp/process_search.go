@@ -7,8 +7,8 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/contract/caller"
 	"github.com/redoubtdb/redoubt/internal/base/contract/callnotes"
+	"github.com/redoubtdb/redoubt/resp/internal/features/searches"
 	"github.com/redoubtdb/redoubt/resp/internal/request/batch"
-	"github.com/redoubtdb/redoubt/resp/internal/searches"
 )
 
 // AllShards is an optional part of a Backend. It carries out the commands that have command.Spec.AllShards. A refusal

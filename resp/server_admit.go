@@ -8,7 +8,7 @@ import (
 	"github.com/redoubtdb/redoubt/resp/internal/clients/socket"
 	"github.com/redoubtdb/redoubt/resp/internal/clients/streams"
 	"github.com/redoubtdb/redoubt/resp/internal/commands/peercmd"
-	"github.com/redoubtdb/redoubt/resp/internal/users"
+	"github.com/redoubtdb/redoubt/resp/internal/features/users"
 )
 
 // admit starts to serve a connection, or rejects it with Redis's error.

@@ -10,7 +10,7 @@ import (
 	"github.com/redoubtdb/redoubt/resp/info"
 	"github.com/redoubtdb/redoubt/resp/internal/clients/session"
 	"github.com/redoubtdb/redoubt/resp/internal/commands/cmdtest"
-	"github.com/redoubtdb/redoubt/resp/internal/events"
+	"github.com/redoubtdb/redoubt/resp/internal/features/events"
 )
 
 type node struct {

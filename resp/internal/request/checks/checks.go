@@ -13,10 +13,10 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/internal/base/release"
 	"github.com/redoubtdb/redoubt/resp/internal/clients/session"
+	"github.com/redoubtdb/redoubt/resp/internal/features/scripts"
+	"github.com/redoubtdb/redoubt/resp/internal/features/users"
 	"github.com/redoubtdb/redoubt/resp/internal/replication/role"
 	"github.com/redoubtdb/redoubt/resp/internal/request/routing"
-	"github.com/redoubtdb/redoubt/resp/internal/scripts"
-	"github.com/redoubtdb/redoubt/resp/internal/users"
 )
 
 // Backend is the Raft node. resp.Backend describes the methods.

@@ -5,7 +5,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/resp/internal/clients/session"
-	"github.com/redoubtdb/redoubt/resp/internal/nodecall"
+	"github.com/redoubtdb/redoubt/resp/internal/features/nodecall"
 	"github.com/redoubtdb/redoubt/resp/internal/replication/members"
 )
 

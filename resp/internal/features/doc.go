@@ -1,0 +1,2 @@
+// Package features groups a node's part in what the state machine offers: events, scripts, searches and users.
+package features
