@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/internal/ability"
 	"github.com/redoubtdb/redoubt/resp/internal/clients/session"
 	"github.com/redoubtdb/redoubt/resp/internal/commands"
 	"github.com/redoubtdb/redoubt/resp/internal/commands/aclcmd"
@@ -98,8 +97,9 @@ func (f *familyState) init(s *Server, peers *sentinel.Peers) {
 	*f = familyState{
 		failover: &failover.Coordinator{
 			Backend: s.backend, Roles: s.roles, Config: s.cfg, Log: s.log, Serving: s.ctx, Go: s.background,
+			Abilities: s.abilities.Failover,
 		},
-		saves: servercmd.NewSaves(s.backend, s.log, s.started),
+		saves: servercmd.NewSaves(s.backend, s.log, s.life.started),
 		sentinels: &sentinelcmd.Watcher{
 			Node: s.backend, Roles: s.roles, Events: s.events, Peers: peers, Config: s.cfg, Log: s.log,
 		},
@@ -107,11 +107,13 @@ func (f *familyState) init(s *Server, peers *sentinel.Peers) {
 	f.reporter = infocmd.Reporter{
 		Backend: s.backend, Roles: s.roles, Clients: serverView{s}, Saves: f.saves, Failover: f.failover,
 		Config: s.cfg, Counters: s.stats, SlowLog: &s.calls.Logs[callstats.SlowLog], Events: s.events,
-		Backlog: s.backlog, RunID: replication.NewID(), Started: s.started, Now: s.now, Modules: s.table.Modules(),
-		ACLLog: &s.users.Log, HTTPDropped: s.life.http.Dropped,
+		Backlog: s.backlog, RunID: replication.NewID(), Started: s.life.started, Now: s.now, Modules: s.table.Modules(),
+		ACLLog: &s.users.Log, HTTPDropped: s.life.http.Dropped, Abilities: s.abilities.Reports,
 	}
 	f.reporter.Recent.Writes = s.calls.Writes
 }
+
+func (s *Server) otherMembers() members.Others { return members.Of(s.abilities.RollCaller) }
 
 func aclEnv(c *conn) aclcmd.Env {
 	s := c.srv
@@ -125,26 +127,28 @@ func adminEnv(c *conn) admincmd.Env {
 	s := c.srv
 	return admincmd.Env{
 		Session: &c.Session, Backend: s.backend, Roles: s.roles, Reads: s.reads, Clients: serverView{s},
-		Imports: imports.Control{Backend: s.backend, Serving: s.ctx}, Table: s.table,
+		Imports: imports.Control{Backend: s.backend, Guard: s.abilities.ImportGuard, Serving: s.ctx}, Table: s.table,
 	}
 }
 
 func peerEnv(c *conn) peercmd.Env { return c.srv.peerEnv(&c.Session, &c.sock.Challenge) }
 
 func (s *Server) peerEnv(caller *session.Session, challenge *string) peercmd.Env {
-	verifier, _ := s.backend.(ability.PeerVerifier)
-	return peercmd.Env{Session: caller, Verifier: verifier, DelayFailure: s.users.DelayFailure, Challenge: challenge}
+	return peercmd.Env{
+		Session: caller, Verifier: s.abilities.PeerVerifier, DelayFailure: s.users.DelayFailure, Challenge: challenge,
+	}
 }
 
 func backupEnv(c *conn) backupcmd.Env {
-	return backupcmd.Env{Session: &c.Session, Client: connView{c}, Backend: c.srv.backend}
+	s := c.srv
+	return backupcmd.Env{Session: &c.Session, Client: connView{c}, Backend: s.backend, Abilities: s.abilities.Restore}
 }
 
 func clientEnv(c *conn) clientcmd.Env {
 	s := c.srv
 	return clientcmd.Env{
 		Client: clientOf(c), Owner: connView{c}, Clients: serverView{s}, Backend: s.backend, Users: s.users,
-		Events: s.events, Pauses: &s.pauses, Now: s.now, IDs: s.life.ids, Members: members.Of(s.backend),
+		Events: s.events, Pauses: &s.pauses, Now: s.now, IDs: s.life.ids, Members: s.otherMembers(),
 	}
 }
 
@@ -163,7 +167,8 @@ func configEnv(c *conn) configcmd.Env {
 	s := c.srv
 	return configcmd.Env{
 		Session: &c.Session, Config: s.cfg, Log: s.log, Backend: s.backend, Stats: serverView{s},
-		Keyspace: &s.events.Keyspace, Members: members.Of(s.backend), Users: s.users, Client: connView{c},
+		Keyspace: &s.events.Keyspace, Members: s.otherMembers(), Users: s.users, Client: connView{c},
+		Reviewer: s.abilities.ConfigReviewer,
 	}
 }
 
@@ -171,13 +176,16 @@ func connEnv(c *conn) conncmd.Env {
 	s := c.srv
 	return conncmd.Env{
 		Session: &c.Session, Client: connView{c}, Users: s.users, Events: s.events, Backend: s.backend, Roles: c.roles(),
-		Config: s.cfg,
+		Config: s.cfg, Version: s.abilities.Reports.Versioned,
 	}
 }
 
 func debugEnv(c *conn) debugcmd.Env {
 	s := c.srv
-	return debugcmd.Env{Session: &c.Session, Backend: s.backend, Table: s.table, Log: s.log, Now: s.now, Serving: s.ctx}
+	return debugcmd.Env{
+		Session: &c.Session, Backend: s.backend, Table: s.table, Log: s.log, Now: s.now, Serving: s.ctx,
+		Clock: s.abilities.ClockShifter,
+	}
 }
 
 func infoEnv(c *conn) infocmd.Env {
@@ -195,7 +203,7 @@ func migrateEnv(c *conn) migratecmd.Env {
 func pubsubEnv(c *conn) pubsubcmd.Env {
 	s := c.srv
 	return pubsubcmd.Env{
-		Session: &c.Session, Client: connView{c}, Events: s.events, Backend: s.backend, Members: members.Of(s.backend),
+		Session: &c.Session, Client: connView{c}, Events: s.events, Backend: s.backend, Members: s.otherMembers(),
 	}
 }
 
@@ -203,8 +211,11 @@ func replEnv(c *conn) replcmd.Env {
 	s := c.srv
 	return replcmd.Env{
 		Session: &c.Session, Client: connView{c}, Backend: s.backend, Roles: c.shownRoles(), Failover: s.failover,
-		Imports: imports.Control{Backend: s.backend, Serving: s.ctx, Follows: true}, Config: s.cfg,
-		AbortTimeout: s.timeouts.abortFailover, Members: members.Of(s.backend),
+		Imports: imports.Control{
+			Backend: s.backend, Guard: s.abilities.ImportGuard, StandIn: s.abilities.StandIn, Serving: s.ctx,
+		},
+		Config: s.cfg, AbortTimeout: s.timeouts.abortFailover, Members: s.otherMembers(),
+		ExactStream: s.abilities.ExactSource != nil,
 	}
 }
 
@@ -212,7 +223,7 @@ func sentinelEnv(c *conn) sentinelcmd.Env {
 	s := c.srv
 	return sentinelcmd.Env{
 		Backend: s.backend, Roles: s.roles, Failover: s.failover, Info: &s.reporter, Peers: s.sentinels.Peers,
-		Session: &c.Session, Config: s.cfg, Log: s.log, Members: members.Of(s.backend),
+		Session: &c.Session, Config: s.cfg, Log: s.log, Members: s.otherMembers(),
 	}
 }
 
@@ -220,7 +231,7 @@ func serverEnv(c *conn) servercmd.Env {
 	s := c.srv
 	return servercmd.Env{
 		Session: &c.Session, Client: c, Events: s.events, Backend: s.backend, Saves: s.saves, Log: s.log,
-		Serving: s.ctx, Modules: s.table.Modules(),
+		Serving: s.ctx, Modules: s.table.Modules(), Version: s.abilities.Reports.Versioned,
 	}
 }
 

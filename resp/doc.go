@@ -3,8 +3,10 @@
 // changes. Any goroutine may call a Server's methods.
 //
 // Event loops serve the connections. TLS handshakes, and commands that block or take long, get a goroutine. Every
-// command passes resp/internal/request/checks, and classify decides what becomes of it. Consecutive writes become one proposal
-// and consecutive reads one confirmed read, so a pipeline pays for one commit.
+// command passes resp/internal/request/checks, and classify decides what becomes of it. Consecutive writes become one
+// proposal and consecutive reads one confirmed read, so a pipeline pays for one commit.
+//
+// NewServer finds the backend's optional abilities once (internal/ability), and gives each part those that it uses.
 //
 // A connection has one owner at a time. While its proposal is in flight the owner is the goroutine that applies the
 // log, which also writes the replies. Other goroutines may use conn.Shared and the push queue.

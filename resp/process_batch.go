@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/internal/ability"
 	"github.com/redoubtdb/redoubt/internal/base/contract/pipelined"
 	"github.com/redoubtdb/redoubt/resp/internal/commands/servercmd"
 	"github.com/redoubtdb/redoubt/resp/internal/request/batch"
@@ -101,10 +100,9 @@ func (c *conn) mayPropose(step batch.Step) bool {
 var pauseExempt = map[string]bool{"script|load": true, "script|flush": true}
 
 func (c *conn) nextStep(node batch.Node) (_ batch.Step, ok bool) {
-	_, estimates := c.srv.backend.(ability.ReadEstimator)
 	return c.batch.NextStep(node, batch.Limits{
 		EntryBytesMax: c.srv.limits.EntryBytesMax, KeptBytesMax: int(c.srv.memory.KeptReadBytesMax.Load()) - c.link.Kept(),
-		MoreNumbered: c.link.Active(), Unmixed: !estimates,
+		MoreNumbered: c.link.Active(), Unmixed: c.srv.abilities.ReadEstimator == nil,
 	})
 }
 
@@ -115,15 +113,15 @@ type (
 )
 
 func (c stepNode) Estimate(call *command.Call) (pipelined.Cost, bool) {
-	return c.srv.backend.(ability.ReadEstimator).EstimateRead(call, false)
+	return c.srv.abilities.ReadEstimator.EstimateRead(call, false)
 }
 func (c loopStepNode) Estimate(call *command.Call) (pipelined.Cost, bool) {
-	return c.srv.backend.(ability.ReadEstimator).EstimateRead(call, true)
+	return c.srv.abilities.ReadEstimator.EstimateRead(call, true)
 }
 
 func (c stepNode) FeedsAdmit(earlier int, call *command.Call) bool {
-	feeds, paces := c.srv.backend.(ability.FeedPacer)
-	return !paces || feeds.FeedsAdmitToBatch(earlier, *call)
+	feeds := c.srv.abilities.FeedPacer
+	return feeds == nil || feeds.FeedsAdmitToBatch(earlier, *call)
 }
 
 func (c stepNode) MayLog(read *batch.Item) bool {

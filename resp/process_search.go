@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/ability"
 	"github.com/redoubtdb/redoubt/internal/base/contract/caller"
 	"github.com/redoubtdb/redoubt/internal/base/contract/callnotes"
 	"github.com/redoubtdb/redoubt/resp/internal/features/searches"
@@ -26,6 +27,11 @@ type AllDictionaries interface {
 	ChangeDictionary(ctx context.Context, db int, args [][]byte) (count int64, refusal string)
 }
 
+var (
+	_ ability.AllShards       = AllShards(nil)
+	_ ability.AllDictionaries = AllDictionaries(nil)
+)
+
 // askAllShards answers a command that covers all shards.
 func (c *conn) askAllShards(spec *command.Spec, args [][]byte) {
 	c.flushBeforeBlocking()
@@ -34,14 +40,14 @@ func (c *conn) askAllShards(spec *command.Spec, args [][]byte) {
 		c.Quit = true
 		return
 	}
-	shards, ok := c.srv.backend.(AllShards)
+	shards := c.srv.abilities.AllShards
 	refusal := "ERR this node cannot reach the other shards"
 	counts, count := command.CountsWords([]byte(spec.Name)), int64(0)
 	ctx := callnotes.NewContext(c.Ctx, c.w.Notes())
 	switch {
-	case !ok:
+	case shards == nil:
 	case counts:
-		if dictionaries, ok := shards.(AllDictionaries); ok {
+		if dictionaries := c.srv.abilities.AllDictionaries; dictionaries != nil {
 			count, refusal = dictionaries.ChangeDictionary(ctx, c.DB, c.argsForLog(spec, args))
 		}
 	case reads:

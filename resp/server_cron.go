@@ -19,7 +19,7 @@ func (s *Server) cron() {
 			importing = !importing
 			s.dismissMisinformed()
 		}
-		now := time.Since(s.started).Nanoseconds() + 1
+		now := time.Since(s.life.started).Nanoseconds() + 1
 		s.reporter.Samples.SampleRates(s.stats, s.reporter.ImportedBytes(), now)
 		s.memory.Check()
 		s.calls.HotKeys.Expire()

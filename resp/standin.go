@@ -13,17 +13,17 @@ import (
 // shownRoles is a node's role as INFO replication and ROLE show it.
 type shownRoles struct {
 	*role.View
-	backend Backend
+	standIn ability.StandIn // may be nil
 }
 
-func (c *conn) shownRoles() shownRoles { return shownRoles{c.roles(), c.srv.backend} }
+func (c *conn) shownRoles() shownRoles { return shownRoles{c.roles(), c.srv.abilities.StandIn} }
 
 // Role has the offsets and replicas of the replication stream instead of those of the log if the node stands in for
 // Redis. Tests wait until the offsets of a master and its replica are equal.
 func (r shownRoles) Role() info.Role {
 	v := r.View.Role()
-	b, ok := r.backend.(ability.StandIn)
-	if !ok || v.Standalone || !b.Alone() {
+	b := r.standIn
+	if b == nil || v.Standalone || !b.Alone() {
 		return v
 	}
 	v.Replicas = nil

@@ -1,6 +1,8 @@
 // Package ability names what the RESP server uses of its backend beyond resp.Backend. That interface cannot grow,
-// because programs implement it, so the server looks for each ability with a type assertion and does without a missing
-// one. A real node must have them all: it asserts Backend, so that a renamed method fails the build.
+// because programs implement it, so the server finds the abilities with Of when it is created, and does without a
+// missing one. A real node must have them all: it asserts Backend, so that a renamed method fails the build.
+//
+// A new ability needs an interface, and a line each in Backend, Set and Of.
 //
 // Any goroutine may call the methods.
 package ability
@@ -18,10 +20,15 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/contract/pipelined"
 	"github.com/redoubtdb/redoubt/internal/base/measure/loading"
 	"github.com/redoubtdb/redoubt/internal/base/measure/writetime"
+	"github.com/redoubtdb/redoubt/internal/leadership"
 )
 
 // Backend has every ability of a backend.
 type Backend interface {
+	leadership.Owner
+	link.ClusterNamer
+	AllDictionaries
+	AllShards
 	BlockingReporter
 	ClockShifter
 	ConfigReviewer
@@ -58,6 +65,17 @@ type Backend interface {
 	Versioned
 	Withdrawer
 	WriteTimer
+}
+
+// AllDictionaries is resp.AllDictionaries. The server uses it only together with AllShards.
+type AllDictionaries interface {
+	ChangeDictionary(ctx context.Context, db int, args [][]byte) (count int64, refusal string)
+}
+
+// AllShards is resp.AllShards.
+type AllShards interface {
+	SearchShards(ctx context.Context, args [][]byte) (shares []command.SearchShare, refusal string)
+	ChangeIndexes(ctx context.Context, db int, args [][]byte) (refusal string)
 }
 
 // BlockingReporter counts the keys that clients wait for; see fsm.Machine.BlockingKeys.

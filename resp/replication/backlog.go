@@ -24,10 +24,11 @@ import (
 //
 // feed runs under the state machine's lock, so mu must not be held while calling the source.
 type Backlog struct {
-	source Source
-	cfg    *config.Config
-	stats  *stats.Counters
-	log    *slog.Logger
+	source  Source
+	modules ability.ModuleSource // may be nil
+	cfg     *config.Config
+	stats   *stats.Counters
+	log     *slog.Logger
 	// listen is the source's method that starts and stops this stream.
 	listen func(listen func(index uint64, stream []byte))
 	// exact holds the stream for replicas with Options.Exact. It is nil in that Backlog, and if the source has none.
@@ -68,11 +69,15 @@ var errReplaced = errors.New("the data were replaced meanwhile")
 
 // NewBacklog returns a Backlog that costs nothing until the first replica comes.
 func NewBacklog(source Source, cfg *config.Config, counters *stats.Counters, log *slog.Logger) *Backlog {
-	b := &Backlog{source: source, cfg: cfg, stats: counters, log: log, listen: source.OnPropagate}
-	if s, ok := source.(ability.ExactSource); ok {
-		b.exact = &Backlog{source: source, cfg: cfg, stats: counters, log: log, listen: s.OnPropagateExact}
+	abilities := ability.Of(source) // Other programs call this too, and they cannot pass an ability.Set.
+	backlogOf := func(listen func(func(index uint64, stream []byte))) *Backlog {
+		return &Backlog{source: source, modules: abilities.ModuleSource, cfg: cfg, stats: counters, log: log, listen: listen}
 	}
-	if s, ok := source.(ability.StandIn); ok {
+	b := backlogOf(source.OnPropagate)
+	if s := abilities.ExactSource; s != nil {
+		b.exact = backlogOf(s.OnPropagateExact)
+	}
+	if s := abilities.StandIn; s != nil {
 		s.UseStream(streamView{b})
 	}
 	return b
@@ -98,8 +103,8 @@ func (b *Backlog) start() {
 	if started {
 		return
 	}
-	if s, ok := b.source.(ability.ModuleSource); ok {
-		s.SetReplicaModules(b.cfg.Live(ModulesSetting).Bool)
+	if b.modules != nil {
+		b.modules.SetReplicaModules(b.cfg.Live(ModulesSetting).Bool)
 	}
 	b.listen(b.feed)
 }

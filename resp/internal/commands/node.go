@@ -69,10 +69,10 @@ func Peek(state Viewer, t *command.Table, db int, now time.Time, args ...[]byte)
 	return strconv.FormatInt(r.Integer, 10), true
 }
 
-// RedisVersion returns the version for INFO, HELLO and LOLWUT.
-func RedisVersion(backend any) string {
-	if b, ok := backend.(ability.Versioned); ok {
-		return b.ReportedVersion()
+// RedisVersion returns the version for INFO, HELLO and LOLWUT. backend may be nil.
+func RedisVersion(backend ability.Versioned) string {
+	if backend != nil {
+		return backend.ReportedVersion()
 	}
 	return redisversion.First.String()
 }

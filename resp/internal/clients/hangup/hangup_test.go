@@ -42,7 +42,7 @@ func TestWritesToItsKeysWaitForAClientThatHasLeft(t *testing.T) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	asked := make(calls, 8)
-	h := NewWatcher(asked, func(f func()) bool { wg.Go(f); return true })
+	h := NewWatcher(asked, nil, func(f func()) bool { wg.Go(f); return true })
 	testenv.Must(t, h.Start())
 	defer h.Close()
 	expect := func(want string) {

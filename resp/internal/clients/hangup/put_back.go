@@ -4,14 +4,13 @@ import (
 	"log/slog"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/internal/ability"
 )
 
 // PutBack offers the cluster the elements that were popped for the client whose replies go to r.
 func (h *Watcher) PutBack(log *slog.Logger, r command.Reply, db int, call [][]byte) command.Outcome {
 	outcome := command.Refused
-	if b, ok := h.backend.(ability.PopReverser); ok {
-		outcome = b.PutBack(r, db, call)
+	if h.reverser != nil {
+		outcome = h.reverser.PutBack(r, db, call)
 	}
 	if outcome != command.Applied {
 		log.Warn("elements popped for a disconnected client may not have been put back", "with", string(call[0]))

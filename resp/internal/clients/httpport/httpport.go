@@ -41,6 +41,7 @@ type Backend interface {
 // Config configures a Port.
 type Config struct {
 	Backend  Backend
+	Indexed  ability.Indexed // may be nil
 	Settings *config.Config
 	Users    *users.Registry
 	Table    *command.Table
@@ -70,8 +71,8 @@ func New(serving context.Context, c Config) *Port {
 	o := httpapi.Options{
 		Connect: p.connect, Full: p.full, Accounts: p.accounts, Table: c.Table, Log: c.Log,
 	}
-	if indexed, ok := c.Backend.(ability.Indexed); ok {
-		o.Index = indexed.AppliedIndex
+	if c.Indexed != nil {
+		o.Index = c.Indexed.AppliedIndex
 	}
 	p.Server = httpapi.New(o)
 	p.SetMemoryLimit(c.MemoryLimit)

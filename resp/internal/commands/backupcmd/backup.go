@@ -21,9 +21,10 @@ import (
 
 // Env is what the handlers may use.
 type Env struct {
-	Session *session.Session
-	Client  Client
-	Backend Backend
+	Session   *session.Session
+	Client    Client
+	Backend   Backend
+	Abilities ability.Restore
 }
 
 // Client is the caller's connection.
@@ -175,7 +176,7 @@ func (e Env) restore(w *wire.Writer, args [][]byte) {
 	outcome, err := b.Restore(step, uint64(id), n, part)
 	switch text := e.failureText(outcome, err); {
 	case outcome == command.Applied:
-		if log, ok := b.(ability.RestoreLocator); ok && step == "end" {
+		if log := e.Abilities.RestoreLocator; log != nil && step == "end" {
 			w.Notes().Logged(callnotes.Position{Index: log.RestoredAt(uint64(id))})
 		}
 		w.Simple("OK")
@@ -198,7 +199,7 @@ func (e Env) checkRestore(w *wire.Writer, args [][]byte) {
 		w.Error(command.ErrNotInteger)
 		return
 	}
-	if b, ok := e.Backend.(ability.RestoreChecker); ok {
+	if b := e.Abilities.RestoreChecker; b != nil {
 		if err := b.CheckRestoreMemory(memory, dropFirst); err != nil {
 			w.Error("ERR " + err.Error())
 			return

@@ -28,6 +28,7 @@ type Env struct {
 	Config   *config.Config
 	Log      *slog.Logger
 	Backend  Backend
+	Reviewer ability.ConfigReviewer // may be nil
 	Stats    interface{ ResetStats() }
 	Keyspace *events.Keyspace
 	Members  members.Others
@@ -96,8 +97,8 @@ func (e Env) get(w *wire.Writer, args [][]byte) {
 			pairs = append(pairs, [2]string{config.ClusterEventsName, letters})
 		}
 	}
-	if b, ok := e.Backend.(ability.ConfigReviewer); ok && command.HasWord(args[2:], config.ReviewName) {
-		review, err := b.ReviewConfig()
+	if e.Reviewer != nil && command.HasWord(args[2:], config.ReviewName) {
+		review, err := e.Reviewer.ReviewConfig()
 		if err != nil {
 			w.Error("ERR " + err.Error())
 			return

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/ability"
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/internal/base/contract/effect"
 	"github.com/redoubtdb/redoubt/resp/internal/clients/session"
@@ -25,6 +26,7 @@ type Env struct {
 	Users   *users.Registry
 	Events  *events.Router
 	Backend Backend
+	Version ability.Versioned // may be nil
 	Roles   Roles
 	Config  *config.Config
 }
@@ -259,7 +261,7 @@ func (e Env) hello(w *wire.Writer, args [][]byte) {
 	}
 	w.Map(n)
 	w.StringField("server", "redis")
-	w.StringField("version", commands.RedisVersion(e.Backend))
+	w.StringField("version", commands.RedisVersion(e.Version))
 	w.IntField("proto", w.Protocol())
 	w.BulkString("id")
 	w.Int(e.Session.ID())

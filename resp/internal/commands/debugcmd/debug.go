@@ -28,6 +28,7 @@ import (
 type Env struct {
 	Session *session.Session
 	Backend Backend
+	Clock   ability.ClockShifter // may be nil
 	Table   *command.Table
 	Log     *slog.Logger
 	Now     func() time.Time
@@ -152,16 +153,15 @@ func (e Env) activeExpire(w *wire.Writer, args [][]byte) {
 
 func (e Env) clockOffset(w *wire.Writer, args [][]byte) {
 	ms, ok := command.ParseInt(args[0])
-	b, can := e.Backend.(ability.ClockShifter)
 	switch {
 	case !ok || ms > math.MaxInt64/int64(time.Millisecond) || ms < math.MinInt64/int64(time.Millisecond):
 		w.Error(command.ErrNotInteger)
 		return
-	case !can:
+	case e.Clock == nil:
 		w.Error("ERR not supported: this server's clock cannot be shifted")
 		return
 	}
-	if err := b.SetClockOffset(time.Duration(ms) * time.Millisecond); err != nil {
+	if err := e.Clock.SetClockOffset(time.Duration(ms) * time.Millisecond); err != nil {
 		w.Error("ERR " + err.Error())
 		return
 	}

@@ -9,7 +9,6 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/internal/ability"
 	"github.com/redoubtdb/redoubt/internal/base/contract/effect"
 	"github.com/redoubtdb/redoubt/resp/info"
 	"github.com/redoubtdb/redoubt/resp/internal/clients/session"
@@ -88,12 +87,12 @@ func (r *Reporter) text(to reader, words []string) string {
 	section("Server", byDefault|toSentinel, func() {
 		t.Server(info.Process{
 			Version: b.NodeInfo().Version, Mode: commands.Mode(to.asSentinel, to.roles.ClusterMode()), Port: to.port,
-			RunID: r.RunID, Started: r.Started, Now: r.Now(), RedisVersion: commands.RedisVersion(b),
+			RunID: r.RunID, Started: r.Started, Now: r.Now(), RedisVersion: commands.RedisVersion(r.Abilities.Versioned),
 		}, r.Config)
 	})
 	section("Clients", byDefault|toSentinel, func() {
 		t.Clients(r.Clients.Summary())
-		if waits, ok := b.(ability.BlockingReporter); ok && !to.asSentinel {
+		if waits := r.Abilities.BlockingReporter; waits != nil && !to.asSentinel {
 			keys, onDelete := waits.BlockingKeys()
 			t.Field("total_blocking_keys", keys)
 			t.Field("total_blocking_keys_on_nokey", onDelete)
@@ -107,7 +106,7 @@ func (r *Reporter) text(to reader, words []string) string {
 		if err := r.Saves.Failure(); err != nil {
 			t.Field("rdb_last_bgsave_error", strings.Join(strings.Fields(err.Error()), " "))
 		}
-		if start, ok := b.(ability.StartReporter); ok {
+		if start := r.Abilities.StartReporter; start != nil {
 			if progress, starting := start.LoadingProgress(); starting {
 				progress.Info(t.Field)
 			}
@@ -123,7 +122,7 @@ func (r *Reporter) text(to reader, words []string) string {
 		if r.HTTPDropped != nil {
 			t.Field("http_api_messages_dropped", r.HTTPDropped())
 		}
-		writeLinks(t, b)
+		writeLinks(t, r.Abilities.LinkReporter)
 	})
 	section("Replication", byDefault, func() {
 		t.Replication(to.roles.Role(), string(r.Failover.Phase()), r.Config)
@@ -131,11 +130,11 @@ func (r *Reporter) text(to reader, words []string) string {
 	})
 	section("CPU", byDefault|toSentinel, t.CPU)
 	section("Modules", byDefault, func() { t.Modules(r.Modules) })
-	if indexes, ok := b.(ability.IndexReporter); ok {
+	if indexes := r.Abilities.IndexReporter; indexes != nil {
 		section("Search", byDefault, func() { t.Search(indexes.IndexStats(r.Now().UnixMilli())) })
 	}
 	// As with the archive, a cluster without feeds shows the section only to those who name it.
-	if feeds, ok := b.(ability.FeedReporter); ok && (has("feeds") || b.MemoryInfo().Feeds > 0) {
+	if feeds := r.Abilities.FeedReporter; feeds != nil && (has("feeds") || b.MemoryInfo().Feeds > 0) {
 		section("Feeds", byDefault, func() { t.Feeds(feeds.FeedStatus(r.Now().UnixMilli())) })
 	}
 	section("Commandstats", onRequest, func() { t.CommandStats(r.Counters) })

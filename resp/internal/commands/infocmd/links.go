@@ -6,9 +6,8 @@ import (
 )
 
 // writeLinks writes the fields of INFO stats about the links of proxies.
-func writeLinks(t *info.Text, b Backend) {
-	links, ok := b.(ability.LinkReporter)
-	if !ok {
+func writeLinks(t *info.Text, links ability.LinkReporter) {
+	if links == nil {
 		return
 	}
 	stats := links.LinkStats()

@@ -5,6 +5,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/slots"
+	"github.com/redoubtdb/redoubt/internal/ability"
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/internal/base/process/sysinfo"
 	"github.com/redoubtdb/redoubt/internal/leadership"
@@ -19,10 +20,11 @@ import (
 
 // Reporter collects the figures of a server. Any goroutine may call its methods, once the exported fields are set.
 type Reporter struct {
-	Backend Backend
-	Roles   Roles
-	Clients Clients
-	Saves   interface {
+	Backend   Backend
+	Abilities ability.Reports
+	Roles     Roles
+	Clients   Clients
+	Saves     interface {
 		Info() info.Saves
 		Failure() error
 	}

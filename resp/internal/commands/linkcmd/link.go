@@ -16,6 +16,7 @@ import (
 	"strings"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/ability"
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/internal/base/contract/effect"
 	"github.com/redoubtdb/redoubt/internal/base/contract/link"
@@ -35,16 +36,18 @@ import (
 
 // Env is what the handlers may use.
 type Env struct {
-	Session  *session.Session
-	Batch    *Batch
-	Client   Client
-	Backend  Backend
-	Roles    *role.View
-	Router   *routing.Router
-	Users    *users.Registry
-	Config   *config.Config
-	Events   interface{ Dismissals() uint64 }
-	Keyspace interface{ TellsOfMisses() bool }
+	Session   *session.Session
+	Batch     *Batch
+	Client    Client
+	Backend   Backend
+	Abilities *ability.Proxy
+	Others    members.Others
+	Roles     *role.View
+	Router    *routing.Router
+	Users     *users.Registry
+	Config    *config.Config
+	Events    interface{ Dismissals() uint64 }
+	Keyspace  interface{ TellsOfMisses() bool }
 	// Serving ends before the server closes its clients.
 	Serving context.Context
 }
@@ -235,7 +238,7 @@ func (e Env) hello(w *wire.Writer) {
 		hello.FirstShard = st.Cluster
 	}
 	hello.Fenced = e.fenced()
-	if namer, ok := e.Backend.(link.ClusterNamer); ok {
+	if namer := e.Abilities.ClusterNamer; namer != nil {
 		hello.Rival = namer.Rival()
 	}
 	e.Client.SetSeal(hello.Seal)
@@ -258,7 +261,7 @@ func (e Env) streams(w *wire.Writer, args [][]byte) {
 }
 
 func (e Env) clusterID() string {
-	if namer, ok := e.Backend.(link.ClusterNamer); ok {
+	if namer := e.Abilities.ClusterNamer; namer != nil {
 		return namer.ClusterID()
 	}
 	return e.Backend.NodeInfo().ClusterID
@@ -362,7 +365,7 @@ func (e Env) info(w *wire.Writer) {
 
 // Members returns the standalone ports of this node and of the other members that answer.
 func (e Env) Members() []link.Member {
-	rows := members.Of(e.Backend).Ask(e.Session, members.Question{Topic: members.StandalonePorts})
+	rows := e.Others.Ask(e.Session, members.Question{Topic: members.StandalonePorts})
 	own, _ := e.OwnPorts()
 	all := []link.Member{}
 	for _, row := range append(rows, own...) {

@@ -2,7 +2,6 @@ package linkcmd
 
 import (
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/internal/ability"
 	"github.com/redoubtdb/redoubt/internal/base/contract/link"
 	"github.com/redoubtdb/redoubt/resp/internal/commands"
 	"github.com/redoubtdb/redoubt/resp/wire"
@@ -40,7 +39,7 @@ func (e Env) read(w *wire.Writer, args [][]byte) {
 
 func (e Env) term(w *wire.Writer) {
 	var reply link.TermReply
-	if node, ok := e.Backend.(ability.QuorumReader); ok {
+	if node := e.Abilities.QuorumReader; node != nil {
 		reply = node.QuorumMember().Term()
 	}
 	commands.ReplyJSON(w, reply)
@@ -51,8 +50,8 @@ func (e Env) readQuorum() *link.ReadQuorum {
 	if e.Batch.proxied { // Each new client's connection sends INFO too, only to learn whether it needs a login.
 		return nil
 	}
-	node, ok := e.Backend.(ability.QuorumReader)
-	if !ok || e.Config.String("read-consistency") != "linearizable" || e.Keyspace.TellsOfMisses() {
+	node := e.Abilities.QuorumReader
+	if node == nil || e.Config.String("read-consistency") != "linearizable" || e.Keyspace.TellsOfMisses() {
 		return nil
 	}
 	return node.QuorumMember().ReadQuorum()

@@ -5,7 +5,6 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/slots"
-	"github.com/redoubtdb/redoubt/internal/ability"
 	"github.com/redoubtdb/redoubt/internal/base/contract/link"
 	"github.com/redoubtdb/redoubt/resp/internal/clients/session"
 	"github.com/redoubtdb/redoubt/resp/internal/commands"
@@ -81,11 +80,11 @@ func (e Env) shards(w *wire.Writer) {
 }
 
 func (e Env) shardMembers(w *wire.Writer, shard string) {
-	shards, ok := e.Backend.(ability.ProxyGuide)
+	shards := e.Abilities.ProxyGuide
 	switch {
 	case shard == e.shardID():
 		commands.ReplyJSON(w, e.Members())
-	case !ok:
+	case shards == nil:
 		w.Error("ERR this node cannot reach the other shards")
 	default:
 		found, err := shards.ShardMembers(e.Session.Ctx, shard)
@@ -99,9 +98,9 @@ func (e Env) shardMembers(w *wire.Writer, shard string) {
 
 // pin sets a pin, or removes it if its digest is 0. It holds up moves, so it takes the permission for a flush.
 func (e Env) pin(w *wire.Writer, token []byte, digest uint64) {
-	shards, ok := e.Backend.(ability.ProxyGuide)
+	shards := e.Abilities.ProxyGuide
 	switch {
-	case !ok || tooLong(token):
+	case shards == nil || tooLong(token):
 		w.Error(command.ErrSyntax)
 		return
 	case !e.Client.May("flushdb") && !e.Client.May("flushall"):

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/redoubtdb/redoubt/fsm/slots"
+	"github.com/redoubtdb/redoubt/internal/ability"
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/resp/internal/commands/cmdtest"
 	"github.com/redoubtdb/redoubt/resp/internal/features/events"
@@ -23,7 +24,8 @@ func (backend) Slots() *slots.State { return nil }
 
 func TestSubscriptions(t *testing.T) {
 	c := &client{}
-	e := Env{Session: cmdtest.Session(t, 1), Events: events.NewRouter(backend{}, config.New(), nil, nil), Client: c}
+	router := events.NewRouter(backend{}, ability.Events{}, config.New(), nil, nil)
+	e := Env{Session: cmdtest.Session(t, 1), Events: router, Client: c}
 	e.Session.Subs.Hub, e.Session.Subs.Client = e.Events.Hub, c
 	cmdtest.Run(t, Commands, e, `
 		UNSUBSCRIBE => *3 $11 unsubscribe $-1 :0

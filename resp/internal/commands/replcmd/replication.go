@@ -29,6 +29,7 @@ type Env struct {
 	Session      *session.Session
 	Client       Client
 	Backend      Backend
+	ExactStream  bool // whether the backend is an ability.ExactSource
 	Roles        Roles
 	Failover     *failover.Coordinator
 	Imports      imports.Control

@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/internal/ability"
 	"github.com/redoubtdb/redoubt/internal/base/contract/effect"
 	"github.com/redoubtdb/redoubt/resp/internal/commands"
 	"github.com/redoubtdb/redoubt/resp/wire"
@@ -89,7 +88,7 @@ func (e Env) replconf(w *wire.Writer, args [][]byte) {
 				o.RDBFunctions = true
 			}
 		case "redoubt-stream": // Unlike a capa, an option that the master lacks gets an error.
-			if _, ok := e.Backend.(ability.ExactSource); !ok || !command.IsWord(value, "exact") {
+			if !e.ExactStream || !command.IsWord(value, "exact") {
 				w.Error("ERR Unsupported redoubt-stream option: " + commands.Clip(value))
 				return
 			}

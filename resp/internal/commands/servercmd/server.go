@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/ability"
 	"github.com/redoubtdb/redoubt/internal/base/contract/callnotes"
 	"github.com/redoubtdb/redoubt/internal/base/contract/effect"
 	"github.com/redoubtdb/redoubt/resp/cmdinfo"
@@ -26,6 +27,7 @@ type Env struct {
 	Client  events.Monitor
 	Events  *events.Router
 	Backend Backend
+	Version ability.Versioned // may be nil
 	Saves   *Saves
 	Modules []command.ModuleInfo
 	Log     *slog.Logger

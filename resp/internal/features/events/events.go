@@ -39,10 +39,11 @@ type Router struct {
 	// Receivers is how many clients the last message went to. It belongs to the goroutine that applies the log.
 	Receivers int
 
-	backend Backend
-	cfg     *config.Config
-	onHello func(message string)
-	log     *slog.Logger
+	backend   Backend
+	abilities ability.Events
+	cfg       *config.Config
+	onHello   func(message string)
+	log       *slog.Logger
 	// lastWarning is the cause that was logged when listeners were last dismissed.
 	lastWarning atomic.Value
 	dismissals  atomic.Uint64
@@ -54,8 +55,13 @@ type Router struct {
 const trackedKeysSetting = "tracking-table-max-keys"
 
 // NewRouter returns a Router that gets no events before Start. onHello gets the hello messages of Sentinels.
-func NewRouter(b Backend, cfg *config.Config, log *slog.Logger, onHello func(message string)) *Router {
-	r := &Router{Hub: new(pubsub.Hub), SentinelHub: new(pubsub.Hub), backend: b, cfg: cfg, log: log, onHello: onHello}
+func NewRouter(
+	b Backend, abilities ability.Events, cfg *config.Config, log *slog.Logger, onHello func(message string),
+) *Router {
+	r := &Router{
+		Hub: new(pubsub.Hub), SentinelHub: new(pubsub.Hub),
+		backend: b, abilities: abilities, cfg: cfg, log: log, onHello: onHello,
+	}
 	r.Tracker, r.Monitors.cfg = tracking.NewTable(cfg.Live(trackedKeysSetting), r.Delivery), cfg
 	return r
 }
@@ -63,7 +69,7 @@ func NewRouter(b Backend, cfg *config.Config, log *slog.Logger, onHello func(mes
 // Start subscribes to the backend, and follows the settings from then on.
 func (r *Router) Start() {
 	r.Subscribe()
-	if b, ok := r.backend.(ability.KeyspaceNotifier); ok {
+	if b := r.abilities.KeyspaceNotifier; b != nil {
 		b.OnKeyspaceEvents(r.Keyspace.FollowCluster)
 	}
 	r.cfg.OnChange(KeyspaceSetting, func(_, _ string) error { r.Subscribe(); return nil })

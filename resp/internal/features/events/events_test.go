@@ -11,6 +11,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/slots"
+	"github.com/redoubtdb/redoubt/internal/ability"
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 	"github.com/redoubtdb/redoubt/resp/internal/clients/session"
@@ -41,7 +42,7 @@ func (m *machine) Lagging() string {
 }
 
 func newRouter(m *machine, cfg *config.Config) *Router {
-	return NewRouter(m, cfg, slog.New(slog.DiscardHandler), func(string) {})
+	return NewRouter(m, ability.Of(m).Events, cfg, slog.New(slog.DiscardHandler), func(string) {})
 }
 
 type client struct {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"time"
 
-	"github.com/redoubtdb/redoubt/internal/ability"
 	"github.com/redoubtdb/redoubt/internal/base/process/tick"
 	"github.com/redoubtdb/redoubt/resp/internal/clients/session"
 	"github.com/redoubtdb/redoubt/resp/output"
@@ -38,7 +37,7 @@ func (r *Router) obstacle() string {
 	if st := r.backend.Slots(); st != nil && st.Removed {
 		return "its shard was removed"
 	}
-	if b, ok := r.backend.(ability.Lagger); ok {
+	if b := r.abilities.Lagger; b != nil {
 		return b.Lagging()
 	}
 	return ""

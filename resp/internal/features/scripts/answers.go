@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/internal/ability"
 	"github.com/redoubtdb/redoubt/resp/internal/clients/session"
 	"github.com/redoubtdb/redoubt/resp/internal/features/nodecall"
 )
@@ -151,8 +150,8 @@ func (n *Node) deniesScript(s *session.Session, question [][]byte) bool {
 }
 
 func (n *Node) askLeader(s *session.Session, q nodecall.Request) (*command.Answers, error) {
-	if b, ok := n.backend.(ability.LeaderAsker); ok && !n.backend.Leading() {
-		encoded, err := b.AskLeader(s.Ctx, q.Encode())
+	if n.asker != nil && !n.backend.Leading() {
+		encoded, err := n.asker.AskLeader(s.Ctx, q.Encode())
 		if err != nil {
 			return nil, err
 		}

@@ -21,7 +21,7 @@ func (n *Node) coverMembers(s *session.Session, q nodecall.Request, a *command.A
 	}
 	counts := q.Answer(n.hub, noReply)
 	question := members.Question{Topic: members.ScriptCounts, Args: [][]byte{q.Encode()}}
-	for _, row := range members.Of(n.backend).Ask(s, question) {
+	for _, row := range n.members.Ask(s, question) {
 		nodecall.AddCounts(counts, command.DecodeAnswers(row.Text))
 	}
 	a.Subscribers = counts.Subscribers

@@ -17,12 +17,14 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/ability"
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/internal/base/contract/pipelined"
 	"github.com/redoubtdb/redoubt/resp/info"
 	"github.com/redoubtdb/redoubt/resp/internal/clients/session"
 	"github.com/redoubtdb/redoubt/resp/internal/features/nodecall"
 	"github.com/redoubtdb/redoubt/resp/internal/features/users"
+	"github.com/redoubtdb/redoubt/resp/internal/replication/members"
 	"github.com/redoubtdb/redoubt/resp/internal/replication/role"
 	"github.com/redoubtdb/redoubt/resp/pause"
 	"github.com/redoubtdb/redoubt/resp/pubsub"
@@ -47,6 +49,8 @@ type Commands interface {
 // Config configures a Node. All fields are required.
 type Config struct {
 	Backend  Backend
+	Asker    ability.LeaderAsker // may be nil
+	Members  members.Others
 	Commands Commands
 	Table    *command.Table
 	Roles    *role.View
@@ -65,6 +69,8 @@ type Node struct {
 	ReadTimeMax time.Duration
 
 	backend   Backend
+	asker     ability.LeaderAsker // may be nil
+	members   members.Others
 	commands  Commands
 	table     *command.Table
 	roles     *role.View
@@ -92,6 +98,7 @@ func NewNode(c Config) *Node {
 	return &Node{
 		ReadTimeMax: 2 * time.Second, backend: c.Backend, commands: c.Commands, table: c.Table, roles: c.Roles,
 		users: c.Users, pauses: c.Pauses, hub: c.Hub, busyAfter: c.BusyAfter, log: c.Logger,
+		asker: c.Asker, members: c.Members,
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/ability"
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 	"github.com/redoubtdb/redoubt/resp/info"
@@ -44,7 +45,7 @@ func (c *counter) Run(*session.Session, command.Call) []byte {
 func begin(t *testing.T) (*Node, *Read) {
 	cfg := config.New()
 	n := NewNode(Config{
-		Backend: leader{}, Commands: new(counter), Roles: role.NewView(leader{}, cfg, time.Now),
+		Backend: leader{}, Commands: new(counter), Roles: role.NewView(leader{}, ability.Role{}, cfg, time.Now),
 		Pauses: new(pause.State), BusyAfter: cfg.Live("busy-reply-threshold"), Logger: slog.New(slog.DiscardHandler),
 	})
 	r := n.Begin(&session.Session{Ctx: t.Context()})

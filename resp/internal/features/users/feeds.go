@@ -3,7 +3,6 @@ package users
 import (
 	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/internal/ability"
 	"github.com/redoubtdb/redoubt/internal/base/contract/changefeed"
 	"github.com/redoubtdb/redoubt/resp/internal/clients/session"
 )
@@ -13,8 +12,8 @@ import (
 // DryRun returns the denial that a user would get for a call in a database.
 func (r *Registry) DryRun(user *acl.Permissions, db int, spec *command.Spec, args [][]byte) acl.Denial {
 	d := user.CheckIn(db, spec, args)
-	if feeds, ok := r.backend.(ability.FeedGuard); ok && d.Reason == acl.Allowed {
-		return feeds.FeedDenial(user, &command.Call{Spec: spec, Args: args, DB: db})
+	if r.feeds != nil && d.Reason == acl.Allowed {
+		return r.feeds.FeedDenial(user, &command.Call{Spec: spec, Args: args, DB: db})
 	}
 	return d
 }

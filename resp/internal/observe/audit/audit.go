@@ -32,6 +32,7 @@ type Backend interface {
 // Trail is a node's audit trail.
 type Trail struct {
 	backend Backend
+	former  ability.FormerShard // may be nil
 	table   *command.Table
 	out     slog.Handler
 	now     func() time.Time
@@ -41,8 +42,8 @@ type Trail struct {
 }
 
 // New returns a Trail that writes to log, whatever its level is.
-func New(b Backend, table *command.Table, log *slog.Logger, now func() time.Time) *Trail {
-	return &Trail{backend: b, table: table, out: log.Handler(), now: now}
+func New(b Backend, former ability.FormerShard, table *command.Table, log *slog.Logger, now func() time.Time) *Trail {
+	return &Trail{backend: b, former: former, table: table, out: log.Handler(), now: now}
 }
 
 // Call is a command that has ended.
@@ -273,8 +274,8 @@ func (t *Trail) ownShard() string {
 	if table := t.backend.RoutingTable(); table != nil {
 		return table.Self
 	}
-	if b, ok := t.backend.(ability.FormerShard); ok {
-		if former := b.FormerSlots(); former != nil && len(former.Peers) > 0 {
+	if t.former != nil {
+		if former := t.former.FormerSlots(); former != nil && len(former.Peers) > 0 {
 			return former.Shard
 		}
 	}

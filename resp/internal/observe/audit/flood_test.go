@@ -30,7 +30,7 @@ type fixture struct {
 
 func newFixture() *fixture {
 	f := &fixture{now: time.Unix(1e9, 0)}
-	f.Trail = New(unsharded{}, nil, slog.New(slog.NewTextHandler(&f.log, nil)), func() time.Time { return f.now })
+	f.Trail = New(unsharded{}, nil, nil, slog.New(slog.NewTextHandler(&f.log, nil)), func() time.Time { return f.now })
 	return f
 }
 

@@ -33,10 +33,11 @@ type Backend interface {
 
 // Coordinator moves leadership. It runs at most one FAILOVER at a time. Set its exported fields before the first use.
 type Coordinator struct {
-	Backend Backend
-	Roles   *role.View
-	Config  *config.Config
-	Log     *slog.Logger
+	Backend   Backend
+	Abilities ability.Failover
+	Roles     *role.View
+	Config    *config.Config
+	Log       *slog.Logger
 	// Serving ends when the server closes. Go runs f on a goroutine that the server then waits for, or returns false if
 	// it is closed.
 	Serving context.Context
@@ -46,7 +47,7 @@ type Coordinator struct {
 }
 
 func (c *Coordinator) machine() *leadership.Machine {
-	if owner, ok := c.Backend.(leadership.Owner); ok {
+	if owner := c.Abilities.Owner; owner != nil {
 		return owner.Transfers()
 	}
 	return &c.fallback
@@ -62,7 +63,7 @@ func (c *Coordinator) Phase() leadership.Phase {
 
 // Busy reports whether other requests must be refused. A former leader that only watches the election takes them.
 func (c *Coordinator) Busy() bool {
-	_, watches := c.Backend.(leadership.Owner)
+	watches := c.Abilities.Owner != nil
 	return c.Phase() != leadership.None && (c.Backend.Leading() || !watches)
 }
 
@@ -156,15 +157,15 @@ func (c *Coordinator) awaitSync(ctx context.Context, target role.Target) error {
 // TargetIsDown reports whether every member that may be the target has ended, although it still counts as online.
 // FAILOVER would then reply OK and move nothing. One that is merely silent is waited for, as in Redis.
 func (c *Coordinator) TargetIsDown(ctx context.Context, target role.Target) bool {
-	b, ok := c.Backend.(ability.DeathReporter)
-	return ok && !slices.ContainsFunc(c.Backend.Replicas(), func(r role.Replica) bool {
+	b := c.Abilities.DeathReporter
+	return b != nil && !slices.ContainsFunc(c.Backend.Replicas(), func(r role.Replica) bool {
 		return c.Obstacle(r) == "" && (target.IsAny() || target.Is(r.ID, r.RespAddr)) && !b.HasEnded(ctx, r.ID)
 	})
 }
 
 // Obstacle returns what keeps another member from leading, as the rest of a sentence about it, or "".
 func (c *Coordinator) Obstacle(r role.Replica) string {
-	drains, knowsDrains := c.Backend.(ability.DrainReporter)
+	drains := c.Abilities.DrainReporter
 	switch {
 	case r.Witness:
 		return "is a witness, so it cannot lead: it serves no clients"
@@ -172,7 +173,7 @@ func (c *Coordinator) Obstacle(r role.Replica) string {
 		return "is not online"
 	case !r.Voter:
 		return "has no vote, so it cannot lead: it is still catching up, or was demoted"
-	case knowsDrains && drains.Drained(r.ID):
+	case drains != nil && drains.Drained(r.ID):
 		return "is drained, so it may not lead: see redoubt cluster undrain"
 	}
 	return ""
@@ -189,7 +190,7 @@ const acquireRetry = 250 * time.Millisecond
 func (c *Coordinator) Acquire(ctx context.Context) error {
 	ctx, cancel := c.withHandoverTimeout(ctx)
 	defer cancel()
-	_, outlastsElections := c.Backend.(leadership.Owner)
+	outlastsElections := c.Abilities.Owner != nil
 	for {
 		err := c.Backend.AcquireLeadership(ctx)
 		if err == nil || outlastsElections || !tick.Sleep(ctx, acquireRetry) {
@@ -216,12 +217,12 @@ func (c *Coordinator) Transfer(ctx context.Context, to role.Target) error {
 			id = r.ID
 		}
 	}
-	switch owner, isOwner := c.Backend.(leadership.Owner); {
-	case !isOwner && c.Backend.Leading():
+	switch owner := c.Abilities.Owner; {
+	case owner == nil && c.Backend.Leading():
 		return c.explain(c.Backend.TransferLeadershipTo(ctx, to.Addr))
 	case id == "" && !to.IsAny():
 		return callnotes.Refusal(fmt.Errorf("no other member is at %s", to.Addr))
-	case !isOwner:
+	case owner == nil:
 		return c.explain(c.Backend.Admin(ctx, "transfer-leader", []string{id}))
 	default:
 		return c.explain(owner.MoveLeadership(ctx, id))

@@ -30,15 +30,16 @@ type Backend interface {
 // Control starts and ends imports. Its methods write one reply.
 type Control struct {
 	Backend Backend
-	Serving context.Context // ends when the server closes
-	// Follows is set for REPLICAOF, which makes a node that stands in for Redis a lasting replica.
-	Follows bool
+	Guard   ability.ImportGuard // may be nil
+	Serving context.Context     // ends when the server closes
+	// StandIn is set only for REPLICAOF, which makes a node that stands in for Redis a lasting replica.
+	StandIn ability.StandIn
 }
 
 // standIn returns the backend if the command is to work as in Redis, and otherwise nil.
 func (c Control) standIn() ability.StandIn {
-	if b, ok := c.Backend.(ability.StandIn); ok && c.Follows && b.Alone() {
-		return b
+	if c.StandIn != nil && c.StandIn.Alone() {
+		return c.StandIn
 	}
 	return nil
 }
@@ -87,27 +88,25 @@ func (c Control) End(ctx context.Context, w *wire.Writer, abandon bool) {
 
 // Check replies whether Start would be refused.
 func (c Control) Check(ctx context.Context, w *wire.Writer, from Source, replace bool) {
-	guard, ok := c.Backend.(ability.ImportGuard)
-	if !ok {
+	if c.Guard == nil {
 		w.Error(command.ErrSyntax)
 		return
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(c.Serving, cancel)()
-	commands.ReplyDone(w, "ERR the import would not start: ", guard.CheckImport(ctx, from, replace))
+	commands.ReplyDone(w, "ERR the import would not start: ", c.Guard.CheckImport(ctx, from, replace))
 }
 
 // EndWithLoss ends the import and keeps the data, even if they are known to be incomplete.
 func (c Control) EndWithLoss(ctx context.Context, w *wire.Writer) {
-	guard, ok := c.Backend.(ability.ImportGuard)
-	if !ok {
+	if c.Guard == nil {
 		w.Error(command.ErrSyntax)
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, commands.AdminTimeout)
 	defer cancel()
-	commands.ReplyDone(w, "ERR could not end the import: ", guard.EndImportWithLoss(ctx))
+	commands.ReplyDone(w, "ERR could not end the import: ", c.Guard.EndImportWithLoss(ctx))
 }
 
 // ParsePort parses a master's port. If it returns false, it has replied with an error.

@@ -96,11 +96,8 @@ func Fit(args [][]byte) bool {
 // Others are the other members. The zero value has none.
 type Others struct{ backend ability.RollCaller }
 
-// Of returns the other members of a resp.Backend, which has none unless it is an ability.RollCaller.
-func Of(backend any) Others {
-	b, _ := backend.(ability.RollCaller)
-	return Others{b}
-}
+// Of returns the members that a backend can call. There are none if it is nil.
+func Of(backend ability.RollCaller) Others { return Others{backend} }
 
 // Ask is AskAll for a client of the standalone port. It asks nobody for a client of another port.
 func (o Others) Ask(s *session.Session, q Question) []Row {

@@ -1,11 +1,9 @@
 package role
 
-import "github.com/redoubtdb/redoubt/internal/ability"
-
 // Leadership returns this node's id, that of the leader, and the term. leader is empty unless this node serves as the
 // leader, or is in contact with another one.
 func (v *View) Leadership() (self, leader string, term uint64) {
-	if b, ok := v.backend.(ability.LeadershipSource); ok {
+	if b := v.abilities.LeadershipSource; b != nil {
 		self, leader, term = b.Leadership()
 	} else {
 		node := v.backend.NodeInfo()

@@ -1,7 +1,6 @@
 package role
 
 import (
-	"github.com/redoubtdb/redoubt/internal/ability"
 	"github.com/redoubtdb/redoubt/internal/base/measure/loading"
 	"github.com/redoubtdb/redoubt/resp/info"
 )
@@ -26,7 +25,7 @@ func (v *View) describeLink(out *info.Role) {
 }
 
 func (v *View) syncState() loading.Sync {
-	if b, ok := v.backend.(ability.SyncReporter); ok {
+	if b := v.abilities.SyncReporter; b != nil {
 		return b.SyncState()
 	}
 	empty := v.backend.NodeInfo().AppliedIndex == 0

@@ -4,14 +4,13 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/redoubtdb/redoubt/internal/ability"
 	"github.com/redoubtdb/redoubt/resp/wire"
 )
 
 // Client libraries recognize an error by its code or by the beginning of its text, so its cause comes last.
 
 func (v *View) missingMajority() string {
-	if b, ok := v.backend.(ability.MajorityWatcher); ok {
+	if b := v.abilities.MajorityWatcher; b != nil {
 		return b.MissingMajority()
 	}
 	return ""

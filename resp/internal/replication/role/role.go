@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/slots"
+	"github.com/redoubtdb/redoubt/internal/ability"
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/resp/info"
 	"github.com/redoubtdb/redoubt/resp/topology"
@@ -79,6 +80,7 @@ type shared struct {
 	Cluster, Witness bool
 
 	backend                                 Backend
+	abilities                               ability.Role
 	cfg                                     *config.Config
 	now                                     func() time.Time
 	started                                 time.Time
@@ -95,10 +97,10 @@ type shared struct {
 }
 
 // NewView returns the view from the data port of a node that starts now.
-func NewView(b Backend, cfg *config.Config, now func() time.Time) *View {
+func NewView(b Backend, abilities ability.Role, cfg *config.Config, now func() time.Time) *View {
 	s := &shared{
 		Cluster: cfg.Bool("cluster-enabled"), Witness: cfg.Bool("witness"),
-		backend: b, cfg: cfg, now: now, started: now(),
+		backend: b, abilities: abilities, cfg: cfg, now: now, started: now(),
 		minReplicas: cfg.Live("min-replicas-to-write"), minReplicasLag: cfg.Live("min-replicas-max-lag"),
 		serveStale: cfg.Live("replica-serve-stale-data"),
 	}

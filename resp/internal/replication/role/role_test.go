@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/redoubtdb/redoubt/internal/ability"
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 	"github.com/redoubtdb/redoubt/resp/info"
@@ -54,7 +55,7 @@ func TestCheckWrite(t *testing.T) {
 		if c.settings != nil {
 			testenv.Must(t, cfg.Set(c.settings, true))
 		}
-		text := NewView(&c.node, cfg, time.Now).CheckWrite()
+		text := NewView(&c.node, ability.Role{}, cfg, time.Now).CheckWrite()
 		if code, _, _ := strings.Cut(text, " "); code != c.code {
 			t.Errorf("%s: %q", name, text)
 		}
@@ -64,7 +65,7 @@ func TestCheckWrite(t *testing.T) {
 func TestDrainClosesFollowersOfTheLeaderBetweenWrites(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := &node{transferred: true, leader: "b:1", inFlightUntil: time.Now().Add(2 * quiesceTimeout)}
-		v := NewView(n, config.New(), time.Now)
+		v := NewView(n, ability.Role{}, config.New(), time.Now)
 		var writer, late, sentinel session.Session
 		writer.Shared.SawLeader.Store(true)
 		sentinel.Shared.SawLeader.Store(true)
@@ -110,7 +111,8 @@ func TestDrainSparesClientsIfLeadershipComesBack(t *testing.T) {
 		"it is stuck":   {after: time.Hour, serves: true, closed: true},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			v := NewView(&reelected{until: time.Now().Add(c.after), serves: c.serves}, config.New(), time.Now)
+			n := &reelected{until: time.Now().Add(c.after), serves: c.serves}
+			v := NewView(n, ability.Role{}, config.New(), time.Now)
 			closed := false
 			v.Drain(t.Context(), func(func(*session.Session) bool) { closed = true })
 			if closed != c.closed {

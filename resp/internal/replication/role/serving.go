@@ -7,7 +7,6 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/slots"
-	"github.com/redoubtdb/redoubt/internal/ability"
 	"github.com/redoubtdb/redoubt/resp/info"
 	"github.com/redoubtdb/redoubt/resp/wire"
 )
@@ -31,8 +30,8 @@ func (v *View) ServesClusterClients() bool {
 	if v.ClusterMode() {
 		return true
 	}
-	b, ok := v.backend.(ability.FormerShard)
-	if !ok || v.standalone {
+	b := v.abilities.FormerShard
+	if b == nil || v.standalone {
 		return false
 	}
 	former := b.FormerSlots()
@@ -142,7 +141,7 @@ func (v *View) CheckLoading() string {
 }
 
 func (v *View) checkWithdrawn() string {
-	if b, ok := v.backend.(ability.Withdrawer); ok {
+	if b := v.abilities.Withdrawer; b != nil {
 		if why := b.Withdrawn(); why != nil {
 			return "CLUSTERDOWN " + why.Error()
 		}
@@ -156,7 +155,7 @@ func (v *View) UnlessJoining(text string) string {
 		return text
 	}
 	why := "its log says why"
-	if b, ok := v.backend.(ability.JoinReporter); ok {
+	if b := v.abilities.JoinReporter; b != nil {
 		why = cmp.Or(b.JoinFailure(), why)
 	}
 	return wire.ErrorCode(text) + " this node is not in a cluster yet: " + why

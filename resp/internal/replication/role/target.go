@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/redoubtdb/redoubt/internal/ability"
 	"github.com/redoubtdb/redoubt/resp/topology"
 )
 
@@ -36,8 +35,8 @@ func (t Target) Is(id, respAddr string) bool {
 // FindTarget finds the member that serves clients at an address, under whichever name. It may ask the other members.
 func (v *View) FindTarget(ctx context.Context, host string, port int) Target {
 	given := net.JoinHostPort(host, strconv.Itoa(port))
-	finder, ok := v.backend.(ability.MemberFinder)
-	if !ok {
+	finder := v.abilities.MemberFinder
+	if finder == nil {
 		return v.findAnnounced(ctx, given)
 	}
 	id, announced, member := finder.FindMember(ctx, given)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/ability"
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 	"github.com/redoubtdb/redoubt/resp/info"
@@ -41,8 +42,10 @@ func TestOrderOfChecks(t *testing.T) {
 	table.Add(spec)
 	cfg, n := config.New(), &node{full: true}
 	testenv.Must(t, cfg.Set([][2]string{{"requirepass", "secret"}}, true))
-	k := &Checker{Backend: n, Settings: cfg, Scripts: new(scripts.Node), Roles: role.NewView(n, cfg, time.Now)}
-	k.Users, k.Router = users.New(users.Config{Settings: cfg, Table: table}), routing.New(n, k.Roles, cfg)
+	k := &Checker{Backend: n, Settings: cfg, Scripts: new(scripts.Node)}
+	k.Roles = role.NewView(n, ability.Role{}, cfg, time.Now)
+	k.Users = users.New(users.Config{Settings: cfg, Table: table})
+	k.Router = routing.New(n, nil, nil, k.Roles, cfg)
 
 	s, args := new(session.Session), [][]byte{[]byte("put")}
 	k.Users.Logout(s)
@@ -78,8 +81,10 @@ func TestOrderOfChecks(t *testing.T) {
 // Whatever its flags, no command passes before its level, and none is blamed on an upgrade while the log is replayed.
 func TestLevelIsUnknownWhileLoading(t *testing.T) {
 	cfg, n := config.New(), &node{loading: true}
-	k := &Checker{Backend: n, Settings: cfg, Scripts: new(scripts.Node), Roles: role.NewView(n, cfg, time.Now)}
-	k.Users, k.Router = users.New(users.Config{Settings: cfg, Table: command.NewTable()}), routing.New(n, k.Roles, cfg)
+	k := &Checker{Backend: n, Settings: cfg, Scripts: new(scripts.Node)}
+	k.Roles = role.NewView(n, ability.Role{}, cfg, time.Now)
+	k.Users = users.New(users.Config{Settings: cfg, Table: command.NewTable()})
+	k.Router = routing.New(n, nil, nil, k.Roles, cfg)
 	s := new(session.Session)
 	k.Users.Logout(s)
 	for flags, want := range map[command.Flags]string{

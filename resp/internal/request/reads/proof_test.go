@@ -34,7 +34,7 @@ func TestOnlyARoundLeavesAProof(t *testing.T) {
 		var s session.Session
 		s.Consistency = c.consistency
 		proof := c.before
-		_, err := NewConfirmer(fixedLeader{c.err}, config.New()).ConfirmOnce(&s, &proof, time.Time{})
+		_, err := NewConfirmer(fixedLeader{c.err}, nil, config.New()).ConfirmOnce(&s, &proof, time.Time{})
 		if err != c.err || proof.Holds != c.holds {
 			t.Errorf("%+v: the proof is %+v, and the error %v", c, proof, err)
 		}

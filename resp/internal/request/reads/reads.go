@@ -28,11 +28,14 @@ type Backend interface {
 // Confirmer confirms the reads of a node.
 type Confirmer struct {
 	backend Backend
+	quorum  ability.QuorumReader // may be nil
 	cfg     *config.Config
 }
 
 // NewConfirmer returns the Confirmer of a node.
-func NewConfirmer(b Backend, cfg *config.Config) *Confirmer { return &Confirmer{backend: b, cfg: cfg} }
+func NewConfirmer(b Backend, quorum ability.QuorumReader, cfg *config.Config) *Confirmer {
+	return &Confirmer{backend: b, quorum: quorum, cfg: cfg}
+}
 
 const followerReadTimeout = 5 * time.Second // allows for catching up, or for an election
 
@@ -146,8 +149,8 @@ func (c *Confirmer) ConfirmOnce(s *session.Session, proof *Proof, deadline time.
 // PrepareForProxy calls done when reads may run that a proxy confirms with the read quorum of that digest. After an
 // error they need the node's own confirmation.
 func (c *Confirmer) PrepareForProxy(digest uint64, done func(error)) {
-	if node, ok := c.backend.(ability.QuorumReader); ok {
-		node.QuorumMember().PrepareRead(digest, done)
+	if c.quorum != nil {
+		c.quorum.QuorumMember().PrepareRead(digest, done)
 	} else {
 		done(command.ErrNotConfirmed)
 	}

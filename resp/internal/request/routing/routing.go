@@ -38,15 +38,17 @@ type Router struct {
 
 	backend  Backend
 	feeds    ability.FeedLocator // nil if the backend has none
+	former   ability.FormerShard // nil if the backend has none
 	roles    *role.View
 	enforces config.Live // the setting cluster-enforce-slots
 	table    atomic.Pointer[proxyTable]
 }
 
 // New returns the Router of a node.
-func New(b Backend, roles *role.View, cfg *config.Config) *Router {
-	feeds, _ := b.(ability.FeedLocator)
-	return &Router{backend: b, feeds: feeds, roles: roles, enforces: cfg.Live("cluster-enforce-slots")}
+func New(
+	b Backend, feeds ability.FeedLocator, former ability.FormerShard, roles *role.View, cfg *config.Config,
+) *Router {
+	return &Router{backend: b, feeds: feeds, former: former, roles: roles, enforces: cfg.Live("cluster-enforce-slots")}
 }
 
 // Route is what the leader of a shard has found out about a command with keys that it may execute. It is zero

@@ -8,6 +8,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/slots"
+	"github.com/redoubtdb/redoubt/internal/ability"
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/resp/info"
 	"github.com/redoubtdb/redoubt/resp/internal/clients/session"
@@ -55,7 +56,7 @@ func parse(line string) (*command.Spec, [][]byte) {
 func check(n *node, s *session.Session, line string) (Route, string) {
 	cfg := config.New()
 	spec, args := parse(line)
-	return New(n, role.NewView(n, cfg, time.Now), cfg).Check(s, spec, args)
+	return New(n, n, nil, role.NewView(n, ability.Role{}, cfg, time.Now), cfg).Check(s, spec, args)
 }
 
 // shard owns the slot of key b (3300). Shard "z" owns that of key a (15495), and none that of key c (7365).

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/redoubtdb/redoubt/fsm/slots"
-	"github.com/redoubtdb/redoubt/internal/ability"
 	"github.com/redoubtdb/redoubt/internal/base/contract/link"
 )
 
@@ -45,8 +44,8 @@ var allSlots = slots.All().String()
 // LastSlots returns the slot state, or the last one if the cluster has no shards any more, or nil.
 func (r *Router) LastSlots() *slots.State {
 	st := r.backend.Slots()
-	if b, ok := r.backend.(ability.FormerShard); ok && st == nil {
-		return b.FormerSlots()
+	if r.former != nil && st == nil {
+		return r.former.FormerSlots()
 	}
 	return st
 }
