@@ -1,13 +1,14 @@
 #!/bin/sh
 # Fails if a Go program that imports fsm, cluster, resp or transport of a release would no longer compile:
-# scripts/apidiff.sh [RELEASE...], by default the last one, which has passed this check against those before it.
+# scripts/apidiff.sh [RELEASE...], by default the first and the last, which has passed this check against the others.
 # A release is a number such as 0.3.0, or a commit. Exported names that the last release lacks must be listed in
-# scripts/apidiff-added.txt.
+# scripts/apidiff-added.txt. Only the first release has names that may break, those in scripts/apidiff-broken.txt.
 set -eu
 cd "$(dirname "$0")/.."
 
+first=0.1.0
 last=1.0.0
-[ $# -gt 0 ] || set -- $last
+[ $# -gt 0 ] || set -- $last $first
 
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
@@ -23,10 +24,12 @@ for release; do
 	git archive "$commit" | tar -x -C "$work/$release"
 	added=
 	[ "$release" != $last ] || added=scripts/apidiff-added.txt
-	"$work/apidiff" -added "$added" "$work/$release" . ./fsm/... ./cluster/... ./resp/... ./transport/... || {
+	broken=
+	[ "$release" != $first ] || broken=scripts/apidiff-broken.txt
+	"$work/apidiff" -added "$added" -broken "$broken" "$work/$release" . ./fsm/... ./cluster/... ./resp/... ./transport/... || {
 		echo "apidiff: programs written for $release must compile, so keep old names as aliases or forwards." \
 			"Make a new name internal, or add it to scripts/apidiff-added.txt if users need it." >&2
 		exit 1
 	}
-	echo "apidiff: programs written for $release still compile"
+	echo "apidiff: programs written for $release still compile${broken:+, unless they use a name in $broken}"
 done

@@ -7,15 +7,10 @@ import (
 	"strings"
 )
 
-// checkAdditions returns the differences between the new exported names and a list of them. The list has one name on
-// each line, and may have comments that begin with "#".
+// checkAdditions returns the differences between the new exported names and a list of them.
 func checkAdditions(old, now module, list string) (problems []string) {
 	added := additions(old, now)
-	for line := range strings.Lines(list) {
-		name := strings.TrimSpace(line)
-		if name == "" || strings.HasPrefix(name, "#") {
-			continue
-		}
+	for _, name := range listedNames(list) {
 		if !added[name] {
 			problems = append(problems, name+": is listed as new, but is not")
 		}

@@ -1,9 +1,10 @@
 // Command apidiff lists the changes that break a Go program written for an earlier version of this module:
 //
-//	apidiff [-added FILE] OLD NEW PATTERN...
+//	apidiff [-added FILE] [-broken FILE] OLD NEW PATTERN...
 //
 // OLD and NEW are source trees, and the patterns name the packages that programs may import. Every exported name must
-// be kept for good, so with -added it also refuses new ones that the file does not list.
+// be kept for good, so with -added it also refuses new ones that the file does not list. With -broken, exactly
+// the names in that file must break.
 //
 // It follows the rules of golang.org/x/exp/apidiff, but for the module as a whole. That tool looks at one package at a
 // time. It takes a type that has become an alias of one in another package for a break, and stops comparing its fields
@@ -25,10 +26,11 @@ import (
 
 func main() {
 	log.SetFlags(0)
-	list := flag.String("added", "", "file with the exported names that may be new, one on each line")
+	added := flag.String("added", "", "file with the exported names that may be new, one on each line")
+	broken := flag.String("broken", "", "file with the names that are known to break, one on each line")
 	flag.Parse()
 	if flag.NArg() < 3 {
-		log.Fatal("usage: apidiff [-added FILE] OLD NEW PATTERN...")
+		log.Fatal("usage: apidiff [-added FILE] [-broken FILE] OLD NEW PATTERN...")
 	}
 	var versions [2]module
 	for i, dir := range flag.Args()[:2] {
@@ -38,16 +40,23 @@ func main() {
 		}
 	}
 	problems := compare(versions[0], versions[1])
-	if *list != "" {
-		allowed, err := os.ReadFile(*list)
-		if err != nil {
-			log.Fatalf("apidiff: %v", err)
-		}
-		problems = append(problems, checkAdditions(versions[0], versions[1], string(allowed))...)
+	if *broken != "" {
+		problems = checkBreaks(problems, mustRead(*broken))
+	}
+	if *added != "" {
+		problems = append(problems, checkAdditions(versions[0], versions[1], mustRead(*added))...)
 	}
 	if len(problems) > 0 {
 		log.Fatal(strings.Join(problems, "\n"))
 	}
+}
+
+func mustRead(path string) string {
+	text, err := os.ReadFile(path)
+	if err != nil {
+		log.Fatalf("apidiff: %v", err)
+	}
+	return string(text)
 }
 
 // module is one version of the API.
