@@ -1,6 +1,7 @@
 package content
 
 import (
+	"bytes"
 	"fmt"
 	"strings"
 	"testing"
@@ -79,6 +80,30 @@ func TestOnlyContentCounts(t *testing.T) {
 		changed := after(s.change)
 		if _, shown := Contrast(first, changed); first.Equal(changed) || !strings.Contains(shown, s.shown) {
 			t.Errorf("%q has changed %v to %s, want %s", s.change, first, shown, s.shown)
+		}
+	}
+}
+
+// A state machine is not asked for the deadlines of a kind that its database lacks. That must not hide the other kind,
+// or those of another database.
+func TestMachineShowsEachKindOfDeadline(t *testing.T) {
+	server := resptest.Start(t)
+	c := server.Dial(t)
+	for db, deadline := range []string{"PERSIST k", "PEXPIREAT k 4102444800000", "HPEXPIREAT k 4102444800000 FIELDS 1 a"} {
+		for _, line := range []string{fmt.Sprint("SELECT ", db), "HSET k a 1 b 2", deadline} {
+			_, err := respclient.Check(c.Do(strings.Fields(line)...))
+			testenv.Must(t, err)
+		}
+		want, err := Read(OnConn(c), db, []string{"k"})
+		testenv.Must(t, err)
+		var backup bytes.Buffer
+		testenv.Must(t, server.Backend.WriteBackup(&backup))
+		machine := fsm.New()
+		testenv.Must(t, machine.Restore(&backup))
+		got, err := Read(OnMachine(machine), db, []string{"k"})
+		testenv.Must(t, err)
+		if !got[0].Equal(want[0]) {
+			t.Errorf("after %s the machine has %v, and the connection %v", deadline, got[0], want[0])
 		}
 	}
 }
