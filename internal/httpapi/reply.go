@@ -1,10 +1,11 @@
 package httpapi
 
 import (
-	"bytes"
 	"encoding/base64"
 	"fmt"
 	"unicode/utf8"
+
+	"github.com/redoubtdb/redoubt/internal/base/netio/respscan"
 )
 
 // errNotText comes with the result in base64, because the command may have removed what it returns.
@@ -32,7 +33,7 @@ func appendOutcome(dst, reply []byte, inBase64 bool) (out []byte, failed bool) {
 // appendOutcomes appends an array with an object for each element of the reply to EXEC.
 func appendOutcomes(dst, reply []byte, inBase64 bool) []byte {
 	dst = append(dst, '[')
-	for i, element := range elementsOf(reply) {
+	for i, element := range respscan.Elements(reply) {
 		if i > 0 {
 			dst = append(dst, ',')
 		}
@@ -41,46 +42,21 @@ func appendOutcomes(dst, reply []byte, inBase64 bool) []byte {
 	return append(dst, ']')
 }
 
-// cutItem splits off the first line of RESP2, and the string that it announces.
-func cutItem(b []byte) (line, contents []byte, elements int, rest []byte) {
-	end := bytes.IndexByte(b, '\n') + 1
-	line = b[:end]
-	elements, following := sizesOf(line)
-	if following == 0 {
-		return line, line[1 : end-2], elements, b[end:]
-	}
-	return line, b[end : end+following-2], 0, b[end+following:]
-}
-
-// elementsOf splits an array in RESP2.
-func elementsOf(reply []byte) [][]byte {
-	_, _, count, rest := cutItem(reply)
-	all := make([][]byte, count)
-	for i := range all {
-		start := rest
-		for values := 1; values > 0; values-- {
-			var elements int
-			_, _, elements, rest = cutItem(rest)
-			values += elements
-		}
-		all[i] = start[:len(start)-len(rest)]
-	}
-	return all
-}
-
 // appendValue translates the first value of b to JSON.
 func appendValue(dst, b []byte, inBase64 bool) (out, rest []byte) {
-	line, contents, elements, rest := cutItem(b)
+	next, elements, _ := respscan.ValueAt(b, 0)
+	contents := respscan.Text(b[:next])
+	rest = b[next:]
 	switch {
-	case line[0] == '-':
+	case b[0] == '-':
 		return appendError(dst, contents), rest
-	case line[0] == ':':
+	case b[0] == ':':
 		return append(dst, contents...), rest
-	case line[0] != '+' && line[1] == '-':
+	case b[0] != '+' && b[1] == '-':
 		return append(dst, "null"...), rest
-	case line[0] != '*' && inBase64:
+	case b[0] != '*' && inBase64:
 		return append(base64.StdEncoding.AppendEncode(append(dst, '"'), contents), '"'), rest
-	case line[0] != '*':
+	case b[0] != '*':
 		return appendString(dst, contents), rest
 	}
 	dst = append(dst, '[')

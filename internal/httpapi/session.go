@@ -5,9 +5,10 @@ import (
 	"errors"
 	"net"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
+
+	"github.com/redoubtdb/redoubt/internal/base/netio/respscan"
 )
 
 const (
@@ -121,12 +122,24 @@ func (s *session) readLine(dst []byte) ([]byte, error) {
 		dst = append(dst, part...)
 		switch {
 		case err == bufio.ErrBufferFull:
-		case err == nil && (len(dst)-start < len("+\r\n") || !slices.Contains([]byte("+-:$*"), dst[start])):
+		case err == nil && !isWellFormed(dst[start:]):
 			return dst, errMalformed
 		default:
 			return dst, err
 		}
 	}
+}
+
+// isWellFormed checks a line of RESP2, so that those who take the reply apart meet no error.
+func isWellFormed(line []byte) bool {
+	switch line[0] {
+	case '+', '-', ':':
+		return len(line) >= len("+\r\n")
+	case '$', '*':
+		_, _, err := respscan.LengthAt(line, 0)
+		return err == nil || string(line[1:]) == "-1\r\n"
+	}
+	return false
 }
 
 func (s *session) readBytes(dst []byte, n int) ([]byte, error) {
@@ -146,9 +159,9 @@ func sizesOf(line []byte) (elements, bytes int) {
 	if line[0] != '*' && line[0] != '$' {
 		return 0, 0
 	}
-	n, _ := strconv.Atoi(string(line[1 : len(line)-2]))
+	n, _, _ := respscan.LengthAt(line, 0)
 	switch {
-	case n < 0:
+	case line[1] == '-':
 		return 0, 0
 	case line[0] == '*':
 		return n, 0

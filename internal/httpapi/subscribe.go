@@ -7,6 +7,8 @@ import (
 	"os"
 	"time"
 	"unicode/utf8"
+
+	"github.com/redoubtdb/redoubt/internal/base/netio/respscan"
 )
 
 // eventBytesMax limits a message in RESP. It is the most that the client of Upstash buffers; beyond that it stops
@@ -90,10 +92,11 @@ func (x *exchange) nextEvent(s *session) (event []byte, open bool) {
 // appendEvent appends the event for an array in RESP2, such as "data: message,CHANNEL,TEXT".
 func appendEvent(dst, message []byte) (out []byte, fits bool) {
 	dst = append(dst, "data: "...)
-	_, _, parts, rest := cutItem(message)
+	at, parts, _ := respscan.ValueAt(message, 0)
 	for i := range parts {
-		var part []byte
-		_, part, _, rest = cutItem(rest)
+		next, _, _ := respscan.ValueAt(message, at)
+		part := respscan.Text(message[at:next])
+		at = next
 		if !fitsInEvent(part) {
 			return nil, false
 		}

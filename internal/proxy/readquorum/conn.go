@@ -1,12 +1,12 @@
 package readquorum
 
 import (
-	"bytes"
 	"context"
 	"net"
 	"sync"
 
 	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
+	"github.com/redoubtdb/redoubt/internal/base/netio/respscan"
 	"github.com/redoubtdb/redoubt/internal/base/netio/sockio"
 )
 
@@ -100,21 +100,19 @@ func (c *conn) onReadable(peerClosed bool) {
 	}
 }
 
-// received takes n more bytes of input. An answer is a bulk string of JSON, which has no line break, or an error.
-func (c *conn) received(n int, err error) {
+// received takes n more bytes of input. An answer is a bulk string of JSON. Any other reply counts as an empty answer,
+// which agrees with nothing.
+func (c *conn) received(n int, readErr error) {
 	rest := c.input[:len(c.input)+n]
-	for {
-		line, after, complete := bytes.Cut(rest, []byte("\r\n"))
-		if !complete {
-			break
-		}
-		if !bytes.HasPrefix(line, []byte("$")) {
-			c.take(c, line)
-		}
-		rest = after
+	var scanner respscan.Scanner
+	size, err := scanner.Scan(rest)
+	for ; err == nil; size, err = scanner.Scan(rest) {
+		answer, _, _ := respscan.BulkAt(rest, 0)
+		c.take(c, answer)
+		rest = rest[size:]
 	}
 	c.input = append(c.input[:0], rest...)
-	if err != nil || len(c.input) == cap(c.input) {
+	if readErr != nil || err != respscan.ErrIncomplete || len(c.input) == cap(c.input) {
 		c.close()
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/base/netio/respscan"
 )
 
 // A round trip ends at the first of these limits, so the input is classified no further ahead.
@@ -46,7 +47,7 @@ func (in *input) scan(now time.Time, table *command.Table) {
 	for len(in.all) < tripCallsMax && in.scanned < min(in.bytes.Len(), tripBytesMax) {
 		rest := in.bytes.Bytes()[in.scanned:]
 		size, err := in.scanner.scan(rest)
-		if err == errIncomplete {
+		if err == respscan.ErrIncomplete {
 			return
 		}
 		c := call{size: len(rest), kind: kindOpaque}

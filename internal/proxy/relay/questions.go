@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/internal/base/contract/link"
+	"github.com/redoubtdb/redoubt/internal/base/netio/respscan"
 )
 
 // question is a command that the Session has sent for itself.
@@ -216,7 +217,7 @@ func (s *Session) takeSettlement(now time.Time, reply []byte) {
 		return
 	}
 	s.shared.Counters.Settled.Add(1)
-	replies := elementsOf(reply)
+	replies := respscan.Elements(reply)
 	for s.trip.batchCalls > 0 && s.trip.position < len(replies) {
 		switch {
 		case s.asksOthers(now, replies[s.trip.position]):

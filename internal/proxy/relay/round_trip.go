@@ -7,6 +7,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/internal/base/contract/link"
 	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
+	"github.com/redoubtdb/redoubt/internal/base/netio/respscan"
 )
 
 // roundTrip describes the commands at the start of the input that have been sent and not answered.
@@ -188,8 +189,8 @@ func (s *Session) takeReplies(now time.Time, b []byte) (rest []byte) {
 		return b
 	}
 	for s.phase.conversing() && len(b) > 0 {
-		size, err := s.node.scanner.scan(b)
-		if err == errIncomplete {
+		size, err := s.node.scanner.Scan(b)
+		if err == respscan.ErrIncomplete {
 			return b
 		}
 		if err != nil {

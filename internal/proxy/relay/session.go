@@ -5,6 +5,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/contract/link"
+	"github.com/redoubtdb/redoubt/internal/base/netio/respscan"
 )
 
 // Ports are a Session's means to act. Their methods must not block or call the Session, and must copy what they keep.
@@ -133,7 +134,7 @@ type node struct {
 	mixes      bool   // see link.Hello
 	seal       []byte // ends the node's own errors, with the end of the line; nodes of 0.5.0 have none
 	partial    Buffer // holds an incomplete reply
-	scanner    replyScanner
+	scanner    respscan.Scanner
 	// mode is what the node has been told, or empty. revision is that of the state which it has.
 	mode     Mode
 	revision int

@@ -8,6 +8,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
+	"github.com/redoubtdb/redoubt/internal/base/netio/respscan"
 )
 
 // state is what an application has made of its connection. It follows from the replies that the application has got.
@@ -189,7 +190,7 @@ func (st *state) noteQueue(reply []byte) {
 		return
 	}
 	before := st.profile
-	replies := elementsOf(reply)
+	replies := respscan.Elements(reply)
 	for _, queued := range st.txn.settings {
 		switch {
 		case queued.index >= len(replies):
@@ -303,7 +304,7 @@ func (st *state) isMessage(reply []byte) bool {
 // noteConfirmation follows a reply if it confirms the subscription command of that name. left is the number of
 // subscriptions of the command's sort.
 func (st *state) noteConfirmation(name string, reply []byte) (left int, confirms bool) {
-	parts := elementsOf(reply)
+	parts := respscan.Elements(reply)
 	if len(parts) != 3 || textOf(parts[0]) != name {
 		return 0, false
 	}

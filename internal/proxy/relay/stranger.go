@@ -1,6 +1,9 @@
 package relay
 
-import "github.com/redoubtdb/redoubt/internal/base/netio/respclient"
+import (
+	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
+	"github.com/redoubtdb/redoubt/internal/base/netio/respscan"
+)
 
 // standing says whether an application has shown that it may use the cluster. Until then it gets as little memory as a
 // node would give it.
@@ -44,10 +47,10 @@ func (s *Session) limitStranger() {
 	if s.standing != stranger || len(partial) == 0 || partial[0] != '*' {
 		return
 	}
-	args, _, _ := lengthAt(partial, 0)
+	args, _, _ := respscan.LengthAt(partial, 0)
 	bulkBytes := 0
 	if at := s.in.scanner.at; at > 0 {
-		bulkBytes, _, _ = lengthAt(partial, at)
+		bulkBytes, _, _ = respscan.LengthAt(partial, at)
 	}
 	switch {
 	case args > strangerArgsMax:

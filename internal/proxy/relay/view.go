@@ -6,6 +6,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/slots"
+	"github.com/redoubtdb/redoubt/internal/base/netio/respscan"
 )
 
 // Call is a complete command, as a Router sees it.
@@ -56,7 +57,7 @@ func (r Reply) HasCode(code string) bool { return isErrorOf(r, code+" ") }
 func (r Reply) Text() string { return textOf(r) }
 
 // Elements splits an array or push, and returns nil for any other reply.
-func (r Reply) Elements() [][]byte { return elementsOf(r) }
+func (r Reply) Elements() [][]byte { return respscan.Elements(r) }
 
 // Calls are consecutive commands. They are valid as long as the Raw of the first.
 type Calls struct {
