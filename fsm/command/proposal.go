@@ -265,7 +265,9 @@ func (r *UnitReader) Next() *Unit {
 	case unitTxn:
 		r.unit.Txn = true
 		r.watches()
-		for n := r.count(2); n > 0 && r.err == nil; n-- {
+		n := r.count(2)
+		r.unit.Calls = slices.Grow(r.unit.Calls, n)
+		for ; n > 0 && r.err == nil; n-- {
 			r.call()
 		}
 	default:
@@ -294,16 +296,23 @@ func (r *UnitReader) step() {
 }
 
 func (r *UnitReader) watches() {
-	for n := r.count(4); n > 0 && r.err == nil; n-- {
+	n := r.count(4)
+	r.unit.Watches = slices.Grow(r.unit.Watches, n)
+	for ; n > 0 && r.err == nil; n-- {
 		r.unit.Watches = append(r.unit.Watches, Watch{DB: int(r.uvarint()), Key: r.bytes(), Version: r.uvarint(), CreatedSeq: r.uvarint()})
 	}
 }
 
+// sharedArgsMax is the size of the arrays that the short calls of a long transaction share.
+const sharedArgsMax = 1024
+
 func (r *UnitReader) call() {
 	db := int(r.uvarint())
 	n := r.count(1)
+	if n > cap(r.args)-len(r.args) { // The earlier calls keep the old array, so nothing needs to be copied.
+		r.args = slices.Grow([][]byte(nil), max(n, min(2*cap(r.args), sharedArgsMax)))
+	}
 	first := len(r.args)
-	r.args = slices.Grow(r.args, n) // Growing step by step would allocate five times as much for a long call.
 	// Most arguments have a length of one byte. They are decoded here, without calls.
 	body, at := r.body, r.at
 	for ; n > 0 && r.err == nil; n-- {
@@ -317,7 +326,6 @@ func (r *UnitReader) call() {
 		at = r.at
 	}
 	r.at = at
-	// Growing r.args later leaves this window on the old array, whose elements stay as they are.
 	r.unit.Calls = append(r.unit.Calls, Call{DB: db, Args: r.args[first:len(r.args):len(r.args)]})
 }
 

@@ -43,7 +43,12 @@ func (p Packed) Brief() Value {
 }
 
 // Equal is that of the values.
-func (p Packed) Equal(o Packed) bool { return p.Brief().Equal(o.Brief()) }
+func (p Packed) Equal(o Packed) bool {
+	if p == o {
+		return p.Brief().Err == nil
+	}
+	return p.Brief().Equal(o.Brief())
+}
 
 // Unpack returns the value with its sample.
 func (p Packed) Unpack() Value {
@@ -78,6 +83,10 @@ func (u *unpacker) take(n int) string {
 }
 
 func (u *unpacker) number() int64 {
+	if first := u.rest[0]; first < 0x80 && first%2 == 0 { // Most numbers are from 0 to 63.
+		u.rest = u.rest[1:]
+		return int64(first / 2)
+	}
 	n, length := binary.Varint([]byte(u.rest[:min(len(u.rest), binary.MaxVarintLen64)]))
 	u.take(length)
 	return n

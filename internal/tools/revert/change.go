@@ -119,20 +119,17 @@ func (r *run) findChanges(ctx context.Context, partners map[fsm.ChangedKey]bool)
 	}
 	bar := r.beginBar("compared", totalBytes)
 	defer bar.end()
-	both := r.ends()
+	readers := forEachCore(r.ends)
 	for db, keys := range byDatabase {
-		for part := range slices.Chunk(keys, compareKeysMax) {
-			changes, err := r.compare(both, db, part, partners)
-			if err = cmp.Or(err, ctx.Err()); err != nil {
-				return nil, err
-			}
-			all = append(all, changes...)
-			var bytes int64
-			for _, k := range part {
-				bytes += k.beforeBytes + k.afterBytes
-			}
-			bar.add(bytes, len(part))
+		parts := slices.Collect(slices.Chunk(keys, compareKeysMax))
+		changes, err := share(ctx, readers, parts, func(both ends, part []sizedKey) (batch, error) {
+			defer bar.add(bytesOf(part), len(part))
+			return r.compare(both, db, part, partners)
+		})
+		if err != nil {
+			return nil, err
 		}
+		all = append(all, changes...)
 	}
 	return all, nil
 }
@@ -141,6 +138,13 @@ func (r *run) findChanges(ctx context.Context, partners map[fsm.ChangedKey]bool)
 type sizedKey struct {
 	name                    string
 	beforeBytes, afterBytes int64
+}
+
+func bytesOf(keys []sizedKey) (sum int64) {
+	for _, k := range keys {
+		sum += k.beforeBytes + k.afterBytes
+	}
+	return sum
 }
 
 // listKeys returns the chosen keys and partners that exist at either end, sorted by name.
@@ -235,7 +239,7 @@ func (e ends) read(db int, names []string) (before, after []content.Value, err e
 }
 
 // bringToPresent takes from the values what has expired since the window, and fills in the payloads.
-func (r *run) bringToPresent(all batch) error {
+func (r *run) bringToPresent(ctx context.Context, all batch) error {
 	if err := r.advance(r.follower.now); err != nil {
 		return err
 	}
@@ -254,31 +258,31 @@ func (r *run) bringToPresent(all batch) error {
 			}
 		}
 	}
-	source := both.before
+	source := r.window.Before
 	if r.Undo {
-		source = both.after
+		source = r.window.After
 	}
 	r.window.Before, r.window.After = nil, nil // The payloads can take the memory of the other end.
-	for _, part := range all.where(func(c *change) bool { return !c.outside && !c.lapsed && c.to().Exists() }).byDatabase() {
-		if err := r.dump(source, part); err != nil {
-			return err
-		}
-	}
-	return nil
+	readers := forEachCore(func() content.Server { return content.OnMachine(source) })
+	restored := all.where(func(c *change) bool { return !c.outside && !c.lapsed && c.to().Exists() })
+	unreverted, err := share(ctx, readers, restored.byDatabase(), r.dump)
+	r.remarks.unreverted = append(r.remarks.unreverted, unreverted...)
+	return err
 }
 
-func (r *run) dump(source content.Server, part batch) error {
+// dump fills in the payloads, and describes what they cannot carry.
+func (r *run) dump(source content.Server, part batch) (unreverted []string, _ error) {
 	calls := make([][]string, 0, len(part))
 	for _, c := range part {
 		calls = append(calls, []string{"DUMP", c.Name})
 	}
 	payloads, err := source.Pipeline(part[0].DB, calls)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	for i, c := range part {
 		if payloads[i].IsError() {
-			return inKey(c.Name, respclient.ReplyError(payloads[i].Str))
+			return nil, inKey(c.Name, respclient.ReplyError(payloads[i].Str))
 		}
 		c.payload = payloads[i].Str
 		if c.to().Brief().Type != seriesinfo.TypeName {
@@ -286,14 +290,14 @@ func (r *run) dump(source content.Server, part batch) error {
 		}
 		lost, err := c.addRules(source, r.capacity.bySlot)
 		if err != nil {
-			return inKey(c.Name, err)
+			return nil, inKey(c.Name, err)
 		}
 		for _, rule := range lost {
-			r.remarks.unreverted = append(r.remarks.unreverted,
+			unreverted = append(unreverted,
 				fmt.Sprintf("the rule from %s to %s, which crosses slots", splitargs.Readable(c.Name), splitargs.Readable(rule.Destination)))
 		}
 	}
-	return nil
+	return unreverted, nil
 }
 
 // read fails unless it can read all the keys.

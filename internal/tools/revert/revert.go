@@ -196,7 +196,7 @@ func (r *run) compareEnds(ctx context.Context, s *survey) (batch, error) {
 	if err != nil {
 		return nil, err
 	}
-	return all, r.bringToPresent(all)
+	return all, r.bringToPresent(ctx, all)
 }
 
 // clusterTime decides which old values have expired. A fast clock of this machine must not delete keys.

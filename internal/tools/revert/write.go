@@ -21,6 +21,8 @@ const (
 	// archivePatience is how long a barrier may take to reach the archive, besides archive-interval.
 	archivePatience = 20 * time.Second
 	archivePause    = 100 * time.Millisecond
+	// followPause is the time between two looks at the archive while nothing waits for it.
+	followPause = 300 * time.Millisecond
 	// roundsMax is how often a transaction is sent whose WATCH fails.
 	roundsMax = 10
 	// Transactions that may be split shrink by this factor in each round, so that a busy key holds up few others.
@@ -52,12 +54,12 @@ func (r *run) awaitArchive(ctx context.Context, l *leader, key *change) error {
 		return err
 	}
 	began := time.Now()
-	deadline, id := began.Add(wait), r.window.ArchiveID(l.Shard.Shard)
+	deadline := began.Add(wait)
 	for pause := archivePause; ; pause += pause / 4 {
 		terminal.Waiting(ctx, began, "the newest writes have not reached the archive yet")
 		late := time.Now().After(deadline)
-		if err := r.window.Follow(ctx, func(shard string) bool { return shard == id || id == "" }, r.follower.note); err != nil {
-			return retry.Final(err)
+		if err := r.follow(ctx, l); err != nil {
+			return err
 		}
 		switch {
 		case r.follower.barrier == "":
@@ -69,6 +71,36 @@ func (r *run) awaitArchive(ctx context.Context, l *leader, key *change) error {
 			return context.Cause(ctx)
 		}
 	}
+}
+
+// follow shows the follower what has arrived in the archive of a shard.
+func (r *run) follow(ctx context.Context, l *leader) error {
+	id := r.window.ArchiveID(l.Shard.Shard)
+	if err := r.window.Follow(ctx, func(shard string) bool { return shard == id || id == "" }, r.follower.note); err != nil {
+		return retry.Final(err)
+	}
+	return nil
+}
+
+// whileFollowing replays the archive while work waits for the leader, so that the next barrier finds little left to do.
+// work must use neither the window nor what the follower notes.
+func (r *run) whileFollowing(ctx context.Context, l *leader, work func() error) error {
+	working, finish := context.WithCancel(ctx)
+	followed := make(chan error, 1)
+	go func() {
+		err := r.follow(ctx, l)
+		for err == nil && tick.Sleep(working, followPause) {
+			err = r.follow(ctx, l)
+		}
+		followed <- err
+	}()
+	err := work()
+	finish()
+	// The follower shows some errors only once, so the run must not go on past one.
+	if followErr := <-followed; followErr != nil && ctx.Err() == nil {
+		return retry.Final(errors.Join(err, followErr))
+	}
+	return cmp.Or(err, ctx.Err())
 }
 
 // lookAtAll reads the pending keys, and then follows every shard's archive past that point.
@@ -102,7 +134,8 @@ func (r *run) lookAtAll(ctx context.Context, shards clusterclient.SlotMap) error
 func (r *run) lookAt(ctx context.Context, l *leader, own batch) error {
 	bar := r.beginBar("read", own.bytes())
 	defer bar.end()
-	return l.each(ctx, own.byDatabase(), 1, 1, func(b batch, conn *respclient.Conn) error {
+	conns := min(l.spareConnections(ctx), coresMax)
+	return l.each(ctx, own.byDatabase(), conns, conns, func(b batch, conn *respclient.Conn) error {
 		defer bar.addBatch(b)
 		return b.look(conn)
 	})
@@ -177,33 +210,56 @@ func (r *run) write(ctx context.Context, writes batch) error {
 	return nil
 }
 
-// writeShard sends the transactions in waves, since one wait for the archive serves all whose keys are watched.
+// writeShard sends the transactions in waves, since one wait for the archive serves all whose keys are watched. It
+// keeps the rule on which a revert rests: the archive shows every write to a key before its WATCH, and EXEC fails after
+// any later one.
 func (r *run) writeShard(ctx context.Context, l *leader, all []batch, bar *bar) error {
-	for conns := l.spareConnections(ctx); len(all) > 0; {
-		n := 0
-		for keys := 0; n < min(len(all), conns) && keys < wholeKeysMax; n++ {
-			keys += len(all[n])
-		}
-		if err := r.writeWave(ctx, l, all[:n], bar); err != nil {
+	conns := l.spareConnections(ctx)
+	wave, rest := cutWave(all, conns)
+	if err := watchWave(ctx, l, wave); err != nil {
+		return err
+	}
+	for {
+		if err := r.judgeWave(ctx, l, wave); err != nil {
 			return err
 		}
-		all = all[n:]
+		if len(rest) == 0 {
+			return r.commitWave(ctx, l, wave, bar)
+		}
+		judged := wave
+		wave, rest = cutWave(rest, conns)
+		err := r.whileFollowing(ctx, l, func() error {
+			if err := r.commitWave(ctx, l, judged, bar); err != nil {
+				return err
+			}
+			return watchWave(ctx, l, wave)
+		})
+		if err != nil {
+			return err
+		}
 	}
-	return nil
 }
 
-// writeWave keeps the rule on which a revert rests: the archive shows every write to a key before its WATCH, and EXEC
-// fails after any later one.
-func (r *run) writeWave(ctx context.Context, l *leader, wave []batch, bar *bar) error {
-	err := l.each(ctx, wave, len(wave), parallelMax, func(b batch, conn *respclient.Conn) error {
+// cutWave takes as many transactions as can be watched at once.
+func cutWave(all []batch, conns int) (wave, rest []batch) {
+	n := 0
+	for keys := 0; n < min(len(all), conns) && keys < wholeKeysMax; n++ {
+		keys += len(all[n])
+	}
+	return all[:n], all[n:]
+}
+
+func watchWave(ctx context.Context, l *leader, wave []batch) error {
+	return l.each(ctx, wave, len(wave), parallelMax, func(b batch, conn *respclient.Conn) error {
 		if err := b.watch(conn); err != nil {
 			return err
 		}
 		return b.look(conn)
 	})
-	if err != nil {
-		return err
-	}
+}
+
+// judgeWave finds the conflicts that have arisen up to the watches of a wave.
+func (r *run) judgeWave(ctx context.Context, l *leader, wave []batch) error {
 	if err := r.awaitArchive(ctx, l, wave[0][0]); err != nil {
 		return err
 	}
@@ -212,6 +268,10 @@ func (r *run) writeWave(ctx context.Context, l *leader, wave []batch, bar *bar) 
 	if watched.count(conflict) > 0 && !r.Partial && !r.SkipConflicts {
 		return retry.Final(errChangedMeanwhile)
 	}
+	return nil
+}
+
+func (r *run) commitWave(ctx context.Context, l *leader, wave []batch, bar *bar) error {
 	parallel := 1
 	if r.capacity.bySlot {
 		parallel = parallelMax

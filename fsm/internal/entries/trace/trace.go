@@ -47,7 +47,7 @@ func Replies(state *engine.State, writes staging.Writes, units []byte) (replies 
 	reader.Reset(units)
 	for u := reader.Next(); u != nil; u = reader.Next() {
 		u = staged.Resolve(u, &writes)
-		r := &tracedUnit{Reply: command.Discard, state: state}
+		r := &tracedUnit{Reply: command.Discard, state: state, calls: make([]Effect, 0, len(u.Calls))}
 		for _, c := range u.Calls {
 			if user, args, _ := acl.CutUser(c.Args); len(args) > 0 {
 				user, _, _ = bytes.Cut(user, []byte(" ")) // See acl.Restrict.
