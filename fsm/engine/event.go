@@ -128,7 +128,8 @@ func (tx *Tx) DeliverReadEvents() {
 	}
 }
 
-const eventsRetainMax = 1024 // a larger buffer is released after use
+// eventsRetainMax is enough for a transaction of a few thousand writes. A larger buffer is released after use.
+const eventsRetainMax = 8192
 
 // forwardMessages passes on what was published in this shard.
 func (e *events) forwardMessages() {

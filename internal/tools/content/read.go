@@ -3,6 +3,7 @@ package content
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
 )
@@ -21,7 +22,7 @@ var ErrChanged = errors.New("it changed while it was read")
 // Read returns the value of each key. A key takes several commands, so a write in between can give a value that the
 // key never had. The error is that of the connection; each Value has its own.
 func Read(s Server, db int, keys []string) ([]Value, error) {
-	return ReadWithBuckets(s, db, keys, func(string) bool { return false })
+	return ReadWithBuckets(s, db, keys, choosesNone)
 }
 
 // ReadWithBuckets is Read, but the destination of a series' rule also has the bucket that the rule is still filling.
@@ -30,6 +31,28 @@ func ReadWithBuckets(s Server, db int, keys []string, isChosen func(key string) 
 	values := make([]Value, len(keys))
 	w := workspaces.Get().(*workspace)
 	defer w.release()
+	if err := w.read(s, db, keys, isChosen, values); err != nil {
+		return nil, err
+	}
+	return values, nil
+}
+
+// Visit is Read for those who go through millions of keys. The values are valid only until visit returns, but what Pack
+// makes of them lasts.
+func Visit(s Server, db int, keys []string, visit func([]Value) error) error {
+	w := workspaces.Get().(*workspace)
+	defer w.release()
+	w.values = slices.Grow(w.values[:0], len(keys))[:len(keys)]
+	defer clear(w.values)
+	if err := w.read(s, db, keys, choosesNone, w.values); err != nil {
+		return err
+	}
+	return visit(w.values)
+}
+
+func choosesNone(string) bool { return false }
+
+func (w *workspace) read(s Server, db int, keys []string, isChosen func(key string) bool, values []Value) error {
 	w.lacks = deadlinesLacking(s, db)
 	w.beginRead(len(keys))
 	for i, key := range keys {
@@ -44,13 +67,13 @@ func ReadWithBuckets(s Server, db int, keys []string, isChosen func(key string) 
 		}
 		replies, err := w.pipeline(s, db, w.calls)
 		if err != nil {
-			return nil, err
+			return err
 		}
 		for i := range batch {
 			batch[i].deliver(replies[i])
 		}
 	}
-	return values, nil
+	return nil
 }
 
 type reply = respclient.Value

@@ -17,6 +17,7 @@ type workspace struct {
 	args     [][]byte
 	reads    []command.Call
 	readings []reading
+	values   []Value
 	// elements has those of the short arrays of one Read, and room is the part of it that is still free.
 	elements, room []respclient.Value
 }

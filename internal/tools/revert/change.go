@@ -197,17 +197,13 @@ func (r *run) compare(both ends, db int, keys []sizedKey, partners map[fsm.Chang
 	for i, k := range keys {
 		names[i] = strings.Clone(k.name) // All later passes go in this order, and so find them side by side.
 	}
-	before, after, err := both.read(db, names)
-	if err != nil {
-		return nil, err
-	}
-	for i, k := range keys {
-		if before[i].Equal(after[i]) {
-			continue
+	err := both.each(db, names, func(i int, before, after *content.Value) {
+		if before.Equal(*after) {
+			return
 		}
 		key := fsm.ChangedKey{DB: db, Name: names[i]}
-		c := &change{ChangedKey: key, before: before[i].Pack(), after: after[i].Pack(), undo: r.Undo, outside: partners[key]}
-		c.growth = k.beforeBytes - k.afterBytes
+		c := &change{ChangedKey: key, before: before.Pack(), after: after.Pack(), undo: r.Undo, outside: partners[key]}
+		c.growth = keys[i].beforeBytes - keys[i].afterBytes
 		if r.Undo {
 			c.growth = -c.growth
 		}
@@ -215,8 +211,8 @@ func (r *run) compare(both ends, db int, keys []sizedKey, partners map[fsm.Chang
 			c.lastsUntil = cmp.Or(from.Brief().ExpireAt, math.MaxInt64)
 		}
 		changes = append(changes, c)
-	}
-	return changes, nil
+	})
+	return changes, err
 }
 
 func (r *run) advance(timeMilli int64) error {
@@ -230,12 +226,19 @@ func (r *run) ends() ends {
 	return ends{content.OnMachine(r.window.Before), content.OnMachine(r.window.After)}
 }
 
-func (e ends) read(db int, names []string) (before, after []content.Value, err error) {
-	if before, err = read(e.before, db, names); err != nil {
-		return nil, nil, err
-	}
-	after, err = read(e.after, db, names)
-	return before, after, err
+// each shows both values of each key. They are valid until use returns.
+func (e ends) each(db int, names []string, use func(i int, before, after *content.Value)) error {
+	return content.Visit(e.before, db, names, func(before []content.Value) error {
+		return content.Visit(e.after, db, names, func(after []content.Value) error {
+			for i, name := range names {
+				if err := cmp.Or(before[i].Err, after[i].Err); err != nil {
+					return inKey(name, err)
+				}
+				use(i, &before[i], &after[i])
+			}
+			return nil
+		})
+	})
 }
 
 // bringToPresent takes from the values what has expired since the window, and fills in the payloads.
@@ -248,14 +251,15 @@ func (r *run) bringToPresent(ctx context.Context, all batch) error {
 	})
 	both := r.ends()
 	for _, part := range aged.byDatabase() {
-		before, after, err := both.read(part[0].DB, part.names())
+		err := both.each(part[0].DB, part.names(), func(i int, before, after *content.Value) {
+			c := part[i]
+			c.lapsed = before.Equal(*after)
+			if !c.lapsed {
+				c.before, c.after = before.Pack(), after.Pack()
+			}
+		})
 		if err != nil {
 			return err
-		}
-		for i, c := range part {
-			if c.lapsed = before[i].Equal(after[i]); !c.lapsed {
-				c.before, c.after = before[i].Pack(), after[i].Pack()
-			}
 		}
 	}
 	source := r.window.Before
@@ -298,17 +302,6 @@ func (r *run) dump(source content.Server, part batch) (unreverted []string, _ er
 		}
 	}
 	return unreverted, nil
-}
-
-// read fails unless it can read all the keys.
-func read(from content.Server, db int, names []string) ([]content.Value, error) {
-	values, err := content.Read(from, db, names)
-	for i := range values {
-		if values[i].Err != nil {
-			return nil, inKey(names[i], values[i].Err)
-		}
-	}
-	return values, err
 }
 
 func inKey(name string, err error) error { return fmt.Errorf("key %.100q: %w", name, err) }
