@@ -50,6 +50,7 @@ func TestPageGettingStarted(t *testing.T) {
 	f.checkAccess()
 	f.checkRenewal(guide)
 	f.checkOutdatedSecrets()
+	f.checkOutdatedSettings()
 	f.laptop.must("redoubt cluster acl setuser reports on +get") // The fourth node's file does not have this user.
 	f.follow(addNode)
 	f.laptop.must("redoubt cluster check --strict --voters 4 --patience 1m && redoubt cluster transfer-leader 10.0.0.4")
@@ -105,6 +106,16 @@ func (f fleet) checkOutdatedSecrets() {
 		refused("put the current one into secrets/" + name)
 		f.laptop.must("echo new-" + name + " >redoubt-cluster/secrets/" + name)
 	}
+}
+
+// checkOutdatedSettings leaves the fourth server with the package's settings.
+func (f fleet) checkOutdatedSettings() {
+	const install = "sudo redoubt install redoubt.node 2>&1 && sudo mv /etc/redoubt/redoubt.conf{.packaged,}"
+	f.laptop.must("redoubt init 10.0.0.4 --add && scp redoubt-cluster/10.0.0.4.node 10.0.0.4:redoubt.node")
+	f.laptop.must("redoubt cluster config set maxmemory-evict-keys 'cache:*'")
+	// The stand-in for systemd gives the running nodes their profile.
+	testenv.Contains(f.spare.t, f.spare.must(install), "the service:\n  maxmemory-evict-keys cache:*\n  raft-profile wan\nthe files")
+	f.laptop.must("redoubt cluster config set maxmemory-evict-keys ''")
 }
 
 // This follows the lines that "redoubt init" prints.

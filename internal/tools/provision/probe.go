@@ -24,8 +24,9 @@ import (
 type probe struct {
 	addrs                     []string
 	authority, user, password string
-	passwordFile              string // where the folder has the password
-	masterauth                string // empty for a proxy
+	passwordFile              string         // where the folder has the password
+	masterauth                string         // empty for a proxy
+	settings                  *config.Config // nil for a proxy
 	// mayBeFirst is set for a founder, which expects that no node runs yet.
 	mayBeFirst bool
 }
@@ -43,7 +44,7 @@ func nodeProbe(cfg *config.Config, authority string) probe {
 	p := probe{
 		addrs: cfg.JoinAddrs(), authority: authority, user: cfg.String("masteruser"),
 		password: cfg.String("requirepass"), passwordFile: clientSecret, masterauth: cfg.String("masterauth"),
-		mayBeFirst: cfg.Int("bootstrap-expect") > 0,
+		mayBeFirst: cfg.Int("bootstrap-expect") > 0, settings: cfg,
 	}
 	if p.user != "" {
 		p.password, p.passwordFile = p.masterauth, nodeSecret
@@ -76,7 +77,7 @@ func (p probe) run(ctx context.Context, over network.Network, ui *terminal.UI) e
 	login.Files.CA = ca.Name()
 	var refusal, silence error
 	for _, addr := range p.addrs {
-		switch err := p.ask(ctx, addr, login); {
+		switch err := p.ask(ctx, addr, login, ui); {
 		case err == nil:
 			return nil
 		case errors.Is(err, errOutdated):
@@ -91,7 +92,7 @@ func (p probe) run(ctx context.Context, over network.Network, ui *terminal.UI) e
 	return refusal
 }
 
-func (p probe) ask(ctx context.Context, addr string, login clusterclient.Options) error {
+func (p probe) ask(ctx context.Context, addr string, login clusterclient.Options, ui *terminal.UI) error {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	c, err := clusterclient.Dial(ctx, addr, login)
@@ -106,6 +107,9 @@ func (p probe) ask(ctx context.Context, addr string, login clusterclient.Options
 	}
 	defer c.Close()
 	if p.user != "" { // Such a user may not read settings, and its password is its only secret.
+		if p.settings != nil {
+			ui.Warnf(`the file's settings were not compared with the cluster's; run "redoubt cluster check --strict" once it has joined`)
+		}
 		return nil
 	}
 	stop := context.AfterFunc(ctx, func() { _ = c.Close() })
@@ -117,5 +121,29 @@ func (p probe) ask(ctx context.Context, addr string, login clusterclient.Options
 	if !slices.Contains(slices.Collect(maps.Values(v.Fields())), p.masterauth) {
 		return fmt.Errorf("%w: %s has another masterauth; "+updateSecret, errOutdated, addr, nodeSecret)
 	}
+	shared, _ := p.settings.Shared()
+	v, err = respclient.Check(c.Do(slices.AppendSeq([]string{"CONFIG", "GET"}, maps.Keys(shared))...))
+	if err != nil {
+		return err
+	}
+	if lines := missingLines(p.settings, v.Fields()); len(lines) > 0 {
+		ui.Warnf("%s has other settings than this file, and this node would apply its own as the leader. "+
+			"Add these lines to %s/%s, and restart the service:", addr, nodeService.dir, nodeConf)
+		for _, line := range lines {
+			ui.Printf("  %s", line)
+		}
+	}
 	return nil
+}
+
+// missingLines returns the lines that would give a node the shared settings of a running one. The folder does not learn
+// of "redoubt cluster config set", so its files lack those.
+func missingLines(own *config.Config, running map[string]string) (lines []string) {
+	shared, _ := own.Shared()
+	for _, name := range slices.Sorted(maps.Keys(shared)) {
+		if value, known := running[name]; known && value != own.String(name) {
+			lines = append(lines, name+" "+cmp.Or(value, `""`))
+		}
+	}
+	return lines
 }

@@ -16,10 +16,10 @@ func TestWhoIsAtFault(t *testing.T) {
 		"maxclients 5 5 5":     "",
 		"maxclients 5 5 -":     "",
 		"maxclients 5 5 w9":    "",
-		"maxclients 9 5 5":     "n1 it differs from n2, n3 in maxclients: put `maxclients 5` into its file",
-		"maxclients 9 5":       "n2 it differs from n1 in maxclients: put `maxclients 9` into its file",
-		"maxmemory 0 7":        "n1 it has no maxmemory, unlike n2: put `maxmemory 7` into its file",
-		"port 0 0 open":        "n3 it differs from n1, n2 in port: put `port 0` into its file",
+		"maxclients 9 5 5":     "n1 it differs from n2, n3 in maxclients: put `maxclients 5` into its file, and restart it",
+		"maxclients 9 5":       "n2 it differs from n1 in maxclients: put `maxclients 9` into its file, and restart it",
+		"maxmemory 0 7":        "n1 it has no maxmemory, unlike n2: put `maxmemory 7` into its file, and restart it",
+		"port 0 0 open":        "n3 it differs from n1, n2 in port: put `port 0` into its file, and restart it",
 		"masterauth h1 h1 wh2": "n3 it differs from n1, n2 in masterauth: give all nodes the current value",
 	} {
 		words := strings.Fields(settings)

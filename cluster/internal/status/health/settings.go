@@ -88,7 +88,7 @@ func (d difference) describe(g, norm group) finding.Finding {
 	if norm.Secret { // In the middle of a rotation, the majority may have the secret that is being retired.
 		text += ": give all nodes the current value"
 	} else {
-		text += fmt.Sprintf(": put `%s %s` into its file", d.name, cmp.Or(norm.FileText, norm.Value, `""`))
+		text += fmt.Sprintf(": put `%s %s` into its file, and restart it", d.name, cmp.Or(norm.FileText, norm.Value, `""`))
 	}
 	return finding.Finding{Topic: finding.Settings, Text: text}
 }
