@@ -33,7 +33,8 @@ With both, the revert goes group by group. A run fails if keys are left and none
 
 A key that every write touches, such as a journal, a counter or an index, makes one group of them all. Keys that match
 --ignore stay as they are and tie no groups. The plan names such keys, but never ignores one by itself, because a shared
-balance, such as a fee account, is no journal: it would keep its part of each transfer that goes back.
+balance, such as a fee account, is no journal: it would keep its part of each transfer that goes back. Nor may a queue or
+an index stay if it lists keys that the revert deletes or brings back.
 
 Without --partial, a revert of up to 250,000 keys and 28 MiB is one transaction. A larger one takes several, and so
 does one that spans the slots of shards. A run that stops prints a command that finishes it, and one with --undo that

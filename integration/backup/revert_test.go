@@ -149,10 +149,10 @@ func TestRevertBesideAJournal(t *testing.T) {
 	revert = append(revert, "--skip-conflicts")
 	output, status := operator.Run(t, append(revert, "--allow-outside")...)
 	testenv.Contains(t, fmt.Sprint(output, "status ", status), "share 2 keys:\n  journal\n  a:count\n", "fee account",
-		"6 keys would go back", "no key can go back; 9 keys left", "status 1")
+		"Do NOT ignore a queue", "6 keys would go back", "no key can go back; 9 keys left", "status 1")
 	revert = append(revert, "--ignore", "journal", "--ignore", "a:c*")
 	testenv.Contains(t, operator.MustRun(t, revert...), "6 of 8 keys reverted", "2 keys that the window has written will stay",
-		"Phase 1 of 6", "Phase 2 of 6", "Phase 3 of 6", "Phase 4 of 6", "Phase 5 of 6", "Phase 6 of 6")
+		"Do NOT ignore a queue", "Phase 1 of 6", "Phase 2 of 6", "Phase 3 of 6", "Phase 4 of 6", "Phase 5 of 6", "Phase 6 of 6")
 	const all = "MGET a:from0 a:to0 a:from1 a:to1 a:count; XLEN journal"
 	expectLine(t, conn, all, "-1,2,,,4,4")
 	testenv.Contains(t, operator.MustRun(t, revert...), "6 keys went back earlier")
@@ -170,7 +170,8 @@ func TestRevertSeesAWriteInTheLastMillisecondOfItsWindow(t *testing.T) {
 	sendLine(t, conn, "SET k bad; SET k bad")
 	_, rows, _ := strings.Cut(operator.MustRun(t, "archive", "history", "k", "--addr", n.RespAddr), "VALUE AFTER IT\n")
 	at := strings.Fields(rows)[1]
-	operator.MustFail(t, "changed again", "revert", "--addr", n.RespAddr, "--keys", "k", "--yes", "--first", at, "--last", at)
+	output, status := operator.Run(t, "revert", "--addr", n.RespAddr, "--keys", "k", "--yes", "--first", at, "--last", at)
+	testenv.Contains(t, fmt.Sprint(output, "status ", status), "changed again", `"bad" when it was read`, "status 1")
 }
 
 func TestRevertFollowsAGroupThroughASwap(t *testing.T) {

@@ -136,7 +136,16 @@ func (r *run) printSuggestion() {
 	for _, name := range s.Ignore {
 		r.ui.Printf("  %s", name)
 	}
-	r.ui.Printf("A journal, a counter or an index may stay as it is. A shared balance, such as a fee account, is no journal:")
+	r.ui.Printf("A journal or a counter may stay as it is. A shared balance, such as a fee account, is no journal:")
 	r.ui.Printf("it would keep its part of each transfer that goes back.")
+	r.warnOfReferences(r.changes.in(pending, skipped))
 	r.ui.Printf("If all that is named here may stay, %s would go back with this command:\n  %s", terminal.Count(s.Keys, "key"), s.Command)
+}
+
+// warnOfReferences speaks up if keys would go or come back while an ignored key, which may list them, stays as it is.
+func (r *run) warnOfReferences(writes batch) {
+	if slices.ContainsFunc(writes, func(c *change) bool { return c.from().Exists() != c.to().Exists() }) {
+		r.ui.Printf("Do NOT ignore a queue or an index that lists keys which this deletes or brings back. A worker would get jobs")
+		r.ui.Printf("without data, or miss jobs. Remove wrong jobs with the queue's own library instead.")
+	}
 }

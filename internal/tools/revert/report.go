@@ -132,9 +132,7 @@ func (r *run) printPlan() {
 	restores, deletions := divide(r.changes.in(pending))
 	r.printKeys("will be set back", restores, examplesMax)
 	r.printKeys("will be DELETED, being new in the "+r.words().origin+" or past the old expiry time", deletions, listedMax)
-	if n := r.changes.count(done); n > 0 {
-		r.ui.Printf("%s went back earlier, and will not be written again", terminal.Count(n, "key"))
-	}
+	r.printDone()
 	r.printConflicts("changed again after the "+r.words().origin, r.changes.in(conflict))
 	r.printKeys("will stay with the conflicts of their groups", r.changes.in(skipped), examplesMax)
 	if len(r.outside) > 0 {
@@ -150,10 +148,22 @@ func (r *run) printPlan() {
 	r.printWarnings(r.window.Warnings)
 }
 
+func (r *run) printDone() {
+	back := r.changes.in(done)
+	byRevert := len(back.where(func(c *change) bool { return len(c.later.marks) > 0 }))
+	if byRevert > 0 {
+		r.ui.Printf("%s went back earlier, and will not be written again", terminal.Count(byRevert, "key"))
+	}
+	if n := len(back) - byRevert; n > 0 {
+		r.ui.Printf("%s became as before without a revert, for instance by an eviction", terminal.Count(n, "key"))
+	}
+}
+
 func (r *run) printIgnored() {
 	if len(r.remarks.ignored) > 0 {
 		r.ui.Printf("%s that the window has written will stay because of --ignore:", terminal.Count(len(r.remarks.ignored), "key"))
 		r.printNames(readable(r.remarks.ignored), hubsMax)
+		r.warnOfReferences(r.changes.in(pending))
 	} else if len(r.Ignore) > 0 {
 		r.ui.Printf("No write in the window names a key that --ignore matches")
 	}
@@ -238,6 +248,9 @@ func (r *run) printKeys(fate string, changes []*change, limit int) {
 	r.ui.Printf("%s %s:", terminal.Count(len(changes), "key"), fate)
 	for _, c := range changes[:min(len(changes), limit)] {
 		if k := c.describe(); c.state == conflict && !c.outside {
+			if c.now.Equal(c.from()) { // The archive is read after the key, so it can show a later write.
+				k.Now += " when it was read; the conflicting write may have come later"
+			}
 			r.ui.Printf("  %s (database %d)\n    before: %s\n    after:  %s\n    now:    %s", k.Name, k.DB, k.Before, k.After, k.Now)
 		} else if c.undo {
 			r.ui.Printf("  %s (database %d): %s -> %s", k.Name, k.DB, k.Before, k.After)

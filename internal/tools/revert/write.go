@@ -77,7 +77,7 @@ func (r *run) awaitArchive(ctx context.Context, l *leader, key *change) error {
 func (r *run) follow(ctx context.Context, l *leader) error {
 	id := r.window.ArchiveID(l.Shard.Shard)
 	if err := r.window.Follow(ctx, func(shard string) bool { return shard == id || id == "" }, r.follower.note); err != nil {
-		return retry.Final(err)
+		return retry.Final(fmt.Errorf("following %s: %w", r.Location.URL, err))
 	}
 	return nil
 }
