@@ -112,10 +112,11 @@ func (f fleet) checkOutdatedSecrets() {
 func (f fleet) checkOutdatedSettings() {
 	const install = "sudo redoubt install redoubt.node 2>&1 && sudo mv /etc/redoubt/redoubt.conf{.packaged,}"
 	f.laptop.must("redoubt init 10.0.0.4 --add && scp redoubt-cluster/10.0.0.4.node 10.0.0.4:redoubt.node")
-	f.laptop.must("redoubt cluster config set maxmemory-evict-keys 'cache:*'")
+	f.laptop.must("redoubt cluster config set maxmemory-evict-keys 'cache:*' follower-read-consistency linearizable")
 	// The stand-in for systemd gives the running nodes their profile.
-	testenv.Contains(f.spare.t, f.spare.must(install), "the service:\n  maxmemory-evict-keys cache:*\n  raft-profile wan\nthe files")
-	f.laptop.must("redoubt cluster config set maxmemory-evict-keys ''")
+	testenv.Contains(f.spare.t, f.spare.must(install),
+		"the service:\n  follower-read-consistency linearizable\n  maxmemory-evict-keys cache:*\n  raft-profile wan\nthe files")
+	f.laptop.must("redoubt cluster config set maxmemory-evict-keys '' follower-read-consistency local")
 }
 
 // This follows the lines that "redoubt init" prints.

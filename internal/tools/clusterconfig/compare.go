@@ -68,6 +68,9 @@ var individual = []string{
 	"bind-source-addr",
 }
 
+// IsIndividual reports whether a setting is a name or an address of one node.
+func IsIndividual(name string) bool { return slices.Contains(individual, name) }
+
 // Differences returns the settings on which the nodes differ, apart from their names and addresses.
 func Differences(ctx context.Context, a *clusterclient.Admin) (*Report, error) {
 	r, err := Get(ctx, a, []string{"*"})
@@ -75,7 +78,7 @@ func Differences(ctx context.Context, a *clusterclient.Admin) (*Report, error) {
 		return nil, err
 	}
 	r.Settings = slices.DeleteFunc(r.Settings, func(s cluster.SettingDifference) bool {
-		return len(s.Values) < 2 || slices.Contains(individual, s.Name) || s.Name == "join" && !r.splitsAShard(s)
+		return len(s.Values) < 2 || IsIndividual(s.Name) || s.Name == "join" && !r.splitsAShard(s)
 	})
 	return r, nil
 }

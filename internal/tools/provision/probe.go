@@ -17,6 +17,7 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
 	"github.com/redoubtdb/redoubt/internal/base/text/terminal"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
+	"github.com/redoubtdb/redoubt/internal/tools/clusterconfig"
 )
 
 // A probe tries a bundle's secrets at the running nodes. Without it, a service with outdated ones would start, and
@@ -121,14 +122,13 @@ func (p probe) ask(ctx context.Context, addr string, login clusterclient.Options
 	if !slices.Contains(slices.Collect(maps.Values(v.Fields())), p.masterauth) {
 		return fmt.Errorf("%w: %s has another masterauth; "+updateSecret, errOutdated, addr, nodeSecret)
 	}
-	shared, _ := p.settings.Shared()
-	v, err = respclient.Check(c.Do(slices.AppendSeq([]string{"CONFIG", "GET"}, maps.Keys(shared))...))
+	v, err = respclient.Check(c.Do("CONFIG", "GET", "*"))
 	if err != nil {
 		return err
 	}
 	if lines := missingLines(p.settings, v.Fields()); len(lines) > 0 {
-		ui.Warnf("%s has other settings than this file, and this node would apply its own as the leader. "+
-			"Add these lines to %s/%s, and restart the service:", addr, nodeService.dir, nodeConf)
+		ui.Warnf("%s has other settings than this file. Unless they are meant for that node alone, "+
+			"add these lines to %s/%s, and restart the service:", addr, nodeService.dir, nodeConf)
 		for _, line := range lines {
 			ui.Printf("  %s", line)
 		}
@@ -136,14 +136,29 @@ func (p probe) ask(ctx context.Context, addr string, login clusterclient.Options
 	return nil
 }
 
-// missingLines returns the lines that would give a node the shared settings of a running one. The folder does not learn
-// of "redoubt cluster config set", so its files lack those.
+// missingLines returns the lines that would give a node the settings of a running one. The folder does not learn of
+// "redoubt cluster config set", so its files lack those.
 func missingLines(own *config.Config, running map[string]string) (lines []string) {
 	shared, _ := own.Shared()
-	for _, name := range slices.Sorted(maps.Keys(shared)) {
-		if value, known := running[name]; known && value != own.String(name) {
-			lines = append(lines, name+" "+cmp.Or(value, `""`))
+	for _, name := range slices.Sorted(maps.Keys(running)) {
+		_, isShared := shared[name]
+		if isTransferable(name, isShared) && running[name] != own.String(name) {
+			lines = append(lines, name+" "+cmp.Or(running[name], `""`))
 		}
 	}
 	return lines
+}
+
+// placeSettings say where a node stands.
+var placeSettings = []string{"zone", "replica-priority", "dir"}
+
+// isTransferable is false for aliases, for secrets, and for what one node must not take from another. That includes
+// most of what is fixed at the start, such as bootstrap-force.
+func isTransferable(name string, isShared bool) bool {
+	s, known := config.Lookup(name)
+	if !known || s.Name != name || s.Sensitive || s.NoEffect != "" {
+		return false
+	}
+	isMutable := s.Change == config.Always || s.Change == config.WhenHooked
+	return isShared || isMutable && !clusterconfig.IsIndividual(name) && !slices.Contains(placeSettings, name)
 }
