@@ -24,6 +24,7 @@ func TestDeprecatedEnded(t *testing.T) {
 func TestDeprecatedFreeBytes(t *testing.T) {
 	var d Disk
 	d.SetFree(7)
+	//lint:ignore SA1019 The deprecated method is the subject of this test.
 	if free, err := d.FreeBytes(); free != 7 || err != nil {
 		t.Errorf("got %d, %v, want 7", free, err)
 	}
