@@ -149,10 +149,10 @@ func TestRevertBesideAJournal(t *testing.T) {
 	revert = append(revert, "--skip-conflicts")
 	output, status := operator.Run(t, append(revert, "--allow-outside")...)
 	testenv.Contains(t, fmt.Sprint(output, "status ", status), "share 2 keys:\n  journal\n  a:count\n", "fee account",
-		"Do NOT ignore a queue", "6 keys would go back", "no key can go back; 9 keys left", "status 1")
+		"6 keys would go back", "no key can go back; 9 keys left", "status 1")
 	revert = append(revert, "--ignore", "journal", "--ignore", "a:c*")
 	testenv.Contains(t, operator.MustRun(t, revert...), "6 of 8 keys reverted", "2 keys that the window has written will stay",
-		"Do NOT ignore a queue", "Phase 1 of 6", "Phase 2 of 6", "Phase 3 of 6", "Phase 4 of 6", "Phase 5 of 6", "Phase 6 of 6")
+		"Phase 1 of 6", "Phase 2 of 6", "Phase 3 of 6", "Phase 4 of 6", "Phase 5 of 6", "Phase 6 of 6")
 	const all = "MGET a:from0 a:to0 a:from1 a:to1 a:count; XLEN journal"
 	expectLine(t, conn, all, "-1,2,,,4,4")
 	testenv.Contains(t, operator.MustRun(t, revert...), "6 keys went back earlier")
@@ -161,6 +161,33 @@ func TestRevertBesideAJournal(t *testing.T) {
 		t.Errorf("an undo speaks of reverted keys:\n%s", output)
 	}
 	expectLine(t, conn, all, "-1,2,-1,1,4,4")
+}
+
+// Each way past the conflict would leave a queue with jobs whose data are gone.
+func TestRevertAdvisesNothingThatBreaksAQueue(t *testing.T) {
+	t.Parallel()
+	n, conn := startArchived(t)
+	for queue, c := range []struct {
+		jobs    int
+		enqueue string
+	}{{1, "LPUSH Q:wait ID"}, {8, "LPUSH Q:wait ID"}, {8, "ZADD Q:wait NX 99 Q:job:ID"}} {
+		add := func(id int) {
+			names := strings.NewReplacer("Q", fmt.Sprint("a:", queue), "ID", strconv.Itoa(id))
+			sendLine(t, conn, names.Replace("MULTI; INCR Q:count; HSET Q:job:ID data 1; "+c.enqueue+"; EXEC"))
+		}
+		revert := revertOf(t, n.RespAddr, func() {
+			for id := range c.jobs {
+				add(id)
+			}
+		})
+		add(c.jobs)
+		output, status := operator.Run(t, revert...)
+		testenv.Contains(t, fmt.Sprint(output, "status ", status), fmt.Sprintf("an index:\n  a:%d:wait\n", queue), "status 1")
+		if strings.Contains(output, "--ignore a:") || strings.Contains(output, "--partial alone") {
+			t.Errorf("%d jobs by %s get harmful advice:\n%s", c.jobs, c.enqueue, output)
+		}
+		testenv.Contains(t, operator.MustRun(t, append(revert, "--partial", "--dry-run")...), "WITHOUT DATA")
+	}
 }
 
 // The later write shares the window's log entry and leaves the value as it was, so only a new replay can show it.

@@ -54,7 +54,8 @@ func (c *choice) Chooses(db int, name string) bool {
 // survey reads the writes inside the window.
 type survey struct {
 	*ties
-	chosen *choice
+	chosen   *choice
+	listings listings
 	// written has the keys that the write at a stamp has changed so far.
 	written []fsm.ChangedKey
 	at      pitr.Stamp
@@ -87,6 +88,7 @@ func (s *survey) note(w pitr.Write) {
 		s.noteSwap(swappedDatabases(w.Effect))
 	}
 	s.noteUnseen(w.Effect)
+	s.listings.note(w.Effect)
 	for _, key := range slices.Concat(w.Keys, quietlyChanged(w.Effect)) {
 		if s.chosen.Chooses(key.DB, key.Name) {
 			s.chosenWritten.add(key.Name)
@@ -102,6 +104,7 @@ func (s *survey) note(w pitr.Write) {
 // endWrite ties the keys of the write that was noted last.
 func (s *survey) endWrite() {
 	s.addWrite(s.written)
+	s.listings.endWrite(s.written)
 	s.written = s.written[:0]
 }
 

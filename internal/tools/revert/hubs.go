@@ -33,7 +33,7 @@ func (r *run) suggest(t *ties) *Suggestion {
 	if !r.keepsGroups() {
 		return nil
 	}
-	candidates := r.hubs(t)
+	candidates := slices.DeleteFunc(r.hubs(t), func(name string) bool { return r.remarks.listings[name] })
 	if len(candidates) == 0 {
 		return nil
 	}
@@ -137,15 +137,6 @@ func (r *run) printSuggestion() {
 		r.ui.Printf("  %s", name)
 	}
 	r.ui.Printf("A journal or a counter may stay as it is. A shared balance, such as a fee account, is no journal:")
-	r.ui.Printf("it would keep its part of each transfer that goes back.")
-	r.warnOfReferences(r.changes.in(pending, skipped))
+	r.ui.Printf("it would keep its part of each transfer that goes back. Nor may a queue stay whose jobs go back.")
 	r.ui.Printf("If all that is named here may stay, %s would go back with this command:\n  %s", terminal.Count(s.Keys, "key"), s.Command)
-}
-
-// warnOfReferences speaks up if keys would go or come back while an ignored key, which may list them, stays as it is.
-func (r *run) warnOfReferences(writes batch) {
-	if slices.ContainsFunc(writes, func(c *change) bool { return c.from().Exists() != c.to().Exists() }) {
-		r.ui.Printf("Do NOT ignore a queue or an index that lists keys which this deletes or brings back. A worker would get jobs")
-		r.ui.Printf("without data, or miss jobs. Remove wrong jobs with the queue's own library instead.")
-	}
 }

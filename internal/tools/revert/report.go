@@ -57,6 +57,8 @@ type remarks struct {
 	ignored []string
 	// unreverted names what has changed in the window, and is no key.
 	unreverted []string
+	// listings has the names of the queues and indexes that list a key which would be deleted or brought back.
+	listings   map[string]bool
 	suggestion *Suggestion
 }
 
@@ -144,6 +146,7 @@ func (r *run) printPlan() {
 		r.ui.Printf("These have changed in the window too, and a revert does NOT bring them back:")
 		r.printNames(r.remarks.unreverted, listedMax)
 	}
+	r.printListings()
 	r.printSuggestion()
 	r.printWarnings(r.window.Warnings)
 }
@@ -163,7 +166,6 @@ func (r *run) printIgnored() {
 	if len(r.remarks.ignored) > 0 {
 		r.ui.Printf("%s that the window has written will stay because of --ignore:", terminal.Count(len(r.remarks.ignored), "key"))
 		r.printNames(readable(r.remarks.ignored), hubsMax)
-		r.warnOfReferences(r.changes.in(pending))
 	} else if len(r.Ignore) > 0 {
 		r.ui.Printf("No write in the window names a key that --ignore matches")
 	}

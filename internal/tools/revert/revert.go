@@ -170,6 +170,7 @@ func (r *run) plan(ctx context.Context) error {
 			r.outside = append(r.outside, g.outside...)
 		}
 	}
+	r.remarks.listings = s.listings.of(r.changes.in(pending, skipped))
 	r.remarks.suggestion = r.suggest(s.ties)
 	return nil
 }
@@ -281,7 +282,9 @@ func (r *run) conflictAdvice() string {
 	if n := writable(r.groups); n > 0 && r.tornGroups() == 0 {
 		text += ". --skip-conflicts takes back the groups that have no conflict, with " + terminal.Count(n, "key")
 	}
-	if r.changes.count(pending, skipped) > 0 {
+	if r.listingHasConflict() {
+		text += ". A queue or an index is among them, so remove its wrong entries through the application"
+	} else if r.changes.count(pending, skipped) > 0 {
 		text += ". --partial alone takes back each key that has no conflict, even half of a transfer"
 	}
 	return text + r.wideningAdvice()
