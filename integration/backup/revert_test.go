@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -170,7 +171,7 @@ func TestRevertAdvisesNothingThatBreaksAQueue(t *testing.T) {
 	for queue, c := range []struct {
 		jobs    int
 		enqueue string
-	}{{1, "LPUSH Q:wait ID"}, {8, "LPUSH Q:wait ID"}, {8, "ZADD Q:wait NX 99 Q:job:ID"}} {
+	}{{1, "LPUSH Q:wait ID"}, {8, "LPUSH Q:wait job:ID"}, {8, "ZADD Q:wait NX 99 Q:job:ID"}} {
 		add := func(id int) {
 			names := strings.NewReplacer("Q", fmt.Sprint("a:", queue), "ID", strconv.Itoa(id))
 			sendLine(t, conn, names.Replace("MULTI; INCR Q:count; HSET Q:job:ID data 1; "+c.enqueue+"; EXEC"))
@@ -187,6 +188,8 @@ func TestRevertAdvisesNothingThatBreaksAQueue(t *testing.T) {
 			t.Errorf("%d jobs by %s get harmful advice:\n%s", c.jobs, c.enqueue, output)
 		}
 		testenv.Contains(t, operator.MustRun(t, append(revert, "--partial", "--dry-run")...), "WITHOUT DATA")
+		revert[slices.Index(revert, "--keys")+1] = "a:*:job:*"
+		operator.MustFail(t, "through the application. Choosing them adds 2 conflicts", revert...)
 	}
 }
 

@@ -52,14 +52,23 @@ func (l *listings) endWrite(written []fsm.ChangedKey) {
 		return
 	}
 	for _, key := range written {
-		id := key.Name[strings.LastIndex(key.Name, ":")+1:]
-		for _, collection := range slices.Concat(l.elements[key.Name], l.elements[id]) {
-			if collection != key.Name {
-				l.listedIn = withName(l.listedIn, key, collection)
+		for at := max(len(key.Name)-elementBytesMax, 0); at < len(key.Name); at++ {
+			if !beginsWord(key.Name, at) {
+				continue
+			}
+			for _, collection := range l.elements[key.Name[at:]] {
+				if collection != key.Name {
+					l.listedIn = withName(l.listedIn, key, collection)
+				}
 			}
 		}
 	}
 	l.elements = nil
+}
+
+// beginsWord reports whether an id may begin at a place in a name. An id may contain separators itself.
+func beginsWord(name string, at int) bool {
+	return at == 0 || strings.IndexByte(":/._-|#@=} ", name[at-1]) >= 0
 }
 
 func withName[K comparable](names map[K][]string, key K, name string) map[K][]string {
@@ -85,8 +94,8 @@ func (l *listings) of(writes batch) map[string]bool {
 	return names
 }
 
-func (r *run) listingHasConflict() bool {
-	return slices.ContainsFunc(r.changes, func(c *change) bool { return c.state == conflict && r.remarks.listings[c.Name] })
+func (r *run) hasListing(changes batch) bool {
+	return slices.ContainsFunc(changes, func(c *change) bool { return r.remarks.listings[c.Name] })
 }
 
 func (r *run) printListings() {

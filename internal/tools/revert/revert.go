@@ -268,12 +268,24 @@ func (r *run) checkGroups() error {
 	case r.Partial:
 		return nil
 	case r.refusesOutside(r.outside):
-		return fmt.Errorf("%s changed together with chosen keys, and would stay. Add %s, or accept that with --allow-outside%s",
-			terminal.Count(len(r.outside), "other key"), coveringFlags(&r.chosen, r.outside), r.ignoringAdvice())
+		return fmt.Errorf("%s changed together with chosen keys, and would stay. Add %s, %s%s",
+			terminal.Count(len(r.outside), "other key"), coveringFlags(&r.chosen, r.outside), r.outsideAdvice(), r.ignoringAdvice())
 	case conflicts > 0 && !r.SkipConflicts:
 		return fmt.Errorf("%s changed again after the %s%s", terminal.Count(conflicts, "key"), r.words().origin, r.conflictAdvice())
 	}
 	return r.checkTorn()
+}
+
+// outsideAdvice continues the advice to choose more keys.
+func (r *run) outsideAdvice() string {
+	text := "or accept that with --allow-outside"
+	if r.hasListing(r.outside) {
+		text = "or remove the wrong entries of the queue or index through the application"
+	}
+	if n := r.outside.count(conflict); n > 0 {
+		text += ". Choosing them adds " + terminal.Count(n, "conflict")
+	}
+	return text
 }
 
 // conflictAdvice continues a refusal with the flags that would let some keys go back.
@@ -282,10 +294,10 @@ func (r *run) conflictAdvice() string {
 	if n := writable(r.groups); n > 0 && r.tornGroups() == 0 {
 		text += ". --skip-conflicts takes back the groups that have no conflict, with " + terminal.Count(n, "key")
 	}
-	if r.listingHasConflict() {
+	if r.hasListing(r.changes.in(conflict)) {
 		text += ". A queue or an index is among them, so remove its wrong entries through the application"
 	} else if r.changes.count(pending, skipped) > 0 {
-		text += ". --partial alone takes back each key that has no conflict, even half of a transfer"
+		text += ". --partial alone takes back each key that has no conflict, even half of a transfer, or the data of a queued job"
 	}
 	return text + r.wideningAdvice()
 }
