@@ -187,7 +187,7 @@ func TestRevertAdvisesNothingThatBreaksAQueue(t *testing.T) {
 		if strings.Contains(output, "--ignore a:") || strings.Contains(output, "--partial alone") {
 			t.Errorf("%d jobs by %s get harmful advice:\n%s", c.jobs, c.enqueue, output)
 		}
-		testenv.Contains(t, operator.MustRun(t, append(revert, "--partial", "--dry-run")...), "WITHOUT DATA")
+		testenv.Contains(t, operator.MustRun(t, append(revert, "--partial", "--dry-run")...), "WITHOUT DATA", "SPLIT 1 group")
 		revert[slices.Index(revert, "--keys")+1] = "a:*:job:*"
 		operator.MustFail(t, "through the application. Choosing them adds 2 conflicts", revert...)
 	}

@@ -106,5 +106,5 @@ func (r *run) printListings() {
 	r.ui.Printf("Keys that would be deleted or brought back are listed in %s, as in a queue or an index:", terminal.Count(len(names), "key"))
 	r.printNames(readable(names), hubsMax)
 	r.ui.Printf("If such a queue stays, through --ignore, --allow-outside or --partial, its workers get jobs WITHOUT DATA or miss jobs.")
-	r.ui.Printf("If it goes back, finished jobs may run again. It is safer to remove wrong jobs with the queue's own library.")
+	r.ui.Printf("If it goes back, finished jobs may run again. It is safer to remove or add jobs with the queue's own library.")
 }

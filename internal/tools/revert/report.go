@@ -146,6 +146,7 @@ func (r *run) printPlan() {
 		r.ui.Printf("These have changed in the window too, and a revert does NOT bring them back:")
 		r.printNames(r.remarks.unreverted, listedMax)
 	}
+	r.printSplits()
 	r.printListings()
 	r.printSuggestion()
 	r.printWarnings(r.window.Warnings)
@@ -159,6 +160,23 @@ func (r *run) printDone() {
 	}
 	if n := len(back) - byRevert; n > 0 {
 		r.ui.Printf("%s became as before without a revert, for instance by an eviction", terminal.Count(n, "key"))
+	}
+}
+
+// printSplits needs no knowledge of the keys, so it also covers the queues that listings does not recognize.
+func (r *run) printSplits() {
+	if r.keepsGroups() {
+		return
+	}
+	split := 0
+	for _, g := range r.groups {
+		if g.members.count(conflict) > 0 && g.members.count(pending) > 0 {
+			split++
+		}
+	}
+	if split > 0 {
+		r.ui.Printf("--partial will SPLIT %s. That can leave half of a transfer, or jobs that never run or have no data.",
+			terminal.Count(split, "group"))
 	}
 }
 

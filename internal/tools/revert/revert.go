@@ -280,7 +280,7 @@ func (r *run) checkGroups() error {
 func (r *run) outsideAdvice() string {
 	text := "or accept that with --allow-outside"
 	if r.hasListing(r.outside) {
-		text = "or remove the wrong entries of the queue or index through the application"
+		text = "or correct the queue or index through the application"
 	}
 	if n := r.outside.count(conflict); n > 0 {
 		text += ". Choosing them adds " + terminal.Count(n, "conflict")
@@ -295,9 +295,10 @@ func (r *run) conflictAdvice() string {
 		text += ". --skip-conflicts takes back the groups that have no conflict, with " + terminal.Count(n, "key")
 	}
 	if r.hasListing(r.changes.in(conflict)) {
-		text += ". A queue or an index is among them, so remove its wrong entries through the application"
+		text += ". A queue or an index is among them, so correct it through the application"
 	} else if r.changes.count(pending, skipped) > 0 {
-		text += ". --partial alone takes back each key that has no conflict, even half of a transfer, or the data of a queued job"
+		text += ". If a conflict is only a journal or a log of events, --ignore takes it out of its group" +
+			". --partial alone takes back each key that has no conflict, even half of a transfer, so never use it on a job queue"
 	}
 	return text + r.wideningAdvice()
 }
