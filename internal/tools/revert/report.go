@@ -57,7 +57,7 @@ type remarks struct {
 	ignored []string
 	// unreverted names what has changed in the window, and is no key.
 	unreverted []string
-	// listings has the names of the queues and indexes that list a key which would be deleted or brought back.
+	// listings has the names of the queues and indexes that must stay in step with what would go back.
 	listings   map[string]bool
 	suggestion *Suggestion
 }

@@ -278,7 +278,7 @@ func (r *run) checkGroups() error {
 
 // outsideAdvice continues the advice to choose more keys.
 func (r *run) outsideAdvice() string {
-	text := "or accept that with --allow-outside"
+	text := "or accept that with --allow-outside, or for a journal with --ignore"
 	if r.hasListing(r.outside) {
 		text = "or correct the queue or index through the application"
 	}
