@@ -138,5 +138,5 @@ func (r *run) printSuggestion() {
 	}
 	r.ui.Printf("A journal or a counter may stay as it is. A shared balance, such as a fee account, is no journal:")
 	r.ui.Printf("it would keep its part of each transfer that goes back. Nor may a queue stay whose jobs go back.")
-	r.ui.Printf("If all that is named here may stay, %s would go back with this command:\n  %s", terminal.Count(s.Keys, "key"), s.Command)
+	r.ui.Printf("If each of these shared keys may stay, %s would go back with this command:\n  %s", terminal.Count(s.Keys, "key"), s.Command)
 }
