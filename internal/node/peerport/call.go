@@ -47,9 +47,21 @@ func (p *Port) CallMembers(ctx context.Context) {
 		for _, member := range p.silentMembers() {
 			calls.start(member.NodeID, func() {
 				if refused := p.callIfClosed(ctx, member); refused {
-					tick.Sleep(ctx, refusedCallPause)
+					p.pauseCalls(ctx, member)
 				}
 			})
+		}
+	}
+}
+
+// pauseCalls ends early once the member is back. A node that is just restarting refuses a call too, and if it then came
+// back empty during the pause, it would hear of no cluster and begin another.
+func (p *Port) pauseCalls(ctx context.Context, member transport.Target) {
+	ctx, cancel := context.WithTimeout(ctx, refusedCallPause)
+	defer cancel()
+	for tick.Wait(ctx, tick.Idle) {
+		if !slices.Contains(p.silentMembers(), member) {
+			return
 		}
 	}
 }
