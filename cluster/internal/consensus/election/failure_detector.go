@@ -165,11 +165,15 @@ func (d *failureDetector) checkLeader() (again time.Duration, gone bool) {
 const silenceDefault = 1500 * time.Millisecond
 
 // gracePeriod returns how long a leader that is under suspicion may stay silent. An operator who lets writes wait for
-// longer expects stalls, so the leader then gets half of that time too, up to Raft's own timeout.
+// longer expects stalls, so the leader then gets half of that time too.
+//
+// The verdict must come before Raft's own timeout. Otherwise Raft asks for pre-votes while the others still trust the
+// leader, and after their refusal it waits for a whole election timeout, even if no other node can win.
 func (d *failureDetector) gracePeriod() time.Duration {
 	p := d.cfg.Profile
 	silence := max(silenceDefault, d.cfg.WriteTimeout()/2)
-	return min(max(silence-p.Suspicion, p.Suspicion/2), p.Heartbeat)
+	silence = min(silence, p.Heartbeat-p.Suspicion/rankDivisor)
+	return max(silence-p.Suspicion, p.Suspicion/2)
 }
 
 // yield postpones this node's campaign because another candidate is about to win.

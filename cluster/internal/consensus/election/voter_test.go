@@ -60,7 +60,7 @@ func TestWhenAFollowerCampaigns(t *testing.T) {
 		"the second in rank":     {id: "n2", listening: refused, disconnect: true, want: p.Suspicion / rankDivisor},
 		"bound by a promise":     {id: "n1", listening: refused, disconnect: true, promise: true, want: p.VotePromise},
 		"its host has gone away": {id: "n1", listening: refused, want: p.Suspicion},
-		"it hangs":               {id: "n1", want: p.Suspicion + p.Heartbeat - p.Suspicion/retryDivisor},
+		"it hangs":               {id: "n1", want: p.Heartbeat - p.Suspicion/rankDivisor - p.Suspicion/retryDivisor},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			h, began := host{c.listening, make(chan time.Time, 1)}, time.Now()
