@@ -195,6 +195,28 @@ func testWithoutMajority(t *testing.T) {
 	writer.expect("GET late", "nil")
 }
 
+// A node without a leader closes its clients, but answers them first. By then it may be healthy again.
+func TestClientOutlivesALongOutage(t *testing.T) {
+	testenv.FullOnly(t, "TestNodeThatWasCutOffDismissesOnlyNewerConnections of package members")
+	c := startCluster(t, testcluster.Options{Nodes: 2, Flags: []string{"--write-timeout-ms", "60000"}})
+	p := c.StartProxy("--timeout", "2m")
+	writer := dial(t, p.Addr)
+	writer.expect("CLIENT SETNAME writer; INCR n", "OK; 1")
+	idle := dial(t, c.Leader().StandaloneAddr)
+	idle.expect("PING", "PONG")
+	c.Followers()[0].Kill9()
+	writer.send("INCR n")
+	idle.expectClosed()
+	c.LaunchAll()
+	writer.next("2")
+	writer.expect("INCR n", "3")
+	if dismissed := p.Metric("clients_dismissed_total"); dismissed != 0 {
+		t.Fatalf("%v clients count as dismissed", dismissed)
+	}
+	dial(t, p.Addr).expect("CLIENT KILL NAME writer", "1")
+	writer.expectClosed()
+}
+
 func TestTerminationAnswersWhatIsInFlight(t *testing.T) {
 	bothways.RunParallel(t, testTerminationAnswersWhatIsInFlight)
 }

@@ -201,6 +201,22 @@ func (s *scene) expectAbandoned(after time.Duration, want bool) {
 	}
 }
 
+func TestNodeThatWasCutOffDismissesOnlyNewerConnections(t *testing.T) {
+	inScene(t, func(s *scene) {
+		time.Sleep(time.Minute)
+		s.change(func() {
+			view := s.views["a"]
+			view.CutOffMillis = 2000
+			s.views["a"] = view
+		})
+		for age, want := range map[time.Duration]relay.Loss{time.Second: relay.Dismissed, 3 * time.Second: relay.Closed} {
+			if loss := s.leader.Explain(s.t.Context(), time.Now().Add(-age)); loss != want {
+				s.t.Errorf("a connection of the age %s: %v, want %v", age, loss, want)
+			}
+		}
+	})
+}
+
 func TestKilledLeader(t *testing.T) {
 	inScene(t, func(s *scene) {
 		opened := time.Now()

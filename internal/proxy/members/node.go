@@ -56,6 +56,7 @@ type Node struct {
 	behindSince time.Time   // is zero unless others know a newer leader
 	// dismissedAt is when the node was last seen to have closed subscribers whom it could not serve any more.
 	dismissedAt time.Time
+	cutOffAt    time.Time // is when it last closed all clients because it had no leader
 	asked       time.Time // is when nextContender last chose it
 	distance    readquorum.Distance
 	identity    identity
@@ -184,7 +185,7 @@ func (n *Node) Explain(ctx context.Context, opened time.Time) relay.Loss {
 			return nil
 		case !n.up, n.replaced.After(opened):
 			loss = relay.Died
-		case n.rank() <= rankUntold:
+		case n.rank() <= rankUntold && !n.cutOffAt.After(opened):
 			loss = relay.Dismissed
 		}
 		return n
@@ -219,6 +220,7 @@ func (n *Node) watch() {
 			n.view = side.view
 			n.record(number, info, err)
 			n.recordOffer(info.ReadQuorum, took)
+			n.recordCutOff(info.CutOffMillis, began)
 			forgotten = n.forgetIfUnlisted()
 		})
 		if side.view != nil && side.view.Removed { // Its operator waits until no proxy has a connection there.
@@ -317,6 +319,14 @@ func (n *Node) record(number uint64, info link.Info, err error) {
 		n.warn("a node refuses the proxy", "err", err)
 	default:
 		n.warn("a node does not answer", "err", clusterclient.Explain(err, clusterclient.Proxy))
+	}
+}
+
+// recordCutOff counts back from the start of the probe. The result is then never too late, which would make a newer
+// connection survive CLIENT KILL.
+func (n *Node) recordCutOff(millis int64, began time.Time) {
+	if at := began.Add(-time.Duration(millis) * time.Millisecond); millis > 0 && at.After(n.cutOffAt) {
+		n.cutOffAt = at
 	}
 }
 

@@ -141,6 +141,9 @@ type Info struct {
 	IdleTimeout int64 `json:"idle_timeout,omitempty"`
 	// ListenerEpoch counts from 1, and rises before the node closes subscribers that would miss messages.
 	ListenerEpoch uint64 `json:"listener_epoch,omitempty"`
+	// CutOffMillis is how long ago the node last began to close all clients because it had no leader, or 0 if it never
+	// has. A connection with a command in flight ends only after the reply, when the node may be healthy again.
+	CutOffMillis int64 `json:"cut_off_ms,omitempty"`
 	// ReadQuorum is set by a leader whose reads the proxy may confirm.
 	ReadQuorum *ReadQuorum `json:"read_quorum,omitempty"`
 }

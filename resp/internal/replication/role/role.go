@@ -92,6 +92,8 @@ type shared struct {
 	// holdWrites holds new writes back while clients are drained after a leadership transfer, and holdAtLeader
 	// while a leader closes the clients that know it in another role.
 	holdWrites, holdAtLeader atomic.Bool
+	// cutOffAt is when DismissWhenCutOff last closed the clients, or nil.
+	cutOffAt atomic.Pointer[time.Time]
 	// standaloneView is the view from the standalone port.
 	standaloneView View
 }

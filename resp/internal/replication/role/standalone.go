@@ -56,8 +56,18 @@ func (v *View) DismissWhenCutOff(ctx context.Context, closeClients CloseClients)
 			alone = 0
 		}
 		if alone > CutOffTimeout {
+			v.cutOffAt.Store(new(time.Now()))
 			closeClients((*session.Session).Standalone)
 			alone = 0
 		}
 	}
+}
+
+// CutOffMillis returns the time since DismissWhenCutOff last closed the clients, rounded up, or 0 if it never has.
+func (v *View) CutOffMillis() int64 {
+	at := v.cutOffAt.Load()
+	if at == nil {
+		return 0
+	}
+	return time.Since(*at).Milliseconds() + 1
 }
