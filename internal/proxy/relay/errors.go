@@ -55,6 +55,7 @@ func (s *Session) takeError(now time.Time, reply []byte) {
 			f.risk = harmless
 			f.batchCalls = 0
 		}
+		s.wait.refusedAfter = now.Sub(f.sent)
 		s.ports.Blame()
 		s.fail(now, Abandoned, nil)
 	}

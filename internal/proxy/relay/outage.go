@@ -48,8 +48,11 @@ type wait struct {
 	ticket           ticket
 	failures, deaths int
 	lastError        []byte
-	// A shard has sent the command elsewhere detours times. It rests until retryAt, unless that is zero.
+	// refusedAfter is how long a node last held the command before it reported an outage.
+	refusedAfter time.Duration
+	// detours counts how often a shard has sent the command elsewhere.
 	detours int
+	// The command rests until retryAt, unless that is zero.
 	retryAt time.Time
 	// rewritten, unless it is nil, is sent in place of a blocking command.
 	rewritten []byte
@@ -87,6 +90,13 @@ func (s *Session) beginWait(now time.Time) {
 func (s *Session) popExpired(now time.Time) bool {
 	w := &s.wait
 	return s.pipeline.disrupted && s.headPops() && !w.blockEnd.IsZero() && now.After(latest(w.blockEnd, w.since.Add(graceTime)))
+}
+
+// wouldOverrun reports whether a node would probably hold the first command beyond its limit, because there is still no
+// leader. A write could then run just when its library gives up and sends it again.
+func (s *Session) wouldOverrun(now time.Time) bool {
+	w := &s.wait
+	return w.refusedAfter > 0 && now.Add(w.refusedAfter).After(w.limit) && !s.headBlocks() && !s.ports.Led()
 }
 
 // NodeLost reports the end of the node's connection.

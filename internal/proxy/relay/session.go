@@ -288,6 +288,8 @@ func (s *Session) step(now time.Time) bool {
 		s.tellMode()
 		s.restoreState()
 	case s.wait.sitsOut, !s.wait.retryAt.IsZero():
+	case s.wouldOverrun(now):
+		s.wait.retryAt = now.Add(recheckPause)
 	case s.popHolds > 0 && s.headPops():
 		s.wait.hold(now)
 	case s.wait.failures == 0 && s.state.movable() && s.node.leftWatch == 0 && s.ports.Misplaced(s.in.place):
