@@ -1,6 +1,8 @@
 package main
 
 import (
+	"io"
+	"net"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -109,6 +111,7 @@ func (s *site) testTool(t *testing.T) {
 
 func (s *site) testNode(t *testing.T) {
 	passwords, nodeTLS := []string{"--requirepass", "pw", "--masterauth", "secret"}, []string{"--node-tls"}
+	silentPort := testenv.Serve(t, func(c net.Conn) { _, _ = io.Copy(io.Discard, c) })
 	for i, c := range []struct {
 		join  string
 		flags []string
@@ -134,8 +137,10 @@ func (s *site) testNode(t *testing.T) {
 			want: "it speaks TLS, and this node has node-tls no"},
 		{join: s.plain.resp, flags: slices.Concat(passwords, s.keys("own/n", "own"), nodeTLS), slow: true,
 			want: "the server does not use TLS, but this node does, because it has node-tls yes"},
-		{join: s.plain.resp, flags: slices.Concat(passwords, []string{"--raft-advertise", testport.Addr(t)}), slow: true,
+		{join: s.plain.resp, flags: slices.Concat(passwords, []string{"--raft-advertise", silentPort}), slow: true,
 			want: "has not reached its peer port"},
+		{join: s.plain.resp, flags: slices.Concat(passwords, []string{"--raft-advertise", testport.Addr(t)}),
+			want: "the member does not reach the joining node's peer port"},
 		{join: s.secure.resp, flags: []string{"--bootstrap-expect", "2"}, want: "but this node has node-tls no"},
 	} {
 		t.Run(c.want, func(t *testing.T) {
