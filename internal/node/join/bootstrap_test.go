@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"testing"
+	"time"
 
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/cluster/shard"
@@ -129,6 +130,38 @@ func TestRemovalOfShardEndsTheWait(t *testing.T) {
 			wantError(t, m.checkNotExpected(discovery{}), "cluster a")
 			m.checkVacancies(t.Context(), removedShard("lost"))
 			wantError(t, m.checkNotExpected(discovery{}), c.want)
+		})
+	}
+}
+
+func TestNodeThatIsCalledAtItsClientPortBootstrapsLate(t *testing.T) {
+	nothing := func(*scene) {}
+	called := func(s *scene) { s.NoteCall(peerOf("old")) }
+	added := func(s *scene) { s.edit(func() { s.voters = 1 }) }
+	for name, c := range map[string]struct {
+		given           []setup
+		first, then     func(*scene)
+		atOnce, putsOff bool
+		acts            string
+	}{
+		"nobody calls":         {nil, nothing, nothing, false, true, "bootstrap"},
+		"a cluster calls":      {nil, nothing, called, false, true, ""},
+		"a cluster adds it":    {nil, nothing, added, false, true, ""},
+		"a cluster has called": {nil, called, nothing, false, false, ""},
+		"it is forced":         {given(forced), nothing, nothing, true, false, ""},
+	} {
+		play(t, name, append(c.given, bootstraps), func(s *scene) {
+			s.ExpectCallsAtClientPort()
+			c.first(s)
+			if atOnce := s.checkBootstrap(); atOnce != c.atOnce || s.bootstrapsLate.Load() != c.putsOff {
+				s.t.Errorf("it bootstraps at once: %t, and late: %t", atOnce, s.bootstrapsLate.Load())
+			}
+			if c.putsOff {
+				wantError(s.t, s.Join(s.t.Context(), otherAddr), "about to create a cluster")
+				time.AfterFunc(listenAmongOthers-1, func() { c.then(s) })
+			}
+			testenv.Must(s.t, s.BootstrapUnlessCalled())
+			s.wantActs(c.acts)
 		})
 	}
 }

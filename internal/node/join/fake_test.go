@@ -52,6 +52,8 @@ type scene struct {
 	status         cluster.NodeStatus
 	readErr, doubt error
 	machine        *fsm.Machine
+	advice         string
+	approachErr    error
 }
 
 // A setup prepares a scene, before the member is opened.
@@ -286,5 +288,5 @@ func (s *scene) answerFirst(first string) {
 }
 
 func (n fakeNode) Approach(context.Context, string) (peerport.Request, string, error) {
-	return peerport.Request{Member: n.Self()}, "", nil
+	return peerport.Request{Member: n.Self()}, n.s.advice, n.s.approachErr
 }

@@ -4,13 +4,16 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 
 	"github.com/hashicorp/raft"
 
 	"github.com/redoubtdb/redoubt/cluster/storage"
+	"github.com/redoubtdb/redoubt/internal/base/contract/callnotes"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
@@ -94,5 +97,22 @@ func TestFormerDataStayUntilDiscarded(t *testing.T) {
 	testenv.Must(t, m.Discard([]string{kept[0].Path}))
 	if _, err := os.Stat(kept[0].Path); err == nil || len(m.Kept()) != 0 {
 		t.Errorf("after the discard: %v, kept %v", err, m.Kept())
+	}
+}
+
+func TestDiscardIsRefusedOnlyIfItHasDeletedNothing(t *testing.T) {
+	for name, deletes := range map[string]bool{"the first path is wrong": false, "the second one is": true} {
+		play(t, name, given(memberOf(3), startedOver), func(s *scene) {
+			testenv.Must(s.t, s.former.dispose(s.former.list()[0], "", io.EOF))
+			paths := []string{"typo", s.Kept()[0].Path}
+			if deletes {
+				slices.Reverse(paths)
+			}
+			var notes callnotes.Notes
+			notes.Failed(s.Discard(paths))
+			if inDoubt := notes.Of(0).InDoubt; inDoubt != deletes || (len(s.Kept()) == 0) != deletes {
+				s.t.Errorf("it keeps %v, and the outcome is in doubt: %t", s.Kept(), inDoubt)
+			}
+		})
 	}
 }

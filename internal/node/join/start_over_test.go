@@ -265,23 +265,36 @@ func TestOnlyANodeWithoutStateChangesItsID(t *testing.T) {
 	theirs := answers(otherAddr, ledBy("n2", "theirs"))
 	replica := func(s *scene) { s.cfg.Replica = true }
 	renamed := func(s *scene) { s.cfg.NodeID = "n9" }
+	unused := memberOf(1, configuration("n1"))
+	hasTerm := func(s *scene) { testenv.Must(s.t, s.dir.Stable().SetUint64([]byte("CurrentTerm"), 2)) }
+	hasClusterID := func(s *scene) { testenv.Must(s.t, s.dir.SetClusterID("theirs")) }
+	unreadable := func(s *scene) { damage(s.t, s.cfg.Dir, "identity") }
 	for name, c := range map[string]struct {
 		given []setup
 		want  bool
 	}{
 		"it asks to join":         {given(theirs, renamed), true},
-		"a replica has run alone": {given(memberOf(1, configuration("n1")), silent(otherAddr), replica, renamed), true},
+		"a replica has run alone": {given(unused, silent(otherAddr), replica, renamed), true},
 		"and has taken a write":   {given(memberOf(1, command(fsm.EntryCalls)), silent(otherAddr), replica, renamed), false},
 		"its id is kept":          {given(theirs), false},
 		"it joins nobody":         {given(renamed), false},
 		"it may bootstrap":        {given(theirs, renamed, func(s *scene) { s.cfg.Bootstrap = true }), false},
 		"it has state":            {given(memberOf(1, command(fsm.EntryCalls)), theirs, renamed), false},
+		"it expects itself":       {given(theirs, renamed, expects(1)), false},
+		"it has only a term":      {given(hasTerm, theirs, renamed), false},
+		"it knows its cluster":    {given(hasClusterID, theirs, renamed), false},
+		"it is no replica":        {given(unused, silent(otherAddr), renamed), false},
+		"its id cannot be read":   {given(unused, unreadable, theirs), false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newScene(t, c.given)
 			testenv.Must(t, s.closed().LeaveUnusedCluster())
 			s.wantStartedOver(c.want)
 		})
+	}
+
+	if newScene(t, given(unused, startedOver, unused, theirs, replica, renamed)).closed().isRenamedJoiner() {
+		t.Error("a replica with former data starts over again")
 	}
 }
 

@@ -156,6 +156,10 @@ func TestWhatAStartingNodeLogs(t *testing.T) {
 		"it is let in":             {given(answers(otherAddr, with(leaderless("n2", "ours"), lostSelf))), 0, "joined the cluster", 1},
 		"it is in another cluster": {given(memberOf(1), answers(otherAddr, ledBy("n2", "theirs"))), 0, "does not join the cluster", 1},
 		"with others":              {given(memberOf(3), answers(otherAddr, ledBy("n2", "theirs"))), 0, "does not join the cluster", 0},
+		"nobody answers":           {given(memberOf(1), silent(otherAddr)), 0, "does not join the cluster", 0},
+		"its peer is empty":        {given(memberOf(3), answers(otherAddr, waiting("n2"))), rediscoverAfter, "knows of no cluster", 1},
+		"its peer is a stranger": {given(memberOf(3), answers(otherAddr, ledBy("n2", "theirs"))), rediscoverAfter,
+			"belongs to another cluster", 1},
 	} {
 		play(t, name, c.given, func(s *scene) {
 			s.run(c.lasts)

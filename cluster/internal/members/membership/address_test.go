@@ -39,3 +39,12 @@ func TestJoinMovesNoMemberThatStillRuns(t *testing.T) {
 		}
 	}
 }
+
+func TestSameAddressKeepsItsStamp(t *testing.T) {
+	r := newLeader(t, "n1").newReconciler()
+	first := r.stamp
+	r.syncOwnAddr()
+	if r.stamp != first {
+		t.Errorf("the stamp has gone from %d to %d", first, r.stamp)
+	}
+}

@@ -71,6 +71,7 @@ func TestJoin(t *testing.T) {
 	for _, op := range []operation{
 		{"a new node", nil, join("n4"), joins, ""},
 		{"a member", nil, join("n2"), "", ""},
+		{"the leader, which the book lacks", nil, join("n1"), "", ""},
 		{"a voter moves", nil, join("n2", at("x")), "voter n2 at x; record n2 at x", ""},
 		{"a non-voter moves", given(nonvoter("n2")), join("n2", at("x")), "non-voter n2 at x; record n2 at x", ""},
 		{"flags stay", given(standby("n2"), drained("n2")), join("n2", zone("a")), "record n2 standby drained", ""},
@@ -87,11 +88,11 @@ func TestJoin(t *testing.T) {
 		{"another secret", given(callsFail(transport.ErrAuth)), join("n4"), "", "peer port"},
 		{"a member has another secret", given(callsFail(transport.ErrAuth)), join("n2"), "", ""},
 		{"another protocol", given(callsFail(transport.ErrProtocol)), join("n4"), "", "node-tls"},
-		{"the leader's id", nil, join("n1", wiped, at("x")), "", "node-id n1 is taken"},
+		{"the leader's id", given(func(n *node) { n.cfg.Book.Set("n1", "n1") }), join("n1", wiped, at("x")), "", "node-id n1 is taken"},
 		{"the id of a member that runs", nil, join("n2", wiped, at("x")), "", "node-id n2 is taken"},
 		{"the id of a silent member", given(down("n2")), join("n2", wiped, at("x")), "", "remove it first"},
 		{"it is not up yet", given(callsFail(io.EOF)), join("n4"), joins, ""},
-		{"other data", nil, join("n2", wiped), "", "other data"},
+		{"other data", nil, join("n2", wiped), "", "is a member with other data"},
 		{"other data than its id names", given(identified("n2"), unrecorded("n2")), join("n2"), "", "other data"},
 
 		{"it asks to be a standby", nil, join("n4", asStandby), joins + " standby", ""},

@@ -61,8 +61,9 @@ func TestWhatTheLeaderRepairs(t *testing.T) {
 			"demote n2; demote n4; voter n3 at n3"},
 		"one that has just died": {given(nonvoter("n3"), replaced, silentFor("n2", time.Millisecond)), probe.AliveWithin,
 			"demote n2; voter n3 at n3"},
-		"one that is back":   {given(nonvoter("n3"), replaced), time.Second, "voter n3 at n3"},
-		"one without a vote": {given(nonvoter("n3"), replaced, down("n2"), nonvoter("n2")), time.Second, "voter n3 at n3"},
+		"one that is back":     {given(nonvoter("n3"), replaced), time.Second, "voter n3 at n3"},
+		"one without a vote":   {given(nonvoter("n3"), replaced, down("n2"), nonvoter("n2")), time.Second, "voter n3 at n3"},
+		"a voter is only slow": {given(nonvoter("n3"), silentFor("n2", time.Millisecond)), time.Second, "voter n3 at n3"},
 
 		"a dead voter":           {given(added("n4"), down("n3")), time.Minute, removesN3},
 		"a dead non-voter":       {given(nonvoter("n3"), down("n3")), time.Minute, removesN3},

@@ -1,0 +1,71 @@
+package links
+
+import (
+	"bytes"
+	"testing"
+
+	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/base/contract/link"
+)
+
+// recordOf returns a record of exactly that size, which the recorder has in its buffer.
+func recordOf(r *recorder, size int, filler byte) []byte {
+	r.begin(command.Discard, 0, size)
+	r.buf = append(r.buf, bytes.Repeat([]byte{filler}, size)...)
+	return r.end()
+}
+
+// The recorder and the store must agree on who owns a record, or a client would get the reply to another command.
+func TestKeptRepliesOutlastTheNextRecord(t *testing.T) {
+	for _, size := range []int{link.ReplyBytesMax - 1, link.ReplyBytesMax, link.ReplyBytesMax + 1} {
+		var r recorder
+		l, s := new(openLink), replyStore{bytesMax: 2 * link.ReplyBytesMax}
+		record := recordOf(&r, size, 'a')
+		s.add(l, record, true)
+		next := recordOf(&r, size, 'b')
+		kept := l.replies.large[0].record
+		if bytes.Count(kept, []byte("a")) != size {
+			t.Errorf("a reply of %d bytes has changed", size)
+		}
+		if handedOver, reused := &kept[0] == &record[0], &next[0] == &record[0]; handedOver == reused {
+			t.Errorf("a buffer of %d bytes is handed over: %t, and used again: %t", size, handedOver, reused)
+		}
+	}
+}
+
+func TestLinkRecorderDropsALargeBuffer(t *testing.T) {
+	for size, want := range map[int]int{2 * link.ReplyBytesMax: 2 * link.ReplyBytesMax, 2*link.ReplyBytesMax + 1: 0} {
+		r := recorder{buf: make([]byte, 0, size)}
+		recordOf(&r, 1, 'a')
+		if cap(r.buf) != want {
+			t.Errorf("of %d bytes, %d stay", size, cap(r.buf))
+		}
+	}
+}
+
+func TestKeptRepliesOfReadsAreLimited(t *testing.T) {
+	for _, c := range []struct{ share, limit int }{{1000, 1000}, {2 * link.ReplyBytesMax, link.ReplyBytesMax}} {
+		for size, want := range map[int]int{c.limit: c.limit, c.limit + 1: len(lostReply)} {
+			l, s := new(openLink), replyStore{bytesMax: c.share * link.BatchShare}
+			s.add(l, make([]byte, size), false)
+			if got := len(l.replies.recorded); got != want {
+				t.Errorf("of %d bytes, %d are kept", size, got)
+			}
+		}
+	}
+}
+
+func TestNextBatchOfALinkFreesItsLargeReplies(t *testing.T) {
+	l, s := new(openLink), replyStore{bytesMax: 2 * link.ReplyBytesMax}
+	s.addLarge(&l.replies, make([]byte, 100))
+	s.clear(l)
+	if s.large.bytes != 0 {
+		t.Errorf("%d bytes stay", s.large.bytes)
+	}
+}
+
+func TestUnknownCommandOfALinkIsNoWrite(t *testing.T) {
+	if mayWrite(command.Call{}) {
+		t.Error("its reply could push out that of a pop")
+	}
+}
