@@ -24,16 +24,32 @@ type slotReplay struct {
 	machine *fsm.Machine
 	// trustedFrom is the index from which the claims of a shard that went back in time count again.
 	trustedFrom uint64
-	// expiries counts the events "expired" and "hexpired" by key. It is a pointer so that Shard is comparable.
-	expiries *map[string]int
+	expiries    *expiryLog // is a pointer so that Shard is comparable
+}
+
+// expiryLog has the events "expired" and "hexpired" of a shard's log.
+type expiryLog struct {
+	seen []expiry
+	// former has those that were seen when the shard went back in time.
+	former []expiry
+}
+
+type expiry struct {
+	index uint64
+	key   string
+}
+
+// skipTo takes over the events of the entries that a snapshot stands for, because those are not applied again.
+func (l *expiryLog) skipTo(index uint64) {
+	l.seen = slices.DeleteFunc(slices.Clone(l.former), func(e expiry) bool { return e.index > index })
 }
 
 func newReplay(trustedFrom uint64) slotReplay {
-	r := slotReplay{fsm.New(), trustedFrom, &map[string]int{}}
-	r.machine.OnEvents(command.EventExpired|command.EventHash, func(_ uint64, events []command.Event) {
+	r := slotReplay{fsm.New(), trustedFrom, new(expiryLog)}
+	r.machine.OnEvents(command.EventExpired|command.EventHash, func(index uint64, events []command.Event) {
 		for _, e := range events {
 			if e.Name == "expired" || e.Name == "hexpired" {
-				(*r.expiries)[e.Key]++
+				r.expiries.seen = append(r.expiries.seen, expiry{index, e.Key})
 			}
 		}
 	})
@@ -41,13 +57,17 @@ func newReplay(trustedFrom uint64) slotReplay {
 }
 
 // Expiries returns how often the logs of all shards have announced the expiry of a key or of its fields. ok is false
-// if a shard has gone back in time.
+// if a shard has noticed that it went back in time.
 func (c *Shards) Expiries(key string) (n int, ok bool) {
 	c.replayLogs()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, s := range c.shards {
-		n += (*s.replay.expiries)[key]
+		for _, e := range s.replay.expiries.seen {
+			if e.key == key {
+				n++
+			}
+		}
 	}
 	return n, !slices.ContainsFunc(c.shards, func(s *Shard) bool {
 		state := s.replay.machine.Slots()
@@ -121,6 +141,7 @@ func (r *slotReplay) next(d *Disk) (*raft.Log, error) {
 		if err != nil {
 			return nil, err
 		}
+		r.expiries.skipTo(list[0].Index)
 		return entry, errors.Join(r.machine.Restore(data), data.Close())
 	}
 	batch := r.machine.Begin()

@@ -128,7 +128,11 @@ func (s *Shard) rewind(image Image, trustedFrom uint64) {
 		}
 	}
 	s.checker.rewind(image)
-	store(&s.all.mu, &s.replay, newReplay(trustedFrom))
+	fresh := newReplay(trustedFrom)
+	s.all.mu.Lock()
+	defer s.all.mu.Unlock()
+	fresh.expiries.former = s.replay.expiries.seen
+	s.replay = fresh
 }
 
 // rewind forgets everything but the entries in an image, because later terms and indexes will be used again.
