@@ -101,6 +101,11 @@ func (s *simulator) list(ctx context.Context, r replay.Run) ([]string, error) {
 
 // execute makes a run in a process of its own, because what a process has done before changes a run.
 func (s *simulator) execute(ctx context.Context, r replay.Run, out io.Writer, env ...string) error {
+	if s.limit > 0 { // A loop that cannot be preempted would outlast the test's own timeout.
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, s.limit+time.Minute)
+		defer cancel()
+	}
 	cmd := exec.CommandContext(ctx, s.binary(r.Sim), "-test.run="+pattern(r), "-test.parallel=1", "-test.timeout="+s.limit.String())
 	cmd.Dir = filepath.Join(s.root, simulations[r.Sim].dir)
 	cmd.Stdout, cmd.Stderr = out, out
@@ -110,7 +115,8 @@ func (s *simulator) execute(ctx context.Context, r replay.Run, out io.Writer, en
 		"REDOUBT_SIM_MINUTES=" + r.Minutes, "REDOUBT_SIM_SCENARIO=" + r.Scenario,
 	}, s.env, env)
 	if s.overlay != "" {
-		cmd.Env = append(cmd.Env, fmt.Sprint(replay.ScheduleEnv, "=", scheduleOf(r)))
+		// The runtime preempts with signals, which come in real time and can make a system call fail with EINTR.
+		cmd.Env = append(cmd.Env, fmt.Sprint(replay.ScheduleEnv, "=", scheduleOf(r)), "GODEBUG=asyncpreemptoff=1")
 	}
 	err := cmd.Run()
 	if state := cmd.ProcessState; state != nil {
