@@ -85,6 +85,9 @@ func (n *Node) forward(entry *inflightEntry, units []byte) {
 		result := n.forwardOnce(entry, units)
 		refused := result.Outcome == command.Refused
 		switch {
+		case errors.Is(result.Err, errGivenUp):
+			pr.dissolve(entry, command.ErrNotStarted)
+			return
 		case !refused && !pr.awaitVoid(entry, result.Outcome):
 			return
 		case !refused:
@@ -119,6 +122,8 @@ func (pr *proposer) awaitVoid(entry *inflightEntry, reported command.Outcome) bo
 
 var errNotApplying = fmt.Errorf("%w: this node is behind the log", command.ErrNotStarted)
 
+var errGivenUp = errors.New("a write of the entry has been given up")
+
 // watchAbsence finds out when a node that was frozen, or without a leader for longer than an election, has caught up.
 func (n *Node) watchAbsence() {
 	_, silence := n.LinkUp()
@@ -151,7 +156,10 @@ func (n *Node) forwardOnce(entry *inflightEntry, units []byte) forward.Result {
 		// Retry if this node just has not applied anything yet.
 		return forward.Refuse(command.ErrNotLeader, n.machine.Cluster().ID == "")
 	}
-	attempt, oldest := n.proposer.beginAttempt(entry, term)
+	attempt, oldest, ok := n.proposer.beginAttempt(entry, term)
+	if !ok {
+		return forward.Refuse(errGivenUp, true)
+	}
 	req := forward.Request{
 		Sender:  command.Sender{Origin: n.origin, Serial: entry.serial, Term: term},
 		Attempt: attempt, Oldest: oldest, Units: units,
@@ -168,21 +176,34 @@ func (n *Node) handleForward(from transport.Identity, body []byte) ([]byte, erro
 	}
 	p := command.NewProposal(command.Discard)
 	p.Sender, p.Body = req.Sender, req.Units
+	// The count also checks the units, because an entry that cannot be applied would stop every node.
 	if p.Units, err = fsm.CountUnits(p.Body); err != nil {
 		return forward.Refuse(err, false).Encode(), nil
 	}
-	if !n.proposer.dedup.FirstDelivery(from.NodeID, req.Origin, req.Attempt, req.Oldest) {
-		return forward.Result{Outcome: command.Unknown, Err: forward.ErrDuplicate}.Encode(), nil
+	if result, queued := n.queueForwarded(from.NodeID, req, p); !queued {
+		return result.Encode(), nil
 	}
-	if l := n.serving.Load(); l == nil || l.term != req.Term {
-		return forward.Refuse(command.ErrNotLeader, true).Encode(), nil
-	}
-	if n.machine.Level() < fsm.LevelFirst {
-		return forward.Refuse(fsm.ErrLevel, false).Encode(), nil
-	}
-	result := n.proposeAndWait(p)
+	result := awaitResult(p)
 	n.notifyCommit(from.NodeID) // its clients wait until it has applied the entry
 	return result.Encode(), nil
+}
+
+// queueForwarded proposes p, or returns the result of a request that must not be logged. Requests take turns here, so
+// one that its sender has given up is either queued ahead of the later ones or dropped.
+func (n *Node) queueForwarded(from string, req forward.Request, p *command.Proposal) (_ forward.Result, queued bool) {
+	n.proposer.dedup.Turn.Lock()
+	defer n.proposer.dedup.Turn.Unlock()
+	if !n.proposer.dedup.FirstDelivery(from, req.Origin, req.Attempt, req.Oldest) {
+		return forward.Result{Outcome: command.Unknown, Err: forward.ErrDuplicate}, false
+	}
+	if l := n.serving.Load(); l == nil || l.term != req.Term {
+		return forward.Refuse(command.ErrNotLeader, true), false
+	}
+	if n.machine.Level() < fsm.LevelFirst {
+		return forward.Refuse(fsm.ErrLevel, false), false
+	}
+	n.Propose(p)
+	return forward.Result{}, true
 }
 
 // handleLegacyPropose serves followers of release 0.1.0, which send PUBLISH and ACL changes by
@@ -194,13 +215,12 @@ func (n *Node) handleLegacyPropose(_ transport.Identity, body []byte) ([]byte, e
 	}
 	p := command.NewProposal(command.Discard)
 	p.Body, p.Units = body, units
-	return n.proposeAndWait(p).Encode(), nil
+	n.Propose(p)
+	return awaitResult(p).Encode(), nil
 }
 
-// proposeAndWait logs a follower's proposal. The caller must have validated it with fsm.CountUnits, because an entry
-// that cannot be applied would stop every node.
-func (n *Node) proposeAndWait(p *command.Proposal) forward.Result {
-	n.Propose(p)
+// awaitResult waits for a follower's proposal to complete.
+func awaitResult(p *command.Proposal) forward.Result {
 	<-p.Done
 	passing := errors.Is(p.Err, command.ErrNotLeader) || errors.Is(p.Err, command.ErrTransferInProgress) ||
 		errors.Is(p.Err, command.ErrQueueFull)
@@ -208,23 +228,35 @@ func (n *Node) proposeAndWait(p *command.Proposal) forward.Result {
 }
 
 // beginAttempt records that an entry is being sent to the leader of term. It returns the numbers of this attempt and of
-// the oldest one still awaited.
-func (pr *proposer) beginAttempt(entry *inflightEntry, term uint64) (attempt, oldest uint64) {
+// the oldest one that the leader may still log. It refuses an entry with a write that has ended as unknown, because
+// that write's client may have sent the next one.
+func (pr *proposer) beginAttempt(entry *inflightEntry, term uint64) (attempt, oldest uint64, ok bool) {
 	pr.mu.Lock()
 	defer pr.mu.Unlock()
+	if pr.inflight[entry.serial] == nil || slices.Contains(entry.proposals, nil) {
+		return 0, 0, false
+	}
 	select {
 	case <-entry.forward.void: // left over from an earlier attempt
 	default:
 	}
-	pr.attempts++
-	entry.forward.term, entry.forward.attempt = term, pr.attempts
-	oldest = pr.attempts
+	pr.attempts.Last++
+	entry.forward.term, entry.forward.attempt = term, pr.attempts.Last
+	oldest = pr.attempts.Last
 	for _, other := range pr.inflight {
-		if other.forward != nil && other.forward.attempt != 0 {
+		if other.forward != nil && other.forward.attempt > pr.attempts.GivenUp {
 			oldest = min(oldest, other.forward.attempt)
 		}
 	}
-	return pr.attempts, oldest
+	return pr.attempts.Last, oldest, true
+}
+
+// giveUpLocked must be called before a write of an entry ends as unknown. From then on, each request makes the leader
+// drop the entry's request and all older ones, unless they have arrived first.
+func (pr *proposer) giveUpLocked(entry *inflightEntry) {
+	if entry.forward != nil {
+		pr.attempts.GivenUp = max(pr.attempts.GivenUp, entry.forward.attempt)
+	}
 }
 
 // dissolve gives up an entry that no leader has logged. Its proposals are queued again, except those whose submitters

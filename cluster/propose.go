@@ -42,7 +42,7 @@ type proposer struct {
 	// bytesInflight is the size of the entries in flight, which may not be on disk yet.
 	bytesInflight int
 	serial        uint64
-	attempts      uint64 // numbers the requests of forward.go
+	attempts      forward.Attempts
 	appliedTerm   uint64 // the newest term whose start this node has applied
 	// timeoutFrom is the earliest time from which WriteTimeout counts; see expireLate.
 	timeoutFrom time.Time
@@ -374,6 +374,9 @@ func (pr *proposer) finish(entry *inflightEntry, o command.Outcome, index uint64
 		pr.times.Completed(index, entry.departure, now.Sub(entry.sentAt))
 	}
 	pr.mu.Lock()
+	if o == command.Unknown {
+		pr.giveUpLocked(entry)
+	}
 	pr.commitTime += (now.Sub(entry.sentAt) - pr.commitTime) / 8
 	pr.delay.Completed(len(entry.proposals), len(pr.queue), now.Sub(entry.sentAt), now)
 	pr.mu.Unlock()

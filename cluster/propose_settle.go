@@ -131,6 +131,7 @@ func (pr *proposer) expireAt(now time.Time, err error) {
 		}
 		for i, p := range entry.proposals {
 			if p != nil && late(p, extra) {
+				pr.giveUpLocked(entry)
 				unknown = append(unknown, p)
 				entry.proposals[i] = nil
 				entry.targets[i] = fsm.Target{Units: p.Units, Reply: command.Discard}

@@ -11,8 +11,11 @@ var ErrDuplicate = errors.New("duplicate message")
 
 // Dedup remembers forwarded requests so that a duplicate is never logged. That includes requests refused before this
 // node led, because their sender has retried under a new number. Each request names the oldest attempt that its sender
-// still awaits, and older ones are dropped. The zero value is ready, and safe for concurrent use.
+// still wants, and older ones are dropped. The zero value is ready, and safe for concurrent use.
 type Dedup struct {
+	// Turn is for the caller to hold from FirstDelivery until it has queued the request.
+	Turn sync.Mutex
+
 	mu       sync.Mutex
 	byOrigin map[uint64]*dedupOrigin // by origin
 	order    []uint64                // origins, oldest first, for eviction

@@ -25,9 +25,16 @@ func Timeout(writeTimeout time.Duration) time.Duration { return writeTimeout / 4
 // u64, and then the units.
 type Request struct {
 	command.Sender
-	// Attempt numbers the sender's requests. Oldest is the first whose result it still awaits.
+	// Attempt numbers the sender's requests. Oldest is the first that may still be logged.
 	Attempt, Oldest uint64
 	Units           []byte
+}
+
+// Attempts is what a sender remembers of the numbers of its requests.
+type Attempts struct {
+	Last uint64
+	// GivenUp is the newest one with a write that has ended as unknown. Request.Oldest must lie above it.
+	GivenUp uint64
 }
 
 const requestHeaderBytes = 5 * 8
