@@ -180,30 +180,28 @@ func (n *Node) handleForward(from transport.Identity, body []byte) ([]byte, erro
 	if p.Units, err = fsm.CountUnits(p.Body); err != nil {
 		return forward.Refuse(err, false).Encode(), nil
 	}
-	if result, queued := n.queueForwarded(from.NodeID, req, p); !queued {
-		return result.Encode(), nil
+	var refusal *forward.Result
+	if !n.proposer.dedup.Deliver(from.NodeID, req, func() { refusal = n.queueForwarded(p) }) {
+		return forward.Result{Outcome: command.Unknown, Err: forward.ErrDuplicate}.Encode(), nil
+	}
+	if refusal != nil {
+		return refusal.Encode(), nil
 	}
 	result := awaitResult(p)
 	n.notifyCommit(from.NodeID) // its clients wait until it has applied the entry
 	return result.Encode(), nil
 }
 
-// queueForwarded proposes p, or returns the result of a request that must not be logged. Requests take turns here, so
-// one that its sender has given up is either queued ahead of the later ones or dropped.
-func (n *Node) queueForwarded(from string, req forward.Request, p *command.Proposal) (_ forward.Result, queued bool) {
-	n.proposer.dedup.Turn.Lock()
-	defer n.proposer.dedup.Turn.Unlock()
-	if !n.proposer.dedup.FirstDelivery(from, req.Origin, req.Attempt, req.Oldest) {
-		return forward.Result{Outcome: command.Unknown, Err: forward.ErrDuplicate}, false
-	}
-	if l := n.serving.Load(); l == nil || l.term != req.Term {
-		return forward.Refuse(command.ErrNotLeader, true), false
+// queueForwarded proposes a follower's batch, or returns the refusal of one that must not be logged.
+func (n *Node) queueForwarded(p *command.Proposal) *forward.Result {
+	if l := n.serving.Load(); l == nil || l.term != p.Sender.Term {
+		return new(forward.Refuse(command.ErrNotLeader, true))
 	}
 	if n.machine.Level() < fsm.LevelFirst {
-		return forward.Refuse(fsm.ErrLevel, false), false
+		return new(forward.Refuse(fsm.ErrLevel, false))
 	}
 	n.Propose(p)
-	return forward.Result{}, true
+	return nil
 }
 
 // handleLegacyPropose serves followers of release 0.1.0, which send PUBLISH and ACL changes by

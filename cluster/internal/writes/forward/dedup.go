@@ -13,8 +13,9 @@ var ErrDuplicate = errors.New("duplicate message")
 // node led, because their sender has retried under a new number. Each request names the oldest attempt that its sender
 // still wants, and older ones are dropped. The zero value is ready, and safe for concurrent use.
 type Dedup struct {
-	// Turn is for the caller to hold from FirstDelivery until it has queued the request.
-	Turn sync.Mutex
+	// turn is held from the check of a request until it is queued. It is apart from mu so that NodeOf never waits for
+	// the queue.
+	turn sync.Mutex
 
 	mu       sync.Mutex
 	byOrigin map[uint64]*dedupOrigin // by origin
@@ -29,8 +30,20 @@ type dedupOrigin struct {
 
 const dedupOriginsMax = 1024 // every start of a node creates a new origin
 
-// FirstDelivery records a request of a process of node, and reports whether it is new.
-func (d *Dedup) FirstDelivery(node string, origin, attempt, oldest uint64) bool {
+// Deliver calls queue if the request of node is new and still wanted, and reports whether it did. Requests take turns,
+// so one that its sender has given up is either queued ahead of the later ones or dropped. queue must not block.
+func (d *Dedup) Deliver(node string, req Request, queue func()) bool {
+	d.turn.Lock()
+	defer d.turn.Unlock()
+	if !d.firstDelivery(node, req.Origin, req.Attempt, req.Oldest) {
+		return false
+	}
+	queue()
+	return true
+}
+
+// firstDelivery records a request of a process of node, and reports whether it is new.
+func (d *Dedup) firstDelivery(node string, origin, attempt, oldest uint64) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	f := d.byOrigin[origin]

@@ -55,12 +55,29 @@ func TestRequestIsDeliveredOnce(t *testing.T) {
 		{"a copy of one that is no longer awaited", 7, 1, 1, false},
 		{"a request of another process", 8, 1, 1, true},
 	} {
-		if first := d.FirstDelivery("n2", step.origin, step.attempt, step.oldest); first != step.first {
-			t.Errorf("%s is logged: %t", step.name, first)
+		req := Request{Sender: command.Sender{Origin: step.origin}, Attempt: step.attempt, Oldest: step.oldest}
+		queued := false
+		delivered := d.Deliver("n2", req, func() { queued = true })
+		if queued != step.first || delivered != step.first {
+			t.Errorf("%s is logged: %t, and reported as delivered: %t", step.name, queued, delivered)
 		}
 	}
 	if kept := d.byOrigin[7].attempts; len(kept) != 2 {
 		t.Errorf("the attempts %v are remembered", kept)
+	}
+}
+
+// A request that passed its check just before its sender gave it up would otherwise be queued behind a later one.
+func TestNoRequestIsCheckedWhileAnotherIsQueued(t *testing.T) {
+	var d Dedup
+	delivered := d.Deliver("n2", Request{Attempt: 1, Oldest: 1}, func() {
+		if d.turn.TryLock() {
+			d.turn.Unlock()
+			t.Error("a later request can pass between the check and the queue")
+		}
+	})
+	if !delivered {
+		t.Error("the first request is dropped")
 	}
 }
 

@@ -12,7 +12,7 @@ import (
 func TestDedupIsBounded(t *testing.T) {
 	var h Dedup
 	for origin := range uint64(3 * dedupOriginsMax) {
-		if !h.FirstDelivery("n2", origin, 1, 1) || h.FirstDelivery("n2", origin, 1, 1) {
+		if !h.firstDelivery("n2", origin, 1, 1) || h.firstDelivery("n2", origin, 1, 1) {
 			t.Fatalf("process %d", origin)
 		}
 	}
