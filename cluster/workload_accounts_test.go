@@ -2,6 +2,7 @@ package cluster_test
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 
 	"github.com/redoubtdb/redoubt/cluster/simtest"
@@ -43,6 +44,10 @@ func (w *workload) audit() {
 	got, err := w.member().Read(how, words...)
 	if err != nil {
 		return
+	}
+	exists := func(value string) bool { return value != "_" }
+	if how == simtest.Stale && !slices.ContainsFunc(got[1:], exists) {
+		return // The node lags or has just restarted, and has not applied the opening yet.
 	}
 	sum := 0
 	for _, v := range got[1:] {
