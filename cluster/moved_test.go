@@ -293,3 +293,35 @@ func TestRetiredInstanceIsRejected(t *testing.T) {
 		check("after a restart")
 	})
 }
+
+// Gossip brings the address of a clone that is gone. The member has no reason to announce itself, since it still hears
+// its leader, so the node with the wrong address has to look for it.
+func TestAddressOfACloneIsForgotten(t *testing.T) {
+	for role, pick := range map[string]func(*simtest.Sim) *simtest.Member{
+		"leader":   (*simtest.Sim).WaitLeader,
+		"follower": follower,
+	} {
+		t.Run(role, func(t *testing.T) {
+			k := new(books)
+			runCluster(t, 3, simtest.Options{Tune: k.tune}, func(t testing.TB, s *simtest.Sim) {
+				s.WaitConverged()
+				misled := pick(s)
+				cloned := restOf(s, misled, s.WaitLeader())[0]
+				book := k.live[misled.ID]
+				gossip := book.State()
+				entry := gossip.Nodes[cloned.ID]
+				entry.Addr = "clone:7379"
+				entry.Stamp = time.Now().Add(time.Hour).UnixMilli()
+				gossip.Nodes[cloned.ID] = entry
+				book.Merge(misled.ID, gossip)
+				if book.Addr(cloned.ID) != entry.Addr {
+					t.Fatal("the gossip was not believed")
+				}
+				s.RequireStableLeader()
+				s.WaitFor("the member's own address", 5*time.Second, func() bool {
+					return book.Addr(cloned.ID) == cloned.Self().RaftAddr
+				})
+			})
+		})
+	}
+}

@@ -78,7 +78,8 @@ func (r *reconciler) announceToAll(servers []raft.Server) (all bool) {
 }
 
 // tryLoggedAddrs looks for members at their addresses in the log, if they have announced others that the log has not
-// taken over. A clone that is gone leaves such an address, which would slow down the next election.
+// taken over. A clone that is gone leaves such an address. On a follower that would slow down the next election, and
+// a leader would take the member for unreachable.
 func (r *reconciler) tryLoggedAddrs(servers []raft.Server, now time.Time) {
 	if now.Sub(r.loggedTriedAt) < time.Second {
 		return

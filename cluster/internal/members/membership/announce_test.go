@@ -180,11 +180,16 @@ func TestAnnouncementsInFlightAreLimited(t *testing.T) {
 	}
 }
 
-func TestWhenAFollowerAnnouncesItself(t *testing.T) {
+func TestWhenANodeAnnouncesItself(t *testing.T) {
 	const all = "announce n2; announce n3"
 	outdated := edited("n1", func(m *fsm.Member) { m.RespAddr = "old" })
 	notified := func(n *node) { _, _ = n.HandleRemoved(transport.Identity{}, nil) }
 	lostContact := func(n *node) { n.raft.lastContact = time.Time{} }
+	cloned := func(n *node) {
+		n.cfg.Book.Load("n1", addrbook.State{Nodes: map[string]addrbook.Entry{
+			"n2": {Addr: "n2", Logged: "n2"}, "n3": {Addr: "clone", Logged: "n3"},
+		}})
+	}
 	for name, c := range map[string]struct {
 		before change // the role in which the process has been so far, if any
 		given  []change
@@ -209,12 +214,10 @@ func TestWhenAFollowerAnnouncesItself(t *testing.T) {
 			notified(n)
 			n.raft.Servers = servers
 		}), 0, ""},
-		"a clone has left its address": {nil, given(follower("n2"), func(n *node) {
-			n.cfg.Book.Load("n1", addrbook.State{Nodes: map[string]addrbook.Entry{
-				"n2": {Addr: "n2", Logged: "n2"}, "n3": {Addr: "clone", Logged: "n3"},
-			}})
-		}, callsFail(io.EOF)), time.Second, "announce n3; announce n3"},
-		"a member has moved": {nil, given(follower(""), edited("n2", at("x"))), 0, "announce n2; announce x; announce n3"},
+		"a clone has left its address": {nil, given(follower("n2"), cloned, callsFail(io.EOF)), time.Second, "announce n3; announce n3"},
+		"it has left it at the leader": {nil, given(cloned, callsFail(io.EOF)), time.Second, "announce n3; announce n3"},
+		"all is well at the leader":    {nil, nil, time.Minute, ""},
+		"a member has moved":           {nil, given(follower(""), edited("n2", at("x"))), 0, "announce n2; announce x; announce n3"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			n := changed(t)

@@ -100,6 +100,7 @@ func (r *reconciler) step() {
 		r.host.TuneReplication(servers)
 		r.cfg.Probes.Refresh(servers)
 		r.leaderStep()
+		r.tryLoggedAddrs(servers, r.cfg.Clock.Now())
 		r.hadLeader, r.leaderlessSince = true, time.Time{}
 		return
 	}
