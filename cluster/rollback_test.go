@@ -5,13 +5,16 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/hashicorp/raft"
 
 	"github.com/redoubtdb/redoubt/cluster"
+	"github.com/redoubtdb/redoubt/cluster/internal/peerrpc"
 	"github.com/redoubtdb/redoubt/cluster/simtest"
+	"github.com/redoubtdb/redoubt/transport"
 )
 
 // settle is longer than it takes members to hear of each other's progress and to save it.
@@ -235,6 +238,58 @@ func TestCommittedEntriesAreNeverReplaced(t *testing.T) {
 				}
 				waitWrite(s)
 				requireKeys(s, "other", c.writes)
+			})
+		})
+	}
+}
+
+// reportDropper fails the members' reports of their progress while lost is set.
+type reportDropper struct {
+	cluster.Peers
+	lost *atomic.Bool
+}
+
+func (p reportDropper) Go(
+	to transport.Target, method byte, req []byte, deadline time.Time, done func([]byte, transport.Identity, error),
+) {
+	if method == peerrpc.MethodProgress && p.lost.Load() {
+		done(nil, transport.Identity{}, transport.ErrTimeout)
+		return
+	}
+	p.Peers.Go(to, method, req, deadline, done)
+}
+
+// A partition heals, and the requests for votes arrive ahead of the reports that would show the fork. A node that voted
+// then would have to stop as soon as its candidate leads.
+func TestNoVoteCrossesAForkAheadOfTheReports(t *testing.T) {
+	for name, writes := range map[string]int{"a shorter log": 1, "a longer log": 50} {
+		t.Run(name, func(t *testing.T) {
+			var reportsLost atomic.Bool
+			tune := func(_ string, c *cluster.Config) { c.Peers = reportDropper{c.Peers, &reportsLost} }
+			runCluster(t, 3, simtest.Options{Tune: tune, Expected: twoHistories}, func(t testing.TB, s *simtest.Sim) {
+				leader := s.WaitLeader()
+				behind, old := restOf(s, leader)[0], restOf(s, leader)[1]
+				time.Sleep(settle)
+				behind.Crash()
+				snapshot := old.CopyDisk()
+				fill(s, "late", 20)
+				time.Sleep(time.Second)
+				isolate(s, leader)
+				old.PutBack(snapshot)
+				s.WaitFor("the leader to step down", 30*time.Second, func() bool { return !leader.Node().Leading() })
+				old.Start()
+				behind.Start()
+				fill(s, "other", writes)
+				time.Sleep(time.Second)
+				old.Crash()
+				s.WaitFor("the other side to lose its leader", 30*time.Second, func() bool { return s.Leader() == nil })
+
+				reportsLost.Store(true)
+				s.Net.Heal()
+				time.Sleep(20 * time.Second)
+				if err := leader.Fatal(); err != nil {
+					t.Fatalf("the node has helped the other side to take over: %v", err)
+				}
 			})
 		})
 	}

@@ -175,9 +175,9 @@ var errForked = errors.New("the two nodes have committed different entries")
 func (r *Monitor) checkFork(command any) error {
 	switch c := command.(type) {
 	case *raft.RequestVoteRequest:
-		return r.checkCandidate(serverid.Name(c.ID))
+		return r.checkCandidate(serverid.Name(c.ID), c.LastLogTerm)
 	case *raft.RequestPreVoteRequest:
-		return r.checkCandidate(serverid.Name(c.ID))
+		return r.checkCandidate(serverid.Name(c.ID), c.LastLogTerm)
 	case *raft.InstallSnapshotRequest:
 		return r.checkSnapshot(c)
 	case *raft.AppendEntriesRequest:
@@ -189,12 +189,28 @@ func (r *Monitor) checkFork(command any) error {
 	return nil
 }
 
-// checkCandidate keeps the node from helping the other side of a fork to take over, which would stop this side.
-func (r *Monitor) checkCandidate(id string) error {
+// checkCandidate keeps the node from helping the other side of a fork to take over, which would stop this side. When
+// a partition heals, a request for a vote can arrive ahead of the first report. So if the candidate's log ends in a
+// term that is new to this node, the histories are compared first.
+func (r *Monitor) checkCandidate(id string, lastLogTerm uint64) error {
+	var err error
+	if r.committed() > 0 && r.isNewTerm(id, lastLogTerm) {
+		err = r.exchange(id, r.report())
+	}
 	if r.history.Forked(id) {
 		return errForked
 	}
-	return nil
+	// A node that cannot dial the candidate still gets its reports, and one of them may have arrived meanwhile.
+	if _, oldBuild := errors.AsType[*transport.RemoteError](err); err == nil || oldBuild || !r.isNewTerm(id, lastLogTerm) {
+		return nil
+	}
+	return errNotCompared
+}
+
+// isNewTerm reports whether neither this node's log nor a member's last report has reached an entry of term.
+func (r *Monitor) isNewTerm(id string, term uint64) bool {
+	_, own := r.cfg.Raft.LastEntry()
+	return term > max(own, r.lastReport(id).Last.Term)
 }
 
 // checkEntries stops the node before Raft would replace a committed entry.
@@ -237,7 +253,7 @@ func (r *Monitor) judgeLeader(id string, err error) error {
 		r.committed(), id))
 }
 
-var errNotCompared = errors.New("this node has yet to compare its committed entries with the leader's")
+var errNotCompared = errors.New("this node has yet to compare its committed entries with the sender's")
 
 // checkSnapshot compares histories before a snapshot, which replaces the log without comparing it. The node then takes
 // over the leader's history, because it will never see those entries.

@@ -108,6 +108,55 @@ func TestMessagesFromAcrossAFork(t *testing.T) {
 	}
 }
 
+// The node's log ends in term 4, and is committed up to entry 10.
+func TestCandidateOfANewTermIsComparedFirst(t *testing.T) {
+	forked := Report{Committed: mark(5, 9, 0)}
+	reaching := func(term uint64) Report { return Report{Log: Log{Last: Position{Term: term, Index: 20}}} }
+	heard := func(r Report) func(*server) { return func(s *server) { s.observe("b", r) } }
+	heardMeanwhile := func(s *server) {
+		s.reportOf = func(string) (Report, error) {
+			s.observe("b", reaching(5))
+			return Report{}, parttest.ErrDown
+		}
+	}
+	for name, c := range map[string]struct {
+		lastLogTerm uint64
+		prepare     func(*server)
+		answer      Report
+		answerErr   error
+		want        error
+		calls       int
+	}{
+		"it is across a fork":           {lastLogTerm: 5, answer: forked, want: errForked, calls: 1},
+		"it is only ahead":              {lastLogTerm: 5, answer: Report{Committed: mark(5, 13, 0)}, calls: 1},
+		"it does not answer":            {lastLogTerm: 5, answerErr: parttest.ErrDown, want: errNotCompared, calls: 1},
+		"it is an old build":            {lastLogTerm: 5, answerErr: new(transport.RemoteError), calls: 1},
+		"its last report is older":      {lastLogTerm: 5, prepare: heard(reaching(4)), answer: forked, want: errForked, calls: 1},
+		"it has reported that term":     {lastLogTerm: 5, prepare: heard(reaching(5))},
+		"it reports during the call":    {lastLogTerm: 5, prepare: heardMeanwhile, calls: 1},
+		"this node has that term":       {lastLogTerm: 4},
+		"this node has nothing to lose": {lastLogTerm: 5, prepare: func(s *server) { s.applied.Store(0) }},
+		"it has one entry to lose": {
+			lastLogTerm: 5, prepare: func(s *server) { s.applied.Store(1) }, answerErr: parttest.ErrDown, want: errNotCompared, calls: 1,
+		},
+	} {
+		for _, request := range []any{
+			&raft.RequestPreVoteRequest{RPCHeader: fromB, Term: 6, LastLogTerm: c.lastLogTerm, LastLogIndex: 20},
+			&raft.RequestVoteRequest{RPCHeader: fromB, Term: 6, LastLogTerm: c.lastLogTerm, LastLogIndex: 20},
+		} {
+			s := newServer(t, nil)
+			s.trust()
+			s.reportOf = func(string) (Report, error) { return c.answer, c.answerErr }
+			if c.prepare != nil {
+				c.prepare(s)
+			}
+			if err := s.Screen(request); err != c.want || s.calls["b"] != c.calls || s.failure != nil {
+				t.Errorf("%s: a %T is refused with %v after %d calls, and the node fails with %v", name, request, err, s.calls["b"], s.failure)
+			}
+		}
+	}
+}
+
 func TestWhichReportCoversASnapshot(t *testing.T) {
 	for name, c := range map[string]struct {
 		term, committed uint64
