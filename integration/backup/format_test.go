@@ -84,6 +84,9 @@ func (k noFlushConn) Do(args ...string) (respclient.Value, error) {
 //
 // format-8 has the same files from the release with level 16, with a backup that a leader has confirmed.
 //
+// format-9 has the same files from the release with level 17, with a tentative script that was stopped, and a script that
+// shares the elements which it moves.
+//
 // These files never change. For a new release, copy the scripts into a new directory, name its binary in REDOUBT_BIN,
 // and run go test ./integration/backup -run TestOldFormats -make-format N. Then compress the backup with gzip.
 //
@@ -163,7 +166,7 @@ func TestOldArchivesGoOn(t *testing.T) {
 // the writes after the upgrade. Backups carry no feeds, so read.txt cannot check this.
 func TestOldFeedsGoOn(t *testing.T) {
 	t.Parallel()
-	for _, format := range []string{"format-4", "format-5", "format-6", "format-7", "format-8"} {
+	for _, format := range []string{"format-4", "format-5", "format-6", "format-7", "format-8", "format-9"} {
 		t.Run(format, func(t *testing.T) { checkFeedGoesOn(t, startFromDirectory(t, "testdata/"+format+"/data.tgz")) })
 	}
 }
@@ -194,7 +197,7 @@ func checkFeedGoesOn(t *testing.T, c *testcluster.Cluster) {
 // Backups carry no records, so read.txt cannot check this.
 func TestOldRestoresGoOn(t *testing.T) {
 	t.Parallel()
-	for _, format := range []string{"format-7", "format-8"} {
+	for _, format := range []string{"format-7", "format-8", "format-9"} {
 		t.Run(format, func(t *testing.T) { checkRestoresGoOn(t, filepath.Join("testdata", format)) })
 	}
 }
@@ -309,9 +312,22 @@ func startWithScripts(t *testing.T, dir string, flags ...string) *testcluster.Cl
 	increment("1", "...") // Only the link in the snapshot keeps a replay from running this again.
 	proxy.Expect("REDOUBT LINK ROUTES plain", "OK")
 	increment("2", "2")
+	stopTentativeScript(t, n)
 	runScriptOnData(t, filepath.Join(dir, "tail.txt"), n.RespAddr)
 	runScriptOnData(t, filepath.Join(dir, "read.txt"), n.RespAddr)
 	return c
+}
+
+// stopTentativeScript has a script that is known to be brief run long between two writes. The log then has the second
+// write twice, so the counter is 2 only after a replay that stops the script and skips what follows it.
+func stopTentativeScript(t *testing.T, n *testcluster.Node) {
+	const loop = "for i = 1, tonumber(ARGV[1]) do end return 1"
+	c := talk.Dial(t, n.RespAddr)
+	defer c.Close()
+	talk.MustDo(t, c, "SELECT", "7")
+	talk.MustDo(t, c, "SCRIPT", "LOAD", loop) // Only a script in the cache can be known as brief.
+	talk.MustDo(t, c, "EVAL", loop, "0", "1")
+	talk.Pipeline(t, c, [][]string{{"INCR", "around"}, {"EVAL", loop, "0", "1000000"}, {"INCR", "around"}})
 }
 
 // writeFormat writes the files of a format with the build under test.

@@ -11,6 +11,9 @@ const (
 	Level070 = 15
 	// Level100 is the level of release 1.0.0. What an entry does at this level never changes.
 	Level100 = 16
-	// Level110 is the level of release 1.1.0, which is being built. New behaviour starts here.
+	// Level110 is the level of release 1.1.0. What an entry does at this level never changes.
 	Level110 = 17
+	// Level120 is the level of the next release. New behaviour starts here. The first change that uses it must also
+	// raise fsm.LevelNewest, because a build that announced it earlier would claim behaviour that it lacks.
+	Level120 = 18
 )
