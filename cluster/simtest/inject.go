@@ -47,11 +47,23 @@ func (m *Member) SendCommit(to *Member, prev, prevTerm, commit uint64) (accepted
 	return err == nil && resp.Success, err
 }
 
-// AskVote sends the member a vote request from a fictitious candidate with the longest possible log.
+// AskVote sends the member a vote request from a fictitious candidate with the longest possible log. That log ends
+// in the term of the member's last entry, because the member would call a candidate of a later one before it votes.
 func (m *Member) AskVote(candidate, addr string, term uint64) (granted bool, err error) {
 	ep := m.process().ep
+	log := m.Disk().Log()
+	index, err := log.LastIndex()
+	if err != nil {
+		return false, err
+	}
+	last := raft.Log{Term: term - 1} // This stands in for the entry of an empty log.
+	if index > 0 {
+		if err := log.GetLog(index, &last); err != nil {
+			return false, err
+		}
+	}
 	resp, err := inject[raft.RequestVoteResponse](ep, ep, &raft.RequestVoteRequest{
-		RPCHeader: header(candidate, addr), Term: term, LastLogIndex: math.MaxUint64, LastLogTerm: term - 1,
+		RPCHeader: header(candidate, addr), Term: term, LastLogIndex: math.MaxUint64, LastLogTerm: last.Term,
 	})
 	return err == nil && resp.Granted, err
 }
