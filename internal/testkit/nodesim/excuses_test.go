@@ -30,7 +30,7 @@ func TestMovesHaveTheirEffect(t *testing.T) {
 		"package/false/keep-sole-copy:first/false/0/false/1/1":           "recover at n1: <nil>",
 		"chart/false/put-back-unseen:follower/false/0/false/1/1":         "WRITES THAT THE CLUSTER HAS LOST",
 		"chart/false/put-back-unseen-flagged:follower/false/0/false/1/1": "has caught up from its old copy",
-		"chart/false/clone-in-partition:follower/false/0/false/1/1":      "TWO HISTORIES",
+		"chart/false/clone-in-partition:follower/false/0/false/1/1":      "WRITES THAT THE CLUSTER HAS LOST",
 		"archived/true/cut-power-in-write:follower/false/0/false/1/1":    "loses power",
 		"expiring/false/freeze:first/false/0/false/1/1":                  "the archive has deleted only what has expired",
 		"chart/false/read-slowly:first/false/0/false/1/1":                "the slow reader has all",

@@ -5,7 +5,9 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/hashicorp/raft"
@@ -33,6 +35,7 @@ type member struct {
 	failed   error
 	leader   *member
 	dialErr  error
+	logged   strings.Builder
 }
 
 func (m *member) Applied() uint64       { return m.Last }
@@ -81,7 +84,7 @@ func (m *member) restart() *member {
 	m.Monitor = NewMonitor(MonitorConfig{
 		InstanceOf: func(string) string { return "" },
 		ID:         "self", Profile: parttest.Profile, Store: m, SyncsLog: func() bool { return true }, Log: m.entries,
-		Raft: &raftview.View{Raft: m}, RPC: m.Client("self", network), Logger: parttest.Logger,
+		Raft: &raftview.View{Raft: m}, RPC: m.Client("self", network), Logger: slog.New(slog.NewTextHandler(&m.logged, nil)),
 	}, m)
 	return m
 }
@@ -145,6 +148,9 @@ func TestForkIsFoundWithoutTheLogs(t *testing.T) {
 					m.hear(leader)
 					if m.Forked("leader") != c.forked {
 						t.Errorf("after the leader's report, forked is %t", !c.forked)
+					}
+					if log := m.logged.String(); strings.Contains(log, "TWO HISTORIES") != c.forked {
+						t.Errorf("after the leader's report, the log has %q", log)
 					}
 					err := m.restart().install(leader)
 					if _, stopped := errors.AsType[*ForkError](m.failed); stopped != c.forked || (err != nil) != stopped {
