@@ -133,6 +133,7 @@ func (s *Session) Leave(now time.Time) {
 
 // idle is called when all complete commands have been answered.
 func (s *Session) idle(now time.Time) {
+	s.refusal = nil // Its write has ended in another way, and its cause may be gone when the next one comes.
 	between := s.in.bytes.Len() == 0
 	if between && s.pipeline.answered.IsZero() {
 		s.pipeline.answered = now

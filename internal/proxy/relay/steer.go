@@ -127,6 +127,10 @@ func (s *Session) leaveUpstream() {
 		s.node.questions[i] = askIgnored
 		st.txn.atNode = true
 	}
+	// The application may log in before it returns, and then neither that link nor its refusal would apply.
+	if i := slices.Index(s.node.questions, askOpen); i >= 0 {
+		s.node.questions[i] = askIgnored
+	}
 	if st.txn.atNode {
 		s.ask(askIgnored, discardCommand)
 		st.leaveTransaction()

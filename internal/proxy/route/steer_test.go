@@ -131,3 +131,25 @@ func TestTablesAreEqualOnlyIfTheyRouteAlike(t *testing.T) {
 		}
 	}
 }
+
+// The shard refuses a link before the login. By then the write that wanted it has followed its slot to another shard.
+func TestRefusalOfALinkDoesNotOutlastItsWrite(t *testing.T) {
+	for _, answersLate := range []bool{false, true} {
+		w, client, a, b := twoShards(t)
+		client.do("GET a", "")
+		a.replies["OPEN"] = "-NOAUTH Authentication required.\r\n"
+		a.down = answersLate
+		client.send("APPEND a 1")
+		w.move("a", b)
+		w.publish()
+		client.expect("1")
+		client.do("AUTH secret", "+OK")
+		client.send("APPEND c 1")
+		a.down = false
+		if answersLate {
+			client.transportAt(a).step()
+		}
+		delete(a.replies, "OPEN")
+		client.expect("1")
+	}
+}
