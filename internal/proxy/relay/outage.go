@@ -58,6 +58,11 @@ type wait struct {
 	rewritten []byte
 }
 
+// nilDue returns when a blocking command with a timeout gets nil from the proxy, if no node has it.
+func (w *wait) nilDue() time.Time {
+	return latest(latest(w.blockEnd, w.busyUntil), w.since.Add(graceTime))
+}
+
 // hold notes that a pop is held back. A worker that is closing reads no reply, and may take longer than the hold to
 // hang up. So a short pop is left to time out, after which a worker that is alive sends the next one.
 func (w *wait) hold(now time.Time) {
@@ -230,7 +235,7 @@ func (s *Session) commandDeadline() time.Time {
 	case w.blockEnd.IsZero(), s.trip.risk == inDoubt:
 		return latest(limit, w.blockEnd).Add(popWaitTime)
 	}
-	return latest(w.blockEnd, w.since.Add(graceTime))
+	return w.nilDue()
 }
 
 // Tick reports the time.
@@ -251,6 +256,8 @@ func (s *Session) Tick(now time.Time) {
 	unsent := s.trip.risk != inDoubt
 	switch {
 	case !due(s.commandDeadline()):
+	case unsent && due(s.wait.blockEnd) && s.onlyDelayed(now):
+		s.wait.busyUntil = now.Add(recheckPause) // Its keys may have elements, and no node has looked at them yet.
 	case unsent && due(s.wait.blockEnd):
 		s.refuse(s.state.nullArray())
 	case unsent && s.ports.Led() && s.behindBarrier() && !s.headBlocks():
@@ -261,6 +268,17 @@ func (s *Session) Tick(now time.Time) {
 		s.giveUp(now, s.wait.lastError)
 	}
 	s.advance(now)
+}
+
+// onlyDelayed reports whether the first command has met no outage, and waits for its connection, login or link.
+func (s *Session) onlyDelayed(now time.Time) bool {
+	if s.pipeline.disrupted || s.wait.leaderless || !s.ports.Led() {
+		return false
+	}
+	if s.phase == connecting {
+		return now.Sub(s.wait.since) < s.shared.Timeout || s.inCrowd(now)
+	}
+	return len(s.node.questions) > 0
 }
 
 // inCrowd reports whether the Session only waits for its turn to connect: it has at most lost its node, and others get

@@ -310,8 +310,12 @@ func (s *Session) takeElsewhere(now time.Time, reply []byte) {
 	} else if w.detours == 0 { // Later on, its library might send it again just when it runs.
 		w.limit = latest(w.since.Add(s.shared.Timeout), now.Add(graceTime))
 	}
+	// A busy shard may have used up the command's timeout, although the new owner has elements for it.
+	if !w.blockEnd.IsZero() && w.detours == 0 {
+		w.busyUntil = now.Add(graceTime)
+	}
 	switch {
-	case !w.blockEnd.IsZero() && now.After(latest(w.blockEnd, w.since.Add(graceTime))):
+	case !w.blockEnd.IsZero() && now.After(w.nilDue()):
 		s.refuse(s.state.nullArray())
 	case now.After(w.limit):
 		s.countHarm(&s.shared.Counters.GivenUp)

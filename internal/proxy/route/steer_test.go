@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/internal/base/contract/link"
@@ -152,4 +153,16 @@ func TestRefusalOfALinkDoesNotOutlastItsWrite(t *testing.T) {
 		delete(a.replies, "OPEN")
 		client.expect("1")
 	}
+}
+
+// The shard is busy for longer than the pop's timeout, and then says that the slot has moved.
+func TestLatePopStillFollowsItsSlot(t *testing.T) {
+	w, client, a, b := twoShards(t)
+	client.do("APPEND a 1", "1")
+	client.send("BLPOP a 0.3")
+	a.down = true
+	w.move("a", b)
+	w.pass(time.Second)
+	a.down = false
+	client.expect("*1")
 }
