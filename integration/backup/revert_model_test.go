@@ -50,6 +50,9 @@ var rareSeeds = []uint64{
 	500676, // A swap brings back the earlier values.
 	500118, // A series loses the source of its rule, and is then created again.
 	1261,   // A series loses that source after the window, which is a conflict.
+	7144,   // The only chosen key of a group was deleted, and would have expired by now.
+	15259,  // Such a key was created and has expired, while other groups go back.
+	15002,  // The same happens beside a conflict.
 }
 
 // Each seed is a history and a revert of its window, which must end as the model says.

@@ -78,7 +78,9 @@ func (w *World) plan(r Request) Outcome {
 			continue
 		}
 		o.Idle = false
-		if len(free)+len(conflicts) > 0 {
+		// A group in which expiry has left nothing to write cannot be split.
+		needsWrite := slices.ContainsFunc(free, func(k Key) bool { return !w.lapsed(k) })
+		if needsWrite || len(conflicts) > 0 {
 			o.Outside = append(o.Outside, outside...)
 		}
 		o.Conflicts += len(conflicts)

@@ -168,6 +168,11 @@ func (w *World) unchanged(k Key) bool {
 	return before == w.window.after[k] && !w.window.losesItsRule(k)
 }
 
+// lapsed reports whether the window has changed a key, but neither of its two values would exist by now.
+func (w *World) lapsed(k Key) bool {
+	return !w.unchanged(k) && !w.earlier(k).exists && !w.window.after[k].at(w.lapses).exists
+}
+
 func (w *World) takeBack(keys []Key) {
 	for _, k := range keys {
 		if w.reading.marksEqual || w.Data[k] != w.earlier(k) {
