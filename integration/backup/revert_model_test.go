@@ -53,6 +53,8 @@ var rareSeeds = []uint64{
 	7144,   // The only chosen key of a group was deleted, and would have expired by now.
 	15259,  // Such a key was created and has expired, while other groups go back.
 	15002,  // The same happens beside a conflict.
+	38348,  // The window pays out a hold that would have expired within it, and its name is used again afterwards.
+	48951,  // A flush deletes balances whose sum is zero, and only some of them go back.
 }
 
 // Each seed is a history and a revert of its window, which must end as the model says.

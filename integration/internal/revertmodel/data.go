@@ -26,6 +26,8 @@ type Key struct {
 
 func (k Key) String() string { return fmt.Sprintf("%s (database %d)", k.Name, k.DB) }
 
+func (k Key) isAccount() bool { return strings.HasPrefix(k.Name, moneyPrefix) }
+
 // Value is what a key holds. The zero value is that of a missing key.
 type Value struct {
 	// Text is a string, the one field of a hash, the elements of a list, or the times and values of a series.
@@ -66,7 +68,7 @@ func describe(v Value, exists bool) string {
 // Money returns the sum of the ledger.
 func (d Data) Money() (sum int) {
 	for k, v := range d {
-		if strings.HasPrefix(k.Name, moneyPrefix) {
+		if k.isAccount() {
 			sum += number(v.Text)
 		}
 	}

@@ -52,7 +52,7 @@ func (w *window) joined(r Request) [][]Key {
 // plan decides on each group, and changes nothing.
 func (w *World) plan(r Request) Outcome {
 	o := Outcome{World: w.clone(), Idle: true}
-	anyBack := false
+	anyBack, losesMoney := false, false
 	for _, group := range w.window.joined(r) {
 		var free, conflicts, outside []Key
 		chosen := false
@@ -87,13 +87,16 @@ func (w *World) plan(r Request) Outcome {
 		o.Left += len(conflicts)
 		if r.SkipConflicts && len(conflicts) > 0 {
 			o.Left += len(free)
-		} else {
+		} else if len(free) > 0 {
 			o.reverts = append(o.reverts, free...)
+			losesMoney = losesMoney || slices.ContainsFunc(group, w.moneyExpiresInWindow)
 		}
 	}
 	o.Refused = !r.Partial && (len(o.Outside) > 0 && !r.AllowOutside || o.Conflicts > 0 && !r.SkipConflicts)
 	if o.Refused {
 		o.reverts = nil
+	} else if losesMoney {
+		o.Leaky = true
 	}
 	o.Futile = o.Left > 0 && !anyBack && len(o.reverts) == 0
 	o.Fruitful = slices.ContainsFunc(o.reverts, func(k Key) bool { return w.Data[k] != w.earlier(k) })

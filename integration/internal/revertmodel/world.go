@@ -152,8 +152,9 @@ func (w *World) Apply(s Step) []Key {
 	for _, k := range change.keys {
 		w.written[k] = true
 	}
-	// A swap moves money between keys that form no group.
-	w.Leaky = w.Leaky || w.Data.Money() != money || s.Form != Lapse && s.Calls[0].Words[0] == "SWAPDB"
+	// The accounts of a swap or a flush form no group, even if their sum stays the same.
+	ungrouped := !s.formsGroup() && slices.ContainsFunc(change.keys, Key.isAccount)
+	w.Leaky = w.Leaky || w.Data.Money() != money || ungrouped
 	return change.keys
 }
 
@@ -171,6 +172,13 @@ func (w *World) unchanged(k Key) bool {
 // lapsed reports whether the window has changed a key, but neither of its two values would exist by now.
 func (w *World) lapsed(k Key) bool {
 	return !w.unchanged(k) && !w.earlier(k).exists && !w.window.after[k].at(w.lapses).exists
+}
+
+// moneyExpiresInWindow reports whether a key had money whose deadline passes within the window.
+// A revert of its group loses that money even if the key counts as unchanged, and so is not taken back.
+func (w *World) moneyExpiresInWindow(k Key) bool {
+	before := w.window.before[k]
+	return Data{k: before}.Money() != 0 && !before.at(w.window.lapses).exists
 }
 
 func (w *World) takeBack(keys []Key) {
