@@ -9,9 +9,10 @@ import (
 	"syscall"
 
 	"github.com/redoubtdb/redoubt/internal/base/files/dirfd"
+	"github.com/redoubtdb/redoubt/internal/base/files/dirpin"
 )
 
-const lockName = "LOCK"
+const lockName = dirpin.LockName
 
 // takeLock locks the directory until the returned file is closed, also against a second Open in this process. The lock
 // file is never removed, because two processes could then lock different files of the same name.

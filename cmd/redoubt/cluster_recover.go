@@ -106,6 +106,7 @@ func recoverDir(cmd *cobra.Command, a *clusterclient.Admin, dir string, o recove
 	if err != nil {
 		return err
 	}
+	defer s.Close()
 	if o.Archive != "" || o.NoArchive || len(o.Identities) > 0 {
 		return errors.New("--archive, --no-archive and --identity need a node that runs")
 	}

@@ -107,11 +107,19 @@ func (m *Member) AwaitServerID(ctx context.Context) error {
 
 // StartOver turns the files of a node that is no member any more into former data, so that it starts empty.
 func (j *Joiner) StartOver() error {
-	if err := storage.Quarantine(j.cfg.Dir, j.cfg.IgnoredFiles...); err != nil {
+	if err := j.quarantine(); err != nil {
 		return fmt.Errorf("rejoin: %w", err)
 	}
 	j.log.Warn("this node's data is set aside until it has copied the cluster's", "in", j.formerPath())
 	return nil
+}
+
+// quarantine sets the files aside, unless others have taken their place while the node asked its peers or stopped.
+func (j *Joiner) quarantine() error {
+	if err := j.cfg.CheckDir(); err != nil {
+		return err
+	}
+	return storage.Quarantine(j.cfg.Dir, j.cfg.IgnoredFiles...)
 }
 
 // noteFormerSelf reports whether the cluster that this node is about to join lists it as a member already.

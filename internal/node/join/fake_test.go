@@ -19,6 +19,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/cluster/storage"
 	"github.com/redoubtdb/redoubt/fsm"
+	"github.com/redoubtdb/redoubt/internal/base/files/dirpin"
 	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
 	"github.com/redoubtdb/redoubt/internal/node/peerport"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
@@ -80,6 +81,9 @@ func newScene(t *testing.T, setups []setup) *scene {
 		Logger: slog.New(slog.NewTextHandler(&s.log, nil)),
 	}
 	s.dir = openDir(t, s.cfg.Dir)
+	pin := dirpin.New(s.cfg.Dir)
+	t.Cleanup(pin.Close)
+	s.cfg.CheckDir = pin.Check
 	for _, prepare := range setups {
 		prepare(s)
 	}

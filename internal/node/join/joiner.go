@@ -23,6 +23,8 @@ type Config struct {
 	Dir          string   // the data directory
 	IgnoredFiles []string // the operator's files, which do not become former data
 	FreeBytesMin uint64   // the disk space that a node needs besides its data
+	// CheckDir fails if Dir no longer leads to the directory about which the Joiner decides.
+	CheckDir func() error
 
 	Addrs     []string // client addresses of other nodes; a host name stands for all its addresses
 	Replica   bool     // Addrs has the address of replicaof

@@ -111,6 +111,24 @@ func TestDirectoryInUseIsNotMoved(t *testing.T) {
 	}
 }
 
+func TestVolumeThatArrivesDuringAQuestionIsNotSetAside(t *testing.T) {
+	for clusterID, decide := range map[string]func(*Joiner) error{
+		"ours":   func(j *Joiner) error { return j.Rejoin(io.EOF) },
+		"theirs": (*Joiner).LeaveUnusedCluster,
+	} {
+		s := newScene(t, given(memberOf(1, configuration("n1")), answers(otherAddr, ledBy("n2", clusterID))))
+		s.cfg.Ask = func(ctx context.Context, addr, name string, words ...string) (respclient.Value, error) {
+			if err := errors.Join(os.Rename(s.cfg.Dir, s.cfg.Dir+".hidden"), os.Mkdir(s.cfg.Dir, 0o700)); err != nil {
+				t.Error(err)
+			}
+			return s.ask(ctx, addr, name, words...)
+		}
+		err := decide(s.closed())
+		s.wantStartedOver(false)
+		wantError(t, err, "now leads to another directory")
+	}
+}
+
 func TestComeback(t *testing.T) {
 	ours := ledBy("n2", "ours")
 	wanted := func(more ...setup) []setup { return append(given(sized(1)), more...) }

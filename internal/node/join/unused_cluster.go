@@ -19,7 +19,7 @@ func (j *Joiner) LeaveUnusedCluster() error {
 	dir := j.cfg.Dir
 	if j.isRenamedJoiner() {
 		j.log.Info("this node has never had a write or a peer, so it starts over under its new node-id")
-		return storage.Quarantine(dir, j.cfg.IgnoredFiles...)
+		return j.quarantine()
 	}
 	if len(j.cfg.Addrs) == 0 || j.formerPath() != "" {
 		return nil
@@ -34,7 +34,7 @@ func (j *Joiner) LeaveUnusedCluster() error {
 		return nil
 	}
 	j.log.Info("leaving an unused single-node cluster to join another", "by", addr, "cluster", other)
-	return storage.Quarantine(dir, j.cfg.IgnoredFiles...)
+	return j.quarantine()
 }
 
 // isRenamedJoiner reports whether the node has got another node-id before its first join, as it must if a member has

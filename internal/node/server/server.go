@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,6 +17,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/cluster/storage"
 	"github.com/redoubtdb/redoubt/internal/base/config"
+	"github.com/redoubtdb/redoubt/internal/base/files/dirpin"
 	"github.com/redoubtdb/redoubt/internal/base/process/heaproom"
 	"github.com/redoubtdb/redoubt/internal/base/process/sdnotify"
 	"github.com/redoubtdb/redoubt/internal/base/process/sysinfo"
@@ -176,23 +178,44 @@ func (p *process) serve() error {
 
 // endAfter stops a node that cannot go on. Some causes are followed by work on the closed data directory and a restart.
 func (s *server) endAfter(cause error) error {
+	var pin *dirpin.Pin
+	if leadsToRestart(cause) { // After any other cause the disk may hang.
+		pin = dirpin.New(s.dir.Path()) // The check below shows that this is the node's own directory.
+		defer pin.Close()
+	}
 	if misplaced := s.checkPlace(); misplaced != nil {
 		s.holdData(cause, misplaced)
 		return nil
 	}
+	err := cause
+	if pin == nil {
+		s.abort()
+	} else {
+		err = s.prepareRestart(cause, pin)
+	}
+	if !errors.Is(err, ErrRestart) {
+		s.logs.logFatal("stopped", err)
+	}
+	return err
+}
+
+func leadsToRestart(cause error) bool {
+	_, isOrder := errors.AsType[*takeover.Order](cause)
+	return isOrder || errors.Is(cause, join.ErrComeback) || errors.Is(cause, join.ErrServerID) || errors.Is(cause, join.ErrMasterFound)
+}
+
+// prepareRestart stops the node, and returns ErrRestart if it may run again. Stopping can take seconds, in which
+// another directory may take the place of the pinned one.
+func (s *server) prepareRestart(cause error, pin *dirpin.Pin) error {
 	if order, ok := errors.AsType[*takeover.Order](cause); ok {
-		return s.restartFor(order)
+		return s.restartFor(order, pin)
 	}
 	s.abort()
 	if errors.Is(cause, join.ErrComeback) {
-		return s.comeBack()
+		return s.comeBack(pin)
 	}
-	if errors.Is(cause, join.ErrServerID) || errors.Is(cause, join.ErrMasterFound) {
-		s.log.Info(cause.Error())
-		return ErrRestart
-	}
-	s.logs.logFatal("stopped", cause)
-	return cause
+	s.log.Info(cause.Error())
+	return cmp.Or(pin.Check(), ErrRestart)
 }
 
 // describeToTuner may be called from any goroutine, at any time.

@@ -163,7 +163,11 @@ func (w *world) newestDirectory(stopped []*machine) (newest *machine) {
 	var best *recovery.Survivor
 	for _, m := range stopped {
 		s, err := recovery.Examine(w.ctx, w.admin(m), m.volume.path)
-		if err != nil || s.Check(true) != nil || s.NodeID != m.settings["node-id"] {
+		if err != nil {
+			continue
+		}
+		s.Close()
+		if s.Check(true) != nil || s.NodeID != m.settings["node-id"] {
 			continue
 		}
 		if best == nil || compareDirectories(s, best) > 0 {

@@ -151,6 +151,7 @@ func (w *world) recoverCutOffAgain(m *machine) {
 func (w *world) recoverDirectory(m *machine, force bool) bool {
 	s, err := recovery.Examine(w.ctx, w.admin(m), m.volume.path)
 	if err == nil {
+		defer s.Close()
 		err = s.Check(force)
 	}
 	var id string

@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/redoubtdb/redoubt/cluster/storage"
+	"github.com/redoubtdb/redoubt/internal/base/files/dirpin"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
@@ -19,6 +20,8 @@ func stoppedNode(t *testing.T) *Survivor {
 	testenv.Must(t, err)
 	testenv.Must(t, d.Close())
 	testenv.GiveAway(t, s.Dir)
+	s.pin = dirpin.New(s.Dir)
+	t.Cleanup(s.Close)
 	return s
 }
 

@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"github.com/redoubtdb/redoubt/internal/clusterclient/agreement"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -19,8 +18,10 @@ import (
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/internal/base/contract/serverid"
+	"github.com/redoubtdb/redoubt/internal/base/files/dirpin"
 	"github.com/redoubtdb/redoubt/internal/base/process/tick"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
+	"github.com/redoubtdb/redoubt/internal/clusterclient/agreement"
 )
 
 // Survivor describes a cluster according to the data directory of one stopped node.
@@ -49,6 +50,7 @@ type Survivor struct {
 	book        cluster.BookState
 	running     []participant // the other members that answer, and can promise themselves to this recovery
 	admin       *clusterclient.Admin
+	pin         *dirpin.Pin
 }
 
 // lostMember is a member of the old cluster. Now describes the result of probing it.
@@ -63,15 +65,20 @@ type lostMember struct {
 	raftAddrs, respAddrs []string // addresses to probe
 }
 
-// Examine reads a data directory without changing it, and probes the other members with the login of a.
+// Examine reads a data directory without changing it, and probes the other members with the login of a. The caller
+// must close the result.
 func Examine(ctx context.Context, a *clusterclient.Admin, dir string) (*Survivor, error) {
-	s := &Survivor{Dir: dir, admin: a}
+	s := &Survivor{Dir: dir, admin: a, pin: dirpin.New(dir)}
 	if err := storage.WithView(dir, s.read); err != nil {
+		s.Close()
 		return nil, err
 	}
 	probeMembers(ctx, a, s)
 	return s, nil
 }
+
+// Close releases the directory.
+func (s *Survivor) Close() { s.pin.Close() }
 
 // Check returns the reasons against a recovery. force overrides them, unless the node is not a member.
 func (s *Survivor) Check(force bool) error {
@@ -195,6 +202,9 @@ func (s *Survivor) voters() int {
 // Recover writes the single-node configuration to the directory and returns the new cluster id. Unless force is set, it
 // first takes the promises of this node and of those that run, and fails if another recovery has them.
 func (s *Survivor) Recover(ctx context.Context, force bool) (clusterID string, err error) {
+	if err := s.pin.Check(); err != nil { // The operator may have taken long to confirm the plan.
+		return "", err
+	}
 	d, err := storage.Open(storage.Options{Path: s.Dir, NodeID: s.NodeID, LogStore: s.LogStore, KeepOwner: true})
 	if err != nil {
 		return "", err

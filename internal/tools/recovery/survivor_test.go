@@ -1,0 +1,36 @@
+package recovery
+
+import (
+	"errors"
+	"os"
+	"testing"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/redoubtdb/redoubt/cluster/storage"
+	"github.com/redoubtdb/redoubt/internal/base/files/dirfd"
+	"github.com/redoubtdb/redoubt/internal/clusterclient"
+	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
+)
+
+func TestVolumeThatArrivesAfterThePlanIsNotRecovered(t *testing.T) {
+	dir := t.TempDir()
+	d, err := storage.Open(storage.Options{Path: dir, NodeID: "n1"})
+	testenv.Must(t, err)
+	alone := raft.EncodeConfiguration(raft.Configuration{Servers: []raft.Server{{ID: "n1"}}})
+	testenv.Must(t, d.Stable().SetUint64([]byte("CurrentTerm"), 1))
+	testenv.Must(t, d.Log().StoreLog(&raft.Log{Index: 1, Term: 1, Type: raft.LogConfiguration, Data: alone}))
+	testenv.Must(t, d.Close())
+	s, err := Examine(t.Context(), new(clusterclient.Admin), dir)
+	testenv.Must(t, err)
+	defer s.Close()
+
+	testenv.Must(t, os.Rename(dir, dir+".hidden"))
+	testenv.Must(t, os.Mkdir(dir, 0o700))
+	if _, err := s.Recover(t.Context(), true); !errors.Is(err, dirfd.ErrElsewhere) {
+		t.Errorf("the recovery ends with: %v", err)
+	}
+	if entries, err := os.ReadDir(dir); err != nil || len(entries) > 0 {
+		t.Errorf("the other directory has %v: %v", entries, err)
+	}
+}
