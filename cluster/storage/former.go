@@ -43,6 +43,9 @@ func Quarantine(path string, others ...string) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, lock.Close()) }()
+	if err := dir.Join(lockName).Anchor(); err != nil { // The contents may be swapped during the syncs below.
+		return err
+	}
 	former := nextFormerFolder(dir)
 	if err := former.EnsureDir(); err != nil {
 		return err

@@ -168,13 +168,18 @@ func (m *Member) Close() {
 
 // StoredIdentity returns the identity of a data directory, or of the former data in it. It returns the zero value
 // if there is none.
-func StoredIdentity(dir string) (id storage.Identity, err error) {
-	err = storage.WithView(cmp.Or(storage.QuarantinePath(dir), dir), func(v *storage.View) (err error) {
-		id, err = v.Identity()
-		return err
-	})
+func StoredIdentity(dir string) (storage.Identity, error) {
+	id, err := identityIn(cmp.Or(storage.QuarantinePath(dir), dir))
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, storage.ErrForeign) { // Open refuses a foreign directory.
 		err = nil
 	}
+	return id, err
+}
+
+func identityIn(dir string) (id storage.Identity, err error) {
+	err = storage.WithView(dir, func(v *storage.View) (err error) {
+		id, err = v.Identity()
+		return err
+	})
 	return id, err
 }

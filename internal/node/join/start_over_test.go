@@ -19,6 +19,8 @@ import (
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/cluster/storage"
 	"github.com/redoubtdb/redoubt/fsm"
+	"github.com/redoubtdb/redoubt/internal/base/files/dirfd"
+	"github.com/redoubtdb/redoubt/internal/base/files/dirpin"
 	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 	"github.com/redoubtdb/redoubt/transport"
@@ -112,20 +114,54 @@ func TestDirectoryInUseIsNotMoved(t *testing.T) {
 }
 
 func TestVolumeThatArrivesDuringAQuestionIsNotSetAside(t *testing.T) {
+	foreign := testenv.ReadText(t, filepath.Join(newScene(t, nil).cfg.Dir, "identity"))
+	changes := map[string]func(dir string) error{
+		"now leads to another directory": func(dir string) error {
+			return errors.Join(os.Rename(dir, dir+".hidden"), os.CopyFS(dir, os.DirFS(dir+".hidden")))
+		},
+		"has changed": func(dir string) error { return os.WriteFile(filepath.Join(dir, "identity"), []byte(foreign), 0o600) },
+	}
 	for clusterID, decide := range map[string]func(*Joiner) error{
 		"ours":   func(j *Joiner) error { return j.Rejoin(io.EOF) },
 		"theirs": (*Joiner).LeaveUnusedCluster,
 	} {
-		s := newScene(t, given(memberOf(1, configuration("n1")), answers(otherAddr, ledBy("n2", clusterID))))
-		s.cfg.Ask = func(ctx context.Context, addr, name string, words ...string) (respclient.Value, error) {
-			if err := errors.Join(os.Rename(s.cfg.Dir, s.cfg.Dir+".hidden"), os.Mkdir(s.cfg.Dir, 0o700)); err != nil {
-				t.Error(err)
+		for refusal, change := range changes {
+			s := newScene(t, given(memberOf(1, configuration("n1")), answers(otherAddr, ledBy("n2", clusterID))))
+			s.cfg.Ask = func(ctx context.Context, addr, name string, words ...string) (respclient.Value, error) {
+				if err := change(s.cfg.Dir); err != nil {
+					t.Error(err)
+				}
+				return s.ask(ctx, addr, name, words...)
 			}
-			return s.ask(ctx, addr, name, words...)
+			err := decide(s.closed())
+			s.wantStartedOver(false)
+			wantError(t, err, refusal)
 		}
-		err := decide(s.closed())
-		s.wantStartedOver(false)
-		wantError(t, err, "now leads to another directory")
+	}
+}
+
+// beforeSync is called ahead of each sync of the process.
+type beforeSync func()
+
+func (beforeSync) Change(_ string, call func() error) error { return call() }
+
+func (act beforeSync) Sync(f *os.File, call func(*os.File) error) error {
+	act()
+	return call(f)
+}
+
+func TestContentsThatArriveDuringASyncAreNotSetAside(t *testing.T) {
+	j := newScene(t, given(memberOf(1))).closed()
+	dirfd.Intercept(beforeSync(sync.OnceFunc(func() {
+		lock := filepath.Join(j.cfg.Dir, dirpin.LockName)
+		testenv.Must(t, os.Remove(lock))
+		testenv.WriteFile(t, lock, "")
+	})))
+	if err := j.StartOver(); !errors.Is(err, dirfd.ErrLost) {
+		t.Errorf("it ends with: %v", err)
+	}
+	if _, err := os.Stat(filepath.Join(j.cfg.Dir, "log")); err != nil {
+		t.Error(err)
 	}
 }
 
@@ -303,6 +339,8 @@ func TestOnlyANodeWithoutStateChangesItsID(t *testing.T) {
 		"it knows its cluster":    {given(hasClusterID, theirs, renamed), false},
 		"it is no replica":        {given(unused, silent(otherAddr), renamed), false},
 		"its id cannot be read":   {given(unused, unreadable, theirs), false},
+		"its directory is empty":  {given(theirs, func(s *scene) { s.cfg.Dir = s.t.TempDir() }), false},
+		"it has no directory":     {given(theirs, func(s *scene) { s.cfg.Dir += ".missing" }), false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newScene(t, c.given)

@@ -33,6 +33,9 @@ func (j *Joiner) LeaveUnusedCluster() error {
 		j.missedMaster = j.cfg.Replica
 		return nil
 	}
+	if err := j.checkInstance(id.Instance); err != nil {
+		return err
+	}
 	j.log.Info("leaving an unused single-node cluster to join another", "by", addr, "cluster", other)
 	return j.quarantine()
 }
@@ -43,11 +46,7 @@ func (j *Joiner) isRenamedJoiner() bool {
 	if len(j.cfg.Addrs) == 0 || j.cfg.Bootstrap || j.cfg.Expect > 0 {
 		return false
 	}
-	var id storage.Identity
-	err := storage.WithView(j.cfg.Dir, func(v *storage.View) (err error) {
-		id, err = v.Identity()
-		return err
-	})
+	id, err := identityIn(j.cfg.Dir)
 	if err != nil || id.NodeID == j.cfg.NodeID {
 		return false
 	}

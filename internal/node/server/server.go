@@ -187,11 +187,14 @@ func (s *server) endAfter(cause error) error {
 		s.holdData(cause, misplaced)
 		return nil
 	}
-	err := cause
 	if pin == nil {
 		s.abort()
-	} else {
-		err = s.prepareRestart(cause, pin)
+		s.logs.logFatal("stopped", cause)
+		return cause
+	}
+	err := s.prepareRestart(cause, pin)
+	if errors.Is(err, ErrRestart) {
+		err = cmp.Or(pin.Check(), err) // The new process would take whatever the path leads to.
 	}
 	if !errors.Is(err, ErrRestart) {
 		s.logs.logFatal("stopped", err)
@@ -215,7 +218,7 @@ func (s *server) prepareRestart(cause error, pin *dirpin.Pin) error {
 		return s.comeBack(pin)
 	}
 	s.log.Info(cause.Error())
-	return cmp.Or(pin.Check(), ErrRestart)
+	return ErrRestart
 }
 
 // describeToTuner may be called from any goroutine, at any time.

@@ -7,21 +7,13 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/hashicorp/raft"
-
 	"github.com/redoubtdb/redoubt/cluster/storage"
-	"github.com/redoubtdb/redoubt/internal/base/files/dirpin"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
 func stoppedNode(t *testing.T) *Survivor {
-	s := &Survivor{Dir: t.TempDir(), NodeID: "n1", ClusterID: "old", self: &raft.Server{ID: "n1", Address: "127.0.0.1:1"}}
-	d, err := storage.Open(storage.Options{Path: s.Dir, NodeID: s.NodeID})
-	testenv.Must(t, err)
-	testenv.Must(t, d.Close())
+	s := examineSoleVoter(t, 1)
 	testenv.GiveAway(t, s.Dir)
-	s.pin = dirpin.New(s.Dir)
-	t.Cleanup(s.Close)
 	return s
 }
 

@@ -202,7 +202,7 @@ func (s *Survivor) voters() int {
 // Recover writes the single-node configuration to the directory and returns the new cluster id. Unless force is set, it
 // first takes the promises of this node and of those that run, and fails if another recovery has them.
 func (s *Survivor) Recover(ctx context.Context, force bool) (clusterID string, err error) {
-	if err := s.pin.Check(); err != nil { // The operator may have taken long to confirm the plan.
+	if err := s.checkUnchanged(); err != nil {
 		return "", err
 	}
 	d, err := storage.Open(storage.Options{Path: s.Dir, NodeID: s.NodeID, LogStore: s.LogStore, KeepOwner: true})
@@ -211,7 +211,7 @@ func (s *Survivor) Recover(ctx context.Context, force bool) (clusterID string, e
 	}
 	defer func() { err = errors.Join(err, d.Close()) }()
 	if st, err := d.LogStats(); err != nil || st.LastIndex > s.LastIndex {
-		return "", errors.Join(err, fmt.Errorf("%s has changed since it was read; run the command again", s.Dir))
+		return "", errors.Join(err, s.changedError())
 	}
 	now := time.Now()
 	t := agreement.Takeover{
@@ -231,6 +231,26 @@ func (s *Survivor) Recover(ctx context.Context, force bool) (clusterID string, e
 		return "", err
 	}
 	return t.To, d.Recover(t.To, t.Term, entries)
+}
+
+// checkUnchanged reads the directory again, because the operator may have taken long to confirm the plan. The pin alone
+// would miss files that were copied over the old ones.
+func (s *Survivor) checkUnchanged() error {
+	now := &Survivor{Dir: s.Dir}
+	readErr := storage.WithView(s.Dir, now.read)
+	if err := cmp.Or(s.pin.Check(), readErr); err != nil {
+		return err
+	}
+	sameNode := now.NodeID == s.NodeID && now.ClusterID == s.ClusterID
+	sameLog := now.Term == s.Term && now.LastIndex == s.LastIndex && now.LastTerm == s.LastTerm
+	if !sameNode || !sameLog {
+		return s.changedError()
+	}
+	return nil
+}
+
+func (s *Survivor) changedError() error {
+	return fmt.Errorf("%s has changed since it was read; run the command again", s.Dir)
 }
 
 // takePromises runs both phases. The command acts for the stopped node, whose directory it has locked.

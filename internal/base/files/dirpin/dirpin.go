@@ -5,6 +5,7 @@ package dirpin
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 
 	"github.com/redoubtdb/redoubt/internal/base/files/dirfd"
@@ -12,6 +13,9 @@ import (
 
 // LockName is the lock file of a data directory. No node moves or replaces it, so it stands for the contents.
 const LockName = "LOCK"
+
+// ErrReplaced refuses a step that was decided on other files than the path leads to now.
+var ErrReplaced = errors.New("the data directory is not as it was read; make sure that the right one is at its path, and start again")
 
 // Pin keeps a directory open, so that no other can get its inode. It takes no lock.
 type Pin struct {
@@ -35,7 +39,7 @@ func (p *Pin) Check() error {
 		return p.err
 	}
 	if err := cmp.Or(p.root.CheckFiles(), p.root.CheckName()); err != nil {
-		return fmt.Errorf("the data directory is no longer the one that was read, so it is left as it is: %w", err)
+		return fmt.Errorf("%w, so %w", err, ErrReplaced)
 	}
 	return nil
 }
