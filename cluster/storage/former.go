@@ -43,7 +43,7 @@ func Quarantine(path string, others ...string) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, lock.Close()) }()
-	if err := dir.Join(lockName).Anchor(); err != nil { // The contents may be swapped during the syncs below.
+	if err := anchorLock(dir, lock); err != nil { // The contents may be swapped during the syncs below.
 		return err
 	}
 	former := nextFormerFolder(dir)

@@ -35,6 +35,19 @@ func takeLock(dir dirfd.Path) (*os.File, error) {
 	return f, nil
 }
 
+// anchorLock makes all later changes in dir fail once lock is no longer its lock file. It may have been replaced
+// already, while takeLock waited for the disk.
+func anchorLock(dir dirfd.Path, lock *os.File) error {
+	path := dir.Join(lockName)
+	if err := path.Anchor(); err != nil {
+		return err
+	}
+	if !path.Is(lock) {
+		return fmt.Errorf("%s %w", path, dirfd.ErrLost)
+	}
+	return nil
+}
+
 func lockOwner(f *os.File) string {
 	b, err := io.ReadAll(io.LimitReader(f, 32))
 	b = bytes.TrimSpace(b)

@@ -65,7 +65,7 @@ func MakeDir(path string) error { return dirfd.MakeDirs(path) }
 // open opens the stores. If it fails, the caller must release those already opened with closeAll.
 func (d *Dir) open() error {
 	d.guard.progress.step(d.root.Path())
-	if err := d.File(lockName).Anchor(); err != nil {
+	if err := anchorLock(d.root.Path(), d.lock); err != nil {
 		return err
 	}
 	// A killed process may have left its last rename unsynced, and nothing must be built on that.

@@ -140,28 +140,38 @@ func TestVolumeThatArrivesDuringAQuestionIsNotSetAside(t *testing.T) {
 	}
 }
 
-// beforeSync is called ahead of each sync of the process.
-type beforeSync func()
+// afterCall is told of each change and sync of the process.
+type afterCall func(kind string)
 
-func (beforeSync) Change(_ string, call func() error) error { return call() }
+func (tell afterCall) Change(_ string, call func() error) error {
+	defer tell("change")
+	return call()
+}
 
-func (act beforeSync) Sync(f *os.File, call func(*os.File) error) error {
-	act()
+func (tell afterCall) Sync(f *os.File, call func(*os.File) error) error {
+	defer tell("sync")
 	return call(f)
 }
 
-func TestContentsThatArriveDuringASyncAreNotSetAside(t *testing.T) {
-	j := newScene(t, given(memberOf(1))).closed()
-	dirfd.Intercept(beforeSync(sync.OnceFunc(func() {
-		lock := filepath.Join(j.cfg.Dir, dirpin.LockName)
-		testenv.Must(t, os.Remove(lock))
-		testenv.WriteFile(t, lock, "")
-	})))
-	if err := j.StartOver(); !errors.Is(err, dirfd.ErrLost) {
-		t.Errorf("it ends with: %v", err)
-	}
-	if _, err := os.Stat(filepath.Join(j.cfg.Dir, "log")); err != nil {
-		t.Error(err)
+func TestContentsThatArriveWhileTheDiskWorksAreNotSetAside(t *testing.T) {
+	for _, first := range []string{"change", "sync"} { // The first change opens the lock file.
+		j := newScene(t, given(memberOf(1))).closed()
+		swap := sync.OnceFunc(func() {
+			lock := filepath.Join(j.cfg.Dir, dirpin.LockName)
+			testenv.Must(t, os.Remove(lock))
+			testenv.WriteFile(t, lock, "")
+		})
+		dirfd.Intercept(afterCall(func(kind string) {
+			if kind == first {
+				swap()
+			}
+		}))
+		if err := j.StartOver(); !errors.Is(err, dirfd.ErrLost) {
+			t.Errorf("after a swap behind its first %s it ends with: %v", first, err)
+		}
+		if _, err := os.Stat(filepath.Join(j.cfg.Dir, "log")); err != nil {
+			t.Error(err)
+		}
 	}
 }
 
