@@ -206,8 +206,12 @@ func (a *Agent) takeOverLocked(p agreement.Promise, t agreement.Takeover) (*Orde
 	if t.StagedBytes != 0 && t.StagedBytes != a.stagedBytes {
 		return nil, errors.New("the archived entries that this node was given are incomplete")
 	}
+	held, err := lastEntry(a.dir)
+	if err != nil {
+		return nil, err
+	}
 	staged := a.staged
-	o := &Order{Takeover: t}
+	o := &Order{Takeover: t, held: held}
 	o.entries = func() io.Reader { return bufio.NewReader(io.NewSectionReader(staged, 0, t.StagedBytes)) }
 	if _, err := o.firstNew(a.dir); err != nil { // A refusal now reaches the operator.
 		return nil, err

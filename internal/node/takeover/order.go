@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"github.com/redoubtdb/redoubt/internal/clusterclient/agreement"
 	"io"
 	"iter"
 	"slices"
@@ -17,12 +16,14 @@ import (
 	"github.com/redoubtdb/redoubt/internal/archive"
 	"github.com/redoubtdb/redoubt/internal/base/contract/serverid"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
+	"github.com/redoubtdb/redoubt/internal/clusterclient/agreement"
 )
 
 // Order moves a stopped node into a recovered cluster. It is an error, because it ends the running node like one.
 type Order struct {
 	agreement.Takeover
-	entries func() io.Reader // the staged entries; nil unless this node is the survivor
+	entries func() io.Reader   // the staged entries; nil unless this node is the survivor
+	held    agreement.Position // the end of the survivor's log when it accepted the order
 }
 
 func (o *Order) Error() string { return "this node restarts in the recovered cluster " + o.To }
@@ -43,6 +44,9 @@ func (o *Order) Execute(opts storage.Options, now time.Time) (err error) {
 	}
 	if o.Ballot != 0 && last.Compare(o.Last) > 0 { // The new cluster would overwrite them.
 		return errors.New("the node has received entries since the recovery was planned")
+	}
+	if last.Compare(o.held) < 0 { // The new cluster would lack acknowledged writes.
+		return errors.New("the node's log is shorter than when the recovery was planned: was it put back from a copy?")
 	}
 	term, err := d.Stable().GetUint64(termKey)
 	if err != nil {

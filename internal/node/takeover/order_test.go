@@ -150,3 +150,15 @@ func TestRefusals(t *testing.T) {
 	testenv.Must(t, d.Close())
 	testenv.Contains(t, fmt.Sprint(o.Execute(opts, time.Now())), "entries of a new leader")
 }
+
+func TestSurvivorThatWasPutBackDoesNotTakeOver(t *testing.T) {
+	d, opts, req := farNode(t)
+	earlier := t.TempDir()
+	testenv.Must(t, testenv.CopyOver(opts.Path, earlier))
+	testenv.Must(t, d.Log().StoreLogs(entries(6, "2")))
+	o, err := admin(NewAgent(d), false, clusterclient.OpTakeOver, req)
+	testenv.Must(t, err)
+	testenv.Must(t, d.Close())
+	testenv.Must(t, testenv.CopyOver(earlier, opts.Path))
+	testenv.Contains(t, fmt.Sprint(o.Execute(opts, time.Now())), "put back from a copy")
+}
