@@ -34,8 +34,12 @@ func (d *Dir) SaveCommitted(index uint64) error {
 	if err != nil {
 		return err
 	}
+	d.committed.Store(nil)
 	_, err = f.WriteAt(b, 0)
-	return errors.Join(err, f.Close())
+	if err = errors.Join(err, f.Close()); err == nil {
+		d.committed.Store(&index)
+	}
+	return err
 }
 
 // Committed returns the last index recorded by SaveCommitted, or 0 if it is unknown.
@@ -45,8 +49,12 @@ func (d *Dir) Committed() uint64 { return readCommitted(d.File(committedName)) }
 func (v *View) Committed() uint64 { return readCommitted(v.file(committedName)) }
 
 func readCommitted(path dirfd.Path) uint64 {
-	b, err := readBounded(path, committedBytes)
-	if err != nil || len(b) != committedBytes || string(b[:4]) != committedMagic ||
+	b, _ := readBounded(path, committedBytes) // What cannot be read is unknown.
+	return decodeCommitted(b)
+}
+
+func decodeCommitted(b []byte) uint64 {
+	if len(b) != committedBytes || string(b[:4]) != committedMagic ||
 		binary.LittleEndian.Uint32(b[4:]) != committedVersion ||
 		binary.LittleEndian.Uint32(b[16:]) != crc32.Checksum(b[:16], castagnoli) {
 		return 0

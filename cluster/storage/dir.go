@@ -33,9 +33,12 @@ type Dir struct {
 	inMemory  bool
 	misplaced atomic.Pointer[error] // see Misplaced
 	placeMu   sync.Mutex            // serializes the changes of misplaced
+	// committed is the index that the file of that name must have. It is nil while that is written or unknown.
+	committed atomic.Pointer[uint64]
 
-	idMu sync.Mutex // guards id and serializes its writes; acquired after stableStore.mu
-	id   Identity
+	idMu     sync.Mutex // guards id and serializes its writes; acquired after stableStore.mu
+	id       Identity
+	instance string // of id, for checks that run while idMu is held
 
 	stop      chan struct{}  // closed by Close to stop the loops
 	loops     sync.WaitGroup // syncLoop and watchPlace
@@ -92,12 +95,15 @@ func (d *Dir) Err() error { return d.guard.failure() }
 // to be polled, and neither takes a lock nor touches the disk.
 func (d *Dir) Stalled() (op string, since time.Duration, ok bool) { return d.guard.stalled() }
 
-// Close syncs outstanding appends, unless the directory has failed, and releases all files. Further calls return the
-// same result.
+// Close syncs outstanding appends, unless the directory has failed, and releases all files. Afterwards Misplaced tells
+// whether they had been overwritten. Further calls return the same result.
 func (d *Dir) Close() error {
 	d.closeOnce.Do(func() {
 		close(d.stop)
 		d.loops.Wait()
+		if why := d.checkContents(); why != nil { // The mark must not be raised in files that lack the entries.
+			d.setMisplaced(why)
+		}
 		failed := d.guard.failure() != nil
 		d.guard.closed.Store(true)
 		d.closeErr = d.closeAll(failed)

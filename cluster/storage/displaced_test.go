@@ -55,17 +55,6 @@ func changeEverything(d *Dir) error {
 	return errors.Join(err, listErr)
 }
 
-func contents(t *testing.T, dir string) map[string]string {
-	t.Helper()
-	all := map[string]string{}
-	testenv.Must(t, filepath.WalkDir(dir, func(path string, _ fs.DirEntry, err error) error {
-		data, _ := os.ReadFile(path) // A folder has none.
-		all[path] = string(data)
-		return err
-	}))
-	return all
-}
-
 func awaitNotice() {
 	time.Sleep(2*time.Second - time.Millisecond)
 	synctest.Wait()
@@ -80,7 +69,7 @@ func TestStaysInTheDirectoryThatItOpened(t *testing.T) {
 			testenv.Must(t, d.WriteCache("old", func(io.Writer) error { return nil }))
 			newcomer := copyTree(t, path)
 			testenv.Must(t, errors.Join(os.Rename(path, path+".hidden"), os.Rename(newcomer, path)))
-			before := contents(t, path)
+			before := testenv.Contents(t, path)
 
 			testenv.Must(t, changeEverything(d))
 			awaitNotice()
@@ -89,7 +78,7 @@ func TestStaysInTheDirectoryThatItOpened(t *testing.T) {
 			wantIs(t, d.Stable().SetUint64([]byte(keyCurrentTerm), 3), ErrFailed)
 			mustClose(t, d)
 
-			if !maps.Equal(before, contents(t, path)) {
+			if !maps.Equal(before, testenv.Contents(t, path)) {
 				t.Error("the newcomer was changed")
 			}
 			wantEntries(t, mustOpen(t, testOptions(path+".hidden", kind)), 101, 160, 1)
@@ -113,10 +102,10 @@ func TestChangesNothingInSwappedContents(t *testing.T) {
 			if pattern == "*" {
 				swapped = path
 			}
-			before := contents(t, swapped)
+			before := testenv.Contents(t, swapped)
 			wantIs(t, changeEverything(d), ErrFailed)
 			wantIs(t, d.CheckPlace(), ErrDisplaced)
-			if !maps.Equal(before, contents(t, swapped)) {
+			if !maps.Equal(before, testenv.Contents(t, swapped)) {
 				t.Error("the newcomer was changed")
 			}
 		})

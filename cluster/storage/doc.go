@@ -33,8 +33,8 @@
 //   - There are two exceptions. A snapshot that runs out of disk space is removed (docs/adr/0010), and a damaged entry
 //     that the node can do without counts as compacted (docs/adr/0061).
 //   - Every file is reached through the open directory, never by its path. Within two seconds after the path has come
-//     to lead to another directory, or a file that the next start needs was deleted, the directory fails with
-//     ErrDisplaced (docs/adr/0060).
+//     to lead to another directory, a file that the next start needs was deleted, or a copy has overwritten the files,
+//     the directory fails with ErrDisplaced (docs/adr/0060).
 //   - The methods of Dir and of its stores may be called from any goroutine. A snapshot sink belongs to one goroutine.
 //   - Shut raft down before closing the directory. Close waits for its goroutines and for writes in progress, so it
 //     hangs if the disk does.

@@ -27,8 +27,8 @@ var (
 	ErrVersion = errors.New("format is too new for this version of Redoubt")
 	// ErrFailed means that a write or sync has failed. It is returned together with the first cause.
 	ErrFailed = errors.New("storage has failed")
-	// ErrDisplaced means that the open directory's path leads to another directory, or that its files were deleted. It
-	// is returned together with ErrFailed.
+	// ErrDisplaced means that the open directory's path leads to another directory, or that its files were deleted or
+	// overwritten. It is returned together with ErrFailed.
 	ErrDisplaced = errors.New("the data directory was swapped or deleted under the running node")
 	// ErrClosed is returned after Close.
 	ErrClosed = errors.New("storage is closed")

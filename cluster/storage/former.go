@@ -31,12 +31,16 @@ func isKept(name string) bool { return strings.HasPrefix(name, keptPrefix) }
 // Quarantine turns the contents of an unused data directory into former data, so that it opens as a new one. The files
 // in others (Options.IgnoredFiles) stay. It deletes nothing. The log moves first and the identity last, so their
 // locations show whether an interrupted call had begun, and whether it had finished.
-func Quarantine(path string, others ...string) (err error) {
+func Quarantine(path string, others ...string) error { return QuarantineIf(anyPath, path, others...) }
+
+// QuarantineIf is Quarantine, but goes on only while check returns nil. See Options.CheckPath.
+func QuarantineIf(check func() error, path string, others ...string) (err error) {
 	root, err := dirfd.Open(path)
 	if err != nil {
-		return err
+		return cmp.Or(check(), err)
 	}
 	defer root.Close()
+	root.AnchorBy(check)
 	dir := root.Path()
 	lock, err := takeLock(dir)
 	if err != nil {

@@ -16,10 +16,11 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/redoubtdb/redoubt/internal/base/files/dirfd"
+	"github.com/redoubtdb/redoubt/internal/base/files/dirpin"
 )
 
 const (
-	identityName    = "identity"
+	identityName    = dirpin.IdentityName
 	identityKind    = "identity"
 	identityVersion = 1
 )

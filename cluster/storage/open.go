@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"strings"
@@ -8,6 +9,7 @@ import (
 	"go.etcd.io/bbolt"
 
 	"github.com/redoubtdb/redoubt/internal/base/files/dirfd"
+	"github.com/redoubtdb/redoubt/internal/base/files/dirpin"
 )
 
 // Open opens or creates a data directory, verifies it, and starts its goroutines. Errors wrap either a sentinel of
@@ -19,6 +21,9 @@ func Open(opts Options) (*Dir, error) {
 	guard := newGuard(opts)
 	defer guard.progress.watch(opts.Logger, opts.openTick)()
 	guard.progress.step(dirfd.ByName(opts.Path))
+	if err := opts.CheckPath(); err != nil {
+		return nil, err
+	}
 	if err := MakeDir(opts.Path); err != nil {
 		return nil, fmt.Errorf("open data directory: %w", err)
 	}
@@ -31,6 +36,7 @@ func Open(opts Options) (*Dir, error) {
 			return nil, errors.Join(err, root.Close())
 		}
 	}
+	root.AnchorBy(opts.CheckPath)
 	if opts.SegmentBytes == 0 {
 		opts.SegmentBytes = segmentBytesDefault
 		if _, total, err := diskSpace(root.Path()); err == nil {
@@ -48,7 +54,9 @@ func Open(opts Options) (*Dir, error) {
 	d := &Dir{opts: opts, guard: guard, root: root, lock: lock, stop: make(chan struct{})}
 	d.fsync.Store(uint32(opts.Fsync))
 	d.inMemory = inMemory(root.Path())
-	if err := d.open(); err != nil {
+	err = d.open()
+	// Files that were replaced meanwhile look like damage, for which the advice would be wrong.
+	if err = cmp.Or(dirpin.Refusal(root.CheckAnchors()), err); err != nil {
 		d.guard.closed.Store(true)
 		return nil, errors.Join(fmt.Errorf("open data directory %s: %w", opts.Path, err), d.closeAll(true))
 	}
@@ -81,6 +89,7 @@ func (d *Dir) open() error {
 		return err
 	}
 	d.File(identityName).Require()
+	d.anchorContents()
 	var snap snapshotPoint
 	if d.snaps, snap, err = openSnapshots(d.File(snapshotsName), d.opts, d.guard); err != nil {
 		return err
@@ -215,6 +224,9 @@ func (d *Dir) verifyLog(snap snapshotPoint) error {
 	s.last.Store(last)
 	if s.applyMark, err = openApplyMark(d.File(applyMarkName), last, bootID()); err != nil {
 		d.opts.Logger.Warn("this node will not notice a log entry that kills it", "err", err)
+	}
+	if err := d.root.CheckAnchors(); err != nil { // Reading the log may have taken long, and the mark is open already.
+		return err
 	}
 	return s.mark.reset(last, s.async.Load())
 }

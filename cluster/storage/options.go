@@ -98,6 +98,9 @@ type Options struct {
 	// KeepOwner is for tools. If root opens another user's directory, new files then belong to that user, and symbolic
 	// links that lead out of the directory are refused.
 	KeepOwner bool
+	// CheckPath, if set, is called on any goroutine before each file is created, renamed, removed or opened for writing,
+	// and its error refuses that. It is for callers that have decided about the directory at Path before they open it.
+	CheckPath func() error
 	// NodeID has at most 256 bytes. If it is empty, the stored id is used and a new directory cannot be created.
 	NodeID string
 	// LogStore is LogWAL (the default) or LogBoltDB. It cannot be changed later.
@@ -127,6 +130,9 @@ type Options struct {
 	openTick <-chan time.Time
 }
 
+// anyPath is the check of a caller that takes the directory that it finds.
+func anyPath() error { return nil }
+
 // validate fills in defaults and rejects invalid options.
 func (o *Options) validate() error {
 	if o.Path == "" {
@@ -138,6 +144,9 @@ func (o *Options) validate() error {
 	o.LogStore = cmp.Or(o.LogStore, LogWAL)
 	o.StallLimit = cmp.Or(o.StallLimit, stallLimitDefault)
 	o.Logger = cmp.Or(o.Logger, slog.Default())
+	if o.CheckPath == nil {
+		o.CheckPath = anyPath
+	}
 	if o.LogStore != LogWAL && o.LogStore != LogBoltDB {
 		return fmt.Errorf("storage: log store %q: want %s or %s", o.LogStore, LogWAL, LogBoltDB)
 	}

@@ -116,10 +116,7 @@ func (j *Joiner) StartOver() error {
 
 // quarantine sets the files aside, unless others have taken their place while the node asked its peers or stopped.
 func (j *Joiner) quarantine() error {
-	if err := j.cfg.CheckDir(); err != nil {
-		return err
-	}
-	return storage.Quarantine(j.cfg.Dir, j.cfg.IgnoredFiles...)
+	return storage.QuarantineIf(j.cfg.CheckDir, j.cfg.Dir, j.cfg.IgnoredFiles...)
 }
 
 // noteFormerSelf reports whether the cluster that this node is about to join lists it as a member already.

@@ -80,14 +80,19 @@ func newScene(t *testing.T, setups []setup) *scene {
 		NodeID: "n1", Dir: t.TempDir(), Size: func() int { return s.size }, Ask: s.ask,
 		Logger: slog.New(slog.NewTextHandler(&s.log, nil)),
 	}
-	s.dir = openDir(t, s.cfg.Dir)
-	pin := dirpin.New(s.cfg.Dir)
-	t.Cleanup(pin.Close)
-	s.cfg.CheckDir = pin.Check
+	s.openAndPin()
 	for _, prepare := range setups {
 		prepare(s)
 	}
 	return s
+}
+
+// openAndPin takes the data directory that it finds, as a new process does.
+func (s *scene) openAndPin() {
+	s.dir = openDir(s.t, s.cfg.Dir)
+	pin := dirpin.New(s.cfg.Dir)
+	s.t.Cleanup(pin.Close)
+	s.cfg.CheckDir = pin.Check
 }
 
 func (s *scene) open() (err error) {
@@ -250,7 +255,7 @@ func memberOf(voters int, entries ...*raft.Log) setup {
 func startedOver(s *scene) {
 	testenv.Must(s.t, s.closed().StartOver())
 	s.voters = 0
-	s.dir = openDir(s.t, s.cfg.Dir)
+	s.openAndPin()
 }
 
 // damage flips a bit at the end of a file of the data directory.

@@ -11,7 +11,6 @@ import (
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/cluster/storage"
 	"github.com/redoubtdb/redoubt/fsm"
-	"github.com/redoubtdb/redoubt/internal/base/files/dirpin"
 	"github.com/redoubtdb/redoubt/internal/base/process/tick"
 )
 
@@ -41,24 +40,12 @@ func (j *Joiner) Rejoin(cause error) error {
 	if err := j.checkRejoinSpace(dir); err != nil {
 		return fmt.Errorf("%w; rejoin is refused: %w", cause, err)
 	}
-	identity, _ := identityIn(dir) // It may be what is damaged.
 	ctx, cancel := context.WithTimeout(context.Background(), rejoinTimeout)
 	defer cancel()
 	if err := j.leaveCluster(ctx, id, addrs); err != nil {
 		return fmt.Errorf("%w; rejoin is refused: %w", cause, err)
 	}
-	if err := j.checkInstance(identity.Instance); err != nil {
-		return err
-	}
 	return j.StartOver()
-}
-
-// checkInstance fails if another node's files were copied over this one's, which leaves the directory the same.
-func (j *Joiner) checkInstance(want string) error {
-	if id, _ := identityIn(j.cfg.Dir); id.Instance != want {
-		return fmt.Errorf("the identity in %s has changed, so %w", j.cfg.Dir, dirpin.ErrReplaced)
-	}
-	return nil
 }
 
 // checkRejoinSpace requires space for a second copy of the data, because the old files stay until the node catches up.

@@ -33,9 +33,6 @@ func (j *Joiner) LeaveUnusedCluster() error {
 		j.missedMaster = j.cfg.Replica
 		return nil
 	}
-	if err := j.checkInstance(id.Instance); err != nil {
-		return err
-	}
 	j.log.Info("leaving an unused single-node cluster to join another", "by", addr, "cluster", other)
 	return j.quarantine()
 }

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/internal/base/config"
-	"github.com/redoubtdb/redoubt/internal/base/files/dirpin"
 	"github.com/redoubtdb/redoubt/internal/base/netio/network"
 	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
@@ -18,14 +17,14 @@ import (
 )
 
 // newJoiner translates the settings that say which cluster the node belongs to.
-func (p *process) newJoiner(pin *dirpin.Pin) *join.Joiner {
+func (p *process) newJoiner(checkDir func() error) *join.Joiner {
 	cfg, log := p.cfg, p.logs.slog
 	return join.New(join.Config{
 		NodeID: cfg.String("node-id"), Dir: cfg.String("dir"), IgnoredFiles: otherFiles(cfg), FreeBytesMin: freeBytesMin,
 		Addrs: cfg.JoinAddrs(), Bootstrap: cfg.Bool("bootstrap"), Expect: int(cfg.Int("bootstrap-expect")),
 		Replica: len(cfg.Words("replicaof")) > 0,
 		Force:   cfg.Bool("bootstrap-force"), OldCopy: cfg.Bool("old-copy"),
-		Witness: cfg.Bool("witness"), Rejoin: cfg.Bool("rejoin"), Size: clusterSize(cfg), CheckDir: pin.Check,
+		Witness: cfg.Bool("witness"), Rejoin: cfg.Bool("rejoin"), Size: clusterSize(cfg), CheckDir: checkDir,
 		Ask: (&memberClient{cfg: cfg, log: log, network: p.sim.Network}).ask, Logger: log,
 	})
 }

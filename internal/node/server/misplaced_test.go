@@ -3,12 +3,14 @@ package server
 import (
 	"context"
 	"errors"
+	"maps"
 	"os"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/redoubtdb/redoubt/internal/base/files/dirfd"
+	"github.com/redoubtdb/redoubt/internal/base/files/dirpin"
 	"github.com/redoubtdb/redoubt/internal/node/join"
 	"github.com/redoubtdb/redoubt/internal/node/takeover"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
@@ -32,6 +34,33 @@ func TestVolumeThatArrivesWhileTheNodeStopsIsLeftAlone(t *testing.T) {
 			}
 			if entries, err := os.ReadDir(dir); err != nil || len(entries) > 0 {
 				t.Errorf("after %q the other directory has %v: %v", cause, entries, err)
+			}
+		})
+	}
+}
+
+func TestFilesThatAreOverwrittenWhileTheNodeStopsAreLeftAlone(t *testing.T) {
+	for _, cause := range []error{join.ErrComeback, join.ErrServerID, join.ErrMasterFound, new(takeover.Order)} {
+		synctest.Test(t, func(t *testing.T) {
+			dir, earlier := t.TempDir(), t.TempDir()
+			s, err := startAlone(t, dir)
+			testenv.Must(t, err)
+			defer time.Sleep(time.Minute) // Some goroutines end at their next timer.
+			time.Sleep(10 * time.Second)  // The node has elected itself, and is idle.
+			synctest.Wait()
+			testenv.Must(t, testenv.CopyOver(dir, earlier))
+			var copied map[string]string
+			s.spawn(func(ctx context.Context) {
+				<-ctx.Done()
+				testenv.Must(t, s.dir.SaveCommitted(s.dir.Committed()+1))
+				testenv.Must(t, testenv.CopyOver(earlier, dir))
+				copied = testenv.Contents(t, dir)
+			})
+			if err := s.endAfter(cause); !errors.Is(err, dirpin.ErrReplaced) {
+				t.Errorf("after %q the node ends with: %v", cause, err)
+			}
+			if !maps.Equal(copied, testenv.Contents(t, dir)) {
+				t.Errorf("after %q the copy was changed", cause)
 			}
 		})
 	}

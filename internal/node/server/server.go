@@ -192,9 +192,11 @@ func (s *server) endAfter(cause error) error {
 		s.logs.logFatal("stopped", cause)
 		return cause
 	}
-	err := s.prepareRestart(cause, pin)
+	// Only the directory itself, while it is open, can tell an earlier copy of its own files.
+	checkDir := func() error { return cmp.Or(pin.Check(), dirpin.Refusal(s.dir.Misplaced())) }
+	err := s.prepareRestart(cause, checkDir)
 	if errors.Is(err, ErrRestart) {
-		err = cmp.Or(pin.Check(), err) // The new process would take whatever the path leads to.
+		err = cmp.Or(checkDir(), err) // The new process would take whatever the path leads to.
 	}
 	if !errors.Is(err, ErrRestart) {
 		s.logs.logFatal("stopped", err)
@@ -208,14 +210,14 @@ func leadsToRestart(cause error) bool {
 }
 
 // prepareRestart stops the node, and returns ErrRestart if it may run again. Stopping can take seconds, in which
-// another directory may take the place of the pinned one.
-func (s *server) prepareRestart(cause error, pin *dirpin.Pin) error {
+// another directory may take the place of its own, and checkDir then fails.
+func (s *server) prepareRestart(cause error, checkDir func() error) error {
 	if order, ok := errors.AsType[*takeover.Order](cause); ok {
-		return s.restartFor(order, pin)
+		return s.restartFor(order, checkDir)
 	}
 	s.abort()
 	if errors.Is(cause, join.ErrComeback) {
-		return s.comeBack(pin)
+		return s.comeBack(checkDir)
 	}
 	s.log.Info(cause.Error())
 	return ErrRestart

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/cluster/storage"
-	"github.com/redoubtdb/redoubt/internal/base/files/dirpin"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
 	"github.com/redoubtdb/redoubt/internal/node/takeover"
 )
@@ -44,20 +43,21 @@ func (s *server) readFilesBack() {
 var errOldCopyTookOver = fmt.Errorf("%w without old-copy", ErrRestart)
 
 // restartFor stops the node, executes an order, and returns ErrRestart. After a failed order the node starts all the
-// same, because its data may be the only copy. It does neither on another directory than the pinned one.
-func (s *server) restartFor(order *takeover.Order, pin *dirpin.Pin) error {
+// same, because its data may be the only copy. It does neither once checkDir fails.
+func (s *server) restartFor(order *takeover.Order, checkDir func() error) error {
 	s.log.Warn(order.Error())
 	id := s.dir.Identity()
 	s.stopping.Store(true)
 	s.resp.Close(abortTimeout)
 	err := s.closeAll()
-	if misplaced := pin.Check(); misplaced != nil {
-		return misplaced
-	}
 	if err == nil {
 		err = order.Execute(storage.Options{
-			Path: s.dir.Path(), IgnoredFiles: otherFiles(s.cfg), NodeID: id.NodeID, LogStore: id.LogStore, Logger: s.log,
+			Path: s.dir.Path(), CheckPath: checkDir, IgnoredFiles: otherFiles(s.cfg),
+			NodeID: id.NodeID, LogStore: id.LogStore, Logger: s.log,
 		}, time.Now())
+	}
+	if replaced := checkDir(); replaced != nil {
+		return replaced
 	}
 	if err != nil {
 		s.log.Error("the recovery of this node has failed", "err", err)

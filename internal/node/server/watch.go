@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/internal/base/config"
-	"github.com/redoubtdb/redoubt/internal/base/files/dirpin"
 	"github.com/redoubtdb/redoubt/internal/base/process/tick"
 	"github.com/redoubtdb/redoubt/internal/node/join"
 )
@@ -37,9 +36,9 @@ func (s *server) watchServerID(ctx context.Context) {
 }
 
 // comeBack turns the files of a stopped node into former data, so that it starts again with an empty directory.
-func (s *server) comeBack(pin *dirpin.Pin) error {
+func (s *server) comeBack(checkDir func() error) error {
 	s.log.Warn(join.ErrComeback.Error())
-	if err := s.newJoiner(pin).StartOver(); err != nil {
+	if err := s.newJoiner(checkDir).StartOver(); err != nil {
 		return err
 	}
 	return ErrRestart

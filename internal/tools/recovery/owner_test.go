@@ -3,11 +3,13 @@ package recovery
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"testing"
 
 	"github.com/redoubtdb/redoubt/cluster/storage"
+	"github.com/redoubtdb/redoubt/internal/base/files/dirpin"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
@@ -38,5 +40,20 @@ func TestRecoveryByRootFollowsNoLinkOut(t *testing.T) {
 		if errors.Is(err, storage.ErrDamaged) {
 			t.Errorf("a link at %s counts as damage: %v", name, err)
 		}
+	}
+}
+
+func TestRootChangesNothingOnceTheCheckFails(t *testing.T) {
+	s := stoppedNode(t)
+	d, err := storage.Open(storage.Options{Path: s.Dir, CheckPath: s.pin.Check, KeepOwner: true})
+	testenv.Must(t, err)
+	defer d.Close()
+	testenv.Must(t, testenv.CopyOver(examineSoleVoter(t, 1).Dir, s.Dir))
+	copied := testenv.Contents(t, s.Dir)
+	if err := d.Recover("new", 2, nil); !errors.Is(err, dirpin.ErrReplaced) {
+		t.Errorf("the recovery ends with: %v", err)
+	}
+	if !maps.Equal(copied, testenv.Contents(t, s.Dir)) {
+		t.Error("the copy was changed")
 	}
 }

@@ -205,12 +205,12 @@ func (s *Survivor) Recover(ctx context.Context, force bool) (clusterID string, e
 	if err := s.checkUnchanged(); err != nil {
 		return "", err
 	}
-	d, err := storage.Open(storage.Options{Path: s.Dir, NodeID: s.NodeID, LogStore: s.LogStore, KeepOwner: true})
+	d, err := storage.Open(storage.Options{Path: s.Dir, CheckPath: s.pin.Check, NodeID: s.NodeID, LogStore: s.LogStore, KeepOwner: true})
 	if err != nil {
 		return "", err
 	}
 	defer func() { err = errors.Join(err, d.Close()) }()
-	if st, err := d.LogStats(); err != nil || st.LastIndex > s.LastIndex {
+	if st, err := d.LogStats(); err != nil || max(st.LastIndex, s.SnapshotIndex) != s.LastIndex {
 		return "", errors.Join(err, s.changedError())
 	}
 	now := time.Now()
@@ -234,7 +234,7 @@ func (s *Survivor) Recover(ctx context.Context, force bool) (clusterID string, e
 }
 
 // checkUnchanged reads the directory again, because the operator may have taken long to confirm the plan. The pin alone
-// would miss files that were copied over the old ones.
+// would miss an earlier copy of this node's files, and a node that has run meanwhile.
 func (s *Survivor) checkUnchanged() error {
 	now := &Survivor{Dir: s.Dir}
 	readErr := storage.WithView(s.Dir, now.read)

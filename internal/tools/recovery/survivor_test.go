@@ -31,12 +31,12 @@ func examineSoleVoter(t *testing.T, term uint64) *Survivor {
 }
 
 func TestFilesThatAreOverwrittenAfterThePlanAreNotRecovered(t *testing.T) {
-	s, older := examineSoleVoter(t, 2), examineSoleVoter(t, 1)
-	for _, name := range []string{"identity", "stable.db", "mark"} {
+	for name, refusal := range map[string]string{"identity": "is not as it was read", "stable.db": "has changed since it was read"} {
+		s, older := examineSoleVoter(t, 2), examineSoleVoter(t, 1)
 		testenv.WriteFile(t, filepath.Join(s.Dir, name), testenv.ReadText(t, filepath.Join(older.Dir, name)))
+		_, err := s.Recover(t.Context(), true)
+		testenv.Contains(t, fmt.Sprint(err), refusal)
 	}
-	_, err := s.Recover(t.Context(), true)
-	testenv.Contains(t, fmt.Sprint(err), "has changed since it was read")
 }
 
 func TestVolumeThatArrivesAfterThePlanIsNotRecovered(t *testing.T) {

@@ -42,7 +42,7 @@ func (r *Monitor) loadHistory(marks []Mark) {
 // committed returns the highest index that this node knows to be committed.
 func (r *Monitor) committed() uint64 { return max(r.committedAtStart, r.host.Applied()) }
 
-// committedSavePeriod is how far the commit index on disk may lag. A write costs about two microseconds.
+// committedSavePeriod is how far the commit index on disk may lag. A write is cheap, because it is not synced.
 const committedSavePeriod = 20 * time.Millisecond
 
 // saveCommittedLoop keeps the commit index on disk for the next process, and for "redoubt cluster recover".

@@ -10,6 +10,7 @@ package dirfd
 
 import (
 	"errors"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -70,10 +71,13 @@ func (p Path) call(op string, systemCall func(dir int) error) error {
 	return nil
 }
 
-// change is call for a system call that changes something.
-func (p Path) change(op string, systemCall func(dir int) error) error {
-	if err := p.root.checkAnchors(); err != nil {
+// change is call for a system call that changes something. After KeepOwner, asGuest takes its place.
+func (p Path) change(op string, systemCall func(dir int) error, asGuest func(*guest) error) error {
+	if err := p.root.CheckAnchors(); err != nil {
 		return err
+	}
+	if g := p.guest(); g != nil {
+		return asGuest(g)
 	}
 	if i := interceptor.Load(); i != nil {
 		return (*i).Change(p.String(), func() error { return p.call(op, systemCall) })
@@ -85,23 +89,40 @@ func (p Path) change(op string, systemCall func(dir int) error) error {
 func (p Path) Open() (*os.File, error) { return p.OpenFile(os.O_RDONLY, 0) }
 
 // OpenFile is os.OpenFile.
-func (p Path) OpenFile(flag int, perm fs.FileMode) (*os.File, error) {
-	if g := p.guest(); g != nil {
-		return g.openFile(p.name, flag, perm.Perm())
-	}
-	do := p.change
-	if flag == os.O_RDONLY {
-		do = p.call
-	}
-	var fd int
-	err := do("open", func(dir int) (err error) {
-		fd, err = unix.Openat(dir, p.name, flag|unix.O_CLOEXEC, uint32(perm.Perm()))
+func (p Path) OpenFile(flag int, perm fs.FileMode) (f *os.File, err error) {
+	open := func(dir int) error {
+		fd, err := unix.Openat(dir, p.name, flag|unix.O_CLOEXEC, uint32(perm.Perm()))
+		if err == nil {
+			f = os.NewFile(uintptr(fd), p.String())
+		}
 		return err
-	})
+	}
+	openAsGuest := func(g *guest) (err error) {
+		f, err = g.openFile(p.name, flag, perm.Perm())
+		return err
+	}
+	switch g := p.guest(); {
+	case flag != os.O_RDONLY:
+		err = p.change("open", open, openAsGuest)
+	case g != nil:
+		err = openAsGuest(g)
+	default:
+		err = p.call("open", open)
+	}
 	if err != nil {
 		return nil, err
 	}
-	return os.NewFile(uintptr(fd), p.String()), nil
+	return f, nil
+}
+
+// ReadHead returns the first bytes of a file.
+func (p Path) ReadHead(bytesMax int64) ([]byte, error) {
+	f, err := p.Open()
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	return io.ReadAll(io.LimitReader(f, bytesMax))
 }
 
 // Info describes a file or folder.
@@ -203,10 +224,9 @@ func (p Path) ReadDir() ([]Entry, error) {
 
 // Mkdir creates a folder that only its owner may use.
 func (p Path) Mkdir() error {
-	if g := p.guest(); g != nil {
-		return g.mkdir(p.name)
-	}
-	return p.change("mkdir", func(dir int) error { return unix.Mkdirat(dir, p.name, 0o700) })
+	return p.change("mkdir",
+		func(dir int) error { return unix.Mkdirat(dir, p.name, 0o700) },
+		func(g *guest) error { return g.mkdir(p.name) })
 }
 
 // EnsureDir is Mkdir for a folder that may exist.
@@ -223,10 +243,9 @@ func (p Path) Rename(to Path) error {
 		return &os.LinkError{Op: "rename", Old: p.String(), New: to.String(), Err: unix.EXDEV}
 	}
 	p.Release()
-	if g := p.guest(); g != nil {
-		return g.explain(g.within.Rename(p.name, to.name))
-	}
-	return p.change("rename", func(dir int) error { return unix.Renameat(dir, p.name, dir, to.name) })
+	return p.change("rename",
+		func(dir int) error { return unix.Renameat(dir, p.name, dir, to.name) },
+		func(g *guest) error { return g.explain(g.within.Rename(p.name, to.name)) })
 }
 
 // Link is os.Link. Both paths must be of one Root.
@@ -234,10 +253,9 @@ func (p Path) Link(to Path) error {
 	if p.root != to.root {
 		return &os.LinkError{Op: "link", Old: p.String(), New: to.String(), Err: unix.EXDEV}
 	}
-	if g := p.guest(); g != nil {
-		return g.explain(g.within.Link(p.name, to.name))
-	}
-	return p.change("link", func(dir int) error { return unix.Linkat(dir, p.name, dir, to.name, 0) })
+	return p.change("link",
+		func(dir int) error { return unix.Linkat(dir, p.name, dir, to.name, 0) },
+		func(g *guest) error { return g.explain(g.within.Link(p.name, to.name)) })
 }
 
 // Remove deletes a file.
@@ -245,10 +263,9 @@ func (p Path) Remove() error { return p.unlink(0) }
 
 func (p Path) unlink(flags int) error {
 	p.Release()
-	if g := p.guest(); g != nil {
-		return g.explain(g.within.Remove(p.name))
-	}
-	return p.change("remove", func(dir int) error { return unix.Unlinkat(dir, p.name, flags) })
+	return p.change("remove",
+		func(dir int) error { return unix.Unlinkat(dir, p.name, flags) },
+		func(g *guest) error { return g.explain(g.within.Remove(p.name)) })
 }
 
 // RemoveAll is os.RemoveAll.

@@ -32,8 +32,9 @@ type Root struct {
 	absolute string
 	above    map[string]fileID
 
-	mu       sync.Mutex // guards the maps; never held during a system call
+	mu       sync.Mutex // guards the fields below; never held during a system call
 	anchors  map[string]*os.File
+	checks   []func() error // see AnchorBy
 	required map[string]*requirement
 }
 
@@ -107,6 +108,14 @@ func (p Path) Anchor() error {
 	return nil
 }
 
+// AnchorBy adds a check to the anchors, for contents that they cannot tell apart. A copy over the old files keeps their
+// inodes, for example. Any goroutine may call check, which must change nothing.
+func (r *Root) AnchorBy(check func() error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.checks = append(r.checks, check)
+}
+
 // Require has CheckFiles report it if p ceases to exist. That ends when the process itself removes or renames p, or a
 // folder above it.
 func (p Path) Require() { p.require(&requirement{name: p.name}) }
@@ -155,7 +164,8 @@ func (r *Root) copyAnchors() map[string]*os.File {
 	return maps.Clone(r.anchors)
 }
 
-func (r *Root) checkAnchors() error {
+// CheckAnchors returns the error with which a change by name would be refused now.
+func (r *Root) CheckAnchors() error {
 	if r == nil {
 		return nil
 	}
@@ -165,12 +175,20 @@ func (r *Root) checkAnchors() error {
 			return r.lost(name)
 		}
 	}
+	r.mu.Lock()
+	checks := r.checks
+	r.mu.Unlock()
+	for _, check := range checks {
+		if err := check(); err != nil {
+			return err
+		}
+	}
 	return nil
 }
 
-// CheckFiles returns ErrLost if an anchor or a required file is gone.
+// CheckFiles is CheckAnchors, and also returns ErrLost if a required file is gone.
 func (r *Root) CheckFiles() error {
-	if err := r.checkAnchors(); err != nil {
+	if err := r.CheckAnchors(); err != nil {
 		return err
 	}
 	r.mu.Lock()

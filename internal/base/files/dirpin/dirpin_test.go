@@ -17,17 +17,28 @@ func TestCheck(t *testing.T) {
 	fill := func(dir string) error { return os.WriteFile(filepath.Join(dir, LockName), nil, 0o600) }
 	empty := func(dir string) error { return os.Remove(filepath.Join(dir, LockName)) }
 	used := []step{create, fill}
+	identify := func(text string) step {
+		return func(dir string) error { return os.WriteFile(filepath.Join(dir, IdentityName), []byte(text), 0o600) }
+	}
+	setAside := func(dir string) error { return os.Remove(filepath.Join(dir, IdentityName)) }
+	own, other, damaged := identify(`{"instance":"0a"}`), identify(`{"instance":"0b"}`), identify("")
 	for name, c := range map[string]struct {
 		before, after []step
 		want          error
 	}{
-		"it is locked again":          {used, []step{fill}, nil},
-		"it gets its first lock":      {[]step{create}, []step{fill}, nil},
-		"it is moved":                 {used, []step{move}, dirfd.ErrMoved},
-		"it is swapped":               {used, []step{move, create, fill}, dirfd.ErrElsewhere},
-		"its contents are swapped":    {used, []step{empty, fill}, dirfd.ErrLost},
-		"it is deleted and made anew": {[]step{create}, []step{os.Remove, create}, dirfd.ErrElsewhere},
-		"it appears later":            {nil, used, os.ErrNotExist},
+		"it is locked again":            {used, []step{fill}, nil},
+		"it gets its first lock":        {[]step{create}, []step{fill}, nil},
+		"it is moved":                   {used, []step{move}, dirfd.ErrMoved},
+		"it is swapped":                 {used, []step{move, create, fill}, dirfd.ErrElsewhere},
+		"its contents are swapped":      {used, []step{empty, fill}, dirfd.ErrLost},
+		"it is deleted and made anew":   {[]step{create}, []step{os.Remove, create}, dirfd.ErrElsewhere},
+		"its node changes the identity": {[]step{create, own}, []step{identify(`{"instance":"0a","level":2}`)}, nil},
+		"its identity is set aside":     {[]step{create, own}, []step{setAside}, nil},
+		"its identity stays damaged":    {[]step{create, damaged}, nil, nil},
+		"a copy overwrites it":          {[]step{create, own}, []step{other}, ErrReplaced},
+		"a copy has begun":              {[]step{create, own}, []step{damaged}, ErrReplaced},
+		"a copy overwrites the damage":  {[]step{create, damaged}, []step{other}, ErrReplaced},
+		"it appears later":              {nil, used, os.ErrNotExist},
 	} {
 		t.Run(name, func(t *testing.T) {
 			dir := filepath.Join(t.TempDir(), "data")
