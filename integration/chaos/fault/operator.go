@@ -24,6 +24,7 @@ var operatorKinds = []*Kind{
 	move(earlyCopyName, earlyCopy),
 	move("clone", clone),
 	move("swap-volumes", swapVolumes),
+	move("overwrite-volume", overwriteVolume),
 	move("rejoin", rejoin),
 	move("comeback", comeback),
 	move("resize", resize),

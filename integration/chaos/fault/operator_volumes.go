@@ -138,6 +138,37 @@ func swapVolumes(_ context.Context, f *Fault) (string, error) {
 	return ids(pair), swap()
 }
 
+// overwriteVolume copies an earlier directory of any node over that of a running one, which must stay alive and leave
+// the cluster. It is frozen meanwhile, so that it finds the copy complete. In the end it starts with an empty one.
+func overwriteVolume(ctx context.Context, f *Fault) (string, error) {
+	n, source := f.c.shuffled(f.r)[0], f.c.shuffled(f.r)[0]
+	what := n.ID + " with a copy of " + source.ID
+	saved := filepath.Join(f.c.o.Dir, source.ID+".copy")
+	defer os.RemoveAll(saved)
+	if err := source.copyTo(saved); err != nil {
+		return what, err
+	}
+	copied := committedIn(saved)
+	err := await(ctx, AwaitTimeout, n.ID+" differs from the copy", func() bool { return committedIn(n.dir) != copied })
+	if err != nil {
+		return what, err
+	}
+	f.onEnd(func() error { return errors.Join(n.wipe(), n.restart()) })
+	if err := n.Pause(); err != nil {
+		return what, err
+	}
+	if err := errors.Join(copyDir(saved+"/.", n.dir), n.Continue()); err != nil {
+		return what, err
+	}
+	return what, n.awaitDisplaced(ctx)
+}
+
+// committedIn returns the file in which a data directory saves its commit index.
+func committedIn(dir string) string {
+	data, _ := os.ReadFile(filepath.Join(dir, "committed")) // A new directory has none.
+	return string(data)
+}
+
 // rejoin restarts a node with --rejoin, which must replace damaged data and leave intact data alone.
 func rejoin(ctx context.Context, f *Fault) (string, error) {
 	n := f.c.shuffled(f.r)[0]

@@ -60,6 +60,7 @@ var moves = []move{
 	{name: "unmount-running", make: (*world).unmountRunning, roles: theFirst},
 	{name: "swap-running", make: (*world).swapRunning, roles: both},
 	{name: "delete-running", make: (*world).deleteRunning, roles: both},
+	{name: "overwrite-running", make: (*world).overwriteRunning, roles: both},
 	{name: "delete-all-running", make: (*world).deleteAllRunning, roles: theFirst},
 	{name: "fill-disk", make: (*world).fillDisk, roles: both},
 	{name: "fill-all-disks", make: (*world).fillAllDisks, roles: theFirst},

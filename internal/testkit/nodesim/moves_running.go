@@ -8,6 +8,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/cluster/storage"
+	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 	"github.com/redoubtdb/redoubt/internal/tools/clusteradmin"
 )
 
@@ -94,15 +95,21 @@ func (w *world) swapRunning(m *machine) {
 // deleteDirectories deletes the data directories of running nodes, or only what is in them, and returns when the nodes
 // must have noticed. The writes that they acknowledge until then may be in no file.
 func (w *world) deleteDirectories(machines ...*machine) {
-	began, onlyContents := time.Now(), w.random.IntN(2) == 0
+	onlyContents := w.random.IntN(2) == 0
+	w.destroyDirectories("deleted", func(m *machine) { w.deleteVolume(m.volume, onlyContents) }, machines...)
+}
+
+// destroyDirectories is deleteDirectories for any way to destroy them. The next start finds an empty directory.
+func (w *world) destroyDirectories(how string, destroy func(*machine), machines ...*machine) {
+	began := time.Now()
 	for _, m := range machines {
 		w.whileRunning(m, func(p *process) {
 			w.destroyLocked(func() {
-				w.deleteVolume(m.volume, onlyContents)
+				destroy(m)
 				m.volume = w.newVolume()
 			})
 			p.deleted = true
-			w.addFaultLocked(m, "runs in a directory that was deleted", noticeDirectory, func() bool { return m.process == p })
+			w.addFaultLocked(m, "runs in a directory that was "+how, noticeDirectory, func() bool { return m.process == p })
 		})
 	}
 	time.Sleep(noticeDirectory)
@@ -117,6 +124,22 @@ func (w *world) deleteDirectories(machines ...*machine) {
 
 func (w *world) deleteRunning(m *machine) {
 	w.deleteDirectories(m)
+	w.endure(m.shard)
+	w.stop(m)
+	w.start(m)
+}
+
+// overwriteRunning copies an earlier volume of any node over the files of a running one, as an operator does who
+// restores it without stopping the node. The operator then follows the manual, and empties the directory.
+func (w *world) overwriteRunning(m *machine) {
+	source := m.shard.main[w.random.IntN(len(m.shard.main))]
+	w.destroyDirectories("overwritten", func(m *machine) {
+		if len(source.earlier) == 0 || !source.earlier[0].differsFrom(m.volume) {
+			w.deleteVolume(m.volume, true) // The node could not tell the copy from its own files.
+			return
+		}
+		w.must(testenv.CopyOver(source.earlier[0].path, m.volume.path))
+	}, m)
 	w.endure(m.shard)
 	w.stop(m)
 	w.start(m)

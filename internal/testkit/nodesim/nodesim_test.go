@@ -116,6 +116,7 @@ func TestFaultsFound(t *testing.T) {
 		"a takeover loses the keys of a move":               "shard-sites/false/takeover-after-move:standby/false/0/false/1/1",
 
 		"a volume that is mounted late is written to":       "grown/false/mount-late:follower/false/0/false/1/1",
+		"overwritten directories acknowledge writes":        "chart/false/overwrite-running:first/false/0/false/1/1",
 		"deleted directories acknowledge writes":            "chart/false/delete-all-running:first/false/0/false/1/1",
 		"an empty node forgets that it was called":          "package/false/recover-beside-empty:follower/false/0/false/1/40",
 		"a leftover rejoin stops a serving majority":        "grown/false/recover-cut-off-again:first/false/0/false/1/1",

@@ -99,6 +99,24 @@ func (v *volume) identity() (id storage.Identity) {
 	return id
 }
 
+// committed is 0 if the volume's node has not saved a commit index.
+func (v *volume) committed() uint64 {
+	view, err := storage.OpenLiveView(v.path)
+	if err != nil {
+		return 0
+	}
+	return view.Committed()
+}
+
+// differsFrom reports whether v is another node's volume, or has come less far or further than other.
+func (v *volume) differsFrom(other *volume) bool {
+	instance, committed := v.identity().Instance, v.committed()
+	if instance != other.identity().Instance {
+		return instance != ""
+	}
+	return committed != 0 && other.committed() != 0 && committed != other.committed()
+}
+
 // keyPattern matches the keys of the clients, which snapshots and log entries hold uncompressed.
 var keyPattern = regexp.MustCompile(`w:\d{5}`)
 
