@@ -2,15 +2,20 @@ package server
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"maps"
 	"os"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/internal/base/files/dirfd"
 	"github.com/redoubtdb/redoubt/internal/base/files/dirpin"
+	"github.com/redoubtdb/redoubt/internal/clusterclient"
+	"github.com/redoubtdb/redoubt/internal/clusterclient/agreement"
 	"github.com/redoubtdb/redoubt/internal/node/join"
 	"github.com/redoubtdb/redoubt/internal/node/takeover"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
@@ -64,4 +69,29 @@ func TestFilesThatAreOverwrittenWhileTheNodeStopsAreLeftAlone(t *testing.T) {
 			}
 		})
 	}
+}
+
+// leaderless is a node that has never heard of a leader.
+type leaderless struct{}
+
+func (leaderless) LinkUp() (bool, time.Duration) { return false, 0 }
+
+func TestRecoveryThatFindsAnEarlierCopyDoesNotRestartOnIt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		dir, earlier := t.TempDir(), t.TempDir()
+		s, err := startAlone(t, dir)
+		testenv.Must(t, err)
+		defer time.Sleep(time.Minute) // Some goroutines end at their next timer.
+		synctest.Wait()
+		testenv.Must(t, testenv.CopyOver(dir, earlier))
+		time.Sleep(10 * time.Second) // The node elects itself, which adds entries.
+		own := s.dir.Identity().ClusterID
+		plan, _ := json.Marshal(agreement.Takeover{From: own, To: cluster.NextGeneration(own, time.Now(), 0, 0), Term: 9})
+		order, err := s.takeover.Admin(leaderless{}, clusterclient.OpTakeOver, []string{string(plan)})
+		testenv.Must(t, err)
+		putBackOnceClosed := sync.OnceValue(func() error { return testenv.CopyOver(earlier, dir) })
+		if err := s.restartFor(order, putBackOnceClosed); !errors.Is(err, dirpin.ErrReplaced) {
+			t.Errorf("the node ends with: %v", err)
+		}
+	})
 }

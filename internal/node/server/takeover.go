@@ -1,10 +1,13 @@
 package server
 
 import (
+	"errors"
 	"fmt"
 	"time"
 
 	"github.com/redoubtdb/redoubt/cluster/storage"
+	"github.com/redoubtdb/redoubt/internal/base/files/dirfd"
+	"github.com/redoubtdb/redoubt/internal/base/files/dirpin"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
 	"github.com/redoubtdb/redoubt/internal/node/takeover"
 )
@@ -43,7 +46,7 @@ func (s *server) readFilesBack() {
 var errOldCopyTookOver = fmt.Errorf("%w without old-copy", ErrRestart)
 
 // restartFor stops the node, executes an order, and returns ErrRestart. After a failed order the node starts all the
-// same, because its data may be the only copy. It does neither once checkDir fails.
+// same, because its data may be the only copy. It does neither on files that have replaced its own.
 func (s *server) restartFor(order *takeover.Order, checkDir func() error) error {
 	s.log.Warn(order.Error())
 	id := s.dir.Identity()
@@ -56,8 +59,8 @@ func (s *server) restartFor(order *takeover.Order, checkDir func() error) error 
 			NodeID: id.NodeID, LogStore: id.LogStore, Logger: s.log,
 		}, time.Now())
 	}
-	if replaced := checkDir(); replaced != nil {
-		return replaced
+	if errors.Is(err, dirpin.ErrReplaced) || errors.Is(err, dirfd.ErrLost) {
+		return err
 	}
 	if err != nil {
 		s.log.Error("the recovery of this node has failed", "err", err)

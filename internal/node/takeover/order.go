@@ -15,6 +15,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/storage"
 	"github.com/redoubtdb/redoubt/internal/archive"
 	"github.com/redoubtdb/redoubt/internal/base/contract/serverid"
+	"github.com/redoubtdb/redoubt/internal/base/files/dirpin"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
 	"github.com/redoubtdb/redoubt/internal/clusterclient/agreement"
 )
@@ -46,7 +47,7 @@ func (o *Order) Execute(opts storage.Options, now time.Time) (err error) {
 		return errors.New("the node has received entries since the recovery was planned")
 	}
 	if last.Compare(o.held) < 0 { // The new cluster would lack acknowledged writes.
-		return errors.New("the node's log is shorter than when the recovery was planned: was it put back from a copy?")
+		return dirpin.Refusal(errors.New("the node's log is shorter than when the recovery was planned"))
 	}
 	term, err := d.Stable().GetUint64(termKey)
 	if err != nil {

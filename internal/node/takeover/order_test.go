@@ -14,6 +14,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/storage"
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/internal/archive"
+	"github.com/redoubtdb/redoubt/internal/base/files/dirpin"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
@@ -160,5 +161,5 @@ func TestSurvivorThatWasPutBackDoesNotTakeOver(t *testing.T) {
 	testenv.Must(t, err)
 	testenv.Must(t, d.Close())
 	testenv.Must(t, testenv.CopyOver(earlier, opts.Path))
-	testenv.Contains(t, fmt.Sprint(o.Execute(opts, time.Now())), "put back from a copy")
+	testenv.Contains(t, fmt.Sprint(o.Execute(opts, time.Now())), "log is shorter", dirpin.ErrReplaced.Error())
 }
