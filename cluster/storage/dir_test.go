@@ -212,10 +212,13 @@ func TestCrashLeftovers(t *testing.T) {
 		testenv.Must(t, os.WriteFile(filepath.Join(o.Path, lockName), []byte("1\n"), 0o600))
 		d := mustOpen(t, o)
 		mustClose(t, d)
+		snapshot := filepath.Join(o.Path, snapshotsName, "00000000000000000007-00000000000000000002-000000"+tmpSuffix)
 		for _, name := range []string{stableName, markName, logName} {
 			testenv.Must(t, os.RemoveAll(filepath.Join(o.Path, name)))
-			testenv.Must(t, os.WriteFile(filepath.Join(o.Path, "x"+tmpSuffix), []byte("half"), 0o600))
-			testenv.Must(t, os.Mkdir(filepath.Join(o.Path, snapshotsName, "x"+tmpSuffix), 0o700))
+			for _, half := range []string{bookName, scratchPrefix + "x"} {
+				testenv.WriteFile(t, filepath.Join(o.Path, half+tmpSuffix), "half")
+			}
+			testenv.Must(t, os.Mkdir(snapshot, 0o700))
 			mustClose(t, mustOpen(t, o))
 		}
 		for _, p := range files(t, o.Path) {
@@ -223,7 +226,7 @@ func TestCrashLeftovers(t *testing.T) {
 				t.Errorf("left over: %s", p)
 			}
 		}
-		if _, err := os.Stat(filepath.Join(o.Path, snapshotsName, "x"+tmpSuffix)); !errors.Is(err, fs.ErrNotExist) {
+		if _, err := os.Stat(snapshot); !errors.Is(err, fs.ErrNotExist) {
 			t.Error("a temporary snapshot is left over")
 		}
 	})

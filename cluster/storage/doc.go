@@ -16,8 +16,10 @@
 //	DIR/cache/          files that only save time; may be missing or damaged
 //	DIR/snapshots/      one directory per snapshot: "meta" (checksummed) and "state" (the state machine's bytes)
 //	DIR/damaged/        the last damaged snapshot and file of the log, for inspection (optional)
-//	DIR/before-rejoin/  the previous contents, kept until a rejoining node has the cluster's data
+//	DIR/before-rejoin/  the previous files, kept until a rejoining node has the cluster's data
 //	DIR/lost-writes-*/  the same, if they hold committed entries that the cluster has lost; never removed
+//
+// Any other file is the operator's, and stays where it is (own_files.go).
 //
 // A checksummed file consists of the line "redoubt KIND VERSION CRC32C" followed by JSON.
 //

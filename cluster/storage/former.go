@@ -28,9 +28,9 @@ const (
 
 func isKept(name string) bool { return strings.HasPrefix(name, keptPrefix) }
 
-// Quarantine turns the contents of an unused data directory into former data, so that it opens as a new one. The files
-// in others (Options.IgnoredFiles) stay. It deletes nothing. The log moves first and the identity last, so their
-// locations show whether an interrupted call had begun, and whether it had finished.
+// Quarantine turns the node's files in an unused data directory into former data, so that it opens as a new one. All
+// other files stay, as do those in others (Options.IgnoredFiles). It deletes nothing. The log moves first and the
+// identity last, so their locations show whether an interrupted call had begun, and whether it had finished.
 func Quarantine(path string, others ...string) error { return QuarantineIf(anyPath, path, others...) }
 
 // QuarantineIf is Quarantine, but goes on only while check returns nil. See Options.CheckPath.
@@ -63,11 +63,11 @@ func QuarantineIf(check func() error, path string, others ...string) (err error)
 	}
 	var first, rest, last []string
 	for _, e := range entries {
-		if isOther(path, e.Name(), others) || isKept(e.Name()) {
+		if !isOwn(e.Name()) || isOther(path, e.Name(), others) {
 			continue
 		}
 		switch e.Name() {
-		case lockName, formerName, "lost+found":
+		case lockName:
 		case logName:
 			first = append(first, e.Name())
 		case identityName:
@@ -194,8 +194,12 @@ func (f Former) Keep(instance, why string) (Former, error) {
 	return kept, renameDurably(f.folder(), kept.folder())
 }
 
-// Delete deletes the folder. It is renamed first, so that a crash leaves nothing that could pass for damaged data.
+// Delete deletes the folder, except for files that no node has written, which return to the data directory. The folder
+// is renamed first, so that a crash leaves nothing that could pass for damaged data.
 func (f Former) Delete() error {
+	if err := returnOthers(f.folder()); err != nil {
+		return err
+	}
 	deleting := f.folder().Dir().Join(deletingName)
 	if err := deleting.RemoveAll(); err != nil {
 		return err

@@ -97,12 +97,13 @@ func newIdentity(path dirfd.Path, o Options) (Identity, error) {
 }
 
 // checkForeign refuses a directory that has files but no identity. It runs before locking, so that no lock file is left
-// in an unrelated directory.
+// in an unrelated directory. Former data show that it is not unrelated, so the operator's files may be beside them.
 func checkForeign(dir dirfd.Path, others []string) error {
 	entries, err := dir.ReadDir()
 	if err != nil {
 		return err
 	}
+	startsOver := dir.Join(formerName).Exists()
 	foreign := ""
 	for _, e := range entries {
 		switch name := e.Name(); name {
@@ -110,7 +111,8 @@ func checkForeign(dir dirfd.Path, others []string) error {
 			return nil
 		case lockName, formerName, "lost+found":
 		default:
-			if !strings.HasPrefix(name, identityName+tmpSuffix) && !isKept(name) && !isOther(dir.String(), name, others) {
+			tolerated := isKept(name) || isOther(dir.String(), name, others) || startsOver && !isOwn(name)
+			if !tolerated && !strings.HasPrefix(name, identityName+tmpSuffix) {
 				foreign = name
 			}
 		}

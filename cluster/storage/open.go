@@ -80,7 +80,7 @@ func (d *Dir) open() error {
 	if err := syncPath(d.root.Path()); err != nil {
 		return err
 	}
-	if err := removeTemporary(d.root.Path()); err != nil {
+	if err := removeTemporary(d.root.Path(), isOwn); err != nil {
 		return err
 	}
 	d.guard.progress.step(d.File(identityName))
@@ -108,13 +108,13 @@ func (d *Dir) open() error {
 }
 
 // removeTemporary removes the files left by atomic writes that a crash interrupted.
-func removeTemporary(dir dirfd.Path) error {
+func removeTemporary(dir dirfd.Path, own func(name string) bool) error {
 	entries, err := dir.ReadDir()
 	if err != nil {
 		return err
 	}
 	for _, e := range entries {
-		if e.Type().IsRegular() && strings.HasSuffix(e.Name(), tmpSuffix) {
+		if e.Type().IsRegular() && strings.HasSuffix(e.Name(), tmpSuffix) && own(e.Name()) {
 			if err := dir.Join(e.Name()).Remove(); err != nil {
 				return err
 			}
@@ -176,7 +176,7 @@ func (d *Dir) openLog(snap snapshotPoint) error {
 	if err := dir.Anchor(); err != nil {
 		return err
 	}
-	if err := removeTemporary(dir); err != nil {
+	if err := removeTemporary(dir, isOwnInLog); err != nil {
 		return err
 	}
 	s := &logStore{guard: d.guard, path: dir, flush: func() error { return nil }, setRawAsync: func(bool) {}}

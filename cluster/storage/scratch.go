@@ -7,6 +7,8 @@ import (
 	"os"
 )
 
+const scratchPrefix = "scratch-"
+
 // ScratchFile is the same type as fsm.ScratchFile.
 type ScratchFile = interface {
 	io.ReaderAt
@@ -16,7 +18,7 @@ type ScratchFile = interface {
 // Scratch creates a file without a name in the directory. Its space is freed when it is garbage collected or the
 // process ends. It is never synced, and its errors do not fail the directory.
 func (d *Dir) Scratch() (ScratchFile, error) {
-	path := d.File("scratch-" + rand.Text() + tmpSuffix) // Open removes it after a crash at this point.
+	path := d.File(scratchPrefix + rand.Text() + tmpSuffix) // Open removes it after a crash at this point.
 	f, err := path.OpenFile(os.O_CREATE|os.O_EXCL|os.O_RDWR, 0o600)
 	if err != nil {
 		return nil, err

@@ -78,7 +78,7 @@ func openSnapshots(dir dirfd.Path, o Options, g *guard) (*snapshotStore, snapsho
 		return nil, snapshotPoint{}, err
 	}
 	for _, e := range entries {
-		if strings.HasSuffix(e.Name(), tmpSuffix) {
+		if strings.HasSuffix(e.Name(), tmpSuffix) && isOwnInSnapshots(e.Name()) {
 			s.logger.Info("snapshot: removing an incomplete snapshot left by a crash", "name", e.Name())
 			s.discardLocked(s.dir.Join(e.Name()))
 		}
