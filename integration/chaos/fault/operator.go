@@ -201,6 +201,9 @@ func comeback(ctx context.Context, f *Fault) (string, error) {
 	if err := f.c.awaitVoters(ctx); err != nil {
 		return what, err
 	}
+	if err := f.leaveNotes(n); err != nil {
+		return what, err
+	}
 	if !running {
 		n.Kill9()
 	}

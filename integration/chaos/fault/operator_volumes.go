@@ -169,11 +169,21 @@ func committedIn(dir string) string {
 	return string(data)
 }
 
+// leaveNotes puts a file of the operator's into a data directory. It must still be there when the fault ends.
+func (f *Fault) leaveNotes(n *Node) error {
+	notes := filepath.Join(n.dir, "notes.tmp")
+	f.onEnd(func() error { return finding(os.Remove(notes)) })
+	return errors.Join(os.WriteFile(notes, nil, 0o600), tool("sync", "-f", notes))
+}
+
 // rejoin restarts a node with --rejoin, which must replace damaged data and leave intact data alone.
 func rejoin(ctx context.Context, f *Fault) (string, error) {
 	n := f.c.shuffled(f.r)[0]
 	what := n.ID + " with intact data"
 	n.Kill9()
+	if err := f.leaveNotes(n); err != nil {
+		return what, err
+	}
 	if file := []string{"", "stable.db", "log/meta"}[f.r.IntN(3)]; file != "" {
 		what = n.ID + " with a damaged " + file
 		if err := os.WriteFile(filepath.Join(n.dir, file), []byte("damaged"), 0o600); err != nil {

@@ -197,6 +197,9 @@ func (w *world) bury(m *machine, p *process, cause error) {
 		if p.newcomerDigest != "" && p.newcomerDigest != m.volume.digest() {
 			w.violatef("changed another directory: %s has written into the one that was mounted while it ran", m)
 		}
+		if _, err := os.Stat(m.volume.notesPath()); m.volume.hasNotes && err != nil {
+			w.violatef("took the operator's file: %s has moved or deleted it", m)
+		}
 		if p.volume != m.volume && !p.deleted {
 			p.volume.path = w.copyOf(p.volume).path
 		}

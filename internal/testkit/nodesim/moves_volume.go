@@ -215,13 +215,16 @@ func swap(withNames bool) func(*world, *machine) {
 	}
 }
 
-// damageAndRejoin damages the file with a node's term and vote, and restarts the node with --rejoin.
+// damageAndRejoin damages the file with a node's term and vote, and restarts the node with --rejoin. The operator
+// leaves a file of notes in the directory.
 func (w *world) damageAndRejoin(m *machine) {
 	w.kill(m)
 	w.stopTheWorld(func() {
 		if m.volume.identity().HasState {
 			w.must(os.WriteFile(filepath.Join(m.volume.path, "stable.db"), []byte("damaged"), 0o600))
 			m.volume.rewound = true
+			w.must(os.WriteFile(m.volume.notesPath(), nil, 0o600))
+			m.volume.hasNotes = true
 		}
 	})
 	w.set("rejoin", "yes", m)

@@ -24,6 +24,8 @@ type volume struct {
 	flagged bool
 	// damaged is set if a byte was changed. The node may have replaced that file since.
 	damaged bool
+	// hasNotes is set if the operator keeps a file at notesPath.
+	hasNotes bool
 	// calls counts the moments at which a cluster was calling the node while it was empty.
 	calls int
 	// reminders counts the moments in a row at which the node led alone while a member that it has forgotten called it.
@@ -31,6 +33,8 @@ type volume struct {
 	// withdrawnFrom is the cluster in which the node has found out that it is an old copy.
 	withdrawnFrom string
 }
+
+func (v *volume) notesPath() string { return filepath.Join(v.path, "notes.tmp") }
 
 func (w *world) newPath() string { return filepath.Join(w.root, fmt.Sprint(w.volumesMade.Add(1))) }
 
