@@ -289,7 +289,6 @@ func measure(t *testing.T, c measuredCase, s shape) {
 	refused, failure := prepare(t, c, s).run(room, peakOf)
 	t.Logf("takes %s; with room for %s it takes %s and fails with %.3q", mib(peak), mib(room), mib(refused), failure)
 	switch {
-	case refused <= scaled(room, peakFactor*0.9) && failure == "": // The first measurement has caught garbage.
 	case !strings.HasPrefix(failure, "OOM"):
 		t.Errorf("takes %s beside data of %s, but is not refused with room for %s", mib(peak), mib(data), mib(room))
 	case refused > scaled(room, 1):
