@@ -46,7 +46,7 @@ func (n *Node) saveClusterID() {
 	}
 	c := n.machine.Cluster()
 	// A recovery begins a new term. So once the current term is applied, a later generation is a rival cluster.
-	mayChange := c.LeadTerm != n.raft.CurrentTerm() && n.generations.Superseded(c.ID)
+	mayChange := c.LeadTerm != n.raft.CurrentTerm() && n.generations.MayBeReplaced(c.ID)
 	if c.ID == "" || mayChange {
 		return
 	}

@@ -41,7 +41,7 @@ type raftParts struct {
 
 // newRaftParts must run before Raft starts, whose goroutines use the parts at once. No constructor calls its host or
 // reads the view.
-func (n *Node) newRaftParts() {
+func (n *Node) newRaftParts(hasState bool) {
 	c, h := &n.cfg, raftHost{n}
 	n.voter = election.New(election.Config{
 		Reload: n.reloadRaft, WriteTimeout: c.WriteTimeout,
@@ -62,7 +62,7 @@ func (n *Node) newRaftParts() {
 	})
 	n.generations = generation.NewTracker(generation.Config{
 		Profile: c.Profile, NotSuccessor: c.NotSuccessor, SaveNotSuccessor: c.SaveNotSuccessor, YieldsTo: c.Directory.YieldsTo,
-		Life: n.life, Clock: c.Clock, Logger: n.log,
+		Resumed: hasState, Life: n.life, Clock: c.Clock, Logger: n.log,
 	}, h)
 	n.transfers = transfer.New(transfer.Config{
 		ID: c.NodeID, Profile: c.Profile, Member: n.machine.Member, TransferTo: h.transferTo,

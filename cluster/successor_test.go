@@ -108,6 +108,37 @@ func TestRecoveriesOfOneGenerationAreRivals(t *testing.T) {
 	})
 }
 
+// A new member of a recovered cluster may get a snapshot from before the recovery, and be killed before it has the
+// entries that follow. The snapshot then names a cluster that the member was never in.
+func TestRestartedNewMemberTakesNoClusterIDFromAnOldSnapshot(t *testing.T) {
+	runCluster(t, 3, simtest.Options{Expected: twoHistories, Tune: smallLogs}, func(t testing.TB, s *simtest.Sim) {
+		survivor, newcomer := s.Member("n1"), s.Member("n2")
+		fill(s, "k", 500)
+		s.WaitFor("a snapshot", time.Minute, func() bool {
+			snapshots, _ := newcomer.Disk().Snapshots().List()
+			return len(snapshots) > 0
+		})
+		time.Sleep(time.Second)
+		for _, m := range s.Members() {
+			m.Crash()
+		}
+		recoverFrom(s, survivor)
+		// The newcomer's disk is as the kill would have left it. It has heard of the new term, and has no cluster ID.
+		term, err := survivor.Disk().Stable().GetUint64([]byte("CurrentTerm"))
+		d := newcomer.Disk()
+		testenv.Must(t, errors.Join(err, d.Stable().SetUint64([]byte("CurrentTerm"), term), d.SetClusterID("")))
+		isolate(s, newcomer)
+		newcomer.Start()
+		time.Sleep(5 * time.Second)
+		if id := d.ClusterID(); id != "" {
+			t.Fatalf("it has taken the ID %s from its snapshot", id)
+		}
+		s.Net.Heal()
+		s.Admit(newcomer)
+		s.WaitFor("it to store its cluster's ID", 30*time.Second, func() bool { return d.ClusterID() == survivor.Disk().ClusterID() })
+	})
+}
+
 // A member without a cluster ID would accept the nodes of every cluster.
 func TestNewMemberLearnsItsClusterBesideARival(t *testing.T) {
 	runCluster(t, 3, simtest.Options{}, func(t testing.TB, s *simtest.Sim) {

@@ -25,6 +25,8 @@ type Host interface {
 // Config configures a Tracker.
 type Config struct {
 	Profile api.Profile
+	// Resumed is set if the node had state when it started.
+	Resumed bool
 	// NotSuccessor and the optional SaveNotSuccessor are those of cluster.Config.
 	NotSuccessor     string
 	SaveNotSuccessor func(id string) error
@@ -99,6 +101,10 @@ func (t *Tracker) Superseded(id string) bool {
 	seen := t.newestClusterSeen.Load()
 	return seen != nil && Supersedes(*seen, id)
 }
+
+// MayBeReplaced reports whether later entries may replace a cluster ID from the log. A node that began empty has met
+// the leader that sent it. One that has resumed may have it from a snapshot, and meet that leader only later.
+func (t *Tracker) MayBeReplaced(id string) bool { return t.cfg.Resumed || t.Superseded(id) }
 
 // Reject returns the error for a peer of another cluster or generation.
 func (t *Tracker) Reject(peer transport.Identity, own string) error {

@@ -156,6 +156,16 @@ func TestNewestGenerationIsRememberedInAnyOrder(t *testing.T) {
 	}
 }
 
+func TestOnlyANodeThatBeganEmptyTrustsItsFirstClusterID(t *testing.T) {
+	for _, resumed := range []bool{false, true} {
+		tracker := NewTracker(Config{Resumed: resumed}, nil)
+		tracker.Observe("c1.2.5")
+		if !tracker.MayBeReplaced("c1") || tracker.MayBeReplaced("c1.2.5") != resumed {
+			t.Errorf("it is wrong for a node that has resumed: %t", resumed)
+		}
+	}
+}
+
 func TestRivalIsNamedWhileItCalls(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newMember(t, 0)
