@@ -42,7 +42,7 @@ func TestRemovedNodeSendsItsUsersOn(t *testing.T) {
 	removed.await("it knows of its removal", func() bool { return strings.Contains(removed.ask("INFO", "raft"), "raft_state:removed") })
 
 	runCluster(t, "check", "--patience", "1m", "--addr", removed.resp+","+member.resp)
-	runClusterFails(t, "was removed from its cluster", "check", "--addr", removed.resp)
+	runClusterFails(t, "was removed from its cluster or is still joining it", "check", "--addr", removed.resp)
 	file := filepath.Join(t.TempDir(), "backup.rdb")
 	if _, stderr, _ := run(t, "backup", "-o", file, "--addr", removed.resp); !strings.Contains(stderr, "was removed") {
 		t.Errorf("a backup of the removed node says %q", stderr)

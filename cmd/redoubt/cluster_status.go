@@ -76,7 +76,9 @@ func printStatus(w io.Writer, st *cluster.ClusterStatus) error {
 		return terminal.PrintText(w, "node %s is not in a cluster yet\n", st.NodeID)
 	}
 	if _, in := st.Member(st.NodeID); !in && st.NodeID != "" {
-		err := terminal.PrintText(w, "node %s was removed from this cluster, so this view is out of date; to rejoin, empty its data directory and restart it\n\n", st.NodeID)
+		// A node that joins is not listed either, until its copy of the log has come that far.
+		err := terminal.PrintText(w, "node %s was removed from this cluster or is still joining it, so this view is out of date; "+
+			"only if it was removed, empty its data directory and restart it to rejoin\n\n", st.NodeID)
 		if err != nil {
 			return err
 		}

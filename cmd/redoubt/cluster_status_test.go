@@ -66,7 +66,7 @@ func TestHostileText(t *testing.T) {
 func TestStatusShowsRemovalAndImport(t *testing.T) {
 	var b bytes.Buffer
 	st := &cluster.ClusterStatus{NodeID: "n3", ClusterID: "c1", Members: []cluster.MemberStatus{{ID: "n1"}}}
-	if err := printStatus(&b, st); err != nil || !strings.HasPrefix(b.String(), "node n3 was removed from this cluster") {
+	if err := printStatus(&b, st); err != nil || !strings.HasPrefix(b.String(), "node n3 was removed from this cluster or is still joining it") {
 		t.Errorf("%q, %v", &b, err)
 	}
 	role := "slave"

@@ -140,8 +140,8 @@ func ImportText(ctx context.Context, a *clusterclient.Admin, st *cluster.Cluster
 
 // judge names the nodes at fault before what follows from that for their shards.
 func (c Check) judge(o *Overview) error {
-	if wasRemoved(o.ClusterStatus) {
-		return fmt.Errorf("node %s was removed from its cluster; give the address of a member", o.NodeID)
+	if isOutsider(o.ClusterStatus) {
+		return fmt.Errorf("node %s was removed from its cluster or is still joining it; give the address of a member", o.NodeID)
 	}
 	shards := o.Shards
 	if !o.Sharded {
@@ -167,8 +167,9 @@ func (c Check) judge(o *Overview) error {
 	return joinReasons(reasons)
 }
 
-// wasRemoved reports whether a status is that of a node which has left its cluster.
-func wasRemoved(st *cluster.ClusterStatus) bool {
+// isOutsider reports whether a status is that of a node which has left its cluster, or has yet to copy the entry that
+// adds it.
+func isOutsider(st *cluster.ClusterStatus) bool {
 	if st == nil || st.NodeID == "" || len(st.Members) == 0 {
 		return false
 	}
