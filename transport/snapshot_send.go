@@ -15,7 +15,8 @@ import (
 // after a broken connection (docs/adr/0033). After an error the follower may or may not have installed the snapshot.
 func (r *RaftTransport) InstallSnapshot(id raft.ServerID, target raft.ServerAddress, args *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
 	out := &snapshotSender{
-		r: r, data: data, hello: installHello{Version: installVersion, Transfer: rand.Text(), Request: args},
+		r: r, to: id, data: data,
+		hello: installHello{Version: installVersion, Transfer: rand.Text(), Request: args},
 	}
 	out.changed.L = &out.mu
 	result, err := out.send(func() (*stream, error) {
@@ -36,6 +37,7 @@ func (r *RaftTransport) InstallSnapshot(id raft.ServerID, target raft.ServerAddr
 // snapshotSender sends one snapshot. The sending goroutine owns it, and shares the fields below mu with readAcks.
 type snapshotSender struct {
 	r     *RaftTransport
+	to    raft.ServerID
 	hello installHello
 	data  io.Reader
 	// window keeps up to installWindowBytes of the latest data for resending. It starts at offset hello.From.
@@ -48,7 +50,7 @@ type snapshotSender struct {
 	connErr error // why the current connection broke
 }
 
-// send sends the snapshot over as many connections as it takes.
+// send sends the snapshot over as many connections as it takes, unless the follower is removed.
 func (o *snapshotSender) send(dial func() (*stream, error)) (*installResult, error) {
 	connected, timeout := time.Now(), retryTimeout
 	for {
@@ -59,12 +61,13 @@ func (o *snapshotSender) send(dial func() (*stream, error)) (*installResult, err
 			connected, timeout = time.Now(), installResumeTimeout
 		}
 		var fatal *permanentError
+		_, member := o.r.lookup(o.to)
 		switch {
 		case err == nil:
 			return result, nil
 		case errors.As(err, &fatal):
 			return nil, fatal.err
-		case time.Since(connected) > timeout:
+		case !member, time.Since(connected) > timeout:
 			return nil, err
 		}
 		select {

@@ -88,6 +88,25 @@ func TestInstallResumes(t *testing.T) {
 	}
 }
 
+// Raft cannot stop replicating to a removed server while a snapshot is being offered to it.
+func TestInstallEndsWithTheFollowersRemoval(t *testing.T) {
+	t.Parallel()
+	_, a := raftNode(t, "a", nil)
+	_, b := raftNode(t, "b", nil)
+	var lookups atomic.Int64
+	// Another data directory answers in the member's place, and the member is removed after a few attempts.
+	a.SetRoster(func(raft.ServerID) (string, bool) { return "former", lookups.Add(1) < 6 })
+	data, req := snapshotOf(1)
+	ended := make(chan error, 1)
+	go func() {
+		ended <- a.InstallSnapshot("b", b.LocalAddr(), req, &raft.InstallSnapshotResponse{}, bytes.NewReader(data))
+	}()
+	testenv.Eventually(t, "the transfer ends", func() bool { return len(ended) > 0 })
+	if err := <-ended; !errors.Is(err, ErrOtherInstance) || lookups.Load() < 6 {
+		t.Errorf("after %d lookups: %v", lookups.Load(), err)
+	}
+}
+
 // While raft is not reading, neither side buffers more than one window.
 func TestInstallIsBounded(t *testing.T) {
 	begin := make(chan struct{})
