@@ -91,8 +91,8 @@ func removeCommand(a *clusterclient.Admin) *cobra.Command {
 		Use:   "remove ID",
 		Short: "Permanently remove a node from the cluster",
 		Long: `Permanently remove a node from the cluster, whether or not it is running. A leader transfers leadership
-first. The node's data is not touched; empty its data directory before it joins again. The command is refused
-if the remaining reachable voters would not form a majority.
+first. The node's data is not touched; empty its data directory before it joins again, and give it join and no
+bootstrap. The command is refused if the remaining reachable voters would not form a majority.
 
 A node with cluster-size joins again by itself unless it is stopped. So does one that is restarted with
 bootstrap-expect while the cluster has fewer members than that.`,

@@ -43,6 +43,9 @@ func TestRemovedNodeSendsItsUsersOn(t *testing.T) {
 
 	runCluster(t, "check", "--patience", "1m", "--addr", removed.resp+","+member.resp)
 	runClusterFails(t, "was removed from its cluster or is still joining it", "check", "--addr", removed.resp)
+	status, _, _ := run(t, "cluster", "status", "--addr", removed.resp)
+	testenv.Contains(t, status, "this view is out of date")
+	testenv.Contains(t, status, "empty its data directory; give it join and no bootstrap")
 	file := filepath.Join(t.TempDir(), "backup.rdb")
 	if _, stderr, _ := run(t, "backup", "-o", file, "--addr", removed.resp); !strings.Contains(stderr, "was removed") {
 		t.Errorf("a backup of the removed node says %q", stderr)

@@ -75,10 +75,9 @@ func printStatus(w io.Writer, st *cluster.ClusterStatus) error {
 	if len(st.Members) == 0 {
 		return terminal.PrintText(w, "node %s is not in a cluster yet\n", st.NodeID)
 	}
-	if _, in := st.Member(st.NodeID); !in && st.NodeID != "" {
-		// A node that joins is not listed either, until its copy of the log has come that far.
-		err := terminal.PrintText(w, "node %s was removed from this cluster or is still joining it, so this view is out of date; "+
-			"only if it was removed, empty its data directory and restart it to rejoin\n\n", st.NodeID)
+	if clusteradmin.IsOutsider(st) {
+		// Only the node knows which of the two holds, so the advice is among the problems that it reports.
+		err := terminal.PrintText(w, "node %s was removed from this cluster or is still joining it, so this view is out of date\n\n", st.NodeID)
 		if err != nil {
 			return err
 		}

@@ -140,7 +140,7 @@ func ImportText(ctx context.Context, a *clusterclient.Admin, st *cluster.Cluster
 
 // judge names the nodes at fault before what follows from that for their shards.
 func (c Check) judge(o *Overview) error {
-	if isOutsider(o.ClusterStatus) {
+	if IsOutsider(o.ClusterStatus) {
 		return fmt.Errorf("node %s was removed from its cluster or is still joining it; give the address of a member", o.NodeID)
 	}
 	shards := o.Shards
@@ -167,9 +167,9 @@ func (c Check) judge(o *Overview) error {
 	return joinReasons(reasons)
 }
 
-// isOutsider reports whether a status is that of a node which has left its cluster, or has yet to copy the entry that
+// IsOutsider reports whether a status is that of a node which has left its cluster, or has yet to copy the entry that
 // adds it.
-func isOutsider(st *cluster.ClusterStatus) bool {
+func IsOutsider(st *cluster.ClusterStatus) bool {
 	if st == nil || st.NodeID == "" || len(st.Members) == 0 {
 		return false
 	}

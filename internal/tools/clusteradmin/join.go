@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/cluster"
+	"github.com/redoubtdb/redoubt/internal/base/contract/finding"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
 	"github.com/redoubtdb/redoubt/internal/clusterclient/errcode"
 	"github.com/redoubtdb/redoubt/internal/clusterclient/retry"
@@ -75,7 +76,7 @@ func (j *Join) attempt(ctx context.Context) (Joined, error) {
 	}
 	if j.isRemoved(ctx) {
 		return Joined{}, fmt.Errorf("%s was removed from its cluster; empty its data directory and start it again "+
-			"before it joins one", j.name(own))
+			"before it joins one; %s", j.name(own), finding.NoBootstrap)
 	}
 	if len(own.Members) > 0 {
 		return j.confirm(own, targets)
@@ -236,7 +237,7 @@ func (j *Join) commonStatus(own *cluster.ClusterStatus, t target) (*cluster.Clus
 		return nil, fmt.Errorf("%s is in a cluster already, and the node at %s is in none", j.name(own), t.addr)
 	case idsKnown && own.ClusterID != t.status.ClusterID:
 		return nil, fmt.Errorf("%s is in a cluster already, which is not that of %s; to move the node, remove it "+
-			"there, empty its data directory and start it again", j.name(own), t.addr)
+			"there, empty its data directory and start it again; %s", j.name(own), t.addr, finding.NoBootstrap)
 	case !t.led():
 		return nil, clusterclient.NoLeaderError(t.status)
 	case !idsKnown || !listed: // The node itself completes a join that an election has interrupted.

@@ -29,6 +29,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/internal/members/addrbook"
 	"github.com/redoubtdb/redoubt/cluster/internal/peerrpc"
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/base/contract/finding"
 	"github.com/redoubtdb/redoubt/transport"
 )
 
@@ -276,5 +277,6 @@ type CopyError struct {
 // Error explains how to add the node properly.
 func (e *CopyError) Error() string {
 	return "this node is a copy of one that runs: " + e.Why +
-		"; to add it to the cluster start it with an empty data directory and a node id of its own"
+		"; to add it to the cluster start it with an empty data directory and a node id of its own; " +
+		finding.NoBootstrap
 }

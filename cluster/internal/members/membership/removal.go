@@ -2,6 +2,7 @@ package membership
 
 import (
 	"github.com/redoubtdb/redoubt/fsm"
+	"github.com/redoubtdb/redoubt/internal/base/contract/finding"
 	"github.com/redoubtdb/redoubt/transport"
 )
 
@@ -34,6 +35,7 @@ func (m *Manager) becomeRemoved() {
 	if m.removed.Swap(true) {
 		return
 	}
-	m.cfg.Logger.Warn("this node was removed from the cluster; empty its data directory before it joins one again")
+	m.cfg.Logger.Warn("this node was removed from the cluster; empty its data directory before it joins one again; " +
+		finding.NoBootstrap)
 	m.host.OnRemoved()
 }

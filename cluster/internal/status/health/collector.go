@@ -217,7 +217,7 @@ func (c *Collector) buildClusterStatus(
 	}
 	out.Quorum = api.CountVoters(servers)/2 + 1
 	slices.SortFunc(out.Members, func(a, b api.MemberStatus) int { return cmp.Compare(a.ID, b.ID) })
-	c.evaluateHealth(&out, answers)
+	c.evaluateHealth(&out, own.State, answers)
 	evaluateMisplaced(&out, answers)
 	evaluateArchive(&out, answers)
 	evaluateFeeds(&out, answers)

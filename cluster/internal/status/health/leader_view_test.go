@@ -73,3 +73,45 @@ func TestNoRecoveryIsAdvisedUnderALeader(t *testing.T) {
 		}
 	}
 }
+
+// n1 has no leader, and lists the members of another day. n2 leads, whether or not n1 reaches it.
+func TestNodeWithoutALeaderSpeaksOnlyForItself(t *testing.T) {
+	listed, unlisted := []string{"n1", "n2", "n3"}, []string{"n2", "n3"}
+	for name, c := range map[string]struct {
+		state   string
+		voters  []string
+		cutOff  bool
+		problem string
+	}{
+		"removed":                {"removed", unlisted, false, "node n1 was removed"},
+		"removed while down":     {"removed", listed, false, "node n1 was removed"},
+		"removed and cut off":    {"removed", listed, true, "node n1 was removed"},
+		"joining":                {"joining", unlisted, false, "node n1 is still joining"},
+		"joining as a successor": {"joining", listed, false, "node n1 is still joining"},
+		"joining and cut off":    {"joining", listed, true, "node n1 is still joining"},
+		"a member":               {"follower", listed, false, "node n1 knows no leader, but n2 says that it leads"},
+	} {
+		nodes := cluster{"n1": {ID: "n1", State: c.state, AppliedIndex: 5, StillMillis: 60_000}}
+		if !c.cutOff {
+			nodes["n2"] = api.NodeStatus{ID: "n2", State: "leader", LeaderID: "n2", AppliedIndex: 9}
+			nodes["n3"] = api.NodeStatus{ID: "n3", State: "follower", LeaderID: "n2", AppliedIndex: 9}
+		}
+		r := &parttest.Raft{Servers: parttest.Voters(c.voters...)}
+		st := New(Config{
+			SavedRespAddr: func(id string) string { return id + ":6379" },
+			ID:            "n1", Profile: parttest.Profile, Raft: r.View(), State: parttest.State{}, Probes: nodes,
+			RPC: r.Client("n1", parttest.Network(nodes.answer)), Life: parttest.Life(t), Clock: parttest.Clock{},
+		}, nodes).Collect(t.Context(), false)
+		if !only(st.Problems, c.problem) {
+			t.Errorf("%s: %q", name, st.Problems)
+			continue
+		}
+		removed := c.state == "removed"
+		if advised := strings.Contains(st.Problems[0], "no bootstrap"); advised != removed {
+			t.Errorf("%s: the advice is %q", name, st.Problems[0])
+		}
+		if own, _ := st.Member("n1"); removed && own.Stuck != nil {
+			t.Errorf("%s: %s", name, own.Stuck)
+		}
+	}
+}

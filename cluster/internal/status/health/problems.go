@@ -11,6 +11,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/internal/consensus/logclock"
 	"github.com/redoubtdb/redoubt/cluster/internal/consensus/probe"
 	"github.com/redoubtdb/redoubt/cluster/internal/writes/poison"
+	"github.com/redoubtdb/redoubt/internal/base/contract/finding"
 	"github.com/redoubtdb/redoubt/internal/base/text/terminal"
 )
 
@@ -27,7 +28,7 @@ const TwoVotersWarning = "two voting nodes keep two copies of the data, but whil
 const healthyLagMax = 4096
 
 // evaluateHealth describes the problems of the cluster and its members for the operator.
-func (c *Collector) evaluateHealth(out *api.ClusterStatus, answers []*api.NodeStatus) {
+func (c *Collector) evaluateHealth(out *api.ClusterStatus, ownState string, answers []*api.NodeStatus) {
 	clocks, newest := make(map[string]int64, len(answers)), uint32(c.cfg.Level)
 	logAhead := c.host.LogTimeAhead()
 	for _, a := range answers {
@@ -71,15 +72,23 @@ func (c *Collector) evaluateHealth(out *api.ClusterStatus, answers []*api.NodeSt
 	out.CanLose = max(0, keepingUp-out.Quorum)
 	report := func(format string, a ...any) { out.Problems = append(out.Problems, fmt.Sprintf(format, a...)) }
 	parkedLeader := func(m api.MemberStatus) bool { return m.ID == out.LeaderID && m.Parked != nil }
+	_, listed := out.Member(out.NodeID)
+	leading := slices.IndexFunc(out.Members, func(m api.MemberStatus) bool { return m.State == "leader" })
 	switch {
 	case voters == 0:
 		return // not in a cluster
+	case ownState == "removed":
+		report("node %s was removed, so ask a member. To bring it back, empty its data directory; %s", out.NodeID,
+			finding.NoBootstrap)
 	case up < out.Quorum && len(refusingMembers(out)) > 0:
 		report("node %s has no secret (masterauth) or certificate in common with members that run (%s), so the cluster "+
 			"may be serving without it: mend that as docs/operate/ROTATION.md says, and do not recover the cluster",
 			out.NodeID, strings.Join(refusingMembers(out), ", "))
 	case up < out.Quorum && outdated(out):
 		report("node %s is behind, so the members that it lists may be out of date: ask the leader", out.NodeID)
+	case ownState == "joining" && (!listed || up < out.Quorum || out.LeaderID == ""):
+		report("node %s is still joining, so the members that it lists may be out of date: ask another node",
+			out.NodeID)
 	case up < out.Quorum && c.ledBySilentVoters(out):
 		report("%d of %d voters answer node %s, but %s was leading a moment ago, which takes %d: ask again in a few "+
 			"seconds, and if this stays, check the connections between the nodes", up, voters, out.NodeID, out.LeaderID,
@@ -90,6 +99,8 @@ func (c *Collector) evaluateHealth(out *api.ClusterStatus, answers []*api.NodeSt
 	case slices.ContainsFunc(out.Members, parkedLeader):
 		report("the leader is parked, so nothing is served: run redoubt cluster %s or %s", poison.OpRetryEntry,
 			poison.OpVoidEntry)
+	case out.LeaderID == "" && leading >= 0:
+		report("node %s knows no leader, but %s says that it leads: ask that node", out.NodeID, out.Members[leading].ID)
 	case out.LeaderID == "":
 		report("there is no leader at the moment")
 	case keepingUp < out.Quorum:

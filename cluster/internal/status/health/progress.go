@@ -20,7 +20,8 @@ func answerOf(id string, answers []*api.NodeStatus) *api.NodeStatus {
 func (c *Collector) evaluateProgress(m *api.MemberStatus, a, leader *api.NodeStatus) {
 	m.NeedsSnapshot = leader != nil && api.NeedsSnapshot(a.LastIndex, leader)
 	// A member that does not judge itself may be receiving a snapshot, so it is not called stuck while it needs one.
-	if !a.TellsStuck && m.Lag > 0 && !m.NeedsSnapshot {
+	// One that was removed has nothing more to apply.
+	if !a.TellsStuck && m.Lag > 0 && !m.NeedsSnapshot && a.State != "removed" {
 		// This node may have watched it only for a moment, as after a restart, so the member's own count is taken too.
 		still := time.Duration(a.StillMillis) * time.Millisecond
 		if d := max(still, c.Progress.PeerStall(m.ID, m.AppliedIndex)); d >= api.StuckAfter {

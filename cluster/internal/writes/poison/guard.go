@@ -10,6 +10,8 @@ import (
 	"sync/atomic"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/redoubtdb/redoubt/internal/base/contract/finding"
 )
 
 // deathsMax is how often a node may die in one entry before it parks.
@@ -154,7 +156,7 @@ func (g *Guard) stopsAtLocked(index uint64) bool {
 
 // ErrDiverged means that this node has applied an entry that the others have made void.
 var ErrDiverged = errors.New("this node has applied an entry that the cluster has made void; " +
-	"remove it from the cluster, empty its data directory and let it join again")
+	"remove it from the cluster, empty its data directory and let it join again; " + finding.NoBootstrap)
 
 // AsApplied returns the entry itself, or its stand-in if it is void.
 func (g *Guard) AsApplied(l *raft.Log) *raft.Log {

@@ -39,5 +39,9 @@ const LogTimePage = "docs/operate/DISASTER.md#log-time-is-far-ahead"
 const BootstrapWarning = "it begins an empty cluster if it starts without its data while no other node reaches it; " +
 	"give it join with the other nodes' addresses and no bootstrap, and restart it"
 
+// NoBootstrap follows the advice to empty the data directory of a node that is to join a cluster. Nobody calls a node
+// that was removed, so only its settings keep it from beginning a cluster of its own.
+const NoBootstrap = "give it join and no bootstrap, so that it does not begin a second cluster"
+
 // Refusal returns the text for a leader that answers ordinary writes with an error code.
 func Refusal(code, why string) string { return "writes are refused with " + code + ": " + why }

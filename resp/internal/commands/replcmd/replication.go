@@ -14,6 +14,7 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/internal/base/contract/callnotes"
 	"github.com/redoubtdb/redoubt/internal/base/contract/effect"
+	"github.com/redoubtdb/redoubt/internal/base/contract/finding"
 	"github.com/redoubtdb/redoubt/resp/info"
 	"github.com/redoubtdb/redoubt/resp/internal/clients/session"
 	"github.com/redoubtdb/redoubt/resp/internal/commands"
@@ -145,7 +146,7 @@ func (e Env) replicaOf(w *wire.Writer, args [][]byte) {
 		commands.ReplyDone(w, "ERR could not join the cluster of "+addr+": ", e.joinAt(ctx, n, to))
 	case n.State == info.StateRemoved:
 		w.Error("ERR this node was removed from its cluster; " +
-			"empty its data directory and start it again before it joins one")
+			"empty its data directory and start it again before it joins one; " + finding.NoBootstrap)
 	case !e.Backend.Leading() && member && to.Is(n.LeaderID, e.Backend.LeaderAddr()):
 		e.keepMaster(ctx, w, to)
 	case !member && n.LeaderID == "": // Without a leader, a node may not know all members after its start.
