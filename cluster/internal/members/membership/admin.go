@@ -268,7 +268,10 @@ func (m *Manager) remove(ctx context.Context, id string) error {
 	}
 	m.cfg.Book.Delete(id)
 	m.cfg.Probes.Drop(id)
-	// If the node is unreachable now, it finds out when it next announces itself.
+	// If the node is unreachable now, it finds out when it next announces itself. So a silent one must not keep this
+	// operation and those behind it waiting.
+	ctx, cancel := context.WithTimeout(ctx, probe.AliveWithin)
+	defer cancel()
 	if _, err := m.cfg.RPC.Call(ctx, gone, peerrpc.MethodRemoved, nil); err != nil {
 		m.cfg.Logger.Info("failed to notify a removed node", "removed", id, "err", err)
 	}

@@ -329,6 +329,26 @@ func TestRemovedNodeIsTold(t *testing.T) {
 	}
 }
 
+// silence is a network that answers no call.
+type silence struct{}
+
+func (silence) Go(transport.Target, byte, []byte, time.Time, func([]byte, transport.Identity, error)) {
+}
+
+func TestRemovalDoesNotWaitForASilentNode(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newLeader(t, "n1", "n2", "n3")
+		n.server("n3").Suffrage = raft.Nonvoter
+		n.cfg.RPC.Network = silence{}
+		ctx, cancel := context.WithTimeout(t.Context(), api.AdminTimeout)
+		defer cancel()
+		testenv.Must(t, n.remove(ctx, "n3"))
+		if ctx.Err() != nil {
+			t.Error("the notice has used up the operation's time")
+		}
+	})
+}
+
 func TestAllInterruptedRemovalsAreCompleted(t *testing.T) {
 	n := changed(t, unconfigured("n2"), unconfigured("n3"))
 	testenv.Must(t, n.Admin(t.Context(), Request{Op: OpRemove, Node: "n3"}))
