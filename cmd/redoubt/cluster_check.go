@@ -22,9 +22,9 @@ func checkCommand(a *clusterclient.Admin) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "check",
 		Short: "Exit with status 0 if the cluster is healthy",
-		Long: `Check that every shard has a leader, that all members are up to date, that all shards have the same search
-indexes, and that a write sent to --addr is acknowledged, or to the leader if that is a witness. The write changes no
-data. Otherwise the command prints the reason and exits with status 1.
+		Long: `Check that every shard has a leader, that no member is stuck or more than 1,024 entries behind, that all
+shards have the same search indexes, and that a write sent to --addr is acknowledged, or to the leader if that is a
+witness. The write changes no data. Otherwise the command prints the reason and exits with status 1.
 
 --strict is for monitoring. It also fails unless every node could take over: it has the same kinds of port, limits,
 secrets and archive as the others, can write to that archive, and has a certificate that is valid for its addresses

@@ -69,6 +69,9 @@ func TestStatusShowsRemovalAndImport(t *testing.T) {
 	if err := printStatus(&b, st); err != nil || !strings.HasPrefix(b.String(), "node n3 was removed from this cluster or is still joining it") {
 		t.Errorf("%q, %v", &b, err)
 	}
+	b.Reset()
+	testenv.Must(t, printStatus(&b, &cluster.ClusterStatus{NodeID: "n3", CalledBy: "node n1 of cluster c1"}))
+	testenv.Contains(t, b.String(), "as far as it has heard; see its log, or restart it with join")
 	role := "slave"
 	leader := resptest.Fake(t, func([]string) string {
 		w := wire.NewWriter()
