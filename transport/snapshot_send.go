@@ -50,7 +50,7 @@ type snapshotSender struct {
 	connErr error // why the current connection broke
 }
 
-// send sends the snapshot over as many connections as it takes, unless the follower is removed.
+// send sends the snapshot over as many connections as it takes, unless the follower is replaced.
 func (o *snapshotSender) send(dial func() (*stream, error)) (*installResult, error) {
 	connected, timeout := time.Now(), retryTimeout
 	for {
@@ -61,13 +61,12 @@ func (o *snapshotSender) send(dial func() (*stream, error)) (*installResult, err
 			connected, timeout = time.Now(), installResumeTimeout
 		}
 		var fatal *permanentError
-		_, member := o.r.lookup(o.to)
 		switch {
 		case err == nil:
 			return result, nil
 		case errors.As(err, &fatal):
 			return nil, fatal.err
-		case !member, time.Since(connected) > timeout:
+		case o.replaced(err), time.Since(connected) > timeout:
 			return nil, err
 		}
 		select {
@@ -76,6 +75,13 @@ func (o *snapshotSender) send(dial func() (*stream, error)) (*installResult, err
 			return nil, err
 		}
 	}
+}
+
+// replaced reports whether the follower was removed, and another data directory answers in its place. One that was only
+// removed still gets the rest of its snapshot, because it handles no other message while it waits for that.
+func (o *snapshotSender) replaced(dialErr error) bool {
+	_, member := o.r.lookup(o.to)
+	return !member && errors.Is(dialErr, ErrOtherInstance)
 }
 
 // permanentError is an error that reconnecting would not fix.

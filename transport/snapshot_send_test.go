@@ -67,7 +67,7 @@ func TestInstall(t *testing.T) {
 	}
 }
 
-// After a broken connection, data that has already arrived is not sent again.
+// After a broken connection, data that has already arrived is not sent again. A removal does not end the transfer.
 func TestInstallResumes(t *testing.T) {
 	t.Parallel()
 	got := make(chan []byte, 1)
@@ -75,6 +75,7 @@ func TestInstallResumes(t *testing.T) {
 	_, b := raftNode(t, "b", installer(got))
 	data, req := snapshotOf(testenv.Size(5, 20) * installWindowBytes / 4)
 	link := netfault.Start(t, string(b.LocalAddr()), installWindowBytes/2+4321, 0)
+	a.SetRoster(func(raft.ServerID) (string, bool) { return "", link.Conns.Load() < 2 })
 	var resp raft.InstallSnapshotResponse
 	testenv.Must(t, a.InstallSnapshot("b", raft.ServerAddress(link.Addr().String()), req, &resp, bytes.NewReader(data)))
 	if !bytes.Equal(<-got, data) || !resp.Success {
@@ -89,7 +90,7 @@ func TestInstallResumes(t *testing.T) {
 }
 
 // Raft cannot stop replicating to a removed server while a snapshot is being offered to it.
-func TestInstallEndsWithTheFollowersRemoval(t *testing.T) {
+func TestInstallEndsOnceTheFollowerIsReplaced(t *testing.T) {
 	t.Parallel()
 	_, a := raftNode(t, "a", nil)
 	_, b := raftNode(t, "b", nil)
