@@ -95,7 +95,8 @@ first. The node's data is not touched; empty its data directory before it joins 
 bootstrap. The command is refused if the remaining reachable voters would not form a majority.
 
 A node with cluster-size joins again by itself unless it is stopped. So does one that is restarted with
-bootstrap-expect while the cluster has fewer members than that.`,
+bootstrap-expect while the cluster has fewer members than that. A node that has stored nothing yet counts as
+empty: it joins again only if it has bootstrap-expect, or is restarted with join.`,
 		Example: "  redoubt cluster remove n3 --dry-run\n  redoubt cluster remove n3 --addr 127.0.0.1:6379",
 		Args:    oneArg,
 		RunE: func(cmd *cobra.Command, args []string) error {

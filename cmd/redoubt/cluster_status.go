@@ -69,10 +69,8 @@ func printImport(ctx context.Context, w io.Writer, a *clusterclient.Admin, st *c
 
 func printStatus(w io.Writer, st *cluster.ClusterStatus) error {
 	if st.CalledBy != "" {
-		// A node is not told of a removal that comes ahead of its first data.
-		advice := cmp.Or(st.JoinFailure, "see its log, or restart it with join if that cluster has removed it")
 		return terminal.PrintText(w, "node %s is not in a cluster yet, and begins none because %s still counts on it, "+
-			"as far as it has heard; %s\n", st.NodeID, st.CalledBy, advice)
+			"as far as it has heard; %s\n", st.NodeID, st.CalledBy, cmp.Or(st.JoinFailure, "see its log"))
 	}
 	if len(st.Members) == 0 {
 		return terminal.PrintText(w, "node %s is not in a cluster yet\n", st.NodeID)

@@ -71,7 +71,7 @@ func TestStatusShowsRemovalAndImport(t *testing.T) {
 	}
 	b.Reset()
 	testenv.Must(t, printStatus(&b, &cluster.ClusterStatus{NodeID: "n3", CalledBy: "node n1 of cluster c1"}))
-	testenv.Contains(t, b.String(), "as far as it has heard; see its log, or restart it with join")
+	testenv.Contains(t, b.String(), "as far as it has heard; see its log")
 	role := "slave"
 	leader := resptest.Fake(t, func([]string) string {
 		w := wire.NewWriter()

@@ -32,13 +32,17 @@ func (m *Member) Start(shards Shards) {
 	if !m.knowsItsCluster() {
 		m.running.Go(func() { m.watchVacancies(ctx, shards) })
 	}
+	discovers := m.cfg.Expect > 0 || m.waitsToBootstrap
+	if m.memberCount() == 0 && !discovers { // Discovery keeps asking to join until the node has a configuration.
+		m.running.Go(func() { m.watchEarlyRemoval(ctx) })
+	}
 	addrs := m.joinAddrs()
 	if len(addrs) == 0 && m.cfg.Expect != 1 && !m.waitsToBootstrap {
 		m.logAlone()
 		return
 	}
 	run := m.joinLoop
-	if m.cfg.Expect > 0 || m.waitsToBootstrap {
+	if discovers {
 		run = m.discover
 	}
 	switch {
@@ -109,6 +113,9 @@ func (m *Member) Join(ctx context.Context, addr string) error {
 	}
 	if err != nil && advice != "" {
 		err = fmt.Errorf("%w. %s", err, advice)
+	}
+	if err == nil {
+		m.acceptedBy.Store(&addr)
 	}
 	m.noteFailure(err)
 	return err

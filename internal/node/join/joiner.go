@@ -86,6 +86,8 @@ type Member struct {
 
 	replacedAt atomic.Int64 // when this node last asked to join a cluster that listed it already, in Unix seconds
 
+	acceptedBy atomic.Pointer[string] // the client address at which a join has last succeeded
+
 	failure atomic.Pointer[string] // see JoinFailure
 	apart   atomic.Pointer[string] // see Apart
 
