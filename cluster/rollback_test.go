@@ -283,6 +283,9 @@ func TestNoVoteCrossesAForkAheadOfTheReports(t *testing.T) {
 				time.Sleep(time.Second)
 				old.Crash()
 				s.WaitFor("the other side to lose its leader", 30*time.Second, func() bool { return s.Leader() == nil })
+				// Raft backs off for up to ten seconds, and then sends once more in the name of a leader that has
+				// resigned. Those entries would stop the node without any vote.
+				time.Sleep(30 * time.Second)
 
 				reportsLost.Store(true)
 				s.Net.Heal()
