@@ -50,6 +50,7 @@ type scene struct {
 	leader         string
 	removed        bool
 	configuredID   string
+	raftAddr       string
 	status         cluster.NodeStatus
 	readErr, doubt error
 	machine        *fsm.Machine
@@ -173,7 +174,7 @@ func read[T any](n fakeNode, field *T) T {
 
 func (n fakeNode) act(text string) { n.s.edit(func() { n.s.acts = append(n.s.acts, text) }) }
 
-func (n fakeNode) Self() fsm.Member                          { return fsm.Member{ID: "n1"} }
+func (n fakeNode) Self() fsm.Member                          { return fsm.Member{ID: "n1", RaftAddr: n.s.raftAddr} }
 func (n fakeNode) Status() cluster.NodeStatus                { return read(n, &n.s.status) }
 func (n fakeNode) Suffrage() (voters, nonVoters int)         { return read(n, &n.s.voters), 0 }
 func (n fakeNode) Leader() (id, respAddr string)             { return read(n, &n.s.leader), "" }

@@ -51,3 +51,24 @@ func TestAcceptedNodeWarnsUnlessItIsReached(t *testing.T) {
 		})
 	}
 }
+
+func TestSoleOldCopyDoesNotAnnounceAClosedPeerPort(t *testing.T) {
+	const closed, opened, near, far = "127.0.0.1:7379", "192.0.2.1:7379", "127.0.0.1:7380", "192.0.2.2:7379"
+	for name, c := range map[string]struct {
+		voters          int
+		own, peer, acts string
+	}{
+		"its port is closed":           {1, closed, far, ""},
+		"its port is open":             {1, opened, far, "announce to " + far},
+		"the member is on its machine": {1, closed, near, "announce to " + near},
+		"it knows other members":       {2, closed, far, "announce to " + far},
+	} {
+		play(t, name, given(memberOf(c.voters)), func(s *scene) {
+			s.raftAddr = c.own
+			st := leaderless("n2", "ours")
+			st.Members[0].RaftAddr = c.peer
+			s.announceTo(statusResult{addr: otherAddr, st: st})
+			s.wantActs(c.acts)
+		})
+	}
+}

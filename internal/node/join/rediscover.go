@@ -3,10 +3,12 @@ package join
 import (
 	"context"
 	"fmt"
+	"net"
 	"time"
 
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/internal/base/process/tick"
+	"github.com/redoubtdb/redoubt/internal/node/ownaddr"
 )
 
 const (
@@ -73,8 +75,25 @@ func (m *Member) announceTo(a statusResult) {
 		m.log.Warn("a join address belongs to another cluster", "addr", addr, "cluster", st.ClusterID)
 		return
 	}
+	if m.awaitsCallFrom(st) {
+		m.log.Info("no known leader; waiting for a member to open this node's peer port", "addr", addr, "member", st.NodeID)
+		return
+	}
 	m.log.Info("no known leader; contacting a member found at a join address", "addr", addr, "member", st.NodeID)
 	m.call(st)
+}
+
+// awaitsCallFrom reports whether this node is a copy from a time when it was alone and had not opened its peer port to
+// the node that has sent a status. That one would record the loopback address, and then never call this node at its
+// client port (docs/adr/0082).
+func (m *Member) awaitsCallFrom(st *cluster.ClusterStatus) bool {
+	peer, _ := st.Member(st.NodeID)
+	return m.memberCount() == 1 && isLoopback(m.node.Self().RaftAddr) && !isLoopback(peer.RaftAddr)
+}
+
+func isLoopback(addr string) bool {
+	host, _, _ := net.SplitHostPort(addr)
+	return ownaddr.IsLoopback(host)
 }
 
 // call announces this node on the peer port of the node that has sent a status.

@@ -34,6 +34,7 @@ type fake struct {
 	listenErr error
 	dialed    atomic.Bool
 	caller    transport.Identity
+	announced bool
 	wayBack   string // why other nodes cannot reach this one
 	// answers has what each peer address says when it is asked: nil that it binds the address, or the call's error.
 	answers map[string]error
@@ -44,6 +45,7 @@ func (f *fake) Addr() string                     { return f.self.RaftAddr }
 func (f *fake) ListenAt(string) error            { return f.listenErr }
 func (f *fake) Self() fsm.Member                 { return f.self }
 func (f *fake) OtherMembers() []transport.Target { return f.others }
+func (f *fake) AnnounceTo(string)                { f.announced = true }
 func (f *fake) SetRaftAddr(addr string)          { f.self.RaftAddr = addr }
 
 func (f *fake) Set(_, value []byte) error {

@@ -78,3 +78,16 @@ func TestAnotherClusterGivesNoNewAddress(t *testing.T) {
 	from := Request{Route: &Route{From: netip.MustParseAddr("192.0.2.2")}}
 	checkError(t, p.answerSeek(message{Cluster: "other", From: from}), "not in the caller's cluster")
 }
+
+func TestClosedPortIsNotAnnouncedToAnotherMachine(t *testing.T) {
+	route := &Route{From: netip.MustParseAddr("192.0.2.2"), To: netip.MustParseAddr("192.0.2.1")}
+	for stored, want := range map[string]bool{"": false, "192.0.2.1": true} {
+		node := &fake{stored: []byte(stored)}
+		p, err := node.start(t, usual)
+		testenv.Must(t, err)
+		testenv.Must(t, p.answerSeek(message{Cluster: "own", From: Request{Route: route}}))
+		if node.announced != want {
+			t.Errorf("with its port at %s, announced is %t", node.self.RaftAddr, node.announced)
+		}
+	}
+}

@@ -116,7 +116,11 @@ func (p *Port) answerSeek(m message) error {
 	if err := p.reopenToward(m.From.Route.From); err != nil {
 		return err
 	}
-	p.node.AnnounceTo(m.From.RaftAddr)
+	// An old copy may have forgotten that it opened its port. The members would record its loopback address, and then
+	// never call it at its client port.
+	if !isHidden(p.node.Self().RaftAddr, m.From.Route.To) {
+		p.node.AnnounceTo(m.From.RaftAddr)
+	}
 	return nil
 }
 

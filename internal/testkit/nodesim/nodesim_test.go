@@ -142,6 +142,7 @@ func TestFaultsFound(t *testing.T) {
 		"the clone of a joining node takes its address":     "package/true/delete-running:follower,clone:follower/true/0/false/781931/45",
 		"the head of a lost message passes for progress":    "compose/true/store-nothing:follower/false/0/false/605977/1",
 		"a master from before the join is never called":     "tutorial/false/put-back-oldest:first/false/0/false/50313/1",
+		"an old copy announces its closed peer port":        "tutorial/true/put-back-in-outage:first/false/0/false/649235/45",
 		"a master without its data is never called":         "tutorial/false/miss:first/false/0/false/1/1",
 		"Raft panics at a damaged entry that it must apply": "chart/false/damage-needed-entry:first/false/4/false/537335/1",
 		"a log of two histories passes for the cluster's":   "upgrading/false/put-back-in-outage:first,put-back-oldest:first/true/0/false/858787/8",
