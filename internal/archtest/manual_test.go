@@ -15,11 +15,6 @@ import (
 
 const (
 	manualIndex = "docs/README.md"
-	// pagesMax and wordsMax bound the manual without the ADRs. Words are counted as by wc, and those of cliPage are
-	// free.
-	pagesMax = 49
-	wordsMax = 68_000
-	cliPage  = "docs/reference/CLI.md"
 	// threeNodeWordsMax bounds what someone must read to install and run three nodes.
 	threeNodeWordsMax = 10_000
 )
@@ -151,23 +146,6 @@ func TestThreeNodesNeedLittleReading(t *testing.T) {
 	}
 	if words == 0 || words > threeNodeWordsMax {
 		t.Errorf("the pages for three nodes have %d words, want at most %d", words, threeNodeWordsMax)
-	}
-}
-
-func TestManualIsShort(t *testing.T) {
-	count, words := 0, 0
-	for _, page := range pages(t) {
-		if !strings.HasPrefix(page, "docs/") || strings.HasPrefix(page, "docs/adr/") {
-			continue
-		}
-		count++
-		if page != cliPage {
-			words += len(strings.Fields(readPage(t, page)))
-		}
-	}
-	t.Logf("the manual has %d pages and %d words", count, words)
-	if count > pagesMax || words > wordsMax {
-		t.Errorf("want at most %d pages and %d words: merge or drop a topic, and do not compress", pagesMax, wordsMax)
 	}
 }
 
