@@ -55,6 +55,7 @@ func (s *Session) takeHello(now time.Time, reply []byte) {
 	if !isError(reply) && json.Unmarshal([]byte(textOf(reply)), &hello) == nil && hello != nil {
 		s.node.seal = []byte(hello.Seal + "\r\n")
 		s.node.mixes = hello.Mixes
+		s.node.takesTracks = hello.TakesTracks
 	}
 	if !s.ports.Admits(hello) {
 		s.fail(now, Abandoned, nil)
@@ -62,6 +63,9 @@ func (s *Session) takeHello(now time.Time, reply []byte) {
 	}
 	s.phase = ready
 	s.shard.greeted.Store(now.UnixNano())
+	if s.owesTracks() {
+		s.tellMode()
+	}
 	s.restoreState()
 }
 

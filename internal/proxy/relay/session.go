@@ -138,6 +138,8 @@ type node struct {
 	// mode is what the node has been told, or empty. revision is that of the state which it has.
 	mode     Mode
 	revision int
+	// takesTracks is as in link.Hello. toldTracks is set if the last ROUTES had that option.
+	takesTracks, toldTracks bool
 	// leftWatch, unless it is 0, is the number of a watch that stayed here when its Session went to another shard.
 	leftWatch int
 	leftQueue bool // An open transaction has stayed here too.

@@ -265,7 +265,19 @@ func (s *Session) steeredCalls() []call {
 // outdated reports whether the node must be told something before the next round trip.
 func (s *Session) outdated() bool { return s.node.revision != s.state.revision || s.owesMode() }
 
-func (s *Session) owesMode() bool { return s.node.mode != s.mode && s.shared.Routes.Load() }
+func (s *Session) owesMode() bool {
+	return (s.node.mode != s.mode || s.owesTracks()) && s.shared.Routes.Load()
+}
+
+// owesTracks reports whether the node has yet to learn that the client's cache would survive shards. The first ROUTES
+// leaves before the node's Hello arrives, so it cannot have the option. Only a client with a cache pays for a second.
+func (s *Session) owesTracks() bool {
+	if !s.node.takesTracks || s.node.toldTracks || s.state.txn.atNode { // A transaction would queue ROUTES.
+		return false
+	}
+	calls := s.in.calls()
+	return s.state.tracking || len(calls) > 0 && calls[0].is("client|tracking")
+}
 
 // tellMode says that the proxy routes. A node that is too old for that answers with an error, which does no harm.
 func (s *Session) tellMode() {
@@ -275,6 +287,10 @@ func (s *Session) tellMode() {
 	args := []string{"REDOUBT", "LINK", "ROUTES", string(s.mode)}
 	if s.shared.Order == Split {
 		args = append(args, "SPLITS")
+	}
+	if s.node.takesTracks {
+		args = append(args, "TRACKS")
+		s.node.toldTracks = true
 	}
 	s.ask(askIgnored, respclient.AppendCommand(nil, args...))
 	s.node.mode = s.mode

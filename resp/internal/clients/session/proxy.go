@@ -7,6 +7,8 @@ type Routing struct {
 	Splits bool
 	// SlowPipelines is set if it has seen pipelines that would wait at each change of their shard.
 	SlowPipelines bool
+	// Tracks is set if the proxy carries RESP3 caches through shards. A proxy says so only for clients with a cache.
+	Tracks bool
 	// Seeds has the ids of the shards that the proxy would find after a restart.
 	Seeds []string
 }

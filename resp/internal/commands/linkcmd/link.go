@@ -233,6 +233,7 @@ func (e Env) hello(w *wire.Writer) {
 	hello.Streams = mux.Version
 	hello.Routes = true
 	hello.TakesSlow = true
+	hello.TakesTracks = true
 	hello.Mixes = true
 	if st := e.Router.LastSlots(); st != nil {
 		hello.FirstShard = st.Cluster

@@ -44,6 +44,8 @@ func parseRouting(options [][]byte) (r session.Routing, ok bool) {
 			r.Splits = true
 		case command.IsWord(option, "slow"):
 			r.SlowPipelines = true
+		case command.IsWord(option, "tracks"):
+			r.Tracks = true
 		case command.IsWord(option, "seeds"):
 			for _, id := range options[i+1:] {
 				r.Seeds = append(r.Seeds, string(id))
