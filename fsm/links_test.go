@@ -222,7 +222,7 @@ func TestLinksAreLimited(t *testing.T) {
 }
 
 func TestKeptRepliesAreBounded(t *testing.T) {
-	const memoryLimit, bound = 512 << 20, 8 << 20
+	const memoryLimit, bound = 512 << 20, 28 << 20
 	m := newMachine()
 	m.SetResources(Resources{MemoryLimit: memoryLimit})
 	applyNext(t, m, rawEntry(EntryInit, testTime, genesis(t, 1)))
@@ -240,7 +240,7 @@ func TestKeptRepliesAreBounded(t *testing.T) {
 	first.expectSettled(1, "1", link.ErrReplyLost, "2"+strings.Repeat(" "+half, 3), half, "3")
 
 	var last testLink
-	for range 20 {
+	for range 60 {
 		last = openLink(t, m, "u")
 		last.run(1, "GET half")
 	}
@@ -248,7 +248,7 @@ func TestKeptRepliesAreBounded(t *testing.T) {
 		t.Errorf("%d bytes are kept", kept)
 	}
 	last.expectSettled(1, half)
-	first.expectSettled(1, link.ErrReplyLost, link.ErrReplyLost, link.ErrReplyLost, link.ErrReplyLost, link.ErrReplyLost)
+	first.expectSettled(1, "1", link.ErrReplyLost, "2"+strings.Repeat(" "+half, 3), link.ErrReplyLost, "3")
 	applyNext(t, m, rawEntry(EntryTick, testTime+61_000, ""))
 	if stats := m.LinkStats(); stats.Open != 0 || stats.ReplyBytes != 0 {
 		t.Errorf("after all links have ended: %+v", stats)

@@ -57,6 +57,6 @@ func settle(tx *engine.Tx, c *command.Call, r command.Reply) {
 	t.counts.settles++
 	r.Array(int(l.position))
 	if tx.HasClient {
-		t.counts.lostReplies += l.replies.replay(r)
+		t.counts.lostReplies += l.replies.replay(l.position, r)
 	}
 }

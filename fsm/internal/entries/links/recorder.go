@@ -36,11 +36,23 @@ const (
 	methodBigNumber
 	methodBool
 	methodVerbatim
-	methodLarge // stands for a whole reply, and its number is an index into keptReplies.large
+	methodElement // stands for an element of a transaction's reply, and has the number of the element's own record
 )
 
-// lostReply is the record of a reply that was too large to keep.
-var lostReply = []byte{byte(methodLost), 0, 0}
+func appendCall(record []byte, m method, n int64, text string) []byte {
+	record = binary.AppendVarint(append(record, byte(m)), n)
+	return store.AppendString(record, text)
+}
+
+// span is the place of an element in the record of a transaction.
+type span struct{ from, to int }
+
+const (
+	// elementBytesMin is the size from which an element of a transaction's reply is kept apart.
+	elementBytesMin = 256
+	// reusedSpansMax is the longest list of elements that a recorder keeps for the next reply.
+	reusedSpansMax = 1 << 12
+)
 
 // recorder records the reply to one numbered unit, and passes it on to the client, which is command.Discard on all
 // nodes but one. It has the optional methods of a command.Reply that the client may have.
@@ -52,6 +64,12 @@ type recorder struct {
 	bytesMax  int
 	tooLarge  bool
 	call, txn mark // at the last BeginCall and BeginTxn
+
+	// inTxn is set if the unit is a transaction, and inCall between BeginCall and EndCall.
+	inTxn, inCall bool
+	// elements has the transaction's elements of at least elementBytesMin. lostElement is set if one has exceeded bytesMax.
+	elements    []span
+	lostElement bool
 }
 
 var (
@@ -66,23 +84,27 @@ var (
 
 // mark is a state of a recorder to which it can go back.
 type mark struct {
-	bytes    int
-	tooLarge bool
+	bytes, elements int
+	tooLarge        bool
 }
 
-func (r *recorder) mark() mark { return mark{len(r.buf), r.tooLarge} }
+func (r *recorder) mark() mark { return mark{len(r.buf), len(r.elements), r.tooLarge} }
 
 func (r *recorder) rewind(to mark) {
 	r.buf = r.buf[:to.bytes]
+	r.elements = r.elements[:to.elements]
 	r.tooLarge = to.tooLarge
 }
 
 func (r *recorder) begin(client command.Reply, flags link.Flags, bytesMax int) {
-	*r = recorder{bytesMax: bytesMax, client: client, flags: flags, buf: r.buf[:0]}
+	if cap(r.elements) > reusedSpansMax {
+		r.elements = nil
+	}
+	*r = recorder{bytesMax: bytesMax, client: client, flags: flags, buf: r.buf[:0], elements: r.elements[:0]}
 }
 
-// end returns the record. One of up to link.ReplyBytesMax is valid until the next begin. A larger one belongs to the
-// caller.
+// end returns the record, or nil if the reply is too large. A record of up to link.ReplyBytesMax is valid until the next
+// begin. A larger one belongs to the caller.
 func (r *recorder) end() []byte {
 	record := r.buf
 	r.client = nil
@@ -90,7 +112,7 @@ func (r *recorder) end() []byte {
 		r.buf = nil
 	}
 	if r.tooLarge {
-		return lostReply
+		return nil
 	}
 	return record
 }
@@ -98,8 +120,7 @@ func (r *recorder) end() []byte {
 // record records a call, and returns the client, on which the caller repeats it.
 func (r *recorder) record(m method, n int64, text string) command.Reply {
 	if r.fits(len(text)) {
-		r.buf = binary.AppendVarint(append(r.buf, byte(m)), n)
-		r.buf = store.AppendString(r.buf, text)
+		r.buf = appendCall(r.buf, m, n, text)
 	}
 	return r.client
 }
@@ -129,7 +150,6 @@ func (r *recorder) Double(f float64) {
 }
 func (r *recorder) Decimal(text string) { r.record(methodDecimal, 0, text).Decimal(text) }
 func (r *recorder) BigNumber(s string)  { r.record(methodBigNumber, 0, s).BigNumber(s) }
-func (r *recorder) EndCall()            { r.client.EndCall() }
 
 func (r *recorder) Bool(b bool) {
 	n := int64(0)
@@ -174,7 +194,29 @@ func (r *recorder) BulkAppend(n int, appendTo func([]byte) []byte) {
 
 func (r *recorder) BeginCall() {
 	r.call = r.mark()
+	r.inCall = true
 	r.client.BeginCall()
+}
+
+func (r *recorder) EndCall() {
+	if r.inTxn && r.inCall {
+		r.endElement()
+	}
+	r.inCall = false
+	r.client.EndCall()
+}
+
+// endElement follows each call of a transaction. An element that is too large is lost alone, so that the transaction's
+// other elements are still recorded.
+func (r *recorder) endElement() {
+	switch {
+	case r.tooLarge:
+		r.rewind(r.call)
+		r.buf = appendCall(r.buf, methodLost, 0, "")
+		r.lostElement = true
+	case len(r.buf)-r.call.bytes >= elementBytesMin:
+		r.elements = append(r.elements, span{r.call.bytes, len(r.buf)})
+	}
 }
 
 func (r *recorder) Retract() {
@@ -247,8 +289,13 @@ func (r *recorder) Protocol() int {
 // Modern is for command.IsModern.
 func (r *recorder) Modern() bool { return r.flags&link.Modern != 0 }
 
-// replay writes recorded replies to r, and returns how many of them are lost.
-func replay(recorded []byte, large []*largeReply, r command.Reply) (lost uint64) {
+// replay writes a recorded reply to r, and returns how many replies or elements are lost. recorded is nil for a lost
+// reply. byNumber has the records of the elements.
+func replay(recorded []byte, byNumber map[int64][]byte, r command.Reply) (lost uint64) {
+	if recorded == nil {
+		r.Error(link.ErrReplyLost)
+		return 1
+	}
 	for len(recorded) > 0 {
 		m := method(recorded[0])
 		n, width := binary.Varint(recorded[1:])
@@ -258,8 +305,8 @@ func replay(recorded []byte, large []*largeReply, r command.Reply) (lost uint64)
 		switch m {
 		case methodLost:
 			lost++
-		case methodLarge:
-			lost += replay(large[n].record, nil, r)
+		case methodElement:
+			lost += replay(byNumber[n], nil, r)
 		}
 	}
 	return lost

@@ -19,11 +19,11 @@ func recordOf(r *recorder, size int, filler byte) []byte {
 func TestKeptRepliesOutlastTheNextRecord(t *testing.T) {
 	for _, size := range []int{link.ReplyBytesMax - 1, link.ReplyBytesMax, link.ReplyBytesMax + 1} {
 		var r recorder
-		l, s := new(openLink), replyStore{bytesMax: 2 * link.ReplyBytesMax}
+		k, s := new(keptReplies), replyStore{bytesMax: 2 * link.ReplyBytesMax}
 		record := recordOf(&r, size, 'a')
-		s.add(l, record, true)
+		s.keep(k, 0, record, true)
 		next := recordOf(&r, size, 'b')
-		kept := l.replies.large[0].record
+		kept := k.byNumber()[0]
 		if bytes.Count(kept, []byte("a")) != size {
 			t.Errorf("a reply of %d bytes has changed", size)
 		}
@@ -45,10 +45,10 @@ func TestLinkRecorderDropsALargeBuffer(t *testing.T) {
 
 func TestKeptRepliesOfReadsAreLimited(t *testing.T) {
 	for _, c := range []struct{ share, limit int }{{1000, 1000}, {2 * link.ReplyBytesMax, link.ReplyBytesMax}} {
-		for size, want := range map[int]int{c.limit: c.limit, c.limit + 1: len(lostReply)} {
-			l, s := new(openLink), replyStore{bytesMax: c.share * link.BatchShare}
-			s.add(l, make([]byte, size), false)
-			if got := len(l.replies.recorded); got != want {
+		for size, want := range map[int]int{c.limit: c.limit, c.limit + 1: 0} {
+			k, s := new(keptReplies), replyStore{bytesMax: c.share * link.BatchShare}
+			s.keep(k, 0, make([]byte, size), false)
+			if got := len(k.byNumber()[0]); got != want {
 				t.Errorf("of %d bytes, %d are kept", size, got)
 			}
 		}
@@ -56,11 +56,26 @@ func TestKeptRepliesOfReadsAreLimited(t *testing.T) {
 }
 
 func TestNextBatchOfALinkFreesItsLargeReplies(t *testing.T) {
-	l, s := new(openLink), replyStore{bytesMax: 2 * link.ReplyBytesMax}
-	s.addLarge(&l.replies, make([]byte, 100))
-	s.clear(l)
-	if s.large.bytes != 0 {
-		t.Errorf("%d bytes stay", s.large.bytes)
+	k, s := new(keptReplies), replyStore{bytesMax: 2 * link.ReplyBytesMax}
+	s.addHuge(k, 0, make([]byte, 100))
+	s.clear(k, reusedBytesMax)
+	if s.bytes() != 0 {
+		t.Errorf("%d bytes stay", s.bytes())
+	}
+}
+
+// Every node does this for every batch of every proxy.
+func TestSmallKeptRepliesAllocateNothing(t *testing.T) {
+	k, s := new(keptReplies), replyStore{bytesMax: link.KeptBytesMax(0)}
+	record := make([]byte, 20)
+	allocations := testing.AllocsPerRun(10, func() {
+		s.clear(k, reusedBytesMax)
+		for position := range int64(16) {
+			s.keep(k, position, record, position%2 == 0)
+		}
+	})
+	if allocations > 0 {
+		t.Errorf("a batch takes %v allocations", allocations)
 	}
 }
 

@@ -75,7 +75,7 @@ func Load(data *engine.Data, field []byte) error {
 		if malformed || t.byID[p.id] != nil || t.byWaiter[p.waiter] != nil || len(t.byID) >= linksMax {
 			return snapfile.Corrupt("a link is malformed")
 		}
-		t.add(userName, p).replies.missing = p.position
+		t.add(userName, p)
 	}
 	return nil
 }

@@ -27,7 +27,7 @@ func (s *Stats) Publish(d *engine.Data) {
 		return
 	}
 	s.open.Store(int64(len(t.byID)))
-	s.replyBytes.Store(int64(t.kept.bytes + t.kept.large.bytes))
+	s.replyBytes.Store(int64(t.kept.bytes()))
 	s.settles.Add(t.counts.settles)
 	s.skipped.Add(t.counts.skipped)
 	s.evicted.Add(t.counts.evicted)

@@ -81,7 +81,7 @@ func (t *table) beginBatch(tx *engine.Tx, l *openLink, batch uint64) {
 	l.batch = batch
 	l.position = 0
 	l.settled = false
-	t.kept.clear(l)
+	t.kept.clear(&l.replies, reusedBytesMax)
 }
 
 func endWait(tx *engine.Tx, l *openLink) {
@@ -98,13 +98,13 @@ func (t *table) takeBack(l *openLink, pop *link.Step) {
 		return
 	}
 	l.position--
-	l.settled = true
-	l.replies.removeLast()
+	l.settled = true // So no other command takes the position, and the pop's record is never replayed.
 }
 
 func (t *table) run(l *openLink, client command.Reply) command.Reply {
 	t.running = l
 	t.recorder.begin(client, l.flags, t.kept.bytesMax)
+	t.recorder.inTxn = t.unit != nil && t.unit.Txn
 	return &t.recorder
 }
 
@@ -131,9 +131,15 @@ func (t *table) finish(tx *engine.Tx, ended bool) {
 	if !ended {
 		return
 	}
+	position := int64(l.position)
 	l.position++
 	l.touch(tx.State.Now)
-	t.kept.add(l, reply, writes)
+	switch elements := t.recorder.elements; {
+	case writes && len(reply) > 0 && len(elements) > 0:
+		t.kept.keepTxn(&l.replies, position, reply, elements)
+	case writes || !t.recorder.lostElement: // The reply to a transaction that only reads is whole or lost.
+		t.kept.keep(&l.replies, position, reply, writes)
+	}
 }
 
 // mayWrite is for a call that has been executed, which has set its Spec.

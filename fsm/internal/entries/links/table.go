@@ -131,7 +131,7 @@ func (t *table) add(userName string, p progress) *openLink {
 func (t *table) removeOldest(u *user) {
 	l := u.idle.Remove(u.idle.Front()).(*openLink)
 	delete(t.byID, l.id)
-	t.kept.drop(l)
+	t.kept.clear(&l.replies, 0)
 	if u.links() == 0 {
 		at, _ := t.findUser(u.name)
 		t.users = slices.Delete(t.users, at, at+1)

@@ -102,11 +102,14 @@ func TestPopWithoutALinkHasNoStep(t *testing.T) {
 }
 
 func TestLinkReusesOnlyASmallBuffer(t *testing.T) {
-	for size, want := range map[int]int{reusedBytesMax: reusedBytesMax, reusedBytesMax + 1: 0} {
-		l, s := &openLink{replies: keptReplies{recorded: make([]byte, size)}}, replyStore{bytes: size}
-		s.clear(l)
-		if s.bytes != want || len(l.replies.recorded) > 0 {
-			t.Errorf("of %d bytes, %d are kept for the next batch", size, s.bytes)
+	for size, want := range map[int]int{reusedBytesMax: reusedBytesMax + partOverheadBytes, reusedBytesMax + 1: 0} {
+		var s replyStore
+		k := new(keptReplies)
+		k.parts[smallWrites] = &part{records: make([]byte, size), owner: k}
+		s.queues[smallWrites].push(k.parts[smallWrites])
+		s.clear(k, reusedBytesMax)
+		if s.bytes() != want || len(k.byNumber()) > 0 {
+			t.Errorf("of %d bytes, %d are kept for the next batch", size, s.bytes())
 		}
 	}
 }
