@@ -7,7 +7,6 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/resp/info"
-	"github.com/redoubtdb/redoubt/resp/internal/clients/session"
 	"github.com/redoubtdb/redoubt/resp/internal/commands/clientcmd"
 	"github.com/redoubtdb/redoubt/resp/internal/commands/infocmd"
 	"github.com/redoubtdb/redoubt/resp/internal/observe/slotuse"
@@ -106,9 +105,10 @@ func (v serverView) Bytes() int64 {
 }
 
 func (v serverView) SlotUse() slotuse.Report {
-	var connected []*session.Session
+	var connected []slotuse.Client
 	for _, c := range v.All() {
-		connected = append(connected, c.Session)
+		flags, target := v.srv.events.Tracker.Describe(c.Writer)
+		connected = append(connected, slotuse.Client{Session: c.Session, Tracks: flags != "", Redirects: target > 0})
 	}
 	return v.srv.router.SlotUse.Report(connected)
 }

@@ -19,6 +19,6 @@ func TestRehearsalOfShards(t *testing.T) {
 	expect(t, c, "-"+command.ErrCrossSlot, "EXEC")
 	expect(t, c, "1", "GET", "a")
 	expect(t, c, `{"cross_slot_calls":{"eval":1,"exec":1,"mset":1},"hosts_using_keys":["127.0.0.1"],"hosts_asking_for_slots":null,`+
-		`"standalone_hosts":null,"http_hosts":null,"proxies":null}`,
+		`"standalone_hosts":null,"http_hosts":null,"proxies":null,"unshardable":{}}`,
 		"REDOUBT", "SHARDS", "CLIENTS")
 }

@@ -1,9 +1,11 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
@@ -12,6 +14,7 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/text/terminal"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
 	"github.com/redoubtdb/redoubt/internal/tools/clusterconfig"
+	"github.com/redoubtdb/redoubt/internal/tools/shardadmin"
 )
 
 func configCommand(a *clusterclient.Admin) *cobra.Command {
@@ -68,6 +71,23 @@ func showSettings(cmd *cobra.Command, r *clusterconfig.Report) error {
 	return err
 }
 
+// warnOfRehearsal names the applications that will fail if the pairs turn cluster-enforce-slots on. It must run before
+// the change, which closes their connections.
+func warnOfRehearsal(ctx context.Context, a *clusterclient.Admin, ui *terminal.UI, pairs []string) {
+	for pair := range slices.Chunk(pairs, 2) {
+		if !strings.EqualFold(pair[0], "cluster-enforce-slots") || !strings.EqualFold(pair[1], "yes") {
+			continue
+		}
+		broken, err := shardadmin.BrokenByRehearsal(ctx, a)
+		if err != nil {
+			ui.Printf("Warning: cannot tell which applications will fail in the rehearsal: %v.", err)
+		}
+		if len(broken) > 0 {
+			ui.Printf("WHAT WILL BREAK in the rehearsal, apart from calls with keys in several slots:\n  - %s", strings.Join(broken, "\n  - "))
+		}
+	}
+}
+
 func configSetCommand(a *clusterclient.Admin) *cobra.Command {
 	var c clusterconfig.Change
 	cmd := &cobra.Command{
@@ -90,6 +110,7 @@ A setting that is read only at the start is refused: change it in the files, and
 			ctx, stop := terminal.Interruptible(cmd.Context())
 			defer stop()
 			c.UI, c.Pairs = newUI(cmd), args
+			warnOfRehearsal(ctx, a, c.UI, args)
 			if err := c.Run(ctx, a); err != nil {
 				return err
 			}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/integration/internal/talk"
 	"github.com/redoubtdb/redoubt/integration/testcluster"
+	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
@@ -43,4 +44,52 @@ func TestAddShardNamesWhatWillBreak(t *testing.T) {
 	_, _ = testcluster.Ask(node.StandaloneAddr, "GET", "k") // It is refused.
 	testenv.Contains(t, operate("check --strict"), "the shards have refused a standalone client")
 	testenv.Contains(t, operate("remove-shard --dry-run "+node.RespAddr), "could find no other shard")
+}
+
+// Each application has a connection of its own, and all of them work without shards.
+func TestAddShardNamesWhatTheProxyWillRefuse(t *testing.T) {
+	t.Parallel()
+	options := testcluster.Options{Nodes: 1, StandalonePorts: true}
+	c, added := testcluster.Start(t, options), testcluster.Start(t, options).Nodes[0]
+	p := c.StartProxy()
+	operate := func(line string) string {
+		args := strings.Fields("cluster " + line + " --addr " + c.Nodes[0].RespAddr)
+		out, _ := exec.Command(testcluster.Binary(t), args...).CombinedOutput() // The output tells a refusal.
+		return string(out)
+	}
+	application := func(addr string, lines ...string) *respclient.Conn {
+		conn := talk.Dial(t, addr)
+		for _, line := range lines {
+			talk.MustDo(t, conn, strings.Fields(line)...)
+		}
+		return conn
+	}
+	add := "add-shard --yes --protect-clients " + added.RespAddr
+	application(p.Addr, "HELLO 3", "CLIENT TRACKING ON OPTIN")
+	application(p.Addr, "CLIENT TRACKING ON", "CLIENT TRACKING OFF", "MULTI", "GET k", "EXEC")
+	testenv.Contains(t, operate(add+" --dry-run"), "This was a dry run")
+
+	target := talk.FlatText(talk.MustDo(t, application(p.Addr), "CLIENT", "ID"))
+	application(p.Addr, "HELLO 3", "CLIENT TRACKING ON REDIRECT "+target)
+	application(p.Addr, "CLIENT TRACKING ON")
+	application(p.Addr, "MONITOR")
+	application(c.Nodes[0].StandaloneAddr, "REDOUBT LINK ROUTES plain", "HELLO 3", "CLIENT TRACKING ON") // as a proxy of 1.1.0
+	lasting := []string{"use CLIENT TRACKING with REDIRECT,", "use CLIENT TRACKING in RESP2,", "use MONITOR,",
+		"use CLIENT TRACKING through a proxy of 1.1.0 or older,"}
+	application(p.Addr, "CLIENT REPLY ON").Close()
+	application(p.Addr, "CLIENT UNBLOCK "+target, "MULTI", "DBSIZE", "EXEC").Close()
+	refusal := operate(add)
+	testenv.Contains(t, refusal, lasting...)
+	testenv.Contains(t, refusal, "nothing was changed", "use CLIENT REPLY,", "use CLIENT UNBLOCK,", "use DBSIZE in a transaction,")
+	if strings.Contains(refusal, "cannot route") {
+		t.Errorf("the proxy can route:\n%s", refusal)
+	}
+
+	c.Do("CONFIG", "RESETSTAT")
+	warning := operate("config set cluster-enforce-slots yes")
+	testenv.Contains(t, warning, lasting...)
+	testenv.Contains(t, warning, "WHAT WILL BREAK", "all nodes have the new values")
+	if strings.Contains(warning, "UNBLOCK") {
+		t.Errorf("RESETSTAT has not started the list anew:\n%s", warning)
+	}
 }

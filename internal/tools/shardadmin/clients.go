@@ -32,6 +32,7 @@ type clients struct {
 
 func askClients(ctx context.Context, a *clusterclient.Admin, shards ...slots.ShardStatus) *clients {
 	all := &clients{ClientUse: slots.ClientUse{CrossSlot: map[string]int64{}}}
+	all.Unshardable = map[string][]string{}
 	for _, s := range shards {
 		for _, addr := range a.ForShard(&s).Addrs() {
 			reply, err := a.QuickInspect(ctx, addr, "REDOUBT", "SHARDS", "CLIENTS")
@@ -66,6 +67,13 @@ func (c *clients) add(reply string) error {
 	c.HTTP = append(c.HTTP, use.HTTP...)
 	c.Refused = append(c.Refused, use.Refused...)
 	c.Proxies = append(c.Proxies, use.Proxies...)
+	for habit, hosts := range use.Unshardable {
+		c.Unshardable[habit] = append(c.Unshardable[habit], hosts...)
+	}
+	if use.Unshardable == nil && len(use.Proxies) > 0 {
+		return errors.New("its version does not list the applications behind proxies that use CLIENT TRACKING, " +
+			"CLIENT REPLY or MONITOR, which may fail")
+	}
 	return nil
 }
 
@@ -89,7 +97,7 @@ func (o *Operation) checkClients(ctx context.Context, st *slots.Status, chosen [
 		keyspace, _ := o.Info(ctx, o.ForShard(own).Addr, "keyspace") // A user who may not ask is not warned of databases.
 		breaks, unknown = c.brokenByShards(keyspace), c.unknown
 		if hosts := c.proxyHosts(routes); len(hosts) > 0 {
-			o.printf("\nThe proxies at %s keep working, but their applications get CROSSSLOT for keys of several slots.\n"+
+			o.printf("\nThe proxies at %s can serve shards, but their applications get CROSSSLOT for keys of several slots.\n"+
 				"With --split-without-atomicity-or-order, a proxy splits MGET, MSET, DEL and the like.", hostList(hosts))
 		}
 	}
@@ -134,12 +142,33 @@ func (c *clients) brokenByShards(keyspace map[string]string) []string {
 	return slices.Concat(
 		lineIfAny("Proxies that cannot route, and will fail every command unless they have 0.7.0 and a login, at %s",
 			hostList(c.proxyHosts(func(p clientuse.Proxy) bool { return !p.Routes }))),
+		c.refusedByProxies(),
 		lineIfAny("Clients of the standalone port, which will serve only proxies, at %s", hostList(c.Standalone)),
 		lineIfAny("Clients of the nodes' HTTP API, which will need that of a proxy, at %s", hostList(c.HTTP)),
 		lineIfAny("Calls with keys in several slots, which will get CROSSSLOT: %s", strings.Join(names, ", ")),
 		lineIfAny("Clients that never asked for the slots, and so will not follow them, at %s", hostList(plain)),
 		lineIfAny("Keys in %s, which most cluster clients cannot select", strings.Join(dbs, ", ")),
 	)
+}
+
+// refusedByProxies has a line for each thing that applications do and that their proxies refuse with shards.
+func (c *clients) refusedByProxies() (lines []string) {
+	for _, habit := range slices.Sorted(maps.Keys(c.Unshardable)) {
+		lines = append(lines, fmt.Sprintf("Applications that use %s, which is refused with shards, behind the proxies at %s",
+			habit, hostList(c.Unshardable[habit])))
+	}
+	return lines
+}
+
+// BrokenByRehearsal names the applications behind proxies that cluster-enforce-slots will end, because a proxy
+// rehearses all its rules for shards. The list is empty if there are shards already.
+func BrokenByRehearsal(ctx context.Context, a *clusterclient.Admin) ([]string, error) {
+	st, err := clusterclient.Shards(ctx, a)
+	if err != nil || st.Cluster != "" {
+		return nil, err
+	}
+	c := askClients(ctx, a, st.Shards...)
+	return append(c.refusedByProxies(), c.unknown...), nil
 }
 
 // shutOutBy names the proxies for which a new shard has no port.

@@ -28,6 +28,9 @@ type Ports struct {
 	HTTP       []string `json:"http_hosts"`
 	// Proxies has only those that are connected, as every running one is.
 	Proxies []Proxy `json:"proxies"`
+	// Unshardable has what applications do that a proxy refuses with shards, such as "MONITOR", with the hosts of their
+	// proxies. It is nil only in the reply of a node of 1.1.0 or older, which does not record that.
+	Unshardable map[string][]string `json:"unshardable"`
 	// Refused has the last one that was refused because there are shards, if that was within RefusalSpan.
 	Refused []string `json:"refused_hosts,omitempty"`
 }

@@ -57,6 +57,8 @@ type Application struct {
 	// Routing is nil unless the proxy can route to shards. Owning is that of the current command's link.Rules.
 	Routing atomic.Pointer[Routing]
 	Owning  atomic.Uint64
+	// OwnProtocol is the command, such as MONITOR, since which the proxy passes the connection on unseen, or nil.
+	OwnProtocol atomic.Pointer[command.Spec]
 }
 
 // KnownRole is what a client has learned of its node's role.

@@ -26,6 +26,8 @@ type Recorder struct {
 	// Clients go by their host, since a cluster client asks for the slots on only one of its connections.
 	asking hosts
 	using  [session.HTTPPort + 1]hosts // by the kind of port
+	// unshardable has the hosts of proxies, by what their applications have done; see Unshardable.
+	unshardable habits
 	// refused is the last client that was refused for the shards, at refusedAt.
 	refused   net.Addr
 	refusedAt time.Time
@@ -119,7 +121,7 @@ type Report struct {
 }
 
 // Report returns what was recorded, together with the connected clients, which Uses notes only once.
-func (r *Recorder) Report(connected []*session.Session) (report Report) {
+func (r *Recorder) Report(connected []Client) (report Report) {
 	r.mu.Lock()
 	report.CrossSlot = maps.Clone(r.crossSlot)
 	report.Asking = r.asking.sorted()
@@ -130,9 +132,14 @@ func (r *Recorder) Report(connected []*session.Session) (report Report) {
 	for port := range using {
 		using[port] = maps.Clone(using[port])
 	}
+	unshardable := r.unshardable.clone()
 	r.mu.Unlock()
 
-	for _, s := range connected {
+	for _, c := range connected {
+		s := c.Session
+		if habit := c.lastingHabit(); habit != "" {
+			unshardable.add(habit, s.Addr)
+		}
 		if s.Proxied() || isTool(s) {
 			continue
 		}
@@ -144,13 +151,16 @@ func (r *Recorder) Report(connected []*session.Session) (report Report) {
 	report.Standalone = using[session.StandalonePort].sorted()
 	report.HTTP = using[session.HTTPPort].sorted()
 	report.Proxies = proxiesAmong(connected)
+	report.Unshardable = unshardable.sorted()
 	return report
 }
 
-func proxiesAmong(connected []*session.Session) (all []clientuse.Proxy) {
+func proxiesAmong(connected []Client) (all []clientuse.Proxy) {
 	seen := map[string]bool{}
-	for _, s := range connected {
-		if !s.Proxied() {
+	for _, c := range connected {
+		s := c.Session
+		// A proxy takes back its ROUTES before it passes a connection on unseen, so only its other connections tell.
+		if !s.Proxied() || s.Shared.ProxyFor.OwnProtocol.Load() != nil {
 			continue
 		}
 		p := clientuse.Proxy{Host: hostOf(s.Addr), TLS: s.Secure}
@@ -170,6 +180,7 @@ func (r *Recorder) Reset() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.crossSlot = nil
+	r.unshardable = nil
 	r.refusedAt = time.Time{}
 	clear(r.using[:])
 }

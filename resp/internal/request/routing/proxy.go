@@ -27,6 +27,7 @@ func (r *Router) checkStandalone(s *session.Session, spec *command.Spec, args []
 	rules := r.ProxyRules(s)
 	switch {
 	case !r.backend.Sharded():
+		r.SlotUse.Unshardable(s, spec)
 		if text := r.checkUnsharded(s, spec, args); !rules.Rehearsal && rules.Owning == 0 {
 			return Route{}, text
 		}
