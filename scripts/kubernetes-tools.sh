@@ -21,7 +21,7 @@ fi
 
 sources=$(mktemp -d)
 trap 'rm -rf "$sources"' EXIT
-for release in a509fec5 ea32338d ce302ccd e03c93a1; do
+for release in a509fec5 ea32338d ce302ccd f51919e1; do
 	[ ! -x "$prefix/$release/redoubt" ] || continue
 	git cat-file -e "$release^{commit}" 2>/dev/null || {
 		echo "kubernetes-tools: this clone lacks the commit $release; run git fetch --unshallow" >&2

@@ -83,7 +83,7 @@ func TestLargerVolume(t *testing.T) {
 const (
 	release030 = "ea32338d"
 	release040 = "ce302ccd"
-	release100 = "e03c93a1"
+	release110 = "f51919e1"
 )
 
 func (r *release) installEarlier(commit, values string) {
@@ -95,7 +95,7 @@ func (r *release) installEarlier(commit, values string) {
 // The last release is upgraded, rolled back and upgraded for good, under writes.
 func TestUpgradeFromLastRelease(t *testing.T) {
 	r := newRelease(t)
-	r.installEarlier(release100, "password=one")
+	r.installEarlier(release110, "password=one")
 	l := r.startLedger(false)
 	l.startTransactions()
 	r.upgrade("image.tag=1", "allowRollback=true")

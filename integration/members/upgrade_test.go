@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/integration/internal/pace"
 	"github.com/redoubtdb/redoubt/integration/internal/talk"
 	"github.com/redoubtdb/redoubt/integration/internal/testnode"
@@ -18,16 +19,21 @@ import (
 )
 
 // TestUpgradeAndRollback takes a cluster under load from the last release to this build, back, and forward for good.
-// The two builds are compared after each restart.
+// The two builds are compared after each restart. The upgrade from 1.0.0 also raises the level, which that from the
+// last release need not.
 func TestUpgradeAndRollback(t *testing.T) {
 	testenv.FullOnly(t, "TestRollingRestart")
 	t.Parallel()
-	released, current := testenv.LastRelease(t), testcluster.Binary(t)
+	t.Run("last release", func(t *testing.T) { checkUpgradeAndRollback(t, testenv.LastRelease(t)) })
+	t.Run("1.0.0", func(t *testing.T) { checkUpgradeAndRollback(t, testenv.Release(t, testenv.Release100)) })
+}
+
+func checkUpgradeAndRollback(t *testing.T, released string) {
+	current := testcluster.Binary(t)
 	installed := filepath.Join(t.TempDir(), "redoubt")
 	testenv.Must(t, os.Symlink(released, installed))
 	c := testcluster.Start(t, testcluster.Options{Nodes: 3, Binary: installed, Flags: []string{"--auto-finalize-upgrade", "no"}})
 	rng := rand.New(rand.NewPCG(1, 2))
-	firstLevel := testnode.MustStatus(t, c.Leader()).Level
 	var records []testcluster.Record
 	for _, program := range []string{current, released, current} {
 		testenv.Must(t, os.Remove(installed))
@@ -48,7 +54,7 @@ func TestUpgradeAndRollback(t *testing.T) {
 	for _, n := range c.Nodes {
 		n.Do("CONFIG", "SET", "auto-finalize-upgrade", "yes")
 	}
-	c.Await("the upgrade is final", func() bool { return testnode.MustStatus(t, c.Leader()).Level > firstLevel })
+	c.Await("the upgrade is final", func() bool { return testnode.MustStatus(t, c.Leader()).Level == uint32(fsm.LevelNewest) })
 	churnSmallKeys(t, c, rng)
 	c.KillAll()
 	c.LaunchAll()

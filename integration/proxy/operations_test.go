@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/integration/testcluster"
 	"github.com/redoubtdb/redoubt/internal/testkit/bothways"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
@@ -220,7 +221,6 @@ func TestUpgradeAndRollbackUnderBothProxies(t *testing.T) {
 			w.awaitAcks()
 		}
 	}
-	firstLevel := levelOf(t, c)
 	for _, program := range []string{this, last, this} {
 		testenv.Must(t, os.Remove(installed))
 		testenv.Must(t, os.Symlink(program, installed))
@@ -232,7 +232,7 @@ func TestUpgradeAndRollbackUnderBothProxies(t *testing.T) {
 	for _, n := range c.Nodes {
 		n.Do("CONFIG", "SET", "auto-finalize-upgrade", "yes")
 	}
-	c.Await("the upgrade is final", func() bool { return levelOf(t, c) > firstLevel })
+	c.Await("the upgrade is final", func() bool { return levelOf(t, c) == int(fsm.LevelNewest) })
 	leader := c.Leader()
 	leader.Kill9()
 	restart(leader)

@@ -15,6 +15,7 @@ const (
 	Release060 = "81444865"
 	Release070 = "bf88277c"
 	Release100 = "e03c93a1"
+	Release110 = "f51919e1"
 )
 
 // LastRelease returns the program of the last release, built from the history unless REDOUBT_LAST_RELEASE names it.
@@ -23,7 +24,7 @@ func LastRelease(t testing.TB) string {
 	if path := os.Getenv("REDOUBT_LAST_RELEASE"); path != "" {
 		return path
 	}
-	return Release(t, Release100)
+	return Release(t, Release110)
 }
 
 // Release builds the program of a release from the history.
