@@ -24,7 +24,7 @@ const (
 func (p *Proxy) Shutdown(ctx context.Context) {
 	defer p.Close()
 	defer context.AfterFunc(ctx, p.Close)()
-	subscribers := p.connsWhere(func(c *conn, _ time.Time) bool { return c.router.Subscribes() })
+	subscribers := p.connsWhere(func(c *conn, _ time.Time) bool { return c.router.EndsAsSubscriber() })
 	if len(subscribers) > 0 && p.countShards((*shard).Led) > 0 {
 		p.holdPops()
 	}

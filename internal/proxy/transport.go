@@ -226,10 +226,14 @@ func (n *nodeConn) lose(how relay.Loss) {
 		}
 	}
 	c.handle(func(now time.Time) {
+		// A node that cannot keep its caches up to date closes them all, which is no CLIENT KILL.
+		if how == relay.Dismissed && n.transport.upstream.CarriesCache() && n.node.HasDismissedListeners() {
+			how = relay.Closed
+		}
 		// A healthy shard closes all its subscribers when it has missed messages or is removed.
 		table := c.proxy.cluster.Table.Load()
 		killed := how == relay.Dismissed && (!table.Routed || table.Has(n.transport.shard) && !n.node.DismissesListeners())
-		if killed || n.ctx.Err() != nil || !n.transport.upstream.Subscribes() {
+		if killed || n.ctx.Err() != nil || !n.transport.upstream.EndsAsSubscriber() {
 			report(now)
 			return
 		}

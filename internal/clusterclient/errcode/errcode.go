@@ -82,8 +82,13 @@ func OfValue(v respclient.Value) Reply {
 // Is reports whether err wraps an error reply that has one of the codes.
 func Is(err error, codes ...Code) bool { return Of(err).Is(codes...) }
 
-// Cause returns the refusal for which a transaction was discarded, if the reply names one, and else the reply itself.
+// Cause returns the refusal that the reply stands for, and else the reply itself. A discarded transaction may name a
+// refusal, and the proxy's "NOTAPPLIED loading: text" stands for "LOADING text".
 func (r Reply) Cause() Reply {
+	if reworded, ok := strings.CutPrefix(string(r), "NOTAPPLIED "); ok {
+		code, text, _ := strings.Cut(reworded, ": ")
+		return Reply(strings.ToUpper(code) + " " + text)
+	}
 	return Reply(strings.TrimPrefix(string(r), "EXECABORT Transaction discarded because of: "))
 }
 

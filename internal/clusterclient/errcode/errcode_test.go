@@ -12,6 +12,7 @@ import (
 func TestRepliesOfReleasedServers(t *testing.T) {
 	for code, text := range map[Code]string{
 		Moved:             "EXECABORT Transaction discarded because of: MOVED 1 a:1",
+		Loading:           "NOTAPPLIED loading: the index is being built: 5 % done",
 		Busy:              "BUSY Redis is busy running a script.",
 		AlreadyExists:     "Index already exists",
 		FilterFull:        "ERR non scaling filter is full",

@@ -278,6 +278,13 @@ func (n *Node) DismissesListeners() bool {
 	return n.info.ListenerEpoch == 0 || time.Since(n.dismissedAt) < callTimeout || n.view != nil && n.view.Removed
 }
 
+// HasDismissedListeners reports whether the node has said that it has just closed all its subscribers and caches.
+func (n *Node) HasDismissedListeners() bool {
+	n.dir.mu.Lock()
+	defer n.dir.mu.Unlock()
+	return time.Since(n.dismissedAt) < callTimeout
+}
+
 // record takes the result of a probe.
 func (n *Node) record(number uint64, info link.Info, err error) {
 	if err == nil && !n.seed && n.identity.unnamed() && info.ID != n.member {

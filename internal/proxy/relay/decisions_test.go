@@ -202,7 +202,8 @@ func TestWhichRefusalsEndAConnection(t *testing.T) {
 		command, refusal string
 		queuing, ends    bool
 	}{
-		{"SELECT 1", errNotSent, false, true},
+		{"HELLO 3 AUTH u p", errNotSent, false, true},
+		{"SELECT 1", errNotSent, false, false},
 		{"AUTH p", errDeadly, false, true},
 		{"RESET", errNotSent, false, true},
 		{"RESET", errNotSent, true, true},

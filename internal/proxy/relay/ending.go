@@ -33,7 +33,7 @@ type ending struct {
 	opened, requestUntil time.Time
 	// worker is set once a blocking command has been answered during a Drain. Further ones would only be turned away.
 	worker bool
-	// diverged is set once a change of the database or the user was refused in an outage. What follows relies on it.
+	// diverged is set once the application may be wrong about its database or its user. What follows relies on those.
 	diverged bool
 	// lastError, unless it is nil, answers the first of the commands that were dropped.
 	lastError []byte
@@ -147,6 +147,7 @@ func (s *Session) idle(now time.Time) {
 		s.toClient(s.end.lastError)
 		s.close()
 	case s.end.stage == serving:
+		s.resumeBroadcasts()
 	case s.owner != nil:
 		s.close()
 	case now.Before(s.workEnd()):
@@ -166,7 +167,7 @@ func (e *ending) draining() bool { return e.stage == leaving && !e.patientUntil.
 func (s *Session) workEnd() time.Time {
 	switch {
 	case !s.end.draining(), s.end.worker:
-	case s.state.pinned() && (!s.state.watching || s.state.watchLost): // Its messages may have ended with its node.
+	case s.state.endsWithNode() && (!s.state.watching || s.state.watchLost): // Its messages may have ended with its node.
 	case s.InTransaction(): // ioredis would connect again in silence, and send the rest without its beginning.
 		return s.end.latest
 	case s.pipeline.mayHaveWritten(), s.pipeline.answered.IsZero():
@@ -202,15 +203,8 @@ func (s *Session) pipelineEnd() time.Time {
 	return earliest(end, s.end.latest.Add(refusalTimeMax))
 }
 
-var invalidateAll = []byte(">2\r\n$10\r\ninvalidate\r\n_\r\n")
-
 // deliver sends the reply to the first command, or holds it. An element that was popped is never held.
 func (s *Session) deliver(reply []byte) {
-	// The connection is about to close, which empties the application's cache. Meanwhile, a caller must not find a value
-	// there that its own write has replaced.
-	if st := &s.state; st.untracked && st.resp3 && !st.redirects {
-		s.toClient(invalidateAll)
-	}
 	if s.end.draining() && s.headBlocks() {
 		s.end.worker = true
 	}

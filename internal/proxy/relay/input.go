@@ -23,6 +23,8 @@ type input struct {
 	all     []call
 	first   int
 	scanned int
+	// writes counts those of them that write.
+	writes int
 	// popArrivals has the time at which each blocking pop among them has come.
 	popArrivals []time.Time
 	// place is WithListeners for good after the first command that may have to do with them.
@@ -36,6 +38,14 @@ func (in *input) calls() []call { return in.all[in.first:] }
 
 // head returns the bytes of the first command.
 func (in *input) head() []byte { return in.bytes.Bytes()[:in.all[in.first].size] }
+
+// writesBehindHead reports whether one of the commands behind the first writes.
+func (in *input) writesBehindHead() bool {
+	if in.all[in.first].kind.writes() {
+		return in.writes > 1
+	}
+	return in.writes > 0
+}
 
 // scan classifies the commands that have arrived. Malformed input counts as an opaque command, so that a node words
 // the error.
@@ -65,6 +75,9 @@ func (in *input) scan(now time.Time, table *command.Table) {
 		if c.kind == kindBlockingWrite {
 			in.popArrivals = append(in.popArrivals, now)
 		}
+		if c.kind.writes() {
+			in.writes++
+		}
 		in.all = append(in.all, c)
 		in.scanned += c.size
 	}
@@ -84,6 +97,9 @@ func (in *input) pop() {
 	size := in.all[in.first].size
 	if in.all[in.first].kind == kindBlockingWrite {
 		in.popArrivals = in.popArrivals[1:]
+	}
+	if in.all[in.first].kind.writes() {
+		in.writes--
 	}
 	in.first++
 	in.scanned -= size

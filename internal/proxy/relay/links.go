@@ -33,8 +33,8 @@ type Shared struct {
 	protection atomic.Int32
 	// askAgain is when a cluster without links is next asked for one. deniedSince is when it first refused one since
 	// any node has shown links, or zero. Both are nanoseconds of Unix time.
-	askAgain, deniedSince                                 atomic.Int64
-	hangUpLog, dialLog, loginLog, silenceLog, pipelineLog logLimit
+	askAgain, deniedSince                                             atomic.Int64
+	hangUpLog, dialLog, loginLog, settingLog, silenceLog, pipelineLog logLimit
 	// warnedOf has the names of the opaque commands that have been logged.
 	warnedOf sync.Map
 }

@@ -65,13 +65,7 @@ func (s *Session) rewindNode() {
 	if s.trip.selects {
 		s.ask(askSelect, s.state.selectCommand())
 	}
-	switch st := &s.state; {
-	case !st.tracking, st.txn.atNode:
-	case st.caching != nil:
-		s.ask(askIgnored, st.caching)
-	default:
-		s.ask(askIgnored, pingCommand) // It uses up a CLIENT CACHING at the end of the round trip.
-	}
+	s.node.caching = s.state.cache.tracking // The round trip may have ended with CLIENT CACHING.
 }
 
 func (p *profile) selectCommand() []byte {

@@ -28,8 +28,11 @@ const (
 
 const (
 	errInDoubt       = "UNKNOWN the write may or may not have been applied: the proxy found no node that could tell"
-	errNotSent       = "CLUSTERDOWN the command was not executed: the proxy could not reach the cluster"
-	errBehindBarrier = "CLUSTERDOWN the command was not executed: the proxy could not yet cancel an earlier write that was given up"
+	errReadLost      = "UNKNOWN the read was served, but its reply is lost"
+	errNotExecuted   = "CLUSTERDOWN the command was not executed: "
+	errNotSent       = errNotExecuted + "the proxy could not reach the cluster"
+	errBehindBarrier = errNotExecuted + "the proxy could not yet cancel an earlier write that was given up"
+	errClosing       = "CLUSTERDOWN the proxy is closing this connection"
 	errDeadly        = "ERR the command was not executed: the proxy does not send it again, because two nodes failed under it"
 )
 
@@ -120,13 +123,14 @@ func (s *Session) fail(now time.Time, how Loss, reply []byte) {
 	if how == Dismissed && !s.restoring() {
 		s.countHarm(&s.shared.Counters.Dismissed)
 		s.end.reach(dismissed)
-	} else if s.state.pinned() {
+	} else if s.state.endsWithNode() {
 		s.end.reach(leaving)
 	}
 	if len(s.in.calls()) > 0 {
 		s.countFailure(now, how, reply)
+	} else if s.Broadcasts() {
+		s.idleFailures++
 	}
-	s.state.untracked = s.state.tracking
 	s.disconnect()
 	if s.end.stage >= hungUp || s.state.onlySubscribes() {
 		s.close()
@@ -344,6 +348,11 @@ func (s *Session) turnAway(reason []byte) {
 		s.closeWith(reason)
 	case isErrorOf(reason, "DENIED ") && s.repeatable():
 		s.closeWith(reason)
+	case s.headSelects(): // The commands behind it then end as they would without it.
+		s.refuse(errorReply(errNotSent))
+		if len(s.in.calls()) > 0 {
+			s.turnAway(reason)
+		}
 	case s.headPops() && !s.wait.blockEnd.IsZero():
 		s.end.reach(leaving)
 		s.refuse(s.state.nullArray())

@@ -15,16 +15,20 @@ type pipeline struct {
 	bytes, bytesBefore int // of this piece, and of the one just before it
 	// wrote is set if a write of this piece may have been applied, and wroteBefore for the pieces that lead up to it.
 	wrote, wroteBefore bool
-	answered           time.Time // is when this piece ended, or zero
-	disrupted          bool      // A node has been lost under this piece.
-	refuseUntil        time.Time
+	// applied is set once the application has the reply to a write that was not refused, of this piece or of the large
+	// pieces that lead up to it.
+	applied   bool
+	answered  time.Time // is when this piece ended, or zero
+	disrupted bool      // A node has been lost under this piece.
+	// Commands are refused until refuseUntil. It is zero unless that is the case, or was when the Session last looked.
+	refuseUntil time.Time
 }
 
 func (p *pipeline) noteInput(now time.Time, size int) {
 	switch {
 	case p.answered.IsZero():
 	case now.Sub(p.answered) < piecePauseMax:
-		*p = pipeline{bytesBefore: p.bytes, wroteBefore: p.mayHaveWritten()}
+		*p = pipeline{bytesBefore: p.bytes, wroteBefore: p.mayHaveWritten(), applied: p.applied && p.bytes >= pieceBytesMin}
 	default:
 		*p = pipeline{}
 	}

@@ -78,7 +78,7 @@ func (st *state) planRoundTrip(calls []call, rules tripRules) (p plan) {
 func (st *state) mayPrecedeWrite(first call, u unit, rules tripRules) bool {
 	switch {
 	case !rules.mixes: // Such a node may not track a read that goes through the log.
-		return !u.execs && !u.unloggable && !st.tracking
+		return !u.execs && !u.unloggable && !st.cache.tracking
 	case u.execs:
 		return first.kind == kindMulti && u.calls > 2 && !u.unloggable
 	}

@@ -2,6 +2,7 @@ package relay
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"slices"
@@ -26,7 +27,24 @@ const (
 	askSettle
 	askTime
 	askSelect
+	askCaching
+	// These two are askRestore for the settings on which the application's later commands rely.
+	askDatabase
+	askTracking
 )
+
+// restores reports whether the question tells a node a part of the application's profile.
+func (q question) restores() bool { return q == askRestore || q == askDatabase || q == askTracking }
+
+func (s setting) question() question {
+	switch {
+	case s.name == "select":
+		return askDatabase
+	case s.tracks():
+		return askTracking
+	}
+	return askRestore
+}
 
 func (s *Session) ask(q question, command []byte) {
 	s.node.questions = append(s.node.questions, q)
@@ -63,6 +81,7 @@ func (s *Session) takeHello(now time.Time, reply []byte) {
 	}
 	s.phase = ready
 	s.shard.greeted.Store(now.UnixNano())
+	s.tellMode()
 	if s.owesTracks() {
 		s.tellMode()
 	}
@@ -80,14 +99,14 @@ func (s *Session) restoreState() {
 		}
 	}
 	// A refused setting costs the connection, and with it any subscription or watch.
-	replaceable := !s.state.pinned() && !s.state.watchesHere() && s.node.leftWatch == 0
+	replaceable := !s.state.endsWithNode() && !s.state.watchesHere() && s.node.leftWatch == 0
 	if replaceable && !s.replaysLogins {
 		logIn(s.state.login, s.state.loginRevision)
 	}
 	for _, setting := range s.state.settings {
 		if setting.revision > s.node.revision {
 			logIn(setting.login, setting.loginRevision)
-			s.ask(askRestore, setting.command)
+			s.ask(setting.question(), setting.command)
 		}
 	}
 	logIn(s.state.login, s.state.loginRevision)
@@ -114,6 +133,9 @@ func (s *Session) takeAnswer(now time.Time, reply []byte) {
 		s.takeTime(now, reply)
 	case q == askSelect && isError(reply): // The user may not select database 0, in which a new connection begins.
 		s.fail(now, Abandoned, nil)
+	case q == askCaching && isErrorOf(reply, "ERR "): // A later CLIENT TRACKING has left no choice to make.
+	case q == askTracking && !isError(reply):
+		s.takeTracking()
 	case q == askMulti && !isError(reply):
 		s.ports.ToNode(s.state.txn.queue.Bytes())
 		s.node.unwanted = s.state.txn.count
@@ -122,13 +144,18 @@ func (s *Session) takeAnswer(now time.Time, reply []byte) {
 		s.node.knowsLinks = s.node.knowsLinks || q == askGreeting
 	case q == askNext:
 		s.takeUnnumbered()
-	case isErrorOf(reply, outageCodes...):
+	case isErrorOf(reply, outageCodes...), isErrorText(reply, link.ErrElsewhere):
 		s.fail(now, Abandoned, nil)
 	case q == askGreeting && !isErrorOf(reply, "DENIED ", errMaxClients):
 		s.takeUnknownGreeting(reply)
-	case q == askRestore && isErrorOf(reply, "NOPERM ") && !s.replaysLogins && s.state.outlastsLogins():
+	case q.restores() && isErrorOf(reply, "NOPERM ") && !s.replaysLogins && s.state.outlastsLogins():
 		s.replaysLogins = true
 		s.fail(now, Abandoned, nil)
+	case (q == askDatabase || q == askTracking) && Lasting(textOf(reply)):
+		s.noteRefusedSetting(now, reply)
+		cmp.Or(s.owner, s).diverge()
+		s.giveUp(now, nil)
+		s.end.reach(leaving)
 	case isErrorOf(reply, "WRONGPASS ", "NOAUTH ", "NOPERM "): // That is no reply to the command that waits.
 		s.noteRefusedLogin(now, reply)
 		s.giveUp(now, nil)
@@ -224,15 +251,14 @@ func (s *Session) takeSettlement(now time.Time, reply []byte) {
 	replies := respscan.Elements(reply)
 	for s.trip.batchCalls > 0 && s.trip.position < len(replies) {
 		switch {
-		case s.asksOthers(now, replies[s.trip.position]):
+		case s.asksOthers(now, replies[s.trip.position:]):
 			s.trip.turn++
 			s.disconnect()
 			return
 		case s.headPasses():
 			s.answer(s.passedReply())
 		case s.endsUnit():
-			s.shared.Counters.Recovered.Add(1)
-			s.answer(replies[s.trip.position])
+			s.answerSettled(replies[s.trip.position])
 		case s.state.txn.open:
 			s.answer(queuedReply)
 		default:
@@ -249,16 +275,33 @@ func (s *Session) takeSettlement(now time.Time, reply []byte) {
 	s.stopIfDeadly(now)
 }
 
+// answerSettled passes on the reply to a unit that has run. A node has one text for every reply that it has lost,
+// because released proxies match that text.
+func (s *Session) answerSettled(reply []byte) {
+	if isLost(reply) && !s.headWrites() {
+		reply = errorReply(errReadLost)
+	}
+	s.shared.Counters.Recovered.Add(1)
+	s.answer(reply)
+	s.Invalidate()
+}
+
+func isLost(reply []byte) bool { return isErrorText(reply, link.ErrReplyLost) }
+
 // turnsMax is how many more nodes are asked for a reply that one has lost.
 const turnsMax = 5
 
-// asksOthers reports whether another node should be asked for a settled reply. Close to the deadline, that would put
-// the replies behind it at risk.
-func (s *Session) asksOthers(now time.Time, reply []byte) bool {
-	return isErrorText(reply, link.ErrReplyLost) && s.trip.turn < turnsMax && s.commandDeadline().Sub(now) > graceTime
+// asksOthers reports whether another node should be asked for the first of the settled replies that are left. That
+// puts the replies behind it at risk, one of which may be the only copy of a job. So no node is asked close to the
+// deadline, and none for a read unless the replies behind that read are lost too.
+func (s *Session) asksOthers(now time.Time, replies [][]byte) bool {
+	if !isLost(replies[0]) || s.trip.turn >= turnsMax || s.commandDeadline().Sub(now) <= graceTime {
+		return false
+	}
+	return s.headWrites() || !slices.ContainsFunc(replies, func(reply []byte) bool { return !isLost(reply) })
 }
 
 // restoring reports whether the node has yet to accept the connection and its login.
 func (s *Session) restoring() bool {
-	return s.phase == greeting || slices.Contains(s.node.questions, askRestore)
+	return s.phase == greeting || slices.ContainsFunc(s.node.questions, question.restores)
 }

@@ -51,6 +51,7 @@ func (s *Session) send(now time.Time) (answered bool) {
 	if p.batchUnits > 0 && !s.prepareBatch(now, p) {
 		return false
 	}
+	s.alignCaching()
 	if s.state.txn.open && !s.state.txn.atNode {
 		s.ask(askMulti, multiCommand)
 		return false
@@ -207,6 +208,7 @@ func (s *Session) takeReply(now time.Time, reply []byte) {
 	subscribing := s.phase == inFlight && s.in.calls()[0].kind == kindSubscription
 	switch {
 	case subscribing && s.takeConfirmation(reply):
+	case !s.state.resp3 && Reply(reply).IsInvalidation(): // This shard has yet to hear of HELLO 2.
 	case s.state.isMessage(reply), !s.awaitsReplies():
 		s.toClient(reply)
 	case s.node.unwanted > 0:
@@ -271,10 +273,15 @@ func (s *Session) answer(reply []byte) {
 		s.countReply()
 		s.noteStanding(head, reply)
 	}
+	if head.kind == kindExec && len(s.state.txn.settings) > 0 && isErrorOf(reply, "UNKNOWN ") {
+		s.diverge() // Nobody knows whether the settings of that transaction have been made.
+	}
 	s.report(head, reply)
 	s.state.note(head, s.in.head(), reply)
 	if fromNode {
 		s.node.revision = s.state.revision
+		s.node.tracks = s.state.cache.tracking
+		s.node.caching = s.state.caching != nil
 	}
 	s.in.pop()
 	s.end.progressed = true
@@ -329,13 +336,13 @@ func (s *Session) refuse(reply []byte) {
 		s.ask(askIgnored, discardCommand)
 		s.state.leaveTransaction()
 	}
+	reply = s.acceptSelect(reply)
 	switch open := s.state.txn.open; {
 	case k == kindMulti && !open, head.is("discard") && open:
 		reply = okReply
-	case head.is("reset"), head.is("select", "auth", "hello") && !open:
+	case head.is("reset"), head.is("auth", "hello") && !open:
 		if isErrorOf(reply, "CLUSTERDOWN ", errInDoubt, errDeadly) {
-			s.end.diverged = true
-			s.end.reach(leaving)
+			s.diverge()
 		}
 	}
 	s.answer(reply)

@@ -54,10 +54,12 @@ func (r *recorder) Connect(route Route) {
 	r.acts = append(r.acts, "connect"+strings.Repeat(" on", route.Turn))
 }
 
+var shorten = strings.NewReplacer(InvalidateAll, "EMPTY\r\n", errReadLost, "READLOST").Replace
+
 // take describes what has happened, as in "app :1; node GET k; close". Errors are cut to their code.
 func (r *recorder) take() string {
 	var parts, replies, commands []string
-	for line := range strings.Lines(string(r.client)) {
+	for line := range strings.Lines(shorten(string(r.client))) {
 		if line[0] == '-' {
 			line = strings.Fields(line)[0]
 		}
@@ -85,7 +87,8 @@ var large = strings.Repeat("x", pieceBytesMin)
 var errorTexts = map[string]string{
 	"-SKIPPED": link.ErrSkipped, "-NOLINK": link.ErrNoLink, "-LEVEL": link.ErrLevel, "-OLD": "ERR unknown subcommand 'LINK'",
 	"-LOST": link.ErrReplyLost, "-ELSEWHERE": link.ErrElsewhere,
-	"-ABORTED": "EXECABORT Transaction discarded because of: CLUSTERDOWN no leader",
+	"-FEWREPLICAS": "NOREPLICAS Not enough good replicas to write.",
+	"-ABORTED":     "EXECABORT Transaction discarded because of: CLUSTERDOWN no leader",
 }
 
 // encodeReplies turns each word into a line. An error that ends with "!" is sealed, and "ours" and "theirs" answer a
@@ -128,6 +131,8 @@ func play(t *testing.T, script string) {
 				b = respclient.AppendCommand(b, strings.Fields(strings.ReplaceAll(words, "LARGE", large))...)
 			}
 			s.FromClient(now, b)
+		case "partial":
+			s.FromClient(now, []byte("*2\r\n"))
 		case "node":
 			for _, c := range encodeReplies(rest) { // Replies may be cut anywhere.
 				if s.phase.conversing() || s.phase == passing {

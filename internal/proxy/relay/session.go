@@ -125,6 +125,9 @@ type upstream struct {
 	refusal []byte
 	// replaysLogins is set once the present user has been refused a setting that an earlier one has made.
 	replaysLogins bool
+	// idleFailures counts the nodes that a cache with BCAST has lost while no command waited, since a node last took
+	// that cache over.
+	idleFailures int
 }
 
 // node is the state of the connection to a node.
@@ -140,6 +143,8 @@ type node struct {
 	revision int
 	// takesTracks is as in link.Hello. toldTracks is set if the last ROUTES had that option.
 	takesTracks, toldTracks bool
+	// tracks is set once the node has accepted CLIENT TRACKING. caching is set if a CLIENT CACHING may be pending there.
+	tracks, caching bool
 	// leftWatch, unless it is 0, is the number of a watch that stayed here when its Session went to another shard.
 	leftWatch int
 	leftQueue bool // An open transaction has stayed here too.
@@ -190,9 +195,8 @@ func (s *Session) ReleasePops(now time.Time) {
 // Pops reports whether a numbered blocking pop has been sent, and may yet bring an element.
 func (s *Session) Pops() bool { return s.trip.batchCalls > 0 && s.blocked() }
 
-// Subscribes reports whether the application has subscriptions, and could learn of a lost node a little later without
-// harm. One with a cache could not, because that would serve old values meanwhile.
-func (s *Session) Subscribes() bool { return s.state.pinned() && !s.state.tracking }
+// Subscribes reports whether the application has subscriptions at the Session's upstream.
+func (s *Session) Subscribes() bool { return s.state.subscribes() }
 
 // Listens reports whether the application gets messages or invalidations, and so stays with its node.
 func (s *Session) Listens() bool { return s.state.pinned() }
@@ -248,6 +252,11 @@ func (s *Session) answerLocally(now time.Time) bool {
 	head := s.in.calls()[0]
 	overdue := !s.end.latest.IsZero() && now.After(s.end.latest)
 	lingers := s.headBlocks() || head.kind == kindSubscription || head.kind == kindOpaque
+	if overdue {
+		s.RefuseRest(now)
+	} else if !now.Before(s.pipeline.refuseUntil) {
+		s.pipeline.refuseUntil = time.Time{}
+	}
 	switch {
 	case s.trip.risk == inDoubt:
 		return false
@@ -269,7 +278,7 @@ func (s *Session) answerLocally(now time.Time) bool {
 	case s.popExpired(now):
 		s.refuse(s.state.nullArray())
 	case overdue, s.end.wanted() && lingers:
-		s.turnAway(errorReply("CLUSTERDOWN the proxy is closing this connection"))
+		s.turnAway(errorReply(errClosing))
 	case now.Before(s.pipeline.refuseUntil), s.end.diverged:
 		s.refuse(errorReply(errNotSent))
 	default:
@@ -305,7 +314,11 @@ func (s *Session) step(now time.Time) bool {
 
 func (s *Session) connect() {
 	s.phase = connecting
-	s.ports.Connect(Route{Place: s.in.place, Urgency: s.urgency(), Failures: s.wait.failures, Turn: s.trip.turn})
+	failures := s.wait.failures
+	if len(s.in.calls()) == 0 {
+		failures = s.idleFailures
+	}
+	s.ports.Connect(Route{Place: s.in.place, Urgency: s.urgency(), Failures: failures, Turn: s.trip.turn})
 }
 
 func (s *Session) urgency() Urgency {
@@ -321,6 +334,9 @@ func (s *Session) urgency() Urgency {
 }
 
 func (s *Session) disconnect() {
+	if s.node.tracks {
+		s.Invalidate()
+	}
 	s.phase = detached
 	s.node.partial.Reset()
 	s.node = node{}

@@ -6,7 +6,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
 	"github.com/redoubtdb/redoubt/internal/base/netio/respscan"
 )
@@ -14,9 +13,6 @@ import (
 // state is what an application has made of its connection. It follows from the replies that the application has got.
 type state struct {
 	profile
-	tracking bool
-	// redirects is set if the invalidations go to another connection, and untracked once their node is lost.
-	redirects, untracked bool
 	// caching is the CLIENT CACHING that applies to the next command or transaction, or nil.
 	caching []byte
 	// subscribed counts channels, patterns and shard channels.
@@ -39,6 +35,7 @@ type profile struct {
 	login    []byte    // the command that logs in
 	settings []setting // in the order in which they were made
 	resp3    bool
+	cache    cache
 	// revision counts the changes, and loginRevision is that of the last login.
 	revision, loginRevision int
 }
@@ -88,11 +85,18 @@ type queuedSetting struct {
 // failingCommand stands in the queue for a command that was rejected, so that EXEC fails at any node.
 var failingCommand = respclient.AppendCommand(nil, "GET")
 
-// pinned reports whether the connection gets messages, which another node cannot continue without a gap.
-func (st *state) pinned() bool { return st.tracking || st.subscribed != [3]int{} }
+func (st *state) subscribes() bool { return st.subscribed != [3]int{} }
+
+// pinned reports whether the connection gets messages or invalidations, so that a change of its node has a cost.
+func (st *state) pinned() bool { return st.cache.tracking || st.subscribes() }
+
+// endsWithNode reports whether the application would miss something at another node, and could not be told.
+func (st *state) endsWithNode() bool {
+	return st.subscribes() || st.cache.tracking && !st.carriesCache()
+}
 
 // onlySubscribes reports whether the node takes nothing but commands for subscriptions, as RESP2 demands.
-func (st *state) onlySubscribes() bool { return !st.resp3 && st.subscribed != [3]int{} }
+func (st *state) onlySubscribes() bool { return !st.resp3 && st.subscribes() }
 
 // movable reports whether nothing is lost if the connection moves to another node.
 func (st *state) movable() bool { return !st.pinned() && !st.watching }
@@ -134,7 +138,7 @@ func (st *state) noteRefusedWatch(reply []byte) {
 func (st *state) memory() int {
 	size := st.txn.queue.Cap() + st.txn.settingBytes + len(st.login)
 	for _, s := range st.settings {
-		size += len(s.command) + len(s.login)
+		size += len(s.name) + len(s.command) + len(s.login)
 	}
 	return size
 }
@@ -225,8 +229,7 @@ func (st *state) noteSetting(name string, args [][]byte) {
 	case "unwatch":
 		st.unwatch()
 	case "client|tracking":
-		st.tracking = bytes.EqualFold(args[2], []byte("on"))
-		st.redirects = command.HasWord(args[3:], "redirect")
+		st.noteTracking(args)
 	case "client|caching":
 		st.caching = respclient.AppendCommand(nil, args...)
 	case "client|setinfo":

@@ -41,7 +41,7 @@ const (
 	detourPauseMin     = time.Millisecond
 	detourDoublingsMax = 6
 	// ErrNoOwner answers a command that has been sent elsewhere until the timeout.
-	ErrNoOwner = "CLUSTERDOWN the command was not executed: no shard serves its slots at the moment"
+	ErrNoOwner = errNotExecuted + "no shard serves its slots at the moment"
 )
 
 // DetourPause returns how long a command rests that has been sent elsewhere so often before.
@@ -161,24 +161,32 @@ func (s *Session) followOwner() {
 }
 
 // Run gives subrequests to a helper that has none. When one is sent elsewhere, it and all later ones get a nil reply.
-// Of a transaction, which must be complete, only EXEC does. No subrequest may change a setting.
+// Of a transaction, which must be complete, only EXEC does. A subrequest that changes a setting needs
+// ShareSetting.
 func (s *Session) Run(now time.Time, commands []byte) {
 	s.followOwner()
 	s.dropEndedWatch(&s.owner.state)
 	s.pipeline = pipeline{}
+	s.state.caching = nil // The subrequest that it was meant for has been sent elsewhere.
 	s.FromClient(now, commands)
 }
 
-// LogIn has a helper without subrequests make the application's login now. It may be refused later, when the password
-// has changed, although one server would keep the application logged in.
-func (s *Session) LogIn() {
+// CatchUp has a helper without subrequests make the application's login and CLIENT TRACKING now. The login may be
+// refused later, when the password has changed, although one server would keep the application logged in. And a cache
+// with BCAST must hear of each shard's changes, even if the application sends that shard no command.
+func (s *Session) CatchUp() {
 	s.followOwner()
 	if s.phase == detached {
 		s.connect()
-	} else if s.phase == ready && s.state.loginRevision > s.node.revision {
+	} else if s.phase == ready && max(s.state.loginRevision, s.state.cache.revision) > s.node.revision {
+		s.tellMode()
 		s.restoreState()
 	}
 }
+
+// ShareSetting says that the helper's last subrequest has made the very setting that its owner has just answered. The
+// helper's node then need not be told again.
+func (s *Session) ShareSetting() { s.followed = s.owner.state.revision }
 
 // Answer answers the first command in place of a node. An error makes an open transaction fail.
 func (s *Session) Answer(now time.Time, reply Reply) {
@@ -195,7 +203,7 @@ func (s *Session) Answer(now time.Time, reply Reply) {
 // replies of a transaction must all be forwarded before the next event.
 func (s *Session) Forward(now time.Time, reply Reply) {
 	unchanged := s.state.profile // A new revision would cost every other upstream a round trip.
-	s.answer(reply)
+	s.answer(s.acceptSelect(reply))
 	s.state.profile = unchanged
 	if len(s.in.calls()) > 0 {
 		s.beginWait(now)
@@ -276,7 +284,7 @@ func (s *Session) owesTracks() bool {
 		return false
 	}
 	calls := s.in.calls()
-	return s.state.tracking || len(calls) > 0 && calls[0].is("client|tracking")
+	return s.Tracks() || len(calls) > 0 && calls[0].is("client|tracking")
 }
 
 // tellMode says that the proxy routes. A node that is too old for that answers with an error, which does no harm.
@@ -357,7 +365,7 @@ func (s *Session) report(head call, reply []byte) {
 	if s.router != nil {
 		s.router.Answered(Call{head.spec, s.in.head(), head.kind}, reply)
 	}
-	s.deliver(reply)
+	s.deliver(s.guardAgainstResend(reply))
 }
 
 // dropSubrequests gives one reply to all subrequests that are left, unless they may have run. Of a transaction, only
@@ -390,6 +398,9 @@ func (s *Session) dropSubrequests(reply []byte) {
 // leaveOwner is called when a Session closes.
 func (s *Session) leaveOwner() {
 	if s.owner != nil {
+		if s.node.tracks {
+			s.Invalidate()
+		}
 		s.dropSubrequests(errorReply(errNotSent))
 		s.owner.helpers = slices.DeleteFunc(s.owner.helpers, func(h *Session) bool { return h == s })
 	}

@@ -143,7 +143,10 @@ func (s *Session) HasSelected(db []byte) bool {
 }
 
 // Unroutable reports whether the application relies on one node seeing all of its commands.
-func (s *Session) Unroutable() bool { return s.state.tracking || s.phase == passing }
+func (s *Session) Unroutable() bool { return s.Tracks() && !s.CarriesCache() || s.phase == passing }
+
+// EndsWithNode reports whether the application is closed when the Session's upstream loses its node.
+func (s *Session) EndsWithNode() bool { return s.state.endsWithNode() }
 
 // Subscribing reports whether a change of subscriptions is bound to the Session's upstream, and has yet to be
 // confirmed.

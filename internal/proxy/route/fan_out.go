@@ -34,6 +34,8 @@ type subrequest struct {
 	shard Shard
 	id    string // is that of the shard, if the subrequest is one for each
 	ended bool
+	// call is the call of a scatter to which the subrequest belongs, or nil.
+	call *splitCall
 	// reply is nil if the command has not run, because the shard has sent it elsewhere.
 	reply relay.Reply
 }
@@ -135,6 +137,9 @@ func (u *Upstream) done(reply relay.Reply) {
 	}
 	e.ended = true
 	e.reply = bytes.Clone(reply)
+	if e.call != nil && !e.misrouted() {
+		u.lastReplied = e.call
+	}
 	f.open--
 	f.bytes += len(reply)
 	if f.hold != nil && !e.failed() {

@@ -38,15 +38,15 @@ func TestOnlyThePartThatWasSentElsewhereIsSentAgain(t *testing.T) {
 func TestScatterWithoutOwnerRefusesWhatFollows(t *testing.T) {
 	for pipeline, want := range map[string]string{
 		"MSET a 1 b 1":           "-UNKNOWN*clusterdown*",
-		"MGET a b":               "-CLUSTERDOWN*no shard serves*",
-		"APPEND b 1, APPEND a 1": "-CLUSTERDOWN*no shard serves* 1",
+		"MGET a b":               "-NOTAPPLIED*no shard serves*",
+		"APPEND b 1, APPEND a 1": "-NOTAPPLIED*no shard serves* 1",
 	} {
 		w := newWorld(t, 3)
 		w.cluster.Shared.Order = relay.Split
 		w.move("a", w.shards[2])
 		w.move("b", nil)
 		w.publish()
-		w.connect().outwait(pipeline+", SELECT 1, APPEND c 1", want+" -CLUSTERDOWN* -CLUSTERDOWN*")
+		w.connect().outwait(pipeline+", SELECT 1, APPEND c 1", want+" +OK -CLUSTERDOWN*")
 		if w.values["c"] != "" {
 			t.Errorf("a write overtakes %q", pipeline)
 		}
@@ -94,7 +94,7 @@ func TestReadOfAllShardsIsWholeOrFails(t *testing.T) {
 	delete(b.replies, "OWNING")
 	w.move("b", nil)
 	w.publish()
-	client.outwait("DBSIZE, APPEND a 1", "-CLUSTERDOWN*no shard serves* -CLUSTERDOWN*")
+	client.outwait("DBSIZE, APPEND a 1", "-NOTAPPLIED*no shard serves* -CLUSTERDOWN*")
 }
 
 func TestShardThatIsConcernedAnswers(t *testing.T) {
@@ -149,7 +149,7 @@ func TestFlushRunsOnceAndOnlyWhileAllSlotsArePinned(t *testing.T) {
 	}{
 		{"", "", "+OK 1", []int{1, 1}, []int{1, 1}},
 		{"PIN", "-NOPERM no\r\n", "-NOPERM no 1", []int{0, 0}, []int{0, 1}},
-		{"PIN", "-CLUSTERDOWN no\r\n", "-CLUSTERDOWN nothing was flushed* -CLUSTERDOWN*", []int{0, 0}, []int{0, 1}},
+		{"PIN", "-CLUSTERDOWN no\r\n", "-NOTAPPLIED clusterdown: nothing was flushed* -CLUSTERDOWN*", []int{0, 0}, []int{0, 1}},
 		{"OWNING", outOfMemory, "-UNKNOWN*at shard A (oom: no) 1", []int{1, 1}, []int{1, 1}},
 		{"OWNING", elsewhere, "-UNKNOWN*at shard A (clusterdown* 1", []int{1, 1}, []int{1, 1}},
 	} {

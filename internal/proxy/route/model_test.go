@@ -64,6 +64,8 @@ type modelConn struct {
 	dirty    bool       // A command of the queue was refused.
 	channels []string
 
+	tracker modelTracker
+
 	link                  *modelLink
 	batch, position, size int64
 }
@@ -87,16 +89,27 @@ func digestOf(source string) string { return scriptID(sha1.Sum([]byte(source))).
 // ready reports whether there is a command that does not have to wait.
 func (c *modelConn) ready() bool {
 	if len(c.input) == 0 || c.shard.down {
-		return false
+		return c.tracker.pushes != "" && !c.shard.down
 	}
 	args := c.input[0]
 	return args[0] != "BLPOP" || c.world.values[args[1]] != "" || c.checkSlots(args) != ""
 }
 
-// run executes the next command, and returns its reply.
-func (c *modelConn) run() string {
-	args := c.input[0]
-	c.input = c.input[1:]
+// run sends the invalidations that wait, or else executes the next command. As at a node, the invalidation for the
+// connection's own write follows the reply at once.
+func (c *modelConn) run() (sent string) {
+	if c.tracker.pushes == "" {
+		args := c.input[0]
+		c.input = c.input[1:]
+		sent = c.execute(args)
+		c.tracker.chosen = c.tracker.chosen && (c.queue != nil || args[0] == "CLIENT" || args[0] == "REDOUBT")
+	}
+	sent += c.tracker.pushes
+	c.tracker.pushes = ""
+	return sent
+}
+
+func (c *modelConn) execute(args []string) string {
 	name := args[0]
 	if name == "REDOUBT" {
 		name = args[2]
@@ -110,7 +123,7 @@ func (c *modelConn) run() string {
 		}
 		return reply
 	}
-	passes := c.queue == nil && link.Passes(strings.ToLower(name))
+	passes := c.queue == nil && (link.Passes(strings.ToLower(name)) || name == "CLIENT" && args[1] == "CACHING")
 	if passes { // It counts as a unit of its batch, but takes no position.
 		c.size--
 	}
@@ -118,7 +131,10 @@ func (c *modelConn) run() string {
 	case "REDOUBT":
 		return c.runLink(args[2:])
 	case "AUTH", "HELLO":
+	case "CLIENT":
+		return c.tracker.configure(args[1:])
 	case "RESET":
+		c.tracker = modelTracker{}
 		c.db = ""
 	case "SELECT":
 		c.db = strings.TrimPrefix(args[1], "0")
@@ -265,6 +281,7 @@ func (c *modelConn) apply(args []string) string {
 	case "APPEND":
 		c.world.appended = append(c.world.appended, args[2])
 		values[args[1]] += args[2] + c.db
+		c.world.invalidate(c.shard, args[1])
 		return bulk(values[args[1]])
 	case "PING":
 		return "+PONG\r\n"
@@ -272,9 +289,11 @@ func (c *modelConn) apply(args []string) string {
 		c.world.appended = append(c.world.appended, messagePrefix+args[2])
 		return ok
 	case "GET", "BLPOP":
+		c.tracker.read(args[1])
 		return bulk(values[args[1]])
 	case "MGET":
 		for _, key := range args[1:] {
+			c.tracker.read(key)
 			replies = append(replies, bulk(values[key]))
 		}
 	case "MSET":

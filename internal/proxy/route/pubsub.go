@@ -2,11 +2,11 @@ package route
 
 import (
 	"bytes"
-	"github.com/redoubtdb/redoubt/internal/base/contract/effect"
 	"slices"
 	"strings"
 
 	"github.com/redoubtdb/redoubt/fsm/slots"
+	"github.com/redoubtdb/redoubt/internal/base/contract/effect"
 	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
 	"github.com/redoubtdb/redoubt/internal/proxy/relay"
 )
@@ -81,10 +81,13 @@ func (r *Router) endSubscriber() {
 
 // push takes a message or a confirmation from a helper.
 func (r *Router) push(from *Upstream, b []byte) {
-	if f := r.fanOut; f != nil && f.hold != nil {
+	switch f := r.fanOut; {
+	case relay.Reply(b).IsInvalidation():
+		r.invalidate(from, b)
+	case f != nil && f.hold != nil:
 		f.bytes += len(b)
 		f.hold(from, b)
-	} else {
+	default:
 		r.main.Push(b)
 	}
 }

@@ -34,10 +34,9 @@ type Router struct {
 	lastHeard *Upstream
 	// parked, unless it is nil, keeps a transaction and its watch during a fan-out, which must not use it.
 	parked *Upstream
-	// login is the Session's Login that all shards of loginTable have been given.
-	login      int
-	loginTable *Table
-	pipeline   changeCounter
+	// told is what the shards have last been told ahead of any command.
+	told     news
+	pipeline changeCounter
 
 	txn        transaction
 	subscriber subscriber
@@ -46,6 +45,8 @@ type Router struct {
 	args   [][]byte // is scratch space
 	// mustLeave is set when the Session is to be told to leave, which cannot be done while it steers.
 	mustLeave, closed bool
+	// unroutable is set once the Session has been told to leave because it cannot go on with shards.
+	unroutable bool
 }
 
 // New returns the Router of an application that has just connected, and asks for a connection to a node.
@@ -149,7 +150,11 @@ func (r *Router) Memory() int {
 	return size
 }
 
-// Subscribes reports whether the application has subscriptions at any shard, and no cache.
+// EndsAsSubscriber reports whether the application has subscriptions and no cache. Such an application can learn a
+// little later that its node is lost, whereas a cache would serve old values meanwhile.
+func (r *Router) EndsAsSubscriber() bool { return r.Subscribes() && !r.main.Tracks() }
+
+// Subscribes reports whether the application has subscriptions at any shard.
 func (r *Router) Subscribes() bool { return slices.ContainsFunc(r.upstreams, (*Upstream).Subscribes) }
 
 // Pops reports whether a blocking pop has been sent, and may yet bring an element.
@@ -241,30 +246,49 @@ func (r *Router) parkTransaction() {
 // endFanOut gives the Session an upstream again.
 func (r *Router) endFanOut() {
 	r.fanOut = nil
+	for _, u := range r.upstreams {
+		u.lastReplied = nil
+	}
 	parked := r.parked
 	r.parked = nil
 	if parked == nil || parked.closed {
 		r.moveTo(r.anyShard())
 		return
 	}
-	for _, u := range r.upstreams {
-		if u != parked && u.shard == parked.shard {
+	r.upstreams = slices.DeleteFunc(r.upstreams, func(u *Upstream) bool {
+		standsIn := u != parked && u.shard == parked.shard
+		if standsIn {
 			u.helper.Abort()
 		}
-	}
+		return standsIn
+	})
 	r.moveTo(parked.shard)
 }
 
-// logInEverywhere passes a new login on to all shards, and the present one to a new shard.
-func (r *Router) logInEverywhere() {
-	login := r.main.Login()
-	if login == r.login && r.table == r.loginTable {
+// news are the changes that cannot wait until a shard gets its next command.
+type news struct {
+	// login and cache are the Session's Login and CacheRevision.
+	login, cache int
+	table        *Table
+}
+
+// tellAllShards passes a new login or CLIENT TRACKING on to the shards, and the present ones to a new shard.
+func (r *Router) tellAllShards() {
+	latest := news{r.main.Login(), r.main.CacheRevision(), r.table}
+	if latest == r.told {
 		return
 	}
-	r.login, r.loginTable = login, r.table
+	r.told = latest
 	for _, o := range r.table.Owners {
-		if login != 0 && o.Shard != r.current.shard {
-			r.upstreamAt(o.Shard).helper.LogIn()
+		if latest.login != 0 || r.main.Broadcasts() {
+			r.upstreamAt(o.Shard)
+		}
+	}
+	for _, u := range r.upstreams {
+		needsNews := latest.login != 0 || r.main.Broadcasts() || u.Listens()
+		if needsNews && u != r.current && !u.closed && r.table.Has(u.shard) {
+			u.setMode()
+			u.helper.CatchUp()
 		}
 	}
 }
@@ -277,8 +301,9 @@ func (r *Router) updateTable() {
 	}
 	before := r.table
 	r.table = table
-	if table.Routed && r.main.Unroutable() {
-		r.mustLeave = true
+	// A shard that releases a slot empties the cache itself, but the new owner may answer a write of that slot sooner.
+	if r.main.CarriesCache() && !table.Equal(before) {
+		r.main.Invalidate()
 	}
 	if r.missesMessages(before) {
 		r.endSubscriber()
@@ -293,8 +318,11 @@ func (r *Router) proceed(now time.Time) {
 		case r.mustLeave:
 			r.mustLeave = false
 			r.main.Leave(now)
+		case r.table.Routed && r.main.Unroutable() && !r.unroutable:
+			r.unroutable = true
+			r.main.Leave(now)
 		case r.fanOut == nil:
-			r.logInEverywhere()
+			r.tellAllShards()
 			return
 		case !r.fanOut.proceed(now):
 			return
@@ -316,8 +344,8 @@ func (r *Router) pruneUpstreams() {
 		case u == r.current:
 			return false
 		case u.closed:
-			r.mustLeave = r.mustLeave || u.dismissed || u.Listens()
-		case len(u.subrequests) == 0 && !u.Listens() && !r.table.Has(u.shard):
+			r.mustLeave = r.mustLeave || u.dismissed || u.Subscribes() || r.main.Broadcasts() && r.table.Has(u.shard)
+		case len(u.subrequests) == 0 && !u.Subscribes() && !r.table.Has(u.shard):
 			u.helper.Abort()
 		}
 		return u.closed
@@ -333,5 +361,5 @@ func (r *Router) reset() {
 	}
 	r.upstreams = []*Upstream{r.current}
 	r.subscriber = subscriber{}
-	r.login = 0
+	r.told = news{}
 }

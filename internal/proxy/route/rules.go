@@ -59,6 +59,9 @@ func fanOutOf(c relay.Call) func(*fanOut) {
 	if c.Spec == nil || c.Spec.SingleKey() {
 		return nil
 	}
+	if is(c, "client|tracking") && relay.ParseTracking(c.Args()).Broadcasts {
+		return trackEverywhere
+	}
 	start := fanOuts[c.Spec.Name]
 	if start == nil || !c.Spec.ArityOK(len(c.Args())) { // A node words that error.
 		return nil
@@ -76,27 +79,28 @@ func sameEverywhere(spec *command.Spec) bool {
 }
 
 // refusalOf returns the error for a command that cannot keep its promise with shards, or "".
-func refusalOf(c relay.Call) string {
+func (r *Router) refusalOf(c relay.Call) string {
 	switch {
 	case c.Unknown(): // It may be newer than the proxy, or renamed, and there is no telling which shards it needs.
 		return oneLine(command.ErrUnknownCommand(c.Args()))
 	case c.Spec == nil:
-	case c.Opaque(), c.Spec.Name == "client|unblock", c.Spec.Name == "redoubt|digest",
-		c.Spec.Name == "client|tracking" && !endsTracking(c.Args()):
+	case c.Opaque(), c.Spec.Name == "client|unblock", c.Spec.Name == "redoubt|digest":
 		return "ERR " + nameOf(c.Spec) + " is not supported through the proxy with shards"
+	case c.Spec.Name == "client|tracking":
+		if t := relay.ParseTracking(c.Args()); t.On && (t.Redirects || !r.main.RESP3()) {
+			return "ERR CLIENT TRACKING is not supported through the proxy with shards, except in RESP3 without REDIRECT"
+		}
 	}
 	return ""
 }
 
-func endsTracking(args [][]byte) bool { return len(args) > 2 && command.IsWord(args[2], "off") }
-
 // refusalInTransaction is refusalOf for a command behind MULTI. WAIT does not wait there, so any shard can answer it.
-func refusalInTransaction(c relay.Call) string {
+func (r *Router) refusalInTransaction(c relay.Call) string {
 	subscribes := c.Spec != nil && c.Spec.Effect == effect.Subscription // Even a malformed one must not leave.
 	if subscribes || fanOutOf(c) != nil && !c.Blocks() {
 		return "ERR " + nameOf(c.Spec) + " covers all shards, so it cannot be part of a transaction"
 	}
-	return refusalOf(c)
+	return r.refusalOf(c)
 }
 
 func nameOf(spec *command.Spec) string {

@@ -97,7 +97,7 @@ func TestExecCarriesTheOutcomeOfAScatteredTransaction(t *testing.T) {
 		}{
 			"failover":      {func(*world, *modelShard) {}, "01 +OK"},
 			"no leader":     {func(_ *world, b *modelShard) { b.down = true }, "-UNKNOWN* -CLUSTERDOWN*"},
-			"no owner":      {func(w *world, _ *modelShard) { w.move("b", nil) }, "-CLUSTERDOWN*no shard serves* -CLUSTERDOWN*"},
+			"no owner":      {func(w *world, _ *modelShard) { w.move("b", nil) }, "-NOTAPPLIED*no shard serves* -CLUSTERDOWN*"},
 			"refused login": {func(_ *world, b *modelShard) { b.replies["AUTH"] = "-WRONGPASS no\r\n" }, "-UNKNOWN*"},
 		} {
 			t.Run(name, func(t *testing.T) {

@@ -30,11 +30,8 @@ func (r steering) Answered(c relay.Call, reply relay.Reply) {
 		r.current.wrote = true
 	}
 	r.noteTransaction(c)
-	switch c.Spec.Name {
-	case "reset":
+	if is(c, "reset") {
 		r.reset()
-	case "client|tracking": // It may have left just before the first shard came.
-		r.mustLeave = r.mustLeave || (r.table.Routed && !endsTracking(c.Args()))
 	}
 }
 
@@ -76,7 +73,7 @@ func (r steering) Steer(now time.Time) int {
 func (r *Router) refusal(head relay.Call) string {
 	switch {
 	case r.main.Queuing():
-		return refusalInTransaction(head)
+		return r.refusalInTransaction(head)
 	case r.onlySubscribes(): // Its node refuses the rest.
 	case is(head, "watch") && r.main.Watching():
 		if t := r.targetOf(head); t != noTarget && t != r.txn.watched {
@@ -87,7 +84,7 @@ func (r *Router) refusal(head relay.Call) string {
 			return "ERR HELLO cannot change the protocol of a subscriber with shards"
 		}
 	}
-	return refusalOf(head)
+	return r.refusalOf(head)
 }
 
 func (r *Router) refuse(now time.Time, head relay.Call, refusal string) {
@@ -131,7 +128,7 @@ func (r *Router) nextRun() (next run) {
 		joins := true
 		switch {
 		case queuing:
-			joins = refusalInTransaction(c) == ""
+			joins = r.refusalInTransaction(c) == ""
 			queuing = !is(c, "exec") // The Session ends a round trip at whatever else ends a transaction.
 		case is(c, "multi"):
 			shard = r.transactionShard(noTarget, rest)
@@ -164,7 +161,7 @@ func (r *Router) shardOfCall(c relay.Call) (shard Shard, joins bool) {
 		return nil, false
 	case t != noTarget:
 		return r.shardFor(t), c.Simple() && t.slot != command.CrossSlot
-	case r.isNeutral(c):
+	case r.isNeutral(c), is(c, "client|caching"): // The Session repeats CLIENT CACHING at the shard of the next command.
 		return nil, true
 	case sameEverywhere(c.Spec), c.Spec.SingleKey():
 		return nil, c.Simple()

@@ -16,6 +16,8 @@ type unit struct {
 	kind  unitKind
 	slot  int // counts for unitKeyed and unitTransaction
 	calls relay.Calls
+	// choice, unless it is empty, is a pending CLIENT CACHING in front of calls, which must reach their shard.
+	choice relay.Calls
 }
 
 type unitKind uint8
@@ -63,17 +65,27 @@ func (r *Router) units(now time.Time) iter.Seq[unit] {
 				return
 			}
 			publishes = publishes || u.kind == unitPublish
-			rest = rest.Skip(u.calls.Len())
+			rest = rest.Skip(u.choice.Len() + u.calls.Len())
 		}
 	}
 }
 
+// firstUnit returns the unit with which calls begin, together with its CLIENT CACHING.
 func (r *Router) firstUnit(now time.Time, calls relay.Calls) unit {
+	if !is(calls.First(), "client|caching") || calls.Len() == 1 {
+		return r.plainUnit(now, calls)
+	}
+	u := r.plainUnit(now, calls.Skip(1))
+	u.choice = calls.Take(1)
+	return u
+}
+
+func (r *Router) plainUnit(now time.Time, calls relay.Calls) unit {
 	if is(calls.First(), "multi") {
 		return r.transactionUnit(now, calls)
 	}
 	kind, slot := r.unitKindOf(now, calls.First())
-	return unit{kind, slot, calls.Take(1)}
+	return unit{kind: kind, slot: slot, calls: calls.Take(1)}
 }
 
 // unitKindOf says how a single command joins a scatter.
@@ -118,7 +130,7 @@ func (r *Router) transactionUnit(now time.Time, calls relay.Calls) unit {
 	for c := range calls.Skip(1).All {
 		count++
 		if is(c, "exec") && slot != command.NoSlot && slot != command.CrossSlot {
-			return unit{unitTransaction, slot, calls.Take(count)}
+			return unit{kind: unitTransaction, slot: slot, calls: calls.Take(count)}
 		}
 		kind, slotOfCall := r.unitKindOf(now, c)
 		if (kind != unitKeyed && kind != unitNeutral) || is(c, "select") {

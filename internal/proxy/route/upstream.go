@@ -29,6 +29,8 @@ type Upstream struct {
 	// subrequests are those that helper has yet to answer, and outbox has the commands that it has yet to get.
 	subrequests []*subrequest
 	outbox      relay.Buffer
+	// lastReplied is the call of the present scatter for which this shard has last sent a reply, or nil.
+	lastReplied *splitCall
 	// wrote is set if the application may have written here.
 	wrote bool
 	// dismissed is set when a node has closed the connection on purpose, and closed when the upstream has ended for
@@ -76,6 +78,12 @@ func (u *Upstream) mayHaveIdled() bool {
 
 // Subscribes is that of relay.Session, for this shard.
 func (u *Upstream) Subscribes() bool { return u.session().Subscribes() }
+
+// EndsAsSubscriber is that of Router, for this shard.
+func (u *Upstream) EndsAsSubscriber() bool { return u.Subscribes() && !u.router.main.Tracks() }
+
+// CarriesCache reports whether the application only has to empty its cache when this shard's node is lost.
+func (u *Upstream) CarriesCache() bool { return u.router.main.CarriesCache() && !u.Subscribes() }
 
 // Listens is that of relay.Session, for this shard.
 func (u *Upstream) Listens() bool { return u.session().Listens() }

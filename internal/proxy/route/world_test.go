@@ -63,6 +63,9 @@ func (w *world) addShard() *modelShard {
 func (w *world) move(key string, to *modelShard) {
 	slot := slots.Of([]byte(key))
 	for _, s := range w.shards {
+		if s != to && s.owned.Has(slot) {
+			w.invalidate(s, "")
+		}
 		s.owned = s.owned.Minus(slots.Range(slot, slot))
 	}
 	if to != nil {
