@@ -81,7 +81,7 @@ func (t *Tracking) addOption(option [][]byte) {
 	t.portable = append(t.portable, option...)
 }
 
-// noteTracking follows a CLIENT TRACKING that has succeeded. Each ON adds its prefixes to those of earlier ones, so each
+// noteTracking follows a CLIENT TRACKING that has succeeded. Each ON adds its prefixes to the earlier ones, so each
 // list of prefixes makes a setting of its own, until OFF ends them all. A node limits the prefixes of a connection.
 func (st *state) noteTracking(args [][]byte) {
 	t := ParseTracking(args)

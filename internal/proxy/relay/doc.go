@@ -18,6 +18,10 @@
 // again when its connection closes, so a connection is closed only if its pipeline has written nothing. Otherwise
 // commands in doubt get UNKNOWN, and those behind them CLUSTERDOWN. A batch that is given up is left to Cancellations.
 //
+// Libraries also send a pipeline again on some refusals, so resend.go rewords those beside a write that may run.
+//
+// An outage refuses no SELECT (select.go), and a client-side cache in RESP3 outlasts its node (cache.go).
+//
 // The proxy may confirm a round trip of reads in the leader's place (reads.go).
 //
 // With shards, a Router moves the Session from one shard to another between its round trips (steer.go).

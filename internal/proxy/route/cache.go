@@ -59,8 +59,8 @@ func (sc *scatter) forwardChoice(c *splitCall) {
 	}
 }
 
-// trackEverywhere is the fan-out of CLIENT TRACKING with BCAST, whose OK must mean that the shards report their changes.
-// A shard that is down follows when it is back, and the cache is emptied then.
+// trackEverywhere is the fan-out of CLIENT TRACKING with BCAST, whose OK must mean that the shards report their
+// changes. A shard that is down follows when it is back, and the cache is emptied then.
 func trackEverywhere(f *fanOut) {
 	r := f.router
 	subrequests := f.sendEach(f.table().live(), verbatim(f.head().Raw))
