@@ -57,7 +57,7 @@ func TestShortRun(t *testing.T) {
 		faults += ",partition-leader"
 	}
 	args := testenv.Size([]string{"-once", "-seed", "1", "-rate", "150"}, []string{"-minutes", "0.5", "-rate", "300"})
-	out, code := chaos(t, append(args, "-faults", faults, "-workloads", "register,counter,bank,shared", "-o", t.TempDir())...)
+	out, code := chaos(t, append(args, "-faults", faults, "-workloads", "register,counter,bank,shared,resend,cache", "-o", t.TempDir())...)
 	t.Log(out)
 	if code != 0 {
 		t.Errorf("exit status %d", code)
@@ -65,9 +65,9 @@ func TestShortRun(t *testing.T) {
 	if !strings.Contains(out, "passed: no violation") {
 		t.Error("no verdict")
 	}
-	busy := regexp.MustCompile(`(?m)^(register|counter|bank|shared) +\d+ +[1-9]\d+ `)
-	if n := len(busy.FindAllString(out, -1)); n != 4 {
-		t.Errorf("%d of 4 workloads had ten or more writes acknowledged", n)
+	busy := regexp.MustCompile(`(?m)^(register|counter|bank|shared|resend|cache) +\d+ +[1-9]\d+ `)
+	if n := len(busy.FindAllString(out, -1)); n != 6 {
+		t.Errorf("%d of 6 workloads had ten or more writes acknowledged", n)
 	}
 }
 
@@ -129,6 +129,7 @@ func TestOptionsAreRefused(t *testing.T) {
 	for _, tc := range []struct{ args, want string }{
 		{"-faults nonsense", `unknown fault "nonsense"`},
 		{"-workloads nonsense", `unknown workload "nonsense"`},
+		{"-workloads resend -modes none", "needs the mode proxy"},
 		{"-modes nonsense", `unknown mode "nonsense"`},
 		{"-control nonsense", `unknown control "nonsense"`},
 		{"-nodes 2", "-nodes must be 3 to 7"},

@@ -125,7 +125,7 @@ func (o *options) makeCache(set map[string]bool) {
 
 func (o *options) complete() error {
 	if slices.Contains(o.workloads, "all") {
-		o.workloads = workload.Names()
+		o.workloads = slices.DeleteFunc(workload.Names(), o.lacksProxyFor)
 	}
 	o.replayArgs = append(o.replayArgs, "-seed", strconv.FormatUint(o.seed, 10))
 	switch {
@@ -142,6 +142,9 @@ func (o *options) complete() error {
 		if !slices.Contains(workload.Names(), w) {
 			return fmt.Errorf("unknown workload %q; choose from: all, %s", w, strings.Join(workload.Names(), ", "))
 		}
+		if o.lacksProxyFor(w) {
+			return fmt.Errorf("the workload %s needs the mode %s", w, modeProxy)
+		}
 	}
 	flags, err := modeFlags(o.modes)
 	if err != nil {
@@ -151,6 +154,8 @@ func (o *options) complete() error {
 	_, _, err = fault.Choose(o.faults, o.sharded())
 	return err
 }
+
+func (o *options) lacksProxyFor(name string) bool { return workload.TestsProxy(name) && !o.proxied() }
 
 // args returns the arguments for the process inside the namespaces.
 func (o *options) args() []string {
@@ -167,7 +172,7 @@ func (o *options) sharded() bool { return o.shards > 1 }
 // tags returns the hash tags of the workloads.
 func (o *options) tags() (out []string) {
 	for _, name := range o.workloads {
-		out = append(out, workload.Tag(name))
+		out = append(out, workload.Tags(name)...)
 	}
 	return out
 }

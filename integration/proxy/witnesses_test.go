@@ -38,7 +38,7 @@ type testimony struct {
 }
 
 // refusal matches the errors which promise that a command has not run.
-var refusal = regexp.MustCompile(`^(CLUSTERDOWN|LOADING|ERR the command was not executed)`)
+var refusal = regexp.MustCompile(`^(CLUSTERDOWN|NOTAPPLIED|LOADING|ERR the command was not executed)`)
 
 func startWitnesses(t *testing.T, addr string) *witnesses {
 	w := &witnesses{t: t, addr: addr}

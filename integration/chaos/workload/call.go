@@ -15,7 +15,7 @@ import (
 // violation, because a client could not know its outcome.
 var refusals = []string{
 	"READONLY ", "CLUSTERDOWN ", "TRYAGAIN ", "NOREPLICAS ", "LOADING ", "MASTERDOWN ", "OOM ", "MISCONF ", "MOVED ",
-	"EXECABORT ", "FEEDFULL ", "FEEDPENDING ", "UNBLOCKED ",
+	"EXECABORT ", "FEEDFULL ", "FEEDPENDING ", "UNBLOCKED ", "NOTAPPLIED ",
 	"NOAUTH ", "ERR max number of clients reached", "ERR the command was not executed",
 }
 

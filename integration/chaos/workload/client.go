@@ -92,12 +92,12 @@ func (r *run) dialAndLogIn(ctx context.Context, addr string) (net.Conn, error) {
 // usesStandalonePort reports whether this client comes to the standalone port. The seed shifts which ones do, so that
 // workloads with one client get there too.
 func (c *client) usesStandalonePort() bool {
-	return c.o.Standalone != nil && (uint64(c.id)+c.o.Seed)%standaloneEvery == 0
+	return c.o.Standalone != nil && !TestsProxy(c.name) && (uint64(c.id)+c.o.Seed)%standaloneEvery == 0
 }
 
 // usesProxy reports whether this client's connection goes through the proxy.
 func (c *client) usesProxy() bool {
-	return c.o.Proxy != nil && (uint64(c.id)+c.o.Seed)%standaloneEvery == 1
+	return c.o.Proxy != nil && (TestsProxy(c.name) || (uint64(c.id)+c.o.Seed)%standaloneEvery == 1)
 }
 
 // proxyLives reports whether the client's last connection went to a proxy that has not been replaced.

@@ -14,6 +14,7 @@ import (
 const redirectsMax = 3
 
 // Tag returns the hash tag of all keys of the named workload. They share a slot, so that transactions can span them.
+// Only the workloads that test the proxy have further Tags.
 func Tag(name string) string { return "{" + name + "}" }
 
 func (r *run) sharded() bool { return r.o.Owners != nil }

@@ -42,6 +42,7 @@ type run struct {
 
 func newRun(name string, o Options) *run {
 	o.Clients = cmp.Or(o.Clients, clientsDefault)
+	o.StaleMax = cmp.Or(o.StaleMax, staleMaxDefault)
 	if o.Started.IsZero() {
 		o.Started = time.Now()
 	}
@@ -64,6 +65,9 @@ func (r *run) Name() string { return r.name }
 
 // now returns the nanoseconds since the start of the run.
 func (r *run) now() int64 { return int64(time.Since(r.o.Started)) }
+
+// seconds is now in the unit of the run's log.
+func (r *run) seconds() float64 { return time.Duration(r.now()).Seconds() }
 
 // key returns the name of the workload's numbered key.
 func (r *run) key(number int) string { return r.prefix + strconv.Itoa(number) }

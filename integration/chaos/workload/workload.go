@@ -38,6 +38,8 @@ type Options struct {
 	// libraries, they take a write whose connection ends for one that has not run. It must be safe for concurrent use.
 	Proxy func() string
 
+	// StaleMax is how long a cache may wait for an invalidation. 0 means staleMaxDefault.
+	StaleMax time.Duration
 	// ClockJumps disables the checks which assume that log time follows real time. See check.Expiry and check.Lock.
 	ClockJumps bool
 	// NamedCache says that maxmemory-evict-keys names the keys of WriteBehind.
@@ -97,6 +99,8 @@ var makers = []struct {
 	{"feed", newFeed},
 	{WriteBehind, newWriteBehind},
 	{"shared", newShared},
+	{"resend", newResend},
+	{"cache", newCache},
 }
 
 // Names lists the workloads.
