@@ -138,6 +138,7 @@ func (c *conn) carryOutInTurn(r *request) {
 	}
 	c.afterCommand(r.spec)
 	if c.rd.Buffered() && c.batch.Empty() {
+		c.takeInvalidations() // A write such as BLPOP is no item of a batch.
 		c.sendEarly()
 	}
 }

@@ -169,7 +169,9 @@ func (c entryObserver) NextItem(entry pipelined.Entry) {
 	}
 	f := &c.flight
 	c.endItemInFlight()
-	c.takeInvalidations()
+	if len(f.items) > 1 {
+		c.takeInvalidations()
+	}
 	for ; f.items[f.begun].Kind == batch.Answered; f.begun++ {
 		c.writeAnswer(&f.items[f.begun], entry.Micros())
 	}
@@ -183,11 +185,12 @@ func (c entryObserver) NextItem(entry pipelined.Entry) {
 	}
 }
 
-// takeInvalidations puts pushes between two replies of a batch. As in Redis, the invalidation for a client's own write
-// follows its reply at once. Behind the whole batch, it could reach the library after the caller has read its cache.
+// takeInvalidations puts the waiting pushes between two replies. As in Redis, the invalidation for a client's own write
+// follows the write's reply at once. Behind a later reply, the invalidation could reach the library after the caller
+// has read its cache. That later reply may belong to the next batch.
 func (c *conn) takeInvalidations() {
-	if c.Tracking != nil && c.batch.Len() > 1 && c.Reply == session.ReplyOn {
-		c.takePushes(c.w.Len() + replyBytesTarget)
+	if c.Tracking != nil && c.Reply == session.ReplyOn {
+		c.takePushes(noLimit)
 	}
 }
 
@@ -241,7 +244,9 @@ func (c *conn) completeApplied() {
 	if hasLoggedForSure(f.items) {
 		c.proof = reads.Proof{Input: f.input, Leading: !p.Forwarded, Holds: true}
 	}
-	c.takeInvalidations()
+	if len(f.items) > 1 { // A single item may be a transaction that has yet to change the protocol, or to mute its reply.
+		c.takeInvalidations()
+	}
 	done := f.items
 	if f.stopped {
 		done = f.items[:f.begun-1]
@@ -253,6 +258,7 @@ func (c *conn) completeApplied() {
 	}
 	c.runPostponedReads()
 	c.complete(done, f.start, f.mark)
+	c.takeInvalidations()
 	if f.stopped {
 		c.retryStopped(f.items[len(done):])
 	}

@@ -46,11 +46,15 @@ func TestInvalidationFollowsTheReplyToItsWrite(t *testing.T) {
 	c := resptest.Start(t).Dial(t)
 	must(c.Do("HELLO", "3"))
 	expect(t, c, "OK", "CLIENT", "TRACKING", "ON")
-	for _, behind := range []string{"INCR other", "GET another", "PING", "KEYS none"} {
-		must(c.Do("GET", "n"))
-		sendRaw(t, c, encode("INCR n", behind))
-		if _, second, _ := receive(t, c), receive(t, c), receive(t, c); second.Kind != respclient.Push {
-			t.Errorf("the reply to %s has overtaken the invalidation", behind)
+	for _, write := range []string{"RPUSH n a", "BLPOP n 0", "EVAL return(redis.call('rpush','n','a')) 0"} {
+		for _, behind := range []string{
+			"INCR other", "GET another", "PING", "KEYS none", "EVAL_RO return(1) 0", "CLIENT GETNAME", "NO-SUCH", "BLPOP none 0.001",
+		} {
+			must(c.Do("LLEN", "n"))
+			sendRaw(t, c, encode(write, behind))
+			if _, second, _ := receive(t, c), receive(t, c), receive(t, c); second.Kind != respclient.Push {
+				t.Errorf("the reply to %s has overtaken the invalidation of %s", behind, write)
+			}
 		}
 	}
 }

@@ -113,6 +113,20 @@ func delicateMix(monitored bool) mix {
 	return m
 }
 
+// cachingMix changes a cached key in each way, in front of each kind of neighbour.
+func cachingMix() mix {
+	random := rand.New(rand.NewPCG(0, 1))
+	m := mix{protocol: 3, tracking: "ON", tags: tags[1:2]}
+	for _, write := range cachedWrites[1:] {
+		for _, neighbour := range neighbours {
+			for _, template := range []string{"GET $cached", "WAIT 0 0", write, neighbour} { // WAIT leaves the write alone.
+				m.steps = append(m.steps, m.randomStep(random, template, m.tags[0], 1))
+			}
+		}
+	}
+	return m
+}
+
 // randomStep fills in a template. It leaves the words that are long or differ between runs to sources.arguments.
 func (m mix) randomStep(random *rand.Rand, template, tag string, n int) (s step) {
 	// The cached key changes as the mix goes on, so that later invalidations do not hide one that is missing.

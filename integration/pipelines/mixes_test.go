@@ -116,6 +116,9 @@ type endpoint struct {
 func (e endpoint) testSeeds(t *testing.T) {
 	e.testMix(t, "the delicate mix", delicateMix(false))
 	e.testMix(t, "the delicate mix", delicateMix(true))
+	if !e.proxied || len(e.feeds) == 1 {
+		e.testMix(t, "the caching mix", cachingMix())
+	}
 	for i := range cmp.Or(*seedCount, testenv.Size(e.shortSeeds, 150)) {
 		seed := *firstSeed + i
 		e.testMix(t, fmt.Sprintf("-seed %d -seeds 1", seed), randomMix(seed, e.proxied, len(e.feeds) > 1))
@@ -194,7 +197,7 @@ func (e endpoint) run(t *testing.T, m mix, w way, timeout time.Duration) (outcom
 	if len(e.nodes) > 1 {
 		maskScanPages(s.replies)
 	}
-	got := outcome{"replies": s.replies}
+	got := outcome{"replies": s.replies, "invalidations": s.invalidations}
 	for _, source := range slices.Sorted(maps.Keys(observers)) {
 		got[source] = observers[source]()
 	}

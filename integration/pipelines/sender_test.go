@@ -96,6 +96,8 @@ type sender struct {
 	mix     mix
 	awaited []request
 	replies []string
+	// invalidations says for each invalidation that the mix has caused which reply it follows.
+	invalidations []string
 	// cache has the keys that were read and have not been invalidated since. Those that have changed are true.
 	cache map[string]bool
 }
@@ -159,12 +161,8 @@ func (s *sender) receive() error {
 	switch {
 	case err != nil:
 		return err
-	case v.Kind == respclient.Push && v.Elems[1].IsNull():
-		clear(s.cache)
 	case v.Kind == respclient.Push:
-		for _, key := range v.Elems[1].Strings() {
-			delete(s.cache, key)
-		}
+		s.noteInvalidation(v.Elems[1])
 	case len(s.awaited) == 0:
 		return fmt.Errorf("a surplus reply: %s", describe(v))
 	case slices.ContainsFunc(v.Elems, func(e respclient.Value) bool { return e.Kind == respclient.Push }):
@@ -173,6 +171,21 @@ func (s *sender) receive() error {
 		s.noteReply(v)
 	}
 	return nil
+}
+
+// noteInvalidation records the place only for keys in the cache. A node may also track reads whose replies the client
+// has not got, because a proxy has dropped them.
+func (s *sender) noteInvalidation(keys respclient.Value) {
+	names := keys.Strings()
+	if keys.IsNull() {
+		names = slices.Sorted(maps.Keys(s.cache))
+	}
+	for _, key := range names {
+		if _, cached := s.cache[key]; cached {
+			s.invalidations = append(s.invalidations, fmt.Sprintf("%s behind reply %d", key, len(s.replies)))
+			delete(s.cache, key)
+		}
+	}
 }
 
 func (s *sender) noteReply(v respclient.Value) {

@@ -113,6 +113,9 @@ var (
 	trackingModes = []string{"ON", "ON OPTIN", "ON OPTOUT", "ON NOLOOP", "ON OPTIN", "ON OPTIN NOLOOP", "ON BCAST"}
 )
 
+// neighbours follow a write to a cached key. Most of them end the write's batch.
+var neighbours = []string{"GET $page", "EVAL_RO lua:read 1 $page", "CLIENT GETNAME", "KEYS *k*", "BLPOP $list 0.001", "NO-SUCH $k"}
+
 // delicate has sequences that the few seeds of a short run could miss. They put audited commands, databases and stopped
 // scripts behind transactions, whose calls, units and replies all differ in number.
 var delicate = []string{
