@@ -1,6 +1,8 @@
 package cluster
 
 import (
+	"context"
+
 	"github.com/redoubtdb/redoubt/cluster/internal/dataset/capacity"
 	"github.com/redoubtdb/redoubt/cluster/internal/disk/diskspace"
 	"github.com/redoubtdb/redoubt/fsm"
@@ -25,6 +27,17 @@ func (n *Node) MaxMemory() int64 { return n.evictor.Limit() }
 func (n *Node) OutOfMemory() bool {
 	over, evictable := n.machine.OverMaxmemory()
 	return over && !evictable && n.Leading()
+}
+
+// awaitCommittedRoom must precede the proposal of a follower's writes. A follower may apply a DEL before the leader
+// does, and forward the write that needs its room. So while memory is full, the leader first applies what is committed.
+func (n *Node) awaitCommittedRoom() {
+	if !n.OutOfMemory() {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), n.forwardTimeout())
+	defer cancel()
+	_ = n.WaitApplied(ctx, n.raft.CommitIndex()) // After an error the writes are judged by the state that there is.
 }
 
 // SetEviction changes the memory limit and policy. It returns once the data fit, or after a second.

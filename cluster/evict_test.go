@@ -143,3 +143,27 @@ func TestWritesGoOnWhileEvicting(t *testing.T) {
 		})
 	}
 }
+
+// A follower may apply a DEL long before the leader, which decides whether the follower's next write has room.
+func TestForwardedWriteGetsTheRoomOfAnEarlierDelete(t *testing.T) {
+	o := limited("noeviction")
+	o.Forward = true
+	runCluster(t, 3, o, func(t testing.TB, s *simtest.Sim) {
+		leader := s.WaitLeader()
+		follower := s.Members()[0]
+		if follower == leader {
+			follower = s.Members()[1]
+		}
+		leader.SlowApplier(200 * time.Millisecond)
+		for range 10 {
+			s.MustWrite("SETRANGE", "large", fmt.Sprint(evictLimit), "x")
+			removal := follower.Propose(simtest.Call("DEL", "large"))
+			for !removal.CompletesWithin(time.Millisecond) {
+				leader.Propose(simtest.Call("DEL", "none")) // Its entry tells the follower of the commit.
+			}
+			if got := follower.Write("SET", "k", "v"); got.Outcome != command.Applied || got.Replies[0] != "+OK" {
+				t.Fatalf("%+v", got)
+			}
+		}
+	})
+}

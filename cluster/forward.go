@@ -180,6 +180,7 @@ func (n *Node) handleForward(from transport.Identity, body []byte) ([]byte, erro
 	if p.Units, err = fsm.CountUnits(p.Body); err != nil {
 		return forward.Refuse(err, false).Encode(), nil
 	}
+	n.awaitCommittedRoom()
 	var refusal *forward.Result
 	if !n.proposer.dedup.Deliver(from.NodeID, req, func() { refusal = n.queueForwarded(p) }) {
 		return forward.Result{Outcome: command.Unknown, Err: forward.ErrDuplicate}.Encode(), nil
