@@ -204,3 +204,33 @@ func TestStarvedWorkerIsSentAway(t *testing.T) {
 		}
 	})
 }
+
+func TestClientWaitsOnceForAFullDisk(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := &fakeConn{refusesFor: time.Hour, refusal: command.ErrDiskFull, then: command.Applied}
+		client := newClient(f)
+		expectWait := func(when string, blocks, want bool) {
+			t.Helper()
+			began := time.Now()
+			propose(client, blocks)
+			client.Answering() // The pipeline ends, as it does after each round trip of a proxy.
+			if waited := time.Since(began) > 0; waited != want {
+				t.Errorf("%s: waited %t", when, waited)
+			}
+		}
+		expectWait("the first write", false, true)
+		expectWait("the second write", false, false)
+		expectWait("a blocking write", true, true)
+		f.refusal = command.ErrLeaderUnknown
+		expectWait("a write without a leader", false, true)
+		f.refusal = command.ErrDiskFull
+		time.Sleep(fullDiskTimeMax)
+		expectWait("a write after a long pause", false, true)
+		client.ForgetFullDisk()
+		expectWait("a write after one that had room", false, true)
+		f.refusesFor = 0
+		if p := propose(client, false); p.Outcome != command.Applied {
+			t.Errorf("a write with room: %v", p.Err)
+		}
+	})
+}

@@ -13,6 +13,8 @@ const (
 	reserveDivisor = 8
 	// overrunMin is how late an attempt must end to show that the node was frozen or busy. That time does not count.
 	overrunMin = time.Second
+	// fullDiskTimeMax is how long after its last refusal a client remembers that a disk is full.
+	fullDiskTimeMax = time.Minute
 )
 
 // retry submits a proposal again for as long as it is refused for a passing reason. Only a refused proposal is ever
@@ -28,6 +30,8 @@ type retry struct {
 	timeout  time.Duration
 	pause    time.Duration
 	lastTime bool // there is no further attempt
+	// diskFullAt is when a full disk last refused a proposal for good, or zero.
+	diskFullAt time.Time
 }
 
 func (r *retry) init(c *Client) {
@@ -70,9 +74,27 @@ func Passing(p *command.Proposal) bool {
 	return !rejected && !errors.Is(p.Err, command.ErrTooLarge) && !errors.Is(p.Err, command.ErrRelayTooLarge)
 }
 
+// KnowsFullDisk reports whether the client has waited for room on a disk in vain, and has stored nothing since.
+//
+// One wait is worthwhile, because a leader whose disk fills up hands over to a node with room. Further waits would only
+// hold up the reads and deletions behind them. This outlasts the pipeline, because a proxy sends one pipeline in many
+// round trips. Each write still gets one attempt, so it succeeds as soon as there is room.
+func (c *Client) KnowsFullDisk() bool {
+	return c != nil && !c.retry.diskFullAt.IsZero() && time.Since(c.retry.diskFullAt) < fullDiskTimeMax
+}
+
+// ForgetFullDisk must be called when a write that needs room has been applied while KnowsFullDisk.
+func (c *Client) ForgetFullDisk() { c.retry.diskFullAt = time.Time{} }
+
+// metFullDisk reports whether a full disk has refused the last attempt. A blocking command does not count, because it
+// is meant to wait, and its worker would send it again at once.
+func (r *retry) metFullDisk() bool {
+	return r.p.Outcome == command.Refused && errors.Is(r.p.Err, command.ErrDiskFull) && !r.p.MayBlock
+}
+
 // attemptEnded runs on the goroutine that finishes the proposal, and must not block.
 func (r *retry) attemptEnded() {
-	if r.lastTime || !Passing(r.p) {
+	if r.lastTime || !Passing(r.p) || r.metFullDisk() && r.client.KnowsFullDisk() {
 		r.finish()
 		return
 	}
@@ -110,6 +132,9 @@ func (r *retry) over(waited time.Duration) bool {
 
 // finish gives the proposal back to its submitter, with the outcome of the last attempt.
 func (r *retry) finish() {
+	if r.metFullDisk() {
+		r.diskFullAt = time.Now()
+	}
 	p := r.p
 	r.p = nil
 	p.Ended = r.ended
