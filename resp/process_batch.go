@@ -103,6 +103,7 @@ func (c *conn) nextStep(node batch.Node) (_ batch.Step, ok bool) {
 	return c.batch.NextStep(node, batch.Limits{
 		EntryBytesMax: c.srv.limits.EntryBytesMax, KeptBytesMax: int(c.srv.memory.KeptReadBytesMax.Load()) - c.link.Kept(),
 		MoreNumbered: c.link.Active(), Unmixed: c.srv.abilities.ReadEstimator == nil,
+		MemoryFull: c.batch.Len() > 1 && c.srv.memoryIsFull(), Input: c.sock.BytesIn.Load(),
 	})
 }
 
@@ -137,6 +138,7 @@ func (c *conn) complete(items []batch.Item, start time.Time, mark int) {
 	}
 	c.renewReplyDeadline()
 	c.record(items, time.Since(start))
+	c.noteLeaderMemory(items)
 	c.dropMuted(mark)
 	c.batch.Drop(len(items))
 	clear(c.run.calls) // They would keep the read buffer alive.

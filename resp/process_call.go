@@ -28,6 +28,11 @@ func (c *conn) execute(spec *command.Spec, args [][]byte, handle handler, start 
 // answer runs a handler that does not depend on the batch. Its reply and its statistics wait for their turn.
 func (c *conn) answer(r *request) {
 	mark := c.w.Len()
+	if c.Txn.LacksMemory && r.spec.Name == "exec" && c.needsStandIn(r.spec) {
+		c.execute(r.spec, r.args, handlers[r.spec], c.srv.now())
+		c.addStandIn(mark)
+		return
+	}
 	if c.batch.Empty() {
 		c.execute(r.spec, r.args, handlers[r.spec], c.srv.now())
 		c.link.Pass(r.spec, c.w.ErrorAt(mark) == "")
@@ -80,6 +85,8 @@ func (c *conn) record(items []batch.Item, took time.Duration) {
 		}
 		switch {
 		case it.Spec == nil:
+		case it.StandsIn: // The command that it stands for was recorded when it was refused.
+			next++
 		case it.Kind == batch.Answered:
 			c.recordCall(it, resultOf(it.Text), 0)
 		case it.Txn != nil:

@@ -94,7 +94,7 @@ func (c *conn) clearWay(r *request) (open bool) {
 	if r.act == actRefuse {
 		refusal = r.refusal
 	}
-	if refusal != "" && !isLasting(refusal) || c.route.Throttled && refusal == "" {
+	if refusal != "" && !isLasting(refusal) && !c.refusesAtOnce(refusal) || c.route.Throttled && refusal == "" {
 		if refusal, open = c.awaitChecks(r.spec, r.args, refusal); !open {
 			return false
 		}
@@ -220,6 +220,7 @@ func (c *conn) sharingOf(it *batch.Item) batch.Sharing {
 // open is false if the connection must be closed without a reply.
 func (c *conn) awaitChecks(spec *command.Spec, args [][]byte, text string) (final string, open bool) {
 	if text == command.ErrOOM && !c.batch.Empty() {
+		c.batch.NoteWaitForRoom(c.sock.BytesIn.Load())
 		c.flush() // The batched writes may free memory.
 		text = c.checkCommand(spec, args)
 	}
@@ -282,6 +283,7 @@ func (c *conn) rejectCommand(spec *command.Spec, args [][]byte, text string) {
 	c.srv.calls.Audit.Reject(&c.Session, spec, args, text)
 	c.logPendingDenial()
 	c.renewReplyDeadline()
+	lacksMemory := text == command.ErrOOM
 	if spec != nil && spec.Name == "exec" {
 		c.endMulti()
 		if !c.srv.router.IsRoutingError(text) { // Cluster clients act on those by their code.
@@ -289,6 +291,7 @@ func (c *conn) rejectCommand(spec *command.Spec, args [][]byte, text string) {
 		}
 	} else if c.Txn.Open {
 		c.Txn.Dirty = true
+		c.Txn.LacksMemory = c.Txn.LacksMemory || lacksMemory
 	}
 	if !c.outage.Silenced() {
 		c.srv.stats.RecordRejected(spec, wire.ErrorCode(text))
@@ -296,7 +299,11 @@ func (c *conn) rejectCommand(spec *command.Spec, args [][]byte, text string) {
 	mark := c.w.Len()
 	c.w.Error(text)
 	c.w.TakeCalls(nil) // counted above
-	c.holdReply(mark)
+	if lacksMemory && c.needsStandIn(spec) {
+		c.addStandIn(mark)
+	} else {
+		c.holdReply(mark)
+	}
 	c.publishSession()
 }
 

@@ -1,9 +1,6 @@
 package resp
 
 import (
-	"errors"
-	"slices"
-	"strings"
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
@@ -23,8 +20,10 @@ type flight struct {
 	// begun counts the items that have had their turn in the entry.
 	begun int
 	start time.Time
-	mark  int   // offset of the first reply in the Writer
-	input int64 // how much of it had arrived when the proposal was made
+	mark  int // offset of the first reply in the Writer
+	// itemMark is the offset of the reply to the last item that has begun.
+	itemMark int
+	input    int64 // how much of it had arrived when the proposal was made
 	// resume is the scope of the next command to be admitted.
 	resume scope
 	// stopped is set if the last item that has begun is a script that must run again. lacking is its question, if any.
@@ -64,6 +63,7 @@ func (c *conn) beginFlight(items int, start time.Time) {
 	c.flight = flight{
 		items: c.batch.Items()[:items], start: start, mark: c.w.Len(), input: c.sock.BytesIn.Load(), resume: c.scope(),
 	}
+	c.flight.itemMark = c.flight.mark
 }
 
 // encode fills the connection's proposal with the items in flight. It waits or fails only if the step asks.
@@ -142,6 +142,9 @@ func (c *conn) trackRead(call *command.Call) {
 // followEntry is called just before a step is submitted.
 func (c *conn) followEntry(step batch.Step) {
 	c.link.Keep(step.KeptBytes)
+	if step.MakesRoom {
+		c.batch.NoteWaitForRoom(c.flight.input)
+	}
 	c.groupQuickCalls(c.flight.items)
 	c.w.Observer = entryObserver{c}
 }
@@ -177,6 +180,7 @@ func (c entryObserver) NextItem(entry pipelined.Entry) {
 	}
 	it := &f.items[f.begun]
 	f.begun++
+	f.itemMark = c.w.Len()
 	c.monitorUpToScript(f.items[:f.begun])
 	c.enter(scopeOf(it))
 	if it.Txn != nil {
@@ -195,9 +199,16 @@ func (c *conn) takeInvalidations() {
 }
 
 func (c *conn) endItemInFlight() {
-	if f := &c.flight; f.begun > 0 && f.items[f.begun-1].Txn != nil {
+	f := &c.flight
+	if f.begun == 0 {
+		return
+	}
+	switch it := &f.items[f.begun-1]; {
+	case it.Txn != nil:
 		c.Executing = false
-		c.endTxnReply(f.items[f.begun-1].Txn)
+		c.endTxnReply(it.Txn)
+	case it.StandsIn:
+		c.restoreRefusal(it, f.itemMark)
 	}
 }
 
@@ -257,6 +268,7 @@ func (c *conn) completeApplied() {
 		}
 	}
 	c.runPostponedReads()
+	c.noteRoomOnDisk(done)
 	c.complete(done, f.start, f.mark)
 	c.takeInvalidations()
 	if f.stopped {
@@ -295,13 +307,14 @@ const errReadInDoubt = "UNKNOWN the read was not served, and the writes that wer
 func (c *conn) failItems(items []batch.Item) {
 	p := c.prop
 	text, unknown := writes.OutcomeText(p.Outcome, p.Err), p.Outcome == command.Unknown
-	diskFull := !unknown && errors.Is(p.Err, command.ErrDiskFull)
+	diskFull := isDiskRefusal(p)
 	// The standalone port has waited for the cluster already, and the reads would wait as long again.
 	servesReads := !unknown && (diskFull || !c.Standalone() || !outage.Passing(p))
 	culprit := anyCommand
 	if diskFull {
 		culprit = diskCulprit(items)
 		c.outage.Word(text) // The others get a single attempt.
+		items = c.keepPositions(items, culprit, text)
 	}
 	behindWrite := false
 	for i := range items {
@@ -322,31 +335,6 @@ func (c *conn) failItems(items []batch.Item) {
 			it.Fail(reads.ErrorText(p.Err))
 		}
 	}
-}
-
-func anyCommand(*command.Spec) bool { return true }
-
-// diskCulprit selects the commands for which a full disk has refused a whole proposal. The other writes are proposed
-// again, since they may be another caller's attempt to make room.
-func diskCulprit(items []batch.Item) func(*command.Spec) bool {
-	mixes := func(it batch.Item) bool {
-		return it.Txn != nil || it.Kind == batch.Answered || it.Kind == batch.Read && !it.Spec.SingleKey()
-	}
-	if items[0].Number != 0 && !slices.ContainsFunc(items, mixes) {
-		return anyCommand // A proxy would take a round trip, and wait for room, for each write of a long pipeline.
-	}
-	for _, culprit := range []func(*command.Spec) bool{stores, (*command.Spec).RunsScript} {
-		if slices.ContainsFunc(items, func(it batch.Item) bool { return it.IsUnit() && it.Has(culprit) }) {
-			return culprit
-		}
-	}
-	return anyCommand
-}
-
-// stores reports whether a command needs room. HEXPIRE and its like do, although Redis does not flag them so.
-func stores(spec *command.Spec) bool {
-	expiresFields := spec.Group == "hash" && spec.Is(command.Write) && strings.Contains(spec.Name, "expire")
-	return spec.Is(command.DenyOOM) || expiresFields
 }
 
 // redirectFailed returns the error for a write, which may send its client to another node.

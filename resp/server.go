@@ -101,7 +101,7 @@ type Server struct {
 	hangups *hangup.Watcher
 	events  *events.Router
 	backlog *replication.Backlog
-	memory  *clientmem.Budget
+	memory  memoryState
 	stats   *stats.Counters
 	calls   *callstats.Recorder
 	familyState
@@ -162,12 +162,12 @@ func NewServer(o Options) *Server {
 		timeout: s.cfg.Live("timeout"), maxclients: s.cfg.Live("maxclients"),
 		bulkMax: s.cfg.Live("proto-max-bulk-len"), queryMax: s.cfg.Live("client-query-buffer-limit"),
 	}
-	s.memory = clientmem.New(clientmem.Config{
+	s.memory.Budget = clientmem.New(clientmem.Config{
 		Settings: s.cfg, MemoryLimit: o.MemoryLimit, EntryBytesMax: o.EntryBytesMax, OnLargeRead: o.OnLargeRead,
 		DatasetBytes: func() int64 { return s.backend.MemoryInfo().Used }, Clients: s.evictable,
 	})
 	s.life.pacer = pacing.New()
-	s.life.streams = streams.NewHost(s.memory, s.log)
+	s.life.streams = streams.NewHost(s.memory.Budget, s.log)
 	s.hangups = hangup.NewWatcher(s.backend, s.abilities.PopReverser, s.background)
 	peers := sentinel.NewPeers()
 	s.events = events.NewRouter(s.backend, s.abilities.Events, s.cfg, s.log, peers.HandleHello)

@@ -1,18 +1,13 @@
 package pipelines
 
 import (
-	"os"
-	"path/filepath"
 	"regexp"
-	"strconv"
 	"strings"
-	"syscall"
 	"testing"
 
 	"github.com/redoubtdb/redoubt/integration/internal/talk"
 	"github.com/redoubtdb/redoubt/integration/testcluster"
 	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
-	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
 // expectReplies sends commands together. Each reply must begin with its pattern.
@@ -47,22 +42,13 @@ func TestOnlyWritesCarryAnUnknownOutcome(t *testing.T) {
 // A full disk refuses whole proposals. That must not hit the other callers, whose commands need no space.
 func TestFullDiskRefusesOnlyWhatNeedsSpace(t *testing.T) {
 	t.Parallel()
-	const diskBytes, reserveBytes = 128 << 20, 8 << 20
-	disk := testenv.SmallDisk(t, diskBytes)
-	c := testcluster.Start(t, testcluster.Options{
-		Nodes: 1, Flags: []string{"--disk-reserve-bytes", strconv.Itoa(reserveBytes)},
-		Prepare: func(n *testcluster.Node) { n.Dir = filepath.Join(disk, "data") },
-	})
+	o, fill, _ := onSmallDisk(t, testcluster.Options{Nodes: 1})
+	c := testcluster.Start(t, o)
 	conn := c.Leader().Dial()
 	warmUp(t, conn)
 	const peek = "EVAL return(redis.call('get',KEYS[1])) 1 n"
 	expectReplies(t, conn, "MSET a 1 b 1 c 1; "+peek, "OK; 0")
-
-	var space syscall.Statfs_t
-	testenv.Must(t, syscall.Statfs(disk, &space))
-	ballast := testenv.WriteFile(t, filepath.Join(disk, "ballast"), make([]byte, int(space.Bavail)*int(space.Bsize)-reserveBytes*3/4))
-	defer os.Remove(ballast)
-	c.Await("writes are refused", func() bool { return talk.MustDo(t, conn, "SET", "n", "0").IsError() })
+	fill(c)
 
 	expectReplies(t, conn, "GET n; MULTI; GET n; EXEC; PING; INCR n; GET n; "+peek+"; INCR n; MULTI; GET n; EXEC",
 		"0; OK; QUEUED; 0; PONG; MISCONF; 0; 0; MISCONF; OK; QUEUED; 0")

@@ -46,12 +46,15 @@ func startOnSlowNetwork(t *testing.T, o testcluster.Options) (*testcluster.Clust
 		backs[i] = testcluster.FreeAddr(t)
 		s.fronts[backs[i]] = testenv.ServeListener(t, func(from net.Conn) { s.forward(from, backs[i]) })
 	}
-	prepared := 0
+	prepared, prepare := 0, o.Prepare
 	o.StandalonePorts = true
 	o.Prepare = func(n *testcluster.Node) {
 		n.RaftAddr = backs[prepared]
 		n.Flags = append(n.Flags, "--raft-advertise", s.fronts[n.RaftAddr].Addr().String())
 		prepared++
+		if prepare != nil {
+			prepare(n)
+		}
 	}
 	c := testcluster.Start(t, o)
 	t.Cleanup(s.release)

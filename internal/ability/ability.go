@@ -51,6 +51,7 @@ type Backend interface {
 	LinkReporter
 	MajorityWatcher
 	MemberFinder
+	MemoryGauge
 	ModuleSource
 	PeerVerifier
 	PopReverser
@@ -177,6 +178,10 @@ type MajorityWatcher interface{ MissingMajority() string }
 type MemberFinder interface {
 	FindMember(ctx context.Context, addr string) (id, respAddr string, ok bool)
 }
+
+// MemoryGauge reports whether this node's copy of the data is above maxmemory with nothing to evict. Unlike
+// OutOfMemory, it does so on a follower too. It must be cheap.
+type MemoryGauge interface{ MemoryIsFull() bool }
 
 // ModuleSource can keep the values of modules out of the stream for replicas; see fsm.Machine.SetReplicaModules.
 type ModuleSource interface{ SetReplicaModules(takes func() bool) }

@@ -26,6 +26,7 @@ type Set struct {
 	ImportGuard     ImportGuard
 	Indexed         Indexed
 	LeaderAsker     LeaderAsker
+	MemoryGauge     MemoryGauge
 	ModuleSource    ModuleSource
 	PeerVerifier    PeerVerifier
 	PopReverser     PopReverser
@@ -119,6 +120,7 @@ func Of(backend any) Set {
 	s.ImportGuard, _ = backend.(ImportGuard)
 	s.Indexed, _ = backend.(Indexed)
 	s.LeaderAsker, _ = backend.(LeaderAsker)
+	s.MemoryGauge, _ = backend.(MemoryGauge)
 	s.ModuleSource, _ = backend.(ModuleSource)
 	s.PeerVerifier, _ = backend.(PeerVerifier)
 	s.PopReverser, _ = backend.(PopReverser)

@@ -327,6 +327,12 @@ func (b *backend) FeedsAdmitToBatch(writes int, c command.Call) bool {
 	return b.FeedDirectory().MayJoinBatch(writes, c)
 }
 
+// MemoryIsFull is an optional part of a resp.Backend, by which it lets a write wait for the room that a DEL makes.
+func (b *backend) MemoryIsFull() bool {
+	over, evictable := b.Machine.OverMaxmemory()
+	return over && !evictable
+}
+
 func (b *backend) RoutingTable() *slots.RoutingTable { return b.s.shards.RoutingTable() }
 func (b *backend) ShardsChanged() <-chan struct{}    { return b.s.shards.Changed() }
 func (b *backend) Throttled(slot int) bool           { return b.s.shards.Throttled(slot) }

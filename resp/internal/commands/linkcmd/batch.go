@@ -58,6 +58,11 @@ func (b *Batch) Broken() bool { return b.gap != 0 }
 // BehindGap is Broken for a command that has been admitted.
 func (b *Batch) BehindGap(n Number) bool { return b.gap != 0 && n > b.gap }
 
+// HoldsUpOthers reports whether the current command is due to take a position, which later commands of the batch need.
+func (b *Batch) HoldsUpOthers(spec *command.Spec) bool {
+	return b.seen+1 < b.size && !b.Broken() && !b.noLinks && !b.takesNoPosition(spec)
+}
+
 // NoteGap records that a command was answered without the log.
 func (b *Batch) NoteGap(n Number) {
 	if n != 0 && !b.BehindGap(n) {

@@ -56,6 +56,8 @@ type Item struct {
 	Asks bool
 	// Logged is set while it is a unit of a proposal that has not been refused.
 	Logged bool
+	// StandsIn is set for a Write that only takes the position of a proxy's refused command. Text is that command's reply.
+	StandsIn bool
 	// Monitored is set once monitors have seen it.
 	Monitored bool
 	// Spent is the time of its execution that its reply does not tell, such as that of void attempts.
@@ -132,6 +134,10 @@ type Batch struct {
 	stopped bool
 	// lacked has the questions at which the first item has been stopped.
 	lacked [][][]byte
+	// relief is the most that the first judged items promise.
+	judged int
+	relief relief
+	waits  roomWaits // outlasts the items
 }
 
 // Items returns the items. They stay in place until the next Add.
@@ -172,7 +178,7 @@ func (b *Batch) Drop(n int) {
 	if len(b.items) == 1 && cap(b.items) > idleItemsMax {
 		b.items = nil
 	}
-	*b = Batch{items: b.items[:0]}
+	*b = Batch{items: b.items[:0], waits: b.waits}
 }
 
 // NoteStop records that the log has stopped the first item, which is a script. question is what it has lacked, or nil.

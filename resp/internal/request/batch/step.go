@@ -34,6 +34,8 @@ type Step struct {
 	ReadSteps, KeptBytes int
 	// Asks is set if one of the items has that set.
 	Asks bool
+	// MakesRoom is set if the step ends in front of a write that waits for the room which the step may make.
+	MakesRoom bool
 }
 
 // Node is what the steps depend on.
@@ -56,6 +58,9 @@ type Limits struct {
 	// Unmixed is for a backend that may not tell where each item begins (pipelined.Observer), and gives no estimates. A
 	// proposal then has only single commands on data, or one transaction.
 	Unmixed bool
+	// MemoryFull is set if writes that need memory are probably refused. Input is as for NoteWaitForRoom.
+	MemoryFull bool
+	Input      int64
 }
 
 // NextStep returns the first step. The first item must be neither Answered nor Failed. ok is false if an estimate
@@ -63,6 +68,7 @@ type Limits struct {
 func (b *Batch) NextStep(node Node, limits Limits) (_ Step, ok bool) {
 	items := b.Items()
 	p := planner{Step: Step{Kind: Write}, node: node, limits: limits, retried: b.stopped, lastWrite: len(items)}
+	p.leastRelief = b.waits.leastRelief(limits.Input)
 	if !limits.MoreNumbered {
 		p.lastWrite = lastWrite(items)
 	}
@@ -123,12 +129,16 @@ type planner struct {
 	unseen               bool
 	retried              bool // retriedUnitsMax applies
 	loadsScripts, hasTxn bool
+	// relief is the most that the items promise while memory is full. From leastRelief on, a write waits for it.
+	relief, leastRelief relief
 }
 
 func (p *planner) add(it *Item) fit {
 	switch {
 	case p.limits.Unmixed && p.mixes(it):
 		return never
+	case p.limits.MemoryFull && p.waitsForRoom(it):
+		return later
 	case it.Kind == p.Kind:
 		return p.addWrite(it)
 	case p.Kind == Relay:

@@ -20,6 +20,8 @@ import (
 type Queue struct {
 	// Open is set by MULTI. Dirty is set if a command was rejected since, so that EXEC will fail.
 	Open, Dirty bool
+	// LacksMemory is set if one of those commands was rejected because memory is full.
+	LacksMemory bool
 	Calls       []Call
 	// Memory is the memory of Calls, and CallsBytes their size in a log entry.
 	Memory, CallsBytes int64
