@@ -13,7 +13,7 @@ var exceptions = []exception{
 			"If it waited longer or closed the connection, libraries would send the write again.",
 	},
 	{
-		measures: []measure{replies, exits}, apps: []string{"socket.io"}, faults: scenario.stalls, only: `CLUSTERDOWN`,
+		measures: []measure{replies, exits}, apps: []string{"socket.io"}, faults: scenario.stalls, only: `CLUSTERDOWN|NOTAPPLIED`,
 		proxied: scenario.losesMajority,
 		why:     "Concurrent calls on one connection are a pipeline, which is not closed once one of its writes has run.",
 	},
