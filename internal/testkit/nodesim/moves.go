@@ -70,6 +70,7 @@ var moves = []move{
 	{name: "freeze", make: (*world).freeze, roles: both},
 	{name: "depose", make: (*world).depose, roles: theFirst},
 	{name: "interrupt", make: (*world).interrupt, roles: theFirst},
+	{name: "overfill-replies", make: (*world).overfillReplies, roles: theFirst},
 	{name: "read-slowly", make: (*world).readSlowly, roles: both},
 	{name: "damage-snapshot", make: damage{snapshot: true}.make, roles: another},
 	{name: "damage-entry", make: damage{}.make, roles: another},
