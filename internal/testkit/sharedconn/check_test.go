@@ -65,6 +65,7 @@ func TestCheck(t *testing.T) {
 		"lost":                  {[]call{write}, plain(), "a lost write"},
 		"never sent":            {nil, plain(first), "a foreign write"},
 		"refused":               {[]call{failed("CLUSTERDOWN")}, plain(first), "applied though refused"},
+		"not applied":           {[]call{failed("NOTAPPLIED")}, plain(first), "applied though refused"},
 		"aborted":               {[]call{{kind: abortedTransaction}}, plain(first), "applied though refused"},
 		"torn":                  {[]call{script}, plain(first), "applied in part"},
 		"misplaced":             {[]call{write}, journal{database: 2, names: []string{first}}, "the wrong database"},

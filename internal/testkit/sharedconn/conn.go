@@ -15,7 +15,8 @@ const callersMax = 64
 
 // Conn is a shared connection. It belongs to one goroutine at a time, on which it calls its hooks. They may be nil.
 type Conn struct {
-	// OnError is told of each error that was not provoked. Whatever is not UNKNOWN counts as a refusal.
+	// OnError is told of each error that was not provoked. Whatever is not UNKNOWN counts as a refusal, also the
+	// proxy's NOTAPPLIED.
 	OnError func(command []string, reply respclient.Value)
 	// OnOutcome is told of each call.
 	OnOutcome func(writes bool, outcome Outcome)
