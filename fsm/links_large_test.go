@@ -150,6 +150,17 @@ func TestKeptRepliesOfATransactionAreLostOneByOne(t *testing.T) {
 	l.expectSettled(1, lost+" tiny "+note, lost+" "+lost+" "+job+" "+lost, lost)
 }
 
+func TestKeptRepliesOfATransactionAtTheirLimits(t *testing.T) {
+	m := newSmallLinkMachine(t)
+	call(t, m, "MSET", "large", largeJob, "almost", strings.Repeat("a", 4<<20-20), "oversized", strings.Repeat("o", 5<<20))
+	l := openLink(t, m, "u")
+	// The node has no room left to record the empty call, which stands for a command that a node answers itself.
+	l.run(1, "GET oversized;INCR n", "GETEX oversized", "GETEX almost;", "GET large;INCR n")
+	flood(t, m, "GETEX large", len(largeJob))
+	const lost = link.ErrReplyLost
+	l.expectSettled(1, lost+" 1", lost, lost, lost+" 2")
+}
+
 func TestKeptRepliesOutlastALongPipeline(t *testing.T) {
 	m := newSmallLinkMachine(t)
 	job := strings.Repeat("j", 10_000)

@@ -56,7 +56,8 @@ const transferDecisions = `stuck.go target.go Coordinator.obstacle position.shor
 	Coordinator.transferOnce Coordinator.ResignAsWitness Coordinator.HandOver`
 
 // linkDecisions leaves out the statistics, and the methods that pass a reply on to its client.
-const linkDecisions = "commands.go replies.go snapshot.go step.go table.go recorder.fits recorder.record recorder.end replay"
+const linkDecisions = "classes.go commands.go replies.go snapshot.go step.go table.go " +
+	"recorder.fits recorder.record recorder.end recorder.EndCall recorder.endElement replay"
 
 // linkTests selects the tests of links among the many of package fsm.
 const linkTests = "^Test.*(Link|KeptReplies|Settle|KeepsIts(Step|Position)|LaterBatch|PopWhoseSlot)"

@@ -38,21 +38,21 @@ var boundEighths = [classCount]int{
 	smallReads: 25, mediumReads: 26, largeReads: 28,
 }
 
-// classOf returns the class for a record of that size. No class takes a read above link.ReplyBytesMax.
-func classOf(bytes int, writes bool) (c class, found bool) {
+// classOf returns the class for a record of that size. It returns hugeWrites for a huge read too, which is not kept.
+func classOf(bytes int, writes bool) class {
 	small := smallReads
 	if writes {
 		small = smallWrites
 	}
 	switch {
 	case bytes <= smallBytesMax:
-		return small, true
+		return small
 	case bytes <= mediumBytesMax:
-		return small + 1, true
+		return small + 1
 	case bytes <= link.ReplyBytesMax:
-		return small + 2, true
+		return small + 2
 	default:
-		return hugeWrites, writes
+		return hugeWrites
 	}
 }
 

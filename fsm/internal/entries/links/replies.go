@@ -82,9 +82,8 @@ func (s *replyStore) bytes() (sum int) {
 //
 // A batch has only a share of each class, so that one long pipeline cannot push out the replies of all other links.
 func (s *replyStore) keep(k *keptReplies, number int64, record []byte, writes bool) {
-	c, found := classOf(len(record), writes)
-	switch {
-	case !found || len(record) == 0:
+	switch c := classOf(len(record), writes); {
+	case len(record) == 0:
 	case c != hugeWrites && k.bytesIn(c)+len(record) <= s.bytesMax/link.BatchShare:
 		s.appendTo(k, c, number, record)
 	case writes:

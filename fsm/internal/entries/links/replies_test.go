@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/internal/base/contract/link"
 )
 
@@ -82,5 +83,40 @@ func TestSmallKeptRepliesAllocateNothing(t *testing.T) {
 func TestUnknownCommandOfALinkIsNoWrite(t *testing.T) {
 	if mayWrite(command.Call{}) {
 		t.Error("its reply could push out that of a pop")
+	}
+}
+
+func TestKeptRepliesChangeClassAtTheStatedSizes(t *testing.T) {
+	for size, want := range map[int]class{4 << 10: smallWrites, 64 << 10: mediumWrites, 1 << 20: largeWrites} {
+		if at, above := classOf(size, true), classOf(size+1, true); at != want || above != want+1 {
+			t.Errorf("%d bytes are in class %d, and one more in class %d", size, at, above)
+		}
+	}
+}
+
+// A call in a database that does not exist is answered without BeginCall.
+func TestLinkRecorderNotesEachElementOnce(t *testing.T) {
+	var r recorder
+	r.begin(command.Discard, 0, link.ReplyBytesMax)
+	r.inTxn = true
+	engine.RejectCall(&r, "ERR short") // A reference could be longer than such an element.
+	r.BeginCall()
+	r.Bulk(make([]byte, elementBytesMin))
+	r.EndCall()
+	r.Error(command.ErrDBIndex)
+	r.EndCall()
+	if len(r.elements) != 1 {
+		t.Errorf("the elements are %v", r.elements)
+	}
+}
+
+func TestKeptRepliesOfElementsShareNoBuffer(t *testing.T) {
+	for _, size := range []int{link.ReplyBytesMax, link.ReplyBytesMax + 1} {
+		k, s := new(keptReplies), replyStore{bytesMax: link.KeptBytesMax(0)}
+		want := bytes.Repeat([]byte("a"), size)
+		s.keepTxn(k, 0, bytes.Clone(want), []span{{0, size}})
+		if !bytes.Equal(k.byNumber()[-1], want) {
+			t.Errorf("an element of %d bytes is overwritten", size)
+		}
 	}
 }

@@ -83,7 +83,8 @@ func TestLinkKeepsAReplyWholeOrNotAtAll(t *testing.T) {
 	for _, c := range []struct {
 		parts []int
 		lost  uint64
-	}{{[]int{link.ReplyBytesMax}, 0}, {[]int{link.ReplyBytesMax + 1}, 1}, {[]int{link.ReplyBytesMax + 1, 1}, 1}} {
+	}{{[]int{link.ReplyBytesMax}, 0}, {[]int{link.ReplyBytesMax + 1}, 1}, {[]int{link.ReplyBytesMax + 1, 1}, 1},
+		{[]int{1, link.ReplyBytesMax}, 1}} {
 		var r recorder
 		r.begin(command.Discard, 0, link.ReplyBytesMax)
 		for _, size := range c.parts {

@@ -30,11 +30,13 @@ const FencesMax = 512
 const (
 	// ReplyBytesMax is the size from which a node keeps a reply for SETTLE only if its command may write.
 	ReplyBytesMax = 1 << 20
-	// BatchShare divides KeptBytesMax into what one batch may have, so that it cannot push out the replies of all others.
+	// BatchShare divides KeptBytesMax into what one batch may have of each class of replies, so that it cannot push out
+	// the replies of all others.
 	BatchShare = 4
 )
 
-// KeptBytesMax returns the bound of the small replies that a node keeps, given its memory limit, or 0 if it has none.
+// KeptBytesMax returns the largest reply that a node keeps, given its memory limit, which is 0 if it has none. The bounds
+// of all kept replies are multiples of this size (fsm/internal/entries/links).
 func KeptBytesMax(memoryLimit int64) int {
 	const bytesMax, memoryShare = 64 << 20, 64
 	if memoryLimit <= 0 {
