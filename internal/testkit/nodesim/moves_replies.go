@@ -23,7 +23,8 @@ const (
 	othersBytes = 256 << 10
 )
 
-// statedBound says that the replies to writes of up to replyBytes are kept while they count for no more than totalBytes.
+// statedBound says that the replies to writes of up to replyBytes are kept while they count for no more than
+// totalBytes.
 type statedBound struct{ replyBytes, totalBytes int }
 
 // statedBounds are those of a node with smallMemoryBytes. A reply above the share of its batch, 512 KiB, is in the last

@@ -67,7 +67,8 @@ type recorder struct {
 
 	// inTxn is set if the unit is a transaction, and inCall between BeginCall and EndCall.
 	inTxn, inCall bool
-	// elements has the transaction's elements of at least elementBytesMin. lostElement is set if one has exceeded bytesMax.
+	// elements has the transaction's elements of at least elementBytesMin. lostElement is set if one has exceeded
+	// bytesMax.
 	elements    []span
 	lostElement bool
 }
@@ -103,8 +104,8 @@ func (r *recorder) begin(client command.Reply, flags link.Flags, bytesMax int) {
 	*r = recorder{bytesMax: bytesMax, client: client, flags: flags, buf: r.buf[:0], elements: r.elements[:0]}
 }
 
-// end returns the record, or nil if the reply is too large. A record of up to link.ReplyBytesMax is valid until the next
-// begin. A larger one belongs to the caller.
+// end returns the record, or nil if the reply is too large. A record of up to link.ReplyBytesMax is valid until the
+// next begin. A larger one belongs to the caller.
 func (r *recorder) end() []byte {
 	record := r.buf
 	r.client = nil

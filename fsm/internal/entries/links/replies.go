@@ -15,9 +15,9 @@ import (
 // reusedBytesMax is the largest buffer that a link keeps for its next batch.
 const reusedBytesMax = 1 << 10
 
-// keptReplies are this node's replies to the commands of a link's batch that have run. Each record has a number. For the
-// reply to a command, that is the command's position. An element that is kept apart from its transaction's reply has a
-// negative number. A reply without a record is lost: it was dropped, or made before a snapshot was loaded.
+// keptReplies are this node's replies to the commands of a link's batch that have run. Each record has a number. For
+// the reply to a command, that is the command's position. An element that is kept apart from its transaction's reply
+// has a negative number. A reply without a record is lost: it was dropped, or made before a snapshot was loaded.
 type keptReplies struct {
 	// parts has the part of each class, or nil. The parts of hugeWrites are in huge instead, with the oldest first.
 	parts [classCount]*part
@@ -98,9 +98,9 @@ func (k *keptReplies) bytesIn(c class) int {
 	return len(k.parts[c].records)
 }
 
-// keepTxn keeps the reply to a transaction that may have changed data. Each of its longer elements is kept apart, in the
-// class of its own size. So if a transaction reads a large page and pops a small job, the job is as safe as any small
-// reply. The page still counts as a write's reply, because LRANGE and LTRIM in one transaction are a pop too.
+// keepTxn keeps the reply to a transaction that may have changed data. Each of its longer elements is kept apart, in
+// the class of its own size. So if a transaction reads a large page and pops a small job, the job is as safe as any
+// small reply. The page still counts as a write's reply, because LRANGE and LTRIM in one transaction are a pop too.
 //
 // The record is overwritten. That is safe because a reference is shorter than the element that it replaces.
 func (s *replyStore) keepTxn(k *keptReplies, position int64, record []byte, elements []span) {

@@ -35,8 +35,8 @@ const (
 	BatchShare = 4
 )
 
-// KeptBytesMax returns the largest reply that a node keeps, given its memory limit, which is 0 if it has none. The bounds
-// of all kept replies are multiples of this size (fsm/internal/entries/links).
+// KeptBytesMax returns the largest reply that a node keeps, given its memory limit, which is 0 if it has none. The
+// bounds of all kept replies are multiples of this size (fsm/internal/entries/links).
 func KeptBytesMax(memoryLimit int64) int {
 	const bytesMax, memoryShare = 64 << 20, 64
 	if memoryLimit <= 0 {
