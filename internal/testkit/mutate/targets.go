@@ -89,7 +89,7 @@ const relayDecisions = `errors.go cancellations.go plan.go
 // routeDecisions is what chooses the shard of a command, sends it to several, splits it, and merges the replies. It
 // leaves out subscriptions, INFO, the supply of scripts, the wording of refusals, and the upkeep of connections.
 const routeDecisions = `everywhere.go fan_out.go merge.go scatter.go units.go
-	Table.Equal Table.Has Table.ownerOf Table.named NewTable fanOutOf refusalInTransaction
+	Table.Equal Table.Has Table.ownerOf Table.named NewTable fanOutOf Router.refusalInTransaction
 	steering.Steer Router.fanOutFor Router.nextRun Router.shardOfCall
 	findTarget Router.shardFor Router.noteTransaction Router.transactionShard`
 
