@@ -37,7 +37,7 @@ func (n *Node) awaitCommittedRoom() {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), n.forwardTimeout())
 	defer cancel()
-	_ = n.WaitApplied(ctx, n.raft.CommitIndex()) // After an error the writes are judged by the state that there is.
+	_ = n.WaitApplied(ctx, n.commitIndex()) // After an error the writes are judged by the state that there is.
 }
 
 // SetEviction changes the memory limit and policy. It returns once the data fit, or after a second.

@@ -146,20 +146,24 @@ func TestWritesGoOnWhileEvicting(t *testing.T) {
 
 // A follower may apply a DEL long before the leader, which decides whether the follower's next write has room.
 func TestForwardedWriteGetsTheRoomOfAnEarlierDelete(t *testing.T) {
-	o := limited("noeviction")
-	o.Forward = true
+	o := simtest.Options{Forward: true, Tune: func(_ string, c *cluster.Config) {
+		c.BatchInflight, c.Eviction = 8, fsm.Eviction{Limit: evictLimit}
+	}}
 	runCluster(t, 3, o, func(t testing.TB, s *simtest.Sim) {
 		leader := s.WaitLeader()
-		follower := s.Members()[0]
-		if follower == leader {
-			follower = s.Members()[1]
-		}
-		leader.SlowApplier(200 * time.Millisecond)
-		for range 10 {
-			s.MustWrite("SETRANGE", "large", fmt.Sprint(evictLimit), "x")
+		leader.SlowApplier(500 * time.Millisecond)
+		for round := range 30 {
+			follower := s.Members()[round%3]
+			if follower == leader {
+				continue
+			}
+			s.MustWrite("SET", "large", strings.Repeat("v", evictLimit))
+			s.WaitConverged()
+			leader.Propose(simtest.Call("DEL", "none")) // The leader's applier stalls behind its own write.
+			time.Sleep(20 * time.Millisecond)
 			removal := follower.Propose(simtest.Call("DEL", "large"))
-			for !removal.CompletesWithin(time.Millisecond) {
-				leader.Propose(simtest.Call("DEL", "none")) // Its entry tells the follower of the commit.
+			for !removal.CompletesWithin(10 * time.Millisecond) {
+				_, _ = follower.Read(simtest.Follower, "EXISTS", "large") // The leader then tells of the commit.
 			}
 			if got := follower.Write("SET", "k", "v"); got.Outcome != command.Applied || got.Replies[0] != "+OK" {
 				t.Fatalf("%+v", got)
