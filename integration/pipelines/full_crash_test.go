@@ -115,7 +115,8 @@ func (k crash) run(t *testing.T) {
 	testenv.Must(t, d.receive())
 	testenv.Must(t, d.exchange())
 	expectReplies(t, d.conn, "LLEN jobs; EXISTS k", fmt.Sprint(100-d.next, "$; 0"))
-	if recovered := p.Metric("replies_recovered_total"); k.replicated && recovered < popsInBatch {
+	// Proxies before 1.1.0 begin a new batch behind PING. It still has two pops with a refused write between them.
+	if recovered := p.Metric("replies_recovered_total"); k.replicated && recovered < 3 {
 		t.Errorf("only %d replies came from another node", recovered)
 	}
 }

@@ -158,3 +158,16 @@ func TestQueueDrainsBehindTheProxyWhileTheDiskIsFull(t *testing.T) {
 	c.Await("the node has room", func() bool { return !talk.MustDo(t, direct, "SET", "k", "1").IsError() })
 	expectReplies(t, conn, "RPUSH jobs new; LPOP jobs", "401$; 600$")
 }
+
+func TestQueuesOfTwoShardsDrainWhileMemoryIsFull(t *testing.T) {
+	t.Parallel()
+	shards := testcluster.StartShards(t, 2, testcluster.Options{Nodes: 1, StandalonePorts: true}).All
+	conn := talk.Dial(t, shards[0].StartProxy("--pipeline-order=slot").Addr)
+	fill, _ := repeated(300, "RPUSH {a} 1; RPUSH {b} 2", "")
+	talk.SendAll(t, conn, commands(fill)...)
+	for _, shard := range shards {
+		shard.Nodes[0].Do("CONFIG", "SET", "maxmemory", "1")
+	}
+	expectFewEntries(t, shards[0].Cluster, conn, "RPUSH {a} new; RPUSH {b} new; LPOP {a}; LPOP {b}", "OOM; OOM; 1$; 2$")
+	expectReplies(t, conn, "EXISTS {a}; EXISTS {b}", "0; 0")
+}
