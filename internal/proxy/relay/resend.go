@@ -1,6 +1,7 @@
 package relay
 
 import (
+	"fmt"
 	"strings"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
@@ -43,7 +44,7 @@ func (s *Session) guardAgainstResend(reply []byte) []byte {
 		return reply
 	}
 	code, reason, _ := strings.Cut(textOf(reply), " ")
-	return errorReply("NOTAPPLIED " + strings.ToLower(code) + ": " + reason)
+	return errorReply(fmt.Sprintf("NOTAPPLIED %s: %s", strings.ToLower(code), reason))
 }
 
 // invitesResend reports whether an error is a refusal on which some library sends a pipeline again.
