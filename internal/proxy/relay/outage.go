@@ -28,6 +28,7 @@ const (
 
 const (
 	errInDoubt       = "UNKNOWN the write may or may not have been applied: the proxy found no node that could tell"
+	errReadInDoubt   = "UNKNOWN the read has no reply, and the writes that were sent with it may or may not have been applied"
 	errReadLost      = "UNKNOWN the read was served, but its reply is lost"
 	errNotExecuted   = "CLUSTERDOWN the command was not executed: "
 	errNotSent       = errNotExecuted + "the proxy could not reach the cluster"
@@ -330,7 +331,7 @@ func (s *Session) giveUp(now time.Time, reason []byte) {
 	for s.trip.calls > 0 {
 		if s.endsUnit() {
 			s.shared.Counters.Unknown.Add(1)
-			s.refuse(errorReply(errInDoubt))
+			s.refuse(s.inDoubtReply())
 		} else if s.state.txn.open {
 			s.refuse(queuedReply)
 		} else {
@@ -372,4 +373,13 @@ func (s *Session) closeWith(reason []byte) {
 		s.toClient(reason)
 	}
 	s.close()
+}
+
+// inDoubtReply returns the reply to the first command of a batch that is given up. A read gets UNKNOWN too, because a
+// library would send the whole pipeline again on a refusal.
+func (s *Session) inDoubtReply() []byte {
+	if k := s.in.calls()[0].kind; k == kindRead || k == kindQuery {
+		return errorReply(errReadInDoubt)
+	}
+	return errorReply(errInDoubt)
 }

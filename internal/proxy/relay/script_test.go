@@ -54,7 +54,7 @@ func (r *recorder) Connect(route Route) {
 	r.acts = append(r.acts, "connect"+strings.Repeat(" on", route.Turn))
 }
 
-var shorten = strings.NewReplacer(InvalidateAll, "EMPTY\r\n", errReadLost, "READLOST").Replace
+var shorten = strings.NewReplacer(InvalidateAll, "EMPTY\r\n", errReadLost, "READLOST", errReadInDoubt, "READINDOUBT").Replace
 
 // take describes what has happened, as in "app :1; node GET k; close". Errors are cut to their code.
 func (r *recorder) take() string {
