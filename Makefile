@@ -327,7 +327,7 @@ conformance: test-deps ## Redis's own test suite against three nodes, beside wha
 rewrite: test-deps ## regenerate the methods of fsm's handles, the levels of commands, the reference pages, the replies in the scripts and the unreleased level's recording
 	$(GO) generate ./fsm
 	$(GO) test -vet=off ./fsm -run $(call marked,levels) -rewrite
-	$(GO) test -vet=off ./internal/testkit/cmddocs ./internal/base/config ./internal/node/metrics -rewrite
+	$(GO) test -vet=off ./internal/testkit/cmddocs ./internal/base/config ./internal/node/life ./internal/node/metrics -rewrite
 	$(GO) test -vet=off ./fsm ./internal/httpapi ./internal/proxy/relay -run $(call marked,pin) -pin
 	$(GO) test -vet=off ./cmd/redoubt -run $(call marked,rewrite) -rewrite
 	$(NEWER_SERVERS) $(GO) test -vet=off ./integration/compat -run $(call marked,rewrite) -rewrite

@@ -1,0 +1,257 @@
+package life
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/redoubtdb/redoubt/cluster"
+	"github.com/redoubtdb/redoubt/fsm"
+)
+
+// Answer is what the node at a client address has said.
+type Answer struct {
+	Addr string
+	// Status is nil if there was no answer. Err then says why, and Denied is set if the node has refused the login.
+	Status *cluster.ClusterStatus
+	Err    error
+	Denied bool
+	// Level is the highest level that an empty node supports, or 0 if that is not known.
+	Level uint32
+}
+
+// Self is what the asking node knows of itself. LastIndex and Sole must still hold after the answers have arrived.
+type Self struct {
+	NodeID, Instance, ClusterID, Process string
+	// StartedMillis is that of the node's own status, or 0 before the stage Running.
+	StartedMillis          int64
+	CommitIndex, LastIndex uint64
+	Sole                   bool
+	// Abandoned, unless it is nil, reports whether an operator has said that the node need not wait for a cluster.
+	Abandoned func(clusterID string) bool
+	Memory    Memory
+}
+
+// Others sums up one round of answers. Each address in it is the first, in sorted order, that has the property.
+type Others struct {
+	// Asked is set once a round has ended.
+	Asked bool
+	// Silent has the addresses without an answer, Failure says why the last of them has none, and DeniedBy is one that
+	// has refused the node's login.
+	Silent            []string
+	Failure, DeniedBy string
+	// Answers counts the other addresses, which may include the node's own. Nodes counts the different nodes that have
+	// answered, with this one.
+	Answers, Nodes int
+
+	// Cluster is the address of a node that is in any cluster, if possible one with a leader. Foreign is that of a node
+	// whose cluster is not this node's own, and Successor is the id of a later generation of this node's cluster.
+	Cluster, Foreign, Successor string
+	// OwnLed is set if a node says that this node's cluster has a leader, and Grown if one knows another voter of it.
+	OwnLed, Grown bool
+	// Twin is where another process of this node's directory runs in a cluster that has a leader.
+	Twin string
+	// OutgrownAt, which is set only for a sole voter, is a node whose view of the cluster is later than this node's data.
+	OutgrownAt string
+	// ReachesShunned is set if a node reaches a member at an address that this node shuns.
+	ReachesShunned bool
+	Leader         Leader
+
+	// Founders has the sorted ids of the empty nodes, with this one's. Agreed counts those that have found the same.
+	Founders []string
+	Agreed   int
+	// LevelMax is the lowest level that one of the others is known to support, or 0.
+	LevelMax uint32
+	// Called is an empty node on which another cluster counts, and CalledBy names the caller.
+	Called, CalledBy string
+	// CalledByOwn is set if this node's own cluster counts on an empty node. Independent is set if some node is in a
+	// cluster, or may begin one without this node.
+	CalledByOwn, Independent bool
+}
+
+// Leader is the view of a node whose cluster has a leader. It is the zero value if there is no such node.
+type Leader struct {
+	// Addr is the node that was asked, and LeaderAddr is the leader.
+	Addr, LeaderID, LeaderAddr, ClusterID string
+	// Related is set if the cluster is this node's own or a later generation of it, or if this node knows none.
+	Related bool
+	Listing Listing
+	// ListedAt is the client address of the member that has this node's name.
+	ListedAt string
+	Members  int
+	// Behind is set if the leader has applied less than this node knows to be committed.
+	Behind bool
+}
+
+// Listing says what a cluster knows of the member that has this node's name.
+type Listing uint8
+
+// A lost member does not answer. A lost standby keeps its role if a join replaces it, so it needs no removal.
+const (
+	Unlisted Listing = iota
+	Lost
+	LostStandby
+	Runs
+)
+
+// Hear sums up the answers of one round, which must be sorted by address.
+func Hear(self Self, answers []Answer) Others {
+	o := Others{Asked: true, Founders: []string{self.NodeID}, Agreed: 1}
+	nodes, found := map[string]bool{self.NodeID: true}, map[string][]string{}
+	bestView, ledCluster := -1, ""
+	for _, a := range answers {
+		st := a.Status
+		if st == nil {
+			o.hearSilence(a)
+			continue
+		}
+		o.Answers++
+		nodes[st.NodeID] = true
+		switch _, led := st.Leader(); {
+		case st.Process == self.Process:
+		case len(st.Members) == 0:
+			o.hearEmpty(self, a)
+			found[st.NodeID] = st.Discovered
+		default:
+			o.hearMember(self, a)
+			if view, rank := leaderView(self, a); led && rank > bestView {
+				o.Leader, bestView = view, rank
+				ledCluster = cmp.Or(ledCluster, a.Addr)
+			}
+		}
+	}
+	o.Cluster = cmp.Or(ledCluster, o.Cluster) // A removed node still lists the members, but cannot pass a join on.
+	o.Nodes = len(nodes)
+	o.countFounders(self.NodeID, found)
+	return o
+}
+
+func (o *Others) hearSilence(a Answer) {
+	o.Silent = append(o.Silent, a.Addr)
+	if o.DeniedBy == "" {
+		o.Failure = a.Err.Error()
+	}
+	if a.Denied {
+		o.DeniedBy = cmp.Or(o.DeniedBy, a.Addr)
+	}
+}
+
+func (o *Others) hearEmpty(self Self, a Answer) {
+	st := a.Status
+	if a.Level != 0 {
+		o.LevelMax = min(cmp.Or(o.LevelMax, a.Level), a.Level)
+	}
+	// A node that only joins has found nobody. A founder leaves the beginning to the lowest id that it has found.
+	yields := len(st.Discovered) == 0 || len(st.Discovered) > 1 && st.Discovered[0] == self.NodeID
+	o.Independent = o.Independent || !yields
+	switch caller := CallerCluster(st.CalledBy); {
+	case caller == "":
+	case caller == self.ClusterID:
+		o.CalledByOwn = true
+	case o.Called == "" && (self.Abandoned == nil || !self.Abandoned(caller)):
+		o.Called, o.CalledBy = st.NodeID, st.CalledBy
+	}
+}
+
+// CallerCluster returns the cluster id in a ClusterStatus.CalledBy, which is its last word.
+func CallerCluster(calledBy string) string { return calledBy[strings.LastIndexByte(calledBy, ' ')+1:] }
+
+func (o *Others) countFounders(self string, found map[string][]string) {
+	delete(found, self)
+	for id := range found {
+		o.Founders = append(o.Founders, id)
+	}
+	slices.Sort(o.Founders)
+	for _, theirs := range found {
+		if slices.Equal(theirs, o.Founders) {
+			o.Agreed++
+		}
+	}
+}
+
+func (o *Others) hearMember(self Self, a Answer) {
+	st := a.Status
+	o.Independent = true
+	o.Cluster = cmp.Or(o.Cluster, a.Addr)
+	switch {
+	case self.ClusterID == "", st.ClusterID == "":
+	case st.ClusterID == self.ClusterID:
+		o.hearOwnCluster(self, a)
+	case cluster.Supersedes(st.ClusterID, self.ClusterID):
+		o.Successor = cmp.Or(o.Successor, st.ClusterID)
+		fallthrough
+	default:
+		o.Foreign = cmp.Or(o.Foreign, a.Addr)
+	}
+}
+
+// hearOwnCluster takes the answer of another process that has this node's cluster id.
+//
+// That a node lists other voters proves nothing against a sole voter: the cluster may have shrunk, and a removed node
+// may never have heard of that. The proof is that another member leads now, or has applied more than the sole voter.
+func (o *Others) hearOwnCluster(self Self, a Answer) {
+	st := a.Status
+	leader, led := st.Leader()
+	grown, ahead := false, false
+	for _, m := range st.Members {
+		grown = grown || m.Voter && m.ID != self.NodeID
+		ahead = ahead || m.ID == st.NodeID && m.AppliedIndex > self.LastIndex
+		reached := m.ID != self.NodeID && m.State != cluster.StateUnreachable
+		o.ReachesShunned = o.ReachesShunned || reached && self.Memory.Shuns(DigestOf(m.RaftAddr))
+	}
+	o.OwnLed = o.OwnLed || led
+	o.Grown = o.Grown || grown
+	switch twin, runs := twinIn(self, st); {
+	case runs && led:
+		o.Twin = cmp.Or(o.Twin, twinAddr(a, twin))
+	case runs:
+	case self.Sole && grown && (ahead || led && leader.ID != self.NodeID):
+		o.OutgrownAt = cmp.Or(o.OutgrownAt, a.Addr)
+	}
+}
+
+// twinIn returns the member with this node's name, and whether that is another process of this node's directory. The
+// status must be another process's.
+func twinIn(self Self, st *cluster.ClusterStatus) (_ cluster.MemberStatus, runs bool) {
+	m, listed := st.Member(self.NodeID)
+	sameDirectory := listed && cmp.Or(m.Instance, self.Instance) == self.Instance
+	otherProcess := st.NodeID == self.NodeID || m.StartedMillis != 0 && m.StartedMillis != self.StartedMillis
+	return m, sameDirectory && m.State != cluster.StateUnreachable && otherProcess
+}
+
+// twinAddr prefers the address that was asked, because a twin may announce the same loopback address as this node.
+func twinAddr(a Answer, twin cluster.MemberStatus) string {
+	if a.Status.NodeID == twin.ID {
+		return a.Addr
+	}
+	return twin.RespAddr
+}
+
+// leaderView returns a node's view, and a rank by which the best of several is chosen. A related cluster counts most.
+// The leader's own view comes next, because another node may lag.
+func leaderView(self Self, a Answer) (view Leader, rank int) {
+	st := a.Status
+	leader, _ := st.Leader()
+	m, listed := st.Member(self.NodeID)
+	view = Leader{
+		Addr: a.Addr, LeaderID: leader.ID, LeaderAddr: leader.RespAddr, ClusterID: st.ClusterID, ListedAt: m.RespAddr,
+		Related: self.ClusterID == "" || self.ClusterID == st.ClusterID || cluster.Supersedes(st.ClusterID, self.ClusterID),
+		Members: len(st.Members), Behind: leader.AppliedIndex < self.CommitIndex,
+	}
+	switch {
+	case !listed:
+	case m.State != cluster.StateUnreachable:
+		view.Listing = Runs
+	case m.Standby && !m.Voter && fsm.Level(st.Level) >= fsm.LevelZones:
+		view.Listing = LostStandby
+	default:
+		view.Listing = Lost
+	}
+	for _, counts := range []bool{view.Related, st.NodeID == leader.ID, listed} {
+		rank *= 2
+		if counts {
+			rank++
+		}
+	}
+	return view, rank
+}
