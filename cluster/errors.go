@@ -3,6 +3,7 @@ package cluster
 import (
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/redoubtdb/redoubt/cluster/internal/api"
 	"github.com/redoubtdb/redoubt/cluster/internal/members/clones"
@@ -44,13 +45,15 @@ func (noClusterError) Unwrap() error   { return command.ErrLeaderUnknown }
 // explainNoLeader names the reason why an operation has not reached a leader. It returns other errors as they are.
 func (n *Node) explainNoLeader(err error) error {
 	leaderless := errors.Is(err, command.ErrLeaderUnknown)
-	switch {
+	switch _, why := n.cfg.Directory.explain(); {
 	case !leaderless && !transport.NeverSent(err), n.Leading(), errors.Is(err, ErrRefusedOp):
 		return err
 	case n.Removed():
 		return noClusterError("node " + n.cfg.NodeID + " was removed from its cluster")
 	case len(n.view.Servers()) == 0:
-		return noClusterError("node " + n.cfg.NodeID + " is not in a cluster")
+		return noClusterError(strings.TrimSuffix("node "+n.cfg.NodeID+" is not in a cluster: "+why, ": "))
+	case why != "":
+		return noClusterError("node " + n.cfg.NodeID + " serves no data: " + why)
 	case !leaderless:
 		return fmt.Errorf("%w that node %s can reach (%w)", command.ErrLeaderUnknown, n.cfg.NodeID, err)
 	}

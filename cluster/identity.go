@@ -12,6 +12,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/internal/members/former"
 	"github.com/redoubtdb/redoubt/cluster/internal/members/generation"
 	"github.com/redoubtdb/redoubt/cluster/internal/members/rollback"
+	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/internal/base/contract/serverid"
 	"github.com/redoubtdb/redoubt/transport"
 )
@@ -25,6 +26,14 @@ type Directory struct {
 	// AwaitsOthers keeps an old copy that is its own only voter from leading. It reports, without blocking, whether
 	// there may be other members that have not been heard from.
 	AwaitsOthers func() bool
+	// Held keeps a node that is its own only voter from leading. It must not block. Once it has returned false it must
+	// not return true again, and Node.ReviewHold should be called.
+	Held func() bool
+	// Explain returns, without blocking, why the node serves no data and what an operator can do, or "". state, unless
+	// it is empty, replaces the result of Node.State for a node that has neither failed nor just been removed.
+	Explain func() (state, why string)
+	// LevelMax returns a level above which the node neither begins a cluster nor raises it, or 0.
+	LevelMax func() fsm.Level
 	// YieldsTo reports whether the operator wants this node in a recovered cluster, even if its own has a quorum.
 	YieldsTo func(ctx context.Context, clusterID string) bool
 	// Kept fills the field of NodeStatus of that name.
@@ -105,12 +114,42 @@ func (h raftHost) LeadsAloneWithout(m rollback.ForgottenMember) bool {
 }
 
 func (h raftHost) Withdraw(m rollback.ForgottenMember) {
-	h.fatalOnce.Do(func() {
-		err := fmt.Errorf("%w: it has never heard of node %s, which has writes that it lacks: see docs/operate/DISASTER.md",
-			ErrOldCopy, m.NodeID)
-		h.log.Error("TWO CLUSTERS: this node refuses all commands on data from now on", "err", err)
-		h.halt(err)
+	h.StopServing(fmt.Errorf("%w: it has never heard of node %s, which has writes that it lacks: see docs/operate/DISASTER.md",
+		ErrOldCopy, m.NodeID))
+}
+
+// StopServing ends the part of a sole voter that leads on an old copy. why must wrap ErrOldCopy.
+func (n *Node) StopServing(why error) {
+	n.fatalOnce.Do(func() {
+		n.log.Error("TWO CLUSTERS: this node refuses all commands on data from now on", "err", why)
+		n.halt(why)
 	})
+}
+
+// IsSoleVoter reports whether this data directory is the only voter of the latest configuration.
+func (n *Node) IsSoleVoter() bool {
+	self, _ := n.view.Server(n.cfg.NodeID)
+	return self.Suffrage == raft.Voter && api.CountVoters(n.view.Servers()) == 1 && self.ID != "" && n.roster.Admitted()
+}
+
+// ReviewHold lets a sole voter elect itself at once if Directory.Held has ended.
+func (n *Node) ReviewHold() error { return n.electIfAlone() }
+
+func (d *Directory) held() bool { return d.Held != nil && d.Held() }
+
+func (d *Directory) explain() (state, why string) {
+	if d.Explain == nil {
+		return "", ""
+	}
+	return d.Explain()
+}
+
+// levelMax returns the highest level that the node may give its cluster now.
+func (n *Node) levelMax() fsm.Level {
+	if limit := n.cfg.Directory.LevelMax; limit != nil && limit() != 0 {
+		return min(n.cfg.Level, limit())
+	}
+	return n.cfg.Level
 }
 
 // noteForkedCaller is told of each Raft message from a node that has committed other entries. A member needs no note,
@@ -172,19 +211,17 @@ func (n *Node) CheckHeld(ctx context.Context, d FormerDirectory) error {
 // admitted, and an id with an instance is in no configuration before it is.
 func (n *Node) mayNeedBrake() bool {
 	voted, _ := n.cfg.Storage.Stable().GetUint64([]byte("LastVoteTerm")) // Raft reports a failure when it starts.
-	return n.cfg.OldCopy || voted == 0 && serverid.IsPlain(n.cfg.serverID())
+	return n.cfg.OldCopy || n.cfg.Directory.held() || voted == 0 && serverid.IsPlain(n.cfg.serverID())
 }
 
 // updateBrake keeps the node from electing itself on the strength of a configuration that is out of date: because that
-// names its former self, or because the node is an old copy. It reports whether the brake is on.
+// names its former self, or because the node is or may be a copy. It reports whether the brake is on.
 func (n *Node) updateBrake() (bool, error) {
 	return n.voter.Brake.Update(func() bool {
 		if !n.roster.Admitted() {
 			return serverid.IsPlain(n.cfg.serverID())
 		}
-		self, _ := n.view.Server(n.cfg.NodeID)
-		alone := self.Suffrage == raft.Voter && api.CountVoters(n.view.Servers()) == 1
-		return alone && !n.rollback.Load().Guard().MayLeadAlone()
+		return n.IsSoleVoter() && (n.cfg.Directory.held() || !n.rollback.Load().Guard().MayLeadAlone())
 	})
 }
 

@@ -89,7 +89,9 @@ func (n *Node) newServices() {
 	}
 	m.SetResources(n.resources())
 	n.levels = levels.New(levels.Config{
-		Host: h, Machine: m, Log: n.log, Self: c.NodeID, Supported: c.Level, AutoFinalize: c.AutoFinalize,
+		Host: h, Machine: m, Log: n.log, Self: c.NodeID, Supported: c.Level, AutoFinalize: func() bool {
+			return n.levelMax() == c.Level && c.AutoFinalize()
+		},
 		RedisVersion: c.RedisVersion,
 	})
 	n.expirer = expire.New(h, m, n.life)

@@ -106,11 +106,13 @@ func (n *Node) snapshotIndex() uint64 { return n.compactor.Index() }
 
 // State returns this node's role in one word. It never blocks, so health checks work while a long command is applied.
 func (n *Node) State() string {
-	switch {
+	switch explained, _ := n.cfg.Directory.explain(); {
 	case n.Removed():
 		return "removed"
 	case n.failed.Load() != nil:
 		return "failed"
+	case explained != "":
+		return explained
 	case len(n.view.Servers()) == 0, !n.roster.Admitted() && !n.cfg.Book.WasMember():
 		return "joining"
 	}

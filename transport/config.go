@@ -118,6 +118,8 @@ type Config struct {
 
 	// Logger, if set, receives the errors that no caller sees, mainly refused inbound connections.
 	Logger *slog.Logger
+	// Shuns, if set, reports whether an address must not be dialed now. It must not block.
+	Shuns func(addr string) bool
 	// Network, if set, replaces TCP. Simulations use it.
 	Network network.Network
 }

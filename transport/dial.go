@@ -39,6 +39,9 @@ func (t *Transport) Handshake(ctx context.Context, addr string) error {
 }
 
 func (t *Transport) connect(ctx context.Context, to Target, purpose byte, secret []byte) (*stream, error) {
+	if t.cfg.Shuns != nil && t.cfg.Shuns(to.Addr) {
+		return nil, dialError(fmt.Errorf("this node may be a clone, and does not call %s", to.Addr))
+	}
 	raw, err := t.names.Dial(ctx, to.Addr)
 	if err != nil {
 		return nil, dialError(err)

@@ -110,18 +110,35 @@ type Vote struct {
 
 // Vote reads term and vote.
 func (v *View) Vote() (Vote, error) {
+	s, err := v.readStable()
+	if err != nil {
+		return Vote{}, err
+	}
+	voted, err := s.GetUint64([]byte(keyLastVoteTerm))
+	return Vote{Term: s.term(), VotedTerm: voted, VotedFor: string(s.values[keyLastVoteCand])}, err
+}
+
+// StableValue returns a value of the stable store. A missing key has an empty value.
+func (v *View) StableValue(key []byte) ([]byte, error) {
+	s, err := v.readStable()
+	if err != nil {
+		return nil, err
+	}
+	return s.values[string(key)], nil
+}
+
+func (v *View) readStable() (*stableStore, error) {
 	path := v.file(stableName)
 	db, err := openBoltReadOnly(path, false)
 	if err != nil {
-		return Vote{}, err
+		return nil, err
 	}
 	s := &stableStore{path: path, db: db, values: make(map[string][]byte)}
 	err = s.load()
 	if err = errors.Join(err, recoverPanic(db.Close)); err != nil {
-		return Vote{}, classify(path, err)
+		return nil, classify(path, err)
 	}
-	voted, err := s.GetUint64([]byte(keyLastVoteTerm))
-	return Vote{Term: s.term(), VotedTerm: voted, VotedFor: string(s.values[keyLastVoteCand])}, err
+	return s, nil
 }
 
 // Snapshots verifies and lists all snapshots, newest first. Damaged ones have Err set.

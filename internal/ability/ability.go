@@ -142,7 +142,7 @@ type IndexReporter interface {
 	IndexStats(clock int64) command.IndexStats
 }
 
-// JoinReporter returns what keeps the node from joining or forming a cluster, in one line, or "". It must not block.
+// JoinReporter returns why the node is in no cluster, or serves no data for one, in one line, or "". It must not block.
 type JoinReporter interface{ JoinFailure() string }
 
 // KeyspaceNotifier has a log that can hold the setting notify-keyspace-events.

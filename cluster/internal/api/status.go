@@ -234,6 +234,10 @@ type ClusterStatus struct {
 	CalledBy string `json:"called_by,omitempty"`
 	// JoinFailure is only set on a node without a cluster. It says what keeps the node from joining or forming one.
 	JoinFailure string `json:"join_failure,omitempty"`
+	// Process is a random id of the process that was asked, by which two copies of one data directory differ.
+	// SupportedLevel is the highest fsm.Level of its build. Older nodes omit both.
+	Process        string `json:"process,omitempty"`
+	SupportedLevel uint32 `json:"supported_level,omitempty"`
 }
 
 // KeptData is a former data directory of a node, which may have writes that the cluster lacks.

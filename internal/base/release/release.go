@@ -2,6 +2,8 @@
 // that equals one of these, so a search for the name finds all that a release changed in the state machine.
 package release
 
+import "strings"
+
 const (
 	// Level050 is the level of release 0.5.0. What an entry does at this level never changes.
 	Level050 = 13
@@ -17,3 +19,16 @@ const (
 	// raise fsm.LevelNewest, because a build that announced it earlier would claim behaviour that it lacks.
 	Level120 = 18
 )
+
+// LevelOf returns the level of a release whose nodes name only their version, or 0 for any other version. Text may
+// follow the version.
+func LevelOf(version string) uint32 {
+	for prefix, level := range map[string]uint32{
+		"0.5.": Level050, "0.6.": Level060, "0.7.": Level070, "1.0.": Level100, "1.1.": Level110,
+	} {
+		if strings.HasPrefix(strings.TrimPrefix(version, "v"), prefix) {
+			return level
+		}
+	}
+	return 0
+}

@@ -1,78 +1,20 @@
 package join
 
 import (
-	"context"
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/cluster/shard"
+	"github.com/redoubtdb/redoubt/internal/node/life"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 	"github.com/redoubtdb/redoubt/transport"
 )
 
 func peerOf(clusterID string) transport.Identity {
 	return transport.Identity{ClusterID: clusterID, NodeID: "n3"}
-}
-
-func TestCallOutlastsRestart(t *testing.T) {
-	t.Parallel()
-	m := openMember(t, Config{Bootstrap: true}, nil)
-	m.NoteCall(peerOf(""))
-	if !m.checkBootstrap() {
-		t.Error("the call of another empty node prevents a bootstrap")
-	}
-	m.NoteCall(peerOf("old"))
-	m = mustRestart(t, m)
-	if m.hadState || m.checkBootstrap() || !m.waitsToBootstrap {
-		t.Errorf("the node does not wait (it has state: %v)", m.hadState)
-	}
-	wantError(t, m.checkNotExpected(discovery{}), `"redoubt cluster abandon old" at node n1`)
-	m.cfg.Force = true
-	if !m.checkBootstrap() {
-		t.Error("bootstrap-force has no effect")
-	}
-}
-
-func TestClusterAtJoinAddressIsRemembered(t *testing.T) {
-	t.Parallel()
-	others := otherNodes{otherAddr: ledBy("n2", "old")}
-	m := openMember(t, Config{Bootstrap: true, Addrs: []string{otherAddr}}, others)
-	if m.checkBootstrap() {
-		t.Error("the node begins a cluster beside the one that join names")
-	}
-	clear(others)
-	wantError(t, mustRestart(t, m).checkNotExpected(discovery{}), "node n2 of cluster old")
-}
-
-func TestAbandonEndsTheWaitForOneCluster(t *testing.T) {
-	t.Parallel()
-	m := openMember(t, Config{}, nil)
-	m.NoteCall(peerOf("old"))
-	m.NoteCall(peerOf("other"))
-	wantError(t, m.StopWaiting("typo"), "does not wait for cluster typo")
-	testenv.Must(t, m.StopWaiting("old"))
-	wantError(t, m.checkNotExpected(discovery{}), "cluster other")
-	testenv.Must(t, m.StopWaiting("other"))
-
-	m = mustRestart(t, m)
-	m.NoteCall(peerOf("old"))
-	m.NoteCall(peerOf("old.2.5000"))
-	wantError(t, m.checkNotExpected(discovery{}), "")
-	m.NoteCall(peerOf("third"))
-	wantError(t, m.checkNotExpected(discovery{}), "cluster third")
-}
-
-func TestCallToAnotherEmptyNode(t *testing.T) {
-	t.Parallel()
-	called := &cluster.ClusterStatus{NodeID: "n2", CalledBy: caller{Cluster: "old", Node: "n3"}.String()}
-	m := openMember(t, Config{}, otherNodes{otherAddr: called})
-	found := m.discoverOnce(t.Context(), []string{otherAddr})
-	wantError(t, m.checkNotExpected(found), `"redoubt cluster abandon old" at node n2`)
-	m.NoteCall(peerOf("old"))
-	testenv.Must(t, m.StopWaiting("old"))
-	wantError(t, m.checkNotExpected(found), "")
 }
 
 func TestMemberRemembersNoCall(t *testing.T) {
@@ -102,12 +44,97 @@ func TestCallersAreLimited(t *testing.T) {
 	testenv.Must(t, m.StopWaiting("late"))
 }
 
-type removedShard string
+// wantWaitsFor requires that the node has begun no cluster and says why, or has begun one if text is empty.
+func (s *scene) wantWaitsFor(text string) {
+	s.t.Helper()
+	s.pass(2 * time.Second)
+	if got := s.Verdict().Text(); (len(s.acts) > 0) != (text == "") || !strings.Contains(got, text) {
+		s.t.Errorf("the node has done %q, and says %q, want %q", s.acts, got, text)
+	}
+}
 
-func (r removedShard) Removed(_ context.Context, v shard.Vacancy) bool { return v.Shard == string(r) }
+func TestCallOutlastsRestart(t *testing.T) {
+	play(t, "of an empty node", given(bootstraps), func(s *scene) {
+		s.NoteCall(peerOf(""))
+		s.start()
+		s.wantWaitsFor("")
+	})
+	play(t, "of a member", given(bootstraps), func(s *scene) {
+		s.NoteCall(peerOf("old"))
+		s.reopen()
+		s.start()
+		s.wantWaitsFor(`"redoubt cluster abandon old" at node n1`)
+		forced(s)
+		s.reopen()
+		s.start()
+		s.wantWaitsFor("")
+	})
+}
+
+func TestClusterAtJoinAddressIsRemembered(t *testing.T) {
+	for name, force := range map[string]setup{"after a restart": nil, "a failed join is not forced": forced} {
+		play(t, name, given(bootstraps, answers(otherAddr, ledBy("n2", "old")), refuses), func(s *scene) {
+			if force != nil {
+				force(s)
+				s.reopen()
+			}
+			s.start()
+			s.pass(0)
+			s.edit(func() { clear(s.others); s.acts = nil })
+			if force == nil {
+				s.reopen()
+				s.start()
+			}
+			s.wantWaitsFor("node n2 of cluster old")
+		})
+	}
+}
+
+func TestAbandonEndsTheWaitForOneCluster(t *testing.T) {
+	play(t, "", given(bootstraps), func(s *scene) {
+		s.NoteCall(peerOf("old"))
+		s.NoteCall(peerOf("other"))
+		wantError(s.t, s.StopWaiting("typo"), "does not wait for cluster typo")
+		testenv.Must(s.t, s.StopWaiting("old"))
+		s.reopen()
+		s.NoteCall(peerOf("old"))
+		s.NoteCall(peerOf("old.2.5000"))
+		s.start()
+		s.wantWaitsFor("cluster other")
+		testenv.Must(s.t, s.StopWaiting("other"))
+		s.wantWaitsFor("")
+	})
+}
+
+func TestCallToAnotherEmptyNode(t *testing.T) {
+	called := &cluster.ClusterStatus{NodeID: "n2", CalledBy: caller{Cluster: "old", Node: "n3"}.String()}
+	play(t, "", given(bootstraps, answers(otherAddr, called)), func(s *scene) {
+		s.start()
+		s.wantWaitsFor(`"redoubt cluster abandon old" at node n2`)
+		s.NoteCall(peerOf("old"))
+		testenv.Must(s.t, s.StopWaiting("old"))
+		s.wantWaitsFor("")
+	})
+}
+
+func TestRefusedLoginIsRemembered(t *testing.T) {
+	play(t, "", given(bootstraps, answers(otherAddr, denies)), func(s *scene) {
+		s.start()
+		s.wantWaitsFor("has refused this node's login")
+		s.edit(func() { clear(s.others) })
+		s.reopen()
+		s.start()
+		s.wantWaitsFor("has refused this node's login")
+		s.edit(func() { s.others[otherAddr] = waiting("n2") })
+		s.wantWaitsFor("")
+	})
+	play(t, "unless it is forced", given(bootstraps, forced, answers(otherAddr, denies)), func(s *scene) {
+		s.start()
+		s.wantWaitsFor("")
+	})
+}
 
 func TestRemovalOfShardEndsTheWait(t *testing.T) {
-	t.Parallel()
 	for name, c := range map[string]struct {
 		call func(*Member)
 		want string
@@ -118,50 +145,42 @@ func TestRemovalOfShardEndsTheWait(t *testing.T) {
 		"a shard that named another":    {func(m *Member) { m.NoteVacancy(peerOf("b"), shard.Vacancy{Shard: "x"}) }, "cluster b"},
 		"a member of another cluster":   {func(m *Member) { m.NoteCall(peerOf("b")) }, "cluster b"},
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			m := openMember(t, Config{}, nil)
-			m.NoteShardCall(peerOf("a"))
-			m.NoteVacancy(peerOf("a"), shard.Vacancy{Shard: "lost"})
-			m.NoteShardCall(peerOf("a"))
-			c.call(m)
-			m = mustRestart(t, m)
-			m.checkVacancies(t.Context(), removedShard("unrelated"))
-			wantError(t, m.checkNotExpected(discovery{}), "cluster a")
-			m.checkVacancies(t.Context(), removedShard("lost"))
-			wantError(t, m.checkNotExpected(discovery{}), c.want)
+		play(t, name, given(bootstraps), func(s *scene) {
+			s.NoteShardCall(peerOf("a"))
+			s.NoteVacancy(peerOf("a"), shard.Vacancy{Shard: "lost"})
+			s.NoteShardCall(peerOf("a"))
+			c.call(s.Member)
+			s.reopen()
+			s.start()
+			s.wantWaitsFor(c.want)
 		})
 	}
 }
 
 func TestNodeThatIsCalledAtItsClientPortBootstrapsLate(t *testing.T) {
-	nothing := func(*scene) {}
-	called := func(s *scene) { s.NoteCall(peerOf("old")) }
-	added := func(s *scene) { s.edit(func() { s.voters = 1 }) }
 	for name, c := range map[string]struct {
-		given           []setup
-		first, then     func(*scene)
-		atOnce, putsOff bool
-		acts            string
+		given       []setup
+		then        setup
+		early, late string
 	}{
-		"nobody calls":         {nil, nothing, nothing, false, true, "bootstrap"},
-		"a cluster calls":      {nil, nothing, called, false, true, ""},
-		"a cluster adds it":    {nil, nothing, added, false, true, ""},
-		"a cluster has called": {nil, called, nothing, false, false, ""},
-		"it is forced":         {given(forced), nothing, nothing, true, false, ""},
+		"nobody calls":      {nil, func(*scene) {}, "", "bootstrap"},
+		"a cluster calls":   {nil, func(s *scene) { s.NoteCall(peerOf("old")) }, "", ""},
+		"a cluster adds it": {nil, func(s *scene) { s.edit(func() { s.voters = 3 }) }, "", ""},
+		"it is forced":      {given(forced), func(*scene) {}, "bootstrap", "bootstrap"},
 	} {
-		play(t, name, append(c.given, bootstraps), func(s *scene) {
-			s.ExpectCallsAtClientPort()
-			c.first(s)
-			if atOnce := s.checkBootstrap(); atOnce != c.atOnce || s.bootstrapsLate.Load() != c.putsOff {
-				s.t.Errorf("it bootstraps at once: %t, and late: %t", atOnce, s.bootstrapsLate.Load())
-			}
-			if c.putsOff {
+		play(t, name, append(c.given, bootstraps, func(s *scene) { s.atClientPort = true }), func(s *scene) {
+			_, err := s.Check(fakeNode{s}, s.book())
+			testenv.Must(s.t, err)
+			s.Attach(fakeNode{s})
+			testenv.Must(s.t, s.Settle(false))
+			s.wantActs(c.early)
+			if c.early == "" {
+				s.wantState(life.Listening)
 				wantError(s.t, s.Join(s.t.Context(), otherAddr), "about to create a cluster")
 				time.AfterFunc(listenAmongOthers-1, func() { c.then(s) })
 			}
-			testenv.Must(s.t, s.BootstrapUnlessCalled())
-			s.wantActs(c.acts)
+			testenv.Must(s.t, s.Settle(true))
+			s.wantActs(c.late)
 		})
 	}
 }

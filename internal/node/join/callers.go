@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"github.com/redoubtdb/redoubt/cluster/shard"
+	"github.com/redoubtdb/redoubt/cluster/storage"
 	"github.com/redoubtdb/redoubt/fsm/slots"
 )
 
@@ -76,6 +77,27 @@ func loadCallers(store stableStore) (*callers, error) {
 	return cs, nil
 }
 
+// inherit takes over the callers of the former data in a folder, unless the node has some of its own.
+func (cs *callers) inherit(folder string) error {
+	var earlier []caller
+	err := storage.WithView(folder, func(v *storage.View) error {
+		stored, err := v.StableValue(callersKey)
+		if err != nil || len(stored) == 0 {
+			return err
+		}
+		return json.Unmarshal(stored, &earlier)
+	})
+	if err != nil {
+		return fmt.Errorf("read which clusters had called this node before it started over: %w", err)
+	}
+	return cs.update(func(list []caller) []caller {
+		if len(list) == 0 {
+			return earlier
+		}
+		return list
+	})
+}
+
 // update changes a copy of the list, and stores it if it differs. The change holds for this process even if that fails.
 func (cs *callers) update(change func([]caller) []caller) error {
 	cs.mu.Lock()
@@ -131,6 +153,12 @@ func (cs *callers) find(clusterID string) (c caller, known bool) {
 		return cs.list[i], true
 	}
 	return caller{}, false
+}
+
+// isAbandoned reports whether an operator has ended the wait for a cluster.
+func (cs *callers) isAbandoned(clusterID string) bool {
+	c, _ := cs.find(clusterID)
+	return c.Abandoned
 }
 
 // awaited returns the callers that keep the node from beginning a cluster.

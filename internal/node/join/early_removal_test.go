@@ -27,9 +27,9 @@ func TestRemovalDuringTheFirstCopy(t *testing.T) {
 		"discovery asks again":     {given(omits, expects(3)), 0},
 	} {
 		play(t, name, c.given, func(s *scene) {
-			s.run(2 * earlyRemovalInterval)
+			s.run(2 * watchPause)
 			s.wantLogged("has removed this node", c.reports)
-			if why := s.JoinFailure(); strings.Contains(why, "has removed this node") != (c.reports > 0) {
+			if why := s.why(); strings.Contains(why, "has removed this node") != (c.reports > 0) {
 				s.t.Errorf("the reason is %q", why)
 			}
 		})
@@ -41,7 +41,8 @@ func TestReportOfAnEarlyRemovalIsWithdrawn(t *testing.T) {
 	play(t, "", nil, func(s *scene) {
 		ours := ledBy("n2", "ours")
 		s.others[otherAddr] = ours
-		s.Start(removedShard("lost"))
+		s.leader = "n2"
+		s.start()
 		testenv.Must(s.t, s.Join(s.t.Context(), otherAddr))
 		for _, listed := range []bool{false, true, false} {
 			s.edit(func() {
@@ -50,9 +51,9 @@ func TestReportOfAnEarlyRemovalIsWithdrawn(t *testing.T) {
 					s.others[otherAddr] = with(ours, runningSelf)
 				}
 			})
-			time.Sleep(earlyRemovalInterval)
+			time.Sleep(watchPause)
 			synctest.Wait()
-			if why := s.JoinFailure(); (why == "") != listed {
+			if why := s.why(); strings.Contains(why, "has removed") == listed {
 				s.t.Errorf("listed is %t, and the reason is %q", listed, why)
 			}
 		}

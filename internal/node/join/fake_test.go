@@ -1,6 +1,7 @@
 package join
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -17,12 +18,15 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/redoubtdb/redoubt/cluster"
+	"github.com/redoubtdb/redoubt/cluster/shard"
 	"github.com/redoubtdb/redoubt/cluster/storage"
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/internal/base/files/dirpin"
 	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
+	"github.com/redoubtdb/redoubt/internal/node/life"
 	"github.com/redoubtdb/redoubt/internal/node/peerport"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
+	"github.com/redoubtdb/redoubt/transport"
 )
 
 // Like otherAddr, these are never dialed.
@@ -46,16 +50,22 @@ type scene struct {
 	admin func(op string) (respclient.Value, error)
 	acts  []string // what the node has done, apart from asking for statuses
 
-	voters, size   int
-	leader         string
-	removed        bool
-	configuredID   string
-	raftAddr       string
-	status         cluster.NodeStatus
-	readErr, doubt error
-	machine        *fsm.Machine
-	advice         string
-	approachErr    error
+	voters, size                  int
+	leader                        string
+	removed                       bool
+	configuredID                  string
+	raftAddr                      string
+	status                        cluster.NodeStatus
+	readErr, doubt                error
+	machine                       *fsm.Machine
+	advice                        string
+	approachErr                   error
+	loading, unused, atClientPort bool
+	// peers is the cluster of the nodes that answer a handshake, and dialed has their addresses.
+	peers  string
+	dialed []string
+	// stopped is why the node has stopped, or has not started.
+	stopped error
 }
 
 // A setup prepares a scene, before the member is opened.
@@ -75,10 +85,10 @@ func play(t *testing.T, name string, setups []setup, test func(*scene)) {
 }
 
 func newScene(t *testing.T, setups []setup) *scene {
-	s := &scene{t: t, others: otherNodes{}, status: cluster.NodeStatus{ID: "n1"}, machine: fsm.New()}
+	s := &scene{t: t, others: otherNodes{}, status: cluster.NodeStatus{ID: "n1"}, machine: fsm.New(), raftAddr: "own"}
 	s.admin = func(string) (respclient.Value, error) { return respclient.Value{}, nil }
 	s.cfg = Config{
-		NodeID: "n1", Dir: t.TempDir(), Size: func() int { return s.size }, Ask: s.ask,
+		Settings: life.Settings{NodeID: "n1"}, Dir: t.TempDir(), Size: func() int { return s.size }, Ask: s.ask,
 		Logger: slog.New(slog.NewTextHandler(&s.log, nil)),
 	}
 	s.openAndPin()
@@ -97,10 +107,9 @@ func (s *scene) openAndPin() {
 }
 
 func (s *scene) open() (err error) {
-	s.Member, err = New(s.cfg).Open(s.dir)
-	if err == nil {
-		s.respAddr = ownAddr
-		s.Attach(fakeNode{s}, fakeNode{s})
+	j := New(s.cfg)
+	j.unused = s.unused
+	if s.Member, err = j.Open(s.dir); err == nil {
 		s.t.Cleanup(s.Close)
 	}
 	return err
@@ -121,6 +130,9 @@ func (s *scene) edit(change func()) {
 func (s *scene) ask(ctx context.Context, addr, name string, words ...string) (respclient.Value, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if words[0] == "INFO" {
+		return respclient.Value{Kind: '$', Str: "redoubt_version:1.0.0\r\n"}, nil
+	}
 	if words[1] == "STATUS" {
 		return s.others.ask(ctx, addr, name)
 	}
@@ -131,15 +143,44 @@ func (s *scene) ask(ctx context.Context, addr, name string, words ...string) (re
 	return s.admin(words[2])
 }
 
-// run lets the member's goroutines run for d, after it has checked whether it bootstraps.
-func (s *scene) run(d time.Duration) {
-	if !s.hadState && s.checkBootstrap() {
-		testenv.Must(s.t, s.node.Bootstrap())
+// start takes the member through the steps of a server's start.
+func (s *scene) start() {
+	if _, s.stopped = s.Check(fakeNode{s}, s.book()); s.stopped != nil {
+		return
 	}
-	s.Start(removedShard("lost"))
+	s.Attach(fakeNode{s})
+	if s.stopped = cmp.Or(s.Settle(false), s.Settle(true)); s.stopped == nil {
+		s.Start()
+	}
+}
+
+func (s *scene) pass(d time.Duration) {
 	time.Sleep(d)
 	synctest.Wait()
+}
+
+// run starts the member, and stops it after d.
+func (s *scene) run(d time.Duration) {
+	s.start()
+	s.pass(d)
 	s.Close()
+}
+
+// reopen is a new process on the same directory.
+func (s *scene) reopen() {
+	s.Close()
+	testenv.Must(s.t, s.dir.Close())
+	s.openAndPin()
+	testenv.Must(s.t, s.open())
+}
+
+func (s *scene) why() string { return s.Verdict().Why }
+
+func (s *scene) wantState(want life.State) {
+	s.t.Helper()
+	if v := s.Verdict(); v.State != want {
+		s.t.Errorf("the node is %s (%s), want %s", v.State, v.Text(), want)
+	}
 }
 
 // limit returns a context that ends after d.
@@ -177,13 +218,33 @@ func (n fakeNode) act(text string) { n.s.edit(func() { n.s.acts = append(n.s.act
 func (n fakeNode) Self() fsm.Member                          { return fsm.Member{ID: "n1", RaftAddr: n.s.raftAddr} }
 func (n fakeNode) Status() cluster.NodeStatus                { return read(n, &n.s.status) }
 func (n fakeNode) Suffrage() (voters, nonVoters int)         { return read(n, &n.s.voters), 0 }
-func (n fakeNode) Leader() (id, respAddr string)             { return read(n, &n.s.leader), "" }
+func (n fakeNode) IsSoleVoter() bool                         { return read(n, &n.s.voters) == 1 }
+func (n fakeNode) Failed() error                             { return nil }
+func (n fakeNode) ReviewHold() error                         { return nil }
+func (n fakeNode) StopServing(error)                         { n.act("stop serving") }
+func (n fakeNode) NoteConflict(string)                       { n.act("conflict") }
+func (n fakeNode) Loading() bool                             { return read(n, &n.s.loading) }
+func (n fakeNode) MayBeCalled() bool                         { return n.s.atClientPort }
+func (n fakeNode) Fail(err error)                            { n.s.edit(func() { n.s.stopped = err }) }
+func (n fakeNode) Address() life.Address                     { return life.Address{Peer: n.s.raftAddr, Client: ownAddr} }
 func (n fakeNode) Removed() bool                             { return read(n, &n.s.removed) }
 func (n fakeNode) ConfiguredID() string                      { return read(n, &n.s.configuredID) }
 func (n fakeNode) Machine() *fsm.Machine                     { return n.s.machine }
 func (n fakeNode) SetDiscovered([]string)                    {}
 func (n fakeNode) AnnounceTo(addr string)                    { n.act("announce to " + addr) }
 func (n fakeNode) ConfirmFollowerRead(context.Context) error { return read(n, &n.s.readErr) }
+
+func (n fakeNode) Leadership() (self, leader string, term uint64) {
+	return "n1", read(n, &n.s.leader), 0
+}
+
+func (n fakeNode) ShardRemoved(_ context.Context, v shard.Vacancy) bool { return v.Shard == "lost" }
+
+func (n fakeNode) Handshake(_ context.Context, addr string) error {
+	n.s.edit(func() { n.s.dialed = append(n.s.dialed, addr) })
+	n.s.NotePeer(transport.Identity{ClusterID: n.s.peers})
+	return nil
+}
 
 func (n fakeNode) Bootstrap() error {
 	n.act("bootstrap")
@@ -198,10 +259,10 @@ func (n fakeNode) CheckHeld(_ context.Context, d cluster.FormerDirectory) error 
 
 func configured(change func(*Config)) setup { return func(s *scene) { change(&s.cfg) } }
 func joins(addrs ...string) setup           { return func(s *scene) { s.cfg.Addrs = addrs } }
-func expects(nodes int) setup               { return func(s *scene) { s.cfg.Expect = nodes } }
+func expects(nodes int) setup               { return func(s *scene) { s.cfg.Settings.Expect = nodes } }
 func sized(nodes int) setup                 { return func(s *scene) { s.size = nodes } }
-func bootstraps(s *scene)                   { s.cfg.Bootstrap = true }
-func rejoins(s *scene)                      { s.cfg.Rejoin = true }
+func bootstraps(s *scene)                   { s.cfg.Settings.Bootstrap = true }
+func rejoins(s *scene)                      { s.cfg.Settings.Rejoin = true }
 
 // answers puts a node at an address, and names that in join.
 func answers(addr string, st *cluster.ClusterStatus) setup {
@@ -254,7 +315,7 @@ func memberOf(voters int, entries ...*raft.Log) setup {
 
 // startedOver turns the node's data into former data.
 func startedOver(s *scene) {
-	testenv.Must(s.t, s.closed().StartOver())
+	testenv.Must(s.t, s.closed().startOver())
 	s.voters = 0
 	s.openAndPin()
 }
@@ -286,16 +347,6 @@ var (
 	lostSelf    = cluster.MemberStatus{ID: "n1", State: cluster.StateUnreachable, Voter: true}
 	runningSelf = cluster.MemberStatus{ID: "n1", State: "follower", Voter: true}
 )
-
-// answerFirst delays the answers from all other addresses.
-func (s *scene) answerFirst(first string) {
-	s.finder.cfg.Ask = func(ctx context.Context, addr, name string, words ...string) (respclient.Value, error) {
-		if addr != first {
-			time.Sleep(time.Millisecond)
-		}
-		return s.ask(ctx, addr, name, words...)
-	}
-}
 
 func (n fakeNode) Approach(context.Context, string) (peerport.Request, string, error) {
 	return peerport.Request{Member: n.Self()}, n.s.advice, n.s.approachErr

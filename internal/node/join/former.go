@@ -18,6 +18,7 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/contract/callnotes"
 	"github.com/redoubtdb/redoubt/internal/base/files/dirfd"
 	"github.com/redoubtdb/redoubt/internal/base/process/tick"
+	"github.com/redoubtdb/redoubt/internal/node/life"
 )
 
 // formerData are the folders into which the node has moved its data when it started over.
@@ -27,6 +28,18 @@ type formerData struct {
 
 	mu   sync.Mutex // held while the folders are read or changed
 	kept atomic.Pointer[[]cluster.KeptData]
+
+	// These belong to the goroutine that decides.
+	next      judgement
+	refreshed time.Time
+}
+
+// judgement is what is known of the folder that life.Directory.Proof describes.
+type judgement struct {
+	folder   storage.Former
+	instance string
+	// doubt is nil only once cluster.Node.CheckHeld has given its proof.
+	doubt error
 }
 
 const (
@@ -36,43 +49,56 @@ const (
 	keptPeriod = 2 * time.Second
 )
 
-// TendFormerData deletes the node's former data once there is proof that the cluster holds all their writes, and leaves
-// the others to the operator. It returns when there are none left, or when ctx ends.
-func (m *Member) TendFormerData(ctx context.Context) {
-	for {
-		unchecked := m.former.list()
-		for _, folder := range unchecked {
-			m.check(ctx, folder)
-		}
-		period := keptPeriod
-		if len(unchecked) > 0 {
-			period = rejoinPollInterval
-		}
-		noneLeft := len(unchecked) == 0 && len(m.Kept()) == 0
-		if noneLeft || !tick.Sleep(ctx, period) {
-			return
-		}
+// listFormer finds the first folder that has not been judged.
+func (m *Member) listFormer() {
+	d := &m.facts.Directory
+	d.Proof, m.former.next = life.NothingToProve, judgement{doubt: cluster.ErrNotCaughtUp}
+	if unchecked := m.former.list(); len(unchecked) > 0 {
+		d.Proof, m.former.next.folder = life.Unproven, unchecked[0]
+	}
+	d.FormerPath = m.formerPath()
+}
+
+// prove asks whether the cluster holds every write of that folder.
+func (m *Member) prove(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, catchUpTimeout)
+	defer cancel()
+	m.listFormer() // An operator may have moved the folder away.
+	if m.facts.Directory.Proof == life.NothingToProve || m.node.ConfirmFollowerRead(ctx) != nil {
+		return // The latter spares reading the folder at every attempt.
+	}
+	next := &m.former.next
+	d, closeView := readFormer(next.folder)
+	defer closeView()
+	next.instance, next.doubt = d.Instance, m.node.CheckHeld(ctx, d)
+	switch {
+	case errors.Is(next.doubt, cluster.ErrNotCaughtUp):
+		return
+	case next.doubt == nil:
+		m.facts.Directory.Proof = life.Proven
+	default:
+		m.facts.Directory.Proof = life.Doubted
+	}
+	m.lookSoon()
+}
+
+// disposeOfFormer deletes or keeps the folder that has been judged.
+func (m *Member) disposeOfFormer(ctx context.Context, deletes bool) {
+	defer m.listFormer()
+	next := m.former.next
+	if err := m.former.dispose(next.folder, next.instance, next.doubt); err != nil {
+		m.log.Warn("this node has caught up, but its former data could not be removed or renamed", "err", err)
+		tick.Sleep(ctx, catchUpTimeout)
+	} else if deletes {
+		m.log.Info("this node has caught up: removed its old data")
 	}
 }
 
-// check asks for the proof, and acts on the answer.
-func (m *Member) check(ctx context.Context, folder storage.Former) {
-	ctx, cancel := context.WithTimeout(ctx, catchUpTimeout)
-	defer cancel()
-	if m.node.ConfirmFollowerRead(ctx) != nil { // This spares reading the folder at every attempt.
-		return
-	}
-	d, closeView := readFormer(folder)
-	doubt := m.node.CheckHeld(ctx, d)
-	closeView()
-	if errors.Is(doubt, cluster.ErrNotCaughtUp) {
-		return
-	}
-	if err := m.former.dispose(folder, d.Instance, doubt); err != nil {
-		m.log.Warn("this node has caught up, but its former data could not be removed or renamed", "err", err)
-		tick.Sleep(ctx, catchUpTimeout)
-	} else if doubt == nil {
-		m.log.Info("this node has caught up: removed its old data")
+// refreshKept lets the status notice that an operator has moved or deleted a kept folder by hand.
+func (f *formerData) refreshKept() {
+	if len(*f.kept.Load()) > 0 && time.Since(f.refreshed) >= keptPeriod {
+		f.refreshed = time.Now()
+		f.list()
 	}
 }
 
@@ -126,7 +152,7 @@ func (m *Member) Discard(paths []string) error {
 	}
 	for i, path := range paths {
 		if !slices.ContainsFunc(m.Kept(), func(k cluster.KeptData) bool { return k.Path == path }) {
-			err := fmt.Errorf("node %s keeps no data in %s", m.cfg.NodeID, path)
+			err := fmt.Errorf("node %s keeps no data in %s", m.cfg.Settings.NodeID, path)
 			if i == 0 { // Nothing has been deleted yet.
 				return callnotes.Refusal(err)
 			}

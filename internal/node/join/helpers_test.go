@@ -21,9 +21,15 @@ func (o otherNodes) ask(_ context.Context, addr, _ string, _ ...string) (respcli
 	if o[addr] == nil {
 		return respclient.Value{}, errors.New("connection refused")
 	}
+	if o[addr] == denies {
+		return respclient.Value{}, ErrDenied
+	}
 	encoded, err := json.Marshal(o[addr])
 	return respclient.Value{Kind: '$', Str: string(encoded)}, err
 }
+
+// denies stands for the status of a node that refuses the login.
+var denies = new(cluster.ClusterStatus)
 
 // otherAddr is only ever given to otherNodes.
 const otherAddr = "127.0.0.1:2"
@@ -34,11 +40,15 @@ func ledBy(node, clusterID string) *cluster.ClusterStatus {
 	return &cluster.ClusterStatus{NodeID: node, ClusterID: clusterID, LeaderID: node, Members: members}
 }
 
+func storageOptions(path string) storage.Options {
+	return storage.Options{
+		Path: path, NodeID: "n1", LogStore: storage.LogWAL, Logger: slog.New(slog.DiscardHandler), SegmentBytes: 64 << 10,
+	}
+}
+
 func openDir(t *testing.T, path string) *storage.Dir {
 	t.Helper()
-	dir, err := storage.Open(storage.Options{
-		Path: path, NodeID: "n1", LogStore: storage.LogWAL, Logger: slog.New(slog.DiscardHandler), SegmentBytes: 64 << 10,
-	})
+	dir, err := storage.Open(storageOptions(path))
 	testenv.Must(t, err)
 	t.Cleanup(func() { _ = dir.Close() })
 	return dir
@@ -47,7 +57,7 @@ func openDir(t *testing.T, path string) *storage.Dir {
 // openMember opens node n1 on a new directory. It has no Raft node.
 func openMember(t *testing.T, cfg Config, others otherNodes) *Member {
 	t.Helper()
-	cfg.NodeID = "n1"
+	cfg.Settings.NodeID = "n1"
 	cfg.Dir = t.TempDir()
 	cfg.Size = func() int { return 0 }
 	cfg.Ask = others.ask

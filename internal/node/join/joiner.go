@@ -1,41 +1,35 @@
 package join
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"log/slog"
+	"slices"
+	"strings"
 	"sync"
-	"sync/atomic"
+	"time"
 
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/cluster/storage"
-	"github.com/redoubtdb/redoubt/internal/base/contract/serverid"
 	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
-	"github.com/redoubtdb/redoubt/transport"
+	"github.com/redoubtdb/redoubt/internal/node/life"
 )
 
 // Config says which cluster a node is meant to be in.
 type Config struct {
-	NodeID       string
+	// Settings has those that do not follow from the other fields.
+	Settings life.Settings
+	// Addrs has the client addresses of join and replicaof. A host name stands for all its addresses.
+	Addrs []string
+	// Size returns cluster-size, or 0 if it is not set. Any goroutine may call it.
+	Size func() int
+
 	Dir          string   // the data directory
 	IgnoredFiles []string // the operator's files, which do not become former data
 	FreeBytesMin uint64   // the disk space that a node needs besides its data
 	// CheckDir fails if Dir no longer leads to the directory about which the Joiner decides.
 	CheckDir func() error
-
-	Addrs     []string // client addresses of other nodes; a host name stands for all its addresses
-	Replica   bool     // Addrs has the address of replicaof
-	Bootstrap bool     // create a single-node cluster, unless there is a cluster already
-	Expect    int      // create a cluster once this many nodes have found each other; 0 disables it
-	Force     bool     // create it even if another cluster counts on this node
-	Witness   bool
-	OldCopy   bool // the operator says that the data were put back from a copy
-	Rejoin    bool // the operator allows unusable data to be replaced
-	// Size returns cluster-size, or 0 if it is not set. Any goroutine may call it.
-	Size func() int
 
 	// Ask sends one command to a client port, and returns soon after ctx ends. serverName, if not empty, is the name to
 	// verify with TLS. An error reply is returned both as the value and as an error. Calls may overlap.
@@ -43,145 +37,190 @@ type Config struct {
 	Logger *slog.Logger
 }
 
-// Joiner takes the steps that need a closed data directory.
-type Joiner struct{ *finder }
+// ErrDenied must be in the error of Config.Ask if the other node has refused the login.
+var ErrDenied = errors.New("the login is refused")
 
-// finder asks other nodes about their clusters.
-type finder struct {
+// These errors stop a node because of a verdict. Joiner.Conclude takes them once the data directory is closed.
+var (
+	errHalfSetAside = errors.New("this node was stopped while it set its data aside")
+	ErrLeavesUnused = errors.New("this node leaves its unused cluster")
+	ErrComeback     = errors.New("this node was removed from its cluster, and joins it again as a new member")
+	ErrServerID     = errors.New("this node has another server id")
+)
+
+// Restarts reports whether an error has stopped a node that is to start again after Joiner.Conclude.
+func Restarts(err error) bool {
+	return errors.Is(err, ErrLeavesUnused) || errors.Is(err, ErrComeback) || errors.Is(err, ErrServerID)
+}
+
+// Joiner takes the steps that need a closed data directory.
+type Joiner struct {
 	cfg   Config
 	log   *slog.Logger
 	names sync.Map // host names by resolved address
-	// missedMaster is set by LeaveUnusedCluster if the node would have left, had another cluster answered.
-	missedMaster bool
+	// unused is set by Inspect if the directory is unused, and that matters to a rule.
+	unused bool
+	// logged is the verdict that was last logged, and loggedAt when.
+	logged   life.Verdict
+	loggedAt time.Time
 }
 
 // New returns a Joiner. It starts nothing.
-func New(cfg Config) *Joiner { return &Joiner{&finder{cfg: cfg, log: cfg.Logger}} }
+func New(cfg Config) *Joiner { return &Joiner{cfg: cfg, log: cfg.Logger} }
 
-// formerPath returns the folder of the former data that the node has left to start over, or "". It is gone once the
-// node has caught up and has deleted or kept them.
-func (f *finder) formerPath() string { return storage.QuarantinePath(f.cfg.Dir) }
-
-// Member is a node with an open data directory, on its way into a cluster or already there.
-type Member struct {
-	*finder
-	dir      *storage.Dir
-	hadState bool   // the data directory had Raft state when it was opened
-	respAddr string // this node's client address; set by Check
-	node     Node   // set by Attach
-	port     Port   // likewise
-
-	successors chan transport.Identity // holds the first member of a later generation that NotePeer has seen
-	// metSuccessor is set by Check if the node goes on although it has met a later generation.
-	metSuccessor bool
-	callers      *callers
-	// waitsToBootstrap is set by Check if only a call keeps the node from creating the cluster that it was told to.
-	waitsToBootstrap bool
-	// calledAtClientPort is set by ExpectCallsAtClientPort.
-	calledAtClientPort bool
-	// bootstrapsLate is set from Check until BootstrapUnlessCalled ends.
-	bootstrapsLate atomic.Bool
-	awaitsOthers   atomic.Bool // see AwaitsOthers
-	former         formerData
-
-	replacedAt atomic.Int64 // when this node last asked to join a cluster that listed it already, in Unix seconds
-
-	acceptedBy atomic.Pointer[string] // the client address at which a join has last succeeded
-
-	failure atomic.Pointer[string] // see JoinFailure
-	apart   atomic.Pointer[string] // see Apart
-
-	accepted sync.Once // a cluster has accepted the node during discovery
-	stop     context.CancelFunc
-	running  sync.WaitGroup
+// Inspect reads what can be read only while the directory is closed. If it fails, the directory must not be opened.
+func (j *Joiner) Inspect() error {
+	if storage.QuarantineInterrupted(j.cfg.Dir) {
+		return errHalfSetAside
+	}
+	j.unused = len(j.cfg.Addrs) > 0 && isUnused(j.cfg.Dir)
+	return nil
 }
 
-// Open checks that a node may start on a data directory. The caller remains the directory's owner.
-func (j *Joiner) Open(dir *storage.Dir) (*Member, error) {
-	if err := dir.SettleRecovery(); err != nil {
-		return nil, err
+// Conclude decides what follows a failed start, or a stop of which Restarts is true. If it returns nil, the node is to
+// start again, perhaps on an empty directory.
+func (j *Joiner) Conclude(cause error) error {
+	f := j.closedFacts(cause)
+	for began := time.Now(); ; f.Listened = time.Since(began) {
+		v := life.Decide(&f)
+		j.logVerdict(v, "err", cause)
+		if v.Asks || f.Directory.Fault == life.Renamed && f.Directory.Contents == life.Unused {
+			self := life.Self{NodeID: f.Settings.NodeID, ClusterID: f.Directory.ClusterID, Process: notRunning}
+			f.Others = life.Hear(self, j.askAll(context.Background(), j.joinAddrs(), statusTimeout))
+			v = life.Decide(&f)
+			j.logVerdict(v)
+		}
+		switch v.Action {
+		case life.Exit:
+			return withReason(cause, v.Why)
+		case life.Reopen:
+			return nil
+		case life.StartOver:
+			return j.startOver()
+		case life.AskRemoval:
+			if err := j.askRemoval(f.Others.Leader); err != nil {
+				return fmt.Errorf("%w; rejoin is refused: %w", cause, err)
+			}
+		}
+		time.Sleep(v.Pause)
 	}
-	if err := checkIdentity(dir); err != nil {
-		return nil, err
+}
+
+// notRunning stands for the process of a node that answers nobody.
+const notRunning = "none"
+
+func withReason(cause error, why string) error {
+	if why == "" {
+		return cause
 	}
-	callers, err := loadCallers(dir.Stable())
+	return fmt.Errorf("%w; %s", cause, why)
+}
+
+func (j *Joiner) closedFacts(cause error) life.Facts {
+	f := life.Facts{Stage: life.Closed, Settings: j.settings()}
+	d := &f.Directory
+	if d.Fault = faultOf(cause); d.Fault == life.OtherFault { // The disk may hang.
+		return f
+	}
+	id, err := StoredIdentity(j.cfg.Dir)
 	if err != nil {
-		return nil, err
+		j.log.Warn("failed to read the cluster id from the data directory", "err", err)
 	}
-	m := &Member{
-		finder: j.finder, dir: dir, callers: callers, stop: func() {},
-		former: formerData{dir: dir, log: j.log}, successors: make(chan transport.Identity, 1),
+	d.ClusterID, d.FormerPath = id.ClusterID, j.formerPath()
+	d.Contents = contentsOf(j.cfg.Dir)
+	if d.Fault == life.Unusable && f.Settings.Rejoin {
+		d.NoRoom = j.lackOfRoom()
 	}
-	if dir.Identity().HasState {
-		if m.hadState, err = cluster.HasState(dir.Log(), dir.Stable(), dir.Snapshots()); err != nil {
-			return nil, err
-		}
-	}
-	// Only new ids are validated, so an existing node keeps working.
-	if !m.hadState && j.formerPath() == "" {
-		if err := cluster.CheckID(j.cfg.NodeID); err != nil {
-			return nil, fmt.Errorf("node-id %w", err)
-		}
-	}
-	// The id is final once the node has state, and until then no cluster has taken it.
-	if id := dir.Identity(); !id.HasState {
-		if err := dir.SetServerID(string(serverid.New(id.NodeID, id.Instance))); err != nil {
-			return nil, err
-		}
-	}
-	settingsTellOfOthers := len(j.cfg.Addrs) > 0 || j.wantedSize() > 1
-	m.awaitsOthers.Store(m.hadState && j.cfg.OldCopy && settingsTellOfOthers)
-	m.former.list()
-	if m.hadState && j.cfg.Bootstrap {
-		j.log.Info("this node has state: bootstrap is ignored")
-	}
-	return m, nil
+	return f
 }
 
-// NotePeer must be given every peer that the transport meets before the Raft node is open. Check goes by them.
-func (m *Member) NotePeer(peer transport.Identity) {
-	if !cluster.Supersedes(peer.ClusterID, m.dir.Identity().ClusterID) {
+func faultOf(cause error) life.Fault {
+	_, superseded := errors.AsType[*cluster.SupersededError](cause)
+	_, forked := errors.AsType[*cluster.ForkError](cause)
+	is := func(targets ...error) bool {
+		return slices.ContainsFunc(targets, func(target error) bool { return errors.Is(cause, target) })
+	}
+	switch {
+	case is(errHalfSetAside):
+		return life.HalfSetAside
+	case is(ErrLeavesUnused):
+		return life.LeavesUnused
+	case is(ErrComeback):
+		return life.LeavesRemoved
+	case is(ErrServerID):
+		return life.NewServerID
+	case is(storage.ErrNodeIDChanged):
+		return life.Renamed
+	case superseded, forked, is(storage.ErrDamaged, storage.ErrLogStoreChanged, cluster.ErrLogGap):
+		return life.Unusable
+	}
+	return life.OtherFault
+}
+
+func (j *Joiner) settings() life.Settings {
+	s := j.cfg.Settings
+	s.Size = j.cfg.Size()
+	s.HasAddrs = len(j.joinAddrs()) > 0
+	s.NamesOthers = len(j.cfg.Addrs) > 0
+	s.JoinDigest = life.DigestOf(strings.Join(slices.Sorted(slices.Values(j.cfg.Addrs)), " "))
+	return s
+}
+
+// startOver is the only place where a node's files become former data. It does nothing if other files have taken their
+// place while the node asked its peers or stopped.
+func (j *Joiner) startOver() error {
+	if err := storage.QuarantineIf(j.cfg.CheckDir, j.cfg.Dir, j.cfg.IgnoredFiles...); err != nil {
+		return fmt.Errorf("start over: %w", err)
+	}
+	j.log.Warn("this node's data is set aside until it has copied the cluster's", "in", j.formerPath())
+	return nil
+}
+
+// askRemoval returns an error only if the leader refuses.
+func (j *Joiner) askRemoval(leader life.Leader) error {
+	ctx, cancel := context.WithTimeout(context.Background(), life.RejoinTimeout)
+	defer cancel()
+	reply, _ := j.ask(ctx, leader.LeaderAddr, "REDOUBT", "ADMIN", cluster.OpRemove, j.cfg.Settings.NodeID)
+	if !reply.IsError() {
+		return nil
+	}
+	refusal := strings.TrimPrefix(strings.TrimPrefix(reply.Str, "ERR "), "remote: ")
+	return fmt.Errorf("%s, the leader, refuses to remove this node: %s", leader.LeaderID, refusal)
+}
+
+// lackOfRoom returns "" if there is space for a second copy of the data. The old files stay until the node catches up.
+func (j *Joiner) lackOfRoom() string {
+	size, err := storage.DiskUsage(j.cfg.Dir)
+	if err != nil {
+		return err.Error()
+	}
+	free, _, err := storage.DiskSpace(j.cfg.Dir)
+	if want := uint64(size) + j.cfg.FreeBytesMin; err == nil && free < want { // Otherwise a lack shows during the copy.
+		return fmt.Sprintf("the old files are kept until the new ones are complete, which takes %d MiB on the disk of %s, "+
+			"and %d are free", want>>20, j.cfg.Dir, free>>20)
+	}
+	return ""
+}
+
+// logPeriod limits how often the same State is logged with another reason. A warning is repeated after warnPeriod.
+const (
+	logPeriod  = 10 * time.Second
+	warnPeriod = time.Minute
+)
+
+func (j *Joiner) logVerdict(v life.Verdict, details ...any) {
+	since := time.Since(j.loggedAt)
+	stillWrong := v.Level >= slog.LevelWarn && v.Asks && since >= warnPeriod
+	if v.Headline == "" || v.State == j.logged.State && (v.Why == j.logged.Why || since < logPeriod) && !stillWrong {
 		return
 	}
-	select {
-	case m.successors <- peer:
-	default:
+	j.logged, j.loggedAt = v, time.Now()
+	details = append(details, "state", v.State)
+	if v.Why != "" {
+		details = append(details, "reason", v.Why)
 	}
-}
-
-// Check asks the other nodes whether Raft may start, and reports whether it should bootstrap a cluster. respAddr is
-// this node's client address.
-func (m *Member) Check(peers Peers, book *cluster.AddressBook, respAddr string) (bootstrap bool, err error) {
-	m.respAddr = respAddr
-	if m.hadState {
-		return false, m.checkSuccessor(peers, book)
+	if v.Advice != "" {
+		details = append(details, "cure", v.Advice)
 	}
-	return m.checkBootstrap(), nil
-}
-
-// Attach supplies the Raft node and its peer port, which Start, Join and TendFormerData need.
-func (m *Member) Attach(node Node, port Port) { m.node, m.port = node, port }
-
-// Close stops the goroutines of Start and waits for them. It may be called more than once.
-func (m *Member) Close() {
-	m.stop()
-	m.running.Wait()
-}
-
-// StoredIdentity returns the identity of a data directory, or of the former data in it. It returns the zero value
-// if there is none.
-func StoredIdentity(dir string) (storage.Identity, error) {
-	id, err := identityIn(cmp.Or(storage.QuarantinePath(dir), dir))
-	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, storage.ErrForeign) { // Open refuses a foreign directory.
-		err = nil
-	}
-	return id, err
-}
-
-func identityIn(dir string) (id storage.Identity, err error) {
-	err = storage.WithView(dir, func(v *storage.View) (err error) {
-		id, err = v.Identity()
-		return err
-	})
-	return id, err
+	j.log.Log(context.Background(), v.Level, v.Headline, details...)
 }

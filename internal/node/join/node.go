@@ -4,37 +4,49 @@ import (
 	"context"
 
 	"github.com/redoubtdb/redoubt/cluster"
+	"github.com/redoubtdb/redoubt/cluster/shard"
 	"github.com/redoubtdb/redoubt/fsm"
+	"github.com/redoubtdb/redoubt/internal/node/life"
 	"github.com/redoubtdb/redoubt/internal/node/peerport"
 )
 
 // Node is the part of cluster.Node that a Member uses. Any goroutine may call it.
 type Node interface {
-	Self() fsm.Member
+	// These supply facts.
 	Status() cluster.NodeStatus
 	Suffrage() (voters, nonVoters int)
-	Leader() (id, respAddr string)
+	IsSoleVoter() bool
+	Leadership() (self, leader string, term uint64)
 	Removed() bool
+	Failed() error
 	ConfiguredID() string
 	Machine() *fsm.Machine
-
-	// These bring the node into a cluster, or back to its members.
-	SetDiscovered(ids []string)
-	Bootstrap() error
-	AnnounceTo(raftAddr string)
-
 	// These give the proof that permits the deletion of former data.
 	ConfirmFollowerRead(ctx context.Context) error
 	CheckHeld(ctx context.Context, d cluster.FormerDirectory) error
+
+	// These carry out verdicts.
+	SetDiscovered(ids []string)
+	Bootstrap() error
+	AnnounceTo(raftAddr string)
+	ReviewHold() error
+	StopServing(why error)
+	NoteConflict(text string)
 }
 
-// Port is the part of peerport.Port that Join uses.
-type Port interface {
-	Approach(ctx context.Context, memberAddr string) (req peerport.Request, advice string, err error)
-}
-
-// Peers is the part of transport.Transport that Check uses.
-type Peers interface {
+// Host is the rest of the server. Any goroutine may call it.
+type Host interface {
+	// Address returns where the node runs now.
+	Address() life.Address
+	// Loading reports that this process has not had the cluster's data yet.
+	Loading() bool
 	// Handshake connects to a peer port. The peer's identity goes to Member.NotePeer. Calls may overlap.
 	Handshake(ctx context.Context, addr string) error
+	// MayBeCalled and Approach are those of peerport.Port.
+	MayBeCalled() bool
+	Approach(ctx context.Context, memberAddr string) (req peerport.Request, advice string, err error)
+	// ShardRemoved reports whether there is proof that a missing shard was removed.
+	ShardRemoved(ctx context.Context, v shard.Vacancy) bool
+	// Fail stops the node.
+	Fail(err error)
 }

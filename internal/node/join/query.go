@@ -1,22 +1,64 @@
 package join
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
-	"iter"
 	"net"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
 	"github.com/redoubtdb/redoubt/cluster"
+	"github.com/redoubtdb/redoubt/cluster/storage"
 	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
+	"github.com/redoubtdb/redoubt/internal/base/release"
+	"github.com/redoubtdb/redoubt/internal/node/life"
 )
+
+const (
+	statusTimeout = 3 * time.Second
+	// startTimeout replaces statusTimeout while the node's start waits for the answers.
+	startTimeout = 2 * time.Second
+)
+
+// askAll requests the status of all addresses at once. It returns the answers in the order of the addresses.
+func (j *Joiner) askAll(ctx context.Context, named []string, timeout time.Duration) []life.Answer {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	addrs := j.resolve(ctx, named)
+	answers := make([]life.Answer, len(addrs))
+	var asked sync.WaitGroup
+	for i, addr := range addrs {
+		asked.Go(func() {
+			st, err := j.askStatus(ctx, addr)
+			answers[i] = life.Answer{Addr: addr, Status: st, Err: err, Denied: errors.Is(err, ErrDenied)}
+			if err == nil && len(st.Members) == 0 {
+				answers[i].Level = j.supportedLevel(ctx, addr, st)
+			}
+		})
+	}
+	asked.Wait()
+	return answers
+}
+
+// supportedLevel returns the highest level of an empty node, or 0 if that cannot be told. A node before 1.2.0 tells
+// only its release.
+func (j *Joiner) supportedLevel(ctx context.Context, addr string, st *cluster.ClusterStatus) uint32 {
+	if st.SupportedLevel != 0 || j.cfg.Settings.Expect < 2 {
+		return st.SupportedLevel
+	}
+	info, _ := j.ask(ctx, addr, "INFO", "server") // The user may lack the permission.
+	_, version, _ := strings.Cut(info.Text(), "redoubt_version:")
+	return release.LevelOf(version)
+}
 
 // resolve expands each host name to all its current addresses, such as the pods of a headless service. A name that does
 // not resolve is kept, so that dialing it reports the error.
-func (f *finder) resolve(ctx context.Context, named []string) []string {
+func (j *Joiner) resolve(ctx context.Context, named []string) []string {
 	var addrs []string
 	for _, a := range named {
 		host, port, err := net.SplitHostPort(a)
@@ -30,7 +72,7 @@ func (f *finder) resolve(ctx context.Context, named []string) []string {
 		}
 		for _, ip := range ips {
 			addr := net.JoinHostPort(ip, port)
-			f.names.Store(addr, host)
+			j.names.Store(addr, host)
 			addrs = append(addrs, addr)
 		}
 	}
@@ -38,63 +80,8 @@ func (f *finder) resolve(ctx context.Context, named []string) []string {
 	return slices.Compact(addrs)
 }
 
-const statusTimeout = 3 * time.Second
-
-// statusResult is the status of the node at a client address, or the error from asking it.
-type statusResult struct {
-	addr string
-	st   *cluster.ClusterStatus
-	err  error
-}
-
-// queryStatuses requests the status of all addresses concurrently and yields results as they arrive. If the caller
-// stops early, it cancels the remaining requests and waits for them.
-func (f *finder) queryStatuses(ctx context.Context, addrs []string) iter.Seq[statusResult] {
-	return func(yield func(statusResult) bool) {
-		var asked sync.WaitGroup
-		defer asked.Wait()
-		ctx, cancel := context.WithCancel(ctx)
-		defer cancel()
-		answers := make(chan statusResult, len(addrs))
-		for _, addr := range addrs {
-			asked.Go(func() {
-				st, err := f.askStatus(ctx, addr)
-				answers <- statusResult{addr, st, err}
-			})
-		}
-		for range addrs {
-			if !yield(<-answers) {
-				return
-			}
-		}
-	}
-}
-
-// withoutSelf returns addrs without this node's own.
-func (m *Member) withoutSelf(addrs []string) []string {
-	return slices.DeleteFunc(slices.Clone(addrs), func(a string) bool { return a == m.respAddr })
-}
-
-// peerRespAddrs returns the client addresses of the other nodes in an address book.
-func (f *finder) peerRespAddrs(book cluster.BookState) (addrs []string) {
-	for id, e := range book.Nodes {
-		if id != f.cfg.NodeID && e.Resp != "" {
-			addrs = append(addrs, e.Resp)
-		}
-	}
-	return addrs
-}
-
-// memberCount returns the size of this node's cluster, or 0 if it is in none.
-func (m *Member) memberCount() int {
-	voters, nonVoters := m.node.Suffrage()
-	return voters + nonVoters
-}
-
-func (f *finder) askStatus(ctx context.Context, addr string) (*cluster.ClusterStatus, error) {
-	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
-	defer cancel()
-	reply, err := f.ask(ctx, addr, "REDOUBT", "STATUS")
+func (j *Joiner) askStatus(ctx context.Context, addr string) (*cluster.ClusterStatus, error) {
+	reply, err := j.ask(ctx, addr, "REDOUBT", "STATUS")
 	if reply.IsError() {
 		err = fmt.Errorf("ask %s: %w", addr, err)
 	}
@@ -109,18 +96,31 @@ func (f *finder) askStatus(ctx context.Context, addr string) (*cluster.ClusterSt
 }
 
 // ask calls Config.Ask with the host name from which addr was resolved.
-func (f *finder) ask(ctx context.Context, addr string, words ...string) (respclient.Value, error) {
-	name, _ := f.names.Load(addr)
+func (j *Joiner) ask(ctx context.Context, addr string, words ...string) (respclient.Value, error) {
+	name, _ := j.names.Load(addr)
 	host, _ := name.(string)
-	return f.cfg.Ask(ctx, addr, host, words...)
+	return j.cfg.Ask(ctx, addr, host, words...)
 }
 
-// otherCluster returns the first address that belongs to a cluster other than own.
-func (f *finder) otherCluster(ctx context.Context, addrs []string, own string) (addr, id string) {
-	for a := range f.queryStatuses(ctx, f.resolve(ctx, addrs)) {
-		if a.err == nil && own != "" && !slices.Contains([]string{"", own}, a.st.ClusterID) {
-			return a.addr, a.st.ClusterID
+// joinAddrs returns the configured join addresses. A rejoining node without any uses its old address book.
+func (j *Joiner) joinAddrs() []string {
+	rejoins := j.cfg.Settings.Rejoin || j.formerPath() != ""
+	if len(j.cfg.Addrs) > 0 || !rejoins {
+		return j.cfg.Addrs
+	}
+	var book cluster.BookState
+	if err := storage.ReadBook(cmp.Or(j.formerPath(), j.cfg.Dir), &book); err != nil {
+		j.log.Warn("failed to read the address book", "err", err)
+	}
+	return j.peerRespAddrs(book)
+}
+
+// peerRespAddrs returns the client addresses of the other nodes in an address book.
+func (j *Joiner) peerRespAddrs(book cluster.BookState) (addrs []string) {
+	for id, e := range book.Nodes {
+		if id != j.cfg.Settings.NodeID && e.Resp != "" {
+			addrs = append(addrs, e.Resp)
 		}
 	}
-	return "", ""
+	return addrs
 }

@@ -3,12 +3,12 @@ package join
 import (
 	"context"
 	"errors"
-	"io"
 	"os"
 	"path/filepath"
 	"sync"
 	"testing"
 
+	"github.com/redoubtdb/redoubt/cluster/storage"
 	"github.com/redoubtdb/redoubt/internal/base/files/dirfd"
 	"github.com/redoubtdb/redoubt/internal/base/files/dirpin"
 	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
@@ -23,19 +23,20 @@ func TestVolumeThatArrivesDuringAQuestionIsNotSetAside(t *testing.T) {
 		},
 		"has changed": func(dir string) error { return os.WriteFile(filepath.Join(dir, "identity"), []byte(foreign), 0o600) },
 	}
-	for clusterID, decide := range map[string]func(*Joiner) error{
-		"ours":   func(j *Joiner) error { return j.Rejoin(io.EOF) },
-		"theirs": (*Joiner).LeaveUnusedCluster,
+	for clusterID, decide := range map[string]func(*scene) error{
+		"ours":   func(s *scene) error { return New(s.cfg).Conclude(storage.ErrDamaged) },
+		"theirs": func(s *scene) error { return New(s.cfg).Conclude(storage.ErrNodeIDChanged) },
 	} {
 		for refusal, change := range changes {
-			s := newScene(t, given(memberOf(1, configuration("n1")), answers(otherAddr, ledBy("n2", clusterID))))
+			s := newScene(t, given(memberOf(1, configuration("n1")), rejoins, answers(otherAddr, ledBy("n2", clusterID))))
 			s.cfg.Ask = func(ctx context.Context, addr, name string, words ...string) (respclient.Value, error) {
 				if err := change(s.cfg.Dir); err != nil {
 					t.Error(err)
 				}
 				return s.ask(ctx, addr, name, words...)
 			}
-			err := decide(s.closed())
+			s.closed()
+			err := decide(s)
 			s.wantStartedOver(false)
 			wantError(t, err, refusal)
 		}
@@ -68,7 +69,7 @@ func TestContentsThatArriveWhileTheDiskWorksAreNotSetAside(t *testing.T) {
 				swap()
 			}
 		}))
-		if err := j.StartOver(); !errors.Is(err, dirfd.ErrLost) {
+		if err := j.startOver(); !errors.Is(err, dirfd.ErrLost) {
 			t.Errorf("after a swap behind its first %s it ends with: %v", first, err)
 		}
 		if _, err := os.Stat(filepath.Join(j.cfg.Dir, "log")); err != nil {
@@ -92,7 +93,7 @@ func TestFilesThatArriveBehindTheFirstCheckAreNotSetAside(t *testing.T) {
 			defer arrive()
 			return check()
 		}
-		if err := s.closed().StartOver(); !errors.Is(err, dirpin.ErrReplaced) {
+		if err := s.closed().startOver(); !errors.Is(err, dirpin.ErrReplaced) {
 			t.Errorf("it ends with: %v", err)
 		}
 		s.wantStartedOver(false)

@@ -1,7 +1,6 @@
 package join
 
 import (
-	"context"
 	"errors"
 	"io"
 	"math"
@@ -9,7 +8,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -20,8 +18,8 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/storage"
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
+	"github.com/redoubtdb/redoubt/internal/node/life"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
-	"github.com/redoubtdb/redoubt/transport"
 )
 
 func diskIsFull(s *scene) { s.cfg.FreeBytesMin = math.MaxInt64 }
@@ -76,8 +74,8 @@ func TestRejoin(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				s := newScene(t, append(given(memberOf(3)), c.given...))
-				wantError(t, s.closed().Rejoin(io.EOF), c.refusal)
+				s := newScene(t, append(given(memberOf(3), rejoins), c.given...))
+				wantError(t, s.closed().Conclude(storage.ErrDamaged), c.refusal)
 				s.wantActs(c.acts)
 				s.wantStartedOver(c.refusal == "")
 			})
@@ -89,24 +87,24 @@ func TestWhatRejoinCanFix(t *testing.T) {
 	for _, err := range []error{
 		storage.ErrDamaged, storage.ErrLogStoreChanged, cluster.ErrLogGap, new(cluster.SupersededError), new(cluster.ForkError),
 	} {
-		if !FixableByRejoin(err) {
+		if faultOf(err) != life.Unusable {
 			t.Errorf("not %v", err)
 		}
 	}
-	if FixableByRejoin(new(cluster.CopyError)) {
+	if faultOf(new(cluster.CopyError)) == life.Unusable {
 		t.Error("a copy would take the place of its original")
 	}
 }
 
 func TestRejoinNeedsTheSizeOfTheData(t *testing.T) {
-	if err := New(Config{}).checkRejoinSpace(filepath.Join(t.TempDir(), "missing")); !errors.Is(err, os.ErrNotExist) {
-		t.Error(err)
+	if New(Config{Dir: filepath.Join(t.TempDir(), "missing")}).lackOfRoom() == "" {
+		t.Error("there is room for data of unknown size")
 	}
 }
 
 func TestDirectoryInUseIsNotMoved(t *testing.T) {
 	s := newScene(t, nil)
-	if err := New(s.cfg).StartOver(); !errors.Is(err, storage.ErrLocked) {
+	if err := New(s.cfg).startOver(); !errors.Is(err, storage.ErrLocked) {
 		t.Error(err)
 	}
 }
@@ -120,70 +118,32 @@ func TestComeback(t *testing.T) {
 		want    bool
 		reason  string
 	}{
-		"the cluster has a size":    {given: wanted(silent(ownAddr), answers(otherAddr, with(ours, lostSelf))), want: true},
-		"it was not removed":        {given: wanted(answers(otherAddr, ours), func(s *scene) { s.removed = false })},
-		"no setting wants it":       {given: given(answers(otherAddr, ours)), loading: true},
-		"there is room":             {given: given(expects(2), answers(otherAddr, ours)), loading: true, want: true},
-		"it was removed as it ran":  {given: given(expects(2), answers(otherAddr, ours))},
-		"there is no room":          {given: given(expects(1), answers(otherAddr, ours)), loading: true, reason: "members of bootstrap-expect"},
-		"nobody answers":            {given: wanted(silent(otherAddr)), reason: "knows a leader"},
-		"there is no leader":        {given: wanted(answers(otherAddr, leaderless("n2", "ours"))), reason: "knows a leader"},
-		"only it claims to lead":    {given: wanted(answers(otherAddr, ledBy("n1", "ours"))), reason: "knows a leader"},
-		"join names another":        {given: wanted(answers(otherAddr, ledBy("n2", "theirs"))), reason: "belong to cluster"},
-		"it never knew its cluster": {given: wanted(answers(otherAddr, ours), func(s *scene) { s.status.ClusterID = "" }), want: true},
-		"the disk is too small":     {given: wanted(answers(otherAddr, ours), diskIsFull), reason: "are free"},
+		"the cluster has a size":   {given: wanted(silent(ownAddr), answers(otherAddr, with(ours, lostSelf))), want: true},
+		"it was not removed":       {given: wanted(answers(otherAddr, ours), func(s *scene) { s.removed = false })},
+		"no setting wants it":      {given: given(answers(otherAddr, ours)), loading: true},
+		"there is room":            {given: given(expects(2), answers(otherAddr, ours)), loading: true, want: true},
+		"it was removed as it ran": {given: given(expects(2), answers(otherAddr, ours))},
+		"there is no room":         {given: given(expects(1), answers(otherAddr, ours)), loading: true, reason: "members of bootstrap-expect"},
+		"nobody answers":           {given: wanted(silent(otherAddr)), reason: "knows a leader"},
+		"there is no leader":       {given: wanted(answers(otherAddr, leaderless("n2", "ours"))), reason: "knows a leader"},
+		"its name runs elsewhere":  {given: wanted(answers(otherAddr, ledBy("n1", "ours"))), reason: "runs elsewhere"},
+		"the leader is behind it":  {given: wanted(answers(otherAddr, ours), func(s *scene) { s.status.CommitIndex = 1 }), reason: "put back from a copy"},
+		"join names another":       {given: wanted(answers(otherAddr, ledBy("n2", "theirs"))), reason: "belong to cluster"},
+		"the disk is too small":    {given: wanted(answers(otherAddr, ours), diskIsFull), reason: "are free"},
 	} {
 		play(t, name, append(given(memberOf(3), func(s *scene) { s.removed = true }), c.given...), func(s *scene) {
-			if got := s.AwaitComeback(s.limit(5*comebackInterval/2), func() bool { return c.loading }); got != c.want {
-				s.t.Errorf("it comes back: %t", got)
+			s.loading = c.loading
+			s.run(2500 * time.Millisecond)
+			if (s.stopped == ErrComeback) != c.want {
+				s.t.Errorf("it stops with %v", s.stopped)
 			}
 			if c.reason == "" {
-				s.wantLogged("does not join again", 0)
+				s.wantLogged("does not join again yet", 0)
 			} else {
 				s.wantLogged(c.reason, 1)
 			}
 		})
 	}
-}
-
-// A script may start the empty node first and remove the old member next.
-func TestRemovalSoonAfterAReplacementMeansTheFormerSelf(t *testing.T) {
-	ours := ledBy("n2", "ours")
-	for listed, st := range map[bool]*cluster.ClusterStatus{true: with(ours, lostSelf), false: ours} {
-		play(t, "", given(answers(otherAddr, st)), func(s *scene) {
-			testenv.Must(s.t, s.Join(s.t.Context(), otherAddr))
-			s.removed = true
-			if s.AwaitComeback(s.limit(2*comebackInterval), nil) != listed {
-				s.t.Errorf("want %t", listed)
-			}
-		})
-	}
-}
-
-func TestAwaitServerID(t *testing.T) {
-	for name, c := range map[string]struct {
-		then  setup
-		want  error
-		waits bool
-	}{
-		"it is not added yet":       {func(*scene) {}, nil, true},
-		"it is added by its id":     {func(s *scene) { s.configuredID = s.dir.Identity().ServerID }, nil, false},
-		"it is added by its name":   {func(s *scene) { s.configuredID = "n1" }, ErrServerID, false},
-		"its name cannot be stored": {func(s *scene) { s.configuredID = "n1"; s.closed() }, storage.ErrClosed, false},
-	} {
-		play(t, name, nil, func(s *scene) {
-			c.then(s)
-			ctx := s.limit(time.Second)
-			err := s.AwaitServerID(ctx)
-			if plain := s.dir.Identity().ServerID == "n1"; !errors.Is(err, c.want) || (ctx.Err() != nil) != c.waits || plain != (c.want == ErrServerID) {
-				s.t.Errorf("%v, with the id %q", err, s.dir.Identity().ServerID)
-			}
-		})
-	}
-	play(t, "its id is plain", given(memberOf(3)), func(s *scene) {
-		s.configuredID = "n1"
-		testenv.Must(s.t, s.AwaitServerID(s.limit(time.Second)))
-	})
 }
 
 func command(kind fsm.EntryKind) *raft.Log {
@@ -240,22 +200,19 @@ func TestOnlyAnUnusedClusterIsLeft(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newScene(t, c.given)
-			j := s.closed()
+			s.closed()
 			if c.damaged {
 				damageEntry(t, storage.Former{Path: s.cfg.Dir}, 2)
 			}
-			testenv.Must(t, j.LeaveUnusedCluster())
+			_ = s.attemptStart() // Some of these directories do not open.
 			s.wantStartedOver(c.want)
 		})
 	}
 
-	if addr, _ := New(newScene(t, given(theirs)).cfg).otherCluster(t.Context(), []string{otherAddr}, ""); addr != "" {
-		t.Error("a node without a cluster has found another one")
-	}
-
 	// Its former data belong to a cluster that it is about to join again.
 	s := newScene(t, given(unused, startedOver, unused, theirs))
-	testenv.Must(t, s.closed().LeaveUnusedCluster())
+	s.closed()
+	testenv.Must(t, s.attemptStart())
 	if all, err := storage.ListFormer(s.cfg.Dir); len(all) != 1 {
 		t.Errorf("the former data are %v: %v", all, err)
 	}
@@ -263,8 +220,7 @@ func TestOnlyAnUnusedClusterIsLeft(t *testing.T) {
 
 func TestOnlyANodeWithoutStateChangesItsID(t *testing.T) {
 	theirs := answers(otherAddr, ledBy("n2", "theirs"))
-	replica := func(s *scene) { s.cfg.Replica = true }
-	renamed := func(s *scene) { s.cfg.NodeID = "n9" }
+	renamed := func(s *scene) { s.cfg.Settings.NodeID = "n9" }
 	unused := memberOf(1, configuration("n1"))
 	hasTerm := func(s *scene) { testenv.Must(s.t, s.dir.Stable().SetUint64([]byte("CurrentTerm"), 2)) }
 	hasClusterID := func(s *scene) { testenv.Must(s.t, s.dir.SetClusterID("theirs")) }
@@ -276,58 +232,28 @@ func TestOnlyANodeWithoutStateChangesItsID(t *testing.T) {
 		"it asks to join":         {given(theirs, renamed), true},
 		"a replica has run alone": {given(unused, silent(otherAddr), replica, renamed), true},
 		"and has taken a write":   {given(memberOf(1, command(fsm.EntryCalls)), silent(otherAddr), replica, renamed), false},
-		"its id is kept":          {given(theirs), false},
 		"it joins nobody":         {given(renamed), false},
-		"it may bootstrap":        {given(theirs, renamed, func(s *scene) { s.cfg.Bootstrap = true }), false},
+		"it may bootstrap":        {given(theirs, renamed, func(s *scene) { s.cfg.Settings.Bootstrap = true }), false},
 		"it has state":            {given(memberOf(1, command(fsm.EntryCalls)), theirs, renamed), false},
 		"it expects itself":       {given(theirs, renamed, expects(1)), false},
 		"it has only a term":      {given(hasTerm, theirs, renamed), false},
 		"it knows its cluster":    {given(hasClusterID, theirs, renamed), false},
-		"it is no replica":        {given(unused, silent(otherAddr), renamed), false},
+		"it is no replica":        {given(unused, silent(otherAddr), renamed), true},
 		"its id cannot be read":   {given(unused, unreadable, theirs), false},
 		"its directory is empty":  {given(theirs, func(s *scene) { s.cfg.Dir = s.t.TempDir() }), false},
 		"it has no directory":     {given(theirs, func(s *scene) { s.cfg.Dir += ".missing" }), false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newScene(t, c.given)
-			testenv.Must(t, s.closed().LeaveUnusedCluster())
+			if err := s.closed().Conclude(storage.ErrNodeIDChanged); (err == nil) != c.want {
+				t.Errorf("it ends with %v", err)
+			}
 			s.wantStartedOver(c.want)
 		})
 	}
 
-	if newScene(t, given(unused, startedOver, unused, theirs, replica, renamed)).closed().isRenamedJoiner() {
+	if newScene(t, given(unused, startedOver, unused, theirs, replica, renamed)).closed().Conclude(storage.ErrNodeIDChanged) == nil {
 		t.Error("a replica with former data starts over again")
-	}
-}
-
-func TestFormerDataGoOnlyWithProof(t *testing.T) {
-	const waits, deleted, kept = "waits", "deleted", "kept"
-	const lasts = 5*rejoinPollInterval + 1
-	for name, c := range map[string]struct {
-		readErr, doubt error
-		want           string
-		checks         int
-	}{
-		"the cluster holds them": {want: deleted, checks: 1},
-		"it may not":             {doubt: io.EOF, want: kept, checks: 1},
-		"there is no leader":     {readErr: io.EOF, want: waits},
-		"the node is behind":     {doubt: cluster.ErrNotCaughtUp, want: waits, checks: 6},
-	} {
-		play(t, name, given(memberOf(3), startedOver), func(s *scene) {
-			s.readErr = c.readErr
-			s.doubt = c.doubt
-			ctx := s.limit(lasts)
-			s.TendFormerData(ctx)
-			got := deleted
-			if len(s.former.list()) > 0 {
-				got = waits
-			} else if len(s.Kept()) > 0 {
-				got = kept
-			}
-			if got != c.want || len(s.acts) != c.checks || (ctx.Err() == nil) != (got == deleted) {
-				s.t.Errorf("%s, after %q", got, s.acts)
-			}
-		})
 	}
 }
 
@@ -397,10 +323,8 @@ func TestFailuresOfTheDirectoryAreReported(t *testing.T) {
 		})
 	}
 	play(t, "keeping former data", given(memberOf(3), startedOver), func(s *scene) {
-		folder := s.former.list()[0]
-		testenv.Must(s.t, os.RemoveAll(folder.Path))
-		s.doubt = io.EOF
-		s.check(s.limit(time.Second), folder)
+		testenv.Must(s.t, os.RemoveAll(s.former.next.folder.Path))
+		s.disposeOfFormer(s.limit(time.Second), false)
 		s.wantLogged("could not be removed or renamed", 1)
 	})
 }
@@ -448,7 +372,7 @@ func TestWhatTheProofIsToldOfFormerData(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newScene(t, append(given(memberOf(3, tick, tick, tick, tick)), c.given...))
-			testenv.Must(t, s.closed().StartOver())
+			testenv.Must(t, s.closed().startOver())
 			d, closeView := readFormer(storage.Former{Path: storage.QuarantinePath(s.cfg.Dir)})
 			defer closeView()
 			err := d.Entries(func(*raft.Log) {})
@@ -462,7 +386,6 @@ func TestWhatTheProofIsToldOfFormerData(t *testing.T) {
 func TestVerdictsOutlastARestart(t *testing.T) {
 	for want, verdict := range map[string]error{
 		"":                     io.EOF,
-		"a copy":               &cluster.CopyError{Why: "a copy"},
 		"a fork":               &cluster.ForkError{Why: "a fork"},
 		"recovered without it": &cluster.SupersededError{By: recoveredID},
 	} {
@@ -474,7 +397,7 @@ func TestVerdictsOutlastARestart(t *testing.T) {
 }
 
 func TestOnlyANewNameIsValidated(t *testing.T) {
-	unprintable := configured(func(c *Config) { c.NodeID = "n\t1" })
+	unprintable := configured(func(c *Config) { c.Settings.NodeID = "n\t1" })
 	wantError(t, newScene(t, given(unprintable)).open(), "node-id")
 	wantError(t, newScene(t, given(unprintable, memberOf(3))).open(), "")
 	wantError(t, newScene(t, given(unprintable, memberOf(3), startedOver)).open(), "")
@@ -503,23 +426,6 @@ func TestStoredIdentity(t *testing.T) {
 	}
 }
 
-// peerPorts is a Peers at which each node is in one cluster.
-type peerPorts struct {
-	member    *Member
-	clusterID string
-
-	mu     sync.Mutex
-	dialed []string
-}
-
-func (p *peerPorts) Handshake(_ context.Context, addr string) error {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.dialed = append(p.dialed, addr)
-	p.member.NotePeer(transport.Identity{ClusterID: p.clusterID})
-	return nil
-}
-
 func TestStartingMemberLooksForARecoveredCluster(t *testing.T) {
 	const superseded = "recovered without it"
 	recovered := ledBy("n2", recoveredID)
@@ -537,17 +443,99 @@ func TestStartingMemberLooksForARecoveredCluster(t *testing.T) {
 		"and the node may rejoin": {given(inBook("n3", thirdAddr, nil), answers(otherAddr, recovered), silent(thirdAddr), rejoins), "ours", superseded},
 	} {
 		play(t, name, append(given(memberOf(3), bootstraps), c.given...), func(s *scene) {
-			peers := &peerPorts{member: s.Member, clusterID: c.peers}
-			bootstrap, err := s.Check(peers, s.book(), ownAddr)
+			s.peers = c.peers
+			_, err := s.Check(fakeNode{s}, s.book())
 			wantError(s.t, err, c.want)
-			if bootstrap || len(peers.dialed) != 2 || slices.Contains(peers.dialed, "own") {
-				s.t.Errorf("bootstrap is %t, and it has dialed %q", bootstrap, peers.dialed)
+			if len(s.dialed) != 2 || slices.Contains(s.dialed, "own") {
+				s.t.Errorf("it has dialed %q", s.dialed)
 			}
 		})
 	}
-	play(t, "an empty node", given(bootstraps), func(s *scene) {
-		if bootstrap, err := s.Check(nil, nil, ownAddr); !bootstrap || err != nil {
-			s.t.Errorf("bootstrap is %t: %v", bootstrap, err)
-		}
-	})
+}
+
+// attemptStart takes a closed directory as far as Check, and concludes a failure, as a server does.
+func (s *scene) attemptStart() error {
+	j := New(s.cfg)
+	if err := j.Inspect(); err != nil {
+		return j.Conclude(err)
+	}
+	dir, err := storage.Open(storageOptions(s.cfg.Dir))
+	if err != nil {
+		return j.Conclude(err)
+	}
+	if s.Member, err = j.Open(dir); err == nil {
+		_, err = s.Check(fakeNode{s}, cluster.NewAddressBook())
+	}
+	if err = errors.Join(err, dir.Close()); err != nil {
+		return j.Conclude(err)
+	}
+	return nil
+}
+
+// A script may start the empty node first and remove the old member next.
+func TestRemovalSoonAfterAReplacementMeansTheFormerSelf(t *testing.T) {
+	ours := ledBy("n2", "ours")
+	for listed, st := range map[bool]*cluster.ClusterStatus{true: with(ours, lostSelf), false: ours} {
+		play(t, "", given(answers(otherAddr, st), admits), func(s *scene) {
+			s.start()
+			s.pass(time.Second)
+			s.edit(func() { s.removed = true })
+			s.pass(2 * time.Second)
+			s.Close()
+			if (s.stopped == ErrComeback) != listed {
+				s.t.Errorf("it stops with %v", s.stopped)
+			}
+		})
+	}
+}
+
+func TestNodeTakesTheServerIDThatItsClusterKnows(t *testing.T) {
+	for name, c := range map[string]struct {
+		configured func(*scene) string
+		want       error
+	}{
+		"it is not added yet":     {func(*scene) string { return "" }, nil},
+		"it is added by its id":   {func(s *scene) string { return s.dir.Identity().ServerID }, nil},
+		"it is added by its name": {func(*scene) string { return "n1" }, ErrServerID},
+	} {
+		play(t, name, nil, func(s *scene) {
+			s.voters, s.configuredID = 3, c.configured(s)
+			s.run(time.Second)
+			if id := s.dir.Identity().ServerID; s.stopped != c.want || (id == "n1") != (c.want != nil) {
+				s.t.Errorf("%v, with the id %q", s.stopped, id)
+			}
+		})
+	}
+	if err := newScene(t, nil).closed().Conclude(ErrServerID); err != nil || !Restarts(ErrServerID) {
+		t.Errorf("the node does not start again: %v", err)
+	}
+}
+
+func TestFormerDataGoOnlyWithProof(t *testing.T) {
+	const waits, deleted, kept = "waits", "deleted", "kept"
+	for name, c := range map[string]struct {
+		readErr, doubt error
+		want           string
+		checks         int
+	}{
+		"the cluster holds them": {want: deleted, checks: 1},
+		"it may not":             {doubt: io.EOF, want: kept, checks: 1},
+		"there is no leader":     {readErr: io.EOF, want: waits},
+		"the node is behind":     {doubt: cluster.ErrNotCaughtUp, want: waits, checks: 6},
+	} {
+		play(t, name, given(memberOf(3), startedOver), func(s *scene) {
+			s.voters, s.leader = 3, "n2"
+			s.readErr, s.doubt = c.readErr, c.doubt
+			s.run(time.Second + 1)
+			got := deleted
+			if len(s.former.list()) > 0 {
+				got = waits
+			} else if len(s.Kept()) > 0 {
+				got = kept
+			}
+			if got != c.want || len(s.acts) != c.checks {
+				s.t.Errorf("%s, after %q", got, s.acts)
+			}
+		})
+	}
 }

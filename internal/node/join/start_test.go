@@ -12,6 +12,14 @@ import (
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
+// These repeat the periods of package life, which the manual states.
+const (
+	listenAlone       = 600 * time.Millisecond
+	listenAmongOthers = 1500 * time.Millisecond
+	rediscoverAfter   = 2 * time.Second
+	watchPause        = 3 * time.Second
+)
+
 // waiting returns the status of an empty node that has found some others.
 func waiting(id string, found ...string) *cluster.ClusterStatus {
 	return &cluster.ClusterStatus{NodeID: id, Discovered: found}
@@ -20,17 +28,17 @@ func waiting(id string, found ...string) *cluster.ClusterStatus {
 // admits makes a join succeed.
 func admits(s *scene) {
 	s.admin = func(string) (respclient.Value, error) {
-		s.voters = 3
+		s.voters, s.leader = 3, "n2"
 		return respclient.Value{}, nil
 	}
 }
 
-func forced(s *scene) { s.cfg.Force = true }
+func forced(s *scene) { s.cfg.Settings.Force = true }
 
 // beginsToAdd makes a join fail after the node has received a configuration.
 func beginsToAdd(s *scene) {
 	s.admin = func(string) (respclient.Value, error) {
-		s.voters = 1
+		s.voters, s.leader = 1, "n2"
 		return respclient.Value{}, errors.New("leadership lost")
 	}
 }
@@ -68,7 +76,7 @@ func TestHowAnEmptyNodeFindsItsCluster(t *testing.T) {
 		"two are expected":         {pair, listenAmongOthers, "bootstrap"},
 		"it listens for longer":    {pair, listenAmongOthers - 1, ""},
 		"unless it is forced":      {append(given(forced), pair...), 0, "bootstrap"},
-		"it is a witness":          {append(given(configured(func(c *Config) { c.Witness = true })), pair...), 2 * time.Second, ""},
+		"it is a witness":          {append(given(configured(func(c *Config) { c.Settings.Witness = true })), pair...), 2 * time.Second, ""},
 		"it has former data":       {append(given(memberOf(3), startedOver), pair...), 2 * time.Second, ""},
 		"a further one is silent":  {append(given(silent(thirdAddr)), pair...), 2 * time.Second, ""},
 		"half of them agree":       {given(expects(2), answers(otherAddr, waiting("n2"))), 2 * time.Second, ""},
@@ -83,50 +91,23 @@ func TestHowAnEmptyNodeFindsItsCluster(t *testing.T) {
 	}
 }
 
-func TestListenPeriod(t *testing.T) {
-	for name, c := range map[string]struct {
-		given []setup
-		want  time.Duration
-	}{
-		"alone":            {given(sized(1), joins(ownAddr)), listenAlone},
-		"a size":           {given(sized(2)), listenAmongOthers},
-		"an expected size": {given(expects(2)), listenAmongOthers},
-		"a join address":   {given(joins(otherAddr)), listenAmongOthers},
-	} {
-		play(t, name, c.given, func(s *scene) {
-			if got := s.listenPeriod(); got != c.want {
-				s.t.Errorf("it listens for %v", got)
-			}
-		})
-	}
-}
-
 func TestWaitingNodeBootstrapsOnceTheShardIsRemoved(t *testing.T) {
 	for vacancy, want := range map[string]string{"lost": "bootstrap", "another": ""} {
 		play(t, vacancy, given(bootstraps), func(s *scene) {
 			s.NoteVacancy(peerOf("a"), shard.Vacancy{Shard: vacancy})
-			s.run(3 * removalCheckPeriod)
+			s.run(3 * time.Second)
 			s.wantActs(want)
 		})
 	}
 }
 
-func TestMemberWatchesNoVacancy(t *testing.T) {
-	play(t, "", given(memberOf(3)), func(s *scene) {
-		ctx := s.limit(2 * removalCheckPeriod)
-		s.watchVacancies(ctx, nil)
-		testenv.Must(s.t, ctx.Err())
-	})
-}
-
 // A removed node still lists the members, but cannot pass a join on.
 func TestDiscoveryPrefersANodeWithALeader(t *testing.T) {
-	for _, first := range []string{otherAddr, thirdAddr} {
-		play(t, first, given(answers(otherAddr, ledBy("n2", "ours")), answers(thirdAddr, leaderless("n3", "ours"))), func(s *scene) {
-			s.answerFirst(first)
-			if found := s.discoverOnce(s.t.Context(), s.cfg.Addrs); found.cluster != otherAddr {
-				s.t.Errorf("it has chosen %s", found.cluster)
-			}
+	led, unled := ledBy("n2", "ours"), leaderless("n3", "ours")
+	for want, sts := range map[string][2]*cluster.ClusterStatus{"join at 2": {led, unled}, "join at 3": {unled, led}} {
+		play(t, want, given(expects(3), answers(otherAddr, sts[0]), answers(thirdAddr, sts[1])), func(s *scene) {
+			s.run(0)
+			s.wantActs(want)
 		})
 	}
 }
@@ -146,7 +127,7 @@ func TestWhatAStartingNodeLogs(t *testing.T) {
 		"it is being added":   {given(answers(otherAddr, ours), beginsToAdd), 2 * time.Second, "could not join", 1},
 		"it has bootstrapped": {given(bootstraps, silent(otherAddr)), 0, "this node has state", 0},
 		"it only listens":     {given(expects(1)), 0, "no cluster yet", 0},
-		"it waits":            {given(expects(2), silent(otherAddr)), discoveryLogPeriod + time.Second, `INFO msg="no cluster yet`, 2},
+		"it waits":            {given(expects(2), silent(otherAddr)), logPeriod + time.Second, `INFO msg="no cluster yet`, 1},
 		"a cluster waits":     {given(expects(2), answers(otherAddr, called)), time.Second, `ERROR msg="no cluster yet`, 1},
 		"it cannot join":      {given(silent(otherAddr)), 7 * time.Second, `WARN msg="could not join yet`, 1},
 		"it has lost its data": {given(answers(otherAddr, with(leaderless("n2", "ours"), lostSelf)), refuses), 0,
@@ -178,6 +159,7 @@ func TestCallIsLoggedAtOnce(t *testing.T) {
 
 func TestMemberDoesNotJoinAgain(t *testing.T) {
 	play(t, "by hand", given(memberOf(1), answers(otherAddr, ledBy("n2", "theirs"))), func(s *scene) {
+		s.run(0)
 		wantError(s.t, s.Join(s.t.Context(), otherAddr), "in a cluster already")
 		s.wantActs("")
 	})
@@ -204,8 +186,8 @@ func TestMemberWithoutALeaderAsksTheJoinAddresses(t *testing.T) {
 			s.wantActs(c.acts)
 		})
 	}
-	play(t, "it has yet to learn its cluster's id", nil, func(s *scene) {
-		s.announceTo(statusResult{st: leaderless("n2", "ours")})
+	play(t, "it has yet to learn its cluster's id", given(peer, func(s *scene) { s.voters = 3 }), func(s *scene) {
+		s.run(rediscoverAfter)
 		s.wantActs(calls)
 	})
 }
@@ -220,15 +202,18 @@ func TestMemberKeepsCallingARecoveredCluster(t *testing.T) {
 		acts  string
 	}{
 		"it has no reason":        {given(memberOf(3), recovered), false, ""},
-		"it has met that cluster": {given(memberOf(3), recovered), true, calls},
+		"it has met that cluster": {given(memberOf(3), recovered, inBook("n3", thirdAddr, ledBy("n3", "ours"))), true, calls},
 		"it has gone on":          {given(memberOf(3), recovered, wentOn), false, calls},
-		"it is alone":             {given(memberOf(1), recovered, silent(thirdAddr)), false, calls},
-		"join names its own":      {given(memberOf(1), answers(otherAddr, leaderless("n2", "ours"))), false, ""},
+		// A sole voter calls before it leads, and again when it has begun to.
+		"it is alone":        {given(memberOf(1), recovered, silent(thirdAddr)), false, calls + "; " + calls},
+		"join names its own": {given(memberOf(1), answers(otherAddr, leaderless("n2", "ours"))), false, ""},
 	} {
 		play(t, name, c.given, func(s *scene) {
 			s.leader = "n1"
-			s.metSuccessor = c.met
-			s.run(successorWatchPeriod)
+			if c.met {
+				s.peers = recoveredID
+			}
+			s.run(watchPause - 1)
 			s.wantActs(c.acts)
 		})
 	}
@@ -236,7 +221,7 @@ func TestMemberKeepsCallingARecoveredCluster(t *testing.T) {
 
 func TestWhenAnOldCopyAwaitsOthers(t *testing.T) {
 	oldCopy := func(s *scene) {
-		s.cfg.OldCopy = true
+		s.cfg.Settings.OldCopy = true
 		s.status.OldCopy = "it was started with --old-copy"
 	}
 	copied := func(more ...setup) []setup { return append(given(memberOf(1), oldCopy), more...) }
@@ -261,6 +246,8 @@ func TestWhenAnOldCopyAwaitsOthers(t *testing.T) {
 		"the cluster was recovered": {copied(answers(otherAddr, leaderless("n2", recoveredID))), true, true, 1},
 	} {
 		play(t, name, c.given, func(s *scene) {
+			_, err := s.Check(fakeNode{s}, s.book())
+			testenv.Must(s.t, err)
 			atStart := s.AwaitsOthers()
 			s.run(time.Second)
 			if atStart != c.atStart || s.AwaitsOthers() != c.later {

@@ -3,7 +3,7 @@ package join
 import (
 	"testing"
 
-	"github.com/redoubtdb/redoubt/cluster"
+	"github.com/redoubtdb/redoubt/internal/node/life"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
@@ -19,14 +19,12 @@ func TestRejoinYieldsOnlyALostCluster(t *testing.T) {
 		"join names its own":       {other: "ours"},
 		"join names a strange one": {other: "theirs.2.5000"},
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			m := openMember(t, Config{Rejoin: true, Addrs: []string{otherAddr}}, otherNodes{otherAddr: ledBy("n2", c.other)})
-			testenv.Must(t, m.dir.SetClusterID("ours"))
-			testenv.Must(t, m.dir.SetNotSuccessor(c.wentOnBeside))
-			wantError(t, m.checkSuccessor(nil, cluster.NewAddressBook()), c.want)
-			_, err := restart(t, m)
-			wantError(t, err, c.want)
+		play(t, name, given(memberOf(3), rejoins, answers(otherAddr, ledBy("n2", c.other))), func(s *scene) {
+			testenv.Must(s.t, s.dir.SetNotSuccessor(c.wentOnBeside))
+			s.run(0)
+			wantError(s.t, s.stopped, c.want)
+			_, err := restart(s.t, s.Member)
+			wantError(s.t, err, c.want)
 		})
 	}
 }
@@ -45,7 +43,7 @@ func TestGiveWay(t *testing.T) {
 	if err != nil || cause.By != recoveredID {
 		t.Fatalf("%v, %v", cause, err)
 	}
-	if _, err = restart(t, m); !FixableByRejoin(err) {
+	if _, err = restart(t, m); faultOf(err) != life.Unusable {
 		t.Errorf("the next start ends with %v", err)
 	}
 }

@@ -179,14 +179,12 @@ func voidEntry(ctx context.Context, n *cluster.Node, args []string) error {
 }
 
 func (b *backend) ClusterStatus(ctx context.Context, detail bool) ([]byte, error) {
+	collect := b.Node.ClusterStatus
 	if detail {
-		return json.Marshal(b.Node.ClusterDetail(ctx))
+		collect = b.Node.ClusterDetail
 	}
-	st := b.Node.ClusterStatus(ctx)
-	if len(st.Members) == 0 {
-		st.CalledBy = b.s.member.CalledBy()
-		st.JoinFailure = b.s.member.JoinFailure()
-	}
+	st := collect(ctx)
+	b.s.member.Complete(&st)
 	return json.Marshal(st)
 }
 

@@ -6,6 +6,7 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/contract/finding"
 	"github.com/redoubtdb/redoubt/internal/base/contract/scriptlimit"
 	"github.com/redoubtdb/redoubt/internal/base/process/heaproom"
+	"github.com/redoubtdb/redoubt/internal/node/life"
 	"github.com/redoubtdb/redoubt/internal/node/writable"
 )
 
@@ -29,8 +30,8 @@ func (s *server) findings() (all []finding.Finding) {
 	for _, text := range s.cfg.Leftovers() {
 		all = append(all, finding.Finding{Topic: finding.Bootstrap, Text: text, Advisory: true})
 	}
-	if text := s.member.Apart(); text != "" {
-		all = append(all, finding.Finding{Topic: finding.Bootstrap, Text: text})
+	if v := s.member.Verdict(); v.Standing == life.Doubtful {
+		all = append(all, finding.Finding{Topic: finding.Bootstrap, Text: v.Text()})
 	}
 	if s.keys == nil {
 		return all

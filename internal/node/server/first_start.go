@@ -9,6 +9,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/internal/node/join"
+	"github.com/redoubtdb/redoubt/internal/node/life"
 )
 
 // applyFirstStartDefaults handles a start without node-id: it takes the id from the data directory or generates one. If
@@ -23,10 +24,7 @@ func applyFirstStartDefaults(cfg *config.Config) error {
 	if err != nil {
 		return err
 	}
-	if id.NodeID == "" {
-		id.NodeID = cmp.Or(cfg.OwnName(), "node-"+strings.ToLower(rand.Text()[:randomIDLength]))
-	}
-	if err := cfg.Derive("node-id", id.NodeID); err != nil {
+	if err := deriveNodeID(cfg); err != nil {
 		return err
 	}
 	if id.ClusterID == "" && !hasClusterSettings(cfg) {
@@ -42,10 +40,23 @@ func applyFirstStartDefaults(cfg *config.Config) error {
 	return cfg.Validate()
 }
 
-// bootstrapsIfEmpty reports whether a start without data would have bootstrap, be it only by applyFirstStartDefaults.
+// deriveNodeID takes the id from the data directory, or makes a new one.
+func deriveNodeID(cfg *config.Config) error {
+	stored, err := join.StoredNodeID(cfg.String("dir"))
+	if err != nil {
+		return err
+	}
+	return cfg.Derive("node-id", cmp.Or(stored, cfg.OwnName(), "node-"+strings.ToLower(rand.Text()[:randomIDLength])))
+}
+
+// bootstrapsIfEmpty reports whether a start without data would begin a cluster, be it only by applyFirstStartDefaults.
 func bootstrapsIfEmpty(cfg *config.Config) bool {
 	startsOnLoopback := isLoopbackOnly(cfg) || !cfg.Given("raft-addr") && !cfg.Given("raft-advertise")
-	return cfg.Bool("bootstrap") || !cfg.Given("node-id") && !hasClusterSettings(cfg) && startsOnLoopback
+	s := lifeSettings(cfg)
+	s.Bootstrap = s.Bootstrap || !cfg.Given("node-id") && !hasClusterSettings(cfg) && startsOnLoopback
+	s.NamesOthers = len(cfg.JoinAddrs()) > 0
+	s.HasAddrs = s.NamesOthers
+	return life.BeginsIfEmpty(s)
 }
 
 // randomIDLength is the number of random characters in a generated node id.

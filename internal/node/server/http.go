@@ -101,6 +101,7 @@ func (s *server) health() adminhttp.Health {
 	up, _ := s.node.LinkUp()
 	stuck := s.node.StuckAlone()
 	start := s.warmUp.tracker.Progress()
+	_, outside := s.explain()
 	switch {
 	case state == "failed" && s.dir.Misplaced() != nil: // A restart would destroy what may be the only copy of the data.
 		h.Waiting = "the node's data directory was swapped, moved or deleted"
@@ -121,6 +122,8 @@ func (s *server) health() adminhttp.Health {
 		h.Waiting = "the node was removed from its cluster"
 	case state == "joining":
 		h.Waiting = "the node is not in a cluster yet"
+	case outside != "":
+		h.Waiting = "the node serves no data: its status says why"
 	case s.stillLoads(start) && start.Replayed > 0: // It may be too busy for the leader, or be the leader.
 		h.Waiting = startingText(start)
 	case !up:

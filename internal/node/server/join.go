@@ -5,28 +5,97 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net"
 	"strings"
 	"sync/atomic"
 	"time"
 
+	"github.com/redoubtdb/redoubt/cluster/shard"
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/internal/base/netio/network"
 	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
 	"github.com/redoubtdb/redoubt/internal/node/join"
+	"github.com/redoubtdb/redoubt/internal/node/life"
+	"github.com/redoubtdb/redoubt/internal/node/ownaddr"
+	"github.com/redoubtdb/redoubt/internal/node/peerport"
+	"github.com/redoubtdb/redoubt/resp/info"
 )
 
 // newJoiner translates the settings that say which cluster the node belongs to.
 func (p *process) newJoiner(checkDir func() error) *join.Joiner {
 	cfg, log := p.cfg, p.logs.slog
+	settings := lifeSettings(cfg)
+	settings.StandsIn = p.program.single != nil
 	return join.New(join.Config{
-		NodeID: cfg.String("node-id"), Dir: cfg.String("dir"), IgnoredFiles: otherFiles(cfg), FreeBytesMin: freeBytesMin,
-		Addrs: cfg.JoinAddrs(), Bootstrap: cfg.Bool("bootstrap"), Expect: int(cfg.Int("bootstrap-expect")),
-		Replica: len(cfg.Words("replicaof")) > 0,
-		Force:   cfg.Bool("bootstrap-force"), OldCopy: cfg.Bool("old-copy"),
-		Witness: cfg.Bool("witness"), Rejoin: cfg.Bool("rejoin"), Size: clusterSize(cfg), CheckDir: checkDir,
+		Settings: settings, Addrs: cfg.JoinAddrs(), Size: clusterSize(cfg),
+		Dir: cfg.String("dir"), IgnoredFiles: otherFiles(cfg), FreeBytesMin: freeBytesMin, CheckDir: checkDir,
 		Ask: (&memberClient{cfg: cfg, log: log, network: p.sim.Network}).ask, Logger: log,
 	})
+}
+
+func lifeSettings(cfg *config.Config) life.Settings {
+	return life.Settings{
+		NodeID: cfg.String("node-id"), Bootstrap: cfg.Bool("bootstrap"), Expect: int(cfg.Int("bootstrap-expect")),
+		Force: cfg.Bool("bootstrap-force"), Replica: len(cfg.Words("replicaof")) > 0, OldCopy: cfg.Bool("old-copy"),
+		Witness: cfg.Bool("witness"), Rejoin: cfg.Bool("rejoin"),
+	}
+}
+
+// joinHost is the server as a join.Host.
+type joinHost struct {
+	s           *server
+	machineAddr func() string
+}
+
+func (h joinHost) Loading() bool     { return h.s.warmUp.loading.Load() }
+func (h joinHost) MayBeCalled() bool { return h.s.peerPort.MayBeCalled() }
+
+func (h joinHost) Address() life.Address {
+	a := life.Address{Peer: h.s.transport.Addr(), Client: h.s.respAddr()}
+	if host, _, _ := net.SplitHostPort(a.Peer); ownaddr.IsLoopback(host) {
+		a.Machine = h.machineAddr()
+	}
+	return a
+}
+
+func (h joinHost) Handshake(ctx context.Context, addr string) error {
+	return h.s.transport.Handshake(ctx, addr)
+}
+
+func (h joinHost) Approach(ctx context.Context, memberAddr string) (peerport.Request, string, error) {
+	return h.s.peerPort.Approach(ctx, memberAddr)
+}
+
+func (h joinHost) ShardRemoved(ctx context.Context, v shard.Vacancy) bool {
+	return h.s.shards.Removed(ctx, v)
+}
+
+func (h joinHost) Fail(err error) {
+	if !h.s.stopping.Load() { // A node that is told to stop must not start again.
+		h.s.fail(err)
+	}
+}
+
+// findMachineAddr returns an address at which other machines reach this one's client port, or "".
+func (p *process) findMachineAddr() string {
+	if addr, found := ownaddr.FirstRoutable(p.cfg.Words("bind")); found && p.sim.Network == nil {
+		return addr.String()
+	}
+	return ""
+}
+
+// explain implements cluster.Directory.Explain.
+func (s *server) explain() (state, why string) {
+	switch v := s.member.Verdict(); v.Standing {
+	case life.Outside:
+		return info.StateJoining, v.Text()
+	case life.Out:
+		return info.StateRemoved, v.Text()
+	case life.Refusing:
+		return "", v.Text()
+	}
+	return "", ""
 }
 
 // memberClient reaches the client ports of other nodes with this node's current passwords and certificates.
@@ -34,6 +103,8 @@ type memberClient struct {
 	cfg     *config.Config
 	log     *slog.Logger
 	network network.Network
+	// shuns, unless it is nil, is join.Member.Shuns.
+	shuns func(addr string) bool
 	// refusalLogged is when a refusal was last logged, in Unix seconds.
 	refusalLogged atomic.Int64
 }
@@ -56,7 +127,8 @@ func (m *memberClient) ask(ctx context.Context, addr, serverName string, words .
 // deniedError is a refusal of this node's user or password.
 type deniedError struct{ error }
 
-func (e deniedError) Unwrap() error { return e.error }
+func (e deniedError) Unwrap() error      { return e.error }
+func (deniedError) Is(target error) bool { return target == join.ErrDenied }
 
 func isDenial(reply respclient.Value) bool {
 	code, _, _ := strings.Cut(reply.Text(), " ")
@@ -101,6 +173,9 @@ func (m *memberClient) send(ctx context.Context, addr, serverName string, words 
 
 // talk implements peerport.Config.Talk.
 func (m *memberClient) talk(ctx context.Context, addr string, useTLS bool, talk func(*respclient.Conn) error) error {
+	if m.shuns != nil && m.shuns(addr) {
+		return fmt.Errorf("this node may be a clone, and does not call %s", addr)
+	}
 	c, err := clusterclient.Dial(ctx, addr, clusterclient.Options{TLS: useTLS, Files: tlsPaths(m.cfg), Network: m.network})
 	if err != nil {
 		return err

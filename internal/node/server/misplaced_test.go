@@ -22,7 +22,7 @@ import (
 )
 
 func TestVolumeThatArrivesWhileTheNodeStopsIsLeftAlone(t *testing.T) {
-	for _, cause := range []error{join.ErrComeback, join.ErrServerID, join.ErrMasterFound, new(takeover.Order)} {
+	for _, cause := range []error{join.ErrComeback, join.ErrServerID, join.ErrLeavesUnused, new(takeover.Order)} {
 		synctest.Test(t, func(t *testing.T) {
 			dir := t.TempDir()
 			s, err := startAlone(t, dir)
@@ -45,7 +45,7 @@ func TestVolumeThatArrivesWhileTheNodeStopsIsLeftAlone(t *testing.T) {
 }
 
 func TestFilesThatAreOverwrittenWhileTheNodeStopsAreLeftAlone(t *testing.T) {
-	for _, cause := range []error{join.ErrComeback, join.ErrServerID, join.ErrMasterFound, new(takeover.Order)} {
+	for _, cause := range []error{join.ErrComeback, join.ErrServerID, join.ErrLeavesUnused, new(takeover.Order)} {
 		synctest.Test(t, func(t *testing.T) {
 			dir, earlier := t.TempDir(), t.TempDir()
 			s, err := startAlone(t, dir)

@@ -11,7 +11,7 @@ import (
 )
 
 func (s *server) loadPeerPort(book *cluster.AddressBook) (err error) {
-	client := &memberClient{cfg: s.cfg, log: s.log, network: s.sim.Network}
+	client := &memberClient{cfg: s.cfg, log: s.log, network: s.sim.Network, shuns: s.member.Shuns}
 	s.peerPort, err = peerport.Load(peerport.Config{
 		Settings: s.cfg, Store: s.dir.Stable(), Fixed: s.program.single != nil, Book: book,
 		Ask: client.ask, Talk: client.talk, OnCall: s.member.NoteCall,
@@ -54,7 +54,10 @@ func (b *backend) AnswerProof(ctx context.Context, challenge, message, proof str
 }
 
 // JoinFailure is an optional part of a resp.Backend.
-func (b *backend) JoinFailure() string { return b.s.member.JoinFailure() }
+func (b *backend) JoinFailure() string {
+	_, why := b.s.explain()
+	return why
+}
 
 // HasEnded is an optional part of a resp.Backend.
 func (b *backend) HasEnded(ctx context.Context, id string) bool {

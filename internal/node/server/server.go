@@ -206,7 +206,7 @@ func (s *server) endAfter(cause error) error {
 
 func leadsToRestart(cause error) bool {
 	_, isOrder := errors.AsType[*takeover.Order](cause)
-	return isOrder || errors.Is(cause, join.ErrComeback) || errors.Is(cause, join.ErrServerID) || errors.Is(cause, join.ErrMasterFound)
+	return isOrder || join.Restarts(cause)
 }
 
 // prepareRestart stops the node, and returns ErrRestart if it may run again. Stopping can take seconds, in which
@@ -216,11 +216,7 @@ func (s *server) prepareRestart(cause error, checkDir func() error) error {
 		return s.restartFor(order, checkDir)
 	}
 	s.abort()
-	if errors.Is(cause, join.ErrComeback) {
-		return s.comeBack(checkDir)
-	}
-	s.log.Info(cause.Error())
-	return ErrRestart
+	return cmp.Or(s.newJoiner(checkDir).Conclude(cause), ErrRestart)
 }
 
 // describeToTuner may be called from any goroutine, at any time.

@@ -58,7 +58,7 @@ func (s *server) serveClients() error {
 	addrs := []any{"node", s.cfg.String("node-id"), "resp", s.respAddr(), "raft", s.transport.Addr()}
 	if s.program.single == nil {
 		s.resp.Serve()
-		if err := s.member.BootstrapUnlessCalled(); err != nil {
+		if err := s.member.Settle(true); err != nil {
 			return err
 		}
 		s.log.Info("ready to accept connections", addrs...)

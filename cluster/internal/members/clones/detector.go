@@ -277,6 +277,7 @@ type CopyError struct {
 // Error explains how to add the node properly.
 func (e *CopyError) Error() string {
 	return "this node is a copy of one that runs: " + e.Why +
-		"; to add it to the cluster start it with an empty data directory and a node id of its own; " +
-		finding.NoBootstrap
+		". Keep the machine that the clients and the settings of the other nodes name. If that is this one, stop the other, " +
+		"and start this node again at its usual address: it then catches up. Otherwise, to add it to the cluster, start it " +
+		"with an empty data directory and a node id of its own; " + finding.NoBootstrap
 }

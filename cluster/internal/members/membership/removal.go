@@ -2,7 +2,6 @@ package membership
 
 import (
 	"github.com/redoubtdb/redoubt/fsm"
-	"github.com/redoubtdb/redoubt/internal/base/contract/finding"
 	"github.com/redoubtdb/redoubt/transport"
 )
 
@@ -35,7 +34,6 @@ func (m *Manager) becomeRemoved() {
 	if m.removed.Swap(true) {
 		return
 	}
-	m.cfg.Logger.Warn("this node was removed from the cluster; empty its data directory before it joins one again; " +
-		finding.NoBootstrap)
+	m.cfg.Logger.Info("a leader has confirmed that this node is no member") // The node's owner knows what follows.
 	m.host.OnRemoved()
 }

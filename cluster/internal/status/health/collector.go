@@ -60,6 +60,8 @@ type Config struct {
 	ID      string
 	Level   fsm.Level // the highest that this build supports
 	Profile api.Profile
+	// Explain, which is optional, is that of cluster.Directory.
+	Explain func() (state, why string)
 	// SavedRespAddr returns a member's client address from the address book, or "".
 	SavedRespAddr func(id string) string
 

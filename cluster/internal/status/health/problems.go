@@ -74,9 +74,17 @@ func (c *Collector) evaluateHealth(out *api.ClusterStatus, ownState string, answ
 	parkedLeader := func(m api.MemberStatus) bool { return m.ID == out.LeaderID && m.Parked != nil }
 	_, listed := out.Member(out.NodeID)
 	leading := slices.IndexFunc(out.Members, func(m api.MemberStatus) bool { return m.State == "leader" })
+	var explained string
+	if c.cfg.Explain != nil {
+		_, explained = c.cfg.Explain()
+	}
 	switch {
 	case voters == 0:
 		return // not in a cluster
+	case explained != "" && ownState == "removed":
+		report("node %s was removed, so ask a member: %s", out.NodeID, explained)
+	case explained != "":
+		report("node %s serves no data: %s", out.NodeID, explained)
 	case ownState == "removed":
 		report("node %s was removed, so ask a member. To bring it back, empty its data directory; %s", out.NodeID,
 			finding.NoBootstrap)

@@ -41,7 +41,7 @@ const BootstrapWarning = "it begins an empty cluster if it starts without its da
 
 // NoBootstrap follows the advice to empty the data directory of a node that is to join a cluster. Nobody calls a node
 // that was removed, so only its settings keep it from beginning a cluster of its own.
-const NoBootstrap = "give it join and no bootstrap, so that it does not begin a second cluster"
+const NoBootstrap = "give it a join that names a member, and no bootstrap or bootstrap-expect, so that it does not begin a second cluster"
 
 // Refusal returns the text for a leader that answers ordinary writes with an error code.
 func Refusal(code, why string) string { return "writes are refused with " + code + ": " + why }

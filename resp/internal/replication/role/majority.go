@@ -16,10 +16,22 @@ func (v *View) missingMajority() string {
 	return ""
 }
 
-// WithCause adds to the text of a refusal that this node reaches no majority, if it has seen that.
+// outsideCause returns why this node is in no cluster or serves no data for one, or "".
+func (v *View) outsideCause() string {
+	if b := v.abilities.JoinReporter; b != nil {
+		return b.JoinFailure()
+	}
+	return ""
+}
+
+// WithCause adds to the text of a refusal that this node serves no data or reaches no majority, if it knows that.
 func (v *View) WithCause(text string) string {
-	cause := v.missingMajority()
+	cause, outside := v.missingMajority(), v.outsideCause()
 	switch {
+	case outside != "" && strings.Contains(text, outside):
+		return text
+	case outside != "":
+		return strings.TrimSuffix(text, ".") + ". This node serves no data: " + outside
 	case cause == "", strings.HasSuffix(text, cause): // The error of a read has it from WrapCause.
 		return text
 	case strings.HasSuffix(text, "."):

@@ -17,6 +17,8 @@ const ErrNoLeader = "CLUSTERDOWN the cluster has no leader at the moment; nothin
 // ErrLoading refuses a command on a node that does not have the data yet.
 const ErrLoading = "LOADING Redis is loading the dataset in memory"
 
+const errRemoved = "CLUSTERDOWN this node was removed from its cluster"
+
 // IsLoading reports whether a refusal is ErrLoading, with or without a cause.
 func IsLoading(text string) bool { return strings.HasPrefix(text, ErrLoading) }
 
@@ -133,7 +135,9 @@ func (v *View) CheckStale() string {
 func (v *View) CheckLoading() string {
 	switch b := v.backend; {
 	case b.Removed():
-		return "CLUSTERDOWN this node was removed from its cluster"
+		return errRemoved
+	case b.Loading() && b.NodeInfo().State == info.StateRemoved: // It was removed before its start.
+		return errRemoved
 	case b.Loading():
 		return v.WithCause(v.UnlessJoining(ErrLoading))
 	}
@@ -154,11 +158,7 @@ func (v *View) UnlessJoining(text string) string {
 	if v.backend.NodeInfo().State != info.StateJoining {
 		return text
 	}
-	why := "its log says why"
-	if b := v.abilities.JoinReporter; b != nil {
-		why = cmp.Or(b.JoinFailure(), why)
-	}
-	return wire.ErrorCode(text) + " this node is not in a cluster yet: " + why
+	return wire.ErrorCode(text) + " this node is not in a cluster yet: " + cmp.Or(v.outsideCause(), "its log says why")
 }
 
 const (
