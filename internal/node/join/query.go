@@ -104,12 +104,15 @@ func (j *Joiner) ask(ctx context.Context, addr string, words ...string) (respcli
 
 // joinAddrs returns the configured join addresses. A rejoining node without any uses its old address book.
 func (j *Joiner) joinAddrs() []string {
-	rejoins := j.cfg.Settings.Rejoin || j.formerPath() != ""
-	if len(j.cfg.Addrs) > 0 || !rejoins {
+	former := j.formerPath()
+	if len(j.cfg.Addrs) > 0 || former == "" && !j.cfg.Settings.Rejoin {
 		return j.cfg.Addrs
 	}
+	if former != "" && isUnused(former) { // That book has only this node, perhaps under the id that it has given up.
+		return nil
+	}
 	var book cluster.BookState
-	if err := storage.ReadBook(cmp.Or(j.formerPath(), j.cfg.Dir), &book); err != nil {
+	if err := storage.ReadBook(cmp.Or(former, j.cfg.Dir), &book); err != nil {
 		j.log.Warn("failed to read the address book", "err", err)
 	}
 	return j.peerRespAddrs(book)

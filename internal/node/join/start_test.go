@@ -70,6 +70,7 @@ func TestHowAnEmptyNodeFindsItsCluster(t *testing.T) {
 		"it has only a term":             {given(memberOf(0), answers(otherAddr, ours)), 0, "join at 2"},
 		"the old book":                   {given(memberOf(3), inBook("n2", otherAddr, ours), startedOver), 0, "join at 2"},
 		"not a stale book":               {given(inBook("n2", otherAddr, ours)), 0, ""},
+		"nor an unused book":             {given(ranOnce, inBook("n2", otherAddr, ours), startedOver), 0, ""},
 
 		"one node is expected":     {given(expects(1)), listenAlone, "bootstrap"},
 		"it listens first":         {given(expects(1)), listenAlone - 1, ""},
