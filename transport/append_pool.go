@@ -17,13 +17,22 @@ const minBytesPerSecond = 1 << 20
 // streamPool keeps one idle stream per target and kind, which is all that raft uses at a time.
 type streamPool struct {
 	mu   sync.Mutex
-	idle map[poolKey]*pooledStream
+	idle map[streamKey]*pooledStream
 }
 
-type poolKey struct {
-	to        Target
-	heartbeat bool
+// streamKey names the stream that is kept for one kind of request to one target.
+type streamKey struct {
+	to   Target
+	kind streamKind
 }
+
+type streamKind uint8
+
+const (
+	forEntries streamKind = iota
+	forHeartbeats
+	forVotes // These streams lie in the pool of raft.NetworkTransport.
+)
 
 // pooledStream carries one request at a time.
 type pooledStream struct {
@@ -32,7 +41,7 @@ type pooledStream struct {
 	out appendWriter
 }
 
-func (p *streamPool) take(key poolKey) *pooledStream {
+func (p *streamPool) take(key streamKey) *pooledStream {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	c := p.idle[key]
@@ -41,7 +50,7 @@ func (p *streamPool) take(key poolKey) *pooledStream {
 }
 
 // put returns a stream to the pool, or closes it if the pool already has one for key.
-func (p *streamPool) put(key poolKey, c *pooledStream) {
+func (p *streamPool) put(key streamKey, c *pooledStream) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.idle[key] != nil {
@@ -49,35 +58,59 @@ func (p *streamPool) put(key poolKey, c *pooledStream) {
 		return
 	}
 	if p.idle == nil {
-		p.idle = make(map[poolKey]*pooledStream)
+		p.idle = make(map[streamKey]*pooledStream)
 	}
 	p.idle[key] = c
 }
 
-// closeIfIdle closes a stream that has been in the pool for too long.
-func (p *streamPool) closeIfIdle(key poolKey, c *pooledStream, a activity) {
+// closeIfIdle closes a stream, unless a request has just taken it from the pool.
+func (p *streamPool) closeIfIdle(key streamKey, c *pooledStream) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if a.unread >= idlePeriodsMax && p.idle[key] == c {
+	if p.idle[key] == c {
 		delete(p.idle, key)
 		_ = c.s.Close()
 	}
 }
 
 // dialPooled opens a stream for the pool.
-func (r *RaftTransport) dialPooled(key poolKey, limit time.Duration) (*pooledStream, error) {
+func (r *RaftTransport) dialPooled(key streamKey, limit time.Duration) (*pooledStream, error) {
 	s, err := r.layer.dial(key.to, purposeAppend, limit)
 	if err != nil {
 		return nil, err
 	}
 	c := &pooledStream{s: s, in: newAppendReader(s)}
-	s.watch(func(a activity) { r.pool.closeIfIdle(key, c, a) })
+	r.kept.watch(s, key, func() { r.pingPooled(key) }, func() { r.pool.closeIfIdle(key, c) })
 	return c, nil
+}
+
+func (r *RaftTransport) pingPooled(key streamKey) {
+	if c := r.pool.take(key); c != nil {
+		_, _ = r.pool.use(key, c, newRaftPing(), r.timeout) // A failure has closed the stream.
+	}
+}
+
+// use sends a request on a stream that is not in the pool, and then puts the stream there if it works.
+func (p *streamPool) use(key streamKey, c *pooledStream, args *raft.AppendEntriesRequest, limit time.Duration) (appendResponse, error) {
+	a, err := c.roundTrip(args, limit)
+	if err != nil {
+		_ = c.s.Close()
+		return a, connError(err)
+	}
+	p.put(key, c)
+	return a, nil
 }
 
 // appendUnpipelined sends a request and waits for the response, for at most limit plus the transfer time.
 func (r *RaftTransport) appendUnpipelined(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse, limit time.Duration) error {
-	key := poolKey{r.target(id, target), IsHeartbeat(args)}
+	key := streamKey{r.target(id, target), forEntries}
+	if IsHeartbeat(args) {
+		key.kind = forHeartbeats
+	}
+	return r.kept.request(key, func() error { return r.appendOnce(key, args, resp, limit) })
+}
+
+func (r *RaftTransport) appendOnce(key streamKey, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse, limit time.Duration) error {
 	c := r.pool.take(key)
 	if c == nil {
 		var err error
@@ -85,12 +118,10 @@ func (r *RaftTransport) appendUnpipelined(id raft.ServerID, target raft.ServerAd
 			return err
 		}
 	}
-	a, err := c.roundTrip(args, limit)
+	a, err := r.pool.use(key, c, args, limit)
 	if err != nil {
-		_ = c.s.Close()
-		return connError(err)
+		return err
 	}
-	r.pool.put(key, c)
 	*resp = a.resp
 	return a.err()
 }

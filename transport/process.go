@@ -24,10 +24,16 @@ const watcherMark = "70696e67"
 
 func (id Identity) watchesSilence() bool { return strings.HasSuffix(id.Process, watcherMark) }
 
+// raftPingMark ends the process id of every build that also answers the pings of raft_ping.go. The random id of a
+// process of release 1.1.0 ends so once in 65,536 starts. Its raft then refuses the pings, which counts as an answer.
+const raftPingMark = "7270" + watcherMark
+
+func (id Identity) answersRaftPings() bool { return strings.HasSuffix(id.Process, raftPingMark) }
+
 func newProcess() string {
-	var b [processBytes - len(watcherMark)/2]byte
+	var b [processBytes - len(raftPingMark)/2]byte
 	_, _ = rand.Read(b[:]) // crypto/rand never fails
-	return hex.EncodeToString(b[:]) + watcherMark
+	return hex.EncodeToString(b[:]) + raftPingMark
 }
 
 // newNonce returns a nonce that embeds the process id, or a fully random one if process is empty.

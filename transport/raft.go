@@ -49,6 +49,7 @@ type RaftTransport struct {
 	maxPool          int
 
 	pool           streamPool
+	kept           keptStreams
 	inboundStreams streamCounter
 	arriving       atomic.Int64 // see ArrivingBytes
 	installs       installs
@@ -69,18 +70,18 @@ func NewRaftTransport(t *Transport, opts RaftOptions) *RaftTransport {
 	opts.HeartbeatTimeout = cmp.Or(opts.HeartbeatTimeout, opts.Timeout)
 	opts.Logger = cmp.Or(opts.Logger, hclog.NewNullLogger())
 	layer := t.RaftLayer().(*raftLayer)
-	network := raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
-		Stream:          voteLayer{layer},
+	r := &RaftTransport{
+		layer: layer, addresses: opts.AddressProvider,
+		timeout: opts.Timeout, heartbeatTimeout: opts.HeartbeatTimeout, maxPool: opts.MaxPool,
+		consumer: make(chan raft.RPC), handlerSet: make(chan struct{}), released: make(chan struct{}),
+	}
+	r.NetworkTransport = raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
+		Stream:          voteLayer{layer, r},
 		MaxPool:         opts.MaxPool,
 		MaxRPCsInFlight: opts.MaxRPCsInFlight,
 		Timeout:         opts.Timeout,
 		Logger:          opts.Logger,
 	})
-	r := &RaftTransport{
-		NetworkTransport: network, layer: layer, addresses: opts.AddressProvider,
-		timeout: opts.Timeout, heartbeatTimeout: opts.HeartbeatTimeout, maxPool: opts.MaxPool,
-		consumer: make(chan raft.RPC), handlerSet: make(chan struct{}), released: make(chan struct{}),
-	}
 	r.SetPipelineDepth(opts.MaxRPCsInFlight)
 	t.spawn(r.forward)
 	layer.serve(r.serveAppends, r.serveInstall)
@@ -115,6 +116,9 @@ func (r *RaftTransport) forward() {
 
 // deliver passes an RPC to the handler or, while none is set, to Consumer.
 func (r *RaftTransport) deliver(rpc raft.RPC) {
+	if answerPing(rpc) {
+		return
+	}
 	r.installs.cancelStale(rpc.Command)
 	select {
 	case <-r.handlerSet:

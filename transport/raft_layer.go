@@ -106,6 +106,7 @@ func (l *raftLayer) dial(to Target, purpose byte, timeout time.Duration) (*strea
 	if timeout <= 0 {
 		timeout = l.t.cfg.HandshakeTimeout
 	}
+	began := time.Now()
 	s, err := l.t.dial(l.ctx, to, purpose, timeout)
 	if l.ctx.Err() != nil {
 		if err == nil {
@@ -113,7 +114,11 @@ func (l *raftLayer) dial(to Target, purpose byte, timeout time.Duration) (*strea
 		}
 		return nil, ErrClosed
 	}
-	return s, err
+	if err != nil {
+		return nil, err
+	}
+	s.dialTime = time.Since(began)
+	return s, nil
 }
 
 // Close interrupts Accept and Dial, and closes all raft, append and install streams in both directions.

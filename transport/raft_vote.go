@@ -37,47 +37,57 @@ func (r *RaftTransport) target(id raft.ServerID, configured raft.ServerAddress) 
 	return Target{NodeID: serverid.Name(id), Instance: instance, Addr: string(configured)}
 }
 
-func (r *RaftTransport) qualifiedAddr(id raft.ServerID, configured raft.ServerAddress) raft.ServerAddress {
-	return raft.ServerAddress(r.target(id, configured).encode())
-}
-
 // RequestVote implements raft.Transport.
 func (r *RaftTransport) RequestVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
-	return r.retryStaleConn(func() error { return r.NetworkTransport.RequestVote(id, r.qualifiedAddr(id, target), args, resp) })
+	return r.onVoteStream(id, target, func(to raft.ServerAddress) error {
+		return r.NetworkTransport.RequestVote(id, to, args, resp)
+	})
 }
 
 // RequestPreVote implements raft.WithPreVote.
 func (r *RaftTransport) RequestPreVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
-	return r.retryStaleConn(func() error { return r.NetworkTransport.RequestPreVote(id, r.qualifiedAddr(id, target), args, resp) })
+	return r.onVoteStream(id, target, func(to raft.ServerAddress) error {
+		return r.NetworkTransport.RequestPreVote(id, to, args, resp)
+	})
 }
 
 // TimeoutNow implements raft.Transport.
 func (r *RaftTransport) TimeoutNow(id raft.ServerID, target raft.ServerAddress, args *raft.TimeoutNowRequest, resp *raft.TimeoutNowResponse) error {
-	return r.retryStaleConn(func() error { return r.NetworkTransport.TimeoutNow(id, r.qualifiedAddr(id, target), args, resp) })
+	return r.onVoteStream(id, target, func(to raft.ServerAddress) error {
+		return r.NetworkTransport.TimeoutNow(id, to, args, resp)
+	})
 }
 
-// retryStaleConn resends an RPC if the pooled connection turns out to be closed. Otherwise a restarted node would miss
-// its first vote request or leadership transfer. All RPCs sent this way are idempotent.
-func (r *RaftTransport) retryStaleConn(send func() error) error {
-	err := send()
+// onVoteStream has send make an RPC, and again if the pooled connection turns out to be closed. Otherwise a restarted
+// node would miss its first vote request or leadership transfer. All RPCs sent this way are idempotent.
+func (r *RaftTransport) onVoteStream(id raft.ServerID, configured raft.ServerAddress, send func(raft.ServerAddress) error) error {
+	to := raft.ServerAddress(r.target(id, configured).encode())
+	err := r.kept.request(voteKey(to), func() error { return send(to) })
 	for i := 0; i < r.maxPool && isConnClosed(err); i++ {
-		err = send()
+		err = send(to)
 	}
 	return err
 }
 
-// voteLayer watches the streams of raft.NetworkTransport, which would keep them from one election to the next.
-type voteLayer struct{ *raftLayer }
+func voteKey(to raft.ServerAddress) streamKey { return streamKey{parseTarget(string(to)), forVotes} }
 
-// Dial returns a stream that closes when it is idle. It stays in raft's pool, where retryStaleConn passes over it.
+// pingVotes pings the stream that the next vote would take, which is the one that raft's pool has got back last.
+func (r *RaftTransport) pingVotes(to raft.ServerAddress) {
+	_ = r.NetworkTransport.AppendEntries("", to, newRaftPing(), &raft.AppendEntriesResponse{}) // A failure closes it.
+}
+
+// voteLayer watches the streams of raft.NetworkTransport, which keeps them from one election to the next.
+type voteLayer struct {
+	*raftLayer
+	r *RaftTransport
+}
+
+// Dial returns a stream that closes unless it answers pings. A closed stream stays in raft's pool, where
+// onVoteStream passes over it.
 func (l voteLayer) Dial(address raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
 	conn, err := l.raftLayer.Dial(address, timeout)
 	if s, ok := conn.(*stream); ok {
-		s.watch(func(a activity) {
-			if a.unread >= idlePeriodsMax {
-				_ = s.Close()
-			}
-		})
+		l.r.kept.watch(s, voteKey(address), func() { l.r.pingVotes(address) }, func() { _ = s.Close() })
 	}
 	return conn, err
 }

@@ -13,8 +13,8 @@ import (
 const (
 	watchPeriod = time.Second
 
-	// idlePeriodsMax is how long a dialer keeps a stream of raft's that it does not use. Nothing pings on those, so an
-	// older one might be dead when an election needs it. An idle leader sends its heartbeats more often.
+	// idlePeriodsMax is how long a dialer keeps a stream of raft's that carries neither requests nor pings. An older
+	// one might be dead when an election needs it. An idle leader sends its heartbeats more often.
 	idlePeriodsMax = 7
 	// abandonPeriods is the silence after which an acceptor closes a stream. Its dialer has given it up well before.
 	abandonPeriods = 12

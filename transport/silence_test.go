@@ -140,24 +140,82 @@ func TestEarlierReleaseNeedNotPing(t *testing.T) {
 	})
 }
 
+// follow makes b answer votes and entries.
+func (p *relayed) follow(t *testing.T) {
+	p.rb.SetHandler(func(rpc raft.RPC) {
+		req, isAppend := rpc.Command.(*raft.AppendEntriesRequest)
+		if !isAppend {
+			rpc.Respond(&raft.RequestVoteResponse{}, nil)
+			return
+		}
+		if req.ProtocolVersion == pingProtocol {
+			t.Error("a ping has reached raft")
+		}
+		rpc.Respond(&raft.AppendEntriesResponse{}, nil)
+	})
+}
+
+// elect sends what a new leader sends, which takes three streams.
+func (p *relayed) elect(t *testing.T) {
+	t.Helper()
+	testenv.Must(t, p.ra.RequestVote("b", p.rb.LocalAddr(), &raft.RequestVoteRequest{}, &raft.RequestVoteResponse{}))
+	for _, req := range []*raft.AppendEntriesRequest{{Term: 1}, {Term: 1, PrevLogEntry: 1}} {
+		testenv.Must(t, p.ra.AppendEntries("b", p.rb.LocalAddr(), req, &raft.AppendEntriesResponse{}))
+	}
+}
+
 func TestElectionMeetsNoDeadStreams(t *testing.T) {
 	runRelayed(t, func(t *testing.T, p *relayed) {
-		p.rb.SetHandler(func(rpc raft.RPC) {
-			if _, isVote := rpc.Command.(*raft.RequestVoteRequest); isVote {
-				rpc.Respond(&raft.RequestVoteResponse{}, nil)
-			} else {
-				rpc.Respond(&raft.AppendEntriesResponse{}, nil)
-			}
-		})
+		p.follow(t)
 		for range 2 {
-			testenv.Must(t, p.ra.RequestVote("b", p.rb.LocalAddr(), &raft.RequestVoteRequest{}, &raft.RequestVoteResponse{}))
-			for _, req := range []*raft.AppendEntriesRequest{{Term: 1}, {Term: 1, PrevLogEntry: 1}} {
-				testenv.Must(t, p.ra.AppendEntries("b", p.rb.LocalAddr(), req, &raft.AppendEntriesResponse{}))
-			}
+			p.elect(t)
 			p.forget()
 			time.Sleep(14 * time.Second)
 			p.wantOpen(t, 0)
 		}
+	})
+}
+
+// The election comes before the next ping, or while that is unanswered, or after it has failed.
+func TestElectionPassesOverStreamsThatHaveJustDied(t *testing.T) {
+	runRelayed(t, func(t *testing.T, p *relayed) {
+		p.follow(t)
+		p.elect(t)
+		for dead := time.Duration(0); dead < 16*time.Second; dead += 700 * time.Millisecond {
+			time.Sleep(time.Minute)
+			p.forget()
+			time.Sleep(dead)
+			began := time.Now()
+			p.elect(t)
+			if took := time.Since(began); took > 3*keptAnswerTime {
+				t.Errorf("streams that have been dead for %s cost %s of virtual time", dead, took)
+			}
+		}
+	})
+}
+
+// The elections come at each point between two pings, and so also while a ping is on its way.
+func TestElectionNeedsNoNewStreams(t *testing.T) {
+	runRelayed(t, func(t *testing.T, p *relayed) {
+		p.follow(t)
+		p.perKiB.Store(int64(200 * time.Millisecond))
+		for idle := time.Minute; idle < time.Minute+5*time.Second; idle += 30 * time.Millisecond {
+			p.elect(t)
+			time.Sleep(idle)
+		}
+		if n := p.dialed.Load(); n != 3 {
+			t.Errorf("%d connections", n)
+		}
+	})
+}
+
+func TestIdleStreamsToEarlierReleasesAreClosed(t *testing.T) {
+	runRelayed(t, func(t *testing.T, p *relayed) {
+		p.b.process = strings.Repeat("ab", processBytes-len(watcherMark)/2) + watcherMark // as in 1.1.0
+		p.follow(t)
+		p.elect(t)
+		time.Sleep((idlePeriodsMax + 2) * watchPeriod)
+		p.wantOpen(t, 0)
 	})
 }
 
