@@ -7,6 +7,7 @@ package transfer
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"sync/atomic"
@@ -170,7 +171,8 @@ func (c *Coordinator) tryTargets(ctx context.Context, term api.Term, id string) 
 		if c.host.Term() != term { // A far target may have taken over after all. Those who ask will see.
 			return command.ErrNotLeader
 		}
-		c.cfg.Logger.Warn("leadership transfer failed", "err", err)
+		// This is no failure yet: a far target may still take over, and so may the next one. Those who ask report the end.
+		c.cfg.Logger.Info("leadership has not moved so far", "to", target.ID, "why", err)
 	}
 	return c.explainFailure(id, failed)
 }
@@ -247,7 +249,9 @@ func (c *Coordinator) HandOver(id string) {
 	s, _ := c.cfg.Raft.Server(id)
 	s.Address = raft.ServerAddress(c.cfg.RPC.Resolve(s))
 	err := c.run(func() error { return c.send(context.Background(), c.host.Term(), s) })
-	if err != nil {
+	if errors.Is(err, leadership.ErrUnknown) {
+		c.cfg.Logger.Info("leadership has not moved so far", "to", id, "why", err)
+	} else if err != nil {
 		c.cfg.Logger.Warn("this node is parked, but the leadership transfer failed", "to", id, "err", err)
 	}
 }

@@ -3,7 +3,9 @@ package transfer
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -170,6 +172,19 @@ func TestTransferThatHasReachedRaftIsNoRefusal(t *testing.T) {
 	err := l.Transfer(t.Context(), "n2")
 	if err == nil || err.Error() != "the transfer may still succeed: transfer to n2: no answer" || errors.Is(err, api.ErrNoSuchNode) {
 		t.Error(err)
+	}
+}
+
+// The target that has not answered may be about to lead, and here the next target does.
+func TestTransferThatSucceedsLogsNoFailure(t *testing.T) {
+	var log strings.Builder
+	l := newLeader(t)
+	l.cfg.Logger = slog.New(slog.NewTextHandler(&log, nil))
+	l.fails = []raft.ServerID{"n3"}
+	l.HandOver("n3")
+	err := l.Transfer(t.Context(), "")
+	if text := log.String(); err != nil || strings.Contains(text, "fail") || strings.Contains(text, "WARN") {
+		t.Errorf("%v, with the log\n%s", err, text)
 	}
 }
 
