@@ -16,6 +16,9 @@
 // The mode "distance" measures latency with nodes that are 0, 1 and 5 ms apart. Run it for every change to batching,
 // reads or heartbeats.
 //
+// The mode "regions" measures the pause in writes while leadership moves between nodes that are 80 ms apart and use TLS
+// (regions.go). Run it for every change to elections or to the connections between nodes.
+//
 // The mode "archive" compares SET with and without an archive, whose S3 server runs in this program, and measures the
 // rate of a replay, the requests of an idle cluster, and what the archive lacks after all nodes are destroyed.
 // The mode "restore" writes each of -keys six times, and measures the time and peak memory of "redoubt restore

@@ -2,6 +2,7 @@
 
 bench: ## redoubt beside Redis and etcd, about 15 minutes; needs redis-server 7.0; BENCHFLAGS="-o bench.md"
 	$(GO) run ./integration/bench $(BENCHFLAGS)
+	$(GO) run ./integration/bench -mode regions
 
 bench-deps: ## install what only the benchmarks need: etcd, Valkey, BullMQ and Sidekiq
 	integration/bench/deps.sh

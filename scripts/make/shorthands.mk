@@ -11,7 +11,7 @@ bench-quick:
 	$(GO) run ./integration/bench -quick $(BENCHFLAGS)
 
 bench-others:
-	for mode in commands collections big snapshot distance idle memory failover; do $(GO) run ./integration/bench -mode $$mode $(BENCHFLAGS) || exit 1; done
+	for mode in commands collections big snapshot distance idle memory failover regions; do $(GO) run ./integration/bench -mode $$mode $(BENCHFLAGS) || exit 1; done
 
 bench-data-sets:
 	$(GO) run ./integration/bench -mode data-sets $(BENCHFLAGS)
