@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/redoubtdb/redoubt/cluster/internal/api"
+	"github.com/redoubtdb/redoubt/cluster/internal/members/membership"
 	"github.com/redoubtdb/redoubt/cluster/internal/peerrpc"
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/contract/callnotes"
@@ -53,7 +54,8 @@ func (c askedCluster) Confirm(ctx context.Context, id string) error {
 	case c.n.members.IsWitness(id):
 		return fmt.Errorf("%w: node %s is a witness: it serves no clients", ErrRefusedOp, id)
 	case id != c.n.cfg.NodeID:
-		return c.call(ctx, id, peerrpc.MethodReadIndex, nil)
+		_, err := c.call(ctx, id, peerrpc.MethodReadIndex, nil)
+		return err
 	case l == nil:
 		return command.ErrNotLeader
 	default:
@@ -68,25 +70,38 @@ func (c askedCluster) Request(ctx context.Context, leader, to string) (_ leaders
 	case leader == c.n.cfg.NodeID:
 		err = c.n.members.AdminAsLeader(ctx, req)
 	default:
-		body, _ := json.Marshal(req) // A request always encodes.
-		err = c.call(ctx, leader, peerrpc.MethodAdmin, body)
-		if transport.NeverSent(err) {
-			return leadership.Later, err
-		}
-		if _, answered := errors.AsType[*transport.RemoteError](err); err != nil && !answered {
-			return leadership.Lost, err
-		}
+		err = c.requestOf(ctx, leader, req)
 	}
 	return leadership.AnswerOf(err), err
 }
 
-func (c askedCluster) call(ctx context.Context, leader string, method byte, body []byte) error {
+// requestOf asks another node, and returns an error that leadership.AnswerOf understands.
+func (c askedCluster) requestOf(ctx context.Context, leader string, req AdminRequest) error {
+	body, _ := json.Marshal(membership.Call{Request: req, WantsFailure: true}) // A request always encodes.
+	resp, err := c.call(ctx, leader, peerrpc.MethodAdmin, body)
+	switch _, answered := errors.AsType[*transport.RemoteError](err); {
+	case answered: // The leader is of an earlier release.
+		return leadership.FromWords(err)
+	case transport.NeverSent(err):
+		return leadership.Later.Mark(err)
+	case err != nil:
+		return leadership.Lost.Mark(err)
+	case len(resp) == 0:
+		return nil
+	}
+	var failure leadership.Failure
+	if json.Unmarshal(resp, &failure) != nil {
+		return peerrpc.ErrMalformed
+	}
+	return failure.Mark(&transport.RemoteError{Text: failure.Text})
+}
+
+func (c askedCluster) call(ctx context.Context, leader string, method byte, body []byte) ([]byte, error) {
 	to, _ := c.n.rpc.Leader()
 	if to.NodeID != leader { // It has just changed. Its successor must not get the request.
 		to = c.n.rpc.TargetByID(raft.Server{ID: raft.ServerID(leader)})
 	}
-	_, err := c.n.rpc.CallLeader(ctx, to, method, body)
-	return err
+	return c.n.rpc.CallLeader(ctx, to, method, body)
 }
 
 func (c askedCluster) Pause(ctx context.Context) error {

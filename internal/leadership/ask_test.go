@@ -8,6 +8,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/redoubtdb/redoubt/fsm/command"
 )
 
 const tick = 125 * time.Millisecond
@@ -133,14 +135,44 @@ func TestAnswersOfReleasedNodes(t *testing.T) {
 		"context deadline exceeded":                                                       Sent,
 	} {
 		err := errors.New(text)
-		if AnswerOf(err) != want || AnswerOf(fmt.Errorf("remote: %w", err)) != want || AnswerOf(Unknown(err)) != Sent {
-			t.Errorf("%s: got %d, want %d", text, AnswerOf(err), want)
+		read := func(err error) Answer { return AnswerOf(FromWords(errors.New(err.Error()))) }
+		if read(err) != want || read(fmt.Errorf("remote: %w", err)) != want || read(Unknown(err)) != Sent {
+			t.Errorf("%s: got %d, want %d", text, read(err), want)
 		}
-		if quoted := Unknown(errors.New(Unknown(err).Error())); quoted.Error() != Unknown(err).Error() || !errors.Is(quoted, ErrUnknown) {
+		if AnswerOf(err) != Sent {
+			t.Errorf("%s counts as a refusal by its words alone", text)
+		}
+		if quoted := Unknown(FromWords(errors.New(Unknown(err).Error()))); quoted.Error() != Unknown(err).Error() || !errors.Is(quoted, ErrUnknown) {
 			t.Errorf("%s has become %s", text, quoted)
 		}
 	}
 	if AnswerOf(nil) != Sent {
 		t.Error("a success counts as a refusal")
+	}
+}
+
+func TestErrorsKeepTheirMeaningWhateverTheirWords(t *testing.T) {
+	words := errors.New("refused: other words")
+	for err, want := range map[error]Answer{
+		words:                              Sent,
+		Later.Mark(words):                  Later,
+		Unready.Mark(words):                Unready,
+		Never.Mark(words):                  Never,
+		Unknown(Never.Mark(words)):         Sent,
+		Unknown(command.ErrNotLeader):      Sent,
+		UnknownAsWorded(Later.Mark(words)): Sent,
+		command.ErrTransferInProgress:      Later,
+	} {
+		wrapped := fmt.Errorf("wrapped: %w", err)
+		arrived := FailureOf(wrapped).Mark(words)
+		if AnswerOf(wrapped) != want || AnswerOf(arrived) != want {
+			t.Errorf("%v: %d here and %d at another node, want %d", err, AnswerOf(wrapped), AnswerOf(arrived), want)
+		}
+		if errors.Is(arrived, ErrUnknown) != errors.Is(err, ErrUnknown) {
+			t.Errorf("%v is unknown at only one of two nodes", err)
+		}
+	}
+	if AnswerOf(Failure{Answer: Never + 1}.Mark(words)) != Sent {
+		t.Error("an answer of a later release counts as a refusal")
 	}
 }

@@ -84,7 +84,8 @@ func (c *askedCluster) Request(ctx context.Context, _, to string) (leadership.An
 	case !errcode.Is(err, errcode.Err), errcode.Is(err, errcode.UnknownAnything): // It has failed a check.
 		return leadership.Never, err
 	default:
-		return leadership.AnswerOf(reply), err
+		answer := leadership.AnswerOf(leadership.FromWords(reply))
+		return answer, leadership.FromWords(err)
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/cluster/internal/api"
 	"github.com/redoubtdb/redoubt/cluster/internal/consensus/probe"
+	"github.com/redoubtdb/redoubt/internal/leadership"
 )
 
 // noTargetError says why no member can take over. It also matches api.ErrNoSuchNode, by which callers tell the want of
@@ -19,17 +20,28 @@ type noTargetError struct{ why string }
 func (e noTargetError) Error() string { return api.ErrRefusedOp.Error() + ": " + e.why }
 func (noTargetError) Unwrap() []error { return []error{api.ErrRefusedOp, api.ErrNoSuchNode} }
 
-// obstacle returns what keeps another member from leading, as the rest of a sentence about it, or "". What only an
-// operator can change comes first.
+func unready(why string) error { return leadership.Unready.Mark(noTargetError{why}) }
+
+// obstacle returns what keeps another member from leading, as the rest of a sentence about it, or "".
 func (c *Coordinator) obstacle(s raft.Server) string {
-	id := string(s.ID)
-	switch m, _ := c.cfg.Member(id); {
+	return cmp.Or(c.lastingObstacle(s), c.passingObstacle(s))
+}
+
+// lastingObstacle returns an obstacle that only an operator can remove.
+func (c *Coordinator) lastingObstacle(s raft.Server) string {
+	switch m, _ := c.cfg.Member(string(s.ID)); {
 	case m.Witness:
 		return "is a witness: it serves no clients"
 	case m.Drained:
 		return "is drained (see redoubt cluster undrain)"
 	case s.Suffrage != raft.Voter && m.Standby:
 		return "is a non-voter until it is promoted (see redoubt cluster promote)"
+	}
+	return ""
+}
+
+func (c *Coordinator) passingObstacle(s raft.Server) string {
+	switch id := string(s.ID); {
 	case !c.cfg.Probes.Alive(id):
 		return "does not answer"
 	case c.host.IsLeaving(id):
@@ -44,18 +56,19 @@ func (c *Coordinator) obstacle(s raft.Server) string {
 // the targets that were tried.
 func (c *Coordinator) explainFailure(id string, failed map[string]error) error {
 	var reasons []string
-	reachedRaft := false
+	reachedRaft, lasting := false, false
 	for s := range api.Others(c.cfg.Raft.Servers(), c.cfg.ID) {
 		name := string(s.ID)
-		switch unready, isUnready := errors.AsType[noTargetError](failed[name]); {
+		switch refusal, isUnready := errors.AsType[noTargetError](failed[name]); {
 		case id != "" && name != id:
 		case isUnready:
-			reasons = append(reasons, unready.why)
+			reasons = append(reasons, refusal.why)
 		case failed[name] != nil:
 			reasons = append(reasons, failed[name].Error())
 			reachedRaft = true
 		default:
 			reasons = append(reasons, "node "+name+" "+cmp.Or(c.obstacle(s), "was not tried"))
+			lasting = c.lastingObstacle(s) != ""
 		}
 	}
 	why := strings.Join(reasons, "; ")
@@ -63,13 +76,15 @@ func (c *Coordinator) explainFailure(id string, failed map[string]error) error {
 	case reachedRaft: // It is no refusal, because that target may yet take over.
 		return errors.New(why)
 	case id != "" && why == "":
-		return fmt.Errorf("%w: %s", api.ErrNoSuchNode, id)
+		return leadership.Never.Mark(fmt.Errorf("%w: %s", api.ErrNoSuchNode, id))
+	case id != "" && lasting:
+		return leadership.Never.Mark(noTargetError{why})
 	case id != "":
-		return noTargetError{why}
+		return unready(why)
 	case why == "":
-		return noTargetError{"node " + c.cfg.ID + " is the only member"}
+		return unready("node " + c.cfg.ID + " is the only member")
 	}
-	return noTargetError{"no other voter can lead: " + why}
+	return unready("no other voter can lead: " + why)
 }
 
 // position is what a target must have reached.

@@ -166,7 +166,8 @@ func (c *Coordinator) tryTargets(ctx context.Context, term api.Term, id string) 
 		}
 		failed[string(target.ID)] = err
 		if ctx.Err() != nil {
-			return fmt.Errorf("%v (%w)", c.explainFailure(id, failed), ctx.Err())
+			why := c.explainFailure(id, failed)
+			return leadership.AnswerOf(why).Mark(fmt.Errorf("%v (%w)", why, ctx.Err()))
 		}
 		if c.host.Term() != term { // A far target may have taken over after all. Those who ask will see.
 			return command.ErrNotLeader

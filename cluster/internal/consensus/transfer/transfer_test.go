@@ -16,6 +16,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/internal/consensus/probe"
 	"github.com/redoubtdb/redoubt/cluster/internal/parttest"
 	"github.com/redoubtdb/redoubt/fsm"
+	"github.com/redoubtdb/redoubt/internal/leadership"
 	"github.com/redoubtdb/redoubt/transport"
 )
 
@@ -158,8 +159,13 @@ func TestRefusalNamesItsReason(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			l := newLeader(t)
 			c.change(l)
-			if err := l.Transfer(t.Context(), c.target); !errors.Is(err, api.ErrNoSuchNode) || err.Error() != c.want {
+			err := l.Transfer(t.Context(), c.target)
+			if !errors.Is(err, api.ErrNoSuchNode) || err.Error() != c.want {
 				t.Errorf("got %q, want %q", err, c.want)
+			}
+			byWords := leadership.AnswerOf(leadership.FromWords(errors.New(c.want))) // This is what a tool gets.
+			if got := leadership.AnswerOf(err); got != byWords || got == leadership.Sent {
+				t.Errorf("%q is answer %d by its type, and %d by its words", err, got, byWords)
 			}
 		})
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/contract/serverid"
+	"github.com/redoubtdb/redoubt/internal/leadership"
 	"github.com/redoubtdb/redoubt/transport"
 )
 
@@ -49,18 +50,34 @@ func (m *Manager) Admin(ctx context.Context, req Request) error {
 	return m.cfg.RPC.CallJSON(ctx, leader, peerrpc.MethodAdmin, req, nil)
 }
 
-// HandleAdmin serves peerrpc.MethodAdmin.
+// Call is the request of peerrpc.MethodAdmin.
+type Call struct {
+	Request
+	// WantsFailure asks for a leadership.Failure as the response, in place of an error. Nodes up to release 1.1.0
+	// ignore it.
+	WantsFailure bool `json:"wants_failure,omitempty"`
+}
+
+// HandleAdmin serves peerrpc.MethodAdmin. The response to a success is empty.
 func (m *Manager) HandleAdmin(_ transport.Identity, body []byte) ([]byte, error) {
-	var req Request
-	if err := json.Unmarshal(body, &req); err != nil {
+	var call Call
+	if err := json.Unmarshal(body, &call); err != nil {
 		return nil, err
 	}
+	err := m.adminForPeer(call.Request)
+	if err != nil && call.WantsFailure {
+		return json.Marshal(leadership.FailureOf(err))
+	}
+	return nil, err
+}
+
+func (m *Manager) adminForPeer(req Request) error {
 	if !m.host.Leading() {
-		return nil, command.ErrNotLeader // never forward twice, or two nodes with stale leaders could loop
+		return command.ErrNotLeader // never forward twice, or two nodes with stale leaders could loop
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), api.AdminTimeout)
 	defer cancel()
-	return nil, m.AdminAsLeader(ctx, req)
+	return m.AdminAsLeader(ctx, req)
 }
 
 // AdminAsLeader is Admin without forwarding. It translates Raft's errors, because a client decides by the text whether

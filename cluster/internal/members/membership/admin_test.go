@@ -368,3 +368,17 @@ func TestNewNodeThatKeepsAskingReplacesNobody(t *testing.T) {
 		testenv.Must(t, n.Admin(t.Context(), join("n4")))
 	})
 }
+
+func TestNodeThatAsksGetsATypedFailure(t *testing.T) {
+	n := changed(t)
+	body := []byte(`{"op": "transfer-leader", "wants_failure": true}`)
+	if resp, err := n.HandleAdmin(transport.Identity{}, body); len(resp) > 0 || err != nil {
+		t.Errorf("a success is answered with %q, %v", resp, err)
+	}
+	n = changed(t)
+	n.transferErr = raft.ErrLeadershipTransferInProgress
+	const want = `{"text":"leadership is being handed over","answer":2,"unknown":false}`
+	if resp, err := n.HandleAdmin(transport.Identity{}, body); string(resp) != want || err != nil {
+		t.Errorf("a refusal is answered with %q, %v", resp, err)
+	}
+}

@@ -46,6 +46,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/contract/serverid"
+	"github.com/redoubtdb/redoubt/internal/leadership"
 	"github.com/redoubtdb/redoubt/transport"
 )
 
@@ -197,7 +198,7 @@ func (m *Manager) Lock(ctx context.Context) error {
 	case m.lock <- struct{}{}:
 		return nil
 	case <-ctx.Done():
-		return fmt.Errorf("another membership operation is in progress: %w", ctx.Err())
+		return leadership.Later.Mark(fmt.Errorf("another membership operation is in progress: %w", ctx.Err()))
 	case <-m.cfg.Life.Closing():
 		return command.ErrClosed
 	}

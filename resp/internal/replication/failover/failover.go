@@ -199,10 +199,13 @@ func (c *Coordinator) Acquire(ctx context.Context) error {
 	}
 }
 
+var errHandoverTimeout = leadership.UnknownAsWorded(
+	errors.New("the transfer did not end within handover-timeout-ms, and may still succeed"))
+
 // explain adds to the error of a transfer what this node knows about its cause.
 func (c *Coordinator) explain(err error) error {
 	if errors.Is(err, leadership.ErrUnknown) && errors.Is(err, context.DeadlineExceeded) {
-		err = leadership.Unknown(errors.New("the transfer did not end within handover-timeout-ms, and may still succeed"))
+		err = errHandoverTimeout
 	}
 	return c.Roles.WrapCause(err)
 }
