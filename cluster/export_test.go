@@ -58,6 +58,9 @@ func (n *Node) ContactAge(asker string) (time.Duration, error) {
 // ConfigurationIndex returns the index of the newest configuration entry.
 func ConfigurationIndex(n *Node) uint64 { return n.logs.ConfigurationIndex() }
 
+// HandOverAsParked transfers leadership as a parked node does.
+func (n *Node) HandOverAsParked(id string) { n.transfers.HandOver(id) }
+
 // BelieveLeaderGone makes the failure detector consider the leader dead.
 func (n *Node) BelieveLeaderGone() { n.voter.AssumeLeaderGone() }
 

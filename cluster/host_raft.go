@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/redoubtdb/redoubt/cluster/internal/api"
+	"github.com/redoubtdb/redoubt/cluster/internal/consensus/election"
 	"github.com/redoubtdb/redoubt/cluster/internal/consensus/outbound"
 	"github.com/redoubtdb/redoubt/cluster/internal/disk/compaction"
 	"github.com/redoubtdb/redoubt/cluster/internal/members/admission"
@@ -111,6 +112,10 @@ func (h raftHost) PrepareVote(voter raft.ServerID, req *raft.RequestVoteRequest)
 		return nil, err
 	}
 	return h.voter.PrepareRequest(req)
+}
+
+func (h raftHost) PrepareTransfer(req *raft.TimeoutNowRequest) *raft.TimeoutNowRequest {
+	return election.NameTerm(req, h.Transfers().SentIn())
 }
 
 func (h raftHost) SendSnapshot(to raft.ServerID, send func() error) error {

@@ -2,14 +2,19 @@ package cluster_test
 
 import (
 	"errors"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/hashicorp/raft"
+
 	"github.com/redoubtdb/redoubt/cluster"
+	"github.com/redoubtdb/redoubt/cluster/internal/consensus/outbound"
 	"github.com/redoubtdb/redoubt/cluster/simtest"
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
+	"github.com/redoubtdb/redoubt/transport"
 )
 
 // A lease is void as soon as Raft's term changes, even before the node has stepped down.
@@ -88,6 +93,39 @@ func TestLeaseEndsWithTheVoters(t *testing.T) {
 		s.OutgrowLease()
 		if s.WaitLeader() == old {
 			t.Error("no other leader was elected")
+		}
+	})
+}
+
+// A TimeoutNow of an earlier term does not override the promises that its sender has got since.
+func TestLateTimeoutNowBreaksNoLease(t *testing.T) {
+	wan := func(_ string, c *cluster.Config) { c.Profile = cluster.ProfileWAN }
+	runCluster(t, 3, simtest.Options{Tune: wan}, func(t testing.TB, s *simtest.Sim) {
+		old := s.WaitLeader()
+		at := slices.IndexFunc(simtest.MemberFaults, func(f simtest.Fault) bool { return f.Name == "late TimeoutNow" })
+		simtest.MemberFaults[at].Run(s)
+		if s.WaitLeader() == old {
+			t.Error("no other leader was elected")
+		}
+	})
+}
+
+// timeoutNowLoser loses each TimeoutNow, which its sender cannot tell from a delay.
+type timeoutNowLoser struct{ outbound.Base }
+
+func (timeoutNowLoser) TimeoutNow(raft.ServerID, raft.ServerAddress, *raft.TimeoutNowRequest, *raft.TimeoutNowResponse) error {
+	return transport.ErrTimeout
+}
+
+func TestNoLeaseAfterTheHandOverOfAParkedLeader(t *testing.T) {
+	tune := func(_ string, c *cluster.Config) { c.Transport = timeoutNowLoser{c.Transport.(outbound.Base)} }
+	runCluster(t, 3, simtest.Options{Tune: tune}, func(t testing.TB, s *simtest.Sim) {
+		n := s.WaitLeader().Node()
+		s.WaitFor("a lease", time.Second, func() bool { return n.ConfirmLease() == nil && n.LeaseHolds() })
+		n.HandOverAsParked(follower(s).ID)
+		testenv.Must(t, n.ConfirmLease())
+		if n.LeaseHolds() {
+			t.Error("the lease holds, although a TimeoutNow may be on its way")
 		}
 	})
 }

@@ -82,7 +82,7 @@ func (n *Node) ConfirmLease() error {
 		return command.ErrNotLeader
 	}
 	index := n.commitIndex()
-	if !n.readIndex.LeaseHolds(l.id()) {
+	if !n.hasLease(l) {
 		return n.ConfirmRead()
 	}
 	return n.awaitApplied(l, index)
@@ -95,5 +95,11 @@ func (n *Node) LeaseHolds() bool {
 		return false
 	}
 	index := n.commitIndex()
-	return n.readIndex.LeaseHolds(l.id()) && n.applier.index() >= index
+	return n.hasLease(l) && n.applier.index() >= index
+}
+
+// hasLease asks the transfers too. A parked leader sends its TimeoutNow without suspending the lease, possibly before
+// it serves, and may then resume in the same term.
+func (n *Node) hasLease(l *leaderTerm) bool {
+	return n.Transfers().MayLease(l.term) && n.readIndex.LeaseHolds(l.id())
 }

@@ -131,5 +131,8 @@ func TestTransferToTheLoserOfAnElection(t *testing.T) {
 
 func transferByRaft(from, to *simtest.Member) error {
 	id, addr := cmp.Or(to.Self().ServerID, to.ID), to.Self().RaftAddr
+	machine := from.Node().Transfers()
+	machine.Send(context.Background(), from.Node().Raft().CurrentTerm()) // This gives the TimeoutNow its term.
+	machine.End()
 	return from.Node().Raft().LeadershipTransferToServer(raft.ServerID(id), raft.ServerAddress(addr)).Error()
 }

@@ -34,7 +34,7 @@ var (
 	MemberFaults = []Fault{
 		{"join", joinFault}, {"remove and rejoin", rejoinFault}, {"demote", demoteFault}, {"move", moveFault},
 		{"roll", rollFault}, {"replace", replaceFault}, {"swap addresses", swapFault}, {"clone", cloneFault},
-		{"outgrow a lease", (*Sim).OutgrowLease},
+		{"outgrow a lease", (*Sim).OutgrowLease}, {"late TimeoutNow", lateTimeoutNowFault},
 		{"old copy", oldCopyFault},
 	}
 	// SteadyFaults keep the leader up and connected, so they must not cause a leader change. See RequireStableLeader.

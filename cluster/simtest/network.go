@@ -257,6 +257,8 @@ type endpoint struct {
 	depth      atomic.Int64 // of its pipelines; 0 means unlimited
 	released   atomic.Bool  // its raft is shutting down
 
+	lastTimeoutNow atomic.Pointer[raft.TimeoutNowRequest] // the last one that it has sent
+
 	connections map[*endpoint]chan struct{} // guarded by net.mu; see connection
 
 	consumer    chan raft.RPC

@@ -84,6 +84,7 @@ func (t raftTransport) RequestPreVote(id raft.ServerID, target raft.ServerAddres
 }
 
 func (t raftTransport) TimeoutNow(id raft.ServerID, target raft.ServerAddress, args *raft.TimeoutNowRequest, resp *raft.TimeoutNowResponse) error {
+	t.e.lastTimeoutNow.Store(new(*args))
 	return call(t.e, id, target, args, nil, resp)
 }
 

@@ -16,6 +16,7 @@ package leadership
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 )
 
 // Owner is a node that has both halves.
@@ -47,8 +48,9 @@ const (
 type Machine struct {
 	mu       sync.Mutex
 	state    state
-	sentIn   uint64    // the term of the last Send
 	failover *failover // nil unless one is registered
+
+	sentIn atomic.Uint64 // the term of the last Send; every lease read looks at it
 }
 
 type failover struct {
@@ -78,7 +80,7 @@ func (m *Machine) Send(ctx context.Context, term uint64) (allowed bool) {
 		return false
 	}
 	m.state = sent
-	m.sentIn = term
+	m.sentIn.Store(term)
 	if m.failover != nil {
 		m.failover.tooLate = true
 	}
@@ -102,11 +104,10 @@ func (m *Machine) Busy() bool {
 }
 
 // MayLease is false for the rest of a term with a Send, because a delayed TimeoutNow overrides the voters' promises.
-func (m *Machine) MayLease(term uint64) bool {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return m.sentIn != term
-}
+func (m *Machine) MayLease(term uint64) bool { return term > m.sentIn.Load() }
+
+// SentIn returns the term that a TimeoutNow must name, because the node never has a lease in that term again.
+func (m *Machine) SentIn() uint64 { return m.sentIn.Load() }
 
 // Phase describes the transfer, or else the FAILOVER.
 func (m *Machine) Phase() Phase {

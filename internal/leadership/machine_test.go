@@ -18,7 +18,7 @@ func TestOneTransferAtATime(t *testing.T) {
 			t.Errorf("the end does not tell that sends is %t", sends)
 		}
 	}
-	if m.MayLease(7) || !m.MayLease(8) {
+	if m.MayLease(7) || !m.MayLease(8) || m.SentIn() != 7 {
 		t.Error("leases must be off for exactly the term of the TimeoutNow")
 	}
 }

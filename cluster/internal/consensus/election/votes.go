@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"encoding/binary"
 	"errors"
+	"strconv"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -59,14 +61,35 @@ func (v *Voter) GivePromise(req []byte) (short time.Duration) {
 	return max(asked-most, 0)
 }
 
-var errNotFromLeader = errors.New("the leadership transfer was not requested by this node's leader")
+var (
+	errNotFromLeader = errors.New("the leadership transfer was not requested by this node's leader")
+	errOtherTerm     = errors.New("the leadership transfer was requested in another term")
+)
 
-// CheckTransfer only accepts a TimeoutNow from the current leader. Raft checks neither sender nor term, so a delayed
-// one from a deposed leader could break the current leader's lease.
+// transferTermPrefix begins the address field of a TimeoutNow that names its term. Raft's message has no field for a
+// term, and no release reads its address. The space keeps the prefix from being the beginning of an address.
+const transferTermPrefix = "term "
+
+// NameTerm returns a TimeoutNow that is valid only in a term, in which the sender must have given up its lease.
+func NameTerm(args *raft.TimeoutNowRequest, term uint64) *raft.TimeoutNowRequest {
+	req := *args
+	req.Addr = strconv.AppendUint([]byte(transferTermPrefix), term, 10)
+	return &req
+}
+
+// CheckTransfer only accepts a TimeoutNow that the current leader has sent in the current term. The votes that follow
+// wait for no promise, which is safe only because the sender has given up its lease for that term. Raft checks neither
+// sender nor term. So a delayed message could break the lease of a later term, which the same node may lead again.
+//
+// A leader up to release 1.1.0 names no term, and has to be believed.
 func (v *Voter) CheckTransfer(req *raft.TimeoutNowRequest) error {
 	l := v.cfg.Raft.Leadership()
 	if l.ID == "" || serverid.Name(req.ID) != string(l.ID) {
 		return errNotFromLeader
+	}
+	term, named := strings.CutPrefix(string(req.Addr), transferTermPrefix)
+	if named && term != strconv.FormatUint(l.Term, 10) {
+		return errOtherTerm
 	}
 	v.transferTerm.Store(l.Term + 1)
 	return nil

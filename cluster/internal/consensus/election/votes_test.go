@@ -139,3 +139,14 @@ func TestOnlyATransferOverridesTheCandidatesPromise(t *testing.T) {
 		}
 	})
 }
+
+func TestTransferCountsOnlyInItsOwnTerm(t *testing.T) {
+	n := newNode(t)
+	unnamed := &raft.TimeoutNowRequest{RPCHeader: from("n3")} // as from a leader up to 1.1.0
+	testenv.Must(t, n.CheckTransfer(unnamed))
+	for _, term := range []uint64{n.Term - 1, n.Term, n.Term + 1} {
+		if err := n.CheckTransfer(NameTerm(unnamed, term)); (err == nil) != (term == n.Term) {
+			t.Errorf("a TimeoutNow of term %d in term %d: %v", term, n.Term, err)
+		}
+	}
+}

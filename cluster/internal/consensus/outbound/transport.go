@@ -41,6 +41,8 @@ type Host interface {
 	CheckPreVote(voter raft.ServerID, req *raft.RequestPreVoteRequest) error
 	// PrepareVote returns the request to send in place of Raft's. It may block.
 	PrepareVote(voter raft.ServerID, req *raft.RequestVoteRequest) (*raft.RequestVoteRequest, error)
+	// PrepareTransfer returns the request to send in place of Raft's.
+	PrepareTransfer(req *raft.TimeoutNowRequest) *raft.TimeoutNowRequest
 	// SendSnapshot calls send, unless the member could not hold the snapshot.
 	SendSnapshot(to raft.ServerID, send func() error) error
 	// LacksRoom reports whether a member is known to lack the memory or the disk space for the newest snapshot.
@@ -139,9 +141,10 @@ var errTransferTimeout = errors.New("the target of the leadership transfer did n
 func (t *Transport) TimeoutNow(
 	id raft.ServerID, target raft.ServerAddress, args *raft.TimeoutNowRequest, resp *raft.TimeoutNowResponse,
 ) error {
+	req := t.host.PrepareTransfer(args)
 	var answer raft.TimeoutNowResponse
 	done := make(chan error, 1)
-	t.cfg.Life.Go(func() { done <- t.Base.TimeoutNow(id, target, args, &answer) })
+	t.cfg.Life.Go(func() { done <- t.Base.TimeoutNow(id, target, req, &answer) })
 	limit := time.NewTimer(t.cfg.Profile.Suspicion)
 	defer limit.Stop()
 	select {

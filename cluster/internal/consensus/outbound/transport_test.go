@@ -83,6 +83,8 @@ type leader struct {
 	snapshot uint64
 }
 
+func (*leader) PrepareTransfer(req *raft.TimeoutNowRequest) *raft.TimeoutNowRequest { return req }
+
 func (l *leader) Leads(uint64) bool                   { return !l.deposed }
 func (l *leader) IdleSleep() time.Duration            { return time.Second }
 func (l *leader) LacksRoom(raft.ServerID, int64) bool { return time.Now().Before(l.roomAt) }

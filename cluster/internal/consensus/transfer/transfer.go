@@ -6,6 +6,7 @@
 package transfer
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -212,7 +213,8 @@ func (c *Coordinator) send(ctx context.Context, term api.Term, target raft.Serve
 	if err := c.awaitTarget(ctx, target); err != nil {
 		return err
 	}
-	if c.host.Term() != term || !c.Machine.Send(ctx, term.Number) {
+	number := cmp.Or(term.Number, c.cfg.Raft.CurrentTerm()) // A parked leader may not have begun to serve its term.
+	if c.host.Term() != term || !c.Machine.Send(ctx, number) {
 		return noTargetError{"node " + string(target.ID) + " was not asked"}
 	}
 	c.cfg.Logger.Info("transferring leadership", "to", target.ID)
