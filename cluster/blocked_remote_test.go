@@ -97,7 +97,8 @@ func TestDisconnectedWaiterIsNotServed(t *testing.T) {
 	})
 }
 
-// A removed node receives no more entries, so it fails its blocked calls as unknown.
+// A removed node receives no more entries. This one has stopped taking them before the leader could end its waits, so
+// it fails its blocked calls as unknown.
 //
 //test:race
 func TestWaitersOfARemovedNode(t *testing.T) {
@@ -105,6 +106,7 @@ func TestWaitersOfARemovedNode(t *testing.T) {
 		l := s.WaitLeader()
 		f := restOf(s, l)[0]
 		w := forwardedWaiter(s, l, f)
+		f.Node().StopTakingEntries()
 		testenv.Must(t, l.Node().Admin(context.Background(), cluster.AdminRequest{Op: cluster.OpRemove, Node: f.ID}))
 		wantWrite(s, w, command.Unknown)
 		s.WaitFor("the end of the wait", 2*time.Second, func() bool { return l.Node().Machine().BlockedCount() == 0 })

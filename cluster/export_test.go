@@ -61,6 +61,9 @@ func ConfigurationIndex(n *Node) uint64 { return n.logs.ConfigurationIndex() }
 // HandOverAsParked transfers leadership as a parked node does.
 func (n *Node) HandOverAsParked(id string) { n.transfers.HandOver(id) }
 
+// StopTakingEntries keeps all further messages from Raft, while calls go on.
+func (n *Node) StopTakingEntries() { n.filter.Break() }
+
 // BelieveLeaderGone makes the failure detector consider the leader dead.
 func (n *Node) BelieveLeaderGone() { n.voter.AssumeLeaderGone() }
 

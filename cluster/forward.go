@@ -82,6 +82,10 @@ func (n *Node) forward(entry *inflightEntry, units []byte) {
 			pr.dissolve(entry, command.ErrNotLeader)
 			return
 		}
+		if n.Removed() { // Each earlier attempt was refused, or is void.
+			pr.abort(entry.serial, command.Refused, errRemoved)
+			return
+		}
 		result := n.forwardOnce(entry, units)
 		refused := result.Outcome == command.Refused
 		switch {
@@ -107,7 +111,7 @@ func (n *Node) forward(entry *inflightEntry, units []byte) {
 }
 
 // awaitVoid waits for the fate of an entry that a leader may have logged. It returns true if a later term has begun
-// without the entry, and false if the entry was applied here or has timed out.
+// without the entry, and false if the entry was applied here or has ended as unknown.
 func (pr *proposer) awaitVoid(entry *inflightEntry, reported command.Outcome) bool {
 	pr.mu.Lock()
 	entry.committed = reported == command.Applied
@@ -117,7 +121,14 @@ func (pr *proposer) awaitVoid(entry *inflightEntry, reported command.Outcome) bo
 		return true
 	case <-entry.forward.claimed:
 		return false
+	case <-pr.n.members.Removal():
 	}
+	var why error = errRemoved
+	if reported == command.Applied {
+		why = errRemovedBeforeReply
+	}
+	pr.abort(entry.serial, command.Unknown, why)
+	return false
 }
 
 var errNotApplying = fmt.Errorf("%w: this node is behind the log", command.ErrNotStarted)
@@ -182,24 +193,30 @@ func (n *Node) handleForward(from transport.Identity, body []byte) ([]byte, erro
 	}
 	n.awaitCommittedRoom()
 	var refusal *forward.Result
-	if !n.proposer.dedup.Deliver(from.NodeID, req, func() { refusal = n.queueForwarded(p) }) {
+	if !n.proposer.inbox.Dedup.Deliver(from.NodeID, req, func() { refusal = n.queueForwarded(from.NodeID, p) }) {
 		return forward.Result{Outcome: command.Unknown, Err: forward.ErrDuplicate}.Encode(), nil
 	}
 	if refusal != nil {
 		return refusal.Encode(), nil
 	}
 	result := awaitResult(p)
+	n.proposer.inbox.Gate.Leave(from.NodeID)
 	n.notifyCommit(from.NodeID) // its clients wait until it has applied the entry
 	return result.Encode(), nil
 }
 
-// queueForwarded proposes a follower's batch, or returns the refusal of one that must not be logged.
-func (n *Node) queueForwarded(p *command.Proposal) *forward.Result {
+// queueForwarded proposes a follower's batch, or returns the refusal of one that must not be logged. A batch that is
+// proposed has entered the gate.
+func (n *Node) queueForwarded(follower string, p *command.Proposal) *forward.Result {
 	if l := n.serving.Load(); l == nil || l.term != p.Sender.Term {
 		return new(forward.Refuse(command.ErrNotLeader, true))
 	}
 	if n.machine.Level() < fsm.LevelFirst {
 		return new(forward.Refuse(fsm.ErrLevel, false))
+	}
+	// A node that is removed, or is about to be, would never get the entry, and so could not reply to its clients.
+	if _, member := n.view.Server(follower); !member || !n.proposer.inbox.Gate.Enter(follower) {
+		return new(forward.Refuse(command.ErrNotLeader, true))
 	}
 	n.Propose(p)
 	return nil

@@ -35,7 +35,7 @@ func (h dataHost) MeanEntryBytes() uint64       { return h.logs.MeanEntryBytes()
 
 func (h dataHost) RespAddr() string             { return h.Self().RespAddr }
 func (h dataHost) AwaitDisk(bytes int) error    { return h.disk.AwaitCredit(bytes) }
-func (h dataHost) NodeOf(origin uint64) string  { return h.proposer.dedup.NodeOf(origin) }
+func (h dataHost) NodeOf(origin uint64) string  { return h.proposer.inbox.Dedup.NodeOf(origin) }
 func (h dataHost) IsBlocked(waiter uint64) bool { return h.machine.IsBlocked(waiter) }
 func (h dataHost) StoppedApplying() bool        { return h.stoppedApplying() }
 func (h dataHost) NotifyCommit()                { h.replication.Hurry(); h.notifyCommit("") }

@@ -287,15 +287,6 @@ func (h raftHost) TuneReplication(servers []raft.Server) {
 	h.replication.SetVoters(voters, api.CountVoters(servers)/2)
 }
 
-var errRemoved = errors.New("this node was removed from its cluster")
-
-func (h raftHost) OnRemoved() {
-	h.life.Go(func() {
-		_ = h.stopRaft().Error()
-		h.blocked.FailAll(errRemoved) // no further entry will arrive to unblock them
-	})
-}
-
 // For package health.
 
 func (h raftHost) Sharded() bool                       { return h.machine.Slots() != nil }

@@ -52,7 +52,7 @@ type proposer struct {
 	closed          error // set once the node closes or fails
 
 	refusal atomic.Pointer[diskspace.Refusal] // nil while the disk has room; written under mu
-	dedup   forward.Dedup                     // the requests of followers
+	inbox   forward.Inbox                     // the requests of followers
 
 	audience audience.Poll // belongs to run
 	strain   pacer.Strain  // of the entries in flight

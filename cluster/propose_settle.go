@@ -14,7 +14,7 @@ import (
 
 // A node that lives learns from its log what became of each entry that it sent, as a leader or through one: it applies
 // the entry, or it applies the start of a later term first, after which the entry can no longer take effect. Only the
-// write timeout and a snapshot leave the outcome unknown (docs/adr/0032).
+// write timeout, a snapshot and its own removal leave the outcome unknown (docs/adr/0032).
 
 // settleLost keeps an entry that Raft has given up with its leadership in flight until the log decides it.
 func (pr *proposer) settleLost(serial uint64) {
@@ -54,10 +54,15 @@ func (pr *proposer) termBegan(term uint64) {
 
 // stateReplaced completes the entries that have been sent as unknown, because the installed snapshot may include them.
 func (pr *proposer) stateReplaced(err error) {
+	pr.abortUnknown(err, func(entry *inflightEntry) bool { return entry.forward == nil || entry.forward.term != 0 })
+}
+
+// abortUnknown completes as unknown the entries in flight for which isLost returns true. isLost runs under pr.mu.
+func (pr *proposer) abortUnknown(err error, isLost func(*inflightEntry) bool) {
 	pr.mu.Lock()
 	var lost []uint64
 	for serial, entry := range pr.inflight {
-		if entry.forward == nil || entry.forward.term != 0 {
+		if isLost(entry) {
 			lost = append(lost, serial)
 		}
 	}

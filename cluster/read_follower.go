@@ -15,6 +15,9 @@ func (n *Node) ConfirmFollowerRead(ctx context.Context) error {
 	if n.Leading() {
 		return n.ConfirmRead()
 	}
+	if n.Removed() {
+		return errRemoved
+	}
 	index, err := n.requestReadIndex(ctx)
 	if err != nil {
 		return err
@@ -67,6 +70,8 @@ func (n *Node) WaitApplied(ctx context.Context, index uint64) error {
 		return nil
 	case <-ctx.Done():
 		return command.ErrReadTimeout
+	case <-n.members.Removal():
+		return errRemoved
 	case <-n.life.Closing():
 		return command.ErrClosed
 	}

@@ -252,6 +252,7 @@ func (s *Server) Serve() {
 	if s.cfg.HasStandalonePort() {
 		s.life.wg.Go(func() { s.roles.DismissWhenCutOff(s.ctx, s.closeClients) })
 	}
+	s.life.wg.Go(func() { s.roles.DismissBlockedWhenRemoved(s.ctx, s.closeClients) })
 	s.life.wg.Go(func() { s.sentinels.PublishEvents(s.ctx) })
 	s.life.wg.Go(func() { s.sentinels.Announce(s.ctx) })
 }

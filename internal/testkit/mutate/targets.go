@@ -53,6 +53,7 @@ const compactionDecisions = "applied.go compactor.go rewrite.go"
 
 // transferDecisions leaves out the wording of failures, the survey before a choice, and the grace period for clients.
 const transferDecisions = `stuck.go target.go Coordinator.obstacle position.shortfall
+	Coordinator.lastingObstacle Coordinator.passingObstacle
 	Coordinator.Transfer Coordinator.run Coordinator.resume Coordinator.tryTargets Coordinator.send
 	Coordinator.transferOnce Coordinator.ResignAsWitness Coordinator.HandOver`
 

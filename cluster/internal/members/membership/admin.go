@@ -269,6 +269,8 @@ func (m *Manager) remove(ctx context.Context, id string) error {
 	if id == m.cfg.Self.ID {
 		return m.transferThen(ctx, Request{Op: OpRemove, Node: id})
 	}
+	undoDismissal := m.host.Dismiss(ctx, s)
+	defer undoDismissal()
 	gone, instance := m.cfg.RPC.Target(s), cmp.Or(m.instanceOf(id), unknownInstance(id))
 	if err := m.wait(m.cfg.Changes().RemoveServer(m.serverID(s.ID), 0, m.cfg.OpTimeout())); err != nil {
 		return err

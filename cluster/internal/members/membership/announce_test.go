@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/redoubtdb/redoubt/cluster/internal/lifecycle"
 	"github.com/redoubtdb/redoubt/cluster/internal/members/addrbook"
 	"github.com/redoubtdb/redoubt/cluster/internal/members/clones"
 	"github.com/redoubtdb/redoubt/fsm"
@@ -130,6 +131,9 @@ func TestHowANodeLearnsOfItsRemoval(t *testing.T) {
 				time.Sleep(joinTimeout/2 - time.Second)
 			}
 			n.cfg.Life.Wait()
+			if lifecycle.IsClosed(n.Removal()) != n.Removed() {
+				t.Errorf("%s: the channel of the removal disagrees", name)
+			}
 			if got != c.after || n.removals > 1 || n.failure != nil {
 				t.Errorf("%s: after %v, told %d times, failed with %v", name, got, n.removals, n.failure)
 			}

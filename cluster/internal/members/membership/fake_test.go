@@ -101,6 +101,8 @@ func (n *node) CheckMember(_, _ fsm.Member) error  { return n.recordErr }
 func (n *node) CheckCapacity(fsm.Member) error     { return n.capacityErr }
 func (n *node) IsOriginal(transport.Identity) bool { return !n.copies }
 
+func (*node) Dismiss(context.Context, raft.Server) func() { return func() {} }
+
 var errStep = errors.New("the step has failed")
 
 // step notes a step, and takes it unless it is to fail.

@@ -65,6 +65,9 @@ type Host interface {
 	TuneReplication(servers []raft.Server)
 	// IsAhead asks a node whether it has every entry that this one knows to be committed. It blocks.
 	IsAhead(to transport.Target) bool
+	// Dismiss must precede the removal of another member. It waits briefly for that member's writes to end, and
+	// refuses further ones until undo is called.
+	Dismiss(ctx context.Context, member raft.Server) (undo func())
 	// OnRemoved is called once, when the node learns of its removal. It must not block.
 	OnRemoved()
 	// Fail stops the node.
@@ -151,12 +154,14 @@ type Manager struct {
 	hints  chan string                // addresses from AnnounceTo, for the reconciler
 	// removed is set once this node knows that it was removed. removalHint is set by an unverified report of that.
 	removed, removalHint atomic.Bool
+	removal              chan struct{} // see Removal
 }
 
 // New returns a manager. Its owner registers the Handle methods with the transport, and calls Run.
 func New(cfg Config, host Host) *Manager {
 	m := &Manager{cfg: cfg, host: host, lock: make(chan struct{}, 1), hints: make(chan string, hintsMax)}
 	m.claims = make(map[string]claim)
+	m.removal = make(chan struct{})
 	m.self.Store(&cfg.Self)
 	return m
 }

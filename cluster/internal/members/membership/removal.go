@@ -29,11 +29,15 @@ func (m *Manager) HandleRemoved(transport.Identity, []byte) ([]byte, error) {
 	return nil, nil
 }
 
+// Removal returns a channel that is closed once the node has learned of its removal.
+func (m *Manager) Removal() <-chan struct{} { return m.removal }
+
 // becomeRemoved has the host shut Raft down. The process stays up to report the removal to clients.
 func (m *Manager) becomeRemoved() {
 	if m.removed.Swap(true) {
 		return
 	}
 	m.cfg.Logger.Info("a leader has confirmed that this node is no member") // The node's owner knows what follows.
+	close(m.removal)
 	m.host.OnRemoved()
 }

@@ -4,6 +4,8 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/redoubtdb/redoubt/cluster/internal/api"
@@ -94,6 +96,38 @@ func (b *Calls) watch(term api.Term, origin uint64) {
 	for waiter := range left {
 		b.enqueueLocked(waiter, command.UnblockGone)
 	}
+}
+
+// UnblockNode ends the waits of another node's clients without an element, and waits until that is applied here or ctx
+// has ended. Only the leader may call it.
+func (b *Calls) UnblockNode(ctx context.Context, id string) {
+	b.mu.Lock()
+	origins := slices.Collect(maps.Keys(b.remote))
+	b.mu.Unlock()
+	origins = slices.DeleteFunc(origins, func(origin uint64) bool { return b.cfg.Host.NodeOf(origin) != id })
+	if len(origins) == 0 {
+		return
+	}
+	b.mu.Lock()
+	for origin, r := range b.remote {
+		if slices.Contains(origins, origin) {
+			for waiter := range r.waiters {
+				b.enqueueLocked(waiter, command.UnblockGone)
+			}
+		}
+	}
+	b.mu.Unlock()
+	for b.hasWaitersOf(origins) && b.cfg.Group.Sleep(ctx, forward.Retry) {
+	}
+}
+
+func (b *Calls) hasWaitersOf(origins []uint64) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return slices.ContainsFunc(origins, func(origin uint64) bool {
+		r := b.remote[origin]
+		return r != nil && len(r.waiters) > 0
+	})
 }
 
 // isPresent polls a process once. It returns false if the process is gone or the term has ended.

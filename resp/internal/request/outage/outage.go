@@ -50,6 +50,8 @@ type Conn interface {
 	Submit(p *command.Proposal)
 	HungUp() bool
 	Closing() bool
+	// Removed reports that the node has left its cluster, so that no wait helps. Any goroutine may call it.
+	Removed() bool
 	// Buffered reports that input has been read and not executed. HasInput also asks the kernel.
 	Buffered() bool
 	HasInput() bool
@@ -124,7 +126,7 @@ func (c *Client) Await(writes bool, try func(deadline time.Time) error) error {
 		if c.gaveUp(waited) { // The writes behind this command must not run either.
 			return errHungUp
 		}
-		if err == nil || c.pipeline.spent || waited+pause >= timeout || !tick.Sleep(c.ctx, pause) {
+		if err == nil || c.pipeline.spent || c.conn.Removed() || waited+pause >= timeout || !tick.Sleep(c.ctx, pause) {
 			return err
 		}
 	}
@@ -215,12 +217,12 @@ func (c *Client) Answering() (keepBytes int, last bool) {
 }
 
 // Starved must be called when a blocking write has been refused until its end. It reports whether the client should
-// try another node, because that has been going on for long.
+// try another node, because that has been going on for long, or will go on for good.
 func (c *Client) Starved() bool {
 	if c.starvedSince.IsZero() {
 		c.starvedSince = c.retry.began
 	}
-	return time.Since(c.starvedSince) >= c.BlockedTimeout()
+	return c.conn.Removed() || time.Since(c.starvedSince) >= c.BlockedTimeout()
 }
 
 // BlockedTimeout returns how long a blocking write waits for the cluster.

@@ -23,7 +23,7 @@ type fakeConn struct {
 	then                command.Outcome
 	hangsUpAfter        time.Duration // 0 for never
 	buffered, arrived   bool
-	closing             bool
+	closing, removed    bool
 	replyBytes, submits int
 
 	mu sync.Mutex // orders submits with the test
@@ -41,6 +41,7 @@ func (f *fakeConn) Submit(p *command.Proposal) {
 }
 
 func (f *fakeConn) HungUp() bool    { return f.hangsUpAfter > 0 && time.Since(f.began) >= f.hangsUpAfter }
+func (f *fakeConn) Removed() bool   { return f.removed }
 func (f *fakeConn) Closing() bool   { return f.closing }
 func (f *fakeConn) Buffered() bool  { return f.buffered }
 func (f *fakeConn) HasInput() bool  { return f.buffered || f.arrived }
@@ -76,6 +77,7 @@ func TestOnlyWhatWasRefusedIsRepeated(t *testing.T) {
 		"an election":          {&fakeConn{refusesFor: time.Second, then: command.Applied}, false, command.Applied, time.Second},
 		"a full leader":        {&fakeConn{refusesFor: time.Second, refusal: command.ErrDiskFull, then: command.Applied}, false, command.Applied, time.Second},
 		"an unknown outcome":   {&fakeConn{then: command.Unknown}, false, command.Unknown, 0},
+		"a removed node":       {&fakeConn{refusesFor: long, removed: true}, false, command.Refused, 0},
 		"an outage":            {&fakeConn{refusesFor: long}, false, command.Refused, timeout * 7 / 8},
 		"a rejection":          {&fakeConn{refusesFor: long, refusal: command.Rejection("ERR no")}, false, command.Refused, 0},
 		"a large write":        {&fakeConn{refusesFor: long, refusal: command.ErrTooLarge}, false, command.Refused, 0},
@@ -170,6 +172,7 @@ func TestReadsWait(t *testing.T) {
 	}{
 		"an election":           {&fakeConn{refusesFor: 2 * timeout}, false, false, 2 * timeout},
 		"an outage":             {&fakeConn{refusesFor: time.Hour}, false, true, ReadTimeoutMin},
+		"a removed node":        {&fakeConn{refusesFor: time.Hour, removed: true}, false, true, 0},
 		"behind a write":        {&fakeConn{refusesFor: 2 * timeout}, true, true, timeout},
 		"the client has resent": {&fakeConn{refusesFor: time.Second, hangsUpAfter: time.Second}, false, true, time.Second},
 	} {

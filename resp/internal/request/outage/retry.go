@@ -124,6 +124,9 @@ func (r *retry) tryAgain() {
 
 // over reports whether the time for attempts is over.
 func (r *retry) over(waited time.Duration) bool {
+	if r.client.conn.Removed() {
+		return true
+	}
 	if r.p.MayBlock {
 		return waited >= r.timeout || r.p.Unblock.Load() != 0 || r.client.conn.Closing()
 	}
