@@ -78,7 +78,7 @@ func TestReplicaOf(t *testing.T) {
 		{"joining", joining, "127.0.0.1 1", "OK", "join 127.0.0.1:1"},
 		{"joining", joining, "127.0.0.1 2", "-ERR could not join the cluster of 127.0.0.1:2: that is this node itself; name a member of the cluster", ""},
 		{"removed", removed, "127.0.0.1 1", "-ERR this node was removed from its cluster; empty its data directory and start it again before it joins one; " +
-			"give it join and no bootstrap, so that it does not begin a second cluster", ""},
+			"give it a join that names a member, and no bootstrap or bootstrap-expect, so that it does not begin a second cluster", ""},
 	} {
 		for _, name := range []string{"REPLICAOF", "SLAVEOF"} {
 			f := c.f()

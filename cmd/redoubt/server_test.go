@@ -139,6 +139,7 @@ func TestServerIgnoresBootstrapAndJoinOnceItHasState(t *testing.T) {
 	n.stop()
 	n.start(t, "--bootstrap")
 	n.awaitCluster("n1 leads as before", anyStatus)
+	n.expect("OK", "SET", "k", "v") // A directory without a write would count as empty.
 	n.stop()
 	n.start(t, "--join", testport.Addr(t))
 	again := n.awaitCluster("n1 leads again", named)

@@ -46,15 +46,23 @@ func (m *Member) Check(host Host, book *cluster.AddressBook) (oldCopy bool, err 
 		m.RecordFailure(err)
 		return false, err
 	}
-	if f.Directory.Contents != life.Empty && f.Settings.Bootstrap {
-		m.log.Info("this node has state: bootstrap is ignored")
-	}
+	m.logIgnoredSettings()
 	f.Directory.MetSuccessor = f.Successor()
 	f.Others = life.Others{}
 	f.Raft.Held = life.StartsHeld(f)
 	f.Raft.AwaitsOthers = life.StartsAwaitingOthers(f)
 	m.publish()
 	return f.Settings.OldCopy || v.Action == life.StartAsOldCopy, nil
+}
+
+func (m *Member) logIgnoredSettings() {
+	f := &m.facts
+	if f.Directory.Contents != life.Empty && f.Settings.Bootstrap {
+		m.log.Info("this node has state: bootstrap is ignored")
+	}
+	if f.Directory.Contents == life.Used && f.Settings.HasAddrs {
+		m.log.Info("this node has state, so it does not join again; the join addresses are used only to find its cluster")
+	}
 }
 
 func (m *Member) observeStart() {

@@ -169,11 +169,18 @@ var emptyRules = []rule{{
 }, {
 	has: "the same", hears: "no call", does: "begins a cluster, at the level of the oldest founder (ADR 31)",
 	when: func(f *Facts) bool { return f.Raft.Members == 0 },
-	why:  func(f *Facts) string { return "it begins a cluster for " + strings.Join(f.Others.Founders, " ") },
+	why:  whyFounding,
 	Verdict: Verdict{
 		State: Founding, Standing: Outside, Action: Begin, Asks: true, Pause: discoveryPause, Headline: "bootstrapping a new cluster",
 	},
 }}
+
+func whyFounding(f *Facts) string {
+	if f.Settings.Bootstrap {
+		return "it has bootstrap, and has heard of no cluster"
+	}
+	return "found all nodes of the new cluster; bootstrapping it for " + strings.Join(f.Others.Founders, " ")
+}
 
 // awaitsCopy reports whether the node has nothing left to do for its join. A founder asks again until it has its
 // configuration, because the cluster that has accepted it is only moments old.
