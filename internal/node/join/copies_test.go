@@ -204,6 +204,14 @@ func TestClonesOfMembersStayAmongThemselves(t *testing.T) {
 			}
 		})
 	}
+	play(t, "without a leader", given(memberOf(3), inBook("n2", otherAddr, nil), joins(unknown)), func(s *scene) {
+		s.run(0)
+		s.cloneAt("new", joins(thirdAddr))
+		s.pass(time.Minute)
+		if v := s.Verdict(); v.State != life.Shunning {
+			s.t.Errorf("the node is %s, and no longer says why it has no leader", v.State)
+		}
+	})
 	play(t, "after an upgrade", given(memberOf(3), inBook("n2", otherAddr, nil)), func(s *scene) {
 		s.cloneAt("new", joins(thirdAddr))
 		if s.Shuns(former) {

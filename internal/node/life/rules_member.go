@@ -119,9 +119,12 @@ var memberRules = []rule{{
 	},
 	Verdict: Verdict{State: Returned, Action: ClearCopyMark, Headline: "this node has taken its place back from its clone"},
 }, {
-	// The answers are only hints, since every peer still has to authenticate at its peer port.
+	// The answers are only hints, since every peer still has to authenticate at its peer port. A node that shuns the
+	// members has no leader for that very reason, and must keep saying so.
 	has: "data, and `join`", hears: "no leader for 2 s", does: "announces itself to the members at those addresses",
-	when: func(f *Facts) bool { return f.Settings.HasAddrs && f.Raft.Leaderless >= leaderlessAfter },
+	when: func(f *Facts) bool {
+		return f.Settings.HasAddrs && f.Raft.Leaderless >= leaderlessAfter && len(f.Memory.Shunned) == 0
+	},
 	why:  whyLeaderless,
 	Verdict: Verdict{
 		State: Leaderless, Action: Announce, Asks: true, Pause: leaderlessPauseMin, PauseMax: leaderlessPauseMax,
@@ -144,7 +147,7 @@ var memberRules = []rule{{
 	does: "calls no former address of a member, so that clones stay among themselves",
 	when: func(f *Facts) bool { return len(f.Memory.Shunned) > 0 },
 	Verdict: Verdict{
-		State: Shunning, Action: CallSuccessor, Standing: Doubtful, Asks: true, Pause: leaderlessPauseMin, PauseMax: watchPause,
+		State: Shunning, Action: Announce, Standing: Doubtful, Asks: true, Pause: leaderlessPauseMin, PauseMax: watchPause,
 		Headline: "this node may be a clone, so it does not call the members at their former addresses", Level: slog.LevelWarn,
 		Why:    "it runs at a new address, and its join was edited to name no member, so it does not call the members at their former addresses",
 		Advice: "start the others at their new addresses or remove them; if the node has only moved, name a member in join and restart it",
