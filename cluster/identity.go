@@ -137,6 +137,8 @@ func (n *Node) ReviewHold() error { return n.electIfAlone() }
 
 func (d *Directory) held() bool { return d.Held != nil && d.Held() }
 
+func (d *Directory) awaitsOthers() bool { return d.held() || d.AwaitsOthers != nil && d.AwaitsOthers() }
+
 func (d *Directory) explain() (state, why string) {
 	if d.Explain == nil {
 		return "", ""

@@ -90,7 +90,7 @@ func (n *Node) newRollbackMonitor() *rollback.Monitor {
 	store, _ := c.Storage.(rollback.Store)
 	return rollback.NewMonitor(rollback.MonitorConfig{
 		ID: c.NodeID, Instance: c.Storage.Instance(), OldCopy: c.OldCopy, Profile: c.Profile, Store: store,
-		AwaitsOthers: c.Directory.AwaitsOthers, InstanceOf: n.roster.Instance, OnForkedCaller: n.noteForkedCaller,
+		AwaitsOthers: c.Directory.awaitsOthers, InstanceOf: n.roster.Instance, OnForkedCaller: n.noteForkedCaller,
 		SyncsLog: c.syncsLog, Stopping: n.stopping, Raft: n.view, Log: n.logs, RPC: n.rpc, Life: n.life, Logger: n.log,
 	}, raftHost{n})
 }

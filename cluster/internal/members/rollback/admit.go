@@ -103,8 +103,8 @@ func (g *Guard) rollCall() {
 }
 
 func (g *Guard) allVotersReported(best Log) bool {
-	if len(best.Voters) == 1 && best.votes(g.cfg.ID) { // The copy may be from before the others joined.
-		return g.cfg.AwaitsOthers == nil || !g.cfg.AwaitsOthers()
+	if best.hasOnlyVoter(g.cfg.ID) { // The copy may be from before the others joined.
+		return !g.awaitsOthers()
 	}
 	return len(best.Voters) > 0 && !slices.ContainsFunc(best.Voters, func(id string) bool {
 		// Another data directory of the voter's name cannot speak for it.

@@ -163,6 +163,29 @@ func TestWhenAnOldCopyLeadsAlone(t *testing.T) {
 	}
 }
 
+// The copy is from before b and c joined. b may lack writes that only c and the copy's later self had.
+func TestSoleVoterThatAwaitsOthersStaysUnchecked(t *testing.T) {
+	alone, awaits := Log{Term: 4, Last: ownLog.Last, Voters: []string{"a"}, Members: []string{"a"}}, true
+	startAlone := func() *Guard {
+		return startWith(func(cfg *Config) {
+			cfg.Log = alone
+			cfg.AwaitsOthers = func() bool { return awaits }
+		})
+	}
+	old, current := startAlone(), startAlone()
+	later := remembers(Progress{"i", 7, 4, 150})
+	later.Last = Position{4, 150}
+	old.Observe("b", later, alone)
+	if old.MayVote("b", Ballot{Term: 5, Last: later.Last}) {
+		t.Error("the old copy votes for a member that remembers more of it")
+	}
+	awaits = false
+	current.Report(alone)
+	if !current.Trusted() {
+		t.Error("a sole voter that awaits nobody is not trusted")
+	}
+}
+
 func TestStandbyIsAdmittedByTheOnlyVoter(t *testing.T) {
 	log := Log{Term: 4, Last: ownLog.Last, Voters: []string{"b"}}
 	g := startWith(func(cfg *Config) { cfg.OldCopy = true; cfg.Log = log })

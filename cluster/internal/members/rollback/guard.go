@@ -17,7 +17,8 @@ type Config struct {
 	Log          Log
 	// OldCopy is the operator's word that the directory is an old copy.
 	OldCopy bool
-	// AwaitsOthers is that of cluster.Directory, and optional. It must not call the Guard.
+	// AwaitsOthers reports whether a sole voter may have members of which it does not know. It is optional, and must not
+	// call the Guard.
 	AwaitsOthers func() bool
 	// ElectionTimeout is Raft's. A candidate counts votes for up to twice as long.
 	ElectionTimeout time.Duration
@@ -210,10 +211,15 @@ func (g *Guard) advance() {
 	case g.trusted.Load():
 	case g.state.Behind != "":
 		g.rollCall()
+	case g.log.hasOnlyVoter(g.cfg.ID) && g.awaitsOthers(): // A member that has joined since may still object.
 	case len(g.log.Members) > 0 && g.all(g.log.Members, func(p peer, _ bool) bool { return p.heard }):
 		g.trust()
 	}
 }
+
+func (g *Guard) awaitsOthers() bool { return g.cfg.AwaitsOthers != nil && g.cfg.AwaitsOthers() }
+
+func (l Log) hasOnlyVoter(id string) bool { return len(l.Voters) == 1 && l.votes(id) }
 
 // all reports whether ok holds for each of the nodes except this one.
 func (g *Guard) all(ids []string, ok func(p peer, tried bool) bool) bool {

@@ -44,7 +44,7 @@ type Host interface {
 type MonitorConfig struct {
 	ID, Instance string
 	OldCopy      bool        // see cluster.Config
-	AwaitsOthers func() bool // see cluster.Directory
+	AwaitsOthers func() bool // see Config
 	// InstanceOf returns the data directory of a member, or "".
 	InstanceOf func(id string) string
 	// OnForkedCaller is told the sender of each Raft message that is refused because it comes from across a fork.
