@@ -238,6 +238,9 @@ type ClusterStatus struct {
 	// SupportedLevel is the highest fsm.Level of its build. Older nodes omit both.
 	Process        string `json:"process,omitempty"`
 	SupportedLevel uint32 `json:"supported_level,omitempty"`
+	// CommittedAtStart is the last entry that the node's previous process knew to be committed, or 0. A node that has
+	// restarted applies nothing until it has a leader.
+	CommittedAtStart uint64 `json:"committed_at_start,omitempty"`
 }
 
 // KeptData is a former data directory of a node, which may have writes that the cluster lacks.

@@ -169,6 +169,12 @@ func TestOldCopyOfASoleVoter(t *testing.T) {
 			s.t.Errorf("the node has done %q", s.acts)
 		}
 	})
+	play(t, "a member that has just restarted answers", given(memberOf(1)), func(s *scene) {
+		restarted := with(leaderless("n2", "ours"), lostSelf)
+		restarted.CommittedAtStart = 1000
+		s.cloneAt("own", answers(otherAddr, restarted))
+		s.wantHeld(life.Outgrown, true)
+	})
 	play(t, "a node has missed its removal", given(memberOf(1)), func(s *scene) {
 		s.cloneAt("own", answers(otherAddr, with(leaderless("n2", "ours"), lostSelf)), ledByItself)
 		s.wantHeld(life.Watching, false)

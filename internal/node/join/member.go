@@ -25,8 +25,10 @@ type Member struct {
 	dir *storage.Dir
 	// process tells this node's own answer from that of a twin.
 	process string
-	callers *callers
-	former  formerData
+	// committedAtStart is that of cluster.ClusterStatus.
+	committedAtStart uint64
+	callers          *callers
+	former           formerData
 	// Check sets these, and Attach the next.
 	book *cluster.AddressBook
 	host Host
@@ -62,7 +64,7 @@ func (j *Joiner) Open(dir *storage.Dir) (*Member, error) {
 		return nil, err
 	}
 	m := &Member{
-		Joiner: j, dir: dir, process: rand.Text(), former: formerData{dir: dir, log: j.log},
+		Joiner: j, dir: dir, process: rand.Text(), committedAtStart: dir.Committed(), former: formerData{dir: dir, log: j.log},
 		facts: life.Facts{Stage: life.Starting, Settings: j.settings()}, wake: make(chan struct{}, 1), stop: func() {},
 	}
 	if err := m.readDirectory(); err != nil {
@@ -190,6 +192,8 @@ func (m *Member) Complete(st *cluster.ClusterStatus) {
 	st.Process, st.SupportedLevel = m.process, uint32(fsm.LevelNewest)
 	if len(st.Members) == 0 {
 		st.CalledBy, st.JoinFailure = m.CalledBy(), v.Text()
+	} else if st.LeaderID == "" {
+		st.CommittedAtStart = m.committedAtStart
 	}
 }
 

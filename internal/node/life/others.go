@@ -188,11 +188,11 @@ func (o *Others) hearMember(self Self, a Answer) {
 // hearOwnCluster takes the answer of another process that has this node's cluster id.
 //
 // That a node lists other voters proves nothing against a sole voter: the cluster may have shrunk, and a removed node
-// may never have heard of that. The proof is that another member leads now, or has applied more than the sole voter.
+// may never have heard of that. The proof is that another member leads now, or has committed more than the sole voter.
 func (o *Others) hearOwnCluster(self Self, a Answer) {
 	st := a.Status
 	leader, led := st.Leader()
-	grown, ahead := false, false
+	grown, ahead := false, st.CommittedAtStart > self.LastIndex
 	for _, m := range st.Members {
 		grown = grown || m.Voter && m.ID != self.NodeID
 		ahead = ahead || m.ID == st.NodeID && m.AppliedIndex > self.LastIndex
