@@ -147,6 +147,16 @@ func BeginsIfEmpty(s Settings) bool {
 	return Decide(&f).Action == Begin
 }
 
+// Advised returns the states that have an advice. The simulation must follow each of them.
+func Advised() (states []State) {
+	for _, r := range slices.Concat(rulesByStage[:]...) {
+		if r.Advice != "" || r.advice != nil {
+			states = append(states, r.State)
+		}
+	}
+	return states
+}
+
 // Table returns the rules as tables in Markdown.
 func Table() string {
 	var b strings.Builder

@@ -151,7 +151,7 @@ func (p *process) serve() error {
 		return err
 	}
 	if p.sim.OnStarted != nil {
-		p.sim.OnStarted(s.node)
+		p.sim.OnStarted(s.node, s.member.Verdict)
 	}
 	sdnotify.Send(notifyReady, log)
 	select {

@@ -14,6 +14,7 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/internal/base/contract/capability"
 	"github.com/redoubtdb/redoubt/internal/base/netio/network"
+	"github.com/redoubtdb/redoubt/internal/node/life"
 	"github.com/redoubtdb/redoubt/internal/node/ownaddr"
 )
 
@@ -31,8 +32,8 @@ type Simulation struct {
 	DiskSpace func() (free, total uint64)
 	// BeforeApply is called before the node applies entries, and holds no lock. It may block.
 	BeforeApply func()
-	// OnStarted is called once the node serves clients.
-	OnStarted func(*cluster.Node)
+	// OnStarted is called once the node serves clients. Any goroutine may call verdict.
+	OnStarted func(n *cluster.Node, verdict func() life.Verdict)
 }
 
 // storage returns a data directory as the node is to see it. Outside of simulations that is the directory itself.
