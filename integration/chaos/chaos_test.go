@@ -94,9 +94,9 @@ func TestEvictingRun(t *testing.T) {
 
 func TestOperatorRun(t *testing.T) {
 	testenv.FullOnly(t, "TestShortRun")
-	const faults = "clone,rejoin,comeback,recover,recover-beside-empty,recover-by-mistake,switch-zone"
+	const faults = "clone,clone-master,rejoin,comeback,recover,recover-beside-empty,recover-by-mistake,switch-zone"
 	out, code := chaos(t, "-once", "-rate", "50", "-faults", faults, "-o", t.TempDir())
-	if code != 0 || !strings.Contains(out, " operations; 7 faults") {
+	if code != 0 || !strings.Contains(out, " operations; 8 faults") {
 		t.Errorf("exit status %d\n%s", code, out)
 	}
 }

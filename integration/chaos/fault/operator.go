@@ -23,6 +23,7 @@ var operatorKinds = []*Kind{
 	move("wrong-volumes", wrongVolumes),
 	move(earlyCopyName, earlyCopy),
 	move("clone", clone),
+	move("clone-master", cloneMaster),
 	move("swap-volumes", swapVolumes),
 	move("overwrite-volume", overwriteVolume),
 	move("rejoin", rejoin),

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -94,7 +95,7 @@ func (n *Node) hasRole(role string) bool {
 }
 
 // copyElsewhere returns a node that has a copy of the original's directory, and other addresses. It is not started, and
-// goes away with the fault.
+// goes away with the fault, unless the cluster has adopted it.
 func (f *Fault) copyElsewhere(original *Node) (*Node, error) {
 	c := f.c
 	number := int(c.shards.created.Add(1))
@@ -104,6 +105,11 @@ func (f *Fault) copyElsewhere(original *Node) (*Node, error) {
 	if twin.ip, twin.RespAddr, twin.RaftAddr, err = c.net.add(twin.netns, number); err != nil {
 		return nil, fmt.Errorf("add the network of a copy: %w", err)
 	}
-	f.onEnd(func() error { return errors.Join(twin.wipe(), c.net.remove(twin.netns)) })
+	f.onEnd(func() error {
+		if slices.ContainsFunc(c.Nodes(), func(n *Node) bool { return n.netns == twin.netns }) {
+			return nil
+		}
+		return errors.Join(twin.wipe(), c.net.remove(twin.netns))
+	})
 	return twin, original.copyTo(twin.dir)
 }
