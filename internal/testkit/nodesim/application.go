@@ -153,7 +153,8 @@ func (w *world) checkWorkerError(m *machine, n *cluster.Node, text string) {
 	w.mu.Lock()
 	sharded := slices.ContainsFunc(w.machines, func(other *machine) bool { return other.shard != m.shard })
 	w.mu.Unlock()
-	servesAtAll := !sharded && n.Machine().Slots() == nil && !n.Self().Witness
+	lockedOut := strings.HasPrefix(text, "NOAUTH") // The workers know no password.
+	servesAtAll := !sharded && !lockedOut && n.Machine().Slots() == nil && !n.Self().Witness
 	if servesAtAll && !strings.HasPrefix(text, "LOADING") {
 		w.violatef("a worker dies: BLPOP at %s gets %q", m, text)
 	}

@@ -36,6 +36,54 @@ var beginnings = []beginning{
 	{name: "shards", build: (*world).beginShards, sampled: true},
 	{name: "shard-sites", build: (*world).beginShardSites, special: true},
 	{name: "outgrown", build: (*world).beginOutgrown, special: true},
+	{name: "image", build: func(w *world) { w.beginImage(false) }, special: true},
+	{name: "image-apart", build: func(w *world) { w.beginImage(true) }, special: true},
+	{name: "single", build: func(w *world) { w.beginSingle(false) }, special: true},
+	{name: "single-apart", build: func(w *world) { w.beginSingle(true) }, special: true},
+	{name: "trio", build: func(w *world) { w.beginTrio(false) }, special: true},
+	{name: "trio-apart", build: func(w *world) { w.beginTrio(true) }, special: true},
+}
+
+// The moves that follow an advice need a known world, so that its promise can be checked. They have these beginnings.
+const (
+	images  = "image image-apart"
+	singles = "single single-apart"
+	trios   = "trio trio-apart"
+)
+
+// addBareShard adds three machines that have neither join nor cluster-size. apart is that of machine.
+func (w *world) addBareShard(apart bool) *shard {
+	s := w.addMachines(&shard{held: make(keySet), apart: apart})
+	w.set("cluster-size", "", s.main...)
+	w.set("join", "", s.main...)
+	return s
+}
+
+// beginImage leaves all machines off. The first has run once, as a package does when it is installed.
+func (w *world) beginImage(apart bool) {
+	first := w.addBareShard(apart).main[0]
+	w.set("node-id", "", first)
+	w.runOnce(first, 0)
+}
+
+// beginSingle has one node, which takes writes.
+func (w *world) beginSingle(apart bool) {
+	first := w.addBareShard(apart).main[0]
+	w.set("bootstrap", "yes", first)
+	w.start(first)
+	w.formed()
+	w.snapshot(first)
+}
+
+// beginTrio grows to three nodes, which are then restarted with the settings that the guide ends with.
+func (w *world) beginTrio(apart bool) {
+	s := w.addBareShard(apart)
+	w.setJoins(s, packageJoins)
+	w.grow(s)
+	w.set("bootstrap", "", s.main[0])
+	w.setJoins(s, guideJoins)
+	w.restart(s.main...)
+	w.formed()
 }
 
 // addShard adds three machines that are off.

@@ -13,6 +13,9 @@
 // in sync after a start (in_sync.go). In the end the faults are over, the operator follows the manual if that is needed
 // (manual.go), and the checks of check.go run. excuses.go limits the losses that no design can prevent.
 //
+// The moves that clone a machine or leave a node outside its cluster (moves_clones.go, moves_joins.go) end with the
+// advice of that node. advice.go says what the operator does for each state, and how the node must then end.
+//
 // A Lab (lab.go) has the same machines without a scenario, for tests of replies and of the command line.
 //
 // All goroutines of a scenario run in one testing/synctest bubble. The scenario's own goroutine makes the moves.

@@ -24,15 +24,18 @@ const (
 	soleVoterPutBack beyondHelp = "A sole voter is put back"
 	// A clone makes a majority with nodes that cannot reach the original.
 	clonedInPartition beyondHelp = "A clone runs beside a partition"
-	// The clone of the only voter needs nobody's vote, so it leads beside the original.
-	soleVoterCloned beyondHelp = "A sole voter is cloned"
+	// A clone that names a member looks like a node that has moved, and lacks what its original has taken since.
+	cloneReplaces beyondHelp = "A clone replaces a stopped member"
+	// The clone of the only voter needs nobody's vote, so it leads unless its settings lead it to the original.
+	soleVoterCloned beyondHelp = "A sole voter is cloned unseen"
 	// Empty nodes were told to begin a cluster, and no node that knew of the old one had ever reached them.
 	nobodyCalled beyondHelp = "An empty node begins anew"
 )
 
 // situations are the only excuses, in the order of the page.
 var situations = []beyondHelp{
-	recoveredWithout, majorityPutBack, putBackUnseen, soleVoterPutBack, clonedInPartition, soleVoterCloned, nobodyCalled,
+	recoveredWithout, majorityPutBack, putBackUnseen, soleVoterPutBack, clonedInPartition, cloneReplaces, soleVoterCloned,
+	nobodyCalled,
 }
 
 // copiesSoleVoter reports whether a copy leads without asking anyone.

@@ -17,6 +17,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/internal/base/files/objstore"
+	"github.com/redoubtdb/redoubt/internal/node/life"
 	"github.com/redoubtdb/redoubt/internal/node/server"
 )
 
@@ -32,6 +33,10 @@ type machine struct {
 	on       bool     // the operator wants it to run
 	process  *process // nil while none runs
 	diskFull atomic.Bool
+	// foreign hides the node from the clients and the checks, because the operator means it to be in another cluster.
+	foreign bool
+	// lastExit is why the last process has ended.
+	lastExit error
 	// restartFlags are those that the program has added when it restarted itself. Its supervisor does not know them.
 	restartFlags []string
 
@@ -85,6 +90,7 @@ type process struct {
 	signals chan os.Signal
 	started time.Time
 	node    atomic.Pointer[cluster.Node] // nil until it serves clients
+	verdict func() life.Verdict          // set before node
 	gone    chan struct{}                // closed once its machine has taken the volume back
 
 	volume *volume // the one that it has opened
@@ -95,6 +101,11 @@ type process struct {
 	stalled, waitsToApply atomic.Bool
 	// losesPower ends the process in the middle of its next append to the log.
 	losesPower atomic.Bool
+}
+
+func (p *process) noteStart(n *cluster.Node, verdict func() life.Verdict) {
+	p.verdict = verdict
+	p.node.Store(n)
 }
 
 func (p *process) beforeApply() {
@@ -170,7 +181,7 @@ func (w *world) superviseLocked(m *machine) {
 	m.process = p
 	sim := server.Simulation{
 		Network: p.host, Logger: slog.New(&processLog{w: w, m: m, p: p}), Signals: p.signals,
-		SegmentBytes: segmentBytes, OnStarted: func(n *cluster.Node) { p.node.Store(n) },
+		SegmentBytes: segmentBytes, OnStarted: p.noteStart,
 		WrapLog:   func(s raft.LogStore) raft.LogStore { return watchedLog{s, w, m, p} },
 		DiskSpace: m.diskSpace, BeforeApply: p.beforeApply,
 	}
@@ -204,6 +215,7 @@ func (w *world) bury(m *machine, p *process, cause error) {
 			p.volume.path = w.copyOf(p.volume).path
 		}
 		m.process = nil
+		m.lastExit = cause
 		m.volume = w.copyOf(m.volume)
 		delay := restartDelay
 		if m.on && errors.Is(cause, server.ErrRestart) {
@@ -271,10 +283,19 @@ func (w *world) nodeOf(m *machine) *cluster.Node {
 }
 
 func (m *machine) nodeLocked() *cluster.Node {
-	if m.process == nil || m.process.host.isDead() {
+	if m.foreign || m.process == nil || m.process.host.isDead() {
 		return nil
 	}
 	return m.process.node.Load()
+}
+
+// lookAt returns the node that serves on a machine, even a foreign one, and its verdict. The node may be nil.
+func (w *world) lookAt(m *machine) (*cluster.Node, life.Verdict) {
+	p := w.processOf(m)
+	if p == nil || p.host.isDead() || p.node.Load() == nil {
+		return nil, life.Verdict{}
+	}
+	return p.node.Load(), p.verdict()
 }
 
 // noSteps are the beginnings of messages that tell of no change in the node.

@@ -15,7 +15,7 @@ type move struct {
 	make func(*world, *machine)
 	// roles are the machines worth trying.
 	roles []role
-	// needs, if set, is the only beginning to which the move applies.
+	// needs, if set, names the only beginnings to which the move applies, with spaces between them.
 	needs string
 }
 
@@ -103,6 +103,26 @@ var moves = []move{
 	{name: "wrong-secret", make: (*world).startWithWrongSecret, roles: both},
 	{name: "lose-shard", make: (*world).loseShard, roles: theFirst, needs: "shards"},
 	{name: "reshard", make: (*world).reshard, roles: theFirst, needs: "outgrown"},
+	{name: "found-from-image", make: foundFromImage(false), roles: theFirst, needs: images},
+	{name: "found-from-image-named", make: foundFromImage(true), roles: theFirst, needs: images},
+	{name: "clone-sole", make: cloneSole("join"), roles: theFirst, needs: singles},
+	{name: "clone-sole-as-replica", make: cloneSole("replicaof"), roles: theFirst, needs: singles},
+	{name: "clone-sole-unseen", make: (*world).cloneSoleUnseen, roles: theFirst, needs: singles},
+	{name: "clone-all", make: (*world).cloneAll, roles: theFirst, needs: trios},
+	{name: "clone-stopped", make: (*world).cloneStopped, roles: both, needs: trios},
+	{name: "clone-stopped-unseen", make: (*world).cloneStoppedUnseen, roles: another, needs: trios},
+	{name: "move-with-edited-join", make: (*world).moveWithEditedJoin, roles: both, needs: trios},
+	{name: "put-back-sole", make: putBackSole(false), roles: theFirst, needs: trios},
+	{name: "put-back-sole-after-reboot", make: putBackSole(true), roles: theFirst, needs: trios},
+	{name: "put-back-sole-flagged", make: (*world).putBackSoleFlagged, roles: theFirst, needs: trios},
+	{name: "join-in-outage", make: (*world).joinInOutage, roles: theFirst, needs: trios},
+	{name: "join-with-writes", make: (*world).joinWithWrites, roles: theFirst, needs: trios},
+	{name: "drop-join", make: (*world).dropJoin, roles: theFirst, needs: trios},
+	{name: "bootstrap-denied", make: (*world).bootstrapDenied, roles: theFirst, needs: singles},
+	{name: "bootstrap-called", make: (*world).bootstrapCalled, roles: both, needs: trios},
+	{name: "remove-for-good", make: (*world).removeForGood, roles: both, needs: trios},
+	{name: "remove-then-outage", make: (*world).removeThenOutage, roles: both, needs: trios},
+	{name: "remove-with-silent-join", make: (*world).removeWithSilentJoin, roles: both, needs: trios},
 }
 
 func (w *world) pick(r role) *machine {

@@ -36,6 +36,8 @@ type world struct {
 	// undisturbed is set if the scenario has one move and no kill. Then the operator's commands must succeed.
 	undisturbed bool
 	pauseLength time.Duration
+	// move names the move that is under way. way, if set, has the words of the advice that the operator prefers.
+	move, way string
 	// afterBeginning, if set, runs just before the first move.
 	afterBeginning func()
 	// proxied is nil unless the scenario has a proxy. Only the scenario's goroutine uses the field.
@@ -237,6 +239,22 @@ type steps struct {
 	killed bool
 	kills  []Kill    // the ones that are worth trying
 	last   time.Time // of the newest step
+}
+
+// countStepsOf makes another machine the one whose steps count, and which a kill hits.
+func (w *world) countStepsOf(m *machine) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.steps != nil {
+		w.steps.mover = m
+	}
+}
+
+// killsLeader reports whether a leader may be killed during this move.
+func (w *world) killsLeader() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.steps != nil && w.steps.kill.Leader
 }
 
 // suspendSteps keeps steps from being counted, and so from killing, until resume is called.

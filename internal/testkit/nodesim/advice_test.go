@@ -1,0 +1,79 @@
+package nodesim
+
+import (
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/redoubtdb/redoubt/internal/node/life"
+	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
+)
+
+// followedElsewhere names a test for each state that no move leads into.
+var followedElsewhere = map[life.State]struct{ file, test string }{
+	life.RemovedEarly: {"early_removal_test.go", "TestNodeReportsARemovalBeforeItsFirstData"},
+	// The simulated network has no firewall for single ports.
+	life.Unreached: {"../../../cmd/redoubt/mismatch_test.go", "TestMismatches"},
+	// The advice is a page of the manual, which the move keep-sole-copy follows.
+	life.Withdrawing: {"excuses_test.go", "TestMovesHaveTheirEffect"},
+}
+
+func TestEachAdviceIsFollowed(t *testing.T) {
+	for _, state := range life.Advised() {
+		other, elsewhere := followedElsewhere[state]
+		if (len(advices[state]) > 0) == elsewhere {
+			t.Errorf("the state %s has an advice, so it needs one entry, in advices or in followedElsewhere", state)
+		}
+		if elsewhere {
+			source, err := os.ReadFile(other.file)
+			testenv.Must(t, err)
+			testenv.Contains(t, string(source), "func "+other.test+"(")
+		}
+	}
+}
+
+// Each way is taken after each move that leads to it.
+//
+//test:check
+func TestAdvicesKeepTheirPromises(t *testing.T) {
+	for state, ways := range advices {
+		for _, y := range ways {
+			for _, name := range strings.Fields(y.moves) {
+				t.Run(fmt.Sprint(name, ", ", y.words), func(t *testing.T) {
+					t.Parallel()
+					s := firstScenarioOf(name)
+					s.way = y.words
+					trace := strings.Join(newTally(t).run(s).Trace, "\n")
+					testenv.Contains(t, trace, fmt.Sprintf("which is %s: %s", state, y.words))
+				})
+			}
+		}
+	}
+}
+
+// The original of a clone that has taken its place exits, so it has no state with an advice.
+//
+//test:check
+func TestClonesOfStoppedMembers(t *testing.T) {
+	for name, text := range map[string]string{
+		"clone-stopped":        "has taken its place back from its clone",
+		"clone-stopped-unseen": "WRITES THAT THE CLUSTER HAS LOST",
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := firstScenarioOf(name)
+			s.way = keepOriginal
+			testenv.Contains(t, strings.Join(newTally(t).run(s).Trace, "\n"), text)
+		})
+	}
+}
+
+func firstScenarioOf(name string) Scenario {
+	m := moves[slices.IndexFunc(moves, func(m move) bool { return m.name == name })]
+	return Scenario{
+		Beginning: strings.Fields(m.needs)[0], Moves: []string{name + ":" + string(m.roles[0])}, Seed: 1, PauseSeconds: 1,
+		Brief: testing.Short(),
+	}
+}
