@@ -159,8 +159,9 @@ func (m *Manager) refuseOtherData(rec, old fsm.Member) error {
 			api.ErrRefusedOp, rec.ID, old.RespAddr)
 	}
 	return fmt.Errorf("%w: node %s is a member with other data; if the joining node is to take its place, remove it "+
-		"first (redoubt cluster remove %[2]s), or keep asking: it is replaced once it has been silent for %[3]s; if not, "+
-		"stop the joining node now, and give it a node-id of its own and an empty data directory",
+		"first (redoubt cluster remove %[2]s), or wait: the setting join and redoubt cluster join repeat the request, and "+
+		"the member is replaced once it has been silent for %[3]s; if not, stop the joining node now, and give it a "+
+		"node-id of its own and an empty data directory",
 		api.ErrRefusedOp, rec.ID, replaceAfter)
 }
 
