@@ -78,8 +78,12 @@ func changeMember(a *clusterclient.Admin, op, result string) func(*cobra.Command
 		if err != nil {
 			return fmt.Errorf("%s: %w", op, err)
 		}
-		if err := clusteradmin.Perform(cmd.Context(), a, op, id); err != nil {
+		warning, err := clusteradmin.Change(cmd.Context(), a, op, id)
+		if err != nil {
 			return err
+		}
+		if warning != "" {
+			return report(cmd, op, id, result+"\nwarning: %s", id, warning)
 		}
 		return report(cmd, op, id, result, id)
 	}
@@ -92,7 +96,8 @@ func removeCommand(a *clusterclient.Admin) *cobra.Command {
 		Short: "Permanently remove a node from the cluster",
 		Long: `Permanently remove a node from the cluster, whether or not it is running. A leader transfers leadership
 first. The node's data is not touched; empty its data directory before it joins again, and give it join and no
-bootstrap. The command is refused if the remaining reachable voters would not form a majority.
+bootstrap. The command is refused if the remaining reachable voters would not form a majority. It warns if the
+cluster then tolerates no failure.
 
 A node with cluster-size joins again by itself unless it is stopped. So does one that is restarted with
 bootstrap-expect while the cluster has fewer members than that. A node that has stored nothing yet counts as
@@ -142,38 +147,11 @@ func demoteCommand(a *clusterclient.Admin) *cobra.Command {
 		Short: "Make a node a non-voter",
 		Long: `Make a node a non-voter until it is promoted. It keeps all data and serves reads, but does not count
 towards a majority. A leader transfers leadership first. The command is refused if the remaining reachable
-voters would not form a majority. It warns if only one voter is left.`,
+voters would not form a majority. It warns if the cluster then tolerates no failure.`,
 		Example: "  redoubt cluster demote n3",
 		Args:    oneArg,
-		RunE: func(cmd *cobra.Command, args []string) error {
-			id := args[0]
-			if err := clusteradmin.Perform(cmd.Context(), a, cluster.OpDemote, id); err != nil {
-				return err
-			}
-			const result = "%s is a non-voter until it is promoted"
-			if others := otherVoters(cmd.Context(), a, id); len(others) == 1 {
-				return report(cmd, cluster.OpDemote, id, result+"\nwarning: "+oneVoterWarning, id, others[0])
-			}
-			return report(cmd, cluster.OpDemote, id, result, id)
-		},
+		RunE:    changeMember(a, cluster.OpDemote, "%s is a non-voter until it is promoted"),
 	}
-}
-
-const oneVoterWarning = "only one voter is left, %s. If it fails, writes stop, and the newest may be lost with its disk; " +
-	`"redoubt cluster promote" adds a voter`
-
-// otherVoters returns the voters except id, whose demotion a follower may not show yet. It is nil without a status.
-func otherVoters(ctx context.Context, a *clusterclient.Admin, id string) (ids []string) {
-	st, err := a.AwaitLeader(ctx)
-	if err != nil {
-		return nil
-	}
-	for _, m := range st.Members {
-		if m.Voter && m.ID != id {
-			ids = append(ids, m.ID)
-		}
-	}
-	return ids
 }
 
 func transferCommand(a *clusterclient.Admin) *cobra.Command {
@@ -202,7 +180,8 @@ func drainCommand(a *clusterclient.Admin) *cobra.Command {
 		Use:   "drain [ID]",
 		Short: "Keep a node from leading, before maintenance",
 		Long: `Prepare a node for maintenance. It gives up leadership and does not lead again until it is undrained.
-It still votes and serves as a follower. The default is the node at --addr.`,
+It still votes and serves as a follower. The default is the node at --addr. The command warns if another voter
+is down, or if a stop of the node would stop writes. Its exit status is 0 all the same.`,
 		Example: "  redoubt cluster drain n1\n  redoubt cluster drain --addr 10.0.0.1:6379",
 		Args:    optionalArg,
 		RunE:    changeMember(a, cluster.OpDrain, "%s is drained: it will not lead until it is undrained"),
@@ -261,6 +240,9 @@ func joinCommand(a *clusterclient.Admin) *cobra.Command {
 It is a non-voter until it has caught up. The command waits through an election. It is safe to repeat: it
 succeeds if the node is a member of that cluster already, and fails if it is a member of another.
 A node waits for this command if it was started with node-id and raft-addr, but without bootstrap.
+
+A member that has lost its data directory comes back in the same way. The command then waits for ten seconds,
+in which the old member must stay silent, before the node takes its place.
 
 If --to requires a password, the joining node tries its own requirepass, then its masteruser and masterauth.
 A login in the URL of --to is used only by this command, to look at the cluster.`,

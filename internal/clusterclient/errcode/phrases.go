@@ -32,7 +32,8 @@ const (
 	FeedLimit         Code = "feed limit"
 	HoldsData         Code = "holds data"
 	ImportLostWrites  Code = "import lost writes"
-	LeadershipLost    Code = "leadership lost" // The outcome is unknown.
+	LeadershipLost    Code = "leadership lost"   // The outcome is unknown.
+	MemberMayReturn   Code = "member may return" // A node asks for the place of a member that is silent.
 	NoLeader          Code = "no leader"
 	NotLeader         Code = "not leader" // also during a transfer
 	NotRedoubt        Code = "not Redoubt"
@@ -64,6 +65,7 @@ var phrases = map[Code]func(text string) bool{
 	HoldsData:         contains("holds data"),
 	ImportLostWrites:  contains("ACCEPT-LOSS"),
 	LeadershipLost:    contains(command.ErrLeadershipLost.Error()),
+	MemberMayReturn:   contains("is a member with other data"),
 	NoLeader:          contains(command.ErrLeaderUnknown.Error()),
 	NotLeader:         contains(command.ErrNotLeader.Error(), command.ErrTransferInProgress.Error()),
 	NotRedoubt:        both(begins("ERR unknown command"), contains("REDOUBT")),

@@ -27,7 +27,8 @@ type Join struct {
 	To      []string              // client addresses of members
 	Options clusterclient.Options // for those addresses
 
-	asked bool // the node was told to join
+	asked    bool // the node was told to join
+	replaces bool // it was told to wait for the place of a member
 }
 
 // Joined is the result of a Join.
@@ -39,8 +40,13 @@ type Joined struct {
 
 var errJoinSelf = errors.New("--to names the joining node itself; name a member of the cluster")
 
-// joinPause is the time between two attempts.
-const joinPause = 250 * time.Millisecond
+const (
+	// joinPause is the time between two attempts.
+	joinPause = 250 * time.Millisecond
+	// replacePatience is for an emptied member. A leader gives it its place back ten seconds after its first request,
+	// and a new leader begins that wait again.
+	replacePatience = 30 * time.Second
+)
 
 // Run returns once the node is a member.
 func (j *Join) Run(ctx context.Context) (joined Joined, err error) {
@@ -51,6 +57,9 @@ func (j *Join) Run(ctx context.Context) (joined Joined, err error) {
 	loop := retry.Loop{Patience: clusterclient.LeaderTimeout, Tries: operationTries, Pause: joinPause, Idempotent: true}
 	err = loop.Run(ctx, func() (err error) {
 		joined, err = j.attempt(ctx)
+		if j.replaces {
+			loop.Patience = replacePatience
+		}
 		return err
 	})
 	return joined, err
@@ -166,6 +175,10 @@ func (j *Join) ask(ctx context.Context, t target) error {
 	}
 	if !errors.As(err, new(*clusterclient.Refusal)) {
 		return retry.Unsure(err) // The reply was lost, and the next attempt sees what has become of the request.
+	}
+	if errcode.Is(err, errcode.MemberMayReturn) {
+		j.replaces = true
+		return retry.NotYet(err)
 	}
 	if t.led() {
 		if now := j.look(ctx, t.addr); !now.led() || now.status.Term != t.status.Term {
