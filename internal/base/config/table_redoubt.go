@@ -41,11 +41,11 @@ var redoubtSettings = []*Setting{
 	integer("stabilization-ms", defaults.PromoteAfter.Milliseconds(), 1, maxI32, "ms", "how long a new node must stay caught up before it becomes a voter").needsRestart().clusterWide(),
 	integer("dead-node-timeout", 0, 0, maxI32, "s", "remove a node that has been unreachable for this long, provided min-quorum voters remain; 0 for never").needsRestart().clusterWide(),
 	integer("min-quorum", defaults.VotersMin, 1, 64, "voters", "minimum number of voters that dead-node-timeout leaves").needsRestart().clusterWide(),
-	boolean("rejoin", false, "if this node's data is damaged or predates a cluster recovery, move it aside and copy the cluster's; ignored otherwise").forOneStart().optionalValue().needsRestart(),
+	boolean("rejoin", false, "if this node's data is damaged, has forked from the cluster's, predates a cluster recovery or is in another log-store, move it aside and copy the cluster's; ignored otherwise").forOneStart().optionalValue().needsRestart(),
 	boolean("old-copy", false, "the data directory was put back from an older copy: do not vote before catching up").forOneStart().optionalValue().needsRestart(),
 	boolean("lose-acknowledged-writes", false, "apply appendfsync everysec or no to the Raft log; this is faster, but a power failure loses acknowledged writes").compared().
 		optionalValue().hooked(),
-	enum("log-store", "wal", "storage engine of the Raft log", "wal", "boltdb").needsRestart(),
+	enum("log-store", "wal", "storage engine of the Raft log; a node with data changes it only with rejoin", "wal", "boltdb").needsRestart(),
 	enum("raft-profile", "lan", "timeouts for detecting a failed leader", "lan", "wan").needsRestart().clusterWide(),
 	enum("read-consistency", "linearizable", "consistency of reads on the leader", "linearizable", "lease", "stale").compared(),
 	enum("follower-read-consistency", "local", "consistency of reads on a follower", "local", "linearizable"),
