@@ -7,6 +7,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
@@ -42,10 +43,17 @@ func TestRemovedNodeSendsItsUsersOn(t *testing.T) {
 	removed.await("it knows of its removal", func() bool { return strings.Contains(removed.ask("INFO", "raft"), "raft_state:removed") })
 
 	runCluster(t, "check", "--patience", "1m", "--addr", removed.resp+","+member.resp)
-	runClusterFails(t, "was removed from its cluster or is still joining it", "check", "--addr", removed.resp)
+	runClusterFails(t, "was removed from its cluster; give the address of a member", "check", "--addr", removed.resp)
 	status, _, _ := run(t, "cluster", "status", "--addr", removed.resp)
-	testenv.Contains(t, status, "this view is out of date")
-	testenv.Contains(t, status, "empty its data directory; give it join and no bootstrap")
+	testenv.Contains(t, status, "node n2 was removed from cluster", member.resp)
+	if strings.Contains(status, "joining") || strings.Contains(status, "leader none") {
+		t.Errorf("the status of the removed node is %s", status)
+	}
+	testenv.Contains(t, status, "empty its data directory; give it a join that names a member, and no bootstrap or bootstrap-expect")
+	refusal := removed.ask("SET", "k", "w")
+	if !strings.HasPrefix(refusal, command.ErrReadOnly) || !strings.Contains(refusal, "removed") {
+		t.Errorf("a write to the removed node gets %q", refusal)
+	}
 	file := filepath.Join(t.TempDir(), "backup.rdb")
 	if _, stderr, _ := run(t, "backup", "-o", file, "--addr", removed.resp); !strings.Contains(stderr, "was removed") {
 		t.Errorf("a backup of the removed node says %q", stderr)

@@ -75,13 +75,6 @@ func printStatus(w io.Writer, st *cluster.ClusterStatus) error {
 	if len(st.Members) == 0 {
 		return terminal.PrintText(w, "node %s is not in a cluster yet\n", st.NodeID)
 	}
-	if clusteradmin.IsOutsider(st) {
-		// Only the node knows which of the two holds, so the advice is among the problems that it reports.
-		err := terminal.PrintText(w, "node %s was removed from this cluster or is still joining it, so this view is out of date\n\n", st.NodeID)
-		if err != nil {
-			return err
-		}
-	}
 	voters := 0
 	for _, m := range st.Members {
 		if m.Voter {
@@ -245,7 +238,27 @@ func lastContact(m cluster.MemberStatus) string {
 	return (time.Duration(m.LastContactMillis) * time.Millisecond).String()
 }
 
+// printRemoved leaves out the leader and the states of the members, because a removed node no longer hears of them.
+func printRemoved(w io.Writer, st *cluster.ClusterStatus) error {
+	err := terminal.PrintText(w, "node %s was removed from cluster %s, and knows only who the members were then\n\n",
+		st.NodeID, cmp.Or(st.ClusterID, "?"))
+	t := terminal.NewTable(w)
+	fmt.Fprintln(t, "ID\tRESP\tRAFT")
+	for _, m := range st.Members {
+		if m.ID != st.NodeID {
+			terminal.PrintText(t, "%s\t%s\t%s\n", m.ID, cmp.Or(m.RespAddr, "?"), m.RaftAddr)
+		}
+	}
+	return cmp.Or(err, t.Flush(), shardadmin.PrintProblems(w, st.Problems))
+}
+
 func printOverview(w io.Writer, o *clusteradmin.Overview) (err error) {
+	if o.Outside == clusteradmin.Removed {
+		return printRemoved(w, o.ClusterStatus)
+	}
+	if o.Outside != "" {
+		err = terminal.PrintText(w, "node %s %s, so this view is out of date\n\n", o.NodeID, o.Outside)
+	}
 	for _, refusal := range o.WriteRefusals() {
 		err = cmp.Or(err, terminal.PrintText(w, "CRITICAL: %s\n\n", refusal))
 	}

@@ -2,7 +2,9 @@ package main
 
 import (
 	"bytes"
+	"encoding/json"
 	"errors"
+	"fmt"
 	"strings"
 	"testing"
 
@@ -12,6 +14,7 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/text/terminal"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
+	"github.com/redoubtdb/redoubt/internal/tools/clusteradmin"
 	"github.com/redoubtdb/redoubt/resp/resptest"
 	"github.com/redoubtdb/redoubt/resp/wire"
 )
@@ -66,10 +69,25 @@ func TestHostileText(t *testing.T) {
 func TestStatusShowsRemovalAndImport(t *testing.T) {
 	var b bytes.Buffer
 	st := &cluster.ClusterStatus{NodeID: "n3", ClusterID: "c1", Members: []cluster.MemberStatus{{ID: "n1"}}}
-	if err := printStatus(&b, st); err != nil || !strings.HasPrefix(b.String(), "node n3 was removed from this cluster or is still joining it") {
-		t.Errorf("%q, %v", &b, err)
+	for state, want := range map[string]string{
+		"removed": "node n3 was removed from cluster c1,",
+		"joining": "node n3 is still joining its cluster, so this view is out of date",
+		"":        "node n3 was removed from its cluster or is still joining it, so this view is out of date",
+	} {
+		asked := resptest.Fake(t, func(words []string) string {
+			text, _ := json.Marshal(st)
+			if words[0] == "INFO" {
+				text = []byte("raft_state:" + state)
+			}
+			return fmt.Sprintf("$%d\r\n%s\r\n", len(text), text)
+		})
+		o, err := clusteradmin.FetchOverview(t.Context(), &clusterclient.Admin{Addr: asked})
+		testenv.Must(t, err)
+		if err := printOverview(&b, o); err != nil || !strings.HasPrefix(b.String(), want) {
+			t.Errorf("%q, %v", &b, err)
+		}
+		b.Reset()
 	}
-	b.Reset()
 	testenv.Must(t, printStatus(&b, &cluster.ClusterStatus{NodeID: "n3", CalledBy: "node n1 of cluster c1"}))
 	testenv.Contains(t, b.String(), "as far as it has heard; see its log")
 	role := "slave"

@@ -17,7 +17,6 @@ import (
 	"github.com/redoubtdb/redoubt/internal/clusterclient/errcode"
 	"github.com/redoubtdb/redoubt/internal/clusterclient/retry"
 	"github.com/redoubtdb/redoubt/internal/tools/shardadmin"
-	"github.com/redoubtdb/redoubt/resp/info"
 )
 
 // Check says what a healthy cluster looks like. A zero count accepts any.
@@ -140,8 +139,8 @@ func ImportText(ctx context.Context, a *clusterclient.Admin, st *cluster.Cluster
 
 // judge names the nodes at fault before what follows from that for their shards.
 func (c Check) judge(o *Overview) error {
-	if IsOutsider(o.ClusterStatus) {
-		return fmt.Errorf("node %s was removed from its cluster or is still joining it; give the address of a member", o.NodeID)
+	if o.Outside != "" {
+		return fmt.Errorf("node %s %s; give the address of a member", o.NodeID, o.Outside)
 	}
 	shards := o.Shards
 	if !o.Sharded {
@@ -165,16 +164,6 @@ func (c Check) judge(o *Overview) error {
 		reasons = append(o.WriteRefusals(), reasons...)
 	}
 	return joinReasons(reasons)
-}
-
-// IsOutsider reports whether a status is that of a node which has left its cluster, or has yet to copy the entry that
-// adds it.
-func IsOutsider(st *cluster.ClusterStatus) bool {
-	if st == nil || st.NodeID == "" || len(st.Members) == 0 {
-		return false
-	}
-	own, listed := st.Member(st.NodeID)
-	return !listed || own.State == info.StateRemoved
 }
 
 // inShard returns a reason as an error that names its shard, if there is one.

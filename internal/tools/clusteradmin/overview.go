@@ -14,6 +14,7 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/contract/finding"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
 	"github.com/redoubtdb/redoubt/internal/tools/shardadmin"
+	"github.com/redoubtdb/redoubt/resp/info"
 )
 
 // Overview is the status of the node that was asked and, if it belongs to a shard, that of all shards.
@@ -29,6 +30,8 @@ type Overview struct {
 	Uncompared    []string          `json:"-"`
 	// Unreached names the announced addresses of which a strict check cannot tell whether they work for the clients.
 	Unreached []string `json:"-"`
+	// Outside is empty unless the node that was asked knows a cluster of which it is no member.
+	Outside Outside `json:"-"`
 
 	slots *slots.Status // nil unless there are Shards
 }
@@ -85,6 +88,7 @@ func FetchOverview(ctx context.Context, a *clusterclient.Admin, options ...strin
 		return o, err
 	}
 	o.Upgrade = UpgradeOf(own)
+	o.Outside = findOutside(ctx, a, own)
 	if !own.Sharded {
 		return o, nil
 	}
@@ -107,6 +111,35 @@ func FetchOverview(ctx context.Context, a *clusterclient.Admin, options ...strin
 	wg.Wait()
 	o.ShardWarnings = o.farSiteGaps()
 	return o, nil
+}
+
+// Outside says why a node is no member of the cluster that it knows. It continues the node's name in a sentence.
+type Outside string
+
+// The reasons to be outside. The last is for a user who may not run INFO.
+const (
+	Removed          Outside = "was removed from its cluster"
+	Joining          Outside = "is still joining its cluster"
+	RemovedOrJoining Outside = "was removed from its cluster or is still joining it"
+)
+
+// findOutside asks INFO for the state of a node that its own status does not list.
+func findOutside(ctx context.Context, a *clusterclient.Admin, st *cluster.ClusterStatus) Outside {
+	own, listed := st.Member(st.NodeID)
+	switch {
+	case own.State == info.StateRemoved:
+		return Removed
+	case listed, st.NodeID == "", len(st.Members) == 0:
+		return ""
+	}
+	fields, _ := a.Info(ctx, a.Addr, "raft") // Without an answer, the reason stays open.
+	switch fields["raft_state"] {
+	case info.StateRemoved:
+		return Removed
+	case info.StateJoining:
+		return Joining
+	}
+	return RemovedOrJoining
 }
 
 // statuses returns the status of each shard that has answered, by its id, which is empty without shards.
