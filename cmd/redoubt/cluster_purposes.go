@@ -21,7 +21,8 @@ var (
 // purposes has every command with --addr.
 var purposes = map[string]clusterclient.Purpose{
 	// These speak of one node, or make their own checks of which cluster it is in.
-	"cluster status": forFirstNode, "cluster recover": forFirstNode, "cluster abandon": forFirstNode,
+	"cluster status":  {FirstNode: true, Surveys: true},
+	"cluster recover": forFirstNode, "cluster abandon": forFirstNode,
 	"cluster join": forFirstNode, "cluster snapshot": forFirstNode,
 
 	"cluster discard": forRepair, "cluster retry-entry": forRepair,

@@ -93,7 +93,7 @@ func prepareServers(t *testing.T, w *world) {
 }
 
 var memberStages = []stage{{
-	{line: "cluster status", shows: showsFirstNode},
+	{line: "cluster status", shows: showsFirstNode, ofFirstNode: true},
 	{line: "cluster check --patience $CHECK_PATIENCE", shows: func(c *cell, _ string) bool { return oddIsDown[c.fault] == "" }, excuses: oddIsDown},
 	{line: "cluster config", shows: prints(), excuses: oddIsDown},
 	{line: "cluster config get zone", shows: prints("n1", "n2", "n3"), excuses: oddIsDown},

@@ -32,6 +32,8 @@ type row struct {
 	shows func(c *cell, output string) bool
 	// declines matches the explanation of a command that has nothing to do in a cluster that works.
 	declines string
+	// ofFirstNode is set if the result must be that of the first node, even after a warning of another cluster.
+	ofFirstNode bool
 
 	// excuses has the faults with which the command may fail, and a pattern for the reason that it must then give.
 	excuses byFault
@@ -208,7 +210,7 @@ func (c *cell) judge(got result) {
 	says := func(pattern string) bool { return pattern != "" && regexp.MustCompile(pattern).MatchString(got.output) }
 	failed := got.status != 0
 	switch {
-	case c.fault == stranger && says(spansTwo):
+	case c.fault == stranger && says(spansTwo) && !c.ofFirstNode:
 		// A command that reads may take either cluster if it warns. One that changes something must refuse.
 		if c.done != nil && (!failed || c.done(c)) {
 			c.t.Fatalf("exit status %d, and it has not refused:\n%s", got.status, got.output)

@@ -25,11 +25,13 @@ type Purpose struct {
 	Changes bool
 	// OneCluster refuses such a list too. It is for a command whose exit status vouches for a cluster.
 	OneCluster bool
+	// Surveys looks at all addresses even for the FirstNode, so that a list that spans two clusters gets its warning.
+	Surveys bool
 	// Joining has addresses of clusters that the list may span, because they are about to become shards.
 	Joining []string
 }
 
-func (p Purpose) needsStatus() bool { return !p.FirstNode || p.Changes }
+func (p Purpose) needsStatus() bool { return !p.FirstNode || p.Changes || p.Surveys }
 
 const (
 	pingTimeout = 2 * time.Second // for an address that would be preferred to the chosen one
@@ -72,17 +74,16 @@ func (a *Admin) ChooseAgain(ctx context.Context) error {
 		return err
 	}
 	if strangers := c.strangers(ctx, chosen); len(strangers) > 0 {
-		spans := describeSpan(chosen, strangers)
-		if a.Purpose.Changes {
-			return fmt.Errorf("%w; name the nodes of only one; nothing was changed", spans)
-		}
-		if a.Purpose.OneCluster {
-			return fmt.Errorf("%w; name the nodes of only one", spans)
-		}
-		if a.Warn != nil {
-			a.Warn(fmt.Sprintf("%v; %s is used", spans, chosen.addr))
+		if err := a.refuseOrWarn(describeSpan(chosen, strangers), chosen); err != nil {
+			return err
 		}
 		a.forget(strangers)
+	}
+	if otherSide, spans := c.twins(ctx, chosen); spans != nil {
+		if err := a.refuseOrWarn(spans, chosen); err != nil {
+			return err
+		}
+		a.forget(otherSide)
 	}
 	if unknown := c.unknownBefore(chosen); len(unknown) > 0 && a.Warn != nil {
 		a.Warn(fmt.Sprintf("%s does not answer, and is no member of cluster %s, whose node %s is used",
@@ -90,6 +91,19 @@ func (a *Admin) ChooseAgain(ctx context.Context) error {
 	}
 	a.forget(c.unrelated(chosen))
 	a.Addr = chosen.addr
+	return nil
+}
+
+// refuseOrWarn does what the Purpose asks for if the list spans two clusters.
+func (a *Admin) refuseOrWarn(spans error, chosen sighting) error {
+	switch {
+	case a.Purpose.Changes:
+		return fmt.Errorf("%w; name the nodes of only one; nothing was changed", spans)
+	case a.Purpose.OneCluster:
+		return fmt.Errorf("%w; name the nodes of only one", spans)
+	case a.Warn != nil:
+		a.Warn(fmt.Sprintf("%v; %s is used", spans, chosen.addr))
+	}
 	return nil
 }
 

@@ -42,6 +42,18 @@ func witness(st *cluster.ClusterStatus)    { st.Members[0].Witness = true }
 func behind(st *cluster.ClusterStatus)     { st.Members[0].Loading = true }
 func sharded(st *cluster.ClusterStatus)    { st.Sharded = true }
 
+// startedAt gives one member's process a time of its start.
+func startedAt(member int, millis int64) func(*cluster.ClusterStatus) {
+	return func(st *cluster.ClusterStatus) { st.Members[member].StartedMillis = millis }
+}
+
+func movedLeader(st *cluster.ClusterStatus)    { st.Members[1].RaftAddr = "elsewhere:1" }
+func replacedLeader(st *cluster.ClusterStatus) { st.Members[1].Instance = "new" }
+
+func ledByThird(st *cluster.ClusterStatus) {
+	st.LeaderID, st.Members[1].State, st.Members[2].State = "n3", "follower", "leader"
+}
+
 // fakeNode answers with one status after another, and stays with the last. Shards a and b are one cluster, from which
 // shard r was removed.
 func fakeNode(t *testing.T, statuses ...*cluster.ClusterStatus) string {
@@ -75,6 +87,14 @@ func TestChoiceAmongAddresses(t *testing.T) {
 			return bulk("raft_cluster_id:a\r\nraft_state:follower\r\nraft_leader_id:" + leader + "\r\n")
 		})
 	}
+	leaderByInfo := func(runID string) string {
+		return resptest.Fake(t, func(words []string) string {
+			if words[0] != "INFO" {
+				return "-NOPERM no\r\n"
+			}
+			return bulk("run_id:" + runID + "\r\nraft_cluster_id:a\r\nraft_state:leader\r\nraft_node_id:n2\r\nraft_leader_id:n2\r\n")
+		})
+	}
 	frozen, err := net.Listen("tcp", "127.0.0.1:0")
 	testenv.Must(t, err)
 	t.Cleanup(func() { _ = frozen.Close() })
@@ -92,6 +112,13 @@ func TestChoiceAmongAddresses(t *testing.T) {
 		"loading": always("-LOADING soon\r\n"), "frozen": frozen.Addr().String(),
 		"redis": always("-ERR unknown command 'REDOUBT'\r\n"), "redis2": always("-ERR unknown command 'REDOUBT'\r\n"),
 		"info-led": onlyInfo("n2"), "info-cut-off": onlyInfo(""),
+		"twin": fakeNode(t, member("a", startedAt(1, 7))), "twin-elsewhere": fakeNode(t, member("a", movedLeader)),
+		"twins-with-other-leader": fakeNode(t, member("a", startedAt(1, 7), startedAt(2, 7), ledByThird)),
+		"idle-twin":               fakeNode(t, member("a", startedAt(1, 7), electing)),
+		"before-restart":          fakeNode(t, member("a", startedAt(1, 7)), member("a")),
+		"successor":               fakeNode(t, member("a", ledByThird)),
+		"replacement":             fakeNode(t, member("a", startedAt(1, 7), replacedLeader)),
+		"info-leader":             leaderByInfo("1"), "info-alias": leaderByInfo("1"), "info-twin": leaderByInfo("2"),
 	}
 	read, look, change := Purpose{}, Purpose{NoWait: true}, Purpose{Changes: true}
 	const refused = ""
@@ -126,6 +153,17 @@ func TestChoiceAmongAddresses(t *testing.T) {
 		{"a other", Purpose{OneCluster: true}, refused, false},
 		{"shard-a shard-b", Purpose{OneCluster: true}, "shard-a", false},
 		{"a other", Purpose{Changes: true, Joining: []string{nodes["other"]}}, "a", false},
+		{"a twin", change, refused, false},
+		{"a a2 twin-elsewhere", Purpose{OneCluster: true}, refused, false},
+		{"a twins-with-other-leader", change, refused, false},
+		{"twin a", read, "twin", true},
+		{"a twin", Purpose{FirstNode: true, Surveys: true}, "a", true},
+		{"a idle-twin", change, "a", false},
+		{"a before-restart", change, "a", false},
+		{"a successor", change, "a", false},
+		{"a replacement", change, "a", false},
+		{"info-leader info-twin", change, refused, false},
+		{"info-leader info-alias a", change, "info-leader", false},
 		{"a recovered", change, refused, false},
 		{"cut-off recovered", change, "recovered", false},
 		{"recovered-cut-off a", Purpose{Changes: true, NoWait: true}, refused, false},
@@ -158,11 +196,13 @@ func TestChoiceAmongAddresses(t *testing.T) {
 }
 
 func TestNoFallbackOnAnUnrelatedCluster(t *testing.T) {
-	own, other := fakeNode(t, member("a")), fakeNode(t, member("x", cutOff))
-	a := &Admin{Addr: own + "," + other}
-	testenv.Must(t, a.ChooseAddr())
-	if slices.Contains(a.Given(), other) {
-		t.Errorf("%s is still among %v", other, a.Given())
+	own := fakeNode(t, member("a"))
+	for _, other := range []string{fakeNode(t, member("x", cutOff)), fakeNode(t, member("a", movedLeader))} {
+		a := &Admin{Addr: own + "," + other}
+		testenv.Must(t, a.ChooseAddr())
+		if slices.Contains(a.Given(), other) {
+			t.Errorf("%s is still among %v", other, a.Given())
+		}
 	}
 }
 

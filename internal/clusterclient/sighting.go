@@ -40,6 +40,9 @@ type sighting struct {
 	living bool
 	// sharded is set for a shard of a larger cluster, and retired for one that was removed from it.
 	sharded, retired bool
+	// processes has the members that answer, and leader the one of them that leads. It is zero if none is seen to.
+	processes map[runner]process
+	leader    runner
 }
 
 func (s sighting) answers() bool { return s.standing > silent }
@@ -113,6 +116,10 @@ func (a *Admin) look(ctx context.Context, addr string) sighting {
 	}
 	s := sighting{addr: addr, standing: standingOf(st), clusterID: st.ClusterID, sharded: st.Sharded}
 	s.living = s.standing != outside && MissingMajority(st) == ""
+	s.processes = processesOf(st)
+	if m, led := st.Leader(); led {
+		s.leader = runner{id: m.ID, instance: m.Instance}
+	}
 	for _, m := range st.Members {
 		s.members = append(s.members, m.RespAddr)
 	}
@@ -157,6 +164,10 @@ func sightingOfInfo(addr string, fields map[string]string) sighting {
 		s.standing = serving
 		s.living = true
 	}
+	if fields["raft_state"] == "leader" {
+		s.leader = runner{id: fields["raft_node_id"], byInfo: true}
+		s.processes = map[runner]process{s.leader: {runID: fields["run_id"]}}
+	}
 	return s
 }
 
@@ -165,7 +176,7 @@ func (a *Admin) quickInfo(ctx context.Context, addr string) map[string]string {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer time.AfterFunc(quickTimeout, cancel).Stop()
-	v, err := a.Inspect(ctx, addr, "INFO", "raft", "cluster")
+	v, err := a.Inspect(ctx, addr, "INFO", "server", "raft", "cluster")
 	if err != nil {
 		return nil
 	}

@@ -58,6 +58,9 @@ func (c Check) try(ctx context.Context, a *clusterclient.Admin) (*Overview, erro
 	if err == nil {
 		err = c.judge(o)
 	}
+	if err == nil && c.Strict {
+		err = o.refuseTwinOfLeader(ctx, a)
+	}
 	if err == nil && o.Sharded {
 		err = shardadmin.CheckIndexes(ctx, a)
 	}
@@ -76,6 +79,16 @@ func (c Check) try(ctx context.Context, a *clusterclient.Admin) (*Overview, erro
 		err = joinReasons(o.strictReasons(c.Except))
 	}
 	return o, err
+}
+
+// refuseTwinOfLeader fails if a twin answers at the address that the leader announces. A clone that has kept its
+// original's settings sends clients there.
+func (o *Overview) refuseTwinOfLeader(ctx context.Context, a *clusterclient.Admin) error {
+	leader, led := o.Leader()
+	if !led || leader.RespAddr == a.Addr {
+		return nil
+	}
+	return a.RefuseTwins(ctx, a.Addr, leader.RespAddr)
 }
 
 func joinReasons(reasons []string) error {
