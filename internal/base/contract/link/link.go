@@ -114,6 +114,11 @@ type Hello struct {
 	Fenced bool `json:"fenced,omitempty"`
 	// Rival is the id of another generation of this cluster, if nodes of that are seen to run.
 	Rival string `json:"rival,omitempty"`
+	// Node is the node's id, and Process its run id, by which two copies of one node differ. Leads is set if the node
+	// itself is the leader. Nodes up to 1.1.0 omit all three.
+	Node    string `json:"node,omitempty"`
+	Process string `json:"process,omitempty"`
+	Leads   bool   `json:"leads,omitempty"`
 }
 
 // ClusterNamer is a server's backend that tells its cluster without the state machine's lock, even while it loads.

@@ -48,6 +48,7 @@ type Env struct {
 	Config    *config.Config
 	Events    interface{ Dismissals() uint64 }
 	Keyspace  interface{ TellsOfMisses() bool }
+	RunID     string
 	// Serving ends before the server closes its clients.
 	Serving context.Context
 }
@@ -228,8 +229,11 @@ func (e Env) client(w *wire.Writer, args [][]byte) {
 }
 
 func (e Env) hello(w *wire.Writer) {
-	_, leader, _ := e.Roles.Leadership()
+	id, leader, _ := e.Roles.Leadership()
 	hello := link.Hello{Cluster: e.clusterID(), Led: leader != "", Upgraded: e.upgraded(), Seal: " #" + rand.Text()}
+	hello.Node = id
+	hello.Process = e.RunID
+	hello.Leads = leader != "" && leader == id
 	hello.Streams = mux.Version
 	hello.Routes = true
 	hello.TakesSlow = true
