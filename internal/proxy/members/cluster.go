@@ -26,7 +26,9 @@ type identity struct {
 	old bool
 	// notRedoubt is set for another kind of server, such as Redis.
 	notRedoubt bool
-	told       time.Time // is zero if the node has never said anything
+	// processUntold is set if a node whose Hello lacks the process has not told it when asked either.
+	processUntold bool
+	told          time.Time // is zero if the node has never said anything
 }
 
 func (id *identity) unnamed() bool { return id.old && id.Cluster == "" }
@@ -108,6 +110,7 @@ func (d *Directory) reviewCluster(now time.Time) {
 	if strangers > 0 && own == 0 && now.Sub(d.cluster.firstContact) > ballotTime {
 		trouble = cmp.Or(trouble, troubleReplaced)
 	}
+	trouble = cmp.Or(trouble, d.reviewTwins(now))
 	if trouble != "" && trouble != d.cluster.trouble {
 		d.cfg.Log.Error(trouble, "cluster", d.cluster.id, "with_leaders", d.ledClusters(now))
 	}
@@ -290,7 +293,7 @@ func (n *Node) Admits(hello *link.Hello) bool {
 	defer n.dir.mu.Unlock()
 	admitted := n.identity.old && !n.foreign
 	if hello != nil {
-		admitted = n.dir.owns(identity{Hello: *hello})
+		admitted = n.dir.owns(identity{Hello: *hello}) && n.suspicion == cleared && !n.dir.twins.isTwin(time.Now(), hello)
 	}
 	if !admitted {
 		signal(n.probeSoon)

@@ -40,7 +40,14 @@ type fakeCluster struct {
 	fenced, rival string
 	// redis has the error with which a server of another kind answers everything but AUTH.
 	redis map[string]string
+	// processes has the run id at each address that tells one. With earlier, it does so only in INFO, which denied
+	// refuses. locked nodes answer only HELLO.
+	processes               map[string]string
+	earlier, denied, locked bool
 }
+
+// bulkText is a reply that is not JSON.
+type bulkText string
 
 // set gives the nodes, whose ids are letters, a view.
 func (f *fakeCluster) set(ids, leader string, term uint64) {
@@ -91,6 +98,8 @@ func (f *fakeCluster) Dial(_ context.Context, addr string) (net.Conn, error) {
 			})
 			if err, failed := reply.(error); failed {
 				fmt.Fprintf(far, "-%v\r\n", err)
+			} else if text, plain := reply.(bulkText); plain {
+				fmt.Fprintf(far, "$%d\r\n%s\r\n", len(text), text)
 			} else if b, _ := json.Marshal(reply); reply != nil {
 				fmt.Fprintf(far, "$%d\r\n%s\r\n", len(b), b)
 			}
@@ -121,7 +130,18 @@ func (f *fakeCluster) answer(id, word string) (reply any, alive bool) {
 		}
 		hello.Fenced = strings.Contains(f.fenced, id)
 		hello.Rival = f.rival
+		if process := f.processes[id]; process != "" && !f.earlier {
+			hello.Node, hello.Process, hello.Leads = view.ID, process, view.Leader == view.ID
+		}
 		return hello, alive
+	case f.locked:
+		return errors.New("NOAUTH Authentication required."), alive
+	case word == "server" && f.denied:
+		return errors.New("NOPERM no"), alive
+	case word == "server":
+		return bulkText("run_id:" + f.processes[id] + "\r\n"), alive
+	case word == "MEMBERS" && f.processes != nil: // A process announces the address that its run id begins with.
+		return []link.Member{{ID: view.ID, Addr: f.processes[id][:1] + ":1"}}, alive
 	case word == "secret":
 		f.logins += id
 		return "OK", alive

@@ -61,6 +61,9 @@ type Node struct {
 	distance    readquorum.Distance
 	identity    identity
 	foreign     bool // It has told of a cluster that is not the one that is followed, or of none.
+	stint       stint
+	suspicion   suspicion
+	withheld    bool // It gets no clients, because it is or may be on the side of a twin.
 	// noStandalone says why this client port leads to no standalone port. It is nil at any other address.
 	noStandalone error
 	// listeners are those of the users that cannot move.
@@ -111,7 +114,10 @@ func (n *Node) dismiss(set map[User]struct{}) {
 	})
 }
 
-func (n *Node) answers(now time.Time) bool {
+// answers reports whether the node responds and may be used.
+func (n *Node) answers(now time.Time) bool { return n.responds(now) && !n.withheld }
+
+func (n *Node) responds(now time.Time) bool {
 	return n.up && !n.foreign && now.Sub(n.heard) < silentAfter
 }
 
@@ -219,6 +225,7 @@ func (n *Node) watch() {
 			}
 			n.view = side.view
 			n.record(number, info, err)
+			n.recordStint(side.identity, began)
 			n.recordOffer(info.ReadQuorum, took)
 			n.recordCutOff(info.CutOffMillis, began)
 			forgotten = n.forgetIfUnlisted()

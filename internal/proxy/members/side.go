@@ -49,11 +49,36 @@ func (s *sideConn) probe(ctx context.Context) (info link.Info, err error) {
 	if s.identity.Routes {
 		s.updateView(info.Table)
 	}
+	if id := &s.identity; id.Process == "" && !id.processUntold && !id.old && s.node.hasNamesake(info.ID) {
+		return info, s.askProcess(info.ID)
+	}
 	// The answer changes while a node replays its log.
 	if s.identity.old && (s.namedIn != info.Term || (s.identity.Cluster != "" && s.node.isForeign())) {
 		return info, s.nameOldNode(info.Term)
 	}
 	return info, nil
+}
+
+// askProcess is for a node up to 1.1.0, which names its process only to a user that may call INFO. For any other user,
+// the address that the node announces has to do.
+func (s *sideConn) askProcess(id string) error {
+	text, err := s.do("INFO", "server")
+	process := respclient.ParseInfo(text)["run_id"]
+	var members []link.Member
+	if s.conn != nil && process == "" {
+		err = s.decode(&members, "MEMBERS")
+	}
+	if s.conn == nil {
+		return err
+	}
+	for _, m := range members {
+		if m.ID == id {
+			process = cmp.Or(m.Addr, m.TLSAddr)
+		}
+	}
+	s.identity.Process = process
+	s.identity.processUntold = process == ""
+	return nil
 }
 
 func (s *sideConn) nameOldNode(term uint64) error {
