@@ -28,12 +28,16 @@ func (b *bench) startInRegions(which build) *system {
 	o := b.redoubtOptions(b.nodes, flags...)
 	o.Binary = which.program
 	o.Prepare = func(n *testcluster.Node) {
-		n.Flags = []string{"--raft-advertise", startProxy(b, n.RaftAddr, func(caller, node net.Conn) {
-			time.Sleep(regionRoundTrip) // This stands for TCP's own handshake.
-			delayedRelay(regionRoundTrip)(caller, node)
-		})}
+		n.TLSAddr = testcluster.FreeAddr(b) // Such nodes join through that port.
+		_, port, _ := net.SplitHostPort(n.TLSAddr)
+		n.Flags = []string{"--tls-port", port, "--raft-advertise", startProxy(b, n.RaftAddr, relayBetweenRegions)}
 	}
 	return b.startCluster(which.name, o)
+}
+
+func relayBetweenRegions(caller, node net.Conn) {
+	time.Sleep(regionRoundTrip) // This stands for TCP's own handshake.
+	delayedRelay(regionRoundTrip)(caller, node)
 }
 
 // measureFarTransfers moves leadership back and forth between two nodes. The rest before each move shows what it costs
