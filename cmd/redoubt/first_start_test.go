@@ -46,7 +46,8 @@ func TestServerWithoutSettings(t *testing.T) {
 	second.stop()
 	launched(second, "--join", first.resp)
 	joined := of(second, 2)
-	if joined.ClusterID != began.ClusterID || joined.NodeID != alone.NodeID {
+	// Other machines may have copies of the unused directory, so the node gives up the id that it had made up.
+	if joined.ClusterID != began.ClusterID || joined.NodeID == alone.NodeID {
 		t.Errorf("%+v, then %+v", alone, joined)
 	}
 	second.awaitReply("v", "GET", "k")

@@ -235,7 +235,9 @@ type ClusterStatus struct {
 	// JoinFailure is only set on a node without a cluster. It says what keeps the node from joining or forming one.
 	JoinFailure string `json:"join_failure,omitempty"`
 	// Process is a random id of the process that was asked, by which two copies of one data directory differ.
-	// SupportedLevel is the highest fsm.Level of its build. Older nodes omit both.
+	// SupportedLevel is the highest fsm.Level of its build, and Life is its state in the table of docs/adr/0055. Older
+	// nodes omit all three.
+	Life           string `json:"life,omitempty"`
 	Process        string `json:"process,omitempty"`
 	SupportedLevel uint32 `json:"supported_level,omitempty"`
 	// CommittedAtStart is the last entry that the node's previous process knew to be committed, or 0. A node that has

@@ -130,6 +130,17 @@ func TestCloneOfASoleVoter(t *testing.T) {
 		s.cloneAt("new", joins())
 		s.wantHeld(life.Member, false)
 	})
+	play(t, "beside a twin that is starting too", given(memberOf(1)), func(s *scene) {
+		s.run(0)
+		starting := leaderless("n1", "ours")
+		s.cloneAt("new", answers(otherAddr, starting))
+		s.wantHeld(life.Contested, true)
+		s.edit(func() { starting.Life = string(life.Clone) })
+		s.pass(time.Second)
+		s.edit(func() { ledByItself(s) })
+		s.pass(time.Second)
+		s.wantHeld(life.Watching, false)
+	})
 	play(t, "the original", given(memberOf(1)), func(s *scene) {
 		s.run(0)
 		s.cloneAt("own", twin)

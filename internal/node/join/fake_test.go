@@ -215,18 +215,20 @@ func read[T any](n fakeNode, field *T) T {
 
 func (n fakeNode) act(text string) { n.s.edit(func() { n.s.acts = append(n.s.acts, text) }) }
 
-func (n fakeNode) Self() fsm.Member                          { return fsm.Member{ID: "n1", RaftAddr: n.s.raftAddr} }
-func (n fakeNode) Status() cluster.NodeStatus                { return read(n, &n.s.status) }
-func (n fakeNode) Suffrage() (voters, nonVoters int)         { return read(n, &n.s.voters), 0 }
-func (n fakeNode) IsSoleVoter() bool                         { return read(n, &n.s.voters) == 1 }
-func (n fakeNode) Failed() error                             { return nil }
-func (n fakeNode) ReviewHold() error                         { return nil }
-func (n fakeNode) StopServing(error)                         { n.act("stop serving") }
-func (n fakeNode) NoteConflict(string)                       { n.act("conflict") }
-func (n fakeNode) Loading() bool                             { return read(n, &n.s.loading) }
-func (n fakeNode) MayBeCalled() bool                         { return n.s.atClientPort }
-func (n fakeNode) Fail(err error)                            { n.s.edit(func() { n.s.stopped = err }) }
-func (n fakeNode) Address() life.Address                     { return life.Address{Peer: n.s.raftAddr, Client: ownAddr} }
+func (n fakeNode) Self() fsm.Member                  { return fsm.Member{ID: "n1", RaftAddr: n.s.raftAddr} }
+func (n fakeNode) Status() cluster.NodeStatus        { return read(n, &n.s.status) }
+func (n fakeNode) Suffrage() (voters, nonVoters int) { return read(n, &n.s.voters), 0 }
+func (n fakeNode) IsSoleVoter() bool                 { return read(n, &n.s.voters) == 1 }
+func (n fakeNode) Failed() error                     { return nil }
+func (n fakeNode) ReviewHold() error                 { return nil }
+func (n fakeNode) StopServing(error)                 { n.act("stop serving") }
+func (n fakeNode) NoteConflict(string)               { n.act("conflict") }
+func (n fakeNode) Loading() bool                     { return read(n, &n.s.loading) }
+func (n fakeNode) MayBeCalled() bool                 { return n.s.atClientPort }
+func (n fakeNode) Fail(err error)                    { n.s.edit(func() { n.s.stopped = err }) }
+func (n fakeNode) Address(life.Address) life.Address {
+	return life.Address{Peer: n.s.raftAddr, Client: ownAddr}
+}
 func (n fakeNode) Removed() bool                             { return read(n, &n.s.removed) }
 func (n fakeNode) ConfiguredID() string                      { return read(n, &n.s.configuredID) }
 func (n fakeNode) Machine() *fsm.Machine                     { return n.s.machine }

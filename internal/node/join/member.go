@@ -105,7 +105,7 @@ func (m *Member) readDirectory() (err error) {
 	if d.FormerPath = m.formerPath(); d.FormerPath != "" {
 		d.Former = contentsOf(d.FormerPath)
 	}
-	if d.Former == life.Unused && !hasState && m.cfg.Settings.Expect > 1 { // See life.Facts.boundByFormer.
+	if d.FormerPath != "" && d.Former != life.Used && !hasState && m.cfg.Settings.Expect > 1 { // See life.Facts.boundByFormer.
 		if err := m.callers.inherit(d.FormerPath); err != nil {
 			return err
 		}
@@ -189,7 +189,7 @@ func (m *Member) Complete(st *cluster.ClusterStatus) {
 		// With a list of its own id alone, it keeps other dormant nodes from going on, and agrees with no founder.
 		*st = cluster.ClusterStatus{NodeID: st.NodeID, Discovered: []string{st.NodeID}}
 	}
-	st.Process, st.SupportedLevel = m.process, uint32(fsm.LevelNewest)
+	st.Process, st.SupportedLevel, st.Life = m.process, uint32(fsm.LevelNewest), string(v.State)
 	if len(st.Members) == 0 {
 		st.CalledBy, st.JoinFailure = m.CalledBy(), v.Text()
 	} else if st.LeaderID == "" {
@@ -199,7 +199,7 @@ func (m *Member) Complete(st *cluster.ClusterStatus) {
 
 // withoutSelf returns addrs without this node's own.
 func (m *Member) withoutSelf(addrs []string) []string {
-	own := m.host.Address().Client
+	own := m.facts.Settings.Address.Client
 	return slices.DeleteFunc(slices.Clone(addrs), func(a string) bool { return a == own })
 }
 

@@ -36,8 +36,8 @@ type Node interface {
 
 // Host is the rest of the server. Any goroutine may call it.
 type Host interface {
-	// Address returns where the node runs now.
-	Address() life.Address
+	// Address returns where the node runs now. It repeats last.Machine if the machine still has that address.
+	Address(last life.Address) life.Address
 	// Loading reports that this process has not had the cluster's data yet.
 	Loading() bool
 	// Handshake connects to a peer port. The peer's identity goes to Member.NotePeer. Calls may overlap.

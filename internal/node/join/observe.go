@@ -45,14 +45,14 @@ func (m *Member) observeDirectory() {
 	d := &f.Directory
 	d.ClusterID, d.CopyOf, d.NotSuccessor = id.ClusterID, id.CopyOf, id.NotSuccessor
 	d.CalledBy = m.CalledBy()
-	f.Settings.Address = m.host.Address()
+	f.Settings.Address = m.host.Address(f.Memory.Address)
 	if f.Stage == life.Running && len(f.Memory.Shunned) == 0 {
 		return
 	}
 	d.MemberAddrs = nil
-	for name, e := range m.book.State().Nodes {
+	for _, e := range m.book.State().Nodes { // The node's own entry leads to its original.
 		for _, addr := range []string{e.Addr, e.Logged, e.Resp} {
-			if name != id.NodeID && addr != "" {
+			if addr != "" {
 				d.MemberAddrs = append(d.MemberAddrs, life.DigestOf(addr))
 			}
 		}

@@ -116,7 +116,7 @@ type Directory struct {
 	// MetSuccessor is the id of a later generation that has answered a handshake at this start. NotSuccessor is that of
 	// a later generation beside which the node's own cluster has had a leader.
 	MetSuccessor, NotSuccessor string
-	// MemberAddrs has the addresses at which the address book knows, or has known, the other members.
+	// MemberAddrs has the addresses at which the address book knows, or has known, the members.
 	MemberAddrs []Digest
 }
 

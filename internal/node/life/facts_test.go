@@ -138,6 +138,7 @@ var (
 		func(f *Facts) { f.Others.Cluster, f.Others.Twin, f.Others.OwnLed = "n2:2", "n2:2", true },
 		func(f *Facts) { f.Others.Cluster, f.Others.OutgrownAt, f.Others.Grown = "n2:2", "n2:2", true },
 		func(f *Facts) { f.Others.Cluster, f.Others.Grown = "n2:2", true },
+		func(f *Facts) { f.Others.Cluster, f.Others.Rival = "n2:2", "n2:2" },
 	)
 	ownLed = either(func(f *Facts) { f.Others.OwnLed = true })
 	called = either(

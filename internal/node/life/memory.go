@@ -35,7 +35,8 @@ type Memory struct {
 type Address struct {
 	Peer   string `json:"peer,omitempty"`
 	Client string `json:"client,omitempty"`
-	// Machine is an address of the machine, if the other two are the same on every machine, as loopback addresses are.
+	// Machine is an address of the machine, if the other two may stay the same on another machine. Loopback addresses
+	// do, and so does the stored address of a peer port that a join has opened (docs/adr/0082).
 	Machine string `json:"machine,omitempty"`
 }
 

@@ -49,8 +49,9 @@ type Others struct {
 	Cluster, Foreign, Successor string
 	// OwnLed is set if a node says that this node's cluster has a leader, and Grown if one knows another voter of it.
 	OwnLed, Grown bool
-	// Twin is where another process of this node's directory runs in a cluster that has a leader.
-	Twin string
+	// Twin is where another process of this node's directory runs in a cluster that has a leader. Rival is where such a
+	// process runs without a leader, and has not given way as a clone.
+	Twin, Rival string
 	// OutgrownAt, which is set only for a sole voter, is a node whose view of the cluster is later than this node's data.
 	OutgrownAt string
 	// ReachesShunned is set if a node reaches a member at an address that this node shuns.
@@ -204,6 +205,8 @@ func (o *Others) hearOwnCluster(self Self, a Answer) {
 	switch twin, runs := twinIn(self, st); {
 	case runs && led:
 		o.Twin = cmp.Or(o.Twin, twinAddr(a, twin))
+	case runs && st.NodeID == self.NodeID && State(st.Life) != Clone:
+		o.Rival = cmp.Or(o.Rival, a.Addr)
 	case runs:
 	case self.Sole && grown && (ahead || led && leader.ID != self.NodeID):
 		o.OutgrownAt = cmp.Or(o.OutgrownAt, a.Addr)

@@ -194,11 +194,11 @@ func (f *Facts) mayFound() bool {
 	return f.Raft.Members == 0 && (s.Expect > 0 || s.Bootstrap && !f.boundByFormer())
 }
 
-// boundByFormer reports whether former data keep the node from beginning a cluster. The unused data that a founder has
-// set aside do not, because the founder has kept what it had heard of other clusters.
+// boundByFormer reports whether former data keep the node from beginning a cluster. A founder's former data without a
+// write do not, because the founder has kept what it had heard of other clusters.
 func (f *Facts) boundByFormer() bool {
 	d := &f.Directory
-	return d.FormerPath != "" && (d.Former != Unused || f.Settings.Expect < 2)
+	return d.FormerPath != "" && (d.Former == Used || f.Settings.Expect < 2)
 }
 
 // forced reports whether the operator has ended all waits. That does not make a failed join lead to a bootstrap.

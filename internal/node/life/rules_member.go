@@ -125,7 +125,7 @@ var memberRules = []rule{{
 	when: func(f *Facts) bool {
 		return f.Settings.HasAddrs && f.Raft.Leaderless >= leaderlessAfter && len(f.Memory.Shunned) == 0
 	},
-	why:  whyLeaderless,
+	why: whyLeaderless,
 	Verdict: Verdict{
 		State: Leaderless, Action: Announce, Asks: true, Pause: leaderlessPauseMin, PauseMax: leaderlessPauseMax,
 		Headline: "no known leader; asking the join addresses",

@@ -20,6 +20,7 @@ const (
 	Outgrown     State = "outgrown"
 	Withdrawing  State = "withdrawing"
 	Clone        State = "clone"
+	Contested    State = "contested"
 	FoundsAnew   State = "founds-anew"
 	Dormant      State = "dormant"
 	AwaitsOthers State = "awaits-others"
@@ -32,6 +33,7 @@ const (
 const (
 	// heldPause is the pause of a node that serves no data until its join addresses answer otherwise.
 	heldPause         = time.Second
+	adviceToStayAlone = "delete its join, replicaof and bootstrap-expect"
 	adviceForOutgrown = "start the other nodes, from which it catches up unless it has taken writes of its own; if they " +
 		"are lost for good, see docs/operate/DISASTER.md"
 )
@@ -81,7 +83,21 @@ var soleVoterRules = []rule{{
 		State: Clone, Standing: Refusing, Holds: true, Asks: true, Pause: watchPause,
 		Headline: "THIS NODE IS A CLONE, AND SERVES NO DATA", Level: slog.LevelError,
 		Advice: "to make it a replica, stop it, give it a node-id of its own if its settings have one, and " + adviceToEmpty +
-			". To make it a master of its own, delete its join and replicaof",
+			". To make it a master of its own, " + adviceToStayAlone,
+	},
+}, {
+	// The other process may be the original, which is just starting and is about to lead. If both have moved, only an
+	// operator can tell which of them is meant to serve.
+	has: "the same, at a new address", hears: "a twin that does not lead yet", does: "serves no data while that lasts",
+	when: func(f *Facts) bool { return f.held() && f.moved() && f.Others.Rival != "" },
+	why: func(f *Facts) string {
+		return "it runs at a new address, and a second process of this node runs at " + f.Others.Rival + ", on a copy of the same data"
+	},
+	Verdict: Verdict{
+		State: Contested, Standing: Refusing, Holds: true, Asks: true, Pause: heldPause,
+		Headline: "this node may be a clone, and serves no data", Level: slog.LevelWarn,
+		Advice: "stop all copies but the one that is to serve; to make another a replica, give it a node-id of its own if its " +
+			"settings have one, and " + adviceToEmpty,
 	},
 }, {
 	// Other founders may run on copies of the same directory, so each takes a new instance.
@@ -102,7 +118,7 @@ var soleVoterRules = []rule{{
 	Verdict: Verdict{
 		State: Dormant, Standing: Outside, Holds: true, Asks: true, Pause: discoveryPause, PauseMax: heldPause,
 		Headline: headlineWaiting, Level: slog.LevelWarn,
-		Advice: "start the nodes that its settings name; to keep it as a cluster of its own, add bootstrap, or delete join and replicaof",
+		Advice: "start the nodes that its settings name; to keep it as a cluster of its own, " + adviceToStayAlone,
 	},
 }, {
 	// An old copy waits for all voters of its configuration. If the copy is from a time when the node was alone, that is
@@ -138,7 +154,7 @@ var soleVoterRules = []rule{{
 	Verdict: Verdict{
 		State: Apart, Standing: Doubtful, Asks: true, Pause: watchPause,
 		Headline: "this node does not join the cluster that join names", Level: slog.LevelWarn,
-		Advice: "back those up and empty its data directory, or delete replicaof and join",
+		Advice: "back those up and empty its data directory, or " + adviceToStayAlone,
 	},
 }, {
 	has: "an unused cluster, `bootstrap` and `replicaof`", hears: "nobody", does: "serves, and fails the strict check",

@@ -51,9 +51,10 @@ var closedRules = []rule{{
 	has: "an empty or unused directory, another `node-id`, and `join`", hears: "anything", does: "starts over under that id",
 	when: func(f *Facts) bool {
 		s, d := &f.Settings, &f.Directory
-		// A node with former data begins no cluster, and an empty one would forget who has called it.
+		// A node with bootstrap would begin no cluster once it has former data.
 		onlyJoins := !s.Bootstrap && s.Expect == 0
-		mayGo := d.Contents == Empty && onlyJoins || d.Contents == Unused && d.FormerPath == "" && (!s.Bootstrap || f.Others.Foreign != "")
+		hasNoWrite := d.Contents != Used && d.FormerPath == ""
+		mayGo := d.Contents == Empty && onlyJoins || hasNoWrite && (!s.Bootstrap && s.Expect != 1 || f.Others.Foreign != "")
 		return d.Fault == Renamed && s.NamesOthers && mayGo
 	},
 	Verdict: Verdict{

@@ -66,7 +66,7 @@ var invariants = []invariant{{
 }, {
 	"a clone never leads", isReleased,
 	func(f *Facts, _ Verdict) bool {
-		return f.Memory.Original == "" && (f.Others.Twin == "" || f.Memory.Address != elsewhere)
+		return f.Memory.Original == "" && (f.Others.Twin+f.Others.Rival == "" || f.Memory.Address != elsewhere)
 	},
 }, {
 	"a twin or silence never stops a sole voter with writes at its usual address",

@@ -43,18 +43,19 @@ func lifeSettings(cfg *config.Config) life.Settings {
 }
 
 // joinHost is the server as a join.Host.
-type joinHost struct {
-	s           *server
-	machineAddr func() string
-}
+type joinHost struct{ s *server }
 
 func (h joinHost) Loading() bool     { return h.s.warmUp.loading.Load() }
 func (h joinHost) MayBeCalled() bool { return h.s.peerPort.MayBeCalled() }
 
-func (h joinHost) Address() life.Address {
+// Address leaves the machine out if the settings give a peer address, which may be a name that outlasts machines.
+func (h joinHost) Address(last life.Address) life.Address {
+	cfg := h.s.cfg
 	a := life.Address{Peer: h.s.transport.Addr(), Client: h.s.respAddr()}
-	if host, _, _ := net.SplitHostPort(a.Peer); ownaddr.IsLoopback(host) {
-		a.Machine = h.machineAddr()
+	host, _, _ := net.SplitHostPort(a.Peer)
+	isGiven := cfg.Given("raft-addr") || cfg.Given("raft-advertise")
+	if h.s.sim.Network == nil && (!isGiven || ownaddr.IsLoopback(host)) {
+		a.Machine = ownaddr.OfMachine(cfg.Words("bind"), last.Machine)
 	}
 	return a
 }
@@ -75,14 +76,6 @@ func (h joinHost) Fail(err error) {
 	if !h.s.stopping.Load() { // A node that is told to stop must not start again.
 		h.s.fail(err)
 	}
-}
-
-// findMachineAddr returns an address at which other machines reach this one's client port, or "".
-func (p *process) findMachineAddr() string {
-	if addr, found := ownaddr.FirstRoutable(p.cfg.Words("bind")); found && p.sim.Network == nil {
-		return addr.String()
-	}
-	return ""
 }
 
 // explain implements cluster.Directory.Explain.

@@ -76,7 +76,7 @@ func New(cfg Config) *Guard {
 	case cfg.Saved.Behind != "":
 		g.fallBehind(cfg.Saved.Behind)
 	case cfg.OldCopy:
-		g.fallBehind("it was started with --old-copy")
+		g.fallBehind("it was started with --old-copy, or after a clone had taken its place")
 	}
 	g.advance()
 	return g
