@@ -195,6 +195,8 @@ func TestOldCopyOfASoleVoter(t *testing.T) {
 func TestClonesOfMembersStayAmongThemselves(t *testing.T) {
 	const former, unknown = "peer of n2", "127.0.0.1:4"
 	reaches := with(ledBy("n3", "ours"), cluster.MemberStatus{ID: "n2", State: "follower", RaftAddr: former})
+	otherClone := *reaches
+	otherClone.Life = string(life.Shunning)
 	for name, c := range map[string]struct {
 		addr  string
 		given []setup
@@ -205,6 +207,7 @@ func TestClonesOfMembersStayAmongThemselves(t *testing.T) {
 		"its join names a member":         {"new", given(joins(thirdAddr, otherAddr)), false},
 		"its join is deleted":             {"new", given(joins()), false},
 		"it has not moved":                {"own", given(joins(thirdAddr)), false},
+		"its join leads to a clone":       {"new", given(joins(), answers(thirdAddr, &otherClone)), true},
 		"its join leads to the originals": {"new", given(joins(), answers(thirdAddr, reaches)), false},
 	} {
 		play(t, name, given(memberOf(3), inBook("n2", otherAddr, nil), joins(unknown)), func(s *scene) {

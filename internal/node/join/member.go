@@ -105,7 +105,8 @@ func (m *Member) readDirectory() (err error) {
 	if d.FormerPath = m.formerPath(); d.FormerPath != "" {
 		d.Former = contentsOf(d.FormerPath)
 	}
-	if d.FormerPath != "" && d.Former != life.Used && !hasState && m.cfg.Settings.Expect > 1 { // See life.Facts.boundByFormer.
+	// Such former data do not keep a founder from beginning a cluster, so the calls that they record must.
+	if d.FormerPath != "" && d.Former != life.Used && !hasState && m.cfg.Settings.Expect > 1 {
 		if err := m.callers.inherit(d.FormerPath); err != nil {
 			return err
 		}

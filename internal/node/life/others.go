@@ -197,7 +197,8 @@ func (o *Others) hearOwnCluster(self Self, a Answer) {
 	for _, m := range st.Members {
 		grown = grown || m.Voter && m.ID != self.NodeID
 		ahead = ahead || m.ID == st.NodeID && m.AppliedIndex > self.LastIndex
-		reached := m.ID != self.NodeID && m.State != cluster.StateUnreachable
+		// Another clone proves nothing, because it may announce its original's address until it has found a new one.
+		reached := m.ID != self.NodeID && m.State != cluster.StateUnreachable && State(st.Life) != Shunning
 		o.ReachesShunned = o.ReachesShunned || reached && self.Memory.Shuns(DigestOf(m.RaftAddr))
 	}
 	o.OwnLed = o.OwnLed || led
