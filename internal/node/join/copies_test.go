@@ -130,17 +130,20 @@ func TestCloneOfASoleVoter(t *testing.T) {
 		s.cloneAt("new", joins())
 		s.wantHeld(life.Member, false)
 	})
-	play(t, "beside a twin that is starting too", given(memberOf(1)), func(s *scene) {
-		s.run(0)
-		starting := leaderless("n1", "ours")
-		s.cloneAt("new", answers(otherAddr, starting))
-		s.wantHeld(life.Contested, true)
-		s.edit(func() { starting.Life = string(life.Clone) })
-		s.pass(time.Second)
-		s.edit(func() { ledByItself(s) })
-		s.pass(time.Second)
-		s.wantHeld(life.Watching, false)
-	})
+	gaveWay := leaderless("n1", "ours")
+	gaveWay.Life = string(life.Clone)
+	for name, then := range map[string]*cluster.ClusterStatus{"is stopped": nil, "gives way": gaveWay} {
+		play(t, "a twin that is starting too "+name, given(memberOf(1)), func(s *scene) {
+			s.run(0)
+			s.cloneAt("new", answers(otherAddr, leaderless("n1", "ours")))
+			s.wantHeld(life.Contested, true)
+			s.edit(func() { s.others[otherAddr] = then })
+			s.pass(time.Second)
+			s.edit(func() { ledByItself(s) })
+			s.pass(time.Second)
+			s.wantHeld(life.Watching, false)
+		})
+	}
 	play(t, "the original", given(memberOf(1)), func(s *scene) {
 		s.run(0)
 		s.cloneAt("own", twin)

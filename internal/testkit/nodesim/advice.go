@@ -34,18 +34,20 @@ var (
 
 const (
 	clonesOfSole = "clone-sole clone-sole-as-replica"
+	toStayAlone  = "delete its join, replicaof and bootstrap-expect"
 )
+
+var stayAlone = makeForeignWith("join", "", "replicaof", "", "bootstrap-expect", "")
 
 // advices has the ways out of each state that the moves lead into.
 var advices = map[life.State][]way{
 	life.Dormant: {
 		{"start the nodes that its settings name", "join-in-outage found-from-image found-from-image-named", (*world).startNamed, asMember},
-		{"add bootstrap", "join-in-outage", makeForeignWith("bootstrap", "yes"), asOwnCluster},
-		{"delete join and replicaof", "join-in-outage", makeForeignWith("join", "", "replicaof", ""), asOwnCluster},
+		{toStayAlone, "join-in-outage", stayAlone, asOwnCluster},
 	},
 	life.Clone: {
 		{"to make it a replica", clonesOfSole, (*world).emptyUnderOwnName, asMember},
-		{"delete its join and replicaof", clonesOfSole, makeForeignWith("join", "", "replicaof", ""), asOwnCluster},
+		{toStayAlone, clonesOfSole, stayAlone, asOwnCluster},
 	},
 	life.Cloned: {
 		{"back the other up, and stop it", "clone-sole-unseen", (*world).backUpAndStop, asStopped},
@@ -63,7 +65,7 @@ var advices = map[life.State][]way{
 	},
 	life.Apart: {
 		{"empty its data directory", "join-with-writes", (*world).emptyUnderOwnName, asMember},
-		{"delete replicaof and join", "join-with-writes", makeForeignWith("join", "", "replicaof", ""), asOwnCluster},
+		{toStayAlone, "join-with-writes", stayAlone, asOwnCluster},
 	},
 	life.AwaitsFormer: {
 		{"name a running member in join", "drop-join", (*world).restartWithJoin, asMember},
