@@ -2,6 +2,7 @@ package life
 
 import (
 	"flag"
+	"fmt"
 	"os"
 	"slices"
 	"strings"
@@ -146,6 +147,37 @@ func TestInvariantsHoldForAllFacts(t *testing.T) {
 	}
 }
 
+// The invariants say what must never happen. This test shows what a change of a rule does besides: it records how many
+// combinations of facts lead to each state, and what follows from them. A change that is meant needs "make rewrite".
+func TestVerdictsAreAsRecorded(t *testing.T) {
+	const path = "testdata/verdicts.txt"
+	counts := map[outcome]int{}
+	for f := range allFacts {
+		v := Decide(f)
+		counts[outcome{v.State, len(v.Text()), CountsAsEmpty(f, v), StartsHeld(f), StartsAwaitingOthers(f), f.CallsSuccessor()}]++
+	}
+	totals, digests := map[State]int{}, map[State]Digest{}
+	for o, n := range counts {
+		totals[o.state] += n
+		digests[o.state] ^= DigestOf(fmt.Sprint(o, n))
+	}
+	var got strings.Builder
+	for _, r := range slices.Concat(rulesByStage[:]...) {
+		fmt.Fprintf(&got, "%-16s %8d %08x\n", r.State, totals[r.State], digests[r.State])
+	}
+	if *rewrite {
+		testenv.WriteFile(t, path, []byte(got.String()))
+	} else if got.String() != testenv.ReadText(t, path) {
+		t.Errorf("the verdicts differ from %s:\n%s", path, &got)
+	}
+}
+
+type outcome struct {
+	state                                             State
+	textBytes                                         int
+	countsAsEmpty, held, awaitsOthers, callsSuccessor bool
+}
+
 func TestEachStateHasOneRuleAndSoOneAdvice(t *testing.T) {
 	seen := map[State]bool{}
 	for _, r := range slices.Concat(rulesByStage[:]...) {
@@ -174,7 +206,7 @@ func TestBeginsIfEmpty(t *testing.T) {
 	}
 }
 
-var rewrite = flag.Bool("rewrite", false, "write the table of states in ADR 55 anew")
+var rewrite = flag.Bool("rewrite", false, "write the table of states in ADR 55, and the record of verdicts, anew")
 
 func TestADRHasTheTableOfStates(t *testing.T) {
 	const (

@@ -39,7 +39,7 @@ var targets = []target{
 	{path: "./internal/base/netio/mux", only: muxDecisions},
 	{path: "./internal/leadership"},
 	{path: "./internal/node/join"},
-	{path: "./internal/node/life", testPaths: "./internal/node/life ./internal/node/join"},
+	{path: "./internal/node/life"},
 	{path: "./internal/proxy/atlas", only: atlasDecisions},
 	{
 		path: "./internal/proxy/relay", only: relayDecisions,

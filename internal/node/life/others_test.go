@@ -1,0 +1,202 @@
+package life
+
+import (
+	"errors"
+	"reflect"
+	"testing"
+
+	"github.com/redoubtdb/redoubt/cluster"
+	"github.com/redoubtdb/redoubt/fsm"
+)
+
+type (
+	status = cluster.ClusterStatus
+	member = cluster.MemberStatus
+)
+
+// asker is n1, which has ten entries, and shuns the address "former".
+var asker = Self{
+	NodeID: "n1", Instance: "i1", ClusterID: "ours", Process: "p1", StartedMillis: 1, CommitIndex: 10, LastIndex: 10,
+	Sole: true, Abandoned: func(id string) bool { return id == "abandoned" }, Memory: Memory{Shunned: []Digest{DigestOf("former")}},
+}
+
+func voter(id, state string) member {
+	return member{ID: id, State: state, Voter: true, RespAddr: "at " + id, AppliedIndex: 10}
+}
+
+func changed(m member, change func(*member)) member {
+	change(&m)
+	return m
+}
+
+// view returns the status of the first of the members.
+func view(clusterID string, members ...member) *status {
+	st := &status{NodeID: members[0].ID, ClusterID: clusterID, Members: members, Level: uint32(fsm.LevelZones)}
+	for _, m := range members {
+		if m.State == "leader" {
+			st.LeaderID = m.ID
+		}
+	}
+	return st
+}
+
+// hear gives the answers the addresses a, b, c and so on.
+func hear(self Self, statuses ...*status) Others {
+	var answers []Answer
+	for i, st := range statuses {
+		answers = append(answers, Answer{Addr: string(rune('a' + i)), Status: st})
+	}
+	return Hear(self, answers)
+}
+
+func TestHearSilence(t *testing.T) {
+	got := Hear(asker, []Answer{
+		{Addr: "a", Err: errors.New("no route")}, {Addr: "b", Err: errors.New("WRONGPASS"), Denied: true},
+		{Addr: "c", Err: errors.New("NOAUTH"), Denied: true}, {Addr: "d", Status: &status{NodeID: "n1", Process: "p1", Discovered: us}},
+	})
+	want := Others{
+		Asked: true, Silent: []string{"a", "b", "c"}, Failure: "WRONGPASS", DeniedBy: "b", Answers: 1, Nodes: 1,
+		Founders: us[:1], Agreed: 1,
+	}
+	if !reflect.DeepEqual(got, want) {
+		t.Errorf("got %+v\nwant %+v", got, want)
+	}
+}
+
+func TestHearEmptyNodes(t *testing.T) {
+	empty := func(id, calledBy string, found ...string) *status {
+		return &status{NodeID: id, CalledBy: calledBy, Discovered: found}
+	}
+	for name, c := range map[string]struct {
+		given []*status
+		want  Others
+	}{
+		"it only joins":          {[]*status{empty("n2", "")}, Others{}},
+		"it waits for nobody":    {[]*status{empty("n2", "", "n2")}, Others{Independent: true}},
+		"a twin waits for none":  {[]*status{empty("n1", "", "n1")}, Others{Independent: true}},
+		"it leaves it to n1":     {[]*status{empty("n2", "", "n1", "n2")}, Others{Agreed: 1}},
+		"it leaves it to n0":     {[]*status{empty("n2", "", "n0", "n2"), empty("n3", "")}, Others{Independent: true}},
+		"two of three agree":     {[]*status{empty("n3", "", us...), empty("n2", "")}, Others{Agreed: 1}},
+		"our cluster has called": {[]*status{empty("n2", "node n1 of cluster ours")}, Others{CalledByOwn: true}},
+		"an abandoned one has":   {[]*status{empty("n2", "node n9 of cluster abandoned")}, Others{}},
+		"another one has": {
+			[]*status{empty("n2", "cluster x"), empty("n3", "cluster y")}, Others{Called: "n2", CalledBy: "cluster x"},
+		},
+	} {
+		o := hear(asker, c.given...)
+		got := Others{Agreed: o.Agreed - 1, Called: o.Called, CalledBy: o.CalledBy, CalledByOwn: o.CalledByOwn, Independent: o.Independent}
+		if !reflect.DeepEqual(got, c.want) || o.Cluster != "" {
+			t.Errorf("%s: %+v", name, o)
+		}
+	}
+	var answers []Answer
+	for _, level := range []uint32{17, 16, 0, 18} {
+		answers = append(answers, Answer{Status: empty("n2", "cluster x"), Level: level})
+	}
+	if o := Hear(Self{NodeID: "n1", Process: "p1"}, answers); o.LevelMax != 16 || o.Called != "n2" || o.Nodes != 2 {
+		t.Errorf("%+v", o)
+	}
+}
+
+func TestHearOwnCluster(t *testing.T) {
+	n1, n2, lost := voter("n1", "follower"), voter("n2", "follower"), voter("n1", cluster.StateUnreachable)
+	leading, twinLeads := voter("n2", "leader"), voter("n1", "leader")
+	started := func(m member, at int64) member { return changed(m, func(m *member) { m.StartedMillis = at }) }
+	atFormer := func(m member) member { return changed(m, func(m *member) { m.RaftAddr = "former" }) }
+	ahead := changed(n2, func(m *member) { m.AppliedIndex++ })
+	with := func(st *status, change func(*status)) *status {
+		change(st)
+		return st
+	}
+	for name, c := range map[string]struct {
+		given *status
+		want  Others
+	}{
+		"a twin leads":           {view("ours", twinLeads), Others{OwnLed: true, Twin: "a"}},
+		"a twin is starting":     {view("ours", n1), Others{Rival: "a"}},
+		"a twin has given way":   {with(view("ours", n1), func(st *status) { st.Life = string(Clone) }), Others{}},
+		"a member knows a twin":  {view("ours", leading, started(n1, 2)), Others{OwnLed: true, Grown: true, Twin: "at n1"}},
+		"that has no leader":     {view("ours", ahead, started(n1, 2)), Others{Grown: true}},
+		"a member knows the ask": {view("ours", n2, started(twinLeads, 1)), Others{OwnLed: true, Grown: true}},
+		"or no start of it":      {view("ours", n2, twinLeads), Others{OwnLed: true, Grown: true}},
+		"another directory of its name leads": {
+			view("ours", changed(twinLeads, func(m *member) { m.Instance = "i2" })), Others{OwnLed: true},
+		},
+		"another member leads":      {view("ours", leading, started(lost, 2)), Others{OwnLed: true, Grown: true, OutgrownAt: "a"}},
+		"a member has applied more": {view("ours", ahead, lost), Others{Grown: true, OutgrownAt: "a"}},
+		"it has committed more": {
+			with(view("ours", n2, lost), func(st *status) { st.CommittedAtStart = 11 }), Others{Grown: true, OutgrownAt: "a"},
+		},
+		"it has missed its removal": {with(view("ours", n2, lost), func(st *status) { st.CommittedAtStart = 10 }), Others{Grown: true}},
+		"it only believes another to be ahead": {
+			view("ours", voter("n3", "follower"), ahead, lost), Others{Grown: true},
+		},
+		"a standby is ahead":          {view("ours", changed(ahead, func(m *member) { m.Voter = false }), lost), Others{}},
+		"a former address is reached": {view("ours", atFormer(n2), lost), Others{Grown: true, ReachesShunned: true}},
+		"it is only listed": {
+			view("ours", n2, atFormer(voter("n3", cluster.StateUnreachable)), atFormer(n1)), Others{Grown: true},
+		},
+		"a clone announces it": {with(view("ours", atFormer(n2)), func(st *status) { st.Life = string(Shunning) }), Others{Grown: true}},
+	} {
+		o := hear(asker, c.given)
+		got := Others{OwnLed: o.OwnLed, Grown: o.Grown, Twin: o.Twin, Rival: o.Rival, OutgrownAt: o.OutgrownAt, ReachesShunned: o.ReachesShunned}
+		if !reflect.DeepEqual(got, c.want) || o.Cluster != "a" || o.Foreign != "" || !o.Independent {
+			t.Errorf("%s: %+v", name, o)
+		}
+	}
+	wentOn, shared := view("ours", leading, atFormer(n2)), asker
+	shared.Sole = false
+	if o := hear(shared, wentOn); o.OutgrownAt != "" {
+		t.Errorf("one of several voters is outgrown: %+v", o)
+	}
+	o := hear(asker, wentOn, wentOn, view("ours", twinLeads), view("ours", twinLeads), view("ours", n1), view("ours", n1))
+	if o.OutgrownAt != "a" || o.Twin != "c" || o.Rival != "e" || !o.OwnLed || !o.Grown || !o.ReachesShunned {
+		t.Errorf("a later answer has undone an earlier one: %+v", o)
+	}
+}
+
+func TestHearChoosesTheBestViewOfALeader(t *testing.T) {
+	leading, lost := voter("n2", "leader"), voter("n1", cluster.StateUnreachable)
+	leaderless, foreign := view("", voter("n4", "follower")), view("theirs", leading, lost)
+	hearsay, own := view("ours", voter("n3", "follower"), leading, lost), view("ours", leading)
+	for want, given := range map[string][]*status{
+		"b": {leaderless, foreign, foreign},
+		"c": {leaderless, foreign, hearsay, foreign},
+		"d": {leaderless, foreign, hearsay, own, hearsay},
+		"e": {leaderless, foreign, hearsay, own, view("ours", leading, lost)},
+	} {
+		if o := hear(asker, given...); o.Leader.Addr != want || o.Cluster != "b" || o.Foreign != "b" || o.Leader.Related == (want == "b") {
+			t.Errorf("want the view of %s: %+v", want, o)
+		}
+	}
+	if o := hear(Self{NodeID: "n1", Process: "p1"}, foreign); !o.Leader.Related || o.Foreign != "" {
+		t.Errorf("a node without a cluster hears %+v", o)
+	}
+}
+
+func TestHearHowALeaderListsTheNode(t *testing.T) {
+	lost := voter("n1", cluster.StateUnreachable)
+	standby := changed(lost, func(m *member) { m.Standby, m.Voter = true, false })
+	for _, c := range []struct {
+		listed member
+		level  fsm.Level
+		want   Listing
+	}{
+		{voter("n3", "follower"), fsm.LevelZones, Unlisted},
+		{voter("n1", "follower"), fsm.LevelZones, Runs},
+		{lost, fsm.LevelZones, Lost},
+		{standby, fsm.LevelZones, LostStandby},
+		{standby, fsm.LevelZones - 1, Lost},
+		{changed(standby, func(m *member) { m.Voter = true }), fsm.LevelZones, Lost},
+		{changed(standby, func(m *member) { m.Standby = false }), fsm.LevelZones, Lost},
+	} {
+		st := view("ours", voter("n2", "leader"), c.listed)
+		st.Level = uint32(c.level)
+		if l := hear(asker, st).Leader; l.Listing != c.want || l.Behind || l.Members != 2 || l.LeaderAddr != "at n2" {
+			t.Errorf("%+v at level %d gives %+v", c.listed, c.level, l)
+		}
+	}
+	if !hear(asker, view("ours", changed(voter("n2", "leader"), func(m *member) { m.AppliedIndex-- }))).Leader.Behind {
+		t.Error("a leader that lacks a committed entry is not behind")
+	}
+}
