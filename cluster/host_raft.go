@@ -21,6 +21,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/internal/writes/poison"
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/internal/base/contract/capability"
+	"github.com/redoubtdb/redoubt/internal/base/contract/nodestate"
 	"github.com/redoubtdb/redoubt/internal/base/contract/serverid"
 	"github.com/redoubtdb/redoubt/transport"
 )
@@ -215,7 +216,7 @@ func (h raftHost) Handicap(id string) int {
 
 func (h raftHost) IsCandidate(id string) bool {
 	return slices.ContainsFunc(h.peerDisks.Statuses(h.view.Servers()), func(st *NodeStatus) bool {
-		return st.ID == id && st.State == "candidate" && st.Term == h.raft.CurrentTerm()
+		return st.ID == id && st.State == nodestate.Candidate && st.Term == h.raft.CurrentTerm()
 	})
 }
 

@@ -5,6 +5,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/cluster/internal/disk/scrub"
 	"github.com/redoubtdb/redoubt/internal/base/contract/capability"
+	"github.com/redoubtdb/redoubt/internal/base/contract/nodestate"
 )
 
 func (n *Node) newScrubber() *scrub.Scrubber {
@@ -46,7 +47,7 @@ func (h scrubHost) HandOverToIntact() {
 	ctx, cancel := context.WithTimeout(context.Background(), h.opTimeout())
 	defer cancel()
 	for _, m := range h.Members(ctx) {
-		eligible := m.Voter && m.State == "follower" && !m.Witness && !m.Drained
+		eligible := m.Voter && m.State == nodestate.Follower && !m.Witness && !m.Drained
 		intact := len(m.Damaged) == 0 && !m.DiskLow
 		if eligible && intact && h.TransferLeadership(ctx, m.ID) == nil {
 			h.log.Warn("transferred leadership, because a file of this node is damaged", "to", m.ID)

@@ -9,6 +9,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/internal/api"
 	"github.com/redoubtdb/redoubt/cluster/internal/status/health"
 	"github.com/redoubtdb/redoubt/internal/base/contract/capability"
+	"github.com/redoubtdb/redoubt/internal/base/contract/nodestate"
 )
 
 const (
@@ -55,7 +56,7 @@ func (n *Node) Status() NodeStatus {
 		}
 	}
 	if loading := n.cfg.Directory.Loading; loading != nil {
-		st.Loading = st.State == "follower" && loading()
+		st.Loading = st.State == nodestate.Follower && loading()
 	}
 	if err := n.Failed(); err != nil {
 		st.Failure = err.Error()
@@ -108,26 +109,26 @@ func (n *Node) snapshotIndex() uint64 { return n.compactor.Index() }
 func (n *Node) State() string {
 	switch explained, _ := n.cfg.Directory.explain(); {
 	case n.Removed():
-		return "removed"
+		return nodestate.Removed
 	case n.failed.Load() != nil:
-		return "failed"
+		return nodestate.Failed
 	case explained != "":
 		return explained
 	case len(n.view.Servers()) == 0, !n.roster.Admitted() && !n.cfg.Book.WasMember():
-		return "joining"
+		return nodestate.Joining
 	}
 	switch n.raft.State() {
 	case raft.Leader:
 		if n.Leading() {
-			return "leader"
+			return nodestate.Leader
 		}
-		return "candidate" // elected, but it does not serve before its term's first entry is applied
+		return nodestate.Candidate // elected, but it does not serve before its term's first entry is applied
 	case raft.Candidate:
-		return "candidate"
+		return nodestate.Candidate
 	case raft.Shutdown:
-		return "shutdown"
+		return nodestate.Shutdown
 	}
-	return "follower"
+	return nodestate.Follower
 }
 
 // ClusterStatus collects the status of every member. Those that do not respond in time are shown as unreachable, with

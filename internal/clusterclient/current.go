@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/redoubtdb/redoubt/internal/base/contract/nodestate"
 	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
 	"github.com/redoubtdb/redoubt/internal/clusterclient/retry"
 )
@@ -97,9 +98,9 @@ func (p *currencyProof) compareWithLeader(ctx context.Context) error {
 	switch {
 	case err != nil:
 		return err
-	case node.state == "removed":
+	case node.state == nodestate.Removed:
 		return errRemovedNode
-	case node.state == "leader":
+	case node.state == nodestate.Leader:
 		p.leader, err = p.readAtLeader(ctx, p.addr)
 		return err
 	case p.leader == nil && node.leaderAddr == "":
@@ -135,7 +136,7 @@ func (p *currencyProof) readAtLeader(ctx context.Context, addr string) (*raftSta
 	if err := cmp.Or(beforeErr, afterErr); err != nil {
 		return nil, err
 	}
-	if before.state != "leader" || after.state != "leader" || before.term != after.term {
+	if before.state != nodestate.Leader || after.state != nodestate.Leader || before.term != after.term {
 		return nil, fmt.Errorf("the node at %s no longer leads", addr)
 	}
 	return &after, nil

@@ -7,6 +7,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/fsm/slots"
+	"github.com/redoubtdb/redoubt/internal/base/contract/nodestate"
 	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
 	"github.com/redoubtdb/redoubt/internal/base/process/tick"
 	"github.com/redoubtdb/redoubt/internal/clusterclient/errcode"
@@ -164,7 +165,7 @@ func sightingOfInfo(addr string, fields map[string]string) sighting {
 		s.standing = serving
 		s.living = true
 	}
-	if fields["raft_state"] == "leader" {
+	if fields["raft_state"] == nodestate.Leader {
 		s.leader = runner{id: fields["raft_node_id"], byInfo: true}
 		s.processes = map[runner]process{s.leader: {runID: fields["run_id"]}}
 	}

@@ -3,6 +3,8 @@ package info
 import (
 	"strings"
 	"time"
+
+	"github.com/redoubtdb/redoubt/internal/base/contract/nodestate"
 )
 
 // Node is the status of a node, for INFO, ROLE and HELLO.
@@ -50,9 +52,9 @@ type Node struct {
 
 // These are the values of Node.State that need special handling.
 const (
-	StateJoining = "joining"
-	StateRemoved = "removed"
-	StateFailed  = "failed"
+	StateJoining = nodestate.Joining
+	StateRemoved = nodestate.Removed
+	StateFailed  = nodestate.Failed
 )
 
 // Raft writes INFO raft, the state that has no equivalent in Redis.

@@ -8,6 +8,7 @@ import (
 	"github.com/redoubtdb/redoubt/internal/archive/upload"
 	"github.com/redoubtdb/redoubt/internal/base/contract/changefeed"
 	"github.com/redoubtdb/redoubt/internal/base/contract/finding"
+	"github.com/redoubtdb/redoubt/internal/base/contract/nodestate"
 )
 
 // StateUnreachable is the State of a member that has not responded.
@@ -266,7 +267,7 @@ func (st *ClusterStatus) Member(id string) (MemberStatus, bool) {
 // Leader returns the member that the status names as leader, and whether that member itself reports being leader.
 func (st *ClusterStatus) Leader() (MemberStatus, bool) {
 	m, ok := st.Member(st.LeaderID)
-	return m, ok && m.State == "leader"
+	return m, ok && m.State == nodestate.Leader
 }
 
 // Certificate describes a TLS certificate that a node uses.

@@ -1,10 +1,12 @@
 package api
 
+import "github.com/redoubtdb/redoubt/internal/base/contract/nodestate"
+
 // CanVote reports whether the member counts toward a majority at the moment. The status, "redoubt cluster recover" and
 // whatever else asks if a majority is left all count by it, so that they cannot contradict each other. A new reason why
 // a member that answers does not help belongs here.
 func (m MemberStatus) CanVote() bool {
-	runs := m.State != StateUnreachable && m.State != "failed"
+	runs := m.State != StateUnreachable && m.State != nodestate.Failed
 	// An old copy may have forgotten a vote or an acknowledgement, so it gives neither until it has caught up.
 	remembers := m.OldCopy == ""
 	return m.Voter && runs && remembers

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/cluster"
+	"github.com/redoubtdb/redoubt/internal/base/contract/nodestate"
 	"github.com/redoubtdb/redoubt/internal/base/process/tick"
 )
 
@@ -69,7 +70,7 @@ type hold struct {
 // holdFor judges the stop of the node whose status st is.
 func holdFor(st *cluster.ClusterStatus, size int) hold {
 	self, _ := st.Member(st.NodeID)
-	if !self.Voter || self.State == "removed" || st.Quorum == 1 {
+	if !self.Voter || self.State == nodestate.Removed || st.Quorum == 1 {
 		return hold{}
 	}
 	var up, remaining, staying int // all that are up; the others that are not leaving; those that were not told to stop
@@ -109,8 +110,8 @@ func holdFor(st *cluster.ClusterStatus, size int) hold {
 
 // isUp reports whether a member helps to commit writes.
 func isUp(m cluster.MemberStatus) bool {
-	follows := m.State == "follower" && m.LastContactMillis >= 0 && m.LastContactMillis <= silenceMax.Milliseconds()
-	return m.Voter && (m.State == "leader" || follows) && m.Lag <= lagEntriesMax &&
+	follows := m.State == nodestate.Follower && m.LastContactMillis >= 0 && m.LastContactMillis <= silenceMax.Milliseconds()
+	return m.Voter && (m.State == nodestate.Leader || follows) && m.Lag <= lagEntriesMax &&
 		m.OldCopy == "" && m.Parked == nil && !m.DiskLow && m.Stuck == nil && !m.NeedsSnapshot
 }
 

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/cluster"
+	"github.com/redoubtdb/redoubt/internal/base/contract/nodestate"
 )
 
 const eventsMax = 200
@@ -46,7 +47,7 @@ func (r *record) changes(now time.Time, st cluster.ClusterStatus) (events []even
 		}
 		is, more := was.next(now, m)
 		members[m.ID], events = is, append(events, more...)
-		leads = leads || m.ID == st.LeaderID && m.State == "leader"
+		leads = leads || m.ID == st.LeaderID && m.State == nodestate.Leader
 	}
 	for _, id := range slices.Sorted(maps.Keys(r.Members)) {
 		if _, stays := members[id]; !stays {
@@ -70,7 +71,7 @@ func (was member) next(now time.Time, m cluster.MemberStatus) (is member, events
 	is = was
 	is.Unreachable, is.Voter, is.Drained = m.State == cluster.StateUnreachable, m.Voter, m.Drained
 	if !is.Unreachable { // An unreachable member keeps its last known conditions.
-		is.Started, is.Failed, is.DiskShort, is.Diverged = m.StartedMillis, m.State == "failed", m.DiskLow, len(m.Diverged) > 0
+		is.Started, is.Failed, is.DiskShort, is.Diverged = m.StartedMillis, m.State == nodestate.Failed, m.DiskLow, len(m.Diverged) > 0
 	}
 	if is.Started != was.Started {
 		verb := "restarted"

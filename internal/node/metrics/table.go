@@ -7,6 +7,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/cluster/storage"
+	"github.com/redoubtdb/redoubt/internal/base/contract/nodestate"
 	"github.com/redoubtdb/redoubt/resp/info"
 )
 
@@ -31,7 +32,7 @@ var families = []family{
 	scalar("redoubt_uptime_seconds", Gauge, "time since the node started", func(p *snapshot) float64 { return float64(p.status.UptimeSeconds) }),
 	scalar("redoubt_ready", Gauge, "1 if the node is serving clients", func(p *snapshot) float64 { return boolValue(p.ready) }),
 
-	scalar("redoubt_raft_leader", Gauge, "1 if this node is the leader", func(p *snapshot) float64 { return boolValue(p.status.State == "leader") }),
+	scalar("redoubt_raft_leader", Gauge, "1 if this node is the leader", func(p *snapshot) float64 { return boolValue(p.status.State == nodestate.Leader) }),
 	scalar("redoubt_raft_has_leader", Gauge, "1 if the node knows a leader", func(p *snapshot) float64 { return boolValue(p.status.LeaderID != "") }),
 	scalar("redoubt_raft_term", Gauge, "current Raft term", func(p *snapshot) float64 { return float64(p.status.Term) }),
 	scalar("redoubt_raft_leaderships_total", Counter, "number of times this node became the leader", func(p *snapshot) float64 { return float64(p.node.Leaderships) }),
@@ -155,7 +156,7 @@ func lastContact(p *snapshot) float64 {
 
 func followerLags(p *snapshot, put func(float64, ...string)) {
 	for _, r := range p.replicas {
-		if p.status.State == "leader" {
+		if p.status.State == nodestate.Leader {
 			put(float64(p.status.AppliedIndex-min(r.Applied, p.status.AppliedIndex)), r.ID)
 		}
 	}
@@ -163,7 +164,7 @@ func followerLags(p *snapshot, put func(float64, ...string)) {
 
 func followersUp(p *snapshot, put func(float64, ...string)) {
 	for _, r := range p.replicas {
-		if p.status.State == "leader" {
+		if p.status.State == nodestate.Leader {
 			put(boolValue(r.Online), r.ID)
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/contract/changefeed"
+	"github.com/redoubtdb/redoubt/internal/base/contract/nodestate"
 	"github.com/redoubtdb/redoubt/internal/node/activity"
 	"github.com/redoubtdb/redoubt/internal/node/adminhttp"
 	"github.com/redoubtdb/redoubt/internal/node/history"
@@ -103,11 +104,12 @@ func (s *server) health() adminhttp.Health {
 	start := s.warmUp.tracker.Progress()
 	_, outside := s.explain()
 	switch {
-	case state == "failed" && s.dir.Misplaced() != nil: // A restart would destroy what may be the only copy of the data.
+	case state == nodestate.Failed && s.dir.Misplaced() != nil:
+		// A restart would destroy what may be the only copy of the data.
 		h.Waiting = "the node's data directory was swapped, moved or deleted"
 	case errors.Is(s.node.Failed(), cluster.ErrOldCopy): // A restart would not help.
 		h.Waiting = "the node runs on an old copy of its data"
-	case state == "failed" || state == "shutdown":
+	case state == nodestate.Failed || state == nodestate.Shutdown:
 		h.Failed = "the node has failed: its log says why"
 	case s.stopping.Load():
 		h.Waiting = "the node is stopping"
@@ -118,9 +120,9 @@ func (s *server) health() adminhttp.Health {
 	case h.Leader:
 	case s.cfg.Bool("witness"):
 		h.Waiting = "the node is a witness: it votes, and serves no clients"
-	case state == "removed":
+	case state == nodestate.Removed:
 		h.Waiting = "the node was removed from its cluster"
-	case state == "joining":
+	case state == nodestate.Joining:
 		h.Waiting = "the node is not in a cluster yet"
 	case outside != "":
 		h.Waiting = "the node serves no data: its status says why"

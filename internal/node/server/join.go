@@ -12,6 +12,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/cluster/shard"
 	"github.com/redoubtdb/redoubt/internal/base/config"
+	"github.com/redoubtdb/redoubt/internal/base/contract/nodestate"
 	"github.com/redoubtdb/redoubt/internal/base/netio/network"
 	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
@@ -19,7 +20,6 @@ import (
 	"github.com/redoubtdb/redoubt/internal/node/life"
 	"github.com/redoubtdb/redoubt/internal/node/ownaddr"
 	"github.com/redoubtdb/redoubt/internal/node/peerport"
-	"github.com/redoubtdb/redoubt/resp/info"
 )
 
 // newJoiner translates the settings that say which cluster the node belongs to.
@@ -82,9 +82,9 @@ func (h joinHost) Fail(err error) {
 func (s *server) explain() (state, why string) {
 	switch v := s.member.Verdict(); v.Standing {
 	case life.Outside:
-		return info.StateJoining, v.Text()
+		return nodestate.Joining, v.Text()
 	case life.Out:
-		return info.StateRemoved, v.Text()
+		return nodestate.Removed, v.Text()
 	case life.Refusing:
 		return "", v.Text()
 	}

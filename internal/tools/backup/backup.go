@@ -12,6 +12,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/backup"
+	"github.com/redoubtdb/redoubt/internal/base/contract/nodestate"
 	"github.com/redoubtdb/redoubt/internal/base/text/terminal"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
 )
@@ -85,7 +86,7 @@ func bestFollower(ctx context.Context, a *clusterclient.Admin) (string, error) {
 func mostAdvancedFollower(st *cluster.ClusterStatus) (addr string) {
 	most := uint64(0)
 	for _, m := range st.Members {
-		if m.State == "follower" && !m.Loading && m.AppliedIndex >= most && !slices.Contains(m.Diverged, st.LeaderID) {
+		if m.State == nodestate.Follower && !m.Loading && m.AppliedIndex >= most && !slices.Contains(m.Diverged, st.LeaderID) {
 			addr, most = m.RespAddr, m.AppliedIndex
 		}
 	}

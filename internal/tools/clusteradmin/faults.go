@@ -9,6 +9,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/internal/base/contract/finding"
+	"github.com/redoubtdb/redoubt/internal/base/contract/nodestate"
 	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
@@ -20,8 +21,8 @@ func unhealthyReason(st *cluster.ClusterStatus) string {
 		causes = append(causes, why)
 	}
 	for _, m := range st.Members {
-		serves := m.State == "leader" || m.State == "follower"
-		runs := serves || m.State == "candidate"
+		serves := m.State == nodestate.Leader || m.State == nodestate.Follower
+		runs := serves || m.State == nodestate.Candidate
 		restartable := len(m.Damaged) == 0 && m.Misplaced == ""
 		caughtUp := !m.Loading && m.Lag <= rollLagMax && (m.Voter || m.Standby)
 		inTouch := m.LastContactMillis >= 0 && m.LastContactMillis <= rollSilenceMax.Milliseconds()

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/cluster"
+	"github.com/redoubtdb/redoubt/internal/base/contract/nodestate"
 	"github.com/redoubtdb/redoubt/internal/base/text/terminal"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
 	"github.com/redoubtdb/redoubt/internal/tools/shardadmin"
@@ -72,7 +73,7 @@ func unfitToVote(m cluster.MemberStatus) string {
 	switch {
 	case m.State == cluster.StateUnreachable:
 		return "does not answer"
-	case m.State != "leader" && m.State != "follower" || m.Parked != nil || m.OldCopy != "" || m.DiskLow:
+	case m.State != nodestate.Leader && m.State != nodestate.Follower || m.Parked != nil || m.OldCopy != "" || m.DiskLow:
 		return "is not well (" + StateText(m) + ")"
 	}
 	return ""

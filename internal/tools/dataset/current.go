@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/redoubtdb/redoubt/internal/base/contract/nodestate"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
 	"github.com/redoubtdb/redoubt/internal/clusterclient/retry"
 	"github.com/redoubtdb/redoubt/internal/tools/walker"
@@ -62,7 +63,7 @@ func (r *running) connectToCurrent(ctx context.Context) error {
 func (r *running) readWithoutLeaders() {
 	r.source.StandIns = true
 	for _, n := range r.nodes {
-		if raftCluster(n.conn) != "" && n.conn.IsCluster() && n.conn.Info["raft_state"] != "leader" {
+		if raftCluster(n.conn) != "" && n.conn.IsCluster() && n.conn.Info["raft_state"] != nodestate.Leader {
 			_, _ = n.conn.Do("READONLY") // A node that refuses this redirects the reads, which then fail.
 		}
 	}
@@ -79,7 +80,7 @@ func (r *running) checkCurrent(ctx context.Context, n *node) error {
 		return retry.Final(doubt{fmt.Errorf("%s is a replica, and only INFO would tell whether it has a master", n.Addr)})
 	case raftCluster(n.conn) == "":
 		return nil
-	case n.conn.Info["raft_state"] == "removed":
+	case n.conn.Info["raft_state"] == nodestate.Removed:
 		return retry.Final(doubt{fmt.Errorf("%s was removed from its cluster, and has no leader", n.Addr)})
 	case n.conn.Info["raft_leader_id"] == "":
 		return retry.NotYet(doubt{fmt.Errorf("%s has no leader", n.Addr)})
@@ -93,7 +94,8 @@ func (r *running) checkCurrent(ctx context.Context, n *node) error {
 		return nil
 	case !clusterclient.IsUnavailable(err):
 		return retry.NotYet(doubt{fmt.Errorf("no leader confirms that %s is current: %s", n.Addr, err.Error())})
-	case n.conn.Info["raft_state"] == "leader" && !r.requireLeader: // By default a leader confirms each read itself.
+	case n.conn.Info["raft_state"] == nodestate.Leader && !r.requireLeader:
+		// By default a leader confirms each read itself.
 		return nil
 	}
 	return retry.Final(doubt{fmt.Errorf("without +redoubt|consistency this user cannot have a leader confirm that %s is current", n.Addr)})
@@ -105,7 +107,7 @@ var errSlotsWithoutLeader = errors.New("some slots have no leader")
 func (r *running) lacksSlotLeader(ctx context.Context) bool {
 	return r.source.Cluster && slices.ContainsFunc(r.source.Masters, func(m walker.Node) bool {
 		c, err := r.source.Conn(ctx, m.Addr)
-		return err != nil || raftCluster(c) != "" && c.Info["raft_state"] != "leader"
+		return err != nil || raftCluster(c) != "" && c.Info["raft_state"] != nodestate.Leader
 	})
 }
 

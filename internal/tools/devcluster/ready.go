@@ -10,6 +10,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/fsm/slots"
+	"github.com/redoubtdb/redoubt/internal/base/contract/nodestate"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
 )
 
@@ -101,7 +102,7 @@ func (d *dev) allVote(ctx context.Context, s *devShard, st *cluster.ClusterStatu
 	all := true
 	for _, n := range s.nodes {
 		m, in := st.Member(n.id)
-		up := m.State == "leader" || m.State == "follower"
+		up := m.State == nodestate.Leader || m.State == nodestate.Follower
 		if in && up && m.Voter && !n.voter {
 			n.voter = true
 			d.printf("  %s votes", n.id)
@@ -116,7 +117,7 @@ func (d *dev) allVote(ctx context.Context, s *devShard, st *cluster.ClusterStatu
 func (d *dev) removed(ctx context.Context, n *devNode) bool {
 	if !n.removed {
 		info, err := d.client.Info(ctx, n.respAddr, "raft")
-		if n.removed = err == nil && info["raft_state"] == "removed"; n.removed {
+		if n.removed = err == nil && info["raft_state"] == nodestate.Removed; n.removed {
 			d.printf("  %s was removed from the cluster and stays out; delete %s to have it join as a new node", n.id, n.dir)
 		}
 	}

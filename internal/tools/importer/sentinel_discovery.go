@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/cluster"
+	"github.com/redoubtdb/redoubt/internal/base/contract/nodestate"
 	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
 	"github.com/redoubtdb/redoubt/internal/base/process/tick"
 )
@@ -133,7 +134,7 @@ func (w *sentinelPeer) ask(ctx context.Context, s *liveSource, st *cluster.Clust
 		replicas = append(replicas, e.Fields()["name"])
 	}
 	for _, m := range st.Members {
-		if m.State == "follower" && m.Voter && !m.Witness && !hasAddr(ctx, replicas, m.RespAddr) {
+		if m.State == nodestate.Follower && m.Voter && !m.Witness && !hasAddr(ctx, replicas, m.RespAddr) {
 			return atLeader
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/redoubtdb/redoubt/fsm/slots"
+	"github.com/redoubtdb/redoubt/internal/base/contract/nodestate"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
 	"github.com/redoubtdb/redoubt/internal/clusterclient/errcode"
 	"github.com/redoubtdb/redoubt/internal/clusterclient/retry"
@@ -256,7 +257,8 @@ func (s *Source) CheckSettled(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if s.StandIns && c.IsRedoubt() && c.Info["raft_state"] != "leader" { // It moves no slots, and may know of no master.
+		if s.StandIns && c.IsRedoubt() && c.Info["raft_state"] != nodestate.Leader {
+			// It moves no slots, and may know of no master.
 			continue
 		}
 		v, err := c.viewWithMoves()

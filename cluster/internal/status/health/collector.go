@@ -24,6 +24,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/internal/peerrpc"
 	"github.com/redoubtdb/redoubt/cluster/internal/status/progress"
 	"github.com/redoubtdb/redoubt/fsm"
+	"github.com/redoubtdb/redoubt/internal/base/contract/nodestate"
 	"github.com/redoubtdb/redoubt/transport"
 )
 
@@ -183,7 +184,7 @@ func explain(a *api.NodeStatus, failure error) string {
 	case a == nil, a.Parked != nil, a.Stuck != nil:
 		return ""
 	}
-	catchingUp := a.Loading || a.State == "candidate" // An elected node serves only once it has applied its log.
+	catchingUp := a.Loading || a.State == nodestate.Candidate // An elected node serves only once it has applied its log.
 	if catchingUp && a.CommitIndex > a.AppliedIndex+healthyLagMax {
 		return fmt.Sprintf("it has applied its log up to entry %d of %d", a.AppliedIndex, a.CommitIndex)
 	}

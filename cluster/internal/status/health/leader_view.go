@@ -6,6 +6,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/cluster/internal/api"
 	"github.com/redoubtdb/redoubt/cluster/internal/peerrpc"
+	"github.com/redoubtdb/redoubt/internal/base/contract/nodestate"
 	"github.com/redoubtdb/redoubt/transport"
 )
 
@@ -14,7 +15,7 @@ import (
 // node passes on the leader's.
 
 // catchesUp reports whether a node's list of members may be long out of date.
-func catchesUp(own api.NodeStatus) bool { return own.Loading || own.State == "joining" }
+func catchesUp(own api.NodeStatus) bool { return own.Loading || own.State == nodestate.Joining }
 
 // leaderView returns the status as the leader has it. ok is false if no leader tells it, as none of an older build
 // does, or if the leader does not reach this node, which then knows more about itself.
@@ -46,7 +47,7 @@ func (c *Collector) HandleClusterStatus(_ transport.Identity, req []byte) ([]byt
 func outdated(out *api.ClusterStatus) bool {
 	self, _ := out.Member(out.NodeID)
 	_, led := out.Leader()
-	behind := self.Loading || self.State == "joining"
+	behind := self.Loading || self.State == nodestate.Joining
 	return led && behind && self.Lag > 0
 }
 

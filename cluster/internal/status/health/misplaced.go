@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/redoubtdb/redoubt/cluster/internal/api"
+	"github.com/redoubtdb/redoubt/internal/base/contract/nodestate"
 )
 
 // evaluateMisplaced names the members whose data directory a restart would not find. It runs after evaluateHealth,
@@ -18,7 +19,7 @@ func evaluateMisplaced(out *api.ClusterStatus, answers []*api.NodeStatus) {
 			continue
 		}
 		m.Misplaced = answers[at].Misplaced
-		if m.State != "failed" {
+		if m.State != nodestate.Failed {
 			m.Problems = append(m.Problems, m.Misplaced+"; the node works, but would start without its data: "+
 				"move the directory back, or change its dir setting before you restart it")
 			continue
@@ -30,7 +31,7 @@ func evaluateMisplaced(out *api.ClusterStatus, answers []*api.NodeStatus) {
 			newest = m
 		}
 	}
-	hasLeader := slices.ContainsFunc(out.Members, func(m api.MemberStatus) bool { return m.State == "leader" })
+	hasLeader := slices.ContainsFunc(out.Members, func(m api.MemberStatus) bool { return m.State == nodestate.Leader })
 	if newest != nil && !hasLeader {
 		out.Problems = slices.Insert(out.Problems, 0, fmt.Sprintf("acknowledged writes may be in memory only: "+
 			"stop no node before you have run redoubt backup --this-shard --addr %s -o FILE", newest.RespAddr))

@@ -12,6 +12,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/internal/consensus/probe"
 	"github.com/redoubtdb/redoubt/cluster/internal/writes/poison"
 	"github.com/redoubtdb/redoubt/internal/base/contract/finding"
+	"github.com/redoubtdb/redoubt/internal/base/contract/nodestate"
 	"github.com/redoubtdb/redoubt/internal/base/text/terminal"
 )
 
@@ -73,7 +74,7 @@ func (c *Collector) evaluateHealth(out *api.ClusterStatus, ownState string, answ
 	report := func(format string, a ...any) { out.Problems = append(out.Problems, fmt.Sprintf(format, a...)) }
 	parkedLeader := func(m api.MemberStatus) bool { return m.ID == out.LeaderID && m.Parked != nil }
 	_, listed := out.Member(out.NodeID)
-	leading := slices.IndexFunc(out.Members, func(m api.MemberStatus) bool { return m.State == "leader" })
+	leading := slices.IndexFunc(out.Members, func(m api.MemberStatus) bool { return m.State == nodestate.Leader })
 	var explained string
 	if c.cfg.Explain != nil {
 		_, explained = c.cfg.Explain()
@@ -81,11 +82,11 @@ func (c *Collector) evaluateHealth(out *api.ClusterStatus, ownState string, answ
 	switch {
 	case voters == 0:
 		return // not in a cluster
-	case explained != "" && ownState == "removed":
+	case explained != "" && ownState == nodestate.Removed:
 		report("node %s was removed, so ask a member: %s", out.NodeID, explained)
 	case explained != "":
 		report("node %s serves no data: %s", out.NodeID, explained)
-	case ownState == "removed":
+	case ownState == nodestate.Removed:
 		report("node %s was removed, so ask a member. To bring it back, empty its data directory; %s", out.NodeID,
 			finding.NoBootstrap)
 	case up < out.Quorum && len(refusingMembers(out)) > 0:
@@ -94,7 +95,7 @@ func (c *Collector) evaluateHealth(out *api.ClusterStatus, ownState string, answ
 			out.NodeID, strings.Join(refusingMembers(out), ", "))
 	case up < out.Quorum && outdated(out):
 		report("node %s is behind, so the members that it lists may be out of date: ask the leader", out.NodeID)
-	case ownState == "joining" && (!listed || up < out.Quorum || out.LeaderID == ""):
+	case ownState == nodestate.Joining && (!listed || up < out.Quorum || out.LeaderID == ""):
 		report("node %s is still joining, so the members that it lists may be out of date: ask another node",
 			out.NodeID)
 	case up < out.Quorum && c.ledBySilentVoters(out):
@@ -157,13 +158,13 @@ func (c *Collector) problemsOf(m *api.MemberStatus, clocks map[string]int64) (ou
 			report("it does not answer")
 		}
 		return out
-	case "failed":
+	case nodestate.Failed:
 		report("it has failed: %s", cmp.Or(m.Failure, "its log says why"))
-	case "removed":
+	case nodestate.Removed:
 		report("it was removed from the cluster")
-	case "joining":
+	case nodestate.Joining:
 		report("it is copying the log, and has not come to the entry that made it a member")
-	case "candidate":
+	case nodestate.Candidate:
 		if m.Parked == nil { // a parked node that was elected does not serve
 			report("it is looking for a leader")
 		}
@@ -173,7 +174,7 @@ func (c *Collector) problemsOf(m *api.MemberStatus, clocks map[string]int64) (ou
 	}
 	silence := time.Duration(m.LastContactMillis) * time.Millisecond
 	limit := max(probe.AliveWithin, 2*c.cfg.Profile.Heartbeat)
-	if m.State == "follower" && (silence < 0 || silence > limit) {
+	if m.State == nodestate.Follower && (silence < 0 || silence > limit) {
 		report("it has lost contact with the leader")
 	}
 	if m.Stopping != "" {
@@ -194,7 +195,7 @@ func (c *Collector) problemsOf(m *api.MemberStatus, clocks map[string]int64) (ou
 	if m.Loading && len(out) == 0 {
 		report("it has not caught up since its start")
 	}
-	if !m.Voter && !m.Standby && m.State == "follower" {
+	if !m.Voter && !m.Standby && m.State == nodestate.Follower {
 		report("it does not vote yet: it becomes a voter automatically once it has caught up")
 	}
 	if m.DiskLow {

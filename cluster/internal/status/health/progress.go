@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/cluster/internal/api"
+	"github.com/redoubtdb/redoubt/internal/base/contract/nodestate"
 )
 
 // answerOf returns the response of a member, or nil if there is none.
@@ -21,7 +22,7 @@ func (c *Collector) evaluateProgress(m *api.MemberStatus, a, leader *api.NodeSta
 	m.NeedsSnapshot = leader != nil && api.NeedsSnapshot(a.LastIndex, leader)
 	// A member that does not judge itself may be receiving a snapshot, so it is not called stuck while it needs one.
 	// One that was removed has nothing more to apply.
-	if !a.TellsStuck && m.Lag > 0 && !m.NeedsSnapshot && a.State != "removed" {
+	if !a.TellsStuck && m.Lag > 0 && !m.NeedsSnapshot && a.State != nodestate.Removed {
 		// This node may have watched it only for a moment, as after a restart, so the member's own count is taken too.
 		still := time.Duration(a.StillMillis) * time.Millisecond
 		if d := max(still, c.Progress.PeerStall(m.ID, m.AppliedIndex)); d >= api.StuckAfter {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/cluster/internal/api"
 	"github.com/redoubtdb/redoubt/cluster/internal/peerrpc"
+	"github.com/redoubtdb/redoubt/internal/base/contract/nodestate"
 )
 
 // confirm asks the members that seem further for their status. A probe is not proof enough: it counts the entries that
@@ -25,7 +26,7 @@ func (w *Watcher) confirm(servers []raft.Server, probed map[string]uint64, appli
 		}
 		confirmed = true
 		othersServe = othersServe || !st.Witness
-		if st.State == "leader" {
+		if st.State == nodestate.Leader {
 			leader = &st
 		}
 	}

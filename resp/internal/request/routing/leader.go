@@ -3,6 +3,7 @@ package routing
 import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/slots"
+	"github.com/redoubtdb/redoubt/internal/base/contract/nodestate"
 	"github.com/redoubtdb/redoubt/resp/internal/clients/session"
 	"github.com/redoubtdb/redoubt/resp/internal/replication/role"
 	"github.com/redoubtdb/redoubt/resp/internal/request/transaction"
@@ -43,7 +44,7 @@ func (r *Router) redirect(s *session.Session, spec *command.Spec, args [][]byte)
 // redirectWrite is a follower's answer to a write.
 func (r *Router) redirectWrite(s *session.Session, spec *command.Spec, args [][]byte) string {
 	node := r.backend.NodeInfo()
-	elected := node.LeaderID == node.ID && node.State != "follower"
+	elected := node.LeaderID == node.ID && node.State != nodestate.Follower
 	switch {
 	case elected && r.backend.Loading():
 		return role.ErrLoading

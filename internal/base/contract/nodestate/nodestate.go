@@ -1,0 +1,21 @@
+// Package nodestate has the words by which a node reports its role: in cluster.Node.State, in the status, and as
+// raft_state in INFO. They are plain strings, because released Go programs and tools read them as such. Package life
+// has the finer states that say why a node is in one of these.
+package nodestate
+
+const (
+	// Leader serves writes.
+	Leader = "leader"
+	// Follower is a member that does not campaign.
+	Follower = "follower"
+	// Candidate campaigns, or has been elected and has yet to apply the first entry of its term.
+	Candidate = "candidate"
+	// Joining is in no cluster yet.
+	Joining = "joining"
+	// Removed has been told that it is no member.
+	Removed = "removed"
+	// Failed has met a fault, and serves no data.
+	Failed = "failed"
+	// Shutdown has stopped its Raft node.
+	Shutdown = "shutdown"
+)
