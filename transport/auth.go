@@ -69,9 +69,18 @@ func (s *handshake) dial(purpose byte) (Identity, error) {
 		return Identity{}, err
 	}
 	if err := s.verifyPeer(peer.id); err != nil {
-		return Identity{}, s.refuse(err)
+		return Identity{}, ownRefusal(s.refuse(err))
 	}
 	return peer.id, s.write(appendMessage(nil, msgAccept, nil))
+}
+
+// ownRefusal returns what the caller gets if the dialer has refused the acceptor. A caller takes ErrCopy to mean that
+// its own node is the copy, and stops that node. So the refusal of another node's copy must not match ErrCopy.
+func ownRefusal(err error) error {
+	if errors.Is(err, ErrCopy) {
+		return fmt.Errorf("%w: a copy answers there: %s", ErrRefused, refusalText(err))
+	}
+	return err
 }
 
 // accept runs the accepting side. It passes the dialer's identity and purpose to admit.

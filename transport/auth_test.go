@@ -114,6 +114,17 @@ func TestVerifyRefusalTextArrives(t *testing.T) {
 	})
 }
 
+// A node stops if a call returns ErrCopy, so a healthy node that has called a clone must not get that error.
+func TestOnlyTheCopyLearnsThatItIsOne(t *testing.T) {
+	healthy, clone := startNode(t, "a", verify(ErrCopy)), startNode(t, "b")
+	if _, err := healthy.echo(clone.Addr(), "hi"); errors.Is(err, ErrCopy) || !errors.Is(err, ErrRefused) {
+		t.Errorf("the healthy node gets %v", err)
+	}
+	if _, err := clone.echo(healthy.Addr(), "hi"); !errors.Is(err, ErrCopy) {
+		t.Errorf("the clone gets %v", err)
+	}
+}
+
 func TestForeignProtocolsAreClosedAtOnce(t *testing.T) {
 	n := startNode(t, "n")
 	for _, text := range []string{"GET / HTTP/1.1\r\nHost: x\r\n\r\n", "*1\r\n$4\r\nPING\r\n", "\x16\x03\x01\x02\x00\x01", "\x00\x00\x00\x00\x00"} {

@@ -29,7 +29,8 @@ var (
 	ErrStranger = errors.New("the node at that address is not of this cluster")
 	// ErrRefused means that an authenticated connection was rejected, by a Verify function or at ConnsMax.
 	ErrRefused = errors.New("transport: refused")
-	// ErrCopy is the ErrRefused for a process that runs on a copy of another one's data directory.
+	// ErrCopy is the ErrRefused for a process that runs on a copy of another one's data directory. A call returns it
+	// only if the caller is that process.
 	ErrCopy = fmt.Errorf("%w as a copy", ErrRefused)
 	// ErrStarting is a temporary ErrRefused from a node that is still starting and cannot verify peers yet.
 	ErrStarting = fmt.Errorf("%w: %s", ErrRefused, startingText)

@@ -337,7 +337,11 @@ func (e *endpoint) dial(target transport.Target, sentAt time.Time, limit <-chan 
 	}
 	peer := to.identity()
 	peer.DialedAt = target.Addr
-	if err := errors.Join(to.verify(e.identity()), e.verify(peer)); err != nil { // both sides always verify
+	refusal, own := to.verify(e.identity()), e.verify(peer) // both sides always verify
+	if errors.Is(own, transport.ErrCopy) {                  // As in package transport, only the copy itself gets that error.
+		own = fmt.Errorf("%w: %v", transport.ErrRefused, own)
+	}
+	if err := errors.Join(refusal, own); err != nil {
 		return nil, fmt.Errorf("%w: %w", errRefused, err)
 	}
 	if target.NodeID != "" && target.NodeID != peer.NodeID || target.Instance != "" && target.Instance != peer.Instance {
