@@ -8,6 +8,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/redoubtdb/redoubt/cluster/internal/api"
+	"github.com/redoubtdb/redoubt/cluster/internal/consensus/bootstrap"
 	"github.com/redoubtdb/redoubt/cluster/internal/members/admission"
 	"github.com/redoubtdb/redoubt/cluster/internal/members/former"
 	"github.com/redoubtdb/redoubt/cluster/internal/members/generation"
@@ -212,8 +213,11 @@ func (n *Node) CheckHeld(ctx context.Context, d FormerDirectory) error {
 // mayNeedBrake reports whether updateBrake may want the brake on from the start. A node that has ever voted had been
 // admitted, and an id with an instance is in no configuration before it is.
 func (n *Node) mayNeedBrake() bool {
-	voted, _ := n.cfg.Storage.Stable().GetUint64([]byte("LastVoteTerm")) // Raft reports a failure when it starts.
-	return n.cfg.OldCopy || n.cfg.Directory.held() || voted == 0 && serverid.IsPlain(n.cfg.serverID())
+	s := n.cfg.Storage
+	voted, _ := s.Stable().GetUint64([]byte("LastVoteTerm")) // Raft reports a failure when it starts.
+	// Raft campaigns as soon as a brake is released, which at the start of an ordinary member would be too early.
+	heldAlone := n.cfg.Directory.held() && bootstrap.MayBeAlone(s.Log(), s.Snapshots())
+	return n.cfg.OldCopy || heldAlone || voted == 0 && serverid.IsPlain(n.cfg.serverID())
 }
 
 // updateBrake keeps the node from electing itself on the strength of a configuration that is out of date: because that
