@@ -338,7 +338,7 @@ func (e *endpoint) dial(target transport.Target, sentAt time.Time, limit <-chan 
 	peer := to.identity()
 	peer.DialedAt = target.Addr
 	refusal, own := to.verify(e.identity()), e.verify(peer) // both sides always verify
-	if errors.Is(own, transport.ErrCopy) {                  // As in package transport, only the copy itself gets that error.
+	if errors.Is(own, transport.ErrCopy) {                  // Only the copy itself gets that error.
 		own = fmt.Errorf("%w: %v", transport.ErrRefused, own)
 	}
 	if err := errors.Join(refusal, own); err != nil {
