@@ -281,13 +281,14 @@ func TestReplicaWithBootstrapLeavesUnlessItHasTakenAWrite(t *testing.T) {
 	for _, written := range []bool{false, true} {
 		play(t, "", given(ranOnce, bootstraps, replica, silent(otherAddr)), func(s *scene) {
 			s.start()
+			s.edit(func() { ledByItself(s) })
 			s.pass(time.Second)
-			s.wantHeld(life.MasterSilent, false)
+			s.wantHeld(life.Watching, false)
 			if written {
 				hasAKey(s)
 			}
 			s.edit(func() { s.others[otherAddr] = ledBy("n2", "theirs") })
-			s.pass(2 * time.Second)
+			s.pass(4 * time.Second)
 			s.Close()
 			if (s.stopped == nil) != written || written && s.Verdict().State != life.Apart {
 				s.t.Errorf("it is %s, and stops with %v", s.Verdict().State, s.stopped)

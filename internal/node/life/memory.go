@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"hash/fnv"
 	"slices"
+	"strings"
 )
 
 // Memory is what a node keeps of its life across restarts. It is stored as JSON (docs/internals/FORMATS.md). Releases
@@ -43,6 +44,16 @@ type Address struct {
 // differsFrom compares only the parts that are known of the earlier address.
 func (a Address) differsFrom(earlier Address) bool {
 	return a != Address{cmp.Or(earlier.Peer, a.Peer), cmp.Or(earlier.Client, a.Client), cmp.Or(earlier.Machine, a.Machine)}
+}
+
+// hosts returns the address without its ports.
+func (a Address) hosts() Address { return Address{hostOf(a.Peer), hostOf(a.Client), a.Machine} }
+
+func hostOf(addr string) string {
+	if colon := strings.LastIndexByte(addr, ':'); colon >= 0 {
+		return addr[:colon]
+	}
+	return addr
 }
 
 // Digest stands for a text. A stored value has a limit that the addresses of a large cluster would exceed.
@@ -88,7 +99,7 @@ func (m *Memory) rememberStart(f *Facts) {
 	case !edited:
 	case !s.NamesOthers, s.JoinNamesMember:
 		m.Shunned = nil
-	case f.moved():
+	case s.Address.hosts().differsFrom(m.Address.hosts()): // With new ports alone, the node is on the same machine.
 		m.Shunned = f.Directory.MemberAddrs
 	}
 	m.Join = s.JoinDigest

@@ -143,7 +143,7 @@ var memberRules = []rule{{
 	when:    func(f *Facts) bool { return f.Directory.Proof == Unproven && f.Raft.Led },
 	Verdict: Verdict{State: ProvingFormer, Action: Prove, Pause: provePause},
 }, {
-	has: "data at a new address, and a `join` that was edited to name no member", hears: "of no member at its former address",
+	has: "data on a new host, and a `join` that was edited to name no member", hears: "of no member at its former address",
 	does: "calls no former address of a member, so that clones stay among themselves",
 	when: func(f *Facts) bool { return len(f.Memory.Shunned) > 0 },
 	Verdict: Verdict{

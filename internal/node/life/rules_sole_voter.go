@@ -27,7 +27,6 @@ const (
 	AloneForSure State = "alone-for-sure"
 	Cloned       State = "cloned"
 	Apart        State = "apart"
-	MasterSilent State = "master-silent"
 )
 
 const (
@@ -50,8 +49,7 @@ var soleVoterRules = []rule{{
 		Why: "it asks the nodes that its settings name before it leads alone",
 	},
 }, {
-	// A node with bootstrap serves while its join addresses are silent. A Redis replica may start before its master, so
-	// with replicaof the node still leaves later.
+	// A node with bootstrap or old-copy may serve beside an unused directory. With replicaof, it still leaves later.
 	has: "the same, unused", hears: "another cluster, or a twin", does: "starts over, to join that",
 	when: func(f *Facts) bool {
 		return f.Raft.Members == 1 && (f.held() || f.Settings.Replica) && f.leavesUnused()
@@ -155,17 +153,6 @@ var soleVoterRules = []rule{{
 		State: Apart, Standing: Doubtful, Asks: true, Pause: watchPause,
 		Headline: "this node does not join the cluster that join names", Level: slog.LevelWarn,
 		Advice: "back those up and empty its data directory, or " + adviceToStayAlone,
-	},
-}, {
-	has: "an unused cluster, `bootstrap` and `replicaof`", hears: "nobody", does: "serves, and fails the strict check",
-	when: func(f *Facts) bool {
-		return f.Raft.Members == 1 && f.Settings.Replica && f.Directory.Contents == Unused && len(f.Others.Silent) > 0
-	},
-	Verdict: Verdict{
-		State: MasterSilent, Standing: Doubtful, Asks: true, Pause: heldPause, Level: slog.LevelWarn,
-		Headline: "the master of replicaof does not answer, so this node is still a cluster of its own; it joins that " +
-			"master as soon as it can, unless it takes a write first",
-		Why: "it has not reached the master of replicaof yet, and is a cluster of its own meanwhile",
 	},
 }}
 
