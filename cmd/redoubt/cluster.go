@@ -96,8 +96,8 @@ func removeCommand(a *clusterclient.Admin) *cobra.Command {
 		Short: "Permanently remove a node from the cluster",
 		Long: `Permanently remove a node from the cluster, whether or not it is running. A leader transfers leadership
 first. The node's data is not touched; empty its data directory before it joins again, and give it join and no
-bootstrap. The command is refused if the remaining reachable voters would not form a majority. It warns if the
-cluster then tolerates no failure.
+bootstrap or bootstrap-expect. The command is refused if the remaining reachable voters would not form a majority.
+It warns if the cluster then tolerates no failure.
 
 A node with cluster-size joins again by itself unless it is stopped. So does one that is restarted with
 bootstrap-expect while the cluster has fewer members than that. A node that has stored nothing yet counts as

@@ -26,6 +26,7 @@ type Purpose struct {
 	// OneCluster refuses such a list too. It is for a command whose exit status vouches for a cluster.
 	OneCluster bool
 	// Surveys looks at all addresses even for the FirstNode, so that a list that spans two clusters gets its warning.
+	// An address that is merely silent gets none.
 	Surveys bool
 	// Joining has addresses of clusters that the list may span, because they are about to become shards.
 	Joining []string
@@ -85,7 +86,7 @@ func (a *Admin) ChooseAgain(ctx context.Context) error {
 		}
 		a.forget(otherSide)
 	}
-	if unknown := c.unknownBefore(chosen); len(unknown) > 0 && a.Warn != nil {
+	if unknown := c.unknownBefore(chosen); len(unknown) > 0 && a.Warn != nil && !a.Purpose.Surveys {
 		a.Warn(fmt.Sprintf("%s does not answer, and is no member of cluster %s, whose node %s is used",
 			unknown[0], chosen.clusterID, chosen.addr))
 	}
