@@ -128,13 +128,23 @@ func TestTutorialWithABareFile(t *testing.T) {
 	u.checkPair()
 }
 
+func TestReplicaThatHasRunOnceWaitsForItsMaster(t *testing.T) {
+	t.Parallel()
+	u := newBareTutorial(t)
+	u.add(u.master, "masterauth first")
+	u.restart(u.replica)
+	u.replica.await("./redoubt cluster check --strict || echo fails", "there is no answer from 10.0.0.1:6379", "fails")
+	testenv.Contains(t, u.replica.must("redis-cli SET own 1 || true"), "READONLY")
+	u.restart(u.master)
+	u.master.await("redis-cli INFO raft", "raft_voters:2")
+}
+
 func TestStrictCheckFailsAReplicaThatStaysAMaster(t *testing.T) {
 	t.Parallel()
 	u := newBareTutorial(t)
 	const check = "./redoubt cluster check --strict || echo fails"
+	u.replica.await("redis-cli SET own 1", "OK") // It has yet to read its new lines.
 	u.restart(u.replica)
-	u.replica.await(check, "has not reached the master", "fails")
-	u.replica.await("redis-cli SET own 1", "OK")
 	u.restart(u.master)
 	u.replica.await(check, "has taken writes as a cluster of its own", "fails")
 	testenv.Contains(t, u.replica.must("redis-cli GET own"), "1")

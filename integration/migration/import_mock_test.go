@@ -36,6 +36,10 @@ func answerReplica(c net.Conn) {
 		switch strings.ToLower(string(args[0])) {
 		case "info":
 			reply = fmt.Sprintf("$%d\r\n%s\r\n", len(info), info)
+		case "replconf":
+			if strings.EqualFold(string(args[1]), "ack") { // A reply would land in the stream of writes.
+				continue
+			}
 		case "psync":
 			reply = "+FULLRESYNC " + foreignReplID + " 0\r\n" + fmt.Sprintf("$%d\r\n", len(foreignCopy)) + foreignCopy
 			stream := respclient.AppendCommand(nil, "VADD", "vs", "VALUES", "1", "1", "e")
