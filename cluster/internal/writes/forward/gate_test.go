@@ -8,7 +8,8 @@ import (
 
 func TestClosedGateWaitsOnlyForItsOwnFollower(t *testing.T) {
 	var g Gate
-	if !g.Enter("a") || !g.Enter("a") || !g.Enter("b") {
+	first, second := g.Enter("a"), g.Enter("a")
+	if !first || !second || !g.Enter("b") {
 		t.Fatal("an open gate refuses")
 	}
 	drained := g.Close("a")
