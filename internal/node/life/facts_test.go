@@ -1,7 +1,7 @@
 package life
 
 import (
-	"iter"
+	"math/rand/v2"
 	"time"
 )
 
@@ -10,29 +10,46 @@ type dimension []func(*Facts)
 
 func either(values ...func(*Facts)) dimension { return values }
 
-// combinations yields the facts with every combination of the dimensions' values. Each is valid until the next.
-func combinations(f Facts, dimensions ...dimension) iter.Seq[*Facts] {
-	return func(yield func(*Facts) bool) {
-		levels := make([]Facts, len(dimensions)+1)
-		levels[0] = f
-		var descend func(depth int) bool
-		descend = func(depth int) bool {
-			if depth == len(dimensions) {
-				return yield(&levels[depth])
-			}
-			for i := -1; i < len(dimensions[depth]); i++ {
-				levels[depth+1] = levels[depth]
-				if i >= 0 {
-					dimensions[depth][i](&levels[depth+1])
-				}
-				if !descend(depth + 1) {
-					return false
-				}
-			}
-			return true
+// A space is the facts that differ from a base in any combination of some dimensions.
+type space struct {
+	base       Facts
+	dimensions []dimension
+}
+
+func combinations(base Facts, dimensions ...dimension) space { return space{base, dimensions} }
+
+// all yields every combination. Each is valid until the next.
+func (s space) all(yield func(*Facts) bool) {
+	levels := make([]Facts, len(s.dimensions)+1)
+	levels[0] = s.base
+	var descend func(depth int) bool
+	descend = func(depth int) bool {
+		if depth == len(s.dimensions) {
+			return yield(&levels[depth])
 		}
-		descend(0)
+		for i := -1; i < len(s.dimensions[depth]); i++ {
+			levels[depth+1] = levels[depth]
+			if i >= 0 {
+				s.dimensions[depth][i](&levels[depth+1])
+			}
+			if !descend(depth + 1) {
+				return false
+			}
+		}
+		return true
 	}
+	descend(0)
+}
+
+// draw returns one combination.
+func (s space) draw(random *rand.PCG) *Facts {
+	f := s.base
+	for _, d := range s.dimensions {
+		if i := random.Uint64() % uint64(len(d)+1); i > 0 {
+			d[i-1](&f)
+		}
+	}
+	return &f
 }
 
 var (
@@ -155,9 +172,9 @@ var (
 	unasked = either(func(f *Facts) { f.Others = Others{} })
 )
 
-// allFacts yields every combination of the facts that the rules of a stage read. In the stage Running, the size of the
-// node's configuration decides which facts those are.
-func allFacts(yield func(*Facts) bool) {
+// spaces returns the facts that the rules of each stage read. In the stage Running, the size of the node's
+// configuration decides which facts those are.
+func spaces() []space {
 	base := func(stage Stage, c Contents, r Raft) Facts {
 		return Facts{
 			Stage: stage, Settings: Settings{NodeID: "n1", Address: usual}, Raft: r, Memory: Memory{Address: usual},
@@ -166,7 +183,7 @@ func allFacts(yield func(*Facts) bool) {
 		}
 	}
 	sole, shared := Raft{Members: 1, Sole: true}, Raft{Members: 3}
-	for _, space := range []iter.Seq[*Facts]{
+	return []space{
 		combinations(base(Closed, Empty, Raft{}),
 			faults, contents, former, noRoom, named, founding, rejoin, listened, leaders, clusters[:1], unasked),
 		combinations(base(Starting, Used, Raft{}),
@@ -181,9 +198,26 @@ func allFacts(yield func(*Facts) bool) {
 			proofs, copyOf, met[:1], remembered, named[:1], oldCopy, held[:1], leadership, loading, relisted, clusters, unasked),
 		combinations(base(Running, Used, shared),
 			removed, noRoom, remembered, named[:1], founding, sized, replacedSelf, leadership, loading, leaders, unasked),
-	} {
-		for f := range space {
+	}
+}
+
+func allFacts(yield func(*Facts) bool) {
+	for _, s := range spaces() {
+		for f := range s.all {
 			if !yield(f) {
+				return
+			}
+		}
+	}
+}
+
+// someFacts yields the same sample of allFacts at every call.
+func someFacts(yield func(*Facts) bool) {
+	const perSpace = 30_000
+	random := rand.NewPCG(1, 2)
+	for _, s := range spaces() {
+		for range perSpace {
+			if !yield(s.draw(random)) {
 				return
 			}
 		}

@@ -148,11 +148,11 @@ func TestInvariantsHoldForAllFacts(t *testing.T) {
 }
 
 // The invariants say what must never happen. This test shows what a change of a rule does besides: it records how many
-// combinations of facts lead to each state, and what follows from them. A change that is meant needs "make rewrite".
+// of a sample of facts lead to each state, and what follows from them. A change that is meant needs "make rewrite".
 func TestVerdictsAreAsRecorded(t *testing.T) {
 	const path = "testdata/verdicts.txt"
 	counts := map[outcome]int{}
-	for f := range allFacts {
+	for f := range someFacts {
 		v := Decide(f)
 		counts[outcome{v.State, len(v.Text()), CountsAsEmpty(f, v), StartsHeld(f), StartsAwaitingOthers(f), f.CallsSuccessor()}]++
 	}

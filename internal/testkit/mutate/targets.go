@@ -39,7 +39,7 @@ var targets = []target{
 	{path: "./internal/base/netio/mux", only: muxDecisions},
 	{path: "./internal/leadership"},
 	{path: "./internal/node/join"},
-	{path: "./internal/node/life"},
+	{path: "./internal/node/life", tests: lifeTests},
 	{path: "./internal/proxy/atlas", only: atlasDecisions},
 	{
 		path: "./internal/proxy/relay", only: relayDecisions,
@@ -47,6 +47,9 @@ var targets = []target{
 	},
 	{path: "./internal/proxy/route", only: routeDecisions},
 }
+
+// lifeTests leaves out the test of all facts, which would take seconds for each survivor. The slips use that test.
+const lifeTests = "^Test(Hear|Remember|ARecovery|Verdicts|Begins|ADR|EachState)"
 
 // compactionDecisions leaves out when a snapshot is due and how much log is kept, which cost only time or space.
 const compactionDecisions = "applied.go compactor.go rewrite.go"
