@@ -54,7 +54,10 @@ func (h joinHost) Address(last life.Address) life.Address {
 	a := life.Address{Peer: h.s.transport.Addr(), Client: h.s.respAddr()}
 	host, _, _ := net.SplitHostPort(a.Peer)
 	isGiven := cfg.Given("raft-addr") || cfg.Given("raft-advertise")
-	if h.s.sim.Network == nil && (!isGiven || ownaddr.IsLoopback(host)) {
+	switch {
+	case h.s.sim.Network != nil: // Simulated machines may share a host, and differ only by their ports.
+		a.Machine = a.Peer
+	case !isGiven || ownaddr.IsLoopback(host):
 		a.Machine = ownaddr.OfMachine(cfg.Words("bind"), last.Machine)
 	}
 	return a
