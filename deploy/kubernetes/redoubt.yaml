@@ -47,7 +47,7 @@ data:
     # Whichever pod a client reaches behaves like the leader.
     follower-writes forward
     follower-read-consistency linearizable
-    # A pod with a damaged volume or a changed log-store copies the cluster's data, provided a majority is there without it.
+    # A pod with a damaged volume copies the cluster's data, provided a majority is there without it.
     rejoin yes
     join redoubt-nodes.default.svc.cluster.local:6379
     maxmemory 512mb

@@ -23,7 +23,7 @@ http-bind *
 # Whichever pod a client reaches behaves like the leader.
 follower-writes forward
 follower-read-consistency linearizable
-# A pod with a damaged volume or a changed log-store copies the cluster's data, provided a majority is there without it.
+# A pod with a damaged volume copies the cluster's data, provided a majority is there without it.
 rejoin yes
 join {{ include "redoubt.nodes" . }}:6379
 {{ .Values.config | default "" | trim }}
