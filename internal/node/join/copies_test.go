@@ -176,8 +176,9 @@ func TestOldCopyOfASoleVoter(t *testing.T) {
 	})
 	play(t, "it answers later", given(memberOf(1), silent(otherAddr)), func(s *scene) {
 		s.start()
-		s.edit(func() { s.leader, s.others[otherAddr] = "n1", wentOn })
 		s.pass(0)
+		s.edit(func() { s.leader, s.others[otherAddr] = "n1", wentOn })
+		s.pass(4 * time.Second)
 		s.Close()
 		if len(s.acts) == 0 || s.acts[0] != "stop serving" {
 			s.t.Errorf("the node has done %q", s.acts)
