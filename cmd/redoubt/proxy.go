@@ -23,6 +23,9 @@ import (
 	"github.com/redoubtdb/redoubt/resp"
 )
 
+// stateDirEnv has the folders of a unit's StateDirectory, separated by colons.
+const stateDirEnv = "STATE_DIRECTORY"
+
 // proxyFlags are the flags of "redoubt proxy". Those that need converting are kept beside the Config.
 type proxyFlags struct {
 	proxy.Config
@@ -43,7 +46,8 @@ Set the library's timeout above --timeout. One that gives up sooner and sends a 
 default redis-rb waits 1 s, Jedis 2 s and redis-rs 0.5 s.
 
 The nodes need a standalone-port, or with TLS a tls-standalone-port. Any client address of one node is enough, because
-the proxy finds those ports and the other members, and follows the leader.
+the proxy finds those ports and the other members, and follows the leader. With --state-dir it remembers the members,
+so that it still starts after the machines of --nodes have been replaced.
 It stays with the cluster that it finds first, or with that of --cluster. With shards, it sends each command to the
 owner of its keys, which must be in one slot.
 
@@ -91,6 +95,8 @@ func (p *proxyFlags) register(f *pflag.FlagSet) {
 		flag.DefValue = flag.Value.String()
 	}
 	f.StringVar(&p.Cluster, "cluster", "", "`id` of the cluster, as cluster status prints it (default: the one that most of --nodes name at the start)")
+	f.StringVar(&p.StateDir, "state-dir", "", "`folder` in which the proxy remembers the members, to find them when --nodes is out of date "+
+		"(default: "+stateDirEnv+", which systemd sets, or else none)")
 	f.StringVar(&p.Handover, "handover", "", "`path` of a Unix socket; a new proxy with the same path and cluster takes over the addresses, and the old one exits")
 	f.StringVar(&p.socketMode, "socket-mode", fmt.Sprintf("%o", proxy.SocketModeDefault), "permissions of a Unix socket, in `octal`")
 	f.StringVar(&p.ListenTLS.Cert, "listen-cert", "", "PEM `file` of a certificate with which applications are served over TLS")
@@ -132,6 +138,9 @@ func (p *proxyFlags) complete(given *pflag.FlagSet) error {
 	}
 	if i := slices.IndexFunc(p.Listen, twoAddresses.MatchString); i >= 0 {
 		return fmt.Errorf("--listen takes commas between its addresses, but got %q", p.Listen[i])
+	}
+	if !given.Changed("state-dir") {
+		p.StateDir, _, _ = strings.Cut(os.Getenv(stateDirEnv), ":")
 	}
 	p.SocketMode = fs.FileMode(mode)
 	p.MemoryMax = p.memoryMaxMB << 20

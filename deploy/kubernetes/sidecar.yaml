@@ -32,6 +32,7 @@ spec:
           image: "redoubt:1.1.0"
           args:
             - proxy
+            # This name always stands for the present nodes, so the proxy needs no --state-dir to remember them in.
             - --nodes=redoubt-nodes.$(NAMESPACE).svc.cluster.local:6390
             - --http=:9122
             - --max-memory-mb=128

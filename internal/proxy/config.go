@@ -65,6 +65,8 @@ type Config struct {
 	Nodes []string
 	// Cluster is the id of the cluster. If it is empty, the proxy takes the one that most of Nodes name.
 	Cluster string
+	// StateDir is the folder in which the proxy remembers the members for its next start, or empty.
+	StateDir string
 	// Dial says how nodes are reached. Its user and password serve only to ask for the leader and the members.
 	Dial clusterclient.Options
 	// ShareCert says what applications get of the client certificate in Dial. If it is empty, they must show the proxy

@@ -90,11 +90,13 @@ func Start(cfg Config) (*Proxy, error) {
 	p.cluster = &route.Cluster{Shared: p.shared}
 	p.running, p.stopRunning = context.WithCancel(context.Background())
 	p.accepting, p.stopAccepting = context.WithCancel(context.Background())
+	stateFile, remembered := openStateFile(cfg)
 	p.atlas = atlas.New(p.running, atlas.Config{
 		Cluster: p.cluster, NewShard: p.newShard, Changed: p.reroute,
 		Members: members.Config{
 			Seeds: cfg.Nodes, Dial: cfg.Dial, SilenceMax: cfg.Timeout - silenceMargin, NoteLinks: p.noteLinks,
 			Cluster: cfg.Cluster, Splits: cfg.Split, SlowPipelines: &p.shared.SlowPipelines, Log: cfg.Log,
+			Remembered: remembered,
 		},
 	})
 	p.wg.Go(p.atlas.Run)
@@ -104,6 +106,9 @@ func Start(cfg Config) (*Proxy, error) {
 		return nil, err
 	}
 	close(p.started)
+	if stateFile != nil { // A proxy that has failed to take over leaves the files of the running one alone.
+		p.wg.Go(func() { p.remember(stateFile, remembered) })
+	}
 	if cfg.Dedicated {
 		cfg.Log.Warn(dedicatedWarning)
 	}

@@ -149,6 +149,7 @@ func (a *Atlas) shardNamed(id string) *shard {
 	cfg.Shard.Disputed = a.seeds.Disputed
 	cfg.Cluster = ""
 	cfg.Seeds = nil
+	cfg.Remembered = nil
 	cfg.Log = cfg.Log.With("shard", id)
 	return a.watch(cfg)
 }

@@ -36,6 +36,8 @@ type fakeCluster struct {
 	clusters    map[string]string
 	old, logins string
 	upgraded    bool
+	// removed nodes list no members, and are listed by none.
+	removed string
 	// fenced has the nodes that say so, and rival is what all say.
 	fenced, rival string
 	// redis has the error with which a server of another kind answers everything but AUTH.
@@ -153,7 +155,7 @@ func (f *fakeCluster) answer(id, word string) (reply any, alive bool) {
 	case word == "MEMBERS":
 		var members []link.Member
 		for other := range f.views {
-			if f.clusterOf(other) == f.clusterOf(id) {
+			if f.clusterOf(other) == f.clusterOf(id) && !strings.ContainsAny(f.removed, id+other) {
 				members = append(members, link.Member{ID: other, Addr: other + ":1"})
 			}
 		}
@@ -173,6 +175,7 @@ type scene struct {
 	dir    *Directory
 	leader *Node
 	user   user
+	log    string // fakeCluster.mu guards it
 }
 
 func newScene(t *testing.T) *scene {
@@ -186,7 +189,7 @@ func (s *scene) start(cfg Config) {
 	if cfg.NoteLinks == nil {
 		cfg.NoteLinks = func(bool) {}
 	}
-	cfg.Log = slog.New(slog.DiscardHandler)
+	cfg.Log = cmp.Or(cfg.Log, slog.New(slog.DiscardHandler))
 	s.dir = Start(cfg)
 	s.t.Cleanup(s.dir.Close)
 }
