@@ -18,7 +18,10 @@ func TestSurvivorsAreFound(t *testing.T) {
 example.go:15: survived: first: err => zero
 example.go:20: not reached: sign: n == 0 => false
 example.go:20: not reached: sign: n == 0 => true
-./testdata/example: 9 mutants, 4 killed, 1 explained, 4 unexplained
+example.go:26: not reached: rules: a || b => true
+example.go:26: not reached: rules: a => false
+example.go:26: not reached: rules: b => false
+./testdata/example: 12 mutants, 4 killed, 1 explained, 7 unexplained
 `
 	if out.String() != want {
 		t.Errorf("got:\n%swant:\n%s", &out, want)

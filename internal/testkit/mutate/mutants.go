@@ -51,15 +51,31 @@ func mutate(p *pkg) ([]*mutant, map[string][]byte) {
 	for _, f := range p.files {
 		m.edits = nil
 		for _, decl := range f.Decls {
-			if fn, ok := decl.(*ast.FuncDecl); ok && fn.Body != nil {
-				m.function = functionName(fn)
-				m.visit(fn.Body, nil)
-			}
+			ast.Inspect(decl, m.visitFunctions)
 		}
 		file := p.set.File(f.Pos())
 		sources[file.Name()] = apply(file, p.text[file.Name()], m.edits)
 	}
 	return m.mutants, sources
+}
+
+// visitFunctions finds the functions of a declaration for ast.Inspect. Those in a variable, such as the conditions in a
+// table of rules, go by the variable's name.
+func (m *mutator) visitFunctions(n ast.Node) (descend bool) {
+	switch n := n.(type) {
+	case *ast.FuncDecl:
+		m.function = functionName(n)
+		if n.Body != nil {
+			m.visit(n.Body, nil)
+		}
+		return false
+	case *ast.ValueSpec:
+		m.function = n.Names[0].Name
+	case *ast.FuncLit:
+		m.visit(n.Body, nil)
+		return false
+	}
+	return true
 }
 
 func functionName(fn *ast.FuncDecl) string {

@@ -22,3 +22,5 @@ func sign(n int) string {
 	}
 	return "some"
 }
+
+var rules = []func(a, b bool) bool{func(a, b bool) bool { return a || b }}
