@@ -172,31 +172,33 @@ var (
 	unasked = either(func(f *Facts) { f.Others = Others{} })
 )
 
+// baseFacts are those of the node n1 at its usual address, which has asked and has heard of nothing.
+func baseFacts(stage Stage, c Contents, r Raft) Facts {
+	return Facts{
+		Stage: stage, Settings: Settings{NodeID: "n1", Address: usual}, Raft: r, Memory: Memory{Address: usual},
+		Directory: Directory{Contents: c, ClusterID: "ours"},
+		Others:    Others{Asked: true, Founders: us[:1], Agreed: 1, Nodes: 1},
+	}
+}
+
 // spaces returns the facts that the rules of each stage read. In the stage Running, the size of the node's
 // configuration decides which facts those are.
 func spaces() []space {
-	base := func(stage Stage, c Contents, r Raft) Facts {
-		return Facts{
-			Stage: stage, Settings: Settings{NodeID: "n1", Address: usual}, Raft: r, Memory: Memory{Address: usual},
-			Directory: Directory{Contents: c, ClusterID: "ours"},
-			Others:    Others{Asked: true, Founders: us[:1], Agreed: 1, Nodes: 1},
-		}
-	}
 	sole, shared := Raft{Members: 1, Sole: true}, Raft{Members: 3}
 	return []space{
-		combinations(base(Closed, Empty, Raft{}),
+		combinations(baseFacts(Closed, Empty, Raft{}),
 			faults, contents, former, noRoom, named, founding, rejoin, listened, leaders, clusters[:1], unasked),
-		combinations(base(Starting, Used, Raft{}),
+		combinations(baseFacts(Starting, Used, Raft{}),
 			unused, former, copyOf, met, lastRan, named, oldCopy, rejoin, standsIn, clusters, ownLed, unasked),
-		combinations(base(Running, Empty, Raft{}),
+		combinations(baseFacts(Running, Empty, Raft{}),
 			former, calledBy, wasDenied, named[:1], founding, force, witness, joined, listened,
 			silence, anyCluster, called[:1], founders, unasked),
-		combinations(base(Running, Used, sole),
+		combinations(baseFacts(Running, Used, sole),
 			unused, former[1:], calledBy, lastRan[:1], remembered[:2], named, founding, force, oldCopy, held, leadership[:1],
 			listened[1:], silence[:1], clusters, called, unasked),
-		combinations(base(Running, Used, shared),
+		combinations(baseFacts(Running, Used, shared),
 			proofs, copyOf, met[:1], remembered, named[:1], oldCopy, held[:1], leadership, loading, relisted, clusters, unasked),
-		combinations(base(Running, Used, shared),
+		combinations(baseFacts(Running, Used, shared),
 			removed, noRoom, remembered, named[:1], founding, sized, replacedSelf, leadership, loading, leaders, unasked),
 	}
 }

@@ -16,6 +16,7 @@ func TestRememberAtAStart(t *testing.T) {
 		"its join is as before":     {func(f *Facts) { f.Memory.Join = 2 }, earlier},
 		"its last join is unknown":  {func(f *Facts) { f.Memory.Join = 0 }, earlier},
 		"only its ports differ":     {func(f *Facts) { f.Memory.Address = Address{Peer: "usual:3", Client: "usual:4"} }, earlier},
+		"its ports have no host":    {func(f *Facts) { f.Memory.Address, f.Settings.Address = Address{Peer: ":3"}, Address{Peer: ":1"} }, earlier},
 		"it has not moved":          {func(f *Facts) { f.Memory.Address = usual }, earlier},
 		"its last place is unknown": {func(f *Facts) { f.Memory.Address, f.Settings.Address.Machine = Address{}, "this" }, earlier},
 		"its join names a member":   {func(f *Facts) { f.Settings.JoinNamesMember = true }, nil},

@@ -122,6 +122,9 @@ func TestHearOwnCluster(t *testing.T) {
 		"another directory of its name leads": {
 			view("ours", changed(twinLeads, func(m *member) { m.Instance = "i2" })), Others{OwnLed: true},
 		},
+		"a twin has been removed": {
+			with(view("ours", leading), func(st *status) { st.NodeID = "n1" }), Others{OwnLed: true, Grown: true, OutgrownAt: "a"},
+		},
 		"another member leads":      {view("ours", leading, started(lost, 2)), Others{OwnLed: true, Grown: true, OutgrownAt: "a"}},
 		"a member has applied more": {view("ours", ahead, lost), Others{Grown: true, OutgrownAt: "a"}},
 		"it has committed more": {
@@ -152,6 +155,25 @@ func TestHearOwnCluster(t *testing.T) {
 	o := hear(asker, wentOn, wentOn, view("ours", twinLeads), view("ours", twinLeads), view("ours", n1), view("ours", n1))
 	if o.OutgrownAt != "a" || o.Twin != "c" || o.Rival != "e" || !o.OwnLed || !o.Grown || !o.ReachesShunned {
 		t.Errorf("a later answer has undone an earlier one: %+v", o)
+	}
+}
+
+func TestHearTakesNotItselfForATwin(t *testing.T) {
+	own := view("ours", voter("n1", "leader"))
+	own.Process = asker.Process
+	if o := hear(asker, own); o.Twin != "" || o.Cluster != "" {
+		t.Errorf("%+v", o)
+	}
+}
+
+func TestHearALaterGeneration(t *testing.T) {
+	const first, second = "ours.2.5000", "ours.3.6000"
+	n2 := voter("n2", "follower")
+	if o := hear(asker, view("theirs", n2), view(first, n2), view(second, n2)); o.Successor != first || o.Cluster != "a" {
+		t.Errorf("%+v", o)
+	}
+	if o := hear(asker, view(first, voter("n2", "leader"))); !o.Leader.Related || o.Foreign != "a" {
+		t.Errorf("%+v", o)
 	}
 }
 

@@ -49,7 +49,8 @@ var soleVoterRules = []rule{{
 		Why: "it asks the nodes that its settings name before it leads alone",
 	},
 }, {
-	// A node with bootstrap or old-copy may serve beside an unused directory. With replicaof, it still leaves later.
+	// A node with old-copy may be released with an unused directory. With replicaof, the node still leaves later, unless
+	// it has taken a write meanwhile.
 	has: "the same, unused", hears: "another cluster, or a twin", does: "starts over, to join that",
 	when: func(f *Facts) bool {
 		return f.Raft.Members == 1 && (f.held() || f.Settings.Replica) && f.leavesUnused()

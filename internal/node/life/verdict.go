@@ -1,7 +1,6 @@
 package life
 
 import (
-	"fmt"
 	"log/slog"
 	"slices"
 	"strings"
@@ -155,18 +154,4 @@ func Advised() (states []State) {
 		}
 	}
 	return states
-}
-
-// Table returns the rules as tables in Markdown.
-func Table() string {
-	var b strings.Builder
-	headings := []string{Closed: "After a start has failed, or the node has stopped", Starting: "Before Raft starts", Running: "While Raft runs"}
-	for stage, rules := range rulesByStage {
-		fmt.Fprintf(&b, "%s:\n\n| state | it has | it hears | it does |\n| --- | --- | --- | --- |\n", headings[stage])
-		for _, r := range rules {
-			fmt.Fprintf(&b, "| `%s` | %s | %s | %s |\n", r.State, r.has, r.hears, r.does)
-		}
-		b.WriteString("\n")
-	}
-	return b.String()
 }

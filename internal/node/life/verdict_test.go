@@ -188,6 +188,14 @@ func TestEachStateHasOneRuleAndSoOneAdvice(t *testing.T) {
 	}
 }
 
+func TestEachStateWithAnAdviceIsAdvised(t *testing.T) {
+	for state, advised := range map[State]bool{Clone: true, Expected: true, Member: false} {
+		if slices.Contains(Advised(), state) != advised {
+			t.Errorf("the state %s has an advice: %t", state, !advised)
+		}
+	}
+}
+
 func TestBeginsIfEmpty(t *testing.T) {
 	for name, c := range map[string]struct {
 		settings Settings
@@ -198,6 +206,7 @@ func TestBeginsIfEmpty(t *testing.T) {
 		"bootstrap":          {Settings{Bootstrap: true}, true},
 		"bootstrap and join": {Settings{Bootstrap: true, NamesOthers: true, HasAddrs: true}, true},
 		"one founder":        {Settings{Expect: 1}, true},
+		"it names another":   {Settings{Expect: 1, NamesOthers: true, HasAddrs: true}, false},
 		"three founders":     {Settings{Expect: 3, NamesOthers: true, HasAddrs: true}, false},
 	} {
 		if BeginsIfEmpty(c.settings) != c.begins {
@@ -219,10 +228,24 @@ func TestADRHasTheTableOfStates(t *testing.T) {
 	switch {
 	case !found || !ended:
 		t.Fatal("ADR 55 has no place for the table of states")
-	case there == Table():
+	case there == table():
 	case *rewrite:
-		testenv.Must(t, os.WriteFile(page, []byte(head+begin+Table()+end+tail), 0o644))
+		testenv.Must(t, os.WriteFile(page, []byte(head+begin+table()+end+tail), 0o644))
 	default:
 		t.Error("the table of states in ADR 55 is out of date: make rewrite")
 	}
+}
+
+// table returns the rules as tables in Markdown.
+func table() string {
+	var b strings.Builder
+	headings := []string{Closed: "After a start has failed, or the node has stopped", Starting: "Before Raft starts", Running: "While Raft runs"}
+	for stage, rules := range rulesByStage {
+		fmt.Fprintf(&b, "%s:\n\n| state | it has | it hears | it does |\n| --- | --- | --- | --- |\n", headings[stage])
+		for _, r := range rules {
+			fmt.Fprintf(&b, "| `%s` | %s | %s | %s |\n", r.State, r.has, r.hears, r.does)
+		}
+		b.WriteString("\n")
+	}
+	return b.String()
 }
