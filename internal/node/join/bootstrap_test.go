@@ -169,9 +169,7 @@ func TestNodeThatIsCalledAtItsClientPortBootstrapsLate(t *testing.T) {
 		"it is forced":      {given(forced), func(*scene) {}, "bootstrap", "bootstrap"},
 	} {
 		play(t, name, append(c.given, bootstraps, func(s *scene) { s.atClientPort = true }), func(s *scene) {
-			_, err := s.Check(fakeNode{s}, s.book())
-			testenv.Must(s.t, err)
-			s.Attach(fakeNode{s})
+			s.attach()
 			testenv.Must(s.t, s.Settle(false))
 			s.wantActs(c.early)
 			if c.early == "" {
@@ -181,6 +179,72 @@ func TestNodeThatIsCalledAtItsClientPortBootstrapsLate(t *testing.T) {
 			}
 			testenv.Must(s.t, s.Settle(true))
 			s.wantActs(c.late)
+		})
+	}
+}
+
+func TestUnusedNodeRemembersCallsOnlyWhileItIsHeld(t *testing.T) {
+	play(t, "it is held", given(ranOnce, silent(otherAddr)), func(s *scene) {
+		s.run(0)
+		for _, clusterID := range []string{"", "ours", "theirs"} {
+			s.NoteCall(peerOf(clusterID))
+		}
+		if got := s.CalledBy(); got != "node n3 of cluster theirs" {
+			s.t.Errorf("it is called by %q", got)
+		}
+	})
+	play(t, "it serves", given(ranOnce, bootstraps, silent(otherAddr)), func(s *scene) {
+		s.run(0)
+		s.NoteCall(peerOf("theirs"))
+		if got := s.CalledBy(); got != "" {
+			s.t.Errorf("it is called by %q", got)
+		}
+	})
+}
+
+func TestOnlyANodeThatMayBeginRemembersAClusterThatAnswers(t *testing.T) {
+	for name, c := range map[string]struct {
+		given     []setup
+		remembers bool
+	}{
+		"it expects itself": {given(expects(1)), true},
+		"it only joins":     {nil, false},
+	} {
+		play(t, name, append(c.given, answers(otherAddr, ledBy("n2", "theirs"))), func(s *scene) {
+			s.run(watchPause)
+			s.wantAsked(otherAddr, true)
+			if (s.CalledBy() != "") != c.remembers {
+				s.t.Errorf("it is called by %q", s.CalledBy())
+			}
+		})
+	}
+}
+
+func TestWhoInheritsTheCallersOfFormerData(t *testing.T) {
+	stored := func(callers string) setup {
+		return func(s *scene) { testenv.Must(s.t, s.dir.Stable().Set(callersKey, []byte(callers))) }
+	}
+	unused, called := memberOf(1, configuration("n1")), stored(`[{"cluster":"old"}]`)
+	for name, c := range map[string]struct {
+		given   []setup
+		waits   bool
+		failure string
+	}{
+		"a founder":               {given: given(expects(2), unused, called, startedOver), waits: true},
+		"nobody had called":       {given: given(expects(2), unused, startedOver)},
+		"the list is damaged":     {given: given(expects(2), unused, stored("["), startedOver), failure: "before it started over"},
+		"it has a list already":   {given: given(expects(2), unused, called, startedOver, stored(`[{"cluster":"old","abandoned":true}]`))},
+		"it has joined since":     {given: given(expects(2), unused, called, startedOver, memberOf(3))},
+		"the data keep it anyway": {given: given(expects(2), memberOf(3), stored("["), startedOver)},
+		"as without others":       {given: given(expects(1), unused, called, startedOver)},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newScene(t, c.given)
+			err := s.open()
+			wantError(t, err, c.failure)
+			if err == nil && (s.CalledBy() != "") != c.waits {
+				t.Errorf("it is called by %q", s.CalledBy())
+			}
 		})
 	}
 }

@@ -1,6 +1,8 @@
 package join
 
 import (
+	"context"
+	"slices"
 	"testing"
 	"time"
 
@@ -190,6 +192,14 @@ func TestOldCopyOfASoleVoter(t *testing.T) {
 		s.cloneAt("own", answers(otherAddr, restarted))
 		s.wantHeld(life.Outgrown, true)
 	})
+	play(t, "the cluster shrinks while an answer is on its way", given(memberOf(3), answers(otherAddr, wentOn)), func(s *scene) {
+		s.whileAsked = func(context.Context) { s.voters, s.leader = 1, "n1" }
+		s.run(rediscoverAfter)
+		s.wantAsked(otherAddr, true)
+		if slices.Contains(s.acts, "stop serving") {
+			s.t.Error("the node has stopped serving")
+		}
+	})
 	play(t, "a node has missed its removal", given(memberOf(1)), func(s *scene) {
 		s.cloneAt("own", answers(otherAddr, with(leaderless("n2", "ours"), lostSelf)), ledByItself)
 		s.wantHeld(life.Watching, false)
@@ -236,6 +246,16 @@ func TestClonesOfMembersStayAmongThemselves(t *testing.T) {
 			s.t.Errorf("the node is %s, and no longer says why it has no leader", v.State)
 		}
 	})
+	play(t, "until all have moved", given(memberOf(3), inBook("n2", otherAddr, nil), joins(unknown)), func(s *scene) {
+		s.run(0)
+		s.cloneAt("new", joins(thirdAddr))
+		s.Member.book.Set("n1", "new")
+		s.Member.book.SyncWithLog("n1", []fsm.Member{{ID: "n1", RaftAddr: "new"}, {ID: "n2", RaftAddr: "new too"}}, 2)
+		s.pass(2 * watchPause)
+		if s.Shuns(former) {
+			s.t.Error("it still shuns an address that no member has")
+		}
+	})
 	play(t, "after an upgrade", given(memberOf(3), inBook("n2", otherAddr, nil)), func(s *scene) {
 		s.cloneAt("new", joins(thirdAddr))
 		if s.Shuns(former) {
@@ -278,20 +298,28 @@ func TestRemovalOutlastsARestart(t *testing.T) {
 	})
 }
 
-func TestReplicaWithBootstrapLeavesUnlessItHasTakenAWrite(t *testing.T) {
-	for _, written := range []bool{false, true} {
-		play(t, "", given(ranOnce, bootstraps, replica, silent(otherAddr)), func(s *scene) {
+// An old copy leads once its master has answered as an empty node. That master may begin a cluster later.
+func TestReleasedReplicaLeavesUnlessItsClusterWasUsed(t *testing.T) {
+	oldCopy := configured(func(c *Config) { c.Settings.OldCopy = true })
+	for name, c := range map[string]struct {
+		meanwhile setup
+		stays     bool
+	}{
+		"nothing has happened": {func(*scene) {}, false},
+		"it has taken a write": {hasAKey, true},
+		"it has had a member":  {func(s *scene) { s.voters = 2 }, true},
+	} {
+		play(t, name, given(ranOnce, oldCopy, replica, answers(otherAddr, waiting("n2"))), func(s *scene) {
 			s.start()
 			s.edit(func() { ledByItself(s) })
 			s.pass(time.Second)
 			s.wantHeld(life.Watching, false)
-			if written {
-				hasAKey(s)
-			}
-			s.edit(func() { s.others[otherAddr] = ledBy("n2", "theirs") })
+			s.edit(func() { c.meanwhile(s) })
+			s.pass(time.Second)
+			s.edit(func() { s.voters, s.others[otherAddr] = 1, ledBy("n2", "theirs") })
 			s.pass(4 * time.Second)
 			s.Close()
-			if (s.stopped == nil) != written || written && s.Verdict().State != life.Apart {
+			if (s.stopped == nil) != c.stays || c.stays && s.Verdict().State != life.Apart {
 				s.t.Errorf("it is %s, and stops with %v", s.Verdict().State, s.stopped)
 			}
 		})

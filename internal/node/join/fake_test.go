@@ -49,6 +49,11 @@ type scene struct {
 	// admin answers the commands that are not for the status.
 	admin func(op string) (respclient.Value, error)
 	acts  []string // what the node has done, apart from asking for statuses
+	asked []string // the addresses that it has asked for a status
+	// whileAsked, unless it is nil, runs before each such answer, with mu held.
+	whileAsked func(context.Context)
+	discovered string // the ids that the node's own status lists
+	reviews    int    // how often Raft was told that the hold has ended
 
 	voters, size                  int
 	leader                        string
@@ -57,6 +62,7 @@ type scene struct {
 	raftAddr                      string
 	status                        cluster.NodeStatus
 	readErr, doubt                error
+	bootstrapErr, reviewErr       error
 	machine                       *fsm.Machine
 	advice                        string
 	approachErr                   error
@@ -134,6 +140,10 @@ func (s *scene) ask(ctx context.Context, addr, name string, words ...string) (re
 		return respclient.Value{Kind: '$', Str: "redoubt_version:1.0.0\r\n"}, nil
 	}
 	if words[1] == "STATUS" {
+		s.asked = append(s.asked, addr)
+		if s.whileAsked != nil {
+			s.whileAsked(ctx)
+		}
 		return s.others.ask(ctx, addr, name)
 	}
 	s.acts = append(s.acts, words[2]+" at "+addr[len(addr)-1:])
@@ -143,12 +153,19 @@ func (s *scene) ask(ctx context.Context, addr, name string, words ...string) (re
 	return s.admin(words[2])
 }
 
-// start takes the member through the steps of a server's start.
+// attach takes the member through the steps of a server's start that precede Settle.
+func (s *scene) attach() {
+	if _, s.stopped = s.Check(fakeNode{s}, s.book()); s.stopped == nil {
+		s.Attach(fakeNode{s})
+	}
+}
+
+// start takes the member through all steps of a server's start.
 func (s *scene) start() {
-	if _, s.stopped = s.Check(fakeNode{s}, s.book()); s.stopped != nil {
+	s.attach()
+	if s.stopped != nil {
 		return
 	}
-	s.Attach(fakeNode{s})
 	if s.stopped = cmp.Or(s.Settle(false), s.Settle(true)); s.stopped == nil {
 		s.Start()
 	}
@@ -197,6 +214,13 @@ func (s *scene) wantActs(want string) {
 	}
 }
 
+func (s *scene) wantAsked(addr string, want bool) {
+	s.t.Helper()
+	if slices.Contains(s.asked, addr) != want {
+		s.t.Errorf("the node has asked %q, and should have asked %s: %t", s.asked, addr, want)
+	}
+}
+
 func (s *scene) wantLogged(text string, times int) {
 	s.t.Helper()
 	if got := strings.Count(s.log.String(), text); got != times {
@@ -220,19 +244,19 @@ func (n fakeNode) Status() cluster.NodeStatus        { return read(n, &n.s.statu
 func (n fakeNode) Suffrage() (voters, nonVoters int) { return read(n, &n.s.voters), 0 }
 func (n fakeNode) IsSoleVoter() bool                 { return read(n, &n.s.voters) == 1 }
 func (n fakeNode) Failed() error                     { return nil }
-func (n fakeNode) ReviewHold() error                 { return nil }
 func (n fakeNode) StopServing(error)                 { n.act("stop serving") }
 func (n fakeNode) NoteConflict(string)               { n.act("conflict") }
 func (n fakeNode) Loading() bool                     { return read(n, &n.s.loading) }
 func (n fakeNode) MayBeCalled() bool                 { return n.s.atClientPort }
-func (n fakeNode) Fail(err error)                    { n.s.edit(func() { n.s.stopped = err }) }
 func (n fakeNode) Address(life.Address) life.Address {
 	return life.Address{Peer: n.s.raftAddr, Client: ownAddr}
 }
-func (n fakeNode) Removed() bool                             { return read(n, &n.s.removed) }
-func (n fakeNode) ConfiguredID() string                      { return read(n, &n.s.configuredID) }
-func (n fakeNode) Machine() *fsm.Machine                     { return n.s.machine }
-func (n fakeNode) SetDiscovered([]string)                    {}
+func (n fakeNode) Removed() bool         { return read(n, &n.s.removed) }
+func (n fakeNode) ConfiguredID() string  { return read(n, &n.s.configuredID) }
+func (n fakeNode) Machine() *fsm.Machine { return n.s.machine }
+func (n fakeNode) SetDiscovered(ids []string) {
+	n.s.edit(func() { n.s.discovered = strings.Join(ids, " ") })
+}
 func (n fakeNode) AnnounceTo(addr string)                    { n.act("announce to " + addr) }
 func (n fakeNode) ConfirmFollowerRead(context.Context) error { return read(n, &n.s.readErr) }
 
@@ -251,7 +275,19 @@ func (n fakeNode) Handshake(_ context.Context, addr string) error {
 func (n fakeNode) Bootstrap() error {
 	n.act("bootstrap")
 	n.s.edit(func() { n.s.voters = 1 })
-	return nil
+	return n.s.bootstrapErr
+}
+
+func (n fakeNode) ReviewHold() error {
+	n.s.edit(func() { n.s.reviews++ })
+	return n.s.reviewErr
+}
+
+func (n fakeNode) Fail(err error) {
+	if err == nil {
+		n.s.t.Error("the node fails without a cause")
+	}
+	n.s.edit(func() { n.s.stopped = err })
 }
 
 func (n fakeNode) CheckHeld(_ context.Context, d cluster.FormerDirectory) error {

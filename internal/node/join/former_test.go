@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -115,4 +116,23 @@ func TestDiscardIsRefusedOnlyIfItHasDeletedNothing(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestNodeNoticesThatAnOperatorHasMovedAFolder(t *testing.T) {
+	play(t, "before its proof", given(memberOf(3), startedOver), func(s *scene) {
+		s.voters, s.leader = 3, "n2"
+		testenv.Must(s.t, os.RemoveAll(s.formerPath()))
+		s.run(time.Second)
+		s.wantActs("")
+	})
+	play(t, "that it keeps", given(memberOf(3), startedOver), func(s *scene) {
+		s.voters, s.leader, s.doubt = 3, "n2", io.EOF
+		s.start()
+		s.pass(time.Second)
+		testenv.Must(s.t, os.RemoveAll(s.Kept()[0].Path))
+		s.pass(2 * keptPeriod)
+		if len(s.Kept()) > 0 {
+			s.t.Errorf("it keeps %v", s.Kept())
+		}
+	})
 }

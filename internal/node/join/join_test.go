@@ -2,9 +2,14 @@ package join
 
 import (
 	"errors"
+	"os"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/redoubtdb/redoubt/cluster"
+	"github.com/redoubtdb/redoubt/internal/node/life"
+	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
 func TestWhyANodeIsInNoCluster(t *testing.T) {
@@ -82,7 +87,15 @@ func TestAcceptedNodeWarnsUnlessItIsReached(t *testing.T) {
 }
 
 func TestClusterBeginsAtTheLevelOfItsOldestFounder(t *testing.T) {
-	play(t, "", given(expects(2), answers(otherAddr, waiting("n2", "n1", "n2"))), func(s *scene) {
+	statesLevel := waiting("n2", "n1", "n2")
+	statesLevel.SupportedLevel = 17
+	play(t, "that states its level", given(expects(2), answers(otherAddr, statesLevel)), func(s *scene) {
+		s.run(2 * time.Second)
+		if s.LevelMax() != 17 {
+			s.t.Errorf("the limit is %d", s.LevelMax())
+		}
+	})
+	play(t, "that states only its release", given(expects(2), answers(otherAddr, waiting("n2", "n1", "n2"))), func(s *scene) {
 		s.run(2 * time.Second)
 		s.reopen()
 		s.start()
@@ -94,6 +107,100 @@ func TestClusterBeginsAtTheLevelOfItsOldestFounder(t *testing.T) {
 		s.pass(2 * time.Second)
 		if s.LevelMax() != 0 {
 			s.t.Error("the limit stays when all founders have joined")
+		}
+	})
+}
+
+func TestOperatorMayJoinANodeThatIsNotAboutToBootstrap(t *testing.T) {
+	for state, setups := range map[life.State][]setup{
+		life.Listening: given(expects(1)),
+		life.Denied:    given(bootstraps, answers(thirdAddr, denies)),
+	} {
+		play(t, string(state), setups, func(s *scene) {
+			s.others[otherAddr] = ledBy("n2", "ours")
+			s.attach()
+			s.Start()
+			s.pass(time.Millisecond)
+			s.wantState(state)
+			testenv.Must(s.t, s.Join(s.t.Context(), otherAddr))
+		})
+	}
+}
+
+// The node that has accepted a join may be in another cluster by now.
+func TestMemberAsksOnlyTheAddressesOfItsSettings(t *testing.T) {
+	play(t, "", given(silent(otherAddr), admits), func(s *scene) {
+		s.others[thirdAddr] = ledBy("n2", "ours")
+		s.attach()
+		testenv.Must(s.t, s.Join(s.t.Context(), thirdAddr))
+		s.leader, s.asked = "", nil
+		s.Start()
+		s.pass(rediscoverAfter)
+		s.wantAsked(otherAddr, true)
+		s.wantAsked(thirdAddr, false)
+	})
+}
+
+func TestTimeOutsideAClusterIsNoTimeWithoutALeader(t *testing.T) {
+	play(t, "", given(silent(otherAddr)), func(s *scene) {
+		s.start()
+		s.pass(5 * time.Second)
+		s.edit(func() { s.voters = 3 })
+		s.pass(time.Second)
+		s.wantState(life.Member)
+	})
+}
+
+func TestJoinOutlastsTheLossOfItsAddresses(t *testing.T) {
+	play(t, "", given(memberOf(3), inBook("n2", otherAddr, nil), startedOver), func(s *scene) {
+		s.attach()
+		testenv.Must(s.t, os.RemoveAll(s.formerPath()))
+		s.Start()
+		s.pass(time.Second)
+		s.wantActs("")
+	})
+}
+
+func TestWhatAnEmptyNodeSaysThatItHasFound(t *testing.T) {
+	other := answers(otherAddr, waiting("n2"))
+	for name, c := range map[string]struct {
+		given          []setup
+		atStart, later string
+	}{
+		"it only joins":    {given(other), "", ""},
+		"it is a founder":  {given(other, expects(1)), "n1", "n1 n2"},
+		"it has bootstrap": {given(other, bootstraps), "n1", "n1"},
+	} {
+		play(t, name, c.given, func(s *scene) {
+			s.attach()
+			atStart := s.discovered
+			s.Start()
+			s.pass(watchPause)
+			if atStart != c.atStart || s.discovered != c.later {
+				s.t.Errorf("it has found %q, and later %q", atStart, s.discovered)
+			}
+		})
+	}
+}
+
+func TestWhatIsAddedToAStatus(t *testing.T) {
+	play(t, "of an empty node", nil, func(s *scene) {
+		s.NoteCall(peerOf("old"))
+		s.run(0)
+		st := waiting("n1")
+		s.Complete(st)
+		if st.CalledBy != "node n3 of cluster old" || st.JoinFailure == "" {
+			s.t.Errorf("%+v", st)
+		}
+	})
+	play(t, "of a member", given(memberOf(3)), func(s *scene) {
+		s.committedAtStart = 7
+		s.run(0)
+		for want, st := range map[uint64]*cluster.ClusterStatus{7: leaderless("n1", "ours"), 0: ledBy("n1", "ours")} {
+			s.Complete(st)
+			if st.CommittedAtStart != want {
+				s.t.Errorf("%+v", st)
+			}
 		}
 	})
 }

@@ -94,9 +94,10 @@ func (m *Member) readDirectory() (err error) {
 		}
 	}
 	switch {
-	case hasState && m.unused:
+	case !hasState:
+	case m.unused:
 		d.Contents = life.Unused
-	case hasState:
+	default:
 		d.Contents = life.Used
 	}
 	if m.callers, err = loadCallers(m.dir.Stable()); err != nil {
@@ -178,15 +179,14 @@ func (m *Member) LevelMax() fsm.Level { return fsm.Level(m.published.Load().Memo
 
 // Shuns reports whether the node must not call an address, because it may be a clone of a member that is known there.
 func (m *Member) Shuns(addr string) bool {
-	memory := &m.published.Load().Memory
-	return len(memory.Shunned) > 0 && memory.Shuns(life.DigestOf(addr))
+	return m.published.Load().Memory.Shuns(life.DigestOf(addr))
 }
 
 // Complete adds to the status with which this node answers what only the Member knows. A node whose unused directory
 // counts as empty answers as an empty node does.
 func (m *Member) Complete(st *cluster.ClusterStatus) {
 	f, v := m.published.Load(), m.Verdict()
-	if len(st.Members) > 0 && life.CountsAsEmpty(f, v) {
+	if life.CountsAsEmpty(f, v) {
 		// With a list of its own id alone, it keeps other dormant nodes from going on, and agrees with no founder.
 		*st = cluster.ClusterStatus{NodeID: st.NodeID, Discovered: []string{st.NodeID}}
 	}

@@ -38,7 +38,8 @@ func (m *Member) Settle(servesClients bool) error {
 	}
 	for m.observe(); life.Decide(&m.facts).Provisional; {
 		v := m.decide(context.Background(), startTimeout)
-		if v.Action == life.AskToJoin { // That may take long.
+		if v.Action == life.AskToJoin { // A join may take long, so the goroutine of Start makes it.
+			m.publish()
 			return nil
 		}
 		if err := m.carryOut(context.Background(), v); err != nil || !v.Provisional {

@@ -187,6 +187,7 @@ func TestOnlyAnUnusedClusterIsLeft(t *testing.T) {
 		want    bool
 	}{
 		"it is unused":          {given: given(unused, silent(ownAddr), theirs), want: true},
+		"join has one address":  {given: given(unused, theirs), want: true},
 		"join names nobody":     {given: given(unused)},
 		"join names its own":    {given: given(unused, answers(otherAddr, ledBy("n2", "ours")))},
 		"join names no cluster": {given: given(unused, answers(otherAddr, waiting("n2")))},
@@ -206,6 +207,9 @@ func TestOnlyAnUnusedClusterIsLeft(t *testing.T) {
 			}
 			_ = s.attemptStart() // Some of these directories do not open.
 			s.wantStartedOver(c.want)
+			if Restarts(s.stopped) != c.want {
+				t.Errorf("its start ends with %v", s.stopped)
+			}
 		})
 	}
 
@@ -305,6 +309,15 @@ func TestFailuresOfTheDirectoryAreReported(t *testing.T) {
 		"reading the callers": func(s *scene) error {
 			testenv.Must(s.t, s.dir.Stable().Set(callersKey, []byte("[")))
 			return s.open()
+		},
+		"reading the memory": func(s *scene) error {
+			testenv.Must(s.t, s.dir.Stable().Set(memoryKey, []byte("[")))
+			return s.open()
+		},
+		"storing the memory": func(s *scene) error {
+			s.closed()
+			_, err := s.Check(fakeNode{s}, cluster.NewAddressBook())
+			return err
 		},
 		"storing the server id": func(s *scene) error {
 			testenv.Must(s.t, errors.Join(s.dir.SetServerID(""), os.RemoveAll(s.cfg.Dir)))
@@ -434,13 +447,14 @@ func TestStartingMemberLooksForARecoveredCluster(t *testing.T) {
 		peers string // their cluster
 		want  string
 	}{
-		"all is as it was":        {given(inBook("n2", otherAddr, nil)), "ours", ""},
-		"a peer was recovered":    {given(inBook("n2", otherAddr, recovered)), recoveredID, superseded},
-		"it serves no clients":    {given(inBook("n2", otherAddr, nil)), recoveredID, superseded},
-		"the own one is lost":     {given(inBook("n2", otherAddr, leaderless("n2", "ours"))), recoveredID, superseded},
-		"the own one is led":      {given(inBook("n2", otherAddr, ledBy("n2", "ours"))), recoveredID, ""},
-		"only join names it":      {given(inBook("n3", thirdAddr, nil), answers(otherAddr, recovered)), "ours", ""},
-		"and the node may rejoin": {given(inBook("n3", thirdAddr, nil), answers(otherAddr, recovered), silent(thirdAddr), rejoins), "ours", superseded},
+		"all is as it was":         {given(inBook("n2", otherAddr, nil)), "ours", ""},
+		"a peer was recovered":     {given(inBook("n2", otherAddr, recovered)), recoveredID, superseded},
+		"it serves no clients":     {given(inBook("n2", otherAddr, nil)), recoveredID, superseded},
+		"the own one is lost":      {given(inBook("n2", otherAddr, leaderless("n2", "ours"))), recoveredID, superseded},
+		"the own one is led":       {given(inBook("n2", otherAddr, ledBy("n2", "ours"))), recoveredID, ""},
+		"join names a led own one": {given(inBook("n3", "127.0.0.1:4", nil), answers(otherAddr, recovered), answers(thirdAddr, ledBy("n3", "ours")), rejoins), "ours", ""},
+		"only join names it":       {given(inBook("n3", thirdAddr, nil), answers(otherAddr, recovered)), "ours", ""},
+		"and the node may rejoin":  {given(inBook("n3", thirdAddr, nil), answers(otherAddr, recovered), silent(thirdAddr), rejoins), "ours", superseded},
 	} {
 		play(t, name, append(given(memberOf(3), bootstraps), c.given...), func(s *scene) {
 			s.peers = c.peers
@@ -465,6 +479,7 @@ func (s *scene) attemptStart() error {
 	}
 	if s.Member, err = j.Open(dir); err == nil {
 		_, err = s.Check(fakeNode{s}, cluster.NewAddressBook())
+		s.stopped = err
 	}
 	if err = errors.Join(err, dir.Close()); err != nil {
 		return j.Conclude(err)
@@ -506,6 +521,20 @@ func TestNodeTakesTheServerIDThatItsClusterKnows(t *testing.T) {
 			}
 		})
 	}
+	play(t, "the id outlasts a restart", given(memberOf(3)), func(s *scene) {
+		testenv.Must(s.t, s.dir.SetServerID("n1"))
+		s.reopen()
+		if s.dir.Identity().ServerID != "n1" {
+			s.t.Errorf("the id is %q", s.dir.Identity().ServerID)
+		}
+	})
+	play(t, "another directory gets its name later", given(memberOf(3)), func(s *scene) {
+		s.configuredID = string(s.dir.Identity().RaftID())
+		s.start()
+		s.edit(func() { s.configuredID = "n1/other" })
+		s.pass(time.Second)
+		wantError(s.t, s.stopped, "")
+	})
 	if err := newScene(t, nil).closed().Conclude(ErrServerID); err != nil || !Restarts(ErrServerID) {
 		t.Errorf("the node does not start again: %v", err)
 	}
@@ -535,6 +564,9 @@ func TestFormerDataGoOnlyWithProof(t *testing.T) {
 			}
 			if got != c.want || len(s.acts) != c.checks {
 				s.t.Errorf("%s, after %q", got, s.acts)
+			}
+			if strings.Contains(s.log.String(), "removed its old data") != (got == deleted) {
+				s.t.Errorf("%s, and the log says:\n%s", got, &s.log)
 			}
 		})
 	}

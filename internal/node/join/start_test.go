@@ -122,15 +122,20 @@ func TestWhatAStartingNodeLogs(t *testing.T) {
 		text  string
 		times int
 	}{
-		"it is in no cluster": {nil, 0, "is not in a cluster", 1},
-		"it has joined":       {given(expects(2), answers(otherAddr, ours), admits), 0, "joined the cluster", 1},
-		"it was refused":      {given(expects(2), answers(otherAddr, ours), refuses), 0, "joined the cluster", 0},
-		"it is being added":   {given(answers(otherAddr, ours), beginsToAdd), 2 * time.Second, "could not join", 1},
-		"it has bootstrapped": {given(bootstraps, silent(otherAddr)), 0, "this node has state", 0},
-		"it only listens":     {given(expects(1)), 0, "no cluster yet", 0},
-		"it waits":            {given(expects(2), silent(otherAddr)), logPeriod + time.Second, `INFO msg="no cluster yet`, 1},
-		"a cluster waits":     {given(expects(2), answers(otherAddr, called)), time.Second, `ERROR msg="no cluster yet`, 1},
-		"it cannot join":      {given(silent(otherAddr)), 7 * time.Second, `WARN msg="could not join yet`, 1},
+		"it is in no cluster":  {nil, 0, "is not in a cluster", 1},
+		"it has joined":        {given(expects(2), answers(otherAddr, ours), admits), 0, "joined the cluster", 1},
+		"it was refused":       {given(expects(2), answers(otherAddr, ours), refuses), 0, "joined the cluster", 0},
+		"with advice at hand":  {given(answers(otherAddr, ours), func(s *scene) { s.advice = "Open the port" }), 0, "joined the cluster", 1},
+		"it has not failed":    {given(answers(otherAddr, ours)), 0, "could not join", 0},
+		"a founder is refused": {given(expects(2), answers(otherAddr, ours), refuses), time.Second, "could not join", 0},
+		"it is accepted again": {given(expects(2), answers(otherAddr, ours)), time.Second, "joined the cluster", 1},
+		"and never reached":    {given(expects(2), answers(otherAddr, ours)), 6 * time.Second, "has not reached its peer port", 1},
+		"it is being added":    {given(answers(otherAddr, ours), beginsToAdd), 2 * time.Second, "could not join", 1},
+		"it has bootstrapped":  {given(bootstraps, silent(otherAddr)), 0, "this node has state", 0},
+		"it only listens":      {given(expects(1)), 0, "no cluster yet", 0},
+		"it waits":             {given(expects(2), silent(otherAddr)), logPeriod + time.Second, `INFO msg="no cluster yet`, 1},
+		"a cluster waits":      {given(expects(2), answers(otherAddr, called)), time.Second, `ERROR msg="no cluster yet`, 1},
+		"it cannot join":       {given(silent(otherAddr)), 7 * time.Second, `WARN msg="could not join yet`, 1},
 		"it has lost its data": {given(answers(otherAddr, with(leaderless("n2", "ours"), lostSelf)), refuses), 0,
 			"has lost its data", 1},
 		"its cluster has a leader": {given(answers(otherAddr, with(ours, lostSelf)), refuses), 0, "has lost its data", 0},
@@ -175,11 +180,14 @@ func TestMemberWithoutALeaderAsksTheJoinAddresses(t *testing.T) {
 		acts  string
 	}{
 		"not at once":          {given(peer), rediscoverAfter - 1, ""},
+		"again after a second": {given(peer), rediscoverAfter + time.Second, calls + "; " + calls},
 		"then less often":      {given(peer), 8 * time.Second, strings.Repeat(calls+"; ", 2) + calls},
 		"it has a leader":      {given(peer, func(s *scene) { s.leader = "n2" }), 5 * time.Second, ""},
 		"it was removed":       {given(peer, func(s *scene) { s.removed = true }), 5 * time.Second, ""},
 		"nobody answers":       {given(silent(otherAddr)), 5 * time.Second, ""},
 		"another cluster does": {given(answers(otherAddr, leaderless("n2", "theirs"))), 5 * time.Second, ""},
+		"a recovered one does": {given(answers(otherAddr, leaderless("n2", recoveredID))), 5 * time.Second, ""},
+		"a removed node does":  {given(answers(otherAddr, with(&cluster.ClusterStatus{NodeID: "n2", ClusterID: "ours"}, lostSelf))), 5 * time.Second, ""},
 		"it finds itself":      {given(answers(otherAddr, leaderless("n1", "ours"))), 5 * time.Second, ""},
 	} {
 		play(t, name, append(given(memberOf(3)), c.given...), func(s *scene) {
@@ -247,8 +255,10 @@ func TestWhenAnOldCopyAwaitsOthers(t *testing.T) {
 		"the cluster was recovered": {copied(answers(otherAddr, leaderless("n2", recoveredID))), true, true, 1},
 	} {
 		play(t, name, c.given, func(s *scene) {
-			_, err := s.Check(fakeNode{s}, s.book())
-			testenv.Must(s.t, err)
+			isOldCopy, err := s.Check(fakeNode{s}, s.book())
+			if isOldCopy != s.cfg.Settings.OldCopy || err != nil {
+				s.t.Errorf("it starts as an old copy: %t, %v", isOldCopy, err)
+			}
 			atStart := s.AwaitsOthers()
 			s.run(time.Second)
 			if atStart != c.atStart || s.AwaitsOthers() != c.later {
