@@ -149,6 +149,9 @@ func TestAnswersOfReleasedNodes(t *testing.T) {
 	if AnswerOf(nil) != Sent {
 		t.Error("a success counts as a refusal")
 	}
+	if err := Unknown(FromWords(errors.New("EOF"))); !strings.Contains(err.Error(), ErrUnknown.Error()) {
+		t.Errorf("a client cannot tell that the outcome is unknown: %v", err)
+	}
 }
 
 func TestErrorsKeepTheirMeaningWhateverTheirWords(t *testing.T) {

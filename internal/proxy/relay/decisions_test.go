@@ -70,6 +70,34 @@ func TestWhenAnEarlierPieceWouldBeSentAgain(t *testing.T) {
 	}
 }
 
+func TestOnlyALargePieceCarriesItsWriteIntoTheNext(t *testing.T) {
+	now := time.Unix(1e9, 0)
+	for before, want := range map[pipeline]bool{
+		{applied: true, bytes: pieceBytesMin}:     true,
+		{applied: true, bytes: pieceBytesMin - 1}: false,
+		{bytes: pieceBytesMin}:                    false,
+	} {
+		p := before
+		p.answered = now
+		p.noteInput(now, 1)
+		if p.applied != want {
+			t.Errorf("behind %+v, a write has been applied: %t", before, !want)
+		}
+	}
+}
+
+// Such a Session connects without a command, so its failures must slow it down as those of a command would.
+func TestOnlyACacheWithBroadcastsCountsIdleFailures(t *testing.T) {
+	for broadcasts, want := range map[bool]int{true: 1, false: 0} {
+		s := idleSession("")
+		s.state.resp3, s.state.cache = true, cache{tracking: true, broadcasts: broadcasts}
+		s.NodeLost(time.Unix(1e9, 0), Died)
+		if s.idleFailures != want {
+			t.Errorf("with broadcasts %t, %d failures are counted", broadcasts, s.idleFailures)
+		}
+	}
+}
+
 func TestSubrequestsInFlightAreNeverRefused(t *testing.T) {
 	const subrequests = tripCallsMax + 1
 	for risk, want := range map[risk]int{numbered: 1, inDoubt: 1, unprotected: 1, harmless: 0} {
@@ -208,6 +236,7 @@ func TestWhichRefusalsEndAConnection(t *testing.T) {
 		{"RESET", errNotSent, false, true},
 		{"RESET", errNotSent, true, true},
 		{"SELECT 1", errNotSent, true, false},
+		{"AUTH p", errNotSent, true, false},
 		{"HELLO 2", "ERR no", false, false},
 		{"GET k", errNotSent, false, false},
 	} {
@@ -216,6 +245,17 @@ func TestWhichRefusalsEndAConnection(t *testing.T) {
 		s.refuse(errorReply(c.refusal))
 		if s.end.diverged != c.ends {
 			t.Errorf("%+v: the connection ends: %t", c, !c.ends)
+		}
+	}
+}
+
+func TestOnlyExecPutsQueuedSettingsInDoubt(t *testing.T) {
+	for command, ends := range map[string]bool{"EXEC": true, "GET k": false} {
+		s := idleSession(command + "\r\n")
+		s.state.txn.open, s.state.txn.settings = true, make([]queuedSetting, 1)
+		s.refuse(errorReply(errInDoubt))
+		if s.end.diverged != ends {
+			t.Errorf("behind %s, the connection ends: %t", command, !ends)
 		}
 	}
 }

@@ -194,6 +194,31 @@ func TestTransferThatSucceedsLogsNoFailure(t *testing.T) {
 	}
 }
 
+func TestHandOverThatSurelyFailsIsAWarning(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var log strings.Builder
+		l := newLeader(t)
+		l.cfg.Logger = slog.New(slog.NewTextHandler(&log, nil))
+		l.answer = nil
+		l.HandOver("n3")
+		if !strings.Contains(log.String(), "WARN") {
+			t.Errorf("the log is\n%s", &log)
+		}
+	})
+}
+
+// A parked leader serves no term. A leader that serves one gives up no later term, which Raft may just have reached.
+func TestWhichTermATimeoutNowNames(t *testing.T) {
+	for served, want := range map[uint64]uint64{0: 2, 1: 1} {
+		l := newLeader(t)
+		l.term.Number, l.raft.Term, l.answer.Term = served, 2, 2
+		l.HandOver("n3")
+		if l.Machine.SentIn() != want {
+			t.Errorf("a leader that serves term %d names term %d", served, l.Machine.SentIn())
+		}
+	}
+}
+
 // A TimeoutNow that is still on its way would override the voters' promises.
 func TestNoLeaseAfterATransferHasReachedRaft(t *testing.T) {
 	l := newLeader(t)

@@ -137,6 +137,19 @@ func TestWhatARollCallFinds(t *testing.T) {
 	}
 }
 
+// The node may have voted in its own term, of which the others need not have heard.
+func TestRollCallCountsTheNodesOwnTerm(t *testing.T) {
+	g := start(true)
+	earlier := endingAt(100)
+	earlier.Term = ownLog.Term - 1
+	g.Observe("b", earlier, ownLog)
+	g.Observe("c", earlier, ownLog)
+	votesIn := func(term uint64) bool { return g.MayVote("b", Ballot{Term: term, Last: ownLog.Last}) }
+	if votesIn(ownLog.Term) || !votesIn(ownLog.Term+1) {
+		t.Errorf("its first vote is not in term %d", ownLog.Term+1)
+	}
+}
+
 func TestWhenAnOldCopyLeadsAlone(t *testing.T) {
 	for name, c := range map[string]struct {
 		voters []string
@@ -183,6 +196,15 @@ func TestSoleVoterThatAwaitsOthersStaysUnchecked(t *testing.T) {
 	current.Report(alone)
 	if !current.Trusted() {
 		t.Error("a sole voter that awaits nobody is not trusted")
+	}
+}
+
+func TestOneOfSeveralVotersAwaitsOnlyItsMembers(t *testing.T) {
+	g := startWith(func(cfg *Config) { cfg.AwaitsOthers = func() bool { return true } })
+	g.Unsupported("b")
+	g.Unsupported("c")
+	if !g.Trusted() {
+		t.Error("it is not trusted")
 	}
 }
 
