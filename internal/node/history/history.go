@@ -1,8 +1,8 @@
 // Package history records the members' statistics and events over time, for the console.
 //
-// Each node's Recorder polls all members every few seconds, on the goroutine that calls Run. A dead member's history
-// therefore survives on the others, and recording works without a leader or the log, which is when it matters most
-// (docs/adr/0027).
+// Each node's Recorder polls all members every few seconds and at each change of the leader, on the goroutine that
+// calls Run. A dead member's history therefore survives on the others, and recording works without a leader or the log,
+// which is when it matters most (docs/adr/0027).
 package history
 
 import (
@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/cluster"
+	"github.com/redoubtdb/redoubt/internal/base/contract/nodestate"
 	"github.com/redoubtdb/redoubt/internal/base/process/tick"
 	"github.com/redoubtdb/redoubt/resp/info"
 )
@@ -36,6 +37,7 @@ type Store interface {
 // Recorder keeps the record. Window may be called from any goroutine.
 type Recorder struct {
 	status func(context.Context) cluster.ClusterStatus
+	leader func() (id, addr string)
 	store  Store
 	log    *slog.Logger
 
@@ -54,9 +56,12 @@ type record struct {
 	Cursors    map[string]cursor `json:"cursors,omitempty"`
 }
 
-// New returns a Recorder that continues the stored history. The server passes cluster.Node.ClusterDetail as status.
-func New(status func(context.Context) cluster.ClusterStatus, store Store, log *slog.Logger) *Recorder {
-	r := &Recorder{status: status, store: store, log: log}
+// New returns a Recorder that continues the stored history. The server passes cluster.Node.ClusterDetail as status,
+// and cluster.Node.Leader as leader, which is called often and must be cheap.
+func New(
+	status func(context.Context) cluster.ClusterStatus, leader func() (id, addr string), store Store, log *slog.Logger,
+) *Recorder {
+	r := &Recorder{status: status, leader: leader, store: store, log: log}
 	if err := store.LoadHistory(&r.record); err != nil {
 		log.Warn("failed to load the console's history; starting a new one", "err", err)
 		r.record = record{}
@@ -72,8 +77,9 @@ func (r *Recorder) Run(ctx context.Context) {
 		r.save()
 	}()
 	// The first second is left out, because a node that has just started knows no leader yet.
-	wait, saved, active := time.Second, time.Now(), false
-	for tick.Sleep(ctx, wait) {
+	saved, active := time.Now(), false
+	watch := electionWatch{leader: r.leader}
+	for running := tick.Sleep(ctx, time.Second); running; {
 		now, st := time.Now(), r.status(ctx)
 		if ctx.Err() != nil {
 			return // Cancelled requests would make members look unreachable.
@@ -83,8 +89,37 @@ func (r *Recorder) Run(ctx context.Context) {
 			r.save()
 			saved, active = time.Now(), false
 		}
-		wait = time.Until(time.Now().Truncate(period).Add(period + pollDelay))
+		running = watch.awaitPoll(ctx, st)
 	}
+}
+
+// electionWatch brings polls forward around an election. At the usual pace, one that takes half a second would be
+// recorded as a whole period without a leader.
+type electionWatch struct {
+	leader func() (id, addr string)
+	// known is this node's own view of who leads, which last changed at the time changed.
+	known   string
+	changed time.Time
+}
+
+// awaitPoll waits for the next period, or until this node knows another leader than last shows at work. A leader may
+// take long to begin, so the early polls end a period after the change. It returns false if ctx ends first.
+func (w *electionWatch) awaitPoll(ctx context.Context, last cluster.ClusterStatus) bool {
+	due := time.Now().Add(-pollDelay).Truncate(period).Add(period + pollDelay)
+	shown, _ := last.Leader()
+	for wait := time.Until(due); wait > 0; wait -= tick.Idle { // It counts, because the wall clock may jump.
+		if !tick.Wait(ctx, tick.Idle) {
+			return false
+		}
+		if id, _ := w.leader(); id != w.known {
+			w.known, w.changed = id, time.Now()
+		}
+		recorded := w.known == last.LeaderID && (w.known == "" || shown.State == nodestate.Leader)
+		if !recorded && time.Since(w.changed) < period {
+			break
+		}
+	}
+	return true
 }
 
 // observe adds a status to the record, and reports whether it shows commands or events.

@@ -101,7 +101,7 @@ func TestSavesSeldomWhileIdleAndContinuesAfterARestart(t *testing.T) {
 			defer cancel()
 			store.saves = 0
 			status := func(context.Context) cluster.ClusterStatus { return led(node("a", "leader", ops, 0)) }
-			r = New(status, store, slog.New(slog.DiscardHandler))
+			r = New(status, func() (string, string) { return "a", "" }, store, slog.New(slog.DiscardHandler))
 			r.Run(ctx)
 			return r, store.saves
 		}
@@ -115,11 +115,43 @@ func TestSavesSeldomWhileIdleAndContinuesAfterARestart(t *testing.T) {
 	})
 }
 
+func TestShortFailoverIsRecordedAsShort(t *testing.T) {
+	for offset := time.Duration(0); offset < period; offset += 300 * time.Millisecond {
+		synctest.Test(t, func(t *testing.T) {
+			crash := time.Now().Add(time.Minute + offset)
+			polls := 0
+			view := func() cluster.ClusterStatus {
+				a, b := node("a", "unreachable", 0, 0), node("b", "candidate", 0, 0)
+				st := cluster.ClusterStatus{Term: 3, Members: []cluster.MemberStatus{a, b}}
+				switch since := time.Since(crash); {
+				case since < 0:
+					return led(node("a", "leader", 0, 0), node("b", "follower", 0, 0))
+				case since > 500*time.Millisecond:
+					st.Members[1].State = "leader"
+					st.LeaderID = "b"
+				case since > 250*time.Millisecond: // It is elected, and does not serve yet.
+					st.LeaderID = "b"
+				}
+				return st
+			}
+			status := func(context.Context) cluster.ClusterStatus { polls++; return view() }
+			r := New(status, func() (string, string) { return view().LeaderID, "" }, new(memoryStore), slog.New(slog.DiscardHandler))
+			ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+			defer cancel()
+			r.Run(ctx)
+			last := r.record.Events[len(r.record.Events)-1]
+			if last.Text != "leads in term 3" || last.At > crash.Add(700*time.Millisecond).Unix() || polls > 32 {
+				t.Errorf("a crash at %d gives %v, in %d polls", crash.Unix(), r.record.Events, polls)
+			}
+		})
+	}
+}
+
 // Every interval counts once in every window, however the polls fall, and across restarts of member and recorder.
 func TestEveryIntervalCountsOnce(t *testing.T) {
 	const released = `{"points":[[],[{"at_s":3540,"nodes":{"a":{"n":12,"ops":1,"p99_us":7}}}],[],[]],"term":2}`
 	store, began := &memoryStore{saved: []byte(released)}, time.Unix(3600, 0)
-	r := New(nil, store, slog.New(slog.DiscardHandler))
+	r := New(nil, nil, store, slog.New(slog.DiscardHandler))
 	var recent []info.Sample
 	var started, total int64
 	interval := func(millis, commands, slowest int64) {
@@ -145,7 +177,7 @@ func TestEveryIntervalCountsOnce(t *testing.T) {
 	r.save()
 	interval(20_000, 3, 1)
 	interval(2000, 500, 1)
-	r = New(nil, store, slog.New(slog.DiscardHandler))
+	r = New(nil, nil, store, slog.New(slog.DiscardHandler))
 	poll(0)
 	recent, started = nil, 38_000
 	interval(2000, 700, 1)

@@ -43,7 +43,7 @@ func (s *server) startHTTP() error {
 		Addr: s.httpAddr(), Connect: s.resp.Connect, Health: s.health, Metrics: handler,
 		OpenMetrics: s.cfg.Live("http-open-metrics").Bool, Profiles: s.cfg.Live("http-pprof").Bool, Logger: s.log,
 		Activity: members.Collect, Users: s.resp.Users, Databases: s.databasesInUse,
-		History: history.New(s.node.ClusterDetail, s.dir, s.log),
+		History: history.New(s.node.ClusterDetail, s.node.Leader, s.dir, s.log),
 		Shards:  func(ctx context.Context) any { return s.shards.Status(ctx) },
 	}
 	if o.TLS, err = s.httpTLS(); err != nil {
