@@ -78,14 +78,16 @@ func changeMember(a *clusterclient.Admin, op, result string) func(*cobra.Command
 		if err != nil {
 			return fmt.Errorf("%s: %w", op, err)
 		}
-		warning, err := clusteradmin.Change(cmd.Context(), a, op, id)
+		warnings, err := clusteradmin.Change(cmd.Context(), a, op, id)
 		if err != nil {
 			return err
 		}
-		if warning != "" {
-			return report(cmd, op, id, result+"\nwarning: %s", id, warning)
+		format, values := result, []any{id}
+		for _, text := range warnings {
+			format += "\nwarning: %s"
+			values = append(values, text)
 		}
-		return report(cmd, op, id, result, id)
+		return report(cmd, op, id, format, values...)
 	}
 }
 
@@ -97,7 +99,8 @@ func removeCommand(a *clusterclient.Admin) *cobra.Command {
 		Long: `Permanently remove a node from the cluster, whether or not it is running. A leader transfers leadership
 first. The node's data is not touched; empty its data directory before it joins again, and give it join and no
 bootstrap or bootstrap-expect. The command is refused if the remaining reachable voters would not form a majority.
-It warns if the cluster then tolerates no failure.
+It warns if the cluster then tolerates no failure, and if a proxy's --nodes or a member's join then names no
+other member.
 
 A node with cluster-size joins again by itself unless it is stopped. So does one that is restarted with
 bootstrap-expect while the cluster has fewer members than that. A node that has stored nothing yet counts as
@@ -124,9 +127,13 @@ func printRemoval(w io.Writer, p *clusteradmin.Removal) error {
 	if p.Leads {
 		format += ", after it has transferred leadership"
 	}
-	format += "\n%s would remain, with %d reachable; writes would need %d, so the cluster could lose %d more" +
-		"\ndry run: nothing was changed\n"
-	return terminal.PrintText(w, format, p.Node, terminal.Count(p.Voters, "voter"), p.Reachable, p.Quorum, p.CanLose)
+	format += "\n%s would remain, with %d reachable; writes would need %d, so the cluster could lose %d more"
+	values := []any{p.Node, terminal.Count(p.Voters, "voter"), p.Reachable, p.Quorum, p.CanLose}
+	for _, text := range p.Warnings {
+		format += "\nwarning: %s"
+		values = append(values, text)
+	}
+	return terminal.PrintText(w, format+"\ndry run: nothing was changed\n", values...)
 }
 
 func promoteCommand(a *clusterclient.Admin) *cobra.Command {

@@ -14,9 +14,11 @@ import (
 
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/internal/base/contract/changefeed"
+	"github.com/redoubtdb/redoubt/internal/base/contract/clientuse"
 	"github.com/redoubtdb/redoubt/internal/base/contract/finding"
 	"github.com/redoubtdb/redoubt/internal/base/text/terminal"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
+	"github.com/redoubtdb/redoubt/internal/tools/addresslist"
 	"github.com/redoubtdb/redoubt/internal/tools/clusteradmin"
 	"github.com/redoubtdb/redoubt/internal/tools/shardadmin"
 )
@@ -42,6 +44,8 @@ known value and its age. The line "upgrade" says whether the last upgrade is fin
 back. If the nodes have zones, a second table says what the loss of each would cost.
 Settings that act on the whole cluster when their node leads are listed if the nodes differ in them.
 Change feeds are listed with how far each of their groups is behind.
+The connected proxies are listed if your user may run REDOUBT SHARDS. A proxy of 1.1.0 or older, or one without
+a login, shows only its address.
 Any problems are listed below the table, with advice.
 
 The exit status is 0 whenever the node answers, even if the cluster has no leader.`,
@@ -53,11 +57,37 @@ The exit status is 0 whenever the node answers, even if the cluster has no leade
 			if err != nil {
 				return fmt.Errorf("status: %w", err)
 			}
-			return show(cmd, st, func(w io.Writer) error {
-				return cmp.Or(printOverview(w, st), printImport(cmd.Context(), w, a, st.ClusterStatus))
+			proxies := addresslist.Proxies(cmd.Context(), a, st.ClusterStatus)
+			return show(cmd, statusReport{st, proxies}, func(w io.Writer) error {
+				return cmp.Or(printOverview(w, st), printProxies(w, st.ClusterStatus, proxies),
+					printImport(cmd.Context(), w, a, st.ClusterStatus))
 			})
 		},
 	}
+}
+
+// statusReport is the JSON output of "cluster status".
+type statusReport struct {
+	*clusteradmin.Overview
+	Proxies []clientuse.Connected `json:"proxies,omitempty"`
+}
+
+func printProxies(w io.Writer, st *cluster.ClusterStatus, proxies []clientuse.Connected) error {
+	if len(proxies) == 0 {
+		return nil
+	}
+	t := terminal.NewTable(w)
+	fmt.Fprintln(t, "\nPROXY FROM\tHOST\tLISTENS AT\tVERSION")
+	for _, p := range proxies {
+		terminal.PrintText(t, "%s\t%s\t%s\t%s\n", p.Host, cmp.Or(p.Hostname, "?"), cmp.Or(p.Listen, "?"), cmp.Or(p.Version, "?"))
+	}
+	err := t.Flush()
+	for _, p := range proxies {
+		if text := addresslist.ProxyWarning(p, st.ClusterID, st.Members); text != "" {
+			err = cmp.Or(err, terminal.PrintText(w, "\nnote: %s\n", text))
+		}
+	}
+	return err
 }
 
 func printImport(ctx context.Context, w io.Writer, a *clusterclient.Admin, st *cluster.ClusterStatus) error {

@@ -10,7 +10,7 @@ import (
 )
 
 func devCommand() *cobra.Command {
-	var o devcluster.Options
+	o := devcluster.Options{Version: version}
 	cmd := &cobra.Command{
 		Use:   "dev",
 		Short: "Run a cluster of three nodes on this machine",

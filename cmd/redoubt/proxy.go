@@ -73,6 +73,7 @@ socket activation of systemd, or --handover.`,
 				return err
 			}
 			flags.Log = slog.New(slog.NewTextHandler(cmd.ErrOrStderr(), nil))
+			flags.Version = version
 			flags.Table = resp.BuildTable(fsm.Commands)
 			signal.Ignore(syscall.SIGHUP, syscall.SIGPIPE)
 			ctx, stop := signal.NotifyContext(cmd.Context(), os.Interrupt, syscall.SIGTERM)

@@ -2,15 +2,18 @@ package proxy
 
 import (
 	"cmp"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"io/fs"
 	"log/slog"
 	"net"
+	"os"
 	"slices"
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/base/contract/link"
 	"github.com/redoubtdb/redoubt/internal/base/netio/certreload"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
 	"github.com/redoubtdb/redoubt/internal/proxy/relay"
@@ -88,6 +91,8 @@ type Config struct {
 	// MemoryMax is the size of all buffers, in bytes, beyond which the client with the largest ones is closed.
 	MemoryMax int64
 
+	// Version is the program's, which the cluster's status shows.
+	Version string
 	// Table has all commands. A process may build only one, so it is the caller's.
 	Table *command.Table
 	Log   *slog.Logger
@@ -126,6 +131,16 @@ func (c *Config) validate() error {
 		return errors.New("--listen-cacert needs --listen-cert and --listen-key")
 	}
 	return c.validateCertificate()
+}
+
+// about returns the proxy's introduction to the nodes.
+func (c *Config) about(remembers bool) link.About {
+	about := link.About{Process: rand.Text(), Version: c.Version, Listen: c.HTTPAPI, Remembers: remembers}
+	about.Hostname, _ = os.Hostname() // The nodes see the host's address anyway.
+	if len(c.Listen) > 0 {
+		about.Listen = c.Listen[0]
+	}
+	return about
 }
 
 func (c *Config) order() relay.Order {

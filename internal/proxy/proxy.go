@@ -92,7 +92,7 @@ func Start(cfg Config) (*Proxy, error) {
 	p.accepting, p.stopAccepting = context.WithCancel(context.Background())
 	stateFile, remembered := openStateFile(cfg)
 	p.atlas = atlas.New(p.running, atlas.Config{
-		Cluster: p.cluster, NewShard: p.newShard, Changed: p.reroute,
+		Cluster: p.cluster, NewShard: p.newShard, Changed: p.reroute, About: cfg.about(stateFile != nil),
 		Members: members.Config{
 			Seeds: cfg.Nodes, Dial: cfg.Dial, SilenceMax: cfg.Timeout - silenceMargin, NoteLinks: p.noteLinks,
 			Cluster: cfg.Cluster, Splits: cfg.Split, SlowPipelines: &p.shared.SlowPipelines, Log: cfg.Log,

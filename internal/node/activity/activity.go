@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/redoubtdb/redoubt/internal/base/contract/clientuse"
 	"github.com/redoubtdb/redoubt/transport"
 )
 
@@ -25,6 +26,8 @@ type Report struct {
 	TLSStandalonePort int64  `json:"tls_standalone_port,omitempty"`
 	Links             int64  `json:"links,omitempty"` // of all proxies of the cluster
 	Audit             []Line `json:"audit,omitempty"`
+	// Proxies has those that are connected to the member. Nodes up to 1.1.0 omit it.
+	Proxies []clientuse.Connected `json:"proxies,omitempty"`
 }
 
 // Collector asks the members of one Raft cluster. It starts no goroutine, and any goroutine may use it.

@@ -11,6 +11,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/contract/changefeed"
+	"github.com/redoubtdb/redoubt/internal/base/contract/clientuse"
 	"github.com/redoubtdb/redoubt/internal/base/contract/nodestate"
 	"github.com/redoubtdb/redoubt/internal/node/activity"
 	"github.com/redoubtdb/redoubt/internal/node/adminhttp"
@@ -67,6 +68,7 @@ func (s *server) ownActivity() activity.Report {
 	return activity.Report{
 		Node: s.dir.Identity().NodeID, Audit: s.logs.audit.Lines(), Links: s.node.Machine().LinkStats().Open,
 		StandalonePort: s.cfg.Int("standalone-port"), TLSStandalonePort: s.cfg.Int("tls-standalone-port"),
+		Proxies: clientuse.Distinct(s.resp.ProxyConnections()),
 	}
 }
 

@@ -4,6 +4,7 @@ package atlas
 
 import (
 	"context"
+	"encoding/json"
 	"maps"
 	"slices"
 	"sync"
@@ -30,6 +31,8 @@ const (
 type Config struct {
 	// Members is for the first Directory. The others differ in their cluster and seeds.
 	Members members.Config
+	// About is what the nodes are told of the proxy. The Atlas keeps its Nodes up to date.
+	About link.About
 	// Cluster gets the Tables.
 	Cluster *route.Cluster
 	// NewShard returns what stands for a Directory in the Tables. ctx ends when the shard is no longer watched.
@@ -70,6 +73,8 @@ func New(ctx context.Context, cfg Config) *Atlas {
 	a := &Atlas{cfg: cfg, ctx: ctx, changed: make(chan struct{}, 1), refresh: make(chan struct{}, 1)}
 	a.cfg.Members.Changed = func() { signal(a.changed) }
 	a.cfg.Members.SeedShards = new(atomic.Pointer[[]string])
+	a.cfg.Members.About = new(atomic.Pointer[string])
+	a.describe(link.Reach{})
 	cfg.Cluster.Refresh = func() { signal(a.refresh) }
 	a.watched.Store(new([]*shard))
 	first := a.watch(a.cfg.Members)
@@ -185,6 +190,7 @@ func (a *Atlas) review(now time.Time) {
 		return
 	}
 	a.followSeeds()
+	a.describe(a.seeds.Reach())
 	a.reviewHealth(now)
 	if a.collectViews() {
 		a.layout = a.layout.next(a.views)
@@ -224,6 +230,14 @@ func (a *Atlas) followSeeds() {
 			a.shardNamed(id).nodes.AddSeeds(addrs)
 		}
 	}
+}
+
+// describe sets what the Directories tell the nodes about the proxy.
+func (a *Atlas) describe(reach link.Reach) {
+	about := a.cfg.About
+	about.Nodes = reach
+	text, _ := json.Marshal(about) // It has only strings and booleans.
+	a.cfg.Members.About.Store(new(string(text)))
 }
 
 // collectViews reports whether any view is new.

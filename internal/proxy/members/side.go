@@ -32,6 +32,8 @@ type sideConn struct {
 	// view is the node's last answer about the shards, and announced the proxy's last word about them.
 	view      *link.Table
 	announced []string
+	// introduced is the last link.About that was sent.
+	introduced string
 }
 
 var errForeign = errors.New("the node is not known to belong to the proxy's cluster")
@@ -49,6 +51,7 @@ func (s *sideConn) probe(ctx context.Context) (info link.Info, err error) {
 	if s.identity.Routes {
 		s.updateView(info.Table)
 	}
+	s.introduce()
 	if id := &s.identity; id.Process == "" && !id.processUntold && !id.old && s.node.hasNamesake(info.ID) {
 		return info, s.askProcess(info.ID)
 	}

@@ -28,7 +28,9 @@ type source struct {
 	cancel context.CancelFunc
 	listed time.Time
 	tried  bool
-	nodes  []*Node
+	// lookUpFails is set while the name server cannot say whether the name exists.
+	lookUpFails bool
+	nodes       []*Node
 	// referrals has the addresses that have turned out to be client ports.
 	referrals map[string]referred
 }
@@ -72,6 +74,7 @@ func (d *Directory) resolve(ctx context.Context, s *source) {
 		dnsErr, _ := errors.AsType[*net.DNSError](err)
 		d.review(func() {
 			s.tried = true
+			s.lookUpFails = err != nil && (dnsErr == nil || !dnsErr.IsNotFound)
 			if err == nil || (s.member == "" && dnsErr != nil && dnsErr.IsNotFound) {
 				s.nodes = nil
 			}

@@ -71,7 +71,9 @@ func Run(ctx context.Context, a *clusterclient.Admin, health clusteradmin.Check,
 	if err != nil {
 		return nil, err
 	}
-	return judge(s, except), nil
+	r := judge(s, except)
+	addStaleLists(ctx, a, s, r)
+	return r, nil
 }
 
 func judge(s *survey, except []string) *Report {

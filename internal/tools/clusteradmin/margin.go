@@ -3,32 +3,36 @@ package clusteradmin
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/internal/base/text/terminal"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
+	"github.com/redoubtdb/redoubt/internal/tools/addresslist"
 )
 
-// Change is Perform for an operation on a member. Its warning, unless it is empty, says that the operation, or the stop
-// that follows a drain, leaves the cluster short of voters.
+// Change is Perform for an operation on a member. Its warnings say that the operation, or the stop that follows a
+// drain, leaves the cluster short of voters, and which lists of addresses a removal leaves without a member.
 //
-// The warning goes by the status before the change, because a node that was just removed no longer reaches the others.
-func Change(ctx context.Context, a *clusterclient.Admin, op, node string) (warning string, _ error) {
+// The warnings go by the status before the change, because a node that was just removed no longer reaches the others.
+func Change(ctx context.Context, a *clusterclient.Admin, op, node string) (warnings []string, _ error) {
 	before, err := a.AwaitLeader(ctx)
 	if err != nil {
-		return "", fmt.Errorf("%s: %w", op, err)
-	}
-	if err := perform(ctx, a, op, node, before); err != nil {
-		return "", err
+		return nil, fmt.Errorf("%s: %w", op, err)
 	}
 	switch op {
 	case cluster.OpDrain:
-		return drainWarning(before, node), nil
-	case cluster.OpRemove, cluster.OpDemote:
-		return shrinkWarning(before, node), nil
+		warnings = []string{drainWarning(before, node)}
+	case cluster.OpDemote:
+		warnings = []string{shrinkWarning(before, node)}
+	case cluster.OpRemove:
+		warnings = append([]string{shrinkWarning(before, node)}, addresslist.Warnings(ctx, a, before, node)...)
 	}
-	return "", nil
+	if err := perform(ctx, a, op, node, before); err != nil {
+		return nil, err
+	}
+	return slices.DeleteFunc(warnings, func(text string) bool { return text == "" }), nil
 }
 
 // otherVoters returns the voters except one. Those that are down could not help to commit a write now.

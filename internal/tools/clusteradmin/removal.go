@@ -6,6 +6,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
+	"github.com/redoubtdb/redoubt/internal/tools/addresslist"
 )
 
 // Removal says what would remain of a cluster without one of its members.
@@ -18,6 +19,8 @@ type Removal struct {
 	Quorum    int `json:"quorum"`
 	// CanLose is how many more voters could then fail before writes are refused.
 	CanLose int `json:"can_lose"`
+	// Warnings name each proxy's --nodes and each member's join that would lead to no other member.
+	Warnings []string `json:"warnings,omitempty"`
 }
 
 // PlanRemoval predicts a removal from the leader's status, and fails if the leader would refuse it. It changes nothing.
@@ -31,7 +34,11 @@ func PlanRemoval(ctx context.Context, a *clusterclient.Admin, id string) (*Remov
 	if err != nil {
 		return nil, err
 	}
-	return planRemoval(st, id)
+	r, err := planRemoval(st, id)
+	if err == nil {
+		r.Warnings = addresslist.Warnings(ctx, a, st, id)
+	}
+	return r, err
 }
 
 func planRemoval(st *cluster.ClusterStatus, id string) (*Removal, error) {

@@ -39,6 +39,7 @@ type Options struct {
 	HTTPAPIPort           int // 0 for none
 	ProxyPort             int // 0 for none
 	NoArchive             bool
+	Version               string // of the program, which the proxy tells the nodes
 	moved                 string // notice to print if the usual ports were taken
 }
 

@@ -75,7 +75,7 @@ func (d *dev) startProxy() error {
 	}
 	cfg := proxy.Config{
 		Listen: []string{devAddr(d.o.ProxyPort)}, Table: resp.BuildTable(fsm.Commands),
-		Log: slog.New(slog.NewTextHandler(log, nil)),
+		Version: d.o.Version, Log: slog.New(slog.NewTextHandler(log, nil)),
 	}
 	for _, n := range d.nodes {
 		cfg.Nodes = append(cfg.Nodes, devAddr(n.standalonePort))

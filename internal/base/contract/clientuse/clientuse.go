@@ -5,6 +5,8 @@ package clientuse
 import (
 	"bytes"
 	"time"
+
+	"github.com/redoubtdb/redoubt/internal/base/contract/link"
 )
 
 // RefusalSpan is how long a node reports a client that it has refused.
@@ -45,4 +47,7 @@ type Proxy struct {
 	// SlowPipelines is set if it keeps the order of long pipelines whose keys are in many slots. Likewise only some
 	// tell.
 	SlowPipelines bool `json:"slow_pipelines,omitempty"`
+	// About is set only for the connection on which a proxy probes the node, and points to the zero value if the proxy
+	// does not introduce itself. Nodes up to 1.1.0 omit it.
+	About *link.About `json:"about,omitempty"`
 }

@@ -104,6 +104,8 @@ type Hello struct {
 	// TakesTracks is set if ROUTES has the option TRACKS. With that option a proxy says that the client's cache would
 	// survive shards, provided that the client speaks RESP3 and does not redirect its invalidations.
 	TakesTracks bool `json:"takes_tracks,omitempty"`
+	// TakesAbout is set if the node knows REDOUBT LINK ABOUT.
+	TakesAbout bool `json:"takes_about,omitempty"`
 	// Mixes is set if NEXT has the option MIXED. Such a node also logs tracked reads, transactions that only read, XREAD
 	// and SCAN in front of a write.
 	Mixes bool `json:"mixes,omitempty"`

@@ -47,6 +47,16 @@ function loginFlags(tls) {
   return [...tls ? ["--tls --cacert ca.crt"] : [], ...user && user !== "default" ? ["--user", shellWord(user)] : []];
 }
 
+// connectedProxies lists each proxy once, although all nodes report it. One that has not introduced itself is known only
+// by its address.
+function connectedProxies(reports) {
+  const all = new Map(reports.flatMap((r) => r.proxies || []).map((p) => [p.process || p.host, p]));
+  const place = (p) => `${p.host} ${p.listen || ""}`;
+  return [...all.values()].sort((a, b) => place(a).localeCompare(place(b)));
+}
+
+const proxyRow = (p) => make("tr", "", ...[p.host, p.hostname, p.listen, p.version].map((text) => make("td", "", text || "unknown")));
+
 function showProxy(reports, members) {
   const tls = reports.some((r) => r.tls_standalone_port), links = Math.max(0, ...reports.map((r) => r.links || 0));
   const nodes = members.filter((m) => !m.witness && m.resp_addr).flatMap((m) => {
@@ -57,9 +67,12 @@ function showProxy(reports, members) {
   const local = members.some((m) => /^(127\.|localhost:|\[::1\]:)/.test(m.resp_addr || ""));
   const command = ["redoubt proxy --nodes", nodes.join(","), ...loginFlags(tls), ...local ? ["--listen", localProxyAddr] : []];
   const place = local
-    ? `This command starts one at ${localProxyAddr}. Under "make run" one runs already, there or at the address that was printed.`
+    ? `This command starts one at ${localProxyAddr}, if none is listed there.`
     : "Run it beside each application, which then connects to 127.0.0.1:6379. On a node's machine, choose another port with --listen.";
+  const proxies = connectedProxies(reports);
   $("proxying").hidden = false;
+  $("proxy-rows").closest("div").hidden = proxies.length === 0;
+  update($("proxy-rows"), proxies.map(proxyRow));
   update($("proxy"), nodes.length ? [copyRow(["Proxy", command.join(" ")])] : []);
   $("proxy-hint").textContent = "Connect through the proxy, which makes the crash of a node only a pause. " + (nodes.length
     ? `${place} Write connections of proxies: ${count(links)}.`

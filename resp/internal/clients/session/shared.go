@@ -7,6 +7,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/base/contract/link"
 )
 
 // Shared is the part of a Session that any goroutine may use, for example for CLIENT LIST and CLIENT KILL.
@@ -57,6 +58,10 @@ type Application struct {
 	// Routing is nil unless the proxy can route to shards. Owning is that of the current command's link.Rules.
 	Routing atomic.Pointer[Routing]
 	Owning  atomic.Uint64
+	// About is that of clientuse.Proxy.
+	About atomic.Pointer[link.About]
+	// AskedInfo is set by the first REDOUBT LINK INFO.
+	AskedInfo atomic.Bool
 	// OwnProtocol is the command, such as MONITOR, since which the proxy passes the connection on unseen, or nil.
 	OwnProtocol atomic.Pointer[command.Spec]
 }

@@ -84,7 +84,7 @@ var Commands = []commands.Entry[Env]{{
 	Subs: []commands.Entry[Env]{commands.New("cluster",
 		Name+" (CLIENT address | HELLO | INFO | MEMBERS [shard] | OPEN | NEXT link batch count [MIXED] | SETTLE link batch | "+
 			"FENCE batches(link batch)... | STREAMS version | ROUTES [option...] | SHARDS | "+
-			"OWNING digest command... | PIN token digest | UNPIN token | READ digest count | TERM)", -3,
+			"OWNING digest command... | PIN token digest | UNPIN token | READ digest count | TERM | ABOUT json)", -3,
 		commands.Unscripted|command.AllowBusy|command.SkipSlowlog|command.SkipMonitor, "0.5.0", Env.link,
 		"Numbers the commands of redoubt proxy, and tells it which of them have run.").
 		WithComplexity("O(N) for N commands of a batch").As(effect.OwnProtocol)},
@@ -136,6 +136,8 @@ func (e Env) link(w *wire.Writer, args [][]byte) {
 		e.settle(w, args)
 	case is("info", 3):
 		e.info(w)
+	case is("about", 4):
+		e.about(w, args[3])
 	case is("members", 3):
 		commands.ReplyJSON(w, e.Members())
 	case is("members", 4):
@@ -238,6 +240,7 @@ func (e Env) hello(w *wire.Writer) {
 	hello.Routes = true
 	hello.TakesSlow = true
 	hello.TakesTracks = true
+	hello.TakesAbout = true
 	hello.Mixes = true
 	if st := e.Router.LastSlots(); st != nil {
 		hello.FirstShard = st.Cluster
@@ -358,6 +361,7 @@ func (e Env) CoverEarlierWrites() (errText string) {
 
 // info takes no lock of the state machine, so that a long script does not make the node look dead.
 func (e Env) info(w *wire.Writer) {
+	e.noteProbe()
 	view := link.Info{
 		Stopping: e.Serving.Err() != nil, Links: e.hasLinks(), Upgraded: e.upgraded(), Protected: e.Users.Protected(),
 		CertificateUsers: e.Config.String("tls-auth-clients-user") != "off",
@@ -367,6 +371,25 @@ func (e Env) info(w *wire.Writer) {
 	}
 	view.ID, view.Leader, view.Term = e.Roles.Leadership()
 	commands.ReplyJSON(w, view)
+}
+
+// noteProbe marks the connection of a proxy that probes this node without having introduced itself, as those up to
+// 1.1.0 do. Only probes repeat INFO, and later proxies send ABOUT after the first.
+func (e Env) noteProbe() {
+	proxy := &e.Session.Shared.ProxyFor
+	if proxy.AskedInfo.Swap(true) && !e.Batch.proxied && proxy.About.Load() == nil {
+		proxy.About.Store(new(link.About))
+	}
+}
+
+func (e Env) about(w *wire.Writer, text []byte) {
+	about := new(link.About)
+	if len(text) > link.AboutBytesMax || json.Unmarshal(text, about) != nil {
+		w.Error(command.ErrSyntax)
+		return
+	}
+	e.Session.Shared.ProxyFor.About.Store(about)
+	w.Simple("OK")
 }
 
 // Members returns the standalone ports of this node and of the other members that answer.

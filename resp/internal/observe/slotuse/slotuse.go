@@ -163,7 +163,7 @@ func proxiesAmong(connected []Client) (all []clientuse.Proxy) {
 		if !s.Proxied() || s.Shared.ProxyFor.OwnProtocol.Load() != nil {
 			continue
 		}
-		p := clientuse.Proxy{Host: hostOf(s.Addr), TLS: s.Secure}
+		p := clientuse.Proxy{Host: hostOf(s.Addr), TLS: s.Secure, About: s.Shared.ProxyFor.About.Load()}
 		if routing := s.Shared.ProxyFor.Routing.Load(); routing != nil {
 			p.Routes, p.Seeds, p.SlowPipelines = true, routing.Seeds, routing.SlowPipelines
 		}
