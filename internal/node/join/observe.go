@@ -91,19 +91,10 @@ func (m *Member) askOthers(ctx context.Context, timeout time.Duration) {
 	switch {
 	case f.Raft.Removed:
 		f.Directory.NoRoom = m.lackOfRoom()
-	case f.Raft.Members == 0 && (f.Settings.Expect > 0 || f.Settings.Bootstrap):
-		m.node.SetDiscovered(m.discovered())
+	case f.Raft.Members == 0 && f.Settings.Expect > 0: // A node with bootstrap waits for nobody, so it lists only itself.
+		m.node.SetDiscovered(f.Others.Founders)
 	}
 	m.checkVacancies(ctx)
-}
-
-// discovered returns the ids that the status of a node lists while it may begin a cluster. A node with bootstrap waits
-// for nobody, so it lists only itself.
-func (m *Member) discovered() []string {
-	if f := &m.facts; f.Settings.Bootstrap || !f.Others.Asked {
-		return []string{f.Settings.NodeID}
-	}
-	return m.facts.Others.Founders
 }
 
 func (m *Member) self() life.Self {

@@ -18,8 +18,8 @@ import (
 func (m *Member) Attach(node Node) {
 	m.node, m.ledAt = node, time.Now()
 	m.facts.Stage = life.Running
-	if s := &m.facts.Settings; s.Expect > 0 || s.Bootstrap {
-		node.SetDiscovered(m.discovered())
+	if s := &m.facts.Settings; s.Expect > 0 || s.Bootstrap { // The list tells others that the node may begin a cluster.
+		node.SetDiscovered([]string{s.NodeID})
 	}
 	m.observe()
 	m.publish()
