@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/slots"
+	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
 	"github.com/redoubtdb/redoubt/internal/base/netio/respscan"
 	"github.com/redoubtdb/redoubt/internal/proxy/relay"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
@@ -259,6 +260,31 @@ func TestBroadcastsComeFromEveryShard(t *testing.T) {
 	for _, s := range []*modelShard{a, b} {
 		if client.transportAt(s).conn.tracker.has("ON") {
 			t.Errorf("shard %s goes on tracking", s.id)
+		}
+	}
+}
+
+func TestOnlyTrackingWithBroadcastsGoesToEveryShard(t *testing.T) {
+	for words, want := range map[string]bool{
+		"CLIENT TRACKING ON BCAST": true, "CLIENT TRACKING ON": false, "CLIENT SETINFO ON BCAST": false,
+	} {
+		args := strings.Fields(words)
+		c := relay.Call{Spec: commands().Get(strings.ToLower(args[0] + "|" + args[1])), Raw: respclient.AppendCommand(nil, args...)}
+		if got := fanOutOf(c) != nil; got != want {
+			t.Errorf("%s goes to every shard: %t", words, got)
+		}
+	}
+}
+
+// The shard's next invalidation may outdate the reply to the first call, and must be repeated behind that reply.
+func TestInvalidationFollowsTheLastReplyThatACacheKeeps(t *testing.T) {
+	answered := new(splitCall)
+	u := &Upstream{router: &Router{fanOut: new(fanOut)}}
+	u.subrequests = []*subrequest{{call: answered}, {}, {call: new(splitCall)}}
+	for _, reply := range []relay.Reply{relay.Reply(bulk("value")), relay.Reply(ok), nil} { // to GET, CLIENT CACHING and a misrouted GET
+		u.done(reply)
+		if u.lastReplied != answered {
+			t.Fatalf("the reply %q has taken the place of the first", reply)
 		}
 	}
 }
