@@ -434,6 +434,10 @@ func TestNodesHaveFoldersOfTheirOwn(t *testing.T) {
 				next.Heard(l.Status())
 			}
 		}
+		next.Heard(l.Status())
+		if !next.Status().Evidence.Looking {
+			w.Error("the follower has not looked yet, and does not say so")
+		}
 		for _, d := range []time.Duration{10 * time.Second, 20 * time.Minute} {
 			hear(d)
 			testenv.Contains(w, next.Status().Problem(), "all nodes must see the same folder")
@@ -442,7 +446,7 @@ func TestNodesHaveFoldersOfTheirOwn(t *testing.T) {
 			w.store.Edit(name, func([]byte) []byte { return []byte("\n") })
 		}
 		hear(15 * time.Second)
-		if problem := next.Status().Problem(); problem != "" {
+		if problem := next.Status().Problem(); problem != "" || next.Status().Evidence.Looking {
 			w.Errorf("the folder is shared now, but: %s", problem)
 		}
 		l.stop()

@@ -23,6 +23,8 @@ type findings struct {
 	forked, exposed    bool
 	drill, passedDrill archive.Drill
 	predecessors       []offer
+	// searched is set once a round has looked for predecessors.
+	searched bool
 }
 
 // summarize sets the findings that follow from a listing.

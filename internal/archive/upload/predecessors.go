@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/internal/archive"
+	"github.com/redoubtdb/redoubt/internal/base/text/terminal"
 )
 
 const (
@@ -32,21 +33,22 @@ type predecessors struct {
 // offer is a note that says how to restore a cluster.
 type offer struct{ cluster, text string }
 
-// find returns a note for each cluster in the store that has been silent since this one began, the newest first.
-func (p *predecessors) find(ctx context.Context, u *Uploader, own *archive.Shard, head *archive.Run) []offer {
+// find returns a note for each cluster in the store that has been silent since this one began, the newest first. It
+// reports false as long as the store could not be listed.
+func (p *predecessors) find(ctx context.Context, u *Uploader, own *archive.Shard, head *archive.Run) ([]offer, bool) {
 	oldest := head
 	if len(own.Runs) > 0 {
 		oldest = own.Runs[0]
 	}
 	if oldest.Parent != "" || u.node.LogTime()-oldest.Began > newFor.Milliseconds() || u.node.HasRestored() {
-		return nil
+		return nil, true
 	}
 	if p.first != nil && (len(p.notes) == 0 || time.Since(p.since) > othersWatch) {
-		return p.notes
+		return p.notes, true
 	}
 	all, err := archive.Load(ctx, u.store)
 	if err != nil {
-		return p.notes // The round has listed what matters. The next one tries again.
+		return p.notes, p.first != nil // The round has listed what matters. The next one tries again.
 	}
 	if p.first == nil {
 		p.since, p.first = time.Now(), map[string]int64{}
@@ -63,11 +65,12 @@ func (p *predecessors) find(ctx context.Context, u *Uploader, own *archive.Shard
 	p.notes = nil
 	for _, c := range silent[:min(len(silent), predecessorsMax)] {
 		text := fmt.Sprintf("this cluster is new, and the archive also holds cluster %s, which was last "+
-			"seen alive at %s. If that one is lost, this replaces all data here with its newest: %s",
+			"seen alive at %s. If that one is lost, this replaces all data here with its newest, if you run it "+
+			"where you may read the archive: %s",
 			c.ID, archive.FormatTime(lastLife(c)), u.restoreCommand(c))
 		p.notes = append(p.notes, offer{c.ID, text})
 	}
-	return p.notes
+	return p.notes, true
 }
 
 func lastLife(c *archive.Cluster) (last int64) {
@@ -87,8 +90,8 @@ func isRestorable(c *archive.Cluster) bool {
 
 func (u *Uploader) restoreCommand(c *archive.Cluster) string {
 	self, _ := u.node.Members()
-	command := fmt.Sprintf("redoubt restore --archive '%s' --cluster %s --addr %s",
-		strings.ReplaceAll(u.cfg.URL, "'", `'\''`), c.ID, self.RespAddr)
+	command := fmt.Sprintf("redoubt restore --archive '%s' --cluster %s --addr %s --users",
+		strings.ReplaceAll(u.cfg.URL, "'", `'\''`), c.ID, terminal.ShellQuote(self.RespAddr))
 	if slices.ContainsFunc(c.Shards, func(s *archive.Shard) bool { return s.Runs[len(s.Runs)-1].Key != "" }) {
 		command += " --identity KEYFILE"
 	}

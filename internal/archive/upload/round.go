@@ -59,7 +59,7 @@ func (k *keeper) begin(head *archive.Run, s *archive.Shard) {
 func (r *run) roundIfDue(ctx context.Context) {
 	k := r.keeper
 	pause := r.period()
-	if k.again && r.putError == nil {
+	if (k.again || !k.seen.searched) && r.putError == nil {
 		pause = min(pause, roundRetry)
 	}
 	if k.running || time.Since(k.roundAt) < max(pause, time.Duration(k.seen.objects)*listPausePerObject) {
@@ -114,7 +114,7 @@ func (k *keeper) round(
 	}
 	if f.listErr == nil {
 		k.summarize(f, s, head)
-		f.predecessors = k.others.find(ctx, k.Uploader, s, head)
+		f.predecessors, f.searched = k.others.find(ctx, k.Uploader, s, head)
 	}
 	return s
 }

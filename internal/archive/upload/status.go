@@ -68,6 +68,14 @@ type Evidence struct {
 	Signed int64  `json:"signed_ms,omitempty"`
 	// Unseen says why this follower does not find that sign. It is the follower's own finding.
 	Unseen string `json:"unseen,omitempty"`
+	// Looking is set on a follower that has neither found nor missed a sign of this run yet. Unconfirmed is set only in
+	// the status of a cluster, and names those followers.
+	Looking     bool   `json:"looking,omitempty"`
+	Unconfirmed string `json:"unconfirmed,omitempty"`
+	// Predecessor is the id of the newest cluster that this one may have been set up to replace, and Notes say how to
+	// restore that cluster. Searching is set until the leader has looked for such clusters.
+	Predecessor string `json:"predecessor,omitempty"`
+	Searching   bool   `json:"searching,omitempty"`
 	// Base is the newest base that was read back. BaseAsked is set from a request until a newer one was, and BaseError
 	// says why the last attempt at that has failed.
 	Base      archive.Point `json:"base,omitzero"`
@@ -185,6 +193,8 @@ func (u *Uploader) Status() Status {
 		}
 	} else if u.sharing.unseen != "" {
 		s.Evidence.Unseen, s.Warning = u.sharing.unseen, cmp.Or(s.Warning, "this node "+u.sharing.unseen)
+	} else {
+		s.Evidence.Looking = u.sharing.found.Run == "" || u.sharing.found.Run != s.Evidence.Run
 	}
 	u.mu.Unlock()
 	s.URL = u.cfg.URL
@@ -254,9 +264,11 @@ func (r *run) report(err error) {
 		s.PendingSince = r.stored.Time
 	}
 	warnings := r.keeper.seen.describe(&s)
+	s.Evidence.Searching = !r.keeper.seen.searched
 	for _, note := range r.keeper.seen.predecessors {
 		if !r.node.HasRestored() && !r.node.KnowsShard(note.cluster) { // Either may have changed since the last round.
 			s.Notes = append(s.Notes, note.text)
+			s.Evidence.Predecessor = cmp.Or(s.Evidence.Predecessor, note.cluster)
 		}
 	}
 	if r.signs.err != nil && r.putError == nil {

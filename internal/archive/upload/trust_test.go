@@ -535,7 +535,10 @@ func TestNewClusterNamesTheOneThatIsLost(t *testing.T) {
 		write(lost, 2*time.Second)
 		old.stop()
 		l := w.lead(n)
-		command := "redoubt restore --archive 's3://test' --cluster " + lostID + " --addr host:6379"
+		command := "redoubt restore --archive 's3://test' --cluster " + lostID + " --addr host:6379 --users"
+		if e := l.Status().Evidence; e.Predecessor == "" || e.Searching {
+			w.Errorf("the evidence is %+v", e)
+		}
 		testenv.Contains(w, details(l), command)
 		testenv.Contains(w, w.log.String(), command)
 		time.Sleep(6 * time.Minute)

@@ -124,7 +124,7 @@ func checkHealth(s *survey, f *findings) {
 				}
 			}
 			if n.Drained {
-				f.add(Warning, "it is still drained, and will not lead; run redoubt cluster undrain")
+				f.add(Warning, "it is still drained, and will not lead; run redoubt cluster undrain %s", terminal.ShellQuote(n.ID))
 			}
 		}
 	})(s, f)
@@ -375,8 +375,16 @@ func checkArchive(s *shard, f *findings) {
 		f.add(Failed, "%s", a.Summary())
 	case a.Evidence.Unlisted:
 		f.add(Unknown, "the archive cannot be listed at the moment")
+	case a.Evidence.Unconfirmed != "":
+		f.add(Unknown, "%s did not look yet for what the leader has uploaded; --patience waits for that", a.Evidence.Unconfirmed)
+	case a.Evidence.Searching:
+		f.add(Unknown, "the leader has not looked yet for the data of an earlier cluster; --patience waits for that")
 	case a.GapCount > 0:
 		f.add(Warning, "the archive reaches %s", a.Summary())
+	}
+	if a := s.status.Archive; a != nil {
+		checkPredecessor(a, f)
+		checkSilentNodes(s, f)
 	}
 }
 

@@ -2,6 +2,7 @@ package health
 
 import (
 	"fmt"
+	"strings"
 
 	"github.com/redoubtdb/redoubt/cluster/internal/api"
 )
@@ -18,7 +19,9 @@ func evaluateArchive(out *api.ClusterStatus, answers []*api.NodeStatus) {
 	if from == nil {
 		return
 	}
-	out.Archive = from.Archive
+	status := *from.Archive
+	status.Evidence.Unconfirmed = strings.Join(stillLooking(out, answers), ", ")
+	out.Archive = &status
 	if problem := from.Archive.Problem(); problem != "" {
 		out.Problems = append(out.Problems, problem)
 	}
@@ -34,4 +37,14 @@ func evaluateArchive(out *api.ClusterStatus, answers []*api.NodeStatus) {
 				"nodes %s and %s have different values of archive-url", from.ID, a.ID))
 		}
 	}
+}
+
+// stillLooking returns the members that could lead, and do not know yet whether they see the leader's archive.
+func stillLooking(out *api.ClusterStatus, answers []*api.NodeStatus) (ids []string) {
+	for _, m := range out.Members {
+		if a := answerOf(m.ID, answers); a != nil && a.Archive != nil && a.Archive.Evidence.Looking && !m.Witness {
+			ids = append(ids, m.ID)
+		}
+	}
+	return ids
 }
