@@ -35,7 +35,8 @@ this machine reaches some members at their client addresses, but not others. And
 
 --production includes that. It goes through the production checklist on every node of every shard, and prints a
 verdict for each item.
-The exit status is 1 if an item has FAILED, or is UNKNOWN because a node did not tell. A warning is a choice that you
+The exit status is 1 if an item has FAILED, or is UNKNOWN because a node did not tell, or has not looked at the archive
+yet, for which --patience waits. A warning is a choice that you
 may have made on purpose. Unchecked items cannot be seen from here, and are left to you.`,
 		Example: `  redoubt cluster check --voters 3 --patience 1m
   redoubt cluster check --strict
@@ -82,7 +83,7 @@ func checkProduction(cmd *cobra.Command, a *clusterclient.Admin, health clustera
 	if err != nil {
 		return fmt.Errorf("check: %w", err)
 	}
-	if err := show(cmd, r, func(w io.Writer) error { return printChecklist(w, r) }); err != nil {
+	if err := show(cmd, r, func(w io.Writer) error { return printChecklist(w, r, cmd) }); err != nil {
 		return err
 	}
 	if len(r.Blockers) > 0 {
@@ -92,7 +93,7 @@ func checkProduction(cmd *cobra.Command, a *clusterclient.Admin, health clustera
 }
 
 // printChecklist prints an item's findings, or its requirement if it has none.
-func printChecklist(w io.Writer, r *checklist.Report) error {
+func printChecklist(w io.Writer, r *checklist.Report, cmd *cobra.Command) error {
 	const indent = 26
 	var b strings.Builder
 	count := make(map[checklist.Verdict]int)
@@ -110,7 +111,7 @@ func printChecklist(w io.Writer, r *checklist.Report) error {
 		label := fmt.Sprintf("%-11s%s", verdict, item.Name)
 		for _, line := range lines {
 			fmt.Fprintf(&b, "%-*s", indent, label)
-			wrap(&b, terminal.Sanitize(line), indent, indent)
+			wrapAdvice(&b, cmd, terminal.Sanitize(line), indent)
 			b.WriteByte('\n')
 			label = ""
 		}

@@ -216,7 +216,7 @@ func printRecoveryPlan(w io.Writer, p *recovery.Plan) error {
 			fmt.Fprintln(t, "\tand replaces the end of the survivor's log, which was never acknowledged")
 		}
 		if a.Beyond != nil {
-			fmt.Fprintf(t, "\tit also has %s, behind a gap: redoubt restore --archive can bring that back\n", a.Beyond)
+			fmt.Fprintf(t, "\tit also has %s, behind a gap: redoubt restore --archive PATH can bring that back\n", a.Beyond)
 		}
 	}
 	fmt.Fprintf(t, "lost\tany writes that were acknowledged after %s\n\n",

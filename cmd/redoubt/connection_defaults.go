@@ -90,6 +90,25 @@ func endpointOfEnvironment() (clusterclient.Endpoint, error) {
 	return e, nil
 }
 
+// packageFile has the settings of the node that the package runs.
+const packageFile = "/etc/redoubt/redoubt.conf"
+
+// packageFileHint ends the error of a command that was told of no cluster, on a machine that has a node's file. The
+// file is not used unasked, because a script that names no address means 127.0.0.1.
+func packageFileHint(cmd *cobra.Command, err error, file string) string {
+	if cmd.Flag("addr") == nil || cmd.Flag("addr").Changed || cmd.Flag("config").Changed || os.Getenv(urlEnv) != "" {
+		return ""
+	}
+	if !clusterclient.HasCure(err) {
+		return ""
+	}
+	// Only root and the service may enter the package's folder, so a refusal shows that the folder exists.
+	if _, err := os.Stat(file); err != nil && !errors.Is(err, os.ErrPermission) {
+		return ""
+	}
+	return "; for the node of this machine, run the command with sudo and --config " + file
+}
+
 // endpointOfNode reads a node's file as the node does, with its includes and its config-dir.
 func endpointOfNode(file string) (e clusterclient.Endpoint, err error) {
 	noFlags := pflag.NewFlagSet("", pflag.ContinueOnError)

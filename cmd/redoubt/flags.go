@@ -178,7 +178,7 @@ func wantsJSON(cmd *cobra.Command) bool {
 // show prints a result, as JSON or with printText.
 func show(cmd *cobra.Command, result any, printText func(io.Writer) error) error {
 	if !wantsJSON(cmd) {
-		return printText(cmd.OutOrStdout())
+		return printText(adviceOutput(cmd))
 	}
 	e := json.NewEncoder(cmd.OutOrStdout())
 	e.SetIndent("", "  ")

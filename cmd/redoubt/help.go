@@ -186,20 +186,24 @@ func reflow(text string) string {
 // wrap appends text at the given column, indents continuation lines, and returns the final column.
 func wrap(b *strings.Builder, text string, column, indent int) int {
 	for word := range strings.FieldsSeq(text) {
-		size := len([]rune(word))
-		switch {
-		case column == indent:
-		case column+1+size > helpColumns:
-			b.WriteString("\n" + strings.Repeat(" ", indent))
-			column = indent
-		default:
-			b.WriteByte(' ')
-			column++
-		}
-		b.WriteString(word)
-		column += size
+		column = wrapWord(b, word, column, indent)
 	}
 	return column
+}
+
+func wrapWord(b *strings.Builder, word string, column, indent int) int {
+	size := len([]rune(word))
+	switch {
+	case column == indent:
+	case column+1+size > helpColumns:
+		b.WriteString("\n" + strings.Repeat(" ", indent))
+		column = indent
+	default:
+		b.WriteByte(' ')
+		column++
+	}
+	b.WriteString(word)
+	return column + size
 }
 
 // withSubcommands makes cmd a command that only groups others. It suggests the closest one for a mistyped name.

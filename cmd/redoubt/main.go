@@ -39,7 +39,8 @@ func execute(cmd *cobra.Command) int {
 		if missing := ran.ValidateRequiredFlags(); missing != nil && missing.Error() == err.Error() {
 			err = fmt.Errorf("%w; %s", err, howToCall(ran))
 		}
-		cmd.PrintErrln("redoubt:", terminal.ErrorText(clusterclient.Explain(err, clusterclient.Tool)))
+		text := terminal.ErrorText(clusterclient.Explain(err, clusterclient.Tool))
+		cmd.PrintErrln("redoubt:", completeAdvice(ran, text)+packageFileHint(ran, err, packageFile))
 		return failureStatus(ran, err)
 	}
 	return 0

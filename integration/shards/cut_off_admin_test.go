@@ -153,7 +153,7 @@ func TestChangesOfShardsAreCutOff(t *testing.T) {
 					defer func() { s.All = s.All[:1] }()
 					return errors.Join(cutoff.Succeeded(last), checkLayout(s, 0, slots.Count))
 				}
-				if command == "remove-shard" && strings.Contains(last.Output, `"redoubt cluster shards" lists them`) {
+				if command == "remove-shard" && strings.Contains(last.Output, "no shard has the id or address") {
 					return checkLayout(s, slots.Count)
 				}
 				return errors.Join(cutoff.Succeeded(last), checkLayout(s, slots.Count))

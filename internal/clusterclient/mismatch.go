@@ -124,6 +124,11 @@ func Explain(err error, to Caller) error {
 	return explainedError{err, cures[i].texts[to]}
 }
 
+// HasCure reports whether an error says that a connection has reached no node, or one that takes other flags.
+func HasCure(err error) bool {
+	return slices.ContainsFunc(cures, func(c cure) bool { return c.matches(err) })
+}
+
 // DiagnoseNoReply returns the reason why a connection got no reply if the server is not what the options expect, and
 // err otherwise.
 func (o Options) DiagnoseNoReply(ctx context.Context, addr string, err error) error {

@@ -38,7 +38,8 @@ func Problems(st *slots.Status) []string {
 		claimed, known = claimed.Union(s.Owned), known && !s.Busy
 	}
 	if orphans := slots.All().Minus(claimed); known && !orphans.Empty() {
-		problems = append(problems, fmt.Sprintf(`no shard owns slots %s; "redoubt cluster fence-shard" makes a shard take them over`, orphans))
+		problems = append(problems, fmt.Sprintf(`no shard owns slots %s; "redoubt cluster fence-shard %s" makes that shard take them over`,
+			orphans, Name(st.Self)))
 	}
 	return append(problems, compareTimes(st)...)
 }

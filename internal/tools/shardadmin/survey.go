@@ -135,7 +135,7 @@ func (v *survey) checkOwners(scope slots.Set) error {
 		seen = seen.Union(owned.Intersect(scope))
 	}
 	if seen != scope {
-		return notYetf(`no shard owns slots %s; if that lasts, run "redoubt cluster fence-shard"`, Ranges(scope.Minus(seen)))
+		return notYetf(`no shard owns slots %s; if that lasts, "redoubt cluster shards" says what to do`, Ranges(scope.Minus(seen)))
 	}
 	return nil
 }

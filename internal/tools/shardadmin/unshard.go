@@ -29,7 +29,8 @@ func (o *Operation) Unshard(ctx context.Context) (string, error) {
 	case len(st.Shards) > 1:
 		return "", fmt.Errorf(`the cluster has %d shards; remove all but one with remove-shard`, len(st.Shards))
 	case st.Shards[0].Owned != slots.All():
-		return "", fmt.Errorf(`no shard owns slots %s; run "redoubt cluster fence-shard" first`, Ranges(slots.All().Minus(st.Shards[0].Owned)))
+		return "", fmt.Errorf(`no shard owns slots %s; run "redoubt cluster fence-shard %s" first`,
+			Ranges(slots.All().Minus(st.Shards[0].Owned)), Name(st.Self))
 	}
 	o.Plan.Shards = []string{st.Self}
 	feeds, err := o.feedsOf(ctx, st.Self)

@@ -44,8 +44,9 @@ func TestProblems(t *testing.T) {
 		ofN3, ofTheWhole string
 	}{
 		"healthy": {func(*api.NodeStatus) {}, 1, "", ""},
-		"down":    {nil, 0, "it does not answer", "one more failure would stop writes"},
-		"behind":  {func(st *api.NodeStatus) { st.AppliedIndex = 0 }, 1, "it is 5000 entries behind", ""},
+		"down": {nil, 0, "it does not answer: check its machine, its network and its log, and start it; " +
+			"if it is lost for good, add another node, and then run redoubt cluster remove n3", "one more failure would stop writes"},
+		"behind": {func(st *api.NodeStatus) { st.AppliedIndex = 0 }, 1, "it is 5000 entries behind", ""},
 		"an old copy": {func(st *api.NodeStatus) { st.OldCopy = "why" }, 0, "it runs on an old copy",
 			"one more failure"},
 		"stuck": {func(st *api.NodeStatus) { st.Stuck = &api.Stuck{Millis: 6000, Cause: "why"} }, 0,

@@ -17,7 +17,7 @@ import (
 )
 
 // SingleNodeWarning is the warning for a cluster of one node.
-const SingleNodeWarning = "one node has the only copy of the data: add two more (redoubt server --join) " +
+const SingleNodeWarning = "one node has the only copy of the data: add two more (redoubt server --join HOST:6379) " +
 	"to survive a failure"
 
 // TwoVotersWarning is the warning for a cluster of two voters.
@@ -50,7 +50,7 @@ func (c *Collector) evaluateHealth(out *api.ClusterStatus, ownState string, answ
 	var voters, up, keepingUp, serving int
 	for i := range out.Members {
 		m := &out.Members[i]
-		m.Problems = c.problemsOf(m, clocks)
+		m.Problems = c.problemsOf(out, m, clocks)
 		if m.Level < newest && m.RespAddr != "" {
 			m.Problems = append(m.Problems, fmt.Sprintf(
 				"it runs an older build (%s): new features stay off until every node is upgraded", m.Version))
@@ -145,17 +145,17 @@ func (c *Collector) evaluateHealth(out *api.ClusterStatus, ownState string, answ
 }
 
 // problemsOf describes one member's problems. Being drained or on standby is the operator's choice and does not count.
-func (c *Collector) problemsOf(m *api.MemberStatus, clocks map[string]int64) (out []string) {
+func (c *Collector) problemsOf(st *api.ClusterStatus, m *api.MemberStatus, clocks map[string]int64) (out []string) {
 	report := func(format string, a ...any) { out = append(out, fmt.Sprintf(format, a...)) }
 	switch m.State {
 	case api.StateUnreachable:
 		if m.Refuses {
 			report("it runs, but it and %s do not accept each other's secret or certificate", c.cfg.ID)
 		} else if m.StaleMillis > 0 {
-			report("it has not answered for %s",
-				(time.Duration(m.StaleMillis) * time.Millisecond).Round(100*time.Millisecond))
+			report("it has not answered for %s: %s",
+				(time.Duration(m.StaleMillis) * time.Millisecond).Round(100*time.Millisecond), adviceForSilent(st, m))
 		} else {
-			report("it does not answer")
+			report("it does not answer: %s", adviceForSilent(st, m))
 		}
 		return out
 	case nodestate.Failed:
@@ -223,6 +223,27 @@ func (c *Collector) problemsOf(m *api.MemberStatus, clocks map[string]int64) (ou
 	out = append(out, m.Damaged...)
 	out = append(out, m.Conflicts...)
 	return append(out, m.IgnoredSettings...)
+}
+
+// adviceForSilent names a removal only where one could succeed, which takes a leader and a majority that answer. The
+// cluster's own problem says what to do without them.
+func adviceForSilent(st *api.ClusterStatus, silent *api.MemberStatus) string {
+	const start = "check its machine, its network and its log, and start it"
+	votes := 0
+	for _, m := range st.Members {
+		if m.Voter && m.CanVote() {
+			votes++
+		}
+	}
+	leader, found := st.Member(st.LeaderID)
+	if !found || leader.State != nodestate.Leader || votes < st.Quorum {
+		return start
+	}
+	remove := "redoubt cluster remove " + terminal.ShellQuote(silent.ID)
+	if st.Sharded { // Another shard may have a node of the same name.
+		remove += " --addr " + terminal.ShellQuote(leader.RespAddr)
+	}
+	return start + "; if it is lost for good, add another node, and then run " + remove
 }
 
 // formatOffset formats a clock offset as "1s ahead of" or "1s behind".
