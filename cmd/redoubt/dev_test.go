@@ -48,6 +48,9 @@ func TestDev(t *testing.T) {
 	dir, port := filepath.Join(t.TempDir(), "play ground"), testport.Reserve(t, 9)
 	p, leader, pid := startDev(t, "--dir", dir, "--port", strconv.Itoa(port), "--raft-port", strconv.Itoa(port+6))
 
+	if status := runCluster(t, "status", "--addr", localAddr(port)); strings.Contains(status, "bootstrap") {
+		t.Errorf("a newcomer is told to change a node:\n%s", status)
+	}
 	_, stderr, code := run(t, "dev", "--http-port", "0", "--dir", filepath.Join(t.TempDir(), "x"), "--port", strconv.Itoa(port+2), "--raft-port", strconv.Itoa(port+6))
 	if code != 1 || strings.Count(stderr, "\n") != 1 || !strings.Contains(stderr, "already in use") {
 		t.Errorf("a port in use: %d, %s", code, stderr)

@@ -42,8 +42,8 @@ func (n *devNode) port() string {
 	return port
 }
 
-// start launches all nodes. In a new cluster the first one bootstraps, and every other node is told to join. A node
-// with state ignores both flags, so an interrupted run can simply be repeated.
+// start launches all nodes. Those of a new cluster wait for each other, as in production, so the status has nothing to
+// advise about their flags. A node with state ignores the flags, so an interrupted run can simply be repeated.
 func (d *dev) start() error {
 	for _, s := range d.shards {
 		for _, n := range s.nodes {
@@ -56,7 +56,7 @@ func (d *dev) start() error {
 	return nil
 }
 
-// serverArgs returns the node's arguments other than --bootstrap and --join.
+// serverArgs returns the node's arguments other than --bootstrap-expect and --join.
 func (n *devNode) serverArgs() []string {
 	args := []string{"server", "--node-id", n.id, "--data-dir", n.dir, "--resp-addr", n.respAddr, "--raft-addr", n.raftAddr,
 		"--io-threads", strconv.Itoa(n.ioThreads)}
@@ -77,11 +77,10 @@ func (n *devNode) serverArgs() []string {
 
 func (d *dev) launch(s *devShard, n *devNode) error {
 	args := n.serverArgs()
-	if s.fresh && n == s.nodes[0] {
-		args = append(args, "--bootstrap")
-	} else {
-		args = append(args, "--join", strings.Join(s.joinAddrs(n), " "))
+	if s.fresh {
+		args = append(args, "--bootstrap-expect", strconv.Itoa(len(s.nodes)))
 	}
+	args = append(args, "--join", strings.Join(s.joinAddrs(n), " "))
 	log, err := os.OpenFile(n.logPath, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o640)
 	if err != nil {
 		return err
@@ -108,12 +107,9 @@ func (d *dev) launch(s *devShard, n *devNode) error {
 
 // joinAddrs returns the addresses for a node's --join flag.
 func (s *devShard) joinAddrs(n *devNode) []string {
-	if s.fresh {
-		return []string{s.nodes[0].respAddr}
-	}
 	var out []string
 	for _, m := range s.nodes {
-		if m != n && m.hasData {
+		if s.fresh || m != n && m.hasData {
 			out = append(out, m.respAddr)
 		}
 	}
