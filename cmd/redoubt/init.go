@@ -20,14 +20,19 @@ that safe.
 
 It is safe to repeat and to interrupt, and never replaces a secret or a file that you have edited. It remembers hosts
 and settings in cluster.json. A changed flag changes the folder, but no server that is installed already. Once you have
-removed a node, delete it from "hosts" there.
+removed a node from the cluster, take it out of the folder with --retire.
 
-If you change a password of the cluster, put the new one into its file in secrets/, and run this again. If you change
-the authority, replace ca.crt and ca.key, and run this with --renew. If you turn the default user off, add the line
-masteruser to the file of a further node. For a further shard, first copy secrets/, ca.crt and ca.key into its --dir.`,
+If you change a password of the cluster, put the new one into its file in secrets/, and run this again. The authority
+changes in three steps: --new-authority, --renew and --drop-authority. Install the files everywhere after each step.
+If you turn the default user off, add the line masteruser to the file of a further node. For a further shard, first copy
+secrets/, ca.crt and ca.key into its --dir.
+
+If the folder is lost, --from makes a new one for the running cluster. It takes a folder with copies of a server's
+/etc/redoubt and a proxy's /etc/redoubt-proxy, and includes the first step of a change of the authority.`,
 		Example: `  redoubt init 10.0.0.1 10.0.0.2 10.0.0.3 --zones a,b,c --archive-url file:///mnt/archive
   redoubt init db1 db2 db3 --archive-url s3://bucket/db --archive-credentials bucket.env
   redoubt init 10.0.0.4 --add --zones d
+  redoubt init 10.0.0.1 --retire
   redoubt init --renew`,
 		Args: cobra.ArbitraryArgs,
 		RunE: func(cmd *cobra.Command, hosts []string) error {
@@ -43,6 +48,15 @@ masteruser to the file of a further node. For a further shard, first copy secret
 	f.StringVar(&o.CredentialsFile, "archive-credentials", "", "`file` with the lines AWS_ACCESS_KEY_ID=... and AWS_SECRET_ACCESS_KEY=... for a bucket")
 	f.BoolVar(&o.Add, "add", false, "add the hosts as further nodes, which can only join the cluster")
 	f.BoolVar(&o.Renew, "renew", false, "make new certificates for the hosts, or for all if none is named")
+	f.BoolVar(&o.Retire, "retire", false, "take hosts that have left the cluster out of the folder and its lists of nodes")
+	f.BoolVar(&o.NewAuthority, "new-authority", false, "make a new certificate authority, which is trusted beside the former one")
+	f.BoolVar(&o.DropAuthority, "drop-authority", false, "stop trusting the former authority")
+	f.StringVar(&o.From, "from", "", "`folder` with copies of /etc/redoubt and /etc/redoubt-proxy, to replace a lost folder")
 	f.IntVar(&o.NodeDays, "days", nodeDays, "validity of the nodes' new certificates in `days`")
+	cmd.MarkFlagsMutuallyExclusive("add", "retire", "new-authority", "drop-authority", "from")
+	cmd.MarkFlagsMutuallyExclusive("renew", "retire", "new-authority", "drop-authority", "from")
+	for _, setting := range []string{"zones", "maxmemory", "archive-url"} {
+		cmd.MarkFlagsMutuallyExclusive("retire", setting)
+	}
 	return cmd
 }

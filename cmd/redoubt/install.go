@@ -18,9 +18,15 @@ where only the service can read them. It needs the installed package, and sudo. 
 given to the service too.
 
 It changes nothing if the file is for another server, if another node's data are here, or if the running cluster refuses
-the file's secrets. It replaces only the settings that the package has shipped, and is safe to repeat and to interrupt.
+the file's secrets. It is safe to repeat and to interrupt. Its last line is "nothing was changed", or begins with "changed:".
 
-With --renew it replaces the node's certificate, and its key if that was changed by hand. The node needs no restart.`,
+On a machine that is installed already, it keeps what was changed there since, by hand or by CONFIG REWRITE. From a newer
+file it takes the list of nodes, and for a proxy also the authorities and the password. It restarts nothing, but says if
+a restart is needed. The file "installed" beside the settings records what it has taken.
+
+With --renew it replaces the node's certificate, and its key if that differs. With --authority it replaces the
+authorities that the node trusts, unless a running node would lose that trust. Neither needs a restart. A proxy is
+updated in the same way with and without these flags.`,
 		Example: `  sudo redoubt install redoubt.node --start
   sudo redoubt install app.proxy --start
   sudo redoubt install redoubt.node --renew`,
@@ -32,6 +38,8 @@ With --renew it replaces the node's certificate, and its key if that was changed
 	}
 	cmd.Flags().BoolVar(&o.Start, "start", false, "start the service, now and at every boot")
 	cmd.Flags().BoolVar(&o.Renew, "renew", false, "replace only the node's certificate")
+	cmd.Flags().BoolVar(&o.Authority, "authority", false, "replace only the authorities that the node trusts")
+	cmd.MarkFlagsMutuallyExclusive("renew", "authority")
 	return cmd
 }
 

@@ -107,6 +107,36 @@ func guideByHand(t *testing.T, pairs ...string) string {
 	return install + byHand
 }
 
+const (
+	rotationPage = "../../docs/operate/ROTATION.md"
+	byHandPage   = "../../docs/operate/BY_HAND.md"
+)
+
+// section returns the text of a page from one heading to another, or to its end if that is "".
+func section(t *testing.T, text, from, to string) string {
+	t.Helper()
+	testenv.Contains(t, text, "# "+from+"\n")
+	_, text, _ = strings.Cut(text, "# "+from+"\n")
+	if to != "" {
+		testenv.Contains(t, text, "# "+to+"\n")
+		text, _, _ = strings.Cut(text, "# "+to+"\n")
+	}
+	return text
+}
+
+// rotationByHand returns the steps that change all secrets of a cluster without a folder. pairs adapt those of the CA.
+func rotationByHand(t *testing.T, pairs ...string) string {
+	passwords := adapted(t, rotationPage, "laptop$ export", "all$ export", "laptop$", "server1$",
+		"$(cat redoubt-cluster/secrets/masterauth)", "battery-staple", "$(cat redoubt-cluster/secrets/requirepass)", "correct-horse")
+	passwords = regexp.MustCompile(`(?m)^server1\$ echo .*\n`).ReplaceAllString(passwords, "")
+	return section(t, passwords, "The nodes' secret", "The proxies' password") +
+		section(t, adapted(t, byHandPage, pairs...), "Changing the CA", "Adding a node")
+}
+
+func replacementByHand(t *testing.T) string {
+	return section(t, testenv.ReadText(t, byHandPage), "Adding a node", "")
+}
+
 // rotationLoad counts through all nodes until the file "stop" exists, and prints each reply. Every 20 writes have a new
 // connection, with the CA file of that moment and the new password if that works yet.
 const rotationLoad = `(until [ -e stop ]; do for i in 1 2 3; do
@@ -126,7 +156,7 @@ func TestPageThreeServersByHand(t *testing.T) {
 
 	client := servers[2]
 	client.start(rotationLoad, "^20$")
-	followPage(t, "../../docs/operate/ROTATION.md", servers...)
+	followText(t, rotationByHand(t), servers...)
 	replies := strings.Split(strings.TrimSpace(client.must("touch stop; wait $!; cat $log")), "\n")
 	for i, reply := range replies {
 		if reply != fmt.Sprint(i+1) {
@@ -141,7 +171,7 @@ func TestPageThreeServersByHand(t *testing.T) {
 
 	servers[2].must("sudo ip link set eth0 down")
 	spare.must("sudo apt install ./redoubt_*.deb redis-tools")
-	followPage(t, "../../docs/operate/OPERATING.md", all...)
+	followText(t, replacementByHand(t), all...)
 	const showFile = "sudo cat /etc/redoubt/redoubt.conf"
 	if file := servers[1].must(showFile); file != spare.must(showFile) || strings.Contains(file, "correct-horse") {
 		t.Errorf("the files differ, or have a retired password:\n%s", file)

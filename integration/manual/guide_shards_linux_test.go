@@ -56,7 +56,7 @@ func TestPagesOfOperationWithShards(t *testing.T) {
 				operator.must("redoubt cluster remove-shard 10.0.0.5 && redoubt cluster unshard")
 				running, loops = first, nil
 			}
-			followText(t, adapted(t, "../../docs/operate/ROTATION.md", loops...), running...)
+			followText(t, rotationByHand(t, loops...), running...)
 			for _, m := range running {
 				ping := "redis-cli --tls --cacert ca.crt -h 10.0.0." + strings.TrimPrefix(m.name, "server") + " PING"
 				testenv.Contains(t, operator.must(ping), "PONG")
@@ -72,7 +72,7 @@ func TestPagesOfOperationWithShards(t *testing.T) {
 
 			first[2].must("sudo ip link set eth0 down")
 			spare.must("sudo apt install ./redoubt_*.deb redis-tools")
-			followPage(t, "../../docs/operate/OPERATING.md", append(slices.Clip(first), spare)...)
+			followText(t, replacementByHand(t), append(slices.Clip(first), spare)...)
 			testenv.Contains(t, operator.must(countInBothShards), "(integer) 2\n(integer) 2\n")
 		})
 	}

@@ -24,13 +24,21 @@ func bootFleet(t *testing.T) fleet {
 
 // follow is followText for a page on which "all" means only the three servers.
 func (f fleet) follow(text string) {
-	t := f.laptop.t
-	t.Helper()
+	f.laptop.t.Helper()
 	byPrompt := map[string][]*machine{"all": f.servers}
 	for _, m := range append(slices.Clip(f.servers), f.spare, f.laptop) {
 		byPrompt[m.name] = []*machine{m}
 	}
-	for _, s := range pageSteps(t, text) {
+	followPrompts(f.laptop.t, text, byPrompt)
+}
+
+func followPrompts(t *testing.T, text string, byPrompt map[string][]*machine) {
+	t.Helper()
+	steps := pageSteps(t, text)
+	if len(steps) == 0 {
+		t.Fatalf("there are no commands in %.80q", text)
+	}
+	for _, s := range steps {
 		if byPrompt[s.server] == nil {
 			t.Fatalf("there is no machine %s", s.server)
 		}
@@ -45,15 +53,15 @@ func TestPageGettingStarted(t *testing.T) {
 	testenv.FullOnly(t, "TestInitWithHostNames; it waits for a restart")
 	t.Parallel()
 	f := bootFleet(t)
-	guide, addNode, _ := strings.Cut(testenv.ReadText(t, guidePage), "\n## Add a node\n")
+	guide := testenv.ReadText(t, guidePage)
 	f.follow(guide)
 	f.checkAccess()
 	f.checkRenewal(guide)
 	f.checkOutdatedSecrets()
 	f.checkOutdatedSettings()
 	f.laptop.must("redoubt cluster acl setuser reports on +get") // The fourth node's file does not have this user.
-	f.follow(addNode)
-	f.laptop.must("redoubt cluster check --strict --voters 4 --patience 1m && redoubt cluster transfer-leader 10.0.0.4")
+	f.follow(section(t, testenv.ReadText(t, operatingPage), "Adding a node", "Replacing a node"))
+	f.laptop.must("redoubt cluster transfer-leader 10.0.0.4")
 	testenv.Contains(t, f.servers[1].must("REDISCLI_AUTH=new-requirepass redis-cli SET greeting fourth GET"), "nothing was lost")
 }
 
@@ -115,7 +123,7 @@ func (f fleet) checkOutdatedSettings() {
 	f.laptop.must("redoubt cluster config set maxmemory-evict-keys 'cache:*' follower-read-consistency linearizable")
 	// The stand-in for systemd gives the running nodes their profile.
 	testenv.Contains(f.spare.t, f.spare.must(install),
-		"the service:\n  follower-read-consistency linearizable\n  maxmemory-evict-keys cache:*\n  raft-profile wan\nthe files")
+		"the service:\n  follower-read-consistency linearizable\n  maxmemory-evict-keys cache:*\n  raft-profile wan\nto start it")
 	f.laptop.must("redoubt cluster config set maxmemory-evict-keys '' follower-read-consistency local")
 }
 
@@ -144,6 +152,8 @@ func TestInitWithHostNames(t *testing.T) {
 	testenv.Contains(t, first.must(typed[2]), " 0 warnings")
 
 	const again = "sudo redoubt install redoubt-cluster/db1.node --start"
-	first.must(again)
+	first.must("redoubt cluster config set slowlog-max-len 256 --rewrite")
+	testenv.Contains(t, first.must(again), "kept /etc/redoubt/redoubt.conf", "\nnothing was changed\n")
+	testenv.Contains(t, first.must("! sudo redoubt cluster status"), "--config /etc/redoubt/redoubt.conf")
 	testenv.Contains(t, first.must("sudo rm /etc/redoubt/redoubt.conf && ! "+again), "stop that node first")
 }

@@ -51,6 +51,13 @@ func (b bundle) text() string {
 	return text.String()
 }
 
+// with returns the files after some changes.
+func (b bundle) with(changes bundle) bundle {
+	after := maps.Clone(b)
+	maps.Copy(after, changes)
+	return after
+}
+
 func sealOf(text string) string {
 	return fmt.Sprintf("%s%x\n", sealPrefix, sha256.Sum256([]byte(text)))
 }

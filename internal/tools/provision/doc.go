@@ -3,6 +3,7 @@
 //
 //	cluster.json             the hosts and settings        ┐
 //	ca.crt, ca.key           the authority                 │ sources
+//	former-ca.crt            while the authority changes   │
 //	secrets/                 passwords and credentials     │
 //	tls/HOST.crt, HOST.key   each node's certificate       ┘
 //	HOST.node, app.proxy     bundles, which Install takes  ┐ derived from the

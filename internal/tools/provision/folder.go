@@ -22,6 +22,7 @@ type folder string
 const (
 	planFile      = "cluster.json"
 	caCert        = "ca.crt"
+	formerCA      = "former-ca.crt"
 	caKey         = "ca.key"
 	clientSecret  = "secrets/requirepass"
 	nodeSecret    = "secrets/masterauth"
@@ -94,6 +95,15 @@ func (f folder) derive(name, text string) error {
 	return f.write(name, text+sealOf(text))
 }
 
+// removeSecretsOf removes the bundles and keys of hosts. Their certificates stay, as a record of what was signed.
+func (f folder) removeSecretsOf(hosts []string) error {
+	var errs []error
+	for _, host := range hosts {
+		errs = append(errs, os.RemoveAll(f.path(host+".node")), os.RemoveAll(f.path("tls/"+host+".key")))
+	}
+	return errors.Join(errs...)
+}
+
 func (f folder) readPlan() (*plan, error) {
 	if f.lacks(planFile) {
 		return &plan{Version: planVersion}, nil
@@ -109,6 +119,7 @@ func (f folder) readPlan() (*plan, error) {
 	if p.Version != planVersion || len(p.Founders) == 0 || len(p.Hosts) == 0 {
 		return nil, fmt.Errorf("%s lacks its hosts, or is from a newer release", f.path(planFile))
 	}
+	p.noteLeavers()
 	return p, nil
 }
 

@@ -5,11 +5,10 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"net"
+	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
-	"strings"
 
 	"github.com/redoubtdb/redoubt/internal/base/text/terminal"
 	"github.com/redoubtdb/redoubt/internal/tools/certgen"
@@ -22,7 +21,12 @@ type Init struct {
 	MaxMemory, ArchiveURL string
 	CredentialsFile       string
 	// Add admits hosts that the folder does not know. Renew signs new certificates for Hosts, or else for all.
-	Add, Renew       bool
+	// Retire takes Hosts out of the folder.
+	Add, Renew, Retire bool
+	// NewAuthority begins a change of the authority, and DropAuthority ends it.
+	NewAuthority, DropAuthority bool
+	// From is a copy of a server's /etc, from which a new folder takes the secrets of a running cluster.
+	From             string
 	CADays, NodeDays int
 }
 
@@ -36,6 +40,12 @@ func (o *Init) Run(ui *terminal.UI) error {
 	credentials, err := o.readCredentials()
 	if err != nil {
 		return err
+	}
+	var adopted sources
+	if o.From != "" {
+		if adopted, err = o.adopt(); err != nil {
+			return err
+		}
 	}
 	if _, err := o.plan(f); err != nil { // A mistyped line leaves no folder behind.
 		return err
@@ -52,7 +62,10 @@ func (o *Init) Run(ui *terminal.UI) error {
 	if err != nil {
 		return err
 	}
-	if err := o.writeSources(f, p, credentials); err != nil {
+	if err := o.writeSources(f, p, adopted, credentials); err != nil {
+		return err
+	}
+	if err := o.applyStep(f, p); err != nil {
 		return err
 	}
 	if err := o.writeDerived(f, p); err != nil {
@@ -62,6 +75,22 @@ func (o *Init) Run(ui *terminal.UI) error {
 		ui.Warnf("%s", text)
 	}
 	o.printNextSteps(ui, p)
+	if o.From != "" && adopted[proxySecret] == "" {
+		return o.warnOfNewProxyPassword(ui, f)
+	}
+	return nil
+}
+
+// applyStep does what a flag asks beyond a change of the plan.
+func (o *Init) applyStep(f folder, p *plan) error {
+	switch {
+	case o.NewAuthority:
+		return o.addAuthority(f)
+	case o.DropAuthority:
+		return dropAuthority(f, p)
+	case o.Retire:
+		return f.removeSecretsOf(o.Hosts)
+	}
 	return nil
 }
 
@@ -98,8 +127,11 @@ func (o *Init) readCredentials() (string, error) {
 }
 
 // writeSources writes the plan last. Until it exists no bundle does, so missing secrets can still be made up.
-func (o *Init) writeSources(f folder, p *plan, credentials string) error {
+func (o *Init) writeSources(f folder, p *plan, adopted sources, credentials string) error {
 	if f.lacks(planFile) {
+		if err := f.writeAdopted(adopted); err != nil {
+			return err
+		}
 		if err := o.createSecrets(f); err != nil {
 			return err
 		}
@@ -126,14 +158,7 @@ func (o *Init) createSecrets(f folder) error {
 			return err
 		}
 	}
-	_, err := f.ensure(caCert, func() ([]byte, error) {
-		key, err := f.ensure(caKey, certgen.NewKey)
-		if err != nil {
-			return nil, err
-		}
-		signer := certgen.Options{Days: o.CADays}
-		return signer.SignCA("Redoubt CA", []byte(key))
-	})
+	_, err := f.ensure(caCert, func() ([]byte, error) { return o.signAuthority(f) })
 	return err
 }
 
@@ -162,6 +187,11 @@ func (o *Init) writeDerived(f folder, p *plan) error {
 
 // certify keeps a node's key in a renewal. A server then replaces one file, and never holds half of a pair.
 func (o *Init) certify(f folder, host string) (cert, key string, err error) {
+	if f.lacks("tls/" + host + ".key") { // A retired host has left its certificate, which would not fit.
+		if err := os.RemoveAll(f.path("tls/" + host + ".crt")); err != nil {
+			return "", "", err
+		}
+	}
 	key, err = f.ensure("tls/"+host+".key", certgen.NewKey)
 	if err != nil {
 		return "", "", err
@@ -173,31 +203,4 @@ func (o *Init) certify(f folder, host string) (cert, key string, err error) {
 	signer := certgen.Options{CA: f.path(caCert), Days: o.NodeDays, Hosts: []string{host}}
 	cert, err = store("tls/"+host+".crt", func() ([]byte, error) { return signer.SignNode(host, []byte(key)) })
 	return cert, key, err
-}
-
-const nextSteps = `%[1]s has the cluster's secrets. Keep it safe, for further nodes and renewals.
-
-Copy each server's file:
-  for h in %[2]s; do scp %[1]s/$h.node %[3]s:redoubt.node; done
-On each of these servers:
-  sudo redoubt install redoubt.node %[4]s && rm redoubt.node
-Then here:
-  . %[1]s/env && redoubt cluster check --production --voters %[5]d --patience 2m
-
-Install %[1]s/app.proxy in the same way on each machine of your applications.
-The console is at https://%[6]s, and the password is in %[1]s/secrets/requirepass.`
-
-func (o *Init) printNextSteps(ui *terminal.UI, p *plan) {
-	hosts := strings.Join(o.Hosts, " ")
-	if hosts == "" {
-		hosts = strings.Join(p.Hosts, " ")
-	}
-	dir, target, flag := filepath.Clean(o.Dir), "$h", "--start"
-	if strings.Contains(hosts, ":") {
-		target = `"[$h]"`
-	}
-	if o.Renew {
-		flag = "--renew"
-	}
-	ui.Printf(nextSteps, terminal.ShellQuote(dir), hosts, target, flag, len(p.Hosts), net.JoinHostPort(p.Hosts[0], consolePort))
 }

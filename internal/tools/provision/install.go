@@ -10,7 +10,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/redoubtdb/redoubt/internal/base/files/atomicfile"
 	"github.com/redoubtdb/redoubt/internal/base/netio/network"
 	"github.com/redoubtdb/redoubt/internal/base/text/terminal"
 )
@@ -23,6 +22,7 @@ type service struct {
 	files []string
 	// packaged has the active lines of each conf that a package has shipped.
 	packaged [][]string
+	nodes    nodeList
 }
 
 const dataDir = "/var/lib/redoubt"
@@ -31,6 +31,7 @@ var (
 	nodeService = &service{
 		dir: "/etc/redoubt", user: "redoubt", conf: nodeConf, units: []string{"redoubt"},
 		files: []string{nodeCA, nodeKey, nodeCert, nodeEnv, nodeConf},
+		nodes: nodeList{prefix: "join ", companion: "bootstrap-expect "},
 		packaged: [][]string{
 			{"dir " + dataDir, "bind 127.0.0.1", "port 6379"},
 			{"node-id n1", "dir " + dataDir, "bind 127.0.0.1", "port 6379", "raft-addr 127.0.0.1:7379", "bootstrap yes"},
@@ -39,6 +40,7 @@ var (
 	proxyService = &service{
 		dir: "/etc/redoubt-proxy", user: "redoubt-proxy", conf: proxyConf, units: []string{"redoubt-proxy.socket", "redoubt-proxy"},
 		files: []string{proxyCA, proxyPass, proxyConf},
+		nodes: nodeList{prefix: "NODES="},
 		packaged: [][]string{
 			{"NODES=", "LISTEN=127.0.0.1:6379,/run/redoubt-proxy/proxy.sock", "OPTIONS=--pipeline-order slot"},
 		},
@@ -77,15 +79,19 @@ type Machine interface {
 	Account(user string) (Account, error)
 	// Give makes a user the owner of path, without following a link.
 	Give(path, user string) error
+	// IsRunning reports whether all the units run, and start at every boot.
+	IsRunning(ctx context.Context, units []string) bool
 	// Enable starts units now and at every boot.
 	Enable(ctx context.Context, units []string) error
 }
 
 // Install is a run of "redoubt install".
 type Install struct {
-	File         string
-	Start, Renew bool
-	Machine      Machine
+	File  string
+	Start bool
+	// Renew replaces only a node's certificate, and Authority only the authorities that it trusts.
+	Renew, Authority bool
+	Machine          Machine
 	// Root is put before every path that is written. It is empty except in tests.
 	Root string
 	// Network replaces TCP in tests.
@@ -98,6 +104,9 @@ type installation struct {
 	*service
 	ui              *terminal.UI
 	wanted, present bundle
+	receipt         receipt
+	// changed has the names of the files that this run has written.
+	changed []string
 }
 
 // Run puts the bundle's files in place. It makes all its checks before it writes the first one.
@@ -106,26 +115,50 @@ func (o *Install) Run(ctx context.Context, ui *terminal.UI) error {
 	err := in.read()
 	switch {
 	case err != nil:
-	case o.Renew && in.service == nodeService:
-		err = in.renewNode()
-	case o.Renew:
-		err = in.renewProxy()
-	case in.service == nodeService:
-		err = in.installNode(ctx)
-	default:
+	case in.service == proxyService:
 		err = in.installProxy(ctx)
+	case o.Renew:
+		err = in.renewNode()
+	case o.Authority:
+		err = in.trustNode(ctx)
+	default:
+		err = in.installNode(ctx)
 	}
 	if err != nil {
 		return err
 	}
-	if o.Start {
-		ui.Printf("starting the service; its log is in: sudo journalctl -u %s", in.user)
-		return o.Machine.Enable(ctx, in.units)
+	return in.finish(ctx)
+}
+
+// finish starts the service if that is asked for. Its last line tells an automation whether anything has changed.
+func (in *installation) finish(ctx context.Context) error {
+	var changes []string
+	for _, name := range in.changed {
+		changes = append(changes, in.path(name))
 	}
-	if !o.Renew {
-		ui.Printf("to start it, run: sudo systemctl enable --now %s", strings.Join(in.units, " "))
+	switch running := in.Machine.IsRunning(ctx, in.units); {
+	case running && slices.ContainsFunc(in.changed, isReadAtStart):
+		in.ui.Printf("the change takes effect after: sudo systemctl restart %s", in.user)
+	case running:
+	case in.Start:
+		in.ui.Printf("starting the service; its log is in: sudo journalctl -u %s", in.user)
+		if err := in.Machine.Enable(ctx, in.units); err != nil {
+			return err
+		}
+		changes = append(changes, "the service was started")
+	case !in.Renew && !in.Authority:
+		in.ui.Printf("to start it, run: sudo systemctl enable --now %s", strings.Join(in.units, " "))
+	}
+	if len(changes) == 0 {
+		in.ui.Printf("nothing was changed")
+	} else {
+		in.ui.Printf("changed: %s", strings.Join(changes, ", "))
 	}
 	return nil
+}
+
+func isReadAtStart(name string) bool {
+	return slices.Contains([]string{nodeConf, nodeEnv, proxyConf, proxyPass}, name)
 }
 
 func (in *installation) path(name string) string { return filepath.Join(in.Root, in.dir, name) }
@@ -143,79 +176,13 @@ func (in *installation) read() (err error) {
 	}
 	defer root.Close()
 	in.present = make(bundle)
-	for name := range in.wanted {
+	for _, name := range append([]string{receiptFile}, in.files...) {
 		data, err := root.ReadFile(name)
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return fmt.Errorf("%s: %w", in.path(""), err)
 		}
 		in.present[name] = string(data)
 	}
+	in.receipt = parseReceipt(in.present[receiptFile])
 	return nil
-}
-
-func (in *installation) changes(name string) bool { return in.present[name] != in.wanted[name] }
-
-// checkConflicts refuses to replace any file but the settings that the package has shipped.
-func (in *installation) checkConflicts() error {
-	var paths []string
-	for _, name := range in.files {
-		replaceable := in.present[name] == "" || name == in.conf && in.isPackaged(in.present[name])
-		if in.changes(name) && !replaceable {
-			paths = append(paths, in.path(name))
-		}
-	}
-	if len(paths) == 0 {
-		return nil
-	}
-	advice := "or use --renew to replace only a node's certificate"
-	if in.service == proxyService {
-		advice = `run "redoubt install" again, and then "systemctl restart redoubt-proxy"`
-	}
-	return fmt.Errorf("nothing was changed, because that would replace %s; move away what you no longer need, %s",
-		strings.Join(paths, ", "), advice)
-}
-
-func (in *installation) writeAll() error {
-	if in.changes(in.conf) && in.present[in.conf] != "" { // Its comments may be the operator's.
-		if err := in.write(in.conf+".packaged", in.present[in.conf]); err != nil {
-			return err
-		}
-	}
-	if err := in.writeChanged(in.files...); err != nil {
-		return err
-	}
-	in.ui.Printf("the files are in %s", in.path(""))
-	return nil
-}
-
-func (in *installation) writeChanged(names ...string) error {
-	if err := removePartialFiles(in.path("")); err != nil {
-		return err
-	}
-	for _, name := range names {
-		if !in.changes(name) {
-			continue
-		}
-		if err := in.write(name, in.wanted[name]); err != nil {
-			return err
-		}
-	}
-	return in.checkAccess()
-}
-
-// write gives the file to the service's user, who owns the directory of a proxy and the folder tls of a node.
-func (in *installation) write(name, text string) error {
-	return atomicfile.WriteForOwner(in.path(""), "tls", name, []byte(text))
-}
-
-func (in *installation) installProxy(ctx context.Context) error {
-	if err := in.checkConflicts(); err != nil {
-		return err
-	}
-	if slices.ContainsFunc(in.files, in.changes) {
-		if err := proxyProbe(in.wanted).run(ctx, in.Network, in.ui); err != nil {
-			return err
-		}
-	}
-	return in.writeAll()
 }

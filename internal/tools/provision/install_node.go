@@ -9,28 +9,50 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/internal/base/files/objstore"
 )
 
+// installNode knows the bundle's server by the node's key, which renewals keep.
 func (in *installation) installNode(ctx context.Context) error {
+	changes, conflict := in.planChanges(in.hasOrHad(nodeKey))
+	isLocal := func(name string) bool { return in.differs(name) && changes[name] == "" }
+	// A server that has moved on from the bundle need not fit it any more, as long as it takes nothing from it.
+	if conflict != nil || len(changes) > 0 || !slices.ContainsFunc(in.files, isLocal) {
+		// A file that is for another server explains a conflict, so that error comes first.
+		cfg, err := in.checkBundle()
+		if err := cmp.Or(err, conflict); err != nil {
+			return err
+		}
+		if err := in.prepareNode(ctx, cfg); err != nil {
+			return err
+		}
+	}
+	if err := in.apply(changes); err != nil {
+		return err
+	}
+	in.reportKept()
+	return in.acknowledge(in.files...)
+}
+
+// checkBundle returns the bundle's settings if it is usable on this server.
+func (in *installation) checkBundle() (*config.Config, error) {
 	cfg := config.New()
 	if _, err := cfg.ParseReader(nodeConf, strings.NewReader(in.wanted[nodeConf])); err != nil {
-		return err
+		return nil, err
 	}
 	cert, err := in.wanted.verifiedCertificate(in.wanted[nodeCA])
 	if err != nil {
-		return fmt.Errorf(`the certificate in %s is unusable: %w; make a new one with "redoubt init --renew"`, in.File, err)
+		return nil, fmt.Errorf(`the certificate in %s is unusable: %w; make a new one with "redoubt init --renew"`, in.File, err)
 	}
-	if err := in.checkHost(cfg, cert); err != nil {
-		return err
-	}
-	if err := in.checkConflicts(); err != nil {
-		return err
-	}
-	if in.changes(nodeConf) {
+	return cfg, in.checkHost(cfg, cert)
+}
+
+func (in *installation) prepareNode(ctx context.Context, cfg *config.Config) error {
+	if in.isVacant(nodeConf) {
 		if err := in.checkData(cfg); err != nil {
 			return err
 		}
@@ -44,7 +66,7 @@ func (in *installation) installNode(ctx context.Context) error {
 	if err := in.prepareArchive(cfg.String("archive-url")); err != nil {
 		in.ui.Warnf("%v; make sure that the user %s can write to the archive", err, in.user)
 	}
-	return in.writeAll()
+	return nil
 }
 
 // checkHost notices a file that was copied to the wrong server.

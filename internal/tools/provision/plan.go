@@ -16,7 +16,10 @@ import (
 type plan struct {
 	Version int `json:"version"`
 	// Founders are the hosts that begin the cluster. They never change, so no later node can take part in a beginning.
-	Founders   []string          `json:"founders"`
+	Founders []string `json:"founders"`
+	// Begun is set for good once the founders are no longer all there. No file then lets a node begin a cluster, because
+	// new machines at the founders' addresses would begin a second one.
+	Begun      bool              `json:"begun,omitempty"`
 	Hosts      []string          `json:"hosts"`
 	Zones      map[string]string `json:"zones"` // by host
 	MaxMemory  string            `json:"maxmemory"`
@@ -43,6 +46,9 @@ func checkHost(host string) error {
 
 // apply adds what a command line says to the plan, which is empty for a new folder.
 func (p *plan) apply(o *Init) error {
+	if o.Retire {
+		return p.retireHosts(o)
+	}
 	if err := p.addHosts(o); err != nil {
 		return err
 	}
@@ -63,14 +69,16 @@ func (p *plan) apply(o *Init) error {
 func (p *plan) addHosts(o *Init) error {
 	isNew := len(p.Founders) == 0
 	switch {
-	case isNew && (o.Add || o.Renew):
-		return fmt.Errorf("%s has no cluster; name the folder of the first redoubt init with --dir", o.Dir)
+	case isNew && (o.Add || o.Renew || o.NewAuthority || o.DropAuthority):
+		return o.errNoCluster()
+	case o.From != "" && !isNew && !p.Begun:
+		return fmt.Errorf("%s has a cluster already, and --from is for a folder that is lost", o.Dir)
 	case isNew && len(o.Hosts) < foundersMin:
 		return errors.New("a new cluster needs at least three hosts, as in: redoubt init 10.0.0.1 10.0.0.2 10.0.0.3")
 	case o.Add && len(o.Hosts) == 0:
 		return errors.New("--add needs the host of the new node")
 	case isNew:
-		p.Founders = o.Hosts
+		p.Founders, p.Begun = o.Hosts, o.From != ""
 	}
 	for i, host := range o.Hosts {
 		switch {
@@ -84,6 +92,36 @@ func (p *plan) addHosts(o *Init) error {
 		}
 	}
 	return nil
+}
+
+func (o *Init) errNoCluster() error {
+	return fmt.Errorf("%s has no cluster; name the folder of the first redoubt init with --dir", o.Dir)
+}
+
+// retireHosts takes a host that is gone already for a mistyped one, unless the folder still has its certificate.
+func (p *plan) retireHosts(o *Init) error {
+	switch {
+	case len(p.Founders) == 0:
+		return o.errNoCluster()
+	case len(o.Hosts) == 0:
+		return errors.New("--retire needs the hosts that have left the cluster")
+	}
+	for _, host := range o.Hosts {
+		if !slices.Contains(p.Hosts, host) && (checkHost(host) != nil || folder(o.Dir).lacks("tls/"+host+".crt")) {
+			return fmt.Errorf("%s has no host %s; it has %s", o.Dir, host, strings.Join(p.Hosts, " "))
+		}
+		delete(p.Zones, host)
+	}
+	p.Hosts = slices.DeleteFunc(p.Hosts, func(host string) bool { return slices.Contains(o.Hosts, host) })
+	if len(p.Hosts) < 2 {
+		return errors.New("at least two hosts must remain, so that each can name another; add the new ones first")
+	}
+	p.noteLeavers()
+	return nil
+}
+
+func (p *plan) noteLeavers() {
+	p.Begun = p.Begun || slices.ContainsFunc(p.Founders, func(host string) bool { return !slices.Contains(p.Hosts, host) })
 }
 
 // check refuses values with which a node would not start.

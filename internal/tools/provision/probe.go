@@ -54,17 +54,13 @@ func nodeProbe(cfg *config.Config, authority string) probe {
 }
 
 func proxyProbe(b bundle) probe {
-	p := probe{authority: b[proxyCA], user: proxyUser, password: strings.TrimSuffix(b[proxyPass], "\n"), passwordFile: proxySecret}
-	for _, line := range activeLines(b[proxyConf]) {
-		if list, found := strings.CutPrefix(line, "NODES="); found {
-			p.addrs = strings.Split(list, ",")
-		}
-	}
+	p := probe{authority: b[proxyCA], user: proxyUser, password: strings.TrimRight(b[proxyPass], "\r\n"), passwordFile: proxySecret}
+	p.addrs = proxyService.nodes.read(b[proxyConf])
 	return p
 }
 
-// run fails if a node refuses the secrets and none accepts them. Silence proves nothing, so it passes.
-func (p probe) run(ctx context.Context, over network.Network, ui *terminal.UI) error {
+// withLogin calls use with the options of a connection that trusts the probe's authority.
+func (p probe) withLogin(over network.Network, use func(clusterclient.Options) error) error {
 	ca, err := os.CreateTemp("", "redoubt-ca-")
 	if err != nil {
 		return err
@@ -76,6 +72,34 @@ func (p probe) run(ctx context.Context, over network.Network, ui *terminal.UI) e
 	}
 	login := clusterclient.Options{User: p.user, Password: p.password, ExactPassword: true, TLS: true, Network: over}
 	login.Files.CA = ca.Name()
+	return use(login)
+}
+
+// checkTrust fails if any node that answers has a certificate that the authority has not signed. It sends no password.
+func (p probe) checkTrust(ctx context.Context, over network.Network) error {
+	p.user, p.password = "", ""
+	return p.withLogin(over, func(login clusterclient.Options) error {
+		for _, addr := range p.addrs {
+			ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+			c, err := clusterclient.Dial(ctx, addr, login)
+			cancel()
+			if err == nil {
+				_ = c.Close()
+			} else if errors.As(err, new(x509.UnknownAuthorityError)) {
+				return fmt.Errorf("nothing was changed, because %s has a certificate from an authority that this file "+
+					"lacks; use the newest file, and install it there with --renew first", addr)
+			}
+		}
+		return nil
+	})
+}
+
+// run fails if a node refuses the secrets and none accepts them. Silence proves nothing, so it passes.
+func (p probe) run(ctx context.Context, over network.Network, ui *terminal.UI) error {
+	return p.withLogin(over, func(login clusterclient.Options) error { return p.askAll(ctx, login, ui) })
+}
+
+func (p probe) askAll(ctx context.Context, login clusterclient.Options, ui *terminal.UI) error {
 	var refusal, silence error
 	for _, addr := range p.addrs {
 		switch err := p.ask(ctx, addr, login, ui); {

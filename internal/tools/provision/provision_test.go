@@ -152,13 +152,17 @@ type server struct {
 	root, etc folder
 	storedID  string
 	account   Account
+	running   bool
+	// printed is the output of the last installation.
+	printed strings.Builder
 }
 
-func (*server) OwnHost(_, _ []string) (string, error)  { return "db1", nil }
-func (s *server) StoredNodeID(string) (string, error)  { return s.storedID, nil }
-func (s *server) Account(string) (Account, error)      { return s.account, nil }
-func (*server) Give(_, _ string) error                 { return nil }
-func (*server) Enable(context.Context, []string) error { panic("nobody has asked for a start") }
+func (*server) OwnHost(_, _ []string) (string, error)      { return "db1", nil }
+func (s *server) StoredNodeID(string) (string, error)      { return s.storedID, nil }
+func (s *server) Account(string) (Account, error)          { return s.account, nil }
+func (s *server) IsRunning(context.Context, []string) bool { return s.running }
+func (*server) Give(_, _ string) error                     { return nil }
+func (*server) Enable(context.Context, []string) error     { panic("nobody has asked for a start") }
 
 func newServer(t *testing.T) *server {
 	root := folder(t.TempDir())
@@ -169,8 +173,13 @@ func newServer(t *testing.T) *server {
 }
 
 func (s *server) install(file string, renew bool) error {
-	o := Install{File: file, Renew: renew, Machine: s, Root: string(s.root), Network: unplugged{}}
-	return o.Run(context.Background(), terminal.Discard())
+	return s.run(Install{File: file, Renew: renew})
+}
+
+func (s *server) run(o Install) error {
+	o.Machine, o.Root, o.Network = s, string(s.root), unplugged{}
+	s.printed.Reset()
+	return o.Run(context.Background(), terminal.New(nil, &s.printed, &s.printed))
 }
 
 func TestInstall(t *testing.T) {
@@ -188,24 +197,24 @@ func TestInstall(t *testing.T) {
 	s.storedID = "n1"
 	install(own, "data of the node n1", "")
 	s.storedID = "db1"
-	install(own, "", "redoubt.conf redoubt.conf.packaged redoubt.env tls/ca.crt tls/node.crt tls/node.key")
+	install(own, "", "installed redoubt.conf redoubt.conf.packaged redoubt.env tls/ca.crt tls/node.crt tls/node.key")
 	install(own, "", "")
 	testenv.Must(t, os.Rename(s.etc.path(nodeConf+".packaged"), s.etc.path(nodeConf)))
 	install(own, "", "redoubt.conf redoubt.conf.packaged")
 	foreign := newFolder(t).path("db1.node")
 	install(foreign, nodeKey, "")
 	testenv.WriteFile(t, s.etc.path(nodeConf), "port 6380\n")
-	install(own, "would replace", "")
+	install(own, "", "")
 
 	renew = true
 	testenv.Must(t, runInit(f, Init{Renew: true}))
 	install(foreign, "would not trust the certificate: it is signed by another authority", "")
 	install(f.path("db2.node"), "is for db2", "")
-	install(own, "", nodeCert)
+	install(own, "", "installed "+nodeCert)
 
 	renew = false
 	s.etc = folder(s.root.path(proxyService.dir))
-	install(f.path(proxyFile), "", "ca.crt password proxy.env proxy.env.packaged")
+	install(f.path(proxyFile), "", "ca.crt installed password proxy.env proxy.env.packaged")
 }
 
 func TestRenewalGoesByTheServer(t *testing.T) {
@@ -256,13 +265,13 @@ func TestRenewalNamesADamagedAuthority(t *testing.T) {
 	expect(t, s.etc, "ca.crt is damaged", "", func() error { return s.install(f.path("db1.node"), true) })
 }
 
-func TestRenewalOfAProxyClaimsNoNewSecrets(t *testing.T) {
-	own, rotated, s := newFolder(t).path(proxyFile), newFolder(t).path(proxyFile), newServer(t)
+func TestProxyRefusesTheFileOfAnotherCluster(t *testing.T) {
+	own, foreign, s := newFolder(t).path(proxyFile), newFolder(t).path(proxyFile), newServer(t)
 	expect(t, s.root, "leave out --renew", "", func() error { return s.install(own, true) })
 	testenv.Must(t, s.install(own, false))
 	testenv.Must(t, s.install(own, true))
 	for _, renew := range []bool{false, true} {
-		expect(t, s.root, "restart redoubt-proxy", "", func() error { return s.install(rotated, renew) })
+		expect(t, s.root, "restart redoubt-proxy", "", func() error { return s.install(foreign, renew) })
 	}
 }
 

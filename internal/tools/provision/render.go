@@ -74,13 +74,16 @@ func (p *plan) nodeSettings(host string, s sources) string {
 		sha256.Sum256([]byte(s[proxySecret])), splitargs.Quote(s[nodeSecret]))
 }
 
-// joinLines say how a node finds its cluster. A further node can only join. It names no node that was added after it,
-// so that its file stays the same as the cluster grows.
+// joinLines say how a node finds its cluster. A further node can only join. While all founders are there, a node names
+// none that was added after it, so that its file stays the same as the cluster grows.
 func (p *plan) joinLines(host string) []string {
-	if slices.Contains(p.Founders, host) {
+	switch {
+	case p.Begun:
+		return []string{"join " + addresses(p.Hosts, clientPort, " ")}
+	case slices.Contains(p.Founders, host):
 		return []string{"join " + addresses(p.Founders, clientPort, " "), fmt.Sprint("bootstrap-expect ", len(p.Founders))}
 	}
-	count := max(slices.Index(p.Hosts, host)+1, min(foundersMin, len(p.Hosts))) // Earlier hosts may have been deleted.
+	count := max(slices.Index(p.Hosts, host)+1, len(p.Founders))
 	return []string{"join " + addresses(p.Hosts[:count], clientPort, " ")}
 }
 

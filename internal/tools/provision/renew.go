@@ -25,7 +25,8 @@ func (in *installation) renewNode() error {
 	}
 	cert, err := in.wanted.verifiedCertificate(in.present[nodeCA])
 	if err != nil {
-		return fmt.Errorf("this server would not trust the certificate: %w. If its authority has changed, %s", err, updateCA)
+		return fmt.Errorf("this server would not trust the certificate: %w. After --new-authority, install the file "+
+			"with --authority first. If the authority has changed in another way, %s", err, updateCA)
 	}
 	host, err := in.peerHost()
 	if err != nil {
@@ -41,7 +42,7 @@ func (in *installation) renewNode() error {
 		return err
 	}
 	// The key differs only if somebody has replaced it by hand.
-	if err := in.writeChanged(nodeKey, nodeCert); err != nil {
+	if err := in.take(nodeKey, nodeCert); err != nil {
 		return err
 	}
 	in.ui.Printf("the certificate is valid until %s, and a running node needs no restart", cert.NotAfter.UTC().Format(time.DateOnly))
@@ -82,16 +83,4 @@ func (in *installation) checkNewer(cert *x509.Certificate, host string) error {
 		in.ui.Warnf(`this server has that certificate already; "redoubt init --renew" makes a new one`)
 	}
 	return nil
-}
-
-// renewProxy succeeds only if the proxy has the bundle's secrets already, so that nobody takes them for installed.
-func (in *installation) renewProxy() error {
-	if !in.changes(proxyCA) && !in.changes(proxyPass) {
-		in.ui.Printf("nothing was changed, because a proxy has no certificate to renew")
-		return in.checkAccess()
-	}
-	if err := in.checkConflicts(); err != nil {
-		return err
-	}
-	return fmt.Errorf("a proxy has no certificate to renew; leave out --renew to install %s", in.File)
 }

@@ -40,6 +40,18 @@ func (System) Account(name string) (Account, error) {
 	return Account{UID: ids[0], GIDs: ids[1:]}, nil
 }
 
+// IsRunning implements Machine. It asks for one unit at a time, because systemctl succeeds if any of several is active.
+func (System) IsRunning(ctx context.Context, units []string) bool {
+	for _, unit := range units {
+		for _, question := range []string{"is-active", "is-enabled"} {
+			if exec.CommandContext(ctx, "systemctl", question, "--quiet", unit).Run() != nil {
+				return false
+			}
+		}
+	}
+	return true
+}
+
 // Enable implements Machine.
 func (System) Enable(ctx context.Context, units []string) error {
 	systemctl := exec.CommandContext(ctx, "systemctl", append([]string{"enable", "--now"}, units...)...)

@@ -1,0 +1,132 @@
+package manual
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
+)
+
+const (
+	operatingPage = "../../docs/operate/OPERATING.md"
+	machinesPage  = "../../docs/operate/MACHINES.md"
+)
+
+// site has the guide's cluster on the first three of six servers, and an application's machine with a proxy.
+type site struct {
+	t           *testing.T
+	servers     []*machine
+	app, laptop *machine
+	byPrompt    map[string][]*machine
+}
+
+func bootSite(t *testing.T) *site {
+	testenv.FullOnly(t, "the tests of package provision, and TestInitWithHostNames; it waits for restarts")
+	t.Parallel()
+	all := bootServers(t, "server1", "server2", "server3", "server4", "server5", "server6", "app", "laptop")
+	s := &site{t: t, servers: all[:6], app: all[6], laptop: all[7], byPrompt: map[string][]*machine{"all": all[:3]}}
+	for _, m := range all {
+		s.byPrompt[m.name] = []*machine{m}
+		m.must("sudo apt install ./redoubt_*.deb")
+		m.start("ssh --serve", "serving")
+	}
+	start, _, _ := strings.Cut(section(t, testenv.ReadText(t, guidePage), "2. Start the cluster", ""), "Clients see the leader")
+	s.follow(start)
+	s.laptop.must("scp redoubt-cluster/{app.proxy,secrets/requirepass} 10.0.0.7:")
+	s.app.must("sudo redoubt install app.proxy --start && export REDISCLI_AUTH=$(cat requirepass)")
+	testenv.Contains(t, s.app.must("redis-cli SET greeting hello"), "OK")
+	return s
+}
+
+func (s *site) follow(text string) {
+	s.t.Helper()
+	followPrompts(s.t, text, s.byPrompt)
+}
+
+func (s *site) followSection(page, from, to string) {
+	s.t.Helper()
+	s.follow(section(s.t, testenv.ReadText(s.t, page), from, to))
+}
+
+// checkApplication restarts the proxy without anything that it may have learnt, so that its files must be right.
+func (s *site) checkApplication() {
+	s.t.Helper()
+	s.app.must("sudo sh -c 'rm -rf /var/lib/redoubt-proxy/*' && sudo systemctl restart redoubt-proxy")
+	testenv.Contains(s.t, s.app.must("redis-cli SET greeting hello GET"), `"hello"`)
+}
+
+// runAdvice runs the command of an output that begins with the given words.
+func (m *machine) runAdvice(output, words string) {
+	m.t.Helper()
+	testenv.Contains(m.t, output, words)
+	m.must(regexp.MustCompile(words+`.*`).FindString(output))
+}
+
+func TestPageReplaceAllMachines(t *testing.T) {
+	s := bootSite(t)
+	s.byPrompt["old"], s.byPrompt["new"] = s.servers[:3], s.servers[3:]
+	s.followSection(machinesPage, "Replacing all machines", "Shrinking from five nodes to three")
+	s.checkApplication()
+
+	// The first of the new nodes used to name only the old ones.
+	s.servers[3].must("sudo systemctl disable --now redoubt && sudo rm -r /var/lib/redoubt && sudo systemctl enable --now redoubt")
+	s.laptop.must("redoubt cluster check --strict --voters 3 --patience 100s")
+}
+
+func TestPageShrink(t *testing.T) {
+	s := bootSite(t)
+	s.byPrompt["old"] = s.servers[3:5]
+	s.laptop.must("redoubt init 10.0.0.{4,5} --add --zones d,e && for h in 10.0.0.{4,5}; do scp redoubt-cluster/$h.node $h:redoubt.node; done")
+	s.follow("```\nold$ sudo redoubt install redoubt.node --start\n…\n```")
+	s.laptop.must("redoubt cluster check --strict --voters 5 --patience 1m && redoubt cluster transfer-leader 10.0.0.4")
+	s.followSection(machinesPage, "Shrinking from five nodes to three", "If the folder is lost")
+	s.checkApplication()
+}
+
+// The new folder then changes all secrets, and has a dead server replaced.
+func TestPageLostFolder(t *testing.T) {
+	s := bootSite(t)
+	s.laptop.must("rm -r redoubt-cluster && unset REDOUBT_URL REDOUBT_CACERT REDISCLI_AUTH")
+	s.followSection(machinesPage, "If the folder is lost", "Automating the installation")
+	s.followSection(rotationPage, "The CA", "")
+	s.checkApplication()
+
+	s.followSection(rotationPage, "The nodes' secret", "")
+	s.app.must("export REDISCLI_AUTH=new-horse")
+	s.checkApplication()
+
+	s.followSection(operatingPage, "Adding a node", "Replacing a node")
+	s.servers[2].must("sudo ip link set eth0 down")
+	s.byPrompt["all"] = slices.Concat(s.servers[:2], s.servers[3:4])
+	s.followSection(operatingPage, "Replacing a node", "Changing addresses")
+	s.laptop.must("redoubt cluster check --strict --voters 3 --patience 1m")
+	s.checkApplication()
+}
+
+// The commands that the status and the checks advise work as they are printed, however the cluster was reached.
+func TestAdviceWorksAsPrinted(t *testing.T) {
+	s := bootSite(t)
+	const withFile, withFlags = " --config /etc/redoubt/redoubt.conf", " --addr 10.0.0.1 --tls --cacert redoubt-cluster/ca.crt"
+	first := s.servers[0]
+	s.laptop.must("unset REDOUBT_URL REDOUBT_CACERT; redoubt cluster drain 10.0.0.2" + withFlags)
+	checklist, _ := s.laptop.run("redoubt cluster check --production" + withFlags)
+	s.laptop.runAdvice(checklist, "redoubt cluster undrain")
+	s.laptop.must("redoubt cluster acl setuser shop on '>a-password-of-the-shop' '~*' +@all" + withFlags)
+	s.laptop.must("redoubt archive base" + withFlags)
+
+	for _, step := range []string{"systemctl disable --now redoubt", "rm -r /var/lib/redoubt", "systemctl enable --now redoubt"} {
+		s.follow("```\nall$ sudo " + step + "\n```")
+	}
+	checklist = first.must("sudo redoubt cluster check --production --voters 3 --patience 100s" + withFile)
+	testenv.Contains(t, checklist, "warning    archive")
+	first.runAdvice(checklist, "sudo redoubt restore")
+	testenv.Contains(t, s.laptop.must("redoubt cluster check --production --patience 1m"+withFlags), " 0 warnings")
+	s.checkApplication()
+	testenv.Contains(t, s.app.must("REDISCLI_AUTH=a-password-of-the-shop redis-cli --user shop GET greeting"), "hello")
+
+	s.servers[2].must("sudo ip link set eth0 down")
+	first.runAdvice(first.await("sudo redoubt cluster status"+withFile, "lost for good"), "sudo redoubt cluster remove")
+	testenv.Contains(t, first.must("sudo redoubt cluster status"+withFile), "of 2 voters")
+}
