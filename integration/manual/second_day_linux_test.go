@@ -61,7 +61,7 @@ func (s *site) checkApplication() {
 func (m *machine) runAdvice(output, words string) {
 	m.t.Helper()
 	testenv.Contains(m.t, output, words)
-	m.must(regexp.MustCompile(words+`.*`).FindString(output))
+	m.must(regexp.MustCompile(words + `.*`).FindString(output))
 }
 
 func TestPageReplaceAllMachines(t *testing.T) {
@@ -91,10 +91,13 @@ func TestPageLostFolder(t *testing.T) {
 	s.laptop.must("rm -r redoubt-cluster && unset REDOUBT_URL REDOUBT_CACERT REDISCLI_AUTH")
 	s.followSection(machinesPage, "If the folder is lost", "Automating the installation")
 	s.followSection(rotationPage, "The CA", "")
-	s.checkApplication()
+	// The proxy has not restarted, and must trust the new CA for its next connections.
+	s.laptop.must("redoubt cluster roll --restart-command 'ssh {host} sudo systemctl restart redoubt'")
+	testenv.Contains(t, s.app.must("redis-cli SET greeting hello GET"), `"hello"`)
 
 	s.followSection(rotationPage, "The nodes' secret", "")
 	s.app.must("export REDISCLI_AUTH=new-horse")
+	testenv.Contains(t, s.laptop.must("redoubt cluster check --production --patience 1m"), " 1 warning,", "easy to guess")
 	s.checkApplication()
 
 	s.followSection(operatingPage, "Adding a node", "Replacing a node")

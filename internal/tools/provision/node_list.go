@@ -12,9 +12,25 @@ type nodeList struct {
 	prefix, companion string
 }
 
+// stampPrefix begins a comment that tells a list from an earlier one with the same addresses. Without it, the file of a
+// cluster that has grown and shrunk again could not be told from the outdated file of its first day.
+const stampPrefix = "# The nodes as of "
+
 func (l nodeList) owns(line string) bool {
-	line = squeeze(line)
-	return strings.HasPrefix(line, l.prefix) || l.companion != "" && strings.HasPrefix(line, l.companion)
+	return slices.ContainsFunc([]string{l.prefix, l.companion, stampPrefix}, func(prefix string) bool {
+		return prefix != "" && strings.HasPrefix(squeeze(line), prefix)
+	})
+}
+
+// lines returns the list's lines in a service's settings.
+func (l nodeList) lines(conf string) string {
+	var list strings.Builder
+	for line := range strings.Lines(conf) {
+		if l.owns(line) {
+			list.WriteString(line)
+		}
+	}
+	return list.String()
 }
 
 // squeeze returns a line with single blanks between its words, and without a byte order mark.
@@ -34,16 +50,11 @@ func (l nodeList) read(conf string) (addrs []string) {
 
 // transplant returns conf with the list of donor in the place of its own. Settings without a list stay as they are.
 func (l nodeList) transplant(conf, donor string) string {
-	var list, out strings.Builder
-	for line := range strings.Lines(donor) {
-		if l.owns(line) {
-			list.WriteString(line)
-		}
-	}
+	var out strings.Builder
+	list := l.lines(donor)
 	for line := range strings.Lines(conf) {
 		if l.owns(line) {
-			line = list.String()
-			list.Reset()
+			line, list = list, ""
 		}
 		out.WriteString(line)
 	}
@@ -53,7 +64,7 @@ func (l nodeList) transplant(conf, donor string) string {
 // bringsNewList reports whether the bundle's list of nodes is to replace the machine's.
 func (in *installation) bringsNewList() bool {
 	offered, present := in.nodes.read(in.wanted[in.conf]), in.nodes.read(in.present[in.conf])
-	if in.receipt[in.conf] != "" {
+	if len(in.receipt[in.conf]) > 0 {
 		return in.isNews(in.conf) && !slices.Equal(offered, present)
 	}
 	// Without a receipt, the difference may be an edit. But a founder's list changes only as it loses bootstrap-expect,

@@ -8,6 +8,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/redoubtdb/redoubt/internal/base/config"
 )
@@ -19,11 +20,13 @@ type plan struct {
 	Founders []string `json:"founders"`
 	// Begun is set for good once the founders are no longer all there. No file then lets a node begin a cluster, because
 	// new machines at the founders' addresses would begin a second one.
-	Begun      bool              `json:"begun,omitempty"`
-	Hosts      []string          `json:"hosts"`
-	Zones      map[string]string `json:"zones"` // by host
-	MaxMemory  string            `json:"maxmemory"`
-	ArchiveURL string            `json:"archive_url"`
+	Begun bool `json:"begun,omitempty"`
+	// HostsChanged is when hosts were last added or retired. It is empty while they are those of the first day.
+	HostsChanged string            `json:"hosts_changed,omitempty"`
+	Hosts        []string          `json:"hosts"`
+	Zones        map[string]string `json:"zones"` // by host
+	MaxMemory    string            `json:"maxmemory"`
+	ArchiveURL   string            `json:"archive_url"`
 }
 
 const (
@@ -46,11 +49,15 @@ func checkHost(host string) error {
 
 // apply adds what a command line says to the plan, which is empty for a new folder.
 func (p *plan) apply(o *Init) error {
+	before, change := len(p.Hosts), p.addHosts
 	if o.Retire {
-		return p.retireHosts(o)
+		change = p.retireHosts
 	}
-	if err := p.addHosts(o); err != nil {
+	if err := change(o); err != nil {
 		return err
+	}
+	if len(p.Hosts) != before && (before > 0 || o.From != "") {
+		p.HostsChanged = time.Now().UTC().Format(time.RFC3339Nano)
 	}
 	if len(o.Zones) > 0 && len(o.Zones) != len(o.Hosts) {
 		return fmt.Errorf("--zones takes one zone for each host, but got %d for %d", len(o.Zones), len(o.Hosts))

@@ -9,19 +9,22 @@ import (
 )
 
 // A receipt says what earlier bundles have brought to this machine. So Install can tell a new bundle, whose news it
-// takes, from a file that was changed here since, which it keeps. Each line has a file's name and its digest. The
-// settings have the bundle's list of nodes in place of a digest, because an update changes nothing else in them.
+// takes, from one that it has seen, after which all changes stay. Each line has a file's name and the digests of its
+// versions, the newest last. For the settings only the list of nodes counts, because an update changes nothing else.
 //
 // Machines that were installed by 1.1.0 have no receipt.
-type receipt map[string]string
+type receipt map[string][]string
 
-const receiptFile = "installed"
+const (
+	receiptFile = "installed"
+	versionsMax = 100
+)
 
 func parseReceipt(text string) receipt {
 	r := make(receipt)
 	for _, line := range activeLines(text) {
-		name, mark, _ := strings.Cut(line, " ")
-		r[name] = mark
+		words := strings.Fields(line)
+		r[words[0]] = words[1:]
 	}
 	return r
 }
@@ -29,30 +32,34 @@ func parseReceipt(text string) receipt {
 func (r receipt) text() string {
 	text := "# Written by \"redoubt install\", to recognize the files that it has installed.\n"
 	for _, name := range slices.Sorted(maps.Keys(r)) {
-		text += name + " " + r[name] + "\n"
+		text += name + " " + strings.Join(r[name], " ") + "\n"
 	}
 	return text
 }
 
-// mark returns what the receipt says about a file of the bundle once that is installed.
-func (in *installation) mark(name string) string {
+// digest returns what the receipt says about a file of the bundle once that is installed.
+func (in *installation) digest(name string) string {
+	text := in.wanted[name]
 	if name == in.conf {
-		return strings.Join(in.nodes.read(in.wanted[name]), " ")
+		text = in.nodes.lines(text)
 	}
-	return fmt.Sprintf("%x", sha256.Sum256([]byte(in.wanted[name])))
+	return fmt.Sprintf("%x", sha256.Sum256([]byte(text)))
 }
 
-// isNews reports whether the bundle's file differs both from the machine's and from the one that was last installed.
-func (in *installation) isNews(name string) bool {
-	return in.differs(name) && in.receipt[name] != in.mark(name)
+func (in *installation) wasInstalled(name string) bool {
+	return slices.Contains(in.receipt[name], in.digest(name))
 }
+
+// isNews reports whether the bundle's file differs both from the machine's and from all that were installed here.
+func (in *installation) isNews(name string) bool { return in.differs(name) && !in.wasInstalled(name) }
 
 // acknowledge adds files of the bundle to the receipt.
 func (in *installation) acknowledge(names ...string) error {
 	before := in.receipt.text()
 	for _, name := range names {
-		if in.wanted[name] != "" {
-			in.receipt[name] = in.mark(name)
+		if in.wanted[name] != "" && !in.wasInstalled(name) {
+			versions := append(in.receipt[name], in.digest(name))
+			in.receipt[name] = versions[max(0, len(versions)-versionsMax):]
 		}
 	}
 	if in.receipt.text() == before {

@@ -48,7 +48,7 @@ tls-auth-clients no
 `
 
 const proxyTemplate = `# Written by "redoubt init", and yours to edit. "redoubt proxy --help" lists the options.
-NODES=%s
+%sNODES=%s
 # redoubt-proxy.socket has the same addresses, so change both.
 LISTEN=127.0.0.1:6379,/run/redoubt-proxy/proxy.sock
 REDOUBT_PASSWORD_FILE=/etc/redoubt-proxy/password
@@ -79,7 +79,7 @@ func (p *plan) nodeSettings(host string, s sources) string {
 func (p *plan) joinLines(host string) []string {
 	switch {
 	case p.Begun:
-		return []string{"join " + addresses(p.Hosts, clientPort, " ")}
+		return []string{p.stamp() + "join " + addresses(p.Hosts, clientPort, " ")}
 	case slices.Contains(p.Founders, host):
 		return []string{"join " + addresses(p.Founders, clientPort, " "), fmt.Sprint("bootstrap-expect ", len(p.Founders))}
 	}
@@ -87,9 +87,16 @@ func (p *plan) joinLines(host string) []string {
 	return []string{"join " + addresses(p.Hosts[:count], clientPort, " ")}
 }
 
+func (p *plan) stamp() string {
+	if p.HostsChanged == "" {
+		return ""
+	}
+	return stampPrefix + p.HostsChanged + "\n"
+}
+
 func (p *plan) proxyBundle(s sources) bundle {
 	return bundle{
-		proxyConf: fmt.Sprintf(proxyTemplate, addresses(p.Hosts, standalonePort, ",")),
+		proxyConf: fmt.Sprintf(proxyTemplate, p.stamp(), addresses(p.Hosts, standalonePort, ",")),
 		proxyCA:   s[caCert],
 		proxyPass: s[proxySecret],
 	}

@@ -77,6 +77,24 @@ func TestNewFileBringsOnlyItsListOfNodes(t *testing.T) {
 	}
 }
 
+func TestOutdatedFileUndoesNothing(t *testing.T) {
+	f, s := installed(t)
+	first, outdated := readTree(t, f), folder(t.TempDir())
+	for _, step := range []Init{
+		{Hosts: []string{"db4"}, Add: true}, {Hosts: []string{"db4"}, Retire: true}, {Hosts: []string{"db3"}, Retire: true},
+		{NewAuthority: true},
+	} {
+		testenv.Must(t, runInit(f, step))
+		for _, name := range []string{"db1.node", proxyFile} {
+			testenv.Must(t, s.install(f.path(name), false))
+			s.pass(t, Install{File: testenv.WriteFile(t, outdated.path(name), first[name])}, "")
+		}
+		if got, want := s.read(t, "redoubt-proxy/proxy.env"), strings.Count(testenv.ReadText(t, f.path(proxyFile)), ":6390"); strings.Count(got, ":6390") != want {
+			t.Errorf("after %+v the proxy has:\n%s", step, got)
+		}
+	}
+}
+
 func TestEditedListsStayWithoutAReceipt(t *testing.T) {
 	f, s := installed(t)
 	s.edit(t, "redoubt/redoubt.conf", " db3:6379", " db9:6379")
@@ -155,5 +173,6 @@ func TestLostFolder(t *testing.T) {
 	testenv.Contains(t, after["db1.node"], "db3:6379\nmaxmemory 3000\narchive-url s3://bucket/db\n")
 	expect(t, s.root, "--authority first", "", func() error { return s.install(f.path("db1.node"), true) })
 	finishNewAuthority(t, f, s, "redoubt/installed redoubt/tls/node.crt redoubt/tls/node.key")
-	s.pass(t, Install{File: f.path("db1.node")}, "")
+	s.pass(t, Install{File: f.path("db1.node")}, "redoubt/installed")
+	s.pass(t, Install{File: lost.path("db1.node")}, "")
 }
