@@ -24,7 +24,8 @@ type sidecar struct {
 	program *testcluster.Program
 	proxy   atomic.Pointer[testcluster.Proxy]
 	// These belong to tend while it runs.
-	nodes  []string // the proxy was started with
+	nodes  []string // the cluster had when the proxy was last given its addresses
+	given  []string // the running proxy has as --nodes
 	starts uint64
 	err    error
 	harm   [3]int64 // as noteHarm has last logged it
@@ -49,6 +50,11 @@ func (s *sidecar) currentNodes() (addrs []string) {
 
 func (s *sidecar) start() {
 	s.nodes = s.currentNodes()
+	s.given = s.nodes
+	s.proxy.Store(s.launch(s.nodes))
+}
+
+func (s *sidecar) launch(nodes []string) *testcluster.Proxy {
 	flags := s.run.shards.ToolFlags()
 	if (s.run.o.seed+s.starts)%3 == 0 {
 		flags = append(slices.Clip(flags), "--dedicated-connections")
@@ -60,9 +66,10 @@ func (s *sidecar) start() {
 		flags = append(slices.Clip(flags), "--pipeline-order", "slot")
 	}
 	s.starts++
-	s.proxy.Store(testcluster.StartProxy(s.program, testcluster.ProxyOptions{
-		Nodes: s.nodes, Flags: flags, Binary: s.run.o.binary, Log: filepath.Join(s.run.o.dir, "proxy.log"),
-	}))
+	return testcluster.StartProxy(s.program, testcluster.ProxyOptions{
+		Wrapper: []string{"env", "STATE_DIRECTORY=" + s.stateDir()}, // An earlier release would refuse the flag.
+		Nodes:   nodes, Flags: flags, Binary: s.run.o.binary, Log: filepath.Join(s.run.o.dir, "proxy.log"),
+	})
 }
 
 // tend gives the proxy new addresses, as an operator would, if the nodes have moved and it reaches none. It also

@@ -10,9 +10,10 @@ import (
 // A proxy lives long enough to see several faults of the nodes.
 const proxyLifeMin, proxyLifeMax = 10 * time.Second, 40 * time.Second
 
-// tendAndKill replaces the proxy now and then, whatever is happening to the nodes.
+// tendAndKill replaces the proxy now and then, whatever is happening to the nodes. Every other successor has only the
+// remembered members to go by.
 func (s *sidecar) tendAndKill(ctx context.Context, random *rand.Rand) {
-	for {
+	for onlyMemory := true; ; onlyMemory = !onlyMemory {
 		life, cancel := context.WithTimeout(ctx, proxyLifeMin+time.Duration(random.Int64N(int64(proxyLifeMax-proxyLifeMin))))
 		s.tend(life)
 		cancel()
@@ -20,15 +21,17 @@ func (s *sidecar) tendAndKill(ctx context.Context, random *rand.Rand) {
 			return
 		}
 		if len(s.currentNodes()) > 0 {
-			s.err = errors.Join(s.err, s.program.Do(s.kill))
+			s.err = errors.Join(s.err, s.program.Do(func() { s.kill(ctx, onlyMemory) }))
 		}
 	}
 }
 
 // kill starts the successor first. Its new address tells the clients that the end of their connections proves nothing.
-func (s *sidecar) kill() {
+func (s *sidecar) kill(ctx context.Context, onlyMemory bool) {
 	victim := s.proxy.Load()
-	s.start()
+	if !onlyMemory || !s.startFromMemory(ctx) {
+		s.start()
+	}
 	if !victim.Running() {
 		s.program.Fatal("it has crashed")
 	}
