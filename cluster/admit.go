@@ -40,7 +40,11 @@ func (n *Node) awaitCommittedRoom() {
 	_ = n.WaitApplied(ctx, n.commitIndex()) // After an error the writes are judged by the state that there is.
 }
 
-// SetEviction changes the memory limit and policy. It returns once the data fit, or after a second.
+// AwaitEviction returns once the data fit the memory limit, or after a second.
+func (n *Node) AwaitEviction() { n.evictor.AwaitPass() }
+
+// SetEviction changes the memory limit and policy. It returns once the data fit, or after a second. They are not in
+// effect while the cluster keeps its settings in the log.
 func (n *Node) SetEviction(e fsm.Eviction) {
 	n.evictor.Set(e)
 	n.proposer.Wake() // release the writes that were held back

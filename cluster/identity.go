@@ -14,6 +14,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/internal/members/generation"
 	"github.com/redoubtdb/redoubt/cluster/internal/members/rollback"
 	"github.com/redoubtdb/redoubt/fsm"
+	"github.com/redoubtdb/redoubt/internal/base/contract/keptsettings"
 	"github.com/redoubtdb/redoubt/internal/base/contract/serverid"
 	"github.com/redoubtdb/redoubt/transport"
 )
@@ -35,6 +36,8 @@ type Directory struct {
 	Explain func() (state, why string)
 	// LevelMax returns a level above which the node neither begins a cluster nor raises it, or 0.
 	LevelMax func() fsm.Level
+	// FoundingSettings returns the settings that a cluster which the node begins keeps in its log, or nil.
+	FoundingSettings func() keptsettings.Values
 	// YieldsTo reports whether the operator wants this node in a recovered cluster, even if its own has a quorum.
 	YieldsTo func(ctx context.Context, clusterID string) bool
 	// Kept fills the field of NodeStatus of that name.

@@ -14,6 +14,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/internal/entries/links"
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/fsm/store"
+	"github.com/redoubtdb/redoubt/internal/base/contract/keptsettings"
 )
 
 // clusterState is the replicated metadata of the cluster.
@@ -29,6 +30,7 @@ type clusterState struct {
 	terms          [2]termStart // the current term and the previous one
 	redisVersion   uint32       // see Machine.RedisVersion
 	keyspaceEvents command.KeyspaceEvents
+	settings       *keptsettings.State
 }
 
 // termStart records where a leader's term begins in the log. Its field names are JSON keys in snapshots.
@@ -47,6 +49,8 @@ type Genesis struct {
 	// Level is the highest level that the first node supports.
 	Level        Level  `json:"level,omitempty"`
 	RedisVersion uint32 `json:"redis_version,omitempty"` // see Machine.RedisVersion
+	// Settings, if not nil, has those that the cluster keeps in its log, from level 18 on.
+	Settings *keptsettings.Change `json:"settings,omitempty"`
 }
 
 // TermStart is the body of EntryTermStart.
@@ -269,6 +273,9 @@ func (m *machine) applyGenesis(g Genesis) error {
 	m.cluster.Databases = g.Databases
 	m.core.Hash = store.HashKey{K0: g.HashKey0, K1: g.HashKey1}
 	m.core.DBs = engine.NewDatabases(g.Databases)
+	if g.Settings != nil {
+		_ = m.changeSettings(*g.Settings) // A cluster without them is better than no cluster.
+	}
 	return nil
 }
 

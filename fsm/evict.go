@@ -6,7 +6,9 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/internal/entries/units"
 	"github.com/redoubtdb/redoubt/fsm/internal/feed"
 	"github.com/redoubtdb/redoubt/fsm/internal/memory/evict"
+	"github.com/redoubtdb/redoubt/fsm/internal/stable/unicode15"
 	"github.com/redoubtdb/redoubt/internal/base/contract/cachekeys"
+	"github.com/redoubtdb/redoubt/internal/base/contract/keptsettings"
 )
 
 // Eviction holds maxmemory and the related settings.
@@ -16,6 +18,17 @@ type Eviction = engine.Eviction
 func PolicyByName(name string) (engine.EvictionPolicy, bool) {
 	p, ok := engine.EvictionPolicies[name]
 	return p, ok
+}
+
+// EvictionOf returns the eviction settings among values. If this build did not know the policy or the rule of the
+// cache, it would evict nothing by them.
+func EvictionOf(values keptsettings.Values) Eviction {
+	policy, _ := PolicyByName(values[keptsettings.Policy].Text)
+	cache, _ := cachekeys.Parse(unicode15.Fields(values[keptsettings.EvictKeys].Text)...)
+	return Eviction{
+		Limit: values[keptsettings.MaxMemory].Number, Policy: policy, Samples: int(values[keptsettings.Samples].Number),
+		LFULogFactor: values[keptsettings.LFUFactor].Number, LFUDecay: values[keptsettings.LFUDecay].Number, Cache: cache,
+	}
 }
 
 // SetEviction changes this node's eviction settings.

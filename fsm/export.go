@@ -33,7 +33,7 @@ func (s *machineSnapshot) Visible() (*machineSnapshot, error) {
 	v.visibleOnly, v.departures, v.meta.Indexing, v.staged = true, nil, nil, slotmove.Pieces{}
 	v.meta.Mail = shardmail.State{}
 	v.meta.ScriptTime, v.evictable = 0, nil
-	v.meta.FormerSlots = nil
+	v.meta.FormerSlots, v.meta.Settings = nil, nil
 	v.links, v.records = nil, nil
 	return &v, nil
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/contract/cachekeys"
 	"github.com/redoubtdb/redoubt/internal/base/contract/changefeed"
 	"github.com/redoubtdb/redoubt/internal/base/contract/indexwork"
+	"github.com/redoubtdb/redoubt/internal/base/contract/keptsettings"
 	"github.com/redoubtdb/redoubt/internal/base/contract/link"
 	"github.com/redoubtdb/redoubt/internal/base/contract/pipelined"
 	"github.com/redoubtdb/redoubt/internal/base/contract/scriptlimit"
@@ -555,6 +556,18 @@ func (m *Machine) HasIndex(args [][]byte) bool { return m.hidden.(*machine).HasI
 //go:noinline
 func (m *Machine) CheckIndexChange(logged [][]byte) (refusal string) {
 	return m.hidden.(*machine).CheckIndexChange(logged)
+}
+
+// KeptSettings returns the settings that the cluster keeps in its log, or nil if it keeps none. It takes no lock.
+//
+//go:noinline
+func (m *Machine) KeptSettings() *keptsettings.State { return m.hidden.(*machine).KeptSettings() }
+
+// OnKeptSettings adds a listener for KeptSettings. It is called like that of OnUsers, but may call SetEviction.
+//
+//go:noinline
+func (m *Machine) OnKeptSettings(listen func(*keptsettings.State)) {
+	m.hidden.(*machine).OnKeptSettings(listen)
 }
 
 // SetBeforeShow sets a function that is called, with the machine locked, before an entry that is still being applied

@@ -76,7 +76,7 @@ const (
 	levelLostSlots Level = release.Level050
 
 	// LevelNewest is the highest level that this build supports.
-	LevelNewest = max(release.Level110, levelNewestCommand)
+	LevelNewest = max(release.Level120, levelNewestCommand)
 )
 
 // Unsharded returns the level at which a cluster without other shards runs if its nodes support l.

@@ -3,12 +3,14 @@ package fsm
 import (
 	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/base/contract/keptsettings"
 )
 
 // listeners are those of OnUsers and OnKeyspaceEvents, with the classes of events that OnEvents and the latter want.
 type listeners struct {
 	users                      func(*acl.Users)
 	keyspaceEvents             func(command.KeyspaceEvents) command.EventClass
+	settings                   []func(*keptsettings.State) // those of OnKeptSettings
 	ownClasses, clusterClasses command.EventClass
 	stream                     func(index uint64, stream []byte) // that of OnPropagate
 	exact                      bool                              // OnPropagateExact has set one

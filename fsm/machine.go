@@ -18,6 +18,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/script"
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/fsm/store"
+	"github.com/redoubtdb/redoubt/internal/base/contract/keptsettings"
 	"github.com/redoubtdb/redoubt/internal/base/contract/link"
 )
 
@@ -64,10 +65,10 @@ type machine struct {
 	}
 	resources  atomic.Pointer[Resources] // never nil
 	importing  atomic.Pointer[Import]
-	loading    atomic.Bool                                 // see Loading
-	propagates atomic.Bool                                 // see Propagates
-	agreed     struct{ level, redisVersion atomic.Uint32 } // copies of those in cluster
-	budget     atomic.Pointer[Budget]                      // a copy of cluster.budget
+	loading    atomic.Bool // see Loading
+	propagates atomic.Bool // see Propagates
+	agreed     agreed
+	budget     atomic.Pointer[Budget] // a copy of cluster.budget
 	// readBytes is the working memory of the reads in progress.
 	readBytes atomic.Int64
 	// checkpoint holds the snapshot of the last EntryCompare until TakeCheckpoint collects it.
@@ -76,6 +77,12 @@ type machine struct {
 	scriptStats scriptStats
 	// compiler caches compiled scripts and does its own locking.
 	compiler script.Compiler
+}
+
+// agreed has copies of some fields of clusterState, for readers that take no lock.
+type agreed struct {
+	level, redisVersion atomic.Uint32
+	settings            atomic.Pointer[keptsettings.State]
 }
 
 // state is the replicated state: everything that a snapshot must carry.

@@ -12,6 +12,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/internal/memory/evict"
 	"github.com/redoubtdb/redoubt/fsm/internal/memory/oom"
+	"github.com/redoubtdb/redoubt/internal/base/contract/keptsettings"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
@@ -100,6 +101,7 @@ func recordInternalCalls(rec *logRecorder) {
 	}
 	log(LevelGuards, words(command.CallCacheScript, "return 1"))
 	log(LevelKeyspaceEvents, words(command.CallKeyspaceEvents, "gxE"))
+	recordKeptSettings(rec)
 
 	large := command.AppendCall(nil, 0, words("SET", "large", strings.Repeat("0123456789", 30)))
 	log(LevelGuards, StageCall("dropped", large, 0, 100))
@@ -118,6 +120,36 @@ func recordInternalCalls(rec *logRecorder) {
 	for range 2 { // The first transaction changes the key that the second watches.
 		rec.log(LevelFirst, EntryCalls, command.AppendTxn(nil, watches, txn))
 	}
+}
+
+// recordKeptSettings takes the settings through an edit that takes effect and one that is cancelled.
+func recordKeptSettings(rec *logRecorder) {
+	log := func(change string) {
+		rec.log(keptsettings.Level, EntryCalls, command.AppendCall(nil, 0, words(keptsettings.Call, change)))
+	}
+	report := func(instance, limit string) {
+		log(`{"op":"report","instance":"` + instance + `","values":{"maxmemory":{"text":"` + limit + `"}}}`)
+	}
+	for _, id := range []string{"a", "b", "c"} {
+		rec.log(keptsettings.Level, EntryMember, []byte(`{"id":"`+id+`","instance":"`+id+`"}`))
+	}
+	log(`{"op":"keep","by":"admin","values":{"archive-retention":{"text":"7d","number":604800000},` +
+		`"lfu-decay-time":{"text":"1","number":1},"lfu-log-factor":{"text":"10","number":10},"maxmemory":{"text":"0"},` +
+		`"maxmemory-evict-keys":{"text":"db1"},"maxmemory-policy":{"text":"noeviction"},` +
+		`"maxmemory-samples":{"text":"5","number":5},"notify-keyspace-events":{"text":""}}}`)
+	for _, instance := range []string{"a", "b", "c"} {
+		report(instance, "0")
+	}
+	report("a", "1000")
+	report("b", "1000")
+	log(`{"op":"edit","voters":["a","b","c"]}`)
+	report("a", "2000")
+	rec.compare()
+	log(`{"op":"set","values":{"maxmemory-policy":{"text":"allkeys-lru"}}}`)
+	log(`{"op":"set","by":"admin","values":{"maxmemory":{"text":"3000"}},"port_events":"KEA"}`)
+	report("b", "2000")
+	rec.compare()
+	log(`{"op":"release"}`)
 }
 
 // recordBlocked has each blocking command wait for an element, find one, and time out.

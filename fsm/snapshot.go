@@ -26,6 +26,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/script"
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/fsm/store"
+	"github.com/redoubtdb/redoubt/internal/base/contract/keptsettings"
 	"github.com/redoubtdb/redoubt/internal/base/contract/shardmail"
 )
 
@@ -67,6 +68,7 @@ const (
 	snapshotVersionFeeds   = 10 // adds change feeds
 	snapshotVersionLevel13 = 11 // adds the state of level 13
 	snapshotVersionLevel15 = 12 // adds the records of restores
+	snapshotVersionLevel18 = 13 // adds the settings that the cluster keeps
 
 	fieldState     = "redoubt-state"
 	fieldCreated   = "redoubt-born"
@@ -110,6 +112,8 @@ type snapshotMeta struct {
 	FormerSlots *slots.State `json:"former_slots,omitempty"`
 	// KeyspaceEvents is only set once a client has set notify-keyspace-events for the whole cluster.
 	KeyspaceEvents command.KeyspaceEvents `json:"keyspace_events,omitzero"`
+	// Settings is only set while the cluster keeps its settings.
+	Settings *keptsettings.State `json:"settings,omitempty"`
 }
 
 // machineSnapshot implements Snapshot.
@@ -156,7 +160,7 @@ func (m *machine) snapshotLocked() *machineSnapshot {
 			HashKey0: m.core.Hash.K0, HashKey1: m.core.Hash.K1, Base: m.core.VersionBase, Indexing: m.indexing,
 			Members: m.cluster.sortedMembers(), Retired: slices.Clone(m.cluster.retired), Leads: m.cluster.terms,
 			Budget: m.cluster.budget, FormerSlots: m.formerSlots, LostZones: slices.Clone(m.cluster.lostZones),
-			KeyspaceEvents: m.cluster.keyspaceEvents,
+			KeyspaceEvents: m.cluster.keyspaceEvents, Settings: m.cluster.settings,
 		},
 		created:       m.core.Created.Clone(),
 		dbs:           make([]*store.Keyspace, len(m.core.DBs)),
@@ -253,6 +257,9 @@ func (s *machineSnapshot) WriteTo(dst io.Writer) (int64, error) {
 	}
 	if s.records != nil {
 		head.Version = snapshotVersionLevel15
+	}
+	if head.Settings != nil {
+		head.Version = snapshotVersionLevel18
 	}
 	meta, err := json.Marshal(head)
 	if err != nil {

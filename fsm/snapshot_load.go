@@ -81,7 +81,7 @@ func (m *machine) afterReplace() {
 	m.core.BlockedReads.SignalAll()
 	m.serveReads()
 	m.notifyUsers()
-	m.notifyKeyspaceEvents()
+	m.notifySettings()
 	m.core.Events.QueueFlush(nil)
 	m.core.Propagation.Failed = m.core.Propagation.Listen != nil // replicas need a full resynchronization
 }
@@ -302,7 +302,7 @@ func (l *loader) loadMeta(payload []byte) error {
 	if meta.Databases < 1 || meta.Databases > DatabasesMax {
 		return snapfile.Corrupt("meta: %d databases", meta.Databases)
 	}
-	if meta.Version > snapshotVersionLevel15 {
+	if meta.Version > snapshotVersionLevel18 {
 		return fmt.Errorf("%w: version %d", ErrSnapshotVersion, meta.Version)
 	}
 	l.s = newState()
@@ -313,6 +313,7 @@ func (l *loader) loadMeta(payload []byte) error {
 		ID: meta.ClusterID, Databases: meta.Databases, Level: meta.Level,
 		members: map[string]Member{}, retired: meta.Retired, terms: meta.Leads, budget: meta.Budget,
 		lostZones: meta.LostZones, redisVersion: meta.RedisVersion, keyspaceEvents: meta.KeyspaceEvents,
+		settings: meta.Settings,
 	}
 	for _, mem := range meta.Members {
 		l.s.cluster.members[mem.ID] = mem

@@ -168,7 +168,8 @@ func configEnv(c *conn) configcmd.Env {
 	return configcmd.Env{
 		Session: &c.Session, Config: s.cfg, Log: s.log, Backend: s.backend, Stats: serverView{s},
 		Keyspace: &s.events.Keyspace, Members: s.otherMembers(), Users: s.users, Client: connView{c},
-		Reviewer: s.abilities.ConfigReviewer,
+		Reviewer: s.abilities.ConfigReviewer, Keeper: s.abilities.SettingsKeeper, Barrier: s.users.Barrier,
+		Raft: s.backend,
 	}
 }
 

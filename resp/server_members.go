@@ -4,6 +4,7 @@ import (
 	"context"
 	"net"
 
+	"github.com/redoubtdb/redoubt/internal/base/contract/callnotes"
 	"github.com/redoubtdb/redoubt/internal/base/contract/link"
 	"github.com/redoubtdb/redoubt/resp/internal/clients/session"
 	"github.com/redoubtdb/redoubt/resp/internal/commands/configcmd"
@@ -44,6 +45,12 @@ func (s *Server) StandalonePorts(ctx context.Context) []link.Member {
 	caller.Port = session.StandalonePort
 	caller.Ctx = ctx
 	return linkEnv(caller).Members()
+}
+
+// AuditEdit adds to the audit trail that an edit of some nodes' configuration has changed a setting for the whole
+// cluster, with the entry at index.
+func (s *Server) AuditEdit(name, value, nodes string, index uint64) {
+	s.calls.Audit.RecordEdit(name, value, nodes, callnotes.Position{Index: index})
 }
 
 // KeyspaceEvents returns the value of notify-keyspace-events that is in effect: the node's own, or the cluster's.

@@ -16,7 +16,8 @@ import (
 // would outlast a rejoin.
 var ownNames = []string{
 	lockName, identityName, stableName, markName, logName, snapshotsName, committedName, applyMarkName,
-	bookName, shardsName, historyName, progressName, usersName, cacheName, damagedName, whyKeptName,
+	bookName, shardsName, historyName, progressName, usersName, settingsName, cacheName,
+	damagedName, whyKeptName,
 	"reset-admin", "reset-admin.failure", // A request to one cluster must not reach the next.
 }
 

@@ -22,11 +22,12 @@ func configCommand(a *clusterclient.Admin) *cobra.Command {
 		Use:   "config",
 		Short: "Show how the nodes' settings differ, or change them on all",
 		Long: `Show the settings on which the running nodes of all shards differ, apart from their names and addresses.
-Secrets are compared, but not shown. The exit status is 1 if a node could not be asked.`,
+Secrets are compared, but not shown. If the cluster keeps settings in its log, show each with its origin.
+The exit status is 1 if a node could not be asked.`,
 		Example: `  redoubt cluster config
   redoubt cluster config get 'maxmemory*'
   redoubt cluster config set maxmemory 4gb --rewrite`,
-	}, configGetCommand(a), configSetCommand(a))
+	}, configGetCommand(a), configSetCommand(a), configKeepCommand(a))
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		r, err := clusterconfig.Differences(cmd.Context(), a)
 		if err != nil {
@@ -63,12 +64,54 @@ func showSettings(cmd *cobra.Command, r *clusterconfig.Report) error {
 		if len(r.Settings) == 0 && len(r.Nodes) > 0 {
 			ui.Printf("the settings are the same on %s", strings.Join(r.Nodes, ", "))
 		}
+		if len(r.Kept) > 0 {
+			ui.Printf("kept in the log:")
+		}
+		for _, k := range r.Kept {
+			ui.Printf("  %s", k.String())
+		}
+		for _, text := range r.Waiting {
+			ui.Printf("%s", text)
+		}
 		return nil
 	})
 	for _, failure := range r.Failures {
 		err = errors.Join(err, errors.New("not compared: "+failure))
 	}
 	return err
+}
+
+func configKeepCommand(a *clusterclient.Admin) *cobra.Command {
+	return &cobra.Command{
+		Use:   "keep yes|no",
+		Short: "Choose whether the cluster keeps maxmemory and related settings in its log",
+		Long: `Choose whether all shards keep these settings in their logs: maxmemory, maxmemory-policy, maxmemory-samples,
+maxmemory-evict-keys, lfu-log-factor, lfu-decay-time, notify-keyspace-events and archive-retention. CONFIG SET at any node
+then changes them for all nodes and for good. An edit of the nodes' files takes effect once most voters have started with it.
+
+The choice itself changes no value. So it is refused while the nodes' own values differ from each other or from the log,
+or while a node does not answer. Clusters of "redoubt init" begin with yes.`,
+		Example: "  redoubt cluster config keep yes",
+		Args:    someArgs,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			keep, known := map[string]bool{"yes": true, "on": true, "no": false, "off": false}[strings.ToLower(args[0])]
+			if !known || len(args) > 1 {
+				return fmt.Errorf("the choice is yes or no; %s", howToCall(cmd))
+			}
+			changed, err := clusterconfig.Keep(cmd.Context(), a, keep)
+			if err != nil {
+				return err
+			}
+			result := "each node goes by its own settings"
+			if keep {
+				result = "the cluster keeps its settings in the log"
+			}
+			if !changed {
+				result += ", so nothing was changed"
+			}
+			return report(cmd, "config", "", "%s", result)
+		},
+	}
 }
 
 // warnOfRehearsal names the applications that will fail if the pairs turn cluster-enforce-slots on. It must run before
@@ -98,7 +141,8 @@ stops at the first node that refuses, or after which the cluster is not healthy.
 The same happens if a lower maxmemory or stricter settings for eviction leave no room for writes.
 If the command is killed, run it again.
 
-A node starts with what its file says. So put the values there too, or use --rewrite.
+Settings that the cluster keeps (see "redoubt cluster config keep") change once for each shard, and last.
+For all others a node starts with what its file says. So put the values there too, or use --rewrite.
 A setting that is read only at the start is refused: change it in the files, and run "redoubt cluster roll".`,
 		Example: `  redoubt cluster config set maxmemory 4gb --rewrite
   redoubt cluster config set -- slowlog-log-slower-than -1`,
@@ -120,6 +164,9 @@ A setting that is read only at the start is refused: change it in the files, and
 			}
 			if c.Rewrite {
 				return report(cmd, "config", "", "all nodes have the new values, also in their files")
+			}
+			if c.Kept {
+				return report(cmd, "config", "", "all nodes have the new values, and the cluster keeps them in its log")
 			}
 			return report(cmd, "config", "", "all nodes have the new values until they restart: put them into their files, or add --rewrite")
 		},

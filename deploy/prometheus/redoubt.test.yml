@@ -627,6 +627,25 @@ tests:
                 Writes to the keys of a feed get the error FEEDFULL, because a group has left too many records
                 unacknowledged. Start its consumer, raise the feed's MAXBYTES, or destroy the group.
               runbook_url: https://github.com/redoubtdb/redoubt/blob/main/docs/operate/ALERTS.md#redoubtfeedrefuseswrites
+  - name: one node has another maxmemory, and so has a whole shard
+    interval: 1m
+    input_series:
+      - {series: 'redoubt_setting_checksum{instance="n1", shard="a", setting="maxmemory"}', values: "7x20"}
+      - {series: 'redoubt_setting_checksum{instance="n2", shard="a", setting="maxmemory"}', values: "9x20"}
+      - {series: 'redoubt_setting_checksum{instance="n3", shard="b", setting="maxmemory"}', values: "5x20"}
+      - {series: 'redoubt_setting_checksum{instance="n4", shard="b", setting="maxmemory"}', values: "5x20"}
+    alert_rule_test:
+      - {eval_time: 10m, alertname: RedoubtSettingsDiffer}
+      - eval_time: 16m
+        alertname: RedoubtSettingsDiffer
+        exp_alerts:
+          - exp_labels: {severity: warning, shard: a, setting: maxmemory}
+            exp_annotations:
+              summary: "the nodes differ in maxmemory"
+              description: >-
+                The nodes of one cluster have different values of a setting that acts on all of it while a node leads. So a
+                failover may change the limit of memory, or which keys are evicted.
+              runbook_url: https://github.com/redoubtdb/redoubt/blob/main/docs/operate/ALERTS.md#redoubtsettingsdiffer
   - name: all nodes keep stopping a script
     interval: 15s
     input_series:

@@ -16,6 +16,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/internal/base/contract/changefeed"
+	"github.com/redoubtdb/redoubt/internal/base/contract/keptsettings"
 	"github.com/redoubtdb/redoubt/internal/base/contract/link"
 	"github.com/redoubtdb/redoubt/internal/base/contract/pipelined"
 	"github.com/redoubtdb/redoubt/internal/base/measure/loading"
@@ -61,6 +62,7 @@ type Backend interface {
 	RestoreChecker
 	RestoreLocator
 	RollCaller
+	SettingsKeeper
 	StartReporter
 	SyncReporter
 	Versioned
@@ -232,6 +234,17 @@ type RestoreLocator interface{ RestoredAt(id uint64) uint64 }
 // RollCaller talks to the other members; see rollcall.Caller.Each.
 type RollCaller interface {
 	EachMember(ctx context.Context, talk func(ask func(question []byte) ([]byte, error)))
+}
+
+// SettingsKeeper has a log that can keep settings; see internal/node/settingsync.
+type SettingsKeeper interface {
+	// KeptSettings returns nil unless the cluster keeps them. It must be cheap.
+	KeptSettings() *keptsettings.State
+	// SettingsUndecided reports whether the node has restarted in such a cluster, and has not applied them yet.
+	SettingsUndecided() bool
+	WaitingEdits() []string
+	AwaitEviction()
+	RewriteKept(ctx context.Context, portEvents *string) error
 }
 
 // StartReporter tells how far a start has come. ok is set until the node has caught up.

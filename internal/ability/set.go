@@ -19,6 +19,7 @@ type Set struct {
 	AllShards       AllShards
 	ClockShifter    ClockShifter
 	ConfigReviewer  ConfigReviewer
+	SettingsKeeper  SettingsKeeper
 	ExactSource     ExactSource
 	FeedGuard       FeedGuard
 	FeedLocator     FeedLocator
@@ -113,6 +114,7 @@ func Of(backend any) Set {
 	s.AllShards, _ = backend.(AllShards)
 	s.ClockShifter, _ = backend.(ClockShifter)
 	s.ConfigReviewer, _ = backend.(ConfigReviewer)
+	s.SettingsKeeper, _ = backend.(SettingsKeeper)
 	s.ExactSource, _ = backend.(ExactSource)
 	s.FeedGuard, _ = backend.(FeedGuard)
 	s.FeedLocator, _ = backend.(FeedLocator)

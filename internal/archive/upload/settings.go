@@ -20,8 +20,12 @@ func Announcement(c *Config) fsm.MemberArchive {
 }
 
 // retention returns the longest one among the members that have this archive, and whose it is. Zero is the longest.
-// A member that is down counts too, since its record stays until it is removed.
+// A member that is down counts too, since its record stays until it is removed. A retention in the log takes the
+// place of them all.
 func (u *Uploader) retention() (longest time.Duration, of string) {
+	if kept, ok := u.node.KeptRetention(); ok {
+		return kept, "the cluster"
+	}
 	self, members := u.node.Members()
 	longest, of = u.cfg.Retention(), self.ID
 	for _, m := range members {

@@ -2,6 +2,7 @@ package upload_test
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -17,6 +18,8 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/internal/archive"
 	"github.com/redoubtdb/redoubt/internal/archive/upload"
+	"github.com/redoubtdb/redoubt/internal/base/config"
+	"github.com/redoubtdb/redoubt/internal/base/contract/keptsettings"
 	"github.com/redoubtdb/redoubt/internal/testkit/archivetest"
 	"github.com/redoubtdb/redoubt/internal/testkit/s3test"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
@@ -467,6 +470,33 @@ func TestLongestRetentionHolds(t *testing.T) {
 		announce(n, "n3", fsm.MemberArchive{URL: "s3://test", RetentionMillis: 1000})
 		write(n, 15*time.Second)
 		testenv.Contains(w, details(l), "retention 4s, set on node")
+		if l.Status().From == first {
+			w.Error("nothing has expired")
+		}
+	})
+}
+
+func TestKeptRetentionTakesPrecedence(t *testing.T) {
+	inWorld(t, func(w *world, n *archivetest.Node) {
+		w.retention = 4 * time.Second
+		n.Append(fsm.EntryLevel, fsm.AppendLevel(nil, keptsettings.Level))
+		change := func(op keptsettings.Op, retention time.Duration) {
+			values := config.New().Own()
+			values[keptsettings.Retention] = keptsettings.Value{Number: retention.Milliseconds()}
+			text, err := json.Marshal(keptsettings.Change{Op: op, Values: values})
+			testenv.Must(w, err)
+			n.Do(keptsettings.Call + " " + string(text))
+		}
+		change(keptsettings.OpKeep, 48*time.Hour)
+		l := w.lead(n)
+		first := l.Status().From
+		write(n, 15*time.Second)
+		testenv.Contains(w, details(l), "retention 2d, set on the cluster")
+		w.reaches(w.timeline(1), n, first.Index)
+		announce(n, "down", fsm.MemberArchive{URL: "s3://test"})
+		change(keptsettings.OpSet, 5*time.Second)
+		time.Sleep(11 * time.Minute)
+		write(n, 15*time.Second)
 		if l.Status().From == first {
 			w.Error("nothing has expired")
 		}

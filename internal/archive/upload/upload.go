@@ -22,7 +22,7 @@ type Config struct {
 	// To may be zero. The node then encrypts for the recipients of the other members, if they have any.
 	To archive.Recipients
 	// Interval returns the least time between two segments. Retention returns how far back every moment is kept, or 0
-	// to keep everything. The longest retention among the members holds.
+	// to keep everything. The longest retention among the members holds, unless the log has one.
 	Interval, Retention func() time.Duration
 }
 
@@ -53,6 +53,8 @@ type Node interface {
 	Confirm() error
 	// Members returns the node's own record, which the log may not have yet, and those in the log, sorted by id.
 	Members() (self fsm.Member, all []fsm.Member)
+	// KeptRetention returns the retention in the log, if the cluster keeps its settings there.
+	KeptRetention() (_ time.Duration, kept bool)
 	// HasRestored reports whether the cluster's data have ever been replaced by a restore.
 	HasRestored() bool
 }

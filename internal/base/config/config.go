@@ -10,6 +10,7 @@
 package config
 
 import (
+	"cmp"
 	"fmt"
 	"net"
 	"slices"
@@ -34,15 +35,27 @@ type Config struct {
 	start      start
 }
 
-// cell is one value. num repeats val.num so that hot paths read it with one atomic load.
+// cell holds one setting. kept.go explains its three values.
 type cell struct {
-	val atomic.Pointer[value]
+	val        atomic.Pointer[value] // the node's own
+	kept       atomic.Pointer[value] // nil unless the cluster keeps the setting
+	configured atomic.Pointer[value] // nil if the configuration has no line or flag for it
+	// num repeats the number of the value in effect, so that hot paths read it with one atomic load.
 	num atomic.Int64
+	mu  sync.Mutex // orders the writers of num
 }
 
-func (c *cell) store(v *value) {
-	c.val.Store(v)
-	c.num.Store(v.num)
+func (c *cell) inEffect() *value { return cmp.Or(c.kept.Load(), c.val.Load()) }
+
+func (c *cell) store(v *value) { c.replace(&c.val, v) }
+
+func (c *cell) keep(v *value) { c.replace(&c.kept, v) }
+
+func (c *cell) replace(which *atomic.Pointer[value], v *value) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	which.Store(v)
+	c.num.Store(c.inEffect().num)
 }
 
 // Directive is a "user" or "rename-command" line, which other packages interpret.
@@ -122,13 +135,13 @@ func (c *Config) String(name string) string {
 	if s.expand != nil {
 		return c.respAddr()
 	}
-	return cell.val.Load().text
+	return cell.inEffect().text
 }
 
 // Words reads a setting of several words. The caller must not change the slice.
 func (c *Config) Words(name string) []string {
 	_, cell := c.mustLookup(name, Words, Special, EnumSet)
-	return cell.val.Load().words
+	return cell.inEffect().words
 }
 
 // OutputLimit reads client-output-buffer-limit.
@@ -144,7 +157,7 @@ const ClusterEventsName = "cluster-notify-keyspace-events"
 // EventLetters returns notify-keyspace-events, including an "n" that String omits after "A".
 func (c *Config) EventLetters() string {
 	_, cell := c.mustLookup("notify-keyspace-events")
-	return cell.val.Load().letters
+	return cell.inEffect().letters
 }
 
 // NodeTLS reports whether node-tls or its Redis equivalent is set.

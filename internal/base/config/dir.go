@@ -125,5 +125,6 @@ func (c *Config) reloadFile(name, content string) error {
 		return fmt.Errorf("config-dir: %w: %s", ErrConflict, why)
 	}
 	c.commit(l.vals)
+	c.noteConfigured(l)
 	return c.runHooks([]ref{r}, before, l.vals)
 }

@@ -21,10 +21,7 @@ func parseCacheKeys(old *value, args []string) (*value, error) {
 // evictionConflict refuses a policy that would evict other keys than those which were named.
 func evictionConflict(vals []*value) string {
 	keys, policy := vals[byName[cachekeys.Setting].index], vals[byName["maxmemory-policy"].index]
-	if keys.text == "" || policy.text == "noeviction" {
-		return ""
-	}
-	return cachekeys.Setting + " needs maxmemory-policy noeviction, because " + policy.text + " evicts other keys too"
+	return cachekeys.Conflict(keys.text, policy.text)
 }
 
 func (c *Config) checkEviction() string { return evictionConflict(c.values()) }

@@ -36,6 +36,7 @@ func (c *Config) ApplyFlags(fs *pflag.FlagSet) ([]Warning, error) {
 		return nil, err
 	}
 	c.commit(l.vals)
+	c.noteConfigured(l)
 	c.dirFiles = files
 	c.start.flags = fs
 	c.start.vals = l.vals

@@ -81,6 +81,7 @@ func (c *Config) load(name, path string, data []byte) ([]Warning, error) {
 		return l.warnings, JoinErrors(l.problems...)
 	}
 	c.commit(l.vals)
+	c.noteConfigured(l)
 	c.file = path
 	c.start.piped = path == ""
 	c.leftovers = l.leftovers()

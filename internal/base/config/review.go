@@ -128,6 +128,10 @@ func (l *loader) reviewValue(place string, s *Setting, err error) {
 func (c *Config) reviewChanges(next *Config, r *Review) {
 	for i, s := range table {
 		now, then := c.cells[i].givenValue(), next.cells[i].givenValue()
+		if c.cells[i].kept.Load() != nil {
+			c.reviewKept(i, then, r)
+			continue
+		}
 		if now.text == then.text || s.NoEffect != "" || s.oneStart || now.origin == fromStream {
 			continue
 		}
@@ -140,6 +144,17 @@ func (c *Config) reviewChanges(next *Config, r *Review) {
 		} else {
 			addLimited(&r.Reverts, "a restart would change %s back%s; to keep it, %s", s.Name, values, then.origin.remedy())
 		}
+	}
+}
+
+// reviewKept judges the value that the next start would read for a setting that the cluster keeps. No restart undoes
+// the kept value, and a deleted line is no edit.
+func (c *Config) reviewKept(index int, then *value, r *Review) {
+	was, kept := c.cells[index].configured.Load(), c.cells[index].inEffect()
+	isEdit := then != parsedDefaults[index] && (was == nil || !was.export().Same(then.export()))
+	if isEdit && !kept.export().Same(then.export()) {
+		addLimited(&r.Edits, "a restart of most voters would change %s for the cluster, because its configuration was edited",
+			table[index].Name)
 	}
 }
 

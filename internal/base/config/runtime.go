@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/redoubtdb/redoubt/internal/base/contract/cachekeys"
 	"github.com/redoubtdb/redoubt/internal/base/text/glob"
 )
 
@@ -60,12 +59,25 @@ func (c *Config) Get(patterns ...string) [][2]string {
 func (c *Config) Set(pairs [][2]string, local bool) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	refs, err := c.checkNames(pairs, local)
+	refs, after, err := c.parsePairs(pairs, local)
 	if err != nil {
 		return err
 	}
+	if why := evictionConflict(after); why != "" {
+		return ConflictError(why)
+	}
 	before := c.values()
-	after := slices.Clone(before)
+	c.commit(after)
+	return c.runHooks(refs, before, after)
+}
+
+// parsePairs returns the settings that the pairs name, and all values as they would be afterwards. The caller holds mu.
+func (c *Config) parsePairs(pairs [][2]string, local bool) (refs []ref, after []*value, err error) {
+	if refs, err = c.checkNames(pairs, local); err != nil {
+		return nil, nil, err
+	}
+	before := c.values()
+	after = slices.Clone(before)
 	for i, p := range pairs {
 		index := refs[i].index
 		if !c.isMutable(index) {
@@ -73,20 +85,16 @@ func (c *Config) Set(pairs [][2]string, local bool) error {
 		}
 		v, err := table[index].parseSet(after[index], p[1])
 		if err != nil {
-			return setError(refs[i].name, err.Error(), ErrInvalidValue)
+			return nil, nil, setError(refs[i].name, err.Error(), ErrInvalidValue)
 		}
 		v.succeed(before[index])
 		after[index] = v
 	}
 	if !c.standIn && locksOutPeers(before, after) {
-		return setError("masterauth", "can't set immutable config, unless one secret replaces another and "+
+		return nil, nil, setError("masterauth", "can't set immutable config, unless one secret replaces another and "+
 			alternateSecret+" has either", ErrImmutable)
 	}
-	if why := evictionConflict(after); why != "" {
-		return setError(cachekeys.Setting, why, ErrConflict)
-	}
-	c.commit(after)
-	return c.runHooks(refs, before, after)
+	return refs, after, nil
 }
 
 // locksOutPeers reports whether a change of masterauth leaves no secret in common with a node that has not made it.

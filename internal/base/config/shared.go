@@ -38,11 +38,26 @@ func (c *Config) Shared() (plain, secret map[string]string) {
 // FileText returns a setting's value as one would write it in a file.
 func (c *Config) FileText(name string) string {
 	s, cell := c.mustLookup(name)
-	if s.Kind == Special && cell.val.Load().text != "" {
-		return cell.val.Load().text
+	v := cell.inEffect()
+	if s.Kind == Special && v.text != "" {
+		return v.text
 	}
-	return s.fileText(cell.val.Load())
+	return s.fileText(v)
 }
+
+// SetCommand returns the command line that gives a setting a value on all nodes.
+func SetCommand(name, value string) string {
+	needsQuotes := func(r rune) bool { return !strings.ContainsRune(plainInShells, r) }
+	if strings.HasPrefix(value, "-") {
+		name = "-- " + name
+	}
+	if value == "" || strings.ContainsFunc(value, needsQuotes) {
+		value = "'" + strings.ReplaceAll(value, "'", `'\''`) + "'"
+	}
+	return "redoubt cluster config set " + name + " " + value
+}
+
+const plainInShells = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_.,:/%"
 
 func sortedWords(words []string) string {
 	return strings.Join(slices.Sorted(slices.Values(words)), " ")

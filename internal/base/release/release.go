@@ -15,8 +15,7 @@ const (
 	Level100 = 16
 	// Level110 is the level of release 1.1.0. What an entry does at this level never changes.
 	Level110 = 17
-	// Level120 is the level of the next release. New behaviour starts here. The first change that uses it must also
-	// raise fsm.LevelNewest, because a build that announced it earlier would claim behaviour that it lacks.
+	// Level120 is the level of the next release. New behaviour starts here.
 	Level120 = 18
 )
 

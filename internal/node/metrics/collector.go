@@ -32,6 +32,8 @@ type Sources struct {
 	Feeds    func() []changefeed.Status
 	Links    func() link.Stats
 	Scripts  func() []scriptlimit.Stopped
+	// Settings returns the values on which the nodes should agree, by name. It has no secret.
+	Settings func() map[string]string
 	// WriteRefusal returns why the node leads but refuses ordinary writes, or "".
 	WriteRefusal func() string
 	// Ready reports that the node serves clients.
@@ -58,17 +60,18 @@ type snapshot struct {
 	feeds    []changefeed.Status
 	links    link.Stats
 	scripts  []scriptlimit.Stopped
+	settings map[string]string
 }
 
 func (s *Sources) read() *snapshot {
 	return &snapshot{
 		s.Clients(), s.Status(), s.Node(), s.Replicas(), s.Compared(), s.Disk(), s.Ready(), s.WriteRefusal(), s.Shard(), s.RoutingTable(),
-		s.Zones(), s.Indexes(), s.Feeds(), s.Links(), s.Scripts(),
+		s.Zones(), s.Indexes(), s.Feeds(), s.Links(), s.Scripts(), s.Settings(),
 	}
 }
 
 var (
-	nodeFamilies = slices.Concat(families, searchFamilies, feedFamilies, archiveFamilies, zoneFamilies, linkFamilies)
+	nodeFamilies = slices.Concat(families, searchFamilies, feedFamilies, archiveFamilies, zoneFamilies, linkFamilies, settingFamilies)
 	allFamilies  = slices.Concat(nodeFamilies, shardFamilies)
 )
 

@@ -47,7 +47,8 @@ func testSources() Sources {
 		Indexes: func() command.IndexStats {
 			return command.IndexStats{Indexes: 5, Building: 1, Refused: 2, Docs: 70, Failures: 3, Bytes: 900}
 		},
-		Links: func() link.Stats { return link.Stats{} },
+		Links:    func() link.Stats { return link.Stats{} },
+		Settings: func() map[string]string { return map[string]string{"maxmemory": "0"} },
 		Scripts: func() []scriptlimit.Stopped {
 			return []scriptlimit.Stopped{{Name: "trim", Limit: scriptlimit.Steps, Times: 3}}
 		},

@@ -30,6 +30,9 @@ func (s *server) findings() (all []finding.Finding) {
 	for _, text := range s.cfg.Leftovers() {
 		all = append(all, finding.Finding{Topic: finding.Bootstrap, Text: text, Advisory: true})
 	}
+	for _, text := range s.waitingEdits() {
+		all = append(all, finding.Finding{Topic: finding.Settings, Text: text, Advisory: true})
+	}
 	if v := s.member.Verdict(); v.Standing == life.Doubtful {
 		all = append(all, finding.Finding{Topic: finding.Bootstrap, Text: v.Text()})
 	}

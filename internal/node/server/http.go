@@ -34,6 +34,7 @@ func (s *server) startHTTP() error {
 		WriteRefusal: s.writeRefusal,
 		Links:        s.node.Machine().LinkStats,
 		Scripts:      s.stoppedScripts,
+		Settings:     s.comparableSettings,
 		Feeds:        func() []changefeed.Status { return s.node.Machine().FeedStatus(s.clock.Now().UnixMilli()) },
 		Ready:        func() bool { h := s.health(); return h.Failed == "" && h.Waiting == "" },
 	}, s.raftMetrics)

@@ -25,6 +25,7 @@ func (s *server) endLoading(ctx context.Context) {
 	s.warmUp.since.Store(new(time.Now()))
 	s.warmUp.loading.Store(false)
 	s.spawn(func(ctx context.Context) { s.keepInSync(ctx, proof) })
+	s.spawn(s.syncSettings)
 	s.awaitIndexes(ctx)
 }
 

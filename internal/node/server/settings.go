@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"github.com/redoubtdb/redoubt/cluster"
+	"github.com/redoubtdb/redoubt/fsm"
+	"github.com/redoubtdb/redoubt/internal/base/contract/keptsettings"
 )
 
 // sharedSettings returns the settings that the status compares between the members.
@@ -25,7 +27,11 @@ func (s *server) sharedSettings() map[string]cluster.Setting {
 		}
 		out[name] = setting
 	}
-	out["notify-keyspace-events"] = cluster.Setting{Value: s.resp.KeyspaceEvents()}
+	if node := s.opened.Load(); node != nil {
+		describeKeepable(out, node.Machine())
+	}
+	// The standalone port has a value of its own, so nodes can differ in this setting even if the cluster keeps it.
+	out[keptsettings.Events] = cluster.Setting{Value: s.resp.KeyspaceEvents()}
 	for name, value := range secret {
 		if value != "" {
 			hash := hmac.New(sha256.New, []byte(s.dir.Identity().ClusterID))
@@ -35,4 +41,33 @@ func (s *server) sharedSettings() map[string]cluster.Setting {
 		out[name] = cluster.Setting{Value: value, Secret: true}
 	}
 	return out
+}
+
+// describeKeepable leaves out the settings that the cluster keeps, in which a node differs only while it lags. To the
+// node's own maxmemory it adds the size of the data.
+func describeKeepable(settings map[string]cluster.Setting, m *fsm.Machine) {
+	if m.KeptSettings() != nil {
+		for _, name := range keptsettings.Names {
+			delete(settings, name)
+		}
+		return
+	}
+	limit := settings[keptsettings.MaxMemory]
+	limit.DataBytes = m.Memory()
+	settings[keptsettings.MaxMemory] = limit
+}
+
+// comparableSettings returns those of sharedSettings that a metric may show. A witness need not agree in them, and a
+// node that is loading does not know yet which the cluster keeps.
+func (s *server) comparableSettings() map[string]string {
+	if s.cfg.Bool("witness") || !(settingsNode{s: s}).CaughtUp() {
+		return nil
+	}
+	values := map[string]string{}
+	for name, setting := range s.sharedSettings() {
+		if !setting.Secret {
+			values[name] = setting.Value
+		}
+	}
+	return values
 }

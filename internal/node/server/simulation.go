@@ -90,10 +90,11 @@ func (sim Simulation) Run(args []string) error {
 func (sim Simulation) newProcess(args []string) (*process, error) {
 	flags := pflag.NewFlagSet("server", pflag.ContinueOnError)
 	config.BindFlags(flags)
+	file := flags.String("config", "", "")
 	if err := flags.Parse(args); err != nil {
 		return nil, err
 	}
-	cfg, _, err := LoadConfig(flags, "")
+	cfg, _, err := LoadConfig(flags, *file)
 	if err != nil {
 		return nil, err
 	}

@@ -91,15 +91,15 @@ func (a appliedUsers) Users() *acl.Users { return a.machine.AppliedUsers() }
 // settings give.
 func (s *server) settleUsers(ctx context.Context) error {
 	applied := appliedUsers{s.resp, s.node.Machine()}
-	s.users.LimitTo(uint32(s.node.Machine().Level()))
-	switch err := s.users.Sync(ctx, applied); {
+	s.syncers.users.LimitTo(uint32(s.node.Machine().Level()))
+	switch err := s.syncers.users.Sync(ctx, applied); {
 	case errors.Is(err, aclsync.ErrNotSeeded): // The settings are in effect as they are.
 		return nil
 	case err != nil:
 		return fmt.Errorf("apply the edit of the configured users: %w", err)
 	}
 	s.program.single.backend.usersSynced.Store(true)
-	switch kept := s.users.Differing(applied.Users()); {
+	switch kept := s.syncers.users.Differing(applied.Users()); {
 	case slices.Contains(kept, acl.DefaultName):
 		s.warnOfInheritance("this server keeps the users and passwords of an earlier run")
 	case len(kept) > 0:

@@ -20,6 +20,7 @@ func (s *server) watchConfigDir(ctx context.Context) {
 		applied, err := s.cfg.ReloadDir()
 		for _, name := range applied {
 			s.log.Info("a file in config-dir has changed", "setting", name, "value", s.cfg.LogText(name))
+			s.syncers.settings.Load().Wake()
 		}
 		if err != nil && err.Error() != logged {
 			s.log.Warn("a change in config-dir is not in effect", "err", err)

@@ -203,6 +203,11 @@ func (n *Node) Members() (fsm.Member, []fsm.Member) {
 	return fsm.Member{ID: "node", RespAddr: "host:6379"}, n.Machine.Cluster().Members
 }
 
+// KeptRetention implements upload.Node.
+func (n *Node) KeptRetention() (_ time.Duration, kept bool) {
+	return n.Machine.KeptSettings().Retention()
+}
+
 // HasRestored implements upload.Node.
 func (n *Node) HasRestored() bool {
 	_, last := n.Machine.Restoring()

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/internal/base/process/tick"
@@ -18,7 +19,9 @@ func Transfer(ctx context.Context, a *clusterclient.Admin, to string) (string, e
 	if err == nil && before.LeaderID == to {
 		return to, keepLeader(ctx, a, before)
 	}
+	chosen := to == "" // by the cluster
 	if err == nil {
+		warnOfDifferences(a, before, to)
 		ctx, cancel := context.WithTimeout(ctx, clusterclient.ReplyTimeout)
 		defer cancel()
 		to, err = leadership.Ask(ctx, &askedCluster{admin: a, addr: a.Addr}, leadership.Wish{To: to, Settle: confirmTimeout})
@@ -26,7 +29,24 @@ func Transfer(ctx context.Context, a *clusterclient.Admin, to string) (string, e
 	if err != nil {
 		return "", fmt.Errorf("%s: %w", cluster.OpTransfer, err)
 	}
+	if chosen {
+		warnOfDifferences(a, before, to)
+	}
 	return to, nil
+}
+
+// warnOfDifferences names the settings in which a node differs from the leader, because a leader's settings act on the
+// whole cluster.
+func warnOfDifferences(a *clusterclient.Admin, st *cluster.ClusterStatus, to string) {
+	for _, d := range st.Differences {
+		valueOn := func(id string) int {
+			return slices.IndexFunc(d.Values, func(v cluster.SettingValue) bool { return slices.Contains(v.Nodes, id) })
+		}
+		was, is := valueOn(st.LeaderID), valueOn(to)
+		if a.Warn != nil && was >= 0 && is >= 0 && was != is {
+			a.Warn(fmt.Sprintf("%s differs from %s, and its value acts on the cluster while it leads: %s", to, st.LeaderID, d))
+		}
+	}
 }
 
 // keepLeader has a leader confirm that it has a majority, and fails if a FAILOVER is going to replace it.

@@ -8,9 +8,13 @@ import (
 	"strings"
 	"time"
 
+	"github.com/redoubtdb/redoubt/cluster"
+	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
+	"github.com/redoubtdb/redoubt/internal/base/process/tick"
 	"github.com/redoubtdb/redoubt/internal/base/text/terminal"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
+	"github.com/redoubtdb/redoubt/internal/clusterclient/errcode"
 	"github.com/redoubtdb/redoubt/internal/tools/clusteradmin"
 )
 
@@ -24,13 +28,18 @@ type Change struct {
 	DryRun   bool
 	// Caveats is filled by Run. It says what the checks before the change could not tell, and what they let pass.
 	Caveats []string
+	// Kept is set by Run if all shards keep all these settings in their logs.
+	Kept bool
 }
 
 // session is a connection to a node. It stays open, because the change may keep new ones out, as maxclients can.
 type session struct {
 	node
-	admin  *clusterclient.Admin
-	conn   *respclient.Conn
+	admin *clusterclient.Admin
+	conn  *respclient.Conn
+	pairs []string // the node's part of the change
+	// logs is set if the node puts some of the pairs into its shard's log.
+	logs   bool
 	before []string // the pairs that undo the change
 	// unchanged is set if the node had the new values already.
 	unchanged bool
@@ -54,20 +63,21 @@ func (c *Change) Run(ctx context.Context, a *clusterclient.Admin) error {
 	} else if err != nil {
 		return fmt.Errorf("nothing was changed: %w; --force sets the values all the same", err)
 	}
-	for _, n := range nodes {
-		if err := c.check(ctx, &session{node: n, admin: a}); err != nil {
-			return fmt.Errorf("stopped at %s: %w; nothing was changed", n.name, err)
+	sessions := c.assignPairs(ctx, a, nodes)
+	for _, s := range sessions {
+		if err := c.check(ctx, s); err != nil {
+			return fmt.Errorf("stopped at %s: %w; nothing was changed", s.name, err)
 		}
 	}
 	if c.DryRun {
 		return nil
 	}
-	return c.applyAll(ctx, a, nodes)
+	return c.applyAll(ctx, a, sessions)
 }
 
 // check refuses beforehand what it can, because a run that is killed undoes nothing.
 func (c *Change) check(ctx context.Context, s *session) error {
-	if c.DryRun {
+	if c.DryRun || s.logs && !c.Force { // No follower gets to try a logged value first.
 		if err := c.rehearse(ctx, s); err != nil {
 			return err
 		}
@@ -85,13 +95,15 @@ func (c *Change) addCaveat(text string) {
 	}
 }
 
-func (c *Change) applyAll(ctx context.Context, a *clusterclient.Admin, nodes []node) (err error) {
+func (c *Change) applyAll(ctx context.Context, a *clusterclient.Admin, sessions []*session) (err error) {
 	var changed []*session
 	var failures error
-	for _, n := range nodes {
-		s := &session{node: n, admin: a}
+	for _, s := range sessions {
+		if len(s.pairs) == 0 && !c.Rewrite {
+			continue
+		}
 		if err = s.open(ctx); err != nil && c.Force {
-			failures = errors.Join(failures, fmt.Errorf("%s was left out: %w", n.name, err))
+			failures = errors.Join(failures, fmt.Errorf("%s was left out: %w", s.name, err))
 			continue
 		}
 		if err == nil {
@@ -100,9 +112,11 @@ func (c *Change) applyAll(ctx context.Context, a *clusterclient.Admin, nodes []n
 			err = c.apply(ctx, s)
 		}
 		if err != nil {
-			return errors.Join(fmt.Errorf("stopped at %s: %w", n.name, err), c.undo(context.WithoutCancel(ctx), changed))
+			return errors.Join(fmt.Errorf("stopped at %s: %w", s.name, err), c.undo(context.WithoutCancel(ctx), changed))
 		}
-		c.UI.Printf("%s has the new values", n.name)
+		if len(s.pairs) > 0 {
+			c.UI.Printf("%s has the new values", s.subject())
+		}
 	}
 	if c.Rewrite {
 		failures = errors.Join(failures, rewriteFiles(ctx, changed))
@@ -132,15 +146,20 @@ func (c *Change) checkHealth(ctx context.Context, a *clusterclient.Admin) error 
 	return err
 }
 
-func (c *Change) names() (names []string) {
-	for pair := range slices.Chunk(c.Pairs, 2) {
+func (c *Change) names() []string { return namesOf(c.Pairs) }
+
+func namesOf(pairs []string) (names []string) {
+	for pair := range slices.Chunk(pairs, 2) {
 		names = append(names, pair[0])
 	}
 	return names
 }
 
 func (c *Change) apply(ctx context.Context, s *session) error {
-	before, err := s.config(ctx, "GET", c.names()...)
+	if len(s.pairs) == 0 {
+		return nil
+	}
+	before, err := s.config(ctx, "GET", namesOf(s.pairs)...)
 	if err != nil {
 		return err
 	}
@@ -148,14 +167,14 @@ func (c *Change) apply(ctx context.Context, s *session) error {
 	if err != nil && !c.Force {
 		return err
 	}
-	_, err = s.config(ctx, "SET", c.Pairs...)
-	if !errors.As(err, new(*clusterclient.Refusal)) { // Without a reply the node may have the values.
+	_, err = s.config(ctx, "SET", s.pairs...)
+	if !errors.As(err, new(*clusterclient.Refusal)) || errcode.Is(err, errcode.Unknown) { // The node may have the values.
 		s.before = before.Strings()
 	}
 	if err != nil {
 		return c.adviseRestart(err)
 	}
-	if after, err := s.config(ctx, "GET", c.names()...); err == nil {
+	if after, err := s.config(ctx, "GET", namesOf(s.pairs)...); err == nil {
 		s.unchanged = slices.Equal(after.Strings(), s.before)
 	}
 	if c.Force {
@@ -176,17 +195,59 @@ func (c *Change) undo(ctx context.Context, changed []*session) (failures error) 
 			continue
 		}
 		if s.unchanged {
-			c.UI.Printf(`%s had the new values before this run, and keeps them; "redoubt cluster config" shows how the nodes differ`, s.name)
-		} else if _, err := s.config(ctx, "SET", s.before...); err != nil {
-			failures = errors.Join(failures, fmt.Errorf("%s may keep the new values until it restarts: %w", s.name, err))
+			c.UI.Printf(`%s had the new values before this run, and keeps them; "redoubt cluster config" shows how the nodes differ`, s.subject())
+		} else if err := s.restore(ctx, c.Patience); err != nil {
+			failures = errors.Join(failures, err)
 		} else {
-			c.UI.Printf("%s has its former values again", s.name)
+			c.UI.Printf("%s has its former values again", s.subject())
 		}
 	}
 	if len(changed) > 0 && slices.Contains(c.Caveats, caveatEviction) {
 		c.UI.Printf("any keys that were evicted meanwhile stay deleted")
 	}
 	return failures
+}
+
+// restore sets the former values. The log takes them only from a cluster with a leader, so that is awaited.
+func (s *session) restore(ctx context.Context, patience time.Duration) error {
+	_, err := s.config(ctx, "SET", s.before...)
+	for end := time.Now().Add(patience); s.logs && err != nil && time.Now().Before(end); {
+		tick.Sleep(ctx, clusterclient.PollInterval)
+		for _, m := range s.status.Members {
+			if err != nil && s.admin.VerifyMember(ctx, s.status, m) == nil {
+				err = s.restoreAt(ctx, m)
+			}
+		}
+	}
+	switch {
+	case err == nil:
+		return nil
+	case s.logs:
+		return fmt.Errorf("%s may keep the new values; the former ones are %q: %w", s.subject(), keepablePairs(s.before), err)
+	}
+	return fmt.Errorf("%s may keep the new values until it restarts: %w", s.name, err)
+}
+
+// restoreAt has any member log the former values. The other settings belong to the session's own node.
+func (s *session) restoreAt(ctx context.Context, m cluster.MemberStatus) error {
+	pairs := s.before
+	if m.ID != s.member.ID {
+		pairs = keepablePairs(pairs)
+	}
+	_, err := s.admin.Do(ctx, m.RespAddr, append([]string{"CONFIG", "SET"}, pairs...)...)
+	if err == nil && len(pairs) < len(s.before) {
+		return fmt.Errorf("the log has the former values again, but %s has not got its own back", s.name)
+	}
+	return err
+}
+
+func keepablePairs(pairs []string) (keepable []string) {
+	for pair := range slices.Chunk(pairs, 2) {
+		if config.IsKeepable(pair[0]) {
+			keepable = append(keepable, pair...)
+		}
+	}
+	return keepable
 }
 
 func rewriteFiles(ctx context.Context, changed []*session) (failures error) {

@@ -1,5 +1,6 @@
 // Package clusterconfig compares and changes the settings of all nodes with CONFIG GET and CONFIG SET. It stores
-// nothing: each node's file stays the truth. No result or error has the value of a secret.
+// nothing: the nodes' files hold the values, or the log of a cluster that keeps them (ADR 93). No result or error
+// has the value of a secret.
 package clusterconfig
 
 import (
@@ -57,6 +58,9 @@ type Report struct {
 	Settings []cluster.SettingDifference `json:"settings"`
 	// Failures names each node that is not among Nodes, with the reason.
 	Failures []string `json:"failures,omitempty"`
+	// Kept has the values that the logs keep, and Waiting describes the edits of them that wait.
+	Kept    []Kept   `json:"kept,omitempty"`
+	Waiting []string `json:"waiting,omitempty"`
 
 	shardOf map[string]string // by node
 }
@@ -108,8 +112,14 @@ func Get(ctx context.Context, a *clusterclient.Admin, patterns []string) (*Repor
 	if err != nil {
 		return nil, err
 	}
-	slices.SortFunc(nodes, func(a, b node) int { return strings.Compare(a.name, b.name) })
 	r, settingsOf := &Report{shardOf: map[string]string{}}, map[string]map[string]string{}
+	for _, shard := range byShard(nodes) {
+		// A shard that does not answer here has its nodes among the failures below.
+		if view, _ := viewOf(ctx, a, shard); view != nil && view.State != nil {
+			r.addKept(shard, view, names)
+		}
+	}
+	slices.SortFunc(nodes, func(a, b node) int { return strings.Compare(a.name, b.name) })
 	for _, n := range nodes {
 		settings, err := n.settings(ctx, a, names)
 		if err != nil {

@@ -19,7 +19,7 @@ func (c *Change) rehearse(ctx context.Context, s *session) error {
 		return err
 	}
 	defer s.conn.Close()
-	if err := c.checkValues(ctx, s); err != nil {
+	if err := c.checkValues(ctx, s); err != nil || !c.DryRun {
 		return err
 	}
 	if c.Rewrite {

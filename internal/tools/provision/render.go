@@ -22,6 +22,8 @@ const (
 const nodeTemplate = `# Written by "redoubt init", and yours to edit. "redoubt server --help" lists the settings.
 %s
 dir ` + dataDir + `
+# A new cluster keeps maxmemory and related settings in its log. "redoubt cluster config" shows them.
+initial-keep-settings yes
 
 # The host auto stands for this server's address in join.
 bind auto

@@ -148,6 +148,7 @@ func (o *Operation) describe(c *candidate, want *profile) {
 		o.printf("  Keyspace events to turn on: %q", letters)
 		delete(after.settings, "notify-keyspace-events")
 	}
+	o.describeKept(c.profile, want, after.settings)
 	maps.Copy(after.users, want.users)
 	maps.Copy(after.libraries, want.libraries)
 	for _, difference := range after.differences(want) {

@@ -94,6 +94,9 @@ func (c *candidate) copyProfile(ctx context.Context, want *profile) error {
 		return nil
 	}
 	a := c.admin.ForShard(c.shard)
+	if err := c.profile.copyKept(ctx, a, want); err != nil {
+		return err
+	}
 	if letters, differ := c.profile.eventsToCopy(want); differ {
 		if _, err := a.Do(ctx, a.Addr, "CONFIG", "SET", config.ClusterEventsName, letters); err != nil {
 			return fmt.Errorf("copy notify-keyspace-events, which needs 1.0.0 there: %w", err)

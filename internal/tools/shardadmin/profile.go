@@ -2,6 +2,7 @@ package shardadmin
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -11,6 +12,7 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/internal/base/contract/definitions"
 	"github.com/redoubtdb/redoubt/internal/base/contract/finding"
+	"github.com/redoubtdb/redoubt/internal/base/contract/keptsettings"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
 	"github.com/redoubtdb/redoubt/internal/clusterclient/retry"
 )
@@ -25,6 +27,8 @@ type profile struct {
 	requirepass string
 	// settingsRefusal is why there are no settings, or nil.
 	settingsRefusal error
+	// view is nil without settings, and for a release that cannot keep them in its log.
+	view *keptsettings.View
 }
 
 // readProfile reads the profile of the node at a.Addr.
@@ -48,11 +52,16 @@ func readProfile(ctx context.Context, a *clusterclient.Admin) (*profile, error) 
 	for _, words := range v.Elems {
 		p.search = append(p.search, words.Strings())
 	}
-	v, err = a.Inspect(ctx, a.Addr, append([]string{"CONFIG", "GET", "bootstrap-expect", config.ClusterEventsName}, comparedSettings...)...)
+	v, err = a.Inspect(ctx, a.Addr, append([]string{"CONFIG", "GET", "bootstrap-expect", config.ClusterEventsName, keptsettings.ViewName}, comparedSettings...)...)
 	if retry.MayPass(err) { // CONFIG is often renamed or forbidden, and the settings are then not compared.
 		return nil, fmt.Errorf("read the settings: %w", err)
 	}
 	p.settings, p.settingsRefusal = v.Fields(), err
+	if text := p.settings[keptsettings.ViewName]; text != "" {
+		if err := json.Unmarshal([]byte(text), &p.view); err != nil {
+			return nil, fmt.Errorf("read the settings: %w", err)
+		}
+	}
 	if password, ok := p.settings["requirepass"]; password != "" {
 		p.requirepass = "#" + acl.Hash(password)
 	} else if ok {
@@ -107,7 +116,7 @@ func (p *profile) checkFits(want *profile) error {
 	if passwords == want.requirepass && passwords != "" && p.users[acl.DefaultName].Passwords != passwords {
 		return errors.New("its default user has a different password; start its nodes with this cluster's requirepass")
 	}
-	return nil
+	return p.checkCanKeep(want)
 }
 
 // eventsToCopy returns the keyspace events that a client has chosen for the cluster of want, if p has others.

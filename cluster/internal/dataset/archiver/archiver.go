@@ -260,6 +260,10 @@ func (s source) Members() (fsm.Member, []fsm.Member) {
 	return s.cfg.Host.Self(), s.cfg.Machine.Cluster().Members
 }
 
+func (s source) KeptRetention() (_ time.Duration, kept bool) {
+	return s.cfg.Machine.KeptSettings().Retention()
+}
+
 func (s source) HasRestored() bool {
 	_, last := s.cfg.Machine.Restoring()
 	return last != nil

@@ -6,13 +6,16 @@
 package evict
 
 import (
+	"cmp"
 	"log/slog"
 	"runtime"
+	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/redoubtdb/redoubt/cluster/internal/lifecycle"
 	"github.com/redoubtdb/redoubt/fsm"
+	"github.com/redoubtdb/redoubt/internal/base/contract/keptsettings"
 	"github.com/redoubtdb/redoubt/internal/base/process/tick"
 )
 
@@ -25,6 +28,7 @@ type Host interface {
 	// AppendAt logs an entry and waits until it is applied.
 	AppendAt(kind fsm.EntryKind, body []byte, stamp int64) error
 	// MadeRoom is called after each entry and when the cache is indexed, so that the writes that wait can go on.
+	// It must not block.
 	MadeRoom()
 }
 
@@ -45,15 +49,41 @@ type Evictor struct {
 	wake     chan struct{}      // signals that the limit may be exceeded
 	requests chan chan struct{} // requests a pass; the inner channel is closed after it
 	ceiling  atomic.Int64       // in bytes; 0 until a pass has applied its first entry
+
+	mu   sync.Mutex    // orders the changes of the settings in effect, and guards the fields below
+	own  fsm.Eviction  // the node's settings
+	kept *fsm.Eviction // those in the log, which take precedence, or nil
 }
 
-// New returns an Evictor that starts with the limit and policy e.
+// New returns an Evictor whose node has the limit and policy e. It must be called before the machine applies an entry,
+// so that a cluster that keeps its settings in the log never evicts by the node's (docs/adr/0093).
 func New(cfg Config, e fsm.Eviction) *Evictor {
-	ev := &Evictor{cfg: cfg, wake: make(chan struct{}, 1), requests: make(chan chan struct{})}
-	cfg.Machine.SetEviction(e)
+	ev := &Evictor{cfg: cfg, wake: make(chan struct{}, 1), requests: make(chan chan struct{}), own: e}
+	cfg.Machine.OnKeptSettings(ev.followLog)
+	return ev
+}
+
+func (ev *Evictor) followLog(state *keptsettings.State) {
+	ev.mu.Lock()
+	defer ev.mu.Unlock()
+	wasKept := ev.kept != nil
+	ev.kept = nil
+	if state != nil {
+		ev.kept = new(fsm.EvictionOf(state.Values))
+	}
+	ev.putIntoEffect()
+	if wasKept || state != nil {
+		ev.Signal()
+		ev.cfg.Host.MadeRoom() // The writes that wait may fit under the new limit.
+	}
+}
+
+// putIntoEffect needs mu.
+func (ev *Evictor) putIntoEffect() {
+	e := *cmp.Or(ev.kept, &ev.own)
+	ev.cfg.Machine.SetEviction(e)
 	ev.hasCache.Store(e.Cache != nil)
 	ev.limit.Store(e.Limit)
-	return ev
 }
 
 // Limit returns the memory limit in bytes, or 0 if there is none.
@@ -73,7 +103,7 @@ func (ev *Evictor) Run() {
 	for {
 		var done chan struct{}
 		var retry <-chan time.Time
-		if ev.Limit() > 0 || ev.hasCache.Load() { // Set sends a request when either changes.
+		if ev.Limit() > 0 || ev.hasCache.Load() { // A change of either wakes this loop.
 			retry = tick.After(tick.Busy)
 		}
 		select {
@@ -138,11 +168,17 @@ func (ev *Evictor) evict() {
 // setTimeout is how long Set waits for a new limit to be met.
 const setTimeout = time.Second
 
-// Set changes the memory limit and policy. It returns once the data fit, or after setTimeout.
+// Set changes the node's memory limit and policy. It returns once the data fit, or after setTimeout.
 func (ev *Evictor) Set(e fsm.Eviction) {
-	ev.cfg.Machine.SetEviction(e)
-	ev.hasCache.Store(e.Cache != nil)
-	ev.limit.Store(e.Limit)
+	ev.mu.Lock()
+	ev.own = e
+	ev.putIntoEffect()
+	ev.mu.Unlock()
+	ev.AwaitPass()
+}
+
+// AwaitPass returns once the data fit the settings in effect, or after setTimeout.
+func (ev *Evictor) AwaitPass() {
 	timeout := time.NewTimer(setTimeout)
 	defer timeout.Stop()
 	done := make(chan struct{})

@@ -1,6 +1,7 @@
 package evict
 
 import (
+	"encoding/json"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -11,6 +12,8 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/internal/parttest"
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/base/config"
+	"github.com/redoubtdb/redoubt/internal/base/contract/keptsettings"
 )
 
 type host struct {
@@ -66,6 +69,36 @@ func TestFollowerEvictsNothing(t *testing.T) {
 		ev.Set(e)
 		if h.Keys() != 100 || ev.Limit() != e.Limit {
 			t.Errorf("%d keys, limit %d", h.Keys(), ev.Limit())
+		}
+	})
+}
+
+func TestKeptSettingsTakePrecedence(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ev, h, own := start(t)
+		if err := h.Append(fsm.EntryLevel, fsm.AppendLevel(nil, keptsettings.Level)); err != nil {
+			t.Fatal(err)
+		}
+		values := config.New().Own()
+		log := func(op keptsettings.Op) {
+			text, _ := json.Marshal(keptsettings.Change{Op: op, Values: values})
+			h.Write(keptsettings.Call, string(text))
+			synctest.Wait()
+		}
+		log(keptsettings.OpKeep)
+		ev.Set(own)
+		if h.Keys() != 100 || ev.Limit() != 0 {
+			t.Fatalf("the node's own limit is in effect: %d keys, limit %d", h.Keys(), ev.Limit())
+		}
+		values[keptsettings.Policy] = keptsettings.Value{Text: "allkeys-lru"}
+		values[keptsettings.MaxMemory] = keptsettings.Value{Number: own.Limit + 25_000}
+		log(keptsettings.OpSet)
+		if used := h.Machine.Memory(); h.Keys() == 100 || used <= own.Limit {
+			t.Fatalf("%d keys take %d bytes under the kept limit", h.Keys(), used)
+		}
+		log(keptsettings.OpRelease)
+		if used := h.Machine.Memory(); used > own.Limit {
+			t.Errorf("the data take %d of %d bytes", used, own.Limit)
 		}
 	})
 }

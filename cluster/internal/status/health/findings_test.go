@@ -13,12 +13,13 @@ import (
 // n1 leads. A value that begins with "w" is a witness's, and "-" is that of a build which does not report the setting.
 func TestWhoIsAtFault(t *testing.T) {
 	for settings, want := range map[string]string{
-		"maxclients 5 5 5":     "",
-		"maxclients 5 5 -":     "",
-		"maxclients 5 5 w9":    "",
-		"maxclients 9 5 5":     "n1 it differs from n2, n3 in maxclients: put `maxclients 5` into its file, and restart it",
-		"maxclients 9 5":       "n2 it differs from n1 in maxclients: put `maxclients 9` into its file, and restart it",
-		"maxmemory 0 7":        "n1 it has no maxmemory, unlike n2: put `maxmemory 7` into its file, and restart it",
+		"maxclients 5 5 5":  "",
+		"maxclients 5 5 -":  "",
+		"maxclients 5 5 w9": "",
+		"maxclients 9 5 5":  "n1 it differs from n2, n3 in maxclients: put `maxclients 5` into its file, and restart it",
+		"maxclients 9 5":    "n2 it differs from n1 in maxclients: put `maxclients 9` into its file, and restart it",
+		"maxmemory 0 7": "n1 it has no maxmemory, unlike n2: run `redoubt cluster config set maxmemory 7`; to make that " +
+			"last, put `maxmemory 7` into the nodes' files, or run `redoubt cluster config keep yes`",
 		"port 0 0 open":        "n3 it differs from n1, n2 in port: put `port 0` into its file, and restart it",
 		"masterauth h1 h1 wh2": "n3 it differs from n1, n2 in masterauth: give all nodes the current value",
 	} {
@@ -56,6 +57,32 @@ func TestLogTimeFarAhead(t *testing.T) {
 			if f.Topic != finding.Clocks || !f.Advisory || !strings.Contains(f.Text, finding.LogTimePage) {
 				t.Errorf("%s ahead: %+v", ahead, f)
 			}
+		}
+	}
+}
+
+func TestAdvisedLimitHoldsTheData(t *testing.T) {
+	for limits, want := range map[string]string{
+		"2000 500 500":   "set maxmemory 2000`",
+		"2000 1000 1000": "set maxmemory 1000`",
+		"2000 995 995":   "set maxmemory 995`", // a full cache
+		"0 500 500":      "set maxmemory 0`",
+		"0 500 2000":     "set maxmemory 2000`",
+		"900 500 500":    "more than any node's limit",
+	} {
+		var nodes []*api.NodeStatus
+		for i, limit := range strings.Fields(limits) {
+			setting := api.Setting{Value: limit, DataBytes: 1000 - 500*int64(i)} // The followers lag.
+			nodes = append(nodes, &api.NodeStatus{ID: string(rune('a' + i)), Settings: map[string]api.Setting{"maxmemory": setting}})
+		}
+		found := findings(nodes, "a")
+		for _, all := range found {
+			if len(all) > 0 && !strings.Contains(all[0].Text, want) {
+				t.Errorf("%s: %s", limits, all[0].Text)
+			}
+		}
+		if len(found["a"])+len(found["b"]) == 0 {
+			t.Errorf("%s: no finding", limits)
 		}
 	}
 }

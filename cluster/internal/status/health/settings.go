@@ -5,11 +5,14 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/redoubtdb/redoubt/cluster/internal/api"
 	"github.com/redoubtdb/redoubt/fsm"
+	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/internal/base/contract/finding"
+	"github.com/redoubtdb/redoubt/internal/base/text/terminal"
 )
 
 // peerSettings are those with which nodes accept each other. They are the only ones that matter on a witness.
@@ -26,6 +29,8 @@ var offers = []string{
 type difference struct {
 	name   string
 	groups []group
+	// dataBytes is the largest size of the data that a node has told, for maxmemory.
+	dataBytes int64
 }
 
 // group is the nodes that have one value.
@@ -39,7 +44,7 @@ func (g group) isOff() bool { return g.Value == "" || g.Value == "0" }
 // differences compares the settings of nodes, which it sorts by id.
 func differences(nodes []*api.NodeStatus) (all []difference) {
 	slices.SortFunc(nodes, func(a, b *api.NodeStatus) int { return cmp.Compare(a.ID, b.ID) })
-	byName := map[string][]group{}
+	byName, dataBytes := map[string][]group{}, map[string]int64{}
 	for _, n := range nodes {
 		for name, s := range n.Settings { // An older build reports fewer.
 			if n.Witness && !slices.Contains(peerSettings, name) {
@@ -48,6 +53,7 @@ func differences(nodes []*api.NodeStatus) (all []difference) {
 			if s.Secret && catchesUp(*n) { // It may lack the users, or the cluster's id, on which the hashes depend.
 				continue
 			}
+			dataBytes[name] = max(dataBytes[name], s.DataBytes)
 			groups := byName[name]
 			if i := slices.IndexFunc(groups, func(g group) bool { return g.Value == s.Value }); i >= 0 {
 				groups[i].nodes = append(groups[i].nodes, n.ID)
@@ -58,16 +64,26 @@ func differences(nodes []*api.NodeStatus) (all []difference) {
 	}
 	for _, name := range slices.Sorted(maps.Keys(byName)) {
 		if len(byName[name]) > 1 {
-			all = append(all, difference{name, byName[name]})
+			all = append(all, difference{name, byName[name], dataBytes[name]})
 		}
 	}
 	return all
 }
 
-// norm returns the group that the others should follow: the largest, or the leader's among equals.
+// isTooLow reports whether a group has a limit that the data exceed. A full cache hovers around its limit, so a small
+// excess does not count.
+func (d difference) isTooLow(g group) bool {
+	limit, _ := strconv.ParseInt(g.Value, 10, 64) // What is no number is no limit.
+	return limit > 0 && limit < d.dataBytes-d.dataBytes/100
+}
+
+// norm returns the group that the others should follow: the largest that has room for the data, or the leader's among
+// equals.
 func (d difference) norm(leader string) group {
 	weight := func(g group) int {
 		switch {
+		case d.isTooLow(g):
+			return -1
 		case g.isOff() && slices.Contains(offers, d.name):
 			return 0
 		case slices.Contains(g.nodes, leader):
@@ -85,12 +101,26 @@ func (d difference) describe(g, norm group) finding.Finding {
 	if g.isOff() {
 		text = fmt.Sprintf("it has no %s, unlike %s", d.name, others)
 	}
-	if norm.Secret { // In the middle of a rotation, the majority may have the secret that is being retired.
-		text += ": give all nodes the current value"
-	} else {
-		text += fmt.Sprintf(": put `%s %s` into its file, and restart it", d.name, cmp.Or(norm.FileText, norm.Value, `""`))
+	return finding.Finding{Topic: finding.Settings, Text: text + ": " + d.remedy(norm)}
+}
+
+func (d difference) remedy(norm group) string {
+	value := cmp.Or(norm.FileText, norm.Value, `""`)
+	switch {
+	case norm.Secret: // In the middle of a rotation, the majority may have the secret that is being retired.
+		return "give all nodes the current value"
+	case !config.IsKeepable(d.name):
+		return fmt.Sprintf("put `%s %s` into its file, and restart it", d.name, value)
+	case d.isTooLow(norm):
+		return fmt.Sprintf("the data take %s, which is more than any node's limit, so set a higher one with `redoubt cluster config set`",
+			terminal.FormatBytes(d.dataBytes))
 	}
-	return finding.Finding{Topic: finding.Settings, Text: text}
+	argument := value
+	if norm.Value == "" {
+		argument = ""
+	}
+	return fmt.Sprintf("run `%s`; to make that last, put `%s %s` into the nodes' files, or run `redoubt cluster config keep yes`",
+		config.SetCommand(d.name, argument), d.name, value)
 }
 
 // evaluateSettings lists the settings in which the members differ.

@@ -231,6 +231,16 @@ groups:
             The data take more than 90 % of maxmemory. At the limit, writes get an OOM error, or keys are evicted if
             your maxmemory-policy allows that. The keys that maxmemory-evict-keys names do not count.
           runbook_url: https://github.com/redoubtdb/redoubt/blob/main/docs/operate/ALERTS.md#redoubtmemorynearlyfull
+      - alert: RedoubtSettingsDiffer
+        expr: max by (job, shard, setting) (redoubt_setting_checksum) != min by (job, shard, setting) (redoubt_setting_checksum)
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "the nodes differ in {{ $labels.setting }}"
+          description: >-
+            The nodes of one cluster have different values of a setting that acts on all of it while a node leads. So a
+            failover may change the limit of memory, or which keys are evicted.
+          runbook_url: https://github.com/redoubtdb/redoubt/blob/main/docs/operate/ALERTS.md#redoubtsettingsdiffer
       - alert: RedoubtScriptStopped
         expr: max by (job, shard, script, limit) (redoubt_script_stops) > 0
         for: 1m

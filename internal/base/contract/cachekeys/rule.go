@@ -66,6 +66,14 @@ func (r *Rule) add(word string) error {
 		`within a prefix, write a space, comma, quote, backslash or wildcard as \xHH`, word)
 }
 
+// Conflict returns why a rule, given as text, cannot be used with a maxmemory-policy, or "".
+func Conflict(rule, policy string) string {
+	if rule == "" || policy == "noeviction" {
+		return ""
+	}
+	return Setting + " needs maxmemory-policy noeviction, because " + policy + " evicts other keys too"
+}
+
 // Has reports whether a key is part of the cache.
 func (r *Rule) Has(db int, key string) bool {
 	if r == nil {

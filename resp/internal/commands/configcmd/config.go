@@ -1,18 +1,21 @@
 // Package configcmd is CONFIG. It reads and changes the settings of this node, except that the standalone port sets
-// notify-keyspace-events for the whole cluster (ADR 58).
+// notify-keyspace-events for the whole cluster (ADR 58), and that a cluster may keep some settings in its log (ADR 93).
 package configcmd
 
 import (
+	"context"
 	"errors"
 	"log/slog"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/ability"
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/internal/base/contract/effect"
+	"github.com/redoubtdb/redoubt/internal/base/contract/keptsettings"
 	"github.com/redoubtdb/redoubt/resp/info"
 	"github.com/redoubtdb/redoubt/resp/internal/clients/session"
 	"github.com/redoubtdb/redoubt/resp/internal/commands"
@@ -29,6 +32,11 @@ type Env struct {
 	Log      *slog.Logger
 	Backend  Backend
 	Reviewer ability.ConfigReviewer // may be nil
+	Keeper   ability.SettingsKeeper // may be nil
+	Barrier  interface {
+		Wait(context.Context) (behind bool)
+	}
+	Raft     Raft
 	Stats    interface{ ResetStats() }
 	Keyspace *events.Keyspace
 	Members  members.Others
@@ -46,6 +54,13 @@ type Backend interface {
 	NodeInfo() info.Node
 }
 
+// Raft is the part of resp.Backend that is needed only with a Keeper.
+type Raft interface {
+	Leading() bool
+	LinkUp() (up bool, ago time.Duration)
+	Propose(ps ...*command.Proposal)
+}
+
 // Client is the caller's connection.
 type Client interface {
 	Propose(p *command.Proposal)
@@ -55,7 +70,7 @@ type Client interface {
 
 // Commands is the family's table.
 var Commands = []commands.Entry[Env]{{
-	Spec: commands.Container("server", "config", "2.0.0", "Reads and changes this node's settings."),
+	Spec: commands.Container("server", "config", "2.0.0", "Reads and changes settings."),
 	Subs: []commands.Entry[Env]{
 		commands.Server("config|get parameter(parameter)...", -3, commands.AdminAnyTime, "2.0.0", Env.get,
 			"Returns settings and their values.").WithComplexity("O(N) where N is the number of settings").
@@ -75,7 +90,12 @@ var Commands = []commands.Entry[Env]{{
 var shardSettings = map[string]string{"cluster-enabled": "yes", "cluster-require-full-coverage": "no"}
 
 func (e Env) get(w *wire.Writer, args [][]byte) {
-	pairs := e.Config.Get(commands.Strings(args[2:])...)
+	patterns := commands.Strings(args[2:])
+	pairs := e.Config.Get(patterns...)
+	if e.keeps() && slices.ContainsFunc(pairs, isKeepable) {
+		e.Barrier.Wait(e.Session.Ctx) // Another node may have acknowledged a change.
+		pairs = e.Config.Get(patterns...)
+	}
 	for i, p := range pairs {
 		if value, ok := shardSettings[strings.ToLower(p[0])]; ok && e.Backend.Sharded() {
 			pairs[i][1] = value
@@ -96,6 +116,9 @@ func (e Env) get(w *wire.Writer, args [][]byte) {
 		if letters, set := e.Keyspace.OfCluster(); set {
 			pairs = append(pairs, [2]string{config.ClusterEventsName, letters})
 		}
+	}
+	if e.Keeper != nil && command.HasWord(args[2:], keptsettings.ViewName) {
+		pairs = append(pairs, [2]string{keptsettings.ViewName, e.view()})
 	}
 	if e.Reviewer != nil && command.HasWord(args[2:], config.ReviewName) {
 		review, err := e.Reviewer.ReviewConfig()
@@ -132,15 +155,25 @@ func (e Env) set(w *wire.Writer, args [][]byte) {
 	for i := 2; i < len(args); i += 2 {
 		pairs = append(pairs, [2]string{string(args[i]), string(args[i+1])})
 	}
-	if len(pairs) == 1 && strings.EqualFold(pairs[0][0], config.ClusterEventsName) {
-		commands.ReplyOK(w, e.setWithCluster([][2]string{{events.KeyspaceSetting, pairs[0][1]}}, 0))
-		return
+	commands.ReplyOK(w, e.setPairs(w, pairs))
+}
+
+func (e Env) setPairs(w *wire.Writer, pairs [][2]string) (errText string) {
+	switch name, value := pairs[0][0], pairs[0][1]; {
+	case len(pairs) == 1 && strings.EqualFold(name, config.ClusterEventsName):
+		return e.setWithCluster([][2]string{{events.KeyspaceSetting, value}}, 0)
+	case len(pairs) == 1 && strings.EqualFold(name, keptsettings.ViewName):
+		return e.choose(w, value)
+	}
+	if slices.ContainsFunc(pairs, isKeepable) && e.keepsNow() {
+		if errText = e.setKept(w, pairs); errText != errNotKept {
+			return errText
+		}
 	}
 	if i := e.clusterPair(pairs); i >= 0 {
-		commands.ReplyOK(w, e.setWithCluster(pairs, i))
-		return
+		return e.setWithCluster(pairs, i)
 	}
-	commands.ReplyOK(w, e.setOwn(pairs))
+	return e.setOwn(pairs)
 }
 
 // setOwn changes settings of this node.
@@ -169,17 +202,24 @@ func errorText(err error) string {
 }
 
 func (e Env) rewrite(w *wire.Writer, _ [][]byte) {
-	err := e.adoptKeyspace()
-	if err == nil {
-		err = e.Config.Rewrite()
-	}
-	if err != nil {
+	if err := e.rewriteFile(); err != nil {
 		e.Log.Warn("CONFIG REWRITE failed", "err", err)
 		w.Error(err.Error())
 		return
 	}
 	e.Log.Info("configuration file rewritten", "file", e.Config.File())
 	w.Simple("OK")
+}
+
+func (e Env) rewriteFile() error {
+	if e.keepsNow() {
+		e.Barrier.Wait(e.Session.Ctx)
+		return e.Keeper.RewriteKept(e.Session.Ctx, e.portEvents())
+	}
+	if err := e.adoptKeyspace(); err != nil {
+		return err
+	}
+	return e.Config.Rewrite()
 }
 
 func (e Env) resetStat(w *wire.Writer, _ [][]byte) {

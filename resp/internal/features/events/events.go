@@ -68,12 +68,26 @@ func NewRouter(
 
 // Start subscribes to the backend, and follows the settings from then on.
 func (r *Router) Start() {
-	r.Subscribe()
-	if b := r.abilities.KeyspaceNotifier; b != nil {
-		b.OnKeyspaceEvents(r.Keyspace.FollowCluster)
-	}
-	r.cfg.OnChange(KeyspaceSetting, func(_, _ string) error { r.Subscribe(); return nil })
+	r.subscribeToKeyspace()
+	r.cfg.OnChange(KeyspaceSetting, func(_, _ string) error { r.subscribeToKeyspace(); return nil })
 	r.cfg.OnChange(trackedKeysSetting, func(_, _ string) error { r.Tracker.Shrink(); return nil })
+}
+
+// subscribeToKeyspace reads the setting anew. A log can change the setting too (ADR 93), so with such a backend it is
+// read under the state machine's lock, and takes effect with the very next command.
+func (r *Router) subscribeToKeyspace() {
+	if b := r.abilities.KeyspaceNotifier; b != nil {
+		b.OnKeyspaceEvents(func(set command.KeyspaceEvents) command.EventClass {
+			return r.readKeyspaceSetting() | r.Keyspace.FollowCluster(set)
+		})
+	}
+	r.Subscribe()
+}
+
+func (r *Router) readKeyspaceSetting() command.EventClass {
+	own := newSelection(r.cfg.EventLetters())
+	r.Keyspace.own.Store(own)
+	return own.classes
 }
 
 // Delivery begins a batch of pushes.
@@ -86,9 +100,10 @@ func (r *Router) Delivery() output.Delivery {
 func (r *Router) Subscribe() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	own := newSelection(r.cfg.EventLetters())
-	r.Keyspace.own.Store(own)
-	classes := own.classes | command.EventMessages | command.EventGap
+	classes := command.EventMessages | command.EventGap
+	if r.abilities.KeyspaceNotifier == nil {
+		classes |= r.readKeyspaceSetting()
+	}
 	if r.Tracker.Active() {
 		classes |= command.EventTracking
 	}

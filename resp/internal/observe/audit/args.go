@@ -12,6 +12,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/config"
+	"github.com/redoubtdb/redoubt/internal/base/contract/keptsettings"
 )
 
 // An argument is hidden unless a rule knows it to be harmless. A list of the places where secrets belong would not do,
@@ -121,7 +122,11 @@ func userRules(args [][]byte, applied bool) []string {
 }
 
 // settings shows the names of known settings. It shows a value once it is applied, unless the setting takes free text.
+// The settings that a cluster can keep have a strict grammar, and no secret among them.
 func settings(args [][]byte, applied bool) []string {
+	if len(args) == 2 && command.IsWord(args[0], keptsettings.ViewName) {
+		return append([]string{keptsettings.ViewName}, fields("op")(args[1:], applied)...)
+	}
 	var setting *config.Setting
 	return each(func(i int, arg []byte) (known bool) {
 		if i%2 == 0 {
@@ -131,7 +136,8 @@ func settings(args [][]byte, applied bool) []string {
 		if !applied || setting == nil || setting.Sensitive {
 			return false
 		}
-		return !slices.Contains([]config.Kind{config.Text, config.Words, config.Special}, setting.Kind)
+		isText := slices.Contains([]config.Kind{config.Text, config.Words, config.Special}, setting.Kind)
+		return !isText || config.IsKeepable(setting.Name)
 	})(args, applied)
 }
 

@@ -108,6 +108,13 @@ func (t *Trail) RecordResetAdmin(user, errText string, at callnotes.Position) {
 	t.write(e)
 }
 
+// RecordEdit writes the line for an edit of some nodes' configuration that has taken effect for the whole cluster.
+func (t *Trail) RecordEdit(name, value, nodes string, at callnotes.Position) {
+	e := event{from: sender{via: "configuration"}, command: "CONFIG EDIT", outcome: applied, position: t.format(at)}
+	e.args = name + " " + value + " nodes=" + strings.ReplaceAll(nodes, " ", "")
+	t.write(e)
+}
+
 type outcome string
 
 const (

@@ -1,0 +1,274 @@
+package keptsettings
+
+import (
+	"cmp"
+	"errors"
+	"maps"
+	"slices"
+	"strings"
+)
+
+// Call is the internal command "keptsettings CHANGE", whose argument is a Change in JSON.
+const Call = "keptsettings"
+
+// Op is a kind of Change.
+type Op string
+
+const (
+	// OpFound and OpKeep begin to keep Values, at the cluster's creation and later.
+	OpFound Op = "found"
+	OpKeep  Op = "keep"
+	// OpRelease ends that, unless the log has other values than Values by then.
+	OpRelease Op = "release"
+	// OpSet is CONFIG SET of some Values.
+	OpSet Op = "set"
+	// OpReport reports the configuration of the node Instance: Values has the given settings.
+	OpReport Op = "report"
+	// OpEdit lets the edits take effect that a majority of Voters have made.
+	OpEdit Op = "edit"
+)
+
+// Change is a step from one State to the next. The log holds it as JSON.
+type Change struct {
+	Op     Op     `json:"op"`
+	Values Values `json:"values,omitempty"`
+	By     string `json:"by,omitempty"`
+	// PortEvents, if not nil, is the value of notify-keyspace-events that the same OpSet has at the standalone port.
+	// The state machine holds that value apart (ADR 58).
+	PortEvents *string `json:"port_events,omitempty"`
+
+	Instance string `json:"instance,omitempty"`
+	// AgeMillis is how long the node has run with the configuration that it reports.
+	AgeMillis int64 `json:"age_ms,omitempty"`
+	// Rewritten, if not nil, replaces Report.Rewritten.
+	Rewritten Values `json:"rewritten,omitzero"`
+
+	// Voters has instances.
+	Voters []string `json:"voters,omitempty"`
+}
+
+// Context is what a Change needs of the rest of the state.
+type Context struct {
+	NowMillis int64
+	// Members has the node id of each member, by instance.
+	Members map[string]string
+}
+
+// The reasons for refusing a Change, apart from Values.Conflict.
+var (
+	ErrNotKept   = errors.New("the cluster does not keep its settings")
+	ErrChanged   = errors.New("the cluster keeps other values by now")
+	ErrMalformed = errors.New("the change of the cluster's settings is malformed")
+)
+
+// closedMax limits State.Closed. A rollout that is that many edits old has ended.
+const closedMax = 64
+
+// Apply returns the state after a change. s may be nil, and stays as it is.
+func (s *State) Apply(c Change, at Context) (*State, error) {
+	switch {
+	case !c.Values.areKept() || !c.Rewritten.areKept():
+		return s, ErrMalformed
+	case s == nil && (c.Op == OpFound || c.Op == OpKeep):
+		return begin(c, at)
+	case s == nil && c.Op == OpRelease:
+		return nil, nil
+	case s == nil:
+		return nil, ErrNotKept
+	}
+	next := s.cloneFor(at.Members)
+	switch c.Op {
+	case OpKeep, OpRelease:
+		return s.confirm(c)
+	case OpSet:
+		next.set(c, at)
+	case OpReport:
+		next.report(c, at)
+	case OpEdit:
+		next.applyEdits(c.Voters, at)
+	default:
+		return s, ErrMalformed
+	}
+	if why := next.Values.Conflict(); why != "" {
+		return s, errors.New(why)
+	}
+	next.dropEmptyEdits()
+	return next, nil
+}
+
+func (v Values) areKept() bool {
+	for name := range v {
+		if !slices.Contains(Names, name) {
+			return false
+		}
+	}
+	return true
+}
+
+func begin(c Change, at Context) (*State, error) {
+	if len(c.Values) != len(Names) || c.Values.Conflict() != "" {
+		return nil, ErrMalformed
+	}
+	s := &State{Values: c.Values, Origins: map[string]Origin{}}
+	for _, name := range Names {
+		s.Origins[name] = Origin{Op: c.Op, By: c.By, TimeMillis: at.NowMillis}
+	}
+	return s, nil
+}
+
+// confirm applies a choice to a cluster that keeps its settings. Whoever chose has compared the nodes with c.Values.
+func (s *State) confirm(c Change) (*State, error) {
+	switch {
+	case !s.Values.Same(c.Values):
+		return s, ErrChanged
+	case c.Op == OpRelease:
+		return nil, nil
+	}
+	return s, nil
+}
+
+// cloneFor returns a copy that may be changed, without the nodes that are no longer members. The Values of its Reports
+// are still shared.
+func (s *State) cloneFor(members map[string]string) *State {
+	hasLeft := func(instance string) bool { return members[instance] == "" }
+	cloneEdits := func(edits []Edit) []Edit {
+		edits = slices.Clone(edits)
+		for i := range edits {
+			edits[i].Instances = slices.DeleteFunc(slices.Clone(edits[i].Instances), hasLeft)
+		}
+		return edits
+	}
+	next := &State{
+		Values: maps.Clone(s.Values), Origins: maps.Clone(s.Origins), Reports: map[string]Report{},
+		Waiting: cloneEdits(s.Waiting), Closed: cloneEdits(s.Closed),
+	}
+	maps.Copy(next.Reports, s.Reports)
+	maps.DeleteFunc(next.Reports, func(instance string, _ Report) bool { return hasLeft(instance) })
+	next.dropEmptyEdits()
+	return next
+}
+
+func (s *State) dropEmptyEdits() {
+	isEmpty := func(e Edit) bool { return len(e.Instances) == 0 }
+	s.Waiting = slices.DeleteFunc(s.Waiting, isEmpty)
+	s.Closed = slices.DeleteFunc(s.Closed, isEmpty)
+	s.Closed = s.Closed[max(0, len(s.Closed)-closedMax):]
+}
+
+func (s *State) set(c Change, at Context) {
+	for _, e := range s.Waiting {
+		if _, cancelled := c.Values[e.Name]; cancelled {
+			s.close(e.Name, e.Value)
+		}
+	}
+	for name, value := range c.Values {
+		s.assign(name, value, Origin{Op: OpSet, By: c.By, TimeMillis: at.NowMillis})
+	}
+}
+
+// assign changes a value, and ends the wait of all edits of that setting.
+func (s *State) assign(name string, value Value, origin Origin) {
+	s.Values[name] = value
+	s.Origins[name] = origin
+	s.Waiting = withoutSetting(s.Waiting, name)
+}
+
+func withoutSetting(edits []Edit, name string) []Edit {
+	return slices.DeleteFunc(edits, func(e Edit) bool { return e.Name == name })
+}
+
+// close closes an edit for the nodes whose configuration does not have its value yet.
+func (s *State) close(name string, value Value) {
+	closed := Edit{Name: name, Value: value}
+	for _, instance := range slices.Sorted(maps.Keys(s.Reports)) {
+		if !s.Reports[instance].Given.has(name, value) {
+			closed.Instances = append(closed.Instances, instance)
+		}
+	}
+	s.Closed = append(slices.DeleteFunc(s.Closed, closed.equals), closed)
+}
+
+func (e Edit) equals(other Edit) bool { return e.Name == other.Name && e.Value.Same(other.Value) }
+
+func (s *State) report(c Change, at Context) {
+	if at.Members[c.Instance] == "" {
+		return
+	}
+	previous, hasReported := s.Reports[c.Instance]
+	current := Report{Given: c.Values, Rewritten: maps.Clone(previous.Rewritten)}
+	s.Reports[c.Instance] = current
+	for _, name := range Names {
+		value, isGiven := current.Given[name]
+		_, wasGiven := previous.Given[name]
+		if !hasReported || !isGiven && !wasGiven || isGiven && previous.Given.has(name, value) {
+			continue
+		}
+		edit := Edit{Name: name, Value: value, Instances: []string{c.Instance}}
+		counts := isGiven && !previous.Rewritten.has(name, value) && !s.isClosed(edit)
+		s.withdraw(name, c.Instance, edit)
+		if counts {
+			s.addEdit(edit, at.NowMillis-c.AgeMillis)
+		}
+		if previous.Rewritten.has(name, value) {
+			delete(current.Rewritten, name)
+		}
+	}
+	if c.Rewritten != nil {
+		s.Reports[c.Instance] = Report{Given: current.Given, Rewritten: c.Rewritten}
+	}
+}
+
+// isClosed reports whether an edit of one node is closed for that node.
+func (s *State) isClosed(e Edit) bool {
+	i := slices.IndexFunc(s.Closed, e.equals)
+	return i >= 0 && slices.Contains(s.Closed[i].Instances, e.Instances[0])
+}
+
+// withdraw takes a node out of the edits of a setting that its configuration has left behind. Rollouts reach a node in
+// their order, so a node that gets a closed edit may still get those that were closed later.
+func (s *State) withdraw(name, instance string, got Edit) {
+	passed := s.Closed
+	if s.isClosed(got) {
+		passed = s.Closed[:slices.IndexFunc(s.Closed, got.equals)+1]
+	}
+	for _, edits := range [][]Edit{s.Waiting, passed} {
+		for i, e := range edits {
+			if e.Name == name {
+				edits[i].Instances = slices.DeleteFunc(e.Instances, func(other string) bool { return other == instance })
+			}
+		}
+	}
+}
+
+// addEdit counts the edit of one node, which has run with it since startMillis. A node can report only after it has
+// caught up. So a CONFIG SET may be logged ahead of the report although it came after the start, and must then win.
+func (s *State) addEdit(e Edit, startMillis int64) {
+	i := slices.IndexFunc(s.Waiting, e.equals)
+	switch last := s.Origins[e.Name]; {
+	case last.Op == OpSet && last.TimeMillis >= startMillis:
+		s.close(e.Name, e.Value)
+	case i >= 0:
+		s.Waiting[i].Instances = append(s.Waiting[i].Instances, e.Instances...)
+	default:
+		s.Waiting = append(s.Waiting, e)
+	}
+}
+
+func (s *State) applyEdits(voters []string, at Context) {
+	due, _ := s.Due(voters)
+	for _, e := range due {
+		s.assign(e.Name, e.Value, Origin{Op: OpEdit, By: e.Nodes(at.Members), TimeMillis: at.NowMillis})
+		s.Closed = withoutSetting(s.Closed, e.Name) // A rollback to one of those values is a new edit.
+		s.close(e.Name, e.Value)
+	}
+}
+
+// Nodes lists the node ids of the edit's instances, given those of the members.
+func (e Edit) Nodes(members map[string]string) string {
+	var ids []string
+	for _, instance := range e.Instances {
+		ids = append(ids, cmp.Or(members[instance], "a former member"))
+	}
+	slices.Sort(ids)
+	return strings.Join(ids, ", ")
+}

@@ -1,0 +1,52 @@
+package settingsync
+
+import (
+	"context"
+	"maps"
+
+	"github.com/redoubtdb/redoubt/internal/base/config"
+	"github.com/redoubtdb/redoubt/internal/base/contract/keptsettings"
+)
+
+// Rewrite is CONFIG REWRITE on a node whose cluster keeps its settings, or may do so. portEvents, if not nil, is saved
+// as the value of notify-keyspace-events.
+//
+// What it writes must not pass for an edit at the next start, also after a crash in the middle. So the log learns of
+// the values before the file does. Without a majority it cannot, and the lines of those settings stay as they are.
+func (s *Syncer) Rewrite(ctx context.Context, portEvents *string) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	defer s.Wake()
+	settings, state := s.cfg.Settings, s.state.Load()
+	if state == nil || settings.File() == "" {
+		return settings.RewriteUnkept()
+	}
+	values := maps.Clone(state.Values)
+	if portEvents != nil {
+		values[keptsettings.Events] = keptsettings.Value{Text: *portEvents}
+	}
+	s.readConfigured()
+	if err := s.report(ctx, s.changedLines(values)); err != nil {
+		s.cfg.Logger.Warn("CONFIG REWRITE leaves out the settings that the cluster keeps", "err", err)
+		return settings.RewriteUnkept()
+	}
+	err := settings.Set(config.Pairs(values), true)
+	if err == nil {
+		err = settings.Rewrite()
+	}
+	if err != nil { // The file is often read-only. If this report fails too, a later edit to these values is missed.
+		former := keptsettings.Values{}
+		maps.Copy(former, state.Reports[s.cfg.Instance].Rewritten)
+		_ = s.report(ctx, former)
+	}
+	return err
+}
+
+// changedLines returns those of the values that the next start could find, and that the node has not been configured
+// with. The result is not nil. It needs mu.
+func (s *Syncer) changedLines(values keptsettings.Values) keptsettings.Values {
+	next := s.cfg.Settings.AtNextStart()
+	changed := maps.Clone(values)
+	maps.DeleteFunc(changed, func(name string, v keptsettings.Value) bool { return v.Same(next[name]) })
+	return changed
+}
