@@ -83,7 +83,7 @@ func (m *machine) applyEvict(body []byte, seed uint64) error {
 	tx := &m.writeTx
 	tx.Begin(&m.core, seed)
 	m.feeds().SetCause(feed.CauseEvicted)
-	if !evict.Apply(tx, body) {
+	if !evict.Apply(tx, body, &m.usage.cache) {
 		return ErrEntryCorrupt
 	}
 	m.serveReadyKeys(tx)

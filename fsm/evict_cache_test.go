@@ -105,9 +105,10 @@ func TestCacheIndexFollowsEveryChange(t *testing.T) {
 	r, random := newReplicas(t), rand.New(rand.NewPCG(1, 2))
 	r.fewSnapshots = true
 	m := r.m[0]
-	rules := []string{"a*", "db0", "db1 b1*", ""}
+	rules := []string{"a*", "db0", "db1 b1*", "", "volatile(a*)", "db0 volatile(b*) except(a1*)", "volatile(db0) db1"}
 	lines := []string{
 		"SET K v", "SETRANGE K 5000 v", "DEL K", "RENAME K L", "COPY K L REPLACE", "MOVE K 1", "PEXPIRE K 3", "PERSIST K",
+		"SET K v EX 999", "EXPIRE K 999", "GETEX K PERSIST", "SET K longer KEEPTTL", "EXPIRE Kl 999", "HEXPIRE Kh 999 FIELDS 1 L",
 		"RPUSH Kl x", "LPOP Kl", "HSET Kh L v", "XADD Ks * f v",
 	}
 	key := func() string { return fmt.Sprintf("%c%d", 'a'+random.IntN(2), random.IntN(15)) }
@@ -130,7 +131,7 @@ func TestCacheIndexFollowsEveryChange(t *testing.T) {
 		var want int64
 		for db, ks := range m.core.DBs {
 			for it := range ks.Each {
-				if m.eviction().Cache.Has(db, it.Key()) {
+				if m.eviction().Cache.Has(db, it.Key(), it.ExpireAt() != 0) {
 					want += it.Size()
 				}
 			}
@@ -144,11 +145,26 @@ func TestCacheIndexFollowsEveryChange(t *testing.T) {
 func checkVictims(t *testing.T, m *machine) {
 	t.Helper()
 	testenv.Must(t, EachVictim(m.EvictionCandidates(m.Now(), m.Index()), func(db, _ uint64, key []byte) bool {
-		if rule := m.eviction().Cache; !rule.Has(int(db), string(key)) {
+		it := m.core.DBs[db].Get(m.core.Hash.Sum(key), key)
+		if rule := m.eviction().Cache; !rule.Has(int(db), string(key), it.ExpireAt() != 0) {
 			t.Fatalf("%q chooses %s in database %d", rule, key, db)
 		}
 		return true
 	}))
+}
+
+// The leader chooses keys ahead of the entry that evicts them, and a key may lose its TTL in between.
+func TestKeyThatLosesItsTTLIsNotEvicted(t *testing.T) {
+	r := newReplicas(t)
+	m := r.m[0]
+	nameCache(t, m, 1, "volatile(k*)")
+	r.setMany(0, "k", 3, "EX 999")
+	countCache(m)
+	victims := m.EvictionCandidates(r.now, 1)
+	r.applyLines(EntryCalls, "PERSIST k0", "GETEX k1 PERSIST")
+	r.apply(EntryEvict, victims)
+	r.expect("EXISTS k0 k1", "2")
+	r.expect("EXISTS k2", "0")
 }
 
 func TestCacheIndexFollowsARollback(t *testing.T) {

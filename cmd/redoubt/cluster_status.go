@@ -58,8 +58,9 @@ The exit status is 0 whenever the node answers, even if the cluster has no leade
 				return fmt.Errorf("status: %w", err)
 			}
 			proxies := addresslist.Proxies(cmd.Context(), a, st.ClusterStatus)
-			return show(cmd, statusReport{st, proxies}, func(w io.Writer) error {
-				return cmp.Or(printOverview(w, st), printProxies(w, st.ClusterStatus, proxies),
+			notes := st.CacheNotes(cmd.Context(), a)
+			return show(cmd, statusReport{st, proxies, notes}, func(w io.Writer) error {
+				return cmp.Or(printOverview(w, st), printProxies(w, st.ClusterStatus, proxies), printNotes(w, notes),
 					printImport(cmd.Context(), w, a, st.ClusterStatus))
 			})
 		},
@@ -70,6 +71,15 @@ The exit status is 0 whenever the node answers, even if the cluster has no leade
 type statusReport struct {
 	*clusteradmin.Overview
 	Proxies []clientuse.Connected `json:"proxies,omitempty"`
+	// Notes fail no check.
+	Notes []string `json:"notes,omitempty"`
+}
+
+func printNotes(w io.Writer, notes []string) (err error) {
+	for _, text := range notes {
+		err = cmp.Or(err, terminal.PrintText(w, "\nnote: %s\n", text))
+	}
+	return err
 }
 
 func printProxies(w io.Writer, st *cluster.ClusterStatus, proxies []clientuse.Connected) error {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -54,7 +55,7 @@ func runRedisServer(args []string) error {
 	}
 	if i := slices.Index(args, "--check-config"); i >= 0 {
 		s, err := redisserver.Load(slices.Delete(args, i, i+1), config.ReadStandardInput)
-		return printCheck(os.Stdout, s.Warnings, err)
+		return printCheck(os.Stdout, s.Warnings, cmp.Or(err, s.Check()))
 	}
 	server.RelaxTimers() // This may re-exec, so it comes before standard input is read.
 	args, err := redisserver.Arguments(args)

@@ -1,8 +1,10 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"io"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -34,10 +36,7 @@ and the client address of any member. Or let "redoubt init" write the files of a
 				warnOfClientPassword(cmd)
 			}
 			if check {
-				for _, text := range server.Cautions(cfg) {
-					newUI(cmd).Warnf("%s", text)
-				}
-				return printCheck(cmd.OutOrStdout(), warnings, err)
+				return printCheck(cmd.OutOrStdout(), warnings, cmp.Or(err, checkCautions(newUI(cmd), cfg)))
 			}
 			if err != nil {
 				return err
@@ -57,6 +56,17 @@ func warnOfClientPassword(cmd *cobra.Command) {
 		newUI(cmd).Warnf("the password in the environment is for the commands that connect to a node. This node runs " +
 			"without a password unless it has users: set requirepass, REDOUBT_REQUIREPASS or REDOUBT_REQUIREPASS_FILE")
 	}
+}
+
+// checkCautions prints the warnings of a start. It returns those that fail a check as an error.
+func checkCautions(ui *terminal.UI, cfg *config.Config) error {
+	doubts := cfg.CacheDoubts()
+	for _, text := range server.Cautions(cfg) {
+		if !slices.Contains(doubts, text) {
+			ui.Warnf("%s", text)
+		}
+	}
+	return cfg.CheckCache()
 }
 
 // printCheck prints the warnings for --check-config and passes the error on.

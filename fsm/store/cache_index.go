@@ -22,8 +22,8 @@ func (x *cacheIndex) isFor(rule *cachekeys.Rule, db int) bool {
 }
 
 // inCache decides whether a key may be evicted.
-func (ks *Keyspace) inCache(key string) bool {
-	return ks.cache.rule.Has(ks.cache.db, key) && (ks.owned == nil || ks.owned.Has(slotOf(key)))
+func (ks *Keyspace) inCache(key string, hasTTL bool) bool {
+	return ks.cache.rule.Has(ks.cache.db, key, hasTTL) && (ks.owned == nil || ks.owned.Has(slotOf(key)))
 }
 
 // TrackCache returns the size of the cache in this keyspace, whose number is db. If that number or the rule has
@@ -53,16 +53,28 @@ func (ks *Keyspace) IndexCache(limit int) (keys int) {
 		}
 		for ; it != nil; it = it.Next() {
 			keys++
-			ks.indexCacheKey(hash, it.Key(), it.counted())
+			ks.indexCacheKey(hash, it, it.counted())
 		}
 		return true
 	})
 	return keys
 }
 
-// indexCacheKey records the change of one key.
-func (ks *Keyspace) indexCacheKey(hash uint64, key string, change Counts) {
-	if !ks.inCache(key) {
+// indexCacheKey records the change of one key. it is the item that the key has now, or the one that was deleted.
+func (ks *Keyspace) indexCacheKey(hash uint64, it *Item, change Counts) {
+	if change.Keys != 0 || change.Volatile == 0 {
+		ks.changeCache(hash, it.Key(), it.ExpireAt() != 0, change)
+		return
+	}
+	// The key has got a TTL or lost it, which may take it into the cache or out of it.
+	now := it.counted()
+	was := now.minus(change)
+	ks.changeCache(hash, it.Key(), was.Volatile != 0, Counts{}.minus(was))
+	ks.changeCache(hash, it.Key(), now.Volatile != 0, now)
+}
+
+func (ks *Keyspace) changeCache(hash uint64, key string, hasTTL bool, change Counts) {
+	if !ks.inCache(key, hasTTL) {
 		return
 	}
 	ks.cache.bytes += change.Bytes
@@ -87,7 +99,8 @@ func (ks *Keyspace) SampleCache(rule *cachekeys.Rule, db int, random uint64, yie
 			if prefixset.Of(hash) != half {
 				return false
 			}
-			if ks.inCache(it.Key()) { // The index has only half of each hash, which any other key may share.
+			// The index has only half of each hash, which any other key may share.
+			if ks.inCache(it.Key(), it.ExpireAt() != 0) {
 				more = yield(it)
 			}
 			return more

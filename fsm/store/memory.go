@@ -104,7 +104,7 @@ func (ks *Keyspace) account(hash uint64, it *Item, change Counts) {
 		ks.indexSlot(hash, it.Key(), change)
 	}
 	if x := ks.cache; x != nil && (!x.partial || hash < x.next) {
-		ks.indexCacheKey(hash, it.Key(), change)
+		ks.indexCacheKey(hash, it, change)
 	}
 }
 

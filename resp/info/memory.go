@@ -81,6 +81,7 @@ func (t *Text) Memory(m Memory, clients int64, scripts Scripts, cfg *config.Conf
 	t.Field("mem_feeds", m.Feeds)
 	t.Field(cachekeys.BytesField, m.Cache.Bytes)
 	t.flag(cachekeys.CountingField, m.Cache.Counting)
+	t.Field(cachekeys.EvictedField, m.Cache.EvictedPersistent)
 	t.Field("mem_allocator", "go")
 	t.flag("active_defrag_running", heaproom.Defrag.Running.Load())
 	t.zeros("lazyfree_pending_objects", "lazyfreed_objects")

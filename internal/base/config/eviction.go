@@ -1,6 +1,8 @@
 package config
 
 import (
+	"errors"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -25,3 +27,31 @@ func evictionConflict(vals []*value) string {
 }
 
 func (c *Config) checkEviction() string { return evictionConflict(c.values()) }
+
+// CacheDoubts describes the words of maxmemory-evict-keys that may not mean what the operator thinks.
+func (c *Config) CacheDoubts() []string {
+	rule, _ := cachekeys.Parse(c.Words(cachekeys.Setting)...) // The setting has no other values than valid ones.
+	return rule.Doubts(int(c.Int("databases")))
+}
+
+// CacheWarnings returns CacheDoubts, and a warning if the rule in effect is the sum of several files. People expect a
+// later file to replace the rule of an earlier one, as it does for other settings.
+func (c *Config) CacheWarnings() []string {
+	warnings := c.CacheDoubts()
+	_, cell := c.mustLookup(cachekeys.Setting)
+	if own := cell.val.Load(); len(own.sources) > 1 && own.text == cell.inEffect().text {
+		warnings = append(warnings, fmt.Sprintf("the lines of %s in %s add up to `%s`; to replace the earlier ones, "+
+			"put the line `%[1]s \"\"` in front of the later ones, and to keep all, write them into one file",
+			cachekeys.Setting, strings.Join(own.sources, " and "), own.text))
+	}
+	return warnings
+}
+
+// CheckCache returns CacheDoubts as an error. A start only warns of them, so that no upgrade keeps a node down. But
+// such a rule deletes data, so a check of the configuration fails.
+func (c *Config) CheckCache() error {
+	if doubts := c.CacheDoubts(); len(doubts) > 0 {
+		return errors.New(strings.Join(doubts, "\n"))
+	}
+	return nil
+}

@@ -69,3 +69,26 @@ func TestNamedCacheSurvivesRewrite(t *testing.T) {
 		want = next
 	}
 }
+
+func TestWarningsOfTheNamedCache(t *testing.T) {
+	shared := testenv.WriteFile(t, filepath.Join(t.TempDir(), "shared.conf"), "maxmemory-evict-keys db1\n")
+	for lines, want := range map[string]string{
+		"keys db1\nkeys db2":                    "",
+		"include SHARED":                        "",
+		"include SHARED\nkeys db2":              "shared.conf and",
+		"keys db2\ninclude SHARED":              "add up to `db1 db2`",
+		"include SHARED\nkeys \"\"\nkeys db2":   "",
+		"keys db1\r\nkeys db16\r\ndatabases 17": "",
+		"keys db16":                             "the 16 databases are db0 to db15",
+		"keys cache:page:* #old:* cache:*":      "a remark needs a line of its own",
+	} {
+		c, _ := startWith(t, strings.NewReplacer("keys ", cachekeys.Setting+" ", "SHARED", shared).Replace(lines))
+		if got := strings.Join(c.CacheWarnings(), "\n"); !strings.Contains(got, want) || want == "" && got != "" {
+			t.Errorf("%q: %q", lines, got)
+		}
+		testenv.Must(t, c.Set([][2]string{{cachekeys.Setting, "db3"}}, true))
+		if got := c.CacheWarnings(); got != nil {
+			t.Errorf("%q, after CONFIG SET: %q", lines, got)
+		}
+	}
+}

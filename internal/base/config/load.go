@@ -142,6 +142,7 @@ func readLimited(name string, r io.Reader) ([]byte, error) {
 type loader struct {
 	vals         []*value
 	origin       origin // of the values that are being assigned
+	file         string // likewise, if they are in a file
 	seen         []bool // assigned in this pass
 	directives   []Directive
 	renames      []Directive
@@ -221,6 +222,7 @@ func (l *loader) line(file string, number int, line []byte, depth int) error {
 		return nil
 	}
 	s := table[r.index]
+	l.file = file
 	err = l.assign(r, args)
 	if err != nil && s.NoEffect == "" {
 		if l.review != nil {
@@ -270,8 +272,29 @@ func (l *loader) assign(r ref, args []string) error {
 		return err
 	}
 	v.origin = l.origin
+	if s.accumulate && v.text != "" {
+		v.sources = l.addSource(old)
+	}
 	l.vals[r.index], l.seen[r.index] = v, true
 	return nil
+}
+
+// addSource returns the sources of a value that extends old, which may be nil.
+func (l *loader) addSource(old *value) (sources []string) {
+	source := l.file
+	switch l.origin {
+	case fromFlag:
+		source = "the flags"
+	case fromEnvironment:
+		source = "config-dir"
+	}
+	if old != nil {
+		sources = slices.Clone(old.sources)
+	}
+	if !slices.Contains(sources, source) {
+		sources = append(sources, source)
+	}
+	return sources
 }
 
 func (l *loader) assignShorthand(s *Setting, args []string) error {

@@ -33,7 +33,7 @@ var redoubtSettings = []*Setting{
 	special("join", "", "addresses host:port", "client addresses of members of the cluster to join; a node with state uses them only to find a leader",
 		parseJoin).accumulating().needsRestart(),
 	integer("bootstrap-expect", 0, 0, 64, "nodes", "create a cluster once this many new nodes, which must be all the join addresses, have found each other; 0 disables it").needsRestart(),
-	boolean("initial-keep-settings", false, "let a cluster that this node creates keep maxmemory and related settings in its log; for an existing one, run redoubt cluster config keep").needsRestart(),
+	boolean("initial-keep-settings", false, "let a cluster that this node creates keep maxmemory and related settings in its log; for an existing one, run redoubt cluster config keep yes").needsRestart(),
 	boolean("bootstrap-force", false, "let bootstrap or bootstrap-expect create a cluster although another one still counts on this node; for one start only").forOneStart().optionalValue().needsRestart(),
 	boolean("await-restore", false, "answer LOADING until the cluster is restored; ignored once it has been, or has held a key").forOneStart().optionalValue().needsRestart(),
 	integer("cluster-size", 0, 0, 64, "nodes", "the leader removes the members beyond this number, by the order of "+

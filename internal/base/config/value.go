@@ -22,6 +22,8 @@ type value struct {
 	letters string
 
 	origin origin
+	// sources names the files, and the flags and config-dir, whose lines have added up to the value.
+	sources []string
 	// external is the last value from the environment that CONFIG SET has replaced, or nil.
 	external *value
 	// given is the value from which the node has derived this one, or nil.

@@ -64,6 +64,9 @@ func Load(args []string, stdin func() ([]byte, error)) (*Server, error) {
 	return s, nil
 }
 
+// Check makes the checks of --check-config that do not stop a start.
+func (s *Server) Check() error { return s.cfg.CheckCache() }
+
 func (s *Server) setDefaults() error {
 	err := errors.Join(s.cfg.Derive("dir", "."), s.cfg.Derive("raft-addr", anyPeerPort))
 	if os.Getenv(imageEnv) == "yes" {

@@ -2,6 +2,7 @@ package server
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/redoubtdb/redoubt/internal/base/contract/finding"
 	"github.com/redoubtdb/redoubt/internal/base/contract/scriptlimit"
@@ -30,7 +31,7 @@ func (s *server) findings() (all []finding.Finding) {
 	for _, text := range s.cfg.Leftovers() {
 		all = append(all, finding.Finding{Topic: finding.Bootstrap, Text: text, Advisory: true})
 	}
-	for _, text := range s.waitingEdits() {
+	for _, text := range slices.Concat(s.waitingEdits(), s.cacheWarnings()) {
 		all = append(all, finding.Finding{Topic: finding.Settings, Text: text, Advisory: true})
 	}
 	if v := s.member.Verdict(); v.Standing == life.Doubtful {
@@ -47,6 +48,14 @@ func (s *server) findings() (all []finding.Finding) {
 		all = append(all, finding.Finding{Topic: finding.Certificates, Text: text, Advisory: true})
 	}
 	return all
+}
+
+// cacheWarnings returns nothing on a witness, which evicts nothing.
+func (s *server) cacheWarnings() []string {
+	if s.cfg.Bool("witness") {
+		return nil
+	}
+	return s.cfg.CacheWarnings()
 }
 
 // writeRefusal returns why this node leads but refuses ordinary writes, or "".

@@ -36,6 +36,7 @@ var targets = []target{
 	{path: "./fsm/internal/entries/links", only: linkDecisions, testPaths: "./fsm/internal/entries/links ./fsm", tests: linkTests},
 	{path: "./fsm/slotdata", testPaths: "./fsm/slotdata ./fsm", tests: moveTests},
 	{path: "./internal/archive", only: "tidy.go", tests: "^Test(Tidy|Retention)"},
+	{path: "./internal/base/contract/cachekeys", only: "rule.go"},
 	{path: "./internal/base/contract/keptsettings"},
 	{path: "./internal/base/netio/mux", only: muxDecisions},
 	{path: "./internal/leadership"},

@@ -58,6 +58,9 @@ func (c *Change) Run(ctx context.Context, a *clusterclient.Admin) error {
 			return fmt.Errorf("nothing was changed: %w", err)
 		}
 	}
+	if err := c.checkRule(ctx, a, nodes); err != nil {
+		return fmt.Errorf("nothing was changed: %w", err)
+	}
 	if err := c.checkHealth(ctx, a); ctx.Err() != nil {
 		return errors.New("interrupted; nothing was changed")
 	} else if err != nil {
@@ -70,7 +73,8 @@ func (c *Change) Run(ctx context.Context, a *clusterclient.Admin) error {
 		}
 	}
 	if c.DryRun {
-		return nil
+		c.showCoverage(ctx, a, nodes)
+		return ctx.Err()
 	}
 	return c.applyAll(ctx, a, sessions)
 }

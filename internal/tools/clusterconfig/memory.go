@@ -82,9 +82,9 @@ func (m memory) tighterThan(old memory) bool {
 
 // narrowsCache reports whether keys of the old cache may no longer be evicted.
 func (m memory) narrowsCache(old memory) bool {
-	words := strings.Fields(m.cacheRule)
-	dropped := func(word string) bool { return !slices.Contains(words, word) }
-	return m.evicts != allKeys && slices.ContainsFunc(strings.Fields(old.cacheRule), dropped)
+	rule, _ := cachekeys.Parse(strings.Fields(m.cacheRule)...) // A rule of a later release counts as none.
+	oldRule, _ := cachekeys.Parse(strings.Fields(old.cacheRule)...)
+	return m.evicts != allKeys && rule.MayLack(oldRule)
 }
 
 // full reports whether a leader with these figures would refuse writes, whatever its keys are.

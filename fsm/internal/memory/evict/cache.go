@@ -4,6 +4,7 @@ import (
 	"sync/atomic"
 
 	"github.com/redoubtdb/redoubt/fsm/engine"
+	"github.com/redoubtdb/redoubt/fsm/store"
 	"github.com/redoubtdb/redoubt/internal/base/contract/cachekeys"
 )
 
@@ -17,6 +18,26 @@ type Cache struct {
 	bytes    atomic.Int64
 	// counted is the rule whose keys are all indexed, or nil. exhausted is the same if there are no such keys.
 	counted, exhausted atomic.Pointer[cachekeys.Rule]
+	evicted            atomic.Pointer[evictedKeys]
+}
+
+// evictedKeys counts the keys without a TTL that were evicted under one rule.
+type evictedKeys struct {
+	rule  *cachekeys.Rule
+	count atomic.Int64
+}
+
+// noteEviction needs the lock for writing. A node that replays its log meets keys that former rules have evicted, so a
+// key counts only if the present rule has it.
+func (c *Cache) noteEviction(s *engine.State, db int, it *store.Item) {
+	rule := s.Eviction.Load().Cache
+	if it.ExpireAt() != 0 || !rule.Has(db, it.Key(), false) {
+		return
+	}
+	if evicted := c.evicted.Load(); evicted == nil || evicted.rule != rule {
+		c.evicted.Store(&evictedKeys{rule: rule})
+	}
+	c.evicted.Load().count.Add(1)
 }
 
 // Publish must follow each change of the databases.
@@ -57,7 +78,11 @@ func (c *Cache) Size(rule *cachekeys.Rule) cachekeys.Size {
 	if rule == nil {
 		return cachekeys.Size{}
 	}
-	return cachekeys.Size{Counting: c.counted.Load() != rule, Bytes: c.bytes.Load()}
+	size := cachekeys.Size{Counting: c.counted.Load() != rule, Bytes: c.bytes.Load()}
+	if evicted := c.evicted.Load(); evicted != nil && evicted.rule == rule {
+		size.EvictedPersistent = evicted.count.Load()
+	}
+	return size
 }
 
 // Exhausted reports whether a rule, which must not be nil, is known to name no key.

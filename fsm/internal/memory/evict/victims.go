@@ -43,7 +43,7 @@ func Each(body []byte, f func(db, version uint64, key []byte) bool) bool {
 
 // Apply removes the keys that the leader chose, and reports whether the body is well formed. A key that has been
 // modified since is in use, so it stays.
-func Apply(tx *engine.Tx, body []byte) bool {
+func Apply(tx *engine.Tx, body []byte, cache *Cache) bool {
 	return Each(body, func(db, version uint64, key []byte) bool {
 		byHash := db&victimByHash != 0
 		if db &^= victimByHash; db >= uint64(len(tx.State.DBs)) || byHash && len(key) != 8 {
@@ -62,6 +62,7 @@ func Apply(tx *engine.Tx, body []byte) bool {
 		case it.Expired(tx.State.Now):
 			tx.Expire(hash, it)
 		default:
+			cache.noteEviction(tx.State, int(db), it)
 			tx.Delete(it)
 			tx.Evicted++
 			tx.Event(command.EventEvicted, "evicted", key)

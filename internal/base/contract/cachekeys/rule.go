@@ -1,7 +1,13 @@
 // Package cachekeys says which keys are a cache, and so may be evicted under the policy noeviction (ADR 20).
 //
-// A rule is a list of words. "db3" names all keys of a database, and "cache:*" the keys of all databases that have
-// a prefix. A mistake would delete data, so a word that could mean anything else is refused.
+// A rule is a set of words. "db3" names all keys of a database, and "cache:*" the keys of all databases that have
+// a prefix. Either can be wrapped: "volatile(db3)" names those keys too, but protects the ones without a TTL, and
+// "except(cache:lock:*)" only protects. A key is part of the cache if a word names it and no word protects it. So the
+// order of the words does not matter.
+//
+// A mistake would delete data, so a word that could mean anything else is refused. Release 1.1.0 accepted some such
+// words, which therefore keep their meaning; see Rule.Doubts. It refuses the wrapped words, because they end with no
+// asterisk.
 package cachekeys
 
 import (
@@ -10,6 +16,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
 // Setting is the name of the setting that holds the rule.
@@ -21,15 +29,41 @@ const wordsMax = 64
 var (
 	databaseWord = regexp.MustCompile(`^db(0|[1-9][0-9]{0,4})$`)
 	// U+FFFD matches the bytes that are not UTF-8.
-	prefixWord = regexp.MustCompile(`^([^*?\[\]\\"',\pZ\p{Cc}\x{FFFD}]|\\x[[:xdigit:]]{2})+\*$`)
+	prefixWord  = regexp.MustCompile(`^([^*?\[\]\\"',\pZ\p{Cc}\x{FFFD}]|\\x[[:xdigit:]]{2})+\*$`)
+	wrappedWord = regexp.MustCompile(`^(volatile|except)\((.*)\)$`)
 )
 
 // Rule is immutable. The nil rule names no key.
 type Rule struct {
-	text      string
-	databases []int
-	prefixes  []string // None is empty.
+	text  string
+	words []word
 }
+
+// effect is what a word does to its keys. Its text is the name of the wrapper.
+type effect string
+
+const (
+	names    effect = ""
+	volatile effect = "volatile"
+	except   effect = "except"
+)
+
+// word is a parsed word.
+type word struct {
+	effect effect
+	inner  string // as it was written, without the wrapper
+	prefix string // empty if the word stands for the database db
+	db     int
+}
+
+func (w word) String() string {
+	if w.effect == names {
+		return w.inner
+	}
+	return string(w.effect) + "(" + w.inner + ")"
+}
+
+func (w word) reaches(db int) bool { return w.prefix != "" || w.db == db }
 
 // Parse returns the rule that has the given words, or nil if there are none.
 func Parse(words ...string) (*Rule, error) {
@@ -41,29 +75,33 @@ func Parse(words ...string) (*Rule, error) {
 		return nil, fmt.Errorf("there can be %d databases and prefixes at most", wordsMax)
 	}
 	r := &Rule{text: strings.Join(words, " ")}
-	for _, word := range words {
-		if err := r.add(word); err != nil {
+	for _, text := range words {
+		w, err := parseWord(text)
+		if err != nil {
 			return nil, err
 		}
+		r.words = append(r.words, w)
 	}
 	return r, nil
 }
 
-func (r *Rule) add(word string) error {
-	switch {
-	case databaseWord.MatchString(word):
-		db, err := strconv.Atoi(strings.TrimPrefix(word, "db"))
-		r.databases = append(r.databases, db)
-		return err
-	case prefixWord.MatchString(word):
-		prefix, err := strconv.Unquote(`"` + strings.TrimSuffix(word, "*") + `"`)
-		r.prefixes = append(r.prefixes, prefix)
-		return err
-	case word == "*" || word == "":
-		return fmt.Errorf("%q is an empty prefix; to evict any key, use maxmemory-policy allkeys-lru", word)
+func parseWord(text string) (w word, err error) {
+	w.inner = text
+	if parts := wrappedWord.FindStringSubmatch(text); parts != nil {
+		w.effect, w.inner = effect(parts[1]), parts[2]
 	}
-	return fmt.Errorf(`%.64q is neither a database such as db1 nor a prefix such as cache:*; `+
-		`within a prefix, write a space, comma, quote, backslash or wildcard as \xHH`, word)
+	switch {
+	case databaseWord.MatchString(w.inner):
+		w.db, err = strconv.Atoi(strings.TrimPrefix(w.inner, "db"))
+	case prefixWord.MatchString(w.inner):
+		w.prefix, err = strconv.Unquote(`"` + strings.TrimSuffix(w.inner, "*") + `"`)
+	case w.inner == "*" || w.inner == "":
+		err = fmt.Errorf("%q is an empty prefix; to evict any key, use maxmemory-policy allkeys-lru or volatile-lru", text)
+	default:
+		err = fmt.Errorf(`%.64q is neither a database such as db1, nor a prefix such as cache:*, nor one of those within `+
+			`volatile() or except(); within a prefix, write a space, comma, quote, backslash or wildcard as \xHH`, text)
+	}
+	return w, err
 }
 
 // Conflict returns why a rule, given as text, cannot be used with a maxmemory-policy, or "".
@@ -75,17 +113,43 @@ func Conflict(rule, policy string) string {
 }
 
 // Has reports whether a key is part of the cache.
-func (r *Rule) Has(db int, key string) bool {
+func (r *Rule) Has(db int, key string, hasTTL bool) (named bool) {
 	if r == nil {
 		return false
 	}
-	return slices.Contains(r.databases, db) ||
-		slices.ContainsFunc(r.prefixes, func(prefix string) bool { return strings.HasPrefix(key, prefix) })
+	for i := range r.words {
+		switch w := &r.words[i]; {
+		case !w.reaches(db) || !strings.HasPrefix(key, w.prefix):
+		case w.effect == except, w.effect == volatile && !hasTTL:
+			return false
+		default:
+			named = true
+		}
+	}
+	return named
 }
 
 // Reaches reports whether a database can have keys of the cache.
 func (r *Rule) Reaches(db int) bool {
-	return r != nil && (len(r.prefixes) > 0 || slices.Contains(r.databases, db))
+	return r != nil && slices.ContainsFunc(r.words, func(w word) bool { return w.effect != except && w.reaches(db) })
+}
+
+// Level returns the lowest cluster level at which all nodes understand the rule, or 0.
+func (r *Rule) Level() uint32 {
+	if r != nil && slices.ContainsFunc(r.words, func(w word) bool { return w.effect != names }) {
+		return release.Level120
+	}
+	return 0
+}
+
+// MayLack reports whether the rule may leave out keys that another rule has.
+func (r *Rule) MayLack(other *Rule) bool {
+	if r == nil || other == nil {
+		return other != nil
+	}
+	dropped := func(w word) bool { return w.effect != except && !slices.Contains(r.words, w) }
+	protects := func(w word) bool { return w.effect != names && !slices.Contains(other.words, w) }
+	return slices.ContainsFunc(other.words, dropped) || slices.ContainsFunc(r.words, protects)
 }
 
 // String returns the words in sorted order.

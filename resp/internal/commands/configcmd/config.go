@@ -155,8 +155,16 @@ func (e Env) set(w *wire.Writer, args [][]byte) {
 	for i := 2; i < len(args); i += 2 {
 		pairs = append(pairs, [2]string{string(args[i]), string(args[i+1])})
 	}
-	commands.ReplyOK(w, e.setPairs(w, pairs))
+	errText := e.setPairs(w, pairs)
+	if errText == "" && slices.ContainsFunc(pairs, isCacheRule) {
+		for _, doubt := range e.Config.CacheDoubts() {
+			e.Log.Warn(doubt)
+		}
+	}
+	commands.ReplyOK(w, errText)
 }
+
+func isCacheRule(pair [2]string) bool { return strings.EqualFold(pair[0], keptsettings.EvictKeys) }
 
 func (e Env) setPairs(w *wire.Writer, pairs [][2]string) (errText string) {
 	switch name, value := pairs[0][0], pairs[0][1]; {
