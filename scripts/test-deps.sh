@@ -4,8 +4,9 @@
 # (clients of the server), HAProxy (a way to connect), promtool (for the alert rules), and Chromium (for the console).
 # scripts/install-packages.sh installs what is missing, or says how to. Root also gets what cuts power and links in the chaos tests,
 # and sudo, which the manual's commands use. make test needs none of this.
-# With --applications it adds what only make test-full needs: qemu-user, Sidekiq, Laravel, the Node.js packages of integration/apps, and the
-# current releases of the Python libraries from conda-forge. Without micromamba, the run leaves those releases out.
+# With --applications it adds what only make test-full needs: qemu-user, Sidekiq, parts of Django, Rails, Laravel and Symfony, the Node.js
+# packages of integration/apps, and the current releases of the Python libraries from conda-forge. Without micromamba, the run leaves those
+# releases out.
 set -eu
 cd "$(dirname "$0")/.."
 
@@ -13,8 +14,11 @@ applications=
 [ "${1:-}" != --applications ] || applications=yes
 
 have() { command -v "$1" >/dev/null 2>&1; }
-have_laravel() {
-	php -r 'require "Illuminate/Redis/autoload.php"; require "Illuminate/Queue/autoload.php"; new Redis;' >/dev/null 2>&1
+# have_php reports whether PHP has its client of Redis, and the libraries in the named folders.
+have_php() {
+	for library; do
+		php -r "require '$library/autoload.php'; new Redis;" >/dev/null 2>&1 || return 1
+	done
 }
 
 missing=
@@ -33,7 +37,15 @@ have chromium || have chromium-browser || have google-chrome || missing="$missin
 /usr/bin/python3 -c 'import redis' 2>/dev/null || missing="$missing python3-redis"
 /usr/bin/python3 -c 'import celery, rq' 2>/dev/null || missing="$missing python3-celery python3-rq"
 [ -z "$applications" ] || have sidekiq || missing="$missing ruby-sidekiq"
-[ -z "$applications" ] || have_laravel || missing="$missing php-cli php-redis php-illuminate-queue php-illuminate-redis"
+if [ -n "$applications" ]; then
+	/usr/bin/python3 -c 'import django, django_redis' 2>/dev/null || missing="$missing python3-django python3-django-redis"
+	ruby -e 'gem "actionpack"; gem "redis"' 2>/dev/null || missing="$missing ruby-actionpack ruby-redis"
+	have_php Illuminate/Queue Illuminate/Redis || missing="$missing php-cli php-redis php-illuminate-queue php-illuminate-redis"
+	have_php Illuminate/Cache Illuminate/Config Illuminate/Session ||
+		missing="$missing php-illuminate-cache php-illuminate-config php-illuminate-session"
+	have_php Symfony/Component/Cache Symfony/Component/Lock Symfony/Component/HttpFoundation ||
+		missing="$missing php-symfony-cache php-symfony-lock php-symfony-http-foundation"
+fi
 [ -z "$applications" ] || [ "$(uname -s)" != Linux ] || have qemu-aarch64 || missing="$missing qemu-user"
 
 # shellcheck disable=SC2086 # a list of words
