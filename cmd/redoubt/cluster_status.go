@@ -18,6 +18,7 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/contract/finding"
 	"github.com/redoubtdb/redoubt/internal/base/text/terminal"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
+	"github.com/redoubtdb/redoubt/internal/node/life"
 	"github.com/redoubtdb/redoubt/internal/tools/addresslist"
 	"github.com/redoubtdb/redoubt/internal/tools/clusteradmin"
 	"github.com/redoubtdb/redoubt/internal/tools/shardadmin"
@@ -111,6 +112,9 @@ func printStatus(w io.Writer, st *cluster.ClusterStatus) error {
 	if st.CalledBy != "" {
 		return terminal.PrintText(w, "node %s is not in a cluster yet, and begins none because %s still counts on it, "+
 			"as far as it has heard; %s\n", st.NodeID, st.CalledBy, cmp.Or(st.JoinFailure, "see its log"))
+	}
+	if len(st.Members) == 0 && st.Life == string(life.Joining) && st.JoinFailure != "" {
+		return terminal.PrintText(w, "node %s is not in a cluster yet\n%s\n", st.NodeID, st.JoinFailure)
 	}
 	if len(st.Members) == 0 {
 		return terminal.PrintText(w, "node %s is not in a cluster yet\n", st.NodeID)

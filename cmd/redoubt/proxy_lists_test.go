@@ -8,6 +8,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/internal/base/contract/clientuse"
 	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
+	"github.com/redoubtdb/redoubt/internal/node/life"
 	"github.com/redoubtdb/redoubt/internal/node/server"
 	"github.com/redoubtdb/redoubt/internal/proxy"
 	"github.com/redoubtdb/redoubt/internal/proxy/statefile"
@@ -66,6 +67,15 @@ func TestListsOfAddressesWhenTheFirstMachineIsReplaced(t *testing.T) {
 		testenv.Contains(t, production(), advice...) // It still runs, and shows the cluster's id.
 		first.Kill()
 		testenv.Contains(t, production(), advice...)
+
+		late := bed.add("n4", false).start("--join=" + first.resp)
+		late.await("a node that waits in vain says what to change", func() bool {
+			return late.HasLogged(life.NewJoinAdvice) && strings.Contains(late.mustRun("cluster", "status"), life.NewJoinAdvice)
+		})
+		late.Kill()
+		late.start("--join=" + second.resp)
+		late.awaitCluster("the advice helps", hasVoters(3))
+		second.mustRun("cluster", "remove", "n4")
 
 		p.Close()
 		p, err = proxy.Start(cfg)

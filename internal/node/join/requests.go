@@ -82,11 +82,12 @@ func (m *Member) joinNext(ctx context.Context) {
 	if err == nil || m.facts.Others.Asked { // The verdict of a node that has asked is logged, with this failure.
 		return
 	}
-	level := slog.LevelInfo
+	level, details := slog.LevelInfo, []any{"by", addr, "err", err}
 	if attempts >= quietAttempts {
 		level = slog.LevelWarn
+		details = append(details, "cure", life.NewJoinAdvice)
 	}
-	m.log.Log(ctx, level, "could not join yet", "by", addr, "err", err)
+	m.log.Log(ctx, level, "could not join yet", details...)
 }
 
 // Join is an operator's command to send a join request to a member's client address.

@@ -94,8 +94,14 @@ var emptyRules = []rule{{
 	},
 }, {
 	has: "nothing, and `join`", hears: "anything", does: "asks to join, and replaces a member of its name that stays silent for 10 s",
-	when:    func(f *Facts) bool { return f.Raft.Members == 0 && !f.mayFound() && f.Settings.HasAddrs },
-	why:     func(f *Facts) string { return cmp.Or(f.Join.Failure, "it asks the addresses of join") },
+	when: func(f *Facts) bool { return f.Raft.Members == 0 && !f.mayFound() && f.Settings.HasAddrs },
+	why:  func(f *Facts) string { return cmp.Or(f.Join.Failure, "it asks the addresses of join") },
+	advice: func(f *Facts) string {
+		if f.Join.Failure == "" {
+			return ""
+		}
+		return NewJoinAdvice
+	},
 	Verdict: Verdict{State: Joining, Standing: Outside, Action: AskToJoin, Pause: joinPauseMin, PauseMax: joinPauseMax},
 }, {
 	has: "nothing but former data", hears: "no cluster", does: "waits, and begins none",
@@ -260,3 +266,8 @@ func foundingObstacle(f *Facts) string {
 	}
 	return ""
 }
+
+// NewJoinAdvice is for an empty node whose requests to join fail. The node cannot tell a machine that was retired from
+// one that is down.
+const NewJoinAdvice = "if the machines that join names have been replaced, " +
+	"give join the client addresses of the present members, and restart this node"

@@ -14,6 +14,7 @@ import (
 // followedElsewhere names a test for each state that no move leads into.
 var followedElsewhere = map[life.State]struct{ file, test string }{
 	life.RemovedEarly: {"early_removal_test.go", "TestNodeReportsARemovalBeforeItsFirstData"},
+	life.Joining:      {"../../../cmd/redoubt/proxy_lists_test.go", "TestListsOfAddressesWhenTheFirstMachineIsReplaced"},
 	// The simulated network has no firewall for single ports.
 	life.Unreached: {"../../../cmd/redoubt/mismatch_test.go", "TestMismatches"},
 	// Two copies must each ask the other before either leads, which no order of starts makes sure.
