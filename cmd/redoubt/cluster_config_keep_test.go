@@ -45,8 +45,9 @@ func (k *keeper) startWith(lines string, flags ...string) {
 		if err != nil || view.Behind {
 			return false
 		}
-		member, _ := k.awaitCluster("there is a leader", anyStatus).Member(k.id)
-		if view.State == nil {
+		st := k.awaitCluster("there is a leader", anyStatus)
+		member, _ := st.Member(k.id)
+		if view.State == nil || len(st.Members) == 1 && k.join == "--bootstrap" { // A lone founder defers its report.
 			return true
 		}
 		report, ok := view.State.Reports[member.Instance]

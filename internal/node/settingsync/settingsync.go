@@ -56,6 +56,8 @@ type Config struct {
 // record is what a Store holds.
 type record struct {
 	Kept bool `json:"kept"`
+	// Unreported, if not nil, is the first report of a founder, which waits outside the log; see deferFirstReport.
+	Unreported keptsettings.Values `json:"unreported,omitzero"`
 }
 
 // Syncer is safe for concurrent use.
@@ -64,6 +66,8 @@ type Syncer struct {
 	wake    chan struct{}
 	state   atomic.Pointer[keptsettings.State]
 	wasKept atomic.Bool // what the Store has
+	// unreported is that of the Store too. Only Run uses the field.
+	unreported keptsettings.Values
 
 	// mu orders the reports, and keeps them out of a CONFIG REWRITE. It guards the fields below.
 	mu         sync.Mutex
@@ -80,6 +84,7 @@ func New(cfg Config) *Syncer {
 		stored.Kept = true // The file exists only if the cluster has kept its settings at some time.
 	}
 	s.wasKept.Store(stored.Kept)
+	s.unreported = stored.Unreported
 	cfg.Node.OnKeptSettings(func(state *keptsettings.State) {
 		var values keptsettings.Values
 		if state != nil {
@@ -146,9 +151,14 @@ func (s *Syncer) remember() error {
 	if kept == s.wasKept.Load() {
 		return nil
 	}
-	err := s.cfg.Store.SaveSettings(record{Kept: kept})
+	return s.save(record{Kept: kept})
+}
+
+func (s *Syncer) save(r record) error {
+	err := s.cfg.Store.SaveSettings(r)
 	if err == nil {
-		s.wasKept.Store(kept)
+		s.wasKept.Store(r.Kept)
+		s.unreported = r.Unreported
 	}
 	return err
 }
@@ -168,10 +178,40 @@ func (s *Syncer) reportIfChanged(ctx context.Context) error {
 		s.warnOfIgnored(state)
 		return nil
 	}
-	if ids, _ := s.cfg.Node.Members(); ids[s.cfg.Instance] == "" {
+	ids, _ := s.cfg.Node.Members()
+	if ids[s.cfg.Instance] == "" {
 		return errNoMember
 	}
+	if len(ids) == 1 && isAsFounded(state) {
+		if deferred, err := s.deferFirstReport(ctx); deferred || err != nil {
+			return err
+		}
+	}
 	return s.report(ctx, nil)
+}
+
+// isAsFounded reports whether the log has had no change of the settings since its first entry.
+func isAsFounded(state *keptsettings.State) bool {
+	for _, origin := range state.Origins {
+		if origin.Op != keptsettings.OpFound {
+			return false
+		}
+	}
+	return len(state.Reports) == 0
+}
+
+// deferFirstReport keeps the report of a lone founder in its data directory. A node may leave its own cluster to join
+// another only while its log has no write, and a report would count as a write. A CONFIG SET or the report of a second
+// node ends the wait. So does an edit, which the log can see only if it gets the deferred report first. It needs mu.
+func (s *Syncer) deferFirstReport(ctx context.Context) (deferred bool, err error) {
+	switch {
+	case s.unreported == nil:
+		return true, s.save(record{Kept: true, Unreported: s.configured})
+	case s.unreported.Same(s.configured):
+		return true, nil
+	}
+	_, err = s.propose(ctx, keptsettings.Change{Op: keptsettings.OpReport, Instance: s.cfg.Instance, Values: s.unreported})
+	return false, err
 }
 
 // readConfigured needs mu.
