@@ -95,6 +95,7 @@ func (e Env) get(w *wire.Writer, args [][]byte) {
 	if e.keeps() && slices.ContainsFunc(pairs, isKeepable) {
 		e.Barrier.Wait(e.Session.Ctx) // Another node may have acknowledged a change.
 		pairs = e.Config.Get(patterns...)
+		showKept(pairs, e.Keeper.KeptSettings())
 	}
 	for i, p := range pairs {
 		if value, ok := shardSettings[strings.ToLower(p[0])]; ok && e.Backend.Sharded() {

@@ -33,6 +33,17 @@ func (e Env) keepsNow() bool {
 	return e.keeps()
 }
 
+// showKept takes the kept values of a reply to CONFIG GET from one state, which may be nil. Config gets the values of a
+// change one after the other, so a reply from there alone could show half of a change.
+func showKept(pairs [][2]string, state *keptsettings.State) {
+	for i, pair := range pairs {
+		if state != nil && isKeepable(pair) {
+			s, _ := config.Lookup(pair[0]) // The client may have written the name in any case.
+			pairs[i][1] = state.Values[s.Name].Text
+		}
+	}
+}
+
 // errNotKept is the reply of the state machine if the choice was undone ahead of a change.
 var errNotKept = "ERR " + keptsettings.ErrNotKept.Error()
 
