@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 )
 
 // story applies changes to a cluster of the voters a, b and c, whose instances are their ids. They began with the limit w.
@@ -74,6 +75,7 @@ func limit(text string) Values {
 //	set=x   CONFIG SET
 //	a=x     a starts with x, or without the line if x is empty
 //	a<x     the same, but a had started ahead of the previous step
+//	a!x     the same, but a had started at the time of the previous step
 //	a~x     a announces that CONFIG REWRITE may write x
 //	+d, -a  a voter joins or leaves
 func (s *story) tell(steps string) {
@@ -90,6 +92,8 @@ func (s *story) tell(steps string) {
 		case step[1] == '=':
 			s.must(Change{Op: OpReport, Instance: node, Values: limit(text)})
 		case step[1] == '<':
+			s.must(Change{Op: OpReport, Instance: node, Values: limit(text), AgeMillis: 3500})
+		case step[1] == '!':
 			s.must(Change{Op: OpReport, Instance: node, Values: limit(text), AgeMillis: 2000})
 		default:
 			s.must(Change{Op: OpReport, Instance: node, Values: s.state.Reports[node].Given, Rewritten: limit(text)})
@@ -127,6 +131,12 @@ func TestEdits(t *testing.T) {
 		{"an edit after it counts", "set=x a~x b~x a=x b=x a=w b=w", "w", ""},
 		{"even one to the same value", "set=x a~x b~x a=x b=x a=w b=w a=x b=x", "x", ""},
 		{"or if it has failed", "set=x a~x b~x a~ b~ set=y a=x b=x", "x", ""},
+		{"a node for which an edit was not closed makes it anew", "+d +e a=e set=x d=w e=w d=e e=e", "x", "e"},
+		{"so does a node that had the value when the edit was closed", "a=e set=x a= a=e", "x", "e"},
+		{"a node that gets a new edit has passed the closed ones", "a=e set=x a=f set=y b=g b=f", "y", "f"},
+		{"a start in the millisecond of a CONFIG SET is too early", "set=x a!e", "x", ""},
+		{"only CONFIG SET cancels an edit that was not reported yet", "a=e b=e c<f", "e", "f"},
+		{"a restart without the line leaves the edit closed", "b= c= a=e set=x b= c= b=e c=e", "x", ""},
 		{"a stranger's report is ignored", "z=w z=e a=e", "w", "e"},
 	} {
 		s := newStory(t)
@@ -183,6 +193,8 @@ func TestChoice(t *testing.T) {
 	s := newStory(t)
 	other := founding()
 	other[MaxMemory] = Value{Text: "x"}
+	conflicting := founding()
+	conflicting[Policy], conflicting[EvictKeys] = Value{Text: "allkeys-lru"}, Value{Text: "db1"}
 	for i, c := range []struct {
 		change Change
 		want   error
@@ -192,11 +204,13 @@ func TestChoice(t *testing.T) {
 		{Change{Op: OpKeep, Values: other}, ErrChanged, true},
 		{Change{Op: OpRelease, Values: other}, ErrChanged, true},
 		{Change{Op: OpSet, Values: Values{"port": {}}}, ErrMalformed, true},
+		{Change{Op: OpReport, Instance: "a", Rewritten: Values{"port": {}}}, ErrMalformed, true},
 		{Change{Op: "unknown"}, ErrMalformed, true},
 		{Change{Op: OpRelease, Values: founding()}, nil, false},
 		{Change{Op: OpRelease, Values: founding()}, nil, false},
 		{Change{Op: OpSet, Values: limit("x")}, ErrNotKept, false},
 		{Change{Op: OpKeep, Values: limit("x")}, ErrMalformed, false},
+		{Change{Op: OpKeep, Values: conflicting}, ErrMalformed, false},
 		{Change{Op: OpKeep, Values: other}, nil, true},
 	} {
 		if err := s.apply(c.change); !errors.Is(err, c.want) || (s.state != nil) != c.kept {
@@ -249,5 +263,92 @@ func TestClosedEditsHaveALimit(t *testing.T) {
 	}
 	if closed := s.state.Closed; len(closed) != closedMax || closed[0].Value.Text != "ee" {
 		t.Errorf("%+v", closed)
+	}
+}
+
+// edit has some nodes start with a configuration, and lets the edits of the voters a, b and c take effect.
+func (s *story) edit(given Values, nodes ...string) {
+	s.t.Helper()
+	for _, node := range nodes {
+		s.must(Change{Op: OpReport, Instance: node, Values: given})
+	}
+	s.must(Change{Op: OpEdit, Voters: []string{"a", "b", "c"}})
+}
+
+func TestSettingsAreIndependent(t *testing.T) {
+	s := newStory(t)
+	both := Values{MaxMemory: {Text: "e"}, Samples: {Text: "e"}}
+	s.edit(both, "a")
+	s.tell("set=x")
+	s.edit(both, "b")
+	if got := s.state.Values; got[MaxMemory].Text != "x" || got[Samples].Text != "e" {
+		t.Errorf("%+v", got)
+	}
+}
+
+func TestOnlyVotersCount(t *testing.T) {
+	s := newStory(t)
+	s.tell("+d d=w")
+	s.edit(limit("e"), "a", "d")
+	if got := s.state.Values[MaxMemory].Text; got != "w" {
+		t.Errorf("the limit is %s", got)
+	}
+}
+
+func TestOnlyMembersHaveReports(t *testing.T) {
+	s := newStory(t)
+	s.tell("-c")
+	s.must(Change{Op: OpReport, Instance: "z", Values: limit("e")})
+	if got := slices.Sorted(maps.Keys(s.state.Reports)); !slices.Equal(got, []string{"a", "b"}) {
+		t.Errorf("there are reports of %s", got)
+	}
+}
+
+// An empty rule of eviction looks like the value of a missing line.
+func TestDeletedEmptyLineCanBeAddedAgain(t *testing.T) {
+	s := newStory(t)
+	empty := Values{EvictKeys: {}}
+	s.edit(empty, "a")
+	s.edit(Values{}, "a")
+	s.edit(empty, "b")
+	if got := s.state.Origins[EvictKeys].Op; got != OpFound {
+		t.Errorf("the deleted line of a still counts: the origin is %s", got)
+	}
+}
+
+func TestConflictingRuleWaits(t *testing.T) {
+	s := newStory(t)
+	s.must(Change{Op: OpSet, Values: Values{Policy: {Text: "allkeys-lru"}}})
+	s.edit(Values{EvictKeys: {Text: "db1"}, MaxMemory: {Text: "e"}}, "a", "b")
+	if got := s.state.Values; got[EvictKeys].Text != "" || got[MaxMemory].Text != "e" {
+		t.Errorf("%+v", got)
+	}
+}
+
+func TestRetention(t *testing.T) {
+	if _, kept := (*State)(nil).Retention(); kept {
+		t.Error("a cluster that keeps no settings has a retention")
+	}
+	s := newStory(t)
+	s.must(Change{Op: OpSet, Values: Values{Retention: {Text: "1m", Number: 60_000}}})
+	if got, kept := s.state.Retention(); got != time.Minute || !kept {
+		t.Errorf("%v, %t", got, kept)
+	}
+}
+
+func TestWholeRolloutLeavesNothingClosed(t *testing.T) {
+	s := newStory(t)
+	s.tell("a=e b=e c=e")
+	if len(s.state.Closed) > 0 {
+		t.Errorf("%+v", s.state.Closed)
+	}
+}
+
+func TestStartJustAfterConfigSetCounts(t *testing.T) {
+	s := newStory(t)
+	s.must(Change{Op: OpSet, Values: limit("x")})
+	s.must(Change{Op: OpReport, Instance: "a", Values: limit("e"), AgeMillis: 999})
+	if len(s.state.Waiting) != 1 {
+		t.Errorf("%+v", s.state)
 	}
 }
