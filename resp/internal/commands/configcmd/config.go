@@ -8,7 +8,6 @@ import (
 	"log/slog"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/command"
@@ -35,6 +34,7 @@ type Env struct {
 	Keeper   ability.SettingsKeeper // may be nil
 	Barrier  interface {
 		Wait(context.Context) (behind bool)
+		Confirm(context.Context) bool
 	}
 	Raft     Raft
 	Stats    interface{ ResetStats() }
@@ -56,8 +56,6 @@ type Backend interface {
 
 // Raft is the part of resp.Backend that is needed only with a Keeper.
 type Raft interface {
-	Leading() bool
-	LinkUp() (up bool, ago time.Duration)
 	Propose(ps ...*command.Proposal)
 }
 

@@ -156,11 +156,10 @@ func (e Env) choose(w *wire.Writer, request string) (errText string) {
 
 // view returns a keptsettings.View as JSON.
 func (e Env) view() string {
-	behind := e.Barrier.Wait(e.Session.Ctx)
-	linked, _ := e.Raft.LinkUp()
+	confirmed := e.Barrier.Confirm(e.Session.Ctx)
 	text, _ := json.Marshal(keptsettings.View{ // It has only strings and numbers.
 		State: e.Keeper.KeptSettings(), Own: e.Config.Own(), Next: e.Config.AtNextStart(), PortEvents: e.portEvents(),
-		Waiting: e.Keeper.WaitingEdits(), Behind: behind || !linked && !e.Raft.Leading() || e.Keeper.SettingsUndecided(),
+		Waiting: e.Keeper.WaitingEdits(), Behind: !confirmed || e.Keeper.SettingsUndecided(),
 	})
 	return string(text)
 }

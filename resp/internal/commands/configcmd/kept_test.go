@@ -17,6 +17,7 @@ type keeper struct {
 
 func (k keeper) KeptSettings() *keptsettings.State  { return k.state }
 func (k keeper) Wait(context.Context) (behind bool) { return false }
+func (k keeper) Confirm(context.Context) bool       { return true }
 
 func TestGetShowsNoHalfOfAChange(t *testing.T) {
 	e := newEnv(t, &node{})
