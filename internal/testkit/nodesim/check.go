@@ -30,6 +30,8 @@ type ledger struct {
 	excused keySet
 	// epoch grows whenever an excuse begins or ends.
 	epoch int
+	// tuning is nil unless the scenario may keep its settings. The field is set before the first node starts.
+	tuning *tuning
 }
 
 func newLedger() ledger {
@@ -228,6 +230,7 @@ func (w *world) checkOutcome() {
 	time.Sleep(2 * time.Second) // Nodes that have caught up decide about their former data.
 	w.checkOneCluster()
 	w.checkWrites()
+	w.checkSettings()
 }
 
 // checkOneCluster requires that the cluster that a recovery has replaced is gone, once the operator has done all that

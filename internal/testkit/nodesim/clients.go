@@ -145,8 +145,10 @@ func (w *world) nextKey() string {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.ledger.keysMade++
-	return fmt.Sprintf("w:%05d", w.ledger.keysMade)
+	return keyName(w.ledger.keysMade)
 }
+
+func keyName(number int) string { return fmt.Sprintf("w:%05d", number) }
 
 func (w *world) newestWrite(s *shard) *write {
 	w.mu.Lock()
@@ -163,6 +165,10 @@ func (w *world) historyAt(m *machine, n *cluster.Node) string {
 	if !known || m.shard.excuse != nil {
 		return ""
 	}
+	return w.historyLocked(clusterID)
+}
+
+func (w *world) historyLocked(clusterID string) string {
 	return fmt.Sprint(clusterID, ":", w.ledger.epoch)
 }
 

@@ -16,6 +16,9 @@
 // The moves that clone a machine or leave a node outside its cluster (moves_clones.go, moves_joins.go) end with the
 // advice of that node. advice.go says what the operator does for each state, and how the node must then end.
 //
+// Half of the soak's clusters keep their settings in the log. A client then changes those through all moves
+// (settings.go), and so does the operator (moves_settings.go). settings_check.go judges what the nodes show.
+//
 // A Lab (lab.go) has the same machines without a scenario, for tests of replies and of the command line.
 //
 // All goroutines of a scenario run in one testing/synctest bubble. The scenario's own goroutine makes the moves.

@@ -39,6 +39,8 @@ type machine struct {
 	lastExit error
 	// restartFlags are those that the program has added when it restarted itself. Its supervisor does not know them.
 	restartFlags []string
+	// edit is the one that the operator has last made in its file or flags, or nil.
+	edit *edit
 
 	earlier   []*volume // copies of its volume, oldest first
 	unmounted []*volume // volumes that the operator has replaced by mistake
@@ -174,6 +176,7 @@ func (w *world) superviseLocked(m *machine) {
 	if w.archiveDir != "" {
 		args = append(args, "--archive-url="+objstore.FolderURL(w.archiveDir))
 	}
+	args = append(args, w.tuningFlagsLocked(m)...)
 	args = append(args, m.flags...)
 	p := &process{host: &host{board: w.board, machine: m}, signals: make(chan os.Signal, 2), gone: make(chan struct{})}
 	p.started = time.Now()
@@ -348,6 +351,7 @@ func (l watchedLog) StoreLogs(entries []*raft.Log) error {
 		return l.tear(entries)
 	}
 	err := l.LogStore.StoreLogs(entries)
+	l.w.noteConfigurations(l.m.shard, entries)
 	for _, e := range slices.Backward(entries) {
 		if e.Type == raft.LogConfiguration && !l.p.host.isDead() {
 			l.w.notef("  %s stores entry %d: %v", l.m, e.Index, raft.DecodeConfiguration(e.Data).Servers)
