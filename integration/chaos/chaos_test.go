@@ -56,7 +56,7 @@ func TestShortRun(t *testing.T) {
 	if fault.Isolation() == nil {
 		faults += ",partition-leader"
 	}
-	args := testenv.Size([]string{"-once", "-seed", "1", "-rate", "150"}, []string{"-minutes", "0.5", "-rate", "300"})
+	args := testenv.Size([]string{"-once", "-seed", "33", "-rate", "150"}, []string{"-minutes", "0.5", "-rate", "300"})
 	out, code := chaos(t, append(args, "-faults", faults, "-workloads", "register,counter,bank,shared,resend,cache", "-o", t.TempDir())...)
 	t.Log(out)
 	if code != 0 {
@@ -103,11 +103,11 @@ func TestOperatorRun(t *testing.T) {
 
 func TestSeedsDrawAllModes(t *testing.T) {
 	drawn := map[string]bool{}
-	for seed := range uint64(32) {
+	for seed := range uint64(64) {
 		drawn[strings.Join(drawModes(seed), ",")] = true
 	}
-	if len(drawn) != 32 || !drawn[strings.Join(modeNames(), ",")] {
-		t.Errorf("32 seeds have %v", drawn)
+	if len(drawn) != 64 || !drawn[strings.Join(modeNames(), ",")] {
+		t.Errorf("64 seeds have %v", drawn)
 	}
 }
 

@@ -23,6 +23,7 @@ const (
 	modeProxy      = "proxy"
 	modeZones      = "zones"
 	modeGuide      = "guide"
+	modeKept       = "kept"
 )
 
 var modes = []mode{
@@ -37,9 +38,10 @@ var modes = []mode{
 		"--raft-max-entry-bytes", strconv.Itoa(workload.SmallEntryBytes), "--batch-entry-bytes", strconv.Itoa(workload.SmallEntryBytes / 2),
 	}},
 	{name: "retention", flags: []string{"--archive-retention", "30s"}, drawn: true},
+	{name: modeKept, drawn: true}, // The log keeps the settings; see tuner and fault.Options.KeepsSettings.
 }
 
-// drawModes returns the modes of a seed. Any 32 seeds in a row have all combinations.
+// drawModes returns the modes of a seed. Any 64 seeds in a row have all combinations.
 func drawModes(seed uint64) (names []string) {
 	for _, m := range modes {
 		if !m.drawn || seed%2 == 1 {
@@ -93,3 +95,5 @@ func (o *options) standalone() bool {
 func (o *options) proxied() bool { return slices.Contains(o.modes, modeProxy) }
 
 func (o *options) secured() bool { return slices.Contains(o.modes, modeGuide) }
+
+func (o *options) keepsSettings() bool { return slices.Contains(o.modes, modeKept) }

@@ -85,7 +85,7 @@ func (r *run) do(ctx, after context.Context) (err error) {
 	r.shards, err = fault.Start(after, fault.Options{
 		Binary: r.o.binary, Dir: r.o.dir, Nodes: r.o.nodes, Shards: r.o.shards, Tags: r.o.tags(), Flags: r.o.flags,
 		Zones: r.o.zones(), ToolBinary: r.o.toolBinary,
-		Standalone: r.o.standalone(), Secured: r.o.secured(),
+		Standalone: r.o.standalone(), Secured: r.o.secured(), KeepsSettings: r.o.keepsSettings(),
 		Isolated: fault.Inside(), Disk: fault.DiskFor(r.kinds), MemoryLimit: r.o.memoryMiB << 20, Log: r.logf,
 	})
 	if err != nil {
@@ -150,6 +150,9 @@ func (r *run) createWorkloads() error {
 			return err
 		}
 		r.workloads = append(r.workloads, w)
+	}
+	if r.o.keepsSettings() {
+		r.workloads = append(r.workloads, newTuner(r.shards, r.o.seed, r.started))
 	}
 	return nil
 }

@@ -38,6 +38,8 @@ type Options struct {
 	Standalone bool
 	// Secured gives the nodes TLS, a password and AppUser.
 	Secured bool
+	// KeepsSettings has each cluster keep its settings in the log, and gives all nodes but the first harmful ones.
+	KeepsSettings bool
 	// Isolated gives each node its own network namespace. The program must have been started by Isolated.
 	Isolated bool
 	// Disk is the file system for the data directories.
@@ -58,6 +60,7 @@ type Cluster struct {
 	shards    *Shards
 	shard     string // the id of this shard, if there are others
 	fillerKey string // a key whose slot never leaves this shard
+	founder   string // the id of its first node
 	recovered bool   // a fault has recovered it, so it has a new generation
 
 	mu    sync.Mutex
@@ -104,6 +107,7 @@ func (c *Cluster) addIn(zone string, flags ...string) (*Node, error) {
 	}
 	if len(c.Nodes()) == 0 {
 		n.flags = []string{"--bootstrap"}
+		c.founder = n.ID
 	}
 	c.mu.Lock()
 	c.nodes = append(c.nodes, n)
@@ -202,7 +206,7 @@ func (n *Node) args() []string {
 	if n.zone != "" {
 		args = append(args, "--zone", n.zone)
 	}
-	return slices.Concat(args, n.portFlags(), snapshotFlags, n.c.archiveFlags(), n.c.o.Flags, n.flags, n.passingFlags)
+	return slices.Concat(args, n.portFlags(), snapshotFlags, n.c.archiveFlags(), n.c.o.Flags, n.keptFlags(), n.flags, n.passingFlags)
 }
 
 // joinsOpenPeerPorts reports whether the nodes go without raft-addr, as in a tutorial for Redis. That needs machines of

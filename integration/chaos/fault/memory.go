@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -54,7 +55,10 @@ type watched struct{ limit int64 }
 const watchPeriod = 10 * time.Millisecond
 
 func (w watched) command(args []string) *exec.Cmd {
-	cmd := unconfined{}.command(append(args, "--maxmemory", strconv.FormatInt(w.limit*4/10, 10)))
+	if !slices.Contains(args, "--maxmemory") {
+		args = append(args, "--maxmemory", strconv.FormatInt(w.limit*4/10, 10))
+	}
+	cmd := unconfined{}.command(args)
 	cmd.Env = append(cmd.Environ(), fmt.Sprint("GOMEMLIMIT=", w.limit*9/10))
 	return cmd
 }
