@@ -160,6 +160,9 @@ func (m *machine) applyCluster(k EntryKind, index uint64, body []byte) error {
 	case EntryRecover:
 		return applyJSON(body, func(r Recovery) error {
 			c.recover(r)
+			// The survivor may be the one node that has made an edit, and would now be a majority. The error says only
+			// that the cluster keeps no settings.
+			_ = m.changeSettings(keptsettings.Change{Op: keptsettings.OpCancel})
 			links.DropAll(&m.core.Data) // Entries may have been lost, so a link no longer tells what has run.
 			if s := m.core.Slots; s == nil || s.Fenced {
 				m.feeds().Break(m.beginTx())

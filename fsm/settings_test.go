@@ -68,6 +68,24 @@ func TestKeptSettingsAreInSnapshotsOnly(t *testing.T) {
 	}
 }
 
+func TestRecoveryCancelsWaitingEdits(t *testing.T) {
+	m := founded(t, LevelNewest, 7)
+	log := func(change string) {
+		applyNext(t, m, rawEntry(EntryCalls, testTime, command.AppendCall(nil, 0, words(keptsettings.Call, change))))
+	}
+	applyNext(t, m, rawEntry(EntryMember, testTime, []byte(`{"id":"n3","instance":"i"}`)))
+	log(`{"op":"report","instance":"i"}`)
+	log(`{"op":"report","instance":"i","values":{"maxmemory":{"text":"1","number":1}}}`)
+	if waiting := m.KeptSettings().Waiting; len(waiting) != 1 {
+		t.Fatalf("%+v", waiting)
+	}
+	applyNext(t, m, rawEntry(EntryRecover, testTime, []byte(`{"cluster_id":"recovered"}`)))
+	log(`{"op":"edit","voters":["i"]}`)
+	if got := keptLimit(m.KeptSettings()); got != 7 {
+		t.Errorf("the limit is %d", got)
+	}
+}
+
 func TestMalformedChangeOfSettingsChangesNothing(t *testing.T) {
 	m := founded(t, LevelNewest, 7)
 	before := m.KeptSettings()

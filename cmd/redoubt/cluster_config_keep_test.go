@@ -214,8 +214,9 @@ func TestConfigKeepCommand(t *testing.T) {
 
 		expect("config set maxmemory 5mb", 1, "writes would get OOM", "nothing was changed")
 		expect("config set maxmemory 32mb timeout soon", 1, "nothing was changed")
-		expect("config set maxmemory 32mb min-replicas-to-write 5 --patience 1s", 1, "the cluster has its former values again")
-		expect("config get maxmemory min-replicas-to-write", 0, "maxmemory: 16777216 on n1, n2, n3", "write: 0 on n1, n2, n3")
+		expect("config set maxmemory 32mb min-replicas-to-write 5 --patience 1s", 1, "n1 has its former values again")
+		expect("config set maxmemory-policy volatile-lru maxmemory 5mb", 1, "OOM", "the cluster has its former values again")
+		expect("config get maxmemory* min-replicas-to-write", 0, "policy: noeviction on n1, n2, n3", "maxmemory: 16777216 on n1, n2, n3", "write: 0 on n1, n2, n3")
 		expect("config set archive-retention 36h", 0, "the cluster has the new values", "keeps them in its log")
 		expect("config keep no", 1, "n1 would go back to 7d", "n1 would go back to 4mb")
 		for _, n := range nodes {

@@ -75,7 +75,8 @@ func (l *loader) applyDir() (map[string]string, error) {
 }
 
 // ReloadDir applies the files of config-dir that have changed since they were last read, and returns the names of their
-// settings. A change that cannot be applied is reported once. A file that is deleted leaves its setting as it is.
+// settings. A change that cannot be applied is reported once, unless it only conflicts with another file, which may
+// change next. A file that is deleted leaves its setting as it is.
 func (c *Config) ReloadDir() (applied []string, err error) {
 	files, err := readDir(c.String("config-dir"))
 	if err != nil {
@@ -90,6 +91,9 @@ func (c *Config) ReloadDir() (applied []string, err error) {
 		}
 		if err := c.reloadFile(name, files[name]); err != nil {
 			errs = append(errs, err)
+			if errors.Is(err, ErrConflict) {
+				delete(files, name)
+			}
 		} else {
 			applied = append(applied, name)
 		}

@@ -51,6 +51,10 @@ func TestNamedCacheInConfigDir(t *testing.T) {
 	reload(nil, "db1", "noeviction")
 	reload(nil, "", "allkeys-lru")
 	reload(ErrConflict, "db1", "allkeys-lru")
+	reload(nil, "db1", "noeviction") // The file of the rule is as it was.
+	if got := c.String(cachekeys.Setting); got != "db1" {
+		t.Errorf("after the conflict has ended, the rule is %q", got)
+	}
 }
 
 func TestNamedCacheSurvivesRewrite(t *testing.T) {

@@ -77,13 +77,33 @@ func (c *Config) noteConfigured(l *loader) {
 func (c *Config) noteRewritten(file *loader) {
 	for i, assigned := range file.seen {
 		was := c.cells[i].configured.Load()
-		if was != nil && (was.origin == fromFlag || was.origin == fromEnvironment) {
+		if was.overridesFile() {
 			file.seen[i] = false
 		} else if !assigned && was != nil && was.origin == fromFile {
 			c.cells[i].configured.Store(nil) // Somebody has deleted the line.
 		}
 	}
 	c.noteConfigured(file)
+}
+
+// overridesFile reports whether a configured value, which may be nil, comes from a flag or from config-dir.
+func (v *value) overridesFile() bool {
+	return v != nil && (v.origin == fromFlag || v.origin == fromEnvironment)
+}
+
+// conflictAtStart returns the evictionConflict of a start whose file has the given values.
+func (c *Config) conflictAtStart(inFile []*value) string {
+	atStart := slices.Clone(inFile)
+	for i := range c.cells {
+		if configured := c.cells[i].configured.Load(); configured.overridesFile() {
+			atStart[i] = configured
+		}
+	}
+	return evictionConflict(atStart)
+}
+
+func (c *Config) keepsAny() bool {
+	return c.cells[byName[keptsettings.Policy].index].kept.Load() != nil
 }
 
 // Split checks the arguments of CONFIG SET as Set does, and changes nothing. It returns the values that a cluster can

@@ -1,8 +1,10 @@
 package config
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/spf13/pflag"
@@ -83,5 +85,18 @@ func TestSetCommand(t *testing.T) {
 		if got := SetCommand("x", value); got != "redoubt cluster config set "+want {
 			t.Errorf("%q: %s", value, got)
 		}
+	}
+}
+
+func TestRewriteLeavesANodeThatCanStart(t *testing.T) {
+	c, file := startWith(t, "", "--maxmemory-policy", "allkeys-lru")
+	testenv.Must(t, c.Set([][2]string{{"maxmemory-policy", "noeviction"}, {"maxmemory-evict-keys", "db1"}, {"timeout", "5"}}, false))
+	if err := c.Rewrite(); !errors.Is(err, ErrConflict) {
+		t.Errorf("with the node's own values: %v", err)
+	}
+	c.Keep(c.Own())
+	testenv.Must(t, c.Rewrite())
+	if text, _ := os.ReadFile(file); strings.Contains(string(text), "maxmemory") || !strings.Contains(string(text), "timeout 5") {
+		t.Errorf("with kept values, the file has %q", text)
 	}
 }

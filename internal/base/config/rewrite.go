@@ -54,8 +54,16 @@ func (c *Config) rewrite(except []string) error {
 	data = appendUnsaved(data, "user", c.directives, file.directives)
 	data = appendUnsaved(data, "rename-command", c.renames, file.renames)
 	vals := valuesToSave(c.values(), file)
-	for _, name := range except {
-		vals[byName[name].index] = file.vals[byName[name].index]
+	keepLines := func(names ...string) {
+		for _, name := range names {
+			vals[byName[name].index] = file.vals[byName[name].index]
+		}
+	}
+	keepLines(except...)
+	if why := c.conflictAtStart(vals); why != "" && c.keepsAny() { // The log has the values, so no file needs them.
+		keepLines(keptsettings.Policy, keptsettings.EvictKeys)
+	} else if why != "" {
+		return fmt.Errorf("%w: the node would not start with the file and its flags or config-dir: %s", ErrConflict, why)
 	}
 	out, err := c.rewritten(path, data, vals)
 	if err == nil {

@@ -62,7 +62,7 @@ var differences = map[string]string{
 		"the connection writes",
 	"command|docs": "summaries and complexities are worded differently; there is no history of options",
 	"config":       "settings that do not apply are accepted without effect",
-	"config|set":   "affects this node only, except for `notify-keyspace-events` at the standalone port",
+	"config|set":   "affects this node only, except for the [settings that the cluster keeps](../operate/SETTINGS.md), and `notify-keyspace-events` at the standalone port",
 	"debug": "off unless `enable-debug-command` allows it; SLEEP blocks its own connection only; RELOAD and LOADAOF " +
 		"verify a snapshot round trip without changing the data; CHANGE-REPL-ID is refused; other subcommands exist only if they apply",
 	"delifeq":        "from Valkey 9",

@@ -8,10 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/redoubtdb/redoubt/cluster"
-	"github.com/redoubtdb/redoubt/internal/base/config"
+	"github.com/redoubtdb/redoubt/internal/base/contract/keptsettings"
 	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
-	"github.com/redoubtdb/redoubt/internal/base/process/tick"
 	"github.com/redoubtdb/redoubt/internal/base/text/terminal"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
 	"github.com/redoubtdb/redoubt/internal/clusterclient/errcode"
@@ -38,8 +36,8 @@ type session struct {
 	admin *clusterclient.Admin
 	conn  *respclient.Conn
 	pairs []string // the node's part of the change
-	// logs is set if the node puts some of the pairs into its shard's log.
-	logs   bool
+	// log is nil unless the node puts the pairs into its shard's log. It shows that log before the change.
+	log    *keptsettings.View
 	before []string // the pairs that undo the change
 	// unchanged is set if the node had the new values already.
 	unchanged bool
@@ -81,7 +79,7 @@ func (c *Change) Run(ctx context.Context, a *clusterclient.Admin) error {
 
 // check refuses beforehand what it can, because a run that is killed undoes nothing.
 func (c *Change) check(ctx context.Context, s *session) error {
-	if c.DryRun || s.logs && !c.Force { // No follower gets to try a logged value first.
+	if c.DryRun || s.log != nil && !c.Force { // No follower gets to try a logged value first.
 		if err := c.rehearse(ctx, s); err != nil {
 			return err
 		}
@@ -198,6 +196,9 @@ func (c *Change) undo(ctx context.Context, changed []*session) (failures error) 
 		if len(s.before) == 0 {
 			continue
 		}
+		if s.log != nil && len(s.cancelledEdits()) > 0 {
+			c.UI.Printf("the waiting edit %s stays cancelled", strings.Join(s.cancelledEdits(), ", "))
+		}
 		if s.unchanged {
 			c.UI.Printf(`%s had the new values before this run, and keeps them; "redoubt cluster config" shows how the nodes differ`, s.subject())
 		} else if err := s.restore(ctx, c.Patience); err != nil {
@@ -212,50 +213,22 @@ func (c *Change) undo(ctx context.Context, changed []*session) (failures error) 
 	return failures
 }
 
-// restore sets the former values. The log takes them only from a cluster with a leader, so that is awaited.
+// restore sets the former values.
 func (s *session) restore(ctx context.Context, patience time.Duration) error {
-	_, err := s.config(ctx, "SET", s.before...)
-	for end := time.Now().Add(patience); s.logs && err != nil && time.Now().Before(end); {
-		tick.Sleep(ctx, clusterclient.PollInterval)
-		for _, m := range s.status.Members {
-			if err != nil && s.admin.VerifyMember(ctx, s.status, m) == nil {
-				err = s.restoreAt(ctx, m)
-			}
-		}
+	if s.log != nil {
+		return s.restoreLog(ctx, patience)
 	}
-	switch {
-	case err == nil:
-		return nil
-	case s.logs:
-		return fmt.Errorf("%s may keep the new values; the former ones are %q: %w", s.subject(), keepablePairs(s.before), err)
+	if _, err := s.config(ctx, "SET", s.before...); err != nil {
+		return fmt.Errorf("%s may keep the new values until it restarts: %w", s.name, err)
 	}
-	return fmt.Errorf("%s may keep the new values until it restarts: %w", s.name, err)
-}
-
-// restoreAt has any member log the former values. The other settings belong to the session's own node.
-func (s *session) restoreAt(ctx context.Context, m cluster.MemberStatus) error {
-	pairs := s.before
-	if m.ID != s.member.ID {
-		pairs = keepablePairs(pairs)
-	}
-	_, err := s.admin.Do(ctx, m.RespAddr, append([]string{"CONFIG", "SET"}, pairs...)...)
-	if err == nil && len(pairs) < len(s.before) {
-		return fmt.Errorf("the log has the former values again, but %s has not got its own back", s.name)
-	}
-	return err
-}
-
-func keepablePairs(pairs []string) (keepable []string) {
-	for pair := range slices.Chunk(pairs, 2) {
-		if config.IsKeepable(pair[0]) {
-			keepable = append(keepable, pair...)
-		}
-	}
-	return keepable
+	return nil
 }
 
 func rewriteFiles(ctx context.Context, changed []*session) (failures error) {
 	for _, s := range changed {
+		if s.log != nil { // Its node has another session.
+			continue
+		}
 		if _, err := s.config(ctx, "REWRITE"); err != nil {
 			failures = errors.Join(failures, fmt.Errorf("%s has the new values, but not in its file: %w", s.name, err))
 		}

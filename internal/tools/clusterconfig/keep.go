@@ -12,6 +12,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/internal/base/contract/keptsettings"
+	"github.com/redoubtdb/redoubt/internal/base/process/tick"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
 )
 
@@ -105,7 +106,7 @@ func differsFromLog(node string, view *keptsettings.View, name string, kept kept
 	for _, own := range []keptsettings.Value{view.Own[name], view.Next[name]} {
 		isPorts := name == keptsettings.Events && view.PortEvents != nil && own.Text == *view.PortEvents
 		if !own.Same(kept) && !isPorts {
-			return fmt.Errorf("%s would go back to %s: put `%s %s` into its configuration and restart it, or run CONFIG REWRITE there",
+			return fmt.Errorf("%s would go back to %s: put `%s %s` into its file, or change its flag or config-dir, and restart it",
 				node, config.ShowKept(name, own), name, config.ShowKept(name, kept))
 		}
 	}
@@ -155,33 +156,78 @@ func viewOf(ctx context.Context, a *clusterclient.Admin, shard []node) (view *ke
 	return view, err
 }
 
-// assignPairs gives each node its part of the arguments of CONFIG SET. If a shard keeps its settings, only its last
-// node gets the pairs of those, so that they reach the log once, after the others have been tried.
+// assignPairs gives each node its part of the arguments of CONFIG SET. The settings that a shard keeps get one more
+// session, behind all others. So the log gets them once, and only if the other settings have done no harm.
 func (c *Change) assignPairs(ctx context.Context, a *clusterclient.Admin, nodes []node) (sessions []*session) {
-	var local []string
+	var keepable, others []string
 	for pair := range slices.Chunk(c.Pairs, 2) {
-		if !config.IsKeepable(pair[0]) {
-			local = append(local, pair...)
+		if config.IsKeepable(pair[0]) {
+			keepable = append(keepable, pair...)
+		} else {
+			others = append(others, pair...)
 		}
 	}
-	c.Kept = len(local) == 0
+	c.Kept = len(others) == 0
+	var logging []*session
 	for _, shard := range byShard(nodes) {
-		keeps := false
-		if len(local) < len(c.Pairs) { // After an error all nodes get all pairs, which is right for either choice.
-			view, _ := viewOf(ctx, a, shard)
-			keeps = view != nil && view.State != nil
+		var view *keptsettings.View
+		if len(keepable) > 0 { // After an error all nodes get all pairs, which is right for either choice.
+			view, _ = viewOf(ctx, a, shard)
 		}
-		c.Kept = c.Kept && keeps
-		last := lastReachable(shard)
-		for i, n := range shard {
-			s := &session{node: n, admin: a, pairs: c.Pairs, logs: keeps && i == last}
-			if keeps && i != last {
-				s.pairs = local
-			}
-			sessions = append(sessions, s)
+		pairs := c.Pairs
+		if view != nil && view.State != nil {
+			pairs = others
+			logging = append(logging, &session{node: shard[lastReachable(shard)], admin: a, pairs: keepable, log: view})
+		} else {
+			c.Kept = false
+		}
+		for _, n := range shard {
+			sessions = append(sessions, &session{node: n, admin: a, pairs: pairs})
 		}
 	}
-	return sessions
+	return append(sessions, logging...)
+}
+
+// restoreLog has any member log the former values. The log takes them only with a leader, so that is awaited.
+func (s *session) restoreLog(ctx context.Context, patience time.Duration) error {
+	calls := [][]string{append([]string{"CONFIG", "SET"}, s.before...)}
+	isEvents := func(word string) bool { return strings.EqualFold(word, keptsettings.Events) }
+	if i := slices.IndexFunc(calls[0], isEvents); i >= 0 && s.log.PortEvents != nil {
+		// CONFIG GET has shown the standalone port's value, which the change has ended.
+		calls[0][i+1] = s.log.State.Values[keptsettings.Events].Text
+		calls = append(calls, []string{"CONFIG", "SET", config.ClusterEventsName, *s.log.PortEvents})
+	}
+	for end := time.Now().Add(patience); ; tick.Sleep(ctx, clusterclient.PollInterval) {
+		var err error
+		for _, m := range s.status.Members {
+			if err = s.sendTo(ctx, m, calls); err == nil {
+				return nil
+			}
+		}
+		if time.Now().After(end) {
+			return fmt.Errorf("%s may keep the new values; the former ones are %q: %w", s.subject(), s.before, err)
+		}
+	}
+}
+
+func (s *session) sendTo(ctx context.Context, m cluster.MemberStatus, calls [][]string) error {
+	err := s.admin.VerifyMember(ctx, s.status, m)
+	for _, words := range calls {
+		if err == nil {
+			_, err = s.admin.Do(ctx, m.RespAddr, words...)
+		}
+	}
+	return err
+}
+
+// cancelledEdits describes the edits that were waiting for the settings of a session.
+func (s *session) cancelledEdits() (edits []string) {
+	for _, e := range s.log.State.Waiting {
+		if slices.ContainsFunc(namesOf(s.pairs), func(name string) bool { return strings.EqualFold(name, e.Name) }) {
+			edits = append(edits, fmt.Sprintf("`%s %s`", e.Name, config.ShowKept(e.Name, e.Value)))
+		}
+	}
+	return edits
 }
 
 func lastReachable(shard []node) int {
@@ -196,7 +242,7 @@ func lastReachable(shard []node) int {
 // subject names what a session's CONFIG SET changes.
 func (s *session) subject() string {
 	switch {
-	case !s.logs:
+	case s.log == nil:
 		return s.name
 	case s.shard == "":
 		return "the cluster"

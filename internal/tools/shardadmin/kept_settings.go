@@ -76,3 +76,11 @@ func (p *profile) copyKept(ctx context.Context, a *clusterclient.Admin, want *pr
 	}
 	return nil
 }
+
+// differingChoice reports that only one of two shards keeps its settings, as after add-shard of an earlier release.
+func (p *profile) differingChoice(other *profile) []string {
+	if p.view == nil || other.view == nil || (p.kept() == nil) == (other.kept() == nil) {
+		return nil
+	}
+	return []string{"only one of the two keeps its settings in the log: run `redoubt cluster config keep yes`"}
+}

@@ -83,6 +83,7 @@ func (p *profile) differences(other *profile) []finding.Finding {
 	all = append(all, describeDiffering("search alias", aliases, otherAliases)...)
 	words, otherWords := definitions.ParseVocabulary(p.search), definitions.ParseVocabulary(other.search)
 	all = append(all, describeDiffering("search dictionary", words.Dictionaries(), otherWords.Dictionaries())...)
+	all = append(all, p.differingChoice(other)...)
 	var found []finding.Finding
 	for _, text := range all {
 		found = append(found, finding.Finding{Topic: finding.Settings, Text: text})

@@ -24,6 +24,8 @@ const (
 	OpSet Op = "set"
 	// OpReport reports the configuration of the node Instance: Values has the given settings.
 	OpReport Op = "report"
+	// OpCancel cancels all edits that wait.
+	OpCancel Op = "cancel"
 	// OpEdit lets the edits take effect that a majority of Voters have made.
 	OpEdit Op = "edit"
 )
@@ -84,6 +86,8 @@ func (s *State) Apply(c Change, at Context) (*State, error) {
 		next.set(c, at)
 	case OpReport:
 		next.report(c, at)
+	case OpCancel:
+		next.cancel()
 	case OpEdit:
 		next.applyEdits(c.Voters, at)
 	default:
@@ -127,8 +131,7 @@ func (s *State) confirm(c Change) (*State, error) {
 	return s, nil
 }
 
-// cloneFor returns a copy that may be changed, without the nodes that are no longer members. The Values of its Reports
-// are still shared.
+// cloneFor returns a copy that may be changed, without the nodes that are no longer members.
 func (s *State) cloneFor(members map[string]string) *State {
 	hasLeft := func(instance string) bool { return members[instance] == "" }
 	cloneEdits := func(edits []Edit) []Edit {
@@ -142,8 +145,11 @@ func (s *State) cloneFor(members map[string]string) *State {
 		Values: maps.Clone(s.Values), Origins: maps.Clone(s.Origins), Reports: map[string]Report{},
 		Waiting: cloneEdits(s.Waiting), Closed: cloneEdits(s.Closed),
 	}
-	maps.Copy(next.Reports, s.Reports)
-	maps.DeleteFunc(next.Reports, func(instance string, _ Report) bool { return hasLeft(instance) })
+	for instance, r := range s.Reports {
+		if !hasLeft(instance) {
+			next.Reports[instance] = r.clone()
+		}
+	}
 	next.dropEmptyEdits()
 	return next
 }
@@ -164,6 +170,13 @@ func (s *State) set(c Change, at Context) {
 	for name, value := range c.Values {
 		s.assign(name, value, Origin{Op: OpSet, By: c.By, TimeMillis: at.NowMillis})
 	}
+}
+
+func (s *State) cancel() {
+	for _, e := range s.Waiting {
+		s.close(e.Name, e.Value)
+	}
+	s.Waiting = nil
 }
 
 // assign changes a value, and ends the wait of all edits of that setting.
@@ -195,26 +208,67 @@ func (s *State) report(c Change, at Context) {
 		return
 	}
 	previous, hasReported := s.Reports[c.Instance]
-	current := Report{Given: c.Values, Rewritten: maps.Clone(previous.Rewritten)}
+	current := previous.clone()
+	current.Given = c.Values
 	s.Reports[c.Instance] = current
 	for _, name := range Names {
 		value, isGiven := current.Given[name]
 		_, wasGiven := previous.Given[name]
-		if !hasReported || !isGiven && !wasGiven || isGiven && previous.Given.has(name, value) {
-			continue
-		}
-		edit := Edit{Name: name, Value: value, Instances: []string{c.Instance}}
-		counts := isGiven && !previous.Rewritten.has(name, value) && !s.isClosed(edit)
-		s.withdraw(name, c.Instance, edit)
-		if counts {
-			s.addEdit(edit, at.NowMillis-c.AgeMillis)
-		}
-		if previous.Rewritten.has(name, value) {
-			delete(current.Rewritten, name)
+		if hasReported && (isGiven && !previous.Given.has(name, value) || !isGiven && wasGiven) {
+			s.noteChange(Edit{Name: name, Value: value, Instances: []string{c.Instance}}, previous, at.NowMillis-c.AgeMillis)
 		}
 	}
 	if c.Rewritten != nil {
-		s.Reports[c.Instance] = Report{Given: current.Given, Rewritten: c.Rewritten}
+		current.Rewritten = c.Rewritten
+		s.Reports[c.Instance] = current
+	}
+}
+
+// clone returns a copy whose Rewritten and Former may be changed.
+func (r Report) clone() Report {
+	c := Report{Given: r.Given, Rewritten: Values{}, Former: Values{}}
+	maps.Copy(c.Rewritten, r.Rewritten)
+	maps.Copy(c.Former, r.Former)
+	return c
+}
+
+// noteChange judges a setting in which a node's report differs from its previous one. The node has run with the new
+// configuration since startMillis.
+func (s *State) noteChange(e Edit, previous Report, startMillis int64) {
+	current, closed := s.Reports[e.Instances[0]], s.isClosed(e)
+	_, isGiven := current.Given[e.Name]
+	was, wasGiven := previous.Given[e.Name]
+	s.withdraw(e.Name, e.Instances[0], e)
+	switch _, hasFormer := previous.Former[e.Name]; {
+	case isGiven && previous.Rewritten.has(e.Name, e.Value):
+		delete(current.Rewritten, e.Name)
+		delete(current.Former, e.Name)
+	case !isGiven, previous.Former.has(e.Name, e.Value):
+		delete(current.Former, e.Name)
+		s.takeBack(Edit{Name: e.Name, Value: was})
+	case closed:
+		s.forgetFormer(e.Name)
+	default:
+		if wasGiven && !hasFormer {
+			current.Former[e.Name] = was
+		}
+		s.addEdit(e, startMillis)
+	}
+}
+
+// takeBack forgets a closed edit once no node has its value any more, because its rollout has then been given up.
+func (s *State) takeBack(e Edit) {
+	for _, r := range s.Reports {
+		if r.Given.has(e.Name, e.Value) {
+			return
+		}
+	}
+	s.Closed = slices.DeleteFunc(s.Closed, e.equals)
+}
+
+func (s *State) forgetFormer(name string) {
+	for _, r := range s.Reports {
+		delete(r.Former, name)
 	}
 }
 
@@ -260,6 +314,7 @@ func (s *State) applyEdits(voters []string, at Context) {
 		s.assign(e.Name, e.Value, Origin{Op: OpEdit, By: e.Nodes(at.Members), TimeMillis: at.NowMillis})
 		s.Closed = withoutSetting(s.Closed, e.Name) // A rollback to one of those values is a new edit.
 		s.close(e.Name, e.Value)
+		s.forgetFormer(e.Name)
 	}
 }
 

@@ -12,6 +12,8 @@
 //	CONFIG SET maxmemory 3gb         the edit is closed for n2 and n3
 //	n2 and n3 restart with 2gb       maxmemory stays at 3gb
 //
+// If n1 goes back to its former value instead, it has taken the edit back, and a later rollout of 2gb counts.
+//
 // Nodes are known by their instance, the id of the data directory. So an emptied node has no previous report.
 package keptsettings
 
@@ -107,6 +109,9 @@ type Report struct {
 	// Rewritten has what CONFIG REWRITE may have put into the node's file, and Given has not shown yet. A flag can hide
 	// such a line for long.
 	Rewritten Values `json:"rewritten,omitempty"`
+	// Former has the values from before those of the node's edits that can still be taken back. That is possible until
+	// an edit of the setting takes effect, or a rollout goes on after it was cancelled.
+	Former Values `json:"former,omitempty"`
 }
 
 // Edit is a value that some nodes have got in their configuration.

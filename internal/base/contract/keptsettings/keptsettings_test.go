@@ -120,7 +120,7 @@ func TestEdits(t *testing.T) {
 		{"also one that has taken effect", "+d +e d=w e=w a=e b=e c=e set=x -a -b d=e e=e", "x", ""},
 		{"and one that was not reported yet", "set=x a<e b=e c=e", "x", ""},
 		{"a later edit counts", "a=e set=x b=e c=e a=f b=f", "f", ""},
-		{"and so does the cancelled one, if it is made anew", "a=e set=x b=e c=e a=w b= a=e b=e", "e", ""},
+		{"and so does the cancelled one, if it is made anew", "a=e set=x b=e c=e a= b= a=e b=e", "e", ""},
 		{"a rollback in the middle of a rollout counts", "a=e b=e a=w b=w", "w", ""},
 		{"and so does the next attempt", "a=e b=e a=w b=w c=e a=e", "e", ""},
 		{"a node that has left does not count", "a=e -a +d d=w b=e", "w", "e"},
@@ -137,6 +137,13 @@ func TestEdits(t *testing.T) {
 		{"a start in the millisecond of a CONFIG SET is too early", "set=x a!e", "x", ""},
 		{"only CONFIG SET cancels an edit that was not reported yet", "a=e b=e c<f", "e", "f"},
 		{"a restart without the line leaves the edit closed", "b= c= a=e set=x b= c= b=e c=e", "x", ""},
+		{"an edit that is taken back leaves nothing", "a=e set=x a=w", "x", ""},
+		{"also after a second one", "a=e a=f set=x a=w", "x", ""},
+		{"and its next rollout counts", "a=e set=x a=w b=e c=e", "e", ""},
+		{"as it does after the line was deleted", "a=e set=x a= b=e c=e", "e", ""},
+		{"but not while another node still has it", "+d +e d=w e=w a=e b=e set=x a=w c=e d=e e=e", "x", ""},
+		{"nor after CONFIG REWRITE", "a=e set=w a~w a=w b=e c=e", "w", ""},
+		{"the way back from a whole rollout is an edit", "a=e set=x b=e c=e a=w b=w", "w", ""},
 		{"a stranger's report is ignored", "z=w z=e a=e", "w", "e"},
 	} {
 		s := newStory(t)
