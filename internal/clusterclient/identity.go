@@ -18,6 +18,9 @@ var ErrOtherNode = errors.New("give each node a client address of its own that w
 // VerifyMember returns nil if m.RespAddr leads to that member of st and to no other. Any error but ErrOtherNode leaves
 // that open. It needs only the permission with which st was fetched.
 func (a *Admin) VerifyMember(ctx context.Context, st *cluster.ClusterStatus, m cluster.MemberStatus) error {
+	if m.RespAddr == "" {
+		return fmt.Errorf("the cluster knows no client address of %s", m.ID)
+	}
 	// Asking would prove nothing here, because a load balancer may choose another node for the next connection.
 	if other := sharer(st, m); other != "" {
 		return fmt.Errorf("%s announces %s, and so does %s: %w", m.ID, m.RespAddr, other, ErrOtherNode)

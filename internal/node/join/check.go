@@ -69,6 +69,7 @@ func (m *Member) observeStart() {
 	s, known := &m.facts.Settings, m.book.State().Nodes
 	m.observeDirectory()
 	s.NamesOthers = len(m.withoutSelf(m.cfg.Addrs)) > 0
+	s.NamesOnlyItself = len(m.cfg.Addrs) > 0 && !s.NamesOthers
 	s.CalledAtClientPort = m.host.MayBeCalled()
 	if own := known[s.NodeID]; m.facts.Memory.Address == (life.Address{}) { // A release before 1.2.0 has run last.
 		m.facts.Memory.Address = life.Address{Peer: own.Logged, Client: own.Resp}

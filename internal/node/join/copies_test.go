@@ -3,6 +3,7 @@ package join
 import (
 	"context"
 	"slices"
+	"syscall"
 	"testing"
 	"time"
 
@@ -146,6 +147,17 @@ func TestCloneOfASoleVoter(t *testing.T) {
 			s.wantHeld(life.Watching, false)
 		})
 	}
+	play(t, "a twin that is starting too is cut off", given(memberOf(1)), func(s *scene) {
+		s.run(0)
+		s.cloneAt("new", answers(otherAddr, leaderless("n1", "ours")))
+		s.edit(func() { s.others[otherAddr], s.silence = nil, syscall.EHOSTUNREACH })
+		s.pass(time.Minute)
+		s.wantHeld(life.Contested, true)
+		s.cloneAt("new", silent(otherAddr))
+		s.wantHeld(life.Contested, true)
+		s.cloneAt("new", joins())
+		s.wantHeld(life.Member, false)
+	})
 	play(t, "the original", given(memberOf(1)), func(s *scene) {
 		s.run(0)
 		s.cloneAt("own", twin)
@@ -219,6 +231,7 @@ func TestClonesOfMembersStayAmongThemselves(t *testing.T) {
 		"a clone":                         {"new", given(joins(thirdAddr)), true},
 		"its join is only out of date":    {"new", nil, false},
 		"its join names a member":         {"new", given(joins(thirdAddr, otherAddr)), false},
+		"its join names only itself":      {"new", given(joins(ownAddr)), true},
 		"its join is deleted":             {"new", given(joins()), false},
 		"it has not moved":                {"own", given(joins(thirdAddr)), false},
 		"its join leads to a clone":       {"new", given(joins(), answers(thirdAddr, &otherClone)), true},
@@ -242,6 +255,11 @@ func TestClonesOfMembersStayAmongThemselves(t *testing.T) {
 		s.run(0)
 		s.cloneAt("new", joins(thirdAddr))
 		s.pass(time.Minute)
+		st := cluster.ClusterStatus{Members: []cluster.MemberStatus{{RespAddr: otherAddr}, {RespAddr: thirdAddr}}}
+		s.Complete(&st)
+		if st.Members[0].RespAddr != "" || st.Members[1].RespAddr != thirdAddr {
+			s.t.Errorf("the status leads tools to %+v", st.Members)
+		}
 		if v := s.Verdict(); v.State != life.Shunning {
 			s.t.Errorf("the node is %s, and no longer says why it has no leader", v.State)
 		}

@@ -44,8 +44,9 @@ type scene struct {
 	dir *storage.Dir
 	log strings.Builder
 
-	mu     sync.Mutex
-	others otherNodes
+	mu      sync.Mutex
+	others  otherNodes
+	silence error // if not nil, takes the place of a refused connection
 	// admin answers the commands that are not for the status.
 	admin func(op string) (respclient.Value, error)
 	acts  []string // what the node has done, apart from asking for statuses
@@ -143,6 +144,9 @@ func (s *scene) ask(ctx context.Context, addr, name string, words ...string) (re
 		s.asked = append(s.asked, addr)
 		if s.whileAsked != nil {
 			s.whileAsked(ctx)
+		}
+		if s.others[addr] == nil && s.silence != nil {
+			return respclient.Value{}, s.silence
 		}
 		return s.others.ask(ctx, addr, name)
 	}

@@ -3,9 +3,9 @@ package join
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"log/slog"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/redoubtdb/redoubt/cluster"
@@ -19,7 +19,7 @@ type otherNodes map[string]*cluster.ClusterStatus
 
 func (o otherNodes) ask(_ context.Context, addr, _ string, _ ...string) (respclient.Value, error) {
 	if o[addr] == nil {
-		return respclient.Value{}, errors.New("connection refused")
+		return respclient.Value{}, syscall.ECONNREFUSED
 	}
 	if o[addr] == denies {
 		return respclient.Value{}, ErrDenied

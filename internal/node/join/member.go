@@ -191,6 +191,12 @@ func (m *Member) Complete(st *cluster.ClusterStatus) {
 		*st = cluster.ClusterStatus{NodeID: st.NodeID, Discovered: []string{st.NodeID}}
 	}
 	st.Process, st.SupportedLevel, st.Life = m.process, uint32(fsm.LevelNewest), string(v.State)
+	for i, member := range st.Members {
+		// Tools would go to that address, and change a clone's original, which has the same ids and secrets.
+		if m.Shuns(member.RespAddr) && member.RespAddr != f.Settings.Address.Client {
+			st.Members[i].RespAddr = ""
+		}
+	}
 	if len(st.Members) == 0 {
 		st.CalledBy, st.JoinFailure = m.CalledBy(), v.Text()
 	} else if st.LeaderID == "" {

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/redoubtdb/redoubt/cluster"
@@ -36,6 +37,7 @@ func (j *Joiner) askAll(ctx context.Context, named []string, timeout time.Durati
 		asked.Go(func() {
 			st, err := j.askStatus(ctx, addr)
 			answers[i] = life.Answer{Addr: addr, Status: st, Err: err, Denied: errors.Is(err, ErrDenied)}
+			answers[i].Stopped = errors.Is(err, syscall.ECONNREFUSED)
 			if err == nil && len(st.Members) == 0 {
 				answers[i].Level = j.supportedLevel(ctx, addr, st)
 			}

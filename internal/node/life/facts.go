@@ -34,6 +34,8 @@ type Settings struct {
 	HasAddrs bool
 	// NamesOthers is set if join or replicaof has an address that is not the node's own, and Replica if replicaof has.
 	NamesOthers, Replica bool
+	// NamesOnlyItself is set if they have the node's own address, and no other.
+	NamesOnlyItself bool
 	// Bootstrap, Force, Witness, OldCopy and Rejoin are the settings bootstrap, bootstrap-force, witness, old-copy and
 	// rejoin. Expect and Size are bootstrap-expect and cluster-size, or 0.
 	Bootstrap, Force, Witness, OldCopy, Rejoin bool

@@ -156,6 +156,9 @@ var (
 		func(f *Facts) { f.Others.Cluster, f.Others.OutgrownAt, f.Others.Grown = "n2:2", "n2:2", true },
 		func(f *Facts) { f.Others.Cluster, f.Others.Grown = "n2:2", true },
 		func(f *Facts) { f.Others.Cluster, f.Others.Rival = "n2:2", "n2:2" },
+		func(f *Facts) {
+			f.Memory.Contested, f.Others.Silent, f.Others.Failure, f.Others.MayRun = true, []string{"n2:2"}, "no route", "n2:2"
+		},
 	)
 	ownLed = either(func(f *Facts) { f.Others.OwnLed = true })
 	called = either(

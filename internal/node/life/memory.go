@@ -28,6 +28,8 @@ type Memory struct {
 	Removed bool `json:"removed,omitempty"`
 	// Original is where the sole voter leads of which this node is a clone.
 	Original string `json:"original,omitempty"`
+	// Contested is set if the sole voter has met a twin at its new address, and has not led there since.
+	Contested bool `json:"contested,omitempty"`
 	// OutgrownAt is a node that has shown that the cluster has gone on beyond this sole voter's data.
 	OutgrownAt string `json:"outgrown_at,omitempty"`
 }
@@ -97,7 +99,7 @@ func (m *Memory) rememberStart(f *Facts) {
 	edited := m.Join != 0 && m.Join != s.JoinDigest
 	switch {
 	case !edited:
-	case !s.NamesOthers, s.JoinNamesMember:
+	case !s.NamesOthers && !s.NamesOnlyItself, s.JoinNamesMember:
 		m.Shunned = nil
 	case s.Address.hosts().differsFrom(m.Address.hosts()): // With new ports alone, the node is on the same machine.
 		m.Shunned = f.Directory.MemberAddrs
@@ -118,6 +120,7 @@ func (m *Memory) rememberCluster(f *Facts, v Verdict) {
 	case Outgrown, Withdrawing:
 		m.OutgrownAt = cmp.Or(m.OutgrownAt, f.Others.OutgrownAt)
 	}
+	m.Contested = v.State == Contested || m.Contested && v.Holds
 	if !r.Sole || !f.Settings.NamesOthers {
 		m.Original = ""
 		m.OutgrownAt = ""

@@ -11,16 +11,17 @@ func TestRememberAtAStart(t *testing.T) {
 		change func(*Facts)
 		shuns  []Digest
 	}{
-		"a clone":                   {func(*Facts) {}, members},
-		"only its machine differs":  {func(f *Facts) { f.Memory.Address = Address{usual.Peer, usual.Client, "other"} }, members},
-		"its join is as before":     {func(f *Facts) { f.Memory.Join = 2 }, earlier},
-		"its last join is unknown":  {func(f *Facts) { f.Memory.Join = 0 }, earlier},
-		"only its ports differ":     {func(f *Facts) { f.Memory.Address = Address{Peer: "usual:3", Client: "usual:4"} }, earlier},
-		"its ports have no host":    {func(f *Facts) { f.Memory.Address, f.Settings.Address = Address{Peer: ":3"}, Address{Peer: ":1"} }, earlier},
-		"it has not moved":          {func(f *Facts) { f.Memory.Address = usual }, earlier},
-		"its last place is unknown": {func(f *Facts) { f.Memory.Address, f.Settings.Address.Machine = Address{}, "this" }, earlier},
-		"its join names a member":   {func(f *Facts) { f.Settings.JoinNamesMember = true }, nil},
-		"its join is deleted":       {func(f *Facts) { f.Settings.NamesOthers = false }, nil},
+		"a clone":                    {func(*Facts) {}, members},
+		"only its machine differs":   {func(f *Facts) { f.Memory.Address = Address{usual.Peer, usual.Client, "other"} }, members},
+		"its join is as before":      {func(f *Facts) { f.Memory.Join = 2 }, earlier},
+		"its last join is unknown":   {func(f *Facts) { f.Memory.Join = 0 }, earlier},
+		"only its ports differ":      {func(f *Facts) { f.Memory.Address = Address{Peer: "usual:3", Client: "usual:4"} }, earlier},
+		"its ports have no host":     {func(f *Facts) { f.Memory.Address, f.Settings.Address = Address{Peer: ":3"}, Address{Peer: ":1"} }, earlier},
+		"it has not moved":           {func(f *Facts) { f.Memory.Address = usual }, earlier},
+		"its last place is unknown":  {func(f *Facts) { f.Memory.Address, f.Settings.Address.Machine = Address{}, "this" }, earlier},
+		"its join names a member":    {func(f *Facts) { f.Settings.JoinNamesMember = true }, nil},
+		"its join names only itself": {func(f *Facts) { f.Settings.NamesOthers, f.Settings.NamesOnlyItself = false, true }, members},
+		"its join is deleted":        {func(f *Facts) { f.Settings.NamesOthers = false }, nil},
 	} {
 		f := Facts{
 			Stage: Starting, Settings: Settings{NamesOthers: true, JoinDigest: 2, Address: usual},
@@ -57,6 +58,9 @@ func TestRememberWhileRunning(t *testing.T) {
 		"it is held":               {raft: sole, others: heard, verdict: held},
 		"it is a clone":            {raft: sole, others: heard, verdict: Verdict{State: Clone, Holds: true}, want: Memory{Original: "twin"}},
 		"it stays one":             {sole, heard, Verdict{State: Clone, Holds: true}, evidence, evidence},
+		"it is contested":          {raft: sole, verdict: Verdict{State: Contested, Holds: true}, want: Memory{Contested: true}},
+		"it asks again":            {raft: sole, verdict: held, before: Memory{Contested: true}, want: Memory{Contested: true}},
+		"it has won":               {raft: sole, before: Memory{Contested: true}, want: Memory{Address: usual}},
 		"it is outgrown":           {raft: sole, others: heard, verdict: Verdict{State: Outgrown, Holds: true}, want: Memory{OutgrownAt: "later"}},
 		"it stays so":              {sole, heard, Verdict{State: Withdrawing, Holds: true}, evidence, evidence},
 		"it has caught up":         {raft: Raft{Members: 3}, before: evidence},

@@ -16,6 +16,8 @@ type Answer struct {
 	Status *cluster.ClusterStatus
 	Err    error
 	Denied bool
+	// Stopped is set if the machine has refused the connection, which shows that no node runs there.
+	Stopped bool
 	// Level is the highest level that an empty node supports, or 0 if that is not known.
 	Level uint32
 }
@@ -40,6 +42,8 @@ type Others struct {
 	// has refused the node's login.
 	Silent            []string
 	Failure, DeniedBy string
+	// MayRun is a silent address at which a node may be running.
+	MayRun string
 	// Answers counts the other addresses, which may include the node's own. Nodes counts the different nodes that have
 	// answered, with this one.
 	Answers, Nodes int
@@ -131,6 +135,9 @@ func (o *Others) hearSilence(a Answer) {
 	o.Silent = append(o.Silent, a.Addr)
 	if o.DeniedBy == "" {
 		o.Failure = a.Err.Error()
+	}
+	if !a.Stopped {
+		o.MayRun = cmp.Or(o.MayRun, a.Addr)
 	}
 	if a.Denied {
 		o.DeniedBy = cmp.Or(o.DeniedBy, a.Addr)

@@ -51,11 +51,11 @@ func hear(self Self, statuses ...*status) Others {
 
 func TestHearSilence(t *testing.T) {
 	got := Hear(asker, []Answer{
-		{Addr: "a", Err: errors.New("no route")}, {Addr: "b", Err: errors.New("WRONGPASS"), Denied: true},
+		{Addr: "a", Err: errors.New("refused"), Stopped: true}, {Addr: "b", Err: errors.New("WRONGPASS"), Denied: true},
 		{Addr: "c", Err: errors.New("NOAUTH"), Denied: true}, {Addr: "d", Status: &status{NodeID: "n1", Process: "p1", Discovered: us}},
 	})
 	want := Others{
-		Asked: true, Silent: []string{"a", "b", "c"}, Failure: "WRONGPASS", DeniedBy: "b", Answers: 1, Nodes: 1,
+		Asked: true, Silent: []string{"a", "b", "c"}, Failure: "WRONGPASS", DeniedBy: "b", MayRun: "b", Answers: 1, Nodes: 1,
 		Founders: us[:1], Agreed: 1,
 	}
 	if !reflect.DeepEqual(got, want) {

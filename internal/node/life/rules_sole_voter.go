@@ -86,17 +86,21 @@ var soleVoterRules = []rule{{
 	},
 }, {
 	// The other process may be the original, which is just starting and is about to lead. If both have moved, only an
-	// operator can tell which of them is meant to serve.
-	has: "the same, at a new address", hears: "a twin that does not lead yet", does: "serves no data while that lasts",
-	when: func(f *Facts) bool { return f.held() && f.moved() && f.Others.Rival != "" },
+	// operator can tell which of them is meant to serve. A twin that falls silent may only be cut off, and would then
+	// draw the same conclusion as this node.
+	has: "the same, at a new address", hears: "a twin that does not lead yet, or silence in its place", does: "serves no data while that lasts",
+	when: func(f *Facts) bool { return f.held() && f.moved() && (f.Others.Rival != "" || f.rivalMayRun()) },
 	why: func(f *Facts) string {
+		if f.Others.Rival == "" {
+			return "it runs at a new address, and has met a second process of this node, which may still run at " + f.Others.MayRun
+		}
 		return "it runs at a new address, and a second process of this node runs at " + f.Others.Rival + ", on a copy of the same data"
 	},
 	Verdict: Verdict{
 		State: Contested, Standing: Refusing, Holds: true, Asks: true, Pause: heldPause,
 		Headline: "this node may be a clone, and serves no data", Level: slog.LevelWarn,
 		Advice: "stop all copies but the one that is to serve; to make another a replica, give it a node-id of its own if its " +
-			"settings have one, and " + adviceToEmpty,
+			"settings have one, and " + adviceToEmpty + ". If the other machines are gone, " + adviceToStayAlone,
 	},
 }, {
 	// Other founders may run on copies of the same directory, so each takes a new instance.
@@ -172,6 +176,8 @@ func StartsAwaitingOthers(f *Facts) bool {
 func CountsAsEmpty(f *Facts, v Verdict) bool { return f.dormant() && v.Holds && v.State != Outgrown }
 
 func (f *Facts) held() bool { return f.Raft.Held && f.Raft.Sole }
+
+func (f *Facts) rivalMayRun() bool { return f.Memory.Contested && f.Others.MayRun != "" }
 
 func (f *Facts) outgrownAt() string {
 	if !f.Settings.NamesOthers {
