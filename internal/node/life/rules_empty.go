@@ -270,4 +270,4 @@ func foundingObstacle(f *Facts) string {
 // NewJoinAdvice is for an empty node whose requests to join fail. The node cannot tell a machine that was retired from
 // one that is down.
 const NewJoinAdvice = "if the machines that join names have been replaced, " +
-	"give join the client addresses of the present members, and restart this node"
+	"give join the client addresses of the present members and of this node, and restart this node"

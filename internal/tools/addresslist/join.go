@@ -34,8 +34,9 @@ func joinWarnings(ctx context.Context, a *clusterclient.Admin, st *cluster.Clust
 			}
 			secure := settings["node-tls"] == "yes" || settings["tls-replication"] == "yes" || settings["port"] == "0"
 			texts[i] = fmt.Sprintf("the join of %s names no other remaining member, so the node may not find the cluster "+
-				`after it has lost its data or been away: put "join %s" into its file in place of that line, and restart it`,
-				m.ID, strings.Join(clientAddrs(others, secure), " "))
+				`after it has lost its data or been away: put "join %s" into its file in place of that line, and restart it; `+
+				`in a cluster of init, "redoubt install" does that with a new file`,
+				m.ID, strings.Join(clientAddrs(staying, secure), " ")) // The host "auto" needs the node's own address there.
 		})
 	}
 	wg.Wait()
