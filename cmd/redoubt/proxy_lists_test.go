@@ -60,7 +60,8 @@ func TestListsOfAddressesWhenTheFirstMachineIsReplaced(t *testing.T) {
 			}
 		}
 
-		advice := []string{"give it --nodes " + second.resp + "," + third.resp, "join " + third.resp, "join " + second.resp}
+		advice := []string{"give it --nodes " + second.resp + "," + third.resp, "join " + second.resp + " " + third.resp,
+			"the join of n2", "the join of n3"}
 		testenv.Contains(t, second.mustRun("cluster", "remove", "n1", "--dry-run"), advice...)
 		testenv.Contains(t, second.mustRun("cluster", "remove", "n1"), append(advice, "\nwarning: the join of n2 ")...)
 		second.awaitCluster("the first node is gone", hasVoters(2))
