@@ -14,8 +14,10 @@ import (
 // What it writes must not pass for an edit at the next start, also after a crash in the middle. So the log learns of
 // the values before the file does. Without a majority it cannot, and the lines of those settings stay as they are.
 func (s *Syncer) Rewrite(ctx context.Context, portEvents *string) error {
-	s.mu.Lock()
-	defer s.mu.Unlock()
+	if err := s.takeTurn(ctx); err != nil {
+		return err
+	}
+	defer s.endTurn()
 	defer s.Wake()
 	settings, state := s.cfg.Settings, s.state.Load()
 	if state == nil || settings.File() == "" {
@@ -43,7 +45,7 @@ func (s *Syncer) Rewrite(ctx context.Context, portEvents *string) error {
 }
 
 // changedLines returns those of the values that the next start could find, and that the node has not been configured
-// with. The result is not nil. It needs mu.
+// with. The result is not nil. It needs the turn.
 func (s *Syncer) changedLines(values keptsettings.Values) keptsettings.Values {
 	next := s.cfg.Settings.AtNextStart()
 	changed := maps.Clone(values)

@@ -11,7 +11,6 @@ import (
 	"log/slog"
 	"maps"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -69,8 +68,9 @@ type Syncer struct {
 	// unreported is that of the Store too. Only Run uses the field.
 	unreported keptsettings.Values
 
-	// mu orders the reports, and keeps them out of a CONFIG REWRITE. It guards the fields below.
-	mu         sync.Mutex
+	// turn orders the reports, and keeps them out of a CONFIG REWRITE. It guards the fields below. Its holder waits for
+	// the log, so it is a channel: a wait for a mutex cannot be cancelled, and stops the clock of a simulation.
+	turn       chan struct{}
 	configured keptsettings.Values
 	since      time.Time // when the node got configured
 	warned     bool      // of configured
@@ -79,6 +79,7 @@ type Syncer struct {
 // New puts the kept values into effect, now and whenever they change.
 func New(cfg Config) *Syncer {
 	s := &Syncer{cfg: cfg, wake: make(chan struct{}, 1), configured: cfg.Settings.Configured(), since: cfg.Started}
+	s.turn = make(chan struct{}, 1)
 	var stored record
 	if err := cfg.Store.LoadSettings(&stored); err != nil {
 		stored.Kept = true // The file exists only if the cluster has kept its settings at some time.
@@ -163,11 +164,24 @@ func (s *Syncer) save(r record) error {
 	return err
 }
 
+func (s *Syncer) takeTurn(ctx context.Context) error {
+	select {
+	case s.turn <- struct{}{}:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+func (s *Syncer) endTurn() { <-s.turn }
+
 var errNoMember = errors.New("the log does not list this node yet")
 
 func (s *Syncer) reportIfChanged(ctx context.Context) error {
-	s.mu.Lock()
-	defer s.mu.Unlock()
+	if err := s.takeTurn(ctx); err != nil {
+		return err
+	}
+	defer s.endTurn()
 	s.readConfigured()
 	state := s.state.Load()
 	if state == nil {
@@ -202,7 +216,8 @@ func isAsFounded(state *keptsettings.State) bool {
 
 // deferFirstReport keeps the report of a lone founder in its data directory. A node may leave its own cluster to join
 // another only while its log has no write, and a report would count as a write. A CONFIG SET or the report of a second
-// node ends the wait. So does an edit, which the log can see only if it gets the deferred report first. It needs mu.
+// node ends the wait. So does an edit, which the log can see only if it gets the deferred report first.
+// The caller needs the turn.
 func (s *Syncer) deferFirstReport(ctx context.Context) (deferred bool, err error) {
 	switch {
 	case s.unreported == nil:
@@ -214,14 +229,14 @@ func (s *Syncer) deferFirstReport(ctx context.Context) (deferred bool, err error
 	return false, err
 }
 
-// readConfigured needs mu.
+// readConfigured needs the turn.
 func (s *Syncer) readConfigured() {
 	if now := s.cfg.Settings.Configured(); !now.Same(s.configured) {
 		s.configured, s.since, s.warned = now, time.Now(), false
 	}
 }
 
-// report needs mu.
+// report needs the turn.
 func (s *Syncer) report(ctx context.Context, rewritten keptsettings.Values) error {
 	_, err := s.propose(ctx, keptsettings.Change{
 		Op: keptsettings.OpReport, Instance: s.cfg.Instance, Values: s.configured, Rewritten: rewritten,
@@ -230,7 +245,7 @@ func (s *Syncer) report(ctx context.Context, rewritten keptsettings.Values) erro
 	return err
 }
 
-// warnOfIgnored names the configured values that are not in effect. It needs mu.
+// warnOfIgnored names the configured values that are not in effect. It needs the turn.
 func (s *Syncer) warnOfIgnored(state *keptsettings.State) {
 	if s.warned {
 		return

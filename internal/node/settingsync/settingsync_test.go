@@ -1,7 +1,9 @@
 package settingsync
 
 import (
+	"context"
 	"encoding/json"
+	"errors"
 	"log/slog"
 	"strings"
 	"testing"
@@ -105,5 +107,15 @@ func TestFounderReportsOnceTheLogHasAChange(t *testing.T) {
 		if got := f.state.Reports["a"].Given[keptsettings.Samples].Text; got != "6" {
 			t.Errorf("after a %s, the report has %q", change.Op, got)
 		}
+	}
+}
+
+func TestRewriteStopsWaitingForAReport(t *testing.T) {
+	s := newFounder(t).start("")
+	testenv.Must(t, s.takeTurn(t.Context())) // A report waits for a majority.
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	if err := s.Rewrite(ctx, nil); !errors.Is(err, context.Canceled) {
+		t.Errorf("got %v", err)
 	}
 }
