@@ -144,6 +144,19 @@ func tryLFUDecay(tr *trial) {
 	}
 }
 
+func tryActiveExpiry(tr *trial) {
+	n := tr.start()
+	tr.set(n, "no")
+	n.expect("OK", "SET", "k", "v", "PX", "100")
+	time.Sleep(5 * time.Second)
+	removed := func() bool { return strings.Contains(n.ask("INFO", "stats"), "\nexpired_keys:1\r") }
+	if removed() {
+		tr.Fatal("the key was removed in the background")
+	}
+	tr.set(n, "yes")
+	n.await("the key is removed", removed)
+}
+
 func tryKeyspaceEvents(tr *trial) {
 	n := tr.start()
 	subscriber := tr.connect(n)

@@ -20,6 +20,7 @@ var settingTrials = map[string]func(*trial){
 	"maxmemory-samples":      trySamples,
 	"lfu-log-factor":         tryLFUFactor,
 	"lfu-decay-time":         tryLFUDecay,
+	"active-expire-enabled":  tryActiveExpiry,
 	"notify-keyspace-events": tryKeyspaceEvents,
 	"archive-retention":      tryRetention,
 	"archive-interval":       tryArchiveInterval,
@@ -55,8 +56,7 @@ var settingsWithoutTrial = map[string]string{
 	"it changes only which node leads": `zone leader-zones replica-priority`,
 	"it limits a wait, and deletes nothing": `write-timeout-ms handover-timeout-ms shutdown-timeout
 		shutdown-quorum-timeout busy-reply-threshold tcp-keepalive`,
-	"it concerns only keys that have expired already": `active-expire-enabled`,
-	"it changes only how fresh a read is":             `read-consistency follower-read-consistency`,
+	"it changes only how fresh a read is": `read-consistency follower-read-consistency`,
 	"it concerns members, and leaves the data as they are": `cluster-size auto-finalize-upgrade masterauth
 		masterauth-alternate masteruser`,
 	"it concerns only the link to a Redis": `repl-backlog-size repl-backlog-ttl repl-ping-replica-period repl-timeout

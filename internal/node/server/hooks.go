@@ -44,3 +44,13 @@ func (s *server) logFsync() {
 			"appendfsync", word)
 	}
 }
+
+// hookExpiry puts active-expire-enabled into effect, now and at each change.
+func (s *server) hookExpiry() {
+	const name = "active-expire-enabled"
+	s.node.SetActiveExpire(s.cfg.Bool(name))
+	s.cfg.OnChange(name, func(_, _ string) error {
+		s.node.SetActiveExpire(s.cfg.Bool(name))
+		return nil
+	})
+}
