@@ -5,6 +5,7 @@ import (
 	"slices"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/redoubtdb/redoubt/cluster"
@@ -313,6 +314,26 @@ func TestRemovalOutlastsARestart(t *testing.T) {
 		s.pass(time.Second)
 		s.cloneAt("own", func(s *scene) { s.leader = "" })
 		s.wantState(life.Member)
+	})
+}
+
+func TestRemovalIsStoredBeforeTheNextLook(t *testing.T) {
+	play(t, "the node is stopped", given(memberOf(3)), func(s *scene) {
+		s.start()
+		s.pass(0)
+		s.edit(func() { s.removed = true })
+		s.cloneAt("own", func(s *scene) { s.removed = false })
+		s.wantState(life.RemovedEarlier)
+	})
+	play(t, "somebody has seen it", given(memberOf(3)), func(s *scene) {
+		s.start()
+		s.pass(0)
+		s.edit(func() { s.removed = true })
+		s.Verdict()
+		synctest.Wait()
+		if !s.published.Load().Memory.Removed {
+			s.t.Error("the node would forget its removal in a crash")
+		}
 	})
 }
 

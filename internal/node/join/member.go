@@ -162,7 +162,10 @@ func (m *Member) Verdict() life.Verdict {
 	}
 	voters, nonVoters := m.node.Suffrage()
 	f.Raft.Members = voters + nonVoters
-	f.Raft.Removed = m.node.Removed()
+	if !f.Raft.Removed && m.node.Removed() {
+		f.Raft.Removed = true
+		m.lookSoon() // Whoever hears of the removal may switch the machine off next, so it must be stored.
+	}
 	f.Join, _ = m.joins.facts()
 	f.Directory.CalledBy = m.CalledBy()
 	return life.Decide(&f)

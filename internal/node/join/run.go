@@ -57,8 +57,22 @@ func (m *Member) Start() {
 	m.running.Go(func() {
 		if err := m.run(ctx); ctx.Err() == nil {
 			m.host.Fail(err)
+		} else {
+			m.rememberRemoval()
 		}
 	})
+}
+
+// rememberRemoval stores a removal that has come after the last look at the facts. An operator stops a node right after
+// removing it.
+func (m *Member) rememberRemoval() {
+	if m.facts.Memory.Removed || !m.node.Removed() {
+		return
+	}
+	m.observe()
+	if err := m.remember(life.Decide(&m.facts)); err != nil {
+		m.log.Warn("the next start will not know that this node was removed", "err", err)
+	}
 }
 
 // Close stops the goroutine of Start and waits for it. It may be called more than once.
