@@ -39,7 +39,8 @@ func (m *machine) SetEviction(e engine.Eviction) {
 	m.core.Eviction.Store(&e)
 }
 
-// CacheSize returns the part of Memory that the keys of Eviction.Cache take. It takes no lock.
+// CacheSize returns the part of Memory that the keys of Eviction.Cache take, with their share of the search indexes.
+// It takes no lock.
 func (m *machine) CacheSize() cachekeys.Size { return m.usage.cache.Size(m.core.Eviction.Load().Cache) }
 
 // IndexCache does a short step of the search for the keys of Eviction.Cache. It must be called for as long as CacheSize
@@ -48,7 +49,10 @@ func (m *machine) IndexCache() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.usage.cache.Index(&m.core)
+	m.publishCache()
 }
+
+func (m *machine) publishCache() { m.usage.cache.Publish(&m.core, m.search.CacheBytes(&m.core)) }
 
 // MemoryBase is the number of bytes accounted to an empty machine.
 const MemoryBase = engine.CreationBuckets * 8
@@ -59,15 +63,11 @@ func (m *machine) EvictionCandidates(clock int64, seed uint64) []byte {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	e := m.eviction()
-	data, indexes := m.core.DBs[0].Total.Bytes, m.search.Bytes()
-	excess := MemoryBase + data + indexes + m.core.FeedBytes() - e.Limit
-	if excess > 0 && indexes > 0 { // Each key takes its part of the indexes with it.
-		excess = 1 + int64(float64(excess)*float64(data)/float64(data+indexes))
-	}
+	excess := MemoryBase + m.core.DBs[0].Total.Bytes + m.search.Bytes() + m.core.FeedBytes() - e.Limit
 	if e.Limit == 0 || excess <= 0 || e.Policy == 0 || m.cluster.currentImport() != nil {
 		return nil
 	}
-	return evict.Choose(&m.core, e, excess, clock, seed)
+	return evict.Choose(&m.core, &m.search, e, excess, clock, seed)
 }
 
 // EachVictim decodes the body of an EntryEvict and calls f for each key. If f returns false, the entry is reported as

@@ -151,7 +151,7 @@ func (m *machine) Databases() int { return int(m.usage.databases.Load()) }
 func (m *machine) publish() {
 	all, indexes := m.core.DBs[0].Total, m.search.Publish(&m.core)
 	reserved, held := m.feeds().Memory()
-	m.usage.cache.Publish(&m.core)
+	m.publishCache()
 	m.usage.bytes.Store(all.Bytes + indexes + reserved)
 	m.usage.held.Store(all.Bytes + indexes + held)
 	m.usage.reserved.Store(reserved)

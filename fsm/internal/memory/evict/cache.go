@@ -40,8 +40,8 @@ func (c *Cache) noteEviction(s *engine.State, db int, it *store.Item) {
 	c.evicted.Load().count.Add(1)
 }
 
-// Publish must follow each change of the databases.
-func (c *Cache) Publish(s *engine.State) {
+// Publish must follow each change of the databases. indexBytes is the cache's share of the search indexes.
+func (c *Cache) Publish(s *engine.State, indexBytes int64) {
 	rule := s.Eviction.Load().Cache
 	if rule == nil && !c.tracking {
 		return
@@ -55,7 +55,7 @@ func (c *Cache) Publish(s *engine.State) {
 			counted = nil
 		}
 	}
-	c.bytes.Store(bytes)
+	c.bytes.Store(bytes + indexBytes)
 	c.counted.Store(counted)
 	if bytes == 0 {
 		c.exhausted.Store(counted)
@@ -64,13 +64,12 @@ func (c *Cache) Publish(s *engine.State) {
 	}
 }
 
-// Index does one step of the counting.
+// Index does one step of the counting. Publish must follow.
 func (c *Cache) Index(s *engine.State) {
 	left := indexStepKeys
 	for _, ks := range s.DBs {
 		left -= ks.IndexCache(left)
 	}
-	c.Publish(s)
 }
 
 // Size returns the size of the cache, given the present rule.

@@ -25,8 +25,14 @@ const (
 	cacheDrawKeys = 32
 )
 
+// Indexes are the search indexes, which shrink with the keys of database 0.
+type Indexes interface {
+	// ShareOf returns the memory that the indexes free when a key is deleted.
+	ShareOf(it *store.Item) int64
+}
+
 // Choose returns the body of an entry that frees excess bytes, with at most evictKeysMax keys. It only reads s.
-func Choose(s *engine.State, e engine.Eviction, excess, clock int64, seed uint64) []byte {
+func Choose(s *engine.State, indexes Indexes, e engine.Eviction, excess, clock int64, seed uint64) []byte {
 	excess += min(e.Limit/evictAheadShare, evictAheadMax)
 	p := evictionPool{
 		e: e, dbs: s.DBs, now: clock / 1000, rng: engine.Tx{Seed: seed},
@@ -41,6 +47,9 @@ func Choose(s *engine.State, e engine.Eviction, excess, clock int64, seed uint64
 		}
 		p.chosen[v.it] = true
 		excess -= v.it.CountedSize()
+		if v.db == 0 {
+			excess -= indexes.ShareOf(v.it)
+		}
 		db, key := v.db, v.it.Key()
 		if len(key) > KeyBytesMax && s.Level >= engine.LevelGuards {
 			hash := s.Hash.Sum(store.UnsafeBytes(key))

@@ -45,11 +45,16 @@ type Index struct {
 
 	// The rest is the writer's.
 	gen      cow.Gen
-	ids      map[string]uint32
+	ids      map[string]member
 	numbers  numbering
 	docBytes int64
 	room     *room
+	// sourceBytes is the sum over ids.
+	sourceBytes int64
 }
+
+// member is the number of a document, and the memory that its key took in the keyspace when it was indexed.
+type member struct{ id, sourceBytes uint32 }
 
 // field has the part that suits its type. The words of all TEXT fields are in one textIndex.
 type field struct {
@@ -80,7 +85,7 @@ func (n *numbering) bytes() int64 { return 4 * int64(cap(n.free)) }
 
 // New returns an empty index.
 func New(def *schema.Definition) *Index {
-	ix := &Index{Def: def, gen: 1, ids: map[string]uint32{}, fields: make([]field, len(def.Fields))}
+	ix := &Index{Def: def, gen: 1, ids: map[string]member{}, fields: make([]field, len(def.Fields))}
 	ix.room = &room{left: math.MaxInt64}
 	ix.text = newTextIndex(def, ix.room)
 	for i, f := range def.Fields {
@@ -126,26 +131,33 @@ func (ix *Index) Has(key string) bool {
 
 // Work returns Doc.Work of a key, or 0. It is for the writer.
 func (ix *Index) Work(key string) uint16 {
-	if id, has := ix.ids[key]; has {
-		return ix.docs.At(id).Work
+	if m, has := ix.ids[key]; has {
+		return ix.docs.At(m.id).Work
 	}
 	return 0
 }
 
+// SourceBytes returns what Put was told of a key's memory, or 0. It is for the writer.
+func (ix *Index) SourceBytes(key string) int64 { return int64(ix.ids[key].sourceBytes) }
+
 // Doc returns a document for reading.
 func (ix *Index) Doc(id uint32) *Doc { return ix.docs.At(id) }
 
-// Put adds or replaces a document. Fields that have not changed cost only their comparison.
-func (ix *Index) Put(doc Doc, r *schema.Record) {
-	id, known := ix.ids[doc.Key]
+// Put adds or replaces a document. Fields that have not changed cost only their comparison. sourceBytes is the
+// memory that the key takes in the keyspace.
+func (ix *Index) Put(doc Doc, r *schema.Record, sourceBytes int64) {
+	was, known := ix.ids[doc.Key]
+	id := was.id
 	if known {
 		doc.Key = ix.docs.At(id).Key
 	} else {
 		id, doc.Key = ix.numbers.take(), strings.Clone(doc.Key)
-		ix.ids[doc.Key] = id
 		ix.all.Add(ix.gen, id)
 		ix.docBytes += docBytes + int64(len(doc.Key))
 	}
+	sourceBytes = min(sourceBytes, math.MaxUint32)
+	ix.ids[doc.Key] = member{id, uint32(sourceBytes)}
+	ix.sourceBytes += sourceBytes - int64(was.sourceBytes)
 	*ix.docs.Edit(ix.gen, id) = doc
 	for i, f := range ix.Def.Fields {
 		ix.setField(id, f, &r.Fields[i])
@@ -157,10 +169,12 @@ func (ix *Index) Put(doc Doc, r *schema.Record) {
 
 // Remove removes a document if it is in the index.
 func (ix *Index) Remove(key string) {
-	id, known := ix.ids[key]
+	m, known := ix.ids[key]
 	if !known {
 		return
 	}
+	id := m.id
+	ix.sourceBytes -= int64(m.sourceBytes)
 	for _, f := range ix.Def.Fields {
 		ix.setField(id, f, &schema.Content{Present: true})
 	}

@@ -54,6 +54,38 @@ type Stats struct {
 	// SpareBytes is kept for documents and terms that have gone, until new ones take their place. It is not a part of
 	// Bytes, because evicting keys cannot free it.
 	SpareBytes int64
+	// SourceBytes is what the keys of the documents take in the keyspace.
+	SourceBytes int64
+}
+
+// Share estimates the part of Bytes that belongs to documents whose keys take sourceBytes in the keyspace.
+func (s Stats) Share(sourceBytes int64) int64 {
+	fraction := min(float64(sourceBytes)/float64(max(s.SourceBytes, 1)), 1)
+	return int64(fraction * float64(s.Bytes()-s.BaseBytes))
+}
+
+// Fraction estimates which part of Stats.SourceBytes belongs to the documents that pass a test. It looks at one
+// document in each of some hundred runs of numbers. It is for the writer.
+func (ix *Index) Fraction(test func(*Doc) bool) float64 {
+	const runsMax = 256
+	span := uint64(ix.numbers.span)
+	run := span/runsMax + 1
+	var seen, passed int64
+	for first := uint64(0); first < span; first += run {
+		// The place within a run varies, because an application may write its kinds of keys in turns.
+		const scatter = 0x9e3779b97f4a7c15
+		id := uint32(min(first+(first*scatter>>32)%run, span-1))
+		if !ix.all.Has(id) {
+			continue
+		}
+		doc := ix.docs.At(id)
+		bytes := ix.SourceBytes(doc.Key)
+		seen += bytes
+		if test(doc) {
+			passed += bytes
+		}
+	}
+	return float64(passed) / float64(max(seen, 1))
 }
 
 // Bytes is the memory that the index needs for its definition and its documents.
@@ -95,6 +127,7 @@ func (ix *Index) Stats() Stats {
 		}
 	}
 	s.DocBytes, s.InvertedBytes, s.VectorBytes = docs.Bytes, inverted.Bytes, vectors.Bytes
+	s.SourceBytes = ix.sourceBytes
 	s.SpareBytes = docs.Spare + inverted.Spare + vectors.Spare
 	return s
 }

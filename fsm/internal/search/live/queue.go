@@ -19,11 +19,13 @@ const (
 )
 
 // load is the size of some queued documents, as it counts towards QueuedBytesMax and towards crowdBytesMax.
-type load struct{ bytes, crowdBytes int64 }
+// goneBytes is the sum of queued.goneBytes.
+type load struct{ bytes, crowdBytes, goneBytes int64 }
 
-func (l *load) add(documentBytes, times int64) {
-	l.bytes += times * documentBytes
-	l.crowdBytes += times * min(documentBytes, crowdDocumentBytesMax)
+func (l *load) add(q queued, times int64) {
+	l.bytes += times * q.bytes
+	l.crowdBytes += times * min(q.bytes, crowdDocumentBytesMax)
+	l.goneBytes += times * q.goneBytes
 }
 
 // queue has the keys that wait for one index. The zero queue is empty.
@@ -35,22 +37,24 @@ type queue struct {
 type queued struct {
 	hash  uint64
 	bytes int64
+	// goneBytes is what the key took in the keyspace, if it has been deleted and the index still has its document.
+	goneBytes int64
 }
 
 // put adds a key, which it keeps. A key that is there already counts with the larger of its sizes.
-func (q *queue) put(key string, hash uint64, bytes int64) {
+func (q *queue) put(key string, next queued) {
 	if q.keys == nil {
 		q.keys = map[string]queued{}
 	}
-	was := q.keys[key].bytes
-	bytes = max(bytes, was)
-	q.keys[key] = queued{hash, bytes}
+	was := q.keys[key]
+	next.bytes = max(next.bytes, was.bytes)
+	q.keys[key] = next
 	q.load.add(was, -1)
-	q.load.add(bytes, 1)
+	q.load.add(next, 1)
 }
 
 func (q *queue) remove(key string) {
-	q.load.add(q.keys[key].bytes, -1)
+	q.load.add(q.keys[key], -1)
 	delete(q.keys, key)
 	if len(q.keys) == 0 {
 		q.keys = nil // A map never shrinks.

@@ -65,8 +65,8 @@ type entry struct {
 	updater *updater
 	lent    bool
 	taken   load
-	// changed has the keys that have changed since the last Sync, with their hashes.
-	changed map[string]uint64
+	// changed has the keys that have changed since the last Sync.
+	changed map[string]change
 	queue   queue
 	// The keys with hashes below reach have been given to jobs, or all of them if scanned is set.
 	reach   uint64
@@ -82,6 +82,13 @@ type entry struct {
 	forgone int64
 	// frozen is a copy of Index that is still current, or nil.
 	frozen *index.Index
+	cache  cacheSample
+}
+
+// change has the hash of a key, and the memory of the first item that the keyspace has reported for it.
+type change struct {
+	hash  uint64
+	bytes int64
 }
 
 // Set holds the indexes of a node. Cursors and Stalls must be set before the first search.
@@ -145,9 +152,6 @@ func (s *Set) Status(d *catalog.Definition) *Status {
 	}
 	return &whole
 }
-
-// Bytes estimates the memory of all indexes.
-func (s *Set) Bytes() int64 { return s.bytes }
 
 // Copy returns the indexes for a read that leaves the lock. It needs the lock for reading, and must not run beside
 // another Copy.
@@ -257,7 +261,7 @@ func (s *Set) adopt(state *engine.State) {
 		s.reset(e, state)
 		if atOnce && e.updater != nil {
 			e.scanned = true
-			ks.Ascend(0, func(hash uint64, it *store.Item) bool { e.notice(hash, it.Key()); return true })
+			ks.Ascend(0, func(hash uint64, it *store.Item) bool { e.notice(hash, it); return true })
 			s.catchUp(e, state, s.StepsMax)
 		}
 	}
@@ -292,24 +296,25 @@ func (s *Set) Notice(hash uint64, it *store.Item) {
 		case !isDocument && e.Index != nil && !e.Index.Has(key) && e.FieldDeadline == 0: // Nor was it one.
 		default:
 			s.stale = true
-			e.notice(hash, key)
+			e.notice(hash, it)
 		}
 	}
 }
 
-func (e *entry) notice(hash uint64, key string) {
+func (e *entry) notice(hash uint64, it *store.Item) {
 	if e.changed == nil {
-		e.changed = map[string]uint64{}
+		e.changed = map[string]change{}
 	}
-	if _, known := e.changed[key]; !known {
-		e.changed[strings.Clone(key)] = hash
+	if _, known := e.changed[it.Key()]; !known {
+		e.changed[strings.Clone(it.Key())] = change{hash, it.CountedSize()}
+		e.cache.changes++
 	}
 }
 
 // queueChanged moves the keys that have changed into the queue.
 func (s *Set) queueChanged(e *entry) {
-	for key, hash := range e.changed {
-		s.enqueue(e, key, hash)
+	for key, c := range e.changed {
+		s.enqueue(e, key, c)
 	}
 	e.forgetChanged()
 }
@@ -322,13 +327,19 @@ func (e *entry) forgetChanged() {
 	clear(e.changed)
 }
 
-func (s *Set) enqueue(e *entry, key string, hash uint64) {
+func (s *Set) enqueue(e *entry, key string, c change) {
 	const keyBytes = 64
-	bytes := int64(keyBytes + len(key))
-	if it := s.keyspace.Get(hash, store.UnsafeBytes(key)); it != nil && mayBeDocument(it) {
-		bytes += it.CountedSize()
+	q := queued{hash: c.hash, bytes: int64(keyBytes + len(key))}
+	_, waits := e.queue.keys[key]
+	switch it := s.keyspace.Get(c.hash, store.UnsafeBytes(key)); {
+	case it != nil && mayBeDocument(it):
+		q.bytes += it.CountedSize()
+	case !e.lent:
+		q.goneBytes = e.updater.index.SourceBytes(key)
+	case it == nil && !waits: // A job has the index. A key that waits already may never have been indexed.
+		q.goneBytes = c.bytes
 	}
-	e.queue.put(key, hash, bytes)
+	e.queue.put(key, q)
 }
 
 func mayBeDocument(it *store.Item) bool {
@@ -369,8 +380,8 @@ func (s *Set) drain(e *entry, state *engine.State, stepsMax int) bool {
 		s.spent += steps
 		return done && (!u.dueForMeasuring() || s.measure(e, state))
 	}
-	for key, hash := range e.changed {
-		if !update(key, hash) {
+	for key, c := range e.changed {
+		if !update(key, c.hash) {
 			return false
 		}
 	}
@@ -410,7 +421,7 @@ type Summary struct {
 
 // Summary needs the lock for reading.
 func (s *Set) Summary() Summary {
-	sum := Summary{Indexes: int64(len(s.entries)), Bytes: s.bytes}
+	sum := Summary{Indexes: int64(len(s.entries)), Bytes: s.Bytes()}
 	for _, e := range s.entries {
 		sum.Docs, sum.Failures = sum.Docs+e.Stats.Docs, sum.Failures+e.Failures.Count
 		sum.Unlinked += e.Stats.Unlinked

@@ -103,7 +103,7 @@ func (u *updater) update(key string, it *store.Item, now int64, stepsMax int) (s
 	u.index.Put(index.Doc{
 		Key: key, Version: it.Version, ExpireAt: it.EffectiveExpireAt(), Score: float32(u.record.Score),
 		Slot: uint16(slots.Of(store.UnsafeBytes(key))), Work: uint16(min(adding/workUnit, math.MaxUint16)),
-	}, &u.record)
+	}, &u.record, it.CountedSize())
 	return steps, true
 }
 

@@ -10,7 +10,7 @@ const (
 	EvictedField  = "mem_cache_evicted_without_ttl"
 )
 
-// Size is the memory that the keys of the cache take.
+// Size is the memory that the keys of the cache take, with their share of the search indexes.
 type Size struct {
 	Bytes int64
 	// Counting is set while the node has not looked at all keys. Bytes cannot be relied on then.
