@@ -1,6 +1,8 @@
 package fsm
 
 import (
+	"math"
+
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/internal/entries/units"
@@ -101,4 +103,33 @@ func NeedsMemory(body []byte) bool {
 		}
 	}
 	return r.Err() != nil
+}
+
+// RoomForSlots returns how many bytes may still arrive in a move of slots, or math.MaxInt64 if there is no limit. The
+// keys of a move cannot be evicted before it ends, so they must fit beside all else that cannot be evicted. The result
+// may be too low while CacheSize is counting.
+func (m *machine) RoomForSlots() int64 {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	e, all := m.eviction(), m.core.DBs[0].Total
+	room := e.Limit - m.Memory()
+	switch {
+	case e.Limit == 0:
+		return math.MaxInt64
+	case e.Policy == 0, e.Policy.Volatile() && m.usage.volatile.Load() == 0:
+		return room
+	case e.Cache != nil:
+		return room + m.CacheSize().Bytes
+	}
+	return room + m.WithIndexes(all.Bytes-all.Hidden.Bytes) // The size of the keys with a TTL alone is not known.
+}
+
+// hiddenGraceShare is the fraction of maxmemory by which hidden keys may take the data beyond it.
+const hiddenGraceShare = 16
+
+// lacksRoom reports whether writes must be refused, given that the data exceed a limit and no key can be evicted.
+// A cache that has moved to another shard is hidden, and cannot be evicted in the moments until it is deleted. It
+// filled the memory to the brim, so without some grace the first write in those moments would be refused.
+func (m *machine) lacksRoom(limit int64) bool {
+	return m.Memory()-min(m.usage.hidden.Load(), limit/hiddenGraceShare) > limit
 }

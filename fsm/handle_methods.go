@@ -172,7 +172,8 @@ func (m *Machine) Reload() error { return m.hidden.(*machine).Reload() }
 //go:noinline
 func (m *Machine) SetEviction(e engine.Eviction) { m.hidden.(*machine).SetEviction(e) }
 
-// CacheSize returns the part of Memory that the keys of Eviction.Cache take. It takes no lock.
+// CacheSize returns the part of Memory that the keys of Eviction.Cache take, with their share of the search indexes.
+// It takes no lock.
 //
 //go:noinline
 func (m *Machine) CacheSize() cachekeys.Size { return m.hidden.(*machine).CacheSize() }
@@ -190,6 +191,13 @@ func (m *Machine) IndexCache() { m.hidden.(*machine).IndexCache() }
 func (m *Machine) EvictionCandidates(clock int64, seed uint64) []byte {
 	return m.hidden.(*machine).EvictionCandidates(clock, seed)
 }
+
+// RoomForSlots returns how many bytes may still arrive in a move of slots, or math.MaxInt64 if there is no limit. The
+// keys of a move cannot be evicted before it ends, so they must fit beside all else that cannot be evicted. The result
+// may be too low while CacheSize is counting.
+//
+//go:noinline
+func (m *Machine) RoomForSlots() int64 { return m.hidden.(*machine).RoomForSlots() }
 
 // CountDue counts, up to limit, the work for an EntryExpire at time clock (milliseconds): expired keys, expired hash
 // fields, and blocked XREADGROUP CLAIM calls that can be served.

@@ -58,6 +58,7 @@ type machine struct {
 	// The other fields may be read without the lock. usage and importing are published at the end of each batch.
 	usage struct {
 		bytes, held, reserved     atomic.Int64 // see Memory, HeldMemory and FeedMemory; they include hidden keys
+		hidden                    atomic.Int64 // the bytes of those
 		keys, volatile, databases atomic.Int64
 		feeds                     atomic.Pointer[feed.Directory]
 		links                     links.Stats
@@ -155,6 +156,7 @@ func (m *machine) publish() {
 	m.usage.bytes.Store(all.Bytes + indexes + reserved)
 	m.usage.held.Store(all.Bytes + indexes + held)
 	m.usage.reserved.Store(reserved)
+	m.usage.hidden.Store(all.Hidden.Bytes)
 	m.usage.databases.Store(int64(len(m.core.DBs)))
 	m.usage.keys.Store(all.Keys - all.Hidden.Keys)
 	m.usage.volatile.Store(all.Volatile - all.Hidden.Volatile)
@@ -211,11 +213,13 @@ func (m *machine) OverMaxmemory() (over, evictable bool) {
 	case e.Policy == 0:
 		return true, false
 	case e.Cache != nil:
-		return true, !m.usage.cache.Exhausted(e.Cache)
+		evictable = !m.usage.cache.Exhausted(e.Cache)
 	case e.Policy.Volatile():
-		return true, m.usage.volatile.Load() > 0
+		evictable = m.usage.volatile.Load() > 0
+	default:
+		evictable = m.usage.keys.Load() > 0
 	}
-	return true, m.usage.keys.Load() > 0
+	return evictable || m.lacksRoom(e.Limit), evictable
 }
 
 // Slots returns this shard's slot state, or nil in a cluster without other shards. It takes no lock.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/internal/base/process/tick"
+	"github.com/redoubtdb/redoubt/internal/base/text/terminal"
 )
 
 // pullTimeout is how long the target asks for one batch before it abandons the move.
@@ -19,6 +20,7 @@ const pullTimeout = 10 * time.Second
 var (
 	errMoveEnded   = errors.New("the move was canceled or abandoned")
 	errOutOfMemory = errors.New("the target has reached maxmemory")
+	errNoRoom      = errors.New("the slots do not fit within the target's maxmemory")
 )
 
 // pullRequest asks the source's leader for a batch, in JSON. It may be repeated. Asking for the batch after one that is
@@ -71,7 +73,7 @@ func (v *mover) receive(ctx context.Context, move *slots.Move) (slots.Batch, err
 		if !current.Batch.Synced { // During the copy, the source encodes a batch while the one before it is committed.
 			prefetch.Go(pullNext)
 		}
-		if err := v.store(move, current); err != nil || current.Batch.Final() {
+		if err := v.store(ctx, move, current); err != nil || current.Batch.Final() {
 			return current.Batch, err
 		}
 		prefetch.Wait()
@@ -84,8 +86,8 @@ func (v *mover) receive(ctx context.Context, move *slots.Move) (slots.Batch, err
 	return slots.Batch{}, pullErr
 }
 
-func (v *mover) store(move *slots.Move, r pullResponse) error {
-	if err := v.checkMemory(&r); err != nil {
+func (v *mover) store(ctx context.Context, move *slots.Move, r pullResponse) error {
+	if err := v.checkMemory(ctx, &r); err != nil {
 		return err
 	}
 	if err := checkTime(&r, v.m.node.UpcomingLogTime()); err != nil {
@@ -101,20 +103,38 @@ func (v *mover) store(move *slots.Move, r pullResponse) error {
 }
 
 // checkMemory refuses a move whose keys do not fit: at its first batch, or later if the data of either side have grown.
-func (v *mover) checkMemory(r *pullResponse) error {
+func (v *mover) checkMemory(ctx context.Context, r *pullResponse) error {
 	if len(r.data) == 0 || r.Batch.Final() {
 		return nil
-	}
-	if v.m.node.OutOfMemory() {
-		return errOutOfMemory
 	}
 	// Staged pieces are in memory twice while they are joined.
 	arriving := max(r.Memory, 2*int64(v.m.machine.StagedBytes()+len(r.data)))
 	err := v.m.node.CheckCapacity("the target's data with the slots", v.m.machine.PlannedMemory()+arriving)
+	if err == nil {
+		err = v.checkMaxmemory(ctx, max(r.Memory, int64(len(r.data))))
+	}
 	if err != nil && v.m.machine.NeedsSweep() {
 		return errors.New("the target has no room until it has deleted the keys of an earlier move")
 	}
 	return err
+}
+
+// checkMaxmemory refuses bytes that would leave the target's own clients no room for their writes.
+func (v *mover) checkMaxmemory(ctx context.Context, arriving int64) error {
+	for {
+		counting := v.m.machine.CacheSize().Counting // Each move makes the node count its cache anew.
+		switch room := v.m.machine.RoomForSlots(); {
+		case v.m.node.OutOfMemory():
+			return errOutOfMemory
+		case arriving <= room:
+			return nil
+		case !counting:
+			return fmt.Errorf("%w: they need another %s, and it has room for %s; keys cannot be evicted while they move",
+				errNoRoom, terminal.FormatBytes(arriving), terminal.FormatBytes(max(room, 0)))
+		case !tick.Sleep(ctx, moveRetryMin):
+			return ctx.Err()
+		}
+	}
 }
 
 // pull fetches the batch that follows previous.

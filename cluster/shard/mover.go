@@ -171,7 +171,8 @@ func (v *mover) run(ctx context.Context, migration string, move *slots.Move) err
 		return nil
 	}
 	log.Warn("a move of slots was interrupted", "err", err)
-	if errors.Is(err, errOutOfMemory) || errors.Is(err, cluster.ErrNoMemory) || errors.Is(err, errTimeAhead) {
+	lacksMemory := errors.Is(err, errOutOfMemory) || errors.Is(err, errNoRoom) || errors.Is(err, cluster.ErrNoMemory)
+	if lacksMemory || errors.Is(err, errTimeAhead) {
 		_ = v.fail(migration, err)
 	}
 	_ = v.abandon(move, err) // If this fails, the next call of migrate or the next leader does it.

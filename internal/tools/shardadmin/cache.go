@@ -1,8 +1,14 @@
 package shardadmin
 
 import (
+	"cmp"
+	"fmt"
+	"slices"
+
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/internal/base/contract/cachekeys"
+	"github.com/redoubtdb/redoubt/internal/base/text/terminal"
+	"github.com/redoubtdb/redoubt/internal/clusterclient"
 )
 
 // noteCache records the size of a shard's named cache, given its INFO memory.
@@ -33,13 +39,57 @@ func (v *survey) needsBesideCache(s *slots.ShardStatus, moves []Move) (bytes int
 	arriving := map[string]int64{}
 	for _, m := range moves {
 		if m.Target == s.Shard {
-			arriving[m.Source] += m.Bytes
+			arriving[m.Source] += v.withIndexes(m.Source, m.Bytes)
 		}
 	}
-	for _, source := range v.Shards {
-		_, all := v.usage.sum(source.Owned)
-		others := max(all-v.caches[source.Shard], 0)
-		bytes -= max(arriving[source.Shard]-others, 0)
+	for source, arrives := range arriving {
+		bytes -= max(arrives-v.besideCache(source), 0)
 	}
 	return bytes, exceeds && bytes > s.MaxMemory
+}
+
+// besideCache returns what the keys outside a shard's named cache take, with their share of the indexes.
+func (v *survey) besideCache(shard string) int64 {
+	s := clusterclient.FindShard(v.Status, shard)
+	if s == nil {
+		return 0
+	}
+	_, all := v.usage.sum(s.Owned)
+	return max(v.withIndexes(shard, all)-v.caches[shard], 0)
+}
+
+// kept returns what a shard cannot evict once some moves have ended. evicts is false if the shard makes no room.
+func (v *survey) kept(s *slots.ShardStatus, moves []Move) (bytes int64, evicts bool) {
+	if s.EvictsAnyKey && s.MaxMemory > 0 {
+		return s.FeedMemory, true
+	}
+	_, evicts = v.caches[s.Shard]
+	bytes, _ = v.needsBesideCache(s, moves)
+	return bytes, evicts
+}
+
+// checkMigrations refuses a migration that is larger than the room which its target can make. That is one with a
+// single large slot, such as a cache whose keys share a hash tag. Its keys cannot be evicted until all have arrived.
+func (v *survey) checkMigrations(all []Move) error {
+	var ended []Move // has one element for each pair of shards
+	for _, m := range all {
+		target := clusterclient.FindShard(v.Status, m.Target)
+		kept, evicts := v.kept(target, ended)
+		if i := slices.IndexFunc(ended, func(e Move) bool { return e.Source == m.Source && e.Target == m.Target }); i >= 0 {
+			ended[i].add(m)
+		} else {
+			ended = append(ended, m)
+		}
+		room, bytes := max(target.MaxMemory-kept, 0), v.withIndexes(m.Source, m.Bytes)
+		if !evicts || bytes <= room {
+			continue
+		}
+		slot := slices.MaxFunc(slices.Collect(m.Slots.Slots()), func(a, b int) int {
+			return cmp.Compare(v.usage[a].Bytes, v.usage[b].Bytes)
+		})
+		return fmt.Errorf("nothing was changed: slot %d needs %s, and shard %s can make room for only %s, because keys cannot "+
+			"be evicted while they move; raise its maxmemory, delete keys of that slot, or give the slot to another "+
+			"shard with move-slots", slot, terminal.FormatBytes(bytes), Name(m.Target), terminal.FormatBytes(room))
+	}
+	return nil
 }

@@ -30,7 +30,9 @@ func (o *Operation) reshard(ctx context.Context, v *survey, next layout) (string
 		return "", nil
 	}
 	o.Plan.Moves = moves
-	if err := cmp.Or(v.printPlan(o.UI.Out, moves, next), v.checkMemory(moves), v.checkTimes(moves)); err != nil {
+	migrations := v.migrations(moves)
+	err := cmp.Or(v.printPlan(o.UI.Out, moves, next), v.checkMemory(moves), v.checkMigrations(migrations), v.checkTimes(moves))
+	if err != nil {
 		return "", err
 	}
 	if v.unknownBudget != nil {
@@ -51,33 +53,40 @@ func (o *Operation) reshard(ctx context.Context, v *survey, next layout) (string
 	}
 	ctx, stop := terminal.Interruptible(ctx)
 	defer stop()
-	return o.migrateAll(ctx, v.migrations(moves))
+	return o.migrateAll(ctx, migrations)
 }
 
-// migrations splits moves into migrations of bounded size, each with an id.
-func (v *survey) migrations(moves []Move) (all []Move) {
+// migrations splits moves into migrations of bounded size, each with an id. Slots that exceed the bound of a target
+// that evicts go first, while that can make the most room.
+func (v *survey) migrations(moves []Move) []Move {
 	u := &v.usage
+	var running, large, others []Move
 	for _, m := range moves {
 		if m.Migration != "" {
-			all = append(all, m)
+			running = append(running, m)
 			continue
 		}
 		limit := int64(migrationBytesMax)
-		if target := clusterclient.FindShard(v.Status, m.Target); target.EvictsAnyKey && target.MaxMemory > 0 {
-			limit = min(limit, target.MaxMemory/cacheShareParts)
-		} else if _, evicts := v.caches[m.Target]; evicts {
-			kept, _ := v.needsBesideCache(target, moves)
-			limit = min(limit, max(target.MaxMemory-kept, 0)/cacheShareParts+1)
+		target := clusterclient.FindShard(v.Status, m.Target)
+		kept, evicts := v.kept(target, moves)
+		if evicts {
+			keysShare := float64(m.Bytes) / float64(max(v.withIndexes(m.Source, m.Bytes), 1))
+			limit = min(limit, int64(keysShare*float64(max(target.MaxMemory-kept, 0)))/cacheShareParts+1)
 		}
 		for _, part := range u.split(m.Slots, limit) {
 			var id [20]byte
 			_, _ = rand.Read(id[:]) // It never fails.
 			m.Migration, m.Slots = hex.EncodeToString(id[:]), part
 			m.Keys, m.Bytes = u.sum(part)
-			all = append(all, m)
+			if evicts && m.Bytes > limit {
+				large = append(large, m)
+			} else {
+				others = append(others, m)
+			}
 		}
 	}
-	return all
+	slices.SortStableFunc(large, func(a, b Move) int { return cmp.Compare(b.Bytes, a.Bytes) })
+	return slices.Concat(running, large, others)
 }
 
 // migrateAll runs one migration at a time, which limits the load on the cluster and what an interruption leaves behind.

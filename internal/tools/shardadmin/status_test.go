@@ -110,6 +110,37 @@ func TestOnlyTheKeysOutsideNamedCachesMustFit(t *testing.T) {
 	}
 }
 
+func TestSlotMustFitWhole(t *testing.T) {
+	for name, c := range map[string]struct {
+		anyKey              bool
+		queue, tagged, jobs int64 // the source has the first two, each in one slot, and the target the third
+		fits                bool
+	}{
+		"a tagged cache beside many jobs": {tagged: 900, jobs: 700},
+		"a tagged cache beside few jobs":  {tagged: 900, jobs: 50, fits: true},
+		"a queue goes before the cache":   {queue: 400, jobs: 300, fits: true},
+		"allkeys, above maxmemory":        {anyKey: true, tagged: 1100},
+		"allkeys, below maxmemory":        {anyKey: true, tagged: 900, fits: true},
+	} {
+		st := migrating()
+		target := &st.Shards[1]
+		target.Migrations, target.Busy, target.Memory, target.MaxMemory, target.EvictsAnyKey = nil, false, 1000, 1000, c.anyKey
+		v := newSurvey(st, slots.All())
+		for slot := range 60 {
+			v.usage[slot].Bytes = 10
+		}
+		v.usage[70].Bytes, v.usage[80].Bytes = c.queue, c.tagged
+		if !c.anyKey {
+			v.caches = map[string]int64{st.Shards[0].Shard: 600 + c.tagged, target.Shard: 1000 - c.jobs}
+		}
+		moves := v.moves(v.layout.without(0))
+		err := errors.Join(v.checkMemory(moves), v.checkMigrations(v.migrations(moves)))
+		if (err == nil) != c.fits || err != nil && !strings.Contains(err.Error(), "slot 80 needs") {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
+
 func TestClientWarnings(t *testing.T) {
 	use := slots.ClientUse{CrossSlot: map[string]int64{"brpop": 1, "mset": 500}, Using: []string{"b", "a", "b"}, Asking: []string{"a"}}
 	c, databases := &clients{ClientUse: use}, map[string]string{"db0": "", "db3": ""}
