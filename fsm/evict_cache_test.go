@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/fsm/redisimport"
 	"github.com/redoubtdb/redoubt/internal/base/contract/cachekeys"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
@@ -184,5 +185,19 @@ func TestCacheIndexFollowsARollback(t *testing.T) {
 	m.publish()
 	if after := m.CacheSize(); after != before {
 		t.Errorf("the cache was %+v, and is %+v", before, after)
+	}
+}
+
+func TestValueThatAnImportBuildsIsEvictedLast(t *testing.T) {
+	r := newReplicas(t)
+	r.run("RPUSH", redisimport.TempDefault+"{a}", "first")
+	r.now += 10_000
+	r.setMany(0, "page:", 2000, "")
+	m := r.m[0]
+	nameCache(t, m, MemoryBase+(m.Memory()-MemoryBase)/2, "db0")
+	countCache(m)
+	r.evict(t)
+	if parts, pages := countKeys(m, redisimport.TempDefault), countKeys(m, "page:"); parts != 1 || pages == 2000 {
+		t.Errorf("%d parts and %d pages are left", parts, pages)
 	}
 }

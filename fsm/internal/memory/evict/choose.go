@@ -4,7 +4,9 @@ package evict
 
 import (
 	"encoding/binary"
+	"math"
 	"slices"
+	"strings"
 
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/store"
@@ -106,7 +108,14 @@ func (p *evictionPool) next() (best candidate, ok bool) {
 	return best, true
 }
 
+// partPrefix begins the names under which imports and restores build a large value, one command after another. If such
+// a key were evicted halfway, the remaining commands would create it anew, and the value would lack its beginning.
+const partPrefix = "redoubt:import:part"
+
 func (p *evictionPool) score(it *store.Item) int64 {
+	if strings.HasPrefix(it.Key(), partPrefix) {
+		return math.MinInt64
+	}
 	access := it.Access.Load()
 	switch p.e.Policy.By() {
 	case engine.EvictTTL:
