@@ -17,6 +17,8 @@ type Extract struct {
 	Cluster string
 	// Match, if not nil, chooses keys. Scripts, function libraries and search indexes are then left out.
 	Match func(db int, key string) bool
+	// Omit, if not nil, is asked once about each key that would be taken, and may leave it out.
+	Omit func(db int, key string, hasTTL bool) bool
 	// Moment is the time that the state stands for. What had expired by then is left out. Where log time is
 	// later, that counts instead.
 	Moment int64
@@ -37,7 +39,9 @@ func (m *machine) WriteExtract(dst io.Writer, e Extract, by BackupMeta) (n Extra
 	if e.Slots != nil {
 		m.core.Slots = &slots.State{Report: slots.Report{Cluster: e.Cluster, Claims: slots.Claims{Owned: *e.Slots}}}
 	}
-	choice := extract.Choice{Slots: e.Slots, Match: e.Match, Parts: partsOf(by, e.Moment, m.core.Now), Now: e.Now, Shift: e.Shift}
+	choice := extract.Choice{
+		Slots: e.Slots, Match: e.Match, Omit: e.Omit, Parts: partsOf(by, e.Moment, m.core.Now), Now: e.Now, Shift: e.Shift,
+	}
 	for db, ks := range m.core.DBs {
 		ks.Watcher = nil
 		if ks.Hidden.Keys > 0 {

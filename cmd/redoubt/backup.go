@@ -84,7 +84,7 @@ warning, with the time of its data. Use - to read standard input.`,
 // planFlags are those of a moment that the restore of a file takes too. With any of them it shows a plan.
 var planFlags = []string{
 	"keys", "db", "only-missing", "as", "to-db", "functions", "indexes", "shift-deadlines", "dry-run", "output",
-	"start-over", "use-all-memory",
+	"start-over", "use-all-memory", "with-cache",
 }
 
 func restoreCommand() *cobra.Command {
@@ -107,6 +107,8 @@ cluster. It is read with your own credentials.
 --only-missing names the keys that it leaves out because they exist. With --as or --to-db their old values are put
 beside the new ones. Without --only-missing, those two flags copy all chosen keys. A copy never replaces a key.
 A second run of --only-missing with --as or --to-db does only what the first has left.
+
+--only-missing leaves out the cache that maxmemory-evict-keys names, unless you pass --keys or --with-cache.
 
 The plan compares the keys with the cluster's, says whether they fit, and names what is left out.
 Users change only with --users, which needs an archive. With chosen keys,
@@ -164,6 +166,7 @@ Use - to read standard input. To load a dump.rdb from Redis, use "redoubt import
 	}
 	archiveFlags(cmd, &r, func(f *pflag.FlagSet) {
 		f.BoolVar(&r.OnlyMissing, "only-missing", false, "restore only keys that the cluster does not have")
+		f.BoolVar(&r.WithCache, "with-cache", false, "with --only-missing, restore the keys of the named cache too")
 		f.Var(notEmpty{&r.As}, "as", "put old values under this `name`, in which * stands for the key's, such as 'old:*'")
 		f.IntVar(&toDB, "to-db", 0, "put old values into the database of this `number`")
 		f.BoolVar(&r.StartOver, "start-over", false, "with --only-missing and --as or --to-db, forget runs that are complete or uncertain")

@@ -36,6 +36,8 @@ type Selection struct {
 
 	// additive is set if the extract will replace nothing.
 	additive bool
+	// inCache, if not nil, names the keys that are left out as a part of the cluster's cache.
+	inCache func(db int, key string, hasTTL bool) bool
 }
 
 func (s *Selection) onlyKeys() bool { return len(s.Keys)+len(s.Databases) > 0 }
@@ -81,6 +83,7 @@ type cut struct {
 	gives, holds slots.Set
 	file         *os.File
 	counts       fsm.Extracted
+	cacheKeys    int // left out
 	indexBytes   int64
 	defined      fsm.Definitions
 }
@@ -353,6 +356,7 @@ func (x *extraction) write(c *cut, m *fsm.Machine, set slots.Set) (err error) {
 		return err
 	}
 	e := fsm.Extract{Moment: min(x.moment, x.now.UnixMilli()), Now: x.into.clock.At(x.now), Shift: x.sel.ShiftDeadlines}
+	e.Omit = x.sel.omitCache(&c.cacheKeys)
 	c.holds = set
 	if c.state != nil || len(x.cluster.Shards) > 1 {
 		e.Slots, e.Cluster = &set, x.cluster.ID

@@ -70,7 +70,7 @@ func (e *Extract) narrow(sel Selection, clock backup.LogClock) error {
 	now := time.Now()
 	x := fsm.Extract{
 		Slots: r.Meta.Slots, Cluster: r.Meta.Cluster, Moment: min(r.Meta.TimeMilli, now.UnixMilli()),
-		Now: clock.At(now), Shift: sel.ShiftDeadlines,
+		Now: clock.At(now), Shift: sel.ShiftDeadlines, Omit: sel.omitCache(&e.Plan.CacheKeys),
 	}
 	if sel.onlyKeys() {
 		x.Match = sel.Chooses

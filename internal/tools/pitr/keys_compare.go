@@ -41,6 +41,7 @@ type chosenKey struct {
 	// bytes is the memory of the old value, and liveBytes that of the cluster's.
 	bytes, liveBytes int64
 	relation         relation
+	hasTTL           bool
 	lapsed           bool         // its deadline has passed
 	large            bool         // it is built in parts, under another name
 	isSeries         bool         // at the moment or in the cluster
@@ -100,7 +101,9 @@ func (c *comparison) listKeys(src io.Reader) error {
 		if importer.CreatesKey(call) {
 			_, isSeries := c.links[key]
 			lapsed := call.Deadline != 0 && call.Deadline <= now
-			c.keys = append(c.keys, &chosenKey{Key: key, large: call.Barrier, isSeries: isSeries, lapsed: lapsed})
+			c.keys = append(c.keys, &chosenKey{
+				Key: key, large: call.Barrier, isSeries: isSeries, hasTTL: call.Deadline != 0, lapsed: lapsed,
+			})
 		}
 		return nil
 	})

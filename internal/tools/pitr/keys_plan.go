@@ -245,10 +245,17 @@ func (k *keyRestore) growth(p keyPass, key *chosenKey) (needed, freed int64) {
 	if key.indexed[p] && key.liveBytes == 0 {
 		needed += k.indexBytes
 	}
-	if key.large {
-		return needed, key.liveBytes
+	to := k.target(p, key)
+	switch {
+	case k.memory.Evicts(to.DB, to.Name, key.hasTTL):
+		freed = needed
+	case !k.memory.Evicts(to.DB, to.Name, true): // The present value may have a TTL where the old one has none.
+		freed = key.liveBytes
 	}
-	return needed - key.liveBytes, 0
+	if key.large { // Its parts have another name, and exist beside the present value.
+		return needed, freed
+	}
+	return needed - freed, 0
 }
 
 func (k *keyRestore) planMemory(ctx context.Context) (err error) {
@@ -260,6 +267,7 @@ func (k *keyRestore) planMemory(ctx context.Context) (err error) {
 		return err
 	}
 	k.memory.UseAll = k.request.UseAllMemory
+	k.announceCopiesAndCache()
 	for _, p := range k.passes() {
 		for _, key := range k.toWrite(p) {
 			needed, freed := k.growth(p, key)

@@ -27,6 +27,8 @@ type Plan struct {
 	Expiring int  `json:"keys_with_deadline"`
 	Lapsed   int  `json:"keys_expired_since"`
 	Shifted  bool `json:"deadlines_shifted"`
+	// CacheKeys counts the keys that are left out because they are part of the cluster's named cache.
+	CacheKeys int `json:"keys_of_cache_left_out,omitempty"`
 	// Taken and LeftOut divide what the moment has beside keys.
 	Taken    Names    `json:"included,omitzero"`
 	LeftOut  Names    `json:"left_out,omitzero"`
@@ -70,6 +72,7 @@ func (x *extraction) describe() (defined definitions) {
 	for _, c := range x.cuts {
 		p.Parts = append(p.Parts, Part{c.shard.ID, c.timeline.ID, c.at, c.gives.Len(), c.counts.Keys})
 		p.Keys, p.Expiring, p.Lapsed = p.Keys+c.counts.Keys, p.Expiring+c.counts.Expiring, p.Lapsed+c.counts.Lapsed
+		p.CacheKeys += c.cacheKeys
 		p.indexBytes += c.indexBytes
 		p.Missing = p.Missing.Minus(c.gives)
 		if differing := defined.add(c.defined); len(differing) > 0 && x.sel.Users {
@@ -116,6 +119,10 @@ func (p *Plan) print(ui *terminal.UI, restore bool) {
 	}
 	p.Taken.print(ui, "  with", false)
 	p.LeftOut.print(ui, "  left out:", restore)
+	if p.CacheKeys > 0 {
+		ui.Printf("  left out: %s of the cache that maxmemory-evict-keys names, whose values may be stale (--with-cache)",
+			terminal.Count(p.CacheKeys, "key"))
+	}
 	if p.File != "" {
 		ui.Printf("%s", backup.NoUsers)
 	}

@@ -24,9 +24,10 @@ type Request struct {
 	Selection
 	// File is a backup to take the keys from, in place of a Location.
 	File string
-	// OnlyMissing keeps the keys that exist in the cluster.
-	OnlyMissing bool
-	DryRun      bool
+	// OnlyMissing keeps the keys that exist in the cluster. It leaves out the named cache, unless WithCache is set or
+	// Keys has patterns.
+	OnlyMissing, WithCache bool
+	DryRun                 bool
 	// StartOver forgets what earlier runs have done, and UseAllMemory leaves the application no reserve.
 	StartOver, UseAllMemory bool
 	// Beside takes the keys that OnlyMissing leaves out, or without that all chosen keys.
@@ -77,6 +78,7 @@ func (r *Request) extract(ctx context.Context, ui *terminal.UI, into live, expor
 func Restore(
 	ctx context.Context, a *clusterclient.Admin, ui *terminal.UI, r Request, o backup.Options,
 ) (*Result, error) {
+	r.WithCache = r.WithCache || !r.OnlyMissing || len(r.Keys) > 0
 	if r.onlyAdds() && !r.onlyKeys() {
 		r.Keys = []string{"*"}
 		r.Indexes = r.Indexes || r.OnlyMissing // That undoes a FLUSHALL, which removes the indexes too.
@@ -88,7 +90,7 @@ func Restore(
 		return nil, fmt.Errorf("%w; nothing was changed", err)
 	}
 	defer e.Close()
-	j := &restoration{Request: &r, admin: a, ui: ui, options: o, moment: e, result: &Result{Plan: e.Plan, DryRun: r.DryRun}}
+	j := &restoration{request: &r, admin: a, ui: ui, options: o, moment: e, result: &Result{Plan: e.Plan, DryRun: r.DryRun}}
 	defer j.close()
 	if err := j.plan(ctx); err != nil {
 		return nil, fmt.Errorf("%w; nothing was changed", err)
@@ -102,7 +104,7 @@ func Restore(
 
 // restoration is the state of Restore.
 type restoration struct {
-	*Request
+	request *Request
 	admin   *clusterclient.Admin
 	ui      *terminal.UI
 	options backup.Options
@@ -132,18 +134,18 @@ func (r *restoration) apply(ctx context.Context) (err error) {
 			failed = errors.Join(failed, err)
 		}
 	}
-	if r.onlyKeys() {
+	if r.request.onlyKeys() {
 		define(e.Plan.Taken.Indexes, (*definer).addIndexes)
-		define(e.Plan.Taken.Functions, func(d *definer) error { return d.loadFunctions(!r.onlyAdds()) })
+		define(e.Plan.Taken.Functions, func(d *definer) error { return d.loadFunctions(!r.request.onlyAdds()) })
 		err = r.keys.run(ctx)
 	} else {
 		o.Yes = true
-		result.Written, err = backup.RestoreFile(ctx, a, ui, e.File, cmp.Or(r.File, "the moment"), o)
+		result.Written, err = backup.RestoreFile(ctx, a, ui, e.File, cmp.Or(r.request.File, "the moment"), o)
 	}
 	if err != nil {
 		return errors.Join(failed, err)
 	}
-	define(e.Plan.Taken.Users, func(d *definer) error { return d.setUsers(!r.onlyAdds()) })
+	define(e.Plan.Taken.Users, func(d *definer) error { return d.setUsers(!r.request.onlyAdds()) })
 	if failed != nil {
 		return fmt.Errorf("the keys are restored, but not everything else; the command can be repeated: %w", failed)
 	}
@@ -193,6 +195,11 @@ func (r *Request) prepare(
 		into.checkUnused(ctx, shards)
 		into.awaitArchive(ctx, shards, to)
 	}
+	if !r.WithCache && unanswered == nil {
+		if err := r.findCache(ctx, a); err != nil {
+			return nil, err
+		}
+	}
 	e, err := r.extract(ctx, ui, into, false)
 	if err != nil {
 		return nil, err
@@ -216,23 +223,23 @@ func (r *restoration) plan(ctx context.Context) error {
 		err = backup.WarnOfCrossingRules(r.ui, r.moment.File, shards)
 	}
 	switch {
-	case !plan.Missing.Empty() && !r.onlyKeys() && !r.options.ThisShard && r.File == "":
+	case !plan.Missing.Empty() && !r.request.onlyKeys() && !r.options.ThisShard && r.request.File == "":
 		return errOneShard
-	case r.onlyKeys() && plan.Keys == 0 && plan.Taken.empty():
-		return r.noMatch()
-	case err != nil && r.DryRun:
+	case r.request.onlyKeys() && plan.Keys+plan.CacheKeys == 0 && plan.Taken.empty():
+		return r.request.noMatch()
+	case err != nil && r.request.DryRun:
 		r.ui.Warnf("the cluster was not asked: %s", err.Error())
 		return nil
 	case err != nil:
-	case r.onlyKeys():
+	case r.request.onlyKeys():
 		err = r.planKeys(ctx, shards)
 	default:
 		err = r.planWhole(ctx, into.keyspace)
 	}
 	if err == nil && into.keyspace != "" {
-		err = r.confirm(r.ui, r.admin.Addr, into.keyspace, r.asks(r.options))
+		err = r.request.confirm(r.ui, r.admin.Addr, into.keyspace, r.request.asks(r.options))
 	}
-	if err == nil && r.DryRun && r.keys != nil {
+	if err == nil && r.request.DryRun && r.keys != nil {
 		err = r.keys.rehearse()
 	}
 	return err
@@ -246,13 +253,13 @@ func (r *restoration) planKeys(ctx context.Context, shards clusterclient.SlotMap
 	if err != nil {
 		return err
 	}
-	r.keys = &keyRestore{request: r.Request, comparison: c, admin: r.admin, ui: r.ui, result: r.result}
+	r.keys = &keyRestore{request: r.request, comparison: c, admin: r.admin, ui: r.ui, result: r.result}
 	return r.keys.plan(ctx, r.moment)
 }
 
 // planWhole does not hold up a restore that is already confirmed, which makes the same checks before its upload.
 func (r *restoration) planWhole(ctx context.Context, keyspace string) (err error) {
-	if !r.DryRun && (r.options.Yes || keyspace == "") {
+	if !r.request.DryRun && (r.options.Yes || keyspace == "") {
 		return nil
 	}
 	if keyspace != "" && !r.options.ThisShard {
@@ -262,7 +269,7 @@ func (r *restoration) planWhole(ctx context.Context, keyspace string) (err error
 	}
 	rehearsal := r.options
 	rehearsal.DryRun = true
-	_, err = backup.RestoreFile(ctx, r.admin, r.ui, r.moment.File, cmp.Or(r.File, "the moment"), rehearsal)
+	_, err = backup.RestoreFile(ctx, r.admin, r.ui, r.moment.File, cmp.Or(r.request.File, "the moment"), rehearsal)
 	return err
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/text/splitargs"
 	"github.com/redoubtdb/redoubt/internal/tools/content"
 	"github.com/redoubtdb/redoubt/internal/tools/pitr"
+	"github.com/redoubtdb/redoubt/internal/tools/safeguard"
 )
 
 // state is what has become of a change.
@@ -35,8 +36,8 @@ type change struct {
 	before, after, now content.Packed
 	// payload is the DUMP of the value that the key gets. It is empty for a key that is deleted.
 	payload string
-	// growth is the memory that the key takes more once it is written, in bytes.
-	growth int64
+	// growth is the memory that the key takes more once it is written, and toBytes all that it takes then.
+	growth, toBytes int64
 	// lastsUntil is the last millisecond in which the key exists unless somebody writes it, or 0 if it is absent.
 	lastsUntil int64
 	later      laterWrites
@@ -63,6 +64,17 @@ func (c *change) to() content.Packed {
 		return c.after
 	}
 	return c.before
+}
+
+// discountCache takes out of growth the values that are part of a named cache, which makes its own room.
+func (c *change) discountCache(m *safeguard.Memory) {
+	evicts := func(v content.Packed) bool { return v.Exists() && m.Evicts(c.DB, c.Name, v.Brief().ExpireAt != 0) }
+	if evicts(c.from()) {
+		c.growth = c.toBytes
+	}
+	if evicts(c.to()) {
+		c.growth -= c.toBytes
+	}
 }
 
 // see records the value that the key has now. Nearly always that is the expected one, whose memory it then shares.
@@ -203,9 +215,9 @@ func (r *run) compare(both ends, db int, keys []sizedKey, partners map[fsm.Chang
 		}
 		key := fsm.ChangedKey{DB: db, Name: names[i]}
 		c := &change{ChangedKey: key, before: before.Pack(), after: after.Pack(), undo: r.Undo, outside: partners[key]}
-		c.growth = keys[i].beforeBytes - keys[i].afterBytes
+		c.growth, c.toBytes = keys[i].beforeBytes-keys[i].afterBytes, keys[i].beforeBytes
 		if r.Undo {
-			c.growth = -c.growth
+			c.growth, c.toBytes = -c.growth, keys[i].afterBytes
 		}
 		if from := c.from(); from.Exists() {
 			c.lastsUntil = cmp.Or(from.Brief().ExpireAt, math.MaxInt64)

@@ -350,6 +350,9 @@ func (r *run) checkMemory(ctx context.Context, writes batch) (err error) {
 	if !slices.ContainsFunc(writes, func(c *change) bool { return c.to().Exists() }) {
 		return nil // Deletions work in a cluster that is full.
 	}
+	for _, c := range writes {
+		c.discountCache(r.memory)
+	}
 	for _, c := range writes.sorted(byGrowth) {
 		r.memory.Plan(c.Name, c.growth)
 	}

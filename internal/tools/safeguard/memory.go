@@ -6,10 +6,13 @@ import (
 	"fmt"
 	"math"
 	"strconv"
+	"strings"
+	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/internal/base/contract/cachekeys"
 	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
+	"github.com/redoubtdb/redoubt/internal/base/process/tick"
 	"github.com/redoubtdb/redoubt/internal/base/text/terminal"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
 )
@@ -22,6 +25,10 @@ const (
 	// allowanceBytesMax is how much a restore adds to a shard before it looks at the memory again.
 	allowanceBytesMax = 4 << 20
 
+	// A node that counts its cache is asked every countingPoll. After countingPatience its figures are taken as they are.
+	countingPoll     = 50 * time.Millisecond
+	countingPatience = time.Minute
+
 	memoryAdvice = "Choose fewer keys with --keys, raise the limit, or pass --use-all-memory"
 )
 
@@ -31,12 +38,30 @@ type Usage struct {
 	// which makes room.
 	Used, Limit int64
 	Evicts      bool
+	// cache names the cache, and is nil if there is none. Only with hasMaxmemory are its keys evicted.
+	cache        *cachekeys.Rule
+	hasMaxmemory bool
+}
+
+// countedInfo returns the leader's INFO memory, once that has the size of the cache. A node counts its cache after a
+// start, a restore or a move of slots, and until then most of a full cache would pass for other data.
+func countedInfo(ctx context.Context, shard *clusterclient.Admin) (map[string]string, error) {
+	for began := time.Now(); ; {
+		info, err := shard.DoAtLeader(ctx, "INFO", "memory")
+		fields := respclient.ParseInfo(info.Str)
+		if err != nil || !cachekeys.SizeIn(fields).Counting || time.Since(began) > countingPatience {
+			return fields, err
+		}
+		if !tick.Sleep(ctx, countingPoll) {
+			return nil, ctx.Err()
+		}
+	}
 }
 
 // ReadUsage asks the leader of a shard.
 func ReadUsage(ctx context.Context, shard *clusterclient.Admin) (Usage, error) {
-	info, err := shard.DoAtLeader(ctx, "INFO", "memory")
-	fields := respclient.ParseInfo(info.Str)
+	fields, err := countedInfo(ctx, shard)
+	cache, _ := cachekeys.Parse(strings.Fields(fields[cachekeys.RuleField])...) // A newer node's rule counts as none.
 	number := func(field string) int64 {
 		n, _ := strconv.ParseInt(fields[field], 10, 64) // An older node lacks some fields.
 		return n
@@ -46,6 +71,7 @@ func ReadUsage(ctx context.Context, shard *clusterclient.Admin) (Usage, error) {
 		Used:   number("used_memory") - cachekeys.Reclaimable(fields),
 		Limit:  min(cmp.Or(setting, budget), cmp.Or(budget, setting)),
 		Evicts: setting > 0 && fields["maxmemory_policy"] != "noeviction",
+		cache:  cache, hasMaxmemory: setting > 0,
 	}, err
 }
 
@@ -110,6 +136,17 @@ func (m *Memory) measure(ctx context.Context) (err error) {
 }
 
 func (m *Memory) owner(key string) *shardMemory { return m.owners[slots.Of([]byte(key))] }
+
+// InCache reports whether a key is part of the cache that its shard names.
+func (m *Memory) InCache(db int, key string, hasTTL bool) bool {
+	return m.owner(key).cache.Has(db, key, hasTTL)
+}
+
+// Evicts reports whether a key may be evicted as a part of the named cache. Such a key needs no room of its own,
+// because it displaces others of the cache. Nor does its deletion make room, because Usage leaves it out.
+func (m *Memory) Evicts(db int, key string, hasTTL bool) bool {
+	return m.owner(key).hasMaxmemory && m.InCache(db, key, hasTTL)
+}
 
 // Plan announces the next write, and by how much it makes the data grow or shrink.
 func (m *Memory) Plan(key string, growthBytes int64) {

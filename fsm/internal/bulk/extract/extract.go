@@ -16,6 +16,7 @@ import (
 type Choice struct {
 	Slots *slots.Set
 	Match func(db int, key string) bool
+	Omit  func(db int, key string, hasTTL bool) bool
 	Parts []Part
 	Now   int64
 	Shift bool
@@ -54,7 +55,7 @@ func (e *Choice) Apply(state *engine.State, db int, n *Counts) {
 	for it := range ks.Each {
 		moment, chosen := e.chooses(db, it)
 		shift := e.shift(moment)
-		if !chosen || !adjustFields(it, moment, shift) {
+		if !chosen || !adjustFields(it, moment, shift) || e.Omit != nil && e.Omit(db, it.Key(), it.ExpireAt() != 0) {
 			dropped = append(dropped, it)
 			continue
 		}
