@@ -58,6 +58,16 @@ func (n *Node) RequestArchiveBase() error {
 	return n.archiver.RequestBase()
 }
 
+// RequestArchiveListing has the leader list its archive soon. It does not wait: the status shows ListingAsked until it
+// rests on that listing.
+func (n *Node) RequestArchiveListing() error {
+	if n.archiver == nil {
+		return fmt.Errorf("node %s has no archive-url", n.cfg.NodeID)
+	}
+	n.archiver.RequestListing()
+	return nil
+}
+
 // archiveHost implements archiver.Host.
 type archiveHost struct{ dataHost }
 

@@ -35,8 +35,8 @@ this machine reaches some members at their client addresses, but not others. And
 
 --production includes that. It goes through the production checklist on every node of every shard, and prints a
 verdict for each item.
-The exit status is 1 if an item has FAILED, or is UNKNOWN because a node did not tell, or has not looked at the archive
-yet, for which --patience waits. A warning is a choice that you
+The exit status is 1 if an item has FAILED, or is UNKNOWN because a node did not tell. Each leader lists its archive
+for the check, and --patience also waits for the archive to pass. A warning is a choice that you
 may have made on purpose. Unchecked items cannot be seen from here, and are left to you.`,
 		Example: `  redoubt cluster check --voters 3 --patience 1m
   redoubt cluster check --strict

@@ -58,7 +58,11 @@ func (b *bases) fail(err error, pause time.Duration) {
 }
 
 // demand counts the requests for a base, and those of them that came before a base began which counts now.
-type demand struct{ asked, answered uint64 }
+type demand struct {
+	asked, answered uint64
+	// listings does the same for the requests for a listing.
+	listings struct{ asked, answered uint64 }
+}
 
 // ErrNotLeading means that the node does not lead, so it uploads nothing.
 var ErrNotLeading = errors.New("this node is not the leader, which takes the bases")

@@ -149,6 +149,7 @@ func (r *run) step(ctx context.Context) error {
 	r.readBackIfDue(ctx)
 	r.signIfDue(ctx)
 	r.roundIfDue(ctx)
+	r.listIfAsked(ctx)
 	return nil
 }
 

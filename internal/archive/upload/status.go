@@ -63,6 +63,8 @@ type Evidence struct {
 	// Listed is when the archive was last listed. Unlisted is set if an attempt has failed since.
 	Listed   int64 `json:"listed_ms,omitempty"`
 	Unlisted bool  `json:"unlisted,omitempty"`
+	// ListingAsked is set from a request to this node until the status rests on a listing that began later.
+	ListingAsked bool `json:"listing_asked,omitempty"`
 	// Run is the id of the leader's run, and Signed the time of its last sign of life, or 0.
 	Run    string `json:"run,omitempty"`
 	Signed int64  `json:"signed_ms,omitempty"`
@@ -186,6 +188,7 @@ func (u *Uploader) Status() Status {
 		s.State, s.Error = Failing, "no leader reports that it archives"
 		s.PendingSince = cmp.Or(s.PendingSince, u.node.LogTime()-time.Since(u.heardAt).Milliseconds())
 	}
+	s.Evidence.ListingAsked = u.demand.listings.asked > u.demand.listings.answered
 	if u.leading > 0 {
 		s.Evidence.BaseAsked = u.demand.asked > u.demand.answered
 		if u.sharing.unseen != "" {

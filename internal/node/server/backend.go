@@ -137,6 +137,8 @@ func (b *backend) Admin(ctx context.Context, op string, args []string) error {
 		return b.Node.RetryEntry(ctx)
 	case clusterclient.OpArchiveBase:
 		return callnotes.Refusal(b.Node.RequestArchiveBase())
+	case clusterclient.OpArchiveList:
+		return callnotes.Refusal(b.Node.RequestArchiveListing())
 	case clusterclient.OpDiscard:
 		return b.s.member.Discard(args)
 	case clusterclient.OpAbandon:

@@ -2,7 +2,7 @@
 //
 // Run first surveys the cluster as an ordinary client: the status of every shard, and the INFO, some settings and the
 // default user of every node. It then judges each item of the table in items.go, as a pure function of that survey. It
-// changes nothing, and reads no secret.
+// changes nothing, and reads no secret. Before the survey, it has each leader list its archive (listing.go).
 //
 // An item is OK only if everything that it rests on was seen. For example, if one of three nodes refuses CONFIG GET,
 // "node-tls" is Unknown although the other two have it, and that blocks as a failure does. What no node can see, such

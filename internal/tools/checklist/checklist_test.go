@@ -128,6 +128,9 @@ func TestItems(t *testing.T) {
 		{"archive=unknown", func() { sh.status.Archive.Evidence.Unlisted = true }},
 		{"archive=unknown", func() { sh.status.Archive.Evidence.Unconfirmed = "b" }},
 		{"archive=unknown", func() { sh.status.Archive.Evidence.Searching = true }},
+		{"archive=unknown", func() { sh.status.Archive.State = "starting" }},
+		{"archive=warning drill=warning", func() { sh.listing = listing{err: errors.New("NOPERM"), refused: true} }},
+		{"archive=warning", func() { sh.listing.lostUntil = 1 }},
 		{"", func() { sh.status.Archive.Notes = []string{"cleanup starts later"} }},
 		{"archive=warning", func() { sh.status.Archive.Evidence.Predecessor, sh.status.Archive.Notes = "x1", []string{"x1"} }},
 		{"archive=warning", func() { sh.status.Archive.GapCount = 1 }},
@@ -222,4 +225,12 @@ func neverDrilled(a *cluster.ArchiveStatus, reach, retention time.Duration) {
 	a.Evidence.Drill.Passed = false
 	a.From.Time = a.LastWrite - reach.Milliseconds()
 	a.Settings.Retention = retention
+}
+
+func TestArchiveAndDrillNeedAListing(t *testing.T) {
+	s := readyCluster()
+	s.shards[0].listing.err = errSilent
+	if got := amiss(judge(s, nil)); got != "archive=unknown drill=unknown" {
+		t.Error(got)
+	}
 }

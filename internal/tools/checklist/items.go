@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/cluster"
+	"github.com/redoubtdb/redoubt/internal/archive"
+	"github.com/redoubtdb/redoubt/internal/archive/upload"
 	"github.com/redoubtdb/redoubt/internal/base/contract/cachekeys"
 	"github.com/redoubtdb/redoubt/internal/base/contract/finding"
 	"github.com/redoubtdb/redoubt/internal/base/text/terminal"
@@ -375,6 +377,8 @@ func checkArchive(s *shard, f *findings) {
 		f.add(Failed, "%s", a.Summary())
 	case a.Evidence.Unlisted:
 		f.add(Unknown, "the archive cannot be listed at the moment")
+	case a.State == upload.Starting:
+		f.add(Unknown, "the newest writes cannot be restored until the leader has uploaded a base; --patience waits for that")
 	case a.Evidence.Unconfirmed != "":
 		f.add(Unknown, "%s did not look yet for what the leader has uploaded; --patience waits for that", a.Evidence.Unconfirmed)
 	case a.Evidence.Searching:
@@ -383,6 +387,10 @@ func checkArchive(s *shard, f *findings) {
 		f.add(Warning, "the archive reaches %s", a.Summary())
 	}
 	if a := s.status.Archive; a != nil {
+		checkListing(s, f)
+		if lost := s.listing.lostUntil; lost != 0 {
+			f.add(Warning, "all moments up to %s have vanished from the archive; find out what has deleted them", archive.FormatTime(lost))
+		}
 		checkPredecessor(a, f)
 		checkSilentNodes(s, f)
 	}
@@ -394,6 +402,7 @@ func checkDrill(s *shard, f *findings) {
 		f.add(Warning, "without an archive, only you know whether your backups can be restored")
 		return
 	}
+	checkListing(s, f)
 	// The age goes by the cluster's time, because this machine's clock may be wrong.
 	now := time.UnixMilli(a.LastWrite).Add(a.LastWriteAge)
 	switch drill := a.Evidence.Drill; {
@@ -402,7 +411,7 @@ func checkDrill(s *shard, f *findings) {
 	case !drill.Passed && isNew(a, now):
 		f.add(OK, "none is due yet, because the archive is less than a day old; run redoubt archive drill every week")
 	case !drill.Passed:
-		f.add(Warning, "run redoubt archive drill every week; a new one shows here once the leader has listed the archive again")
+		f.add(Warning, "run redoubt archive drill every week")
 	case now.Sub(time.UnixMilli(drill.At)) > drillAgeMax:
 		f.add(Warning, "the last drill was on %s", time.UnixMilli(drill.At).UTC().Format(time.DateOnly))
 	}

@@ -24,30 +24,46 @@ func isNew(a *cluster.ArchiveStatus, now time.Time) bool {
 	return a.From.Time != 0 && now.Sub(time.UnixMilli(a.From.Time)) < limit
 }
 
-// awaitSurvey spends the patience that the cluster's health has left on archives that have not been looked at yet.
+// surveyPause lies between two surveys, each of which costs a listing of the archive.
+const surveyPause = 2 * time.Second
+
+// awaitSurvey spends the patience that the cluster's health has left on archives that do not pass yet.
 func awaitSurvey(ctx context.Context, a *clusterclient.Admin, health clusteradmin.Check) (*survey, error) {
 	deadline := time.Now().Add(health.Patience)
+	judgesArchive, judgesDrill := !slices.Contains(health.Except, finding.Archive), !slices.Contains(health.Except, "drill")
+	listed := listings{byCluster: make(map[string]listing)}
 	for {
-		s, err := takeSurvey(ctx, a, health)
-		health.Patience = time.Until(deadline)
-		waits := err == nil && !slices.Contains(health.Except, finding.Archive) &&
-			slices.ContainsFunc(s.shards, (*shard).archiveIsPending)
-		if !waits || health.Patience <= 0 {
-			return s, err
+		if judgesArchive || judgesDrill {
+			listed.renew(ctx, a, time.Until(deadline))
 		}
-		if !tick.Wait(ctx, time.Second) {
+		health.Patience = max(time.Until(deadline), 0)
+		s, err := takeSurvey(ctx, a, health)
+		if err != nil {
+			return nil, err
+		}
+		listed.addTo(s)
+		waits := slices.ContainsFunc(s.shards, func(each *shard) bool {
+			return judgesArchive && each.waitsFor(finding.Archive, checkArchive) || judgesDrill && each.waitsFor("drill", checkListing)
+		})
+		if !waits || time.Until(deadline) <= 0 {
+			return s, nil
+		}
+		if !tick.Wait(ctx, surveyPause) {
 			return nil, ctx.Err()
 		}
 	}
 }
 
-// archiveIsPending reports whether the verdict on the archive is about to change by itself.
-func (s *shard) archiveIsPending() bool {
-	if s.status == nil || s.status.Archive == nil || s.status.Archive.Error != "" {
+// waitsFor reports whether the shard has an archive, and a check of it or a node's finding on the topic blocks. That
+// may end by itself, because the nodes take some seconds to notice a repair.
+func (s *shard) waitsFor(topic string, checkOne func(*shard, *findings)) bool {
+	if s.status == nil || s.status.Archive == nil {
 		return false
 	}
-	a := s.status.Archive
-	return a.To.Index == 0 || a.Evidence.Unconfirmed != "" || a.Evidence.Searching
+	f := &findings{worst: OK}
+	checkOne(s, f)
+	addNodeFindings(&survey{shards: []*shard{s}}, topic, f)
+	return f.worst.Blocks()
 }
 
 // checkPredecessor warns of a new cluster that may stand in the place of a lost one, and would pass without its data.

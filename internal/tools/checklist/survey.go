@@ -32,8 +32,9 @@ type survey struct {
 type shard struct {
 	name string
 	// status is nil if no node of the shard gave it.
-	status *cluster.ClusterStatus
-	nodes  []*node
+	status  *cluster.ClusterStatus
+	nodes   []*node
+	listing listing
 }
 
 // node is what a member told. A part that it did not tell has an error instead.
