@@ -19,9 +19,9 @@ import (
 var (
 	// adviceStart matches a command that a message advises, up to the words that may name it. A command that is only
 	// spoken of, as in "but redoubt restore keeps those", lacks such a lead-in.
-	adviceStart = regexp.MustCompile(`(?:["(]|: |\b(?:[Rr]un|with|see|Otherwise) |[.;] )((?:sudo )?redoubt(?: [a-z][a-z-]*){1,3})`)
+	adviceStart = regexp.MustCompile(`(?:["(\x60]|: |\b(?:[Rr]un|with|see|Otherwise) |[.;] )((?:sudo )?redoubt(?: [a-z][a-z-]*){1,3})`)
 	// adviceWords matches what follows a command's name, up to the punctuation that ends the command.
-	adviceWords = regexp.MustCompile(`^(?:'[^'\n]*'|[,.:][^\s"]|[^\n"(),.:;'])*`)
+	adviceWords = regexp.MustCompile(`^(?:'[^'\n]*'|[,.:][^\s"\x60]|[^\n"\x60(),.:;'])*`)
 	// prose matches a word with which the sentence goes on after a command.
 	prose = regexp.MustCompile(` (?:to|or|and|on|at|if|once|first|again|every|without|says|shows|lists|aborts|can|keeps)(?: |$)`)
 )
@@ -41,7 +41,8 @@ func findAdvice(root *cobra.Command, text string) (all []advice) {
 		start := match[2]
 		cmd, _, _ := root.Find(strings.Fields(strings.TrimPrefix(text[start:match[3]], sudo))[1:])
 		rest, isNamed := strings.CutPrefix(strings.TrimPrefix(text[start:], sudo), cmd.CommandPath())
-		if !isNamed || len(all) > 0 && start < all[len(all)-1].end {
+		isUsage := strings.HasSuffix(text[:start], usageLeadIn)
+		if !isNamed || isUsage || len(all) > 0 && start < all[len(all)-1].end {
 			continue
 		}
 		args := adviceWords.FindString(rest)

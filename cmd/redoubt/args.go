@@ -35,7 +35,7 @@ func argCount(fewest, most int) cobra.PositionalArgs {
 
 // howToCall gives the form of a command and its first example.
 func howToCall(cmd *cobra.Command) string {
-	text := "the usage is: " + cmd.UseLine()
+	text := usageLeadIn + cmd.UseLine()
 	if example, _, _ := strings.Cut(cmd.Example, "\n"); example != "" {
 		text += "\nFor example: " + strings.TrimSpace(example)
 	}
@@ -63,3 +63,5 @@ func argAsOutput(cmd *cobra.Command, args []string) error {
 	}
 	return argAsFlag("out")(cmd, args)
 }
+
+const usageLeadIn = "the usage is: "

@@ -71,7 +71,7 @@ func showSettings(cmd *cobra.Command, r *clusterconfig.Report) error {
 			ui.Printf("  %s", k.String())
 		}
 		for _, text := range r.Waiting {
-			ui.Printf("%s", text)
+			ui.Printf("%s", completeAdvice(cmd, text))
 		}
 		return nil
 	})

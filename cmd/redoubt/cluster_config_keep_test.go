@@ -108,11 +108,21 @@ func TestKeptSettingsOutlastRestartsAndFollowEdits(t *testing.T) {
 		expectLimit(nodes, 10)
 		status, _, _ := n2.run("cluster", "status")
 		testenv.Contains(t, strings.Join(strings.Fields(status), " "), "the edit `maxmemory 11mb` of n1 is waiting: 1 of the 3 voters",
-			"`redoubt cluster config set maxmemory 10mb` would cancel it")
+			"`redoubt cluster config set maxmemory 10mb --addr "+n2.resp+"` would cancel it")
+		n1.mustRun("cluster", "config", "set", "timeout", "9", "--rewrite")
+		written, err = os.ReadFile(n1.file)
+		testenv.Must(t, err)
+		testenv.Contains(t, string(written), "maxmemory 11mb", "timeout 9")
 		n2.restartWith("", "--maxmemory", "11mb")
 		n3.awaitReply("maxmemory "+strconv.Itoa(11<<20), "CONFIG", "GET", "maxmemory")
 		lead := leaderAmong(nodes)
 		lead.await("the audit trail has the edit", func() bool { return lead.HasLogged("maxmemory 11mb nodes=n1,n2") })
+
+		for _, n := range nodes[:2] {
+			n.restartWith("maxmemory 7mb", "--maxmemory", "11mb")
+			n.restartWith("") // without the flag
+		}
+		expectLimit(nodes, 11)
 
 		n1.restartWith("maxmemory 12mb")
 		n1.expect("OK", "CONFIG", "SET", "maxmemory", "13mb")
@@ -202,9 +212,9 @@ func TestConfigKeepCommand(t *testing.T) {
 		}
 		n1.expect("OK", "CONFIG", "SET", "maxmemory", "16mb")
 		n2.expect("maxmemory 4194304", "CONFIG", "GET", "maxmemory")
-		expect("status", 0, "run `redoubt cluster config set maxmemory 4mb`")
+		expect("status", 0, "run `redoubt cluster config set maxmemory 4mb --addr "+n3.resp+"`")
 		n1.expect("OK", "SET", "large", strings.Repeat("x", 6<<20))
-		expect("status", 0, "run `redoubt cluster config set maxmemory 16mb`")
+		expect("status", 0, "run `redoubt cluster config set maxmemory 16mb --addr")
 		expect("transfer-leader n2", 0, "n2 differs from n1", "maxmemory: 16777216 on n1; 4194304 on n2, n3")
 		expect("config keep yes", 1, "nothing was changed", "n1 has `maxmemory 16mb`, but its leader has 4mb")
 		expect("config keep maybe", 1, "yes or no")

@@ -128,6 +128,11 @@ func (c *Config) reloadFile(name, content string) error {
 	if why := evictionConflict(l.vals); why != "" {
 		return fmt.Errorf("config-dir: %w: %s", ErrConflict, why)
 	}
+	below := c.cells[r.index].configured.Load() // The value in use may come from CONFIG SET, or from the former file.
+	if below != nil && below.origin == fromEnvironment {
+		below = below.hides
+	}
+	l.vals[r.index].hides = below
 	c.commit(l.vals)
 	c.noteConfigured(l)
 	return c.runHooks([]ref{r}, before, l.vals)

@@ -46,12 +46,26 @@ func (v *value) export() keptsettings.Value {
 	return keptsettings.Value{Text: cmp.Or(v.letters, v.text), Number: v.num}
 }
 
+// hiddenMax limits the overridden lines that a node reports.
+const hiddenMax = 8
+
+func (v *value) exportWithHidden() keptsettings.Value {
+	out := v.export()
+	for range hiddenMax {
+		if v = v.hides; v == nil {
+			break
+		}
+		out.Hidden += v.export().Text + "\n"
+	}
+	return out
+}
+
 // Configured returns the configured values of those settings for which the configuration has a line or a flag.
 func (c *Config) Configured() keptsettings.Values {
 	given := keptsettings.Values{}
 	for _, name := range keptsettings.Names {
 		if v := c.cells[byName[name].index].configured.Load(); v != nil {
-			given[name] = v.export()
+			given[name] = v.exportWithHidden()
 		}
 	}
 	return given
@@ -74,10 +88,11 @@ func (c *Config) noteConfigured(l *loader) {
 }
 
 // noteRewritten records the values of a file that Rewrite has written, unless a flag or config-dir overrides them.
-func (c *Config) noteRewritten(file *loader) {
+// The settings except were left as the file had them, perhaps with an edit that must wait for a start.
+func (c *Config) noteRewritten(file *loader, except []string) {
 	for i, assigned := range file.seen {
 		was := c.cells[i].configured.Load()
-		if was.overridesFile() {
+		if was.overridesFile() || slices.Contains(except, table[i].Name) {
 			file.seen[i] = false
 		} else if !assigned && was != nil && was.origin == fromFile {
 			c.cells[i].configured.Store(nil) // Somebody has deleted the line.

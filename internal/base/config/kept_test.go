@@ -60,8 +60,11 @@ func TestConfiguredValues(t *testing.T) {
 	c, file := startWith(t, "maxmemory 1\nlfu-decay-time 2\nlfu-log-factor 10\n", "--lfu-decay-time", "3")
 	testenv.Must(t, c.Set([][2]string{{"maxmemory", "4"}, {"lfu-decay-time", "5"}, {"maxmemory-samples", "6"}}, false))
 	expectValues(t, c.Configured(), "lfu-decay-time 3", "lfu-log-factor 10", "maxmemory 1")
+	if got := c.Configured(); got["lfu-decay-time"].Hidden != "2\n" || got["maxmemory"].Hidden != "" {
+		t.Errorf("the hidden values: %+v", got)
+	}
 
-	testenv.Must(t, c.RewriteUnkept())
+	testenv.Must(t, c.RewriteExcept(keptsettings.Names))
 	if text, _ := os.ReadFile(file); string(text) != "maxmemory 1\nlfu-decay-time 2\nlfu-log-factor 10\n" {
 		t.Errorf("the file has %q", text)
 	}

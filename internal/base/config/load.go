@@ -272,6 +272,9 @@ func (l *loader) assign(r ref, args []string) error {
 		return err
 	}
 	v.origin = l.origin
+	if earlier := l.vals[r.index]; earlier != parsedDefaults[r.index] && IsKeepable(s.Name) {
+		v.hides = earlier
+	}
 	if s.accumulate && v.text != "" {
 		v.sources = l.addSource(old)
 	}

@@ -151,8 +151,9 @@ func (c *Config) reviewChanges(next *Config, r *Review) {
 // the kept value, and a deleted line is no edit.
 func (c *Config) reviewKept(index int, then *value, r *Review) {
 	was, kept := c.cells[index].configured.Load(), c.cells[index].inEffect()
-	isEdit := then != parsedDefaults[index] && (was == nil || !was.export().Same(then.export()))
-	if isEdit && !kept.export().Same(then.export()) {
+	next := then.exportWithHidden()
+	staysAsItWas := was != nil && (next.Same(was.export()) || next.Uncovers(was.exportWithHidden()))
+	if then != parsedDefaults[index] && !staysAsItWas && !next.Same(kept.export()) {
 		addLimited(&r.Edits, "a restart of most voters would change %s for the cluster, because its configuration was edited",
 			table[index].Name)
 	}

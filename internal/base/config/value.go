@@ -22,6 +22,8 @@ type value struct {
 	letters string
 
 	origin origin
+	// hides is the value of the earlier line that this one overrides or extends, or nil.
+	hides *value
 	// sources names the files, and the flags and config-dir, whose lines have added up to the value.
 	sources []string
 	// external is the last value from the environment that CONFIG SET has replaced, or nil.

@@ -3,6 +3,7 @@ package settingsync
 import (
 	"context"
 	"maps"
+	"slices"
 
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/internal/base/contract/keptsettings"
@@ -21,20 +22,26 @@ func (s *Syncer) Rewrite(ctx context.Context, portEvents *string) error {
 	defer s.Wake()
 	settings, state := s.cfg.Settings, s.state.Load()
 	if state == nil || settings.File() == "" {
-		return settings.RewriteUnkept()
+		return settings.RewriteExcept(keptsettings.Names)
 	}
 	values := maps.Clone(state.Values)
 	if portEvents != nil {
 		values[keptsettings.Events] = keptsettings.Value{Text: *portEvents}
 	}
+	var inRollout []string // The file may have such an edit already, and must not lose it.
+	for _, e := range state.Waiting {
+		if !e.Value.Same(state.Values[e.Name]) {
+			inRollout = append(inRollout, e.Name)
+		}
+	}
 	s.readConfigured()
-	if err := s.report(ctx, s.changedLines(values)); err != nil {
+	if err := s.report(ctx, s.changedLines(values, inRollout)); err != nil {
 		s.cfg.Logger.Warn("CONFIG REWRITE leaves out the settings that the cluster keeps", "err", err)
-		return settings.RewriteUnkept()
+		return settings.RewriteExcept(keptsettings.Names)
 	}
 	err := settings.Set(config.Pairs(values), true)
 	if err == nil {
-		err = settings.Rewrite()
+		err = settings.RewriteExcept(inRollout)
 	}
 	if err != nil { // The file is often read-only. If this report fails too, a later edit to these values is missed.
 		former := keptsettings.Values{}
@@ -46,9 +53,11 @@ func (s *Syncer) Rewrite(ctx context.Context, portEvents *string) error {
 
 // changedLines returns those of the values that the next start could find, and that the node has not been configured
 // with. The result is not nil. It needs the turn.
-func (s *Syncer) changedLines(values keptsettings.Values) keptsettings.Values {
+func (s *Syncer) changedLines(values keptsettings.Values, except []string) keptsettings.Values {
 	next := s.cfg.Settings.AtNextStart()
 	changed := maps.Clone(values)
-	maps.DeleteFunc(changed, func(name string, v keptsettings.Value) bool { return v.Same(next[name]) })
+	maps.DeleteFunc(changed, func(name string, v keptsettings.Value) bool {
+		return v.Same(next[name]) || slices.Contains(except, name)
+	})
 	return changed
 }

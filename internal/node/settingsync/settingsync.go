@@ -188,7 +188,7 @@ func (s *Syncer) reportIfChanged(ctx context.Context) error {
 		return nil
 	}
 	last, hasReported := state.Reports[s.cfg.Instance]
-	if hasReported && last.Given.Same(s.configured) {
+	if hasReported && maps.Equal(last.Given, s.configured) {
 		s.warnOfIgnored(state)
 		return nil
 	}
@@ -222,7 +222,7 @@ func (s *Syncer) deferFirstReport(ctx context.Context) (deferred bool, err error
 	switch {
 	case s.unreported == nil:
 		return true, s.save(record{Kept: true, Unreported: s.configured})
-	case s.unreported.Same(s.configured):
+	case maps.Equal(s.unreported, s.configured):
 		return true, nil
 	}
 	_, err = s.propose(ctx, keptsettings.Change{Op: keptsettings.OpReport, Instance: s.cfg.Instance, Values: s.unreported})
@@ -231,7 +231,7 @@ func (s *Syncer) deferFirstReport(ctx context.Context) (deferred bool, err error
 
 // readConfigured needs the turn.
 func (s *Syncer) readConfigured() {
-	if now := s.cfg.Settings.Configured(); !now.Same(s.configured) {
+	if now := s.cfg.Settings.Configured(); !maps.Equal(now, s.configured) {
 		s.configured, s.since, s.warned = now, time.Now(), false
 	}
 }
@@ -325,6 +325,10 @@ func (s *Syncer) Waiting() (texts []string) {
 			continue
 		}
 		why := fmt.Sprintf("%d of the %d voters have started with it, and it needs %d", e.Votes(voters), len(voters), len(voters)/2+1)
+		if others := holdersWithoutVote(state, e); len(others.Instances) > 0 {
+			why += fmt.Sprintf("; the value is no edit on %s, but `%s` would put it into effect", others.Nodes(ids),
+				config.SetCommand(e.Name, config.Argument(e.Name, e.Value)))
+		}
 		if conflict != "" && e.Votes(voters) > len(voters)/2 {
 			why = conflict
 		}
@@ -333,4 +337,15 @@ func (s *Syncer) Waiting() (texts []string) {
 			config.SetCommand(e.Name, config.Argument(e.Name, state.Values[e.Name]))))
 	}
 	return texts
+}
+
+// holdersWithoutVote returns the nodes that have the value of a waiting edit, and do not count for it. They have had it
+// from their first start, or have got it after it was cancelled.
+func holdersWithoutVote(state *keptsettings.State, e keptsettings.Edit) (holders keptsettings.Edit) {
+	for instance, report := range state.Reports {
+		if given, ok := report.Given[e.Name]; ok && given.Same(e.Value) && !slices.Contains(e.Instances, instance) {
+			holders.Instances = append(holders.Instances, instance)
+		}
+	}
+	return holders
 }

@@ -40,13 +40,15 @@ func (c *Change) checkRule(ctx context.Context, a *clusterclient.Admin, nodes []
 				"because an older leader would evict what they protect")
 		}
 	}
-	databases := fsm.DatabasesMax // It stays if the node does not tell, and the change then fails at that node too.
-	if reply, err := a.Inspect(ctx, a.Addr, "CONFIG", "GET", "databases"); err == nil {
-		if n, err := strconv.Atoi(reply.Fields()["databases"]); err == nil {
-			databases = n
-		}
+	reply, _ := a.Inspect(ctx, a.Addr, "CONFIG", "GET", "databases", cachekeys.Setting) // The change would fail there too.
+	databases, err := strconv.Atoi(reply.Fields()["databases"])
+	if err != nil {
+		databases = fsm.DatabasesMax
 	}
-	if doubts := rule.Doubts(databases); len(doubts) > 0 {
+	view, _ := a.SettingsView(ctx, a.Addr)
+	// The status advises to repeat a kept value, in order to cancel an edit.
+	isKept := view != nil && view.State != nil && reply.Fields()[cachekeys.Setting] == rule.String()
+	if doubts := rule.Doubts(databases); len(doubts) > 0 && !isKept {
 		return errors.New(strings.Join(doubts, "\n"))
 	}
 	return nil

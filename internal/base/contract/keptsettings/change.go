@@ -215,7 +215,7 @@ func (s *State) report(c Change, at Context) {
 		value, isGiven := current.Given[name]
 		_, wasGiven := previous.Given[name]
 		if hasReported && (isGiven && !previous.Given.has(name, value) || !isGiven && wasGiven) {
-			s.noteChange(Edit{Name: name, Value: value, Instances: []string{c.Instance}}, previous, at.NowMillis-c.AgeMillis)
+			s.noteChange(name, c.Instance, previous, at.NowMillis-c.AgeMillis)
 		}
 	}
 	if c.Rewritten != nil {
@@ -234,24 +234,31 @@ func (r Report) clone() Report {
 
 // noteChange judges a setting in which a node's report differs from its previous one. The node has run with the new
 // configuration since startMillis.
-func (s *State) noteChange(e Edit, previous Report, startMillis int64) {
-	current, closed := s.Reports[e.Instances[0]], s.isClosed(e)
-	_, isGiven := current.Given[e.Name]
-	was, wasGiven := previous.Given[e.Name]
-	s.withdraw(e.Name, e.Instances[0], e)
-	switch _, hasFormer := previous.Former[e.Name]; {
-	case isGiven && previous.Rewritten.has(e.Name, e.Value):
-		delete(current.Rewritten, e.Name)
-		delete(current.Former, e.Name)
-	case !isGiven, previous.Former.has(e.Name, e.Value):
-		delete(current.Former, e.Name)
-		s.takeBack(Edit{Name: e.Name, Value: was})
-	case closed:
-		s.forgetFormer(e.Name)
-	default:
-		if wasGiven && !hasFormer {
-			current.Former[e.Name] = was
+func (s *State) noteChange(name, instance string, previous Report, startMillis int64) {
+	current := s.Reports[instance]
+	value, isGiven := current.Given[name]
+	was, wasGiven := previous.Given[name]
+	isDeletion := !isGiven || value.Uncovers(was)
+	value.Hidden, was.Hidden = "", ""
+	e := Edit{Name: name, Value: value, Instances: []string{instance}}
+	withdraw(s.Waiting, e)
+	if _, hasFormer := previous.Former[name]; wasGiven && !hasFormer {
+		current.Former[name] = was
+	}
+	switch {
+	case isGiven && previous.Rewritten.has(name, value):
+		delete(current.Rewritten, name)
+	case isDeletion, previous.Former.has(name, value):
+		delete(current.Former, name)
+		s.takeBack(Edit{Name: name, Value: was})
+	case s.isClosed(e):
+		// Rollouts reach a node in their order, so the node may still get those that were closed later.
+		withdraw(s.Closed[:slices.IndexFunc(s.Closed, e.equals)+1], e)
+		if s.Values.has(name, value) { // The edit has taken effect without this node.
+			delete(current.Former, name)
 		}
+	default:
+		withdraw(s.Closed, e)
 		s.addEdit(e, startMillis)
 	}
 }
@@ -278,18 +285,11 @@ func (s *State) isClosed(e Edit) bool {
 	return i >= 0 && slices.Contains(s.Closed[i].Instances, e.Instances[0])
 }
 
-// withdraw takes a node out of the edits of a setting that its configuration has left behind. Rollouts reach a node in
-// their order, so a node that gets a closed edit may still get those that were closed later.
-func (s *State) withdraw(name, instance string, got Edit) {
-	passed := s.Closed
-	if s.isClosed(got) {
-		passed = s.Closed[:slices.IndexFunc(s.Closed, got.equals)+1]
-	}
-	for _, edits := range [][]Edit{s.Waiting, passed} {
-		for i, e := range edits {
-			if e.Name == name {
-				edits[i].Instances = slices.DeleteFunc(e.Instances, func(other string) bool { return other == instance })
-			}
+// withdraw takes the one node of an edit out of the given edits of the same setting.
+func withdraw(edits []Edit, of Edit) {
+	for i, e := range edits {
+		if e.Name == of.Name {
+			edits[i].Instances = slices.DeleteFunc(e.Instances, func(instance string) bool { return instance == of.Instances[0] })
 		}
 	}
 }

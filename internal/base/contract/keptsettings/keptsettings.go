@@ -20,6 +20,7 @@ package keptsettings
 import (
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/redoubtdb/redoubt/internal/base/contract/cachekeys"
@@ -50,6 +51,14 @@ type Value struct {
 	Text string `json:"text"`
 	// Number is the size in bytes, the time in milliseconds or the count that Text stands for, or 0.
 	Number int64 `json:"number,omitempty"`
+	// Hidden is only set in a Report. It has the Text of each earlier line that this value overrides, as a flag does with
+	// the line of a file. A newline ends each.
+	Hidden string `json:"hidden,omitempty"`
+}
+
+// Uncovers reports whether a configured value has replaced another only because lines were deleted.
+func (v Value) Uncovers(was Value) bool {
+	return strings.Count(v.Hidden, "\n") < strings.Count(was.Hidden, "\n") && strings.Contains("\n"+was.Hidden, "\n"+v.Text+"\n")
 }
 
 // Same reports whether two values of one setting mean the same, as 7d and 168h do.
@@ -109,8 +118,8 @@ type Report struct {
 	// Rewritten has what CONFIG REWRITE may have put into the node's file, and Given has not shown yet. A flag can hide
 	// such a line for long.
 	Rewritten Values `json:"rewritten,omitempty"`
-	// Former has the values from before those of the node's edits that can still be taken back. That is possible until
-	// an edit of the setting takes effect, or a rollout goes on after it was cancelled.
+	// Former has the values from before the changes that the cluster has not adopted from this node: edits that wait or
+	// were cancelled, and what CONFIG REWRITE has written. To go back to such a value is no edit.
 	Former Values `json:"former,omitempty"`
 }
 

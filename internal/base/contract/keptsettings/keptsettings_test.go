@@ -67,6 +67,9 @@ func limit(text string) Values {
 	if text == "" {
 		return Values{}
 	}
+	if top, hidden, layered := strings.Cut(text, "/"); layered {
+		return Values{MaxMemory: {Text: top, Hidden: hidden + "\n"}}
+	}
 	return Values{MaxMemory: {Text: text}}
 }
 
@@ -74,6 +77,7 @@ func limit(text string) Values {
 //
 //	set=x   CONFIG SET
 //	a=x     a starts with x, or without the line if x is empty
+//	a=x/y   the same, with a line y that x overrides
 //	a<x     the same, but a had started ahead of the previous step
 //	a!x     the same, but a had started at the time of the previous step
 //	a~x     a announces that CONFIG REWRITE may write x
@@ -128,8 +132,9 @@ func TestEdits(t *testing.T) {
 		{"half of the voters are no majority", "+d a=e b=e", "w", "e"},
 		{"CONFIG REWRITE is no edit", "set=x a~x b~x set=y a=x b=x", "y", ""},
 		{"also if a flag hides the line for a while", "set=x a~x b~x a=f b=f set=y a=x b=x", "y", ""},
-		{"an edit after it counts", "set=x a~x b~x a=x b=x a=w b=w", "w", ""},
-		{"even one to the same value", "set=x a~x b~x a=x b=x a=w b=w a=x b=x", "x", ""},
+		{"nor is the template that replaces it", "set=x a~x b~x a=x b=x a=w b=w", "x", ""},
+		{"an edit after it counts", "set=x a~x b~x a=x b=x a=e b=e", "e", ""},
+		{"even one to the same value", "set=x a~x b~x a=x b=x a=e b=e a=x b=x", "x", ""},
 		{"or if it has failed", "set=x a~x b~x a~ b~ set=y a=x b=x", "x", ""},
 		{"a node for which an edit was not closed makes it anew", "+d +e a=e set=x d=w e=w d=e e=e", "x", "e"},
 		{"so does a node that had the value when the edit was closed", "a=e set=x a= a=e", "x", "e"},
@@ -143,7 +148,14 @@ func TestEdits(t *testing.T) {
 		{"as it does after the line was deleted", "a=e set=x a= b=e c=e", "e", ""},
 		{"but not while another node still has it", "+d +e d=w e=w a=e b=e set=x a=w c=e d=e e=e", "x", ""},
 		{"nor after CONFIG REWRITE", "a=e set=w a~w a=w b=e c=e", "w", ""},
-		{"the way back from a whole rollout is an edit", "a=e set=x b=e c=e a=w b=w", "w", ""},
+		{"the way back from a cancelled rollout is no edit", "a=e set=x b=e a=w b=w", "x", ""},
+		{"also if that has reached all nodes", "a=e set=x b=e c=e a=w b=w c=w", "x", ""},
+		{"the way back from an edit that took effect is one, also on a late node", "a=e b=e c=e c=w a=w", "w", ""},
+		{"CONFIG REWRITE leaves an edit closed", "a=e set=x b~x c~x b=x c=x b=e c=e", "x", ""},
+		{"and so does the template that replaces it", "a=e set=x b~x c~x b=x c=x b=w c=w b=e c=e", "x", ""},
+		{"a deleted flag uncovers no edit", "a=e/w b=e/w set=x a=w b=w", "x", ""},
+		{"but a changed flag is one", "a=e/w b=e/w set=x a=w/w b=w/w", "w", ""},
+		{"and so is a new value in the file", "a=e/w b=e/w set=x a=f b=f", "f", ""},
 		{"a stranger's report is ignored", "z=w z=e a=e", "w", "e"},
 	} {
 		s := newStory(t)
@@ -227,8 +239,8 @@ func TestChoice(t *testing.T) {
 }
 
 func TestSameMeansTheSame(t *testing.T) {
-	week := Value{"7d", 604_800_000}
-	if !week.Same(Value{"168h", 604_800_000}) || week.Same(Value{"0", 0}) || (Value{Text: "db1"}).Same(Value{Text: "db2"}) {
+	week := Value{Text: "7d", Number: 604_800_000}
+	if !week.Same(Value{Text: "168h", Number: 604_800_000}) || week.Same(Value{Text: "0"}) || (Value{Text: "db1"}).Same(Value{Text: "db2"}) {
 		t.Error("wrong")
 	}
 }
