@@ -46,6 +46,8 @@ type fakeCluster struct {
 	// refuses. locked nodes answer only HELLO.
 	processes               map[string]string
 	earlier, denied, locked bool
+	// The nodes hang up when a proxy introduces itself with this text.
+	fatalAbout string
 }
 
 // bulkText is a reply that is not JSON.
@@ -116,6 +118,8 @@ func (f *fakeCluster) answer(id, word string) (reply any, alive bool) {
 	view, alive := f.views[id]
 	switch {
 	case f.frozen[id]:
+	case f.fatalAbout != "" && word == f.fatalAbout:
+		return nil, false
 	case f.redis[id] != "" && word != "secret":
 		return errors.New(f.redis[id]), alive
 	case word == "REDOUBT-PROXY-PROBE":
@@ -132,6 +136,7 @@ func (f *fakeCluster) answer(id, word string) (reply any, alive bool) {
 		}
 		hello.Fenced = strings.Contains(f.fenced, id)
 		hello.Rival = f.rival
+		hello.TakesAbout = f.fatalAbout != ""
 		if process := f.processes[id]; process != "" && !f.earlier {
 			hello.Node, hello.Process, hello.Leads = view.ID, process, view.Leader == view.ID
 		}

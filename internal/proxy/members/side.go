@@ -52,6 +52,9 @@ func (s *sideConn) probe(ctx context.Context) (info link.Info, err error) {
 		s.updateView(info.Table)
 	}
 	s.introduce()
+	if s.conn == nil { // The connection broke after the answer, and the next one asks for the node's identity again.
+		return info, nil
+	}
 	if id := &s.identity; id.Process == "" && !id.processUntold && !id.old && s.node.hasNamesake(info.ID) {
 		return info, s.askProcess(info.ID)
 	}
@@ -224,6 +227,9 @@ func (s *sideConn) decode(result any, words ...string) error {
 
 func (s *sideConn) do(args ...string) (string, error) {
 	conn := s.conn
+	if conn == nil {
+		return "", net.ErrClosed
+	}
 	stop := context.AfterFunc(s.ctx, func() { _ = conn.Close() })
 	reply, err := conn.Do(args...)
 	if !stop() || err != nil {

@@ -2,6 +2,7 @@ package members
 
 import (
 	"context"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -191,5 +192,24 @@ func TestEmptiedTwinIsUsedAgain(t *testing.T) {
 		s.elect("abc", "n3", 3)
 		time.Sleep(time.Second)
 		s.expectOnly("c", time.Second)
+	})
+}
+
+func TestConnectionThatBreaksInTheMiddleOfAProbe(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newScene(t)
+		s.processes = map[string]string{}
+		s.fatalAbout = "fatal"
+		s.runAt("a", "a1", "n1", "n1", 2)
+		s.runAt("b", "a1", "n1", "n1", 2) // The proxy asks for the process of a node that has two addresses.
+		var about atomic.Pointer[string]
+		about.Store(new("first"))
+		s.start(Config{Seeds: []string{"a:1", "b:1"}, About: &about})
+		time.Sleep(time.Second)
+		about.Store(new(s.fatalAbout))
+		time.Sleep(time.Second)
+		about.Store(new("last"))
+		time.Sleep(time.Second)
+		s.expectPick("ab")
 	})
 }
