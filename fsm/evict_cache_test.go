@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/redisimport"
 	"github.com/redoubtdb/redoubt/internal/base/contract/cachekeys"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
@@ -188,16 +189,41 @@ func TestCacheIndexFollowsARollback(t *testing.T) {
 	}
 }
 
-func TestValueThatAnImportBuildsIsEvictedLast(t *testing.T) {
+func TestValueThatAnImportBuildsIsNoCache(t *testing.T) {
 	r := newReplicas(t)
 	r.run("RPUSH", redisimport.TempDefault+"{a}", "first")
-	r.now += 10_000
-	r.setMany(0, "page:", 2000, "")
+	r.setMany(0, "page:", 20, "")
 	m := r.m[0]
-	nameCache(t, m, MemoryBase+(m.Memory()-MemoryBase)/2, "db0")
+	nameCache(t, m, 1, "db0")
 	countCache(m)
 	r.evict(t)
-	if parts, pages := countKeys(m, redisimport.TempDefault), countKeys(m, "page:"); parts != 1 || pages == 2000 {
-		t.Errorf("%d parts and %d pages are left", parts, pages)
+	if over, evictable := m.OverMaxmemory(); !over || evictable || countKeys(m, redisimport.TempDefault) != 1 {
+		t.Errorf("over %t, evictable %t, %d keys", over, evictable, m.core.DBs[0].Keys)
+	}
+}
+
+func TestEachPolicyEvictsTheValueOfAnImportLast(t *testing.T) {
+	for name, policy := range engine.EvictionPolicies {
+		if policy == 0 {
+			continue
+		}
+		r := newReplicas(t)
+		m := r.m[0]
+		r.run("SET", redisimport.TempDefault+"{a}", "first", "EX", "100")
+		alone := m.Memory()
+		r.now += 10_000
+		for i := range 20 {
+			r.run("SET", fmt.Sprint("page:", i), "v", "EX", "1000")
+		}
+		r.setEviction(Eviction{Limit: alone, Policy: policy, Samples: 5})
+		r.evict(t)
+		if parts, pages := countKeys(m, redisimport.TempDefault), countKeys(m, "page:"); parts != 1 || pages != 0 {
+			t.Errorf("%s: %d parts and %d pages are left", name, parts, pages)
+		}
+		r.setEviction(Eviction{Limit: 1, Policy: policy, Samples: 5})
+		r.evict(t)
+		if _, evictable := m.OverMaxmemory(); evictable {
+			t.Errorf("%s: writes wait for an eviction that does not come", name)
+		}
 	}
 }

@@ -4,12 +4,11 @@ package evict
 
 import (
 	"encoding/binary"
-	"math"
 	"slices"
-	"strings"
 
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/store"
+	"github.com/redoubtdb/redoubt/internal/base/contract/cachekeys"
 )
 
 const (
@@ -42,24 +41,38 @@ func Choose(s *engine.State, indexes Indexes, e engine.Eviction, excess, clock i
 		samplers: map[int]*store.Sampler{}, drawn: map[int][]*store.Item{},
 	}
 	var body []byte
+	var lastResort candidate
 	for excess > 0 && len(p.chosen) < evictKeysMax {
 		v, ok := p.next()
 		if !ok {
 			break
 		}
 		p.chosen[v.it] = true
+		if cachekeys.IsBeingImported(v.it.Key()) {
+			lastResort = v
+			continue
+		}
 		excess -= v.it.CountedSize()
 		if v.db == 0 {
 			excess -= indexes.ShareOf(v.it)
 		}
-		db, key := v.db, v.it.Key()
-		if len(key) > KeyBytesMax && s.Level >= engine.LevelGuards {
-			hash := s.Hash.Sum(store.UnsafeBytes(key))
-			db, key = db|victimByHash, string(binary.LittleEndian.AppendUint64(nil, hash))
-		}
-		body = Append(body, db, s.VersionOf(v.it), key)
+		body = appendVictim(body, s, v)
+	}
+	// Under Redis's policies, writes wait for an eviction for as long as the policy covers any key. So the value of an
+	// import must go if no other key is left.
+	if body == nil && lastResort.it != nil {
+		return appendVictim(nil, s, lastResort)
 	}
 	return body
+}
+
+func appendVictim(body []byte, s *engine.State, v candidate) []byte {
+	db, key := v.db, v.it.Key()
+	if len(key) > KeyBytesMax && s.Level >= engine.LevelGuards {
+		hash := s.Hash.Sum(store.UnsafeBytes(key))
+		db, key = db|victimByHash, string(binary.LittleEndian.AppendUint64(nil, hash))
+	}
+	return Append(body, db, s.VersionOf(v.it), key)
 }
 
 // evictionPool chooses victims with Redis's approximation: it samples a few keys and takes the best candidate seen so
@@ -108,14 +121,7 @@ func (p *evictionPool) next() (best candidate, ok bool) {
 	return best, true
 }
 
-// partPrefix begins the names under which imports and restores build a large value, one command after another. If such
-// a key were evicted halfway, the remaining commands would create it anew, and the value would lack its beginning.
-const partPrefix = "redoubt:import:part"
-
 func (p *evictionPool) score(it *store.Item) int64 {
-	if strings.HasPrefix(it.Key(), partPrefix) {
-		return math.MinInt64
-	}
 	access := it.Access.Load()
 	switch p.e.Policy.By() {
 	case engine.EvictTTL:

@@ -112,9 +112,16 @@ func Conflict(rule, policy string) string {
 	return Setting + " needs maxmemory-policy noeviction, because " + policy + " evicts other keys too"
 }
 
+// IsBeingImported reports whether an import or a restore builds a large value under the key, one command after another.
+// Such a key is no part of a cache. After its eviction the remaining commands would create the key anew, and the value
+// would lack its beginning.
+func IsBeingImported(key string) bool {
+	return strings.HasPrefix(key, "redoubt:import:part")
+}
+
 // Has reports whether a key is part of the cache.
 func (r *Rule) Has(db int, key string, hasTTL bool) (named bool) {
-	if r == nil {
+	if r == nil || IsBeingImported(key) {
 		return false
 	}
 	for i := range r.words {
