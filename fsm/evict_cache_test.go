@@ -133,7 +133,7 @@ func TestCacheIndexFollowsEveryChange(t *testing.T) {
 		var want int64
 		for db, ks := range m.core.DBs {
 			for it := range ks.Each {
-				if m.eviction().Cache.Has(db, it.Key(), it.ExpireAt() != 0) {
+				if m.eviction().Cache.Covers(db, it.Key(), it.ExpireAt() != 0) {
 					want += it.Size()
 				}
 			}
@@ -148,7 +148,7 @@ func checkVictims(t *testing.T, m *machine) {
 	t.Helper()
 	testenv.Must(t, EachVictim(m.EvictionCandidates(m.Now(), m.Index()), func(db, _ uint64, key []byte) bool {
 		it := m.core.DBs[db].Get(m.core.Hash.Sum(key), key)
-		if rule := m.eviction().Cache; !rule.Has(int(db), string(key), it.ExpireAt() != 0) {
+		if rule := m.eviction().Cache; !rule.Covers(int(db), string(key), it.ExpireAt() != 0) {
 			t.Fatalf("%q chooses %s in database %d", rule, key, db)
 		}
 		return true

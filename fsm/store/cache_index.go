@@ -23,7 +23,7 @@ func (x *cacheIndex) isFor(rule *cachekeys.Rule, db int) bool {
 
 // inCache decides whether a key may be evicted.
 func (ks *Keyspace) inCache(key string, hasTTL bool) bool {
-	return ks.cache.rule.Has(ks.cache.db, key, hasTTL) && (ks.owned == nil || ks.owned.Has(slotOf(key)))
+	return ks.cache.rule.Covers(ks.cache.db, key, hasTTL) && (ks.owned == nil || ks.owned.Has(slotOf(key)))
 }
 
 // TrackCache returns the size of the cache in this keyspace, whose number is db. If that number or the rule has

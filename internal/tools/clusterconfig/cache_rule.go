@@ -177,7 +177,7 @@ const (
 )
 
 func (c *coverage) addKeys(conn *respclient.Conn, db int, keys []string) error {
-	keys = slices.DeleteFunc(keys, func(key string) bool { return !c.rule.Has(db, key, true) })
+	keys = slices.DeleteFunc(keys, func(key string) bool { return !c.rule.Covers(db, key, true) })
 	var calls []byte
 	for _, key := range keys {
 		calls = respclient.AppendCommand(calls, "PTTL", key)
@@ -193,7 +193,7 @@ func (c *coverage) addKeys(conn *respclient.Conn, db int, keys []string) error {
 		case ttl.Int == noKey:
 		case ttl.Int != noTTL:
 			c.volatile.add(db, key)
-		case c.rule.Has(db, key, false):
+		case c.rule.Has(db, key):
 			c.persistent.add(db, key)
 		}
 	}

@@ -139,7 +139,7 @@ func (m *Memory) owner(key string) *shardMemory { return m.owners[slots.Of([]byt
 
 // InCache reports whether a key is part of the cache that its shard names.
 func (m *Memory) InCache(db int, key string, hasTTL bool) bool {
-	return m.owner(key).cache.Has(db, key, hasTTL)
+	return m.owner(key).cache.Covers(db, key, hasTTL)
 }
 
 // Evicts reports whether a key may be evicted as a part of the named cache. Such a key needs no room of its own,

@@ -31,7 +31,7 @@ type evictedKeys struct {
 // key counts only if the present rule has it.
 func (c *Cache) noteEviction(s *engine.State, db int, it *store.Item) {
 	rule := s.Eviction.Load().Cache
-	if it.ExpireAt() != 0 || !rule.Has(db, it.Key(), false) {
+	if it.ExpireAt() != 0 || !rule.Has(db, it.Key()) {
 		return
 	}
 	if evicted := c.evicted.Load(); evicted == nil || evicted.rule != rule {

@@ -58,7 +58,7 @@ func (s *Set) CacheBytes(state *engine.State) (bytes int64) {
 	if !rule.Reaches(0) {
 		return 0
 	}
-	inCache := func(d *index.Doc) bool { return rule.Has(0, d.Key, d.ExpireAt != 0) && !s.keyspace.Hides(d.Key) }
+	inCache := func(d *index.Doc) bool { return rule.Covers(0, d.Key, d.ExpireAt != 0) && !s.keyspace.Hides(d.Key) }
 	for _, e := range s.entries {
 		if e.updater != nil && !e.lent && !e.cache.holds(rule, state, e.Stats.Docs) {
 			e.cache = cacheSample{fraction: e.updater.index.Fraction(inCache), rule: rule, slots: state.Slots, docs: e.Stats.Docs}

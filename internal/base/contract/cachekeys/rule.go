@@ -119,8 +119,11 @@ func IsBeingImported(key string) bool {
 	return strings.HasPrefix(key, "redoubt:import:part")
 }
 
-// Has reports whether a key is part of the cache.
-func (r *Rule) Has(db int, key string, hasTTL bool) (named bool) {
+// Has reports whether a key is part of the cache even if it has no TTL. Programs reach it through fsm.Eviction.
+func (r *Rule) Has(db int, key string) bool { return r.Covers(db, key, false) }
+
+// Covers reports whether a key is part of the cache.
+func (r *Rule) Covers(db int, key string, hasTTL bool) (named bool) {
 	if r == nil || IsBeingImported(key) {
 		return false
 	}

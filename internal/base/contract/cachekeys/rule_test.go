@@ -26,7 +26,7 @@ func TestRuleNamesItsKeys(t *testing.T) {
 		"db2": true, "30": true, "my *\xffx": true, "{é}:1": true, "": false, "db1": false, "DB2": false, "x3": false, "my x\xff": false,
 	} {
 		for db := range 4 {
-			if got := r.Has(db, key, db%2 == 0); got != (want || db == 1) {
+			if got := r.Covers(db, key, db%2 == 0); got != (want || db == 1) {
 				t.Errorf("%q in database %d is cache: %t", key, db, got)
 			}
 		}
@@ -54,7 +54,7 @@ func TestProtectionWins(t *testing.T) {
 		{1, "job", always}, {1, "c:tag", withTTL}, {1, "c:lock:1", never},
 		{2, "c:tag", never}, {3, "job", withTTL}, {3, "c:lock:1", never},
 	} {
-		if with, without := r.Has(c.db, c.key, true), r.Has(c.db, c.key, false); with != (c.want > never) || without != (c.want == always) {
+		if with, without := r.Covers(c.db, c.key, true), r.Has(c.db, c.key); with != (c.want > never) || without != (c.want == always) {
 			t.Errorf("%s in db%d: %t with a TTL, %t without", c.key, c.db, with, without)
 		}
 	}
