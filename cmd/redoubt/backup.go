@@ -160,6 +160,7 @@ Use - to read standard input. To load a dump.rdb from Redis, use "redoubt import
 				return backup.Restore(cmd.Context(), a, newUI(cmd), args[0], o)
 			}
 			r.File = cmp.Or(args...)
+			r.CompleteAdvice = func(text string) string { return completeAdvice(cmd, text) }
 			result, err := pitr.Restore(cmd.Context(), a, newUI(cmd), r, o)
 			return showResult(cmd, result, err)
 		},

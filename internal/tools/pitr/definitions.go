@@ -133,6 +133,8 @@ type definer struct {
 	conn          *clusterclient.LeaderConn
 	sender        string // the user who is logged in
 	written, kept Names
+	// lockouts has a warning for each user that has lost a password.
+	lockouts []string
 }
 
 // define runs a step in every shard, and returns what it has written in any, and kept in any. It logs in to all before
@@ -242,8 +244,12 @@ func (d *definer) setUsers(replace bool) error {
 		if slices.Contains(d.kept.Users, name) {
 			continue
 		}
+		lost := d.lostPasswords(d.users[name])
 		if _, err := d.do(setUser(d.users[name])...); err != nil {
 			return fmt.Errorf("user %q: %w", name, err)
+		}
+		if len(lost) > 0 {
+			d.lockouts = append(d.lockouts, lockout(name, lost))
 		}
 		d.written.Users = append(d.written.Users, name)
 	}

@@ -32,6 +32,8 @@ type Request struct {
 	StartOver, UseAllMemory bool
 	// Beside takes the keys that OnlyMissing leaves out, or without that all chosen keys.
 	Beside
+	// CompleteAdvice, if not nil, adds the flags of the connection to a command that a warning advises.
+	CompleteAdvice func(text string) string
 }
 
 // onlyAdds reports whether all that the cluster has stays as it is.
@@ -145,11 +147,25 @@ func (r *restoration) apply(ctx context.Context) (err error) {
 	if err != nil {
 		return errors.Join(failed, err)
 	}
-	define(e.Plan.Taken.Users, func(d *definer) error { return d.setUsers(!r.request.onlyAdds()) })
+	define(e.Plan.Taken.Users, r.setUsers)
 	if failed != nil {
 		return fmt.Errorf("the keys are restored, but not everything else; the command can be repeated: %w", failed)
 	}
 	return nil
+}
+
+func (r *restoration) setUsers(d *definer) error {
+	err := d.setUsers(!r.request.onlyAdds())
+	for _, text := range d.lockouts {
+		if complete := r.request.CompleteAdvice; complete != nil {
+			text = complete(text)
+		}
+		if !slices.Contains(r.result.Warnings, text) { // Shards usually have the same users.
+			r.result.Warnings = append(r.result.Warnings, text)
+			r.ui.Warnf("%s", text)
+		}
+	}
+	return err
 }
 
 // asks reports whether the operator must confirm that data are replaced.
