@@ -19,8 +19,11 @@ takes. The file env sets up your shell for the tools. The key of the certificate
 that safe.
 
 It is safe to repeat and to interrupt, and never replaces a secret or a file that you have edited. It remembers hosts
-and settings in cluster.json. A changed flag changes the folder, but no server that is installed already. Once you have
-removed a node from the cluster, take it out of the folder with --retire.
+and settings in cluster.json. A changed flag changes the folder, but no server that is installed already. For a cluster
+that runs, use "redoubt cluster config set".
+
+--retire takes hosts out of the folder, and prints the steps that remain: give the proxies the new list of nodes, and
+then remove those hosts with "redoubt cluster remove". A dead node may also be removed first.
 
 If you change a password of the cluster, put the new one into its file in secrets/, and run this again. The authority
 changes in three steps: --new-authority, --renew and --drop-authority. Install the files everywhere after each step.
@@ -48,7 +51,7 @@ If the folder is lost, --from makes a new one for the running cluster. It takes 
 	f.StringVar(&o.CredentialsFile, "archive-credentials", "", "`file` with the lines AWS_ACCESS_KEY_ID=... and AWS_SECRET_ACCESS_KEY=... for a bucket")
 	f.BoolVar(&o.Add, "add", false, "add the hosts as further nodes, which can only join the cluster")
 	f.BoolVar(&o.Renew, "renew", false, "make new certificates for the hosts, or for all if none is named")
-	f.BoolVar(&o.Retire, "retire", false, "take hosts that have left the cluster out of the folder and its lists of nodes")
+	f.BoolVar(&o.Retire, "retire", false, "take hosts that leave the cluster out of the folder and its lists of nodes")
 	f.BoolVar(&o.NewAuthority, "new-authority", false, "make a new certificate authority, which is trusted beside the former one")
 	f.BoolVar(&o.DropAuthority, "drop-authority", false, "stop trusting the former authority")
 	f.StringVar(&o.From, "from", "", "`folder` with copies of /etc/redoubt and /etc/redoubt-proxy, to replace a lost folder")

@@ -123,7 +123,8 @@ func (f fleet) checkOutdatedSettings() {
 	f.laptop.must("redoubt cluster config set maxmemory-evict-keys 'cache:*' follower-read-consistency linearizable")
 	// The stand-in for systemd gives the running nodes their profile.
 	testenv.Contains(f.spare.t, f.spare.must(install),
-		"the service:\n  follower-read-consistency linearizable\n  maxmemory-evict-keys cache:*\n  raft-profile wan\nto start it")
+		"the node takes maxmemory-evict-keys cache:* from the cluster",
+		"the service:\n  follower-read-consistency linearizable\n  raft-profile wan\nto start it")
 	f.laptop.must("redoubt cluster config set maxmemory-evict-keys '' follower-read-consistency local")
 }
 

@@ -43,12 +43,24 @@ func (in *installation) planChanges(known bool) (bundle, error) {
 	if len(conflicts) == 0 {
 		return changes, nil
 	}
+	if in.service == nodeService && in.addsAuthority() {
+		return nil, fmt.Errorf("nothing was changed, because %s is from a new authority that this server does not trust yet; "+
+			`install it with --authority on every server, and then go on with "redoubt init --renew"`, in.File)
+	}
 	advice := "or use --renew to replace only a node's certificate"
 	if in.service == proxyService {
 		advice = `run this again, and then "sudo systemctl restart redoubt-proxy"`
 	}
 	return nil, fmt.Errorf("nothing was changed, because that would replace %s; move away what you no longer need, %s",
 		strings.Join(conflicts, ", "), advice)
+}
+
+// addsAuthority reports whether the bundle trusts the node's certificate, while the node does not trust the bundle's.
+// So it is with a folder that has replaced a lost one.
+func (in *installation) addsAuthority() bool {
+	_, presentErr := in.present.verifiedCertificate(in.wanted[nodeCA])
+	_, wantedErr := in.wanted.verifiedCertificate(in.present[nodeCA])
+	return presentErr == nil && wantedErr != nil
 }
 
 // apply writes the changes in the order of the service's files.

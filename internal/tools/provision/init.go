@@ -58,6 +58,10 @@ func (o *Init) Run(ui *terminal.UI) error {
 	if err := removePartialFiles(dir); err != nil {
 		return err
 	}
+	former, err := f.readPlan()
+	if err != nil {
+		return err
+	}
 	p, err := o.plan(f)
 	if err != nil {
 		return err
@@ -74,7 +78,7 @@ func (o *Init) Run(ui *terminal.UI) error {
 	for _, text := range p.warnings() {
 		ui.Warnf("%s", text)
 	}
-	o.printNextSteps(ui, p)
+	o.printNextSteps(ui, p, former.MaxMemory)
 	if o.From != "" && adopted[proxySecret] == "" {
 		return o.warnOfNewProxyPassword(ui, f)
 	}

@@ -111,7 +111,7 @@ func (p *plan) retireHosts(o *Init) error {
 	case len(p.Founders) == 0:
 		return o.errNoCluster()
 	case len(o.Hosts) == 0:
-		return errors.New("--retire needs the hosts that have left the cluster")
+		return errors.New("--retire needs the hosts that leave the cluster")
 	}
 	for _, host := range o.Hosts {
 		if !slices.Contains(p.Hosts, host) && (checkHost(host) != nil || folder(o.Dir).lacks("tls/"+host+".crt")) {

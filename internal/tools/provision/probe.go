@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/internal/base/config"
+	"github.com/redoubtdb/redoubt/internal/base/contract/keptsettings"
 	"github.com/redoubtdb/redoubt/internal/base/netio/network"
 	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
 	"github.com/redoubtdb/redoubt/internal/base/text/terminal"
@@ -150,14 +151,33 @@ func (p probe) ask(ctx context.Context, addr string, login clusterclient.Options
 	if err != nil {
 		return err
 	}
-	if lines := missingLines(p.settings, v.Fields()); len(lines) > 0 {
-		ui.Warnf("%s has other settings than this file. Unless they are meant for that node alone, "+
-			"add these lines to %s/%s, and restart the service:", addr, nodeService.dir, nodeConf)
-		for _, line := range lines {
-			ui.Printf("  %s", line)
+	view, err := (&clusterclient.Admin{Options: login}).SettingsView(ctx, addr)
+	if err != nil {
+		return err
+	}
+	adviseSettings(ui, addr, missingLines(p.settings, v.Fields()), view)
+	return nil
+}
+
+// adviseSettings says what to do about the lines in which a running node differs from the bundle. A setting that the
+// cluster keeps in its log needs no line, and a line that is added later would count as a waiting edit.
+func adviseSettings(ui *terminal.UI, addr string, lines []string, view *keptsettings.View) {
+	var own []string
+	for _, line := range lines {
+		name, _, _ := strings.Cut(line, " ")
+		if view != nil && view.State != nil && slices.Contains(keptsettings.Names, name) {
+			ui.Printf(`the node takes %s from the cluster, whatever its file says; "redoubt cluster config set" changes that`, line)
+		} else {
+			own = append(own, line)
 		}
 	}
-	return nil
+	if len(own) > 0 {
+		ui.Warnf("%s has other settings than this file. Unless they are meant for that node alone, "+
+			"add these lines to %s/%s, and restart the service:", addr, nodeService.dir, nodeConf)
+	}
+	for _, line := range own {
+		ui.Printf("  %s", line)
+	}
 }
 
 // missingLines returns the lines that would give a node the settings of a running one. The folder does not learn of
