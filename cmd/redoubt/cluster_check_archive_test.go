@@ -2,7 +2,6 @@ package main
 
 import (
 	"encoding/json"
-	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -27,6 +26,15 @@ func expectItem(t *testing.T, n *bedNode, name, patience string, want ...checkli
 	}
 }
 
+func removeBases(t *testing.T, dir string) {
+	testenv.Must(t, filepath.WalkDir(dir, func(path string, entry os.DirEntry, err error) error {
+		if err == nil && !entry.IsDir() && strings.HasSuffix(path, ".base") {
+			err = os.Remove(path)
+		}
+		return err
+	}))
+}
+
 func TestProductionCheckJudgesTheArchiveAsItIsNow(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T, bed testbed) {
 		dir := filepath.Join(bed.newDir(), "archive")
@@ -35,13 +43,10 @@ func TestProductionCheckJudgesTheArchiveAsItIsNow(t *testing.T) {
 		n := formCluster(bed, 3, "--archive-url", url)[1]
 		expectItem(t, n, "archive", "40s", checklist.OK)
 
-		write := func() {
-			n.mustRun("cluster", "acl", "setuser", fmt.Sprint("user", time.Now().Unix()))
-			time.Sleep(3 * time.Second)
-		}
-		testenv.Must(t, os.RemoveAll(dir))
-		testenv.Must(t, os.Mkdir(dir, 0o700))
-		write()
+		// The signs of life stay, so the leader does not notice this loss by itself.
+		n.mustRun("cluster", "acl", "setuser", "first")
+		time.Sleep(10 * time.Second)
+		removeBases(t, dir)
 		if _, _, status := bed.run(t, "archive", "drill", url); status == 0 {
 			t.Fatal("a drill has passed without a base")
 		}
@@ -55,7 +60,7 @@ func TestProductionCheckJudgesTheArchiveAsItIsNow(t *testing.T) {
 		// A file in the place of the folder makes uploads fail. The check begins before the leader has tried again.
 		testenv.Must(t, os.Rename(dir, dir+".away"))
 		testenv.WriteFile(t, dir, "")
-		write()
+		n.mustRun("cluster", "acl", "setuser", "second")
 		time.Sleep(10 * time.Second)
 		expectItem(t, n, "archive", "0", checklist.Failed)
 		testenv.Must(t, os.Remove(dir))

@@ -19,7 +19,7 @@
 //   - A base is uploaded and then read back (base.go).
 //   - A sign of life is left once a period, which is five minutes, or less with a short retention (sign.go).
 //   - A round of upkeep lists the archive once a period, checks some objects again, and tidies (round.go).
-//     Between two rounds, the archive is listed on request (listing.go).
+//     Between two rounds, the archive is listed on request, or if a spot check finds a folder emptied (listing.go).
 //
 // # Invariants
 //

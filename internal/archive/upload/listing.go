@@ -2,15 +2,40 @@ package upload
 
 import (
 	"context"
+	"errors"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/redoubtdb/redoubt/internal/archive"
+	"github.com/redoubtdb/redoubt/internal/base/files/objstore"
 )
 
 // RequestListing has the archive listed soon, without waiting for the next round. The status shows ListingAsked until
 // its claims rest on a listing that began after the call. A node that does not lead answers when it next does.
 func (u *Uploader) RequestListing() { u.update(func(*Status) { u.demand.listings.asked++ }) }
+
+// spotCheckPeriod is the least time between two spot checks of a folder.
+const spotCheckPeriod = 5 * time.Second
+
+// spotCheckIfDue reads the last sign of life from a folder that is being written to, and asks for a listing if that
+// sign is gone. An upload makes missing folders anew, so it does not show that the archive was emptied or unmounted.
+// A bucket is left out, because its requests are billed.
+func (r *run) spotCheckIfDue(ctx context.Context) {
+	k, shard, sign := r.keeper, r.writer.Run.Shard, r.signs.last
+	hasUploaded := r.lastPut.After(k.spotCheckedAt)
+	due := hasUploaded && sign.At != 0 && time.Since(k.spotCheckedAt) >= spotCheckPeriod
+	if !due || k.running || !strings.HasPrefix(r.cfg.URL, "file:") {
+		return
+	}
+	k.running, k.spotCheckedAt = true, time.Now()
+	r.spawn(func() func() {
+		if err := archive.ReadNote(ctx, r.store, shard, sign); errors.Is(err, objstore.ErrNotFound) {
+			r.RequestListing()
+		}
+		return func() { k.running = false }
+	})
+}
 
 // listIfAsked answers the requests for a listing.
 //

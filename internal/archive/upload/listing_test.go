@@ -2,10 +2,12 @@ package upload_test
 
 import (
 	"errors"
+	"log/slog"
 	"slices"
 	"testing"
 	"time"
 
+	"github.com/redoubtdb/redoubt/internal/archive/upload"
 	"github.com/redoubtdb/redoubt/internal/testkit/archivetest"
 	"github.com/redoubtdb/redoubt/internal/testkit/s3test"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
@@ -48,6 +50,31 @@ func TestListingOnRequestFindsALoss(t *testing.T) {
 		w.fail(nil)
 		time.Sleep(10 * time.Second)
 		w.healthy(l)
+	})
+}
+
+func TestLeaderNoticesAnEmptiedFolder(t *testing.T) {
+	inWorld(t, func(w *world, n *archivetest.Node) {
+		l := w.leadWith(upload.New(upload.Config{
+			URL: "file:///mnt/archive", Store: w.store,
+			Interval: func() time.Duration { return time.Second }, Retention: func() time.Duration { return w.retention },
+		}, n, slog.New(slog.DiscardHandler)), n.Elect())
+		write(n, 30*time.Second)
+		settle()
+		before := w.healthy(l)
+		write(n, time.Minute)
+		if l.Status().Evidence.Listed != before.Evidence.Listed {
+			w.Error("a folder that is whole was listed")
+		}
+		for _, name := range w.store.Names("") {
+			testenv.Must(w, w.store.Delete(w.Context(), name))
+		}
+		write(n, 10*time.Second)
+		settle()
+		if after := w.healthy(l); after.From.Index <= before.To.Index {
+			w.Errorf("the status offers %s, but all up to %s is gone", after.From, before.To)
+		}
+		w.complete(n)
 	})
 }
 

@@ -33,11 +33,11 @@ type keeper struct {
 	// These belong to the goroutine of Lead.
 	runs    int
 	seen    findings
-	running bool      // a round of the current run, or a listing on request, is in progress
+	running bool      // a round of the current run, or a job of listing.go, is in progress
 	roundAt time.Time // when the last round ended
 	again   bool      // its listing was of no use
-	// listedAt is when the last listing on request ended.
-	listedAt time.Time
+	// listedAt is when the last listing on request ended, and spotCheckedAt when the last spot check began.
+	listedAt, spotCheckedAt time.Time
 }
 
 func newKeeper(u *Uploader) *keeper {

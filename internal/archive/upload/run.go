@@ -150,6 +150,7 @@ func (r *run) step(ctx context.Context) error {
 	r.signIfDue(ctx)
 	r.roundIfDue(ctx)
 	r.listIfAsked(ctx)
+	r.spotCheckIfDue(ctx)
 	return nil
 }
 
