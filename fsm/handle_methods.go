@@ -613,6 +613,13 @@ func (m *Machine) NeedsSweep() bool { return m.hidden.(*machine).NeedsSweep() }
 //go:noinline
 func (m *Machine) SlotUsage(set slots.Set) []slots.Usage { return m.hidden.(*machine).SlotUsage(set) }
 
+// SlotMemory estimates what the keys of some slots take together with their share of the search indexes. A large slot
+// can have far more than the average share, as when indexed hashes have one hash tag and a queue has another. So the
+// keys of large slots are sampled.
+//
+//go:noinline
+func (m *Machine) SlotMemory(set slots.Set) (bytes int64) { return m.hidden.(*machine).SlotMemory(set) }
+
 // KeysInSlot returns up to limit keys of an owned slot, and how many it has. As in Redis, expired keys count until they
 // are removed. ok is false unless keys are indexed by slot.
 //

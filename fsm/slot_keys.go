@@ -80,6 +80,52 @@ func (m *machine) SlotUsage(set slots.Set) []slots.Usage {
 	return slices.DeleteFunc(usage, func(u slots.Usage) bool { return u.Keys == 0 })
 }
 
+// A slot is sampled if it has 1/largeSlotShare of the bytes of a move, and slotSampleKeys of its keys are looked at.
+const (
+	largeSlotShare = 64
+	slotSampleKeys = 256
+)
+
+// SlotMemory estimates what the keys of some slots take together with their share of the search indexes. A large slot
+// can have far more than the average share, as when indexed hashes have one hash tag and a queue has another. So the
+// keys of large slots are sampled.
+func (m *machine) SlotMemory(set slots.Set) (bytes int64) {
+	usage := m.SlotUsage(set)
+	var total int64
+	for _, u := range usage {
+		total += u.Bytes
+	}
+	for _, u := range usage {
+		needed := m.WithIndexes(u.Bytes)
+		if u.Bytes*largeSlotShare >= total {
+			needed = max(needed, u.Bytes+m.sampleIndexShare(u.Slot))
+		}
+		bytes += needed
+	}
+	return bytes
+}
+
+// sampleIndexShare estimates the part of the search indexes that belongs to the keys of a slot.
+func (m *machine) sampleIndexShare(slot int) int64 {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	if m.core.Slots == nil {
+		return 0
+	}
+	ks, set := m.core.DBs[0], slots.Range(slot, slot)
+	var keys, sampled, share int64
+	for _, c := range ks.SlotCounts(&set) {
+		keys = c.Keys
+	}
+	for _, it := range ks.InSlots(&set) {
+		share += m.search.ShareOf(it)
+		if sampled++; sampled == slotSampleKeys {
+			break
+		}
+	}
+	return share * keys / max(sampled, 1)
+}
+
 // KeysInSlot returns up to limit keys of an owned slot, and how many it has. As in Redis, expired keys count until they
 // are removed. ok is false unless keys are indexed by slot.
 func (m *machine) KeysInSlot(db, slot, limit int) (keys []string, count int, ok bool) {

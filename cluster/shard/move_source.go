@@ -114,9 +114,7 @@ func (v *mover) advance(e *export) error {
 	}
 	e.last = pullResponse{Export: e.id, Batch: batch, data: data}
 	if batch.Seq == 1 {
-		for _, u := range v.m.machine.SlotUsage(e.move.Slots) {
-			e.last.Memory += v.m.machine.WithIndexes(u.Bytes)
-		}
+		e.last.Memory = v.m.machine.SlotMemory(e.move.Slots)
 	}
 	if e.throttle.update(time.Now(), batch, e.batches.Backlog()) {
 		v.mu.Lock()

@@ -129,7 +129,8 @@ func (v *mover) checkMaxmemory(ctx context.Context, arriving int64) error {
 		case arriving <= room:
 			return nil
 		case !counting:
-			return fmt.Errorf("%w: they need another %s, and it has room for %s; keys cannot be evicted while they move",
+			return fmt.Errorf("%w: they need at least another %s, and it has room for %s, because keys cannot be evicted "+
+				"while they move; raise its maxmemory, or delete keys of those slots",
 				errNoRoom, terminal.FormatBytes(arriving), terminal.FormatBytes(max(room, 0)))
 		case !tick.Sleep(ctx, moveRetryMin):
 			return ctx.Err()

@@ -166,12 +166,13 @@ func (m *Memory) Needed() (bytes int64) {
 
 // Check says that the planned writes fit, or fails.
 func (m *Memory) Check(ui *terminal.UI) error {
-	verdict := "and the cluster has no limit"
+	verdict, displaces := "and the cluster has no limit", false
 	for _, shard := range m.order {
 		s := m.shards[shard.Shard]
 		if s.Limit > 0 {
 			verdict = "which fits"
 		}
+		displaces = displaces || s.written && s.hasMaxmemory && s.cache != nil
 		if !s.written || s.peak <= s.room(s.peak) {
 			continue
 		}
@@ -183,6 +184,9 @@ func (m *Memory) Check(ui *terminal.UI) error {
 		return nil
 	}
 	ui.Printf("That takes about %s more memory, %s", terminal.FormatBytes(m.Needed()), verdict)
+	if displaces {
+		ui.Printf("That figure leaves out the named cache, whose keys may be evicted to make room")
+	}
 	return nil
 }
 

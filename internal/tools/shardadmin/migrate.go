@@ -103,7 +103,11 @@ func (o *Operation) migrateAll(ctx context.Context, all []Move) (string, error) 
 			if ctx.Err() != nil {
 				err = errors.New("interrupted")
 			}
-			o.printf("%d of %d slots have moved. Run the same command again to continue.", done.Slots.Len(), total.Slots.Len())
+			next := "Run the same command again to continue."
+			if end.Phase == slots.Failed {
+				next = "Remove the cause of the failure, and run the same command again to continue."
+			}
+			o.printf("%d of %d slots have moved. %s", done.Slots.Len(), total.Slots.Len(), next)
 			if end.ID != "" && !end.Phase.Ended() {
 				o.printf("The cluster completes migration %s (slots %s) by itself,\nunless you stop it with \"redoubt cluster cancel-migration %[1]s\".", Name(end.ID), Ranges(end.Slots))
 			}
