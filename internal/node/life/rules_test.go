@@ -81,6 +81,13 @@ func TestVerdictsOfAnUnusedSoleVoter(t *testing.T) {
 		{"the others may begin without it", func(f *Facts) { f.Others.Independent = true }, Dormant, ""},
 		{"but they know its cluster", func(f *Facts) { f.Others.Independent, f.Others.CalledByOwn = true, true }, Watching, ""},
 		{"it is one of two founders", func(f *Facts) { f.Settings.Expect = 2 }, FoundsAnew, ""},
+		{"it is the only founder", func(f *Facts) { f.Settings.Expect = 1 }, Watching, ""},
+		{"it has set data aside", func(f *Facts) { f.Settings.Expect, f.Directory.FormerPath = 2, "old" }, Watching, ""},
+		{"the founders know its cluster", func(f *Facts) { f.Settings.Expect, f.Others.CalledByOwn = 2, true }, Watching, ""},
+		{"a cluster has called the founder", func(f *Facts) { f.Settings.Expect, f.Others.CalledBy = 2, "n2:2" }, Dormant, ""},
+		{"but its operator ends the wait", func(f *Facts) {
+			f.Settings.Expect, f.Others.CalledBy, f.Settings.Force = 2, "n2:2", true
+		}, FoundsAnew, ""},
 		{"another cluster answers", func(f *Facts) { f.Others.Foreign = "n2:2" }, Deserting, "n2:2"},
 		{"but it has got a standby", func(f *Facts) { f.Others.Foreign, f.Raft.Members = "n2:2", 2 }, Watching, ""},
 	})
@@ -93,6 +100,17 @@ func TestVerdictsOfASoleVoterWithATwin(t *testing.T) {
 		{"it has not moved", unchanged, Cloned, ""},
 		{"its peer address is new", func(f *Facts) { f.Settings.Address.Peer = "new:1" }, Clone, ""},
 		{"its client address is new", func(f *Facts) { f.Settings.Address.Client = "new:2" }, Clone, ""},
+	})
+}
+
+func TestVerdictsOfAMovedSoleVoter(t *testing.T) {
+	f := running(Used, Raft{Members: 1, Sole: true, Held: true})
+	f.Settings.Address.Peer, f.Memory.Contested, f.Others.MayRun = "new:1", true, "silent:1"
+	wantVerdicts(t, f, []example{
+		{"its twin has fallen silent", unchanged, Contested, "may still run at silent:1"},
+		{"its twin answers", func(f *Facts) { f.Others.Rival = "twin:1" }, Contested, "runs at twin:1"},
+		{"its twin has stopped", func(f *Facts) { f.Others.MayRun = "" }, Member, ""},
+		{"it has never met a twin", func(f *Facts) { f.Memory.Contested = false }, Member, ""},
 	})
 }
 

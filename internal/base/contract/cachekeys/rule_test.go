@@ -1,6 +1,7 @@
 package cachekeys
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 )
@@ -42,6 +43,39 @@ func parse(t *testing.T, text string) *Rule {
 	return r
 }
 
+func TestOnlyAnEmptyPrefixIsToldOfThePolicies(t *testing.T) {
+	for word, want := range map[string]bool{"*": true, "": true, "volatile()": true, "cache:": false} {
+		if _, err := Parse(word); strings.Contains(fmt.Sprint(err), "allkeys-lru") != want {
+			t.Errorf("%q: %v", word, err)
+		}
+	}
+}
+
+func TestNumberOfWordsIsLimited(t *testing.T) {
+	var words []string
+	for db := range wordsMax + 1 {
+		words = append(words, fmt.Sprint("db", db))
+		if _, err := Parse(words...); (err == nil) != (len(words) <= wordsMax) {
+			t.Errorf("%d words: %v", len(words), err)
+		}
+	}
+}
+
+func TestNoWordsAreNoRule(t *testing.T) {
+	if r := parse(t, ""); r != nil || r.Covers(0, "a", true) || r.Reaches(0) || r.Level() != 0 || r.String() != "" {
+		t.Errorf("got the rule %q", r)
+	}
+	if text := parse(t, "db1 a* db1").String(); text != "a* db1" {
+		t.Errorf("got the text %q", text)
+	}
+}
+
+func TestRuleConflictsWithAPolicyThatEvicts(t *testing.T) {
+	if Conflict("db1", "allkeys-lru") == "" || Conflict("db1", "noeviction") != "" || Conflict("", "allkeys-lru") != "" {
+		t.Error("the conflicts are wrong")
+	}
+}
+
 func TestProtectionWins(t *testing.T) {
 	r := parse(t, "db1 volatile(c:*) c:page:* except(c:lock:*) except(db2) volatile(db3)")
 	const never, withTTL, always = 0, 1, 2
@@ -52,7 +86,7 @@ func TestProtectionWins(t *testing.T) {
 	}{
 		{0, "job", never}, {0, "c:tag", withTTL}, {0, "c:page:1", withTTL}, {0, "c:lock:1", never},
 		{1, "job", always}, {1, "c:tag", withTTL}, {1, "c:lock:1", never},
-		{2, "c:tag", never}, {3, "job", withTTL}, {3, "c:lock:1", never},
+		{2, "c:tag", never}, {3, "job", withTTL}, {3, "c:lock:1", never}, {1, "redoubt:import:part{a}", never},
 	} {
 		if with, without := r.Covers(c.db, c.key, true), r.Has(c.db, c.key); with != (c.want > never) || without != (c.want == always) {
 			t.Errorf("%s in db%d: %t with a TTL, %t without", c.key, c.db, with, without)
@@ -77,6 +111,7 @@ func TestMayLack(t *testing.T) {
 	for change, want := range map[string]bool{
 		"> a*": false, "a* >": true, "a* > a* b*": false, "a* b* > a*": true, "a* > volatile(a*)": true,
 		"a* > a* except(ab*)": true, "a* except(ab*) > a*": false, "db1 > db1 volatile(a*)": true,
+		"a* except(ab*) > a* b* except(ab*)": false,
 	} {
 		old, rule, _ := strings.Cut(change, ">")
 		if got := parse(t, rule).MayLack(parse(t, old)); got != want {

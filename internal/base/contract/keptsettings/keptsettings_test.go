@@ -67,6 +67,9 @@ func limit(text string) Values {
 	if text == "" {
 		return Values{}
 	}
+	if text == "_" {
+		return Values{MaxMemory: {}}
+	}
 	if top, hidden, layered := strings.Cut(text, "/"); layered {
 		return Values{MaxMemory: {Text: top, Hidden: hidden + "\n"}}
 	}
@@ -77,6 +80,7 @@ func limit(text string) Values {
 //
 //	set=x   CONFIG SET
 //	a=x     a starts with x, or without the line if x is empty
+//	a=_     the same, with a line whose value is empty
 //	a=x/y   the same, with a line y that x overrides
 //	a<x     the same, but a had started ahead of the previous step
 //	a!x     the same, but a had started at the time of the previous step
@@ -148,6 +152,9 @@ func TestEdits(t *testing.T) {
 		{"as it does after the line was deleted", "a=e set=x a= b=e c=e", "e", ""},
 		{"but not while another node still has it", "+d +e d=w e=w a=e b=e set=x a=w c=e d=e e=e", "x", ""},
 		{"nor after CONFIG REWRITE", "a=e set=w a~w a=w b=e c=e", "w", ""},
+		{"a missing line is no empty value, so a restart without it gives up no rollout", "b= c= a=_ set=x a=f b= b=_ c=_", "x", "f"},
+		{"and an empty value is no way back to a missing line", "a= b= a=e b=f a=_ b=_", "", ""},
+		{"and a deleted line is not the empty one of CONFIG REWRITE", "set=_ a~_ b~_ a= b= set=y a=_ b=_", "y", ""},
 		{"the way back from a cancelled rollout is no edit", "a=e set=x b=e a=w b=w", "x", ""},
 		{"also if that has reached all nodes", "a=e set=x b=e c=e a=w b=w c=w", "x", ""},
 		{"the way back from an edit that took effect is one, also on a late node", "a=e b=e c=e c=w a=w", "w", ""},
