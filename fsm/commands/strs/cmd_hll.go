@@ -136,7 +136,7 @@ func countHLL(tx *engine.Tx, key []byte, r command.Reply) {
 	if !tx.Charge(len(p) / stepBytes) {
 		return
 	}
-	if n, ok := hll.Count(p); ok {
+	if n, ok := hll.CountOfKey(key, p); ok {
 		r.Int(n)
 	} else {
 		r.Error(errCorruptHLL)

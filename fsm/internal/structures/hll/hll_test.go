@@ -57,6 +57,11 @@ func TestSketch(t *testing.T) {
 			if n, ok := Count(s.Bytes()); !ok || n != plain.Count() {
 				t.Fatalf("seed %d: estimated as %d, the registers as %d", seed, n, plain.Count())
 			}
+			for range 2 { // The first call finds the key's former value in the memo.
+				if n, ok := CountOfKey([]byte("key"), s.Bytes()); !ok || n != plain.Count() {
+					t.Fatalf("seed %d: remembered as %d, the registers as %d", seed, n, plain.Count())
+				}
+			}
 			if !Dense(s.Bytes()) && len(s.Bytes()) > SparseBytesMax {
 				t.Fatalf("seed %d: a sparse string of %d bytes", seed, len(s.Bytes()))
 			}
@@ -174,5 +179,20 @@ func BenchmarkCountDense(b *testing.B) {
 	s.MakeDense()
 	for b.Loop() {
 		Count(s.Bytes())
+	}
+}
+
+func TestMergeKeepsTheGreaterOfAnyTwoRanks(t *testing.T) {
+	rng := rand.New(rand.NewPCG(1, 2))
+	var into, want Set
+	s := New()
+	for i := range Registers {
+		rank := uint8(rng.IntN(registerMax + 1))
+		s.raise(i, rank)
+		into[i] = uint8(rng.IntN(registerMax + 1))
+		want[i] = max(into[i], rank)
+	}
+	if !Dense(s.Bytes()) || !into.Merge(s.Bytes()) || into != want {
+		t.Error("the registers differ")
 	}
 }

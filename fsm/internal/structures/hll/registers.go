@@ -1,6 +1,9 @@
 package hll
 
-import "math"
+import (
+	"encoding/binary"
+	"math"
+)
 
 const (
 	registerBits = 6
@@ -22,11 +25,26 @@ func (s *Set) Merge(p []byte) bool {
 }
 
 func (s *Set) mergeDense(p []byte) {
-	for i := 0; i < Registers; i, p = i+4, p[3:] {
-		into := (*[4]uint8)(s[i:])
-		a, b, c, d := unpack((*[3]byte)(p))
-		into[0], into[1], into[2], into[3] = max(into[0], a), max(into[1], b), max(into[2], c), max(into[3], d)
+	for i := 0; i < Registers; i, p = i+8, p[6:] {
+		into := s[i : i+8]
+		packed := uint64(binary.LittleEndian.Uint32(p)) | uint64(binary.LittleEndian.Uint16(p[4:]))<<32
+		binary.LittleEndian.PutUint64(into, maxOfBytes(binary.LittleEndian.Uint64(into), spread(packed)))
 	}
+}
+
+// spread gives each of the eight registers in the low 48 bits a byte of its own. It halves the groups three times.
+func spread(w uint64) uint64 {
+	w = w&0xffffff | w&0xffffff000000<<8
+	w = w&0x00000fff_00000fff | w&0x00fff000_00fff000<<4
+	return w&0x003f_003f_003f_003f | w&0x0fc0_0fc0_0fc0_0fc0<<2
+}
+
+// maxOfBytes returns the greater byte at each of the eight places. No byte may have its top bit set.
+func maxOfBytes(a, b uint64) uint64 {
+	const tops = 0x8080_8080_8080_8080
+	notLess := ((a | tops) - b) & tops // A byte keeps its top bit if a has at least as much there as b.
+	takesA := notLess - notLess>>7
+	return a&takesA | b&^takesA
 }
 
 // unpack reads the four registers that three bytes of a dense string hold.
@@ -55,9 +73,15 @@ func (s *Set) mergeSparse(p []byte) bool {
 // Count estimates how many different elements were added.
 func (s *Set) Count() int64 {
 	var h histogram
-	for _, rank := range s {
-		h[rank&registerMax]++
+	var parts [4]histogram // as in addDense
+	for i := 0; i < Registers; i += 4 {
+		ranks := (*[4]uint8)(s[i:])
+		parts[0][ranks[0]&registerMax]++
+		parts[1][ranks[1]&registerMax]++
+		parts[2][ranks[2]&registerMax]++
+		parts[3][ranks[3]&registerMax]++
 	}
+	h.addParts(&parts)
 	return h.estimate()
 }
 
@@ -84,6 +108,10 @@ func (h *histogram) addDense(p []byte) {
 		parts[2][c&registerMax]++
 		parts[3][d&registerMax]++
 	}
+	h.addParts(&parts)
+}
+
+func (h *histogram) addParts(parts *[4]histogram) {
 	for i := range h {
 		h[i] += parts[0][i] + parts[1][i] + parts[2][i] + parts[3][i]
 	}
