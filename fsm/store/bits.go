@@ -37,17 +37,24 @@ func (v Value) CountBits(from, to int) int {
 	}
 	n, first, last := 0, from/8, (to-1)/8
 	v.walk(first, last+1, func(p []byte) bool {
-		for ; len(p) >= 8; p = p[8:] {
-			n += bits.OnesCount64(binary.LittleEndian.Uint64(p))
-		}
-		for _, b := range p {
-			n += bits.OnesCount8(b)
-		}
+		n += countOnes(p)
 		return true
 	})
 	before := v.ByteAt(first) &^ (0xff >> (from % 8))
 	after := v.ByteAt(last) & (1<<(7-(to-1)%8) - 1)
 	return n - bits.OnesCount8(before) - bits.OnesCount8(after)
+}
+
+// countOnes takes four words in each round, because the processor can count them side by side.
+func countOnes(p []byte) (n int) {
+	for ; len(p) >= 32; p = p[32:] {
+		n += bits.OnesCount64(binary.LittleEndian.Uint64(p)) + bits.OnesCount64(binary.LittleEndian.Uint64(p[8:])) +
+			bits.OnesCount64(binary.LittleEndian.Uint64(p[16:])) + bits.OnesCount64(binary.LittleEndian.Uint64(p[24:]))
+	}
+	for _, b := range p {
+		n += bits.OnesCount8(b)
+	}
+	return n
 }
 
 // FindBit returns the position of the first bit in [from, to) that equals bit, or -1.

@@ -1,6 +1,7 @@
 package strs
 
 import (
+	"crypto/subtle"
 	"encoding/binary"
 	"slices"
 
@@ -237,17 +238,42 @@ func (o *bitopRun) chunkOfOne(p []byte, at int) (written bool) {
 
 // combine applies the operation to p and the zero-padded q, and stores the result in p.
 func (op bitOperation) combine(p, q []byte) {
-	i := 0
-	for ; i+8 <= len(q); i += 8 {
-		word := op.apply(binary.LittleEndian.Uint64(p[i:]), binary.LittleEndian.Uint64(q[i:]))
-		binary.LittleEndian.PutUint64(p[i:], word)
-	}
+	i := op.combineBlocks(p, q)
 	for ; i < len(q); i++ {
 		p[i] = byte(op.apply(uint64(p[i]), uint64(q[i])))
 	}
 	if op == bitAnd || op == bitAndOr || op == bitDiff {
 		clear(p[len(q):])
 	}
+}
+
+// combineBlocks is combine for the whole blocks of 32 bytes that q has, and returns their length. Choosing an operation
+// takes longer than applying it, so every operation is written as (a^flipA)&(b^flipB)^flip, apart from XOR.
+func (op bitOperation) combineBlocks(p, q []byte) (done int) {
+	const ones = ^uint64(0)
+	var flipA, flipB, flip uint64
+	switch op {
+	case bitAnd, bitAndOr:
+	case bitOr:
+		flipA, flipB, flip = ones, ones, ones
+	case bitDiff:
+		flipA = ones
+	case bitDiff1:
+		flipB = ones
+	default:
+		return subtle.XORBytes(p, p[:len(q)], q)
+	}
+	word := func(a, b []byte) {
+		binary.LittleEndian.PutUint64(a, (binary.LittleEndian.Uint64(a)^flipA)&(binary.LittleEndian.Uint64(b)^flipB)^flip)
+	}
+	for ; done+32 <= len(q); done += 32 {
+		a, b := (*[32]byte)(p[done:]), (*[32]byte)(q[done:])
+		word(a[:], b[:])
+		word(a[8:], b[8:])
+		word(a[16:], b[16:])
+		word(a[24:], b[24:])
+	}
+	return done
 }
 
 func (op bitOperation) apply(a, b uint64) uint64 {
