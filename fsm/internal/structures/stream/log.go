@@ -277,15 +277,11 @@ func (l *Log) nodesIn(from, to ID, f func(n *Node) bool) {
 // Backward iterates over the entries in [from, to] in descending order.
 func (l *Log) Backward(from, to ID) iter.Seq[Entry] {
 	return func(yield func(Entry) bool) {
-		var entries []Entry
 		l.descend(to, func(n *Node) bool {
-			entries = entries[:0]
-			n.all(func(e Entry, _, _ int) bool {
-				entries = append(entries, e)
-				return true
-			})
-			for _, e := range slices.Backward(entries) {
-				switch {
+			var room [usualEntries]int
+			nameCount, _ := countStrings(n.Names)
+			for _, offset := range slices.Backward(n.offsets(room[:0])) {
+				switch e, _, _ := n.at(offset, nameCount); {
 				case e.ID.Compare(to) > 0:
 				case e.ID.Compare(from) < 0, !yield(e):
 					return false

@@ -184,6 +184,17 @@ func (n *Node) at(offset, nameCount int) (e Entry, next int, ok bool) {
 	return e, len(n.Packed) - len(r.rest), !r.bad && !body.bad
 }
 
+// usualEntries is a little more than a node has with Redis's default settings.
+const usualEntries = 128
+
+// offsets appends the offset of each entry to dst. It decodes none, since a backward read often needs only the last.
+func (n *Node) offsets(dst []int) []int {
+	for r := (reader{rest: n.Packed}); len(r.rest) > 0; r.bytes() {
+		dst = append(dst, len(n.Packed)-len(r.rest))
+	}
+	return dst
+}
+
 // all iterates over the entries with the offsets at which they begin and end.
 func (n *Node) all(f func(e Entry, from, to int) bool) {
 	nameCount, _ := countStrings(n.Names)
