@@ -12,6 +12,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/commands/cmdutil"
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/internal/stable/unicode15"
+	"github.com/redoubtdb/redoubt/fsm/internal/structures/topn"
 	"github.com/redoubtdb/redoubt/fsm/internal/structures/zset"
 	"github.com/redoubtdb/redoubt/fsm/store"
 	"github.com/redoubtdb/redoubt/internal/base/release"
@@ -195,8 +196,7 @@ func (s *sorter) elements(q sequence) (elems []string, errText string) {
 		}
 		all = append(all, e)
 	}
-	slices.SortStableFunc(all, s.compare)
-	for _, e := range all[from:to] {
+	for _, e := range topn.Stable(all, to, s.compare)[from:] {
 		elems = append(elems, e.elem)
 	}
 	return elems, ""
@@ -280,10 +280,13 @@ func (s *sorter) loadSortKey(e *sortable) (errText string) {
 }
 
 // compare orders strings bytewise, like the C locale. Ties keep the order of the collection.
-func (s *sorter) compare(a, b sortable) (c int) {
+func (s *sorter) compare(a, b *sortable) (c int) {
 	switch {
 	case !s.alpha:
-		c = cmp.Or(cmp.Compare(a.weight, b.weight), strings.Compare(a.elem, b.elem))
+		c = cmp.Compare(a.weight, b.weight)
+		if c == 0 {
+			c = strings.Compare(a.elem, b.elem)
+		}
 	case a.by.found == b.by.found:
 		c = strings.Compare(a.by.text, b.by.text)
 	case b.by.found:

@@ -2,12 +2,12 @@ package zsets
 
 import (
 	"cmp"
-	"slices"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/commands/cmdutil"
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/internal/structures/geohash"
+	"github.com/redoubtdb/redoubt/fsm/internal/structures/topn"
 	"github.com/redoubtdb/redoubt/fsm/internal/structures/zset"
 	"github.com/redoubtdb/redoubt/fsm/store"
 )
@@ -169,8 +169,8 @@ const polygonTestsMax = 1 << 30
 // candidates counts the members in the geohash cells that cover the area.
 func (q *geoQuery) candidates(z *store.ZSet) (n int) {
 	for _, cell := range q.area.Scores() {
-		n += z.Members.SearchForward(0, func(e zset.Entry) bool { return e.Score >= cell.To })
-		n -= z.Members.SearchForward(0, func(e zset.Entry) bool { return e.Score >= cell.From })
+		n += z.Members.SearchScore(0, func(score float64) bool { return score >= cell.To })
+		n -= z.Members.SearchScore(0, func(score float64) bool { return score >= cell.From })
 	}
 	return n
 }
@@ -281,13 +281,14 @@ func (q *geoQuery) search(tx *engine.Tx, z *store.ZSet, grow func() bool) []geoM
 	if order == 0 && q.count > 0 && !q.anyMatch {
 		order = 1 // COUNT without ANY implies ASC
 	}
-	if order != 0 {
-		slices.SortStableFunc(found, func(a, b geoMatch) int { return order * cmp.Compare(a.dist, b.dist) })
-	}
+	n := len(found)
 	if q.count > 0 {
-		found = found[:min(q.count, int64(len(found)))]
+		n = int(min(q.count, int64(n)))
 	}
-	return found
+	if order == 0 {
+		return found[:n]
+	}
+	return topn.Stable(found, n, func(a, b *geoMatch) int { return order * cmp.Compare(a.dist, b.dist) })
 }
 
 // walk collects the matches from the geohash cells that cover the area.
@@ -300,7 +301,7 @@ func (q *geoQuery) walk(tx *engine.Tx, z *store.ZSet, grow func() bool) (found [
 		if !tx.Charge(cellSteps) {
 			return nil
 		}
-		from := z.Members.SearchForward(0, func(e zset.Entry) bool { return e.Score >= cell.From })
+		from := z.Members.SearchScore(0, func(score float64) bool { return score >= cell.From })
 		for e := range z.Members.Ascend(from) {
 			if e.Score >= cell.To {
 				break

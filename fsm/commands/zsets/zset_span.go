@@ -90,17 +90,17 @@ func parseScoreBound(arg []byte) (score float64, open, ok bool) {
 	return score, open, ok
 }
 
-func (sp scoreSpan) above(e zset.Entry) bool {
-	return e.Score > sp.min || e.Score == sp.min && !sp.minOpen
+func (sp scoreSpan) above(score float64) bool {
+	return score > sp.min || score == sp.min && !sp.minOpen
 }
 
-func (sp scoreSpan) beyond(e zset.Entry) bool {
-	return e.Score > sp.max || e.Score == sp.max && sp.maxOpen
+func (sp scoreSpan) beyond(score float64) bool {
+	return score > sp.max || score == sp.max && sp.maxOpen
 }
 
 func (sp scoreSpan) ranks(s *zset.Set, _ bool) (from, to int) {
-	from = s.SearchForward(0, sp.above)
-	return from, s.SearchForward(from, sp.beyond)
+	from = s.SearchScore(0, sp.above)
+	return from, s.SearchScore(from, sp.beyond)
 }
 
 // lexSpan is a lexicographical range of members.

@@ -2,6 +2,7 @@ package zset
 
 import (
 	"slices"
+	"sort"
 	"sync/atomic"
 )
 
@@ -82,6 +83,19 @@ func (n *node) rank(e Entry) (rank int) {
 		n = n.children[i].node
 	}
 	return rank + n.search(e)
+}
+
+// firstScore counts the entries whose score does not satisfy match, which must be false up to some score and true
+// after it.
+func (n *node) firstScore(match func(score float64) bool) (rank int) {
+	for n.children != nil {
+		i := sort.Search(len(n.children)-1, func(i int) bool { return match(n.children[i+1].first.Score) })
+		for before := range i {
+			rank += n.children[before].count
+		}
+		n = n.children[i].node
+	}
+	return rank + sort.Search(len(n.slots), func(i int) bool { return match(n.slots[i].score) })
 }
 
 // walk yields entries from a valid rank on, upward if step is 1 and downward if it is -1. It returns false if yield

@@ -108,3 +108,22 @@ func BenchmarkBig(b *testing.B) {
 		s.Put(first.Member, first.Score+members)
 	})
 }
+
+func TestSearchScoreAgreesWithSearchForward(t *testing.T) {
+	rng := rand.New(rand.NewPCG(1, 2))
+	for _, scores := range []int{1, 50, 1 << 30} {
+		var s Set
+		s.Grow()
+		for i := range 6000 {
+			s.Put(strconv.Itoa(i), float64(rng.IntN(scores)))
+			if i%3 == 0 {
+				s.Delete(s.At(rng.IntN(s.Len())).Member)
+			}
+			bound, from := float64(rng.IntN(scores+2)-1), rng.IntN(2)*rng.IntN(s.Len()+1)
+			want := s.SearchForward(from, func(e Entry) bool { return e.Score >= bound })
+			if got := s.SearchScore(from, func(score float64) bool { return score >= bound }); got != want {
+				t.Fatalf("the score %v of %d members, from %d: got %d, want %d", bound, s.Len(), from, got, want)
+			}
+		}
+	}
+}

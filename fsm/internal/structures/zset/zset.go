@@ -276,6 +276,15 @@ func (s *Set) SearchForward(from int, match func(Entry) bool) int {
 	return from
 }
 
+// SearchScore is SearchForward for a condition on the score alone, which must be false up to some score and true after
+// it. That takes one descent of the tree.
+func (s *Set) SearchScore(from int, match func(score float64) bool) int {
+	if s.order != nil {
+		return max(from, s.order.firstScore(match))
+	}
+	return s.SearchForward(from, func(e Entry) bool { return match(e.Score) })
+}
+
 // SearchBackward returns one past the last rank < end whose entry satisfies match, or 0. A big set uses binary search,
 // so match must be true up to some rank and false after it. A small set is searched linearly.
 func (s *Set) SearchBackward(end int, match func(Entry) bool) int {
