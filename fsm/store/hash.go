@@ -2,6 +2,8 @@ package store
 
 import (
 	"iter"
+	"slices"
+	"sort"
 
 	"github.com/redoubtdb/redoubt/fsm/internal/structures/dict"
 )
@@ -115,14 +117,34 @@ func (h *Hash) Present(l LogRules) iter.Seq2[string, string] {
 
 // ByRank returns the number of unexpired fields and a function that indexes them.
 func (h *Hash) ByRank(l LogRules) (n int, at func(rank int) (field, val string)) {
-	if h.Expired(l) == 0 {
+	expired := h.Expired(l)
+	if expired == 0 {
 		return h.Size(), h.Fields.At
+	}
+	if gaps, ok := h.ranksOfFirstDeadlines(expired); ok {
+		return h.Size() - expired, func(rank int) (string, string) {
+			// In front of the gap i there are gaps[i]-i fields that have not expired.
+			return h.Fields.At(rank + sort.Search(expired, func(i int) bool { return gaps[i]-i > rank }))
+		}
 	}
 	var exists []dict.Entry[string]
 	for field, val := range h.Present(l) {
 		exists = append(exists, dict.Entry[string]{Name: field, Value: val})
 	}
 	return len(exists), func(rank int) (string, string) { return exists[rank].Name, exists[rank].Value }
+}
+
+// ranksOfFirstDeadlines returns the sorted ranks of the n fields that expire first. ok is false if the hash is small.
+func (h *Hash) ranksOfFirstDeadlines(n int) (ranks []int, ok bool) {
+	for d := range h.Deadlines.Order.Scan {
+		var rank int
+		if rank, ok = h.Fields.Rank(d.field); !ok || len(ranks) == n {
+			break
+		}
+		ranks = append(ranks, rank)
+	}
+	slices.Sort(ranks)
+	return ranks, ok
 }
 
 // GrowFor prepares the hash for the given fields and values. It converts to a hashtable if any is too long for a

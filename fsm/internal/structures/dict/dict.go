@@ -260,6 +260,15 @@ func (d *Dict[V]) At(i int) (name string, v V) {
 	return e.Name, e.Value
 }
 
+// Rank returns the position for which At has a name. The name must be there. ok is false if the Dict is so small that
+// it has no tree.
+func (d *Dict[V]) Rank(name string) (i int, ok bool) {
+	if d.big == nil {
+		return 0, false
+	}
+	return d.big.rank(keyOf(name)), true
+}
+
 // ForDraws returns a function like At for a count of random entries, so that a listpack is not walked or sorted for
 // each of them. It is valid until the Dict changes.
 func (d *Dict[V]) ForDraws(count int64) func(rank int) (name string, v V) {

@@ -102,6 +102,19 @@ func (n *node[V]) at(rank int) (name string, v V) {
 	return n.entry(rank)
 }
 
+// rank counts the entries that are less than k.
+func (n *node[V]) rank(k key) (rank int) {
+	for n.children != nil {
+		i := n.childFor(k)
+		for before := range i {
+			rank += n.children[before].count
+		}
+		n = n.children[i].node
+	}
+	within, _ := n.find(k)
+	return rank + within
+}
+
 // ascend yields the entries that are not less than from, and returns false if yield did.
 func (n *node[V]) ascend(from key, yield func(string, V) bool) bool {
 	for i := n.childFor(from); i < len(n.children); i++ {
