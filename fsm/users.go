@@ -50,19 +50,22 @@ func execSetUser(tx *engine.Tx, c *command.Call, r command.Reply) {
 }
 
 func execDelUser(tx *engine.Tx, c *command.Call, r command.Reply) {
-	deleted := int64(0)
+	names := make(map[string]bool, len(c.Args))
 	for _, name := range c.Args[1:] {
-		if rest, was := machineOf(tx).users.All.Without(string(name)); was {
-			machineOf(tx).changeUsers(rest, string(name))
-			deleted++
-		}
+		names[string(name)] = true
 	}
-	r.Int(deleted)
+	rest, removed := machineOf(tx).users.All.WithoutAll(names)
+	if len(removed) > 0 {
+		machineOf(tx).changeUsers(rest, removed...)
+	}
+	r.Int(int64(len(removed)))
 }
 
-func (m *machine) changeUsers(all *acl.Users, name string) {
+func (m *machine) changeUsers(all *acl.Users, names ...string) {
 	all.Changed = m.core.Index
-	m.users.Update(all, name)
+	for _, name := range names {
+		m.users.Update(all, name)
+	}
 	m.notifyUsers()
 	m.recheckFeedReaders()
 }

@@ -74,5 +74,18 @@ func (u *Users) Without(name string) (rest *Users, was bool) {
 	return &Users{list: slices.Delete(slices.Clone(u.list), at, at+1), Changed: u.Changed}, true
 }
 
+// WithoutAll is Without for many users, in one pass. It returns the names of those that were removed.
+func (u *Users) WithoutAll(names map[string]bool) (rest *Users, removed []string) {
+	rest = &Users{Changed: u.Changed}
+	for _, user := range u.list {
+		if names[user.Name] && user.Name != DefaultName {
+			removed = append(removed, user.Name)
+		} else {
+			rest.list = append(rest.list, user)
+		}
+	}
+	return rest, removed
+}
+
 // Untouched reports whether the log has never changed the users.
 func (u *Users) Untouched() bool { return u.Changed == 0 }

@@ -86,10 +86,11 @@ func (e Env) delUser(w *wire.Writer, args [][]byte) {
 			w.Error("ERR The 'default' user cannot be removed")
 			return
 		}
-		if accounts.ByName[name] != nil && !slices.Contains(names, name) {
+		if accounts.ByName[name] != nil {
 			names = append(names, name)
 		}
 	}
+	names = slices.Compact(slices.Sorted(slices.Values(names)))
 	errText := ""
 	switch {
 	case e.Users.RemovesLastAdmin(names...):

@@ -247,8 +247,10 @@ func (r *Registry) IsAdministrator(u *acl.User) bool {
 func (r *Registry) RemovesLastAdmin(without ...string) bool {
 	users := r.current.Load().Users
 	one := func(name string) bool { u := users.Get(name); return u != nil && r.IsAdministrator(u) }
+	without = slices.Sorted(slices.Values(without))
 	return slices.ContainsFunc(without, one) && !slices.ContainsFunc(users.All(), func(u *acl.User) bool {
-		return !slices.Contains(without, u.Name) && r.IsAdministrator(u)
+		_, removed := slices.BinarySearch(without, u.Name)
+		return !removed && r.IsAdministrator(u)
 	})
 }
 
