@@ -21,8 +21,9 @@ const (
 
 // Hub maps channels and patterns to their subscribers. The zero value is empty.
 type Hub struct {
-	mu     sync.RWMutex
-	topics [Kinds]map[string]map[output.Receiver]struct{} // subscribers by name; no set is empty
+	mu       sync.RWMutex
+	topics   [Kinds]map[string]map[output.Receiver]struct{} // subscribers by name; no set is empty
+	patterns patternIndex                                   // of the names in topics[Pattern]
 }
 
 // Batch publishes messages while subscriptions are locked, so that a client gets all of a transaction's or none.
@@ -59,10 +60,10 @@ func (b Batch) HasSubscribers() bool {
 func (b Batch) Publish(channel, text string, skip func(pattern string) bool) (receivers int) {
 	p := output.Push{Kind: "message", Channel: channel, Text: text}
 	receivers = sendAll(b.delivery, b.hub.topics[Channel][channel], p)
-	for pattern, subscribers := range b.hub.topics[Pattern] {
-		if (skip == nil || !skip(pattern)) && glob.Match(pattern, channel, false) {
+	for pattern := range b.hub.patterns.matching(channel) {
+		if skip == nil || !skip(pattern) {
 			p.Kind, p.Pattern = "pmessage", pattern
-			receivers += sendAll(b.delivery, subscribers, p)
+			receivers += sendAll(b.delivery, b.hub.topics[Pattern][pattern], p)
 		}
 	}
 	return receivers
@@ -111,10 +112,8 @@ func (h *Hub) Matching(channel string) int {
 }
 
 func (h *Hub) matching(channel string) (receivers int) {
-	for pattern, subscribers := range h.topics[Pattern] {
-		if glob.Match(pattern, channel, false) {
-			receivers += len(subscribers)
-		}
+	for pattern := range h.patterns.matching(channel) {
+		receivers += len(h.topics[Pattern][pattern])
 	}
 	return receivers
 }
@@ -172,6 +171,9 @@ func (h *Hub) add(c output.Receiver, k Kind, name string) {
 	if subscribers == nil {
 		subscribers = make(map[output.Receiver]struct{}, 1)
 		h.topics[k][name] = subscribers
+		if k == Pattern {
+			h.patterns.add(name)
+		}
 	}
 	subscribers[c] = struct{}{}
 }
@@ -180,9 +182,13 @@ func (h *Hub) add(c output.Receiver, k Kind, name string) {
 func (h *Hub) remove(c output.Receiver, k Kind, name string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	subscribers := h.topics[k][name]
+	subscribers, known := h.topics[k][name]
 	delete(subscribers, c)
-	if len(subscribers) == 0 {
-		delete(h.topics[k], name)
+	if !known || len(subscribers) > 0 {
+		return
+	}
+	delete(h.topics[k], name)
+	if k == Pattern {
+		h.patterns.remove(name)
 	}
 }
