@@ -41,14 +41,15 @@ func first(count, n int, order func(i, j int) int) []int {
 		positions[i] = i
 	}
 	if kept < count {
-		slices.SortFunc(positions, func(i, j int) int { return order(j, i) }) // That makes a heap with the last on top.
+		// The reverse order is a heap with the last position on top.
+		slices.SortStableFunc(positions, func(i, j int) int { return order(j, i) })
 		for i := kept; i < count; i++ {
 			if order(i, positions[0]) < 0 {
 				replaceTop(positions, i, order)
 			}
 		}
 	}
-	slices.SortFunc(positions, order)
+	slices.SortStableFunc(positions, order)
 	return positions[:n]
 }
 
