@@ -2,6 +2,7 @@ package resp
 
 import (
 	"runtime"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -22,9 +23,9 @@ import (
 // and the third closes connections. A goroutine per connection would wake twice per command, which costs more than the
 // command itself (ADR 12).
 //
-// The loop handles only writes, fast reads and the commands that never wait, such as PING. For anything else it
-// offloads the connection to a goroutine, which runs the same code as a connection without a loop and returns it when
-// its input is answered.
+// The loop handles only writes, short waits for an element, fast reads and the commands that never wait, such as PING.
+// For anything else it offloads the connection to a goroutine, which runs the same code as a connection without a loop
+// and returns it when its input is answered.
 //
 // A connection is either idle or has exactly one owner: the reader during its turn, the backend while its proposal is
 // in flight, or the goroutine that it was passed to. The last owner calls setIdle or end.
@@ -36,6 +37,7 @@ type eventLoop struct {
 	rounds    reads.Queue[*conn] // reads that wait for a read-index round
 	leases    reads.Queue[*conn] // reads that wait for the lease, or for committed entries to be applied
 	proxied   reads.Queue[*conn] // reads whose round a proxy makes
+	waits     loopWaits
 
 	// shared has the *mux.Conn of each id that carries streams, and batch gathers the replies to those streams.
 	shared sync.Map
@@ -59,6 +61,9 @@ type eventLoop struct {
 type loopState struct {
 	loop  *eventLoop
 	ended func() // for command.Proposal.Ended
+	// wait is set while a blocking write has no goroutine. aside, if not nil, has the replies in front of that write.
+	wait  atomic.Pointer[loopWait]
+	aside *wire.Writer
 	// lastTurn is set if the connection was already closing when its turn began.
 	lastTurn bool
 	// lingerEnd is set once the connection has ended and only discards input.
@@ -301,7 +306,7 @@ func (l *eventLoop) onReadable(c *conn) {
 		}
 		r := c.newRequest(args)
 		switch admitted := c.admit(&r); {
-		case !admitted && r.act == actBlockWrite && c.batch.Len()+c.w.Len() == 0 && !c.mustWait(&r):
+		case !admitted && r.act == actBlockWrite && c.batch.Empty() && c.w.Len() <= asideBytesMax && !c.mustWait(&r):
 			l.blockInLoop(c, &r)
 			return
 		case !admitted:
@@ -351,6 +356,7 @@ func (l *eventLoop) dispatchWrites(c *conn, step batch.Step) {
 // submit passes on the batches of this round together, so that writes share an entry and reads share a confirmation.
 func (l *eventLoop) submit() {
 	l.proposeWrites()
+	l.waits.noteSubmitted()
 	l.confirm(&l.rounds, confirmByRound)
 	l.confirm(&l.leases, confirmByLease)
 	l.confirm(&l.proxied, confirmByProxy)
@@ -376,9 +382,16 @@ func (l *eventLoop) replyLoop() {
 	var ended []*conn
 	for range l.replies {
 		ended = l.ended.takeAll(ended)
+		if slices.ContainsFunc(ended, func(c *conn) bool { return c.ev.wait.Load() != nil }) {
+			l.srv.hangups.Poll() // An element must not be sent to a client that has left.
+		}
 		l.batch.Begin()
 		for _, c := range ended {
-			l.answerWrites(c)
+			if w := c.ev.wait.Load(); w != nil {
+				l.answerWait(w)
+			} else {
+				l.answerWrites(c)
+			}
 		}
 		l.batch.End()
 	}
@@ -419,6 +432,7 @@ func (l *eventLoop) sendInBatch(c *conn) bool {
 		stream.SetBatch(&l.batch)
 		defer stream.SetBatch(nil)
 	}
+	c.sendRepliesAside()
 	return c.send()
 }
 

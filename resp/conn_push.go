@@ -48,6 +48,13 @@ func (c *conn) wakeOwner() {
 
 // wakeBlocked makes a blocked command check for pushes and for reasons to stop waiting.
 func (c *conn) wakeBlocked() {
+	c.signalOutOfBand()
+	if w := c.ev.wait.Load(); w != nil {
+		w.leaveLoop()
+	}
+}
+
+func (c *conn) signalOutOfBand() {
 	select {
 	case c.outOfBand <- struct{}{}:
 	default:

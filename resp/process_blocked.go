@@ -23,6 +23,7 @@ type blockedWrite struct {
 	args   [][]byte
 	millis int64 // the timeout, or 0
 	mark   int   // offset of the reply in the Writer
+	began  time.Time
 }
 
 // blockWrite executes a blocking write. It gets a proposal to itself, because later replies have to wait for it. The
@@ -33,45 +34,36 @@ func (c *conn) blockWrite(r *request) {
 		c.Quit = true
 		return
 	}
-	c.awaitBlockedWrite(c.beginBlockedWrite(r))
-}
-
-// blockInLoop proposes a blocking write from the event loop, so that the writes and waits of its clients keep the order
-// in which they were read. Only the wait is offloaded.
-func (l *eventLoop) blockInLoop(c *conn, r *request) {
-	c.Shared.LastCmd.Store(r.spec)
-	l.proposeWrites()
-	b := c.beginBlockedWrite(r)
-	l.offload(c, func() bool {
-		c.awaitBlockedWrite(b)
-		c.proof = reads.Proof{}
-		c.link.Advance(b.spec)
-		c.afterCommand(b.spec)
-		return c.processBuffered(c.open())
-	})
-}
-
-// beginBlockedWrite proposes a blocking write, without waiting. The connection must have no batch.
-func (c *conn) beginBlockedWrite(r *request) blockedWrite {
-	c.monitorEarly(c.addRequest(batch.Write, r))
-	b := blockedWrite{spec: r.spec, args: r.args, mark: c.w.Len()}
-	b.millis, _ = r.spec.Timeout(r.args)
+	b := c.addBlockedWrite(r)
 	c.proposeBlocked(b)
+	c.awaitBlockedWrite(b)
+}
+
+// addBlockedWrite makes a blocking write the only item of the batch.
+func (c *conn) addBlockedWrite(r *request) blockedWrite {
+	c.monitorEarly(c.addRequest(batch.Write, r))
+	b := blockedWrite{spec: r.spec, args: r.args, mark: c.w.Len(), began: time.Now()}
+	b.millis, _ = r.spec.Timeout(r.args)
 	return b
 }
 
-func (c *conn) proposeBlocked(b blockedWrite) {
+// encodeBlocked fills the connection's proposal with that item.
+func (c *conn) encodeBlocked() {
 	c.beginFlight(1, time.Now())
 	_ = c.encodeUnit(c.batch.Head(), nil, 0) // Only the answers for a script can fail.
 	c.prop.MayBlock = true
 	c.w.Replied = &c.prop.Served // The backend sets Served only for a call that had to wait.
+}
+
+func (c *conn) proposeBlocked(b blockedWrite) {
+	c.encodeBlocked()
 	c.beginBlocked(b.millis, c.prop)
 }
 
 // awaitBlockedWrite waits for the reply. A new term ends the wait in the log, and shows that nothing was consumed.
 // Workers exit on an error reply, so the call is then proposed again, for the time that is left.
 func (c *conn) awaitBlockedWrite(b blockedWrite) {
-	over := blockTimer(b.millis)
+	over := blockTimer(b.millis, b.began)
 	for repeated := false; ; repeated = true {
 		ended := c.awaitProposal(over)
 		c.srv.hangups.Poll()
@@ -159,17 +151,22 @@ func (c *conn) replyUnserved(how command.UnblockReason, millis int64) {
 	c.w.EndCall()
 }
 
-// endBlockedWrite completes a blocking write whose proposal has finished. As in Redis, the statistics leave out
-// the time that a call was blocked, or idle workers would fill SLOWLOG.
+// endBlockedWrite completes a blocking write whose proposal has finished, and whose client may have left.
 func (c *conn) endBlockedWrite(b blockedWrite) {
 	applied, waited := c.prop.Outcome == command.Applied, c.prop.Waiter != 0
-	if waited {
-		c.flight.start = time.Now()
-	}
-	c.endFlight()
+	c.completeBlockedWrite()
 	if applied && c.Shared.HungUp.Load() {
 		c.rescuePop(b, waited)
 	}
+}
+
+// completeBlockedWrite records a blocking write whose proposal has finished. As in Redis, the statistics leave out the
+// time that a call was blocked, or idle workers would fill SLOWLOG.
+func (c *conn) completeBlockedWrite() {
+	if c.prop.Waiter != 0 {
+		c.flight.start = time.Now()
+	}
+	c.endFlight()
 }
 
 // detachProposal ends the connection while its proposal is in flight. The backend keeps the proposal and its Writer, so
@@ -196,9 +193,16 @@ func (c *conn) detachProposal(b blockedWrite) {
 	c.warnProxy()
 }
 
-// beginBlocked marks the client as blocked. It wakes the client once, because pushes or a reason to unblock may have
-// arrived before the mark was visible.
+// beginBlocked begins the wait of a client. It submits prop, which is nil unless the command is a write.
 func (c *conn) beginBlocked(millis int64, prop *command.Proposal) {
+	c.watchHangUp(prop)
+	if prop != nil {
+		c.propose(prop)
+	}
+	c.markBlocked(millis)
+}
+
+func (c *conn) watchHangUp(prop *command.Proposal) {
 	client := hangup.Client{ID: c.ID(), Socket: c.sock.Raw, HungUp: &c.Shared.HungUp, Wake: c.wakeBlocked, Write: prop}
 	client.Stream = c.sock.Stream
 	client.Probe = c.sock.HangUpProbe()
@@ -206,14 +210,16 @@ func (c *conn) beginBlocked(millis int64, prop *command.Proposal) {
 		client.Spec, client.Args = c.batch.Head().Spec, c.batch.Head().Args
 	}
 	c.srv.hangups.Watch(client)
-	if prop != nil {
-		// Propose first, so that no write can overtake the call of a client that INFO reports as blocked.
-		c.propose(prop)
-	}
+}
+
+// markBlocked shows the client as blocked. Its proposal must have been submitted, so that no write can overtake the
+// call of a client that INFO reports as blocked. Pushes or a reason to unblock may have arrived before the mark was
+// visible, so the wait begins with a look at both.
+func (c *conn) markBlocked(millis int64) {
 	c.Shared.Unblock.Store(0)
 	c.Shared.Blocked.Store(true)
 	c.Shared.Timed.Store(millis != 0)
-	c.wakeBlocked()
+	c.signalOutOfBand()
 }
 
 func (c *conn) endBlocked() {
@@ -296,7 +302,7 @@ func (c *conn) blockRead(spec *command.Spec, args [][]byte) {
 // readOrWait answers a blocking read, and returns how long it was blocked.
 func (c *conn) readOrWait(call *command.Call) (blocked time.Duration) {
 	millis, _ := call.Spec.Timeout(call.Args)
-	over := blockTimer(millis)
+	over := blockTimer(millis, time.Now())
 	var answered <-chan struct{}
 	var leave func() bool
 	err := c.confirmAndView(func(o command.ReadOptions) (ok bool) {
@@ -348,12 +354,12 @@ func (c *conn) awaitAnswer(answered <-chan struct{}, over <-chan time.Time) comm
 	return how
 }
 
-// blockTimer returns a channel that fires after the timeout. A timeout of 0 never fires.
-func blockTimer(millis int64) <-chan time.Time {
+// blockTimer returns a channel that fires once the timeout has passed since began. A timeout of 0 never fires.
+func blockTimer(millis int64, began time.Time) <-chan time.Time {
 	if millis == 0 {
 		return nil
 	}
-	return time.After(time.Duration(millis) * time.Millisecond)
+	return time.After(time.Duration(millis)*time.Millisecond - time.Since(began))
 }
 
 // mayBlock reports whether a call of a blocking command may have to wait for another client's write.
