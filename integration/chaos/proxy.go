@@ -16,7 +16,9 @@ import (
 )
 
 // proxiedWorkloads have clients that do not care which node serves them.
-var proxiedWorkloads = []string{"monotonic", "register", "counter", "append", "bank", "lock", "queue", "shared", "resend", "cache"}
+var proxiedWorkloads = []string{
+	"monotonic", "register", "counter", "append", "bank", "lock", "queue", "contention", "shared", "resend", "cache",
+}
 
 // sidecar is the "redoubt proxy" of a run. It lives where the clients do.
 type sidecar struct {

@@ -262,6 +262,16 @@ func (s *fake) one(keys map[string]fakeValue, words []string) string {
 	case "DEL":
 		delete(s.keys, words[1])
 		return ":1\r\n"
+	case "GETDEL":
+		delete(s.keys, words[1])
+		return bulk(was)
+	case "LPOP":
+		first, rest, found := strings.Cut(was.text, ",")
+		if !found {
+			return "$-1\r\n"
+		}
+		s.write(words[1], rest, was.expires)
+		return fmt.Sprintf("$%d\r\n%s\r\n", len(first), first)
 	case "RPUSH": // A list is stored as comma-terminated elements.
 		s.write(words[1], was.text+words[2]+",", was.expires)
 		return ":1\r\n"

@@ -101,6 +101,7 @@ var makers = []struct {
 	{"shared", newShared},
 	{"resend", newResend},
 	{"cache", newCache},
+	{"contention", newContention},
 }
 
 // Names lists the workloads.

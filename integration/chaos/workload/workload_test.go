@@ -59,6 +59,8 @@ func TestFaultsAreFound(t *testing.T) {
 		{"a lock without NX", "lock", "two holders", fault{nx: 200}, workload.Options{}},
 		{"a lock that goes early", "lock", "two holders", fault{early: 200}, workload.Options{}},
 		{"lost fencing tokens", "lock", "lock", fault{lose: 200}, workload.Options{ClockJumps: true}},
+		{"a contended lock without NX", "contention", "not linearizable", fault{nx: 30}, workload.Options{}},
+		{"lost claims and pushes", "contention", "not linearizable", fault{lose: 30}, workload.Options{}},
 		{"lost jobs", "queue", "LOST", fault{lose: 30}, workload.Options{}},
 		{"jobs done twice", "queue", "GIVEN TWICE", fault{twice: 30}, workload.Options{}},
 		{"refused jobs that are done", "queue", "refused", fault{dirty: 30}, workload.Options{}},

@@ -10,8 +10,9 @@
 // with workers and subscribers (application.go), one behind a proxy (proxied.go), and one whose callers share their
 // connections (shared.go). Behind the proxy, one client also resends pipelines (proxied_resends.go), and one has a
 // cache (proxied_cache.go). Each claim of health is verified, also by killing nodes (health.go), as is each claim to be
-// in sync after a start (in_sync.go). In the end the faults are over, the operator follows the manual if that is needed
-// (manual.go), and the checks of check.go run. excuses.go limits the losses that no design can prevent.
+// in sync after a start (in_sync.go). While leaders are deposed, clients contend for locks and poll queues (polls.go).
+// In the end the faults are over, the operator follows the manual if that is needed (manual.go), and the checks of
+// check.go run. excuses.go limits the losses that no design can prevent.
 //
 // The moves that clone a machine or leave a node outside its cluster (moves_clones.go, moves_joins.go) end with the
 // advice of that node. advice.go says what the operator does for each state, and how the node must then end.

@@ -34,7 +34,7 @@ func (a *proxied) runReader() {
 }
 
 // depose replaces leaders in each way that leaves them running, also just after a change of the voters. Meanwhile
-// clients write at whichever node leads, and another reads through the proxy.
+// clients write and poll at whichever node leads, and others read and poll through the proxy.
 func (w *world) depose(m *machine) {
 	if w.proxied == nil {
 		return
@@ -79,18 +79,50 @@ func (a *proxied) useRegister() (stop func()) {
 	w.mu.Lock()
 	machines := slices.Clone(w.machines)
 	w.mu.Unlock()
-	for _, m := range machines {
+	// Each machine has a queue whose worker polls there. The last queue's worker polls through the proxy.
+	queues := make([]polledQueue, len(machines)+1)
+	for i := range queues {
+		queues[i].key = fmt.Sprintf("p:polled:%d:%d", i, time.Since(w.began))
+	}
+	first := a.history()
+	contend := func(do caller, client int, queue *polledQueue, history, key string) {
+		holds := func() bool { return a.history() == history }
+		w.claimRegister(do, client, key, fmt.Sprint("claim ", client, "@", time.Since(w.began)), holds)
+		if violation := queue.poll(do); violation != "" && history == first && holds() {
+			w.violatef("%s", violation)
+		}
+	}
+	for i, m := range machines {
 		clients.Go(func() { repeat(func(history, key string) { a.writeRegister(m, history, key) }) })
+		clients.Go(func() {
+			repeat(func(history, key string) {
+				if do := w.atLeader(m); do != nil {
+					contend(do, m.number, &queues[i], history, key)
+				}
+			})
+		})
+		clients.Go(func() {
+			for turn := 0; tick.Sleep(ctx, registerPause); turn++ {
+				if do := w.atLeader(m); do != nil {
+					queues[turn%len(queues)].push(do)
+				}
+			}
+		})
 	}
 	clients.Go(func() {
 		c := &proxiedConn{proxy: &a.proxy}
 		defer c.close()
 		repeat(func(history, key string) {
 			call := w.history.Begin()
-			if reply := c.exchange([][]string{{"GET", key}}, func() {})[0]; !reply.IsError() && a.history() == history {
+			if reply := c.do("GET", key); !reply.IsError() && a.history() == history {
 				w.history.Read(0, key, reply.Str, call)
 			}
 		})
+	})
+	clients.Go(func() {
+		c := &proxiedConn{proxy: &a.proxy}
+		defer c.close()
+		repeat(func(history, key string) { contend(c.do, 0, &queues[len(machines)], history, key) })
 	})
 	return func() {
 		cancel()
