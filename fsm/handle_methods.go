@@ -758,6 +758,28 @@ func (m *Machine) Watch(db int, keys [][]byte, clock int64) []command.Watch {
 //go:noinline
 func (m *Machine) WatchesHold(ws []command.Watch) bool { return m.hidden.(*machine).WatchesHold(ws) }
 
+// MayBeNoOp reports whether there is a state in which a write changes nothing. It takes no lock.
+//
+//go:noinline
+func (m *Machine) MayBeNoOp(c *command.Call) bool { return m.hidden.(*machine).MayBeNoOp(c) }
+
+// AreNoOps reports whether the applied state shows that none of the writes among calls needs the log. batch names
+// the batch of a proxy that they form, and is otherwise zero. AreNoOps executes nothing. It returns false if o.NoWait
+// is set and the machine is locked.
+//
+//go:noinline
+func (m *Machine) AreNoOps(calls []command.Call, batch link.Step, o command.ReadOptions) bool {
+	return m.hidden.(*machine).AreNoOps(calls, batch, o)
+}
+
+// ViewNoOps executes calls on one state, if AreNoOps holds in that state. Otherwise, or if the read is void, it returns
+// false, and the caller must discard what was written to r.
+//
+//go:noinline
+func (m *Machine) ViewNoOps(calls []command.Call, batch link.Step, o command.ReadOptions, r command.Reply) bool {
+	return m.hidden.(*machine).ViewNoOps(calls, batch, o, r)
+}
+
 // EstimateRead tries a read that runs no script, and returns its cost. The trial is brief, and counts as no access. ok
 // is false if noWait is set and the machine is locked.
 //

@@ -331,6 +331,8 @@ func (l *eventLoop) dispatch(c *conn) {
 		l.dispatchReads(c)
 	case !ok, step.Kind != batch.Write, step.Asks, step.Bytes > c.srv.limits.EntryBytesMax:
 		l.offload(c, c.flushAndSend)
+	case c.looksLikeNoOps(step, true):
+		l.rounds.Collect(c)
 	default:
 		l.dispatchWrites(c, step)
 	}

@@ -85,8 +85,11 @@ func (c *conn) awaitData(spec *command.Spec, args [][]byte, text string) string 
 // proposalOver must be called when the connection's proposal has finished.
 func (c *conn) proposalOver() {
 	c.inflow.End(c.prop.Outcome == command.Applied)
-	if c.prop.Outcome == command.Applied {
+	switch c.prop.Outcome {
+	case command.Applied:
 		c.outage.Wrote(c.prop)
+	case command.Unknown:
+		c.batch.NoteDoubt()
 	}
 	c.renewReplyDeadline()
 }

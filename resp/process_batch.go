@@ -72,6 +72,7 @@ func (c *conn) flush() {
 		switch step, _ := c.nextStep(stepNode{c}); {
 		case step.Kind == batch.Read:
 			c.runReads(step.Items)
+		case c.serveNoOps(step):
 		case c.mayPropose(step):
 			c.runProposal(step)
 		default:

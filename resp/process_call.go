@@ -119,6 +119,9 @@ func resultOf(reply string) wire.CallResult {
 }
 
 func (c *conn) recordCall(it *batch.Item, result wire.CallResult, took time.Duration) {
+	if result.Code == "UNKNOWN" { // Commands such as MIGRATE make proposals of their own.
+		c.batch.NoteDoubt()
+	}
 	if c.outage.Silenced() {
 		return
 	}

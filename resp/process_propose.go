@@ -254,6 +254,7 @@ func (c *conn) completeApplied() {
 	c.SawLeader = c.SawLeader || f.items[0].Kind != batch.Relay && !p.Forwarded
 	if hasLoggedForSure(f.items) {
 		c.proof = reads.Proof{Input: f.input, Leading: !p.Forwarded, Holds: true}
+		c.batch.EndDoubt()
 	}
 	if len(f.items) > 1 { // A single item may be a transaction that has yet to change the protocol, or to mute its reply.
 		c.takeInvalidations()
@@ -356,7 +357,7 @@ func (c *conn) propose(p *command.Proposal) {
 // false if it has refused the proposal.
 func (c *conn) prepare(p *command.Proposal) bool {
 	p.Forward, p.ForwardAfterTransfer = c.roles().Forwards(), true
-	return c.outage.Prepare(p)
+	return c.outage.Prepare(p, c.batch.LookedAt())
 }
 
 // argsForLog returns the arguments that the log gets for a call of this client.

@@ -30,6 +30,8 @@ type Command struct {
 	// Amplifies is set for a write that can take more memory than its arguments do, or that takes memory although it
 	// lacks command.DenyOOM. Its executor must ask the budget first; see Tx.Reserve.
 	Amplifies bool
+	// NoOp, unless it is zero, describes the states in which a call of a write changes nothing.
+	NoOp NoOp
 	// Delegates is set for a write that changes keys only by passing another command to Tx.Execute. The journal of a
 	// move then records that one alone.
 	Delegates bool
@@ -44,6 +46,12 @@ func (c Command) Amplifying() Command {
 // WithPropagation returns the command with Propagate set.
 func (c Command) WithPropagation(rule PropagationRule) Command {
 	c.Propagate = rule
+	return c
+}
+
+// WithNoOp returns the command with NoOp set.
+func (c Command) WithNoOp(rule NoOp) Command {
+	c.NoOp = rule
 	return c
 }
 

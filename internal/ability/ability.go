@@ -54,6 +54,7 @@ type Backend interface {
 	MemberFinder
 	MemoryGauge
 	ModuleSource
+	NoOpViewer
 	PeerVerifier
 	PopReverser
 	ProxyGuide
@@ -187,6 +188,16 @@ type MemoryGauge interface{ MemoryIsFull() bool }
 
 // ModuleSource can keep the values of modules out of the stream for replicas; see fsm.Machine.SetReplicaModules.
 type ModuleSource interface{ SetReplicaModules(takes func() bool) }
+
+// NoOpViewer serves writes that change nothing without the log; see fsm.Machine.ViewNoOps. WriteError returns why the
+// log refuses writes for lack of space, or nil, and must be cheap.
+type NoOpViewer interface {
+	Indexed
+	MayBeNoOp(c *command.Call) bool
+	AreNoOps(calls []command.Call, batch link.Step, o command.ReadOptions) bool
+	ViewNoOps(calls []command.Call, batch link.Step, o command.ReadOptions, r command.Reply) bool
+	WriteError() error
+}
 
 // PeerVerifier answers other nodes that prove the cluster's secret at the client port.
 type PeerVerifier interface {

@@ -29,6 +29,7 @@ type Set struct {
 	LeaderAsker     LeaderAsker
 	MemoryGauge     MemoryGauge
 	ModuleSource    ModuleSource
+	NoOpViewer      NoOpViewer
 	PeerVerifier    PeerVerifier
 	PopReverser     PopReverser
 	ReadEstimator   ReadEstimator
@@ -124,6 +125,7 @@ func Of(backend any) Set {
 	s.LeaderAsker, _ = backend.(LeaderAsker)
 	s.MemoryGauge, _ = backend.(MemoryGauge)
 	s.ModuleSource, _ = backend.(ModuleSource)
+	s.NoOpViewer, _ = backend.(NoOpViewer)
 	s.PeerVerifier, _ = backend.(PeerVerifier)
 	s.PopReverser, _ = backend.(PopReverser)
 	s.ReadEstimator, _ = backend.(ReadEstimator)

@@ -13,6 +13,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/base/contract/link"
 	"github.com/redoubtdb/redoubt/internal/base/contract/pipelined"
 	"github.com/redoubtdb/redoubt/internal/base/redisversion"
 	"github.com/redoubtdb/redoubt/resp"
@@ -194,6 +195,18 @@ func (b *Backend) View(calls []command.Call, o command.ReadOptions, r command.Re
 func (b *Backend) EstimateRead(c *command.Call, noWait bool) (pipelined.Cost, bool) {
 	return b.machine.EstimateRead(c, noWait)
 }
+
+func (b *Backend) AreNoOps(calls []command.Call, batch link.Step, o command.ReadOptions) bool {
+	return b.machine.AreNoOps(calls, batch, o)
+}
+
+func (b *Backend) ViewNoOps(calls []command.Call, batch link.Step, o command.ReadOptions, r command.Reply) bool {
+	return b.machine.ViewNoOps(calls, batch, o, r)
+}
+
+func (b *Backend) MayBeNoOp(c *command.Call) bool { return b.machine.MayBeNoOp(c) }
+func (b *Backend) AppliedIndex() uint64           { return b.machine.Index() }
+func (b *Backend) WriteError() error              { return nil }
 
 func (b *Backend) ViewTxn(w []command.Watch, calls []command.Call, o command.ReadOptions, r command.Reply) bool {
 	return b.machine.ViewTxn(w, calls, o, r)

@@ -116,3 +116,15 @@ func ParseCursor(tx *engine.Tx, arg []byte) (uint64, bool) {
 	}
 	return engine.ParseCursor(arg)
 }
+
+// NoOpWithoutSource describes a pop or a move that changes nothing if the key in its first argument is absent.
+var NoOpWithoutSource = engine.NoOp{Keys: func(args [][]byte) [][]byte { return args[1:2] }}
+
+// NoOpWithoutSources describes LMPOP or ZMPOP, which change nothing if all their keys are absent. front and back are as
+// for ParseMultiPop.
+func NoOpWithoutSources(front, back string) engine.NoOp {
+	return engine.NoOp{Keys: func(args [][]byte) [][]byte {
+		p, _ := ParseMultiPop(args[1:], front, back, command.Discard)
+		return p.Keys
+	}}
+}

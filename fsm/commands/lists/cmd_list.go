@@ -25,9 +25,11 @@ var listCommands = []engine.Command{
 	group.Write("lpop key [count]@6.2.0",
 		-2, "1.0.0", command.Fast, command.Access|command.Delete, pop(quicklist.Front),
 		"Removes and returns elements at the left end of a list.", "O(N) for N elements").
+		WithNoOp(cmdutil.NoOpWithoutSource).
 		WithPropagation(engine.Verbatim),
 	group.Write("rpop key [count]@6.2.0", -2, "1.0.0", command.Fast, command.Access|command.Delete, pop(quicklist.Back),
 		"Removes and returns elements at the right end of a list.", "O(N) for N elements").
+		WithNoOp(cmdutil.NoOpWithoutSource).
 		WithPropagation(engine.Verbatim),
 	group.Read("llen key", 2, "1.0.0", command.Fast, 0, llen,
 		"Returns the number of elements of a list.", "O(1)"),

@@ -16,19 +16,19 @@ var listMoveCommands = []engine.Command{
 		Arity:  5, Flags: command.Write | command.DenyOOM, Group: "list", Since: "6.2.0",
 		Keys:    listMoveKeys,
 		Summary: "Moves an element from an end of a list to an end of another list, or of the same, and returns it.", Complexity: "O(1)",
-	}, Run: lmove, Propagate: engine.Verbatim},
+	}, Run: lmove, NoOp: cmdutil.NoOpWithoutSource, Propagate: engine.Verbatim},
 	engine.Deprecated(engine.Command{Spec: command.Spec{
 		Syntax: "rpoplpush source destination",
 		Arity:  3, Flags: command.Write | command.DenyOOM, Group: "list", Since: "1.2.0",
 		Keys:    listMoveKeys,
 		Summary: "Moves the element at the right end of a list to the left end of another list, or of the same, and returns it.", Complexity: "O(1)",
-	}, Run: rpoplpush, Propagate: engine.Verbatim}, "6.2.0", "`LMOVE` with `RIGHT` and `LEFT`"),
+	}, Run: rpoplpush, NoOp: cmdutil.NoOpWithoutSource, Propagate: engine.Verbatim}, "6.2.0", "`LMOVE` with `RIGHT` and `LEFT`"),
 	{Spec: command.Spec{
 		Syntax: "lmpop numkeys key... where(LEFT | RIGHT) [COUNT count]",
 		Arity:  -4, Flags: command.Write | command.MovableKeys, Group: "list", Since: "7.0.0",
 		Keys:    cmdutil.CountedKeys(1, command.RW|command.Access|command.Delete),
 		Summary: "Removes and returns elements at an end of the first list of several that exists.", Complexity: "O(N+M) for N keys and M elements",
-	}, Run: lmpop, Propagate: engine.Verbatim},
+	}, Run: lmpop, NoOp: cmdutil.NoOpWithoutSources("left", "right"), Propagate: engine.Verbatim},
 }
 
 var listMoveKeys = []command.KeySpec{

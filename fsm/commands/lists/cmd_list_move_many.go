@@ -20,7 +20,7 @@ var listMoveManyCommands = []engine.Command{
 		Arity: -5, Flags: command.Write | command.DenyOOM, Group: "list", Since: "8.10.0",
 		Keys:    listMoveKeys,
 		Summary: "Moves elements from an end of a list to an end of another list and returns them.", Complexity: "O(N) for N elements",
-	}, Run: lmovem, Propagate: engine.AlreadyPropagated, Amplifies: true},
+	}, Run: lmovem, NoOp: cmdutil.NoOpWithoutSource, Propagate: engine.AlreadyPropagated, Amplifies: true},
 	{Spec: command.Spec{
 		Syntax: "blmovem source destination wherefrom(LEFT | RIGHT) whereto(LEFT | RIGHT) " +
 			"timeout:double how-many[selector(COUNT count | EXACTLY exactly:integer) ordering(OBO | BULK)]",

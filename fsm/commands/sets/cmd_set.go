@@ -28,7 +28,7 @@ var setCommands = []engine.Command{
 		Arity:  4, Flags: command.Write | command.Fast, Group: "set", Since: "1.0.0",
 		Keys:    []command.KeySpec{engine.KeyAt(1, command.RW|command.Access|command.Delete), engine.KeyAt(2, command.RW|command.Insert)},
 		Summary: "Moves a member from one set to another.", Complexity: "O(1)",
-	}, Run: smove, Propagate: engine.Verbatim, Amplifies: true},
+	}, Run: smove, NoOp: cmdutil.NoOpWithoutSource, Propagate: engine.Verbatim, Amplifies: true},
 	group.Read("sscan key cursor [MATCH pattern] [COUNT count]", -3, "2.8.0", 0, command.Access, sscan,
 		"Iterates over the members of a set, page by page.", "O(1) a call, O(N) for all N members of the set", engine.TipsVaries...).
 		WithCost(cmdutil.ScanCost),

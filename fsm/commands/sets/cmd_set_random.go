@@ -10,6 +10,7 @@ import (
 var setRandomCommands = []engine.Command{
 	group.Write("spop key [count]@3.2.0", -2, "1.0.0", command.Fast, command.Access|command.Delete, spop,
 		"Removes random members of a set and returns them.", "O(N) for N members that are returned", engine.TipsVaries...).
+		WithNoOp(cmdutil.NoOpWithoutSource).
 		WithPropagation(engine.AlreadyPropagated),
 	group.Read("srandmember key [count]@2.6.0", -2, "1.0.0", 0, command.Access, srandmember,
 		"Returns random members of a set.", "O(N) for N members that are returned", engine.TipsVaries...).

@@ -15,13 +15,14 @@ var stringCommands = []engine.Command{
 		"[GET]@6.2.0 expiration[EX seconds@2.6.12 | PX milliseconds@2.6.12 | EXAT unix-time-seconds@6.2.0 | "+
 		"PXAT unix-time-milliseconds@6.2.0 | KEEPTTL@6.0.0]",
 		-3, "1.0.0", command.DenyOOM, command.Access|command.Update|command.VariableFlags, set,
-		"Sets the string value of a key, overwriting a value of any type.", "O(1)"),
+		"Sets the string value of a key, overwriting a value of any type.", "O(1)").
+		WithNoOp(engine.NoOp{Keys: keyOfSetWithNX, IfPresent: true}),
 	{Spec: command.Spec{
 		Syntax: "setnx key value",
 		Arity:  3, Flags: command.Write | command.DenyOOM | command.Fast, Group: "string", Since: "1.0.0",
 		Keys:    engine.OneKey(command.OW | command.Insert),
 		Summary: "Sets the string value of a key that does not exist.", Complexity: "O(1)",
-	}, Run: setnx},
+	}, Run: setnx, NoOp: engine.NoOp{Keys: keyOfSetnx, IfPresent: true}},
 	{Spec: command.Spec{
 		Syntax: "setex key seconds value",
 		Arity:  4, Flags: command.Write | command.DenyOOM, Group: "string", Since: "2.0.0",
@@ -152,6 +153,14 @@ func parseSetOptions(args [][]byte, getex bool) (o setOptions, ok bool) {
 	return o, true
 }
 
+// keyOfSetWithNX returns the key of a SET that has the option NX, or nil.
+func keyOfSetWithNX(args [][]byte) [][]byte {
+	if o, ok := parseSetOptions(args[3:], false); ok && o.nx {
+		return args[1:2]
+	}
+	return nil
+}
+
 func set(tx *engine.Tx, c *command.Call, r command.Reply) {
 	o, ok := parseSetOptions(c.Args[3:], false)
 	if !ok {
@@ -205,6 +214,8 @@ func (o *setOptions) conditionFails(tx *engine.Tx, it *store.Item, r command.Rep
 	holds, ok := o.cond.matches(tx, it.Value(), r)
 	return !holds, ok
 }
+
+func keyOfSetnx(args [][]byte) [][]byte { return args[1:2] }
 
 func setnx(tx *engine.Tx, c *command.Call, r command.Reply) {
 	if tx.Lookup(c.Args[1]) != nil {

@@ -25,16 +25,18 @@ var zsetCommands = []engine.Command{
 		WithPropagation(engine.Verbatim),
 	group.Write("zpopmin key [count]", -2, "5.0.0", command.Fast, command.Access|command.Delete, zpopmin,
 		"Removes the members of a sorted set that have the lowest scores, and returns them.", complexityPop).
+		WithNoOp(cmdutil.NoOpWithoutSource).
 		WithPropagation(engine.Verbatim),
 	group.Write("zpopmax key [count]", -2, "5.0.0", command.Fast, command.Access|command.Delete, zpopmax,
 		"Removes the members of a sorted set that have the highest scores, and returns them.", complexityPop).
+		WithNoOp(cmdutil.NoOpWithoutSource).
 		WithPropagation(engine.Verbatim),
 	{Spec: command.Spec{
 		Syntax: "zmpop numkeys key... where(MIN | MAX) [COUNT count]",
 		Arity:  -4, Flags: command.Write | command.MovableKeys, Group: "sorted-set", Since: "7.0.0",
 		Keys:    cmdutil.CountedKeys(1, command.RW|command.Access|command.Delete),
 		Summary: "Removes members from an end of the first sorted set that has any, and returns them.", Complexity: complexityPop,
-	}, Run: zmpop, Propagate: engine.Verbatim},
+	}, Run: zmpop, NoOp: cmdutil.NoOpWithoutSources("min", "max"), Propagate: engine.Verbatim},
 	group.Read("zcard key", 2, "1.2.0", command.Fast, 0, zcard,
 		"Returns the number of members of a sorted set.", "O(1)"),
 	group.Read("zscore key member", 3, "1.2.0", command.Fast, command.Access, zscore,

@@ -160,3 +160,11 @@ func (t *table) PutBackStep() link.Step {
 	}
 	return link.Step{Link: l.id, Batch: l.batch, Position: l.position, Flags: link.PutBack, User: []byte(l.owner.name)}
 }
+
+// MayBypass reports whether the batch of a step may be answered without the log. The batch must be one that would run.
+// And a batch outside the log does not keep its link alive, although a proxy of 0.5.0 counts that batch as a use. So
+// the link must have been used so recently that it outlasts the 40 s for which such a proxy keeps an idle link.
+func MayBypass(d *engine.Data, step *link.Step, now int64) bool {
+	l := of(d).find(step.Link, step.User)
+	return l != nil && step.Batch > l.batch && l.waiter == 0 && now-l.used < idleMillis/4
+}

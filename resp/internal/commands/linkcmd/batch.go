@@ -138,6 +138,14 @@ func (b *Batch) Stamp(p *command.Proposal, n Number, rules link.Rules) {
 	p.Body = b.step.Append(p.Body)
 }
 
+// StepOf returns the link and the batch to which a command of the latest batch belongs. It returns zero if n is 0.
+func (b *Batch) StepOf(n Number) link.Step {
+	if n == 0 {
+		return link.Step{}
+	}
+	return b.step
+}
+
 // Advance must follow every command other than REDOUBT LINK. spec is nil for an unknown one.
 func (b *Batch) Advance(spec *command.Spec) {
 	if b.reads.left > 0 {

@@ -134,10 +134,14 @@ type Batch struct {
 	stopped bool
 	// lacked has the questions at which the first item has been stopped.
 	lacked [][][]byte
+	// looked is when the list seemed to consist of no-ops and reads, or zero.
+	looked time.Time
 	// relief is the most that the first judged items promise.
 	judged int
 	relief relief
 	waits  roomWaits // outlasts the items
+	// inDoubt is set from a write of unknown outcome until the log has applied a later write. It outlasts the items too.
+	inDoubt bool
 }
 
 // Items returns the items. They stay in place until the next Add.
@@ -178,7 +182,7 @@ func (b *Batch) Drop(n int) {
 	if len(b.items) == 1 && cap(b.items) > idleItemsMax {
 		b.items = nil
 	}
-	*b = Batch{items: b.items[:0], waits: b.waits}
+	*b = Batch{items: b.items[:0], waits: b.waits, inDoubt: b.inDoubt}
 }
 
 // NoteStop records that the log has stopped the first item, which is a script. question is what it has lacked, or nil.
@@ -196,6 +200,41 @@ func (b *Batch) Lacked(it *Item) [][][]byte {
 	}
 	return b.lacked
 }
+
+// NoOpJudge reports whether there is a state in which a write changes nothing.
+type NoOpJudge interface{ MayBeNoOp(c *command.Call) bool }
+
+// MayBeNoOps reports whether the whole list might be served without the log (docs/adr/0094). No item may have its reply
+// yet, and each must be a plain read or a write that may change nothing. MayBeNoOps is false after NoteLook. It is also
+// false behind a write in doubt, because only the log can put the next write behind that write.
+func (b *Batch) MayBeNoOps(writes NoOpJudge) bool {
+	if b.inDoubt || b.Begun() || !b.looked.IsZero() {
+		return false
+	}
+	for i := range b.items {
+		switch it := &b.items[i]; {
+		case it.Txn != nil, it.Kind != Write && it.Kind != Read:
+			return false
+		case it.Kind == Write && !writes.MayBeNoOp(&it.Call):
+			return false
+		case it.Kind == Read && (!it.Spec.Is(command.ReadOnly) || it.RunsScript()):
+			return false
+		}
+	}
+	return true
+}
+
+// NoteDoubt records that a write of the connection has ended with an unknown outcome.
+func (b *Batch) NoteDoubt() { b.inDoubt = true }
+
+// EndDoubt records that the log has applied a write of the connection, and thereby ordered all its earlier writes.
+func (b *Batch) EndDoubt() { b.inDoubt = false }
+
+// NoteLook records that the list waits for a read-index round, because its writes seemed to be no-ops at that time.
+func (b *Batch) NoteLook(at time.Time) { b.looked = at }
+
+// LookedAt returns the time of NoteLook, or zero.
+func (b *Batch) LookedAt() time.Time { return b.looked }
 
 // NextWrite returns the arguments of the first call that other clients may be waiting for, or nil.
 func (b *Batch) NextWrite() [][]byte {

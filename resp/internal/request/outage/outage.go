@@ -112,7 +112,7 @@ func (c *Client) Wrote(p *command.Proposal) {
 // Await calls try, which must change no data, until it succeeds or the client has waited for long enough. An attempt
 // should end by its deadline. writes says that a write follows, so that the write timeout applies.
 func (c *Client) Await(writes bool, try func(deadline time.Time) error) error {
-	if c.refusing() {
+	if c.Refusing() {
 		return errBehindFailure
 	}
 	timeout := c.writeTimeout()
@@ -137,7 +137,11 @@ func (c *Client) gaveUp(waited time.Duration) bool {
 	return waited >= hangUpCountsAfter && c.conn.HungUp()
 }
 
-func (c *Client) refusing() bool {
+// Refusing reports whether an earlier command of the pipeline has failed, so that no further one may run.
+func (c *Client) Refusing() bool {
+	if c == nil {
+		return false
+	}
 	p := &c.pipeline
 	return p.dismissed || (!p.refusedAt.IsZero() && time.Since(p.refusedAt) < refusalTimeMax)
 }
@@ -190,7 +194,7 @@ func (c *Client) dismiss(keepBytes int) {
 }
 
 func (c *Client) refuseRest() {
-	if !c.refusing() {
+	if !c.Refusing() {
 		c.pipeline.refusedAt = time.Now()
 	}
 }

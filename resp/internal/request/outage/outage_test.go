@@ -59,7 +59,7 @@ func propose(c *Client, blocks bool) *command.Proposal {
 	p := command.NewProposal(command.Discard)
 	p.AddCall(0, nil)
 	p.MayBlock = blocks
-	if c.Prepare(p) {
+	if c.Prepare(p, time.Time{}) {
 		c.conn.Submit(p)
 	}
 	<-p.Done
@@ -236,4 +236,30 @@ func TestClientWaitsOnceForAFullDisk(t *testing.T) {
 			t.Errorf("a write with room: %v", p.Err)
 		}
 	})
+}
+
+// A library's timeout runs from when it has sent a write, so a read-index round in front of the proposal counts.
+func TestLongRoundCountsAgainstTheTimeout(t *testing.T) {
+	for name, c := range map[string]struct {
+		round, hangsUpAfter time.Duration
+		want                command.Outcome
+	}{
+		"a quick round":          {time.Millisecond, 0, command.Applied},
+		"time is left":           {timeout / 2, 0, command.Applied},
+		"no time is left":        {timeout, 0, command.Refused},
+		"the client has hung up": {timeout / 2, timeout / 3, command.Refused},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			conn := &fakeConn{then: command.Applied, hangsUpAfter: c.hangsUpAfter}
+			client, p := newClient(conn), command.NewProposal(command.Discard)
+			time.Sleep(c.round)
+			if client.Prepare(p, conn.began) {
+				conn.Submit(p)
+			}
+			<-p.Done
+			if p.Outcome != c.want || c.want == command.Refused && conn.submits != 0 {
+				t.Errorf("%s: the outcome is %d after %d attempts", name, p.Outcome, conn.submits)
+			}
+		})
+	}
 }

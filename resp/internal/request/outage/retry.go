@@ -13,6 +13,8 @@ const (
 	reserveDivisor = 8
 	// overrunMin is how late an attempt must end to show that the node was frozen or busy. That time does not count.
 	overrunMin = time.Second
+	// roundTimeMax is how long a read-index round may take without being counted against the timeout of a write.
+	roundTimeMax = 50 * time.Millisecond
 	// fullDiskTimeMax is how long after its last refusal a client remembers that a disk is full.
 	fullDiskTimeMax = time.Minute
 )
@@ -42,11 +44,15 @@ func (r *retry) init(c *Client) {
 
 // Prepare must be called before a proposal is submitted. A connection has one at a time. It returns false if it has
 // refused the proposal, which must then not be submitted.
-func (c *Client) Prepare(p *command.Proposal) bool {
+//
+// Unless since is zero, the writes have been waiting for a read-index round since that time. The client's library has
+// been counting meanwhile, so a long round counts as a first attempt that was refused. Prepare then returns false too,
+// and submits the proposal itself if there is time left.
+func (c *Client) Prepare(p *command.Proposal, since time.Time) bool {
 	if c == nil {
 		return true
 	}
-	if c.refusing() {
+	if c.Refusing() {
 		p.Finish(command.Refused, 0, errBehindFailure)
 		return false
 	}
@@ -62,6 +68,11 @@ func (c *Client) Prepare(p *command.Proposal) bool {
 	}
 	p.Timeout = r.timeout
 	p.Ended = r.onEnd
+	if !since.IsZero() && r.began.Sub(since) > roundTimeMax {
+		r.began = since
+		p.Finish(command.Refused, 0, command.ErrNotConfirmed)
+		return false
+	}
 	return true
 }
 
