@@ -383,17 +383,18 @@ func (tx *Tx) ReplyValue(v store.Value, r command.Reply) {
 	if v.Obj != nil && !tx.AffordBytes(v.Len()) {
 		return
 	}
-	if text, ok := v.Obj.(store.Text); ok {
+	s, flat := v.Flat()
+	if !flat {
+		ReplyRange(v, 0, v.Len(), r)
+		return
+	}
+	if v.Obj != nil { // The string is immutable, and an allocation of its own.
 		if r, ok := r.(command.Sharer); ok {
-			r.BulkShared(string(text))
+			r.BulkShared(s)
 			return
 		}
 	}
-	if s, ok := v.Flat(); ok {
-		r.BulkString(s)
-		return
-	}
-	ReplyRange(v, 0, v.Len(), r)
+	r.BulkString(s)
 }
 
 // ReplyRange writes bytes [from, to) of a string value as a bulk reply. A blob is not flattened unless r needs that,

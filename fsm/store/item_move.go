@@ -23,8 +23,8 @@ func (it *Item) allocation() defrag.Allocation {
 	if b == nil {
 		return defrag.Allocation{Address: uintptr(unsafe.Pointer(it)), Bytes: it.words() * segment.WordBytes}
 	}
-	if text, ok := b.Obj.(Text); ok && len(text) <= BlobBytesMin { // A longer one has its pages to itself.
-		return defrag.Allocation{Address: uintptr(unsafe.Pointer(unsafe.StringData(string(text)))), Bytes: len(text)}
+	if text, ok := textOf(b.Obj); ok && len(text) <= BlobBytesMin { // A longer one has its pages to itself.
+		return defrag.Allocation{Address: uintptr(unsafe.Pointer(unsafe.StringData(text))), Bytes: len(text)}
 	}
 	return defrag.Allocation{}
 }
@@ -35,7 +35,8 @@ func (it *Item) relocated(text func(string) string) *Item {
 	if b == nil {
 		return it.Detached()
 	}
-	c := NewBigItem(b.name, Value{Obj: Text(text(string(b.Obj.(Text)))), Enc: b.Enc}, b.deadline, b.Gen).Big()
+	s, _ := textOf(b.Obj)
+	c := NewBigItem(b.name, Value{Obj: Text(text(s)), Enc: b.Enc}, b.deadline, b.Gen).Big()
 	c.Version, c.next, c.memUsage = b.Version, b.next, b.memUsage
 	c.Access.Store(b.Access.Load())
 	return &c.Item

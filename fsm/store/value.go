@@ -12,14 +12,14 @@ import (
 type Value struct {
 	Str string
 	Num int64
-	Obj Object // a Collection, or a Text or Blob for a string
+	Obj Object // a Collection, or a Text, appendedText or Blob for a string
 	// Enc is the OBJECT ENCODING of a string. It is replicated state, because it depends on the value's history: "12"
 	// is int after SET but raw after APPEND.
 	Enc Encoding
 }
 
-// Object is a value that an item points to. Text and number are immutable. The others record their generation, as items
-// do, and are copied on write if a snapshot may share them.
+// Object is a value that an item points to. Text, appendedText and number are immutable. The others record their
+// generation, as items do, and are copied on write if a snapshot may share them.
 type Object interface {
 	Kind() Kind
 }
@@ -107,8 +107,8 @@ func (v Value) inlineBytes() (n int, ok bool) {
 	if v.Enc == EncodingInt {
 		return integerBytes, true
 	}
-	if t, ok := v.Obj.(Text); ok {
-		return len(t), true
+	if s, ok := textOf(v.Obj); ok {
+		return len(s), true
 	}
 	return len(v.Str), v.Obj == nil
 }
@@ -142,8 +142,7 @@ func (v Value) Flat() (s string, ok bool) {
 	if v.Obj == nil {
 		return v.Str, true
 	}
-	t, ok := v.Obj.(Text)
-	return string(t), ok
+	return textOf(v.Obj)
 }
 
 // Len is the length of a string in bytes.
@@ -207,10 +206,12 @@ func (v Value) Overwrite(off int, s []byte, gen uint32) Value {
 	switch {
 	case ok:
 		b = b.writable(gen)
-	case n <= BlobBytesMin:
-		return v.spliced(off, s, n)
-	default:
+	case n > BlobBytesMin:
 		b = NewBlob(v.Text(), gen)
+	case n > InlineBytesMax && off == v.Len():
+		return v.appended(s)
+	default:
+		return v.spliced(off, s, n)
 	}
 	b.Grow(n)
 	b.WriteAt(off, UnsafeString(s), gen)
