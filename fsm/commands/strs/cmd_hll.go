@@ -42,6 +42,8 @@ const (
 )
 
 // lookupHLL looks up a HyperLogLog and validates its header, but not its registers. The caller must not modify p.
+// A dense value is too long to lie within its item and too short to be a blob, so p is then an immutable allocation of
+// its own, which may be retained.
 func lookupHLL(tx *engine.Tx, key []byte, r command.Reply) (it *store.Item, p []byte, ok bool) {
 	it, ok = lookupString(tx, key, r)
 	if it == nil {
@@ -112,8 +114,8 @@ func pfcount(tx *engine.Tx, c *command.Call, r command.Reply) {
 	if steps := hllCost(tx, c); !tx.Afford(steps) || !tx.Charge(steps) {
 		return
 	}
-	if set, _, ok := mergeHLLs(tx, c.Args[1:], r); ok {
-		r.Int(set.Count())
+	if union, ok := unionOfHLLs(tx, c.Args[1:], r); ok {
+		r.Int(union.Count(c.Args[1]))
 	}
 }
 
@@ -143,10 +145,9 @@ func countHLL(tx *engine.Tx, key []byte, r command.Reply) {
 	}
 }
 
-// mergeHLLs returns the union of the HyperLogLogs at keys, and whether any of them is dense.
-func mergeHLLs(tx *engine.Tx, keys [][]byte, r command.Reply) (set *hll.Set, dense, ok bool) {
+// unionOfHLLs returns the union of the HyperLogLogs at keys.
+func unionOfHLLs(tx *engine.Tx, keys [][]byte, r command.Reply) (union hll.Union, ok bool) {
 	defer tx.AsRead()()
-	set = new(hll.Set)
 	merged := make(map[string]bool, len(keys)) // skips repeated keys
 	for _, key := range keys {
 		if merged[store.UnsafeString(key)] {
@@ -155,22 +156,21 @@ func mergeHLLs(tx *engine.Tx, keys [][]byte, r command.Reply) (set *hll.Set, den
 		merged[store.UnsafeString(key)] = true
 		it, p, ok := lookupHLL(tx, key, r)
 		if !ok {
-			return nil, false, false
+			return union, false
 		}
 		if it == nil {
 			continue
 		}
-		if !set.Merge(p) {
+		if !union.Add(p) {
 			r.Error(errCorruptHLL)
-			return nil, false, false
+			return union, false
 		}
-		dense = dense || hll.Dense(p)
 	}
-	return set, dense, true
+	return union, true
 }
 
 func pfmerge(tx *engine.Tx, c *command.Call, r command.Reply) {
-	set, dense, ok := mergeHLLs(tx, c.Args[1:], r)
+	union, ok := unionOfHLLs(tx, c.Args[1:], r)
 	if !ok {
 		return
 	}
@@ -182,10 +182,10 @@ func pfmerge(tx *engine.Tx, c *command.Call, r command.Reply) {
 	if !ok {
 		return
 	}
-	if dense {
+	if union.HasDense() {
 		s.MakeDense()
 	}
-	s.Merge(set)
+	s.Merge(union.Registers())
 	setHLL(tx, c.Args[1], it, s)
 	r.Simple("OK")
 }

@@ -58,7 +58,7 @@ func TestSketch(t *testing.T) {
 				t.Fatalf("seed %d: estimated as %d, the registers as %d", seed, n, plain.Count())
 			}
 			for range 2 { // The first call finds the key's former value in the memo.
-				if n, ok := CountOfKey([]byte("key"), s.Bytes()); !ok || n != plain.Count() {
+				if n, ok := CountOfKey([]byte("key"), bytes.Clone(s.Bytes())); !ok || n != plain.Count() {
 					t.Fatalf("seed %d: remembered as %d, the registers as %d", seed, n, plain.Count())
 				}
 			}
