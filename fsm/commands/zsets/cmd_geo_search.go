@@ -293,10 +293,12 @@ func (q *geoQuery) search(tx *engine.Tx, z *store.ZSet, grow func() bool) []geoM
 
 // walk collects the matches from the geohash cells that cover the area.
 func (q *geoQuery) walk(tx *engine.Tx, z *store.ZSet, grow func() bool) (found []geoMatch) {
-	const candidateSteps = 60 // includes sorting it and replying with it
+	// The meter of a read counts sifting each member, and measuring, sorting and replying with those that remain.
+	const siftSteps, candidateSteps = 3, 60
 	// A script pays for finding each cell, and for testing each member in it.
 	const cellSteps, distanceSteps, edgesPerStep = 100, 20, 4
 	testSteps := distanceSteps + len(q.area.Vertices)/edgesPerStep
+	sieve := q.area.Sieve()
 	for _, cell := range q.area.Scores() {
 		if !tx.Charge(cellSteps) {
 			return nil
@@ -309,10 +311,16 @@ func (q *geoQuery) walk(tx *engine.Tx, z *store.ZSet, grow func() bool) (found [
 			if q.anyMatch && int64(len(found)) >= q.count {
 				return found
 			}
-			if !tx.Afford(candidateSteps+len(q.area.Vertices)) || !tx.Charge(testSteps) {
+			if !tx.Afford(siftSteps) || !tx.Charge(testSteps) {
 				return nil
 			}
 			at := decodePoint(e.Score)
+			if sieve.Excludes(at) {
+				continue
+			}
+			if !tx.Afford(candidateSteps + len(q.area.Vertices)) {
+				return nil
+			}
 			if meters, within := q.area.Distance(at); within {
 				if !grow() {
 					return nil

@@ -101,8 +101,8 @@ func (c cell) scores() (from, to float64) {
 
 // bounds returns the degrees of a cell's edges.
 func (c cell) bounds() (lonMin, lonMax, latMin, latMax float64) {
-	size := float64(uint64(1) << c.step)
-	edge := func(i uint32, limit float64) float64 { return mul(float64(i)/size, 2*limit) - limit }
+	share := 1 / float64(uint64(1)<<c.step) // It is a power of two, so multiplying by it is as exact as dividing.
+	edge := func(i uint32, limit float64) float64 { return mul(mul(float64(i), share), 2*limit) - limit }
 	return edge(c.lon, LonMax), edge(c.lon+1, LonMax), edge(c.lat, LatMax), edge(c.lat+1, LatMax)
 }
 

@@ -95,11 +95,27 @@ var asinTerms = func() []float64 {
 	return terms
 }()
 
+// asinSeries is horner(asinTerms, z) for 0 <= z <= 0.25, to the last bit.
+//
+// The terms after the first few add up to something between 0 and 1, and a greater sum of those never gives a smaller
+// result, in spite of rounding. So if 0 and 1 give the same result, as for most distances within a city, that is the
+// result of all terms too.
+func asinSeries(z float64) float64 {
+	low, high := 0.0, 1.0
+	for i := 3; i >= 0; i-- {
+		low, high = mul(low, z)+asinTerms[i], mul(high, z)+asinTerms[i]
+	}
+	if low == high {
+		return low
+	}
+	return horner(asinTerms, z)
+}
+
 // asin requires 0 <= x <= 1.
 func asin(x float64) float64 {
 	if x <= 0.5 {
 		z := mul(x, x)
-		return x + mul(x, mul(z, horner(asinTerms, z)))
+		return x + mul(x, mul(z, asinSeries(z)))
 	}
 	z := mul(1-x, 0.5)
 	root := math.Sqrt(z)
