@@ -30,6 +30,16 @@ func NewSet(gen uint32) *Set { return &Set{generation: generation{gen}} }
 // NewSetOf returns a set of the given members, ignoring duplicates.
 func NewSetOf(gen uint32, members []string) *Set {
 	s := NewSet(gen)
+	if len(members) > SetIntsMax { // So many make a big set, whatever they are, unless some are duplicates.
+		entries := make([]dict.Entry[struct{}], len(members))
+		for i, m := range members {
+			entries[i].Name = m
+		}
+		if big := dict.BigOf(entries); big.Len() > SetIntsMax {
+			s.Members, s.Hashed = big, true
+			return s
+		}
+	}
 	for _, m := range members {
 		s.Add(m)
 	}

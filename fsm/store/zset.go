@@ -27,6 +27,10 @@ func NewZSetOf(gen uint32, entries []zset.Entry) *ZSet {
 	z := NewZSet(gen)
 	long := func(e zset.Entry) bool { return len(e.Member) > ZSetSmallBytesMax }
 	if len(entries) > ZSetSmallMembersMax || slices.ContainsFunc(entries, long) {
+		if members, ok := zset.BigOf(entries); ok {
+			z.Members = members
+			return z
+		}
 		z.Members.Grow()
 	}
 	for _, e := range entries {

@@ -133,10 +133,18 @@ func intersectSets(tx *engine.Tx, sets []*store.Set) iter.Seq[string] {
 	}
 }
 
+// presizedMembersMax is the most members for which a union makes room in advance, which spares it the growing of a map.
+// The budget is asked only as members are found, so that room must stay small.
+const presizedMembersMax = 2048
+
 func unionSets(tx *engine.Tx, sets []*store.Set) iter.Seq[string] {
 	return func(yield func(string) bool) {
-		seen := map[string]bool{}
-		for _, s := range distinctSets(sets) {
+		distinct, members := distinctSets(sets), 0
+		for _, s := range distinct {
+			members += s.Size()
+		}
+		seen := make(map[string]bool, min(members, presizedMembersMax))
+		for _, s := range distinct {
 			if !tx.AffordElements(s, s.Size(), memberSteps) {
 				return
 			}

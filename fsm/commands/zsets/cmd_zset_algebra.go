@@ -316,10 +316,18 @@ func sorted(entries []zset.Entry) []zset.Entry {
 	return entries
 }
 
+// presizedMembersMax is the most members for which a union makes room in advance, which spares it the growing of a map.
+// The budget is asked only as members are found, so that room must stay small.
+const presizedMembersMax = 2048
+
 func union(q *mergeQuery, grow func() bool) []zset.Entry {
 	q.sortBySize()
-	var out []zset.Entry
-	at := map[string]int{} // index of each member in out
+	members := 0
+	for _, in := range q.inputs {
+		members = min(members+in.Size(), presizedMembersMax)
+	}
+	out := make([]zset.Entry, 0, members)
+	at := make(map[string]int, members) // index of each member in out
 	for _, in := range q.inputs {
 		if !q.afford(&in, 1) {
 			return nil
