@@ -1,13 +1,16 @@
 package fsm
 
 import (
+	"bytes"
 	"fmt"
+	"math/rand/v2"
 	"runtime"
 	"strconv"
 	"strings"
 	"testing"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/fsm/script"
 	"github.com/redoubtdb/redoubt/fsm/store"
 )
 
@@ -117,3 +120,57 @@ func TestWatchIgnoresEncodingChange(t *testing.T) {
 }
 
 const emptySparse = "\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x80\x7f\xff"
+
+// BITOP writes into the chunks of its destination. That must not show in the result, nor in a source, a copy, a
+// snapshot or after a rollback. The plain machine computes each result under a new key instead.
+func TestBitopOverwritesOnlyWhatIsDiscarded(t *testing.T) {
+	defer func(steps int64) { script.Limits.Steps = steps }(script.Limits.Steps)
+	script.Limits.Steps = 100_000
+	const stopped = `redis.call("BITOP", "NOT", KEYS[1], KEYS[2]) while true do end`
+	random := rand.New(rand.NewPCG(1, 2))
+	keys := []string{"k0", "k1", "k2", "k3"}
+	key := func() string { return keys[random.IntN(len(keys))] }
+	m, plain := newMachine(), newMachine()
+	m.setLevel(LevelNewest) // The first levels roll nothing back.
+	for range 20 {
+		want := snapshotOf(t, m)
+		snapshot := m.Snapshot()
+		for range 30 {
+			to := key()
+			args := []string{"BITOP", []string{"AND", "OR", "XOR", "DIFF", "ONE"}[random.IntN(5)], to, key(), key()}
+			switch random.IntN(12) {
+			case 0:
+				args = []string{"COPY", key(), to, "REPLACE"}
+			case 1:
+				args = []string{"DEL", to}
+			case 2:
+				args = []string{"BITOP", "NOT", to, key()}
+			case 3:
+				args = []string{"EVAL", stopped, "2", to, key()}
+			case 4, 5:
+				args = []string{"SETRANGE", to, strconv.Itoa(random.IntN(5 * store.ChunkBytes)), "text"}
+			}
+			reply := call(t, m, args...)
+			switch args[0] {
+			case "EVAL":
+				if !reply.IsError() {
+					t.Fatalf("the script was not stopped: %v", reply)
+				}
+			case "BITOP":
+				call(t, plain, append([]string{"BITOP", args[1], "new"}, args[3:]...)...)
+				call(t, plain, "DEL", to)
+				call(t, plain, "RENAME", "new", to)
+			default:
+				call(t, plain, args...)
+			}
+			for _, k := range keys {
+				if !equalValues(call(t, m, "GET", k), call(t, plain, "GET", k)) {
+					t.Fatalf("%s differs after %q", k, args)
+				}
+			}
+		}
+		if !bytes.Equal(snapshotBytes(t, snapshot), want) {
+			t.Fatal("a snapshot has changed")
+		}
+	}
+}

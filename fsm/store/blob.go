@@ -47,6 +47,31 @@ func NewBlob(s string, gen uint32) *Blob {
 	return b
 }
 
+// BuildBlob returns a blob of n bytes. For each chunk, fill either overwrites all of piece, which begins at offset at,
+// or returns false for a hole.
+//
+// discarded may be nil. Otherwise it is a blob that nobody will read again, not even fill. Its unshared chunks are used
+// again, because allocating a chunk takes longer than filling it.
+func BuildBlob(n int, gen uint32, discarded *Blob, fill func(piece []byte, at int) bool) *Blob {
+	b := &Blob{Gen: gen}
+	b.Grow(n)
+	var data *[ChunkBytes]byte // After a hole, it serves for the next chunk.
+	for i := range b.Chunks {
+		if discarded != nil && i < len(discarded.Chunks) && data == nil && discarded.Chunks[i].gen == gen {
+			data = discarded.Chunks[i].Data
+		}
+		if data == nil {
+			data = new([ChunkBytes]byte)
+		}
+		at := i * ChunkBytes
+		if length := min(ChunkBytes, n-at); fill(data[:length], at) {
+			clear(data[length:])
+			b.Chunks[i], data = chunk{data, gen}, nil
+		}
+	}
+	return b
+}
+
 // writable returns b in a form that may be changed in generation gen.
 func (b *Blob) writable(gen uint32) *Blob {
 	if b.Gen == gen {

@@ -54,7 +54,7 @@ func bitop(tx *engine.Tx, c *command.Call, r command.Reply) {
 	}
 	key := c.Args[2]
 	if o.n > 0 {
-		tx.Set(key, o.result(tx.State.Gen), 0)
+		tx.Set(key, o.result(tx.State.Gen, o.discardedBlob(tx, key)), 0)
 		tx.Event(command.EventString, "set", key)
 	} else if it := tx.Lookup(key); it != nil {
 		tx.DeleteAndNotify(key, it)
@@ -132,7 +132,22 @@ func bitopString(tx *engine.Tx, key []byte, r command.Reply) (v store.Value, ok 
 	return v, true
 }
 
-func (o *bitopRun) result(gen uint32) store.Value {
+// discardedBlob returns the blob that the result will replace, unless that is a source or a rollback may need it.
+func (o *bitopRun) discardedBlob(tx *engine.Tx, key []byte) *store.Blob {
+	it := tx.Keyspace.Get(tx.HashOf(key), key)
+	if it == nil || it.Kind() != store.KindString || tx.State.Undo.On {
+		return nil
+	}
+	b, _ := it.Value().Obj.(*store.Blob)
+	holdsBlob := func(v store.Value) bool { return v.Obj == b }
+	if holdsBlob(o.first) || slices.ContainsFunc(o.sources, holdsBlob) {
+		return nil
+	}
+	return b
+}
+
+// result computes the result. It may overwrite the chunks of discarded, which may be nil.
+func (o *bitopRun) result(gen uint32, discarded *store.Blob) store.Value {
 	if o.n <= store.BlobBytesMin {
 		p := make([]byte, o.n)
 		for at := 0; at < o.n; at += store.ChunkBytes {
@@ -142,15 +157,7 @@ func (o *bitopRun) result(gen uint32) store.Value {
 		}
 		return rawBytes(p)
 	}
-	b := &store.Blob{Gen: gen}
-	b.Grow(o.n)
-	var piece [store.ChunkBytes]byte
-	for at := 0; at < o.n; at += store.ChunkBytes {
-		if n := min(store.ChunkBytes, o.n-at); o.chunk(piece[:n], at) {
-			b.WriteAt(at, store.UnsafeString(piece[:n]), gen)
-		}
-	}
-	return store.Value{Obj: b, Enc: store.EncodingRaw}
+	return store.Value{Obj: store.BuildBlob(o.n, gen, discarded, o.chunk), Enc: store.EncodingRaw}
 }
 
 // chunk computes into p the chunk of the result that starts at offset at. It may instead return false to indicate that
