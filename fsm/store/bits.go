@@ -45,16 +45,36 @@ func (v Value) CountBits(from, to int) int {
 	return n - bits.OnesCount8(before) - bits.OnesCount8(after)
 }
 
-// countOnes takes four words in each round, because the processor can count them side by side.
-func countOnes(p []byte) (n int) {
-	for ; len(p) >= 32; p = p[32:] {
-		n += bits.OnesCount64(binary.LittleEndian.Uint64(p)) + bits.OnesCount64(binary.LittleEndian.Uint64(p[8:])) +
-			bits.OnesCount64(binary.LittleEndian.Uint64(p[16:])) + bits.OnesCount64(binary.LittleEndian.Uint64(p[24:]))
+// countOnes counts the bits of p that are set. The form of its loop is the fastest of those that were measured. The
+// compiler guards each count by a test for the instruction, and keeps the words in registers only if each count is a
+// statement of its own. Two sums let the processor count side by side.
+func countOnes(p []byte) int {
+	const blockBytes = 128
+	word := func(p []byte) int { return bits.OnesCount64(binary.LittleEndian.Uint64(p)) }
+	even, odd := 0, 0
+	for i := 0; i+blockBytes <= len(p); i += blockBytes {
+		block := (*[blockBytes]byte)(p[i : i+blockBytes])
+		even += word(block[0:])
+		odd += word(block[8:])
+		even += word(block[16:])
+		odd += word(block[24:])
+		even += word(block[32:])
+		odd += word(block[40:])
+		even += word(block[48:])
+		odd += word(block[56:])
+		even += word(block[64:])
+		odd += word(block[72:])
+		even += word(block[80:])
+		odd += word(block[88:])
+		even += word(block[96:])
+		odd += word(block[104:])
+		even += word(block[112:])
+		odd += word(block[120:])
 	}
-	for _, b := range p {
-		n += bits.OnesCount8(b)
+	for _, b := range p[len(p)-len(p)%blockBytes:] {
+		even += bits.OnesCount8(b)
 	}
-	return n
+	return even + odd
 }
 
 // FindBit returns the position of the first bit in [from, to) that equals bit, or -1.
