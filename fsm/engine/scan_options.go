@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"math"
 	"strconv"
+	"strings"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/internal/stable/unicode15"
@@ -15,6 +16,7 @@ import (
 type ScanOptions struct {
 	Cursor  uint64
 	pattern []byte // nil matches everything
+	suffix  string // the end of every name that matches
 	Kind    string // the TYPE filter in lower case, if any
 	Count   int64
 	Bare    bool // NOVALUES or NOSCORES
@@ -50,7 +52,7 @@ func ParseScanOptions(args [][]byte, keys bool, bare string, r command.Reply) (o
 				return o, false
 			}
 		case IsOption(opt, "match"):
-			o.pattern = arg
+			o.pattern, o.suffix = arg, literalSuffix(arg)
 			if string(arg) == "*" {
 				o.pattern = nil
 			}
@@ -66,7 +68,16 @@ func ParseScanOptions(args [][]byte, keys bool, bare string, r command.Reply) (o
 
 // Matches applies the MATCH filter.
 func (o *ScanOptions) Matches(name string) bool {
-	return o.pattern == nil || glob.Match(o.pattern, name, false)
+	return o.pattern == nil || strings.HasSuffix(name, o.suffix) && glob.Match(o.pattern, name, false)
+}
+
+// literalSuffix returns plain bytes with which a pattern ends, such as ":lock" for "user:*:lock". Comparing those is
+// much faster than trying the star at each position.
+func literalSuffix(pattern []byte) string {
+	if bytes.IndexByte(pattern, '[') >= 0 { // A class without a closing bracket reaches to the end.
+		return ""
+	}
+	return store.UnsafeString(pattern[bytes.LastIndexAny(pattern, `*?\`)+1:])
 }
 
 // PageSize returns COUNT, clamped to fit an int.

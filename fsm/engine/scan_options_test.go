@@ -1,10 +1,12 @@
 package engine
 
 import (
+	"math/rand/v2"
 	"strconv"
 	"testing"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/base/text/glob"
 )
 
 // namesReply checks that it gets the numbers from 0 on, and measures them.
@@ -34,6 +36,25 @@ func TestManyNamesAreSearchedTwiceInsteadOfListed(t *testing.T) {
 		})
 		if r.announced != names || r.inOrder != names || searches != want || want == 2 && r.expected != r.bytes {
 			t.Errorf("%d names: %d searches gave %+v", names, searches, *r)
+		}
+	}
+}
+
+func TestMatchesAgreesWithGlob(t *testing.T) {
+	random := rand.New(rand.NewPCG(1, 2))
+	text := func() []byte {
+		const letters = `aaabb**?[]^-\` + "\xc3"
+		p := make([]byte, random.IntN(6))
+		for i := range p {
+			p[i] = letters[random.IntN(len(letters))]
+		}
+		return p
+	}
+	for range 200_000 {
+		pattern, name := text(), string(text())
+		o, _ := ParseScanOptions([][]byte{[]byte("match"), text(), []byte("match"), pattern}, true, "", command.Discard)
+		if want := string(pattern) == "*" || glob.Match(pattern, name, false); o.Matches(name) != want {
+			t.Fatalf("%+q matches %+q: want %t", pattern, name, want)
 		}
 	}
 }
