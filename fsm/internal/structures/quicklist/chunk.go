@@ -15,7 +15,7 @@ type chunk struct {
 	packed deque
 	n      int // elements
 	// owner identifies the list that may write to packed. Other lists may drop elements from the ends, which writes
-	// nothing, but must copy the buffer before any other change.
+	// nothing, and may claim spare capacity for a push. They must copy the buffer before any other change.
 	owner *owner
 }
 
@@ -96,19 +96,31 @@ func (c *chunk) stopBorrowing(o *owner) {
 	}
 }
 
-// makeRoom is makeWritable before a push of size bytes at end e, which then need not copy the buffer a second time.
+// makeRoom must precede a push of size bytes at end e by the list o.
+//
+// Each script pushes to a new copy of the list, so that it can be rolled back. If a shared buffer has to be copied, the
+// copy therefore gets spare capacity, which the following scripts claim. Two kinds of chunks could not use that: one of
+// a stack, whose pops make every claim fail, and a borrowed one, which is about to be packed into its item again.
 func (c *chunk) makeRoom(o *owner, e End, size int) {
-	switch {
-	case c.owner == o:
-	case e == Front:
-		c.packed.realloc(size, 0)
-	default:
-		c.packed.realloc(0, size)
+	if c.owner == o || c.packed.claim(e, size) {
+		return
+	}
+	room := size
+	if c.owner != borrowed && !c.packed.endsShort(e) {
+		room = max(size, min(size+c.packed.len(), chunkBytesMax-c.packed.len()))
+	}
+	if e == Front {
+		c.packed.realloc(room, 0)
+	} else {
+		c.packed.realloc(0, room)
+	}
+	if c.owner != borrowed {
+		c.packed.shareSpare()
 	}
 	c.owner = o
 }
 
-// push adds s at end e. The chunk must be writable.
+// push adds s at end e. The chunk must be writable, or have had makeRoom called.
 func (c *chunk) push(e End, s []byte) {
 	pack(c.packed.grow(e, packedBytes(s)), s)
 	c.n++
@@ -147,6 +159,7 @@ func (c *chunk) offset(i int) int {
 func (c *chunk) splice(off, old int, packed []byte) {
 	off += c.packed.from
 	c.packed.all = slices.Replace(c.packed.all, off, off+old, packed...)
+	c.packed.used = nil // The content may have outgrown the extent, or moved to another buffer.
 }
 
 // split copies the elements before i and those from i on.

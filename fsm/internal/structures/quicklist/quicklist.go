@@ -86,7 +86,7 @@ func (l *List) Copy() List {
 func (l *List) Push(e End, s []byte) {
 	c := l.chunks.end(e)
 	if c == nil || !c.fits(1, packedBytes(s)) {
-		if c != nil && c.owner == l.owner {
+		if c != nil && (c.owner == l.owner || c.packed.used != nil) {
 			c.packed.compact()
 		}
 		l.chunks.insert(l.owner, e.position(0, l.chunks.len+1), chunk{owner: l.owner})
