@@ -19,6 +19,7 @@ type arena struct {
 	cells     slab[cell]
 	upvalues  slab[*cell]
 	calls     []*Call
+	hints     fieldHints
 }
 
 // slabItemsMax limits a slab, and with it an arena to about 700 KiB.
@@ -112,17 +113,22 @@ func (st *State) Release() {
 	st.cells.reset()
 	st.upvalues.reset()
 	for _, c := range st.calls {
-		rets := c.rets[:0]
-		if cap(rets) > retsKeptMax {
-			rets = nil
-		}
-		clear(rets[:cap(rets)])
-		*c = Call{rets: rets}
+		*c = Call{rets: Recycle(c.rets)}
 	}
-	*st.main = Coroutine{}
-	*st = State{arena: st.arena, main: st.main}
+	*st.main = Coroutine{frames: Recycle(st.main.frames)}
+	clear(st.slots)
+	*st = State{arena: st.arena, main: st.main, slots: st.slots}
 	states.Put(st)
 }
 
-// retsKeptMax is the largest buffer for a builtin's results that is kept.
-const retsKeptMax = 8
+// recycledItemsMax is the capacity of the largest buffer that is kept for a later run.
+const recycledItemsMax = 32
+
+// Recycle returns an empty buffer for a later run, which refers to nothing of the run that has used items.
+func Recycle[T any](items []T) []T {
+	if cap(items) > recycledItemsMax {
+		return nil
+	}
+	clear(items[:cap(items)])
+	return items[:0]
+}

@@ -158,25 +158,25 @@ func baseNext(c *Call) {
 	c.Push(k, v)
 }
 
-var nextFunction = FunctionValue(NewBuiltin("_G.next", baseNext))
+var nextFunction = NewBuiltin("_G.next", baseNext)
 
 func basePairs(c *Call) {
 	c.Table(0)
-	c.Push(nextFunction, c.args[0], Nil)
+	c.Push(FunctionValue(nextFunction), c.args[0], Nil)
 }
 
-var ipairsStep = FunctionValue(NewBuiltin("_G.ipairs.step", func(c *Call) {
+var ipairsStep = NewBuiltin("_G.ipairs.step", func(c *Call) {
 	i := c.Int(1) + 1
 	if v := c.Table(0).GetInt(i); !v.IsNil() {
 		c.Push(Int(i), v)
 		return
 	}
 	c.Push(Nil)
-}))
+})
 
 func baseIpairs(c *Call) {
 	c.Table(0)
-	c.Push(ipairsStep, c.args[0], Int(0))
+	c.Push(FunctionValue(ipairsStep), c.args[0], Int(0))
 }
 
 func baseSelect(c *Call) {

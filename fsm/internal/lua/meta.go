@@ -38,9 +38,12 @@ func (t *Coroutine) operandName(named bool) operand {
 // metaLoopsMax limits the length of an __index or __newindex chain.
 const metaLoopsMax = 100
 
+// freeScanBytesMax is the length of the longest string that chargeScan does not charge for.
+const freeScanBytesMax = 2 * stepBytes
+
 // chargeScan charges for hashing or scanning k if it is a long string.
 func (st *State) chargeScan(k Value) {
-	if s, ok := k.Str(); ok && len(s) > 2*stepBytes {
+	if s, ok := k.Str(); ok && len(s) > freeScanBytesMax {
 		st.Spend(len(s) / stepBytes)
 	}
 }
@@ -120,8 +123,11 @@ var arithEvents = map[opcode]string{
 func (t *Coroutine) arith(op opcode, a, b Value) Value {
 	x, okX := t.st.toNumber(a)
 	y, okY := t.st.toNumber(b)
+	if okX && okY && op == opPow {
+		return Number(t.st.power(x, y))
+	}
 	if okX && okY {
-		return Number(t.st.compute(op, x, y))
+		return Number(compute(op, x, y))
 	}
 	event := arithEvents[op]
 	h := t.st.metamethod(a, event)
@@ -139,7 +145,8 @@ func (t *Coroutine) arith(op opcode, a, b Value) Value {
 	return Nil
 }
 
-func (st *State) compute(op opcode, x, y float64) float64 {
+// compute performs any arithmetic but opPow. It is small enough to be inlined.
+func compute(op opcode, x, y float64) float64 {
 	switch op {
 	case opAdd:
 		return x + y
@@ -151,8 +158,6 @@ func (st *State) compute(op opcode, x, y float64) float64 {
 		return x / y
 	case opMod:
 		return modulo(x, y)
-	case opPow:
-		return st.power(x, y)
 	}
 	return -x
 }

@@ -211,7 +211,10 @@ func (st *State) Charge(bytes int) {
 }
 
 // SpendOnCopy charges only the steps of an allocation.
-func (st *State) SpendOnCopy(bytes int) { st.Spend(allocSteps + bytes/allocStepBytes) }
+func (st *State) SpendOnCopy(bytes int) { st.Spend(CopySteps(bytes)) }
+
+// CopySteps returns the steps of an allocation.
+func CopySteps(bytes int) int { return allocSteps + bytes/allocStepBytes }
 
 // hasBytes reports whether n bytes are left, after asking for more if necessary.
 func (st *State) hasBytes(n int64) bool {

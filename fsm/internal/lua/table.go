@@ -84,6 +84,29 @@ func (t *Table) GetStr(s string) Value {
 	return Nil
 }
 
+// fieldHints remembers where constant names, such as "redis" and "call", were last found among a table's entries. A
+// hint is checked before it is used, so a wrong one, from another table, name or run, only costs the usual search.
+type fieldHints [256]uint8
+
+// get is t.GetStr(name).
+func (h *fieldHints) get(t *Table, name string) Value {
+	if name == "" {
+		return t.GetStr(name)
+	}
+	hint := &h[uint8(len(name))*37+name[0]*11+name[len(name)-1]]
+	if int(*hint) < len(t.ents) {
+		if key, _ := t.ents[*hint].key.Str(); key == name {
+			return t.ents[*hint].val
+		}
+	}
+	i := t.findString(name)
+	if i < 0 {
+		return Nil
+	}
+	*hint = uint8(i)
+	return t.ents[i].val
+}
+
 func (t *Table) findString(s string) int {
 	if t.index != nil {
 		if i, ok := t.index.strings[s]; ok {
@@ -144,6 +167,23 @@ func (t *Table) set(k, v Value, a *arena) (grown int) {
 		return 0
 	}
 	return t.add(k, v, a)
+}
+
+// setInArray is the common case of an assignment by a program, which costs no further steps and cannot fail: it
+// replaces an element, or appends one for which the array part has room. It returns false in any other case.
+func (t *Table) setInArray(k, v Value) bool {
+	i := int(k.n)
+	switch {
+	case !k.IsNumber() || float64(i) != k.n || i < 1 || t.readonly:
+		return false
+	case i <= len(t.arr):
+		t.arr[i-1] = v
+		return true
+	case i > len(t.arr)+1 || i > cap(t.arr) || v.IsNil() || len(t.ents) > 0:
+		return false
+	}
+	t.arr = append(t.arr, v)
+	return true
 }
 
 // SetStr assigns t[s] without metamethods and returns the growth in bytes.

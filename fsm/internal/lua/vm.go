@@ -45,7 +45,8 @@ enter:
 			f.fn.cells[i.a].v = rk(i.b)
 		case opGetGlobal:
 			k := consts[-i.b-1]
-			v := st.globals.Get(k)
+			name, _ := k.Str()
+			v := st.hints.get(st.globals, name)
 			if v.IsNil() {
 				v = t.index(TableValue(st.globals), k, false)
 				r = t.stack[f.base:t.limit]
@@ -57,6 +58,10 @@ enter:
 		case opGetTable:
 			obj, key := rk(i.b), rk(i.c)
 			if tab, ok := obj.o.(*Table); ok && tab.meta == nil {
+				if name, ok := key.Str(); ok && i.c < 0 && len(name) <= freeScanBytesMax {
+					r[i.a] = st.hints.get(tab, name)
+					continue
+				}
 				st.chargeScan(key)
 				r[i.a] = tab.Get(key)
 				continue
@@ -67,8 +72,10 @@ enter:
 		case opSetTable:
 			obj, key := r[i.a], rk(i.b)
 			if tab, ok := obj.o.(*Table); ok && tab.meta == nil {
-				st.chargeScan(key)
-				t.rawSet(tab, key, rk(i.c))
+				if val := rk(i.c); !tab.setInArray(key, val) {
+					st.chargeScan(key)
+					t.rawSet(tab, key, val)
+				}
 				continue
 			}
 			t.setIndex(obj, key, rk(i.c), true)
@@ -85,8 +92,8 @@ enter:
 			r[i.a] = v
 		case opAdd, opSub, opMul, opDiv, opMod, opPow:
 			a, b := rk(i.b), rk(i.c)
-			if a.IsNumber() && b.IsNumber() {
-				r[i.a] = Number(t.st.compute(i.op, a.n, b.n))
+			if a.IsNumber() && b.IsNumber() && i.op != opPow {
+				r[i.a] = Number(compute(i.op, a.n, b.n))
 				continue
 			}
 			v := t.arith(i.op, a, b)
@@ -112,8 +119,14 @@ enter:
 				f.pc = int(i.a)
 			}
 		case opEq, opLt, opLe:
-			ok := t.compare(i.op, rk(i.b), rk(i.c))
-			r = t.stack[f.base:t.limit]
+			a, b := rk(i.b), rk(i.c)
+			var ok bool
+			if a.IsNumber() && b.IsNumber() {
+				ok = i.op != opEq && a.n < b.n || i.op != opLt && a.n == b.n
+			} else {
+				ok = t.compare(i.op, a, b)
+				r = t.stack[f.base:t.limit]
+			}
 			if ok == i.flag {
 				f.pc = int(i.a)
 			}
@@ -143,6 +156,9 @@ enter:
 				f.pc = int(i.b)
 			}
 		case opForCall:
+			if st.depth < depthMax && stepInArray(t.stack[f.base+int(i.a):], int(i.c)) {
+				continue
+			}
 			if t.forCall(f, i) {
 				goto enter
 			}
@@ -277,6 +293,33 @@ func (t *Coroutine) forPrep(r []Value) {
 		r[j] = Number(n)
 	}
 	r[0].n -= r[2].n
+}
+
+// stepInArray is the common case of forCall, without the call: the iterator is that of ipairs or pairs, and the next
+// element of the array part is not nil. It returns false in any other case. loop is the stack from the loop's hidden
+// variables on, and want is the number of its declared ones.
+//
+// Collect counts what the stack refers to, also in slots that are no longer in use. So stepInArray leaves the same
+// values behind the results as forCall does.
+func stepInArray(loop []Value, want int) bool {
+	if want > 2 || len(loop) < 2*syntax.ForHidden {
+		return false
+	}
+	fn, tab, last := loop[0].Function(), loop[1].Table(), loop[2]
+	if tab == nil || !last.IsNumber() {
+		return false
+	}
+	i := int(last.n)
+	walksArray := fn == ipairsStep && i >= 0 || fn == nextFunction && i >= 1
+	if !walksArray || float64(i) != last.n || i >= len(tab.arr) || tab.arr[i].IsNil() {
+		return false
+	}
+	second := tab.arr[i]
+	if want < 2 {
+		second = loop[1]
+	}
+	loop[3], loop[4], loop[5] = Int(i+1), second, last
+	return true
 }
 
 // forCall calls the iterator of a generic for loop and reports whether there is a new Lua frame to enter.
