@@ -7,6 +7,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/internal/lua"
 	"github.com/redoubtdb/redoubt/fsm/script"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
 // What a script is charged decides whether it is stopped, so two builds that share a log must charge exactly alike.
@@ -53,6 +54,44 @@ func TestScriptChargesOfReleasedLevel(t *testing.T) {
 		bytes := sort.Search(ample, func(n int) bool { return passes(ample, n) })
 		if steps != c.steps || bytes != c.bytes {
 			t.Errorf("%s: needs %d steps and %d bytes, want %d and %d", c.source, steps, bytes, c.steps, c.bytes)
+		}
+	}
+}
+
+// The arguments of a call count against the steps, the allowance for copies and the budget, and the first limit that an
+// argument reaches decides the error. The numbers belong to a released level, and never change.
+func TestChargesForArgumentsOfReleasedLevel(t *testing.T) {
+	defer func(l lua.Limits) { script.Limits = l }(script.Limits)
+	const ample = 1 << 22
+	released := toJSON(t, Genesis{ClusterID: "test", Databases: 1, Level: release.Level110})
+	for _, c := range []struct {
+		// These are the least limits with which the script is not stopped. With fewer than stepsToCopyLimit steps, it
+		// runs out of those before it exceeds an allowance of three fifths of bytes.
+		steps, bytes, budget, stepsToCopyLimit int
+		source                                 string
+	}{
+		{18342, 96013, 322624, 10509, `local s = ('x'):rep(20001) redis.call('exists', s, 7, '', s, s, 1.5, s, s, s)`},
+		{15864, 80009, 283334, 7959, `local s = ('x'):rep(20001) redis.pcall('exists', s, s, s, s, s, {}, s) redis.pcall({})`},
+		{22518, 96217, 51064, 13798, `local s = ('x'):rep(3003) for i = 1, 20 do redis.call('exists', s, s, i) end`},
+	} {
+		stop := func(steps, bytes, budget int) string {
+			m := newMachine()
+			applyNext(t, m, rawEntry(EntryInit, testTime, released))
+			if budget > 0 {
+				applyNext(t, m, budgetEntry(t, int64(budget)))
+			}
+			script.Limits.Steps, script.Limits.Bytes = int64(steps), int64(bytes)
+			return call(t, m, "EVAL", c.source, "0").Str
+		}
+		got := c
+		got.steps = sort.Search(ample, func(n int) bool { return stop(n, ample, 0) == "" })
+		got.bytes = sort.Search(ample, func(n int) bool { return stop(ample, n, 0) == "" })
+		got.budget = sort.Search(ample, func(n int) bool { return stop(ample, ample, n+1) == "" })
+		got.stepsToCopyLimit = sort.Search(ample, func(n int) bool {
+			return strings.Contains(stop(n, got.bytes*3/5, 0), "memory")
+		})
+		if got != c {
+			t.Errorf("got %v, want %v", got, c)
 		}
 	}
 }

@@ -184,11 +184,8 @@ func (run *scriptRun) callArgs(c *lua.Call) (args [][]byte, errText string) {
 			s, ok = format17g(n), true
 		}
 		if !ok {
+			run.chargeArgs(c.State(), run.args)
 			return nil, errCallArgs
-		}
-		run.chargeCopy(c.State(), &run.argBytes, len(s))
-		if !run.tx.Borrow(len(s), command.Discard) {
-			c.State().Exhaust()
 		}
 		arg := store.UnsafeBytes(s)
 		if s == "" {
@@ -196,6 +193,7 @@ func (run *scriptRun) callArgs(c *lua.Call) (args [][]byte, errText string) {
 		}
 		run.args = append(run.args, arg)
 	}
+	run.chargeArgs(c.State(), run.args)
 	return slices.Clip(run.args), ""
 }
 

@@ -145,7 +145,8 @@ func runScript(tx *engine.Tx, c *command.Call, sha string, s *compiled, keys, ar
 		refuseStart(tx, c, r, errText)
 		return
 	}
-	run := &scriptRun{name: sha, readOnly: ro || s.flags&flagNoWrites != 0, flags: s.flags, keys: keys, started: c}
+	run := takeRun(c, sha, s.flags, keys)
+	defer run.release()
 	st := newRun(tx, environmentsOf(tx).eval, run, r)
 	defer st.Release()
 	defer tx.Unpin()

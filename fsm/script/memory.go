@@ -96,6 +96,34 @@ func (run *scriptRun) chargeCopy(st *lua.State, total *int64, bytes int) {
 	st.SpendOnCopy(bytes)
 }
 
+// chargeArgs charges for the arguments of a call as copies, which must also fit into the budget. Near the limit of
+// steps or copies it charges for one at a time, because the first limit that is reached decides the error. Otherwise
+// one charge for the sum has the same outcome.
+func (run *scriptRun) chargeArgs(st *lua.State, args [][]byte) {
+	bytes, steps := 0, 0
+	for _, arg := range args {
+		bytes += len(arg)
+		steps += lua.CopySteps(len(arg))
+	}
+	withinLimits := int64(steps) <= st.Steps() && run.argBytes+int64(bytes) <= run.copyLimit()
+	if withinLimits && len(args) > 0 && run.tx.HasLevel(engine.LevelGuards) {
+		run.argBytes += int64(bytes)
+		st.Spend(steps)
+		run.borrow(st, bytes)
+		return
+	}
+	for _, arg := range args {
+		run.chargeCopy(st, &run.argBytes, len(arg))
+		run.borrow(st, len(arg))
+	}
+}
+
+func (run *scriptRun) borrow(st *lua.State, bytes int) {
+	if !run.tx.Borrow(bytes, command.Discard) {
+		st.Exhaust()
+	}
+}
+
 // copyLimit returns the allowance of chargeCopy. The run may pass on its shared strings once beyond the usual one.
 func (run *scriptRun) copyLimit() int64 { return run.copyBytesMax + run.sharedBytes() }
 

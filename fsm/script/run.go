@@ -6,6 +6,7 @@ import (
 	"encoding/hex"
 	"strconv"
 	"strings"
+	"sync"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/engine"
@@ -73,6 +74,22 @@ type scriptRun struct {
 	steps                               stepAccount
 	garbage                             garbage
 	shared                              sharing
+}
+
+// runs saves each script the allocation of its scriptRun and of the buffers in that.
+var runs = sync.Pool{New: func() any { return new(scriptRun) }}
+
+// takeRun returns a run for the call c, which the caller must release.
+func takeRun(c *command.Call, name string, flags scriptFlags, keys [][]byte) *scriptRun {
+	run := runs.Get().(*scriptRun)
+	run.started, run.name, run.flags, run.keys = c, name, flags, keys
+	run.readOnly = c.Spec.Is(command.ReadOnly) || flags&flagNoWrites != 0
+	return run
+}
+
+func (run *scriptRun) release() {
+	*run = scriptRun{args: lua.Recycle(run.args), reply: luaReply{open: lua.Recycle(run.reply.open)}}
+	runs.Put(run)
 }
 
 func runOf(c *lua.Call) *scriptRun { return c.State().Host.(*scriptRun) }
