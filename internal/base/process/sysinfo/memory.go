@@ -1,5 +1,5 @@
-// Package sysinfo reports the resources of the host or container and the process's use of them. Its functions keep no
-// state and may be called from any goroutine. They return zero for values that the system does not provide.
+// Package sysinfo reports the resources of the host or container and the process's use of them. Its functions may be
+// called from any goroutine. They return zero for values that the system does not provide.
 package sysinfo
 
 import (

@@ -13,16 +13,17 @@ import (
 // CPUTimes are processor times since the process started. The main thread is one of many that serve clients.
 type CPUTimes struct{ Sys, User, SysChildren, UserChildren, SysMain, UserMain time.Duration }
 
+var statm = procFile{path: "/proc/self/statm"}
+
 // ProcessRSS returns the resident set size in bytes. Where the system does not say, it is what the runtime holds.
 func ProcessRSS() int64 {
-	statm, _ := os.ReadFile("/proc/self/statm")
-	f := strings.Fields(string(statm))
-	if len(f) < 2 {
+	var buf [procLineBytesMax]byte
+	pages, ok := numberAt(statm.read(buf[:]), 1)
+	if !ok {
 		samples := []metrics.Sample{{Name: "/memory/classes/total:bytes"}, {Name: "/memory/classes/heap/released:bytes"}}
 		metrics.Read(samples)
 		return int64(samples[0].Value.Uint64() - samples[1].Value.Uint64())
 	}
-	pages, _ := strconv.ParseInt(f[1], 10, 64)
 	return pages * int64(os.Getpagesize())
 }
 
@@ -45,7 +46,7 @@ func ResourceUsage() CPUTimes {
 	var self, children syscall.Rusage
 	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &self)
 	_ = syscall.Getrusage(syscall.RUSAGE_CHILDREN, &children)
-	sysMain, userMain := mainThread()
+	sysMain, userMain := mainThread(time.Duration(self.Stime.Nano() + self.Utime.Nano()))
 	return CPUTimes{
 		SysMain: sysMain, UserMain: userMain,
 		Sys: time.Duration(self.Stime.Nano()), User: time.Duration(self.Utime.Nano()),

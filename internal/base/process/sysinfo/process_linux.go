@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"os"
 	"strconv"
-	"strings"
+	"sync"
 	"syscall"
 	"time"
 
@@ -42,20 +42,35 @@ func AvailableWithin(limit int64) int64 {
 	return total
 }
 
-// mainThread returns the CPU times of the initial thread, which /proc reports in hundredths of a second.
-func mainThread() (sys, user time.Duration) {
-	pid := strconv.Itoa(os.Getpid())
-	b, err := os.ReadFile("/proc/self/task/" + pid + "/stat")
-	if err != nil {
-		return 0, 0
+var mainThreadStat = procFile{path: "/proc/self/task/" + strconv.Itoa(os.Getpid()) + "/stat"}
+
+// tick is the unit of CPU times in /proc.
+const tick = 10 * time.Millisecond
+
+// lastMainThread is the latest reading of mainThreadStat. It is good until the process has used validUntil of CPU time.
+var lastMainThread struct {
+	sync.Mutex
+	sys, user, validUntil time.Duration
+}
+
+// mainThread returns the CPU times of the initial thread, given the total CPU time of the process. They are read again
+// only when the process has run for another tick, because no thread of it can have gained a whole tick before that.
+func mainThread(total time.Duration) (sys, user time.Duration) {
+	last := &lastMainThread
+	last.Lock()
+	defer last.Unlock()
+	if total >= last.validUntil {
+		last.sys, last.user = readMainThread()
+		last.validUntil = total + tick
 	}
-	f := strings.Fields(string(b[bytes.LastIndexByte(b, ')')+1:])) // Skip the command name, which may contain anything.
-	if len(f) < 13 {
-		return 0, 0
-	}
-	times := func(ticks string) time.Duration {
-		n, _ := strconv.ParseInt(ticks, 10, 64)
-		return time.Duration(n) * 10 * time.Millisecond
-	}
-	return times(f[12]), times(f[11])
+	return last.sys, last.user
+}
+
+func readMainThread() (sys, user time.Duration) {
+	var buf [procLineBytesMax]byte
+	line := mainThreadStat.read(buf[:])
+	line = line[bytes.LastIndexByte(line, ')')+1:] // Skip the command name, which may contain anything.
+	userTicks, _ := numberAt(line, 11)
+	sysTicks, _ := numberAt(line, 12)
+	return time.Duration(sysTicks) * tick, time.Duration(userTicks) * tick
 }

@@ -15,4 +15,4 @@ func AvailableMemory() int64 { return 0 }
 
 func AvailableWithin(limit int64) int64 { return limit }
 
-func mainThread() (sys, user time.Duration) { return 0, 0 }
+func mainThread(time.Duration) (sys, user time.Duration) { return 0, 0 }
