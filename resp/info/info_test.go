@@ -1,6 +1,9 @@
 package info
 
 import (
+	"errors"
+	"math"
+	"strings"
 	"testing"
 	"time"
 
@@ -57,6 +60,21 @@ func TestDashboardSamples(t *testing.T) {
 	}
 	if len(r.samples) != recentMax {
 		t.Errorf("%d moments are kept", len(r.samples))
+	}
+}
+
+func TestFieldIsOneLine(t *testing.T) {
+	long := strings.Repeat("x", 200)
+	for value, want := range map[any]string{
+		-1: "-1", int64(math.MinInt64): "-9223372036854775808", uint64(math.MaxUint64): "18446744073709551615",
+		uint32(7): "7", 0.5: "0.5", time.Second: "1s", "": "", "\r\na:1\n\n": "  a:1  ", long + "\r": long + " ",
+		errors.New("a\nb"): "a b",
+	} {
+		var text Text
+		text.Field("na\r\nme", value)
+		if got := text.String(); got != "na  me:"+want+"\r\n" {
+			t.Errorf("%#v: %q", value, got)
+		}
 	}
 }
 

@@ -41,6 +41,16 @@ var buildInfo = sync.OnceValue(func() (b struct {
 	return b
 })
 
+// These are asked of the kernel only once. As in Redis, executable stays the same if the program's file is moved.
+var (
+	processID  = os.Getpid()
+	osName     = sync.OnceValue(sysinfo.OSName)
+	executable = sync.OnceValue(func() string {
+		path, _ := os.Executable()
+		return path
+	})
+)
+
 // multiplexer names the polling API of the Go runtime.
 func multiplexer() string {
 	switch runtime.GOOS {
@@ -72,20 +82,19 @@ type Process struct {
 func (t *Text) Server(p Process, cfg *config.Config) {
 	now, b := p.Now, buildInfo()
 	up := int64(now.Sub(p.Started) / time.Second)
-	executable, _ := os.Executable()
 	t.Field("redis_version", cmp.Or(p.RedisVersion, RedisVersion))
 	t.Field("redoubt_version", p.Version)
 	t.Field("redis_git_sha1", b.revision)
 	t.Field("redis_git_dirty", b.dirty)
 	t.Field("redis_build_id", b.id)
 	t.Field("redis_mode", p.Mode)
-	t.Field("os", sysinfo.OSName())
+	t.Field("os", osName())
 	t.Field("arch_bits", strconv.IntSize)
 	t.Field("monotonic_clock", "Go runtime")
 	t.Field("multiplexing_api", multiplexer())
 	t.Field("atomicvar_api", "sync/atomic")
 	t.Field("go_version", runtime.Version())
-	t.Field("process_id", os.Getpid())
+	t.Field("process_id", processID)
 	t.Field("process_supervised", "no")
 	t.Field("run_id", p.RunID)
 	t.Field("tcp_port", cmp.Or(int64(p.Port), cfg.Int("port"), cfg.Int("tls-port")))
@@ -95,7 +104,7 @@ func (t *Text) Server(p Process, cfg *config.Config) {
 	t.Field("hz", cfg.Int("hz"))
 	t.Field("configured_hz", cfg.Int("hz"))
 	t.Field("lru_clock", now.Unix()&LRUClockMax)
-	t.Field("executable", executable)
+	t.Field("executable", executable())
 	t.Field("config_file", cfg.File())
 	t.zeros("io_threads_active")
 	t.Field("availability_zone", cfg.String("zone"))

@@ -6,6 +6,7 @@
 package info
 
 import (
+	"bytes"
 	"fmt"
 	"strconv"
 	"strings"
@@ -18,9 +19,6 @@ type Text struct {
 	Modern bool
 }
 
-// oneLine keeps untrusted text, such as a node id or a script's error, from injecting further fields.
-var oneLine = strings.NewReplacer("\r", " ", "\n", " ")
-
 // Section starts a section.
 func (t *Text) Section(title string) {
 	if t.Len() > 0 {
@@ -29,9 +27,35 @@ func (t *Text) Section(title string) {
 	t.WriteString("# " + title + "\r\n")
 }
 
-// Field writes "name:value".
+// Field writes "name:value". Line ends become spaces, so that untrusted text, such as a node id or a script's error,
+// cannot inject further fields.
 func (t *Text) Field(name string, value any) {
-	fmt.Fprintf(t, "%s:%s\r\n", oneLine.Replace(name), oneLine.Replace(fmt.Sprint(value)))
+	var scratch [128]byte
+	line := append(scratch[:0], name...)
+	line = append(line, ':')
+	switch v := value.(type) { // INFO has hundreds of fields, and package fmt would take most of its time.
+	case string:
+		line = append(line, v...)
+	case int:
+		line = strconv.AppendInt(line, int64(v), 10)
+	case int64:
+		line = strconv.AppendInt(line, v, 10)
+	case uint64:
+		line = strconv.AppendUint(line, v, 10)
+	default:
+		line = append(line, fmt.Sprint(value)...)
+	}
+	blankOut(line, '\r')
+	blankOut(line, '\n')
+	t.Write(append(line, '\r', '\n'))
+}
+
+// blankOut replaces each c in line by a space.
+func blankOut(line []byte, c byte) {
+	for i := bytes.IndexByte(line, c); i >= 0; i = bytes.IndexByte(line, c) {
+		line[i] = ' '
+		line = line[i+1:]
+	}
 }
 
 // flag writes a boolean field as 0 or 1.
@@ -47,7 +71,8 @@ func bit(is bool) int {
 // zeros writes fields of Redis that do not apply to this server.
 func (t *Text) zeros(names ...string) {
 	for _, n := range names {
-		t.Field(n, 0)
+		t.WriteString(n)
+		t.WriteString(":0\r\n")
 	}
 }
 

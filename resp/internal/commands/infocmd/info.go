@@ -6,6 +6,7 @@ import (
 	"net"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/command"
@@ -69,6 +70,9 @@ func (r *Reporter) Text(asSentinel bool, words ...string) string {
 	return r.text(reader{roles: r.Roles, asSentinel: asSentinel}, words)
 }
 
+// usualBytes is enough room for the default sections, unless many databases or errors are listed.
+const usualBytes = 8 << 10
+
 func (r *Reporter) text(to reader, words []string) string {
 	t, b, shown := &info.Text{Modern: to.modern}, r.Backend, byDefault|onRequest
 	if to.asSentinel {
@@ -78,6 +82,10 @@ func (r *Reporter) text(to reader, words []string) string {
 		return slices.ContainsFunc(words, func(w string) bool { return strings.EqualFold(w, word) })
 	}
 	all, defaults := has("all") || has("everything"), len(words) == 0 || has("default")
+	if all || defaults {
+		t.Grow(usualBytes)
+	}
+	node := sync.OnceValue(b.NodeInfo) // Five sections need the node's status, which is costly to collect.
 	section := func(title string, use sectionUse, write func()) {
 		if use&shown != 0 && (all || has(title) || defaults && use != onRequest) {
 			t.Section(title)
@@ -86,7 +94,7 @@ func (r *Reporter) text(to reader, words []string) string {
 	}
 	section("Server", byDefault|toSentinel, func() {
 		t.Server(info.Process{
-			Version: b.NodeInfo().Version, Mode: commands.Mode(to.asSentinel, to.roles.ClusterMode()), Port: to.port,
+			Version: node().Version, Mode: commands.Mode(to.asSentinel, to.roles.ClusterMode()), Port: to.port,
 			RunID: r.RunID, Started: r.Started, Now: r.Now(), RedisVersion: commands.RedisVersion(r.Abilities.Versioned),
 		}, r.Config)
 	})
@@ -102,7 +110,7 @@ func (r *Reporter) text(to reader, words []string) string {
 		t.Memory(r.Memory(), r.Clients.Bytes(), b.ScriptStats(), r.Config)
 	})
 	section("Persistence", byDefault, func() {
-		t.Persistence(b.NodeInfo(), r.Saves.Info(), b.Loading())
+		t.Persistence(node(), r.Saves.Info(), b.Loading())
 		if err := r.Saves.Failure(); err != nil {
 			t.Field("rdb_last_bgsave_error", strings.Join(strings.Fields(err.Error()), " "))
 		}
@@ -148,14 +156,14 @@ func (r *Reporter) text(to reader, words []string) string {
 		t.Cluster(to.roles.ClusterMode(), st)
 	})
 	section("Keyspace", byDefault, func() { t.Keyspace(b.KeyspaceInfo()) })
-	section("Raft", byDefault, func() { t.Raft(b.NodeInfo(), b.LeaderAddr()) })
+	section("Raft", byDefault, func() { t.Raft(node(), b.LeaderAddr()) })
 	if all || defaults || has("archive") {
-		if a := b.NodeInfo().Archive; a != nil || has("archive") {
+		if a := node().Archive; a != nil || has("archive") {
 			section("Archive", byDefault, func() { t.Archive(a) })
 		}
 	}
 	if all || defaults || has("tls") {
-		if certificates := b.NodeInfo().Certificates; len(certificates) > 0 {
+		if certificates := node().Certificates; len(certificates) > 0 {
 			section("TLS", byDefault, func() { t.TLS(certificates) })
 		}
 	}
