@@ -70,9 +70,8 @@ func (c *conn) sendFrom(w *wire.Writer) bool {
 
 // queueReplies moves the replies into the output buffer, except for the bytes already sent.
 func (c *conn) queueReplies(w *wire.Writer, sent int) bool {
-	left := w.Bytes()[sent:]
 	class := c.outputClass()
-	more := int64(len(left))
+	more := int64(w.Len() - sent)
 	if class == config.PubSubClient {
 		more += c.pushes.Bytes.Load()
 	}
@@ -80,21 +79,46 @@ func (c *conn) queueReplies(w *wire.Writer, sent int) bool {
 		c.closeSlowClient(outputLimitText)
 		return false
 	}
-	own := len(left) >= output.ChunkBytes
-	if own && w.Cap() > 2*len(left) {
-		left = bytes.Clone(left)
+	pieces, own := takeUnsent(w, sent)
+	if own && w == c.w {
+		c.publishBuffers() // The memory counts in the output buffer from now on.
 	}
-	if own {
-		w.Detach()
-		if w == c.w {
-			c.publishBuffers() // The memory counts in the output buffer from now on.
+	start := false
+	for _, piece := range pieces {
+		if len(piece) > 0 && c.sock.Out.Put(piece, own) {
+			start = true
 		}
 	}
-	if c.sock.Out.Put(left, own) {
+	if start {
 		go c.sendQueued() // release waits until it has emptied the buffer.
 	}
 	c.srv.memory.Check()
 	return true
+}
+
+// takeUnsent returns the bytes of w from offset sent on, in pieces that may be empty. If own is set, w has given up its
+// large buffer and the caller may keep the pieces. Otherwise they are valid until w is reset.
+//
+// A long value of the dataset never changes, so the value itself is a piece if it makes up most of the replies. It then
+// counts as the client's memory just as a copy would, because the client keeps it alive after its key is deleted.
+func takeUnsent(w *wire.Writer, sent int) (pieces [3][]byte, own bool) {
+	head, shared, tail := w.Pieces()
+	sentOfHead := min(sent, len(head))
+	sentOfShared := sent - sentOfHead
+	if 2*(len(shared)-sentOfShared) > w.Len() {
+		pieces = [3][]byte{bytes.Clone(head[sentOfHead:]), shared[sentOfShared:], bytes.Clone(tail)}
+		w.Reset()
+		return pieces, true
+	}
+	left := w.Bytes()[sent:]
+	if len(left) < output.ChunkBytes {
+		return [3][]byte{left}, false
+	}
+	if w.Cap() > 2*len(left) {
+		left = bytes.Clone(left)
+	}
+	w.Detach()
+	return [3][]byte{left}, true
 }
 
 // sendQueued is the goroutine that empties the output buffer.

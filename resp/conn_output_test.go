@@ -16,6 +16,32 @@ import (
 	"github.com/redoubtdb/redoubt/resp/resptest"
 )
 
+// A long value waits in the output buffer without a copy. Its reader gets what it was at the time of the GET.
+func TestQueuedValuesSurviveChangesOfTheirKey(t *testing.T) {
+	inAllModes(t, func(t *testing.T, s *resptest.Server, dial func() net.Conn, _ *testenv.Output) {
+		admin := s.Dial(t)
+		for _, size := range []int{40_000, 300_000, 1_000_000, 3_000_000} {
+			value := strings.Repeat("0123456789", size/10)
+			text(t, admin, "SET", "k", value)
+			nc := dial()
+			testenv.Must(t, nc.SetDeadline(time.Now().Add(testTimeout)))
+			_, err := io.WriteString(nc, "GET k\r\nECHO end\r\n")
+			testenv.Must(t, err)
+			want := fmt.Sprintf("$%d\r\n%s\r\n$3\r\nend\r\n", size, value)
+			got := make([]byte, len(want))
+			_, err = io.ReadFull(nc, got[:1])
+			testenv.Must(t, err)
+			text(t, admin, "SETRANGE", "k", strconv.Itoa(size-3), "new")
+			text(t, admin, "SET", "k", strings.Repeat("x", size))
+			text(t, admin, "GET", "k")
+			if _, err = io.ReadFull(nc, got[1:]); err != nil || string(got) != want {
+				t.Errorf("%d bytes: the reply differs, %v", size, err)
+			}
+			_ = nc.Close()
+		}
+	})
+}
+
 // A client that sends more than the sockets hold before it reads gets every reply in order, and the memory is released.
 func TestPipelineSentBeforeItIsRead(t *testing.T) {
 	calls, value := testenv.Size(300, 15_000), strings.Repeat("v", testenv.Size(8000, 1000))

@@ -28,6 +28,7 @@ type Buffer struct {
 }
 
 // Put queues replies and reports whether the caller must start the sender. It copies b unless own passes ownership.
+// Even then it writes only to the spare capacity of b, so a slice without any may be shared with other readers.
 func (o *Buffer) Put(b []byte, own bool) (start bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()

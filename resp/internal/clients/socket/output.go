@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	// SendBytesMax is the size of one write from the output buffer.
+	// SendBytesMax is the size of one write that waits for the client.
 	SendBytesMax = 64 << 10
 	// writeNowBytesMax is the most that is written without a goroutine: copying more would hold up an event loop.
 	writeNowBytesMax = 512 << 10
@@ -106,7 +106,7 @@ func (s *Socket) WriteNow(w *wire.Writer) (n int, err error) {
 func (s *Socket) SendQueued(broken func()) {
 	for left := s.Out.Next(); left != nil; left = s.Out.Next() {
 		for len(left) > 0 {
-			n, err := s.Conn.Write(left[:min(len(left), SendBytesMax)])
+			n, err := s.writeSome(left)
 			s.stats.BytesOut.Add(int64(n))
 			s.BytesOut.Add(int64(n))
 			s.stats.Writes.Add(1)
@@ -119,4 +119,16 @@ func (s *Socket) SendQueued(broken func()) {
 			s.Out.NoteProgress()
 		}
 	}
+}
+
+// writeSome writes the start of b, and waits until that is at least one byte. Large writes cost much less for each
+// byte, but a write that waits must be small, or a client that reads slowly would seem to have stalled.
+func (s *Socket) writeSome(b []byte) (int, error) {
+	// The stream of a proxy gains nothing, because its frames are small anyway.
+	if len(b) > SendBytesMax && s.stream != nil && s.Stream == nil {
+		if n, err := s.stream.WriteNow(b[:min(len(b), writeNowBytesMax)]); n > 0 || err != nil {
+			return n, err
+		}
+	}
+	return s.Conn.Write(b[:min(len(b), SendBytesMax)])
 }
