@@ -61,6 +61,11 @@
 // PUBLISH and other commands from redis-benchmark, and jobs of BullMQ and Sidekiq (valkey.go). It runs in the module's
 // root after "make bench-deps", and takes about three minutes with -quick.
 //
+// The mode "cost-by-command" compares the leader's CPU time with that of a Valkey with two replicas, for about a
+// hundred everyday commands and patterns (internal/cmdload/rows.txt). It ends with the median ratio and the rows above
+// 2.0, and fails at an error reply. It runs in the module's root after "make bench-deps", and takes about three minutes
+// unless -run picks some rows.
+//
 // The mode "modules" compares the commands that Redis has in modules, and the memory of their values, with a server
 // that loads those modules (modules.go): -valkey names the server, and -module each shared library.
 //

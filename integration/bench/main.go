@@ -113,6 +113,7 @@ var modes = map[string]mode{
 	"sites":       {(*bench).sites, []int{50}, []int{1}, []int{100}, []int{100_000}, 5 * time.Second},
 	"shards":      {(*bench).shardCost, []int{50}, []int{1, 16}, []int{3}, []int{100_000}, 500 * time.Millisecond},
 
+	"cost-by-command":     {measure: (*bench).costByCommand, cell: 200 * time.Millisecond},
 	"one-connection":      {measure: (*bench).oneConnection, pipelines: []int{100}, cell: 700 * time.Millisecond},
 	"work-over-a-network": {measure: (*bench).workOverNetwork},
 }
@@ -139,7 +140,7 @@ func parseOptions(args []string, errOut io.Writer) (o options, err error) {
 	proxyArgs := fs.String("proxy-args", "", "proxy, jobs, network, one-connection, work-over-a-network: further flags for the proxy, but not for that of -baseline")
 	fs.StringVar(&o.out, "o", "", "file that the table is written to as well")
 	fs.IntVar(&o.topology.shards, "shards", 16, "shards: how many there are, the measured one included")
-	fs.StringVar(&o.peers.baseline, "baseline", "", "matrix, commands, as-deployed, proxy, jobs, network, one-connection, work-over-a-network, routing, shards, data-sets, failover, regions, series: another redoubt program to compare with")
+	fs.StringVar(&o.peers.baseline, "baseline", "", "matrix, commands, cost-by-command, as-deployed, proxy, jobs, network, one-connection, work-over-a-network, routing, shards, data-sets, failover, regions, series: another redoubt program to compare with")
 	fs.Func("module", "modules, series: a module that the server of -valkey loads; may be repeated", func(path string) error {
 		o.peers.modules = append(o.peers.modules, path)
 		return nil

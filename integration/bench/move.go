@@ -33,7 +33,7 @@ func (o *moveOptions) register(fs *flag.FlagSet) {
 	fs.IntVar(&o.slots, "slots", 4000, "move: number of slots, over which -keys are spread")
 	fs.IntVar(&o.fields, "fields", 5_000_000, "move: fields of the one large hash")
 	fs.IntVar(&o.rate, "rate", 20_000, "move: writes a second to the moving slots")
-	fs.StringVar(&o.valkey, "valkey", "", "move, valkey: a valkey-server of version 9 to compare with")
+	fs.StringVar(&o.valkey, "valkey", "", "move, valkey, cost-by-command: a valkey-server of version 9 to compare with")
 }
 
 // choices adds a flag that takes some of the names, or "all". It stores their indexes in ascending order.

@@ -20,6 +20,7 @@ type table struct {
 	ratios  int // number of leading columns that are also shown as a ratio
 	rows    []*row
 	before  *table // is printed first, unless it is nil
+	summary string // is printed last
 }
 
 type row struct {
@@ -67,6 +68,9 @@ func (t *table) String() string {
 				t.write(&b, r)
 			}
 		}
+	}
+	if t.summary != "" {
+		b.WriteString("\n" + t.summary)
 	}
 	return b.String()
 }

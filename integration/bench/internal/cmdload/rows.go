@@ -1,0 +1,82 @@
+// Package cmdload generates the loads of the benchmark's mode "cost-by-command": about a hundred everyday commands and
+// patterns, which rows.txt lists. It starts no server and measures only the rate.
+package cmdload
+
+import (
+	_ "embed"
+	"fmt"
+	"strings"
+)
+
+//go:embed rows.txt
+var rowsText string
+
+// Row describes a load. Each of its connections sends a pipeline of operations and waits for all replies, again and
+// again. An operation may consist of several commands and round trips.
+type Row struct {
+	Name            string
+	Conns, Pipeline int
+
+	setup, operation []roundTrip
+	scripts          []string // the sources of those that the operation calls
+	idle             int
+	subscribers      int
+	reconnects       bool
+	needsIDs         bool // whether the operation has $ids
+}
+
+// Rows returns all loads.
+func Rows() (rows []Row, err error) {
+	for line := range strings.Lines(rowsText) {
+		line = strings.TrimSpace(line)
+		if line == "" || line[0] == '#' {
+			continue
+		}
+		row, err := parseRow(line)
+		if err != nil {
+			return nil, fmt.Errorf("row %q: %w", line, err)
+		}
+		rows = append(rows, row)
+	}
+	return rows, nil
+}
+
+func parseRow(line string) (r Row, err error) {
+	columns := strings.Split(line, "|")
+	if len(columns) != 4 {
+		return r, fmt.Errorf("%d columns instead of 4", len(columns))
+	}
+	for i := range columns {
+		columns[i] = strings.TrimSpace(columns[i])
+	}
+	r.Name = columns[0]
+	if _, err := fmt.Sscanf(columns[1], "%dx%d", &r.Conns, &r.Pipeline); err != nil {
+		return r, err
+	}
+	if err := r.parseSetup(columns[2]); err != nil {
+		return r, err
+	}
+	operation := columns[3]
+	r.needsIDs = strings.Contains(operation, idsWord)
+	for word := range strings.FieldsSeq(operation) {
+		if source, ok := scripts[word]; ok {
+			r.scripts = append(r.scripts, source)
+		}
+	}
+	r.operation, err = parseRoundTrips(operation)
+	return r, err
+}
+
+func (r *Row) parseSetup(text string) (err error) {
+	switch kind, count, _ := strings.Cut(text, " "); kind {
+	case "idle":
+		_, err = fmt.Sscan(count, &r.idle)
+	case "subscribers":
+		_, err = fmt.Sscan(count, &r.subscribers)
+	case "reconnect":
+		r.reconnects = true
+	default:
+		r.setup, err = parseRoundTrips(text)
+	}
+	return err
+}
