@@ -121,7 +121,7 @@ func (it *Item) Fail(text string) {
 
 const (
 	// ItemsMax is the length at which a Batch is full.
-	ItemsMax = 4096
+	ItemsMax = 8192
 	// idleItemsMax is the room that a Batch keeps when its connection has gone back to single commands.
 	idleItemsMax = 256
 )

@@ -10,7 +10,7 @@ import (
 // These are the limits of a step that is proposed. All clients wait while its entry is applied, and all its replies are
 // in memory at once.
 const (
-	unitBytesMax  = 512 << 10 // by writes.CallBytes, which is about twice the true size of a small call
+	unitBytesMax  = 1 << 20   // by writes.CallBytes, which counts a small call thrice, so that a full read buffer fits
 	readBytesMax  = 2_000_000 // of the replies to its reads
 	readStepsMax  = 250_000   // of their work, which is a few milliseconds
 	readsMax      = 1024      // beside the log

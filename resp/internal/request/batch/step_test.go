@@ -95,7 +95,7 @@ func TestNextStep(t *testing.T) {
 		{items: "set failed set", want: "write 1"},
 		{items: "relay relay get", want: "relay 2"},
 		{items: "set relay", want: "write 1"},
-		{items: "set-200k*3", want: "write 2"},
+		{items: "set-200k*6", want: "write 5"},
 		{items: "set set", limits: batch.Limits{EntryBytesMax: 1}, want: "write 1"},
 		{items: "txn set", node: fakeNode{feedsFull: true}, want: "write 1"},
 		{items: "asking set*99", want: "write 64"},
@@ -136,5 +136,17 @@ func TestNextStep(t *testing.T) {
 		if got != c.want {
 			t.Errorf("%+v: got %s", c, got)
 		}
+	}
+}
+
+// The first packet of a pipeline is proposed by itself. All that arrives during its commit must fit into the next.
+func TestRestOfALongPipelineIsOneStep(t *testing.T) {
+	const commands = 7700 // They fill a read buffer of 256 KiB.
+	b := new(batch.Batch)
+	for b.Len() < commands && !b.Full() {
+		b.Add(batch.Write, callOf("SET", "p1234", "1234"))
+	}
+	if step, _ := b.NextStep(fakeNode{}, batch.Limits{EntryBytesMax: 8 << 20}); step.Units != commands {
+		t.Errorf("the step has %d of %d commands", step.Units, commands)
 	}
 }
