@@ -136,6 +136,7 @@ func TestLastRelease(t *testing.T) {
 			a := startApplication(t, nil, p.Addr)
 			killLeader(c, a)
 			a.expectExact()
+			killLeaderUnderLongPipeline(t, c, p.Addr)
 		})
 	}
 }

@@ -128,3 +128,26 @@ func TestSlowReadersStayWithinTwiceTheMemory(t *testing.T) {
 		p.Kill9()
 	}
 }
+
+func TestKilledLeaderIsOnlyAPauseInALongPipeline(t *testing.T) {
+	c := startCluster(t, testcluster.Options{Nodes: 3})
+	p := c.StartProxy("--timeout", "20s")
+	p.AwaitNodes(3)
+	killLeaderUnderLongPipeline(t, c, p.Addr)
+}
+
+// killLeaderUnderLongPipeline kills the leader among batches of the largest size, and expects each write to run once.
+func killLeaderUnderLongPipeline(t *testing.T, c *testcluster.Cluster, proxyAddr string) {
+	const commands, killAt = 100_000, 20_000
+	conn, leader := dial(t, proxyAddr), c.Leader()
+	testenv.Must(t, conn.SendRaw(bytes.Repeat([]byte("INCR ln\r\n"), commands)))
+	for n := int64(1); n <= commands; n++ {
+		if got := conn.receive(1).Int; got != n {
+			t.Fatalf("increment %d returns %d", n, got)
+		}
+		if n == killAt {
+			leader.Kill9()
+		}
+	}
+	conn.expect("GET ln", fmt.Sprint(commands))
+}

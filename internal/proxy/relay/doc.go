@@ -9,7 +9,7 @@
 //
 // The batch ends with the round trip's last write. Its commands are numbered, and what has run of them is always a
 // prefix. The tail changes nothing, so it can be sent again. Commands that wait, or change the connection or a node,
-// travel alone, except for those of mixed.go.
+// travel alone, except for those of mixed.go. A long pipeline that is still arriving is awaited briefly (gather.go).
 //
 // When the node is lost, the Session connects again, restores the login and the rest of the connection's state, and
 // asks with LINK SETTLE for the replies of the commands that have run. The others go into the next round trip.

@@ -1,6 +1,7 @@
 package relay
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -104,8 +105,10 @@ func parseCommands(b []byte) [][]string {
 			words = words[2:]
 		}
 		commands = append(commands, words)
-		parsed[string(b)] = commands
 		rest = rest[size:]
+	}
+	if !known {
+		parsed[string(b)] = commands
 	}
 	return commands
 }
@@ -221,6 +224,8 @@ type explorer struct {
 	writes  [][]string
 	trials  int
 	mixers  int // see trial
+	// pieceBytes, unless it is 0, is the size of the pieces in which the pipeline arrives.
+	pieceBytes int
 }
 
 func newExplorer(t *testing.T, pipeline string) *explorer {
@@ -252,9 +257,11 @@ func (e *explorer) explore(strikes []strike, more int) {
 }
 
 func (e *explorer) run(w *trial) error {
-	const stepsMax = 500
+	stepsMax := max(500, 10*len(e.replies))
 	w.session = New(newShared(), new(Shard), w, Client{})
-	w.session.FromClient(w.now, e.pipeline)
+	for piece := range slices.Chunk(e.pipeline, cmp.Or(e.pieceBytes, len(e.pipeline))) {
+		w.session.FromClient(w.now, piece)
+	}
 	for steps := 0; w.step(); steps++ {
 		if steps > stepsMax {
 			return errors.New("the Session never rests")
@@ -279,9 +286,11 @@ func (e *explorer) checkOutcomes(w *trial) error {
 	if len(applied) > len(all) || !slices.Equal(applied, all[:len(applied)]) {
 		return errors.New("a write runs twice, or out of its order")
 	}
+	earlierWrites := 0
 	for i, reply := range w.replies[:min(len(w.replies), len(e.replies))] {
 		writes := len(e.writes[i]) > 0
-		ran := writes && slices.Contains(applied, e.writes[i][0])
+		ran := writes && earlierWrites < len(applied)
+		earlierWrites += len(e.writes[i])
 		switch {
 		case strings.HasPrefix(reply, "-UNKNOWN "):
 		case reply[0] == '-', reply == "*-1\r\n":
@@ -352,6 +361,39 @@ func TestEverySequenceOfFaultsInAMixedBatch(t *testing.T) {
 					e.explore(nil, 3)
 				}
 			})
+		}
+	}
+}
+
+// A pipeline that is longer than a round trip has too many moments to try them all. So each fault strikes at the
+// beginning, in the middle and around the end of the largest batch.
+func TestFaultsInTheLargestBatch(t *testing.T) {
+	var commands []string
+	for i := range tripCallsMax + 100 {
+		commands = append(commands, fmt.Sprint("INCR k", i))
+	}
+	e := newExplorer(t, strings.Join(commands, ","))
+	e.mixers = math.MaxInt
+	e.pieceBytes = 64 << 10
+	healthy := &trial{now: time.Unix(1e9, 0), log: modelLog{links: map[string]*modelLink{}}, mixers: e.mixers}
+	healthy.further = []strike{}
+	if err := e.run(healthy); err != nil {
+		t.Fatal(err)
+	}
+	if batches := healthy.session.shared.Counters.Batches.Load(); batches != 2 {
+		t.Fatalf("the pipeline takes %d batches", batches)
+	}
+	var moments []int // of the commands
+	for _, s := range healthy.further {
+		if s.command == "INCR" {
+			moments = append(moments, s.moment)
+		}
+	}
+	moments = slices.Compact(moments)
+	chosen := []int{moments[0], moments[5000], moments[tripCallsMax-1], moments[tripCallsMax]}
+	for _, s := range healthy.further {
+		if slices.Contains(chosen, s.moment) {
+			e.explore([]strike{s}, 0)
 		}
 	}
 }

@@ -9,7 +9,7 @@ import (
 
 // A round trip ends at the first of these limits, so the input is classified no further ahead.
 const (
-	tripCallsMax = 4096
+	tripCallsMax = 8192
 	tripBytesMax = 256 << 10
 	// unmixedCallsMax is for a node without the option MIXED, which commits each transaction by itself.
 	unmixedCallsMax = 1024
@@ -36,6 +36,12 @@ type input struct {
 // calls returns the complete commands that are next.
 func (in *input) calls() []call { return in.all[in.first:] }
 
+// callBytes is the size of a call, which can exceed the size of its command.
+const callBytes = 24
+
+// memory returns the size of the buffers, without the room that even an idle connection keeps.
+func (in *input) memory() int { return in.bytes.Cap() + max(cap(in.all)-idleCallsMax, 0)*callBytes }
+
 // head returns the bytes of the first command.
 func (in *input) head() []byte { return in.bytes.Bytes()[:in.all[in.first].size] }
 
@@ -50,11 +56,12 @@ func (in *input) writesBehindHead() bool {
 // scan classifies the commands that have arrived. Malformed input counts as an opaque command, so that a node words
 // the error.
 func (in *input) scan(now time.Time, table *command.Table) {
-	if in.first > 0 {
+	// A round trip may answer a single command, so moving the others up each time would take quadratic time.
+	if in.first > 0 && in.first >= len(in.calls()) {
 		in.all = in.all[:copy(in.all, in.calls())]
 		in.first = 0
 	}
-	for len(in.all) < tripCallsMax && in.scanned < min(in.bytes.Len(), tripBytesMax) {
+	for len(in.calls()) < tripCallsMax && in.scanned < min(in.bytes.Len(), tripBytesMax) {
 		rest := in.bytes.Bytes()[in.scanned:]
 		size, err := in.scanner.scan(rest)
 		if err == respscan.ErrIncomplete {

@@ -58,6 +58,8 @@ type wait struct {
 	detours int
 	// The command rests until retryAt, unless that is zero.
 	retryAt time.Time
+	// gatherUntil, unless it is zero, is how long the command may wait for the rest of its pipeline (gather.go).
+	gatherUntil time.Time
 	// rewritten, unless it is nil, is sent in place of a blocking command.
 	rewritten []byte
 }
@@ -216,7 +218,7 @@ func (s *Session) Deadline() time.Time {
 	if s.phase == closed {
 		return time.Time{}
 	}
-	deadline := earliest(s.commandDeadline(), s.wait.retryAt)
+	deadline := earliest(s.commandDeadline(), earliest(s.wait.retryAt, s.wait.gatherUntil))
 	if s.end.stage == serving {
 		return deadline
 	}
@@ -257,6 +259,9 @@ func (s *Session) Tick(now time.Time) {
 	}
 	if due(s.wait.retryAt) {
 		s.wait.retryAt = time.Time{}
+	}
+	if due(s.wait.gatherUntil) {
+		s.wait.gatherUntil = time.Time{}
 	}
 	unsent := s.trip.risk != inDoubt
 	switch {

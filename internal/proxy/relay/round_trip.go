@@ -104,6 +104,7 @@ func (s *Session) transmit(now time.Time, p plan) {
 	s.countRoundTrip(now)
 	s.phase = inFlight
 	s.wait.ticket = ticket{}
+	s.wait.gatherUntil = time.Time{}
 	s.trip = roundTrip{calls: p.calls, execs: p.execs, selects: p.selects, sent: now}
 	if p.batchUnits > 0 && s.link.id != "" {
 		s.trip.risk = numbered

@@ -173,6 +173,7 @@ func (s *Session) FromClient(now time.Time, b []byte) {
 		s.pipeline.noteInput(now, len(b))
 		s.in.bytes.Append(b)
 		s.in.scan(now, s.shared.Table)
+		s.beginGathering(now, len(b))
 		s.advance(now)
 	}
 }
@@ -212,7 +213,7 @@ func (s *Session) Backlog() int {
 
 // Memory returns the size of the Session's buffers.
 func (s *Session) Memory() int {
-	size := s.in.bytes.Cap() + s.node.partial.Cap() + s.end.held.Cap() + len(s.wait.rewritten)
+	size := s.in.memory() + s.node.partial.Cap() + s.end.held.Cap() + len(s.wait.rewritten)
 	if s.owner == nil { // A helper shares its owner's state.
 		size += s.state.memory()
 	}
@@ -298,7 +299,7 @@ func (s *Session) step(now time.Time) bool {
 	case s.outdated():
 		s.tellMode()
 		s.restoreState()
-	case s.wait.sitsOut, !s.wait.retryAt.IsZero():
+	case s.wait.sitsOut, !s.wait.retryAt.IsZero(), s.Gathers():
 	case s.wouldOverrun(now):
 		s.wait.retryAt = now.Add(recheckPause)
 	case s.popHolds > 0 && s.headPops():

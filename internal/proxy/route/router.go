@@ -163,8 +163,9 @@ func (r *Router) Pops() bool { return r.main.Pops() }
 // Backlog returns the size of the input that waits.
 func (r *Router) Backlog() int { return r.main.Backlog() }
 
-// AwaitsReply reports whether a complete command of the application has no reply yet.
-func (r *Router) AwaitsReply() bool { return r.main.PendingCount() > 0 }
+// AwaitsReply reports whether a complete command of the application has no reply yet, and needs no further input to get
+// its reply.
+func (r *Router) AwaitsReply() bool { return r.main.PendingCount() > 0 && !r.main.Gathers() }
 
 // Lags reports whether the application is in the middle of a transaction, or of something else that may take long.
 func (r *Router) Lags(now time.Time) bool { return r.main.Lags(now) || r.main.InTransaction() }
