@@ -34,6 +34,31 @@ func (c *conn) viewScripts(it *batch.Item, view func() error) (load []string, er
 	return read.Unloaded, c.relayScriptMessages(read.Messages())
 }
 
+// isBriefEval reports whether an item is an EVAL or EVALSHA whose last run on this node was a brief read. An event loop
+// tries those itself, as it does other reads. A function is left out, because its library may have to be compiled.
+func isBriefEval(it *batch.Item) bool {
+	return it.Txn == nil && it.Sharing == batch.InLog && (it.Spec.Name == "evalsha" || it.Spec.Name == "eval")
+}
+
+// tryScript is tryView for such an item. If the script needs anything but a short look at the data, the attempt is void
+// and leaves no trace, and viewScripts runs the script again on a goroutine.
+func (c *conn) tryScript(leaderClock, noWait bool, run []batch.Item) bool {
+	read := c.srv.scripts.Begin(&c.Session)
+	defer read.End()
+	// Where writes are refused, a script's messages have to be relayed. Monitors must see a script before its calls.
+	if read.Refusal != "" || c.srv.events.Monitors.Active() {
+		return false
+	}
+	read.Hurried = true
+	c.scripts = read
+	valid := c.tryView(leaderClock, noWait, run)
+	c.scripts = nil
+	if valid && !read.Brief {
+		c.srv.scripts.NoteRead(&run[0].Call, false)
+	}
+	return valid
+}
+
 // sendToLog makes a write of an item whose script was tried as a read.
 func (c *conn) sendToLog(it *batch.Item) {
 	it.Kind = batch.Write

@@ -126,3 +126,31 @@ func TestScriptsDuringAPause(t *testing.T) {
 		}
 	})
 }
+
+// An event loop tries a script whose last run was a brief read. If the next run needs more, it must have the same
+// effects as on a goroutine, and each of them once.
+func TestBriefScriptThatNeedsMore(t *testing.T) {
+	const source = `local v = redis.call("get", "k")
+		if ARGV[1] == "write" then redis.call("incr", "n") end
+		if ARGV[1] == "node" then redis.call("slowlog", "len") redis.call("info", "memory") end
+		if ARGV[1] == "long" then for i = 1, 100000 do end end
+		return v`
+	for need, wantEntries := range map[string]int64{"nothing": 0, "write": 1, "node": 0, "long": 0, "cache": 1} {
+		t.Run(need, func(t *testing.T) {
+			inBothModes(t, func(t *testing.T, s *resptest.Server) {
+				c := s.Dial(t)
+				expect(t, c, "OK", "SET", "k", "v")
+				for range 3 {
+					expect(t, c, "v", "EVAL", source, "0")
+				}
+				if need == "cache" {
+					expect(t, c, "OK", "SCRIPT", "FLUSH")
+				}
+				if took := entries(t, s, c, "v", "EVAL", source, "0", need); took != wantEntries {
+					t.Errorf("it took %d entries, want %d", took, wantEntries)
+				}
+				testenv.Contains(t, text(t, c, "INFO", "all"), "cmdstat_eval:calls=4,", "cmdstat_get:calls=4,", "keyspace_hits:4\r")
+			})
+		})
+	}
+}

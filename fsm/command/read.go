@@ -91,6 +91,9 @@ type ScriptReads struct {
 	UniqueTime func(micros int64) int64
 	// Inspect is set if only Source is wanted. No script runs, and no reply is written.
 	Inspect bool
+	// Hurried is set if the caller cannot wait. A script that is not compiled and cached yet, or that calls a command of
+	// the node, then makes the read void with ScriptNeedsNode.
+	Hurried bool
 
 	// Running is the call being executed.
 	Running *Call

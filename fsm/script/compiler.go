@@ -4,6 +4,7 @@ import (
 	"container/list"
 	"sync"
 
+	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/internal/lua"
 )
@@ -63,7 +64,13 @@ func (k *Compiler) bytesMax() int {
 
 // script returns the compiled script, compiling it if necessary.
 func (k *Compiler) script(tx *engine.Tx, sha string, text []byte) (c *compiled, errText string) {
-	if c = k.find(sha); c != nil && c.validIn(tx) {
+	c = k.find(sha)
+	ready := c != nil && c.validIn(tx)
+	if reads := tx.Scripts; reads != nil && reads.Hurried && (!ready || stateOf(tx).Cache.bySHA[sha] == nil) {
+		reads.Void = command.ScriptNeedsNode
+		return nil, "ERR " + errVoid
+	}
+	if ready {
 		return c, ""
 	}
 	source := string(text)

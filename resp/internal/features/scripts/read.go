@@ -137,7 +137,9 @@ func (r *Read) Allows(spec *command.Spec, args [][]byte) bool {
 // again would deadlock with a waiting writer. So the read is given up, resolveCall runs the handler, and the script
 // finds the reply when it starts again.
 func (r *Read) Call(call command.Call, reply command.Reply) {
-	if r.asksLeader && !r.Running.Spec.Is(command.ReadOnly) {
+	if r.Hurried {
+		r.Void = command.ScriptNeedsNode
+	} else if r.asksLeader && !r.Running.Spec.Is(command.ReadOnly) {
 		r.Void = command.ScriptNeedsLog
 	} else if !asksBackend(call.Spec) && !r.asksMembers(call) {
 		wire.Replay(r.node.commands.Run(r.session, call), reply)
