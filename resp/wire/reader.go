@@ -244,7 +244,7 @@ const (
 	idleBufferBytes   = 1 << 10
 	activeBufferBytes = 16 << 10
 	retainBufferBytes = 64 << 10 // a larger one is dropped as soon as it is empty
-	// pipelineBufferBytes replaces it once a read has filled it with at least pipelineArgsMin arguments.
+	// pipelineBufferBytes replaces it once a read has filled half of it with at least pipelineArgsMin arguments.
 	pipelineBufferBytes = 256 << 10
 	pipelineArgsMin     = 128
 	// reuseBufferBytes is the exception: a buffer up to this size stays as long as each command fills half of it.
@@ -369,8 +369,11 @@ func (r *Reader) size(pending int) int {
 	if r.full && have <= activeBufferBytes/2 {
 		return activeBufferBytes
 	}
-	r.long = have >= retainBufferBytes && (r.long || r.full && len(r.args) >= pipelineArgsMin)
-	if r.full && have < r.retained() {
+	// Over a network, TCP's windows keep the reads of a first long pipeline from filling the buffer. If the buffer grew
+	// only when full, its growth would cost the next pipeline a commit.
+	pipelined := have >= retainBufferBytes && len(r.buf) >= have/2 && len(r.args) >= pipelineArgsMin
+	r.long = pipelined || r.long && have >= retainBufferBytes
+	if (r.full || pipelined) && have < r.retained() {
 		return r.retained()
 	}
 	if pending == 0 {

@@ -30,3 +30,18 @@ func TestBufferGrowsForALongPipelineAndShrinksAgain(t *testing.T) {
 		}
 	}
 }
+
+func TestBufferGrowsForAPipelineThatArrivesInPieces(t *testing.T) {
+	const call, calls = "*2\r\n$3\r\nGET\r\n$1\r\nk\r\n", 10_000
+	for pieceBytes, want := range map[int]int{20 << 10: retainBufferBytes, 40 << 10: pipelineBufferBytes} {
+		r := newAuthed(&chunks{data: []byte(strings.Repeat(call, calls)), sizes: []int{pieceBytes}}, nil)
+		for range calls {
+			if _, err := r.Next(); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if got := r.BufferBytes(); got != want {
+			t.Errorf("with pieces of %d bytes the buffer has %d, want %d", pieceBytes, got, want)
+		}
+	}
+}
