@@ -20,6 +20,10 @@ func (n *Node) LogTime() int64 { return n.clock.Time().UnixMilli() }
 // follow them.
 func (n *Node) UpcomingLogTime() int64 { return n.clock.Upcoming() }
 
+// EstimatedLogTime returns the newest log time that this node has applied plus the time that has elapsed since, in Unix
+// milliseconds. Only reads that may be stale can use it, because it differs between nodes.
+func (n *Node) EstimatedLogTime() int64 { return n.clock.Estimate() }
+
 // LogTimeAhead returns how far log time is ahead of the majority's clocks. It can be negative only on the leader.
 func (n *Node) LogTimeAhead() time.Duration { return n.clock.LogTimeAhead() }
 

@@ -90,6 +90,7 @@ func (m *machine) ViewBlocking(c *command.Call, o command.ReadOptions, r command
 		return nil, nil, ok
 	}
 	o.Clock, o.LeaderClock, o.OnRead = 0, false, nil // retries use log time and do not report the read again
+	o.EstimatedLogTime = 0
 	k := &engine.BlockedRead{Call: *c, Options: o, Reply: r, Answered: make(chan struct{})}
 	refs, _ := c.Spec.FindKeys(c.Args)
 	db := c.DB

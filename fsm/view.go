@@ -97,8 +97,9 @@ func (m *machine) ViewTxn(watches []command.Watch, calls []command.Call, o comma
 }
 
 func (m *machine) readTx(o command.ReadOptions) engine.Tx {
+	now := max(m.core.Now, o.EstimatedLogTime)
 	tx := engine.Tx{
-		State: &m.core, Now: m.core.Now, Clock: max(o.Clock, m.core.Now), LeaderClock: o.LeaderClock,
+		State: &m.core, Now: now, Clock: max(o.Clock, now), LeaderClock: o.LeaderClock,
 		Eviction: m.core.Eviction.Load(), LFURand: o.Seed, NoTouch: o.NoTouch, Micros: o.Micros,
 		Seed: o.Seed, HasClient: true, CountsHits: true, OnRead: o.OnRead, Scripts: o.Scripts, Searches: o.Searches,
 		Proxy: o.Proxy,

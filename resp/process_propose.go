@@ -122,6 +122,7 @@ func (c *conn) addPipelinedRead(it *batch.Item) {
 	if len(r.Calls) == 0 {
 		r.Options = c.readOptions(false)
 		r.Options.Clock = 0 // They use log time.
+		r.Options.EstimatedLogTime = 0
 		if c.Tracking != nil {
 			r.Options.OnRead = c.trackRead
 		}

@@ -130,7 +130,21 @@ func (c *conn) readOptions(leaderClock bool) command.ReadOptions {
 	if c.scripts != nil {
 		o.Scripts = &c.scripts.ScriptReads
 	}
+	if !leaderClock {
+		o.EstimatedLogTime = c.estimatedLogTime()
+	}
 	return o
+}
+
+// estimatedLogTime returns the time by which a follower hides expired keys from this client, or 0 if log time alone
+// counts (docs/adr/0007). A hidden key may still be alive. A client that watches keys must therefore see it, or EXEC
+// would succeed on the strength of a read that the watch does not vouch for.
+func (c *conn) estimatedLogTime() int64 {
+	estimator := c.srv.abilities.Role.LogTimeEstimator
+	if estimator == nil || len(c.Txn.Watches) > 0 || !c.srv.reads.AcceptsStale(&c.Session) {
+		return 0
+	}
+	return estimator.EstimatedLogTime()
 }
 
 // viewWithRetry runs a confirmed read until its result is valid.

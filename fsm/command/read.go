@@ -11,6 +11,9 @@ type ReadOptions struct {
 	// LeaderClock says that Clock is the leader's. A key that has expired by Clock but not in log time then makes the
 	// read void, so that the caller advances log time and retries.
 	LeaderClock bool
+	// EstimatedLogTime hides the keys and fields that expire up to that time, although log time has not reached it. It
+	// must be 0 unless the read may be stale, because an entry that this node lacks may have extended their lives.
+	EstimatedLogTime int64
 	// NoWait makes a View void if it would have to wait for the machine's lock.
 	NoWait bool
 	// NoTouch leaves the keys' access times alone (CLIENT NO-TOUCH).

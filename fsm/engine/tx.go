@@ -24,7 +24,7 @@ type Tx struct {
 	// Imports is set in an EntryImport.
 	Imports bool
 	// Now is the log time. A key whose deadline is at or before it is absent. It is 0 in an EntryImport, where nothing
-	// expires.
+	// expires. In a read that may be stale it is an estimate, which can be later than State.Now.
 	Now int64
 	// Clock is the reader's wall clock in a View, used for displayed values such as TTL. In an entry it is the log
 	// time.

@@ -50,6 +50,7 @@ type Backend interface {
 	LeaderAsker
 	LeadershipSource
 	LinkReporter
+	LogTimeEstimator
 	MajorityWatcher
 	MemberFinder
 	MemoryGauge
@@ -171,6 +172,9 @@ type LeadershipSource interface {
 
 // LinkReporter describes the links of proxies; see fsm.Machine.LinkStats.
 type LinkReporter interface{ LinkStats() link.Stats }
+
+// LogTimeEstimator returns what log time has probably become; see cluster.Node.EstimatedLogTime.
+type LogTimeEstimator interface{ EstimatedLogTime() int64 }
 
 // MajorityWatcher returns a clause such as "no majority: ..." while the node has no leader and has seen for some
 // seconds that too few voters answer to elect one. Otherwise it returns "". It must be cheap.

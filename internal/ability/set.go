@@ -79,6 +79,7 @@ type Role struct {
 	FormerShard      FormerShard
 	JoinReporter     JoinReporter
 	LeadershipSource LeadershipSource
+	LogTimeEstimator LogTimeEstimator
 	MajorityWatcher  MajorityWatcher
 	MemberFinder     MemberFinder
 	SyncReporter     SyncReporter
@@ -107,6 +108,7 @@ func Of(backend any) Set {
 	s.Role.FormerShard, _ = backend.(FormerShard)
 	s.Role.JoinReporter, _ = backend.(JoinReporter)
 	s.Role.LeadershipSource, _ = backend.(LeadershipSource)
+	s.Role.LogTimeEstimator, _ = backend.(LogTimeEstimator)
 	s.Role.MajorityWatcher, _ = backend.(MajorityWatcher)
 	s.Role.MemberFinder, _ = backend.(MemberFinder)
 	s.Role.SyncReporter, _ = backend.(SyncReporter)

@@ -55,8 +55,9 @@ type Config struct {
 
 // Keeper feeds a Clock with the voters' clocks, and warns about wrong ones. It is safe for concurrent use.
 type Keeper struct {
-	cfg   Config
-	clock *Clock
+	cfg      Config
+	clock    *Clock
+	estimate Estimate
 
 	// The remaining fields belong to Run.
 	probedAt time.Time
@@ -95,6 +96,15 @@ func (k *Keeper) Time() time.Time {
 		return k.clock.Stamp(elapsed)
 	}
 	return k.clock.Time(elapsed)
+}
+
+// Applied must be called whenever the node has applied entries or loaded a snapshot, and before reads are told so.
+func (k *Keeper) Applied() { k.estimate.Applied(k.cfg.Logged(), k.cfg.Clock.Elapsed()) }
+
+// Estimate returns what log time has probably become, in Unix milliseconds.
+func (k *Keeper) Estimate() int64 {
+	elapsed := k.cfg.Clock.Elapsed()
+	return k.estimate.At(elapsed, k.clock.Time(elapsed))
 }
 
 // TermStartStamp returns the timestamp for a term's first entry. The local clock alone must not enter the log, so log

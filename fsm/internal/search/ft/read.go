@@ -221,7 +221,7 @@ func (rd *reading) await() {
 		return
 	}
 	if searches.Since == nil {
-		searches.Since = &command.SearchStart{Applied: rd.state.Index, Time: tx.Now}
+		searches.Since = &command.SearchStart{Applied: rd.state.Index, Time: rd.state.Now}
 		if tx.LeaderClock { // What has expired by this clock must have expired in the past, too.
 			searches.Since.Time = tx.Clock
 		}
@@ -229,6 +229,9 @@ func (rd *reading) await() {
 	alone, since := searches.Alone && !tx.Scripted, searches.Since
 	if p := st.Past; alone && p != nil && p.Applied >= since.Applied && p.Now >= since.Time && p.Slots == rd.state.Slots {
 		rd.status, rd.keys, rd.clock, rd.reader.Now = &p.Status, p.Keys, &rd.reader, p.Now
+		if tx.Now > rd.state.Now { // A read that may be stale hides what has expired by its estimate of log time.
+			rd.reader.Now = tx.Now
+		}
 		return
 	}
 	if !searches.Patient {

@@ -11,6 +11,9 @@ import "time"
 // after its deadline. The last two compare log time with the local clock, which ClockJumps makes impossible: keys
 // expire early if log time jumps ahead, and late if the leader's clock falls behind log time. Only keys with no
 // deadline, or one more than ClockJumpMax away, must then exist. The first rule always applies.
+//
+// A follower hides a key whose deadline has passed by its own estimate, although a write that it lacks may have moved
+// that deadline. So only a linearizable read proves that a key is gone.
 type Expiry struct {
 	Client     int
 	ClockJumps bool
@@ -147,7 +150,7 @@ func (e *Expiry) absent(p *Probe, k *key, name string, horizon int) {
 		e.add("expiry: client %d: LOST: %s is not there at %s (leading: %t), %s before its deadline",
 			e.Client, name, p.Node, p.Linearizable, time.Duration(k.earliest-p.Wall.Return))
 	}
-	if k.goneAt == 0 {
+	if k.goneAt == 0 && p.Linearizable {
 		k.goneAt = e.now
 	}
 }

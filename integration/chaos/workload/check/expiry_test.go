@@ -102,10 +102,15 @@ func TestExpiry(t *testing.T) {
 			look(e, leader, 0, 11, "")
 			look(e, follower, e.Mark(), 12, "v")
 		}},
-		{"gone at a follower, comes back at the leader", "has come back", "has come back", func(e *Expiry) {
+		{"hidden at a follower, and just alive at the leader", "", "", func(e *Expiry) {
 			setAt(e, 10)
 			look(e, follower, e.Mark(), 10.05, "")
 			look(e, leader, 0, 10.06, "v")
+		}},
+		{"hidden at a follower, and long alive at the leader", "after its deadline", "", func(e *Expiry) {
+			setAt(e, 10)
+			look(e, follower, e.Mark(), 10.05, "")
+			look(e, leader, 0, 10.2, "v")
 		}},
 		{"takes a new deadline after it was gone", "has come back", "has come back", func(e *Expiry) {
 			setAt(e, 10)

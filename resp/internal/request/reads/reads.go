@@ -57,12 +57,10 @@ func (c *Confirmer) Mode(s *session.Session) (m Mode, leaderClock bool) {
 		if s.Standalone() && s.Consistency != "stale" {
 			return Follower, true
 		}
-		// A client that took this node for the leader keeps linearizable reads until it reconnects.
-		led := (s.SawLeader || s.Shared.SawLeader.Load()) && !s.ReadOnly
-		if !led && !s.Shared.Role.ReadAtFollower.Load() {
+		if !tookForLeader(s) && !s.Shared.Role.ReadAtFollower.Load() {
 			s.Shared.Role.ReadAtFollower.Store(true)
 		}
-		if s.Consistency == "stale" || !led && c.cfg.String("follower-read-consistency") != "linearizable" {
+		if c.AcceptsStale(s) {
 			return Local, false
 		}
 		return Follower, false
@@ -75,6 +73,20 @@ func (c *Confirmer) Mode(s *session.Session) (m Mode, leaderClock bool) {
 		return Lease, true
 	}
 	return Round, true
+}
+
+// AcceptsStale reports whether a follower serves a client's reads from its own state, without asking the leader.
+func (c *Confirmer) AcceptsStale(s *session.Session) bool {
+	if s.Consistency == "stale" {
+		return true
+	}
+	return !s.Standalone() && !tookForLeader(s) && c.cfg.String("follower-read-consistency") != "linearizable"
+}
+
+// tookForLeader reports whether a client has seen this node lead. That client keeps linearizable reads until it
+// reconnects.
+func tookForLeader(s *session.Session) bool {
+	return (s.SawLeader || s.Shared.SawLeader.Load()) && !s.ReadOnly
 }
 
 // Proof lets one confirmation serve all the input of a connection that had arrived when it began. A read needs a state
