@@ -29,6 +29,7 @@ const (
 	cgroupV2High  = "memory.high"
 	cgroupV1Root  = "sys/fs/cgroup/memory"
 	cgroupV1Limit = "memory.limit_in_bytes"
+	cgroupV1Stat  = "memory.stat"
 	controller    = "memory"
 	unlimitedMin  = 1 << 60 // Version 1 reports "unlimited" as a huge number.
 )
@@ -68,11 +69,12 @@ func leastLimit(root fs.FS, v2File, v1File string) (least int64, known bool) {
 		// visible.
 		for p := path.Join("/", f[2]); ; p = path.Dir(p) {
 			n, err := readLimit(root, path.Join(top, p, file))
+			if err == nil && top == cgroupV1Root {
+				n, err = withAncestors(root, path.Join(top, p), n)
+			}
 			found = found || err == nil
 			failed = failed || err != nil && !errors.Is(err, fs.ErrNotExist)
-			if n > 0 && (least == 0 || n < least) {
-				least = n
-			}
+			least = lowerLimit(least, n)
 			if p == "/" {
 				break
 			}
@@ -81,11 +83,42 @@ func leastLimit(root fs.FS, v2File, v1File string) (least int64, known bool) {
 	return least, found && !failed
 }
 
+// withAncestors lowers the limit of a cgroup of version 1 to the limit that the cgroup inherits. A container cannot see
+// the ancestors of its cgroup, and Amazon's ECS sets the limit on one of those. Version 2 does not report such a limit.
+func withAncestors(root fs.FS, dir string, own int64) (int64, error) {
+	stat, err := fs.ReadFile(root, path.Join(dir, cgroupV1Stat))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return own, err
+	}
+	for line := range strings.Lines(string(stat)) {
+		if text, found := strings.CutPrefix(line, "hierarchical_memory_limit "); found {
+			inherited, err := parseLimit(text)
+			return lowerLimit(own, inherited), err
+		}
+	}
+	return own, nil
+}
+
+// lowerLimit returns the lower of two limits, where 0 stands for none.
+func lowerLimit(a, b int64) int64 {
+	if a == 0 || b == 0 {
+		return max(a, b)
+	}
+	return min(a, b)
+}
+
 func readLimit(root fs.FS, name string) (int64, error) {
 	data, err := fs.ReadFile(root, name)
-	text := strings.TrimSpace(string(data))
-	if err != nil || text == "max" {
+	if err != nil {
 		return 0, err
+	}
+	return parseLimit(string(data))
+}
+
+func parseLimit(text string) (int64, error) {
+	text = strings.TrimSpace(text)
+	if text == "max" {
+		return 0, nil
 	}
 	n, err := strconv.ParseUint(text, 10, 64)
 	if err != nil || n >= unlimitedMin {

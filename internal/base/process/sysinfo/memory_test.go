@@ -40,6 +40,22 @@ func TestMemoryLimit(t *testing.T) {
 		"version 1, no limit": {map[string]string{
 			self: "4:memory:/\n", "sys/fs/cgroup/memory/memory.limit_in_bytes": "9223372036854771712\n",
 		}, 0},
+		"version 1, a limit on a parent that is not mounted": {map[string]string{
+			self: "4:memory:/ecs/task/container\n", "sys/fs/cgroup/memory/memory.limit_in_bytes": "9223372036854771712\n",
+			"sys/fs/cgroup/memory/memory.stat": "rss 0\nhierarchical_memory_limit 268435456\nhierarchical_memsw_limit 4096\n",
+		}, 256 << 20},
+		"version 1, a parent that is tighter than the container": {map[string]string{
+			self: "4:memory:/ecs/task/container\n", "sys/fs/cgroup/memory/memory.limit_in_bytes": "536870912\n",
+			"sys/fs/cgroup/memory/memory.stat": "hierarchical_memory_limit 268435456\n",
+		}, 256 << 20},
+		"version 1, no limit on any parent": {map[string]string{
+			self: "4:memory:/\n", "sys/fs/cgroup/memory/memory.limit_in_bytes": "9223372036854771712\n",
+			"sys/fs/cgroup/memory/memory.stat": "hierarchical_memory_limit 9223372036854771712\n",
+		}, 0},
+		"version 2, the tightest of several parents": {map[string]string{
+			self: "0::/a/b/c\n", "sys/fs/cgroup/a/memory.max": "1048576\n",
+			"sys/fs/cgroup/a/b/memory.max": "max\n", "sys/fs/cgroup/a/b/c/memory.max": "2097152\n",
+		}, 1 << 20},
 		"both, and the tighter one in version 1": {map[string]string{
 			self: "4:memory:/a\n0::/a\n", "sys/fs/cgroup/memory/a/memory.limit_in_bytes": "1048576\n", "sys/fs/cgroup/a/memory.max": "2097152",
 		}, 1 << 20},
@@ -63,6 +79,19 @@ func TestUnreadableLimitIsNotALiftedOne(t *testing.T) {
 	for text, want := range map[string]bool{"max\n": true, "4096\n": true, "": false, "-1": false, "much": false} {
 		root["sys/fs/cgroup/slice/service/memory.max"] = &fstest.MapFile{Data: []byte(text)}
 		if _, known := leastLimit(root, cgroupV2Limit, ""); known != want {
+			t.Errorf("%q is known: %t", text, known)
+		}
+	}
+}
+
+func TestUnreadableLimitOfAParentIsNotALiftedOne(t *testing.T) {
+	root := fstest.MapFS{
+		"proc/self/cgroup":                           {Data: []byte("4:memory:/task/container\n")},
+		"sys/fs/cgroup/memory/memory.limit_in_bytes": {Data: []byte("9223372036854771712\n")},
+	}
+	for text, want := range map[string]bool{"4096": true, "much": false} {
+		root["sys/fs/cgroup/memory/memory.stat"] = &fstest.MapFile{Data: []byte("hierarchical_memory_limit " + text)}
+		if _, known := leastLimit(root, cgroupV2Limit, cgroupV1Limit); known != want {
 			t.Errorf("%q is known: %t", text, known)
 		}
 	}
