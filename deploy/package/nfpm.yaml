@@ -27,7 +27,7 @@ contents:
   - src: deploy/package/redoubt.conf
     dst: /etc/redoubt/redoubt.conf
     type: config|noreplace
-    file_info: {mode: 0640}
+    file_info: {mode: 0660}
   - src: deploy/systemd/redoubt-proxy.service
     dst: /usr/lib/systemd/system/redoubt-proxy.service
     file_info: {mode: 0644}
