@@ -52,11 +52,26 @@ manifest() {
 	helm template redoubt deploy/helm/redoubt --namespace default --no-hooks --set existingSecret=redoubt-secrets |
 		sed -e '/^# Source:/d' -e '/^$/d'
 }
+# The chart must find the proxies of the example, and each of their alerts must name the job that they are scraped in.
+check_proxy_monitor() {
+	local text label job=redoubt-proxy/default/redoubt
+	text=$(helm template redoubt deploy/helm/redoubt --namespace default --show-only templates/monitoring.yaml \
+		--set podMonitor.enabled=true,podMonitor.proxies.enabled=true)
+	label=$(grep -A1 matchLabels <<<"$text" | grep -o 'redoubt-proxy: .*')
+	grep -q "labels: .*$label" deploy/kubernetes/sidecar.yaml
+	grep -q "{name: $(grep -o 'port: proxy.*' <<<"$text" | cut -d' ' -f2), containerPort" deploy/kubernetes/sidecar.yaml
+	grep -q "targetLabel: job, replacement: $job}" <<<"$text"
+	diff <(grep -oh 'alert: .*' deploy/prometheus/*.rules.yml | sort) <(grep -o 'alert: .*' <<<"$text" | sort)
+	diff <(grep -o 'redoubt_proxy_[a-z_]*' deploy/prometheus/redoubt-proxy.rules.yml) \
+		<(grep -o "redoubt_proxy_[a-z_]*{job=\"$job\"" <<<"$text" | cut -d'{' -f1)
+	if need promtool; then promtool check rules <(sed -n '/^kind: PrometheusRule/,$p' <<<"$text" | sed '1,/^spec:/d'); fi
+}
 if [ "${1:-}" = -write ]; then
 	text=$(manifest)
 	echo "$text" >deploy/kubernetes/redoubt.yaml
 elif have helm; then
 	helm lint --strict --quiet deploy/helm/redoubt
+	check_proxy_monitor
 	manifest | diff deploy/kubernetes/redoubt.yaml - || { echo "make deploy-check WRITE=1 renders the manifest anew"; exit 1; }
 fi
 

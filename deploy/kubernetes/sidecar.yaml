@@ -10,7 +10,8 @@ spec:
     matchLabels: {app: application}
   template:
     metadata:
-      labels: {app: application}
+      # The second label names the release, whose podMonitor.proxies finds the proxy by it.
+      labels: {app: application, redoubt-proxy: redoubt}
     spec:
       securityContext:
         runAsNonRoot: true

@@ -239,7 +239,7 @@ jobs: {user: admin, passwordSecret: admin}
 archive: {url: %q, secret: bucket, caSecret: authority}
 drill: {schedule: "@daily"}
 backup: {schedule: "@daily", claim: backups}
-podMonitor: {enabled: true, user: admin, passwordSecret: admin}
+podMonitor: {enabled: true, user: admin, passwordSecret: admin, proxies: {enabled: true}}
 `
 
 // startBucket serves a bucket to the pods over TLS, and returns its URL. The Secrets "bucket" and "authority" go with it.

@@ -152,6 +152,13 @@ podMonitor:
   # A user who may run INFO, and a Secret with its "password". Empty for the default user.
   user: ""
   passwordSecret: ""
+  # A second PodMonitor, for the port "proxy-http" of your applications' pods, and the alerts in files/redoubt-proxy.rules.yml.
+  proxies:
+    enabled: false
+    # The labels of those pods. Empty for redoubt-proxy: NAME, as in deploy/kubernetes/sidecar.yaml.
+    podLabels: {}
+    # Empty for the namespace of the release.
+    namespaces: []
 
 # For every object.
 commonLabels: {}
