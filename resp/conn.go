@@ -129,6 +129,7 @@ func newConn(s *Server, nc net.Conn) *conn {
 	c.run = readRun{shouldStop: c.replyBufferFull}
 	c.resetSession()
 	if c.Secure && !c.needsHandshake() {
+		// All streams of a proxy have one certificate, so only the handshake of their connection goes into the ACL log.
 		s.users.LoginByCertificate(&c.Session, *c.sock.Stream.TLS)
 	}
 	return c
@@ -165,7 +166,7 @@ func (c *conn) handshake() bool {
 		c.srv.log.Debug("TLS handshake failed", "client", c.Addr, "err", err)
 		return false
 	}
-	c.srv.users.LoginByCertificate(&c.Session, state)
+	c.loginByCertificate(state)
 	return true
 }
 

@@ -1,6 +1,8 @@
 package resp
 
 import (
+	"crypto/tls"
+
 	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/resp/internal/request/transaction"
 	"github.com/redoubtdb/redoubt/resp/wire"
@@ -18,6 +20,14 @@ func (c *conn) logDenial(why acl.Denial, user, context string) {
 	now := c.srv.now()
 	client := clientEnv(c).Line(now)
 	c.srv.users.Log.Add(why, user, context, client, now, int(c.srv.cfg.Int("acllog-max-len")))
+}
+
+// loginByCertificate logs the client in as the user whom its certificate names, or records in the ACL log that there is
+// no such user.
+func (c *conn) loginByCertificate(state tls.ConnectionState) {
+	if refused := c.srv.users.LoginByCertificate(&c.Session, state); refused != "" {
+		c.logDenial(acl.Denial{Reason: acl.ByCertificate}, refused, c.ACLContext())
+	}
 }
 
 // login authenticates the connection. A failure is recorded in the ACL log, and its reply is delayed.

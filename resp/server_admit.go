@@ -125,12 +125,14 @@ func (s *Server) attach(nc *socket.Pipe) error {
 		return errors.New(users.ErrProtected)
 	}
 	c := newConn(s, nc)
-	if nc.TLS != nil {
-		s.users.LoginByCertificate(&c.Session, *nc.TLS)
-	}
 	s.life.conns[c.ID()] = c
 	s.life.wg.Add(1)
-	go c.serve()
+	go func() {
+		if nc.TLS != nil {
+			c.loginByCertificate(*nc.TLS)
+		}
+		c.serve()
+	}()
 	return nil
 }
 

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -288,6 +289,20 @@ func TestUserOfACertificate(t *testing.T) {
 		c := respclient.NewConn(must(tls.Dial("tcp", s.TLSAddr, cfg)))
 		expect(t, c, want, "ACL", "WHOAMI")
 		_ = c.Close()
+	}
+
+	// As in Valkey 9.1, only a name that is no enabled user's leaves a trace.
+	admin := s.Dial(t)
+	expect(t, admin, "OK", "AUTH", "x")
+	testenv.Contains(t, must(admin.Do("INFO", "stats")).Str, "acl_access_denied_tls_cert:2\r\n")
+	var entries []string
+	for _, entry := range must(admin.Do("ACL", "LOG")).Elems {
+		entries = append(entries, strings.Join(entry.Strings()[2:10], " "))
+	}
+	slices.Sort(entries)
+	const prefix = "reason tls-cert context toplevel object  username "
+	if want := []string{prefix + "nobody", prefix + "off"}; !slices.Equal(entries, want) {
+		t.Errorf("ACL LOG has %q, want %q", entries, want)
 	}
 }
 

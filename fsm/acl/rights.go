@@ -19,11 +19,12 @@ const (
 	ByChannel
 	ByPassword // only used in ACL LOG
 	ByDatabase
+	ByCertificate // only used in ACL LOG
 )
 
 // String returns the name that ACL LOG uses.
 func (r Reason) String() string {
-	return [...]string{"", "command", "key", "channel", "auth", "database"}[r]
+	return [...]string{"", "command", "key", "channel", "auth", "database", "tls-cert"}[r]
 }
 
 // Denial describes a denied call. The zero value means that the call is allowed.

@@ -6,6 +6,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -111,6 +112,19 @@ func TestStreamsFollowNewCertificates(t *testing.T) {
 	early.expect("ACL WHOAMI", "first")
 	write("proxy", ca.Issue("second"))
 	c.Await("new clients have the new certificate", func() bool { return newUser() == "second" })
+	write("proxy", ca.Issue("nobody"))
+	c.Await("new clients have a certificate of no user", func() bool { return newUser() == "default" })
+	const clients = 100
+	for range clients {
+		newUser()
+	}
+	_, rest, _ := strings.Cut(c.Do("INFO", "stats").Str, "acl_access_denied_tls_cert:")
+	number, _, _ := strings.Cut(rest, "\r")
+	if n, _ := strconv.Atoi(number); n == 0 || n >= clients {
+		t.Errorf("the certificate is counted %d times, want once for each shared connection", n)
+	}
+	write("proxy", ca.Issue("second"))
+	c.Await("new clients have a user again", func() bool { return newUser() == "second" })
 	write("trusted", testcert.SelfSigned(t, "another", time.Hour))
 	c.Await("the node admits no more clients", func() bool { return newUser() != "second" })
 	early.expect("ACL WHOAMI", "first")

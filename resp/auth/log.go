@@ -13,7 +13,7 @@ type Log struct {
 	mu      sync.Mutex
 	entries []*LogEntry // newest first
 	nextID  int64
-	denials [acl.ByDatabase + 1]int64 // by reason
+	denials [acl.ByCertificate + 1]int64 // by reason
 }
 
 // LogEntry counts similar denials.
@@ -32,13 +32,23 @@ const (
 	groupInterval   = time.Minute
 )
 
+// certificateEntriesMax limits the entries on certificates that name no user. The certificates of nodes and proxies
+// usually name none, and must not push the other denials out of the log. For that reason too, each name has only one
+// entry, however far apart its connections are.
+const certificateEntriesMax = 16
+
 // Add notes a denial and keeps the newest keep entries. client is the line of CLIENT INFO.
 func (l *Log) Add(why acl.Denial, user, context, client string, now time.Time, keep int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	e := &LogEntry{Why: why, Context: context, User: user, Created: now, ID: l.nextID}
-	for i, old := range l.entries[:min(len(l.entries), groupEntriesMax)] {
-		if old.Why.Reason == why.Reason && old.Why.Object == why.Object && old.Context == context && old.User == user && now.Sub(old.At) <= groupInterval {
+	isCertificate := why.Reason == acl.ByCertificate
+	for i, old := range l.entries {
+		if i == groupEntriesMax && !isCertificate {
+			break
+		}
+		similar := old.Why.Reason == why.Reason && old.Why.Object == why.Object && old.Context == context && old.User == user
+		if similar && (isCertificate || now.Sub(old.At) <= groupInterval) {
 			e = old
 			l.entries = slices.Delete(l.entries, i, i+1)
 			break
@@ -51,7 +61,21 @@ func (l *Log) Add(why acl.Denial, user, context, client string, now time.Time, k
 	e.Count++
 	e.Client, e.At = client, now
 	l.entries = slices.Insert(l.entries, 0, e)
+	if isCertificate {
+		l.dropOldCertificates()
+	}
 	l.entries = l.entries[:min(len(l.entries), keep)]
+}
+
+func (l *Log) dropOldCertificates() {
+	seen := 0
+	l.entries = slices.DeleteFunc(l.entries, func(e *LogEntry) bool {
+		if e.Why.Reason != acl.ByCertificate {
+			return false
+		}
+		seen++
+		return seen > certificateEntriesMax
+	})
 }
 
 // Get copies the newest n entries.

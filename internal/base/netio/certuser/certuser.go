@@ -10,7 +10,7 @@ import (
 )
 
 // Find returns the first name in a field of the verified certificate that is an enabled user's. field is the value of
-// the setting, and state may be nil.
+// the setting, and state may be nil. If no name is found, name is the last one in the field, or empty if it has none.
 func Find(state *tls.ConnectionState, field string, enabled func(name string) bool) (name string, found bool) {
 	if state == nil || len(state.VerifiedChains) == 0 {
 		return "", false
@@ -22,12 +22,12 @@ func Find(state *tls.ConnectionState, field string, enabled func(name string) bo
 	case "URI":
 		names = uris(leaf)
 	}
-	for _, name := range names {
+	for _, name = range names {
 		if enabled(name) {
 			return name, true
 		}
 	}
-	return "", false
+	return name, false
 }
 
 // uris returns the URIs as the CA has signed them (RFC 5280, section 4.2.1.6). Those in c.URIs are normalized, and so

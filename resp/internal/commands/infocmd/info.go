@@ -126,6 +126,7 @@ func (r *Reporter) text(to reader, words []string) string {
 		t.Field("acl_access_denied_cmd", r.ACLLog.Denials(acl.ByCommand))
 		t.Field("acl_access_denied_key", r.ACLLog.Denials(acl.ByKey))
 		t.Field("acl_access_denied_channel", r.ACLLog.Denials(acl.ByChannel))
+		t.Field("acl_access_denied_tls_cert", r.ACLLog.Denials(acl.ByCertificate))
 		t.Field("acl_access_denied_db", r.ACLLog.Denials(acl.ByDatabase))
 		if r.HTTPDropped != nil {
 			t.Field("http_api_messages_dropped", r.HTTPDropped())

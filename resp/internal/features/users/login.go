@@ -64,16 +64,19 @@ func (r *Registry) Credentials(user, pass []byte) (*auth.Accounts, *auth.Account
 }
 
 // LoginByCertificate implements tls-auth-clients-user. If the certificate names no enabled user, the session keeps the
-// default user.
-func (r *Registry) LoginByCertificate(s *session.Session, state tls.ConnectionState) {
+// default user, and refused is the name for ACL LOG. As in Valkey, a certificate without any name is no refusal.
+func (r *Registry) LoginByCertificate(s *session.Session, state tls.ConnectionState) (refused string) {
 	accounts := r.current.Load()
 	enabled := func(name string) bool {
 		a := accounts.ByName[name]
 		return a != nil && a.User.On
 	}
-	if name, found := certuser.Find(&state, r.cfg.String("tls-auth-clients-user"), enabled); found {
-		s.SetUser(accounts, accounts.ByName[name], true)
+	name, found := certuser.Find(&state, r.cfg.String("tls-auth-clients-user"), enabled)
+	if !found {
+		return name
 	}
+	s.SetUser(accounts, accounts.ByName[name], true)
+	return ""
 }
 
 // DelayFailure delays the reply to a wrong password. Event loops leave such a login to a goroutine.
