@@ -22,6 +22,7 @@ const (
 	LevelMail           = release.Level050
 	LevelKeyLocking     = release.Level050
 	LevelFeeds          = changefeed.Level
+	LevelEvenDraws      = release.Level120
 )
 
 // HasLevel reports whether the cluster has reached a level. Until it has, a new option of an old command must fail

@@ -86,11 +86,11 @@ func (ks *Keyspace) changeCache(hash uint64, key string, hasTTL bool, change Cou
 	}
 }
 
-// SampleCache yields each indexed key of the cache once, from a random position, until yield returns false. The keys
+// SampleCache yields each indexed key of the cache once, from a random rank, until yield returns false. The keys
 // are in the order of their hashes, so any run of them is a random sample. It yields nothing unless TrackCache was last
 // called with the same rule and number.
 func (ks *Keyspace) SampleCache(rule *cachekeys.Rule, db int, random uint64, yield func(*Item) bool) {
-	if !ks.cache.isFor(rule, db) {
+	if !ks.cache.isFor(rule, db) || ks.cache.hashes.Empty() {
 		return
 	}
 	visit := func(half uint32) bool {
@@ -107,7 +107,7 @@ func (ks *Keyspace) SampleCache(rule *cachekeys.Rule, db int, random uint64, yie
 		})
 		return more
 	}
-	start := prefixset.Of(random)
+	start := ks.cache.hashes.At(int(random % uint64(ks.cache.hashes.Len())))
 	if ks.cache.hashes.Ascend(start, visit) {
 		ks.cache.hashes.Ascend(0, func(half uint32) bool { return half < start && visit(half) })
 	}

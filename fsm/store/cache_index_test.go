@@ -21,7 +21,7 @@ func TestCacheSampleHasNoOtherKey(t *testing.T) {
 	expect := func(rule *cachekeys.Rule, db int, want ...string) {
 		t.Helper()
 		var got []string
-		ks.SampleCache(rule, db, 1<<62, func(it *Item) bool {
+		ks.SampleCache(rule, db, 1, func(it *Item) bool {
 			got = append(got, it.Key())
 			return true
 		})

@@ -1,8 +1,6 @@
 package store
 
 import (
-	"cmp"
-
 	"github.com/redoubtdb/redoubt/fsm/internal/structures/prefixset"
 	"github.com/redoubtdb/redoubt/fsm/slots"
 )
@@ -50,17 +48,20 @@ func (ks *Keyspace) Hides(key string) bool { return ks.Hidden.Keys > 0 && !ks.ow
 // VisibleKeys counts the keys that are not hidden.
 func (ks *Keyspace) VisibleKeys() int { return ks.Keys - int(ks.Hidden.Keys) }
 
-// Sampler picks random visible keys from a keyspace that has hidden ones, without walking over those. It is valid until
-// the keyspace changes.
+// Sampler picks random visible keys from a keyspace, without walking over the hidden ones. It is valid until the
+// keyspace changes.
 type Sampler struct {
 	Keyspace *Keyspace
 	// Volatile restricts the choice to keys with a deadline.
 	Volatile bool
+	// Even draws by rank. Without it the Sampler draws as older levels do: by a position among the hashes, which favours
+	// the keys behind a gap, and by slot, which favours the keys of small slots.
+	Even     bool
 	slots    []slotRef // the owned slots that have candidates, once they were needed
+	slotKeys int       // the number of keys in slots
 }
 
-// sampleTries is how often a Sampler draws from all keys before it turns to the slot index, which favours the keys of
-// small slots.
+// sampleTries is how often a Sampler draws from all keys before it searches for one that qualifies.
 const sampleTries = 16
 
 // Pick returns a visible item that filter accepts, or nil if there is none.
@@ -82,27 +83,46 @@ func (s *Sampler) hasCandidates(c Counts) bool { return c.Volatile > 0 || !s.Vol
 func (s *Sampler) draw(random uint64) *Item {
 	ks := s.Keyspace
 	if !s.Volatile {
-		return ks.RandomKey(random, func(*Item) bool { return true })
+		return s.next(random, func(*Item) bool { return true })
 	}
 	d, _ := ks.Deadlines.GetAt(int(random % uint64(ks.Deadlines.Len())))
 	return ks.Get(d.Hash, UnsafeBytes(d.Key))
 }
 
+// next returns the first item that filter accepts, from a random position among all keys.
+func (s *Sampler) next(random uint64, filter func(*Item) bool) (found *Item) {
+	if !s.Even {
+		return s.Keyspace.RandomKey(random, filter)
+	}
+	s.Keyspace.Sample(random, func(it *Item) bool {
+		if filter(it) {
+			found = it
+		}
+		return found == nil
+	})
+	return found
+}
+
 // search walks over the owned slots from a random position.
 func (s *Sampler) search(random uint64, filter func(*Item) bool) (found *Item) {
 	ks := s.Keyspace
-	if ks.bySlot == nil { // A copy has no slot index, but it also delays nobody.
+	// Unless keys are hidden, the slot index may be incomplete. A copy has none, but it also delays nobody.
+	if ks.Hidden.Keys == 0 || ks.bySlot == nil {
 		visible := func(it *Item) bool { return !ks.Hides(it.Key()) && filter(it) }
-		return cmp.Or(ks.RandomKey(random, visible), ks.RandomKey(0, visible))
+		if found = s.next(random, visible); found == nil && !s.Even {
+			found = ks.RandomKey(0, visible) // RandomKey may have skipped the only keys that qualify.
+		}
+		return found
 	}
 	if s.slots == nil {
 		for slot, keys := range ks.bySlot.in(ks.owned) {
 			if s.hasCandidates(keys.Counts) {
 				s.slots = append(s.slots, slotRef{slot, keys.prefixes})
+				s.slotKeys += keys.prefixes.Len()
 			}
 		}
 	}
-	first, from := int(random%uint64(len(s.slots))), prefixset.Of(random)
+	first, from := s.searchStart(random)
 	for i := 0; i <= len(s.slots) && found == nil; i, from = i+1, 0 {
 		s.slots[(first+i)%len(s.slots)].ascend(ks, from, func(_ uint64, it *Item) bool {
 			if s.hasCandidates(it.counted()) && filter(it) {
@@ -112,4 +132,16 @@ func (s *Sampler) search(random uint64, filter func(*Item) bool) (found *Item) {
 		})
 	}
 	return found
+}
+
+// searchStart returns a random index in s.slots, and a position in that slot.
+func (s *Sampler) searchStart(random uint64) (i int, from uint32) {
+	if !s.Even {
+		return int(random % uint64(len(s.slots))), prefixset.Of(random)
+	}
+	rank := int(random % uint64(s.slotKeys))
+	for ; rank >= s.slots[i].prefixes.Len(); i++ {
+		rank -= s.slots[i].prefixes.Len()
+	}
+	return i, s.slots[i].prefixes.At(rank)
 }

@@ -114,6 +114,23 @@ func (t *items) ascend(from uint64, f func(hash uint64, first *Item) bool) {
 	}
 }
 
+// seekRank returns a position from which ascend visits the hash of a rank first. The rank must be less than Len.
+// seekRank halves the range of hashes until one hash is left, by the counts of both tables together. So the result does
+// not depend on which table has which hash.
+func (t *items) seekRank(rank int) (hash uint64) {
+	for depth, inRange := uint8(1), t.Len(); inRange > 1; depth++ {
+		lower := t.records.Count(hash, depth) + t.objects.Count(hash, depth)
+		if rank < lower {
+			inRange = lower
+			continue
+		}
+		hash |= 1 << (64 - depth)
+		rank -= lower
+		inRange -= lower
+	}
+	return hash
+}
+
 // touchedRecords is how many records a walk loads ahead, once it has visited as many. A short walk loads none in vain.
 const touchedRecords = 32
 

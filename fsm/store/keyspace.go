@@ -208,8 +208,9 @@ func (ks *Keyspace) Ascend(from uint64, f func(hash uint64, it *Item) bool) {
 // randomSkipMax is how many keys RandomKey may skip from a random position. Larger values make the choice more uniform.
 const randomSkipMax = 16
 
-// RandomKey returns a random item that filter accepts, or nil. The choice depends only on random and the keys. If few
-// items qualify, those that follow a run of rejected ones are more likely.
+// RandomKey returns a random item that filter accepts, or nil. The choice depends only on random and the keys. It is
+// uneven: the keys that follow a gap in the hashes, or a run of rejected keys, get all draws that land there. Older
+// levels need exactly this choice; all else uses Sample.
 func (ks *Keyspace) RandomKey(random uint64, filter func(*Item) bool) (found *Item) {
 	left := int(random % uint64(max(min(randomSkipMax, itemsOf(ks).Len()), 1)))
 	look := func(_ uint64, first *Item) bool {
@@ -226,6 +227,23 @@ func (ks *Keyspace) RandomKey(random uint64, filter func(*Item) bool) (found *It
 		itemsOf(ks).ascend(0, look) // wrap around
 	}
 	return found
+}
+
+// Sample yields each item once, in the order of the hashes and from a random rank, until yield returns false. So every
+// hash is equally likely to come first, whatever gaps there are. The order depends only on random and the keys.
+func (ks *Keyspace) Sample(random uint64, yield func(*Item) bool) {
+	t := itemsOf(ks)
+	if t.Len() == 0 {
+		return
+	}
+	start, more := t.seekRank(int(random%uint64(t.Len()))), true
+	ks.Ascend(start, func(_ uint64, it *Item) bool {
+		more = yield(it)
+		return more
+	})
+	if more {
+		ks.Ascend(0, func(hash uint64, it *Item) bool { return hash < start && yield(it) })
+	}
 }
 
 // Each yields every item, in the order of the key hash.

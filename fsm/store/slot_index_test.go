@@ -144,8 +144,11 @@ func (x *indexTrial) checkSampler(volatile bool) {
 			want[it] = true
 		}
 	}
-	s := Sampler{Keyspace: x.ks, Volatile: volatile}
-	if s.Pick(x.rng.Uint64, func(it *Item) bool { got[it] = true; return false }) != nil || !maps.Equal(got, want) {
-		x.Fatalf("the sampler offers %d items, want %d", len(got), len(want))
+	for _, even := range []bool{false, true} {
+		clear(got)
+		s := Sampler{Keyspace: x.ks, Volatile: volatile, Even: even}
+		if s.Pick(x.rng.Uint64, func(it *Item) bool { got[it] = true; return false }) != nil || !maps.Equal(got, want) {
+			x.Fatalf("the sampler offers %d items, want %d (even: %t)", len(got), len(want), even)
+		}
 	}
 }

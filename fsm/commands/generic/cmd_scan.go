@@ -122,8 +122,8 @@ func randomkey(tx *engine.Tx, _ *command.Call, r command.Reply) {
 }
 
 func randomItem(tx *engine.Tx) *store.Item {
-	if tx.Keyspace.Hidden.Keys > 0 {
-		s := store.Sampler{Keyspace: tx.Keyspace}
+	if even := tx.HasLevel(engine.LevelEvenDraws); even || tx.Keyspace.Hidden.Keys > 0 {
+		s := store.Sampler{Keyspace: tx.Keyspace, Even: even}
 		return s.Pick(tx.Rand, tx.Present)
 	}
 	it := tx.Keyspace.RandomKey(tx.Rand(), tx.Present)

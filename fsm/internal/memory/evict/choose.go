@@ -22,8 +22,8 @@ const (
 	evictSamplesMax = 64
 	// evictionPoolSize is the number of candidates kept between samples, as in Redis.
 	evictionPoolSize = 16
-	// cacheDrawKeys are drawn from the index of the cache at once, because finding a position in it takes a sort.
-	cacheDrawKeys = 32
+	// runKeys neighbours in the order of the hashes are drawn at once, because finding a rank costs more than a step.
+	runKeys = 32
 )
 
 // Indexes are the search indexes, which shrink with the keys of database 0.
@@ -86,7 +86,7 @@ type evictionPool struct {
 	pool     []candidate            // sorted, best last
 	soonest  []int                  // per database, how many of the earliest deadlines are already chosen
 	samplers map[int]*store.Sampler // for the databases that have hidden keys
-	drawn    map[int][]*store.Item  // per database, the keys of the cache that are the next samples
+	drawn    map[int][]*store.Item  // per database, the rest of the run of keys that are the next samples
 }
 
 type candidate struct {
@@ -176,17 +176,17 @@ func (p *evictionPool) nextDeadline() (best candidate, ok bool) {
 // sample returns a random evictable key of db that is not chosen yet, or nil.
 func (p *evictionPool) sample(db int) *store.Item {
 	if p.e.Cache != nil {
-		return p.sampleCache(db)
+		return p.sampleRun(db)
 	}
 	ks, fresh := p.dbs[db], func(it *store.Item) bool { return !p.chosen[it] }
 	if ks.Hidden.Keys > 0 {
 		if p.samplers[db] == nil {
-			p.samplers[db] = &store.Sampler{Keyspace: ks, Volatile: p.e.Policy.Volatile()}
+			p.samplers[db] = &store.Sampler{Keyspace: ks, Volatile: p.e.Policy.Volatile(), Even: true}
 		}
 		return p.samplers[db].Pick(p.rng.Rand, fresh)
 	}
 	if !p.e.Policy.Volatile() {
-		return ks.RandomKey(p.rng.Rand(), fresh)
+		return p.sampleRun(db)
 	}
 	n := ks.Deadlines.Len()
 	if n == 0 {
@@ -202,19 +202,24 @@ func (p *evictionPool) sample(db int) *store.Item {
 	return nil
 }
 
-// sampleCache is sample for the keys that the settings name as a cache.
-func (p *evictionPool) sampleCache(db int) *store.Item {
+// sampleRun is sample for all keys of db, or for those that the settings name as a cache.
+func (p *evictionPool) sampleRun(db int) *store.Item {
 	drawn := p.drawn[db]
 	for len(drawn) > 0 && p.chosen[drawn[0]] {
 		drawn = drawn[1:]
 	}
 	if len(drawn) == 0 {
-		p.dbs[db].SampleCache(p.e.Cache, db, p.rng.Rand(), func(it *store.Item) bool {
+		collect := func(it *store.Item) bool {
 			if !p.chosen[it] {
 				drawn = append(drawn, it)
 			}
-			return len(drawn) < cacheDrawKeys
-		})
+			return len(drawn) < runKeys
+		}
+		if p.e.Cache != nil {
+			p.dbs[db].SampleCache(p.e.Cache, db, p.rng.Rand(), collect)
+		} else {
+			p.dbs[db].Sample(p.rng.Rand(), collect)
+		}
 	}
 	if len(drawn) == 0 {
 		return nil

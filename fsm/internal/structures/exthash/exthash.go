@@ -38,7 +38,9 @@ type Table[V any] struct {
 type page[V any] struct {
 	gen     uint32
 	depth   uint8 // leading bits that all its hashes share
+	n       uint32
 	buckets [pageSize]*bucket[V]
+	counts  [pageSize]uint8 // the hashes in each slot, which add up to n
 }
 
 type bucket[V any] struct {
@@ -120,6 +122,8 @@ func (t *Table[V]) Set(hash uint64, v V) (old V, replaced bool) {
 			binary.LittleEndian.PutUint64(b.entries[i].bytes[:], hash)
 			b.entries[i].value = v
 			b.n++
+			p.counts[p.slot(hash)]++
+			p.n++
 			t.count++
 			return old, false
 		}
@@ -213,7 +217,9 @@ func (t *Table[V]) split(p *page[V], hash uint64) {
 			q.buckets[i] = p.buckets[half<<(pageBits-1)+uint64(i)/2]
 		}
 		bit := uint64(1) << (hashBits - 1 - p.depth)
-		t.link(q, hash&^bit|half*bit)
+		first := hash&^suffixMask(p.depth) | half*bit
+		q.recount(first)
+		t.link(q, first)
 	}
 }
 
@@ -229,6 +235,8 @@ func (t *Table[V]) Delete(hash uint64) (old V, ok bool) {
 	p := t.writable(hash)
 	b := p.writable(hash, t.gen)
 	i, _ := b.find(hash)
+	p.counts[p.slot(hash)]--
+	p.n--
 	b.n--
 	copy(b.entries[i:], b.entries[i+1:b.n+1])
 	clear(b.entries[b.n : b.n+1])

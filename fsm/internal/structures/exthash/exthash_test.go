@@ -4,6 +4,7 @@ import (
 	"maps"
 	"math/rand/v2"
 	"slices"
+	"sort"
 	"testing"
 )
 
@@ -69,6 +70,14 @@ func check(t *testing.T, table *Table[*int], want map[uint64]*int) {
 		}
 		if v, ok := table.Get(order[i]); !ok || v != want[order[i]] {
 			t.Fatalf("Get(%#x)", order[i])
+		}
+		for depth := range uint8(hashBits + 1) {
+			first, last := order[i]&^suffixMask(depth), order[i]|suffixMask(depth)
+			begin, _ := slices.BinarySearch(order, first)
+			end := sort.Search(len(order), func(i int) bool { return order[i] > last })
+			if got := table.Count(first, depth); got != end-begin {
+				t.Fatalf("%d hashes share %d bits with %#x, want %d", got, depth, first, end-begin)
+			}
 		}
 	}
 }

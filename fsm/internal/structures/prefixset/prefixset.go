@@ -10,6 +10,7 @@ type Set struct {
 	leaf     []uint32
 	children *[1 << digitBits]Set // nil in a leaf
 	gen      uint32               // The arrays of an older generation may be shared with a snapshot.
+	n        uint32               // the number of prefixes, with repetitions
 }
 
 const (
@@ -39,6 +40,7 @@ func (s *Set) unshare(gen uint32) {
 
 func (s *Set) add(prefix uint32, depth int, gen uint32) {
 	s.unshare(gen)
+	s.n++
 	if s.children != nil {
 		s.children[digitOf(prefix, depth)].add(prefix, depth+digitBits, gen)
 		return
@@ -47,13 +49,14 @@ func (s *Set) add(prefix uint32, depth int, gen uint32) {
 		full := s.leaf
 		s.leaf, s.children = nil, new([1 << digitBits]Set)
 		for _, p := range full {
-			s.add(p, depth, gen)
+			s.children[digitOf(p, depth)].add(p, depth+digitBits, gen)
 		}
 	}
 }
 
 func (s *Set) remove(prefix uint32, depth int, gen uint32) {
 	s.unshare(gen)
+	s.n--
 	if s.children != nil {
 		child := &s.children[digitOf(prefix, depth)]
 		child.remove(prefix, depth+digitBits, gen)
@@ -100,6 +103,23 @@ func (s *Set) Remove(prefix, gen uint32) { s.remove(prefix, 0, gen) }
 
 // Ascend yields the distinct prefixes that are not less than from, and returns false if yield did.
 func (s *Set) Ascend(from uint32, yield func(uint32) bool) bool { return s.ascend(from, 0, yield) }
+
+// Len returns the number of prefixes, with repetitions.
+func (s *Set) Len() int { return int(s.n) }
+
+// At returns the prefix of a rank in ascending order. The rank must be less than Len.
+func (s *Set) At(rank int) uint32 {
+	for s.children != nil {
+		i := 0
+		for ; rank >= s.children[i].Len(); i++ {
+			rank -= s.children[i].Len()
+		}
+		s = &s.children[i]
+	}
+	sorted := append(make([]uint32, 0, leafMax), s.leaf...)
+	slices.Sort(sorted)
+	return sorted[rank]
+}
 
 // Empty reports whether the set holds no prefix, and so no memory.
 func (s *Set) Empty() bool { return !inUse(*s) }
