@@ -53,8 +53,8 @@ type lookup struct {
 	err   error // set before done is closed
 }
 
-// Dial connects to addr, trying each address of its host in turn. If the name has never been resolved, it waits for
-// that as long as ctx allows.
+// Dial connects to addr, at whichever address of its host answers. If the name has never been resolved, it waits
+// for that as long as ctx allows.
 func (r *Resolver) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	return r.dial(ctx, addr, true)
 }
@@ -74,21 +74,11 @@ func (r *Resolver) dial(ctx context.Context, addr string, patient bool) (net.Con
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrUnresolved, err)
 	}
-	var first error
-	for i, ip := range ips {
-		if deadline, ok := ctx.Deadline(); ok { // A silent address must leave time for the others.
-			d.Timeout = time.Until(deadline) / time.Duration(len(ips)-i)
-		}
-		conn, err := network.Dial(ctx, r.Network, &d, net.JoinHostPort(ip, port))
-		if err == nil {
-			r.prefer(name, ip)
-			return conn, nil
-		}
-		if first == nil {
-			first = err
-		}
+	conn, ip, err := network.DialAny(ctx, r.Network, &d, ips, port)
+	if err == nil {
+		r.prefer(name, ip)
 	}
-	return nil, first
+	return conn, err
 }
 
 var errLate = errors.New("the name server has not answered yet")
