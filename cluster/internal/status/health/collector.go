@@ -5,6 +5,7 @@ package health
 import (
 	"cmp"
 	"context"
+	"crypto/x509"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -170,7 +171,11 @@ func (c *Collector) ownView(ctx context.Context, own api.NodeStatus, detail bool
 
 // explain returns what a member's answer or its refusal adds to a problem that it has anyway, or "".
 func explain(a *api.NodeStatus, failure error) string {
+	mismatch, isMismatch := errors.AsType[x509.HostnameError](failure)
 	switch {
+	case isMismatch:
+		return fmt.Sprintf("it announces %s, which the certificate there does not cover (%v): "+
+			"its log says what to change", mismatch.Host, mismatch)
 	case errors.Is(failure, transport.ErrOtherInstance):
 		return "a node of its name runs on another data directory, which has no vote; if the " +
 			"member's volume is only missing, stop that node, mount the volume, and then start the node again"
