@@ -73,6 +73,9 @@ func (id Identity) check() error {
 type Config struct {
 	// Listen is host:port; port 0 takes a free one.
 	Listen string
+	// ListenAtName serves every address of a host name in Listen that the machine has or gets later, instead of one
+	// address. It is ignored if the port may only be on a loopback address.
+	ListenAtName bool
 	// Advertise is the host:port that peers dial, where port 0 stands for the listener's port. It defaults to the
 	// listener's address, which must not be a wildcard in that case.
 	Advertise string
@@ -176,12 +179,15 @@ func (c Config) listenAddr() (*net.TCPAddr, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%w: listen address %q: %w", ErrConfig, c.Listen, err)
 	}
-	if len(c.Secret) == 0 && c.TLS == nil && !c.AllowInsecure && !addr.IP.IsLoopback() {
+	if c.needsLoopback() && !addr.IP.IsLoopback() {
 		return nil, fmt.Errorf("%w on %s: with no secret and no TLS, anyone who can reach this port can rewrite all data; "+
 			"set masterauth on every node, or TLS certificates, or listen on a loopback address", ErrInsecure, c.Listen)
 	}
 	return addr, nil
 }
+
+// needsLoopback reports whether other machines must not reach the port, because nothing protects it.
+func (c Config) needsLoopback() bool { return len(c.Secret) == 0 && c.TLS == nil && !c.AllowInsecure }
 
 // advertised returns the address that peers dial.
 func (c Config) advertised(bound *net.TCPAddr) (string, error) {

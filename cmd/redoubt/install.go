@@ -46,7 +46,9 @@ updated in the same way with and without these flags.`,
 // thisMachine is the provision.Machine on which the program runs.
 type thisMachine struct{ provision.System }
 
-func (thisMachine) OwnHost(addrs, ports []string) (string, error) { return ownaddr.Find(addrs, ports) }
+func (thisMachine) OwnHost(addrs, ports []string) (string, error) {
+	return ownaddr.OfInit(addrs).Find(addrs, ports)
+}
 
 func (thisMachine) StoredNodeID(dir string) (string, error) {
 	id, err := join.StoredIdentity(dir)

@@ -33,7 +33,11 @@ func OpenOn(
 		return nil, errors.New("tls-port needs tls-cert-file and tls-key-file")
 	}
 	for _, e := range endpoints(cfg) {
-		switch l, err := network.Listen(on, e.options(), e.network, e.addr); {
+		listen := network.Listen
+		if cfg.IsOwnAddr(e.addr) {
+			listen = network.ListenAtName
+		}
+		switch l, err := listen(on, e.options(), e.network, e.addr); {
 		case err != nil && e.optional:
 			log.Debug("address not available", "addr", e.addr, "err", err)
 		case err != nil:

@@ -52,6 +52,22 @@ func isAuto(addr string) bool {
 	return strings.EqualFold(host, autoHost)
 }
 
+// IsOwnAddr reports whether host:port has the host for which "auto" stands.
+func (c *Config) IsOwnAddr(addr string) bool {
+	host, _, _ := net.SplitHostPort(addr)
+	return host != "" && host == c.ownHost
+}
+
+// ReplacesName reports whether host is the IP address that "auto" stands for in place of a name of join.
+func (c *Config) ReplacesName(host string) bool {
+	return host != "" && host == c.ownHost && !slices.ContainsFunc(c.Words("join"), c.IsOwnAddr)
+}
+
+// AnnouncesAuto reports whether the other nodes are to dial the host "auto". It must be called before ResolveAuto.
+func (c *Config) AnnouncesAuto() bool {
+	return isAuto(cmp.Or(c.String("raft-advertise"), c.String("raft-addr")))
+}
+
 // OwnName returns a name for the node that no other address of join would give, or "" if no setting was "auto".
 func (c *Config) OwnName() string {
 	neighbors := slices.DeleteFunc(slices.Clone(c.Words("join")), func(addr string) bool {
@@ -59,9 +75,14 @@ func (c *Config) OwnName() string {
 		return host != c.ownHost
 	})
 	if c.ownHost != "" && len(neighbors) > 1 {
-		return fmt.Sprintf("%s-%d", c.ownHost, max(c.Int("port"), c.Int("tls-port")))
+		return c.NameWithPort(c.ownHost)
 	}
 	return c.ownHost
+}
+
+// NameWithPort returns what OwnName makes of a host that has several nodes.
+func (c *Config) NameWithPort(host string) string {
+	return fmt.Sprintf("%s-%d", host, max(c.Int("port"), c.Int("tls-port")))
 }
 
 // Derive gives a setting a value that the node has worked out. It runs no hook, and Rewrite does not save the value.

@@ -19,7 +19,9 @@ import (
 // Options configures a Server. All fields except TLS and Logger are required.
 type Options struct {
 	Addr string // listen address
-	TLS  *tls.Config
+	// Listen, unless it is nil, replaces net.Listen.
+	Listen func(network, addr string) (net.Listener, error)
+	TLS    *tls.Config
 	// Connect opens a connection to the node's RESP server that appears to come from the given client.
 	Connect func(client net.Addr) (net.Conn, error)
 	// Users returns the users that are in effect, and Databases the numbers of the databases that have keys.
@@ -71,7 +73,10 @@ type Server struct {
 
 // Listen opens the port and serves it.
 func Listen(o Options) (*Server, error) {
-	l, err := net.Listen("tcp", o.Addr)
+	if o.Listen == nil {
+		o.Listen = net.Listen
+	}
+	l, err := o.Listen("tcp", o.Addr)
 	if err != nil {
 		return nil, fmt.Errorf("http-port: %w", err)
 	}

@@ -11,11 +11,7 @@ import (
 
 // AnswerWhileStarting holds the port of a node that cannot serve it yet, until end is called. Every request gets 503
 // and the line that reason returns. That includes /healthz, whose first success tells probes that the start is over.
-func AnswerWhileStarting(addr string, secure *tls.Config, reason func() string) (end func(), err error) {
-	l, err := net.Listen("tcp", addr)
-	if err != nil {
-		return nil, err
-	}
+func AnswerWhileStarting(l net.Listener, secure *tls.Config, reason func() string) (end func()) {
 	if secure != nil {
 		l = sockio.NewTLSListener(l, secure)
 	}
@@ -32,5 +28,5 @@ func AnswerWhileStarting(addr string, secure *tls.Config, reason func() string) 
 	return func() {
 		_ = s.http.Close()
 		s.running.Wait()
-	}, nil
+	}
 }

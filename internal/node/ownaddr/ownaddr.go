@@ -1,6 +1,6 @@
 // Package ownaddr finds a node's own address in the list of all nodes, so that they can share one configuration file.
-// It never guesses: unless exactly one host of the list is this machine, it says what it has found. The package also
-// tells which addresses the setting bind stands for.
+// Unless exactly one host of the list is this machine, it says what it has found. Evidence decides whether a name is
+// the node's alone. The package also tells which addresses the setting bind stands for.
 package ownaddr
 
 import (
@@ -23,34 +23,72 @@ type machine struct {
 }
 
 // Find returns this machine's host among those addresses of join that have one of the ports. That is the host as it is
-// written, unless it is a name for other machines too.
-func Find(join, ports []string) (string, error) { return machine{lookUp, IsLocal}.find(join, ports) }
+// written, or this machine's IP address if the host is a name that may stand for several nodes.
+func (e Evidence) Find(join, ports []string) (string, error) {
+	return machine{lookUp, IsLocal}.find(join, ports, e)
+}
 
-func (m machine) find(join, ports []string) (string, error) {
+// entry is an address of join. The IP addresses of its host are divided into this machine's and all others.
+type entry struct {
+	host, port     string
+	local, foreign []netip.Addr
+	err            error // of the lookup
+}
+
+func (m machine) resolve(join []string) []entry {
+	entries := make([]entry, len(join))
+	for i, addr := range join {
+		e := &entries[i]
+		e.host, e.port, _ = net.SplitHostPort(addr) // The setting has been validated.
+		var all []netip.Addr
+		all, e.err = m.lookUp(e.host)
+		for _, ip := range all {
+			if m.has(ip) {
+				e.local = append(e.local, ip.Unmap())
+			} else {
+				e.foreign = append(e.foreign, ip.Unmap())
+			}
+		}
+	}
+	return entries
+}
+
+func (m machine) find(join, ports []string, evidence Evidence) (string, error) {
 	if len(join) == 0 {
 		return "", errors.New("it needs join, with the client addresses of all nodes, this one included")
 	}
-	var own, notes []string
-	var loopback string // a host that other machines could not reach
+	var matches []entry
+	var notes []string
 	hasRemote := false
-	for _, addr := range join {
-		host, port, _ := net.SplitHostPort(addr) // The setting has been validated.
-		all, err := m.lookUp(host)
-		local := slices.DeleteFunc(slices.Clone(all), func(ip netip.Addr) bool { return !m.has(ip) })
+	entries := m.resolve(join)
+	for i, e := range entries {
 		switch {
-		case err != nil: // The name of a dead machine may be gone.
-			notes = append(notes, err.Error())
-		case len(local) == 0:
+		case e.err != nil: // The name of a dead machine may be gone.
+			notes = append(notes, e.err.Error())
+		case len(e.local) == 0:
 			hasRemote = true
-		case !slices.Contains(ports, port):
-			notes = append(notes, addr+" is on this machine, but has neither its port nor its tls-port")
-		case len(local) < len(all):
-			own = append(own, local[0].Unmap().String())
+		case !slices.Contains(ports, e.port):
+			notes = append(notes, join[i]+" is on this machine, but has neither its port nor its tls-port")
 		default:
-			own = append(own, host)
-			if slices.ContainsFunc(local, netip.Addr.IsLoopback) {
-				loopback = host
-			}
+			matches = append(matches, e)
+		}
+	}
+	// Another node's name may have a stale record for this machine, so a host that leads only here comes first. A
+	// loopback address is no such sign, because every machine has one.
+	leadsElsewhere := func(e entry) bool { return len(e.foreign) > 0 }
+	if slices.ContainsFunc(matches, func(e entry) bool { return !leadsElsewhere(e) && !e.local[0].IsLoopback() }) {
+		matches = slices.DeleteFunc(matches, leadsElsewhere)
+	}
+	var own []string
+	var loopback string // a host that other machines could not reach
+	for _, e := range matches {
+		if !evidence.isOneNode(e, entries) {
+			own = append(own, e.local[0].String())
+			continue
+		}
+		own = append(own, e.host)
+		if slices.ContainsFunc(e.local, netip.Addr.IsLoopback) {
+			loopback = e.host
 		}
 	}
 	slices.Sort(own)

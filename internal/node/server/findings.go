@@ -40,6 +40,9 @@ func (s *server) findings() (all []finding.Finding) {
 	if s.keys == nil {
 		return all
 	}
+	if text := s.uncoveredAuto(); text != "" {
+		all = append(all, finding.Finding{Topic: finding.Certificates, Text: text})
+	}
 	if err := s.keys.Defect(); err != nil {
 		all = append(all, finding.Finding{Topic: finding.Certificates, Text: err.Error()})
 	}

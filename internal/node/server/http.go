@@ -13,6 +13,7 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/contract/changefeed"
 	"github.com/redoubtdb/redoubt/internal/base/contract/clientuse"
 	"github.com/redoubtdb/redoubt/internal/base/contract/nodestate"
+	"github.com/redoubtdb/redoubt/internal/base/netio/network"
 	"github.com/redoubtdb/redoubt/internal/node/activity"
 	"github.com/redoubtdb/redoubt/internal/node/adminhttp"
 	"github.com/redoubtdb/redoubt/internal/node/history"
@@ -42,7 +43,7 @@ func (s *server) startHTTP() error {
 		return fmt.Errorf("metrics: %w", err)
 	}
 	o := adminhttp.Options{
-		Addr: s.httpAddr(), Connect: s.resp.Connect, Health: s.health, Metrics: handler,
+		Addr: s.httpAddr(), Listen: s.listenHTTP, Connect: s.resp.Connect, Health: s.health, Metrics: handler,
 		OpenMetrics: s.cfg.Live("http-open-metrics").Bool, Profiles: s.cfg.Live("http-pprof").Bool, Logger: s.log,
 		Activity: members.Collect, Users: s.resp.Users, Databases: s.databasesInUse,
 		History: history.New(s.node.ClusterDetail, s.node.Leader, s.dir, s.log),
@@ -79,6 +80,14 @@ func (s *server) httpAddr() string {
 		host = ""
 	}
 	return net.JoinHostPort(host, strconv.FormatInt(s.cfg.Int("http-port"), 10))
+}
+
+// listenHTTP uses the machine's network even in a simulation.
+func (s *server) listenHTTP(family, addr string) (net.Listener, error) {
+	if s.cfg.IsOwnAddr(addr) {
+		return network.ListenAtName(nil, new(net.ListenConfig), family, addr)
+	}
+	return net.Listen(family, addr)
 }
 
 // httpTLS returns nil if the HTTP port is plaintext.

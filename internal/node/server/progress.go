@@ -62,14 +62,14 @@ func (s *server) answerHealthChecks() (end func()) {
 		return func() {}
 	}
 	secure, err := s.httpTLS()
-	if err == nil {
-		reason := func() string { return startingText(s.warmUp.tracker.Progress()) }
-		end, err = adminhttp.AnswerWhileStarting(s.httpAddr(), secure, reason)
-	}
 	if err != nil {
 		return func() {}
 	}
-	return end
+	l, err := s.listenHTTP("tcp", s.httpAddr())
+	if err != nil {
+		return func() {}
+	}
+	return adminhttp.AnswerWhileStarting(l, secure, func() string { return startingText(s.warmUp.tracker.Progress()) })
 }
 
 func startingText(p loading.Progress) string { return "the node is starting, and " + p.String() }

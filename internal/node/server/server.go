@@ -23,7 +23,6 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/process/sysinfo"
 	"github.com/redoubtdb/redoubt/internal/node/gctuner"
 	"github.com/redoubtdb/redoubt/internal/node/join"
-	"github.com/redoubtdb/redoubt/internal/node/ownaddr"
 	"github.com/redoubtdb/redoubt/internal/node/takeover"
 	"github.com/redoubtdb/redoubt/resp/auth"
 	"github.com/redoubtdb/redoubt/resp/rename"
@@ -46,7 +45,7 @@ func CompleteConfig(cfg *config.Config, flags *pflag.FlagSet, fileError error) (
 	_, renameError := rename.Parse(cfg, commandTable())
 	err := config.JoinErrors(fileError, flagError, userError, renameError)
 	if err == nil {
-		err = cfg.ResolveAuto(ownaddr.Find)
+		err = cfg.ResolveAuto(autoEvidence(cfg).Find)
 	}
 	if err == nil {
 		err = cfg.Validate()

@@ -100,6 +100,9 @@ func (s *server) expectHosts() {
 	if s.keys != nil {
 		s.keys.Expect(hosts)
 	}
+	if text := s.uncoveredAuto(); text != "" {
+		s.log.Warn(text)
+	}
 }
 
 // watchCertificates keeps the status and the log up to date with the files and the time.
