@@ -22,6 +22,9 @@ It is safe to repeat and to interrupt, and never replaces a secret or a file tha
 and settings in cluster.json. A changed flag changes the folder, but no server that is installed already. For a cluster
 that runs, use "redoubt cluster config set".
 
+The cluster begins when all hosts of the first run are there, and no later run changes that list. If you have mistyped
+one of them and the cluster has never begun, move the folder away and start again.
+
 --retire takes hosts out of the folder, and prints the steps that remain: give the proxies the new list of nodes, and
 then remove those hosts with "redoubt cluster remove". A dead node may also be removed first.
 

@@ -9,8 +9,8 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/internal/base/text/terminal"
+	"github.com/redoubtdb/redoubt/internal/clusterclient"
 )
 
 // adopt reads the sources of a running cluster from the copy of a server's /etc, for a folder that replaces a lost one.
@@ -24,8 +24,11 @@ func (o *Init) adopt() (sources, error) {
 	if err := cmp.Or(confErr, authorityErr); err != nil {
 		return nil, fmt.Errorf("%w; --from takes a folder with a copy of a server's %s", err, nodeService.dir)
 	}
-	cfg := config.New()
-	if _, err := cfg.ParseReader(nodeConf, strings.NewReader(conf)); err != nil {
+	if len(certificates(tidy(authority))) == 0 {
+		return nil, fmt.Errorf("the %s in %s has no certificate; copy it again", nodeCA, o.From)
+	}
+	cfg, err := parseSettings(conf)
+	if err != nil {
 		return nil, err
 	}
 	if cfg.String("requirepass") == "" || cfg.String("masterauth") == "" {
@@ -41,9 +44,20 @@ func (o *Init) adopt() (sources, error) {
 		}
 	}
 	return sources{
-		clientSecret: cfg.String("requirepass"), nodeSecret: cfg.String("masterauth"), proxySecret: password,
-		archiveSecret: credentials, formerCA: authority,
+		clientSecret: cfg.String("requirepass"), nodeSecret: cfg.String("masterauth"),
+		proxySecret: acceptedForm(password, decode(conf)), archiveSecret: tidy(credentials), formerCA: tidy(authority),
 	}, nil
+}
+
+// acceptedForm returns the password in a proxy's file. A proxy tries several forms of it, so the digest in the node's
+// settings decides, unless the password has changed since.
+func acceptedForm(file, conf string) string {
+	for _, form := range clusterclient.PasswordForms(file) {
+		if strings.Contains(conf, fmt.Sprintf("#%x", sha256.Sum256([]byte(form)))) {
+			return form
+		}
+	}
+	return strings.TrimSpace(decode(file))
 }
 
 // writeAdopted keeps the sources that an interrupted run has written.

@@ -42,13 +42,13 @@ func (o *Init) signAuthority(f folder) ([]byte, error) {
 	if err != nil || f.lacks(formerCA) {
 		return cert, err
 	}
-	former, err := readLimited(f.path(formerCA))
+	former, err := readTidy(f.path(formerCA))
 	return append(cert, former...), err
 }
 
 // addAuthority does nothing if the change has begun already, so that it can be repeated.
 func (o *Init) addAuthority(f folder) error {
-	current, err := readLimited(f.path(caCert))
+	current, err := readTidy(f.path(caCert))
 	if err != nil {
 		return err
 	}
@@ -65,7 +65,7 @@ func (o *Init) addAuthority(f folder) error {
 
 // dropAuthority refuses while the folder has a certificate that needs the former authority.
 func dropAuthority(f folder, p *plan) error {
-	text, err := readLimited(f.path(caCert))
+	text, err := readTidy(f.path(caCert))
 	if err != nil {
 		return err
 	}
@@ -74,7 +74,7 @@ func dropAuthority(f folder, p *plan) error {
 		return fmt.Errorf("%s is damaged", f.path(caCert))
 	}
 	for _, host := range p.Hosts {
-		cert, err := readLimited(f.path("tls/" + host + ".crt"))
+		cert, err := readTidy(f.path("tls/" + host + ".crt"))
 		if err != nil {
 			return err
 		}

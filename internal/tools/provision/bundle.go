@@ -2,11 +2,8 @@ package provision
 
 import (
 	"crypto/sha256"
-	"errors"
 	"fmt"
-	"io"
 	"maps"
-	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -40,7 +37,7 @@ const (
 	proxyPass = "password"
 )
 
-var fileHeading = regexp.MustCompile(`(?m)^==> (\S+) <==\n`)
+var fileHeading = regexp.MustCompile(`(?m)^==> (\S+) <==[ \t]*\n`)
 
 func (b bundle) text() string {
 	var text strings.Builder
@@ -71,14 +68,37 @@ func cutSeal(file string) (text, seal string) {
 	return file[:at], file[at:]
 }
 
+// asWritten undoes what a derived file has suffered on its way. A password in the file may include blanks, so the seal
+// decides how much is undone. A file that was edited is only decoded.
+func asWritten(file string) string {
+	decoded := trimEmptyLines(decode(file))
+	for _, form := range []string{file, decoded, tidy(file)} {
+		if text, seal := cutSeal(form); seal == sealOf(text) {
+			return form
+		}
+	}
+	return decoded
+}
+
+// normalizePart spells a file of a bundle or of a machine so that the two can be compared.
+func normalizePart(name, text string) string {
+	switch name {
+	case proxyPass:
+		return text
+	case nodeConf, proxyConf:
+		return decode(text)
+	}
+	return tidy(text)
+}
+
 func readBundle(path string) (bundle, error) {
 	file, err := readLimited(path)
 	if err != nil {
 		return nil, err
 	}
-	text, seal := cutSeal(file)
+	text, seal := cutSeal(asWritten(file))
 	contents := fileHeading.Split(text, -1)
-	if contents[0] != bundleHeader {
+	if !strings.Contains(tidy(contents[0]), bundleHeader) || len(activeLines(contents[0])) > 0 {
 		return nil, fmt.Errorf("%s is not a .node or .proxy file of this release's redoubt init", path)
 	}
 	if seal == "" || strings.Contains(strings.TrimSpace(seal), "\n") {
@@ -86,31 +106,7 @@ func readBundle(path string) (bundle, error) {
 	}
 	b := make(bundle)
 	for i, heading := range fileHeading.FindAllStringSubmatch(text, -1) {
-		b[heading[1]] += contents[i+1]
+		b[heading[1]] += normalizePart(heading[1], contents[i+1])
 	}
 	return b, nil
-}
-
-func readLimited(path string) (string, error) {
-	f, err := os.Open(path)
-	if err != nil {
-		return "", err
-	}
-	defer f.Close()
-	data, err := io.ReadAll(io.LimitReader(f, bundleBytesMax+1))
-	if len(data) > bundleBytesMax {
-		return "", errors.New(path + " is larger than 1 MiB")
-	}
-	return string(data), err
-}
-
-// activeLines returns the lines that are neither empty nor comments.
-func activeLines(text string) (lines []string) {
-	for line := range strings.Lines(text) {
-		line = strings.TrimSpace(line)
-		if line != "" && line[0] != '#' {
-			lines = append(lines, line)
-		}
-	}
-	return lines
 }

@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 
@@ -64,10 +65,10 @@ func (f folder) write(name, text string) error {
 	return atomicfile.WriteForOwner(string(f), planFile, name, []byte(text))
 }
 
-// ensure returns the content of a file, which it creates if there is none.
+// ensure returns the tidied content of a file, which it creates if there is none.
 func (f folder) ensure(name string, create func() ([]byte, error)) (string, error) {
 	if !f.lacks(name) {
-		return readLimited(f.path(name))
+		return readTidy(f.path(name))
 	}
 	return f.replace(name, create)
 }
@@ -82,17 +83,23 @@ func (f folder) replace(name string, create func() ([]byte, error)) (string, err
 
 // derive brings a sealed file up to date, unless somebody has edited it.
 func (f folder) derive(name, text string) error {
-	file, err := f.ensure(name, func() ([]byte, error) { return []byte(text + sealOf(text)), nil })
-	if err != nil {
+	sealed := text + sealOf(text)
+	if f.lacks(name) {
+		return f.write(name, sealed)
+	}
+	file, err := readLimited(f.path(name))
+	if err != nil || file == sealed {
 		return err
 	}
-	switch old, seal := cutSeal(file); {
-	case strings.HasPrefix(seal, sealOf(text)):
+	switch old, seal := cutSeal(asWritten(file)); {
+	case seal == sealOf(old):
+		return f.write(name, sealed)
+	case strings.HasPrefix(tidy(seal), sealOf(text)):
 		return nil
-	case seal != sealOf(old):
-		return fmt.Errorf("%s is out of date, but was edited and stays as it is; move it away, and run this again", f.path(name))
+	case strings.HasPrefix(tidy(seal), sealOf(withoutMetrics(text))): // An edited app.proxy of 1.1.0 still fits.
+		return nil
 	}
-	return f.write(name, text+sealOf(text))
+	return fmt.Errorf("%s is out of date, but was edited and stays as it is; move it away, and run this again", f.path(name))
 }
 
 // removeSecretsOf removes the bundles and keys of hosts. Their certificates stay, as a record of what was signed.
@@ -108,7 +115,7 @@ func (f folder) readPlan() (*plan, error) {
 	if f.lacks(planFile) {
 		return &plan{Version: planVersion}, nil
 	}
-	text, err := readLimited(f.path(planFile))
+	text, err := readTidy(f.path(planFile))
 	if err != nil {
 		return nil, err
 	}
@@ -133,6 +140,9 @@ func (f folder) readSources() (sources, error) {
 		text, err := readLimited(f.path(name))
 		if err != nil {
 			return nil, fmt.Errorf("%w; put the cluster's own back, because a new one would not fit", err)
+		}
+		if !slices.Contains(passwordFiles, name) {
+			text = tidy(text)
 		}
 		s[name] = strings.TrimRight(text, "\r\n")
 		if s[name] == "" {

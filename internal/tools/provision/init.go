@@ -2,13 +2,15 @@ package provision
 
 import (
 	"crypto/rand"
+	"crypto/tls"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
+	"strings"
 
 	"github.com/redoubtdb/redoubt/internal/base/text/terminal"
 	"github.com/redoubtdb/redoubt/internal/tools/certgen"
@@ -32,6 +34,9 @@ type Init struct {
 
 // Run creates or updates the folder, and prints what to type next.
 func (o *Init) Run(ui *terminal.UI) error {
+	if err := o.tidyArguments(); err != nil {
+		return err
+	}
 	dir, err := filepath.Abs(o.Dir)
 	if err != nil {
 		return err
@@ -66,19 +71,23 @@ func (o *Init) Run(ui *terminal.UI) error {
 	if err != nil {
 		return err
 	}
+	if err := f.settlePasswords(ui, former, p, adopted); err != nil {
+		return err
+	}
 	if err := o.writeSources(f, p, adopted, credentials); err != nil {
 		return err
 	}
 	if err := o.applyStep(f, p); err != nil {
 		return err
 	}
-	if err := o.writeDerived(f, p); err != nil {
+	if err := o.writeDerived(ui, f, p); err != nil {
 		return err
 	}
 	for _, text := range p.warnings() {
 		ui.Warnf("%s", text)
 	}
 	o.printNextSteps(ui, p, former.MaxMemory)
+	o.warnOfEarlierMistakes(ui, former, p)
 	if o.From != "" && adopted[proxySecret] == "" {
 		return o.warnOfNewProxyPassword(ui, f)
 	}
@@ -103,6 +112,9 @@ func (o *Init) plan(f folder) (*plan, error) {
 	if err != nil {
 		return nil, err
 	}
+	for host, zone := range p.Zones { // Release 1.1.0 stored the blanks too.
+		p.Zones[host] = strings.TrimSpace(zone)
+	}
 	before := fmt.Sprint(p)
 	if err := p.apply(o); err != nil {
 		return nil, err
@@ -113,21 +125,18 @@ func (o *Init) plan(f folder) (*plan, error) {
 	return p, nil
 }
 
-var variableLine = regexp.MustCompile(`^[A-Z][A-Z0-9_]*=`)
-
-func (o *Init) readCredentials() (string, error) {
-	if o.CredentialsFile == "" {
-		return "", nil
-	}
-	text, err := readLimited(o.CredentialsFile)
+// settlePasswords checks the nodes' settings with the passwords that the folder has, before anything is written.
+func (f folder) settlePasswords(ui *terminal.UI, former, p *plan, adopted sources) error {
+	issued := f.issuedPasswords(former.Hosts)
+	maps.Copy(issued, adopted)
+	passwords, err := f.readPasswords(ui, issued)
 	if err != nil {
-		return "", err
+		return err
 	}
-	lines := activeLines(text)
-	if len(lines) == 0 || slices.ContainsFunc(lines, func(line string) bool { return !variableLine.MatchString(line) }) {
-		return "", fmt.Errorf("%s must have only lines such as AWS_ACCESS_KEY_ID=VALUE, without export", o.CredentialsFile)
+	if err := p.checkSettings(passwords); err != nil {
+		return err
 	}
-	return text, nil
+	return f.respellPasswords(passwords)
 }
 
 // writeSources writes the plan last. Until it exists no bundle does, so missing secrets can still be made up.
@@ -145,7 +154,7 @@ func (o *Init) writeSources(f folder, p *plan, adopted sources, credentials stri
 		if err != nil {
 			return err
 		}
-		if stored != credentials {
+		if !slices.Equal(activeLines(stored), activeLines(credentials)) {
 			return fmt.Errorf("%s has other credentials; delete it if you mean to replace them", f.path(archiveSecret))
 		}
 	}
@@ -166,17 +175,25 @@ func (o *Init) createSecrets(f folder) error {
 	return err
 }
 
-// writeDerived goes on after an edited file, so that it does not hold up the others.
-func (o *Init) writeDerived(f folder, p *plan) error {
+// writeDerived goes on after an edited or damaged file, so that it does not hold up the others.
+func (o *Init) writeDerived(ui *terminal.UI, f folder, p *plan) error {
 	s, err := f.readSources()
 	if err != nil {
 		return err
+	}
+	// The servers may run with the stored credentials, so a slip in those must not hold up a renewal.
+	if err := checkCredentials(f.path(archiveSecret), s[archiveSecret]); err != nil && s[archiveSecret] != "" {
+		ui.Warnf("%v", err)
 	}
 	var errs []error
 	for _, host := range p.Hosts {
 		cert, key, err := o.certify(f, host)
 		if err != nil {
 			return err
+		}
+		if _, err := tls.X509KeyPair([]byte(cert), []byte(key)); err != nil {
+			errs = append(errs, fmt.Errorf(`%s is unusable: %w; make a new one with "redoubt init %s --renew"`, f.path("tls/"+host+".crt"), err, host))
+			continue
 		}
 		b := bundle{nodeConf: p.nodeSettings(host, s), nodeCA: s[caCert], nodeCert: cert, nodeKey: key}
 		if s[archiveSecret] != "" {

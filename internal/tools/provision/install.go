@@ -181,7 +181,7 @@ func (in *installation) read() (err error) {
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return fmt.Errorf("%s: %w", in.path(""), err)
 		}
-		in.present[name] = string(data)
+		in.present[name] = normalizePart(name, string(data))
 	}
 	in.receipt = parseReceipt(in.present[receiptFile])
 	return nil

@@ -40,8 +40,8 @@ func (in *installation) installNode(ctx context.Context) error {
 
 // checkBundle returns the bundle's settings if it is usable on this server.
 func (in *installation) checkBundle() (*config.Config, error) {
-	cfg := config.New()
-	if _, err := cfg.ParseReader(nodeConf, strings.NewReader(in.wanted[nodeConf])); err != nil {
+	cfg, err := parseSettings(in.wanted[nodeConf])
+	if err != nil {
 		return nil, err
 	}
 	cert, err := in.wanted.verifiedCertificate(in.wanted[nodeCA])

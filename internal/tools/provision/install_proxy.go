@@ -2,7 +2,13 @@ package provision
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"net"
+	"strings"
+	"syscall"
+
+	"github.com/redoubtdb/redoubt/internal/base/netio/network"
 )
 
 // installProxy also updates a proxy of the same cluster: its list of nodes, its authorities and its password.
@@ -20,6 +26,10 @@ func (in *installation) installProxy(ctx context.Context) error {
 			changes[name] = in.wanted[name]
 		}
 	}
+	if in.isVacant(proxyConf) && strings.Contains(changes[proxyConf], proxyMetricsFlag) && in.isMetricsPortTaken(ctx) {
+		changes[proxyConf] = withoutMetrics(changes[proxyConf])
+		in.ui.Warnf("%s is in use, so the proxy serves no metrics; add --http with another port to %s", proxyMetricsAddr, in.path(proxyConf))
+	}
 	p := proxyProbe(in.present.with(changes))
 	if changes[proxyCA] != "" && in.present[proxyCA] != "" {
 		if err := p.checkTrust(ctx, in.Network); err != nil {
@@ -36,4 +46,13 @@ func (in *installation) installProxy(ctx context.Context) error {
 	}
 	in.reportKept()
 	return in.acknowledge(in.files...)
+}
+
+// isMetricsPortTaken reports whether another program has the address of the metrics. The proxy would then not start.
+func (in *installation) isMetricsPortTaken(ctx context.Context) bool {
+	l, err := network.Listen(in.Network, new(net.ListenConfig), "tcp", proxyMetricsAddr)
+	if err == nil {
+		_ = l.Close()
+	}
+	return errors.Is(err, syscall.EADDRINUSE) && !in.Machine.IsRunning(ctx, in.units)
 }

@@ -33,9 +33,9 @@ func (l nodeList) lines(conf string) string {
 	return list.String()
 }
 
-// squeeze returns a line with single blanks between its words, and without a byte order mark.
+// squeeze returns a line with single blanks between its words.
 func squeeze(line string) string {
-	return strings.Join(strings.Fields(strings.TrimPrefix(line, "\ufeff")), " ")
+	return strings.Join(strings.Fields(line), " ")
 }
 
 // read returns the addresses in a service's settings.

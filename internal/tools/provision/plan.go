@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/internal/base/config"
+	"github.com/redoubtdb/redoubt/internal/base/files/objstore"
 )
 
 // plan is the content of cluster.json.
@@ -84,6 +85,8 @@ func (p *plan) addHosts(o *Init) error {
 		return errors.New("a new cluster needs at least three hosts, as in: redoubt init 10.0.0.1 10.0.0.2 10.0.0.3")
 	case o.Add && len(o.Hosts) == 0:
 		return errors.New("--add needs the host of the new node")
+	case o.omitsFounders(p) && lacksUnit(p.MaxMemory): // Release 1.1.0 took "gb" in "--maxmemory 4 gb" for a host.
+		return fmt.Errorf("%s is from a run that took the unit of --maxmemory for a host. %s", o.Dir, o.startAgain(p))
 	case isNew:
 		p.Founders, p.Begun = o.Hosts, o.From != ""
 	}
@@ -94,8 +97,11 @@ func (p *plan) addHosts(o *Init) error {
 		case slices.Contains(p.Hosts, host):
 		case isNew || o.Add:
 			p.Hosts = append(p.Hosts, host)
-		default:
+		case p.Begun:
 			return fmt.Errorf("%s has a cluster without %s; use --add for a further node, or --dir for another cluster", o.Dir, host)
+		default:
+			return fmt.Errorf("%s has a cluster without %s. %s. For a further node of a cluster that runs, use --add",
+				o.Dir, host, o.startAgain(p))
 		}
 	}
 	return nil
@@ -138,15 +144,48 @@ func (p *plan) check() error {
 	for _, host := range p.Hosts {
 		errs = append(errs, checkHost(host), cfg.Derive("zone", p.Zones[host]))
 	}
-	return errors.Join(errs...)
+	if err := errors.Join(errs...); err != nil {
+		return err
+	}
+	return p.checkSettings(nil)
 }
+
+// checkSettings loads the settings of each host as its server will.
+func (p *plan) checkSettings(s sources) error {
+	for _, host := range p.Hosts {
+		cfg, err := parseSettings(p.nodeSettings(host, s))
+		if err == nil {
+			err = cfg.ResolveAuto(func(_, _ []string) (string, error) { return host, nil })
+		}
+		if err == nil {
+			err = cfg.Validate()
+		}
+		if err != nil {
+			return fmt.Errorf("nothing was written, because %s, one of %d hosts, would refuse its settings: %w", host, len(p.Hosts), err)
+		}
+	}
+	return nil
+}
+
+func parseSettings(conf string) (*config.Config, error) {
+	cfg := config.New()
+	_, err := cfg.ParseReader(nodeConf, strings.NewReader(conf))
+	return cfg, err
+}
+
+// hiddenFolders are those that ProtectHome and PrivateTmp in redoubt.service replace, whatever ReadWritePaths says.
+var hiddenFolders = []string{"/home", "/root", "/run/user", "/tmp", "/var/tmp"}
 
 // warnings say what will stand in the way of production.
 func (p *plan) warnings() (texts []string) {
+	place, _ := objstore.ParseURL(p.ArchiveURL) // The plan was checked.
+	hasArchive := func(dir string) bool { return strings.HasPrefix(place.Dir+"/", dir+"/") }
 	switch {
 	case p.ArchiveURL == "":
 		texts = append(texts, "without --archive-url there is no backup, and the production check will fail")
-	case strings.HasPrefix(p.ArchiveURL, "file:") && !strings.HasPrefix(p.ArchiveURL, "file:///mnt/"):
+	case slices.ContainsFunc(hiddenFolders, hasArchive):
+		texts = append(texts, "the service's sandbox hides "+place.Dir+"; mount the archive below /mnt, and name that in --archive-url")
+	case place.Dir != "" && !hasArchive("/mnt"):
 		texts = append(texts, `for an archive outside /mnt, add ReadWritePaths with "systemctl edit redoubt" on each server`)
 	}
 	if slices.ContainsFunc(p.Hosts, func(host string) bool { return p.Zones[host] == "" }) {

@@ -71,7 +71,8 @@ func (p probe) withLogin(over network.Network, use func(clusterclient.Options) e
 	if err := errors.Join(err, ca.Close()); err != nil {
 		return err
 	}
-	login := clusterclient.Options{User: p.user, Password: p.password, ExactPassword: true, TLS: true, Network: over}
+	login := clusterclient.Options{User: p.user, Password: p.password, TLS: true, Network: over}
+	login.ExactPassword = p.settings != nil // A proxy tries each form that a saved password may have.
 	login.Files.CA = ca.Name()
 	return use(login)
 }

@@ -1,6 +1,7 @@
 package provision
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"io/fs"
@@ -12,11 +13,14 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/redoubtdb/redoubt/internal/base/netio/network"
 	"github.com/redoubtdb/redoubt/internal/base/text/terminal"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
 var founders = []string{"db1", "db2", "db3"}
+
+const keyPair = "AWS_ACCESS_KEY_ID=id\nAWS_SECRET_ACCESS_KEY=hush\n"
 
 func runInit(f folder, o Init) error {
 	o.Dir, o.CADays, o.NodeDays = string(f), 10, 5
@@ -25,7 +29,7 @@ func runInit(f folder, o Init) error {
 
 func newFolder(t *testing.T) folder {
 	f := folder(t.TempDir())
-	credentials := testenv.WriteFile(t, t.TempDir()+"/bucket.env", "AWS_SECRET_ACCESS_KEY=hush\n")
+	credentials := testenv.WriteFile(t, t.TempDir()+"/bucket.env", keyPair)
 	testenv.Must(t, runInit(f, Init{Hosts: founders, ArchiveURL: "s3://bucket/db", CredentialsFile: credentials}))
 	return f
 }
@@ -153,6 +157,8 @@ type server struct {
 	storedID  string
 	account   Account
 	running   bool
+	// network is unplugged if it is nil.
+	network network.Network
 	// printed is the output of the last installation.
 	printed strings.Builder
 }
@@ -177,7 +183,7 @@ func (s *server) install(file string, renew bool) error {
 }
 
 func (s *server) run(o Install) error {
-	o.Machine, o.Root, o.Network = s, string(s.root), unplugged{}
+	o.Machine, o.Root, o.Network = s, string(s.root), cmp.Or[network.Network](s.network, unplugged{})
 	s.printed.Reset()
 	return o.Run(context.Background(), terminal.New(nil, &s.printed, &s.printed))
 }

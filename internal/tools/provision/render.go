@@ -17,7 +17,14 @@ const (
 	standalonePort = "6390"
 	consolePort    = "8379"
 	proxyUser      = "proxy"
+
+	proxyMetricsAddr = "127.0.0.1:9122"
+	proxyMetricsFlag = " --http " + proxyMetricsAddr
+	proxyMetricsNote = "# --http has neither TLS nor a login. For a Prometheus on another machine, give it a private address.\n"
 )
+
+// withoutMetrics returns a proxy's settings as release 1.1.0 wrote them.
+var withoutMetrics = strings.NewReplacer(proxyMetricsFlag, "", proxyMetricsNote, "").Replace
 
 const nodeTemplate = `# Written by "redoubt init", and yours to edit. "redoubt server --help" lists the settings.
 %s
@@ -54,7 +61,7 @@ const proxyTemplate = `# Written by "redoubt init", and yours to edit. "redoubt 
 # redoubt-proxy.socket has the same addresses, so change both.
 LISTEN=127.0.0.1:6379,/run/redoubt-proxy/proxy.sock
 REDOUBT_PASSWORD_FILE=/etc/redoubt-proxy/password
-OPTIONS=--user ` + proxyUser + ` --tls --cacert /etc/redoubt-proxy/ca.crt --pipeline-order slot
+` + proxyMetricsNote + `OPTIONS=--user ` + proxyUser + ` --tls --cacert /etc/redoubt-proxy/ca.crt --pipeline-order slot` + proxyMetricsFlag + `
 `
 
 const envTemplate = `# For the redoubt commands and redis-cli. Run "redoubt init" again if you move this folder.

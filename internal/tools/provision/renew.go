@@ -5,7 +5,6 @@ import (
 	"crypto/x509"
 	"fmt"
 	"net"
-	"strings"
 	"time"
 
 	"github.com/redoubtdb/redoubt/internal/base/config"
@@ -66,8 +65,8 @@ func (in *installation) peerHost() (string, error) {
 }
 
 func (in *installation) resolvedSettings(b bundle) (*config.Config, error) {
-	cfg := config.New()
-	if _, err := cfg.ParseReader(nodeConf, strings.NewReader(b[nodeConf])); err != nil {
+	cfg, err := parseSettings(b[nodeConf])
+	if err != nil {
 		return nil, err
 	}
 	return cfg, cfg.ResolveAuto(in.Machine.OwnHost)

@@ -1,0 +1,66 @@
+package provision
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/redoubtdb/redoubt/internal/base/config"
+	"github.com/redoubtdb/redoubt/internal/base/text/terminal"
+)
+
+// maxMemoryBytesMin is the smallest limit that can be meant. A smaller number has lost its unit.
+const maxMemoryBytesMin = 1 << 20
+
+func lacksUnit(size string) bool {
+	cfg := config.New()
+	isNumber := strings.Trim(size, "0123456789") == "" && cfg.Derive("maxmemory", size) == nil
+	return isNumber && cfg.Bytes("maxmemory") > 0 && cfg.Bytes("maxmemory") < maxMemoryBytesMin
+}
+
+// tidyArguments removes the blanks around what was typed, as in --zones "a, a, b".
+func (o *Init) tidyArguments() error {
+	o.Hosts, o.Zones = trimEach(o.Hosts), trimEach(o.Zones)
+	o.MaxMemory, o.ArchiveURL = strings.TrimSpace(o.MaxMemory), strings.TrimSpace(o.ArchiveURL)
+	if lacksUnit(o.MaxMemory) {
+		return fmt.Errorf("--maxmemory %s would be so many bytes; write the unit without a blank, as in 4gb", o.MaxMemory)
+	}
+	return nil
+}
+
+// startAgain says how to correct a founder. Init cannot do that itself, because it cannot know that no server has its
+// file yet, and files with two lists of founders could begin two clusters.
+func (o *Init) startAgain(p *plan) string {
+	return fmt.Sprintf("The cluster begins only when all of %s run. If that list is wrong and the cluster has never begun, "+
+		"start again: stop the servers that are installed, move %s away, and run redoubt init with the right hosts",
+		strings.Join(p.Founders, " "), o.Dir)
+}
+
+// omitsFounders reports whether the command line reads like that of a first run, but lacks some of the founders. It
+// may be a correction, or be meant for a part of a larger cluster.
+func (o *Init) omitsFounders(p *plan) bool {
+	if p.Begun || o.Add || o.Renew || o.Retire || o.NewAuthority || o.DropAuthority {
+		return false
+	}
+	namesOthers := slices.ContainsFunc(o.Hosts, func(host string) bool { return !slices.Contains(p.Founders, host) })
+	return !namesOthers && len(o.Hosts) >= foundersMin && len(o.Hosts) < len(p.Founders)
+}
+
+// warnOfEarlierMistakes names the mistakes of an earlier run that this one cannot undo.
+func (o *Init) warnOfEarlierMistakes(ui *terminal.UI, former, p *plan) {
+	for _, host := range p.Hosts {
+		if zone := former.Zones[host]; zone != strings.TrimSpace(zone) {
+			ui.Warnf("%s had the zone %q, whose blanks made it a zone of its own; if that server is installed, "+
+				"correct the line in its %s/%s, and restart it", host, zone, nodeService.dir, nodeConf)
+		}
+	}
+	switch {
+	case o.omitsFounders(former):
+		ui.Warnf("the hosts that you have left out stay. %s", o.startAgain(p))
+	case o.Add && !p.Begun:
+		ui.Printf("An added node can only join. %s.", o.startAgain(p))
+	case o.Retire && p.Begun && !former.Begun:
+		ui.Printf("No file of %[1]s can begin a cluster any more. If yours has never begun, start again: "+
+			"stop the servers that are installed, move %[1]s away, and run redoubt init with the right hosts.", o.Dir)
+	}
+}
