@@ -1,7 +1,8 @@
 #!/bin/sh
 # Makes sure that what the tests run beside Go is there: redis-server 7.0 (the oracle for replies), Tcl (which Redis's own tests are
 # written in), strace (which makes disks fail), a C compiler (the race detector needs one), and Node.js with npm, redis-py, Celery and RQ
-# (clients of the server), HAProxy (a way to connect), promtool (for the alert rules), and Chromium (for the console).
+# (clients of the server), HAProxy (a way to connect), promtool (for the alert rules), Chromium (for the console), and zsh
+# (in which the manual's commands must work too).
 # scripts/install-packages.sh installs what is missing, or says how to. Root also gets what cuts power and links in the chaos tests,
 # and sudo, which the manual's commands use. make test needs none of this.
 # With --applications it adds what only make test-full needs: qemu-user, Sidekiq, parts of Django, Rails, Laravel and Symfony, the Node.js
@@ -31,6 +32,7 @@ have tclsh8.6 || missing="$missing tcl8.6"
 have "${CC:-gcc}" || have cc || missing="$missing gcc libc6-dev"
 have node || missing="$missing nodejs"
 have npm || missing="$missing npm"
+have zsh || missing="$missing zsh"
 have haproxy || missing="$missing haproxy"
 have promtool || missing="$missing prometheus"
 have chromium || have chromium-browser || have google-chrome || missing="$missing chromium"

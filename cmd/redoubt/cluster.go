@@ -38,9 +38,9 @@ process list, set ` + clusterclient.PasswordEnv + ` or ` + redisPasswordEnv + ` 
 		Example: `  redoubt cluster status
   redoubt cluster status --addr 10.0.0.1,10.0.0.2 --output json
   redoubt cluster transfer-leader --to n2
-  redoubt cluster drain n1          # before maintenance of n1
-  redoubt cluster undrain n1        # after it
-  redoubt cluster remove n3         # n3 is gone for good
+  redoubt cluster drain n1
+  redoubt cluster undrain n1
+  redoubt cluster remove n3
   redoubt cluster add-shard 10.0.1.1 && redoubt cluster rebalance`,
 		PersistentPreRunE: func(cmd *cobra.Command, args []string) error {
 			if err := applyConnectionDefaults(cmd, args); err != nil {

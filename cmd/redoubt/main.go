@@ -53,9 +53,9 @@ func root() *cobra.Command {
 		Version:       version,
 		SilenceUsage:  true,
 		SilenceErrors: true,
-		Example: `  redoubt dev                                     # three nodes on this machine, to try it
-  redoubt server                                  # one node
-  redoubt cluster status --addr 10.0.0.1          # the leader, and the state of each node`,
+		Example: `  redoubt dev
+  redoubt server
+  redoubt cluster status --addr 10.0.0.1`,
 	}
 	cmd.PersistentPreRunE = applyConnectionDefaults
 	setHelp(cmd)

@@ -67,8 +67,9 @@ func (m *machine) follow(s step) {
 }
 
 // bootWithClone returns a machine whose user is in a clone that is built.
-func bootWithClone(t *testing.T) *machine {
+func bootWithClone(t *testing.T, shell string) *machine {
 	m := bootMachines(t, "laptop")[0]
+	m.logIn(shell)
 	m.give(testcluster.Binary(t), "bin/redoubt")
 	m.give("../../Makefile", "Makefile")
 	m.give("../../go.mod", "go.mod")
@@ -76,8 +77,9 @@ func bootWithClone(t *testing.T) *machine {
 }
 
 func TestPageReadme(t *testing.T) {
-	t.Parallel()
-	followPage(t, "../../README.md", bootWithClone(t))
+	inEachShell(t, func(t *testing.T, shell string) {
+		followPage(t, "../../README.md", bootWithClone(t, shell))
+	})
 }
 
 // bootServers returns machines that are ready for the first step of the getting-started guide.
@@ -182,11 +184,12 @@ func TestPageThreeServersByHand(t *testing.T) {
 
 func TestPageBackup(t *testing.T) {
 	testenv.FullOnly(t, "TestPageReadme and the tests of backups; each search waits for the archive")
-	t.Parallel()
-	m := bootWithClone(t)
-	m.must("sudo install bin/redoubt /usr/local/bin")
-	m.start("make run", goingOn["make run"])
-	followPage(t, "../../docs/operate/BACKUP.md", m)
+	inEachShell(t, func(t *testing.T, shell string) {
+		m := bootWithClone(t, shell)
+		m.must("sudo install bin/redoubt /usr/local/bin")
+		m.start("make run", goingOn["make run"])
+		followPage(t, "../../docs/operate/BACKUP.md", m)
+	})
 }
 
 // The commands that "redoubt dev" suggests work from top to bottom too.
@@ -195,25 +198,26 @@ func TestPageOfDev(t *testing.T) {
 	t.Parallel()
 	for _, flags := range []string{"", "--proxy-port 0 --standalone-port 6390", "--shards 2"} {
 		t.Run(flags, func(t *testing.T) {
-			t.Parallel()
-			m := bootWithClone(t)
-			_, tour, _ := strings.Cut(m.start("bin/redoubt dev "+flags, goingOn["make run"]), "\nTry:\n")
-			testenv.Contains(t, tour, "kill -9")
-			if flags == "" {
-				testenv.Contains(t, tour, "GET count")
-			}
-			greeting := ""
-			for _, line := range regexp.MustCompile(`(?m)^  (.*)$`).FindAllStringSubmatch(tour, -1) {
-				switch output := m.must(line[1]); {
-				case strings.Contains(output, "(error)"):
-					t.Fatalf("$ %s\n%s", line[1], output)
-				case strings.Contains(line[1], "GET count"):
-					testenv.Contains(t, output, `"1000"`)
-				case strings.Contains(line[1], "GET greeting"):
-					greeting = output
+			inEachShell(t, func(t *testing.T, shell string) {
+				m := bootWithClone(t, shell)
+				_, tour, _ := strings.Cut(m.start("bin/redoubt dev "+flags, goingOn["make run"]), "\nTry:\n")
+				testenv.Contains(t, tour, "kill -9")
+				if flags == "" {
+					testenv.Contains(t, tour, "GET count")
 				}
-			}
-			testenv.Contains(t, greeting, `"h`)
+				greeting := ""
+				for _, line := range regexp.MustCompile(`(?m)^  (.*)$`).FindAllStringSubmatch(tour, -1) {
+					switch output := m.must(line[1]); {
+					case strings.Contains(output, "(error)"):
+						t.Fatalf("$ %s\n%s", line[1], output)
+					case strings.Contains(line[1], "GET count"):
+						testenv.Contains(t, output, `"1000"`)
+					case strings.Contains(line[1], "GET greeting"):
+						greeting = output
+					}
+				}
+				testenv.Contains(t, greeting, `"h`)
+			})
 		})
 	}
 }

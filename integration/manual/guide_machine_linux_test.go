@@ -59,7 +59,7 @@ func bootMachines(t *testing.T, names ...string) []*machine {
 		address := fmt.Sprint("10.0.0.", i+1)
 		m := &machine{t: t, name: name, home: filepath.Join(shared, "homes", address)}
 		m.boot(shared, address)
-		m.logIn()
+		m.logIn("bash")
 		if i == 0 { // The first machine has the switch.
 			m.must("sudo ip link add eth0 type bridge")
 		} else {
@@ -113,10 +113,12 @@ func (m *machine) boot(shared, address string) {
 	})
 }
 
-// logIn starts the user's shell. Its commands read from a terminal, at which the user says yes to every question.
-func (m *machine) logIn() {
+// logIn starts a shell of the user, which takes all further commands. These read from a terminal, at which the user
+// says yes to every question.
+func (m *machine) logIn(name string) {
 	shell := exec.Command("nsenter", strings.Fields("--target "+m.pid+" --mount --net --pid --uts --root --wd "+
-		"setpriv --reuid reader --regid reader --init-groups --reset-env bash --norc")...)
+		"setpriv --reuid reader --regid reader --init-groups --reset-env "+shells[name])...)
+	shell.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // It must not find the terminal of the tests.
 	in, err := shell.StdinPipe()
 	testenv.Must(m.t, err)
 	out, w, err := os.Pipe()

@@ -18,7 +18,7 @@ import (
 
 // shellSetup makes redis-cli format its output for a terminal, unless a command pipes or captures that.
 const shellSetup = `redis-cli() {
-	if [ /proc/$BASHPID/fd/1 -ef /proc/$$/fd/1 ]; then FAKETTY=1 command redis-cli "$@"; else command redis-cli "$@"; fi
+	if [ /proc/self/fd/1 -ef /proc/$$/fd/1 ]; then FAKETTY=1 command redis-cli "$@"; else command redis-cli "$@"; fi
 }`
 
 // pageRunner runs the commands of a documentation page in a shell and compares their output with the page.

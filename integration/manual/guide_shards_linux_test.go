@@ -96,7 +96,7 @@ func TestPageBackupWithShards(t *testing.T) {
 	t.Parallel()
 	for state, pairs := range map[string][]string{"two shards": forClusterClient, "unsharded": nil} {
 		t.Run(state, func(t *testing.T) {
-			m := bootWithClone(t)
+			m := bootWithClone(t, "bash")
 			m.must("sudo install bin/redoubt /usr/local/bin")
 			m.start("redoubt dev --shards 2", goingOn["make run"])
 			if state == "unsharded" {

@@ -14,11 +14,12 @@ type fleet struct {
 	spare, laptop *machine
 }
 
-func bootFleet(t *testing.T) fleet {
+func bootFleet(t *testing.T, shell string) fleet {
 	all := bootServers(t, "server1", "server2", "server3", "server4", "laptop")
 	for _, m := range all[3:] {
 		m.must("sudo apt install ./redoubt_*.deb")
 	}
+	all[4].logIn(shell)
 	return fleet{all[:3], all[3], all[4]}
 }
 
@@ -51,8 +52,11 @@ func followPrompts(t *testing.T, text string, byPrompt map[string][]*machine) {
 // The guide's cluster then renews its certificates, and gets its fourth node after its secrets have changed.
 func TestPageGettingStarted(t *testing.T) {
 	testenv.FullOnly(t, "TestInitWithHostNames; it waits for a restart")
-	t.Parallel()
-	f := bootFleet(t)
+	inEachShell(t, followGettingStarted)
+}
+
+func followGettingStarted(t *testing.T, shell string) {
+	f := bootFleet(t, shell)
 	guide := testenv.ReadText(t, guidePage)
 	f.follow(guide)
 	f.checkAccess()
@@ -129,10 +133,12 @@ func (f fleet) checkOutdatedSettings() {
 }
 
 // This follows the lines that "redoubt init" prints.
-func TestInitWithHostNames(t *testing.T) {
-	t.Parallel()
+func TestInitWithHostNames(t *testing.T) { inEachShell(t, followInit) }
+
+func followInit(t *testing.T, shell string) {
 	servers := bootServers(t, "server1", "server2", "server3")
 	first := servers[0]
+	first.logIn(shell)
 	for _, m := range servers {
 		m.must("sudo apt install ./redoubt_*.deb && for i in 1 2 3; do echo 10.0.0.$i db$i; done | sudo tee -a /etc/hosts")
 	}
@@ -157,4 +163,23 @@ func TestInitWithHostNames(t *testing.T) {
 	testenv.Contains(t, first.must(again), "kept /etc/redoubt/redoubt.conf", "\nnothing was changed\n")
 	testenv.Contains(t, first.must("! sudo redoubt cluster status"), "--config /etc/redoubt/redoubt.conf")
 	testenv.Contains(t, first.must("sudo rm /etc/redoubt/redoubt.conf && ! "+again), "stop that node first")
+}
+
+// Two servers wait for a third whose address was mistyped.
+func TestPageMistypedHost(t *testing.T) {
+	testenv.FullOnly(t, "TestCorrectedRunKeepsTheFounders of package provision")
+	inEachShell(t, func(t *testing.T, shell string) {
+		f := bootFleet(t, shell)
+		install, start, _ := strings.Cut(testenv.ReadText(t, guidePage), "\n## 2. ")
+		start, _, _ = strings.Cut(start, "Clients see the leader")
+		f.follow(install)
+		f.laptop.must("redoubt init 10.0.0.{1,2,33} && for h in 10.0.0.{1,2}; do scp redoubt-cluster/$h.node ${h}:redoubt.node; done")
+		for _, m := range f.servers[:2] {
+			m.must("sudo redoubt install redoubt.node --start")
+		}
+		testenv.Contains(t, f.laptop.must("! redoubt init 10.0.0.{1,2,3}"), "start again")
+		steps := section(t, testenv.ReadText(t, machinesPage), "If a first host was mistyped", "")
+		followPrompts(t, steps, map[string][]*machine{"old": f.servers[:2], "laptop": {f.laptop}})
+		f.follow(start)
+	})
 }

@@ -14,7 +14,7 @@ func TestPageReadmeWithTheKill(t *testing.T) {
 	if !found {
 		t.Fatal("the README suggests no kill")
 	}
-	m := bootWithClone(t)
+	m := bootWithClone(t, "bash")
 	followText(t, before, m)
 	m.must(`kill -9 "$(awk '$2 == "leader" { print $NF; exit }' $log)"`)
 	followText(t, after, m)

@@ -22,9 +22,13 @@ type site struct {
 	byPrompt    map[string][]*machine
 }
 
-func bootSite(t *testing.T) *site {
+// withSite runs a test once for each shell of the laptop.
+func withSite(t *testing.T, test func(*testing.T, *site)) {
 	testenv.FullOnly(t, "the tests of package provision, and TestInitWithHostNames; it waits for restarts")
-	t.Parallel()
+	inEachShell(t, func(t *testing.T, shell string) { test(t, bootSite(t, shell)) })
+}
+
+func bootSite(t *testing.T, shell string) *site {
 	all := bootServers(t, "server1", "server2", "server3", "server4", "server5", "server6", "app", "laptop")
 	s := &site{t: t, servers: all[:6], app: all[6], laptop: all[7], byPrompt: map[string][]*machine{"all": all[:3]}}
 	for _, m := range all {
@@ -32,11 +36,13 @@ func bootSite(t *testing.T) *site {
 		m.must("sudo apt install ./redoubt_*.deb")
 		m.start("ssh --serve", "serving")
 	}
+	s.laptop.logIn(shell)
 	start, _, _ := strings.Cut(section(t, testenv.ReadText(t, guidePage), "2. Start the cluster", ""), "Clients see the leader")
 	s.follow(start)
 	s.laptop.must("scp redoubt-cluster/{app.proxy,secrets/requirepass} 10.0.0.7:")
 	s.app.must("sudo redoubt install app.proxy --start && export REDISCLI_AUTH=$(cat requirepass)")
 	testenv.Contains(t, s.app.must("redis-cli SET greeting hello"), "OK")
+	testenv.Contains(t, s.app.must("curl -sS http://127.0.0.1:9122/metrics"), "redoubt_proxy_")
 	return s
 }
 
@@ -64,8 +70,9 @@ func (m *machine) runAdvice(output, words string) {
 	m.must(regexp.MustCompile(words + `.*`).FindString(output))
 }
 
-func TestPageReplaceAllMachines(t *testing.T) {
-	s := bootSite(t)
+func TestPageReplaceAllMachines(t *testing.T) { withSite(t, testPageReplaceAllMachines) }
+
+func testPageReplaceAllMachines(t *testing.T, s *site) {
 	s.byPrompt["old"], s.byPrompt["new"] = s.servers[:3], s.servers[3:]
 	s.followSection(machinesPage, "Replacing all machines", "Shrinking from five nodes to three")
 	s.checkApplication()
@@ -75,10 +82,11 @@ func TestPageReplaceAllMachines(t *testing.T) {
 	s.laptop.must("redoubt cluster check --strict --voters 3 --patience 100s")
 }
 
-func TestPageShrink(t *testing.T) {
-	s := bootSite(t)
+func TestPageShrink(t *testing.T) { withSite(t, testPageShrink) }
+
+func testPageShrink(t *testing.T, s *site) {
 	s.byPrompt["old"] = s.servers[3:5]
-	s.laptop.must("redoubt init 10.0.0.{4,5} --add --zones d,e && for h in 10.0.0.{4,5}; do scp redoubt-cluster/$h.node $h:redoubt.node; done")
+	s.laptop.must("redoubt init 10.0.0.{4,5} --add --zones d,e && for h in 10.0.0.{4,5}; do scp redoubt-cluster/$h.node ${h}:redoubt.node; done")
 	s.follow("```\nold$ sudo redoubt install redoubt.node --start\n…\n```")
 	s.laptop.must("redoubt cluster check --strict --voters 5 --patience 1m && redoubt cluster transfer-leader 10.0.0.4")
 	s.followSection(machinesPage, "Shrinking from five nodes to three", "If the folder is lost")
@@ -86,8 +94,9 @@ func TestPageShrink(t *testing.T) {
 }
 
 // The new folder then changes all secrets, and has a dead server replaced.
-func TestPageLostFolder(t *testing.T) {
-	s := bootSite(t)
+func TestPageLostFolder(t *testing.T) { withSite(t, testPageLostFolder) }
+
+func testPageLostFolder(t *testing.T, s *site) {
 	s.laptop.must("rm -r redoubt-cluster && unset REDOUBT_URL REDOUBT_CACERT REDISCLI_AUTH")
 	s.followSection(machinesPage, "If the folder is lost", "Automating the installation")
 	s.followSection(rotationPage, "The CA", "")
@@ -109,8 +118,9 @@ func TestPageLostFolder(t *testing.T) {
 }
 
 // The commands that the status and the checks advise work as they are printed, however the cluster was reached.
-func TestAdviceWorksAsPrinted(t *testing.T) {
-	s := bootSite(t)
+func TestAdviceWorksAsPrinted(t *testing.T) { withSite(t, testAdviceWorksAsPrinted) }
+
+func testAdviceWorksAsPrinted(t *testing.T, s *site) {
 	const withFile, withFlags = " --config /etc/redoubt/redoubt.conf", " --addr 10.0.0.1 --tls --cacert redoubt-cluster/ca.crt"
 	first := s.servers[0]
 	s.laptop.must("unset REDOUBT_URL REDOUBT_CACERT; redoubt cluster drain 10.0.0.2" + withFlags)

@@ -180,6 +180,7 @@ func (d *dev) supervise(signals <-chan os.Signal) error {
 
 // welcome prints the nodes' addresses and some commands to try. They must work from top to bottom, even if they are
 // pasted at once, so the kill comes last and is followed only by commands to a node that survives it.
+// No command of a tour has a remark behind it, because an interactive zsh passes "#" on as an argument.
 func (d *dev) welcome() {
 	lead := d.shards[0].leaderNode()
 	other := d.nodes[max(0, slices.IndexFunc(d.nodes, func(n *devNode) bool { return n != lead }))]
@@ -189,31 +190,31 @@ func (d *dev) welcome() {
 		d.printf("\nApplications can use %s, the proxy, at which the crash of a node is only a pause.", devAddr(d.o.ProxyPort))
 	}
 	self := terminal.ShellQuote(os.Args[0])
-	d.printf("\nTry:\n  redis-cli -p %s SET greeting hello     # the leader takes writes", lead.port())
+	d.printf("\nTry:\nThe leader takes writes:\n  redis-cli -p %s SET greeting hello", lead.port())
 	if other != lead {
-		d.printf("  redis-cli -p %s GET greeting           # a follower has them too", other.port())
+		d.printf("A follower has them too:\n  redis-cli -p %s GET greeting", other.port())
 	}
 	if other.standalonePort != 0 {
-		d.printf("  redis-cli -p %d SET greeting hi        # every node takes writes at its standalone port", other.standalonePort)
+		d.printf("Every node takes writes at its standalone port:\n  redis-cli -p %d SET greeting hi", other.standalonePort)
 	}
-	d.printf("  %s cluster status --addr %s", self, other.respAddr)
+	d.printf("See the state of each node:\n  %s cluster status --addr %s", self, other.respAddr)
 	if !d.o.NoArchive {
 		folder := terminal.ShellQuote(filepath.Join(d.o.Dir, "archive"))
 		d.printf("\nUndo a mistake:\n  redis-cli -p %s FLUSHALL", lead.port())
 		d.printf("  %s archive search %s --command FLUSHALL", self, folder)
 		d.printf("  %s restore --archive %s --before FLUSHALL --only-missing --addr %s", self, folder, lead.respAddr)
-		d.printf("  redis-cli -p %s GET greeting           # it is back", lead.port())
+		d.printf("The key is back:\n  redis-cli -p %s GET greeting", lead.port())
 	}
 	if len(d.nodes) > 2 {
 		d.printKill(lead)
 		d.printf("  %s cluster status --addr %s", self, other.respAddr)
-		d.printf("  redis-cli -p %s GET greeting           # nothing is lost", other.port())
+		d.printf("Nothing is lost:\n  redis-cli -p %s GET greeting", other.port())
 	}
 	d.printMonitors(other)
 }
 
-// awaitElection is the line of a tour that follows the kill of a leader.
-const awaitElection = "  sleep 2                                  # another node takes over"
+// awaitElection is the step of a tour that follows the kill of a leader.
+const awaitElection = "Another node takes over:\n  sleep 2"
 
 func (d *dev) printNodes(s *devShard) {
 	width := len(d.nodes[len(d.nodes)-1].id)

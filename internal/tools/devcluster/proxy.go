@@ -98,7 +98,7 @@ func (d *dev) proxyReady() bool { return d.proxy == nil || (d.proxy.Ready() && d
 // the kill meets the client whether the tour is typed or pasted.
 func (d *dev) printKill(lead *devNode) {
 	if d.proxy == nil {
-		d.printf("\nSee a failover:\n  kill -9 %-31d  # %s, the leader", lead.proc.Pid, lead.id)
+		d.printf("\nSee a failover. This kills %s, the leader:\n  kill -9 %d", lead.id, lead.proc.Pid)
 		d.printf("%s", awaitElection)
 		return
 	}
@@ -106,5 +106,5 @@ func (d *dev) printKill(lead *devNode) {
 	d.printf("\nSee a failover. This kills %s, the leader, while a client counts to %d through the proxy:", lead.id, count)
 	d.printf("  redis-cli -p %d SET count 0", d.o.ProxyPort)
 	d.printf("  (sleep 1; kill -9 %d) & redis-cli -p %d -r %d -i 0.002 INCR count >/dev/null", lead.proc.Pid, d.o.ProxyPort, count)
-	d.printf("  redis-cli -p %d GET count              # exactly %d: none is lost, and none ran twice", d.o.ProxyPort, count)
+	d.printf("The count is exactly %d, so no write was lost and none ran twice:\n  redis-cli -p %d GET count", count, d.o.ProxyPort)
 }

@@ -114,14 +114,14 @@ func (d *dev) welcomeShards(st *slots.Status) {
 	}
 	other = cmp.Or(other, owner)
 	self, entry := terminal.ShellQuote(os.Args[0]), other.leaderNode()
-	d.printf("\nTry:\n  redis-cli -c -p %s SET greeting hello  # -c follows the redirection to the key's shard", entry.port())
+	d.printf("\nTry:\nWith -c, redis-cli follows the redirection to the key's shard:\n  redis-cli -c -p %s SET greeting hello", entry.port())
 	d.printf("  %s cluster shards --addr %s", self, entry.respAddr)
 	d.printf("\nMove the key's slot:\n  %s cluster move-slots %d --to %s --addr %s", self, slot, shardadmin.Name(other.id), entry.respAddr)
 	survivor := owner.nodes[max(0, slices.IndexFunc(owner.nodes, func(n *devNode) bool { return n != entry }))]
 	if d.o.Nodes > 2 {
-		d.printf("\nSee a failover:\n  kill -9 %-31d  # %s, the leader of the key's new shard", entry.proc.Pid, entry.id)
+		d.printf("\nSee a failover. This kills %s, the leader of the key's new shard:\n  kill -9 %d", entry.id, entry.proc.Pid)
 		d.printf("%s", awaitElection)
-		d.printf("  redis-cli -c -p %s GET greeting        # nothing is lost", survivor.port())
+		d.printf("Nothing is lost:\n  redis-cli -c -p %s GET greeting", survivor.port())
 	}
 	d.printMonitors(survivor)
 }

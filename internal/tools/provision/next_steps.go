@@ -66,7 +66,8 @@ func (o *Init) printInstallSteps(ui *terminal.UI, p *plan) {
 	if hosts == "" || o.Retire || changesTrust {
 		hosts = strings.Join(p.Hosts, " ")
 	}
-	dir, target, flag := terminal.ShellQuote(filepath.Clean(o.Dir)), "$h", "--start"
+	// Without the braces, zsh would take the ":r" of "$h:redoubt.node" for a modifier of the variable.
+	dir, target, flag := terminal.ShellQuote(filepath.Clean(o.Dir)), "${h}", "--start"
 	if strings.Contains(hosts, ":") {
 		target = `"[$h]"`
 	}

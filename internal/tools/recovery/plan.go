@@ -15,6 +15,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/internal/base/process/tick"
+	"github.com/redoubtdb/redoubt/internal/base/text/terminal"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
 	"github.com/redoubtdb/redoubt/internal/tools/clusteradmin"
 )
@@ -436,7 +437,7 @@ func (p *Plan) chooseSurvivor(zone string) error {
 		return errUnrecoverable{errors.New("no member answers")}
 	case zone != "" && !slices.ContainsFunc(p.Members, func(m Member) bool { return m.servesIn(zone) }):
 		return errUnrecoverable{fmt.Errorf("no node of zone %s answers that could serve clients; node %s has the data, "+
-			"so run redoubt cluster recover --addr %s without --zone", zone, best.ID, best.RespAddr)}
+			"so run redoubt cluster recover --addr %s without --zone", zone, best.ID, terminal.ShellQuote(best.RespAddr))}
 	case zone == "" && best.older:
 		return errOlder(best.ID)
 	}

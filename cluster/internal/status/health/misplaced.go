@@ -6,6 +6,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/cluster/internal/api"
 	"github.com/redoubtdb/redoubt/internal/base/contract/nodestate"
+	"github.com/redoubtdb/redoubt/internal/base/text/terminal"
 )
 
 // evaluateMisplaced names the members whose data directory a restart would not find. It runs after evaluateHealth,
@@ -34,6 +35,6 @@ func evaluateMisplaced(out *api.ClusterStatus, answers []*api.NodeStatus) {
 	hasLeader := slices.ContainsFunc(out.Members, func(m api.MemberStatus) bool { return m.State == nodestate.Leader })
 	if newest != nil && !hasLeader {
 		out.Problems = slices.Insert(out.Problems, 0, fmt.Sprintf("acknowledged writes may be in memory only: "+
-			"stop no node before you have run redoubt backup --this-shard --addr %s -o FILE", newest.RespAddr))
+			"stop no node before you have run redoubt backup --this-shard --addr %s -o FILE", terminal.ShellQuote(newest.RespAddr)))
 	}
 }

@@ -57,9 +57,9 @@ func Count[N int | int64](n N, noun string) string {
 	return fmt.Sprintf("%d %s", n, noun)
 }
 
-// ShellQuote quotes s, if necessary, so that a shell reads it as one literal word.
+// ShellQuote quotes s, if necessary, so that a shell reads it as one literal word. In zsh, =name is a path.
 func ShellQuote(s string) string {
-	if s != "" && !strings.ContainsFunc(s, func(r rune) bool {
+	if s != "" && s[0] != '=' && !strings.ContainsFunc(s, func(r rune) bool {
 		return !strings.ContainsRune("abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-./:=@+,", r)
 	}) {
 		return s

@@ -32,7 +32,8 @@ func TestRunningStageIsNeverComplete(t *testing.T) {
 }
 
 func TestShellWord(t *testing.T) {
-	for in, want := range map[string]string{"": "''", "a/b-c": "a/b-c", "a b": "'a b'", "it's": `'it'\''s'`, "$x": "'$x'"} {
+	for in, want := range map[string]string{"": "''", "a/b-c": "a/b-c", "a b": "'a b'", "it's": `'it'\''s'`, "$x": "'$x'",
+		"a=b": "a=b", "=b": "'=b'"} {
 		if got := ShellQuote(in); got != want {
 			t.Errorf("%q: %s", in, got)
 		}
