@@ -86,6 +86,9 @@ func (c *conn) executeReads(run []batch.Item, leaderClock bool, err error, start
 func (c *conn) viewRun(run []batch.Item, o command.ReadOptions) bool {
 	c.run.done = len(run)
 	if t := run[0].Txn; t != nil {
+		if len(t.Watches) > 0 { // EXEC has taken the watches from the connection, so estimatedLogTime has seen none.
+			o.EstimatedLogTime = 0
+		}
 		c.beginTxnReply(t)
 		defer c.endTxnReply(t)
 		return c.srv.backend.ViewTxn(t.Watches, t.Calls, o, c.w)

@@ -29,7 +29,8 @@ func TestOnlyStaleReadsUseTheEstimate(t *testing.T) {
 	expectPipeline(t, c, "GET k, EXISTS k, TTL k, GET far, DBSIZE, KEYS k, HGETALL h, HLEN h, EVAL_RO return(redis.call('get','k')) 0",
 		"nil 0 -2 v 2 [] [g 2] 1 nil")
 	expectPipeline(t, c, "WATCH k, GET k", "OK v")
-	expectPipeline(t, c, "UNWATCH, GET k", "OK nil")
+	expectPipeline(t, c, "MULTI, GET k, EXEC, GET k", "OK QUEUED [v] nil")
+	expectPipeline(t, c, "MULTI, GET k, EXEC", "OK QUEUED [nil]")
 	expect(t, c, digest, "REDOUBT", "DIGEST")
 
 	expectPipeline(t, atLeader, "GET k", "v") // It has seen this node lead, so its reads stay linearizable.

@@ -15,7 +15,15 @@ func TestFollowerWithoutALeaderHidesExpiredKeys(t *testing.T) {
 		leader, follower := nodes[0], nodes[1]
 		leader.expect("OK", "SET", "long", "valid", "EX", "600")
 		leader.expect("OK", "SET", "token", "valid", "EX", "20")
-		follower.awaitReply("valid", "GET", "token")
+		leader.expect("OK", "FT.CREATE", "grants", "SCHEMA", "role", "TAG")
+		for key, seconds := range map[string]string{"ann": "20", "bob": "600"} {
+			leader.expect("2", "HSET", key, "role", "admin", "name", key)
+			leader.expect("1", "HEXPIRE", key, seconds, "FIELDS", "1", "role")
+		}
+		countAdmins := []string{"FT.SEARCH", "grants", "@role:{admin}", "LIMIT", "0", "0"}
+		leader.expect("OK", "SET", "last", "written")
+		follower.awaitReply("written", "GET", "last")
+		follower.awaitReply("2", countAdmins...)
 		leader.Kill()
 		nodes[2].Kill()
 		digest := follower.ask("DEBUG", "DIGEST")
@@ -25,6 +33,8 @@ func TestFollowerWithoutALeaderHidesExpiredKeys(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		follower.expect("0", "EXISTS", "token")
 		follower.expect("valid", "GET", "long")
+		follower.expect("1", "HLEN", "ann")
+		follower.expect("1", countAdmins...)
 		follower.expect(digest, "DEBUG", "DIGEST")
 	})
 }

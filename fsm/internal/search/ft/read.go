@@ -247,6 +247,9 @@ func (rd *reading) await() {
 
 func (rd *reading) env() index.Env {
 	env := index.Env{Meter: rd, Clock: rd.clock}
+	if at := rd.status.FieldDeadline; at > rd.state.Now && at <= rd.tx.Now {
+		env.Outdated = rd.hasHiddenField
+	}
 	if st := rd.state.Slots; st != nil {
 		env.Owned = &st.Owned
 	}
@@ -407,4 +410,23 @@ func EndReads(s *command.SearchReads, void bool) {
 		}
 	}
 	s.Undo = nil
+}
+
+// hasHiddenField reports whether an indexed field of a hash has expired by a follower's estimate of log time, but not
+// yet in the log. Only an entry takes that field out of the index. The search therefore leaves the whole hash out,
+// since a read that may be stale can miss a key, but must not find a key by a field that has expired.
+func (rd *reading) hasHiddenField(key string) bool {
+	const lookupSteps = 20
+	rd.Spend(lookupSteps)
+	name := store.UnsafeBytes(key)
+	h := store.UnpackedHash(rd.keys.Get(rd.state.Hash.Sum(name), name))
+	if h == nil || h.Deadlines == nil {
+		return false
+	}
+	for path := range rd.status.Schema.Paths {
+		if at := h.Deadline(path.Text); at > rd.state.Now && at <= rd.tx.Now {
+			return true
+		}
+	}
+	return false
 }

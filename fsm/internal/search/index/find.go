@@ -27,6 +27,8 @@ type Env struct {
 	Owned *slots.Set
 	// Keys, if not nil, has the keys that may be hits.
 	Keys map[string]bool
+	// Outdated, if not nil, selects keys that may be no hits, because the index has a field of theirs that has expired.
+	Outdated func(key string) bool
 	// UnscoredTags keeps tags from adding to scores.
 	UnscoredTags bool
 	// TiesByKey orders equal hits by their keys alone. Shards need that, because a key gets a new version when its
@@ -139,7 +141,7 @@ func (m *Matches) visible(doc uint32) bool {
 	m.Spend(3)
 	d := m.ix.docs.At(doc)
 	return (m.Owned == nil || m.Owned.Has(int(d.Slot))) && (m.Keys == nil || m.Keys[d.Key]) &&
-		(d.ExpireAt == 0 || !m.Clock.IsExpired(d.ExpireAt))
+		(d.ExpireAt == 0 || !m.Clock.IsExpired(d.ExpireAt)) && (m.Outdated == nil || !m.Outdated(d.Key))
 }
 
 // condition is a node of the query with its matcher. Scores and positions follow the shape of the query, in which
