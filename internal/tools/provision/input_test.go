@@ -188,6 +188,7 @@ func TestCredentials(t *testing.T) {
 		id + secret + "hush # ours":     "remark behind AWS_SECRET_ACCESS_KEY",
 		id + secret + " # to be filled": "remark behind AWS_SECRET_ACCESS_KEY",
 		id + secret + `"hush" ; ours`:   "remark behind AWS_SECRET_ACCESS_KEY",
+		id + secret + `"hush`:           "is not closed",
 		"# nothing\n":                   "only lines",
 	} {
 		f := folder(t.TempDir())
@@ -228,6 +229,7 @@ func TestUnitIsNoHost(t *testing.T) {
 	}
 	resave(t, f.path(planFile), func(text string) string { return strings.Replace(text, "4000000000", "4", 1) })
 	expect(t, f, "start again", "", func() error { return runInit(f, Init{Hosts: founders, MaxMemory: "4gb"}) })
+	testenv.Contains(t, printedBy(t, f, Init{}), "only 4 bytes", "start again")
 }
 
 func TestCorrectedRunKeepsTheFounders(t *testing.T) {

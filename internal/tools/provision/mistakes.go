@@ -1,6 +1,7 @@
 package provision
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -22,8 +23,14 @@ func lacksUnit(size string) bool {
 func (o *Init) tidyArguments() error {
 	o.Hosts, o.Zones = trimEach(o.Hosts), trimEach(o.Zones)
 	o.MaxMemory, o.ArchiveURL = strings.TrimSpace(o.MaxMemory), strings.TrimSpace(o.ArchiveURL)
-	if lacksUnit(o.MaxMemory) {
+	hasComma := func(host string) bool { return strings.Contains(host, ",") }
+	switch {
+	case lacksUnit(o.MaxMemory):
 		return fmt.Errorf("--maxmemory %s would be so many bytes; write the unit without a blank, as in 4gb", o.MaxMemory)
+	case slices.Contains(o.Zones, "") && len(o.Zones) != len(o.Hosts): // The shell has split "a, b, c" at the blanks.
+		return errors.New("--zones has an empty zone; part the zones by commas without blanks, as in a,b,c")
+	case slices.ContainsFunc(o.Hosts, hasComma):
+		return errors.New("part the hosts by blanks instead of commas, as in: redoubt init db1 db2 db3")
 	}
 	return nil
 }
@@ -32,8 +39,12 @@ func (o *Init) tidyArguments() error {
 // file yet, and files with two lists of founders could begin two clusters.
 func (o *Init) startAgain(p *plan) string {
 	return fmt.Sprintf("The cluster begins only when all of %s run. If that list is wrong and the cluster has never begun, "+
-		"start again: stop the servers that are installed, move %s away, and run redoubt init with the right hosts",
-		strings.Join(p.Founders, " "), o.Dir)
+		"start again: %s", strings.Join(p.Founders, " "), o.stepsToStartAgain())
+}
+
+func (o *Init) stepsToStartAgain() string {
+	return fmt.Sprintf("stop and clear the servers that are installed, as docs/operate/MACHINES.md shows, move %s away, "+
+		"and run redoubt init with the right hosts", o.Dir)
 }
 
 // omitsFounders reports whether the command line reads like that of a first run, but lacks some of the founders. It
@@ -55,12 +66,14 @@ func (o *Init) warnOfEarlierMistakes(ui *terminal.UI, former, p *plan) {
 		}
 	}
 	switch {
+	case lacksUnit(p.MaxMemory): // Release 1.1.0 took "gb" in "--maxmemory 4 gb" for a host.
+		ui.Warnf("maxmemory is only %s bytes, so an earlier run may have taken its unit for a host. %s", p.MaxMemory, o.startAgain(p))
 	case o.omitsFounders(former):
 		ui.Warnf("the hosts that you have left out stay. %s", o.startAgain(p))
 	case o.Add && !p.Begun:
 		ui.Printf("An added node can only join. %s.", o.startAgain(p))
 	case o.Retire && p.Begun && !former.Begun:
-		ui.Printf("No file of %[1]s can begin a cluster any more. If yours has never begun, start again: "+
-			"stop the servers that are installed, move %[1]s away, and run redoubt init with the right hosts.", o.Dir)
+		ui.Printf("No file of %s can begin a cluster any more. If yours has never begun, start again: %s.",
+			o.Dir, o.stepsToStartAgain())
 	}
 }

@@ -189,7 +189,7 @@ func (p *plan) warnings() (texts []string) {
 		texts = append(texts, `for an archive outside /mnt, add ReadWritePaths with "systemctl edit redoubt" on each server`)
 	}
 	if slices.ContainsFunc(p.Hosts, func(host string) bool { return p.Zones[host] == "" }) {
-		texts = append(texts, "without --zones nothing says which servers may fail together, and the production check will warn")
+		texts = append(texts, "without --zones for every host, nothing says which servers may fail together, and the production check will warn")
 	}
 	return texts
 }

@@ -89,16 +89,18 @@ func TestSecretsGoOnlyWhereTheyAreNeeded(t *testing.T) {
 
 func TestInitRefusesBeforeItWrites(t *testing.T) {
 	for want, o := range map[string]Init{
-		"three hosts":    {Hosts: founders[:2]},
-		"twice":          {Hosts: []string{"a", "b", "a"}},
-		"../c":           {Hosts: []string{"a", "b", "../c"}},
-		"c:6379":         {Hosts: []string{"a", "b", "c:6379"}},
-		"10.0.0.256":     {Hosts: []string{"a", "b", "10.0.0.256"}},
-		"for each host":  {Hosts: founders, Zones: []string{"a"}},
-		"maxmemory":      {Hosts: founders, MaxMemory: "much"},
-		"archive-url":    {Hosts: founders, ArchiveURL: "/mnt"},
-		"has no cluster": {Hosts: founders, Add: true},
-		"only lines":     {Hosts: founders, CredentialsFile: testenv.WriteFile(t, t.TempDir()+"/profile", "[default]\n")},
+		"three hosts":       {Hosts: founders[:2]},
+		"twice":             {Hosts: []string{"a", "b", "a"}},
+		"../c":              {Hosts: []string{"a", "b", "../c"}},
+		"c:6379":            {Hosts: []string{"a", "b", "c:6379"}},
+		"10.0.0.256":        {Hosts: []string{"a", "b", "10.0.0.256"}},
+		"for each host":     {Hosts: founders, Zones: []string{"a"}},
+		"empty zone":        {Hosts: append([]string{"b,", "c"}, founders...), Zones: []string{"a", ""}},
+		"instead of commas": {Hosts: []string{"db1,db2,db3"}},
+		"maxmemory":         {Hosts: founders, MaxMemory: "much"},
+		"archive-url":       {Hosts: founders, ArchiveURL: "/mnt"},
+		"has no cluster":    {Hosts: founders, Add: true},
+		"only lines":        {Hosts: founders, CredentialsFile: testenv.WriteFile(t, t.TempDir()+"/profile", "[default]\n")},
 	} {
 		f := folder(t.TempDir())
 		expect(t, f, want, "", func() error { return runInit(f, o) })

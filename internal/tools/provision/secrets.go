@@ -14,6 +14,8 @@ var (
 	variableLine = regexp.MustCompile(`^([A-Z][A-Z0-9_]*)=(.*)`)
 	// remark matches a value, in quotes or not, that is followed by a comment.
 	remark = regexp.MustCompile(`^\s*("[^"]*"\s*|'[^']*'\s*|[^"'\s].*\s|\s)(#|;|//)`)
+	// unclosedQuote matches a value that systemd would continue in the next line.
+	unclosedQuote = regexp.MustCompile(`^\s*("[^"]*|'[^']*)$`)
 	// blankTail matches the line break of the last line with text, and all that follows.
 	blankTail = regexp.MustCompile(`[\r\n]\s*\z`)
 )
@@ -43,6 +45,9 @@ func checkCredentials(path, text string) error {
 		if remark.MatchString(value) {
 			return fmt.Errorf("in %s, the remark behind %s would become a part of the value; "+
 				"give it a line of its own, or quote a value that is meant so", path, name)
+		}
+		if unclosedQuote.MatchString(value) {
+			return fmt.Errorf("in %s, the quote that begins the value of %s is not closed", path, name)
 		}
 		hasValue[name] = strings.Trim(value, `"' `) != ""
 	}
@@ -81,7 +86,8 @@ func (f folder) readPasswords(ui *terminal.UI, issued sources) (sources, error) 
 		case password == "":
 			return nil, fmt.Errorf("%s is empty", f.path(name))
 		case strings.ContainsAny(password, "\r\n\x00"):
-			return nil, fmt.Errorf("%s must have one line of plain text, with the password and nothing else", f.path(name))
+			return nil, fmt.Errorf("%s must have one line of plain text, with the password and nothing else, not even an empty "+
+				"line in front", f.path(name))
 		}
 		if strings.Contains(password, "\n") || tidy(password) != password+"\n" || remark.MatchString(password) {
 			ui.Warnf("the password in %s includes a byte order mark, blanks, a remark or a further line, "+
