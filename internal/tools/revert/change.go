@@ -22,36 +22,43 @@ import (
 type state uint8
 
 const (
-	pending  state = iota // The key is as the window left it, or for an undo as the revert left it.
-	done                  // It was taken back before this run.
-	conflict              // It has changed again.
-	skipped               // It would be pending, but its group has a conflict.
-	reverted              // This run has taken it back.
-	unknown               // This run has sent its write, and got no answer.
+	pending  state = iota // The key can go back: it is as the window left it (for an undo, as the revert left it).
+	done                  // The key needs no write: it was already back before this run.
+	conflict              // The key has changed again since the window (for an undo, since the revert).
+	skipped               // The key could go back, but stays because its group has a conflict.
+	reverted              // This run has taken the key back.
+	unknown               // This run has sent the key's write, and does not know whether it was applied.
 )
 
-// change is a key that differs between the ends of the window.
+// change is a key whose value differs between the ends of the window. before and after are the values at those ends,
+// and now is the value that the run last read from the cluster.
 type change struct {
 	fsm.ChangedKey
 	before, after, now content.Packed
-	// payload is the DUMP of the value that the key gets. It is empty for a key that is deleted.
+	// payload is the value that the run will give the key, in the form of DUMP. It is empty if the run will delete the
+	// key.
 	payload string
-	// growth is the memory that the key takes more once it is written, and toBytes all that it takes then.
+	// growth is how many more bytes of memory the key takes once the run has written it, and is negative if the write
+	// frees memory. toBytes is all the memory that the key takes then.
 	growth, toBytes int64
-	// lastsUntil is the last millisecond in which the key exists unless somebody writes it, or 0 if it is absent.
+	// lastsUntil says how long the key keeps the value from() if nobody writes it. It is that value's expiry time in
+	// Unix milliseconds, math.MaxInt64 if the value never expires, and 0 if from() is an absent key.
 	lastsUntil int64
 	later      laterWrites
 	group      *group
 	id         keyID
 	state      state
-	// undo turns the direction around: the key goes from before to after.
+	// undo reverses the direction: the run replaces the value before with the value after.
 	undo bool
-	// outside is set for a key that is not chosen, and so is never written.
+	// outside is set if the key is not chosen, but belongs to the group of a chosen key. Such a key is never written.
 	outside bool
-	// lapsed is set if expiry has made both values the same since the window. Only a later write makes it matter.
+	// lapsed is set if before and after have become equal through expiry since the window, for example because both
+	// have expired. There is then nothing to write, so the plan drops a chosen key that has lapsed, unless the key is a
+	// conflict.
 	lapsed bool
 }
 
+// from returns the value that the run expects the key to have, and replaces.
 func (c *change) from() content.Packed {
 	if c.undo {
 		return c.before
@@ -59,6 +66,7 @@ func (c *change) from() content.Packed {
 	return c.after
 }
 
+// to returns the value that the run gives the key.
 func (c *change) to() content.Packed {
 	if c.undo {
 		return c.after
@@ -66,7 +74,9 @@ func (c *change) to() content.Packed {
 	return c.before
 }
 
-// discountCache takes out of growth the values that are part of a named cache, which makes its own room.
+// discountCache corrects growth for a key in the named cache, which consists of the keys that the operator allows the
+// cluster to evict. A value in that cache needs no free memory, since it displaces other cached values, and removing
+// such a value frees none. So from() and to() each count as 0 bytes if they belong to the cache.
 func (c *change) discountCache(m *safeguard.Memory) {
 	evicts := func(v content.Packed) bool { return v.Exists() && m.Evicts(c.DB, c.Name, v.Brief().ExpireAt != 0) }
 	if evicts(c.from()) {
@@ -77,7 +87,8 @@ func (c *change) discountCache(m *safeguard.Memory) {
 	}
 }
 
-// see records the value that the key has now. Nearly always that is the expected one, whose memory it then shares.
+// see records the value that the key has now. Nearly always that value equals from(). c.now then shares the memory of
+// from(), instead of holding a copy.
 func (c *change) see(now content.Value) {
 	if now.Caveat() == "" && now.Equal(c.from().Brief()) {
 		c.now = c.from()
@@ -94,8 +105,13 @@ func (c *change) write() []string {
 	return []string{"RESTORE", c.Name, strconv.FormatInt(c.to().Brief().ExpireAt, 10), c.payload, "REPLACE", "ABSTTL"}
 }
 
-// judge sets the state. The archive must have been followed past the reading of c.now, up to the log time now. It
-// decides. Values only add what it does not show as a write: an eviction, or a change of a stream's consumer groups.
+// judge sets the state of the change. window is the text by which marks name this run's window, and now is the
+// cluster's time. The caller must first have read c.now, and then have followed the archive up to a barrier that was
+// sent after that read.
+//
+// judge goes first by the writes that the archive shows. Unless the marks show that the key has gone back already, a
+// client's write makes the key a conflict, whatever its value. Only then does judge compare values, to catch what does
+// not count as a write: an eviction, or a change of a stream's consumer groups.
 func (c *change) judge(window string, now int64) {
 	since, isReverted := c.later.revertedAt(window)
 	switch {
@@ -109,18 +125,23 @@ func (c *change) judge(window string, now int64) {
 		c.state = conflict
 	case c.now.Equal(c.from()) || c.from().Brief().HasLapsed(now):
 		c.state = pending
-	case c.now.Equal(c.to()): // As after the revert of a narrower window.
+	case c.now.Equal(c.to()): // For example, the revert of a narrower window has restored the same value.
 		c.state = done
 	default:
 		c.state = conflict
 	}
 }
 
-// compareKeysMax keeps the keys that are compared together in the processor's cache, since each takes several commands.
+// compareKeysMax is how many keys are compared together. Reading a value takes several commands, and so few keys stay
+// in the processor's cache from one command to the next.
 const compareKeysMax = 128
 
-// findChanges compares the ends of the window as of its end, so that no expiry counts as a change, and none hides one.
-// The changes are sorted by database and name.
+// findChanges returns the keys that differ between the ends of the window, sorted by database and name. It looks at the
+// chosen keys and at their partners (see survey.partners).
+//
+// Both states are compared with their clocks set to the window's end. So a key that merely expired during the window is
+// absent from both, and is no change. And if the window prolonged a TTL, the key is a change even if both expiry times
+// have passed by now.
 func (r *run) findChanges(ctx context.Context, partners map[fsm.ChangedKey]bool) (all batch, _ error) {
 	if err := r.advance(r.window.To); err != nil {
 		return nil, err
@@ -146,7 +167,8 @@ func (r *run) findChanges(ctx context.Context, partners map[fsm.ChangedKey]bool)
 	return all, nil
 }
 
-// sizedKey has the memory that a key's values from both ends would take now.
+// sizedKey is the name of a key, and the memory that its values from before and after the window would take if they
+// were written now. A value that is absent, or has expired by now, takes 0 bytes.
 type sizedKey struct {
 	name                    string
 	beforeBytes, afterBytes int64
@@ -159,7 +181,8 @@ func bytesOf(keys []sizedKey) (sum int64) {
 	return sum
 }
 
-// listKeys returns the chosen keys and partners that exist at either end, sorted by name.
+// listKeys returns the chosen keys and their partners, as far as they exist at either end of the window. The result has
+// a list for each database, sorted by name. totalBytes is the sum of their sizes at both ends.
 func (r *run) listKeys(partners map[fsm.ChangedKey]bool) (byDatabase [][]sizedKey, totalBytes int64, _ error) {
 	w := r.window
 	byDatabase = make([][]sizedKey, max(w.Before.Databases(), w.After.Databases()))
@@ -207,7 +230,7 @@ func (r *run) listKeys(partners map[fsm.ChangedKey]bool) (byDatabase [][]sizedKe
 func (r *run) compare(both ends, db int, keys []sizedKey, partners map[fsm.ChangedKey]bool) (changes batch, _ error) {
 	names := make([]string, len(keys))
 	for i, k := range keys {
-		names[i] = strings.Clone(k.name) // All later passes go in this order, and so find them side by side.
+		names[i] = strings.Clone(k.name) // Later passes go in this order, and are faster if the names are adjacent in memory.
 	}
 	err := both.each(db, names, func(i int, before, after *content.Value) {
 		if before.Equal(*after) {
@@ -231,14 +254,15 @@ func (r *run) advance(timeMilli int64) error {
 	return cmp.Or(pitr.Advance(r.window.Before, timeMilli), pitr.Advance(r.window.After, timeMilli))
 }
 
-// ends reads the states before and after the window.
+// ends has a reader for each end of the window: the replayed state before it, and the replayed state after it.
 type ends struct{ before, after content.Server }
 
 func (r *run) ends() ends {
 	return ends{content.OnMachine(r.window.Before), content.OnMachine(r.window.After)}
 }
 
-// each shows both values of each key. They are valid until use returns.
+// each calls use for each name, with the key's values before and after the window. The values are valid only until use
+// returns.
 func (e ends) each(db int, names []string, use func(i int, before, after *content.Value)) error {
 	return content.Visit(e.before, db, names, func(before []content.Value) error {
 		return content.Visit(e.after, db, names, func(after []content.Value) error {
@@ -253,7 +277,9 @@ func (e ends) each(db int, names []string, use func(i int, before, after *conten
 	})
 }
 
-// bringToPresent takes from the values what has expired since the window, and fills in the payloads.
+// bringToPresent prepares the changes for being written now. They were found as of the window's end, but keys and
+// fields of hashes may have expired since. So bringToPresent moves the clocks of both states to the present, and reads
+// the affected values again. Then it fills in the payloads.
 func (r *run) bringToPresent(ctx context.Context, all batch) error {
 	if err := r.advance(r.follower.now); err != nil {
 		return err
@@ -278,7 +304,7 @@ func (r *run) bringToPresent(ctx context.Context, all batch) error {
 	if r.Undo {
 		source = r.window.After
 	}
-	r.window.Before, r.window.After = nil, nil // The payloads can take the memory of the other end.
+	r.window.Before, r.window.After = nil, nil // Only source is still needed. Free the other state for the payloads.
 	readers := forEachCore(func() content.Server { return content.OnMachine(source) })
 	restored := all.where(func(c *change) bool { return !c.outside && !c.lapsed && c.to().Exists() })
 	unreverted, err := share(ctx, readers, restored.byDatabase(), r.dump)
@@ -286,7 +312,8 @@ func (r *run) bringToPresent(ctx context.Context, all batch) error {
 	return err
 }
 
-// dump fills in the payloads, and describes what they cannot carry.
+// dump fills in the payload of each change in part. It returns a description of each rule of a time series that cannot
+// be brought back, because the rule crosses slots.
 func (r *run) dump(source content.Server, part batch) (unreverted []string, _ error) {
 	calls := make([][]string, 0, len(part))
 	for _, c := range part {

@@ -8,10 +8,10 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// coresMax leaves the rest of a large machine to a node that may run on it.
+// coresMax limits how many cores a revert uses, because a node of the cluster may run on the same machine.
 const coresMax = 4
 
-// forEachCore makes the readers for share.
+// forEachCore returns a new reader for each core that the revert may use. The readers are meant for share.
 func forEachCore[Reader any](newReader func() Reader) (readers []Reader) {
 	for range min(runtime.GOMAXPROCS(0), coresMax) {
 		readers = append(readers, newReader())
@@ -19,7 +19,8 @@ func forEachCore[Reader any](newReader func() Reader) (readers []Reader) {
 	return readers
 }
 
-// share deals parts out to readers, each of which has a goroutine. It joins the results in the order of the parts.
+// share calls do for every part, in parallel. Each reader is used by one goroutine only, and the parts are dealt to the
+// readers in turn. share returns the concatenated results in the order of the parts, or the first error.
 func share[Reader, Part, E any, Result ~[]E](
 	ctx context.Context, readers []Reader, parts []Part, do func(Reader, Part) (Result, error),
 ) (Result, error) {

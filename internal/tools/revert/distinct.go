@@ -4,7 +4,8 @@ import "github.com/zeebo/xxh3"
 
 const distinctBits = 1 << 24
 
-// distinct counts different names in 2 MiB. It counts too few if their hashes collide, and never too many.
+// distinct estimates how many different names were added, in a fixed 2 MiB of memory. Each name sets one bit, chosen by
+// its hash. Two names may set the same bit, so count can be too low, but never too high.
 type distinct struct {
 	seen  [distinctBits / 64]uint64
 	count int64

@@ -13,20 +13,22 @@ import (
 	"github.com/redoubtdb/redoubt/internal/tools/pitr"
 )
 
-// group has the changes whose keys were written together, directly or by way of other keys.
+// group has the changes whose keys were written together in the window, directly or through other keys. For example, if
+// one transaction writes a and b, and another writes b and c, then a, b and c are one group.
 type group struct {
-	// members are chosen by --keys and --db, and outside are not.
+	// members has the changes whose keys are chosen, and outside has the other changes of the group.
 	members, outside batch
 }
 
-// isTorn reports whether a part of the group has been written, and a conflict keeps the rest from following.
+// isTorn reports whether the group is stuck halfway: this run or an earlier one has written some of its members, and
+// another member is a conflict, which cannot follow them.
 func (g *group) isTorn() bool {
 	return g.members.count(conflict) > 0 && slices.ContainsFunc(g.members, func(c *change) bool {
 		return c.state == reverted || c.state == done && len(c.later.marks) > 0
 	})
 }
 
-// writable counts the keys that are yet to be written, of the groups that have no conflict.
+// writable counts the keys that are still to be written in those groups that have no conflict.
 func writable(groups []*group) (keys int) {
 	for _, g := range groups {
 		if g.members.count(conflict) == 0 {
@@ -36,7 +38,7 @@ func writable(groups []*group) (keys int) {
 	return keys
 }
 
-// choice is what --keys, --db and --ignore say together.
+// choice says which keys are chosen: those that --keys and --db match (Selection), and --ignore does not (ignored).
 type choice struct {
 	pitr.Selection
 	ignored pitr.Selection
@@ -46,26 +48,32 @@ func (c *choice) ignores(name string) bool {
 	return len(c.ignored.Keys) > 0 && c.ignored.Chooses(0, name)
 }
 
-// Chooses reports whether a key may be written.
+// Chooses reports whether a key is chosen, so that the run may write it.
 func (c *choice) Chooses(db int, name string) bool {
 	return c.Selection.Chooses(db, name) && !c.ignores(name)
 }
 
-// survey reads the writes inside the window.
+// survey collects what the plan needs to know about the writes inside the window, above all which keys were written
+// together. A write here is a whole command, script or transaction. The replay passes each call of a write to note.
 type survey struct {
 	*ties
 	chosen   *choice
 	listings listings
-	// written has the keys that the write at a stamp has changed so far.
+	// written has the keys that the current write has changed so far, except for ignored keys. at is the stamp of that
+	// write, which is its place in the log. A call with another stamp begins the next write.
 	written []fsm.ChangedKey
 	at      pitr.Stamp
-	// chosenWritten estimates the size of the plan.
+	// chosenWritten counts the different chosen keys that the window has written, to estimate the size of the plan.
 	chosenWritten *distinct
 	// ignored has the names of the keys that were written, and that --ignore matches.
 	ignored map[string]bool
-	// linked has the other ends of the rules of chosen series, without which a replay would not show those rules.
+	// linked has the time series that share a compaction rule with a chosen series, as its source or destination. They
+	// must be replayed together with the chosen keys, because a rule shows only if the series at both of its ends
+	// exist.
 	linked map[fsm.ChangedKey]bool
-	// unseen describes changes that a comparison of values does not show, with the key that brings each back, if any.
+	// unseen has a description of each thing that the window has changed, but that a comparison of values does not
+	// show, such as a feed or a consumer of a stream. If restoring some key also brings the thing back, the map's value
+	// is that key. Otherwise the value is nil.
 	unseen map[string]*fsm.ChangedKey
 }
 
@@ -101,7 +109,7 @@ func (s *survey) note(w pitr.Write) {
 	}
 }
 
-// endWrite ties the keys of the write that was noted last.
+// endWrite must be called after the last call of a write. It ties the keys that the write has changed.
 func (s *survey) endWrite() {
 	s.addWrite(s.written)
 	s.listings.endWrite(s.written)
@@ -113,12 +121,13 @@ func (s *survey) noteSwap(a, b int) {
 		s.unseen[fmt.Sprintf("the other database of SWAPDB %d %d; choose both with --db, or the values that it gave are "+
 			"lost", a, b)] = nil
 	}
-	s.addWrite(s.written) // A transaction may have written some keys before its swap, and may go on after it.
+	s.addWrite(s.written) // Tie what the transaction has written so far, so that the swap carries these ties along.
 	s.addSwap(a, b)
 }
 
-// quietlyChanged returns the streams whose consumer groups a call in a script or transaction may have changed. As in
-// Redis, that does not count as a change of the key.
+// quietlyChanged returns the streams whose consumer groups the call e may have changed, if e is part of a script or
+// transaction. As in Redis, a command such as XACK does not count as a change of its key, so e.Keys lacks the stream.
+// But the stream must still be tied to the other keys that the script or transaction writes.
 func quietlyChanged(e *fsm.Effect) (keys []fsm.ChangedKey) {
 	names := []string{"xack", "xackdel", "xautoclaim", "xclaim", "xgroup", "xnack", "xreadgroup", "xsetid"}
 	if !e.Txn && e.Script == nil || !slices.ContainsFunc(names, func(name string) bool { return isCall(e, name) }) {
@@ -145,7 +154,8 @@ func (s *survey) noteUnseen(e *fsm.Effect) {
 	}
 }
 
-// unreverted returns those of unseen that no change brings back.
+// unreverted returns the descriptions in s.unseen of the things that the run will not bring back: those that belong to
+// no key, and those whose key is not among the changes.
 func (s *survey) unreverted(changes map[fsm.ChangedKey]*change) (names []string) {
 	for _, name := range slices.Sorted(maps.Keys(s.unseen)) {
 		if key := s.unseen[name]; key == nil || changes[*key] == nil {
@@ -155,7 +165,7 @@ func (s *survey) unreverted(changes map[fsm.ChangedKey]*change) (names []string)
 	return names
 }
 
-// partners returns the keys that are not chosen, but were written together with chosen ones.
+// partners returns the keys that are not chosen, but are tied to a chosen key, directly or through other keys.
 func (s *survey) partners() map[fsm.ChangedKey]bool {
 	hasChosen := make([]bool, len(s.keys))
 	partners := map[fsm.ChangedKey]bool{}
@@ -170,7 +180,7 @@ func (s *survey) partners() map[fsm.ChangedKey]bool {
 	return partners
 }
 
-// form gives each chosen change its group, and returns the groups.
+// form divides the changes into groups, and returns those. It also sets the field group of each chosen change.
 func (s *survey) form(changes batch) []*group {
 	for _, c := range changes {
 		c.id = s.ids[c.ChangedKey]
@@ -184,7 +194,8 @@ func (s *survey) form(changes batch) []*group {
 	return groups
 }
 
-// divide returns the groups of some changes, in the order of those.
+// divide sorts the changes into groups, one for each tree of the forest that has a change. A change with the id 0 is
+// tied to nothing, and gets a group of its own. The groups are in the order of their first changes.
 func (f forest) divide(changes batch) (groups []*group) {
 	byRoot := make([]*group, len(f))
 	for _, c := range changes {
@@ -203,10 +214,11 @@ func (f forest) divide(changes batch) (groups []*group) {
 	return groups
 }
 
-// patternsMax is how many patterns the plan suggests before it suggests wider ones.
+// patternsMax is the most --keys patterns that the plan suggests. If more would be needed, it suggests wider patterns.
 const patternsMax = 8
 
-// coveringFlags returns the flags that would choose some keys too.
+// coveringFlags returns the --db and --keys flags that the user would have to add so that the given keys are chosen
+// too.
 func coveringFlags(chosen *choice, keys batch) string {
 	databases, names := map[string]bool{}, []string{}
 	byName := pitr.Selection{Keys: chosen.Keys}
@@ -227,7 +239,9 @@ func coveringFlags(chosen *choice, keys batch) string {
 
 var globEscaper = strings.NewReplacer(`\`, `\\`, `*`, `\*`, `?`, `\?`, `[`, `\[`)
 
-// patternsFor cuts the names after their last colon, or after their first if that gives too many patterns.
+// patternsFor returns a few patterns that together match all the names. It first replaces what follows the last colon
+// of each name with a star, so "user:7:cart" gives "user:7:*". If that makes more than patternsMax patterns, it cuts at
+// the first colon instead, which gives "user:*". If those are still too many, it returns "*".
 func patternsFor(names []string) []string {
 	for _, find := range []func(string, string) int{strings.LastIndex, strings.Index} {
 		patterns := map[string]bool{}

@@ -8,19 +8,24 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/text/terminal"
 )
 
-// A hub is a key, such as a journal, that ties many writes into one group. These numbers only decide what the plan
-// suggests, and never what is written.
+// A hub is a key that many writes share, such as a journal to which every transfer appends. A hub ties all those writes
+// into one group, and a single conflict then holds back the whole group. So the plan looks for hubs, and may suggest
+// --ignore for them. The numbers below affect only that suggestion, and never what a run writes.
 const (
 	hubsMax = 16
-	// A hub has at least hubWritesMin writes, one in hubShare of its group's, and hubLead times those of its median key.
+	// A key counts as a hub if it passes three tests. At least hubWritesMin writes have changed the key. At least one
+	// in hubShare of its group's writes has changed it. And it has at least hubLead times as many writes as the median
+	// key of its group.
 	hubWritesMin = 3
 	hubShare     = 10
 	hubLead      = 2
-	// gainKeysMin is how many more keys must go back for a suggestion to be worth its risk.
+	// gainKeysMin is the least number of additional keys that a suggestion must let go back. Ignoring a key is a risk,
+	// which a smaller gain is not worth.
 	gainKeysMin = 4
 )
 
-// Suggestion names a few keys that hold back many others. Only the operator can know whether they may stay.
+// Suggestion proposes --ignore for a few keys that keep many other keys from going back. The run does not ignore them
+// by itself, because only the operator can know whether those keys may keep their present values.
 type Suggestion struct {
 	Ignore []string `json:"ignore"` // quoted as in redis-cli, if they need that
 	// Keys is the number of keys that Command would write.
@@ -28,7 +33,8 @@ type Suggestion struct {
 	Command string `json:"command"`
 }
 
-// suggest returns nil unless ignoring a few hubs would let many more keys go back.
+// suggest returns a Suggestion if ignoring a few hubs would let many more keys go back, and otherwise nil. It never
+// suggests a key that is known to be a queue or an index (see listings).
 func (r *run) suggest(t *ties) *Suggestion {
 	if !r.keepsGroups() {
 		return nil
@@ -54,8 +60,12 @@ func (r *run) suggest(t *ties) *Suggestion {
 	return s
 }
 
-// fewest returns the first candidates that bring half of the best gain, without those that add nothing to it. It does
-// not go for the best, because each further key is more likely to be a busy account than a journal.
+// fewest picks the hubs to suggest from the candidates, which are sorted with the busiest first. gainOf says how many
+// more keys would go back if some names were ignored.
+//
+// fewest tries the first candidate, then the first two, and so on. It takes the shortest such list that brings at least
+// half the gain of the best list. Then it drops each name without which the gain is no smaller. It settles for half,
+// because each further candidate is more likely to be a busy account, which must not be ignored, than a journal.
 func fewest(candidates []string, gainOf func([]string) int) (names []string, gain int) {
 	gains := make([]int, len(candidates)+1)
 	for n := 1; n < len(gains); n++ {
@@ -73,7 +83,8 @@ func fewest(candidates []string, gainOf func([]string) int) (names []string, gai
 	return names, gain
 }
 
-// hubs returns the names of the hubs of the groups that cannot go back, beginning with the busiest.
+// hubs returns the names of up to hubsMax hubs, with the busiest first. It looks only in the groups that cannot go
+// back.
 func (r *run) hubs(t *ties) (names []string) {
 	held := r.heldKeys(t)
 	if len(held) == 0 {
@@ -89,7 +100,8 @@ func (r *run) hubs(t *ties) (names []string) {
 	}
 	slices.SortFunc(hubs, busiestFirst)
 	for _, id := range hubs[:min(len(hubs), hubsMax)] {
-		// A name that cannot be printed as it is would make the command mean another key.
+		// The name will be part of a printed command. If printing would alter the name, as it does with control
+		// characters, that command would ignore a different key. So such a name is left out.
 		if name := t.keys[id].Name; !slices.Contains(names, name) && terminal.Sanitize(name) == name {
 			names = append(names, name)
 		}
@@ -97,8 +109,10 @@ func (r *run) hubs(t *ties) (names []string) {
 	return names
 }
 
-// heldKeys returns all keys of each group that cannot go back, by its root. That includes keys that are the same at
-// both ends of the window, such as a lock.
+// heldKeys finds the groups that cannot go back, because of a conflict or of keys outside the choice, and that have at
+// least gainKeysMin members. It returns the ids of all keys that are tied into each such group, under the id of the
+// group's root in t.groups. That includes keys which are no changes: a lock that was taken and released is the same at
+// both ends of the window, but still ties other keys.
 func (r *run) heldKeys(t *ties) map[keyID][]keyID {
 	held := map[keyID][]keyID{}
 	for _, g := range r.groups {
@@ -115,7 +129,8 @@ func (r *run) heldKeys(t *ties) map[keyID][]keyID {
 	return held
 }
 
-// writableWithout returns how many keys a run would write that skips conflicts, and ignores the keys with some names.
+// writableWithout returns how many keys a run with --skip-conflicts would write if it also ignored the keys with the
+// given names. It returns 0 if such a run would refuse, because of keys outside the choice or a torn group.
 func (r *run) writableWithout(t *ties, names []string) int {
 	rest := slices.DeleteFunc(slices.Concat(r.changes, r.outside), func(c *change) bool { return slices.Contains(names, c.Name) })
 	groups := t.without(names).divide(rest)

@@ -11,17 +11,23 @@ import (
 	"github.com/redoubtdb/redoubt/internal/tools/pitr"
 )
 
-// A mark is the first command of each transaction that a revert sends. It is a SCAN whose pattern says what the
-// transaction is for. The log keeps a transaction's reads, so every release carries the mark into the archive.
+// A mark is the first command of each transaction that a revert sends. It is a SCAN whose MATCH pattern says what the
+// transaction is for, and the pattern begins with one of these prefixes. For example:
+//
+//	SCAN 0 MATCH "redoubt-revert --first 1234.2 --last 1890.1" COUNT 1
+//
+// The SCAN changes nothing. But the log keeps all commands of a transaction that writes, even its reads, so nodes of
+// every release carry the mark into the archive.
 const (
-	markRevert  = "redoubt-revert "  // and the window
-	markUndo    = "redoubt-undo "    // and the window
-	markBarrier = "redoubt-barrier " // and a random text
+	markRevert  = "redoubt-revert "  // followed by the flags that name the window
+	markUndo    = "redoubt-undo "    // followed by the flags that name the window
+	markBarrier = "redoubt-barrier " // followed by a random text
 )
 
 func markCall(text string) []string { return []string{"SCAN", "0", "MATCH", text, "COUNT", "1"} }
 
-// markOf returns the pattern of a call that may be a mark, or "".
+// markOf returns the MATCH pattern of a call that has the shape of a mark, and "" for any other call. The application
+// may send such a SCAN too, so the caller must still check the pattern's prefix.
 func markOf(e *fsm.Effect) string {
 	if !e.Txn || e.Script != nil || len(e.Args) != len(markCall("")) || !isCall(e, "scan") {
 		return ""
@@ -35,20 +41,24 @@ func isCall(e *fsm.Effect, words ...string) bool {
 	})
 }
 
-// marked is a write by a revert of some window, or by its undo.
+// marked describes a transaction with a mark: the window that the mark names, whether the transaction belongs to an
+// undo or to a revert, and its stamp, which is its place in the log.
 type marked struct {
 	window string
 	undo   bool
 	at     pitr.Stamp
 }
 
-// laterWrites sums up what the archive has for a key after the window. Values alone would mislead: a counter that was
-// reverted and incremented looks as if it had never been reverted, and a deposit can make a balance look reverted.
-// Writes may be noted in any order, and more than once.
+// laterWrites sums up the writes to one key that the archive has after the window. The key's value alone would mislead:
+// a counter that was reverted and then incremented may look as if it had never been reverted, and a deposit can make a
+// balance look reverted.
+//
+// Only the latest stamps are kept, so writes may be noted in any order, and more than once.
 type laterWrites struct {
-	// written is the last write without a mark, if there is any.
+	// written is the stamp of the last write that had no mark, and so came from no revert. It is zero if there is none.
 	written pitr.Stamp
-	// marks has the last marked write for each window.
+	// marks has an element for each window whose revert or undo has written the key. The element is the last such
+	// write.
 	marks []marked
 }
 
@@ -66,7 +76,8 @@ func (l *laterWrites) noteMark(m marked) {
 	}
 }
 
-// revertedAt returns when a revert of the window has written the key, unless that was undone.
+// revertedAt returns the stamp at which a revert of the given window last wrote the key. reverted is false if no such
+// revert has written the key, or if an undo has written it since.
 func (l *laterWrites) revertedAt(window string) (at pitr.Stamp, reverted bool) {
 	for _, m := range l.marks {
 		if m.window == window && !m.undo {
@@ -80,29 +91,39 @@ func (l *laterWrites) hasMark(window string) bool {
 	return slices.ContainsFunc(l.marks, func(m marked) bool { return m.window == window })
 }
 
-// writtenSince includes the stamp itself, which a blocked client shares with the transaction that has served it.
+// writtenSince reports whether a write without a mark came at the given stamp or later. An equal stamp counts because
+// of blocked clients: if a revert restores a list for which a client waits in BLPOP, the client's pop has the same
+// stamp as the revert's transaction.
 func (l *laterWrites) writtenSince(at pitr.Stamp) bool {
 	return l.written != (pitr.Stamp{}) && !l.written.Before(at)
 }
 
-// revertedSince reports whether a revert has written the key after a stamp, and was not undone.
+// revertedSince reports whether a revert of any window has written the key after the given stamp, and has not been
+// undone since.
 func (l *laterWrites) revertedSince(at pitr.Stamp) bool {
 	return slices.ContainsFunc(l.marks, func(m marked) bool { return !m.undo && at.Before(m.at) })
 }
 
-// follower takes the archive's writes after the window to the changes.
+// follower is given each write that the archive has after the window. If a write concerns the key of a change, the
+// follower records the write in that change's laterWrites. The follower also notices when a barrier arrives.
 type follower struct {
 	byKey map[fsm.ChangedKey]*change
-	// last is the last mark that was seen. It holds for the calls that have its stamp.
+	// last is the most recent mark of a revert or undo. All calls of a transaction have the same stamp, so a call with
+	// the stamp last.at belongs to the marked transaction.
 	last marked
-	// barrier is the mark that is awaited, or "".
+	// barrier is the mark of the barrier that was sent and has not yet appeared in the archive, or "" if there is none.
 	barrier string
-	// now is the cluster's time, as of the last barrier.
+	// now is the cluster's time in Unix milliseconds. It is first read with TIME, and then taken from each barrier.
 	now int64
 }
 
-// newBarrier returns a transaction that changes nothing, but counts as a write and so gets to the archive. Once that
-// has it, it has all that the shard did before. No deadline is earlier than 0, so GT never holds.
+// newBarrier returns the commands of a new barrier, and makes the follower wait for its mark. key can be any key of the
+// shard.
+//
+// A barrier is a transaction that changes nothing, but counts as a write, and so enters the log and then the archive.
+// Once the barrier appears in the archive, all earlier writes of the shard are there too. The write is a PEXPIREAT with
+// GT, which only ever makes an expiry time later. The time given is 0, and no expiry time is earlier than that, so the
+// command never has an effect.
 func (f *follower) newBarrier(key string) [][]string {
 	f.barrier = markBarrier + rand.Text()
 	return [][]string{{"MULTI"}, markCall(f.barrier), {"PEXPIREAT", key, "0", "GT"}, {"EXEC"}}
@@ -115,7 +136,7 @@ func (f *follower) note(w pitr.Write) {
 	case w.Flushed:
 		f.noteFlush(w)
 	case w.Args != nil && w.At == f.last.at:
-		if len(w.Args) > 1 && !w.Failed { // The UNLINK of a key that has expired changes none.
+		if len(w.Args) > 1 && !w.Failed { // Use Args, since w.Keys is empty if an UNLINK finds the key expired.
 			if c := f.byKey[fsm.ChangedKey{DB: w.DB, Name: string(w.Args[1])}]; c != nil {
 				c.later.noteMark(f.last)
 			}
@@ -132,7 +153,9 @@ func (f *follower) note(w pitr.Write) {
 	}
 }
 
-// isByClient is false for an expiry or an eviction.
+// isByClient reports whether somebody asked for the write: with a command, or through an import or a restore. Putting
+// back an element whose blocked client has left counts too. isByClient is false for what the cluster does by itself,
+// which is an expiry or an eviction.
 func isByClient(w pitr.Write) bool {
 	return w.Unit > 0 || w.Kind == fsm.EntryPutBack || w.Kind == fsm.EntryImport || w.Kind == fsm.EntryRestore
 }
@@ -147,8 +170,11 @@ func (f *follower) noteMark(text string, at pitr.Stamp) {
 	}
 }
 
-// noteFlush counts a flush, a swap or a whole restore as a write to the keys that existed, and a swap also to those
-// that it has brought. A key that a restore has brought shows in the value.
+// noteFlush handles a write that may change any key without naming it: FLUSHALL, FLUSHDB, SWAPDB, or the restore of a
+// whole dataset. In the databases and slots that the write reaches, it counts as a write to each key that existed at
+// that time. A SWAPDB also counts as a write to each key that exists after it.
+//
+// A key that was absent until a restore created it is not noted here. judge notices that key by its value.
 func (f *follower) noteFlush(w pitr.Write) {
 	reaches := func(int) bool { return true }
 	if isCall(w.Effect, "flushdb") {
@@ -164,14 +190,15 @@ func (f *follower) noteFlush(w pitr.Write) {
 	}
 }
 
-// swappedDatabases takes a SWAPDB that has succeeded.
+// swappedDatabases returns the two database numbers of a SWAPDB. The call must have succeeded, so that both are valid.
 func swappedDatabases(e *fsm.Effect) (a, b int) {
 	a, _ = strconv.Atoi(string(e.Args[1]))
 	b, _ = strconv.Atoi(string(e.Args[2]))
 	return a, b
 }
 
-// existsIn is false if m is nil. In doubt it is true, which makes a conflict.
+// existsIn reports whether the key exists in the state m. It returns false if m is nil. If the lookup fails it returns
+// true, which is the safe answer: the key becomes a conflict, and is not overwritten.
 func (c *change) existsIn(m *fsm.Machine) bool {
 	if m == nil {
 		return false

@@ -18,16 +18,20 @@ import (
 const (
 	// parallelMax is how many requests a leader gets at once.
 	parallelMax = 16
-	// connectionsMax is how many transactions of a shard wait for the archive at once. Each needs a connection for its
-	// WATCH. A revert takes at most a quarter of those that the leader has left.
+	// connectionsMax limits how many transactions of one shard can wait for the same barrier. A WATCH belongs to its
+	// connection, so each of those transactions needs a connection of its own. spareConnections may allow fewer.
 	connectionsMax = 512
-	// patience covers an election or the hand-over of a slot.
+	// patience is how long attempt keeps trying without progress. It is enough for an election or for the move of a
+	// slot.
 	patience = 30 * time.Second
 )
 
-// attempt repeats work on the shards after a failure that may pass, as long as it finishes some of the changes.
+// attempt calls work with the current map of shards. After a failure that may pass, such as a change of leader, it
+// fetches the map again and repeats work. It gives up when patience has run out, and that time starts anew whenever
+// work leaves fewer changes pending.
 func (r *run) attempt(ctx context.Context, work func(clusterclient.SlotMap) error) error {
-	loop := retry.Loop{Patience: patience, Idempotent: true} // commit makes the unknown outcome of a write final.
+	// Repeating work is safe: if the outcome of a write is unknown, commit returns an error that is never retried.
+	loop := retry.Loop{Patience: patience, Idempotent: true}
 	return loop.Run(ctx, func() error {
 		shards, err := clusterclient.AwaitSlotMap(ctx, r.admin, clusterclient.SlotMap.CheckCovered)
 		if err != nil {
@@ -47,7 +51,8 @@ func (r *run) attempt(ctx context.Context, work func(clusterclient.SlotMap) erro
 	})
 }
 
-// atLeaders visits the leader of each shard that has some of the changes.
+// atLeaders goes through the shards that own some of the changes, one after the other. It calls visit with the shard's
+// leader and the shard's own changes, and stops at the first error.
 func atLeaders(ctx context.Context, shards clusterclient.SlotMap, changes batch, visit func(*leader, batch) error) error {
 	for _, s := range shards {
 		own := changes.where(func(c *change) bool { return s.Owned.Has(slotOf(c)) })
@@ -67,17 +72,19 @@ func atLeaders(ctx context.Context, shards clusterclient.SlotMap, changes batch,
 	return nil
 }
 
-// leader has connections to the leader of a shard. After an error they are in no known state.
+// leader has numbered connections to the leader of one shard. After an error they must not be used again, since one may
+// be inside a transaction or have unread replies.
 type leader struct {
 	*clusterclient.Shard
 	addr  string
 	conns *clusterclient.Leader
 }
 
-// barrierConn is the number of the connection that watches nothing.
+// barrierConn is the number of the connection that sends barriers. The EXEC of a barrier would end the watches of its
+// connection, so the number is above those of all connections that watch keys.
 const barrierConn = connectionsMax
 
-// conn returns the connection with a number, and dials it if necessary.
+// conn returns connection number i, and dials it if necessary.
 func (l *leader) conn(ctx context.Context, i int) (*respclient.Conn, error) {
 	c, err := l.conns.Conn(ctx, i)
 	if err != nil {
@@ -86,7 +93,9 @@ func (l *leader) conn(ctx context.Context, i int) (*respclient.Conn, error) {
 	return c.Conn, nil
 }
 
-// spareConnections returns how many connections the revert may take.
+// spareConnections returns how many connections the revert may open to the leader. That is a quarter of those that
+// maxclients still allows, so that most remain for the application, but at least 1 and at most connectionsMax. If the
+// leader does not tell its limit, the result is parallelMax.
 func (l *leader) spareConnections(ctx context.Context) int {
 	fields, _ := l.Admin.Info(ctx, l.addr, "clients")
 	limit, err := strconv.Atoi(fields["maxclients"])
@@ -97,8 +106,11 @@ func (l *leader) spareConnections(ctx context.Context) int {
 	return max(1, min((limit-used)/4, connectionsMax))
 }
 
-// each gives batch i the connection i modulo conns, and works on up to parallel connections at once. After a failure
-// or the end of ctx it begins no further batch.
+// each calls do for every batch. Batch i always gets connection number i modulo conns, so a second call of each with
+// the same batches finds the watches of the first. Up to parallel connections are in use at once.
+//
+// After a failure or the end of ctx, no further batch is begun. If several batches fail, an error that a retry cannot
+// cure is returned in preference to one that may pass.
 func (l *leader) each(ctx context.Context, batches []batch, conns, parallel int, do func(batch, *respclient.Conn) error) error {
 	conns = min(conns, len(batches))
 	errs := make([]error, min(parallel, conns))

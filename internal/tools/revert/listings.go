@@ -9,33 +9,43 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/text/terminal"
 )
 
-// These bound the memory of listings. What is past them only goes without a warning.
+// These limit the memory of listings: how many keys each of its maps holds, and how long an element may be. A queue or
+// index that shows only beyond these limits is not recognized, so the plan does not warn of it.
 const (
 	listedKeysMax   = 1 << 20
 	elementBytesMax = 256
 )
 
-// addingCommands have the place of their first element, and the distance between two.
+// addingCommands are the commands that add elements to a collection. first is the position of the first element among
+// the command's words, and step is the distance to the next element. In "ZADD key 1 a 2 b" they are 3 and 2.
 var addingCommands = map[string]struct{ first, step int }{"lpush": {2, 1}, "rpush": {2, 1}, "sadd": {2, 1}, "zadd": {3, 2}}
 
-// takingCommands take elements out of a collection. Those that trim it are left out, because a journal uses them too.
+// takingCommands are the commands that take elements out of a collection, as the workers of a queue do. Commands that
+// trim a collection, such as LTRIM, are left out, because journals are trimmed too.
 var takingCommands = []string{
 	"lrem", "lpop", "rpop", "lmpop", "lmove", "rpoplpush", "srem", "spop", "smove", "zrem", "zpopmin", "zpopmax", "zmpop",
 }
 
-// listings recognizes queues and indexes, which must stay in step with other keys, by two signs. One write changes the
-// key "job:7", and adds "7" or "job:7" to a collection. Or it takes an element out, which nobody does with a journal.
-// That decides only what the plan advises, and never what is written.
+// listings recognizes the collections that serve as queues or indexes. Such a collection refers to other keys, so it is
+// unsafe to take those keys back without it: a queue could keep a job whose data is gone. There are two signs:
+//
+//   - One write changes a key such as "job:7", and adds the key's name, or its end "7", to a collection.
+//   - One write changes a key, and takes an element out of a collection, which nobody does with a journal. Every
+//     collection that this write adds to or takes from then counts.
+//
+// The result affects only the plan's warnings and advice, and never what a run writes.
 type listings struct {
 	write collectionChanges
-	// listedIn has the collections that list a key, and movedWith those among which a write to it has moved elements.
+	// Both maps lead from a key to names of collections. listedIn has the collections that show the first sign for the
+	// key, and movedWith those that show the second sign.
 	listedIn, movedWith map[fsm.ChangedKey][]string
 }
 
-// collectionChanges is what the present write has done so far.
+// collectionChanges is what the current write (a command, script or transaction) has done to collections so far. names
+// has the collections that the write has added to or taken from, and hasTaken is set if it has taken from any.
 type collectionChanges struct {
 	names []string
-	// added has the names of the collections for each element.
+	// added maps each element that the write has added to the names of the collections that received the element.
 	added    map[string][]string
 	hasTaken bool
 }
@@ -66,7 +76,8 @@ func (l *listings) note(e *fsm.Effect) {
 	}
 }
 
-// endWrite takes all keys of the present write.
+// endWrite must be called after the last call of a write, with all keys that the write has changed. It records the two
+// signs for each of those keys.
 func (l *listings) endWrite(written []fsm.ChangedKey) {
 	if len(l.write.names) == 0 {
 		return
@@ -84,7 +95,8 @@ func (l *listings) endWrite(written []fsm.ChangedKey) {
 	l.write = collectionChanges{}
 }
 
-// listing returns the other collections that have got a key's name, or its end.
+// listing returns the collections to which the current write has added the key's name, or an end of that name, such as
+// "7" for "job:7". The key itself is left out of the result.
 func (w *collectionChanges) listing(key string) (names []string) {
 	for at := max(len(key)-elementBytesMax, 0); at < len(key); at++ {
 		if beginsWord(key, at) {
@@ -94,7 +106,8 @@ func (w *collectionChanges) listing(key string) (names []string) {
 	return slices.DeleteFunc(names, func(name string) bool { return name == key })
 }
 
-// beginsWord reports whether an id may begin at a place in a name. An id may contain separators itself.
+// beginsWord reports whether the position at is the start of the name or follows a separator, so that an id could begin
+// there. An id may itself contain separators, so all such positions count: the id in "job:a-1" may be "a-1" or "1".
 func beginsWord(name string, at int) bool {
 	return at == 0 || strings.IndexByte(":/._-|#@=} ", name[at-1]) >= 0
 }
@@ -109,8 +122,9 @@ func withName[K comparable](names map[K][]string, key K, name string) map[K][]st
 	return names
 }
 
-// of returns the collections that must go back together with some writes. An index of keys that only change their
-// values is not among them.
+// of returns the names of the queues and indexes that must stay in step with the given writes. A collection that merely
+// lists a key counts only if the write deletes that key or brings it back. If the key only gets another value, the
+// collection's reference to it stays valid.
 func (l *listings) of(writes batch) map[string]bool {
 	names := map[string]bool{}
 	for _, c := range writes {

@@ -6,7 +6,7 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/text/terminal"
 )
 
-// phase numbers the parts of a run. A dry run lacks the last.
+// phase numbers the parts of a run, for the lines that show its progress. A dry run ends before the phase writing.
 type phase int
 
 const (
@@ -39,7 +39,7 @@ func (r *run) announce(p phase) {
 // bar shows the progress of one pass over some keys. Several connections may add to it at once.
 type bar struct {
 	mu sync.Mutex
-	// progress is not that of the UI, because a replay may show its own in the middle of a pass.
+	// progress is separate from the UI's own Progress, because a replay may use that one in the middle of the pass.
 	progress terminal.Progress
 }
 

@@ -12,29 +12,34 @@ import (
 	"github.com/redoubtdb/redoubt/internal/tools/pitr"
 )
 
-// The text shows examples of the keys that get old values, and many more of those that need a close look.
+// These limit how many keys each list of the printed plan shows. examplesMax is for lists of which a few examples are
+// enough, such as the keys that get their old values. listedMax is for lists that the user should check closely, such
+// as deletions and conflicts.
 const (
 	examplesMax = 10
 	listedMax   = 1000
 )
 
-// Result lists every key that differs between the ends of the window.
+// Result is the outcome of a run, as --output json prints it. If Request.ListsKeys is set, Keys lists the chosen keys
+// that the plan covers.
 type Result struct {
 	From     string   `json:"from"`
 	To       string   `json:"to"`
 	DryRun   bool     `json:"dry_run"`
 	Keys     []Key    `json:"keys"`
 	Warnings []string `json:"warnings,omitempty"`
-	// Left counts the Keys that are not known to have their old values.
+	// Left is the number of chosen keys that are not known to have gone back.
 	Left int `json:"left"`
 	// Outside has the keys that changed together with chosen ones, and stay because they are not chosen.
 	Outside []Key `json:"outside,omitempty"`
 	// Ignored names the keys that the window has written, and that stay because of --ignore.
 	Ignored    []string    `json:"ignored,omitempty"`
 	Suggestion *Suggestion `json:"suggestion,omitempty"`
-	// NotReverted names what has changed in the window, and is no key.
+	// NotReverted describes what the window has changed besides keys, and a revert does not bring back, such as a
+	// search index or a user.
 	NotReverted []string `json:"not_reverted,omitempty"`
-	// Finish and TakeBack are the commands for a run that has stopped.
+	// Finish and TakeBack are set if the run has stopped halfway. Finish is the command line that writes the remaining
+	// keys, and TakeBack the one that takes back what the run has written.
 	Finish   string `json:"finish,omitempty"`
 	TakeBack string `json:"take_back,omitempty"`
 }
@@ -46,18 +51,18 @@ type Key struct {
 	State  string `json:"state"`
 	Before string `json:"before"`
 	After  string `json:"after"`
-	Now    string `json:"now,omitempty"` // of a conflict
-	// Skipped is set for a pending key whose group has a conflict.
+	Now    string `json:"now,omitempty"` // only for a conflict
+	// Skipped is set if the key could go back, but stays because its group has a conflict. State is then "pending".
 	Skipped bool `json:"skipped,omitempty"`
 }
 
-// remarks are what the plan says besides the changes. They have no part in what is written.
+// remarks are the warnings and advice that the plan prints besides the changes. They do not affect what is written.
 type remarks struct {
 	// ignored has the names of the keys that the window has written, and that --ignore matches.
 	ignored []string
-	// unreverted names what has changed in the window, and is no key.
+	// unreverted describes what the window has changed besides keys, and a revert does not bring back.
 	unreverted []string
-	// listings has the names of the queues and indexes that must stay in step with what would go back.
+	// listings has the names of the queues and indexes that must stay in step with the keys that would go back.
 	listings   map[string]bool
 	suggestion *Suggestion
 }
@@ -73,7 +78,8 @@ func (c *change) describe() Key {
 	if c.state != conflict || c.outside {
 		return k
 	}
-	// Whole values are easier to compare, as long as their short forms tell them apart.
+	// A conflict has three values to show. Summaries of the whole values are easiest to compare, so use them if they
+	// differ. If two summaries look alike, use Contrast instead, which shows where the values differ.
 	before, after, now := atStart.String(), atEnd.String(), c.now.Unpack().String()
 	if before != after && after != now {
 		k.Before, k.After, k.Now = before, after, now
@@ -163,7 +169,8 @@ func (r *run) printDone() {
 	}
 }
 
-// printSplits needs no knowledge of the keys, so it also covers the queues that listings does not recognize.
+// printSplits warns if --partial will split groups. The warning depends only on the groups, and not on what their keys
+// are used for. So it also covers the queues that listings fails to recognize.
 func (r *run) printSplits() {
 	if r.keepsGroups() {
 		return
@@ -198,7 +205,7 @@ func (r *run) printNames(names []string, limit int) {
 
 // wording has the words in which a revert and an undo differ.
 type wording struct {
-	origin     string // what the run takes back
+	origin     string // what the run takes back: "window" or "revert"
 	verb, done string
 	wayBack    string
 }
@@ -216,7 +223,8 @@ func (r *run) printWarnings(texts []string) {
 	}
 }
 
-// printSteps says whether the writes can stop halfway.
+// printSteps tells the user whether the writes are one transaction. If not, it says why, and that the run can stop
+// halfway.
 func (r *run) printSteps(writes batch) {
 	if r.isWhole(writes) {
 		r.ui.Printf("This is one transaction, so it happens wholly or not at all")
@@ -243,7 +251,9 @@ func (r *run) printSteps(writes batch) {
 	}
 }
 
-// remainder continues the last line with what stays, if anything does.
+// remainder returns a clause for the run's closing line that counts the keys which do not go back, such as "; 3 keys
+// left, with 1 conflict". fate is the verb, here "left". The clause also counts the keys outside the choice, and is ""
+// if there is nothing to count.
 func (r *run) remainder(fate string, left batch) (text string) {
 	if len(left) > 0 {
 		text = fmt.Sprintf("; %s %s, with %s", terminal.Count(len(left), "key"), fate, terminal.Count(left.count(conflict), "conflict"))
@@ -268,7 +278,9 @@ func (r *run) printKeys(fate string, changes []*change, limit int) {
 	r.ui.Printf("%s %s:", terminal.Count(len(changes), "key"), fate)
 	for _, c := range changes[:min(len(changes), limit)] {
 		if k := c.describe(); c.state == conflict && !c.outside {
-			if c.now.Equal(c.from()) { // The archive is read after the key, so it can show a later write.
+			// A conflict's value can look unchanged, because the key is read before the archive. The archive may then
+			// show a write that came after the read.
+			if c.now.Equal(c.from()) {
 				k.Now += " when it was read; the conflicting write may have come later"
 			}
 			r.ui.Printf("  %s (database %d)\n    before: %s\n    after:  %s\n    now:    %s", k.Name, k.DB, k.Before, k.After, k.Now)

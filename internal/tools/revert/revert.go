@@ -1,8 +1,46 @@
-// Package revert takes back what changed between two moments, and keeps all that was written to other keys (ADR 84).
+// Package revert takes back what changed in chosen keys between two moments, and keeps all that was written to other
+// keys. It implements "redoubt revert" (ADR 84), as an ordinary client of a cluster that stays in use.
 //
-// It is a three-way merge of groups of keys: a group gets its values from before the window only if nobody has written
-// it since. The archive shows that up to a WATCH, which covers the rest. A run keeps no record of its own, because each
-// of its transactions has a mark, which the archive shows the next run.
+// The package uses these words:
+//
+//   - The archive is the stored copy of the cluster's log. To replay the archive is to apply its entries to a state
+//     machine in this process, which shows each write and the values at any moment (package pitr).
+//   - The window is the span of the log to take back. Its two ends are the states before it and after it.
+//   - A key is chosen if --keys and --db match it, and --ignore does not. Only chosen keys are ever written.
+//   - A change is a key whose value differs between the ends. A key goes back when it gets its old value again.
+//   - A conflict is a change whose key has changed again since the window. A conflict is never written.
+//   - Two keys are tied if one command, script or transaction in the window has written both. A group has the changes
+//     whose keys are tied, directly or through other keys. Unless a flag allows otherwise, a group goes back whole or
+//     not at all, because taking back half of a transfer would create or destroy money.
+//   - A key is outside if it is not chosen, but belongs to the group of a chosen key.
+//   - The plan is what a run has found and intends to write. The plan is printed before the first key is written.
+//   - An undo (--undo) takes back a revert: the keys that the revert wrote get their values from after the window.
+//
+// For example, the window is from 14:00 to 14:20, and all keys are chosen. At 14:05 one transaction moves 30 from a to
+// b. At 14:10 another moves 1 from c to d. At 14:30, after the window, a client adds 1 to d:
+//
+//	key  before  after  now  group  state
+//	a    100     70     70   1      pending, which means that the key can go back
+//	b    0       30     30   1      pending
+//	c    5       4      4    2      pending, or skipped with --skip-conflicts
+//	d    5       6      7    2      conflict
+//
+// Without further flags the run refuses, because of the conflict. With --skip-conflicts it sets a to 100 and b to 0,
+// and leaves group 2 alone. With --partial alone it also sets c to 5, and so splits group 2.
+//
+// A run must never overwrite a write that it has not seen. Comparing values would not do, since a deposit and a
+// withdrawal can leave a balance as it was. So each transaction of a run takes these steps (see writeShard):
+//
+//  1. The run WATCHes the keys, and reads them.
+//  2. The run sends a barrier, which is a transaction that changes nothing but still enters the log.
+//  3. The run replays the archive until the barrier appears. By then the run has seen every write that came before
+//     the WATCH, and so knows the conflicts.
+//  4. The run writes the old values between MULTI and EXEC. EXEC fails if a key was written after the WATCH, and the
+//     run then tries again from step 1.
+//
+// A run keeps no record of its own. Instead each of its transactions begins with a mark, which is a harmless command
+// that names the window (see markRevert). A later run finds the marks in the archive, and so can tell the writes of a
+// revert from those of the application. That is how a run that has stopped can be finished or undone.
 package revert
 
 import (
@@ -29,20 +67,25 @@ type Request struct {
 	Location  pitr.Location
 	Keys      []string // patterns
 	Databases []int
-	// Ignore has patterns of keys that stay as they are and tie no groups, whether Keys matches them or not.
+	// Ignore has patterns of keys that the run leaves as they are, even if Keys matches them. An ignored key is tied to
+	// no other key, so a journal that every transaction appends to does not join all keys into one group.
 	Ignore []string
-	// Partial accepts that some keys stay while others go back. SkipConflicts leaves the whole group of a conflict.
-	// AllowOutside accepts that a group has keys that are not chosen.
+	// By default a run refuses if it finds a conflict, or if a group has keys that are not chosen. SkipConflicts leaves
+	// each group that has a conflict as it is, and takes back the other groups. AllowOutside accepts that the keys
+	// which are not chosen stay while the rest of their group goes back. Partial accepts any split of a group, and also
+	// a gap in the archive.
 	Partial, SkipConflicts, AllowOutside bool
 	// Undo takes back what reverts of the same window have written.
 	Undo                      bool
 	DryRun, Yes, UseAllMemory bool
-	// ListsKeys asks for Result.Keys, which for many keys takes much time and memory.
+	// ListsKeys makes Run fill in Result.Keys. With many keys, that list takes much time and memory.
 	ListsKeys bool
-	// Command is the command line without the window, --dry-run, --partial, --skip-conflicts and --undo.
+	// Command is the user's command line without the window, --dry-run, --partial, --skip-conflicts and --undo. The run
+	// adds flags to Command when it prints a command for the user to run next.
 	Command string
 }
 
+// run is the state of one call of Run.
 type run struct {
 	Request
 	admin    *clusterclient.Admin
@@ -50,19 +93,23 @@ type run struct {
 	chosen   choice
 	window   *pitr.Window
 	follower follower
-	// changes has the chosen keys, and outside the keys of their groups that are not chosen.
+	// changes has the changes of the chosen keys. outside has the changes that belong to the same groups, but whose
+	// keys are not chosen.
 	changes, outside batch
 	groups           []*group
 	remarks          remarks
-	// wentBackEarlier is set if a chosen key was taken back before this run, even one that has expired since.
+	// wentBackEarlier is set if an earlier run for the same window has already taken back a chosen key. That key may
+	// have expired since, and so may be missing from changes.
 	wentBackEarlier bool
 	capacity        capacity
-	// followedMap has the owners of the slots at the time when all shards were last followed.
+	// followedMap says which shard owned which slots when lookAtAll last read the archives of all shards. If a slot has
+	// moved since then, its former shard may have writes that the run has not seen, so lookAtAll must run again.
 	followedMap clusterclient.SlotMap
 	memory      *safeguard.Memory
 }
 
-// Run shows the plan and carries it out. Once there is a plan, it returns a result even with an error.
+// Run makes the plan, prints it and carries it out. If Run fails before the plan is made, the result is nil. After a
+// later failure Run returns both the error and a result, which says what has become of the keys.
 func Run(ctx context.Context, a *clusterclient.Admin, ui *terminal.UI, request Request) (result *Result, runErr error) {
 	r := &run{Request: request, admin: a, ui: ui}
 	r.chosen.Selection = pitr.Selection{Keys: r.Keys, Databases: r.Databases}
@@ -99,7 +146,9 @@ func (r *run) carryOut(ctx context.Context) (*Result, error) {
 	return r.apply(ctx)
 }
 
-// fixSpan refuses a time such as "10m ago" where nobody looks at the plan. A second run would take back other writes.
+// fixSpan turns relative times in the window, such as "10m ago", into absolute ones. With --yes it refuses relative
+// times, except in a dry run: nobody looks at the plan then, and the same command, repeated a little later, would take
+// back other writes.
 func (r *run) fixSpan() error {
 	now := time.Now()
 	fixed, err := r.Fixed(now)
@@ -113,7 +162,8 @@ func (r *run) fixSpan() error {
 	return nil
 }
 
-// mark returns the text by which later runs know this one's writes.
+// mark returns the text of the mark with which each transaction of this run begins. The text names the direction and
+// the window, so later runs can recognize this run's writes in the archive.
 func (r *run) mark() string {
 	if r.Undo {
 		return markUndo + r.Flags()
@@ -121,13 +171,18 @@ func (r *run) mark() string {
 	return markRevert + r.Flags()
 }
 
+// keepsGroups reports whether a conflict holds back its whole group. Only --partial without --skip-conflicts lifts that
+// rule.
 func (r *run) keepsGroups() bool { return r.SkipConflicts || !r.Partial }
 
 var errNoMatch = errors.New("no key matches at either end of the window")
 
-// changeBytes is about what the plan takes for a small key. A replay is kept only if it takes less than the plan.
+// changeBytes is roughly the memory that the plan needs for one small key. It serves to estimate the size of the plan.
+// The replay that has read the window is kept for later use if it is smaller than that estimate, since keeping it then
+// adds little to the memory that the run needs anyway.
 const changeBytes = 512
 
+// plan finds the changes, their states and their groups. It changes no key.
 func (r *run) plan(ctx context.Context) error {
 	r.announce(tracing)
 	s := newSurvey(&r.chosen)
@@ -175,7 +230,8 @@ func (r *run) plan(ctx context.Context) error {
 	return nil
 }
 
-// compareEnds returns the changes of the chosen keys and of those that were written together with them.
+// compareEnds replays the states before and after the window, and returns the changes between them. It covers the
+// chosen keys, and also the other keys of their groups.
 func (r *run) compareEnds(ctx context.Context, s *survey) (batch, error) {
 	r.announce(replaying)
 	partners := s.partners()
@@ -200,7 +256,9 @@ func (r *run) compareEnds(ctx context.Context, s *survey) (batch, error) {
 	return all, r.bringToPresent(ctx, all)
 }
 
-// clusterTime decides which old values have expired. A fast clock of this machine must not delete keys.
+// clusterTime returns the time on the leader's clock. That time decides which old values have expired by now, and a key
+// whose old value has expired is deleted instead of restored. If this machine's clock decided, and ran fast, keys would
+// be deleted too early.
 func (r *run) clusterTime(ctx context.Context) (milli int64, _ error) {
 	reply, err := r.admin.DoAtLeader(ctx, "TIME")
 	if err != nil {
@@ -211,7 +269,7 @@ func (r *run) clusterTime(ctx context.Context) (milli int64, _ error) {
 	return seconds*1000 + micros/1000, err
 }
 
-// judge looks at pending changes again.
+// judge sets the states of some pending changes anew, after the run has read more of the archive.
 func (r *run) judge(changes batch) {
 	window := r.Flags()
 	for _, c := range changes {
@@ -220,7 +278,8 @@ func (r *run) judge(changes batch) {
 	r.skipGroups(changes)
 }
 
-// skipGroups holds back the groups of the conflicts among some changes, if --skip-conflicts asks for that.
+// skipGroups implements --skip-conflicts. For each conflict among the given changes, it sets the pending members of the
+// conflict's group to skipped.
 func (r *run) skipGroups(changes batch) {
 	if !r.SkipConflicts {
 		return
@@ -239,7 +298,8 @@ func (r *run) tornGroups() (n int) {
 	return n
 }
 
-// checkTorn keeps --skip-conflicts from passing over a group that is neither reverted nor as it was.
+// checkTorn fails if a group is torn (see isTorn), unless --partial accepts that. --skip-conflicts is not enough: that
+// flag promises to leave the group of a conflict as it was, but a torn group is already half reverted.
 func (r *run) checkTorn() error {
 	if n := r.tornGroups(); n > 0 && !r.Partial {
 		return fmt.Errorf("a conflict keeps %s half %s; --partial accepts that, and %s", terminal.Count(n, "group"), r.words().done, r.words().wayBack)
@@ -251,7 +311,8 @@ func (r *run) refusesOutside(outside batch) bool {
 	return len(outside) > 0 && !r.AllowOutside && !r.Partial
 }
 
-// isFutile reports whether conflicts hold back every chosen key, so that none is back and none can go back.
+// isFutile reports whether the run achieves nothing because of conflicts: no chosen key has gone back, in this run or
+// earlier, and the conflicts keep every remaining key from going back.
 func (r *run) isFutile() bool {
 	if r.wentBackEarlier || r.changes.count(done, reverted, unknown) > 0 || r.changes.count(conflict) == 0 {
 		return false
@@ -276,7 +337,8 @@ func (r *run) checkGroups() error {
 	return r.checkTorn()
 }
 
-// outsideAdvice continues the advice to choose more keys.
+// outsideAdvice returns the end of the error about keys outside the choice. The error first advises choosing those keys
+// too, and this text adds the alternatives.
 func (r *run) outsideAdvice() string {
 	text := "or accept that with --allow-outside, or for a journal with --ignore"
 	if r.hasListing(r.outside) {
@@ -288,7 +350,8 @@ func (r *run) outsideAdvice() string {
 	return text
 }
 
-// conflictAdvice continues a refusal with the flags that would let some keys go back.
+// conflictAdvice returns the sentences to append to an error about conflicts. They name the flags that would let some
+// keys go back.
 func (r *run) conflictAdvice() string {
 	text := r.ignoringAdvice()
 	if n := writable(r.groups); n > 0 && r.tornGroups() == 0 {
@@ -310,7 +373,8 @@ func (r *run) ignoringAdvice() string {
 	return ". The plan shows a command with --ignore, which takes back " + terminal.Count(r.remarks.suggestion.Keys, "key")
 }
 
-// wideningAdvice speaks up if the revert of another window may be the cause of a conflict.
+// wideningAdvice returns a sentence of advice if the revert of another window has written one of the conflicting keys,
+// and otherwise "". That happens when a user reverts a window, finds it too short, and tries a wider one.
 func (r *run) wideningAdvice() string {
 	wasReverted := func(c *change) bool { return c.later.revertedSince(pitr.Stamp{}) }
 	if r.Undo || !slices.ContainsFunc(r.changes.in(conflict), wasReverted) {
@@ -319,7 +383,8 @@ func (r *run) wideningAdvice() string {
 	return ". An earlier revert has written some of them, so to widen its window, first take it back with --undo"
 }
 
-// approve makes every check that precedes the first write, for a dry run too.
+// approve makes all checks that must pass before the first key is written, and then asks the user to confirm. A dry run
+// makes the same checks.
 func (r *run) approve(ctx context.Context) error {
 	if err := r.checkGroups(); err != nil {
 		return err
@@ -348,7 +413,7 @@ func (r *run) checkMemory(ctx context.Context, writes batch) (err error) {
 	}
 	r.memory.UseAll = r.UseAllMemory
 	if !slices.ContainsFunc(writes, func(c *change) bool { return c.to().Exists() }) {
-		return nil // Deletions work in a cluster that is full.
+		return nil // The run only deletes keys, which works even in a cluster that is full.
 	}
 	for _, c := range writes {
 		c.discountCache(r.memory)
@@ -366,7 +431,7 @@ func (r *run) confirm(ctx context.Context) error {
 		return errors.New("there is no terminal to confirm in, so add --yes")
 	}
 	answer := make(chan bool, 1)
-	go func() { answer <- r.ui.Confirm("yes") }() // Ctrl-C ends the context, but not the reading.
+	go func() { answer <- r.ui.Confirm("yes") }() // Confirm blocks in a read that Ctrl-C does not end.
 	select {
 	case <-ctx.Done():
 	case confirmed := <-answer:
@@ -406,7 +471,7 @@ func (r *run) apply(ctx context.Context) (*Result, error) {
 		r.ui.Printf("%s", summary)
 		return result, nil
 	}
-	if futile { // There is nothing to finish or to take back.
+	if futile { // No key was written, so there is nothing to finish or to take back.
 		return result, fmt.Errorf("%w, and now no key can go back; %s. Run the command again for a new plan", err, summary)
 	}
 	result.Finish, result.TakeBack = r.waysOn(err)
@@ -417,7 +482,9 @@ func (r *run) apply(ctx context.Context) (*Result, error) {
 // left returns the chosen keys that are not known to have their old values.
 func (r *run) left() batch { return r.changes.in(pending, conflict, skipped, unknown) }
 
-// policy returns the flags for conflicts of a printed command, which must work beside those that arise later.
+// policy returns the flags that say how to treat conflicts, for a command that the run prints for the user. New
+// conflicts may arise before the user runs that command. So the flags always include --skip-conflicts or --partial,
+// even if this run had neither.
 func (r *run) policy() string {
 	switch {
 	case !r.keepsGroups():
@@ -428,7 +495,8 @@ func (r *run) policy() string {
 	return " --skip-conflicts"
 }
 
-// waysOn returns the commands for a run that has stopped.
+// waysOn returns two command lines for a run that has stopped halfway: one that writes the remaining keys, and one that
+// takes back what the run has written.
 func (r *run) waysOn(cause error) (finish, takeBack string) {
 	command := r.Command + " " + r.Flags()
 	finish = command + r.policy()

@@ -10,7 +10,8 @@ import (
 	"github.com/redoubtdb/redoubt/internal/tools/seriesrules"
 )
 
-// linksOf returns the rules of a key that are in force. A key that is no series, or not this shard's, has none.
+// linksOf returns the compaction rules of a time series: its rules to other series, and the series from which it gets
+// samples. The result is empty if the key is not a series, or if the state in from does not have the key.
 func linksOf(from content.Server, key fsm.ChangedKey) (none seriesinfo.Links, _ error) {
 	replies, err := from.Pipeline(key.DB, [][]string{{"TS.INFO", key.Name}})
 	if err != nil || replies[0].IsError() {
@@ -29,7 +30,8 @@ func otherEnds(db int, links seriesinfo.Links) (keys []fsm.ChangedKey) {
 	return keys
 }
 
-// noteLinks finds the other ends of the rules of the chosen series in a shard's whole state.
+// noteLinks adds to s.linked every series that shares a compaction rule with a chosen series. m is the whole state of a
+// shard at one end of the window.
 func (s *survey) noteLinks(m *fsm.Machine) error {
 	var series []fsm.ChangedKey
 	m.ForEachKey(func(k fsm.KeyInfo) {
@@ -50,8 +52,11 @@ func (s *survey) noteLinks(m *fsm.Machine) error {
 	return nil
 }
 
-// addRules puts the rules of a series, which DUMP leaves out, and their open buckets into its payload. So they come
-// back in the same step as the samples. It returns the rules that shards cannot have.
+// addRules completes the payload of a time series. DUMP leaves out the series' compaction rules and their open buckets,
+// which hold the aggregates that are not finished yet. With these in the payload, one RESTORE brings back both the
+// samples and the rules.
+//
+// With shards, both series of a rule must be in one slot. addRules leaves out the other rules, and returns them.
 func (c *change) addRules(from content.Server, sharded bool) (lost []seriesinfo.Rule, _ error) {
 	links, err := linksOf(from, c.ChangedKey)
 	if err != nil {

@@ -6,14 +6,16 @@ import (
 	"github.com/redoubtdb/redoubt/fsm"
 )
 
-// recordedKeysMax bounds the record of the window's writes to 128 MiB. Without the record the groups are still exact,
-// but the plan cannot say which keys tie them.
+// recordedKeysMax limits ties.record to 128 MiB, at 4 bytes for each element. If the window has more, the record is
+// dropped. The groups are still exact then, but the plan cannot look for hubs, and so suggests no --ignore.
 const recordedKeysMax = 32 << 20
 
-// keyID numbers the keys that were written together with others, from 1. All other keys have 0.
+// keyID is the number of a key that is tied to another key. The numbers begin at 1, and 0 stands for any key without
+// ties.
 type keyID int32
 
-// forest is a union-find structure. It has the parent of each key.
+// forest is a union-find structure, in which each tree is one group of tied keys. f[id] is the parent of the key id,
+// and the root of a tree is its own parent.
 type forest []keyID
 
 func (f forest) root(id keyID) keyID {
@@ -31,20 +33,23 @@ type ties struct {
 	ids    map[fsm.ChangedKey]keyID
 	keys   []fsm.ChangedKey // by id
 	groups forest
-	// record has the keys of each write, followed by a 0. It is nil once it has overflowed.
+	// record lists the writes that tie keys, so that the groups can be formed again without some keys. Each write
+	// appears as the ids of its keys, followed by a 0. If the record would reach recordedKeysMax, it becomes nil for
+	// good, and overflowed is set.
 	record     []keyID
 	overflowed bool
 	swaps      []swap
 }
 
-// swap is a SWAPDB of a and b, which came when the record had a certain length.
+// swap is a SWAPDB of the databases a and b. recorded is the length that ties.record had at that moment, which places
+// the swap among the writes.
 type swap struct{ a, b, recorded int }
 
 func newTies() *ties {
 	return &ties{ids: map[fsm.ChangedKey]keyID{}, keys: []fsm.ChangedKey{{}}, groups: forest{0}}
 }
 
-// id numbers the key if it is new.
+// id returns the number of a key, and assigns the next free number if the key has none yet.
 func (t *ties) id(key fsm.ChangedKey) keyID {
 	id := t.ids[key]
 	if id == 0 {
@@ -56,7 +61,8 @@ func (t *ties) id(key fsm.ChangedKey) keyID {
 	return id
 }
 
-// addWrite ties the keys of one write, which may repeat.
+// addWrite ties the keys of one write to each other. A key may appear more than once in keys. A write to a single key
+// ties nothing, and is not recorded.
 func (t *ties) addWrite(keys []fsm.ChangedKey) {
 	if !slices.ContainsFunc(keys, func(key fsm.ChangedKey) bool { return key != keys[0] }) {
 		return
@@ -76,7 +82,9 @@ func (t *ties) addWrite(keys []fsm.ChangedKey) {
 	t.record = append(t.record, 0)
 }
 
-// addSwap follows the groups into the other database. A swap forms no group, but must not part the values of one.
+// addSwap notes a SWAPDB of the databases a and b. The swap does not tie the keys that it moves. But values that were
+// tied before the swap must stay tied in their new place. For example, if x and y are tied in database 0, then after
+// SWAPDB 0 1 the keys x and y of database 1 are tied too.
 func (t *ties) addSwap(a, b int) {
 	s := swap{a, b, len(t.record)}
 	t.swaps = append(t.swaps, s)
@@ -96,7 +104,8 @@ func (s swap) move(key fsm.ChangedKey) fsm.ChangedKey {
 	return key
 }
 
-// repeatGroups forms each group once more, at the place to which a swap takes its values.
+// repeatGroups copies the ties in f across a swap: for any two tied keys, it also ties the two keys to which the swap
+// moves their values.
 func (t *ties) repeatGroups(f forest, s swap) {
 	for id, parent := range slices.Clone(f) {
 		if keyID(id) != parent {
@@ -105,7 +114,7 @@ func (t *ties) repeatGroups(f forest, s swap) {
 	}
 }
 
-// without returns the groups that the record gives if the keys with some names tie nothing.
+// without forms the groups again from the record, as they would be if the keys with the given names were ignored.
 func (t *ties) without(names []string) forest {
 	f := make(forest, len(t.keys))
 	ignored := make([]bool, len(t.keys))
@@ -138,7 +147,8 @@ func (f forest) joinWrites(record []keyID, ignored []bool) {
 	}
 }
 
-// countWrites returns the number of recorded writes of each key, and of each group by its root.
+// countWrites counts the writes in the record. ofKey has the count for each key, indexed by the key's id. ofGroup has
+// the count for each group, indexed by the id of the group's root.
 func (t *ties) countWrites() (ofKey, ofGroup []int) {
 	ofKey = make([]int, len(t.keys))
 	ofGroup = make([]int, len(t.keys))

@@ -18,14 +18,17 @@ import (
 )
 
 const (
-	// archivePatience is how long a barrier may take to reach the archive, besides archive-interval.
+	// archivePatience is how long a barrier may take to reach the archive, in addition to the cluster's
+	// archive-interval.
 	archivePatience = 20 * time.Second
 	archivePause    = 100 * time.Millisecond
-	// followPause is the time between two looks at the archive while nothing waits for it.
+	// followPause is the time between two looks at the archive in whileFollowing, when no barrier is awaited.
 	followPause = 300 * time.Millisecond
-	// roundsMax is how often a transaction is sent whose WATCH fails.
+	// roundsMax is how many times the run tries a transaction that keeps failing because a watched key has changed.
 	roundsMax = 10
-	// Transactions that may be split shrink by this factor in each round, so that a busy key holds up few others.
+	// shrinkFactor divides the number of keys in a transaction after each round of tries. One busy key makes its whole
+	// transaction fail, so smaller transactions let more of the other keys through. Keys that must be written together
+	// stay together.
 	shrinkFactor = 8
 )
 
@@ -34,7 +37,7 @@ var (
 	errBusy             = errors.New("other clients' writes, or keys that expire, keep breaking the WATCH of the revert")
 )
 
-// setting returns "" if the user may not ask for it.
+// setting returns the value of one of the node's settings, or "" if CONFIG GET fails, as when the user lacks the right.
 func setting(conn *respclient.Conn, name string) string {
 	if reply, _ := conn.Do("CONFIG", "GET", name); len(reply.Elems) == 2 {
 		return reply.Elems[1].Str
@@ -42,7 +45,9 @@ func setting(conn *respclient.Conn, name string) string {
 	return ""
 }
 
-// awaitArchive returns once the follower has seen all that a shard has done so far. key is one of the shard's.
+// awaitArchive sends a barrier to the leader l, and follows the shard's archive until the barrier appears there. The
+// follower has then seen every write that the shard had applied before the call. key can be any change that the shard
+// owns.
 func (r *run) awaitArchive(ctx context.Context, l *leader, key *change) error {
 	conn, err := l.conn(ctx, barrierConn)
 	if err != nil {
@@ -73,7 +78,7 @@ func (r *run) awaitArchive(ctx context.Context, l *leader, key *change) error {
 	}
 }
 
-// follow shows the follower what has arrived in the archive of a shard.
+// follow replays what has newly arrived in the archive of l's shard, and passes the writes to the follower.
 func (r *run) follow(ctx context.Context, l *leader) error {
 	id := r.window.ArchiveID(l.Shard.Shard)
 	if err := r.window.Follow(ctx, func(shard string) bool { return shard == id || id == "" }, r.follower.note); err != nil {
@@ -82,8 +87,11 @@ func (r *run) follow(ctx context.Context, l *leader) error {
 	return nil
 }
 
-// whileFollowing replays the archive while work waits for the leader, so that the next barrier finds little left to do.
-// work must use neither the window nor what the follower notes.
+// whileFollowing calls work, and meanwhile keeps following the shard's archive on another goroutine. work mostly waits
+// for the leader, and whatever is replayed in that time need not be replayed when the next barrier is awaited.
+//
+// The other goroutine uses r.window and r.follower, and writes the field later of the changes. So work must touch none
+// of these.
 func (r *run) whileFollowing(ctx context.Context, l *leader, work func() error) error {
 	working, finish := context.WithCancel(ctx)
 	followed := make(chan error, 1)
@@ -96,14 +104,16 @@ func (r *run) whileFollowing(ctx context.Context, l *leader, work func() error) 
 	}()
 	err := work()
 	finish()
-	// The follower shows some errors only once, so the run must not go on past one.
+	// Window.Follow reports some errors only once, and a retry would go on as if nothing had been missed. So an error
+	// from following the archive ends the run.
 	if followErr := <-followed; followErr != nil && ctx.Err() == nil {
 		return retry.Final(errors.Join(err, followErr))
 	}
 	return cmp.Or(err, ctx.Err())
 }
 
-// lookAtAll reads the pending keys, and then follows every shard's archive past that point.
+// lookAtAll gathers what judge needs. At each shard it reads the current values of the pending keys, and then follows
+// the shard's archive up to a barrier. It also learns the leaders' raft-max-entry-bytes.
 func (r *run) lookAtAll(ctx context.Context, shards clusterclient.SlotMap) error {
 	var followed []string
 	err := atLeaders(ctx, shards, r.changes.in(pending), func(l *leader, own batch) error {
@@ -123,7 +133,8 @@ func (r *run) lookAtAll(ctx context.Context, shards clusterclient.SlotMap) error
 	if err != nil {
 		return err
 	}
-	// The other shards may have had some of the keys since the window.
+	// Slots can move, so a shard that has none of the pending keys now may have had some since the window, and may have
+	// taken writes to them. Read the archives of those shards too.
 	if err := r.window.Follow(ctx, func(id string) bool { return !slices.Contains(followed, id) }, r.follower.note); err != nil {
 		return retry.Final(err)
 	}
@@ -145,12 +156,14 @@ func sameOwners(a, b clusterclient.SlotMap) bool {
 	return slices.EqualFunc(a, b, func(x, y *clusterclient.Shard) bool { return x.Shard == y.Shard && x.Owned == y.Owned })
 }
 
-// isWhole reports whether the writes are one transaction.
+// isWhole reports whether all the writes are sent as one transaction. That is so if they fit into one, unless --partial
+// was given.
 func (r *run) isWhole(writes batch) bool {
 	return !r.Partial && r.capacity.holds(writes)
 }
 
-// transactions divides the writes of a shard.
+// transactions divides the writes of one shard into transactions. If whole is set, there is only one. Otherwise each
+// has up to keysMax keys, but a group stays together if the run keeps groups and one transaction can hold the group.
 func (r *run) transactions(own batch, whole bool, keysMax int) (all []batch) {
 	if whole {
 		return []batch{own}
@@ -184,7 +197,8 @@ func (r *run) rehearse(ctx context.Context, writes batch) error {
 	})
 }
 
-// write goes on until no change is pending.
+// write sends the transactions, in rounds, until none of the writes is pending. A transaction whose watched keys have
+// changed leaves its writes pending for the next round. After roundsMax rounds write gives up with errBusy.
 func (r *run) write(ctx context.Context, writes batch) error {
 	bar := r.beginBar("written", writes.bytes())
 	defer bar.end()
@@ -210,9 +224,12 @@ func (r *run) write(ctx context.Context, writes batch) error {
 	return nil
 }
 
-// writeShard sends the transactions in waves, since one wait for the archive serves all whose keys are watched. It
-// keeps the rule on which a revert rests: the archive shows every write to a key before its WATCH, and EXEC fails after
-// any later one.
+// writeShard sends the transactions of one shard. Waiting for a barrier is slow, but one barrier serves all
+// transactions whose keys are already watched. So the transactions go in waves: a wave is watched, then judged after
+// one barrier, and then committed.
+//
+// That order keeps a revert from overwriting a write that it has not seen. A write that came before the WATCH is in the
+// archive before the barrier, and makes its key a conflict. A write that comes after the WATCH makes EXEC fail.
 func (r *run) writeShard(ctx context.Context, l *leader, all []batch, bar *bar) error {
 	conns := l.spareConnections(ctx)
 	wave, rest := cutWave(all, conns)
@@ -240,7 +257,8 @@ func (r *run) writeShard(ctx context.Context, l *leader, all []batch, bar *bar) 
 	}
 }
 
-// cutWave takes as many transactions as can be watched at once.
+// cutWave splits off the next wave, which is as many transactions as can be watched at once. A wave has at most conns
+// transactions, one for each connection, and takes no further one once it has wholeKeysMax keys.
 func cutWave(all []batch, conns int) (wave, rest []batch) {
 	n := 0
 	for keys := 0; n < min(len(all), conns) && keys < wholeKeysMax; n++ {
@@ -258,7 +276,8 @@ func watchWave(ctx context.Context, l *leader, wave []batch) error {
 	})
 }
 
-// judgeWave finds the conflicts that have arisen up to the watches of a wave.
+// judgeWave finds the conflicts in a wave whose keys are watched: it waits for a barrier, and then judges the pending
+// changes again. A new conflict ends the run, unless --partial or --skip-conflicts was given.
 func (r *run) judgeWave(ctx context.Context, l *leader, wave []batch) error {
 	if err := r.awaitArchive(ctx, l, wave[0][0]); err != nil {
 		return err
