@@ -16,7 +16,8 @@ import (
 )
 
 const (
-	// changedBytesMax limits the memory for the names of changed keys, each of which also takes changedKeyBytes.
+	// changedBytesMax limits the memory of a changeSet. Each key counts with the length of its name plus
+	// changedKeyBytes.
 	changedBytesMax = 2 << 30
 	changedKeyBytes = 64
 )
@@ -26,10 +27,13 @@ type dbKey struct {
 	key string
 }
 
-// changeSet collects what has changed at the source and must be copied again. It is safe for concurrent use.
+// changeSet collects what has changed at the source and must be copied again. It keeps only the names of keys, and not
+// their values. The field functions is set if the function libraries have changed. A changeSet is safe for concurrent
+// use.
 type changeSet struct {
 	functions atomic.Bool
-	// indexesCopied is set while the cluster has the search indexes of the source.
+	// indexesCopied is set when the source's search indexes are copied to the cluster, and cleared when the stream has
+	// a command that may have changed them.
 	indexesCopied atomic.Bool
 
 	mu    sync.Mutex
@@ -54,7 +58,7 @@ func (s *changeSet) add(db int, key string) {
 	}
 }
 
-// addAll puts a result of take back.
+// addAll adds keys in the form in which take returns them, so that they are copied once more.
 func (s *changeSet) addAll(changed map[int][]string) {
 	for db, keys := range changed {
 		for _, key := range keys {
@@ -69,7 +73,8 @@ func (s *changeSet) fail(err error) {
 	s.err = cmp.Or(s.err, err)
 }
 
-// take removes the keys that are not in except, and returns them by database.
+// take removes the changed keys from the set, and returns them by database. The keys in except stay in the set, and are
+// not returned. An error means that the set has missed some changes.
 func (s *changeSet) take(except map[dbKey]time.Time) (map[int][]string, error) {
 	s.mu.Lock()
 	keys, err := s.keys, s.err
@@ -86,12 +91,15 @@ func (s *changeSet) take(except map[dbKey]time.Time) (map[int][]string, error) {
 	return changed, err
 }
 
-// resyncError says why the changed keys cannot be known, so that everything must be copied again.
+// resyncError means that the relay can no longer know which keys have changed, as after a FLUSHALL at the source. The
+// relay must then copy everything again, with a new full sync. The text gives the reason.
 type resyncError string
 
 func (e resyncError) Error() string { return string(e) }
 
-// record adds what a command of a replication stream changes, and tracks the selected database.
+// record takes one command of a replication stream, and notes in the set what the command changes. *db is the database
+// that the stream has selected, and record updates it at a SELECT. record fails if it cannot tell which keys the
+// command changes.
 func (s *changeSet) record(db *int, args [][]byte, skipUnsupported bool) (err error) {
 	name, last := strings.ToUpper(string(args[0])), args[len(args)-1]
 	switch name {
@@ -132,7 +140,8 @@ func (s *changeSet) record(db *int, args [][]byte, skipUnsupported bool) (err er
 			s.add(*db, string(args[k.Pos]))
 		}
 	}
-	// The only number after the keys of these two is the database that they write to.
+	// MOVE and COPY can write to another database, as in "MOVE key 3" and "COPY from to DB 3". In both commands, a
+	// number after the last key can only be that database. The last key has changed there too.
 	if key := keys[len(keys)-1].Pos; name == "MOVE" || name == "COPY" {
 		for _, arg := range args[key+1:] {
 			if other, err := strconv.Atoi(string(arg)); err == nil {
@@ -143,7 +152,8 @@ func (s *changeSet) record(db *int, args [][]byte, skipUnsupported bool) (err er
 	return nil
 }
 
-// announcesMigration recognizes the commands by which Valkey tells its replicas about moving slots.
+// announcesMigration reports whether args is CLUSTER SETSLOT or CLUSTER SYNCSLOTS, by which a Valkey master tells its
+// replicas that slots are moving.
 func announcesMigration(args [][]byte) bool {
 	return len(args) > 1 && engine.IsOption(args[0], "cluster") && (engine.IsOption(args[1], "setslot") || engine.IsOption(args[1], "syncslots"))
 }

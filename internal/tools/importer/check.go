@@ -27,7 +27,8 @@ const (
 	copyBytesPerSecond = 50 << 20
 )
 
-// comparedSettings are the settings whose differences clients would notice.
+// comparedSettings are the settings that a dry run compares between the source and the cluster, because clients would
+// notice a difference in them.
 var comparedSettings = []string{"maxmemory", "maxmemory-policy", "notify-keyspace-events", "timeout", "proto-max-bulk-len"}
 
 // checkSource implements --dry-run for a running Redis.
@@ -102,7 +103,8 @@ func (im *importer) checkSource(ctx context.Context, s *liveSource, relayed bool
 	return nil
 }
 
-// checkStart makes the checks with which the real run begins. c is any master of the source.
+// checkStart makes the checks with which a real import would begin, such as whether another import is running and
+// whether the cluster holds data. c is a connection to any master of the source.
 func (im *importer) checkStart(ctx context.Context, s *liveSource, c *sourceConn, leader string) error {
 	info, err := im.replication(ctx)
 	if err != nil {
@@ -144,7 +146,8 @@ func (im *importer) checkNoRelay(ctx context.Context) error {
 	return err
 }
 
-// askLeader has the leader make its own checks, such as whether it reaches the source and has the memory for it.
+// askLeader sends REDOUBT IMPORT with DRY-RUN, so that the leader makes the checks that only it can make: whether it
+// reaches the source, for example, and whether it has enough memory for the data.
 func (im *importer) askLeader(ctx context.Context, s *liveSource, leader string) error {
 	words := append(im.importCommand(s), "DRY-RUN")
 	if im.opts.RemoveAllData || im.opts.Replace || im.opts.Merge {
@@ -167,7 +170,8 @@ func (c *sourceConn) lacksPsync() bool {
 	return err == nil && (len(v.Elems) != 1 || v.Elems[0].IsNull())
 }
 
-// checkRelay checks what a relay needs of the source, of which c is any master.
+// checkRelay returns the problems of the source that would stop a relay or its cut-over. c is a connection to any
+// master of the source.
 func (im *importer) checkRelay(ctx context.Context, source *sourceMasters, c *sourceConn) (problems []string) {
 	im.ui.Printf("this command relays the data, so it must keep running until the cut-over")
 	if im.sharded && !source.Cluster {
@@ -187,7 +191,7 @@ func (im *importer) checkRelay(ctx context.Context, source *sourceMasters, c *so
 
 func (im *importer) printServer(c *sourceConn, sizes map[int]int64) {
 	product := "Redis " + c.Info["redis_version"]
-	if v := c.Info["valkey_version"]; v != "" { // Valkey also reports redis_version 7.2.4.
+	if v := c.Info["valkey_version"]; v != "" { // Valkey's redis_version is always 7.2.4, so prefer this field.
 		product = "Valkey " + v
 	}
 	im.ui.Printf("%s is %s, role %s", c.Addr, product, c.Info["role"])
@@ -197,7 +201,7 @@ func (im *importer) printServer(c *sourceConn, sizes map[int]int64) {
 		im.ui.Printf("database %d: %d keys", db, sizes[db])
 	}
 	used, _ := strconv.ParseInt(c.Info["used_memory"], 10, 64)
-	feeds, _ := strconv.ParseInt(c.Info["mem_feeds"], 10, 64) // Only Redoubt has them, and they are not copied.
+	feeds, _ := strconv.ParseInt(c.Info["mem_feeds"], 10, 64) // Only Redoubt reports this. Its feeds are not copied.
 	used -= feeds
 	took := time.Duration(max(float64(keys)/copyKeysPerSecond, float64(used)/copyBytesPerSecond) * float64(time.Second))
 	im.ui.Printf("%d keys in %s of memory; the first copy takes about %s", keys, terminal.FormatBytes(used), max(took, time.Second).Round(time.Second))
@@ -226,8 +230,9 @@ func (im *importer) findProblems(ctx context.Context, c *sourceConn, sizes map[i
 	return append(problems, im.unknownCommands(c)...)
 }
 
-// unknownCommands checks the source's command statistics for writes that are unknown to Redoubt or renamed on the
-// source. Either would stop the import.
+// unknownCommands looks in INFO commandstats for the commands that the source's clients have used. It returns a problem
+// for each write command that Redoubt does not know, or that was renamed on the source. The import would stop when such
+// a command appeared in the stream.
 func (im *importer) unknownCommands(c *sourceConn) (problems []string) {
 	table := resp.BuildTable(fsm.Commands)
 	v, err := c.Ask("INFO", "commandstats")
@@ -264,7 +269,8 @@ func (im *importer) unknownCommands(c *sourceConn) (problems []string) {
 	return problems
 }
 
-// checkMaster checks the source's topology for a cut-over: its master, replicas and Sentinels.
+// checkMaster returns the problems that would prevent the cut-over of a live import. It examines the Redis that takes
+// the writes, which is the source or the source's master, and prints that server's replicas and Sentinels.
 func (im *importer) checkMaster(ctx context.Context, s *liveSource) (problems []string) {
 	master, err := s.master(ctx)
 	if err != nil {

@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	scanCount = 200 // keys per master in a pipeline of DUMPs
+	scanCount = 200 // how many changed keys a batch of DUMPs has for each master
 	// expireTimeSince is the first major version of Redis with PEXPIRETIME.
 	expireTimeSince = 7
 	redirectsMax    = 5
@@ -30,12 +30,14 @@ type keyCopier struct {
 	bytes  int64
 	// onCopied, if set, is told the size of each value.
 	onCopied func(k dbKey, bytes int)
-	// dumped has the time series of the current pipeline. linked, if not nil, collects the other ends of their rules.
+	// dumped has the time series that the current pipeline has read, and that still lack their rules (see storeDumped).
+	// linked, if not nil, collects the names of the series that share a rule with a copied series.
 	dumped []dumpedSeries
 	linked map[string]bool
 }
 
-// keyRead is a key to read from one server. asking is set if the key's slot is migrating there.
+// keyRead is a key to read from one server of the source. asking is set if the key's slot is migrating to that server,
+// which then answers only if ASKING precedes each command.
 type keyRead struct {
 	key    string
 	asking bool
@@ -48,7 +50,7 @@ func (r keyRead) appendCommand(buf []byte, name string) []byte {
 	return respclient.AppendCommand(buf, name, r.key)
 }
 
-// receive returns the reply to a command of appendCommand.
+// receive returns the reply to a command that appendCommand has added. It skips the reply to ASKING, if that was sent.
 func (r keyRead) receive(conn *sourceConn) (respclient.Value, error) {
 	v, err := conn.Receive()
 	if err == nil && r.asking {
@@ -57,7 +59,8 @@ func (r keyRead) receive(conn *sourceConn) (respclient.Value, error) {
 	return v, err
 }
 
-// redirect adds the key to redirected if an error reply names another server, and reports whether it does.
+// redirect reports whether refusal is a MOVED or ASK reply, which sends the reader to another server. If so, it adds
+// the key to redirected, under that server's address.
 func (r keyRead) redirect(refusal errcode.Reply, from *sourceConn, redirected map[string][]keyRead) bool {
 	to, ok := refusal.Redirect(from.Addr)
 	if ok {
@@ -66,7 +69,8 @@ func (r keyRead) redirect(refusal errcode.Reply, from *sourceConn, redirected ma
 	return ok
 }
 
-// copyChanged overwrites or deletes the given keys, and waits until the cluster has confirmed that.
+// copyChanged makes the given keys in the cluster equal to those of the source: it overwrites each key, or deletes the
+// key if the source no longer has it. It returns once the cluster has confirmed all these writes.
 func (c *keyCopier) copyChanged(ctx context.Context, changed map[int][]string) (err error) {
 	for db, keys := range changed {
 		if err == nil {
@@ -76,7 +80,8 @@ func (c *keyCopier) copyChanged(ctx context.Context, changed map[int][]string) (
 	return cmp.Or(c.im.sender.finish(), err)
 }
 
-// copyWithLinked also copies the time series that have a rule with one of the keys, since no command names them.
+// copyWithLinked copies the keys, and then each time series that shares a rule with one of them. A write to one series
+// can change the other through the rule, although the command does not name the other series.
 func (c *keyCopier) copyWithLinked(ctx context.Context, db int, keys []string) error {
 	c.linked = map[string]bool{}
 	defer func() { c.linked = nil }()
@@ -98,7 +103,9 @@ func (c *keyCopier) replaceKeys(ctx context.Context, db int, keys []string) erro
 	return nil
 }
 
-// copyBatch reads keys from all their masters at once. With replace it also deletes keys that are gone.
+// copyBatch copies some keys of one database. It sends its requests to all masters concerned before it reads any reply,
+// and follows redirections. With replace it overwrites keys in the cluster, and deletes those that the source no longer
+// has. It does not wait for the cluster's replies.
 func (c *keyCopier) copyBatch(ctx context.Context, db int, keys []string, replace bool) error {
 	if err := cmp.Or(ctx.Err(), c.im.checkDatabase(db)); err != nil {
 		return err
@@ -165,7 +172,9 @@ func (c *keyCopier) receiveAll(conn *sourceConn, reads []keyRead, replace bool, 
 	return c.storeDumped(conn, replace, redirected)
 }
 
-// receive reads the replies for one key, and either sends it to the cluster or adds it to redirected or dumped.
+// receive reads the deadline and the payload of one key, and passes the key to store. There are two exceptions. If the
+// server redirects, the key is added to redirected. If the key is a time series, it is added to c.dumped, because its
+// rules must be read first.
 func (c *keyCopier) receive(conn *sourceConn, r keyRead, replace bool, redirected map[string][]keyRead) (err error) {
 	var deadline, value respclient.Value
 	var refused errcode.Reply
@@ -194,7 +203,8 @@ func (c *keyCopier) receive(conn *sourceConn, r keyRead, replace bool, redirecte
 	return c.store(dbKey{conn.DB, r.key}, payload, max(deadline.Int, 0), replace)
 }
 
-// store sends a key to the cluster. The payload is empty if the key no longer exists.
+// store queues the calls that create a key in the cluster. An empty payload means that the source no longer has the
+// key, and with replace the key is then deleted in the cluster.
 func (c *keyCopier) store(k dbKey, payload []byte, deadline int64, replace bool) error {
 	im, name := c.im, []byte(k.key)
 	if redisimport.IsUnsupportedPayload(payload) || (isSeries(payload) && !im.takesSeries()) {
@@ -205,7 +215,8 @@ func (c *keyCopier) store(k dbKey, payload []byte, deadline int64, replace bool)
 		payload = nil
 	}
 	o := sendOptions(replace)
-	// A large value may expire before its parts are complete, which must not leave the old value in place.
+	// Delete the cluster's key if there is no new value. Also delete it ahead of a large value that has a deadline.
+	// Such a value is built under a temporary name, and may expire before it is renamed. The old value would then stay.
 	if replace && (len(payload) == 0 || deadline != 0 && len(payload) > o.RestoreBytesMax) {
 		if err := im.sender.enqueue(&redisimport.Call{DB: k.db, Key: name, Args: argsOf("DEL", k.key), Unordered: true}); err != nil {
 			return err
@@ -221,7 +232,8 @@ func (c *keyCopier) store(k dbKey, payload []byte, deadline int64, replace bool)
 	return redisimport.Restore(k.db, name, deadline, payload, o, im.sender.enqueue)
 }
 
-// restoreFunctions loads libraries into every shard, with a policy of FUNCTION RESTORE.
+// restoreFunctions loads function libraries into every shard. libraries has their code by name, and policy is the last
+// argument of FUNCTION RESTORE: APPEND, REPLACE or FLUSH.
 func (c *keyCopier) restoreFunctions(libraries map[string]string, policy string) error {
 	w := rdb.NewPayload()
 	for _, name := range slices.Sorted(maps.Keys(libraries)) {

@@ -21,19 +21,22 @@ const (
 	// cutOverTimeout bounds the wait for the cluster to take over.
 	cutOverTimeout = 10 * time.Second
 	noWrites       = psync.NoWrites
-	// Replicating from this unreachable address makes an old Redis read-only.
+	// Before Redis 7.0, scripts can write in spite of the fence. So such a source is also made a replica, which is
+	// read-only. Its master is this address, at which no server can listen.
 	nowhereHost, nowherePort = "127.0.0.1", "0"
 )
 
-// cutOver moves writes from an imported Redis to the cluster. A failure before the cluster takes writes is rolled back.
+// cutOver moves the writes from the source to the cluster at the end of a live import. If a step fails before the
+// cluster is told to take over, the source takes writes again. A relay uses a cutOver for each master, but only to
+// pause, fence and release that master.
 type cutOver struct {
 	im     *importer
 	leader string
 	master *sourceConn // the Redis that takes the writes
-	// replicas and lag are the original values of min-replicas-to-write and min-replicas-max-lag.
+	// replicas and lag are the values that min-replicas-to-write and min-replicas-max-lag had before the fence.
 	replicas, lag string
 	sentinels     []sentinelPeer
-	moment        archivedMoment // at which the cluster had the source's last write, and none of its own
+	moment        archivedMoment // when the cluster had all of the source's writes, and none from its own clients
 }
 
 // cutOverFrom performs the cut-over and prints each step.
@@ -51,7 +54,7 @@ func (im *importer) cutOverFrom(ctx context.Context, s *liveSource) error {
 		im.ui.Printf("%s is a replica; the writes go to its master, %s", s.addr(), master.Addr)
 	}
 	c := &cutOver{im: im, leader: leader, master: master}
-	indexes := im.indexesOf(ctx, s) // The cluster takes them only once it takes writes.
+	indexes := im.indexesOf(ctx, s) // They are created below, once the cluster accepts writes.
 	if c.sentinels, err = im.findSentinels(ctx, s, master); err != nil {
 		return err
 	}
@@ -61,7 +64,7 @@ func (im *importer) cutOverFrom(ctx context.Context, s *liveSource) error {
 	if err := c.awaitOffset(ctx, master.offset()); err != nil { // Catch up first to keep the pause short.
 		return err
 	}
-	ignored := make(chan os.Signal, 1) // An interrupted cut-over would leave neither side taking writes.
+	ignored := make(chan os.Signal, 1) // Ignore signals: stopping halfway could leave both sides refusing writes.
 	signal.Notify(ignored, os.Interrupt, syscall.SIGTERM)
 	defer signal.Stop(ignored)
 	took, err := c.run(ctx)
@@ -90,8 +93,10 @@ func (im *importer) cutOverFrom(ctx context.Context, s *liveSource) error {
 	return nil
 }
 
-// explainEarlierCutOver adds to the refusal of a second cut-over what the first may have left undone. It does not do
-// that itself, because nothing proves that this is the cluster that took over.
+// explainEarlierCutOver is called when --cut-over finds that the source was cut over before. That earlier cut-over may
+// have been interrupted before it created the search indexes or moved the clients. So explainEarlierCutOver prints the
+// source's indexes, and adds advice to the refusal. It does not finish the work itself, because nothing proves that
+// this cluster is the one that took over.
 func (im *importer) explainEarlierCutOver(ctx context.Context, s *liveSource, refusal error) error {
 	for _, words := range im.indexesOf(ctx, s) {
 		im.ui.Printf("a search index of the source: %q", words)
@@ -100,7 +105,9 @@ func (im *importer) explainEarlierCutOver(ctx context.Context, s *liveSource, re
 		"the search indexes that it lacks, and point the source's Sentinels and clients at it", refusal)
 }
 
-// wayBack is printed and not taken, because the cluster may have acknowledged writes that the source lacks.
+// wayBack returns instructions for the operator, for when the cluster has taken over but the Sentinels have not
+// followed. They say how to go on, and how to return to the source. The tool never returns by itself, because the
+// cluster may already have acknowledged writes that the source lacks.
 func (c *cutOver) wayBack() string {
 	w := c.sentinels[0]
 	return fmt.Sprintf(`To go on, give the clients the cluster's address. To go back:
@@ -115,7 +122,9 @@ func (c *cutOver) wayBack() string {
 		w.Name, c.master.Addr, c.replicas, w.MasterHost, w.MasterPort, len(c.sentinels)/2+1)
 }
 
-// run pauses the source's writers, waits for the cluster to catch up, and promotes it.
+// run pauses and fences the source, waits until the cluster has applied the source's last write, and then lets the
+// cluster take writes. took is the time from the pause until then. If run succeeds, the source is still paused, and
+// moveClients ends the pause.
 func (c *cutOver) run(ctx context.Context) (took time.Duration, err error) {
 	began := time.Now()
 	if err := c.pause(c.im.opts.MaxPause); err != nil {
@@ -141,7 +150,7 @@ func (c *cutOver) run(ctx context.Context) (took time.Duration, err error) {
 	return time.Since(began), nil
 }
 
-// pause holds the master's writers. The pause ends by itself if this process dies.
+// pause makes the master's writers wait. The pause has a timeout, so it ends even if this process dies.
 func (c *cutOver) pause(maxPause time.Duration) error {
 	_, err := c.master.Ask("CLIENT", "PAUSE", strconv.FormatInt((maxPause+cutOverTimeout).Milliseconds(), 10), "WRITE")
 	return err
@@ -150,11 +159,12 @@ func (c *cutOver) pause(maxPause time.Duration) error {
 // scriptFenceVersion is the first major version of Redis whose scripts respect min-replicas-to-write.
 const scriptFenceVersion = 7
 
-// fence makes the source refuse writes even after the pause ends.
+// fence makes the master refuse writes even after the pause has ended, by demanding more replicas than it can have. It
+// saves the former settings for unfence.
 func (c *cutOver) fence() error {
 	c.replicas, c.lag = c.master.setting("min-replicas-to-write"), c.master.setting("min-replicas-max-lag")
 	if c.replicas == noWrites {
-		c.replicas = "0" // The value was left by an interrupted attempt.
+		c.replicas = "0" // An interrupted cut-over has left its fence. Assume Redis's default.
 	}
 	if c.lag == "0" { // A lag of 0 disables min-replicas-to-write.
 		if err := c.master.set("min-replicas-max-lag", "10"); err != nil {
@@ -205,17 +215,21 @@ func (c *cutOver) awaitOffset(ctx context.Context, offset int64) error {
 	}
 }
 
-// takeOver ends the import. If the outcome is unknown, the source keeps refusing writes.
+// takeOver ends the import, so that the cluster takes writes. If the command fails, it may have been applied all the
+// same, so takeOver watches for a while whether the cluster has become a master. If that stays in doubt, takeOver fails
+// and the source stays fenced, because both sides must never take writes at once.
 func (c *cutOver) takeOver(ctx context.Context) error {
 	_, err := c.im.Do(ctx, c.leader, "REPLICAOF", "NO", "ONE")
-	// Older nodes neither refuse nor know ACCEPT-LOSS.
+	// If some of the source's writes have failed in the cluster, the leader refuses REPLICAOF NO ONE, and ACCEPT-LOSS
+	// overrides that. ACCEPT-LOSS is sent only after such a refusal, because older nodes do not know the command. Those
+	// nodes never refuse, either.
 	if c.im.opts.LoseFailedWrites && errcode.Is(err, errcode.ImportLostWrites) {
 		_, err = c.im.Do(ctx, c.leader, "REDOUBT", "IMPORT", "ACCEPT-LOSS")
 	}
 	if err == nil {
 		return nil
 	}
-	loop := retry.Loop{Patience: cutOverTimeout, Pause: pollInterval, Idempotent: true} // It only looks.
+	loop := retry.Loop{Patience: cutOverTimeout, Pause: pollInterval, Idempotent: true} // The loop only reads.
 	unseen := loop.Run(ctx, func() error {
 		if info, lookErr := c.im.replication(ctx); lookErr != nil || info["role"] != "master" {
 			return retry.NotYet(err)

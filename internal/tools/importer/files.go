@@ -115,7 +115,7 @@ func openDump(path string) (*dump, error) {
 	case err != nil && !errors.Is(err, io.EOF):
 		return nil, errors.Join(fmt.Errorf("%s: %w", f.name, err), d.Close())
 	case rdb.IsFile(head):
-		// An import may empty the cluster before it reads on, so a format that it cannot read is refused here.
+		// Check the header now, so that a format which this release cannot read is refused before any other work.
 		if _, err := rdb.NewReader(bytes.NewReader(head)); errors.Is(err, rdb.ErrUnknown) {
 			return nil, errors.Join(fmt.Errorf("%s: %w", f.name, err), d.Close())
 		}
@@ -131,7 +131,9 @@ func openDump(path string) (*dump, error) {
 	return d, nil
 }
 
-// findManifest finds the manifest of an appendonlydir. A "temp-" manifest was left by a crash and never took effect.
+// findManifest returns the path of the manifest in an appendonlydir, which is the folder in which Redis 7.0 and later
+// keep the files of an AOF. The manifest lists those files. A manifest whose name begins with "temp-" is skipped,
+// because it was left by a crash and never took effect.
 func findManifest(dir string) (string, error) {
 	found, err := filepath.Glob(filepath.Join(dir, "*.manifest"))
 	if err != nil {
@@ -144,10 +146,12 @@ func findManifest(dir string) (string, error) {
 	return found[0], nil
 }
 
-// isPreamble reports whether the aux fields of an RDB file mark it as the preamble of an AOF.
+// isPreamble reports whether an RDB file is really the first part of an AOF, which commands may follow. head is the
+// beginning of the file.
 func isPreamble(head []byte) bool { return auxField(head, "aof-preamble", "aof-base") == "1" }
 
-// auxField returns the first of the named fields at the beginning of an RDB file, or "".
+// auxField returns the value of an aux field, or "" if there is none with one of the given names. Aux fields are the
+// pairs of a name and a value with which an RDB file begins, such as "redis-ver". head is the beginning of the file.
 func auxField(head []byte, names ...string) string {
 	r, err := rdb.NewReader(bytes.NewReader(head))
 	for err == nil {
@@ -179,9 +183,10 @@ func openListed(manifest io.Reader, path string) (*dump, error) {
 	return d, nil
 }
 
-// readManifest lists the files of an append-only log: the base, then the increments in their order.
+// readManifest returns the names of an AOF's files in the order of replay: first the base (type b), then the increments
+// (type i) by their seq. Files of type h are history, and are left out. Each line of a manifest has this form:
 //
-//	{ file NAME seq NUMBER type b|i|h LF }*
+//	file NAME seq NUMBER type b|i|h
 func readManifest(manifest io.Reader) ([]string, error) {
 	type increment struct {
 		name string

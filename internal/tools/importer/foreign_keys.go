@@ -12,14 +12,16 @@ import (
 	"github.com/redoubtdb/redoubt/internal/tools/seriesrules"
 )
 
-// findForeignKeys looks at the type of every key of a server, and notes those that cannot be imported. A server has one
-// encoding for each type, so it dumps only the first key of a type.
+// findForeignKeys adds to im.unsupported the keys of a server whose type cannot be imported. It scans all keys, unless
+// the server has no modules and is too old for such types. Whether a module's type can be imported depends on its
+// encoding, which only DUMP shows. A server uses one encoding for all keys of a type, so at most the first key of each
+// type is dumped.
 func (im *importer) findForeignKeys(ctx context.Context, c *sourceConn) error {
 	const firstVersionWithArrays = 8
 	if modules, _ := c.Ask("MODULE", "LIST"); len(modules.Elems) == 0 && c.major() < firstVersionWithArrays {
 		return nil
 	}
-	// problems has "" for the types that are supported.
+	// problems maps the name of a type to the reason why it cannot be imported, or to "" if it can.
 	problems := map[string]string{"none": "", "string": "", "hash": "", "list": "", "set": "", "zset": "", "stream": ""}
 	look := func(keys []string) error {
 		types, err := seriesrules.AskEach(c.Conn.Conn, "TYPE", keys)

@@ -20,12 +20,12 @@ import (
 // Options correspond to the flags of "redoubt import", whose help explains them.
 type Options struct {
 	Replace, Merge, SkipUnsupported, DryRun bool
-	// The others apply to a running Redis.
+	// The remaining options are for a source that is a running Redis. LoseFailedWrites also applies to an AOF.
 	RemoveAllData                             bool
 	CutOver, LoseFailedWrites, LeaveSentinels bool
 	MaxPause                                  time.Duration
 	SourceFiles                               certreload.Paths // for a rediss:// source
-	SourceServerName                          string           // the name in its certificate, if that is not its host
+	SourceServerName                          string           // the name in the source's certificate, if not its host
 }
 
 // MaxPauseDefault is the default of Options.MaxPause.
@@ -38,15 +38,17 @@ type importer struct {
 	opts        Options
 	unsupported unsupportedItems
 	databases   int
-	// sharded and level describe the cluster. The level is 0 if it does not tell.
+	// sharded says whether the cluster has shards. level is the cluster's level, which decides what features it has
+	// (ADR 28), or 0 if the cluster did not tell its level.
 	sharded bool
 	level   uint32
 	sender  *sender
-	// givenUp describes the failed writes that --lose-failed-writes has accepted.
+	// givenUp describes the source's writes that have failed in the cluster, if --lose-failed-writes has let the import
+	// go on without them. Run prints it as a warning at the end.
 	givenUp string
 
 	lossesMu sync.Mutex
-	losses   []string // the first things that were left out
+	losses   []string // the first few things that the cluster will lack; see noteLoss
 }
 
 // Run imports a source, which is a path, "-" for standard input, or the address of a running Redis.
@@ -81,10 +83,11 @@ func (im *importer) run(ctx context.Context, source string) error {
 	return im.runFile(ctx, source)
 }
 
-// warnIfUnconfirmed repeats the warning with which a node without a leader was backed up or exported.
+// warnIfUnconfirmed prints the warnings that are stored in the files. A backup or export has such a warning if no
+// leader had confirmed that its node was current, so that it may lack the latest writes.
 func (im *importer) warnIfUnconfirmed(in *dump) {
 	for _, f := range in.files {
-		head, _ := f.Peek(peekBytes) // Reading the file meets an error again.
+		head, _ := f.Peek(peekBytes) // An error will recur, and be reported, when the file is read.
 		for _, text := range unconfirmed.InFile(head) {
 			im.ui.Warnf("%s", text)
 		}
@@ -108,7 +111,7 @@ func (im *importer) runFile(ctx context.Context, path string) error {
 	im.sender = im.newSender(ctx)
 	defer im.sender.close()
 	var done *redisimport.File
-	var replayed [][]string // the indexes of an AOF
+	var replayed [][]string // the commands that define the search indexes of an AOF
 	if in.aof {
 		done, replayed, err = im.importAOF(ctx, in, room)
 	} else if err = im.validateRDB(ctx, in, room); err == nil {
@@ -119,7 +122,7 @@ func (im *importer) runFile(ctx context.Context, path string) error {
 		return fmt.Errorf("import %s: %w; nothing was sent", path, err)
 	}
 	keys := done.Keys
-	finished := im.sender.finish() // Keys read before any damage are still sent.
+	finished := im.sender.finish() // Even if the file is damaged, send the keys that came before the damage.
 	im.ui.Progress.End()
 	switch {
 	case finished != nil:
@@ -144,7 +147,8 @@ func (im *importer) checkTarget(ctx context.Context) error {
 	return err
 }
 
-// surveyTarget reads the cluster's number of databases and its level, and describes the keys of all shards.
+// surveyTarget asks the cluster for what an import must know of it, and sets im.databases, im.level and im.sharded. It
+// returns a text that counts the keys of all shards, or "" if the cluster has no keys.
 func (im *importer) surveyTarget(ctx context.Context) (keyspace string, err error) {
 	leader, err := im.LeaderAddr(ctx)
 	if err != nil {

@@ -14,8 +14,9 @@ import (
 	"github.com/redoubtdb/redoubt/internal/clusterclient/errcode"
 )
 
-// The definitions of search indexes are asked of a running source, which works with any version of any module. Those of
-// a file are read by package redisimport.
+// This file copies the definitions of search indexes. A running source is asked for them with FT.INFO, which does not
+// depend on how its version of the search module stores them. The definitions in a file are decoded by package
+// redisimport.
 
 // searchIndexes returns the commands that define the source's indexes. A source without search has none.
 func (m *sourceMasters) searchIndexes(ctx context.Context) (commands [][]string, err error) {
@@ -37,7 +38,7 @@ func (m *sourceMasters) searchIndexes(ctx context.Context) (commands [][]string,
 		commands = append(commands, createCommand(name, info))
 		synonyms, _ := c.Ask("FT.SYNDUMP", name) // Not every server with search has synonyms.
 		commands = append(commands, synonymCommands(name, synonyms)...)
-		aliases, _ := c.Ask("FT.ALIASLIST", name) // Older servers cannot list them.
+		aliases, _ := c.Ask("FT.ALIASLIST", name) // Older servers cannot list aliases.
 		for _, alias := range aliases.Strings() {
 			commands = append(commands, []string{"FT.ALIASUPDATE", alias, name})
 		}
@@ -45,7 +46,8 @@ func (m *sourceMasters) searchIndexes(ctx context.Context) (commands [][]string,
 	return commands, nil
 }
 
-// synonymCommands returns an FT.SYNUPDATE for each group in a reply of FT.SYNDUMP, which has words and their groups.
+// synonymCommands turns a reply of FT.SYNDUMP into one FT.SYNUPDATE for each group of synonyms. The reply is arranged
+// the other way around: it has each word, followed by the list of that word's groups.
 func synonymCommands(index string, dump respclient.Value) (commands [][]string) {
 	places := map[string]int{}
 	for i := 0; i+1 < len(dump.Elems); i += 2 {
@@ -60,7 +62,7 @@ func synonymCommands(index string, dump respclient.Value) (commands [][]string) 
 	return commands
 }
 
-// member returns the value that follows a name in a reply of names and values.
+// member returns the value with the given name from a reply in which names and values alternate.
 func member(v respclient.Value, name string) respclient.Value {
 	for i := 0; i+1 < len(v.Elems); i += 2 {
 		if v.Elems[i].Str == name {
@@ -74,8 +76,9 @@ func counted(option string, list []string) []string {
 	return append([]string{option, strconv.Itoa(len(list))}, list...)
 }
 
-// createCommand returns the FT.CREATE for a reply of FT.INFO. What it does not know it passes on, to be refused by
-// name.
+// createCommand returns the FT.CREATE that defines the index which a reply of FT.INFO describes. It copies the index's
+// options, and those of fields other than vectors, without checking them. So if Redoubt lacks an option, the cluster
+// refuses the command and names the option, which is better than an index that silently differs.
 func createCommand(name string, info respclient.Value) []string {
 	def := member(info, "index_definition")
 	words := []string{"FT.CREATE", name, "ON", member(def, "key_type").Str}
@@ -84,7 +87,7 @@ func createCommand(name string, info respclient.Value) []string {
 		{"filter", "FILTER"}, {"default_language", "LANGUAGE"}, {"language_field", "LANGUAGE_FIELD"},
 		{"default_score", "SCORE"}, {"score_field", "SCORE_FIELD"}, {"payload_field", "PAYLOAD_FIELD"},
 	} {
-		// Some versions show the names of the special fields even if none was given.
+		// Some versions report "__language" and "__payload" as defaults, although FT.CREATE named no such fields.
 		if value := member(def, option[0]).Text(); value != "" && value != "__language" && value != "__payload" {
 			words = append(words, option[1], value)
 		}
@@ -99,7 +102,8 @@ func createCommand(name string, info respclient.Value) []string {
 	return words
 }
 
-// fieldWords translates "identifier PATH attribute NAME type TYPE", followed by options and flags.
+// fieldWords returns the words that define one field in the SCHEMA of FT.CREATE. attribute is the field's description
+// in FT.INFO, which reads "identifier PATH attribute NAME type TYPE", followed by options and flags.
 func fieldWords(attribute respclient.Value) []string {
 	const head = 6
 	all, f := attribute.Strings(), attribute.Fields()
@@ -111,11 +115,13 @@ func fieldWords(attribute respclient.Value) []string {
 		return append(words, rest...)
 	}
 	var params []string
+	// The parameter "compression" of the algorithm SVS-VAMANA is left out on purpose. It has no effect in Redoubt, and
+	// FT.INFO may report a value for it that FT.CREATE does not accept.
 	for _, p := range [][2]string{
 		{"data_type", "TYPE"}, {"dim", "DIM"}, {"distance_metric", "DISTANCE_METRIC"}, {"M", "M"},
 		{"ef_construction", "EF_CONSTRUCTION"}, {"ef_runtime", "EF_RUNTIME"},
 		{"graph_max_degree", "GRAPH_MAX_DEGREE"}, {"construction_window_size", "CONSTRUCTION_WINDOW_SIZE"},
-	} { // The compression of SVS-VAMANA is left out: it has no effect here, and FT.INFO may name one that FT.CREATE lacks.
+	} {
 		if f[p[0]] != "" {
 			params = append(params, p[1], f[p[0]])
 		}
@@ -127,8 +133,8 @@ func fieldWords(attribute respclient.Value) []string {
 	return words
 }
 
-// readIndexes returns the commands that define the source's search indexes. A failure is only a warning, because the
-// data are complete without them.
+// readIndexes returns the commands that define the source's search indexes. If they cannot be read, it only warns,
+// because the keys are complete without the indexes.
 func (im *importer) readIndexes(ctx context.Context, source *sourceMasters) [][]string {
 	commands, err := source.searchIndexes(ctx)
 	if err != nil {
@@ -137,7 +143,8 @@ func (im *importer) readIndexes(ctx context.Context, source *sourceMasters) [][]
 	return commands
 }
 
-// defineIndexes sends such commands to the cluster. With replace they replace the indexes of the same names.
+// defineIndexes sends commands that define search indexes to the cluster. With replace it first drops any index of the
+// same name. A command that fails counts as a loss (see noteLoss), unless it failed because the name exists already.
 func (im *importer) defineIndexes(ctx context.Context, commands [][]string, replace bool) {
 	for _, words := range commands {
 		leader, err := im.LeaderAddr(ctx)
@@ -159,11 +166,14 @@ func (im *importer) defineIndexes(ctx context.Context, commands [][]string, repl
 	}
 }
 
-// defineIndexesOfFile follows the keys of a file. commands may be those of FT._DUMP, which concern only one shard.
+// defineIndexesOfFile creates the search indexes of a file, after the file's keys have been sent. Some of the commands
+// may be internal ones such as FT._CREATEIFNX, which act on one shard only. They are replaced with the public commands,
+// which reach all shards.
 func (im *importer) defineIndexesOfFile(ctx context.Context, commands [][]string) {
 	for i, words := range commands {
 		words[0] = cmp.Or(forAllShards[words[0]], words[0])
-		// The keys are there already, and the index must have them.
+		// SKIPINITIALSCAN would leave the existing keys out of the index. The imported keys exist already, and must be
+		// indexed, so the option is removed.
 		if skip := slices.IndexFunc(words, isWord("SKIPINITIALSCAN")); words[0] == "FT.CREATE" && skip > 1 &&
 			skip < slices.IndexFunc(words, isWord("SCHEMA")) {
 			commands[i] = slices.Delete(words, skip, skip+1)
@@ -182,7 +192,8 @@ func isWord(word string) func(string) bool {
 	return func(s string) bool { return strings.EqualFold(s, word) }
 }
 
-// indexesIn is readIndexes for a file that has been read.
+// indexesIn returns the commands that define the search indexes of an RDB file, which must have been read to its end.
+// If they cannot be decoded, it calls warn.
 func indexesIn(f *redisimport.File, warn func(format string, a ...any)) [][]string {
 	commands, err := f.Indexes()
 	if err != nil {
@@ -191,7 +202,7 @@ func indexesIn(f *redisimport.File, warn func(format string, a ...any)) [][]stri
 	return commands
 }
 
-// indexesOf is readIndexes for a source to which there is no connection yet.
+// indexesOf connects to the source, calls readIndexes, and disconnects again.
 func (im *importer) indexesOf(ctx context.Context, s *liveSource) [][]string {
 	source, err := im.openMasters(ctx, s)
 	if err != nil {

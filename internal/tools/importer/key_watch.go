@@ -8,26 +8,31 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
 )
 
-// subscriberPingPeriod is the pause between two pings. Without them, a lost connection would look like an idle source.
+// subscriberPingPeriod is the time between two pings on a subscribed connection. Without pings, a lost connection would
+// look like a source at which nothing changes.
 const subscriberPingPeriod = 10 * time.Second
 
-// keyWatch collects the keyspace notifications of a source's masters. Its methods belong to one goroutine.
+// keyWatch learns from keyspace notifications which keys change at the source's masters. A scan needs that, because it
+// gets no replication stream. The methods of a keyWatch must all be called from one goroutine.
 type keyWatch struct {
 	changes     changeSet
 	subscribers []*subscriber
 }
 
-// subscriber is the connection to one master. At most one of its pings is unanswered.
+// subscriber is the subscribed connection to one master. It sends a ping only after the previous ping was answered, so
+// each signal on pong belongs to the latest ping.
 type subscriber struct {
 	conn *respclient.Conn
 	pong chan struct{}
-	// Closing finish asks for a last ping. finished is closed when that is answered, or the connection has failed.
+	// catchUp closes finish to ask for one last ping. keepAlive closes finished when that ping has been answered, or
+	// the connection has failed.
 	finish, finished chan struct{}
-	// failed is closed once the changeSet has the reason.
+	// failed is closed when the connection has failed, after the error has been stored in the changeSet.
 	failed chan struct{}
 }
 
-// add follows a connection that has subscribed, until it is closed or falls silent.
+// add takes a connection that has already subscribed, and records its notifications in the background. That goes on
+// until the connection is closed or times out, which puts an error into w.changes.
 func (w *keyWatch) add(conn *respclient.Conn) {
 	conn.Timeout = psync.ReplTimeout
 	s := &subscriber{
@@ -43,8 +48,9 @@ func (w *keyWatch) add(conn *respclient.Conn) {
 	}()
 }
 
-// catchUp returns when the changeSet has all that the masters have published so far, or an error. The reply to a ping
-// proves that, since it follows the earlier notifications. It may be called once.
+// catchUp waits until w.changes has either all notifications that the masters have published so far, or an error. It
+// pings each master: the reply comes after all earlier notifications on that connection, and so proves that they have
+// arrived. catchUp may be called only once.
 func (w *keyWatch) catchUp() {
 	for _, s := range w.subscribers {
 		close(s.finish)
@@ -71,7 +77,7 @@ func (s *subscriber) keepAlive() {
 
 func (s *subscriber) ping() {
 	if s.conn.Send("PING") != nil {
-		_ = s.conn.Close() // listen reports it.
+		_ = s.conn.Close() // This makes listen fail, which reports the error.
 	}
 	select {
 	case <-s.pong:
@@ -79,7 +85,8 @@ func (s *subscriber) ping() {
 	}
 }
 
-// listen takes whatever is not a notification for the reply to a ping, because a refusal proves just as much.
+// listen records notifications in changes until the connection fails. Any other message counts as the reply to a ping,
+// even an error: if the master refuses PING, the refusal still comes after all earlier notifications.
 func (s *subscriber) listen(changes *changeSet) error {
 	for {
 		v, err := s.conn.Receive()

@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// reportLeftBehind names what clients of the source rely on, but no import copies: its users and its cached scripts.
-// Neither stops an import, since the operator can supply them until the cut-over.
+// reportLeftBehind prints two things that the source's clients rely on, but that no import copies: the source's users
+// and its cached scripts. Neither prevents an import, since the operator has time to supply them before the cut-over.
 func (im *importer) reportLeftBehind(ctx context.Context, source *sourceConn, leader string) {
 	if scripts := source.Info["number_of_cached_scripts"]; scripts != "" && scripts != "0" {
 		im.ui.Printf("not imported: the source's cached scripts (%s); clients load them again when EVALSHA gets NOSCRIPT", scripts)

@@ -20,7 +20,9 @@ const (
 	stopHintAfter = time.Minute
 )
 
-// runLive starts the import of a running Redis, or attaches to one in progress, and waits for the initial sync.
+// runLive imports from a running Redis, whose address is text. It hands over to a dry run, a relay or a scan if one of
+// those applies. Otherwise it starts a live import, or attaches to the one in progress, and waits until the cluster has
+// loaded the full sync. With --cut-over it then performs the cut-over.
 func (im *importer) runLive(ctx context.Context, text string) error {
 	s, err := parseSource(text)
 	if err != nil {
@@ -33,7 +35,7 @@ func (im *importer) runLive(ctx context.Context, text string) error {
 		return err
 	}
 	if relayed && !im.opts.LeaveSentinels {
-		if watching, _ := collectHellos(ctx, s.addr(), s.opts); len(watching) > 0 { // The next step reports a failure.
+		if watching, _ := collectHellos(ctx, s.addr(), s.opts); len(watching) > 0 { // Later steps report a failure.
 			im.ui.Warnf("the source has Sentinels, which a relayed import does not tell: after the cut-over their clients have NO " +
 				"MASTER until you point them to the cluster, in cluster mode if it has shards")
 		}
@@ -87,8 +89,9 @@ func (im *importer) runLive(ctx context.Context, text string) error {
 
 var errLiveMerge = errors.New("importing a running Redis replaces all data: --merge is for files")
 
-// needsRelay reports whether the nodes cannot replicate the source themselves, as when either side has shards. A source
-// that is unreachable from here is left to the cluster.
+// needsRelay reports whether the import must be a relay, because the leader cannot replicate the source itself. That is
+// so if either side has shards, or if hasOtherName is true. A source that this process cannot reach is taken for a
+// single Redis, since the leader may still reach it.
 func (im *importer) needsRelay(ctx context.Context, s *liveSource) (bool, error) {
 	shards, err := clusterclient.FetchSlotMap(ctx, im.Admin)
 	if err != nil {
@@ -106,13 +109,16 @@ func (im *importer) needsRelay(ctx context.Context, s *liveSource) (bool, error)
 	return false, nil
 }
 
-// hasOtherName reports whether the source's certificate is not for its address, which is all that the nodes check.
+// hasOtherName reports whether the user has given a name for the source's TLS certificate that differs from the
+// source's host. The nodes check a certificate only against the host that they dial, so they would reject this one.
 func (s *liveSource) hasOtherName() bool {
 	return s.opts.TLS && s.opts.ServerName != "" && s.opts.ServerName != s.host
 }
 
-// checkSameSource checks that s is the source of the import in progress. It compares replication ids, and falls back to
-// addresses if the source is unreachable from here or the initial sync has only just begun.
+// checkSameSource checks that s is the source of the live import that is already in progress. info is the leader's INFO
+// replication. The check compares replication ids if it can. It compares addresses instead if the leader has no id yet,
+// because the full sync has only just begun, or if this process cannot reach the source. With --cut-over, an
+// unreachable source is an error.
 func (im *importer) checkSameSource(ctx context.Context, s *liveSource, info map[string]string) error {
 	sameAddr := info["master_host"] == s.host && info["master_port"] == s.port
 	same := sameAddr
@@ -163,7 +169,8 @@ func (im *importer) replication(ctx context.Context) (map[string]string, error) 
 	return im.Info(ctx, addr, "replication")
 }
 
-// progress is replication for a wait that must outlast the death of a leader, as the import itself does.
+// progress returns the leader's INFO replication, as the method replication does, but tries again if that fails. A live
+// import survives the death of a leader, so the command that waits for the import should survive it too.
 func (im *importer) progress(ctx context.Context) (info map[string]string, err error) {
 	loop := retry.Loop{Patience: clusterclient.LeaderTimeout, Tries: 2, Idempotent: true}
 	err = loop.Run(ctx, func() error {
@@ -178,8 +185,10 @@ func (im *importer) progress(ctx context.Context) (info map[string]string, err e
 
 const mayGoOn = "the import may be running all the same; repeat this command to go on"
 
-// mayRemove reports whether the user has agreed to replace all data of the cluster. For files --replace only overwrites
-// matching keys, so an interactive user is asked to confirm it. Scripts get a warning.
+// mayRemove reports whether the user has agreed that the import removes all data of the cluster. --remove-all-data says
+// so plainly. --replace counts too, but its user may expect what it means for a file, where it only overwrites keys of
+// the same names. So if the cluster has keys, --replace makes mayRemove ask for confirmation, or warn if there is no
+// terminal.
 func (im *importer) mayRemove(ctx context.Context) (bool, error) {
 	if im.opts.RemoveAllData || !im.opts.Replace {
 		return im.opts.RemoveAllData, nil
@@ -250,7 +259,7 @@ func checkNotBlocked(info map[string]string) error {
 	return fmt.Errorf("the import is blocked: %s. It resumes once that is fixed; redoubt import --stop aborts it", info["import_problem"])
 }
 
-// awaitSynced shows the progress of the initial sync until it completes.
+// awaitSynced waits until the cluster has loaded the source's full sync, and shows the progress meanwhile.
 func (im *importer) awaitSynced(ctx context.Context) error {
 	defer im.ui.Progress.End()
 	problem, since := "", time.Now()
@@ -282,7 +291,7 @@ func (im *importer) awaitSynced(ctx context.Context) error {
 		total, _ := strconv.ParseInt(info["master_sync_total_bytes"], 10, 64)
 		read, _ := strconv.ParseInt(info["master_sync_read_bytes"], 10, 64)
 		keys, _ := strconv.ParseUint(info["import_keys"], 10, 64)
-		// The sync has started or restarted.
+		// Begin a new progress bar if the full sync has just started, or has started over.
 		if im.ui.Progress.Start.IsZero() || im.ui.Progress.Total != total || read < im.ui.Progress.Bytes {
 			im.ui.Progress.Begin("copied", total)
 		}

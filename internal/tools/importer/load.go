@@ -16,7 +16,9 @@ import (
 	"github.com/redoubtdb/redoubt/internal/tools/seriesrules"
 )
 
-// Target says where a key goes. Step numbers the write, for the record of a restore and for OnOutcome.
+// Target says under which name, and in which database, a Loader writes a key. Step is a number that the caller chooses
+// for this write. The Loader passes Step to OnOutcome, and marks that step in the restore's record (see
+// LoadOptions.Run).
 type Target struct {
 	clusterclient.Key
 	Step int
@@ -25,8 +27,13 @@ type Target struct {
 // Outcome is what has become of a key that was sent.
 type Outcome int
 
-// A key is Kept if it was in the cluster already. It is Unsure if it was there at the second attempt, and the first had
-// got no reply.
+// The outcomes are these:
+//
+//   - Written: the Loader has created the key.
+//   - Kept: the cluster had a key of that name already, which was left as it is.
+//   - Unsure: the first attempt had an unknown outcome, and a later attempt found the key. The key may be the Loader's
+//     own, or somebody else's.
+//   - Expired: the key's deadline had passed when the reply came.
 const (
 	Written Outcome = iota
 	Kept
@@ -36,23 +43,28 @@ const (
 
 // LoadOptions control a Loader.
 type LoadOptions struct {
-	// Replace overwrites keys. One whose deadline has passed removes that of its name, as if it had been written and
-	// had expired.
+	// Replace overwrites keys that exist in the cluster. If a loaded key's deadline has already passed, the cluster's
+	// key of that name is deleted, just as if the loaded key had been written and had then expired.
 	Replace bool
-	// Run, if set, has opened the record of a restore, in which each write is marked (ADR 77).
+	// Run, if not empty, identifies the run of a restore that has opened a record on the shards. That record remembers
+	// which steps have been written, so that no step is written twice (ADR 77). The Loader then creates keys with
+	// RESTORE-ONCE and RENAME-ONCE, which mark their step in the record.
 	Run string
-	// Label is part of the names under which large values are built.
+	// Label becomes part of the temporary names under which large values are built.
 	Label string
-	// Place is called once for each key. It returns nil to leave the key out.
+	// Place is called once for each key in the RDB stream, and says where to write the key. It returns nil to leave the
+	// key out.
 	Place func(clusterclient.Key) (*Target, error)
-	// OnOutcome hears of each key that has a reply. It runs on another goroutine, but never twice at once.
+	// OnOutcome is called for each key once the cluster has answered the call that creates it. OnOutcome runs on
+	// another goroutine than Load, but never twice at once.
 	OnOutcome func(step int, outcome Outcome)
 }
 
-// partPrefix begins the names under which large values are built.
+// partPrefix begins the temporary names under which a Loader builds large values.
 const partPrefix = redisimport.TempDefault + ":"
 
-// Translation returns the options with which keys are turned into commands.
+// Translation returns the options with which package redisimport turns the keys of an RDB stream into calls for a
+// Loader.
 func (lo LoadOptions) Translation() redisimport.Options {
 	o := sendOptions(lo.Replace)
 	o.Temp = partPrefix + lo.Label + rand.Text() // No key of the application, or of another run, has that name.
@@ -60,20 +72,24 @@ func (lo LoadOptions) Translation() redisimport.Options {
 	return o
 }
 
-// CreatesKey is true for the RESTORE of a whole value, and for the renaming of one that was built in parts.
+// CreatesKey reports whether c is the call that makes its key appear. That is the RESTORE of a small value, or the
+// final renaming of a large value that was built in parts.
 func CreatesKey(c *redisimport.Call) bool { return c.Unordered || c.Barrier }
 
-// Loader sends the keys of one RDB stream to a cluster that is in use. With shards, it leaves out the rules of time
-// series that cross slots, which the caller must have named.
+// Loader sends the keys of one RDB stream to a cluster that is in use, for a restore of chosen keys. If the cluster has
+// shards, the Loader silently leaves out the rules of time series that cross slots. So the caller must have told the
+// user about those rules.
 type Loader struct {
 	options LoadOptions
 	im      *importer
 	temp    string
-	// current is the key whose calls are arriving, and to is its place.
+	// One key can take several calls. current is the key of the latest call, and to is what Place has returned for that
+	// key.
 	current *clusterclient.Key
 	to      *Target
-	// parts has the keys under which large values were built, one for each slot. A failure is noticed only after
-	// the next value has begun, so the last one alone would not do.
+	// parts has every temporary key under which a large value was built, so that dropParts can delete them. There is
+	// one for each database and slot. Remembering only the latest would not do, because sending is asynchronous: a
+	// failure may be noticed only after the next value has begun.
 	parts map[clusterclient.Key]bool
 }
 
@@ -82,10 +98,11 @@ func NewLoader(ctx context.Context, a *clusterclient.Admin, ui *terminal.UI, o L
 	return &Loader{options: o, parts: map[clusterclient.Key]bool{}, im: &importer{Admin: a, ui: ui, sender: newSender(ctx, a, ui)}}
 }
 
-// Settle waits for the replies to all keys so far. Only Place may call it.
+// Settle waits until the cluster has answered all calls so far. A Loader is not safe for concurrent use, so callers may
+// use Settle only from inside LoadOptions.Place.
 func (l *Loader) Settle() error { return l.im.sender.finish() }
 
-// Load sends the keys.
+// Load reads the RDB stream src, sends its keys, and waits for the cluster's replies.
 func (l *Loader) Load(ctx context.Context, src io.Reader) error {
 	defer l.im.sender.close()
 	if _, err := l.im.surveyTarget(ctx); err != nil {
@@ -107,7 +124,8 @@ func (l *Loader) Load(ctx context.Context, src io.Reader) error {
 
 const dropPartTimeout = 5 * time.Second
 
-// dropParts tries to free the values that are incomplete. If that fails, the next run finds them.
+// dropParts deletes the temporary keys after a failure, so that half-built values do not keep their memory. It ignores
+// errors, because the next run finds any such key with FindParts.
 func (l *Loader) dropParts(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), dropPartTimeout)
 	defer cancel()
@@ -142,7 +160,8 @@ func (l *Loader) take(c *redisimport.Call) (err error) {
 	return l.create(c)
 }
 
-// redirect makes a call work for the place of the current key.
+// redirect returns a copy of the call that writes to l.to instead of to the key's original name and database. It also
+// gives the temporary key a hash tag for the slot of the new name, because a key can be renamed only within its slot.
 func (l *Loader) redirect(c redisimport.Call) *redisimport.Call {
 	c.DB, c.Key = l.to.DB, []byte(l.to.Name)
 	c.Args = slices.Clone(c.Args)
@@ -161,7 +180,8 @@ func (l *Loader) redirect(c redisimport.Call) *redisimport.Call {
 	return &c
 }
 
-// makeStep turns the call that creates a key into one that the record marks.
+// makeStep turns the call that creates a key into RESTORE-ONCE or RENAME-ONCE. These commands also mark the key's step
+// in the restore's record (see LoadOptions.Run).
 func (l *Loader) makeStep(c *redisimport.Call) {
 	step := argsOf(l.options.Run, strconv.Itoa(l.to.Step))
 	if c.Barrier {
@@ -182,13 +202,15 @@ func (l *Loader) create(c *redisimport.Call) error {
 	if err := s.await(); err != nil || !hasPassed(deadline) {
 		return err
 	}
-	// A large value was built under another name, and may have expired before it was renamed.
+	// This large value was built under a temporary name, and its deadline has now passed. If the value expired before
+	// it was renamed, the cluster still has the old value of the key, which Replace must remove.
 	return s.enqueue(&redisimport.Call{DB: c.DB, Key: c.Key, Args: argsOf("UNLINK", string(c.Key))})
 }
 
 func (l *Loader) outcomeOf(c *call, deadline int64) Outcome {
 	switch {
-	case c.kept, c.exists && l.options.Run != "": // A step that has written its key succeeds when it is repeated.
+	// With a record, repeating a step that has written its key succeeds. So a key that was found is somebody else's.
+	case c.kept, c.exists && l.options.Run != "":
 		return Kept
 	case c.exists:
 		return Unsure
@@ -198,7 +220,8 @@ func (l *Loader) outcomeOf(c *call, deadline int64) Outcome {
 	return Written
 }
 
-// FindParts returns the keys of a database under which a Loader is building a large value, or was when it was killed.
+// FindParts returns the temporary keys of Loaders in one database. Each holds a large value that a Loader is still
+// building, or was building when it was killed.
 func FindParts(ctx context.Context, a *clusterclient.Admin, db int) (names []string, _ error) {
 	shards, err := clusterclient.FetchSlotMap(ctx, a)
 	for i := 0; i < len(shards) && err == nil; i++ {

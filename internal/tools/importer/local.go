@@ -25,25 +25,31 @@ func IsAppendOnlyDir(dir string) bool {
 	return err == nil
 }
 
-// MarkerIDFields are those of the import's own key, of which at least one begins with the id of a process.
+// MarkerIDFields are the fields of a relay's marker (see markerKey) whose values begin with the random id of a process.
+// With these fields and HasMarkerID, other tools can tell the marker from a user's key of the same name.
 var MarkerIDFields = []string{"owner", "request"}
 
-var markerID = regexp.MustCompile(`^[A-Z2-7]{26,}( |$)`) // as from rand.Text
+var markerID = regexp.MustCompile(`^[A-Z2-7]{26,}( |$)`) // the form of the ids that rand.Text returns
 
-// HasMarkerID reports whether the value of one of MarkerIDFields was written by an import.
+// HasMarkerID reports whether value, which comes from one of MarkerIDFields, begins with an id such as an import
+// writes.
 func HasMarkerID(value string) bool { return markerID.MatchString(value) }
 
-// LocalReader reads the files that an import takes, for the tools that send them to no cluster.
+// LocalReader reads the same kinds of files as an import, but needs no cluster. It serves tools that only examine the
+// keys, such as "redoubt diff".
 type LocalReader struct {
 	UI *terminal.UI
-	// Read gets the keys as an RDB file. An append-only file is replayed in memory first.
+	// Read is called with the keys in the form of an RDB file. An append-only file is first replayed in memory, and
+	// Read gets the resulting state.
 	Read func(io.Reader) error
-	// OnUnsupported gets the keys that the replay has left out, and OnGap whatever else it could not apply.
+	// These two report on the replay of an append-only file. OnUnsupported is called for each key or command that is
+	// left out because Redoubt does not support it. OnGap is called with a description if commands of the file have
+	// failed.
 	OnUnsupported func(db int, key []byte, what string)
 	OnGap         func(text string)
 }
 
-// ReadPath takes a file, an appendonlydir or StandardInput.
+// ReadPath reads the keys at path, and passes them to l.Read. path is a file, an appendonlydir or StandardInput.
 func (l LocalReader) ReadPath(ctx context.Context, path string) error {
 	in, err := openDump(path)
 	if err != nil {
@@ -55,12 +61,12 @@ func (l LocalReader) ReadPath(ctx context.Context, path string) error {
 	watch := &readWatch{ctx: ctx, progress: l.UI.Progress}
 	isEmpty := true
 	for _, f := range in.files {
-		head, _ := f.Peek(1) // Reading meets any error again.
+		head, _ := f.Peek(1) // An error will recur, and be reported, when the file is read.
 		isEmpty = isEmpty && len(head) == 0
 		f.Reader = bufio.NewReaderSize(watchedReader{f.Reader, watch}, peekBytes)
 	}
 	switch {
-	case isEmpty: // This is more likely a failed download or pipe than a server without keys.
+	case isEmpty: // An empty input is more likely a failed download or pipe than a server without keys.
 		return fmt.Errorf("%s is empty", describePath(path))
 	case in.aof:
 		err = l.replay(in)
@@ -84,7 +90,7 @@ func (l LocalReader) replay(in *dump) error {
 	r := &replay{
 		machine: fsm.New(), units: redisimport.Batch{DatabasesMax: fsm.DatabasesMax, BytesMax: 1 << 30},
 		onUnsupported: l.OnUnsupported, warn: l.UI.Warnf,
-		report: func(int64, uint64) {}, noteLoss: func(string, ...any) {}, // Only indexes are lost, which are no keys.
+		report: func(int64, uint64) {}, noteLoss: func(string, ...any) {}, // It reports only search indexes.
 	}
 	r.machine.OnIndexWork(func() {}) // Nobody searches, so no index is built.
 	if err := r.begin(fsm.DatabasesMax); err != nil {
@@ -106,7 +112,8 @@ func (l LocalReader) replay(in *dump) error {
 	return err
 }
 
-// readWatch shows the progress of reading some files, and ends that with its context.
+// readWatch is shared by the watchedReaders of one dump's files. It counts the bytes that they read, for the progress
+// bar, and makes them fail once ctx has ended.
 type readWatch struct {
 	ctx      context.Context
 	progress *terminal.Progress

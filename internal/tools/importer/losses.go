@@ -6,8 +6,9 @@ import (
 	"strings"
 )
 
-// noteLoss warns of something that the source has and the cluster will lack. The import goes on, since the rest is of
-// use, but checkComplete fails it in the end.
+// noteLoss warns of a loss, which is something that the source has and the cluster will lack, such as a search index.
+// The import goes on, since the rest of the data is still of use. But the loss is remembered, and checkComplete reports
+// it as an error at the end.
 func (im *importer) noteLoss(format string, a ...any) {
 	im.ui.Warnf(format, a...)
 	im.recordLoss(fmt.Sprintf(format, a...))
@@ -21,7 +22,7 @@ func (im *importer) recordLoss(text string) {
 	}
 }
 
-// checkComplete fails if anything was left out without --skip-unsupported.
+// checkComplete returns an error if a loss was recorded, unless --skip-unsupported accepts losses.
 func (im *importer) checkComplete() error {
 	im.lossesMu.Lock()
 	defer im.lossesMu.Unlock()
@@ -35,7 +36,8 @@ func (im *importer) checkComplete() error {
 	return fmt.Errorf("the import %s incomplete (--skip-unsupported accepts that): %s", state, strings.Join(im.losses, "; "))
 }
 
-// describeFailures returns what the leader's INFO says of the source's writes that have failed there, or "".
+// describeFailures describes the source's writes that failed when the cluster applied them, or returns "" if none did.
+// info is the leader's INFO replication.
 func describeFailures(info map[string]string) string {
 	n := info["import_failed_commands"]
 	if n == "" || n == "0" {
@@ -48,8 +50,8 @@ func describeFailures(info map[string]string) string {
 	return text
 }
 
-// checkFailures fails if replicated writes have failed, since the datasets then differ. With --lose-failed-writes it
-// only remembers them for a warning.
+// checkFailures returns an error if any of the source's writes has failed in the cluster, since the two sides then have
+// different data. With --lose-failed-writes it returns nil, and keeps the description for a warning at the end.
 func (im *importer) checkFailures(info map[string]string) error {
 	text := describeFailures(info)
 	if text == "" || im.opts.LoseFailedWrites {

@@ -19,14 +19,20 @@ import (
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
 )
 
-// This process sends keys as ordinary writes, so maxmemory protects the nodes. But an import that runs into it ends
-// halfway, and these checks refuse it before its first key instead.
+// File imports, relays and scans send keys as ordinary writes, so the cluster refuses them when its memory is full, and
+// the nodes are in no danger. But such an import would end halfway. The checks in this file try to refuse it before its
+// first key instead.
 
-// capacity is how much data the shards take together before they refuse writes, and how much they hold apart from a
-// named cache. The limit is 0 if a shard has neither maxmemory nor a budget, or evicts keys, or if it is not known.
+// capacity describes the memory of all shards together, in bytes. limit is how much data they can hold before they
+// refuse writes. used is how much they hold now, without the keys of a named cache, which the cluster may evict to make
+// room.
+//
+// A limit of 0 means that there is nothing to check against: some shard has no limit, or evicts keys instead of
+// refusing writes, or could not be asked.
 type capacity struct{ limit, used int64 }
 
-// surveyMemory warns if it cannot tell whether keys will fit.
+// surveyMemory returns the cluster's capacity. If that cannot be read, or the cluster evicts keys, surveyMemory warns
+// and returns a limit of 0.
 func (im *importer) surveyMemory(ctx context.Context) capacity {
 	room, err := im.readCapacity(ctx)
 	if err != nil {
@@ -73,7 +79,8 @@ func checkRoom(memory, room int64) error {
 		terminal.FormatBytes(memory), terminal.FormatBytes(room))
 }
 
-// checkFileFits reads an RDB file to its end if there is a limit. It leaves damage for the import to report.
+// checkFileFits fails if the keys of an RDB file would not fit into the cluster. Unless room has no limit, it reads the
+// whole file to measure them. Damage in the file is not its concern: the import itself reports that.
 func (im *importer) checkFileFits(ctx context.Context, src *dumpFile, room capacity) error {
 	if room.limit == 0 {
 		return nil
@@ -94,8 +101,11 @@ func (im *importer) checkFileFits(ctx context.Context, src *dumpFile, room capac
 
 func ignoreKey(int, []byte, string) {}
 
-// checkFits refuses keys of the given memory that do not fit beside those of the cluster. A key that both have counts
-// once, so that an interrupted import can be run again. read passes the keys to its argument.
+// checkFits fails if the keys to import, which take memory bytes, do not fit beside the keys that the cluster has.
+//
+// A key that exists on both sides must count only once, or an interrupted import could not be run again. So if the
+// plain sum is too large, checkFits asks the cluster which of the keys it has, and counts only the others. For that it
+// calls read, which must pass the calls of all keys to the given Sink.
 func (im *importer) checkFits(ctx context.Context, memory int64, room capacity, read func(redisimport.Sink) error) error {
 	if room.limit == 0 || memory > room.limit || room.used+memory <= room.limit {
 		return checkRoom(memory, room.limit)
@@ -113,11 +123,12 @@ func (im *importer) checkFits(ctx context.Context, memory int64, room capacity, 
 	return nil
 }
 
-// newKeys finds the share of a file that the cluster lacks, by the sizes of the commands that would create the keys.
+// newKeys estimates what share of a file's data the cluster does not have yet. It asks EXISTS for each key, and weighs
+// the key by the size of the calls that would create it. The share is missingBytes divided by allBytes.
 type newKeys struct {
 	out                    *sender
 	asked                  []*askedKey
-	bytes                  int64 // of the current key
+	bytes                  int64 // the size of the current key's calls so far
 	allBytes, missingBytes int64
 }
 
@@ -130,7 +141,7 @@ func (n *newKeys) take(c *redisimport.Call) error {
 	for _, arg := range c.Args {
 		n.bytes += int64(len(arg))
 	}
-	if !c.Unordered && !c.Barrier { // It is not the call that makes the key appear.
+	if !c.Unordered && !c.Barrier { // This call builds a part of a value. Ask only at the key's last call.
 		return nil
 	}
 	key := &askedKey{bytes: n.bytes}
@@ -142,7 +153,7 @@ func (n *newKeys) take(c *redisimport.Call) error {
 	return n.settle()
 }
 
-// settle waits for the replies, and counts them.
+// settle waits for the replies to the EXISTS commands sent so far, and adds their keys to allBytes and missingBytes.
 func (n *newKeys) settle() error {
 	err := n.out.finish()
 	for _, key := range n.asked {
@@ -155,7 +166,9 @@ func (n *newKeys) settle() error {
 	return err
 }
 
-// checkSourceFits goes by what the keys take in the source. They may take less here, so it allows a quarter more.
+// checkSourceFits fails if the data of a running source is clearly too large for the cluster. It goes by the memory
+// that the keys take in the source. They may take less in Redoubt, so it accepts up to a quarter more than the
+// cluster's limit.
 func (im *importer) checkSourceFits(ctx context.Context, source *sourceMasters) error {
 	room, memory := im.surveyMemory(ctx).limit, int64(0)
 	if room == 0 {

@@ -18,26 +18,32 @@ import (
 	"github.com/redoubtdb/redoubt/internal/clusterclient/retry"
 )
 
-// A comparison during an import cannot settle the busiest keys. After the cut-over the source stands still, and the
-// archive has the cluster as it was then, so a comparison of these two covers every key.
+// This file builds the "redoubt diff" command that a cut-over prints, with which the operator can prove that the import
+// was complete. A comparison during the import cannot do that, because the busiest keys change while they are compared.
+// After the cut-over, the source no longer changes. The cluster does, but its archive, which is the stored copy of its
+// log, can show the cluster as it was at the cut-over. So comparing the source with that moment of the archive covers
+// every key.
 
-// uploadTimeout is how long a cut-over waits for its moment to reach the archive.
+// uploadTimeout is how long describeProof waits until the archive has the log up to the moment of the cut-over.
 const uploadTimeout = 5 * time.Second
 
-// archivedMoment is a moment of the cluster's log.
+// archivedMoment is a point in the cluster's log, in a form by which "redoubt diff" can find it in the archive.
 type archivedMoment struct {
-	text    string            // what follows the @ of an archive
-	applied map[string]uint64 // the last index of each shard
-	err     error             // why it is not known
+	text    string            // the MOMENT in the argument ARCHIVE@MOMENT
+	applied map[string]uint64 // the last applied log index of each shard, by its id, which is "" without shards
+	err     error             // set if the moment could not be read
 }
 
-// readMoment returns the present moment of a cluster without shards, by its exact position.
+// readMoment returns the present moment of a cluster without shards. It names the moment by an index of the log, which
+// is exact.
 func (im *importer) readMoment(ctx context.Context, leader string) archivedMoment {
 	index, _, err := readLogEnd(ctx, im.Admin, leader)
 	return archivedMoment{fmt.Sprintf("before:%d", index+1), map[string]uint64{"": index}, err}
 }
 
-// readShardsMoment is readMoment for any cluster. Shards have no common positions, so it takes their latest time.
+// readShardsMoment returns the present moment of a cluster with or without shards. Each shard has a log of its own, so
+// no single index can name a moment of several shards. The moment is then named by a time: the latest one in any
+// shard's log.
 func (im *importer) readShardsMoment(ctx context.Context) archivedMoment {
 	shards, err := clusterclient.FetchSlotMap(ctx, im.Admin)
 	if err != nil {
@@ -76,7 +82,7 @@ func (im *importer) hasArchive(ctx context.Context) bool {
 // archiveView is what the shards say of their archives.
 type archiveView struct {
 	urls      []string
-	cluster   string // the id under which the archive keeps them
+	cluster   string // the cluster's id in the archive
 	encrypted bool
 }
 
@@ -85,7 +91,8 @@ var (
 	errNotUploaded = retry.NotYet(errors.New("the archive does not have this moment yet"))
 )
 
-// viewArchive returns errNotUploaded beside a complete view if the archive lacks the moment.
+// viewArchive asks each shard about its archive. If some shard's archive has not yet reached the moment m, it returns
+// errNotUploaded, and the view is valid all the same. With any other error the view is empty.
 func (im *importer) viewArchive(ctx context.Context, m archivedMoment) (v archiveView, pending error) {
 	all, err := clusterclient.Shards(ctx, im.Admin)
 	if err != nil {
@@ -111,8 +118,9 @@ func (im *importer) viewArchive(ctx context.Context, m archivedMoment) (v archiv
 	return v, pending
 }
 
-// describeProof returns the lines that give the comparison of the source with the moment, or "" without an archive.
-// overwritten says that the source will not keep its data.
+// describeProof returns the text that tells the operator how to compare the source with the archive at the moment m. It
+// returns "" if the cluster has no archive. overwritten says that Sentinels will make the source a replica of the
+// cluster, which replaces the source's data. The text then suggests comparing a saved dump instead.
 func (im *importer) describeProof(ctx context.Context, s *liveSource, m archivedMoment, overwritten bool) string {
 	var v archiveView
 	loop := retry.Loop{Patience: uploadTimeout, Idempotent: true}
@@ -148,7 +156,8 @@ func (im *importer) describeProof(ctx context.Context, s *liveSource, m archived
 	return strings.Join(lines, "")
 }
 
-// diffCommand returns a line for a shell, which has no password.
+// diffCommand returns the "redoubt diff" command line, quoted for a shell and without the source's password. With
+// ofDump the command compares the file dump.rdb instead of the running source.
 func (s *liveSource) diffCommand(v archiveView, m archivedMoment, ofDump bool) string {
 	words := []string{"redoubt", "diff", "dump.rdb", strings.Join(v.urls, ",") + "@" + m.text, "--cluster", v.cluster}
 	if !ofDump {

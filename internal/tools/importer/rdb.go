@@ -41,7 +41,8 @@ func (f *unsupportedItems) String() string {
 	return text
 }
 
-// checkUnsupported fails if anything unsupported was found, or only warns with --skip-unsupported.
+// checkUnsupported fails if anything unsupported has been collected in im.unsupported. With --skip-unsupported it
+// empties the collection instead, and prints a warning unless the previous call has found something too.
 func (im *importer) checkUnsupported() error {
 	switch {
 	case im.unsupported.n == 0:
@@ -78,7 +79,8 @@ func (im *importer) validateRDB(ctx context.Context, in *dump, room capacity) er
 	return err
 }
 
-// send sends the keys of an RDB file to the cluster, or only counts them in a dry run. size is 0 if it is unknown.
+// send queues the keys of an RDB file for the cluster, or only counts them in a dry run. size is the file's size for
+// the progress bar, or 0 if that is unknown.
 func (im *importer) send(src io.Reader, size int64) (*redisimport.File, error) {
 	var note func(int, []byte, string)
 	if im.opts.SkipUnsupported {
@@ -105,7 +107,9 @@ func (im *importer) checkDatabase(db int) error {
 	return nil
 }
 
-// read passes the keys of an RDB file to take. The returned file is nil if the header is invalid.
+// read turns the keys of an RDB file into calls, and passes those to take. What Redoubt does not support is reported to
+// leaveOut and skipped, or is an error if leaveOut is nil. The returned File has the counts of what was read, even
+// after an error. It is nil only if the file's header is invalid.
 func (im *importer) read(src io.Reader, leaveOut func(int, []byte, string), take redisimport.Sink) (*redisimport.File, error) {
 	o := sendOptions(im.opts.Replace)
 	o.Now, o.OnUnsupported = time.Now().UnixMilli(), leaveOut

@@ -10,7 +10,9 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/redisimport"
 )
 
-// rehearse runs a definition on an empty state machine. So a dry run learns whether the cluster would refuse it.
+// rehearse runs a command that defines a search index or a function library on an empty state machine in this process,
+// and returns the command's error. So a dry run learns whether the cluster would refuse the definition, without sending
+// it.
 func rehearse(args [][]byte) error {
 	r := &replay{machine: fsm.New(), units: redisimport.Batch{DatabasesMax: 1, BytesMax: 1 << 30}}
 	if err := errors.Join(r.begin(1), r.units.Add(args), r.flush()); err != nil {
@@ -22,21 +24,23 @@ func rehearse(args [][]byte) error {
 	return nil
 }
 
-// rehearseIndexes takes the place of defineIndexes in a dry run.
+// rehearseIndexes takes the place of defineIndexes in a dry run. It rehearses each FT.CREATE, and notes a loss if that
+// fails.
 func (im *importer) rehearseIndexes(commands [][]string) {
 	for _, words := range commands {
 		if words[0] != "FT.CREATE" {
 			continue
 		}
 		args := argsOf(words...)
-		args[0] = []byte("FT._CREATEIFNX") // This is what each shard runs.
+		args[0] = []byte("FT._CREATEIFNX") // This is the internal form of FT.CREATE, which each shard runs.
 		if err := rehearse(args); err != nil {
 			im.noteLoss("a search index would not be copied: %s; the command is %q", err.Error(), words)
 		}
 	}
 }
 
-// rehearseLibrary is a redisimport.Sink that discards keys and tries libraries of functions.
+// rehearseLibrary is the redisimport.Sink of a dry run. It rehearses the calls that load function libraries, and
+// discards all other calls.
 func rehearseLibrary(c *redisimport.Call) error {
 	if string(c.Args[0]) != "FUNCTION" {
 		return nil
@@ -44,10 +48,12 @@ func rehearseLibrary(c *redisimport.Call) error {
 	return rehearse(c.Args)
 }
 
-// rehearseSource tries the indexes and libraries of a running source.
+// rehearseSource rehearses the search indexes and function libraries of a running source, and notes a loss for each
+// that the cluster would refuse.
 func (im *importer) rehearseSource(ctx context.Context, source *sourceMasters) {
 	im.rehearseIndexes(im.readIndexes(ctx, source))
-	libraries, _ := source.libraries(ctx) // A Redis before 7.0 has none, and checkRelay names conflicts.
+	// The error is ignored: Redis before 7.0 has no libraries, and checkRelay reports masters whose libraries differ.
+	libraries, _ := source.libraries(ctx)
 	for _, name := range slices.Sorted(maps.Keys(libraries)) {
 		if err := rehearse(argsOf("FUNCTION", "LOAD", libraries[name])); err != nil {
 			im.noteLoss("the library %q would not load: %s", name, err.Error())

@@ -14,41 +14,53 @@ import (
 	"github.com/redoubtdb/redoubt/internal/clusterclient/retry"
 )
 
-// The cluster's own live import has one source and one log. With several masters or shards, this process relays the
-// data instead. It replicates from every master and loads their dumps, but uses the streams only to learn which keys
-// change. It then copies those keys as they are now.
+// A live import has one source and one log, so it cannot serve a source with several masters or a cluster with shards.
+// In those cases this process relays the data. It connects to every master as a replica, and loads the full syncs into
+// the cluster. But it does not pass on the commands of the streams. It only notes which keys they change, and then, in
+// rounds, copies the current values of those keys by DUMP and RESTORE.
 //
-// Replaying the commands would be cheaper for large keys, but not exact. An INCR with an unknown outcome cannot be
-// repeated, a key may expire here just before the source extends it, a command of a single Redis may span shards, and
-// the streams of two masters are not ordered when a key migrates. A copy can be repeated, and depends on none of that.
+// For example, the full sync has n = 1, and the stream then brings "INCR n" twice. The relay notes the name n. The next
+// round reads the value 3 from the master, and writes that value to the cluster.
+//
+// Passing on the commands would be cheaper for large keys, but would not be exact:
+//
+//  - An INCR whose outcome in the cluster is unknown can be neither repeated nor dropped.
+//  - A key may expire in the cluster just before the command arrives that extends its TTL.
+//  - A command of a single Redis may have keys that belong to different shards of the cluster.
+//  - When a key migrates between two masters, nothing orders its writes in one stream against those in the other.
+//
+// A copy of the current value can be repeated at any time, and has none of these problems.
 
 const (
 	// sourceRetryTimeout is how long the source may fail before the import gives up.
 	sourceRetryTimeout = 2 * time.Minute
-	// resyncsMax limits the full syncs in a row after which the cluster has not caught up.
+	// resyncsMax is how many full syncs in a row the relay tries without catching up, before it gives up.
 	resyncsMax = 5
-	// caughtUpLag is the lag at which the cluster counts as caught up.
+	// caughtUpLag decides when the cluster counts as caught up with the source: once a round takes less than this time.
 	caughtUpLag  = 2 * time.Second
 	reportPeriod = 10 * time.Second
 )
 
-// relay is a live import that runs in this process.
+// relay is an import in which this process replicates the source, and writes to the cluster.
 type relay struct {
 	keyCopier
 	marker  *marker
 	feeds   []*feed
 	changes *changeSet
-	// unverified are the keys of the last round. Their values may include writes that the streams have not delivered
-	// yet, and that a failover of the source would undo without a trace.
+	// unverified has the keys that the last round has copied. DUMP reads a key's newest value, which may include a
+	// write that the stream has not delivered yet. If the master then fails over to a replica that lacks this write,
+	// the write is undone, and no stream ever names the key. So these keys are copied again whenever a stream is
+	// resumed or a round fails.
 	unverified map[int][]string
-	// resting has the large keys that are not copied again before the given time.
+	// resting has the large keys that were copied recently, each with the time until which rounds skip it. See rest.
 	resting map[dbKey]time.Time
 	lag     time.Duration // the duration of the last round
 	resyncs int
 	fenced  bool // a cut-over has made the source refuse writes
 }
 
-// runRelay runs an import until its end, or passes --cut-over to the process that does.
+// runRelay runs a relay until it ends. If another process is already relaying the same source, and --cut-over was
+// given, runRelay instead asks that process to cut over, and waits for the answer.
 func (im *importer) runRelay(ctx context.Context, s *liveSource) error {
 	source, err := im.openMasters(ctx, s)
 	if err != nil {
@@ -99,7 +111,8 @@ func (im *importer) runRelay(ctx context.Context, s *liveSource) error {
 	return errors.Join(err, r.marker.release(summary, r.fenced, err))
 }
 
-// removalHint also warns those who repeat the command after their import has ended.
+// removalHint is the advice for an import that is refused because the cluster holds data. The user may be repeating the
+// command of an import that has already ended, so the hint also warns that the cluster may have newer writes.
 const removalHint = "use --remove-all-data to allow that. This command starts a new import. " +
 	"If an earlier one has ended, the cluster may hold the only copy of the writes since then"
 
@@ -109,7 +122,8 @@ func otherRelayError(source string) error {
 	return fmt.Errorf("an import from %s is running or was killed: complete it with that address and --cut-over, or abort it with redoubt import --stop", source)
 }
 
-// checkRelayTarget makes sure that the cluster's data may be replaced.
+// checkRelayTarget fails unless the relay may empty the cluster: either the cluster has no keys and no function
+// libraries, or the user has agreed to their removal.
 func (im *importer) checkRelayTarget(ctx context.Context) error {
 	if im.opts.Merge {
 		return errLiveMerge
@@ -132,7 +146,8 @@ func (im *importer) hasLibraries(ctx context.Context) bool {
 	return len(v.Elems) > 0
 }
 
-// run copies and follows the source, from the start again if need be. It returns the text that reports its end.
+// run loads the full syncs, and then follows the source until the relay ends. After a resyncError it starts over with
+// new full syncs. summary is the text to print at the end.
 func (r *relay) run(ctx context.Context) (summary string, err error) {
 	for {
 		if err = r.fullSync(ctx); err == nil {
@@ -149,7 +164,8 @@ func (r *relay) run(ctx context.Context) (summary string, err error) {
 	}
 }
 
-// follow copies changes until a cut-over or an interrupt.
+// follow copies the changed keys, round after round, until a cut-over succeeds or the user presses Ctrl-C. If a
+// cut-over that another process has requested fails, the rounds go on.
 func (r *relay) follow(ctx context.Context) (summary string, err error) {
 	interrupted, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
 	defer stop()
@@ -193,7 +209,7 @@ func (r *relay) follow(ctx context.Context) (summary string, err error) {
 	}
 }
 
-// finish ends the import without touching the source.
+// finish ends the relay after Ctrl-C. It copies the last changes, but neither pauses nor fences the source.
 func (r *relay) finish(ctx context.Context) (summary string, err error) {
 	if err := r.retry(ctx, func() error { return r.completeRound(ctx) }); err != nil {
 		return "", err
@@ -201,7 +217,8 @@ func (r *relay) finish(ctx context.Context) (summary string, err error) {
 	return "The cluster has everything that was written to the source until now, and no longer follows it.\n" + r.compareCounts(ctx), nil
 }
 
-// retry repeats an operation while the source fails.
+// retry calls try, and repeats it for up to sourceRetryTimeout as long as it fails with a sourceError. Any other error
+// is returned at once.
 func (r *relay) retry(ctx context.Context, try func() error) error {
 	warned := ""
 	loop := retry.Loop{Patience: sourceRetryTimeout, Pause: pollInterval, Idempotent: true, Quiet: true, OnRetry: func(err error) {
@@ -216,6 +233,6 @@ func (r *relay) retry(ctx context.Context, try func() error) error {
 		if errors.As(err, new(sourceError)) {
 			return retry.NotYet(err)
 		}
-		return retry.Final(err) // The sender has already tried again what the cluster has refused.
+		return retry.Final(err) // If the cluster has failed, the sender has already done the retrying.
 	})
 }

@@ -14,7 +14,8 @@ import (
 	"github.com/redoubtdb/redoubt/internal/tools/walker"
 )
 
-// checkFence fails for a server that cannot be made to refuse all writes.
+// checkFence fails if a fence could not stop all writes at this server. The fence needs CONFIG, and before Redis 7.0 it
+// does not stop scripts.
 func (c *sourceConn) checkFence() error {
 	if c.major() < scriptFenceVersion || c.setting("min-replicas-to-write") == "" {
 		return fmt.Errorf("--cut-over needs CONFIG and Redis 7.0 or later at %s: import without it, stop the writers and press Ctrl-C", c.Addr)
@@ -22,7 +23,8 @@ func (c *sourceConn) checkFence() error {
 	return nil
 }
 
-// cutOver makes all masters refuse writes and copies their last changes. After a failure they take writes again.
+// cutOver pauses and fences all masters, and copies their last changes to the cluster. If that fails or takes longer
+// than maxPause, the masters take writes again.
 func (r *relay) cutOver(ctx context.Context, maxPause time.Duration) (summary string, err error) {
 	// Catch up first to keep the pause short.
 	if err := r.retry(ctx, func() error { return r.completeRound(ctx) }); err != nil {
@@ -37,7 +39,7 @@ func (r *relay) cutOver(ctx context.Context, maxPause time.Duration) (summary st
 		}
 		defer c.Close()
 		if err = c.checkFence(); err == nil && !r.source.Cluster {
-			_, err = r.im.listSentinels(ctx, r.source.liveSource, c) // They may know of another master.
+			_, err = r.im.listSentinels(ctx, r.source.liveSource, c) // This fails if Sentinels name another master.
 		}
 		if err != nil {
 			return "", err
@@ -62,14 +64,15 @@ func (r *relay) cutOver(ctx context.Context, maxPause time.Duration) (summary st
 	summary = fmt.Sprintf("the cluster takes writes now, %s after the source accepted its last write; the source now refuses writes (min-replicas-to-write)\n", time.Since(began).Round(time.Millisecond))
 	summary += r.fenceReplicas(ctx, fences[0].master) + r.compareCounts(ctx)
 	for _, f := range fences {
-		_, _ = f.master.Ask("CLIENT", "UNPAUSE") // The pause also ends by itself.
+		_, _ = f.master.Ask("CLIENT", "UNPAUSE") // If this fails, the pause still ends by its timeout.
 		f.unblockClients()
 	}
 	return summary + r.im.describeProof(ctx, r.source.liveSource, moment, false), nil
 }
 
-// whileFenced stops the writes of all masters and runs catchUp. It lets them write again as soon as that fails or has
-// taken maxPause.
+// whileFenced pauses and fences all masters, and then runs catchUp. If catchUp succeeds, the masters stay paused and
+// fenced. If it fails, or has not finished after maxPause, whileFenced lets the masters take writes again at once. In
+// every case it waits for a running catchUp before it returns.
 func whileFenced(fences []*cutOver, maxPause time.Duration, catchUp func() error) error {
 	unfence := func(fences []*cutOver) (err error) {
 		for _, f := range fences {
@@ -101,13 +104,14 @@ func whileFenced(fences []*cutOver, maxPause time.Duration, catchUp func() error
 	}
 }
 
-// fenceReplicas keeps a failover from making the source writable again. It returns warnings.
+// fenceReplicas fences the source's replicas too. Otherwise a failover could promote one of them, and the source would
+// take writes again. It returns a line of warning for each replica that could not be fenced.
 func (r *relay) fenceReplicas(ctx context.Context, master *sourceConn) (warnings string) {
 	var addrs []string
 	for _, n := range r.source.Others {
 		addrs = append(addrs, n.Addr)
 	}
-	if !r.source.Cluster { // The feed itself is listed with port 0.
+	if !r.source.Cluster { // The master lists this relay as a replica too, with port 0.
 		addrs = slices.DeleteFunc(master.replicas(), func(addr string) bool { return strings.HasSuffix(addr, ":0") })
 	}
 	for _, addr := range addrs {
@@ -122,8 +126,9 @@ func (r *relay) fenceReplicas(ctx context.Context, master *sourceConn) (warnings
 	return warnings
 }
 
-// compareCounts returns a warning if the two sides differ in their number of keys that never expire. Once
-// the source refuses writes, fewer keys in the cluster are a loss.
+// compareCounts compares the number of keys in the source and in the cluster, and returns a warning if they differ, or
+// else "". It counts only keys without an expiry time, because the others can vanish between the two counts. If the
+// source is fenced, its count is final, so a lower count in the cluster is also recorded as a loss.
 func (r *relay) compareCounts(ctx context.Context) string {
 	const unchecked = "warning: the numbers of keys on the two sides could not be compared\n"
 	shards, err := clusterclient.FetchSlotMap(ctx, r.im.Admin)
@@ -131,7 +136,7 @@ func (r *relay) compareCounts(ctx context.Context) string {
 		return unchecked
 	}
 	keyspace, err := shards.Keyspace(ctx)
-	here, there := persistentKeys(keyspace)-1, 0 // The marker does not count.
+	here, there := persistentKeys(keyspace)-1, 0 // Subtract the relay's own key, the marker.
 	for _, m := range r.source.Masters {
 		c, failed := r.source.conn(ctx, m.Addr)
 		if failed != nil {

@@ -24,7 +24,9 @@ const (
 	commandBytesMax = 1 << 30
 )
 
-// feed is the replication stream of one master. It outlives its connection, and follows the master's successor.
+// feed receives the full sync and the replication stream of one master, and records in changes which keys the stream
+// changes. A feed outlives its connection: resume continues the stream on a new one, also at a replica that a failover
+// has promoted. This type has nothing to do with the FEED commands.
 type feed struct {
 	changes         *changeSet
 	skipUnsupported bool
@@ -36,10 +38,10 @@ type feed struct {
 	running      sync.WaitGroup
 	ended        chan struct{} // closed when the stream has ended with err
 	err          error
-	db           int // selected in the stream
+	db           int // the database that the stream has selected
 
-	// received is the offset up to which changes are recorded. acked is the one that the master is told, or -1 during
-	// the full sync.
+	// received is the offset up to which the stream has been recorded in changes. acked is the offset that ackLoop
+	// reports to the master. It is -1 during the full sync, and later advances only when a round has ended.
 	received, acked atomic.Int64
 	bytes           atomic.Int64
 	keys            atomic.Uint64
@@ -60,7 +62,8 @@ func (f *feed) close() {
 	f.running.Wait()
 }
 
-// load passes the keys of a full sync to take, and then follows the stream.
+// load reads the master's full sync, and passes the calls for its keys to take. Then it starts to follow the stream in
+// the background, and returns.
 func (f *feed) load(o redisimport.Options, take redisimport.Sink) error {
 	reply, err := f.link.Psync("", 0)
 	if err != nil {
@@ -95,7 +98,9 @@ func (f *feed) load(o redisimport.Options, take redisimport.Sink) error {
 	return nil
 }
 
-// resume continues the stream at the given master.
+// resume reconnects to the master at addr, and continues the stream where it had stopped. It returns a resyncError if
+// that master cannot continue from there. If the stream had ended for another reason than a sourceError, resume returns
+// that reason again.
 func (f *feed) resume(ctx context.Context, addr string, o clusterclient.Options) error {
 	f.close()
 	if !errors.As(f.err, new(sourceError)) {
@@ -117,7 +122,8 @@ func (f *feed) resume(ctx context.Context, addr string, o clusterclient.Options)
 	return nil
 }
 
-// follow records the changes of the stream in the background.
+// follow starts a goroutine that reads the stream from src, and records its commands in f.changes. At the first error
+// the goroutine sets f.err and closes f.ended.
 func (f *feed) follow(src io.Reader) {
 	f.ended, f.err = make(chan struct{}), nil
 	stream := redisimport.NewCommandReader(timedReader{src, f.link.Conn}, f.received.Load(), commandBytesMax)
@@ -135,7 +141,7 @@ func (f *feed) follow(src io.Reader) {
 				return
 			}
 			f.received.Store(stream.Offset())
-			if announcesMigration(args) { // Valkey holds the command until all replicas have it.
+			if announcesMigration(args) { // Valkey waits for its replicas to acknowledge this, so do that at once.
 				f.ack(stream.Offset())
 			}
 		}
@@ -163,7 +169,8 @@ func (f *feed) await(offset int64) error {
 	return nil
 }
 
-// ackLoop keeps the master from dropping this replica. The reader notices a broken connection.
+// ackLoop regularly sends the master an acknowledgement, or an empty line during the full sync, so that the master does
+// not drop this replica as dead. It ignores errors, because the goroutine that reads the connection notices them too.
 func (f *feed) ackLoop() {
 	for tick.Sleep(f.ctx, ackPeriod) {
 		if offset := f.acked.Load(); offset < 0 {
@@ -178,7 +185,8 @@ func (f *feed) ack(offset int64) {
 	_ = f.link.SendCommand("REPLCONF", "ACK", strconv.FormatInt(offset, 10))
 }
 
-// timedReader fails when the connection behind a reader falls silent.
+// timedReader reads from src, which gets its data from conn. It renews conn's deadline before each read, so a read
+// fails if the master sends nothing for psync.ReplTimeout.
 type timedReader struct {
 	src  io.Reader
 	conn net.Conn

@@ -16,14 +16,18 @@ import (
 	"github.com/redoubtdb/redoubt/internal/tools/walker"
 )
 
-// markerKey exists in the cluster while a relay runs, and stays if the relay is killed. It keeps a second import from
-// starting, and carries --cut-over and --stop from another process. It is a hash with these fields:
+// markerKey names the marker, a key that exists in the cluster while a relay runs, and that stays if the relay is
+// killed. The marker keeps a second import from starting. It is also a mailbox: a second process, the requester, writes
+// --cut-over or --stop into the marker, and the relay writes back its answer. The marker is a hash with these fields:
 //
 //	owner, source      a random id of the relay, and the address of its source
-//	request            "ID ACTION MAX-PAUSE", set by the other process
-//	alive              changes while the relay works on the request
-//	waiting            changes while the other process waits for the answer
-//	answered           the request to which summary and error belong
+//	request            "ID ACTION MAX-PAUSE", set by the requester, whose random id is ID
+//	alive              a counter that the relay increments while a request is unanswered
+//	waiting            a counter that the requester increments while it waits
+//	answered           a copy of the request that the relay has answered
+//	summary, error     the answer
+//
+// By the two counters, each process can tell whether the other is still there.
 const markerKey = walker.ImportKey
 
 const (
@@ -33,7 +37,8 @@ const (
 
 // Tests shorten these timeouts.
 var (
-	// silenceTimeout is how long a relay may ignore a request before it counts as dead.
+	// silenceTimeout is how long a requester waits without a sign of life from the relay, before it takes the relay for
+	// dead.
 	silenceTimeout = 20 * time.Second
 	// requesterTimeout is how long a relay waits for a sign that a cut-over is still wanted.
 	requesterTimeout = 5 * time.Second
@@ -53,11 +58,11 @@ type marker struct {
 	cutOvers   chan struct{} // signals that a cut-over is pending
 	unwatch    func()
 
-	mu       sync.Mutex // guards the rest once the marker is claimed
+	mu       sync.Mutex // guards the fields below, once claim has started its goroutine
 	admin    *clusterclient.Admin
 	out      *sender
 	pending  string        // the request that has not been answered yet
-	maxPause time.Duration // of the pending request
+	maxPause time.Duration // the --max-pause of the pending request
 }
 
 func newMarker(ctx context.Context, a *clusterclient.Admin, ui *terminal.UI, source string) *marker {
@@ -79,13 +84,15 @@ func (m *marker) write(name string, args ...string) error {
 // running returns the source of the relay that has claimed the marker, or "".
 func (m *marker) running() (string, error) {
 	fields, err := m.read()
-	if fields["owner"] != "" && fields["source"] == "" { // It was killed while it took the marker.
+	if fields["owner"] != "" && fields["source"] == "" { // A relay was killed between claim's first two writes.
 		return "an unknown source", err
 	}
 	return fields["source"], err
 }
 
-// claim takes the marker and watches it until release. It calls abort if the relay must end.
+// claim makes this process the owner of the marker, and fails if another relay owns it. Until release, a goroutine then
+// polls the marker. That goroutine calls abort if the relay must end: after --stop, or if the marker is lost or cannot
+// be read.
 func (m *marker) claim(abort context.CancelCauseFunc) error {
 	if err := cmp.Or(m.write("HSETNX", "owner", m.id), m.write("HSETNX", "source", m.source), m.write("PERSIST"), m.poll()); err != nil {
 		return err
@@ -120,7 +127,7 @@ func (m *marker) poll() error {
 	var id, action string
 	_, _ = fmt.Sscan(request, &id, &action, &m.maxPause) // An unknown action is ignored.
 	if action == requestCutOver && m.pending == "" {
-		m.cutOvers <- struct{}{} // This cannot block, because the last one has been answered.
+		m.cutOvers <- struct{}{} // This cannot block: no request is pending, so the channel is empty.
 	}
 	m.pending = request
 	err = m.write("HINCRBY", "alive", "1")
@@ -130,8 +137,10 @@ func (m *marker) poll() error {
 	return err
 }
 
-// confirmCutOver returns the pause of the pending cut-over once its requester has shown that it still waits. The
-// request may have been made hours ago, and one that was interrupted since then must not stop the source's writers.
+// confirmCutOver checks that the requester of the pending cut-over is still waiting, and returns the requester's
+// --max-pause. The relay turns to a request only between rounds, so the request may be hours old. If the user has
+// interrupted the requester in the meantime, nobody expects a cut-over any more, and the source's writers must not be
+// stopped.
 func (m *marker) confirmCutOver(ctx context.Context) (maxPause time.Duration, err error) {
 	look := func() (string, error) {
 		m.mu.Lock()
@@ -152,7 +161,7 @@ func (m *marker) confirmCutOver(ctx context.Context) (maxPause time.Duration, er
 
 // emptyCluster removes all data but the marker.
 func (m *marker) emptyCluster() error {
-	if err := m.poll(); err != nil { // The data may be someone else's by now.
+	if err := m.poll(); err != nil { // If this relay has lost the marker, the data may be someone else's.
 		return err
 	}
 	m.mu.Lock()
@@ -160,7 +169,9 @@ func (m *marker) emptyCluster() error {
 	return m.flushAll()
 }
 
-// flushAll empties all shards. It does so again if slots have moved meanwhile, since their keys may have escaped.
+// flushAll removes the keys and function libraries of all shards, and then puts the marker back if this process has
+// claimed it. A key whose slot moves meanwhile could escape, by going from a shard that is not flushed yet to one that
+// is. So flushAll repeats the flush until the map of slots is the same before and after it.
 func (m *marker) flushAll() error {
 	var before clusterclient.SlotMap
 	_, err := clusterclient.AwaitSlotMap(m.ctx, m.admin, func(now clusterclient.SlotMap) error {
@@ -168,7 +179,7 @@ func (m *marker) flushAll() error {
 			return err
 		}
 		if cmp.Or(m.out.broadcast("FUNCTION", "FLUSH"), m.out.broadcast("FLUSHALL"), m.rewrite()) != nil {
-			return nil // The sender has retried already, and reports the failure below.
+			return nil // Stop here: the sender has retried already, and finish below returns its error.
 		}
 		before = now
 		return errors.New("slots keep moving between the shards")
@@ -176,7 +187,8 @@ func (m *marker) flushAll() error {
 	return cmp.Or(m.out.finish(), err)
 }
 
-// rewrite restores the marker if this process has claimed it.
+// rewrite creates the marker again after a flush has deleted it. It does nothing unless this process has claimed the
+// marker.
 func (m *marker) rewrite() error {
 	if m.unwatch == nil {
 		return nil
@@ -184,7 +196,7 @@ func (m *marker) rewrite() error {
 	return m.write("HSET", "owner", m.id, "source", m.source)
 }
 
-// answer reports the outcome of the pending request.
+// answer writes the outcome of the pending request into the marker, where the requester reads it.
 func (m *marker) answer(summary string, outcome error) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -196,8 +208,9 @@ func (m *marker) answer(summary string, outcome error) error {
 	return m.write("HSET", "answered", request, "summary", summary, "error", text)
 }
 
-// release gives up the marker. A process that waits for an answer removes the rest of it. fenced says that the import
-// has ended with a cut-over.
+// release gives up the marker when the relay ends. If no request is pending, release deletes the marker. Otherwise it
+// removes only the relay's own fields, and writes the answer. The requester then removes the rest, or else the marker
+// expires after a minute. outcome is the relay's error, and fenced says whether the relay has ended with a cut-over.
 func (m *marker) release(summary string, fenced bool, outcome error) error {
 	m.unwatch()
 	switch {
@@ -215,7 +228,8 @@ func (m *marker) release(summary string, fenced bool, outcome error) error {
 	return cmp.Or(m.write("HDEL", "owner", "source"), m.answer(summary, outcome), m.write("EXPIRE", "60"))
 }
 
-// request asks the running relay for an action, and prints its summary.
+// request is the requester's side of the marker. It asks the running relay for an action, waits for the answer, and
+// prints the answer's summary. It returns errRelayGone if the relay gives no sign of life for silenceTimeout.
 func (m *marker) request(action string, maxPause time.Duration) error {
 	request := fmt.Sprintf("%s %s %d", m.id, action, maxPause)
 	alive, sent := "", false
@@ -225,7 +239,7 @@ func (m *marker) request(action string, maxPause time.Duration) error {
 		case err != nil:
 		case fields["answered"] == request:
 			return m.takeAnswer(fields)
-		case fields["owner"] != "" && (!sent || fields["request"] == ""): // A full sync erases the request.
+		case fields["owner"] != "" && (!sent || fields["request"] == ""): // A full sync's flush erases the request.
 			sent, err = true, m.write("HSET", "request", request)
 		case fields["owner"] != "" && fields["request"] != request:
 			err = errors.New("another --cut-over or --stop has replaced this one")
@@ -252,7 +266,8 @@ func (m *marker) takeAnswer(fields map[string]string) (err error) {
 	return errors.Join(err, m.write("HDEL", "request", "alive", "waiting", "answered", "summary", "error"))
 }
 
-// stopRelay aborts a relay and empties the cluster. It returns false if there is none.
+// stopRelay implements --stop for a relay: it asks the relay to end, and then empties the cluster. If the relay was
+// killed, the cluster is emptied all the same. found is false if the cluster has no relay's marker.
 func (im *importer) stopRelay(ctx context.Context) (found bool, err error) {
 	m := newMarker(ctx, im.Admin, im.ui, "")
 	defer m.close()
@@ -261,7 +276,9 @@ func (im *importer) stopRelay(ctx context.Context) (found bool, err error) {
 		return false, err
 	}
 	if err = m.request(requestStop, 0); errors.Is(err, errRelayGone) {
-		// Only a killed relay leaves its id behind. One that has ended without seeing the request may have cut over.
+		// The relay has not answered, so it was either killed or has ended without seeing the request. In the second
+		// case it may have cut over, and the data must stay. The field owner tells the two apart: only a killed relay
+		// leaves its id there.
 		var after map[string]string
 		if after, err = m.read(); err == nil && after["owner"] != before["owner"] {
 			err = errors.New("the import has ended meanwhile, so its data was not removed")

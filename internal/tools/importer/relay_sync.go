@@ -19,7 +19,9 @@ import (
 	"github.com/redoubtdb/redoubt/internal/tools/walker"
 )
 
-// restBytesPerSecond limits the rate at which one key is copied again and again, since each DUMP blocks its master.
+// restBytesPerSecond limits how often a large key that keeps changing is copied, since each DUMP blocks the key's
+// master. After a copy, the key rests for one second for each restBytesPerSecond of its size: a key of 640 KiB rests
+// for ten seconds.
 const restBytesPerSecond = 64 << 10
 
 func (r *relay) closeFeeds() {
@@ -67,8 +69,9 @@ func (r *relay) connect(ctx context.Context) error {
 	return cmp.Or(errs...)
 }
 
-// fullSync empties the cluster and loads the dumps of all masters at once. A key that migrates meanwhile may be in two
-// dumps or in none, but then it is also in a stream.
+// fullSync empties the cluster, and loads the full syncs of all masters in parallel. The masters do not take their
+// snapshots at the same instant, so a key that migrates between two of them may be in both snapshots, or in neither.
+// But then the migration also appears in a stream, and a later round copies the key from its current master.
 func (r *relay) fullSync(ctx context.Context) (err error) {
 	if err := r.marker.emptyCluster(); err != nil {
 		return err
@@ -119,7 +122,9 @@ func (r *relay) loadDump(ctx context.Context, f *feed, owned *slots.Set, o redis
 		switch {
 		case c.Global:
 			r.changes.functions.Store(true)
-		case !owned.Has(slots.Of(c.Key)): // The key is migrating or left over, so its master decides.
+		// This master does not own the key's slot, so the key is migrating or is a leftover. A round will copy the key
+		// from the master that owns it.
+		case !owned.Has(slots.Of(c.Key)):
 			r.changes.add(c.DB, string(c.Key))
 		default:
 			if refused = r.im.checkDatabase(c.DB); refused == nil {
@@ -139,7 +144,9 @@ func (r *relay) loadDump(ctx context.Context, f *feed, owned *slots.Set, o redis
 	return resyncError(fmt.Sprintf("the full sync from %s failed: %s", f.addr, err))
 }
 
-// round brings everything to the cluster that was written to the masters before the call, except for resting keys.
+// round copies to the cluster everything that was written to the masters before the call, except for resting keys (see
+// rest). It waits until the feeds have recorded all those writes. Then it copies the changed keys, and the search
+// indexes and function libraries if they have changed.
 func (r *relay) round(ctx context.Context) (err error) {
 	began := time.Now()
 	defer func() {
@@ -175,7 +182,8 @@ func (r *relay) round(ctx context.Context) (err error) {
 	return nil
 }
 
-// completeRound is a round without exceptions.
+// completeRound is a round that also copies the resting keys, so that the cluster has every write from before the call.
+// It also fails if the source is moving slots, or if unsupported data was found and may not be skipped.
 func (r *relay) completeRound(ctx context.Context) error {
 	clear(r.resting)
 	if err := r.round(ctx); err != nil {
@@ -184,14 +192,16 @@ func (r *relay) completeRound(ctx context.Context) error {
 	return cmp.Or(r.source.checkSettled(ctx), r.im.checkUnsupported())
 }
 
-// rest defers the next copy of a large key.
+// rest is called after a key has been copied. If the key is large, rest makes the following rounds skip it for a while
+// (see restBytesPerSecond).
 func (r *relay) rest(k dbKey, size int) {
 	if size >= restBytesPerSecond {
 		r.resting[k] = time.Now().Add(time.Duration(size/restBytesPerSecond) * time.Second)
 	}
 }
 
-// awaitFeeds matches the feeds with the current masters, and waits until each has reached its master's offset.
+// awaitFeeds asks each current master for its offset, and waits until the master's feed has recorded the stream up to
+// that offset. It returns those offsets.
 func (r *relay) awaitFeeds(ctx context.Context) (map[*feed]int64, error) {
 	if err := r.source.findWritable(ctx); err != nil {
 		return nil, err
@@ -217,7 +227,9 @@ func (r *relay) awaitFeeds(ctx context.Context) (map[*feed]int64, error) {
 	return offsets, nil
 }
 
-// feedOf returns the running feed of a master. A promoted replica remembers the replication id of its predecessor.
+// feedOf returns the feed that has the stream of the master c, and resumes the feed if its connection is down or leads
+// to another server. Feeds are matched by replication id. After a failover the promoted replica has a new id, but
+// reports the id of its former master as master_replid2.
 func (r *relay) feedOf(ctx context.Context, c *sourceConn) (*feed, error) {
 	if c.Info["loading"] == "1" {
 		return nil, sourceError{fmt.Errorf("%s %w", c.Addr, walker.ErrLoading)}

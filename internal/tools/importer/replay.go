@@ -16,8 +16,8 @@ import (
 // replayBytes is the size of the batches in which commands are applied.
 const replayBytes = 1 << 20
 
-// replay applies an AOF to a state machine in this process. As in a live import, keys expire only when the stream
-// deletes them.
+// replay applies an AOF to a state machine in this process, through the same kind of log entries as a live import. As
+// there, keys do not expire by the clock during the replay. A key goes away only when a command of the AOF deletes it.
 type replay struct {
 	machine          *fsm.Machine
 	index            uint64
@@ -31,7 +31,8 @@ type replay struct {
 	skipsUnsupported bool
 }
 
-// importAOF replays the AOF and sends the resulting dataset to the cluster. It leaves the indexes to the caller.
+// importAOF replays the AOF in memory, and sends the keys of the resulting state to the cluster. It does not create the
+// search indexes, but returns the commands that define them.
 func (im *importer) importAOF(ctx context.Context, in *dump, room capacity) (_ *redisimport.File, indexes [][]string, _ error) {
 	machine, err := im.replay(in)
 	if err == nil {
@@ -55,7 +56,7 @@ func (im *importer) importAOF(ctx context.Context, in *dump, room capacity) (_ *
 	return f, machine.IndexCommands(), err
 }
 
-// readState passes the keys of a machine to read, as an RDB file.
+// readState calls read with a stream that has the machine's keys in the form of an RDB file.
 func readState(machine *fsm.Machine, read func(io.Reader) (*redisimport.File, error)) (*redisimport.File, error) {
 	from, to := io.Pipe()
 	written := make(chan struct{})
@@ -130,7 +131,8 @@ func (r *replay) flush() error {
 	return err
 }
 
-// file replays one file. It holds commands, an RDB, or (from Redis 4 to 6) an RDB followed by commands.
+// file replays one file of an AOF. The file holds commands, or an RDB, or (from Redis 4 to 6) an RDB followed by
+// commands.
 func (r *replay) file(f *dumpFile, last bool) error {
 	var src io.Reader = f
 	offset := int64(0)
@@ -141,7 +143,7 @@ func (r *replay) file(f *dumpFile, last bool) error {
 		}
 	}
 	r.units.DB = 0
-	r.step.Position.Synced = true // What follows is no first copy.
+	r.step.Position.Synced = true // As after a full sync, what follows are the writes of clients.
 	offset, err := r.commands(src, offset, last)
 	r.before += offset
 	return err
@@ -164,7 +166,7 @@ func (r *replay) rdb(src io.Reader) (rest io.Reader, offset int64, err error) {
 		r.report(r.before+f.Offset(), f.Keys)
 	}
 	r.keys += f.Keys
-	for _, words := range indexesIn(f, r.noteLoss) { // Later commands may change them.
+	for _, words := range indexesIn(f, r.noteLoss) { // Define the indexes now, since later commands may alter them.
 		call := redisimport.Call{Global: true}
 		for _, word := range words {
 			call.Args = append(call.Args, []byte(word))
@@ -176,11 +178,12 @@ func (r *replay) rdb(src io.Reader) (rest io.Reader, offset int64, err error) {
 	return f.Rest(), f.Offset(), r.flush()
 }
 
-// commands replays commands up to the end of a file. A killed Redis can leave a partial command or transaction at the
-// end of the last file. It is dropped, as Redis does.
+// commands replays the commands of a file up to its end. last says whether this is the AOF's last file. A Redis that
+// was killed can leave an incomplete command or transaction at the end of that file. The incomplete part is dropped
+// with a warning, as Redis does. In any other file it is an error.
 func (r *replay) commands(src io.Reader, offset int64, last bool) (end int64, err error) {
 	c := redisimport.NewCommandReader(src, offset, fsm.StringBytesMax)
-	// These mark the end of the last complete command or transaction, in the file and in the batch.
+	// fileEnd and batchEnd say where the last complete command or transaction ends: in the file, and in r.units.Body.
 	fileEnd, batchEnd := c.Offset(), 0
 	for {
 		args, err := c.Next()

@@ -24,8 +24,8 @@ const (
 	eventClasses = "g$lshztxe"
 )
 
-// copyKeys copies a source without PSYNC by SCAN and DUMP. If the source publishes keyspace notifications, it also
-// copies changed keys again.
+// copyKeys performs a scan: it copies a source that does not allow replication (PSYNC), by SCAN and DUMP. If the source
+// publishes keyspace notifications, copyKeys then keeps copying the keys that change, until the user presses Ctrl-C.
 func (im *importer) copyKeys(ctx context.Context, s *liveSource) error {
 	im.ui.Printf("%s does not allow replication (PSYNC). Its keys are copied by SCAN and DUMP.", s.addr())
 	if im.opts.CutOver {
@@ -92,11 +92,13 @@ func (c *keyCopier) copyAll(ctx context.Context) error {
 			return err
 		}
 	}
-	// A scan misses the keys that migrate to a master that it has passed.
+	// The masters are scanned one after the other, so a key is missed if it migrates to a master that was scanned
+	// already. checkSettled fails if slots have moved or are moving.
 	return cmp.Or(c.im.sender.finish(), c.source.checkSettled(ctx))
 }
 
-// noteUnreadLibraries fails the import if the source is known to have libraries, and otherwise warns.
+// noteUnreadLibraries reports that the source's function libraries could not be read. If INFO shows that the source has
+// libraries, that is a loss (see noteLoss). Otherwise it is only a warning.
 func (c *keyCopier) noteUnreadLibraries(ctx context.Context, why error) {
 	note := c.im.ui.Warnf
 	if conn, err := c.source.conn(ctx, c.source.Masters[0].Addr); err == nil && cmp.Or(conn.Info["number_of_libraries"], "0") != "0" {
@@ -105,7 +107,9 @@ func (c *keyCopier) noteUnreadLibraries(ctx context.Context, why error) {
 	note("function libraries are not copied: %s", why.Error())
 }
 
-// addLibraries sends the libraries one by one unless they replace others, since --merge may keep some of the cluster's.
+// addLibraries loads the source's function libraries into the cluster. With --replace, one command loads them all.
+// Otherwise each library gets a command of its own, because the cluster refuses a whole command if it has one of the
+// libraries already. With --merge that library is kept, and the others must still be loaded.
 func (c *keyCopier) addLibraries(libraries map[string]string) error {
 	if c.im.opts.Replace && len(libraries) > 0 {
 		return c.restoreFunctions(libraries, "REPLACE")
@@ -126,7 +130,8 @@ func (c *keyCopier) scan(ctx context.Context, conn *sourceConn, db int) error {
 	})
 }
 
-// follow copies changed keys until the user interrupts it, and then copies the remainder.
+// follow keeps copying the keys that watch reports as changed. When the user presses Ctrl-C, follow copies the last
+// changes and returns.
 func (c *keyCopier) follow(ctx context.Context, watch *keyWatch) error {
 	c.im.ui.Printf("Changes are followed from now on. Stop the source's writers, and end this command (Ctrl-C): it copies what is left.")
 	ended, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
@@ -145,7 +150,7 @@ func (c *keyCopier) follow(ctx context.Context, watch *keyWatch) error {
 			err = c.copyChanged(ctx, keys)
 		}
 		if err == nil {
-			err = c.source.checkSettled(ctx) // Only the original masters are watched.
+			err = c.source.checkSettled(ctx) // A new master would not be watched, so fail if slots have moved.
 		}
 		if err != nil {
 			return fmt.Errorf("follow %s: %w; its latest writes were not copied", c.source.addr(), err)
@@ -157,8 +162,8 @@ func (c *keyCopier) follow(ctx context.Context, watch *keyWatch) error {
 	}
 }
 
-// watchKeys subscribes to the keyspace notifications of all masters until ctx ends, or returns nil if they are
-// disabled. Either way it prints which changes will be missed.
+// watchKeys subscribes to the keyspace notifications of all masters, until ctx ends. It returns nil if some master does
+// not publish all the notifications that are needed. In both cases it tells the user which changes the scan will miss.
 func (im *importer) watchKeys(ctx context.Context, source *sourceMasters) (*keyWatch, error) {
 	patterns := map[*sourceConn]string{}
 	for _, m := range source.Masters {
@@ -190,8 +195,12 @@ func (im *importer) watchKeys(ctx context.Context, source *sourceMasters) (*keyW
 	return watch, nil
 }
 
-// recordEvent records the key of a pmessage. The channel and payload are either "__keyspace@0__:key" and an event, or
-// "__keyevent@0__:event" and a key.
+// recordEvent adds the key of a keyspace notification to the set. words are "pmessage", the pattern, the channel and
+// the message. The key is in one of two places, here for a SET of the key k in database 0:
+//
+//	channel             message
+//	__keyspace@0__:k    set
+//	__keyevent@0__:set  k
 func (s *changeSet) recordEvent(words []string) error {
 	if len(words) != 4 {
 		return nil

@@ -5,14 +5,16 @@ import (
 	"fmt"
 )
 
-// warnScriptNumbers is for a source whose scripts turn numbers into other text than ours do. A script that has stored a
-// member under such a number would not find it after the migration.
+// warnScriptNumbers warns that scripts turn numbers into text differently on the source and in Redoubt. When a script
+// passes 19.99 to a command, Redis 7.2 and later send "19.99", and Redoubt sends "19.989999999999998". So a script that
+// has stored a member under such a number would not find the member after the migration.
 func (im *importer) warnScriptNumbers() {
 	im.ui.Warnf("a script on the source passes the number 19.99 to a command as 19.99, and here as 19.989999999999998: if your " +
 		"scripts use fractions as keys, fields, members or strings, let them pass text, as from tostring")
 }
 
-// noteScriptNumbers warns about a running source. One that cannot be reached from here is reported by the next step.
+// noteScriptNumbers calls warnScriptNumbers if the version of a running source needs that warning. It ignores a source
+// that cannot be reached, which a later step of the import deals with.
 func (im *importer) noteScriptNumbers(ctx context.Context, s *liveSource) {
 	c, err := s.dial(ctx, s.addr())
 	if err != nil {
@@ -24,15 +26,17 @@ func (im *importer) noteScriptNumbers(ctx context.Context, s *liveSource) {
 	}
 }
 
-// passesShortNumbers reports whether the scripts of a version of Redis pass numbers with the fewest digits.
+// passesShortNumbers reports whether scripts in the given version of Redis pass a number to a command in its shortest
+// form, such as "19.99".
 func passesShortNumbers(version string) bool {
 	var major, minor int
 	_, _ = fmt.Sscanf(version, "%d.%d", &major, &minor) // An unknown version counts as an old one.
 	return major > 7 || (major == 7 && minor >= 2)
 }
 
-// writerPassesShortNumbers is passesShortNumbers for the server that wrote a file, if the file names it.
+// writerPassesShortNumbers is passesShortNumbers for the version of the server that wrote the file. It is false if the
+// file does not name that version.
 func (f *dumpFile) writerPassesShortNumbers() bool {
-	head, _ := f.Peek(peekBytes) // Reading the file meets an error again.
+	head, _ := f.Peek(peekBytes) // An error will recur, and be reported, when the file is read.
 	return passesShortNumbers(auxField(head, "redis-ver", "valkey-ver"))
 }

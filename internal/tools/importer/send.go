@@ -17,19 +17,24 @@ import (
 )
 
 const (
-	// A window holds this much for each shard, up to windowShardsMax of them.
+	// A window is full at windowBytes or windowCalls, multiplied by the number of shards. At most windowShardsMax
+	// shards count for that.
 	windowBytes     = 4 << 20
 	windowCalls     = 32_000
 	windowShardsMax = 8
-	// txnBytes limits an ordered window, which becomes one log entry.
+	// txnBytes is the size at which an ordered window is full. Such a window is sent as a transaction, and so must fit
+	// into one log entry.
 	txnBytes = 256 << 10
-	// retryTimeout is how long a window is retried.
+	// retryTimeout is how long the sender keeps trying to deliver one window.
 	retryTimeout = time.Minute
 )
 
-// sender sends each command to the leader of its key's shard. It fills one window while the previous one is in flight,
-// and repeats the commands that were redirected, refused or left unanswered. Package redisimport generates commands
-// that are safe to repeat.
+// sender sends calls to the cluster, each to the leader of its key's shard. It collects the calls in batches, which are
+// called windows. While a goroutine delivers one window, which is then in flight, the caller fills the next window.
+//
+// The sender repeats calls that were redirected, refused for a passing reason, or left unanswered. An unanswered call
+// may have been applied, so every call must be safe to repeat, as those of package redisimport are. A sender is not
+// safe for concurrent use.
 type sender struct {
 	ctx      context.Context
 	ui       *terminal.UI
@@ -38,48 +43,52 @@ type sender struct {
 	inflight chan error // receives the result of the window in flight; nil if there is none
 	err      error      // the first failure, after which nothing is sent
 
-	// The other fields belong to the goroutine of the window in flight.
+	// While a window is in flight, only the goroutine that delivers it may use the fields below.
 	leaders *clusterclient.Leaders
 	last    *window
 	// kept counts keys that already existed and were left unchanged.
 	kept   uint64
-	warned string // the last warning about an unclaimed entry
-	// onLoss, if set, hears of what the cluster has left out without an error.
+	warned string // the last warning of warnUnclaimed, which is not printed twice in a row
+	// onLoss, if set, is told of data that the cluster has left out although no call failed (see window.unclaimed).
 	onLoss func(what string)
-	// keepsLibraries leaves a function library as it is if the cluster has one of that name.
+	// keepsLibraries says what happens if the cluster already has a function library of the same name. If it is set,
+	// the cluster's library stays. Otherwise the sender fails.
 	keepsLibraries bool
 }
 
-// window is a batch of commands of one database and kind.
+// window is a batch of calls that all have the same windowKind. buf has their commands, encoded in RESP.
 type window struct {
 	windowKind
 	buf   []byte
 	calls []call
-	// unclaimed is set if an XCLAIM has returned nothing, because the message of a pending entry no longer exists.
+	// unclaimed is set if an XCLAIM has returned nothing. A large stream's pending entries, which consumers have read
+	// but not acknowledged, are recreated with XCLAIM. That does nothing if the entry's message has been deleted, so
+	// the pending entry is lost.
 	unclaimed bool
-	// value is the key that ordered commands build.
+	// value is the name of the key whose large value the calls of an ordered window build. It is used in warnings.
 	value string
 }
 
 type windowKind struct {
 	db     int
 	global bool // the commands go to every shard
-	// ordered commands build one value in the given slot. They are sent as a transaction, because a shard may refuse
-	// one command of a pipeline and accept the next.
+	// ordered is set if the calls build a large value in parts, and so must be applied in order. slot is then the slot
+	// of that value. Such calls are sent as a transaction, because in a plain pipeline a shard may refuse one command
+	// and accept the next.
 	ordered bool
 	slot    int
 }
 
-// call is one command of a window.
+// call is one command of a window, with what is known of its outcome.
 type call struct {
-	from, to int // its place in the buffer
+	from, to int // the command is window.buf[from:to]
 	slot     int
-	onDone   func(*call)       // if not nil, is called once it has its reply
-	expires  bool              // see redisimport.Call
+	onDone   func(*call)       // if not nil, is called once the call is done
+	expires  bool              // the call renames a large value that may have expired by then
 	reply    *respclient.Value // receives the reply, unless it is nil
-	unknown  bool              // it may have been applied before
-	exists   bool              // its key was there, perhaps from an earlier attempt
-	kept     bool              // its key was there before the first attempt
+	unknown  bool              // an earlier attempt may have been applied
+	exists   bool              // the key existed already, perhaps through an earlier attempt
+	kept     bool              // the key existed already, and not through an earlier attempt
 	done     bool
 }
 
@@ -95,14 +104,16 @@ func (s *sender) close() {
 // unconfirmed returns the number of commands without a reply, after finish has failed.
 func (s *sender) unconfirmed() int { return len(s.last.calls) + len(s.next.calls) }
 
-// enqueue is a redisimport.Sink.
+// enqueue queues a call whose reply the caller does not need. It is a redisimport.Sink.
 func (s *sender) enqueue(c *redisimport.Call) error { return s.add(c, nil) }
 
 func (s *sender) add(c *redisimport.Call, reply *respclient.Value) error {
 	return s.addCall(c, call{reply: reply})
 }
 
-// addCall queues a command, whose reply is treated as sent says.
+// addCall adds the call c to the window that is being filled. The caller may set sent.reply or sent.onDone to learn the
+// outcome, and addCall fills in the rest of sent. The window is sent when it is full, or when a call of another kind
+// arrives. A Barrier or Global call gets a window of its own.
 func (s *sender) addCall(c *redisimport.Call, sent call) error {
 	slot, alone := slots.Of(c.Key), c.Barrier || c.Global
 	kind := windowKind{db: c.DB, global: c.Global}
@@ -128,7 +139,8 @@ func (s *sender) addCall(c *redisimport.Call, sent call) error {
 	return nil
 }
 
-// do runs a command that is safe to repeat and whose first argument is a key of database 0.
+// do sends one command, waits for its reply, and returns that. The command must be safe to repeat. words[1] must be its
+// key, which is taken to be in database 0.
 func (s *sender) do(words ...string) (v respclient.Value, err error) {
 	if err = s.add(&redisimport.Call{Key: []byte(words[1]), Args: argsOf(words...), Barrier: true}, &v); err == nil {
 		err = s.await()
@@ -136,7 +148,7 @@ func (s *sender) do(words ...string) (v respclient.Value, err error) {
 	return v, err
 }
 
-// broadcast runs a command that is safe to repeat on every shard.
+// broadcast sends one command to every shard, and waits for the replies. The command must be safe to repeat.
 func (s *sender) broadcast(words ...string) error {
 	return cmp.Or(s.enqueue(&redisimport.Call{Args: argsOf(words...), Global: true}), s.await())
 }
@@ -172,7 +184,8 @@ func (s *sender) await() error {
 	return s.err
 }
 
-// deliver sends a window until all of its commands are confirmed, and removes those that are.
+// deliver sends the calls of a window, and repeats those that are not done, for up to retryTimeout. Each call that is
+// done is removed from the window, so after a failure the window has the unconfirmed calls.
 func (s *sender) deliver(w *window) error {
 	loop := retry.Loop{Patience: retryTimeout, Idempotent: true, OnRetry: func(error) { s.leaders.Close() }}
 	return loop.Run(s.ctx, func() error { return s.deliverOnce(w) })
@@ -211,7 +224,8 @@ func (s *sender) warnUnclaimed(w *window) {
 	}
 }
 
-// locate finds the shards. A global command must also reach one that was added a moment ago.
+// locate makes sure that s.leaders knows the shards. For a global window it always fetches them anew, because a global
+// command must also reach a shard that was added a moment ago.
 func (s *sender) locate(w *window) error {
 	if w.global {
 		return s.leaders.Refresh(s.ctx)
@@ -219,7 +233,8 @@ func (s *sender) locate(w *window) error {
 	return s.leaders.Locate(s.ctx)
 }
 
-// scatter sends a window once, to all shards in parallel.
+// scatter makes one attempt to send a window. Each shard gets the calls for its own slots, or a copy of a global call,
+// and the shards are served in parallel.
 func (s *sender) scatter(w *window) error {
 	shares := make([][]*call, s.leaders.Len())
 	for i := range w.calls {

@@ -13,9 +13,10 @@ import (
 	"github.com/redoubtdb/redoubt/internal/clusterclient/errcode"
 )
 
-// send sends some commands of the window once, and records their outcomes.
+// send makes one attempt to send some calls of the window to one leader, and records their outcomes. Unless the window
+// is ordered, the calls may be spread over several connections.
 func (w *window) send(ctx context.Context, leader *clusterclient.Leader, calls []*call) error {
-	if w.ordered && len(calls) > 0 { // A transaction cannot be divided, so it counts as one command.
+	if w.ordered && len(calls) > 0 { // A transaction needs a single connection, so Spread is told of one command.
 		return leader.Spread(ctx, w.db, 1, func(c *clusterclient.LeaderConn, _, _ int) error { return w.pipeline(c, calls) })
 	}
 	return leader.Spread(ctx, w.db, len(calls), func(c *clusterclient.LeaderConn, from, to int) error {
@@ -23,7 +24,8 @@ func (w *window) send(ctx context.Context, leader *clusterclient.Leader, calls [
 	})
 }
 
-// pipeline reads all replies even after a refusal, so that nothing is still running when commands are repeated.
+// pipeline sends calls on one connection, as a transaction if the window is ordered, and records their outcomes. It
+// reads all replies even after a refusal. So none of these calls is still running when the refused ones are repeated.
 func (w *window) pipeline(c *clusterclient.LeaderConn, calls []*call) (err error) {
 	c.Buffer = c.Buffer[:0]
 	if w.ordered {
@@ -76,7 +78,7 @@ func (w *window) confirmTxn(c *clusterclient.LeaderConn, calls []*call) (err err
 	return err
 }
 
-// unanswered records that the outcome of the commands is unknown.
+// unanswered records that the calls may or may not have been applied, and returns err as an error that allows a retry.
 func unanswered(calls []*call, err error) error {
 	for _, c := range calls {
 		c.unknown = true
@@ -86,7 +88,9 @@ func unanswered(calls []*call, err error) error {
 
 var errLibraryExists = errors.New("redoubt import decides with --replace or --merge which library wins")
 
-// settle records the reply to a command.
+// settle records the reply v to the call c. It marks the call as done unless v is an error that matters, which it
+// returns. Some errors do not matter: that the key exists already, that an earlier attempt was applied, or that a large
+// value expired before it was renamed.
 func (w *window) settle(c *call, v respclient.Value) error {
 	switch refused := errcode.OfValue(v); {
 	case !v.IsError():
@@ -97,7 +101,7 @@ func (w *window) settle(c *call, v respclient.Value) error {
 		c.exists = true
 		c.kept = !c.unknown
 	case c.unknown && isAlreadyApplied(refused), c.expires && refused.Is(errcode.NoSuchKey):
-	case refused.Is(errcode.FilterFull): // RedisBloom replicates a BF.ADD that it has refused too.
+	case refused.Is(errcode.FilterFull): // RedisBloom replicates BF.ADD even if its own filter was full.
 	case w.global && refused.Is(errcode.LibraryExists):
 		return fmt.Errorf("%w: %w", clusterclient.Refused(w.describe(c), refused), errLibraryExists)
 	default:

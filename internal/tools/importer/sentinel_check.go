@@ -19,14 +19,17 @@ import (
 	"github.com/redoubtdb/redoubt/internal/clusterclient/errcode"
 )
 
-// Only a Sentinel can tell whether its network and its TLS lead to a node. So before a cut-over each is asked to
-// monitor the nodes for a moment, under names that no application uses (ADR 39).
+// After a cut-over the source's Sentinels must connect to the cluster's nodes. Whether their network and their TLS
+// settings allow that, only the Sentinels themselves can find out. So a cut-over begins with trials: each Sentinel is
+// asked to monitor each node for a moment, under a master name that no application uses (ADR 39).
 
 const (
 	trialPrefix = "redoubt-trial-"
-	// trialQuorum cannot be reached, so a Sentinel never begins a failover for a trial.
+	// trialQuorum is the number of Sentinels that must agree that a trial's node is down. It is too high to be reached,
+	// so a trial never starts a failover.
 	trialQuorum = "1000000"
-	// trialTimeout leaves a Sentinel several attempts to connect, of which it makes one a second.
+	// trialTimeout is how long a Sentinel gets to reach the nodes. A Sentinel tries once a second, so this allows
+	// several attempts.
 	trialTimeout = 5 * time.Second
 
 	sentinelsCure = "docs/start/MIGRATION.md has the steps under \"If you have Sentinels\", and --leave-sentinels " +
@@ -39,9 +42,10 @@ type candidate struct {
 	onlyTLS     bool
 }
 
-// checkSentinels fails unless the Sentinels and their clients could follow a cut-over.
+// checkSentinels fails unless the Sentinels and their clients could switch to the cluster: every node that may lead
+// must accept their logins, and the Sentinels must be able to reach those nodes.
 func (im *importer) checkSentinels(ctx context.Context, s *liveSource, master *sourceConn, all []sentinelPeer) error {
-	ctx, stop := terminal.Interruptible(ctx) // The trials must be removed after Ctrl-C too.
+	ctx, stop := terminal.Interruptible(ctx) // Ctrl-C only ends ctx, so that the trials are still removed.
 	defer stop()
 	nodes, err := im.candidates(ctx)
 	if err != nil {
@@ -72,7 +76,7 @@ func (im *importer) candidates(ctx context.Context) (nodes []candidate, err erro
 		if err != nil {
 			return nil, err
 		}
-		port, _ := im.Inspect(ctx, m.RespAddr, "CONFIG", "GET", "port") // It only explains a failure.
+		port, _ := im.Inspect(ctx, m.RespAddr, "CONFIG", "GET", "port") // This only improves an error message.
 		nodes = append(nodes, candidate{m.RespAddr, info["run_id"], port.Fields()["port"] == "0"})
 	}
 	return nodes, nil
@@ -111,17 +115,19 @@ func (im *importer) checkReach(ctx context.Context, s *liveSource, all []sentine
 
 var errUnreached = errors.New("it cannot reach or log in to")
 
-// tryNodes returns errUnreached if the Sentinel has tried in vain, and another error if it could not be made to try.
+// tryNodes runs a trial of every node at this Sentinel, and removes the trials again. It returns errUnreached if the
+// Sentinel cannot reach or log in to some node. Any other error means that the trials could not be run, so nothing is
+// known.
 func (w *sentinelPeer) tryNodes(ctx context.Context, s *liveSource, nodes []candidate) error {
 	c, err := s.dialSentinel(ctx, w.addr())
 	if err != nil {
 		return err
 	}
 	defer c.Close()
-	c.Timeout = trialTimeout // A Sentinel syncs its file after each change.
+	c.Timeout = trialTimeout // Replies can be slow, since a Sentinel syncs its configuration file after each change.
 	for _, n := range nodes {
 		remove := func() { _, _ = c.Do("SENTINEL", "REMOVE", trialPrefix+n.addr) }
-		remove() // An earlier run may have been killed.
+		remove() // An earlier run that was killed may have left this trial behind.
 		defer remove()
 		if err := w.beginTrial(ctx, c, s.opts, n); err != nil {
 			return err
@@ -134,7 +140,7 @@ func (w *sentinelPeer) tryNodes(ctx context.Context, s *liveSource, nodes []cand
 			if err != nil {
 				return err
 			}
-			if view.Fields()["runid"] != n.runID { // It comes from INFO, which needs the login.
+			if view.Fields()["runid"] != n.runID { // The Sentinel learns this from INFO, after logging in.
 				unreached = append(unreached, n.addr)
 			}
 		}
@@ -157,12 +163,14 @@ func (w *sentinelPeer) beginTrial(ctx context.Context, c *respclient.Conn, login
 		host = numericHost(ctx, host)
 	}
 	name := trialPrefix + n.addr
-	// Without PUBLISH the trial sends no hello, so the leader does not correct it, and no client hears of a switch.
+	// A Sentinel publishes hello messages to each master that it monitors. The cluster's leader would answer a hello
+	// that names another node by announcing itself, and the Sentinel would tell its clients of a switch of masters.
+	// Renaming PUBLISH to PING keeps the trial from sending any hello.
 	set := []string{"SENTINEL", "SET", name, "rename-command", "PUBLISH", "PING", "auth-pass", login.Password}
 	if login.User != "" {
 		set = append(set, "auth-user", login.User)
 	}
-	// Both go in one packet, so that the Sentinel has the login before it connects.
+	// Send MONITOR and SET in one packet, so that the Sentinel has the password before it first connects to the node.
 	monitor := respclient.AppendCommand(nil, "SENTINEL", "MONITOR", name, host, port, trialQuorum)
 	if err := c.SendRaw(respclient.AppendCommand(monitor, set...)); err != nil {
 		return err

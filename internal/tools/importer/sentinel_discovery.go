@@ -17,28 +17,31 @@ import (
 )
 
 const (
-	// discoveryTimeout is how long the Sentinels may take to discover the followers. They poll every ten seconds.
+	// discoveryTimeout is how long the Sentinels get to discover the cluster's followers. They find those in the
+	// leader's INFO, which they read every ten seconds.
 	discoveryTimeout = time.Minute
-	// strandedMax is how long the Sentinels may be without a master before the cut-over counts as failed.
+	// strandedMax is how long the Sentinels may be without a usable master before the cut-over reports a failure.
 	strandedMax = 20 * time.Second
 )
 
-// standing is how far a Sentinel has followed the cut-over.
+// standing says how far a Sentinel has got in switching to the cluster after a cut-over.
 type standing int
 
 const (
-	unheard         standing = iota // It cannot be asked, and the leader hears nothing of it.
-	elsewhere                       // It names another master.
-	cutOff                          // It names the leader, but cannot use it.
-	atLeader                        // It uses the leader, but would miss the next one.
-	atLeaderUnasked                 // It uses the leader, and cannot be asked for more.
-	settled                         // It knows all nodes that may lead.
+	unheard         standing = iota // The Sentinel cannot be asked, and no hello shows that it uses the leader.
+	elsewhere                       // The Sentinel names another master than the leader.
+	cutOff                          // The Sentinel names the leader, but has no working connection to it yet.
+	atLeader                        // The Sentinel uses the leader, but does not know all followers yet.
+	atLeaderUnasked                 // The Sentinel cannot be asked, but its hellos show that it uses the leader.
+	settled                         // The Sentinel uses the leader, and knows all followers that may become leader.
 )
 
 // standings has the addresses of the Sentinels by their standing.
 type standings map[standing][]string
 
-// failure is nil if the Sentinels' clients get a master. They pass over a Sentinel that is down.
+// failure returns an error unless the Sentinels send their clients to the leader: at least one Sentinel must use the
+// leader, and none may be elsewhere or cutOff. An unheard Sentinel is no failure. It may just be down, and clients then
+// ask the next Sentinel.
 func (s standings) failure(leader string) error {
 	if stranded := slices.Concat(s[elsewhere], s[cutOff]); len(stranded) > 0 {
 		return fmt.Errorf("these Sentinels cannot use %s as their master: %s", leader, strings.Join(stranded, ", "))
@@ -49,15 +52,17 @@ func (s standings) failure(leader string) error {
 	return nil
 }
 
-// awaitSentinelDiscovery announces each new leader until the Sentinels have discovered the followers. Until then only
-// the leader can reach them, and if it died they would send all applications back to the old master permanently.
+// awaitSentinelDiscovery waits until the Sentinels have discovered the cluster's followers. A new leader announces
+// itself on its own hello channel, so only Sentinels that already know that node hear it. If the leader died before the
+// Sentinels knew the followers, they would send all applications back to the old master for good. So during the wait,
+// this process announces any new leader to the Sentinels itself.
 func (c *cutOver) awaitSentinelDiscovery(ctx context.Context, s *liveSource) error {
 	c.im.ui.Printf("waiting until the Sentinels know all nodes, which takes about ten seconds")
 	began := time.Now()
 	for lastServed := began; tick.Sleep(ctx, pollInterval); {
 		now, err := c.surveySentinels(ctx, s)
 		if len(now[elsewhere]) > 0 {
-			_ = c.notifySentinels(ctx, s) // The next round shows whether it has worked.
+			_ = c.notifySentinels(ctx, s) // The next survey shows whether this has worked.
 		}
 		if err != nil && time.Since(lastServed) > strandedMax {
 			return err
@@ -79,7 +84,8 @@ func (c *cutOver) awaitSentinelDiscovery(ctx context.Context, s *liveSource) err
 	return ctx.Err()
 }
 
-// surveySentinels finds the current leader, and fails if the Sentinels' clients do not get there.
+// surveySentinels returns the standing of every Sentinel, and an error if the Sentinels would not send their clients to
+// the leader. It first updates c.leader, since the leader may have changed.
 func (c *cutOver) surveySentinels(ctx context.Context, s *liveSource) (standings, error) {
 	st, err := c.im.AwaitLeader(ctx)
 	if err != nil {
@@ -90,7 +96,7 @@ func (c *cutOver) surveySentinels(ctx context.Context, s *liveSource) (standings
 		c.im.ui.Printf("%s is the new leader; notifying the Sentinels", c.leader)
 	}
 	hellos := sync.OnceValue(func() []sentinelPeer {
-		heard, _ := collectHellos(ctx, c.leader, c.im.Options) // Without them a Sentinel stays unheard.
+		heard, _ := collectHellos(ctx, c.leader, c.im.Options) // After an error, silent Sentinels count as unheard.
 		return heard
 	})
 	all := standings{}
@@ -106,7 +112,8 @@ func (c *cutOver) surveySentinels(ctx context.Context, s *liveSource) (standings
 	return all, all.failure(c.leader)
 }
 
-// ask compares a Sentinel's view with the cluster.
+// ask returns the standing of this Sentinel. It asks for the master and the replicas that the Sentinel knows, and
+// compares them with the cluster's status st.
 func (w *sentinelPeer) ask(ctx context.Context, s *liveSource, st *cluster.ClusterStatus) standing {
 	dialCtx, cancel := context.WithTimeout(ctx, sentinelTimeout)
 	defer cancel()
@@ -115,7 +122,7 @@ func (w *sentinelPeer) ask(ctx context.Context, s *liveSource, st *cluster.Clust
 		return unheard
 	}
 	defer c.Close()
-	c.Timeout = trialTimeout // No client is paused any more.
+	c.Timeout = trialTimeout // The source's clients are no longer paused, so a longer wait does no harm.
 	view, err := respclient.Check(c.Do("SENTINEL", "MASTER", w.Name))
 	master := view.Fields()
 	switch lead, _ := st.Leader(); {
@@ -125,10 +132,10 @@ func (w *sentinelPeer) ask(ctx context.Context, s *liveSource, st *cluster.Clust
 		return elsewhere
 	case strings.Contains(master["flags"], "down"), strings.Contains(master["flags"], "disconnected"):
 		return cutOff
-	case master["runid"] == "": // A Sentinel forgets it at a switch, and learns it from INFO within ten seconds.
+	case master["runid"] == "": // After a switch of masters, the run id is empty until the Sentinel has read INFO.
 		return cutOff
 	}
-	view, _ = c.Do("SENTINEL", "SLAVES", w.Name) // After a failure the next round asks again.
+	view, _ = c.Do("SENTINEL", "SLAVES", w.Name) // If this fails, the next survey asks again.
 	var replicas []string
 	for _, e := range view.Elems {
 		replicas = append(replicas, e.Fields()["name"])

@@ -11,8 +11,9 @@ import (
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
 )
 
-// checkLogins makes sure that the Sentinels and their clients get in with the passwords that they have. Those are
-// unknown here, so the hashes are compared, for each user that has a connection to the source.
+// checkLogins checks that the Sentinels and the source's clients could log in to every node with the passwords that
+// they use now. This process knows only its own login to the source, and tries that one. For each user that is
+// connected to the source, it also compares the password hashes that ACL GETUSER shows on both sides.
 func (im *importer) checkLogins(ctx context.Context, s *liveSource, master *sourceConn, nodes []candidate) error {
 	users, unseen := master.connectedUsers()
 	for _, n := range nodes {
@@ -39,7 +40,7 @@ func (im *importer) checkLogins(ctx context.Context, s *liveSource, master *sour
 func (im *importer) trySourceLogin(ctx context.Context, s *liveSource, addr string) error {
 	asSource := clusterclient.Admin{Options: im.Options}
 	asSource.Options.User, asSource.Options.Password = s.opts.User, s.opts.Password
-	asSource.Options.ExactPassword = true // The source's clients try no other form.
+	asSource.Options.ExactPassword = true // Send the password exactly as it is, as the source's clients do.
 	switch _, err := asSource.Do(ctx, addr, "PING"); {
 	case errors.Is(err, clusterclient.ErrPassword):
 		return fmt.Errorf("the node at %s asks for a password, but the source's clients and Sentinels send none", addr)
@@ -47,7 +48,7 @@ func (im *importer) trySourceLogin(ctx context.Context, s *liveSource, addr stri
 		return fmt.Errorf("the node at %s rejects the source's password, which its clients and Sentinels use: "+
 			"add it with ACL SETUSER", addr)
 	}
-	return nil // The Sentinels' own attempts show any other failure.
+	return nil // Any other failure is not about the login, and is left to the Sentinels' trials.
 }
 
 func (c *sourceConn) connectedUsers() (names []string, err error) {
@@ -60,7 +61,8 @@ func (c *sourceConn) connectedUsers() (names []string, err error) {
 	return names, err
 }
 
-// account has the lists of a reply to ACL GETUSER. It is empty for an unknown user.
+// account is a reply to ACL GETUSER: it maps the name of each list, such as "flags" or "passwords", to the list's
+// words. It is empty for an unknown user.
 type account map[string][]string
 
 func accountOf(reply respclient.Value) account {
@@ -73,7 +75,8 @@ func accountOf(reply respclient.Value) account {
 
 func (a account) is(flag string) bool { return slices.Contains(a["flags"], flag) }
 
-// admits reports whether every login to the other account works for this one.
+// admits reports whether every login that works for other, the source's account, also works for a, the cluster's
+// account. name is the user's name on both sides.
 func (a account) admits(name string, other account) bool {
 	switch {
 	case !other.is("on"):
@@ -83,7 +86,7 @@ func (a account) admits(name string, other account) bool {
 	case other.is("nopass"):
 		return a.is("nopass")
 	case a.is("nopass"):
-		return name != "default" // Its AUTH without a user's name is an error.
+		return name != "default" // "AUTH password" is an error if the user default has no password.
 	}
 	return !slices.ContainsFunc(other["passwords"], func(hash string) bool { return !slices.Contains(a["passwords"], hash) })
 }

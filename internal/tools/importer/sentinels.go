@@ -17,9 +17,11 @@ import (
 )
 
 const (
-	// helloTimeout is how long to listen for hello messages, which each Sentinel sends every two seconds.
+	// helloTimeout is how long to listen for hellos. A hello is the message that each Sentinel publishes every two
+	// seconds on a channel of its master. It has the Sentinel's own address, and the address of the master.
 	helloTimeout = 5 * time.Second
-	// sentinelTimeout bounds a request to a Sentinel. It is short because clients are paused meanwhile.
+	// sentinelTimeout limits a request to a Sentinel. It is short, because the source's writers are paused while the
+	// Sentinels are notified.
 	sentinelTimeout = 500 * time.Millisecond
 	sentinelsMax    = 1000
 )
@@ -28,14 +30,15 @@ const (
 type sentinelPeer struct {
 	sentinel.Hello
 	announcement sentinel.Hello // the hello that announces the new master
-	notified     bool           // the Sentinel has adopted it
+	notified     bool           // the Sentinel has confirmed the new master
 }
 
 func (w *sentinelPeer) addr() string { return net.JoinHostPort(w.IP, w.Port) }
 
 func (w *sentinelPeer) resolvesNames() bool { return net.ParseIP(w.MasterHost) == nil }
 
-// findSentinels returns the Sentinels that a cut-over must notify. It fails if they could not follow.
+// findSentinels returns the Sentinels that a cut-over must notify. It fails if they or their clients could not switch
+// to the cluster (see checkSentinels).
 func (im *importer) findSentinels(ctx context.Context, s *liveSource, master *sourceConn) ([]sentinelPeer, error) {
 	seen, err := im.listSentinels(ctx, s, master)
 	if err != nil || len(seen) == 0 {
@@ -44,8 +47,8 @@ func (im *importer) findSentinels(ctx context.Context, s *liveSource, master *so
 	return seen, im.checkSentinels(ctx, s, master, seen)
 }
 
-// listSentinels finds the Sentinels that monitor a master. It fails if they consider another Redis the master, because
-// that one would be taking writes too.
+// listSentinels returns the Sentinels that monitor the given master. It fails if one of them names another Redis as the
+// master, because clients may be writing to that Redis, and the cut-over would not stop them.
 func (im *importer) listSentinels(ctx context.Context, s *liveSource, master *sourceConn) ([]sentinelPeer, error) {
 	if im.opts.LeaveSentinels {
 		return nil, nil
@@ -78,7 +81,9 @@ func (im *importer) listSentinels(ctx context.Context, s *liveSource, master *so
 
 var errUncounted = errors.New("the Sentinels cannot be counted")
 
-// collectHellos listens on a master's hello channel until every subscribed Sentinel has announced itself.
+// collectHellos returns the Sentinels that monitor the server at addr. Each Sentinel subscribes to the server's hello
+// channel, so the number of subscribers says how many to expect. collectHellos listens on that channel until it has
+// heard so many, or until helloTimeout has passed.
 func collectHellos(ctx context.Context, addr string, o clusterclient.Options) ([]sentinelPeer, error) {
 	c, err := clusterclient.Dial(ctx, addr, o)
 	if err != nil {
@@ -113,8 +118,12 @@ func collectHellos(ctx context.Context, addr string, o clusterclient.Options) ([
 	return slices.Collect(maps.Values(found)), nil
 }
 
-// moveClients announces the new master to the Sentinels and disconnects the old master's clients, so that they ask
-// again. Their paused commands were never executed, and client libraries resend them to the new master.
+// moveClients ends the pause of the old master after the cluster has taken over. Without Sentinels, the old master's
+// clients stay connected, and their writes are refused.
+//
+// With Sentinels, moveClients first announces the leader to them as the new master. Then it disconnects the old
+// master's clients, so that they ask a Sentinel again. The commands that the pause was holding were never executed, and
+// client libraries resend them to the new master.
 func (c *cutOver) moveClients(ctx context.Context, s *liveSource) error {
 	if len(c.sentinels) == 0 {
 		_, err := c.master.Ask("CLIENT", "UNPAUSE")
@@ -145,8 +154,9 @@ func (c *cutOver) moveClients(ctx context.Context, s *liveSource) error {
 	return err
 }
 
-// unblockClients unblocks clients in BLPOP and similar commands. The old master will never serve them, and their retry
-// is refused.
+// unblockClients sends an error to each client that is blocked at the old master in BLPOP or a similar command. The old
+// master takes no more writes, so such a client would otherwise wait in vain. If the client tries the command again,
+// the fence refuses it.
 func (c *cutOver) unblockClients() {
 	v, err := c.master.Ask("CLIENT", "LIST", "TYPE", "normal")
 	if err != nil {
@@ -161,8 +171,9 @@ func (c *cutOver) unblockClients() {
 	}
 }
 
-// notifySentinels announces the cluster's leader as the new master. The hello is sent in the leader's name, since every
-// node also acts as a Sentinel.
+// notifySentinels announces the cluster's leader as the new master, by sending each Sentinel a hello. Sentinels adopt
+// the master with the highest epoch, so the hello has a higher epoch than any seen so far. A hello must come from a
+// Sentinel. Every node also acts as one, so the hello names the leader as its sender.
 func (c *cutOver) notifySentinels(ctx context.Context, s *liveSource) error {
 	id, err := c.im.Inspect(ctx, c.leader, "SENTINEL", "MYID")
 	if err != nil {
@@ -193,7 +204,7 @@ func (c *cutOver) notifySentinels(ctx context.Context, s *liveSource) error {
 	return nil
 }
 
-// numericHost returns an address of a host, or its name if it has none.
+// numericHost returns an IP address of a host, or host itself if the name cannot be resolved.
 func numericHost(ctx context.Context, host string) string {
 	if ips, err := net.DefaultResolver.LookupHost(ctx, host); err == nil && len(ips) > 0 {
 		return ips[0]
@@ -203,7 +214,8 @@ func numericHost(ctx context.Context, host string) string {
 
 var errNotFollowed = errors.New("the Sentinel names another master")
 
-// dialSentinel connects with the Sentinels' password or else the source's credentials, and without any if that fails.
+// dialSentinel connects to a Sentinel. It logs in with the Sentinels' own password if the user has given one, and
+// otherwise with the source's credentials. If that fails, it tries again without logging in.
 func (s *liveSource) dialSentinel(ctx context.Context, addr string) (*respclient.Conn, error) {
 	o := s.opts
 	if s.sentinelPassword != "" {
@@ -239,8 +251,9 @@ func (s *liveSource) notifySentinel(ctx context.Context, addr string, h *sentine
 	return err
 }
 
-// disablePromotion keeps the Sentinels from ever promoting the old Redis servers. They become asynchronous replicas of
-// the leader and may lack its latest writes.
+// disablePromotion sets the replica priority of the old master and its replicas to 0, so that the Sentinels never
+// promote one of them. The Sentinels turn these servers into replicas of the cluster's leader. Such replication is
+// asynchronous, so a promoted server could lack writes that the cluster has acknowledged.
 func (c *cutOver) disablePromotion(ctx context.Context, s *liveSource) {
 	failed := []string{}
 	if c.master.set("slave-priority", "0") != nil {

@@ -17,8 +17,9 @@ func describeCrossing(destination string) string {
 	return fmt.Sprintf("its rule to %.100q, which crosses slots", destination)
 }
 
-// noteCrossingRules wraps a sink of a file's keys. If the cluster has shards, it passes the rules that cannot work
-// there to leaveOut, or fails if that is nil. The series themselves are imported.
+// noteCrossingRules returns a Sink that passes calls on to take. If the cluster has shards, that Sink first removes
+// from each time series the rules that cross slots, and reports them to leaveOut. The series itself is still imported.
+// If leaveOut is nil, such a rule is an error instead.
 func (im *importer) noteCrossingRules(leaveOut func(int, []byte, string), take redisimport.Sink) redisimport.Sink {
 	if !im.sharded {
 		return take
@@ -83,8 +84,8 @@ func (im *importer) noteIncrements(c *sourceConn) {
 	}
 }
 
-// recheckSeries looks at a source that the cluster follows. The leader has checked its settings at the start, but it
-// may have lacked the right to, and they may have changed.
+// recheckSeries checks the source's settings for time series while a live import is in progress. The leader has checked
+// them when the import began, but it may have lacked the right to read them, and they may have changed since.
 func (im *importer) recheckSeries(ctx context.Context, s *liveSource) error {
 	c, err := s.dial(ctx, s.addr())
 	if err != nil {
@@ -105,14 +106,16 @@ func (im *importer) recheckSeries(ctx context.Context, s *liveSource) error {
 	return nil
 }
 
-// takesSeries is false until the upgrade of the cluster is final.
+// takesSeries reports whether the cluster accepts time series. It does not if its level is too low, as during an
+// upgrade that has not been finalized. A cluster whose level is unknown is assumed to accept them.
 func (im *importer) takesSeries() bool { return im.level == 0 || im.level >= seriesinfo.Level }
 
-// words is a seriesinfo.Ask.
+// words runs a command, and returns its reply as a flat list of strings, or nil after any error. It is a
+// seriesinfo.Ask.
 func (c *sourceConn) words(command ...string) []string {
 	v, err := c.Ask(command...)
 	if err != nil {
-		return nil // The next command meets a broken connection too.
+		return nil // If the connection is broken, the next command reports that.
 	}
 	return v.Flat()
 }
@@ -133,7 +136,8 @@ func (c *sourceConn) eachDatabase(visit func() error) error {
 	return nil
 }
 
-// dumpedSeries is a time series that waits for its rules, since DUMP leaves them out.
+// dumpedSeries is a time series that has been read with DUMP, but cannot be sent yet. DUMP leaves out the series'
+// rules, so storeDumped must ask for those first.
 type dumpedSeries struct {
 	keyRead
 	payload  []byte
@@ -145,7 +149,8 @@ func isSeries(payload []byte) bool {
 	return ofModule && id.Name() == seriesinfo.TypeName
 }
 
-// storeDumped asks for the rules of the series that were just read from a server, and sends those to the cluster.
+// storeDumped sends the series in c.dumped to the cluster. It first asks their server for their rules with TS.INFO, and
+// adds the rules to the payloads.
 func (c *keyCopier) storeDumped(conn *sourceConn, replace bool, redirected map[string][]keyRead) error {
 	var buf []byte
 	for _, d := range c.dumped {

@@ -24,9 +24,11 @@ type liveSource struct {
 
 const (
 	sourceForm = "redis://[[user]:password@]host[:port], or rediss:// for TLS"
-	// SourcePasswordEnv keeps the source's password out of the process list and needs no percent-encoding.
+	// SourcePasswordEnv names the environment variable for the source's password. Unlike a password in the URL, one
+	// given there does not show in the list of processes, and needs no percent-encoding.
 	SourcePasswordEnv = "REDOUBT_SOURCE_PASSWORD"
-	// SentinelPasswordEnv is for Sentinels that have another password than the source.
+	// SentinelPasswordEnv names the environment variable for the Sentinels' password, if that differs from the
+	// source's.
 	SentinelPasswordEnv = "REDOUBT_SOURCE_SENTINEL_PASSWORD"
 )
 
@@ -76,7 +78,8 @@ var (
 	errIsSentinel = errors.New("is a Sentinel")
 )
 
-// checkImportable fails for a server that the walker can read, but an import cannot.
+// checkImportable fails for a server that package walker can connect to, but that cannot be the source of an import: a
+// Redoubt node, a Sentinel, or a Redis that refuses INFO.
 func checkImportable(c *walker.Conn) error {
 	switch {
 	case c.IsRedoubt():
@@ -95,8 +98,9 @@ func explainSource(err error) error {
 	return explainSourceLogin(clusterclient.Explain(err, clusterclient.Importer))
 }
 
-// explainSourceLogin says whose password is wanted, if the source has refused this process or the cluster's leader. The
-// leader passes the source's reply on as text.
+// explainSourceLogin rewrites an error by which the source has refused a login, and returns any other error unchanged.
+// An import involves two passwords, so the new text says that the source's is wanted, and where to give it. The source
+// may have refused this process, or the cluster's leader, whose own error then quotes the source's reply.
 func explainSourceLogin(err error) error {
 	if !errcode.Is(err, errcode.LoginRefused) {
 		return err
@@ -142,7 +146,8 @@ func (c *sourceConn) major() int {
 // replicationID identifies the server's replication stream. Before Redis 4 the run id served that purpose.
 func (c *sourceConn) replicationID() string { return cmp.Or(c.Info["master_replid"], c.Info["run_id"]) }
 
-// master connects to the Redis that takes the writes: the source itself or the top of its replication chain.
+// master connects to the Redis that takes the writes. That is the source itself, unless the source is a replica (see
+// topOfChain). master fails if a replica on the way has lost the link to its master.
 func (s *liveSource) master(ctx context.Context) (*sourceConn, error) {
 	c, linkDown, err := s.topOfChain(ctx)
 	if err == nil && linkDown != nil {
@@ -151,7 +156,9 @@ func (s *liveSource) master(ctx context.Context) (*sourceConn, error) {
 	return c, err
 }
 
-// topOfChain follows the source's masters, also across a replication link that is down. linkDown names the first.
+// topOfChain connects to the source. If the source is a replica, topOfChain goes on to that replica's master, and so
+// on, and returns the first server that is no replica. It goes on even if a replica has lost the link to its master.
+// linkDown then describes the first such link.
 func (s *liveSource) topOfChain(ctx context.Context) (top *sourceConn, linkDown, err error) {
 	seen := map[string]bool{}
 	for addr := s.addr(); ; {
@@ -178,15 +185,17 @@ func (s *liveSource) topOfChain(ctx context.Context) (top *sourceConn, linkDown,
 	}
 }
 
-// checkNotCutOver refuses a Redis that was already cut over. It may now replicate from the cluster, and importing it
-// would erase the data on both sides. A source that is unreachable from here passes.
+// checkNotCutOver refuses a source from which a cluster has already taken over. Sentinels may since have made that
+// source a replica of the cluster. An import begins by emptying the cluster, so it would then erase the data on both
+// sides. If this process cannot reach the source, the check passes.
 func (s *liveSource) checkNotCutOver(ctx context.Context) error {
-	c, _, err := s.topOfChain(ctx) // The links go down for a moment when the chain begins to follow the cluster.
+	// Ignore a link that is down, since links drop for a moment when the old servers begin to follow the cluster.
+	c, _, err := s.topOfChain(ctx)
 	if errors.Is(err, errIsRedoubt) {
 		return err
 	}
 	if err != nil {
-		return nil // The cluster may still reach it, and reports an error if not.
+		return nil // The leader may still reach the source, and reports an error if it cannot.
 	}
 	defer c.Close()
 	return c.checkNotCutOver()

@@ -9,7 +9,8 @@ import (
 	"github.com/redoubtdb/redoubt/internal/tools/walker"
 )
 
-// sourceError is a failure at the source that may pass, as during a failover.
+// sourceError wraps a failure at the source that may be temporary, as during a failover. A relay tries again after such
+// an error.
 type sourceError struct{ error }
 
 func (e sourceError) Unwrap() error { return e.error }
@@ -21,13 +22,15 @@ func asSourceError(err error) error {
 	return sourceError{err}
 }
 
-// sourceMasters is the walker's view of a source, with the checks and the errors of an import.
+// sourceMasters has the list of a source's masters, and connections to them. It wraps walker.Source, and adds two
+// things: each server must pass checkImportable, and failures become sourceErrors.
 type sourceMasters struct {
 	*liveSource
 	*walker.Source
 }
 
-// openMasters finds the masters of a cluster. For a single Redis it takes the given address, even that of a replica.
+// openMasters connects to the source, and finds its masters if it is a Redis Cluster. For a single Redis, the server at
+// the given address counts as the only master, even if it is a replica.
 func (im *importer) openMasters(ctx context.Context, s *liveSource) (*sourceMasters, error) {
 	warn := func(text string) { im.ui.Warnf("%s", text) }
 	found, err := walker.Open(ctx, []string{s.addr()}, walker.Options{Options: s.opts, Warn: warn})
@@ -42,12 +45,13 @@ func (im *importer) openMasters(ctx context.Context, s *liveSource) (*sourceMast
 	return m, nil
 }
 
-// conn returns the connection to a server. After a failure the caller must disconnect.
+// conn returns the connection to the server at addr, which is kept for later calls. If a command on that connection
+// fails, the caller must call Disconnect.
 func (m *sourceMasters) conn(ctx context.Context, addr string) (*sourceConn, error) {
 	return asSourceConn(m.Conn(ctx, addr))
 }
 
-// fresh is like conn, but with current INFO.
+// fresh is like conn, but also makes sure that the connection's field Info is up to date.
 func (m *sourceMasters) fresh(ctx context.Context, addr string) (*sourceConn, error) {
 	return asSourceConn(m.Fresh(ctx, addr))
 }
@@ -62,7 +66,9 @@ func asSourceConn(c *walker.Conn, err error) (*sourceConn, error) {
 	return &sourceConn{c}, nil
 }
 
-// findWritable updates the list of masters. It leaves a replica for the Redis that takes the writes.
+// findWritable updates m.Masters to the servers that take writes now. For a Redis Cluster it discovers the masters
+// again. If a single Redis is a replica or does not answer, findWritable starts from the source's address, and looks
+// for the master at the top of its chain of replicas.
 func (m *sourceMasters) findWritable(ctx context.Context) error {
 	if m.Cluster {
 		return asSourceError(explainSource(m.Discover(ctx)))
@@ -83,8 +89,8 @@ func (m *sourceMasters) checkSettled(ctx context.Context) error {
 	return asSourceError(m.CheckSettled(ctx))
 }
 
-// checkScannable fails if a scan of the masters would not find all keys. A replica without its master gets only a
-// warning, since it may be the last copy.
+// checkScannable fails if a scan of the masters would not find all keys. If the source is a replica that has lost its
+// master, checkScannable only warns: the replica's keys may be outdated, but they may also be the last copy.
 func (im *importer) checkScannable(ctx context.Context, source *sourceMasters) error {
 	for _, m := range source.Masters {
 		c, err := source.fresh(ctx, m.Addr)
