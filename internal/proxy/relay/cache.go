@@ -9,26 +9,31 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
 )
 
-// An application with CLIENT TRACKING keeps replies in a cache, until the node that gave a reply invalidates its key.
-// The Session carries such a cache from node to node by one rule: the application must hold no reply that no connected
-// node tracks. So the Session invalidates the whole cache
+// An application with CLIENT TRACKING keeps replies in a cache. The node remembers which keys the application has read,
+// which is called tracking them, and sends an invalidation when such a key changes. With the option BCAST, the node
+// instead reports every change to keys with certain prefixes.
 //
-//   - when it leaves a node that tracks, because that node's list of keys ends with the connection;
-//   - behind each settled reply, because the node that settles a read does not track it;
-//   - when a new node has taken over BCAST, because the application expects to hear of every change.
+// The Session keeps such a cache correct from node to node by one rule: the application may hold a reply only while a
+// connected node tracks its key. So the Session tells the application to empty the whole cache
 //
-// Only RESP3 can carry an invalidation between the replies. With RESP2 or REDIRECT, the Session ends with its node.
+//   - when it leaves a node that was tracking, because that node forgets the keys when the connection ends;
+//   - after each reply that it has got by settling, because the node that settles a read does not track its keys;
+//   - when a new node has accepted BCAST, because the changes since the loss of the old node were not reported.
+//
+// Only RESP3 can carry an invalidation between the replies. With RESP2 or the option REDIRECT, the Session cannot tell
+// the application, and so closes when its node is lost.
 
 // cache is the state of CLIENT TRACKING. The commands that restore it are among the profile's settings.
 type cache struct {
 	tracking bool
-	// redirects is set if the invalidations go to another connection, and broadcasts by the option BCAST.
+	// redirects is set by the option REDIRECT, which sends the invalidations to another connection. broadcasts is set
+	// by the option BCAST.
 	redirects, broadcasts bool
-	// revision is that of the profile at the last CLIENT TRACKING.
+	// revision is the revision that the profile got from the latest CLIENT TRACKING.
 	revision int
 }
 
-// trackingSetting begins the names of the settings that CLIENT TRACKING makes.
+// trackingSetting is the prefix of the names under which CLIENT TRACKING commands are kept in profile.settings.
 const trackingSetting = "client|tracking"
 
 // InvalidateAll is the push that empties a cache.
@@ -39,18 +44,21 @@ func (r Reply) IsInvalidation() bool {
 	return bytes.HasPrefix(r, []byte(">2\r\n$10\r\ninvalidate\r\n"))
 }
 
-// carriesCache reports whether the application has a cache that can go on at another node.
+// carriesCache reports whether the application has a cache that the Session can empty by a push, so that the
+// application can go on at another node.
 func (p *profile) carriesCache() bool { return p.cache.tracking && p.resp3 && !p.cache.redirects }
 
 // Tracking has the arguments of a CLIENT TRACKING.
 type Tracking struct {
 	On, Redirects, Broadcasts bool
 	prefixes                  [][]byte
-	// portable has the command's words without REDIRECT, which names a client of one node.
+	// portable has the command's words without the option REDIRECT. That option names a client id, which means nothing
+	// at another node.
 	portable [][]byte
 }
 
-// ParseTracking reads the words of a CLIENT TRACKING. It leaves the judgement of mistakes to a node.
+// ParseTracking parses the words of a CLIENT TRACKING. It reports no errors, because the node that gets the command
+// rejects invalid options.
 func ParseTracking(args [][]byte) (t Tracking) {
 	if len(args) < 3 {
 		return t
@@ -81,8 +89,9 @@ func (t *Tracking) addOption(option [][]byte) {
 	t.portable = append(t.portable, option...)
 }
 
-// noteTracking follows a CLIENT TRACKING that has succeeded. Each ON adds its prefixes to the earlier ones, so each
-// list of prefixes makes a setting of its own, until OFF ends them all. A node limits the prefixes of a connection.
+// noteTracking records a CLIENT TRACKING that has succeeded. Each ON adds its prefixes to those of earlier ONs, so all
+// of these commands must be repeated at a new node. Each distinct list of prefixes is therefore kept as a setting of
+// its own, until OFF removes them all. Their number is bounded, because a node limits the prefixes of a connection.
 func (st *state) noteTracking(args [][]byte) {
 	t := ParseTracking(args)
 	name := trackingSetting + " off"
@@ -98,7 +107,7 @@ func (st *state) noteTracking(args [][]byte) {
 
 func (s setting) tracks() bool { return strings.HasPrefix(s.name, trackingSetting) }
 
-// Invalidate empties the application's cache, if the application has one that can be told.
+// Invalidate tells the application to empty its cache. It does nothing unless CarriesCache is true.
 func (s *Session) Invalidate() {
 	if s.state.carriesCache() {
 		s.toClient([]byte(InvalidateAll))
@@ -114,23 +123,27 @@ func (s *Session) takeTracking() {
 	}
 }
 
-// resumeBroadcasts connects an idle Session with BCAST. Any other cache needs a node only for its next read.
+// resumeBroadcasts reconnects an idle Session if its cache uses BCAST, because such a cache expects to hear of changes
+// at all times. Any other cache is empty after the loss of its node, and needs a node only for its next read.
 func (s *Session) resumeBroadcasts() {
 	if s.phase == detached && s.Broadcasts() {
 		s.connect()
 	}
 }
 
-// alignCaching precedes a round trip. CLIENT CACHING applies to the command behind it, but the two may reach different
-// nodes. The node of that command must then be told again, and the other node must not apply it to a later command.
+// alignCaching is called before a round trip. CLIENT CACHING applies only to the next command, but the Session may send
+// that command to another node than the one that got CLIENT CACHING. So alignCaching repeats a pending CLIENT CACHING
+// at the connected node. Conversely, if that node may still hold a CLIENT CACHING whose command went to another node,
+// alignCaching clears it, so that it does not apply to the wrong command.
 func (s *Session) alignCaching() {
 	switch {
-	case s.state.txn.atNode: // The node has taken its choice for the whole transaction.
+	case s.state.txn.atNode:
+		// A CLIENT CACHING before MULTI covers the whole transaction, and the node has begun that transaction already.
 		return
 	case s.state.caching != nil:
 		s.ask(askCaching, s.state.caching)
 	case s.node.caching:
-		s.ask(askIgnored, pingCommand) // Any command uses the choice up.
+		s.ask(askIgnored, pingCommand) // PING uses up the node's pending CLIENT CACHING.
 	}
 	s.node.caching = s.state.caching != nil
 }
@@ -138,14 +151,16 @@ func (s *Session) alignCaching() {
 // Tracks reports whether the application has turned CLIENT TRACKING on.
 func (s *Session) Tracks() bool { return s.state.cache.tracking }
 
-// CarriesCache reports whether the application has a cache that outlasts its node.
+// CarriesCache reports whether the application has a cache that the Session can empty when the node is lost. That takes
+// CLIENT TRACKING in RESP3 without REDIRECT.
 func (s *Session) CarriesCache() bool { return s.state.carriesCache() }
 
-// Broadcasts reports whether the application has such a cache, and wants to hear of changes to keys that it never read.
+// Broadcasts reports whether CarriesCache is true and the cache uses BCAST. The application then expects to hear of
+// changes even to keys that it has never read.
 func (s *Session) Broadcasts() bool { return s.state.carriesCache() && s.state.cache.broadcasts }
 
 // CacheRevision returns a number that changes with each CLIENT TRACKING.
 func (s *Session) CacheRevision() int { return s.state.cache.revision }
 
-// Caching returns the CLIENT CACHING that has been answered and applies to the first command, or nil.
+// Caching returns the CLIENT CACHING command that has been answered already and applies to the head command, or nil.
 func (s *Session) Caching() []byte { return s.state.caching }

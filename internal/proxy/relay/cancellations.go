@@ -8,31 +8,36 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/contract/link"
 )
 
-// Cancellations keeps the writes that nobody waits for any more from running after later ones (docs/adr/0067). Each
-// raises a barrier, and a batch leaves only when the barriers that were there before it are lifted. A barrier is lifted
-// when its writes have been answered after all, or when the caller has cancelled their batch.
+// Cancellations keeps a write that nobody waits for any more from running after later writes (docs/adr/0067).
 //
-// A barrier holds back only the batches in its scope, so a shard that is down does not stop the others.
+// For example, an application sends SET k 1, times out and hangs up. It then sends SET k 2 on a new connection. The
+// first write may still be on its way through a slow node, and must not overwrite the second. So the first Session
+// raises a barrier, and any batch that becomes ready afterwards waits until that barrier is lifted. A barrier is lifted
+// when the abandoned writes have been answered after all, or when the caller of Next has cancelled their batch.
 //
-// No batch that begins behind a barrier leaves before it is lifted, so there are at most about two for each client.
-// The methods are safe for concurrent use.
+// A barrier holds back only the batches whose scope overlaps its own. So a shard that is down does not stop the writes
+// to the other shards.
+//
+// A batch that waits for a barrier has not been sent, and so cannot need a cancellation itself. That limits the
+// barriers to about two for each application. The methods are safe for concurrent use.
 type Cancellations struct {
-	standing atomic.Int64 // is len(barriers), and spares nearly all batches the lock
+	standing atomic.Int64 // is len(barriers); while it is 0, a batch need not take mu
 	mu       sync.Mutex
-	raised   uint64
+	raised   uint64     // counts all barriers so far, and gives them their numbers
 	barriers []*barrier // the oldest first
 	waiters  map[Ports]ticket
 }
 
-// Cancellation names a batch that must be closed.
+// Cancellation names a batch that must be closed, so that its remaining units can never run.
 type Cancellation struct {
-	// Login is the command that logs in as the link's user, or empty.
+	// Login is the command that logs in as the user who owns the link. It is empty if the application has not logged
+	// in.
 	Login string
 	Link  string
 	Batch uint64
 }
 
-// User returns the user whose password Login has, or "" if it has none.
+// User returns the name of the user as whom Login logs in with a password. It returns "" if Login is empty or is RESET.
 func (f Cancellation) User() string {
 	var st state
 	if f.Login != "" && f.Login != string(resetCommand) {
@@ -41,7 +46,9 @@ func (f Cancellation) User() string {
 	return st.user
 }
 
-// scope says where writes go. Their slots count too, because a slot can move away and back while a batch is open.
+// scope says which shard and which slots some writes go to. Two scopes overlap if they have the same shard, or share a
+// slot. The shard alone would not be enough: a slot can move to another shard, be written there, and move back, all
+// before an abandoned write runs at the first shard.
 type scope struct {
 	shard *Shard
 	slots []int // sorted
@@ -56,16 +63,19 @@ func (s scope) overlaps(other scope) bool {
 
 type barrier struct {
 	scope
-	number       uint64
-	cancellation *Cancellation // is nil while the Session itself is finishing its writes
+	number uint64
+	// cancellation is nil for the barrier of a Session that is still running its writes after a hang-up.
+	cancellation *Cancellation
 }
 
-// ticket says which barriers a batch waits for.
+// ticket says which barriers a batch waits for: those in its scope that stood when the batch was first ready to be
+// sent. Barriers that are raised later do not hold the batch back.
 type ticket struct {
 	scope
-	upTo uint64 // is the number of the last one, or 0 if the batch has not asked yet
-	// onlyCancellations is for applications that have hung up themselves. They would otherwise take a commit each, in a
-	// row.
+	upTo uint64 // is the number of the newest barrier at that time, or 0 if the batch has not met any
+	// onlyCancellations is set if the batch's own application has hung up. The batch then waits only for cancellations,
+	// and not for other Sessions that are finishing their writes after a hang-up. Otherwise many such Sessions would
+	// run one after the other, each waiting for a commit.
 	onlyCancellations bool
 }
 
@@ -82,7 +92,9 @@ func (f *Cancellations) raise(s scope) *barrier {
 	return b
 }
 
-// order raises a barrier that is left to the caller of Next. It is as old as earlier, unless that is nil.
+// order raises a barrier that stands until the caller of Next has carried out the cancellation. The argument earlier is
+// the barrier that the Session has raised at a hang-up, or nil. The new barrier gets the same number as that one, so
+// the batches that are already waiting go on waiting for the cancellation.
 func (f *Cancellations) order(earlier *barrier, s scope, cancellation Cancellation) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -114,7 +126,9 @@ func (f *Cancellations) Remove(shard *Shard) {
 	}
 }
 
-// Next returns the oldest cancellations of a shard that have one login, if there are any. done lifts their barriers.
+// Next returns the oldest cancellation of a shard, together with later ones that have the same Login, up to
+// link.FencesMax in all. The result is empty if there is nothing to cancel. The caller cancels the batches and then
+// calls done, which lifts their barriers.
 func (f *Cancellations) Next(shard *Shard) (cancellations []Cancellation, done func()) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -151,7 +165,8 @@ func (f *Cancellations) holds(t ticket) bool {
 	return false
 }
 
-// pass reports whether a batch may leave. If not, waiter is woken when it may. It fills in a new ticket.
+// pass reports whether the batch with the ticket t may be sent now. If not, waiter.Wake is called once it may. When a
+// ticket first meets barriers, pass records in t.upTo which barriers stand.
 func (f *Cancellations) pass(t *ticket, waiter Ports) bool {
 	if f.Standing() == 0 {
 		return true

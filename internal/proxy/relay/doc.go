@@ -1,30 +1,72 @@
-// Package relay is the core of "redoubt proxy": it carries one application's connection from node to node, so that no
-// write runs twice and no reply is lost (docs/adr/0064). It reads no clock, owns no socket and starts no goroutine. The
-// caller reports events to a Session, one at a time, and the Session answers through its Ports.
+// Package relay is the core of "redoubt proxy". It carries one application's connection from node to node, so that no
+// write runs twice and no reply is lost when a node fails (docs/adr/0064).
 //
-// A Session keeps every command until it has been answered, and has one round trip under way at a time:
+// The package reads no clock, owns no socket and starts no goroutine. The caller keeps a Session for each application,
+// and reports events to that Session one at a time: bytes have arrived, a node has connected or is lost, time has
+// passed. The Session acts by calling its Ports.
+//
+// # Words
+//
+//   - The application is the program that has connected to the proxy. Its library is the Redis client library that it
+//     uses, such as go-redis. Names in the code say "client" for the application.
+//   - A pipeline is a series of commands that the application sends without waiting for their replies.
+//   - A Session keeps each command until the application has been given its reply. The head command is the oldest
+//     command that has no reply yet. The commands "behind" the head are those that the application has sent later.
+//   - A round trip is a group of commands that the Session sends to a node together, beginning with the head. A Session
+//     has one round trip under way at a time. A command "travels alone" if it needs a round trip of its own.
+//   - The batch is the part of a round trip up to and including the last write. The rest is the tail, which changes
+//     nothing and so can always be sent again.
+//   - A unit is a single command, or a whole transaction from MULTI to EXEC. The units of a batch are numbered, and a
+//     unit's number is its position. The cluster runs a unit only if all earlier units of the batch have run.
+//   - A link is a record in the cluster's replicated state. It says how many units of its newest batch have run. A
+//     Session borrows a link for each batch, and any node can then tell what has become of that batch.
+//   - A batch is in doubt if its node was lost before all its replies had arrived.
+//   - To settle a batch is to ask a node for the replies of the units that have run. That also closes the batch, which
+//     means that its other units can never run. To cancel a batch is to close it without asking for replies.
+//   - A question is a command that the Session sends for its own purposes. The application does not see the reply.
+//   - The profile is the application's login and its settings, such as the database. Each new node is told the profile.
+//   - A seal is a random text that a node appends to the errors by which it reports trouble with the cluster or a
+//     batch. A script can return any error, but cannot know the seal. So a sealed error surely comes from the node.
+//   - An outage is a time in which no node can serve a command, for example during an election.
+//   - A pop is a blocking write such as BLPOP. A worker is an application that waits for its jobs with pops.
+//   - A listener is an application that gets data without asking: either a subscriber, or an application with a cache,
+//     which has turned CLIENT TRACKING on and is told when keys change.
+//   - An upstream is the application's way to one shard, including the connection to a node. With shards, a Router
+//     moves the Session from upstream to upstream, and Sessions called helpers hold the others meanwhile (steer.go).
+//
+// # An example
+//
+// An application sends five commands. The Session puts REDOUBT LINK NEXT in front of them, which says that the next
+// three units are batch 17 of the link with that id:
 //
 //	LINK NEXT id 17 3 | INCR n | LRANGE q 0 99 | LTRIM q 100 -1 | GET a | GET b
 //	                  |---------------- the batch --------------|--- the tail ---|
 //
-// The batch ends with the round trip's last write. Its commands are numbered, and what has run of them is always a
-// prefix. The tail changes nothing, so it can be sent again. Commands that wait, or change the connection or a node,
-// travel alone, except for those of mixed.go. A long pipeline that is still arriving is awaited briefly (gather.go).
+// The node dies before it has sent any reply, so the batch is in doubt. The Session goes on like this:
 //
-// When the node is lost, the Session connects again, restores the login and the rest of the connection's state, and
-// asks with LINK SETTLE for the replies of the commands that have run. The others go into the next round trip.
+//   - It connects to another node, checks that the node belongs to the same cluster, and restores the profile there.
+//   - It sends LINK SETTLE id 17. Suppose that the answer holds two replies. Then INCR and LRANGE have run, and the
+//     LTRIM of batch 17 never will. The application gets the two replies.
+//   - It sends LTRIM and the two GETs in a new round trip, with LTRIM as a new batch.
 //
-// If that does not succeed in time, the Session must not make a library repeat a write. Libraries send a whole pipeline
-// again when its connection closes, so a connection is closed only if its pipeline has written nothing. Otherwise
-// commands in doubt get UNKNOWN, and those behind them CLUSTERDOWN. A batch that is given up is left to Cancellations.
+// The application has noticed nothing but a delay.
 //
-// Libraries also send a pipeline again on some refusals, so resend.go rewords those beside a write that may run.
+// # When no node answers in time
 //
-// An outage refuses no SELECT (select.go), and a client-side cache in RESP3 outlasts its node (cache.go).
+// The Session must then give up without making the library repeat a write. Many libraries send a whole pipeline again
+// when its connection closes. So the Session closes the connection only if the pipeline has written nothing
+// (pipeline.go). Otherwise the commands in doubt get the error UNKNOWN, and the commands behind them get CLUSTERDOWN.
+// In the example, INCR, LRANGE and LTRIM would get UNKNOWN, and the GETs CLUSTERDOWN. The batch might still run later,
+// so the Session has it cancelled, and later writes wait for that (cancellations.go).
 //
-// The proxy may confirm a round trip of reads in the leader's place (reads.go).
+// # Where to read on
 //
-// With shards, a Router moves the Session from one shard to another between its round trips (steer.go).
-//
-// The file phase.go has the states of a Session, and what each event does in each of them.
+//   - phase.go has the states of a Session, and says what each event does in each state.
+//   - plan.go chooses the commands of a round trip. Commands that block, or that change the connection or a node,
+//     travel alone, except for those of mixed.go.
+//   - gather.go waits briefly for the rest of a long pipeline that is still arriving.
+//   - resend.go rewords the errors on which a library would send a pipeline again, if that could repeat a write.
+//   - select.go accepts SELECT even in an outage, and cache.go lets an application keep its cache when the node
+//     changes.
+//   - reads.go speeds up a round trip of reads: the proxy itself checks with the voters that the node still leads.
 package relay

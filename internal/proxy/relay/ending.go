@@ -7,53 +7,65 @@ import (
 )
 
 const (
-	// HangUpCountsAfter is the wait from which an application that hangs up is taken to have timed out. It will send
-	// its commands again, so they must not run. One that hangs up sooner may only have closed its sending side.
+	// An application that hangs up after waiting HangUpCountsAfter or longer for a reply is taken to have timed out.
+	// Its library will send the commands again, so the first copies must not run. An application that hangs up sooner
+	// may only have closed its sending side, so its commands still run.
 	HangUpCountsAfter = 500 * time.Millisecond
-	// lastTripsMax is how many round trips of an application that has hung up go before the writes of others. One that
-	// needs more is loading data, and is not going to repeat them.
+	// When an application hangs up with writes left to run, the writes of other applications wait for those, but for at
+	// most lastTripsMax round trips. An application that needs more round trips is taken to be loading data. It will
+	// not send its writes again, so nobody needs to wait for them.
 	lastTripsMax = 8
-	// closingTimeMax ends a Session whose node is gone for good, but whose application never pauses.
+	// closingTimeMax limits how long a Session goes on starting round trips once it has to close, as after CLIENT KILL.
+	// The Session waits for the end of the pipeline, but some applications never pause.
 	closingTimeMax = time.Second
-	// longPipelineFactor multiplies the patience of Drain for a pipeline in large pieces, and for a transaction.
+	// Drain gives a long pipeline or a transaction longPipelineFactor times the usual patience.
 	longPipelineFactor = 4
-	// requestAgeMax is the age up to which a connection is taken for that of one web request, as PHP opens them. The
-	// application does not connect again, but soon closes by itself. requestFactor multiplies the patience for it.
+	// PHP opens a connection for each web request, and does not reconnect if that connection is closed. But it soon
+	// closes the connection itself. So Drain goes on serving a connection until it is requestAgeMax old, though for at
+	// most requestFactor times the patience.
 	requestAgeMax = 5 * time.Second
 	requestFactor = 2
 )
 
-// ending is what a Session needs to come to its end.
+// ending has the state with which a Session decides when and how to close.
 type ending struct {
 	stage stage
-	// A pause of the application is awaited until patientUntil, and no round trip begins after latest. Each may be
-	// zero.
+	// patientUntil is set by Drain. Until that time, the Session closes only if the application pauses. The field
+	// latest is the time after which no new round trip begins. Both are zero until they are set.
 	patientUntil, latest time.Time
-	// opened is when the Session was first idle. A young one is served as usual until requestUntil.
+	// opened is when the Session was first idle, and stands for the time at which the application connected.
+	// requestUntil is set by Drain: a young connection is served as usual until then (see requestAgeMax).
 	opened, requestUntil time.Time
-	// worker is set once a blocking command has been answered during a Drain. Further ones would only be turned away.
+	// worker is set once a blocking command has been answered during a Drain. The Session then does not wait for more
+	// work, because the worker's next blocking command would only be turned away.
 	worker bool
-	// diverged is set once the application may be wrong about its database or its user. What follows relies on those.
+	// diverged is set once the connection may have another database or user than the application believes. Later
+	// commands would rely on that belief, so all of them are refused.
 	diverged bool
-	// lastError, unless it is nil, answers the first of the commands that were dropped.
+	// lastError is set by Truncate. The Session sends this error after its last reply, as the reply to the first
+	// command that was dropped, and then closes.
 	lastError []byte
-	// held is the last reply. An application that waits for it pauses, and one that goes on is still in its pipeline.
+	// held is the last reply to the input so far, which the Session keeps back during a Drain. That reveals whether the
+	// pipeline has ended. An application that has sent its whole pipeline waits for this reply and falls silent,
+	// whereas an application in the middle of a pipeline goes on sending.
 	held Buffer
-	// barrier, unless it is nil, holds back the writes of others since the application hung up, lastTrips ago.
+	// barrier is raised if the application hangs up with writes left to run, and makes the writes of others wait for
+	// those. Otherwise it is nil. lastTrips counts the round trips since the hang-up (see lastTripsMax).
 	barrier   *barrier
 	lastTrips int
-	// progressed says that a command has been answered since the last round trip that counted. One that only repeats
-	// refused commands loads no data, and does not count.
+	// progressed is set if a command has been answered since lastTrips was last increased. Without that, the next round
+	// trip only repeats commands that a node has refused. It is then no sign of loading data, and is not counted.
 	progressed bool
-	checked    time.Time // is when Tick last looked whether anybody waits
+	checked    time.Time // is when Tick last checked whether any batch waits for a barrier
 }
 
 func (e *ending) reach(s stage) { e.stage = max(e.stage, s) }
 
-// wanted reports whether the end comes from the proxy or a node.
+// wanted reports whether the proxy or a node wants the Session to close, and the application has not hung up.
 func (e *ending) wanted() bool { return e.stage == leaving || e.stage == dismissed }
 
-// ClientHungUp reports that the application sends no more. A wait ends at once, so that it pops no element.
+// ClientHungUp reports that the application sends no more. If a blocking command is waiting, the Session closes at
+// once, so that no element is popped for an application that is gone. See HangUpCountsAfter for other commands.
 func (s *Session) ClientHungUp(now time.Time) {
 	var waited time.Duration
 	if !s.wait.since.IsZero() {
@@ -73,7 +85,8 @@ func (s *Session) ClientHungUp(now time.Time) {
 
 func mayWrite(c call) bool { return c.kind == kindExec || (c.kind.writes() && !c.kind.blocks()) }
 
-// barrierDeadline returns when to look whether the Session must give way, or zero.
+// barrierDeadline returns when Tick should next check whether this Session's barrier holds up other writes, and call
+// giveWay if so. It returns the zero time if the Session has no barrier.
 func (s *Session) barrierDeadline() time.Time {
 	if s.end.barrier == nil {
 		return time.Time{}
@@ -81,14 +94,15 @@ func (s *Session) barrierDeadline() time.Time {
 	return latest(s.wait.since.Add(HangUpCountsAfter), s.end.checked.Add(recheckPause))
 }
 
-// giveWay is called when the writes of an application that has hung up have taken too long to go before others.
+// giveWay is called when the application has hung up, its writes are taking long, and other writes are waiting. The
+// Session has its open batch cancelled and sends no further batch, so that the other writes can go on.
 func (s *Session) giveWay() {
 	s.end.reach(overtaken)
 	s.abandonBatch()
 }
 
-// abandonBatch has the open batches of the Session and its helpers cancelled. From then on, later writes wait for
-// nothing else of this Session.
+// abandonBatch orders the cancellation of the unanswered batches of the Session and of its helpers. It also lifts the
+// barrier that a hang-up has raised. Later writes then wait only for those cancellations.
 func (s *Session) abandonBatch() {
 	s.orderCancellation()
 	for _, helper := range s.helpers {
@@ -108,8 +122,9 @@ func (s *Session) orderCancellation() {
 	}
 }
 
-// Drain asks the Session to close once its pipeline, transaction or web request has ended. An application that never
-// pauses is given patience.
+// Drain asks the Session to close once the application's pipeline, transaction or web request has ended. It is called
+// when the proxy stops. patience is how long the Session goes on serving an application that never pauses. Long
+// pipelines, transactions and young connections get more time (see longPipelineFactor and requestAgeMax).
 func (s *Session) Drain(now time.Time, patience time.Duration) {
 	if s.end.stage == serving && !s.client.AlwaysAnswered {
 		s.end.requestUntil = earliest(cmp.Or(s.end.opened, now).Add(requestAgeMax), now.Add(requestFactor*patience))
@@ -120,20 +135,24 @@ func (s *Session) Drain(now time.Time, patience time.Duration) {
 	s.Leave(now)
 }
 
-// Leave asks the Session to close once its pipeline has ended.
+// Leave asks the Session to close once the application's pipeline has ended.
 func (s *Session) Leave(now time.Time) {
 	s.end.reach(leaving)
 	if s.phase == passing {
 		s.close()
 	} else if s.phase == inFlight && s.blocked() {
-		s.NodeLost(now, Abandoned) // Settling ends the wait, and tells whether it has been served.
+		// Leaving the node ends the blocking command's wait. For a pop, settling then tells whether it has taken an
+		// element.
+		s.NodeLost(now, Abandoned)
 	}
 	s.advance(now)
 }
 
 // idle is called when all complete commands have been answered.
 func (s *Session) idle(now time.Time) {
-	s.refusal = nil // Its write has ended in another way, and its cause may be gone when the next one comes.
+	// The write that needed a link has been answered in another way. The next write should ask for a link again,
+	// because the node's reason to refuse may be gone by then.
+	s.refusal = nil
 	between := s.in.bytes.Len() == 0
 	if between && s.pipeline.answered.IsZero() {
 		s.pipeline.answered = now
@@ -157,28 +176,39 @@ func (s *Session) idle(now time.Time) {
 	}
 }
 
-// InTransaction reports whether the application has sent WATCH or MULTI, and has yet to end that.
+// InTransaction reports whether the application has sent WATCH or MULTI, and has not yet ended the watch or the
+// transaction.
 func (s *Session) InTransaction() bool { return s.state.watching || s.state.txn.open }
 
 // draining reports whether Drain is the only reason for the Session to close.
 func (e *ending) draining() bool { return e.stage == leaving && !e.patientUntil.IsZero() }
 
-// workEnd returns until when a Drain lets the application go on with work that takes several round trips, or zero.
+// workEnd returns the time until which a Drain keeps an idle connection open, because the application may be in the
+// middle of work that takes several requests, such as a transaction. It returns the zero time if there is no reason to
+// wait.
 func (s *Session) workEnd() time.Time {
 	switch {
 	case !s.end.draining(), s.end.worker:
-	case s.state.endsWithNode() && (!s.state.watching || s.state.watchLost): // Its messages may have ended with its node.
-	case s.InTransaction(): // ioredis would connect again in silence, and send the rest without its beginning.
+	case s.state.endsWithNode() && (!s.state.watching || s.state.watchLost):
+		// This listener cannot outlast its node, and that node may be lost already. The application would then be
+		// missing messages without knowing, so it gets no extra time.
+	case s.InTransaction():
+		// If the connection closed now, ioredis would silently reconnect and send the rest of the transaction without
+		// the WATCH or MULTI.
 		return s.end.latest
 	case s.pipeline.mayHaveWritten(), s.pipeline.answered.IsZero():
 		return s.end.requestUntil
-	default: // A request on a persistent connection may have only read so far.
+	default:
+		// The application has only read so far. It may be serving a web request on a long-lived connection, so the
+		// Session waits briefly for the next command.
 		return latest(s.end.requestUntil, earliest(s.pipeline.answered.Add(piecePauseMax), s.end.patientUntil))
 	}
 	return time.Time{}
 }
 
-// pauseEnd returns until when a Session that is to close waits for more input, or zero if no time ends its wait.
+// pauseEnd is for a Session that is about to close. It returns the time until which the Session waits for more input.
+// It returns the zero time if no timer is needed, as when commands are still unanswered, or when the Session must wait
+// for the rest of a command because the pipeline may have written.
 func (s *Session) pauseEnd() time.Time {
 	if len(s.in.calls()) > 0 || (s.in.bytes.Len() > 0 && s.pipeline.mayHaveWritten()) {
 		return time.Time{}
@@ -186,8 +216,9 @@ func (s *Session) pauseEnd() time.Time {
 	return latest(s.workEnd(), s.pipelineEnd())
 }
 
-// pipelineEnd returns until when the next piece of a pipeline is awaited, or zero if it is not. A connection that has
-// only just been accepted waits too.
+// pipelineEnd returns the time until which a closing Session waits for the next piece of a pipeline, or the zero time
+// if the Session need not wait. Waiting matters if the pipeline may have written, because the library would repeat
+// those writes. A connection that has not been served yet waits too, because its first command may be on the way.
 func (s *Session) pipelineEnd() time.Time {
 	p := &s.pipeline
 	end := p.answered.Add(piecePauseMax)
@@ -203,7 +234,9 @@ func (s *Session) pipelineEnd() time.Time {
 	return earliest(end, s.end.latest.Add(refusalTimeMax))
 }
 
-// deliver sends the reply to the first command, or holds it. An element that was popped is never held.
+// deliver sends the reply to the head command to the application. During a Drain, it holds the reply back if no further
+// input has arrived (see ending.held). The reply to a blocking command is never held back, because it may carry a
+// popped element.
 func (s *Session) deliver(reply []byte) {
 	if s.end.draining() && s.headBlocks() {
 		s.end.worker = true
@@ -227,8 +260,8 @@ func (s *Session) releaseReply() {
 	}
 }
 
-// Truncate reports that the rest of the input is dropped. The Session answers the commands that it has, gives the error
-// to the next one, and closes.
+// Truncate reports that the caller has dropped the rest of the application's input. The Session answers the complete
+// commands that it already has, then sends an error with the given text, and closes.
 func (s *Session) Truncate(now time.Time, text string) {
 	s.end.lastError = errorReply(text)
 	if s.phase == passing {
@@ -240,7 +273,8 @@ func (s *Session) Truncate(now time.Time, text string) {
 // Abort closes the Session at once.
 func (s *Session) Abort() { s.close() }
 
-// Reject closes the Session with an error for its next command, unless that has been sent. It reports whether it has.
+// Reject answers the application's next command with an error and closes the Session. It does nothing and returns false
+// if there is no such command, or if the command may already be at a node.
 func (s *Session) Reject(text string) bool {
 	if s.phase >= inFlight || s.trip.calls > 0 || s.in.bytes.Len() == 0 {
 		return false

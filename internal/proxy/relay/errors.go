@@ -7,16 +7,18 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/contract/link"
 )
 
-// outageCodes begin the errors that another attempt, or another node, may not give.
+// outageCodes are the codes of the errors that report a passing problem. The same command may succeed later, or at
+// another node.
 var outageCodes = []string{"UNKNOWN ", "CLUSTERDOWN ", "TRYAGAIN ", "LOADING "}
 
-// Lasting reports whether an error rejects a login or a command as such, so that another attempt would get it too.
+// Lasting reports whether an error says that the login or the command itself is wrong, so that trying again would bring
+// the same error. The code ERR usually means that. The exceptions are the error for too many clients, and errDeadly.
 func Lasting(text string) bool {
 	reply := errorReply(text)
 	return isErrorOf(reply, "WRONGPASS ", "NOAUTH ", "NOPERM ", "ERR ") && !isErrorOf(reply, errMaxClients, errDeadly)
 }
 
-// unseal returns a reply without the node's seal, and whether it had it.
+// unseal removes the node's seal from the end of an error. sealed reports whether the reply had the seal.
 func (n *node) unseal(reply []byte) (plain []byte, sealed bool) {
 	if n.seal == nil || !isError(reply) || !bytes.HasSuffix(reply, n.seal) {
 		return reply, false
@@ -24,8 +26,10 @@ func (n *node) unseal(reply []byte) (plain []byte, sealed bool) {
 	return errorReply(string(reply[1 : len(reply)-len(n.seal)])), true
 }
 
-// isOutage reports whether a node's own error calls for another attempt. A leader whose disk is full hands over if
-// the others have room, so only the leader's word counts for that.
+// isOutage reports whether an error of the node means that the command should be tried again on a new connection.
+//
+// MISCONF, which reports a full disk, is a special case. A leader with a full disk hands over to a node that has room,
+// if there is any. So MISCONF is final only if it comes from the present leader, and counts as an outage otherwise.
 func (s *Session) isOutage(reply []byte) bool {
 	if isErrorOf(reply, "MISCONF ") {
 		return !s.ports.Led() || s.ports.Misplaced(AtLeader)
@@ -33,7 +37,8 @@ func (s *Session) isOutage(reply []byte) bool {
 	return isErrorOf(reply, outageCodes...) || isErrorOf(reply, "EXECABORT Transaction discarded because of: CLUSTERDOWN ")
 }
 
-// takeError handles an error in reply to the first command of the round trip.
+// takeError handles an error with which the node has answered the head command. Depending on the error, the application
+// gets it, or the command is tried again.
 func (s *Session) takeError(now time.Time, reply []byte) {
 	reply, sealed := s.node.unseal(reply)
 	head := s.in.calls()[0]
@@ -51,7 +56,9 @@ func (s *Session) takeError(now time.Time, reply []byte) {
 	case !sealed:
 		s.fail(now, Abandoned, reply)
 	default:
-		if !isErrorOf(reply, "UNKNOWN ") { // It has taken no position, so no write behind it can run either.
+		if !isErrorOf(reply, "UNKNOWN ") {
+			// The node has refused the command, so the command has not run. A unit runs only after all earlier units of
+			// its batch, so no later write can run either, and there is nothing to settle.
 			f.risk = harmless
 			f.batchCalls = 0
 		}

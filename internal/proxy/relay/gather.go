@@ -3,22 +3,23 @@ package relay
 import "time"
 
 // A library hands a long pipeline to its kernel at once, but the proxy reads that pipeline in pieces, a fraction of a
-// millisecond apart. A Session has one round trip under way at a time. So if the first piece left by itself, all others
-// would wait for a whole round trip and its commits.
+// millisecond apart. A Session has one round trip under way at a time. So if the first piece were sent by itself, all
+// other pieces would wait for a whole round trip and its commits.
 //
-// Input that ends in the middle of a command shows that more is coming. A Session therefore gathers the pieces that
-// follow a large first piece, until the input ends with a whole command or fills a round trip. A first piece that
-// happens to end with a whole command leaves at once, because nothing tells it from a whole pipeline.
+// Input that ends in the middle of a command shows that more is coming. After a large first piece, a Session therefore
+// gathers further pieces, until the input ends with a whole command or fills a round trip. A first piece that happens
+// to end with a whole command is sent at once, because it looks just like a complete pipeline.
 
 const (
-	// gatherBytesMin is the size of a first piece from which the rest is awaited. A library that sends smaller pieces
-	// is usually still encoding the rest, and the node can work meanwhile.
+	// gatherBytesMin is the smallest first piece after which the Session waits for more. A library that sends smaller
+	// pieces is usually still encoding the rest, so it is better to let the node start working.
 	gatherBytesMin = 16 << 10
-	// gatherTimeMax ends the wait, because an application may want replies before it finishes its last command.
+	// gatherTimeMax limits the wait, because an application may want replies before it finishes its last command.
 	gatherTimeMax = 5 * time.Millisecond
 )
 
-// beginGathering must be called when a piece of that size has been scanned, before the Session advances.
+// beginGathering starts the wait for the rest of a pipeline, if the piece that has just arrived is large and brings the
+// head command. It must be called after the piece has been scanned, and before advance.
 func (s *Session) beginGathering(now time.Time, pieceBytes int) {
 	bringsFirstCommand := len(s.in.calls()) > 0 && s.wait.since.IsZero()
 	if bringsFirstCommand && pieceBytes >= gatherBytesMin {

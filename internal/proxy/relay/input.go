@@ -7,45 +7,51 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/netio/respscan"
 )
 
-// A round trip ends at the first of these limits, so the input is classified no further ahead.
+// A round trip ends when it reaches one of these limits. The input is therefore not classified further ahead than one
+// round trip can reach.
 const (
 	tripCallsMax = 8192
 	tripBytesMax = 256 << 10
-	// unmixedCallsMax is for a node without the option MIXED, which commits each transaction by itself.
+	// unmixedCallsMax replaces tripCallsMax at an older node that lacks the option MIXED (mixed.go). Such a node
+	// commits each transaction separately, so a round trip of many commands would take too long.
 	unmixedCallsMax = 1024
 )
 
-// input holds what the application has sent and has no reply to.
+// input holds the bytes that the application has sent, from the head command onwards.
 type input struct {
 	bytes   Buffer
 	scanner commandScanner
-	// all[first:] are the commands with which bytes begins, and scanned is their size.
+	// all[first:] has a call for each complete command that has been classified and not answered. These commands are at
+	// the start of the buffer, and scanned is their total size in bytes.
 	all     []call
 	first   int
 	scanned int
-	// writes counts those of them that write.
+	// writes counts the commands in all[first:] that may write.
 	writes int
-	// popArrivals has the time at which each blocking pop among them has come.
+	// popArrivals has the time of arrival of each blocking pop in all[first:], in order.
 	popArrivals []time.Time
-	// place is WithListeners for good after the first command that may have to do with them.
+	// place is the node that the Session prefers. It begins as AtLeader, and becomes WithListeners for good when a
+	// command arrives for which meetsListeners is true.
 	place Place
-	// subrequests is set if the commands are a Router's.
+	// subrequests is set in a helper, whose commands come from the Router and not from the application.
 	subrequests bool
 }
 
-// calls returns the complete commands that are next.
+// calls returns the unanswered commands that have been classified, beginning with the head command.
 func (in *input) calls() []call { return in.all[in.first:] }
 
-// callBytes is the size of a call, which can exceed the size of its command.
+// callBytes is the size of the struct call in memory. It is worth counting, because a short command takes fewer bytes
+// than its call.
 const callBytes = 24
 
-// memory returns the size of the buffers, without the room that even an idle connection keeps.
+// memory returns the size of the buffers. It does not count the first idleCallsMax elements of in.all, for which even
+// an idle connection keeps room.
 func (in *input) memory() int { return in.bytes.Cap() + max(cap(in.all)-idleCallsMax, 0)*callBytes }
 
-// head returns the bytes of the first command.
+// head returns the bytes of the head command.
 func (in *input) head() []byte { return in.bytes.Bytes()[:in.all[in.first].size] }
 
-// writesBehindHead reports whether one of the commands behind the first writes.
+// writesBehindHead reports whether any classified command after the head command may write.
 func (in *input) writesBehindHead() bool {
 	if in.all[in.first].kind.writes() {
 		return in.writes > 1
@@ -53,10 +59,11 @@ func (in *input) writesBehindHead() bool {
 	return in.writes > 0
 }
 
-// scan classifies the commands that have arrived. Malformed input counts as an opaque command, so that a node words
-// the error.
+// scan classifies the commands that have arrived. Malformed input gets the kind kindOpaque, so it is passed to a node
+// as it is, and the node replies with its own protocol error.
 func (in *input) scan(now time.Time, table *command.Table) {
-	// A round trip may answer a single command, so moving the others up each time would take quadratic time.
+	// The answered commands are removed from in.all only once they make up at least half of that slice. A round trip
+	// may answer just one command, so moving the remaining commands each time would take quadratic time.
 	if in.first > 0 && in.first >= len(in.calls()) {
 		in.all = in.all[:copy(in.all, in.calls())]
 		in.first = 0
@@ -90,7 +97,9 @@ func (in *input) scan(now time.Time, table *command.Table) {
 	}
 }
 
-// meetsListeners reports whether a command may count, name or become a subscriber or a cache of its own node.
+// meetsListeners reports whether a command should run at the node where the proxy's subscribers and caches are. PUBLISH
+// counts only the subscribers of its own node, and a script may publish. CLIENT ID gives an id that is valid only at
+// one node, for use in CLIENT TRACKING REDIRECT. SUBSCRIBE and CLIENT TRACKING make the application a listener itself.
 func meetsListeners(c call) bool {
 	return c.spec != nil &&
 		(c.spec.Is(command.PubSub) || c.spec.RunsScript() || c.spec.Name == "client|id" || c.spec.Name == "client|tracking")
@@ -99,7 +108,7 @@ func meetsListeners(c call) bool {
 // idleCallsMax is how many commands an idle connection keeps room for.
 const idleCallsMax = 128
 
-// pop removes the first command.
+// pop removes the head command from the input.
 func (in *input) pop() {
 	size := in.all[in.first].size
 	if in.all[in.first].kind == kindBlockingWrite {

@@ -11,37 +11,47 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
 )
 
-// kind says how a command travels, and whether it may be sent again.
+// kind says whether a command may share a round trip with others, and whether it may be sent again.
 type kind uint8
 
 const (
-	kindRead  kind = iota // It changes nothing, and joins the batch if a write follows.
-	kindQuery             // It changes nothing, but most of its kind cannot join a batch.
+	// kindRead is a read of data, such as GET. It becomes part of the batch if a write follows it.
+	kindRead kind = iota
+	// kindQuery, such as INFO or KEYS, changes nothing either. But most commands of this kind cannot be part of a
+	// batch, so a write that follows has to wait for the next round trip.
+	kindQuery
 	kindWrite
 	kindMulti
 
-	// The kinds from here on travel alone, unless a transaction queues them or they may pass (mixed.go).
+	// A command of any of the following kinds gets a round trip of its own. The exceptions are a command that is queued
+	// in a transaction, and the few commands that mixed.go allows in a batch.
 	kindBlockingWrite
 	kindBlockingRead
-	kindSetting // It changes the connection in a way that state can restore.
-	kindOnce    // It changes a node, so it is never sent again.
-	kindUnknown // It is newer than the proxy, or renamed. It gets a number, but is not sent again either.
+	// kindSetting, such as SELECT or AUTH, changes the connection in a way that the Session can restore at another
+	// node.
+	kindSetting
+	// kindOnce may change the node that gets it, so such a command is never sent again.
+	kindOnce
+	// kindUnknown is a command that the proxy does not know, because the command is newer or has been renamed. It may
+	// write, so it is sent as a batch. It may also change its node, so it is not sent again after that node is lost.
+	kindUnknown
 
-	// No transaction queues the kinds from here on.
+	// Commands of the following kinds are never queued in a transaction.
 	kindExec
 	kindControl // DISCARD, WATCH or RESET
 	kindQuit
 	kindSubscription
-	kindOpaque // Replies can no longer be matched to commands once it has been sent.
-	kindLink   // Only the proxy may send it.
-	kindEmpty  // It is an empty line, which has no reply.
+	kindOpaque // After such a command, as after MONITOR, replies can no longer be matched to commands.
+	kindLink   // REDOUBT LINK, which only the proxy may send
+	kindEmpty  // an empty line, which gets no reply
 )
 
 func (k kind) blocks() bool { return k == kindBlockingWrite || k == kindBlockingRead }
 func (k kind) writes() bool { return k == kindWrite || k == kindBlockingWrite || k == kindUnknown }
 func (k kind) queues() bool { return k < kindExec && k != kindMulti }
 
-// kindByEffect leaves out the effects whose commands are sent only once.
+// kindByEffect gives the kind of a command by the effect that the table of commands states for it. An effect that is
+// not listed here gives kindOnce.
 var kindByEffect = map[effect.Effect]kind{
 	effect.Query:           kindQuery,
 	effect.ConnectionQuery: kindQuery,
@@ -66,7 +76,8 @@ type call struct {
 // is reports whether the command has one of the names.
 func (c call) is(names ...string) bool { return c.spec != nil && slices.Contains(names, c.spec.Name) }
 
-// classify looks at no more of a command than its kind depends on.
+// classify returns the call for the bytes of a complete command. To save time, it parses only as many arguments as it
+// needs to find the kind.
 func classify(table *command.Table, raw []byte) call {
 	var first [2][]byte
 	args := appendArgs(first[:0], raw, len(first))
@@ -76,7 +87,9 @@ func classify(table *command.Table, raw []byte) call {
 		c.kind = kindEmpty
 	case len(args) > 1 && bytes.EqualFold(args[0], []byte("redoubt")) && bytes.EqualFold(args[1], []byte("link")):
 		c.kind = kindLink
-	case c.spec == nil, slices.ContainsFunc(c.spec.Subcommands, (*command.Spec).InFSM): // A newer subcommand may write.
+	case c.spec == nil, slices.ContainsFunc(c.spec.Subcommands, (*command.Spec).InFSM):
+		// Either the proxy does not know the command at all, or it knows the command but not this subcommand. In the
+		// second case, other subcommands run in the state machine, so this one may well write.
 		c.kind = kindUnknown
 	default:
 		c.kind = kindOf(c.spec, raw)
@@ -84,8 +97,9 @@ func classify(table *command.Table, raw []byte) call {
 	return c
 }
 
-// classifySubrequest classifies a Router's REDOUBT LINK. OWNING travels like the command that it wraps, and the others
-// can be repeated.
+// classifySubrequest classifies a REDOUBT LINK command that the Router has given to a helper. "REDOUBT LINK OWNING
+// digest command" gets the kind of the command that it wraps. The Router's other LINK commands are safe to send again,
+// so they get kindQuery.
 func classifySubrequest(table *command.Table, raw []byte) call {
 	c := call{kind: kindQuery}
 	if args := argsOf(raw); string(args[2]) == "OWNING" {
@@ -104,7 +118,9 @@ func kindOf(spec *command.Spec, raw []byte) kind {
 	}
 	_, blocks := timeoutOf(spec, raw)
 	switch {
-	case spec.Is(command.AllowBusy): // SCRIPT KILL and its kind must not wait for a link.
+	case spec.Is(command.AllowBusy):
+		// Commands such as SCRIPT KILL must work while a script holds up the log. Opening a link needs the log, so they
+		// are sent without a link.
 		return kindOnce
 	case blocks && spec.Is(command.Write):
 		return kindBlockingWrite
@@ -135,13 +151,13 @@ func timeoutOf(spec *command.Spec, raw []byte) (timeout time.Duration, blocks bo
 	return time.Duration(millis) * time.Millisecond, blocks
 }
 
-// withTimeout returns a blocking command that waits for another time.
+// withTimeout returns a copy of a blocking command in which the timeout is replaced by the given one.
 func withTimeout(spec *command.Spec, raw []byte, timeout time.Duration) []byte {
 	args := argsOf(raw)
 	index, unit := spec.TimeoutPlace(args)
 	millis := max(timeout.Milliseconds(), 1)
 	switch {
-	case index == 0: // The option is spelled in a way that only the node understands.
+	case index == 0: // The timeout's argument was not found, because it is spelled in an unusual way.
 		return raw
 	case unit == time.Second:
 		args[index] = strconv.AppendFloat(nil, float64(millis)/1000, 'f', 3, 64)

@@ -15,76 +15,85 @@ import (
 // Shared is what the Sessions of one proxy have in common. Its methods are safe for concurrent use.
 type Shared struct {
 	Table *command.Table
-	// Timeout is how long a command waits for a node that can run or settle it.
+	// Timeout is how long a command may wait for a node that can run or settle it.
 	Timeout time.Duration
-	// DropCertificateLogin keeps applications from becoming the user that the proxy's certificate names.
+	// DropCertificateLogin makes each Session send RESET on a new connection. A node may log a connection in as the
+	// user that the proxy's TLS certificate names, and RESET keeps the application from acting as that user.
 	DropCertificateLogin bool
 	Log                  *slog.Logger
 
 	Order Order
-	// Routes is set once the proxy can learn of shards, which takes a login.
+	// Routes is set once a node has accepted the proxy's own login and reported links, which shows that the proxy can
+	// also learn of shards. From then on, Sessions tell their nodes their Mode.
 	Routes atomic.Bool
-	// SlowPipelines is set once it has seen a pipeline that shards slow down, or would.
+	// SlowPipelines is set once the proxy has seen a pipeline that is slow because it changes its shard often, or that
+	// would be slow if the cluster had shards.
 	SlowPipelines atomic.Bool
 
 	Counters      Counters
 	Cancellations Cancellations
 
-	protection atomic.Int32
-	// askAgain is when a cluster without links is next asked for one. deniedSince is when it first refused one since
-	// any node has shown links, or zero. Both are nanoseconds of Unix time.
+	protection atomic.Int32 // says whether the cluster has links; see protectionUnknown
+	// A cluster has no links until all its nodes are upgraded. askAgain is the time at which such a cluster is next
+	// asked to open a link. deniedSince is the time of the first refusal since a node last showed that links exist, or
+	// 0 if there has been no such refusal. Both are nanoseconds of Unix time.
 	askAgain, deniedSince                                             atomic.Int64
 	hangUpLog, dialLog, loginLog, settingLog, silenceLog, pipelineLog logLimit
-	// warnedOf has the names of the opaque commands that have been logged.
+	// warnedOf has the names of the commands that warnOpaque has already logged.
 	warnedOf sync.Map
 }
 
-// Order says which commands of a connection take effect in their order while there are shards.
+// Order says how much of the order of an application's commands is kept when the cluster has shards.
 type Order uint8
 
 const (
-	// ByConnection keeps the order of all.
+	// ByConnection runs all commands of a connection in the order in which they were sent.
 	ByConnection Order = iota
-	// BySlot keeps that of each slot, and sends a pipeline to its shards side by side.
+	// BySlot keeps the order only among the commands for the same slot. A pipeline can then go to several shards at
+	// once.
 	BySlot
-	// Split also splits commands such as MGET by their slots.
+	// Split is like BySlot, and also splits a command such as MGET into one command for each slot of its keys.
 	Split
 )
 
-// Shard is what the Sessions have in common at one shard, or at a cluster without shards.
+// Shard is the state that all Sessions share for one shard. A cluster without shards counts as a single shard.
 type Shard struct {
-	// CancellationOrdered, unless it is nil, is signalled when Cancellations.Next has something. It must have room for
-	// one signal.
+	// CancellationOrdered gets a signal when Cancellations.Next has a new cancellation for this shard. The channel may
+	// be nil. Otherwise it must have a buffer of one element, because the sender does not wait.
 	CancellationOrdered chan struct{}
 
 	links linkPool
-	// greeted is when a node has last taken a new connection, in nanoseconds of Unix time.
+	// greeted is when a node of the shard last greeted a new connection of any Session, in nanoseconds of Unix time.
 	greeted atomic.Int64
-	// removed is set once no batch can run there any more. Cancellations.mu guards it.
+	// removed is set once the shard has left the cluster, so that no batch can run there any more. Cancellations.mu
+	// guards this field.
 	removed bool
 }
 
 // Counters count events since the start.
 type Counters struct {
 	Batches     atomic.Int64
-	Unprotected atomic.Int64 // writes and transactions that were sent without a number
-	Opaque      atomic.Int64 // connections that were passed through
+	Unprotected atomic.Int64 // writes and transactions that were sent without a link
+	Opaque      atomic.Int64 // connections that have entered the phase passing
 	LinksOpened atomic.Int64
-	Settled     atomic.Int64 // batches
-	Recovered   atomic.Int64 // replies that settling has brought
-	Unknown     atomic.Int64 // commands whose fate was not found out
-	HungUp      atomic.Int64 // applications that have hung up on an unanswered write
+	Settled     atomic.Int64 // answers to SETTLE
+	Recovered   atomic.Int64 // replies that were obtained by settling a batch
+	Unknown     atomic.Int64 // commands of which the proxy could not find out whether they have run
+	HungUp      atomic.Int64 // applications that have hung up while a write had no reply
 	Dismissed   atomic.Int64 // connections that a node has closed on purpose
-	GivenUp     atomic.Int64 // times that a Session has found no node, or has waited too long for a cancellation
+	GivenUp     atomic.Int64 // times that a Session has stopped waiting for a node, a slot's owner or a barrier
 	FailedDials atomic.Int64
-	Rerouted    atomic.Int64 // times that a shard has sent a command elsewhere
-	Silent      atomic.Int64 // connections to nodes that the network has dropped
-	Slow        atomic.Int64 // pipelines that have waited at many changes of their shard
-	// These count the reads that the proxy may confirm: by the voters' verdict, or as unasked.
+	Rerouted    atomic.Int64 // times that a shard has answered ELSEWHERE, because it does not serve the slot
+	Silent      atomic.Int64 // connections to nodes that were given up because they had fallen silent
+	Slow        atomic.Int64 // pipelines that were slow because they changed their shard often
+	// These count the reads that the proxy could confirm in the leader's place (reads.go). ReadsConfirmed counts those
+	// that the voters have confirmed, ReadsRepeated those that were sent again because the voters did not, and
+	// ReadsUnasked those for which the voters were not asked.
 	ReadsConfirmed, ReadsRepeated, ReadsUnasked atomic.Int64
 }
 
-// These are the values of Shared.protection.
+// These are the values of Shared.protection. They say that it is not known yet whether the cluster has links, that it
+// has none, or that it has them.
 const (
 	protectionUnknown = iota
 	protectionOff
@@ -92,17 +101,18 @@ const (
 )
 
 const (
-	// askAgainAfter is the pause between two requests for a link while the cluster has none.
+	// askAgainAfter is the pause between two requests for a link while the cluster does not support links yet.
 	askAgainAfter = time.Second
-	// replacedAfter is how long no node must show links before a cluster that had them counts as another one.
+	// replacedAfter is for a cluster that used to have links. If its nodes deny having links for this long, the proxy
+	// concludes that the cluster has been replaced by an older one.
 	replacedAfter = 30 * time.Second
 )
 
-// Protected reports whether the cluster was last seen to have links.
+// Protected reports whether the cluster is believed to have links, which protect writes from running twice.
 func (sh *Shared) Protected() bool { return sh.protection.Load() == protectionOn }
 
-// NoteLinks records what a node says about links. Its "no" does not count once there were links, because a node that
-// has just started says so too.
+// NoteLinks records whether a node says that the cluster has links. Once any node has said yes, a later no is ignored,
+// because a node that has just started says no until it has replayed its log.
 func (sh *Shared) NoteLinks(exist bool) {
 	if exist {
 		sh.protect()
@@ -118,11 +128,15 @@ func (sh *Shared) protect() {
 	}
 }
 
-// unprotect records that a node has no links yet. It reports whether that is to be believed. A cluster never loses its
-// level, so after there were links the node is probably replaying its log. But the cluster may have been replaced.
+// unprotect records that a node has refused to open a link, because the cluster's level is too low. It returns true if
+// the proxy believes the node, and so sends writes without links from now on.
+//
+// A cluster's level never falls. So if the cluster has had links before, the node is probably just replaying its log,
+// and is not believed. Only when such refusals have gone on for replacedAfter does the proxy take the cluster to have
+// been replaced.
 func (sh *Shared) unprotect(now time.Time) bool {
 	sh.deniedSince.CompareAndSwap(0, now.UnixNano())
-	since := sh.deniedSince.Load() // It is zero if another node has just shown links.
+	since := sh.deniedSince.Load() // This is 0 if another Session has just called protect.
 	if sh.Protected() && (since == 0 || now.Sub(time.Unix(0, since)) < replacedAfter) {
 		return false
 	}
@@ -137,7 +151,8 @@ func (sh *Shared) warnUnprotected() {
 	sh.Log.Warn("writes are passed through unprotected until every node of the cluster is upgraded")
 }
 
-// passesThrough reports whether the cluster has said lately that it has no links.
+// passesThrough reports whether writes are to be sent without a link for now, because the cluster has said within the
+// last askAgainAfter that it has no links.
 func (sh *Shared) passesThrough(now time.Time) bool {
 	return !sh.Protected() && now.UnixNano() < sh.askAgain.Load()
 }
@@ -149,7 +164,7 @@ func (sh *Shared) warnOpaque(name string) {
 	}
 }
 
-// logLimit lets one warning of a kind pass in each minute.
+// logLimit limits one kind of warning to once a minute.
 type logLimit struct{ last atomic.Int64 }
 
 func (l *logLimit) allows(now time.Time) bool {
@@ -174,8 +189,9 @@ func (sh *Shared) NoteSilence(now time.Time, addr string) {
 	}
 }
 
-// NoteSlowPipeline records a pipeline that changes its shard often. It is counted and logged only under the rules of
-// shards.
+// NoteSlowPipeline records that a pipeline changes its shard often, or would if there were shards. routed says whether
+// the cluster has shards or rehearses them. If it does neither, the pipeline only sets SlowPipelines, and is not
+// counted or logged.
 func (sh *Shared) NoteSlowPipeline(now time.Time, routed bool, c Client) {
 	sh.SlowPipelines.Store(true)
 	if !routed {
@@ -188,8 +204,8 @@ func (sh *Shared) NoteSlowPipeline(now time.Time, routed bool, c Client) {
 	}
 }
 
-// clientTimeoutMin is below any timeout that a library would have. A client that hangs up sooner never meant to wait,
-// or has only closed its sending side, as nc does.
+// clientTimeoutMin is shorter than any timeout that a library would use. An application that hangs up sooner has not
+// timed out, so no warning is logged. It never meant to wait, or has only closed its sending side, as nc does.
 const clientTimeoutMin = 10 * time.Millisecond
 
 func (sh *Shared) noteHangUp(now time.Time, c Client, waited time.Duration) {
@@ -201,26 +217,30 @@ func (sh *Shared) noteHangUp(now time.Time, c Client, waited time.Duration) {
 	}
 }
 
-// heldLink is a link of the cluster. It belongs to one Session at a time, or to the pool.
+// heldLink is a link that this proxy has opened. At any time it belongs either to one Session or to the linkPool.
 type heldLink struct {
 	id    string // is empty in the zero value
 	user  string
-	batch uint64 // the newest
-	// used is when the link was opened or settled. A batch does not count, because it may have stayed outside the log.
+	batch uint64 // is the number of the newest batch that was sent on the link
+	// used is when the link was opened, or last settled. The cluster forgets a link that no log entry has used for a
+	// minute. Sending a batch does not update this field, because the node may answer a batch without writing to the
+	// log.
 	used time.Time
 }
 
-// linkIdleMax is well below the minute after which the cluster forgets a link.
+// linkIdleMax is how long the proxy goes on using a link after it was opened or last settled. The time is well below
+// the minute after which the cluster forgets an unused link.
 const linkIdleMax = 40 * time.Second
 
-// linkPool has the idle links of each user, the most recently used last. So a proxy keeps about as many links as it has
-// batches in flight.
+// linkPool keeps the links that no Session is using, with a stack for each user. The link that was returned last is
+// taken first, so surplus links expire. A proxy thus keeps about as many links as it has batches in flight.
 type linkPool struct {
 	mu   sync.Mutex
 	idle map[string][]heldLink
 }
 
-// take returns a link, or the zero value.
+// take removes and returns an idle link of the user. It returns the zero value if the user has no link that is fresh
+// enough.
 func (p *linkPool) take(user string, now time.Time) heldLink {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -244,7 +264,8 @@ func (p *linkPool) put(l heldLink) {
 	p.idle[l.user] = append(p.idle[l.user], l)
 }
 
-// forget drops a user's links. When one is gone, the cluster has usually dropped them all.
+// forget drops all idle links of a user. It is called when a node reports that one link no longer exists, because the
+// cluster has then usually dropped all links.
 func (p *linkPool) forget(user string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -264,7 +285,8 @@ func (l *heldLink) settleCommand() []byte {
 	return respclient.AppendCommand(nil, "REDOUBT", "LINK", "SETTLE", l.id, strconv.FormatUint(l.batch, 10))
 }
 
-// appendNext begins the link's next batch, and appends the command that says so. It allocates nothing.
+// appendNext advances the link to its next batch, and appends the REDOUBT LINK NEXT command that announces this batch
+// to b. It allocates nothing if b has room.
 func (l *heldLink) appendNext(b []byte, units int, mixed bool) []byte {
 	l.batch++
 	var digits [20]byte

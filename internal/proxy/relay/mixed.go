@@ -10,8 +10,10 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
 )
 
-// PING, SELECT and a few other commands of the connection may pass between the writes of a batch, if the node offers
-// that (docs/adr/0086). They take no position, so the log neither keeps their replies nor skips them.
+// PING, ECHO, TIME, SELECT and CLIENT CACHING are answered by the node itself, and not by the log. They may
+// nevertheless stand between the writes of a batch, if the node offers the option MIXED (docs/adr/0086). Such a command
+// is said to pass. It takes no position in the batch, which has two consequences. SETTLE returns no reply for the
+// command, so the Session must make one. And the node may run the command even when it skips the writes around it.
 
 var (
 	pingCommand       = respclient.AppendCommand(nil, "PING")
@@ -24,10 +26,12 @@ func (c call) passes() bool {
 	return (c.kind == kindQuery || c.kind == kindSetting) && c.spec != nil && link.Passes(c.spec.Name)
 }
 
-// headPasses reports whether the first command, which belongs to a batch, is one of those.
+// headPasses reports whether the head command, which must belong to a batch, is one of the commands that take no
+// position there. Within a transaction, such a command is queued like any other, and does not pass.
 func (s *Session) headPasses() bool { return !s.state.txn.open && s.in.calls()[0].passes() }
 
-// settle asks what has become of the batch in doubt.
+// settle asks the node what has become of the batch in doubt. If the batch has a TIME command, settle first asks for
+// the time, because SETTLE returns no reply for TIME.
 func (s *Session) settle() {
 	if slices.ContainsFunc(s.in.calls()[:s.trip.batchCalls], func(c call) bool { return c.is("time") }) {
 		s.ask(askTime, timeCommand)
@@ -35,8 +39,9 @@ func (s *Session) settle() {
 	s.ask(askSettle, s.link.settleCommand())
 }
 
-// takeTime keeps the reply to the TIME that precedes SETTLE. A node may refuse only the former, as when it has just
-// become a shard. The application's own TIME has succeeded, so the proxy's clock then stands in.
+// takeTime keeps the reply to the TIME that settle has sent. A node may refuse that TIME and still answer SETTLE, for
+// example when it has just become a shard. The reply is needed only for a TIME of the application that has succeeded,
+// so an error would be wrong. The proxy then uses its own clock.
 func (s *Session) takeTime(now time.Time, reply []byte) {
 	if !isError(reply) {
 		s.trip.time = bytes.Clone(reply)
@@ -46,8 +51,9 @@ func (s *Session) takeTime(now time.Time, reply []byte) {
 	s.trip.time = appendBulk(appendBulk([]byte("*2\r\n"), seconds), micros)
 }
 
-// passedReply returns the reply to a first command that has passed in front of one which has run. It has succeeded, or
-// the node would have skipped the rest.
+// passedReply makes the reply to a head command that took no position in a settled batch, such as PING. It is called
+// only if a later unit of the batch has run. That proves that the command has succeeded, because the node would have
+// skipped the later units otherwise.
 func (s *Session) passedReply() []byte {
 	switch head, args := s.in.calls()[0], argsOf(s.in.head()); {
 	case head.kind == kindSetting:
@@ -60,12 +66,14 @@ func (s *Session) passedReply() []byte {
 	return pongReply
 }
 
-// rewindNode takes back what the commands of a round trip whose replies are dropped have made of the connection.
+// rewindNode is called when the remaining replies of a round trip are dropped. The node may have run a SELECT or CLIENT
+// CACHING among those commands, although for the application they have not happened yet. So rewindNode selects the
+// application's present database again, and notes that a CLIENT CACHING may be pending at the node.
 func (s *Session) rewindNode() {
 	if s.trip.selects {
 		s.ask(askSelect, s.state.selectCommand())
 	}
-	s.node.caching = s.state.cache.tracking // The round trip may have ended with CLIENT CACHING.
+	s.node.caching = s.state.cache.tracking // If so, alignCaching clears it before the next round trip.
 }
 
 func (p *profile) selectCommand() []byte {

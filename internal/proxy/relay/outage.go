@@ -7,22 +7,29 @@ import (
 )
 
 const (
-	// graceTime is given to a command that has used up its timeout at a node, so that it can still be settled.
+	// graceTime is the least time that a command has left after its first failure. A command may have used up its
+	// timeout at the node that was lost, and this still leaves time to settle it.
 	graceTime = 200 * time.Millisecond
-	// recheckPause is the time between two looks at something that causes no event.
+	// recheckPause is how often the Session checks a condition whose change is not reported by any event.
 	recheckPause = 100 * time.Millisecond
-	// popWaitTime is how much longer than other commands a pop waits for the cluster, if it has no timeout or is in
-	// doubt. An element that it has popped is lost with the connection. A link lasts longer.
+	// popWaitTime is how much longer than other commands a blocking pop waits for the cluster, if the pop has no
+	// timeout or is in doubt. A pop in doubt may have taken an element, which is lost if the Session gives up. The time
+	// is shorter than the minute for which the cluster keeps an unused link.
 	popWaitTime = 50 * time.Second
-	// shortPopTime is the timeout with which Celery's workers poll.
+	// shortPopTime is the timeout of the pops that Celery's workers send (see wait.hold).
 	shortPopTime = time.Second
-	// refusalTimeMax ends the refusal of a pipeline whose application never pauses.
+	// refusalTimeMax limits how long the rest of a pipeline is refused after a command was given up. The refusal
+	// usually ends as soon as all input has been answered, but that may never happen if the application sends without a
+	// pause.
 	refusalTimeMax = time.Second
-	// queueStallsAfter is the time without a new connection from which the Sessions that wait for one are in an outage.
+	// queueStallsAfter tells a long queue for connections from an outage. If no Session has got a connection to the
+	// shard for this long, the Sessions that wait for a connection are taken to be in an outage.
 	queueStallsAfter = time.Second
-	// deathsMax is the number of nodes that may die under a command, which could be the cause (docs/adr/0043).
+	// A command may itself be what kills its node (docs/adr/0043). Once deathsMax nodes have died while they had the
+	// same command, the Session does not send that command again.
 	deathsMax = 2
-	// waitIsInnocentAfter is the time after which a blocked command is not the cause of a node's death.
+	// If a node dies after a blocking command has waited there for longer than waitIsInnocentAfter, that command was
+	// not the cause, and the death does not count towards deathsMax.
 	waitIsInnocentAfter = 100 * time.Millisecond
 )
 
@@ -37,42 +44,48 @@ const (
 	errDeadly        = "ERR the command was not executed: the proxy does not send it again, because two nodes failed under it"
 )
 
-// wait is what the first command has met so far.
+// wait records how long the head command has been waiting for its reply, and what has gone wrong meanwhile. It is reset
+// when the command is answered.
 type wait struct {
-	since    time.Time
-	blockEnd time.Time // is when a blocking command times out, or zero
-	resent   bool
-	sitsOut  bool // is set for a pop that no node gets any more, and that ends at blockEnd
+	since    time.Time // is when the wait began, or zero before that
+	blockEnd time.Time // is when a blocking command times out, or zero if the command has no timeout
+	resent   bool      // is set if the command was held back, or has to be sent again
+	sitsOut  bool      // is set for a pop that will not be sent, and just times out at blockEnd
 	// leaderless is set if no leader was known when the wait began.
 	leaderless bool
-	// limit is when the Session gives up. It is zero before the first failure.
+	// limit is when the Session gives up on the command. It is set at the first failure or ELSEWHERE. While it is zero,
+	// the Session gives up once the command has waited for Shared.Timeout.
 	limit time.Time
-	// busyUntil puts the limit off while the cluster is only slow.
+	// busyUntil postpones the limit while the cluster works but is slow.
 	busyUntil        time.Time
 	ticket           ticket
 	failures, deaths int
 	lastError        []byte
-	// refusedAfter is how long a node last held the command before it reported an outage.
+	// refusedAfter is how long the last node that reported an outage had kept the command before it did so.
 	refusedAfter time.Duration
-	// detours counts how often a shard has sent the command elsewhere.
+	// detours counts how often a shard has answered the command with ELSEWHERE, because it does not serve the slot.
 	detours int
-	// The command rests until retryAt, unless that is zero.
+	// retryAt, unless it is zero, is the time before which the command is not sent.
 	retryAt time.Time
-	// gatherUntil, unless it is zero, is how long the command may wait for the rest of its pipeline (gather.go).
+	// gatherUntil, unless it is zero, is the time until which the command may wait for the rest of its pipeline to
+	// arrive (gather.go).
 	gatherUntil time.Time
-	// rewritten, unless it is nil, is sent in place of a blocking command.
+	// rewritten, unless it is nil, is sent in place of the head command (see Rewrite).
 	rewritten []byte
 }
 
-// nilDue returns when a blocking command with a timeout gets nil from the proxy, if no node has it.
+// nilDue returns when the proxy itself answers a blocking command with nil, as a node would at the command's timeout.
+// It applies only while the command is not at any node.
 func (w *wait) nilDue() time.Time {
 	return latest(latest(w.blockEnd, w.busyUntil), w.since.Add(graceTime))
 }
 
-// hold notes that a pop is held back. A worker that is closing reads no reply, and may take longer than the hold to
-// hang up. So a short pop is left to time out, after which a worker that is alive sends the next one.
+// hold notes that HoldPops keeps a pop from being sent. The hold protects a worker that is about to close its
+// connections, and would not read the element. Such a worker may take longer to hang up than the hold lasts. So a pop
+// with at most shortPopTime left is not sent at all, and just times out. A worker that is still alive then sends its
+// next pop.
 func (w *wait) hold(now time.Time) {
-	w.resent = true // If it is sent, then with the time that is left.
+	w.resent = true // If the pop is sent later, its timeout is cut to the time that is left.
 	w.sitsOut = !w.blockEnd.IsZero() && w.blockEnd.Sub(now) <= shortPopTime
 }
 
@@ -89,22 +102,26 @@ func (s *Session) beginWait(now time.Time) {
 	if timeout == 0 {
 		return
 	}
-	if s.pipeline.disrupted && s.headPops() { // Its library has been counting while it was queued.
+	if s.pipeline.disrupted && s.headPops() {
+		// The pop has been queued during an outage. The library's own timer has been running all that time, so the
+		// pop's timeout counts from its arrival.
 		s.wait.since = s.in.popArrivals[0]
 		s.wait.resent = true
 	}
 	s.wait.blockEnd = s.wait.since.Add(timeout)
 }
 
-// popExpired reports whether the first command is a pop whose time has run out in an outage. GLIDE gives such a pop up
-// without closing its connection, and would discard the element.
+// popExpired reports whether the head command is a pop whose timeout has passed during an outage. Such a pop must not
+// be sent any more. The library GLIDE gives it up without closing the connection, and would discard an element that
+// came late.
 func (s *Session) popExpired(now time.Time) bool {
 	w := &s.wait
 	return s.pipeline.disrupted && s.headPops() && !w.blockEnd.IsZero() && now.After(latest(w.blockEnd, w.since.Add(graceTime)))
 }
 
-// wouldOverrun reports whether a node would probably hold the first command beyond its limit, because there is still no
-// leader. A write could then run just when its library gives up and sends it again.
+// wouldOverrun reports whether sending the head command now would probably keep it at a node beyond wait.limit. That is
+// expected if there is still no leader, and the last node took longer to refuse the command than the time that is left.
+// A write could then run just when its library times out and sends it a second time.
 func (s *Session) wouldOverrun(now time.Time) bool {
 	w := &s.wait
 	return w.refusedAfter > 0 && now.Add(w.refusedAfter).After(w.limit) && !s.headBlocks() && !s.ports.Led()
@@ -121,7 +138,8 @@ func (s *Session) NodeLost(now time.Time, how Loss) {
 	}
 }
 
-// fail leaves the node. reply is an error that the application should get if no other node does better, or nil.
+// fail drops the connection to the node, and decides by the risk of the round trip what becomes of the unanswered
+// commands. reply is an error that the application may get if no other node can serve it, or nil.
 func (s *Session) fail(now time.Time, how Loss, reply []byte) {
 	if how == Dismissed && !s.restoring() {
 		s.countHarm(&s.shared.Counters.Dismissed)
@@ -148,14 +166,15 @@ func (s *Session) fail(now time.Time, how Loss, reply []byte) {
 		f.risk = inDoubt
 	case nodeBound, unprotected:
 		if how != Abandoned && (f.risk == unprotected || s.repeatable()) {
-			s.close() // So would the node's own connection have ended.
+			s.close() // The application sees what it would have seen with a direct connection to the node.
 		} else {
 			s.giveUp(now, nil)
 		}
 	}
 }
 
-// countHarm counts what an application notices. The proxy's own connections just try again.
+// countHarm adds 1 to a counter of failures that applications notice. It does not count the failures of the proxy's own
+// connections, which simply try again.
 func (s *Session) countHarm(counter *atomic.Int64) {
 	if !s.client.Own {
 		counter.Add(1)
@@ -167,7 +186,8 @@ func (s *Session) countFailure(now time.Time, how Loss, reply []byte) {
 	s.beginWait(now)
 	w := &s.wait
 	if s.phase == inFlight && now.Sub(s.trip.sent) > s.shared.Timeout && s.blocked() {
-		// The node has taken the command and let it wait, so an earlier outage is over.
+		// The blocking command has waited at this node for longer than the timeout, so any earlier outage is over. The
+		// failures of that outage are forgotten.
 		*w = wait{since: w.since, blockEnd: w.blockEnd, rewritten: w.rewritten}
 	}
 	if how == Died && !innocent {
@@ -181,8 +201,9 @@ func (s *Session) countFailure(now time.Time, how Loss, reply []byte) {
 		w.lastError = bytes.Clone(reply)
 	}
 	if w.limit.IsZero() {
-		// The library's own timeout has been running since the command came, unless the command is meant to wait. If
-		// the application is still there long after the proxy's timeout, it has a longer one.
+		// The library's own timeout has been running since the command arrived, so the proxy's timeout usually counts
+		// from then too. In two cases it counts from now instead. A blocking command is meant to wait. And an
+		// application that is still connected long after the proxy's timeout evidently has a longer timeout itself.
 		w.limit = latest(w.since.Add(s.shared.Timeout), now.Add(graceTime))
 		if s.headBlocks() || now.Sub(w.since) > s.shared.Timeout+HangUpCountsAfter {
 			w.limit = now.Add(s.shared.Timeout)
@@ -197,7 +218,7 @@ func latest(a, b time.Time) time.Time {
 	return b
 }
 
-// earliest ignores a time that is zero.
+// earliest returns the earlier of two times, where the zero time stands for "never".
 func earliest(a, b time.Time) time.Time {
 	if a.IsZero() || (!b.IsZero() && b.Before(a)) {
 		return b
@@ -205,7 +226,8 @@ func earliest(a, b time.Time) time.Time {
 	return a
 }
 
-// stopIfDeadly is called when it is certain that the first command has not run.
+// stopIfDeadly refuses the head command and the rest of its pipeline if deathsMax nodes have died while they had that
+// command. The caller must be certain that the command has not run.
 func (s *Session) stopIfDeadly(now time.Time) {
 	if s.wait.deaths >= deathsMax {
 		s.refuse(errorReply(errDeadly))
@@ -225,7 +247,8 @@ func (s *Session) Deadline() time.Time {
 	return earliest(deadline, earliest(s.pauseEnd(), s.barrierDeadline()))
 }
 
-// commandDeadline returns when the first command is given up, or zero. A round trip at a working node may just be slow.
+// commandDeadline returns when the Session gives up on the head command, or the zero time if there is no deadline.
+// There is none while a node is answering a round trip, because a node that works may just be slow.
 func (s *Session) commandDeadline() time.Time {
 	w := &s.wait
 	if s.phase >= inFlight || w.since.IsZero() || s.node.unwanted > 0 {
@@ -245,7 +268,8 @@ func (s *Session) commandDeadline() time.Time {
 	return w.nilDue()
 }
 
-// Tick reports the time.
+// Tick tells the Session the time, so that it can act on the deadlines that have passed. It must be called at the time
+// that Deadline returns, and after Ports.Wake.
 func (s *Session) Tick(now time.Time) {
 	if s.trip.awaitsVoters {
 		s.FromNode(now, nil)
@@ -267,20 +291,25 @@ func (s *Session) Tick(now time.Time) {
 	switch {
 	case !due(s.commandDeadline()):
 	case unsent && due(s.wait.blockEnd) && s.onlyDelayed(now):
-		s.wait.busyUntil = now.Add(recheckPause) // Its keys may have elements, and no node has looked at them yet.
+		// The blocking command's timeout has passed before any node has looked at its keys. They may have elements, so
+		// answering nil would be wrong.
+		s.wait.busyUntil = now.Add(recheckPause)
 	case unsent && due(s.wait.blockEnd):
 		s.refuse(s.state.nullArray())
 	case unsent && s.ports.Led() && s.behindBarrier() && !s.headBlocks():
 		s.giveUpBehindBarrier(now)
 	case unsent && s.ports.Led() && (s.phase.conversing() || s.inCrowd(now)):
-		s.wait.busyUntil = now.Add(recheckPause) // A long script holds up a login or a link like any command.
+		// The cluster is only busy, so the command goes on waiting. For example, a long script delays the Session's
+		// login or its request for a link, just as the script would delay the command itself.
+		s.wait.busyUntil = now.Add(recheckPause)
 	default:
 		s.giveUp(now, s.wait.lastError)
 	}
 	s.advance(now)
 }
 
-// onlyDelayed reports whether the first command has met no outage, and waits for its connection, login or link.
+// onlyDelayed reports whether the head command has met no outage, and is merely waiting for a connection, or for the
+// answer to a question such as the login.
 func (s *Session) onlyDelayed(now time.Time) bool {
 	if s.pipeline.disrupted || s.wait.leaderless || !s.ports.Led() {
 		return false
@@ -291,21 +320,26 @@ func (s *Session) onlyDelayed(now time.Time) bool {
 	return len(s.node.questions) > 0
 }
 
-// inCrowd reports whether the Session only waits for its turn to connect: it has at most lost its node, and others get
-// their connections.
+// inCrowd reports whether the Session is merely waiting for its turn among many that need a connection. That is assumed
+// if the Session has had at most one failure, which is the loss of its node, and other Sessions have got connections
+// lately.
 func (s *Session) inCrowd(now time.Time) bool {
 	return s.phase == connecting && s.wait.failures <= 1 && now.Sub(time.Unix(0, s.shard.greeted.Load())) < queueStallsAfter
 }
 
-// behindBarrier reports whether only a barrier keeps the next batch from leaving.
+// behindBarrier reports whether the Session is ready to send its next batch, but has to wait for a barrier
+// (cancellations.go).
 func (s *Session) behindBarrier() bool {
 	return s.phase == ready && s.wait.ticket.upTo != 0 && !s.shared.Cancellations.pass(&s.wait.ticket, s.ports)
 }
 
-// giveUpBehindBarrier refuses the rest of the pipeline. Both connections stay, because they work, and new ones may not.
+// giveUpBehindBarrier is called when the head command's timeout has passed while it waited for a barrier. It refuses
+// the command and the rest of the pipeline. The connections to the application and to the node stay open, because they
+// work, whereas new connections might not.
 //
-// If an outage has used up some of the timeout, the cancellation may have had a leader for only an instant. The command
-// then ends as in any other outage, because workers survive a closed connection, but no error.
+// It is different if the command has also met an outage. The cluster may then have had a leader for only an instant, so
+// the barrier is not to blame. The command ends as in any other outage, which closes the connection where that is safe.
+// That matters to workers, which survive a closed connection but exit on an error.
 func (s *Session) giveUpBehindBarrier(now time.Time) {
 	s.shared.Cancellations.forget(s.ports)
 	if s.wait.leaderless || s.wait.failures > 0 {
@@ -317,7 +351,9 @@ func (s *Session) giveUpBehindBarrier(now time.Time) {
 	s.refuse(errorReply(errBehindBarrier))
 }
 
-// giveUp tells the application that its commands have failed. reason is a node's error, or nil.
+// giveUp stops waiting for the cluster, and tells the application so. If commands are in doubt, it has their batch
+// cancelled, and answers them with UNKNOWN or closes the connection. Otherwise it leaves the head command to turnAway.
+// reason is the error of a node, or nil.
 func (s *Session) giveUp(now time.Time, reason []byte) {
 	s.disconnect()
 	s.countHarm(&s.shared.Counters.GivenUp)
@@ -326,7 +362,8 @@ func (s *Session) giveUp(now time.Time, reason []byte) {
 	case s.trip.calls == 0:
 		s.turnAway(reason)
 		return
-	case s.headBlocks() && s.repeatable(): // A worker survives a closed connection, but no error.
+	case s.headBlocks() && s.repeatable():
+		// A worker reconnects when its connection closes, but would exit on an error.
 		s.shared.Counters.Unknown.Add(1)
 		s.close()
 		return
@@ -345,16 +382,21 @@ func (s *Session) giveUp(now time.Time, reason []byte) {
 	}
 }
 
-// turnAway deals with a first command that has not run and will not. reason is an error for it, or nil.
+// turnAway ends a head command that has not run and will not be sent. It answers the command or closes the connection,
+// whichever does the application less harm. reason is an error that explains why, or nil.
 func (s *Session) turnAway(reason []byte) {
-	// Such an error is not about an outage. An index may be loading, or a script may be running for too long.
+	// If several attempts have failed although there is a leader, and the error is not CLUSTERDOWN, then this is no
+	// outage, and the application should see the error. For example, an index is loading, or a script runs for too
+	// long.
 	final := reason != nil && !isErrorOf(reason, "CLUSTERDOWN ") && s.wait.failures > 1 && s.ports.Led()
 	switch {
 	case len(s.in.calls()) == 0:
 		s.closeWith(reason)
 	case isErrorOf(reason, "DENIED ") && s.repeatable():
 		s.closeWith(reason)
-	case s.headSelects(): // The commands behind it then end as they would without it.
+	case s.headSelects():
+		// refuse turns the error into OK for a SELECT (select.go). The next command is then turned away as if it had
+		// been the head command.
 		s.refuse(errorReply(errNotSent))
 		if len(s.in.calls()) > 0 {
 			s.turnAway(reason)
@@ -366,7 +408,7 @@ func (s *Session) turnAway(reason []byte) {
 		s.refuse(reason)
 	case !s.repeatable(), s.client.AlwaysAnswered:
 		s.refuse(errorReply(errNotSent))
-	case s.headPops(): // It has no timeout, so its caller expects no nil.
+	case s.headPops(): // This pop has no timeout, so the application does not expect a nil reply.
 		s.close()
 	default:
 		s.closeWith(reason)
@@ -380,8 +422,8 @@ func (s *Session) closeWith(reason []byte) {
 	s.close()
 }
 
-// inDoubtReply returns the reply to the first command of a batch that is given up. A read gets UNKNOWN too, because a
-// library would send the whole pipeline again on a refusal.
+// inDoubtReply returns the error for the head command when its batch is given up. A read of that batch gets UNKNOWN
+// too. If the read got CLUSTERDOWN, a library might send the whole pipeline again, including the writes.
 func (s *Session) inDoubtReply() []byte {
 	if k := s.in.calls()[0].kind; k == kindRead || k == kindQuery {
 		return errorReply(errReadInDoubt)

@@ -1,65 +1,82 @@
 package relay
 
-// A Session's state has three parts: its phase, the risk of its round trip, and its stage. The comment of package proxy
-// draws the phases.
+// Three values describe the state of a Session: its phase, the risk of its round trip, and its stage. Their types are
+// below, and the comment of package proxy has a drawing of the phases.
 //
-// This is what the events do. "Leave" means to go to detached, and from there to the next node if a command waits.
+// The table says what each event does. A row is a phase, followed by the risk where that matters. "Leave" means that
+// the Session drops the node's connection, and connects to the next node if a command is waiting. "Close" means that it
+// closes the application's connection. "Cancel" means that it has the batch cancelled.
 //
 //	                      | the node is lost,    | the deadline     | the application   | Drain
 //	                      | or reports an outage | passes           | hangs up          |
 //	----------------------+----------------------+------------------+-------------------+-------------------
 //	detached, connecting, | leave                | turn the command | close (1)         | close once the
 //	greeting, ready       |                      | away (2)         |                   | pipeline has ended
-//	the same, inDoubt     | leave, and settle    | UNKNOWN, cancel  | close, cancel     | the same
-//	inFlight, harmless    | leave, send it again | there is none    | close (1)         | the same (3)
-//	inFlight, numbered    | leave, inDoubt (4)   | there is none    | close, cancel (1) | the same (3)
-//	inFlight, nodeBound   | close or UNKNOWN (5) | there is none    | close (1)         | the same
-//	inFlight, unprotected | close or UNKNOWN (5) | there is none    | close (1)         | the same (3)
-//	passing               | close                | there is none    | close             | close
+//	those four, inDoubt   | leave, and settle    | UNKNOWN, cancel  | close, cancel     | as above
+//	inFlight, harmless    | leave, send it again | no deadline      | close (1)         | as above (3)
+//	inFlight, numbered    | leave, inDoubt (4)   | no deadline      | close, cancel (1) | as above (3)
+//	inFlight, nodeBound   | close or UNKNOWN (5) | no deadline      | close (1)         | as above
+//	inFlight, unprotected | close or UNKNOWN (5) | no deadline      | close (1)         | as above (3)
+//	passing               | close                | no deadline      | close             | close
 //
-//	(1) An application that has hardly waited may only have closed its sending side, so it is served first.
-//	(2) A Session that only waits for a busy cluster goes on waiting.
+//	(1) An application that hangs up soon after sending may only have closed its sending side, so it is served first.
+//	(2) See turnAway. If the cluster has a leader and is only busy, the Session goes on waiting instead.
 //	(3) A blocking command is ended first, as if its node were lost.
-//	(4) After a sealed refusal the round trip is harmless, because nothing more of it can run.
-//	(5) A node's error is passed on.
+//	(4) If the node has refused a unit with a sealed error, the rest of the batch cannot run, so the risk is harmless.
+//	(5) If the node reports the outage with an error, the application gets that error.
 //
-// Commands that arrive are queued, and only the phase ready sends them. It settles a round trip that is inDoubt first.
+// Commands that arrive are queued, and are sent only in the phase ready. If a batch is in doubt, the Session settles
+// that batch before it sends any command.
 
 // phase is what a Session is doing with a node.
 type phase uint8
 
 const (
-	detached   phase = iota
-	connecting       // Ports.Connect has been called.
-	greeting         // The node has not said whose it is, so it gets nothing of the application's.
-	ready            // Only the Session's own questions may be at the node.
-	inFlight         // Commands of the application are at the node.
-	delegating       // It has no upstream to a shard, while helpers carry out its first commands.
-	passing          // Bytes are passed on unseen, for good.
+	detached   phase = iota // There is no connection to a node, and none has been asked for.
+	connecting              // Ports.Connect has been called.
+	greeting                // The node has yet to name its cluster, so it gets no password or command.
+	ready                   // The node is usable. Only the Session's own questions may be unanswered there.
+	inFlight                // A round trip has been sent, and is not fully answered.
+	delegating              // The Session has given up its upstream while helpers run its commands.
+	passing                 // Bytes are copied both ways without being parsed, until the Session closes.
 	closed
 )
 
 // conversing reports whether there is a node whose replies the Session reads.
 func (p phase) conversing() bool { return p == greeting || p == ready || p == inFlight }
 
-// risk says what the loss of its node means for the unanswered commands of a round trip.
+// risk says what would become of the unanswered commands of a round trip if the node were lost.
 type risk uint8
 
 const (
-	harmless    risk = iota // They change nothing. That includes what follows a batch that has been answered.
-	numbered                // The log can tell which of them have run.
-	inDoubt                 // They are numbered, and their connection is gone.
-	nodeBound               // They are meant for that one node.
-	unprotected             // They write without numbers.
+	// harmless commands change nothing, so they can be sent again. A round trip also becomes harmless once its batch
+	// has been answered and only the tail is left.
+	harmless risk = iota
+	// numbered commands form a batch, so another node can tell which of them have run.
+	numbered
+	// inDoubt commands were numbered, and their node has been lost. They must be settled.
+	inDoubt
+	// nodeBound commands act on the node that gets them, so they must not be repeated at another node.
+	nodeBound
+	// unprotected commands were sent without a link although they may write, so nobody can tell whether they have run.
+	// The commands of a subscriber in RESP2 count as unprotected too.
+	unprotected
 )
 
-// stage is how far a Session is from its end. It only ever rises.
+// stage says how close a Session is to its end. A Session never returns to an earlier stage.
 type stage uint8
 
 const (
-	serving   stage = iota
-	leaving         // It closes when its pipeline has ended.
-	dismissed       // A node has closed it on purpose. It only completes a pipeline that has written.
-	hungUp          // The application sends no more, but may still read.
-	overtaken       // It has hung up, and later writes no longer wait for it. So it may not write any more.
+	// serving is the usual stage, in which no end is in sight.
+	serving stage = iota
+	// leaving means that the Session closes once the application's pipeline has ended.
+	leaving
+	// dismissed means that a node has closed the connection on purpose, as after CLIENT KILL. The Session closes too.
+	// But if the pipeline has written already, the Session completes it first, or the library would repeat it.
+	dismissed
+	// hungUp means that the application sends no more, but may still read replies.
+	hungUp
+	// overtaken means that the application has hung up, and that the writes of other applications have stopped waiting
+	// for its writes. It could now overwrite newer data, so the Session sends no further batch.
+	overtaken
 )

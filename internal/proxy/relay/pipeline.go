@@ -3,24 +3,31 @@ package relay
 import "time"
 
 const (
-	// piecePauseMax is the longest pause between two pieces of a pipeline.
+	// piecePauseMax is the longest pause after which new input may still belong to the same pipeline.
 	piecePauseMax = 200 * time.Millisecond
-	// pieceBytesMin is less than the pieces in which libraries send a long pipeline.
+	// pieceBytesMin is the size from which a piece may be part of a long pipeline. Libraries send long pipelines in
+	// larger pieces than this.
 	pieceBytesMin = 1 << 10
 )
 
-// pipeline is a guess at what a library would send again if its connection closed. A piece is what arrives until all
-// input is answered. Nothing on the wire tells the next piece of a pipeline from a new request, but time and size hint.
+// pipeline is the Session's guess at which commands the library would send again if the connection closed now.
+//
+// The guess is needed because RESP does not mark where a pipeline begins or ends. The Session sees only pieces: here, a
+// piece is all the input from one moment at which everything is answered to the next such moment. A new piece may be a
+// new request, or may continue a long pipeline whose beginning has been answered already. It probably continues a
+// pipeline if it follows a large piece after only a short pause.
 type pipeline struct {
-	bytes, bytesBefore int // of this piece, and of the one just before it
-	// wrote is set if a write of this piece may have been applied, and wroteBefore for the pieces that lead up to it.
+	bytes, bytesBefore int // are the sizes of this piece and of the previous piece
+	// wrote is set if a write of this piece may have been applied. wroteBefore says the same of the earlier pieces,
+	// back to the last pause of piecePauseMax or more.
 	wrote, wroteBefore bool
-	// applied is set once the application has the reply to a write that was not refused, of this piece or of the large
-	// pieces that lead up to it.
+	// applied is set once a write has got a reply other than a refusal on which libraries resend (resend.go). It covers
+	// this piece, and the large pieces that came directly before this one.
 	applied   bool
-	answered  time.Time // is when this piece ended, or zero
-	disrupted bool      // A node has been lost under this piece.
-	// Commands are refused until refuseUntil. It is zero unless that is the case, or was when the Session last looked.
+	answered  time.Time // is when all of this piece had been answered, or zero until then
+	disrupted bool      // is set if a node was lost while a command of this piece was waiting
+	// After the Session has given up on a command, it refuses the rest of the pipeline too, but at most until
+	// refuseUntil. answerLocally resets the field to zero when it finds that this time has passed.
 	refuseUntil time.Time
 }
 
@@ -37,15 +44,20 @@ func (p *pipeline) noteInput(now time.Time, size int) {
 
 func (p *pipeline) mayHaveWritten() bool { return p.wrote || p.wroteBefore }
 
-// repeatable reports whether the connection may be closed in place of the next reply. Some applications end on an
-// error, and all workers do, so earlier pieces count only if they look like those of a long pipeline.
+// repeatable reports whether the library may safely send its pipeline again, so that the Session may close the
+// connection instead of answering the head command. That is the case if the pipeline has written nothing.
+//
+// The alternative to closing is an error, on which workers and some other applications exit. So repeatable does not
+// assume the worst of earlier pieces. Their writes count only if the previous piece was large enough to be part of a
+// long pipeline, and never if the head command blocks.
 func (s *Session) repeatable() bool {
 	p := &s.pipeline
 	continued := p.wroteBefore && p.bytesBefore >= pieceBytesMin
 	return !p.wrote && (!continued || s.headBlocks())
 }
 
-// Lags reports whether the application is in the middle of something that may take long to finish.
+// Lags reports whether the application is in the middle of something that may take long to finish: a long pipeline, an
+// incomplete command, or a command that has already waited for a while. A blocking command does not count.
 func (s *Session) Lags(now time.Time) bool {
 	p := &s.pipeline
 	if len(s.in.calls()) > 0 {

@@ -1,13 +1,15 @@
 package relay
 
-// traits sum up the commands of a transaction.
+// traits sum up the commands of a unit.
 type traits struct {
-	writes bool
-	once   bool // One of them must not be sent twice.
-	alone  bool // One of them changes the connection or a node.
-	// local is set if a node answers one of them itself, and so takes a log entry for this transaction alone.
+	writes bool // At least one command may write.
+	once   bool // At least one command must not be sent twice.
+	alone  bool // The unit needs a round trip of its own, for example because it changes the connection.
+	// local is set if the node answers at least one command itself, outside the state machine. If a transaction has
+	// such a command and also writes, the node spends a whole log entry on that one transaction.
 	local bool
-	// unloggable is set if one of them is neither a write nor a read of named keys.
+	// unloggable is set if at least one command is neither a write nor of kindRead. As a rule, such a command cannot be
+	// part of a batch, because a batch runs in the log. mayPrecedeWrite has the exceptions.
 	unloggable bool
 }
 
@@ -20,32 +22,33 @@ func (t *traits) add(c call) {
 	t.alone = t.alone || t.once || k == kindSetting
 }
 
-// unit is what a batch counts: a command, or a transaction up to its EXEC.
+// unit is a single command, or a transaction from MULTI to EXEC. A batch numbers its units, and not its commands.
 type unit struct {
 	traits
-	calls int
-	execs bool
+	calls int  // is the number of commands in the unit
+	execs bool // is set if the unit ends with the EXEC of its transaction
 }
 
-// plan is the part of the input that goes into the next round trip.
+// plan describes the next round trip, which takes its commands from the start of the input.
 type plan struct {
-	calls int
-	// The first batchCalls of them are the batch, which has batchUnits units.
+	calls int // is the number of commands in the round trip
+	// batchCalls is the number of commands in the round trip's batch, and batchUnits is the number of units that they
+	// form.
 	batchCalls, batchUnits int
-	once                   bool
-	execs, selects         bool
+	once                   bool // is set if the round trip must not be sent twice
+	execs, selects         bool // say whether the round trip has an EXEC, and a SELECT among other commands
 }
 
 // tripRules limit a round trip.
 type tripRules struct {
 	unitsMax int
-	// Unless mayWrite is set, it stops in front of the first write, and so may be empty.
+	// If mayWrite is false, the round trip ends before the first write. It is then empty if the head command writes.
 	mayWrite bool
-	mixes    bool // see link.Hello
+	mixes    bool // The node lets PING, SELECT and the like be part of a batch (mixed.go).
 	sharded  bool
 }
 
-// planRoundTrip chooses as many units as can travel together.
+// planRoundTrip takes as many units from the start of calls as can share one round trip.
 func (st *state) planRoundTrip(calls []call, rules tripRules) (p plan) {
 	if !rules.mixes {
 		calls = calls[:min(len(calls), unmixedCallsMax)]
@@ -65,7 +68,9 @@ func (st *state) planRoundTrip(calls []call, rules tripRules) (p plan) {
 			p.batchCalls = p.calls
 			p.batchUnits = units
 		}
-		// A round trip must be short, because a failover has only what it leaves of the timeout.
+		// If u writes and is also local (see traits), it costs a commit of its own, and many such units would make a
+		// slow round trip. The timeout runs from the start of the round trip, so too little time would be left to
+		// settle if the node then failed. The round trip therefore ends after the first such unit.
 		if u.alone || (u.writes && u.local) {
 			break
 		}
@@ -74,10 +79,12 @@ func (st *state) planRoundTrip(calls []call, rules tripRules) (p plan) {
 	return p
 }
 
-// mayPrecedeWrite reports whether a unit that does not write, and begins with first, can be part of a batch.
+// mayPrecedeWrite is for a unit u that does not write. It reports whether a write may follow u in the same round trip,
+// which would make u part of the batch. The argument first is the first command of u.
 func (st *state) mayPrecedeWrite(first call, u unit, rules tripRules) bool {
 	switch {
-	case !rules.mixes: // Such a node may not track a read that goes through the log.
+	case !rules.mixes:
+		// The reads of a batch go through the log, and an older node may not track the keys of such reads for a cache.
 		return !u.execs && !u.unloggable && !st.cache.tracking
 	case u.execs:
 		return first.kind == kindMulti && u.calls > 2 && !u.unloggable
@@ -85,14 +92,16 @@ func (st *state) mayPrecedeWrite(first call, u unit, rules tripRules) bool {
 	return !u.unloggable || first.passes() || first.is("xread") || (first.is("scan") && !rules.sharded)
 }
 
-// unitAt returns the unit with which calls begin. first says that no command is in front of it.
+// unitAt returns the unit with which calls begin. first is set if that unit is the first of the round trip.
 func (st *state) unitAt(calls []call, first bool, rules tripRules) unit {
 	k, mayWrite := calls[0].kind, rules.mayWrite
 	switch {
 	case first && st.txn.open:
 		return st.restOfTransaction(unit{traits: st.txn.holds}, calls, mayWrite)
 	case k == kindMulti:
-		// A transaction that is skipped loses its watches, which cannot happen to the first unit of a batch.
+		// A node skips a transaction if an earlier unit of the batch has not run. Skipping ends the WATCH, so the
+		// transaction could not be sent again safely. The first unit of a batch is never skipped for that reason, and
+		// so a transaction after WATCH gets a round trip of its own.
 		return st.restOfTransaction(unit{traits: traits{alone: st.watching}, calls: 1}, calls, mayWrite)
 	}
 	u := singleUnit(calls[0])
@@ -107,8 +116,9 @@ func singleUnit(c call) unit {
 	return u
 }
 
-// restOfTransaction extends u to EXEC. If that cannot be sent now, u ends with the last command that is queued. It must
-// then travel alone, because the transaction stays open.
+// restOfTransaction adds the remaining commands of a transaction to u, up to and including EXEC. Sometimes EXEC cannot
+// be sent yet, for example because it has not arrived. The unit then ends with the last queued command, and gets a
+// round trip of its own, because it leaves the transaction open at the node.
 func (st *state) restOfTransaction(u unit, calls []call, mayWrite bool) unit {
 	for u.calls < len(calls) && calls[u.calls].kind.queues() {
 		u.add(calls[u.calls])
@@ -121,7 +131,9 @@ func (st *state) restOfTransaction(u unit, calls []call, mayWrite bool) unit {
 	case u.calls == 0, atExec && !st.doomed() && (mayWrite || !u.writes):
 		u.calls++
 		u.execs = true
-		u.once = u.once && !u.writes // If its writes have not run, nothing of it has.
+		// A transaction that writes is sent as a batch. If settling shows that its writes have not run, then none of
+		// its commands has run, so it is safe to send again.
+		u.once = u.once && !u.writes
 		return u
 	}
 	return unit{traits: traits{alone: true}, calls: u.calls}

@@ -12,7 +12,8 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/netio/respscan"
 )
 
-// question is a command that the Session has sent for itself.
+// question names a command that the Session has sent for its own purposes, such as a login or SETTLE. The Session
+// handles the reply itself, in takeAnswer.
 type question uint8
 
 const (
@@ -28,7 +29,8 @@ const (
 	askTime
 	askSelect
 	askCaching
-	// These two are askRestore for the settings on which the application's later commands rely.
+	// askDatabase and askTracking restore a setting, as askRestore does. They stand for SELECT and CLIENT TRACKING,
+	// which are handled apart because the application's later commands would go wrong without them.
 	askDatabase
 	askTracking
 )
@@ -51,7 +53,8 @@ func (s *Session) ask(q question, command []byte) {
 	s.ports.ToNode(command)
 }
 
-// Connected reports the connection that Connect has asked for. loopback says that the node takes it for a local one.
+// Connected reports that the connection which Ports.Connect has asked for is open. loopback is set if the node sees the
+// connection as coming from its own machine.
 func (s *Session) Connected(loopback bool) {
 	s.phase = greeting
 	s.node = node{loopback: loopback}
@@ -66,8 +69,9 @@ func (s *Session) Connected(loopback bool) {
 	}
 }
 
-// takeHello restores the connection's state, if the node is ours. No command of the application is sent until that has
-// succeeded. It might otherwise run as another user, or in another database.
+// takeHello handles the reply to REDOUBT LINK HELLO. If the node belongs to the proxy's cluster, takeHello begins to
+// restore the application's profile there. No command of the application is sent until the node has accepted the
+// profile, because the command might otherwise run as another user or in another database.
 func (s *Session) takeHello(now time.Time, reply []byte) {
 	var hello *link.Hello
 	if !isError(reply) && json.Unmarshal([]byte(textOf(reply)), &hello) == nil && hello != nil {
@@ -88,8 +92,11 @@ func (s *Session) takeHello(now time.Time, reply []byte) {
 	s.restoreState()
 }
 
-// restoreState sends the node what it lacks of the application's profile. Earlier logins are a last resort, because
-// their passwords may have changed.
+// restoreState sends the node those parts of the application's profile that it does not have yet.
+//
+// The application may have made a setting under an earlier login, whose password may have changed since. So
+// restoreState prefers to make all settings under the present login. It repeats the earlier logins only if that has
+// failed before (see replaysLogins), or if a failure would cost too much.
 func (s *Session) restoreState() {
 	loggedIn := s.node.revision
 	logIn := func(login []byte, revision int) {
@@ -98,7 +105,8 @@ func (s *Session) restoreState() {
 			s.ask(askRestore, login)
 		}
 	}
-	// A refused setting costs the connection, and with it any subscription or watch.
+	// If the node refuses a setting under the present login, the Session has to start again on a new connection. That
+	// would end a subscription or a watch, so the attempt is made only if the connection has nothing to lose.
 	replaceable := !s.state.endsWithNode() && !s.state.watchesHere() && s.node.leftWatch == 0
 	if replaceable && !s.replaysLogins {
 		logIn(s.state.login, s.state.loginRevision)
@@ -131,9 +139,13 @@ func (s *Session) takeAnswer(now time.Time, reply []byte) {
 		s.takeSettlement(now, reply)
 	case q == askTime:
 		s.takeTime(now, reply)
-	case q == askSelect && isError(reply): // The user may not select database 0, in which a new connection begins.
+	case q == askSelect && isError(reply):
+		// rewindNode could not go back to the application's database, for example because the user lacks the permission
+		// for SELECT. The Session starts over on a new connection, which begins in database 0 anyway.
 		s.fail(now, Abandoned, nil)
-	case q == askCaching && isErrorOf(reply, "ERR "): // A later CLIENT TRACKING has left no choice to make.
+	case q == askCaching && isErrorOf(reply, "ERR "):
+		// The application has changed CLIENT TRACKING since it sent CLIENT CACHING, which therefore no longer applies.
+		// The error can be ignored.
 	case q == askTracking && !isError(reply):
 		s.takeTracking()
 	case q == askMulti && !isError(reply):
@@ -156,7 +168,9 @@ func (s *Session) takeAnswer(now time.Time, reply []byte) {
 		cmp.Or(s.owner, s).diverge()
 		s.giveUp(now, nil)
 		s.end.reach(leaving)
-	case isErrorOf(reply, "WRONGPASS ", "NOAUTH ", "NOPERM "): // That is no reply to the command that waits.
+	case isErrorOf(reply, "WRONGPASS ", "NOAUTH ", "NOPERM "):
+		// The node refuses the restored login or a setting. This error is not about the head command, so giveUp does
+		// not get it as a reason to pass on.
 		s.noteRefusedLogin(now, reply)
 		s.giveUp(now, nil)
 		s.end.reach(leaving)
@@ -171,14 +185,18 @@ func (s *Session) takeAnswer(now time.Time, reply []byte) {
 
 const (
 	errMaxClients = "ERR max number of clients"
-	// ErrNoPassword answers a login whose password has been removed since.
+	// ErrNoPassword is the beginning of the error with which a node answers AUTH if no password is set. A Session gets
+	// this error when it restores a login whose password has been removed meanwhile, and counts that as success.
 	ErrNoPassword = "ERR AUTH <password> called without any password"
 )
 
-// takeUnknownGreeting is for a node that cannot be told where the application is. Its protected mode, and its settings
-// that allow something to local clients, would take every client of a proxy on its own machine for a local one.
+// takeUnknownGreeting handles a node that has rejected REDOUBT LINK CLIENT, the greeting that tells it the
+// application's address. A node that is too old for the greeting sees only the proxy's address. If the proxy runs on
+// that node's machine, the node would take a remote application for a local one, and exempt it from protected mode and
+// similar rules. So such an application is refused.
 func (s *Session) takeUnknownGreeting(reply []byte) {
-	if !isErrorOf(reply, "ERR unknown ", "NOAUTH ") { // It has links, but not at this port.
+	if !isErrorOf(reply, "ERR unknown ", "NOAUTH ") {
+		// The node knows the greeting, but does not serve proxies at this port. Its error explains that.
 		s.toClient(reply)
 		s.close()
 		return
@@ -190,14 +208,17 @@ func (s *Session) takeUnknownGreeting(reply []byte) {
 	}
 }
 
-// takeUnnumbered is for a node that has refused to number the batch, as after its user has lost the login.
+// takeUnnumbered handles an error in reply to REDOUBT LINK NEXT, as when the connection is no longer logged in. The
+// commands of the batch have been sent already, and the node now treats them as ordinary commands without numbers.
 func (s *Session) takeUnnumbered() {
 	s.trip.batchCalls = 0
 	s.trip.risk = unprotected
 	s.link = heldLink{}
 }
 
-// findLink reports whether the next batch can leave: with a link, or without one because the node would take none.
+// findLink borrows a link for the next batch, if the Session needs one. It returns false if a new link must be opened
+// first. It returns true without a link if none can be used: the node or the cluster has no links, or the application
+// is a subscriber in RESP2, whose connection takes no REDOUBT LINK.
 func (s *Session) findLink(now time.Time) bool {
 	if !s.node.knowsLinks || s.state.onlySubscribes() {
 		s.releaseLink()
@@ -230,17 +251,19 @@ func (s *Session) takeLink(now time.Time, reply []byte) {
 		s.ports.Blame()
 		s.fail(now, Abandoned, nil)
 	default:
-		// The write would meet the same error, such as NOAUTH or BUSY. If not, it must not run without a number either.
+		// The write that needs the link gets this error as its reply. If the error is NOAUTH or BUSY, for example, the
+		// write would have got it too. And even if not, the write must not be sent unprotected.
 		s.refusal = bytes.Clone(reply)
 	}
 }
 
-// takeSettlement passes on the replies of the commands that have run. The others are sent again.
+// takeSettlement handles the reply to SETTLE, which has one element for each unit of the batch that has run. It passes
+// on the replies that the application still lacks. The commands that have not run go into the next round trip.
 func (s *Session) takeSettlement(now time.Time, reply []byte) {
 	switch {
 	case isErrorText(reply, link.ErrNoLink):
 		s.shard.links.forget(s.link.user)
-		s.link = heldLink{} // It needs no cancellation.
+		s.link = heldLink{} // Nothing can run on a link that is gone, so the batch needs no cancellation.
 		s.giveUp(now, nil)
 		return
 	case isError(reply):
@@ -266,7 +289,8 @@ func (s *Session) takeSettlement(now time.Time, reply []byte) {
 		}
 	}
 	if s.trip.calls > 0 && !s.state.txn.open && s.in.calls()[0].kind == kindUnknown {
-		// It may have changed its node without the log.
+		// The log has no trace of this command. But the proxy does not know the command, which may have acted on the
+		// lost node without using the log. So it must not be sent again.
 		s.giveUp(now, nil)
 		return
 	}
@@ -275,8 +299,9 @@ func (s *Session) takeSettlement(now time.Time, reply []byte) {
 	s.stopIfDeadly(now)
 }
 
-// answerSettled passes on the reply to a unit that has run. A node has one text for every reply that it has lost,
-// because released proxies match that text.
+// answerSettled passes on the reply that SETTLE has returned for a unit. If the node no longer has the reply, it
+// returns link.ErrReplyLost, which speaks of a write even if the unit was a read. The node cannot vary that text,
+// because released proxies match it exactly. So the proxy substitutes the right text for a read.
 func (s *Session) answerSettled(reply []byte) {
 	if isLost(reply) && !s.headWrites() {
 		reply = errorReply(errReadLost)
@@ -288,12 +313,15 @@ func (s *Session) answerSettled(reply []byte) {
 
 func isLost(reply []byte) bool { return isErrorText(reply, link.ErrReplyLost) }
 
-// turnsMax is how many more nodes are asked for a reply that one has lost.
+// turnsMax is how many other nodes are asked if the first node that settles a batch lacks a reply.
 const turnsMax = 5
 
-// asksOthers reports whether another node should be asked for the first of the settled replies that are left. That
-// puts the replies behind it at risk, one of which may be the only copy of a job. So no node is asked close to the
-// deadline, and none for a read unless the replies behind that read are lost too.
+// asksOthers reports whether to settle the batch again at another node, because this node has lost replies[0]. replies
+// are the settled replies that the application has not got yet.
+//
+// Leaving this node means dropping the later replies too, and the Session may fail to get them again. One of them may
+// be the only copy of a popped job. So no other node is asked close to the deadline. And for the reply to a mere read,
+// another node is asked only if all later replies are lost as well.
 func (s *Session) asksOthers(now time.Time, replies [][]byte) bool {
 	if !isLost(replies[0]) || s.trip.turn >= turnsMax || s.commandDeadline().Sub(now) <= graceTime {
 		return false

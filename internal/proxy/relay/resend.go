@@ -7,32 +7,35 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 )
 
-// Some libraries take a refusal of one command for a refusal of its whole pipeline, and send all of the pipeline again.
-// That is right at one Redis, which refuses all commands alike while it loads or is a replica. Behind the proxy, the
-// other commands may have gone to another shard, or to another node after a pause. For example, go-redis sends
+// When one command of a pipeline gets certain errors, some libraries assume that the whole pipeline was refused, and
+// send all of it again. That is right for a single Redis, which refuses all commands alike while it loads or is a
+// replica. Behind the proxy, the other commands may have run at another shard, or at another node after a pause. For
+// example, go-redis sends
 //
 //	GET page      => CLUSTERDOWN, because the shard of that key is down
 //	INCR counter  => 1
 //
-// three more times, and the counter ends at 4. So wherever a write of the pipeline may run, such a refusal gets the
-// code NOTAPPLIED, which no library knows. The former code follows in lower case, because some libraries search the
-// whole text for theirs.
+// three more times, and the counter ends at 4. So if a write of the pipeline may run, the proxy gives such an error the
+// code NOTAPPLIED, which no library knows. The original code follows in lower case, because some libraries search the
+// whole text for the codes that they know.
 
 var (
-	// resentAtFront begin the refusals on which go-redis resends, if the first command of a pipeline gets one. A
-	// Session cannot tell where a pipeline begins, so these count in front of any write.
+	// resentAtFront has the errors on which go-redis resends a pipeline if the pipeline's first command gets them. A
+	// Session cannot tell where a pipeline begins, so it rewords these errors whenever a write follows.
 	resentAtFront = []string{"CLUSTERDOWN ", "TRYAGAIN ", "NOREPLICAS "}
-	// resentAnywhere begin the refusals on which redis-py or redis-rb resend, whichever command gets one.
+	// resentAnywhere has the errors on which redis-py or redis-rb resend a pipeline, whichever command gets them.
 	resentAnywhere = []string{"LOADING ", "READONLY ", "MASTERDOWN ", "WRONGPASS ", errMaxClients}
-	// refusalsOfScripts begin the errors by which the proxy or a node refuses a script. Any other error may be the
-	// script's own result, which must reach the application unchanged.
+	// refusalsOfScripts has the beginnings of the errors by which the proxy or a node refuses to run a script. Any
+	// other error may be the script's own result, which must reach the application unchanged.
 	refusalsOfScripts = []string{
 		errNotExecuted, errClosing, command.ErrReadOnly, "NOREPLICAS Not enough good replicas", errMaxClients,
 		"WRONGPASS invalid username-password pair",
 	}
 )
 
-// guardAgainstResend returns what the application gets for the reply to its first command.
+// guardAgainstResend returns the reply that the application gets for the head command. That is the given reply, unless
+// it is an error on which a library would resend the pipeline and so repeat a write. Such an error gets the code
+// NOTAPPLIED.
 func (s *Session) guardAgainstResend(reply []byte) []byte {
 	head := s.in.calls()[0]
 	if !isError(reply) || !invitesResend(head, reply) {
@@ -40,7 +43,9 @@ func (s *Session) guardAgainstResend(reply []byte) []byte {
 		return reply
 	}
 	repeatsEarlier := s.pipeline.applied && isErrorOf(reply, resentAnywhere...)
-	if s.client.AlwaysAnswered || !repeatsEarlier && !s.laterWriteMayRun() { // No library of HTTP resends on a code.
+	if s.client.AlwaysAnswered || !repeatsEarlier && !s.laterWriteMayRun() {
+		// Either no write could be repeated, or the client is no Redis library and does not resend on these codes, as
+		// with the HTTP API.
 		return reply
 	}
 	code, reason, _ := strings.Cut(textOf(reply), " ")
@@ -50,7 +55,8 @@ func (s *Session) guardAgainstResend(reply []byte) []byte {
 // invitesResend reports whether an error is a refusal on which some library sends a pipeline again.
 func invitesResend(c call, reply []byte) bool {
 	switch {
-	case c.is("auth", "hello") && isErrorOf(reply, "WRONGPASS "): // One Redis says the same.
+	case c.is("auth", "hello") && isErrorOf(reply, "WRONGPASS "):
+		// A single Redis gives the same reply to a wrong password, so the application must see it unchanged.
 		return false
 	case c.spec == nil || c.spec.RunsScript():
 		return isErrorOf(reply, refusalsOfScripts...)
@@ -58,7 +64,8 @@ func invitesResend(c call, reply []byte) bool {
 	return isErrorOf(reply, resentAtFront...) || isErrorOf(reply, resentAnywhere...)
 }
 
-// headWrites reports whether the first command writes, or ends a transaction that does.
+// headWrites reports whether the head command may write. Within a transaction, that is true only of EXEC, and only if a
+// queued command may write.
 func (s *Session) headWrites() bool {
 	k := s.in.calls()[0].kind
 	if s.state.txn.open {
@@ -67,12 +74,14 @@ func (s *Session) headWrites() bool {
 	return k.writes()
 }
 
-// laterWriteMayRun reports whether a write behind the first command has run, or still may.
+// laterWriteMayRun reports whether a write that comes after the head command has run, or still may run.
 func (s *Session) laterWriteMayRun() bool {
-	if s.in.bytes.Len() > s.in.scanned { // The pipeline goes on beyond the commands that have been classified.
+	if s.in.bytes.Len() > s.in.scanned {
+		// Part of the input has not been classified yet, and may contain a write.
 		return true
 	}
-	// During a round trip or a fan-out, later commands may be at a node already.
+	// If the rest of the pipeline is going to be refused, no later write will run. But that holds only between round
+	// trips. During a round trip or a fan-out, later commands may be at a node already.
 	refusesRest := s.phase < inFlight && (!s.pipeline.refuseUntil.IsZero() || s.end.diverged)
 	if refusesRest {
 		return false

@@ -10,22 +10,27 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/netio/respscan"
 )
 
-// roundTrip describes the commands at the start of the input that have been sent and not answered.
+// roundTrip describes the commands that have been sent to a node and are not answered yet. They are at the start of the
+// input, and the field calls says how many they are.
 type roundTrip struct {
 	calls int
-	// batchCalls of them are numbered. position is the number of the batch's units that have been answered.
+	// batchCalls is how many of the unanswered commands belong to the batch. position is how many units of the batch
+	// have been answered.
 	batchCalls, position int
 	risk                 risk
-	// turn counts the nodes that have settled the batch, and lacked a reply.
+	// turn counts the nodes that have settled the batch but could not supply one of its replies (see asksOthers).
 	turn int
-	// time is the reply to TIME of the last of them.
+	// time is the reply that a TIME command of the batch gets if the batch has to be settled. The Session fetches it
+	// just before SETTLE (see takeTime).
 	time           []byte
-	execs, selects bool
+	execs, selects bool // are copied from the plan
 	sent           time.Time
-	// confirmations counts those that a subscription command still lacks. It is negative if that ends all
-	// subscriptions.
+	// confirmations is for commands such as SUBSCRIBE, which get one confirmation for each channel. It counts the
+	// confirmations that are still to come. UNSUBSCRIBE without arguments gets an unknown number of them, so the count
+	// then begins at 0 and goes negative.
 	confirmations int
-	// awaitsVoters is set while the replies may be those of a leader that has been replaced.
+	// awaitsVoters is set until the voters have confirmed that the node still leads (reads.go). Until then, the node's
+	// replies might be stale, and are not passed on.
 	awaitsVoters bool
 }
 
@@ -36,8 +41,10 @@ var (
 	queuedReply    = []byte("+QUEUED\r\n")
 )
 
-// send begins the next round trip, or asks for what that needs first. It returns true if it has answered a command
-// instead.
+// send sends the next round trip. If something is needed first, such as a link, send asks the node for that instead.
+//
+// If the head command is a write and the node has refused to open a link, send answers the command with that refusal.
+// Only then does it return true.
 func (s *Session) send(now time.Time) (answered bool) {
 	calls := s.steeredCalls()
 	p := s.state.planRoundTrip(calls, tripRules{
@@ -56,7 +63,8 @@ func (s *Session) send(now time.Time) (answered bool) {
 		s.ask(askMulti, multiCommand)
 		return false
 	}
-	// The confirmations of a subscription in a transaction do not fit the length that EXEC's reply states.
+	// A SUBSCRIBE within a transaction gets one confirmation for each channel, but the array that EXEC returns counts
+	// it as one reply. Replies can then no longer be matched to commands, as after an opaque command.
 	if k := calls[0].kind; k == kindOpaque || (k == kindSubscription && s.state.txn.open) {
 		s.becomeOpaque()
 		return false
@@ -65,7 +73,8 @@ func (s *Session) send(now time.Time) (answered bool) {
 	return false
 }
 
-// prepareBatch reports whether a batch can leave now. If not, it has asked for what is missing, or closed the Session.
+// prepareBatch reports whether the planned batch can be sent now. If not, prepareBatch has asked the node for a link,
+// or has made the Session wait for a barrier (cancellations.go), or has closed a Session that may no longer write.
 func (s *Session) prepareBatch(now time.Time, p plan) bool {
 	stage := cmp.Or(s.owner, s).end.stage
 	s.wait.ticket.onlyCancellations = stage == hungUp
@@ -86,7 +95,10 @@ func (s *Session) prepareBatch(now time.Time, p plan) bool {
 	return false
 }
 
-// countRoundTrip brings a Session that is to close nearer to its end. No batch may be open.
+// countRoundTrip is called for each round trip or fan-out, and limits how long a Session that is about to close goes
+// on. If the application has hung up, the writes of others stop waiting for it after lastTripsMax round trips. If the
+// proxy or a node wants the Session closed, the time for further round trips starts to run. The Session must have no
+// unanswered batch, because that batch might be cancelled.
 func (s *Session) countRoundTrip(now time.Time) {
 	if s.end.barrier != nil && s.end.progressed {
 		s.end.progressed = false
@@ -138,7 +150,9 @@ func (s *Session) transmit(now time.Time, p plan) {
 }
 
 func (s *Session) becomeOpaque() {
-	if s.node.seal != nil { // The application must not see it.
+	if s.node.seal != nil {
+		// From now on errors reach the application unparsed, so the seal could not be removed from them. Repeating the
+		// greeting makes the node stop sealing. becomeOpaque is called again once the node has answered.
 		s.node.seal = nil
 		s.ask(askIgnored, greetingCommand(s.client))
 		return
@@ -161,14 +175,15 @@ func (s *Session) becomeOpaque() {
 	}
 }
 
-// FromNode takes bytes from the connected node. The application gets only whole replies, because no other node could
-// continue one.
+// FromNode takes bytes from the connected node. Only complete replies are passed on to the application. If the node
+// were lost in the middle of a reply, no other node could supply the rest.
 func (s *Session) FromNode(now time.Time, b []byte) {
 	if s.phase == passing {
 		s.toClient(b)
 		return
 	}
-	// A reply may end the connection, so the buffer is kept out of reach meanwhile.
+	// Handling a reply may disconnect, which frees s.node.partial while its bytes are still being read. So the buffer
+	// is taken out of s.node until the replies have been handled.
 	buffer := s.node.partial
 	s.node.partial = Buffer{}
 	if buffer.Len() > 0 {
@@ -185,7 +200,8 @@ func (s *Session) FromNode(now time.Time, b []byte) {
 	s.advance(now)
 }
 
-// takeReplies handles the complete replies in b, and returns the beginning of the next.
+// takeReplies handles the complete replies in b, and returns the bytes that must be kept for later. Those are an
+// incomplete last reply, or all of b while the voters' verdict is pending.
 func (s *Session) takeReplies(now time.Time, b []byte) (rest []byte) {
 	if s.trip.awaitsVoters && !s.takeVerdict() {
 		return b
@@ -209,7 +225,9 @@ func (s *Session) takeReply(now time.Time, reply []byte) {
 	subscribing := s.phase == inFlight && s.in.calls()[0].kind == kindSubscription
 	switch {
 	case subscribing && s.takeConfirmation(reply):
-	case !s.state.resp3 && Reply(reply).IsInvalidation(): // This shard has yet to hear of HELLO 2.
+	case !s.state.resp3 && Reply(reply).IsInvalidation():
+		// The application has switched to RESP2 at another shard, and this node has not been told yet. RESP2 has no
+		// pushes, so the invalidation is dropped.
 	case s.state.isMessage(reply), !s.awaitsReplies():
 		s.toClient(reply)
 	case s.node.unwanted > 0:
@@ -220,13 +238,16 @@ func (s *Session) takeReply(now time.Time, reply []byte) {
 	case isError(reply):
 		s.takeError(now, reply)
 	case s.node.seal == nil && s.Pops() && s.wait.blockEnd.IsZero() && bytes.Equal(reply, s.state.nullArray()):
-		s.fail(now, Abandoned, nil) // A node of 0.5.0 ends a wait so in an outage. Settling tells that from CLIENT UNBLOCK.
+		// A pop without a timeout has got the reply of a timeout. A node of version 0.5.0 ends a wait in this way in an
+		// outage, but CLIENT UNBLOCK has the same reply. Settling the pop tells which of the two has happened.
+		s.fail(now, Abandoned, nil)
 	default:
 		s.answer(reply)
 	}
 }
 
-// takeConfirmation reports whether a reply confirms a part of the subscription command in flight.
+// takeConfirmation handles a reply while a command such as SUBSCRIBE is in flight. If the reply is one of that
+// command's confirmations, takeConfirmation passes it on and returns true. The last confirmation completes the command.
 func (s *Session) takeConfirmation(reply []byte) bool {
 	left, confirms := s.state.noteConfirmation(s.in.calls()[0].spec.Name, reply)
 	if !confirms {
@@ -242,9 +263,10 @@ func (s *Session) takeConfirmation(reply []byte) bool {
 	return true
 }
 
-// cutShort ends a round trip at a command that has not run, because one before it was refused or the link is gone. No
-// later write of the batch can run either. The replies of later reads are dropped, because they must follow those
-// writes.
+// cutShort ends a round trip early, because the node has not run the head command: an earlier unit was refused, the
+// link is gone, or the slot is at another shard. No later write of the batch can run either, so all remaining commands
+// go into a later round trip. The node may still answer the reads among them. Those replies are dropped, because the
+// reads must see the writes that come before them.
 func (s *Session) cutShort(reply []byte) {
 	s.node.unwanted = s.trip.calls - 1
 	s.unitsMax = max(s.trip.position, 1)
@@ -260,13 +282,15 @@ func (s *Session) cutShort(reply []byte) {
 	s.wait.resent = true
 }
 
-// endsUnit reports whether the first command is the last of a unit.
+// endsUnit reports whether the head command is the last command of a unit: an EXEC, or a command outside any
+// transaction.
 func (s *Session) endsUnit() bool {
 	k := s.in.calls()[0].kind
 	return k == kindExec || (k != kindMulti && !s.state.txn.open)
 }
 
-// answer gives the application the reply to its first command.
+// answer gives the application the reply to the head command, updates the state of the connection accordingly, and
+// removes the command from the input.
 func (s *Session) answer(reply []byte) {
 	head := s.in.calls()[0]
 	fromNode := s.phase == inFlight
@@ -275,7 +299,8 @@ func (s *Session) answer(reply []byte) {
 		s.noteStanding(head, reply)
 	}
 	if head.kind == kindExec && len(s.state.txn.settings) > 0 && isErrorOf(reply, "UNKNOWN ") {
-		s.diverge() // Nobody knows whether the settings of that transaction have been made.
+		// The transaction has a setting such as SELECT, and nobody knows whether the transaction has run.
+		s.diverge()
 	}
 	s.report(head, reply)
 	s.state.note(head, s.in.head(), reply)
@@ -286,7 +311,8 @@ func (s *Session) answer(reply []byte) {
 	}
 	s.in.pop()
 	s.end.progressed = true
-	s.wait = wait{since: s.trip.sent} // The rest of a round trip has been waiting as long.
+	// If the round trip has more commands, the next one has been waiting since the round trip was sent.
+	s.wait = wait{since: s.trip.sent}
 	if s.trip.batchCalls == 0 {
 		s.releaseLink()
 	}
@@ -315,7 +341,7 @@ func (s *Session) countReply() {
 	}
 }
 
-// endRoundTrip ends the round trip. Those of its commands that have no reply go into the next.
+// endRoundTrip ends the round trip. Commands that have no reply stay in the input, and go into the next round trip.
 func (s *Session) endRoundTrip() {
 	s.trip = roundTrip{}
 	if s.phase == inFlight {
@@ -323,13 +349,17 @@ func (s *Session) endRoundTrip() {
 	}
 }
 
-// refuse answers the first command in place of a node. A transaction stays whole: MULTI is accepted, or the commands
-// behind it would run by themselves. So is DISCARD, or a later EXEC would run its queue. And the node's queue is
-// dropped, because it now differs from the application's.
+// refuse answers the head command with a reply that the proxy has made itself, usually an error. It takes care that a
+// transaction runs either as a whole or not at all:
+//
+//   - MULTI gets OK instead of the error. Otherwise the commands after MULTI would run one by one.
+//   - DISCARD gets OK too. Otherwise the transaction would stay open, and a later EXEC would run it.
+//   - If a transaction is open at the node, refuse discards it there. The node does not see the refused command, so the
+//     node's queue would differ from the queue that the application believes it has.
 func (s *Session) refuse(reply []byte) {
 	head := s.in.calls()[0]
 	k := head.kind
-	if k == kindOpaque { // It may not be known where the next command begins.
+	if k == kindOpaque { // The input may be malformed, and then the start of the next command is unknown.
 		s.close()
 		return
 	}

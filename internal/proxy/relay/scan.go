@@ -7,16 +7,18 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/text/splitargs"
 )
 
-// These limits are a node's defaults. What exceeds them is left to the node to judge.
+// These limits equal a node's defaults. Input that exceeds them counts as malformed, and is passed to the node
+// unparsed, so that the node decides whether to accept it.
 const (
 	inlineBytesMax = 64 << 10
 	argsMax        = 1<<31 - 1
 )
 
-// commandScanner finds the end of a command. It keeps its place, so that one that arrives in pieces is read once.
+// commandScanner finds the end of a command. It remembers how far it has got, so that a command which arrives in pieces
+// is not scanned from its start again for each piece.
 type commandScanner struct {
-	at   int
-	left int // arguments behind at
+	at   int // is the offset at which scanning goes on
+	left int // counts the arguments that remain from that offset on
 }
 
 // scan returns the size of the command with which b begins. b must not be empty.
@@ -58,7 +60,8 @@ func (s *commandScanner) scanInline(b []byte) (size int, err error) {
 	return size, nil
 }
 
-// appendArgs appends the arguments of a complete command, but may stop after the first few that are wanted.
+// appendArgs appends the words of a complete command to args. wanted is how many words the caller needs. To save time,
+// the words after those may be left out.
 func appendArgs(args [][]byte, command []byte, wanted int) [][]byte {
 	if command[0] != '*' {
 		words, _ := splitargs.Split(command) // The scanner has checked the quotes.

@@ -8,12 +8,15 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 )
 
-// Redis never refuses SELECT because of an outage, and libraries rely on that. If two SELECTs of a pipeline fail,
-// ioredis takes back only the last, and from then on connects to the wrong database. So the proxy accepts a SELECT that
-// no node can answer. The database is part of the profile, which each node gets ahead of any command. A node that
-// refuses the database ends the Session, so no command runs in another database than the application believes.
+// Redis never refuses SELECT because of an outage, and libraries rely on that. For example, if two SELECTs of a
+// pipeline fail, ioredis undoes only the last in its own records, and from then on connects to the wrong database. So
+// the proxy answers OK to a SELECT that no node can answer, and records the database in the profile.
+//
+// That is safe, because each node is told the profile before it gets any command. If a node refuses the database, the
+// Session closes. So no command runs in another database than the application believes.
 
-// headSelects reports whether the first command is a SELECT that a node with enough databases would accept.
+// headSelects reports whether the head command is a well-formed SELECT. The proxy does not check whether the nodes have
+// that many databases.
 func (s *Session) headSelects() bool {
 	if len(s.in.calls()) == 0 || !s.in.calls()[0].is("select") {
 		return false
@@ -26,7 +29,8 @@ func (s *Session) headSelects() bool {
 	return ok && db >= 0 && db <= math.MaxInt32
 }
 
-// acceptSelect returns the reply to the first command, given the reply that an outage may have left it with.
+// acceptSelect replaces the error of an outage by OK if the head command is a SELECT, or by QUEUED within a
+// transaction. It returns any other reply unchanged.
 func (s *Session) acceptSelect(reply []byte) []byte {
 	switch {
 	case !isErrorOf(reply, outageCodes...) && !isErrorOf(reply, errDeadly), !s.headSelects():
@@ -43,7 +47,8 @@ func (s *Session) diverge() {
 	s.end.reach(leaving)
 }
 
-// noteRefusedSetting explains why a client is closed whose SELECT or CLIENT TRACKING a node does not take over.
+// noteRefusedSetting logs that an application is being closed, because a node has refused to restore its SELECT or
+// CLIENT TRACKING.
 func (s *Session) noteRefusedSetting(now time.Time, reply []byte) {
 	if s.shared.settingLog.allows(now) {
 		s.shared.Log.Warn("closing a client, because a node refuses the database or the tracking that the client has chosen",

@@ -8,20 +8,26 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/netio/respscan"
 )
 
-// Ports are a Session's means to act. Their methods must not block or call the Session, and must copy what they keep.
+// Ports are the means by which a Session acts on the outside world. Their methods must not block or call the Session,
+// and must copy any bytes that they keep.
 type Ports interface {
 	Voters
 	ToClient(b []byte)
 	ToNode(b []byte)
-	// Connect asks for a connection to a node, which is reported by Connected. It keeps trying until Disconnect.
+	// Connect asks for a connection to a node. The caller of the Session keeps trying until Disconnect is called, and
+	// reports success by calling Session.Connected.
 	Connect(r Route)
-	// Disconnect drops the node's connection, or ends the attempt at one. Nothing more of it may be reported.
+	// Disconnect drops the connection to the node, or stops trying to connect. No further event of that connection may
+	// be reported to the Session.
 	Disconnect()
-	// Misplaced reports that the connected node is not the one that a new connection would go to.
+	// Misplaced reports whether the node that p stands for is known, and is not the connected node. For example,
+	// Misplaced(AtLeader) is true once another node leads.
 	Misplaced(p Place) bool
-	// Admits reports whether the connected node is of the proxy's cluster. hello is nil if the node is too old for it.
+	// Admits reports whether the connected node belongs to the proxy's cluster. hello is the node's reply to REDOUBT
+	// LINK HELLO, or nil if the node is too old to know that command.
 	Admits(hello *link.Hello) bool
-	// Blame says that the connected node has failed a command.
+	// Blame says that the connected node has failed a command. If that node is a former leader which still has
+	// listeners, the proxy then stops using it.
 	Blame()
 	// Led reports whether the cluster has a leader that answers.
 	Led() bool
@@ -31,13 +37,14 @@ type Ports interface {
 	Close()
 }
 
-// Place is the node at which a Session wants to be.
+// Place says which node a Session prefers.
 type Place uint8
 
 const (
-	// AtLeader is fastest.
+	// AtLeader stands for the leader, which answers fastest.
 	AtLeader Place = iota
-	// WithListeners is where the proxy's subscribers and caches are, which do not follow a new leader.
+	// WithListeners stands for the node at which the proxy's subscribers and caches are connected. They stay with a
+	// healthy node when another one becomes the leader, so that node may be a follower.
 	WithListeners
 )
 
@@ -45,36 +52,42 @@ const (
 type Urgency uint8
 
 const (
-	// Settling is for a write that ends as unknown unless it is settled in time, and for cancellations, which hold up
-	// all writes.
+	// Settling is for a Session with a batch in doubt, whose writes get UNKNOWN unless they are settled in time. It is
+	// also for the connection that cancels batches, because later writes wait for the cancellations.
 	Settling Urgency = iota
 	// Commanding is for any other command of an application that has been served before.
 	Commanding
-	// Arriving is for a new application.
+	// Arriving is for an application that has not been served yet.
 	Arriving
-	// Waiting is for a blocking command, and for a login that no command needs yet.
+	// Waiting is for a blocking command. It is also for a helper that has no command to send, and connects only to log
+	// in or to track keys ahead of time.
 	Waiting
 )
 
-// Route says which node a new connection is for.
+// Route tells Ports.Connect how to choose a node, and how urgent the connection is.
 type Route struct {
 	Place   Place
 	Urgency Urgency
-	// Failures counts the connections that were of no use since the last reply, and calls for a pause.
+	// Failures counts the connections that have failed since the application last got a reply. After several failures,
+	// Connect should pause before it dials.
 	Failures int
-	// Turn counts up from 1 while the Session asks one node after the other, and is 0 otherwise.
+	// Turn is usually 0. If a node has settled a batch but lacks a reply, the Session asks other nodes for that reply.
+	// Turn then counts these attempts from 1, so that Connect can choose another node each time.
 	Turn int
 }
 
 // Client describes an application.
 type Client struct {
-	// Addr is its address as ip:port, or empty at a Unix socket. Remote is set unless that is on this machine.
+	// Addr is the application's address as ip:port, or empty if the application uses a Unix socket. Remote is set if
+	// the application runs on another machine than the proxy.
 	Addr   string
 	Remote bool
-	// Own is set if it is the proxy itself, which may send REDOUBT LINK.
+	// Own is set if the application is the proxy itself, which connects in this way to cancel batches. No other
+	// application may send REDOUBT LINK.
 	Own bool
-	// AlwaysAnswered is set if it must be told that a command has not run, where another is closed. The HTTP API could
-	// not tell that from a lost reply.
+	// AlwaysAnswered is set if a command that has not run must get an error, even where the Session would usually just
+	// close the connection. The HTTP API needs this, because it could not tell from a closed connection whether the
+	// command has run.
 	AlwaysAnswered bool
 }
 
@@ -82,17 +95,18 @@ type Client struct {
 type Loss uint8
 
 const (
-	// Died is for a connection that has ended with its node.
+	// Died means that the node itself has died.
 	Died Loss = iota
-	// Closed is for one that a node has closed because it stops or has no leader, or that the network has reset.
+	// Closed means that the node has closed the connection because it is stopping or has no leader, or that the network
+	// has reset the connection.
 	Closed
-	// Dismissed is for one that a healthy node has closed, as CLIENT KILL does.
+	// Dismissed means that a healthy node has closed the connection on purpose, for example after CLIENT KILL.
 	Dismissed
-	// Abandoned is for one that the proxy has given up, because its node is silent or cut off.
+	// Abandoned means that the proxy has given the connection up, for example because the node is silent or cut off.
 	Abandoned
 )
 
-// Session is one application's connection. It is not safe for concurrent use.
+// Session serves one application's connection. It is not safe for concurrent use.
 type Session struct {
 	shared *Shared
 	client Client
@@ -102,56 +116,70 @@ type Session struct {
 	in    input
 	state state
 	trip  roundTrip
-	// unitsMax limits a batch. It shrinks when one is cut short, or a long pipeline would be sent again and again.
+	// unitsMax is the most units that the next round trip may have. When a node cuts a batch short, the rest must be
+	// sent again, and a long pipeline could be sent again and again in that way. So unitsMax then drops to the number
+	// of units that got through. It doubles after each round trip that is answered in full.
 	unitsMax int
 
 	wait     wait
 	pipeline pipeline
-	served   bool // A node has answered a command.
+	served   bool // is set once a node has answered a command of the application
 	standing standing
-	popHolds int // counts the calls of HoldPops that have not been released
+	popHolds int // counts the calls of HoldPops that ReleasePops has not undone yet
 	end      ending
 }
 
-// upstream is an application's way to one shard. It passes from one Session to another by Swap.
+// upstream is an application's way to one shard: the connection to a node, and the link in use there. Swap exchanges
+// the upstreams of two Sessions.
 type upstream struct {
 	shard *Shard
 	ports Ports
 	mode  Mode
 	phase phase
 	node  node
-	link  heldLink // is the zero value unless the upstream holds one
-	// refusal is the error with which a node has refused a link. The next write gets it.
+	link  heldLink // is the zero value while no link is borrowed
+	// refusal is the error with which a node has refused to open a link, or nil. The write that needed the link is
+	// answered with this error.
 	refusal []byte
-	// replaysLogins is set once the present user has been refused a setting that an earlier one has made.
+	// replaysLogins changes how the profile is restored. An application may make a setting as one user, and then log in
+	// as another user who may not make that setting. Once a node has refused a setting with NOPERM in such a case,
+	// replaysLogins is set, and each setting is restored under the login that made it.
 	replaysLogins bool
-	// idleFailures counts the nodes that a cache with BCAST has lost while no command waited, since a node last took
-	// that cache over.
+	// idleFailures is for a cache with BCAST, which needs a node even while no command waits. It counts the connections
+	// that were lost in that idle state, and serves as Route.Failures. It returns to 0 when a node accepts the restored
+	// CLIENT TRACKING.
 	idleFailures int
 }
 
 // node is the state of the connection to a node.
 type node struct {
-	loopback   bool
-	knowsLinks bool
-	mixes      bool   // see link.Hello
-	seal       []byte // ends the node's own errors, with the end of the line; nodes of 0.5.0 have none
-	partial    Buffer // holds an incomplete reply
+	loopback   bool   // The node sees the proxy as a client on its own machine.
+	knowsLinks bool   // The node has accepted REDOUBT LINK CLIENT.
+	mixes      bool   // The node lets PING, SELECT and the like be part of a batch (mixed.go).
+	seal       []byte // is the seal followed by "\r\n", or nil if the node has none, as in version 0.5.0
+	partial    Buffer // holds an incomplete reply, or the replies that wait for the voters (reads.go)
 	scanner    respscan.Scanner
-	// mode is what the node has been told, or empty. revision is that of the state which it has.
+	// mode is the Mode that the node has last been told, or empty. revision is the revision of the profile that the
+	// node has been told.
 	mode     Mode
 	revision int
-	// takesTracks is as in link.Hello. toldTracks is set if the last ROUTES had that option.
+	// takesTracks is set if the node knows the option TRACKS of REDOUBT LINK ROUTES, and toldTracks once the Session
+	// has sent that option.
 	takesTracks, toldTracks bool
-	// tracks is set once the node has accepted CLIENT TRACKING. caching is set if a CLIENT CACHING may be pending there.
+	// tracks is set once the node has accepted CLIENT TRACKING ON. caching is set if the node may have got a CLIENT
+	// CACHING that it would apply to the next command.
 	tracks, caching bool
-	// leftWatch, unless it is 0, is the number of a watch that stayed here when its Session went to another shard.
+	// leftWatch is set if the application's Session has moved to another upstream while keys were watched on this
+	// connection. It is the state.watchNumber of that watch, and 0 otherwise.
 	leftWatch int
-	leftQueue bool // An open transaction has stayed here too.
-	// The next replies are unwanted ones, then those to the Session's own questions, then those of the round trip.
+	// leftQueue is set if the Session has left an open MULTI on this connection (see KeepQueue).
+	leftQueue bool
+	// unwanted and questions say what the node's next replies belong to. First come as many replies as unwanted says,
+	// which the Session drops. Then comes one reply for each element of questions. All further replies answer the
+	// commands of the round trip.
 	unwanted  int
 	questions []question
-	scratch   [128]byte // for the command that begins a batch
+	scratch   [128]byte // is room for encoding LINK NEXT or LINK READ without an allocation
 }
 
 // New returns the Session of an application that has just connected, and asks for a connection to a node of shard.
@@ -178,8 +206,9 @@ func (s *Session) FromClient(now time.Time, b []byte) {
 	}
 }
 
-// HoldPops keeps blocking pops from the nodes until ReleasePops. One that waits at a node is settled, which ends its
-// wait. A pop that is held still times out, and a short one is held until it does.
+// HoldPops stops sending blocking pops to the nodes until ReleasePops is called. If a pop already waits at a node, the
+// Session leaves that node and settles the pop, which ends the wait. A pop that is held back still times out as usual.
+// If it has little time left, it is not sent even after ReleasePops (see wait.hold).
 func (s *Session) HoldPops(now time.Time) {
 	s.popHolds++
 	if s.Pops() && s.phase == inFlight {
@@ -193,17 +222,20 @@ func (s *Session) ReleasePops(now time.Time) {
 	s.advance(now)
 }
 
-// Pops reports whether a numbered blocking pop has been sent, and may yet bring an element.
+// Pops reports whether a blocking pop has been sent as a batch and has no reply yet, so that it may still bring an
+// element.
 func (s *Session) Pops() bool { return s.trip.batchCalls > 0 && s.blocked() }
 
 // Subscribes reports whether the application has subscriptions at the Session's upstream.
 func (s *Session) Subscribes() bool { return s.state.subscribes() }
 
-// Listens reports whether the application gets messages or invalidations, and so stays with its node.
+// Listens reports whether the application is a subscriber or has CLIENT TRACKING on. Such an application stays with its
+// node when the leader changes.
 func (s *Session) Listens() bool { return s.state.pinned() }
 
-// Backlog returns the size of the input, unless that is only the beginning of a command which may be large. While it is
-// large, the caller should read no more.
+// Backlog returns the size of the unanswered input. While that is large, the caller should stop reading from the
+// application. A single large command must still be able to arrive in full. So Backlog returns 0 if the input is only
+// the beginning of a command, provided that the application is known to have access (see standing).
 func (s *Session) Backlog() int {
 	if len(s.in.calls()) == 0 && s.standing == admitted {
 		return 0
@@ -214,13 +246,13 @@ func (s *Session) Backlog() int {
 // Memory returns the size of the Session's buffers.
 func (s *Session) Memory() int {
 	size := s.in.memory() + s.node.partial.Cap() + s.end.held.Cap() + len(s.wait.rewritten)
-	if s.owner == nil { // A helper shares its owner's state.
+	if s.owner == nil { // A helper shares its owner's profile, which must not be counted twice.
 		size += s.state.memory()
 	}
 	return size
 }
 
-// blocked reports whether the command in flight is one that waits.
+// blocked reports whether the head command is a blocking command that has been sent to a node.
 func (s *Session) blocked() bool { return s.trip.calls > 0 && s.headBlocks() }
 
 func (s *Session) headBlocks() bool { return !s.state.txn.open && s.in.calls()[0].kind.blocks() }
@@ -248,7 +280,8 @@ func (s *Session) advance(now time.Time) {
 	}
 }
 
-// answerLocally deals with the first command if it is not for a node. It reports whether it has.
+// answerLocally handles the cases in which the head command must not go to a node. It then answers or drops the
+// command, or closes the Session, and returns true.
 func (s *Session) answerLocally(now time.Time) bool {
 	head := s.in.calls()[0]
 	overdue := !s.end.latest.IsZero() && now.After(s.end.latest)
@@ -288,7 +321,8 @@ func (s *Session) answerLocally(now time.Time) bool {
 	return true
 }
 
-// step sends what comes next. It returns false if the Session now has to wait.
+// step takes the next step towards running the head command: it connects, settles a batch, restores the profile or
+// sends a round trip. It returns false if the Session now has to wait for an event.
 func (s *Session) step(now time.Time) bool {
 	switch {
 	case s.phase == connecting, s.awaitsReplies():

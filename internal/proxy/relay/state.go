@@ -10,42 +10,48 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/netio/respscan"
 )
 
-// state is what an application has made of its connection. It follows from the replies that the application has got.
+// state is the state of the connection as the application sees it: its login, settings, subscriptions, watches and open
+// transaction. The Session derives it from the commands and the replies that the application has got.
 type state struct {
 	profile
 	// caching is the CLIENT CACHING that applies to the next command or transaction, or nil.
 	caching []byte
-	// subscribed counts channels, patterns and shard channels.
+	// subscribed counts the subscriptions to channels, to patterns and to shard channels.
 	subscribed [3]int
-	// watching is set after WATCH, and watchLost once no node watches those keys any more.
+	// watching is set from WATCH until the application ends the watch. watchLost is set if the node has stopped
+	// watching the keys meanwhile, for example because its connection was lost. EXEC must then fail.
 	watching, watchLost bool
-	// watchAway is set while the keys are watched on another upstream than the Session's. watchNumber names that watch.
+	// watchAway is set while the Session holds another upstream than the one on which the keys are watched. watchNumber
+	// is increased each time the Session leaves a watch behind in this way, and that upstream keeps the number in
+	// node.leftWatch.
 	watchAway   bool
 	watchNumber int
-	// watchRefused is set after a WATCH that one server would have taken. Its EXEC may be on its way already, and must
-	// not run without it. watchCrossed says that the keys were in several slots, which another attempt would not
-	// change.
+	// watchRefused is set if a WATCH has failed that a single Redis would have accepted, for example in an outage. The
+	// application may have sent MULTI and EXEC already, and the transaction must not run unwatched, so EXEC fails.
+	// watchCrossed is set as well if the reason was that the keys are in several slots. Trying again would not help
+	// then, so EXEC gets an error instead of nil.
 	watchRefused, watchCrossed bool
 	txn                        transaction
 }
 
-// profile is the part of the state that every node's connection gets. Copies share their slices, which never change.
+// profile is the part of the state that the Session restores on each connection to a node. A profile may be copied by
+// assignment, because the contents of its slices are never changed in place.
 type profile struct {
 	user     string    // is empty until the first login
 	login    []byte    // the command that logs in
 	settings []setting // in the order in which they were made
 	resp3    bool
 	cache    cache
-	// revision counts the changes, and loginRevision is that of the last login.
+	// revision is increased by each login and each setting. loginRevision is the revision of the latest login.
 	revision, loginRevision int
 }
 
-// outlastsLogins reports whether a setting was made before the last login.
+// outlastsLogins reports whether any setting was made before the latest login, and so perhaps by another user.
 func (p *profile) outlastsLogins() bool {
 	return len(p.settings) > 0 && p.settings[0].loginRevision != p.loginRevision
 }
 
-// These index state.subscribed.
+// These are the indexes of state.subscribed.
 const channels, patterns, shardChannels = 0, 1, 2
 
 // setting is the last command that has set one property of the connection.
@@ -53,22 +59,23 @@ type setting struct {
 	name     string
 	command  []byte
 	revision int
-	// login and loginRevision are those of the profile at that time.
+	// login and loginRevision describe the login under which the setting was made.
 	login         []byte
 	loginRevision int
 }
 
-// transaction is an open MULTI.
+// transaction describes a MULTI that has not been ended yet. Its queue has the commands that followed MULTI, so that
+// the Session can queue them again at another node.
 type transaction struct {
 	open     bool
-	atNode   bool   // The node's connection has the same queue.
-	refused  bool   // The Router has refused a command of the queue.
-	failed   bool   // A node has refused one.
-	holds    traits // of the queue
+	atNode   bool   // The connected node has the transaction open too, with the same queue.
+	refused  bool   // The Router has refused a command of the transaction.
+	failed   bool   // A command of the transaction has got an error instead of QUEUED.
+	holds    traits // sums up the commands in queue
 	queue    Buffer
-	count    int // of the commands in queue
+	count    int // is the number of commands in queue
 	settings []queuedSetting
-	// settingBytes is about their memory.
+	// settingBytes is roughly the memory that settings takes.
 	settingBytes int
 }
 
@@ -82,20 +89,24 @@ type queuedSetting struct {
 	command []byte
 }
 
-// failingCommand stands in the queue for a command that was rejected, so that EXEC fails at any node.
+// failingCommand is a GET without a key, which every node rejects. It replaces a rejected command in the queue. If the
+// transaction is queued again at another node, EXEC then fails there too.
 var failingCommand = respclient.AppendCommand(nil, "GET")
 
 func (st *state) subscribes() bool { return st.subscribed != [3]int{} }
 
-// pinned reports whether the connection gets messages or invalidations, so that a change of its node has a cost.
+// pinned reports whether the application is a subscriber or has CLIENT TRACKING on. Moving it to another node would end
+// its subscriptions or empty its cache.
 func (st *state) pinned() bool { return st.cache.tracking || st.subscribes() }
 
-// endsWithNode reports whether the application would miss something at another node, and could not be told.
+// endsWithNode reports whether the application's connection must be closed when its node is lost. That is so for a
+// subscriber, and for a cache that the Session cannot empty (cache.go). Either would miss messages without knowing.
 func (st *state) endsWithNode() bool {
 	return st.subscribes() || st.cache.tracking && !st.carriesCache()
 }
 
-// onlySubscribes reports whether the node takes nothing but commands for subscriptions, as RESP2 demands.
+// onlySubscribes reports whether the application is a subscriber in RESP2. A node then accepts only the commands that
+// change subscriptions, and PING, QUIT and RESET.
 func (st *state) onlySubscribes() bool { return !st.resp3 && st.subscribes() }
 
 // movable reports whether nothing is lost if the connection moves to another node.
@@ -124,7 +135,8 @@ func (st *state) unwatch() {
 	st.watchCrossed = false
 }
 
-// doomed reports whether the next EXEC must fail, because some key is not watched, or some command is not queued.
+// doomed reports whether the proxy must make the next EXEC fail. That is so if a key that the application wanted
+// watched is not watched, or if the Router has refused a command of the transaction.
 func (st *state) doomed() bool { return st.watchLost || st.watchRefused || st.txn.refused }
 
 func (st *state) noteRefusedWatch(reply []byte) {
@@ -143,7 +155,7 @@ func (st *state) memory() int {
 	return size
 }
 
-// note follows a command that has been answered.
+// note updates the state after a command has got its reply. raw has the bytes of the command.
 func (st *state) note(c call, raw, reply []byte) {
 	switch {
 	case st.txn.open && c.kind.queues():
@@ -151,10 +163,11 @@ func (st *state) note(c call, raw, reply []byte) {
 	case c.kind == kindExec && st.txn.open:
 		st.noteQueue(reply)
 		st.endTransaction()
-	case c.kind == kindExec && isErrorOf(reply, "EXECABORT "): // Even without MULTI, that ends the watches.
+	case c.kind == kindExec && isErrorOf(reply, "EXECABORT "):
+		// An EXEC that gets EXECABORT ends the watches, even if no MULTI was open.
 		st.unwatch()
 	case isError(reply) && st.txn.open:
-		// These are the only errors that leave a transaction intact.
+		// Any error within a transaction makes its EXEC fail, except for these two.
 		if !isErrorOf(reply, "ERR MULTI calls can not be nested", "ERR WATCH inside MULTI") {
 			st.txn.add(c, raw, reply)
 		}
@@ -188,7 +201,8 @@ func (t *transaction) add(c call, raw, reply []byte) {
 	t.count++
 }
 
-// noteQueue follows the settings that EXEC has made.
+// noteQueue records the settings, such as SELECT, that were queued in a transaction and have now been run by EXEC.
+// reply is the reply to EXEC.
 func (st *state) noteQueue(reply []byte) {
 	if len(st.txn.settings) == 0 {
 		return
@@ -204,7 +218,8 @@ func (st *state) noteQueue(reply []byte) {
 			st.noteFailedHello(argsOf(queued.command), replies[queued.index])
 		}
 	}
-	// The whole queue has run with the permissions of the user who sent it, even if it has logged in as another.
+	// A transaction runs with the permissions of the user who queued it, even if it contains an AUTH. So its settings
+	// must be restored under the login from before the transaction.
 	for i := range st.settings {
 		if made := &st.settings[i]; made.revision > before.revision {
 			made.login, made.loginRevision = before.login, before.loginRevision
@@ -212,7 +227,8 @@ func (st *state) noteQueue(reply []byte) {
 	}
 }
 
-// noteSetting follows a command that has succeeded, so its arguments are valid.
+// noteSetting records the effect of a command that changes the connection. The command has succeeded, so its arguments
+// need no checks.
 func (st *state) noteSetting(name string, args [][]byte) {
 	switch name {
 	case "auth":
@@ -237,7 +253,7 @@ func (st *state) noteSetting(name string, args [][]byte) {
 	case "readwrite":
 		st.set("readonly", args...)
 	case "redoubt|consistency":
-		if len(args) > 2 { // Without an argument it only asks.
+		if len(args) > 2 { // Without an argument, the command only reports the present level.
 			st.set(name, args...)
 		}
 	default:
@@ -247,7 +263,7 @@ func (st *state) noteSetting(name string, args [][]byte) {
 
 var resetCommand = respclient.AppendCommand(nil, "RESET")
 
-// logIn takes a password, or a user and a password.
+// logIn records a successful login. credentials are the arguments of AUTH: a password, or a user and a password.
 func (st *state) logIn(credentials [][]byte) {
 	st.revision++
 	st.loginRevision = st.revision
@@ -268,7 +284,7 @@ func (st *state) noteHello(args [][]byte) {
 			options = options[3:]
 			continue
 		}
-		// CLIENT SETNAME would need a permission that HELLO does not.
+		// The name is restored with HELLO too, because the user may lack the permission for CLIENT SETNAME.
 		st.set("client|setname", args[0], args[1], options[0], options[1])
 		options = options[2:]
 	}
@@ -276,7 +292,9 @@ func (st *state) noteHello(args [][]byte) {
 	st.set("hello", args[:2]...)
 }
 
-// noteFailedHello follows the login of a HELLO whose name is refused. As in Redis 7.0, that has been made by then.
+// noteFailedHello handles a HELLO with the options AUTH and SETNAME that has failed because the name is invalid. As in
+// Redis 7.0, the login has taken effect by then. So noteFailedHello records the login, but neither the name nor the
+// protocol.
 func (st *state) noteFailedHello(args [][]byte, reply []byte) {
 	if isErrorOf(reply, "ERR Client names ") {
 		settings, resp3 := st.settings, st.resp3
@@ -291,7 +309,8 @@ func (st *state) set(name string, args ...[]byte) {
 	st.settings = append(st.settings, setting{name, respclient.AppendCommand(nil, args...), st.revision, st.login, st.loginRevision})
 }
 
-// isMessage reports whether a reply comes unasked, or confirms a change of subscriptions in RESP3.
+// isMessage reports whether a reply is a message that answers no command, such as a published message or an
+// invalidation. In RESP3 that is true of every push, which includes the confirmations of subscriptions.
 func (st *state) isMessage(reply []byte) bool {
 	if !st.onlySubscribes() {
 		return reply[0] == '>'
@@ -304,8 +323,9 @@ func (st *state) isMessage(reply []byte) bool {
 	return false
 }
 
-// noteConfirmation follows a reply if it confirms the subscription command of that name. left is the number of
-// subscriptions of the command's sort.
+// noteConfirmation checks whether reply is a confirmation for the command with the given name, such as "subscribe". If
+// so, it updates the count of subscriptions. left is how many subscriptions of that command's sort the application now
+// has: channels, patterns or shard channels.
 func (st *state) noteConfirmation(name string, reply []byte) (left int, confirms bool) {
 	parts := respscan.Elements(reply)
 	if len(parts) != 3 || textOf(parts[0]) != name {
@@ -313,7 +333,7 @@ func (st *state) noteConfirmation(name string, reply []byte) (left int, confirms
 	}
 	left, _ = strconv.Atoi(textOf(parts[2]))
 	sort := shardChannels
-	switch name { // A node counts channels and patterns together.
+	switch name { // The number in a confirmation is the sum of channels and patterns.
 	case "subscribe", "unsubscribe":
 		sort = channels
 		left -= st.subscribed[patterns]
@@ -325,7 +345,8 @@ func (st *state) noteConfirmation(name string, reply []byte) (left int, confirms
 	return left, true
 }
 
-// nullArray is the reply of a timeout, and of an EXEC whose watched keys have changed.
+// nullArray returns the nil reply in the application's protocol. A blocking command gets that reply at its timeout, and
+// EXEC gets it if a watched key has changed.
 func (st *state) nullArray() []byte {
 	if st.resp3 {
 		return []byte("_\r\n")

@@ -7,44 +7,55 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
 )
 
-// With shards, an application has an upstream to each shard that it uses, and its Session holds one of them at a time.
-// Each other upstream is held by a helper: a Session without an application, which passes on messages and runs
-// subrequests.
+// With shards, an application has an upstream to each shard that it uses, and its Session holds one of these upstreams
+// at a time. Each other upstream is held by a helper. A helper is a Session that has no application of its own. It
+// works for the application's Session, which is called its owner. A helper passes on the messages that its node sends,
+// and runs subrequests, which are commands that the Router gives it. The Router uses subrequests for a fan-out, in
+// which it asks several shards and combines their replies.
+//
+// A shard answers ELSEWHERE to a command whose slot it does not serve. The command has then not run, and is routed
+// again. That is called a detour.
 
 // Router decides which upstream a Session holds (docs/adr/0078).
 type Router interface {
-	// Steer is called before the first command may leave, but never while a batch is in doubt. It may call Swap,
-	// SetMode, Answer, Rewrite and Reject. It returns how many commands may leave on the upstream that the Session then
-	// holds. That is 0 if it has answered the first, or has left the Session without an upstream until Resume.
+	// Steer chooses the upstream for the head command. The Session calls it before sending that command, but never
+	// while a batch is in doubt. Steer may call the Session's Swap, SetMode, Answer, Rewrite and Reject.
+	//
+	// Steer returns how many commands, beginning with the head, may be sent on the upstream that the Session now holds.
+	// It returns 0 if it has answered the head command itself, or has begun a fan-out. In the second case the Session
+	// has no usable upstream until Resume.
 	Steer(now time.Time) int
-	// Answered is told of each reply before the Session's state follows it.
+	// Answered is called with each command and its reply, before the Session updates its own state from them.
 	Answered(c Call, reply Reply)
-	// Misrouted is told that a shard has sent a command elsewhere.
+	// Misrouted is called when a shard has answered a command with ELSEWHERE.
 	Misrouted()
 }
 
-// Mode is what an upstream tells its node about the proxy's routing.
+// Mode tells a node how the proxy routes commands. The Session sends it with REDOUBT LINK ROUTES.
 type Mode string
 
 const (
-	// Plain says that the proxy knows of no shards. A shard then runs nothing, so no reply covers only a part of the
-	// data.
+	// Plain says that the proxy believes the cluster to have no shards. If the node does belong to a shard, it answers
+	// ELSEWHERE. Otherwise a command such as DBSIZE would silently cover only a part of the data.
 	Plain Mode = "plain"
-	// Sharded says that the proxy routes.
+	// Sharded says that the proxy sends each command to the shard that owns its slot.
 	Sharded Mode = "sharded"
-	// Events is Sharded for an upstream whose channels and patterns get nothing but the shard's keyspace events.
+	// Events is like Sharded, but the subscriptions to channels and patterns on this connection get only the shard's
+	// keyspace events, and no published messages.
 	Events Mode = "events"
 )
 
 const (
-	// The pause before a command that was sent elsewhere is tried again doubles from detourPauseMin, at most so often.
+	// After ELSEWHERE, a command pauses before it is tried again. The first pause is detourPauseMin, and the pause
+	// doubles with each further ELSEWHERE, at most detourDoublingsMax times.
 	detourPauseMin     = time.Millisecond
 	detourDoublingsMax = 6
-	// ErrNoOwner answers a command that has been sent elsewhere until the timeout.
+	// ErrNoOwner is the error for a command that shards have kept answering with ELSEWHERE until the timeout.
 	ErrNoOwner = errNotExecuted + "no shard serves its slots at the moment"
 )
 
-// DetourPause returns how long a command rests that has been sent elsewhere so often before.
+// DetourPause returns how long to pause before trying a command again after ELSEWHERE. detours is the number of times
+// that the command had got ELSEWHERE before.
 func DetourPause(detours int) time.Duration {
 	return detourPauseMin << min(detours, detourDoublingsMax)
 }
@@ -54,10 +65,11 @@ type team struct {
 	router  Router // may be nil
 	steered int    // is the last result of Steer
 	helpers []*Session
-	// These are set in a helper.
+	// owner and done are set only in a helper. owner is the application's Session, and done takes the reply to each
+	// subrequest.
 	owner *Session
 	done  func(Reply)
-	// followed is the revision of the owner's profile that the helper has last taken.
+	// followed is the revision that the owner's profile had when the helper last copied it.
 	followed int
 }
 
@@ -67,9 +79,11 @@ func (s *Session) SetRouter(r Router) { s.router = r }
 // SetMode sets the Mode of the Session's upstream. The node is told before the next round trip.
 func (s *Session) SetMode(m Mode) { s.mode = m }
 
-// NewHelper returns a helper with a new upstream, which connects when it is first used. If shard is nil, the upstream
-// leads nowhere, and a Session that holds it sends nothing. done takes the reply to each subrequest, even if the helper
-// closes.
+// NewHelper returns a helper with a new upstream to shard, which connects when it is first used. done is called with
+// the reply to each subrequest, even if the helper closes before a node has answered.
+//
+// If shard is nil, the upstream is a placeholder that leads nowhere. The application's Session holds this placeholder
+// during a fan-out, and sends nothing meanwhile.
 func (s *Session) NewHelper(shard *Shard, ports Ports, done func(Reply)) *Session {
 	h := &Session{shared: s.shared, client: s.client, unitsMax: tripCallsMax, team: team{owner: s, done: done}}
 	h.client.AlwaysAnswered = true
@@ -82,8 +96,9 @@ func (s *Session) NewHelper(shard *Shard, ports Ports, done func(Reply)) *Sessio
 	return h
 }
 
-// Swap exchanges upstreams with a helper. Neither may have commands in flight. Subscriptions and watches stay with
-// their upstream, and an open transaction is queued again on the new one.
+// Swap exchanges the upstreams of the application's Session and a helper. Neither of the two may have commands in
+// flight. Subscriptions and watches stay with their upstream. An open transaction is discarded on the old upstream, and
+// queued again on the new one.
 func (s *Session) Swap(helper *Session) {
 	s.leaveUpstream()
 	helper.followOwner()
@@ -102,8 +117,9 @@ func (s *Session) Swap(helper *Session) {
 	}
 }
 
-// KeepQueue lets an open transaction stay at its node during the next Swap, since DISCARD would end its watch too. The
-// helper must then get no subrequest, and the Session must answer nothing, before they swap back.
+// KeepQueue makes the next Swap leave the open transaction at its node. Swap would usually send DISCARD, but that would
+// also end the application's WATCH. Until the Session has swapped back, the helper that holds this upstream must get no
+// subrequest, and the Session must answer no command.
 func (s *Session) KeepQueue() {
 	s.node.leftQueue = s.state.txn.atNode
 	s.state.txn.atNode = false
@@ -111,8 +127,9 @@ func (s *Session) KeepQueue() {
 
 var unwatchCommand = respclient.AppendCommand(nil, "UNWATCH")
 
-// dropEndedWatch removes a watch from the upstream if the application has ended it at another. It would fail the next
-// transaction here.
+// dropEndedWatch sends UNWATCH if the upstream still has a watch that the application has meanwhile ended at another
+// shard. That stale watch could make the next transaction on this upstream fail. The argument is the state of the
+// application's Session.
 func (s *Session) dropEndedWatch(application *state) {
 	stands := application.watchAway && s.node.leftWatch == application.watchNumber
 	if s.node.leftWatch != 0 && !stands {
@@ -127,7 +144,8 @@ func (s *Session) leaveUpstream() {
 		s.node.questions[i] = askIgnored
 		st.txn.atNode = true
 	}
-	// The application may log in before it returns, and then neither that link nor its refusal would apply.
+	// The answer to a pending LINK OPEN is ignored. A link belongs to one user, and the application may log in as
+	// another user before it returns to this upstream. Neither the link nor a refusal would apply to that user.
 	if i := slices.Index(s.node.questions, askOpen); i >= 0 {
 		s.node.questions[i] = askIgnored
 	}
@@ -147,12 +165,15 @@ func (s *Session) leaveUpstream() {
 	s.refusal = nil
 }
 
-// followOwner makes a helper act for the application as it is now.
+// followOwner copies the application's present profile to a helper, so that the helper acts with the same login and
+// settings.
 func (s *Session) followOwner() {
 	owner := s.owner
 	owner.standing = max(owner.standing, s.standing)
 	s.standing = owner.standing
-	// A subrequest may have repeated a setting. The owner gives that revision to its next change, which the node lacks.
+	// If a subrequest has changed a setting, the helper has increased its own revision and node.revision, but the owner
+	// has not. The owner will use the same number for its next change, and the node would wrongly seem to have that
+	// change already. So node.revision goes back to the last revision that came from the owner.
 	s.node.revision = min(s.node.revision, s.followed)
 	s.followed = owner.state.revision
 	s.state.profile = owner.state.profile
@@ -160,20 +181,25 @@ func (s *Session) followOwner() {
 	s.served = owner.served
 }
 
-// Run gives subrequests to a helper that has none. When one is sent elsewhere, it and all later ones get a nil reply.
-// Of a transaction, which must be complete, only EXEC does. A subrequest that changes a setting needs
-// ShareSetting.
+// Run gives subrequests to a helper, which must have finished all earlier ones. Any transaction among them must be
+// complete. If a subrequest changes a setting, see ShareSetting.
+//
+// The helper reports each reply to the function that NewHelper was given. If a shard answers a subrequest with
+// ELSEWHERE, the helper reports a nil Reply for that subrequest and for all later ones. Within a transaction only EXEC
+// gets the nil Reply, and the other commands get OK or QUEUED.
 func (s *Session) Run(now time.Time, commands []byte) {
 	s.followOwner()
 	s.dropEndedWatch(&s.owner.state)
 	s.pipeline = pipeline{}
-	s.state.caching = nil // The subrequest that it was meant for has been sent elsewhere.
+	// A CLIENT CACHING may be left over from a subrequest that got ELSEWHERE. It must not apply to these commands.
+	s.state.caching = nil
 	s.FromClient(now, commands)
 }
 
-// CatchUp has a helper without subrequests make the application's login and CLIENT TRACKING now. The login may be
-// refused later, when the password has changed, although one server would keep the application logged in. And a cache
-// with BCAST must hear of each shard's changes, even if the application sends that shard no command.
+// CatchUp makes an idle helper send the application's login and CLIENT TRACKING to its node now, instead of with the
+// next subrequest. The login cannot wait, because the password may change meanwhile, whereas a single Redis would keep
+// the application logged in. Tracking cannot wait, because a cache with BCAST must hear of the changes at every shard,
+// even at a shard to which the application sends nothing.
 func (s *Session) CatchUp() {
 	s.followOwner()
 	if s.phase == detached {
@@ -184,11 +210,12 @@ func (s *Session) CatchUp() {
 	}
 }
 
-// ShareSetting says that the helper's last subrequest has made the very setting that its owner has just answered. The
-// helper's node then need not be told again.
+// ShareSetting tells a helper that its last subrequest has made the same setting that the owner has just recorded in
+// its profile. The helper's node has that setting already, so the helper does not send it again.
 func (s *Session) ShareSetting() { s.followed = s.owner.state.revision }
 
-// Answer answers the first command in place of a node. An error makes an open transaction fail.
+// Answer answers the head command with a reply that the Router has made. If the reply is an error and a transaction is
+// open, the transaction's EXEC will fail.
 func (s *Session) Answer(now time.Time, reply Reply) {
 	if s.state.txn.open && reply.IsError() {
 		s.state.txn.refused = true
@@ -199,10 +226,13 @@ func (s *Session) Answer(now time.Time, reply Reply) {
 	}
 }
 
-// Forward answers the first command with the reply that a helper has got for it, even if that refuses a MULTI. The
-// replies of a transaction must all be forwarded before the next event.
+// Forward answers the head command with the reply that a helper has got for that command. Unlike Answer, it passes on
+// an error for MULTI as it is. All replies of a transaction must be forwarded before the Session gets its next event.
 func (s *Session) Forward(now time.Time, reply Reply) {
-	unchanged := s.state.profile // A new revision would cost every other upstream a round trip.
+	// The only change of the profile that can be forwarded is a SELECT of the present database, which has no effect.
+	// Recording it would still raise the revision, and every upstream would then spend a round trip on restoring the
+	// profile.
+	unchanged := s.state.profile
 	s.answer(s.acceptSelect(reply))
 	s.state.profile = unchanged
 	if len(s.in.calls()) > 0 {
@@ -210,19 +240,22 @@ func (s *Session) Forward(now time.Time, reply Reply) {
 	}
 }
 
-// Push passes a message of a helper's upstream to the application.
+// Push sends the application a message that a helper has received from its node.
 func (s *Session) Push(message []byte) { s.toClient(message) }
 
-// Rewrite replaces the first command, which must block, by one with the same meaning.
+// Rewrite makes the Session send the given command in place of the head command. The head must be a blocking command,
+// and the replacement must mean the same. For example, the Router replaces the "$" of an XREAD by an ID.
 func (s *Session) Rewrite(command []byte) { s.wait.rewritten = command }
 
-// Rewritten reports whether Rewrite has been called for the first command.
+// Rewritten reports whether Rewrite has been called for the head command.
 func (s *Session) Rewritten() bool { return s.wait.rewritten != nil }
 
-// RefuseRest refuses the rest of the pipeline, which must not overtake a command that was given up.
+// RefuseRest makes the Session refuse the rest of the pipeline. It is called when a command has been given up, because
+// the later commands must not run without that command, or before it.
 func (s *Session) RefuseRest(now time.Time) { s.pipeline.refuseUntil = now.Add(refusalTimeMax) }
 
-// RefusalOfRest returns the error for the rest of the pipeline if that was refused at any moment since a time, or nil.
+// RefusalOfRest returns the error for the remaining commands of the pipeline, if RefuseRest or a similar refusal has
+// been in force at any moment after the given time. Otherwise it returns nil.
 func (s *Session) RefusalOfRest(since time.Time) Reply {
 	if since.Before(s.pipeline.refuseUntil) {
 		return errorReply(errNotSent)
@@ -230,13 +263,15 @@ func (s *Session) RefusalOfRest(since time.Time) Reply {
 	return nil
 }
 
-// Resume goes on when the subrequests are done, and the Session holds an upstream again.
+// Resume lets the Session continue after a fan-out. All subrequests must have ended, and the Session must hold an
+// upstream to a shard again.
 func (s *Session) Resume(now time.Time) {
 	s.countRoundTrip(now)
 	s.advance(now)
 }
 
-// steer reports whether the first command is to leave on the Session's upstream.
+// steer lets the Router choose the upstream. It reports whether the head command is to be sent on the upstream that the
+// Session then holds.
 func (s *Session) steer(now time.Time) bool {
 	if s.router == nil || s.trip.risk == inDoubt {
 		return true
@@ -245,14 +280,17 @@ func (s *Session) steer(now time.Time) bool {
 	if s.steered == 0 {
 		return false
 	}
-	if s.state.watchAway && s.headFollowsWatch() { // The keys have moved, or their node is lost.
+	if s.state.watchAway && s.headFollowsWatch() {
+		// This command goes to the owner of the watched keys, yet the watch is not on this upstream. So the keys have
+		// moved to another shard, or the connection that had the watch is lost.
 		s.state.watchAway = false
 		s.state.watchLost = true
 	}
 	return true
 }
 
-// headFollowsWatch reports whether the first command goes to the owner of the watched keys.
+// headFollowsWatch reports whether the Router sends the head command to the shard that owns the watched keys. That is
+// true of the commands of a transaction, and of a further WATCH.
 func (s *Session) headFollowsWatch() bool {
 	head := s.in.calls()[0]
 	return s.state.txn.open || head.kind == kindMulti || head.is("watch") && len(argsOf(s.in.head())) > 1
@@ -265,29 +303,34 @@ func (s *Session) steeredCalls() []call {
 		return calls
 	}
 	if head := &calls[0]; s.mode != Plain && head.kind == kindWrite && head.spec.AllShards {
-		head.kind = kindUnknown // Its node passes it on to the other shards, where no link covers it.
+		// The node passes this write on to the other shards, and the link cannot tell whether it has run there. As
+		// kindUnknown, the write is not sent again if the node is lost.
+		head.kind = kindUnknown
 	}
 	return calls[:min(s.steered, len(calls))]
 }
 
-// outdated reports whether the node must be told something before the next round trip.
+// outdated reports whether the node must be told the Mode or a change of the profile before the next round trip.
 func (s *Session) outdated() bool { return s.node.revision != s.state.revision || s.owesMode() }
 
 func (s *Session) owesMode() bool {
 	return (s.node.mode != s.mode || s.owesTracks()) && s.shared.Routes.Load()
 }
 
-// owesTracks reports whether the node has yet to learn that the client's cache would survive shards. The first ROUTES
-// leaves before the node's Hello arrives, so it cannot have the option. Only a client with a cache pays for a second.
+// owesTracks reports whether the Session must send REDOUBT LINK ROUTES again, with the option TRACKS. That option tells
+// the node that this proxy can keep a cache correct across shards. Older nodes reject the option, and the first ROUTES
+// is sent before the node's Hello shows whether it is such a node. So the first ROUTES lacks the option, and a second
+// one is sent only for an application that uses CLIENT TRACKING.
 func (s *Session) owesTracks() bool {
-	if !s.node.takesTracks || s.node.toldTracks || s.state.txn.atNode { // A transaction would queue ROUTES.
+	if !s.node.takesTracks || s.node.toldTracks || s.state.txn.atNode { // An open MULTI would queue ROUTES.
 		return false
 	}
 	calls := s.in.calls()
 	return s.Tracks() || len(calls) > 0 && calls[0].is("client|tracking")
 }
 
-// tellMode says that the proxy routes. A node that is too old for that answers with an error, which does no harm.
+// tellMode sends REDOUBT LINK ROUTES if the node has yet to learn the upstream's Mode or the option TRACKS. A node that
+// is too old for that command answers with an error, which is ignored.
 func (s *Session) tellMode() {
 	if !s.owesMode() {
 		return
@@ -304,23 +347,28 @@ func (s *Session) tellMode() {
 	s.node.mode = s.mode
 }
 
-// takeElsewhere handles a shard's word that the first command has not run, because its slot is not there.
+// takeElsewhere handles the reply ELSEWHERE, which says that the head command has not run because the shard does not
+// serve its slot. The application's Session tries the command again after a pause, until the timeout. A helper leaves
+// that to the Router.
 func (s *Session) takeElsewhere(now time.Time, reply []byte) {
 	head := s.in.calls()[0]
 	if s.state.onlySubscribes() && head.kind != kindSubscription && head.spec != nil && !head.is("ping", "quit", "reset") {
-		// The slot's owner might run it, because it does not know that the application is a subscriber.
+		// A subscriber in RESP2 may not send this command at all. The slot's owner might run it nevertheless, if the
+		// application has no subscription at that shard. So the proxy gives the error that Redis would give.
 		s.answer(errorReply("ERR Can't execute '" + head.spec.Name +
 			"': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context"))
 		return
 	}
 	s.shared.Counters.Rerouted.Add(1)
 	if s.trip.risk == unprotected && s.trip.calls > 1 && !s.state.onlySubscribes() {
-		s.answer(errorReply(ErrNoOwner)) // The writes behind it have no numbers, so they may have run.
+		// Without a link, the node has not skipped the later writes of the round trip. They may have run, so the round
+		// trip cannot be sent again.
+		s.answer(errorReply(ErrNoOwner))
 		return
 	}
 	s.cutShort(reply)
 	if s.owner != nil {
-		if s.state.txn.atNode { // Its EXEC has not been sent.
+		if s.state.txn.atNode { // The transaction is still open at the node, because its EXEC has not been sent.
 			s.ask(askIgnored, discardCommand)
 		}
 		s.releaseLink()
@@ -331,10 +379,13 @@ func (s *Session) takeElsewhere(now time.Time, reply []byte) {
 	w := &s.wait
 	if s.headBlocks() {
 		w.limit = now.Add(s.shared.Timeout)
-	} else if w.detours == 0 { // Later on, its library might send it again just when it runs.
+	} else if w.detours == 0 {
+		// The limit counts from the command's arrival, as the library's own timeout does. If the proxy kept trying for
+		// longer, the library might time out and send the command again just when the first copy runs.
 		w.limit = latest(w.since.Add(s.shared.Timeout), now.Add(graceTime))
 	}
-	// A busy shard may have used up the command's timeout, although the new owner has elements for it.
+	// The blocking command's timeout may have passed while a busy shard kept the command. The slot's new owner may have
+	// elements, so the command gets a little more time to ask there.
 	if !w.blockEnd.IsZero() && w.detours == 0 {
 		w.busyUntil = now.Add(graceTime)
 	}
@@ -351,7 +402,8 @@ func (s *Session) takeElsewhere(now time.Time, reply []byte) {
 	}
 }
 
-// report passes on the reply to the first command.
+// report passes on the reply to the head command. A helper gives the reply to the Router, through s.done. The
+// application's Session sends it to the application.
 func (s *Session) report(head call, reply []byte) {
 	if owner := s.owner; owner != nil {
 		owner.served = true
@@ -368,8 +420,9 @@ func (s *Session) report(head call, reply []byte) {
 	s.deliver(s.guardAgainstResend(reply))
 }
 
-// dropSubrequests gives one reply to all subrequests that are left, unless they may have run. Of a transaction, only
-// EXEC gets it.
+// dropSubrequests ends all remaining subrequests of a helper with the given reply. A subrequest that is at a node and
+// may have run gets UNKNOWN instead. Within a transaction only EXEC gets either of these, and the other commands get OK
+// or QUEUED.
 func (s *Session) dropSubrequests(reply []byte) {
 	for ; s.in.bytes.Len() > 0; s.in.pop() {
 		if len(s.in.calls()) == 0 {
@@ -395,7 +448,8 @@ func (s *Session) dropSubrequests(reply []byte) {
 	s.wait = wait{}
 }
 
-// leaveOwner is called when a Session closes.
+// leaveOwner is called when a Session closes. If the Session is a helper, leaveOwner ends its subrequests and removes
+// it from its owner's helpers. It also empties the application's cache if the helper's node was tracking keys.
 func (s *Session) leaveOwner() {
 	if s.owner != nil {
 		if s.node.tracks {
@@ -406,7 +460,8 @@ func (s *Session) leaveOwner() {
 	}
 }
 
-// noteRefusedLogin explains a login that has worked at one node, and fails at the next.
+// noteRefusedLogin logs that a node has refused a login which another node had accepted. In a helper, it also ends all
+// subrequests with the node's error.
 func (s *Session) noteRefusedLogin(now time.Time, reply []byte) {
 	if !s.client.Own && s.shared.loginLog.allows(now) {
 		s.shared.Log.Warn("a node refuses the login that a client has made earlier; its password may have changed, "+

@@ -5,12 +5,12 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/netio/respscan"
 )
 
-// standing says whether an application has shown that it may use the cluster. Until then it gets as little memory as a
-// node would give it.
+// standing says whether an application has shown that it may use the cluster. A node accepts only small commands from a
+// client that has not logged in, so that such a client cannot fill its memory. The proxy does the same.
 type standing uint8
 
 const (
-	unasked standing = iota
+	unasked standing = iota // No node has told yet whether the application needs a login.
 	stranger
 	admitted
 )
@@ -21,7 +21,8 @@ const (
 	strangerBulkBytesMax = 16 << 10
 )
 
-// infoCommand needs a login, but no permission, and leaves no trace in a node's statistics.
+// infoCommand finds out an application's standing. It suits that purpose because it fails without a login, needs no
+// permission, and leaves no trace in a node's statistics.
 var infoCommand = respclient.AppendCommand(nil, "REDOUBT", "LINK", "INFO")
 
 func (s *Session) takeStanding(reply []byte) {
@@ -31,18 +32,22 @@ func (s *Session) takeStanding(reply []byte) {
 	}
 }
 
-// noteStanding follows a node's reply. Only RESET and QUIT succeed for a stranger and leave it one.
+// noteStanding admits the application once a node has answered one of its commands without an error. The exceptions are
+// QUIT and the commands of kindControl, because QUIT and RESET succeed even without a login.
 func (s *Session) noteStanding(c call, reply []byte) {
 	if !isError(reply) && c.kind != kindControl && c.kind != kindQuit {
 		s.standing = admitted
 	}
 }
 
-// limitStranger closes a stranger whose incomplete command announces too much.
+// limitStranger closes the connection of an application that has not logged in, if its incomplete command announces
+// more arguments or a longer argument than a node would accept from it.
 func (s *Session) limitStranger() {
 	partial := s.in.bytes.Bytes()
 	if s.standing == unasked && len(partial) > 0 && s.phase == detached {
-		s.connect() // No more of a large command is read until a node has been asked.
+		// Until the standing is known, Backlog keeps the caller from reading all of a large command. So a node must be
+		// asked now, although no command is complete.
+		s.connect()
 	}
 	if s.standing != stranger || len(partial) == 0 || partial[0] != '*' {
 		return

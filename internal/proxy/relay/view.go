@@ -12,7 +12,7 @@ import (
 // Call is a complete command, as a Router sees it.
 type Call struct {
 	Spec *command.Spec // is nil if the command is not known
-	// Raw is valid until the Session gets input or the command is answered.
+	// Raw has the command's bytes. They are valid until the Session gets more input or the command is answered.
 	Raw  []byte
 	kind kind
 }
@@ -20,7 +20,8 @@ type Call struct {
 // Args returns the command's words, which point into Raw.
 func (c Call) Args() [][]byte { return argsOf(c.Raw) }
 
-// AppendArgs appends at least the first few words that are wanted, if there are that many.
+// AppendArgs appends the command's words to args. wanted is how many words the caller needs. To save time, the words
+// after those may be left out.
 func (c Call) AppendArgs(args [][]byte, wanted int) [][]byte { return appendArgs(args, c.Raw, wanted) }
 
 // Simple reports whether the command has one reply, does not wait, and changes neither its connection nor a node.
@@ -32,19 +33,21 @@ func (c Call) Writes() bool { return c.kind.writes() || c.kind == kindExec }
 // Queues reports whether an open transaction queues the command.
 func (c Call) Queues() bool { return c.kind.queues() }
 
-// Blocks reports whether the command waits, unless a transaction queues it.
+// Blocks reports whether the command is a blocking one, such as BLPOP. The result is the same within a transaction,
+// although no command blocks there.
 func (c Call) Blocks() bool { return c.kind.blocks() }
 
 // Unknown reports whether the command is well-formed, but not in the proxy's table.
 func (c Call) Unknown() bool { return c.kind == kindUnknown && c.Spec == nil }
 
-// Opaque reports whether the Session would pass everything on unseen from this command on.
+// Opaque reports whether the command is malformed, or breaks the rule of one reply for each command, as MONITOR does.
+// After such a command, the Session can only copy bytes both ways without parsing them.
 func (c Call) Opaque() bool { return c.kind == kindOpaque }
 
 // Reply is a complete reply in RESP2 or RESP3.
 type Reply []byte
 
-// ErrorReply returns the error with a text, which must be one line.
+// ErrorReply returns an error reply with the given text, which must not contain a line break.
 func ErrorReply(text string) Reply { return errorReply(text) }
 
 // IsError reports whether the reply is an error.
@@ -53,16 +56,17 @@ func (r Reply) IsError() bool { return isError(r) }
 // HasCode reports whether the reply is an error with that first word.
 func (r Reply) HasCode(code string) bool { return isErrorOf(r, code+" ") }
 
-// Text returns the text of a scalar.
+// Text returns the content of a reply that is a single value, such as a string, a number or an error.
 func (r Reply) Text() string { return textOf(r) }
 
 // Elements splits an array or push, and returns nil for any other reply.
 func (r Reply) Elements() [][]byte { return respscan.Elements(r) }
 
-// Calls are consecutive commands. They are valid as long as the Raw of the first.
+// Calls is a series of consecutive commands. It is valid until the Session gets more input or the first of the commands
+// is answered.
 type Calls struct {
 	calls []call
-	raw   []byte // begins with the first of them
+	raw   []byte // begins with the bytes of calls[0]
 }
 
 // Len returns the number of the commands.
@@ -93,19 +97,21 @@ func (cs Calls) All(yield func(Call) bool) {
 	}
 }
 
-// Calls returns the commands that have no reply yet, as far as they could go into one round trip.
+// Calls returns the pending commands, which are the complete commands that have no reply yet. It returns at most as
+// many as fit into one round trip.
 func (s *Session) Calls() Calls { return Calls{s.in.calls(), s.in.bytes.Bytes()} }
 
-// Pending yields those commands.
+// Pending yields the commands that Calls returns.
 func (s *Session) Pending(yield func(Call) bool) { s.Calls().All(yield) }
 
-// PendingCount returns the number of those commands.
+// PendingCount returns the number of the commands that Calls returns.
 func (s *Session) PendingCount() int { return len(s.in.calls()) }
 
 // Client describes the application.
 func (s *Session) Client() Client { return s.client }
 
-// Login returns a number that changes with each login by password, or 0 if the application has none.
+// Login returns a number that changes each time the application logs in with a password. It returns 0 if the
+// application has not done so, or has sent RESET since.
 func (s *Session) Login() int {
 	if bytes.Equal(s.state.login, resetCommand) {
 		return 0
@@ -119,22 +125,23 @@ func (s *Session) Head() Call { return s.Calls().First() }
 // Idle reports whether every command has its reply, so that the Session could leave its upstream.
 func (s *Session) Idle() bool { return s.phase < inFlight && len(s.in.calls()) == 0 }
 
-// Detours counts how often a shard has sent the first command elsewhere.
+// Detours returns how often a shard has answered the head command with ELSEWHERE.
 func (s *Session) Detours() int { return s.wait.detours }
 
 // User returns the name with which the application has logged in, or "".
 func (s *Session) User() string { return s.state.user }
 
-// RESP3 reports whether the application speaks that protocol.
+// RESP3 reports whether the application has switched to RESP3.
 func (s *Session) RESP3() bool { return s.state.resp3 }
 
-// Queuing reports whether the application has sent MULTI, and has yet to end that.
+// Queuing reports whether the application has sent MULTI, and has not yet ended that transaction.
 func (s *Session) Queuing() bool { return s.state.txn.open }
 
-// Watching reports whether the application has sent WATCH, and has yet to end that.
+// Watching reports whether the application has sent WATCH, and has not yet ended that watch.
 func (s *Session) Watching() bool { return s.state.watching }
 
-// ExecIsConditional reports whether the next EXEC depends on a WATCH, even on one that was refused.
+// ExecIsConditional reports whether the next EXEC may fail because of earlier commands: keys are watched, a WATCH was
+// refused, or the Router has refused a command of the open transaction.
 func (s *Session) ExecIsConditional() bool { return s.state.watching || s.state.doomed() }
 
 // HasSelected reports whether an argument of SELECT names the application's present database.
@@ -142,25 +149,28 @@ func (s *Session) HasSelected(db []byte) bool {
 	return bytes.Equal(argsOf(s.state.selectCommand())[1], db)
 }
 
-// Unroutable reports whether the application relies on one node seeing all of its commands.
+// Unroutable reports whether the application's connection cannot work with shards, because one node must see all its
+// commands. That is so for a cache in RESP2 or with REDIRECT, and in the phase passing.
 func (s *Session) Unroutable() bool { return s.Tracks() && !s.CarriesCache() || s.phase == passing }
 
 // EndsWithNode reports whether the application is closed when the Session's upstream loses its node.
 func (s *Session) EndsWithNode() bool { return s.state.endsWithNode() }
 
-// Subscribing reports whether a change of subscriptions is bound to the Session's upstream, and has yet to be
-// confirmed.
+// Subscribing reports whether the head command changes subscriptions, and is certain to do so on the Session's present
+// upstream. That is the case once the command has been sent, or has been given to a helper.
 func (s *Session) Subscribing() bool {
 	bound := s.phase == inFlight || (s.owner != nil && len(s.in.calls()) > 0)
 	return bound && s.in.calls()[0].kind == kindSubscription
 }
 
-// Subscriptions counts those of the Session's upstream: channels and patterns, and shard channels.
+// Subscriptions counts the subscriptions on the Session's upstream. global is the number of channels and patterns, and
+// ofShard the number of shard channels.
 func (s *Session) Subscriptions() (global, ofShard int) {
 	return s.state.subscribed[channels] + s.state.subscribed[patterns], s.state.subscribed[shardChannels]
 }
 
-// scopeOf returns the scope of the open transaction and of the first commands.
+// scopeOf returns the scope of the open transaction and of the given number of pending commands: the Session's shard,
+// and the slots of all their keys.
 func (s *Session) scopeOf(calls int) scope {
 	var all []int
 	add := func(raw []byte) {
@@ -186,7 +196,7 @@ func (s *Session) scopeOf(calls int) scope {
 }
 
 func slotsOf(spec *command.Spec, args [][]byte) (found []int) {
-	keys, _ := spec.FindKeys(args) // A command whose keys cannot be found writes none.
+	keys, _ := spec.FindKeys(args) // If the keys cannot be found, the command is invalid and writes nothing.
 	for _, key := range keys {
 		found = append(found, slots.Of(args[key.Pos]))
 	}

@@ -6,17 +6,22 @@ import (
 	"github.com/redoubtdb/redoubt/internal/proxy/relay"
 )
 
-// CLIENT TRACKING is a setting, so each shard learns of it ahead of the application's first command there, and then
-// invalidates the keys that the application reads there. Package relay empties the cache when a shard's node is lost.
+// An application with CLIENT TRACKING keeps replies in a cache, and relies on an invalidation when a key changes.
+// Package relay treats CLIENT TRACKING as a setting, so each shard is told of it before the application's first command
+// there. Each shard then sends the invalidations for the keys that were read at that shard. Package relay also empties
+// the cache when a shard's node is lost. This file deals with what is left: scatters, and the option BCAST.
 
-// invalidate takes an invalidation from a helper.
+// invalidate passes on an invalidation that a helper has received.
 //
-// A scatter holds a reply until all earlier commands have theirs, so an invalidation could overtake the reply that it
-// outdates, and the application would then keep that reply for good. But the application may also have an older copy of
-// the key, which must not wait for a slow shard. So the invalidation is passed on at once, and again behind the replies
-// that its shard has sent ahead of it.
+// A scatter holds a reply back until all earlier commands have their replies. Suppose that it holds the reply to GET k
+// when the shard invalidates k. If the invalidation overtook that reply, the application would cache the old value for
+// good. But the invalidation cannot simply wait either, because the application may have cached k earlier, and would
+// use that copy for as long as another shard is slow. So the invalidation is passed on twice: at once, and again after
+// the replies that its shard had sent before it.
 func (r *Router) invalidate(from *Upstream, push []byte) {
-	if r.closed || !r.main.CarriesCache() { // A shard hears late of CLIENT TRACKING OFF, and later still of HELLO 2.
+	if r.closed || !r.main.CarriesCache() {
+		// A shard may still send invalidations after the application has sent CLIENT TRACKING OFF or HELLO 2 to another
+		// shard. The application does not expect them any more.
 		return
 	}
 	r.main.Push(push)
@@ -26,9 +31,12 @@ func (r *Router) invalidate(from *Upstream, push []byte) {
 	}
 }
 
-// repeatInvalidations follows the replies of a call. Once a scatter has sent calls a second time, a shard's replies no
-// longer come in the order of the calls, so its invalidations have no right place among them. The whole cache is then
-// emptied, as the move of the slot has done anyway.
+// repeatInvalidations is called when the application has got the replies of a call. It sends the invalidations that
+// Router.invalidate has kept for that moment.
+//
+// That works only while each shard's replies arrive in the order of the calls. Once misrouted calls have been sent
+// again, they no longer do, so repeatInvalidations empties the whole cache instead. That costs little, because the move
+// of a slot empties the cache anyway.
 func (sc *scatter) repeatInvalidations(c *splitCall) {
 	sc.bytes -= len(c.invalidations)
 	if sc.detours > 0 {
@@ -38,17 +46,20 @@ func (sc *scatter) repeatInvalidations(c *splitCall) {
 	}
 }
 
-// cachingChoice is the CLIENT CACHING that applies to a call of a scatter. It leaves in front of each attempt at the
-// call, and in front of each part if the call is split. The zero value stands for none.
+// cachingChoice is the CLIENT CACHING command that applies to a call of a scatter. The zero value means that there is
+// none. CLIENT CACHING affects only the next command or transaction on its connection. So it is sent again before each
+// attempt at the call, and before each part of a call that is split.
 type cachingChoice struct {
 	command []byte
-	// pending is set if the application waits for the reply to the command.
+	// pending is set if the application still waits for the reply to CLIENT CACHING. It is not set if that command was
+	// answered before the scatter began.
 	pending bool
 	// subrequest is the latest attempt, or nil.
 	subrequest *subrequest
 }
 
-// forwardChoice answers the CLIENT CACHING in front of a call whose parts all have a reply.
+// forwardChoice gives the application the reply to the CLIENT CACHING before a call, if that reply is still owed. All
+// parts of the call must have their replies.
 func (sc *scatter) forwardChoice(c *splitCall) {
 	switch e := c.choice.subrequest; {
 	case !c.choice.pending:
@@ -59,8 +70,9 @@ func (sc *scatter) forwardChoice(c *splitCall) {
 	}
 }
 
-// trackEverywhere is the fan-out of CLIENT TRACKING with BCAST, whose OK must mean that the shards report their
-// changes. A shard that is down follows when it is back, and the cache is emptied then.
+// trackEverywhere is the fan-out of CLIENT TRACKING with BCAST. Once the application has the OK, it relies on hearing
+// of every change, so all shards with a leader get the command first. A shard that is down gets the command when it is
+// back. The cache is emptied at that moment, because changes may have been missed.
 func trackEverywhere(f *fanOut) {
 	r := f.router
 	subrequests := f.sendEach(f.table().live(), verbatim(f.head().Raw))

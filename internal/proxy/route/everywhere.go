@@ -9,7 +9,9 @@ import (
 	"github.com/redoubtdb/redoubt/internal/proxy/relay"
 )
 
-// repeatable returns a fan-out that sends subrequests until none is sent elsewhere, and merges their replies.
+// repeatable returns a fan-out for a command that is safe to run more than once. The fan-out calls send to make the
+// subrequests, and merges their replies. It starts over if a subrequest was misrouted, or if send has made none. If a
+// shard returns an error, the application gets an error.
 func repeatable(send func(*fanOut) []*subrequest, merge merger) func(*fanOut) {
 	return func(f *fanOut) {
 		subrequests := send(f)
@@ -28,7 +30,9 @@ func repeatable(send func(*fanOut) []*subrequest, merge merger) func(*fanOut) {
 	}
 }
 
-// gather returns the fan-out of a read that must see each slot exactly once.
+// gather returns the fan-out for a read that must cover each slot exactly once, such as KEYS or DBSIZE. The fan-out
+// waits until the Table has an owner for every slot, and each shard answers only if it owns exactly the slots that the
+// Table says.
 func gather(merge merger) func(*fanOut) {
 	return repeatable(func(f *fanOut) []*subrequest {
 		if !f.table().complete {
@@ -38,13 +42,16 @@ func gather(merge merger) func(*fanOut) {
 	}, merge)
 }
 
-// askLive returns the fan-out of a command that can do without the shards that are down. Those have no subscribers, and
-// get a script when it is first called there.
+// askLive returns a fan-out that asks only the shards that have a leader. That is enough for the commands that use it.
+// For PUBSUB, a shard that is down has no subscribers to report. For SCRIPT LOAD, such a shard gets the script later,
+// when the script is first called there (scripts.go).
 func askLive(merge merger) func(*fanOut) {
 	return repeatable(func(f *fanOut) []*subrequest { return f.sendEach(f.table().live(), verbatim(f.head().Raw)) }, merge)
 }
 
-// askUntilFound returns the fan-out of a command that the shards answer with an error code unless it concerns them.
+// askUntilFound returns the fan-out for a command that usually concerns only one shard, and that the other shards
+// answer with the given error code. For example, SCRIPT KILL gets NOTBUSY from every shard that runs no script. The
+// application gets a successful reply if there is one, or else an error with another code if there is one.
 func askUntilFound(code string) func(*fanOut) {
 	return func(f *fanOut) {
 		subrequests := f.sendEach(f.table().live(), verbatim(f.head().Raw))
@@ -60,7 +67,8 @@ func askUntilFound(code string) func(*fanOut) {
 	}
 }
 
-// wait is the fan-out of WAIT and WAITAOF, which concern the shards at which the application has written.
+// wait is the fan-out of WAIT and WAITAOF. It asks the shards at which the application has written, or just one shard
+// if there are none, and answers with the lowest counts.
 func wait(f *fanOut) {
 	repeatable(func(f *fanOut) (subrequests []*subrequest) {
 		for _, u := range f.router.upstreams {
@@ -75,8 +83,11 @@ func wait(f *fanOut) {
 	}, least)(f)
 }
 
-// broadcast is the fan-out of a change that every shard must get once. It first asks them all which shards there are.
-// That finds one that has just been added, and logs in everywhere before a password changes.
+// broadcast is the fan-out of a change that every shard must get exactly once, such as CONFIG SET or ACL SETUSER.
+//
+// Before sending the change, it asks every shard for its list of shards, which has two purposes. A shard that has just
+// been added, and that the Table lacks, is noticed, and the fan-out then starts over. And every helper logs in before
+// the change, which might alter the application's own password.
 func broadcast(f *fanOut) {
 	table := f.table()
 	subrequests := f.sendEach(table.Owners, verbatim(encode("REDOUBT", "LINK", "SHARDS")))
@@ -94,8 +105,10 @@ func broadcast(f *fanOut) {
 	})
 }
 
-// withoutRemoved takes a subrequest for each owner, and leaves out those whose shard has been removed meanwhile.
-// Nothing else makes a shard without slots send them elsewhere.
+// withoutRemoved leaves out the subrequests whose shard has been removed from the cluster since table was made.
+// subrequests must have one element for each of table.Owners, in the same order. A shard counts as removed if it has
+// answered ELSEWHERE although it owns no slots and all slots have owners. Such a shard has no other reason for that
+// answer.
 func withoutRemoved(table *Table, subrequests []*subrequest) (kept []*subrequest) {
 	for i, e := range subrequests {
 		if !e.misrouted() || hasSlots(table.Owners[i]) || !table.complete {
@@ -105,7 +118,8 @@ func withoutRemoved(table *Table, subrequests []*subrequest) (kept []*subrequest
 	return kept
 }
 
-// listsOnly reports whether a node's link.Table is that of a member, and has no shard that table lacks.
+// listsOnly checks a node's reply to REDOUBT LINK SHARDS. It reports whether the node's own shard still belongs to the
+// cluster, and table has every shard that the node lists.
 func listsOnly(reply relay.Reply, table *Table) bool {
 	var view link.Table
 	if json.Unmarshal([]byte(reply.Text()), &view) != nil || view.Removed {
@@ -114,8 +128,10 @@ func listsOnly(reply relay.Reply, table *Table) bool {
 	return !slices.ContainsFunc(view.Shards, func(s link.Shard) bool { return table.named(s.ID) == nil })
 }
 
-// flush is the fan-out of FLUSHALL and FLUSHDB. A slot could escape by moving to a shard that has been flushed, and a
-// second flush would delete newer writes. So every shard first pins its slots, and then gets the command once.
+// flush is the fan-out of FLUSHALL and FLUSHDB. The keys of a slot would survive if the slot moved from a shard that
+// has not been flushed yet to a shard that has. Flushing again is no remedy, because that would delete newer writes. So
+// every shard is first told to pin its slots, which keeps it from giving any away for a few seconds. Each shard then
+// gets the command once, and is unpinned.
 func flush(f *fanOut) { flushWith(f, rand.Text()) }
 
 func flushWith(f *fanOut, token string) {

@@ -9,41 +9,50 @@ import (
 	"github.com/redoubtdb/redoubt/internal/proxy/relay"
 )
 
-// fanOut carries out the first commands of an application in steps. A step sends subrequests, and names the next step
-// with then. That runs once all subrequests have ended. The fan-out ends with a step that names none.
+// fanOut carries out the head command, or several commands in the case of a scatter, by means of subrequests.
+//
+// It works in steps, each of which is a function. A step calls f.send to add subrequests, and f.then to name the next
+// step. The next step runs once all subrequests have ended. The fan-out ends after a step that names no next step. For
+// example, the first step for DBSIZE sends a subrequest to each shard, and the second step adds up the replies and
+// answers the application.
 type fanOut struct {
 	router *Router
 	now    time.Time
 	next   func()
-	// open counts the subrequests that have not ended, and bytes is the size of what the fan-out keeps.
+	// open counts the subrequests that have not ended. bytes is roughly the memory of the commands and replies that the
+	// fan-out keeps.
 	open, bytes int
-	// After a shard has sent a subrequest elsewhere, the fan-out rests.
+	// These fields are for trying misrouted subrequests again (see retry). began is when the fan-out started, and its
+	// timeout counts from then. restsUntil is the end of the pause before the next attempt, and detours counts such
+	// pauses.
 	began, restsUntil time.Time
 	detours           int
 
-	// emit, unless it is nil, passes on the replies that are ready. It may set awaited to the shard that holds up the
-	// rest.
+	// emit is set by a scatter, and nil otherwise. It is called after each event, and gives the application the replies
+	// that are ready. It sets awaited to the shard whose reply must come next, if it is waiting for one.
 	emit    func()
 	awaited Shard
-	// hold, unless it is nil, takes all that the shards send but errors, in place of the application.
+	// hold is set while subscriptions change, and nil otherwise. It collects the confirmations and messages that the
+	// shards send, so that the fan-out can pass them on in the right order. It gets no errors or invalidations.
 	hold func(from *Upstream, b []byte)
 }
 
 // subrequest is one command for one shard.
 type subrequest struct {
 	shard Shard
-	id    string // is that of the shard, if the subrequest is one for each
+	id    string // is the shard's id for use in error texts, or empty where none is needed
 	ended bool
 	// call is the call of a scatter to which the subrequest belongs, or nil.
 	call *splitCall
-	// reply is nil if the command has not run, because the shard has sent it elsewhere.
+	// reply is nil until the subrequest has ended. It stays nil if the subrequest was misrouted: the shard has answered
+	// this or an earlier subrequest with ELSEWHERE, and the command has not run.
 	reply relay.Reply
 }
 
 func (e *subrequest) misrouted() bool { return e.reply == nil }
 func (e *subrequest) failed() bool    { return e.misrouted() || e.reply.IsError() }
 
-// failure returns the error of a subrequest that has failed.
+// failure returns the error of a subrequest that has failed. For a misrouted subrequest, that is relay.ErrNoOwner.
 func (e *subrequest) failure() relay.Reply {
 	if e.misrouted() {
 		return relay.ErrorReply(relay.ErrNoOwner)
@@ -51,7 +60,9 @@ func (e *subrequest) failure() relay.Reply {
 	return e.reply
 }
 
-// startFanOut takes the Session's upstream. The first step runs when the Session has returned.
+// startFanOut begins a fan-out whose first step is start, and hands the Session's Upstream over to its helper.
+// startFanOut is called from within the Session, so the first step does not run yet. Router.proceed runs it after the
+// Session's method has returned.
 func (r *Router) startFanOut(now time.Time, start func(*fanOut)) {
 	r.releaseUpstream()
 	f := &fanOut{router: r, began: now}
@@ -92,7 +103,8 @@ func (f *fanOut) then(step func()) { f.next = step }
 
 func (f *fanOut) table() *Table { return f.router.table }
 
-// head returns the application's command. Its bytes last only for the present step.
+// head returns the command that the fan-out carries out, which is the Session's head command. The command's bytes are
+// valid only during the present step.
 func (f *fanOut) head() relay.Call { return f.router.main.Head() }
 
 // answer answers the application's command.
@@ -101,12 +113,13 @@ func (f *fanOut) answer(reply relay.Reply) {
 	f.router.main.Answer(f.now, reply)
 }
 
-// checkLogin makes the application connect and log in again, if a shard no longer takes its login.
+// checkLogin has the application's connection closed if reply shows that a shard no longer accepts its password. The
+// application must then connect and log in again.
 func (f *fanOut) checkLogin(reply relay.Reply) {
 	f.router.mustLeave = f.router.mustLeave || reply.HasCode("WRONGPASS")
 }
 
-// send sends a subrequest when the present step ends.
+// send adds a subrequest for a shard. The command is sent when the present step has returned.
 func (f *fanOut) send(shard Shard, command []byte) *subrequest {
 	e := &subrequest{shard: shard}
 	u := f.router.upstreamAt(shard)
@@ -116,7 +129,7 @@ func (f *fanOut) send(shard Shard, command []byte) *subrequest {
 	return e
 }
 
-// sendEach sends a subrequest to each of some shards.
+// sendEach adds one subrequest for each of the owners. commandFor returns the command for an owner.
 func (f *fanOut) sendEach(owners []*Owner, commandFor func(*Owner) []byte) (subrequests []*subrequest) {
 	for _, o := range owners {
 		e := f.send(o.Shard, commandFor(o))
@@ -126,11 +139,12 @@ func (f *fanOut) sendEach(owners []*Owner, commandFor func(*Owner) []byte) (subr
 	return subrequests
 }
 
-// done takes the reply to the Upstream's oldest subrequest.
+// done is called by the Upstream's helper with the reply to the oldest open subrequest. The reply is nil if that
+// subrequest was misrouted.
 func (u *Upstream) done(reply relay.Reply) {
 	f := u.router.fanOut
 	e := u.subrequests[0]
-	u.subrequests[0] = nil // The array would keep the reply after it has been passed on.
+	u.subrequests[0] = nil // Otherwise the slice's array would keep the reply from being freed.
 	u.subrequests = u.subrequests[1:]
 	if len(u.subrequests) == 0 {
 		u.subrequests = nil
@@ -147,8 +161,8 @@ func (u *Upstream) done(reply relay.Reply) {
 	}
 }
 
-// retry makes step the next one, after a rest in which the Table may change. It returns false if the time for that is
-// up.
+// retry asks for a newer Table, and schedules the given step to run after a pause. If the fan-out has already taken
+// longer than the proxy's timeout, retry does nothing and returns false.
 func (f *fanOut) retry(step func()) bool {
 	if f.now.Sub(f.began) > f.router.cluster.Shared.Timeout {
 		return false
@@ -160,11 +174,14 @@ func (f *fanOut) retry(step func()) bool {
 	return true
 }
 
-// restart is retry for a fan-out that has changed nothing yet. It refuses the command in the end.
+// restart runs the fan-out again from its first step, start, after a pause. It may be used only if the attempt so far
+// is safe to repeat. Once the proxy's timeout has passed, restart refuses the command and the rest of the pipeline
+// instead.
 func (f *fanOut) restart(start func(*fanOut)) {
 	f.bytes = 0
 	again := func() {
-		if f.table().Routed { // Otherwise the Session sends the command itself.
+		// If the cluster has no shards any more, the fan-out just ends, and the Session sends the command itself.
+		if f.table().Routed {
 			start(f)
 		}
 	}
@@ -190,10 +207,11 @@ func anyMisrouted(subrequests []*subrequest) bool {
 
 func encode(args ...string) []byte { return respclient.AppendCommand(nil, args...) }
 
-// verbatim gives every shard the same command.
+// verbatim returns an argument for sendEach that gives every shard the same command.
 func verbatim(command []byte) func(*Owner) []byte { return func(*Owner) []byte { return command } }
 
-// owning gives each shard a command that it runs only if it owns exactly the slots that the Table says.
+// owning returns an argument for sendEach that wraps a command in REDOUBT LINK OWNING. A shard runs the wrapped command
+// only if it owns exactly the slots that the Table lists for it, and answers ELSEWHERE otherwise.
 func owning(args ...[]byte) func(*Owner) []byte {
 	return func(o *Owner) []byte {
 		prefix := [][]byte{[]byte("REDOUBT"), []byte("LINK"), []byte("OWNING"), []byte(o.digest)}

@@ -13,12 +13,13 @@ import (
 
 const (
 	keyspaceHeading = "# Keyspace\r\n"
-	// infoDetourTimeMax is how long INFO waits for a move. Libraries send it when they connect, so it must answer even
-	// while a shard is down.
+	// infoDetourTimeMax is how long INFO keeps trying to count keys while slots are moving. After that, it answers with
+	// an incomplete count. Libraries send INFO when they connect, so it must not wait long, even while a shard is down.
 	infoDetourTimeMax = 500 * time.Millisecond
 )
 
-// info is the fan-out of INFO. The section on the keyspace covers all shards, and the others describe one node.
+// info is the fan-out of INFO. The reply describes one node, except for the section Keyspace, which adds up the keys of
+// all shards.
 func info(f *fanOut) {
 	whole := f.send(f.table().liveHome(), f.head().Raw)
 	f.then(func() {
@@ -67,13 +68,14 @@ func countKeys(f *fanOut, whole relay.Reply) {
 	})
 }
 
-// infoText returns the content of a bulk string, or of a verbatim one with its format.
+// infoText returns the text of a reply to INFO. In RESP3 that reply is a verbatim string, and the result then still
+// begins with the format, "txt:".
 func infoText(reply relay.Reply) string {
 	_, text, _ := bytes.Cut(reply[:len(reply)-len("\r\n")], []byte("\r\n"))
 	return string(text)
 }
 
-// withKeyspace replaces the lines of that section.
+// withKeyspace takes a complete reply to INFO, and replaces the lines of its section Keyspace by the given lines.
 func withKeyspace(whole relay.Reply, lines string) relay.Reply {
 	before, rest, _ := strings.Cut(infoText(whole), keyspaceHeading)
 	for strings.HasPrefix(rest, "db") {
@@ -83,7 +85,7 @@ func withKeyspace(whole relay.Reply, lines string) relay.Reply {
 	return fmt.Appendf(nil, "%c%d\r\n%s\r\n", whole[0], len(text), text)
 }
 
-// keyspace sums up the shards' databases by their numbers.
+// keyspace has the totals over all shards for each database, by the number of the database.
 type keyspace map[int]database
 
 type database struct {

@@ -11,7 +11,8 @@ import (
 	"github.com/redoubtdb/redoubt/internal/proxy/relay"
 )
 
-// merger makes one reply of those of subrequests. There is at least one, and none has failed.
+// merger combines the replies of subrequests into one reply. It is given at least one subrequest, and none that has
+// failed.
 type merger func([]*subrequest) relay.Reply
 
 func first(subrequests []*subrequest) relay.Reply { return subrequests[0].reply }
@@ -22,7 +23,8 @@ var (
 	most  = fold(func(a, b int64) int64 { return max(a, b) })
 )
 
-// fold combines integers, also within arrays of the same shape. Of anything else it takes the first.
+// fold returns a merger that combines integer replies with combine. Arrays of equal length are combined element by
+// element, so the sum of ["a", 1] and ["a", 2] is ["a", 3]. For any other value, the first reply's value is kept.
 func fold(combine func(a, b int64) int64) merger {
 	return func(subrequests []*subrequest) relay.Reply {
 		result := subrequests[0].reply
@@ -47,7 +49,7 @@ func foldPair(a, b relay.Reply, combine func(a, b int64) int64) relay.Reply {
 	return array(left)
 }
 
-// concatenate joins arrays.
+// concatenate joins replies that are arrays into one array.
 func concatenate(subrequests []*subrequest) relay.Reply {
 	var length int64
 	pieces := [][]byte{nil}
@@ -60,7 +62,8 @@ func concatenate(subrequests []*subrequest) relay.Reply {
 	return slices.Concat(pieces...)
 }
 
-// anyKey chooses among the shards that have a key.
+// anyKey merges the replies to RANDOMKEY. It picks a random one of the replies that name a key, and returns a nil reply
+// only if no shard has a key.
 func anyKey(subrequests []*subrequest) relay.Reply {
 	isNull := func(e *subrequest) bool { return e.reply[0] == '_' || e.reply[1] == '-' }
 	if keys := slices.DeleteFunc(slices.Clone(subrequests), isNull); len(keys) > 0 {
@@ -69,10 +72,12 @@ func anyKey(subrequests []*subrequest) relay.Reply {
 	return first(subrequests)
 }
 
-// failuresNamedMax limits the length of an error.
+// failuresNamedMax is the most failures that one error of outcomeOfWrite lists.
 const failuresNamedMax = 16
 
-// outcomeOfWrite returns the reply to a write that had several parts. It is a refusal only if every part was refused.
+// outcomeOfWrite returns the reply to a write that was carried out by several subrequests. If all have succeeded, their
+// replies are merged. If all were refused, nothing has been written, and the application gets the first refusal. In any
+// other case the write may have been applied in part, so the reply is UNKNOWN.
 func outcomeOfWrite(subrequests []*subrequest, merge merger) relay.Reply {
 	var failures []string
 	refused := 0
@@ -96,8 +101,8 @@ func outcomeOfWrite(subrequests []*subrequest, merge merger) relay.Reply {
 	return relay.ErrorReply("UNKNOWN the command may have been applied in part: " + strings.Join(failures, "; "))
 }
 
-// describeFailure gives the code in lower case. Some libraries look for codes anywhere in an error, and then send the
-// command again.
+// describeFailure says at which shard a subrequest has failed, and why. It writes the shard's error code in lower case.
+// Some libraries look for codes such as CLUSTERDOWN anywhere in an error, and would send the command again.
 func describeFailure(e *subrequest) string {
 	code, text, _ := strings.Cut(e.failure().Text(), " ")
 	return fmt.Sprintf("it failed at shard %s (%s: %s)", e.id, strings.ToLower(code), text)

@@ -11,27 +11,39 @@ import (
 	"github.com/redoubtdb/redoubt/internal/proxy/relay"
 )
 
-// Channels and patterns are subscribed at the home shard, where PUBLISH goes too, so that it counts its receivers.
-// Those that can match keyspace events are also subscribed at every other shard, which sends nothing but its events. A
-// shard channel is subscribed at the owner of its slot.
+// Subscriptions to channels and patterns are made at the home shard. PUBLISH goes there too, because a node counts only
+// its own subscribers in the reply.
+//
+// Keyspace events, however, arise at the shard that owns the key. So a channel or pattern that can match keyspace
+// events is also subscribed at every other shard. Those connections have the mode relay.Events, in which a node sends
+// only its keyspace events.
+//
+// A shard channel, which is subscribed with SSUBSCRIBE, belongs to a slot like a key, and is subscribed at the owner of
+// that slot.
 
 // subscriber is what a Router knows of the application's channels and patterns.
 type subscriber struct {
-	upstream *Upstream // has them all, or is nil
-	// events is set if one of them has been able to match keyspace events.
+	// upstream is the Upstream at which all the channels and patterns are subscribed, or nil before the first
+	// subscription.
+	upstream *Upstream
+	// events is set if the application has subscribed to a channel or pattern that can match keyspace events. It stays
+	// set when that particular subscription ends.
 	events bool
-	// ending is set once the application may have missed a message.
+	// ending is set once the Router has asked to close the application's connection, because the application may have
+	// missed a message.
 	ending bool
 }
 
-// onlySubscribes reports whether the application may send nothing but commands for subscriptions, as RESP2 demands.
+// onlySubscribes reports whether the application is a subscriber in RESP2. It may then send only the commands that
+// change subscriptions, and PING, QUIT and RESET.
 func (r *Router) onlySubscribes() bool { return !r.main.RESP3() && r.Subscribes() }
 
 func changesSubscriptions(c relay.Call) bool {
 	return fanOutOf(c) != nil && c.Spec.Effect == effect.Subscription
 }
 
-// hasChannels reports whether an Upstream, which may be nil, has channels or patterns, or is about to.
+// hasChannels reports whether the Upstream has subscriptions to channels or patterns, or has a command under way that
+// changes subscriptions. u may be nil.
 func (u *Upstream) hasChannels() bool {
 	if u == nil || u.closed {
 		return false
@@ -40,7 +52,8 @@ func (u *Upstream) hasChannels() bool {
 	return global > 0 || u.session().Subscribing()
 }
 
-// noteSubscription precedes SUBSCRIBE and PSUBSCRIBE.
+// noteSubscription updates r.subscriber before a SUBSCRIBE or PSUBSCRIBE is sent. The first subscription chooses the
+// Upstream to the home shard, and later ones stay with that Upstream.
 func (r *Router) noteSubscription(c relay.Call) {
 	s := &r.subscriber
 	if s.upstream == nil || s.upstream.closed || !s.upstream.Subscribes() {
@@ -50,7 +63,8 @@ func (r *Router) noteSubscription(c relay.Call) {
 	s.events = s.events || len(eventChannels(c)) > 0
 }
 
-// eventChannels returns those arguments of a command for channels or patterns that can match keyspace events.
+// eventChannels returns those channels or patterns of a command such as SUBSCRIBE that can match keyspace events. A
+// pattern is judged by its text before the first wildcard, so "*" and "__key*" can match, but "news.*" cannot.
 func eventChannels(c relay.Call) [][]byte {
 	hasPatterns := c.Spec.Name[0] == 'p'
 	return slices.DeleteFunc(c.Args()[1:], func(name []byte) bool {
@@ -62,7 +76,9 @@ func eventChannels(c relay.Call) [][]byte {
 	})
 }
 
-// missesMessages reports whether the change from an earlier Table leaves subscriptions in the wrong place.
+// missesMessages compares r.table with the previous Table, and reports whether the change could make the application
+// miss messages. That is so if its channels are not at the home shard any more, if it wants keyspace events and a shard
+// has been added, or if it has subscriptions at a shard that has been removed.
 func (r *Router) missesMessages(before *Table) bool {
 	s := &r.subscriber
 	added := slices.ContainsFunc(r.table.Owners, func(o *Owner) bool { return !before.Has(o.Shard) })
@@ -79,7 +95,8 @@ func (r *Router) endSubscriber() {
 	}
 }
 
-// push takes a message or a confirmation from a helper.
+// push handles what a helper has received besides the replies to subrequests: a message, an invalidation, or the
+// confirmation of a subscription.
 func (r *Router) push(from *Upstream, b []byte) {
 	switch f := r.fanOut; {
 	case relay.Reply(b).IsInvalidation():
@@ -92,22 +109,26 @@ func (r *Router) push(from *Upstream, b []byte) {
 	}
 }
 
-// confirms reports whether a node has sent the confirmation of a command with that name.
+// confirms reports whether b is a confirmation for the command with the given name, such as "subscribe".
 func confirms(b relay.Reply, name string) bool {
 	parts := b.Elements()
 	return len(parts) == 3 && relay.Reply(parts[0]).Text() == name
 }
 
-// change collects what the shards send while subscriptions change. No event may come before its subscription is
-// confirmed or after its end, and a confirmation must mean that all shards have the subscription.
+// change is a fan-out that changes subscriptions, possibly at several shards. It holds back all that the shards send
+// until every shard has answered. So the application gets a confirmation only when all shards have made the change. And
+// it gets no keyspace event before the confirmation of SUBSCRIBE, or after the confirmation of UNSUBSCRIBE.
 type change struct {
 	*fanOut
 	subrequests []*subrequest
-	// own has the confirmations and the messages between them, and events the messages of the other shards.
+	// The field own has the confirmations that the application will get, and the messages that came on the same
+	// connections. The field events has the keyspace events from the other shards, whose confirmations are dropped.
 	own, events []byte
 }
 
-// changeChannels sends the application's command to the Upstream of its channels, and what concerns events to others.
+// changeChannels sends the head command, such as SUBSCRIBE or PUNSUBSCRIBE, to home, which is the Upstream for the
+// application's channels. The other shards get the command too, but only with the channels that can match keyspace
+// events. A command without arguments ends all subscriptions, and so goes to the other shards as it is.
 func changeChannels(f *fanOut, home *Upstream, others []*Owner) *change {
 	head := f.head()
 	ch := &change{fanOut: f, subrequests: []*subrequest{f.send(home.shard, head.Raw)}}
@@ -125,7 +146,13 @@ func changeChannels(f *fanOut, home *Upstream, others []*Owner) *change {
 	return ch
 }
 
-// finish passes on what has been collected. If only some shards have made the change, it closes the application.
+// finish is the last step of a change. collected has the confirmations and messages that were held back, and start is
+// the first step of the fan-out. There are four outcomes:
+//
+//   - All shards have made the change. The application gets what was collected.
+//   - Only some shards have made it, or a shard is down. The application's connection is closed.
+//   - No shard has made it, because the command was misrouted. The fan-out starts over.
+//   - No shard has made it, for another reason. The application gets the error.
 func (ch *change) finish(start func(*fanOut), collected []byte) {
 	r := ch.router
 	ch.hold = nil
@@ -144,7 +171,9 @@ func (ch *change) finish(start func(*fanOut), collected []byte) {
 	}
 }
 
-// abandon closes the application. Workers survive that, but no error, so they get only one that would come again.
+// abandon has the application's connection closed after a change has failed. Workers reconnect when their connection
+// closes, but exit on an error. So the application gets err first only if trying again would bring the same error, as
+// with NOPERM.
 func (ch *change) abandon(err relay.Reply) {
 	if err != nil && relay.Lasting(err.Text()) {
 		ch.answer(err)
@@ -172,7 +201,9 @@ func unsubscribe(f *fanOut) {
 	f.then(func() { ch.finish(unsubscribe, append(ch.events, ch.own...)) })
 }
 
-// changeShardChannels makes each confirmation count the shard channels of all shards.
+// changeShardChannels completes an SSUBSCRIBE or SUNSUBSCRIBE whose subrequests have been made. A confirmation ends
+// with the number of subscribed shard channels, but each shard counts only its own. So that number is replaced by the
+// total over all shards.
 func changeShardChannels(f *fanOut, start func(*fanOut), subrequests ...*subrequest) {
 	ch := &change{fanOut: f, subrequests: subrequests}
 	name := f.head().Spec.Name

@@ -7,45 +7,53 @@ import (
 	"github.com/redoubtdb/redoubt/internal/proxy/relay"
 )
 
-// Ports are a Router's means to act. Their methods must not block or call the Router, and must copy what they keep.
+// Ports are the means by which a Router acts on the outside world. Their methods must not block or call the Router, and
+// must copy any bytes that they keep.
 type Ports interface {
 	ToClient(b []byte)
-	// NewTransport returns a Transport to a shard, whose events go to upstream.
+	// NewTransport returns a Transport to a shard. The events of that Transport must be reported to upstream.
 	NewTransport(shard Shard, upstream *Upstream) Transport
 	// Wake asks for a call of Tick soon. Any goroutine may call it.
 	Wake()
-	// EndSubscriber asks for a call of Leave, once no blocking pop of any application is under way.
+	// EndSubscriber asks for a call of Router.Leave, which must wait until no application of the proxy has a blocking
+	// pop at a node. Some workers close all their connections when their subscription ends, and would lose a job that
+	// was popped for them at that moment.
 	EndSubscriber()
 	// Close sends what has been written, and closes the application's connection.
 	Close()
 }
 
-// Router is one application's connection. It is not safe for concurrent use, nor are its Upstreams.
+// Router serves one application's connection, and decides which shards get its commands. Neither a Router nor its
+// Upstreams are safe for concurrent use.
 type Router struct {
 	cluster *Cluster
 	ports   Ports
 	table   *Table
 
-	main      *relay.Session
+	main      *relay.Session // is the application's Session
 	upstreams []*Upstream
 	// current is the Upstream that main holds. It is nil exactly while there is a fan-out.
 	current   *Upstream
 	fanOut    *fanOut
-	lastHeard *Upstream
-	// parked, unless it is nil, keeps a transaction and its watch during a fan-out, which must not use it.
+	lastHeard *Upstream // is the Upstream whose node has sent something most recently
+	// parked is usually nil. If a fan-out interrupts a transaction that watches keys, parked is the Upstream on which
+	// that transaction is open. The fan-out must not use it, because the node would queue the subrequests.
 	parked *Upstream
-	// told is what the shards have last been told ahead of any command.
+	// told is the login, tracking and Table that tellAllShards has last acted on.
 	told     news
 	pipeline changeCounter
 
 	txn        transaction
 	subscriber subscriber
-	// sought has the scripts that were looked for since the last reply.
+	// sought has the scripts that provideScript has looked for since the application last got a reply. They are not
+	// looked for again, or a script that no shard has would be sought for ever.
 	sought map[placedScript]bool
-	args   [][]byte // is scratch space
-	// mustLeave is set when the Session is to be told to leave, which cannot be done while it steers.
+	args   [][]byte // is a buffer that targetOf reuses
+	// mustLeave makes proceed call the Session's Leave. Code that runs within a call from the Session must not call
+	// Leave itself, and sets this flag instead. closed is set once the Session has closed.
 	mustLeave, closed bool
-	// unroutable is set once the Session has been told to leave because it cannot go on with shards.
+	// unroutable is set once the Session has been told to leave because its connection cannot work with shards (see
+	// relay.Session.Unroutable).
 	unroutable bool
 }
 
@@ -74,7 +82,7 @@ func (r *Router) ClientHungUp(now time.Time) {
 	r.proceed(now)
 }
 
-// HoldPops keeps blocking pops from all shards until ReleasePops.
+// HoldPops stops sending blocking pops to any shard until ReleasePops is called (see relay.Session.HoldPops).
 func (r *Router) HoldPops(now time.Time) {
 	r.main.HoldPops(now)
 	r.proceed(now)
@@ -89,7 +97,10 @@ func (r *Router) ReleasePops(now time.Time) {
 // Drain asks the Router to close once the application's pipeline, transaction or web request has ended.
 func (r *Router) Drain(now time.Time, patience time.Duration) {
 	if r.table.Routed && r.Subscribes() && !r.main.InTransaction() {
-		r.main.Leave(now) // The Session knows only the subscriptions of its own upstream.
+		// During a Drain, a Session gives a subscriber no extra time to finish its work. But the Session sees only the
+		// subscriptions on its own upstream, and not those at other shards. So the Router calls Leave first, after
+		// which Drain grants no extra time either.
+		r.main.Leave(now)
 	}
 	r.main.Drain(now, patience)
 	r.proceed(now)
@@ -101,7 +112,8 @@ func (r *Router) Leave(now time.Time) {
 	r.proceed(now)
 }
 
-// Tick reports the time, or a new Table.
+// Tick tells the Router the time. It must be called at the time that Deadline returns, after Ports.Wake, and when the
+// Cluster has a new Table.
 func (r *Router) Tick(now time.Time) {
 	if r.closed {
 		return
@@ -128,7 +140,7 @@ func (r *Router) Deadline() time.Time {
 	return earliest(deadline, r.fanOut.restsUntil)
 }
 
-// earliest ignores a time that is zero.
+// earliest returns the earlier of two times, where the zero time stands for "never".
 func earliest(a, b time.Time) time.Time {
 	if a.IsZero() || (!b.IsZero() && b.Before(a)) {
 		return b
@@ -150,8 +162,9 @@ func (r *Router) Memory() int {
 	return size
 }
 
-// EndsAsSubscriber reports whether the application has subscriptions and no cache. Such an application can learn a
-// little later that its node is lost, whereas a cache would serve old values meanwhile.
+// EndsAsSubscriber reports whether the application has subscriptions and no cache. If its node is lost, the caller may
+// then hold back all blocking pops before reporting the loss (see Ports.EndSubscriber). An application with a cache
+// must be told at once, because it would serve old values during that delay.
 func (r *Router) EndsAsSubscriber() bool { return r.Subscribes() && !r.main.Tracks() }
 
 // Subscribes reports whether the application has subscriptions at any shard.
@@ -160,11 +173,11 @@ func (r *Router) Subscribes() bool { return slices.ContainsFunc(r.upstreams, (*U
 // Pops reports whether a blocking pop has been sent, and may yet bring an element.
 func (r *Router) Pops() bool { return r.main.Pops() }
 
-// Backlog returns the size of the input that waits.
+// Backlog returns the size of the input that waits for replies, as relay.Session.Backlog does.
 func (r *Router) Backlog() int { return r.main.Backlog() }
 
-// AwaitsReply reports whether a complete command of the application has no reply yet, and needs no further input to get
-// its reply.
+// AwaitsReply reports whether the application has sent a complete command that has no reply yet. It returns false while
+// the Session delays that command to gather the rest of the pipeline.
 func (r *Router) AwaitsReply() bool { return r.main.PendingCount() > 0 && !r.main.Gathers() }
 
 // Lags reports whether the application is in the middle of a transaction, or of something else that may take long.
@@ -173,16 +186,18 @@ func (r *Router) Lags(now time.Time) bool { return r.main.Lags(now) || r.main.In
 // Abort closes the Router at once.
 func (r *Router) Abort() { r.main.Abort() }
 
-// Reject closes the Router with an error for the next command, unless that has been sent. It reports whether it has.
+// Reject answers the application's next command with an error and closes the Router. It does nothing and returns false
+// if there is no such command, or if the command may already be at a node.
 func (r *Router) Reject(text string) bool { return r.main.Reject(text) }
 
-// Truncate reports that the rest of the input is dropped. Its first command gets an error, and the Router closes.
+// Truncate reports that the caller has dropped the rest of the application's input. The Router answers the complete
+// commands that it already has, then sends an error with the given text, and closes.
 func (r *Router) Truncate(now time.Time, text string) {
 	r.main.Truncate(now, text)
 	r.proceed(now)
 }
 
-// close follows the end of the Session.
+// close is called when the application's Session has closed. It closes all helpers and the application's connection.
 func (r *Router) close() {
 	r.closed = true
 	for _, u := range r.upstreams {
@@ -190,7 +205,9 @@ func (r *Router) close() {
 			u.helper.Abort()
 		}
 	}
-	r.fanOut = nil // The helpers have reported to it, and its replies need not wait for the socket to close.
+	// The helpers needed the fan-out while they were closing, to report their subrequests. Dropping it now frees its
+	// replies, even if the socket takes long to close.
+	r.fanOut = nil
 	r.ports.Close()
 }
 
@@ -200,7 +217,8 @@ func (r *Router) addUpstream(shard Shard) *upstreamPorts {
 	return &upstreamPorts{r.ports.NewTransport(shard, u), u}
 }
 
-// upstreamAt returns the Upstream of a shard, which it adds if there is none.
+// upstreamAt returns the Upstream to a shard. It adds a new Upstream if the shard has none, or only one that is closed
+// or parked.
 func (r *Router) upstreamAt(shard Shard) *Upstream {
 	for _, u := range r.upstreams {
 		if u.shard == shard && !u.closed && u != r.parked {
@@ -212,7 +230,7 @@ func (r *Router) upstreamAt(shard Shard) *Upstream {
 	return ports.upstream
 }
 
-// moveTo gives the Session the upstream to a shard.
+// moveTo makes the Session hold the Upstream to a shard, which becomes the current Upstream.
 func (r *Router) moveTo(shard Shard) {
 	if r.current == nil || r.current.shard != shard {
 		r.releaseUpstream()
@@ -222,8 +240,9 @@ func (r *Router) moveTo(shard Shard) {
 	r.current.setMode()
 }
 
-// releaseUpstream leaves the Session with the upstream that leads nowhere. The current Upstream's helper has that
-// meanwhile.
+// releaseUpstream hands the current Upstream over to its helper. In exchange, the Session gets a placeholder that leads
+// to no shard. Each Router has one such placeholder, and the helper of the current Upstream keeps it whenever the
+// Session does not.
 func (r *Router) releaseUpstream() {
 	u := r.current
 	if u == nil {
@@ -236,7 +255,9 @@ func (r *Router) releaseUpstream() {
 	r.current = nil
 }
 
-// parkTransaction precedes a fan-out in the middle of a transaction that watches keys.
+// parkTransaction is called before a fan-out that loads a script, which may happen in the middle of a transaction.
+// Usually the transaction is then discarded at its node and queued again later. But DISCARD would also end a WATCH. So
+// if keys are watched, the transaction stays open, and its Upstream is parked until the fan-out ends.
 func (r *Router) parkTransaction() {
 	if r.main.Queuing() && r.main.Watching() {
 		r.main.KeepQueue()
@@ -244,7 +265,8 @@ func (r *Router) parkTransaction() {
 	}
 }
 
-// endFanOut gives the Session an upstream again.
+// endFanOut gives the Session an Upstream again. If an Upstream was parked, the Session gets that one back, and any
+// second Upstream that the fan-out has opened to the same shard is closed.
 func (r *Router) endFanOut() {
 	r.fanOut = nil
 	for _, u := range r.upstreams {
@@ -266,14 +288,17 @@ func (r *Router) endFanOut() {
 	r.moveTo(parked.shard)
 }
 
-// news are the changes that cannot wait until a shard gets its next command.
+// news has the things whose changes must reach all shards at once, and cannot wait until a shard gets its next command
+// (see relay.Session.CatchUp).
 type news struct {
-	// login and cache are the Session's Login and CacheRevision.
+	// login and cache are the results of the Session's methods Login and CacheRevision.
 	login, cache int
 	table        *Table
 }
 
-// tellAllShards passes a new login or CLIENT TRACKING on to the shards, and the present ones to a new shard.
+// tellAllShards acts if the application's login, its CLIENT TRACKING or the Table has changed. If the application has
+// logged in or uses BCAST, every shard is then told the present login and tracking, including a shard that is new.
+// Otherwise only the shards at which the application already listens are told.
 func (r *Router) tellAllShards() {
 	latest := news{r.main.Login(), r.main.CacheRevision(), r.table}
 	if latest == r.told {
@@ -294,7 +319,8 @@ func (r *Router) tellAllShards() {
 	}
 }
 
-// updateTable takes the newest Table, and ends an application whose promises it breaks.
+// updateTable switches to the Cluster's newest Table. If the routing has changed, it empties the application's cache.
+// If the change would make a subscriber miss messages, it has the application's connection closed.
 func (r *Router) updateTable() {
 	table := r.cluster.Table.Load()
 	if table == r.table {
@@ -302,7 +328,9 @@ func (r *Router) updateTable() {
 	}
 	before := r.table
 	r.table = table
-	// A shard that releases a slot empties the cache itself, but the new owner may answer a write of that slot sooner.
+	// A shard that gives up a slot tells the application to empty its cache. But that message may arrive after the new
+	// owner has already answered a write to the slot, and the cache would be stale in between. So the Router empties
+	// the cache as soon as it learns of the change.
 	if r.main.CarriesCache() && !table.Equal(before) {
 		r.main.Invalidate()
 	}
@@ -311,7 +339,9 @@ func (r *Router) updateTable() {
 	}
 }
 
-// proceed carries out what follows from an event. The Sessions' callbacks only take notes, so none is entered twice.
+// proceed is called after an event, and does the work that the event has made due, such as the next step of a fan-out.
+// The callbacks from the Sessions only record what has happened and leave that work to proceed. Otherwise a Session
+// could be called while one of its own methods is still running.
 func (r *Router) proceed(now time.Time) {
 	for !r.closed {
 		r.pruneUpstreams()
@@ -331,8 +361,9 @@ func (r *Router) proceed(now time.Time) {
 	}
 }
 
-// pruneUpstreams forgets the Upstreams that have closed, and closes those at removed shards once nothing is in doubt
-// there.
+// pruneUpstreams forgets the Upstreams that have closed. It also closes an Upstream whose shard has been removed from
+// the cluster, once that Upstream has neither subrequests nor subscriptions. The application has to leave too if a
+// closed Upstream was dismissed by its node, or was needed for subscriptions or for BCAST.
 func (r *Router) pruneUpstreams() {
 	if u := r.current; u != nil && !r.table.Has(u.shard) && r.main.Idle() {
 		r.moveTo(r.table.liveHome())
@@ -353,7 +384,8 @@ func (r *Router) pruneUpstreams() {
 	})
 }
 
-// reset follows RESET, which has reached only the current Upstream.
+// reset is called when the application's RESET has succeeded. Only the current Upstream has got that command, so reset
+// closes all other Upstreams, which still have the old login, settings and subscriptions.
 func (r *Router) reset() {
 	for _, u := range r.upstreams {
 		if u != r.current {

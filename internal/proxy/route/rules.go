@@ -8,8 +8,10 @@ import (
 	"github.com/redoubtdb/redoubt/internal/proxy/relay"
 )
 
-// fanOuts has the commands that need several shards. A command with keys goes to their owner, one that any shard
-// answers alike stays where the Session is, and all others go to the home shard.
+// fanOuts lists the commands that are carried out by a fan-out, with the first step of each.
+//
+// All other commands are steered to one shard (see shardOfCall). A command with keys goes to the owner of their slot. A
+// command that any shard can answer stays at the current shard. The rest go to the home shard.
 var fanOuts = map[string]func(*fanOut){
 	"keys":      gather(concatenate),
 	"dbsize":    gather(sum),
@@ -54,7 +56,7 @@ var fanOuts = map[string]func(*fanOut){
 	"pubsub|shardnumsub":   askLive(sum),
 }
 
-// fanOutOf returns the fan-out of a command, or nil.
+// fanOutOf returns the first step of the fan-out that a command needs, or nil if the command needs no fan-out.
 func fanOutOf(c relay.Call) func(*fanOut) {
 	if c.Spec == nil || c.Spec.SingleKey() {
 		return nil
@@ -63,13 +65,14 @@ func fanOutOf(c relay.Call) func(*fanOut) {
 		return trackEverywhere
 	}
 	start := fanOuts[c.Spec.Name]
-	if start == nil || !c.Spec.ArityOK(len(c.Args())) { // A node words that error.
+	if start == nil || !c.Spec.ArityOK(len(c.Args())) {
+		// A command with the wrong number of arguments goes to a single node, which replies with the usual error.
 		return nil
 	}
 	return start
 }
 
-// sameEverywhere reports whether any shard will do for a command without keys.
+// sameEverywhere reports whether a command without keys may go to any shard, because all shards would treat it alike.
 func sameEverywhere(spec *command.Spec) bool {
 	switch spec.Effect {
 	case effect.Setting, effect.Label, effect.Multi, effect.Exec, effect.Control, effect.Quit:
@@ -78,10 +81,12 @@ func sameEverywhere(spec *command.Spec) bool {
 	return spec.Name == "ping" || spec.Name == "echo" || spec.Name == "time" || strings.HasPrefix(spec.Name, "command")
 }
 
-// refusalOf returns the error for a command that cannot keep its promise with shards, or "".
+// refusalOf returns the error for a command that the proxy does not support with shards, or "" if it supports the
+// command.
 func (r *Router) refusalOf(c relay.Call) string {
 	switch {
-	case c.Unknown(): // It may be newer than the proxy, or renamed, and there is no telling which shards it needs.
+	case c.Unknown():
+		// The command may be newer than the proxy, or renamed. The proxy cannot tell which shards should get it.
 		return oneLine(command.ErrUnknownCommand(c.Args()))
 	case c.Spec == nil:
 	case c.Opaque(), c.Spec.Name == "client|unblock", c.Spec.Name == "redoubt|digest":
@@ -94,9 +99,13 @@ func (r *Router) refusalOf(c relay.Call) string {
 	return ""
 }
 
-// refusalInTransaction is refusalOf for a command behind MULTI. WAIT does not wait there, so any shard can answer it.
+// refusalInTransaction is like refusalOf, for a command that follows MULTI. A transaction runs at one shard, so it
+// cannot contain a command that needs a fan-out. WAIT and WAITAOF are allowed nevertheless, because they do not wait
+// within a transaction, and so any shard can answer them.
 func (r *Router) refusalInTransaction(c relay.Call) string {
-	subscribes := c.Spec != nil && c.Spec.Effect == effect.Subscription // Even a malformed one must not leave.
+	// fanOutOf ignores a SUBSCRIBE with the wrong number of arguments, but that must be refused too. Any subscription
+	// within a transaction would make the Session stop parsing the connection.
+	subscribes := c.Spec != nil && c.Spec.Effect == effect.Subscription
 	if subscribes || fanOutOf(c) != nil && !c.Blocks() {
 		return "ERR " + nameOf(c.Spec) + " covers all shards, so it cannot be part of a transaction"
 	}

@@ -1,7 +1,7 @@
 package route
 
 import (
-	"crypto/sha1" // Redis names scripts so.
+	"crypto/sha1" // Redis names a script by its SHA-1 digest.
 	"encoding/hex"
 	"slices"
 	"sync"
@@ -10,19 +10,24 @@ import (
 	"github.com/redoubtdb/redoubt/internal/proxy/relay"
 )
 
-// Each shard has its own cache of scripts. Libraries take it that a script which has run once can be called by its
-// digest, and in a pipeline or transaction they cannot recover from NOSCRIPT. So before a shard first gets EVALSHA, the
-// proxy loads the script there. It takes the source from what it has seen, or else from another shard. A script
-// that no shard has any more was flushed or evicted, and stays unknown as it would at one server.
+// Each shard has its own cache of scripts. But libraries assume that a script which has run once can be called by its
+// digest with EVALSHA, and within a pipeline or transaction they cannot recover from the error NOSCRIPT. So before a
+// shard first gets EVALSHA for a script, the proxy loads that script there. It has the source from an earlier EVAL or
+// SCRIPT LOAD, or else fetches it from another shard.
+//
+// If no shard has the script any more, the script was flushed or evicted. The proxy then does not load it, and the
+// application gets NOSCRIPT, as it would from a single Redis.
 
 const (
-	// The sources that are kept have these limits, and so has the list of the shards that have them.
+	// sourceBytesMax and sourcesMax limit the total size and the number of the sources that the proxy keeps.
+	// placementsMax limits the entries of scriptStore.placed.
 	sourceBytesMax = 8 << 20
 	sourcesMax     = 2000
 	placementsMax  = 20000
-	// placementLasts is how long a shard is believed to have a script. Another proxy may flush it.
+	// placementLasts is how long the proxy trusts that a shard still has a script, before it checks again. The script
+	// may be flushed through another proxy, which this proxy would not notice.
 	placementLasts = time.Minute
-	// scriptsPerRunMax limits the scripts that are looked after for one round trip or transaction.
+	// scriptsPerRunMax is the most scripts that the proxy checks and loads for one run or transaction.
 	scriptsPerRunMax = 256
 )
 
@@ -30,7 +35,8 @@ type scriptID [sha1.Size]byte
 
 func (id scriptID) String() string { return hex.EncodeToString(id[:]) }
 
-// appendScript adds the script that a command calls by its digest, if there is one and it is not listed yet.
+// appendScript appends the digest that an EVALSHA or EVALSHA_RO names to ids. It returns ids unchanged for any other
+// command, for a digest that is invalid or listed already, and if ids is full.
 func appendScript(ids []scriptID, c relay.Call) []scriptID {
 	if (!is(c, "evalsha") && !is(c, "evalsha_ro")) || len(ids) >= scriptsPerRunMax {
 		return ids
@@ -46,7 +52,8 @@ func appendScript(ids []scriptID, c relay.Call) []scriptID {
 	return append(ids, id)
 }
 
-// argAt returns one of the first words of a command, or nil.
+// argAt returns the word of a command at index, where 0 is the command's name, or nil if the command is shorter. It is
+// meant for small indexes.
 func argAt(c relay.Call, index int) []byte {
 	var scratch [3][]byte
 	if args := c.AppendArgs(scratch[:0], index+1); index < len(args) {
@@ -55,20 +62,24 @@ func argAt(c relay.Call, index int) []byte {
 	return nil
 }
 
-// placedScript is a script at a shard. It has the user too, because one who may not load it must not speak for others.
+// placedScript names a script at a shard, as seen by one user. The user is part of the name because the proxy also
+// stops trying when a user lacks the permission to load the script. That must not keep the proxy from loading the
+// script for other users.
 type placedScript struct {
 	id    scriptID
 	shard Shard
 	user  string
 }
 
-// keptScript is a script whose source the proxy has seen, while the cluster had those shards.
+// keptScript describes a script whose source the proxy keeps. shards are the shards that the cluster had when the proxy
+// saw the source.
 type keptScript struct {
 	id     scriptID
 	shards []Shard
 }
 
-// mayBeLost reports whether the only shard that had the script may have been removed.
+// mayBeLost reports whether one of k.shards has been removed from the cluster. That shard may have been the only one
+// with the script. So if no shard has the script now, that does not prove that the script was flushed.
 func (k keptScript) mayBeLost(table *Table) bool {
 	return slices.ContainsFunc(k.shards, func(s Shard) bool { return !table.Has(s) })
 }
@@ -76,20 +87,24 @@ func (k keptScript) mayBeLost(table *Table) bool {
 // scriptStore has what a proxy knows of scripts. The zero value is ready, and it is safe for concurrent use.
 type scriptStore struct {
 	mu sync.RWMutex
-	// ids has the sources, so that one which is sent again need not be hashed.
+	// ids has the kept scripts, by their source. With the source as the key, a script that is sent again need not be
+	// hashed again. bytes is the total size of the sources.
 	ids   map[string]keptScript
 	bytes int
-	// placed says when there was last nothing more to do for a script.
+	// placed says when the proxy last found that it need not load a script at a shard: the shard had the script or has
+	// been given it, or the user lacked the permission.
 	placed map[placedScript]time.Time
 }
 
-// noteScripting follows a command of the group scripting.
+// noteScripting updates the scriptStore after a command such as EVAL or SCRIPT FLUSH has got its reply.
 func (r *Router) noteScripting(c relay.Call, reply relay.Reply) {
 	s := &r.cluster.scripts
 	switch {
 	case is(c, "script|flush") && (!reply.IsError() || reply.HasCode("UNKNOWN")):
 		s.flush()
-	case reply.HasCode("NOSCRIPT"): // The library loads it again, but at one shard only.
+	case reply.HasCode("NOSCRIPT"):
+		// The library will now load the script again, but may reach only one shard with it. The other shards have
+		// probably lost the script too, so they must all be checked again.
 		for _, id := range appendScript(nil, c) {
 			s.unplace(id, r.table, r.main.User())
 		}
@@ -109,7 +124,8 @@ func (s *scriptStore) flush() {
 	s.placed = nil
 }
 
-// keep drops any sources to make room.
+// keep stores the source of a script, unless the source is very large. If the store is full, keep drops arbitrary other
+// sources to make room.
 func (s *scriptStore) keep(source []byte, table *Table) {
 	s.mu.RLock()
 	known, kept := s.ids[string(source)]
@@ -196,15 +212,18 @@ func (r *Router) mayLackScript(now time.Time, shard Shard, c relay.Call) bool {
 // noScript is the reply to SCRIPT EXISTS of a shard that lacks the script.
 const noScript = "*1\r\n:0\r\n"
 
-// scriptSearch loads a script at a shard if that lacks it. If it fails, the application gets NOSCRIPT.
+// scriptSearch is the part of a fan-out that loads a script at a shard which lacks it. If the search fails, the EVALSHA
+// is sent all the same, and the shard answers NOSCRIPT.
 type scriptSearch struct {
 	*fanOut
 	placedScript
-	// after is the step that follows the search, or nil.
+	// after is the step that follows the search, or nil if the fan-out ends with the search.
 	after func()
 }
 
-// provideScript takes the next steps of a fan-out. They answer no command.
+// provideScript adds steps to a fan-out that check whether a shard has a script, and load the script there if not.
+// These steps answer no command of the application. The argument after is the step that follows them, or nil if the
+// fan-out is to end there.
 func provideScript(f *fanOut, p placedScript, after func()) {
 	r, s := f.router, &scriptSearch{f, p, after}
 	if r.sought == nil {

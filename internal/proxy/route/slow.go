@@ -6,13 +6,15 @@ import (
 	"github.com/redoubtdb/redoubt/internal/proxy/relay"
 )
 
-// In the order of its connection, a pipeline waits for a commit wherever its shard changes. A long one then outlasts
-// its library's timeout, and is sent again. The operator is told of such pipelines, even before there are shards.
+// By default, all commands of a connection keep their order. A pipeline must then wait for one shard's replies, and so
+// for a commit, each time its next command goes to another shard. A long pipeline can take so long that its library
+// times out and sends it again. This file detects such pipelines, so that the operator can be told. It does so even
+// before the cluster has shards, by counting how often the slot changes.
 
 const (
-	// slowChangesMin is the number of changes from which a pipeline counts as slow.
+	// A pipeline counts as slow once it has changed its shard slowChangesMin times.
 	slowChangesMin = 32
-	// sampleCallsMax limits the work of looking for changes of the slot.
+	// sampleCallsMax is the most commands that countSlotChanges looks at.
 	sampleCallsMax = 4 * slowChangesMin
 )
 
@@ -22,7 +24,8 @@ type changeCounter struct {
 	changes int
 }
 
-// noteRun precedes the commands that go to a shard, while each connection keeps its order.
+// noteRun is called before a run of commands goes to shard. It counts the changes of shard, and reports the pipeline
+// once it counts as slow. It does nothing unless the Order is ByConnection.
 func (r *Router) noteRun(now time.Time, shard Shard) {
 	shared, n := r.cluster.Shared, &r.pipeline
 	before := n.changes
@@ -42,7 +45,8 @@ func (r *Router) noteRun(now time.Time, shard Shard) {
 	}
 }
 
-// countSlotChanges tells what shards would do to the pending commands.
+// countSlotChanges counts how often the slot changes from one pending command with keys to the next. In a cluster with
+// only one shard, that estimates how often the pipeline would change its shard if there were many.
 func (r *Router) countSlotChanges() (changes int) {
 	if r.main.PendingCount() <= slowChangesMin {
 		return 0

@@ -10,7 +10,7 @@ import (
 	"github.com/redoubtdb/redoubt/internal/proxy/relay"
 )
 
-// steering is the relay.Router of the application's Session.
+// steering implements relay.Router, the interface through which the application's Session calls the Router.
 type steering struct{ *Router }
 
 func (r steering) Misrouted() { r.cluster.Refresh() }
@@ -69,18 +69,21 @@ func (r steering) Steer(now time.Time) int {
 	return run.calls
 }
 
-// refusal returns the error that the first command gets from the proxy, or "".
+// refusal returns the error with which the proxy itself refuses the head command, or "" if the command may go to a
+// shard.
 func (r *Router) refusal(head relay.Call) string {
 	switch {
 	case r.main.Queuing():
 		return r.refusalInTransaction(head)
-	case r.onlySubscribes(): // Its node refuses the rest.
+	case r.onlySubscribes():
+		// The node itself refuses the commands that a subscriber in RESP2 may not send.
 	case is(head, "watch") && r.main.Watching():
 		if t := r.targetOf(head); t != noTarget && t != r.txn.watched {
 			return command.ErrCrossSlot
 		}
 	case is(head, "hello") && r.Subscribes():
-		if args := head.Args(); len(args) > 1 && string(args[1]) == "2" { // Other shards would go on in RESP3.
+		if args := head.Args(); len(args) > 1 && string(args[1]) == "2" {
+			// Only one shard would get this HELLO, and the other shards would go on sending messages in RESP3.
 			return "ERR HELLO cannot change the protocol of a subscriber with shards"
 		}
 	}
@@ -88,14 +91,17 @@ func (r *Router) refusal(head relay.Call) string {
 }
 
 func (r *Router) refuse(now time.Time, head relay.Call, refusal string) {
-	if head.Opaque() { // After CLIENT REPLY, the application would take each reply for that of another command.
+	if head.Opaque() {
+		// The connection is closed, because an error alone could confuse the application. After CLIENT REPLY OFF, for
+		// example, it expects no replies, and would match all later replies to the wrong commands.
 		r.main.Reject(refusal)
 	} else {
 		r.main.Answer(now, relay.ErrorReply(refusal))
 	}
 }
 
-// fanOutFor returns the fan-out that the first command begins, or nil.
+// fanOutFor returns the first step of the fan-out that the head command needs, or nil if the command can be steered to
+// one shard.
 func (r *Router) fanOutFor(now time.Time, head relay.Call) func(*fanOut) {
 	switch {
 	case r.main.Queuing():
@@ -108,14 +114,16 @@ func (r *Router) fanOutFor(now time.Time, head relay.Call) func(*fanOut) {
 	return fanOutOf(head)
 }
 
-// run is the first pending commands, as far as they can go to one shard.
+// run is a series of pending commands, beginning with the head command, that can all go to the same shard. The field
+// calls is their number.
 type run struct {
 	shard   Shard
 	calls   int
-	scripts []scriptID // those that they call by their digest
+	scripts []scriptID // are the scripts that the commands call with EVALSHA or EVALSHA_RO
 }
 
-// nextRun must be called only if the first command is neither refused nor a fan-out.
+// nextRun returns the longest run that begins with the head command. The head command must be one that is neither
+// refused nor in need of a fan-out.
 func (r *Router) nextRun() (next run) {
 	queuing := r.main.Queuing()
 	if queuing {
@@ -129,7 +137,9 @@ func (r *Router) nextRun() (next run) {
 		switch {
 		case queuing:
 			joins = r.refusalInTransaction(c) == ""
-			queuing = !is(c, "exec") // The Session ends a round trip at whatever else ends a transaction.
+			// DISCARD and RESET end a transaction too. They need no check here, because the Session sends them in a
+			// round trip of their own, and then steers again.
+			queuing = !is(c, "exec")
 		case is(c, "multi"):
 			shard = r.transactionShard(noTarget, rest)
 			queuing = true
@@ -152,8 +162,8 @@ func (r *Router) nextRun() (next run) {
 	return next
 }
 
-// shardOfCall returns the shard of a command outside a transaction, or nil if any will do. joins is set if the command
-// may share its round trip with others.
+// shardOfCall returns the shard for a command outside a transaction, or nil if the command asks for no particular
+// shard. joins is set if the command may be part of a run with other commands.
 func (r *Router) shardOfCall(c relay.Call) (shard Shard, joins bool) {
 	t := r.targetOf(c)
 	switch {
@@ -161,7 +171,8 @@ func (r *Router) shardOfCall(c relay.Call) (shard Shard, joins bool) {
 		return nil, false
 	case t != noTarget:
 		return r.shardFor(t), c.Simple() && t.slot != command.CrossSlot
-	case r.isNeutral(c), is(c, "client|caching"): // The Session repeats CLIENT CACHING at the shard of the next command.
+	case r.isNeutral(c), is(c, "client|caching"):
+		// Any shard will do for CLIENT CACHING, because the Session repeats it at the shard that gets the next command.
 		return nil, true
 	case sameEverywhere(c.Spec), c.Spec.SingleKey():
 		return nil, c.Simple()
@@ -169,9 +180,12 @@ func (r *Router) shardOfCall(c relay.Call) (shard Shard, joins bool) {
 	return r.table.Home, c.Simple() && !c.Spec.AllShards
 }
 
-// anyShard returns the shard for a command that all would answer alike.
+// anyShard returns a shard for a command that any shard can answer. It prefers the current shard, as long as that has a
+// leader.
 func (r *Router) anyShard() Shard {
-	if r.onlySubscribes() { // Only a shard with a subscription answers as one server does.
+	if r.onlySubscribes() {
+		// A node treats a subscriber in RESP2 specially: it refuses most commands, and answers PING in another form.
+		// Only a shard at which the application has a subscription does that.
 		return r.upstreams[slices.IndexFunc(r.upstreams, (*Upstream).Subscribes)].shard
 	}
 	if u := r.current; u != nil && r.table.Has(u.shard) && u.shard.Led() {

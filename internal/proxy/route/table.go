@@ -10,16 +10,17 @@ import (
 	"github.com/redoubtdb/redoubt/internal/proxy/relay"
 )
 
-// Shard is a shard, or a cluster without shards. It must be comparable, and safe for concurrent use.
+// Shard stands for one shard, or for the whole cluster if that has no shards. Implementations must be comparable with
+// ==, and safe for concurrent use.
 type Shard interface {
 	Relay() *relay.Shard
-	// Led reports whether it has a leader that answers.
+	// Led reports whether the shard has a leader that answers.
 	Led() bool
-	// ClosesIdle reports whether its nodes close idle clients.
+	// ClosesIdle reports whether any node of the shard is set to close idle connections.
 	ClosesIdle() bool
 }
 
-// Owner is a shard's row in a Table.
+// Owner is an entry of a Table: a shard, and the slots that it owns, which may be none.
 type Owner struct {
 	ID    string
 	Shard Shard
@@ -28,22 +29,25 @@ type Owner struct {
 	digest string // is link.Digest of Slots
 }
 
-// Table says where commands go. It never changes.
+// Table says which shard gets which commands. A Table is never modified. When slots move, a new Table replaces it.
 type Table struct {
-	// Routed is set while there are shards, or while they are rehearsed. Otherwise everything goes to Home.
+	// Routed is set if the cluster has shards, or rehearses their rules with the setting cluster-enforce-slots. If it
+	// is not set, all commands go to Home.
 	Routed bool
-	// Home gets messages, and the commands that concern one node.
+	// Home is the shard that gets published messages, subscriptions to channels, and the commands that concern a single
+	// node.
 	Home   Shard
 	Owners []*Owner
 
-	bySlot   []uint16 // has indexes into Owners plus one, or 0 for a slot without an owner
+	bySlot   []uint16 // has for each slot 1 + its owner's index in Owners, or 0 if it has no owner
 	complete bool     // Every slot has an owner.
 }
 
 // PlainTable returns the Table of a cluster without shards.
 func PlainTable(only Shard) *Table { return &Table{Home: only, Owners: []*Owner{{Shard: only}}} }
 
-// NewTable returns a Table that routes. It keeps owners, whose slots must not overlap.
+// NewTable returns a Table with Routed set. The Table keeps the slice owners, so the caller must not change it
+// afterwards. No slot may belong to two owners.
 func NewTable(home Shard, owners []*Owner) *Table {
 	t := &Table{Routed: true, Home: home, Owners: owners, bySlot: make([]uint16, slots.Count)}
 	for i, o := range owners {
@@ -62,12 +66,13 @@ func (t *Table) Equal(other *Table) bool {
 	return t.Routed == other.Routed && t.Home == other.Home && slices.EqualFunc(t.Owners, other.Owners, same)
 }
 
-// Has reports whether a shard is listed.
+// Has reports whether the Table lists the shard.
 func (t *Table) Has(shard Shard) bool {
 	return slices.ContainsFunc(t.Owners, func(o *Owner) bool { return o.Shard == shard })
 }
 
-// ownerOf returns the owner of a slot. If there is none, it returns a shard that will refuse the command.
+// ownerOf returns the owner of a slot. If the Table knows no owner, ownerOf returns the first shard. Unless that shard
+// has got the slot meanwhile, it answers ELSEWHERE, and the command is tried again later.
 func (t *Table) ownerOf(slot int) *Owner {
 	if !t.Routed {
 		return t.Owners[0]
@@ -77,7 +82,7 @@ func (t *Table) ownerOf(slot int) *Owner {
 
 func (t *Table) shardOf(slot int) Shard { return t.ownerOf(slot).Shard }
 
-// named returns the shard with an id, or nil.
+// named returns the shard with the given id, or nil if the Table has none.
 func (t *Table) named(id string) Shard {
 	for _, o := range t.Owners {
 		if o.ID == id {
@@ -101,7 +106,8 @@ func (t *Table) live() []*Owner {
 	return t.Owners
 }
 
-// liveHome returns Home, unless another shard is more likely to answer.
+// liveHome returns Home if that has a leader. Otherwise it returns the first shard that has a leader, or just the first
+// shard if none has.
 func (t *Table) liveHome() Shard {
 	if len(t.Owners) == 1 || t.Home.Led() {
 		return t.Home
@@ -112,7 +118,8 @@ func (t *Table) liveHome() Shard {
 // Cluster is what the Routers of one proxy have in common. It is safe for concurrent use.
 type Cluster struct {
 	Shared *relay.Shared
-	// Table must never be nil. After a change, each Router needs a call of Tick.
+	// Table holds the newest Table, and must never hold nil. Whoever stores a new Table must then call Tick on each
+	// Router.
 	Table atomic.Pointer[Table]
 	// Refresh asks for a newer Table. It must not block.
 	Refresh func()

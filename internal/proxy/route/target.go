@@ -9,10 +9,12 @@ import (
 	"github.com/redoubtdb/redoubt/internal/proxy/relay"
 )
 
-// target is where the keys of a command are, whichever shard owns them.
+// target says where a command's keys are, in terms that stay true when slots move between shards.
 type target struct {
 	slot int // may be command.NoSlot or command.CrossSlot
-	// feedShard, unless it is empty, is the shard that ends the name of a feed's stream. That is in no slot.
+	// feedShard is set if the command's key looks like the stream of a change feed. The name of such a stream ends with
+	// the id of a shard, and feedShard is that id. The stream is at that shard, whichever shard owns the slot of its
+	// name.
 	feedShard string
 }
 
@@ -21,7 +23,8 @@ var noTarget = target{slot: command.NoSlot}
 // scratchArgsMax is how many arguments an idle connection keeps room for.
 const scratchArgsMax = 32
 
-// targetOf allocates nothing for a usual command.
+// targetOf returns the target of a command, or noTarget if the command has no keys. For usual commands it allocates
+// nothing, because it reuses r.args.
 func (r *Router) targetOf(c relay.Call) target {
 	if c.Spec == nil {
 		return noTarget
@@ -35,7 +38,7 @@ func (r *Router) targetOf(c relay.Call) target {
 	if cap(args) <= scratchArgsMax {
 		r.args = args
 	}
-	clear(r.args[:cap(r.args)]) // They would keep the input's buffer alive.
+	clear(r.args[:cap(r.args)]) // The arguments point into the input's buffer, and would keep it from being freed.
 	return t
 }
 
@@ -44,7 +47,7 @@ func findTarget(spec *command.Spec, args [][]byte) target {
 	case len(args) < 2, !spec.SingleKey() && !spec.ArityOK(len(args)):
 		return noTarget
 	case spec.Name == "scan":
-		cursor, _ := strconv.ParseUint(string(args[1]), 10, 64) // A node words the error.
+		cursor, _ := strconv.ParseUint(string(args[1]), 10, 64) // A node rejects an invalid cursor.
 		return target{slot: link.ParseCursor(cursor).Slot}
 	}
 	t := target{slot: spec.Slot(args)}
@@ -56,9 +59,11 @@ func findTarget(spec *command.Spec, args [][]byte) target {
 	return t
 }
 
-// shardFor returns the shard of a target, or nil if it has none.
+// shardFor returns the shard for a target, or nil if the target names no single shard.
 func (r *Router) shardFor(t target) Shard {
-	// Only the nodes know whether there is such a feed, or just a key of that name. So both are tried in turn.
+	// A key that looks like a feed's stream may also be an ordinary key, and only the nodes know which it is. So the
+	// attempts alternate between the shard in the name and the owner of the key's slot, until one does not answer
+	// ELSEWHERE.
 	if t.feedShard != "" && r.main.Detours()%2 == 0 {
 		if shard := r.table.named(t.feedShard); shard != nil {
 			return shard
@@ -70,16 +75,18 @@ func (r *Router) shardFor(t target) Shard {
 	return r.table.shardOf(t.slot)
 }
 
-// transaction is what a Router keeps of WATCH and MULTI. It does so without shards too, which may come at any time.
+// transaction is what a Router must know to choose the shard for a transaction. The Router keeps it up to date even in
+// a cluster without shards, because shards may be added in the middle of a transaction.
 type transaction struct {
-	// This counts while the Session is watching.
+	// watched is the target of the first WATCH. It is valid only while the Session is Watching.
 	watched target
-	// These count while it is queuing.
+	// queued is the target of the first queued command that has keys, and scripts are the scripts that the queued
+	// commands call by digest. Both are valid only while the Session is Queuing.
 	queued  target
 	scripts []scriptID
 }
 
-// noteTransaction follows a command that has succeeded.
+// noteTransaction updates r.txn after a command has succeeded.
 func (r *Router) noteTransaction(c relay.Call) {
 	t := &r.txn
 	switch {
@@ -96,8 +103,12 @@ func (r *Router) noteTransaction(c relay.Call) {
 	}
 }
 
-// transactionShard returns the shard of the transaction that begins or goes on with calls, or nil if no key names one
-// yet. queued is the target of its queue so far. If its keys are in several slots, that shard will say so.
+// transactionShard returns the shard for a transaction, or nil if nothing decides that yet. calls are the pending
+// commands, which either begin with MULTI or continue an open transaction. queued is the target of the commands that
+// have been queued so far.
+//
+// The watched keys decide if there are any, and otherwise the first command with keys. transactionShard does not check
+// that the other keys are in the same slot, because the shard refuses the transaction if they are not.
 func (r *Router) transactionShard(queued target, calls relay.Calls) Shard {
 	t := queued
 	if r.main.Watching() {
@@ -107,7 +118,8 @@ func (r *Router) transactionShard(queued target, calls relay.Calls) Shard {
 		switch {
 		case t != noTarget:
 			return r.shardFor(t)
-		case is(c, "exec"): // It has no keys, but may publish.
+		case is(c, "exec"):
+			// The transaction has no keys. It may contain a PUBLISH, which belongs at the home shard.
 			return r.table.liveHome()
 		case !c.Queues() && !is(c, "multi"):
 			return nil

@@ -9,32 +9,37 @@ import (
 	"github.com/redoubtdb/redoubt/internal/proxy/relay"
 )
 
-// This file says which commands join a scatter. Any other ends it, and so keeps its order with all slots.
+// This file says which commands may be part of a scatter (scatter.go). A scatter ends before the first command that may
+// not. That command is sent only when the scatter has been answered, and so runs after all earlier commands, whatever
+// their slots.
 
-// unit is a pending command, or a whole transaction, that can join a scatter.
+// unit is a pending command, or a whole transaction, that can be part of a scatter.
 type unit struct {
 	kind  unitKind
-	slot  int // counts for unitKeyed and unitTransaction
+	slot  int // is valid only for unitKeyed and unitTransaction
 	calls relay.Calls
-	// choice, unless it is empty, is a pending CLIENT CACHING in front of calls, which must reach their shard.
+	// choice is the pending CLIENT CACHING command directly before the unit, or is empty. That command applies to the
+	// unit, so both must go to the same shard.
 	choice relay.Calls
 }
 
 type unitKind uint8
 
 const (
-	unitNone        unitKind = iota // It ends the scatter.
-	unitKeyed                       // It goes to the owner of its slot.
-	unitTransaction                 // So does this, from MULTI to EXEC.
-	unitSplit                       // It has a part for each of its slots.
-	unitNeutral                     // Any shard can answer it, and it changes nothing.
-	unitPublish                     // It goes to the home shard once all other kinds have their replies.
+	unitNone        unitKind = iota // cannot be part of a scatter
+	unitKeyed                       // is a command that goes to the owner of its slot
+	unitTransaction                 // is a transaction, from MULTI to EXEC, whose keys are all in one slot
+	unitSplit                       // is a command such as MGET, which is split into a part for each slot
+	unitNeutral                     // is a command such as PING: any shard can answer it, and it changes nothing
+	unitPublish                     // is a PUBLISH, which goes to the home shard after all other units have run
 )
 
-// argsPerKey has the commands that are split by slot.
+// argsPerKey lists the commands that can be split by slot, with the number of arguments that belong to each key. For
+// MSET that is 2: the key and its value.
 var argsPerKey = map[string]int{"mget": 1, "mset": 2, "del": 1, "unlink": 1, "exists": 1, "touch": 1}
 
-// needsScatter reports whether the first commands must be split, or go to several shards.
+// needsScatter reports whether a scatter is worthwhile for the next pending commands: one of them must be split, or
+// they go to more than one shard. Otherwise the Session can send them itself.
 func (r *Router) needsScatter(now time.Time) bool {
 	var last Shard
 	for u := range r.units(now) {
@@ -55,7 +60,7 @@ func (r *Router) needsScatter(now time.Time) bool {
 	return false
 }
 
-// units yields the first pending commands, as far as they can form one scatter.
+// units yields the units of the longest scatter that begins with the head command.
 func (r *Router) units(now time.Time) iter.Seq[unit] {
 	return func(yield func(unit) bool) {
 		publishes := false
@@ -70,7 +75,8 @@ func (r *Router) units(now time.Time) iter.Seq[unit] {
 	}
 }
 
-// firstUnit returns the unit with which calls begin, together with its CLIENT CACHING.
+// firstUnit returns the unit with which calls begin. If they begin with CLIENT CACHING, it returns the unit after that
+// command, with the command as the unit's choice.
 func (r *Router) firstUnit(now time.Time, calls relay.Calls) unit {
 	if !is(calls.First(), "client|caching") || calls.Len() == 1 {
 		return r.plainUnit(now, calls)
@@ -88,14 +94,18 @@ func (r *Router) plainUnit(now time.Time, calls relay.Calls) unit {
 	return unit{kind: kind, slot: slot, calls: calls.Take(1)}
 }
 
-// unitKindOf says how a single command joins a scatter.
+// unitKindOf returns the kind of unit that a single command makes, and the command's slot if it has one.
 func (r *Router) unitKindOf(now time.Time, c relay.Call) (_ unitKind, slot int) {
 	switch {
 	case r.isNeutral(c):
 		return unitNeutral, command.NoSlot
-	case is(c, "publish") && !r.Subscribes(): // A subscriber's own messages would overtake earlier replies.
+	case is(c, "publish") && !r.Subscribes():
+		// Only an application without subscriptions gets here. A subscriber could receive its own message before the
+		// replies to its earlier commands, which the scatter may still be holding. So its PUBLISH ends the scatter.
 		return unitPublish, command.NoSlot
-	case !c.Simple(), is(c, "scan"): // A page covers many slots, whose writes may be on their way to a former owner.
+	case !c.Simple(), is(c, "scan"):
+		// SCAN is routed by one slot, but its reply covers many slots. An earlier write of the scatter to such a slot
+		// may be misrouted and sent again later, and the SCAN would then miss that write.
 		return unitNone, command.NoSlot
 	}
 	switch t := r.targetOf(c); {
@@ -105,7 +115,9 @@ func (r *Router) unitKindOf(now time.Time, c relay.Call) (_ unitKind, slot int) 
 		if r.cluster.Shared.Order == relay.Split && step != 0 && (len(c.Args())-1)%step == 0 {
 			return unitSplit, t.slot
 		}
-	case r.mayLackScript(now, r.shardFor(t), c): // Its reply depends on its order with an EVAL at another shard.
+	case r.mayLackScript(now, r.shardFor(t), c):
+		// The command is an EVALSHA whose script the shard may lack. An earlier EVAL of the pipeline, even at another
+		// shard, may supply the script, so the EVALSHA must wait for the earlier commands.
 	default:
 		return unitKeyed, t.slot
 	}
@@ -120,8 +132,9 @@ func (r *Router) isNeutral(c relay.Call) bool {
 	return is(c, "ping") || is(c, "echo") || is(c, "time")
 }
 
-// transactionUnit returns the transaction with which calls begin, if it is complete, has one slot, and neither depends
-// on its connection nor changes it.
+// transactionUnit returns the transaction with which calls begin as one unit, if a helper can run it. For that, its
+// EXEC must have arrived, all its keys must be in one slot, and it must neither follow a WATCH nor change the
+// connection. Otherwise the result has the kind unitNone.
 func (r *Router) transactionUnit(now time.Time, calls relay.Calls) unit {
 	if r.main.ExecIsConditional() || argAt(calls.First(), 1) != nil {
 		return unit{}
@@ -141,8 +154,10 @@ func (r *Router) transactionUnit(now time.Time, calls relay.Calls) unit {
 	return unit{}
 }
 
-// mayFollowPublish reports whether a unit may join a scatter behind a PUBLISH, which leaves last. Its replies must be
-// kept until then, so they have to be short. Nor may it send a message that would overtake, as a script could.
+// mayFollowPublish reports whether a unit may be part of a scatter that already has a PUBLISH. The PUBLISH is sent
+// last, but the application must get its reply before those of later units. The later replies must be kept until then,
+// so they have to be short. A later unit also must not be able to publish, as a script could, because its message would
+// overtake the PUBLISH.
 func (u unit) mayFollowPublish() bool {
 	if u.kind == unitNeutral || u.kind == unitPublish {
 		return true
@@ -155,7 +170,8 @@ func (u unit) mayFollowPublish() bool {
 	return true
 }
 
-// hasShortReply knows the common writes whose reply has no stored value. To leave one out costs only round trips.
+// hasShortReply reports whether a command is one of the common writes whose reply contains no stored value, or is MULTI
+// or EXEC. The list need not be complete: a command that is missing only ends the scatter, which costs a round trip.
 func hasShortReply(c relay.Call) bool {
 	switch c.Spec.Name {
 	case "set":

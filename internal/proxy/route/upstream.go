@@ -7,7 +7,8 @@ import (
 	"github.com/redoubtdb/redoubt/internal/proxy/relay"
 )
 
-// Transport is an Upstream's means to reach the nodes of its shard. relay.Ports describes the methods.
+// Transport is the means by which an Upstream reaches the nodes of its shard. All methods but Release are described at
+// relay.Ports.
 type Transport interface {
 	relay.Voters
 	ToNode(b []byte)
@@ -20,25 +21,29 @@ type Transport interface {
 	Release()
 }
 
-// Upstream is an application's connection to one shard. The caller reports the events of its Transport to it.
+// Upstream is an application's connection to one shard. The caller reports the events of the Upstream's Transport by
+// calling Connected, FromNode and NodeLost.
 type Upstream struct {
 	router *Router
 	shard  Shard
-	// helper holds the Upstream unless that is the Router's current one. The first Upstream has none until it is left.
+	// helper is the relay.Session that holds the Upstream whenever the application's Session does not. For a Router's
+	// first Upstream, helper is nil until the application's Session leaves that Upstream for the first time.
 	helper *relay.Session
-	// subrequests are those that helper has yet to answer, and outbox has the commands that it has yet to get.
+	// subrequests are the subrequests that helper has not answered yet, the oldest first. outbox collects their
+	// commands during a step of the fan-out, and is handed to helper when that step ends.
 	subrequests []*subrequest
 	outbox      relay.Buffer
-	// lastReplied is the call of the present scatter for which this shard has last sent a reply, or nil.
+	// lastReplied is the call of the present scatter to which this shard's latest reply belongs, or nil.
+	// Router.invalidate uses it to put an invalidation after that reply.
 	lastReplied *splitCall
-	// wrote is set if the application may have written here.
+	// wrote is set if the application may have written at this shard. WAIT asks only such shards.
 	wrote bool
-	// dismissed is set when a node has closed the connection on purpose, and closed when the upstream has ended for
-	// good.
+	// dismissed is set if the last loss of a node was that the node closed the connection on purpose. closed is set
+	// once the Upstream has ended for good.
 	dismissed, closed bool
 }
 
-// session returns the holder of the Upstream.
+// session returns the relay.Session that holds the Upstream now: the application's Session, or the helper.
 func (u *Upstream) session() *relay.Session {
 	if u == u.router.current {
 		return u.router.main
@@ -62,7 +67,9 @@ func (u *Upstream) FromNode(now time.Time, b []byte) {
 // NodeLost reports the end of the node's connection.
 func (u *Upstream) NodeLost(now time.Time, how relay.Loss) {
 	r := u.router
-	// An application that is busy at other shards looks idle at this one.
+	// When a node closes a connection on purpose, as for CLIENT KILL, the application is closed too. That would be
+	// wrong in two cases: the shard has been removed, or the node has closed the connection for being idle while the
+	// application was busy at other shards. These count as an ordinary loss.
 	if how == relay.Dismissed && (!r.table.Has(u.shard) || (len(r.upstreams) > 1 && u.mayHaveIdled())) {
 		how = relay.Closed
 	}
@@ -76,22 +83,26 @@ func (u *Upstream) mayHaveIdled() bool {
 	return u.shard.ClosesIdle() && (u != r.lastHeard || u != r.current || r.Subscribes())
 }
 
-// Subscribes is that of relay.Session, for this shard.
+// Subscribes reports whether the application has subscriptions at this shard.
 func (u *Upstream) Subscribes() bool { return u.session().Subscribes() }
 
-// EndsAsSubscriber is that of Router, for this shard.
+// EndsAsSubscriber is like Router.EndsAsSubscriber, but counts only the subscriptions at this shard.
 func (u *Upstream) EndsAsSubscriber() bool { return u.Subscribes() && !u.router.main.Tracks() }
 
-// CarriesCache reports whether the application only has to empty its cache when this shard's node is lost.
+// CarriesCache reports whether the application has a cache and can go on when this shard's node is lost, by just
+// emptying that cache. It cannot go on if it also has subscriptions at this shard.
 func (u *Upstream) CarriesCache() bool { return u.router.main.CarriesCache() && !u.Subscribes() }
 
-// Listens is that of relay.Session, for this shard.
+// Listens reports whether the application gets messages or invalidations from this shard.
 func (u *Upstream) Listens() bool { return u.session().Listens() }
 
-// aheadBytesMax is how many replies may wait for an earlier one of another shard.
+// aheadBytesMax is how many bytes a scatter may keep while it waits for a reply from one shard. Beyond that, the proxy
+// stops reading from the other shards.
 const aheadBytesMax = 8 << 20
 
-// Ahead reports whether the node should not be read for now, because its replies could only be kept.
+// Ahead reports whether the caller should stop reading from this Upstream's node for now, because further replies would
+// only pile up in memory. They would be waiting either for an earlier reply from another shard, or for the voters'
+// verdict (see relay.Session.HoldsReplies).
 func (u *Upstream) Ahead() bool {
 	if u.session().HoldsReplies() {
 		return true
@@ -112,7 +123,8 @@ func (u *Upstream) setMode() {
 	}
 }
 
-// upstreamPorts are the relay.Ports of an Upstream, whichever Session holds it.
+// upstreamPorts implements relay.Ports for an Upstream. It stays with the Upstream, whether the application's Session
+// or the helper holds that.
 type upstreamPorts struct {
 	Transport
 	upstream *Upstream
@@ -124,7 +136,9 @@ func (p *upstreamPorts) Wake()     { p.upstream.router.ports.Wake() }
 func (p *upstreamPorts) ToClient(b []byte) {
 	if r := p.upstream.router; p.upstream == r.current {
 		r.ports.ToClient(b)
-	} else if len(b) > 0 && !relay.Reply(b).IsError() { // An idle helper's last words answer no command.
+	} else if len(b) > 0 && !relay.Reply(b).IsError() {
+		// A helper's messages go to the application. Its errors are dropped: an idle helper may send an error before it
+		// closes, and the application would take that error for the reply to its next command.
 		r.push(p.upstream, b)
 	}
 }
@@ -137,7 +151,8 @@ func (p *upstreamPorts) Close() {
 	}
 }
 
-// waitingPorts are the relay.Ports of the Session during a fan-out. It then uses no Transport.
+// waitingPorts are the relay.Ports of the placeholder upstream that the application's Session holds during a fan-out.
+// The embedded Transport is nil, because the Session talks to no node meanwhile.
 type waitingPorts struct {
 	Transport
 	router *Router

@@ -7,8 +7,11 @@ import (
 	"github.com/redoubtdb/redoubt/internal/proxy/relay"
 )
 
-// resolveLastIDs returns a fan-out that replaces each "$" of a blocking XREAD by the ID of the stream's last entry, or
-// nil if there is nothing to do. After a move, "$" would skip what was added before the command reached the new owner.
+// resolveLastIDs returns a fan-out that replaces each "$" of a blocking XREAD by the ID of the stream's last entry. It
+// returns nil if there is nothing to replace.
+//
+// "$" asks for the entries that are added after the command reaches a node. If the slot moves while the command waits,
+// the command is sent again to the new owner. With "$", it would then miss the entries that were added in between.
 func resolveLastIDs(head relay.Call) func(*fanOut) {
 	args := head.Args()
 	t := findTarget(head.Spec, args)
@@ -23,7 +26,7 @@ func isLastID(arg []byte) bool { return string(arg) == "$" }
 func askLastIDs(f *fanOut) {
 	spec, args := f.head().Spec, f.head().Args()
 	shard := f.table().shardOf(spec.Slot(args))
-	keys, _ := spec.FindKeys(args) // A node words the error.
+	keys, _ := spec.FindKeys(args) // If the XREAD is invalid, the node that gets it replies with the error.
 	var subrequests []*subrequest
 	var places []int
 	for _, key := range keys {
@@ -47,7 +50,8 @@ func askLastIDs(f *fanOut) {
 	})
 }
 
-// firstID returns the ID of the first of some entries, or one below all IDs if there are none.
+// firstID returns the ID of the first entry in a reply to XREVRANGE. If the reply has no entries, it returns "0-0",
+// which is lower than any entry's ID.
 func firstID(entries relay.Reply) string {
 	for _, entry := range entries.Elements() {
 		if fields := relay.Reply(entry).Elements(); len(fields) > 0 {
