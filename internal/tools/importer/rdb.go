@@ -14,9 +14,10 @@ import (
 
 // unsupportedItems collects the source's values and commands that Redoubt does not support.
 type unsupportedItems struct {
-	n      int
-	first  []string
-	warned bool // avoids a second warning when the file is read again
+	n     int
+	first []string
+	// warned is the text of the last warning. A file is read twice, and its items need only one warning.
+	warned string
 }
 
 const unsupportedShownMax = 10
@@ -42,16 +43,19 @@ func (f *unsupportedItems) String() string {
 }
 
 // checkUnsupported fails if anything unsupported has been collected in im.unsupported. With --skip-unsupported it
-// empties the collection instead, and prints a warning unless the previous call has found something too.
+// empties the collection instead, and prints a warning unless that would repeat the last warning.
 func (im *importer) checkUnsupported() error {
-	switch {
-	case im.unsupported.n == 0:
-	case !im.opts.SkipUnsupported:
-		return fmt.Errorf("the source has unsupported data (%s); --skip-unsupported skips it", &im.unsupported)
-	case !im.unsupported.warned:
-		im.ui.Warnf("unsupported data was left out: %s", &im.unsupported)
+	if im.unsupported.n == 0 {
+		return nil
 	}
-	im.unsupported = unsupportedItems{warned: im.unsupported.n > 0}
+	found := im.unsupported.String()
+	switch {
+	case !im.opts.SkipUnsupported:
+		return fmt.Errorf("the source has unsupported data (%s); --skip-unsupported skips it", found)
+	case found != im.unsupported.warned:
+		im.ui.Warnf("unsupported data was left out: %s", found)
+	}
+	im.unsupported = unsupportedItems{warned: found}
 	return nil
 }
 
