@@ -1,9 +1,29 @@
-// Package longread limits the reads that run on copies of the state at one time (ADR 44). Each of them occupies a core,
-// and keeps the data in its copy alive when writes replace them.
+// Package longread decides which of a node's long reads may run now (ADR 44).
 //
-// Brief reads take turns in a lane of their own, in the order of their arrival, so that they never wait for one that
-// takes seconds. Large reads run shortest first; see schedule. A read that has to wait for its start is void, and
-// holds neither a lock nor a copy meanwhile.
+// Every read begins under the state machine's lock, and its work is counted in steps of about 10 ns. A read is long
+// once that work exceeds about half a millisecond. A long read takes a copy of the state, releases the lock and goes on
+// with the copy, so that writes need not wait for the read. The copy is cheap to make, but keeps the old values in
+// memory when writes replace them. The read also occupies a core. So the long reads that run at one time must be
+// limited.
+//
+// The package uses these words:
+//
+//   - A brief read is a long read of up to about 50 ms. Brief reads run in the order of their arrival, at most one for
+//     each core. They have limits of their own, so they never wait for a read that takes seconds.
+//   - A large read is any longer read. Large reads need a seat to run, and there is one seat for every two cores. The
+//     reads that have done the least work get the seats, and the others pause. Type schedule has the rules.
+//   - A read is abandoned if it may not have a copy now. Its partial reply is discarded, and it holds neither the lock
+//     nor a copy. Its connection calls Pass.Wait, and then runs the read again from the beginning.
+//   - A read is given up if the node is short of memory and wants the copy freed. The client then gets an error.
+//
+// For example, a node with two cores has one seat. Script A has been reading for a second when script B arrives:
+//
+//	work of B  what happens
+//	0.5 ms     B becomes a brief read and takes a copy (Pass.Begin). A still runs.
+//	50 ms      B becomes large (Pass.Pace). B has done less work than A, so B gets the seat and A pauses.
+//	200 ms     B ends (Pass.Leave). A gets the seat back, and goes on where it had paused.
+//
+// A node has one Limiter, and each connection has one Pass, through which its reads ask the Limiter.
 package longread
 
 import (
@@ -17,24 +37,27 @@ import (
 	"github.com/redoubtdb/redoubt/resp/internal/limits/quota"
 )
 
-// Limiter holds all long reads of a node. Any goroutine may use it.
+// Limiter keeps track of all long reads of a node. Any goroutine may use it.
 type Limiter struct {
-	// brief limits both the number of reads and the bytes of their copies, by charging each at least briefSeat.
+	// brief is the memory for the copies of brief reads. Each read is charged the size of its copy, but at least
+	// briefSeat, which is the pool's size divided by the cores. So the pool also limits the reads to one for each core.
 	brief     *quota.Pool
 	briefSeat atomic.Int64
 	cores     int
 	schedule
 }
 
-// NewLimiter returns a limiter for a process that has the given cores, and bytes each for the copies of brief and of
-// large reads. Large reads get half of the cores, so that writes and short reads find a free one.
+// NewLimiter returns a limiter for a process with the given number of cores. bytes limits the copies of all brief reads
+// together, and is also the separate limit for the copies of all large reads. Large reads get only half of the cores,
+// so that writes and short reads find a free core.
 func NewLimiter(cores int, bytes int64) *Limiter {
 	l := &Limiter{brief: quota.NewPool(bytes), cores: cores, schedule: schedule{seats: max(cores/2, 1)}}
 	l.SetBytes(bytes)
 	return l
 }
 
-// SetBytes replaces the bytes of NewLimiter. Reads keep the copies that they have.
+// SetBytes changes the limit on the size of copies that NewLimiter was given. A lower limit takes no copy away from a
+// read that already has one.
 func (l *Limiter) SetBytes(bytes int64) {
 	l.briefSeat.Store(max(bytes/int64(l.cores), 1))
 	l.brief.SetLimit(bytes)
@@ -44,38 +67,44 @@ func (l *Limiter) SetBytes(bytes int64) {
 	l.assign()
 }
 
-// Client is whom a Pass reads for. Only the owner of the Pass calls it.
+// Client is the connection whose reads a Pass controls. Its methods are called only by the goroutine that uses the
+// Pass.
 type Client interface {
-	// Presence must not block.
+	// Presence says whether the client is still there to get its reply. It must not block.
 	Presence() caller.Presence
-	// Deadline is when the current read times out, or zero. No wait and no pause lasts beyond it.
+	// Deadline returns the time at which the current read times out, or zero if the read has no timeout. The Pass ends
+	// every wait and every pause at that time.
 	Deadline() time.Time
-	// Paused is told that the read has stood still.
+	// Paused is called after each pause of a read, with the length of the pause.
 	Paused(time.Duration)
 }
 
 // NewPass returns the pass for one client.
 func (l *Limiter) NewPass(c Client) Pass { return Pass{limiter: l, client: c} }
 
-// Pass is a connection's command.CopyPacer. It belongs to the connection's owner.
+// Pass asks the Limiter on behalf of one connection, for one read at a time. The state machine calls it as a
+// command.CopyPacer. Only the goroutine that currently owns the connection may use the Pass.
 type Pass struct {
 	limiter *Limiter
 	client  Client
-	// A brief read has share while isBrief is set. A large one has turn, also while it is void.
+	// share is what the current read holds of Limiter.brief. It is valid while isBrief is set.
 	share   quota.Share
 	isBrief bool
-	turn    *turn
-	// refused is valid while wasRefused is set.
+	// turn is the read's place in the schedule, or nil unless the read has become large. An abandoned read keeps its
+	// turn, so that the schedule remembers the read's age and work.
+	turn *turn
+	// refused describes the read that was last denied a copy. It is valid while wasRefused is set.
 	refused    command.LongRead
 	wasRefused bool
-	// copy is the state that the read keeps alive.
+	// copy stands for the read's copy of the state, while the read has one.
 	copy heldCopy
 }
 
 // AllowCopy implements command.CopyLimiter.
 func (p *Pass) AllowCopy(read command.LongRead) bool { return p.Begin(read, 0) }
 
-// Begin implements command.CopyPacer.
+// Begin implements command.CopyPacer. It is called when a read turns out to be long, and reports whether the read may
+// take a copy. If not, the read is abandoned. Begin never waits, because the caller holds the state machine's lock.
 func (p *Pass) Begin(read command.LongRead, steps int) bool {
 	allowed := p.begin(read, steps)
 	if allowed {
@@ -88,32 +117,40 @@ func (p *Pass) begin(read command.LongRead, steps int) bool {
 	switch {
 	case read.Large:
 		return p.ask(read, steps, false) >= paused || p.refuse(read)
-	case p.turn != nil: // It has waited for this turn, and starts again.
+	// A large read that was abandoned starts again from the beginning, so at first it looks brief. It has already
+	// waited for its turn in the schedule, and need not queue among the brief reads too.
+	case p.turn != nil:
 		return true
 	}
 	p.isBrief = p.isBrief || p.limiter.brief.TryTake(&p.share, max(read.Bytes, p.limiter.briefSeat.Load()))
 	return p.isBrief || p.refuse(read)
 }
 
-// Pace implements command.CopyPacer.
+// Pace implements command.CopyPacer. A large read calls it about every 10 ms, with the work that the read has done so
+// far. Pace blocks while the schedule has the read paused. If Pace returns false, the read must stop: it is abandoned,
+// or has been given up.
 func (p *Pass) Pace(read command.LongRead, steps int) bool {
 	state := p.ask(read, steps, true)
 	if state == paused {
 		began := time.Now()
-		_ = p.await(context.Background(), read) // After its deadline the read goes on, and finds that out itself.
+		// The error is not needed. If the deadline has passed, the read goes on and notices the timeout itself. If the
+		// client is gone, the schedule has taken the read's room away, which the state below shows.
+		_ = p.await(context.Background(), read)
 		p.client.Paused(time.Since(began))
 		state = p.limiter.stateOf(p.turn)
 	}
 	return !p.GivenUp() && (state >= paused || p.refuse(read))
 }
 
+// refuse records that the read may have no copy now, so that Refused reports the read. It always returns false.
 func (p *Pass) refuse(read command.LongRead) bool {
 	p.copy.end()
 	p.refused, p.wasRefused = read, true
 	return false
 }
 
-// ask tells the schedule how far a large read has got, and returns its state.
+// ask tells the schedule how much work a large read has done, and returns the state that the schedule gives the read. A
+// read that was brief until now releases its share of the brief reads' pool.
 func (p *Pass) ask(read command.LongRead, steps int, hasCopy bool) state {
 	p.leaveBrief()
 	if p.turn == nil {
@@ -122,14 +159,15 @@ func (p *Pass) ask(read command.LongRead, steps int, hasCopy bool) state {
 	return p.limiter.update(p.turn, request{steps, read.Bytes, p.client.Presence(), hasCopy, false})
 }
 
-// Refused returns the read that was refused, if there is one since the last Wait or Leave.
+// Refused reports whether Begin or Pace has denied the read a copy since the last call of Wait or Leave. If so, the
+// caller passes the returned description to Wait, and then tries the read again.
 func (p *Pass) Refused() (command.LongRead, bool) { return p.refused, p.wasRefused }
 
 // ErrGone says that a read has ended because nobody can get its reply.
 var ErrGone = errors.New("the connection is closed")
 
-// Wait waits until a read may run. It fails with ErrGone, also once ctx has ended, or with context.DeadlineExceeded at
-// the client's deadline. The read has then been left.
+// Wait blocks until a read that was denied a copy may start. It returns ErrGone if the client is gone or ctx has ended,
+// and context.DeadlineExceeded if the client's deadline comes first. Before it returns an error, Wait calls Leave.
 func (p *Pass) Wait(ctx context.Context, read command.LongRead) (err error) {
 	p.wasRefused = false
 	if read.Large {
@@ -165,15 +203,18 @@ func (p *Pass) withDeadline(ctx context.Context) (context.Context, context.Cance
 	return ctx, func() {}
 }
 
-// How often a large read that waits or pauses looks at its client. That is also when the oldest gets a slice of about
-// 10 ms out of turn, so a present client's read has a fifth of a core at least.
+// A large read that is not running wakes at these intervals. The read then checks whether its client is still there,
+// and tells the schedule that it is overdue. If the read is the oldest, the schedule lets it run without a seat until
+// its next call of Pace, which is about 10 ms of work. So if the oldest read of a present client is paused, it still
+// works for 10 ms after every 40 ms, which is a fifth of a core.
 const (
-	pausePoll  = 40 * time.Millisecond
-	silentPoll = 500 * time.Millisecond
-	waitPoll   = 200 * time.Millisecond
+	pausePoll  = 40 * time.Millisecond  // for a paused read
+	silentPoll = 500 * time.Millisecond // for any read of a silent client
+	waitPoll   = 200 * time.Millisecond // for a read that waits to start
 )
 
-// await waits until the turn is running.
+// await blocks until the schedule lets the large read run. It also returns nil if a paused read has to drop its copy,
+// and fails as Wait does.
 func (p *Pass) await(ctx context.Context, read command.LongRead) error {
 	limited, cancel := p.withDeadline(ctx)
 	defer cancel()
@@ -185,7 +226,9 @@ func (p *Pass) await(ctx context.Context, read command.LongRead) error {
 			return nil
 		case t.presence == caller.Gone, ctx.Err() != nil:
 			return ErrGone
-		case state == waiting && t.hasCopy, t.hasCopy && p.GivenUp(): // Pace makes it void.
+		// The paused read has lost the room for its copy, or has been given up. The caller is Pace, which stops the
+		// read.
+		case state == waiting && t.hasCopy, t.hasCopy && p.GivenUp():
 			return nil
 		case limited.Err() != nil:
 			return context.DeadlineExceeded
@@ -203,7 +246,8 @@ func (p *Pass) await(ctx context.Context, read command.LongRead) error {
 	}
 }
 
-// Leave ends the read. It is cheap if that was not long.
+// Leave must be called when a read has ended. It releases all that the read holds in the Limiter, and is cheap after a
+// read that never became long.
 func (p *Pass) Leave() {
 	p.copy.end()
 	p.leaveBrief()
@@ -220,7 +264,8 @@ func (p *Pass) leaveBrief() {
 	p.isBrief = false
 }
 
-// Never is the command.CopyLimiter for goroutines that must not run long reads at all.
+// Never is a command.CopyLimiter that allows no copy, so every long read is abandoned. It is for goroutines that must
+// not spend time on one client, such as an event loop.
 type Never struct{}
 
 // AllowCopy implements command.CopyLimiter.

@@ -38,10 +38,11 @@ func TestLanesLimitCoresAndBytes(t *testing.T) {
 	}
 }
 
-// reader imitates the machine and a connection: it works in slices of 10 ms, and starts again when it is void.
+// reader imitates the state machine and a connection. It works in slices of 10 ms, and starts again from the beginning
+// when its read is abandoned.
 type reader struct {
 	client
-	slices atomic.Int64 // all that it has done, in all attempts
+	slices atomic.Int64 // counts the slices of all attempts together
 	took   time.Duration
 	err    error
 	done   chan struct{}
@@ -86,7 +87,7 @@ func (r *reader) leave() {
 	<-r.done
 }
 
-// The second size lets only one copy into each lane.
+// Copies of the second size are so large that the limit on bytes allows only one copy in each lane.
 func TestLongReadKeepsNoShorterOneWaiting(t *testing.T) {
 	for _, bytes := range []int64{1, 1000} {
 		synctest.Test(t, func(t *testing.T) {
@@ -159,7 +160,7 @@ func TestCopiesAreLimitedAndAllReadsEnd(t *testing.T) {
 				copies += min(int(turn.state), 1)
 			}
 			l.mu.Unlock()
-			const lanesMax = 4 // of a read that takes a second
+			const lanesMax = 4 // the lanes that a read of one second passes through
 			if most = max(most, copies); most > copiesPerSeat+lanesMax {
 				t.Fatalf("%d copies", most)
 			}

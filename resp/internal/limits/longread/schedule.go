@@ -9,64 +9,81 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/contract/caller"
 )
 
-// schedule decides which large reads run. Nobody knows how long a read will take, so the best guess is the work that it
-// has done or announced so far. Reads are ranked by that, in powers of two and then by age, and the first few run.
-// A newcomer thus overtakes a read that has run for long, which pauses on its copy. One that cannot pause, because it
-// has announced all its work at once, runs on beside the newcomer. The reads of silent clients rank last.
+// schedule decides which large reads run, which pause, and which wait without a copy.
 //
-// Paused reads keep their copies, so those are limited too. Two ranks form a lane, and each lane always has room for
-// one copy. Further ones must fit into bytesMax and copiesPerSeat together with all others. A read that finds no room
-// in its next lane is void. It keeps its rank, and starts again when there is room.
+// Short reads should go first, but nobody knows how long a read will take. The best guess is the work that the read has
+// done or announced so far. So each read has a rank, which rises by one whenever that work doubles. The reads are
+// ordered by rank, the lowest first, and within a rank by age. The first reads in that order get the seats and run.
 //
-// So that nobody starves, the oldest read of a present client and that of a silent one run out of turn now and then.
+// A new read thus overtakes a read that has run for a long time. The overtaken read pauses at its next call of Pace,
+// and keeps its copy. Some commands, such as KEYS, announce all their work at once and do not call Pace afterwards.
+// Such a read cannot pause, and runs on beside the new read.
+//
+// A client is silent if its input has ended. A silent client has most likely left, so its read gets the highest rank
+// and comes last.
+//
+// Paused reads keep their copies, so the copies need a limit too. All copies together may take bytesMax, and there may
+// be copiesPerSeat of them for each seat. But the copies of very long reads must not keep a shorter read from starting.
+// So two neighbouring ranks form a lane, and the first copy in each lane is allowed even beyond those limits. When a
+// read's work takes it into the next lane, the read needs room there. If there is none, the read is abandoned. It keeps
+// its rank, and starts again when there is room.
+//
+// A steady flow of short reads could keep a long read paused for ever. So two reads now and then run without a seat:
+// the oldest read of the present clients, and the oldest read of the silent clients. See pausePoll.
 type schedule struct {
-	// OnLarge, if not nil, is called when the first large read begins and when the last has ended. It must be set
-	// before the first read.
+	// OnLarge, if not nil, is called with true when a large read begins to run while no other runs or pauses, and with
+	// false when none runs or pauses any more. OnLarge must be set before the first read.
 	OnLarge  func(running bool)
 	seats    int
 	bytesMax int64
 
 	mu     sync.Mutex
-	turns  []*turn // by rank, then by serial
+	turns  []*turn // sorted by rank, then by serial
 	serial uint64
-	active bool // what OnLarge was told last
+	active bool // the argument of the last call of OnLarge
 }
 
+// copiesPerSeat, times the number of seats, limits how many copies the large reads hold together.
 const copiesPerSeat = 8
 
-// state is that of a large read. From paused on, it has room for its copy.
+// state says what the schedule allows a large read to do. The order matters: a read whose state is at least paused has
+// room for its copy.
 type state uint8
 
 const (
-	waiting state = iota
+	waiting state = iota // The read may have no copy.
 	paused
 	running
 )
 
-// request is what a read tells the schedule.
+// request is what a read tells the schedule about itself.
 type request struct {
-	steps    int
-	bytes    int64
+	steps    int   // the work that the read has done or announced
+	bytes    int64 // the size of the read's copy
 	presence caller.Presence
-	// hasCopy is set if the read is under way, and can pause. overdue is set if it has just waited for a while.
+	// hasCopy is set if the read is already working on a copy. Only such a read can pause. overdue is set if the read
+	// has just waited for a whole interval, such as pausePoll, and asks to run without a seat.
 	hasCopy, overdue bool
 }
 
-// turn is a large read. Only its owner changes request and rank, under the lock. state is guarded by the lock.
+// turn is the schedule's record of one large read. All changes need schedule.mu. request and rank are changed only by
+// the read's own goroutine, which may therefore read those two without the lock.
 type turn struct {
 	request
 	rank   int
-	serial uint64 // 0 until it is in the schedule
+	serial uint64 // numbers the reads in the order of their arrival; 0 until the read is in the schedule
 	state  state
 	wake   chan struct{} // capacity 1; signals a change of state
 }
 
-// silentRank is above that of any work, and has a lane of its own.
+// silentRank is the rank of a read whose client is silent or gone. No amount of work gives so high a rank, so these
+// reads come last and have a lane to themselves.
 const silentRank = 2 * bits.UintSize
 
 func laneOf(rank int) int { return rank / 2 }
 
-// update adds a read or takes note of its progress, and returns its state.
+// update records the latest request of a read, and adds the read to the schedule if it is new. It then decides the
+// states of all reads anew, and returns the state of t.
 func (s *schedule) update(t *turn, r request) state {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -82,7 +99,8 @@ func (s *schedule) update(t *turn, r request) state {
 	if laneOf(rank) != laneOf(t.rank) || r.presence == caller.Gone {
 		t.state = waiting
 	}
-	// A read that has waited for its turn keeps that until it is under way.
+	// Only the oldest read is granted a run without a seat. A read that has no copy yet keeps that grant until it
+	// reports from its copy. Otherwise the read would lose the grant while it starts again.
 	r.overdue = r.overdue && s.isOldest(t, r.presence) || t.overdue && !r.hasCopy
 	t.request, t.rank = r, rank
 	slices.SortFunc(s.turns, func(a, b *turn) int { return cmp.Or(a.rank-b.rank, cmp.Compare(a.serial, b.serial)) })
@@ -114,7 +132,9 @@ func (s *schedule) stateOf(t *turn) state {
 	return t.state
 }
 
-// assign gives each read its state. It takes no copy away.
+// assign decides the state of every read, and wakes the reads whose state has changed. A read that has room for its
+// copy keeps that room. A waiting read gets room only if the limits allow another copy, and if the read either can run
+// at once or is already working on a copy.
 func (s *schedule) assign() {
 	room := copies{countLeft: copiesPerSeat * s.seats, bytesLeft: s.bytesMax}
 	for _, t := range s.turns {
@@ -146,11 +166,12 @@ func (s *schedule) assign() {
 	}
 }
 
-// copies is the room that is left for copies.
+// copies is the room that is left for the copies of large reads, during one call of assign.
 type copies struct {
 	countLeft int
 	bytesLeft int64
-	// A lane is used if it has a copy, and closed once a read has found no room there, so that none overtakes that.
+	// used marks the lanes in which a read has a copy. closed marks the lanes in which a read has found no room. The
+	// later reads of a closed lane get no room either, so that small copies cannot keep a large copy waiting for ever.
 	used, closed [silentRank/2 + 1]bool
 }
 
@@ -160,6 +181,8 @@ func (c *copies) take(t *turn) {
 	c.bytesLeft -= t.bytes
 }
 
+// tryTake gives a read room for its copy if the limits allow that. The first copy in a lane is always allowed, and the
+// lane of silent clients never gets a second.
 func (c *copies) tryTake(t *turn) bool {
 	lane := laneOf(t.rank)
 	if c.used[lane] && (c.closed[lane] || t.rank == silentRank || c.countLeft <= 0 || t.bytes > c.bytesLeft) {
