@@ -14,19 +14,33 @@ import (
 	"github.com/redoubtdb/redoubt/resp/internal/request/writes"
 )
 
-// flight is the step whose proposal is under way.
+// flight is the state of the step that the connection has proposed, from beginFlight to endFlight. A connection has at
+// most one step in flight. Package batch defines the words item, step, unit, question and tentative.
+//
+// For example, the step "SET a 1, PING, GET a" goes through this file as follows:
+//
+//   - encode puts SET into the proposal as a unit. GET is attached as a read that only this node runs. PING needs
+//     nothing, because its reply is known.
+//   - awaitFlight submits the proposal. When the entry is committed, the goroutine that applies the log runs SET and
+//     GET, and writes their replies into the connection's Writer.
+//   - Before each of the two, that goroutine calls entryObserver.NextItem. The second call writes PONG, which thus
+//     comes between the other two replies.
+//   - endFlight removes the three items from the batch. Had the proposal failed, failItems would decide on their
+//     replies.
 type flight struct {
 	items []batch.Item
-	// begun counts the items that have had their turn in the entry.
+	// begun counts the items whose turn has come while the entry is applied. So items[begun-1] is the current item.
 	begun int
 	start time.Time
 	mark  int // offset of the first reply in the Writer
-	// itemMark is the offset of the reply to the last item that has begun.
+	// itemMark is the offset in the Writer at which the reply to the current item begins.
 	itemMark int
-	input    int64 // how much of it had arrived when the proposal was made
-	// resume is the scope of the next command to be admitted.
+	input    int64 // how many bytes the connection had received when the proposal was made
+	// Each item runs with its own scope, which includes the selected database. resume is the scope that the connection
+	// had before the flight, and to which it returns for the commands that it reads next.
 	resume scope
-	// stopped is set if the last item that has begun is a script that must run again. lacking is its question, if any.
+	// stopped is set if the log has stopped the current item, which is a script that must run again. lacking is the
+	// question whose answer was missing, or nil if the script was tentative.
 	stopped bool
 	lacking [][]byte
 }
@@ -66,7 +80,8 @@ func (c *conn) beginFlight(items int, start time.Time) {
 	c.flight.itemMark = c.flight.mark
 }
 
-// encode fills the connection's proposal with the items in flight. It waits or fails only if the step asks.
+// encode fills the connection's proposal with the items in flight. If step.Asks is set, encode also collects answers
+// for the scripts, which a follower must get from the leader. Only then can encode wait or fail.
 func (c *conn) encode(step batch.Step) error {
 	defer c.enter(c.flight.resume)
 	c.prop.Reset()
@@ -89,8 +104,9 @@ func (c *conn) encode(step batch.Step) error {
 	return nil
 }
 
-// encodeUnit adds an item to the proposal. sheet is nil if no script gets answers, and following is the number of units
-// behind this one.
+// encodeUnit adds an item to the proposal as a unit. sheet collects the answers for scripts, and is nil if no script of
+// the step needs any. following is the number of units behind this one, which the log must skip if it stops this unit's
+// script.
 func (c *conn) encodeUnit(it *batch.Item, sheet *scripts.Sheet, following int) (err error) {
 	it.Logged = true
 	if it.Number != 0 {
@@ -117,11 +133,13 @@ func (c *conn) encodeUnit(it *batch.Item, sheet *scripts.Sheet, following int) (
 	return err
 }
 
+// addPipelinedRead attaches a read to the proposal, behind the units that have been added so far. The read is not
+// logged. This node runs it at that place while it applies the entry.
 func (c *conn) addPipelinedRead(it *batch.Item) {
 	r := &c.prop.Reads
 	if len(r.Calls) == 0 {
 		r.Options = c.readOptions(false)
-		r.Options.Clock = 0 // They use log time.
+		r.Options.Clock = 0 // These reads go by the time of their entry, not by this node's clock.
 		r.Options.EstimatedLogTime = 0
 		if c.Tracking != nil {
 			r.Options.OnRead = c.trackRead
@@ -133,14 +151,16 @@ func (c *conn) addPipelinedRead(it *batch.Item) {
 	}
 }
 
-// trackRead reports a read to client tracking if its own item asks for that.
+// trackRead reports a read to client tracking, if the read is to be tracked. CLIENT CACHING can decide that for each
+// item separately, so the check is made at the item's turn.
 func (c *conn) trackRead(call *command.Call) {
 	if c.TracksReads() {
 		c.Tracking.OnRead(call)
 	}
 }
 
-// followEntry is called just before a step is submitted.
+// followEntry must be called just before a step is submitted. It records what the step uses of the connection's
+// allowances for kept replies and for waits, and installs the observer that gives the items their turns.
 func (c *conn) followEntry(step batch.Step) {
 	c.link.Keep(step.KeptBytes)
 	if step.MakesRoom {
@@ -150,7 +170,8 @@ func (c *conn) followEntry(step batch.Step) {
 	c.w.Observer = entryObserver{c}
 }
 
-// groupQuickCalls has items timed as a whole if all of them are quick.
+// groupQuickCalls lets the calls of the items share one measurement of their execution time, if all the calls are
+// quick. For such calls, reading the clock for each would be a noticeable cost.
 func (c *conn) groupQuickCalls(items []batch.Item) {
 	calls := 0
 	for i := range items {
@@ -164,11 +185,16 @@ func (c *conn) groupQuickCalls(items []batch.Item) {
 	c.w.Stopwatch.Group(calls)
 }
 
-// entryObserver gives the items in flight their turns, on the goroutine that applies the log.
+// entryObserver is the connection as a pipelined.Observer. Its method runs on the goroutine that applies the log, which
+// owns the connection during that time.
 type entryObserver struct{ *conn }
 
+// NextItem is called before each unit and each attached read of the proposal. It ends the previous item, writes the
+// replies of the Answered items that come next, and prepares the connection for the item that is about to run.
 func (c entryObserver) NextItem(entry pipelined.Entry) {
-	if c.Tracking != nil { // Whether a logged read is tracked depends on the item that has made it.
+	// Client tracking learns of a logged read through an event, and the connection's scope decides whether the read is
+	// tracked. So the events of the previous item must be delivered before the next item's scope is entered.
+	if c.Tracking != nil {
 		entry.DeliverEvents()
 	}
 	f := &c.flight
@@ -190,15 +216,19 @@ func (c entryObserver) NextItem(entry pipelined.Entry) {
 	}
 }
 
-// takeInvalidations puts the waiting pushes between two replies. As in Redis, the invalidation for a client's own write
-// follows the write's reply at once. Behind a later reply, the invalidation could reach the library after the caller
-// has read its cache. That later reply may belong to the next batch.
+// takeInvalidations writes the waiting pushes of a client that tracks keys, at the current place between two replies.
+//
+// An invalidation is the push that tells such a client to drop a key from its cache. As in Redis, the invalidation for
+// a client's own write must follow the write's reply at once. Suppose that a caller sends SET k and PING, waits for
+// both replies, and then reads k from its cache. If the invalidation came after PONG, the caller could find the old
+// value. The PING may also be in the next batch, so takeInvalidations is called after the last item too.
 func (c *conn) takeInvalidations() {
 	if c.Tracking != nil && c.Reply == session.ReplyOn {
 		c.takePushes(noLimit)
 	}
 }
 
+// endItemInFlight completes the reply to the current item, after the state machine has run that item.
 func (c *conn) endItemInFlight() {
 	f := &c.flight
 	if f.begun == 0 {
@@ -213,28 +243,37 @@ func (c *conn) endItemInFlight() {
 	}
 }
 
-// noteUnanswered is wire.Writer.OnUnanswered (docs/adr/0048).
+// noteUnanswered is the connection's wire.Writer.OnUnanswered. It is called when a logged script has a question for
+// which the entry has no answer (docs/adr/0048), and when the log stops a tentative script. stopped says that the
+// script was rolled back and must run again. ended is the number of calls that have ended before the script.
 func (c *conn) noteUnanswered(script *command.Call, question [][]byte, stopped bool, ended int) {
-	if stopped && c.flight.begun == 0 { // The backend announces no items, so each is one call (batch.Limits.Unmixed).
+	// begun is still 0 only if the backend never calls NextItem. Each item is then a single call
+	// (batch.Limits.Unmixed), so the number of ended calls tells which item the script is.
+	if stopped && c.flight.begun == 0 {
 		c.flight.begun = ended + 1
 	}
 	if stopped && c.flight.items[c.flight.begun-1].Kind == batch.Read {
-		c.flight.stopped = true // It is tentative, and its run as a read will show what it needs.
+		// The script is tentative, and runs as a read next. A read needs no answers in an entry, so nothing is learned.
+		c.flight.stopped = true
 		return
 	}
 	c.srv.scripts.Learn(script, question)
 	if stopped {
 		c.flight.stopped = true
-		c.flight.lacking = question // A script's arguments for a command are copies that nothing reuses.
+		// question can be kept without a copy, because a script makes new arguments for each command that it calls.
+		c.flight.lacking = question
 	}
 }
 
-// endFlight acts on the outcome of the connection's proposal. Some of its items may stay in the batch.
+// endFlight acts on the outcome of the connection's proposal, and writes the replies that are now known. Items that
+// must still run stay in the batch for the next step, such as a stopped script or the reads of a refused proposal.
 func (c *conn) endFlight() {
 	f := &c.flight
 	c.proposalOver()
 	c.w.Observer = nil
-	f.begun = max(f.begun, 1) // See batch.Limits.Unmixed.
+	// A backend that never calls NextItem leaves begun at 0. A transaction is then the only item
+	// (batch.Limits.Unmixed), and must count as begun so that its reply is completed.
+	f.begun = max(f.begun, 1)
 	c.endItemInFlight()
 	c.enter(f.resume)
 	if c.prop.Outcome == command.Applied {
@@ -249,6 +288,8 @@ func (c *conn) endFlight() {
 	c.answerReady(f.start)
 }
 
+// completeApplied finishes the items of a proposal that was applied, and removes them from the batch. If the log has
+// stopped a script, the script and the items behind it stay.
 func (c *conn) completeApplied() {
 	f, p := &c.flight, c.prop
 	c.LastIndex = p.Index
@@ -257,7 +298,10 @@ func (c *conn) completeApplied() {
 		c.proof = reads.Proof{Input: f.input, Leading: !p.Forwarded, Holds: true}
 		c.batch.EndDoubt()
 	}
-	if len(f.items) > 1 { // A single item may be a transaction that has yet to change the protocol, or to mute its reply.
+	// A single item may be a transaction with HELLO or CLIENT REPLY in it. Those commands run only in complete below,
+	// and change how pushes are encoded or whether they are sent. So the pushes of a single item are taken after
+	// complete.
+	if len(f.items) > 1 {
 		c.takeInvalidations()
 	}
 	done := f.items
@@ -278,7 +322,9 @@ func (c *conn) completeApplied() {
 	}
 }
 
-// hasLoggedForSure is false for a proposal of nothing but messages, which may have bypassed the log.
+// hasLoggedForSure reports whether the applied items have certainly gone through the log. That is not certain if all
+// units are messages, such as PUBLISH, because messages may be delivered without an entry. Only an entry proves that
+// the node's state is current for the reads that had arrived before the proposal.
 func hasLoggedForSure(items []batch.Item) bool {
 	for i := range items {
 		if items[i].Logged && !items[i].Spec.Is(command.PubSub) {
@@ -288,7 +334,9 @@ func hasLoggedForSure(items []batch.Item) bool {
 	return false
 }
 
-// retryStopped prepares the next step for a script that the log has stopped, and for the items that it has skipped.
+// retryStopped prepares items for another attempt. The first item is a script that the log has stopped, and the others
+// were skipped because of that. A tentative script will run as a read. Any other script is proposed again, with the
+// answer that was missing.
 func (c *conn) retryStopped(items []batch.Item) {
 	for i := range items {
 		items[i].Logged = false
@@ -301,21 +349,31 @@ func (c *conn) retryStopped(items []batch.Item) {
 	c.batch.NoteStop(c.flight.lacking)
 }
 
-// errReadInDoubt answers a read in front of a write of unknown outcome. It cannot run any more, because it might see
-// that write. With any other code, libraries would send the whole pipeline again.
+// errReadInDoubt is the reply to a read that was sent in front of a write whose outcome is unknown. The read cannot run
+// any more, because it might see that later write. The error has the code UNKNOWN because some libraries send a whole
+// pipeline again if its first reply has a code such as CLUSTERDOWN, which could apply the write twice.
 const errReadInDoubt = "UNKNOWN the read was not served, and the writes that were sent with it may or may not have been applied"
 
-// failItems decides about the items of a proposal that was not applied.
+// failItems decides what becomes of the items of a proposal that was refused, or whose outcome is unknown.
+//
+//   - An Answered item keeps its reply.
+//   - A write fails with the proposal's error. But if a full disk has refused the proposal, only the culprits fail,
+//     which are the writes that may need room (see diskCulprit). The other writes stay, and are proposed again.
+//   - After a refusal, a read is usually served outside the log, because none of the writes has happened.
+//   - After an unknown outcome, a read fails, because it might see a write that was sent after it.
 func (c *conn) failItems(items []batch.Item) {
 	p := c.prop
 	text, unknown := writes.OutcomeText(p.Outcome, p.Err), p.Outcome == command.Unknown
 	diskFull := isDiskRefusal(p)
-	// The standalone port has waited for the cluster already, and the reads would wait as long again.
+	// On the standalone port, a refusal because of the cluster's state comes only after a long wait for the cluster.
+	// The reads would wait as long again, so they fail too.
 	servesReads := !unknown && (diskFull || !c.Standalone() || !outage.Passing(p))
 	culprit := anyCommand
 	if diskFull {
 		culprit = diskCulprit(items)
-		c.outage.Word(text) // The others get a single attempt.
+		// Once the standalone port has seen this error, it no longer waits for room. So the writes that are proposed
+		// again get a single attempt.
+		c.outage.Word(text)
 		items = c.keepPositions(items, culprit, text)
 	}
 	behindWrite := false
@@ -339,7 +397,8 @@ func (c *conn) failItems(items []batch.Item) {
 	}
 }
 
-// redirectFailed returns the error for a write, which may send its client to another node.
+// redirectFailed returns the error reply for a write that has failed with text. If the client should try another node,
+// the reply is a redirection instead.
 func (c *conn) redirectFailed(it *batch.Item, text string) string {
 	if it.Txn != nil {
 		return c.srv.router.RedirectExec(&c.Session, text, it.Txn.FSM)
@@ -347,21 +406,25 @@ func (c *conn) redirectFailed(it *batch.Item, text string) string {
 	return c.srv.router.RedirectRefused(&c.Session, text, it.Spec, it.Args)
 }
 
-// propose submits writes of this client.
+// propose submits a proposal of this client. The outcome is signalled as usual even if prepare keeps the proposal back.
 func (c *conn) propose(p *command.Proposal) {
 	if c.prepare(p) {
 		c.srv.hangups.Propose(p)
 	}
 }
 
-// prepare says when a proposal may go to another leader: it always may just after a leadership transfer. It returns
-// false if it has refused the proposal.
+// prepare sets whether a proposal may be forwarded to the leader if this node does not lead. That depends on the node's
+// role and the client's port, but is always allowed just after this node has handed its leadership over.
+//
+// prepare returns false if the caller must not submit the proposal. That happens only on the standalone port, where
+// package outage may refuse the proposal or submit it itself.
 func (c *conn) prepare(p *command.Proposal) bool {
 	p.Forward, p.ForwardAfterTransfer = c.roles().Forwards(), true
 	return c.outage.Prepare(p, c.batch.LookedAt())
 }
 
-// argsForLog returns the arguments that the log gets for a call of this client.
+// argsForLog returns the arguments with which a call of this client is logged. They include the client's user if the
+// state machine has to check permissions, as it does for a script.
 func (c *conn) argsForLog(spec *command.Spec, args [][]byte) [][]byte {
 	return c.srv.users.ArgsForLog(&c.Session, spec, args)
 }

@@ -1,13 +1,37 @@
-// Package batch holds the commands of one connection that have been admitted and have no reply yet, and divides them
-// into steps (docs/adr/0086). It executes nothing. A Batch belongs to the owner of its connection.
+// Package batch holds the commands that one connection has sent and that have no reply yet. It decides which of those
+// commands are carried out together, so that a pipeline of mixed reads and writes usually waits for only one commit
+// (docs/adr/0086). The package executes nothing. Only the goroutine that owns the connection may use its Batch.
 //
-// A Batch is one list, in the order of the input. A step is a prefix of it that takes one log entry, or one
-// confirmation of reads. Usually the first step is the whole list:
+// The package uses these words:
+//
+//   - An item is one command, or a whole transaction at the place of its EXEC. A Batch is a list of items, in the order
+//     of the input.
+//   - A step is the first items of that list, as many as can be carried out together. A step with writes becomes one
+//     proposal, which is the connection's part of a log entry. A step of reads needs only one confirmation that the
+//     node's state is current. (The "steps of work" in which the cost of a read is counted are unrelated.)
+//   - A unit is an item that goes into the log, where every node executes it. The other items of a proposed step stay
+//     on this node, and get their turns between the units while the entry is applied.
+//   - A numbered item comes from a proxy, which gives its commands consecutive positions so that it can ask later which
+//     of them have run (docs/adr/0064). The log runs a numbered unit only if all earlier positions have been taken in
+//     the log. So a numbered read in front of a write must be a unit too.
+//   - A question is a call in a script that each node would answer differently, such as INFO. So the proposing node
+//     puts its own answers into the entry. If an answer is missing, the log stops the script: every node rolls the
+//     script back and skips the connection's units behind it. This node then proposes the script and those units again,
+//     with the answer (docs/adr/0048).
+//   - A tentative script has only read in its earlier runs, and is a unit only to keep its place in front of a write.
+//     The log stops such a script if it reads too much, and the script then runs as a read.
+//
+// For example, a client sends seven commands at once, which become items of these kinds:
 //
 //	GET a   MULTI      INCR n     EXEC    PING       SET b 1   GET b
 //	Read    Answered   Answered   Write   Answered   Write     Read
 //
-// The writes are the units of the entry. The other items get their turns between those, while the entry is applied.
+// The replies to MULTI, INCR and PING are known at once: OK, QUEUED and PONG. All seven items form one step with two
+// units, the transaction and SET. While this node applies the entry, it runs GET a before the first unit, and GET b
+// after the second.
+//
+// KEYS may walk over all keys, and must not hold up an entry. So with KEYS in the place of PING there would be three
+// steps: a proposal up to EXEC, then KEYS as a read, and then a proposal of SET b 1 with GET b.
 package batch
 
 import (
@@ -19,48 +43,58 @@ import (
 	"github.com/redoubtdb/redoubt/resp/internal/request/transaction"
 )
 
-// Kind says what an item still needs.
+// Kind says what must still be done for an item before its reply can be written.
 type Kind uint8
 
-// The kinds of items.
+// These are the kinds of items. The code relies on their order: the kinds before Read always go into a proposal, and
+// the kinds after Read need no execution.
 const (
-	Write    Kind = iota // It must be proposed.
-	Relay                // It is a message that a follower takes to the leader.
-	Read                 // It must run on a confirmed state.
-	Answered             // Text is its encoded reply, which only waits for its turn.
-	Failed               // Text is its error, because its proposal was not applied.
+	Write    Kind = iota // The item must be proposed.
+	Relay                // The item is a message, such as PUBLISH, that this follower must take to the leader.
+	Read                 // The item must run on a state that is confirmed to be current.
+	Answered             // The reply is already in Item.Text, encoded, and waits for the earlier replies.
+	Failed               // The item has failed, as when its proposal was refused. Item.Text is the error.
 )
 
-// Sharing says how a read can share a step with writes.
+// Sharing says whether and how a read can be in the same step as writes.
 type Sharing uint8
 
-// The ways of sharing.
+// These are the ways of sharing a step.
 const (
-	Apart  Sharing = iota // It cannot.
-	Beside                // It runs between the units, on this node.
-	InLog                 // It is a unit, because it may turn out to write, or because a proxy may ask for its reply.
+	// Apart is for a read that cannot be part of a proposal, such as KEYS.
+	Apart Sharing = iota
+	// Beside is for a read that stays out of the log, and that this node alone runs between the units.
+	Beside
+	// InLog is for a read that must be a unit if it is in front of a write. Either the read is a script, which may turn
+	// out to write, or the read is numbered, so that a proxy may ask any node for the reply.
+	InLog
 )
 
 // Item is a command, or a transaction with its EXEC.
 type Item struct {
-	// Call points into the connection's read buffer. Its Spec is nil for a reply that counts in no statistics.
+	// The arguments of Call point into the connection's read buffer. Call.Spec is nil for an Answered item that is not
+	// to be counted in the statistics when its reply is written, such as QUEUED.
 	command.Call
-	Txn     *Txn // is nil unless the command is EXEC
-	Text    string
-	Number  linkcmd.Number
+	Txn     *Txn           // is nil unless the command is EXEC
+	Text    string         // is the reply of an Answered item, or the error of a Failed item
+	Number  linkcmd.Number // is 0 unless a proxy has numbered the item
 	Kind    Kind
 	Sharing Sharing
-	// Caching is the state of CLIENT CACHING that applies to it.
+	// Caching is set if the client has sent CLIENT CACHING for this item.
 	Caching bool
-	// Asks is set for a write whose scripts may need answers from the node (docs/adr/0048).
+	// Asks is set for a write with a script that may have questions, so that the entry must carry answers.
 	Asks bool
-	// Logged is set while it is a unit of a proposal that has not been refused.
+	// Logged is set when the item is put into a proposal as a unit. It is cleared if the proposal is refused, or if the
+	// log stops or skips the item because of a script that must run again.
 	Logged bool
-	// StandsIn is set for a Write that only takes the position of a proxy's refused command. Text is that command's reply.
+	// StandsIn is set for a stand-in: a Write that changes nothing, and is logged in place of a numbered command that
+	// this node has refused. The stand-in takes the command's position, so that the writes behind it can still run.
+	// Text is then the refusal that the client gets.
 	StandsIn bool
-	// Monitored is set once monitors have seen it.
+	// Monitored is set once the item has been shown to the clients that run MONITOR.
 	Monitored bool
-	// Spent is the time of its execution that its reply does not tell, such as that of void attempts.
+	// Spent is the execution time of earlier attempts at this read, which were abandoned. The statistics add it to the
+	// time of the last attempt.
 	Spent time.Duration
 }
 
@@ -69,17 +103,19 @@ type Txn struct {
 	transaction.Plan
 	Watches []command.Watch
 	Audited *audit.Txn
-	// Relayed is set once its messages have gone to the leader with those of its scripts.
+	// Relayed is set once this follower has sent the transaction's own PUBLISH commands to the leader, together with
+	// the messages that the transaction's scripts have published.
 	Relayed bool
-	// Results and Denials locate what its calls have left in the connection's Writer. A transaction that was aborted has
-	// no results.
+	// The connection's Writer lists the result of each call, and each denial by the ACL. Results and Denials are the
+	// ranges of those two lists that belong to this transaction. Results is empty if the transaction was aborted.
 	Results, Denials Span
 }
 
-// Span is a range of indexes, without To.
+// Span is the range of indexes from From up to, but not including, To.
 type Span struct{ From, To int }
 
-// Calls yields the calls that the state machine executes for the item.
+// Calls yields the item's own call or, for a transaction, those of its calls that the state machine executes. It leaves
+// out the calls of a transaction that the connection answers itself, such as PING.
 func (it *Item) Calls(yield func(*command.Call) bool) {
 	if it.Txn == nil {
 		yield(&it.Call)
@@ -92,7 +128,7 @@ func (it *Item) Calls(yield func(*command.Call) bool) {
 	}
 }
 
-// Has reports whether f holds for one of those calls.
+// Has reports whether f is true for the command of any call that Calls yields.
 func (it *Item) Has(f func(*command.Spec) bool) bool {
 	for c := range it.Calls {
 		if f(c.Spec) {
@@ -113,7 +149,7 @@ func (it *Item) RunsScript() bool {
 // IsUnit reports whether the item enters the log if its step is proposed.
 func (it *Item) IsUnit() bool { return it.Kind < Read || it.Kind == Read && it.Sharing == InLog }
 
-// Fail replaces the item's execution by an error.
+// Fail makes the item one that is not executed, and whose reply is the error text.
 func (it *Item) Fail(text string) {
 	it.Kind = Failed
 	it.Text = text
@@ -122,41 +158,45 @@ func (it *Item) Fail(text string) {
 const (
 	// ItemsMax is the length at which a Batch is full.
 	ItemsMax = 8192
-	// idleItemsMax is the room that a Batch keeps when its connection has gone back to single commands.
+	// idleItemsMax is the largest capacity that the list keeps after a batch of only one item. A connection that has
+	// stopped sending pipelines thus frees its long list.
 	idleItemsMax = 256
 )
 
-// Batch is the list. The zero value is empty.
+// Batch is the list of a connection's items. The zero value is an empty Batch.
 type Batch struct {
 	items []Item
-	first int // The items before it have their replies.
-	// stopped is set once a script of the list has been stopped in the log.
+	first int // is the index of the first item that has no reply yet
+	// stopped is set once the log has stopped a script of this list.
 	stopped bool
-	// lacked has the questions at which the first item has been stopped.
+	// lacked has the questions whose answers were missing in the earlier attempts at the first item, which is a script.
+	// Each question is the arguments of one call.
 	lacked [][][]byte
-	// looked is when the list seemed to consist of no-ops and reads, or zero.
+	// looked is the time that NoteLook was given, or zero if NoteLook has not been called for this list.
 	looked time.Time
-	// relief is the most that the first judged items promise.
+	// judged and relief save MayMakeRoom from going through the list again: relief is the highest relief among
+	// items[:judged].
 	judged int
 	relief relief
-	waits  roomWaits // outlasts the items
-	// inDoubt is set from a write of unknown outcome until the log has applied a later write. It outlasts the items too.
+	waits  roomWaits // is kept when the list becomes empty
+	// inDoubt is set when a write of the connection ends with an unknown outcome, and cleared when the log has applied
+	// a later write of the connection. Like waits, inDoubt is kept when the list becomes empty.
 	inDoubt bool
 }
 
-// Items returns the items. They stay in place until the next Add.
+// Items returns the items that have no reply yet. Pointers to them stay valid until the next call of Add.
 func (b *Batch) Items() []Item { return b.items[b.first:] }
 
-// Head returns the first item. There must be one.
+// Head returns the first item that has no reply yet. The Batch must not be empty.
 func (b *Batch) Head() *Item { return &b.items[b.first] }
 
-// Len returns the number of items.
+// Len returns the number of items that have no reply yet.
 func (b *Batch) Len() int { return len(b.items) - b.first }
 
 // Empty reports whether every admitted command has its reply.
 func (b *Batch) Empty() bool { return len(b.items) == 0 }
 
-// Full reports whether the Batch must be answered before it takes more.
+// Full reports whether all items must be answered before another may be added.
 func (b *Batch) Full() bool { return len(b.items) >= ItemsMax }
 
 // Begun reports whether some items have their replies, and others do not.
@@ -168,7 +208,7 @@ func (b *Batch) Add(kind Kind, c command.Call) *Item {
 	return &b.items[len(b.items)-1]
 }
 
-// Drop removes the first n items.
+// Drop removes the first n items that Items returns. If no item is left, the Batch is reset for the next commands.
 func (b *Batch) Drop(n int) {
 	if n == 0 {
 		return
@@ -185,7 +225,8 @@ func (b *Batch) Drop(n int) {
 	*b = Batch{items: b.items[:0], waits: b.waits, inDoubt: b.inDoubt}
 }
 
-// NoteStop records that the log has stopped the first item, which is a script. question is what it has lacked, or nil.
+// NoteStop records that the log has stopped the first item, which is a script. question is the call whose answer was
+// missing, or nil if the script was tentative.
 func (b *Batch) NoteStop(question [][]byte) {
 	b.stopped = true
 	if question != nil {
@@ -193,7 +234,8 @@ func (b *Batch) NoteStop(question [][]byte) {
 	}
 }
 
-// Lacked returns the questions at which an item has been stopped.
+// Lacked returns the questions whose missing answers have stopped earlier attempts at an item. Only the first item can
+// have such questions.
 func (b *Batch) Lacked(it *Item) [][][]byte {
 	if it != b.Head() {
 		return nil
@@ -201,12 +243,16 @@ func (b *Batch) Lacked(it *Item) [][][]byte {
 	return b.lacked
 }
 
-// NoOpJudge reports whether there is a state in which a write changes nothing.
+// NoOpJudge tells which writes can be no-ops. A no-op is a write that changes nothing, such as LPOP of an empty list.
+// MayBeNoOp judges the call alone, and does not look at the data.
 type NoOpJudge interface{ MayBeNoOp(c *command.Call) bool }
 
-// MayBeNoOps reports whether the whole list might be served without the log (docs/adr/0094). No item may have its reply
-// yet, and each must be a plain read or a write that may change nothing. MayBeNoOps is false after NoteLook. It is also
-// false behind a write in doubt, because only the log can put the next write behind that write.
+// MayBeNoOps reports whether it is worth trying to serve the whole list as a read, without the log (docs/adr/0094). For
+// that, no item may have its reply yet, and each item must be either a plain read or a write that can be a no-op. A
+// list gets only one such try, so MayBeNoOps is false after NoteLook.
+//
+// MayBeNoOps is also false while an earlier write of the connection has an unknown outcome. That write may still be
+// committed, and only the log can make sure that the connection's next write comes after it.
 func (b *Batch) MayBeNoOps(writes NoOpJudge) bool {
 	if b.inDoubt || b.Begun() || !b.looked.IsZero() {
 		return false
@@ -227,16 +273,19 @@ func (b *Batch) MayBeNoOps(writes NoOpJudge) bool {
 // NoteDoubt records that a write of the connection has ended with an unknown outcome.
 func (b *Batch) NoteDoubt() { b.inDoubt = true }
 
-// EndDoubt records that the log has applied a write of the connection, and thereby ordered all its earlier writes.
+// EndDoubt records that the log has applied a write of the connection. No earlier write of the connection can take
+// effect after that write, so an unknown outcome no longer matters for the order of the next writes.
 func (b *Batch) EndDoubt() { b.inDoubt = false }
 
-// NoteLook records that the list waits for a read-index round, because its writes seemed to be no-ops at that time.
+// NoteLook records that at the given time all writes of the list seemed to be no-ops. The connection now waits for a
+// read-index round, and then checks the writes again.
 func (b *Batch) NoteLook(at time.Time) { b.looked = at }
 
-// LookedAt returns the time of NoteLook, or zero.
+// LookedAt returns the time that NoteLook was given for this list, or zero.
 func (b *Batch) LookedAt() time.Time { return b.looked }
 
-// NextWrite returns the arguments of the first call that other clients may be waiting for, or nil.
+// NextWrite returns the arguments of the first call that has yet to run and that may write or publish, or nil if there
+// is none. Other clients may be waiting for the effect of such a call.
 func (b *Batch) NextWrite() [][]byte {
 	for i := b.first; i < len(b.items); i++ {
 		for c := range b.items[i].Calls {
@@ -248,8 +297,9 @@ func (b *Batch) NextWrite() [][]byte {
 	return nil
 }
 
-// ReadRun returns the first reads, up to limit, that can run under one hold of the state machine's lock. A transaction
-// runs alone. So does a script, because it may have to be retried, and a search, because it may wait for its index.
+// ReadRun returns the first items, at most limit, that can be read under one hold of the state machine's lock. The
+// first item must be a read, and all returned items have the same value of Caching. A transaction is returned alone. So
+// is a script, because it may have to be tried again, and a search, because it may wait for its index.
 func (b *Batch) ReadRun(limit int) []Item {
 	items := b.Items()[:min(limit, b.Len())]
 	for i := range items {

@@ -6,33 +6,42 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 )
 
-// The leader decides for a whole entry whether memory is full, before it logs the entry. So a write gets the room that
-// an earlier command has made only if the write waits for the next entry. Each wait costs a commit, and is in vain if
-// memory stays full. A write therefore waits only behind the commands that are likely to make room:
+// While memory is full, the writes that need memory are refused. The leader decides whether memory is full before it
+// logs an entry, and that decision holds for the whole entry. So if one command frees memory, a write behind that
+// command can use the room only if the write waits for the next entry.
 //
-//	DEL big   SET a 1                     two entries, and SET runs
+// Each such wait costs a commit, and is in vain if memory stays full. A write therefore waits only behind the commands
+// that are likely to make room. For example, while memory is full:
+//
+//	DEL big   SET a 1                     two entries, and SET runs if DEL has freed enough
 //	LPOP q    RPUSH q x   LPOP q   ...    one entry, and each RPUSH is refused
 
-// relief says how likely a command is to make room.
+// relief says how likely a command is to make room in memory. A higher value means more likely.
 type relief uint8
 
 const (
-	noRelief    relief = iota // It reads, needs room itself, or pops, which is how a queue drains step by step.
-	maybeRelief               // It is any other write, such as LTRIM, XACK or a script.
-	keyRelief                 // It removes whole keys.
+	// noRelief is for reads, for writes that need memory themselves, and for pops. A pop frees only a little, and the
+	// workers that drain a queue would otherwise pay a commit for each pop.
+	noRelief relief = iota
+	// maybeRelief is for the writes that have neither of the other values, such as LTRIM, XACK or a script.
+	maybeRelief
+	// keyRelief is for the commands that remove whole keys, such as DEL.
+	keyRelief
 )
 
-// doubtfulWaitsMax is how often the commands that have arrived together wait, if only for maybeRelief. Workers that
-// acknowledge their jobs, or that are scripts, would otherwise take an entry each.
+// doubtfulWaitsMax limits the waits behind commands of maybeRelief. Once the commands that have arrived together have
+// waited this often, they wait only behind commands of keyRelief. Without the limit, a pipeline in which XACK and XADD
+// alternate would take one entry for each pair.
 const doubtfulWaitsMax = 2
 
+// reliefOf returns the relief of an item. A transaction has the highest relief among its calls.
 func reliefOf(it *Item) (most relief) {
 	if it.StandsIn || it.Kind != Write && !(it.IsUnit() && it.RunsScript()) {
 		return noRelief
 	}
 	for c := range it.Calls {
 		switch name := c.Spec.Name; {
-		case c.Spec.Is(command.DenyOOM): // Its whole transaction is refused.
+		case c.Spec.Is(command.DenyOOM): // Full memory refuses this call, and with it the whole transaction.
 			return noRelief
 		case name == "del", name == "unlink", name == "getdel", name == "flushdb", name == "flushall":
 			most = keyRelief
@@ -48,14 +57,17 @@ func mayRunWrites(spec *command.Spec) bool { return spec.RunsScript() && !spec.I
 // MayNeedRoom reports whether full memory may refuse a command.
 func MayNeedRoom(spec *command.Spec) bool { return spec.Is(command.DenyOOM) || mayRunWrites(spec) }
 
-// roomWaits counts how often the commands of one piece of input have waited for room. Such a piece may span several
-// batches. The input that has arrived, in bytes, tells the pieces apart.
+// roomWaits counts how often the commands that have arrived together have waited for room. Those commands may be spread
+// over several batches, so the count cannot simply start anew with each batch. Instead, input is the number of bytes
+// that the connection had received at the last wait. When that number changes, new commands have arrived, and the count
+// starts anew.
 type roomWaits struct {
 	input int64
 	count int
 }
 
-// leastRelief returns the relief for which a write still waits.
+// leastRelief returns the lowest relief that an earlier command must have for a write to wait behind it. input is the
+// number of bytes that the connection has received so far.
 func (w roomWaits) leastRelief(input int64) relief {
 	if w.input == input && w.count >= doubtfulWaitsMax {
 		return keyRelief
@@ -63,7 +75,8 @@ func (w roomWaits) leastRelief(input int64) relief {
 	return maybeRelief
 }
 
-// NoteWaitForRoom records that a write has waited for room. input is how much of the connection's input has arrived.
+// NoteWaitForRoom records that a write has waited for earlier commands to make room. input is the number of bytes that
+// the connection has received so far.
 func (b *Batch) NoteWaitForRoom(input int64) {
 	if b.waits.input != input {
 		b.waits = roomWaits{input: input}
@@ -71,7 +84,8 @@ func (b *Batch) NoteWaitForRoom(input int64) {
 	b.waits.count++
 }
 
-// MayMakeRoom reports whether a write that full memory refuses should wait for the items, and then be checked again.
+// MayMakeRoom reports whether the items of the Batch are likely enough to free memory. If so, a new write that finds
+// memory full is not refused at once, but is checked again after those items have run. input is as for NoteWaitForRoom.
 func (b *Batch) MayMakeRoom(input int64) bool {
 	for ; b.judged < len(b.items); b.judged++ {
 		b.relief = max(b.relief, reliefOf(&b.items[b.judged]))
@@ -79,7 +93,8 @@ func (b *Batch) MayMakeRoom(input int64) bool {
 	return b.relief >= b.waits.leastRelief(input)
 }
 
-// waitsForRoom reports whether an item belongs into the next entry, because memory is full and the step may make room.
+// waitsForRoom reports whether an item must wait for the next entry, because the item may need memory and the items
+// already in the step may free some. It is called only while memory is full, once for each item in order.
 func (p *planner) waitsForRoom(it *Item) bool {
 	p.MakesRoom = p.relief >= p.leastRelief && it.IsUnit() && it.Has(MayNeedRoom)
 	p.relief = max(p.relief, reliefOf(it))

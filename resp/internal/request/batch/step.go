@@ -7,64 +7,84 @@ import (
 	"github.com/redoubtdb/redoubt/resp/internal/request/writes"
 )
 
-// These are the limits of a step that is proposed. All clients wait while its entry is applied, and all its replies are
-// in memory at once.
+// A step that is proposed must stay within these limits. It needs limits because all clients of the node wait while its
+// entry is applied, and because all its replies are in memory at once.
 const (
-	unitBytesMax  = 1 << 20   // by writes.CallBytes, which counts a small call thrice, so that a full read buffer fits
-	readBytesMax  = 2_000_000 // of the replies to its reads
-	readStepsMax  = 250_000   // of their work, which is a few milliseconds
-	readsMax      = 1024      // beside the log
+	// unitBytesMax limits the size of the units, as writes.CallBytes counts it. That function counts a small call at
+	// about three times its size in the input, so the limit is high enough for a full read buffer of 256 KiB.
+	unitBytesMax = 1 << 20
+	// readBytesMax limits the estimated size of the replies to the step's reads.
+	readBytesMax = 2_000_000
+	// readStepsMax limits the estimated work of those reads to a few milliseconds.
+	readStepsMax = 250_000
+	// readsMax limits the number of reads that run between the units without being logged.
+	readsMax = 1024
+	// tentativesMax limits the number of tentative scripts.
 	tentativesMax = 256
-	// postponedStepsMax is the work that its long reads may have announced, which is a measure of their replies.
+	// postponedStepsMax limits the work that the step's long reads have announced in their estimates. Those reads run
+	// after the entry (see addPostponed). The size of their replies is unknown, so their work stands for it.
 	postponedStepsMax = 500_000
-	// retriedUnitsMax applies if a script is likely to be stopped, because the units behind it are logged again.
+	// retriedUnitsMax limits the units of a step in which the log is likely to stop a script. All units behind a
+	// stopped script are skipped and must be logged again, so a long step would waste much of the log.
 	retriedUnitsMax = 64
-	// unseenBytes is the size that a value is taken to have if an earlier write of the step may have made it large.
+	// unseenBytes is the size that is assumed for a value whose size no estimate can tell. For example, if a RENAME
+	// gives the key k a large value, a GET of k in the same step is estimated before that RENAME has run.
 	unseenBytes = 64 << 10
 )
 
-// Step is a prefix of a Batch that is carried out together.
+// Step describes the first items of a Batch, which are carried out together.
 type Step struct {
-	// Kind is Write for a proposal, Relay or Read.
-	Kind  Kind
+	// Kind is Write if the step is proposed, Relay if it has messages that a follower takes to the leader, and Read if
+	// it is served without the log.
+	Kind Kind
+	// Items is the number of items in the step.
 	Items int
-	// Units counts the items that enter the log, and Bytes bounds their size there.
+	// Units counts the items that enter the log, and Bytes is an upper bound of their size in the log.
 	Units, Bytes int
-	// ReadSteps is the foreseen work of its reads. KeptBytes is the foreseen size of their replies to a proxy.
+	// ReadSteps is the estimated work of the step's reads. KeptBytes is the estimated size of the replies to the reads
+	// that are logged. Every node keeps the replies to numbered reads, in case the proxy asks for them.
 	ReadSteps, KeptBytes int
-	// Asks is set if one of the items has that set.
+	// Asks is set if Item.Asks is set for any item of the step.
 	Asks bool
-	// MakesRoom is set if the step ends in front of a write that waits for the room which the step may make.
+	// MakesRoom is set if the step ends early because memory is full: the next item needs memory, and waits for the
+	// room that this step may make.
 	MakesRoom bool
 }
 
-// Node is what the steps depend on.
+// Node is what NextStep needs to know about the node and its data.
 type Node interface {
-	// Estimate returns the cost of a read. ok is false if that cannot be known without waiting.
+	// Estimate returns what a read would cost on the node's present state. ok is false if the state machine is locked
+	// and the caller, such as an event loop, must not wait for the lock.
 	Estimate(c *command.Call) (cost pipelined.Cost, ok bool)
-	// FeedsAdmit reports whether change feeds can take a call behind that many.
+	// FeedsAdmit reports whether the call c may join a proposal that already has the given number of writes, without
+	// giving the change feeds too much to encode for one entry. If not, the step ends in front of c.
 	FeedsAdmit(earlier int, c *command.Call) bool
-	// MayLog reports whether a read may enter the log now.
+	// MayLog reports whether a read may become a unit now. For example, it may not while writes are paused.
 	MayLog(read *Item) bool
 }
 
-// Limits depend on the node's settings, and on the numbered batch of a proxy.
+// Limits are the inputs of NextStep that depend on the node's settings and state, or on what a proxy has announced.
 type Limits struct {
+	// EntryBytesMax is the most that one log entry may take.
 	EntryBytesMax int
-	// KeptBytesMax is what is left for the replies of numbered reads.
+	// KeptBytesMax is how many more bytes of replies to numbered reads the nodes may keep for the proxy's current
+	// batch.
 	KeptBytesMax int
-	// MoreNumbered is set if numbered commands are still to come, which may be writes.
+	// MoreNumbered is set if the proxy has announced numbered commands that are not in the Batch yet. Those may be
+	// writes, so even the reads at the end of the Batch may be in front of a write.
 	MoreNumbered bool
-	// Unmixed is for a backend that may not tell where each item begins (pipelined.Observer), and gives no estimates. A
-	// proposal then has only single commands on data, or one transaction.
+	// Unmixed is set for a backend that cannot estimate reads, and that may not announce each item while it applies an
+	// entry (pipelined.Observer). The connection could then not put other replies between those of the entry. So a
+	// proposal has either only single commands on data, or one transaction and nothing else.
 	Unmixed bool
-	// MemoryFull is set if writes that need memory are probably refused. Input is as for NoteWaitForRoom.
+	// MemoryFull is set if the leader would probably refuse the writes that need memory. Input is the number of bytes
+	// that the connection has received so far.
 	MemoryFull bool
 	Input      int64
 }
 
-// NextStep returns the first step. The first item must be neither Answered nor Failed. ok is false if an estimate
-// would have had to wait.
+// NextStep plans the step that begins with the first item, which must be neither Answered nor Failed. ok is false if
+// Node.Estimate could not answer without waiting. The caller must then plan again on a goroutine that may wait.
 func (b *Batch) NextStep(node Node, limits Limits) (_ Step, ok bool) {
 	items := b.Items()
 	p := planner{Step: Step{Kind: Write}, node: node, limits: limits, retried: b.stopped, lastWrite: len(items)}
@@ -85,10 +105,13 @@ func (b *Batch) NextStep(node Node, limits Limits) (_ Step, ok bool) {
 		}
 		p.Items++
 	}
-	// Numbered reads need the log only if a write behind them can still run.
+	// A step with a write is always proposed. A step whose only units are numbered reads is proposed so that the writes
+	// behind it find the earlier positions taken. But if the next item fits into no proposal, that item leaves its
+	// position empty, and the log would skip those writes anyway. The reads then need no entry.
 	if p.writes > 0 || p.Units > 0 && items[0].Number != 0 && last != never {
 		return p.Step, last != unknown
 	}
+	// The step is served without the log. It also takes the following items that have no use for a proposal.
 	reads := max(p.Items, 1)
 	for reads < len(items) && items[reads].Kind >= Read && items[reads].Sharing == Apart {
 		reads++
@@ -96,6 +119,7 @@ func (b *Batch) NextStep(node Node, limits Limits) (_ Step, ok bool) {
 	return Step{Kind: Read, Items: reads}, last != unknown
 }
 
+// lastWrite returns the index of the last item of kind Write or Relay, or -1 if there is none.
 func lastWrite(items []Item) int {
 	i := len(items) - 1
 	for i >= 0 && items[i].Kind >= Read {
@@ -104,35 +128,41 @@ func lastWrite(items []Item) int {
 	return i
 }
 
-// fit says whether an item can join a proposal.
+// fit says whether an item can join the proposal that is being planned.
 type fit uint8
 
 const (
 	fits    fit = iota
-	later       // It can join the next one.
-	never       // It can join none.
-	unknown     // Its estimate would have had to wait.
+	later       // The item cannot join this proposal, but may be part of the next.
+	never       // The item cannot join. Usually it is a read that fits into no proposal, and runs outside the log.
+	unknown     // The item's cost could not be estimated without waiting.
 )
 
-// planner fills a step that is proposed.
+// planner adds items to a step one by one, for as long as they fit into one proposal.
 type planner struct {
 	Step
-	node      Node
-	limits    Limits
-	lastWrite int // is the index of the last item that writes
+	node   Node
+	limits Limits
+	// lastWrite is the index of the last item that writes, or the number of items if a proxy may still send writes.
+	lastWrite int
 
-	writes, reads, tentatives int // count calls
+	// These count the step's calls: those of its writes, of its reads that are not logged, and its tentative scripts.
+	writes, reads, tentatives int
+	// These are the step's totals so far, which readBytesMax and postponedStepsMax limit.
 	readBytes, postponedSteps int
-	// writtenBytes is the size of the largest value that the writes may have made, which no estimate sees. unseen is
-	// set if that is only a guess.
+	// Reads are estimated before the step's writes have run, so a read may return a value that its estimate has not
+	// seen. writtenBytes is the size of the largest value that those writes may create, and is added to the estimate of
+	// each later read. unseen is set if that size is only a guess, because a write such as RENAME does not show it.
 	writtenBytes         int
 	unseen               bool
-	retried              bool // retriedUnitsMax applies
-	loadsScripts, hasTxn bool
-	// relief is the most that the items promise while memory is full. From leastRelief on, a write waits for it.
+	retried              bool // is set if retriedUnitsMax applies
+	loadsScripts, hasTxn bool // are set if the step has a command such as SCRIPT LOAD, or a transaction that writes
+	// relief is the highest relief among the step's items, and is tracked only while memory is full. Once relief has
+	// reached leastRelief, the next item that needs memory must wait for the next entry.
 	relief, leastRelief relief
 }
 
+// add adds the next item to the step if the item fits.
 func (p *planner) add(it *Item) fit {
 	switch {
 	case p.limits.Unmixed && p.mixes(it):
@@ -165,7 +195,8 @@ func (p *planner) mixes(it *Item) bool {
 }
 
 func (p *planner) addWrite(it *Item) fit {
-	// The answers for a transaction's scripts follow from their sources, which the node must have by then.
+	// The node finds the questions of a transaction's scripts by reading their sources when it makes the proposal. If
+	// an earlier command of this step loads a script, the node does not have that source yet. So the transaction waits.
 	if it.Txn != nil && it.Asks && p.loadsScripts {
 		return later
 	}
@@ -195,7 +226,7 @@ func (p *planner) addWrite(it *Item) fit {
 	return fits
 }
 
-// enlarges reports whether a small, quick write can give a key a value of any size.
+// enlarges reports whether a command can give a key a value of any size, although its own arguments are small.
 func enlarges(spec *command.Spec) bool {
 	switch spec.Name {
 	case "copy", "rename", "renamenx", "move", "swapdb", "setrange":
@@ -204,7 +235,8 @@ func enlarges(spec *command.Spec) bool {
 	return false
 }
 
-// addUnit counts an item that enters the log, if there is room. There always is for the first.
+// addUnit counts an item as a unit of the step, and returns false instead if the step is full. The first unit is always
+// accepted, whatever its size.
 func (p *planner) addUnit(it *Item) bool {
 	bytes := p.Bytes
 	for c := range it.Calls {
@@ -249,7 +281,10 @@ func (p *planner) addRead(it *Item) fit {
 		return later
 	case it.Sharing == Beside:
 		p.reads += calls
-	case p.unseen && it.Has(mayBeLong), !p.addUnit(it): // A logged read cannot be postponed if it is longer than foreseen.
+	// From here on the read is to be logged. A logged read cannot be postponed if it turns out longer than its
+	// estimate. So if an earlier write may have made a value of any size, a read that can be long waits for the next
+	// step.
+	case p.unseen && it.Has(mayBeLong), !p.addUnit(it):
 		return later
 	default:
 		p.KeptBytes += bytes
@@ -266,7 +301,9 @@ func (p *planner) estimate(c *command.Call) (_ pipelined.Cost, ok bool) {
 	return p.node.Estimate(c)
 }
 
-// addPostponed adds a long read between writes. The entry only copies its keys, and it runs afterwards (docs/adr/0044).
+// addPostponed adds a read that is too long to run while the entry is applied. At the read's turn the node only copies
+// the read's keys, and the read runs on that copy after the entry (docs/adr/0044). This works only for a read that is
+// not logged and that names all its keys. If no write is in front of the read, the read gets a step of reads instead.
 func (p *planner) addPostponed(it *Item, cost pipelined.Cost) fit {
 	p.postponedSteps += cost.Steps
 	if it.Sharing != Beside || p.writes == 0 || !it.Spec.NamesAllKeys() || p.postponedSteps > postponedStepsMax {
@@ -277,7 +314,8 @@ func (p *planner) addPostponed(it *Item, cost pipelined.Cost) fit {
 
 func mayBeLong(spec *command.Spec) bool { return !spec.Is(command.Fast) }
 
-// addTentative adds a script that has only read so far. It needs no estimate, because the log limits it.
+// addTentative adds a script that has only read in its earlier runs. The script needs no estimate, because the log
+// stops it if its work or its reply exceeds the limits in package pipelined.
 func (p *planner) addTentative(it *Item) fit {
 	switch {
 	case !p.mayKeep(it, pipelined.TentativeReplyBytesMax):
@@ -290,7 +328,8 @@ func (p *planner) addTentative(it *Item) fit {
 	return fits
 }
 
-// mayKeep reports whether the nodes have room for the reply to a read, in case a proxy asks for it.
+// mayKeep reports whether the nodes have room to keep a reply of the given size to a read, in case a proxy asks for
+// that reply later. It is always true for a read that is not numbered, because no such reply is kept.
 func (p *planner) mayKeep(it *Item, bytes int) bool {
 	return it.Number == 0 || bytes < link.ReplyBytesMax && p.KeptBytes+bytes <= p.limits.KeptBytesMax
 }

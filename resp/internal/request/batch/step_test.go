@@ -58,7 +58,8 @@ var (
 	}
 )
 
-// batchOf makes a Batch of samples. "get*3" repeats one, and a list that begins with "#" is numbered.
+// batchOf makes a Batch from a list of names of samples. "get*3" stands for three times the sample "get". If the list
+// begins with "#", the items are numbered as a proxy's are.
 func batchOf(list string) *batch.Batch {
 	b := new(batch.Batch)
 	list, numbered := strings.CutPrefix(list, "#")
@@ -139,9 +140,10 @@ func TestNextStep(t *testing.T) {
 	}
 }
 
-// The first packet of a pipeline is proposed by itself. All that arrives during its commit must fit into the next.
+// A node proposes the first packet of a long pipeline at once. All commands that arrive during that commit must fit
+// into the next proposal, or the pipeline would take a third commit.
 func TestRestOfALongPipelineIsOneStep(t *testing.T) {
-	const commands = 7700 // They fill a read buffer of 256 KiB.
+	const commands = 7700 // So many commands fill a read buffer of 256 KiB.
 	b := new(batch.Batch)
 	for b.Len() < commands && !b.Full() {
 		b.Add(batch.Write, callOf("SET", "p1234", "1234"))
