@@ -2,23 +2,29 @@ package links
 
 import "github.com/redoubtdb/redoubt/internal/base/contract/link"
 
-// The reply to a pop may be the only copy of a job, and a node cannot keep all replies. So each reply belongs to a
-// class, and the classes have ranks: writes come before reads, and small replies before large ones.
+// class says how important a kept reply is. The reply to a pop may be the only copy of a job, but a node cannot keep
+// all replies. So the classes have ranks, and are declared from the highest down: replies to writes rank above replies
+// to reads, and small replies above large ones.
 //
-// The bound of a class covers that class together with all classes above it. When a bound is exceeded, the oldest
-// replies of the bound's own class go. So a class can use the room that the classes above it leave, but can never take
-// room from them. The difference between two bounds is room that the lower class always has. Without that room, the
-// small replies of idle links could fill the store for a minute, and no large reply would be kept.
+// Each class has a bound, which limits the memory of that class together with all higher classes. When a bound is
+// exceeded, the oldest replies of the bound's own class are dropped. So a class can use the room that the higher
+// classes leave free, but can never take room from them.
 //
-// For example, a node with 512 MiB keeps 8 MiB of small writes, and 10 MiB of small and medium writes together. If the
-// small ones take 1 MiB, the medium ones have 9 MiB. However many small ones follow, the medium ones keep 2 MiB.
+// The bounds grow from each class to the next lower class, and the difference is room that the lower class always has.
+// Without that room, the small replies of idle links could fill the store for the minute until those links expire, and
+// no large reply would be kept meanwhile.
+//
+// For example, on a node with 512 MiB the bound of smallWrites is 8 MiB, and the bound of mediumWrites is 10 MiB. If
+// the small replies take 1 MiB, the medium replies may take 9 MiB. However many small replies follow, the medium
+// replies keep 2 MiB.
 type class int
 
 const (
 	smallWrites class = iota
 	mediumWrites
 	largeWrites
-	// hugeWrites has the writes above link.ReplyBytesMax, and those that exceed the share of their batch.
+	// hugeWrites has the replies to writes that are larger than link.ReplyBytesMax. It also takes a smaller reply to a
+	// write if the reply's batch has used up its share of the proper class (see replyStore.keep).
 	hugeWrites
 	smallReads
 	mediumReads
@@ -26,7 +32,7 @@ const (
 	classCount
 )
 
-// The largest records of the small and the medium classes.
+// These are the sizes of the largest records in the small classes and in the medium classes.
 const (
 	smallBytesMax  = 4 << 10
 	mediumBytesMax = 64 << 10
@@ -38,7 +44,9 @@ var boundEighths = [classCount]int{
 	smallReads: 25, mediumReads: 26, largeReads: 28,
 }
 
-// classOf returns the class for a record of that size. It returns hugeWrites for a huge read too, which is not kept.
+// classOf returns the class for a record of the given size. writes says that the record's command may have changed
+// data. There is no class for huge replies to reads: classOf returns hugeWrites for them, and the caller must not keep
+// them.
 func classOf(bytes int, writes bool) class {
 	small := smallReads
 	if writes {
@@ -56,11 +64,12 @@ func classOf(bytes int, writes bool) class {
 	}
 }
 
-// part is what the store keeps or drops as a whole: the replies of one batch in one class, or a single reply of
-// hugeWrites.
+// part is the piece of memory that the store keeps or drops as a whole. It has all replies of one link's batch that are
+// in one class. In hugeWrites, however, each reply is a part of its own.
 type part struct {
-	// records is a sequence of { number varint, record with a uvarint length }. In hugeWrites it is the bare record, so
-	// that megabytes need not be copied, and number says which.
+	// records has the part's records one after another, each as { its number: varint, its length: uvarint, the record
+	// }. keptReplies explains the numbers. A part of hugeWrites has no such framing, so that megabytes need not be
+	// copied: records is then the one record itself, and the field number has its number.
 	records []byte
 	number  int64
 
@@ -74,14 +83,15 @@ const partOverheadBytes = 96
 
 func (p *part) bytes() int { return cap(p.records) + partOverheadBytes }
 
-// queue has the parts of one class, in the order of their last replies. Package container/list would cost another
-// allocation for each part.
+// queue lists the parts of one class. The oldest part is the one that has gone longest without a new reply. queue does
+// not use container/list, which would cost another allocation for each part.
 type queue struct {
 	oldest, newest *part
 	bytes          int
 }
 
-// push adds a part as the newest. The capacity of its records must not change until it is removed.
+// push adds a part as the newest. q.bytes counts the capacity of p.records, so that capacity must not change until the
+// part is removed from the queue.
 func (q *queue) push(p *part) {
 	p.older = q.newest
 	if q.newest == nil {

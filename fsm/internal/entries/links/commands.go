@@ -8,7 +8,8 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/contract/link"
 )
 
-// OpenCommand and SettleCommand exist only in the log. See link.OpenCall and link.SettleCall.
+// OpenCommand and SettleCommand are the calls that a node logs for REDOUBT LINK OPEN and REDOUBT LINK SETTLE. No client
+// can send these calls directly. link.OpenCall and link.SettleCall build their arguments.
 var (
 	OpenCommand   = engine.Command{Spec: command.Spec{Name: link.CallOpen, Arity: 2, Flags: command.NoScript}, Run: open}
 	SettleCommand = engine.Command{
@@ -16,6 +17,7 @@ var (
 	}
 )
 
+// open creates a link for a user, and replies with the link's id.
 func open(tx *engine.Tx, c *command.Call, r command.Reply) {
 	if !tx.HasLevel(link.Level) {
 		r.Error(link.ErrLevel)
@@ -27,8 +29,9 @@ func open(tx *engine.Tx, c *command.Call, r command.Reply) {
 		r.Error(link.ErrFull)
 		return
 	}
-	// The id of a link that has ended must not come back, or its late commands would run. An index alone could, after a
-	// recovery that has lost entries.
+	// A new link must not get the id of an earlier link, or late commands of the earlier link could run. The entry's
+	// index alone would not do as an id, because indexes are used again after a recovery that has lost entries. So a
+	// random number is added.
 	id := uint64(0)
 	for id == 0 || t.byID[id] != nil {
 		id = (tx.Rand() + tx.State.Index) & math.MaxInt64
@@ -37,7 +40,9 @@ func open(tx *engine.Tx, c *command.Call, r command.Reply) {
 	r.Int(int64(id))
 }
 
-// settle closes a batch, even one that has not arrived, and replies with the replies of the commands that have run.
+// settle closes a batch, so that no more of its commands can run. The reply is an array with the replies of the
+// commands that have run. If no command of the batch has reached the log yet, the batch is closed all the same, and the
+// array is empty.
 func settle(tx *engine.Tx, c *command.Call, r command.Reply) {
 	id, _ := command.ParseInt(c.Args[2])
 	batch, _ := command.ParseInt(c.Args[3])
@@ -53,7 +58,9 @@ func settle(tx *engine.Tx, c *command.Call, r command.Reply) {
 	endWait(tx, l)
 	l.settled = true
 	l.touch(tx.State.Now)
-	tx.State.Pops.SeeAll() // The reply may deliver a popped element, which must not be put back as well.
+	// The reply may deliver a popped element to the proxy. If that element were also put back, it would be delivered
+	// twice. Only a pop that no client has seen can be put back, so all pops are marked as seen.
+	tx.State.Pops.SeeAll()
 	t.counts.settles++
 	r.Array(int(l.position))
 	if tx.HasClient {

@@ -11,12 +11,19 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/contract/link"
 )
 
-// A reply is recorded as the calls of command.Reply that made it, so that the encoding of the protocols stays in one
-// place. Each call is a method u8, a number varint, and a text with a uvarint length. Records never leave the process.
+// method names a method of command.Reply in a record.
+//
+// A record is the stored form of one reply. It does not hold RESP, but lists the calls of command.Reply's methods that
+// made the reply. To send the reply, replay makes the same calls again, so this package need not know how RESP2 and
+// RESP3 are encoded. Each call is stored as the method in one byte, a number as a varint, and a text with a uvarint
+// length. For example, the reply to BLPOP is stored as (methodArray, 2, ""), (methodBulk, 0, key), (methodBulk, 0,
+// value).
+//
+// Records never leave the process, so this format may change freely.
 type method byte
 
 const (
-	methodLost method = iota
+	methodLost method = iota // stands for an element of a transaction's reply that was too large to record
 	methodSimple
 	methodError
 	methodInt
@@ -36,7 +43,9 @@ const (
 	methodBigNumber
 	methodBool
 	methodVerbatim
-	methodElement // stands for an element of a transaction's reply, and has the number of the element's own record
+	// methodElement stands for an element of a transaction's reply that is kept in a record of its own. The number of
+	// the call is the number of that record.
+	methodElement
 )
 
 func appendCall(record []byte, m method, n int64, text string) []byte {
@@ -44,31 +53,36 @@ func appendCall(record []byte, m method, n int64, text string) []byte {
 	return store.AppendString(record, text)
 }
 
-// span is the place of an element in the record of a transaction.
+// span is the range of bytes that one element takes in the record of a transaction. An element is the reply to one of
+// the transaction's commands.
 type span struct{ from, to int }
 
 const (
-	// elementBytesMin is the size from which an element of a transaction's reply is kept apart.
+	// elementBytesMin is the size from which an element of a transaction's reply gets a record of its own (see
+	// replyStore.keepTxn).
 	elementBytesMin = 256
-	// reusedSpansMax is the longest list of elements that a recorder keeps for the next reply.
+	// reusedSpansMax is the largest capacity of recorder.elements that is reused for the next reply.
 	reusedSpansMax = 1 << 12
 )
 
-// recorder records the reply to one numbered unit, and passes it on to the client, which is command.Discard on all
-// nodes but one. It has the optional methods of a command.Reply that the client may have.
+// recorder is a command.Reply that records the reply to one numbered unit, and also passes the reply on to client. Only
+// the node that has the proxy's connection has a real client. On all other nodes, client is command.Discard.
+//
+// Executors look for optional interfaces on their Reply, such as command.Publisher. recorder implements those listed
+// below, and passes each call on if client implements the interface too.
 type recorder struct {
 	client command.Reply
 	flags  link.Flags
 	buf    []byte
-	// tooLarge is set once the reply has exceeded bytesMax. Nothing is recorded then.
+	// tooLarge is set once the record would exceed bytesMax. Nothing more is recorded while tooLarge is set.
 	bytesMax  int
 	tooLarge  bool
-	call, txn mark // at the last BeginCall and BeginTxn
+	call, txn mark // the recorder's states at the last BeginCall and the last BeginTxn
 
 	// inTxn is set if the unit is a transaction, and inCall between BeginCall and EndCall.
 	inTxn, inCall bool
-	// elements has the transaction's elements of at least elementBytesMin. lostElement is set if one has exceeded
-	// bytesMax.
+	// elements says where in buf the transaction's elements of at least elementBytesMin are. lostElement is set if an
+	// element was left out, because the record would have exceeded bytesMax.
 	elements    []span
 	lostElement bool
 }
@@ -83,7 +97,7 @@ var (
 	_ acl.DenialRecorder  = (*recorder)(nil)
 )
 
-// mark is a state of a recorder to which it can go back.
+// mark is a saved state of a recorder. rewind goes back to that state when part of a reply is withdrawn.
 type mark struct {
 	bytes, elements int
 	tooLarge        bool
@@ -104,8 +118,9 @@ func (r *recorder) begin(client command.Reply, flags link.Flags, bytesMax int) {
 	*r = recorder{bytesMax: bytesMax, client: client, flags: flags, buf: r.buf[:0], elements: r.elements[:0]}
 }
 
-// end returns the record, or nil if the reply is too large. A record of up to link.ReplyBytesMax is valid until the
-// next begin. A larger one belongs to the caller.
+// end returns the record of the reply, or nil if the reply was too large. A record of up to link.ReplyBytesMax may be
+// in the recorder's own buffer, and is valid only until the next call of begin. With a larger record the recorder gives
+// its buffer away, so the caller may keep the record without a copy.
 func (r *recorder) end() []byte {
 	record := r.buf
 	r.client = nil
@@ -118,7 +133,8 @@ func (r *recorder) end() []byte {
 	return record
 }
 
-// record records a call, and returns the client, on which the caller repeats it.
+// record appends one call of a method to the record. It returns the client, so that the caller can call the same method
+// on the client.
 func (r *recorder) record(m method, n int64, text string) command.Reply {
 	if r.fits(len(text)) {
 		r.buf = appendCall(r.buf, m, n, text)
@@ -164,10 +180,12 @@ func (r *recorder) Verbatim(format, s string) {
 	r.record(methodVerbatim, int64(len(format)), format+s).Verbatim(format, s)
 }
 
-// Deferred records an error, because only the client's connection could make the reply.
+// Deferred leaves a place in a transaction's reply for a command such as PING, which the client's connection answers
+// after the entry. The state machine never sees that answer, so the record gets an error in its place.
 func (r *recorder) Deferred() { r.record(methodError, 0, link.ErrLocalReplyLost).Deferred() }
 
-// Published records no receivers, because only the client's node counts them.
+// Published writes the reply to PUBLISH, which is the number of receivers. Only the client's node counts the receivers,
+// so the record always has 0.
 func (r *recorder) Published() {
 	if client, ok := r.record(methodInt, 0, "").(command.Publisher); ok {
 		client.Published()
@@ -184,7 +202,8 @@ func (r *recorder) Repeated(text string) {
 	r.client.Error(text)
 }
 
-// BulkAppend spares the nodes without a client a copy of a string that is too large to keep.
+// BulkAppend writes a string of n bytes that appendTo produces. If the string is too large to record, the call is just
+// passed on, so that a node without a client never has to build the string.
 func (r *recorder) BulkAppend(n int, appendTo func([]byte) []byte) {
 	if client, ok := r.client.(command.Appender); ok && !r.fits(n) {
 		client.BulkAppend(n, appendTo)
@@ -207,8 +226,8 @@ func (r *recorder) EndCall() {
 	r.client.EndCall()
 }
 
-// endElement follows each call of a transaction. An element that is too large is lost alone, so that the transaction's
-// other elements are still recorded.
+// endElement is called after each command of a transaction. If the command's reply has made the record too large, that
+// element alone is replaced by methodLost, so that the transaction's other elements can still be recorded.
 func (r *recorder) endElement() {
 	switch {
 	case r.tooLarge:
@@ -276,7 +295,8 @@ func (r *recorder) Notes() *callnotes.Notes {
 	return new(callnotes.Notes)
 }
 
-// Protocol is for command.IsRESP3. A client knows better than the step, because a transaction can change its protocol.
+// Protocol returns the version of RESP for which the reply is made (see command.IsRESP3). The step's flags have the
+// version at the time of the proposal, but HELLO inside a transaction can change it. So a real client is asked instead.
 func (r *recorder) Protocol() int {
 	if client, ok := r.client.(interface{ Protocol() int }); ok {
 		return client.Protocol()
@@ -287,11 +307,12 @@ func (r *recorder) Protocol() int {
 	return 2
 }
 
-// Modern is for command.IsModern.
+// Modern returns the flag link.Modern of the step, so that command.IsModern gives the same answer on every node.
 func (r *recorder) Modern() bool { return r.flags&link.Modern != 0 }
 
-// replay writes a recorded reply to r, and returns how many replies or elements are lost. recorded is nil for a lost
-// reply. byNumber has the records of the elements.
+// replay writes a recorded reply to r. recorded is nil if the reply is lost, and r then gets an error. byNumber has the
+// records of the elements that are kept apart from their transaction's reply. replay returns how many replies or
+// elements it has replaced by errors because they are lost.
 func replay(recorded []byte, byNumber map[int64][]byte, r command.Reply) (lost uint64) {
 	if recorded == nil {
 		r.Error(link.ErrReplyLost)

@@ -15,18 +15,24 @@ import (
 // reusedBytesMax is the largest buffer that a link keeps for its next batch.
 const reusedBytesMax = 1 << 10
 
-// keptReplies are this node's replies to the commands of a link's batch that have run. Each record has a number. For
-// the reply to a command, that is the command's position. An element that is kept apart from its transaction's reply
-// has a negative number. A reply without a record is lost: it was dropped, or made before a snapshot was loaded.
+// keptReplies has the records that this node keeps for one link: the replies to those commands of the link's newest
+// batch that have run.
+//
+// Each record has a number. The number of a command's reply is the command's position. A long element of a
+// transaction's reply has a record of its own, and those records are numbered -1, -2 and so on.
+//
+// If a command has run but has no record, its reply is lost on this node. The reply was too large, or was dropped to
+// make room, or the node has loaded a snapshot instead of executing the command.
 type keptReplies struct {
-	// parts has the part of each class, or nil. The parts of hugeWrites are in huge instead, with the oldest first.
+	// parts has the link's part in each class, or nil if there is none. A link can have several parts in hugeWrites, so
+	// those are in huge instead, with the oldest first.
 	parts [classCount]*part
 	huge  []*part
 	// lastElement is the number that was last given to an element, or 0.
 	lastElement int64
 }
 
-// byNumber returns the records, which are valid until the store changes.
+// byNumber returns all records of the link by their numbers. The records are valid until the replyStore changes.
 func (k *keptReplies) byNumber() map[int64][]byte {
 	records := map[int64][]byte{}
 	for _, p := range k.huge {
@@ -54,14 +60,15 @@ func (k *keptReplies) replay(count uint64, r command.Reply) (lost uint64) {
 	return lost
 }
 
-// replyStore bounds the replies of all links, by the rules of classes.go.
+// replyStore limits the memory of the kept replies of all links together, by the rules that type class describes.
 type replyStore struct {
 	// bytesMax is link.KeptBytesMax, from which all bounds are derived.
 	bytesMax int
 	queues   [classCount]queue
 }
 
-// LimitReplies adapts the bounds of the kept replies to the memory that the node may use, which is 0 if it is unknown.
+// LimitReplies adapts the bounds of the kept replies to memoryLimit, and drops the replies that no longer fit.
+// memoryLimit is the memory that the node may use, or 0 if that is unknown.
 func LimitReplies(d *engine.Data, memoryLimit int64) {
 	bytesMax := link.KeptBytesMax(memoryLimit)
 	if t := of(d); t != nil && t.kept.bytesMax != bytesMax {
@@ -77,10 +84,12 @@ func (s *replyStore) bytes() (sum int) {
 	return sum
 }
 
-// keep keeps a record, or loses it if it is empty. writes says that its command may have changed data. A record above
-// link.ReplyBytesMax is taken over, and any other is copied.
+// keep stores a record of a link under the given number. writes says that the record's command may have changed data.
+// An empty record stands for a reply that was too large to record, and is not stored. A record above link.ReplyBytesMax
+// is stored without a copy, so the caller must not use it again. Any other record is copied.
 //
-// A batch has only a share of each class, so that one long pipeline cannot push out the replies of all other links.
+// One long pipeline must not push out the replies of all other links. So a batch may have only a share of each class
+// (link.BatchShare). Beyond that share, the reply to a write goes to hugeWrites, and the reply to a read is lost.
 func (s *replyStore) keep(k *keptReplies, number int64, record []byte, writes bool) {
 	switch c := classOf(len(record), writes); {
 	case len(record) == 0:
@@ -98,11 +107,15 @@ func (k *keptReplies) bytesIn(c class) int {
 	return len(k.parts[c].records)
 }
 
-// keepTxn keeps the reply to a transaction that may have changed data. Each of its longer elements is kept apart, in
-// the class of its own size. So if a transaction reads a large page and pops a small job, the job is as safe as any
-// small reply. The page still counts as a write's reply, because LRANGE and LTRIM in one transaction are a pop too.
+// keepTxn stores the reply to a transaction that may have changed data. Each of the given elements gets a record of its
+// own, in the class for its own size, and the transaction's record gets a reference in the element's place. So if a
+// transaction reads a large page and pops a small job, the job is as safe as any small reply.
 //
-// The record is overwritten. That is safe because a reference is shorter than the element that it replaces.
+// The page is classed as the reply to a write too, because it may be the only copy of its data. For example, LRANGE and
+// LTRIM in one transaction remove the elements that they return.
+//
+// keepTxn builds the shortened record in the memory of record. A reference is shorter than the element that it
+// replaces, so no byte is overwritten before it has been read.
 func (s *replyStore) keepTxn(k *keptReplies, position int64, record []byte, elements []span) {
 	rest, done := record[:0], 0
 	for _, e := range elements {
@@ -143,7 +156,7 @@ func (s *replyStore) appendTo(k *keptReplies, c class, number int64, record []by
 }
 
 func (s *replyStore) addHuge(k *keptReplies, number int64, record []byte) {
-	if len(record) <= link.ReplyBytesMax { // The recorder uses its buffer again.
+	if len(record) <= link.ReplyBytesMax { // Such a record is in a buffer that the recorder will reuse.
 		record = bytes.Clone(record)
 	}
 	p := &part{records: record, number: number, owner: k, class: hugeWrites}
@@ -152,8 +165,9 @@ func (s *replyStore) addHuge(k *keptReplies, number int64, record []byte) {
 	s.trim()
 }
 
-// trim restores the bounds, from the top. The classes above are then within a lower bound, so a class that exceeds its
-// bound has a part to drop.
+// trim drops the oldest parts of each class until the class is within its bound. It begins with the highest class. So
+// when trim reaches a class, the classes above are within their own bound, which is smaller. Any excess must then come
+// from this class, and its queue cannot be empty.
 func (s *replyStore) trim() {
 	above := 0
 	for c := range classCount {
@@ -165,7 +179,8 @@ func (s *replyStore) trim() {
 	}
 }
 
-// drop frees a part. A part of hugeWrites must be the oldest of its link.
+// drop removes a part from its queue and from its link. If the part is in hugeWrites, it must be the oldest of its
+// link's parts in that class.
 func (s *replyStore) drop(p *part) {
 	s.queues[p.class].remove(p)
 	k := p.owner
@@ -181,7 +196,8 @@ func (s *replyStore) drop(p *part) {
 	}
 }
 
-// clear forgets the replies of a link. The link keeps its buffers of up to reusedMax bytes for its next batch.
+// clear forgets all replies of a link. Parts whose buffers have at most reusedMax bytes are only emptied, so that the
+// link's next batch can use them again.
 func (s *replyStore) clear(k *keptReplies, reusedMax int) {
 	for _, p := range &k.parts {
 		switch {

@@ -9,7 +9,8 @@ import (
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
-// The trial has the store of a node with 512 MiB, for which docs/build/PROXY.md states these numbers.
+// The trial uses the store of a node with 512 MiB of memory. docs/build/PROXY.md states the share and the bounds for
+// such a node.
 const (
 	trialMemoryBytes = 512 << 20
 	trialShareBytes  = 2 << 20
@@ -78,7 +79,7 @@ func TestKeptRepliesFollowTheirRanks(t *testing.T) {
 	}
 }
 
-// run floods the store with each sample in turn, and mixes in all others.
+// run adds many replies of one sample, mixed with replies of all other samples, and does so for each sample in turn.
 func (y *storeTrial) run() {
 	for _, i := range y.random.Perm(len(samples)) {
 		flood := samples[i]
@@ -126,7 +127,8 @@ func (y *storeTrial) add(l *trialLink, s sample) {
 	y.checkLosses(s.class)
 }
 
-// checkLosses judges what has gone for a reply of that class.
+// checkLosses is called after a reply of the class added has been stored. It checks that the store was allowed to drop
+// the replies that are now missing.
 func (y *storeTrial) checkLosses(added class) {
 	charged := 0
 	for c := range classCount {
@@ -151,7 +153,8 @@ func (y *storeTrial) checkLosses(added class) {
 	}
 }
 
-// charge is what the manual counts against a bound: twice the size, and some more for each buffer.
+// charge returns the most that the link's replies of a class may count against a bound, according to the manual: twice
+// their size, and some more for each buffer.
 func (l *trialLink) charge(c class) int {
 	if c == hugeWrites {
 		return 2*l.bytes[c] + len(l.records[c])*partOverheadBytes
@@ -159,7 +162,8 @@ func (l *trialLink) charge(c class) int {
 	return 2*l.bytes[c] + reusedBytesMax + partOverheadBytes + 8*len(l.records[c])
 }
 
-// nextToGo returns the record that gives a link its place in the order of a class.
+// nextToGo returns the record whose age decides when the link next loses replies of a class. That is the newest record,
+// because a part is dropped as a whole. In hugeWrites, where each record is a part, it is the oldest record.
 func (l *trialLink) nextToGo(c class) trialRecord {
 	if c == hugeWrites {
 		return l.records[c][0]
@@ -167,7 +171,8 @@ func (l *trialLink) nextToGo(c class) trialRecord {
 	return l.records[c][len(l.records[c])-1]
 }
 
-// forgetLost removes the records that the store has dropped, and returns when the last of them was added, or 0.
+// forgetLost removes from l the records of a class that the store has dropped. It returns the trial's clock at which
+// the newest of those records was added, or 0 if none was dropped.
 func (y *storeTrial) forgetLost(l *trialLink, c class) (newest int) {
 	lost := 0
 	if c == hugeWrites {
@@ -184,7 +189,7 @@ func (y *storeTrial) forgetLost(l *trialLink, c class) (newest int) {
 	return newest
 }
 
-// checkContents compares the records, and counts the memory anew.
+// checkContents checks that the store has the expected records, and that its count of their memory is right.
 func (y *storeTrial) checkContents() {
 	var memory [classCount]int
 	for i := range y.links {

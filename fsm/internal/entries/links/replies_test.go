@@ -9,7 +9,8 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/contract/link"
 )
 
-// recordOf returns a record of exactly that size, which the recorder has in its buffer.
+// recordOf returns a record of exactly the given size. The record is made by the recorder, in the recorder's own
+// buffer.
 func recordOf(r *recorder, size int, filler byte) []byte {
 	r.begin(command.Discard, 0, size)
 	r.buf = append(r.buf, bytes.Repeat([]byte{filler}, size)...)
@@ -65,7 +66,7 @@ func TestNextBatchOfALinkFreesItsLargeReplies(t *testing.T) {
 	}
 }
 
-// Every node does this for every batch of every proxy.
+// Every node keeps and clears replies for every batch of every proxy, so that work must be cheap.
 func TestSmallKeptRepliesAllocateNothing(t *testing.T) {
 	k, s := new(keptReplies), replyStore{bytesMax: link.KeptBytesMax(0)}
 	record := make([]byte, 20)
@@ -99,7 +100,7 @@ func TestLinkRecorderNotesEachElementOnce(t *testing.T) {
 	var r recorder
 	r.begin(command.Discard, 0, link.ReplyBytesMax)
 	r.inTxn = true
-	engine.RejectCall(&r, "ERR short") // A reference could be longer than such an element.
+	engine.RejectCall(&r, "ERR short") // This element is too short to be replaced by a reference.
 	r.BeginCall()
 	r.Bulk(make([]byte, elementBytesMin))
 	r.EndCall()

@@ -11,12 +11,12 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/contract/link"
 )
 
-// Field is the field of a snapshot that has the links:
+// Field is the name of the snapshot's field that has the links. For each link the field has these values:
 //
 //	{ user  id  batch  position  settled  waiter  flags  used }*
 //
-// The user is a string, and the others are uvarints. The links are sorted by user. Those of one user are in the order
-// of their last use, the idle ones before those that wait.
+// The user is a string, and the other values are uvarints. The links are sorted by user. A user's idle links come
+// before the links with a blocked call, and each of the two groups begins with the link that was used least recently.
 const Field = "redoubt-links"
 
 // Snapshot is a copy of the replicated state of all links.
@@ -61,7 +61,8 @@ func (s Snapshot) Write(w *rdb.Writer) {
 	a.Flush()
 }
 
-// Load reads one field. The blocked calls must have been loaded.
+// Load adds the links in one Field of a snapshot to the state. The snapshot's blocked calls must have been loaded
+// before, because Load checks that each link's waiter exists.
 func Load(data *engine.Data, field []byte) error {
 	t := ensure(data)
 	for d := (store.Decoder{Rest: field}); len(d.Rest) > 0; {

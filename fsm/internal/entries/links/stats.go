@@ -7,7 +7,7 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/contract/link"
 )
 
-// counts are the events since Stats.Publish was last called.
+// counts has the numbers of events since Stats.Publish was last called. link.Stats says what each number counts.
 type counts struct{ settles, skipped, evicted, lostReplies uint64 }
 
 // Stats holds the statistics for readers that do not have the machine's lock. The zero value is ready.
@@ -35,7 +35,7 @@ func (s *Stats) Publish(d *engine.Data) {
 	t.counts = counts{}
 }
 
-// Load returns what was published last.
+// Load returns the statistics as of the last call of Publish.
 func (s *Stats) Load() link.Stats {
 	return link.Stats{
 		Open: s.open.Load(), ReplyBytes: s.replyBytes.Load(), Settles: s.settles.Load(), Skipped: s.skipped.Load(),

@@ -8,8 +8,9 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/contract/link"
 )
 
-// Begin decides whether a numbered unit runs. If so, it returns the receiver of the unit's reply, and End must follow
-// the unit. Otherwise it answers the client and returns nil.
+// Begin decides whether a numbered unit may run. If so, Begin returns the Reply to which the unit must write, and the
+// caller must call End after the unit. Otherwise Begin writes an error to client and returns nil. A put-back always
+// runs.
 func Begin(tx *engine.Tx, u *command.Unit, client command.Reply) command.Reply {
 	t := of(&tx.State.Data)
 	step := &u.Step
@@ -38,15 +39,17 @@ func Begin(tx *engine.Tx, u *command.Unit, client command.Reply) command.Reply {
 	return t.run(l, client)
 }
 
-// End completes the unit that Begin has let run.
+// End must be called after a unit that Begin has let run. If the unit's command has ended, the command takes its
+// position, and its reply is kept.
 func End(tx *engine.Tx) {
 	t := of(&tx.State.Data)
-	if t == nil || t.running == nil { // It was a put-back.
+	if t == nil || t.running == nil { // The unit was a put-back, which takes no position.
 		return
 	}
 	tx.Proxy = link.Rules{}
 	if tx.Elsewhere && tx.HasLevel(link.RoutingLevel) {
-		// The proxy takes the command to another shard, and the later ones must not overtake it.
+		// This shard does not serve the command's slots, so the proxy will send the command to another shard. The later
+		// commands of the batch must not run before that command. So the batch is closed here.
 		t.running.settled = true
 		t.running.touch(tx.State.Now)
 		t.finish(tx, false)
@@ -55,27 +58,33 @@ func End(tx *engine.Tx) {
 	if tx.Blocked {
 		t.setWaiter(t.running, tx.State.Blocked.Last, tx.State.Now)
 	}
-	// A script that lacks an answer has not ended either, because it will be proposed again (docs/adr/0048).
+	// A blocked command has not ended. Nor has a script that was stopped and rolled back, because its node will run the
+	// script again (docs/adr/0048). Neither takes its position yet.
 	t.finish(tx, !tx.Blocked && !tx.Stopped)
 }
 
-// SendElsewhere refuses a unit that Begin has let run.
+// SendElsewhere refuses a unit that Begin has let run, because this shard does not serve the unit's slots. End then
+// closes the batch.
 func SendElsewhere(tx *engine.Tx, u *command.Unit, r command.Reply) {
 	tx.Elsewhere = true
 	reject(tx, u, r, link.ErrElsewhere)
 }
 
+// reject answers a unit that does not run. The error ends with the connection's seal, a secret text by which the proxy
+// tells this error from one that a script has made up.
 func reject(tx *engine.Tx, u *command.Unit, client command.Reply, text string) {
 	tx.Blocked = false
 	text += engine.SealOf(client)
 	if u.Txn {
-		client.Error(text) // A transaction that has not run has no calls to count.
+		// RejectCall would count a call in the statistics, but a transaction that has not run has made no calls.
+		client.Error(text)
 		return
 	}
 	engine.RejectCall(client, text)
 }
 
-// beginBatch fences the earlier batches of a link, and ends their wait.
+// beginBatch makes batch the link's newest batch, so that no command of an earlier batch can run any more. A command of
+// the previous batch that is still blocked is unblocked, and the kept replies of that batch are dropped.
 func (t *table) beginBatch(tx *engine.Tx, l *openLink, batch uint64) {
 	endWait(tx, l)
 	l.batch = batch
@@ -90,17 +99,25 @@ func endWait(tx *engine.Tx, l *openLink) {
 	}
 }
 
-// takeBack makes a pop that is being put back count as not run, or SETTLE would deliver its element a second time.
-// The pop is still the last command of its batch, because its connection has run nothing behind it. And no SETTLE has
-// reported it, because that would have prevented the put-back.
+// takeBack is called for a put-back. pop is the step of the blocking pop whose element returns to its key. If the pop
+// still counted as run, SETTLE would deliver the element, although the element is in the key again. So takeBack lowers
+// the link's position by one, as if the pop had never run.
+//
+// That is safe for two reasons. The pop is the last command of its batch that has run, because its connection has run
+// nothing behind it. And no SETTLE has reported the pop, because SETTLE marks all pops as seen, which prevents a
+// put-back.
 func (t *table) takeBack(l *openLink, pop *link.Step) {
 	if l == nil || l.batch != pop.Batch || l.position != pop.Position+1 {
 		return
 	}
 	l.position--
-	l.settled = true // So no other command takes the position, and the pop's record is never replayed.
+	// The pop's reply is still kept under the freed position. Closing the batch keeps any other command from taking
+	// that position, so SETTLE never returns that reply.
+	l.settled = true
 }
 
+// run starts an attempt at the link's current command. It returns a Reply that records the reply and passes it to
+// client.
 func (t *table) run(l *openLink, client command.Reply) command.Reply {
 	t.running = l
 	t.recorder.begin(client, l.flags, t.kept.bytesMax)
@@ -108,7 +125,8 @@ func (t *table) run(l *openLink, client command.Reply) command.Reply {
 	return &t.recorder
 }
 
-// Resume implements engine.Links.
+// Resume implements engine.Links. It is called before a blocked call runs again, and has the reply recorded if the call
+// belongs to a link.
 func (t *table) Resume(waiter uint64, client command.Reply) command.Reply {
 	if l := t.byWaiter[waiter]; l != nil {
 		return t.run(l, client)
@@ -116,10 +134,12 @@ func (t *table) Resume(waiter uint64, client command.Reply) command.Reply {
 	return client
 }
 
-// EndRun implements engine.Links.
+// EndRun implements engine.Links. It is called after the attempt that Resume has begun.
 func (t *table) EndRun(tx *engine.Tx) { t.finish(tx, !tx.Blocked) }
 
-// finish ends an attempt. A command that has ended takes its position, whatever its reply is.
+// finish ends the attempt that run has started. ended is false if the command has not been carried out, for example
+// because it is blocked. Otherwise the command takes its position, even if its reply is an error, and the reply is
+// kept.
 func (t *table) finish(tx *engine.Tx, ended bool) {
 	l := t.running
 	if l == nil {
@@ -137,22 +157,25 @@ func (t *table) finish(tx *engine.Tx, ended bool) {
 	switch elements := t.recorder.elements; {
 	case writes && len(reply) > 0 && len(elements) > 0:
 		t.kept.keepTxn(&l.replies, position, reply, elements)
-	case writes || !t.recorder.lostElement: // The reply to a transaction that only reads is whole or lost.
+	// If a transaction only reads and has lost an element of its reply, the rest of the reply is not kept either.
+	case writes || !t.recorder.lostElement:
 		t.kept.keep(&l.replies, position, reply, writes)
 	}
 }
 
-// mayWrite is for a call that has been executed, which has set its Spec.
+// mayWrite reports whether a call may have changed data. The call must have been executed, because only that sets its
+// Spec.
 func mayWrite(c command.Call) bool { return c.Spec != nil && !c.Spec.Is(command.ReadOnly) }
 
-// Unblocked implements engine.Links.
+// Unblocked implements engine.Links. It records that a call is no longer blocked, if the call belongs to a link.
 func (t *table) Unblocked(waiter uint64, now int64) {
 	if l := t.byWaiter[waiter]; l != nil {
 		t.setWaiter(l, 0, now)
 	}
 }
 
-// PutBackStep implements engine.Links.
+// PutBackStep implements engine.Links. It returns the step that a put-back of the running command would have to carry,
+// so that takeBack finds the command's link and position.
 func (t *table) PutBackStep() link.Step {
 	l := t.running
 	if l == nil {
@@ -161,9 +184,13 @@ func (t *table) PutBackStep() link.Step {
 	return link.Step{Link: l.id, Batch: l.batch, Position: l.position, Flags: link.PutBack, User: []byte(l.owner.name)}
 }
 
-// MayBypass reports whether the batch of a step may be answered without the log. The batch must be one that would run.
-// And a batch outside the log does not keep its link alive, although a proxy of 0.5.0 counts that batch as a use. So
-// the link must have been used so recently that it outlasts the 40 s for which such a proxy keeps an idle link.
+// MayBypass reports whether the leader may answer the batch of a step without the log, given that the batch would
+// change nothing (docs/adr/0094). The link must exist, the batch must be newer than the link's, and no command of the
+// link may be blocked.
+//
+// The link must also have been used in the last 15 s. A batch outside the log does not count as a use here, so the link
+// still expires 60 s after its last logged use. But a proxy of release 0.5.0 does count the batch, and relies on the
+// link for another 40 s. With 15 s as the limit, those 40 s end before the link expires.
 func MayBypass(d *engine.Data, step *link.Step, now int64) bool {
 	l := of(d).find(step.Link, step.User)
 	return l != nil && step.Batch > l.batch && l.waiter == 0 && now-l.used < idleMillis/4

@@ -1,13 +1,35 @@
-// Package links lets a proxy find out what became of the writes that it sent to a node which then died
-// (docs/adr/0064).
+// Package links lets a proxy find out what became of the writes that it sent to a node which then died (docs/adr/0064).
 //
-// A link has one batch of commands at a time. Each command carries its link, batch and position into the log, and runs
-// only if it is the next one of the link's newest batch, and that batch is not settled. So what has run of a batch is
-// a prefix, and once the batch is settled that prefix is final. A link that does not exist runs nothing and proves
-// nothing, which makes it safe to drop any link at any time.
+// The package uses these words:
 //
-// The links are replicated state. The replies that go with them are not: each node makes and keeps its own, and they
-// never affect what an entry does. The machine's lock guards everything here but Stats.
+//   - A link is the cluster's record of one sequence of a proxy's commands. It has an id, and belongs to one ACL user.
+//   - A batch is the commands that the proxy sends over a link in one round trip. Batches have rising numbers, and a
+//     link has one batch at a time.
+//   - A position is the place of a command in its batch, counted from 0. A whole transaction has one position.
+//   - A step (link.Step) is the link, the batch and the position that a command carries into the log. A numbered unit
+//     is a command or transaction in the log that carries a step.
+//   - To settle a batch is to close it, so that no more of its commands can run, and to get the replies of those that
+//     have run. The proxy does that with REDOUBT LINK SETTLE, at any node.
+//   - A put-back is a unit that returns the element of a blocking pop to its key, because the pop's client has left
+//     without the element (docs/adr/0017).
+//
+// A command runs only if it is the next one of the link's newest batch, and that batch is not settled. So what has run
+// of a batch is always its first commands, without a gap, and once the batch is settled their number is final. If a
+// link does not exist, its commands do not run, and SETTLE fails without claiming anything about them. That makes it
+// safe to drop any link at any time.
+//
+// For example, a proxy sends INCR n, LPOP q and SET k v as batch 17 to a node that freezes, and turns to another node:
+//
+//	the log has                    result
+//	batch 17, position 0: INCR n   It runs.
+//	batch 17, position 1: LPOP q   It runs.
+//	SETTLE of batch 17             The proxy gets two replies, and so knows that SET has not run.
+//	batch 18, position 0: SET k v  It runs. The proxy has sent it again.
+//	batch 17, position 2: SET k v  It is skipped. This is the late original from the frozen node.
+//
+// The links are replicated state. The replies are not: each node records them as it applies the commands (recorder.go),
+// and keeps as many as its memory allows (classes.go). So the kept replies may differ between nodes, and must never
+// affect what an entry does. The state machine's lock guards everything here but Stats.
 package links
 
 import (
@@ -24,33 +46,37 @@ import (
 const (
 	linksMax        = 1 << 16
 	linksPerUserMax = linksMax / 2
-	// idleMillis is how long, in log time, a link is kept after its last use or the end of its wait.
+	// idleMillis is how long a link is kept after its last use, in log time. A link does not expire while one of its
+	// commands is blocked, and the end of that wait counts as a use.
 	idleMillis = 60_000
 )
 
 // progress is the replicated state of one link.
 type progress struct {
 	id    uint64
-	batch uint64
-	// position is the number of the batch's commands that have run.
+	batch uint64 // the number of the link's newest batch
+	// position is the number of the batch's commands that have run, and thus the position of the next command.
 	position uint64
 	settled  bool
-	// waiter is the id of the blocked call at position, or 0. flags are those of that call's step.
+	// waiter is 0 unless the command at position is blocked, as BLPOP may be. It is then the id under which the state
+	// machine keeps that blocked call. flags are from the step of the command that was started last. A blocked call
+	// needs them when it runs again.
 	waiter uint64
 	flags  link.Flags
-	used   int64 // in log time
+	used   int64 // the log time of the link's last use
 }
 
-// openLink is one link.
+// openLink is one link: its replicated progress, and the replies that this node keeps for its batch.
 type openLink struct {
 	progress
 	owner *user
-	// place is the link's element of owner.idle, or of owner.waiting if it has a waiter.
+	// place is the link's element in the list owner.waiting if the link has a waiter, and otherwise in owner.idle.
 	place   *list.Element
 	replies keptReplies
 }
 
-// user has the links of one ACL user. Both lists begin with the link that was used least recently.
+// user has the links of one ACL user. waiting lists the links with a blocked call, and idle lists all others. Both
+// lists begin with the link that was used least recently.
 type user struct {
 	name          string
 	idle, waiting list.List
@@ -67,24 +93,24 @@ func (l *openLink) queue() *list.List {
 
 // table has all links. It implements engine.Links.
 type table struct {
-	byID, byWaiter map[uint64]*openLink // never iterated
-	users          []*user              // sorted by name; each has a link
+	byID, byWaiter map[uint64]*openLink // never iterated, because the order would differ between nodes
+	users          []*user              // sorted by name; only users that have a link
 
 	// The other fields are not replicated.
-	running  *openLink     // the link whose step is being executed, or nil
-	unit     *command.Unit // the unit of that step, or nil if it is a wait that goes on
+	running  *openLink     // the link whose command is being executed, or nil
+	unit     *command.Unit // that command's unit, or nil if a blocked call is being run again
 	recorder recorder
 	kept     replyStore
 	counts   counts
 }
 
-// of returns the links of a state, or nil if it has never had any.
+// of returns the links of a state, or nil if the state has no table: before its first link, and after DropAll.
 func of(d *engine.Data) *table {
 	t, _ := d.Links.(*table)
 	return t
 }
 
-// ensure is like of, but never returns nil.
+// ensure returns the links of a state, and first creates an empty table if the state has none.
 func ensure(d *engine.Data) *table {
 	if d.Links == nil {
 		d.Links = &table{
@@ -94,10 +120,10 @@ func ensure(d *engine.Data) *table {
 	return of(d)
 }
 
-// DropAll ends all links. Their blocked calls go on as ordinary ones.
+// DropAll removes all links. A call that was blocked for a link stays blocked, like that of any other client.
 func DropAll(d *engine.Data) { d.Links = nil }
 
-// find returns a user's link, or nil. t may be nil.
+// find returns the link with the given id, or nil if there is none or if it belongs to another user. t may be nil.
 func (t *table) find(id uint64, userName []byte) *openLink {
 	if t == nil {
 		return nil
@@ -127,7 +153,7 @@ func (t *table) add(userName string, p progress) *openLink {
 	return l
 }
 
-// removeOldest removes the idle link of a user that was used least recently. There must be one.
+// removeOldest removes the least recently used of a user's idle links. The user must have an idle link.
 func (t *table) removeOldest(u *user) {
 	l := u.idle.Remove(u.idle.Front()).(*openLink)
 	delete(t.byID, l.id)
@@ -138,8 +164,9 @@ func (t *table) removeOldest(u *user) {
 	}
 }
 
-// makeRoom reports whether a user can have another link, and removes an idle one if that is needed. A full table
-// takes it from the user that has the most, so that nobody can push out the few links of somebody else.
+// makeRoom reports whether a user can have another link, and removes an idle link if a limit requires that. A user at
+// linksPerUserMax loses a link of its own. If the whole table is full, the user with the most idle links loses one, so
+// that a busy user cannot push out the few links of another user.
 func (t *table) makeRoom(userName string) bool {
 	var from *user
 	at, found := t.findUser(userName)
@@ -165,7 +192,8 @@ func (l *openLink) touch(now int64) {
 	l.queue().MoveToBack(l.place)
 }
 
-// setWaiter begins the wait of a link, or ends it if waiter is 0.
+// setWaiter records that the link's current command is blocked under the id waiter. If waiter is 0, setWaiter records
+// that the command is no longer blocked.
 func (t *table) setWaiter(l *openLink, waiter uint64, now int64) {
 	l.queue().Remove(l.place)
 	delete(t.byWaiter, l.waiter)
@@ -177,14 +205,17 @@ func (t *table) setWaiter(l *openLink, waiter uint64, now int64) {
 	}
 }
 
-// Expire removes the links that have been idle for too long. It is called before log time advances to now, and looks
-// at the links only once in each second of it.
+// Expire removes the links that have been idle for more than idleMillis. It must be called for each entry, before log
+// time advances to the entry's time, now. To save work, Expire looks at the links only when log time enters a new
+// second.
 func Expire(d *engine.Data, now int64) {
 	if d.Links == nil || now/1000 <= d.Now/1000 {
 		return
 	}
 	t := of(d)
-	for _, u := range slices.Backward(t.users) { // Removing a user moves only those behind it.
+	// removeOldest may delete u from t.users, which moves the later users. Going backward, the loop has seen those
+	// already.
+	for _, u := range slices.Backward(t.users) {
 		for u.idle.Len() > 0 && now-u.idle.Front().Value.(*openLink).used > idleMillis {
 			t.removeOldest(u)
 		}

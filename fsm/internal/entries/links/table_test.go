@@ -11,7 +11,7 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/contract/link"
 )
 
-// All builds must end a link at the same entry.
+// Links are replicated state, so all builds must let an idle link expire at exactly the same entry.
 func TestWhenALinkExpires(t *testing.T) {
 	const used = 500
 	for _, c := range []struct {
