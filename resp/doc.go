@@ -2,9 +2,13 @@
 // node. The owner calls NewServer, Listen, Serve and Close in that order, and Promoted and Demoted when leadership
 // changes. Any goroutine may call a Server's methods.
 //
-// Event loops serve the connections. TLS handshakes, and commands that block or take long, get a goroutine. Every
-// command passes resp/internal/request/checks, and classify decides what becomes of it. Consecutive writes become one
-// proposal and consecutive reads one confirmed read, so a pipeline pays for one commit.
+// Event loops serve the connections, if the platform has a poller. A connection gets a goroutine for its TLS handshake,
+// and for a command that takes long or waits for more than a few milliseconds. A command passes
+// resp/internal/request/checks, and classify decides what becomes of it. The reads, writes and transactions that a
+// connection has sent together form a batch, in whatever order they come. The writes of a batch become one proposal,
+// and its reads run between them while the entry is applied, so a mixed pipeline usually pays for one commit. A batch
+// without writes needs only one confirmation of reads (docs/adr/0086). The table actions lists the commands that end a
+// batch.
 //
 // NewServer finds the backend's optional abilities once (internal/ability), and gives each part those that it uses.
 //
