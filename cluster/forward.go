@@ -63,14 +63,14 @@ func (n *Node) forwardTimeout() time.Duration { return forward.Timeout(n.cfg.Wri
 
 // forwardState tracks an entry that is sent to the leader. term and attempt are guarded by proposer.mu.
 type forwardState struct {
-	term    uint64        // the term in which it was last sent, or 0
-	attempt uint64        // the sequence number of that request
-	void    chan struct{} // signals that a later term has begun without the entry
-	claimed chan struct{} // closed when the entry is claimed
+	term     uint64        // the term in which it was last sent, or 0
+	attempt  uint64        // the sequence number of that request
+	outdated chan struct{} // signals that a later term has begun without the entry
+	claimed  chan struct{} // closed when the entry is claimed
 }
 
 func newForwardState() *forwardState {
-	return &forwardState{void: make(chan struct{}, 1), claimed: make(chan struct{})}
+	return &forwardState{outdated: make(chan struct{}, 1), claimed: make(chan struct{})}
 }
 
 // forward sends an entry to successive leaders until it is applied, refused or timed out.
@@ -82,7 +82,7 @@ func (n *Node) forward(entry *inflightEntry, units []byte) {
 			pr.dissolve(entry, command.ErrNotLeader)
 			return
 		}
-		if n.Removed() { // Each earlier attempt was refused, or is void.
+		if n.Removed() { // Each earlier attempt was refused, or is outdated.
 			pr.abort(entry.serial, command.Refused, errRemoved)
 			return
 		}
@@ -92,7 +92,7 @@ func (n *Node) forward(entry *inflightEntry, units []byte) {
 		case errors.Is(result.Err, errGivenUp):
 			pr.dissolve(entry, command.ErrNotStarted)
 			return
-		case !refused && !pr.awaitVoid(entry, result.Outcome):
+		case !refused && !pr.awaitOutdated(entry, result.Outcome):
 			return
 		case !refused:
 			result.Err = command.ErrNotLeader
@@ -110,14 +110,14 @@ func (n *Node) forward(entry *inflightEntry, units []byte) {
 	}
 }
 
-// awaitVoid waits for the fate of an entry that a leader may have logged. It returns true if a later term has begun
+// awaitOutdated waits for the fate of an entry that a leader may have logged. It returns true if a later term has begun
 // without the entry, and false if the entry was applied here or has ended as unknown.
-func (pr *proposer) awaitVoid(entry *inflightEntry, reported command.Outcome) bool {
+func (pr *proposer) awaitOutdated(entry *inflightEntry, reported command.Outcome) bool {
 	pr.mu.Lock()
 	entry.committed = reported == command.Applied
 	pr.mu.Unlock()
 	select {
-	case <-entry.forward.void:
+	case <-entry.forward.outdated:
 		return true
 	case <-entry.forward.claimed:
 		return false
@@ -253,7 +253,7 @@ func (pr *proposer) beginAttempt(entry *inflightEntry, term uint64) (attempt, ol
 		return 0, 0, false
 	}
 	select {
-	case <-entry.forward.void: // left over from an earlier attempt
+	case <-entry.forward.outdated: // left over from an earlier attempt
 	default:
 	}
 	pr.attempts.Last++

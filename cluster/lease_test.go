@@ -17,7 +17,7 @@ import (
 	"github.com/redoubtdb/redoubt/transport"
 )
 
-// A lease is void as soon as Raft's term changes, even before the node has stepped down.
+// A lease ends as soon as Raft's term changes, even before the node has stepped down.
 func TestLeaseEndsWithTheTerm(t *testing.T) {
 	n := openSingleNode(t)
 	defer n.Close()

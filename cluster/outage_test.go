@@ -59,7 +59,7 @@ func TestLeaderIsReplacedWithinTheStandaloneTimeout(t *testing.T) {
 
 // The submitter of a proposal with a timeout of its own knows whether the client still waits, so the node does not send
 // it to the next leader.
-func TestVoidProposalGoesBackToItsSubmitter(t *testing.T) {
+func TestOutdatedProposalGoesBackToItsSubmitter(t *testing.T) {
 	runCluster(t, 3, simtest.Options{Forward: true}, func(t testing.TB, s *simtest.Sim) {
 		s.WaitConverged()
 		f := follower(s)

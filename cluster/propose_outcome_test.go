@@ -46,7 +46,7 @@ func (f flight) fate() string {
 	case hasEnded(f.write):
 		names := map[command.Outcome]string{command.Applied: "applied", command.Refused: "refused", command.Unknown: "unknown"}
 		return names[f.write.Outcome]
-	case f.hasQueued(), f.entry.forward != nil && len(f.entry.forward.void) > 0:
+	case f.hasQueued(), f.entry.forward != nil && len(f.entry.forward.outdated) > 0:
 		return "sent again"
 	}
 	return "awaited"
@@ -115,7 +115,7 @@ func TestRefusedWriteLeavesTheQueue(t *testing.T) {
 	}
 }
 
-// The entry names the follower and the term, so it would take the writes of others with it if it became void.
+// The entry names the follower and the term, so it would take the writes of others with it if it became outdated.
 func TestFollowersBatchHasAnEntryOfItsOwn(t *testing.T) {
 	n, pr := idleProposer()
 	pr.start()

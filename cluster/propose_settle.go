@@ -23,31 +23,31 @@ func (pr *proposer) settleLost(serial uint64) {
 	if entry != nil {
 		entry.lostTerm = pr.n.logs.LeaderTerm()
 	}
-	void := entry != nil && entry.lostTerm < pr.appliedTerm
+	outdated := entry != nil && entry.lostTerm < pr.appliedTerm
 	pr.mu.Unlock()
-	if void {
+	if outdated {
 		pr.refuse(serial, command.ErrNotLeader)
 	}
 }
 
-// termBegan voids the entries of earlier terms that are still in flight. All entries before the new term must already
-// be applied or claimed.
+// termBegan treats the entries of earlier terms that are still in flight as outdated: they can no longer take effect.
+// All entries before the new term must already be applied or claimed.
 func (pr *proposer) termBegan(term uint64) {
 	// The clients of what has been queued through a change of leader may have given up meanwhile.
 	pr.RefuseQueued(command.ErrNotLeader, func(p *command.Proposal) bool { return p.Timeout == 0 })
-	var void []uint64
+	var outdated []uint64
 	pr.mu.Lock()
 	pr.appliedTerm = term
 	for serial, entry := range pr.inflight {
 		switch {
 		case entry.forward != nil && entry.forward.term < term:
-			lifecycle.TrySignal(entry.forward.void)
+			lifecycle.TrySignal(entry.forward.outdated)
 		case entry.lostTerm != 0 && entry.lostTerm < term:
-			void = append(void, serial)
+			outdated = append(outdated, serial)
 		}
 	}
 	pr.mu.Unlock()
-	for _, serial := range void {
+	for _, serial := range outdated {
 		pr.refuse(serial, command.ErrNotLeader)
 	}
 }

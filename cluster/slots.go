@@ -46,7 +46,7 @@ func MustSync(l *raft.Log) bool {
 }
 
 // ApplySlots logs a step of the slot protocol on the leader, unless it would change nothing, and waits until it is
-// applied. A concurrent step may still make it void, so the caller must look for its effect in Machine.Slots.
+// applied. A concurrent step may still make it invalid, so the caller must look for its effect in Machine.Slots.
 func (n *Node) ApplySlots(step slots.Step, data []byte) error {
 	if !n.Leading() {
 		return command.ErrNotLeader

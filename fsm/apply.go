@@ -47,15 +47,15 @@ func (b machineBatch) Skip(index uint64) {
 // does a change that WATCH ignores, such as that of a stream's groups.
 func (b machineBatch) KeyChanges() uint64 { return b.m.core.Seq }
 
-// Apply decodes one entry and applies it, unless it is void. Just before that it calls targetsOf, if not nil, to learn
-// who on this node receives the replies. After an error (ErrEntryVersion, ErrEntryCorrupt, ErrLevel) the node must
-// stop.
+// Apply decodes one entry and applies it, unless it was forwarded in an earlier term. Just before that it calls
+// targetsOf, if not nil, to learn who on this node receives the replies. After an error (ErrEntryVersion,
+// ErrEntryCorrupt, ErrLevel) the node must stop.
 func (b machineBatch) Apply(index uint64, data []byte, targetsOf func(EntryHeader) []Target) error {
 	h, body, err := DecodeEntry(data)
 	if err != nil {
 		return b.m.fail(index, err)
 	}
-	if b.m.void(h, body) {
+	if b.m.outdated(h, body) {
 		b.Skip(index)
 		return nil
 	}
@@ -72,9 +72,9 @@ func (b machineBatch) Apply(index uint64, data []byte, targetsOf func(EntryHeade
 	return nil
 }
 
-// void reports whether an entry must be skipped because it was forwarded in an earlier term. Thanks to this rule, a
+// outdated reports whether an entry must be skipped because it was forwarded in an earlier term. Thanks to this rule, a
 // follower that sees a new term start in the log knows that its unapplied writes will never be applied.
-func (m *machine) void(h EntryHeader, body []byte) bool {
+func (m *machine) outdated(h EntryHeader, body []byte) bool {
 	if h.Kind != EntryForwarded {
 		return false
 	}

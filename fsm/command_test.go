@@ -157,7 +157,7 @@ func TestScanKeepsAHashTogether(t *testing.T) {
 	}
 }
 
-// A read on the leader is void if it meets a key that has expired by the clock but not in log time.
+// A read on the leader is abandoned if it meets a key that has expired by the clock but not in log time.
 func TestLeaderReadNeedsTick(t *testing.T) {
 	m := newMachine()
 	execute(t, m, "SET k v PX 1000")

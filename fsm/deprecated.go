@@ -103,9 +103,12 @@ func (localClients) OnRemoteBlocked(_, _ uint64) {}
 // Deprecated: Use [Machine.SetBlockedClients].
 func (m *Machine) OnWaiting(w Waiting) { m.SetBlockedClients(localClients{w}) }
 
-// Void reports whether an entry does nothing because it was forwarded in an earlier term.
+// Void reports whether an entry does nothing because it is outdated: it was forwarded in an earlier term. Despite the
+// name, this has nothing to do with an entry that an operator has made void.
 //
 // Deprecated: [Batch.Apply] skips such entries itself.
 //
 //go:noinline
-func (b Batch) Void(h EntryHeader, body []byte) bool { return b.hidden.(machineBatch).m.void(h, body) }
+func (b Batch) Void(h EntryHeader, body []byte) bool {
+	return b.hidden.(machineBatch).m.outdated(h, body)
+}

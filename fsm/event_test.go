@@ -100,7 +100,7 @@ func TestEventsOfEveryReplica(t *testing.T) {
 	}
 }
 
-// Only the replying node emits keymiss, for reads that are not void and for reads inside logged transactions.
+// Only the replying node emits keymiss, for reads that are not abandoned and for reads inside logged transactions.
 func TestKeyMissEvents(t *testing.T) {
 	r, emitted := listening(t, command.EventMiss)
 	do := func(args ...string) {
@@ -113,7 +113,7 @@ func TestKeyMissEvents(t *testing.T) {
 	do("INCR", "n")
 	do("GETSET", "b", "v")
 	r.now += 20
-	do("EXISTS", "k", "b") // the first attempt is void and emits nothing
+	do("EXISTS", "k", "b") // the first attempt is abandoned and emits nothing
 	p := command.NewProposal(nil)
 	p.AddTxn(nil, []command.Call{{DB: 3, Args: words("GET", "c")}, {DB: 3, Args: words("INCR", "n")}})
 	r.apply(EntryCalls, p.Body, 1)

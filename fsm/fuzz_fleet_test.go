@@ -37,7 +37,7 @@ func (fl *fleet) view(p *program) {
 	}
 }
 
-// compareViews checks that all replicas give the same reply and returns it, or nil if the read is void. For a
+// compareViews checks that all replicas give the same reply and returns it, or nil if the read is abandoned. For a
 // node-local command only the reply types must match.
 func (fl *fleet) compareViews(local bool, view func(m *machine, r command.Reply) bool) (first *respclient.Value) {
 	fl.t.Helper()

@@ -36,9 +36,9 @@ func (b Batch) Skip(index uint64) { b.hidden.(machineBatch).Skip(index) }
 //go:noinline
 func (b Batch) KeyChanges() uint64 { return b.hidden.(machineBatch).KeyChanges() }
 
-// Apply decodes one entry and applies it, unless it is void. Just before that it calls targetsOf, if not nil, to learn
-// who on this node receives the replies. After an error (ErrEntryVersion, ErrEntryCorrupt, ErrLevel) the node must
-// stop.
+// Apply decodes one entry and applies it, unless it was forwarded in an earlier term. Just before that it calls
+// targetsOf, if not nil, to learn who on this node receives the replies. After an error (ErrEntryVersion,
+// ErrEntryCorrupt, ErrLevel) the node must stop.
 //
 //go:noinline
 func (b Batch) Apply(index uint64, data []byte, targetsOf func(EntryHeader) []Target) error {
@@ -477,7 +477,7 @@ func (m *Machine) NewPutBack(r command.Reply, db int, call [][]byte) (p PutBack,
 
 // PopUnseen reports whether the last pop at a key is that of the entry at index, and no client of this node can have
 // seen it. If after is not 0 it must also be the applied index. The answer then stays true until the next entry is
-// applied, because reads of the key are void meanwhile.
+// applied, because reads of the key are abandoned meanwhile.
 //
 //go:noinline
 func (m *Machine) PopUnseen(key []byte, index, after uint64) bool {
@@ -727,9 +727,9 @@ func (m *Machine) OnUsers(listen func(*acl.Users)) { m.hidden.(*machine).OnUsers
 //go:noinline
 func (m *Machine) AppliedUsers() *acl.Users { return m.hidden.(*machine).AppliedUsers() }
 
-// View executes read commands between two entries. It returns false if the read is void, because log time must advance
-// first, a script cannot run as a read, or a long read was refused a copy. The caller must then discard what was
-// written to r.
+// View executes read commands between two entries. It returns false if the read is abandoned, because log time must
+// advance first, a script cannot run as a read, or a long read was refused a copy. The caller must then discard what
+// was written to r.
 //
 //go:noinline
 func (m *Machine) View(calls []command.Call, o command.ReadOptions, r command.Reply) bool {
@@ -737,7 +737,7 @@ func (m *Machine) View(calls []command.Call, o command.ReadOptions, r command.Re
 }
 
 // ViewTxn executes a read-only transaction atomically, after checking its watches. Like View, it returns false if the
-// read is void.
+// read is abandoned.
 //
 //go:noinline
 func (m *Machine) ViewTxn(watches []command.Watch, calls []command.Call, o command.ReadOptions, r command.Reply) bool {
@@ -772,8 +772,8 @@ func (m *Machine) AreNoOps(calls []command.Call, batch link.Step, o command.Read
 	return m.hidden.(*machine).AreNoOps(calls, batch, o)
 }
 
-// ViewNoOps executes calls on one state, if AreNoOps holds in that state. Otherwise, or if the read is void, it returns
-// false, and the caller must discard what was written to r.
+// ViewNoOps executes calls on one state, if AreNoOps holds in that state. Otherwise, or if the read is abandoned, it
+// returns false, and the caller must discard what was written to r.
 //
 //go:noinline
 func (m *Machine) ViewNoOps(calls []command.Call, batch link.Step, o command.ReadOptions, r command.Reply) bool {

@@ -214,8 +214,8 @@ func TestDueFields(t *testing.T) {
 	r.agree()
 }
 
-// A read on the leader is void if it depends on a field that has expired by the clock but not in log time. Reads of
-// other fields succeed.
+// A read on the leader is abandoned if it depends on a field that has expired by the clock but not in log time. Reads
+// of other fields succeed.
 func TestReadsWaitForFields(t *testing.T) {
 	m := newMachine()
 	mustApply(t, m, 1, entryOf(testTime, 0, []string{"HSET", "h", "f", "v", "g", "w"}, []string{"HPEXPIRE", "h", "10", "FIELDS", "1", "f"},

@@ -35,7 +35,7 @@ func (m *machine) NewPutBack(r command.Reply, db int, call [][]byte) (p PutBack,
 
 // PopUnseen reports whether the last pop at a key is that of the entry at index, and no client of this node can have
 // seen it. If after is not 0 it must also be the applied index. The answer then stays true until the next entry is
-// applied, because reads of the key are void meanwhile.
+// applied, because reads of the key are abandoned meanwhile.
 func (m *machine) PopUnseen(key []byte, index, after uint64) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -150,7 +150,7 @@ func TestPutBackIsExemptFromTheBudget(t *testing.T) {
 	}
 }
 
-func TestLatePutBackIsVoid(t *testing.T) {
+func TestLatePutBackDoesNothing(t *testing.T) {
 	m, p, _ := popped(t, nil)
 	after := m.Index()
 	execute(t, m, "DEL q")

@@ -13,7 +13,7 @@ import (
 
 // The digests of these chapters cover every byte of the records, as long as a feed still has them.
 
-// withFeed repeats a chapter in a cluster that has a feed. The chapter's own EntryInit is void.
+// withFeed repeats a chapter in a cluster that has a feed. The chapter's own EntryInit has no effect.
 func withFeed(chapter func(*logRecorder)) func(*logRecorder) {
 	return func(rec *logRecorder) {
 		beginWithFeed(rec)

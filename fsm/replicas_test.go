@@ -141,7 +141,7 @@ func (r *replicas) view(call command.Call, proto int) respclient.Value {
 	if !r.m[0].View(calls, o, rec) {
 		r.apply(EntryTick, nil)
 		if rec = (&replytest.Recorder{Proto: proto}); !r.m[0].View(calls, o, rec) {
-			r.t.Fatalf("%.200q: the read is still void after a tick", call.Args)
+			r.t.Fatalf("%.200q: the read is still abandoned after a tick", call.Args)
 		}
 	}
 	got, ok := rec.Take()

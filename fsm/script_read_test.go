@@ -18,8 +18,8 @@ func tryAsRead(m *machine, s *command.ScriptReads, args ...string) (text string,
 	return replytest.Render(vs[0]), ok
 }
 
-// A script that tries to write makes the read void, even under pcall, and leaves the state and counters unchanged.
-func TestWritingScriptVoidsRead(t *testing.T) {
+// A script that tries to write abandons the read, even under pcall, and leaves the state and counters unchanged.
+func TestWritingScriptAbandonsRead(t *testing.T) {
 	r := newReplicas(t)
 	r.run("SET", "k", "v")
 	m := r.m[0]

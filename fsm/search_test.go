@@ -157,9 +157,9 @@ func TestCursors(t *testing.T) {
 	id := strconv.FormatInt(first.Elems[1].Int, 10)
 	execute(t, m, "HSET d2 n 22")
 	execute(t, m, "PEXPIRE d0 10")
-	void := command.ReadOptions{Clock: testTime + 10, LeaderClock: true, Searches: &command.SearchReads{}}
-	if m.View([]command.Call{callOf("FT.CURSOR", "READ", "i", id), callOf("EXISTS", "d0")}, void, command.Discard) {
-		t.Fatal("the read is not void")
+	expiring := command.ReadOptions{Clock: testTime + 10, LeaderClock: true, Searches: &command.SearchReads{}}
+	if m.View([]command.Call{callOf("FT.CURSOR", "READ", "i", id), callOf("EXISTS", "d0")}, expiring, command.Discard) {
+		t.Fatal("the read is not abandoned")
 	}
 	wantView(t, m, "FT.CURSOR READ i "+id, `[[2, ["n", "2"], ["n", "3"]], `+id+"]")
 	wantView(t, m, "FT.CURSOR READ i "+id+" COUNT 5", `[[1, ["n", "4"]], 0]`)

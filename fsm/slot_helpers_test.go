@@ -62,7 +62,7 @@ func (p *mockPeer) step(step slots.Step) []respclient.Value {
 	return p.logStep(step)
 }
 
-// refuse checks that a step is refused for a reason, and is void if it is logged anyway.
+// refuse checks that a step is refused for a reason, and has no effect if it is logged anyway.
 func (p *mockPeer) refuse(step slots.Step, reason string) {
 	p.t.Helper()
 	was := p.shard.Slots()

@@ -8,9 +8,9 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/contract/link"
 )
 
-// View executes read commands between two entries. It returns false if the read is void, because log time must advance
-// first, a script cannot run as a read, or a long read was refused a copy. The caller must then discard what was
-// written to r.
+// View executes read commands between two entries. It returns false if the read is abandoned, because log time must
+// advance first, a script cannot run as a read, or a long read was refused a copy. The caller must then discard what
+// was written to r.
 func (m *machine) View(calls []command.Call, o command.ReadOptions, r command.Reply) bool {
 	if !m.lockForRead(o.NoWait) {
 		return false
@@ -60,7 +60,7 @@ func (m *machine) lockForRead(noWait bool) (locked bool) {
 }
 
 // ViewTxn executes a read-only transaction atomically, after checking its watches. Like View, it returns false if the
-// read is void.
+// read is abandoned.
 func (m *machine) ViewTxn(watches []command.Watch, calls []command.Call, o command.ReadOptions, r command.Reply) bool {
 	if !m.lockForRead(o.NoWait) {
 		return false

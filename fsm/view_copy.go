@@ -95,8 +95,8 @@ func (m *machine) leaveCopy(tx *engine.Tx) {
 	tx.State = &m.core
 }
 
-// OverLimit moves the read to a copy, or makes it void if there may be no more copies. It is called again when a read
-// that seemed brief becomes large, and from then on at every paceSteps.
+// OverLimit moves the read to a copy, or abandons the read if there may be no more copies. It is called again when a
+// read that seemed brief becomes large, and from then on at every paceSteps.
 func (rd *reading) OverLimit() {
 	meter := &rd.tx.Meter
 	var plan readcopy.Plan

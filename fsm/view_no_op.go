@@ -28,8 +28,8 @@ func (m *machine) AreNoOps(calls []command.Call, batch link.Step, o command.Read
 	return m.areNoOps(&rd.tx, calls, &batch)
 }
 
-// ViewNoOps executes calls on one state, if AreNoOps holds in that state. Otherwise, or if the read is void, it returns
-// false, and the caller must discard what was written to r.
+// ViewNoOps executes calls on one state, if AreNoOps holds in that state. Otherwise, or if the read is abandoned, it
+// returns false, and the caller must discard what was written to r.
 func (m *machine) ViewNoOps(calls []command.Call, batch link.Step, o command.ReadOptions, r command.Reply) bool {
 	if !m.lockForRead(o.NoWait) {
 		return false

@@ -71,10 +71,10 @@ func (m *machine) runPipelinedTxn(reads *command.PipelinedReads, calls []command
 	}
 }
 
-// voider stops a read that turns out to be long, where it cannot move to a copy.
-type voider struct{ meter *engine.Meter }
+// abandoner abandons a read that turns out to be long, where it cannot move to a copy.
+type abandoner struct{ meter *engine.Meter }
 
-func (v voider) OverLimit() { v.meter.Void = true }
+func (v abandoner) OverLimit() { v.meter.Void = true }
 
 // runPipelinedRead executes a pipelined read. If it is longer than foreseen, it leaves a placeholder and a copy of the
 // state instead, from which the connection gets the reply once the entry is applied.
@@ -84,7 +84,7 @@ func (m *machine) runPipelinedRead(reads *command.PipelinedReads, c *command.Cal
 	*tx = m.readTx(reads.Options)
 	tx.Packed = packed
 	if reads.Options.Copies != nil {
-		tx.Meter = engine.Meter{Limit: pipelinedStepsMax + reads.Steps, Supervisor: voider{&tx.Meter}}
+		tx.Meter = engine.Meter{Limit: pipelinedStepsMax + reads.Steps, Supervisor: abandoner{&tx.Meter}}
 	}
 	if tx.Afford(argSteps * len(c.Args)) {
 		m.readCall(tx, c, r)
@@ -130,7 +130,7 @@ func (m *machine) EstimateRead(c *command.Call, noWait bool) (cost pipelined.Cos
 	rd := m.beginRead(command.ReadOptions{NoTouch: true})
 	defer rd.end()
 	tx := &rd.tx
-	tx.Meter = engine.Meter{Limit: lockedStepsMax, Supervisor: voider{&tx.Meter}}
+	tx.Meter = engine.Meter{Limit: lockedStepsMax, Supervisor: abandoner{&tx.Meter}}
 	rd.sizer.Reply = command.Discard
 	if !m.failed && tx.Afford(argSteps*len(c.Args)) {
 		m.readCall(tx, c, &rd.sizer)

@@ -205,7 +205,7 @@ func (c *conn) viewWithRetry(leaderClock bool, view func(command.ReadOptions) bo
 		}
 		if s := c.scripts; s != nil && s.Void != 0 {
 			c.copies.Leave()
-			if err := s.ResolveVoid(); err != nil {
+			if err := s.ResolveAbandoned(); err != nil {
 				return err
 			}
 			continue
@@ -259,8 +259,8 @@ func (c *conn) advanceTimeAtLeader() error {
 	}))
 }
 
-// tryView makes one attempt at a confirmed read. It returns false if the read is void or long, because the caller has
-// other connections to serve.
+// tryView makes one attempt at a confirmed read. It returns false if the read is abandoned or long, because the caller
+// has other connections to serve.
 func (c *conn) tryView(leaderClock, noWait bool, run []batch.Item) bool {
 	defer c.enter(c.scope())
 	c.enter(scopeOf(&run[0]))

@@ -40,8 +40,8 @@ func isBriefEval(it *batch.Item) bool {
 	return it.Txn == nil && it.Sharing == batch.InLog && (it.Spec.Name == "evalsha" || it.Spec.Name == "eval")
 }
 
-// tryScript is tryView for such an item. If the script needs anything but a short look at the data, the attempt is void
-// and leaves no trace, and viewScripts runs the script again on a goroutine.
+// tryScript is tryView for such an item. If the script needs anything but a short look at the data, the attempt is
+// abandoned and leaves no trace, and viewScripts runs the script again on a goroutine.
 func (c *conn) tryScript(leaderClock, noWait bool, run []batch.Item) bool {
 	read := c.srv.scripts.Begin(&c.Session)
 	defer read.End()

@@ -8,13 +8,13 @@ type ReadOptions struct {
 	Clock int64
 	// Micros are the microseconds that Clock leaves out.
 	Micros int64
-	// LeaderClock says that Clock is the leader's. A key that has expired by Clock but not in log time then makes the
-	// read void, so that the caller advances log time and retries.
+	// LeaderClock says that Clock is the leader's. A key that has expired by Clock but not in log time then abandons
+	// the read, so that the caller advances log time and retries.
 	LeaderClock bool
 	// EstimatedLogTime hides the keys and fields that expire up to that time, although log time has not reached it. It
 	// must be 0 unless the read may be stale, because an entry that this node lacks may have extended their lives.
 	EstimatedLogTime int64
-	// NoWait makes a View void if it would have to wait for the machine's lock.
+	// NoWait abandons a View that would have to wait for the machine's lock.
 	NoWait bool
 	// NoTouch leaves the keys' access times alone (CLIENT NO-TOUCH).
 	NoTouch bool
@@ -41,8 +41,8 @@ type ReadOptions struct {
 
 // CopyLimiter bounds the copies that long reads keep alive.
 type CopyLimiter interface {
-	// AllowCopy reports whether a read may continue on a copy. If not, the read is void. It is asked again if the read
-	// becomes large later. It must not block or call the machine.
+	// AllowCopy reports whether a read may continue on a copy. If not, the read is abandoned. It is asked again if the
+	// read becomes large later. It must not block or call the machine.
 	AllowCopy(LongRead) bool
 }
 
@@ -53,7 +53,7 @@ type CopyPacer interface {
 	// Begin is the first call of AllowCopy, with the work that the read has announced.
 	Begin(read LongRead, steps int) bool
 	// Pace is called about every 10 ms while a large read runs on its copy. It may block, to let other reads run. If it
-	// returns false, the read is void.
+	// returns false, the read is abandoned.
 	Pace(read LongRead, steps int) bool
 }
 
@@ -95,7 +95,7 @@ type ScriptReads struct {
 	// Inspect is set if only Source is wanted. No script runs, and no reply is written.
 	Inspect bool
 	// Hurried is set if the caller cannot wait. A script that is not compiled and cached yet, or that calls a command of
-	// the node, then makes the read void with ScriptNeedsNode.
+	// the node, then abandons the read with ScriptNeedsNode.
 	Hurried bool
 
 	// Running is the call being executed.
@@ -104,13 +104,14 @@ type ScriptReads struct {
 	Source string
 	// Brief is set if the last script has run as a tentative one may (see Answers).
 	Brief bool
-	// Void is set if a script made the read void.
+	// Void is set if a script has abandoned the read, and says why. The name is an old word for "abandoned".
 	Void ScriptVoid
 	// Unloaded collects the sources of scripts that must still be added to the replicated cache for EVALSHA.
 	Unloaded []string
 }
 
-// ScriptVoid says why a script could not run inside a read. All replies of that read must be discarded.
+// ScriptVoid says why a script could not run inside a read. That read is abandoned, so all its replies must be
+// discarded. "Void" is an old name for an abandoned read, and has nothing to do with a void entry.
 type ScriptVoid uint8
 
 // The reasons.
@@ -130,7 +131,7 @@ type NodeCommands interface {
 	Lookup(args [][]byte) *Spec
 	// Allows reports whether the script's user may make a call.
 	Allows(spec *Spec, args [][]byte) bool
-	// Call writes the reply, or makes the read void.
+	// Call writes the reply, or abandons the read.
 	Call(c Call, r Reply)
 }
 

@@ -36,7 +36,7 @@ func CountsWords(name []byte) bool { return IsWord(name, "ft.dictadd") || IsWord
 
 // SearchReads controls the searches within a read (docs/adr/0053).
 type SearchReads struct {
-	// Patient makes the read void if an index is still being built or has documents in its queue. Building then says
+	// Patient abandons the read if an index is still being built or has documents in its queue. Building then says
 	// so, and Behind is set too in the second case. Otherwise the search gets a LOADING error.
 	Patient, Building, Behind bool
 	// Alone is set if the read is one search and nothing else. It may then be answered from any state since its first
@@ -46,7 +46,7 @@ type SearchReads struct {
 	// Watch, if not nil, is called when a search turns out to be long, with its TIMEOUT or 0. The search polls stopped
 	// from then on. Neither may block or call the machine.
 	Watch func(timeoutMillis int) (stopped func() bool)
-	// TimeoutMillis is set by the machine to the TIMEOUT of the search that is running or has made the read void, so
+	// TimeoutMillis is set by the machine to the TIMEOUT of the search that is running or has abandoned the read, so
 	// that the caller can end its waits in time. It then sets ExpiredMillis, and searches with no more time fail.
 	TimeoutMillis, ExpiredMillis int
 	// Stopwatch, if not nil, is called by a search whose reply says how long it has taken, with its waits.
@@ -58,13 +58,13 @@ type SearchReads struct {
 	Share *SearchShare
 	// Format is the newest that the node which asks for the Share can read.
 	Format int
-	// Lacking is set if the read is void because the Shares lack the contents of some rows. The caller then clears it,
-	// and gets new shares with the Wanted that the machine has left here. That is nil at first.
+	// Lacking is set if the read is abandoned because the Shares lack the contents of some rows. The caller then clears
+	// it, and gets new shares with the Wanted that the machine has left here. That is nil at first.
 	Lacking bool
 	Wanted  []byte
 	// Shares, if not nil, are the parts of all shards, from which the reply is made.
 	Shares []SearchShare
-	// Undo belongs to the machine. It takes back what a void read has done to cursors.
+	// Undo belongs to the machine. It takes back what an abandoned read has done to cursors.
 	Undo []func()
 }
 

@@ -11,7 +11,8 @@ type Meter struct {
 	Steps, Limit int
 	// Supervisor is told when Steps exceeds Limit. It must raise Limit or set Void.
 	Supervisor interface{ OverLimit() }
-	// Void is set if the read has been stopped.
+	// Void is set if the Supervisor or a search has abandoned the read (see Tx.Abandoned). The name is an old word for
+	// "abandoned", and has nothing to do with a void entry.
 	Void bool
 }
 
@@ -23,7 +24,7 @@ const (
 )
 
 // Afford announces work that a command is about to do. Every read whose work grows with the data must call it. If it
-// returns false the read is void, and the executor should return; it need not complete its reply.
+// returns false the read is abandoned, and the executor should return; it need not complete its reply.
 //
 // Afford may replace tx.State and tx.Keyspace by copies, so it must not be called during an iteration over the
 // keyspace. Items and collections that were looked up before stay valid and unchanged.

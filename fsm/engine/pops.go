@@ -18,7 +18,7 @@ type Pops struct {
 	count   uint64          // numbers the pops
 	newest  int64           // the log time of the last pop
 	seenTo  atomic.Uint64   // the pops up to this number have been seen
-	// Reads of the fenced key are void for as long as fenceIndex is the applied index.
+	// Reads of the fenced key are abandoned for as long as fenceIndex is the applied index.
 	fenced     *Pop
 	fenceIndex uint64
 	removed    removal // by the running call of an entry
@@ -65,7 +65,7 @@ func (m *State) announcesPops() bool {
 	return m.Events.Wanted&classes != 0 || m.Propagation.Listen != nil
 }
 
-// Fence makes the reads that would see a pop void until an entry after index is applied.
+// Fence keeps reads from seeing a pop: such reads are abandoned until an entry after index is applied.
 func (p *Pops) Fence(pop *Pop, index uint64) { p.fenced, p.fenceIndex = pop, index }
 
 // Forget forgets all pops. It needs exclusive access.
@@ -111,7 +111,7 @@ func (tx *Tx) trackPops(c *command.Call) {
 	}
 }
 
-// observe marks the pops that a call has seen. It makes a read void if one of them is fenced.
+// observe marks the pops that a call has seen. It abandons a read if one of them is fenced.
 func (tx *Tx) observe(c *command.Call) {
 	p := &tx.State.Pops
 	if s := c.Spec; len(s.Keys) == 0 && (s.Group == "generic" || s.Group == "server") || s.Name == "clusterscan" {

@@ -64,7 +64,7 @@ func (run *scriptRun) call(c *lua.Call) (v lua.Value, failed bool) {
 	}
 	tx := run.tx
 	if tx.Abandoned() {
-		c.Abort(errVoid)
+		c.Abort(errAbandoned)
 	}
 	if tx.HidesShards() {
 		run.confine(c, spec, args)
@@ -108,7 +108,7 @@ func (run *scriptRun) call(c *lua.Call) (v lua.Value, failed bool) {
 	run.shared.received += reply.sharedBytes
 	run.garbage.noteArgs(spec, args)
 	if tx.Abandoned() {
-		c.Abort(errVoid)
+		c.Abort(errAbandoned)
 	}
 	if tx.Refused() || tx.State.Seq != seq && !holdChange(tx, spec, args) {
 		c.State().Exhaust()
@@ -127,8 +127,8 @@ func (run *scriptRun) call(c *lua.Call) (v lua.Value, failed bool) {
 	return reply.value, reply.failed
 }
 
-// errVoid aborts a script whose read has been abandoned. It never reaches a client.
-const errVoid = "the read is void"
+// errAbandoned aborts a script whose read has been abandoned. It never reaches a client.
+const errAbandoned = "the read is abandoned"
 
 func (run *scriptRun) recordCall(spec *command.Spec, args [][]byte, reply *luaReply) {
 	if run.counter == nil {

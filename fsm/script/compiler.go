@@ -68,7 +68,7 @@ func (k *Compiler) script(tx *engine.Tx, sha string, text []byte) (c *compiled, 
 	ready := c != nil && c.validIn(tx)
 	if reads := tx.Scripts; reads != nil && reads.Hurried && (!ready || stateOf(tx).Cache.bySHA[sha] == nil) {
 		reads.Void = command.ScriptNeedsNode
-		return nil, "ERR " + errVoid
+		return nil, "ERR " + errAbandoned
 	}
 	if ready {
 		return c, ""

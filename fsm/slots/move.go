@@ -10,7 +10,7 @@ import (
 type Move struct {
 	Source string `json:"source"`
 	Target string `json:"target"`
-	// SourceIncarnation makes the move void if the source goes back in time.
+	// SourceIncarnation makes the move invalid if the source goes back in time.
 	SourceIncarnation uint64 `json:"source_age"`
 	// StartRevision is the target's first revision that has the move. It makes the move unique.
 	StartRevision Revision `json:"begun"`

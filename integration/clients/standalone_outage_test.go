@@ -76,7 +76,7 @@ func callsOfEveryKind(id string) (calls []struct{ lines, replies string }) {
 
 // A client that has timed out sends its write again on a new connection, so the first one must not reach the next leader.
 func TestAbandonedWriteIsNotRepeated(t *testing.T) {
-	testenv.FullOnly(t, "TestVoidProposalGoesBackToItsSubmitter")
+	testenv.FullOnly(t, "TestOutdatedProposalGoesBackToItsSubmitter")
 	bothways.RunParallel(t, testAbandonedWriteIsNotRepeated)
 }
 

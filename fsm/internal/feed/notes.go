@@ -353,7 +353,7 @@ func (s *Set) keepOld(tx *engine.Tx, n *note, it *store.Item) {
 	}
 }
 
-// merge leaves one note for each key, and one more for an expiry. It voids those that a flush has overtaken.
+// merge leaves one note for each key, and one more for an expiry. It cancels the notes that a flush has overtaken.
 func (u *unit) merge() {
 	first := make(map[engine.DBKey]*note)
 	lastFlush := make(map[int]int)

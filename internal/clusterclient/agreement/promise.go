@@ -63,7 +63,8 @@ type Takeover struct {
 
 // Promise is what one node has told the recoveries of its cluster. It is kept in the node's stable store.
 type Promise struct {
-	// At is where the node's log ended. Once the log has changed, a leader has been heard from, and the rest is void.
+	// At is where the node's log ended. Once the log has changed, a leader has been heard from, and the rest no longer
+	// holds.
 	At Position `json:"at"`
 	// Ballot is the highest that the node has prepared.
 	Ballot uint64 `json:"ballot"`

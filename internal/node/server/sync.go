@@ -12,15 +12,15 @@ import (
 
 // catchUp is a proof that the node has applied an index which it got from the leader.
 type catchUp struct {
-	// void is closed once a snapshot has come after the node asked for that index.
-	void <-chan struct{}
-	// voidSince is set a moment later.
-	voidSince atomic.Pointer[time.Time]
+	// lapsed is closed when the proof no longer holds, because a snapshot has come after the node asked for that index.
+	lapsed <-chan struct{}
+	// lapsedSince is set a moment later.
+	lapsedSince atomic.Pointer[time.Time]
 }
 
 func (c *catchUp) holds() bool {
 	select {
-	case <-c.void:
+	case <-c.lapsed:
 		return false
 	default:
 		return true
@@ -30,7 +30,7 @@ func (c *catchUp) holds() bool {
 // awaitCatchUp waits until the node has applied a commit index obtained after the call. It returns false if ctx ends.
 func (s *server) awaitCatchUp(ctx context.Context) (proof *catchUp, ok bool) {
 	for {
-		proof = &catchUp{void: s.node.SnapshotTransfer().Next}
+		proof = &catchUp{lapsed: s.node.SnapshotTransfer().Next}
 		if s.caughtUp(ctx) {
 			return proof, true
 		}
@@ -54,8 +54,8 @@ func (s *server) keepInSync(ctx context.Context, proof *catchUp) {
 		}
 		s.warmUp.proof.Store(proof)
 		select {
-		case <-proof.void:
-			proof.voidSince.Store(new(time.Now()))
+		case <-proof.lapsed:
+			proof.lapsedSince.Store(new(time.Now()))
 		case <-ctx.Done():
 			return
 		}
@@ -76,7 +76,7 @@ func (b *backend) SyncState() loading.Sync {
 		return state
 	}
 	if proof != nil {
-		if since := proof.voidSince.Load(); since != nil {
+		if since := proof.lapsedSince.Load(); since != nil {
 			state.OutFor = max(state.OutFor, time.Since(*since))
 		}
 	}

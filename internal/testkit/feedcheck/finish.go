@@ -125,7 +125,7 @@ func (f *Feed) allCopies(d *data) (all []copyOf) {
 	return all
 }
 
-// data reads the keys with ordinary commands, once for all mirrors. Its results are void once ctx is done.
+// data reads the keys with ordinary commands, once for all mirrors. Its results are invalid once ctx is done.
 type data struct {
 	ctx     context.Context
 	conn    Conn

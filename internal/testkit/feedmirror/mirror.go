@@ -108,7 +108,7 @@ func (m *Mirror) Apply(r Record) error {
 }
 
 // ApplyFetched takes the reply of FEED GET. That is the key's state at its ID, so it waits until the mirror has come so
-// far in its stream, and is void if the mirror is further.
+// far in its stream, and is ignored if the mirror is further.
 func (m *Mirror) ApplyFetched(r Record) error {
 	reached := m.positionIn(r.Stream).reached
 	if CompareIDs(r.ID, reached) < 0 {

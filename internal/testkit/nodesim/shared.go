@@ -90,16 +90,16 @@ func (s *sharing) runTrial(ctx context.Context, prefix, history string) {
 	strayed := func(c *sharedClient) bool {
 		return c.node != nil && !slices.Contains(shards, s.w.historyAt(c.machine, c.node))
 	}
-	isVoid := func() bool { return s.proxied.history() != history || slices.ContainsFunc(clients, strayed) }
+	isSpoiled := func() bool { return s.proxied.history() != history || slices.ContainsFunc(clients, strayed) }
 	for i := 0; i < burstsPerTrial && s.awaitBurst(ctx); i++ {
 		s.dialProxy(&viaProxy)
 		s.dialNode(&atLeader, true)
 		s.dialNode(&atFollower, false)
-		if isVoid() {
+		if isSpoiled() {
 			return
 		}
 		s.burst(trial, clients)
-		if isVoid() {
+		if isSpoiled() {
 			return
 		}
 	}

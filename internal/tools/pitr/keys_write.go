@@ -50,7 +50,8 @@ type keyRestore struct {
 	rules  *safeguard.Rules
 	// indexBytes is what search indexes take for a key that they cover, on average.
 	indexBytes int64
-	// record is nil unless the cluster keeps one, under id. dropsRecord is set if that of earlier runs is void.
+	// record is nil unless the cluster keeps one, under id. dropsRecord is set if the record of earlier runs must be
+	// discarded.
 	record      *resume.Record
 	id          string
 	dropsRecord bool

@@ -192,7 +192,7 @@ func (rd *Indexer) LeaseHolds(term api.Term) bool {
 func (rd *Indexer) ExtendLease(term api.Term, config uint64, until time.Duration) {
 	rd.leaseMu.Lock()
 	defer rd.leaseMu.Unlock()
-	// Promises made in an earlier term are void, and so are those that a transfer is about to override.
+	// Promises made in an earlier term no longer hold, and nor do those that a transfer is about to override.
 	if rd.leaseSuspended || rd.cfg.Host.Term() != term {
 		return
 	}

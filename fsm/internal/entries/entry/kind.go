@@ -38,7 +38,7 @@ const (
 	// Level raises the cluster's level. The body is a u32. From LevelRedis8 on, a second one may choose the version.
 	Level Kind = 17
 	// Forwarded holds units that a follower forwarded; the header has that follower's origin and serial. The body
-	// is { term u64  flags u8  units }. The entry is void in any other term.
+	// is { term u64  flags u8  units }. In any other term the entry is outdated, and all nodes skip it.
 	Forwarded Kind = 18
 	// Compare has no body. It marks an index at which nodes compare their states. See Machine.TakeCheckpoint.
 	Compare Kind = 14

@@ -19,8 +19,8 @@ func cursorsOf(tx *engine.Tx) *live.Cursors {
 	return live.Of(tx.State).Cursors
 }
 
-// ifVoid takes a change of the cursors back if the read has to run again.
-func ifVoid(tx *engine.Tx, undo func()) {
+// ifAbandoned takes a change of the cursors back if the read has to run again.
+func ifAbandoned(tx *engine.Tx, undo func()) {
 	if tx.Searches != nil {
 		tx.Searches.Undo = append(tx.Searches.Undo, undo)
 	}
@@ -49,7 +49,7 @@ func (rd *reading) keepRows(res *plan.Result, o plan.CursorOptions, read int) (i
 	if id = cursors.Open(int64(tx.Rand()>>18)+1, c, tx.Clock); id == 0 {
 		panic(cmdargs.Error("Too many cursors allocated for index, or their rows take too much memory"))
 	}
-	ifVoid(tx, func() { cursors.Take(id, 0) })
+	ifAbandoned(tx, func() { cursors.Take(id, 0) })
 	return id
 }
 
@@ -75,7 +75,7 @@ func takeCursor(tx *engine.Tx, c *command.Call, unknown string) (id int64, curso
 		panic(err)
 	}
 	taken := cursor
-	ifVoid(tx, func() { cursors.Put(id, taken) })
+	ifAbandoned(tx, func() { cursors.Put(id, taken) })
 	return id, cursor
 }
 

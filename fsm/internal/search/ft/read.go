@@ -35,8 +35,8 @@ const (
 
 // These end a search by a panic, and are never replies.
 const (
-	errMoved = cmdargs.Error("the read has moved to a copy")
-	errVoid  = cmdargs.Error("the read is void")
+	errMoved     = cmdargs.Error("the read has moved to a copy")
+	errAbandoned = cmdargs.Error("the read is abandoned")
 )
 
 const errTimeout = cmdargs.Error("Timeout limit was reached")
@@ -68,7 +68,7 @@ func withIndexes(tx *engine.Tx, c *command.Call, f func(*reading)) {
 			unicode15.ToUpper(c.Spec.Name)))
 	case !tx.Logged():
 	case !tx.HasClient:
-		panic(errVoid) // Nobody gets the reply.
+		panic(errAbandoned) // Nobody gets the reply.
 	default:
 		live.Of(tx.State).Demand(tx.State, store.UnsafeString(c.Args[1]))
 	}
@@ -112,7 +112,7 @@ func (rd *reading) pay() {
 	rd.steps, rd.unpaid = rd.steps+steps, 0
 	switch {
 	case !tx.Afford(steps), tx.Abandoned():
-		panic(errVoid)
+		panic(errAbandoned)
 	case tx.State != rd.state:
 		panic(errMoved)
 	case tx.Logged() && rd.steps > loggedStepsMax:
@@ -208,13 +208,13 @@ func (rd *reading) complete() *index.Index {
 	}
 	rd.tx.IsExpired(rd.status.FieldDeadline)
 	if rd.tx.Abandoned() {
-		panic(errVoid)
+		panic(errAbandoned)
 	}
 	return rd.status.Index
 }
 
 // await deals with an index that is building or behind. It turns to the index's past if that is recent enough, or else
-// makes the read void if the caller will try again.
+// abandons the read if the caller will try again.
 func (rd *reading) await() {
 	st, tx, searches := rd.status, rd.tx, rd.tx.Searches
 	if st.Index != nil || st.Refusal != "" || searches == nil {
@@ -242,7 +242,7 @@ func (rd *reading) await() {
 	}
 	st.Want()
 	searches.Building, searches.Behind, tx.Meter.Void = true, st.Behind, true
-	panic(errVoid)
+	panic(errAbandoned)
 }
 
 func (rd *reading) env() index.Env {
@@ -402,10 +402,10 @@ func (rd *reading) result(parse parser, r command.Reply) (*plan.Request, *plan.R
 	return q, res
 }
 
-// EndReads ends the searches of a read. If that is void, it takes back what they have done.
-func EndReads(s *command.SearchReads, void bool) {
+// EndReads ends the searches of a read. If the read is abandoned, it takes back what they have done.
+func EndReads(s *command.SearchReads, abandoned bool) {
 	for _, undo := range slices.Backward(s.Undo) {
-		if void {
+		if abandoned {
 			undo()
 		}
 	}

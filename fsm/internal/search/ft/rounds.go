@@ -52,7 +52,7 @@ func (rd *reading) scope(q *plan.Request) plan.Scope {
 	return scope
 }
 
-// askAgain makes the read void, so that the caller asks the shards for some rows of their shares.
+// askAgain abandons the read, so that the caller asks the shards for some rows of their shares.
 func (rd *reading) askAgain(spans []plan.Span) {
 	searches := rd.tx.Searches
 	w := wanted{Round: rd.wanted().Round + 1, Spans: map[int]plan.Span{}}
@@ -67,5 +67,5 @@ func (rd *reading) askAgain(spans []plan.Span) {
 	}
 	searches.Wanted, _ = json.Marshal(w) // Numbers always encode.
 	searches.Lacking, rd.tx.Meter.Void = true, true
-	panic(errVoid)
+	panic(errAbandoned)
 }

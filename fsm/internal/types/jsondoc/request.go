@@ -34,7 +34,7 @@ const (
 	errSize      replyError = "ERR the document would be larger than 80 MiB"
 	errWork      replyError = "ERR the command takes too much work on these documents"
 	errReplySize replyError = "ERR the reply would be larger than 512 MiB"
-	errVoid      replyError = "the read is void" // It never reaches a client.
+	errAbandoned replyError = "the read is abandoned" // It never reaches a client.
 )
 
 // Work is counted in the steps of scripts. It decides whether a call fails, so changing a number needs a new level.
@@ -133,7 +133,7 @@ func (q *request) work(steps int) error {
 		return errWork
 	}
 	if !q.tx.Afford(steps) {
-		return errVoid
+		return errAbandoned
 	}
 	return nil
 }

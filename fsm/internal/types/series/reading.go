@@ -22,7 +22,7 @@ const (
 type reading struct {
 	tx    *engine.Tx
 	reply command.Reply
-	// failed is set once the reply is an error, or the read is void.
+	// failed is set once the reply is an error, or the read is abandoned.
 	failed       bool
 	emptyBuckets uint64
 	// results are those of the current series, which may have wanted more.

@@ -214,7 +214,7 @@ const (
 	lookupSteps = 30 // for a key or a chunk
 )
 
-// spend charges a script or a read for work. It returns false if the read is void.
+// spend charges a script or a read for work. It returns false if the read is abandoned.
 func spend(tx *engine.Tx, steps int) bool {
 	tx.Spend(steps)
 	return tx.Afford(steps)

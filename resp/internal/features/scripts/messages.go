@@ -34,7 +34,7 @@ func (r *Read) AcceptMessages(checkSize func(bytes int) string) {
 // Messages returns what the scripts have published in the last attempt at the read, in order.
 func (r *Read) Messages() []Message { return r.outbox.messages }
 
-// ForgetMessages must be called after a void attempt, because the scripts will publish again.
+// ForgetMessages must be called after an abandoned attempt, because the scripts will publish again.
 func (r *Read) ForgetMessages() {
 	r.outbox.messages = nil
 	r.outbox.bytes = 0

@@ -104,8 +104,9 @@ func (r *Read) register(took time.Duration) {
 	}
 }
 
-// ResolveVoid removes the reason for a void read, so that it can be tried again, or returns ErrWrites.
-func (r *Read) ResolveVoid() error {
+// ResolveAbandoned removes the reason why the read was abandoned, so that the read can be tried again, or returns
+// ErrWrites.
+func (r *Read) ResolveAbandoned() error {
 	if r.Void == command.ScriptNeedsNode {
 		r.resolveCall()
 		return nil

@@ -59,7 +59,7 @@ func TestScriptThatWroteIsNotTriedAsAReadAgain(t *testing.T) {
 		t.Error("an unknown script goes to the log")
 	}
 	r.Void, r.Source = command.ScriptNeedsLog, "source"
-	if err := r.ResolveVoid(); err != ErrWrites {
+	if err := r.ResolveAbandoned(); err != ErrWrites {
 		t.Fatal(err)
 	}
 	if asRead := n.Foresee(new(session.Session), &command.Spec{Name: "evalsha"}, words("evalsha "+sha1Hex([]byte("source")))).AsRead; asRead {
@@ -74,7 +74,7 @@ func TestNodeCommandRunsOnceOutsideTheLock(t *testing.T) {
 	if r.Void != command.ScriptNeedsNode || w.Len() > 0 {
 		t.Fatalf("the script got %q", w.Bytes())
 	}
-	testenv.Must(t, r.ResolveVoid())
+	testenv.Must(t, r.ResolveAbandoned())
 	r.Call(call, w)
 	r.Call(call, w)
 	if string(w.Bytes()) != ":1\r\n:1\r\n" {

@@ -63,7 +63,7 @@ func (r *Reads) startClock() {
 	}
 }
 
-// Deadline returns when the search that is running or has made the read void times out, or zero.
+// Deadline returns when the search that is running or has abandoned the read times out, or zero.
 func (r *Reads) Deadline() time.Time {
 	const millisMax = 1 << 40 // More would overflow.
 	if r.TimeoutMillis == 0 {
