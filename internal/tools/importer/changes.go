@@ -58,7 +58,7 @@ func (s *changeSet) add(db int, key string) {
 	}
 }
 
-// addAll adds keys in the form in which take returns them, so that they are copied once more.
+// addAll adds keys to the set, so that they are copied once more. changed has their names by database.
 func (s *changeSet) addAll(changed map[int][]string) {
 	for db, keys := range changed {
 		for _, key := range keys {
@@ -73,8 +73,8 @@ func (s *changeSet) fail(err error) {
 	s.err = cmp.Or(s.err, err)
 }
 
-// take removes the changed keys from the set, and returns them by database. The keys in except stay in the set, and are
-// not returned. An error means that the set has missed some changes.
+// take removes the changed keys from the set, and returns them by database. Keys that are in the map except stay in the
+// set, and are not returned. An error means that the set has missed some changes.
 func (s *changeSet) take(except map[dbKey]time.Time) (map[int][]string, error) {
 	s.mu.Lock()
 	keys, err := s.keys, s.err
@@ -97,9 +97,8 @@ type resyncError string
 
 func (e resyncError) Error() string { return string(e) }
 
-// record takes one command of a replication stream, and notes in the set what the command changes. *db is the database
-// that the stream has selected, and record updates it at a SELECT. record fails if it cannot tell which keys the
-// command changes.
+// record notes in the set what one command of a replication stream changes. *db is the database that the stream has
+// selected, and record updates it at a SELECT. record fails if it cannot tell which keys the command changes.
 func (s *changeSet) record(db *int, args [][]byte, skipUnsupported bool) (err error) {
 	name, last := strings.ToUpper(string(args[0])), args[len(args)-1]
 	switch name {

@@ -103,8 +103,8 @@ func (im *importer) checkSource(ctx context.Context, s *liveSource, relayed bool
 	return nil
 }
 
-// checkStart makes the checks with which a real import would begin, such as whether another import is running and
-// whether the cluster holds data. c is a connection to any master of the source.
+// checkStart is part of a dry run. It makes the checks with which a real import would begin, such as whether another
+// import is running and whether the cluster holds data. c is a connection to any master of the source.
 func (im *importer) checkStart(ctx context.Context, s *liveSource, c *sourceConn, leader string) error {
 	info, err := im.replication(ctx)
 	if err != nil {
@@ -170,8 +170,8 @@ func (c *sourceConn) lacksPsync() bool {
 	return err == nil && (len(v.Elems) != 1 || v.Elems[0].IsNull())
 }
 
-// checkRelay returns the problems of the source that would stop a relay or its cut-over. c is a connection to any
-// master of the source.
+// checkRelay is part of a dry run. It returns the problems of the source that would stop a relay or its cut-over. c is
+// a connection to any master of the source.
 func (im *importer) checkRelay(ctx context.Context, source *sourceMasters, c *sourceConn) (problems []string) {
 	im.ui.Printf("this command relays the data, so it must keep running until the cut-over")
 	if im.sharded && !source.Cluster {
@@ -201,7 +201,7 @@ func (im *importer) printServer(c *sourceConn, sizes map[int]int64) {
 		im.ui.Printf("database %d: %d keys", db, sizes[db])
 	}
 	used, _ := strconv.ParseInt(c.Info["used_memory"], 10, 64)
-	feeds, _ := strconv.ParseInt(c.Info["mem_feeds"], 10, 64) // Only Redoubt reports this. Its feeds are not copied.
+	feeds, _ := strconv.ParseInt(c.Info["mem_feeds"], 10, 64) // Redoubt's FEED data, which is not copied
 	used -= feeds
 	took := time.Duration(max(float64(keys)/copyKeysPerSecond, float64(used)/copyBytesPerSecond) * float64(time.Second))
 	im.ui.Printf("%d keys in %s of memory; the first copy takes about %s", keys, terminal.FormatBytes(used), max(took, time.Second).Round(time.Second))

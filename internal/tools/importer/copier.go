@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	scanCount = 200 // how many changed keys a batch of DUMPs has for each master
+	scanCount = 200 // how many changed keys are read in one batch, multiplied by the number of masters
 	// expireTimeSince is the first major version of Redis with PEXPIRETIME.
 	expireTimeSince = 7
 	redirectsMax    = 5
@@ -30,8 +30,9 @@ type keyCopier struct {
 	bytes  int64
 	// onCopied, if set, is told the size of each value.
 	onCopied func(k dbKey, bytes int)
-	// dumped has the time series that the current pipeline has read, and that still lack their rules (see storeDumped).
-	// linked, if not nil, collects the names of the series that share a rule with a copied series.
+	// dumped has the time series whose payloads the current pipeline has read. DUMP leaves out a series' rules, so
+	// these series wait here until the rules have been read too. linked, if not nil, collects the names of the series
+	// that share a rule with a copied series.
 	dumped []dumpedSeries
 	linked map[string]bool
 }
@@ -50,7 +51,8 @@ func (r keyRead) appendCommand(buf []byte, name string) []byte {
 	return respclient.AppendCommand(buf, name, r.key)
 }
 
-// receive returns the reply to a command that appendCommand has added. It skips the reply to ASKING, if that was sent.
+// receive reads the server's reply to one command for this key. If ASKING was sent ahead of the command, receive first
+// skips the reply to ASKING.
 func (r keyRead) receive(conn *sourceConn) (respclient.Value, error) {
 	v, err := conn.Receive()
 	if err == nil && r.asking {
@@ -59,8 +61,8 @@ func (r keyRead) receive(conn *sourceConn) (respclient.Value, error) {
 	return v, err
 }
 
-// redirect reports whether refusal is a MOVED or ASK reply, which sends the reader to another server. If so, it adds
-// the key to redirected, under that server's address.
+// redirect reports whether the error reply refusal is MOVED or ASK, which means that another server has the key. If so,
+// it adds the key to the map redirected, under that server's address.
 func (r keyRead) redirect(refusal errcode.Reply, from *sourceConn, redirected map[string][]keyRead) bool {
 	to, ok := refusal.Redirect(from.Addr)
 	if ok {
@@ -104,8 +106,8 @@ func (c *keyCopier) replaceKeys(ctx context.Context, db int, keys []string) erro
 }
 
 // copyBatch copies some keys of one database. It sends its requests to all masters concerned before it reads any reply,
-// and follows redirections. With replace it overwrites keys in the cluster, and deletes those that the source no longer
-// has. It does not wait for the cluster's replies.
+// and follows redirections. If replace is set, it overwrites keys in the cluster, and deletes those that the source no
+// longer has. It does not wait for the cluster's replies.
 func (c *keyCopier) copyBatch(ctx context.Context, db int, keys []string, replace bool) error {
 	if err := cmp.Or(ctx.Err(), c.im.checkDatabase(db)); err != nil {
 		return err
@@ -172,9 +174,9 @@ func (c *keyCopier) receiveAll(conn *sourceConn, reads []keyRead, replace bool, 
 	return c.storeDumped(conn, replace, redirected)
 }
 
-// receive reads the deadline and the payload of one key, and passes the key to store. There are two exceptions. If the
-// server redirects, the key is added to redirected. If the key is a time series, it is added to c.dumped, because its
-// rules must be read first.
+// receive reads the deadline and the payload of one key, and queues the calls that write the key to the cluster. There
+// are two exceptions. If the server redirects, the key is added to the map redirected. If the key is a time series, it
+// is added to c.dumped, because its rules must be read first.
 func (c *keyCopier) receive(conn *sourceConn, r keyRead, replace bool, redirected map[string][]keyRead) (err error) {
 	var deadline, value respclient.Value
 	var refused errcode.Reply
@@ -204,7 +206,7 @@ func (c *keyCopier) receive(conn *sourceConn, r keyRead, replace bool, redirecte
 }
 
 // store queues the calls that create a key in the cluster. An empty payload means that the source no longer has the
-// key, and with replace the key is then deleted in the cluster.
+// key, and if replace is set, the key is then deleted in the cluster.
 func (c *keyCopier) store(k dbKey, payload []byte, deadline int64, replace bool) error {
 	im, name := c.im, []byte(k.key)
 	if redisimport.IsUnsupportedPayload(payload) || (isSeries(payload) && !im.takesSeries()) {
@@ -215,8 +217,9 @@ func (c *keyCopier) store(k dbKey, payload []byte, deadline int64, replace bool)
 		payload = nil
 	}
 	o := sendOptions(replace)
-	// Delete the cluster's key if there is no new value. Also delete it ahead of a large value that has a deadline.
-	// Such a value is built under a temporary name, and may expire before it is renamed. The old value would then stay.
+	// Delete the cluster's key if there is no new value. Also delete the key before sending a large value that has a
+	// deadline. Such a value is built under a temporary name, and may expire before it is renamed. The old value would
+	// then stay.
 	if replace && (len(payload) == 0 || deadline != 0 && len(payload) > o.RestoreBytesMax) {
 		if err := im.sender.enqueue(&redisimport.Call{DB: k.db, Key: name, Args: argsOf("DEL", k.key), Unordered: true}); err != nil {
 			return err

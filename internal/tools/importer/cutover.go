@@ -28,7 +28,7 @@ const (
 
 // cutOver moves the writes from the source to the cluster at the end of a live import. If a step fails before the
 // cluster is told to take over, the source takes writes again. A relay uses a cutOver for each master, but only to
-// pause, fence and release that master.
+// pause and fence that master, and to end the pause or the fence again.
 type cutOver struct {
 	im     *importer
 	leader string
@@ -54,7 +54,7 @@ func (im *importer) cutOverFrom(ctx context.Context, s *liveSource) error {
 		im.ui.Printf("%s is a replica; the writes go to its master, %s", s.addr(), master.Addr)
 	}
 	c := &cutOver{im: im, leader: leader, master: master}
-	indexes := im.indexesOf(ctx, s) // They are created below, once the cluster accepts writes.
+	indexes := im.indexesOf(ctx, s) // The indexes are created below, once the cluster accepts writes.
 	if c.sentinels, err = im.findSentinels(ctx, s, master); err != nil {
 		return err
 	}
@@ -95,8 +95,8 @@ func (im *importer) cutOverFrom(ctx context.Context, s *liveSource) error {
 
 // explainEarlierCutOver is called when --cut-over finds that the source was cut over before. That earlier cut-over may
 // have been interrupted before it created the search indexes or moved the clients. So explainEarlierCutOver prints the
-// source's indexes, and adds advice to the refusal. It does not finish the work itself, because nothing proves that
-// this cluster is the one that took over.
+// source's indexes, and returns the error refusal with advice added. It does not finish the work itself, because
+// nothing proves that this cluster is the one that took over.
 func (im *importer) explainEarlierCutOver(ctx context.Context, s *liveSource, refusal error) error {
 	for _, words := range im.indexesOf(ctx, s) {
 		im.ui.Printf("a search index of the source: %q", words)
@@ -123,8 +123,8 @@ func (c *cutOver) wayBack() string {
 }
 
 // run pauses and fences the source, waits until the cluster has applied the source's last write, and then lets the
-// cluster take writes. took is the time from the pause until then. If run succeeds, the source is still paused, and
-// moveClients ends the pause.
+// cluster take writes. The result took is the time from the pause until then. If run succeeds, the source is still
+// paused, and the caller must end the pause with moveClients.
 func (c *cutOver) run(ctx context.Context) (took time.Duration, err error) {
 	began := time.Now()
 	if err := c.pause(c.im.opts.MaxPause); err != nil {
@@ -160,7 +160,7 @@ func (c *cutOver) pause(maxPause time.Duration) error {
 const scriptFenceVersion = 7
 
 // fence makes the master refuse writes even after the pause has ended, by demanding more replicas than it can have. It
-// saves the former settings for unfence.
+// saves the former settings in c, so that they can be restored.
 func (c *cutOver) fence() error {
 	c.replicas, c.lag = c.master.setting("min-replicas-to-write"), c.master.setting("min-replicas-max-lag")
 	if c.replicas == noWrites {

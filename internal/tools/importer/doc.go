@@ -15,6 +15,11 @@
 //
 //   - A master sends a new replica a full sync, which is an RDB file of all its keys. Then it sends the stream of its
 //     later writes. An offset is a position in that stream, and the replication id names the stream.
+//   - A relay reads each master's stream through a feed, which only notes the names of the keys that change. The relay
+//     then works in rounds. Each round copies the current values of the keys that have been noted (relay_sync.go).
+//   - The marker is a hash key that a relay keeps in the cluster to show that the relay is running. A second
+//     "redoubt import" process, the requester, can write a request for --cut-over or --stop into the marker. The
+//     request is pending from when the relay has read it until the relay writes its answer there (relay_marker.go).
 //   - The cut-over ends a live import or a relay, and moves the writes from the source to the cluster (cutover.go).
 //   - To pause the source is to make its writers wait, with CLIENT PAUSE. To fence the source is to make it refuse
 //     writes, by setting min-replicas-to-write to a number that it cannot reach. A pause ends by itself, and a fence
@@ -22,9 +27,18 @@
 //   - A call is a command that creates a key or a part of one (redisimport.Call). A small value takes one RESTORE. A
 //     large value is built in parts under a temporary name, and then renamed. Calls are safe to repeat, so the sender
 //     sends them again after a change of leader (send.go).
+//   - The sender delivers calls to the cluster in batches, which are called windows. An ordered window has calls that
+//     build a large value, and is sent as a transaction. A global window has one call that goes to every shard.
+//   - A dump is the input of a file import: one RDB file, or all files of an AOF (files.go).
+//   - A loss is something that the source has and the cluster will lack, such as a search index. The import goes on
+//     after a loss, but ends with an error unless --skip-unsupported was given (losses.go).
 //   - A payload is a value in the form that DUMP returns and RESTORE takes. A deadline is a key's expiry time.
 //   - A rule of a time series aggregates its samples into another series. The rule crosses slots if the two series are
 //     in different slots, which a cluster with shards does not allow (series.go).
+//   - A hello is the message by which a Sentinel regularly publishes its own address and that of its master. A trial
+//     tests whether a Sentinel can reach a node of the cluster: the Sentinel is told to monitor that node for a moment,
+//     under a temporary master name (sentinel_check.go).
+//   - A moment is a point in the cluster's log. The archive is the stored copy of that log (proof.go).
 //
 // For example, this is a live import with --cut-over:
 //
@@ -43,6 +57,6 @@
 // cluster. Run handles SIGINT and SIGTERM itself, because the operator ends a relay or a scan with these signals, and
 // because they must not interrupt a cut-over.
 //
-// Other tools use two parts of this package: Loader writes the keys of a restore, and LocalReader reads files without a
-// cluster.
+// Other tools use two parts of this package. The type Loader writes the keys for a restore of chosen keys ("redoubt
+// restore"), and the type LocalReader reads files without a cluster.
 package importer

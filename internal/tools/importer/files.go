@@ -99,7 +99,7 @@ func (d *dump) size() (sum int64) {
 	return sum
 }
 
-// openDump opens a dump and detects its format from the content, not the name.
+// openDump opens an RDB file or an AOF. It detects the format from the content, not from the file's name.
 func openDump(path string) (*dump, error) {
 	if st, err := os.Stat(path); err == nil && st.IsDir() {
 		if path, err = findManifest(path); err != nil {

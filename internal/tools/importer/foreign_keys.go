@@ -12,10 +12,10 @@ import (
 	"github.com/redoubtdb/redoubt/internal/tools/seriesrules"
 )
 
-// findForeignKeys adds to im.unsupported the keys of a server whose type cannot be imported. It scans all keys, unless
-// the server has no modules and is too old for such types. Whether a module's type can be imported depends on its
-// encoding, which only DUMP shows. A server uses one encoding for all keys of a type, so at most the first key of each
-// type is dumped.
+// findForeignKeys looks at one server for keys of types that cannot be imported, and adds those keys to im.unsupported.
+// It scans all keys, unless the server has no modules and is too old for such types. Whether a module's type can be
+// imported depends on its encoding, which only DUMP shows. A server uses one encoding for all keys of a type, so at
+// most the first key of each type is dumped.
 func (im *importer) findForeignKeys(ctx context.Context, c *sourceConn) error {
 	const firstVersionWithArrays = 8
 	if modules, _ := c.Ask("MODULE", "LIST"); len(modules.Elems) == 0 && c.major() < firstVersionWithArrays {

@@ -48,7 +48,7 @@ type importer struct {
 	givenUp string
 
 	lossesMu sync.Mutex
-	losses   []string // the first few things that the cluster will lack; see noteLoss
+	losses   []string // the first few things that the source has and the cluster will lack
 }
 
 // Run imports a source, which is a path, "-" for standard input, or the address of a running Redis.
@@ -83,8 +83,8 @@ func (im *importer) run(ctx context.Context, source string) error {
 	return im.runFile(ctx, source)
 }
 
-// warnIfUnconfirmed prints the warnings that are stored in the files. A backup or export has such a warning if no
-// leader had confirmed that its node was current, so that it may lack the latest writes.
+// warnIfUnconfirmed prints the warnings that are stored in the files. A backup or export of Redoubt has such a warning
+// if it was taken from a node that no leader had confirmed to be up to date. The file may then lack the latest writes.
 func (im *importer) warnIfUnconfirmed(in *dump) {
 	for _, f := range in.files {
 		head, _ := f.Peek(peekBytes) // An error will recur, and be reported, when the file is read.
@@ -138,7 +138,7 @@ func (im *importer) runFile(ctx context.Context, path string) error {
 	return nil
 }
 
-// checkTarget refuses a non-empty cluster without --replace or --merge.
+// checkTarget fails if the cluster has keys and the user has given neither --replace nor --merge.
 func (im *importer) checkTarget(ctx context.Context) error {
 	keyspace, err := im.surveyTarget(ctx)
 	if err == nil && keyspace != "" && !im.opts.Replace && !im.opts.Merge {
@@ -147,8 +147,8 @@ func (im *importer) checkTarget(ctx context.Context) error {
 	return err
 }
 
-// surveyTarget asks the cluster for what an import must know of it, and sets im.databases, im.level and im.sharded. It
-// returns a text that counts the keys of all shards, or "" if the cluster has no keys.
+// surveyTarget asks the cluster how many databases it has, what its level of features is, and whether it has shards. It
+// stores the answers in im. It returns a text that counts the keys of all shards, or "" if the cluster has no keys.
 func (im *importer) surveyTarget(ctx context.Context) (keyspace string, err error) {
 	leader, err := im.LeaderAddr(ctx)
 	if err != nil {

@@ -143,8 +143,9 @@ func (im *importer) readIndexes(ctx context.Context, source *sourceMasters) [][]
 	return commands
 }
 
-// defineIndexes sends commands that define search indexes to the cluster. With replace it first drops any index of the
-// same name. A command that fails counts as a loss (see noteLoss), unless it failed because the name exists already.
+// defineIndexes sends commands that define search indexes to the cluster. If replace is set, it first drops any index
+// of the same name. If a command fails because the name exists already, defineIndexes only warns. Any other failure is
+// also recorded as a loss.
 func (im *importer) defineIndexes(ctx context.Context, commands [][]string, replace bool) {
 	for _, words := range commands {
 		leader, err := im.LeaderAddr(ctx)
@@ -202,7 +203,8 @@ func indexesIn(f *redisimport.File, warn func(format string, a ...any)) [][]stri
 	return commands
 }
 
-// indexesOf connects to the source, calls readIndexes, and disconnects again.
+// indexesOf returns the commands that define the source's search indexes, which it reads over connections of its own.
+// If that fails, it only warns.
 func (im *importer) indexesOf(ctx context.Context, s *liveSource) [][]string {
 	source, err := im.openMasters(ctx, s)
 	if err != nil {

@@ -20,12 +20,12 @@ type keyWatch struct {
 }
 
 // subscriber is the subscribed connection to one master. It sends a ping only after the previous ping was answered, so
-// each signal on pong belongs to the latest ping.
+// each signal on the channel pong belongs to the latest ping.
 type subscriber struct {
 	conn *respclient.Conn
 	pong chan struct{}
-	// catchUp closes finish to ask for one last ping. keepAlive closes finished when that ping has been answered, or
-	// the connection has failed.
+	// keyWatch.catchUp closes the channel finish to ask for one last ping. The goroutine that sends the pings closes
+	// the channel finished when that ping has been answered, or the connection has failed.
 	finish, finished chan struct{}
 	// failed is closed when the connection has failed, after the error has been stored in the changeSet.
 	failed chan struct{}
@@ -77,7 +77,7 @@ func (s *subscriber) keepAlive() {
 
 func (s *subscriber) ping() {
 	if s.conn.Send("PING") != nil {
-		_ = s.conn.Close() // This makes listen fail, which reports the error.
+		_ = s.conn.Close() // The goroutine that reads the connection then fails, and reports the error.
 	}
 	select {
 	case <-s.pong:
@@ -85,8 +85,9 @@ func (s *subscriber) ping() {
 	}
 }
 
-// listen records notifications in changes until the connection fails. Any other message counts as the reply to a ping,
-// even an error: if the master refuses PING, the refusal still comes after all earlier notifications.
+// listen adds the key of each notification to the set changes, until the connection fails. Any other message counts as
+// the reply to a ping, even an error: if the master refuses PING, the refusal still comes after all earlier
+// notifications.
 func (s *subscriber) listen(changes *changeSet) error {
 	for {
 		v, err := s.conn.Receive()

@@ -20,9 +20,9 @@ const (
 	stopHintAfter = time.Minute
 )
 
-// runLive imports from a running Redis, whose address is text. It hands over to a dry run, a relay or a scan if one of
-// those applies. Otherwise it starts a live import, or attaches to the one in progress, and waits until the cluster has
-// loaded the full sync. With --cut-over it then performs the cut-over.
+// runLive imports from a running Redis, whose address is in the parameter text. It hands over to a dry run, a relay or
+// a scan if one of those applies. Otherwise it starts a live import, or attaches to the one in progress, and waits
+// until the cluster has loaded the full sync. With --cut-over it then performs the cut-over.
 func (im *importer) runLive(ctx context.Context, text string) error {
 	s, err := parseSource(text)
 	if err != nil {
@@ -90,8 +90,8 @@ func (im *importer) runLive(ctx context.Context, text string) error {
 var errLiveMerge = errors.New("importing a running Redis replaces all data: --merge is for files")
 
 // needsRelay reports whether the import must be a relay, because the leader cannot replicate the source itself. That is
-// so if either side has shards, or if hasOtherName is true. A source that this process cannot reach is taken for a
-// single Redis, since the leader may still reach it.
+// so if either side has shards, or if the source's TLS certificate is for another name than the source's host. A source
+// that this process cannot reach is taken for a single Redis, since the leader may still reach it.
 func (im *importer) needsRelay(ctx context.Context, s *liveSource) (bool, error) {
 	shards, err := clusterclient.FetchSlotMap(ctx, im.Admin)
 	if err != nil {
@@ -169,8 +169,8 @@ func (im *importer) replication(ctx context.Context) (map[string]string, error) 
 	return im.Info(ctx, addr, "replication")
 }
 
-// progress returns the leader's INFO replication, as the method replication does, but tries again if that fails. A live
-// import survives the death of a leader, so the command that waits for the import should survive it too.
+// progress returns the leader's INFO replication, and tries again if that cannot be read. A live import survives the
+// death of a leader, so the command that waits for the import should survive it too.
 func (im *importer) progress(ctx context.Context) (info map[string]string, err error) {
 	loop := retry.Loop{Patience: clusterclient.LeaderTimeout, Tries: 2, Idempotent: true}
 	err = loop.Run(ctx, func() error {
@@ -186,9 +186,9 @@ func (im *importer) progress(ctx context.Context) (info map[string]string, err e
 const mayGoOn = "the import may be running all the same; repeat this command to go on"
 
 // mayRemove reports whether the user has agreed that the import removes all data of the cluster. --remove-all-data says
-// so plainly. --replace counts too, but its user may expect what it means for a file, where it only overwrites keys of
-// the same names. So if the cluster has keys, --replace makes mayRemove ask for confirmation, or warn if there is no
-// terminal.
+// so plainly. --replace counts too. But in a file import --replace only overwrites keys of the same names, and the user
+// may expect the same here. So if the cluster has keys, mayRemove asks the user to confirm a --replace, or warns if
+// there is no terminal.
 func (im *importer) mayRemove(ctx context.Context) (bool, error) {
 	if im.opts.RemoveAllData || !im.opts.Replace {
 		return im.opts.RemoveAllData, nil

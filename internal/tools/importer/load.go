@@ -17,8 +17,8 @@ import (
 )
 
 // Target says under which name, and in which database, a Loader writes a key. Step is a number that the caller chooses
-// for this write. The Loader passes Step to OnOutcome, and marks that step in the restore's record (see
-// LoadOptions.Run).
+// for this write. The Loader passes Step to LoadOptions.OnOutcome. If LoadOptions.Run is set, the shard also records
+// under that number that the write has been done.
 type Target struct {
 	clusterclient.Key
 	Step int
@@ -46,17 +46,17 @@ type LoadOptions struct {
 	// Replace overwrites keys that exist in the cluster. If a loaded key's deadline has already passed, the cluster's
 	// key of that name is deleted, just as if the loaded key had been written and had then expired.
 	Replace bool
-	// Run, if not empty, identifies the run of a restore that has opened a record on the shards. That record remembers
-	// which steps have been written, so that no step is written twice (ADR 77). The Loader then creates keys with
-	// RESTORE-ONCE and RENAME-ONCE, which mark their step in the record.
+	// Run, if not empty, is the id of one run of a restore. That run must have opened a record on the shards, in which
+	// they remember the steps (Target.Step) that have been written, so that no step is written twice (ADR 77). The
+	// Loader then creates keys with RESTORE-ONCE and RENAME-ONCE, which mark their step in the record.
 	Run string
 	// Label becomes part of the temporary names under which large values are built.
 	Label string
 	// Place is called once for each key in the RDB stream, and says where to write the key. It returns nil to leave the
 	// key out.
 	Place func(clusterclient.Key) (*Target, error)
-	// OnOutcome is called for each key once the cluster has answered the call that creates it. OnOutcome runs on
-	// another goroutine than Load, but never twice at once.
+	// OnOutcome is called for each key once the cluster has answered the call that creates it. OnOutcome does not run
+	// on the goroutine that has called Load, and two calls of OnOutcome never overlap.
 	OnOutcome func(step int, outcome Outcome)
 }
 
@@ -83,13 +83,13 @@ type Loader struct {
 	options LoadOptions
 	im      *importer
 	temp    string
-	// One key can take several calls. current is the key of the latest call, and to is what Place has returned for that
-	// key.
+	// One key can take several calls. The field current is the key of the latest call. The field to says where that key
+	// is written, and is nil if LoadOptions.Place has left the key out.
 	current *clusterclient.Key
 	to      *Target
-	// parts has every temporary key under which a large value was built, so that dropParts can delete them. There is
-	// one for each database and slot. Remembering only the latest would not do, because sending is asynchronous: a
-	// failure may be noticed only after the next value has begun.
+	// parts has every temporary key under which a large value was built, so that these keys can be deleted after a
+	// failure. There is one for each database and slot. Remembering only the latest would not do, because sending is
+	// asynchronous: a failure may be noticed only after the next value has begun.
 	parts map[clusterclient.Key]bool
 }
 
@@ -125,7 +125,7 @@ func (l *Loader) Load(ctx context.Context, src io.Reader) error {
 const dropPartTimeout = 5 * time.Second
 
 // dropParts deletes the temporary keys after a failure, so that half-built values do not keep their memory. It ignores
-// errors, because the next run finds any such key with FindParts.
+// errors, because the next restore looks for leftover temporary keys (see FindParts).
 func (l *Loader) dropParts(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), dropPartTimeout)
 	defer cancel()
@@ -160,8 +160,9 @@ func (l *Loader) take(c *redisimport.Call) (err error) {
 	return l.create(c)
 }
 
-// redirect returns a copy of the call that writes to l.to instead of to the key's original name and database. It also
-// gives the temporary key a hash tag for the slot of the new name, because a key can be renamed only within its slot.
+// redirect returns a copy of the call that writes under the name and database in l.to, instead of the key's original
+// ones. It also gives the temporary key a hash tag for the slot of the new name, because a key can be renamed only
+// within its slot.
 func (l *Loader) redirect(c redisimport.Call) *redisimport.Call {
 	c.DB, c.Key = l.to.DB, []byte(l.to.Name)
 	c.Args = slices.Clone(c.Args)
@@ -180,8 +181,8 @@ func (l *Loader) redirect(c redisimport.Call) *redisimport.Call {
 	return &c
 }
 
-// makeStep turns the call that creates a key into RESTORE-ONCE or RENAME-ONCE. These commands also mark the key's step
-// in the restore's record (see LoadOptions.Run).
+// makeStep turns the call that creates a key into RESTORE-ONCE or RENAME-ONCE. These commands also make the shard
+// record that this numbered write of the restore is done, so that it is never applied twice (see LoadOptions.Run).
 func (l *Loader) makeStep(c *redisimport.Call) {
 	step := argsOf(l.options.Run, strconv.Itoa(l.to.Step))
 	if c.Barrier {
@@ -209,7 +210,8 @@ func (l *Loader) create(c *redisimport.Call) error {
 
 func (l *Loader) outcomeOf(c *call, deadline int64) Outcome {
 	switch {
-	// With a record, repeating a step that has written its key succeeds. So a key that was found is somebody else's.
+	// If Run is set, the shard remembers this restore's writes, and answers a repeated write with success. So a key
+	// that was found to exist is somebody else's.
 	case c.kept, c.exists && l.options.Run != "":
 		return Kept
 	case c.exists:

@@ -25,8 +25,9 @@ func IsAppendOnlyDir(dir string) bool {
 	return err == nil
 }
 
-// MarkerIDFields are the fields of a relay's marker (see markerKey) whose values begin with the random id of a process.
-// With these fields and HasMarkerID, other tools can tell the marker from a user's key of the same name.
+// MarkerIDFields are fields of the marker, the hash key that a running relay keeps in the cluster. Their values begin
+// with the random id of a process. With these fields and HasMarkerID, other tools can tell the marker from a user's key
+// of the same name.
 var MarkerIDFields = []string{"owner", "request"}
 
 var markerID = regexp.MustCompile(`^[A-Z2-7]{26,}( |$)`) // the form of the ids that rand.Text returns
@@ -39,12 +40,12 @@ func HasMarkerID(value string) bool { return markerID.MatchString(value) }
 // keys, such as "redoubt diff".
 type LocalReader struct {
 	UI *terminal.UI
-	// Read is called with the keys in the form of an RDB file. An append-only file is first replayed in memory, and
-	// Read gets the resulting state.
+	// The function Read is called with the keys in the form of an RDB file. An append-only file is first replayed in
+	// memory, and Read gets the resulting state.
 	Read func(io.Reader) error
-	// These two report on the replay of an append-only file. OnUnsupported is called for each key or command that is
-	// left out because Redoubt does not support it. OnGap is called with a description if commands of the file have
-	// failed.
+	// The next two functions report on the replay of an append-only file. OnUnsupported is called for each key or
+	// command that is left out because Redoubt does not support it. OnGap is called with a description if commands of
+	// the file have failed.
 	OnUnsupported func(db int, key []byte, what string)
 	OnGap         func(text string)
 }
@@ -90,7 +91,7 @@ func (l LocalReader) replay(in *dump) error {
 	r := &replay{
 		machine: fsm.New(), units: redisimport.Batch{DatabasesMax: fsm.DatabasesMax, BytesMax: 1 << 30},
 		onUnsupported: l.OnUnsupported, warn: l.UI.Warnf,
-		report: func(int64, uint64) {}, noteLoss: func(string, ...any) {}, // It reports only search indexes.
+		report: func(int64, uint64) {}, noteLoss: func(string, ...any) {}, // Losses here concern only search indexes.
 	}
 	r.machine.OnIndexWork(func() {}) // Nobody searches, so no index is built.
 	if err := r.begin(fsm.DatabasesMax); err != nil {

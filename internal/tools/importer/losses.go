@@ -7,8 +7,8 @@ import (
 )
 
 // noteLoss warns of a loss, which is something that the source has and the cluster will lack, such as a search index.
-// The import goes on, since the rest of the data is still of use. But the loss is remembered, and checkComplete reports
-// it as an error at the end.
+// The import goes on, since the rest of the data is still of use. But the loss is remembered, and makes the import end
+// with an error unless --skip-unsupported was given.
 func (im *importer) noteLoss(format string, a ...any) {
 	im.ui.Warnf(format, a...)
 	im.recordLoss(fmt.Sprintf(format, a...))

@@ -23,9 +23,9 @@ import (
 // the nodes are in no danger. But such an import would end halfway. The checks in this file try to refuse it before its
 // first key instead.
 
-// capacity describes the memory of all shards together, in bytes. limit is how much data they can hold before they
-// refuse writes. used is how much they hold now, without the keys of a named cache, which the cluster may evict to make
-// room.
+// capacity describes the memory of all shards together, in bytes. The field limit is how much data they can hold before
+// they refuse writes. The field used is how much they hold now, not counting keys that the operator has declared a
+// cache, since the cluster may evict those to make room.
 //
 // A limit of 0 means that there is nothing to check against: some shard has no limit, or evicts keys instead of
 // refusing writes, or could not be asked.
@@ -79,8 +79,9 @@ func checkRoom(memory, room int64) error {
 		terminal.FormatBytes(memory), terminal.FormatBytes(room))
 }
 
-// checkFileFits fails if the keys of an RDB file would not fit into the cluster. Unless room has no limit, it reads the
-// whole file to measure them. Damage in the file is not its concern: the import itself reports that.
+// checkFileFits fails if the keys of an RDB file would not fit into the cluster. It reads the whole file to measure
+// them, unless room.limit is 0 and there is nothing to check against. Damage in the file is not its concern: the import
+// itself reports that.
 func (im *importer) checkFileFits(ctx context.Context, src *dumpFile, room capacity) error {
 	if room.limit == 0 {
 		return nil
@@ -101,11 +102,12 @@ func (im *importer) checkFileFits(ctx context.Context, src *dumpFile, room capac
 
 func ignoreKey(int, []byte, string) {}
 
-// checkFits fails if the keys to import, which take memory bytes, do not fit beside the keys that the cluster has.
+// checkFits fails if the keys to import do not fit beside the keys that the cluster has. The parameter memory is the
+// number of bytes that the keys to import would take.
 //
 // A key that exists on both sides must count only once, or an interrupted import could not be run again. So if the
-// plain sum is too large, checkFits asks the cluster which of the keys it has, and counts only the others. For that it
-// calls read, which must pass the calls of all keys to the given Sink.
+// plain sum is too large, checkFits asks the cluster which of the keys it has, and counts only the others. To learn the
+// keys it uses the function read, which must pass every call of the import to the given Sink.
 func (im *importer) checkFits(ctx context.Context, memory int64, room capacity, read func(redisimport.Sink) error) error {
 	if room.limit == 0 || memory > room.limit || room.used+memory <= room.limit {
 		return checkRoom(memory, room.limit)

@@ -24,7 +24,7 @@ import (
 // log, can show the cluster as it was at the cut-over. So comparing the source with that moment of the archive covers
 // every key.
 
-// uploadTimeout is how long describeProof waits until the archive has the log up to the moment of the cut-over.
+// uploadTimeout is how long a cut-over waits for the archive to have the log up to the moment of the cut-over.
 const uploadTimeout = 5 * time.Second
 
 // archivedMoment is a point in the cluster's log, in a form by which "redoubt diff" can find it in the archive.
@@ -42,8 +42,8 @@ func (im *importer) readMoment(ctx context.Context, leader string) archivedMomen
 }
 
 // readShardsMoment returns the present moment of a cluster with or without shards. Each shard has a log of its own, so
-// no single index can name a moment of several shards. The moment is then named by a time: the latest one in any
-// shard's log.
+// no single index can name a moment of several shards. The moment is then named by a time, which is the latest time in
+// any shard's log.
 func (im *importer) readShardsMoment(ctx context.Context) archivedMoment {
 	shards, err := clusterclient.FetchSlotMap(ctx, im.Admin)
 	if err != nil {
@@ -92,7 +92,7 @@ var (
 )
 
 // viewArchive asks each shard about its archive. If some shard's archive has not yet reached the moment m, it returns
-// errNotUploaded, and the view is valid all the same. With any other error the view is empty.
+// errNotUploaded, and v is valid all the same. With any other error v is empty.
 func (im *importer) viewArchive(ctx context.Context, m archivedMoment) (v archiveView, pending error) {
 	all, err := clusterclient.Shards(ctx, im.Admin)
 	if err != nil {
@@ -119,8 +119,8 @@ func (im *importer) viewArchive(ctx context.Context, m archivedMoment) (v archiv
 }
 
 // describeProof returns the text that tells the operator how to compare the source with the archive at the moment m. It
-// returns "" if the cluster has no archive. overwritten says that Sentinels will make the source a replica of the
-// cluster, which replaces the source's data. The text then suggests comparing a saved dump instead.
+// returns "" if the cluster has no archive. The parameter overwritten says that Sentinels will make the source a
+// replica of the cluster, which replaces the source's data. The text then suggests comparing a saved dump instead.
 func (im *importer) describeProof(ctx context.Context, s *liveSource, m archivedMoment, overwritten bool) string {
 	var v archiveView
 	loop := retry.Loop{Patience: uploadTimeout, Idempotent: true}
@@ -156,8 +156,8 @@ func (im *importer) describeProof(ctx context.Context, s *liveSource, m archived
 	return strings.Join(lines, "")
 }
 
-// diffCommand returns the "redoubt diff" command line, quoted for a shell and without the source's password. With
-// ofDump the command compares the file dump.rdb instead of the running source.
+// diffCommand returns the "redoubt diff" command line, quoted for a shell and without the source's password. If ofDump
+// is set, the command compares the file dump.rdb instead of the running source.
 func (s *liveSource) diffCommand(v archiveView, m archivedMoment, ofDump bool) string {
 	words := []string{"redoubt", "diff", "dump.rdb", strings.Join(v.urls, ",") + "@" + m.text, "--cluster", v.cluster}
 	if !ofDump {

@@ -111,9 +111,9 @@ func (im *importer) checkDatabase(db int) error {
 	return nil
 }
 
-// read turns the keys of an RDB file into calls, and passes those to take. What Redoubt does not support is reported to
-// leaveOut and skipped, or is an error if leaveOut is nil. The returned File has the counts of what was read, even
-// after an error. It is nil only if the file's header is invalid.
+// read turns the keys of an RDB file into calls, and passes each call to the function take. Data that Redoubt does not
+// support is skipped, and reported to the function leaveOut. If leaveOut is nil, such data is an error. The returned
+// File has the counts of what was read, even after an error. It is nil only if the file's header is invalid.
 func (im *importer) read(src io.Reader, leaveOut func(int, []byte, string), take redisimport.Sink) (*redisimport.File, error) {
 	o := sendOptions(im.opts.Replace)
 	o.Now, o.OnUnsupported = time.Now().UnixMilli(), leaveOut

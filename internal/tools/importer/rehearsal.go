@@ -24,8 +24,8 @@ func rehearse(args [][]byte) error {
 	return nil
 }
 
-// rehearseIndexes takes the place of defineIndexes in a dry run. It rehearses each FT.CREATE, and notes a loss if that
-// fails.
+// rehearseIndexes finds out, for a dry run, which search indexes the cluster would refuse. It tries each FT.CREATE on
+// an empty state machine in this process, and records a loss if the command fails.
 func (im *importer) rehearseIndexes(commands [][]string) {
 	for _, words := range commands {
 		if words[0] != "FT.CREATE" {
@@ -39,8 +39,8 @@ func (im *importer) rehearseIndexes(commands [][]string) {
 	}
 }
 
-// rehearseLibrary is the redisimport.Sink of a dry run. It rehearses the calls that load function libraries, and
-// discards all other calls.
+// rehearseLibrary is the redisimport.Sink of a dry run. It tries each call that loads a function library on an empty
+// state machine in this process, and discards all other calls.
 func rehearseLibrary(c *redisimport.Call) error {
 	if string(c.Args[0]) != "FUNCTION" {
 		return nil
@@ -48,8 +48,8 @@ func rehearseLibrary(c *redisimport.Call) error {
 	return rehearse(c.Args)
 }
 
-// rehearseSource rehearses the search indexes and function libraries of a running source, and notes a loss for each
-// that the cluster would refuse.
+// rehearseSource tries, for a dry run, to create the search indexes and function libraries of a running source on an
+// empty state machine in this process. It records a loss for each that the cluster would refuse.
 func (im *importer) rehearseSource(ctx context.Context, source *sourceMasters) {
 	im.rehearseIndexes(im.readIndexes(ctx, source))
 	// The error is ignored: Redis before 7.0 has no libraries, and checkRelay reports masters whose libraries differ.

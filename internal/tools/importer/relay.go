@@ -34,9 +34,11 @@ import (
 const (
 	// sourceRetryTimeout is how long the source may fail before the import gives up.
 	sourceRetryTimeout = 2 * time.Minute
-	// resyncsMax is how many full syncs in a row the relay tries without catching up, before it gives up.
+	// resyncsMax is how many full syncs in a row the relay tries. If it catches up with the source after none of them,
+	// it gives up.
 	resyncsMax = 5
-	// caughtUpLag decides when the cluster counts as caught up with the source: once a round takes less than this time.
+	// caughtUpLag decides when the cluster counts as caught up with the source: once a round of copying the changed
+	// keys takes less than this time.
 	caughtUpLag  = 2 * time.Second
 	reportPeriod = 10 * time.Second
 )
@@ -47,14 +49,15 @@ type relay struct {
 	marker  *marker
 	feeds   []*feed
 	changes *changeSet
-	// unverified has the keys that the last round has copied. DUMP reads a key's newest value, which may include a
-	// write that the stream has not delivered yet. If the master then fails over to a replica that lacks this write,
-	// the write is undone, and no stream ever names the key. So these keys are copied again whenever a stream is
-	// resumed or a round fails.
+	// unverified has the changed keys that the last round has copied, by database. DUMP reads a key's newest value,
+	// which may include a write that the stream has not delivered yet. If the master then fails over to a replica that
+	// lacks this write, the write is undone, and no stream ever names the key. So these keys are copied again whenever
+	// a stream is resumed or a round fails.
 	unverified map[int][]string
-	// resting has the large keys that were copied recently, each with the time until which rounds skip it. See rest.
+	// resting has the large keys that were copied recently. Each DUMP of such a key blocks its master, so the key is
+	// not copied again before the time given here, except for a cut-over or after Ctrl-C.
 	resting map[dbKey]time.Time
-	lag     time.Duration // the duration of the last round
+	lag     time.Duration // how long the last round of copying took
 	resyncs int
 	fenced  bool // a cut-over has made the source refuse writes
 }
@@ -146,8 +149,8 @@ func (im *importer) hasLibraries(ctx context.Context) bool {
 	return len(v.Elems) > 0
 }
 
-// run loads the full syncs, and then follows the source until the relay ends. After a resyncError it starts over with
-// new full syncs. summary is the text to print at the end.
+// run loads the full syncs, and then follows the source until the relay ends. If it loses track of which keys have
+// changed (a resyncError), it starts over with new full syncs. summary is the text to print at the end.
 func (r *relay) run(ctx context.Context) (summary string, err error) {
 	for {
 		if err = r.fullSync(ctx); err == nil {
@@ -217,8 +220,8 @@ func (r *relay) finish(ctx context.Context) (summary string, err error) {
 	return "The cluster has everything that was written to the source until now, and no longer follows it.\n" + r.compareCounts(ctx), nil
 }
 
-// retry calls try, and repeats it for up to sourceRetryTimeout as long as it fails with a sourceError. Any other error
-// is returned at once.
+// retry calls the function try. As long as try fails with a sourceError, which is a failure at the source that may
+// pass, retry calls it again, for up to sourceRetryTimeout. Any other error is returned at once.
 func (r *relay) retry(ctx context.Context, try func() error) error {
 	warned := ""
 	loop := retry.Loop{Patience: sourceRetryTimeout, Pause: pollInterval, Idempotent: true, Quiet: true, OnRetry: func(err error) {

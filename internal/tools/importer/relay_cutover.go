@@ -14,8 +14,8 @@ import (
 	"github.com/redoubtdb/redoubt/internal/tools/walker"
 )
 
-// checkFence fails if a fence could not stop all writes at this server. The fence needs CONFIG, and before Redis 7.0 it
-// does not stop scripts.
+// checkFence fails if fencing this server would not stop all its writes. The fence needs CONFIG, and before Redis 7.0
+// it does not stop scripts.
 func (c *sourceConn) checkFence() error {
 	if c.major() < scriptFenceVersion || c.setting("min-replicas-to-write") == "" {
 		return fmt.Errorf("--cut-over needs CONFIG and Redis 7.0 or later at %s: import without it, stop the writers and press Ctrl-C", c.Addr)
@@ -70,9 +70,9 @@ func (r *relay) cutOver(ctx context.Context, maxPause time.Duration) (summary st
 	return summary + r.im.describeProof(ctx, r.source.liveSource, moment, false), nil
 }
 
-// whileFenced pauses and fences all masters, and then runs catchUp. If catchUp succeeds, the masters stay paused and
-// fenced. If it fails, or has not finished after maxPause, whileFenced lets the masters take writes again at once. In
-// every case it waits for a running catchUp before it returns.
+// whileFenced pauses and fences all masters, and then runs the function catchUp, which copies their last changes. If
+// catchUp succeeds, the masters stay paused and fenced. If it fails, or has not finished after maxPause, whileFenced
+// lets the masters take writes again at once. In every case it waits for a running catchUp before it returns.
 func whileFenced(fences []*cutOver, maxPause time.Duration, catchUp func() error) error {
 	unfence := func(fences []*cutOver) (err error) {
 		for _, f := range fences {
@@ -136,7 +136,7 @@ func (r *relay) compareCounts(ctx context.Context) string {
 		return unchecked
 	}
 	keyspace, err := shards.Keyspace(ctx)
-	here, there := persistentKeys(keyspace)-1, 0 // Subtract the relay's own key, the marker.
+	here, there := persistentKeys(keyspace)-1, 0 // Subtract the marker, the relay's own key in the cluster.
 	for _, m := range r.source.Masters {
 		c, failed := r.source.conn(ctx, m.Addr)
 		if failed != nil {

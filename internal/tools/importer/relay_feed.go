@@ -24,9 +24,9 @@ const (
 	commandBytesMax = 1 << 30
 )
 
-// feed receives the full sync and the replication stream of one master, and records in changes which keys the stream
-// changes. A feed outlives its connection: resume continues the stream on a new one, also at a replica that a failover
-// has promoted. This type has nothing to do with the FEED commands.
+// feed receives the full sync and the replication stream of one master, and adds the name of each key that the stream
+// changes to a changeSet. A feed outlives its connection: the method resume continues the stream on a new one, also at
+// a replica that a failover has promoted. This type has nothing to do with the FEED commands.
 type feed struct {
 	changes         *changeSet
 	skipUnsupported bool
@@ -36,12 +36,14 @@ type feed struct {
 	ctx          context.Context // ends with the connection
 	hangUp       context.CancelFunc
 	running      sync.WaitGroup
-	ended        chan struct{} // closed when the stream has ended with err
+	ended        chan struct{} // closed when the stream has ended; the field err then says why
 	err          error
 	db           int // the database that the stream has selected
 
-	// received is the offset up to which the stream has been recorded in changes. acked is the offset that ackLoop
-	// reports to the master. It is -1 during the full sync, and later advances only when a round has ended.
+	// Both fields are offsets in the master's stream. received says how far the stream has been read, with its changed
+	// keys noted. acked is the offset that is regularly acknowledged to the master. acked is -1 while the full sync is
+	// read, and then the offset at which the stream begins. From there it advances each time the relay has finished a
+	// round, that is, has copied the changed keys to the cluster.
 	received, acked atomic.Int64
 	bytes           atomic.Int64
 	keys            atomic.Uint64
@@ -62,8 +64,8 @@ func (f *feed) close() {
 	f.running.Wait()
 }
 
-// load reads the master's full sync, and passes the calls for its keys to take. Then it starts to follow the stream in
-// the background, and returns.
+// load reads the master's full sync, and passes the calls that create its keys to the function take. Then it starts to
+// follow the stream in the background, and returns.
 func (f *feed) load(o redisimport.Options, take redisimport.Sink) error {
 	reply, err := f.link.Psync("", 0)
 	if err != nil {
@@ -99,8 +101,8 @@ func (f *feed) load(o redisimport.Options, take redisimport.Sink) error {
 }
 
 // resume reconnects to the master at addr, and continues the stream where it had stopped. It returns a resyncError if
-// that master cannot continue from there. If the stream had ended for another reason than a sourceError, resume returns
-// that reason again.
+// that master cannot continue from there. Only a stream that has ended with a sourceError, such as a lost connection,
+// can be resumed. After any other error, resume returns that error again.
 func (f *feed) resume(ctx context.Context, addr string, o clusterclient.Options) error {
 	f.close()
 	if !errors.As(f.err, new(sourceError)) {
@@ -157,7 +159,7 @@ func (f *feed) up() bool {
 	}
 }
 
-// await waits until the changes up to an offset are recorded.
+// await waits until the feed has read the stream up to the offset, and has noted the changed keys.
 func (f *feed) await(offset int64) error {
 	for f.received.Load() < offset {
 		select {

@@ -37,10 +37,10 @@ const (
 
 // Tests shorten these timeouts.
 var (
-	// silenceTimeout is how long a requester waits without a sign of life from the relay, before it takes the relay for
-	// dead.
+	// silenceTimeout is how long a process that has asked a relay for --cut-over or --stop waits without a sign of life
+	// from the relay, before it takes the relay for dead.
 	silenceTimeout = 20 * time.Second
-	// requesterTimeout is how long a relay waits for a sign that a cut-over is still wanted.
+	// requesterTimeout is how long a relay waits for a sign of life from the process that has asked for a cut-over.
 	requesterTimeout = 5 * time.Second
 )
 
@@ -51,18 +51,20 @@ var (
 	errRelayGone = errors.New("the process that ran the import is not responding, and the cluster's data is incomplete; abort it with redoubt import --stop")
 )
 
-// marker is one process's access to markerKey.
+// marker reads and writes the hash key markerKey in the cluster. That key shows that a relay is running, and carries
+// the requests of other processes to the relay. The relay and a requesting process each have their own value of this
+// type.
 type marker struct {
 	ctx        context.Context
 	id, source string
-	cutOvers   chan struct{} // signals that a cut-over is pending
+	cutOvers   chan struct{} // signals that another process has asked for a cut-over
 	unwatch    func()
 
-	mu       sync.Mutex // guards the fields below, once claim has started its goroutine
+	mu       sync.Mutex // guards the fields below, once the method claim has started to poll the key
 	admin    *clusterclient.Admin
 	out      *sender
 	pending  string        // the request that has not been answered yet
-	maxPause time.Duration // the --max-pause of the pending request
+	maxPause time.Duration // the --max-pause that came with that request
 }
 
 func newMarker(ctx context.Context, a *clusterclient.Admin, ui *terminal.UI, source string) *marker {
@@ -81,18 +83,19 @@ func (m *marker) write(name string, args ...string) error {
 	return err
 }
 
-// running returns the source of the relay that has claimed the marker, or "".
+// running reads the marker key to learn whether a relay is running or was killed. It returns the address of that
+// relay's source, or "" if there is no such relay.
 func (m *marker) running() (string, error) {
 	fields, err := m.read()
-	if fields["owner"] != "" && fields["source"] == "" { // A relay was killed between claim's first two writes.
+	if fields["owner"] != "" && fields["source"] == "" { // A relay was killed between setting the two fields.
 		return "an unknown source", err
 	}
 	return fields["source"], err
 }
 
-// claim makes this process the owner of the marker, and fails if another relay owns it. Until release, a goroutine then
-// polls the marker. That goroutine calls abort if the relay must end: after --stop, or if the marker is lost or cannot
-// be read.
+// claim writes this process's id into the marker key as its owner, and fails if another relay owns the key. A goroutine
+// then polls the key until the method release is called. That goroutine calls the function abort if the relay must end:
+// after another process has asked for --stop, or if the key is lost or cannot be read.
 func (m *marker) claim(abort context.CancelCauseFunc) error {
 	if err := cmp.Or(m.write("HSETNX", "owner", m.id), m.write("HSETNX", "source", m.source), m.write("PERSIST"), m.poll()); err != nil {
 		return err
@@ -137,10 +140,10 @@ func (m *marker) poll() error {
 	return err
 }
 
-// confirmCutOver checks that the requester of the pending cut-over is still waiting, and returns the requester's
-// --max-pause. The relay turns to a request only between rounds, so the request may be hours old. If the user has
-// interrupted the requester in the meantime, nobody expects a cut-over any more, and the source's writers must not be
-// stopped.
+// confirmCutOver checks that the process which has asked for a cut-over is still waiting, and returns that process's
+// --max-pause. The relay turns to a request only after the full syncs, and between two rounds of copying, so the
+// request may be hours old. If the user has interrupted that process in the meantime, nobody expects a cut-over any
+// more, and the source's writers must not be stopped.
 func (m *marker) confirmCutOver(ctx context.Context) (maxPause time.Duration, err error) {
 	look := func() (string, error) {
 		m.mu.Lock()
@@ -159,9 +162,10 @@ func (m *marker) confirmCutOver(ctx context.Context) (maxPause time.Duration, er
 	return 0, cmp.Or(err, errWithdrawn)
 }
 
-// emptyCluster removes all data but the marker.
+// emptyCluster removes all keys and function libraries from the cluster. Afterwards the cluster has only the marker,
+// the hash key that shows that this relay is running.
 func (m *marker) emptyCluster() error {
-	if err := m.poll(); err != nil { // If this relay has lost the marker, the data may be someone else's.
+	if err := m.poll(); err != nil { // If this relay no longer owns the key, the data may be someone else's.
 		return err
 	}
 	m.mu.Lock()
@@ -169,9 +173,9 @@ func (m *marker) emptyCluster() error {
 	return m.flushAll()
 }
 
-// flushAll removes the keys and function libraries of all shards, and then puts the marker back if this process has
-// claimed it. A key whose slot moves meanwhile could escape, by going from a shard that is not flushed yet to one that
-// is. So flushAll repeats the flush until the map of slots is the same before and after it.
+// flushAll removes the keys and function libraries of all shards, and then creates the marker key again if this process
+// is the relay that owns it. A key whose slot moves meanwhile could escape, by going from a shard that is not flushed
+// yet to one that is. So flushAll repeats the flush until the map of slots is the same before and after it.
 func (m *marker) flushAll() error {
 	var before clusterclient.SlotMap
 	_, err := clusterclient.AwaitSlotMap(m.ctx, m.admin, func(now clusterclient.SlotMap) error {
@@ -179,7 +183,7 @@ func (m *marker) flushAll() error {
 			return err
 		}
 		if cmp.Or(m.out.broadcast("FUNCTION", "FLUSH"), m.out.broadcast("FLUSHALL"), m.rewrite()) != nil {
-			return nil // Stop here: the sender has retried already, and finish below returns its error.
+			return nil // Stop here: the sender has retried already, and m.out.finish returns its error.
 		}
 		before = now
 		return errors.New("slots keep moving between the shards")
@@ -187,8 +191,8 @@ func (m *marker) flushAll() error {
 	return cmp.Or(m.out.finish(), err)
 }
 
-// rewrite creates the marker again after a flush has deleted it. It does nothing unless this process has claimed the
-// marker.
+// rewrite creates the marker key again after a flush has deleted it. It does nothing unless this process is the relay
+// that owns the key.
 func (m *marker) rewrite() error {
 	if m.unwatch == nil {
 		return nil
@@ -196,7 +200,8 @@ func (m *marker) rewrite() error {
 	return m.write("HSET", "owner", m.id, "source", m.source)
 }
 
-// answer writes the outcome of the pending request into the marker, where the requester reads it.
+// answer replies to another process that has asked this relay for --cut-over or --stop. It writes the summary, and the
+// error's text if the request has failed, into the marker key, which that process is polling.
 func (m *marker) answer(summary string, outcome error) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -208,9 +213,10 @@ func (m *marker) answer(summary string, outcome error) error {
 	return m.write("HSET", "answered", request, "summary", summary, "error", text)
 }
 
-// release gives up the marker when the relay ends. If no request is pending, release deletes the marker. Otherwise it
-// removes only the relay's own fields, and writes the answer. The requester then removes the rest, or else the marker
-// expires after a minute. outcome is the relay's error, and fenced says whether the relay has ended with a cut-over.
+// release gives up the marker key when the relay ends. If no other process has an unanswered request for --cut-over or
+// --stop, release deletes the key. Otherwise it removes only the fields "owner" and "source", and writes the answer
+// into the key. The other process then removes the remaining fields, or else the key expires after a minute. The
+// parameter outcome is the relay's error, and fenced says whether the relay has ended with a cut-over.
 func (m *marker) release(summary string, fenced bool, outcome error) error {
 	m.unwatch()
 	switch {
@@ -228,8 +234,9 @@ func (m *marker) release(summary string, fenced bool, outcome error) error {
 	return cmp.Or(m.write("HDEL", "owner", "source"), m.answer(summary, outcome), m.write("EXPIRE", "60"))
 }
 
-// request is the requester's side of the marker. It asks the running relay for an action, waits for the answer, and
-// prints the answer's summary. It returns errRelayGone if the relay gives no sign of life for silenceTimeout.
+// request asks a relay that runs in another process to cut over or to stop. It writes the action into the marker key,
+// polls that key for the answer, and prints the answer's summary. It returns errRelayGone if the relay gives no sign of
+// life for silenceTimeout.
 func (m *marker) request(action string, maxPause time.Duration) error {
 	request := fmt.Sprintf("%s %s %d", m.id, action, maxPause)
 	alive, sent := "", false
@@ -239,7 +246,7 @@ func (m *marker) request(action string, maxPause time.Duration) error {
 		case err != nil:
 		case fields["answered"] == request:
 			return m.takeAnswer(fields)
-		case fields["owner"] != "" && (!sent || fields["request"] == ""): // A full sync's flush erases the request.
+		case fields["owner"] != "" && (!sent || fields["request"] == ""): // The relay's FLUSHALL erases a request.
 			sent, err = true, m.write("HSET", "request", request)
 		case fields["owner"] != "" && fields["request"] != request:
 			err = errors.New("another --cut-over or --stop has replaced this one")
@@ -267,7 +274,8 @@ func (m *marker) takeAnswer(fields map[string]string) (err error) {
 }
 
 // stopRelay implements --stop for a relay: it asks the relay to end, and then empties the cluster. If the relay was
-// killed, the cluster is emptied all the same. found is false if the cluster has no relay's marker.
+// killed, the cluster is emptied all the same. The result found is false if the cluster has no marker key with an
+// owner, which means that there is no relay to stop.
 func (im *importer) stopRelay(ctx context.Context) (found bool, err error) {
 	m := newMarker(ctx, im.Admin, im.ui, "")
 	defer m.close()
@@ -277,8 +285,8 @@ func (im *importer) stopRelay(ctx context.Context) (found bool, err error) {
 	}
 	if err = m.request(requestStop, 0); errors.Is(err, errRelayGone) {
 		// The relay has not answered, so it was either killed or has ended without seeing the request. In the second
-		// case it may have cut over, and the data must stay. The field owner tells the two apart: only a killed relay
-		// leaves its id there.
+		// case it may have cut over, and the data must stay. The marker's field "owner" tells the two apart: only a
+		// killed relay leaves its id there.
 		var after map[string]string
 		if after, err = m.read(); err == nil && after["owner"] != before["owner"] {
 			err = errors.New("the import has ended meanwhile, so its data was not removed")

@@ -20,8 +20,8 @@ import (
 )
 
 // restBytesPerSecond limits how often a large key that keeps changing is copied, since each DUMP blocks the key's
-// master. After a copy, the key rests for one second for each restBytesPerSecond of its size: a key of 640 KiB rests
-// for ten seconds.
+// master. After a copy, the key rests: the relay's rounds skip it for one second per restBytesPerSecond of its size.
+// For example, a key of 640 KiB rests for ten seconds.
 const restBytesPerSecond = 64 << 10
 
 func (r *relay) closeFeeds() {
@@ -71,7 +71,7 @@ func (r *relay) connect(ctx context.Context) error {
 
 // fullSync empties the cluster, and loads the full syncs of all masters in parallel. The masters do not take their
 // snapshots at the same instant, so a key that migrates between two of them may be in both snapshots, or in neither.
-// But then the migration also appears in a stream, and a later round copies the key from its current master.
+// But then the migration also appears in a stream, and so the relay later copies the key from its current master.
 func (r *relay) fullSync(ctx context.Context) (err error) {
 	if err := r.marker.emptyCluster(); err != nil {
 		return err
@@ -122,8 +122,8 @@ func (r *relay) loadDump(ctx context.Context, f *feed, owned *slots.Set, o redis
 		switch {
 		case c.Global:
 			r.changes.functions.Store(true)
-		// This master does not own the key's slot, so the key is migrating or is a leftover. A round will copy the key
-		// from the master that owns it.
+		// This master does not own the key's slot, so the key is migrating or is a leftover. Note the key as changed,
+		// so that it is later copied from the master that owns the slot.
 		case !owned.Has(slots.Of(c.Key)):
 			r.changes.add(c.DB, string(c.Key))
 		default:
@@ -144,9 +144,9 @@ func (r *relay) loadDump(ctx context.Context, f *feed, owned *slots.Set, o redis
 	return resyncError(fmt.Sprintf("the full sync from %s failed: %s", f.addr, err))
 }
 
-// round copies to the cluster everything that was written to the masters before the call, except for resting keys (see
-// rest). It waits until the feeds have recorded all those writes. Then it copies the changed keys, and the search
-// indexes and function libraries if they have changed.
+// round copies to the cluster everything that was written to the masters before the call, except for large keys that
+// were copied a short time ago (r.resting). It waits until each master's stream has delivered all those writes. Then it
+// copies the changed keys, and the search indexes and function libraries if they have changed.
 func (r *relay) round(ctx context.Context) (err error) {
 	began := time.Now()
 	defer func() {
@@ -182,8 +182,9 @@ func (r *relay) round(ctx context.Context) (err error) {
 	return nil
 }
 
-// completeRound is a round that also copies the resting keys, so that the cluster has every write from before the call.
-// It also fails if the source is moving slots, or if unsupported data was found and may not be skipped.
+// completeRound copies all changed keys, even the large ones that an ordinary round skips because they were copied a
+// short time ago. So the cluster then has every write from before the call. It also fails if the source is moving
+// slots, or if unsupported data was found and may not be skipped.
 func (r *relay) completeRound(ctx context.Context) error {
 	clear(r.resting)
 	if err := r.round(ctx); err != nil {
@@ -192,16 +193,16 @@ func (r *relay) completeRound(ctx context.Context) error {
 	return cmp.Or(r.source.checkSettled(ctx), r.im.checkUnsupported())
 }
 
-// rest is called after a key has been copied. If the key is large, rest makes the following rounds skip it for a while
-// (see restBytesPerSecond).
+// rest is called after a key has been copied. If the key is large, rest keeps the relay from copying it again for a
+// while (see restBytesPerSecond).
 func (r *relay) rest(k dbKey, size int) {
 	if size >= restBytesPerSecond {
 		r.resting[k] = time.Now().Add(time.Duration(size/restBytesPerSecond) * time.Second)
 	}
 }
 
-// awaitFeeds asks each current master for its offset, and waits until the master's feed has recorded the stream up to
-// that offset. It returns those offsets.
+// awaitFeeds asks each current master for its offset, and waits until the relay has read that master's stream up to the
+// offset, and has noted the changed keys. It returns those offsets.
 func (r *relay) awaitFeeds(ctx context.Context) (map[*feed]int64, error) {
 	if err := r.source.findWritable(ctx); err != nil {
 		return nil, err
@@ -227,8 +228,8 @@ func (r *relay) awaitFeeds(ctx context.Context) (map[*feed]int64, error) {
 	return offsets, nil
 }
 
-// feedOf returns the feed that has the stream of the master c, and resumes the feed if its connection is down or leads
-// to another server. Feeds are matched by replication id. After a failover the promoted replica has a new id, but
+// feedOf returns the feed that reads the stream of the master c. It reconnects the feed if its connection is down or
+// leads to another server. Feeds are matched by replication id. After a failover the promoted replica has a new id, but
 // reports the id of its former master as master_replid2.
 func (r *relay) feedOf(ctx context.Context, c *sourceConn) (*feed, error) {
 	if c.Info["loading"] == "1" {

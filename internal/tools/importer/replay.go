@@ -17,7 +17,8 @@ import (
 const replayBytes = 1 << 20
 
 // replay applies an AOF to a state machine in this process, through the same kind of log entries as a live import. As
-// there, keys do not expire by the clock during the replay. A key goes away only when a command of the AOF deletes it.
+// in a live import, keys do not expire by the clock meanwhile. A key goes away only when a command of the AOF deletes
+// it.
 type replay struct {
 	machine          *fsm.Machine
 	index            uint64
@@ -56,7 +57,7 @@ func (im *importer) importAOF(ctx context.Context, in *dump, room capacity) (_ *
 	return f, machine.IndexCommands(), err
 }
 
-// readState calls read with a stream that has the machine's keys in the form of an RDB file.
+// readState calls the function read with a stream that has the machine's keys in the form of an RDB file.
 func readState(machine *fsm.Machine, read func(io.Reader) (*redisimport.File, error)) (*redisimport.File, error) {
 	from, to := io.Pipe()
 	written := make(chan struct{})
@@ -178,9 +179,9 @@ func (r *replay) rdb(src io.Reader) (rest io.Reader, offset int64, err error) {
 	return f.Rest(), f.Offset(), r.flush()
 }
 
-// commands replays the commands of a file up to its end. last says whether this is the AOF's last file. A Redis that
-// was killed can leave an incomplete command or transaction at the end of that file. The incomplete part is dropped
-// with a warning, as Redis does. In any other file it is an error.
+// commands replays the commands of a file up to its end. The parameter last says whether this is the AOF's last file. A
+// Redis that was killed can leave an incomplete command or transaction at the end of that file. The incomplete part is
+// dropped with a warning, as Redis does. In any other file it is an error.
 func (r *replay) commands(src io.Reader, offset int64, last bool) (end int64, err error) {
 	c := redisimport.NewCommandReader(src, offset, fsm.StringBytesMax)
 	// fileEnd and batchEnd say where the last complete command or transaction ends: in the file, and in r.units.Body.

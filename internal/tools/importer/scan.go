@@ -93,12 +93,13 @@ func (c *keyCopier) copyAll(ctx context.Context) error {
 		}
 	}
 	// The masters are scanned one after the other, so a key is missed if it migrates to a master that was scanned
-	// already. checkSettled fails if slots have moved or are moving.
+	// already. So fail if slots have moved or are moving.
 	return cmp.Or(c.im.sender.finish(), c.source.checkSettled(ctx))
 }
 
 // noteUnreadLibraries reports that the source's function libraries could not be read. If INFO shows that the source has
-// libraries, that is a loss (see noteLoss). Otherwise it is only a warning.
+// libraries, that is recorded as a loss, which makes the import end with an error unless --skip-unsupported was given.
+// Otherwise it is only a warning.
 func (c *keyCopier) noteUnreadLibraries(ctx context.Context, why error) {
 	note := c.im.ui.Warnf
 	if conn, err := c.source.conn(ctx, c.source.Masters[0].Addr); err == nil && cmp.Or(conn.Info["number_of_libraries"], "0") != "0" {
@@ -130,8 +131,8 @@ func (c *keyCopier) scan(ctx context.Context, conn *sourceConn, db int) error {
 	})
 }
 
-// follow keeps copying the keys that watch reports as changed. When the user presses Ctrl-C, follow copies the last
-// changes and returns.
+// follow keeps copying the keys that the source's keyspace notifications report as changed. When the user presses
+// Ctrl-C, follow copies the last changes and returns.
 func (c *keyCopier) follow(ctx context.Context, watch *keyWatch) error {
 	c.im.ui.Printf("Changes are followed from now on. Stop the source's writers, and end this command (Ctrl-C): it copies what is left.")
 	ended, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
@@ -195,8 +196,8 @@ func (im *importer) watchKeys(ctx context.Context, source *sourceMasters) (*keyW
 	return watch, nil
 }
 
-// recordEvent adds the key of a keyspace notification to the set. words are "pmessage", the pattern, the channel and
-// the message. The key is in one of two places, here for a SET of the key k in database 0:
+// recordEvent adds the key of a keyspace notification to the set. The elements of words are "pmessage", the pattern,
+// the channel and the message. The key is in one of two places, here for a SET of the key k in database 0:
 //
 //	channel             message
 //	__keyspace@0__:k    set

@@ -13,8 +13,8 @@ func (im *importer) warnScriptNumbers() {
 		"scripts use fractions as keys, fields, members or strings, let them pass text, as from tostring")
 }
 
-// noteScriptNumbers calls warnScriptNumbers if the version of a running source needs that warning. It ignores a source
-// that cannot be reached, which a later step of the import deals with.
+// noteScriptNumbers warns if scripts on a running source turn numbers into text differently than in Redoubt, as they do
+// from Redis 7.2 on. It ignores a source that cannot be reached, which a later step of the import deals with.
 func (im *importer) noteScriptNumbers(ctx context.Context, s *liveSource) {
 	c, err := s.dial(ctx, s.addr())
 	if err != nil {
@@ -34,8 +34,8 @@ func passesShortNumbers(version string) bool {
 	return major > 7 || (major == 7 && minor >= 2)
 }
 
-// writerPassesShortNumbers is passesShortNumbers for the version of the server that wrote the file. It is false if the
-// file does not name that version.
+// writerPassesShortNumbers reports whether the file was written by a server whose scripts pass a number to a command in
+// its shortest form, such as "19.99". It is false if the file does not name the server's version.
 func (f *dumpFile) writerPassesShortNumbers() bool {
 	head, _ := f.Peek(peekBytes) // An error will recur, and be reported, when the file is read.
 	return passesShortNumbers(auxField(head, "redis-ver", "valkey-ver"))

@@ -17,13 +17,13 @@ import (
 )
 
 const (
-	// A window is full at windowBytes or windowCalls, multiplied by the number of shards. At most windowShardsMax
-	// shards count for that.
+	// A window, which is a batch of calls, is full when it has windowBytes bytes or windowCalls calls. Both limits are
+	// multiplied by the number of shards, but at most by windowShardsMax.
 	windowBytes     = 4 << 20
 	windowCalls     = 32_000
 	windowShardsMax = 8
-	// txnBytes is the size at which an ordered window is full. Such a window is sent as a transaction, and so must fit
-	// into one log entry.
+	// txnBytes is the size at which a window is full if its calls build a large value in parts. Such a window is sent
+	// as a transaction, and so must fit into one log entry.
 	txnBytes = 256 << 10
 	// retryTimeout is how long the sender keeps trying to deliver one window.
 	retryTimeout = time.Minute
@@ -32,7 +32,7 @@ const (
 // sender sends calls to the cluster, each to the leader of its key's shard. It collects the calls in batches, which are
 // called windows. While a goroutine delivers one window, which is then in flight, the caller fills the next window.
 //
-// The sender repeats calls that were redirected, refused for a passing reason, or left unanswered. An unanswered call
+// The sender repeats calls that were redirected, refused for a temporary reason, or left unanswered. An unanswered call
 // may have been applied, so every call must be safe to repeat, as those of package redisimport are. A sender is not
 // safe for concurrent use.
 type sender struct {
@@ -48,15 +48,17 @@ type sender struct {
 	last    *window
 	// kept counts keys that already existed and were left unchanged.
 	kept   uint64
-	warned string // the last warning of warnUnclaimed, which is not printed twice in a row
-	// onLoss, if set, is told of data that the cluster has left out although no call failed (see window.unclaimed).
+	warned string // the last warning of lost pending entries of a stream, so that it is not printed twice in a row
+	// onLoss, if set, is told of data that the cluster has left out although no call failed: the pending entries of a
+	// large stream whose messages were deleted.
 	onLoss func(what string)
 	// keepsLibraries says what happens if the cluster already has a function library of the same name. If it is set,
 	// the cluster's library stays. Otherwise the sender fails.
 	keepsLibraries bool
 }
 
-// window is a batch of calls that all have the same windowKind. buf has their commands, encoded in RESP.
+// window is a batch of calls that are sent together, and that all have the same windowKind. buf has their commands,
+// encoded in RESP.
 type window struct {
 	windowKind
 	buf   []byte
@@ -65,16 +67,17 @@ type window struct {
 	// but not acknowledged, are recreated with XCLAIM. That does nothing if the entry's message has been deleted, so
 	// the pending entry is lost.
 	unclaimed bool
-	// value is the name of the key whose large value the calls of an ordered window build. It is used in warnings.
+	// value is used in warnings. If the window's calls build a large value in parts, it is the name of that value's
+	// key.
 	value string
 }
 
 type windowKind struct {
 	db     int
 	global bool // the commands go to every shard
-	// ordered is set if the calls build a large value in parts, and so must be applied in order. slot is then the slot
-	// of that value. Such calls are sent as a transaction, because in a plain pipeline a shard may refuse one command
-	// and accept the next.
+	// The field ordered is set if the calls build a large value in parts, and so must be applied in order. slot is then
+	// the slot of that value. Such calls are sent as a transaction, because in a plain pipeline a shard may refuse one
+	// command and accept the next.
 	ordered bool
 	slot    int
 }
@@ -101,7 +104,8 @@ func (s *sender) close() {
 	s.leaders.Close()
 }
 
-// unconfirmed returns the number of commands without a reply, after finish has failed.
+// unconfirmed returns the number of commands that the cluster has not confirmed. It is meant for the error message
+// after the method finish has failed.
 func (s *sender) unconfirmed() int { return len(s.last.calls) + len(s.next.calls) }
 
 // enqueue queues a call whose reply the caller does not need. It is a redisimport.Sink.
@@ -111,9 +115,10 @@ func (s *sender) add(c *redisimport.Call, reply *respclient.Value) error {
 	return s.addCall(c, call{reply: reply})
 }
 
-// addCall adds the call c to the window that is being filled. The caller may set sent.reply or sent.onDone to learn the
-// outcome, and addCall fills in the rest of sent. The window is sent when it is full, or when a call of another kind
-// arrives. A Barrier or Global call gets a window of its own.
+// addCall adds the call c to the window that is being filled. The parameter sent becomes the window's entry for the
+// call. The caller may set sent.reply or sent.onDone to learn the outcome, and addCall fills in the other fields. The
+// window is sent when it is full, or when a call of another kind arrives. A call with c.Barrier or c.Global gets a
+// window of its own.
 func (s *sender) addCall(c *redisimport.Call, sent call) error {
 	slot, alone := slots.Of(c.Key), c.Barrier || c.Global
 	kind := windowKind{db: c.DB, global: c.Global}
@@ -175,7 +180,7 @@ func (s *sender) flush() error {
 	return nil
 }
 
-// await waits for the window in flight.
+// await waits until the window that is being delivered, if any, is done. It returns the sender's first failure.
 func (s *sender) await() error {
 	if s.inflight != nil {
 		s.err = <-s.inflight
@@ -224,8 +229,8 @@ func (s *sender) warnUnclaimed(w *window) {
 	}
 }
 
-// locate makes sure that s.leaders knows the shards. For a global window it always fetches them anew, because a global
-// command must also reach a shard that was added a moment ago.
+// locate makes sure that s.leaders knows the shards. If the window's command goes to every shard, locate always fetches
+// the shards anew, because that command must also reach a shard that was added a moment ago.
 func (s *sender) locate(w *window) error {
 	if w.global {
 		return s.leaders.Refresh(s.ctx)
@@ -233,8 +238,8 @@ func (s *sender) locate(w *window) error {
 	return s.leaders.Locate(s.ctx)
 }
 
-// scatter makes one attempt to send a window. Each shard gets the calls for its own slots, or a copy of a global call,
-// and the shards are served in parallel.
+// scatter makes one attempt to send a window. Each shard gets the calls for its own slots, or a copy of a call that is
+// meant for every shard, and the shards are served in parallel.
 func (s *sender) scatter(w *window) error {
 	shares := make([][]*call, s.leaders.Len())
 	for i := range w.calls {

@@ -14,7 +14,7 @@ import (
 )
 
 // send makes one attempt to send some calls of the window to one leader, and records their outcomes. Unless the window
-// is ordered, the calls may be spread over several connections.
+// is ordered, and so is sent as a transaction, the calls may be spread over several connections.
 func (w *window) send(ctx context.Context, leader *clusterclient.Leader, calls []*call) error {
 	if w.ordered && len(calls) > 0 { // A transaction needs a single connection, so Spread is told of one command.
 		return leader.Spread(ctx, w.db, 1, func(c *clusterclient.LeaderConn, _, _ int) error { return w.pipeline(c, calls) })

@@ -25,8 +25,8 @@ import (
 
 const (
 	trialPrefix = "redoubt-trial-"
-	// trialQuorum is the number of Sentinels that must agree that a trial's node is down. It is too high to be reached,
-	// so a trial never starts a failover.
+	// trialQuorum is the number of Sentinels that must agree before a node that is monitored for a trial counts as
+	// down. It is too high to be reached, so a trial never starts a failover.
 	trialQuorum = "1000000"
 	// trialTimeout is how long a Sentinel gets to reach the nodes. A Sentinel tries once a second, so this allows
 	// several attempts.
@@ -45,7 +45,7 @@ type candidate struct {
 // checkSentinels fails unless the Sentinels and their clients could switch to the cluster: every node that may lead
 // must accept their logins, and the Sentinels must be able to reach those nodes.
 func (im *importer) checkSentinels(ctx context.Context, s *liveSource, master *sourceConn, all []sentinelPeer) error {
-	ctx, stop := terminal.Interruptible(ctx) // Ctrl-C only ends ctx, so that the trials are still removed.
+	ctx, stop := terminal.Interruptible(ctx) // Ctrl-C only ends ctx, so the Sentinels are still cleaned up.
 	defer stop()
 	nodes, err := im.candidates(ctx)
 	if err != nil {
@@ -115,9 +115,9 @@ func (im *importer) checkReach(ctx context.Context, s *liveSource, all []sentine
 
 var errUnreached = errors.New("it cannot reach or log in to")
 
-// tryNodes runs a trial of every node at this Sentinel, and removes the trials again. It returns errUnreached if the
-// Sentinel cannot reach or log in to some node. Any other error means that the trials could not be run, so nothing is
-// known.
+// tryNodes tests whether this Sentinel can reach every node. It has the Sentinel monitor each node under a temporary
+// master name, and removes those names again at the end. It returns errUnreached if the Sentinel cannot reach or log in
+// to some node. Any other error means that the test could not be run, so nothing is known.
 func (w *sentinelPeer) tryNodes(ctx context.Context, s *liveSource, nodes []candidate) error {
 	c, err := s.dialSentinel(ctx, w.addr())
 	if err != nil {
@@ -127,7 +127,7 @@ func (w *sentinelPeer) tryNodes(ctx context.Context, s *liveSource, nodes []cand
 	c.Timeout = trialTimeout // Replies can be slow, since a Sentinel syncs its configuration file after each change.
 	for _, n := range nodes {
 		remove := func() { _, _ = c.Do("SENTINEL", "REMOVE", trialPrefix+n.addr) }
-		remove() // An earlier run that was killed may have left this trial behind.
+		remove() // If an earlier import was killed here, the Sentinel may still have this temporary master name.
 		defer remove()
 		if err := w.beginTrial(ctx, c, s.opts, n); err != nil {
 			return err
@@ -165,7 +165,7 @@ func (w *sentinelPeer) beginTrial(ctx context.Context, c *respclient.Conn, login
 	name := trialPrefix + n.addr
 	// A Sentinel publishes hello messages to each master that it monitors. The cluster's leader would answer a hello
 	// that names another node by announcing itself, and the Sentinel would tell its clients of a switch of masters.
-	// Renaming PUBLISH to PING keeps the trial from sending any hello.
+	// Renaming PUBLISH to PING keeps the Sentinel from sending any hello under this temporary master name.
 	set := []string{"SENTINEL", "SET", name, "rename-command", "PUBLISH", "PING", "auth-pass", login.Password}
 	if login.User != "" {
 		set = append(set, "auth-user", login.User)

@@ -36,12 +36,12 @@ const (
 	settled                         // The Sentinel uses the leader, and knows all followers that may become leader.
 )
 
-// standings has the addresses of the Sentinels by their standing.
+// standings has the addresses of the Sentinels, grouped by how far each has got in switching to the cluster.
 type standings map[standing][]string
 
 // failure returns an error unless the Sentinels send their clients to the leader: at least one Sentinel must use the
-// leader, and none may be elsewhere or cutOff. An unheard Sentinel is no failure. It may just be down, and clients then
-// ask the next Sentinel.
+// leader, and none may name another master or lack a working connection to the leader. A Sentinel that cannot be asked
+// is no failure. It may just be down, and clients then ask the next Sentinel.
 func (s standings) failure(leader string) error {
 	if stranded := slices.Concat(s[elsewhere], s[cutOff]); len(stranded) > 0 {
 		return fmt.Errorf("these Sentinels cannot use %s as their master: %s", leader, strings.Join(stranded, ", "))
@@ -62,7 +62,7 @@ func (c *cutOver) awaitSentinelDiscovery(ctx context.Context, s *liveSource) err
 	for lastServed := began; tick.Sleep(ctx, pollInterval); {
 		now, err := c.surveySentinels(ctx, s)
 		if len(now[elsewhere]) > 0 {
-			_ = c.notifySentinels(ctx, s) // The next survey shows whether this has worked.
+			_ = c.notifySentinels(ctx, s) // The next turn of the loop shows whether this has worked.
 		}
 		if err != nil && time.Since(lastServed) > strandedMax {
 			return err
@@ -84,8 +84,8 @@ func (c *cutOver) awaitSentinelDiscovery(ctx context.Context, s *liveSource) err
 	return ctx.Err()
 }
 
-// surveySentinels returns the standing of every Sentinel, and an error if the Sentinels would not send their clients to
-// the leader. It first updates c.leader, since the leader may have changed.
+// surveySentinels finds out how far each Sentinel has got in switching to the cluster. It also returns an error if the
+// Sentinels would not send their clients to the leader. It first updates c.leader, since the leader may have changed.
 func (c *cutOver) surveySentinels(ctx context.Context, s *liveSource) (standings, error) {
 	st, err := c.im.AwaitLeader(ctx)
 	if err != nil {
@@ -96,7 +96,7 @@ func (c *cutOver) surveySentinels(ctx context.Context, s *liveSource) (standings
 		c.im.ui.Printf("%s is the new leader; notifying the Sentinels", c.leader)
 	}
 	hellos := sync.OnceValue(func() []sentinelPeer {
-		heard, _ := collectHellos(ctx, c.leader, c.im.Options) // After an error, silent Sentinels count as unheard.
+		heard, _ := collectHellos(ctx, c.leader, c.im.Options) // An error counts as hearing no hello.
 		return heard
 	})
 	all := standings{}
@@ -112,8 +112,8 @@ func (c *cutOver) surveySentinels(ctx context.Context, s *liveSource) (standings
 	return all, all.failure(c.leader)
 }
 
-// ask returns the standing of this Sentinel. It asks for the master and the replicas that the Sentinel knows, and
-// compares them with the cluster's status st.
+// ask finds out how far this Sentinel has got in switching to the cluster. It asks for the master and the replicas that
+// the Sentinel knows, and compares them with the cluster's status st.
 func (w *sentinelPeer) ask(ctx context.Context, s *liveSource, st *cluster.ClusterStatus) standing {
 	dialCtx, cancel := context.WithTimeout(ctx, sentinelTimeout)
 	defer cancel()
@@ -135,7 +135,7 @@ func (w *sentinelPeer) ask(ctx context.Context, s *liveSource, st *cluster.Clust
 	case master["runid"] == "": // After a switch of masters, the run id is empty until the Sentinel has read INFO.
 		return cutOff
 	}
-	view, _ = c.Do("SENTINEL", "SLAVES", w.Name) // If this fails, the next survey asks again.
+	view, _ = c.Do("SENTINEL", "SLAVES", w.Name) // If this fails, the Sentinel is asked again later.
 	var replicas []string
 	for _, e := range view.Elems {
 		replicas = append(replicas, e.Fields()["name"])

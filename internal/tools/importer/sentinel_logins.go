@@ -48,7 +48,7 @@ func (im *importer) trySourceLogin(ctx context.Context, s *liveSource, addr stri
 		return fmt.Errorf("the node at %s rejects the source's password, which its clients and Sentinels use: "+
 			"add it with ACL SETUSER", addr)
 	}
-	return nil // Any other failure is not about the login, and is left to the Sentinels' trials.
+	return nil // Any other failure is not about the login, and the Sentinels test later whether they reach the node.
 }
 
 func (c *sourceConn) connectedUsers() (names []string, err error) {
@@ -75,8 +75,8 @@ func accountOf(reply respclient.Value) account {
 
 func (a account) is(flag string) bool { return slices.Contains(a["flags"], flag) }
 
-// admits reports whether every login that works for other, the source's account, also works for a, the cluster's
-// account. name is the user's name on both sides.
+// admits compares the accounts of one user, whose name is given: a is the account in the cluster, and other is the
+// account at the source. It reports whether every login that works at the source also works in the cluster.
 func (a account) admits(name string, other account) bool {
 	switch {
 	case !other.is("on"):

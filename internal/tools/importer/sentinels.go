@@ -38,7 +38,7 @@ func (w *sentinelPeer) addr() string { return net.JoinHostPort(w.IP, w.Port) }
 func (w *sentinelPeer) resolvesNames() bool { return net.ParseIP(w.MasterHost) == nil }
 
 // findSentinels returns the Sentinels that a cut-over must notify. It fails if they or their clients could not switch
-// to the cluster (see checkSentinels).
+// to the cluster, because a node is out of their reach or would refuse their login.
 func (im *importer) findSentinels(ctx context.Context, s *liveSource, master *sourceConn) ([]sentinelPeer, error) {
 	seen, err := im.listSentinels(ctx, s, master)
 	if err != nil || len(seen) == 0 {
@@ -83,7 +83,7 @@ var errUncounted = errors.New("the Sentinels cannot be counted")
 
 // collectHellos returns the Sentinels that monitor the server at addr. Each Sentinel subscribes to the server's hello
 // channel, so the number of subscribers says how many to expect. collectHellos listens on that channel until it has
-// heard so many, or until helloTimeout has passed.
+// heard that many Sentinels, or until helloTimeout has passed.
 func collectHellos(ctx context.Context, addr string, o clusterclient.Options) ([]sentinelPeer, error) {
 	c, err := clusterclient.Dial(ctx, addr, o)
 	if err != nil {

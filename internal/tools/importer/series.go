@@ -17,9 +17,9 @@ func describeCrossing(destination string) string {
 	return fmt.Sprintf("its rule to %.100q, which crosses slots", destination)
 }
 
-// noteCrossingRules returns a Sink that passes calls on to take. If the cluster has shards, that Sink first removes
-// from each time series the rules that cross slots, and reports them to leaveOut. The series itself is still imported.
-// If leaveOut is nil, such a rule is an error instead.
+// noteCrossingRules returns a Sink that passes calls on to the function take. If the cluster has shards, that Sink
+// first removes from each time series the rules that cross slots, and reports them to the function leaveOut. The series
+// itself is still imported. If leaveOut is nil, such a rule is an error instead.
 func (im *importer) noteCrossingRules(leaveOut func(int, []byte, string), take redisimport.Sink) redisimport.Sink {
 	if !im.sharded {
 		return take
@@ -106,12 +106,12 @@ func (im *importer) recheckSeries(ctx context.Context, s *liveSource) error {
 	return nil
 }
 
-// takesSeries reports whether the cluster accepts time series. It does not if its level is too low, as during an
-// upgrade that has not been finalized. A cluster whose level is unknown is assumed to accept them.
+// takesSeries reports whether the cluster accepts time series. It does not if its level of features is too low, as
+// during an upgrade that has not been finalized. A cluster whose level is unknown is assumed to accept them.
 func (im *importer) takesSeries() bool { return im.level == 0 || im.level >= seriesinfo.Level }
 
-// words runs a command, and returns its reply as a flat list of strings, or nil after any error. It is a
-// seriesinfo.Ask.
+// words runs a command, and returns its reply as a flat list of strings, or nil after any error. It has the form that
+// the type seriesinfo.Ask requires.
 func (c *sourceConn) words(command ...string) []string {
 	v, err := c.Ask(command...)
 	if err != nil {
@@ -137,7 +137,7 @@ func (c *sourceConn) eachDatabase(visit func() error) error {
 }
 
 // dumpedSeries is a time series that has been read with DUMP, but cannot be sent yet. DUMP leaves out the series'
-// rules, so storeDumped must ask for those first.
+// rules, so the source must first be asked for those with TS.INFO.
 type dumpedSeries struct {
 	keyRead
 	payload  []byte

@@ -146,8 +146,8 @@ func (c *sourceConn) major() int {
 // replicationID identifies the server's replication stream. Before Redis 4 the run id served that purpose.
 func (c *sourceConn) replicationID() string { return cmp.Or(c.Info["master_replid"], c.Info["run_id"]) }
 
-// master connects to the Redis that takes the writes. That is the source itself, unless the source is a replica (see
-// topOfChain). master fails if a replica on the way has lost the link to its master.
+// master connects to the Redis that takes the writes. That is the source itself or, if the source is a replica, the
+// master at the top of its chain of replicas. The method fails if a replica on the way has lost the link to its master.
 func (s *liveSource) master(ctx context.Context) (*sourceConn, error) {
 	c, linkDown, err := s.topOfChain(ctx)
 	if err == nil && linkDown != nil {
@@ -158,7 +158,7 @@ func (s *liveSource) master(ctx context.Context) (*sourceConn, error) {
 
 // topOfChain connects to the source. If the source is a replica, topOfChain goes on to that replica's master, and so
 // on, and returns the first server that is no replica. It goes on even if a replica has lost the link to its master.
-// linkDown then describes the first such link.
+// The result linkDown then describes the first such link.
 func (s *liveSource) topOfChain(ctx context.Context) (top *sourceConn, linkDown, err error) {
 	seen := map[string]bool{}
 	for addr := s.addr(); ; {

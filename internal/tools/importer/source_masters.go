@@ -23,7 +23,8 @@ func asSourceError(err error) error {
 }
 
 // sourceMasters has the list of a source's masters, and connections to them. It wraps walker.Source, and adds two
-// things: each server must pass checkImportable, and failures become sourceErrors.
+// things: it refuses a server that cannot be imported, such as a Sentinel, and it wraps failures in sourceError, so
+// that a relay tries again.
 type sourceMasters struct {
 	*liveSource
 	*walker.Source
@@ -51,7 +52,8 @@ func (m *sourceMasters) conn(ctx context.Context, addr string) (*sourceConn, err
 	return asSourceConn(m.Conn(ctx, addr))
 }
 
-// fresh is like conn, but also makes sure that the connection's field Info is up to date.
+// fresh returns the connection to the server at addr, as the method conn does. It also makes sure that the connection's
+// field Info, which holds the server's INFO, is up to date.
 func (m *sourceMasters) fresh(ctx context.Context, addr string) (*sourceConn, error) {
 	return asSourceConn(m.Fresh(ctx, addr))
 }

@@ -30,8 +30,8 @@ const (
 	unknown               // This run has sent the key's write, and does not know whether it was applied.
 )
 
-// change is a key whose value differs between the ends of the window. before and after are the values at those ends,
-// and now is the value that the run last read from the cluster.
+// change is a key whose value differs between the ends of the window. The fields before and after are the values at
+// those ends, and the field now is the value that the run last read from the cluster.
 type change struct {
 	fsm.ChangedKey
 	before, after, now content.Packed
@@ -41,24 +41,26 @@ type change struct {
 	// growth is how many more bytes of memory the key takes once the run has written it, and is negative if the write
 	// frees memory. toBytes is all the memory that the key takes then.
 	growth, toBytes int64
-	// lastsUntil says how long the key keeps the value from() if nobody writes it. It is that value's expiry time in
-	// Unix milliseconds, math.MaxInt64 if the value never expires, and 0 if from() is an absent key.
+	// lastsUntil says until when the key keeps the value that the run is to replace, if nobody writes the key. It is
+	// that value's expiry time in Unix milliseconds, math.MaxInt64 if the value never expires, and 0 if the key is
+	// absent.
 	lastsUntil int64
 	later      laterWrites
 	group      *group
 	id         keyID
 	state      state
-	// undo reverses the direction: the run replaces the value before with the value after.
+	// undo reverses the direction: the run replaces the value from before the window with the value from after the
+	// window.
 	undo bool
 	// outside is set if the key is not chosen, but belongs to the group of a chosen key. Such a key is never written.
 	outside bool
-	// lapsed is set if before and after have become equal through expiry since the window, for example because both
-	// have expired. There is then nothing to write, so the plan drops a chosen key that has lapsed, unless the key is a
-	// conflict.
+	// lapsed is set if the values from before and after the window have since become equal through expiry, for example
+	// because both have expired. There is then nothing to write, so the plan drops a chosen key that has lapsed, unless
+	// the key is a conflict.
 	lapsed bool
 }
 
-// from returns the value that the run expects the key to have, and replaces.
+// from returns the value that the run is to replace, and so expects the key to have now.
 func (c *change) from() content.Packed {
 	if c.undo {
 		return c.before
@@ -74,9 +76,10 @@ func (c *change) to() content.Packed {
 	return c.before
 }
 
-// discountCache corrects growth for a key in the named cache, which consists of the keys that the operator allows the
-// cluster to evict. A value in that cache needs no free memory, since it displaces other cached values, and removing
-// such a value frees none. So from() and to() each count as 0 bytes if they belong to the cache.
+// discountCache corrects c.growth, the additional memory that the write needs, for a key that the operator has declared
+// part of a cache. The cluster may evict such keys. So a cached value needs no free memory, since it displaces other
+// cached values, and removing a cached value frees none. The value that is replaced and the value that is written
+// therefore each count as 0 bytes if they belong to the cache.
 func (c *change) discountCache(m *safeguard.Memory) {
 	evicts := func(v content.Packed) bool { return v.Exists() && m.Evicts(c.DB, c.Name, v.Brief().ExpireAt != 0) }
 	if evicts(c.from()) {
@@ -87,8 +90,8 @@ func (c *change) discountCache(m *safeguard.Memory) {
 	}
 }
 
-// see records the value that the key has now. Nearly always that value equals from(). c.now then shares the memory of
-// from(), instead of holding a copy.
+// see records the value that the key has now. Nearly always that is the expected value, c.from(). c.now then shares the
+// memory of the expected value, instead of holding a copy.
 func (c *change) see(now content.Value) {
 	if now.Caveat() == "" && now.Equal(c.from().Brief()) {
 		c.now = c.from()
@@ -105,9 +108,10 @@ func (c *change) write() []string {
 	return []string{"RESTORE", c.Name, strconv.FormatInt(c.to().Brief().ExpireAt, 10), c.payload, "REPLACE", "ABSTTL"}
 }
 
-// judge sets the state of the change. window is the text by which marks name this run's window, and now is the
-// cluster's time. The caller must first have read c.now, and then have followed the archive up to a barrier that was
-// sent after that read.
+// judge decides whether the key can go back, is back already or is a conflict, and sets c.state. The parameter window
+// is the text that names this run's window in the marks of its transactions. The parameter now is the cluster's time.
+// The caller must first have read the key's current value into c.now, and then have followed the archive up to a
+// barrier that was sent after that read.
 //
 // judge goes first by the writes that the archive shows. Unless the marks show that the key has gone back already, a
 // client's write makes the key a conflict, whatever its value. Only then does judge compare values, to catch what does
@@ -132,16 +136,16 @@ func (c *change) judge(window string, now int64) {
 	}
 }
 
-// compareKeysMax is how many keys are compared together. Reading a value takes several commands, and so few keys stay
-// in the processor's cache from one command to the next.
+// compareKeysMax is how many keys are compared together. Reading a value takes several commands, and this number is
+// small enough that the keys stay in the processor's cache from one command to the next.
 const compareKeysMax = 128
 
 // findChanges returns the keys that differ between the ends of the window, sorted by database and name. It looks at the
-// chosen keys and at their partners (see survey.partners).
+// chosen keys and at partners, which has the keys that are not chosen but are tied to a chosen key.
 //
-// Both states are compared with their clocks set to the window's end. So a key that merely expired during the window is
-// absent from both, and is no change. And if the window prolonged a TTL, the key is a change even if both expiry times
-// have passed by now.
+// The states before and after the window are compared with their clocks set to the window's end. So a key that merely
+// expired during the window is absent from both, and is no change. And if the window prolonged a TTL, the key is a
+// change even if both expiry times have passed by now.
 func (r *run) findChanges(ctx context.Context, partners map[fsm.ChangedKey]bool) (all batch, _ error) {
 	if err := r.advance(r.window.To); err != nil {
 		return nil, err
@@ -181,8 +185,9 @@ func bytesOf(keys []sizedKey) (sum int64) {
 	return sum
 }
 
-// listKeys returns the chosen keys and their partners, as far as they exist at either end of the window. The result has
-// a list for each database, sorted by name. totalBytes is the sum of their sizes at both ends.
+// listKeys returns the chosen keys, and the keys in partners, which are tied to chosen keys. It lists only keys that
+// exist at one end of the window at least. The result has a list for each database, sorted by name. totalBytes is the
+// sum of their sizes at both ends.
 func (r *run) listKeys(partners map[fsm.ChangedKey]bool) (byDatabase [][]sizedKey, totalBytes int64, _ error) {
 	w := r.window
 	byDatabase = make([][]sizedKey, max(w.Before.Databases(), w.After.Databases()))
@@ -226,7 +231,7 @@ func (r *run) listKeys(partners map[fsm.ChangedKey]bool) (byDatabase [][]sizedKe
 	return byDatabase, totalBytes, nil
 }
 
-// compare returns a change for each of the keys that differs between the ends.
+// compare returns a change for each of the given keys whose value differs between the ends of the window.
 func (r *run) compare(both ends, db int, keys []sizedKey, partners map[fsm.ChangedKey]bool) (changes batch, _ error) {
 	names := make([]string, len(keys))
 	for i, k := range keys {
@@ -261,8 +266,8 @@ func (r *run) ends() ends {
 	return ends{content.OnMachine(r.window.Before), content.OnMachine(r.window.After)}
 }
 
-// each calls use for each name, with the key's values before and after the window. The values are valid only until use
-// returns.
+// each calls the function use once for every name, with that key's values before and after the window. The values are
+// valid only until that function returns.
 func (e ends) each(db int, names []string, use func(i int, before, after *content.Value)) error {
 	return content.Visit(e.before, db, names, func(before []content.Value) error {
 		return content.Visit(e.after, db, names, func(after []content.Value) error {
@@ -278,8 +283,9 @@ func (e ends) each(db int, names []string, use func(i int, before, after *conten
 }
 
 // bringToPresent prepares the changes for being written now. They were found as of the window's end, but keys and
-// fields of hashes may have expired since. So bringToPresent moves the clocks of both states to the present, and reads
-// the affected values again. Then it fills in the payloads.
+// fields of hashes may have expired since. So bringToPresent moves the clocks of the replayed states before and after
+// the window to the present, and reads the affected values again. Then it fills in the payloads that the run will
+// write.
 func (r *run) bringToPresent(ctx context.Context, all batch) error {
 	if err := r.advance(r.follower.now); err != nil {
 		return err
@@ -304,7 +310,9 @@ func (r *run) bringToPresent(ctx context.Context, all batch) error {
 	if r.Undo {
 		source = r.window.After
 	}
-	r.window.Before, r.window.After = nil, nil // Only source is still needed. Free the other state for the payloads.
+	// From here on, only the state that has the values to write is needed, and the variable source holds that state.
+	// Let the garbage collector free the other state, since the payloads that are read next need much memory.
+	r.window.Before, r.window.After = nil, nil
 	readers := forEachCore(func() content.Server { return content.OnMachine(source) })
 	restored := all.where(func(c *change) bool { return !c.outside && !c.lapsed && c.to().Exists() })
 	unreverted, err := share(ctx, readers, restored.byDatabase(), r.dump)
@@ -312,8 +320,9 @@ func (r *run) bringToPresent(ctx context.Context, all batch) error {
 	return err
 }
 
-// dump fills in the payload of each change in part. It returns a description of each rule of a time series that cannot
-// be brought back, because the rule crosses slots.
+// dump fills in the payload of each of the given changes, by running DUMP on the replayed state that has the values to
+// write. It returns a description of each rule of a time series that cannot be brought back, because the rule crosses
+// slots.
 func (r *run) dump(source content.Server, part batch) (unreverted []string, _ error) {
 	calls := make([][]string, 0, len(part))
 	for _, c := range part {

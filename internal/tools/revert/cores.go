@@ -11,7 +11,8 @@ import (
 // coresMax limits how many cores a revert uses, because a node of the cluster may run on the same machine.
 const coresMax = 4
 
-// forEachCore returns a new reader for each core that the revert may use. The readers are meant for share.
+// forEachCore calls newReader once for each core that the revert may use, and returns the readers. The function share
+// then runs one goroutine for each reader.
 func forEachCore[Reader any](newReader func() Reader) (readers []Reader) {
 	for range min(runtime.GOMAXPROCS(0), coresMax) {
 		readers = append(readers, newReader())
@@ -19,8 +20,9 @@ func forEachCore[Reader any](newReader func() Reader) (readers []Reader) {
 	return readers
 }
 
-// share calls do for every part, in parallel. Each reader is used by one goroutine only, and the parts are dealt to the
-// readers in turn. share returns the concatenated results in the order of the parts, or the first error.
+// share calls the function do for every element of parts, in parallel. Each reader is used by one goroutine only, and
+// the parts are dealt to the readers in turn. share returns the concatenated results in the order of the parts, or the
+// first error.
 func share[Reader, Part, E any, Result ~[]E](
 	ctx context.Context, readers []Reader, parts []Part, do func(Reader, Part) (Result, error),
 ) (Result, error) {

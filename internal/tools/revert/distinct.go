@@ -5,7 +5,7 @@ import "github.com/zeebo/xxh3"
 const distinctBits = 1 << 24
 
 // distinct estimates how many different names were added, in a fixed 2 MiB of memory. Each name sets one bit, chosen by
-// its hash. Two names may set the same bit, so count can be too low, but never too high.
+// its hash. Two names may set the same bit, so the field count can be too low, but never too high.
 type distinct struct {
 	seen  [distinctBits / 64]uint64
 	count int64

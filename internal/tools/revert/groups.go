@@ -16,12 +16,13 @@ import (
 // group has the changes whose keys were written together in the window, directly or through other keys. For example, if
 // one transaction writes a and b, and another writes b and c, then a, b and c are one group.
 type group struct {
-	// members has the changes whose keys are chosen, and outside has the other changes of the group.
+	// The field members has the changes whose keys are chosen, and the field outside has the other changes of the
+	// group.
 	members, outside batch
 }
 
-// isTorn reports whether the group is stuck halfway: this run or an earlier one has written some of its members, and
-// another member is a conflict, which cannot follow them.
+// isTorn reports whether the group is stuck halfway: this run or an earlier one has written some of its keys, but
+// another of its chosen keys is a conflict, and so cannot be written.
 func (g *group) isTorn() bool {
 	return g.members.count(conflict) > 0 && slices.ContainsFunc(g.members, func(c *change) bool {
 		return c.state == reverted || c.state == done && len(c.later.marks) > 0
@@ -38,7 +39,8 @@ func writable(groups []*group) (keys int) {
 	return keys
 }
 
-// choice says which keys are chosen: those that --keys and --db match (Selection), and --ignore does not (ignored).
+// choice says which keys are chosen: those that --keys and --db match, and --ignore does not. The embedded Selection
+// holds the first two flags, and the field ignored holds the third.
 type choice struct {
 	pitr.Selection
 	ignored pitr.Selection
@@ -54,26 +56,26 @@ func (c *choice) Chooses(db int, name string) bool {
 }
 
 // survey collects what the plan needs to know about the writes inside the window, above all which keys were written
-// together. A write here is a whole command, script or transaction. The replay passes each call of a write to note.
+// together. A write here is a whole command, script or transaction. While the window is replayed, each command of a
+// write is passed to the method note.
 type survey struct {
 	*ties
 	chosen   *choice
 	listings listings
-	// written has the keys that the current write has changed so far, except for ignored keys. at is the stamp of that
-	// write, which is its place in the log. A call with another stamp begins the next write.
+	// written has the keys that the current write has changed so far, except for ignored keys. The field at is the
+	// stamp of that write, which is its place in the log. A command with another stamp begins the next write.
 	written []fsm.ChangedKey
 	at      pitr.Stamp
 	// chosenWritten counts the different chosen keys that the window has written, to estimate the size of the plan.
 	chosenWritten *distinct
 	// ignored has the names of the keys that were written, and that --ignore matches.
 	ignored map[string]bool
-	// linked has the time series that share a compaction rule with a chosen series, as its source or destination. They
-	// must be replayed together with the chosen keys, because a rule shows only if the series at both of its ends
-	// exist.
+	// linked has the time series that a compaction rule connects with a chosen series, in either direction. They must
+	// be replayed together with the chosen keys, because a rule is visible only if both of its series exist.
 	linked map[fsm.ChangedKey]bool
-	// unseen has a description of each thing that the window has changed, but that a comparison of values does not
-	// show, such as a feed or a consumer of a stream. If restoring some key also brings the thing back, the map's value
-	// is that key. Otherwise the value is nil.
+	// The keys of the map unseen describe each thing that the window has changed, but that a comparison of values does
+	// not show, such as a feed (FEED CREATE) or a consumer of a stream. If restoring some Redis key also brings the
+	// thing back, the map's value is that Redis key. Otherwise the value is nil.
 	unseen map[string]*fsm.ChangedKey
 }
 
@@ -109,7 +111,8 @@ func (s *survey) note(w pitr.Write) {
 	}
 }
 
-// endWrite must be called after the last call of a write. It ties the keys that the write has changed.
+// endWrite must be called after the last command of a write, such as a script or transaction. It ties together the keys
+// that the write has changed.
 func (s *survey) endWrite() {
 	s.addWrite(s.written)
 	s.listings.endWrite(s.written)
@@ -125,7 +128,7 @@ func (s *survey) noteSwap(a, b int) {
 	s.addSwap(a, b)
 }
 
-// quietlyChanged returns the streams whose consumer groups the call e may have changed, if e is part of a script or
+// quietlyChanged returns the streams whose consumer groups the command e may have changed, if e is part of a script or
 // transaction. As in Redis, a command such as XACK does not count as a change of its key, so e.Keys lacks the stream.
 // But the stream must still be tied to the other keys that the script or transaction writes.
 func quietlyChanged(e *fsm.Effect) (keys []fsm.ChangedKey) {
@@ -154,8 +157,8 @@ func (s *survey) noteUnseen(e *fsm.Effect) {
 	}
 }
 
-// unreverted returns the descriptions in s.unseen of the things that the run will not bring back: those that belong to
-// no key, and those whose key is not among the changes.
+// unreverted describes what the window has changed besides values, and the run will not bring back. That is each thing
+// in s.unseen that belongs to no key, such as a feed, or whose key is not among the given changes.
 func (s *survey) unreverted(changes map[fsm.ChangedKey]*change) (names []string) {
 	for _, name := range slices.Sorted(maps.Keys(s.unseen)) {
 		if key := s.unseen[name]; key == nil || changes[*key] == nil {
@@ -180,7 +183,8 @@ func (s *survey) partners() map[fsm.ChangedKey]bool {
 	return partners
 }
 
-// form divides the changes into groups, and returns those. It also sets the field group of each chosen change.
+// form divides the changes into groups of tied keys, and returns the groups. It also sets c.group in each change c
+// whose key is chosen.
 func (s *survey) form(changes batch) []*group {
 	for _, c := range changes {
 		c.id = s.ids[c.ChangedKey]
@@ -194,8 +198,9 @@ func (s *survey) form(changes batch) []*group {
 	return groups
 }
 
-// divide sorts the changes into groups, one for each tree of the forest that has a change. A change with the id 0 is
-// tied to nothing, and gets a group of its own. The groups are in the order of their first changes.
+// divide sorts the changes into groups, where two changes share a group if their keys are in the same tree of f, and so
+// are tied. A change with the id 0 is tied to nothing, and gets a group of its own. The groups are in the order of
+// their first changes.
 func (f forest) divide(changes batch) (groups []*group) {
 	byRoot := make([]*group, len(f))
 	for _, c := range changes {

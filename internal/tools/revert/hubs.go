@@ -13,13 +13,13 @@ import (
 // --ignore for them. The numbers below affect only that suggestion, and never what a run writes.
 const (
 	hubsMax = 16
-	// A key counts as a hub if it passes three tests. At least hubWritesMin writes have changed the key. At least one
-	// in hubShare of its group's writes has changed it. And it has at least hubLead times as many writes as the median
-	// key of its group.
+	// A key counts as a hub if it passes three tests. At least hubWritesMin writes have changed the key. The key's
+	// writes are at least 1/hubShare of all writes in its group. And it has at least hubLead times as many writes as
+	// the median key of its group.
 	hubWritesMin = 3
 	hubShare     = 10
 	hubLead      = 2
-	// gainKeysMin is the least number of additional keys that a suggestion must let go back. Ignoring a key is a risk,
+	// The plan suggests --ignore only if at least gainKeysMin more keys could then go back. Ignoring a key is a risk,
 	// which a smaller gain is not worth.
 	gainKeysMin = 4
 )
@@ -28,13 +28,13 @@ const (
 // by itself, because only the operator can know whether those keys may keep their present values.
 type Suggestion struct {
 	Ignore []string `json:"ignore"` // quoted as in redis-cli, if they need that
-	// Keys is the number of keys that Command would write.
+	// Keys is the number of keys that the suggested command line, Command, would write.
 	Keys    int    `json:"keys"`
 	Command string `json:"command"`
 }
 
-// suggest returns a Suggestion if ignoring a few hubs would let many more keys go back, and otherwise nil. It never
-// suggests a key that is known to be a queue or an index (see listings).
+// suggest returns a Suggestion if ignoring a few keys that many writes share (hubs) would let many more keys go back,
+// and otherwise nil. It never suggests a key that the plan has recognized as a queue or an index.
 func (r *run) suggest(t *ties) *Suggestion {
 	if !r.keepsGroups() {
 		return nil
@@ -60,12 +60,14 @@ func (r *run) suggest(t *ties) *Suggestion {
 	return s
 }
 
-// fewest picks the hubs to suggest from the candidates, which are sorted with the busiest first. gainOf says how many
-// more keys would go back if some names were ignored.
+// fewest picks the keys for which the plan suggests --ignore. The candidates are sorted with the most written key
+// first. The function gainOf returns the gain of a list of names, which is how many more keys would go back if those
+// names were ignored.
 //
 // fewest tries the first candidate, then the first two, and so on. It takes the shortest such list that brings at least
-// half the gain of the best list. Then it drops each name without which the gain is no smaller. It settles for half,
-// because each further candidate is more likely to be a busy account, which must not be ignored, than a journal.
+// half the gain of the best list. Then it drops each name that adds nothing to the gain. It settles for half, because
+// the further down a candidate is, the more likely it is a busy account and not a journal, and an account must not be
+// ignored.
 func fewest(candidates []string, gainOf func([]string) int) (names []string, gain int) {
 	gains := make([]int, len(candidates)+1)
 	for n := 1; n < len(gains); n++ {
@@ -83,8 +85,8 @@ func fewest(candidates []string, gainOf func([]string) int) (names []string, gai
 	return names, gain
 }
 
-// hubs returns the names of up to hubsMax hubs, with the busiest first. It looks only in the groups that cannot go
-// back.
+// hubs returns the names of up to hubsMax keys that many writes share, with the most written key first. It looks only
+// in the groups that cannot go back.
 func (r *run) hubs(t *ties) (names []string) {
 	held := r.heldKeys(t)
 	if len(held) == 0 {
@@ -109,10 +111,10 @@ func (r *run) hubs(t *ties) (names []string) {
 	return names
 }
 
-// heldKeys finds the groups that cannot go back, because of a conflict or of keys outside the choice, and that have at
-// least gainKeysMin members. It returns the ids of all keys that are tied into each such group, under the id of the
-// group's root in t.groups. That includes keys which are no changes: a lock that was taken and released is the same at
-// both ends of the window, but still ties other keys.
+// heldKeys finds the groups that cannot go back, because they have a conflict or keys that are not chosen, and that
+// have at least gainKeysMin chosen keys. It returns the ids of all keys that are tied into each such group, under the
+// id of the group's root in t.groups. That includes keys whose values are the same at both ends of the window: a lock
+// that was taken and released still ties other keys.
 func (r *run) heldKeys(t *ties) map[keyID][]keyID {
 	held := map[keyID][]keyID{}
 	for _, g := range r.groups {
@@ -130,7 +132,8 @@ func (r *run) heldKeys(t *ties) map[keyID][]keyID {
 }
 
 // writableWithout returns how many keys a run with --skip-conflicts would write if it also ignored the keys with the
-// given names. It returns 0 if such a run would refuse, because of keys outside the choice or a torn group.
+// given names. It returns 0 if such a run would refuse, because a group has keys that are not chosen, or is stuck half
+// reverted.
 func (r *run) writableWithout(t *ties, names []string) int {
 	rest := slices.DeleteFunc(slices.Concat(r.changes, r.outside), func(c *change) bool { return slices.Contains(names, c.Name) })
 	groups := t.without(names).divide(rest)

@@ -26,8 +26,9 @@ const (
 
 func markCall(text string) []string { return []string{"SCAN", "0", "MATCH", text, "COUNT", "1"} }
 
-// markOf returns the MATCH pattern of a call that has the shape of a mark, and "" for any other call. The application
-// may send such a SCAN too, so the caller must still check the pattern's prefix.
+// markOf returns the MATCH pattern if e looks like a mark, the SCAN by which a revert labels its transactions. It
+// returns "" for any other command. The application may send such a SCAN too, so the caller must still check the
+// pattern's prefix.
 func markOf(e *fsm.Effect) string {
 	if !e.Txn || e.Script != nil || len(e.Args) != len(markCall("")) || !isCall(e, "scan") {
 		return ""
@@ -41,8 +42,8 @@ func isCall(e *fsm.Effect, words ...string) bool {
 	})
 }
 
-// marked describes a transaction with a mark: the window that the mark names, whether the transaction belongs to an
-// undo or to a revert, and its stamp, which is its place in the log.
+// marked describes a transaction that a revert or an undo has sent. The field window is the text that names the window
+// in the transaction's mark. The field undo is set for an undo, and the field at is the transaction's place in the log.
 type marked struct {
 	window string
 	undo   bool
@@ -53,9 +54,11 @@ type marked struct {
 // a counter that was reverted and then incremented may look as if it had never been reverted, and a deposit can make a
 // balance look reverted.
 //
-// Only the latest stamps are kept, so writes may be noted in any order, and more than once.
+// Only the latest write of each kind is kept, by its place in the log, so writes may be noted in any order, and more
+// than once.
 type laterWrites struct {
-	// written is the stamp of the last write that had no mark, and so came from no revert. It is zero if there is none.
+	// written is the place in the log of the last write that did not come from a revert or an undo. It is zero if there
+	// is none. Expiry and eviction do not count as writes.
 	written pitr.Stamp
 	// marks has an element for each window whose revert or undo has written the key. The element is the last such
 	// write.
@@ -76,8 +79,8 @@ func (l *laterWrites) noteMark(m marked) {
 	}
 }
 
-// revertedAt returns the stamp at which a revert of the given window last wrote the key. reverted is false if no such
-// revert has written the key, or if an undo has written it since.
+// revertedAt returns the stamp at which a revert of the given window last wrote the key. The result reverted is false
+// if no such revert has written the key, or if an undo has written it since.
 func (l *laterWrites) revertedAt(window string) (at pitr.Stamp, reverted bool) {
 	for _, m := range l.marks {
 		if m.window == window && !m.undo {
@@ -91,9 +94,9 @@ func (l *laterWrites) hasMark(window string) bool {
 	return slices.ContainsFunc(l.marks, func(m marked) bool { return m.window == window })
 }
 
-// writtenSince reports whether a write without a mark came at the given stamp or later. An equal stamp counts because
-// of blocked clients: if a revert restores a list for which a client waits in BLPOP, the client's pop has the same
-// stamp as the revert's transaction.
+// writtenSince reports whether a client, other than a revert or an undo, has written the key at the given stamp or
+// later. An equal stamp counts because of blocked clients: if a revert restores a list for which a client waits in
+// BLPOP, the client's pop has the same stamp as the revert's transaction.
 func (l *laterWrites) writtenSince(at pitr.Stamp) bool {
 	return l.written != (pitr.Stamp{}) && !l.written.Before(at)
 }
@@ -104,21 +107,24 @@ func (l *laterWrites) revertedSince(at pitr.Stamp) bool {
 	return slices.ContainsFunc(l.marks, func(m marked) bool { return !m.undo && at.Before(m.at) })
 }
 
-// follower is given each write that the archive has after the window. If a write concerns the key of a change, the
-// follower records the write in that change's laterWrites. The follower also notices when a barrier arrives.
+// A follower watches for conflicts. It is given each write that the archive has after the window. If a write concerns
+// the key of a change, the follower records the write in that change's laterWrites. The follower also notices when a
+// barrier arrives.
 type follower struct {
 	byKey map[fsm.ChangedKey]*change
-	// last is the most recent mark of a revert or undo. All calls of a transaction have the same stamp, so a call with
-	// the stamp last.at belongs to the marked transaction.
+	// The field last describes the most recent transaction of a revert or undo. All commands of a transaction have the
+	// same stamp, so a command with the stamp last.at belongs to that transaction.
 	last marked
-	// barrier is the mark of the barrier that was sent and has not yet appeared in the archive, or "" if there is none.
+	// The field barrier is the random text by which the awaited barrier will be recognized in the archive. It is ""
+	// once the barrier has appeared there, or if none was sent.
 	barrier string
-	// now is the cluster's time in Unix milliseconds. It is first read with TIME, and then taken from each barrier.
+	// now is the cluster's time in Unix milliseconds. It is first read with TIME, and later taken from the log time of
+	// each barrier that appears in the archive.
 	now int64
 }
 
-// newBarrier returns the commands of a new barrier, and makes the follower wait for its mark. key can be any key of the
-// shard.
+// newBarrier returns the commands of a new barrier, and makes the follower look for that barrier in the archive. The
+// parameter key can be any key of the shard.
 //
 // A barrier is a transaction that changes nothing, but counts as a write, and so enters the log and then the archive.
 // Once the barrier appears in the archive, all earlier writes of the shard are there too. The write is a PEXPIREAT with
@@ -153,9 +159,9 @@ func (f *follower) note(w pitr.Write) {
 	}
 }
 
-// isByClient reports whether somebody asked for the write: with a command, or through an import or a restore. Putting
-// back an element whose blocked client has left counts too. isByClient is false for what the cluster does by itself,
-// which is an expiry or an eviction.
+// isByClient reports whether somebody asked for the write: with a command, or through an import or a restore. It is
+// also true when the cluster puts an element back that it had popped for a blocked client, because that client has
+// disconnected. isByClient is false for what the cluster does by itself, which is an expiry or an eviction.
 func isByClient(w pitr.Write) bool {
 	return w.Unit > 0 || w.Kind == fsm.EntryPutBack || w.Kind == fsm.EntryImport || w.Kind == fsm.EntryRestore
 }
@@ -171,10 +177,11 @@ func (f *follower) noteMark(text string, at pitr.Stamp) {
 }
 
 // noteFlush handles a write that may change any key without naming it: FLUSHALL, FLUSHDB, SWAPDB, or the restore of a
-// whole dataset. In the databases and slots that the write reaches, it counts as a write to each key that existed at
-// that time. A SWAPDB also counts as a write to each key that exists after it.
+// whole dataset. Such a write counts as a write to each key that existed at that time in the affected databases and
+// slots. A SWAPDB also counts as a write to each key that exists after it.
 //
-// A key that was absent until a restore created it is not noted here. judge notices that key by its value.
+// A key that was absent until a restore created it is not noted here. The run notices that conflict later, when it
+// compares the key's current value with the expected one.
 func (f *follower) noteFlush(w pitr.Write) {
 	reaches := func(int) bool { return true }
 	if isCall(w.Effect, "flushdb") {

@@ -19,18 +19,19 @@ const (
 	// parallelMax is how many requests a leader gets at once.
 	parallelMax = 16
 	// connectionsMax limits how many transactions of one shard can wait for the same barrier. A WATCH belongs to its
-	// connection, so each of those transactions needs a connection of its own. spareConnections may allow fewer.
+	// connection, so each of those transactions needs a connection of its own. A leader that is close to its maxclients
+	// gets fewer.
 	connectionsMax = 512
-	// patience is how long attempt keeps trying without progress. It is enough for an election or for the move of a
-	// slot.
+	// patience is how long the method attempt keeps trying without progress. It is enough for an election or for the
+	// move of a slot.
 	patience = 30 * time.Second
 )
 
-// attempt calls work with the current map of shards. After a failure that may pass, such as a change of leader, it
-// fetches the map again and repeats work. It gives up when patience has run out, and that time starts anew whenever
-// work leaves fewer changes pending.
+// attempt calls the function work with the current map of shards. After a failure that may be temporary, such as a
+// change of leader, it fetches the map again and calls work again. It gives up when the time in the constant patience
+// has passed without progress. Progress means that a call of work has left fewer changes pending.
 func (r *run) attempt(ctx context.Context, work func(clusterclient.SlotMap) error) error {
-	// Repeating work is safe: if the outcome of a write is unknown, commit returns an error that is never retried.
+	// Calling work again is safe, because a write whose outcome is unknown yields an error that is never retried.
 	loop := retry.Loop{Patience: patience, Idempotent: true}
 	return loop.Run(ctx, func() error {
 		shards, err := clusterclient.AwaitSlotMap(ctx, r.admin, clusterclient.SlotMap.CheckCovered)
@@ -51,8 +52,8 @@ func (r *run) attempt(ctx context.Context, work func(clusterclient.SlotMap) erro
 	})
 }
 
-// atLeaders goes through the shards that own some of the changes, one after the other. It calls visit with the shard's
-// leader and the shard's own changes, and stops at the first error.
+// atLeaders goes through the shards that own some of the changes, one after the other. It calls the function visit with
+// the shard's leader and the shard's own changes, and stops at the first error.
 func atLeaders(ctx context.Context, shards clusterclient.SlotMap, changes batch, visit func(*leader, batch) error) error {
 	for _, s := range shards {
 		own := changes.where(func(c *change) bool { return s.Owned.Has(slotOf(c)) })
@@ -106,11 +107,12 @@ func (l *leader) spareConnections(ctx context.Context) int {
 	return max(1, min((limit-used)/4, connectionsMax))
 }
 
-// each calls do for every batch. Batch i always gets connection number i modulo conns, so a second call of each with
-// the same batches finds the watches of the first. Up to parallel connections are in use at once.
+// each calls the function do for every batch. Batch i always gets connection number i modulo conns. So if one call of
+// this method WATCHes the keys of the batches, a second call gets the connections that hold those watches. The
+// parameter parallel limits how many connections are in use at once.
 //
 // After a failure or the end of ctx, no further batch is begun. If several batches fail, an error that a retry cannot
-// cure is returned in preference to one that may pass.
+// cure is returned in preference to one that may be temporary.
 func (l *leader) each(ctx context.Context, batches []batch, conns, parallel int, do func(batch, *respclient.Conn) error) error {
 	conns = min(conns, len(batches))
 	errs := make([]error, min(parallel, conns))

@@ -9,15 +9,17 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/text/terminal"
 )
 
-// These limit the memory of listings: how many keys each of its maps holds, and how long an element may be. A queue or
-// index that shows only beyond these limits is not recognized, so the plan does not warn of it.
+// These limit the memory that is spent on recognizing queues and indexes (the type listings). listedKeysMax is the most
+// entries in each of that type's maps, and elementBytesMax is the length of the longest element of a collection that is
+// remembered. What exceeds the limits is dropped, so the plan may then fail to warn of a queue or index.
 const (
 	listedKeysMax   = 1 << 20
 	elementBytesMax = 256
 )
 
-// addingCommands are the commands that add elements to a collection. first is the position of the first element among
-// the command's words, and step is the distance to the next element. In "ZADD key 1 a 2 b" they are 3 and 2.
+// addingCommands are the commands that add elements to a collection. The field first is the position of the first
+// element among the command's words, and the field step is the distance to the next element. In "ZADD key 1 a 2 b" they
+// are 3 and 2.
 var addingCommands = map[string]struct{ first, step int }{"lpush": {2, 1}, "rpush": {2, 1}, "sadd": {2, 1}, "zadd": {3, 2}}
 
 // takingCommands are the commands that take elements out of a collection, as the workers of a queue do. Commands that
@@ -26,8 +28,8 @@ var takingCommands = []string{
 	"lrem", "lpop", "rpop", "lmpop", "lmove", "rpoplpush", "srem", "spop", "smove", "zrem", "zpopmin", "zpopmax", "zmpop",
 }
 
-// listings recognizes the collections that serve as queues or indexes. Such a collection refers to other keys, so it is
-// unsafe to take those keys back without it: a queue could keep a job whose data is gone. There are two signs:
+// The type listings recognizes the collections that serve as queues or indexes. Such a collection refers to other keys,
+// so it is unsafe to take those keys back without it: a queue could keep a job whose data is gone. There are two signs:
 //
 //   - One write changes a key such as "job:7", and adds the key's name, or its end "7", to a collection.
 //   - One write changes a key, and takes an element out of a collection, which nobody does with a journal. Every
@@ -36,13 +38,15 @@ var takingCommands = []string{
 // The result affects only the plan's warnings and advice, and never what a run writes.
 type listings struct {
 	write collectionChanges
-	// Both maps lead from a key to names of collections. listedIn has the collections that show the first sign for the
-	// key, and movedWith those that show the second sign.
+	// Both maps lead from a key to names of collections. listedIn has the collections to which a write of the key has
+	// added the key's name, or the end of that name. movedWith is for writes of the key that have taken an element out
+	// of some collection, and has all collections that such a write has added to or taken from.
 	listedIn, movedWith map[fsm.ChangedKey][]string
 }
 
-// collectionChanges is what the current write (a command, script or transaction) has done to collections so far. names
-// has the collections that the write has added to or taken from, and hasTaken is set if it has taken from any.
+// collectionChanges is what the current write (a command, script or transaction) has done to collections so far. The
+// field names has the collections that the write has added to or taken from, and hasTaken is set if it has taken from
+// any.
 type collectionChanges struct {
 	names []string
 	// added maps each element that the write has added to the names of the collections that received the element.
@@ -76,8 +80,8 @@ func (l *listings) note(e *fsm.Effect) {
 	}
 }
 
-// endWrite must be called after the last call of a write, with all keys that the write has changed. It records the two
-// signs for each of those keys.
+// endWrite must be called after the last command of a write, with all keys that the write has changed. For each of
+// those keys, it records in l.listedIn and l.movedWith the collections that seem to be the key's queue or index.
 func (l *listings) endWrite(written []fsm.ChangedKey) {
 	if len(l.write.names) == 0 {
 		return
@@ -106,7 +110,7 @@ func (w *collectionChanges) listing(key string) (names []string) {
 	return slices.DeleteFunc(names, func(name string) bool { return name == key })
 }
 
-// beginsWord reports whether the position at is the start of the name or follows a separator, so that an id could begin
+// beginsWord reports whether name[at] is the first byte of the name or follows a separator, so that an id could begin
 // there. An id may itself contain separators, so all such positions count: the id in "job:a-1" may be "a-1" or "1".
 func beginsWord(name string, at int) bool {
 	return at == 0 || strings.IndexByte(":/._-|#@=} ", name[at-1]) >= 0
@@ -122,9 +126,9 @@ func withName[K comparable](names map[K][]string, key K, name string) map[K][]st
 	return names
 }
 
-// of returns the names of the queues and indexes that must stay in step with the given writes. A collection that merely
-// lists a key counts only if the write deletes that key or brings it back. If the key only gets another value, the
-// collection's reference to it stays valid.
+// of returns the names of the queues and indexes that refer to the keys in writes, and so may become wrong if those
+// keys go back. A collection that merely lists a key counts only if the write deletes that key or brings it back. If
+// the key only gets another value, the collection's reference to it stays valid.
 func (l *listings) of(writes batch) map[string]bool {
 	names := map[string]bool{}
 	for _, c := range writes {

@@ -6,7 +6,8 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/text/terminal"
 )
 
-// phase numbers the parts of a run, for the lines that show its progress. A dry run ends before the phase writing.
+// phase numbers the parts of a run, for the lines that show its progress. A dry run ends before the last phase, in
+// which the keys are written.
 type phase int
 
 const (

@@ -35,11 +35,11 @@ type Result struct {
 	// Ignored names the keys that the window has written, and that stay because of --ignore.
 	Ignored    []string    `json:"ignored,omitempty"`
 	Suggestion *Suggestion `json:"suggestion,omitempty"`
-	// NotReverted describes what the window has changed besides keys, and a revert does not bring back, such as a
-	// search index or a user.
+	// NotReverted describes the things besides keys that the window has changed, and that a revert does not bring back,
+	// such as a search index or a user.
 	NotReverted []string `json:"not_reverted,omitempty"`
-	// Finish and TakeBack are set if the run has stopped halfway. Finish is the command line that writes the remaining
-	// keys, and TakeBack the one that takes back what the run has written.
+	// Finish and TakeBack are set if the run has stopped halfway. The field Finish is the command line that writes the
+	// remaining keys, and TakeBack the one that takes back what the run has written.
 	Finish   string `json:"finish,omitempty"`
 	TakeBack string `json:"take_back,omitempty"`
 }
@@ -60,9 +60,9 @@ type Key struct {
 type remarks struct {
 	// ignored has the names of the keys that the window has written, and that --ignore matches.
 	ignored []string
-	// unreverted describes what the window has changed besides keys, and a revert does not bring back.
+	// unreverted describes the things besides keys that the window has changed, and that a revert does not bring back.
 	unreverted []string
-	// listings has the names of the queues and indexes that must stay in step with the keys that would go back.
+	// The field listings has the names of the queues and indexes that refer to keys which would go back.
 	listings   map[string]bool
 	suggestion *Suggestion
 }
@@ -79,7 +79,7 @@ func (c *change) describe() Key {
 		return k
 	}
 	// A conflict has three values to show. Summaries of the whole values are easiest to compare, so use them if they
-	// differ. If two summaries look alike, use Contrast instead, which shows where the values differ.
+	// differ. If two summaries look alike, use content.Contrast instead, which shows where the values differ.
 	before, after, now := atStart.String(), atEnd.String(), c.now.Unpack().String()
 	if before != after && after != now {
 		k.Before, k.After, k.Now = before, after, now
@@ -170,7 +170,7 @@ func (r *run) printDone() {
 }
 
 // printSplits warns if --partial will split groups. The warning depends only on the groups, and not on what their keys
-// are used for. So it also covers the queues that listings fails to recognize.
+// are used for. So it also covers queues that the plan has not recognized as such.
 func (r *run) printSplits() {
 	if r.keepsGroups() {
 		return
@@ -252,8 +252,8 @@ func (r *run) printSteps(writes batch) {
 }
 
 // remainder returns a clause for the run's closing line that counts the keys which do not go back, such as "; 3 keys
-// left, with 1 conflict". fate is the verb, here "left". The clause also counts the keys outside the choice, and is ""
-// if there is nothing to count.
+// left, with 1 conflict". The parameter fate is the verb, which is "left" in the example. The clause also counts the
+// keys that stay because they are not chosen, and is "" if there is nothing to count.
 func (r *run) remainder(fate string, left batch) (text string) {
 	if len(left) > 0 {
 		text = fmt.Sprintf("; %s %s, with %s", terminal.Count(len(left), "key"), fate, terminal.Count(left.count(conflict), "conflict"))

@@ -8,13 +8,23 @@
 //   - The window is the span of the log to take back. Its two ends are the states before it and after it.
 //   - A key is chosen if --keys and --db match it, and --ignore does not. Only chosen keys are ever written.
 //   - A change is a key whose value differs between the ends. A key goes back when it gets its old value again.
+//   - A run is one execution of the command. A change is pending while the run still intends to write its key.
 //   - A conflict is a change whose key has changed again since the window. A conflict is never written.
 //   - Two keys are tied if one command, script or transaction in the window has written both. A group has the changes
 //     whose keys are tied, directly or through other keys. Unless a flag allows otherwise, a group goes back whole or
 //     not at all, because taking back half of a transfer would create or destroy money.
-//   - A key is outside if it is not chosen, but belongs to the group of a chosen key.
+//   - A key is outside (the choice) if it is not chosen, but belongs to the group of a chosen key. The members of a
+//     group are its chosen keys. A group is torn if some members have gone back and another is a conflict.
+//   - A hub is a key that many writes share, such as a journal, and that so ties them all into one group (hubs.go).
 //   - The plan is what a run has found and intends to write. The plan is printed before the first key is written.
 //   - An undo (--undo) takes back a revert: the keys that the revert wrote get their values from after the window.
+//   - A stamp is the place of a write in the log (pitr.Stamp). All commands of one transaction have the same stamp.
+//   - To follow the archive is to replay what it has after the window, and to note who has written the changes' keys.
+//     To judge a change is to decide its state, such as pending or conflict, by those writes and by the key's value.
+//   - A payload is a value in the form that DUMP returns and RESTORE takes.
+//   - A rule of a time series aggregates its samples into another series. The rule crosses slots if the two series are
+//     in different slots, which a cluster with shards does not allow.
+//   - A barrier and a mark are two things that a run puts into the log. They are explained below.
 //
 // For example, the window is from 14:00 to 14:20, and all keys are chosen. At 14:05 one transaction moves 30 from a to
 // b. At 14:10 another moves 1 from c to d. At 14:30, after the window, a client adds 1 to d:
@@ -93,17 +103,17 @@ type run struct {
 	chosen   choice
 	window   *pitr.Window
 	follower follower
-	// changes has the changes of the chosen keys. outside has the changes that belong to the same groups, but whose
-	// keys are not chosen.
+	// The field changes has the changes of the chosen keys. The field outside has the changes that belong to the same
+	// groups, but whose keys are not chosen.
 	changes, outside batch
 	groups           []*group
 	remarks          remarks
 	// wentBackEarlier is set if an earlier run for the same window has already taken back a chosen key. That key may
-	// have expired since, and so may be missing from changes.
+	// have expired since, and so may be missing from the field changes.
 	wentBackEarlier bool
 	capacity        capacity
-	// followedMap says which shard owned which slots when lookAtAll last read the archives of all shards. If a slot has
-	// moved since then, its former shard may have writes that the run has not seen, so lookAtAll must run again.
+	// followedMap says which shard owned which slots when the run last read the archives of all shards. If a slot has
+	// moved since then, its former shard may have writes that the run has not seen, so all archives must be read again.
 	followedMap clusterclient.SlotMap
 	memory      *safeguard.Memory
 }
@@ -162,8 +172,8 @@ func (r *run) fixSpan() error {
 	return nil
 }
 
-// mark returns the text of the mark with which each transaction of this run begins. The text names the direction and
-// the window, so later runs can recognize this run's writes in the archive.
+// mark returns the text that each transaction of this run carries in its first command. The text names the window, and
+// says whether this is a revert or an undo, so later runs can recognize this run's writes in the archive.
 func (r *run) mark() string {
 	if r.Undo {
 		return markUndo + r.Flags()
@@ -178,8 +188,8 @@ func (r *run) keepsGroups() bool { return r.SkipConflicts || !r.Partial }
 var errNoMatch = errors.New("no key matches at either end of the window")
 
 // changeBytes is roughly the memory that the plan needs for one small key. It serves to estimate the size of the plan.
-// The replay that has read the window is kept for later use if it is smaller than that estimate, since keeping it then
-// adds little to the memory that the run needs anyway.
+// To read the window's writes, the run has built a state machine in memory. That machine is kept for later use if it is
+// smaller than the estimate, since keeping it then adds little to the memory that the run needs anyway.
 const changeBytes = 512
 
 // plan finds the changes, their states and their groups. It changes no key.
@@ -269,7 +279,8 @@ func (r *run) clusterTime(ctx context.Context) (milli int64, _ error) {
 	return seconds*1000 + micros/1000, err
 }
 
-// judge sets the states of some pending changes anew, after the run has read more of the archive.
+// judge decides anew whether each of the given pending changes can still go back, after the run has read more of the
+// archive. With --skip-conflicts it also holds back the groups of new conflicts.
 func (r *run) judge(changes batch) {
 	window := r.Flags()
 	for _, c := range changes {
@@ -278,8 +289,8 @@ func (r *run) judge(changes batch) {
 	r.skipGroups(changes)
 }
 
-// skipGroups implements --skip-conflicts. For each conflict among the given changes, it sets the pending members of the
-// conflict's group to skipped.
+// skipGroups implements --skip-conflicts. For each conflict among the given changes, it gives the pending changes of
+// the same group the state skipped, so that they are not written.
 func (r *run) skipGroups(changes batch) {
 	if !r.SkipConflicts {
 		return
@@ -298,8 +309,9 @@ func (r *run) tornGroups() (n int) {
 	return n
 }
 
-// checkTorn fails if a group is torn (see isTorn), unless --partial accepts that. --skip-conflicts is not enough: that
-// flag promises to leave the group of a conflict as it was, but a torn group is already half reverted.
+// checkTorn fails if a group is torn: some of its keys have gone back, and another is a conflict. --partial accepts
+// that. --skip-conflicts is not enough: that flag promises to leave the group of a conflict as it was, but a torn group
+// is already half reverted.
 func (r *run) checkTorn() error {
 	if n := r.tornGroups(); n > 0 && !r.Partial {
 		return fmt.Errorf("a conflict keeps %s half %s; --partial accepts that, and %s", terminal.Count(n, "group"), r.words().done, r.words().wayBack)
@@ -337,8 +349,8 @@ func (r *run) checkGroups() error {
 	return r.checkTorn()
 }
 
-// outsideAdvice returns the end of the error about keys outside the choice. The error first advises choosing those keys
-// too, and this text adds the alternatives.
+// outsideAdvice returns the end of the error about keys that are not chosen, but belong to the groups of chosen keys.
+// The error first advises choosing those keys too, and this text adds the alternatives.
 func (r *run) outsideAdvice() string {
 	text := "or accept that with --allow-outside, or for a journal with --ignore"
 	if r.hasListing(r.outside) {

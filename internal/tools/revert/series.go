@@ -11,7 +11,7 @@ import (
 )
 
 // linksOf returns the compaction rules of a time series: its rules to other series, and the series from which it gets
-// samples. The result is empty if the key is not a series, or if the state in from does not have the key.
+// samples. The result is empty if the key is not a series, or does not exist in the replayed state that is given.
 func linksOf(from content.Server, key fsm.ChangedKey) (none seriesinfo.Links, _ error) {
 	replies, err := from.Pipeline(key.DB, [][]string{{"TS.INFO", key.Name}})
 	if err != nil || replies[0].IsError() {
@@ -53,10 +53,11 @@ func (s *survey) noteLinks(m *fsm.Machine) error {
 }
 
 // addRules completes the payload of a time series. DUMP leaves out the series' compaction rules and their open buckets,
-// which hold the aggregates that are not finished yet. With these in the payload, one RESTORE brings back both the
-// samples and the rules.
+// which hold the aggregates that are not finished yet. addRules puts both into the payload, so that one RESTORE brings
+// back both the samples and the rules.
 //
-// With shards, both series of a rule must be in one slot. addRules leaves out the other rules, and returns them.
+// With shards, both series of a rule must be in one slot. addRules leaves out the rules for which that is not so, and
+// returns them.
 func (c *change) addRules(from content.Server, sharded bool) (lost []seriesinfo.Rule, _ error) {
 	links, err := linksOf(from, c.ChangedKey)
 	if err != nil {

@@ -6,8 +6,9 @@ import (
 	"github.com/redoubtdb/redoubt/fsm"
 )
 
-// recordedKeysMax limits ties.record to 128 MiB, at 4 bytes for each element. If the window has more, the record is
-// dropped. The groups are still exact then, but the plan cannot look for hubs, and so suggests no --ignore.
+// recordedKeysMax limits ties.record, the list of the keys of every write, to 128 MiB, at 4 bytes for each element. If
+// the window needs more elements, that list is dropped. The groups are still exact then, but the plan cannot look for
+// keys that many writes share, and so suggests no --ignore.
 const recordedKeysMax = 32 << 20
 
 // keyID is the number of a key that is tied to another key. The numbers begin at 1, and 0 stands for any key without
@@ -28,21 +29,21 @@ func (f forest) root(id keyID) keyID {
 
 func (f forest) join(a, b keyID) { f[f.root(b)] = f.root(a) }
 
-// ties knows which keys were written together.
+// The type ties knows which keys were written together.
 type ties struct {
 	ids    map[fsm.ChangedKey]keyID
 	keys   []fsm.ChangedKey // by id
 	groups forest
-	// record lists the writes that tie keys, so that the groups can be formed again without some keys. Each write
-	// appears as the ids of its keys, followed by a 0. If the record would reach recordedKeysMax, it becomes nil for
-	// good, and overflowed is set.
+	// The field record lists the writes that tie keys, so that the groups can be formed again without some keys. Each
+	// write appears as the ids of its keys, followed by a 0. If the record would reach recordedKeysMax, it becomes nil
+	// for good, and overflowed is set.
 	record     []keyID
 	overflowed bool
 	swaps      []swap
 }
 
-// swap is a SWAPDB of the databases a and b. recorded is the length that ties.record had at that moment, which places
-// the swap among the writes.
+// swap is a SWAPDB of the databases a and b. The field recorded is the length that the list of writes, ties.record, had
+// at that moment. So it says which writes came before the swap.
 type swap struct{ a, b, recorded int }
 
 func newTies() *ties {
@@ -114,7 +115,8 @@ func (t *ties) repeatGroups(f forest, s swap) {
 	}
 }
 
-// without forms the groups again from the record, as they would be if the keys with the given names were ignored.
+// without returns the groups as they would be if the keys with the given names were ignored. It forms them anew from
+// the list of writes in t.record.
 func (t *ties) without(names []string) forest {
 	f := make(forest, len(t.keys))
 	ignored := make([]bool, len(t.keys))
@@ -147,8 +149,8 @@ func (f forest) joinWrites(record []keyID, ignored []bool) {
 	}
 }
 
-// countWrites counts the writes in the record. ofKey has the count for each key, indexed by the key's id. ofGroup has
-// the count for each group, indexed by the id of the group's root.
+// countWrites counts the window's writes that have changed several keys, as t.record lists them. ofKey has the count
+// for each key, indexed by the key's id. ofGroup has the count for each group, indexed by the id of the group's root.
 func (t *ties) countWrites() (ofKey, ofGroup []int) {
 	ofKey = make([]int, len(t.keys))
 	ofGroup = make([]int, len(t.keys))

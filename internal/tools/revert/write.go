@@ -22,13 +22,14 @@ const (
 	// archive-interval.
 	archivePatience = 20 * time.Second
 	archivePause    = 100 * time.Millisecond
-	// followPause is the time between two looks at the archive in whileFollowing, when no barrier is awaited.
+	// followPause is the time between two reads of the archive in the background, while the run is busy sending
+	// transactions.
 	followPause = 300 * time.Millisecond
 	// roundsMax is how many times the run tries a transaction that keeps failing because a watched key has changed.
 	roundsMax = 10
-	// shrinkFactor divides the number of keys in a transaction after each round of tries. One busy key makes its whole
-	// transaction fail, so smaller transactions let more of the other keys through. Keys that must be written together
-	// stay together.
+	// Each time the run tries its failed transactions again, it divides their limit of keys by shrinkFactor. One busy
+	// key makes its whole transaction fail, so smaller transactions let more of the other keys through. Keys that must
+	// be written together stay together.
 	shrinkFactor = 8
 )
 
@@ -46,8 +47,8 @@ func setting(conn *respclient.Conn, name string) string {
 }
 
 // awaitArchive sends a barrier to the leader l, and follows the shard's archive until the barrier appears there. The
-// follower has then seen every write that the shard had applied before the call. key can be any change that the shard
-// owns.
+// run has then seen every write that the shard had applied before the call. The barrier needs some key of the shard, so
+// the parameter key can be any change whose key the shard owns.
 func (r *run) awaitArchive(ctx context.Context, l *leader, key *change) error {
 	conn, err := l.conn(ctx, barrierConn)
 	if err != nil {
@@ -78,7 +79,8 @@ func (r *run) awaitArchive(ctx context.Context, l *leader, key *change) error {
 	}
 }
 
-// follow replays what has newly arrived in the archive of l's shard, and passes the writes to the follower.
+// follow replays what has newly arrived in the archive of l's shard, and notes in each change the writes that concern
+// its key.
 func (r *run) follow(ctx context.Context, l *leader) error {
 	id := r.window.ArchiveID(l.Shard.Shard)
 	if err := r.window.Follow(ctx, func(shard string) bool { return shard == id || id == "" }, r.follower.note); err != nil {
@@ -87,11 +89,12 @@ func (r *run) follow(ctx context.Context, l *leader) error {
 	return nil
 }
 
-// whileFollowing calls work, and meanwhile keeps following the shard's archive on another goroutine. work mostly waits
-// for the leader, and whatever is replayed in that time need not be replayed when the next barrier is awaited.
+// whileFollowing calls the function work, and meanwhile keeps replaying the shard's archive on another goroutine. That
+// function mostly waits for the leader, and whatever is replayed in that time need not be replayed when the next
+// barrier is awaited.
 //
-// The other goroutine uses r.window and r.follower, and writes the field later of the changes. So work must touch none
-// of these.
+// The other goroutine uses r.window and r.follower, and writes c.later in the changes. So the function work must touch
+// none of these.
 func (r *run) whileFollowing(ctx context.Context, l *leader, work func() error) error {
 	working, finish := context.WithCancel(ctx)
 	followed := make(chan error, 1)
@@ -112,8 +115,10 @@ func (r *run) whileFollowing(ctx context.Context, l *leader, work func() error) 
 	return cmp.Or(err, ctx.Err())
 }
 
-// lookAtAll gathers what judge needs. At each shard it reads the current values of the pending keys, and then follows
-// the shard's archive up to a barrier. It also learns the leaders' raft-max-entry-bytes.
+// lookAtAll collects what is needed to find the conflicts: the current values of the keys that are still to be written,
+// and the writes to them since the window. At each shard that owns some of those keys, it reads their values, notes the
+// leader's raft-max-entry-bytes, and replays the shard's archive up to a new barrier. For the other shards it only
+// replays what their archives already have.
 func (r *run) lookAtAll(ctx context.Context, shards clusterclient.SlotMap) error {
 	var followed []string
 	err := atLeaders(ctx, shards, r.changes.in(pending), func(l *leader, own batch) error {
@@ -162,8 +167,9 @@ func (r *run) isWhole(writes batch) bool {
 	return !r.Partial && r.capacity.holds(writes)
 }
 
-// transactions divides the writes of one shard into transactions. If whole is set, there is only one. Otherwise each
-// has up to keysMax keys, but a group stays together if the run keeps groups and one transaction can hold the group.
+// transactions divides the writes of one shard into transactions. If the parameter whole is set, there is only one
+// transaction. Otherwise each has up to keysMax keys. But a group that fits into one transaction is never split, unless
+// --partial was given without --skip-conflicts.
 func (r *run) transactions(own batch, whole bool, keysMax int) (all []batch) {
 	if whole {
 		return []batch{own}
@@ -197,8 +203,9 @@ func (r *run) rehearse(ctx context.Context, writes batch) error {
 	})
 }
 
-// write sends the transactions, in rounds, until none of the writes is pending. A transaction whose watched keys have
-// changed leaves its writes pending for the next round. After roundsMax rounds write gives up with errBusy.
+// write takes the given changes back, in transactions. A transaction whose watched keys have changed writes nothing,
+// and its changes stay pending. So write works in rounds, each of which tries all changes that are still pending. After
+// roundsMax rounds write gives up with errBusy.
 func (r *run) write(ctx context.Context, writes batch) error {
 	bar := r.beginBar("written", writes.bytes())
 	defer bar.end()
@@ -225,8 +232,8 @@ func (r *run) write(ctx context.Context, writes batch) error {
 }
 
 // writeShard sends the transactions of one shard. Waiting for a barrier is slow, but one barrier serves all
-// transactions whose keys are already watched. So the transactions go in waves: a wave is watched, then judged after
-// one barrier, and then committed.
+// transactions whose keys are already watched. So the transactions go in sets, which are called waves. The run WATCHes
+// all keys of a wave, waits for one barrier, looks for conflicts, and then commits the wave's transactions.
 //
 // That order keeps a revert from overwriting a write that it has not seen. A write that came before the WATCH is in the
 // archive before the barrier, and makes its key a conflict. A write that comes after the WATCH makes EXEC fail.
@@ -276,8 +283,9 @@ func watchWave(ctx context.Context, l *leader, wave []batch) error {
 	})
 }
 
-// judgeWave finds the conflicts in a wave whose keys are watched: it waits for a barrier, and then judges the pending
-// changes again. A new conflict ends the run, unless --partial or --skip-conflicts was given.
+// judgeWave finds the conflicts in a wave, which is a set of transactions whose keys are already watched. It waits
+// until a new barrier appears in the archive, and then decides anew whether each pending change can go back. A new
+// conflict ends the run, unless --partial or --skip-conflicts was given.
 func (r *run) judgeWave(ctx context.Context, l *leader, wave []batch) error {
 	if err := r.awaitArchive(ctx, l, wave[0][0]); err != nil {
 		return err
