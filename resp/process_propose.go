@@ -15,7 +15,16 @@ import (
 )
 
 // flight is the state of the step that the connection has proposed, from beginFlight to endFlight. A connection has at
-// most one step in flight. Package batch defines the words item, step, unit, question and tentative.
+// most one step in flight. This file uses these words, most of which package batch explains in full:
+//
+//   - An item is one command or one whole transaction. A step is a series of items that are proposed together.
+//   - A unit is an item that goes into the log. The other items of the step stay on this node.
+//   - A question is a call in a script that each node would answer differently, so the entry must carry the answer.
+//   - A tentative script has only read in its earlier runs, and is logged only to keep its place in front of a write.
+//   - The log stops a script if an answer is missing, or if a tentative script reads too much. Every node then rolls
+//     the script back and skips the units behind it.
+//   - The standalone port is the port at which the cluster looks like a single Redis. There, commands wait for the end
+//     of an outage instead of failing at once.
 //
 // For example, the step "SET a 1, PING, GET a" goes through this file as follows:
 //
@@ -36,8 +45,9 @@ type flight struct {
 	// itemMark is the offset in the Writer at which the reply to the current item begins.
 	itemMark int
 	input    int64 // how many bytes the connection had received when the proposal was made
-	// Each item runs with its own scope, which includes the selected database. resume is the scope that the connection
-	// had before the flight, and to which it returns for the commands that it reads next.
+	// Each item runs with its own scope, which is the part of the connection's state that can differ from item to item,
+	// such as the selected database. resume is the scope that the connection had before the flight, and to which it
+	// returns for the commands that it reads next.
 	resume scope
 	// stopped is set if the log has stopped the current item, which is a script that must run again. lacking is the
 	// question whose answer was missing, or nil if the script was tentative.
@@ -80,8 +90,9 @@ func (c *conn) beginFlight(items int, start time.Time) {
 	c.flight.itemMark = c.flight.mark
 }
 
-// encode fills the connection's proposal with the items in flight. If step.Asks is set, encode also collects answers
-// for the scripts, which a follower must get from the leader. Only then can encode wait or fail.
+// encode fills the connection's proposal with the items in flight. If step.Asks is set, encode also collects the
+// answers to the questions of the step's scripts. A follower must get those answers from the leader. If step.Asks is
+// not set, encode neither waits nor fails.
 func (c *conn) encode(step batch.Step) error {
 	defer c.enter(c.flight.resume)
 	c.prop.Reset()
@@ -159,8 +170,9 @@ func (c *conn) trackRead(call *command.Call) {
 	}
 }
 
-// followEntry must be called just before a step is submitted. It records what the step uses of the connection's
-// allowances for kept replies and for waits, and installs the observer that gives the items their turns.
+// followEntry must be called just before a step is submitted. It records how many bytes of replies to the step's reads
+// the nodes will keep for a proxy, and whether a later write waits for the step to free memory. Both are limited for
+// each connection. followEntry also installs the entryObserver, which is called before each item runs.
 func (c *conn) followEntry(step batch.Step) {
 	c.link.Keep(step.KeptBytes)
 	if step.MakesRoom {
@@ -185,15 +197,18 @@ func (c *conn) groupQuickCalls(items []batch.Item) {
 	c.w.Stopwatch.Group(calls)
 }
 
-// entryObserver is the connection as a pipelined.Observer. Its method runs on the goroutine that applies the log, which
-// owns the connection during that time.
+// entryObserver lets the connection act between the items of its proposal, while the entry is applied. It implements
+// pipelined.Observer. Its method runs on the goroutine that applies the log, which owns the connection during that
+// time.
 type entryObserver struct{ *conn }
 
 // NextItem is called before each unit and each attached read of the proposal. It ends the previous item, writes the
-// replies of the Answered items that come next, and prepares the connection for the item that is about to run.
+// replies of the next items if those replies are already known (batch.Answered), and prepares the connection for the
+// item that is about to run.
 func (c entryObserver) NextItem(entry pipelined.Entry) {
-	// Client tracking learns of a logged read through an event, and the connection's scope decides whether the read is
-	// tracked. So the events of the previous item must be delivered before the next item's scope is entered.
+	// Client tracking learns of a logged read through an event, and the connection's state at that moment decides whether
+	// the read is tracked. So the events of the previous item must be delivered before the connection takes on the state
+	// of the next item.
 	if c.Tracking != nil {
 		entry.DeliverEvents()
 	}
@@ -243,9 +258,10 @@ func (c *conn) endItemInFlight() {
 	}
 }
 
-// noteUnanswered is the connection's wire.Writer.OnUnanswered. It is called when a logged script has a question for
-// which the entry has no answer (docs/adr/0048), and when the log stops a tentative script. stopped says that the
-// script was rolled back and must run again. ended is the number of calls that have ended before the script.
+// noteUnanswered records that a script must run again, or needs an answer in future entries. The Writer calls it, as
+// OnUnanswered, when a logged script has a question for which the entry has no answer (docs/adr/0048), and when the log
+// stops a tentative script. stopped says that the script was rolled back and must run again. ended is the number of
+// calls that have ended before the script.
 func (c *conn) noteUnanswered(script *command.Call, question [][]byte, stopped bool, ended int) {
 	// begun is still 0 only if the backend never calls NextItem. Each item is then a single call
 	// (batch.Limits.Unmixed), so the number of ended calls tells which item the script is.
@@ -253,7 +269,8 @@ func (c *conn) noteUnanswered(script *command.Call, question [][]byte, stopped b
 		c.flight.begun = ended + 1
 	}
 	if stopped && c.flight.items[c.flight.begun-1].Kind == batch.Read {
-		// The script is tentative, and runs as a read next. A read needs no answers in an entry, so nothing is learned.
+		// The script is tentative, and runs as a read next. A read needs no answers in an entry, so the node need not
+		// remember the script's question.
 		c.flight.stopped = true
 		return
 	}
@@ -356,9 +373,9 @@ const errReadInDoubt = "UNKNOWN the read was not served, and the writes that wer
 
 // failItems decides what becomes of the items of a proposal that was refused, or whose outcome is unknown.
 //
-//   - An Answered item keeps its reply.
-//   - A write fails with the proposal's error. But if a full disk has refused the proposal, only the culprits fail,
-//     which are the writes that may need room (see diskCulprit). The other writes stay, and are proposed again.
+//   - An item whose reply was known beforehand (batch.Answered) keeps that reply.
+//   - A write fails with the proposal's error. But if a full disk has refused the proposal, only the writes that may
+//     need room on the disk fail (diskCulprit picks them). The other writes stay, and are proposed again.
 //   - After a refusal, a read is usually served outside the log, because none of the writes has happened.
 //   - After an unknown outcome, a read fails, because it might see a write that was sent after it.
 func (c *conn) failItems(items []batch.Item) {
@@ -371,8 +388,8 @@ func (c *conn) failItems(items []batch.Item) {
 	culprit := anyCommand
 	if diskFull {
 		culprit = diskCulprit(items)
-		// Once the standalone port has seen this error, it no longer waits for room. So the writes that are proposed
-		// again get a single attempt.
+		// On the standalone port, a write usually waits for room on the disk. Passing the error to Word ends that waiting, so
+		// the writes that are proposed again get a single attempt.
 		c.outage.Word(text)
 		items = c.keepPositions(items, culprit, text)
 	}
@@ -406,7 +423,8 @@ func (c *conn) redirectFailed(it *batch.Item, text string) string {
 	return c.srv.router.RedirectRefused(&c.Session, text, it.Spec, it.Args)
 }
 
-// propose submits a proposal of this client. The outcome is signalled as usual even if prepare keeps the proposal back.
+// propose submits a proposal of this client. p.Done is signalled in any case, even if prepare returns false and propose
+// therefore submits nothing.
 func (c *conn) propose(p *command.Proposal) {
 	if c.prepare(p) {
 		c.srv.hangups.Propose(p)
@@ -414,7 +432,7 @@ func (c *conn) propose(p *command.Proposal) {
 }
 
 // prepare sets whether a proposal may be forwarded to the leader if this node does not lead. That depends on the node's
-// role and the client's port, but is always allowed just after this node has handed its leadership over.
+// role and the client's port. But forwarding is always allowed just after this node has handed its leadership over.
 //
 // prepare returns false if the caller must not submit the proposal. That happens only on the standalone port, where
 // package outage may refuse the proposal or submit it itself.

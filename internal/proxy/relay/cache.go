@@ -29,7 +29,7 @@ type cache struct {
 	// redirects is set by the option REDIRECT, which sends the invalidations to another connection. broadcasts is set
 	// by the option BCAST.
 	redirects, broadcasts bool
-	// revision is the revision that the profile got from the latest CLIENT TRACKING.
+	// revision is the value that profile.revision had just after the latest CLIENT TRACKING.
 	revision int
 }
 
@@ -107,14 +107,16 @@ func (st *state) noteTracking(args [][]byte) {
 
 func (s setting) tracks() bool { return strings.HasPrefix(s.name, trackingSetting) }
 
-// Invalidate tells the application to empty its cache. It does nothing unless CarriesCache is true.
+// Invalidate tells the application to empty its cache. It does nothing unless the application has CLIENT TRACKING on in
+// RESP3 without REDIRECT, because only then can the Session send an invalidation.
 func (s *Session) Invalidate() {
 	if s.state.carriesCache() {
 		s.toClient([]byte(InvalidateAll))
 	}
 }
 
-// takeTracking is called when a node has accepted a CLIENT TRACKING that the Session has restored.
+// takeTracking is called when a node has accepted a CLIENT TRACKING that the Session has restored. A cache with BCAST
+// is then emptied, because no node has reported changes to it in the meantime.
 func (s *Session) takeTracking() {
 	s.node.tracks = s.state.cache.tracking
 	s.idleFailures = 0
@@ -155,8 +157,8 @@ func (s *Session) Tracks() bool { return s.state.cache.tracking }
 // CLIENT TRACKING in RESP3 without REDIRECT.
 func (s *Session) CarriesCache() bool { return s.state.carriesCache() }
 
-// Broadcasts reports whether CarriesCache is true and the cache uses BCAST. The application then expects to hear of
-// changes even to keys that it has never read.
+// Broadcasts reports whether the application has CLIENT TRACKING on with the option BCAST, in RESP3 and without
+// REDIRECT. The application then expects to hear of changes even to keys that it has never read.
 func (s *Session) Broadcasts() bool { return s.state.carriesCache() && s.state.cache.broadcasts }
 
 // CacheRevision returns a number that changes with each CLIENT TRACKING.

@@ -13,10 +13,11 @@ import (
 // For example, an application sends SET k 1, times out and hangs up. It then sends SET k 2 on a new connection. The
 // first write may still be on its way through a slow node, and must not overwrite the second. So the first Session
 // raises a barrier, and any batch that becomes ready afterwards waits until that barrier is lifted. A barrier is lifted
-// when the abandoned writes have been answered after all, or when the caller of Next has cancelled their batch.
+// when the abandoned writes have been answered after all, or when the proxy has cancelled their batch. The proxy learns
+// from the method Next which batches to cancel.
 //
-// A barrier holds back only the batches whose scope overlaps its own. So a shard that is down does not stop the writes
-// to the other shards.
+// A barrier holds back only the batches that go to the same shard or slots as the abandoned writes (see scope). So a
+// shard that is down does not stop the writes to the other shards.
 //
 // A batch that waits for a barrier has not been sent, and so cannot need a cancellation itself. That limits the
 // barriers to about two for each application. The methods are safe for concurrent use.
@@ -72,7 +73,9 @@ type barrier struct {
 // sent. Barriers that are raised later do not hold the batch back.
 type ticket struct {
 	scope
-	upTo uint64 // is the number of the newest barrier at that time, or 0 if the batch has not met any
+	// upTo is the number of the newest barrier that the batch may have to wait for, or 0 if the batch has not met any
+	// barrier.
+	upTo uint64
 	// onlyCancellations is set if the batch's own application has hung up. The batch then waits only for cancellations,
 	// and not for other Sessions that are finishing their writes after a hang-up. Otherwise many such Sessions would
 	// run one after the other, each waiting for a commit.
@@ -92,9 +95,9 @@ func (f *Cancellations) raise(s scope) *barrier {
 	return b
 }
 
-// order raises a barrier that stands until the caller of Next has carried out the cancellation. The argument earlier is
-// the barrier that the Session has raised at a hang-up, or nil. The new barrier gets the same number as that one, so
-// the batches that are already waiting go on waiting for the cancellation.
+// order queues a cancellation, and raises a barrier that stands until the proxy has carried that cancellation out. The
+// argument earlier is the barrier that the Session has raised at a hang-up, or nil. The new barrier gets the same
+// number as the earlier barrier, so the batches that are already waiting go on waiting for the cancellation.
 func (f *Cancellations) order(earlier *barrier, s scope, cancellation Cancellation) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -165,8 +168,9 @@ func (f *Cancellations) holds(t ticket) bool {
 	return false
 }
 
-// pass reports whether the batch with the ticket t may be sent now. If not, waiter.Wake is called once it may. When a
-// ticket first meets barriers, pass records in t.upTo which barriers stand.
+// pass reports whether the batch with the ticket t may be sent now. If not, waiter.Wake is called once it may. The
+// first time that pass finds any barrier, it records the number of the newest in t.upTo, so that the batch does not
+// wait for later barriers.
 func (f *Cancellations) pass(t *ticket, waiter Ports) bool {
 	if f.Standing() == 0 {
 		return true
@@ -193,7 +197,7 @@ func (f *Cancellations) forget(waiter Ports) {
 	delete(f.waiters, waiter)
 }
 
-// awaited reports whether any batch is being held back.
+// awaited reports whether any batch is waiting for a barrier.
 func (f *Cancellations) awaited() bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()

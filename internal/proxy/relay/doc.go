@@ -10,8 +10,9 @@
 //   - The application is the program that has connected to the proxy. Its library is the Redis client library that it
 //     uses, such as go-redis. Names in the code say "client" for the application.
 //   - A pipeline is a series of commands that the application sends without waiting for their replies.
-//   - A Session keeps each command until the application has been given its reply. The head command is the oldest
-//     command that has no reply yet. The commands "behind" the head are those that the application has sent later.
+//   - A Session serves one application's connection. It keeps each command until the application has been given its
+//     reply. The head command is the oldest command that has no reply yet. The commands "behind" the head are those
+//     that the application has sent later.
 //   - A round trip is a group of commands that the Session sends to a node together, beginning with the head. A Session
 //     has one round trip under way at a time. A command "travels alone" if it needs a round trip of its own.
 //   - The batch is the part of a round trip up to and including the last write. The rest is the tail, which changes
@@ -24,15 +25,34 @@
 //   - To settle a batch is to ask a node for the replies of the units that have run. That also closes the batch, which
 //     means that its other units can never run. To cancel a batch is to close it without asking for replies.
 //   - A question is a command that the Session sends for its own purposes. The application does not see the reply.
-//   - The profile is the application's login and its settings, such as the database. Each new node is told the profile.
+//     Examples are a login at a new node, and the request for a link.
+//   - The profile is the application's login and its settings, such as the database. To restore the profile is to send
+//     those commands to a new node. The profile's revision is a counter that each login and each setting increases.
 //   - A seal is a random text that a node appends to the errors by which it reports trouble with the cluster or a
 //     batch. A script can return any error, but cannot know the seal. So a sealed error surely comes from the node.
 //   - An outage is a time in which no node can serve a command, for example during an election.
+//   - To give up on a command is to stop waiting for a node. To refuse a command is to answer it in the proxy, usually
+//     with an error, without sending it.
+//   - An application hangs up when it closes its connection, or only the sending side of that connection.
+//   - A barrier makes new batches wait for earlier writes that nobody awaits any more, until those writes have been
+//     answered or cancelled. Otherwise such a write could overwrite newer data (cancellations.go).
+//   - A piece is the input that arrives between two moments at which all commands have their replies. A long pipeline
+//     may arrive in several pieces (pipeline.go).
+//   - A Drain is the time in which the proxy is stopping, and lets each application finish its work (ending.go).
+//   - A command is opaque if the replies after it cannot be matched to commands, as with MONITOR or malformed input.
+//     The Session then only copies bytes both ways, which is the phase passing.
+//   - The voters are the nodes that elect the leader. The proxy may poll them to confirm that a node still leads. Such
+//     a poll is a round, and its result is the verdict (reads.go).
 //   - A pop is a blocking write such as BLPOP. A worker is an application that waits for its jobs with pops.
 //   - A listener is an application that gets data without asking: either a subscriber, or an application with a cache,
 //     which has turned CLIENT TRACKING on and is told when keys change.
 //   - An upstream is the application's way to one shard, including the connection to a node. With shards, a Router
-//     moves the Session from upstream to upstream, and Sessions called helpers hold the others meanwhile (steer.go).
+//     moves the Session from upstream to upstream, and Sessions called helpers hold the others meanwhile (steer.go). A
+//     helper's owner is the application's Session.
+//   - A subrequest is a command that the Router gives to a helper. In a fan-out, the Router sends subrequests to
+//     several shards and combines their replies, while the application's Session waits.
+//   - ELSEWHERE is the error with which a shard answers a command whose slot it does not serve. The command has then
+//     not run, and is routed again.
 //
 // # An example
 //
@@ -63,7 +83,7 @@
 //
 //   - phase.go has the states of a Session, and says what each event does in each state.
 //   - plan.go chooses the commands of a round trip. Commands that block, or that change the connection or a node,
-//     travel alone, except for those of mixed.go.
+//     travel alone, except for a few such as SELECT, which mixed.go allows in a batch.
 //   - gather.go waits briefly for the rest of a long pipeline that is still arriving.
 //   - resend.go rewords the errors on which a library would send a pipeline again, if that could repeat a write.
 //   - select.go accepts SELECT even in an outage, and cache.go lets an application keep its cache when the node

@@ -18,11 +18,12 @@ const (
 	// closingTimeMax limits how long a Session goes on starting round trips once it has to close, as after CLIENT KILL.
 	// The Session waits for the end of the pipeline, but some applications never pause.
 	closingTimeMax = time.Second
-	// Drain gives a long pipeline or a transaction longPipelineFactor times the usual patience.
+	// Drain is given a patience, which is how long to go on serving an application that never pauses. A long pipeline or a
+	// transaction gets longPipelineFactor times that long.
 	longPipelineFactor = 4
-	// PHP opens a connection for each web request, and does not reconnect if that connection is closed. But it soon
-	// closes the connection itself. So Drain goes on serving a connection until it is requestAgeMax old, though for at
-	// most requestFactor times the patience.
+	// PHP opens a connection for each web request, and does not reconnect if that connection is closed. But it soon closes
+	// the connection itself. So Drain goes on serving a connection until it is requestAgeMax old, though for at most
+	// requestFactor times the patience that Drain was given.
 	requestAgeMax = 5 * time.Second
 	requestFactor = 2
 )
@@ -30,27 +31,29 @@ const (
 // ending has the state with which a Session decides when and how to close.
 type ending struct {
 	stage stage
-	// patientUntil is set by Drain. Until that time, the Session closes only if the application pauses. The field
-	// latest is the time after which no new round trip begins. Both are zero until they are set.
+	// patientUntil is set by Drain. Until that time, the Session closes only if the application pauses. The field latest
+	// is the time after which no new round trip begins. Both fields are zero until the Session is asked to close.
 	patientUntil, latest time.Time
-	// opened is when the Session was first idle, and stands for the time at which the application connected.
-	// requestUntil is set by Drain: a young connection is served as usual until then (see requestAgeMax).
+	// opened is when the Session was first idle, and stands for the time at which the application connected. requestUntil
+	// is set by Drain: a connection younger than requestAgeMax may be in the middle of a web request, and is served as
+	// usual until then.
 	opened, requestUntil time.Time
 	// worker is set once a blocking command has been answered during a Drain. The Session then does not wait for more
-	// work, because the worker's next blocking command would only be turned away.
+	// work, because the worker's next blocking command would not be sent to a node anyway.
 	worker bool
 	// diverged is set once the connection may have another database or user than the application believes. Later
 	// commands would rely on that belief, so all of them are refused.
 	diverged bool
-	// lastError is set by Truncate. The Session sends this error after its last reply, as the reply to the first
-	// command that was dropped, and then closes.
+	// lastError is set by Truncate, when the proxy has dropped the rest of the application's input. The Session sends this
+	// error after its last reply, as the reply to the first command that was dropped, and then closes.
 	lastError []byte
 	// held is the last reply to the input so far, which the Session keeps back during a Drain. That reveals whether the
 	// pipeline has ended. An application that has sent its whole pipeline waits for this reply and falls silent,
 	// whereas an application in the middle of a pipeline goes on sending.
 	held Buffer
 	// barrier is raised if the application hangs up with writes left to run, and makes the writes of others wait for
-	// those. Otherwise it is nil. lastTrips counts the round trips since the hang-up (see lastTripsMax).
+	// those. Otherwise it is nil. lastTrips counts the round trips since the hang-up. After lastTripsMax of them, the
+	// barrier is lifted.
 	barrier   *barrier
 	lastTrips int
 	// progressed is set if a command has been answered since lastTrips was last increased. Without that, the next round
@@ -65,7 +68,9 @@ func (e *ending) reach(s stage) { e.stage = max(e.stage, s) }
 func (e *ending) wanted() bool { return e.stage == leaving || e.stage == dismissed }
 
 // ClientHungUp reports that the application sends no more. If a blocking command is waiting, the Session closes at
-// once, so that no element is popped for an application that is gone. See HangUpCountsAfter for other commands.
+// once, so that no element is popped for an application that is gone. The Session also closes at once if the
+// application has waited for HangUpCountsAfter or longer, or if the head command has met a failure. Otherwise the
+// commands that have arrived still run.
 func (s *Session) ClientHungUp(now time.Time) {
 	var waited time.Duration
 	if !s.wait.since.IsZero() {
@@ -85,8 +90,9 @@ func (s *Session) ClientHungUp(now time.Time) {
 
 func mayWrite(c call) bool { return c.kind == kindExec || (c.kind.writes() && !c.kind.blocks()) }
 
-// barrierDeadline returns when Tick should next check whether this Session's barrier holds up other writes, and call
-// giveWay if so. It returns the zero time if the Session has no barrier.
+// barrierDeadline returns when Tick should next check whether other writes are waiting while this Session's barrier
+// stands. If they are, Tick has the Session's batch cancelled (see giveWay). barrierDeadline returns the zero time if
+// the Session has no barrier.
 func (s *Session) barrierDeadline() time.Time {
 	if s.end.barrier == nil {
 		return time.Time{}
@@ -150,8 +156,8 @@ func (s *Session) Leave(now time.Time) {
 
 // idle is called when all complete commands have been answered.
 func (s *Session) idle(now time.Time) {
-	// The write that needed a link has been answered in another way. The next write should ask for a link again,
-	// because the node's reason to refuse may be gone by then.
+	// If a node has refused to open a link, the write that needed the link has been answered by now. The next write should
+	// ask for a link again, because the node's reason to refuse may be gone by then.
 	s.refusal = nil
 	between := s.in.bytes.Len() == 0
 	if between && s.pipeline.answered.IsZero() {
@@ -190,8 +196,8 @@ func (s *Session) workEnd() time.Time {
 	switch {
 	case !s.end.draining(), s.end.worker:
 	case s.state.endsWithNode() && (!s.state.watching || s.state.watchLost):
-		// This listener cannot outlast its node, and that node may be lost already. The application would then be
-		// missing messages without knowing, so it gets no extra time.
+		// This application is a listener that must be closed when its node is lost, and that node may be lost already. The
+		// application would then be missing messages without knowing, so it gets no extra time.
 	case s.InTransaction():
 		// If the connection closed now, ioredis would silently reconnect and send the rest of the transaction without
 		// the WATCH or MULTI.
@@ -234,9 +240,9 @@ func (s *Session) pipelineEnd() time.Time {
 	return earliest(end, s.end.latest.Add(refusalTimeMax))
 }
 
-// deliver sends the reply to the head command to the application. During a Drain, it holds the reply back if no further
-// input has arrived (see ending.held). The reply to a blocking command is never held back, because it may carry a
-// popped element.
+// deliver sends the reply to the head command to the application. During a Drain, deliver keeps the reply back if no
+// further input has arrived, to find out whether the pipeline has ended (see ending.held). The reply to a blocking
+// command is never held back, because it may carry a popped element.
 func (s *Session) deliver(reply []byte) {
 	if s.end.draining() && s.headBlocks() {
 		s.end.worker = true

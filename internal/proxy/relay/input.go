@@ -12,8 +12,9 @@ import (
 const (
 	tripCallsMax = 8192
 	tripBytesMax = 256 << 10
-	// unmixedCallsMax replaces tripCallsMax at an older node that lacks the option MIXED (mixed.go). Such a node
-	// commits each transaction separately, so a round trip of many commands would take too long.
+	// unmixedCallsMax replaces tripCallsMax at an older node, which does not let commands such as PING be part of a batch
+	// (the option MIXED, see mixed.go). Such a node commits each transaction separately, so a round trip of many commands
+	// would take too long.
 	unmixedCallsMax = 1024
 )
 
@@ -30,8 +31,9 @@ type input struct {
 	writes int
 	// popArrivals has the time of arrival of each blocking pop in all[first:], in order.
 	popArrivals []time.Time
-	// place is the node that the Session prefers. It begins as AtLeader, and becomes WithListeners for good when a
-	// command arrives for which meetsListeners is true.
+	// place is the node that the Session prefers. At first that is the leader. After a command such as PUBLISH, SUBSCRIBE
+	// or a script, the Session prefers the node that has the proxy's listeners, and never goes back to preferring the
+	// leader (see meetsListeners).
 	place Place
 	// subrequests is set in a helper, whose commands come from the Router and not from the application.
 	subrequests bool
@@ -59,8 +61,8 @@ func (in *input) writesBehindHead() bool {
 	return in.writes > 0
 }
 
-// scan classifies the commands that have arrived. Malformed input gets the kind kindOpaque, so it is passed to a node
-// as it is, and the node replies with its own protocol error.
+// scan classifies the commands that have arrived. Malformed input counts as an opaque command, so it is passed to a
+// node as it is, and the node replies with its own protocol error.
 func (in *input) scan(now time.Time, table *command.Table) {
 	// The answered commands are removed from in.all only once they make up at least half of that slice. A round trip
 	// may answer just one command, so moving the remaining commands each time would take quadratic time.

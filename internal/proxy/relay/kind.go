@@ -23,8 +23,8 @@ const (
 	kindWrite
 	kindMulti
 
-	// A command of any of the following kinds gets a round trip of its own. The exceptions are a command that is queued
-	// in a transaction, and the few commands that mixed.go allows in a batch.
+	// A command of any of the following kinds gets a round trip of its own. The exceptions are a command that is queued in
+	// a transaction, and a few commands such as SELECT, which newer nodes allow in a batch (mixed.go).
 	kindBlockingWrite
 	kindBlockingRead
 	// kindSetting, such as SELECT or AUTH, changes the connection in a way that the Session can restore at another

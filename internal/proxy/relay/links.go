@@ -23,8 +23,9 @@ type Shared struct {
 	Log                  *slog.Logger
 
 	Order Order
-	// Routes is set once a node has accepted the proxy's own login and reported links, which shows that the proxy can
-	// also learn of shards. From then on, Sessions tell their nodes their Mode.
+	// Routes is set once a node has accepted the proxy's own login and has said that the cluster has links, which shows
+	// that the proxy can also learn of shards. From then on, each Session tells its node whether the proxy routes commands
+	// by shard (see Mode).
 	Routes atomic.Bool
 	// SlowPipelines is set once the proxy has seen a pipeline that is slow because it changes its shard often, or that
 	// would be slow if the cluster had shards.
@@ -39,7 +40,7 @@ type Shared struct {
 	// 0 if there has been no such refusal. Both are nanoseconds of Unix time.
 	askAgain, deniedSince                                             atomic.Int64
 	hangUpLog, dialLog, loginLog, settingLog, silenceLog, pipelineLog logLimit
-	// warnedOf has the names of the commands that warnOpaque has already logged.
+	// warnedOf has the names of the opaque commands, such as MONITOR, for which a warning has been logged already.
 	warnedOf sync.Map
 }
 
@@ -63,7 +64,8 @@ type Shard struct {
 	CancellationOrdered chan struct{}
 
 	links linkPool
-	// greeted is when a node of the shard last greeted a new connection of any Session, in nanoseconds of Unix time.
+	// greeted is when a node of the shard last answered the opening commands on a new connection of any Session, in
+	// nanoseconds of Unix time.
 	greeted atomic.Int64
 	// removed is set once the shard has left the cluster, so that no batch can run there any more. Cancellations.mu
 	// guards this field.
@@ -74,7 +76,8 @@ type Shard struct {
 type Counters struct {
 	Batches     atomic.Int64
 	Unprotected atomic.Int64 // writes and transactions that were sent without a link
-	Opaque      atomic.Int64 // connections that have entered the phase passing
+	// Opaque counts the connections whose bytes are copied without being parsed, as after MONITOR.
+	Opaque      atomic.Int64
 	LinksOpened atomic.Int64
 	Settled     atomic.Int64 // answers to SETTLE
 	Recovered   atomic.Int64 // replies that were obtained by settling a batch
@@ -86,14 +89,14 @@ type Counters struct {
 	Rerouted    atomic.Int64 // times that a shard has answered ELSEWHERE, because it does not serve the slot
 	Silent      atomic.Int64 // connections to nodes that were given up because they had fallen silent
 	Slow        atomic.Int64 // pipelines that were slow because they changed their shard often
-	// These count the reads that the proxy could confirm in the leader's place (reads.go). ReadsConfirmed counts those
-	// that the voters have confirmed, ReadsRepeated those that were sent again because the voters did not, and
-	// ReadsUnasked those for which the voters were not asked.
+	// These count the reads that are eligible for the proxy to confirm in the leader's place (reads.go). ReadsConfirmed
+	// counts the reads that the voters have confirmed. ReadsRepeated counts the reads that were sent again, because the
+	// voters had not confirmed them. ReadsUnasked counts the reads for which the voters were not asked.
 	ReadsConfirmed, ReadsRepeated, ReadsUnasked atomic.Int64
 }
 
-// These are the values of Shared.protection. They say that it is not known yet whether the cluster has links, that it
-// has none, or that it has them.
+// These are the values of Shared.protection. protectionUnknown says that the proxy does not know yet whether the
+// cluster has links. protectionOff says that the cluster has no links, and protectionOn that it has links.
 const (
 	protectionUnknown = iota
 	protectionOff
@@ -190,8 +193,8 @@ func (sh *Shared) NoteSilence(now time.Time, addr string) {
 }
 
 // NoteSlowPipeline records that a pipeline changes its shard often, or would if there were shards. routed says whether
-// the cluster has shards or rehearses them. If it does neither, the pipeline only sets SlowPipelines, and is not
-// counted or logged.
+// the cluster has shards, or enforces their rules in advance with cluster-enforce-slots. If routed is false, the
+// pipeline only sets SlowPipelines, and is not counted or logged.
 func (sh *Shared) NoteSlowPipeline(now time.Time, routed bool, c Client) {
 	sh.SlowPipelines.Store(true)
 	if !routed {

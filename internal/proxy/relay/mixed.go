@@ -40,8 +40,9 @@ func (s *Session) settle() {
 }
 
 // takeTime keeps the reply to the TIME that settle has sent. A node may refuse that TIME and still answer SETTLE, for
-// example when it has just become a shard. The reply is needed only for a TIME of the application that has succeeded,
-// so an error would be wrong. The proxy then uses its own clock.
+// example when it has just become a shard. The kept reply is given only to a TIME of the application that is known to
+// have succeeded, so that reply must not be an error. If the node refuses TIME, takeTime therefore makes a reply from
+// the proxy's own clock.
 func (s *Session) takeTime(now time.Time, reply []byte) {
 	if !isError(reply) {
 		s.trip.time = bytes.Clone(reply)
@@ -73,7 +74,8 @@ func (s *Session) rewindNode() {
 	if s.trip.selects {
 		s.ask(askSelect, s.state.selectCommand())
 	}
-	s.node.caching = s.state.cache.tracking // If so, alignCaching clears it before the next round trip.
+	// With tracking on, the node may now hold a CLIENT CACHING. alignCaching clears that before the next round trip.
+	s.node.caching = s.state.cache.tracking
 }
 
 func (p *profile) selectCommand() []byte {

@@ -16,7 +16,8 @@ const (
 	// timeout or is in doubt. A pop in doubt may have taken an element, which is lost if the Session gives up. The time
 	// is shorter than the minute for which the cluster keeps an unused link.
 	popWaitTime = 50 * time.Second
-	// shortPopTime is the timeout of the pops that Celery's workers send (see wait.hold).
+	// shortPopTime is the timeout of the pops that Celery's workers send. If HoldPops delays a pop that has at most this
+	// much time left, the pop is never sent (see wait.hold).
 	shortPopTime = time.Second
 	// refusalTimeMax limits how long the rest of a pipeline is refused after a command was given up. The refusal
 	// usually ends as soon as all input has been answered, but that may never happen if the application sends without a
@@ -49,14 +50,18 @@ const (
 type wait struct {
 	since    time.Time // is when the wait began, or zero before that
 	blockEnd time.Time // is when a blocking command times out, or zero if the command has no timeout
-	resent   bool      // is set if the command was held back, or has to be sent again
-	sitsOut  bool      // is set for a pop that will not be sent, and just times out at blockEnd
+	// resent is set if the command goes to a node later than usual: it has to be sent again, or has had to wait for a
+	// barrier, for ReleasePops or for the end of an outage. A blocking command is then sent with only the time that is
+	// left of its timeout, and a read is confirmed by the node instead of the proxy.
+	resent  bool
+	sitsOut bool // is set for a pop that will not be sent, and just times out at blockEnd
 	// leaderless is set if no leader was known when the wait began.
 	leaderless bool
 	// limit is when the Session gives up on the command. It is set at the first failure or ELSEWHERE. While it is zero,
 	// the Session gives up once the command has waited for Shared.Timeout.
 	limit time.Time
-	// busyUntil postpones the limit while the cluster works but is slow.
+	// busyUntil is a time before which the Session does not give up, even if limit has passed. It is set while the cluster
+	// works but is slow.
 	busyUntil        time.Time
 	ticket           ticket
 	failures, deaths int
@@ -80,10 +85,10 @@ func (w *wait) nilDue() time.Time {
 	return latest(latest(w.blockEnd, w.busyUntil), w.since.Add(graceTime))
 }
 
-// hold notes that HoldPops keeps a pop from being sent. The hold protects a worker that is about to close its
-// connections, and would not read the element. Such a worker may take longer to hang up than the hold lasts. So a pop
-// with at most shortPopTime left is not sent at all, and just times out. A worker that is still alive then sends its
-// next pop.
+// hold notes that the head command is a pop which must not be sent now, because the proxy has called HoldPops. The
+// proxy does that to protect a worker that is about to close its connections, and would not read the element. Such a
+// worker may take longer to hang up than the hold lasts. So a pop with at most shortPopTime left is not sent at all,
+// and just times out. A worker that is still alive then sends its next pop.
 func (w *wait) hold(now time.Time) {
 	w.resent = true // If the pop is sent later, its timeout is cut to the time that is left.
 	w.sitsOut = !w.blockEnd.IsZero() && w.blockEnd.Sub(now) <= shortPopTime
@@ -119,9 +124,10 @@ func (s *Session) popExpired(now time.Time) bool {
 	return s.pipeline.disrupted && s.headPops() && !w.blockEnd.IsZero() && now.After(latest(w.blockEnd, w.since.Add(graceTime)))
 }
 
-// wouldOverrun reports whether sending the head command now would probably keep it at a node beyond wait.limit. That is
-// expected if there is still no leader, and the last node took longer to refuse the command than the time that is left.
-// A write could then run just when its library times out and sends it a second time.
+// wouldOverrun reports whether sending the head command now would probably keep it at a node beyond wait.limit, the
+// time at which the Session should give up. That is expected if there is still no leader, and the last node took longer
+// to refuse the command than the time that is left. A write could then run just when its library times out and sends it
+// a second time.
 func (s *Session) wouldOverrun(now time.Time) bool {
 	w := &s.wait
 	return w.refusedAfter > 0 && now.Add(w.refusedAfter).After(w.limit) && !s.headBlocks() && !s.ports.Led()
@@ -138,8 +144,9 @@ func (s *Session) NodeLost(now time.Time, how Loss) {
 	}
 }
 
-// fail drops the connection to the node, and decides by the risk of the round trip what becomes of the unanswered
-// commands. reply is an error that the application may get if no other node can serve it, or nil.
+// fail drops the connection to the node, and decides what becomes of the unanswered commands. Depending on the round
+// trip's risk (phase.go), they are sent again, settled or given up. reply is nil, or an error that the application may
+// get if no other node can serve the head command.
 func (s *Session) fail(now time.Time, how Loss, reply []byte) {
 	if how == Dismissed && !s.restoring() {
 		s.countHarm(&s.shared.Counters.Dismissed)
@@ -337,9 +344,9 @@ func (s *Session) behindBarrier() bool {
 // the command and the rest of the pipeline. The connections to the application and to the node stay open, because they
 // work, whereas new connections might not.
 //
-// It is different if the command has also met an outage. The cluster may then have had a leader for only an instant, so
-// the barrier is not to blame. The command ends as in any other outage, which closes the connection where that is safe.
-// That matters to workers, which survive a closed connection but exit on an error.
+// The exception is a command that has also met an outage. The cluster may then have had a leader for only an instant,
+// so the barrier is not to blame. The command ends as in any other outage, which closes the connection where that is
+// safe. That matters to workers, which survive a closed connection but exit on an error.
 func (s *Session) giveUpBehindBarrier(now time.Time) {
 	s.shared.Cancellations.forget(s.ports)
 	if s.wait.leaderless || s.wait.failures > 0 {
@@ -351,9 +358,9 @@ func (s *Session) giveUpBehindBarrier(now time.Time) {
 	s.refuse(errorReply(errBehindBarrier))
 }
 
-// giveUp stops waiting for the cluster, and tells the application so. If commands are in doubt, it has their batch
-// cancelled, and answers them with UNKNOWN or closes the connection. Otherwise it leaves the head command to turnAway.
-// reason is the error of a node, or nil.
+// giveUp stops waiting for the cluster, and tells the application so. If commands are in doubt, giveUp has their batch
+// cancelled, and answers them with UNKNOWN or closes the connection. Otherwise the head command has not run, and
+// turnAway answers that command or closes the connection. reason is the error of a node, or nil.
 func (s *Session) giveUp(now time.Time, reason []byte) {
 	s.disconnect()
 	s.countHarm(&s.shared.Counters.GivenUp)
@@ -395,8 +402,8 @@ func (s *Session) turnAway(reason []byte) {
 	case isErrorOf(reason, "DENIED ") && s.repeatable():
 		s.closeWith(reason)
 	case s.headSelects():
-		// refuse turns the error into OK for a SELECT (select.go). The next command is then turned away as if it had
-		// been the head command.
+		// refuse turns the error into OK for a SELECT (select.go). turnAway then deals with the next command, which has
+		// become the head command.
 		s.refuse(errorReply(errNotSent))
 		if len(s.in.calls()) > 0 {
 			s.turnAway(reason)

@@ -20,7 +20,8 @@ package relay
 //	passing               | close                | no deadline      | close             | close
 //
 //	(1) An application that hangs up soon after sending may only have closed its sending side, so it is served first.
-//	(2) See turnAway. If the cluster has a leader and is only busy, the Session goes on waiting instead.
+//	(2) The command gets a reply from the proxy, or the connection is closed (see turnAway). If the cluster has a
+//	    leader and is only busy, the Session goes on waiting instead.
 //	(3) A blocking command is ended first, as if its node were lost.
 //	(4) If the node has refused a unit with a sealed error, the rest of the batch cannot run, so the risk is harmless.
 //	(5) If the node reports the outage with an error, the application gets that error.
@@ -76,7 +77,7 @@ const (
 	dismissed
 	// hungUp means that the application sends no more, but may still read replies.
 	hungUp
-	// overtaken means that the application has hung up, and that the writes of other applications have stopped waiting
-	// for its writes. It could now overwrite newer data, so the Session sends no further batch.
+	// overtaken means that the application has hung up, and that the writes of other applications have stopped waiting for
+	// its writes. Its remaining writes could now overwrite newer data, so the Session sends no further batch.
 	overtaken
 )

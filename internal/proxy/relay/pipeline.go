@@ -21,8 +21,8 @@ type pipeline struct {
 	// wrote is set if a write of this piece may have been applied. wroteBefore says the same of the earlier pieces,
 	// back to the last pause of piecePauseMax or more.
 	wrote, wroteBefore bool
-	// applied is set once a write has got a reply other than a refusal on which libraries resend (resend.go). It covers
-	// this piece, and the large pieces that came directly before this one.
+	// applied is set once a write has been answered, unless the reply was one of the refusals that make libraries resend a
+	// pipeline (resend.go). The flag covers this piece, and the large pieces that came directly before this one.
 	applied   bool
 	answered  time.Time // is when all of this piece had been answered, or zero until then
 	disrupted bool      // is set if a node was lost while a command of this piece was waiting

@@ -8,8 +8,9 @@ type traits struct {
 	// local is set if the node answers at least one command itself, outside the state machine. If a transaction has
 	// such a command and also writes, the node spends a whole log entry on that one transaction.
 	local bool
-	// unloggable is set if at least one command is neither a write nor of kindRead. As a rule, such a command cannot be
-	// part of a batch, because a batch runs in the log. mayPrecedeWrite has the exceptions.
+	// unloggable is set if at least one command is neither a write nor a plain read of data. Examples are INFO and KEYS.
+	// As a rule, such a command cannot be part of a batch, because a batch runs in the log. mayPrecedeWrite has the
+	// exceptions.
 	unloggable bool
 }
 
@@ -36,7 +37,9 @@ type plan struct {
 	// form.
 	batchCalls, batchUnits int
 	once                   bool // is set if the round trip must not be sent twice
-	execs, selects         bool // say whether the round trip has an EXEC, and a SELECT among other commands
+	// execs is set if the round trip has an EXEC. selects is set if the round trip has a SELECT that does not travel
+	// alone.
+	execs, selects bool
 }
 
 // tripRules limit a round trip.
@@ -68,9 +71,9 @@ func (st *state) planRoundTrip(calls []call, rules tripRules) (p plan) {
 			p.batchCalls = p.calls
 			p.batchUnits = units
 		}
-		// If u writes and is also local (see traits), it costs a commit of its own, and many such units would make a
-		// slow round trip. The timeout runs from the start of the round trip, so too little time would be left to
-		// settle if the node then failed. The round trip therefore ends after the first such unit.
+		// If u writes and also has a command that the node answers itself, such as PING, then u costs a commit of its own,
+		// and many such units would make a slow round trip. The timeout runs from the start of the round trip, so too little
+		// time would be left to settle if the node then failed. The round trip therefore ends after the first such unit.
 		if u.alone || (u.writes && u.local) {
 			break
 		}
@@ -99,9 +102,9 @@ func (st *state) unitAt(calls []call, first bool, rules tripRules) unit {
 	case first && st.txn.open:
 		return st.restOfTransaction(unit{traits: st.txn.holds}, calls, mayWrite)
 	case k == kindMulti:
-		// A node skips a transaction if an earlier unit of the batch has not run. Skipping ends the WATCH, so the
-		// transaction could not be sent again safely. The first unit of a batch is never skipped for that reason, and
-		// so a transaction after WATCH gets a round trip of its own.
+		// A node skips a transaction if an earlier unit of the batch has not run. Skipping ends the WATCH, so the transaction
+		// could not be sent again safely. So a transaction after WATCH gets a round trip of its own, in which no earlier unit
+		// can cause it to be skipped.
 		return st.restOfTransaction(unit{traits: traits{alone: st.watching}, calls: 1}, calls, mayWrite)
 	}
 	u := singleUnit(calls[0])

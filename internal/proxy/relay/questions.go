@@ -29,8 +29,8 @@ const (
 	askTime
 	askSelect
 	askCaching
-	// askDatabase and askTracking restore a setting, as askRestore does. They stand for SELECT and CLIENT TRACKING,
-	// which are handled apart because the application's later commands would go wrong without them.
+	// askDatabase restores SELECT, and askTracking restores CLIENT TRACKING. All other settings use askRestore. These two
+	// are handled apart because the application's later commands would go wrong without them.
 	askDatabase
 	askTracking
 )
@@ -95,8 +95,9 @@ func (s *Session) takeHello(now time.Time, reply []byte) {
 // restoreState sends the node those parts of the application's profile that it does not have yet.
 //
 // The application may have made a setting under an earlier login, whose password may have changed since. So
-// restoreState prefers to make all settings under the present login. It repeats the earlier logins only if that has
-// failed before (see replaysLogins), or if a failure would cost too much.
+// restoreState prefers to make all settings under the present login. restoreState repeats the earlier logins in only
+// two cases: a node has refused a setting under the present login before (see replaysLogins), or such a refusal would
+// end a subscription or a watch.
 func (s *Session) restoreState() {
 	loggedIn := s.node.revision
 	logIn := func(login []byte, revision int) {
@@ -140,8 +141,9 @@ func (s *Session) takeAnswer(now time.Time, reply []byte) {
 	case q == askTime:
 		s.takeTime(now, reply)
 	case q == askSelect && isError(reply):
-		// rewindNode could not go back to the application's database, for example because the user lacks the permission
-		// for SELECT. The Session starts over on a new connection, which begins in database 0 anyway.
+		// The Session has tried to put the node back into the application's database (see rewindNode). That has failed, for
+		// example because the user lacks the permission for SELECT. The Session starts over on a new connection, which begins
+		// in database 0 anyway.
 		s.fail(now, Abandoned, nil)
 	case q == askCaching && isErrorOf(reply, "ERR "):
 		// The application has changed CLIENT TRACKING since it sent CLIENT CACHING, which therefore no longer applies.

@@ -22,8 +22,10 @@ type roundTrip struct {
 	turn int
 	// time is the reply that a TIME command of the batch gets if the batch has to be settled. The Session fetches it
 	// just before SETTLE (see takeTime).
-	time           []byte
-	execs, selects bool // are copied from the plan
+	time []byte
+	// execs is set if the round trip has an EXEC. selects is set if the round trip has a SELECT that does not travel
+	// alone.
+	execs, selects bool
 	sent           time.Time
 	// confirmations is for commands such as SUBSCRIBE, which get one confirmation for each channel. It counts the
 	// confirmations that are still to come. UNSUBSCRIBE without arguments gets an unknown number of them, so the count
@@ -97,8 +99,8 @@ func (s *Session) prepareBatch(now time.Time, p plan) bool {
 
 // countRoundTrip is called for each round trip or fan-out, and limits how long a Session that is about to close goes
 // on. If the application has hung up, the writes of others stop waiting for it after lastTripsMax round trips. If the
-// proxy or a node wants the Session closed, the time for further round trips starts to run. The Session must have no
-// unanswered batch, because that batch might be cancelled.
+// proxy or a node wants the Session closed and has set no deadline, new round trips may begin for only another
+// closingTimeMax. The Session must have no unanswered batch, because that batch might be cancelled.
 func (s *Session) countRoundTrip(now time.Time) {
 	if s.end.barrier != nil && s.end.progressed {
 		s.end.progressed = false
@@ -151,8 +153,8 @@ func (s *Session) transmit(now time.Time, p plan) {
 
 func (s *Session) becomeOpaque() {
 	if s.node.seal != nil {
-		// From now on errors reach the application unparsed, so the seal could not be removed from them. Repeating the
-		// greeting makes the node stop sealing. becomeOpaque is called again once the node has answered.
+		// From now on errors reach the application unparsed, so the seal could not be removed from them. Sending REDOUBT LINK
+		// CLIENT again makes the node stop sealing its errors. becomeOpaque is called again once the node has answered.
 		s.node.seal = nil
 		s.ask(askIgnored, greetingCommand(s.client))
 		return

@@ -20,14 +20,14 @@ type Ports interface {
 	// Disconnect drops the connection to the node, or stops trying to connect. No further event of that connection may
 	// be reported to the Session.
 	Disconnect()
-	// Misplaced reports whether the node that p stands for is known, and is not the connected node. For example,
-	// Misplaced(AtLeader) is true once another node leads.
+	// Misplaced reports whether the Session is connected to another node than the one that p prefers. It is false while
+	// the preferred node is not known. For example, Misplaced(AtLeader) is true once another node leads.
 	Misplaced(p Place) bool
 	// Admits reports whether the connected node belongs to the proxy's cluster. hello is the node's reply to REDOUBT
 	// LINK HELLO, or nil if the node is too old to know that command.
 	Admits(hello *link.Hello) bool
-	// Blame says that the connected node has failed a command. If that node is a former leader which still has
-	// listeners, the proxy then stops using it.
+	// Blame says that the connected node has failed a command. If that node is a former leader at which the proxy's
+	// listeners have stayed, the proxy then stops using that node.
 	Blame()
 	// Led reports whether the cluster has a leader that answers.
 	Led() bool
@@ -145,9 +145,9 @@ type upstream struct {
 	// as another user who may not make that setting. Once a node has refused a setting with NOPERM in such a case,
 	// replaysLogins is set, and each setting is restored under the login that made it.
 	replaysLogins bool
-	// idleFailures is for a cache with BCAST, which needs a node even while no command waits. It counts the connections
-	// that were lost in that idle state, and serves as Route.Failures. It returns to 0 when a node accepts the restored
-	// CLIENT TRACKING.
+	// idleFailures is for a cache with BCAST, which needs a node even while no command waits. The field counts the
+	// connections that were lost in that idle state, so that Ports.Connect can pause after several failures. The count
+	// returns to 0 when a node accepts the restored CLIENT TRACKING.
 	idleFailures int
 }
 
@@ -163,16 +163,17 @@ type node struct {
 	// node has been told.
 	mode     Mode
 	revision int
-	// takesTracks is set if the node knows the option TRACKS of REDOUBT LINK ROUTES, and toldTracks once the Session
-	// has sent that option.
+	// The option TRACKS of REDOUBT LINK ROUTES tells a node that this proxy can keep a cache correct across shards.
+	// takesTracks is set if the node knows that option. toldTracks is set once the Session has sent the option.
 	takesTracks, toldTracks bool
 	// tracks is set once the node has accepted CLIENT TRACKING ON. caching is set if the node may have got a CLIENT
 	// CACHING that it would apply to the next command.
 	tracks, caching bool
 	// leftWatch is set if the application's Session has moved to another upstream while keys were watched on this
-	// connection. It is the state.watchNumber of that watch, and 0 otherwise.
+	// connection. The value is the number that identifies that watch (state.watchNumber). Otherwise leftWatch is 0.
 	leftWatch int
-	// leftQueue is set if the Session has left an open MULTI on this connection (see KeepQueue).
+	// leftQueue is set if the application's Session has moved to another upstream without discarding the MULTI that is
+	// open on this connection (see KeepQueue).
 	leftQueue bool
 	// unwanted and questions say what the node's next replies belong to. First come as many replies as unwanted says,
 	// which the Session drops. Then comes one reply for each element of questions. All further replies answer the
@@ -207,8 +208,8 @@ func (s *Session) FromClient(now time.Time, b []byte) {
 }
 
 // HoldPops stops sending blocking pops to the nodes until ReleasePops is called. If a pop already waits at a node, the
-// Session leaves that node and settles the pop, which ends the wait. A pop that is held back still times out as usual.
-// If it has little time left, it is not sent even after ReleasePops (see wait.hold).
+// Session leaves that node and settles the pop, which ends the wait. A pop that waits for ReleasePops still times out
+// as usual. If it has little time left, it is not sent even after ReleasePops (see wait.hold).
 func (s *Session) HoldPops(now time.Time) {
 	s.popHolds++
 	if s.Pops() && s.phase == inFlight {
@@ -235,7 +236,7 @@ func (s *Session) Listens() bool { return s.state.pinned() }
 
 // Backlog returns the size of the unanswered input. While that is large, the caller should stop reading from the
 // application. A single large command must still be able to arrive in full. So Backlog returns 0 if the input is only
-// the beginning of a command, provided that the application is known to have access (see standing).
+// the beginning of a command, provided that the application has logged in or is known to need no login.
 func (s *Session) Backlog() int {
 	if len(s.in.calls()) == 0 && s.standing == admitted {
 		return 0
@@ -265,7 +266,7 @@ func (s *Session) awaitsReplies() bool {
 	return s.node.unwanted+len(s.node.questions) > 0 || s.phase == inFlight
 }
 
-// advance takes steps until the Session has to wait for an event.
+// advance works on the unanswered commands, one head command after another, until the Session has to wait for an event.
 func (s *Session) advance(now time.Time) {
 	for s.phase < inFlight {
 		s.in.scan(now, s.shared.Table)

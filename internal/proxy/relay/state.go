@@ -28,8 +28,8 @@ type state struct {
 	watchNumber int
 	// watchRefused is set if a WATCH has failed that a single Redis would have accepted, for example in an outage. The
 	// application may have sent MULTI and EXEC already, and the transaction must not run unwatched, so EXEC fails.
-	// watchCrossed is set as well if the reason was that the keys are in several slots. Trying again would not help
-	// then, so EXEC gets an error instead of nil.
+	// watchCrossed is set in addition to watchRefused if the reason was that the keys are in several slots. Trying again
+	// would not help then, so EXEC gets an error instead of nil.
 	watchRefused, watchCrossed bool
 	txn                        transaction
 }

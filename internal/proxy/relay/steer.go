@@ -21,9 +21,9 @@ type Router interface {
 	// Steer chooses the upstream for the head command. The Session calls it before sending that command, but never
 	// while a batch is in doubt. Steer may call the Session's Swap, SetMode, Answer, Rewrite and Reject.
 	//
-	// Steer returns how many commands, beginning with the head, may be sent on the upstream that the Session now holds.
-	// It returns 0 if it has answered the head command itself, or has begun a fan-out. In the second case the Session
-	// has no usable upstream until Resume.
+	// Steer returns how many commands, beginning with the head, may be sent on the upstream that the Session now holds. It
+	// returns 0 if it has answered the head command itself, or has begun a fan-out. After a fan-out has begun, the Session
+	// has no usable upstream until the Router calls Resume.
 	Steer(now time.Time) int
 	// Answered is called with each command and its reply, before the Session updates its own state from them.
 	Answered(c Call, reply Reply)
@@ -182,7 +182,8 @@ func (s *Session) followOwner() {
 }
 
 // Run gives subrequests to a helper, which must have finished all earlier ones. Any transaction among them must be
-// complete. If a subrequest changes a setting, see ShareSetting.
+// complete. If a subrequest makes a setting that the owner then records too, the Router calls ShareSetting, so that the
+// helper does not send the setting twice.
 //
 // The helper reports each reply to the function that NewHelper was given. If a shard answers a subrequest with
 // ELSEWHERE, the helper reports a nil Reply for that subrequest and for all later ones. Within a transaction only EXEC
@@ -254,8 +255,9 @@ func (s *Session) Rewritten() bool { return s.wait.rewritten != nil }
 // the later commands must not run without that command, or before it.
 func (s *Session) RefuseRest(now time.Time) { s.pipeline.refuseUntil = now.Add(refusalTimeMax) }
 
-// RefusalOfRest returns the error for the remaining commands of the pipeline, if RefuseRest or a similar refusal has
-// been in force at any moment after the given time. Otherwise it returns nil.
+// RefusalOfRest returns the error for the remaining commands of the pipeline, if the Session has been refusing the rest
+// of the pipeline at any moment after the given time, as it does after giving up on a command. Otherwise it returns
+// nil.
 func (s *Session) RefusalOfRest(since time.Time) Reply {
 	if since.Before(s.pipeline.refuseUntil) {
 		return errorReply(errNotSent)
@@ -281,7 +283,7 @@ func (s *Session) steer(now time.Time) bool {
 		return false
 	}
 	if s.state.watchAway && s.headFollowsWatch() {
-		// This command goes to the owner of the watched keys, yet the watch is not on this upstream. So the keys have
+		// This command goes to the shard that owns the watched keys, yet the watch is not on this upstream. So the keys have
 		// moved to another shard, or the connection that had the watch is lost.
 		s.state.watchAway = false
 		s.state.watchLost = true
@@ -303,8 +305,8 @@ func (s *Session) steeredCalls() []call {
 		return calls
 	}
 	if head := &calls[0]; s.mode != Plain && head.kind == kindWrite && head.spec.AllShards {
-		// The node passes this write on to the other shards, and the link cannot tell whether it has run there. As
-		// kindUnknown, the write is not sent again if the node is lost.
+		// The node passes this write on to the other shards, and the link cannot tell whether it has run there. So the write
+		// is given kindUnknown, a kind that is never sent again after its node is lost.
 		head.kind = kindUnknown
 	}
 	return calls[:min(s.steered, len(calls))]
@@ -318,9 +320,9 @@ func (s *Session) owesMode() bool {
 }
 
 // owesTracks reports whether the Session must send REDOUBT LINK ROUTES again, with the option TRACKS. That option tells
-// the node that this proxy can keep a cache correct across shards. Older nodes reject the option, and the first ROUTES
-// is sent before the node's Hello shows whether it is such a node. So the first ROUTES lacks the option, and a second
-// one is sent only for an application that uses CLIENT TRACKING.
+// the node that this proxy can keep a cache correct across shards. Older nodes reject the option. The first ROUTES is
+// sent before the reply to REDOUBT LINK HELLO has shown whether the node is that old. So the first ROUTES lacks the
+// option, and a second one is sent only for an application that uses CLIENT TRACKING.
 func (s *Session) owesTracks() bool {
 	if !s.node.takesTracks || s.node.toldTracks || s.state.txn.atNode { // An open MULTI would queue ROUTES.
 		return false
@@ -348,8 +350,8 @@ func (s *Session) tellMode() {
 }
 
 // takeElsewhere handles the reply ELSEWHERE, which says that the head command has not run because the shard does not
-// serve its slot. The application's Session tries the command again after a pause, until the timeout. A helper leaves
-// that to the Router.
+// serve its slot. The application's Session tries the command again after a pause, until the timeout. A helper does not
+// try again, but reports a nil Reply, so that the Router can route the command anew.
 func (s *Session) takeElsewhere(now time.Time, reply []byte) {
 	head := s.in.calls()[0]
 	if s.state.onlySubscribes() && head.kind != kindSubscription && head.spec != nil && !head.is("ping", "quit", "reset") {

@@ -21,8 +21,8 @@ const (
 	strangerBulkBytesMax = 16 << 10
 )
 
-// infoCommand finds out an application's standing. It suits that purpose because it fails without a login, needs no
-// permission, and leaves no trace in a node's statistics.
+// infoCommand finds out whether an application must still log in. It suits that purpose because it fails without a
+// login, needs no permission, and leaves no trace in a node's statistics.
 var infoCommand = respclient.AppendCommand(nil, "REDOUBT", "LINK", "INFO")
 
 func (s *Session) takeStanding(reply []byte) {
@@ -32,8 +32,9 @@ func (s *Session) takeStanding(reply []byte) {
 	}
 }
 
-// noteStanding admits the application once a node has answered one of its commands without an error. The exceptions are
-// QUIT and the commands of kindControl, because QUIT and RESET succeed even without a login.
+// noteStanding records that the application may use the cluster, once a node has answered one of its commands without
+// an error. The exceptions are QUIT and the commands of kindControl, because QUIT and RESET succeed even without a
+// login.
 func (s *Session) noteStanding(c call, reply []byte) {
 	if !isError(reply) && c.kind != kindControl && c.kind != kindQuit {
 		s.standing = admitted
@@ -45,8 +46,8 @@ func (s *Session) noteStanding(c call, reply []byte) {
 func (s *Session) limitStranger() {
 	partial := s.in.bytes.Bytes()
 	if s.standing == unasked && len(partial) > 0 && s.phase == detached {
-		// Until the standing is known, Backlog keeps the caller from reading all of a large command. So a node must be
-		// asked now, although no command is complete.
+		// Until the Session knows whether the application needs a login, the proxy does not read all of a large command (see
+		// Backlog). So a node must be asked now, although no command is complete.
 		s.connect()
 	}
 	if s.standing != stranger || len(partial) == 0 || partial[0] != '*' {

@@ -150,7 +150,8 @@ func (s *Session) HasSelected(db []byte) bool {
 }
 
 // Unroutable reports whether the application's connection cannot work with shards, because one node must see all its
-// commands. That is so for a cache in RESP2 or with REDIRECT, and in the phase passing.
+// commands. That is so if the application has a cache in RESP2 or with REDIRECT, or has sent an opaque command such as
+// MONITOR.
 func (s *Session) Unroutable() bool { return s.Tracks() && !s.CarriesCache() || s.phase == passing }
 
 // EndsWithNode reports whether the application is closed when the Session's upstream loses its node.
@@ -169,8 +170,9 @@ func (s *Session) Subscriptions() (global, ofShard int) {
 	return s.state.subscribed[channels] + s.state.subscribed[patterns], s.state.subscribed[shardChannels]
 }
 
-// scopeOf returns the scope of the open transaction and of the given number of pending commands: the Session's shard,
-// and the slots of all their keys.
+// scopeOf returns where some commands may write, for use in a barrier. The commands are those of the open transaction,
+// and the given number of pending commands. The result has the Session's shard, and the slots of all keys of those
+// commands.
 func (s *Session) scopeOf(calls int) scope {
 	var all []int
 	add := func(raw []byte) {

@@ -31,8 +31,8 @@ func (r *Router) invalidate(from *Upstream, push []byte) {
 	}
 }
 
-// repeatInvalidations is called when the application has got the replies of a call. It sends the invalidations that
-// Router.invalidate has kept for that moment.
+// repeatInvalidations is called when the application has got the replies of a call. Invalidations that arrived while
+// the scatter held those replies have overtaken them, so repeatInvalidations sends these invalidations a second time.
 //
 // That works only while each shard's replies arrive in the order of the calls. Once misrouted calls have been sent
 // again, they no longer do, so repeatInvalidations empties the whole cache instead. That costs little, because the move
@@ -54,7 +54,7 @@ type cachingChoice struct {
 	// pending is set if the application still waits for the reply to CLIENT CACHING. It is not set if that command was
 	// answered before the scatter began.
 	pending bool
-	// subrequest is the latest attempt, or nil.
+	// subrequest is the latest attempt to send the CLIENT CACHING, or nil.
 	subrequest *subrequest
 }
 

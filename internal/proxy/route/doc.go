@@ -18,9 +18,17 @@
 //     a series of consecutive commands that are steered to the same shard.
 //   - A fan-out is the other way to carry out a command (fan_out.go). The Session waits, while the Router gives
 //     commands called subrequests to the helpers. The helpers run them at the same time, and the fan-out combines their
-//     replies. rules.go says which commands need a fan-out.
+//     replies. A fan-out works in steps. Each step is a function that runs once all earlier subrequests have ended.
+//     rules.go says which commands need a fan-out.
 //   - A scatter is a fan-out that carries out many pending commands at once, each at its own shard (scatter.go,
 //     units.go). It is used only if the operator has chosen to keep the order of commands just within each slot.
+//   - A unit, or call, of a scatter is one pending command or one whole transaction. A call is divided into parts, each
+//     of which becomes a subrequest. For example, an MGET that is split has a part for each slot of its keys.
+//   - A command is neutral if any shard can answer it and it changes nothing, such as PING.
+//   - A command's target is the slot of its keys. For the stream of a change feed, the target also names a shard.
+//   - An application has a cache if it has turned CLIENT TRACKING on. A shard sends it an invalidation when a key that
+//     it has read there changes. With the option BCAST, every change to keys with certain prefixes is reported.
+//   - To tell the Session to leave is to have it close the application's connection once the pipeline has ended.
 //   - A command is misrouted if a shard has answered it with ELSEWHERE, because that shard does not serve the slot. A
 //     misrouted command has not run, so it is safe to route it again. An outdated Table therefore costs only time.
 //

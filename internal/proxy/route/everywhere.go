@@ -107,8 +107,8 @@ func broadcast(f *fanOut) {
 
 // withoutRemoved leaves out the subrequests whose shard has been removed from the cluster since table was made.
 // subrequests must have one element for each of table.Owners, in the same order. A shard counts as removed if it has
-// answered ELSEWHERE although it owns no slots and all slots have owners. Such a shard has no other reason for that
-// answer.
+// answered ELSEWHERE although it owns no slots and all slots have owners. Only its removal can make such a shard answer
+// ELSEWHERE.
 func withoutRemoved(table *Table, subrequests []*subrequest) (kept []*subrequest) {
 	for i, e := range subrequests {
 		if !e.misrouted() || hasSlots(table.Owners[i]) || !table.complete {
@@ -118,8 +118,8 @@ func withoutRemoved(table *Table, subrequests []*subrequest) (kept []*subrequest
 	return kept
 }
 
-// listsOnly checks a node's reply to REDOUBT LINK SHARDS. It reports whether the node's own shard still belongs to the
-// cluster, and table has every shard that the node lists.
+// listsOnly checks a node's reply to REDOUBT LINK SHARDS. It returns true if two things hold: the node's own shard
+// still belongs to the cluster, and table has every shard that the node lists.
 func listsOnly(reply relay.Reply, table *Table) bool {
 	var view link.Table
 	if json.Unmarshal([]byte(reply.Text()), &view) != nil || view.Removed {
@@ -128,10 +128,10 @@ func listsOnly(reply relay.Reply, table *Table) bool {
 	return !slices.ContainsFunc(view.Shards, func(s link.Shard) bool { return table.named(s.ID) == nil })
 }
 
-// flush is the fan-out of FLUSHALL and FLUSHDB. The keys of a slot would survive if the slot moved from a shard that
-// has not been flushed yet to a shard that has. Flushing again is no remedy, because that would delete newer writes. So
-// every shard is first told to pin its slots, which keeps it from giving any away for a few seconds. Each shard then
-// gets the command once, and is unpinned.
+// flush is the fan-out of FLUSHALL and FLUSHDB. The keys of a slot would survive if the slot moved from a shard that is
+// not flushed yet to a shard that is flushed already. Flushing again is no remedy, because that would delete newer
+// writes. So every shard is first told to pin its slots, which keeps it from giving any away for a few seconds. Each
+// shard then gets the command once, and is unpinned.
 func flush(f *fanOut) { flushWith(f, rand.Text()) }
 
 func flushWith(f *fanOut, token string) {

@@ -33,7 +33,8 @@ type fanOut struct {
 	emit    func()
 	awaited Shard
 	// hold is set while subscriptions change, and nil otherwise. It collects the confirmations and messages that the
-	// shards send, so that the fan-out can pass them on in the right order. It gets no errors or invalidations.
+	// shards send, so that the fan-out can pass them on in the right order. Errors and invalidations are not passed to
+	// hold.
 	hold func(from *Upstream, b []byte)
 }
 

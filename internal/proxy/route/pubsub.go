@@ -29,8 +29,8 @@ type subscriber struct {
 	// events is set if the application has subscribed to a channel or pattern that can match keyspace events. It stays
 	// set when that particular subscription ends.
 	events bool
-	// ending is set once the Router has asked to close the application's connection, because the application may have
-	// missed a message.
+	// ending is set once the Router has asked the proxy to close the application's connection, because the application may
+	// have missed a message.
 	ending bool
 }
 
@@ -115,9 +115,10 @@ func confirms(b relay.Reply, name string) bool {
 	return len(parts) == 3 && relay.Reply(parts[0]).Text() == name
 }
 
-// change is a fan-out that changes subscriptions, possibly at several shards. It holds back all that the shards send
-// until every shard has answered. So the application gets a confirmation only when all shards have made the change. And
-// it gets no keyspace event before the confirmation of SUBSCRIBE, or after the confirmation of UNSUBSCRIBE.
+// change is a fan-out that changes subscriptions, possibly at several shards. It collects all that the shards send, and
+// passes nothing on to the application until every shard has answered. So the application gets a confirmation only when
+// all shards have made the change. And it gets no keyspace event before the confirmation of SUBSCRIBE, or after the
+// confirmation of UNSUBSCRIBE.
 type change struct {
 	*fanOut
 	subrequests []*subrequest
@@ -146,8 +147,8 @@ func changeChannels(f *fanOut, home *Upstream, others []*Owner) *change {
 	return ch
 }
 
-// finish is the last step of a change. collected has the confirmations and messages that were held back, and start is
-// the first step of the fan-out. There are four outcomes:
+// finish is the last step of a change. collected has the confirmations and messages that the change has collected and
+// not yet passed on, and start is the first step of the fan-out. There are four outcomes:
 //
 //   - All shards have made the change. The application gets what was collected.
 //   - Only some shards have made it, or a shard is down. The application's connection is closed.
@@ -172,8 +173,8 @@ func (ch *change) finish(start func(*fanOut), collected []byte) {
 }
 
 // abandon has the application's connection closed after a change has failed. Workers reconnect when their connection
-// closes, but exit on an error. So the application gets err first only if trying again would bring the same error, as
-// with NOPERM.
+// closes, but exit on an error. So the application gets err before the connection closes only if trying again would
+// bring the same error, as with NOPERM.
 func (ch *change) abandon(err relay.Reply) {
 	if err != nil && relay.Lasting(err.Text()) {
 		ch.answer(err)

@@ -15,9 +15,9 @@ type Ports interface {
 	NewTransport(shard Shard, upstream *Upstream) Transport
 	// Wake asks for a call of Tick soon. Any goroutine may call it.
 	Wake()
-	// EndSubscriber asks for a call of Router.Leave, which must wait until no application of the proxy has a blocking
-	// pop at a node. Some workers close all their connections when their subscription ends, and would lose a job that
-	// was popped for them at that moment.
+	// EndSubscriber asks the proxy to close this subscriber by calling Router.Leave. The proxy must delay that call until
+	// no application of the proxy has a blocking pop at a node. Some workers close all their connections when their
+	// subscription ends, and would lose a job that was popped for them at that moment.
 	EndSubscriber()
 	// Close sends what has been written, and closes the application's connection.
 	Close()
@@ -39,21 +39,23 @@ type Router struct {
 	// parked is usually nil. If a fan-out interrupts a transaction that watches keys, parked is the Upstream on which
 	// that transaction is open. The fan-out must not use it, because the node would queue the subrequests.
 	parked *Upstream
-	// told is the login, tracking and Table that tellAllShards has last acted on.
+	// told is the login, the CLIENT TRACKING and the Table as they were when the Router last brought the shards up to date
+	// (see tellAllShards).
 	told     news
 	pipeline changeCounter
 
 	txn        transaction
 	subscriber subscriber
-	// sought has the scripts that provideScript has looked for since the application last got a reply. They are not
-	// looked for again, or a script that no shard has would be sought for ever.
+	// sought has the scripts that the Router has tried to find and load at a shard since the application last got a reply.
+	// They are not looked for again, or a script that no shard has would be sought for ever.
 	sought map[placedScript]bool
 	args   [][]byte // is a buffer that targetOf reuses
-	// mustLeave makes proceed call the Session's Leave. Code that runs within a call from the Session must not call
-	// Leave itself, and sets this flag instead. closed is set once the Session has closed.
+	// mustLeave is set if the application's connection is to be closed after its pipeline. proceed then calls the
+	// Session's Leave. Code that runs within a call from the Session must not call Leave itself, and sets this flag
+	// instead. closed is set once the Session has closed.
 	mustLeave, closed bool
-	// unroutable is set once the Session has been told to leave because its connection cannot work with shards (see
-	// relay.Session.Unroutable).
+	// unroutable is set once the Session has been told to leave because its connection cannot work with shards, as with a
+	// cache in RESP2 (see relay.Session.Unroutable).
 	unroutable bool
 }
 
@@ -162,9 +164,10 @@ func (r *Router) Memory() int {
 	return size
 }
 
-// EndsAsSubscriber reports whether the application has subscriptions and no cache. If its node is lost, the caller may
-// then hold back all blocking pops before reporting the loss (see Ports.EndSubscriber). An application with a cache
-// must be told at once, because it would serve old values during that delay.
+// EndsAsSubscriber reports whether the application has subscriptions and no cache. If the node of such an application
+// is lost, the caller may delay reporting the loss until no blocking pop is at a node, so that a worker which then
+// hangs up loses no job (see Ports.EndSubscriber). An application with a cache must be told at once, because it would
+// serve old values during that delay.
 func (r *Router) EndsAsSubscriber() bool { return r.Subscribes() && !r.main.Tracks() }
 
 // Subscribes reports whether the application has subscriptions at any shard.
@@ -173,7 +176,8 @@ func (r *Router) Subscribes() bool { return slices.ContainsFunc(r.upstreams, (*U
 // Pops reports whether a blocking pop has been sent, and may yet bring an element.
 func (r *Router) Pops() bool { return r.main.Pops() }
 
-// Backlog returns the size of the input that waits for replies, as relay.Session.Backlog does.
+// Backlog returns the size of the input that waits for replies. While that is large, the caller should stop reading
+// from the application. relay.Session.Backlog has the details.
 func (r *Router) Backlog() int { return r.main.Backlog() }
 
 // AwaitsReply reports whether the application has sent a complete command that has no reply yet. It returns false while
@@ -217,8 +221,8 @@ func (r *Router) addUpstream(shard Shard) *upstreamPorts {
 	return &upstreamPorts{r.ports.NewTransport(shard, u), u}
 }
 
-// upstreamAt returns the Upstream to a shard. It adds a new Upstream if the shard has none, or only one that is closed
-// or parked.
+// upstreamAt returns the Upstream to a shard. It adds a new Upstream if the shard has none, or only one that is closed,
+// or that is reserved for an open transaction (Router.parked).
 func (r *Router) upstreamAt(shard Shard) *Upstream {
 	for _, u := range r.upstreams {
 		if u.shard == shard && !u.closed && u != r.parked {
@@ -257,7 +261,8 @@ func (r *Router) releaseUpstream() {
 
 // parkTransaction is called before a fan-out that loads a script, which may happen in the middle of a transaction.
 // Usually the transaction is then discarded at its node and queued again later. But DISCARD would also end a WATCH. So
-// if keys are watched, the transaction stays open, and its Upstream is parked until the fan-out ends.
+// if keys are watched, the transaction stays open, and its Upstream is parked, which means that the fan-out must not
+// use that Upstream.
 func (r *Router) parkTransaction() {
 	if r.main.Queuing() && r.main.Watching() {
 		r.main.KeepQueue()
@@ -265,8 +270,8 @@ func (r *Router) parkTransaction() {
 	}
 }
 
-// endFanOut gives the Session an Upstream again. If an Upstream was parked, the Session gets that one back, and any
-// second Upstream that the fan-out has opened to the same shard is closed.
+// endFanOut gives the Session an Upstream again. If an Upstream was reserved for an open transaction (Router.parked),
+// the Session gets that Upstream back, and any second Upstream that the fan-out has opened to the same shard is closed.
 func (r *Router) endFanOut() {
 	r.fanOut = nil
 	for _, u := range r.upstreams {
@@ -288,17 +293,17 @@ func (r *Router) endFanOut() {
 	r.moveTo(parked.shard)
 }
 
-// news has the things whose changes must reach all shards at once, and cannot wait until a shard gets its next command
-// (see relay.Session.CatchUp).
+// news identifies the application's login, its CLIENT TRACKING and the Table. When one of these changes, the shards may
+// have to be told at once, instead of with their next command. relay.Session.CatchUp says why.
 type news struct {
-	// login and cache are the results of the Session's methods Login and CacheRevision.
+	// login changes with each login of the application, and is 0 without one. cache changes with each CLIENT TRACKING.
 	login, cache int
 	table        *Table
 }
 
 // tellAllShards acts if the application's login, its CLIENT TRACKING or the Table has changed. If the application has
 // logged in or uses BCAST, every shard is then told the present login and tracking, including a shard that is new.
-// Otherwise only the shards at which the application already listens are told.
+// Otherwise only the shards from which the application already gets messages or invalidations are told.
 func (r *Router) tellAllShards() {
 	latest := news{r.main.Login(), r.main.CacheRevision(), r.table}
 	if latest == r.told {
@@ -362,8 +367,9 @@ func (r *Router) proceed(now time.Time) {
 }
 
 // pruneUpstreams forgets the Upstreams that have closed. It also closes an Upstream whose shard has been removed from
-// the cluster, once that Upstream has neither subrequests nor subscriptions. The application has to leave too if a
-// closed Upstream was dismissed by its node, or was needed for subscriptions or for BCAST.
+// the cluster, once that Upstream has neither subrequests nor subscriptions. The application's connection is closed too
+// if one of the forgotten Upstreams was closed on purpose by its node, as for CLIENT KILL, or was needed for
+// subscriptions or for BCAST.
 func (r *Router) pruneUpstreams() {
 	if u := r.current; u != nil && !r.table.Has(u.shard) && r.main.Idle() {
 		r.moveTo(r.table.liveHome())

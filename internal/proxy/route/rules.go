@@ -99,9 +99,9 @@ func (r *Router) refusalOf(c relay.Call) string {
 	return ""
 }
 
-// refusalInTransaction is like refusalOf, for a command that follows MULTI. A transaction runs at one shard, so it
-// cannot contain a command that needs a fan-out. WAIT and WAITAOF are allowed nevertheless, because they do not wait
-// within a transaction, and so any shard can answer them.
+// refusalInTransaction returns the error with which the proxy refuses a command that follows MULTI, or "" if the
+// command may be queued. A transaction runs at one shard, so it cannot contain a command that needs a fan-out. WAIT and
+// WAITAOF are allowed nevertheless, because they do not wait within a transaction, and so any shard can answer them.
 func (r *Router) refusalInTransaction(c relay.Call) string {
 	// fanOutOf ignores a SUBSCRIBE with the wrong number of arguments, but that must be refused too. Any subscription
 	// within a transaction would make the Session stop parsing the connection.

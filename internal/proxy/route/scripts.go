@@ -19,8 +19,9 @@ import (
 // application gets NOSCRIPT, as it would from a single Redis.
 
 const (
-	// sourceBytesMax and sourcesMax limit the total size and the number of the sources that the proxy keeps.
-	// placementsMax limits the entries of scriptStore.placed.
+	// sourceBytesMax and sourcesMax limit the total size and the number of the sources that the proxy keeps. The proxy
+	// also notes which scripts need not be loaded at which shards (scriptStore.placed), and placementsMax limits the
+	// number of those notes.
 	sourceBytesMax = 8 << 20
 	sourcesMax     = 2000
 	placementsMax  = 20000
@@ -62,9 +63,8 @@ func argAt(c relay.Call, index int) []byte {
 	return nil
 }
 
-// placedScript names a script at a shard, as seen by one user. The user is part of the name because the proxy also
-// stops trying when a user lacks the permission to load the script. That must not keep the proxy from loading the
-// script for other users.
+// placedScript names a script at a shard, as seen by one user. If a user lacks the permission to load the script, the
+// proxy stops trying to load it. The user is part of the name so that the proxy still loads the script for other users.
 type placedScript struct {
 	id    scriptID
 	shard Shard

@@ -25,7 +25,8 @@ type changeCounter struct {
 }
 
 // noteRun is called before a run of commands goes to shard. It counts the changes of shard, and reports the pipeline
-// once it counts as slow. It does nothing unless the Order is ByConnection.
+// once it counts as slow. It does nothing unless all commands of a connection must keep their order
+// (relay.ByConnection).
 func (r *Router) noteRun(now time.Time, shard Shard) {
 	shared, n := r.cluster.Shared, &r.pipeline
 	before := n.changes

@@ -33,13 +33,13 @@ type Upstream struct {
 	// commands during a step of the fan-out, and is handed to helper when that step ends.
 	subrequests []*subrequest
 	outbox      relay.Buffer
-	// lastReplied is the call of the present scatter to which this shard's latest reply belongs, or nil.
-	// Router.invalidate uses it to put an invalidation after that reply.
+	// lastReplied is the call of the present scatter to which this shard's latest reply belongs, or nil. An invalidation
+	// that arrives while the scatter still holds that reply is sent again after the reply (see Router.invalidate).
 	lastReplied *splitCall
 	// wrote is set if the application may have written at this shard. WAIT asks only such shards.
 	wrote bool
-	// dismissed is set if the last loss of a node was that the node closed the connection on purpose. closed is set
-	// once the Upstream has ended for good.
+	// dismissed is set if the Upstream's last connection ended because the node closed it on purpose, as for CLIENT KILL.
+	// closed is set once the Upstream has ended for good.
 	dismissed, closed bool
 }
 
@@ -86,7 +86,8 @@ func (u *Upstream) mayHaveIdled() bool {
 // Subscribes reports whether the application has subscriptions at this shard.
 func (u *Upstream) Subscribes() bool { return u.session().Subscribes() }
 
-// EndsAsSubscriber is like Router.EndsAsSubscriber, but counts only the subscriptions at this shard.
+// EndsAsSubscriber reports whether the application has subscriptions at this shard, and has no cache. The caller may
+// then delay reporting the loss of this shard's node (see Router.EndsAsSubscriber).
 func (u *Upstream) EndsAsSubscriber() bool { return u.Subscribes() && !u.router.main.Tracks() }
 
 // CarriesCache reports whether the application has a cache and can go on when this shard's node is lost, by just
@@ -101,8 +102,8 @@ func (u *Upstream) Listens() bool { return u.session().Listens() }
 const aheadBytesMax = 8 << 20
 
 // Ahead reports whether the caller should stop reading from this Upstream's node for now, because further replies would
-// only pile up in memory. They would be waiting either for an earlier reply from another shard, or for the voters'
-// verdict (see relay.Session.HoldsReplies).
+// only pile up in memory. They would be waiting either for an earlier reply from another shard, or for the voters to
+// confirm that the node still leads (see relay.Session.HoldsReplies).
 func (u *Upstream) Ahead() bool {
 	if u.session().HoldsReplies() {
 		return true

@@ -24,7 +24,8 @@ const (
 	mediumWrites
 	largeWrites
 	// hugeWrites has the replies to writes that are larger than link.ReplyBytesMax. It also takes a smaller reply to a
-	// write if the reply's batch has used up its share of the proper class (see replyStore.keep).
+	// write if the reply's batch already has too many bytes in the class for that size. One batch may put only a limited
+	// number of bytes into each of the other classes (see replyStore.keep).
 	hugeWrites
 	smallReads
 	mediumReads
@@ -38,7 +39,8 @@ const (
 	mediumBytesMax = 64 << 10
 )
 
-// boundEighths has the bound of each class, in eighths of link.KeptBytesMax.
+// boundEighths has the bound of each class, in eighths of link.KeptBytesMax. So 8 stands for exactly that many bytes,
+// and 24 for three times as many.
 var boundEighths = [classCount]int{
 	smallWrites: 8, mediumWrites: 10, largeWrites: 14, hugeWrites: 24,
 	smallReads: 25, mediumReads: 26, largeReads: 28,
@@ -67,9 +69,10 @@ func classOf(bytes int, writes bool) class {
 // part is the piece of memory that the store keeps or drops as a whole. It has all replies of one link's batch that are
 // in one class. In hugeWrites, however, each reply is a part of its own.
 type part struct {
-	// records has the part's records one after another, each as { its number: varint, its length: uvarint, the record
-	// }. keptReplies explains the numbers. A part of hugeWrites has no such framing, so that megabytes need not be
-	// copied: records is then the one record itself, and the field number has its number.
+	// records has the part's records one after another, each as { its number: varint, its length: uvarint, the record }. A
+	// record's number is its command's position, or is negative for an element of a transaction's reply. A part of
+	// hugeWrites has no such framing, so that megabytes need not be copied: records is then the one record itself, and the
+	// field number has its number.
 	records []byte
 	number  int64
 

@@ -58,8 +58,9 @@ func settle(tx *engine.Tx, c *command.Call, r command.Reply) {
 	endWait(tx, l)
 	l.settled = true
 	l.touch(tx.State.Now)
-	// The reply may deliver a popped element to the proxy. If that element were also put back, it would be delivered
-	// twice. Only a pop that no client has seen can be put back, so all pops are marked as seen.
+	// The reply may deliver a popped element to the proxy. If a put-back also returned that element to its key, the
+	// element would be delivered twice. A put-back works only for a pop that is not marked as seen by a client, so all
+	// pops get that mark here.
 	tx.State.Pops.SeeAll()
 	t.counts.settles++
 	r.Array(int(l.position))

@@ -43,8 +43,8 @@ const (
 	methodBigNumber
 	methodBool
 	methodVerbatim
-	// methodElement stands for an element of a transaction's reply that is kept in a record of its own. The number of
-	// the call is the number of that record.
+	// methodElement stands for an element of a transaction's reply that is kept in a record of its own. The varint that is
+	// stored with methodElement is the number of that record.
 	methodElement
 )
 
@@ -296,7 +296,8 @@ func (r *recorder) Notes() *callnotes.Notes {
 }
 
 // Protocol returns the version of RESP for which the reply is made (see command.IsRESP3). The step's flags have the
-// version at the time of the proposal, but HELLO inside a transaction can change it. So a real client is asked instead.
+// version at the time of the proposal, but HELLO inside a transaction can change it. So Protocol asks the client, and
+// uses the flags only if the client cannot tell, as on a node without the proxy's connection.
 func (r *recorder) Protocol() int {
 	if client, ok := r.client.(interface{ Protocol() int }); ok {
 		return client.Protocol()
@@ -307,7 +308,9 @@ func (r *recorder) Protocol() int {
 	return 2
 }
 
-// Modern returns the flag link.Modern of the step, so that command.IsModern gives the same answer on every node.
+// Modern tells command.IsModern whether the client may get the fields that replies have gained since Redis 7.0. The
+// answer comes from the flag link.Modern that the command has carried into the log, so every node records the same
+// reply.
 func (r *recorder) Modern() bool { return r.flags&link.Modern != 0 }
 
 // replay writes a recorded reply to r. recorded is nil if the reply is lost, and r then gets an error. byNumber has the

@@ -60,7 +60,8 @@ func (k *keptReplies) replay(count uint64, r command.Reply) (lost uint64) {
 	return lost
 }
 
-// replyStore limits the memory of the kept replies of all links together, by the rules that type class describes.
+// replyStore limits the memory of the kept replies of all links together, by dropping the oldest records of any class
+// that exceeds its bound. Type class has the rules.
 type replyStore struct {
 	// bytesMax is link.KeptBytesMax, from which all bounds are derived.
 	bytesMax int
@@ -88,8 +89,9 @@ func (s *replyStore) bytes() (sum int) {
 // An empty record stands for a reply that was too large to record, and is not stored. A record above link.ReplyBytesMax
 // is stored without a copy, so the caller must not use it again. Any other record is copied.
 //
-// One long pipeline must not push out the replies of all other links. So a batch may have only a share of each class
-// (link.BatchShare). Beyond that share, the reply to a write goes to hugeWrites, and the reply to a read is lost.
+// One long pipeline must not push out the replies of all other links. So in each class but hugeWrites, the records of
+// one batch may take only s.bytesMax/link.BatchShare bytes. Beyond that amount, the reply to a write goes to
+// hugeWrites, and the reply to a read is lost.
 func (s *replyStore) keep(k *keptReplies, number int64, record []byte, writes bool) {
 	switch c := classOf(len(record), writes); {
 	case len(record) == 0:
@@ -108,8 +110,9 @@ func (k *keptReplies) bytesIn(c class) int {
 }
 
 // keepTxn stores the reply to a transaction that may have changed data. Each of the given elements gets a record of its
-// own, in the class for its own size, and the transaction's record gets a reference in the element's place. So if a
-// transaction reads a large page and pops a small job, the job is as safe as any small reply.
+// own, in the class for its own size, and the transaction's record gets a reference in the element's place. Suppose
+// that a transaction reads a large page and pops a small job. The job is then kept for as long as any other small
+// reply, even if the page is dropped.
 //
 // The page is classed as the reply to a write too, because it may be the only copy of its data. For example, LRANGE and
 // LTRIM in one transaction remove the elements that they return.
@@ -166,8 +169,8 @@ func (s *replyStore) addHuge(k *keptReplies, number int64, record []byte) {
 }
 
 // trim drops the oldest parts of each class until the class is within its bound. It begins with the highest class. So
-// when trim reaches a class, the classes above are within their own bound, which is smaller. Any excess must then come
-// from this class, and its queue cannot be empty.
+// when trim reaches a class, the classes above it together fit into a smaller bound than that of this class. Any excess
+// must then come from this class, and its queue cannot be empty.
 func (s *replyStore) trim() {
 	above := 0
 	for c := range classCount {

@@ -104,8 +104,8 @@ func endWait(tx *engine.Tx, l *openLink) {
 // the link's position by one, as if the pop had never run.
 //
 // That is safe for two reasons. The pop is the last command of its batch that has run, because its connection has run
-// nothing behind it. And no SETTLE has reported the pop, because SETTLE marks all pops as seen, which prevents a
-// put-back.
+// nothing behind it. And no SETTLE has reported the pop: SETTLE marks all pops as seen by a client, and a pop with that
+// mark is never put back.
 func (t *table) takeBack(l *openLink, pop *link.Step) {
 	if l == nil || l.batch != pop.Batch || l.position != pop.Position+1 {
 		return
@@ -116,8 +116,8 @@ func (t *table) takeBack(l *openLink, pop *link.Step) {
 	l.settled = true
 }
 
-// run starts an attempt at the link's current command. It returns a Reply that records the reply and passes it to
-// client.
+// run starts an attempt at the link's current command. A command that blocks takes several attempts. run returns a
+// Reply that records the reply and passes it to client.
 func (t *table) run(l *openLink, client command.Reply) command.Reply {
 	t.running = l
 	t.recorder.begin(client, l.flags, t.kept.bytesMax)
@@ -125,8 +125,8 @@ func (t *table) run(l *openLink, client command.Reply) command.Reply {
 	return &t.recorder
 }
 
-// Resume implements engine.Links. It is called before a blocked call runs again, and has the reply recorded if the call
-// belongs to a link.
+// Resume implements engine.Links. It is called before a blocked call runs again, and returns the Reply to which the
+// call must write. If the call belongs to a link, that Reply also records what is written.
 func (t *table) Resume(waiter uint64, client command.Reply) command.Reply {
 	if l := t.byWaiter[waiter]; l != nil {
 		return t.run(l, client)
@@ -134,7 +134,8 @@ func (t *table) Resume(waiter uint64, client command.Reply) command.Reply {
 	return client
 }
 
-// EndRun implements engine.Links. It is called after the attempt that Resume has begun.
+// EndRun implements engine.Links. It is called after a blocked call has run again. If the call belongs to a link and is
+// no longer blocked, the call takes its position, and its reply is kept.
 func (t *table) EndRun(tx *engine.Tx) { t.finish(tx, !tx.Blocked) }
 
 // finish ends the attempt that run has started. ended is false if the command has not been carried out, for example
@@ -175,7 +176,7 @@ func (t *table) Unblocked(waiter uint64, now int64) {
 }
 
 // PutBackStep implements engine.Links. It returns the step that a put-back of the running command would have to carry,
-// so that takeBack finds the command's link and position.
+// so that the put-back can find the command's link and free the command's position (see takeBack).
 func (t *table) PutBackStep() link.Step {
 	l := t.running
 	if l == nil {
@@ -188,9 +189,10 @@ func (t *table) PutBackStep() link.Step {
 // change nothing (docs/adr/0094). The link must exist, the batch must be newer than the link's, and no command of the
 // link may be blocked.
 //
-// The link must also have been used in the last 15 s. A batch outside the log does not count as a use here, so the link
-// still expires 60 s after its last logged use. But a proxy of release 0.5.0 does count the batch, and relies on the
-// link for another 40 s. With 15 s as the limit, those 40 s end before the link expires.
+// The link must also have been used in the last 15 s. The reason is that the cluster and an old proxy count uses
+// differently. The cluster does not count a batch outside the log, and so drops the link 60 s after the last logged
+// use. A proxy of release 0.5.0 does count that batch, and relies on the link for another 40 s. With 15 s as the limit,
+// those 40 s end before the link is dropped.
 func MayBypass(d *engine.Data, step *link.Step, now int64) bool {
 	l := of(d).find(step.Link, step.User)
 	return l != nil && step.Batch > l.batch && l.waiter == 0 && now-l.used < idleMillis/4

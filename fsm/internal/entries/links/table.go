@@ -5,13 +5,22 @@
 //   - A link is the cluster's record of one sequence of a proxy's commands. It has an id, and belongs to one ACL user.
 //   - A batch is the commands that the proxy sends over a link in one round trip. Batches have rising numbers, and a
 //     link has one batch at a time.
-//   - A position is the place of a command in its batch, counted from 0. A whole transaction has one position.
+//   - A position is the place of a command in its batch, counted from 0. A whole transaction has one position. A
+//     command "takes its position" when it has ended and counts as run, so that the next command may run.
 //   - A step (link.Step) is the link, the batch and the position that a command carries into the log. A numbered unit
 //     is a command or transaction in the log that carries a step.
 //   - To settle a batch is to close it, so that no more of its commands can run, and to get the replies of those that
 //     have run. The proxy does that with REDOUBT LINK SETTLE, at any node.
 //   - A put-back is a unit that returns the element of a blocking pop to its key, because the pop's client has left
 //     without the element (docs/adr/0017).
+//   - A waiter is the id under which the state machine keeps a blocked call, such as a BLPOP that waits for an element.
+//   - A record is the stored form of one reply. Each node keeps the records of a link's newest batch, so that it can
+//     answer SETTLE. A reply is lost on a node if its command has run but the node has no record.
+//   - An element of a transaction's reply is the reply to one of the transaction's commands. A long element may get a
+//     record of its own.
+//   - A class groups the records of similar size and importance, such as the small replies to writes. Each class has a
+//     bound on its memory, beyond which its oldest records are dropped.
+//   - A part is a piece of memory with records of one link in one class. Records are dropped a whole part at a time.
 //
 // A command runs only if it is the next one of the link's newest batch, and that batch is not settled. So what has run
 // of a batch is always its first commands, without a gap, and once the batch is settled their number is final. If a
@@ -46,8 +55,8 @@ import (
 const (
 	linksMax        = 1 << 16
 	linksPerUserMax = linksMax / 2
-	// idleMillis is how long a link is kept after its last use, in log time. A link does not expire while one of its
-	// commands is blocked, and the end of that wait counts as a use.
+	// idleMillis is how long a link is kept after its last use, in log time. Log time is the clock that the log's entries
+	// carry. A link does not expire while one of its commands is blocked, and the end of that wait counts as a use.
 	idleMillis = 60_000
 )
 
@@ -59,8 +68,8 @@ type progress struct {
 	position uint64
 	settled  bool
 	// waiter is 0 unless the command at position is blocked, as BLPOP may be. It is then the id under which the state
-	// machine keeps that blocked call. flags are from the step of the command that was started last. A blocked call
-	// needs them when it runs again.
+	// machine keeps that blocked call. flags are those of the command that was started last, and say for example whether
+	// the reply is in RESP3. A blocked call needs the flags when it runs again.
 	waiter uint64
 	flags  link.Flags
 	used   int64 // the log time of the link's last use

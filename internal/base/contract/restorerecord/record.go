@@ -9,9 +9,9 @@
 //   - A run is one execution of that command. If a run is interrupted, the operator starts another run of the same
 //     restore.
 //   - A step is one write that the restore may make. Each chosen key has two steps: to bring the key back, and to make
-//     its copy. The steps have the same numbers in every run.
-//   - A mark says what has become of a step. It is set by the log entry that takes the step, so a key is never written
-//     without its mark.
+//     its copy. The steps have the same numbers in every run. To take a step is to attempt its write.
+//   - A mark says what has become of a step. The mark is set by the log entry that takes the step, so a key is never
+//     written without its mark.
 //   - A record has the marks of one restore on one shard, and a Header. A run opens the record before it takes steps,
 //     and from then on the shard refuses the steps of earlier runs.
 //

@@ -9,12 +9,18 @@
 // The package uses these words:
 //
 //   - A brief read is a long read of up to about 50 ms. Brief reads run in the order of their arrival, at most one for
-//     each core. They have limits of their own, so they never wait for a read that takes seconds.
-//   - A large read is any longer read. Large reads need a seat to run, and there is one seat for every two cores. The
-//     reads that have done the least work get the seats, and the others pause. Type schedule has the rules.
+//     each core. A running brief read reserves the memory for its copy in a pool that only brief reads use. So a brief
+//     read never waits for a read that takes seconds.
+//   - A large read is any longer read. A large read needs a seat to run. A seat is the right to use a core, and there
+//     is one seat for every two cores.
+//   - The schedule is the part of the Limiter that gives out the seats. The large reads that have done the least work
+//     get the seats. The others either pause and keep their copies, or wait without a copy. A read "has room" if the
+//     schedule allows the read to have a copy.
 //   - A read is abandoned if it may not have a copy now. Its partial reply is discarded, and it holds neither the lock
 //     nor a copy. Its connection calls Pass.Wait, and then runs the read again from the beginning.
 //   - A read is given up if the node is short of memory and wants the copy freed. The client then gets an error.
+//   - A client is present while its connection is open both ways, silent once its input has ended, and gone once its
+//     connection has proved closed.
 //
 // For example, a node with two cores has one seat. Script A has been reading for a second when script B arrives:
 //
@@ -82,12 +88,14 @@ type Client interface {
 // NewPass returns the pass for one client.
 func (l *Limiter) NewPass(c Client) Pass { return Pass{limiter: l, client: c} }
 
-// Pass asks the Limiter on behalf of one connection, for one read at a time. The state machine calls it as a
-// command.CopyPacer. Only the goroutine that currently owns the connection may use the Pass.
+// Pass asks the Limiter on behalf of one connection, for one read at a time. The state machine calls the Pass while a
+// read runs, through the interface command.CopyPacer. Only the goroutine that currently owns the connection may use the
+// Pass.
 type Pass struct {
 	limiter *Limiter
 	client  Client
-	// share is what the current read holds of Limiter.brief. It is valid while isBrief is set.
+	// share is the memory that the current read has reserved in the pool of the brief reads, Limiter.brief. share is valid
+	// while isBrief is set.
 	share   quota.Share
 	isBrief bool
 	// turn is the read's place in the schedule, or nil unless the read has become large. An abandoned read keeps its
@@ -117,8 +125,8 @@ func (p *Pass) begin(read command.LongRead, steps int) bool {
 	switch {
 	case read.Large:
 		return p.ask(read, steps, false) >= paused || p.refuse(read)
-	// A large read that was abandoned starts again from the beginning, so at first it looks brief. It has already
-	// waited for its turn in the schedule, and need not queue among the brief reads too.
+	// A large read that was abandoned starts again from the beginning, so at first it looks brief. The schedule has
+	// already made this read wait, so the read need not queue among the brief reads too.
 	case p.turn != nil:
 		return true
 	}
@@ -133,8 +141,8 @@ func (p *Pass) Pace(read command.LongRead, steps int) bool {
 	state := p.ask(read, steps, true)
 	if state == paused {
 		began := time.Now()
-		// The error is not needed. If the deadline has passed, the read goes on and notices the timeout itself. If the
-		// client is gone, the schedule has taken the read's room away, which the state below shows.
+		// The error is not needed. If the deadline has passed, the read goes on and notices the timeout itself. If the client
+		// is gone, the schedule no longer allows the read a copy, and the call of stateOf below shows that.
 		_ = p.await(context.Background(), read)
 		p.client.Paused(time.Since(began))
 		state = p.limiter.stateOf(p.turn)
@@ -149,8 +157,9 @@ func (p *Pass) refuse(read command.LongRead) bool {
 	return false
 }
 
-// ask tells the schedule how much work a large read has done, and returns the state that the schedule gives the read. A
-// read that was brief until now releases its share of the brief reads' pool.
+// ask tells the schedule how much work a large read has done, and returns whether the read may run, must pause, or must
+// wait without a copy. If the read was brief until now, ask first releases the memory that the read had reserved as a
+// brief read.
 func (p *Pass) ask(read command.LongRead, steps int, hasCopy bool) state {
 	p.leaveBrief()
 	if p.turn == nil {
@@ -204,17 +213,19 @@ func (p *Pass) withDeadline(ctx context.Context) (context.Context, context.Cance
 }
 
 // A large read that is not running wakes at these intervals. The read then checks whether its client is still there,
-// and tells the schedule that it is overdue. If the read is the oldest, the schedule lets it run without a seat until
-// its next call of Pace, which is about 10 ms of work. So if the oldest read of a present client is paused, it still
-// works for 10 ms after every 40 ms, which is a fifth of a core.
+// and asks to run without a seat (request.overdue). The schedule grants that only to the oldest read of the present
+// clients, and to the oldest read of the silent clients. Such a read may then run until its next call of Pace, after
+// about 10 ms of work. So if the oldest read of a present client is paused, it still works for 10 ms after every 40 ms,
+// which is a fifth of a core.
 const (
 	pausePoll  = 40 * time.Millisecond  // for a paused read
 	silentPoll = 500 * time.Millisecond // for any read of a silent client
 	waitPoll   = 200 * time.Millisecond // for a read that waits to start
 )
 
-// await blocks until the schedule lets the large read run. It also returns nil if a paused read has to drop its copy,
-// and fails as Wait does.
+// await blocks until the schedule lets the large read run. It also returns nil if a paused read has to drop its copy.
+// It returns ErrGone if the client is gone or ctx has ended, and context.DeadlineExceeded if the client's deadline
+// comes first.
 func (p *Pass) await(ctx context.Context, read command.LongRead) error {
 	limited, cancel := p.withDeadline(ctx)
 	defer cancel()
@@ -226,8 +237,7 @@ func (p *Pass) await(ctx context.Context, read command.LongRead) error {
 			return nil
 		case t.presence == caller.Gone, ctx.Err() != nil:
 			return ErrGone
-		// The paused read has lost the room for its copy, or has been given up. The caller is Pace, which stops the
-		// read.
+		// The paused read must drop its copy, or has been given up. The caller is Pace, which stops the read.
 		case state == waiting && t.hasCopy, t.hasCopy && p.GivenUp():
 			return nil
 		case limited.Err() != nil:

@@ -29,7 +29,8 @@ import (
 // its rank, and starts again when there is room.
 //
 // A steady flow of short reads could keep a long read paused for ever. So two reads now and then run without a seat:
-// the oldest read of the present clients, and the oldest read of the silent clients. See pausePoll.
+// the oldest read of the present clients, and the oldest read of the silent clients. Such a run lasts for about 10 ms
+// of work (see pausePoll).
 type schedule struct {
 	// OnLarge, if not nil, is called with true when a large read begins to run while no other runs or pauses, and with
 	// false when none runs or pauses any more. OnLarge must be set before the first read.
@@ -77,7 +78,7 @@ type turn struct {
 }
 
 // silentRank is the rank of a read whose client is silent or gone. No amount of work gives so high a rank, so these
-// reads come last and have a lane to themselves.
+// reads come last, and no read of a present client shares their lane (type schedule explains ranks and lanes).
 const silentRank = 2 * bits.UintSize
 
 func laneOf(rank int) int { return rank / 2 }
@@ -99,8 +100,9 @@ func (s *schedule) update(t *turn, r request) state {
 	if laneOf(rank) != laneOf(t.rank) || r.presence == caller.Gone {
 		t.state = waiting
 	}
-	// Only the oldest read is granted a run without a seat. A read that has no copy yet keeps that grant until it
-	// reports from its copy. Otherwise the read would lose the grant while it starts again.
+	// A request to run without a seat is granted only to the oldest of the reads whose clients have the same presence. A
+	// read that has no copy yet keeps that grant until the read has taken a copy and calls Pace. Otherwise an abandoned
+	// read would lose the grant while it starts again from the beginning.
 	r.overdue = r.overdue && s.isOldest(t, r.presence) || t.overdue && !r.hasCopy
 	t.request, t.rank = r, rank
 	slices.SortFunc(s.turns, func(a, b *turn) int { return cmp.Or(a.rank-b.rank, cmp.Compare(a.serial, b.serial)) })
@@ -170,8 +172,9 @@ func (s *schedule) assign() {
 type copies struct {
 	countLeft int
 	bytesLeft int64
-	// used marks the lanes in which a read has a copy. closed marks the lanes in which a read has found no room. The
-	// later reads of a closed lane get no room either, so that small copies cannot keep a large copy waiting for ever.
+	// used and closed have an element for each lane, which is a pair of neighbouring ranks. used is set if a read of the
+	// lane has a copy. closed is set if a read of the lane has been denied a copy. The later reads of a closed lane get no
+	// room either, so that small copies cannot keep a large copy waiting for ever.
 	used, closed [silentRank/2 + 1]bool
 }
 

@@ -13,13 +13,16 @@
 //     on this node, and get their turns between the units while the entry is applied.
 //   - A numbered item comes from a proxy, which gives its commands consecutive positions so that it can ask later which
 //     of them have run (docs/adr/0064). The log runs a numbered unit only if all earlier positions have been taken in
-//     the log. So a numbered read in front of a write must be a unit too.
+//     the log. So a numbered read in front of a write must be a unit too. Every node keeps the replies to numbered
+//     units for a while, in case the proxy asks for them.
 //   - A question is a call in a script that each node would answer differently, such as INFO. So the proposing node
-//     puts its own answers into the entry. If an answer is missing, the log stops the script: every node rolls the
-//     script back and skips the connection's units behind it. This node then proposes the script and those units again,
-//     with the answer (docs/adr/0048).
+//     puts its own answers into the entry. If an answer is missing, "the log stops the script", which means that every
+//     node rolls the script back and skips the connection's units behind it. This node then proposes the script and
+//     those units again, with the answer (docs/adr/0048).
 //   - A tentative script has only read in its earlier runs, and is a unit only to keep its place in front of a write.
 //     The log stops such a script if it reads too much, and the script then runs as a read.
+//   - A no-op is a write that changes nothing, such as LPOP of an empty list.
+//   - A call is one command that the state machine executes. An item that is a transaction may have many calls.
 //
 // For example, a client sends seven commands at once, which become items of these kinds:
 //
@@ -84,8 +87,8 @@ type Item struct {
 	Caching bool
 	// Asks is set for a write with a script that may have questions, so that the entry must carry answers.
 	Asks bool
-	// Logged is set when the item is put into a proposal as a unit. It is cleared if the proposal is refused, or if the
-	// log stops or skips the item because of a script that must run again.
+	// Logged is set when the item is put into a proposal as a unit. It is cleared if the proposal is refused. It is also
+	// cleared for a script that the log has stopped, and for the items behind that script.
 	Logged bool
 	// StandsIn is set for a stand-in: a Write that changes nothing, and is logged in place of a numbered command that
 	// this node has refused. The stand-in takes the command's position, so that the writes behind it can still run.
@@ -93,8 +96,8 @@ type Item struct {
 	StandsIn bool
 	// Monitored is set once the item has been shown to the clients that run MONITOR.
 	Monitored bool
-	// Spent is the execution time of earlier attempts at this read, which were abandoned. The statistics add it to the
-	// time of the last attempt.
+	// Spent is the execution time of earlier attempts at this read, which the node broke off in order to start the read
+	// again later. The statistics add it to the time of the last attempt.
 	Spent time.Duration
 }
 
@@ -172,13 +175,15 @@ type Batch struct {
 	// lacked has the questions whose answers were missing in the earlier attempts at the first item, which is a script.
 	// Each question is the arguments of one call.
 	lacked [][][]byte
-	// looked is the time that NoteLook was given, or zero if NoteLook has not been called for this list.
+	// looked is when the connection found that all writes of this list seemed to be no-ops, or zero if it has not.
 	looked time.Time
-	// judged and relief save MayMakeRoom from going through the list again: relief is the highest relief among
-	// items[:judged].
+	// judged counts the items that MayMakeRoom has looked at. relief says how likely the most promising of items[:judged]
+	// is to free memory. MayMakeRoom keeps both fields up to date, so that it looks at each item only once.
 	judged int
 	relief relief
-	waits  roomWaits // is kept when the list becomes empty
+	// waits counts how often writes have waited for earlier commands to free memory. The count is kept when the list
+	// becomes empty.
+	waits roomWaits
 	// inDoubt is set when a write of the connection ends with an unknown outcome, and cleared when the log has applied
 	// a later write of the connection. Like waits, inDoubt is kept when the list becomes empty.
 	inDoubt bool
@@ -249,7 +254,7 @@ type NoOpJudge interface{ MayBeNoOp(c *command.Call) bool }
 
 // MayBeNoOps reports whether it is worth trying to serve the whole list as a read, without the log (docs/adr/0094). For
 // that, no item may have its reply yet, and each item must be either a plain read or a write that can be a no-op. A
-// list gets only one such try, so MayBeNoOps is false after NoteLook.
+// list gets only one such try, so MayBeNoOps is false once NoteLook has recorded a try.
 //
 // MayBeNoOps is also false while an earlier write of the connection has an unknown outcome. That write may still be
 // committed, and only the log can make sure that the connection's next write comes after it.
@@ -277,11 +282,12 @@ func (b *Batch) NoteDoubt() { b.inDoubt = true }
 // effect after that write, so an unknown outcome no longer matters for the order of the next writes.
 func (b *Batch) EndDoubt() { b.inDoubt = false }
 
-// NoteLook records that at the given time all writes of the list seemed to be no-ops. The connection now waits for a
-// read-index round, and then checks the writes again.
+// NoteLook records that at the given time all writes of the list seemed to be no-ops. The connection now waits for the
+// confirmation that the node's state is current, and then checks the writes again.
 func (b *Batch) NoteLook(at time.Time) { b.looked = at }
 
-// LookedAt returns the time that NoteLook was given for this list, or zero.
+// LookedAt returns when all writes of the list seemed to be no-ops, as NoteLook has recorded. It returns zero if
+// NoteLook has not been called for this list.
 func (b *Batch) LookedAt() time.Time { return b.looked }
 
 // NextWrite returns the arguments of the first call that has yet to run and that may write or publish, or nil if there
@@ -298,8 +304,8 @@ func (b *Batch) NextWrite() [][]byte {
 }
 
 // ReadRun returns the first items, at most limit, that can be read under one hold of the state machine's lock. The
-// first item must be a read, and all returned items have the same value of Caching. A transaction is returned alone. So
-// is a script, because it may have to be tried again, and a search, because it may wait for its index.
+// first item must be a read, and all returned items have the same value of Caching. A transaction is returned alone. A
+// script is returned alone because it may have to be tried again, and a search because it may wait for its index.
 func (b *Batch) ReadRun(limit int) []Item {
 	items := b.Items()[:min(limit, b.Len())]
 	for i := range items {

@@ -23,18 +23,18 @@ const (
 	// noRelief is for reads, for writes that need memory themselves, and for pops. A pop frees only a little, and the
 	// workers that drain a queue would otherwise pay a commit for each pop.
 	noRelief relief = iota
-	// maybeRelief is for the writes that have neither of the other values, such as LTRIM, XACK or a script.
+	// maybeRelief is for the writes that may or may not free memory, such as LTRIM, XACK or a script.
 	maybeRelief
 	// keyRelief is for the commands that remove whole keys, such as DEL.
 	keyRelief
 )
 
-// doubtfulWaitsMax limits the waits behind commands of maybeRelief. Once the commands that have arrived together have
-// waited this often, they wait only behind commands of keyRelief. Without the limit, a pipeline in which XACK and XADD
-// alternate would take one entry for each pair.
+// doubtfulWaitsMax limits how often writes wait behind commands that may or may not free memory (maybeRelief). Once the
+// commands that have arrived together have waited this often, they wait only behind commands that remove whole keys
+// (keyRelief). Without the limit, a pipeline in which XACK and XADD alternate would take one entry for each pair.
 const doubtfulWaitsMax = 2
 
-// reliefOf returns the relief of an item. A transaction has the highest relief among its calls.
+// reliefOf returns how likely an item is to free memory. A transaction gets the highest value among its calls.
 func reliefOf(it *Item) (most relief) {
 	if it.StandsIn || it.Kind != Write && !(it.IsUnit() && it.RunsScript()) {
 		return noRelief
@@ -85,7 +85,8 @@ func (b *Batch) NoteWaitForRoom(input int64) {
 }
 
 // MayMakeRoom reports whether the items of the Batch are likely enough to free memory. If so, a new write that finds
-// memory full is not refused at once, but is checked again after those items have run. input is as for NoteWaitForRoom.
+// memory full is not refused at once, but is checked again after those items have run. input is the number of bytes
+// that the connection has received so far.
 func (b *Batch) MayMakeRoom(input int64) bool {
 	for ; b.judged < len(b.items); b.judged++ {
 		b.relief = max(b.relief, reliefOf(&b.items[b.judged]))

@@ -22,7 +22,8 @@ const (
 	// tentativesMax limits the number of tentative scripts.
 	tentativesMax = 256
 	// postponedStepsMax limits the work that the step's long reads have announced in their estimates. Those reads run
-	// after the entry (see addPostponed). The size of their replies is unknown, so their work stands for it.
+	// after the entry (see addPostponed). The size of their replies is unknown, so the limit on their work also serves to
+	// limit that size.
 	postponedStepsMax = 500_000
 	// retriedUnitsMax limits the units of a step in which the log is likely to stop a script. All units behind a
 	// stopped script are skipped and must be logged again, so a long step would waste much of the log.
@@ -42,7 +43,8 @@ type Step struct {
 	// Units counts the items that enter the log, and Bytes is an upper bound of their size in the log.
 	Units, Bytes int
 	// ReadSteps is the estimated work of the step's reads. KeptBytes is the estimated size of the replies to the reads
-	// that are logged. Every node keeps the replies to numbered reads, in case the proxy asks for them.
+	// that are logged. That size matters because every node keeps the replies to numbered reads, in case the proxy asks
+	// for them.
 	ReadSteps, KeptBytes int
 	// Asks is set if Item.Asks is set for any item of the step.
 	Asks bool
@@ -67,15 +69,16 @@ type Node interface {
 type Limits struct {
 	// EntryBytesMax is the most that one log entry may take.
 	EntryBytesMax int
-	// KeptBytesMax is how many more bytes of replies to numbered reads the nodes may keep for the proxy's current
-	// batch.
+	// KeptBytesMax is how many more bytes of replies to numbered reads the nodes may keep for the group of commands that
+	// the proxy is now sending.
 	KeptBytesMax int
 	// MoreNumbered is set if the proxy has announced numbered commands that are not in the Batch yet. Those may be
 	// writes, so even the reads at the end of the Batch may be in front of a write.
 	MoreNumbered bool
-	// Unmixed is set for a backend that cannot estimate reads, and that may not announce each item while it applies an
-	// entry (pipelined.Observer). The connection could then not put other replies between those of the entry. So a
-	// proposal has either only single commands on data, or one transaction and nothing else.
+	// Unmixed is set for a backend that cannot estimate reads, and that may apply an entry without telling the connection
+	// when each item begins (pipelined.Observer). The connection could then not put other replies between those of the
+	// entry. So a proposal must be of one of two forms: single commands that read or write data, or one transaction and
+	// nothing else.
 	Unmixed bool
 	// MemoryFull is set if the leader would probably refuse the writes that need memory. Input is the number of bytes
 	// that the connection has received so far.
@@ -111,7 +114,8 @@ func (b *Batch) NextStep(node Node, limits Limits) (_ Step, ok bool) {
 	if p.writes > 0 || p.Units > 0 && items[0].Number != 0 && last != never {
 		return p.Step, last != unknown
 	}
-	// The step is served without the log. It also takes the following items that have no use for a proposal.
+	// The step is served without the log. The step also takes the following items that write nothing and would gain
+	// nothing from a proposal.
 	reads := max(p.Items, 1)
 	for reads < len(items) && items[reads].Kind >= Read && items[reads].Sharing == Apart {
 		reads++
@@ -146,19 +150,24 @@ type planner struct {
 	// lastWrite is the index of the last item that writes, or the number of items if a proxy may still send writes.
 	lastWrite int
 
-	// These count the step's calls: those of its writes, of its reads that are not logged, and its tentative scripts.
+	// writes counts the calls in the step's items that write. reads counts the calls in the step's reads that stay out of
+	// the log. tentatives counts the step's tentative scripts.
 	writes, reads, tentatives int
-	// These are the step's totals so far, which readBytesMax and postponedStepsMax limit.
+	// readBytes is the estimated size of the replies to the step's reads so far. postponedSteps is the estimated work of
+	// the step's long reads, which run after the entry.
 	readBytes, postponedSteps int
 	// Reads are estimated before the step's writes have run, so a read may return a value that its estimate has not
 	// seen. writtenBytes is the size of the largest value that those writes may create, and is added to the estimate of
 	// each later read. unseen is set if that size is only a guess, because a write such as RENAME does not show it.
-	writtenBytes         int
-	unseen               bool
-	retried              bool // is set if retriedUnitsMax applies
-	loadsScripts, hasTxn bool // are set if the step has a command such as SCRIPT LOAD, or a transaction that writes
-	// relief is the highest relief among the step's items, and is tracked only while memory is full. Once relief has
-	// reached leastRelief, the next item that needs memory must wait for the next entry.
+	writtenBytes int
+	unseen       bool
+	// retried is set if the log is likely to stop a script of the step. The step may then have only retriedUnitsMax units.
+	retried bool
+	// loadsScripts is set if the step has a command such as SCRIPT LOAD. hasTxn is set if the step has a transaction that
+	// writes.
+	loadsScripts, hasTxn bool
+	// relief says how likely the most promising of the step's items is to free memory, and is tracked only while memory is
+	// full. Once relief has reached leastRelief, the next item that needs memory must wait for the next entry.
 	relief, leastRelief relief
 }
 
@@ -183,7 +192,8 @@ func (p *planner) add(it *Item) fit {
 	return p.addRead(it)
 }
 
-// mixes reports whether an item would make the step one that Limits.Unmixed forbids.
+// mixes reports whether adding an item would break the rule of Limits.Unmixed, by which a proposal has either only
+// single commands on data, or only one transaction.
 func (p *planner) mixes(it *Item) bool {
 	switch {
 	case p.hasTxn, it.Kind == Answered:
@@ -281,9 +291,9 @@ func (p *planner) addRead(it *Item) fit {
 		return later
 	case it.Sharing == Beside:
 		p.reads += calls
-	// From here on the read is to be logged. A logged read cannot be postponed if it turns out longer than its
-	// estimate. So if an earlier write may have made a value of any size, a read that can be long waits for the next
-	// step.
+	// From here on the read is to be logged. A logged read cannot be put off until after the entry if it turns out longer
+	// than its estimate. So if an earlier write may have made a value of any size, a read that can be long waits for the
+	// next step.
 	case p.unseen && it.Has(mayBeLong), !p.addUnit(it):
 		return later
 	default:
