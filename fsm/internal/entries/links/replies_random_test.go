@@ -9,8 +9,8 @@ import (
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
-// The trial uses the store of a node with 512 MiB of memory. docs/build/PROXY.md states the share and the bounds for
-// such a node.
+// The trial uses the store of a node with 512 MiB of memory. docs/build/PROXY_FAILURES.md states the share and the
+// bounds for such a node.
 const (
 	trialMemoryBytes = 512 << 20
 	trialShareBytes  = 2 << 20
