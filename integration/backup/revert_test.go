@@ -373,7 +373,7 @@ func TestRevertOfEveryType(t *testing.T) {
 
 func TestRevertWithThePermissionsOfTheManual(t *testing.T) {
 	t.Parallel()
-	page, err := os.ReadFile("../../docs/operate/BACKUP.md")
+	page, err := os.ReadFile("../../docs/operate/REVERT.md")
 	testenv.Must(t, err)
 	_, rest, _ := strings.Cut(string(page), "the user needs these permissions:\n`")
 	permissions, _, _ := strings.Cut(rest, "`")

@@ -182,13 +182,22 @@ func TestPageThreeServersByHand(t *testing.T) {
 		"redis-cli --tls --cacert ca.crt -h 10.0.0.4 -p 6390 GET count"), fmt.Sprintf(`"%d"`, len(replies)))
 }
 
+// backupPages returns a file with the pages on restores, reverts and backups, so that one cluster serves all three.
+func backupPages(t *testing.T) string {
+	var text string
+	for _, page := range []string{"RESTORE.md", "REVERT.md", "BACKUP.md"} {
+		text += testenv.ReadText(t, "../../docs/operate/"+page) + "\n"
+	}
+	return testenv.WriteFile(t, t.TempDir()+"/pages.md", text)
+}
+
 func TestPageBackup(t *testing.T) {
 	testenv.FullOnly(t, "TestPageReadme and the tests of backups; each search waits for the archive")
 	inEachShell(t, func(t *testing.T, shell string) {
 		m := bootWithClone(t, shell)
 		m.must("sudo install bin/redoubt /usr/local/bin")
 		m.start("make run", goingOn["make run"])
-		followPage(t, "../../docs/operate/BACKUP.md", m)
+		followPage(t, backupPages(t), m)
 	})
 }
 

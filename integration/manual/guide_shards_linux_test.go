@@ -78,8 +78,8 @@ func TestPagesOfOperationWithShards(t *testing.T) {
 	}
 }
 
-// forClusterClient turns the commands of BACKUP.md into those of a client of two shards, with the names for copies that
-// the page advises there.
+// forClusterClient turns the commands of backupPages into those of a client of two shards, with the names for copies
+// that RESTORE.md advises there.
 var forClusterClient = []string{
 	"redis-cli MSET greeting hello visits 100", "redis-cli -c SET greeting hello; redis-cli -c SET visits 100",
 	"redis-cli FLUSHALL", "redis-cli --cluster call 127.0.0.1:6379 FLUSHALL --cluster-only-masters >/dev/null && echo OK",
@@ -102,7 +102,7 @@ func TestPageBackupWithShards(t *testing.T) {
 			if state == "unsharded" {
 				m.must("redoubt cluster remove-shard 127.0.0.1:6382 && redoubt cluster unshard")
 			}
-			followText(t, adapted(t, "../../docs/operate/BACKUP.md", pairs...), m)
+			followText(t, adapted(t, backupPages(t), pairs...), m)
 			undoByAuditTrail(t, m)
 			m.must("redoubt archive drill data/archive && redoubt archive verify data/archive")
 		})

@@ -115,7 +115,7 @@ func (k *keyRestore) report(took time.Duration) error {
 	if k.request.DryRun {
 		how = "add"
 	}
-	k.ui.Printf("To put such a value beside the new one, %s --as 'old:*'.\ndocs/operate/BACKUP.md shows how to join the two.", how)
+	k.ui.Printf("To put such a value beside the new one, %s --as 'old:*'.\ndocs/operate/RESTORE.md shows how to join the two.", how)
 	return nil
 }
 

@@ -22,7 +22,7 @@ func (l *Location) AskCluster(ctx context.Context, a *clusterclient.Admin, ui *t
 		return fmt.Errorf("no archive is named, so the cluster was asked for its own: %w", err)
 	}
 	if st.Archive == nil {
-		return errors.New(`the cluster has no archive-url; save a node's log at once, as docs/operate/BACKUP.md says ` +
+		return errors.New(`the cluster has no archive-url; save a node's log at once, as docs/operate/RESTORE.md says ` +
 			`under "Without an archive"`)
 	}
 	place, err := objstore.ParseURL(st.Archive.URL)

@@ -38,8 +38,8 @@ function showUndo(st) {
   const steps = [["1. Find it", `redoubt archive search --command FLUSHALL,FLUSHDB ${to}`], ["2. See the plan", restore + " --dry-run"], ["3. Undo it", restore]];
   update($("undo"), st.archive ? steps.map(copyRow) : []);
   $("undo-hint").textContent = st.archive
-    ? "Missing keys come back, and nothing is replaced. A key that was written since gets its old value beside it, and docs/operate/BACKUP.md shows how to join the two."
-    : "This cluster has no archive, so only a backup or a node's recent log can undo a mistake. Set archive-url, and see docs/operate/BACKUP.md.";
+    ? "Missing keys come back, and nothing is replaced. A key that was written since gets its old value beside it, and docs/operate/RESTORE.md shows how to join the two."
+    : "This cluster has no archive, so only a backup or a node's recent log can undo a mistake. Set archive-url, and see docs/operate/RESTORE.md.";
 }
 
 function loginFlags(tls) {
