@@ -21,28 +21,22 @@ func revertCommand() *cobra.Command {
 		Long: `Give the matching keys that changed inside a window the values that they had before it, and delete those that
 it created. Good writes to these keys inside the window go too. All other keys stay as they are.
 
-Each end of the window is a time, or a position that "redoubt archive search" has printed, and is included. With
-shards, a position stands for its millisecond. The archive is by default that of the cluster.
+Suppose that a faulty release ran from 14:02 to 14:20. It overwrote user:1 and user:2, and created user:3. At 14:30
+the application wrote user:2 again. The first example below shows the plan: user:1 gets its value of before 14:02, and
+user:3 is deleted. A key that was written after the window, as user:2 was, is a conflict and is never reverted. With a
+conflict nothing changes, unless you accept it: the second example reverts user:1 and user:3, and leaves user:2. The
+third example takes that revert back.
 
-Keys that one write in the window has changed together are a group, which goes back whole or stays whole. If a group
-has keys outside --keys or --db, nothing changes, unless --allow-outside is given.
+Keys that one write in the window has changed together, as both accounts of a transfer, are a group. A group goes back
+whole or stays whole, unless a flag says otherwise. If every write also touches a journal, all keys are one group, and
+the fourth example prevents that. Never ignore a shared balance, or a queue whose jobs are reverted.
 
-A key that was written again after the window is a conflict, and is never reverted. With conflicts nothing changes.
---skip-conflicts leaves their groups alone and reverts the others. --partial goes key by key, and so may split groups.
-With both, the revert goes group by group. A run fails if keys are left and none of the chosen ones is back.
-
-A key that every write touches, such as a journal, a counter or an index, makes one group of them all. Keys that match
---ignore stay as they are and tie no groups. The plan names such keys, but never ignores one by itself, because a shared
-balance, such as a fee account, is no journal: it would keep its part of each transfer that goes back. Nor may a queue or
-an index stay if it lists keys that the revert deletes or brings back.
-
-Without --partial, a revert of up to 250,000 keys and 28 MiB is one transaction. A larger one takes several, and so
-does one that spans the slots of shards. A run that stops prints a command that finishes it, and one with --undo that
-takes it back. Both need the same window, so --yes refuses a time that moves, such as "10m ago".`,
+Each end of the window is a time, or a position that "redoubt archive search" has printed, and is included. The archive
+is by default that of the cluster. docs/operate/REVERT.md has all rules.`,
 		Example: `  redoubt revert --keys 'user:*' --since 14:02 --until 14:20 --dry-run
-  redoubt revert --keys 'user:*' --first 1234.2 --last 1890.1 --skip-conflicts
-  redoubt revert --keys 'user:*' --first 1234.2 --last 1890.1 --skip-conflicts --ignore journal
-  redoubt revert --keys 'user:*' --first 1234.2 --last 1890.1 --undo`,
+  redoubt revert --keys 'user:*' --since 14:02 --until 14:20 --skip-conflicts
+  redoubt revert --keys 'user:*' --since 14:02 --until 14:20 --undo
+  redoubt revert --keys 'user:*' --first 1234.2 --last 1890.1 --ignore journal`,
 		Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if len(r.Keys)+len(r.Databases) == 0 {
