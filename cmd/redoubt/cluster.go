@@ -185,21 +185,22 @@ during the transfer, usually for some tens of milliseconds. Clients of the old l
 func drainCommand(a *clusterclient.Admin) *cobra.Command {
 	return &cobra.Command{
 		Use:   "drain [ID]",
-		Short: "Keep a node from leading, before maintenance",
-		Long: `Prepare a node for maintenance. It gives up leadership and does not lead again until it is undrained.
-It still votes and serves as a follower. The default is the node at --addr. The command warns if another voter
+		Short: "Move leadership away from a node, before maintenance",
+		Long: `Prepare a node for maintenance. It gives up leadership, and no transfer chooses it until it is undrained.
+It still votes and serves as a follower. It can also still win an election, and then hands over as soon as another
+voter can take over. The default is the node at --addr. The command warns if another voter
 is down, or if a stop of the node would stop writes. Its exit status is 0 all the same.`,
 		Example: "  redoubt cluster drain n1\n  redoubt cluster drain --addr 10.0.0.1:6379",
 		Args:    optionalArg,
-		RunE:    changeMember(a, cluster.OpDrain, "%s is drained: it will not lead until it is undrained"),
+		RunE:    changeMember(a, cluster.OpDrain, "%s is drained: it hands leadership over until it is undrained"),
 	}
 }
 
 func undrainCommand(a *clusterclient.Admin) *cobra.Command {
 	return &cobra.Command{
 		Use:     "undrain [ID]",
-		Short:   "Let a drained node lead again",
-		Long:    "Allow a drained node to lead again. This does not move leadership. The default is the node at --addr.",
+		Short:   "Let a drained node keep leadership again",
+		Long:    "Allow a drained node to take and keep leadership again. This does not move leadership. The default is the node at --addr.",
 		Example: "  redoubt cluster undrain n1",
 		Args:    optionalArg,
 		RunE:    changeMember(a, cluster.OpUndrain, "%s may lead again"),

@@ -35,7 +35,7 @@ ROLE is leader or follower. VOTER shows whether the node counts towards a majori
 has caught up.
 
 STATE is reported by the node itself (leader, follower, candidate, joining, removed or failed), or is
-"unreachable". It may be followed by "drained" (will not lead), "standby" (will not vote), "witness" (serves
+"unreachable". It may be followed by "drained" (hands leadership over), "standby" (will not vote), "witness" (serves
 no clients), "STUCK" (applies nothing while others do), "disk full" (refuses writes), "DIFFERS" (failed the
 last consistency check) or "REFUSES" (runs, but shares no secret or certificate with the node that was asked).
 

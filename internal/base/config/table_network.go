@@ -44,7 +44,9 @@ var networkSettings = []*Setting{
 	enum("acl-pubsub-default", "resetchannels", "default channel permissions of new users", "allchannels", "resetchannels").compared(),
 	integer("tracking-table-max-keys", 1000000, 0, maxI64, "keys", "maximum number of keys tracked for client-side caching; 0 for no limit").compared(),
 	special("replicaof", "", "a host and a port, or NO ONE",
-		"a member of the cluster to join; the same as join", parseReplicaOf).alias("slaveof").immutable().writtenAs(replicaOfLines),
+		"one more address for join, in Redis's form; unlike join, it cannot be combined with bootstrap, and under the name "+
+			"redis-server it makes the node a replica that copies that server",
+		parseReplicaOf).alias("slaveof").immutable().writtenAs(replicaOfLines),
 	text("replica-announce-ip", "", "address advertised to clients instead of the bind address").alias("slave-announce-ip").hooked(),
 	integer("replica-announce-port", 0, 0, portMax, "", "port advertised to clients; 0 for the listen port").
 		alias("slave-announce-port").hooked(),

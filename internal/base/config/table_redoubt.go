@@ -30,7 +30,9 @@ var redoubtSettings = []*Setting{
 	text("resp-advertise", "", "host:port at which clients reach this node; empty for bind and port").
 		checked("host:port", checkAddr).needsRestart(),
 	boolean("bootstrap", false, "create a single-node cluster, unless a join address is already in a cluster; ignored if the node has state").forOneStart().optionalValue().needsRestart(),
-	special("join", "", "addresses host:port", "client addresses of members of the cluster to join; a node with state uses them only to find a leader",
+	special("join", "", "addresses host:port", "client addresses of members of the cluster to join; "+
+		"a member also asks them for a leader, and a sole voter asks them before it leads, in case it is a clone or an old copy; "+
+		"a node that has never had a write or a second member gives up its own cluster for theirs",
 		parseJoin).accumulating().needsRestart(),
 	integer("bootstrap-expect", 0, 0, 64, "nodes", "create a cluster once this many new nodes, which must be all the join addresses, have found each other; 0 disables it").needsRestart(),
 	boolean("initial-keep-settings", false, "let a cluster that this node creates keep maxmemory and related settings in its log; for an existing one, run redoubt cluster config keep yes").needsRestart(),

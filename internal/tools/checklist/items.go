@@ -126,7 +126,7 @@ func checkHealth(s *survey, f *findings) {
 				}
 			}
 			if n.Drained {
-				f.add(Warning, "it is still drained, and will not lead; run redoubt cluster undrain %s", terminal.ShellQuote(n.ID))
+				f.add(Warning, "it is still drained, and so hands leadership over; run redoubt cluster undrain %s", terminal.ShellQuote(n.ID))
 			}
 		}
 	})(s, f)

@@ -41,7 +41,7 @@ function ask(title, text, yes) {
 
 const operations = {
   "transfer-leader": (id) => [`Let ${id} lead?`, `Writes wait for a moment. Clients of the present leader are disconnected and find ${id}. Nothing is lost.`, "Transfer leadership"],
-  drain: (id) => [`Drain ${id}?`, `It hands leadership over and will not lead until it is undrained: for maintenance.`, "Drain"],
+  drain: (id) => [`Drain ${id}?`, `This is for maintenance. Until it is undrained, it hands leadership over, also if it wins an election.`, "Drain"],
   undrain: (id) => [`Undrain ${id}?`, `It may lead again.`, "Undrain"],
   snapshot: (id) => [`Take a snapshot of ${id}?`, `It writes all data to its disk and shortens its log. Clients go on.`, "Take snapshot"],
   backup: (id) => [`Download a backup from ${id}?`, ownShard
