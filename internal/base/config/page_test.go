@@ -19,8 +19,8 @@ const (
 
 Settings use Redis's names where they exist. Set them in a file in redis.conf syntax (` + "`redoubt server --config FILE`" + `) or with
 flags of the same names (` + "`--maxmemory 1gb`" + `), which take precedence. CONFIG GET and CONFIG SET work on one node at a time,
-except for the [settings that a cluster keeps](../operate/SETTINGS.md),
-except for [keyspace events at the standalone port](../build/STANDALONE_PORT.md#what-covers-all-nodes).
+except for the [settings that a cluster keeps](../operate/SETTINGS.md)
+and [keyspace events at the standalone port](../build/STANDALONE_PORT.md#what-covers-all-nodes).
 Passwords may come from the environment: ` + "`REDOUBT_REQUIREPASS`, `REDOUBT_MASTERAUTH`, `REDOUBT_MASTERAUTH_ALTERNATE`" + `.
 With ` + "`_FILE`" + ` at its end, such a variable names a file that has the password; a final line break is dropped.
 
