@@ -56,8 +56,10 @@ func TestShortRun(t *testing.T) {
 	if fault.Isolation() == nil {
 		faults += ",partition-leader"
 	}
+	dir := t.TempDir()
 	args := testenv.Size([]string{"-once", "-seed", "33", "-rate", "150"}, []string{"-minutes", "0.5", "-rate", "300"})
-	out, code := chaos(t, append(args, "-faults", faults, "-workloads", "register,counter,bank,shared,resend,cache", "-o", t.TempDir())...)
+	out, code := chaos(t, append(args, "-faults", faults, "-workloads", "register,counter,append,bank,shared,resend,cache",
+		"-elle", "-o", dir)...)
 	t.Log(out)
 	if code != 0 {
 		t.Errorf("exit status %d", code)
@@ -65,9 +67,13 @@ func TestShortRun(t *testing.T) {
 	if !strings.Contains(out, "passed: no violation") {
 		t.Error("no verdict")
 	}
-	busy := regexp.MustCompile(`(?m)^(register|counter|bank|shared|resend|cache) +\d+ +[1-9]\d+ `)
-	if n := len(busy.FindAllString(out, -1)); n != 6 {
-		t.Errorf("%d of 6 workloads had ten or more writes acknowledged", n)
+	busy := regexp.MustCompile(`(?m)^(register|counter|append|bank|shared|resend|cache) +\d+ +[1-9]\d+ `)
+	if n := len(busy.FindAllString(out, -1)); n != 7 {
+		t.Errorf("%d of 7 workloads had ten or more writes acknowledged", n)
+	}
+	history := testenv.ReadText(t, filepath.Join(dir, elleFile))
+	if lines := strings.Count(history, "]}\n"); lines == 0 || lines != 2*strings.Count(history, ":invoke") {
+		t.Errorf("%s has %d whole lines, which are not two for each invocation", elleFile, lines)
 	}
 }
 
@@ -137,6 +143,8 @@ func TestOptionsAreRefused(t *testing.T) {
 		{"-faults partition-shards", "needs more than one shard"},
 		{"-minutes 0", "-minutes must be more than 0"},
 		{"-rate -1", "not be negative"},
+		{"-elle", "-elle needs -o"},
+		{"-elle -o somewhere -workloads bank", "and the workload append"},
 		{"word", `unexpected argument "word"`},
 	} {
 		_, err := parseOptions(strings.Fields(tc.args), io.Discard)

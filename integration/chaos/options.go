@@ -21,7 +21,7 @@ import (
 type options struct {
 	minutes           float64
 	once, evicts      bool
-	namesCache        bool
+	namesCache, elle  bool
 	nodes, shards     int
 	faults, workloads []string
 	modes             []string
@@ -63,6 +63,7 @@ func parseOptions(args []string, errOut io.Writer) (options, error) {
 	fs.BoolVar(&o.evicts, "evict", false, "make the nodes a small cache that evicts; only the workload "+workload.WriteBehind+" runs")
 	fs.BoolVar(&o.namesCache, "evict-keys", false, "like -evict, but with maxmemory-evict-keys, so that no other key may go")
 	fs.StringVar(&o.dir, "o", "", "`directory` for logs and histories (default: a temporary one, kept on failure)")
+	fs.BoolVar(&o.elle, "elle", false, "write the history of the workload append to "+elleFile+" in -o, for Jepsen's checker Elle")
 	fs.StringVar(&o.binary, "binary", "", "redoubt binary to test instead of a fresh build")
 	fs.StringVar(&o.toolBinary, "tool-binary", "", "absolute `path` of another binary for the operator's commands")
 	fs.StringVar(&o.control, "control", "", "a negative control: "+strings.Join(controlNames(), ", "))
@@ -137,6 +138,8 @@ func (o *options) complete() error {
 		return fmt.Errorf("-shards must be 1 to %d", shardsMax)
 	case o.rate < 0 || o.clients < 0 || o.memoryMiB < 0:
 		return errors.New("-rate, -clients and -memory must not be negative")
+	case o.elle && (o.dir == "" || !slices.Contains(o.workloads, "append")):
+		return errors.New("-elle needs -o and the workload append")
 	}
 	for _, w := range o.workloads {
 		if !slices.Contains(workload.Names(), w) {
@@ -164,7 +167,11 @@ func (o *options) args() []string {
 
 // command returns a command line that repeats the run.
 func (o *options) command() string {
-	return "go run ./integration/chaos " + strings.Join(o.replayArgs, " ")
+	line := "go run ./integration/chaos " + strings.Join(o.replayArgs, " ")
+	if o.elle {
+		line += " -o DIRECTORY"
+	}
+	return line
 }
 
 func (o *options) sharded() bool { return o.shards > 1 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bufio"
 	"context"
 	"errors"
 	"fmt"
@@ -33,6 +34,7 @@ type run struct {
 	workloads []workload.Workload
 
 	histories []*history
+	elle      io.Writer // is nil without -elle
 	outcome
 	// broken is set if the cluster could not be healed, so the final reads are skipped.
 	broken bool
@@ -107,6 +109,13 @@ func (r *run) do(ctx, after context.Context) (err error) {
 		}
 		r.shards.ProxyAddr = r.sidecar.addr
 	}
+	if r.o.elle {
+		closeElle, err := r.createElleHistory()
+		if err != nil {
+			return err
+		}
+		defer closeElle()
+	}
 	defer r.closeHistories()
 	if err := r.createWorkloads(); err != nil {
 		return err
@@ -126,7 +135,7 @@ func (r *run) createWorkloads() error {
 		r.histories = append(r.histories, h)
 		o := workload.Options{
 			Nodes: r.shards.Addrs, Dial: h.dial, Clients: r.o.clients, Rate: r.o.rate,
-			Seed: r.o.seed + uint64(i), Started: r.started, AnyNode: r.o.anyNode(), NamedCache: r.o.namesCache,
+			Seed: r.o.seed + uint64(i), Started: r.started, AnyNode: r.o.anyNode(), NamedCache: r.o.namesCache, Elle: r.elle,
 			ClockJumps: slices.ContainsFunc(r.kinds, func(k *fault.Kind) bool { return k.JumpsClocks }),
 		}
 		if r.o.sharded() {
@@ -228,6 +237,24 @@ func (r *run) finish(ctx context.Context) {
 	for _, p := range problems {
 		r.problem("%s", p)
 	}
+}
+
+// elleFile is the history that -elle writes into the directory of the run.
+const elleFile = "append.edn"
+
+// createElleHistory sets r.elle. A history with missing lines would mislead Elle, so a failed write fails the run.
+func (r *run) createElleHistory() (closeFile func(), err error) {
+	file, err := os.Create(filepath.Join(r.o.dir, elleFile))
+	if err != nil {
+		return nil, err
+	}
+	buffered := bufio.NewWriter(file)
+	r.elle = buffered
+	return func() {
+		if err := errors.Join(buffered.Flush(), file.Close()); err != nil {
+			r.problem("%s is incomplete: %v", elleFile, err)
+		}
+	}, nil
 }
 
 func (r *run) closeHistories() {

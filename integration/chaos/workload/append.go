@@ -25,6 +25,7 @@ type listAppend struct {
 	*run
 	groups *keyRotation[check.Txn]
 	value  atomic.Int64
+	elle   elleHistory
 
 	mu      sync.Mutex
 	retired map[int]*retiredGroup
@@ -51,7 +52,15 @@ func fingerprintOf(text string) fingerprint {
 
 func newAppend(r *run) Workload {
 	groups := newKeyRotation[check.Txn](appendSlots, appendTxnsPerGroup)
-	return &listAppend{run: r, groups: groups, retired: make(map[int]*retiredGroup)}
+	groups.operations = func(c *client) int {
+		if c.sharesConnection() {
+			return appendBurstTxns
+		}
+		return 1
+	}
+	return &listAppend{
+		run: r, groups: groups, retired: make(map[int]*retiredGroup), elle: elleHistory{out: r.o.Elle, now: r.now},
+	}
 }
 
 func (w *listAppend) group(number int) string { return w.run.key(number) }
@@ -65,28 +74,42 @@ func (w *listAppend) Run(ctx context.Context) {
 	}
 }
 
-// operate runs one transaction, which is either blind or conditional on a watched read.
+// operate runs a burst on a shared connection, or else one transaction, which is blind or depends on a watched read.
 func (w *listAppend) operate(c *client, group int) []check.Txn {
-	t := check.Txn{Client: c.id}
-	if c.rng.IntN(4) == 0 {
-		read := check.TxnOp{Key: c.rng.IntN(appendKeys)}
-		v, span, ok := c.watch(w.key(group, read.Key))
-		if !ok {
-			return nil
-		}
-		read.Read = w.elements(w.key(group, read.Key), v)
-		alone := check.Txn{Client: c.id, Span: span, Ops: []check.TxnOp{read}}
-		t.Ops = w.steps(c)
-		t.Ops[0] = check.TxnOp{Key: read.Key, Append: true, Value: int(w.value.Add(1))}
-		w.execute(c, group, &t)
-		if t.Outcome == check.Acked {
-			t.Ops = slices.Insert(t.Ops, 0, read) // EXEC succeeded, so the watched read was still valid.
-		}
-		return []check.Txn{alone, t}
+	switch {
+	case c.sharesConnection():
+		return w.share(c, group)
+	case c.rng.IntN(4) == 0:
+		return w.appendIfUnchanged(c, group)
+	case c.o.StaleReads && c.rng.IntN(2) == 0:
+		return []check.Txn{w.read(c, group, func(key string) (respclient.Value, check.Span, bool) {
+			return c.query("GET", key)
+		})}
 	}
-	t.Ops = w.steps(c)
-	w.execute(c, group, &t)
-	return []check.Txn{t}
+	return []check.Txn{w.execute(c, group, nil, w.steps(c))}
+}
+
+// appendIfUnchanged watches and reads a key, and then runs a transaction that begins with an append to that key.
+func (w *listAppend) appendIfUnchanged(c *client, group int) []check.Txn {
+	watched := w.read(c, group, c.watch)
+	if watched.Outcome != check.Acked {
+		return nil
+	}
+	ops := w.steps(c)
+	ops[0] = check.TxnOp{Key: watched.Ops[0].Key, Append: true, Value: int(w.value.Add(1))}
+	return []check.Txn{watched, w.execute(c, group, watched.Ops, ops)}
+}
+
+// read reads a random key by calling get. A read that fails has no effect, and so counts as refused.
+func (w *listAppend) read(c *client, group int, get func(key string) (respclient.Value, check.Span, bool)) check.Txn {
+	t := check.Txn{Client: c.id, Outcome: check.Refused, Ops: []check.TxnOp{{Key: c.rng.IntN(appendKeys)}}}
+	call := w.elle.invoke(c, group, t.Ops)
+	if v, span, ok := get(w.key(group, t.Ops[0].Key)); ok {
+		t.Outcome, t.Span = check.Acked, span
+		w.fillIn(group, t.Ops, []respclient.Value{v})
+	}
+	w.elle.complete(call, t.Outcome, t.Ops)
+	return t
 }
 
 func (w *listAppend) steps(c *client) []check.TxnOp {
@@ -100,25 +123,48 @@ func (w *listAppend) steps(c *client) []check.TxnOp {
 	return steps
 }
 
-// execute sends t and fills in its outcome and results.
-func (w *listAppend) execute(c *client, group int, t *check.Txn) {
-	cmds := make([][]string, len(t.Ops))
-	for i, op := range t.Ops {
+// execute sends ops in MULTI and EXEC. watched are the reads that the client has made under WATCH. If EXEC succeeds,
+// their results were still valid, so they count as the first steps of the transaction.
+func (w *listAppend) execute(c *client, group int, watched, ops []check.TxnOp) check.Txn {
+	t := check.Txn{Client: c.id, Ops: slices.Concat(watched, ops)}
+	call := w.elle.invoke(c, group, t.Ops)
+	replies, _, outcome, span := c.txn(w.commands(group, ops)...)
+	t.Outcome, t.Span = outcome, span
+	w.fillIn(group, t.Ops[len(watched):], replies)
+	w.elle.complete(call, t.Outcome, t.Ops)
+	return t
+}
+
+func (w *listAppend) commands(group int, ops []check.TxnOp) [][]string {
+	cmds := make([][]string, len(ops))
+	for i, op := range ops {
 		if key := w.key(group, op.Key); op.Append {
 			cmds[i] = []string{"APPEND", key, encodeElement(op.Value)}
 		} else {
 			cmds[i] = []string{"GET", key}
 		}
 	}
-	replies, _, outcome, span := c.txn(cmds...)
-	t.Outcome, t.Span = outcome, span
+	return cmds
+}
+
+// fillIn gives ops the results in their replies.
+func (w *listAppend) fillIn(group int, ops []check.TxnOp, replies []respclient.Value) {
 	for i, v := range replies {
-		if op := &t.Ops[i]; op.Append {
+		if op := &ops[i]; op.Append {
 			op.Length = listLength(v)
 		} else {
 			op.Read = w.elements(w.key(group, op.Key), v)
 		}
 	}
+}
+
+// readGroup reads all keys of a group in one transaction.
+func (w *listAppend) readGroup(c *client, group int) check.Txn {
+	ops := make([]check.TxnOp, appendKeys)
+	for k := range ops {
+		ops[k].Key = k
+	}
+	return w.execute(c, group, nil, ops)
 }
 
 func (w *listAppend) elements(key string, v respclient.Value) []int {
@@ -139,11 +185,7 @@ func (w *listAppend) complete(c *client, s *keyHistory[check.Txn]) {
 	if !c.connect(c.ctx, c.isLeader) {
 		return
 	}
-	t := check.Txn{Client: c.id, Ops: make([]check.TxnOp, appendKeys)}
-	for k := range t.Ops {
-		t.Ops[k].Key = k
-	}
-	w.execute(c, s.number, &t)
+	t := w.readGroup(c, s.number)
 	if t.Outcome != check.Acked {
 		return // Final reads it
 	}
@@ -163,6 +205,9 @@ func (w *listAppend) complete(c *client, s *keyHistory[check.Txn]) {
 
 // Final implements Workload.
 func (w *listAppend) Final(ctx context.Context) error {
+	if err := w.endElleHistory(ctx); err != nil {
+		return err
+	}
 	var keys []string
 	for n := range len(w.retired) { // Group numbers are consecutive.
 		for k := range appendKeys {
@@ -175,6 +220,25 @@ func (w *listAppend) Final(ctx context.Context) error {
 			w.final(node, (from+i)/appendKeys, (from+i)%appendKeys, v.Str, check.Span{Call: call, Return: w.now()})
 		}
 	})
+}
+
+// endElleHistory reads every group once more. Without these reads, Elle could not see that a fault has destroyed
+// lists which the clients had already left.
+func (w *listAppend) endElleHistory(ctx context.Context) error {
+	if w.o.Elle == nil {
+		return nil
+	}
+	c := newClient(ctx, w.run, w.o.Clients)
+	defer c.close()
+	for group := 0; group < len(w.retired); {
+		if !c.connect(ctx, c.isLeader) {
+			return fmt.Errorf("%s: %s cannot be read: %w", w.name, w.group(group), context.Cause(ctx))
+		}
+		if w.readGroup(c, group).Outcome == check.Acked {
+			group++
+		}
+	}
+	return nil
 }
 
 func (w *listAppend) final(node string, group, key int, text string, span check.Span) {

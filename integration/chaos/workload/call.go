@@ -53,11 +53,8 @@ func (c *client) exchange(cmds ...[]string) ([]respclient.Value, check.Span, err
 	s := check.Span{Call: c.now()}
 	err := c.conn.SendRaw(raw)
 	var out []respclient.Value
-	for err == nil && len(out) < len(cmds) {
-		var v respclient.Value
-		if v, err = c.conn.Receive(); err == nil {
-			out = append(out, v)
-		}
+	if err == nil {
+		out, err = c.receive(len(cmds))
 	}
 	s.Return = c.now()
 	if c.usesStandalonePort() {
@@ -65,13 +62,25 @@ func (c *client) exchange(cmds ...[]string) ([]respclient.Value, check.Span, err
 			c.addViolations(c.name + ": " + breach)
 		}
 	}
-	if i := slices.IndexFunc(out, isRedirection); i >= 0 && c.usesProxy() {
-		c.addViolations(c.name + ": the proxy has passed on " + out[i].Str)
-	}
 	if err != nil {
 		c.disconnect()
 	}
 	return out, s, err
+}
+
+// receive returns the next count replies, or those that have come before an error.
+func (c *client) receive(count int) (replies []respclient.Value, err error) {
+	for range count {
+		v, err := c.conn.Receive()
+		if err != nil {
+			return replies, err
+		}
+		if isRedirection(v) && c.usesProxy() {
+			c.addViolations(c.name + ": the proxy has passed on " + v.Str)
+		}
+		replies = append(replies, v)
+	}
+	return replies, nil
 }
 
 // write sends a write. The reply is valid only if the outcome is Acked.
@@ -86,23 +95,31 @@ func (c *client) write(words ...string) (respclient.Value, check.Outcome, check.
 // txn runs commands in MULTI/EXEC and returns the replies of EXEC. executed is true only if the outcome is Acked. A
 // transaction that WATCH aborted counts as Refused.
 func (c *client) txn(cmds ...[]string) (replies []respclient.Value, executed bool, outcome check.Outcome, span check.Span) {
-	all := append(append([][]string{{"MULTI"}}, cmds...), []string{"EXEC"})
-	out, outcome, span := c.commit(all)
-	if outcome != check.Acked {
-		return nil, false, outcome, span
+	out, outcome, span := c.commit(inMulti(cmds))
+	if outcome == check.Acked {
+		replies, outcome = c.resultsOfExec(out[len(out)-1], cmds)
 	}
-	exec := out[len(out)-1]
+	return replies, outcome == check.Acked, outcome, span
+}
+
+func inMulti(cmds [][]string) [][]string {
+	return slices.Concat([][]string{{"MULTI"}}, cmds, [][]string{{"EXEC"}})
+}
+
+// resultsOfExec returns the replies to cmds from the reply of an EXEC that has run. A missing reply or an error among
+// them is a violation, and makes the outcome Unknown.
+func (c *client) resultsOfExec(exec respclient.Value, cmds [][]string) ([]respclient.Value, check.Outcome) {
 	for i, v := range exec.Elems {
 		if v.IsError() {
 			c.addViolations(c.name + ": " + strings.Join(cmds[i], " ") + " failed within EXEC: " + v.Str)
-			return nil, false, check.Unknown, span
+			return nil, check.Unknown
 		}
 	}
 	if len(exec.Elems) != len(cmds) {
 		c.addViolations(c.name + ": EXEC answered too few replies: " + exec.Text())
-		return nil, false, check.Unknown, span
+		return nil, check.Unknown
 	}
-	return exec.Elems, true, check.Acked, span
+	return exec.Elems, check.Acked
 }
 
 // commit sends commands as one operation, whose outcome is determined by the last reply.
@@ -115,17 +132,24 @@ func (c *client) commit(cmds [][]string) (replies []respclient.Value, outcome ch
 			return nil, check.Refused, span
 		}
 		span.Call = begin
-		outcome = check.Unknown
 		if err == nil {
 			outcome = c.finishWrite(replies[len(replies)-1], cmds[len(cmds)-1])
-		} else if c.proxyLives() && endProvesRefusal(cmds, err) {
-			outcome = check.Refused
+		} else {
+			outcome = c.outcomeOfEnd(cmds, err)
 		}
 		if outcome != check.Unknown || !c.o.RetryUnknown {
 			c.count(cmds, outcome)
 			return replies, outcome, span
 		}
 	}
+}
+
+// outcomeOfEnd returns the outcome of commands whose connection has failed before their last reply.
+func (c *client) outcomeOfEnd(cmds [][]string, err error) check.Outcome {
+	if c.proxyLives() && endProvesRefusal(cmds, err) {
+		return check.Refused
+	}
+	return check.Unknown
 }
 
 // endProvesRefusal reports whether a connection to the proxy has ended in a way that is reserved for what has not run.

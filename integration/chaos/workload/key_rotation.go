@@ -9,6 +9,8 @@ import (
 // keeps histories short enough to check. T is a recorded operation.
 type keyRotation[T any] struct {
 	limit int // operations per key
+	// operations, if not nil, says how many operations a client makes at a time. The default is one.
+	operations func(*client) int
 
 	mu    sync.Mutex // guards the fields below and the histories
 	made  int
@@ -37,13 +39,18 @@ func (r *keyRotation[T]) next() *keyHistory[T] {
 	return s
 }
 
-// begin starts an operation on the key in slot, and must be followed by end. If that retires a key with no operations
+// begin starts operations of c on a random key, and must be followed by end. If that retires a key with no operations
 // in flight, its history is returned as full, and the caller owns it.
-func (r *keyRotation[T]) begin(slot int) (s, full *keyHistory[T]) {
+func (r *keyRotation[T]) begin(c *client) (s, full *keyHistory[T]) {
+	slot := c.rng.IntN(len(r.slots))
+	count := 1
+	if r.operations != nil {
+		count = r.operations(c)
+	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	s = r.slots[slot]
-	if s.begun == r.limit {
+	if s.begun >= r.limit {
 		s.retired = true
 		if s.inflight == 0 {
 			full = s
@@ -51,7 +58,7 @@ func (r *keyRotation[T]) begin(slot int) (s, full *keyHistory[T]) {
 		s = r.next()
 		r.slots[slot] = s
 	}
-	s.begun++
+	s.begun += count
 	s.inflight++
 	return s, full
 }
@@ -72,7 +79,7 @@ func (r *keyRotation[T]) drive(
 ) []*keyHistory[T] {
 	w.drive(ctx, func(c *client) {
 		for c.begin() {
-			s, full := r.begin(c.rng.IntN(len(r.slots)))
+			s, full := r.begin(c)
 			if full != nil {
 				complete(c, full)
 			}

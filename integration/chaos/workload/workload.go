@@ -3,6 +3,7 @@ package workload
 import (
 	"context"
 	"fmt"
+	"io"
 	"net"
 	"time"
 )
@@ -37,6 +38,10 @@ type Options struct {
 	// Proxy, if not nil, returns the address of a "redoubt proxy", which another third of the clients use. Like most
 	// libraries, they take a write whose connection ends for one that has not run. It must be safe for concurrent use.
 	Proxy func() string
+
+	// Elle, if not nil, receives the history of the workload "append" in the format of Jepsen's checker Elle. The
+	// workload ignores errors, so the writer must keep them for its owner, as a bufio.Writer does.
+	Elle io.Writer
 
 	// StaleMax is how long a cache may wait for an invalidation. 0 means staleMaxDefault.
 	StaleMax time.Duration
