@@ -13,9 +13,10 @@ const (
 	appendCallersMax = 8  // transactions in flight on a connection; the search of check.Append grows with this
 )
 
-// sharesConnection selects every other client. Since the clients take turns at the three ways into the cluster, six
-// clients give each way a shared and a plain connection.
-func (c *client) sharesConnection() bool { return c.id < c.o.Clients && c.id%2 == 1 }
+// sharesConnection selects every other group of three clients: 3 to 5, 9 to 11, and so on. Three clients in a row take
+// the three ways into the cluster, so six clients give each way a shared and a plain connection. The client of the
+// final reads, whose id is Options.Clients, shares nothing.
+func (c *client) sharesConnection() bool { return c.id < c.o.Clients && c.id/standaloneEvery%2 == 1 }
 
 // burst is a series of transactions on a shared connection.
 type burst struct {
