@@ -221,6 +221,15 @@ func TestBlanksAroundZones(t *testing.T) {
 	testenv.Contains(t, testenv.ReadText(t, f.path("db2.node")), "\nzone a\n")
 }
 
+func TestWarningsOfLikelySlips(t *testing.T) {
+	f := folder(t.TempDir())
+	testenv.Contains(t, printedBy(t, f, Init{Hosts: founders, Zones: []string{"a", "A", "c"}}), "a and A count as two zones")
+	if out := printedBy(t, f, Init{Hosts: founders, Zones: []string{"a", "a", "c"}}); strings.Contains(out, "two zones") {
+		t.Errorf("the corrected run still warns:\n%s", out)
+	}
+	testenv.Contains(t, printedBy(t, folder(t.TempDir()), Init{Hosts: []string{"localhost", "db2", "db3"}}), "cannot reach localhost")
+}
+
 func TestUnitIsNoHost(t *testing.T) {
 	f, four := folder(t.TempDir()), []string{"db1", "db2", "db3", "gb"}
 	expect(t, f, "without a blank", "", func() error { return runInit(f, Init{Hosts: four, MaxMemory: "4"}) })

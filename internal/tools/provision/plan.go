@@ -191,5 +191,23 @@ func (p *plan) warnings() (texts []string) {
 	if slices.ContainsFunc(p.Hosts, func(host string) bool { return p.Zones[host] == "" }) {
 		texts = append(texts, "without --zones for every host, nothing says which servers may fail together, and the production check will warn")
 	}
+	if a, b, found := p.zonesThatDifferInCase(); found {
+		texts = append(texts, fmt.Sprintf("%s and %s count as two zones; if they are one, run this again with one spelling", a, b))
+	}
+	if slices.Contains(p.Hosts, "localhost") {
+		texts = append(texts, "other servers cannot reach localhost; start again in a new folder, with that server's own name")
+	}
 	return texts
+}
+
+func (p *plan) zonesThatDifferInCase() (a, b string, found bool) {
+	for i, first := range p.Hosts {
+		for _, second := range p.Hosts[i+1:] {
+			a, b = p.Zones[first], p.Zones[second]
+			if a != b && strings.EqualFold(a, b) {
+				return a, b, true
+			}
+		}
+	}
+	return "", "", false
 }
