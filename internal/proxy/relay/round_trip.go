@@ -100,7 +100,10 @@ func (s *Session) prepareBatch(now time.Time, p plan) bool {
 // countRoundTrip is called for each round trip or fan-out, and limits how long a Session that is about to close goes
 // on. If the application has hung up, the writes of others stop waiting for it after lastTripsMax round trips. If the
 // proxy or a node wants the Session closed and has set no deadline, new round trips may begin for only another
-// closingTimeMax. The Session must have no unanswered batch, because that batch might be cancelled.
+// closingTimeMax.
+//
+// Call countRoundTrip only while the Session has no unanswered batch. It may call abandonBatch, which would cancel that
+// batch.
 func (s *Session) countRoundTrip(now time.Time) {
 	if s.end.barrier != nil && s.end.progressed {
 		s.end.progressed = false

@@ -63,7 +63,7 @@ func DetourPause(detours int) time.Duration {
 // team ties an application's Session to its Router and its helpers.
 type team struct {
 	router  Router // may be nil
-	steered int    // is the last result of Steer
+	steered int    // is how many commands, from the head on, Router.Steer has last allowed on this upstream
 	helpers []*Session
 	// owner and done are set only in a helper. owner is the application's Session, and done takes the reply to each
 	// subrequest.
@@ -227,8 +227,9 @@ func (s *Session) Answer(now time.Time, reply Reply) {
 	}
 }
 
-// Forward answers the head command with the reply that a helper has got for that command. Unlike Answer, it passes on
-// an error for MULTI as it is. All replies of a transaction must be forwarded before the Session gets its next event.
+// Forward answers the head command with the reply that a helper has got for that command. If the reply to MULTI is an
+// error, the application gets that error, whereas Answer would replace it by OK.
+// All replies of a transaction must be forwarded before the Session gets its next event.
 func (s *Session) Forward(now time.Time, reply Reply) {
 	// The only change of the profile that can be forwarded is a SELECT of the present database, which has no effect.
 	// Recording it would still raise the revision, and every upstream would then spend a round trip on restoring the

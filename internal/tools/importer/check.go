@@ -31,8 +31,9 @@ const (
 // notice a difference in them.
 var comparedSettings = []string{"maxmemory", "maxmemory-policy", "notify-keyspace-events", "timeout", "proto-max-bulk-len"}
 
-// checkSource implements --dry-run for a running Redis.
-// It changes nothing on either side, and fails if anything would stop the import.
+// checkSource implements --dry-run for a running Redis, and fails if anything would stop the import. It changes no data
+// or settings in the source or the cluster. But unless the import is a relay, it has the source's Sentinels monitor the
+// cluster's nodes for a moment, under temporary names.
 func (im *importer) checkSource(ctx context.Context, s *liveSource, relayed bool) error {
 	source, err := im.openMasters(ctx, s)
 	if err != nil {

@@ -128,7 +128,8 @@ func (m *marker) poll() error {
 		return nil
 	}
 	var id, action string
-	_, _ = fmt.Sscan(request, &id, &action, &m.maxPause) // An unknown action is ignored.
+	// No release asks for anything but a cut-over or a stop. Any other action would start nothing, and stay pending.
+	_, _ = fmt.Sscan(request, &id, &action, &m.maxPause)
 	if action == requestCutOver && m.pending == "" {
 		m.cutOvers <- struct{}{} // This cannot block: no request is pending, so the channel is empty.
 	}

@@ -38,9 +38,9 @@ var takingCommands = []string{
 // The result affects only the plan's warnings and advice, and never what a run writes.
 type listings struct {
 	write collectionChanges
-	// Both maps lead from a key to names of collections. listedIn has the collections to which a write of the key has
-	// added the key's name, or the end of that name. movedWith is for writes of the key that have taken an element out
-	// of some collection, and has all collections that such a write has added to or taken from.
+	// Both maps lead from a Redis key k to the names of other keys, which are collections. listedIn[k] has the
+	// collections that got k's name, or the end of that name, in a write that changed k. If a write changed k and took
+	// an element out of any collection, movedWith[k] has all collections that this write added to or took from.
 	listedIn, movedWith map[fsm.ChangedKey][]string
 }
 

@@ -78,8 +78,8 @@ func (c *change) describe() Key {
 	if c.state != conflict || c.outside {
 		return k
 	}
-	// A conflict has three values to show. Summaries of the whole values are easiest to compare, so use them if they
-	// differ. If two summaries look alike, use content.Contrast instead, which shows where the values differ.
+	// A conflict has three values to show: before, after and now. Summaries of the whole values are easiest to compare.
+	// But if the summary of after looks like either of the others, use content.Contrast, which shows where they differ.
 	before, after, now := atStart.String(), atEnd.String(), c.now.Unpack().String()
 	if before != after && after != now {
 		k.Before, k.After, k.Now = before, after, now

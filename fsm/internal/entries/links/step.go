@@ -104,8 +104,8 @@ func endWait(tx *engine.Tx, l *openLink) {
 // the link's position by one, as if the pop had never run.
 //
 // That is safe for two reasons. The pop is the last command of its batch that has run, because its connection has run
-// nothing behind it. And no SETTLE has reported the pop: SETTLE marks all pops as seen by a client, and a pop with that
-// mark is never put back.
+// nothing behind it. And no SETTLE has reported the pop. Every SETTLE, of any link, marks all pops so far as seen by a
+// client (Pops.SeeAll), and a pop with that mark is never put back.
 func (t *table) takeBack(l *openLink, pop *link.Step) {
 	if l == nil || l.batch != pop.Batch || l.position != pop.Position+1 {
 		return
