@@ -73,8 +73,8 @@ func (s *changeSet) fail(err error) {
 	s.err = cmp.Or(s.err, err)
 }
 
-// take removes the changed keys from the set, and returns them by database. Keys that are in the map except stay in the
-// set, and are not returned. An error means that the set has missed some changes.
+// take removes the changed keys from the set, and returns them by database. A key that is listed in the parameter
+// except stays in the set, and is not returned. An error means that the set has missed some changes.
 func (s *changeSet) take(except map[dbKey]time.Time) (map[int][]string, error) {
 	s.mu.Lock()
 	keys, err := s.keys, s.err

@@ -208,7 +208,8 @@ func (im *importer) printServer(c *sourceConn, sizes map[int]int64) {
 	im.ui.Printf("%d keys in %s of memory; the first copy takes about %s", keys, terminal.FormatBytes(used), max(took, time.Second).Round(time.Second))
 }
 
-// findProblems lists the reasons why the cluster would reject the source's data or its clients' commands.
+// findProblems checks one master of the source for a dry run. It returns a problem for each database with keys that the
+// cluster lacks, for each write command in use that would stop the import, and for a master that is still loading.
 func (im *importer) findProblems(ctx context.Context, c *sourceConn, sizes map[int]int64, leader string) (problems []string) {
 	if v, err := im.Inspect(ctx, leader, "CONFIG", "GET", "databases"); err == nil && len(v.Elems) == 2 {
 		most, _ := strconv.Atoi(v.Elems[1].Str)

@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	scanCount = 200 // how many changed keys are read in one batch, multiplied by the number of masters
+	scanCount = 200 // one batch of reads has up to this many changed keys times the number of masters
 	// expireTimeSince is the first major version of Redis with PEXPIRETIME.
 	expireTimeSince = 7
 	redirectsMax    = 5

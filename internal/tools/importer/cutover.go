@@ -174,7 +174,8 @@ func (c *cutOver) fence() error {
 	return c.master.set("min-replicas-to-write", noWrites)
 }
 
-// unfence restores the source's settings and ends the pause.
+// unfence lets the master take writes again: it restores the settings that the method fence has saved, and ends the
+// pause. A master older than Redis 7.0 may have been made a replica as well, so unfence also sends it REPLICAOF NO ONE.
 func (c *cutOver) unfence() (err error) {
 	if c.master.major() < scriptFenceVersion {
 		_, err = c.master.Ask("REPLICAOF", "NO", "ONE")
@@ -187,7 +188,8 @@ func (c *cutOver) unfence() (err error) {
 	return errors.Join(err, unpause)
 }
 
-// awaitOffset waits until the cluster has applied the master's replication stream up to the offset.
+// awaitOffset waits until the cluster has applied the master's replication stream up to the offset. It fails if that
+// takes longer than --max-pause.
 func (c *cutOver) awaitOffset(ctx context.Context, offset int64) error {
 	for end := time.Now().Add(c.im.opts.MaxPause); ; {
 		info, err := c.im.Info(ctx, c.leader, "replication")

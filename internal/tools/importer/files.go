@@ -60,7 +60,8 @@ func openDumpFile(path string) (*dumpFile, error) {
 	return f, nil
 }
 
-// initReader sets up the reader. The file must be positioned at its start.
+// initReader sets f.Reader, which decompresses the file if it is gzipped. Call initReader only while the file is
+// positioned at its start.
 func (f *dumpFile) initReader() error {
 	f.Reader = bufio.NewReaderSize(f.file, peekBytes)
 	if head, _ := f.Peek(2); string(head) != "\x1f\x8b" {

@@ -167,9 +167,9 @@ func (im *importer) defineIndexes(ctx context.Context, commands [][]string, repl
 	}
 }
 
-// defineIndexesOfFile creates the search indexes of a file, after the file's keys have been sent. Some of the commands
-// may be internal ones such as FT._CREATEIFNX, which act on one shard only. They are replaced with the public commands,
-// which reach all shards.
+// defineIndexesOfFile creates the search indexes of a file, after the file's keys have been sent. A dry run only tests
+// whether the cluster would accept the indexes. Some of the commands may be internal ones such as FT._CREATEIFNX, which
+// act on one shard only. They are replaced with the public commands, which reach all shards.
 func (im *importer) defineIndexesOfFile(ctx context.Context, commands [][]string) {
 	for i, words := range commands {
 		words[0] = cmp.Or(forAllShards[words[0]], words[0])
@@ -193,8 +193,8 @@ func isWord(word string) func(string) bool {
 	return func(s string) bool { return strings.EqualFold(s, word) }
 }
 
-// indexesIn returns the commands that define the search indexes of an RDB file, which must have been read to its end.
-// If they cannot be decoded, it calls warn.
+// indexesIn returns the commands that define the search indexes of an RDB file. If the definitions cannot be decoded,
+// it calls warn. Call indexesIn only after f has been read to its end.
 func indexesIn(f *redisimport.File, warn func(format string, a ...any)) [][]string {
 	commands, err := f.Indexes()
 	if err != nil {

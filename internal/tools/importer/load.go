@@ -46,14 +46,15 @@ type LoadOptions struct {
 	// Replace overwrites keys that exist in the cluster. If a loaded key's deadline has already passed, the cluster's
 	// key of that name is deleted, just as if the loaded key had been written and had then expired.
 	Replace bool
-	// Run, if not empty, is the id of one run of a restore. That run must have opened a record on the shards, in which
-	// they remember the steps (Target.Step) that have been written, so that no step is written twice (ADR 77). The
-	// Loader then creates keys with RESTORE-ONCE and RENAME-ONCE, which mark their step in the record.
+	// Run, if not empty, is the id of one run of a restore. Before Load, the caller must open a record for that run on
+	// the shards. In the record they remember the steps (Target.Step) that have been written, so that no step is
+	// written twice (ADR 77). With Run set, the Loader creates keys with RESTORE-ONCE and RENAME-ONCE, which mark their
+	// step in the record.
 	Run string
 	// Label becomes part of the temporary names under which large values are built.
 	Label string
-	// Place is called once for each key in the RDB stream, and says where to write the key. It returns nil to leave the
-	// key out.
+	// Place is called once for each key that the Loader is about to write, and says where to write the key. It returns
+	// nil to leave the key out.
 	Place func(clusterclient.Key) (*Target, error)
 	// OnOutcome is called for each key once the cluster has answered the call that creates it. OnOutcome does not run
 	// on the goroutine that has called Load, and two calls of OnOutcome never overlap.

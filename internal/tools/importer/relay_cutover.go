@@ -126,9 +126,10 @@ func (r *relay) fenceReplicas(ctx context.Context, master *sourceConn) (warnings
 	return warnings
 }
 
-// compareCounts compares the number of keys in the source and in the cluster, and returns a warning if they differ, or
-// else "". It counts only keys without an expiry time, because the others can vanish between the two counts. If the
-// source is fenced, its count is final, so a lower count in the cluster is also recorded as a loss.
+// compareCounts compares the number of keys in the source and in the cluster, and returns a warning if the numbers
+// differ or cannot be compared, or else "". It counts only keys without an expiry time, because the others can vanish
+// between the two counts. If the source is fenced, its count is final, so a lower count in the cluster is also recorded
+// as a loss.
 func (r *relay) compareCounts(ctx context.Context) string {
 	const unchecked = "warning: the numbers of keys on the two sides could not be compared\n"
 	shards, err := clusterclient.FetchSlotMap(ctx, r.im.Admin)

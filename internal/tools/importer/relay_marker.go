@@ -175,8 +175,8 @@ func (m *marker) emptyCluster() error {
 }
 
 // flushAll removes the keys and function libraries of all shards, and then creates the marker key again if this process
-// is the relay that owns it. A key whose slot moves meanwhile could escape, by going from a shard that is not flushed
-// yet to one that is. So flushAll repeats the flush until the map of slots is the same before and after it.
+// is the relay that has claimed it. A key whose slot moves meanwhile could escape, by going from a shard that is not
+// flushed yet to one that is. So flushAll repeats the flush until the map of slots is the same before and after it.
 func (m *marker) flushAll() error {
 	var before clusterclient.SlotMap
 	_, err := clusterclient.AwaitSlotMap(m.ctx, m.admin, func(now clusterclient.SlotMap) error {
@@ -192,8 +192,8 @@ func (m *marker) flushAll() error {
 	return cmp.Or(m.out.finish(), err)
 }
 
-// rewrite creates the marker key again after a flush has deleted it. It does nothing unless this process is the relay
-// that owns the key.
+// rewrite creates the marker key again after a flush has deleted it. Only the relay, which has claimed the key with the
+// method claim, does that. In a requester, rewrite does nothing.
 func (m *marker) rewrite() error {
 	if m.unwatch == nil {
 		return nil
@@ -214,10 +214,11 @@ func (m *marker) answer(summary string, outcome error) error {
 	return m.write("HSET", "answered", request, "summary", summary, "error", text)
 }
 
-// release gives up the marker key when the relay ends. If no other process has an unanswered request for --cut-over or
-// --stop, release deletes the key. Otherwise it removes only the fields "owner" and "source", and writes the answer
-// into the key. The other process then removes the remaining fields, or else the key expires after a minute. The
-// parameter outcome is the relay's error, and fenced says whether the relay has ended with a cut-over.
+// release gives up the marker key when the relay ends. If the relay has ended because it no longer owns the key,
+// release writes nothing. If no other process has an unanswered request for --cut-over or --stop, release deletes the
+// key. Otherwise it removes only the fields "owner" and "source", and writes the answer into the key. The other process
+// then removes the remaining fields, or else the key expires after a minute. The parameter outcome is the relay's
+// error, and fenced says whether the relay has ended with a cut-over.
 func (m *marker) release(summary string, fenced bool, outcome error) error {
 	m.unwatch()
 	switch {

@@ -31,7 +31,8 @@ func (r *relay) closeFeeds() {
 	r.feeds = nil
 }
 
-// connect requests a full sync from every master.
+// connect opens a new feed to every master, and requests a full sync on each. It first closes any earlier feeds, and
+// forgets the changed keys that they have noted.
 func (r *relay) connect(ctx context.Context) error {
 	r.closeFeeds()
 	r.changes, r.unverified, r.resting = new(changeSet), nil, map[dbKey]time.Time{}

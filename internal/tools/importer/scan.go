@@ -20,7 +20,8 @@ import (
 const (
 	// changedPeriod is the interval at which changed keys are copied.
 	changedPeriod = 500 * time.Millisecond
-	// eventClasses are the notify-keyspace-events classes needed to see every change to a key.
+	// eventClasses are the notify-keyspace-events classes that a source must all have enabled, so that a scan can
+	// follow the changes of its keys.
 	eventClasses = "g$lshztxe"
 )
 

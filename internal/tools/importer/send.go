@@ -63,9 +63,9 @@ type window struct {
 	windowKind
 	buf   []byte
 	calls []call
-	// unclaimed is set if an XCLAIM has returned nothing. A large stream's pending entries, which consumers have read
-	// but not acknowledged, are recreated with XCLAIM. That does nothing if the entry's message has been deleted, so
-	// the pending entry is lost.
+	// unclaimed is set if a pending entry of a large stream, which a consumer has read but not acknowledged, could not
+	// be imported. Such an entry is recreated with XCLAIM, which does nothing and returns an empty list if the entry's
+	// message has been deleted.
 	unclaimed bool
 	// value is used in warnings. If the window's calls build a large value in parts, it is the name of that value's
 	// key.

@@ -89,8 +89,8 @@ func unanswered(calls []*call, err error) error {
 var errLibraryExists = errors.New("redoubt import decides with --replace or --merge which library wins")
 
 // settle records the reply v to the call c. It marks the call as done unless v is an error that matters, which it
-// returns. Some errors do not matter: that the key exists already, that an earlier attempt was applied, or that a large
-// value expired before it was renamed.
+// returns. Some errors do not matter: that the key exists already, that an earlier attempt was applied, that a large
+// value expired before it was renamed, or that a Bloom filter is full.
 func (w *window) settle(c *call, v respclient.Value) error {
 	switch refused := errcode.OfValue(v); {
 	case !v.IsError():

@@ -42,8 +42,10 @@ type candidate struct {
 	onlyTLS     bool
 }
 
-// checkSentinels fails unless the Sentinels and their clients could switch to the cluster: every node that may lead
-// must accept their logins, and the Sentinels must be able to reach those nodes.
+// checkSentinels fails if it finds that the Sentinels or their clients could not switch to the cluster, because a node
+// would refuse their logins or is out of a Sentinel's reach. It tests the nodes that may lead, except those that the
+// cluster itself reports as unreachable. A Sentinel that cannot be asked only causes a warning, unless a node takes
+// only TLS and the source does not use TLS.
 func (im *importer) checkSentinels(ctx context.Context, s *liveSource, master *sourceConn, all []sentinelPeer) error {
 	ctx, stop := terminal.Interruptible(ctx) // Ctrl-C only ends ctx, so the Sentinels are still cleaned up.
 	defer stop()
@@ -115,9 +117,9 @@ func (im *importer) checkReach(ctx context.Context, s *liveSource, all []sentine
 
 var errUnreached = errors.New("it cannot reach or log in to")
 
-// tryNodes tests whether this Sentinel can reach every node. It has the Sentinel monitor each node under a temporary
-// master name, and removes those names again at the end. It returns errUnreached if the Sentinel cannot reach or log in
-// to some node. Any other error means that the test could not be run, so nothing is known.
+// tryNodes tests whether this Sentinel can reach each of the given nodes. It has the Sentinel monitor each node under a
+// temporary master name, and removes those names again at the end. It returns errUnreached if the Sentinel cannot reach
+// or log in to some node. Any other error means that the test could not be run, so nothing is known.
 func (w *sentinelPeer) tryNodes(ctx context.Context, s *liveSource, nodes []candidate) error {
 	c, err := s.dialSentinel(ctx, w.addr())
 	if err != nil {

@@ -11,9 +11,9 @@ import (
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
 )
 
-// checkLogins checks that the Sentinels and the source's clients could log in to every node with the passwords that
-// they use now. This process knows only its own login to the source, and tries that one. For each user that is
-// connected to the source, it also compares the password hashes that ACL GETUSER shows on both sides.
+// checkLogins checks that the Sentinels and the source's clients could log in to each of the given nodes with the
+// passwords that they use now. This process knows only its own login to the source, and tries that one. For each user
+// that is connected to the source, it also compares the password hashes that ACL GETUSER shows on both sides.
 func (im *importer) checkLogins(ctx context.Context, s *liveSource, master *sourceConn, nodes []candidate) error {
 	users, unseen := master.connectedUsers()
 	for _, n := range nodes {

@@ -20,8 +20,8 @@ const (
 	// helloTimeout is how long to listen for hellos. A hello is the message that each Sentinel publishes every two
 	// seconds on a channel of its master. It has the Sentinel's own address, and the address of the master.
 	helloTimeout = 5 * time.Second
-	// sentinelTimeout limits a request to a Sentinel. It is short, because the source's writers are paused while the
-	// Sentinels are notified.
+	// sentinelTimeout is the default limit for a request to a Sentinel. It is short, because the source's writers are
+	// paused while the Sentinels are notified.
 	sentinelTimeout = 500 * time.Millisecond
 	sentinelsMax    = 1000
 )
@@ -48,7 +48,8 @@ func (im *importer) findSentinels(ctx context.Context, s *liveSource, master *so
 }
 
 // listSentinels returns the Sentinels that monitor the given master. It fails if one of them names another Redis as the
-// master, because clients may be writing to that Redis, and the cut-over would not stop them.
+// master, because clients may be writing to that Redis, and the cut-over would not stop them. It returns no Sentinels
+// with --leave-sentinels, or, with a warning, if they cannot be counted.
 func (im *importer) listSentinels(ctx context.Context, s *liveSource, master *sourceConn) ([]sentinelPeer, error) {
 	if im.opts.LeaveSentinels {
 		return nil, nil
@@ -277,7 +278,7 @@ func (c *cutOver) disablePromotion(ctx context.Context, s *liveSource) {
 	}
 }
 
-// replicas returns the addresses of the server's replicas.
+// replicas returns the addresses of the server's replicas, as of when c.Info was last read.
 func (c *sourceConn) replicas() (addrs []string) {
 	for i := 0; ; i++ {
 		text, ok := c.Info[fmt.Sprint("slave", i)]

@@ -35,7 +35,9 @@ func (im *importer) noteCrossingRules(leaveOut func(int, []byte, string), take r
 	}
 }
 
-// checkSourceSeries refuses a running source whose time series would behave differently in the cluster.
+// checkSourceSeries refuses a running source whose settings for time series would make its series behave differently in
+// the cluster. If the cluster has shards, it also refuses rules that cross slots, unless --skip-unsupported was given.
+// It checks nothing if the cluster does not accept time series.
 func (im *importer) checkSourceSeries(ctx context.Context, source *sourceMasters) error {
 	if _, err := im.surveyTarget(ctx); err != nil || !im.takesSeries() {
 		return err

@@ -130,7 +130,7 @@ func (c *sourceConn) setting(name string) string {
 	return ""
 }
 
-// offset returns the replication offset.
+// offset returns how far the server's replication stream had got when c.Info was last read.
 func (c *sourceConn) offset() int64 {
 	n, _ := strconv.ParseInt(c.Info["master_repl_offset"], 10, 64)
 	return n

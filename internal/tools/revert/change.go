@@ -31,7 +31,7 @@ const (
 )
 
 // change is a key whose value differs between the ends of the window. The fields before and after are the values at
-// those ends, and the field now is the value that the run last read from the cluster.
+// those ends, and the field now is the key's current value in the cluster, as of the run's last read.
 type change struct {
 	fsm.ChangedKey
 	before, after, now content.Packed

@@ -15,7 +15,7 @@ const (
 	hubsMax = 16
 	// A key counts as a hub if it passes three tests. At least hubWritesMin writes have changed the key. The key's
 	// writes are at least 1/hubShare of all writes in its group. And it has at least hubLead times as many writes as
-	// the median key of its group.
+	// the median key of its group. Only writes that have changed several keys count in these tests.
 	hubWritesMin = 3
 	hubShare     = 10
 	hubLead      = 2
@@ -34,7 +34,8 @@ type Suggestion struct {
 }
 
 // suggest returns a Suggestion if ignoring a few keys that many writes share (hubs) would let many more keys go back,
-// and otherwise nil. It never suggests a key that the plan has recognized as a queue or an index.
+// and otherwise nil. It never suggests a key that the plan has recognized as a queue or an index. It suggests nothing
+// for --partial without --skip-conflicts, where no conflict holds back its group.
 func (r *run) suggest(t *ties) *Suggestion {
 	if !r.keepsGroups() {
 		return nil

@@ -177,8 +177,9 @@ func (f *follower) noteMark(text string, at pitr.Stamp) {
 }
 
 // noteFlush handles a write that may change any key without naming it: FLUSHALL, FLUSHDB, SWAPDB, or the restore of a
-// whole dataset. Such a write counts as a write to each key that existed at that time in the affected databases and
-// slots. A SWAPDB also counts as a write to each key that exists after it.
+// whole dataset. noteFlush goes through the changes in the affected databases and slots. It records a write to a
+// change's key if the value that the run is to replace exists, and had not expired by then (change.lastsUntil). For a
+// SWAPDB it also records one if the key exists after the swap.
 //
 // A key that was absent until a restore created it is not noted here. The run notices that conflict later, when it
 // compares the key's current value with the expected one.
@@ -197,7 +198,8 @@ func (f *follower) noteFlush(w pitr.Write) {
 	}
 }
 
-// swappedDatabases returns the two database numbers of a SWAPDB. The call must have succeeded, so that both are valid.
+// swappedDatabases returns the two database numbers of a SWAPDB. Use it only for a SWAPDB that has succeeded, because
+// it does not check the arguments.
 func swappedDatabases(e *fsm.Effect) (a, b int) {
 	a, _ = strconv.Atoi(string(e.Args[1]))
 	b, _ = strconv.Atoi(string(e.Args[2]))

@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	// parallelMax is how many requests a leader gets at once.
+	// parallelMax limits how many connections to one leader are busy with batches at the same time.
 	parallelMax = 16
 	// connectionsMax limits how many transactions of one shard can wait for the same barrier. A WATCH belongs to its
 	// connection, so each of those transactions needs a connection of its own. A leader that is close to its maxclients

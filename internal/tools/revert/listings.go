@@ -17,9 +17,9 @@ const (
 	elementBytesMax = 256
 )
 
-// addingCommands are the commands that add elements to a collection. The field first is the position of the first
-// element among the command's words, and the field step is the distance to the next element. In "ZADD key 1 a 2 b" they
-// are 3 and 2.
+// addingCommands are the commands that count as adding elements to a queue or an index. The field first is the position
+// of the first element among the command's words, and the field step is the distance to the next element. In "ZADD key
+// 1 a 2 b" they are 3 and 2.
 var addingCommands = map[string]struct{ first, step int }{"lpush": {2, 1}, "rpush": {2, 1}, "sadd": {2, 1}, "zadd": {3, 2}}
 
 // takingCommands are the commands that take elements out of a collection, as the workers of a queue do. Commands that
@@ -126,9 +126,9 @@ func withName[K comparable](names map[K][]string, key K, name string) map[K][]st
 	return names
 }
 
-// of returns the names of the queues and indexes that refer to the keys in writes, and so may become wrong if those
-// keys go back. A collection that merely lists a key counts only if the write deletes that key or brings it back. If
-// the key only gets another value, the collection's reference to it stays valid.
+// of returns the names of the queues and indexes that refer to the keys of the given changes, and so may become wrong
+// if those keys go back. A collection that merely lists a key counts only if the run would delete that key or create it
+// again. If the key only gets another value, the collection's reference to it stays valid.
 func (l *listings) of(writes batch) map[string]bool {
 	names := map[string]bool{}
 	for _, c := range writes {

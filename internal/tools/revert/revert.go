@@ -335,7 +335,8 @@ func (r *run) isFutile() bool {
 	return r.changes.count(pending) == 0
 }
 
-// checkGroups refuses a plan that would split a group, unless a flag allows that.
+// checkGroups refuses a plan in three cases: a group has outside keys, a chosen key is a conflict, or a group is torn.
+// --allow-outside accepts the first case, --skip-conflicts the second, and --partial all three.
 func (r *run) checkGroups() error {
 	switch conflicts := r.changes.count(conflict); {
 	case r.Partial:
@@ -395,8 +396,8 @@ func (r *run) wideningAdvice() string {
 	return ". An earlier revert has written some of them, so to widen its window, first take it back with --undo"
 }
 
-// approve makes all checks that must pass before the first key is written, and then asks the user to confirm. A dry run
-// makes the same checks.
+// approve makes all checks that must pass before the first key is written, and then asks the user to confirm, unless
+// --yes was given or there is nothing to write. A dry run makes the same checks, but does not ask.
 func (r *run) approve(ctx context.Context) error {
 	if err := r.checkGroups(); err != nil {
 		return err
@@ -491,7 +492,7 @@ func (r *run) apply(ctx context.Context) (*Result, error) {
 	return result, fmt.Errorf("%w; %s", err, summary)
 }
 
-// left returns the chosen keys that are not known to have their old values.
+// left returns the chosen keys that are not known to have gone back.
 func (r *run) left() batch { return r.changes.in(pending, conflict, skipped, unknown) }
 
 // policy returns the flags that say how to treat conflicts, for a command that the run prints for the user. New

@@ -168,8 +168,8 @@ func (r *run) isWhole(writes batch) bool {
 }
 
 // transactions divides the writes of one shard into transactions. If the parameter whole is set, there is only one
-// transaction. Otherwise each has up to keysMax keys. But a group that fits into one transaction is never split, unless
-// --partial was given without --skip-conflicts.
+// transaction. Otherwise each has up to keysMax keys. But a group that fits into one transaction is never split, even
+// if it has more keys, unless --partial was given without --skip-conflicts.
 func (r *run) transactions(own batch, whole bool, keysMax int) (all []batch) {
 	if whole {
 		return []batch{own}
