@@ -41,7 +41,7 @@ type flight struct {
 	// begun counts the items whose turn has come while the entry is applied. So items[begun-1] is the current item.
 	begun int
 	start time.Time
-	mark  int // offset of the first reply in the Writer
+	mark  int // the offset in the Writer at which the step's replies begin
 	// itemMark is the offset in the Writer at which the reply to the current item begins.
 	itemMark int
 	input    int64 // how many bytes the connection had received when the proposal was made
@@ -232,6 +232,7 @@ func (c entryObserver) NextItem(entry pipelined.Entry) {
 }
 
 // takeInvalidations writes the waiting pushes of a client that tracks keys, at the current place between two replies.
+// It writes nothing while CLIENT REPLY suppresses the client's replies.
 //
 // An invalidation is the push that tells such a client to drop a key from its cache. As in Redis, the invalidation for
 // a client's own write must follow the write's reply at once. Suppose that a caller sends SET k and PING, waits for
@@ -260,8 +261,8 @@ func (c *conn) endItemInFlight() {
 
 // noteUnanswered records that a script must run again, or needs an answer in future entries. The Writer calls it, as
 // OnUnanswered, when a logged script has a question for which the entry has no answer (docs/adr/0048), and when the log
-// stops a tentative script. stopped says that the script was rolled back and must run again. ended is the number of
-// calls that have ended before the script.
+// stops a tentative script. stopped says that the script was rolled back and must run again. ended is the number of the
+// proposal's calls that have ended before the script.
 func (c *conn) noteUnanswered(script *command.Call, question [][]byte, stopped bool, ended int) {
 	// begun is still 0 only if the backend never calls NextItem. Each item is then a single call
 	// (batch.Limits.Unmixed), so the number of ended calls tells which item the script is.
@@ -288,8 +289,8 @@ func (c *conn) endFlight() {
 	f := &c.flight
 	c.proposalOver()
 	c.w.Observer = nil
-	// A backend that never calls NextItem leaves begun at 0. A transaction is then the only item
-	// (batch.Limits.Unmixed), and must count as begun so that its reply is completed.
+	// A backend that never calls NextItem leaves begun at 0. With such a backend, a transaction is always alone in its
+	// step (batch.Limits.Unmixed), and must count as begun so that its reply is completed.
 	f.begun = max(f.begun, 1)
 	c.endItemInFlight()
 	c.enter(f.resume)
@@ -315,9 +316,9 @@ func (c *conn) completeApplied() {
 		c.proof = reads.Proof{Input: f.input, Leading: !p.Forwarded, Holds: true}
 		c.batch.EndDoubt()
 	}
-	// A single item may be a transaction with HELLO or CLIENT REPLY in it. Those commands run only in complete below,
-	// and change how pushes are encoded or whether they are sent. So the pushes of a single item are taken after
-	// complete.
+	// A single item may be a transaction with HELLO or CLIENT REPLY in it. Those commands do not run until the call of
+	// c.complete below, and change how pushes are encoded or whether they are sent. So the pushes of a single item are
+	// taken after that call.
 	if len(f.items) > 1 {
 		c.takeInvalidations()
 	}
@@ -366,16 +367,18 @@ func (c *conn) retryStopped(items []batch.Item) {
 	c.batch.NoteStop(c.flight.lacking)
 }
 
-// errReadInDoubt is the reply to a read that was sent in front of a write whose outcome is unknown. The read cannot run
-// any more, because it might see that later write. The error has the code UNKNOWN because some libraries send a whole
-// pipeline again if its first reply has a code such as CLUSTERDOWN, which could apply the write twice.
+// errReadInDoubt is the reply to a read that was in front of all writes of a proposal whose outcome is unknown. The
+// read cannot run any more, because it might see those later writes. The error has the code UNKNOWN because some
+// libraries send a whole pipeline again if its first reply has a code such as CLUSTERDOWN, which could apply the write
+// twice.
 const errReadInDoubt = "UNKNOWN the read was not served, and the writes that were sent with it may or may not have been applied"
 
 // failItems decides what becomes of the items of a proposal that was refused, or whose outcome is unknown.
 //
 //   - An item whose reply was known beforehand (batch.Answered) keeps that reply.
 //   - A write fails with the proposal's error. But if a full disk has refused the proposal, only the writes that may
-//     need room on the disk fail (diskCulprit picks them). The other writes stay, and are proposed again.
+//     need room on the disk fail (diskCulprit picks them), and the other writes are proposed again. If diskCulprit
+//     finds no command that may need room, all writes of the proposal fail.
 //   - After a refusal, a read is usually served outside the log, because none of the writes has happened.
 //   - After an unknown outcome, a read fails, because it might see a write that was sent after it.
 func (c *conn) failItems(items []batch.Item) {
@@ -388,8 +391,8 @@ func (c *conn) failItems(items []batch.Item) {
 	culprit := anyCommand
 	if diskFull {
 		culprit = diskCulprit(items)
-		// On the standalone port, a write usually waits for room on the disk. Passing the error to Word ends that waiting, so
-		// the writes that are proposed again get a single attempt.
+		// On the standalone port, a write usually waits for room on the disk. The call of c.outage.Word tells package
+		// outage of the refusal and ends that waiting, so the writes that are proposed again get a single attempt.
 		c.outage.Word(text)
 		items = c.keepPositions(items, culprit, text)
 	}

@@ -42,7 +42,7 @@ func open(tx *engine.Tx, c *command.Call, r command.Reply) {
 
 // settle closes a batch, so that no more of its commands can run. The reply is an array with the replies of the
 // commands that have run. If no command of the batch has reached the log yet, the batch is closed all the same, and the
-// array is empty.
+// array is empty. settle fails if the user has no such link, or if the link has already begun a later batch.
 func settle(tx *engine.Tx, c *command.Call, r command.Reply) {
 	id, _ := command.ParseInt(c.Args[2])
 	batch, _ := command.ParseInt(c.Args[3])
@@ -60,7 +60,7 @@ func settle(tx *engine.Tx, c *command.Call, r command.Reply) {
 	l.touch(tx.State.Now)
 	// The reply may deliver a popped element to the proxy. If a put-back also returned that element to its key, the
 	// element would be delivered twice. A put-back works only for a pop that is not marked as seen by a client, so all
-	// pops get that mark here.
+	// pops so far, of any client, get that mark here.
 	tx.State.Pops.SeeAll()
 	t.counts.settles++
 	r.Array(int(l.position))

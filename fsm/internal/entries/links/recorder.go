@@ -68,8 +68,8 @@ const (
 // recorder is a command.Reply that records the reply to one numbered unit, and also passes the reply on to client. Only
 // the node that has the proxy's connection has a real client. On all other nodes, client is command.Discard.
 //
-// Executors look for optional interfaces on their Reply, such as command.Publisher. recorder implements those listed
-// below, and passes each call on if client implements the interface too.
+// The code of a command may look for optional interfaces on its Reply, such as command.Publisher. recorder implements
+// those listed below, and passes each call on if client implements the interface too.
 type recorder struct {
 	client command.Reply
 	flags  link.Flags
@@ -202,8 +202,8 @@ func (r *recorder) Repeated(text string) {
 	r.client.Error(text)
 }
 
-// BulkAppend writes a string of n bytes that appendTo produces. If the string is too large to record, the call is just
-// passed on, so that a node without a client never has to build the string.
+// BulkAppend writes a string of n bytes that appendTo produces. If the string is too large to record and client is a
+// command.Appender, the call is just passed on, so that a node without a client never has to build the string.
 func (r *recorder) BulkAppend(n int, appendTo func([]byte) []byte) {
 	if client, ok := r.client.(command.Appender); ok && !r.fits(n) {
 		client.BulkAppend(n, appendTo)

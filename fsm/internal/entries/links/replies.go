@@ -51,7 +51,8 @@ func (k *keptReplies) byNumber() map[int64][]byte {
 	return records
 }
 
-// replay writes the replies to the first count commands, and returns how many replies or elements are lost.
+// replay writes the replies to the first count commands of the link's newest batch, and returns how many replies or
+// elements are lost.
 func (k *keptReplies) replay(count uint64, r command.Reply) (lost uint64) {
 	records := k.byNumber()
 	for position := range int64(count) {
@@ -87,7 +88,8 @@ func (s *replyStore) bytes() (sum int) {
 
 // keep stores a record of a link under the given number. writes says that the record's command may have changed data.
 // An empty record stands for a reply that was too large to record, and is not stored. A record above link.ReplyBytesMax
-// is stored without a copy, so the caller must not use it again. Any other record is copied.
+// is stored only if writes is set, and then without a copy, so the caller must not use it again. Any other record is
+// copied.
 //
 // One long pipeline must not push out the replies of all other links. So in each class but hugeWrites, the records of
 // one batch may take only s.bytesMax/link.BatchShare bytes. Beyond that amount, the reply to a write goes to

@@ -16,7 +16,8 @@ type Stats struct {
 	settles, skipped, evicted, lostReplies atomic.Uint64
 }
 
-// Publish updates the statistics. The caller holds the machine's lock for writing.
+// Publish brings the statistics up to date with the links of a state. The caller must hold the machine's lock for
+// writing.
 func (s *Stats) Publish(d *engine.Data) {
 	t := of(d)
 	if t == nil {

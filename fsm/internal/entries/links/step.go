@@ -39,8 +39,9 @@ func Begin(tx *engine.Tx, u *command.Unit, client command.Reply) command.Reply {
 	return t.run(l, client)
 }
 
-// End must be called after a unit that Begin has let run. If the unit's command has ended, the command takes its
-// position, and its reply is kept.
+// End must be called after a unit that Begin has let run. If the unit's command has been carried out, the command takes
+// its position, and its reply is kept if there is room. A command that is blocked, stopped or meant for another shard
+// takes no position here.
 func End(tx *engine.Tx) {
 	t := of(&tx.State.Data)
 	if t == nil || t.running == nil { // The unit was a put-back, which takes no position.
@@ -101,7 +102,8 @@ func endWait(tx *engine.Tx, l *openLink) {
 
 // takeBack is called for a put-back. pop is the step of the blocking pop whose element returns to its key. If the pop
 // still counted as run, SETTLE would deliver the element, although the element is in the key again. So takeBack lowers
-// the link's position by one, as if the pop had never run.
+// the link's position by one, as if the pop had never run. It does nothing if the link is gone or has begun another
+// batch.
 //
 // That is safe for two reasons. The pop is the last command of its batch that has run, because its connection has run
 // nothing behind it. And no SETTLE has reported the pop. Every SETTLE, of any link, marks all pops so far as seen by a
@@ -135,12 +137,12 @@ func (t *table) Resume(waiter uint64, client command.Reply) command.Reply {
 }
 
 // EndRun implements engine.Links. It is called after a blocked call has run again. If the call belongs to a link and is
-// no longer blocked, the call takes its position, and its reply is kept.
+// no longer blocked, the call takes its position, and its reply is kept if there is room.
 func (t *table) EndRun(tx *engine.Tx) { t.finish(tx, !tx.Blocked) }
 
 // finish ends the attempt that run has started. ended is false if the command has not been carried out, for example
-// because it is blocked. Otherwise the command takes its position, even if its reply is an error, and the reply is
-// kept.
+// because it is blocked. Otherwise the command takes its position, even if its reply is an error, and the reply is kept
+// if there is room.
 func (t *table) finish(tx *engine.Tx, ended bool) {
 	l := t.running
 	if l == nil {
@@ -164,8 +166,8 @@ func (t *table) finish(tx *engine.Tx, ended bool) {
 	}
 }
 
-// mayWrite reports whether a call may have changed data. The call must have been executed, because only that sets its
-// Spec.
+// mayWrite reports whether a call may have changed data. Use mayWrite only after the call's unit has run, because the
+// execution sets the call's Spec. A call without a Spec counts as no write.
 func mayWrite(c command.Call) bool { return c.Spec != nil && !c.Spec.Is(command.ReadOnly) }
 
 // Unblocked implements engine.Links. It records that a call is no longer blocked, if the call belongs to a link.
@@ -176,7 +178,8 @@ func (t *table) Unblocked(waiter uint64, now int64) {
 }
 
 // PutBackStep implements engine.Links. It returns the step that a put-back of the running command would have to carry,
-// so that the put-back can find the command's link and free the command's position (see takeBack).
+// so that the put-back can find the command's link and free the command's position (see takeBack). It returns the zero
+// Step if the running command belongs to no link.
 func (t *table) PutBackStep() link.Step {
 	l := t.running
 	if l == nil {
@@ -186,13 +189,13 @@ func (t *table) PutBackStep() link.Step {
 }
 
 // MayBypass reports whether the leader may answer the batch of a step without the log, given that the batch would
-// change nothing (docs/adr/0094). The link must exist, the batch must be newer than the link's, and no command of the
-// link may be blocked.
+// change nothing (docs/adr/0094). It returns true only if the link exists, the batch is newer than the link's, and no
+// command of the link is blocked.
 //
-// The link must also have been used in the last 15 s. The reason is that the cluster and an old proxy count uses
-// differently. The cluster does not count a batch outside the log, and so drops the link 60 s after the last logged
-// use. A proxy of release 0.5.0 does count that batch, and relies on the link for another 40 s. With 15 s as the limit,
-// those 40 s end before the link is dropped.
+// MayBypass also returns false if the log has seen no use of the link in the last 15 s. The reason is that the cluster
+// and an old proxy count uses differently. The cluster does not count a batch outside the log, and so drops the link 60
+// s after the last logged use. A proxy of release 0.5.0 does count that batch, and relies on the link for another 40 s.
+// With 15 s as the limit, those 40 s end before the link is dropped.
 func MayBypass(d *engine.Data, step *link.Step, now int64) bool {
 	l := of(d).find(step.Link, step.User)
 	return l != nil && step.Batch > l.batch && l.waiter == 0 && now-l.used < idleMillis/4

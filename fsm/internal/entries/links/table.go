@@ -105,7 +105,7 @@ type table struct {
 	byID, byWaiter map[uint64]*openLink // never iterated, because the order would differ between nodes
 	users          []*user              // sorted by name; only users that have a link
 
-	// The other fields are not replicated.
+	// The fields below are not replicated.
 	running  *openLink     // the link whose command is being executed, or nil
 	unit     *command.Unit // that command's unit, or nil if a blocked call is being run again
 	recorder recorder
@@ -175,7 +175,8 @@ func (t *table) removeOldest(u *user) {
 
 // makeRoom reports whether a user can have another link, and removes an idle link if a limit requires that. A user at
 // linksPerUserMax loses a link of its own. If the whole table is full, the user with the most idle links loses one, so
-// that a busy user cannot push out the few links of another user.
+// that a busy user cannot push out the few links of another user. makeRoom returns false if the user who should lose a
+// link has no idle link.
 func (t *table) makeRoom(userName string) bool {
 	var from *user
 	at, found := t.findUser(userName)

@@ -42,7 +42,8 @@ const (
 	NoteBytesMax = 64 << 10
 )
 
-// A shard refuses a step with one of these errors. A refused step has changed neither a key nor a mark.
+// A shard refuses a step with one of these errors if the step's run may not use the record. A step that gets either
+// error has changed neither a key nor a mark. ErrSuperseded is also the reply if the shard no longer has the record.
 const (
 	ErrSuperseded = "ERR another run has taken over the record of this restore"
 	// Marks stay on their shard when slots move. A shard that has gained slots therefore lacks the marks of the keys in
@@ -85,13 +86,13 @@ const AllDatabases = ^Databases(0)
 // Database returns the set that has only the database db.
 func Database(db int) Databases { return 1 << (db % 64) }
 
-// Mark says what the attempts at a step have found or done. It is 0 for a step that nobody has tried. A mark can have
-// both bits, for example if one attempt found the key, and a later attempt created the key after it had been deleted.
-// Such a step counts as written.
+// Mark says what the attempts at a step have found or done. It is 0 for a step that nobody has tried, or whose attempts
+// have neither found nor created the key. A mark can have both bits, for example if one attempt found the key, and a
+// later attempt created the key after it had been deleted. Such a step counts as written.
 type Mark byte
 
 const (
-	// Written means that the step has created its key, and will never do so again.
+	// Written means that the step has created its key. A shard that has this mark never repeats the step's write.
 	Written Mark = 1 << iota
 	// Existed means that an attempt found the key already there, and wrote nothing.
 	Existed

@@ -112,7 +112,8 @@ type Pass struct {
 func (p *Pass) AllowCopy(read command.LongRead) bool { return p.Begin(read, 0) }
 
 // Begin implements command.CopyPacer. It is called when a read turns out to be long, and reports whether the read may
-// take a copy. If not, the read is abandoned. Begin never waits, because the caller holds the state machine's lock.
+// take a copy. steps is the work that the read has announced. If Begin returns false, the read is abandoned. Begin
+// never waits, because the caller holds the state machine's lock.
 func (p *Pass) Begin(read command.LongRead, steps int) bool {
 	allowed := p.begin(read, steps)
 	if allowed {
@@ -176,7 +177,8 @@ func (p *Pass) Refused() (command.LongRead, bool) { return p.refused, p.wasRefus
 var ErrGone = errors.New("the connection is closed")
 
 // Wait blocks until a read that was denied a copy may start. It returns ErrGone if the client is gone or ctx has ended,
-// and context.DeadlineExceeded if the client's deadline comes first. Before it returns an error, Wait calls Leave.
+// and context.DeadlineExceeded if the client's deadline comes first. For a brief read, Wait notices a gone client only
+// at the end of the wait. Before it returns an error, Wait calls Leave.
 func (p *Pass) Wait(ctx context.Context, read command.LongRead) (err error) {
 	p.wasRefused = false
 	if read.Large {
@@ -213,10 +215,10 @@ func (p *Pass) withDeadline(ctx context.Context) (context.Context, context.Cance
 }
 
 // A large read that is not running wakes at these intervals. The read then checks whether its client is still there,
-// and asks to run without a seat (request.overdue). The schedule grants that only to the oldest read of the present
-// clients, and to the oldest read of the silent clients. Such a read may then run until its next call of Pace, after
-// about 10 ms of work. So if the oldest read of a present client is paused, it still works for 10 ms after every 40 ms,
-// which is a fifth of a core.
+// and asks to run without a seat (request.overdue). The schedule grants that only to two large reads: the oldest among
+// those whose clients are present, and the oldest among those whose clients are silent. Such a read may then run until
+// its next call of Pace, after about 10 ms of work. So even while the first of those two is paused, it works for 10 ms
+// after every 40 ms, which is a fifth of a core.
 const (
 	pausePoll  = 40 * time.Millisecond  // for a paused read
 	silentPoll = 500 * time.Millisecond // for any read of a silent client

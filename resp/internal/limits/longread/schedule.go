@@ -22,15 +22,15 @@ import (
 // A client is silent if its input has ended. A silent client has most likely left, so its read gets the highest rank
 // and comes last.
 //
-// Paused reads keep their copies, so the copies need a limit too. All copies together may take bytesMax, and there may
-// be copiesPerSeat of them for each seat. But the copies of very long reads must not keep a shorter read from starting.
-// So two neighbouring ranks form a lane, and the first copy in each lane is allowed even beyond those limits. When a
-// read's work takes it into the next lane, the read needs room there. If there is none, the read is abandoned. It keeps
-// its rank, and starts again when there is room.
+// Paused reads keep their copies, so the copies need a limit too. The copies of all large reads together may take
+// bytesMax, and there may be copiesPerSeat of them for each seat. But the copies of very long reads must not keep a
+// shorter read from starting. So two neighbouring ranks form a lane, and the first copy in each lane is allowed even
+// beyond those limits. When a read's work takes it into the next lane, the read needs room there. If there is none, the
+// read is abandoned. It keeps its rank, and starts again when there is room.
 //
-// A steady flow of short reads could keep a long read paused for ever. So two reads now and then run without a seat:
-// the oldest read of the present clients, and the oldest read of the silent clients. Such a run lasts for about 10 ms
-// of work (see pausePoll).
+// A steady flow of short reads could keep a long read paused for ever. So two large reads now and then run without a
+// seat: the oldest among those whose clients are present, and the oldest among those whose clients are silent. Such a
+// run lasts for about 10 ms of work (see pausePoll).
 type schedule struct {
 	// OnLarge, if not nil, is called with true when a large read begins to run while no other runs or pauses, and with
 	// false when none runs or pauses any more. OnLarge must be set before the first read.
@@ -67,8 +67,8 @@ type request struct {
 	hasCopy, overdue bool
 }
 
-// turn is the schedule's record of one large read. All changes need schedule.mu. request and rank are changed only by
-// the read's own goroutine, which may therefore read those two without the lock.
+// turn is the schedule's record of one large read. Hold schedule.mu to change any field. request and rank are changed
+// only by the read's own goroutine, which may therefore read those two without the lock.
 type turn struct {
 	request
 	rank   int

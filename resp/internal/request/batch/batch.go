@@ -49,8 +49,8 @@ import (
 // Kind says what must still be done for an item before its reply can be written.
 type Kind uint8
 
-// These are the kinds of items. The code relies on their order: the kinds before Read always go into a proposal, and
-// the kinds after Read need no execution.
+// These are the kinds of items. The code relies on their order: the kinds before Read are always units if their step is
+// proposed, and the kinds after Read need no execution.
 const (
 	Write    Kind = iota // The item must be proposed.
 	Relay                // The item is a message, such as PUBLISH, that this follower must take to the leader.
@@ -83,7 +83,8 @@ type Item struct {
 	Number  linkcmd.Number // is 0 unless a proxy has numbered the item
 	Kind    Kind
 	Sharing Sharing
-	// Caching is set if the client has sent CLIENT CACHING for this item.
+	// Caching is set if the client has sent CLIENT CACHING for this item. Client tracking then tracks the item's reads
+	// in the mode OPTIN, and does not track them in the mode OPTOUT.
 	Caching bool
 	// Asks is set for a write with a script that may have questions, so that the entry must carry answers.
 	Asks bool
@@ -94,7 +95,8 @@ type Item struct {
 	// this node has refused. The stand-in takes the command's position, so that the writes behind it can still run.
 	// Text is then the refusal that the client gets.
 	StandsIn bool
-	// Monitored is set once the item has been shown to the clients that run MONITOR.
+	// Monitored keeps the item from being shown to the clients that run MONITOR. It is set once the item has been
+	// shown, and from the start for a stand-in.
 	Monitored bool
 	// Spent is the execution time of earlier attempts at this read, which the node broke off in order to start the read
 	// again later. The statistics add it to the time of the last attempt.
@@ -106,8 +108,9 @@ type Txn struct {
 	transaction.Plan
 	Watches []command.Watch
 	Audited *audit.Txn
-	// Relayed is set once this follower has sent the transaction's own PUBLISH commands to the leader, together with
-	// the messages that the transaction's scripts have published.
+	// Relayed is set if this follower sends the transaction's own PUBLISH commands to the leader together with the
+	// messages that the transaction's scripts have published. Those commands must then not be published a second time
+	// when their replies are written.
 	Relayed bool
 	// The connection's Writer lists the result of each call, and each denial by the ACL. Results and Denials are the
 	// ranges of those two lists that belong to this transaction. Results is empty if the transaction was aborted.
@@ -189,7 +192,8 @@ type Batch struct {
 	inDoubt bool
 }
 
-// Items returns the items that have no reply yet. Pointers to them stay valid until the next call of Add.
+// Items returns the items that have no reply yet. Pointers to them stay valid until the next call of Add, or until Drop
+// removes the item.
 func (b *Batch) Items() []Item { return b.items[b.first:] }
 
 // Head returns the first item that has no reply yet. The Batch must not be empty.
@@ -198,7 +202,7 @@ func (b *Batch) Head() *Item { return &b.items[b.first] }
 // Len returns the number of items that have no reply yet.
 func (b *Batch) Len() int { return len(b.items) - b.first }
 
-// Empty reports whether every admitted command has its reply.
+// Empty reports whether no item is waiting for its reply.
 func (b *Batch) Empty() bool { return len(b.items) == 0 }
 
 // Full reports whether all items must be answered before another may be added.
@@ -252,9 +256,10 @@ func (b *Batch) Lacked(it *Item) [][][]byte {
 // MayBeNoOp judges the call alone, and does not look at the data.
 type NoOpJudge interface{ MayBeNoOp(c *command.Call) bool }
 
-// MayBeNoOps reports whether it is worth trying to serve the whole list as a read, without the log (docs/adr/0094). For
-// that, no item may have its reply yet, and each item must be either a plain read or a write that can be a no-op. A
-// list gets only one such try, so MayBeNoOps is false once NoteLook has recorded a try.
+// MayBeNoOps reports whether it is worth trying to serve the whole list as a read, without the log (docs/adr/0094). It
+// is true only if no item has its reply yet, and each item is either a read-only command that runs no script, or a
+// write that can be a no-op. A transaction is neither. MayBeNoOps is false once NoteLook has been called for the list,
+// so that the try is not repeated.
 //
 // MayBeNoOps is also false while an earlier write of the connection has an unknown outcome. That write may still be
 // committed, and only the log can make sure that the connection's next write comes after it.
@@ -303,9 +308,10 @@ func (b *Batch) NextWrite() [][]byte {
 	return nil
 }
 
-// ReadRun returns the first items, at most limit, that can be read under one hold of the state machine's lock. The
-// first item must be a read, and all returned items have the same value of Caching. A transaction is returned alone. A
-// script is returned alone because it may have to be tried again, and a search because it may wait for its index.
+// ReadRun returns the first items, at most limit, that can be read under one hold of the state machine's lock. Call
+// ReadRun only if the first item is a read. All returned items have the same value of Caching. A transaction is
+// returned alone. A script is returned alone because it may have to be tried again, and a search because it may wait
+// for its index.
 func (b *Batch) ReadRun(limit int) []Item {
 	items := b.Items()[:min(limit, b.Len())]
 	for i := range items {

@@ -20,8 +20,8 @@ import (
 type relief uint8
 
 const (
-	// noRelief is for reads, for writes that need memory themselves, and for pops. A pop frees only a little, and the
-	// workers that drain a queue would otherwise pay a commit for each pop.
+	// noRelief is for reads other than tentative scripts, for writes that need memory themselves, and for pops. A pop
+	// frees only a little, and the workers that drain a queue would otherwise pay a commit for each pop.
 	noRelief relief = iota
 	// maybeRelief is for the writes that may or may not free memory, such as LTRIM, XACK or a script.
 	maybeRelief
@@ -34,7 +34,8 @@ const (
 // (keyRelief). Without the limit, a pipeline in which XACK and XADD alternate would take one entry for each pair.
 const doubtfulWaitsMax = 2
 
-// reliefOf returns how likely an item is to free memory. A transaction gets the highest value among its calls.
+// reliefOf returns how likely an item is to free memory. A transaction gets the highest value among its calls, but
+// noRelief if full memory would refuse one of those calls.
 func reliefOf(it *Item) (most relief) {
 	if it.StandsIn || it.Kind != Write && !(it.IsUnit() && it.RunsScript()) {
 		return noRelief
@@ -95,7 +96,8 @@ func (b *Batch) MayMakeRoom(input int64) bool {
 }
 
 // waitsForRoom reports whether an item must wait for the next entry, because the item may need memory and the items
-// already in the step may free some. It is called only while memory is full, once for each item in order.
+// already in the step may free some. Call it only while memory is full, and once for each item in order, because it
+// also counts the item into p.relief.
 func (p *planner) waitsForRoom(it *Item) bool {
 	p.MakesRoom = p.relief >= p.leastRelief && it.IsUnit() && it.Has(MayNeedRoom)
 	p.relief = max(p.relief, reliefOf(it))

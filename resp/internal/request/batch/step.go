@@ -7,15 +7,16 @@ import (
 	"github.com/redoubtdb/redoubt/resp/internal/request/writes"
 )
 
-// A step that is proposed must stay within these limits. It needs limits because all clients of the node wait while its
-// entry is applied, and because all its replies are in memory at once.
+// A step that is proposed must stay within these limits, except that its first unit may have any size. A step needs
+// limits because all clients of the node wait while its entry is applied, and because all its replies are in memory at
+// once.
 const (
 	// unitBytesMax limits the size of the units, as writes.CallBytes counts it. That function counts a small call at
 	// about three times its size in the input, so the limit is high enough for a full read buffer of 256 KiB.
 	unitBytesMax = 1 << 20
 	// readBytesMax limits the estimated size of the replies to the step's reads.
 	readBytesMax = 2_000_000
-	// readStepsMax limits the estimated work of those reads to a few milliseconds.
+	// readStepsMax limits the estimated work of the reads that run during the entry to a few milliseconds.
 	readStepsMax = 250_000
 	// readsMax limits the number of reads that run between the units without being logged.
 	readsMax = 1024
@@ -38,17 +39,17 @@ type Step struct {
 	// Kind is Write if the step is proposed, Relay if it has messages that a follower takes to the leader, and Read if
 	// it is served without the log.
 	Kind Kind
-	// Items is the number of items in the step.
+	// Items is the number of items in the step. The fields below are all zero if Kind is Read.
 	Items int
 	// Units counts the items that enter the log, and Bytes is an upper bound of their size in the log.
 	Units, Bytes int
-	// ReadSteps is the estimated work of the step's reads. KeptBytes is the estimated size of the replies to the reads
-	// that are logged. That size matters because every node keeps the replies to numbered reads, in case the proxy asks
-	// for them.
+	// ReadSteps is the estimated work of the step's reads, without tentative scripts and without the long reads that
+	// run after the entry. KeptBytes is the estimated size of the replies to the reads that are logged. That size
+	// matters because every node keeps the replies to numbered reads, in case the proxy asks for them.
 	ReadSteps, KeptBytes int
-	// Asks is set if Item.Asks is set for any item of the step.
+	// Asks is set if a script of the step may have questions, so that the entry must carry answers (see Item.Asks).
 	Asks bool
-	// MakesRoom is set if the step ends early because memory is full: the next item needs memory, and waits for the
+	// MakesRoom is set if the step ends early because memory is full: the next item may need memory, and waits for the
 	// room that this step may make.
 	MakesRoom bool
 }
@@ -147,21 +148,24 @@ type planner struct {
 	Step
 	node   Node
 	limits Limits
-	// lastWrite is the index of the last item that writes, or the number of items if a proxy may still send writes.
+	// lastWrite is the index in Batch.Items of the last item that writes, which may lie beyond this step. If a proxy
+	// may still send writes, lastWrite is the length of Batch.Items.
 	lastWrite int
 
-	// writes counts the calls in the step's items that write. reads counts the calls in the step's reads that stay out of
-	// the log. tentatives counts the step's tentative scripts.
+	// writes counts all calls in the step's items of kind Write or Relay. reads counts the calls that this node alone
+	// runs between the units. tentatives counts the step's tentative scripts.
 	writes, reads, tentatives int
 	// readBytes is the estimated size of the replies to the step's reads so far. postponedSteps is the estimated work of
 	// the step's long reads, which run after the entry.
 	readBytes, postponedSteps int
 	// Reads are estimated before the step's writes have run, so a read may return a value that its estimate has not
-	// seen. writtenBytes is the size of the largest value that those writes may create, and is added to the estimate of
-	// each later read. unseen is set if that size is only a guess, because a write such as RENAME does not show it.
+	// seen. writtenBytes allows for such a value, and is added to the estimate of each later read. It is the size of
+	// the step's largest write so far. unseen is set if the step has a write such as RENAME, whose arguments do not
+	// show the size of the value. writtenBytes is then at least unseenBytes.
 	writtenBytes int
 	unseen       bool
-	// retried is set if the log is likely to stop a script of the step. The step may then have only retriedUnitsMax units.
+	// retried is set if the log is likely to stop a script of the step. No unit is then added to a step that already
+	// has retriedUnitsMax units or more.
 	retried bool
 	// loadsScripts is set if the step has a command such as SCRIPT LOAD. hasTxn is set if the step has a transaction that
 	// writes.
@@ -236,7 +240,9 @@ func (p *planner) addWrite(it *Item) fit {
 	return fits
 }
 
-// enlarges reports whether a command can give a key a value of any size, although its own arguments are small.
+// enlarges reports whether a command is one of those for which the planner assumes a value of unknown size. Each of
+// them can give a key a value of any size, although its own arguments are small. The list is not complete: SUNIONSTORE,
+// for example, can do so too.
 func enlarges(spec *command.Spec) bool {
 	switch spec.Name {
 	case "copy", "rename", "renamenx", "move", "swapdb", "setrange":
@@ -291,9 +297,9 @@ func (p *planner) addRead(it *Item) fit {
 		return later
 	case it.Sharing == Beside:
 		p.reads += calls
-	// From here on the read is to be logged. A logged read cannot be put off until after the entry if it turns out longer
-	// than its estimate. So if an earlier write may have made a value of any size, a read that can be long waits for the
-	// next step.
+	// In the remaining cases the read is to be logged. A logged read cannot be put off until after the entry if it
+	// turns out longer than its estimate. So if an earlier write may have made a value of any size, a read that can be
+	// long waits for the next step.
 	case p.unseen && it.Has(mayBeLong), !p.addUnit(it):
 		return later
 	default:
@@ -313,7 +319,8 @@ func (p *planner) estimate(c *command.Call) (_ pipelined.Cost, ok bool) {
 
 // addPostponed adds a read that is too long to run while the entry is applied. At the read's turn the node only copies
 // the read's keys, and the read runs on that copy after the entry (docs/adr/0044). This works only for a read that is
-// not logged and that names all its keys. If no write is in front of the read, the read gets a step of reads instead.
+// not logged and that names all its keys. If no write of this step is in front of the read, the read gets a step of
+// reads instead.
 func (p *planner) addPostponed(it *Item, cost pipelined.Cost) fit {
 	p.postponedSteps += cost.Steps
 	if it.Sharing != Beside || p.writes == 0 || !it.Spec.NamesAllKeys() || p.postponedSteps > postponedStepsMax {
