@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"net"
 	"os"
 	"path/filepath"
@@ -136,15 +137,15 @@ func openDump(path string) (*dump, error) {
 // keep the files of an AOF. The manifest lists those files. A manifest whose name begins with "temp-" is skipped,
 // because it was left by a crash and never took effect.
 func findManifest(dir string) (string, error) {
-	found, err := filepath.Glob(filepath.Join(dir, "*.manifest"))
+	found, err := fs.Glob(os.DirFS(dir), "*.manifest") // The folder's own name must not act as a pattern.
 	if err != nil {
 		return "", err
 	}
-	found = slices.DeleteFunc(found, func(path string) bool { return strings.HasPrefix(filepath.Base(path), "temp-") })
+	found = slices.DeleteFunc(found, func(name string) bool { return strings.HasPrefix(name, "temp-") })
 	if len(found) != 1 {
 		return "", fmt.Errorf("%s: expected one manifest in an appendonlydir, found %d. To import another file, give its path", dir, len(found))
 	}
-	return found[0], nil
+	return filepath.Join(dir, found[0]), nil
 }
 
 // isPreamble reports whether an RDB file is really the first part of an AOF, which commands may follow. head is the
