@@ -29,7 +29,8 @@ type cache struct {
 	// redirects is set by the option REDIRECT, which sends the invalidations to another connection. broadcasts is set
 	// by the option BCAST.
 	redirects, broadcasts bool
-	// revision is the value that profile.revision had just after the latest CLIENT TRACKING.
+	// revision dates the latest CLIENT TRACKING, on the scale of profile.revision. A node with a lower revision has not
+	// been told that command yet.
 	revision int
 }
 

@@ -65,7 +65,8 @@ func (s scope) overlaps(other scope) bool {
 type barrier struct {
 	scope
 	number uint64
-	// cancellation is nil for the barrier of a Session that is still running its writes after a hang-up.
+	// cancellation names the batch that must be cancelled before the barrier is lifted. It is nil for the barrier of a
+	// Session that is still running its writes after a hang-up.
 	cancellation *Cancellation
 }
 
@@ -96,8 +97,9 @@ func (f *Cancellations) raise(s scope) *barrier {
 }
 
 // order queues a cancellation, and raises a barrier that stands until the proxy has carried that cancellation out. The
-// argument earlier is the barrier that the Session has raised at a hang-up, or nil. The new barrier gets the same
-// number as the earlier barrier, so the batches that are already waiting go on waiting for the cancellation.
+// argument earlier is the barrier that the Session has raised at a hang-up, or nil. If there is an earlier barrier, the
+// new barrier gets the same number, so the batches that are already waiting go on waiting for the cancellation. order
+// does nothing if the shard has left the cluster.
 func (f *Cancellations) order(earlier *barrier, s scope, cancellation Cancellation) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

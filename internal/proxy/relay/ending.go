@@ -69,8 +69,8 @@ func (e *ending) wanted() bool { return e.stage == leaving || e.stage == dismiss
 
 // ClientHungUp reports that the application sends no more. If a blocking command is waiting, the Session closes at
 // once, so that no element is popped for an application that is gone. The Session also closes at once if the
-// application has waited for HangUpCountsAfter or longer, or if the head command has met a failure. Otherwise the
-// commands that have arrived still run.
+// application has waited for HangUpCountsAfter or longer, if the head command has met a failure, or in the phase
+// passing. Otherwise the commands that have arrived still run, but not a blocking command or those behind it.
 func (s *Session) ClientHungUp(now time.Time) {
 	var waited time.Duration
 	if !s.wait.since.IsZero() {
@@ -141,7 +141,8 @@ func (s *Session) Drain(now time.Time, patience time.Duration) {
 	s.Leave(now)
 }
 
-// Leave asks the Session to close once the application's pipeline has ended.
+// Leave asks the Session to close once the application's pipeline has ended. It does not wait for a blocking command,
+// but ends that command's wait. In the phase passing, the Session closes at once.
 func (s *Session) Leave(now time.Time) {
 	s.end.reach(leaving)
 	if s.phase == passing {
@@ -186,7 +187,8 @@ func (s *Session) idle(now time.Time) {
 // transaction.
 func (s *Session) InTransaction() bool { return s.state.watching || s.state.txn.open }
 
-// draining reports whether Drain is the only reason for the Session to close.
+// draining reports whether Drain has given the Session time to finish its work. It is false again once the application
+// has hung up, or a node has closed the connection on purpose.
 func (e *ending) draining() bool { return e.stage == leaving && !e.patientUntil.IsZero() }
 
 // workEnd returns the time until which a Drain keeps an idle connection open, because the application may be in the
@@ -267,7 +269,8 @@ func (s *Session) releaseReply() {
 }
 
 // Truncate reports that the caller has dropped the rest of the application's input. The Session answers the complete
-// commands that it already has, then sends an error with the given text, and closes.
+// commands that it already has, then sends an error with the given text, and closes. In the phase passing, it closes at
+// once without that error.
 func (s *Session) Truncate(now time.Time, text string) {
 	s.end.lastError = errorReply(text)
 	if s.phase == passing {
@@ -279,8 +282,8 @@ func (s *Session) Truncate(now time.Time, text string) {
 // Abort closes the Session at once.
 func (s *Session) Abort() { s.close() }
 
-// Reject answers the application's next command with an error and closes the Session. It does nothing and returns false
-// if there is no such command, or if the command may already be at a node.
+// Reject answers the application's oldest unanswered command with an error and closes the Session. It does nothing and
+// returns false if there is no such command, or if the command may already be at a node.
 func (s *Session) Reject(text string) bool {
 	if s.phase >= inFlight || s.trip.calls > 0 || s.in.bytes.Len() == 0 {
 		return false

@@ -61,8 +61,8 @@ func (in *input) writesBehindHead() bool {
 	return in.writes > 0
 }
 
-// scan classifies the commands that have arrived. Malformed input counts as an opaque command, so it is passed to a
-// node as it is, and the node replies with its own protocol error.
+// scan classifies the complete commands that have arrived, as far as one round trip can reach. Malformed input counts
+// as an opaque command, so it is passed to a node as it is, and the node replies with its own protocol error.
 func (in *input) scan(now time.Time, table *command.Table) {
 	// The answered commands are removed from in.all only once they make up at least half of that slice. A round trip
 	// may answer just one command, so moving the remaining commands each time would take quadratic time.

@@ -23,8 +23,9 @@ const (
 	kindWrite
 	kindMulti
 
-	// A command of any of the following kinds gets a round trip of its own. The exceptions are a command that is queued in
-	// a transaction, and a few commands such as SELECT, which newer nodes allow in a batch (mixed.go).
+	// A command of any of the following kinds gets a round trip of its own. The exceptions are a command that is queued
+	// in a transaction, the EXEC of that transaction, and a few commands such as SELECT, which newer nodes allow in a
+	// batch (mixed.go).
 	kindBlockingWrite
 	kindBlockingRead
 	// kindSetting, such as SELECT or AUTH, changes the connection in a way that the Session can restore at another

@@ -23,9 +23,9 @@ type Shared struct {
 	Log                  *slog.Logger
 
 	Order Order
-	// Routes is set once a node has accepted the proxy's own login and has said that the cluster has links, which shows
-	// that the proxy can also learn of shards. From then on, each Session tells its node whether the proxy routes commands
-	// by shard (see Mode).
+	// Routes says that the proxy is able to learn of shards. That is known once a node has accepted the proxy's own
+	// login and has said that the cluster has links. While Routes is set, each Session tells its node whether the proxy
+	// routes commands by shard (see Mode).
 	Routes atomic.Bool
 	// SlowPipelines is set once the proxy has seen a pipeline that is slow because it changes its shard often, or that
 	// would be slow if the cluster had shards.
@@ -65,7 +65,7 @@ type Shard struct {
 
 	links linkPool
 	// greeted is when a node of the shard last answered the opening commands on a new connection of any Session, in
-	// nanoseconds of Unix time.
+	// nanoseconds of Unix time. A recent time shows that new connections to the shard work (see inCrowd).
 	greeted atomic.Int64
 	// removed is set once the shard has left the cluster, so that no batch can run there any more. Cancellations.mu
 	// guards this field.
@@ -114,8 +114,9 @@ const (
 // Protected reports whether the cluster is believed to have links, which protect writes from running twice.
 func (sh *Shared) Protected() bool { return sh.protection.Load() == protectionOn }
 
-// NoteLinks records whether a node says that the cluster has links. Once any node has said yes, a later no is ignored,
-// because a node that has just started says no until it has replayed its log.
+// NoteLinks records whether a node says that the cluster has links. While the cluster is believed to have links,
+// NoteLinks ignores a no, because a node that has just started says no until it has replayed its log. Only unprotect
+// can end that belief.
 func (sh *Shared) NoteLinks(exist bool) {
 	if exist {
 		sh.protect()

@@ -26,8 +26,8 @@ func (c call) passes() bool {
 	return (c.kind == kindQuery || c.kind == kindSetting) && c.spec != nil && link.Passes(c.spec.Name)
 }
 
-// headPasses reports whether the head command, which must belong to a batch, is one of the commands that take no
-// position there. Within a transaction, such a command is queued like any other, and does not pass.
+// headPasses reports whether the head command takes no position in its batch, as with PING. Within a transaction, such
+// a command is queued like any other, and does not pass. Call headPasses only if the head command belongs to a batch.
 func (s *Session) headPasses() bool { return !s.state.txn.open && s.in.calls()[0].passes() }
 
 // settle asks the node what has become of the batch in doubt. If the batch has a TIME command, settle first asks for
@@ -52,9 +52,9 @@ func (s *Session) takeTime(now time.Time, reply []byte) {
 	s.trip.time = appendBulk(appendBulk([]byte("*2\r\n"), seconds), micros)
 }
 
-// passedReply makes the reply to a head command that took no position in a settled batch, such as PING. It is called
-// only if a later unit of the batch has run. That proves that the command has succeeded, because the node would have
-// skipped the later units otherwise.
+// passedReply makes the reply to a head command that took no position in a settled batch, such as PING. Call it only if
+// a later unit of the batch has run. That proves that the command has succeeded, because the node would have skipped
+// the later units otherwise.
 func (s *Session) passedReply() []byte {
 	switch head, args := s.in.calls()[0], argsOf(s.in.head()); {
 	case head.kind == kindSetting:

@@ -66,7 +66,8 @@ type wait struct {
 	ticket           ticket
 	failures, deaths int
 	lastError        []byte
-	// refusedAfter is how long the last node that reported an outage had kept the command before it did so.
+	// refusedAfter is how long the last node that reported an outage had kept the command before it did so. The Session
+	// expects another attempt to take as long (see wouldOverrun).
 	refusedAfter time.Duration
 	// detours counts how often a shard has answered the command with ELSEWHERE, because it does not serve the slot.
 	detours int
@@ -145,8 +146,9 @@ func (s *Session) NodeLost(now time.Time, how Loss) {
 }
 
 // fail drops the connection to the node, and decides what becomes of the unanswered commands. Depending on the round
-// trip's risk (phase.go), they are sent again, settled or given up. reply is nil, or an error that the application may
-// get if no other node can serve the head command.
+// trip's risk (phase.go), they are sent again, settled or given up. In some cases fail closes the Session instead, for
+// example if the application has hung up. reply is nil, or an error that the application may get if no other node can
+// serve the head command.
 func (s *Session) fail(now time.Time, how Loss, reply []byte) {
 	if how == Dismissed && !s.restoring() {
 		s.countHarm(&s.shared.Counters.Dismissed)

@@ -38,7 +38,7 @@ const (
 	greeting                // The node has yet to name its cluster, so it gets no password or command.
 	ready                   // The node is usable. Only the Session's own questions may be unanswered there.
 	inFlight                // A round trip has been sent, and is not fully answered.
-	delegating              // The Session has given up its upstream while helpers run its commands.
+	delegating              // The Session has handed its upstream to a helper, and waits for a fan-out.
 	passing                 // Bytes are copied both ways without being parsed, until the Session closes.
 	closed
 )
@@ -50,8 +50,8 @@ func (p phase) conversing() bool { return p == greeting || p == ready || p == in
 type risk uint8
 
 const (
-	// harmless commands change nothing, so they can be sent again. A round trip also becomes harmless once its batch
-	// has been answered and only the tail is left.
+	// harmless commands can be sent again, because they change no data or are known not to have run. A round trip also
+	// becomes harmless once its batch has been answered and only the tail is left.
 	harmless risk = iota
 	// numbered commands form a batch, so another node can tell which of them have run.
 	numbered

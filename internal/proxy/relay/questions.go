@@ -260,7 +260,8 @@ func (s *Session) takeLink(now time.Time, reply []byte) {
 }
 
 // takeSettlement handles the reply to SETTLE, which has one element for each unit of the batch that has run. It passes
-// on the replies that the application still lacks. The commands that have not run go into the next round trip.
+// on the replies that the application still lacks. The commands that have not run go into the next round trip, unless
+// the first of them has kindUnknown and must be given up.
 func (s *Session) takeSettlement(now time.Time, reply []byte) {
 	switch {
 	case isErrorText(reply, link.ErrNoLink):
@@ -331,7 +332,8 @@ func (s *Session) asksOthers(now time.Time, replies [][]byte) bool {
 	return s.headWrites() || !slices.ContainsFunc(replies, func(reply []byte) bool { return !isLost(reply) })
 }
 
-// restoring reports whether the node has yet to accept the connection and its login.
+// restoring reports whether the node has yet to accept the connection, or the login or a setting that the Session has
+// restored there.
 func (s *Session) restoring() bool {
 	return s.phase == greeting || slices.ContainsFunc(s.node.questions, question.restores)
 }

@@ -180,8 +180,8 @@ func (s *Session) becomeOpaque() {
 	}
 }
 
-// FromNode takes bytes from the connected node. Only complete replies are passed on to the application. If the node
-// were lost in the middle of a reply, no other node could supply the rest.
+// FromNode takes bytes from the connected node. Except in the phase passing, only complete replies are passed on to the
+// application. If the node were lost in the middle of a reply, no other node could supply the rest.
 func (s *Session) FromNode(now time.Time, b []byte) {
 	if s.phase == passing {
 		s.toClient(b)
@@ -295,7 +295,7 @@ func (s *Session) endsUnit() bool {
 }
 
 // answer gives the application the reply to the head command, updates the state of the connection accordingly, and
-// removes the command from the input.
+// removes the command from the input. A helper gives the reply to the Router instead of the application.
 func (s *Session) answer(reply []byte) {
 	head := s.in.calls()[0]
 	fromNode := s.phase == inFlight
@@ -354,8 +354,8 @@ func (s *Session) endRoundTrip() {
 	}
 }
 
-// refuse answers the head command with a reply that the proxy has made itself, usually an error. It takes care that a
-// transaction runs either as a whole or not at all:
+// refuse answers the head command with a reply that the proxy has made itself, usually an error. If the command is
+// opaque, refuse closes the Session instead. refuse takes care that a transaction runs either as a whole or not at all:
 //
 //   - MULTI gets OK instead of the error. Otherwise the commands after MULTI would run one by one.
 //   - DISCARD gets OK too. Otherwise the transaction would stay open, and a later EXEC would run it.

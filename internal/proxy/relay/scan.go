@@ -76,7 +76,7 @@ func appendArgs(args [][]byte, command []byte, wanted int) [][]byte {
 	return args
 }
 
-// argsOf returns all arguments of a complete command.
+// argsOf returns all words of a complete command, beginning with its name.
 func argsOf(command []byte) [][]byte { return appendArgs(nil, command, len(command)) }
 
 // textOf returns the text of a complete scalar reply.

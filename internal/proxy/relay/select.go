@@ -29,8 +29,8 @@ func (s *Session) headSelects() bool {
 	return ok && db >= 0 && db <= math.MaxInt32
 }
 
-// acceptSelect replaces the error of an outage by OK if the head command is a SELECT, or by QUEUED within a
-// transaction. It returns any other reply unchanged.
+// acceptSelect returns OK, or QUEUED within a transaction, if the head command is a SELECT and reply is errDeadly or
+// the error of an outage. In any other case it returns reply unchanged.
 func (s *Session) acceptSelect(reply []byte) []byte {
 	switch {
 	case !isErrorOf(reply, outageCodes...) && !isErrorOf(reply, errDeadly), !s.headSelects():
@@ -41,7 +41,8 @@ func (s *Session) acceptSelect(reply []byte) []byte {
 	return okReply
 }
 
-// diverge ends a Session whose database or user may not be what the application believes. No further command runs.
+// diverge is for a Session whose database or user may not be what the application believes. It makes the Session refuse
+// the commands that have not been sent yet, and close once the pipeline has ended.
 func (s *Session) diverge() {
 	s.end.diverged = true
 	s.end.reach(leaving)

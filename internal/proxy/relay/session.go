@@ -33,7 +33,8 @@ type Ports interface {
 	Led() bool
 	// Wake asks for a call of Tick soon. Any goroutine may call it.
 	Wake()
-	// Close sends what has been written, and closes both connections.
+	// Close sends what has been written, and closes the connection to the node. Unless the Session is a helper, Close
+	// also closes the application's connection.
 	Close()
 }
 
@@ -230,8 +231,8 @@ func (s *Session) Pops() bool { return s.trip.batchCalls > 0 && s.blocked() }
 // Subscribes reports whether the application has subscriptions at the Session's upstream.
 func (s *Session) Subscribes() bool { return s.state.subscribes() }
 
-// Listens reports whether the application is a subscriber or has CLIENT TRACKING on. Such an application stays with its
-// node when the leader changes.
+// Listens reports whether the application has subscriptions at the Session's upstream, or has CLIENT TRACKING on. Such
+// an application stays with its node when the leader changes.
 func (s *Session) Listens() bool { return s.state.pinned() }
 
 // Backlog returns the size of the unanswered input. While that is large, the caller should stop reading from the

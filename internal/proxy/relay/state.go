@@ -16,7 +16,8 @@ type state struct {
 	profile
 	// caching is the CLIENT CACHING that applies to the next command or transaction, or nil.
 	caching []byte
-	// subscribed counts the subscriptions to channels, to patterns and to shard channels.
+	// subscribed counts the subscriptions to channels, to patterns and to shard channels. It covers only the upstream
+	// that the Session holds.
 	subscribed [3]int
 	// watching is set from WATCH until the application ends the watch. watchLost is set if the node has stopped
 	// watching the keys meanwhile, for example because its connection was lost. EXEC must then fail.

@@ -69,14 +69,16 @@ type team struct {
 	// subrequest.
 	owner *Session
 	done  func(Reply)
-	// followed is the revision that the owner's profile had when the helper last copied it.
+	// followed is the newest revision that the helper's profile shares with its owner's. A higher revision in the
+	// helper stands for a setting that only a subrequest has made (see followOwner).
 	followed int
 }
 
-// SetRouter must be called before the first event.
+// SetRouter lets r choose the upstream for each command. Call it before reporting the first event to the Session.
 func (s *Session) SetRouter(r Router) { s.router = r }
 
-// SetMode sets the Mode of the Session's upstream. The node is told before the next round trip.
+// SetMode sets the Mode of the Session's upstream. The node is told before the next round trip, provided that
+// Shared.Routes is set.
 func (s *Session) SetMode(m Mode) { s.mode = m }
 
 // NewHelper returns a helper with a new upstream to shard, which connects when it is first used. done is called with
@@ -96,9 +98,9 @@ func (s *Session) NewHelper(shard *Shard, ports Ports, done func(Reply)) *Sessio
 	return h
 }
 
-// Swap exchanges the upstreams of the application's Session and a helper. Neither of the two may have commands in
-// flight. Subscriptions and watches stay with their upstream. An open transaction is discarded on the old upstream, and
-// queued again on the new one.
+// Swap exchanges the upstreams of the application's Session and a helper. Call it only while neither of the two has
+// commands in flight. Subscriptions and watches stay with their upstream. An open transaction is discarded on the old
+// upstream, and queued again on the new one, unless KeepQueue has been called.
 func (s *Session) Swap(helper *Session) {
 	s.leaveUpstream()
 	helper.followOwner()
@@ -118,8 +120,8 @@ func (s *Session) Swap(helper *Session) {
 }
 
 // KeepQueue makes the next Swap leave the open transaction at its node. Swap would usually send DISCARD, but that would
-// also end the application's WATCH. Until the Session has swapped back, the helper that holds this upstream must get no
-// subrequest, and the Session must answer no command.
+// also end the application's WATCH. Until the Session has swapped back, the caller must not give a subrequest to the
+// helper that holds this upstream, or make the Session answer a command.
 func (s *Session) KeepQueue() {
 	s.node.leftQueue = s.state.txn.atNode
 	s.state.txn.atNode = false
@@ -181,9 +183,9 @@ func (s *Session) followOwner() {
 	s.served = owner.served
 }
 
-// Run gives subrequests to a helper, which must have finished all earlier ones. Any transaction among them must be
-// complete. If a subrequest makes a setting that the owner then records too, the Router calls ShareSetting, so that the
-// helper does not send the setting twice.
+// Run gives subrequests to a helper. Call it only after the helper has finished its earlier subrequests, and never with
+// only a part of a transaction. If a subrequest makes a setting that the owner then records too, the Router calls
+// ShareSetting, so that the helper does not send the setting twice.
 //
 // The helper reports each reply to the function that NewHelper was given. If a shard answers a subrequest with
 // ELSEWHERE, the helper reports a nil Reply for that subrequest and for all later ones. Within a transaction only EXEC
@@ -216,7 +218,8 @@ func (s *Session) CatchUp() {
 func (s *Session) ShareSetting() { s.followed = s.owner.state.revision }
 
 // Answer answers the head command with a reply that the Router has made. If the reply is an error and a transaction is
-// open, the transaction's EXEC will fail.
+// open, the transaction's EXEC will fail. A MULTI that opens a transaction, and a DISCARD that ends one, get OK
+// whatever the reply (see refuse).
 func (s *Session) Answer(now time.Time, reply Reply) {
 	if s.state.txn.open && reply.IsError() {
 		s.state.txn.refused = true
@@ -228,8 +231,8 @@ func (s *Session) Answer(now time.Time, reply Reply) {
 }
 
 // Forward answers the head command with the reply that a helper has got for that command. If the reply to MULTI is an
-// error, the application gets that error, whereas Answer would replace it by OK.
-// All replies of a transaction must be forwarded before the Session gets its next event.
+// error, the application gets that error, whereas Answer would replace it by OK. Once the caller has forwarded one
+// reply of a transaction, it must forward the rest before it reports another event to the Session.
 func (s *Session) Forward(now time.Time, reply Reply) {
 	// The only change of the profile that can be forwarded is a SELECT of the present database, which has no effect.
 	// Recording it would still raise the revision, and every upstream would then spend a round trip on restoring the
@@ -245,15 +248,15 @@ func (s *Session) Forward(now time.Time, reply Reply) {
 // Push sends the application a message that a helper has received from its node.
 func (s *Session) Push(message []byte) { s.toClient(message) }
 
-// Rewrite makes the Session send the given command in place of the head command. The head must be a blocking command,
-// and the replacement must mean the same. For example, the Router replaces the "$" of an XREAD by an ID.
+// Rewrite makes the Session send the given command in place of the head command. Call it only for a blocking command,
+// and with a replacement that means the same. For example, the Router replaces the "$" of an XREAD by an ID.
 func (s *Session) Rewrite(command []byte) { s.wait.rewritten = command }
 
 // Rewritten reports whether Rewrite has been called for the head command.
 func (s *Session) Rewritten() bool { return s.wait.rewritten != nil }
 
-// RefuseRest makes the Session refuse the rest of the pipeline. It is called when a command has been given up, because
-// the later commands must not run without that command, or before it.
+// RefuseRest makes the Session refuse the rest of the pipeline, for at most refusalTimeMax. It is called when a command
+// has been given up, because the later commands must not run without that command, or before it.
 func (s *Session) RefuseRest(now time.Time) { s.pipeline.refuseUntil = now.Add(refusalTimeMax) }
 
 // RefusalOfRest returns the error for the remaining commands of the pipeline, if the Session has been refusing the rest
@@ -266,8 +269,8 @@ func (s *Session) RefusalOfRest(since time.Time) Reply {
 	return nil
 }
 
-// Resume lets the Session continue after a fan-out. All subrequests must have ended, and the Session must hold an
-// upstream to a shard again.
+// Resume lets the Session continue after a fan-out. Call it only after the fan-out's subrequests have all ended, and
+// the Session has been given an upstream to a shard again.
 func (s *Session) Resume(now time.Time) {
 	s.countRoundTrip(now)
 	s.advance(now)
@@ -332,8 +335,8 @@ func (s *Session) owesTracks() bool {
 	return s.Tracks() || len(calls) > 0 && calls[0].is("client|tracking")
 }
 
-// tellMode sends REDOUBT LINK ROUTES if the node has yet to learn the upstream's Mode or the option TRACKS. A node that
-// is too old for that command answers with an error, which is ignored.
+// tellMode sends REDOUBT LINK ROUTES if the node has yet to learn the upstream's Mode or the option TRACKS, and
+// Shared.Routes is set. A node that is too old for that command answers with an error, which is ignored.
 func (s *Session) tellMode() {
 	if !s.owesMode() {
 		return

@@ -27,7 +27,7 @@ func (c Call) AppendArgs(args [][]byte, wanted int) [][]byte { return appendArgs
 // Simple reports whether the command has one reply, does not wait, and changes neither its connection nor a node.
 func (c Call) Simple() bool { return c.kind < kindMulti }
 
-// Writes reports whether the command may change data.
+// Writes reports whether the command may change data. It is true for every EXEC, whatever the transaction contains.
 func (c Call) Writes() bool { return c.kind.writes() || c.kind == kindExec }
 
 // Queues reports whether an open transaction queues the command.

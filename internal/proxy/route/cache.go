@@ -58,8 +58,8 @@ type cachingChoice struct {
 	subrequest *subrequest
 }
 
-// forwardChoice gives the application the reply to the CLIENT CACHING before a call, if that reply is still owed. All
-// parts of the call must have their replies.
+// forwardChoice gives the application the reply to the CLIENT CACHING before a call, if that reply is still owed. Call
+// it only once all parts of c have their replies.
 func (sc *scatter) forwardChoice(c *splitCall) {
 	switch e := c.choice.subrequest; {
 	case !c.choice.pending:

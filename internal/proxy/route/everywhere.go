@@ -10,8 +10,8 @@ import (
 )
 
 // repeatable returns a fan-out for a command that is safe to run more than once. The fan-out calls send to make the
-// subrequests, and merges their replies. It starts over if a subrequest was misrouted, or if send has made none. If a
-// shard returns an error, the application gets an error.
+// subrequests, and merges their replies. If a shard returns an error, the application gets an error. Otherwise the
+// fan-out starts over if a subrequest was misrouted, or if send has made none.
 func repeatable(send func(*fanOut) []*subrequest, merge merger) func(*fanOut) {
 	return func(f *fanOut) {
 		subrequests := send(f)
@@ -42,9 +42,9 @@ func gather(merge merger) func(*fanOut) {
 	}, merge)
 }
 
-// askLive returns a fan-out that asks only the shards that have a leader. That is enough for the commands that use it.
-// For PUBSUB, a shard that is down has no subscribers to report. For SCRIPT LOAD, such a shard gets the script later,
-// when the script is first called there (scripts.go).
+// askLive returns a fan-out that asks only the shards that have a leader, or every shard if none has. That is enough
+// for the commands that use it. For PUBSUB, a shard that is down has no subscribers to report. For SCRIPT LOAD, such a
+// shard gets the script later, when the script is first called there (scripts.go).
 func askLive(merge merger) func(*fanOut) {
 	return repeatable(func(f *fanOut) []*subrequest { return f.sendEach(f.table().live(), verbatim(f.head().Raw)) }, merge)
 }
@@ -87,7 +87,8 @@ func wait(f *fanOut) {
 //
 // Before sending the change, it asks every shard for its list of shards, which has two purposes. A shard that has just
 // been added, and that the Table lacks, is noticed, and the fan-out then starts over. And every helper logs in before
-// the change, which might alter the application's own password.
+// the change, which might alter the application's own password. A shard that fails this first subrequest does not get
+// the change, and its failure goes into the reply (see outcomeOfWrite).
 func broadcast(f *fanOut) {
 	table := f.table()
 	subrequests := f.sendEach(table.Owners, verbatim(encode("REDOUBT", "LINK", "SHARDS")))
@@ -105,8 +106,8 @@ func broadcast(f *fanOut) {
 	})
 }
 
-// withoutRemoved leaves out the subrequests whose shard has been removed from the cluster since table was made.
-// subrequests must have one element for each of table.Owners, in the same order. A shard counts as removed if it has
+// withoutRemoved leaves out the subrequests whose shard has been removed from the cluster since table was made. The
+// caller must pass one subrequest for each of table.Owners, in the same order. A shard counts as removed if it has
 // answered ELSEWHERE although it owns no slots and all slots have owners. Only its removal can make such a shard answer
 // ELSEWHERE.
 func withoutRemoved(table *Table, subrequests []*subrequest) (kept []*subrequest) {

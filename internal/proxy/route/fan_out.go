@@ -108,7 +108,7 @@ func (f *fanOut) table() *Table { return f.router.table }
 // valid only during the present step.
 func (f *fanOut) head() relay.Call { return f.router.main.Head() }
 
-// answer answers the application's command.
+// answer gives the application the reply to the head command.
 func (f *fanOut) answer(reply relay.Reply) {
 	f.checkLogin(reply)
 	f.router.main.Answer(f.now, reply)

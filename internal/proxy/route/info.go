@@ -19,7 +19,7 @@ const (
 )
 
 // info is the fan-out of INFO. The reply describes one node, except for the section Keyspace, which adds up the keys of
-// all shards.
+// all shards. If a shard's keys cannot be counted, a line of that section says so.
 func info(f *fanOut) {
 	whole := f.send(f.table().liveHome(), f.head().Raw)
 	f.then(func() {

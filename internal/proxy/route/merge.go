@@ -11,8 +11,8 @@ import (
 	"github.com/redoubtdb/redoubt/internal/proxy/relay"
 )
 
-// merger combines the replies of subrequests into one reply. It is given at least one subrequest, and none that has
-// failed.
+// merger combines the replies of subrequests into one reply. The caller must pass at least one subrequest, and none
+// that has failed.
 type merger func([]*subrequest) relay.Reply
 
 func first(subrequests []*subrequest) relay.Reply { return subrequests[0].reply }

@@ -23,8 +23,8 @@ import (
 
 // subscriber is what a Router knows of the application's channels and patterns.
 type subscriber struct {
-	// upstream is the Upstream at which all the channels and patterns are subscribed, or nil before the first
-	// subscription.
+	// upstream is the Upstream that has every channel and pattern of the application, or nil before the first
+	// subscription. Other Upstreams have only the channels and patterns that can match keyspace events.
 	upstream *Upstream
 	// events is set if the application has subscribed to a channel or pattern that can match keyspace events. It stays
 	// set when that particular subscription ends.
@@ -53,7 +53,7 @@ func (u *Upstream) hasChannels() bool {
 }
 
 // noteSubscription updates r.subscriber before a SUBSCRIBE or PSUBSCRIBE is sent. The first subscription chooses the
-// Upstream to the home shard, and later ones stay with that Upstream.
+// Upstream to the home shard, and later ones stay with that Upstream for as long as it has subscriptions.
 func (r *Router) noteSubscription(c relay.Call) {
 	s := &r.subscriber
 	if s.upstream == nil || s.upstream.closed || !s.upstream.Subscribes() {
@@ -115,10 +115,10 @@ func confirms(b relay.Reply, name string) bool {
 	return len(parts) == 3 && relay.Reply(parts[0]).Text() == name
 }
 
-// change is a fan-out that changes subscriptions, possibly at several shards. It collects all that the shards send, and
-// passes nothing on to the application until every shard has answered. So the application gets a confirmation only when
-// all shards have made the change. And it gets no keyspace event before the confirmation of SUBSCRIBE, or after the
-// confirmation of UNSUBSCRIBE.
+// change is a fan-out that changes subscriptions, possibly at several shards. It holds back the confirmations and
+// messages that arrive, until every shard that it has asked has answered. So the application gets a confirmation only
+// when all those shards have made the change. And it gets no keyspace event before the confirmation of SUBSCRIBE, or
+// after the confirmation of UNSUBSCRIBE.
 type change struct {
 	*fanOut
 	subrequests []*subrequest
@@ -128,8 +128,9 @@ type change struct {
 }
 
 // changeChannels sends the head command, such as SUBSCRIBE or PUNSUBSCRIBE, to home, which is the Upstream for the
-// application's channels. The other shards get the command too, but only with the channels that can match keyspace
-// events. A command without arguments ends all subscriptions, and so goes to the other shards as it is.
+// application's channels. If some of the command's channels can match keyspace events, the shards in others get the
+// command too, with only those channels. A command without arguments ends the subscriptions to all channels, or to all
+// patterns, and so goes to those shards as it is.
 func changeChannels(f *fanOut, home *Upstream, others []*Owner) *change {
 	head := f.head()
 	ch := &change{fanOut: f, subrequests: []*subrequest{f.send(home.shard, head.Raw)}}
@@ -150,7 +151,7 @@ func changeChannels(f *fanOut, home *Upstream, others []*Owner) *change {
 // finish is the last step of a change. collected has the confirmations and messages that the change has collected and
 // not yet passed on, and start is the first step of the fan-out. There are four outcomes:
 //
-//   - All shards have made the change. The application gets what was collected.
+//   - All shards that were asked have made the change. The application gets what was collected.
 //   - Only some shards have made it, or a shard is down. The application's connection is closed.
 //   - No shard has made it, because the command was misrouted. The fan-out starts over.
 //   - No shard has made it, for another reason. The application gets the error.

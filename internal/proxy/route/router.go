@@ -39,8 +39,8 @@ type Router struct {
 	// parked is usually nil. If a fan-out interrupts a transaction that watches keys, parked is the Upstream on which
 	// that transaction is open. The fan-out must not use it, because the node would queue the subrequests.
 	parked *Upstream
-	// told is the login, the CLIENT TRACKING and the Table as they were when the Router last brought the shards up to date
-	// (see tellAllShards).
+	// told identifies the login, the CLIENT TRACKING and the Table that tellAllShards has dealt with already, so that
+	// tellAllShards acts only on a change.
 	told     news
 	pipeline changeCounter
 
@@ -190,8 +190,8 @@ func (r *Router) Lags(now time.Time) bool { return r.main.Lags(now) || r.main.In
 // Abort closes the Router at once.
 func (r *Router) Abort() { r.main.Abort() }
 
-// Reject answers the application's next command with an error and closes the Router. It does nothing and returns false
-// if there is no such command, or if the command may already be at a node.
+// Reject answers the application's oldest unanswered command with an error and closes the Router. It does nothing and
+// returns false if there is no such command, or if the command may already be at a node.
 func (r *Router) Reject(text string) bool { return r.main.Reject(text) }
 
 // Truncate reports that the caller has dropped the rest of the application's input. The Router answers the complete
@@ -303,7 +303,8 @@ type news struct {
 
 // tellAllShards acts if the application's login, its CLIENT TRACKING or the Table has changed. If the application has
 // logged in or uses BCAST, every shard is then told the present login and tracking, including a shard that is new.
-// Otherwise only the shards from which the application already gets messages or invalidations are told.
+// Otherwise only the shards from which the application already gets messages or invalidations are told. The current
+// Upstream is always left out, because the Session keeps that one up to date.
 func (r *Router) tellAllShards() {
 	latest := news{r.main.Login(), r.main.CacheRevision(), r.table}
 	if latest == r.told {

@@ -8,10 +8,11 @@ import (
 	"github.com/redoubtdb/redoubt/internal/proxy/relay"
 )
 
-// fanOuts lists the commands that are carried out by a fan-out, with the first step of each.
+// fanOuts lists the commands that need a fan-out because of their name, with the first step of each. fanOutOf,
+// Router.fanOutFor and provideScript have the fan-outs that depend on more than a name.
 //
-// All other commands are steered to one shard (see shardOfCall). A command with keys goes to the owner of their slot. A
-// command that any shard can answer stays at the current shard. The rest go to the home shard.
+// A command that gets no fan-out is steered to one shard (see shardOfCall). A command with keys goes to the owner of
+// their slot. A command that any shard can answer stays at the current shard. The rest go to the home shard.
 var fanOuts = map[string]func(*fanOut){
 	"keys":      gather(concatenate),
 	"dbsize":    gather(sum),
@@ -56,7 +57,8 @@ var fanOuts = map[string]func(*fanOut){
 	"pubsub|shardnumsub":   askLive(sum),
 }
 
-// fanOutOf returns the first step of the fan-out that a command needs, or nil if the command needs no fan-out.
+// fanOutOf returns the first step of the fan-out that a command needs, or nil if the command needs none by itself.
+// Router.fanOutFor adds the fan-outs that depend on the Session, such as a scatter.
 func fanOutOf(c relay.Call) func(*fanOut) {
 	if c.Spec == nil || c.Spec.SingleKey() {
 		return nil

@@ -16,7 +16,8 @@ import (
 // SCRIPT LOAD, or else fetches it from another shard.
 //
 // If no shard has the script any more, the script was flushed or evicted. The proxy then does not load it, and the
-// application gets NOSCRIPT, as it would from a single Redis.
+// application gets NOSCRIPT, as it would from a single Redis. But a shard that is down or has been removed cannot be
+// asked. In that case the proxy does load the script, if it has kept the source.
 
 const (
 	// sourceBytesMax and sourcesMax limit the total size and the number of the sources that the proxy keeps. The proxy
@@ -192,7 +193,8 @@ func (s *scriptStore) place(now time.Time, p placedScript) {
 	s.placed[p] = now
 }
 
-// missingScripts returns the scripts of a run that its shard may lack.
+// missingScripts returns the scripts of a run that its shard may lack. It leaves out those that the Router has just
+// tried to load there (Router.sought).
 func (r *Router) missingScripts(now time.Time, next run) (missing []placedScript) {
 	for _, id := range next.scripts {
 		if p := (placedScript{id, next.shard, r.main.User()}); !r.sought[p] && !r.cluster.scripts.isPlaced(now, p) {

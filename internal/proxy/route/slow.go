@@ -18,7 +18,8 @@ const (
 	sampleCallsMax = 4 * slowChangesMin
 )
 
-// changeCounter counts how often the shard has changed since the application last had all its replies.
+// changeCounter counts how often the pipeline has gone from one shard to another since the application last had all its
+// replies.
 type changeCounter struct {
 	last    Shard
 	changes int
@@ -47,7 +48,8 @@ func (r *Router) noteRun(now time.Time, shard Shard) {
 }
 
 // countSlotChanges counts how often the slot changes from one pending command with keys to the next. In a cluster with
-// only one shard, that estimates how often the pipeline would change its shard if there were many.
+// only one shard, that estimates how often the pipeline would change its shard if there were many. It looks only at the
+// first sampleCallsMax commands, and returns 0 if the pipeline is too short to be slow.
 func (r *Router) countSlotChanges() (changes int) {
 	if r.main.PendingCount() <= slowChangesMin {
 		return 0

@@ -122,8 +122,8 @@ type run struct {
 	scripts []scriptID // are the scripts that the commands call with EVALSHA or EVALSHA_RO
 }
 
-// nextRun returns the longest run that begins with the head command. The head command must be one that is neither
-// refused nor in need of a fan-out.
+// nextRun returns the longest run that begins with the head command. Call it only after checking that the head command
+// is not refused and needs no fan-out.
 func (r *Router) nextRun() (next run) {
 	queuing := r.main.Queuing()
 	if queuing {

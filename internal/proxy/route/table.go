@@ -26,7 +26,7 @@ type Owner struct {
 	Shard Shard
 	Slots slots.Set
 
-	digest string // is link.Digest of Slots
+	digest string // is a hash of Slots, by which a shard can check that it owns exactly those slots
 }
 
 // Table says which shard gets which commands. A Table is never modified. When slots move, a new Table replaces it.

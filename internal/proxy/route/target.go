@@ -23,8 +23,8 @@ var noTarget = target{slot: command.NoSlot}
 // scratchArgsMax is how many arguments an idle connection keeps room for.
 const scratchArgsMax = 32
 
-// targetOf returns the target of a command, or noTarget if the command has no keys. For usual commands it allocates
-// nothing, because it reuses r.args.
+// targetOf returns the target of a command, or noTarget if the command has no keys. SCAN is an exception: its target is
+// the slot in its cursor. For usual commands targetOf allocates nothing, because it reuses r.args.
 func (r *Router) targetOf(c relay.Call) target {
 	if c.Spec == nil {
 		return noTarget
@@ -78,7 +78,8 @@ func (r *Router) shardFor(t target) Shard {
 // transaction is what a Router must know to choose the shard for a transaction. The Router keeps it up to date even in
 // a cluster without shards, because shards may be added in the middle of a transaction.
 type transaction struct {
-	// watched is the target of the first WATCH. It is valid only while the Session is Watching.
+	// watched is the target of the watched keys, as the first WATCH of the present watch has named them. It is valid
+	// only while the Session is Watching.
 	watched target
 	// queued is the target of the first queued command that has keys, and scripts are the scripts that the queued
 	// commands call by digest. Both are valid only while the Session is Queuing.

@@ -133,8 +133,8 @@ func (r *Router) isNeutral(c relay.Call) bool {
 }
 
 // transactionUnit returns the transaction with which calls begin as one unit, if a helper can run it. For that, its
-// EXEC must have arrived, all its keys must be in one slot, and it must neither follow a WATCH nor change the
-// connection. Otherwise the result has the kind unitNone.
+// EXEC must have arrived, it must have keys and all of them in one slot, each of its commands must be fit for a
+// scatter, and it must neither follow a WATCH nor change the connection. Otherwise the result has the kind unitNone.
 func (r *Router) transactionUnit(now time.Time, calls relay.Calls) unit {
 	if r.main.ExecIsConditional() || argAt(calls.First(), 1) != nil {
 		return unit{}
