@@ -289,8 +289,9 @@ func (c *conn) endFlight() {
 	f := &c.flight
 	c.proposalOver()
 	c.w.Observer = nil
-	// A backend that never calls NextItem leaves begun at 0. With such a backend, a transaction is always alone in its
-	// step (batch.Limits.Unmixed), and must count as begun so that its reply is completed.
+	// endItemInFlight completes the reply of items[begun-1], which a transaction needs. But begun is still 0 if the
+	// backend does not announce each item by calling NextItem. With such a backend, a transaction is the only item of
+	// its step (batch.Limits.Unmixed), so count the first item as begun.
 	f.begun = max(f.begun, 1)
 	c.endItemInFlight()
 	c.enter(f.resume)

@@ -154,8 +154,8 @@ func (s *Session) alignCaching() {
 // Tracks reports whether the application has turned CLIENT TRACKING on.
 func (s *Session) Tracks() bool { return s.state.cache.tracking }
 
-// CarriesCache reports whether the application has a cache that the Session can empty when the node is lost. That takes
-// CLIENT TRACKING in RESP3 without REDIRECT.
+// CarriesCache reports whether the application has a cache and can still go on at another node. For that, the Session
+// must be able to tell the application to empty its cache, which takes CLIENT TRACKING in RESP3 without REDIRECT.
 func (s *Session) CarriesCache() bool { return s.state.carriesCache() }
 
 // Broadcasts reports whether the application has CLIENT TRACKING on with the option BCAST, in RESP3 and without

@@ -36,8 +36,8 @@
 //   - An application hangs up when it closes its connection, or only the sending side of that connection.
 //   - A barrier makes new batches wait for earlier writes that nobody awaits any more, until those writes have been
 //     answered or cancelled. Otherwise such a write could overwrite newer data (cancellations.go).
-//   - A piece is the input that arrives between two moments at which all commands have their replies. A long pipeline
-//     may arrive in several pieces (pipeline.go).
+//   - A piece is a stretch of input. It begins when input arrives while no command awaits a reply, and ends when all
+//     commands have their replies again. A long pipeline may arrive in several pieces (pipeline.go).
 //   - A Drain is the time in which the proxy is stopping, and lets each application finish its work (ending.go).
 //   - A command is opaque if the replies after it cannot be matched to commands, as with MONITOR or malformed input.
 //     The Session then only copies bytes both ways, which is the phase passing.
@@ -86,7 +86,7 @@
 //     travel alone, except for a few such as SELECT, which mixed.go allows in a batch.
 //   - gather.go waits briefly for the rest of a long pipeline that is still arriving.
 //   - resend.go rewords the errors on which a library would send a pipeline again, if that could repeat a write.
-//   - select.go accepts SELECT even in an outage, and cache.go lets an application keep its cache when the node
-//     changes.
+//   - select.go accepts SELECT even in an outage. cache.go tells an application to empty its cache when the node
+//     changes, so that the application can stay connected and go on caching.
 //   - reads.go speeds up a round trip of reads: the proxy itself checks with the voters that the node still leads.
 package relay

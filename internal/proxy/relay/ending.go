@@ -128,9 +128,10 @@ func (s *Session) orderCancellation() {
 	}
 }
 
-// Drain asks the Session to close once the application's pipeline, transaction or web request has ended. It is called
-// when the proxy stops. patience is how long the Session goes on serving an application that never pauses. Long
-// pipelines, transactions and young connections get more time (see longPipelineFactor and requestAgeMax).
+// Drain is called when the proxy stops. It asks the Session to close once the application's pipeline or transaction
+// has ended. patience is how long the Session goes on serving an application that never pauses. Long pipelines and
+// transactions get more time (longPipelineFactor). So does a recently opened connection, which may belong to a web
+// request of PHP that would not connect again (requestAgeMax).
 func (s *Session) Drain(now time.Time, patience time.Duration) {
 	if s.end.stage == serving && !s.client.AlwaysAnswered {
 		s.end.requestUntil = earliest(cmp.Or(s.end.opened, now).Add(requestAgeMax), now.Add(requestFactor*patience))

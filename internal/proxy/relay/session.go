@@ -44,8 +44,8 @@ type Place uint8
 const (
 	// AtLeader stands for the leader, which answers fastest.
 	AtLeader Place = iota
-	// WithListeners stands for the node at which the proxy's subscribers and caches are connected. They stay with a
-	// healthy node when another one becomes the leader, so that node may be a follower.
+	// WithListeners stands for the node at which the proxy's subscribers and caches are connected. This may be a
+	// follower, because they do not leave a healthy node when the leader changes.
 	WithListeners
 )
 

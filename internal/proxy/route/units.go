@@ -75,8 +75,8 @@ func (r *Router) units(now time.Time) iter.Seq[unit] {
 	}
 }
 
-// firstUnit returns the unit with which calls begin. If they begin with CLIENT CACHING, it returns the unit after that
-// command, with the command as the unit's choice.
+// firstUnit returns the first unit in calls. A leading CLIENT CACHING belongs to the unit that follows it, if there is
+// one, and is stored in that unit's field choice.
 func (r *Router) firstUnit(now time.Time, calls relay.Calls) unit {
 	if !is(calls.First(), "client|caching") || calls.Len() == 1 {
 		return r.plainUnit(now, calls)

@@ -175,7 +175,8 @@ func (c *cutOver) fence() error {
 }
 
 // unfence lets the master take writes again: it restores the settings that the method fence has saved, and ends the
-// pause. A master older than Redis 7.0 may have been made a replica as well, so unfence also sends it REPLICAOF NO ONE.
+// pause. Before Redis 7.0, scripts ignore min-replicas-to-write, so the cut-over also makes such a master the replica
+// of a dummy address. unfence undoes that with REPLICAOF NO ONE.
 func (c *cutOver) unfence() (err error) {
 	if c.master.major() < scriptFenceVersion {
 		_, err = c.master.Ask("REPLICAOF", "NO", "ONE")

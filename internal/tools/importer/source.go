@@ -189,7 +189,8 @@ func (s *liveSource) topOfChain(ctx context.Context) (top *sourceConn, linkDown,
 // source a replica of the cluster. An import begins by emptying the cluster, so it would then erase the data on both
 // sides. If this process cannot reach the source, the check passes.
 func (s *liveSource) checkNotCutOver(ctx context.Context) error {
-	// Ignore a link that is down, since links drop for a moment when the old servers begin to follow the cluster.
+	// Ignore whether topOfChain has found a replication link down. After a cut-over, the source's servers lose their
+	// links for a moment, while they are being made replicas of the cluster.
 	c, _, err := s.topOfChain(ctx)
 	if errors.Is(err, errIsRedoubt) {
 		return err

@@ -124,7 +124,9 @@ func (s *survey) noteSwap(a, b int) {
 		s.unseen[fmt.Sprintf("the other database of SWAPDB %d %d; choose both with --db, or the values that it gave are "+
 			"lost", a, b)] = nil
 	}
-	s.addWrite(s.written) // Tie what the transaction has written so far, so that the swap carries these ties along.
+	// addSwap copies the existing ties to the same key names in the other database. So first tie the keys that this
+	// transaction has written before the SWAPDB.
+	s.addWrite(s.written)
 	s.addSwap(a, b)
 }
 

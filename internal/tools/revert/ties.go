@@ -6,9 +6,9 @@ import (
 	"github.com/redoubtdb/redoubt/fsm"
 )
 
-// recordedKeysMax limits ties.record, the list of the keys of each write that ties keys, to 128 MiB, at 4 bytes for
-// each element. If the window needs more elements, that list is dropped. The groups are still exact then, but the plan
-// cannot look for keys that many writes share, and so suggests no --ignore.
+// recordedKeysMax limits the number of key ids in ties.record, which lists the keys of each write to several keys. At
+// 4 bytes for each id, that is 128 MiB. If the window needs more, the list is dropped. The groups are still exact
+// then, but the plan cannot look for keys that many writes share, and so suggests no --ignore.
 const recordedKeysMax = 32 << 20
 
 // keyID is the number of a key that is tied to another key. The numbers begin at 1, and 0 stands for any key without

@@ -160,7 +160,8 @@ func (t *table) finish(tx *engine.Tx, ended bool) {
 	switch elements := t.recorder.elements; {
 	case writes && len(reply) > 0 && len(elements) > 0:
 		t.kept.keepTxn(&l.replies, position, reply, elements)
-	// If a transaction only reads and has lost an element of its reply, the rest of the reply is not kept either.
+	// Keep any other reply, with one exception: nothing is kept of a transaction that only reads, if one of its
+	// elements was too large to record.
 	case writes || !t.recorder.lostElement:
 		t.kept.keep(&l.replies, position, reply, writes)
 	}

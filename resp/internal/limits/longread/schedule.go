@@ -63,7 +63,8 @@ type request struct {
 	bytes    int64 // the size of the read's copy
 	presence caller.Presence
 	// hasCopy is set if the read is already working on a copy. Only such a read can pause. overdue is set if the read
-	// has just waited for a whole interval, such as pausePoll, and asks to run without a seat.
+	// has been paused or waiting for one period of polling (see Pass.await), and asks to run briefly without a seat.
+	// That exception keeps the oldest reads from starving.
 	hasCopy, overdue bool
 }
 
