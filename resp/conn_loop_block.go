@@ -10,8 +10,8 @@ import (
 )
 
 // The worker of a busy queue finds an element at once, so its BRPOP is as short as any write. An event loop therefore
-// proposes a blocking write together with the other writes of its round, and answers the write itself if the log serves
-// it soon. The wait gets a goroutine, which watches for the timeout and for pushes, only if the wait lasts or if
+// proposes a blocking write together with the other writes of its round, and answers that write itself if an element
+// comes soon. The wait gets a goroutine, which watches for the timeout and for pushes, only if the wait lasts or if
 // something wakes the client.
 
 const (
@@ -28,7 +28,8 @@ type loopWait struct {
 	prop *command.Proposal
 
 	mu sync.Mutex
-	// submitted is set once the backend has the proposal. claimed is set by whoever takes the connection from there.
+	// submitted is set once the backend has the proposal. The end of the proposal, a sweep and a wake-up of the client
+	// may then race for the connection. The first of them sets claimed, and so becomes the connection's owner.
 	submitted, claimed bool
 }
 
@@ -37,7 +38,8 @@ type loopWaits struct {
 	unsubmitted []*loopWait // belongs to the reader
 
 	mu sync.Mutex
-	// young has the waits since the last sweep, and old those of the period before. A sweep is due if either has any.
+	// young has the waits that have begun since the last sweep, and old has the waits of the period before. A timer for
+	// the next sweep runs while either list has a wait.
 	young, old []*loopWait
 }
 
@@ -130,7 +132,8 @@ func (w *loopWait) leaveLoop() {
 	}
 }
 
-// ended is for command.Proposal.Ended.
+// ended is called when the proposal has its outcome. It tells the wait's goroutine if there is such a goroutine, and
+// otherwise passes the connection to the loop's reply goroutine.
 func (w *loopWait) ended() {
 	w.mu.Lock()
 	hasGoroutine := w.claimed
@@ -172,7 +175,8 @@ func (l *eventLoop) answerWait(w *loopWait) {
 	l.deliver(c)
 }
 
-// afterBlockedWrite is what carryOutInTurn does after a command that has not passed through it.
+// afterBlockedWrite prepares the connection for its next command. carryOutInTurn does that for other commands, but a
+// blocking write that the loop has proposed never passes through carryOutInTurn.
 func (c *conn) afterBlockedWrite(spec *command.Spec) {
 	c.proof = reads.Proof{}
 	c.link.Advance(spec)

@@ -58,7 +58,7 @@ func (c *conn) mayServeNoOps() bool {
 func isRead(it batch.Item) bool      { return it.Kind == batch.Read }
 func needsMemory(it batch.Item) bool { return it.Spec.Is(command.DenyOOM) }
 
-// batchCalls returns the calls of a batch that has no transaction. They are valid until the next read.
+// batchCalls returns the calls of a batch that has no transaction. The slice is valid until the next read.
 func (c *conn) batchCalls() []command.Call {
 	c.run.calls = c.run.calls[:0]
 	for _, it := range c.batch.Items() {
@@ -94,7 +94,8 @@ func (c *conn) answerNoOps(noWait bool) bool {
 	return true
 }
 
-// endNoOpRound is for an event loop. If noWait is set, the goroutine must not wait for the state machine.
+// endNoOpRound answers or proposes a batch whose round an event loop has begun. err is the result of that round. If
+// noWait is set, the caller must not wait for the state machine's lock.
 func (l *eventLoop) endNoOpRound(c *conn, err error, noWait bool) {
 	if err == nil && c.answerNoOps(noWait) {
 		l.deliver(c)
