@@ -99,7 +99,7 @@ func broadcast(f *fanOut) {
 		}
 		for i, e := range subrequests {
 			if !e.failed() {
-				subrequests[i] = f.sendEach(table.Owners[i:i+1], verbatim(f.head().Raw))[0]
+				subrequests[i] = f.sendChange(table.Owners[i:i+1], verbatim(f.head().Raw))[0]
 			}
 		}
 		f.then(func() { f.answer(outcomeOfWrite(withoutRemoved(table, subrequests), most)) })
@@ -156,7 +156,7 @@ func flushWith(f *fanOut, token string) {
 		case !table.complete, anyMisrouted(pins):
 			f.restart(func(f *fanOut) { flushWith(f, token) })
 		default:
-			flushes := f.sendEach(table.Owners, owning(f.head().Args()...))
+			flushes := f.sendChange(table.Owners, owning(f.head().Args()...))
 			f.then(func() { finish(outcomeOfWrite(withoutRemoved(table, flushes), first)) })
 		}
 	})

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
 	"github.com/redoubtdb/redoubt/internal/proxy/relay"
 )
@@ -138,6 +139,17 @@ func (f *fanOut) sendEach(owners []*Owner, commandFor func(*Owner) []byte) (subr
 		subrequests = append(subrequests, e)
 	}
 	return subrequests
+}
+
+// sendChange is sendEach for a head command that changes the shards. If that command is a write, as FLUSHALL is and
+// CONFIG SET is not, a later WAIT asks these shards too.
+func (f *fanOut) sendChange(owners []*Owner, commandFor func(*Owner) []byte) []*subrequest {
+	if f.head().Spec.Is(command.Write) {
+		for _, o := range owners {
+			f.router.upstreamAt(o.Shard).wrote = true
+		}
+	}
+	return f.sendEach(owners, commandFor)
 }
 
 // done is called by the Upstream's helper with the reply to the oldest open subrequest. The reply is nil if that

@@ -87,6 +87,25 @@ func TestWaitAsksTheShardsThatWereWrittenTo(t *testing.T) {
 	}
 }
 
+func TestWaitCoversFanOutsAndScriptsThatFail(t *testing.T) {
+	for first, waits := range map[string][]int{
+		"DBSIZE":          {1, 0, 0},
+		"CONFIG SET a b":  {1, 0, 0},
+		"APPEND c 1":      {1, 0, 0},
+		"EVAL x 1 c":      {0, 0, 1},
+		"FLUSHALL":        {1, 1, 1},
+		"FUNCTION LOAD x": {1, 1, 1},
+	} {
+		t.Run(first, func(t *testing.T) {
+			w := newWorld(t, 3)
+			w.shards[2].replies["APPEND"] = outOfMemory
+			w.shards[2].replies["EVAL"] = "-ERR the script has failed after a write\r\n"
+			w.connect().do(first+", WAIT 1 5", "*+OK")
+			w.expectArrived("WAIT", waits...)
+		})
+	}
+}
+
 func TestReadOfAllShardsIsWholeOrFails(t *testing.T) {
 	w, client, _, b := twoShards(t)
 	b.replies["OWNING"] = outOfMemory

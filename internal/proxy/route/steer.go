@@ -23,11 +23,12 @@ func (r steering) Answered(c relay.Call, reply relay.Reply) {
 	if c.Spec.Group == "scripting" {
 		r.noteScripting(c, reply)
 	}
+	// A command that fails has changed nothing, but a script may have written ahead of its error.
+	if c.Writes() && r.current != nil && (!reply.IsError() || c.Spec.RunsScript()) {
+		r.current.wrote = true
+	}
 	if reply.IsError() {
 		return
-	}
-	if c.Writes() && r.current != nil {
-		r.current.wrote = true
 	}
 	r.noteTransaction(c)
 	if is(c, "reset") {

@@ -36,8 +36,8 @@ type Upstream struct {
 	// lastReplied is the call of the present scatter to which this shard's latest reply belongs, or nil. An invalidation
 	// that arrives while the scatter still holds that reply is sent again after the reply (see Router.invalidate).
 	lastReplied *splitCall
-	// wrote marks a shard that WAIT must ask. It is set once a write that was steered to this shard has succeeded, or a
-	// scatter has sent a write here.
+	// wrote marks a shard that WAIT must ask. It is set once a write that was steered to this shard may have changed
+	// data, or a fan-out has sent a write here.
 	wrote bool
 	// dismissed is set if the Upstream's last connection ended because the node closed it on purpose, as for CLIENT KILL.
 	// closed is set once the Upstream has ended for good.
