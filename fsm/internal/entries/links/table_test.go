@@ -47,6 +47,33 @@ func TestLinkCountsARedirectionBelowTheLevelOfRouting(t *testing.T) {
 	}
 }
 
+func TestWhichBatchesOfALinkMayBypassTheLog(t *testing.T) {
+	const used, lastBatch = 500, 7
+	next := link.Step{Link: 1, Batch: lastBatch + 1, User: []byte("u")}
+	for name, c := range map[string]struct {
+		step   link.Step
+		waiter uint64
+		idle   int64
+		want   bool
+	}{
+		"the next batch":              {step: next, want: true},
+		"a batch that the log has":    {step: link.Step{Link: 1, Batch: lastBatch, User: next.User}},
+		"an unknown link":             {step: link.Step{Link: 2, Batch: next.Batch, User: next.User}},
+		"another user's link":         {step: link.Step{Link: 1, Batch: next.Batch, User: []byte("v")}},
+		"a link with a blocked pop":   {step: next, waiter: 1},
+		"a link that is still in use": {step: next, idle: 14_999, want: true},
+		"a link that has idled":       {step: next, idle: 15_000},
+	} {
+		d := new(engine.NewData(1))
+		all := ensure(d)
+		l := all.add("u", progress{id: 1, batch: lastBatch, used: used})
+		all.setWaiter(l, c.waiter, used)
+		if got := MayBypass(d, &c.step, used+c.idle); got != c.want {
+			t.Errorf("%s: MayBypass returns %t", name, got)
+		}
+	}
+}
+
 func saved(id, position, waiter uint64) []byte {
 	b := store.AppendString(nil, "u")
 	for _, n := range []uint64{id, 1, position, 0, waiter, 0, 0} {
