@@ -265,6 +265,15 @@ func TestClonesOfMembersStayAmongThemselves(t *testing.T) {
 			s.t.Errorf("the node is %s, and no longer says why it has no leader", v.State)
 		}
 	})
+	play(t, "at a member's former address", given(memberOf(3), inBook("n2", ownAddr, nil), joins(unknown)), func(s *scene) {
+		s.run(0)
+		s.cloneAt("new", joins(thirdAddr))
+		st := cluster.ClusterStatus{Members: []cluster.MemberStatus{{RespAddr: ownAddr}}}
+		s.Complete(&st)
+		if !s.Shuns(ownAddr) || st.Members[0].RespAddr != ownAddr {
+			s.t.Errorf("the node shuns its own address: %t, and the status leads tools to %+v", s.Shuns(ownAddr), st.Members)
+		}
+	})
 	play(t, "until all have moved", given(memberOf(3), inBook("n2", otherAddr, nil), joins(unknown)), func(s *scene) {
 		s.run(0)
 		s.cloneAt("new", joins(thirdAddr))
