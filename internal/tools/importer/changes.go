@@ -16,9 +16,10 @@ import (
 )
 
 const (
-	// changedBytesMax limits the memory of a changeSet. Each key counts with the length of its name plus
-	// changedKeyBytes.
+	// changedBytesMax limits the memory of a changeSet. A set that has grown beyond the limit fails at the next new
+	// key.
 	changedBytesMax = 2 << 30
+	// changedKeyBytes is the estimated memory that a key takes in a changeSet, in addition to the bytes of its name.
 	changedKeyBytes = 64
 )
 
@@ -32,8 +33,9 @@ type dbKey struct {
 // use.
 type changeSet struct {
 	functions atomic.Bool
-	// indexesCopied is set when the source's search indexes are copied to the cluster, and cleared when the stream has
-	// a command that may have changed them.
+	// indexesCopied says whether the source's search indexes are unchanged since the relay last copied them. The relay
+	// sets the flag when it begins to copy the indexes. The method record clears the flag when the stream has a command
+	// that may have changed an index. The relay's next round then copies all indexes again.
 	indexesCopied atomic.Bool
 
 	mu    sync.Mutex
@@ -73,8 +75,11 @@ func (s *changeSet) fail(err error) {
 	s.err = cmp.Or(s.err, err)
 }
 
-// take removes the changed keys from the set, and returns them by database. A key that is listed in the parameter
-// except stays in the set, and is not returned. An error means that the set has missed some changes.
+// take removes the changed keys from the set, and returns them by database. An error means that the set has missed some
+// changes.
+//
+// A key that is listed in the parameter except stays in the set, and is not returned. The relay uses this to put off a
+// large key that it has only just copied. take ignores the times in except.
 func (s *changeSet) take(except map[dbKey]time.Time) (map[int][]string, error) {
 	s.mu.Lock()
 	keys, err := s.keys, s.err
@@ -139,8 +144,9 @@ func (s *changeSet) record(db *int, args [][]byte, skipUnsupported bool) (err er
 			s.add(*db, string(args[k.Pos]))
 		}
 	}
-	// MOVE and COPY can write to another database, as in "MOVE key 3" and "COPY from to DB 3". In both commands, a
-	// number after the last key can only be that database. The last key has changed there too.
+	// MOVE and COPY can write to another database than the selected one. "MOVE a 3" writes the key a in database 3, and
+	// "COPY a b DB 3" writes the key b there. In both commands, the written key is the last key argument, and a number
+	// after it can only be the other database. So note that key as changed in that database too.
 	if key := keys[len(keys)-1].Pos; name == "MOVE" || name == "COPY" {
 		for _, arg := range args[key+1:] {
 			if other, err := strconv.Atoi(string(arg)); err == nil {
@@ -152,7 +158,8 @@ func (s *changeSet) record(db *int, args [][]byte, skipUnsupported bool) (err er
 }
 
 // announcesMigration reports whether args is CLUSTER SETSLOT or CLUSTER SYNCSLOTS, by which a Valkey master tells its
-// replicas that slots are moving.
+// replicas that slots are moving. The method record ignores these two commands, whereas any other CLUSTER command in
+// the stream makes the relay copy everything again.
 func announcesMigration(args [][]byte) bool {
 	return len(args) > 1 && engine.IsOption(args[0], "cluster") && (engine.IsOption(args[1], "setslot") || engine.IsOption(args[1], "syncslots"))
 }

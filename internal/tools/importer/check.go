@@ -31,9 +31,12 @@ const (
 // notice a difference in them.
 var comparedSettings = []string{"maxmemory", "maxmemory-policy", "notify-keyspace-events", "timeout", "proto-max-bulk-len"}
 
-// checkSource implements --dry-run for a running Redis, and fails if anything would stop the import. It changes no data
-// or settings in the source or the cluster. But unless the import is a relay, it has the source's Sentinels monitor the
-// cluster's nodes for a moment, under temporary names.
+// checkSource implements --dry-run for a running Redis, and fails if anything would stop the import. relayed says
+// whether the import would be a relay.
+//
+// checkSource changes no data or settings in the source or the cluster. Its one side effect is on the source's
+// Sentinels, and only if relayed is false. To test whether the Sentinels can reach the cluster, checkSource tells them
+// to monitor the cluster's nodes for a moment, under temporary master names.
 func (im *importer) checkSource(ctx context.Context, s *liveSource, relayed bool) error {
 	source, err := im.openMasters(ctx, s)
 	if err != nil {
@@ -202,14 +205,20 @@ func (im *importer) printServer(c *sourceConn, sizes map[int]int64) {
 		im.ui.Printf("database %d: %d keys", db, sizes[db])
 	}
 	used, _ := strconv.ParseInt(c.Info["used_memory"], 10, 64)
-	feeds, _ := strconv.ParseInt(c.Info["mem_feeds"], 10, 64) // Redoubt's FEED data, which is not copied
+	// The source may itself be a Redoubt. mem_feeds is then the memory of its change feeds, which clients read with the
+	// command FEED, and which have nothing to do with a relay's feeds. An import does not copy them.
+	feeds, _ := strconv.ParseInt(c.Info["mem_feeds"], 10, 64)
 	used -= feeds
 	took := time.Duration(max(float64(keys)/copyKeysPerSecond, float64(used)/copyBytesPerSecond) * float64(time.Second))
 	im.ui.Printf("%d keys in %s of memory; the first copy takes about %s", keys, terminal.FormatBytes(used), max(took, time.Second).Round(time.Second))
 }
 
-// findProblems checks one master of the source for a dry run. It returns a problem for each database with keys that the
-// cluster lacks, for each write command in use that would stop the import, and for a master that is still loading.
+// findProblems checks one master of the source for a dry run. sizes has the number of the master's keys by database.
+// Each of these is returned as a problem:
+//
+//   - The master has keys in a database whose number is too high for the cluster.
+//   - The master is still loading its data.
+//   - The master's clients use a write command that would stop the import (see unknownCommands).
 func (im *importer) findProblems(ctx context.Context, c *sourceConn, sizes map[int]int64, leader string) (problems []string) {
 	if v, err := im.Inspect(ctx, leader, "CONFIG", "GET", "databases"); err == nil && len(v.Elems) == 2 {
 		most, _ := strconv.Atoi(v.Elems[1].Str)
@@ -271,8 +280,10 @@ func (im *importer) unknownCommands(c *sourceConn) (problems []string) {
 	return problems
 }
 
-// checkMaster returns the problems that would prevent the cut-over of a live import. It examines the Redis that takes
-// the writes, which is the source or the source's master, and prints that server's replicas and Sentinels.
+// checkMaster returns the problems that would prevent the cut-over of a live import. The cut-over acts on the Redis
+// that takes the writes, so checkMaster examines that server. Usually that server is the source. If the source is a
+// replica, it is the master at the top of the source's chain of replicas. checkMaster also prints the server's replicas
+// and Sentinels.
 func (im *importer) checkMaster(ctx context.Context, s *liveSource) (problems []string) {
 	master, err := s.master(ctx)
 	if err != nil {

@@ -16,7 +16,9 @@ import (
 )
 
 const (
-	scanCount = 200 // one batch of reads has up to this many changed keys times the number of masters
+	// scanCount sets the size of the batches in which changed keys are read from the source. A batch has up to
+	// scanCount keys times the number of the source's masters, so up to 600 keys if there are three masters.
+	scanCount = 200
 	// expireTimeSince is the first major version of Redis with PEXPIRETIME.
 	expireTimeSince = 7
 	redirectsMax    = 5
@@ -30,10 +32,11 @@ type keyCopier struct {
 	bytes  int64
 	// onCopied, if set, is told the size of each value.
 	onCopied func(k dbKey, bytes int)
-	// dumped has the time series whose payloads the current pipeline has read. DUMP leaves out a series' rules, so
-	// these series wait here until the rules have been read too. linked, if not nil, collects the names of the series
-	// that share a rule with a copied series.
+	// dumped has the time series that were found among the replies which receiveAll is reading. DUMP leaves out the
+	// rules of a series. So a series waits here, and is sent to the cluster only once its rules have been read too.
 	dumped []dumpedSeries
+	// linked, if not nil, collects the names of the series that share a rule with a copied series. copyWithLinked
+	// copies those series afterwards.
 	linked map[string]bool
 }
 
@@ -217,9 +220,10 @@ func (c *keyCopier) store(k dbKey, payload []byte, deadline int64, replace bool)
 		payload = nil
 	}
 	o := sendOptions(replace)
-	// Delete the cluster's key if there is no new value. Also delete the key before sending a large value that has a
-	// deadline. Such a value is built under a temporary name, and may expire before it is renamed. The old value would
-	// then stay.
+	// When replacing, delete the cluster's key in two cases. The first is that there is no new value. The second is
+	// that the new value is large and has a deadline. A large value is built under a temporary name, and replaces the
+	// old value only when it is renamed. If the deadline passes before that, nothing is left to rename. Without the
+	// DEL, the cluster would then keep the old value of a key that has expired at the source.
 	if replace && (len(payload) == 0 || deadline != 0 && len(payload) > o.RestoreBytesMax) {
 		if err := im.sender.enqueue(&redisimport.Call{DB: k.db, Key: name, Args: argsOf("DEL", k.key), Unordered: true}); err != nil {
 			return err

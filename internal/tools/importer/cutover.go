@@ -21,8 +21,9 @@ const (
 	// cutOverTimeout bounds the wait for the cluster to take over.
 	cutOverTimeout = 10 * time.Second
 	noWrites       = psync.NoWrites
-	// Before Redis 7.0, scripts can write in spite of the fence. So such a source is also made a replica, which is
-	// read-only. Its master is this address, at which no server can listen.
+	// nowhereHost and nowherePort form an address at which no server can listen. Before Redis 7.0, scripts can write in
+	// spite of the fence. So the cut-over also makes such a source a replica of this address. A replica is read-only,
+	// even for scripts.
 	nowhereHost, nowherePort = "127.0.0.1", "0"
 )
 
@@ -36,7 +37,9 @@ type cutOver struct {
 	// replicas and lag are the values that min-replicas-to-write and min-replicas-max-lag had before the fence.
 	replicas, lag string
 	sentinels     []sentinelPeer
-	moment        archivedMoment // when the cluster had all of the source's writes, and none from its own clients
+	// moment is the point in the cluster's log at which the cluster had all of the source's writes, and had not yet
+	// taken a write from its own clients. The operator can later compare the source with that point (proof.go).
+	moment archivedMoment
 }
 
 // cutOverFrom performs the cut-over and prints each step.
@@ -93,10 +96,13 @@ func (im *importer) cutOverFrom(ctx context.Context, s *liveSource) error {
 	return nil
 }
 
-// explainEarlierCutOver is called when --cut-over finds that the source was cut over before. That earlier cut-over may
-// have been interrupted before it created the search indexes or moved the clients. So explainEarlierCutOver prints the
-// source's indexes, and returns the error refusal with advice added. It does not finish the work itself, because
-// nothing proves that this cluster is the one that took over.
+// explainEarlierCutOver is called when --cut-over finds the source already fenced by an earlier cut-over. The parameter
+// refusal is the error that says so. explainEarlierCutOver prints the source's search indexes, and returns refusal with
+// advice added.
+//
+// The earlier cut-over may have been interrupted before it created the indexes or moved the clients, so the advice
+// tells the operator how to finish that work. The tool does not finish the work itself: the fence does not say which
+// cluster has taken over, and it may have been another cluster than this one.
 func (im *importer) explainEarlierCutOver(ctx context.Context, s *liveSource, refusal error) error {
 	for _, words := range im.indexesOf(ctx, s) {
 		im.ui.Printf("a search index of the source: %q", words)
@@ -223,9 +229,10 @@ func (c *cutOver) awaitOffset(ctx context.Context, offset int64) error {
 // and the source stays fenced, because both sides must never take writes at once.
 func (c *cutOver) takeOver(ctx context.Context) error {
 	_, err := c.im.Do(ctx, c.leader, "REPLICAOF", "NO", "ONE")
-	// If some of the source's writes have failed in the cluster, the leader refuses REPLICAOF NO ONE, and ACCEPT-LOSS
-	// overrides that. ACCEPT-LOSS is sent only after such a refusal, because older nodes do not know the command. Those
-	// nodes never refuse, either.
+	// If some of the source's writes have failed in the cluster, the leader refuses REPLICAOF NO ONE. REDOUBT IMPORT
+	// ACCEPT-LOSS ends the import in spite of those writes. It is sent only as a second attempt, because a leader of an
+	// older release does not know it. Such a leader accepts REPLICAOF NO ONE even after failed writes, so it never gets
+	// the second attempt.
 	if c.im.opts.LoseFailedWrites && errcode.Is(err, errcode.ImportLostWrites) {
 		_, err = c.im.Do(ctx, c.leader, "REDOUBT", "IMPORT", "ACCEPT-LOSS")
 	}

@@ -148,8 +148,8 @@ func findManifest(dir string) (string, error) {
 	return filepath.Join(dir, found[0]), nil
 }
 
-// isPreamble reports whether an RDB file is really the first part of an AOF, which commands may follow. head is the
-// beginning of the file.
+// isPreamble reports whether a file that begins like an RDB file is really part of an AOF. An AOF can begin with a
+// snapshot in RDB format, called the preamble, and go on with commands. head is the beginning of the file.
 func isPreamble(head []byte) bool { return auxField(head, "aof-preamble", "aof-base") == "1" }
 
 // auxField returns the value of an aux field, or "" if there is none with one of the given names. Aux fields are the
@@ -185,8 +185,10 @@ func openListed(manifest io.Reader, path string) (*dump, error) {
 	return d, nil
 }
 
-// readManifest returns the names of an AOF's files in the order of replay: first the base (type b), then the increments
-// (type i) by their seq. Files of type h are history, and are left out. Each line of a manifest has this form:
+// readManifest returns the names of an AOF's files in the order of replay. First comes the base (type b), which is a
+// snapshot of the data. Then come the increments (type i), which hold the later commands, in the order of their seq.
+// Files of type h (history) are left out, because a newer base has replaced them. Each line of a manifest has this
+// form:
 //
 //	file NAME seq NUMBER type b|i|h
 func readManifest(manifest io.Reader) ([]string, error) {

@@ -12,10 +12,12 @@ import (
 	"github.com/redoubtdb/redoubt/internal/tools/seriesrules"
 )
 
-// findForeignKeys looks at one server for keys of types that cannot be imported, and adds those keys to im.unsupported.
-// It scans all keys, unless the server has no modules and is too old for such types. Whether a module's type can be
-// imported depends on its encoding, which only DUMP shows. A server uses one encoding for all keys of a type, so at
-// most the first key of each type is dumped.
+// findForeignKeys scans one server for keys of types that cannot be imported, and adds those keys to im.unsupported.
+// Such a type either comes from a module, or is the array type, which no Redis before version 8 has. So the scan is
+// skipped if the server has no modules and is older than version 8.
+//
+// Redoubt supports the types of some modules, but only in the encodings that it knows, and only DUMP shows the
+// encoding. A server uses one encoding for all keys of a type, so at most the first key of each type is dumped.
 func (im *importer) findForeignKeys(ctx context.Context, c *sourceConn) error {
 	const firstVersionWithArrays = 8
 	if modules, _ := c.Ask("MODULE", "LIST"); len(modules.Elems) == 0 && c.major() < firstVersionWithArrays {

@@ -38,11 +38,13 @@ type importer struct {
 	opts        Options
 	unsupported unsupportedItems
 	databases   int
-	// sharded says whether the cluster has shards. level is the cluster's level, which decides what features it has
-	// (ADR 28), or 0 if the cluster did not tell its level.
+	// sharded says whether the cluster has shards.
 	sharded bool
-	level   uint32
-	sender  *sender
+	// level is the cluster's level, or 0 if the cluster did not tell it. The level is a version number for the cluster
+	// as a whole, which rises only when all nodes support the higher number (ADR 28). It decides which features are on,
+	// and so which types of values can be imported.
+	level  uint32
+	sender *sender
 	// givenUp describes the source's writes that have failed in the cluster, if --lose-failed-writes has let the import
 	// go on without them. Run prints it as a warning at the end.
 	givenUp string

@@ -76,9 +76,10 @@ func counted(option string, list []string) []string {
 	return append([]string{option, strconv.Itoa(len(list))}, list...)
 }
 
-// createCommand returns the FT.CREATE that defines the index which a reply of FT.INFO describes. It copies the index's
-// options, and those of fields other than vectors, without checking them. So if Redoubt lacks an option, the cluster
-// refuses the command and names the option, which is better than an index that silently differs.
+// createCommand returns the FT.CREATE that defines the index which a reply of FT.INFO describes. It copies the options
+// of the index and of its fields without checking whether Redoubt supports them. So if Redoubt lacks an option, the
+// cluster refuses the command and names the option, which is better than an index that silently differs. Vector fields
+// are an exception: only the parameters that fieldWords lists are copied.
 func createCommand(name string, info respclient.Value) []string {
 	def := member(info, "index_definition")
 	words := []string{"FT.CREATE", name, "ON", member(def, "key_type").Str}
@@ -87,7 +88,8 @@ func createCommand(name string, info respclient.Value) []string {
 		{"filter", "FILTER"}, {"default_language", "LANGUAGE"}, {"language_field", "LANGUAGE_FIELD"},
 		{"default_score", "SCORE"}, {"score_field", "SCORE_FIELD"}, {"payload_field", "PAYLOAD_FIELD"},
 	} {
-		// Some versions report "__language" and "__payload" as defaults, although FT.CREATE named no such fields.
+		// Some versions report "__language" as the language field and "__payload" as the payload field, although the
+		// index was created without such fields. So these two values are not copied.
 		if value := member(def, option[0]).Text(); value != "" && value != "__language" && value != "__payload" {
 			words = append(words, option[1], value)
 		}
@@ -168,8 +170,11 @@ func (im *importer) defineIndexes(ctx context.Context, commands [][]string, repl
 }
 
 // defineIndexesOfFile creates the search indexes of a file, after the file's keys have been sent. A dry run only tests
-// whether the cluster would accept the indexes. Some of the commands may be internal ones such as FT._CREATEIFNX, which
-// act on one shard only. They are replaced with the public commands, which reach all shards.
+// whether the cluster would accept the indexes.
+//
+// The commands for an AOF come from replaying it on a Redoubt state machine in this process. That machine describes its
+// indexes with internal commands such as FT._CREATEIFNX, which act on one shard only. defineIndexesOfFile replaces them
+// with the public commands, such as FT.CREATE, which reach all shards.
 func (im *importer) defineIndexesOfFile(ctx context.Context, commands [][]string) {
 	for i, words := range commands {
 		words[0] = cmp.Or(forAllShards[words[0]], words[0])

@@ -24,8 +24,9 @@ type keyWatch struct {
 type subscriber struct {
 	conn *respclient.Conn
 	pong chan struct{}
-	// keyWatch.catchUp closes the channel finish to ask for one last ping. The goroutine that sends the pings closes
-	// the channel finished when that ping has been answered, or the connection has failed.
+	// These two channels serve keyWatch.catchUp. First, catchUp closes finish, which asks the goroutine keepAlive for
+	// one last ping. Then catchUp waits on finished, which keepAlive closes when that ping has been answered, or when
+	// the connection has failed.
 	finish, finished chan struct{}
 	// failed is closed when the connection has failed, after the error has been stored in the changeSet.
 	failed chan struct{}

@@ -35,7 +35,9 @@ func (im *importer) runLive(ctx context.Context, text string) error {
 		return err
 	}
 	if relayed && !im.opts.LeaveSentinels {
-		if watching, _ := collectHellos(ctx, s.addr(), s.opts); len(watching) > 0 { // Later steps report a failure.
+		// The error is ignored, because this look for Sentinels only serves a warning. If the source cannot be reached,
+		// the import itself reports that.
+		if watching, _ := collectHellos(ctx, s.addr(), s.opts); len(watching) > 0 {
 			im.ui.Warnf("the source has Sentinels, which a relayed import does not tell: after the cut-over their clients have NO " +
 				"MASTER until you point them to the cluster, in cluster mode if it has shards")
 		}
@@ -116,9 +118,12 @@ func (s *liveSource) hasOtherName() bool {
 }
 
 // checkSameSource checks that s is the source of the live import that is already in progress. info is the leader's INFO
-// replication. The check compares replication ids if it can. It compares addresses instead if the leader has no id yet,
-// because the full sync has only just begun, or if this process cannot reach the source. With --cut-over, an
-// unreachable source is an error.
+// replication. Normally the check compares the replication id that the leader follows with the ids of s. In two cases
+// it compares the addresses instead:
+//
+//   - The leader has no replication id yet, because the full sync has only just begun.
+//   - This process cannot reach s to ask for its ids. With --cut-over that is an error instead, because the cut-over
+//     needs a connection to the source.
 func (im *importer) checkSameSource(ctx context.Context, s *liveSource, info map[string]string) error {
 	sameAddr := info["master_host"] == s.host && info["master_port"] == s.port
 	same := sameAddr
@@ -185,10 +190,12 @@ func (im *importer) progress(ctx context.Context) (info map[string]string, err e
 
 const mayGoOn = "the import may be running all the same; repeat this command to go on"
 
-// mayRemove reports whether the user has agreed that the import removes all data of the cluster. --remove-all-data says
-// so plainly. --replace counts too. But in a file import --replace only overwrites keys of the same names, and the user
-// may expect the same here. So if the cluster has keys, mayRemove asks the user to confirm a --replace, or warns if
-// there is no terminal.
+// mayRemove reports whether the user has agreed that the import removes all data of the cluster. Two flags give that
+// consent: --remove-all-data and --replace.
+//
+// --replace is easy to misunderstand. In a file import it only overwrites keys of the same names, and the user may
+// expect the same here. So if --replace is the only consent and the cluster has keys, mayRemove asks the user to
+// confirm. If there is no terminal to ask at, mayRemove warns and returns true.
 func (im *importer) mayRemove(ctx context.Context) (bool, error) {
 	if im.opts.RemoveAllData || !im.opts.Replace {
 		return im.opts.RemoveAllData, nil

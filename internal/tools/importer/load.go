@@ -17,8 +17,8 @@ import (
 )
 
 // Target says under which name, and in which database, a Loader writes a key. Step is a number that the caller chooses
-// for this write. The Loader passes Step to LoadOptions.OnOutcome. If LoadOptions.Run is set, the shard also records
-// under that number that the write has been done.
+// to identify this write. The Loader passes Step to LoadOptions.OnOutcome, so that the caller knows which write an
+// outcome belongs to. Step also keeps a write from being applied twice, if LoadOptions.Run is set.
 type Target struct {
 	clusterclient.Key
 	Step int
@@ -31,8 +31,9 @@ type Outcome int
 //
 //   - Written: the Loader has created the key.
 //   - Kept: the cluster had a key of that name already, which was left as it is.
-//   - Unsure: the first attempt had an unknown outcome, and a later attempt found the key. The key may be the Loader's
-//     own, or somebody else's.
+//   - Unsure: the Loader sent the key but could not tell whether the write was applied, as when a connection breaks. It
+//     sent the key again, and the cluster answered that the key exists. Either the first attempt has created the key,
+//     or somebody else has.
 //   - Expired: the key's deadline had passed when the reply came.
 const (
 	Written Outcome = iota
@@ -46,10 +47,11 @@ type LoadOptions struct {
 	// Replace overwrites keys that exist in the cluster. If a loaded key's deadline has already passed, the cluster's
 	// key of that name is deleted, just as if the loaded key had been written and had then expired.
 	Replace bool
-	// Run, if not empty, is the id of one run of a restore. Before Load, the caller must open a record for that run on
-	// the shards. In the record they remember the steps (Target.Step) that have been written, so that no step is
-	// written twice (ADR 77). With Run set, the Loader creates keys with RESTORE-ONCE and RENAME-ONCE, which mark their
-	// step in the record.
+	// Run, if not empty, is the id of one run of a restore, and makes sure that no write is applied twice (ADR 77). For
+	// this, each shard keeps a record, which lists the numbers (Target.Step) of the writes that the shard has done for
+	// the restore. Before Load, the caller must open that record on all shards under this id. The Loader then creates
+	// keys with Redoubt's commands RESTORE-ONCE and RENAME-ONCE. These add the write's number to the record, and do not
+	// write again if the record shows the write as done.
 	Run string
 	// Label becomes part of the temporary names under which large values are built.
 	Label string
@@ -77,9 +79,10 @@ func (lo LoadOptions) Translation() redisimport.Options {
 // final renaming of a large value that was built in parts.
 func CreatesKey(c *redisimport.Call) bool { return c.Unordered || c.Barrier }
 
-// Loader sends the keys of one RDB stream to a cluster that is in use, for a restore of chosen keys. If the cluster has
-// shards, the Loader silently leaves out the rules of time series that cross slots. So the caller must have told the
-// user about those rules.
+// Loader sends the keys of one RDB stream to a cluster that is in use, for a restore of chosen keys.
+//
+// A cluster with shards does not allow a rule between two time series in different slots. In such a cluster the Loader
+// leaves those rules out, and prints no warning. It is the caller's job to tell the user about them beforehand.
 type Loader struct {
 	options LoadOptions
 	im      *importer
@@ -89,7 +92,8 @@ type Loader struct {
 	current *clusterclient.Key
 	to      *Target
 	// parts has every temporary key under which a large value was built, so that these keys can be deleted after a
-	// failure. There is one for each database and slot. Remembering only the latest would not do, because sending is
+	// failure. A value is built in the database and slot of its final key, and all values of the same database and slot
+	// use the same temporary key in turn. Remembering only the latest temporary key would not do, because sending is
 	// asynchronous: a failure may be noticed only after the next value has begun.
 	parts map[clusterclient.Key]bool
 }
@@ -99,8 +103,9 @@ func NewLoader(ctx context.Context, a *clusterclient.Admin, ui *terminal.UI, o L
 	return &Loader{options: o, parts: map[clusterclient.Key]bool{}, im: &importer{Admin: a, ui: ui, sender: newSender(ctx, a, ui)}}
 }
 
-// Settle waits until the cluster has answered all calls so far. A Loader is not safe for concurrent use, so callers may
-// use Settle only from inside LoadOptions.Place.
+// Settle waits until the cluster has answered all calls that the Loader has queued so far. A Loader is not safe for
+// concurrent use, so while Load runs, Settle may be called only on Load's goroutine. In practice that means from inside
+// LoadOptions.Place, which Load calls on that goroutine.
 func (l *Loader) Settle() error { return l.im.sender.finish() }
 
 // Load reads the RDB stream src, sends its keys, and waits for the cluster's replies.
@@ -211,8 +216,10 @@ func (l *Loader) create(c *redisimport.Call) error {
 
 func (l *Loader) outcomeOf(c *call, deadline int64) Outcome {
 	switch {
-	// If Run is set, the shard remembers this restore's writes, and answers a repeated write with success. So a key
-	// that was found to exist is somebody else's.
+	// c.exists means that the cluster already had the key. c.kept adds that no earlier attempt of this call can have
+	// created the key. Without c.kept, the key might be the Loader's own, unless Run is set. With Run, the shard
+	// remembers this restore's writes, and would have answered a repeated write with success. So a key that was found
+	// to exist is then somebody else's.
 	case c.kept, c.exists && l.options.Run != "":
 		return Kept
 	case c.exists:

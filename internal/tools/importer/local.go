@@ -25,9 +25,10 @@ func IsAppendOnlyDir(dir string) bool {
 	return err == nil
 }
 
-// MarkerIDFields are fields of the marker, the hash key that a running relay keeps in the cluster. Their values begin
-// with the random id of a process. With these fields and HasMarkerID, other tools can tell the marker from a user's key
-// of the same name.
+// MarkerIDFields are two fields of the marker, the hash key that a running relay keeps in the cluster. Each "redoubt
+// import" process that uses the marker gives itself a random id. The field "owner" holds the id of the relay. The field
+// "request" begins with the id of the process that asks for --cut-over or --stop. A user's key might have the same name
+// as the marker. Other tools tell the two apart by passing the values of these fields to HasMarkerID.
 var MarkerIDFields = []string{"owner", "request"}
 
 var markerID = regexp.MustCompile(`^[A-Z2-7]{26,}( |$)`) // the form of the ids that rand.Text returns
@@ -43,11 +44,12 @@ type LocalReader struct {
 	// The function Read is called with the keys in the form of an RDB file. An append-only file is first replayed in
 	// memory, and Read gets the resulting state.
 	Read func(io.Reader) error
-	// The next two functions report on the replay of an append-only file. OnUnsupported is called for each key or
-	// command that is left out because Redoubt does not support it. OnGap is called with a description if commands of
-	// the file have failed.
+	// OnUnsupported is called, during the replay of an append-only file, for each key or command that is left out
+	// because Redoubt does not support it.
 	OnUnsupported func(db int, key []byte, what string)
-	OnGap         func(text string)
+	// OnGap is called once after the replay of an append-only file, if some of the file's commands have failed. The
+	// keys that Read gets then lack the effects of those commands. text describes the failures.
+	OnGap func(text string)
 }
 
 // ReadPath reads the keys at path, and passes them to l.Read. path is a file, an appendonlydir or StandardInput.
@@ -91,7 +93,9 @@ func (l LocalReader) replay(in *dump) error {
 	r := &replay{
 		machine: fsm.New(), units: redisimport.Batch{DatabasesMax: fsm.DatabasesMax, BytesMax: 1 << 30},
 		onUnsupported: l.OnUnsupported, warn: l.UI.Warnf,
-		report: func(int64, uint64) {}, noteLoss: func(string, ...any) {}, // Losses here concern only search indexes.
+		// The only loss that a replay notes is that of search indexes. A LocalReader delivers only keys, so it ignores
+		// that loss.
+		report: func(int64, uint64) {}, noteLoss: func(string, ...any) {},
 	}
 	r.machine.OnIndexWork(func() {}) // Nobody searches, so no index is built.
 	if err := r.begin(fsm.DatabasesMax); err != nil {

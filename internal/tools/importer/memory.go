@@ -19,13 +19,17 @@ import (
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
 )
 
-// File imports, relays and scans send keys as ordinary writes, so the cluster refuses them when its memory is full, and
-// the nodes are in no danger. But such an import would end halfway. The checks in this file try to refuse it before its
-// first key instead.
+// This file checks, before the first key is sent, whether the data will fit into the cluster's memory. The checks serve
+// file imports, relays and scans, which send keys as ordinary writes. The cluster refuses ordinary writes when its
+// memory is full, so too much data cannot crash a node. But the import would stop halfway, with only a part of the keys
+// in the cluster. The checks try to spare the user that.
 
 // capacity describes the memory of all shards together, in bytes. The field limit is how much data they can hold before
-// they refuse writes. The field used is how much they hold now, not counting keys that the operator has declared a
-// cache, since the cluster may evict those to make room.
+// they refuse writes.
+//
+// The field used is how much data they hold now, less the cache keys. Those are keys that the operator has allowed the
+// cluster to evict, by prefix or by database, although its policy is noeviction (ADR 20). They do not count, because
+// the cluster would evict them to make room for the import.
 //
 // A limit of 0 means that there is nothing to check against: some shard has no limit, or evicts keys instead of
 // refusing writes, or could not be asked.
@@ -105,9 +109,10 @@ func ignoreKey(int, []byte, string) {}
 // checkFits fails if the keys to import do not fit beside the keys that the cluster has. The parameter memory is the
 // number of bytes that the keys to import would take.
 //
-// A key that exists on both sides must count only once, or an interrupted import could not be run again. So if the
-// plain sum is too large, checkFits asks the cluster which of the keys it has, and counts only the others. To learn the
-// keys it uses the function read, which must pass every call of the import to the given Sink.
+// A key that exists on both sides must count only once. For example, an import of 8 GB into a cluster with room for 10
+// GB is interrupted after 5 GB. When the import is run again, the plain sum is 13 GB, although only 3 GB will be added.
+// So if the plain sum is too large, checkFits asks the cluster which of the keys it has, and counts only the others. To
+// learn the keys it uses the function read, which must pass every call of the import to the given Sink.
 func (im *importer) checkFits(ctx context.Context, memory int64, room capacity, read func(redisimport.Sink) error) error {
 	if room.limit == 0 || memory > room.limit || room.used+memory <= room.limit {
 		return checkRoom(memory, room.limit)

@@ -29,9 +29,13 @@ const uploadTimeout = 5 * time.Second
 
 // archivedMoment is a point in the cluster's log, in a form by which "redoubt diff" can find it in the archive.
 type archivedMoment struct {
-	text    string            // the MOMENT in the argument ARCHIVE@MOMENT
-	applied map[string]uint64 // the last applied log index of each shard, by its id, which is "" without shards
-	err     error             // set if the moment could not be read
+	// text names the moment on the command line. "redoubt diff" takes an argument of the form ARCHIVE@MOMENT, and text
+	// is the part after the "@", such as "before:1234".
+	text string
+	// applied maps the id of each shard to the last log index that the shard had applied at the moment. A cluster
+	// without shards has one entry, under the id "".
+	applied map[string]uint64
+	err     error // set if the moment could not be read
 }
 
 // readMoment returns the present moment of a cluster without shards. It names the moment by an index of the log, which
@@ -42,8 +46,8 @@ func (im *importer) readMoment(ctx context.Context, leader string) archivedMomen
 }
 
 // readShardsMoment returns the present moment of a cluster with or without shards. Each shard has a log of its own, so
-// no single index can name a moment of several shards. The moment is then named by a time, which is the latest time in
-// any shard's log.
+// no single index can name a moment of several shards. But the entries of a log also carry a time. So with shards,
+// readShardsMoment asks each shard which time its log has reached, and names the moment by the latest of these times.
 func (im *importer) readShardsMoment(ctx context.Context) archivedMoment {
 	shards, err := clusterclient.FetchSlotMap(ctx, im.Admin)
 	if err != nil {

@@ -16,7 +16,8 @@ import (
 type unsupportedItems struct {
 	n     int
 	first []string
-	// warned is the text of the last warning. A file is read twice, and its items need only one warning.
+	// warned is the text of the last warning. An RDB file is read once to check it and once more to send it, and both
+	// passes find the same items. checkUnsupported compares with warned to avoid printing the warning twice.
 	warned string
 }
 

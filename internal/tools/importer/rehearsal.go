@@ -52,7 +52,9 @@ func rehearseLibrary(c *redisimport.Call) error {
 // empty state machine in this process. It records a loss for each that the cluster would refuse.
 func (im *importer) rehearseSource(ctx context.Context, source *sourceMasters) {
 	im.rehearseIndexes(im.readIndexes(ctx, source))
-	// The error is ignored: Redis before 7.0 has no libraries, and checkRelay reports masters whose libraries differ.
+	// The error is ignored, because its two usual causes need no report here. A Redis before 7.0 refuses the request,
+	// but has no libraries to try. And if the source's masters have different versions of a library, checkRelay has
+	// already found that problem.
 	libraries, _ := source.libraries(ctx)
 	for _, name := range slices.Sorted(maps.Keys(libraries)) {
 		if err := rehearse(argsOf("FUNCTION", "LOAD", libraries[name])); err != nil {
