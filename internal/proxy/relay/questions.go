@@ -29,8 +29,9 @@ const (
 	askTime
 	askSelect
 	askCaching
-	// askDatabase restores SELECT, and askTracking restores CLIENT TRACKING. All other settings use askRestore. These two
-	// are handled apart because the application's later commands would go wrong without them.
+	// askDatabase restores SELECT, and askTracking restores CLIENT TRACKING. All other settings use askRestore. Without
+	// these two settings, later commands would use the wrong database, or fill a cache that no node keeps correct. So
+	// if a node refuses either setting for good, takeAnswer has the later commands refused and the Session closed.
 	askDatabase
 	askTracking
 )
@@ -95,9 +96,15 @@ func (s *Session) takeHello(now time.Time, reply []byte) {
 // restoreState sends the node those parts of the application's profile that it does not have yet.
 //
 // The application may have made a setting under an earlier login, whose password may have changed since. So
-// restoreState prefers to make all settings under the present login. restoreState repeats the earlier logins in only
-// two cases: a node has refused a setting under the present login before (see replaysLogins), or such a refusal would
-// end a subscription or a watch.
+// restoreState usually sends only the present login, and then all settings. But the present user may lack the
+// permission for a setting that an earlier user has made. The node then refuses the setting, and the Session has to
+// start again on a new connection.
+//
+// So in two cases restoreState repeats the earlier logins, and sends each setting under the login that made it:
+//
+//   - A node has already refused a setting in that way (see replaysLogins).
+//   - The Session cannot afford to start again, because dropping this connection would end a watch, or would close the
+//     application's connection (see endsWithNode).
 func (s *Session) restoreState() {
 	loggedIn := s.node.revision
 	logIn := func(login []byte, revision int) {
@@ -141,13 +148,15 @@ func (s *Session) takeAnswer(now time.Time, reply []byte) {
 	case q == askTime:
 		s.takeTime(now, reply)
 	case q == askSelect && isError(reply):
-		// The Session has tried to put the node back into the application's database (see rewindNode). That has failed, for
-		// example because the user lacks the permission for SELECT. The Session starts over on a new connection, which begins
-		// in database 0 anyway.
+		// A round trip has ended early, and the node may have run a SELECT whose reply the Session has dropped. So the
+		// Session has sent another SELECT, to put the node back into the application's database (see rewindNode). That
+		// SELECT has failed, for example because the user lacks the permission for it. The Session starts over on a new
+		// connection, which begins in database 0 and then gets the profile.
 		s.fail(now, Abandoned, nil)
 	case q == askCaching && isErrorOf(reply, "ERR "):
-		// The application has changed CLIENT TRACKING since it sent CLIENT CACHING, which therefore no longer applies.
-		// The error can be ignored.
+		// The Session has repeated the application's CLIENT CACHING before a round trip (see alignCaching). A node
+		// accepts CLIENT CACHING only if it fits the options of CLIENT TRACKING. The application has changed those
+		// options in the meantime, so its CLIENT CACHING no longer applies, and the error can be ignored.
 	case q == askTracking && !isError(reply):
 		s.takeTracking()
 	case q == askMulti && !isError(reply):
@@ -171,8 +180,8 @@ func (s *Session) takeAnswer(now time.Time, reply []byte) {
 		s.giveUp(now, nil)
 		s.end.reach(leaving)
 	case isErrorOf(reply, "WRONGPASS ", "NOAUTH ", "NOPERM "):
-		// The node refuses the restored login or a setting. This error is not about the head command, so giveUp does
-		// not get it as a reason to pass on.
+		// The node refuses the restored login or a setting. giveUp may send its second argument to the application, as
+		// the reply to the head command. This error is not about the head command, so the argument is nil.
 		s.noteRefusedLogin(now, reply)
 		s.giveUp(now, nil)
 		s.end.reach(leaving)
@@ -218,9 +227,12 @@ func (s *Session) takeUnnumbered() {
 	s.link = heldLink{}
 }
 
-// findLink borrows a link for the next batch, if the Session needs one. It returns false if a new link must be opened
-// first. It returns true without a link if none can be used: the node or the cluster has no links, or the application
-// is a subscriber in RESP2, whose connection takes no REDOUBT LINK.
+// findLink borrows a link for the next batch, unless the Session holds a usable link already. It returns false if no
+// link is free, and the Session must first ask the node to open a new link. It returns true if the batch need not wait
+// for a link.
+//
+// True does not promise a link. The batch goes without a link if the node or the cluster does not support links. The
+// same holds if the application is a subscriber in RESP2, because a node rejects REDOUBT LINK on such a connection.
 func (s *Session) findLink(now time.Time) bool {
 	if !s.node.knowsLinks || s.state.onlySubscribes() {
 		s.releaseLink()
@@ -253,15 +265,18 @@ func (s *Session) takeLink(now time.Time, reply []byte) {
 		s.ports.Blame()
 		s.fail(now, Abandoned, nil)
 	default:
-		// The write that needs the link gets this error as its reply. If the error is NOAUTH or BUSY, for example, the
-		// write would have got it too. And even if not, the write must not be sent unprotected.
+		// The node has refused to open a link, and the write that needs the link gets this error as its reply. Often
+		// the write would have got the same error itself, as with NOAUTH or BUSY. But the write is not sent even if it
+		// could succeed. Without a link, nobody could tell after the loss of the node whether the write has run.
 		s.refusal = bytes.Clone(reply)
 	}
 }
 
 // takeSettlement handles the reply to SETTLE, which has one element for each unit of the batch that has run. It passes
-// on the replies that the application still lacks. The commands that have not run go into the next round trip, unless
-// the first of them has kindUnknown and must be given up.
+// on the replies that the application still lacks. The commands that have not run go into the next round trip.
+//
+// There is an exception if the first of those commands has kindUnknown, as a command has that the proxy does not know.
+// Such a command may have had an effect that the link does not record, so the Session gives up on it.
 func (s *Session) takeSettlement(now time.Time, reply []byte) {
 	switch {
 	case isErrorText(reply, link.ErrNoLink):
@@ -302,9 +317,12 @@ func (s *Session) takeSettlement(now time.Time, reply []byte) {
 	s.stopIfDeadly(now)
 }
 
-// answerSettled passes on the reply that SETTLE has returned for a unit. If the node no longer has the reply, it
-// returns link.ErrReplyLost, which speaks of a write even if the unit was a read. The node cannot vary that text,
-// because released proxies match it exactly. So the proxy substitutes the right text for a read.
+// answerSettled passes on the reply that SETTLE has returned for a unit.
+//
+// A node may know that a unit has run, and yet not have the unit's reply. SETTLE then returns the error
+// link.ErrReplyLost in place of that reply. The error says "the write was applied", even if the unit was a read. The
+// node cannot vary that text, because released proxies match it exactly. So for a read, answerSettled substitutes an
+// error that speaks of a read.
 func (s *Session) answerSettled(reply []byte) {
 	if isLost(reply) && !s.headWrites() {
 		reply = errorReply(errReadLost)
@@ -319,12 +337,14 @@ func isLost(reply []byte) bool { return isErrorText(reply, link.ErrReplyLost) }
 // turnsMax is how many other nodes are asked if the first node that settles a batch lacks a reply.
 const turnsMax = 5
 
-// asksOthers reports whether to settle the batch again at another node, because this node has lost replies[0]. replies
-// are the settled replies that the application has not got yet.
+// asksOthers reports whether to settle the batch again at another node. That is considered if this node says that the
+// next unit has run, but lacks the unit's reply. Another node may still have that reply. The argument replies has the
+// elements of this node's answer to SETTLE that the application has not got yet, beginning with the next unit's.
 //
-// Leaving this node means dropping the later replies too, and the Session may fail to get them again. One of them may
-// be the only copy of a popped job. So no other node is asked close to the deadline. And for the reply to a mere read,
-// another node is asked only if all later replies are lost as well.
+// Asking another node has a risk. The Session drops all of replies when it leaves this node, and may reach no other
+// node in time. One of the dropped replies may carry a job that a pop has already removed from its queue. So the
+// Session asks no other node when the head command's deadline is near. If the missing reply is only that of a read, the
+// Session asks only when it risks nothing, because this node lacks all later replies too.
 func (s *Session) asksOthers(now time.Time, replies [][]byte) bool {
 	if !isLost(replies[0]) || s.trip.turn >= turnsMax || s.commandDeadline().Sub(now) <= graceTime {
 		return false

@@ -21,7 +21,8 @@ import (
 
 var (
 	// resentAtFront has the errors on which go-redis resends a pipeline if the pipeline's first command gets them. A
-	// Session cannot tell where a pipeline begins, so it rewords these errors whenever a write follows.
+	// Session cannot tell where a pipeline begins, so any command may be the first. The Session therefore rewords these
+	// errors for any command that is followed by a write which may run.
 	resentAtFront = []string{"CLUSTERDOWN ", "TRYAGAIN ", "NOREPLICAS "}
 	// resentAnywhere has the errors on which redis-py or redis-rb resend a pipeline, whichever command gets them.
 	resentAnywhere = []string{"LOADING ", "READONLY ", "MASTERDOWN ", "WRONGPASS ", errMaxClients}
@@ -80,8 +81,9 @@ func (s *Session) laterWriteMayRun() bool {
 		// Part of the input has not been classified yet, and may contain a write.
 		return true
 	}
-	// If the rest of the pipeline is going to be refused, no later write will run. But that holds only between round
-	// trips. During a round trip or a fan-out, later commands may be at a node already.
+	// The Session refuses the rest of the pipeline after it has given up on a command (refuseUntil), and when the
+	// database or user may be wrong (diverged). A refused write is not sent, and so does not run. But that settles the
+	// matter only between round trips. During a round trip or a fan-out, later writes may be at a node already.
 	refusesRest := s.phase < inFlight && (!s.pipeline.refuseUntil.IsZero() || s.end.diverged)
 	if refusesRest {
 		return false

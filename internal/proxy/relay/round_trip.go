@@ -20,16 +20,20 @@ type roundTrip struct {
 	risk                 risk
 	// turn counts the nodes that have settled the batch but could not supply one of its replies (see asksOthers).
 	turn int
-	// time is the reply that a TIME command of the batch gets if the batch has to be settled. The Session fetches it
-	// just before SETTLE (see takeTime).
+	// time is the reply for any TIME command in a batch that has to be settled. A node answers TIME without the log, so
+	// SETTLE returns no reply for TIME. The Session therefore sends a TIME of its own just before SETTLE, and keeps the
+	// reply here (see takeTime).
 	time []byte
 	// execs is set if the round trip has an EXEC. selects is set if the round trip has a SELECT that does not travel
 	// alone.
 	execs, selects bool
 	sent           time.Time
-	// confirmations is for commands such as SUBSCRIBE, which get one confirmation for each channel. It counts the
-	// confirmations that are still to come. UNSUBSCRIBE without arguments gets an unknown number of them, so the count
-	// then begins at 0 and goes negative.
+	// confirmations is for commands such as SUBSCRIBE, to which a node sends one confirmation for each channel. The
+	// field begins at the number of the command's arguments, and each confirmation subtracts 1. The command is complete
+	// when the field reaches 0.
+	//
+	// UNSUBSCRIBE without arguments begins at 0, so its first confirmation makes the field negative. That command is
+	// complete when a confirmation shows that no channel is left (see takeConfirmation).
 	confirmations int
 	// awaitsVoters is set until the voters have confirmed that the node still leads (reads.go). Until then, the node's
 	// replies might be stale, and are not passed on.
@@ -75,8 +79,12 @@ func (s *Session) send(now time.Time) (answered bool) {
 	return false
 }
 
-// prepareBatch reports whether the planned batch can be sent now. If not, prepareBatch has asked the node for a link,
-// or has made the Session wait for a barrier (cancellations.go), or has closed a Session that may no longer write.
+// prepareBatch reports whether the planned batch can be sent now. If not, prepareBatch has done one of three things:
+//
+//   - It has closed the Session. That happens if the application has hung up, and its remaining writes have taken so
+//     long that the writes of others have been allowed to overtake them (see giveWay).
+//   - It has asked the node to open a link.
+//   - It has made the Session wait for a barrier (cancellations.go).
 func (s *Session) prepareBatch(now time.Time, p plan) bool {
 	stage := cmp.Or(s.owner, s).end.stage
 	s.wait.ticket.onlyCancellations = stage == hungUp
@@ -97,10 +105,15 @@ func (s *Session) prepareBatch(now time.Time, p plan) bool {
 	return false
 }
 
-// countRoundTrip is called for each round trip or fan-out, and limits how long a Session that is about to close goes
-// on. If the application has hung up, the writes of others stop waiting for it after lastTripsMax round trips. If the
-// proxy or a node wants the Session closed and has set no deadline, new round trips may begin for only another
-// closingTimeMax.
+// countRoundTrip is called for each round trip or fan-out. It applies two limits to a Session that is about to close.
+//
+// The first limit is for an application that has hung up with writes left to run. A barrier makes the writes of other
+// applications wait for those writes. countRoundTrip lifts that barrier after lastTripsMax round trips, so that the
+// others do not wait for the whole of a long pipeline.
+//
+// The second limit is for a Session that the proxy or a node wants closed. Such a Session waits for the end of the
+// pipeline, but some applications never pause. So unless there is a deadline already, countRoundTrip sets one: new
+// round trips may begin for only another closingTimeMax.
 //
 // Call countRoundTrip only while the Session has no unanswered batch. It may call abandonBatch, which would cancel that
 // batch.
@@ -243,8 +256,10 @@ func (s *Session) takeReply(now time.Time, reply []byte) {
 	case isError(reply):
 		s.takeError(now, reply)
 	case s.node.seal == nil && s.Pops() && s.wait.blockEnd.IsZero() && bytes.Equal(reply, s.state.nullArray()):
-		// A pop without a timeout has got the reply of a timeout. A node of version 0.5.0 ends a wait in this way in an
-		// outage, but CLIENT UNBLOCK has the same reply. Settling the pop tells which of the two has happened.
+		// A pop that should wait forever has got nil, the reply that usually means a timeout. That has two possible
+		// causes. Somebody may have ended the wait with CLIENT UNBLOCK, and then the application should get the nil. Or
+		// the node is of version 0.5.0, which has no seal and ends waits in this way in an outage, and then the pop
+		// should go on waiting. The Session leaves the node and settles the pop, which tells the two apart.
 		s.fail(now, Abandoned, nil)
 	default:
 		s.answer(reply)
@@ -268,10 +283,15 @@ func (s *Session) takeConfirmation(reply []byte) bool {
 	return true
 }
 
-// cutShort ends a round trip early, because the node has not run the head command: an earlier unit was refused, the
-// link is gone, or the slot is at another shard. No later write of the batch can run either, so all remaining commands
-// go into a later round trip. The node may still answer the reads among them. Those replies are dropped, because the
-// reads must see the writes that come before them.
+// cutShort ends a round trip early, because the node has answered that it has not run the head command. reply is that
+// answer. It has one of three causes: an earlier unit of the batch was refused, the link is gone, or the command's slot
+// is at another shard.
+//
+// A unit runs only after all earlier units of its batch, so no later write of the batch can run either. The head
+// command and all commands behind it therefore go into a later round trip.
+//
+// The node may still answer the reads among those commands, and the Session drops these replies. For example, if "SET k
+// 1" has not run, a "GET k" behind it returns the old value, whereas the application must see 1.
 func (s *Session) cutShort(reply []byte) {
 	s.node.unwanted = s.trip.calls - 1
 	s.unitsMax = max(s.trip.position, 1)
@@ -304,7 +324,9 @@ func (s *Session) answer(reply []byte) {
 		s.noteStanding(head, reply)
 	}
 	if head.kind == kindExec && len(s.state.txn.settings) > 0 && isErrorOf(reply, "UNKNOWN ") {
-		// The transaction has a setting such as SELECT, and nobody knows whether the transaction has run.
+		// The transaction has a setting such as SELECT, and nobody knows whether the transaction has run. So the
+		// Session cannot know which database or user the application's later commands are meant for, and must refuse
+		// them.
 		s.diverge()
 	}
 	s.report(head, reply)

@@ -14,8 +14,8 @@ const (
 	argsMax        = 1<<31 - 1
 )
 
-// commandScanner finds the end of a command. It remembers how far it has got, so that a command which arrives in pieces
-// is not scanned from its start again for each piece.
+// commandScanner finds the end of a command. A large command may arrive in many reads from the socket. The scanner
+// remembers how far it has got, so that it need not scan the command from its start again after each read.
 type commandScanner struct {
 	at   int // is the offset at which scanning goes on
 	left int // counts the arguments that remain from that offset on

@@ -29,8 +29,10 @@ func (s *Session) headSelects() bool {
 	return ok && db >= 0 && db <= math.MaxInt32
 }
 
-// acceptSelect returns OK, or QUEUED within a transaction, if the head command is a SELECT and reply is errDeadly or
-// the error of an outage. In any other case it returns reply unchanged.
+// acceptSelect replaces an error by success if the head command is a SELECT that has failed only because no node could
+// serve it. That is so if reply is the error of an outage, or is errDeadly, which says that two nodes have died while
+// they had the command. The result is then OK, or QUEUED within a transaction. In any other case acceptSelect returns
+// reply unchanged.
 func (s *Session) acceptSelect(reply []byte) []byte {
 	switch {
 	case !isErrorOf(reply, outageCodes...) && !isErrorOf(reply, errDeadly), !s.headSelects():

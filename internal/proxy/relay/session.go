@@ -26,8 +26,9 @@ type Ports interface {
 	// Admits reports whether the connected node belongs to the proxy's cluster. hello is the node's reply to REDOUBT
 	// LINK HELLO, or nil if the node is too old to know that command.
 	Admits(hello *link.Hello) bool
-	// Blame says that the connected node has failed a command. If that node is a former leader at which the proxy's
-	// listeners have stayed, the proxy then stops using that node.
+	// Blame says that the connected node has failed a command. That matters if the node is a former leader. Listeners,
+	// which are subscribers and applications with a cache, stay at their node when the leader changes. If the blamed
+	// node still has listeners, and another node leads, the proxy stops using the blamed node.
 	Blame()
 	// Led reports whether the cluster has a leader that answers.
 	Led() bool
@@ -56,7 +57,8 @@ const (
 	// Settling is for a Session with a batch in doubt, whose writes get UNKNOWN unless they are settled in time. It is
 	// also for the connection that cancels batches, because later writes wait for the cancellations.
 	Settling Urgency = iota
-	// Commanding is for any other command of an application that has been served before.
+	// Commanding is for an application that has had a reply from a node before, and now has a command that does not
+	// block and is not in doubt.
 	Commanding
 	// Arriving is for an application that has not been served yet.
 	Arriving
@@ -146,9 +148,10 @@ type upstream struct {
 	// as another user who may not make that setting. Once a node has refused a setting with NOPERM in such a case,
 	// replaysLogins is set, and each setting is restored under the login that made it.
 	replaysLogins bool
-	// idleFailures is for a cache with BCAST, which needs a node even while no command waits. The field counts the
-	// connections that were lost in that idle state, so that Ports.Connect can pause after several failures. The count
-	// returns to 0 when a node accepts the restored CLIENT TRACKING.
+	// idleFailures is for an application that has turned CLIENT TRACKING on with the option BCAST. Such an application
+	// expects to hear of changed keys at all times, so its Session reconnects even while no command waits. The field
+	// counts the connections that were lost in that idle state, so that Ports.Connect can pause after several failures.
+	// The count returns to 0 when a node accepts the restored CLIENT TRACKING.
 	idleFailures int
 }
 
@@ -208,9 +211,13 @@ func (s *Session) FromClient(now time.Time, b []byte) {
 	}
 }
 
-// HoldPops stops sending blocking pops to the nodes until ReleasePops is called. If a pop already waits at a node, the
-// Session leaves that node and settles the pop, which ends the wait. A pop that waits for ReleasePops still times out
-// as usual. If it has little time left, it is not sent even after ReleasePops (see wait.hold).
+// HoldPops stops sending blocking pops to the nodes until ReleasePops is called. The proxy calls HoldPops before it
+// closes a subscriber whose node has failed. Some workers close all their connections when their subscription ends, and
+// would lose a job that was popped for them at that moment.
+//
+// If a pop already waits at a node, the Session leaves that node and settles the pop, which ends the wait. A pop that
+// waits for ReleasePops still times out as usual. A pop with little time left is not sent even after ReleasePops,
+// because its worker may need longer to hang up than the hold lasts (see wait.hold).
 func (s *Session) HoldPops(now time.Time) {
 	s.popHolds++
 	if s.Pops() && s.phase == inFlight {
@@ -236,8 +243,11 @@ func (s *Session) Subscribes() bool { return s.state.subscribes() }
 func (s *Session) Listens() bool { return s.state.pinned() }
 
 // Backlog returns the size of the unanswered input. While that is large, the caller should stop reading from the
-// application. A single large command must still be able to arrive in full. So Backlog returns 0 if the input is only
-// the beginning of a command, provided that the application has logged in or is known to need no login.
+// application.
+//
+// A single large command must still be able to arrive in full. So Backlog returns 0 if the input is only the beginning
+// of a command. This exception is made only for an application that has logged in, or is known to need no login.
+// Otherwise anybody could fill the proxy's memory without a password.
 func (s *Session) Backlog() int {
 	if len(s.in.calls()) == 0 && s.standing == admitted {
 		return 0

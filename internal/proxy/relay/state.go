@@ -22,15 +22,21 @@ type state struct {
 	// watching is set from WATCH until the application ends the watch. watchLost is set if the node has stopped
 	// watching the keys meanwhile, for example because its connection was lost. EXEC must then fail.
 	watching, watchLost bool
-	// watchAway is set while the Session holds another upstream than the one on which the keys are watched. watchNumber
-	// is increased each time the Session leaves a watch behind in this way, and that upstream keeps the number in
-	// node.leftWatch.
+	// watchAway is set while the Session holds another upstream than the one on which the keys are watched.
+	//
+	// watchNumber is increased each time the Session moves away from an upstream with a watch. That upstream keeps the
+	// number in node.leftWatch. The application may then end the watch at another shard, and begin a new watch there.
+	// Comparing the two numbers tells whether the watch that was left behind is still the application's present watch
+	// (see dropEndedWatch).
 	watchAway   bool
 	watchNumber int
 	// watchRefused is set if a WATCH has failed that a single Redis would have accepted, for example in an outage. The
-	// application may have sent MULTI and EXEC already, and the transaction must not run unwatched, so EXEC fails.
-	// watchCrossed is set in addition to watchRefused if the reason was that the keys are in several slots. Trying again
-	// would not help then, so EXEC gets an error instead of nil.
+	// application may have sent MULTI and EXEC without waiting for the reply to WATCH. The transaction must not run
+	// unwatched, so the proxy answers EXEC with nil, as if a watched key had changed. Applications usually try again
+	// after that nil.
+	//
+	// watchCrossed is set in addition if the WATCH has failed because its keys are in several slots. Trying again would
+	// not help then, so EXEC gets the error CROSSSLOT instead of nil.
 	watchRefused, watchCrossed bool
 	txn                        transaction
 }
@@ -101,7 +107,9 @@ func (st *state) subscribes() bool { return st.subscribed != [3]int{} }
 func (st *state) pinned() bool { return st.cache.tracking || st.subscribes() }
 
 // endsWithNode reports whether the application's connection must be closed when its node is lost. That is so for a
-// subscriber, and for a cache that the Session cannot empty (cache.go). Either would miss messages without knowing.
+// subscriber, which would otherwise miss messages without knowing. It is also so for an application that has CLIENT
+// TRACKING on in RESP2 or with the option REDIRECT. That application would miss invalidations, and the Session has no
+// way to tell it to empty its cache (cache.go).
 func (st *state) endsWithNode() bool {
 	return st.subscribes() || st.cache.tracking && !st.carriesCache()
 }
@@ -285,7 +293,8 @@ func (st *state) noteHello(args [][]byte) {
 			options = options[3:]
 			continue
 		}
-		// The name is restored with HELLO too, because the user may lack the permission for CLIENT SETNAME.
+		// This option is SETNAME, which names the connection. The Session will restore that name with HELLO as well,
+		// because the user may lack the permission for CLIENT SETNAME.
 		st.set("client|setname", args[0], args[1], options[0], options[1])
 		options = options[2:]
 	}

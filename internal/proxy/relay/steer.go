@@ -41,7 +41,9 @@ const (
 	// Sharded says that the proxy sends each command to the shard that owns its slot.
 	Sharded Mode = "sharded"
 	// Events is like Sharded, but the subscriptions to channels and patterns on this connection get only the shard's
-	// keyspace events, and no published messages.
+	// keyspace events, and no published messages. A keyspace event arises at the shard that owns the key, so the Router
+	// repeats a subscription to such events at every shard. One of the application's connections gets the published
+	// messages, and the others have the mode Events.
 	Events Mode = "events"
 )
 
@@ -69,16 +71,17 @@ type team struct {
 	// subrequest.
 	owner *Session
 	done  func(Reply)
-	// followed is the newest revision that the helper's profile shares with its owner's. A higher revision in the
-	// helper stands for a setting that only a subrequest has made (see followOwner).
+	// followed is used only in a helper, which works with a copy of its owner's profile. The field is the owner's
+	// revision at the time of the last copy, or of the last ShareSetting. If the helper's own revision is higher, a
+	// subrequest has since made a setting that the owner's profile lacks (see followOwner).
 	followed int
 }
 
 // SetRouter lets r choose the upstream for each command. Call it before reporting the first event to the Session.
 func (s *Session) SetRouter(r Router) { s.router = r }
 
-// SetMode sets the Mode of the Session's upstream. The node is told before the next round trip, provided that
-// Shared.Routes is set.
+// SetMode sets the Mode of the Session's upstream. The node is told before the next round trip. But no node is told a
+// Mode until the proxy is able to find out whether the cluster has shards (Shared.Routes).
 func (s *Session) SetMode(m Mode) { s.mode = m }
 
 // NewHelper returns a helper with a new upstream to shard, which connects when it is first used. done is called with
@@ -120,8 +123,12 @@ func (s *Session) Swap(helper *Session) {
 }
 
 // KeepQueue makes the next Swap leave the open transaction at its node. Swap would usually send DISCARD, but that would
-// also end the application's WATCH. Until the Session has swapped back, the caller must not give a subrequest to the
-// helper that holds this upstream, or make the Session answer a command.
+// also end the application's WATCH. The Router needs this for a fan-out in the middle of a watched transaction, as when
+// it has to load a script at the shards.
+//
+// Until the Session has swapped back, the caller must obey two rules. It must give no subrequest to the helper that
+// holds this upstream, because the node would queue the subrequest in the transaction. And it must not make the Session
+// answer a command, because the Session's record of the queue would then differ from the node's queue.
 func (s *Session) KeepQueue() {
 	s.node.leftQueue = s.state.txn.atNode
 	s.state.txn.atNode = false
@@ -200,9 +207,14 @@ func (s *Session) Run(now time.Time, commands []byte) {
 }
 
 // CatchUp makes an idle helper send the application's login and CLIENT TRACKING to its node now, instead of with the
-// next subrequest. The login cannot wait, because the password may change meanwhile, whereas a single Redis would keep
-// the application logged in. Tracking cannot wait, because a cache with BCAST must hear of the changes at every shard,
-// even at a shard to which the application sends nothing.
+// next subrequest.
+//
+// The login cannot wait, because the password may change before the next subrequest. A connection that is logged in
+// stays so after such a change, as with a single Redis, but a late login with the old password would fail.
+//
+// CLIENT TRACKING cannot wait if it has the option BCAST, which asks to hear of changes even to keys that the
+// application has never read. Every shard must report such changes, even a shard to which the application sends
+// nothing.
 func (s *Session) CatchUp() {
 	s.followOwner()
 	if s.phase == detached {
@@ -234,9 +246,9 @@ func (s *Session) Answer(now time.Time, reply Reply) {
 // error, the application gets that error, whereas Answer would replace it by OK. Once the caller has forwarded one
 // reply of a transaction, it must forward the rest before it reports another event to the Session.
 func (s *Session) Forward(now time.Time, reply Reply) {
-	// The only change of the profile that can be forwarded is a SELECT of the present database, which has no effect.
-	// Recording it would still raise the revision, and every upstream would then spend a round trip on restoring the
-	// profile.
+	// Of the commands that the profile records, the Router forwards the reply to only one: a SELECT of the database
+	// that is selected already. That SELECT has no effect. Recording it would still raise the revision, and every
+	// upstream would then spend a round trip on restoring the profile. So the profile is put back afterwards.
 	unchanged := s.state.profile
 	s.answer(s.acceptSelect(reply))
 	s.state.profile = unchanged
@@ -259,9 +271,10 @@ func (s *Session) Rewritten() bool { return s.wait.rewritten != nil }
 // has been given up, because the later commands must not run without that command, or before it.
 func (s *Session) RefuseRest(now time.Time) { s.pipeline.refuseUntil = now.Add(refusalTimeMax) }
 
-// RefusalOfRest returns the error for the remaining commands of the pipeline, if the Session has been refusing the rest
-// of the pipeline at any moment after the given time, as it does after giving up on a command. Otherwise it returns
-// nil.
+// RefusalOfRest tells the Router whether to refuse the commands of a fan-out that it has not sent yet. since is when
+// the fan-out began. After giving up on a command, the Session refuses the rest of the pipeline for a while (see
+// RefuseRest). If that period ends later than since, RefusalOfRest returns the error for the unsent commands, even if
+// the period is over by now. Otherwise it returns nil.
 func (s *Session) RefusalOfRest(since time.Time) Reply {
 	if since.Before(s.pipeline.refuseUntil) {
 		return errorReply(errNotSent)
@@ -335,8 +348,9 @@ func (s *Session) owesTracks() bool {
 	return s.Tracks() || len(calls) > 0 && calls[0].is("client|tracking")
 }
 
-// tellMode sends REDOUBT LINK ROUTES if the node has yet to learn the upstream's Mode or the option TRACKS, and
-// Shared.Routes is set. A node that is too old for that command answers with an error, which is ignored.
+// tellMode sends REDOUBT LINK ROUTES if the node has yet to learn the upstream's Mode, or that this proxy can keep a
+// cache correct across shards (see owesTracks). It sends nothing until the proxy is able to find out whether the
+// cluster has shards (Shared.Routes). A node that is too old for ROUTES answers with an error, which is ignored.
 func (s *Session) tellMode() {
 	if !s.owesMode() {
 		return
@@ -390,8 +404,9 @@ func (s *Session) takeElsewhere(now time.Time, reply []byte) {
 		// longer, the library might time out and send the command again just when the first copy runs.
 		w.limit = latest(w.since.Add(s.shared.Timeout), now.Add(graceTime))
 	}
-	// The blocking command's timeout may have passed while a busy shard kept the command. The slot's new owner may have
-	// elements, so the command gets a little more time to ask there.
+	// A busy shard may take so long to answer ELSEWHERE that a blocking command's timeout has passed by then. Answering
+	// nil at once could be wrong, because no shard has looked at the keys, and the slot's new owner may have elements.
+	// So after its first ELSEWHERE, the command gets at least graceTime to ask the new owner.
 	if !w.blockEnd.IsZero() && w.detours == 0 {
 		w.busyUntil = now.Add(graceTime)
 	}
@@ -427,8 +442,8 @@ func (s *Session) report(head call, reply []byte) {
 }
 
 // dropSubrequests ends all remaining subrequests of a helper with the given reply. A subrequest that is at a node and
-// may have run gets UNKNOWN instead. Within a transaction only EXEC gets either of these, and the other commands get OK
-// or QUEUED.
+// may have run gets UNKNOWN instead. A transaction is ended as a whole: its MULTI gets OK, its queued commands get
+// QUEUED, and only its EXEC gets the given reply or UNKNOWN.
 func (s *Session) dropSubrequests(reply []byte) {
 	for ; s.in.bytes.Len() > 0; s.in.pop() {
 		if len(s.in.calls()) == 0 {

@@ -33,8 +33,8 @@ func (s *Session) takeStanding(reply []byte) {
 }
 
 // noteStanding records that the application may use the cluster, once a node has answered one of its commands without
-// an error. The exceptions are QUIT and the commands of kindControl, because QUIT and RESET succeed even without a
-// login.
+// an error. QUIT and RESET prove nothing, because they succeed even without a login. So noteStanding ignores QUIT, and
+// all commands of kindControl, which are RESET, DISCARD and WATCH.
 func (s *Session) noteStanding(c call, reply []byte) {
 	if !isError(reply) && c.kind != kindControl && c.kind != kindQuit {
 		s.standing = admitted

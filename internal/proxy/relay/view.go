@@ -150,15 +150,20 @@ func (s *Session) HasSelected(db []byte) bool {
 }
 
 // Unroutable reports whether the application's connection cannot work with shards, because one node must see all its
-// commands. That is so if the application has a cache in RESP2 or with REDIRECT, or has sent an opaque command such as
-// MONITOR.
+// commands. There are two such cases:
+//
+//   - The application has CLIENT TRACKING on in RESP2 or with the option REDIRECT. Its invalidations then do not travel
+//     on this connection, so the proxy cannot pass on those of several nodes.
+//   - The application has sent an opaque command such as MONITOR. The Session then only copies bytes to one node.
 func (s *Session) Unroutable() bool { return s.Tracks() && !s.CarriesCache() || s.phase == passing }
 
 // EndsWithNode reports whether the application is closed when the Session's upstream loses its node.
 func (s *Session) EndsWithNode() bool { return s.state.endsWithNode() }
 
-// Subscribing reports whether the head command changes subscriptions, and is certain to do so on the Session's present
-// upstream. That is the case once the command has been sent, or has been given to a helper.
+// Subscribing reports whether a command such as SUBSCRIBE or UNSUBSCRIBE is under way on the Session's present
+// upstream. That is so if the head command is of that kind, and has been sent to the node or given to a helper. A
+// command that still waits in the application's Session does not count, because the Router may yet choose another
+// upstream for it.
 func (s *Session) Subscribing() bool {
 	bound := s.phase == inFlight || (s.owner != nil && len(s.in.calls()) > 0)
 	return bound && s.in.calls()[0].kind == kindSubscription
@@ -170,9 +175,10 @@ func (s *Session) Subscriptions() (global, ofShard int) {
 	return s.state.subscribed[channels] + s.state.subscribed[patterns], s.state.subscribed[shardChannels]
 }
 
-// scopeOf returns where some commands may write, for use in a barrier. The commands are those of the open transaction,
-// and the given number of pending commands. The result has the Session's shard, and the slots of all keys of those
-// commands.
+// scopeOf returns the shard and the slots to which a group of commands may write. A barrier uses such a scope to tell
+// which other writes have to wait. The group consists of the commands queued in the open transaction, and the first few
+// unanswered commands, as many as the argument calls says. The result has the Session's shard, and the slots of all
+// keys in the group.
 func (s *Session) scopeOf(calls int) scope {
 	var all []int
 	add := func(raw []byte) {
