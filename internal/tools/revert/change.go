@@ -18,11 +18,12 @@ import (
 	"github.com/redoubtdb/redoubt/internal/tools/safeguard"
 )
 
-// state is what has become of a change.
+// state is what has become of a change. A revert expects each key to be as the window left it. An undo expects each key
+// to be as the revert left it. For an undo, "back" means at the value from after the window.
 type state uint8
 
 const (
-	pending  state = iota // The key can go back: it is as the window left it (for an undo, as the revert left it).
+	pending  state = iota // The key can go back: it is as the run expects.
 	done                  // The key needs no write: it was already back before this run.
 	conflict              // The key has changed again since the window (for an undo, since the revert).
 	skipped               // The key could go back, but stays because its group has a conflict.
@@ -55,8 +56,9 @@ type change struct {
 	// outside is set if the key is not chosen, but belongs to the group of a chosen key. Such a key is never written.
 	outside bool
 	// lapsed is set if the values from before and after the window have since become equal through expiry, for example
-	// because both have expired. There is then nothing to write, so the plan drops a chosen key that has lapsed, unless
-	// the key is a conflict.
+	// because both have expired. There is then nothing to write, so the plan normally drops a chosen key that has
+	// lapsed. But if a client has written the key since the window, the key is a conflict like any other. The plan
+	// keeps such a key, because a conflict holds back the rest of its group.
 	lapsed bool
 }
 
@@ -76,10 +78,16 @@ func (c *change) to() content.Packed {
 	return c.before
 }
 
-// discountCache corrects c.growth, the additional memory that the write needs, for a key that the operator has declared
-// part of a cache. The cluster may evict such keys. So a cached value needs no free memory, since it displaces other
-// cached values, and removing a cached value frees none. The value that is replaced and the value that is written
-// therefore each count as 0 bytes if they belong to the cache.
+// discountCache corrects c.growth, the additional memory that the write needs, if the key belongs to the cluster's
+// cache. The cache consists of the keys that the operator allows the cluster to evict when memory is full, such as all
+// keys that match "cache:*" (package cachekeys).
+//
+// A value in the cache counts as 0 bytes. Writing such a value needs no free memory, because the cluster makes room by
+// evicting other values of the cache. Removing such a value gains no room, because the cluster could have evicted the
+// value anyway.
+//
+// Whether a key is in the cache can depend on whether it has a TTL. So the value that is replaced and the value that is
+// written are tested separately.
 func (c *change) discountCache(m *safeguard.Memory) {
 	evicts := func(v content.Packed) bool { return v.Exists() && m.Evicts(c.DB, c.Name, v.Brief().ExpireAt != 0) }
 	if evicts(c.from()) {
@@ -113,9 +121,17 @@ func (c *change) write() []string {
 // The caller must first have read the key's current value into c.now, and then have followed the archive up to a
 // barrier that was sent after that read.
 //
-// judge goes first by the writes that the archive shows. Unless the marks show that the key has gone back already, a
-// client's write makes the key a conflict, whatever its value. Only then does judge compare values, to catch what does
-// not count as a write: an eviction, or a change of a stream's consumer groups.
+// judge asks these questions, and the first that applies decides:
+//
+//  1. Do the marks show that there is nothing to do? For a revert, that is so if an earlier revert of this window has
+//     written the key, and has not been undone. For an undo, it is so if there is no such write to take back. The
+//     change is then done.
+//  2. Has a client written the key since the window, or for an undo since the revert? The change is then a conflict,
+//     whatever value the key has.
+//  3. Is the key one that the run will not write, because it is outside the choice or has lapsed (change.lapsed)? The
+//     change is then pending, which here only means that it is no conflict.
+//  4. What value does the key have now? This catches what does not count as a client's write: the revert of another
+//     window, an eviction, or a change of a stream's consumer groups.
 func (c *change) judge(window string, now int64) {
 	since, isReverted := c.later.revertedAt(window)
 	switch {
@@ -129,7 +145,9 @@ func (c *change) judge(window string, now int64) {
 		c.state = conflict
 	case c.now.Equal(c.from()) || c.from().Brief().HasLapsed(now):
 		c.state = pending
-	case c.now.Equal(c.to()): // For example, the revert of a narrower window has restored the same value.
+	case c.now.Equal(c.to()):
+		// The key already has the value that the run would write. For example, the window is from 14:00 to 14:20, its
+		// only write to the key was at 14:05, and somebody has already reverted the window from 14:04 to 14:06.
 		c.state = done
 	default:
 		c.state = conflict
@@ -143,9 +161,12 @@ const compareKeysMax = 128
 // findChanges returns the keys that differ between the ends of the window, sorted by database and name. It looks at the
 // chosen keys and at partners, which has the keys that are not chosen but are tied to a chosen key.
 //
-// The states before and after the window are compared with their clocks set to the window's end. So a key that merely
-// expired during the window is absent from both, and is no change. And if the window prolonged a TTL, the key is a
-// change even if both expiry times have passed by now.
+// The states before and after the window are compared with both their clocks set to the window's end, and not to the
+// present. Suppose that the window is from 14:00 to 14:20, and the run is at 15:00:
+//
+//   - A key that nobody wrote has expired at 14:10. The key is absent from both states, and so is no change.
+//   - A key was to expire at 14:30, and a write in the window has moved that to 14:40. The key is a change, although
+//     both times have passed by now. So the run still checks whether a client has written the key after the window.
 func (r *run) findChanges(ctx context.Context, partners map[fsm.ChangedKey]bool) (all batch, _ error) {
 	if err := r.advance(r.window.To); err != nil {
 		return nil, err

@@ -70,12 +70,17 @@ type survey struct {
 	chosenWritten *distinct
 	// ignored has the names of the keys that were written, and that --ignore matches.
 	ignored map[string]bool
-	// linked has the time series that a compaction rule connects with a chosen series, in either direction. They must
-	// be replayed together with the chosen keys, because a rule is visible only if both of its series exist.
+	// linked has the time series that share a rule with a chosen series, either as the rule's source or as its
+	// destination. A rule is in force only while both of its series exist. So the replayed states must include the
+	// linked series too, or the chosen series would seem to have no rules, and would go back without them.
 	linked map[fsm.ChangedKey]bool
-	// The keys of the map unseen describe each thing that the window has changed, but that a comparison of values does
-	// not show, such as a feed (FEED CREATE) or a consumer of a stream. If restoring some Redis key also brings the
-	// thing back, the map's value is that Redis key. Otherwise the value is nil.
+	// unseen has the things that the window has changed, but that a comparison of values does not show. There are two
+	// kinds: a consumer of a stream, and a feed, which is a stream of changes that FEED CREATE sets up outside the
+	// keys.
+	//
+	// The map leads from a description for the user, such as "the feed orders", to the Redis key that contains the
+	// thing. For a consumer that is its stream, since restoring the stream brings the consumer back. A feed belongs to
+	// no key, and has nil. noteSwap also adds a warning here, with nil, if --db names only one database of a SWAPDB.
 	unseen map[string]*fsm.ChangedKey
 }
 
@@ -124,8 +129,9 @@ func (s *survey) noteSwap(a, b int) {
 		s.unseen[fmt.Sprintf("the other database of SWAPDB %d %d; choose both with --db, or the values that it gave are "+
 			"lost", a, b)] = nil
 	}
-	// addSwap copies the existing ties to the same key names in the other database. So first tie the keys that this
-	// transaction has written before the SWAPDB.
+	// addSwap copies the existing ties to the same key names in the other database. If the SWAPDB is part of a
+	// transaction, the keys that the transaction has written so far are not tied yet, because only endWrite would tie
+	// them. So tie them first, or addSwap would miss those ties.
 	s.addWrite(s.written)
 	s.addSwap(a, b)
 }
@@ -159,8 +165,9 @@ func (s *survey) noteUnseen(e *fsm.Effect) {
 	}
 }
 
-// unreverted describes what the window has changed besides values, and the run will not bring back. That is each thing
-// in s.unseen that belongs to no key, such as a feed, or whose key is not among the given changes.
+// unreverted returns the descriptions of those things in s.unseen that the run will not bring back. Such a thing, for
+// example the consumer of a stream, comes back only when the key that contains it is restored. So a thing is listed if
+// its key is not among the given changes, or if it belongs to no key at all.
 func (s *survey) unreverted(changes map[fsm.ChangedKey]*change) (names []string) {
 	for _, name := range slices.Sorted(maps.Keys(s.unseen)) {
 		if key := s.unseen[name]; key == nil || changes[*key] == nil {
@@ -200,9 +207,9 @@ func (s *survey) form(changes batch) []*group {
 	return groups
 }
 
-// divide sorts the changes into groups, where two changes share a group if their keys are in the same tree of f, and so
-// are tied. A change with the id 0 is tied to nothing, and gets a group of its own. The groups are in the order of
-// their first changes.
+// divide sorts the changes into groups of tied keys. f is a union-find structure over the ids of the keys (change.id),
+// so two keys are tied if their ids have the same root in f. All keys that are tied to nothing have the id 0, and each
+// of them gets a group of its own. The groups are in the order of their first changes.
 func (f forest) divide(changes batch) (groups []*group) {
 	byRoot := make([]*group, len(f))
 	for _, c := range changes {

@@ -12,13 +12,18 @@ import (
 // into one group, and a single conflict then holds back the whole group. So the plan looks for hubs, and may suggest
 // --ignore for them. The numbers below affect only that suggestion, and never what a run writes.
 const (
+	// hubsMax is the most hubs that the plan considers. It also limits some other lists of key names.
 	hubsMax = 16
-	// A key counts as a hub if it passes three tests. At least hubWritesMin writes have changed the key. The key's
-	// writes are at least 1/hubShare of all writes in its group. And it has at least hubLead times as many writes as
-	// the median key of its group. Only writes that have changed several keys count in these tests.
+	// A key counts as a hub if it passes the three tests below. The tests count only those writes in the window that
+	// have changed several keys, since only such writes tie keys.
+	//
+	// First, at least hubWritesMin writes have changed the key.
 	hubWritesMin = 3
-	hubShare     = 10
-	hubLead      = 2
+	// Second, the key takes part in at least 1/hubShare of all writes in its group.
+	hubShare = 10
+	// Third, the key has at least hubLead times as many writes as a typical key of its group. The typical key is the
+	// one in the middle when the group's keys are sorted by their numbers of writes.
+	hubLead = 2
 	// The plan suggests --ignore only if at least gainKeysMin more keys could then go back. Ignoring a key is a risk,
 	// which a smaller gain is not worth.
 	gainKeysMin = 4
@@ -65,10 +70,13 @@ func (r *run) suggest(t *ties) *Suggestion {
 // first. The function gainOf returns the gain of a list of names, which is how many more keys would go back if those
 // names were ignored.
 //
-// fewest tries the first candidate, then the first two, and so on. It takes the shortest such list that brings at least
-// half the gain of the best list. Then it drops each name that adds nothing to the gain. It settles for half, because
-// the further down a candidate is, the more likely it is a busy account and not a journal, and an account must not be
-// ignored.
+// fewest computes the gain of the first candidate, then of the first two together, and so on. It takes the shortest of
+// these lists that has at least half of the highest gain. For example, if the gains are 10, 60 and 100, it takes the
+// first two candidates. Then it drops each name without which the gain is just as high.
+//
+// Half of the gain is enough because a longer list is riskier. A journal, which is safe to ignore, tends to be among
+// the most written keys. A candidate further down is more likely to be ordinary data that is merely busy, such as the
+// balance of an account. Ignoring a balance would leave half of each of its transfers in place.
 func fewest(candidates []string, gainOf func([]string) int) (names []string, gain int) {
 	gains := make([]int, len(candidates)+1)
 	for n := 1; n < len(gains); n++ {
@@ -112,10 +120,13 @@ func (r *run) hubs(t *ties) (names []string) {
 	return names
 }
 
-// heldKeys finds the groups that cannot go back, because they have a conflict or keys that are not chosen, and that
-// have at least gainKeysMin chosen keys. It returns the ids of all keys that are tied into each such group, under the
-// id of the group's root in t.groups. That includes keys whose values are the same at both ends of the window: a lock
-// that was taken and released still ties other keys.
+// heldKeys returns the keys among which to look for hubs: the keys of the groups that cannot go back. A group cannot go
+// back if it has a conflict, or if the run refuses it for having keys that are not chosen. Groups with fewer than
+// gainKeysMin chosen keys are left out, because freeing them would gain too little.
+//
+// The result has one entry for each such group. The map's key is the id that stands for the group, which is the root of
+// the group's tree in t.groups. The map's value has the ids of all keys that are tied into the group. That includes
+// keys whose values are the same at both ends of the window: a lock that was taken and released still ties other keys.
 func (r *run) heldKeys(t *ties) map[keyID][]keyID {
 	held := map[keyID][]keyID{}
 	for _, g := range r.groups {

@@ -16,8 +16,9 @@ import (
 //
 //	SCAN 0 MATCH "redoubt-revert --first 1234.2 --last 1890.1" COUNT 1
 //
-// The SCAN changes nothing. But the log keeps all commands of a transaction that writes, even its reads, so nodes of
-// every release carry the mark into the archive.
+// The SCAN changes nothing. But the log keeps all commands of a transaction that writes, even its reads, so the mark
+// reaches the archive. A special command for marks would work only on nodes that are new enough to know it, whereas
+// SCAN works on nodes of every release.
 const (
 	markRevert  = "redoubt-revert "  // followed by the flags that name the window
 	markUndo    = "redoubt-undo "    // followed by the flags that name the window
@@ -50,9 +51,11 @@ type marked struct {
 	at     pitr.Stamp
 }
 
-// laterWrites sums up the writes to one key that the archive has after the window. The key's value alone would mislead:
-// a counter that was reverted and then incremented may look as if it had never been reverted, and a deposit can make a
-// balance look reverted.
+// laterWrites sums up the writes to one key that the archive has after the window. The run needs them because the key's
+// value alone would mislead. Suppose that the window has changed a counter from 5 to 6:
+//
+//   - A revert sets the counter to 5, and a client then increments it. The value 6 looks as if no revert had run.
+//   - No revert has run, and a client decrements the counter. The value 5 looks as if a revert had run.
 //
 // Only the latest write of each kind is kept, by its place in the log, so writes may be noted in any order, and more
 // than once.
@@ -142,7 +145,10 @@ func (f *follower) note(w pitr.Write) {
 	case w.Flushed:
 		f.noteFlush(w)
 	case w.Args != nil && w.At == f.last.at:
-		if len(w.Args) > 1 && !w.Failed { // Use Args, since w.Keys is empty if an UNLINK finds the key expired.
+		// The command belongs to the transaction of a revert or undo, so note the mark for the command's key. The key
+		// is taken from w.Args, because w.Keys has only the keys that the command has changed. An UNLINK of a key that
+		// has already expired changes nothing, but the key must still count as taken back.
+		if len(w.Args) > 1 && !w.Failed {
 			if c := f.byKey[fsm.ChangedKey{DB: w.DB, Name: string(w.Args[1])}]; c != nil {
 				c.later.noteMark(f.last)
 			}
@@ -159,9 +165,12 @@ func (f *follower) note(w pitr.Write) {
 	}
 }
 
-// isByClient reports whether somebody asked for the write: with a command, or through an import or a restore. It is
-// also true when the cluster puts an element back that it had popped for a blocked client, because that client has
-// disconnected. isByClient is false for what the cluster does by itself, which is an expiry or an eviction.
+// isByClient reports whether somebody asked for the write: with a command, or through an import or a restore.
+// isByClient is false for what the cluster does by itself, which is an expiry or an eviction.
+//
+// A put-back also counts as a client's write. It happens when the cluster pops an element for a client that waits in a
+// command such as BLPOP, and then finds that the client has left. The cluster puts the element back, so that it is not
+// lost.
 func isByClient(w pitr.Write) bool {
 	return w.Unit > 0 || w.Kind == fsm.EntryPutBack || w.Kind == fsm.EntryImport || w.Kind == fsm.EntryRestore
 }
@@ -177,9 +186,13 @@ func (f *follower) noteMark(text string, at pitr.Stamp) {
 }
 
 // noteFlush handles a write that may change any key without naming it: FLUSHALL, FLUSHDB, SWAPDB, or the restore of a
-// whole dataset. noteFlush goes through the changes in the affected databases and slots. It records a write to a
-// change's key if the value that the run is to replace exists, and had not expired by then (change.lastsUntil). For a
-// SWAPDB it also records one if the key exists after the swap.
+// whole dataset. noteFlush goes through the changes in the affected databases and slots, and decides for each whether
+// the write has touched its key.
+//
+// A flush does nothing to a key that is absent, and so should not make that key a conflict. So noteFlush records a
+// write only if the key existed at the time: the value that the run is to replace exists, and had not expired by then
+// (change.lastsUntil). A SWAPDB can also create a key, by bringing it from the other database. So for a SWAPDB,
+// noteFlush also records a write if the key exists after the swap.
 //
 // A key that was absent until a restore created it is not noted here. The run notices that conflict later, when it
 // compares the key's current value with the expected one.

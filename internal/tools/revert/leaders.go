@@ -81,8 +81,9 @@ type leader struct {
 	conns *clusterclient.Leader
 }
 
-// barrierConn is the number of the connection that sends barriers. The EXEC of a barrier would end the watches of its
-// connection, so the number is above those of all connections that watch keys.
+// barrierConn is the number of the connection that sends barriers. A barrier ends with EXEC, and EXEC ends all watches
+// of its connection. So barriers need a connection that watches no keys. The connections that watch keys have numbers
+// below connectionsMax, so this number is never one of theirs.
 const barrierConn = connectionsMax
 
 // conn returns connection number i, and dials it if necessary.

@@ -32,15 +32,21 @@ var takingCommands = []string{
 // so it is unsafe to take those keys back without it: a queue could keep a job whose data is gone. There are two signs:
 //
 //   - One write changes a key such as "job:7", and adds the key's name, or its end "7", to a collection.
-//   - One write changes a key, and takes an element out of a collection, which nobody does with a journal. Every
-//     collection that this write adds to or takes from then counts.
+//   - One write changes a key, and takes an element out of a collection. That is what the worker of a queue does, and
+//     nobody does it with a journal. Every collection that this write adds to or takes from then counts as a queue. For
+//     example, a worker updates "job:7" and moves the job from "waiting" to "active", so both lists count.
 //
 // The result affects only the plan's warnings and advice, and never what a run writes.
 type listings struct {
 	write collectionChanges
-	// Both maps lead from a Redis key k to the names of other keys, which are collections. listedIn[k] has the
-	// collections that got k's name, or the end of that name, in a write that changed k. If a write changed k and took
-	// an element out of any collection, movedWith[k] has all collections that this write added to or took from.
+	// These two maps record the two signs above. Each leads from a Redis key k to the names of collections other than
+	// k.
+	//
+	// listedIn records the first sign. listedIn[k] has the collections that got k's name, or the end of that name, in a
+	// write that changed k.
+	//
+	// movedWith records the second sign. It concerns the writes that changed k, and also took an element out of some
+	// collection. movedWith[k] has all collections that those writes added to or took from.
 	listedIn, movedWith map[fsm.ChangedKey][]string
 }
 

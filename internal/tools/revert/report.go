@@ -78,8 +78,10 @@ func (c *change) describe() Key {
 	if c.state != conflict || c.outside {
 		return k
 	}
-	// A conflict has three values to show: before, after and now. Summaries of the whole values are easiest to compare.
-	// But if the summary of after looks like either of the others, use content.Contrast, which shows where they differ.
+	// A conflict has three values to show: before, after and now. Each is normally shown as a short summary of the
+	// whole value, because three such summaries are easy to compare. But two different values can have the same
+	// summary, for example two large hashes that differ in one field. If that is so for before and after, or for after
+	// and now, use content.Contrast, which shows where two values differ.
 	before, after, now := atStart.String(), atEnd.String(), c.now.Unpack().String()
 	if before != after && after != now {
 		k.Before, k.After, k.Now = before, after, now

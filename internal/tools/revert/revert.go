@@ -80,10 +80,17 @@ type Request struct {
 	// Ignore has patterns of keys that the run leaves as they are, even if Keys matches them. An ignored key is tied to
 	// no other key, so a journal that every transaction appends to does not join all keys into one group.
 	Ignore []string
-	// By default a run refuses if it finds a conflict, or if a group has keys that are not chosen. SkipConflicts leaves
-	// each group that has a conflict as it is, and takes back the other groups. AllowOutside accepts that the keys
-	// which are not chosen stay while the rest of their group goes back. Partial accepts any split of a group, and also
-	// a gap in the archive.
+	// These three flags let a run go on where it would otherwise refuse.
+	//
+	// SkipConflicts accepts conflicts. The run leaves each group that has a conflict as it is, and takes back the other
+	// groups.
+	//
+	// AllowOutside accepts groups that have keys which are not chosen. Those keys stay as they are, while the chosen
+	// keys of the group go back.
+	//
+	// Partial accepts any split of a group. It also accepts a gap in the archive, which is a stretch of the log that
+	// the archive lacks. The run cannot see the writes in a gap, and notices them only if they have left a different
+	// value.
 	Partial, SkipConflicts, AllowOutside bool
 	// Undo takes back what reverts of the same window have written.
 	Undo                      bool
@@ -108,8 +115,9 @@ type run struct {
 	changes, outside batch
 	groups           []*group
 	remarks          remarks
-	// wentBackEarlier is set if an earlier run for the same window has already taken back a chosen key. That key may
-	// have expired since, and so may be missing from the field changes.
+	// wentBackEarlier is set if an earlier run for the same window has already taken back a chosen key. isFutile needs
+	// to know that, so that repeating a run that has succeeded does not fail. The field changes cannot always tell,
+	// because the plan drops a key from that field if its values from both ends of the window have expired.
 	wentBackEarlier bool
 	capacity        capacity
 	// followedMap says which shard owned which slots when the run last read the archives of all shards. If a slot has
@@ -188,8 +196,11 @@ func (r *run) keepsGroups() bool { return r.SkipConflicts || !r.Partial }
 var errNoMatch = errors.New("no key matches at either end of the window")
 
 // changeBytes is roughly the memory that the plan needs for one small key. It serves to estimate the size of the plan.
-// To read the window's writes, the run has built a state machine in memory. That machine is kept for later use if it is
-// smaller than the estimate, since keeping it then adds little to the memory that the run needs anyway.
+//
+// The estimate decides whether the run keeps the state machine in which it has replayed the window. Keeping the machine
+// saves time, because following the archive can go on from there, instead of replaying the shard again. But the machine
+// holds all keys of a shard, and may be large. So the run keeps the machine only if it is small, or no larger than the
+// plan, whose memory the run needs anyway.
 const changeBytes = 512
 
 // plan finds the changes, their states and their groups. It changes no key.
@@ -495,9 +506,10 @@ func (r *run) apply(ctx context.Context) (*Result, error) {
 // left returns the chosen keys that are not known to have gone back.
 func (r *run) left() batch { return r.changes.in(pending, conflict, skipped, unknown) }
 
-// policy returns the flags that say how to treat conflicts, for a command that the run prints for the user. New
-// conflicts may arise before the user runs that command. So the flags always include --skip-conflicts or --partial,
-// even if this run had neither.
+// policy returns the flags that say how to treat conflicts, for a command that the run prints for the user to run next.
+// The flags always include --skip-conflicts or --partial, even if this run had neither. The application keeps writing,
+// so a new conflict may arise before the user runs the command. Without either flag, that conflict would make the
+// command refuse.
 func (r *run) policy() string {
 	switch {
 	case !r.keepsGroups():

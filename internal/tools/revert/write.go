@@ -107,8 +107,9 @@ func (r *run) whileFollowing(ctx context.Context, l *leader, work func() error) 
 	}()
 	err := work()
 	finish()
-	// Window.Follow reports some errors only once, and a retry would go on as if nothing had been missed. So an error
-	// from following the archive ends the run.
+	// An error from following the archive must end the run, and not be retried. Window.Follow goes on where its last
+	// call has ended. If it has found something wrong with an entry, a second call may begin after that entry, and
+	// succeed. The run would then write keys as if nothing had been wrong.
 	if followErr := <-followed; followErr != nil && ctx.Err() == nil {
 		return retry.Final(errors.Join(err, followErr))
 	}
@@ -168,8 +169,10 @@ func (r *run) isWhole(writes batch) bool {
 }
 
 // transactions divides the writes of one shard into transactions. If the parameter whole is set, there is only one
-// transaction. Otherwise each has up to keysMax keys. But a group that fits into one transaction is never split, even
-// if it has more keys, unless --partial was given without --skip-conflicts.
+// transaction. Otherwise each normally has up to keysMax keys.
+//
+// A group stays together if one transaction can hold it, even if the group has more than keysMax keys. The exception is
+// a run that has --partial and lacks --skip-conflicts. Such a run pays no attention to groups here.
 func (r *run) transactions(own batch, whole bool, keysMax int) (all []batch) {
 	if whole {
 		return []batch{own}

@@ -31,7 +31,8 @@ package restorerecord
 import "github.com/redoubtdb/redoubt/internal/base/release"
 
 const (
-	// Level is the lowest cluster level at which shards keep records.
+	// Level is the lowest cluster level at which shards keep records. The cluster level is a version number that says
+	// which features the cluster may use. It rises only when all nodes run a release that supports the higher level.
 	Level = release.Level070
 	// RecordsMax is the most records that a shard keeps, and StepsMax the most steps that those records may have
 	// together. Beyond either limit, the shard forgets the records that were opened longest ago.
@@ -46,8 +47,10 @@ const (
 // error has changed neither a key nor a mark. ErrSuperseded is also the reply if the shard no longer has the record.
 const (
 	ErrSuperseded = "ERR another run has taken over the record of this restore"
-	// Marks stay on their shard when slots move. A shard that has gained slots therefore lacks the marks of the keys in
-	// those slots. The run must open the record again, and read the marks of all shards.
+	// ErrSlotsMoved is the reply if the shard has gained slots since the run opened the record. When a slot moves, its
+	// keys go to the new shard, but their marks stay on the old shard. So the new shard cannot tell which of those
+	// steps are written already, and might repeat a write. To go on, the run must open the record again, and read the
+	// marks of all shards.
 	ErrSlotsMoved = "ERR this shard has gained slots since the record of this restore was opened"
 )
 
@@ -55,12 +58,16 @@ const (
 type Header struct {
 	// ID names the restore, and is the same in all its runs.
 	ID string `json:"id"`
-	// Run names the run that has opened the record last. Only that run may take steps. OpenedAt is the log time of that
-	// opening, and Epoch is the shard's epoch at that time. A shard's epoch rises when the shard gains slots.
-	Run      string `json:"run"`
-	OpenedAt int64  `json:"opened_ms"`
-	Epoch    uint64 `json:"epoch"`
-	Steps    int    `json:"steps"`
+	// Run names the run that has opened the record last. Only that run may take steps.
+	Run string `json:"run"`
+	// OpenedAt is when that run opened the record, in Unix milliseconds. It is the time that the log entry carries, and
+	// so is the same on all nodes of the shard.
+	OpenedAt int64 `json:"opened_ms"`
+	// Epoch is the shard's epoch at the time of that opening. The epoch is a number that rises when the shard gains
+	// slots. If the shard's epoch differs from Epoch, the shard refuses steps with ErrSlotsMoved.
+	Epoch uint64 `json:"epoch"`
+	// Steps is the number of steps of the whole restore, whether or not they have been taken.
+	Steps int `json:"steps"`
 	// Erased has the databases that were flushed, swapped or replaced by a backup since the record was created. In
 	// those databases a key may be gone although its step is marked as Written.
 	Erased Databases `json:"erased"`
@@ -71,8 +78,10 @@ type Header struct {
 // List is the reply of RESTORE-RECORD LIST, in JSON.
 type List struct {
 	Records []Header `json:"records"`
-	// ForgottenAt is the OpenedAt of the last record that the shard has forgotten to stay within its limits, or 0 if
-	// the shard has forgotten none. So a restore that ran at or before that time may be missing from Records.
+	// ForgottenAt says up to which time Records may be incomplete. To stay within RecordsMax and StepsMax, a shard
+	// forgets the records that were opened longest ago. ForgottenAt is the OpenedAt of the record that was forgotten
+	// most recently, or 0 if the shard has forgotten none. A restore whose record was last opened at or before that
+	// time may be missing from Records.
 	ForgottenAt int64 `json:"forgotten_ms"`
 }
 
@@ -86,9 +95,13 @@ const AllDatabases = ^Databases(0)
 // Database returns the set that has only the database db.
 func Database(db int) Databases { return 1 << (db % 64) }
 
-// Mark says what the attempts at a step have found or done. It is 0 for a step that nobody has tried, or whose attempts
-// have neither found nor created the key. A mark can have both bits, for example if one attempt found the key, and a
-// later attempt created the key after it had been deleted. Such a step counts as written.
+// Mark says what the attempts at a step have found or done. It is a set of the two bits Written and Existed.
+//
+// The mark is 0 for a step that nobody has tried. It also stays 0 if an attempt finds the key missing but does not
+// create it, for example because the old value has expired by then.
+//
+// A mark can have both bits. For example, one attempt finds the key, a client then deletes the key, and a later attempt
+// creates it. Such a step counts as written.
 type Mark byte
 
 const (
