@@ -14,28 +14,33 @@ import (
 	"github.com/redoubtdb/redoubt/internal/clusterclient/retry"
 )
 
-// A live import has one source and one log, so it cannot serve a source with several masters or a cluster with shards.
-// In those cases this process relays the data. It connects to every master as a replica, and loads the full syncs into
-// the cluster. But it does not pass on the commands of the streams. It only notes which keys they change, and then, in
-// rounds, copies the current values of those keys by DUMP and RESTORE.
+// In a live import, one leader follows one master, and puts that master's writes into its own Raft log. So a live
+// import cannot serve a source with several masters, or a cluster with shards, where each shard has its own leader and
+// log. In those cases this process relays the data. It connects to every master as a replica, and loads the full syncs
+// into the cluster. But it does not pass on the commands of the streams. It only notes which keys they change, and
+// then, in rounds, copies the current values of those keys by DUMP and RESTORE.
 //
 // For example, the full sync has n = 1, and the stream then brings "INCR n" twice. The relay notes the name n. The next
 // round reads the value 3 from the master, and writes that value to the cluster.
 //
 // Passing on the commands would be cheaper for large keys, but would not be exact:
 //
-//  - An INCR whose outcome in the cluster is unknown can be neither repeated nor dropped.
-//  - A key may expire in the cluster just before the command arrives that extends its TTL.
-//  - A command of a single Redis may have keys that belong to different shards of the cluster.
-//  - When a key migrates between two masters, nothing orders its writes in one stream against those in the other.
+//  - The reply to an INCR may be lost, so the relay does not know whether the cluster has applied it. Sending it again
+//    may count twice, and dropping it may not count at all.
+//  - A key may expire in the cluster just before the command arrives that extends its TTL. The source then has the key,
+//    and the cluster does not.
+//  - A command of a single Redis may have keys that belong to different shards of the cluster, which would refuse it.
+//  - When a key migrates between two masters, its earlier writes are in one stream and its later writes in another. The
+//    two streams are read independently, so the later writes may arrive first.
 //
 // A copy of the current value can be repeated at any time, and has none of these problems.
 
 const (
 	// sourceRetryTimeout is how long the source may fail before the import gives up.
 	sourceRetryTimeout = 2 * time.Minute
-	// resyncsMax is how many full syncs in a row the relay tries. If it catches up with the source after none of them,
-	// it gives up.
+	// resyncsMax is how many times in a row the relay may lose track of which keys have changed. Each time it must
+	// start over with new full syncs, and when this number is reached it gives up. The count starts again whenever the
+	// cluster has caught up with the source.
 	resyncsMax = 5
 	// caughtUpLag decides when the cluster counts as caught up with the source: once a round of copying the changed
 	// keys takes less than this time.
@@ -49,10 +54,13 @@ type relay struct {
 	marker  *marker
 	feeds   []*feed
 	changes *changeSet
-	// unverified has the changed keys that the last round has copied, by database. DUMP reads a key's newest value,
-	// which may include a write that the stream has not delivered yet. If the master then fails over to a replica that
-	// lacks this write, the write is undone, and no stream ever names the key. So these keys are copied again whenever
-	// a stream is resumed or a round fails.
+	// unverified has the names of the changed keys that the last round took up for copying, by database. In two cases
+	// the relay notes these keys as changed once more, so that the next round copies them again:
+	//
+	//  - The round has failed, so some of the keys may not have been copied.
+	//  - A stream is resumed on a new connection, so its master may have failed over. DUMP reads a key's newest value,
+	//    which may include a write that the stream has not delivered yet. If the promoted replica lacks that write, the
+	//    cluster has a value that the source has lost, and the resumed stream does not name the key.
 	unverified map[int][]string
 	// resting has the large keys that were copied recently. Each DUMP of such a key blocks its master, so the key is
 	// not copied again before the time given here, except for a cut-over or after Ctrl-C.

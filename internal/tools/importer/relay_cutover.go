@@ -14,8 +14,9 @@ import (
 	"github.com/redoubtdb/redoubt/internal/tools/walker"
 )
 
-// checkFence fails if fencing this server would not stop all its writes. The fence needs CONFIG, and before Redis 7.0
-// it does not stop scripts.
+// checkFence fails if this server cannot be fenced, that is, made to refuse all writes. The fence is the setting
+// min-replicas-to-write, so the server must allow the command CONFIG. The server must also be Redis 7.0 or later,
+// because in earlier versions scripts can write despite that setting.
 func (c *sourceConn) checkFence() error {
 	if c.major() < scriptFenceVersion || c.setting("min-replicas-to-write") == "" {
 		return fmt.Errorf("--cut-over needs CONFIG and Redis 7.0 or later at %s: import without it, stop the writers and press Ctrl-C", c.Addr)
@@ -111,7 +112,9 @@ func (r *relay) fenceReplicas(ctx context.Context, master *sourceConn) (warnings
 	for _, n := range r.source.Others {
 		addrs = append(addrs, n.Addr)
 	}
-	if !r.source.Cluster { // The master lists this relay as a replica too, with port 0.
+	// For a single Redis, take the replicas from the master's INFO. That list includes this relay, which acts as a
+	// replica. The relay has announced 0 as its port, so leave out the addresses with that port.
+	if !r.source.Cluster {
 		addrs = slices.DeleteFunc(master.replicas(), func(addr string) bool { return strings.HasSuffix(addr, ":0") })
 	}
 	for _, addr := range addrs {

@@ -20,13 +20,14 @@ import (
 
 const (
 	ackPeriod = 250 * time.Millisecond
-	// commandBytesMax is Redis's default limit for a client's query buffer.
+	// commandBytesMax is the size of the largest command that a feed accepts in a stream. By default Redis accepts no
+	// larger command from a client (client-query-buffer-limit).
 	commandBytesMax = 1 << 30
 )
 
 // feed receives the full sync and the replication stream of one master, and adds the name of each key that the stream
 // changes to a changeSet. A feed outlives its connection: the method resume continues the stream on a new one, also at
-// a replica that a failover has promoted. This type has nothing to do with the FEED commands.
+// a replica that a failover has promoted. Despite its name, this type is unrelated to Redoubt's command FEED.
 type feed struct {
 	changes         *changeSet
 	skipUnsupported bool
@@ -40,10 +41,14 @@ type feed struct {
 	err          error
 	db           int // the database that the stream has selected
 
-	// Both fields are offsets in the master's stream. received says how far the stream has been read, with its changed
-	// keys noted. acked is the offset that is regularly acknowledged to the master. acked is -1 while the full sync is
-	// read, and then the offset at which the stream begins. From there it advances each time the relay has finished a
-	// round, that is, has copied the changed keys to the cluster.
+	// received and acked are both offsets in the master's stream.
+	//
+	// received says how far the stream has been read. The keys that were changed up to there have been noted, but
+	// perhaps not copied yet.
+	//
+	// acked is the offset that the feed regularly acknowledges to the master. It is -1 while the full sync is read, and
+	// then becomes the offset at which the stream begins. Each time the relay has finished a round of copying, acked
+	// advances to the offset that the master had at the start of that round.
 	received, acked atomic.Int64
 	bytes           atomic.Int64
 	keys            atomic.Uint64
@@ -143,7 +148,9 @@ func (f *feed) follow(src io.Reader) {
 				return
 			}
 			f.received.Store(stream.Offset())
-			if announcesMigration(args) { // Valkey waits for its replicas to acknowledge this, so do that at once.
+			// A Valkey master announces in the stream that slots are moving, and waits until its replicas have
+			// acknowledged that command. So acknowledge it at once, rather than after the next round of copying.
+			if announcesMigration(args) {
 				f.ack(stream.Offset())
 			}
 		}

@@ -128,10 +128,13 @@ func (m *marker) poll() error {
 		return nil
 	}
 	var id, action string
-	// No release asks for anything but a cut-over or a stop. Any other action would start nothing, and stay pending.
+	// Errors of parsing are ignored, because no version of "redoubt import" writes any request but a cut-over or a
+	// stop. A request with another action would start nothing, and would stay pending.
 	_, _ = fmt.Sscan(request, &id, &action, &m.maxPause)
 	if action == requestCutOver && m.pending == "" {
-		m.cutOvers <- struct{}{} // This cannot block: no request is pending, so the channel is empty.
+		// This send cannot block. The channel has room for one signal, and no request is pending. So any earlier
+		// request has been answered, and the relay took that request's signal before it answered.
+		m.cutOvers <- struct{}{}
 	}
 	m.pending = request
 	err = m.write("HINCRBY", "alive", "1")
@@ -166,7 +169,9 @@ func (m *marker) confirmCutOver(ctx context.Context) (maxPause time.Duration, er
 // emptyCluster removes all keys and function libraries from the cluster. Afterwards the cluster has only the marker,
 // the hash key that shows that this relay is running.
 func (m *marker) emptyCluster() error {
-	if err := m.poll(); err != nil { // If this relay no longer owns the key, the data may be someone else's.
+	// First check that this relay still owns the marker. If it does not, this relay may have been aborted, and the
+	// cluster may hold the data of another import, which must stay.
+	if err := m.poll(); err != nil {
 		return err
 	}
 	m.mu.Lock()
@@ -214,11 +219,15 @@ func (m *marker) answer(summary string, outcome error) error {
 	return m.write("HSET", "answered", request, "summary", summary, "error", text)
 }
 
-// release gives up the marker key when the relay ends. If the relay has ended because it no longer owns the key,
-// release writes nothing. If no other process has an unanswered request for --cut-over or --stop, release deletes the
-// key. Otherwise it removes only the fields "owner" and "source", and writes the answer into the key. The other process
-// then removes the remaining fields, or else the key expires after a minute. The parameter outcome is the relay's
-// error, and fenced says whether the relay has ended with a cut-over.
+// release gives up the marker key when the relay ends. The parameter outcome is the relay's error, and fenced says
+// whether the relay has ended with a cut-over. There are three cases:
+//
+//   - The relay has ended because it no longer owns the key. Then release leaves the key alone.
+//   - No request is pending. Then release deletes the key.
+//   - Another process has asked for --cut-over or --stop, and is waiting for the answer. Then release writes the answer
+//     into the key, and removes the fields "owner" and "source", which show that a relay is running. The other process
+//     removes the remaining fields once it has read the answer. In case that process has gone, the key is set to expire
+//     after a minute.
 func (m *marker) release(summary string, fenced bool, outcome error) error {
 	m.unwatch()
 	switch {
@@ -248,7 +257,9 @@ func (m *marker) request(action string, maxPause time.Duration) error {
 		case err != nil:
 		case fields["answered"] == request:
 			return m.takeAnswer(fields)
-		case fields["owner"] != "" && (!sent || fields["request"] == ""): // The relay's FLUSHALL erases a request.
+		// Write the request if that has not been done yet, or if the request has vanished. It vanishes when the relay
+		// empties the cluster before a full sync, because that deletes the marker and creates it anew.
+		case fields["owner"] != "" && (!sent || fields["request"] == ""):
 			sent, err = true, m.write("HSET", "request", request)
 		case fields["owner"] != "" && fields["request"] != request:
 			err = errors.New("another --cut-over or --stop has replaced this one")

@@ -70,9 +70,12 @@ func (r *relay) connect(ctx context.Context) error {
 	return cmp.Or(errs...)
 }
 
-// fullSync empties the cluster, and loads the full syncs of all masters in parallel. The masters do not take their
-// snapshots at the same instant, so a key that migrates between two of them may be in both snapshots, or in neither.
-// But then the migration also appears in a stream, and so the relay later copies the key from its current master.
+// fullSync empties the cluster, and loads the full syncs of all masters in parallel.
+//
+// The masters do not take their snapshots at the same instant. Suppose that a key migrates from master A to master B
+// between the two snapshots. If A's snapshot is the earlier one, the key is in both, and otherwise it is in neither.
+// This does no harm: the master with the earlier snapshot reports the key's departure or arrival in its stream. So the
+// relay notes the key as changed, and later copies it from its current master.
 func (r *relay) fullSync(ctx context.Context) (err error) {
 	if err := r.marker.emptyCluster(); err != nil {
 		return err
@@ -184,8 +187,9 @@ func (r *relay) round(ctx context.Context) (err error) {
 }
 
 // completeRound copies all changed keys, even the large ones that an ordinary round skips because they were copied a
-// short time ago. So the cluster then has every write from before the call. It also fails if the source is moving
-// slots, or if unsupported data was found and may not be skipped.
+// short time ago. So the cluster then has every write from before the call. After copying, completeRound makes two
+// checks. It fails if the source is moving slots between its masters, because a key may then have been missed. And it
+// fails if unsupported data was found, unless --skip-unsupported was given.
 func (r *relay) completeRound(ctx context.Context) error {
 	clear(r.resting)
 	if err := r.round(ctx); err != nil {

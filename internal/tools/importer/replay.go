@@ -16,9 +16,13 @@ import (
 // replayBytes is the size of the batches in which commands are applied.
 const replayBytes = 1 << 20
 
-// replay applies an AOF to a state machine in this process, through the same kind of log entries as a live import. As
-// in a live import, keys do not expire by the clock meanwhile. A key goes away only when a command of the AOF deletes
-// it.
+// replay runs the commands of an AOF in this process, to learn which keys and values result from them. It uses a
+// private state machine (fsm.Machine), which is the part of a Redoubt node that holds the keys and executes Raft log
+// entries. The commands are packed into the same kind of log entries as in a live import.
+//
+// As in a live import, keys do not expire by the clock meanwhile. A key goes away only when a command of the AOF
+// deletes it. The reason is that the commands are old: a deadline that one command sets may have passed by now,
+// although a later command extends it.
 type replay struct {
 	machine          *fsm.Machine
 	index            uint64
@@ -144,7 +148,9 @@ func (r *replay) file(f *dumpFile, last bool) error {
 		}
 	}
 	r.units.DB = 0
-	r.step.Position.Synced = true // As after a full sync, what follows are the writes of clients.
+	// Tell the state machine that the copy of a snapshot, if the file had one, is complete. What follows are the writes
+	// of the source's clients, like the stream that follows the full sync in a live import.
+	r.step.Position.Synced = true
 	offset, err := r.commands(src, offset, last)
 	r.before += offset
 	return err

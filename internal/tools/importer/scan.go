@@ -20,8 +20,9 @@ import (
 const (
 	// changedPeriod is the interval at which changed keys are copied.
 	changedPeriod = 500 * time.Millisecond
-	// eventClasses are the notify-keyspace-events classes that a source must all have enabled, so that a scan can
-	// follow the changes of its keys.
+	// eventClasses has letters of Redis's setting notify-keyspace-events. Each letter enables the notifications for one
+	// class of events, such as "l" for commands on lists, or "x" for keys that expire. A scan can follow the changes of
+	// keys only if the source has enabled every one of these classes.
 	eventClasses = "g$lshztxe"
 )
 
@@ -63,7 +64,9 @@ func (im *importer) copyKeys(ctx context.Context, s *liveSource) error {
 		return fmt.Errorf("copy %s: %w; %d keys were read", s.addr(), err, c.keys)
 	}
 	im.ui.Progress.End()
-	_ = im.checkUnsupported() // This only warns: without --skip-unsupported the copy has already failed.
+	// Print the warning about data that was skipped. The call cannot fail here: without --skip-unsupported, any
+	// unsupported data would have made copyAll fail.
+	_ = im.checkUnsupported()
 	im.ui.Printf("%d keys were copied", c.keys)
 	if watch == nil {
 		return nil
@@ -109,9 +112,12 @@ func (c *keyCopier) noteUnreadLibraries(ctx context.Context, why error) {
 	note("function libraries are not copied: %s", why.Error())
 }
 
-// addLibraries loads the source's function libraries into the cluster. With --replace, one command loads them all.
-// Otherwise each library gets a command of its own, because the cluster refuses a whole command if it has one of the
-// libraries already. With --merge that library is kept, and the others must still be loaded.
+// addLibraries loads the source's function libraries into the cluster. With --replace, one command loads them all, and
+// overwrites the cluster's libraries of the same names.
+//
+// Without --replace, the cluster refuses a whole command if it already has one of the libraries in that command. With
+// --merge such a refusal is no error: the cluster keeps its own library, and the source's other libraries must still be
+// loaded. So without --replace each library gets a command of its own.
 func (c *keyCopier) addLibraries(libraries map[string]string) error {
 	if c.im.opts.Replace && len(libraries) > 0 {
 		return c.restoreFunctions(libraries, "REPLACE")
@@ -152,7 +158,9 @@ func (c *keyCopier) follow(ctx context.Context, watch *keyWatch) error {
 			err = c.copyChanged(ctx, keys)
 		}
 		if err == nil {
-			err = c.source.checkSettled(ctx) // A new master would not be watched, so fail if slots have moved.
+			// The scan gets notifications only from the servers that were masters when it began. If slots have moved,
+			// or a master has failed over, writes may go to a server that the scan does not hear. So fail then.
+			err = c.source.checkSettled(ctx)
 		}
 		if err != nil {
 			return fmt.Errorf("follow %s: %w; its latest writes were not copied", c.source.addr(), err)

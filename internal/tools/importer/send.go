@@ -17,8 +17,9 @@ import (
 )
 
 const (
-	// A window, which is a batch of calls, is full when it has windowBytes bytes or windowCalls calls. Both limits are
-	// multiplied by the number of shards, but at most by windowShardsMax.
+	// A window, which is a batch of calls, is full when it has windowBytes bytes or windowCalls calls. The calls of a
+	// window are divided among the shards, so both limits are multiplied by the number of shards. If there are more
+	// than windowShardsMax shards, the factor is windowShardsMax.
 	windowBytes     = 4 << 20
 	windowCalls     = 32_000
 	windowShardsMax = 8
@@ -47,10 +48,13 @@ type sender struct {
 	leaders *clusterclient.Leaders
 	last    *window
 	// kept counts keys that already existed and were left unchanged.
-	kept   uint64
-	warned string // the last warning of lost pending entries of a stream, so that it is not printed twice in a row
-	// onLoss, if set, is told of data that the cluster has left out although no call failed: the pending entries of a
-	// large stream whose messages were deleted.
+	kept uint64
+	// warned is the last warning that the method warnUnclaimed has printed. It is remembered so that the same warning
+	// is not printed twice in a row.
+	warned string
+	// onLoss, if set, is told of data that the cluster has left out although no call failed. That happens only for a
+	// large key of the Redis type stream. Such a key has a pending entry for each message that a consumer has read but
+	// not acknowledged. If that message has been deleted since, its pending entry cannot be recreated.
 	onLoss func(what string)
 	// keepsLibraries says what happens if the cluster already has a function library of the same name. If it is set,
 	// the cluster's library stays. Otherwise the sender fails.
@@ -75,24 +79,33 @@ type window struct {
 type windowKind struct {
 	db     int
 	global bool // the commands go to every shard
-	// The field ordered is set if the calls build a large value in parts, and so must be applied in order. slot is then
-	// the slot of that value. Such calls are sent as a transaction, because in a plain pipeline a shard may refuse one
-	// command and accept the next.
+	// The field ordered is set if the calls build a large value in parts, and so must be applied in order. Such calls
+	// are sent as a transaction. In a plain pipeline a shard may refuse one command and accept the next. The refused
+	// command would be repeated later, and so the parts would be applied in the wrong order.
 	ordered bool
-	slot    int
+	// slot is the slot of the large value's key if ordered is set, and otherwise 0.
+	slot int
 }
 
-// call is one command of a window, with what is known of its outcome.
+// call is one command of a window, with what is known of its outcome. The command may be sent several times, and each
+// time is called an attempt.
 type call struct {
 	from, to int // the command is window.buf[from:to]
 	slot     int
-	onDone   func(*call)       // if not nil, is called once the call is done
-	expires  bool              // the call renames a large value that may have expired by then
-	reply    *respclient.Value // receives the reply, unless it is nil
-	unknown  bool              // an earlier attempt may have been applied
-	exists   bool              // the key existed already, perhaps through an earlier attempt
-	kept     bool              // the key existed already, and not through an earlier attempt
-	done     bool
+	onDone   func(*call) // if not nil, is called once the call is done
+	// expires is set if the command renames a large value from its temporary name, and the value has a deadline. If the
+	// deadline passes before the renaming, the reply is "no such key", which then counts as success.
+	expires bool
+	reply   *respclient.Value // receives the reply, unless it is nil
+	// unknown is set once an attempt has ended without telling whether it was applied, as when the reply is lost.
+	unknown bool
+	// exists is set if the command was to create a key, and the cluster has replied that the key exists. If unknown is
+	// set too, an earlier attempt of this very call may have created the key.
+	exists bool
+	// kept is set, in addition to exists, if it is certain that this call has not created the key. So the cluster had
+	// the key before, and has kept its own value.
+	kept bool
+	done bool
 }
 
 func newSender(ctx context.Context, a *clusterclient.Admin, ui *terminal.UI) *sender {
@@ -115,10 +128,12 @@ func (s *sender) add(c *redisimport.Call, reply *respclient.Value) error {
 	return s.addCall(c, call{reply: reply})
 }
 
-// addCall adds the call c to the window that is being filled. The parameter sent becomes the window's entry for the
-// call. The caller may set sent.reply or sent.onDone to learn the outcome, and addCall fills in the other fields. The
-// window is sent when it is full, or when a call of another kind arrives. A call with c.Barrier or c.Global gets a
-// window of its own.
+// addCall adds the call c to the window that is being filled. The parameter sent is the record that the window keeps
+// for c. The caller may set sent.reply or sent.onDone to learn the outcome, and addCall fills in the other fields.
+//
+// The window is sent when it is full, or when a call with another windowKind arrives. Two sorts of call get a window of
+// their own: a call that goes to every shard (c.Global), and a call that must wait until all earlier calls are
+// confirmed (c.Barrier), such as the renaming of a large value.
 func (s *sender) addCall(c *redisimport.Call, sent call) error {
 	slot, alone := slots.Of(c.Key), c.Barrier || c.Global
 	kind := windowKind{db: c.DB, global: c.Global}

@@ -16,7 +16,9 @@ import (
 // send makes one attempt to send some calls of the window to one leader, and records their outcomes. Unless the window
 // is ordered, and so is sent as a transaction, the calls may be spread over several connections.
 func (w *window) send(ctx context.Context, leader *clusterclient.Leader, calls []*call) error {
-	if w.ordered && len(calls) > 0 { // A transaction needs a single connection, so Spread is told of one command.
+	// Spread divides a given number of commands among several connections. A transaction must stay on one connection,
+	// so pass 1 as that number, and send all calls on the single connection that Spread then uses.
+	if w.ordered && len(calls) > 0 {
 		return leader.Spread(ctx, w.db, 1, func(c *clusterclient.LeaderConn, _, _ int) error { return w.pipeline(c, calls) })
 	}
 	return leader.Spread(ctx, w.db, len(calls), func(c *clusterclient.LeaderConn, from, to int) error {
@@ -24,8 +26,9 @@ func (w *window) send(ctx context.Context, leader *clusterclient.Leader, calls [
 	})
 }
 
-// pipeline sends calls on one connection, as a transaction if the window is ordered, and records their outcomes. It
-// reads all replies even after a refusal. So none of these calls is still running when the refused ones are repeated.
+// pipeline sends calls on one connection, as a transaction if the window is ordered, and records their outcomes. If the
+// cluster refuses a call, pipeline still reads the replies to the remaining calls. Otherwise those calls could still be
+// running in the cluster when the sender begins its next attempt.
 func (w *window) pipeline(c *clusterclient.LeaderConn, calls []*call) (err error) {
 	c.Buffer = c.Buffer[:0]
 	if w.ordered {
@@ -88,9 +91,13 @@ func unanswered(calls []*call, err error) error {
 
 var errLibraryExists = errors.New("redoubt import decides with --replace or --merge which library wins")
 
-// settle records the reply v to the call c. It marks the call as done unless v is an error that matters, which it
-// returns. Some errors do not matter: that the key exists already, that an earlier attempt was applied, that a large
-// value expired before it was renamed, or that a Bloom filter is full.
+// settle records the reply v to the call c, and marks the call as done if it has succeeded. If v is an error, settle
+// returns an error, except in these cases, where the call also counts as done:
+//
+//   - The key exists already, and so keeps its value.
+//   - An earlier attempt to send the call has an unknown outcome, and v is an error that a second execution would give.
+//   - The call renames a large value from its temporary name, but the value has a deadline and has expired.
+//   - The call adds an item to a Bloom filter that is full.
 func (w *window) settle(c *call, v respclient.Value) error {
 	switch refused := errcode.OfValue(v); {
 	case !v.IsError():
@@ -101,7 +108,9 @@ func (w *window) settle(c *call, v respclient.Value) error {
 		c.exists = true
 		c.kept = !c.unknown
 	case c.unknown && isAlreadyApplied(refused), c.expires && refused.Is(errcode.NoSuchKey):
-	case refused.Is(errcode.FilterFull): // RedisBloom replicates BF.ADD even if its own filter was full.
+	// RedisBloom, the source's module for Bloom filters, replicates BF.ADD even if its own filter was full and refused
+	// the item. So the same refusal in the cluster does not mean that data is lost.
+	case refused.Is(errcode.FilterFull):
 	case w.global && refused.Is(errcode.LibraryExists):
 		return fmt.Errorf("%w: %w", clusterclient.Refused(w.describe(c), refused), errLibraryExists)
 	default:

@@ -43,9 +43,12 @@ type candidate struct {
 }
 
 // checkSentinels fails if it finds that the Sentinels or their clients could not switch to the cluster, because a node
-// would refuse their logins or is out of a Sentinel's reach. It tests the nodes that may lead, except those that the
-// cluster itself reports as unreachable. A Sentinel that cannot be asked only causes a warning, unless a node takes
-// only TLS and the source does not use TLS.
+// would refuse their logins or is out of a Sentinel's reach. It tests every node that could become the leader and serve
+// clients, except the nodes that the cluster itself reports as unreachable.
+//
+// If this process cannot run the test at some Sentinel, for example for lack of its password, that normally causes only
+// a warning. But it is an error if a node takes only TLS while the source does not use TLS. The Sentinels of such a
+// source connect without TLS, so they are not expected to reach that node.
 func (im *importer) checkSentinels(ctx context.Context, s *liveSource, master *sourceConn, all []sentinelPeer) error {
 	ctx, stop := terminal.Interruptible(ctx) // Ctrl-C only ends ctx, so the Sentinels are still cleaned up.
 	defer stop()
@@ -78,7 +81,9 @@ func (im *importer) candidates(ctx context.Context) (nodes []candidate, err erro
 		if err != nil {
 			return nil, err
 		}
-		port, _ := im.Inspect(ctx, m.RespAddr, "CONFIG", "GET", "port") // This only improves an error message.
+		// A node whose setting "port" is 0 takes only TLS. If the setting cannot be read, the node counts as having a
+		// plain port. The trials still show whether the Sentinels can reach it.
+		port, _ := im.Inspect(ctx, m.RespAddr, "CONFIG", "GET", "port")
 		nodes = append(nodes, candidate{m.RespAddr, info["run_id"], port.Fields()["port"] == "0"})
 	}
 	return nodes, nil
@@ -142,7 +147,9 @@ func (w *sentinelPeer) tryNodes(ctx context.Context, s *liveSource, nodes []cand
 			if err != nil {
 				return err
 			}
-			if view.Fields()["runid"] != n.runID { // The Sentinel learns this from INFO, after logging in.
+			// The run id is a random id of the node's process, which the Sentinel reads from the node's INFO. So if the
+			// Sentinel reports the right run id, it has reached the node and has logged in.
+			if view.Fields()["runid"] != n.runID {
 				unreached = append(unreached, n.addr)
 			}
 		}
@@ -165,9 +172,11 @@ func (w *sentinelPeer) beginTrial(ctx context.Context, c *respclient.Conn, login
 		host = numericHost(ctx, host)
 	}
 	name := trialPrefix + n.addr
-	// A Sentinel publishes hello messages to each master that it monitors. The cluster's leader would answer a hello
-	// that names another node by announcing itself, and the Sentinel would tell its clients of a switch of masters.
-	// Renaming PUBLISH to PING keeps the Sentinel from sending any hello under this temporary master name.
+	// A Sentinel publishes hellos at each server that it monitors, and during a trial these would name the tested node
+	// as a master. When the cluster's leader sees a hello that names another of the cluster's nodes, it corrects that
+	// by announcing itself. The Sentinel would then tell its clients of a switch of masters. The option rename-command
+	// prevents this: under this temporary master name, the Sentinel sends PING in place of PUBLISH, and so publishes no
+	// hello.
 	set := []string{"SENTINEL", "SET", name, "rename-command", "PUBLISH", "PING", "auth-pass", login.Password}
 	if login.User != "" {
 		set = append(set, "auth-user", login.User)

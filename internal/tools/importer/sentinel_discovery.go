@@ -52,10 +52,12 @@ func (s standings) failure(leader string) error {
 	return nil
 }
 
-// awaitSentinelDiscovery waits until the Sentinels have discovered the cluster's followers. A new leader announces
-// itself on its own hello channel, so only Sentinels that already know that node hear it. If the leader died before the
-// Sentinels knew the followers, they would send all applications back to the old master for good. So during the wait,
-// this process announces any new leader to the Sentinels itself.
+// awaitSentinelDiscovery waits, after a cut-over, until the Sentinels have discovered the cluster's followers.
+//
+// When a follower becomes the leader, it announces that by publishing a hello. A Sentinel hears this hello only if it
+// already knows that node, and so is connected to it. Suppose that the leader dies before the Sentinels know the
+// followers. They would never learn of the next leader, and could send all applications back to the old master for
+// good. So during the wait, this process announces any new leader to the Sentinels itself.
 func (c *cutOver) awaitSentinelDiscovery(ctx context.Context, s *liveSource) error {
 	c.im.ui.Printf("waiting until the Sentinels know all nodes, which takes about ten seconds")
 	began := time.Now()
@@ -122,7 +124,9 @@ func (w *sentinelPeer) ask(ctx context.Context, s *liveSource, st *cluster.Clust
 		return unheard
 	}
 	defer c.Close()
-	c.Timeout = trialTimeout // The source's clients are no longer paused, so a longer wait does no harm.
+	// Allow more time for replies than the short default, sentinelTimeout. That default is meant for the time when the
+	// source's writers are paused, and the pause is over. This is no trial: only the duration is borrowed.
+	c.Timeout = trialTimeout
 	view, err := respclient.Check(c.Do("SENTINEL", "MASTER", w.Name))
 	master := view.Fields()
 	switch lead, _ := st.Leader(); {

@@ -86,7 +86,10 @@ func (a account) admits(name string, other account) bool {
 	case other.is("nopass"):
 		return a.is("nopass")
 	case a.is("nopass"):
-		return name != "default" // "AUTH password" is an error if the user default has no password.
+		// The user has passwords at the source, but needs none in the cluster. The cluster then accepts "AUTH name
+		// password" with any password. But clients of the user "default" may send the short form "AUTH password", which
+		// is an error if that user has no password.
+		return name != "default"
 	}
 	return !slices.ContainsFunc(other["passwords"], func(hash string) bool { return !slices.Contains(a["passwords"], hash) })
 }

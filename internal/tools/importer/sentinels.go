@@ -48,8 +48,10 @@ func (im *importer) findSentinels(ctx context.Context, s *liveSource, master *so
 }
 
 // listSentinels returns the Sentinels that monitor the given master. It fails if one of them names another Redis as the
-// master, because clients may be writing to that Redis, and the cut-over would not stop them. It returns no Sentinels
-// with --leave-sentinels, or, with a warning, if they cannot be counted.
+// master, because clients may be writing to that Redis, and the cut-over would not stop them.
+//
+// With --leave-sentinels the list is empty. It is also empty, and a warning is printed, if the master does not answer
+// PUBSUB NUMSUB, the command by which collectHellos learns how many Sentinels there are.
 func (im *importer) listSentinels(ctx context.Context, s *liveSource, master *sourceConn) ([]sentinelPeer, error) {
 	if im.opts.LeaveSentinels {
 		return nil, nil
@@ -172,9 +174,13 @@ func (c *cutOver) unblockClients() {
 	}
 }
 
-// notifySentinels announces the cluster's leader as the new master, by sending each Sentinel a hello. Sentinels adopt
-// the master with the highest epoch, so the hello has a higher epoch than any seen so far. A hello must come from a
-// Sentinel. Every node also acts as one, so the hello names the leader as its sender.
+// notifySentinels announces the cluster's leader as the new master, by sending each Sentinel a hello.
+//
+// A hello carries an epoch, which is a number that grows with each failover. A Sentinel adopts the master with the
+// highest epoch, so this hello has a higher epoch than any seen so far.
+//
+// A hello also has the address and id of the Sentinel that sends it, but this process is no Sentinel. Every Redoubt
+// node can act as a Sentinel, so the hello names the leader as its sender.
 func (c *cutOver) notifySentinels(ctx context.Context, s *liveSource) error {
 	id, err := c.im.Inspect(ctx, c.leader, "SENTINEL", "MYID")
 	if err != nil {
@@ -253,8 +259,9 @@ func (s *liveSource) notifySentinel(ctx context.Context, addr string, h *sentine
 }
 
 // disablePromotion sets the replica priority of the old master and its replicas to 0, so that the Sentinels never
-// promote one of them. The Sentinels turn these servers into replicas of the cluster's leader. Such replication is
-// asynchronous, so a promoted server could lack writes that the cluster has acknowledged.
+// promote one of them. After a cut-over the Sentinels regard the cluster's leader as the master, and turn the old
+// servers into its replicas. If the Sentinels later lost contact with the leader, they could promote one of these
+// servers. But such a replica gets the writes asynchronously, so it could lack some that the cluster has acknowledged.
 func (c *cutOver) disablePromotion(ctx context.Context, s *liveSource) {
 	failed := []string{}
 	if c.master.set("slave-priority", "0") != nil {

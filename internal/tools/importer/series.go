@@ -108,8 +108,9 @@ func (im *importer) recheckSeries(ctx context.Context, s *liveSource) error {
 	return nil
 }
 
-// takesSeries reports whether the cluster accepts time series. It does not if its level of features is too low, as
-// during an upgrade that has not been finalized. A cluster whose level is unknown is assumed to accept them.
+// takesSeries reports whether the cluster accepts time series. That depends on the cluster's level, a number that says
+// which features are enabled on all its nodes. The level may be too low if the nodes were upgraded from an older
+// release, because it rises only when the upgrade is finalized. If the level is unknown (0), the result is true.
 func (im *importer) takesSeries() bool { return im.level == 0 || im.level >= seriesinfo.Level }
 
 // words runs a command, and returns its reply as a flat list of strings, or nil after any error. It has the form that

@@ -99,8 +99,11 @@ func explainSource(err error) error {
 }
 
 // explainSourceLogin rewrites an error by which the source has refused a login, and returns any other error unchanged.
-// An import involves two passwords, so the new text says that the source's is wanted, and where to give it. The source
-// may have refused this process, or the cluster's leader, whose own error then quotes the source's reply.
+// An import involves two passwords, the source's and the cluster's. So the new text says that the source's is wanted,
+// and where to give it.
+//
+// The refused login may be that of this process. It may also be that of the cluster's leader, which connects to the
+// source in a live import. In that case err comes from the leader, and quotes the source's reply.
 func explainSourceLogin(err error) error {
 	if !errcode.Is(err, errcode.LoginRefused) {
 		return err
@@ -185,12 +188,14 @@ func (s *liveSource) topOfChain(ctx context.Context) (top *sourceConn, linkDown,
 	}
 }
 
-// checkNotCutOver refuses a source from which a cluster has already taken over. Sentinels may since have made that
-// source a replica of the cluster. An import begins by emptying the cluster, so it would then erase the data on both
-// sides. If this process cannot reach the source, the check passes.
+// checkNotCutOver refuses a source from which a cluster has already taken over in an earlier cut-over. Such a source
+// has outdated data. Worse, Sentinels may since have made it a replica of the cluster. A new import begins by emptying
+// the cluster, and the replica would repeat that deletion, so the data would be gone on both sides. If this process
+// cannot reach the source, the check passes.
 func (s *liveSource) checkNotCutOver(ctx context.Context) error {
-	// Ignore whether topOfChain has found a replication link down. After a cut-over, the source's servers lose their
-	// links for a moment, while they are being made replicas of the cluster.
+	// Ignore whether topOfChain has found a replication link down, and check the server at the top all the same. After
+	// a cut-over, the source's servers lose their links for a moment, while Sentinels make them replicas of the
+	// cluster. If a lost link ended the check, such a source would pass at just that moment.
 	c, _, err := s.topOfChain(ctx)
 	if errors.Is(err, errIsRedoubt) {
 		return err

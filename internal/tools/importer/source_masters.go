@@ -47,7 +47,8 @@ func (im *importer) openMasters(ctx context.Context, s *liveSource) (*sourceMast
 }
 
 // conn returns the connection to the server at addr, which is kept for later calls. If a command on that connection
-// fails, the caller must call Disconnect.
+// fails, the caller must call m.Disconnect, which closes all kept connections. Otherwise later calls would return the
+// same connection, although it may be broken.
 func (m *sourceMasters) conn(ctx context.Context, addr string) (*sourceConn, error) {
 	return asSourceConn(m.Conn(ctx, addr))
 }
