@@ -7,9 +7,10 @@ import (
 )
 
 // An application with CLIENT TRACKING keeps replies in a cache, and relies on an invalidation when a key changes.
-// Package relay treats CLIENT TRACKING as a setting, so each shard is told of it before the application's first command
-// there. Each shard then sends the invalidations for the keys that were read at that shard. Package relay also empties
-// the cache when a shard's node is lost. This file deals with what is left: scatters, and the option BCAST.
+// Package relay does most of the work. It remembers the application's CLIENT TRACKING command, and sends that command
+// to each shard before the application's first command there. Each shard then sends the invalidations for the keys that
+// were read at that shard. Package relay also empties the cache when a shard's node is lost. This file deals with what
+// is left: scatters, and the option BCAST.
 
 // invalidate passes on an invalidation that a helper has received.
 //
@@ -34,9 +35,10 @@ func (r *Router) invalidate(from *Upstream, push []byte) {
 // repeatInvalidations is called when the application has got the replies of a call. Invalidations that arrived while
 // the scatter held those replies have overtaken them, so repeatInvalidations sends these invalidations a second time.
 //
-// That works only while each shard's replies arrive in the order of the calls. Once misrouted calls have been sent
-// again, they no longer do, so repeatInvalidations empties the whole cache instead. That costs little, because the move
-// of a slot empties the cache anyway.
+// Repeating single invalidations works only while each shard's replies arrive in the order of the calls. A misrouted
+// call breaks that order, because it is sent again to a shard that may have answered later calls already. So once the
+// scatter has had to try again, repeatInvalidations tells the application to empty its whole cache instead. That costs
+// little: calls are misrouted when a slot moves, and the Router then empties the cache anyway (see updateTable).
 func (sc *scatter) repeatInvalidations(c *splitCall) {
 	sc.bytes -= len(c.invalidations)
 	if sc.detours > 0 {
@@ -46,8 +48,11 @@ func (sc *scatter) repeatInvalidations(c *splitCall) {
 	}
 }
 
-// cachingChoice is the CLIENT CACHING command that applies to a call of a scatter. The zero value means that there is
-// none. CLIENT CACHING affects only the next command or transaction on its connection. So it is sent again before each
+// cachingChoice is the CLIENT CACHING command that applies to a call of a scatter. With CLIENT CACHING YES or NO, an
+// application chooses whether the keys of its next command are tracked. The zero value means that the call has no such
+// command.
+//
+// CLIENT CACHING affects only the next command or transaction on its connection. So it is sent again before each
 // attempt at the call, and before each part of a call that is split.
 type cachingChoice struct {
 	command []byte
@@ -58,8 +63,9 @@ type cachingChoice struct {
 	subrequest *subrequest
 }
 
-// forwardChoice gives the application the reply to the CLIENT CACHING before a call, if that reply is still owed. Call
-// it only once all parts of c have their replies.
+// forwardChoice gives the application the reply to the CLIENT CACHING command that precedes c in the pipeline. It does
+// nothing if there is no such command, or if the application has that reply already. Call forwardChoice only once all
+// parts of c have their replies.
 func (sc *scatter) forwardChoice(c *splitCall) {
 	switch e := c.choice.subrequest; {
 	case !c.choice.pending:
@@ -71,8 +77,9 @@ func (sc *scatter) forwardChoice(c *splitCall) {
 }
 
 // trackEverywhere is the fan-out of CLIENT TRACKING with BCAST. Once the application has the OK, it relies on hearing
-// of every change, so all shards with a leader get the command first. A shard that is down gets the command when it is
-// back. The cache is emptied at that moment, because changes may have been missed.
+// of every change at every shard. So the fan-out sends the command to all shards with a leader, and answers only after
+// they have replied. A shard that is down gets the command when it is back. The cache is emptied at that moment,
+// because changes may have been missed.
 func trackEverywhere(f *fanOut) {
 	r := f.router
 	subrequests := f.sendEach(f.table().live(), verbatim(f.head().Raw))

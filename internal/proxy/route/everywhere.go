@@ -10,8 +10,13 @@ import (
 )
 
 // repeatable returns a fan-out for a command that is safe to run more than once. The fan-out calls send to make the
-// subrequests, and merges their replies. If a shard returns an error, the application gets an error. Otherwise the
-// fan-out starts over if a subrequest was misrouted, or if send has made none.
+// subrequests. When they have ended, the first of these cases applies:
+//
+//   - A shard has returned an error. The application gets an error.
+//   - A subrequest was misrouted. The fan-out starts over after a pause.
+//   - send has made no subrequests, which is its way to ask for a newer Table (see gather). The fan-out starts over
+//     after a pause.
+//   - All subrequests have succeeded. The application gets their replies, combined by merge.
 func repeatable(send func(*fanOut) []*subrequest, merge merger) func(*fanOut) {
 	return func(f *fanOut) {
 		subrequests := send(f)
@@ -85,10 +90,15 @@ func wait(f *fanOut) {
 
 // broadcast is the fan-out of a change that every shard must get exactly once, such as CONFIG SET or ACL SETUSER.
 //
-// Before sending the change, it asks every shard for its list of shards, which has two purposes. A shard that has just
-// been added, and that the Table lacks, is noticed, and the fan-out then starts over. And every helper logs in before
-// the change, which might alter the application's own password. A shard that fails this first subrequest does not get
-// the change, and its failure goes into the reply (see outcomeOfWrite).
+// Before sending the change, broadcast asks every shard which shards the cluster has. This question has two purposes:
+//
+//   - It reveals a shard that has just been added and that the Table lacks. That shard would miss the change, so the
+//     fan-out starts over.
+//   - It makes every helper connect and log in. The change might alter the application's own password, and a helper
+//     that still had to log in afterwards would be refused.
+//
+// If the question fails at a shard, that shard does not get the change. The failure goes into the application's reply
+// (see outcomeOfWrite).
 func broadcast(f *fanOut) {
 	table := f.table()
 	subrequests := f.sendEach(table.Owners, verbatim(encode("REDOUBT", "LINK", "SHARDS")))
@@ -107,9 +117,12 @@ func broadcast(f *fanOut) {
 }
 
 // withoutRemoved leaves out the subrequests whose shard has been removed from the cluster since table was made. The
-// caller must pass one subrequest for each of table.Owners, in the same order. A shard counts as removed if it has
-// answered ELSEWHERE although it owns no slots and all slots have owners. Only its removal can make such a shard answer
-// ELSEWHERE.
+// caller must pass one subrequest for each of table.Owners, in the same order.
+//
+// A removed shard answers ELSEWHERE, but so may a shard whose slots have changed. The two are told apart by table.
+// Suppose that table has an owner for every slot, and lists no slots for a certain shard. Then that shard had no slot
+// to lose, and no slot was between two owners. So an ELSEWHERE from that shard is taken to mean that it has been
+// removed.
 func withoutRemoved(table *Table, subrequests []*subrequest) (kept []*subrequest) {
 	for i, e := range subrequests {
 		if !e.misrouted() || hasSlots(table.Owners[i]) || !table.complete {

@@ -20,18 +20,23 @@ type fanOut struct {
 	router *Router
 	now    time.Time
 	next   func()
-	// open counts the subrequests that have not ended. bytes is roughly the memory of the commands and replies that the
-	// fan-out keeps.
+	// open counts the subrequests that have not ended.
+	//
+	// bytes is roughly the memory of the commands and replies that the fan-out keeps.
 	open, bytes int
-	// These fields are for trying misrouted subrequests again (see retry). began is when the fan-out started, and its
-	// timeout counts from then. restsUntil is the end of the pause before the next attempt, and detours counts such
-	// pauses.
+	// began is when the fan-out started. Misrouted subrequests are tried again until the proxy's timeout has passed
+	// since then (see retry).
+	//
+	// restsUntil is the end of the pause before the next attempt, or zero if the fan-out is not pausing.
 	began, restsUntil time.Time
-	detours           int
+	// detours counts how often retry has scheduled another attempt.
+	detours int
 
-	// emit is set by a scatter, and nil otherwise. It is called after each event, and gives the application the replies
-	// that are ready. It sets awaited to the shard whose reply must come next, if it is waiting for one.
-	emit    func()
+	// emit gives the application the replies that are ready. It is set by a scatter, and nil otherwise. proceed calls
+	// it each time that something has happened, such as the arrival of a reply.
+	emit func()
+	// awaited is the shard from which a scatter awaits the reply that the application must get next, or nil. emit sets
+	// this field.
 	awaited Shard
 	// hold is set while subscriptions change, and nil otherwise. It collects the confirmations and messages that the
 	// shards send, so that the fan-out can pass them on in the right order. Errors and invalidations are not passed to
@@ -46,8 +51,9 @@ type subrequest struct {
 	ended bool
 	// call is the call of a scatter to which the subrequest belongs, or nil.
 	call *splitCall
-	// reply is nil until the subrequest has ended. It stays nil if the subrequest was misrouted: the shard has answered
-	// this or an earlier subrequest with ELSEWHERE, and the command has not run.
+	// reply is nil until the subrequest has ended. It stays nil if the subrequest was misrouted, which means that the
+	// command has not run. Either the shard has answered this subrequest with ELSEWHERE, or it has answered an earlier
+	// one so. In the second case, the helper treats all the subrequests that it still has as misrouted too.
 	reply relay.Reply
 }
 
@@ -141,8 +147,9 @@ func (f *fanOut) sendEach(owners []*Owner, commandFor func(*Owner) []byte) (subr
 	return subrequests
 }
 
-// sendChange is sendEach for a head command that changes the shards. If that command is a write, as FLUSHALL is and
-// CONFIG SET is not, a later WAIT asks these shards too.
+// sendChange is sendEach for a head command that changes something at each shard, such as its data or its
+// configuration. If the command is a write, sendChange also marks the shards, so that a later WAIT asks them. FLUSHALL
+// is such a write, whereas CONFIG SET is not.
 func (f *fanOut) sendChange(owners []*Owner, commandFor func(*Owner) []byte) []*subrequest {
 	if f.head().Spec.Is(command.Write) {
 		for _, o := range owners {
@@ -193,7 +200,8 @@ func (f *fanOut) retry(step func()) bool {
 func (f *fanOut) restart(start func(*fanOut)) {
 	f.bytes = 0
 	again := func() {
-		// If the cluster has no shards any more, the fan-out just ends, and the Session sends the command itself.
+		// A new Table may have arrived during the pause. If that Table is not Routed, one node can answer every
+		// command. The fan-out then just ends, and the Session sends the command itself.
 		if f.table().Routed {
 			start(f)
 		}

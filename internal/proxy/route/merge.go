@@ -62,8 +62,8 @@ func concatenate(subrequests []*subrequest) relay.Reply {
 	return slices.Concat(pieces...)
 }
 
-// anyKey merges the replies to RANDOMKEY. It picks a random one of the replies that name a key, and returns a nil reply
-// only if no shard has a key.
+// anyKey merges the replies to RANDOMKEY. It picks a random one of the replies that name a key. If no shard has a key,
+// it returns the first shard's reply, which is then Redis's null.
 func anyKey(subrequests []*subrequest) relay.Reply {
 	isNull := func(e *subrequest) bool { return e.reply[0] == '_' || e.reply[1] == '-' }
 	if keys := slices.DeleteFunc(slices.Clone(subrequests), isNull); len(keys) > 0 {
@@ -75,9 +75,14 @@ func anyKey(subrequests []*subrequest) relay.Reply {
 // failuresNamedMax is the most failures that one error of outcomeOfWrite lists.
 const failuresNamedMax = 16
 
-// outcomeOfWrite returns the reply to a write that was carried out by several subrequests. If all have succeeded, their
-// replies are merged. If all were refused, nothing has been written, and the application gets the first refusal. In any
-// other case the write may have been applied in part, so the reply is UNKNOWN.
+// outcomeOfWrite returns the reply to a write that was carried out by several subrequests. The error code UNKNOWN says
+// that a write may or may not have been applied. A subrequest that has failed in any other way counts as refused, which
+// means that it has written nothing. There are three cases:
+//
+//   - All subrequests have succeeded. Their replies are merged.
+//   - All were refused. The application gets the error of the first.
+//   - Some have succeeded and others have failed, or one has got UNKNOWN. The write may have been applied in part, so
+//     the application gets UNKNOWN, with a list of the failures.
 func outcomeOfWrite(subrequests []*subrequest, merge merger) relay.Reply {
 	var failures []string
 	refused := 0

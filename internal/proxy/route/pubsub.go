@@ -11,8 +11,9 @@ import (
 	"github.com/redoubtdb/redoubt/internal/proxy/relay"
 )
 
-// Subscriptions to channels and patterns are made at the home shard. PUBLISH goes there too, because a node counts only
-// its own subscribers in the reply.
+// Subscriptions to channels and patterns are made at the home shard. PUBLISH goes there too. Its reply is the number of
+// subscribers that got the message, and a node counts only its own subscribers. So that number is right only if the
+// publisher and the subscribers use the same node.
 //
 // Keyspace events, however, arise at the shard that owns the key. So a channel or pattern that can match keyspace
 // events is also subscribed at every other shard. Those connections have the mode relay.Events, in which a node sends
@@ -77,8 +78,12 @@ func eventChannels(c relay.Call) [][]byte {
 }
 
 // missesMessages compares r.table with the previous Table, and reports whether the change could make the application
-// miss messages. That is so if its channels are not at the home shard any more, if it wants keyspace events and a shard
-// has been added, or if it has subscriptions at a shard that has been removed.
+// miss messages. That is so in three cases:
+//
+//   - The application's channels are subscribed at a shard that is not the home shard any more. PUBLISH goes to the new
+//     home shard.
+//   - The application wants keyspace events, and a shard has been added. The application has no subscription there.
+//   - The application has subscriptions at a shard that has been removed.
 func (r *Router) missesMessages(before *Table) bool {
 	s := &r.subscriber
 	added := slices.ContainsFunc(r.table.Owners, func(o *Owner) bool { return !before.Has(o.Shard) })
@@ -122,8 +127,11 @@ func confirms(b relay.Reply, name string) bool {
 type change struct {
 	*fanOut
 	subrequests []*subrequest
-	// The field own has the confirmations that the application will get, and the messages that came on the same
-	// connections. The field events has the keyspace events from the other shards, whose confirmations are dropped.
+	// own collects the confirmations and messages from the shards whose confirmations the application will get. For
+	// SUBSCRIBE, that is the home shard alone.
+	//
+	// events collects the keyspace events from the other shards. Those shards send confirmations too, but these are
+	// dropped, because the application expects only one for each channel.
 	own, events []byte
 }
 
@@ -173,9 +181,12 @@ func (ch *change) finish(start func(*fanOut), collected []byte) {
 	}
 }
 
-// abandon has the application's connection closed after a change has failed. Workers reconnect when their connection
-// closes, but exit on an error. So the application gets err before the connection closes only if trying again would
-// bring the same error, as with NOPERM.
+// abandon has the application's connection closed after a change of subscriptions has failed. err is the error that a
+// shard has given, or nil.
+//
+// Applications such as the workers of a job queue reconnect when their connection closes, but exit when they get an
+// error. So abandon usually keeps err from the application. It passes err on only if trying again would bring the same
+// error, as with NOPERM.
 func (ch *change) abandon(err relay.Reply) {
 	if err != nil && relay.Lasting(err.Text()) {
 		ch.answer(err)

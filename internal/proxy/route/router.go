@@ -15,9 +15,13 @@ type Ports interface {
 	NewTransport(shard Shard, upstream *Upstream) Transport
 	// Wake asks for a call of Tick soon. Any goroutine may call it.
 	Wake()
-	// EndSubscriber asks the proxy to close this subscriber by calling Router.Leave. The proxy must delay that call until
-	// no application of the proxy has a blocking pop at a node. Some workers close all their connections when their
-	// subscription ends, and would lose a job that was popped for them at that moment.
+	// EndSubscriber asks the proxy to close the connection of this application, which has subscriptions, by calling
+	// Router.Leave. The proxy must delay that call until none of its applications has a blocking pop, such as BLPOP, at
+	// a node.
+	//
+	// The reason is that some workers of job queues subscribe on one connection, and wait for jobs with a blocking pop
+	// on another. Such a worker closes all its connections when its subscription ends. If a node popped a job for the
+	// worker at that moment, the job would be lost.
 	EndSubscriber()
 	// Close sends what has been written, and closes the application's connection.
 	Close()
@@ -36,8 +40,10 @@ type Router struct {
 	current   *Upstream
 	fanOut    *fanOut
 	lastHeard *Upstream // is the Upstream whose node has sent something most recently
-	// parked is usually nil. If a fan-out interrupts a transaction that watches keys, parked is the Upstream on which
-	// that transaction is open. The fan-out must not use it, because the node would queue the subrequests.
+	// parked is an Upstream that the present fan-out must not use, and is usually nil. A fan-out may have to load a
+	// script in the middle of a transaction. If that transaction watches keys, it stays open at its node, and parked is
+	// the Upstream to that node (see parkTransaction). The node would queue any subrequest as part of the transaction,
+	// instead of running it.
 	parked *Upstream
 	// told identifies the login, the CLIENT TRACKING and the Table that tellAllShards has dealt with already, so that
 	// tellAllShards acts only on a change.
@@ -52,10 +58,13 @@ type Router struct {
 	args   [][]byte // is a buffer that targetOf reuses
 	// mustLeave is set if the application's connection is to be closed after its pipeline. proceed then calls the
 	// Session's Leave. Code that runs within a call from the Session must not call Leave itself, and sets this flag
-	// instead. closed is set once the Session has closed.
+	// instead.
+	//
+	// closed is set once the Session has closed.
 	mustLeave, closed bool
-	// unroutable is set once the Session has been told to leave because its connection cannot work with shards, as with a
-	// cache in RESP2 (see relay.Session.Unroutable).
+	// unroutable is set once the Session has been told to leave because its connection cannot work with shards (see
+	// relay.Session.Unroutable). For example, the application may have turned CLIENT TRACKING on in RESP2 while the
+	// cluster had no shards yet. The flag keeps proceed from telling the Session again.
 	unroutable bool
 }
 
@@ -96,12 +105,16 @@ func (r *Router) ReleasePops(now time.Time) {
 	r.proceed(now)
 }
 
-// Drain asks the Router to close once the application's pipeline, transaction or web request has ended.
+// Drain is called when the proxy stops. It asks the Router to close once the application's pipeline or transaction has
+// ended. A recently opened connection gets some more time, because the application may be using it to serve one web
+// request, and would not connect again. patience is how long an application that never pauses is still served.
+// relay.Session.Drain has the details.
 func (r *Router) Drain(now time.Time, patience time.Duration) {
 	if r.table.Routed && r.Subscribes() && !r.main.InTransaction() {
-		// During a Drain, a Session gives a subscriber no extra time to finish its work. But the Session sees only the
-		// subscriptions on its own upstream, and not those at other shards. So the Router calls Leave first, after
-		// which Drain grants no extra time either.
+		// The Session's Drain usually grants an application extra time to finish its work. A subscriber must not get
+		// that time, because it might be missing messages meanwhile. But the Session sees only the subscriptions at the
+		// current Upstream, and would overlook those at other shards. So the Router calls Leave first. Drain grants no
+		// extra time to a Session that is leaving already.
 		r.main.Leave(now)
 	}
 	r.main.Drain(now, patience)
@@ -165,9 +178,12 @@ func (r *Router) Memory() int {
 }
 
 // EndsAsSubscriber reports whether the application has subscriptions and no cache. If the node of such an application
-// is lost, the caller may delay reporting the loss until no blocking pop is at a node, so that a worker which then
-// hangs up loses no job (see Ports.EndSubscriber). An application with a cache must be told at once, because it would
-// serve old values during that delay.
+// is lost, the caller may delay reporting the loss until no blocking pop, such as BLPOP, is at a node.
+//
+// The delay protects the workers of job queues. The loss of the node ends a worker's subscription, and the worker may
+// then close all its connections. A job that was popped for it at that moment would be lost (see Ports.EndSubscriber).
+// For an application with a cache, the loss must be reported at once, because the application would serve old values
+// during the delay.
 func (r *Router) EndsAsSubscriber() bool { return r.Subscribes() && !r.main.Tracks() }
 
 // Subscribes reports whether the application has subscriptions at any shard.
@@ -180,11 +196,14 @@ func (r *Router) Pops() bool { return r.main.Pops() }
 // from the application. relay.Session.Backlog has the details.
 func (r *Router) Backlog() int { return r.main.Backlog() }
 
-// AwaitsReply reports whether the application has sent a complete command that has no reply yet. It returns false while
-// the Session delays that command to gather the rest of the pipeline.
+// AwaitsReply reports whether the application has sent a complete command that has no reply yet. There is one
+// exception. When a long pipeline is still arriving, the Session may wait briefly for more of it before sending
+// anything. During that wait, AwaitsReply returns false.
 func (r *Router) AwaitsReply() bool { return r.main.PendingCount() > 0 && !r.main.Gathers() }
 
-// Lags reports whether the application is in the middle of a transaction, or of something else that may take long.
+// Lags reports whether the application is in the middle of something that may take long to finish: a transaction, a
+// long pipeline, an incomplete command, or a command that has already waited for a while. When the proxy stops, it
+// begins with such applications.
 func (r *Router) Lags(now time.Time) bool { return r.main.Lags(now) || r.main.InTransaction() }
 
 // Abort closes the Router at once.
@@ -244,9 +263,12 @@ func (r *Router) moveTo(shard Shard) {
 	r.current.setMode()
 }
 
-// releaseUpstream hands the current Upstream over to its helper. In exchange, the Session gets a placeholder that leads
-// to no shard. Each Router has one such placeholder, and the helper of the current Upstream keeps it whenever the
-// Session does not.
+// releaseUpstream hands the current Upstream over to its helper, so that no Upstream is current afterwards.
+//
+// A Session cannot simply give its connection away. It can only swap connections with a helper. So each Router has one
+// placeholder, which is a dummy connection that leads to no shard (waitingPorts). The first call of releaseUpstream
+// creates the placeholder. After each call, the Session holds the placeholder. moveTo later swaps the placeholder for
+// an Upstream, and the helper of that Upstream then keeps the placeholder until the next call.
 func (r *Router) releaseUpstream() {
 	u := r.current
 	if u == nil {
@@ -293,18 +315,25 @@ func (r *Router) endFanOut() {
 	r.moveTo(parked.shard)
 }
 
-// news identifies the application's login, its CLIENT TRACKING and the Table. When one of these changes, the shards may
-// have to be told at once, instead of with their next command. relay.Session.CatchUp says why.
+// news identifies the application's login, its CLIENT TRACKING and the Table. tellAllShards compares two values of this
+// type to find out whether any of the three has changed.
 type news struct {
 	// login changes with each login of the application, and is 0 without one. cache changes with each CLIENT TRACKING.
 	login, cache int
 	table        *Table
 }
 
-// tellAllShards acts if the application's login, its CLIENT TRACKING or the Table has changed. If the application has
-// logged in or uses BCAST, every shard is then told the present login and tracking, including a shard that is new.
-// Otherwise only the shards from which the application already gets messages or invalidations are told. The current
-// Upstream is always left out, because the Session keeps that one up to date.
+// tellAllShards sends the application's login and its CLIENT TRACKING to shards right away. Without it, a shard would
+// get them only with its next command. It acts only if the login, the CLIENT TRACKING or the Table has changed since
+// its last call. Which shards are told depends on the application:
+//
+//   - If the application has logged in, every shard is told. The password might change later, and a helper could then
+//     no longer log in.
+//   - If the application uses BCAST, every shard is told. The application must hear of changes even at a shard to which
+//     it sends nothing.
+//   - Otherwise only the shards from which the application already gets messages or invalidations are told.
+//
+// The current Upstream is always left out, because the Session keeps it up to date.
 func (r *Router) tellAllShards() {
 	latest := news{r.main.Login(), r.main.CacheRevision(), r.table}
 	if latest == r.told {
@@ -367,10 +396,15 @@ func (r *Router) proceed(now time.Time) {
 	}
 }
 
-// pruneUpstreams forgets the Upstreams that have closed. It also closes an Upstream whose shard has been removed from
-// the cluster, once that Upstream has neither subrequests nor subscriptions. The application's connection is closed too
-// if one of the forgotten Upstreams was closed on purpose by its node, as for CLIENT KILL, or was needed for
-// subscriptions or for BCAST.
+// pruneUpstreams forgets the Upstreams that have closed. It also closes and forgets an Upstream whose shard has been
+// removed from the cluster, once that Upstream has neither subrequests nor subscriptions.
+//
+// If pruneUpstreams finds an Upstream closed already, it has the application's connection closed too in three cases:
+//
+//   - The node has closed the Upstream on purpose, as for CLIENT KILL.
+//   - The Upstream had subscriptions, so the application would miss messages.
+//   - The application uses BCAST and the shard still belongs to the cluster, so the application would miss
+//     invalidations.
 func (r *Router) pruneUpstreams() {
 	if u := r.current; u != nil && !r.table.Has(u.shard) && r.main.Idle() {
 		r.moveTo(r.table.liveHome())

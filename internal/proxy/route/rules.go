@@ -105,8 +105,9 @@ func (r *Router) refusalOf(c relay.Call) string {
 // command may be queued. A transaction runs at one shard, so it cannot contain a command that needs a fan-out. WAIT and
 // WAITAOF are allowed nevertheless, because they do not wait within a transaction, and so any shard can answer them.
 func (r *Router) refusalInTransaction(c relay.Call) string {
-	// fanOutOf ignores a SUBSCRIBE with the wrong number of arguments, but that must be refused too. Any subscription
-	// within a transaction would make the Session stop parsing the connection.
+	// Every command that changes subscriptions is refused here, even with the wrong number of arguments, for which
+	// fanOutOf returns nil. If such a command were sent within a transaction, the Session could no longer match replies
+	// to commands. It would only copy bytes to and from one node, and nothing could be routed any more.
 	subscribes := c.Spec != nil && c.Spec.Effect == effect.Subscription
 	if subscribes || fanOutOf(c) != nil && !c.Blocks() {
 		return "ERR " + nameOf(c.Spec) + " covers all shards, so it cannot be part of a transaction"

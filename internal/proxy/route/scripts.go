@@ -15,17 +15,20 @@ import (
 // shard first gets EVALSHA for a script, the proxy loads that script there. It has the source from an earlier EVAL or
 // SCRIPT LOAD, or else fetches it from another shard.
 //
-// If no shard has the script any more, the script was flushed or evicted. The proxy then does not load it, and the
-// application gets NOSCRIPT, as it would from a single Redis. But a shard that is down or has been removed cannot be
-// asked. In that case the proxy does load the script, if it has kept the source.
+// The proxy must not bring back a script that was flushed or evicted. So even if it has kept the source, it first asks
+// the other shards whether they have the script. If none has, the proxy does not load the script, and the application
+// gets NOSCRIPT, as it would from a single Redis. There is one exception. A shard that is down or has been removed
+// cannot be asked, and may have been the only one with the script. In that case the proxy does load the script, if it
+// has kept the source.
 
 const (
-	// sourceBytesMax and sourcesMax limit the total size and the number of the sources that the proxy keeps. The proxy
-	// also notes which scripts need not be loaded at which shards (scriptStore.placed), and placementsMax limits the
-	// number of those notes.
+	// sourceBytesMax limits the total size of the scripts' sources that the proxy keeps.
 	sourceBytesMax = 8 << 20
-	sourcesMax     = 2000
-	placementsMax  = 20000
+	// sourcesMax limits the number of those sources.
+	sourcesMax = 2000
+	// placementsMax limits the number of placements. A placement is the proxy's note that a certain script need not be
+	// loaded at a certain shard (scriptStore.placed).
+	placementsMax = 20000
 	// placementLasts is how long the proxy trusts that a shard still has a script, before it checks again. The script
 	// may be flushed through another proxy, which this proxy would not notice.
 	placementLasts = time.Minute
@@ -64,8 +67,10 @@ func argAt(c relay.Call, index int) []byte {
 	return nil
 }
 
-// placedScript names a script at a shard, as seen by one user. If a user lacks the permission to load the script, the
-// proxy stops trying to load it. The user is part of the name so that the proxy still loads the script for other users.
+// placedScript identifies a script at a shard, as seen by one user. It is the key under which the proxy notes that it
+// need not load the script at that shard (scriptStore.placed). The proxy also makes such a note when a user lacks the
+// permission to load the script. The user is part of the key so that this note does not keep the proxy from loading the
+// script for other users.
 type placedScript struct {
 	id    scriptID
 	shard Shard
@@ -92,8 +97,9 @@ type scriptStore struct {
 	// hashed again. bytes is the total size of the sources.
 	ids   map[string]keptScript
 	bytes int
-	// placed says when the proxy last found that it need not load a script at a shard: the shard had the script or has
-	// been given it, or the user lacked the permission.
+	// placed notes which scripts the proxy need not load at which shards, with the time of each note. A note is made in
+	// three cases: the shard has said that it has the script, the proxy has loaded the script there, or the shard has
+	// refused the check or the loading with NOPERM. A note is trusted for placementLasts.
 	placed map[placedScript]time.Time
 }
 

@@ -6,10 +6,13 @@ import (
 	"github.com/redoubtdb/redoubt/internal/proxy/relay"
 )
 
-// By default, all commands of a connection keep their order. A pipeline must then wait for one shard's replies, and so
-// for a commit, each time its next command goes to another shard. A long pipeline can take so long that its library
-// times out and sends it again. This file detects such pipelines, so that the operator can be told. It does so even
-// before the cluster has shards, by counting how often the slot changes.
+// By default, all commands of a connection keep their order. Each time that a pipeline's next command goes to another
+// shard, the pipeline must first wait for the previous shard's replies. If that shard has got a write, this includes
+// the wait for Raft to commit the write. A long pipeline can thus take so long that the application's client library
+// times out and sends it again.
+//
+// This file detects such pipelines, so that the operator can be told. It does so even before the cluster has shards, by
+// counting how often the slot changes from one command to the next.
 
 const (
 	// A pipeline counts as slow once it has changed its shard slowChangesMin times.

@@ -23,7 +23,8 @@ func (r steering) Answered(c relay.Call, reply relay.Reply) {
 	if c.Spec.Group == "scripting" {
 		r.noteScripting(c, reply)
 	}
-	// A command that fails has changed nothing, but a script may have written ahead of its error.
+	// If the command may have changed data, the current shard is marked, so that a later WAIT asks it. A write that has
+	// failed has changed nothing. A script is the exception, because it may have written before its error.
 	if c.Writes() && r.current != nil && (!reply.IsError() || c.Spec.RunsScript()) {
 		r.current.wrote = true
 	}

@@ -31,8 +31,9 @@ type Owner struct {
 
 // Table says which shard gets which commands. A Table is never modified. When slots move, a new Table replaces it.
 type Table struct {
-	// Routed is set if the cluster has shards, or enforces the rules of shards in advance with the setting
-	// cluster-enforce-slots. If it is not set, all commands go to Home.
+	// Routed is set if commands are routed by their slots. That is so if the cluster has shards. It is also so if a
+	// cluster without shards has the setting cluster-enforce-slots, with which an operator tests whether applications
+	// would work with shards. If Routed is not set, all commands go to Home.
 	Routed bool
 	// Home is the shard that gets published messages, subscriptions to channels, and the commands that concern a single
 	// node.

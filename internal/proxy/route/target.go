@@ -12,9 +12,10 @@ import (
 // target says where a command's keys are, in terms that stay true when slots move between shards.
 type target struct {
 	slot int // may be command.NoSlot or command.CrossSlot
-	// feedShard is set if the command's key looks like the stream of a change feed. The name of such a stream ends with
-	// the id of a shard, and feedShard is that id. The stream is at that shard, whichever shard owns the slot of its
-	// name.
+	// feedShard is the id of the shard that the command's key names, if that key looks like the stream of a change
+	// feed. Otherwise it is empty. A change feed records the changes to chosen keys in a Redis stream. Each shard has
+	// its own stream for a feed, with the name "__feed__:FEED:SHARD". The stream is at the shard in its name, whichever
+	// shard owns the slot of that name.
 	feedShard string
 }
 
@@ -61,9 +62,10 @@ func findTarget(spec *command.Spec, args [][]byte) target {
 
 // shardFor returns the shard for a target, or nil if the target names no single shard.
 func (r *Router) shardFor(t target) Shard {
-	// A key that looks like a feed's stream may also be an ordinary key, and only the nodes know which it is. So the
-	// attempts alternate between the shard in the name and the owner of the key's slot, until one does not answer
-	// ELSEWHERE.
+	// A key that looks like the stream of a change feed may also be an ordinary key, and only the nodes know which it
+	// is. A feed's stream is at the shard in its name, whereas an ordinary key is at the owner of its slot. So the
+	// first attempt goes to the shard in the name. After each ELSEWHERE, which Detours counts, the next attempt goes to
+	// the other of the two shards.
 	if t.feedShard != "" && r.main.Detours()%2 == 0 {
 		if shard := r.table.named(t.feedShard); shard != nil {
 			return shard
@@ -78,12 +80,14 @@ func (r *Router) shardFor(t target) Shard {
 // transaction is what a Router must know to choose the shard for a transaction. The Router keeps it up to date even in
 // a cluster without shards, because shards may be added in the middle of a transaction.
 type transaction struct {
-	// watched is the target of the watched keys, as the first WATCH of the present watch has named them. It is valid
-	// only while the Session is Watching.
+	// watched is the target of the watched keys. If the application has sent several WATCH commands for one
+	// transaction, it is the target of the first. It is valid only while keys are watched (relay.Session.Watching).
 	watched target
-	// queued is the target of the first queued command that has keys, and scripts are the scripts that the queued
-	// commands call by digest. Both are valid only while the Session is Queuing.
-	queued  target
+	// queued is the target of the first command since MULTI that has keys, or noTarget if there is none yet. It is
+	// valid only while a transaction is open (relay.Session.Queuing).
+	queued target
+	// scripts are the scripts that the commands since MULTI call with EVALSHA or EVALSHA_RO. This field too is valid
+	// only while a transaction is open.
 	scripts []scriptID
 }
 

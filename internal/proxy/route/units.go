@@ -100,8 +100,9 @@ func (r *Router) unitKindOf(now time.Time, c relay.Call) (_ unitKind, slot int) 
 	case r.isNeutral(c):
 		return unitNeutral, command.NoSlot
 	case is(c, "publish") && !r.Subscribes():
-		// Only an application without subscriptions gets here. A subscriber could receive its own message before the
-		// replies to its earlier commands, which the scatter may still be holding. So its PUBLISH ends the scatter.
+		// A PUBLISH may be part of a scatter only if the application has no subscriptions. A subscriber could receive
+		// its own message before the replies to its earlier commands, which the scatter may still be holding. So a
+		// subscriber's PUBLISH does not match this case, and ends the scatter.
 		return unitPublish, command.NoSlot
 	case !c.Simple(), is(c, "scan"):
 		// SCAN is routed by one slot, but its reply covers many slots. An earlier write of the scatter to such a slot
@@ -116,8 +117,10 @@ func (r *Router) unitKindOf(now time.Time, c relay.Call) (_ unitKind, slot int) 
 			return unitSplit, t.slot
 		}
 	case r.mayLackScript(now, r.shardFor(t), c):
-		// The command is an EVALSHA whose script the shard may lack. An earlier EVAL of the pipeline, even at another
-		// shard, may supply the script, so the EVALSHA must wait for the earlier commands.
+		// The command is an EVALSHA whose script the shard may lack. The script's source may be in an earlier EVAL of
+		// the pipeline, even one for another shard. The proxy keeps that source only once the EVAL has been answered,
+		// and can only then load the script at this shard. So the EVALSHA ends the scatter, and waits for the earlier
+		// commands.
 	default:
 		return unitKeyed, t.slot
 	}
@@ -132,9 +135,14 @@ func (r *Router) isNeutral(c relay.Call) bool {
 	return is(c, "ping") || is(c, "echo") || is(c, "time")
 }
 
-// transactionUnit returns the transaction with which calls begin as one unit, if a helper can run it. For that, its
-// EXEC must have arrived, it must have keys and all of them in one slot, each of its commands must be fit for a
-// scatter, and it must neither follow a WATCH nor change the connection. Otherwise the result has the kind unitNone.
+// transactionUnit returns the transaction with which calls begin as one unit, if a helper can run that transaction.
+// Otherwise the result has the kind unitNone. A helper can run the transaction if all of this holds:
+//
+//   - No earlier command can make its EXEC fail, as a WATCH can.
+//   - Its MULTI has no arguments, and its EXEC has arrived.
+//   - It has keys, and all of them are in one slot.
+//   - Each command between MULTI and EXEC would by itself be a unit of the kind unitKeyed or unitNeutral.
+//   - None of those commands is a SELECT.
 func (r *Router) transactionUnit(now time.Time, calls relay.Calls) unit {
 	if r.main.ExecIsConditional() || argAt(calls.First(), 1) != nil {
 		return unit{}
@@ -154,10 +162,16 @@ func (r *Router) transactionUnit(now time.Time, calls relay.Calls) unit {
 	return unit{}
 }
 
-// mayFollowPublish reports whether a unit may be part of a scatter that already has a PUBLISH. The PUBLISH is sent
-// last, but the application must get its reply before those of later units. The later replies must be kept until then,
-// so they have to be short. A later unit also must not be able to publish, as a script could, because its message would
-// overtake the PUBLISH.
+// mayFollowPublish reports whether a unit may join a scatter that already has a PUBLISH. The scatter sends its PUBLISH
+// commands last, so such a unit runs before the PUBLISH although it comes later in the pipeline. That has two
+// consequences:
+//
+//   - The application must get the reply to the PUBLISH first, so the scatter keeps the unit's replies in memory until
+//     then. Those replies therefore have to be short.
+//   - If the unit published a message, as a script can, that message would overtake the one of the PUBLISH. So a script
+//     may not join.
+//
+// Neutral commands and further PUBLISH commands may always join.
 func (u unit) mayFollowPublish() bool {
 	if u.kind == unitNeutral || u.kind == unitPublish {
 		return true

@@ -39,7 +39,9 @@ type Upstream struct {
 	// wrote marks a shard that WAIT must ask. It is set once a write that was steered to this shard may have changed
 	// data, or a fan-out has sent a write here.
 	wrote bool
-	// dismissed is set if the Upstream's last connection ended because the node closed it on purpose, as for CLIENT KILL.
+	// dismissed is set if the Upstream's last connection ended because the node closed it on purpose, as for CLIENT
+	// KILL.
+	//
 	// closed is set once the Upstream has ended for good.
 	dismissed, closed bool
 }
@@ -68,9 +70,12 @@ func (u *Upstream) FromNode(now time.Time, b []byte) {
 // NodeLost reports the end of the node's connection.
 func (u *Upstream) NodeLost(now time.Time, how relay.Loss) {
 	r := u.router
-	// When a node closes a connection on purpose, as for CLIENT KILL, the application is closed too. That would be
-	// wrong in two cases: the shard has been removed, or the node has closed the connection for being idle while the
-	// application was busy at other shards. These count as an ordinary loss.
+	// relay.Dismissed means that the node has closed the connection on purpose, as for CLIENT KILL. The proxy then
+	// closes the application's connection too. That would be wrong in two cases, which therefore count as an ordinary
+	// loss (relay.Closed):
+	//
+	//   - The shard has been removed from the cluster.
+	//   - The node may have closed the connection for being idle, while the application was busy at other shards.
 	if how == relay.Dismissed && (!r.table.Has(u.shard) || (len(r.upstreams) > 1 && u.mayHaveIdled())) {
 		how = relay.Closed
 	}
@@ -91,8 +96,10 @@ func (u *Upstream) Subscribes() bool { return u.session().Subscribes() }
 // then delay reporting the loss of this shard's node (see Router.EndsAsSubscriber).
 func (u *Upstream) EndsAsSubscriber() bool { return u.Subscribes() && !u.router.main.Tracks() }
 
-// CarriesCache reports whether the application has a cache and can go on when this shard's node is lost, by just
-// emptying that cache. It cannot go on if it also has subscriptions at this shard.
+// CarriesCache reports whether the application has a cache, and can stay connected when this shard's node is lost. The
+// proxy then tells the application to empty its cache, because invalidations may have been missed. Missed messages
+// cannot be made up for in such a way. So CarriesCache returns false if the application also has subscriptions at this
+// shard.
 func (u *Upstream) CarriesCache() bool { return u.router.main.CarriesCache() && !u.Subscribes() }
 
 // Listens reports whether the application gets messages or invalidations from this shard.
@@ -103,8 +110,11 @@ func (u *Upstream) Listens() bool { return u.session().Listens() }
 const aheadBytesMax = 8 << 20
 
 // Ahead reports whether the caller should stop reading from this Upstream's node for now, because further replies would
-// only pile up in memory. They would be waiting either for an earlier reply from another shard, or for the voters to
-// confirm that the node still leads (see relay.Session.HoldsReplies).
+// only pile up in memory. That happens in two cases:
+//
+//   - The proxy is asking the shard's voting nodes whether this node is still the leader. It holds the node's replies
+//     back until it knows, and has many of them already (see relay.Session.HoldsReplies).
+//   - A scatter waits for an earlier reply from another shard, and already keeps at least aheadBytesMax bytes.
 func (u *Upstream) Ahead() bool {
 	if u.session().HoldsReplies() {
 		return true
@@ -153,8 +163,10 @@ func (p *upstreamPorts) Close() {
 	}
 }
 
-// waitingPorts are the relay.Ports of the placeholder upstream that the application's Session holds during a fan-out.
-// The embedded Transport is nil, because the Session talks to no node meanwhile.
+// waitingPorts are the relay.Ports that the application's Session uses during a fan-out. All Upstreams are then held by
+// helpers, and the Session holds a placeholder that leads to no shard (see Router.releaseUpstream). Through these
+// ports, the Session can still write to the application and close its connection. The embedded Transport is nil,
+// because the Session talks to no node meanwhile.
 type waitingPorts struct {
 	Transport
 	router *Router

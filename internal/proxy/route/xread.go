@@ -8,8 +8,11 @@ import (
 )
 
 // resolveLastIDs returns a fan-out that replaces each "$" of a blocking XREAD by the ID of the stream's last entry. It
-// returns nil if there is nothing to replace, if the streams are not in a single slot, or if the first stream's name is
-// that of a change feed.
+// returns nil, so that the XREAD is steered unchanged, in three cases:
+//
+//   - The command has no "$".
+//   - The streams are not in a single slot.
+//   - The first stream's name ties it to a certain shard instead of a slot (see target.feedShard).
 //
 // "$" asks for the entries that are added after the command reaches a node. If the slot moves while the command waits,
 // the command is sent again to the new owner. With "$", it would then miss the entries that were added in between.
