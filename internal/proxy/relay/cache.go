@@ -29,8 +29,9 @@ type cache struct {
 	// redirects is set by the option REDIRECT, which sends the invalidations to another connection. broadcasts is set
 	// by the option BCAST.
 	redirects, broadcasts bool
-	// revision dates the latest CLIENT TRACKING, on the scale of profile.revision. A node with a lower revision has not
-	// been told that command yet.
+	// revision is the value that the counter profile.revision had just after the latest CLIENT TRACKING. The Session
+	// also notes up to which revision it has sent the profile to its node (node.revision). If that number is lower than
+	// this field, the node has not been sent that CLIENT TRACKING yet.
 	revision int
 }
 
@@ -90,9 +91,12 @@ func (t *Tracking) addOption(option [][]byte) {
 	t.portable = append(t.portable, option...)
 }
 
-// noteTracking records a CLIENT TRACKING that has succeeded. Each ON adds its prefixes to those of earlier ONs, so all
-// of these commands must be repeated at a new node. Each distinct list of prefixes is therefore kept as a setting of
-// its own, until OFF removes them all. Their number is bounded, because a node limits the prefixes of a connection.
+// noteTracking records a CLIENT TRACKING that has succeeded, so that the Session can repeat it at a new node.
+//
+// The profile keeps only the last command under each name of a setting. A single name would not do here, because each
+// ON adds its prefixes to those of earlier ONs. For example, after "ON BCAST PREFIX a" and "ON BCAST PREFIX b", a new
+// node must get both commands. So the name of the setting includes the command's prefixes. OFF removes all these
+// settings. They cannot pile up without bound, because a node limits the prefixes of a connection.
 func (st *state) noteTracking(args [][]byte) {
 	t := ParseTracking(args)
 	name := trackingSetting + " off"
@@ -134,10 +138,15 @@ func (s *Session) resumeBroadcasts() {
 	}
 }
 
-// alignCaching is called before a round trip. CLIENT CACHING applies only to the next command, but the Session may send
-// that command to another node than the one that got CLIENT CACHING. So alignCaching repeats a pending CLIENT CACHING
-// at the connected node. Conversely, if that node may still hold a CLIENT CACHING whose command went to another node,
-// alignCaching clears it, so that it does not apply to the wrong command.
+// alignCaching is called before a round trip. It makes sure that a CLIENT CACHING applies to the right command.
+//
+// CLIENT CACHING tells a node whether to track the keys of the next command on that connection. Suppose that node A has
+// answered CLIENT CACHING, but the Session sends the following GET to node B, for example at another shard. Two things
+// are then needed:
+//
+//   - Node B has not seen the CLIENT CACHING. So alignCaching repeats it there before the GET.
+//   - Node A would apply the CLIENT CACHING to whatever command comes next. So alignCaching clears it before the
+//     Session's next round trip to A.
 func (s *Session) alignCaching() {
 	switch {
 	case s.state.txn.atNode:

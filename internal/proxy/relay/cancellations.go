@@ -19,8 +19,11 @@ import (
 // A barrier holds back only the batches that go to the same shard or slots as the abandoned writes (see scope). So a
 // shard that is down does not stop the writes to the other shards.
 //
-// A batch that waits for a barrier has not been sent, and so cannot need a cancellation itself. That limits the
-// barriers to about two for each application. The methods are safe for concurrent use.
+// Barriers do not pile up while the cluster is down. Once a Session has left a batch to be cancelled, its next batch
+// for that shard waits for the barrier. A batch that waits has not been sent, and so needs no cancellation itself. An
+// application thus causes about two barriers at most: one for the batch to be cancelled, and one if it hangs up.
+//
+// The methods are safe for concurrent use.
 type Cancellations struct {
 	standing atomic.Int64 // is len(barriers); while it is 0, a batch need not take mu
 	mu       sync.Mutex
@@ -38,7 +41,9 @@ type Cancellation struct {
 	Batch uint64
 }
 
-// User returns the name of the user as whom Login logs in with a password. It returns "" if Login is empty or is RESET.
+// User returns the name of the user as whom Login logs in with a password. It returns "" if there is no such login.
+// Login is then empty, or is the command RESET, which the profile records as the login after the application has sent
+// RESET.
 func (f Cancellation) User() string {
 	var st state
 	if f.Login != "" && f.Login != string(resetCommand) {
@@ -47,9 +52,12 @@ func (f Cancellation) User() string {
 	return st.user
 }
 
-// scope says which shard and which slots some writes go to. Two scopes overlap if they have the same shard, or share a
-// slot. The shard alone would not be enough: a slot can move to another shard, be written there, and move back, all
-// before an abandoned write runs at the first shard.
+// scope says which shard and which slots some writes go to. A barrier holds back a batch only if their scopes overlap,
+// which means that they have the same shard, or share a slot.
+//
+// Comparing only the shards would not be enough, because slots move. Suppose that an abandoned SET k 1 is delayed on
+// its way to shard A. The slot of k moves to shard B, SET k 2 runs there, and the slot moves back to A. SET k 1 could
+// then still run at A, and overwrite the newer value.
 type scope struct {
 	shard *Shard
 	slots []int // sorted
@@ -77,9 +85,10 @@ type ticket struct {
 	// upTo is the number of the newest barrier that the batch may have to wait for, or 0 if the batch has not met any
 	// barrier.
 	upTo uint64
-	// onlyCancellations is set if the batch's own application has hung up. The batch then waits only for cancellations,
-	// and not for other Sessions that are finishing their writes after a hang-up. Otherwise many such Sessions would
-	// run one after the other, each waiting for a commit.
+	// onlyCancellations is set if the batch's own application has hung up. The batch then waits for only one of the two
+	// sorts of barrier. It waits for a barrier that stands until another batch has been cancelled. It ignores a barrier
+	// that stands while a Session is finishing its writes after a hang-up. Otherwise, if many applications hung up at
+	// once, their Sessions would run one after the other, each waiting for a commit.
 	onlyCancellations bool
 }
 

@@ -19,8 +19,9 @@
 //     nothing and so can always be sent again.
 //   - A unit is a single command, or a whole transaction from MULTI to EXEC. The units of a batch are numbered, and a
 //     unit's number is its position. The cluster runs a unit only if all earlier units of the batch have run.
-//   - A link is a record in the cluster's replicated state. It says how many units of its newest batch have run. A
-//     Session borrows a link for each batch, and any node can then tell what has become of that batch.
+//   - A link is a record in the cluster's replicated state. The batches that are sent on a link are numbered, and the
+//     record says how many units of the newest batch have run. The proxy keeps a pool of links, and a Session borrows a
+//     link from that pool for each batch. Any node can then tell what has become of that batch.
 //   - A batch is in doubt if its node was lost before all its replies had arrived.
 //   - To settle a batch is to ask a node for the replies of the units that have run. That also closes the batch, which
 //     means that its other units can never run. To cancel a batch is to close it without asking for replies.
@@ -41,14 +42,17 @@
 //   - A Drain is the time in which the proxy is stopping, and lets each application finish its work (ending.go).
 //   - A command is opaque if the replies after it cannot be matched to commands, as with MONITOR or malformed input.
 //     The Session then only copies bytes both ways, which is the phase passing.
-//   - The voters are the nodes that elect the leader. The proxy may poll them to confirm that a node still leads. Such
-//     a poll is a round, and its result is the verdict (reads.go).
+//   - The voters are the nodes that elect the leader. A node that has lost the lead without noticing could answer reads
+//     with stale data. So the proxy may poll the voters to confirm that a node still leads. Such a poll is a round, and
+//     its result is the verdict (reads.go).
 //   - A pop is a blocking write such as BLPOP. A worker is an application that waits for its jobs with pops.
 //   - A listener is an application that gets data without asking: either a subscriber, or an application with a cache,
 //     which has turned CLIENT TRACKING on and is told when keys change.
-//   - An upstream is the application's way to one shard, including the connection to a node. With shards, a Router
-//     moves the Session from upstream to upstream, and Sessions called helpers hold the others meanwhile (steer.go). A
-//     helper's owner is the application's Session.
+//   - A shard is a Raft group that serves some of the hash slots, and so a part of the keys.
+//   - An upstream is the application's way to one shard, including the connection to a node. A Session holds one
+//     upstream at a time. With shards, a Router gives the Session the upstream that the head command needs (steer.go).
+//   - A helper is a further Session, which holds an upstream while the application's Session is using another. The
+//     application's Session is called the helper's owner.
 //   - A subrequest is a command that the Router gives to a helper. In a fan-out, the Router sends subrequests to
 //     several shards and combines their replies, while the application's Session waits.
 //   - ELSEWHERE is the error with which a shard answers a command whose slot it does not serve. The command has then

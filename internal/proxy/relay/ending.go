@@ -11,9 +11,10 @@ const (
 	// Its library will send the commands again, so the first copies must not run. An application that hangs up sooner
 	// may only have closed its sending side, so its commands still run.
 	HangUpCountsAfter = 500 * time.Millisecond
-	// When an application hangs up with writes left to run, the writes of other applications wait for those, but for at
-	// most lastTripsMax round trips. An application that needs more round trips is taken to be loading data. It will
-	// not send its writes again, so nobody needs to wait for them.
+	// lastTripsMax limits how long other applications wait for an application that has hung up with writes left to run.
+	// They wait because the application may go on writing over a new connection, and the old writes must not overwrite
+	// the new ones (cancellations.go). The wait ends after lastTripsMax round trips. An application that has left more
+	// work than that is taken to be loading data. It will not send its writes again, so nobody needs to wait for them.
 	lastTripsMax = 8
 	// closingTimeMax limits how long a Session goes on starting round trips once it has to close, as after CLIENT KILL.
 	// The Session waits for the end of the pipeline, but some applications never pause.
@@ -21,28 +22,35 @@ const (
 	// Drain is given a patience, which is how long to go on serving an application that never pauses. A long pipeline or a
 	// transaction gets longPipelineFactor times that long.
 	longPipelineFactor = 4
-	// PHP opens a connection for each web request, and does not reconnect if that connection is closed. But it soon closes
-	// the connection itself. So Drain goes on serving a connection until it is requestAgeMax old, though for at most
-	// requestFactor times the patience that Drain was given.
+	// PHP opens a connection for each web request, and does not reconnect if that connection is closed. But it soon
+	// closes the connection itself. So Drain takes a connection that is younger than requestAgeMax to be in the middle
+	// of a web request, and goes on serving it until it reaches that age.
 	requestAgeMax = 5 * time.Second
+	// requestFactor limits that extra time to a multiple of Drain's patience, which is how long Drain goes on serving
+	// an application that never pauses. With a patience of 1 s, a brand-new connection gets 2 s extra, and not 5 s.
 	requestFactor = 2
 )
 
 // ending has the state with which a Session decides when and how to close.
 type ending struct {
 	stage stage
-	// patientUntil is set by Drain. Until that time, the Session closes only if the application pauses. The field latest
-	// is the time after which no new round trip begins. Both fields are zero until the Session is asked to close.
+	// patientUntil is set by Drain, and is zero otherwise. Until that time, the Session goes on serving an application
+	// that keeps sending, and closes only if the application pauses.
+	//
+	// latest is the time after which no new round trip begins. It is zero until the Session is asked to close.
 	patientUntil, latest time.Time
-	// opened is when the Session was first idle, and stands for the time at which the application connected. requestUntil
-	// is set by Drain: a connection younger than requestAgeMax may be in the middle of a web request, and is served as
-	// usual until then.
+	// opened is when the Session was first idle, and stands for the time at which the application connected.
+	//
+	// requestUntil is set by Drain. A connection younger than requestAgeMax may be in the middle of a web request that
+	// would fail if the connection closed. So the connection is served as usual until requestUntil.
 	opened, requestUntil time.Time
-	// worker is set once a blocking command has been answered during a Drain. The Session then does not wait for more
-	// work, because the worker's next blocking command would not be sent to a node anyway.
+	// worker is set once a blocking command has been answered during a Drain. The application is then taken to be a
+	// worker, whose next command will block again. A Session that is closing sends no blocking command to a node. So it
+	// does not keep the connection open for that next command (see workEnd).
 	worker bool
-	// diverged is set once the connection may have another database or user than the application believes. Later
-	// commands would rely on that belief, so all of them are refused.
+	// diverged is set once the connection may have another database or user than the application believes. For example,
+	// the proxy has answered OK to a SELECT in an outage, and a node later refuses that database. The application's
+	// later commands could then act on the wrong data, so all commands that have not been sent yet are refused.
 	diverged bool
 	// lastError is set by Truncate, when the proxy has dropped the rest of the application's input. The Session sends this
 	// error after its last reply, as the reply to the first command that was dropped, and then closes.
@@ -51,13 +59,15 @@ type ending struct {
 	// pipeline has ended. An application that has sent its whole pipeline waits for this reply and falls silent,
 	// whereas an application in the middle of a pipeline goes on sending.
 	held Buffer
-	// barrier is raised if the application hangs up with writes left to run, and makes the writes of others wait for
-	// those. Otherwise it is nil. lastTrips counts the round trips since the hang-up. After lastTripsMax of them, the
-	// barrier is lifted.
-	barrier   *barrier
+	// barrier is raised if the application hangs up with writes left to run, and makes the writes of other applications
+	// wait for those. Otherwise it is nil.
+	barrier *barrier
+	// lastTrips counts the round trips since the barrier was raised. Once it exceeds lastTripsMax, the application is
+	// taken to be loading data, and the barrier is lifted.
 	lastTrips int
-	// progressed is set if a command has been answered since lastTrips was last increased. Without that, the next round
-	// trip only repeats commands that a node has refused. It is then no sign of loading data, and is not counted.
+	// progressed is set if a command has been answered since lastTrips was last increased. A round trip is counted only
+	// if progressed is set. If no command has been answered, the round trip is just another attempt at the same
+	// commands, and says nothing about how much the application has sent.
 	progressed bool
 	checked    time.Time // is when Tick last checked whether any batch waits for a barrier
 }
@@ -100,8 +110,9 @@ func (s *Session) barrierDeadline() time.Time {
 	return latest(s.wait.since.Add(HangUpCountsAfter), s.end.checked.Add(recheckPause))
 }
 
-// giveWay is called when the application has hung up, its writes are taking long, and other writes are waiting. The
-// Session has its open batch cancelled and sends no further batch, so that the other writes can go on.
+// giveWay is called when the application has hung up, its writes are taking long, and other writes are waiting. If a
+// batch has been sent and is not fully answered, the Session has that batch cancelled. The Session also sends no
+// further batch, so that the other writes can go on.
 func (s *Session) giveWay() {
 	s.end.reach(overtaken)
 	s.abandonBatch()
@@ -158,8 +169,9 @@ func (s *Session) Leave(now time.Time) {
 
 // idle is called when all complete commands have been answered.
 func (s *Session) idle(now time.Time) {
-	// If a node has refused to open a link, the write that needed the link has been answered by now. The next write should
-	// ask for a link again, because the node's reason to refuse may be gone by then.
+	// s.refusal is the error with which a node has refused to open a link, kept as the reply for the write that needed
+	// the link. That write has been answered by now, so the error is forgotten. The next write asks for a link again,
+	// because the node's reason to refuse may be gone by then.
 	s.refusal = nil
 	between := s.in.bytes.Len() == 0
 	if between && s.pipeline.answered.IsZero() {
@@ -199,8 +211,10 @@ func (s *Session) workEnd() time.Time {
 	switch {
 	case !s.end.draining(), s.end.worker:
 	case s.state.endsWithNode() && (!s.state.watching || s.state.watchLost):
-		// This application is a listener that must be closed when its node is lost, and that node may be lost already. The
-		// application would then be missing messages without knowing, so it gets no extra time.
+		// This application is a subscriber, or has a cache that the Session cannot empty. If its node is lost, only the
+		// closing of its connection tells it that it is missing messages. The node may be lost already, so the
+		// application gets no extra time. The exception is an application whose WATCH is still in force. The next case
+		// lets that application finish its transaction.
 	case s.InTransaction():
 		// If the connection closed now, ioredis would silently reconnect and send the rest of the transaction without
 		// the WATCH or MULTI.
@@ -215,9 +229,13 @@ func (s *Session) workEnd() time.Time {
 	return time.Time{}
 }
 
-// pauseEnd is for a Session that is about to close. It returns the time until which the Session waits for more input.
-// It returns the zero time if no timer is needed, as when commands are still unanswered, or when the Session must wait
-// for the rest of a command because the pipeline may have written.
+// pauseEnd is for a Session that is about to close. It returns the time until which the Session waits for more input,
+// or the zero time if no timer is needed. No timer is needed in these cases:
+//
+//   - Commands are still unanswered. The Session decides about closing once they have their replies.
+//   - Only a part of a command has arrived, and the pipeline may have written. Closing would make the library repeat
+//     those writes, so the Session waits for the rest of the command.
+//   - Neither workEnd nor pipelineEnd gives a reason to wait.
 func (s *Session) pauseEnd() time.Time {
 	if len(s.in.calls()) > 0 || (s.in.bytes.Len() > 0 && s.pipeline.mayHaveWritten()) {
 		return time.Time{}

@@ -12,7 +12,9 @@ import (
 var outageCodes = []string{"UNKNOWN ", "CLUSTERDOWN ", "TRYAGAIN ", "LOADING "}
 
 // Lasting reports whether an error says that the login or the command itself is wrong, so that trying again would bring
-// the same error. The code ERR usually means that. The exceptions are the error for too many clients, and errDeadly.
+// the same error. The code ERR usually means that, but two errors with that code do not count. One says that the node
+// has too many clients. The other is errDeadly, with which the proxy refuses a command because two nodes have died
+// while they had it.
 func Lasting(text string) bool {
 	reply := errorReply(text)
 	return isErrorOf(reply, "WRONGPASS ", "NOAUTH ", "NOPERM ", "ERR ") && !isErrorOf(reply, errMaxClients, errDeadly)
@@ -28,8 +30,9 @@ func (n *node) unseal(reply []byte) (plain []byte, sealed bool) {
 
 // isOutage reports whether an error of the node means that the command should be tried again on a new connection.
 //
-// MISCONF, which reports a full disk, is a special case. A leader with a full disk hands over to a node that has room,
-// if there is any. So MISCONF is final only if it comes from the present leader, and counts as an outage otherwise.
+// MISCONF, which reports a full disk, is a special case. A leader with a full disk hands the lead to a node that has
+// room, if there is any. So if another node leads by now, or no leader is known, MISCONF counts as an outage, and the
+// command is worth trying again. If the node that sent MISCONF still leads, the error is no outage.
 func (s *Session) isOutage(reply []byte) bool {
 	if isErrorOf(reply, "MISCONF ") {
 		return !s.ports.Led() || s.ports.Misplaced(AtLeader)

@@ -2,9 +2,12 @@ package relay
 
 import "time"
 
-// A library hands a long pipeline to its kernel at once, but the proxy reads that pipeline in pieces, a fraction of a
-// millisecond apart. A Session has one round trip under way at a time. So if the first piece were sent by itself, all
-// other pieces would wait for a whole round trip and its commits.
+// A library hands a long pipeline to its kernel at once, but the proxy needs several reads from the socket to get that
+// pipeline, a fraction of a millisecond apart. In this file, a piece is the input that one such read brings. That is a
+// narrower meaning than in the package comment.
+//
+// A Session has one round trip under way at a time. So if the first piece were sent by itself, all other pieces would
+// wait for a whole round trip and its commits.
 //
 // Input that ends in the middle of a command shows that more is coming. After a large first piece, a Session therefore
 // gathers further pieces, until the input ends with a whole command or fills a round trip. A first piece that happens
@@ -18,8 +21,11 @@ const (
 	gatherTimeMax = 5 * time.Millisecond
 )
 
-// beginGathering starts the wait for the rest of a pipeline, if the piece that has just arrived is large and brings the
-// head command. It must be called after the piece has been scanned, and before advance.
+// beginGathering starts the wait for the rest of a pipeline, if the pieceBytes that have just been read are a large
+// first piece. A piece is the first if it completes a command while no earlier command awaits a reply.
+//
+// Call beginGathering after input.scan has found the commands of the piece, and before Session.advance, which would
+// send them.
 func (s *Session) beginGathering(now time.Time, pieceBytes int) {
 	bringsFirstCommand := len(s.in.calls()) > 0 && s.wait.since.IsZero()
 	if bringsFirstCommand && pieceBytes >= gatherBytesMin {

@@ -31,9 +31,10 @@ type input struct {
 	writes int
 	// popArrivals has the time of arrival of each blocking pop in all[first:], in order.
 	popArrivals []time.Time
-	// place is the node that the Session prefers. At first that is the leader. After a command such as PUBLISH, SUBSCRIBE
-	// or a script, the Session prefers the node that has the proxy's listeners, and never goes back to preferring the
-	// leader (see meetsListeners).
+	// place says which node the Session prefers. At first that is the leader. But the proxy's listeners, which are its
+	// subscribers and its applications with a cache, stay at their node when the leader changes. Some commands, such as
+	// PUBLISH, should run at that node (see meetsListeners). After the first such command, the Session prefers the
+	// listeners' node for good.
 	place Place
 	// subrequests is set in a helper, whose commands come from the Router and not from the application.
 	subrequests bool
@@ -42,8 +43,8 @@ type input struct {
 // calls returns the unanswered commands that have been classified, beginning with the head command.
 func (in *input) calls() []call { return in.all[in.first:] }
 
-// callBytes is the size of the struct call in memory. It is worth counting, because a short command takes fewer bytes
-// than its call.
+// callBytes is the size of the struct call in memory. The input keeps such a struct for each classified command. The
+// method memory counts these structs, because they can take more room than the commands: a PING has only 14 bytes.
 const callBytes = 24
 
 // memory returns the size of the buffers. It does not count the first idleCallsMax elements of in.all, for which even
@@ -99,9 +100,15 @@ func (in *input) scan(now time.Time, table *command.Table) {
 	}
 }
 
-// meetsListeners reports whether a command should run at the node where the proxy's subscribers and caches are. PUBLISH
-// counts only the subscribers of its own node, and a script may publish. CLIENT ID gives an id that is valid only at
-// one node, for use in CLIENT TRACKING REDIRECT. SUBSCRIBE and CLIENT TRACKING make the application a listener itself.
+// meetsListeners reports whether a command should run at the node to which the proxy's listeners are connected, that
+// is, its subscribers and its applications with a cache. That node may be a follower. These commands should run there:
+//
+//   - SUBSCRIBE and CLIENT TRACKING, because they make the application a listener itself.
+//   - PUBLISH, because its reply counts only the subscribers of the node that runs it. The other commands of Pub/Sub
+//     are treated alike.
+//   - A script, because it may publish.
+//   - CLIENT ID, because the id may be meant for another connection's CLIENT TRACKING REDIRECT. An id is valid only at
+//     the node that gave it, so both connections must be at the same node.
 func meetsListeners(c call) bool {
 	return c.spec != nil &&
 		(c.spec.Is(command.PubSub) || c.spec.RunsScript() || c.spec.Name == "client|id" || c.spec.Name == "client|tracking")

@@ -98,9 +98,11 @@ func classify(table *command.Table, raw []byte) call {
 	return c
 }
 
-// classifySubrequest classifies a REDOUBT LINK command that the Router has given to a helper. "REDOUBT LINK OWNING
-// digest command" gets the kind of the command that it wraps. The Router's other LINK commands are safe to send again,
-// so they get kindQuery.
+// classifySubrequest classifies a REDOUBT LINK command that the Router has given to a helper.
+//
+// "REDOUBT LINK OWNING digest command" wraps another command. The shard runs that command only if it owns exactly the
+// slots that the Router expects, for which the digest stands. OWNING therefore gets the kind of the wrapped command.
+// The Router's other LINK commands are safe to send again, so they get kindQuery.
 func classifySubrequest(table *command.Table, raw []byte) call {
 	c := call{kind: kindQuery}
 	if args := argsOf(raw); string(args[2]) == "OWNING" {
@@ -120,8 +122,9 @@ func kindOf(spec *command.Spec, raw []byte) kind {
 	_, blocks := timeoutOf(spec, raw)
 	switch {
 	case spec.Is(command.AllowBusy):
-		// Commands such as SCRIPT KILL must work while a script holds up the log. Opening a link needs the log, so they
-		// are sent without a link.
+		// Commands such as SCRIPT KILL must work while a long script is running, and no further entry of the Raft log
+		// can be applied. A write may first have to open a link, which takes such an entry, and so would wait for the
+		// script. These commands therefore get kindOnce, which is sent without a link.
 		return kindOnce
 	case blocks && spec.Is(command.Write):
 		return kindBlockingWrite

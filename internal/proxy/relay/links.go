@@ -23,21 +23,28 @@ type Shared struct {
 	Log                  *slog.Logger
 
 	Order Order
-	// Routes says that the proxy is able to learn of shards. That is known once a node has accepted the proxy's own
-	// login and has said that the cluster has links. While Routes is set, each Session tells its node whether the proxy
+	// Routes is set once the proxy would find out if the cluster had shards. To find out, the proxy needs a connection
+	// of its own to a node, and a cluster that is new enough. So Routes is set when a node has accepted the proxy's own
+	// login, and has said that the cluster has links. From then on, each Session tells its node whether the proxy
 	// routes commands by shard (see Mode).
 	Routes atomic.Bool
-	// SlowPipelines is set once the proxy has seen a pipeline that is slow because it changes its shard often, or that
-	// would be slow if the cluster had shards.
+	// SlowPipelines is set once the proxy has seen a pipeline that changes its shard often, or that would do so if the
+	// cluster had shards. Such a pipeline is slow: to keep the commands in order, the proxy waits for the replies of
+	// one shard before it sends to the next. The proxy reports this flag to the nodes.
 	SlowPipelines atomic.Bool
 
 	Counters      Counters
 	Cancellations Cancellations
 
 	protection atomic.Int32 // says whether the cluster has links; see protectionUnknown
-	// A cluster has no links until all its nodes are upgraded. askAgain is the time at which such a cluster is next
-	// asked to open a link. deniedSince is the time of the first refusal since a node last showed that links exist, or
-	// 0 if there has been no such refusal. Both are nanoseconds of Unix time.
+	// A cluster has no links until all its nodes are upgraded, and until then it refuses requests to open a link.
+	//
+	// askAgain is the time at which such a cluster is next asked to open a link.
+	//
+	// deniedSince is when the present series of such refusals began. It returns to 0 whenever a node shows that the
+	// cluster has links. unprotect uses it to tell a brief series from a lasting one.
+	//
+	// Both fields are nanoseconds of Unix time.
 	askAgain, deniedSince                                             atomic.Int64
 	hangUpLog, dialLog, loginLog, settingLog, silenceLog, pipelineLog logLimit
 	// warnedOf has the names of the opaque commands, such as MONITOR, for which a warning has been logged already.
@@ -89,9 +96,12 @@ type Counters struct {
 	Rerouted    atomic.Int64 // times that a shard has answered ELSEWHERE, because it does not serve the slot
 	Silent      atomic.Int64 // connections to nodes that were given up because they had fallen silent
 	Slow        atomic.Int64 // pipelines that were slow because they changed their shard often
-	// These count the reads that are eligible for the proxy to confirm in the leader's place (reads.go). ReadsConfirmed
-	// counts the reads that the voters have confirmed. ReadsRepeated counts the reads that were sent again, because the
-	// voters had not confirmed them. ReadsUnasked counts the reads for which the voters were not asked.
+	// Before a read is answered, the voters must confirm that its node still leads. Usually the leader asks them, but
+	// for some reads the proxy can save time by asking them itself (reads.go). These counters cover only such reads:
+	//
+	//   - ReadsConfirmed: the proxy has asked, and the voters have confirmed the leader.
+	//   - ReadsRepeated: the proxy has asked but has got no confirmation, so the reads were sent again.
+	//   - ReadsUnasked: the proxy could not ask, and has left the check to the node.
 	ReadsConfirmed, ReadsRepeated, ReadsUnasked atomic.Int64
 }
 
@@ -132,12 +142,13 @@ func (sh *Shared) protect() {
 	}
 }
 
-// unprotect records that a node has refused to open a link, because the cluster's level is too low. It returns true if
-// the proxy believes the node, and so sends writes without links from now on.
+// unprotect records that a node has refused to open a link, because the cluster's level is too low. The level is a
+// number in the replicated state that says which features the cluster may use. It rises once all nodes are upgraded.
+// unprotect returns true if the proxy believes the node, and so sends writes without links for now.
 //
-// A cluster's level never falls. So if the cluster has had links before, the node is probably just replaying its log,
-// and is not believed. Only when such refusals have gone on for replacedAfter does the proxy take the cluster to have
-// been replaced.
+// A cluster's level never falls. So if the cluster has had links before, the node has probably just started, and has
+// not yet replayed its log up to the entry that raised the level. Such a node is not believed. Only when these refusals
+// have gone on for replacedAfter does the proxy conclude that an older cluster has replaced the one it knew.
 func (sh *Shared) unprotect(now time.Time) bool {
 	sh.deniedSince.CompareAndSwap(0, now.UnixNano())
 	since := sh.deniedSince.Load() // This is 0 if another Session has just called protect.
@@ -193,9 +204,11 @@ func (sh *Shared) NoteSilence(now time.Time, addr string) {
 	}
 }
 
-// NoteSlowPipeline records that a pipeline changes its shard often, or would if there were shards. routed says whether
-// the cluster has shards, or enforces their rules in advance with cluster-enforce-slots. If routed is false, the
-// pipeline only sets SlowPipelines, and is not counted or logged.
+// NoteSlowPipeline records that a pipeline is slow because it changes its shard often, or that it would be if there
+// were shards. It always sets SlowPipelines. It counts and logs the pipeline only if routed is true.
+//
+// routed is true if the cluster has shards. It is also true if the setting cluster-enforce-slots makes a cluster
+// without shards follow the rules of a cluster with shards.
 func (sh *Shared) NoteSlowPipeline(now time.Time, routed bool, c Client) {
 	sh.SlowPipelines.Store(true)
 	if !routed {
@@ -227,8 +240,8 @@ type heldLink struct {
 	user  string
 	batch uint64 // is the number of the newest batch that was sent on the link
 	// used is when the link was opened, or last settled. The cluster forgets a link that no log entry has used for a
-	// minute. Sending a batch does not update this field, because the node may answer a batch without writing to the
-	// log.
+	// minute, so the proxy stops using a link once this time is linkIdleMax ago. Sending a batch does not update this
+	// field. The node may answer a batch without writing to the log, and the cluster's minute would then keep running.
 	used time.Time
 }
 

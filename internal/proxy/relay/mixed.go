@@ -10,10 +10,17 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
 )
 
-// PING, ECHO, TIME, SELECT and CLIENT CACHING are answered by the node itself, and not by the log. They may
-// nevertheless stand between the writes of a batch, if the node offers the option MIXED (docs/adr/0086). Such a command
-// is said to pass. It takes no position in the batch, which has two consequences. SETTLE returns no reply for the
-// command, so the Session must make one. And the node may run the command even when it skips the writes around it.
+// A write goes through the Raft log, and the cluster keeps its reply for SETTLE. PING, ECHO, TIME, SELECT and CLIENT
+// CACHING do not go through the log: the connected node answers them itself. They may nevertheless stand between the
+// writes of a batch, if the node offers the option MIXED of REDOUBT LINK NEXT (docs/adr/0086). Such a command is said
+// to pass, which has nothing to do with the phase passing.
+//
+// A command that passes takes no position in the batch. In the batch INCR a, PING, INCR b, only the two INCRs have
+// positions. That has two consequences:
+//
+//   - SETTLE returns no reply for the PING, so the Session must make one (passedReply).
+//   - If INCR a has not run, the node skips INCR b, but may still run the command between them. That is harmless for
+//     PING, but a SELECT must then be undone (rewindNode).
 
 var (
 	pingCommand       = respclient.AppendCommand(nil, "PING")
@@ -39,10 +46,12 @@ func (s *Session) settle() {
 	s.ask(askSettle, s.link.settleCommand())
 }
 
-// takeTime keeps the reply to the TIME that settle has sent. A node may refuse that TIME and still answer SETTLE, for
-// example when it has just become a shard. The kept reply is given only to a TIME of the application that is known to
-// have succeeded, so that reply must not be an error. If the node refuses TIME, takeTime therefore makes a reply from
-// the proxy's own clock.
+// takeTime keeps the reply to the TIME that settle has sent. That reply stands in for the lost reply to a TIME in the
+// application's batch. It is used only if settling shows that the application's TIME has succeeded, so it must not be
+// an error.
+//
+// But a node may refuse the Session's TIME and still answer SETTLE, for example when it has just become a shard.
+// takeTime then makes a reply from the proxy's own clock.
 func (s *Session) takeTime(now time.Time, reply []byte) {
 	if !isError(reply) {
 		s.trip.time = bytes.Clone(reply)
@@ -67,9 +76,12 @@ func (s *Session) passedReply() []byte {
 	return pongReply
 }
 
-// rewindNode is called when the remaining replies of a round trip are dropped. The node may have run a SELECT or CLIENT
-// CACHING among those commands, although for the application they have not happened yet. So rewindNode selects the
-// application's present database again, and notes that a CLIENT CACHING may be pending at the node.
+// rewindNode is called when the node has not run a command of the round trip, so that the Session drops the remaining
+// replies and will send those commands again (see cutShort).
+//
+// The node may still have run a SELECT or CLIENT CACHING among them. Suppose that it has skipped the SET of SET k 1,
+// SELECT 2, but has run the SELECT. The second SET k 1 would then go to database 2. So rewindNode selects the
+// application's present database again. It also notes that a CLIENT CACHING may be pending at the node.
 func (s *Session) rewindNode() {
 	if s.trip.selects {
 		s.ask(askSelect, s.state.selectCommand())

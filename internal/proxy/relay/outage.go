@@ -16,15 +16,17 @@ const (
 	// timeout or is in doubt. A pop in doubt may have taken an element, which is lost if the Session gives up. The time
 	// is shorter than the minute for which the cluster keeps an unused link.
 	popWaitTime = 50 * time.Second
-	// shortPopTime is the timeout of the pops that Celery's workers send. If HoldPops delays a pop that has at most this
-	// much time left, the pop is never sent (see wait.hold).
+	// shortPopTime is the timeout of the pops that the workers of Celery, a job queue, send. The proxy sometimes holds
+	// all pops back for a moment, because a worker may be about to hang up and would lose its job (HoldPops). A held
+	// pop that has at most shortPopTime left is never sent, and just times out (see wait.hold).
 	shortPopTime = time.Second
 	// refusalTimeMax limits how long the rest of a pipeline is refused after a command was given up. The refusal
 	// usually ends as soon as all input has been answered, but that may never happen if the application sends without a
 	// pause.
 	refusalTimeMax = time.Second
-	// queueStallsAfter tells a long queue for connections from an outage. If no Session has got a connection to the
-	// shard for this long, the Sessions that wait for a connection are taken to be in an outage.
+	// When a node is lost, all its Sessions need a new connection at once, and they have to take turns.
+	// queueStallsAfter distinguishes such a queue from an outage. If no Session has got a connection to the shard for
+	// this long, the Sessions that wait for a connection are taken to be in an outage (see inCrowd).
 	queueStallsAfter = time.Second
 	// A command may itself be what kills its node (docs/adr/0043). Once deathsMax nodes have died while they had the
 	// same command, the Session does not send that command again.
@@ -50,9 +52,12 @@ const (
 type wait struct {
 	since    time.Time // is when the wait began, or zero before that
 	blockEnd time.Time // is when a blocking command times out, or zero if the command has no timeout
-	// resent is set if the command goes to a node later than usual: it has to be sent again, or has had to wait for a
-	// barrier, for ReleasePops or for the end of an outage. A blocking command is then sent with only the time that is
-	// left of its timeout, and a read is confirmed by the node instead of the proxy.
+	// resent is set if the command goes to a node later than usual. Either it has to be sent again, or it has had to
+	// wait: for a barrier, for the end of an outage, or because the proxy was holding pops back (HoldPops). The flag
+	// has two effects:
+	//
+	//   - A blocking command is sent with only the time that is left of its timeout.
+	//   - For a read, the proxy does not poll the voters, but leaves it to the node to check that it still leads.
 	resent  bool
 	sitsOut bool // is set for a pop that will not be sent, and just times out at blockEnd
 	// leaderless is set if no leader was known when the wait began.
@@ -86,10 +91,13 @@ func (w *wait) nilDue() time.Time {
 	return latest(latest(w.blockEnd, w.busyUntil), w.since.Add(graceTime))
 }
 
-// hold notes that the head command is a pop which must not be sent now, because the proxy has called HoldPops. The
-// proxy does that to protect a worker that is about to close its connections, and would not read the element. Such a
-// worker may take longer to hang up than the hold lasts. So a pop with at most shortPopTime left is not sent at all,
-// and just times out. A worker that is still alive then sends its next pop.
+// hold notes that the head command is a pop which must not be sent now, because the proxy has called HoldPops.
+//
+// Some workers close all their connections when their subscription ends, and would lose a job that is popped for them
+// at that moment. So the proxy holds all pops back for a moment when it closes a subscriber whose node has failed.
+//
+// Such a worker may take longer to hang up than the hold lasts. So a pop with at most shortPopTime left is not sent
+// even after the hold, and just times out. A worker that is still alive then sends its next pop.
 func (w *wait) hold(now time.Time) {
 	w.resent = true // If the pop is sent later, its timeout is cut to the time that is left.
 	w.sitsOut = !w.blockEnd.IsZero() && w.blockEnd.Sub(now) <= shortPopTime
@@ -109,8 +117,9 @@ func (s *Session) beginWait(now time.Time) {
 		return
 	}
 	if s.pipeline.disrupted && s.headPops() {
-		// The pop has been queued during an outage. The library's own timer has been running all that time, so the
-		// pop's timeout counts from its arrival.
+		// A node was lost while this pop, or a command before it, was waiting. So the pop may have arrived long before
+		// it became the head command. The library's own timer has been running all that time, so the pop's timeout
+		// counts from its arrival.
 		s.wait.since = s.in.popArrivals[0]
 		s.wait.resent = true
 	}
@@ -118,17 +127,20 @@ func (s *Session) beginWait(now time.Time) {
 }
 
 // popExpired reports whether the head command is a pop whose timeout has passed during an outage. Such a pop must not
-// be sent any more. The library GLIDE gives it up without closing the connection, and would discard an element that
-// came late.
+// be sent any more. GLIDE, a Redis library, stops waiting for an overdue pop but keeps the connection open. If the pop
+// then took an element from its list, GLIDE would discard the reply, and the element would be lost.
 func (s *Session) popExpired(now time.Time) bool {
 	w := &s.wait
 	return s.pipeline.disrupted && s.headPops() && !w.blockEnd.IsZero() && now.After(latest(w.blockEnd, w.since.Add(graceTime)))
 }
 
 // wouldOverrun reports whether sending the head command now would probably keep it at a node beyond wait.limit, the
-// time at which the Session should give up. That is expected if there is still no leader, and the last node took longer
-// to refuse the command than the time that is left. A write could then run just when its library times out and sends it
-// a second time.
+// time at which the Session should give up. The Session does not give up on a command that is at a node. So a write
+// could then run late, just when its library times out and sends it a second time.
+//
+// An overrun is expected if there is still no leader, and the last node took longer to refuse the command than the time
+// that is left. For example, the last node waited 2 s for a leader before it refused, and only 1 s is left. For a
+// blocking command, wouldOverrun is always false.
 func (s *Session) wouldOverrun(now time.Time) bool {
 	w := &s.wait
 	return w.refusedAfter > 0 && now.Add(w.refusedAfter).After(w.limit) && !s.headBlocks() && !s.ports.Led()
@@ -210,9 +222,13 @@ func (s *Session) countFailure(now time.Time, how Loss, reply []byte) {
 		w.lastError = bytes.Clone(reply)
 	}
 	if w.limit.IsZero() {
-		// The library's own timeout has been running since the command arrived, so the proxy's timeout usually counts
-		// from then too. In two cases it counts from now instead. A blocking command is meant to wait. And an
-		// application that is still connected long after the proxy's timeout evidently has a longer timeout itself.
+		// The Session should give up before the library's own timeout ends, which has been running since the command
+		// arrived. So the proxy's timeout usually counts from the start of the command's wait. In two cases it counts
+		// from now instead:
+		//
+		//   - The command blocks. Its wait so far was intended.
+		//   - The application is still connected although the proxy's timeout has long passed. Its library evidently
+		//     has a longer timeout, so there is time for another attempt.
 		w.limit = latest(w.since.Add(s.shared.Timeout), now.Add(graceTime))
 		if s.headBlocks() || now.Sub(w.since) > s.shared.Timeout+HangUpCountsAfter {
 			w.limit = now.Add(s.shared.Timeout)
@@ -329,9 +345,10 @@ func (s *Session) onlyDelayed(now time.Time) bool {
 	return len(s.node.questions) > 0
 }
 
-// inCrowd reports whether the Session is merely waiting for its turn among many that need a connection. That is assumed
-// if the Session has had at most one failure, which is the loss of its node, and other Sessions have got connections
-// lately.
+// inCrowd reports whether the Session is merely waiting for its turn among many Sessions that need a connection, as
+// after the loss of a node. That is assumed if the Session is connecting and two things hold. First, the head command
+// has met at most one failure. One is allowed because the loss of the old node counts as a failure. Second, some
+// Session has got a connection to the shard within the last queueStallsAfter, so connecting works.
 func (s *Session) inCrowd(now time.Time) bool {
 	return s.phase == connecting && s.wait.failures <= 1 && now.Sub(time.Unix(0, s.shard.greeted.Load())) < queueStallsAfter
 }
@@ -346,9 +363,10 @@ func (s *Session) behindBarrier() bool {
 // the command and the rest of the pipeline. The connections to the application and to the node stay open, because they
 // work, whereas new connections might not.
 //
-// The exception is a command that has also met an outage. The cluster may then have had a leader for only an instant,
-// so the barrier is not to blame. The command ends as in any other outage, which closes the connection where that is
-// safe. That matters to workers, which survive a closed connection but exit on an error.
+// The exception is a command that began its wait without a leader, or has met a failure. Most of its time may then have
+// gone to an outage, with the leader back for only an instant, so the barrier is not to blame. The command ends as in
+// any other outage, which closes the application's connection where that is safe. That matters to workers, which
+// survive a closed connection but exit on an error.
 func (s *Session) giveUpBehindBarrier(now time.Time) {
 	s.shared.Cancellations.forget(s.ports)
 	if s.wait.leaderless || s.wait.failures > 0 {
@@ -394,9 +412,10 @@ func (s *Session) giveUp(now time.Time, reason []byte) {
 // turnAway ends a head command that has not run and will not be sent. It answers the command or closes the connection,
 // whichever does the application less harm. reason is an error that explains why, or nil.
 func (s *Session) turnAway(reason []byte) {
-	// If several attempts have failed although there is a leader, and the error is not CLUSTERDOWN, then this is no
-	// outage, and the application should see the error. For example, an index is loading, or a script runs for too
-	// long.
+	// final is set if the node's error is about the command itself, and not about an outage. The signs are that several
+	// attempts have failed, that there is a leader, and that the error is not CLUSTERDOWN. For example, a search index
+	// is loading, or a script runs for too long. The application should then see that error, if the switch below allows
+	// it.
 	final := reason != nil && !isErrorOf(reason, "CLUSTERDOWN ") && s.wait.failures > 1 && s.ports.Led()
 	switch {
 	case len(s.in.calls()) == 0:

@@ -3,9 +3,16 @@ package relay
 // Three values describe the state of a Session: its phase, the risk of its round trip, and its stage. Their types are
 // below, and the comment of package proxy has a drawing of the phases.
 //
-// The table says what each event does. A row is a phase, followed by the risk where that matters. "Leave" means that
-// the Session drops the node's connection, and connects to the next node if a command is waiting. "Close" means that it
-// closes the application's connection. "Cancel" means that it has the batch cancelled.
+// The table says what each event does. A row is a phase, followed by the risk where that matters. The row "those four,
+// inDoubt" is for the four phases of the row above it, while a batch is in doubt. The deadline is the time at which the
+// Session gives up on the head command. The cells use these words:
+//
+//   - "Leave": the Session drops the node's connection, and connects to the next node if a command is waiting. This is
+//     not the method Leave.
+//   - "Close": the Session closes the application's connection.
+//   - "Cancel": the Session has the batch cancelled.
+//   - "UNKNOWN": the commands that may have run get the error UNKNOWN.
+//   - "inDoubt": the risk becomes inDoubt.
 //
 //	                      | the node is lost,    | the deadline     | the application   | Drain
 //	                      | or reports an outage | passes           | hangs up          |
@@ -60,7 +67,8 @@ const (
 	// nodeBound commands act on the node that gets them, so they must not be repeated at another node.
 	nodeBound
 	// unprotected commands were sent without a link although they may write, so nobody can tell whether they have run.
-	// The commands of a subscriber in RESP2 count as unprotected too.
+	// A subscriber in RESP2 can never use a link, because a node accepts no REDOUBT LINK on such a connection. All its
+	// commands count as unprotected too.
 	unprotected
 )
 

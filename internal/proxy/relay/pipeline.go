@@ -21,8 +21,12 @@ type pipeline struct {
 	// wrote is set if a write of this piece may have been applied. wroteBefore says the same of the earlier pieces,
 	// back to the last pause of piecePauseMax or more.
 	wrote, wroteBefore bool
-	// applied is set once a write has been answered, unless the reply was one of the refusals that make libraries resend a
-	// pipeline (resend.go). The flag covers this piece, and the large pieces that came directly before this one.
+	// applied is set once the reply to a write has been passed on, so that the write has probably run. It is not set by
+	// an error such as LOADING, which says that the write was refused and makes libraries resend their pipeline. While
+	// applied is set, such a resending would repeat a write, and resend.go rewords errors to prevent that.
+	//
+	// The flag is carried over to the next piece if that piece probably continues the same pipeline: this piece has at
+	// least pieceBytesMin, and the pause after it is shorter than piecePauseMax.
 	applied   bool
 	answered  time.Time // is when all of this piece had been answered, or zero until then
 	disrupted bool      // is set if a node was lost while a command of this piece was waiting
@@ -47,9 +51,11 @@ func (p *pipeline) mayHaveWritten() bool { return p.wrote || p.wroteBefore }
 // repeatable reports whether the library may safely send its pipeline again, so that the Session may close the
 // connection instead of answering the head command. That is the case if the pipeline has written nothing.
 //
-// The alternative to closing is an error, on which workers and some other applications exit. So repeatable does not
-// assume the worst of earlier pieces. Their writes count only if the previous piece was large enough to be part of a
-// long pipeline, and never if the head command blocks.
+// A write of the present piece always counts. A write of an earlier piece may belong to the same pipeline, or to a
+// request that is finished and will not be sent again. Counting all such writes would be safest. But the application
+// would then often get an error instead of a closed connection, and workers and some other applications exit on an
+// error. So the writes of earlier pieces count only if the previous piece was large enough to be part of a long
+// pipeline. They never count if the head command blocks, as a worker's pop does.
 func (s *Session) repeatable() bool {
 	p := &s.pipeline
 	continued := p.wroteBefore && p.bytesBefore >= pieceBytesMin

@@ -5,12 +5,13 @@ type traits struct {
 	writes bool // At least one command may write.
 	once   bool // At least one command must not be sent twice.
 	alone  bool // The unit needs a round trip of its own, for example because it changes the connection.
-	// local is set if the node answers at least one command itself, outside the state machine. If a transaction has
-	// such a command and also writes, the node spends a whole log entry on that one transaction.
+	// local is set if the node answers at least one command itself, outside the state machine, as with PING. The writes
+	// of a batch usually share an entry of the Raft log. But a transaction that has such a command and also writes
+	// needs an entry, and so a commit, of its own.
 	local bool
-	// unloggable is set if at least one command is neither a write nor a plain read of data. Examples are INFO and KEYS.
-	// As a rule, such a command cannot be part of a batch, because a batch runs in the log. mayPrecedeWrite has the
-	// exceptions.
+	// unloggable is set if at least one command is neither a write nor a plain read of data. Examples are INFO and
+	// KEYS. The units of a batch go through the Raft log, even the reads, and most such commands cannot run there. So
+	// as a rule, an unloggable unit cannot stand before a write in a round trip. mayPrecedeWrite has the exceptions.
 	unloggable bool
 }
 
@@ -71,9 +72,10 @@ func (st *state) planRoundTrip(calls []call, rules tripRules) (p plan) {
 			p.batchCalls = p.calls
 			p.batchUnits = units
 		}
-		// If u writes and also has a command that the node answers itself, such as PING, then u costs a commit of its own,
-		// and many such units would make a slow round trip. The timeout runs from the start of the round trip, so too little
-		// time would be left to settle if the node then failed. The round trip therefore ends after the first such unit.
+		// The round trip also ends after a transaction that writes and has a command that the node answers itself, such
+		// as PING. Each such transaction costs a commit of its own, so many of them would make a slow round trip. The
+		// proxy's timeout for all its commands runs from the start of the round trip. If the node failed late in a slow
+		// round trip, too little of that timeout would be left to settle the batch.
 		if u.alone || (u.writes && u.local) {
 			break
 		}
@@ -87,7 +89,9 @@ func (st *state) planRoundTrip(calls []call, rules tripRules) (p plan) {
 func (st *state) mayPrecedeWrite(first call, u unit, rules tripRules) bool {
 	switch {
 	case !rules.mixes:
-		// The reads of a batch go through the log, and an older node may not track the keys of such reads for a cache.
+		// This is an older node. A read that is part of a batch goes through the log, and such a node may then fail to
+		// note the read's keys for CLIENT TRACKING. The application would cache a value and never hear that it has
+		// changed. So with tracking on, no write may follow a read in the same round trip.
 		return !u.execs && !u.unloggable && !st.cache.tracking
 	case u.execs:
 		return first.kind == kindMulti && u.calls > 2 && !u.unloggable
@@ -102,9 +106,9 @@ func (st *state) unitAt(calls []call, first bool, rules tripRules) unit {
 	case first && st.txn.open:
 		return st.restOfTransaction(unit{traits: st.txn.holds}, calls, mayWrite)
 	case k == kindMulti:
-		// A node skips a transaction if an earlier unit of the batch has not run. Skipping ends the WATCH, so the transaction
-		// could not be sent again safely. So a transaction after WATCH gets a round trip of its own, in which no earlier unit
-		// can cause it to be skipped.
+		// A transaction after WATCH gets a round trip of its own. Suppose that it shared a batch, and an earlier unit
+		// of that batch did not run. The node would then skip the transaction, and skipping ends the WATCH. If the
+		// Session sent the transaction again, it would run even though a watched key had changed.
 		return st.restOfTransaction(unit{traits: traits{alone: st.watching}, calls: 1}, calls, mayWrite)
 	}
 	u := singleUnit(calls[0])
