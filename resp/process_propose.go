@@ -45,13 +45,14 @@ type flight struct {
 	// itemMark is the offset in the Writer at which the reply to the current item begins.
 	itemMark int
 	input    int64 // how many bytes the connection had received when the proposal was made
-	// Each item runs with its own scope, which is the part of the connection's state that can differ from item to item,
-	// such as the selected database. resume is the scope that the connection had before the flight, and to which it
-	// returns for the commands that it reads next.
+	// resume is the scope that the connection had before the step was proposed. A scope is the part of the connection's
+	// state that can differ from item to item, such as the selected database. The connection switches to each item's
+	// own scope while that item runs. Afterwards the connection returns to resume, for the commands that it reads next.
 	resume scope
-	// stopped is set if the log has stopped the current item, which is a script that must run again. lacking is the
-	// question whose answer was missing, or nil if the script was tentative.
+	// stopped is set if the log has stopped the current item, which is a script that must run again.
 	stopped bool
+	// lacking is the question whose missing answer has stopped the script. It is nil if the stopped script was
+	// tentative.
 	lacking [][]byte
 }
 
@@ -170,9 +171,15 @@ func (c *conn) trackRead(call *command.Call) {
 	}
 }
 
-// followEntry must be called just before a step is submitted. It records how many bytes of replies to the step's reads
-// the nodes will keep for a proxy, and whether a later write waits for the step to free memory. Both are limited for
-// each connection. followEntry also installs the entryObserver, which is called before each item runs.
+// followEntry prepares the connection for the application of a step's entry. It must be called just before the step is
+// submitted, and does four things:
+//
+//   - It adds up the size of the replies to a proxy's reads. Every node keeps those replies in case the proxy asks for
+//     them again, so their size is limited.
+//   - It counts a wait if memory is full and the write behind this step waits for the step to free some. Each such wait
+//     costs a commit, so the waits are limited too.
+//   - It lets quick calls share one measurement of their execution time.
+//   - It installs the entryObserver, which is called before each item runs.
 func (c *conn) followEntry(step batch.Step) {
 	c.link.Keep(step.KeptBytes)
 	if step.MakesRoom {
@@ -206,9 +213,11 @@ type entryObserver struct{ *conn }
 // replies of the next items if those replies are already known (batch.Answered), and prepares the connection for the
 // item that is about to run.
 func (c entryObserver) NextItem(entry pipelined.Entry) {
-	// Client tracking learns of a logged read through an event, and the connection's state at that moment decides whether
-	// the read is tracked. So the events of the previous item must be delivered before the connection takes on the state
-	// of the next item.
+	// Client tracking remembers which keys a client has read, in order to tell the client when those keys change. For a
+	// read that is a unit, the state machine reports the keys in an event, which it queues and delivers later. Whether
+	// the keys are tracked depends on the connection's scope at the time of delivery, because CLIENT CACHING applies to
+	// a single item. So the events of the previous item must be delivered now, before the connection switches to the
+	// scope of the next item.
 	if c.Tracking != nil {
 		entry.DeliverEvents()
 	}
@@ -259,13 +268,18 @@ func (c *conn) endItemInFlight() {
 	}
 }
 
-// noteUnanswered records that a script must run again, or needs an answer in future entries. The Writer calls it, as
-// OnUnanswered, when a logged script has a question for which the entry has no answer (docs/adr/0048), and when the log
-// stops a tentative script. stopped says that the script was rolled back and must run again. ended is the number of the
-// proposal's calls that have ended before the script.
+// noteUnanswered is the Writer's callback OnUnanswered. It is called while the entry is applied, in two cases:
+//
+//   - A script has asked a question, such as INFO, for which the entry has no answer (docs/adr/0048). The node then
+//     remembers the question, so that future entries with this script carry the answer.
+//   - The log has stopped a tentative script.
+//
+// stopped says that the script was rolled back and must run again, which noteUnanswered records in c.flight. ended is
+// the number of the proposal's calls that have ended before the script.
 func (c *conn) noteUnanswered(script *command.Call, question [][]byte, stopped bool, ended int) {
-	// begun is still 0 only if the backend never calls NextItem. Each item is then a single call
-	// (batch.Limits.Unmixed), so the number of ended calls tells which item the script is.
+	// The code below finds the script at items[begun-1]. NextItem advances begun, but some backends never call
+	// NextItem, so begun may still be 0. With such a backend, each item of the step is exactly one call
+	// (batch.Limits.Unmixed). So the script is at items[ended].
 	if stopped && c.flight.begun == 0 {
 		c.flight.begun = ended + 1
 	}
@@ -342,8 +356,11 @@ func (c *conn) completeApplied() {
 }
 
 // hasLoggedForSure reports whether the applied items have certainly gone through the log. That is not certain if all
-// units are messages, such as PUBLISH, because messages may be delivered without an entry. Only an entry proves that
-// the node's state is current for the reads that had arrived before the proposal.
+// units are messages, such as PUBLISH, because messages may be delivered without an entry.
+//
+// The caller needs to know, because an applied entry can serve as a confirmation of reads. Once the node has applied
+// the entry, its state has every write that was committed before the proposal. So the reads that had arrived before the
+// proposal need no confirmation of their own. A message without an entry proves nothing of the kind.
 func hasLoggedForSure(items []batch.Item) bool {
 	for i := range items {
 		if items[i].Logged && !items[i].Spec.Is(command.PubSub) {
@@ -368,10 +385,12 @@ func (c *conn) retryStopped(items []batch.Item) {
 	c.batch.NoteStop(c.flight.lacking)
 }
 
-// errReadInDoubt is the reply to a read that was in front of all writes of a proposal whose outcome is unknown. The
-// read cannot run any more, because it might see those later writes. The error has the code UNKNOWN because some
-// libraries send a whole pipeline again if its first reply has a code such as CLUSTERDOWN, which could apply the write
-// twice.
+// errReadInDoubt is the reply to a read that was in front of all writes of a proposal whose outcome is unknown. An
+// example is GET a in "GET a, INCR a". The node cannot run the GET afterwards: the INCR may have been applied, and the
+// GET must not see a write that was sent after it.
+//
+// The error has the code UNKNOWN, and not a code such as CLUSTERDOWN that a failed read usually gets. Some libraries
+// send a whole pipeline again if its first reply is CLUSTERDOWN, and the INCR could then be applied twice.
 const errReadInDoubt = "UNKNOWN the read was not served, and the writes that were sent with it may or may not have been applied"
 
 // failItems decides what becomes of the items of a proposal that was refused, or whose outcome is unknown.
@@ -392,8 +411,10 @@ func (c *conn) failItems(items []batch.Item) {
 	culprit := anyCommand
 	if diskFull {
 		culprit = diskCulprit(items)
-		// On the standalone port, a write usually waits for room on the disk. The call of c.outage.Word tells package
-		// outage of the refusal and ends that waiting, so the writes that are proposed again get a single attempt.
+		// On the standalone port, package outage usually retries a proposal for a while if the disk is full. This
+		// proposal has been refused for good, and the writes that are proposed again should not start another wait.
+		// c.outage.Word is called only for its side effect: once it has seen the error for a full disk, each further
+		// proposal of this pipeline gets a single attempt.
 		c.outage.Word(text)
 		items = c.keepPositions(items, culprit, text)
 	}
@@ -427,16 +448,18 @@ func (c *conn) redirectFailed(it *batch.Item, text string) string {
 	return c.srv.router.RedirectRefused(&c.Session, text, it.Spec, it.Args)
 }
 
-// propose submits a proposal of this client. p.Done is signalled in any case, even if prepare returns false and propose
-// therefore submits nothing.
+// propose submits a proposal of this client. The caller can always wait for p.Done afterwards. If prepare returns
+// false, package outage has taken the proposal over, and signals p.Done when it has refused or completed the proposal.
 func (c *conn) propose(p *command.Proposal) {
 	if c.prepare(p) {
 		c.srv.hangups.Propose(p)
 	}
 }
 
-// prepare sets whether a proposal may be forwarded to the leader if this node does not lead. That depends on the node's
-// role and the client's port. But forwarding is always allowed just after this node has handed its leadership over.
+// prepare sets whether the proposal may be forwarded to the leader if this node does not lead. Forwarding is allowed
+// for a client of the standalone port. For other clients it is allowed if followers are configured to forward writes
+// and the node is not in cluster mode. Just after this node has handed its leadership over, forwarding is allowed for
+// every client.
 //
 // prepare returns false if the caller must not submit the proposal. That happens only on the standalone port, where
 // package outage may refuse the proposal or submit it itself.

@@ -23,9 +23,12 @@ const (
 	smallWrites class = iota
 	mediumWrites
 	largeWrites
-	// hugeWrites has the replies to writes that are larger than link.ReplyBytesMax. It also takes a smaller reply to a
-	// write if the reply's batch already has too many bytes in the class for that size. One batch may put only a limited
-	// number of bytes into each of the other classes (see replyStore.keep).
+	// hugeWrites has two kinds of replies to writes. The first kind is the replies that are larger than
+	// link.ReplyBytesMax.
+	//
+	// The second kind is the overflow from the three classes above. One batch may put only a limited number of bytes
+	// into each of those classes (see replyStore.keep). For example, once a long pipeline of SETs has used up its share
+	// of smallWrites, its further replies go to hugeWrites, although they are small.
 	hugeWrites
 	smallReads
 	mediumReads
@@ -69,12 +72,15 @@ func classOf(bytes int, writes bool) class {
 // part is the piece of memory that the store keeps or drops as a whole. It has all replies of one link's batch that are
 // in one class. In hugeWrites, however, each reply is a part of its own.
 type part struct {
-	// records has the part's records one after another, each as { its number: varint, its length: uvarint, the record }. A
-	// record's number is its command's position, or is negative for an element of a transaction's reply. A part of
-	// hugeWrites has no such framing, so that megabytes need not be copied: records is then the one record itself, and the
-	// field number has its number.
+	// records has the part's records one after another, each as { its number: varint, its length: uvarint, the record
+	// }. The number says which reply the record is. The reply to a command has the command's position as its number. An
+	// element of a transaction's reply that has a record of its own gets a negative number.
+	//
+	// A part of hugeWrites is different: records is just the part's one record, with nothing in front of it. Putting a
+	// number and a length in front would mean copying a record that may have megabytes.
 	records []byte
-	number  int64
+	// number is the number of the one record in a part of hugeWrites. The other classes do not use this field.
+	number int64
 
 	owner        *keptReplies
 	class        class

@@ -8,8 +8,10 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/contract/link"
 )
 
-// OpenCommand and SettleCommand are the calls that a node logs for REDOUBT LINK OPEN and REDOUBT LINK SETTLE. No client
-// can send these calls directly. link.OpenCall and link.SettleCall build their arguments.
+// OpenCommand and SettleCommand are the internal commands that open a link and settle a batch. A proxy sends REDOUBT
+// LINK OPEN or REDOUBT LINK SETTLE to a node, and the node then puts a call of the matching internal command into the
+// log. link.OpenCall and link.SettleCall build the arguments of those calls. No client can call the internal commands
+// by their own names.
 var (
 	OpenCommand   = engine.Command{Spec: command.Spec{Name: link.CallOpen, Arity: 2, Flags: command.NoScript}, Run: open}
 	SettleCommand = engine.Command{
@@ -29,9 +31,10 @@ func open(tx *engine.Tx, c *command.Call, r command.Reply) {
 		r.Error(link.ErrFull)
 		return
 	}
-	// A new link must not get the id of an earlier link, or late commands of the earlier link could run. The entry's
-	// index alone would not do as an id, because indexes are used again after a recovery that has lost entries. So a
-	// random number is added.
+	// A new link must not get the id of an earlier link. Otherwise a delayed command of the earlier link could run as a
+	// command of the new link. The index of this log entry looks like a unique id, but is not always one: a cluster
+	// that is recovered after a disaster may have lost its last entries, and then uses their indexes again. So a random
+	// number is added to the index. tx.Rand gives the same number on every node.
 	id := uint64(0)
 	for id == 0 || t.byID[id] != nil {
 		id = (tx.Rand() + tx.State.Index) & math.MaxInt64
@@ -58,9 +61,11 @@ func settle(tx *engine.Tx, c *command.Call, r command.Reply) {
 	endWait(tx, l)
 	l.settled = true
 	l.touch(tx.State.Now)
-	// The reply may deliver a popped element to the proxy. If a put-back also returned that element to its key, the
-	// element would be delivered twice. A put-back works only for a pop that is not marked as seen by a client, so all
-	// pops so far, of any client, get that mark here.
+	// Suppose that the batch has a BLPOP that has popped an element. The reply to SETTLE delivers that element to the
+	// proxy. If a put-back later returned the element to its key, the element would be delivered twice. To rule that
+	// out, settle uses tx.State.Pops, where each node notes which recent blocking pops a client may have seen. A node
+	// starts a put-back only for a pop that no client has seen. SeeAll marks all pops so far as seen, which includes
+	// the pops of this batch.
 	tx.State.Pops.SeeAll()
 	t.counts.settles++
 	r.Array(int(l.position))

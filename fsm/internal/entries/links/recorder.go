@@ -65,25 +65,31 @@ const (
 	reusedSpansMax = 1 << 12
 )
 
-// recorder is a command.Reply that records the reply to one numbered unit, and also passes the reply on to client. Only
-// the node that has the proxy's connection has a real client. On all other nodes, client is command.Discard.
+// recorder is a command.Reply that records the reply to one numbered unit, and also passes the reply on to the Reply in
+// the field client. Every node executes the unit, but only the node to which the proxy has sent the unit has a
+// connection to answer. On all other nodes, client is command.Discard.
 //
 // The code of a command may look for optional interfaces on its Reply, such as command.Publisher. recorder implements
-// those listed below, and passes each call on if client implements the interface too.
+// those interfaces too (see the var block after this type). It passes a call of such a method on if client implements
+// the same interface.
 type recorder struct {
 	client command.Reply
 	flags  link.Flags
 	buf    []byte
+	// bytesMax is the size limit of the record that is being built in buf.
+	bytesMax int
 	// tooLarge is set once the record would exceed bytesMax. Nothing more is recorded while tooLarge is set.
-	bytesMax  int
 	tooLarge  bool
 	call, txn mark // the recorder's states at the last BeginCall and the last BeginTxn
 
-	// inTxn is set if the unit is a transaction, and inCall between BeginCall and EndCall.
+	// inTxn is set if the unit is a transaction. inCall is set while the reply to one command is being written, which
+	// is from BeginCall to EndCall.
 	inTxn, inCall bool
-	// elements says where in buf the transaction's elements of at least elementBytesMin are. lostElement is set if an
-	// element was left out, because the record would have exceeded bytesMax.
-	elements    []span
+	// elements says where in buf the long elements of a transaction's reply are. An element is long if it takes at
+	// least elementBytesMin bytes.
+	elements []span
+	// lostElement is set if an element of a transaction's reply was left out of the record, because the record would
+	// have exceeded bytesMax.
 	lostElement bool
 }
 
@@ -118,9 +124,11 @@ func (r *recorder) begin(client command.Reply, flags link.Flags, bytesMax int) {
 	*r = recorder{bytesMax: bytesMax, client: client, flags: flags, buf: r.buf[:0], elements: r.elements[:0]}
 }
 
-// end returns the record of the reply, or nil if the reply was too large. A record of up to link.ReplyBytesMax may be
-// in the recorder's own buffer, and is valid only until the next call of begin. With a larger record the recorder gives
-// its buffer away, so the caller may keep the record without a copy.
+// end finishes the recording. It returns the record of the reply, or nil if the reply was too large.
+//
+// The size of the record decides who owns its memory. If the record has at most link.ReplyBytesMax bytes, the recorder
+// may reuse the memory at the next call of begin, so a caller who keeps the record must copy it. If the record is
+// larger, the recorder does not use the memory again, so the caller may keep the record without a copy.
 func (r *recorder) end() []byte {
 	record := r.buf
 	r.client = nil
@@ -180,8 +188,9 @@ func (r *recorder) Verbatim(format, s string) {
 	r.record(methodVerbatim, int64(len(format)), format+s).Verbatim(format, s)
 }
 
-// Deferred leaves a place in a transaction's reply for a command such as PING, which the client's connection answers
-// after the entry. The state machine never sees that answer, so the record gets an error in its place.
+// Deferred leaves a gap in a transaction's reply, for a command such as PING that the state machine does not execute.
+// The client's connection fills the gap after the log entry has been applied. The state machine never sees that answer,
+// so the record gets an error in its place.
 func (r *recorder) Deferred() { r.record(methodError, 0, link.ErrLocalReplyLost).Deferred() }
 
 // Published writes the reply to PUBLISH, which is the number of receivers. Only the client's node counts the receivers,
@@ -202,8 +211,10 @@ func (r *recorder) Repeated(text string) {
 	r.client.Error(text)
 }
 
-// BulkAppend writes a string of n bytes that appendTo produces. If the string is too large to record and client is a
-// command.Appender, the call is just passed on, so that a node without a client never has to build the string.
+// BulkAppend writes a string of n bytes that appendTo produces. Usually BulkAppend builds the string, in order to
+// record it. But if the string is too large to record and client is a command.Appender, the call is just passed on to
+// client. On a node without the proxy's connection, client is command.Discard, an Appender that ignores the call. So
+// those nodes never build a string that is too large to record.
 func (r *recorder) BulkAppend(n int, appendTo func([]byte) []byte) {
 	if client, ok := r.client.(command.Appender); ok && !r.fits(n) {
 		client.BulkAppend(n, appendTo)

@@ -87,9 +87,12 @@ func (s *replyStore) bytes() (sum int) {
 }
 
 // keep stores a record of a link under the given number. writes says that the record's command may have changed data.
-// An empty record stands for a reply that was too large to record, and is not stored. A record above link.ReplyBytesMax
-// is stored only if writes is set, and then without a copy, so the caller must not use it again. Any other record is
-// copied.
+// What keep does depends on the size of the record:
+//
+//   - An empty record stands for a reply that was too large to record. Nothing is stored.
+//   - A record of up to link.ReplyBytesMax bytes is stored as a copy.
+//   - A larger record of a write is stored without a copy, so the caller must not use the record again.
+//   - A larger record of a read is not stored.
 //
 // One long pipeline must not push out the replies of all other links. So in each class but hugeWrites, the records of
 // one batch may take only s.bytesMax/link.BatchShare bytes. Beyond that amount, the reply to a write goes to
@@ -111,15 +114,18 @@ func (k *keptReplies) bytesIn(c class) int {
 	return len(k.parts[c].records)
 }
 
-// keepTxn stores the reply to a transaction that may have changed data. Each of the given elements gets a record of its
-// own, in the class for its own size, and the transaction's record gets a reference in the element's place. Suppose
-// that a transaction reads a large page and pops a small job. The job is then kept for as long as any other small
-// reply, even if the page is dropped.
+// keepTxn stores the reply to a transaction that may have changed data. record is the whole reply, and elements says
+// where in record the long replies of single commands are. Each of those elements gets a record of its own, in the
+// class for its own size. The transaction's record gets a reference in the element's place.
 //
-// The page is classed as the reply to a write too, because it may be the only copy of its data. For example, LRANGE and
-// LTRIM in one transaction remove the elements that they return.
+// The split keeps small replies from being dropped together with large ones. Suppose that a transaction has an LRANGE
+// that returns 500 KiB, and an LPOP that returns a small job. The job is then kept for as long as any other small reply
+// to a write, even if the reply to LRANGE is dropped.
 //
-// keepTxn builds the shortened record in the memory of record. A reference is shorter than the element that it
+// Every element counts as the reply to a write, even if its own command only reads. Such a reply may still be the only
+// copy of its data. For example, an LTRIM in the same transaction may remove the values that LRANGE has returned.
+//
+// keepTxn builds the shortened record in place, by overwriting record. A reference is shorter than the element that it
 // replaces, so no byte is overwritten before it has been read.
 func (s *replyStore) keepTxn(k *keptReplies, position int64, record []byte, elements []span) {
 	rest, done := record[:0], 0
@@ -170,9 +176,12 @@ func (s *replyStore) addHuge(k *keptReplies, number int64, record []byte) {
 	s.trim()
 }
 
-// trim drops the oldest parts of each class until the class is within its bound. It begins with the highest class. So
-// when trim reaches a class, the classes above it together fit into a smaller bound than that of this class. Any excess
-// must then come from this class, and its queue cannot be empty.
+// trim drops the oldest parts of each class until the class is within its bound. A bound limits the memory of its class
+// together with all higher classes.
+//
+// The inner loop never finds its queue empty. trim begins with the highest class, so the classes above the current
+// class already fit into their own bound. That bound is smaller than the bound of the current class. So if the current
+// bound is exceeded, the current class must still have a part.
 func (s *replyStore) trim() {
 	above := 0
 	for c := range classCount {

@@ -9,8 +9,10 @@ import (
 )
 
 // Begin decides whether a numbered unit may run. If so, Begin returns the Reply to which the unit must write, and the
-// caller must call End after the unit. Otherwise Begin writes an error to client and returns nil. A put-back always
-// runs.
+// caller must call End after the unit. Otherwise Begin writes an error to client and returns nil.
+//
+// A put-back may carry a step too, but that step only names the pop that the put-back undoes. Begin always lets a
+// put-back run.
 func Begin(tx *engine.Tx, u *command.Unit, client command.Reply) command.Reply {
 	t := of(&tx.State.Data)
 	step := &u.Step
@@ -40,8 +42,12 @@ func Begin(tx *engine.Tx, u *command.Unit, client command.Reply) command.Reply {
 }
 
 // End must be called after a unit that Begin has let run. If the unit's command has been carried out, the command takes
-// its position, and its reply is kept if there is room. A command that is blocked, stopped or meant for another shard
-// takes no position here.
+// its position, and its reply is kept if there is room. In three cases the command has not been carried out, and takes
+// no position here:
+//
+//   - The command is blocked, like a BLPOP that waits for an element.
+//   - The command is a script that was stopped and rolled back, and that its node will run again.
+//   - The command's keys belong to another shard.
 func End(tx *engine.Tx) {
 	t := of(&tx.State.Data)
 	if t == nil || t.running == nil { // The unit was a put-back, which takes no position.
@@ -59,8 +65,9 @@ func End(tx *engine.Tx) {
 	if tx.Blocked {
 		t.setWaiter(t.running, tx.State.Blocked.Last, tx.State.Now)
 	}
-	// A blocked command has not ended. Nor has a script that was stopped and rolled back, because its node will run the
-	// script again (docs/adr/0048). Neither takes its position yet.
+	// A blocked command has not ended, so it does not take its position yet. The same holds for a stopped script. A
+	// script is stopped, for example, if it calls INFO and the entry does not carry the answer that all nodes must use.
+	// The script is then rolled back, and the node that has proposed it will run it again (docs/adr/0048).
 	t.finish(tx, !tx.Blocked && !tx.Stopped)
 }
 
@@ -71,8 +78,11 @@ func SendElsewhere(tx *engine.Tx, u *command.Unit, r command.Reply) {
 	reject(tx, u, r, link.ErrElsewhere)
 }
 
-// reject answers a unit that does not run. The error ends with the connection's seal, a secret text by which the proxy
-// tells this error from one that a script has made up.
+// reject answers a unit that does not run, with the error text followed by the connection's seal.
+//
+// The proxy takes such an error as proof that the command has not run. But a script that has run could return an error
+// with the same text. The seal tells the two apart: it is a random text that the node and the proxy know, and that no
+// script can learn.
 func reject(tx *engine.Tx, u *command.Unit, client command.Reply, text string) {
 	tx.Blocked = false
 	text += engine.SealOf(client)
@@ -105,9 +115,12 @@ func endWait(tx *engine.Tx, l *openLink) {
 // the link's position by one, as if the pop had never run. It does nothing if the link is gone or has begun another
 // batch.
 //
-// That is safe for two reasons. The pop is the last command of its batch that has run, because its connection has run
-// nothing behind it. And no SETTLE has reported the pop. Every SETTLE, of any link, marks all pops so far as seen by a
-// client (Pops.SeeAll), and a pop with that mark is never put back.
+// Lowering the position is safe for two reasons:
+//
+//   - No later command of the batch has run. A connection runs nothing while it waits for a blocking pop, and this
+//     connection has lost its client during that wait.
+//   - No SETTLE has told the proxy that the pop has run. Every SETTLE, of any link, marks all pops so far as seen by a
+//     client (Pops.SeeAll), and a pop with that mark is never put back.
 func (t *table) takeBack(l *openLink, pop *link.Step) {
 	if l == nil || l.batch != pop.Batch || l.position != pop.Position+1 {
 		return
@@ -189,14 +202,19 @@ func (t *table) PutBackStep() link.Step {
 	return link.Step{Link: l.id, Batch: l.batch, Position: l.position, Flags: link.PutBack, User: []byte(l.owner.name)}
 }
 
-// MayBypass reports whether the leader may answer the batch of a step without the log, given that the batch would
-// change nothing (docs/adr/0094). It returns true only if the link exists, the batch is newer than the link's, and no
-// command of the link is blocked.
+// MayBypass reports whether the link allows the leader to answer a batch without logging it. The leader wants to do
+// that if the batch would change nothing, like an LPOP of an empty list (docs/adr/0094). step names the link and the
+// batch. MayBypass returns true if all of these hold:
 //
-// MayBypass also returns false if the log has seen no use of the link in the last 15 s. The reason is that the cluster
-// and an old proxy count uses differently. The cluster does not count a batch outside the log, and so drops the link 60
-// s after the last logged use. A proxy of release 0.5.0 does count that batch, and relies on the link for another 40 s.
-// With 15 s as the limit, those 40 s end before the link is dropped.
+//   - The link exists.
+//   - The batch has a higher number than the link's newest batch in the log.
+//   - No command of the link is blocked.
+//   - The log has seen a use of the link in the last 15 s.
+//
+// The last condition keeps a link from expiring while a proxy relies on it. The cluster drops a link 60 s after its
+// last logged use, and a batch outside the log is no such use. But a proxy of release 0.5.0 relies on the link for 40 s
+// after any batch, logged or not. If the batch comes less than 15 s after the last logged use, those 40 s end within
+// 55 s of that use, while the link still exists.
 func MayBypass(d *engine.Data, step *link.Step, now int64) bool {
 	l := of(d).find(step.Link, step.User)
 	return l != nil && step.Batch > l.batch && l.waiter == 0 && now-l.used < idleMillis/4

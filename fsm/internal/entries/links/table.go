@@ -51,7 +51,9 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/contract/link"
 )
 
-// These limits are part of the replicated behaviour, so changing one takes a new cluster level.
+// These limits decide what a log entry does, so all nodes must use the same values. Changing a limit therefore takes a
+// new cluster level. That level is a version number in the replicated state, which rises only when all nodes support
+// the new behaviour.
 const (
 	linksMax        = 1 << 16
 	linksPerUserMax = linksMax / 2
@@ -67,12 +69,13 @@ type progress struct {
 	// position is the number of the batch's commands that have run, and thus the position of the next command.
 	position uint64
 	settled  bool
-	// waiter is 0 unless the command at position is blocked, as BLPOP may be. It is then the id under which the state
-	// machine keeps that blocked call. flags are those of the command that was started last, and say for example whether
-	// the reply is in RESP3. A blocked call needs the flags when it runs again.
+	// waiter is the id under which the state machine keeps the command at position while that command is blocked, as
+	// BLPOP may be. waiter is 0 if the command is not blocked.
 	waiter uint64
-	flags  link.Flags
-	used   int64 // the log time of the link's last use
+	// flags are the flags of the command that was started last. They say, for example, whether the reply is in RESP3.
+	// They are stored because a blocked call needs them when it runs again.
+	flags link.Flags
+	used  int64 // the log time of the link's last use
 }
 
 // openLink is one link: its replicated progress, and the replies that this node keeps for its batch.

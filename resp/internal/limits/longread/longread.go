@@ -45,9 +45,12 @@ import (
 
 // Limiter keeps track of all long reads of a node. Any goroutine may use it.
 type Limiter struct {
-	// brief is the memory for the copies of brief reads. Each read is charged the size of its copy, but at least
-	// briefSeat, which is the pool's size divided by the cores. So the pool also limits the reads to one for each core.
-	brief     *quota.Pool
+	// brief is the pool of memory for the copies of brief reads. A brief read must reserve the size of its copy in the
+	// pool before the read may run.
+	brief *quota.Pool
+	// briefSeat is the least number of bytes that a brief read reserves, however small its copy is. It is the pool's
+	// size divided by the cores, so the pool has room for at most one brief read for each core. Despite its name,
+	// briefSeat is unrelated to the seats of large reads.
 	briefSeat atomic.Int64
 	cores     int
 	schedule
@@ -112,8 +115,11 @@ type Pass struct {
 func (p *Pass) AllowCopy(read command.LongRead) bool { return p.Begin(read, 0) }
 
 // Begin implements command.CopyPacer. It is called when a read turns out to be long, and reports whether the read may
-// take a copy. steps is the work that the read has announced. If Begin returns false, the read is abandoned. Begin
-// never waits, because the caller holds the state machine's lock.
+// take a copy. If Begin returns false, the read is abandoned. Begin never waits, because the caller holds the state
+// machine's lock.
+//
+// A command announces work to the state machine before it does that work. For example, KEYS announces its walk over all
+// keys. steps is the work that the read has announced so far.
 func (p *Pass) Begin(read command.LongRead, steps int) bool {
 	allowed := p.begin(read, steps)
 	if allowed {
@@ -142,8 +148,9 @@ func (p *Pass) Pace(read command.LongRead, steps int) bool {
 	state := p.ask(read, steps, true)
 	if state == paused {
 		began := time.Now()
-		// The error is not needed. If the deadline has passed, the read goes on and notices the timeout itself. If the client
-		// is gone, the schedule no longer allows the read a copy, and the call of stateOf below shows that.
+		// await can fail in two ways, and neither needs handling here. If the read's deadline has passed, Pace lets the
+		// read go on, and the read notices the timeout itself. If the client is gone, the schedule has set the read's
+		// state to waiting. The call of stateOf below returns that state, and Pace then stops the read.
 		_ = p.await(context.Background(), read)
 		p.client.Paused(time.Since(began))
 		state = p.limiter.stateOf(p.turn)
@@ -214,20 +221,27 @@ func (p *Pass) withDeadline(ctx context.Context) (context.Context, context.Cance
 	return ctx, func() {}
 }
 
-// A large read that is not running wakes at these intervals. The read then checks whether its client is still there,
-// and asks to run without a seat (request.overdue). The schedule grants that only to two large reads: the oldest among
-// those whose clients are present, and the oldest among those whose clients are silent. Such a read may then run until
-// its next call of Pace, after about 10 ms of work. So even while the first of those two is paused, it works for 10 ms
-// after every 40 ms, which is a fifth of a core.
+// A large read that is paused or waiting wakes at these intervals, and does two things. It checks whether its client is
+// still there. And it asks the schedule to let it run without a seat (request.overdue), so that newer reads cannot hold
+// it up for ever.
+//
+// The schedule grants that request only to two large reads: the oldest among those whose clients are present, and the
+// oldest among those whose clients are silent. Such a read may then run until its next call of Pace, after about 10 ms
+// of work. For example, the oldest read of a present client pauses for 40 ms, works for 10 ms, and pauses again. That
+// read thus gets a fifth of a core even if it never gets a seat.
 const (
 	pausePoll  = 40 * time.Millisecond  // for a paused read
 	silentPoll = 500 * time.Millisecond // for any read of a silent client
 	waitPoll   = 200 * time.Millisecond // for a read that waits to start
 )
 
-// await blocks until the schedule lets the large read run. It also returns nil if a paused read has to drop its copy.
-// It returns ErrGone if the client is gone or ctx has ended, and context.DeadlineExceeded if the client's deadline
-// comes first.
+// await blocks a large read that is paused or waiting. It returns:
+//
+//   - nil if the schedule lets the read run.
+//   - nil as well if the read was paused and must drop its copy, because the read has lost its room or has been given
+//     up. So a caller whose read has a copy must check the read's state again.
+//   - ErrGone if the client is gone or ctx has ended.
+//   - context.DeadlineExceeded if the client's deadline comes first.
 func (p *Pass) await(ctx context.Context, read command.LongRead) error {
 	limited, cancel := p.withDeadline(ctx)
 	defer cancel()

@@ -22,11 +22,17 @@ import (
 // A client is silent if its input has ended. A silent client has most likely left, so its read gets the highest rank
 // and comes last.
 //
-// Paused reads keep their copies, so the copies need a limit too. The copies of all large reads together may take
-// bytesMax, and there may be copiesPerSeat of them for each seat. But the copies of very long reads must not keep a
-// shorter read from starting. So two neighbouring ranks form a lane, and the first copy in each lane is allowed even
-// beyond those limits. When a read's work takes it into the next lane, the read needs room there. If there is none, the
-// read is abandoned. It keeps its rank, and starts again when there is room.
+// Paused reads keep their copies, so the copies need limits too. The copies of all large reads together may take
+// bytesMax, and there may be copiesPerSeat of them for each seat.
+//
+// With those limits alone, a few very long reads could hold all copies, and a much shorter read could not start until
+// one of them ends. So the reads are grouped by their work into lanes, and the first copy in each lane is allowed even
+// beyond the limits. A lane is two neighbouring ranks, such as 24 and 25. The much shorter read is in another lane than
+// the very long reads, so their copies cannot keep it from starting.
+//
+// As a read works on, its rank rises, and the read may enter the next lane. The read must then get room for its copy
+// anew, by the same rules. If there is no room, the read is abandoned. It keeps its rank, and starts again when there
+// is room.
 //
 // A steady flow of short reads could keep a long read paused for ever. So two large reads now and then run without a
 // seat: the oldest among those whose clients are present, and the oldest among those whose clients are silent. Such a
@@ -62,9 +68,11 @@ type request struct {
 	steps    int   // the work that the read has done or announced
 	bytes    int64 // the size of the read's copy
 	presence caller.Presence
-	// hasCopy is set if the read is already working on a copy. Only such a read can pause. overdue is set if the read
-	// has been paused or waiting for one period of polling (see Pass.await), and asks to run briefly without a seat.
-	// That exception keeps the oldest reads from starving.
+	// hasCopy is set if the read is already working on a copy. Only such a read can pause.
+	//
+	// overdue is set if the read asks to run briefly without a seat. A read asks for that each time it has been paused
+	// or waiting for one period of polling (see Pass.await). The schedule grants the request only to the oldest reads,
+	// so that newer reads cannot hold those up for ever.
 	hasCopy, overdue bool
 }
 
@@ -101,9 +109,12 @@ func (s *schedule) update(t *turn, r request) state {
 	if laneOf(rank) != laneOf(t.rank) || r.presence == caller.Gone {
 		t.state = waiting
 	}
-	// A request to run without a seat is granted only to the oldest of the reads whose clients have the same presence. A
-	// read that has no copy yet keeps that grant until the read has taken a copy and calls Pace. Otherwise an abandoned
-	// read would lose the grant while it starts again from the beginning.
+	// From here on, r.overdue says whether the read is allowed to run without a seat. A new request for that is granted
+	// only if the read is the oldest of the reads whose clients have the same presence, such as all silent clients.
+	//
+	// An earlier grant (t.overdue) stays valid for as long as the read reports that it has no copy. An abandoned read
+	// needs that rule: after the grant, the read starts again from the beginning, and may call update from Pass.Begin
+	// before it has a copy. That call must not end the grant, which is meant to last until the read calls Pace.
 	r.overdue = r.overdue && s.isOldest(t, r.presence) || t.overdue && !r.hasCopy
 	t.request, t.rank = r, rank
 	slices.SortFunc(s.turns, func(a, b *turn) int { return cmp.Or(a.rank-b.rank, cmp.Compare(a.serial, b.serial)) })
@@ -135,9 +146,14 @@ func (s *schedule) stateOf(t *turn) state {
 	return t.state
 }
 
-// assign decides the state of every read, and wakes the reads whose state has changed. A read that has room for its
-// copy keeps that room. A waiting read gets room only if the limits allow another copy, and if the read either can run
-// at once or is already working on a copy.
+// assign decides the state of every read, and wakes the reads whose state has changed.
+//
+// A read that is running or paused has room for its copy, and keeps that room. A read in the state waiting gets room
+// only if the limits allow another copy, and if one of these holds:
+//
+//   - The read can run at once. A new copy would be wasted on a read that had to pause straight away.
+//   - The read is already working on a copy. Such a read is in the state waiting because its rank has just moved into
+//     another lane, where update makes the read apply for room again.
 func (s *schedule) assign() {
 	room := copies{countLeft: copiesPerSeat * s.seats, bytesLeft: s.bytesMax}
 	for _, t := range s.turns {
@@ -173,9 +189,13 @@ func (s *schedule) assign() {
 type copies struct {
 	countLeft int
 	bytesLeft int64
-	// used and closed have an element for each lane, which is a pair of neighbouring ranks. used is set if a read of the
-	// lane has a copy. closed is set if a read of the lane has been denied a copy. The later reads of a closed lane get no
-	// room either, so that small copies cannot keep a large copy waiting for ever.
+	// used and closed have an element for each lane, which is a pair of neighbouring ranks.
+	//
+	// used is set if a read of the lane has a copy.
+	//
+	// closed is set if a read of the lane has been denied a copy. The reads behind that read in the lane then get no
+	// room either. Otherwise reads with small copies could take all memory that becomes free, and a read with a large
+	// copy would wait for ever.
 	used, closed [silentRank/2 + 1]bool
 }
 

@@ -68,15 +68,20 @@ const (
 	Apart Sharing = iota
 	// Beside is for a read that stays out of the log, and that this node alone runs between the units.
 	Beside
-	// InLog is for a read that must be a unit if it is in front of a write. Either the read is a script, which may turn
-	// out to write, or the read is numbered, so that a proxy may ask any node for the reply.
+	// InLog is for a read that must be a unit if it is in front of a write. There are two such kinds of reads:
+	//
+	//   - A script that is expected only to read. The script may turn out to write, and a write must be in the log.
+	//   - A numbered read. The log runs the write behind the read only if the read has taken its position in the log.
+	//     Also, the proxy may later ask any node for the read's reply.
 	InLog
 )
 
 // Item is a command, or a transaction with its EXEC.
 type Item struct {
-	// The arguments of Call point into the connection's read buffer. Call.Spec is nil for an Answered item that is not
-	// to be counted in the statistics when its reply is written, such as QUEUED.
+	// Call is the item's command. Its arguments point into the connection's read buffer.
+	//
+	// Call.Spec may be nil in an Answered item, such as one with the reply QUEUED. The statistics then do not count a
+	// command when the item's reply is written.
 	command.Call
 	Txn     *Txn           // is nil unless the command is EXEC
 	Text    string         // is the reply of an Answered item, or the error of a Failed item
@@ -108,12 +113,14 @@ type Txn struct {
 	transaction.Plan
 	Watches []command.Watch
 	Audited *audit.Txn
-	// Relayed is set if this follower sends the transaction's own PUBLISH commands to the leader together with the
-	// messages that the transaction's scripts have published. Those commands must then not be published a second time
-	// when their replies are written.
+	// Relayed is set if this follower has passed the transaction's PUBLISH commands to the leader ahead of their
+	// replies. Usually the connection publishes such a message only when it writes the command's reply. But if the
+	// transaction runs as a read and its scripts publish messages too, all messages go to the leader together, so that
+	// they keep their order. Relayed then keeps the PUBLISH commands from being published a second time.
 	Relayed bool
-	// The connection's Writer lists the result of each call, and each denial by the ACL. Results and Denials are the
-	// ranges of those two lists that belong to this transaction. Results is empty if the transaction was aborted.
+	// The connection writes its replies to a wire.Writer. That Writer also keeps two lists: one with the result of each
+	// call, and one with each denial by the ACL. Results is the range of the first list that belongs to this
+	// transaction, and Denials is the range of the second list. Results is empty if the transaction was aborted.
 	Results, Denials Span
 }
 
@@ -178,11 +185,13 @@ type Batch struct {
 	// lacked has the questions whose answers were missing in the earlier attempts at the first item, which is a script.
 	// Each question is the arguments of one call.
 	lacked [][][]byte
-	// looked is when the connection found that all writes of this list seemed to be no-ops, or zero if it has not.
+	// If all writes of the list are no-ops, the connection may serve the list without the log (see MayBeNoOps). looked
+	// is the time at which the connection took a first look at the data, and all writes seemed to be no-ops. looked is
+	// zero if there has been no look with that result.
 	looked time.Time
-	// judged counts the items that MayMakeRoom has looked at. relief says how likely the most promising of items[:judged]
-	// is to free memory. MayMakeRoom keeps both fields up to date, so that it looks at each item only once.
+	// judged counts the items that MayMakeRoom has looked at, so that MayMakeRoom looks at each item only once.
 	judged int
+	// relief says how likely items[:judged] are to free memory. It is the highest value that any of those items has.
 	relief relief
 	// waits counts how often writes have waited for earlier commands to free memory. The count is kept when the list
 	// becomes empty.
@@ -309,9 +318,14 @@ func (b *Batch) NextWrite() [][]byte {
 }
 
 // ReadRun returns the first items, at most limit, that can be read under one hold of the state machine's lock. Call
-// ReadRun only if the first item is a read. All returned items have the same value of Caching. A transaction is
-// returned alone. A script is returned alone because it may have to be tried again, and a search because it may wait
-// for its index.
+// ReadRun only if the first item is a read. All returned items have the same value of Item.Caching, so that client
+// tracking can treat them alike.
+//
+// These reads are always returned alone:
+//
+//   - A transaction.
+//   - A script, because it may have to be tried again.
+//   - A command that covers all shards (Spec.AllShards), such as FT.SEARCH. A search may have to wait for its index.
 func (b *Batch) ReadRun(limit int) []Item {
 	items := b.Items()[:min(limit, b.Len())]
 	for i := range items {

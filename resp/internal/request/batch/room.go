@@ -20,8 +20,12 @@ import (
 type relief uint8
 
 const (
-	// noRelief is for reads other than tentative scripts, for writes that need memory themselves, and for pops. A pop
-	// frees only a little, and the workers that drain a queue would otherwise pay a commit for each pop.
+	// noRelief is for the commands that are not expected to make room:
+	//
+	//   - Reads. A tentative script is an exception if it may turn out to write, and then has maybeRelief.
+	//   - Writes that need memory themselves, such as SET.
+	//   - Pops. A pop frees only a little. If writes waited behind pops, a worker that pops and pushes in turn would
+	//     pay a commit for each pop.
 	noRelief relief = iota
 	// maybeRelief is for the writes that may or may not free memory, such as LTRIM, XACK or a script.
 	maybeRelief
@@ -58,10 +62,12 @@ func mayRunWrites(spec *command.Spec) bool { return spec.RunsScript() && !spec.I
 // MayNeedRoom reports whether full memory may refuse a command.
 func MayNeedRoom(spec *command.Spec) bool { return spec.Is(command.DenyOOM) || mayRunWrites(spec) }
 
-// roomWaits counts how often the commands that have arrived together have waited for room. Those commands may be spread
-// over several batches, so the count cannot simply start anew with each batch. Instead, input is the number of bytes
-// that the connection had received at the last wait. When that number changes, new commands have arrived, and the count
-// starts anew.
+// roomWaits counts how often a connection's writes have waited for room in memory, so that doubtfulWaitsMax can limit
+// those waits. The count is for all commands that have arrived together, such as one pipeline.
+//
+// The Batch may be emptied and filled several times while the connection works through one pipeline, so an empty Batch
+// does not show that the pipeline has ended. Instead, input is the number of bytes that the connection had received at
+// the last wait. If the connection has received more since then, new commands have arrived, and the count starts anew.
 type roomWaits struct {
 	input int64
 	count int

@@ -11,8 +11,9 @@ import (
 // limits because all clients of the node wait while its entry is applied, and because all its replies are in memory at
 // once.
 const (
-	// unitBytesMax limits the size of the units, as writes.CallBytes counts it. That function counts a small call at
-	// about three times its size in the input, so the limit is high enough for a full read buffer of 256 KiB.
+	// unitBytesMax limits the size of the step's units, as writes.CallBytes counts it. The limit is meant to let a
+	// connection's full read buffer, 256 KiB of commands, go into one step. The limit is larger than that buffer
+	// because writes.CallBytes counts a small call at about three times its size in the input.
 	unitBytesMax = 1 << 20
 	// readBytesMax limits the estimated size of the replies to the step's reads.
 	readBytesMax = 2_000_000
@@ -22,9 +23,9 @@ const (
 	readsMax = 1024
 	// tentativesMax limits the number of tentative scripts.
 	tentativesMax = 256
-	// postponedStepsMax limits the work that the step's long reads have announced in their estimates. Those reads run
-	// after the entry (see addPostponed). The size of their replies is unknown, so the limit on their work also serves to
-	// limit that size.
+	// postponedStepsMax limits the estimated work of the step's postponed reads. A postponed read is one that would
+	// hold up the entry for too long, and so runs after the entry, on a copy of its keys (see addPostponed). The size
+	// of such a read's reply is unknown, so the limit on the work also serves to limit that size.
 	postponedStepsMax = 500_000
 	// retriedUnitsMax limits the units of a step in which the log is likely to stop a script. All units behind a
 	// stopped script are skipped and must be logged again, so a long step would waste much of the log.
@@ -43,9 +44,11 @@ type Step struct {
 	Items int
 	// Units counts the items that enter the log, and Bytes is an upper bound of their size in the log.
 	Units, Bytes int
-	// ReadSteps is the estimated work of the step's reads, without tentative scripts and without the long reads that
-	// run after the entry. KeptBytes is the estimated size of the replies to the reads that are logged. That size
-	// matters because every node keeps the replies to numbered reads, in case the proxy asks for them.
+	// ReadSteps is the estimated work of the reads that run while the entry is applied. It leaves out tentative
+	// scripts, which have no estimate. It also leaves out the reads that are so long that they run after the entry.
+	//
+	// KeptBytes is the estimated size of the replies to the reads that are units. That size matters because every node
+	// keeps the replies to numbered reads, in case the proxy asks for them.
 	ReadSteps, KeptBytes int
 	// Asks is set if a script of the step may have questions, so that the entry must carry answers (see Item.Asks).
 	Asks bool
@@ -59,8 +62,10 @@ type Node interface {
 	// Estimate returns what a read would cost on the node's present state. ok is false if the state machine is locked
 	// and the caller, such as an event loop, must not wait for the lock.
 	Estimate(c *command.Call) (cost pipelined.Cost, ok bool)
-	// FeedsAdmit reports whether the call c may join a proposal that already has the given number of writes, without
-	// giving the change feeds too much to encode for one entry. If not, the step ends in front of c.
+	// FeedsAdmit reports whether the change feeds allow the call c to join a proposal. earlier is the number of writes
+	// that the proposal already has. A change feed is a stream that records the changes to keys. Recording takes time
+	// while the entry is applied, so one entry must not give the feeds too much work. If FeedsAdmit returns false, the
+	// step ends in front of c.
 	FeedsAdmit(earlier int, c *command.Call) bool
 	// MayLog reports whether a read may become a unit now. For example, it may not while writes are paused.
 	MayLog(read *Item) bool
@@ -70,21 +75,27 @@ type Node interface {
 type Limits struct {
 	// EntryBytesMax is the most that one log entry may take.
 	EntryBytesMax int
-	// KeptBytesMax is how many more bytes of replies to numbered reads the nodes may keep for the group of commands that
-	// the proxy is now sending.
+	// KeptBytesMax limits the size of the replies to the step's numbered reads, which every node has to keep. A proxy
+	// sends its numbered commands in groups, and each group has an allowance for such replies. KeptBytesMax is what the
+	// earlier steps of the current group have left of that allowance.
 	KeptBytesMax int
 	// MoreNumbered is set if the proxy has announced numbered commands that are not in the Batch yet. Those may be
 	// writes, so even the reads at the end of the Batch may be in front of a write.
 	MoreNumbered bool
-	// Unmixed is set for a backend that cannot estimate reads, and that may apply an entry without telling the connection
-	// when each item begins (pipelined.Observer). The connection could then not put other replies between those of the
-	// entry. So a proposal must be of one of two forms: single commands that read or write data, or one transaction and
-	// nothing else.
+	// Unmixed is set if the backend, which executes commands for the server, lacks the support for mixed steps. Such a
+	// backend cannot estimate reads. It may also apply an entry without telling the connection when each item begins
+	// (pipelined.Observer). The connection then has no chance to write a reply of its own, such as PONG, between the
+	// replies that the entry produces. So if Unmixed is set, a proposal must have one of two forms:
+	//
+	//   - Single commands that read or write data, with no Answered item and no transaction among them.
+	//   - One transaction and nothing else.
 	Unmixed bool
-	// MemoryFull is set if the leader would probably refuse the writes that need memory. Input is the number of bytes
-	// that the connection has received so far.
+	// MemoryFull is set if the leader would probably refuse the writes that need memory.
 	MemoryFull bool
-	Input      int64
+	// Input is the number of bytes that the connection has received so far. While memory is full, writes may wait for
+	// earlier commands to free some, but only a few times for each pipeline. A change of Input tells NextStep that a
+	// new pipeline has arrived (see roomWaits).
+	Input int64
 }
 
 // NextStep plans the step that begins with the first item, which must be neither Answered nor Failed. ok is false if
@@ -109,14 +120,18 @@ func (b *Batch) NextStep(node Node, limits Limits) (_ Step, ok bool) {
 		}
 		p.Items++
 	}
-	// A step with a write is always proposed. A step whose only units are numbered reads is proposed so that the writes
-	// behind it find the earlier positions taken. But if the next item fits into no proposal, that item leaves its
-	// position empty, and the log would skip those writes anyway. The reads then need no entry.
+	// Decide whether the step is proposed. A step with a write always is.
+	//
+	// A step without a write is proposed only for the sake of numbered writes in a later step. The log runs those
+	// writes only if the numbered reads of this step have taken their positions in the log. But suppose that the item
+	// behind this step fits into no proposal (last is never), as KEYS does. That item leaves its position empty, so the
+	// log would skip the later writes anyway. An entry for the reads would then be of no use.
 	if p.writes > 0 || p.Units > 0 && items[0].Number != 0 && last != never {
 		return p.Step, last != unknown
 	}
-	// The step is served without the log. The step also takes the following items that write nothing and would gain
-	// nothing from a proposal.
+	// The step is served without the log. It is extended over the following items for as long as those are marked Apart
+	// and write nothing. Such an item is either a read that cannot be part of a proposal, such as KEYS, or an item
+	// whose reply is already known.
 	reads := max(p.Items, 1)
 	for reads < len(items) && items[reads].Kind >= Read && items[reads].Sharing == Apart {
 		reads++
@@ -152,26 +167,34 @@ type planner struct {
 	// may still send writes, lastWrite is the length of Batch.Items.
 	lastWrite int
 
-	// writes counts all calls in the step's items of kind Write or Relay. reads counts the calls that this node alone
-	// runs between the units. tentatives counts the step's tentative scripts.
+	// writes counts all calls in the step's items of kind Write or Relay.
+	//
+	// reads counts the calls of the reads that are not logged, and that this node alone runs between the units.
+	//
+	// tentatives counts the step's tentative scripts.
 	writes, reads, tentatives int
-	// readBytes is the estimated size of the replies to the step's reads so far. postponedSteps is the estimated work of
-	// the step's long reads, which run after the entry.
+	// readBytes is the estimated size of the replies to the step's reads so far.
+	//
+	// postponedSteps is the estimated work of the reads that are too long to run while the entry is applied, and so run
+	// after the entry (see addPostponed).
 	readBytes, postponedSteps int
-	// Reads are estimated before the step's writes have run, so a read may return a value that its estimate has not
-	// seen. writtenBytes allows for such a value, and is added to the estimate of each later read. It is the size of
-	// the step's largest write so far. unseen is set if the step has a write such as RENAME, whose arguments do not
-	// show the size of the value. writtenBytes is then at least unseenBytes.
+	// writtenBytes is the size of the step's largest write so far, and is added to the estimated reply of each later
+	// read. The reason is that reads are estimated before the step's writes have run. In "SET k v, GET k", the estimate
+	// for GET sees the old value of k, but GET returns v, which may be much larger.
 	writtenBytes int
-	unseen       bool
+	// unseen is set if the step has a write such as RENAME, which can give a key a large value although its own
+	// arguments are small. writtenBytes is then at least unseenBytes.
+	unseen bool
 	// retried is set if the log is likely to stop a script of the step. No unit is then added to a step that already
 	// has retriedUnitsMax units or more.
 	retried bool
 	// loadsScripts is set if the step has a command such as SCRIPT LOAD. hasTxn is set if the step has a transaction that
 	// writes.
 	loadsScripts, hasTxn bool
-	// relief says how likely the most promising of the step's items is to free memory, and is tracked only while memory is
-	// full. Once relief has reached leastRelief, the next item that needs memory must wait for the next entry.
+	// These two fields matter only while memory is full. relief says how likely the step's items so far are to free
+	// memory, and is the highest value that any of them has. leastRelief is the value from which waiting is worth a
+	// commit. Once relief has reached leastRelief, the step ends in front of the next item that needs memory, so that
+	// this item can use the freed memory in the next entry.
 	relief, leastRelief relief
 }
 
@@ -297,9 +320,10 @@ func (p *planner) addRead(it *Item) fit {
 		return later
 	case it.Sharing == Beside:
 		p.reads += calls
-	// In the remaining cases the read is to be logged. A logged read cannot be put off until after the entry if it
-	// turns out longer than its estimate. So if an earlier write may have made a value of any size, a read that can be
-	// long waits for the next step.
+	// In the remaining cases the read is to be a unit, so every node must run it in full while applying the entry,
+	// however long that takes. The estimate must therefore be reliable. It is not reliable after a write such as RENAME
+	// (p.unseen), which may put a huge value under the read's key. A read whose work can grow with the value then waits
+	// for the next step, where it is estimated again.
 	case p.unseen && it.Has(mayBeLong), !p.addUnit(it):
 		return later
 	default:
@@ -318,9 +342,14 @@ func (p *planner) estimate(c *command.Call) (_ pipelined.Cost, ok bool) {
 }
 
 // addPostponed adds a read that is too long to run while the entry is applied. At the read's turn the node only copies
-// the read's keys, and the read runs on that copy after the entry (docs/adr/0044). This works only for a read that is
-// not logged and that names all its keys. If no write of this step is in front of the read, the read gets a step of
-// reads instead.
+// the read's keys with their values, and the read runs on that copy after the entry (docs/adr/0044).
+//
+// addPostponed returns never, so that the read is served outside any proposal, in these cases:
+//
+//   - The read would have to be a unit. A unit cannot run after its entry.
+//   - No write of this step is in front of the read, so the read need not wait for an entry at all.
+//   - The read's arguments do not name all keys that the read touches, so the node cannot tell which keys to copy.
+//   - The postponed reads of the step would together exceed postponedStepsMax.
 func (p *planner) addPostponed(it *Item, cost pipelined.Cost) fit {
 	p.postponedSteps += cost.Steps
 	if it.Sharing != Beside || p.writes == 0 || !it.Spec.NamesAllKeys() || p.postponedSteps > postponedStepsMax {
