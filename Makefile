@@ -258,7 +258,7 @@ fmt-check:
 	if [ -n "$$files" ]; then echo "gofmt is needed for:" $$files >&2; exit 1; fi
 
 apidiff: ## check that Go programs written for earlier releases still compile
-	scripts/apidiff.sh $(if $(SHORT),,1.1.0 1.0.0 0.7.0 0.6.0 0.5.0 0.4.0 0.3.0 0.2.0 0.1.0)
+	scripts/apidiff.sh $(if $(SHORT),,1.2.0 1.1.0 1.0.0 0.7.0 0.6.0 0.5.0 0.4.0 0.3.0 0.2.0 0.1.0)
 
 # WRITE=1 renders deploy/kubernetes anew from the chart.
 deploy-check: ## judge the alert rules, the service's unit, the packages in dist/, the chart, the Docker files, the workflows and the licenses

@@ -37,6 +37,7 @@ var releasedRecordings = []recording{
 	{release.Level070, release.Level070},
 	{release.Level100, release.Level100},
 	{release.Level110, release.Level110},
+	{release.Level120, release.Level120},
 }
 
 // unreleasedRecording covers the levels that may still change. It is empty if first is above last.

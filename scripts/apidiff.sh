@@ -7,7 +7,7 @@ set -eu
 cd "$(dirname "$0")/.."
 
 first=0.1.0
-last=1.1.0
+last=1.2.0
 [ $# -gt 0 ] || set -- $last $first
 
 work=$(mktemp -d)

@@ -87,6 +87,9 @@ func (k noFlushConn) Do(args ...string) (respclient.Value, error) {
 // format-9 has the same files from the release with level 17, with a tentative script that was stopped, and a script that
 // shares the elements which it moves.
 //
+// format-10 has the same files from the release with level 18, with settings that the cluster keeps in a snapshot of
+// version 13 and in the log.
+//
 // These files never change. For a new release, copy the scripts into a new directory, name its binary in REDOUBT_BIN,
 // and run go test ./integration/backup -run TestOldFormats -make-format N. Then compress the backup with gzip.
 //
@@ -166,7 +169,7 @@ func TestOldArchivesGoOn(t *testing.T) {
 // the writes after the upgrade. Backups carry no feeds, so read.txt cannot check this.
 func TestOldFeedsGoOn(t *testing.T) {
 	t.Parallel()
-	for _, format := range []string{"format-4", "format-5", "format-6", "format-7", "format-8", "format-9"} {
+	for _, format := range []string{"format-4", "format-5", "format-6", "format-7", "format-8", "format-9", "format-10"} {
 		t.Run(format, func(t *testing.T) { checkFeedGoesOn(t, startFromDirectory(t, "testdata/"+format+"/data.tgz")) })
 	}
 }
@@ -197,7 +200,7 @@ func checkFeedGoesOn(t *testing.T, c *testcluster.Cluster) {
 // Backups carry no records, so read.txt cannot check this.
 func TestOldRestoresGoOn(t *testing.T) {
 	t.Parallel()
-	for _, format := range []string{"format-7", "format-8", "format-9"} {
+	for _, format := range []string{"format-7", "format-8", "format-9", "format-10"} {
 		t.Run(format, func(t *testing.T) { checkRestoresGoOn(t, filepath.Join("testdata", format)) })
 	}
 }
@@ -217,6 +220,20 @@ func checkRestoresGoOn(t *testing.T, dir string) {
 	restoreBeside(t, filepath.Join(dir, "backup.rdb.gz"), c.Nodes[0])
 	if c.Do("EXISTS", "old:number").Int != 0 {
 		t.Error("this build's tool does not find the record of the released one, and makes its copy again")
+	}
+}
+
+// TestOldSettingsGoOn checks that the settings which a released build has kept in its log still hold. Backups carry no
+// settings, so read.txt cannot check this.
+func TestOldSettingsGoOn(t *testing.T) {
+	t.Parallel()
+	c := startFromDirectory(t, "testdata/format-10/data.tgz")
+	c.Await("the upgrade is final", func() bool { return runsAtOwnLevel(t, c.Nodes[0]) })
+	// The first change is in the snapshot, and the second in the log.
+	for name, want := range map[string]string{"lfu-log-factor": "7", "lfu-decay-time": "3"} {
+		if got := c.Do("CONFIG", "GET", name).Elems[1].Str; got != want {
+			t.Errorf("%s is %s, want %s", name, got, want)
+		}
 	}
 }
 
@@ -289,7 +306,7 @@ func runScriptOnData(t *testing.T, file, addr string) {
 // startRecorded starts a node that has a zone, and whose entries are so small that the scripts' large writes are staged.
 func startRecorded(t *testing.T, flags ...string) *testcluster.Cluster {
 	flags = append([]string{"--zone", "east", "--leader-zones", "east,west", "--raft-max-entry-bytes", "64kb"}, flags...)
-	flags = append(flags, "--script-max-steps", "200000000")
+	flags = append(flags, "--script-max-steps", "200000000", "--initial-keep-settings", "yes")
 	return testcluster.Start(t, testcluster.Options{Nodes: 1, Flags: flags, StandalonePorts: true})
 }
 
@@ -307,12 +324,14 @@ func startWithScripts(t *testing.T, dir string, flags ...string) *testcluster.Cl
 		proxy.Expect("INCR numbered", want)
 	}
 	increment("1", "1")
+	c.Do("CONFIG", "SET", "lfu-log-factor", "7")
 	runScriptOnData(t, filepath.Join(dir, "write.txt"), n.RespAddr)
 	c.Await("the snapshot", func() bool { return n.InfoInt("raft", "raft_snapshot_index") > 0 })
 	increment("1", "...") // Only the link in the snapshot keeps a replay from running this again.
 	proxy.Expect("REDOUBT LINK ROUTES plain", "OK")
 	increment("2", "2")
 	stopTentativeScript(t, n)
+	c.Do("CONFIG", "SET", "lfu-decay-time", "3")
 	runScriptOnData(t, filepath.Join(dir, "tail.txt"), n.RespAddr)
 	runScriptOnData(t, filepath.Join(dir, "read.txt"), n.RespAddr)
 	return c

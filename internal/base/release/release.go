@@ -15,8 +15,11 @@ const (
 	Level100 = 16
 	// Level110 is the level of release 1.1.0. What an entry does at this level never changes.
 	Level110 = 17
-	// Level120 is the level of the next release. New behaviour starts here.
+	// Level120 is the level of release 1.2.0. What an entry does at this level never changes.
 	Level120 = 18
+	// Level130 is the level of the next release. New behaviour starts here. The first change that uses it must also
+	// raise fsm.LevelNewest, because a build that announced it earlier would claim behaviour that it lacks.
+	Level130 = 19
 )
 
 // LevelOf returns the level of a release whose nodes name only their version, or 0 for any other version. Text may
