@@ -25,6 +25,9 @@ func (t *traits) add(c call) {
 }
 
 // unit is a single command, or a transaction from MULTI to EXEC. A batch numbers its units, and not its commands.
+//
+// A transaction cannot always be sent whole, for example if its EXEC has not arrived yet. Each part that is sent is
+// then a unit, and only the last part has execs set (see restOfTransaction).
 type unit struct {
 	traits
 	calls int  // is the number of commands in the unit

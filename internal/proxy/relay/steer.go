@@ -271,10 +271,12 @@ func (s *Session) Rewritten() bool { return s.wait.rewritten != nil }
 // has been given up, because the later commands must not run without that command, or before it.
 func (s *Session) RefuseRest(now time.Time) { s.pipeline.refuseUntil = now.Add(refusalTimeMax) }
 
-// RefusalOfRest tells the Router whether to refuse the commands of a fan-out that it has not sent yet. since is when
-// the fan-out began. After giving up on a command, the Session refuses the rest of the pipeline for a while (see
-// RefuseRest). If that period ends later than since, RefusalOfRest returns the error for the unsent commands, even if
-// the period is over by now. Otherwise it returns nil.
+// RefusalOfRest tells the Router whether to refuse the commands of a fan-out that it has not sent yet. The argument
+// is the time at which the fan-out began.
+//
+// After giving up on a command, the Session refuses the rest of the pipeline for a while (see RefuseRest). If such a
+// refusal was in force at any moment of the fan-out, RefusalOfRest returns the error for the unsent commands. Otherwise
+// it returns nil.
 func (s *Session) RefusalOfRest(since time.Time) Reply {
 	if since.Before(s.pipeline.refuseUntil) {
 		return errorReply(errNotSent)

@@ -128,7 +128,8 @@ func (s *Session) Idle() bool { return s.phase < inFlight && len(s.in.calls()) =
 // Detours returns how often a shard has answered the head command with ELSEWHERE.
 func (s *Session) Detours() int { return s.wait.detours }
 
-// User returns the name with which the application has logged in, or "".
+// User returns the name with which the application has logged in. That is "" ahead of any login, and "default" after
+// RESET.
 func (s *Session) User() string { return s.state.user }
 
 // RESP3 reports whether the application has switched to RESP3.

@@ -158,7 +158,8 @@ func (im *importer) hasLibraries(ctx context.Context) bool {
 }
 
 // run loads the full syncs, and then follows the source until the relay ends. If it loses track of which keys have
-// changed (a resyncError), it starts over with new full syncs. summary is the text to print at the end.
+// changed (a resyncError), it starts over with new full syncs, for at most resyncsMax attempts in all. summary is the
+// text to print at the end.
 func (r *relay) run(ctx context.Context) (summary string, err error) {
 	for {
 		if err = r.fullSync(ctx); err == nil {

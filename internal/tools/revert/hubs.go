@@ -39,8 +39,10 @@ type Suggestion struct {
 }
 
 // suggest returns a Suggestion if ignoring a few keys that many writes share (hubs) would let many more keys go back,
-// and otherwise nil. It never suggests a key that the plan has recognized as a queue or an index. It suggests nothing
-// for --partial without --skip-conflicts, where no conflict holds back its group.
+// and otherwise nil. It never suggests a key that the plan has recognized as a queue or an index.
+//
+// A suggestion helps only if a conflict holds back the other keys of its group. With --partial alone those keys go back
+// anyway, so suggest then returns nil.
 func (r *run) suggest(t *ties) *Suggestion {
 	if !r.keepsGroups() {
 		return nil
