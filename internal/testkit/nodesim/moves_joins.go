@@ -98,7 +98,12 @@ func (w *world) bootstrapCalled(m *machine) {
 	resume()
 	w.shake(m.shard.main...)
 	w.followAdvice(m, life.Expected)
-	w.dismissForeign()
+	if m.foreign { // The first cluster still lacks this member, so the operator gives the machine back to it, empty.
+		w.stop(m)
+		w.set("bootstrap-force", "", m)
+		w.set("join", addresses(without(m.shard.main, m)...), m)
+		w.emptyUnderOwnName(m)
+	}
 	w.excuseHealth("a member may have begun a cluster of its own")
 }
 
