@@ -31,9 +31,13 @@ func TestLibrariesNoticeNothingBehindProxy(t *testing.T) {
 	}
 }
 
+// This test is the control of TestLibrariesNoticeNothingBehindProxy: without the proxy, the kills must double a write.
 func TestLibrariesDoubleWritesBehindHAProxy(t *testing.T) {
 	testenv.FullOnly(t, "TestKilledLeaderIsOnlyAPause")
-	for range 3 { // A kill may happen to meet only writes that have not left their node.
+	// A write is doubled only if its node dies after passing the write on and before replying. The kills of about two
+	// runs in five meet such a write, so all of these runs miss by chance less than once in 3,000 tests.
+	const maxRuns = 16
+	for range maxRuns {
 		o, r := runLibraries(t, "lan", "killed-leader,killed-follower")
 		if slices.ContainsFunc(r.findings(o), func(f finding) bool { return f.measure == doubled }) {
 			return
