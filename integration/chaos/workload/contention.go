@@ -12,11 +12,13 @@ import (
 const (
 	contentionSlots     = 4
 	contentionOpsPerKey = 300
+	// contentionPeekOdds makes one operation in this many a read.
+	contentionPeekOdds = 8
 )
 
 // contention has locks that are mostly held and queues that are mostly empty. So most of its writes change nothing, and
 // the leader serves them without the log (docs/adr/0094). Even keys are locks, and odd keys are queues. The history of
-// each key must be linearizable.
+// each key, which has some reads too, must be linearizable.
 type contention struct {
 	*run
 	keys  *keyRotation[check.ContentionOp]
@@ -38,6 +40,9 @@ func (w *contention) Run(ctx context.Context) {
 
 func (w *contention) operate(c *client, number int) []check.ContentionOp {
 	key, isLock := w.key(number), number%2 == 0
+	if c.rng.IntN(contentionPeekOdds) == 0 {
+		return w.peek(c, key, isLock)
+	}
 	op := check.ContentionOp{Client: c.id, Kind: check.Take}
 	var words []string
 	switch rare := c.rng.IntN(4) == 0; {
@@ -63,6 +68,19 @@ func (w *contention) operate(c *client, number int) []check.ContentionOp {
 		}
 	}
 	return []check.ContentionOp{op}
+}
+
+// peek reads the holder of a lock, or the first job of a queue.
+func (w *contention) peek(c *client, key string, isLock bool) []check.ContentionOp {
+	words := []string{"LINDEX", key, "0"}
+	if isLock {
+		words = []string{"GET", key}
+	}
+	reply, span, ok := c.query(words...)
+	if !ok {
+		return nil
+	}
+	return []check.ContentionOp{{Client: c.id, Kind: check.Peek, Outcome: check.Acked, Value: w.number(key, reply), Span: span}}
 }
 
 func (w *contention) checkHistory(h *keyHistory[check.ContentionOp]) {

@@ -128,7 +128,8 @@ func (s *fake) exec(sess *session) string {
 
 // run executes one command, or those of a MULTI, with the faults.
 func (s *fake) run(multi bool, cmds ...[]string) string {
-	writes := slices.ContainsFunc(cmds, func(words []string) bool { return words[0] != "GET" && words[0] != "MGET" && words[0] != "LRANGE" })
+	reads := []string{"GET", "MGET", "LRANGE", "LINDEX"}
+	writes := slices.ContainsFunc(cmds, func(words []string) bool { return !slices.Contains(reads, words[0]) })
 	if !writes {
 		from := s.keys
 		if s.hit(s.f.stale) && len(s.old) > 0 {
@@ -265,12 +266,14 @@ func (s *fake) one(keys map[string]fakeValue, words []string) string {
 	case "GETDEL":
 		delete(s.keys, words[1])
 		return bulk(was)
-	case "LPOP":
+	case "LPOP", "LINDEX": // The index is always 0.
 		first, rest, found := strings.Cut(was.text, ",")
 		if !found {
 			return "$-1\r\n"
 		}
-		s.write(words[1], rest, was.expires)
+		if words[0] == "LPOP" {
+			s.write(words[1], rest, was.expires)
+		}
 		return fmt.Sprintf("$%d\r\n%s\r\n", len(first), first)
 	case "RPUSH": // A list is stored as comma-terminated elements.
 		s.write(words[1], was.text+words[2]+",", was.expires)

@@ -61,6 +61,7 @@ func TestFaultsAreFound(t *testing.T) {
 		{"lost fencing tokens", "lock", "lock", fault{lose: 200}, workload.Options{ClockJumps: true}},
 		{"a contended lock without NX", "contention", "not linearizable", fault{nx: 30}, workload.Options{}},
 		{"lost claims and pushes", "contention", "not linearizable", fault{lose: 30}, workload.Options{}},
+		{"stale reads of locks and queues", "contention", "not linearizable", fault{stale: 15}, workload.Options{}},
 		{"lost jobs", "queue", "LOST", fault{lose: 30}, workload.Options{}},
 		{"jobs done twice", "queue", "GIVEN TWICE", fault{twice: 30}, workload.Options{}},
 		{"refused jobs that are done", "queue", "refused", fault{dirty: 30}, workload.Options{}},

@@ -20,6 +20,8 @@ const (
 	Claim
 	// Take removes the first value, which is Value.
 	Take
+	// Peek reads the first value, which is Value. Value is 0 if the sequence is empty.
+	Peek
 )
 
 // ContentionOp is one operation on a contended lock or a polled queue. Values are unique and nonzero.
@@ -34,7 +36,7 @@ type ContentionOp struct {
 }
 
 func (o ContentionOp) String() string {
-	verb := [...]string{Push: "push", Claim: "claim", Take: "take"}[o.Kind]
+	verb := [...]string{Push: "push", Claim: "claim", Take: "take", Peek: "peek"}[o.Kind]
 	if o.InVain {
 		return fmt.Sprintf("client %d %s in vain %s", o.Client, verb, o.Span)
 	}
@@ -47,7 +49,7 @@ func (o ContentionOp) inflight() (ContentionOp, bool) {
 	o.Outcome = Unknown
 	o.Return = never
 	o.InVain = false
-	return o, true
+	return o, o.Kind != Peek
 }
 
 // Contention checks one key's history for linearizability, within a limit of real time. The key is absent at first.
@@ -82,6 +84,10 @@ var contentionModel = porcupine.Model{
 func (o *ContentionOp) apply(values []int64) (explains bool, after []int64) {
 	unknown := o.Outcome == Unknown
 	switch empty := len(values) == 0; {
+	case o.Kind == Peek && empty:
+		return o.Value == 0, values
+	case o.Kind == Peek:
+		return o.Value == values[0], values
 	case o.Kind == Take && empty, o.Kind == Claim && !empty:
 		return unknown || o.InVain, values
 	case o.Kind == Take:

@@ -37,6 +37,16 @@ func TestContention(t *testing.T) {
 		{"a job is taken twice", false, []ContentionOp{
 			did(Push, 1, 1, 2, Acked), did(Take, 1, 3, 4, Acked), did(Take, 1, 5, 6, Acked),
 		}},
+		{"reads follow a job", true, []ContentionOp{
+			did(Peek, 0, 1, 2, Acked), did(Push, 1, 3, 4, Acked), did(Peek, 1, 5, 6, Acked), did(Take, 1, 7, 8, Acked),
+		}},
+		{"a read misses a job", false, []ContentionOp{did(Push, 1, 1, 2, Acked), did(Peek, 0, 3, 4, Acked)}},
+		{"a read sees a job that is taken", false, []ContentionOp{
+			did(Push, 1, 1, 2, Acked), did(Take, 1, 3, 4, Acked), did(Peek, 1, 5, 6, Acked),
+		}},
+		{"a poll misses a job that a read has seen", false, []ContentionOp{
+			did(Push, 1, 1, 2, Unknown), did(Peek, 1, 3, 4, Acked), inVain(Take, 5, 6),
+		}},
 		{"jobs in the wrong order", false, []ContentionOp{
 			did(Push, 1, 1, 2, Acked), did(Push, 2, 3, 4, Acked), did(Take, 2, 5, 6, Acked),
 		}},
