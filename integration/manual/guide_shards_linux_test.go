@@ -64,6 +64,7 @@ func TestPagesOfOperationWithShards(t *testing.T) {
 				m.must("sudo cat /run/redoubt.pid >former.pid")
 			}
 
+			operator.must("cp redoubt_*.deb redoubt.deb") // The page has this name for the new package.
 			followPage(t, "../../docs/operate/UPGRADING.md", running...)
 			for _, m := range running {
 				m.must("! sudo cmp /run/redoubt.pid former.pid")
