@@ -156,14 +156,18 @@ func WarnOfLosses(ui *terminal.UI, export io.Reader) error {
 func fetchRDB(
 	ctx context.Context, a *clusterclient.Admin, dst io.Writer, accept func(*unconfirmed.Position) error,
 ) (at unconfirmed.Position, file *scannedFile, err error) {
-	c, err := clusterclient.Dial(ctx, a.Addr, a.Options)
-	if err != nil {
-		return at, nil, err
-	}
-	defer c.Close()
-	defer context.AfterFunc(ctx, func() { _ = c.Close() })()
-	c.Timeout = clusterclient.ReplyTimeout
-	src, err := requestRDB(c)
+	ctx, disconnect := context.WithCancel(ctx)
+	defer disconnect()
+	var src io.Reader
+	err = clusterclient.OutlastDisconnects(func() error {
+		c, err := dialUntilDone(ctx, a.Addr, a.Options)
+		if err != nil {
+			return err
+		}
+		c.Timeout = clusterclient.ReplyTimeout
+		src, err = requestRDB(c)
+		return err
+	})
 	if err != nil {
 		return at, nil, err
 	}
