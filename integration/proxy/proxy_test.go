@@ -210,6 +210,9 @@ func TestClientOutlivesALongOutage(t *testing.T) {
 	c.LaunchAll()
 	writer.next("2")
 	writer.expect("INCR n", "3")
+	// That reply too may have come on the connection that the node is closing, which has the flag c. The proxy connects
+	// again only for the writer's next command, and CLIENT KILL finds only a client that has a connection to the node.
+	c.Await("the writer has a new connection", func() bool { return !strings.Contains(writer.field("flags"), "c") })
 	if dismissed := p.Metric("clients_dismissed_total"); dismissed != 0 {
 		t.Fatalf("%v clients count as dismissed", dismissed)
 	}
