@@ -2,6 +2,7 @@ package main
 
 import (
 	"os"
+	"strings"
 	"testing"
 
 	"github.com/redoubtdb/redoubt/integration/chaos/fault"
@@ -26,6 +27,7 @@ func TestSilentConnectionsAreOnlyAPause(t *testing.T) {
 	defer shards.Close()
 	node := shards.First().Nodes()[0]
 	addr := shards.StandaloneAddr(node.RespAddr)
+	var silenced []string
 	for _, way := range []string{sharing, "--dedicated-connections"} {
 		p := testcluster.StartProxy(t, testcluster.ProxyOptions{Nodes: []string{addr}, Flags: []string{way, "--timeout", "20s"}})
 		p.AwaitNodes(1)
@@ -38,13 +40,15 @@ func TestSilentConnectionsAreOnlyAPause(t *testing.T) {
 			a.awaitProgress()
 			ports, err := fault.ClientPorts(t.Context(), addr)
 			testenv.Must(t, err)
+			// Silence drops all packets of a port, whereas a firewall would let a new connection from that port pass.
+			// So the kernel must not give these ports to new connections.
+			silenced = append(silenced, ports...)
+			testenv.Must(t, os.WriteFile("/proc/sys/net/ipv4/ip_local_reserved_ports", []byte(strings.Join(silenced, ",")), 0))
 			for _, port := range ports {
 				testenv.Must(t, node.Silence(port, d))
 			}
-			testcluster.Await(t, "a connection gets a port that is not silenced", func() bool {
-				_, err := testcluster.Ask(addr, "RPUSH", "rare", "job")
-				return err == nil
-			})
+			_, err = testcluster.Ask(addr, "RPUSH", "rare", "job")
+			testenv.Must(t, err)
 			waiter.next("rare job")
 			a.awaitProgress()
 		}
