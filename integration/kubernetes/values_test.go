@@ -217,10 +217,21 @@ func TestStrictPlatform(t *testing.T) {
 		r.awaitJobs(name)
 	}
 	rules := r.kubectl("get prometheusrule db -o jsonpath={..expr}")
-	job := r.kubectl("get podmonitor db -o jsonpath={..replacement}")
-	all, narrowed := regexp.MustCompile(`\bredoubt_\w+`), regexp.MustCompile(`\bredoubt_\w+\{job="`+job+`"`)
-	if n := len(all.FindAllString(rules, -1)); n == 0 || n != len(narrowed.FindAllString(rules, -1)) {
-		t.Errorf("the alerts are not those of the job %s: %s", job, rules)
+	nodesJob := r.kubectl("get podmonitor db -o jsonpath={..replacement}")
+	proxiesJob := r.kubectl("get podmonitor db-proxies -o jsonpath={..replacement}")
+	seriesOf := map[string]int{}
+	for _, m := range regexp.MustCompile(`\b(redoubt_\w+)(?:\{job="([^"]*)")?`).FindAllStringSubmatch(rules, -1) {
+		name, job, want := m[1], m[2], nodesJob
+		if strings.HasPrefix(name, "redoubt_proxy_") {
+			want = proxiesJob
+		}
+		if job != want {
+			t.Errorf("an alert uses %s of the job %q instead of %q", name, job, want)
+		}
+		seriesOf[job]++
+	}
+	if seriesOf[nodesJob] == 0 || seriesOf[proxiesJob] == 0 {
+		t.Errorf("the alerts of the nodes or of the proxies are missing: %s", rules)
 	}
 }
 
