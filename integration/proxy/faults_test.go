@@ -63,6 +63,9 @@ type application struct {
 	acks  [workers]atomic.Int64
 	stop  atomic.Bool
 	wg    sync.WaitGroup
+	// For a BLPOP of one second, go-redis ignores the client's timeout and gives up after eleven seconds.
+	// While patient is set, the client's timeout holds for pops too.
+	patient atomic.Bool
 
 	mu             sync.Mutex
 	pushed, popped []string
@@ -105,6 +108,8 @@ func (a *application) work(w int, last int64) (count int64) {
 	case w < counters+pushers:
 		job = []string{fmt.Sprint(w, ".", a.acks[w].Load())}
 		err = a.redis.RPush(ctx, "jobs", job[0]).Err()
+	case a.patient.Load():
+		job, err = a.redis.Do(ctx, "BLPOP", "jobs", 1).StringSlice()
 	default:
 		job, err = a.redis.BLPop(ctx, time.Second, "jobs").Result()
 	}

@@ -33,6 +33,9 @@ func TestSilentConnectionsAreOnlyAPause(t *testing.T) {
 		p.AwaitNodes(1)
 		dial(t, p.Addr).expect("FLUSHALL", "OK")
 		a := startApplication(t, nil, p.Addr)
+		// On a dedicated connection, only TCP's probes reveal silence under a waiting command. If packets are dropped
+		// only on their way to the node, the node's retransmissions arrive, and put the probes off for up to 13 seconds.
+		a.patient.Store(way != sharing)
 		for _, d := range []fault.Direction{fault.ToNode, fault.ToClient, fault.ToNode | fault.ToClient} {
 			waiter := dial(t, p.Addr)
 			waiter.expect("PING", "PONG")
