@@ -29,7 +29,8 @@ func dialUntilDone(ctx context.Context, addr string, o clusterclient.Options) (*
 // stream reads one node's backup. The first Read requests it, so that several can connect first and start together.
 //
 // A node that has just transferred its leadership disconnects its clients. So the stream connects again if it is
-// disconnected ahead of the backup's first chunk. Later that would not help, because a new request starts another backup.
+// disconnected ahead of the backup's first chunk. After that chunk a new connection would not help, because a new
+// request starts another backup.
 type stream struct {
 	dial      func() (*respclient.Conn, error)
 	conn      *respclient.Conn
