@@ -110,15 +110,15 @@ func ifKept(act func(*world, *machine)) func(*world, *machine) {
 
 // setEverywhere sends CONFIG SET to both ports of a node and to the proxy. Each time a leader dies meanwhile.
 func (w *world) setEverywhere(m *machine) {
-	ways := []func() bool{
-		func() bool { return w.setAt(m, m.respAddr(), operatorsGroup) },
-		func() bool { return w.setAt(m, m.standaloneAddr(), operatorsGroup) },
+	var ways []func() bool
+	if m.settings["witness"] != "yes" {
+		ways = append(ways, func() bool { return w.setAt(m, m.respAddr(), operatorsGroup) })
+		if len(w.shards) == 1 { // With several shards, the standalone port serves only proxies.
+			ways = append(ways, func() bool { return w.setAt(m, m.standaloneAddr(), operatorsGroup) })
+		}
 	}
 	if a, shards := w.proxied, w.shards; a != nil {
 		ways = append(ways, func() bool { return w.setThroughProxy(a, operatorsGroup, shards) })
-	}
-	if m.settings["witness"] == "yes" {
-		ways = ways[2:]
 	}
 	for _, way := range ways {
 		w.underFire([]*shard{m.shard}, "CONFIG SET", func() (string, error) {
