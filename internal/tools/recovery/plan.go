@@ -350,7 +350,7 @@ func (p *Plan) decide(v views, zone string) error {
 	}
 	var voters []voter
 	for _, m := range st.Members {
-		member, err := v.describe(st.ClusterID, m)
+		member, err := v.describe(st, m)
 		if err != nil {
 			return err
 		}
@@ -383,21 +383,24 @@ func checkRestarts(members []cluster.MemberStatus) error {
 	return nil
 }
 
-// describe adds what a member says of itself to what another node has said of it.
-func (v views) describe(clusterID string, m cluster.MemberStatus) (Member, error) {
+// describe adds what a member says of itself to m, which is the member's row in the newest view.
+func (v views) describe(newest *cluster.ClusterStatus, m cluster.MemberStatus) (Member, error) {
 	member := Member{ID: m.ID, Zone: m.Zone, Voter: m.Voter, RespAddr: m.RespAddr, witness: m.Witness}
-	addr, view := v.of(clusterID, m.ID)
+	addr, view := v.of(newest.ClusterID, m.ID)
+	if isNewcomer(m, view, newest) {
+		return member, checkSilence(m)
+	}
 	if view == nil {
-		// A node that has just been admitted has no entries, and so no view of the cluster and no vote.
-		if m.Log != nil && m.Log.Index == 0 {
-			return member, checkSilence(m)
-		}
 		if m.State != cluster.StateUnreachable {
 			return member, fmt.Errorf("node %s runs, but this command cannot reach it at %s", m.ID, m.RespAddr)
 		}
 		return member, nil
 	}
-	self := own(view)
+	self, listed := view.Member(m.ID)
+	if !listed {
+		return member, fmt.Errorf("node %s runs, but is no member according to its own log: stop it, keep its data "+
+			"directory, which may have writes that the others lack, and run this command again", m.ID)
+	}
 	if isOtherDirectory(self, m.Instance) {
 		return member, nil
 	}
@@ -411,6 +414,23 @@ func (v views) describe(clusterID string, m cluster.MemberStatus) (Member, error
 	member.CanVote = canVote(self, m.Voter)
 	member.forked = self.Forked
 	return member, nil
+}
+
+// isNewcomer reports whether a member has just been admitted, and has not yet copied the log up to the entry that
+// admitted it. Such a member has no vote, and the node with the newest view has all of the member's writes. So a
+// recovery can go without the member.
+//
+// m is the member's row in the newest view. view is the member's own view, which is nil while its log is empty.
+func isNewcomer(m cluster.MemberStatus, view, newest *cluster.ClusterStatus) bool {
+	if m.Log == nil {
+		return false
+	}
+	if view == nil {
+		return m.Log.Index == 0
+	}
+	// A removed node does not list itself either, but its log may be the longest.
+	_, listed := view.Member(m.ID)
+	return !listed && !m.Voter && compareLogs(m.Log, own(newest).Log) <= 0
 }
 
 // checkSilence fails if a member has heard from a leader lately.

@@ -121,6 +121,40 @@ func TestReplacedDirectoryHasNoVote(t *testing.T) {
 	}
 }
 
+// n2 is lost. n1 lists n3 as a member, but the log of n3 does not.
+func TestMemberThatDoesNotListItself(t *testing.T) {
+	const refused = "n3 runs, but is no member according to its own log"
+	for name, c := range map[string]struct {
+		change func(n3 *cluster.MemberStatus)
+		want   string
+	}{
+		"it is catching up":   {func(*cluster.MemberStatus) {}, "survivor n1<nil>"},
+		"it hears a leader":   {func(n3 *cluster.MemberStatus) { n3.LastContactMillis = 100 }, "has just heard from a leader"},
+		"it has more entries": {func(n3 *cluster.MemberStatus) { n3.Log.Index = 21 }, refused},
+		"it has a later term": {func(n3 *cluster.MemberStatus) { n3.Log.Term = 3 }, refused},
+		"its log is unknown":  {func(n3 *cluster.MemberStatus) { n3.Log = nil }, refused},
+		"it may vote":         {func(n3 *cluster.MemberStatus) { n3.Voter = true }, refused},
+	} {
+		members := []cluster.MemberStatus{
+			{
+				ID: "n1", Voter: true, State: "follower", LastContactMillis: -1, Level: uint32(fsm.LevelServerIDs),
+				Log: &cluster.LogEnd{Term: 2, Index: 20},
+			},
+			{ID: "n2", Voter: true, State: cluster.StateUnreachable},
+			{ID: "n3", State: "follower", LastContactMillis: -1, Log: &cluster.LogEnd{Term: 2, Index: 10}},
+		}
+		c.change(&members[2])
+		p := new(Plan)
+		err := p.decide(views{
+			"n1": {NodeID: "n1", ClusterID: "c", Quorum: 2, Members: members},
+			"n3": {NodeID: "n3", ClusterID: "c", Quorum: 2, Members: members[:2]},
+		}, "")
+		if got := fmt.Sprintf("survivor %s%v", p.Survivor, err); !strings.Contains(got, c.want) {
+			t.Errorf("%s: %s", name, got)
+		}
+	}
+}
+
 func TestOverlap(t *testing.T) {
 	end := &cluster.LogEnd{Committed: 10, Index: 15}
 	for _, c := range []struct {
