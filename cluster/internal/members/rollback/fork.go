@@ -263,21 +263,46 @@ func (r *Monitor) checkSnapshot(req *raft.InstallSnapshotRequest) error {
 	}
 	id := serverid.Name(req.ID)
 	err := r.exchange(id, r.report())
+	_, oldBuild := errors.AsType[*transport.RemoteError](err)
+	if err != nil && !oldBuild && r.isEmpty() {
+		r.awaitReport(id, req)
+	}
 	if err := r.judgeLeader(id, err); err != nil {
 		return err
 	}
 	// A node that cannot dial the leader still gets its reports.
-	theirs := r.lastReport(id)
-	coversSnapshot := theirs.Term >= req.Term && theirs.Committed.Index >= req.LastLogIndex
-	if err == nil || coversSnapshot {
+	if theirs := r.lastReport(id); err == nil || coversSnapshot(theirs, req) {
 		r.history.Note(req.LastLogIndex, theirs.History...)
 		r.save(false)
 		return nil
 	}
-	if _, oldBuild := errors.AsType[*transport.RemoteError](err); oldBuild || r.lastCommitted().Index == 0 {
+	if oldBuild || r.isEmpty() {
 		return nil
 	}
 	return errNotCompared
+}
+
+func (r *Monitor) isEmpty() bool { return r.lastCommitted().Index == 0 }
+
+// coversSnapshot reports whether a leader's report is recent enough to outline all entries of the leader's snapshot.
+func coversSnapshot(theirs Report, req *raft.InstallSnapshotRequest) bool {
+	return theirs.Term >= req.Term && theirs.Committed.Index >= req.LastLogIndex
+}
+
+// awaitReport waits for a report that covers the leader's snapshot.
+//
+// A new member knows no address, so it cannot ask the leader, and the snapshot usually arrives ahead of the leader's
+// first report. The new member has nothing to lose by that snapshot, but it needs the history in the report. Without
+// that history it could later, as the leader, overwrite a node that has forked before the snapshot's last entry.
+//
+// The wait has a limit, because a leader of an old build sends no reports.
+func (r *Monitor) awaitReport(leader string, req *raft.InstallSnapshotRequest) {
+	for range 2 * reportPeriod / uncheckedRetry {
+		if coversSnapshot(r.lastReport(leader), req) {
+			return
+		}
+		lifecycle.Sleep(uncheckedRetry, r.cfg.Stopping, nil)
+	}
 }
 
 func (r *Monitor) stop(why string) error {

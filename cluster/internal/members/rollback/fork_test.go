@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -183,8 +185,33 @@ func TestSnapshotWaitsForAComparison(t *testing.T) {
 		t.Errorf("across a fork: %v", err)
 	}
 
-	testenv.Must(t, cutOff(parttest.ErrDown).install(leader)) // It has nothing to lose.
 	testenv.Must(t, cutOff(new(transport.RemoteError), reign{1, 5, 0}).install(leader))
+}
+
+// A new member cannot dial the leader, and gets the snapshot ahead of the leader's report. Later it leads, and offers
+// that snapshot to an old copy of the first node, which has led alone in term 2.
+func TestNewMemberInheritsTheHistory(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		leader := newMember(t, reign{1, 20, 0}, reign{3, 50, 0}).compact()
+		newcomer := newMember(t)
+		newcomer.dialErr = parttest.ErrDown
+		time.AfterFunc(reportPeriod, func() { newcomer.hear(leader) })
+		testenv.Must(t, newcomer.install(leader))
+
+		oldCopy := newMember(t, reign{1, 5, 0}, reign{2, 3, 0})
+		if err := oldCopy.install(newcomer); !errors.Is(err, errForked) {
+			t.Errorf("the old copy answers the snapshot with %v", err)
+		}
+	})
+}
+
+// A leader of an old build sends no report, and a new member cannot ask for one.
+func TestNewMemberGoesOnWithoutAReport(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		newcomer := newMember(t)
+		newcomer.dialErr = parttest.ErrDown
+		testenv.Must(t, newcomer.install(newMember(t, reign{1, 50, 0}).compact()))
+	})
 }
 
 func TestHistoryOutlinesTheNewestTerms(t *testing.T) {
