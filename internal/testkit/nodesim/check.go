@@ -28,7 +28,7 @@ type ledger struct {
 	// reasons are those of all excuses so far, and excused has the keys that the ended ones have cost.
 	reasons []beyondHelp
 	excused keySet
-	// epoch grows whenever an excuse begins or ends.
+	// epoch grows whenever an excuse begins or ends, and when the operator destroys the last copy of a write.
 	epoch int
 	// tuning is nil unless the scenario may keep its settings. The field is set before the first node starts.
 	tuning *tuning

@@ -177,10 +177,15 @@ func (w *world) destroyLocked(act func()) {
 	had := w.keysOnDisksLocked()
 	act()
 	left := w.keysOnDisksLocked()
+	destroyedBefore := len(w.ledger.destroyed)
 	for key := range had {
 		if !left[key] {
 			w.ledger.destroyed[key] = true
 		}
+	}
+	// The settings that were changed among those writes are gone too, so the history has ended.
+	if len(w.ledger.destroyed) > destroyedBefore {
+		w.ledger.epoch++
 	}
 }
 
