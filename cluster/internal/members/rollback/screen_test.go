@@ -179,6 +179,33 @@ func TestWhichReportCoversASnapshot(t *testing.T) {
 	}
 }
 
+func TestNewMemberWaitsOnlyForAMissingReport(t *testing.T) {
+	for name, c := range map[string]struct {
+		committed uint64 // in the leader's report
+		dialErr   error
+		waits     bool
+	}{
+		"the report is missing":   {49, parttest.ErrDown, true},
+		"the report has arrived":  {50, parttest.ErrDown, false},
+		"the leader has answered": {49, nil, false},
+		"the leader is too old":   {49, new(transport.RemoteError), false},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			s := newServer(t, nil)
+			s.applied.Store(0)
+			s.trust()
+			report := Report{Log: Log{Term: 5}, Committed: mark(4, c.committed, 0)}
+			s.reportOf = func(string) (Report, error) { return report, c.dialErr }
+			s.observe("b", report)
+			began := time.Now() // The clock is virtual, and moves only while the member sleeps.
+			err := s.checkSnapshot(&raft.InstallSnapshotRequest{RPCHeader: fromB, Term: 5, LastLogIndex: 50})
+			if waited := time.Since(began); err != nil || (waited > 0) != c.waits {
+				t.Errorf("%s: %v after %v", name, err, waited)
+			}
+		})
+	}
+}
+
 func TestIsAhead(t *testing.T) {
 	for name, c := range map[string]struct {
 		answer Report
