@@ -104,6 +104,7 @@ func (r *Restart) rollers(ctx context.Context, a *clusterclient.Admin) (rollers 
 func (r *Restart) check(ctx context.Context, rollers []*roller) error {
 	shardOf := map[string]string{} // by restart command
 	for _, s := range rollers {
+		s.outlastElection(ctx)
 		why := unhealthyReason(s.last)
 		if why == "" && s.last.CanLose == 0 && !r.AllowPause {
 			why = "restarting a node would cost the cluster its majority and pause writes; add --allow-pause to accept that"
@@ -129,6 +130,17 @@ func (r *Restart) check(ctx context.Context, rollers []*roller) error {
 		}
 	}
 	return r.reviewAll(ctx, rollers)
+}
+
+// outlastElection renews a status that is not healthy, if the shard becomes healthy in a moment. The first status that
+// has a leader may be from the instant of its election, when the other nodes have not heard from that leader yet.
+func (r *roller) outlastElection(ctx context.Context) {
+	if unhealthyReason(r.last) == "" {
+		return
+	}
+	if st, err := r.AwaitUnblocked(ctx, rollSilenceMax, unhealthyReason); err == nil {
+		r.last = st
+	}
 }
 
 func (r *Restart) resumeHint() string {

@@ -3,6 +3,7 @@ package clusteradmin
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 	"slices"
 	"strings"
 	"sync"
@@ -23,6 +24,7 @@ type indexingCluster struct {
 
 	mu        sync.Mutex
 	indexing  map[string]int // how many more statuses show a node building its indexes
+	electing  int            // how many more statuses show that n2 has not heard from n1
 	restarted []string
 	tooEarly  []string // what roll has printed while a node was building
 }
@@ -38,6 +40,9 @@ func (c *indexingCluster) status([]string) string {
 		m := cluster.MemberStatus{ID: id, RespAddr: c.addr, State: "follower", Voter: true, UptimeSeconds: 3600}
 		if id == st.LeaderID {
 			m.State = "leader"
+		} else if c.electing > 0 {
+			m.State = "candidate"
+			c.electing--
 		}
 		if slices.Contains(c.restarted, id) {
 			m.UptimeSeconds = 0
@@ -84,6 +89,18 @@ func TestRollWaitsForIndexes(t *testing.T) {
 	if !slices.Equal(c.restarted, []string{"n2", "n1"}) || len(c.tooEarly) > 0 {
 		t.Errorf("restarted %v; too early: %q", c.restarted, c.tooEarly)
 	}
+}
+
+func TestRollOutlastsAnElection(t *testing.T) {
+	t.Parallel()
+	c := indexingCluster{electing: 2}
+	testenv.Must(t, c.roll(t, 0, time.Minute))
+}
+
+func TestRollRefusesALastingCandidate(t *testing.T) {
+	t.Parallel()
+	c := indexingCluster{electing: 1 << 30}
+	testenv.Contains(t, fmt.Sprint(c.roll(t, 0, time.Minute)), "nothing was restarted: n2 is not healthy (candidate)")
 }
 
 func TestRollNamesTheNodeWithoutIndexes(t *testing.T) {
