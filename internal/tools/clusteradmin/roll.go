@@ -133,7 +133,7 @@ func (r *Restart) check(ctx context.Context, rollers []*roller) error {
 }
 
 // outlastElection renews a status that is not healthy, if the shard becomes healthy in a moment. The first status that
-// has a leader may be from the instant of its election, when the other nodes have not heard from that leader yet.
+// has a leader may be from the instant of the election, when the other nodes have not heard from that leader yet.
 func (r *roller) outlastElection(ctx context.Context) {
 	if unhealthyReason(r.last) == "" {
 		return

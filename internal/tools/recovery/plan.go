@@ -417,10 +417,11 @@ func (v views) describe(newest *cluster.ClusterStatus, m cluster.MemberStatus) (
 }
 
 // isNewcomer reports whether a member has just been admitted, and has not yet copied the log up to the entry that
-// admitted it. Such a member has no vote, and the node with the newest view has all of the member's writes. So a
+// admitted it. Such a member has no vote, and the node with the newest view has all of the member's entries. So a
 // recovery can go without the member.
 //
-// m is the member's row in the newest view. view is the member's own view, which is nil while its log is empty.
+// m is the member's row in the newest view. view is the member's own view, and is nil while the member's log is
+// empty.
 func isNewcomer(m cluster.MemberStatus, view, newest *cluster.ClusterStatus) bool {
 	if m.Log == nil {
 		return false

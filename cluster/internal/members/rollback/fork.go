@@ -293,7 +293,7 @@ func coversSnapshot(theirs Report, req *raft.InstallSnapshotRequest) bool {
 //
 // A new member knows no address, so it cannot ask the leader, and the snapshot usually arrives ahead of the leader's
 // first report. The new member has nothing to lose by that snapshot, but it needs the history in the report. Without
-// that history it could later, as the leader, overwrite a node that has forked before the snapshot's last entry.
+// that history the member could later, as the leader, overwrite a node that has forked before the snapshot's end.
 //
 // The wait has a limit, because a leader of an old build sends no reports.
 func (r *Monitor) awaitReport(leader string, req *raft.InstallSnapshotRequest) {
