@@ -9,8 +9,10 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
+	"github.com/redoubtdb/redoubt/resp"
 	"github.com/redoubtdb/redoubt/resp/resptest"
 )
 
@@ -395,4 +397,69 @@ func (k *cache) run(t *testing.T, done <-chan struct{}, seed uint64, written fun
 			}
 		}
 	}
+}
+
+// heldBackend applies no write until release is closed. It announces each write in proposed.
+type heldBackend struct {
+	*resptest.Backend
+	proposed, release chan struct{}
+}
+
+func (b heldBackend) Propose(ps ...*command.Proposal) {
+	for _, p := range ps {
+		go func() {
+			b.proposed <- struct{}{}
+			<-b.release
+			b.Backend.Propose(p)
+		}()
+	}
+}
+
+// A node that applies nothing cannot answer the write, so waiting for that reply would leave the cache out of date.
+func TestDismissedCacheIsClosedWhileItsWriteWaits(t *testing.T) {
+	t.Parallel()
+	for name, noLoops := range map[string]bool{"loops": false, "goroutines": true} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			b := heldBackend{proposed: make(chan struct{}, 2), release: make(chan struct{})}
+			s := resptest.StartWith(t, func(o *resp.Options) {
+				b.Backend = o.Backend.(*resptest.Backend)
+				o.Backend = b
+				o.NoEventLoops = noLoops
+			})
+			release := sync.OnceFunc(func() { close(b.release) })
+			defer release()
+			cache, subscriber := s.Dial(t), s.Dial(t)
+			text(t, cache, "HELLO", "3")
+			expect(t, cache, "OK", "CLIENT", "TRACKING", "ON", "BCAST", "PREFIX", "price")
+			text(t, subscriber, "HELLO", "3")
+			send(t, subscriber, "SUBSCRIBE", "news")
+			expectNext(t, subscriber, "subscribe news 1")
+			for _, c := range []*respclient.Conn{cache, subscriber} {
+				send(t, c, "SET", "k", "v")
+				<-b.proposed
+			}
+
+			s.DismissListeners("it is stuck")
+			expectClosed(t, cache)
+			release()
+			expectNext(t, subscriber, "OK") // A subscriber has nothing that could be out of date.
+			expectClosed(t, subscriber)
+		})
+	}
+}
+
+func TestLastPushEmptiesADismissedCache(t *testing.T) {
+	inBothModes(t, func(t *testing.T, s *resptest.Server) {
+		cache, unused := s.Dial(t), s.Dial(t)
+		for _, c := range []*respclient.Conn{cache, unused} {
+			text(t, c, "HELLO", "3")
+			expect(t, c, "OK", "CLIENT", "TRACKING", "ON")
+		}
+		expect(t, cache, "0", "EXISTS", "price")
+		s.DismissListeners("it loads a snapshot")
+		expectNext(t, cache, "invalidate nil")
+		expectClosed(t, cache)
+		expectNoPush(t, unused)
+	})
 }

@@ -73,6 +73,16 @@ func (c *conn) Dismiss() {
 	c.closeWhenAnswered()
 }
 
+// AbortAfter implements events.Listener. The outcome of a write in flight stays unknown to the client.
+func (c *conn) AbortAfter(timeout time.Duration) {
+	time.AfterFunc(timeout, func() {
+		if !c.Shared.Closed.Load() {
+			c.closeAfterReply() // This keeps the rest of the pipeline from running.
+			c.kill()
+		}
+	})
+}
+
 // takePushes appends queued pushes to the replies until the Writer holds goal bytes.
 func (c *conn) takePushes(goal int) { c.writePushes(c.w, goal) }
 

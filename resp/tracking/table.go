@@ -279,6 +279,21 @@ func (t *Table) InvalidateAll(client *Client) {
 	t.send(&d, client, &output.Invalidation{})
 }
 
+// InvalidateDependents tells every client that may have cached something to drop its whole cache.
+func (t *Table) InvalidateDependents() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	d := t.delivery()
+	for _, client := range t.clients {
+		if client.isDependent() {
+			t.send(&d, client, &output.Invalidation{})
+		}
+	}
+}
+
+// isDependent reports whether the client relies on invalidations.
+func (c *Client) isDependent() bool { return c.hasRead || c.Bcast || c.redirect != nil }
+
 // EachDependent calls f for the connections that rely on invalidations, and for those that get them on their behalf. It
 // leaves out one that has only turned tracking on, as libraries do for their connections to Sentinels too. f must not
 // call the Table.
@@ -289,7 +304,7 @@ func (t *Table) EachDependent(f func(Conn)) {
 		if client.redirect != nil {
 			f(client.redirect)
 		}
-		if client.hasRead || client.Bcast || client.redirect != nil {
+		if client.isDependent() {
 			f(client.c)
 		}
 	}

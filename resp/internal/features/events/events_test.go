@@ -56,6 +56,7 @@ func (c *client) Closed() bool                  { return false }
 func (c *client) AcceptsInvalidation(bool) bool { return true }
 func (c *client) TracksReads() bool             { return true }
 func (c *client) Dismiss()                      { c.dismissed = true }
+func (c *client) AbortAfter(time.Duration)      {}
 
 func (c *client) Receive(p output.Push, _ config.OutputLimit, _ time.Time) {
 	c.got = append(c.got, p.Channel+" "+p.Text)

@@ -22,6 +22,9 @@ type Listener interface {
 	// Dismiss closes the connection once its commands are answered and the pushes that it has are sent. It gets no
 	// further push. Dismiss must not block.
 	Dismiss()
+	// AbortAfter closes the connection if it is still open after the timeout, even if a command has no reply yet.
+	// AbortAfter must not block.
+	AbortAfter(timeout time.Duration)
 }
 
 const (
@@ -30,6 +33,10 @@ const (
 	// outlasts an election and the usual start. After it the client is better off at another node.
 	subscribeTimeout = 5 * time.Second
 	subscribeRetry   = 10 * time.Millisecond
+	// cacheDismissTimeout is how long a dismissed client with a cache may wait for its replies. A node that applies
+	// nothing cannot answer a command in flight, and the client would go on using its cache for as long as it waited.
+	// The timeout is part of the eight seconds that docs/start/GUARANTEES.md allows a cache to be out of date.
+	cacheDismissTimeout = time.Second
 )
 
 // obstacle returns why this node cannot serve listeners now, or "".
@@ -54,9 +61,17 @@ func (r *Router) Watch(ctx context.Context) {
 
 // DismissListeners closes the subscribers, the clients that may have cached something, and the connections that get
 // their invalidations. Once it has returned, none of them gets another push.
+//
+// A dismissed client still gets the replies to its commands, and a reply tells it that no earlier invalidation is
+// outstanding. So the last push before the gap empties its cache.
 func (r *Router) DismissListeners(why string) {
 	listeners := r.subscribers(pubsub.Channel, pubsub.Pattern, pubsub.ShardChannel)
-	r.Tracker.EachDependent(func(c tracking.Conn) { listeners[c.ID()] = c.(Listener) })
+	r.Tracker.InvalidateDependents()
+	r.Tracker.EachDependent(func(c tracking.Conn) {
+		listener := c.(Listener)
+		listener.AbortAfter(cacheDismissTimeout)
+		listeners[c.ID()] = listener
+	})
 	r.dismiss(listeners, why)
 }
 
