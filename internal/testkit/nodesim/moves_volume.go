@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/redoubtdb/redoubt/cluster/storage"
+	"github.com/redoubtdb/redoubt/internal/node/life"
 )
 
 // lose gives a node an empty volume in place of its own.
@@ -211,6 +212,19 @@ func swap(withNames bool) func(*world, *machine) {
 			})
 			w.start(m, other)
 			time.Sleep(8 * time.Second)
+		}
+		w.followAdviceIfShunning(m, other)
+	}
+}
+
+// followAdviceIfShunning restarts the nodes that take themselves for clones with a join that names the members. A swap
+// gives a volume another host and another join at once. If that join names no member, the node calls nobody by design,
+// and it stays so unless a leader calls it.
+func (w *world) followAdviceIfShunning(machines ...*machine) {
+	for _, m := range machines {
+		if _, v := w.lookAt(m); v.State == life.Shunning && !w.await(settleLimit, func() bool { return w.someoneLeads(m.shard) }) {
+			w.notef("ADVICE to %s, which is %s: name a member in join and restart it", m, v.State)
+			w.restartWithJoin(m)
 		}
 	}
 }
