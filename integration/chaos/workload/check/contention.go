@@ -59,39 +59,118 @@ func Contention(key string, ops []ContentionOp, limit time.Duration) Verdict {
 	})
 }
 
-// contentionHistory leaves an operation of unknown outcome open for ever. The search can then place that operation
-// behind all others, which is the same as if the operation had never run.
+// contentionHistory prepares the operations for the search.
+//
+// An operation of unknown outcome may run at any time after its call, or never. If the search tried every place for
+// each such operation, a few dozen of them would exhaust its time. So the history has them in one of two cheaper forms:
+//
+//   - A Push or Claim whose value a client has seen has run before that client's reply. It counts as acknowledged then.
+//   - Any other operation is anonymous, because no reply tells it from another of its kind. From its call on it is a
+//     credit, which the model spends when a reply has no other explanation. Spending a credit earlier explains no more.
+//
+// For example, a client claims a lock, a Take gets no reply, and another client claims the lock. The second Claim
+// spends the credit of the Take. A third successful Claim would be a violation.
 func contentionHistory(ops []ContentionOp) (history []porcupine.Operation) {
-	for i := range ops {
-		op, end := &ops[i], ops[i].Return
-		if op.Outcome == Unknown {
-			end = never
+	seenAt := firstSightings(ops)
+	for _, op := range ops {
+		switch moment, seen := seenAt[op.Value]; {
+		case op.Outcome == Refused:
+			continue
+		case op.Outcome == Unknown && op.Kind != Take && seen:
+			op.Outcome = Acked
+			op.Return = max(op.Call, moment)
+		case op.Outcome == Unknown:
+			op.Return = op.Call
 		}
-		if op.Outcome != Refused {
-			history = append(history, porcupine.Operation{ClientId: op.Client, Input: op, Call: op.Call, Return: end})
-		}
+		history = append(history, porcupine.Operation{ClientId: op.Client, Input: &op, Call: op.Call, Return: op.Return})
 	}
 	return history
 }
 
-var contentionModel = porcupine.Model{
-	Init:  func() any { return []int64(nil) },
-	Step:  func(state, input, _ any) (bool, any) { return input.(*ContentionOp).apply(state.([]int64)) },
-	Equal: func(a, b any) bool { return slices.Equal(a.([]int64), b.([]int64)) },
+// firstSightings returns, for each value, when the first reply with that value arrived.
+func firstSightings(ops []ContentionOp) map[int64]int64 {
+	seenAt := make(map[int64]int64)
+	for _, op := range ops {
+		if op.Outcome != Acked || op.InVain || op.Kind != Take && op.Kind != Peek {
+			continue
+		}
+		if moment, seen := seenAt[op.Value]; !seen || op.Return < moment {
+			seenAt[op.Value] = op.Return
+		}
+	}
+	return seenAt
 }
 
-// apply returns the values after the operation, and whether the values before it explain its reply.
-func (o *ContentionOp) apply(values []int64) (explains bool, after []int64) {
-	unknown := o.Outcome == Unknown
-	switch empty := len(values) == 0; {
-	case o.Kind == Peek && empty:
-		return o.Value == 0, values
-	case o.Kind == Peek:
-		return o.Value == values[0], values
-	case o.Kind == Take && empty, o.Kind == Claim && !empty:
-		return unknown || o.InVain, values
-	case o.Kind == Take:
-		return unknown || !o.InVain && o.Value == values[0], values[1:]
+// anonymous stands for a value that no client has seen.
+const anonymous = -1
+
+// contentionState is a key's values, and the credits of the anonymous operations that add and that take a value.
+type contentionState struct {
+	values      []int64
+	adds, takes int
+}
+
+var contentionModel = porcupine.Model{
+	Init: func() any { return contentionState{} },
+	Step: func(state, input, _ any) (bool, any) {
+		after := state.(contentionState)
+		explains := after.apply(input.(*ContentionOp))
+		return explains, after
+	},
+	Equal: func(a, b any) bool {
+		x, y := a.(contentionState), b.(contentionState)
+		return x.adds == y.adds && x.takes == y.takes && slices.Equal(x.values, y.values)
+	},
+}
+
+// apply runs an operation, and reports whether the state explains its reply.
+func (s *contentionState) apply(o *ContentionOp) (explains bool) {
+	switch {
+	case o.Outcome == Unknown && o.Kind == Take:
+		s.takes++
+	case o.Outcome == Unknown:
+		s.adds++
+	case o.Kind == Push:
+		s.values = append(slices.Clip(s.values), o.Value)
+	case o.Kind == Claim && o.InVain:
+		return s.fill()
+	case o.Kind == Claim:
+		explains = s.drop(len(s.values))
+		s.values = []int64{o.Value}
+		return explains
+	case o.InVain, o.Kind == Peek && o.Value == 0:
+		return s.drop(len(s.values))
+	default:
+		return s.find(o.Value, o.Kind == Take)
 	}
-	return !o.InVain, append(slices.Clip(values), o.Value)
+	return true
+}
+
+// fill makes sure that the key has a value, and reports whether the credits allow that.
+func (s *contentionState) fill() bool {
+	if len(s.values) == 0 {
+		s.values = []int64{anonymous}
+		s.adds--
+	}
+	return s.adds >= 0
+}
+
+// drop removes the first n values, and reports whether the credits allow that.
+func (s *contentionState) drop(n int) bool {
+	s.values = s.values[n:]
+	s.takes -= n
+	return s.takes >= 0
+}
+
+// find reports whether a value can be the first, and removes the values in front of it. If take is set, find removes
+// the value too.
+func (s *contentionState) find(value int64, take bool) bool {
+	place := slices.Index(s.values, value)
+	if place < 0 || !s.drop(place) {
+		return false
+	}
+	if take {
+		s.values = s.values[1:]
+	}
+	return true
 }
