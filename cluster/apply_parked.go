@@ -37,9 +37,9 @@ func (a *applier) resume() {
 		l := new(raft.Log)
 		switch err := a.n.logs.GetLog(index, l); {
 		case a.n.isStopping():
-			a.fail(command.ErrClosed) // The state is behind what Raft takes for applied, so no snapshot may be taken.
+			a.stop(command.ErrClosed) // The state is behind what Raft takes for applied, so no snapshot may be taken.
 		case err != nil:
-			a.fail(err)
+			a.stop(err)
 			a.n.fatal(fmt.Errorf("%w: read entry %d: %w", command.ErrFailed, index, err))
 		case l.Type == raft.LogCommand || l.Type == raft.LogConfiguration: // Raft passes no others to a state machine
 			a.applyCommitted([]*raft.Log{l})

@@ -8,6 +8,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/redoubtdb/redoubt/cluster/internal/consensus/logtail"
 	"github.com/redoubtdb/redoubt/cluster/internal/disk/compaction"
 	"github.com/redoubtdb/redoubt/cluster/internal/disk/diskspace"
 	"github.com/redoubtdb/redoubt/cluster/internal/writes/poison"
@@ -41,6 +42,7 @@ func TestNoSnapshotOfAStateThatLacksEntries(t *testing.T) {
 		"a sound node":  {func(*applier) {}, nil},
 		"a parked node": {func(a *applier) { a.guard.Park([]*raft.Log{{Index: 1, Term: 1}}) }, poison.ErrParked},
 		"a failed node": {func(a *applier) { a.fail(io.ErrUnexpectedEOF) }, command.ErrFailed},
+		"a failed log":  {func(a *applier) { a.stop(io.ErrUnexpectedEOF) }, command.ErrFailed},
 	} {
 		a := idleApplier(t)
 		c.given(a)
@@ -66,4 +68,22 @@ func TestSnapshotWaitsForEntriesThatAreBeingApplied(t *testing.T) {
 		<-a.turn
 		testenv.Must(t, <-taken)
 	})
+}
+
+// A node whose data directory is deleted fails its log, and its memory may then have the only copy of the data.
+func TestOnlyATornStateCannotBeExported(t *testing.T) {
+	a := idleApplier(t)
+	a.n.applier = a
+	a.n.logs = logtail.New(raft.NewInmemStore(), logtail.Hooks{})
+	a.n.logs.Fail(io.ErrUnexpectedEOF)
+	if result := a.Apply(&raft.Log{Index: 1, Term: 1}); result != io.ErrUnexpectedEOF {
+		t.Fatalf("an entry of a failed log gives %v", result)
+	}
+	if err := (dataHost{a.n}).CatchUp(); err != nil {
+		t.Errorf("a state that ends between two entries is refused: %v", err)
+	}
+	a.fail(io.ErrUnexpectedEOF)
+	if err := (dataHost{a.n}).CatchUp(); !errors.Is(err, command.ErrFailed) {
+		t.Errorf("a torn state gives the error %v, want %v", err, command.ErrFailed)
+	}
 }

@@ -113,7 +113,8 @@ func (h dataHost) CatchUp() error {
 	if l := h.serving.Load(); l != nil {
 		_ = h.awaitApplied(l, h.commitIndex()) // after losing leadership, export as a follower
 	}
-	if err := h.applier.err(); err != nil {
+	// A node whose log has failed may have the only copy of the data in its memory, so only a torn state is refused.
+	if err := h.applier.tornErr(); err != nil {
 		return fmt.Errorf("%w: %w", command.ErrFailed, err)
 	}
 	return nil

@@ -18,7 +18,7 @@ var ErrNoData = errors.New("this node does not have the cluster's data yet")
 
 // Host is the node whose data are exported.
 type Host interface {
-	// CatchUp waits until a leader has applied every acknowledged write. It fails if the node has stopped applying.
+	// CatchUp waits until a leader has applied every acknowledged write. It fails if the state is half changed.
 	CatchUp() error
 	// ConfirmCurrent waits briefly for proof that this node has applied every write acknowledged before the call.
 	ConfirmCurrent() error
