@@ -2,10 +2,12 @@ package nodesim
 
 import (
 	"maps"
+	"net"
 	"slices"
 	"time"
 
 	"github.com/redoubtdb/redoubt/cluster"
+	"github.com/redoubtdb/redoubt/transport"
 )
 
 // beyondHelp is a situation in which no design can keep every acknowledged write in service. docs/start/GUARANTEES.md
@@ -219,7 +221,15 @@ func (w *world) isCalledLocked(called *machine, clusterID string) bool {
 		_, lists := n.Voters()[called.String()]
 		leadsAnotherShard := m.shard != called.shard && n.Leading()
 		id := m.volume.identity().ClusterID
-		return id != "" && id != clusterID && (lists || leadsAnotherShard)
+		return id != "" && id != clusterID && (lists && !lacksAddress(n, called) || leadsAnotherShard)
+	})
+}
+
+// lacksAddress reports whether a node cannot call a member, because another member has taken over its address.
+func lacksAddress(n *cluster.Node, member *machine) bool {
+	return slices.ContainsFunc(n.OtherMembers(), func(to transport.Target) bool {
+		_, _, err := net.SplitHostPort(to.Addr)
+		return to.NodeID == member.String() && err != nil
 	})
 }
 
