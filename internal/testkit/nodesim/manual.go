@@ -63,23 +63,37 @@ func (w *world) recoverQuorum(s *shard) {
 		return
 	}
 	_, _ = w.backUp(survivors[0]) // One that was restarted makes none.
-	uncalled := w.stopUncalled(s)
-	defer w.start(uncalled...)
+	stopped := w.stopUncalled(s)
+	defer func() { w.start(stopped...) }()
 	w.pause()
 	var err error
 	for range 4 { // "If the command is interrupted, run it again."
 		if err = w.recoverBeside(survivors[0]); err == nil || w.someoneLeads(s) {
 			w.pause()
-			w.rejoinAt(survivors[0], uncalled)
+			w.rejoinAt(survivors[0], stopped)
 			w.rejoinOthers(survivors[0])
 			return
 		}
+		stopped = append(stopped, w.stopAsAdvised(s, err)...)
 		time.Sleep(restartDelay)
 	}
 	if !errors.Is(err, recovery.ErrCannotRestart) { // That error asks for the node to be stopped.
 		w.violatef("no recovery: nobody leads, and recover --addr at %s says: %v", survivors[0], err)
 	}
 	w.recoverStopped(s)
+}
+
+// stopAsAdvised stops the node that a refusal of recover asks to be stopped, and returns its machine. Such a node runs
+// under a member's name, on the directory of a removed member.
+func (w *world) stopAsAdvised(s *shard, refusal error) (stopped []*machine) {
+	for _, m := range w.machinesOn(s) {
+		n := w.nodeOf(m)
+		if n != nil && n.Removed() && strings.Contains(refusal.Error(), "node "+n.ID()+" runs, but is no member") {
+			w.stop(m)
+			stopped = append(stopped, m)
+		}
+	}
+	return stopped
 }
 
 // stopUncalled stops the empty nodes whose status does not say that they begin no cluster, and returns their machines.
