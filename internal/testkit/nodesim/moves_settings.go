@@ -48,7 +48,7 @@ func (w *world) tuningFlagsLocked(m *machine) []string {
 		return nil
 	}
 	if m.edit != nil {
-		m.edit.started[m] = time.Now()
+		m.edit.started[editedNode{m, m.settings["node-id"]}] = time.Now()
 	}
 	w.editFileLocked(m, nil)
 	return []string{"--config=" + w.configPath(m), "--initial-keep-settings=" + yesOrNo(w.ledger.tuning.fromFounding)}
@@ -167,7 +167,7 @@ func (w *world) beginEdit(s *shard) *change {
 	if n == nil {
 		return nil
 	}
-	e := &edit{started: make(map[*machine]time.Time), clusterID: n.Machine().Cluster().ID, index: n.Machine().Index()}
+	e := &edit{started: make(map[editedNode]time.Time), clusterID: n.Machine().Cluster().ID, index: n.Machine().Index()}
 	for _, votes := range n.Voters() {
 		if votes {
 			e.votersMin++

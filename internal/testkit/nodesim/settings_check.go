@@ -35,14 +35,20 @@ func (c *change) String() string { return fmt.Sprint("change ", c.serial, " of "
 
 // edit is what is special about a change in the files or flags.
 type edit struct {
-	// started has the time at which each machine last started with the edit.
-	started map[*machine]time.Time
+	// started has the time at which each node last started with the edit.
+	started map[editedNode]time.Time
 	// clusterID and index say where the log was at the beginning. votersMin is the fewest voters that it has had since.
 	clusterID string
 	index     uint64
 	votersMin int
 	// waited is when the log was seen to have the edit waiting, and the reports of all nodes. It may be zero.
 	waited time.Time
+}
+
+// editedNode is a node that has read a machine's edit. If names are swapped, two voters read it on one machine.
+type editedNode struct {
+	machine *machine
+	id      string
 }
 
 // hasMajority reports whether a majority of the voters may have started with the edit since a moment.
