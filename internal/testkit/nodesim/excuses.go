@@ -225,7 +225,8 @@ func (w *world) isCalledLocked(called *machine, clusterID string) bool {
 	})
 }
 
-// lacksAddress reports whether a node cannot call a member, because another member has taken over its address.
+// lacksAddress reports whether n has no address for a member. That happens when another member has taken the address
+// over.
 func lacksAddress(n *cluster.Node, member *machine) bool {
 	return slices.ContainsFunc(n.OtherMembers(), func(to transport.Target) bool {
 		_, _, err := net.SplitHostPort(to.Addr)

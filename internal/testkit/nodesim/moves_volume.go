@@ -217,9 +217,11 @@ func swap(withNames bool) func(*world, *machine) {
 	}
 }
 
-// followAdviceIfShunning restarts the nodes that take themselves for clones with a join that names the members. A swap
-// gives a volume another host and another join at once. If that join names no member, the node calls nobody by design,
-// and it stays so unless a leader calls it.
+// followAdviceIfShunning does what a shunning node advises, if no leader appears: it names the members in the node's
+// join, and restarts the node.
+//
+// A swap gives a volume another host and another join at once. If that join names no member, the node takes itself for
+// a clone, and by design calls nobody.
 func (w *world) followAdviceIfShunning(machines ...*machine) {
 	for _, m := range machines {
 		if _, v := w.lookAt(m); v.State == life.Shunning && !w.await(settleLimit, func() bool { return w.someoneLeads(m.shard) }) {

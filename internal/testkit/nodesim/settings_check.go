@@ -45,7 +45,7 @@ type edit struct {
 	waited time.Time
 }
 
-// editedNode is a node that has read a machine's edit. If names are swapped, two voters read it on one machine.
+// editedNode is a node that has read a machine's edit. If names are swapped, two voters read the same file.
 type editedNode struct {
 	machine *machine
 	id      string

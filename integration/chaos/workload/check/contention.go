@@ -64,9 +64,11 @@ func Contention(key string, ops []ContentionOp, limit time.Duration) Verdict {
 // An operation of unknown outcome may run at any time after its call, or never. If the search tried every place for
 // each such operation, a few dozen of them would exhaust its time. So the history has them in one of two cheaper forms:
 //
-//   - A Push or Claim whose value a client has seen has run before that client's reply. It counts as acknowledged then.
-//   - Any other operation is anonymous, because no reply tells it from another of its kind. From its call on it is a
-//     credit, which the model spends when a reply has no other explanation. Spending a credit earlier explains no more.
+//   - A Push or Claim whose value a client has seen has run before that client's reply. The operation counts as
+//     acknowledged at the time of that reply.
+//   - Any other operation is anonymous, because no reply shows which of several such operations has run. From the time
+//     of its call, the operation is a credit. The model spends a credit only when a reply has no other explanation,
+//     because spending the credit earlier would explain no further reply.
 //
 // For example, a client claims a lock, a Take gets no reply, and another client claims the lock. The second Claim
 // spends the credit of the Take. A third successful Claim would be a violation.

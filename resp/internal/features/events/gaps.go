@@ -62,8 +62,8 @@ func (r *Router) Watch(ctx context.Context) {
 // DismissListeners closes the subscribers, the clients that may have cached something, and the connections that get
 // their invalidations. Once it has returned, none of them gets another push.
 //
-// A dismissed client still gets the replies to its commands, and a reply tells it that no earlier invalidation is
-// outstanding. So the last push before the gap empties its cache.
+// A client takes a reply as proof that all earlier invalidations have arrived. A dismissed client still gets replies,
+// but no invalidations. So the last push before the gap tells the client to empty its cache.
 func (r *Router) DismissListeners(why string) {
 	listeners := r.subscribers(pubsub.Channel, pubsub.Pattern, pubsub.ShardChannel)
 	r.Tracker.InvalidateDependents()
