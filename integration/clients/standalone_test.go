@@ -165,6 +165,7 @@ func TestStandalonePortFailover(t *testing.T) {
 		c.Leader().Kill9()
 		last := byNode[c.Up()[0]]
 		last.subscriber.ExpectClosed()
+		last.cache.Next("invalidate nil")
 		last.cache.ExpectClosed()
 	}
 	c.LaunchAll()
