@@ -129,7 +129,12 @@ func tryMaxClients(tr *trial) {
 	n := tr.start()
 	operator := tr.connect(n)
 	replyText(operator.Do("CONFIG", "SET", tr.setting, "1"))
-	testenv.Contains(tr, n.ask("SET", "k", "v"), "max number of clients")
+	// The node sends its refusal unasked and then closes the connection. A command could meet that close and fail
+	// with a broken pipe, so this client only reads.
+	refused, err := n.dial()
+	testenv.Must(tr, err)
+	defer refused.Close()
+	testenv.Contains(tr, replyText(refused.Receive()), "max number of clients")
 	replyText(operator.Do("CONFIG", "SET", tr.setting, "100"))
 	n.expect("OK", "SET", "k", "v")
 }
