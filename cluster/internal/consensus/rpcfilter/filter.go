@@ -301,7 +301,7 @@ func (f *Filter) deliver(rpc raft.RPC) bool {
 		return true
 	}
 	// Raft must be idle, or it might replace the snapshot and the log before it gets to the trimmed message.
-	if req, ok := rpc.Command.(*raft.AppendEntriesRequest); ok && f.beginsBeforeLog(req) && f.awaitIdle() {
+	if req, ok := rpc.Command.(*raft.AppendEntriesRequest); ok && f.lacksPreviousEntry(req) && f.awaitIdle() {
 		index, term := f.cfg.Raft.LastSnapshot()
 		rpc.Command = trimToSnapshot(req, index, term)
 	}

@@ -1,19 +1,29 @@
 package rpcfilter
 
 import (
+	"errors"
+
 	"github.com/hashicorp/raft"
 
 	"github.com/redoubtdb/redoubt/transport"
 )
 
-// beginsBeforeLog reports whether Raft would look in vain for a message's previous entry, although the node is past it.
-// A leader sends such a message if responses were lost, or to replace the first entry after a snapshot.
-func (f *Filter) beginsBeforeLog(req *raft.AppendEntriesRequest) bool {
+// lacksPreviousEntry reports whether Raft would look in vain for a message's previous entry, although the node is past
+// that entry. A leader sends such a message if responses were lost, or to replace the first entry after a snapshot.
+func (f *Filter) lacksPreviousEntry(req *raft.AppendEntriesRequest) bool {
 	if transport.IsHeartbeat(req) || req.PrevLogEntry >= f.cfg.Raft.LastIndex() {
 		return false
 	}
 	first, err := f.cfg.Log.FirstIndex()
-	return err == nil && (first == 0 || req.PrevLogEntry < first)
+	if err != nil {
+		return false
+	}
+	if first == 0 || req.PrevLogEntry < first {
+		return true
+	}
+	// BoltDB keeps old entries when Raft installs a snapshot, so its log can have a gap. For example, a node that had
+	// the entries 1 to 14 and installs a snapshot at 50 goes on with 51, and never has entry 50.
+	return errors.Is(f.cfg.Log.GetLog(req.PrevLogEntry, new(raft.Log)), raft.ErrLogNotFound)
 }
 
 // trimToSnapshot makes Raft's consistency check against a snapshot that ends at index and term. If the message passes,

@@ -7,6 +7,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/redoubtdb/redoubt/cluster/internal/parttest"
+	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
 func appendAfter(prev, term, last, commit uint64) *raft.AppendEntriesRequest {
@@ -51,5 +52,40 @@ func TestSnapshotIsReadWhenRaftIsIdle(t *testing.T) {
 	got := (<-f.Consumer()).Command.(*raft.AppendEntriesRequest)
 	if got.Entries[0].Index != 71 {
 		t.Errorf("Raft gets the entries from %d", got.Entries[0].Index)
+	}
+}
+
+// BoltDB keeps the entries from before an installed snapshot. This log has 1 to 14, the snapshot ends at 50, and the
+// entries 51 to 60 have followed it. The leader repeats a message whose response was lost.
+func TestMessageMayBeginInAGapOfTheLog(t *testing.T) {
+	for name, c := range map[string]struct {
+		req *raft.AppendEntriesRequest
+		// prev is the entry that Raft is to check, or 0 for none. first is the first entry that Raft is to get.
+		prev, first uint64
+	}{
+		"at the snapshot's end": {appendAfter(50, 3, 62, 60), 0, 51},
+		"inside the gap":        {appendAfter(47, 3, 62, 60), 0, 51},
+		"from another entry 50": {appendAfter(50, 2, 62, 60), 50, 51},
+		"behind the gap":        {appendAfter(55, 3, 62, 60), 55, 56},
+	} {
+		f := newFilter(&parttest.Raft{Last: 60, Snapshot: 50, SnapshotTerm: 3}, host{})
+		testenv.Must(t, f.cfg.Log.StoreLogs(appendAfter(0, 3, 14, 0).Entries))
+		testenv.Must(t, f.cfg.Log.StoreLogs(appendAfter(50, 3, 60, 0).Entries))
+		go f.handle(raft.RPC{Command: c.req})
+		got := nextAppend(f)
+		if got.PrevLogEntry != c.prev || got.Entries[0].Index != c.first {
+			t.Errorf("%s: Raft gets the entries from %d, after %d", name, got.Entries[0].Index, got.PrevLogEntry)
+		}
+	}
+}
+
+// nextAppend plays Raft: it answers the filter's own empty messages, and returns the first message with entries.
+func nextAppend(f *Filter) *raft.AppendEntriesRequest {
+	for {
+		rpc := <-f.Consumer()
+		if req := rpc.Command.(*raft.AppendEntriesRequest); len(req.Entries) > 0 {
+			return req
+		}
+		rpc.Respond(nil, nil)
 	}
 }
