@@ -62,6 +62,7 @@ func parseOptions(args []string, errOut io.Writer) (options, error) {
 	fs.Int64Var(&o.memoryMiB, "memory", 400, "memory limit of each node in `MiB`; 0 for none")
 	fs.BoolVar(&o.evicts, "evict", false, "make the nodes a small cache that evicts; only the workload "+workload.WriteBehind+" runs")
 	fs.BoolVar(&o.namesCache, "evict-keys", false, "like -evict, but with maxmemory-evict-keys, so that no other key may go")
+	logStore := fs.String("log-store", "", "the nodes' log-store, if not the default")
 	fs.StringVar(&o.dir, "o", "", "`directory` for logs and histories (default: a temporary one, kept on failure)")
 	fs.BoolVar(&o.elle, "elle", false, "write the history of the workload append to "+elleFile+" in -o, for Jepsen's checker Elle")
 	fs.StringVar(&o.binary, "binary", "", "redoubt binary to test instead of a fresh build")
@@ -98,6 +99,9 @@ func parseOptions(args []string, errOut io.Writer) (options, error) {
 	}
 	if o.evicts || o.namesCache {
 		o.makeCache(set)
+	}
+	if *logStore != "" {
+		o.flags = append(slices.Clone(o.flags), "--log-store", *logStore)
 	}
 	return o, o.complete()
 }
