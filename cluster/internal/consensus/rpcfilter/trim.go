@@ -21,8 +21,9 @@ func (f *Filter) lacksPreviousEntry(req *raft.AppendEntriesRequest) bool {
 	if first == 0 || req.PrevLogEntry < first {
 		return true
 	}
-	// BoltDB keeps old entries when Raft installs a snapshot, so its log can have a gap. For example, a node that had
-	// the entries 1 to 14 and installs a snapshot at 50 goes on with 51, and never has entry 50.
+	// A log store that is not monotonic keeps old entries when Raft installs a snapshot. For example, a node that had
+	// the entries 1 to 14 and installs a snapshot at 50 goes on with 51, and never has entry 50. A damaged entry that
+	// a snapshot covers counts as absent too.
 	return errors.Is(f.cfg.Log.GetLog(req.PrevLogEntry, new(raft.Log)), raft.ErrLogNotFound)
 }
 

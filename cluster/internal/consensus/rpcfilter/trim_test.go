@@ -55,8 +55,8 @@ func TestSnapshotIsReadWhenRaftIsIdle(t *testing.T) {
 	}
 }
 
-// BoltDB keeps the entries from before an installed snapshot. This log has 1 to 14, the snapshot ends at 50, and the
-// entries 51 to 60 have followed it. The leader repeats a message whose response was lost.
+// A store that is not monotonic keeps the entries from before an installed snapshot. This log has 1 to 14, the snapshot
+// ends at 50, and the entries 51 to 60 have followed it. The leader repeats a message whose response was lost.
 func TestMessageMayBeginInAGapOfTheLog(t *testing.T) {
 	for name, c := range map[string]struct {
 		req *raft.AppendEntriesRequest
@@ -75,6 +75,26 @@ func TestMessageMayBeginInAGapOfTheLog(t *testing.T) {
 		got := nextAppend(f)
 		if got.PrevLogEntry != c.prev || got.Entries[0].Index != c.first {
 			t.Errorf("%s: Raft gets the entries from %d, after %d", name, got.Entries[0].Index, got.PrevLogEntry)
+		}
+	}
+}
+
+// compactedLog still serves entries before its first index, as raft-wal does until their segment file is removed.
+type compactedLog struct {
+	raft.LogStore
+	first uint64
+}
+
+func (l compactedLog) FirstIndex() (uint64, error) { return l.first, nil }
+
+// Raft cannot rely on a deleted entry, because the store may stop serving it at any moment.
+func TestDeletedEntryCountsAsAbsent(t *testing.T) {
+	for first, want := range map[uint64]bool{0: true, 51: true, 50: false} {
+		f := newFilter(&parttest.Raft{Last: 60, Snapshot: 50, SnapshotTerm: 3}, host{})
+		testenv.Must(t, f.cfg.Log.StoreLogs(appendAfter(0, 3, 60, 0).Entries))
+		f.cfg.Log = compactedLog{f.cfg.Log, first}
+		if got := f.lacksPreviousEntry(appendAfter(50, 3, 62, 60)); got != want {
+			t.Errorf("in a log that begins at %d, entry 50 is absent: %t", first, got)
 		}
 	}
 }
