@@ -74,7 +74,7 @@ func (c flipCase) run(t *testing.T) {
 			tally[name].harmless++
 		case errors.Is(err, ErrDamaged) && strings.Contains(err.Error(), filepath.Dir(o.Path+name)),
 			errors.Is(err, raft.ErrLogNotFound) && o.LogStore == LogBoltDB:
-			// boltdb may have gaps before the snapshot. Raft sends the snapshot if such an entry is not found.
+			// In boltdb a flipped key hides an entry. If that is before the snapshot, Raft sends the snapshot instead.
 			tally[name].detected++
 			detected++
 		default:

@@ -26,7 +26,6 @@ type logStore struct {
 	setRawAsync func(bool)   // switches the raw store's sync mode
 	path        dirfd.Path   // for error messages
 	mustSync    func(*raft.Log) bool
-	monotonic   bool
 	async       atomic.Bool   // appends return before they are synced; written under mu
 	last        atomic.Uint64 // index of the last entry, or 0 if the log is empty; written under mu
 	wal         *walLog       // nil for raft-boltdb
@@ -41,8 +40,10 @@ type logStore struct {
 	exts []byte
 }
 
-// IsMonotonic reports whether the store refuses gaps. If so, raft empties the log after installing a snapshot.
-func (s *logStore) IsMonotonic() bool { return s.monotonic }
+// IsMonotonic makes raft empty the log after installing a snapshot. raft-wal needs that because it refuses gaps.
+// raft-boltdb would accept a gap, but the entries in front of the gap may never have been committed. As a leader, the
+// node would send such entries to a follower that lags, and the follower would apply them.
+func (s *logStore) IsMonotonic() bool { return true }
 
 // FirstIndex returns 0 for an empty log.
 func (s *logStore) FirstIndex() (uint64, error) { return s.bound(s.raw.FirstIndex) }

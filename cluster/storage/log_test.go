@@ -84,9 +84,6 @@ func TestTruncate(t *testing.T) {
 	forKinds(t, func(t *testing.T, kind string) {
 		o := testOptions(tempDir(t), kind)
 		d := mustOpen(t, o)
-		if m := d.Log().(raft.MonotonicLogStore).IsMonotonic(); m != (kind == LogWAL) {
-			t.Fatalf("monotonic: %v", m)
-		}
 		fill(t, d, 1, 100, 1)
 		snapshot(t, d, 40, 1, []byte("state"))
 		testenv.Must(t, d.Log().DeleteRange(1, 40))
@@ -152,11 +149,7 @@ func TestObsoleteLogIsDropped(t *testing.T) {
 		snapshot(t, d, 80, 2, []byte("ahead"))
 		mustClose(t, d)
 		d = mustOpen(t, o)
-		if kind == LogBoltDB {
-			wantEntries(t, d, 51, 60, 2) // boltdb tolerates the gap that follows
-		} else {
-			wantEntries(t, d, 0, 0, 2)
-		}
+		wantEntries(t, d, 0, 0, 2)
 		fill(t, d, 81, 90, 2)
 		mustClose(t, d)
 		mustClose(t, mustOpen(t, o))

@@ -97,31 +97,3 @@ func (s *logStore) truncateTornTail(index, first, last, term uint64, cause error
 	}
 	return index - 1, term, nil
 }
-
-// dropObsolete empties a log that cannot continue from the snapshot (Raft paper, section 7). There are two cases. A
-// crash during InstallSnapshot leaves a log that ends before the snapshot, and a monotonic store would then refuse
-// every append. Or the log conflicts with the snapshot's last entry (hashicorp/raft #697).
-func (s *logStore) dropObsolete(snap snapshotPoint, first, last uint64, logger *slog.Logger) error {
-	if last == 0 || snap.index == 0 {
-		return nil
-	}
-	why := ""
-	if last < snap.index && s.monotonic {
-		why = "it ends before the newest snapshot"
-	}
-	if snap.index >= first && snap.index <= last {
-		l, err := s.read(snap.index)
-		switch {
-		case errors.Is(err, raft.ErrLogNotFound) && !s.monotonic:
-		case err != nil:
-			return s.entryDamage(snap.index, err)
-		case l.Term != snap.term:
-			why = fmt.Sprintf("its entry %d has term %d, but the snapshot's has term %d", snap.index, l.Term, snap.term)
-		}
-	}
-	if why == "" {
-		return nil
-	}
-	logger.Warn("log: discarding a log that the newest snapshot makes obsolete", "reason", why, "first", first, "last", last, "snapshot", snap.index)
-	return recoverPanic(func() error { return s.deleteLocked(first, last) })
-}

@@ -252,7 +252,7 @@ func (d *Dir) openRawLog(s *logStore, dir dirfd.Path) error {
 	if err != nil {
 		return err
 	}
-	s.raw, s.closeRaw, s.flush, s.setRawAsync, s.monotonic = w, w.Close, files.flush, files.setAsync, true
+	s.raw, s.closeRaw, s.flush, s.setRawAsync = w, w.Close, files.flush, files.setAsync
 	s.wal = w
 	return nil
 }

@@ -68,7 +68,7 @@ func (s stores) RemoveSnapshot(name string) {
 
 func (s stores) CheckEntry(index uint64) (bytes int, err error) {
 	l, err := s.d.log.read(index)
-	// raft-boltdb has gaps before a snapshot that was installed, and the log may have been cut at either end.
+	// The log may have been cut at either end meanwhile.
 	expected := index > snapshotIndexOf(s.d.snaps.currentName()) && index <= s.d.log.last.Load()
 	if errors.Is(err, raft.ErrLogNotFound) && !expected {
 		return 0, nil

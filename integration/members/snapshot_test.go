@@ -73,6 +73,9 @@ func TestSnapshotReachesFollower(t *testing.T) {
 	if got := away.InfoInt("raft", "raft_snapshot_index"); got <= index {
 		t.Errorf("it has a snapshot of index %d, its log ended at %d", got, index)
 	}
+	if first := away.InfoInt("raft", "raft_first_index"); first != 0 && first <= index {
+		t.Errorf("its log begins at %d, so the entries from before the snapshot are still there", first)
+	}
 	load.AwaitAcks(pace.Scaled(200))
 	record := load.Stop()
 	c.CheckDigests()

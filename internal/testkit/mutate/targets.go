@@ -33,6 +33,7 @@ var targets = []target{
 	{path: "./cluster/internal/members/roster"},
 	{path: "./cluster/internal/consensus/rpcfilter"},
 	{path: "./cluster/internal/consensus/transfer", only: transferDecisions},
+	{path: "./cluster/storage", only: "log_obsolete.go", tests: obsoleteLogTests},
 	{path: "./fsm/internal/entries/links", only: linkDecisions, testPaths: "./fsm/internal/entries/links ./fsm", tests: linkTests},
 	{path: "./fsm/slotdata", testPaths: "./fsm/slotdata ./fsm", tests: moveTests},
 	{path: "./internal/archive", only: "tidy.go", tests: "^Test(Tidy|Retention)"},
@@ -61,6 +62,9 @@ const transferDecisions = `stuck.go target.go Coordinator.obstacle position.shor
 	Coordinator.lastingObstacle Coordinator.passingObstacle
 	Coordinator.Transfer Coordinator.run Coordinator.resume Coordinator.tryTargets Coordinator.send
 	Coordinator.transferOnce Coordinator.ResignAsWitness Coordinator.HandOver`
+
+// obsoleteLogTests selects the tests of what a start deletes from the log.
+const obsoleteLogTests = "^Test(ObsoleteLog|EntriesFromBefore|TrailingEntries|Truncate)"
 
 // linkDecisions leaves out the statistics, and the methods that pass a reply on to its client.
 const linkDecisions = "classes.go commands.go replies.go snapshot.go step.go table.go " +

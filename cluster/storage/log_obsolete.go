@@ -1,0 +1,76 @@
+package storage
+
+import (
+	"errors"
+	"fmt"
+	"log/slog"
+
+	"github.com/hashicorp/raft"
+)
+
+// dropObsolete deletes the entries that do not belong to the history of the newest snapshot. first and last are the
+// bounds of the log.
+func (s *logStore) dropObsolete(snap snapshotPoint, first, last uint64, logger *slog.Logger) error {
+	if last == 0 || snap.index < first {
+		return nil
+	}
+	if last < snap.index {
+		// A crash came between installing the snapshot and emptying the log. The next append would leave a gap.
+		return s.discard("it ends before the newest snapshot", snap, first, last, logger)
+	}
+	if end := s.leftoversEnd(snap, first); end > 0 {
+		logger.Warn("log: discarding old entries that do not connect to the newest snapshot, which replaces them",
+			"first", first, "last", end, "snapshot", snap.index)
+		return recoverPanic(func() error { return s.deleteLocked(first, end) })
+	}
+	l, err := s.read(snap.index)
+	if err != nil {
+		return s.entryDamage(snap.index, err)
+	}
+	if l.Term == snap.term {
+		return nil
+	}
+	// The whole log is of another history (Raft paper, section 7; hashicorp/raft #697).
+	why := fmt.Sprintf("its entry %d has term %d, but the snapshot's has term %d", snap.index, l.Term, snap.term)
+	return s.discard(why, snap, first, last, logger)
+}
+
+// discard empties the log.
+func (s *logStore) discard(why string, snap snapshotPoint, first, last uint64, logger *slog.Logger) error {
+	logger.Warn("log: discarding a log that the newest snapshot makes obsolete",
+		"reason", why, "first", first, "last", last, "snapshot", snap.index)
+	return recoverPanic(func() error { return s.deleteLocked(first, last) })
+}
+
+// leftoversEnd returns the index up to which the log has leftovers, or 0 if it has none. The result is never beyond the
+// snapshot.
+//
+// Leftovers are the entries that a node had before it installed a snapshot. Up to 1.1.0, a node with raft-boltdb kept
+// them. For example, a node with the entries 1 to 14 installed a snapshot at 50 and went on with 51. The result is then
+// 50, also if the node has since taken a snapshot of its own at 70.
+func (s *logStore) leftoversEnd(snap snapshotPoint, first uint64) uint64 {
+	if s.wal != nil {
+		return 0
+	}
+	if s.continuesAfterConflict(snap) {
+		return snap.index
+	}
+	for index := snap.index; index >= first; index-- {
+		if _, err := s.read(index); errors.Is(err, raft.ErrLogNotFound) {
+			return index
+		}
+	}
+	return 0
+}
+
+// continuesAfterConflict reports whether the log conflicts with the snapshot's last entry, and yet its next entry may
+// be a successor of the snapshot. Leftovers that reach up to the snapshot look like that, and the node may have
+// acknowledged the entries after them. Keeping an entry in error is harmless, since a leader replaces it.
+func (s *logStore) continuesAfterConflict(snap snapshotPoint) bool {
+	l, err := s.read(snap.index)
+	if err != nil || l.Term == snap.term {
+		return false
+	}
+	next, err := s.read(snap.index + 1)
+	return err == nil && next.Term >= snap.term
+}
