@@ -12,23 +12,31 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/files/dirfd"
 )
 
-// openBolt verifies the pages of a raft-boltdb file and opens it. A missing file is created under a temporary name and
-// renamed, because bbolt cannot open a partly created one. Set allowTornMeta only if the caller can detect a lost last
-// transaction by other means.
+// openBolt opens a raft-boltdb file after prepareBolt.
 func openBolt(path dirfd.Path, opts bbolt.Options, allowTornMeta bool) (*raftboltdb.BoltStore, error) {
+	if err := prepareBolt(path, opts, allowTornMeta); err != nil {
+		return nil, err
+	}
+	return newBoltStore(path, opts)
+}
+
+// prepareBolt verifies the pages of a raft-boltdb file. A missing file is created under a temporary name and renamed,
+// because bbolt cannot open a partly created one. Set allowTornMeta only if the caller can detect a lost last
+// transaction by other means.
+func prepareBolt(path dirfd.Path, opts bbolt.Options, allowTornMeta bool) error {
 	if _, err := path.Stat(); errors.Is(err, fs.ErrNotExist) {
 		if err := createBolt(path, opts); err != nil {
-			return nil, err
+			return err
 		}
 	}
 	if err := checkBolt(path, allowTornMeta); err != nil {
-		return nil, classify(path, err)
+		return classify(path, err)
 	}
 	if err := rewriteBoltMetas(path, allowTornMeta); err != nil {
-		return nil, err
+		return err
 	}
 	path.RequireSame()
-	return newBoltStore(path, opts)
+	return nil
 }
 
 func openBoltReadOnly(path dirfd.Path, allowTornMeta bool) (*raftboltdb.BoltStore, error) {

@@ -29,6 +29,7 @@ type logStore struct {
 	async       atomic.Bool   // appends return before they are synced; written under mu
 	last        atomic.Uint64 // index of the last entry, or 0 if the log is empty; written under mu
 	wal         *walLog       // nil for raft-boltdb
+	gapEnd      uint64        // the result of findBoltGap at Open; 0 for raft-wal
 	mark        *highWaterMark
 	applyMark   *ApplyMark // may be nil
 

@@ -1,11 +1,8 @@
 package storage
 
 import (
-	"errors"
 	"fmt"
 	"log/slog"
-
-	"github.com/hashicorp/raft"
 )
 
 // dropObsolete deletes the entries that do not belong to the history of the newest snapshot. first and last are the
@@ -55,12 +52,10 @@ func (s *logStore) leftoversEnd(snap snapshotPoint, first uint64) uint64 {
 	if s.continuesAfterConflict(snap) {
 		return snap.index
 	}
-	for index := snap.index; index >= first; index-- {
-		if _, err := s.read(index); errors.Is(err, raft.ErrLogNotFound) {
-			return index
-		}
+	if _, err := s.read(first); err != nil {
+		return 0 // A flipped bit that lowers the first key looks like a gap. Damage is left to the read that names it.
 	}
-	return 0
+	return min(s.gapEnd, snap.index)
 }
 
 // continuesAfterConflict reports whether the log conflicts with the snapshot's last entry, and yet its next entry may

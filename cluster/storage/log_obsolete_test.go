@@ -1,6 +1,9 @@
 package storage
 
 import (
+	"bytes"
+	"encoding/binary"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -76,6 +79,7 @@ func TestEntriesFromBeforeAnInstalledSnapshotAreDropped(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct{ oldLast, newestSnapshot uint64 }{
 		"a gap up to the snapshot":        {14, 50},
+		"a gap after the first entry":     {1, 50},
 		"a gap of one entry":              {49, 50},
 		"a gap before a later snapshot":   {14, 70},
 		"a snapshot of the whole log":     {14, 80},
@@ -137,4 +141,36 @@ func TestObsoleteLogIsNotInferredFromDamage(t *testing.T) {
 	testenv.Must(t, d.log.raw.StoreLog(withoutChecksum))
 	mustClose(t, d)
 	wantRefused(t, o, ErrDamaged)
+}
+
+// The log has the entries 21 to 60, the snapshot ends at 50, and damage changes one key.
+func TestObsoleteLogIsNotInferredFromADamagedKey(t *testing.T) {
+	t.Parallel()
+	key := func(index uint64) []byte { return binary.BigEndian.AppendUint64(nil, index) }
+	for name, c := range map[string]struct{ from, to uint64 }{
+		"raised":                {22, 22 + 4096},
+		"lowered":               {22, 6},
+		"same as the next":      {22, 23},
+		"the first one lowered": {21, 5},
+	} {
+		t.Run(name, func(t *testing.T) {
+			o := testOptions(tempDir(t), LogBoltDB)
+			d := mustOpen(t, o)
+			fill(t, d, 21, 60, 1)
+			snapshot(t, d, 50, 1, []byte("state"))
+			mustClose(t, d)
+			mutate(t, filepath.Join(o.Path, logName, logBoltName), func(b []byte) []byte {
+				// The value that follows a key is a MessagePack map of six fields.
+				const valueStart = 0x86
+				return bytes.ReplaceAll(b, append(key(c.from), valueStart), append(key(c.to), valueStart))
+			})
+			d = mustOpen(t, o)
+			if err := d.log.raw.GetLog(c.from, new(raft.Log)); err == nil {
+				t.Fatal("the key was not changed")
+			}
+			if first, err := d.Log().FirstIndex(); err != nil || first > 21 {
+				t.Errorf("the log begins at %d: %v", first, err)
+			}
+		})
+	}
 }

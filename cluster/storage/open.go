@@ -233,13 +233,7 @@ func (d *Dir) verifyLog(snap snapshotPoint) error {
 
 func (d *Dir) openRawLog(s *logStore, dir dirfd.Path) error {
 	if d.opts.LogStore == LogBoltDB {
-		s.path = dir.Join(logBoltName)
-		b, err := openBolt(s.path, bbolt.Options{FreelistType: bbolt.FreelistMapType}, true)
-		if err != nil {
-			return err
-		}
-		s.raw, s.closeRaw = b, b.Close
-		return nil
+		return s.openBoltLog(dir.Join(logBoltName))
 	}
 	if err := syncPath(dir); err != nil {
 		return err
@@ -254,5 +248,22 @@ func (d *Dir) openRawLog(s *logStore, dir dirfd.Path) error {
 	}
 	s.raw, s.closeRaw, s.flush, s.setRawAsync = w, w.Close, files.flush, files.setAsync
 	s.wal = w
+	return nil
+}
+
+func (s *logStore) openBoltLog(path dirfd.Path) (err error) {
+	s.path = path
+	opts := bbolt.Options{FreelistType: bbolt.FreelistMapType}
+	if err := prepareBolt(path, opts, true); err != nil {
+		return err
+	}
+	if s.gapEnd, err = findBoltGap(path); err != nil {
+		return err
+	}
+	b, err := newBoltStore(path, opts)
+	if err != nil {
+		return err
+	}
+	s.raw, s.closeRaw = b, b.Close
 	return nil
 }

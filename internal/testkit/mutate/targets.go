@@ -33,7 +33,7 @@ var targets = []target{
 	{path: "./cluster/internal/members/roster"},
 	{path: "./cluster/internal/consensus/rpcfilter"},
 	{path: "./cluster/internal/consensus/transfer", only: transferDecisions},
-	{path: "./cluster/storage", only: "log_obsolete.go", tests: obsoleteLogTests},
+	{path: "./cluster/storage", only: "log_obsolete.go lastGapEnd", tests: obsoleteLogTests},
 	{path: "./fsm/internal/entries/links", only: linkDecisions, testPaths: "./fsm/internal/entries/links ./fsm", tests: linkTests},
 	{path: "./fsm/slotdata", testPaths: "./fsm/slotdata ./fsm", tests: moveTests},
 	{path: "./internal/archive", only: "tidy.go", tests: "^Test(Tidy|Retention)"},
