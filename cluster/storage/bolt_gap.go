@@ -11,8 +11,8 @@ import (
 // boltLogBucket is where raft-boltdb keeps the entries, each under its index as a big-endian key.
 const boltLogBucket = "logs"
 
-// findBoltGap returns the last index that is missing between two entries of a raft-boltdb log, or 0 if none is. It must
-// run before raft-boltdb locks the file, because raft-boltdb cannot list its keys.
+// findBoltGap returns the last index that is missing between two entries of a raft-boltdb log, or 0 if none is.
+// raft-boltdb cannot list keys, so findBoltGap opens the file itself, and must run before raft-boltdb locks the file.
 func findBoltGap(path dirfd.Path) (end uint64, err error) {
 	err = recoverPanic(func() error {
 		opts := boltOptions(path, bbolt.Options{ReadOnly: true, Timeout: boltLockTimeout})
@@ -31,8 +31,9 @@ func findBoltGap(path dirfd.Path) (end uint64, err error) {
 	return end, classify(path, err)
 }
 
-// lastGapEnd returns 0 unless all keys ascend. A flipped bit in a key hides an entry too, but it also breaks the order,
-// as in 17, 18, 4115, 20. That is damage, and no reason to delete entries.
+// lastGapEnd returns the last index that is missing between two keys, such as 50 for the keys 13, 14, 51, 52. A flipped
+// bit in a key hides an entry too, but also breaks the order, as in 17, 18, 4115, 20. Such damage is no reason to
+// delete entries, so the result is 0 unless all keys ascend.
 func lastGapEnd(c *bbolt.Cursor) (end uint64) {
 	var previous uint64
 	for key, _ := c.First(); key != nil; key, _ = c.Next() {

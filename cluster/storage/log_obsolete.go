@@ -12,7 +12,8 @@ func (s *logStore) dropObsolete(snap snapshotPoint, first, last uint64, logger *
 		return nil
 	}
 	if last < snap.index {
-		// A crash came between installing the snapshot and emptying the log. The next append would leave a gap.
+		// The node has installed the snapshot, but a crash or an earlier release has left the old log in place. The
+		// next append would leave a gap.
 		return s.discard("it ends before the newest snapshot", snap, first, last, logger)
 	}
 	if end := s.leftoversEnd(snap, first); end > 0 {
@@ -52,15 +53,17 @@ func (s *logStore) leftoversEnd(snap snapshotPoint, first uint64) uint64 {
 	if s.continuesAfterConflict(snap) {
 		return snap.index
 	}
+	// A flipped bit that lowers the first key looks like a gap. The entry stays, so that a later read names the damage.
 	if _, err := s.read(first); err != nil {
-		return 0 // A flipped bit that lowers the first key looks like a gap. Damage is left to the read that names it.
+		return 0
 	}
 	return min(s.gapEnd, snap.index)
 }
 
-// continuesAfterConflict reports whether the log conflicts with the snapshot's last entry, and yet its next entry may
-// be a successor of the snapshot. Leftovers that reach up to the snapshot look like that, and the node may have
-// acknowledged the entries after them. Keeping an entry in error is harmless, since a leader replaces it.
+// continuesAfterConflict reports whether leftovers seem to reach up to the snapshot's last entry, with newer entries
+// after them. For example, the snapshot ends at entry 50 of term 2, and the log has entry 50 of term 1 and entry 51 of
+// term 2. The node may have acknowledged entry 51, so that entry must stay. If entry 51 is a leftover after all, it was
+// never committed, and a leader will replace it.
 func (s *logStore) continuesAfterConflict(snap snapshotPoint) bool {
 	l, err := s.read(snap.index)
 	if err != nil || l.Term == snap.term {

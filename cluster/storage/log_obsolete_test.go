@@ -57,8 +57,8 @@ func (l scriptedLeader) appendEntries(prev, prevTerm, last uint64) {
 	testenv.Must(l.t, l.transport.AppendEntries("follower", "follower", req, new(raft.AppendEntriesResponse)))
 }
 
-// The follower once led, and its entries 12 to 14 were never committed. If they outlived the snapshot, the follower
-// could hand them to others as a leader. A late message that conflicts with them would also delete 51 to 60.
+// The follower once led, and its entries 12 to 14 were never committed. If those entries outlived the snapshot, the
+// node could send them to others as a leader. A late message that conflicts with entry 12 would also delete 51 to 60.
 func TestInstalledSnapshotEmptiesTheLog(t *testing.T) {
 	t.Parallel()
 	forKinds(t, func(t *testing.T, kind string) {
@@ -78,12 +78,12 @@ func TestInstalledSnapshotEmptiesTheLog(t *testing.T) {
 func TestEntriesFromBeforeAnInstalledSnapshotAreDropped(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct{ oldLast, newestSnapshot uint64 }{
-		"a gap up to the snapshot":        {14, 50},
-		"a gap after the first entry":     {1, 50},
-		"a gap of one entry":              {49, 50},
-		"a gap before a later snapshot":   {14, 70},
-		"a snapshot of the whole log":     {14, 80},
-		"another entry at the snapshot's": {50, 50},
+		"a gap up to the snapshot":      {14, 50},
+		"a gap after the first entry":   {1, 50},
+		"a gap of one entry":            {49, 50},
+		"a gap before a later snapshot": {14, 70},
+		"a snapshot of the whole log":   {14, 80},
+		"a conflict and no gap":         {50, 50},
 	} {
 		t.Run(name, func(t *testing.T) {
 			o := testOptions(tempDir(t), LogBoltDB)
