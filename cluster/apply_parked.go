@@ -85,6 +85,9 @@ func (n *Node) openGuard() (*poison.Guard, error) {
 	cfg := poison.Config{
 		Stable: s.Stable(), Log: n.logs, Proves: fsm.Level(s.Level()) >= fsm.LevelGuards, Fail: n.StorageFailed,
 	}
+	if f, ok := cfg.Stable.(capability.FailStopStore); ok { // The guard writes while the machine is locked.
+		cfg.Stable = f.Unwrap()
+	}
 	if p, ok := s.(capability.ApplyMarker[ApplyProgress]); ok {
 		cfg.Progress = p.ApplyProgress()
 	}

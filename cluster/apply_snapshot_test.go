@@ -11,6 +11,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/internal/consensus/logtail"
 	"github.com/redoubtdb/redoubt/cluster/internal/disk/compaction"
 	"github.com/redoubtdb/redoubt/cluster/internal/disk/diskspace"
+	"github.com/redoubtdb/redoubt/cluster/internal/writes/blocked"
 	"github.com/redoubtdb/redoubt/cluster/internal/writes/poison"
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/command"
@@ -85,5 +86,27 @@ func TestOnlyATornStateCannotBeExported(t *testing.T) {
 	a.fail(io.ErrUnexpectedEOF)
 	if err := (dataHost{a.n}).CatchUp(); !errors.Is(err, command.ErrFailed) {
 		t.Errorf("a torn state gives the error %v, want %v", err, command.ErrFailed)
+	}
+}
+
+// A concealed entry leaves a whole state, unless the entry itself has failed too.
+func TestConcealedEntryIsExportedOnlyIfWhole(t *testing.T) {
+	for _, applyErr := range []error{nil, io.ErrUnexpectedEOF} {
+		a := idleApplier(t)
+		a.n.applier = a
+		a.n.blocked = blocked.New(blocked.Config{})
+		a.n.fatalOnce.Do(func() {}) // The storage has already stopped the node.
+		a.conceal(io.ErrShortWrite)
+		a.conceal(io.ErrClosedPipe)
+		if !errors.Is(a.concealed, io.ErrShortWrite) {
+			t.Errorf("the first cause is replaced by %v", a.concealed)
+		}
+		a.abandonBatch(applyErr)
+		if a.err() == nil {
+			t.Error("the applier would take further entries")
+		}
+		if err := (dataHost{a.n}).CatchUp(); !errors.Is(err, applyErr) {
+			t.Errorf("an export gives the error %v, want %v", err, applyErr)
+		}
 	}
 }

@@ -62,6 +62,9 @@ func (m *machine) applyUnblock(body []byte, seed uint64) error {
 }
 
 func (m *machine) retryRead(k *engine.BlockedRead, key string) (answered bool) {
+	if !m.core.Events.MayShow() { // The retry writes to the client's reply, so asking afterwards would be too late.
+		return false
+	}
 	tx := m.readTx(k.Options)
 	tx.Attempt, tx.CountsHits, tx.Ready = engine.AttemptRetry, false, key
 	m.readCall(&tx, &k.Call, k.Reply)

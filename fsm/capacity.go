@@ -106,7 +106,7 @@ func (m *machine) beginLoading() {
 // endLoading follows the replacement of the keys, whether or not they were dropped first. The caller holds the lock.
 func (m *machine) endLoading() {
 	if m.loading.Swap(false) {
-		m.failed = false
+		m.failed = m.core.Events.Concealed
 	}
 }
 

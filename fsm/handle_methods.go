@@ -585,6 +585,15 @@ func (m *Machine) OnKeptSettings(listen func(*keptsettings.State)) {
 //go:noinline
 func (m *Machine) SetBeforeShow(f func()) { m.hidden.(*machine).SetBeforeShow(f) }
 
+// Conceal keeps the current entry from clients for good. Reads are refused, blocked reads stay blocked, events and the
+// stream of replicas are dropped, and exports of slots fail with cause. The entry still runs to its end, so a Snapshot
+// has a whole state. The caller must discard the replies to the entry, and apply no further entry.
+//
+// Conceal takes no lock. Call it during a Batch, or from the function of SetBeforeShow.
+//
+//go:noinline
+func (m *Machine) Conceal(cause error) { m.hidden.(*machine).Conceal(cause) }
+
 // SlotBacklogLimit returns the backlog at which an export of this node fails. It takes no lock.
 //
 //go:noinline
@@ -621,7 +630,7 @@ func (m *Machine) SlotUsage(set slots.Set) []slots.Usage { return m.hidden.(*mac
 func (m *Machine) SlotMemory(set slots.Set) (bytes int64) { return m.hidden.(*machine).SlotMemory(set) }
 
 // KeysInSlot returns up to limit keys of an owned slot, and how many it has. As in Redis, expired keys count until they
-// are removed. ok is false unless keys are indexed by slot.
+// are removed. ok is false unless keys are indexed by slot and may be read.
 //
 //go:noinline
 func (m *Machine) KeysInSlot(db, slot, limit int) (keys []string, count int, ok bool) {

@@ -37,7 +37,8 @@ type machine struct {
 	mu   sync.RWMutex
 	core engine.State
 	catalog
-	// failed rejects all reads. It is set for good when an entry could not be applied completely, and while loading is.
+	// failed rejects all reads. It is set for good when an entry could not be applied completely or is concealed, and
+	// while loading is.
 	failed bool
 	// reader decodes units. It keeps its buffers between entries.
 	reader      units.Reader

@@ -127,11 +127,11 @@ func (m *machine) sampleIndexShare(slot int) int64 {
 }
 
 // KeysInSlot returns up to limit keys of an owned slot, and how many it has. As in Redis, expired keys count until they
-// are removed. ok is false unless keys are indexed by slot.
+// are removed. ok is false unless keys are indexed by slot and may be read.
 func (m *machine) KeysInSlot(db, slot, limit int) (keys []string, count int, ok bool) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	if ok = m.core.Slots != nil && m.indexing == nil; !ok || db >= len(m.core.DBs) || !m.core.Slots.Owns(slot) {
+	if ok = m.core.Slots != nil && m.indexing == nil && !m.failed; !ok || db >= len(m.core.DBs) || !m.core.Slots.Owns(slot) {
 		return nil, 0, ok
 	}
 	ks, set := m.core.DBs[db], slots.Range(slot, slot)

@@ -15,6 +15,8 @@ import (
 // no read index.
 type BlockedReads struct {
 	// BeforeAnswer, if set, is called before a client learns that its read is answered.
+	//
+	// Deprecated: The reply has been written by then. Use the function of fsm.Machine.SetBeforeShow.
 	BeforeAnswer func()
 
 	count atomic.Int32 // number of blocked reads, readable without mu

@@ -17,7 +17,9 @@ type events struct {
 	ForwardMail func(serial uint64, channel, message string)
 	// BeforeShow, if set, is called before events or the stream of replicas leave the state machine.
 	BeforeShow func()
-	pending    []command.Event
+	// Concealed is set once nothing may leave the state machine any more. BeforeShow may set it.
+	Concealed bool
+	pending   []command.Event
 }
 
 // Event queues a keyspace event, like Redis's notifyKeyspaceEvent.
@@ -54,10 +56,12 @@ func (o Overwrite) Notify(tx *Tx, key []byte) {
 
 func (e *events) Queue(ev command.Event) { e.pending = append(e.pending, ev) }
 
-func (e *events) showing() {
+// MayShow calls BeforeShow, and reports whether a client may then see something of the current entry.
+func (e *events) MayShow() bool {
 	if e.BeforeShow != nil {
 		e.BeforeShow()
 	}
+	return !e.Concealed
 }
 
 // QueueFlush queues an event that invalidates all keys.
@@ -153,10 +157,11 @@ func (m *State) DeliverEvents() {
 	if len(e.pending) == 0 {
 		return
 	}
-	m.Events.showing()
-	e.Listen(m.Index, e.pending)
-	if m.Slots != nil {
-		e.forwardMessages()
+	if e.MayShow() {
+		e.Listen(m.Index, e.pending)
+		if m.Slots != nil {
+			e.forwardMessages()
+		}
 	}
 	clear(e.pending)
 	if e.pending = e.pending[:0]; cap(e.pending) > eventsRetainMax {

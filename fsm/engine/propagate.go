@@ -62,8 +62,7 @@ func (m *State) deliver(e *Propagation) {
 	if e.broken() {
 		e.Listen(m.Index, nil)
 		e.Failed, e.lacksModules = false, false
-	} else if len(e.stream) > 0 {
-		m.Events.showing()
+	} else if len(e.stream) > 0 && m.Events.MayShow() {
 		e.Listen(m.Index, e.stream)
 	}
 	if e.stream = e.stream[:0]; cap(e.stream) > streamBytesRetainMax {

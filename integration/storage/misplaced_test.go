@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/redoubtdb/redoubt/integration/internal/operator"
@@ -87,6 +88,57 @@ func TestAllDirectoriesDeleted(t *testing.T) {
 	if got := fresh.Do("GET", "order"); got.Str != "17" {
 		t.Errorf("the backup has %v", got)
 	}
+}
+
+// TestDirectoryDeletedInAnEntry needs the node to notice the deletion while an entry runs. Slow scripts make that
+// likely, and a node that has noticed between two entries is replaced by another.
+func TestDirectoryDeletedInAnEntry(t *testing.T) {
+	t.Parallel()
+	for range 10 {
+		c := testcluster.Start(t, testcluster.Options{Nodes: 1, Unchecked: true, Prepare: func(n *testcluster.Node) {
+			n.Flags = append(n.Flags, "--read-consistency", "stale")
+		}})
+		c.Do("SET", "order", "17")
+		n := c.Leader()
+		deleteUnderSlowScripts(t, c, n)
+		_, err := n.Try("GET", "order")
+		if err == nil || !strings.Contains(err.Error(), "could not apply the log") {
+			c.Stop()
+			continue
+		}
+		file := filepath.Join(t.TempDir(), "backup.rdb")
+		operator.MustRun(t, "backup", "--addr", n.RespAddr, "-o", file)
+		if exit := n.Term(); exit.Code != 0 {
+			t.Errorf("exit status %d", exit.Code)
+		}
+		fresh := testcluster.Start(t, testcluster.Options{Nodes: 1})
+		operator.MustRun(t, "restore", file, "--addr", fresh.Leader().RespAddr, "--yes")
+		if got := fresh.Do("GET", "order"); got.Str != "17" {
+			t.Errorf("the backup has %v", got)
+		}
+		return
+	}
+	t.Fatal("no node has concealed an entry")
+}
+
+// deleteUnderSlowScripts returns once the node has failed, and all its clients have got an error.
+func deleteUnderSlowScripts(t *testing.T, c *testcluster.Cluster, n *testcluster.Node) {
+	const script = `redis.call('INCR', 'runs') local s = string.rep('x', 1e6) for _ = 1, 20 do redis.sha1hex(s) end return 1`
+	// Only an entry that runs for two ticks ends with a write to the stable store. If this file is truncated, as by a
+	// copy over the directory, every entry ends so.
+	testenv.Must(t, os.Truncate(filepath.Join(n.Dir, "applying"), 0))
+	var clients sync.WaitGroup
+	defer clients.Wait()
+	for range 4 {
+		clients.Go(func() {
+			for err := error(nil); err == nil; {
+				_, err = n.Try("EVAL", script, "0")
+			}
+		})
+	}
+	c.Await("the scripts run", func() bool { v, err := n.Try("GET", "runs"); return err == nil && v.Str != "" })
+	c.Await("the directory is deleted", func() bool { return os.RemoveAll(n.Dir) == nil })
+	awaitDisplaced(c, n)
 }
 
 // TestSwappedDirectoryHasNoVote swaps the leader's directory under load. The others go on, but not with its help.

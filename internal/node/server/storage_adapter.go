@@ -50,6 +50,10 @@ func (s storageAdapter) LogBytes() int64 {
 // directory has already reported the failure to the server, which stops.
 type failStopStore struct{ raft.StableStore }
 
+var _ capability.FailStopStore = failStopStore{}
+
+func (s failStopStore) Unwrap() raft.StableStore { return s.StableStore }
+
 func (s failStopStore) Set(key, val []byte) error { return goexitOnError(s.StableStore.Set(key, val)) }
 
 func (s failStopStore) SetUint64(key []byte, val uint64) error {

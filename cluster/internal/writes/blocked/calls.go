@@ -149,13 +149,26 @@ func (b *Calls) Served(waiter uint64) {
 // Finish completes the proposals served up to index. A call may block and be served within one batch, so this must run
 // after the batch's own entries have completed.
 func (b *Calls) Finish(index uint64) {
-	b.mu.Lock()
-	served := b.served
-	b.served = nil
-	b.mu.Unlock()
-	for _, prop := range served {
+	for _, prop := range b.takeServed() {
 		prop.Finish(command.Applied, index, nil)
 	}
+}
+
+// Abandon takes the place of Finish after a batch that clients must not see. It completes the served proposals and the
+// blocked proposals with an unknown outcome.
+func (b *Calls) Abandon(err error) {
+	for _, prop := range b.takeServed() {
+		prop.Finish(command.Unknown, 0, err)
+	}
+	b.FailAll(err)
+}
+
+func (b *Calls) takeServed() []*command.Proposal {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	served := b.served
+	b.served = nil
+	return served
 }
 
 // FailAll completes all blocked proposals with an unknown outcome.

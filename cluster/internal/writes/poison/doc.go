@@ -23,8 +23,9 @@
 //  1. An entry becomes void only if no client has seen anything of it. Every member, voting or not, must prove that for
 //     its own clients, or be removed first. A majority would not do, since one node is enough to send a reply.
 //  2. A node's proof is an index in its stable store, record.UnseenFrom: none of its clients has ever seen that entry
-//     or a later one. The node syncs the removal of the proof before it lets a client see such an entry. In doubt, as
-//     after a power cut that may have lost Progress, it makes no new proof.
+//     or a later one. The node syncs the removal of the proof before it lets a client see such an entry. A node that
+//     cannot sync the removal conceals the entry from its clients, and stops. In doubt, as after a power cut that may
+//     have lost Progress, a node makes no new proof.
 //  3. A promise is synced before it is given, and holds across restarts. So each proof is still true at the verdict.
 //  4. All nodes skip a void entry, or none does. Members find the verdict among the committed entries that they do not
 //     apply, and a node that joins later is sent the stand-in. One that has applied the entry all the same stops with

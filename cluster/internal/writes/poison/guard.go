@@ -26,8 +26,9 @@ type Config struct {
 	// Proves is set if no build without this package can have run on the directory. Such a build would have applied
 	// entries without removing the proof, so otherwise the node proves nothing.
 	Proves bool
-	// Fail is called if the record cannot be saved. The calling goroutine then ends, because it must not go on to show
-	// an entry that the record denies.
+	// Fail is called if the record cannot be saved. The calling goroutine then ends, because it must not act on a
+	// record that the next process will not find. Show and Finish return the error instead, since their caller holds
+	// the state machine's lock.
 	Fail func(error)
 }
 
@@ -102,20 +103,28 @@ func (g *Guard) stillLogged(indexes []uint64) []uint64 {
 	return slices.DeleteFunc(slices.Clone(indexes), func(i uint64) bool { return err == nil && i < first })
 }
 
-// update durably changes the record.
-func (g *Guard) update(change func(*record)) {
+// tryUpdate durably changes the record.
+func (g *Guard) tryUpdate(change func(*record)) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.updateLocked(change)
+	return g.tryUpdateLocked(change)
 }
 
-func (g *Guard) updateLocked(change func(*record)) {
+func (g *Guard) tryUpdateLocked(change func(*record)) error {
 	change(&g.rec)
 	if err := g.rec.save(g.cfg.Stable); err != nil {
-		g.cfg.Fail(fmt.Errorf("record which entries are applied: %w", err))
-		runtime.Goexit()
+		return fmt.Errorf("record which entries are applied: %w", err)
 	}
 	g.publishLocked()
+	return nil
+}
+
+// updateLocked durably changes the record, or does not return; see Config.Fail.
+func (g *Guard) updateLocked(change func(*record)) {
+	if err := g.tryUpdateLocked(change); err != nil {
+		g.cfg.Fail(err)
+		runtime.Goexit()
+	}
 }
 
 func (g *Guard) publishLocked() {
@@ -180,20 +189,23 @@ func (g *Guard) Begin(l *raft.Log) (*raft.Log, error) {
 	return l, nil
 }
 
-// Show must be called before a client can see anything of an entry that is not finished.
-func (g *Guard) Show() {
+// Show must be called before a client can see anything of an entry that is not finished. After an error the stable
+// store may still have the proof that the entry is unseen, so this process must never let a client see the entry.
+func (g *Guard) Show() error {
 	if index, ok := Running(g.applying.Load() &^ provenBit); ok {
 		if mark := index*phases + phaseShown; g.advance(mark, mark) {
-			g.update(func(r *record) { r.noteSeen(index) })
+			return g.tryUpdate(func(r *record) { r.noteSeen(index) })
 		}
 	}
+	return nil
 }
 
-// Finish must be called after an entry is applied, before a client can see it.
-func (g *Guard) Finish(index uint64) {
+// Finish must be called after an entry is applied, before a client can see it. An error means the same as for Show.
+func (g *Guard) Finish(index uint64) error {
 	if g.advance(index*phases+phaseFinished, 0) {
-		g.update(func(r *record) { r.movePast(index); r.Finished = max(r.Finished, index) })
+		return g.tryUpdate(func(r *record) { r.movePast(index); r.Finished = max(r.Finished, index) })
 	}
+	return nil
 }
 
 // advance stores a mark in Progress and a new value in g.applying. It reports whether the record must be synced too:

@@ -3,12 +3,14 @@ package poison
 import (
 	"encoding/json"
 	"errors"
+	"io"
 	"testing"
 
 	"github.com/hashicorp/raft"
 
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
 // machine is a node's directory and its current process.
@@ -54,6 +56,10 @@ func (m *machine) kill() {
 	}
 }
 
+func (m *machine) finish(index uint64) { testenv.Must(m.t, m.Finish(index)) }
+
+func (m *machine) show() { testenv.Must(m.t, m.Show()) }
+
 func (m *machine) cutPower() { m.word = 0; m.kill() }
 
 // reach replays the log and begins the entry at index, unless the node parks.
@@ -66,7 +72,7 @@ func (m *machine) reach(index uint64) {
 		}
 		_, _ = m.Begin(logs[0])
 		if i < index {
-			m.Finish(i)
+			m.finish(i)
 		}
 	}
 }
@@ -87,13 +93,13 @@ func TestProof(t *testing.T) {
 		"killed, then earlier":    {func(m *machine) { m.kill(); m.reach(bad - 2); m.kill() }, Unseen},
 		"power cut":               {func(m *machine) { m.cutPower() }, Doubtful},
 		"slow, power cut":         {func(m *machine) { m.Watch(); m.Watch(); m.cutPower() }, Unseen},
-		"slow, finished":          {func(m *machine) { m.Watch(); m.Watch(); m.Finish(bad); m.cutPower() }, Finished},
-		"finished, killed":        {func(m *machine) { m.Finish(bad); m.kill() }, Finished},
-		"finished, power cut":     {func(m *machine) { m.Finish(bad); m.cutPower() }, Doubtful},
-		"finished when repeated":  {func(m *machine) { m.kill(); m.reach(bad); m.Finish(bad); m.cutPower() }, Finished},
+		"slow, finished":          {func(m *machine) { m.Watch(); m.Watch(); m.finish(bad); m.cutPower() }, Finished},
+		"finished, killed":        {func(m *machine) { m.finish(bad); m.kill() }, Finished},
+		"finished, power cut":     {func(m *machine) { m.finish(bad); m.cutPower() }, Doubtful},
+		"finished when repeated":  {func(m *machine) { m.kill(); m.reach(bad); m.finish(bad); m.cutPower() }, Finished},
 		"killed in the next":      {func(m *machine) { m.reach(bad + 1); m.kill() }, Finished},
-		"shown":                   {func(m *machine) { m.Show(); m.kill() }, Doubtful},
-		"shown when repeated":     {func(m *machine) { m.kill(); m.reach(bad); m.Show(); m.cutPower() }, Doubtful},
+		"shown":                   {func(m *machine) { m.show(); m.kill() }, Doubtful},
+		"shown when repeated":     {func(m *machine) { m.kill(); m.reach(bad); m.show(); m.cutPower() }, Doubtful},
 		"old build":               {func(m *machine) { m.old = true; m.kill(); m.old = false }, Doubtful},
 	} {
 		m := newMachine(t)
@@ -103,6 +109,46 @@ func TestProof(t *testing.T) {
 		if got, err := m.Ask(bad, bad-1, Ballot{}); got != tc.want || err != nil {
 			t.Errorf("%s: %s, %v; want %s", name, got, err, tc.want)
 		}
+	}
+}
+
+// failedStore is a stable store that can no longer be written.
+type failedStore struct{ raft.StableStore }
+
+func (failedStore) Set(_, _ []byte) error { return io.ErrShortWrite }
+
+// The caller of Show and Finish holds the state machine's lock, so its goroutine must not end.
+func TestProofThatCannotBeRemovedIsAnError(t *testing.T) {
+	for name, remove := range map[string]func(*Guard) error{
+		"Show":   (*Guard).Show,
+		"Finish": func(g *Guard) error { return g.Finish(bad) },
+	} {
+		m := newMachine(t)
+		m.reach(bad)
+		m.Watch()
+		m.Watch()
+		m.cfg.Stable = failedStore{m.store}
+		if err := remove(m.Guard); !errors.Is(err, io.ErrShortWrite) {
+			t.Errorf("%s lets a client see an entry whose proof stays: %v", name, err)
+		}
+	}
+}
+
+func TestProofThatCannotBeStoredEndsTheGoroutine(t *testing.T) {
+	m := newMachine(t)
+	m.reach(bad)
+	var failure error
+	m.cfg.Stable, m.cfg.Fail = failedStore{m.store}, func(err error) { failure = err }
+	ended := make(chan struct{})
+	go func() {
+		defer close(ended)
+		m.Watch()
+		m.Watch()
+		t.Error("the caller goes on without the record")
+	}()
+	<-ended
+	if !errors.Is(failure, io.ErrShortWrite) {
+		t.Errorf("the node is told: %v", failure)
 	}
 }
 
@@ -187,7 +233,7 @@ func TestDescriptionHasEachCommandAndNoValues(t *testing.T) {
 
 func TestApplyingAllocatesNothing(t *testing.T) {
 	m, logs := newMachine(t), []*raft.Log{entry(1, 1)}
-	if n := testing.AllocsPerRun(10, func() { m.Admit(logs); _, _ = m.Begin(logs[0]); m.Finish(1) }); n != 0 {
+	if n := testing.AllocsPerRun(10, func() { m.Admit(logs); _, _ = m.Begin(logs[0]); _ = m.Finish(1) }); n != 0 {
 		t.Error(n)
 	}
 }

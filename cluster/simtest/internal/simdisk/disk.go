@@ -206,6 +206,10 @@ func (d *Disk) Unhang() {
 // FailNextWrite makes the next write and all later ones fail. Their data may still appear after a crash.
 func (d *Disk) FailNextWrite() { store(&d.mu, &d.failNext, true) }
 
+// FailInNextEntry fails the disk while its node applies the next entry. The node cannot store its progress, and so
+// turns to the record of package poison, whose write fails too.
+func (d *Disk) FailInNextEntry() { d.applyMark.failed.Store(true) }
+
 // write runs do as an atomic write.
 func (d *Disk) write(op string, do func(d *Disk) error) error {
 	return d.run(&diskWrite{op: op, apply: do, applyTorn: func(d *Disk) { _ = do(d) }})

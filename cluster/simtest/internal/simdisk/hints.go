@@ -42,8 +42,9 @@ func (d *Disk) SaveRoutingTable(table []byte) error {
 
 // applyMark implements poison.Progress. A crash is a power cut that loses the word; see LeaveApplyMark.
 type applyMark struct {
-	left  uint64
-	check atomic.Pointer[func(word uint64)]
+	left   uint64
+	failed atomic.Bool
+	check  atomic.Pointer[func(word uint64)]
 }
 
 // ApplyProgress offers the disk's word to its node.
@@ -56,6 +57,9 @@ func (p *applyMark) Reset() error { p.left = 0; return nil }
 func (p *applyMark) Store(word uint64) error {
 	if check := p.check.Load(); check != nil {
 		(*check)(word)
+	}
+	if p.failed.Load() {
+		return ErrDisk
 	}
 	return nil
 }

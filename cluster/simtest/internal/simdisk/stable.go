@@ -22,6 +22,10 @@ func (s diskStable) Set(key, val []byte) error {
 	if string(key) == poison.RecordKey { // The state machine may be locked, and virtual time cannot pass then.
 		s.d.mu.Lock()
 		defer s.d.mu.Unlock()
+		s.d.failed = s.d.failed || s.d.applyMark.failed.Load()
+		if s.d.failed && !s.d.orphan {
+			return ErrDisk
+		}
 		s.d.stable[poison.RecordKey] = bytes.Clone(val)
 		return nil
 	}

@@ -43,6 +43,10 @@ type ApplyMarker[Mark any] interface{ ApplyProgress() Mark }
 // ApplyDelayer can keep a node from applying entries, which no real storage does. Simulations stall a node with it.
 type ApplyDelayer interface{ DelayApply() }
 
+// FailStopStore is a stable store that ends the calling goroutine when a write fails. A caller that holds a lock writes
+// to the store that Unwrap returns, and gets the error.
+type FailStopStore interface{ Unwrap() raft.StableStore }
+
 // CommitKeeper knows an index that was committed before the process started.
 type CommitKeeper interface{ Committed() uint64 }
 
