@@ -9,16 +9,16 @@ export GOFLAGS += -trimpath -gcflags=all=-dwarf=false
 # Only tests use go-redis, which takes twice as long to compile with inlining.
 export GOFLAGS += -gcflags=github.com/redis/go-redis/...=-l
 export CGO_ENABLED := 0
-# An older Go would fetch 1.26.0, which lacks later fixes of crypto/tls. A toolchain line in go.mod would make every
-# earlier 1.26 fetch too, and so break builds without a network.
-OLD_GO := $(shell cd / && $(GO) env GOVERSION GOTOOLCHAIN 2>/dev/null | xargs | grep -E '^go1\.2[1-5][^0-9].*auto$$')
+# An older Go would fetch 1.27.0, which lacks later fixes. A toolchain line in go.mod would make every
+# earlier 1.27 fetch too, and so break builds without a network.
+OLD_GO := $(shell cd / && $(GO) env GOVERSION GOTOOLCHAIN 2>/dev/null | xargs | grep -E '^go1\.2[1-6][^0-9].*auto$$')
 ifneq ($(OLD_GO),)
-export GOTOOLCHAIN := go1.26.8
+export GOTOOLCHAIN := go1.27.5
 endif
 MAKEFLAGS   += --no-print-directory
 BUILD_FLAGS := -ldflags '-s -w$(if $(VERSION), -X main.version=$(VERSION))'
 STATICCHECK := honnef.co/go/tools/cmd/staticcheck@v0.8.2
-GOVULNCHECK := golang.org/x/vuln/cmd/govulncheck@v1.10.0
+GOVULNCHECK := golang.org/x/vuln/cmd/govulncheck@v1.11.0
 # Collecting garbage less often makes the toolchain and the state machine's tests faster. Tests of servers must not
 # inherit the setting, because it turns off their own tuning.
 LAZY_GC   := GOGC=400
@@ -96,9 +96,8 @@ with-tests    = $(shell $(GO) list -e -f '{{if or .TestGoFiles .XTestGoFiles}}{{
 SHORT := -short
 # Limits of one run of go test: far above what it takes, so that a hang ends with all stacks.
 TEST_LIMIT  ?= $(if $(SHORT),30m,90m)
-RACE_OVERLAY = $(shell scripts/race-overlay.sh '$(GO)')
 # Without inlining, these builds take a quarter less time. The detector's own cost hides what the tests lose.
-RACE    = -race $(RACE_OVERLAY) -gcflags='all=-l -dwarf=false'
+RACE    = -race -gcflags='all=-l -dwarf=false'
 GO_TEST = $(LAZY_GC) $(GO) test $(SHORT) -vet=off -timeout $(TEST_LIMIT)
 GO_RACE = CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 $(GO_TEST) $(NORMAL_GC) $(RACE)
 PROCESS_TEST = REDOUBT_BIN="$(CURDIR)/bin/redoubt-under-test" $(GO_TEST) $(NORMAL_GC) -count=1 -parallel $(AT_ONCE)

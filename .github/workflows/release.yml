@@ -31,7 +31,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
-          go-version: 1.26.x # go.mod names the oldest release that works, which lacks the security fixes.
+          go-version: 1.27.x # go.mod names the oldest release that works, which lacks the security fixes.
           check-latest: true
           cache: false
       - uses: azure/setup-helm@v5

@@ -1,7 +1,7 @@
 # The default target is for production. One static binary and nothing else: no shell, no package manager, no root.
 #   docker build -f deploy/docker/Dockerfile -t redoubt .
 # Both targets need BuildKit, which sets BUILDPLATFORM, TARGETOS and TARGETARCH.
-FROM --platform=$BUILDPLATFORM golang:1.26 AS build
+FROM --platform=$BUILDPLATFORM golang:1.27 AS build
 WORKDIR /src
 COPY go.mod go.sum ./
 RUN go mod download

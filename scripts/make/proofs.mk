@@ -59,7 +59,7 @@ MOVING_CHAOS     = $(GO) run ./integration/chaos -binary "$(CURDIR)/bin/redoubt-
 	-tool-binary "$(CURDIR)/bin/redoubt" -minutes $(CHAOS_MINUTES) $(CHAOS_FLAGS)
 test-moves: build ## the state machine's tests, the simulation and chaos while items keep moving, with the race detector
 	$(GO_TEST) $(MOVING_CHECKPTR) -run $(call marked,checkptr) ./fsm
-	CGO_ENABLED=1 $(GO_TEST) -tags moveitems -race $(RACE_OVERLAY) -skip $(call marked,checkptr) \
+	CGO_ENABLED=1 $(GO_TEST) -tags moveitems -race -skip $(call marked,checkptr) \
 	./fsm ./fsm/store ./cluster ./cluster/shard
 	$(GO) build $(MOVING_CHECKPTR) -o bin/redoubt-moving ./cmd/redoubt
 	$(MOVING_CHAOS)

@@ -1,6 +1,8 @@
 package pattern
 
 import (
+	"crypto/sha256"
+	"fmt"
 	"maps"
 	"math/rand/v2"
 	"regexp"
@@ -11,6 +13,7 @@ import (
 	"testing"
 	"unicode"
 
+	"github.com/redoubtdb/redoubt/fsm/internal/stable/unicode15"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
@@ -45,12 +48,6 @@ func TestNewerSyntaxIsNotPassedOn(t *testing.T) {
 	}
 }
 
-func needGo126(t testing.TB) {
-	if !strings.HasPrefix(runtime.Version(), "go1.26") {
-		t.Skip("needs Go 1.26; TestMeaningIsFixed and fsm's TestRecordedLog hold the results on other releases")
-	}
-}
-
 var tokens = strings.Fields(`a A b k K s ſ ß σ ς İ ǅ 中 0 2 7 , - ^ $ . * + ? | ( ( ) ) [ [ [^ ] ] { } {2} {1,2} : _ < > \ \\ \. \- \] \_
 	(?i) (?i) (?i: (?-i) (?-i: (?: (?s) (?m) (?U) (?i-i) (?) (?-) (?P<n> (?<n> (? \Q \E \A \z \b \B \d \D \s \S \w \W \n \t \C
 	\x4b \x{212a} \x{d800} \x{110000} \x \0 \12 \101 \8 \pL \PN \p{Lu} \P{Ll} \p{^Greek} \p{Any} \P{Any} \p{ascii} \p{ \p
@@ -59,7 +56,6 @@ var tokens = strings.Fields(`a A b k K s ſ ß σ ς İ ǅ 中 0 2 7 , - ^ $ . *
 var letters = strings.Split("aAbBkK\u212asSſßẞσςΣİiǅǆ中027,-^.[]{}:_\\ \n\t\v\xff", "")
 
 func TestRandomPatternsAsInGo(t *testing.T) {
-	needGo126(t)
 	rng := rand.New(rand.NewPCG(1, 2))
 	join := func(parts []string, most int) (s string) {
 		for range 1 + rng.IntN(most) {
@@ -77,8 +73,10 @@ func TestRandomPatternsAsInGo(t *testing.T) {
 	}
 }
 
-func TestNamedClassesAsInGo(t *testing.T) {
-	needGo126(t)
+// The checksum is that of the ranges which Go 1.26's parser gives to the classes that it accepts. The names come from
+// the Go that runs the test, so the checksum also shows that every newer name is refused.
+func TestNamedClassesAreAsInGo126(t *testing.T) {
+	const want = "f7e9cfb08bfdcf36603e6e2ae767beb384c913f1ddd7ad49016eb7029fab7b00"
 	classes := strings.Fields(`\d \D \s \S \w \W \p{any} \P{Assigned} \p{A-scii} \p{_l_c} \p{} \p^ \p{^^L} \p{\x{212a}}`)
 	for name := range posixClasses {
 		classes = append(classes, "[[:"+name+":]]", "[[:^"+name+":]]")
@@ -87,23 +85,22 @@ func TestNamedClassesAsInGo(t *testing.T) {
 		slices.Collect(maps.Keys(unicode.CategoryAliases)), slices.Collect(maps.Keys(unicode.Scripts))) {
 		classes = append(classes, `\p{`+name+`}`, `\P{`+strings.ToUpper(name)+`}`)
 	}
+	slices.Sort(classes)
+	sum := sha256.New()
 	for _, class := range classes {
 		for _, source := range []string{class, "(?i)" + class} {
-			want, err := syntax.Parse(source, syntax.Perl)
 			tr := translate(source)
-			if tr.failed != (err != nil) {
-				t.Fatalf("%s: refused: %t, and Go's error is %v", source, tr.failed, err)
-			}
 			if tr.failed {
 				continue
 			}
 			got, err := syntax.Parse(tr.out.String(), syntax.Perl)
 			testenv.Must(t, err)
 			insertClasses(got, tr.large)
-			if !slices.Equal(got.Rune, want.Rune) {
-				t.Errorf("%s has other characters than in Go", source)
-			}
+			fmt.Fprintln(sum, source, got.Rune)
 		}
+	}
+	if got := fmt.Sprintf("%x", sum.Sum(nil)); got != want {
+		t.Errorf("the classes have the checksum %s", got)
 	}
 }
 
@@ -120,11 +117,37 @@ func TestLargeClassesAreShared(t *testing.T) {
 }
 
 func FuzzAsInGo(f *testing.F) {
-	needGo126(f)
 	for _, source := range strings.Fields(`a(?i)* a*(?i)* a*\Q\E* a{\x32} a{\Q2\E} ((?i)a)a (?i:a)|b a|(?i)b|c (?i)a.|Ab []a] [^]] [a-] [\d-a] (?i))`) {
 		f.Add(source, "Aa{2}]B")
 	}
-	f.Fuzz(func(t *testing.T, source, text string) { compareWithGo(t, source, text) })
+	f.Fuzz(func(t *testing.T, source, text string) {
+		if !namesUnknownClass(source) && !strings.ContainsFunc(text, hasChanged) {
+			compareWithGo(t, source, text)
+		}
+	})
+}
+
+var className = regexp.MustCompile(`\\[pP]\{\^?([^}]*)\}`)
+
+// namesUnknownClass reports whether source has a class such as \p{Garay}, which a Go after 1.26 may accept.
+func namesUnknownClass(source string) bool {
+	return slices.ContainsFunc(className.FindAllStringSubmatch(source, -1), func(match []string) bool {
+		_, known := unicode15.Class(match[1], false)
+		return !known
+	})
+}
+
+// hasChanged reports whether the Unicode of this Go gives r another category or another partner in case than 15.0 does.
+func hasChanged(r rune) bool {
+	for name, table := range unicode.Categories {
+		if len(name) == 2 && unicode.Is(table, r) {
+			category, err := Compile(`\p{` + name + `}`)
+			if err != nil || !category.MatchString(string(r)) {
+				return true
+			}
+		}
+	}
+	return unicode15.SimpleFold(r) != unicode.SimpleFold(r)
 }
 
 func compareWithGo(t *testing.T, source string, texts ...string) {

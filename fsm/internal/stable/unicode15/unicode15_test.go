@@ -2,11 +2,7 @@ package unicode15
 
 import (
 	"crypto/sha256"
-	"flag"
 	"fmt"
-	"maps"
-	"regexp/syntax"
-	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -14,8 +10,6 @@ import (
 
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
-
-var printTables = flag.String("print-tables", "", "write the tables of this Go release to `file`")
 
 // Logs depend on the tables, so a newer version of Unicode needs a package of its own and a level.
 func TestTablesNeverChange(t *testing.T) {
@@ -25,73 +19,32 @@ func TestTablesNeverChange(t *testing.T) {
 	}
 }
 
-// needGo126 skips a comparison with the standard library if that is not the one which the package stands for.
-func needGo126(t testing.TB) {
-	if !strings.HasPrefix(runtime.Version(), "go1.26") {
-		t.Skip("needs Go 1.26; TestTablesNeverChange and fsm's TestRecordedLog hold the results on other releases")
-	}
-}
-
-func TestTablesAreThoseOfGo(t *testing.T) {
-	needGo126(t)
-	want := tablesOfGo()
-	if *printTables != "" {
-		testenv.WriteFile(t, *printTables, want)
-	}
-	if tables != want {
-		t.Error("tables.txt differs from what -print-tables writes")
-	}
-}
-
-func tablesOfGo() string {
-	var out strings.Builder
-	fmt.Fprintf(&out, "# From the Unicode Character Database %s, © Unicode, Inc. (https://www.unicode.org/license.txt),\n", unicode.Version)
-	fmt.Fprintln(&out, "# as Go 1.26 presents it. tables.go explains the lines. DO NOT EDIT.")
+// The checksum is that of the results of Go 1.26's standard library, which the package stands for.
+func TestEveryCharacterIsAsInGo126(t *testing.T) {
+	const want = "a989a5f8affef6a8a0122c8a408ddcff5f4f1aee6ddeda30fa015820d74336df"
+	sum := sha256.New()
 	for r := range unicode.MaxRune + 1 {
-		if upper, lower, fold := unicode.ToUpper(r), unicode.ToLower(r), unicode.SimpleFold(r); upper != r || lower != r || fold != r {
-			fmt.Fprintf(&out, "case %x %x %x %x\n", r, upper, lower, fold)
-		}
+		s := string(r)
+		fmt.Fprintln(sum, ToLower(s), ToUpper(s), SimpleFold(r), IsSpace(r), Quote([]byte(s), 1))
 	}
-	names := slices.Concat([]string{"Any", "ASCII", "Assigned"},
-		slices.Sorted(maps.Keys(unicode.Categories)), slices.Sorted(maps.Keys(unicode.Scripts)))
-	for _, name := range names {
-		plain, folded := boundsOf(`\p{`+name+`}`), boundsOf(`(?i)\p{`+name+`}`)
-		if plain != "" {
-			fmt.Fprintln(&out, "class", name, plain)
-		}
-		if folded != plain {
-			fmt.Fprintln(&out, "folded", name, folded)
-		}
+	if got := fmt.Sprintf("%x", sum.Sum(nil)); got != want {
+		t.Errorf("the results have the checksum %s", got)
 	}
-	for _, name := range slices.Sorted(maps.Keys(unicode.CategoryAliases)) {
-		fmt.Fprintln(&out, "alias", name, unicode.CategoryAliases[name])
-	}
-	return out.String()
 }
 
-// boundsOf returns the ranges of a class in a regular expression, or "" if Go refuses it.
-func boundsOf(class string) string {
-	re, err := syntax.Parse(class, syntax.Perl)
-	switch {
-	case err != nil:
-		return ""
-	case re.Op == syntax.OpAnyChar:
-		re.Rune = []rune{0, unicode.MaxRune}
-	case re.Op == syntax.OpLiteral:
-		re.Rune = []rune{re.Rune[0], re.Rune[0]}
-	}
-	return strings.Trim(fmt.Sprintf("%x", re.Rune), "[]")
+// hasChanged reports whether the Unicode of this Go has added r, or has given r a partner in another case. The standard
+// library is no reference for such a character, so only TestEveryCharacterIsAsInGo126 holds its results.
+func hasChanged(r rune) bool {
+	return isPrint(r) != (unicode.IsPrint(r) && r != ' ') || SimpleFold(r) != unicode.SimpleFold(r)
 }
 
-func TestEveryCharacterAsInGo(t *testing.T) {
-	needGo126(t)
+func TestUnchangedCharactersAsInGo(t *testing.T) {
 	for r := rune(0); r <= unicode.MaxRune; r += 1 + testenv.Size(r>>12, 0) {
 		compareWithGo(t, string(r), string(unicode.SimpleFold(r)))
 	}
 }
 
 func FuzzAsInGo(f *testing.F) {
-	needGo126(f)
 	for _, pair := range [][2]string{
 		{"", "a"}, {"Get", "gEt"}, {"@", "`"}, {"[", "{"}, {"ask", "A\u017f\u212a"}, {"\u212ak", "k"}, {"É", "éé"}, {"İ", "i"},
 		{"A\xff\xc3", "a\xfe\ufffd"}, {" \u00a0a\u2003b\x85 \u0085", "x"}, {"\"\\\n\x7f\u0378é\xffand more", ""},
@@ -103,6 +56,9 @@ func FuzzAsInGo(f *testing.F) {
 }
 
 func compareWithGo(t *testing.T, a, b string) {
+	if strings.ContainsFunc(a, hasChanged) {
+		return
+	}
 	for name, same := range map[string]bool{
 		"ToLower":   ToLower(a) == strings.ToLower(a),
 		"ToUpper":   ToUpper(a) == strings.ToUpper(a),

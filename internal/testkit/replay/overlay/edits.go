@@ -14,6 +14,14 @@ func hashes(file string, count int) edit {
 	return edit{"internal/runtime/maps/" + file, "typ.Hasher(", "replayHash(typ, ", count}
 }
 
+// inlinedHashes is for maps whose key is one word. The runtime hashes such a key without calling the type's Hasher,
+// although the word may be an address.
+func inlinedHashes(file string, count int) edit {
+	const inlined = "if memHashAESImplemented && UseAeshash {"
+	const address = "if typ.Key.Pointers() { k := key; hash = replayHash(typ, abi.NoEscape(unsafe.Pointer(&k)), m.seed) } else "
+	return edit{"internal/runtime/maps/" + file, inlined, address + inlined, count}
+}
+
 const leaveBubble = "b := getg().bubble; getg().bubble = nil; defer func() { getg().bubble = b }()"
 
 // edits call the code in scheduler.go.txt.
@@ -55,7 +63,8 @@ var edits = []edit{
 	after("runtime/rand.go", "func rand() uint64 {\n",
 		"if r := replayOf(getg()); r != nil { return r.next() }\nif getg() == getg().m.curg { return replayOutside.next() }"),
 	replace("runtime/rand.go", "globalRand.state.Init(*seed)", "globalRand.state.Init([32]byte{})"),
-	replace("runtime/rand.go", "mp.cheaprand = rand()", "mp.cheaprand = seed[0]"),
+	replace("runtime/rand.go", "mp.cheaprand = uint32(rand())", "mp.cheaprand = uint32(seed[0])"),
+	replace("runtime/rand.go", "mp.cheaprand64 = rand()", "mp.cheaprand64 = seed[1]"),
 	replace("runtime/select.go", "cheaprandn(uint32(norder + 1))", "randn(uint32(norder + 1))"),
 	replace("runtime/time.go", "t.rand = cheaprand()", "t.rand = uint32(rand())"),
 	{"internal/runtime/maps/map.go", "m.seed = uintptr(rand())", "m.seed = 1", 4},
@@ -65,7 +74,8 @@ var edits = []edit{
 	// Addresses must not show. A select starts its timers in their order, and a map hashes them.
 	replace("runtime/select.go", "\t\tif c.timer != nil {\n\t\t\tblockTimerChan(c)\n\t\t}\n\t}\n\n",
 		"}\nfor _, i := range pollorder { if c := scases[i].c; c.timer != nil { blockTimerChan(c) } }\n"),
-	hashes("map.go", 5), hashes("table.go", 4), hashes("runtime.go", 3), hashes("runtime_fast32.go", 4), hashes("runtime_fast64.go", 4),
+	hashes("map.go", 5), hashes("table.go", 4), hashes("runtime.go", 2),
+	inlinedHashes("runtime_fast32.go", 3), inlinedHashes("runtime_fast64.go", 3),
 	after("internal/runtime/maps/runtime.go", "func rand() uint64\n",
 		"//go:linkname replayHash\nfunc replayHash(*abi.MapType, unsafe.Pointer, uintptr) uintptr"),
 	replace("internal/sync/hashtriemap.go", "ht.keyHash = mapType.Hasher",

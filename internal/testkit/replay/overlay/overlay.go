@@ -20,7 +20,7 @@ var scheduler string
 
 // fittedTo is the release of Go whose runtime the edits were read against. Another may have all their texts, and still
 // mean something else by them.
-const fittedTo = "go1.26"
+const fittedTo = "go1.27"
 
 // ErrUnfit means that a toolchain cannot have the overlay.
 var ErrUnfit = errors.New("the seeded scheduler does not fit this Go")
