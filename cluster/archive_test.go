@@ -290,6 +290,7 @@ func TestNodeWithoutTheArchiveIsNamed(t *testing.T) {
 
 // The node that leads at the end has no recipient and the shortest retention. The one with the longest is down by then.
 func TestSafeSettingsOutliveTheirLeader(t *testing.T) {
+	//lint:ignore SA1019 Existing archives have classic keys.
 	key, err := age.GenerateX25519Identity()
 	testenv.Must(t, err)
 	to, err := archive.ParseRecipients(key.Recipient().String())

@@ -88,10 +88,10 @@ func usage(cmd *cobra.Command) error {
 	case hasSettings(cmd):
 		listSettings(&b, cmd.Flags())
 	case cmd.HasAvailableLocalFlags():
-		fmt.Fprintf(&b, "\nFlags:\n%s", cmd.LocalFlags().FlagUsagesWrapped(helpColumns))
+		fmt.Fprintf(&b, "\nFlags:\n%s", flagUsages(cmd.LocalFlags()))
 	}
 	if cmd.HasAvailableInheritedFlags() {
-		fmt.Fprintf(&b, "\nFlags of all %s commands:\n%s", cmd.Parent().Name(), cmd.InheritedFlags().FlagUsagesWrapped(helpColumns))
+		fmt.Fprintf(&b, "\nFlags of all %s commands:\n%s", cmd.Parent().Name(), flagUsages(cmd.InheritedFlags()))
 	}
 	if cmd.HasAvailableSubCommands() {
 		fmt.Fprintf(&b, "\nUse \"%s COMMAND --help\" for more information about a command.\n", cmd.CommandPath())
@@ -276,3 +276,21 @@ func didYouMean(among *cobra.Command, prefix, word string) string {
 	}
 	return "; did you mean " + prefix + strings.Join(near, " or "+prefix) + "?"
 }
+
+// flagUsages lists flags as people type them. pflag alone prints a switch as "--yes[=true|false]", which also widens
+// the column of the names.
+func flagUsages(flags *pflag.FlagSet) string {
+	shown := pflag.NewFlagSet("", pflag.ContinueOnError)
+	shown.SortFlags = flags.SortFlags
+	flags.VisitAll(func(f *pflag.Flag) {
+		copied := *f
+		if f.Value.Type() == "bool" {
+			copied.Value = plainSwitch{f.Value}
+		}
+		shown.AddFlag(&copied)
+	})
+	return shown.FlagUsagesWrapped(helpColumns)
+}
+
+// plainSwitch hides the method IsBoolFlag, by which pflag decides to print the values of a switch.
+type plainSwitch struct{ pflag.Value }

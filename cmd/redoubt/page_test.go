@@ -64,7 +64,7 @@ func writeSection(b *strings.Builder, cmd *cobra.Command) {
 		}
 	})
 	if own.HasAvailableFlags() {
-		fmt.Fprintf(b, "\nFlags:\n%s", own.FlagUsagesWrapped(helpColumns))
+		fmt.Fprintf(b, "\nFlags:\n%s", flagUsages(own))
 	}
 	b.WriteString("```\n")
 	if hasSettings(cmd) {

@@ -43,6 +43,7 @@ func awaitPosition(t *testing.T, command string, source ...string) string {
 func TestRestoreAfterADisaster(t *testing.T) {
 	testenv.FullOnly(t, "TestArchiveOutlivesTheCluster and TestPageReadme")
 	t.Parallel()
+	//lint:ignore SA1019 Existing archives have classic keys.
 	key, err := age.GenerateX25519Identity()
 	testenv.Must(t, err)
 	keyFile := testenv.WriteFile(t, filepath.Join(t.TempDir(), "archive.key"), key.String())

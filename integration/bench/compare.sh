@@ -19,7 +19,7 @@ BENCH=${BENCH:-.}
 COUNT=${COUNT:-6}
 BENCHTIME=${BENCHTIME:-300ms}
 GO=${GO:-go}
-BENCHSTAT=golang.org/x/perf/cmd/benchstat@v0.0.0-20260908200009-22c9c6c9d4da
+BENCHSTAT=golang.org/x/perf/cmd/benchstat@v0.0.0-20260929162123-406019bb8b68
 
 root=$(git rev-parse --show-toplevel)
 cd "$root"

@@ -32,6 +32,7 @@ func ParseRecipients(text string) (Recipients, error) {
 	}
 	slices.Sort(words)
 	lines := strings.Join(words, "\n")
+	//lint:ignore SA1019 The replacement refuses classic keys, which existing configurations name.
 	keys, err := age.ParseRecipients(strings.NewReader(lines))
 	if err != nil {
 		return Recipients{}, errors.New("it must be a public key that starts with age1, as age-keygen prints it")

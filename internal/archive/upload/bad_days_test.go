@@ -512,6 +512,7 @@ func TestDamagedBaseIsReplacedByAnEarlierOne(t *testing.T) {
 }
 
 func (w *world) newKey() {
+	//lint:ignore SA1019 Existing archives have classic keys.
 	key, err := age.GenerateX25519Identity()
 	testenv.Must(w, err)
 	w.to, err = archive.ParseRecipients(key.Recipient().String())

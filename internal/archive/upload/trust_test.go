@@ -393,6 +393,7 @@ func TestWarningOfRefusedDeletesEndsWithItsCause(t *testing.T) {
 }
 
 func newIdentity(w *world) (archive.Identities, string) {
+	//lint:ignore SA1019 Existing archives have classic keys.
 	key, err := age.GenerateX25519Identity()
 	testenv.Must(w, err)
 	return archive.Identities{key}, key.Recipient().String()

@@ -77,6 +77,7 @@ func TestLostEndIsNoticed(t *testing.T) {
 }
 
 func TestVerifyWithoutTheKey(t *testing.T) {
+	//lint:ignore SA1019 Existing archives have classic keys.
 	key, err := age.GenerateX25519Identity()
 	testenv.Must(t, err)
 	n, store := newNode(firstID), &s3test.Memory{}
