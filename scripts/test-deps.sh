@@ -1,6 +1,6 @@
 #!/bin/sh
 # Makes sure that what the tests run beside Go is there: redis-server 7.0 (the oracle for replies), Tcl (which Redis's own tests are
-# written in), strace (which makes disks fail), a C compiler (the race detector needs one), and Node.js with npm, redis-py, Celery and RQ
+# written in), strace (which makes disks fail), a C compiler (the race detector needs one), and redis-py, Celery and RQ
 # (clients of the server), HAProxy (a way to connect), promtool (for the alert rules), Chromium (for the console), and zsh
 # (in which the manual's commands must work too).
 # scripts/install-packages.sh installs what is missing, or says how to. Root also gets what cuts power and links in the chaos tests,
@@ -22,6 +22,12 @@ have_php() {
 	done
 }
 
+# The clients in JavaScript need a newer Node.js than Debian 12 and Ubuntu 24.04 have, so this script cannot install it.
+if ! have npm || ! node -e 'process.exit(parseInt(process.versions.node) >= 26 ? 0 : 1)' 2>/dev/null; then
+	echo "test-deps: the tests need Node.js 26 or later with npm (https://nodejs.org); here is: $(node --version 2>&1)" >&2
+	exit 1
+fi
+
 missing=
 have redis-server || missing="$missing redis-server"
 have tclsh8.6 || missing="$missing tcl8.6"
@@ -30,8 +36,6 @@ have tclsh8.6 || missing="$missing tcl8.6"
 [ "$(uname -s) $(id -u)" != "Linux 0" ] || have sudo || missing="$missing sudo"
 [ "$(uname -s) $(id -u)" != "Linux 0" ] || have spiped || missing="$missing spiped"
 have "${CC:-gcc}" || have cc || missing="$missing gcc libc6-dev"
-have node || missing="$missing nodejs"
-have npm || missing="$missing npm"
 have zsh || missing="$missing zsh"
 have haproxy || missing="$missing haproxy"
 have promtool || missing="$missing prometheus"

@@ -19,8 +19,11 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
-          go-version: 1.26.x # go.mod names the oldest release that works, which lacks the security fixes.
+          go-version: 1.27.x # go.mod names the oldest release that works, which lacks the security fixes.
           check-latest: true
+      - uses: actions/setup-node@v6
+        with:
+          node-version: 26
       # Newer Redis and Valkey servers, an S3 server and Kubernetes come from conda-forge.
       - uses: mamba-org/setup-micromamba@v3
         with:
@@ -46,7 +49,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
-          go-version: 1.26.x # go.mod names the oldest release that works, which lacks the security fixes.
+          go-version: 1.27.x # go.mod names the oldest release that works, which lacks the security fixes.
           check-latest: true
       - run: .ci/run test
 
@@ -66,7 +69,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
-          go-version: 1.26.x # go.mod names the oldest release that works, which lacks the security fixes.
+          go-version: 1.27.x # go.mod names the oldest release that works, which lacks the security fixes.
           check-latest: true
       - run: make mutate PART="$PART"
         env:
@@ -87,8 +90,11 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
-          go-version: 1.26.x # go.mod names the oldest release that works, which lacks the security fixes.
+          go-version: 1.27.x # go.mod names the oldest release that works, which lacks the security fixes.
           check-latest: true
+      - uses: actions/setup-node@v6
+        with:
+          node-version: 26
       - uses: actions/cache/restore@v5
         with:
           path: .cache/soak

@@ -25,8 +25,11 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
-          go-version: 1.26.x # go.mod names the oldest release that works, which lacks the security fixes.
+          go-version: 1.27.x # go.mod names the oldest release that works, which lacks the security fixes.
           check-latest: true
+      - uses: actions/setup-node@v6
+        with:
+          node-version: 26
       - run: .ci/run ${{ matrix.part }}
       # Only root can make the machines on which the commands of the manual run.
       - if: matrix.part == 'check-processes'
