@@ -194,8 +194,8 @@ func scan(t *testing.T, o redis.Options, prefix string) {
 		"SSCAN": rdb.SScan(ctx, prefix+"members", 0, "", 50).Iterator(),
 	} {
 		seen := make(map[string]bool)
-		for it.Next(ctx) {
-			seen[it.Val()] = true
+		for key := range it.Vals(ctx) {
+			seen[key] = true
 		}
 		if it.Err() != nil || len(seen) != keys {
 			t.Errorf("%s found %d keys, %v", name, len(seen), it.Err())
