@@ -230,8 +230,17 @@ func (r *Router) close() {
 	}
 	// The helpers needed the fan-out while they were closing, to report their subrequests. Dropping it now frees its
 	// replies, even if the socket takes long to close.
-	r.fanOut = nil
+	r.dropFanOut()
 	r.ports.Close()
+}
+
+// dropFanOut lets go of the fan-out, whose bytes Memory then no longer counts. An Upstream's lastReplied points into
+// the array of all calls of a scatter, so it would keep every reply of that scatter from being freed.
+func (r *Router) dropFanOut() {
+	r.fanOut = nil
+	for _, u := range r.upstreams {
+		u.lastReplied = nil
+	}
 }
 
 func (r *Router) addUpstream(shard Shard) *upstreamPorts {
@@ -295,10 +304,7 @@ func (r *Router) parkTransaction() {
 // endFanOut gives the Session an Upstream again. If an Upstream was reserved for an open transaction (Router.parked),
 // the Session gets that Upstream back, and any second Upstream that the fan-out has opened to the same shard is closed.
 func (r *Router) endFanOut() {
-	r.fanOut = nil
-	for _, u := range r.upstreams {
-		u.lastReplied = nil
-	}
+	r.dropFanOut()
 	parked := r.parked
 	r.parked = nil
 	if parked == nil || parked.closed {

@@ -1,9 +1,11 @@
 package route
 
 import (
+	"runtime"
 	"strings"
 	"testing"
 	"time"
+	"weak"
 
 	"github.com/redoubtdb/redoubt/internal/proxy/relay"
 )
@@ -164,4 +166,25 @@ func TestHangUpDuringScatteredTransactions(t *testing.T) {
 			t.Errorf("after %s there are %d cancellations", c.waited, got)
 		}
 	}
+}
+
+// The proxy closes clients to get memory back, and a closed client's Router stays reachable until its sockets have ended.
+func TestClosedRouterFreesTheRepliesOfItsScatter(t *testing.T) {
+	w, client, a, b := inSlotOrder(t)
+	a.down = true
+	client.transportAt(a).lose(relay.Died)
+	client.send("GET a, GET b")
+	w.pass(time.Millisecond)
+	held := client.transportAt(b).upstream.lastReplied
+	if held == nil {
+		t.Fatal("the reply of b does not wait for that of a")
+	}
+	subrequest := weak.Make(held.parts[0].subrequest)
+
+	client.router.Abort()
+	runtime.GC()
+	if subrequest.Value() != nil {
+		t.Error("the reply of b is still kept")
+	}
+	runtime.KeepAlive(client)
 }
