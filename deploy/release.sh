@@ -6,7 +6,7 @@ set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
 # The latest version that builds with the Go release in go.mod.
-NFPM=github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.49.2
+NFPM=github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.48.0
 
 GO=${GO:-go}
 PLATFORMS=${PLATFORMS:-linux/amd64 linux/arm64 darwin/amd64 darwin/arm64}
