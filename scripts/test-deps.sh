@@ -22,7 +22,7 @@ have_php() {
 	done
 }
 
-# The clients in JavaScript need a newer Node.js than Debian 12 and Ubuntu 24.04 have, so this script cannot install it.
+# The clients in JavaScript need a newer Node.js than Debian 12 and Ubuntu 24.04 have, so this script only checks the version.
 if ! have npm || ! node -e 'process.exit(parseInt(process.versions.node) >= 26 ? 0 : 1)' 2>/dev/null; then
 	echo "test-deps: the tests need Node.js 26 or later with npm (https://nodejs.org); here is: $(node --version 2>&1)" >&2
 	exit 1

@@ -234,8 +234,8 @@ func (r *Router) close() {
 	r.ports.Close()
 }
 
-// dropFanOut lets go of the fan-out, whose bytes Memory then no longer counts. An Upstream's lastReplied points into
-// the array of all calls of a scatter, so it would keep every reply of that scatter from being freed.
+// dropFanOut lets go of the fan-out, so Memory no longer counts the fan-out's bytes. An Upstream's lastReplied points
+// into the array of all calls of a scatter. If that pointer stayed, no reply of the scatter could be freed.
 func (r *Router) dropFanOut() {
 	r.fanOut = nil
 	for _, u := range r.upstreams {

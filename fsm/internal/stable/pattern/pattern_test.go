@@ -73,8 +73,8 @@ func TestRandomPatternsAsInGo(t *testing.T) {
 	}
 }
 
-// The checksum is that of the ranges which Go 1.26's parser gives to the classes that it accepts. The names come from
-// the Go that runs the test, so the checksum also shows that every newer name is refused.
+// The wanted checksum was computed with Go 1.26's parser, from the ranges of every class that this parser accepts. The
+// test takes the names of the classes from the running Go, so accepting a newer name would also change the checksum.
 func TestNamedClassesAreAsInGo126(t *testing.T) {
 	const want = "f7e9cfb08bfdcf36603e6e2ae767beb384c913f1ddd7ad49016eb7029fab7b00"
 	classes := strings.Fields(`\d \D \s \S \w \W \p{any} \P{Assigned} \p{A-scii} \p{_l_c} \p{} \p^ \p{^^L} \p{\x{212a}}`)

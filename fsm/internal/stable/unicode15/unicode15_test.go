@@ -19,7 +19,7 @@ func TestTablesNeverChange(t *testing.T) {
 	}
 }
 
-// The checksum is that of the results of Go 1.26's standard library, which the package stands for.
+// This package must return what Go 1.26's standard library returns, so the wanted checksum was computed with that library.
 func TestEveryCharacterIsAsInGo126(t *testing.T) {
 	const want = "a989a5f8affef6a8a0122c8a408ddcff5f4f1aee6ddeda30fa015820d74336df"
 	sum := sha256.New()
