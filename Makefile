@@ -79,7 +79,7 @@ UNIT = $(shell $(GO) list ./... | grep -v '/integration')
 # none, the simulations cover the same paths many times over, and the command line's tests start hundreds of processes.
 PARTLY_RACED := ./fsm ./cluster ./cmd/redoubt
 PLAIN  := ./fsm/... ./cluster ./cluster/shard ./internal/archtest ./internal/testkit/cmddocs ./internal/base/netio/sockio
-PLAIN  += ./internal/testkit/nodesim ./resp/internal/commands/... ./internal/tools/clusteradmin ./internal/testkit/apidiff
+PLAIN  += ./internal/testkit/nodesim ./resp/internal/commands/... ./internal/tools/clusteradmin
 RACED_PACKAGES = $(filter-out $(shell $(GO) list $(PLAIN) ./cmd/redoubt),$(UNIT)) ./fsm/store
 
 # Linking a package's tests takes about as long as running them. So make test leaves some packages to make check: the
@@ -135,7 +135,7 @@ check-rest: fmt-check ## what make check adds to make test: check-processes, che
 	@$(PASSED)
 
 # Each part is a target, which full-PART runs at full size. For instance: make test-full PARTS="fuzz integration-proxy"
-PARTS = test-deps lint apidiff deploy-check cross unit-plain $(RACE_PARTS) $(FULL_RACE_PARTS) test-arm64 fuzz \
+PARTS = test-deps lint deploy-check cross unit-plain $(RACE_PARTS) $(FULL_RACE_PARTS) test-arm64 fuzz \
 	$(INTEGRATION_PARTS) application-faults bad-day conformance test-kubernetes test-release
 INTEGRATION_PARTS = $(sort $(foreach package,$(call with-tests,./integration/...), \
 	integration-$(firstword $(subst /, ,$(package:$(MODULE)/integration/%=%)))))
@@ -241,7 +241,7 @@ lint-when-idle:
 
 # Linters
 
-check-lint: test-deps lint apidiff deploy-check
+check-lint: test-deps lint deploy-check
 
 # make test-full adds the code behind build tags, and the module of the programs that use Go libraries of Redis.
 lint: fmt-check ## formatting, vet and staticcheck
@@ -255,9 +255,6 @@ lint-tagged = $(GO) vet -tags $1 $2 && $(GO) run $(STATICCHECK) -tags $1 $2
 fmt-check:
 	@files=$$(gofmt -l $$(git ls-files --cached --others --exclude-standard '*.go' 2>/dev/null || find . -name '*.go')); \
 	if [ -n "$$files" ]; then echo "gofmt is needed for:" $$files >&2; exit 1; fi
-
-apidiff: ## check that Go programs written for earlier releases still compile
-	scripts/apidiff.sh $(if $(SHORT),,1.2.0 1.1.0 1.0.0 0.7.0 0.6.0 0.5.0 0.4.0 0.3.0 0.2.0 0.1.0)
 
 # WRITE=1 renders deploy/kubernetes anew from the chart.
 deploy-check: ## judge the alert rules, the service's unit, the packages in dist/, the chart, the Docker files, the workflows and the licenses

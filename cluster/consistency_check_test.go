@@ -50,9 +50,5 @@ func TestConsistencyCheck(t *testing.T) {
 			}
 			return slices.Equal(c.Diverged, []string{odd.ID})
 		}))
-		old, now := odd.Node().Comparison(), odd.Node().CheckResult()
-		if old.Index != now.Index || old.Digest != now.Digest || !slices.Equal(old.Differs, now.Diverged) {
-			t.Errorf("the deprecated Comparison is %+v, want %+v", old, now)
-		}
 	})
 }

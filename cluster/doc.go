@@ -14,6 +14,4 @@
 // Open starts the node's goroutines, and Close stops them and waits, except for those that await a future which Raft
 // has dropped. All methods of Node are safe for concurrent use. Replies are written, and applied proposals complete, on
 // Raft's FSM goroutine, so a proposal's callbacks must not block.
-//
-// This package stays public only for compatibility, and is not meant for use by other programs.
 package cluster

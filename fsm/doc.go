@@ -19,6 +19,4 @@
 //
 // Every command runs through engine.Run, except those that a script issues with redis.call and those that a slot move
 // replays.
-//
-// This package stays public only for compatibility, and is not meant for use by other programs.
 package fsm

@@ -25,6 +25,4 @@
 //
 // The commands that the server answers itself are in resp/internal/commands, which says how to add a family. Other code
 // that needs no connection is in the subpackages that docs/ARCHITECTURE.md lists.
-//
-// This package stays public only for compatibility, and is not meant for use by other programs.
 package resp

@@ -30,6 +30,4 @@
 //
 // A Transport is safe for concurrent use. Close waits for all its goroutines, including handlers, so it must not be
 // called from a handler or a done function. It may be called more than once.
-//
-// This package stays public only for compatibility, and is not meant for use by other programs.
 package transport

@@ -21,7 +21,7 @@ jobs:
     steps:
       - uses: actions/checkout@v5
         with:
-          fetch-depth: 0 # make apidiff reads the earlier releases.
+          fetch-depth: 0 # The tests of upgrades build earlier releases.
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:

@@ -7,6 +7,4 @@
 //
 // A process has one Manager, whose methods may be called from any goroutine. While its cluster has no other shards, it
 // sends nothing and runs no timer.
-//
-// This package stays public only for compatibility, and is not meant for use by other programs.
 package shard

@@ -32,6 +32,4 @@
 //
 // RunShards runs several Sims as the shards of one cluster, with a shard.Manager in each process. It also checks after
 // every committed entry that no slot has two owners (shards_checker.go).
-//
-// This package stays public only for compatibility, and is not meant for use by other programs.
 package simtest

@@ -44,6 +44,4 @@
 // Two faults go undetected: corruption that makes bbolt's page tree circular while the process runs, and the loss of
 // the last second of writes when power fails on a disk that lies about fsync. A snapshot's metadata is trusted once its
 // checksum matches.
-//
-// This package stays public only for compatibility, and is not meant for use by other programs.
 package storage

@@ -5,6 +5,4 @@
 //
 // Rules are stored as given, one per command or category, and "+@read" is expanded only when permissions are compiled.
 // Nodes of different versions therefore store identical users even if one of them knows more commands.
-//
-// This package stays public only for compatibility, and is not meant for use by other programs.
 package acl

@@ -1,8 +1,6 @@
 // Package command defines the types that the state machine, the Raft node and the RESP server share: commands (Spec,
 // Table), requests (Call, Proposal), replies (Reply) and Redis's error texts. It imports none of the three, starts no
 // goroutine and reads no clock. A filled Table is safe for concurrent use; a Proposal or Reply has one owner at a time.
-//
-// This package stays public only for compatibility, and is not meant for use by other programs.
 package command
 
 import (

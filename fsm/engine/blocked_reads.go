@@ -14,11 +14,6 @@ import (
 // after each unit that changes one of their keys. What a retry finds was committed after the client asked, so it needs
 // no read index.
 type BlockedReads struct {
-	// BeforeAnswer, if set, is called before a client learns that its read is answered.
-	//
-	// Deprecated: The reply has been written by then. Use the function of fsm.Machine.SetBeforeShow.
-	BeforeAnswer func()
-
 	count atomic.Int32 // number of blocked reads, readable without mu
 
 	mu    sync.Mutex
@@ -73,9 +68,6 @@ func (w *BlockedReads) Serve(retry func(k *BlockedRead, key string) (answered bo
 	for _, at := range w.ready {
 		for k := range w.byKey[at] {
 			if retry(k, at.Key) {
-				if w.BeforeAnswer != nil {
-					w.BeforeAnswer()
-				}
 				w.remove(k)
 				k.done = true
 				close(k.Answered)

@@ -5,6 +5,4 @@
 // Package fsm calls Run under the machine's lock: exclusively on the applying goroutine for a log entry, and shared on
 // any goroutine for a read. An entry must change Data identically on every node. Executors therefore take time and
 // randomness only from the Tx, and never let node-local state such as listeners or access times affect a write.
-//
-// This package stays public only for compatibility, and is not meant for use by other programs.
 package engine

@@ -2,8 +2,6 @@
 // data. Package cluster uses it to follow a running Redis, and the import tool to load files. Each reader belongs to
 // one goroutine, on which its callbacks run. Input is streamed, so memory use is bounded by Options and the longest
 // command.
-//
-// This package stays public only for compatibility, and is not meant for use by other programs.
 package redisimport
 
 import (

@@ -4,6 +4,4 @@
 // Everything that a logged script can observe, including error texts and step counts, must be the same on all nodes, so
 // changing any of it requires a new cluster level (ADR 28). Only log entries modify Cache and Functions. Compiler has
 // its own lock, because reads use it concurrently.
-//
-// This package stays public only for compatibility, and is not meant for use by other programs.
 package script

@@ -7,8 +7,6 @@
 // eviction and flushes.
 //
 // Nothing here locks. Apply is deterministic; the rest is local to the source's leader.
-//
-// This package stays public only for compatibility, and is not meant for use by other programs.
 package slotdata
 
 import (

@@ -8,6 +8,4 @@
 // RoutingTable routes clients and decides nothing. Request and Status are the operator's interface.
 //
 // A State, Report, ShardInfo or RoutingTable is immutable once it is shared, so any goroutine may read it.
-//
-// This package stays public only for compatibility, and is not meant for use by other programs.
 package slots

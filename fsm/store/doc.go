@@ -8,6 +8,4 @@
 //
 // The fields and methods of Item, Keyspace, PartWriter, engine.State and engine.Tx name no concrete collection. Go
 // compiles the generic containers again in every package that can reach them, which takes about a second a package.
-//
-// This package stays public only for compatibility, and is not meant for use by other programs.
 package store

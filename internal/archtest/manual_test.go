@@ -157,17 +157,6 @@ func TestReleasedAddressesLeadSomewhere(t *testing.T) {
 	}
 }
 
-func TestIndexHasFormerPages(t *testing.T) {
-	_, table, _ := strings.Cut(readPage(t, manualIndex), "\n## Former names of pages\n")
-	for _, page := range listIn(t, "former_pages.txt") {
-		_, rest, _ := strings.Cut(table, "`"+path.Base(page)+"`")
-		row, _, _ := strings.Cut(rest, "\n")
-		if !link.MatchString(row) {
-			t.Errorf("%s does not say where %s went", manualIndex, page)
-		}
-	}
-}
-
 // The headings of Troubleshooting are messages of the program, in which "…" stands for a part that varies.
 func TestTroubleshootingQuotesMessages(t *testing.T) {
 	var source strings.Builder

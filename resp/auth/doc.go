@@ -3,6 +3,4 @@
 //
 // Accounts are immutable. Any goroutine may use a Log or a Throttle; both are bounded, and take the time as an
 // argument.
-//
-// This package stays public only for compatibility, and is not meant for use by other programs.
 package auth

@@ -1,6 +1,4 @@
 // Package cmdinfo writes what COMMAND INFO, COMMAND DOCS and the HELP subcommands say of commands, in the layout of
 // Redis 7.0. All of it is derived from command.Spec and package syntax. It keeps no state, so any goroutine may call
 // it.
-//
-// This package stays public only for compatibility, and is not meant for use by other programs.
 package cmdinfo

@@ -2,8 +2,6 @@
 //
 // A Tracker runs one session at a time and keeps its results until the next one starts. Its memory is bounded however
 // many keys there are. Any goroutine may call its methods. It starts no goroutine: the owner calls Expire periodically.
-//
-// This package stays public only for compatibility, and is not meant for use by other programs.
 package hotkeys
 
 import (

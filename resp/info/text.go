@@ -1,8 +1,6 @@
 // Package info describes a node in Redis's terms: the replies of INFO, ROLE and MEMORY, and the same numbers for
 // metrics and the console. The server collects the values, and this package formats them. It knows no connections and
 // starts no goroutine. Any goroutine may use a Sampler or a History.
-//
-// This package stays public only for compatibility, and is not meant for use by other programs.
 package info
 
 import (

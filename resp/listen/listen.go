@@ -1,7 +1,5 @@
 // Package listen opens the client ports that the settings name, by Redis's rules. The caller runs Accept for each
 // listener, and ends it with Close. Only Refuse starts goroutines.
-//
-// This package stays public only for compatibility, and is not meant for use by other programs.
 package listen
 
 import (

@@ -1,7 +1,5 @@
 // Package migrate parses MIGRATE and restores keys at its target. The caller dumps the keys beforehand and deletes them
 // afterwards. A Request belongs to one goroutine, which Send blocks for up to the timeout per network operation.
-//
-// This package stays public only for compatibility, and is not meant for use by other programs.
 package migrate
 
 import (

@@ -4,6 +4,4 @@
 // starts no goroutine and closes no socket. Waiting for input works on Linux only. Elsewhere New fails, the caller
 // gives each connection a goroutine, and hang-ups are found with poll(2). The build tag "portable" selects that code on
 // Linux too, so that it can be tested there.
-//
-// This package stays public only for compatibility, and is not meant for use by other programs.
 package netpoll

@@ -4,6 +4,4 @@
 // The connection's owner fills the Buffer and one sender goroutine drains it. Any goroutine fills the PushQueue, often
 // under the state machine's lock, and the owner drains it. Only Buffer.Wait blocks. The exported atomic fields are
 // there to be read. The package touches no socket and starts no goroutine.
-//
-// This package stays public only for compatibility, and is not meant for use by other programs.
 package output

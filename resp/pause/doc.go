@@ -1,5 +1,3 @@
 // Package pause is the state of CLIENT PAUSE on one node. Any goroutine may use it. The Wait methods block their
 // caller, so an event loop asks Active first and hands the connection to a goroutine.
-//
-// This package stays public only for compatibility, and is not meant for use by other programs.
 package pause

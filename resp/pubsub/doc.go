@@ -3,6 +3,4 @@
 //
 // Any goroutine may use a Hub, also under the state machine's lock: it never waits for a client. Subscriptions belong
 // to their connection's owner. Once Remove has returned, nothing more is queued for that subscription.
-//
-// This package stays public only for compatibility, and is not meant for use by other programs.
 package pubsub

@@ -1,7 +1,5 @@
 // Package rename implements the setting rename-command. Renaming is local to a node: the server restores a command's
 // original name before it looks it up, so the log holds only original names. Any goroutine may use a Map.
-//
-// This package stays public only for compatibility, and is not meant for use by other programs.
 package rename
 
 import (

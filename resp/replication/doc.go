@@ -3,6 +3,4 @@
 //
 // The state machine feeds the Backlog under its own lock, so feeding never blocks: a replica that falls too far behind
 // is disconnected. Serve runs on the goroutine of the replica's connection, and the server calls Cron once a second.
-//
-// This package stays public only for compatibility, and is not meant for use by other programs.
 package replication

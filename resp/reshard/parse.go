@@ -1,8 +1,6 @@
 // Package reshard translates between slot migrations and the commands by which Valkey 9 (CLUSTER MIGRATESLOTS) and
 // Redis 8.4 (CLUSTER MIGRATION) know them. The error texts are those of the two servers. It is pure, so any goroutine
 // may call it.
-//
-// This package stays public only for compatibility, and is not meant for use by other programs.
 package reshard
 
 import (

@@ -6,8 +6,6 @@
 //
 // Start's server and Dial's connections are closed when the test ends. A Server and a Backend may be used by any
 // goroutine, a connection by one at a time.
-//
-// This package stays public only for compatibility, and is not meant for use by other programs.
 package resptest
 
 import (

@@ -3,6 +3,4 @@
 //
 // Descriptions and events are pure functions. Peers, which remembers the hello messages of real Sentinels (ADR 39), may
 // be used by any goroutine and never blocks. The package does no I/O.
-//
-// This package stays public only for compatibility, and is not meant for use by other programs.
 package sentinel

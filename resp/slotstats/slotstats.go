@@ -1,7 +1,5 @@
 // Package slotstats implements CLUSTER SLOT-STATS. Any goroutine may use Counters, without a lock. A Query belongs to
 // the goroutine that made it.
-//
-// This package stays public only for compatibility, and is not meant for use by other programs.
 package slotstats
 
 import (

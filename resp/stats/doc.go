@@ -3,6 +3,4 @@
 //
 // Any goroutine may use these types, except Rate, which its owner guards. Recording a successful call of a command that
 // was called before takes no lock. The package reads no clock and starts no goroutine.
-//
-// This package stays public only for compatibility, and is not meant for use by other programs.
 package stats

@@ -2,6 +2,4 @@
 // answers the Sentinel protocol. A Cluster has a View of each shard, and answers the cluster protocol.
 //
 // The server makes them for each question and does not change them afterwards, so they need no lock.
-//
-// This package stays public only for compatibility, and is not meant for use by other programs.
 package topology

@@ -6,6 +6,4 @@
 // change to what it has read, and never before the reply that the change outdates.
 //
 // Any goroutine may use a Table. Its lock is taken under the state machine's, so it never calls the machine.
-//
-// This package stays public only for compatibility, and is not meant for use by other programs.
 package tracking

@@ -2,8 +2,6 @@
 //
 // Serving a blocked client takes a commit, not microseconds as in Redis, and a client that disconnects meanwhile would
 // lose the element. So the server offers the cluster to put it back (docs/adr/0017).
-//
-// This package stays public only for compatibility, and is not meant for use by other programs.
 package undo
 
 import (

@@ -11,8 +11,6 @@
 //	[GET pattern]...   GET precedes each pattern, whereas [WEIGHTS weight...] has WEIGHTS once
 //	[GET]@6.2.0        added in that version; @-2.8.12 means deprecated since that version
 //	destination#2      belongs to key specification 2; by default the first key belongs to 0, the second to 1
-//
-// This package stays public only for compatibility, and is not meant for use by other programs.
 package syntax
 
 import "strings"

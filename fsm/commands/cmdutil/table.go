@@ -7,8 +7,6 @@
 //
 // Unless its comment says otherwise, a helper that takes a command.Reply and returns false has already written the
 // reply, usually an error, and its caller must return without writing another.
-//
-// This package stays public only for compatibility, and is not meant for use by other programs.
 package cmdutil
 
 import (

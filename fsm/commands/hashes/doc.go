@@ -1,7 +1,5 @@
 // Package hashes implements the hash commands, including field expiration. Its executors run under the state machine's
 // lock and must be deterministic. Package cmdutil describes the full contract.
-//
-// This package stays public only for compatibility, and is not meant for use by other programs.
 package hashes
 
 import (

@@ -1,7 +1,5 @@
 // Package streams implements the stream and consumer group commands. Its executors run under the state machine's lock
 // and must be deterministic. Package cmdutil describes the full contract.
-//
-// This package stays public only for compatibility, and is not meant for use by other programs.
 package streams
 
 import (

@@ -1,6 +1,4 @@
 // Package rdbtest provides sample RDB encodings and an in-memory value that tests can compare and write back.
-//
-// This package stays public only for compatibility, and is not meant for use by other programs.
 package rdbtest
 
 import (
