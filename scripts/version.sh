@@ -14,8 +14,7 @@ case ${1:-} in
 0.7.0) echo bf88277c ;;
 1.0.0) echo e03c93a1 ;;
 1.1.0) echo f51919e1 ;;
-# This is the commit at which the code of 1.2.0 was frozen. Drop the line once the tag exists.
-1.2.0) echo 13bbe25d ;;
+1.2.0) echo 82ba0a68 ;;
 [0-9]*.*.*) echo "v$1" ;;
 *) echo "$1" ;;
 esac

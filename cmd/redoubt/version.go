@@ -11,7 +11,7 @@ import (
 
 // release is the number of the release that this source is or will become. Packages, the image and the chart take it
 // from here: scripts/version.sh reads it, and make rewrite copies it into the files that must spell it out.
-const release = "1.2.0"
+const release = "1.3.0"
 
 // version is what the program calls itself. A packager may set it with -ldflags "-X main.version=...".
 var version string

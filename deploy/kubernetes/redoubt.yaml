@@ -11,7 +11,7 @@ metadata:
     app.kubernetes.io/instance: redoubt
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: redoubt
-    app.kubernetes.io/version: 1.2.0
+    app.kubernetes.io/version: 1.3.0
 spec:
   maxUnavailable: 1
   # A pod that is not ready must not block a drain. If its vote is needed, it delays its own stop.
@@ -30,7 +30,7 @@ metadata:
     app.kubernetes.io/instance: redoubt
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: redoubt
-    app.kubernetes.io/version: 1.2.0
+    app.kubernetes.io/version: 1.3.0
 data:
   # Running pods follow this number. The leader removes the members beyond it when their pods stop.
   cluster-size: "3"
@@ -62,7 +62,7 @@ metadata:
     app.kubernetes.io/instance: redoubt
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: redoubt
-    app.kubernetes.io/version: 1.2.0
+    app.kubernetes.io/version: 1.3.0
 spec:
   type: "ClusterIP"
   selector:
@@ -83,7 +83,7 @@ metadata:
     app.kubernetes.io/instance: redoubt
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: redoubt
-    app.kubernetes.io/version: 1.2.0
+    app.kubernetes.io/version: 1.3.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -104,7 +104,7 @@ metadata:
     app.kubernetes.io/instance: redoubt
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: redoubt
-    app.kubernetes.io/version: 1.2.0
+    app.kubernetes.io/version: 1.3.0
   annotations:
     checksum/pod: d80c5efea7eff3a027c6302b62197b4c87fd73fd28b3e14d1625cc8417a82191
     redoubt/chart: redoubt
@@ -124,7 +124,7 @@ spec:
         app.kubernetes.io/instance: redoubt
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: redoubt
-        app.kubernetes.io/version: 1.2.0
+        app.kubernetes.io/version: 1.3.0
       annotations:
         checksum/config: f02cdfb707c13e23fb04623e901e4eb186411f11b83209b43621c676fa72c5d0
     spec:
@@ -171,7 +171,7 @@ spec:
             weight: 100
       containers:
         - name: redoubt
-          image: "redoubt:1.2.0"
+          image: "redoubt:1.3.0"
           imagePullPolicy: IfNotPresent
           securityContext:
             allowPrivilegeEscalation: false

@@ -30,7 +30,7 @@ spec:
         # stop at the same time, and the application could not finish its work.
         - name: redoubt-proxy
           restartPolicy: Always
-          image: "redoubt:1.2.0"
+          image: "redoubt:1.3.0"
           args:
             - proxy
             # This name always stands for the present nodes, so the proxy needs no --state-dir to remember them in.

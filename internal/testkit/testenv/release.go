@@ -16,6 +16,7 @@ const (
 	Release070 = "bf88277c"
 	Release100 = "e03c93a1"
 	Release110 = "f51919e1"
+	Release120 = "82ba0a68"
 )
 
 // LastRelease returns the program of the last release, built from the history unless REDOUBT_LAST_RELEASE names it.
@@ -24,7 +25,7 @@ func LastRelease(t testing.TB) string {
 	if path := os.Getenv("REDOUBT_LAST_RELEASE"); path != "" {
 		return path
 	}
-	return Release(t, Release110)
+	return Release(t, Release120)
 }
 
 // Release builds the program of a release from the history.
