@@ -286,14 +286,21 @@ func startFromBackup(t *testing.T, file string) *testcluster.Cluster {
 	return c
 }
 
-// runScriptOnData runs a script on a server's existing data. With -make-format it rewrites the expected replies.
-func runScriptOnData(t *testing.T, file, addr string) {
+// playScript runs a script on a server's existing data, and leaves the replies to the caller.
+func playScript(t *testing.T, file, addr string) replytest.Result {
 	t.Helper()
 	text := testenv.ReadFile(t, file)
 	s, err := replytest.Parse(filepath.Base(file), bytes.NewReader(text))
 	testenv.Must(t, err)
 	res, err := s.Run(noFlushTarget{scripted.Target{Addr: addr}})
 	testenv.Must(t, err)
+	return res
+}
+
+// runScriptOnData plays a script and checks its replies. With -make-format it rewrites the expected replies.
+func runScriptOnData(t *testing.T, file, addr string) {
+	t.Helper()
+	res := playScript(t, file, addr)
 	if *makeFormat != "" {
 		testenv.Must(t, os.WriteFile(file, res.Rewritten, 0o644))
 		return
