@@ -29,7 +29,14 @@ type recording struct{ first, last Level }
 
 // releasedRecordings were made by the code of their releases, and never change. A release that has a new level adds a
 // line here, which freezes the file that was rewritten up to then.
+//
+// 0.1.0 and 0.2.0 had no recorder. Their own package fsm, built with Go 1.26, applied the entries of 0.3.0's recording
+// that their level allows, and the other entries are stored empty. 0.1.0 took a snapshot before each entry, because its
+// HGETDEL of an expired field had two results: the field stayed if a snapshot shared the hash, and was dropped
+// otherwise. Every later release keeps the field.
 var releasedRecordings = []recording{
+	{LevelFirst, LevelFirst},         // 0.1.0
+	{LevelCompat, LevelCompat},       // 0.2.0
 	{LevelFirst, LevelDocuments},     // 0.3.0
 	{LevelServerIDs, LevelServerIDs}, // 0.4.0
 	{release.Level050, release.Level050},
@@ -78,7 +85,7 @@ func TestRecordedLog(t *testing.T) {
 	for _, r := range all {
 		chapters := r.read(t)
 		for level := r.first; level <= r.last; level++ {
-			t.Run(fmt.Sprint("level ", level), func(t *testing.T) {
+			t.Run(fmt.Sprintf("level %d of recording %d", level, r.last), func(t *testing.T) {
 				seen := logCoverage{}
 				for i, c := range chapters {
 					// In a short run, the levels below a recording's last one take turns at the chapters.
