@@ -43,7 +43,7 @@ separated by commas. Without a URL, the cluster at --addr is asked for that of i
 func locateArchive(cmd *cobra.Command, args []string, l *pitr.Location, a *clusterclient.Admin) error {
 	if len(args) > 0 {
 		l.URL = args[0]
-		return nil
+		return checkKeyFlag(&a.Options) // To ignore a --key that was meant as --keys would search all keys.
 	}
 	if err := checkConnection(a); err != nil {
 		return err

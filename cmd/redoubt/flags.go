@@ -18,7 +18,7 @@ import (
 // redisPasswordEnv is where redis-cli looks for a password.
 const redisPasswordEnv = "REDISCLI_AUTH"
 
-// passwordFileEnv names a file with the password, such as the one in a node's config-dir.
+// passwordFileEnv names a file with the password.
 const passwordFileEnv = clusterclient.PasswordEnv + clusterclient.FileSuffix
 
 // passwordDefault ends the help of --password.
@@ -114,11 +114,19 @@ func awaitConnection(cmd *cobra.Command, a *clusterclient.Admin) error {
 	return cmd.Flags().Set("patience", max(time.Until(deadline), pause).String())
 }
 
-// checkAccess validates the flags of accessFlags, and reads the password from the environment.
-func checkAccess(o *clusterclient.Options) error {
+// checkKeyFlag refuses a --key that seems to be meant as --keys.
+func checkKeyFlag(o *clusterclient.Options) error {
 	if o.Files.Key != "" && o.Files.Cert == "" && !o.TLS {
 		return errors.New("--key is for TLS, and needs --tls and --cert; " +
 			"to choose keys of the data, restore, export and archive search take --keys")
+	}
+	return nil
+}
+
+// checkAccess validates the flags of accessFlags, and reads the password from the environment.
+func checkAccess(o *clusterclient.Options) error {
+	if err := checkKeyFlag(o); err != nil {
+		return err
 	}
 	if (o.Files.Cert == "") != (o.Files.Key == "") {
 		return errors.New("--cert and --key must be used together")

@@ -45,9 +45,6 @@ func translateHabits(root *cobra.Command, args []string) ([]string, error) {
 		args, rest = args[:end], args[end:]
 	}
 	words := splitWords(cmd, args)
-	if cmd.CommandPath() == "redoubt archive search" {
-		renameKeyPatterns(words)
-	}
 	if cmd.Flag("addr") != nil {
 		if words, err = foldAddress(cmd, words); err != nil {
 			return nil, err
@@ -67,16 +64,6 @@ func translateHabits(root *cobra.Command, args []string) ([]string, error) {
 		}
 	}
 	return append(translated, rest...), nil
-}
-
-// renameKeyPatterns keeps --key as the first name of a search's --keys. It is the key of TLS only beside --cert.
-func renameKeyPatterns(words []word) {
-	hasCert := slices.ContainsFunc(words, func(w word) bool { return w.name == "--cert" })
-	for i := range words {
-		if words[i].name == "--key" && !hasCert {
-			words[i].name = "--keys"
-		}
-	}
 }
 
 // splitWords gives each flag its value, and the name that it has here.

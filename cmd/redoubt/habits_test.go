@@ -26,8 +26,6 @@ func TestHabitsAreTranslated(t *testing.T) {
 		"server --bootstrap a.conf":                    "server --bootstrap a.conf",
 		"server --replicaof db 1 --bind a -::1 -p 2":   "server --replicaof=db 1 --bind=a -::1 --port=2",
 		"archive serve dir -p 1 -a pw":                 "archive serve dir --port=1 --password=pw",
-		"archive search dir --key a --key=b":           "archive search dir --keys=a --keys=b",
-		"archive search --cert c --key k":              "archive search --cert=c --key=k",
 		"backup -o - --follower":                       "backup -o - --follower",
 		"import - --password -p --replace":             "import - --password=-p --replace",
 		"cluster drain -h n1":                          "cluster drain -h n1",

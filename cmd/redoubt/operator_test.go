@@ -126,13 +126,6 @@ func testRestartMarks(t *testing.T, n *node) {
 }
 
 func TestKeyMeansOneThing(t *testing.T) {
-	args, err := translateHabits(root(), strings.Fields("archive search --key a* --keys b*"))
-	testenv.Must(t, err)
-	search, args, err := root().Find(args)
-	testenv.Must(t, err)
-	testenv.Must(t, search.ParseFlags(args))
-	if got := search.Flag("keys").Value.String(); got != "[a*,b*]" {
-		t.Errorf("the patterns are %s", got)
-	}
+	runFails(t, []string{"archive", "search", t.TempDir(), "--key", "user:*"}, "take --keys")
 	runClusterFails(t, "--keys", "status", "--key", "user:*", "--addr", testport.Addr(t))
 }

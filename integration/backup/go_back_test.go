@@ -152,7 +152,7 @@ func TestGoBackFromADataDirectory(t *testing.T) {
 			c.Do("EVAL", "return redis.call('del', 'n')", "0")
 			load := c.StartLoad(testcluster.LoadOptions{Writers: 1, Pause: 10 * time.Millisecond})
 			load.AwaitAcks(1)
-			position := awaitPosition(t, "DEL", n.Dir, "--key", "n")
+			position := awaitPosition(t, "DEL", n.Dir, "--keys", "n")
 			restore := []string{"restore", "--addr", n.RespAddr, "--archive", n.Dir, "--only-missing", "--before"}
 			operator.MustFail(t, "begins later", append(restore, "5")...)
 			operator.MustRun(t, append(restore, position)...)

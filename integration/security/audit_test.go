@@ -101,7 +101,7 @@ func TestAuditTrail(t *testing.T) {
 	testcluster.Await(t, "the archive has the restore at "+restored, func() bool {
 		type match struct{ Position, Cause string }
 		var found struct{ Matches []match }
-		err := operator.RunJSON(t, &found, "archive", "search", archive, "--key", "b")
+		err := operator.RunJSON(t, &found, "archive", "search", archive, "--keys", "b")
 		return err == nil && slices.Contains(found.Matches, match{restored, "restore"})
 	})
 	follower.Do("REDOUBT", "ADMIN", "transfer-leader", follower.ID)

@@ -100,7 +100,7 @@ func TestPoisonIsMadeVoid(t *testing.T) {
 	c.AwaitVoters(4)
 	c.CheckDigests()
 	// The node's log still has the entry, and a replay from there must skip it too.
-	if found := operator.MustRun(t, "archive", "search", c.Nodes[1].Dir, "--key", "{k}*r*"); strings.Contains(found, "SORT") ||
+	if found := operator.MustRun(t, "archive", "search", c.Nodes[1].Dir, "--keys", "{k}*r*"); strings.Contains(found, "SORT") ||
 		!strings.Contains(found, "RPUSH") {
 		t.Error("the replay differs from the cluster's history")
 	}
