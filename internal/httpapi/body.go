@@ -17,7 +17,8 @@ func argsMax(memoryMax int64) int {
 }
 
 // parseBody reads one command, or an array of them. It does not use encoding/json, which replaces what is not UTF-8
-// in silence. The nesting is fixed, so no body can make it recurse.
+// in silence, nor encoding/json/jsontext, which takes a fifth longer for short commands. The nesting is fixed, so no
+// body can make it recurse.
 func (q *request) parseBody(body []byte) *refusal {
 	q.commands = make([]byte, 0, len(body)+len(body)/2)
 	d := decoder{text: body}
