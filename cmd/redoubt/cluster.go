@@ -34,7 +34,8 @@ Connection flags that you leave out come from the node's file that --config name
 
 The password is a client password: requirepass, or that of the ACL user given by --user. To keep it out of the
 process list, set ` + clusterclient.PasswordEnv + ` or ` + redisPasswordEnv + ` instead, or name a file in ` +
-			passwordFileEnv + `.`,
+			passwordFileEnv + `. The file's final line break is
+dropped. For a file of a node's config-dir, keep it with ` + clusterclient.PasswordEnv + clusterclient.KeepNewlineSuffix + `=yes.`,
 		Example: `  redoubt cluster status
   redoubt cluster status --addr 10.0.0.1,10.0.0.2 --output json
   redoubt cluster transfer-leader --to n2

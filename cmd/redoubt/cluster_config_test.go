@@ -35,9 +35,6 @@ func TestClusterConfig(t *testing.T) {
 	expect("config set requirepass s3cret", 0)
 	expect("config set requirepass s3cret2 -a s3cret", 0)
 	expect("config get * -a s3cret2", 0, "requirepass: (hidden value 1) on n1, n2")
-	if code, out := runHere("status", "--addr", first.resp, "-a", "s3cret2\r\n"); code != 0 {
-		t.Errorf("a password from a file that ends with a line break: %s", out)
-	}
 	second.stop()
 	expect("config -a s3cret2", 1, "not compared: n2")
 	expect("config set timeout 1000 -a s3cret2 --patience 0", 1, "nothing was changed")

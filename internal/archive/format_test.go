@@ -45,3 +45,11 @@ func TestIdentityAsPeopleSaveIt(t *testing.T) {
 		t.Errorf("%d keys, %v", len(keys), err)
 	}
 }
+
+func TestIdentityWithCarriageReturnsAlone(t *testing.T) {
+	text := "# ours\r" + strings.ReplaceAll(testenv.ReadText(t, "testdata/key.txt"), "\n", "\r")
+	_, err := archive.ReadIdentities(testenv.WriteFile(t, filepath.Join(t.TempDir(), "key"), text))
+	if err == nil || !strings.Contains(err.Error(), "carriage return") {
+		t.Error(err)
+	}
+}

@@ -61,6 +61,9 @@ func ReadIdentities(paths ...string) (Identities, error) {
 		if err != nil {
 			return nil, err
 		}
+		if err := textfile.CheckLineEnds(textfile.Decode(text)); err != nil {
+			return nil, fmt.Errorf("%s: %w", path, err)
+		}
 		keys, err := age.ParseIdentities(bytes.NewReader(textfile.TrimLines(text)))
 		if err != nil {
 			return nil, fmt.Errorf("%s must hold private keys that start with AGE-SECRET-KEY-, and nothing else", path)

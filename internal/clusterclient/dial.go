@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"time"
 
 	"github.com/redoubtdb/redoubt/internal/base/contract/clientuse"
@@ -20,7 +21,6 @@ import (
 type Options struct {
 	User, Password string
 	OtherPassword  string // tried if Password is refused, as while the nodes change theirs
-	ExactPassword  bool   // only Password is tried, and none of its other forms
 	TLS            bool
 	ServerName     string           // TLS server name; defaults to the host of the address
 	Files          certreload.Paths // optional client certificate and CAs; defaults to the system's CAs
@@ -59,7 +59,10 @@ func Dial(ctx context.Context, addr string, o Options) (*respclient.Conn, error)
 	}
 	c := respclient.NewConn(nc)
 	defer closeOnCancel(ctx, c)()
-	for _, password := range o.Passwords() {
+	for _, password := range slices.Compact([]string{o.Password, o.OtherPassword}) {
+		if password == "" {
+			continue
+		}
 		if err = o.logIn(ctx, c, addr, password); !as[LoginError](err) {
 			break
 		}
@@ -106,7 +109,7 @@ func (o Options) logIn(ctx context.Context, c *respclient.Conn, addr, password s
 	if err := NodeError(reply); isLoading(err) { // The node has not looked at the password.
 		return err
 	}
-	return authError(ReplyError(reply), o.Password)
+	return authError(ReplyError(reply), password)
 }
 
 // closeOnCancel ends the wait for a reply when ctx is canceled, as by Ctrl-C. A deadline lets the reply arrive.

@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"path/filepath"
+	"sync/atomic"
 	"testing"
 
 	"github.com/redoubtdb/redoubt/internal/base/netio/network"
@@ -15,6 +17,7 @@ import (
 type authServer struct {
 	network.Network
 	password string
+	logins   *atomic.Int32
 }
 
 func (s authServer) Dial(context.Context, string) (net.Conn, error) {
@@ -25,6 +28,7 @@ func (s authServer) Dial(context.Context, string) (net.Conn, error) {
 			if err != nil {
 				return
 			}
+			s.logins.Add(1)
 			if command.Elems[1].Str == s.password {
 				fmt.Fprint(far, "+OK\r\n")
 			} else {
@@ -35,30 +39,50 @@ func (s authServer) Dial(context.Context, string) (net.Conn, error) {
 	return near, nil
 }
 
+// passwordIn returns what a tool reads from a file with the given content.
+func passwordIn(t *testing.T, content, keepNewline string) (string, error) {
+	t.Setenv(PasswordEnv, "")
+	t.Setenv(PasswordEnv+FileSuffix, testenv.WriteFile(t, filepath.Join(t.TempDir(), "password"), content))
+	t.Setenv(PasswordEnv+KeepNewlineSuffix, keepNewline)
+	return Password("", PasswordEnv)
+}
+
 func TestPasswordsAsPeopleSaveThem(t *testing.T) {
-	for password, files := range map[string][]string{
-		"pw":          {"pw", "pw\n", "pw\r\n", "pw\r", "pw\n\n", "pw \r\n", "\ufeffpw", "\xff\xfep\x00w\x00\r\x00\n\x00"},
-		"pw\n":        {"pw\n", "\ufeffpw\n"},
-		" pw ":        {" pw ", " pw \n"},
-		"\xfe\xff\r.": {"\xfe\xff\r.", "\xfe\xff\r.\n"},
+	for _, c := range []struct{ file, password, withNewline string }{
+		{"pw", "pw", "pw"},
+		{"pw\n", "pw", "pw\n"},
+		{"pw\r", "pw", "pw\n"},
+		{" pw \n\n", " pw ", " pw \n\n"},
+		{"\ufeffp\xe9\r\n", "p\xe9", "p\xe9\r\n"},
+		{"\xff\xfep\x00w\x00\r\x00\n\x00", "pw", "pw\r\n"},
 	} {
-		for _, file := range files {
-			o := Options{Network: authServer{password: password}, Password: file}
-			c, err := Dial(t.Context(), "a:1", o)
-			if err != nil {
-				t.Fatalf("%q for %q: %v", file, password, err)
-			}
-			_ = c.Close()
-			if got := o.AcceptedPassword(t.Context(), "a:1"); got != password {
-				t.Errorf("%q is passed on as %q, want %q", file, got, password)
+		for keep, want := range map[string]string{"": c.password, "no": c.password, "yes": c.withNewline} {
+			if got, err := passwordIn(t, c.file, keep); err != nil || got != want {
+				t.Errorf("%q, keeping %q: got %q, %v, want %q", c.file, keep, got, err, want)
 			}
 		}
+	}
+	if _, err := passwordIn(t, "pw", "true"); err == nil {
+		t.Error("a value other than yes and no is accepted")
+	}
+}
+
+func TestWrongFileCausesOneFailedLogin(t *testing.T) {
+	password, err := passwordIn(t, "\ufeff wrong \r\n", "")
+	testenv.Must(t, err)
+	server := authServer{password: "pw", logins: new(atomic.Int32)}
+	_, err = Dial(t.Context(), "a:1", Options{Network: server, Password: password})
+	if logins := server.logins.Load(); !as[LoginError](err) || logins != 1 {
+		t.Errorf("%d logins, %v", logins, err)
 	}
 }
 
 func TestRefusedLoginNamesASlip(t *testing.T) {
-	for file, want := range map[string]string{"other\n": "WRONGPASS", "# ours\npw\n": "several lines", "pw # ours": "comment"} {
-		_, err := Dial(t.Context(), "a:1", Options{Network: authServer{password: "pw"}, Password: file})
+	for file, want := range map[string]string{
+		"other": "WRONGPASS", "# ours\npw": "several lines", "pw # ours": "comment", "pw\n": "a line break",
+	} {
+		server := authServer{password: "pw", logins: new(atomic.Int32)}
+		_, err := Dial(t.Context(), "a:1", Options{Network: server, Password: file})
 		if !as[LoginError](err) {
 			t.Fatalf("%q: %v", file, err)
 		}

@@ -56,7 +56,11 @@ func ReadUsers(file string, d acl.Defaults) (*acl.Users, error) {
 	if err != nil {
 		return nil, errors.New("Error loading ACLs, opening file '" + file + "': " + err.Error())
 	}
-	lines := strings.Split(string(textfile.Decode(data)), "\n")
+	text := textfile.Decode(data)
+	if err := textfile.CheckLineEnds(text); err != nil {
+		return nil, errors.New("Error loading ACLs, file '" + file + "': " + err.Error())
+	}
+	lines := strings.Split(string(text), "\n")
 	for i, l := range lines {
 		lines[i] = strings.Join(withoutForeign(strings.Fields(l), d), " ")
 	}

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/redoubtdb/redoubt/internal/base/contract/cachekeys"
+	"github.com/redoubtdb/redoubt/internal/base/text/textfile"
 )
 
 // The directory that config-dir names has one file for each setting, with the setting's name and its value as content.
@@ -33,12 +34,12 @@ func readDir(dir string) (map[string]string, error) {
 		if err != nil {
 			return nil, fmt.Errorf("config-dir: %w", err)
 		}
-		files[e.Name()] = string(data)
+		files[e.Name()] = textfile.Value(data)
 	}
 	return files, nil
 }
 
-// assignFile sets the setting of one file. A secret is taken byte for byte, since clients read it from the same source.
+// assignFile sets the setting of one file. A secret keeps its final line break, since clients read the same source.
 func (l *loader) assignFile(name, content string) (ref, error) {
 	r, ok := find(name)
 	if !ok && l.review != nil {

@@ -5,6 +5,8 @@ import (
 	"os"
 	"slices"
 	"strings"
+
+	"github.com/redoubtdb/redoubt/internal/base/text/textfile"
 )
 
 // The environment supplies a sensitive setting when no flag does. Command lines are visible to all local users, and
@@ -28,8 +30,7 @@ func (s *Setting) readEnvironment() ([]string, error) {
 			if err != nil {
 				return nil, fmt.Errorf("%s%s: %w", variable, fileSuffix, err)
 			}
-			// The line break goes, as with the same variables of the official container images.
-			secret, isSet = strings.TrimRight(string(data), "\r\n"), true
+			secret, isSet = textfile.Password(data), true
 			if secret == "" && s.Name != alternateSecret {
 				return nil, fmt.Errorf("%s%s: %w: %s is empty", variable, fileSuffix, ErrInvalidValue, path)
 			}

@@ -162,6 +162,10 @@ func (c *Config) newLoader(vals []*value) *loader {
 }
 
 func (l *loader) parse(file string, data []byte, depth int) {
+	if err := textfile.CheckLineEnds(data); err != nil {
+		l.problems = append(l.problems, &FileError{File: file, Line: 1, Text: err.Error(), Err: ErrSyntax})
+		return
+	}
 	number := 0
 	for line := range bytes.Lines(data) {
 		number++

@@ -177,7 +177,8 @@ func TestFileEncodings(t *testing.T) {
 		return string(b)
 	}
 	for name, data := range map[string]string{
-		"UTF-8": conf, "of an old Mac": strings.ReplaceAll(conf, "\n", ""), "with a mark": "\ufeff" + conf, "UTF-16": wide(binary.LittleEndian), "UTF-16, big endian": wide(binary.BigEndian),
+		"UTF-8": conf, "with a mark": "\ufeff" + conf,
+		"UTF-16": wide(binary.LittleEndian), "UTF-16, big endian": wide(binary.BigEndian),
 	} {
 		if c := load(t, data); c.Int("maxclients") != 5 || c.String("requirepass") != "caf\u00e9" || c.Int("timeout") != 7 {
 			t.Errorf("%s: %d, %q, %d", name, c.Int("maxclients"), c.String("requirepass"), c.Int("timeout"))
@@ -185,6 +186,17 @@ func TestFileEncodings(t *testing.T) {
 	}
 	if c := load(t, "# \xe9\nrequirepass caf\xe9"); c.String("requirepass") != "caf\xe9" {
 		t.Errorf("Latin-1: %q", c.String("requirepass"))
+	}
+}
+
+func TestCarriageReturnsAloneAreRefused(t *testing.T) {
+	const conf = "# ours\rrequirepass pw\r"
+	included := writeFile(t, filepath.Join(t.TempDir(), "included"), conf)
+	for _, text := range []string{conf, "include " + included + "\n"} {
+		_, err := New().ParseReader("file", strings.NewReader(text))
+		if !errors.Is(err, ErrSyntax) || !strings.Contains(err.Error(), "carriage return") {
+			t.Errorf("%q: %v", text, err)
+		}
 	}
 }
 

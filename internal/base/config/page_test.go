@@ -23,6 +23,7 @@ except for the [settings that a cluster keeps](../operate/SETTINGS.md)
 and [keyspace events at the standalone port](../build/STANDALONE_PORT.md#what-covers-all-nodes).
 Passwords may come from the environment: ` + "`REDOUBT_REQUIREPASS`, `REDOUBT_MASTERAUTH`, `REDOUBT_MASTERAUTH_ALTERNATE`" + `.
 With ` + "`_FILE`" + ` at its end, such a variable names a file that has the password; a final line break is dropped.
+Text files may have Unix or Windows line ends, and may be in UTF-16 if they begin with a byte order mark.
 
 All invalid lines are reported before the server starts, with suggestions for misspelled names. Directives of Valkey or other
 Redis versions are ignored with a warning. ` + "`redoubt server --config FILE --check-config`" + ` lists them and exits.

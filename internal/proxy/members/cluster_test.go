@@ -170,16 +170,16 @@ func TestRedisIsNeverUsed(t *testing.T) {
 	}
 }
 
-func TestFormOfPasswordIsRemembered(t *testing.T) {
+func TestPasswordIsSentOnlyAsGiven(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newScene(t)
-		s.set("abc", "a", 1)
+		s.set("a", "a", 1)
 		cfg := Config{Seeds: []string{"a:1"}}
 		cfg.Dial.Password = "secret\n"
 		s.start(cfg)
-		s.expectCluster(time.Minute, "ours", true)
+		time.Sleep(loginPause / 2)
 		s.change(func() {
-			if strings.Count(s.logins, "!") != 1 || !strings.Contains(s.logins, "c") {
+			if !strings.Contains(s.logins, "!") || strings.Trim(s.logins, "!") != "" {
 				t.Errorf("logins, with ! for a refused one: %s", s.logins)
 			}
 		})

@@ -196,21 +196,12 @@ func (s *sideConn) logIn() error {
 	if o.Password == "" || time.Since(s.wrongPass) < loginPause {
 		return nil
 	}
-	passwords := o.Passwords()
-	first := int(s.node.dir.passwordForm.Load())
-	var err error
-	for i := range passwords {
-		form := (first + i) % len(passwords)
-		_, err = s.do(o.AuthCommand(passwords[form])...)
-		if s.conn == nil {
-			return err
-		}
-		if err == nil {
-			s.node.dir.passwordForm.Store(int32(form))
-		}
-		if !isReplyOf(err, "WRONGPASS ") {
-			return nil // The next command shows whether a login is needed.
-		}
+	_, err := s.do(o.AuthCommand(o.Password)...)
+	if s.conn == nil {
+		return err
+	}
+	if !isReplyOf(err, "WRONGPASS ") {
+		return nil // The next command shows whether a login is needed.
 	}
 	s.node.dir.cfg.Log.Warn("the proxy's own login is refused", "addr", s.node.addr, "err", clusterclient.ExplainPassword(err, o.Password))
 	s.wrongPass = time.Now()

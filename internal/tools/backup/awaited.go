@@ -2,6 +2,7 @@ package backup
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -23,7 +24,7 @@ func Approach(
 		return retry.NotYet(err) // A cluster that is still forming may lack even its users.
 	})
 	switch {
-	case err != nil && (o.IfAwaited || patience > 0):
+	case err != nil && (o.IfAwaited || patience > 0), errors.As(err, new(clusterclient.LoginError)):
 		return false, fmt.Errorf("%w; nothing was changed", err)
 	case awaited:
 		a.Options.Name = respclient.RestoreName

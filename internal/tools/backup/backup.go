@@ -105,6 +105,9 @@ func fetch(ctx context.Context, a *clusterclient.Admin, progress *terminal.Progr
 	firstCtx, closeFirst := context.WithCancel(ctx)
 	defer closeFirst()
 	current := seekProof(ctx, a, addr, o)
+	if errors.As(current.err, new(clusterclient.LoginError)) { // The copy would be one more failed login.
+		return 0, meta, current.err
+	}
 	first, err := dialStream(firstCtx, addr, a.Options)
 	if err != nil {
 		return 0, meta, err

@@ -95,6 +95,8 @@ func (r *running) open(ctx context.Context) error {
 		switch {
 		case errors.As(err, new(*net.OpError)):
 			return retry.Final(err)
+		case errors.As(err, new(clusterclient.LoginError)): // A look at the slots would be one more failed login.
+			return err
 		case !r.access.AsNamed && (err != nil || r.lacksSlotLeader(ctx)) && r.namesNodeWithSlots(ctx):
 			return retry.NotYet(errors.Join(err, errSlotsWithoutLeader))
 		}

@@ -29,7 +29,6 @@ func (im *importer) runLive(ctx context.Context, text string) error {
 		return err
 	}
 	s.opts.Files, s.opts.ServerName, s.opts.Given = im.opts.SourceFiles, im.opts.SourceServerName, []string{s.addr()}
-	s.opts.Password = s.opts.AcceptedPassword(ctx, s.addr())
 	relayed, err := im.needsRelay(ctx, s)
 	if err != nil {
 		return err

@@ -40,7 +40,6 @@ func (im *importer) checkLogins(ctx context.Context, s *liveSource, master *sour
 func (im *importer) trySourceLogin(ctx context.Context, s *liveSource, addr string) error {
 	asSource := clusterclient.Admin{Options: im.Options}
 	asSource.Options.User, asSource.Options.Password = s.opts.User, s.opts.Password
-	asSource.Options.ExactPassword = true // Send the password exactly as it is, as the source's clients do.
 	switch _, err := asSource.Do(ctx, addr, "PING"); {
 	case errors.Is(err, clusterclient.ErrPassword):
 		return fmt.Errorf("the node at %s asks for a password, but the source's clients and Sentinels send none", addr)

@@ -14,7 +14,6 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/internal/base/text/splitargs"
 	"github.com/redoubtdb/redoubt/internal/base/text/terminal"
-	"github.com/redoubtdb/redoubt/internal/clusterclient"
 	"github.com/redoubtdb/redoubt/resp"
 	"github.com/redoubtdb/redoubt/resp/auth"
 )
@@ -38,10 +37,7 @@ func Serve(ctx context.Context, ui *terminal.UI, r Request, l Listen, ready func
 	addr, cfg := net.JoinHostPort(l.Bind, strconv.Itoa(l.Port)), config.New()
 	settings := splitargs.AppendQuoted([]byte("resp-addr "), []byte(addr))
 	if l.Password != "" {
-		settings = append(settings, "\nuser default on ~* &* +@all"...)
-	}
-	for _, form := range clusterclient.PasswordForms(l.Password) { // Clients send what the nodes make of its file.
-		settings = fmt.Appendf(settings, " #%x", sha256.Sum256([]byte(form)))
+		settings = fmt.Appendf(settings, "\nuser default on ~* &* +@all #%x", sha256.Sum256([]byte(l.Password)))
 	}
 	if _, err := cfg.ParseReader("--bind and --port", strings.NewReader(string(settings))); err != nil {
 		return err

@@ -10,21 +10,18 @@ import (
 	"strings"
 
 	"github.com/redoubtdb/redoubt/internal/base/text/terminal"
-	"github.com/redoubtdb/redoubt/internal/clusterclient"
 )
 
 // adopt reads the sources of a running cluster from the copy of a server's /etc, for a folder that replaces a lost one.
 // No server has the authority's key, so the cluster's authority becomes the former one.
 func (o *Init) adopt() (sources, error) {
-	read := func(s *service, name string) (string, error) {
-		return readLimited(filepath.Join(o.From, filepath.Base(s.dir), name))
-	}
-	conf, confErr := read(nodeService, nodeConf)
-	authority, authorityErr := read(nodeService, nodeCA)
+	path := func(s *service, name string) string { return filepath.Join(o.From, filepath.Base(s.dir), name) }
+	conf, confErr := readLimited(path(nodeService, nodeConf))
+	authority, authorityErr := readTidy(path(nodeService, nodeCA))
 	if err := cmp.Or(confErr, authorityErr); err != nil {
 		return nil, fmt.Errorf("%w; --from takes a folder with a copy of a server's %s", err, nodeService.dir)
 	}
-	if len(certificates(tidy(authority))) == 0 {
+	if len(certificates(authority)) == 0 {
 		return nil, fmt.Errorf("the %s in %s has no certificate; copy it again", nodeCA, o.From)
 	}
 	cfg, err := parseSettings(conf)
@@ -36,8 +33,8 @@ func (o *Init) adopt() (sources, error) {
 	}
 	o.MaxMemory = cmp.Or(o.MaxMemory, cfg.String("maxmemory"))
 	o.ArchiveURL = cmp.Or(o.ArchiveURL, cfg.String("archive-url"))
-	credentials, credentialsErr := read(nodeService, nodeEnv)
-	password, passwordErr := read(proxyService, proxyPass)
+	credentials, credentialsErr := readTidy(path(nodeService, nodeEnv))
+	password, passwordErr := readLimited(path(proxyService, proxyPass))
 	for _, err := range []error{credentialsErr, passwordErr} {
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return nil, err
@@ -45,19 +42,22 @@ func (o *Init) adopt() (sources, error) {
 	}
 	return sources{
 		clientSecret: cfg.String("requirepass"), nodeSecret: cfg.String("masterauth"),
-		proxySecret: acceptedForm(password, decode(conf)), archiveSecret: tidy(credentials), formerCA: tidy(authority),
+		proxySecret:   adoptProxyPassword(password, decode(conf)),
+		archiveSecret: credentials, formerCA: authority,
 	}, nil
 }
 
-// acceptedForm returns the password in a proxy's file. A proxy tries several forms of it, so the digest in the node's
-// settings decides, unless the password has changed since.
-func acceptedForm(file, conf string) string {
-	for _, form := range clusterclient.PasswordForms(file) {
-		if strings.Contains(conf, fmt.Sprintf("#%x", sha256.Sum256([]byte(form)))) {
-			return form
+// adoptProxyPassword returns the password that the nodes have for the one in a proxy's file. The file may have gained
+// blanks since, or be from a bundle of 1.1.0, so the digest in the node's settings decides, unless the password has
+// changed.
+func adoptProxyPassword(file, conf string) string {
+	password := proxyPassword(file)
+	for _, candidate := range []string{password, issuedToProxy(file), strings.TrimSpace(password)} {
+		if candidate != "" && strings.Contains(conf, fmt.Sprintf("#%x", sha256.Sum256([]byte(candidate)))) {
+			return candidate
 		}
 	}
-	return strings.TrimSpace(decode(file))
+	return password
 }
 
 // writeAdopted keeps the sources that an interrupted run has written.

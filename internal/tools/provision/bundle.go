@@ -92,7 +92,7 @@ func normalizePart(name, text string) string {
 }
 
 func readBundle(path string) (bundle, error) {
-	file, err := readLimited(path)
+	file, err := readLines(path)
 	if err != nil {
 		return nil, err
 	}

@@ -87,7 +87,7 @@ func (f folder) derive(name, text string) error {
 	if f.lacks(name) {
 		return f.write(name, sealed)
 	}
-	file, err := readLimited(f.path(name))
+	file, err := readLines(f.path(name))
 	if err != nil || file == sealed {
 		return err
 	}
@@ -137,12 +137,13 @@ func (f folder) readSources() (sources, error) {
 	}
 	s := make(sources)
 	for _, name := range names {
-		text, err := readLimited(f.path(name))
+		read := readTidy
+		if slices.Contains(passwordFiles, name) {
+			read = readLimited
+		}
+		text, err := read(f.path(name))
 		if err != nil {
 			return nil, fmt.Errorf("%w; put the cluster's own back, because a new one would not fit", err)
-		}
-		if !slices.Contains(passwordFiles, name) {
-			text = tidy(text)
 		}
 		s[name] = strings.TrimRight(text, "\r\n")
 		if s[name] == "" {

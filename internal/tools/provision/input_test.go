@@ -19,7 +19,6 @@ func crlf(text string) string { return strings.ReplaceAll(text, "\n", "\r\n") }
 // savings are the ways in which an editor or a cloud changes any text file.
 var savings = map[string]func(string) string{
 	"CRLF":            crlf,
-	"CR":              func(text string) string { return strings.ReplaceAll(text, "\n", "\r") },
 	"byte order mark": func(text string) string { return "\ufeff" + text },
 	"no last break":   func(text string) string { return strings.TrimSuffix(text, "\n") },
 	"empty last line": func(text string) string { return text + " \n" },
@@ -96,6 +95,52 @@ func TestFolderAsItIsSaved(t *testing.T) {
 			t.Errorf("%s: env gives %q", name, got)
 		}
 		testenv.Must(t, runInit(f, Init{Renew: true}))
+	}
+}
+
+func TestCarriageReturnsAloneAreRefused(t *testing.T) {
+	cr := func(text string) string { return strings.ReplaceAll(text, "\n", "\r") }
+	for _, name := range []string{caCert, planFile, "db1.node", "tls/db1.key"} {
+		f := newFolder(t)
+		resave(t, f.path(name), cr)
+		expect(t, f, "carriage return", "", func() error { return runInit(f, Init{}) })
+	}
+	f, s := installed(t)
+	for _, path := range []string{s.etc.path(nodeConf), f.path("db1.node")} {
+		resave(t, path, cr)
+		testenv.Contains(t, fmt.Sprint(s.install(f.path("db1.node"), false)), path+": the lines end with a carriage return")
+	}
+}
+
+func TestJoinedAuthoritiesAreRefused(t *testing.T) {
+	f := newFolder(t)
+	resave(t, f.path(caCert), func(text string) string { return text + strings.TrimSpace(text) + text })
+	expect(t, f, "PEM block is damaged", "", func() error { return runInit(f, Init{}) })
+}
+
+// Release 1.2.0 gave the proxy a password with a byte order mark as it is, and a proxy now drops that mark.
+func TestProxyGetsAPasswordWithAMark(t *testing.T) {
+	const password = byteOrderMark + "pw"
+	f, s := newFolder(t), newServer(t)
+	savePasswords(t, f, password+"\n")
+	p, err := f.readPlan()
+	testenv.Must(t, err)
+	testenv.Must(t, new(Init).writeDerived(nil, f, p))
+	resave(t, f.path(proxyFile), func(file string) string {
+		text, _ := cutSeal(strings.Replace(file, byteOrderMark, "", 1))
+		return text + sealOf(text)
+	})
+	testenv.Must(t, s.install(f.path("db1.node"), false))
+	testenv.Must(t, s.install(f.path(proxyFile), false))
+	replacement := folder(t.TempDir())
+	testenv.Must(t, runInit(replacement, Init{Hosts: founders, From: s.root.path("etc")}))
+	expectPasswords(t, replacement, password)
+
+	testenv.Must(t, runInit(f, Init{}))
+	expectPasswords(t, f, password)
+	testenv.Must(t, s.install(f.path(proxyFile), false))
+	if got := proxyPassword(s.read(t, "redoubt-proxy/"+proxyPass)); got != password {
+		t.Errorf("the proxy reads %q", got)
 	}
 }
 

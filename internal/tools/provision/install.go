@@ -181,6 +181,9 @@ func (in *installation) read() (err error) {
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return fmt.Errorf("%s: %w", in.path(""), err)
 		}
+		if err := checkLineEnds(in.path(name), string(data)); err != nil && name != proxyPass {
+			return err
+		}
 		in.present[name] = normalizePart(name, string(data))
 	}
 	in.receipt = parseReceipt(in.present[receiptFile])

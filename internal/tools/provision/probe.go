@@ -55,7 +55,7 @@ func nodeProbe(cfg *config.Config, authority string) probe {
 }
 
 func proxyProbe(b bundle) probe {
-	p := probe{authority: b[proxyCA], user: proxyUser, password: strings.TrimRight(b[proxyPass], "\r\n"), passwordFile: proxySecret}
+	p := probe{authority: b[proxyCA], user: proxyUser, password: proxyPassword(b[proxyPass]), passwordFile: proxySecret}
 	p.addrs = proxyService.nodes.read(b[proxyConf])
 	return p
 }
@@ -72,7 +72,6 @@ func (p probe) withLogin(over network.Network, use func(clusterclient.Options) e
 		return err
 	}
 	login := clusterclient.Options{User: p.user, Password: p.password, TLS: true, Network: over}
-	login.ExactPassword = p.settings != nil // A proxy tries each form that a saved password may have.
 	login.Files.CA = ca.Name()
 	return use(login)
 }

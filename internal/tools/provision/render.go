@@ -107,7 +107,7 @@ func (p *plan) proxyBundle(s sources) bundle {
 	return bundle{
 		proxyConf: fmt.Sprintf(proxyTemplate, p.stamp(), addresses(p.Hosts, standalonePort, ",")),
 		proxyCA:   s[caCert],
-		proxyPass: s[proxySecret],
+		proxyPass: proxyPasswordFile(s[proxySecret]),
 	}
 }
 

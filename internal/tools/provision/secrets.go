@@ -101,7 +101,7 @@ func (f folder) readPasswords(ui *terminal.UI, issued sources) (sources, error) 
 // issuedPasswords returns the passwords in the bundles of the folder, as far as those can be read.
 func (f folder) issuedPasswords(hosts []string) sources {
 	proxy, _ := readBundle(f.path(proxyFile))
-	issued := sources{proxySecret: strings.TrimRight(proxy[proxyPass], "\r\n")}
+	issued := sources{proxySecret: issuedToProxy(proxy[proxyPass])}
 	for _, host := range hosts {
 		b, readErr := readBundle(f.path(host + ".node"))
 		cfg, parseErr := parseSettings(b[nodeConf])

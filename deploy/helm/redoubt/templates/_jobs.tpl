@@ -108,8 +108,12 @@ A job's pod, given a map:
   {{- $login = list (print "--addr=" (.addr | default (print (include "redoubt.nodes" $context) ":6379"))) }}
   {{- with $jobs.user }}{{ $login = append $login (print "--user=" .) }}{{ end }}
   {{- if $values.tls.secret }}{{ $login = concat $login (list "--tls" "--cacert=/tls/ca.crt" "--cert=/tls/tls.crt" "--key=/tls/tls.key") }}{{ end }}
-  {{- $secret := dict "name" ($jobs.passwordSecret | default (include "redoubt.secret" $context)) "key" "password" }}
-  {{- $_ = set $job "Env" (list (dict "name" "REDOUBT_PASSWORD" "valueFrom" (dict "secretKeyRef" $secret))) }}
+  {{- $secret := dict "name" ($jobs.passwordSecret | default (include "redoubt.secret" $context)) "items" (list (dict "key" "password" "path" "password")) }}
+  {{- $volume := dict "name" "redoubt-login" "mountPath" "/redoubt-login" "readOnly" true "projected" (dict "sources" (list (dict "secret" $secret))) }}
+  {{- $_ = set $job "Volumes" (append (.volumes | default list) $volume) }}
+  {{- /* The nodes keep the final line break of the default user's password. Other users get theirs by ACL SETUSER. */}}
+  {{- $keep := eq ($jobs.user | default "default" | toString) "default" | ternary "yes" "no" }}
+  {{- $_ = set $job "Env" (list (dict "name" "REDOUBT_PASSWORD_FILE" "value" "/redoubt-login/password") (dict "name" "REDOUBT_PASSWORD_KEEP_NEWLINE" "value" $keep)) }}
 {{- end }}
 {{- include "redoubt.podMetadata" (list $job (include "redoubt.jobLabels" $context) .annotations) }}
 spec:

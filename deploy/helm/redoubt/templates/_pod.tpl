@@ -70,8 +70,9 @@
 # It is empty unless Kubernetes copies this label from the host to the pod.
 - name: ZONE
   valueFrom: {fieldRef: {fieldPath: "metadata.labels['{{ (.Values.zones).key | default "topology.kubernetes.io/zone" }}']"}}
-# The CLI reads this variable: kubectl exec POD -- /redoubt cluster status
+# With these variables the CLI reads the password as the node does: kubectl exec POD -- /redoubt cluster status
 - {name: REDOUBT_PASSWORD_FILE, value: /settings/requirepass}
+- {name: REDOUBT_PASSWORD_KEEP_NEWLINE, value: "yes"}
 {{- end }}
 
 {{- /* A change to this template restarts the pods, so it depends neither on their number nor on the passwords. */ -}}

@@ -96,7 +96,14 @@ func readFile(path string) ([]byte, error) {
 		return nil, fmt.Errorf("%s must be a regular file of at most %d bytes", path, fileBytesMax)
 	}
 	data, err := os.ReadFile(path)
-	return textfile.PEM(data), err
+	if err != nil {
+		return nil, err
+	}
+	text := textfile.Decode(data)
+	if err := textfile.CheckPEM(text); err != nil {
+		return nil, fmt.Errorf("%s: %w", path, err)
+	}
+	return text, nil
 }
 
 func (p Paths) authorityFiles() ([]string, error) {

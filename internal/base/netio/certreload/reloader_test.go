@@ -165,20 +165,37 @@ func TestSettingsChange(t *testing.T) {
 
 func TestFilesAsPeopleSaveThem(t *testing.T) {
 	kt := startReloader(t)
+	ca, cert := testenv.ReadText(t, kt.file("ca")), testenv.ReadText(t, kt.file("c"))
 	for name, save := range map[string]func(string) string{
 		"Notepad":            func(s string) string { return "\ufeff" + strings.ReplaceAll(s, "\n", "\r\n") },
 		"PowerShell":         func(s string) string { return "\xff\xfe" + strings.Join(strings.Split(s, ""), "\x00") + "\x00" },
-		"indented":           func(s string) string { return "  " + strings.ReplaceAll(s, "\n", "\n  ") },
 		"no last line break": strings.TrimSpace,
+		"a former block":     func(s string) string { return "# " + strings.ReplaceAll(ca, "\n", "\n# ") + "\n" + s },
 	} {
-		saved := func(file string) string { return save(testenv.ReadText(t, kt.file(file))) }
 		keys, err := Paths{
-			Cert: testenv.WriteFile(t, kt.file("c2"), saved("c")),
-			Key:  testenv.WriteFile(t, kt.file("k2"), saved("k")),
-			CA:   testenv.WriteFile(t, kt.file("bundle"), saved("ca")+saved("c")),
+			Cert: testenv.WriteFile(t, kt.file("c2"), save(cert)),
+			Key:  testenv.WriteFile(t, kt.file("k2"), save(testenv.ReadText(t, kt.file("k")))),
+			CA:   testenv.WriteFile(t, kt.file("bundle"), save(ca+cert)),
 		}.Load()
 		if err != nil || len(keys.authorities) != 2 {
 			t.Errorf("%s: %v, %v", name, keys, err)
+		}
+	}
+}
+
+func TestNoBlockIsSkippedInSilence(t *testing.T) {
+	kt := startReloader(t)
+	ca, cert := testenv.ReadText(t, kt.file("ca")), testenv.ReadText(t, kt.file("c"))
+	for name, c := range map[string]struct{ bundle, want string }{
+		"indented":         {ca + "  " + strings.ReplaceAll(cert, "\n", "\n  "), "damaged"},
+		"joined in a line": {ca + strings.TrimSpace(ca) + cert, "damaged"},
+		"an inner mark":    {ca + "\ufeff" + cert, "damaged"},
+		"cut short":        {ca + cert[:100], "damaged"},
+		"CR":               {strings.ReplaceAll("# ours\n"+ca, "\n", "\r"), "carriage return"},
+	} {
+		_, err := Paths{CA: testenv.WriteFile(t, kt.file("bundle"), c.bundle)}.Load()
+		if err == nil || !strings.Contains(err.Error(), c.want) {
+			t.Errorf("%s: %v", name, err)
 		}
 	}
 }

@@ -10,7 +10,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"github.com/mattn/go-isatty"
+	"golang.org/x/term"
 )
 
 // PrintText formats like fmt.Fprintf, but sanitizes string arguments with Sanitize.
@@ -73,7 +73,7 @@ func IsTerminal(stream any) bool {
 	case display, keyboard:
 		return true
 	case *os.File:
-		return isatty.IsTerminal(s.Fd())
+		return term.IsTerminal(int(s.Fd()))
 	}
 	return false
 }

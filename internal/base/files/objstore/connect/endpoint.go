@@ -54,12 +54,16 @@ func newTransport(secure bool) (*http.Transport, error) {
 	if err != nil {
 		return nil, fmt.Errorf("AWS_CA_BUNDLE or the profile's ca_bundle: %w", err)
 	}
+	pem = textfile.Decode(pem)
+	if err := textfile.CheckPEM(pem); err != nil {
+		return nil, fmt.Errorf("AWS_CA_BUNDLE or the profile's ca_bundle: %s: %w", file, err)
+	}
 	tls := t.TLSClientConfig
 	if tls.RootCAs == nil {
 		system, _ := x509.SystemCertPool() // A machine may have none.
 		tls.RootCAs = cmp.Or(system, x509.NewCertPool())
 	}
-	if !tls.RootCAs.AppendCertsFromPEM(textfile.PEM(pem)) {
+	if !tls.RootCAs.AppendCertsFromPEM(pem) {
 		return nil, fmt.Errorf("AWS_CA_BUNDLE or the profile's ca_bundle: %s has no certificate in PEM form", file)
 	}
 	return t, nil
