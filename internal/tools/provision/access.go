@@ -29,6 +29,29 @@ func (a Account) may(right fs.FileMode, info fs.FileInfo) bool {
 	return info.Mode()&right != 0
 }
 
+// shareWithGroup lets the service's own group use a file. The package of 1.2.0 gives a node's settings to root and
+// keeps their mode, so after a rollback the node can read them only through its group.
+func (in *installation) shareWithGroup(name string) error {
+	service, err := in.Machine.Account(in.user)
+	if err != nil {
+		return err
+	}
+	// The service may have replaced the file with a link or a pipe by now. So only a file of its own is changed.
+	f, err := os.OpenFile(in.path(name), os.O_RDONLY|syscall.O_NOFOLLOW|syscall.O_NONBLOCK, 0)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	info, err := f.Stat()
+	if err != nil {
+		return err
+	}
+	if owner := info.Sys().(*syscall.Stat_t); owner.Uid != service.UID || slices.Index(service.GIDs, owner.Gid) != 0 {
+		return nil
+	}
+	return f.Chmod(0o660)
+}
+
 // checkAccess fails if the service cannot read one of its files, as after a copy by root. It warns of secrets that
 // everybody can read. The owners and modes of existing files are the operator's, so it changes none.
 func (in *installation) checkAccess() error {
@@ -37,6 +60,10 @@ func (in *installation) checkAccess() error {
 		return err
 	}
 	cure := fmt.Sprintf("sudo chown -R %s %s && sudo chmod -R u+rwX,go= %[2]s", in.user, in.path(""))
+	if in.service == nodeService { // See shareWithGroup.
+		cure = fmt.Sprintf("sudo chown -R %s: %s && sudo chmod -R u+rwX,go= %[2]s && sudo -u %[1]s chmod g+rw %[3]s",
+			in.user, in.path(""), in.path(nodeConf))
+	}
 	for _, name := range in.files {
 		readBySystemd := name == nodeEnv || name == proxyConf
 		if path := in.barrier(service, name); path != "" && !readBySystemd {

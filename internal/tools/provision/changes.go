@@ -8,6 +8,9 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/files/atomicfile"
 )
 
+// packagedSuffix marks the copy of the default settings that a bundle has replaced.
+const packagedSuffix = ".packaged"
+
 // differs reports whether the bundle has a file that the machine lacks, or has with another content.
 func (in *installation) differs(name string) bool {
 	return in.wanted[name] != "" && in.present[name] != in.wanted[name]
@@ -69,7 +72,7 @@ func (in *installation) apply(changes bundle) error {
 		return err
 	}
 	if changes[in.conf] != "" && in.isPackaged(in.present[in.conf]) { // Its comments may be the operator's.
-		if err := in.write(in.conf+".packaged", in.present[in.conf]); err != nil {
+		if err := in.write(in.conf+packagedSuffix, in.present[in.conf]); err != nil {
 			return err
 		}
 	}
@@ -116,5 +119,11 @@ func (in *installation) reportKept() {
 
 // write gives the file to the service's user, who owns the directory of a proxy and the folder tls of a node.
 func (in *installation) write(name, text string) error {
-	return atomicfile.WriteForOwner(in.path(""), "tls", name, []byte(text))
+	if err := atomicfile.WriteForOwner(in.path(""), "tls", name, []byte(text)); err != nil {
+		return err
+	}
+	if strings.TrimSuffix(name, packagedSuffix) == nodeConf {
+		return in.shareWithGroup(name)
+	}
+	return nil
 }

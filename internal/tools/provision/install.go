@@ -20,7 +20,7 @@ type service struct {
 	units           []string
 	// files are all that its bundle may have. They are written in this order, so the settings come last.
 	files []string
-	// packaged has the active lines of each conf that a package has shipped.
+	// packaged has the active lines of each conf that a package has shipped, or has put in place as the default.
 	packaged [][]string
 	nodes    nodeList
 }
