@@ -5,7 +5,7 @@
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
-# The latest version that builds with the Go release in go.mod.
+# The latest version that builds with the Go release in go.mod. scripts/test-deps.sh and the tests read this line.
 NFPM=github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.48.0
 
 GO=${GO:-go}
@@ -42,7 +42,7 @@ END
 gzip -n9 >dist/common/changelog.gz <<-END
 	redoubt (${VERSION/-/\~}) unstable; urgency=medium
 
-	  * Version $VERSION: CHANGELOG.md in the sources says what is new.
+	  * Version $VERSION: /usr/share/redoubt/CHANGELOG.md says what is new.
 
 	 -- The Redoubt authors <maintainers@redoubt.invalid>  $(date -u -R -d "@$SOURCE_DATE_EPOCH")
 END
@@ -52,20 +52,11 @@ for platform in $PLATFORMS; do
 	name=redoubt-$VERSION-$os-$arch
 	export ARCH=$arch DIST=dist/$name
 	mkdir -p "$DIST"
-	cp -r dist/common/. LICENSE README.md "$DIST"
-	if [ "$os" = linux ]; then
-		cp deploy/package/{redoubt.conf,proxy.env} deploy/systemd/* "$DIST"
-	fi
+	cp -r dist/common/. "$DIST"
 	deploy/notices.sh "$os" "$arch" >"$DIST/THIRD_PARTY_NOTICES"
 	CGO_ENABLED=0 GOOS=$os GOARCH=$arch $GO build "${flags[@]}" "$@" -o "$DIST/redoubt" ./cmd/redoubt
 	$GO run ./deploy/sbom "$VERSION" "$DIST/redoubt" >"dist/$name.cdx.json"
-	# Neither the builder's umask nor the time of the build may show in the files.
-	chmod -R u=rwX,go=rX,a-s "$DIST"
-	find "$DIST" -exec touch -d "@$SOURCE_DATE_EPOCH" {} +
-	if [ "$os" = linux ]; then
-		dist/tools/nfpm package --config deploy/package/nfpm.yaml --packager deb --target dist/
-		dist/tools/nfpm package --config deploy/package/nfpm.yaml --packager rpm --target dist/
-	fi
+	deploy/pack.sh dist/tools/nfpm "$os" "$DIST"
 	tar --sort=name --owner=0 --group=0 --numeric-owner --mtime="@$SOURCE_DATE_EPOCH" -C dist -cf - "$name" | gzip -n9 >"dist/$name.tar.gz"
 	rm -r "$DIST"
 done

@@ -1,4 +1,4 @@
-# Defines the .deb and the .rpm. deploy/release.sh sets ARCH, VERSION and the build directory DIST.
+# Defines the .deb and the .rpm. deploy/pack.sh runs nfpm with ARCH, VERSION and the build directory DIST.
 name: redoubt
 arch: ${ARCH}
 platform: linux
@@ -21,26 +21,61 @@ contents:
   - src: deploy/systemd/redoubt.service
     dst: /usr/lib/systemd/system/redoubt.service
     file_info: {mode: 0644}
-  - dst: /etc/redoubt
-    type: dir
-    file_info: {mode: 0755}
-  - src: deploy/package/redoubt.conf
-    dst: /etc/redoubt/redoubt.conf
-    type: config|noreplace
-    file_info: {mode: 0660}
   - src: deploy/systemd/redoubt-proxy.service
     dst: /usr/lib/systemd/system/redoubt-proxy.service
     file_info: {mode: 0644}
   - src: deploy/systemd/redoubt-proxy.socket
     dst: /usr/lib/systemd/system/redoubt-proxy.socket
     file_info: {mode: 0644}
+  # The settings belong to the operator and to "redoubt install", so the package has only their defaults, which
+  # postinstall.sh copies. dpkg remembers the conffiles of 1.2.0 as obsolete. Do not make it forget them, or it would ask
+  # about them in a rollback.
+  - dst: /usr/share/redoubt
+    type: dir
+    file_info: {mode: 0755}
+  - dst: /usr/share/redoubt/defaults
+    type: dir
+    file_info: {mode: 0755}
+  - src: deploy/package/redoubt.conf
+    dst: /usr/share/redoubt/defaults/redoubt.conf
+    file_info: {mode: 0644}
+  - src: deploy/package/proxy.env
+    dst: /usr/share/redoubt/defaults/proxy.env
+    file_info: {mode: 0644}
+  # rpm would reset the owner and mode of a folder in each upgrade, so there postinstall.sh creates these two.
+  - dst: /etc/redoubt
+    type: dir
+    file_info: {mode: 0755}
+    packager: deb
   - dst: /etc/redoubt-proxy
     type: dir
     file_info: {mode: 0755}
-  - src: deploy/package/proxy.env
-    dst: /etc/redoubt-proxy/proxy.env
-    type: config|noreplace
+    packager: deb
+  # Without these entries, rpm would rename the edited files of an earlier release to .rpmsave.
+  - dst: /etc/redoubt/redoubt.conf
+    type: ghost
+    packager: rpm
+    file_info: {mode: 0660}
+  - dst: /etc/redoubt-proxy/proxy.env
+    type: ghost
+    packager: rpm
     file_info: {mode: 0600}
+  # Slim systems drop most of /usr/share/doc, so the manual and the alert rules lie outside it.
+  - src: ${DIST}/docs/
+    expand: true
+    dst: /usr/share/redoubt/docs/
+    type: tree
+  - src: ${DIST}/deploy/
+    expand: true
+    dst: /usr/share/redoubt/deploy/
+    type: tree
+  - src: ${DIST}/*.md
+    expand: true
+    dst: /usr/share/redoubt/
+    file_info: {mode: 0644}
+  - src: ../../redoubt
+    dst: /usr/share/doc/redoubt/manual
+    type: symlink
   - src: ${DIST}/man/
     expand: true
     dst: /usr/share/man/man1/
@@ -104,4 +139,4 @@ overrides:
   deb:
     depends: [passwd]
   rpm:
-    depends: [shadow-utils]
+    depends: [shadow-utils, findutils]

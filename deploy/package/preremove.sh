@@ -8,3 +8,9 @@ remove | 0)
 	fi
 	;;
 esac
+# rpm deletes a ghost file without saving a copy, so the settings step aside until postremove.sh runs.
+if [ "$1" = 0 ]; then
+	for file in /etc/redoubt/redoubt.conf /etc/redoubt-proxy/proxy.env; do
+		if [ -e $file ] || [ -L $file ]; then mv -T $file $file.kept; fi
+	done
+fi
