@@ -1,8 +1,8 @@
 #!/bin/sh
 # Makes sure that what the tests run beside Go is there: redis-server 7.0 (the oracle for replies), Tcl (which Redis's own tests are
 # written in), strace (which makes disks fail), a C compiler (the race detector needs one), and redis-py, Celery and RQ
-# (clients of the server), HAProxy (a way to connect), promtool (for the alert rules), Chromium (for the console), and zsh
-# (in which the manual's commands must work too).
+# (clients of the server), HAProxy (a way to connect), promtool (for the alert rules), Chromium (for the console), zsh
+# (in which the manual's commands must work too), and nfpm and rpm (which build and install the packages).
 # scripts/install-packages.sh installs what is missing, or says how to. Root also gets what cuts power and links in the chaos tests,
 # and sudo, which the manual's commands use. make test needs none of this.
 # With --applications it adds what only make test-full needs: qemu-user, Sidekiq, parts of Django, Rails, Laravel and Symfony, the Node.js
@@ -35,6 +35,7 @@ have tclsh8.6 || missing="$missing tcl8.6"
 [ "$(uname -s) $(id -u)" != "Linux 0" ] || { have mkfs.xfs && have nft && have ip; } || missing="$missing xfsprogs nftables iproute2"
 [ "$(uname -s) $(id -u)" != "Linux 0" ] || have sudo || missing="$missing sudo"
 [ "$(uname -s) $(id -u)" != "Linux 0" ] || have spiped || missing="$missing spiped"
+[ "$(uname -s)" != Linux ] || have rpm || missing="$missing rpm"
 have "${CC:-gcc}" || have cc || missing="$missing gcc libc6-dev"
 have zsh || missing="$missing zsh"
 have haproxy || missing="$missing haproxy"
@@ -56,6 +57,13 @@ fi
 
 # shellcheck disable=SC2086 # a list of words
 [ -z "$missing" ] || scripts/install-packages.sh $missing
+
+nfpm=$(sed -n 's/^NFPM=//p' deploy/release.sh)
+nfpm_dir=$PWD/.cache/${nfpm##*/}
+if [ "$(uname -s)" = Linux ] && [ ! -x "$nfpm_dir/nfpm" ]; then
+	echo "test-deps: installing nfpm into $nfpm_dir"
+	GOBIN=$nfpm_dir "${GO:-go}" install "$nfpm"
+fi
 
 if [ -n "$applications" ]; then
 	programs=integration/apps/programs
