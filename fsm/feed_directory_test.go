@@ -58,7 +58,7 @@ func TestOversizedFeedsAreRefusedAlone(t *testing.T) {
 		want = append(want, c[1])
 	}
 	var units command.UnitReader
-	body = f.m.FeedDirectory().RefuseOversized(body, func() int64 { return 3 << 20 })
+	body, _ = f.m.FeedDirectory().Admit(body, 3<<20, nil)
 	units.Reset(body)
 	for _, line := range want {
 		if got := units.Next().Calls[0].Args; !reflect.DeepEqual(got, splitWords(line)) {

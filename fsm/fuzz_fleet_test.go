@@ -83,8 +83,8 @@ func (fl *fleet) clock(p *program) {
 		return
 	}
 	ks := fl.leader.core.DBs[n%len(fl.leader.core.DBs)]
-	d, ok := ks.Deadlines.Min()
-	if field, some := ks.Fields.Min(); some && (!ok || field.At < d.At) {
+	d, ok := ks.Deadlines.GetAt(0)
+	if field, some := ks.Fields.GetAt(0); some && (!ok || field.At < d.At) {
 		d, ok = field, true
 	}
 	if ok && d.At < fl.now+steps[5] {
@@ -260,20 +260,20 @@ func (fl *fleet) replay(m *machine, from int) {
 // inconsistency describes a violated invariant of the keyspace, or returns "".
 func inconsistency(ks *store.Keyspace) string {
 	keys, deadlines, fields, bytes, what := 0, 0, 0, int64(0), ""
-	ks.Items.Scan(func(hash uint64, first *store.Item) bool {
+	ks.Items.Ascend(0, func(hash uint64, first *store.Item) bool {
 		chain := store.AppendChain(nil, first)
 		keys += len(chain)
 		for i, it := range chain {
 			bytes += it.Size()
 			if at := it.ExpireAt(); at != 0 {
 				deadlines++
-				if _, ok := ks.Deadlines.Get(store.Deadline{At: at, Hash: hash, Key: it.Key()}); !ok {
+				if !isIndexed(ks.Deadlines, store.Deadline{At: at, Hash: hash, Key: it.Key()}) {
 					what = "the deadline of a key is not in order"
 				}
 			}
 			if h := store.UnpackedHash(it); h != nil && h.FirstDeadline() != 0 {
 				fields++
-				if _, ok := ks.Fields.Get(store.Deadline{At: h.FirstDeadline(), Hash: hash, Key: it.Key()}); !ok || h.Deadlines.Order.Len() != h.Deadlines.At.Len() {
+				if !isIndexed(ks.Fields, store.Deadline{At: h.FirstDeadline(), Hash: hash, Key: it.Key()}) || h.Deadlines.Order.Len() != h.Deadlines.At.Len() {
 					what = "the deadline of a field is not in order"
 				}
 			}
@@ -319,4 +319,12 @@ func unanswered(answered map[string]bool) (none []string) {
 		}
 	}
 	return none
+}
+
+func isIndexed(index *store.ExpiryIndex, d store.Deadline) (found bool) {
+	index.Ascend(d, func(next store.Deadline) bool {
+		found = next == d
+		return false
+	})
+	return found
 }

@@ -178,7 +178,7 @@ func TestRestoreLeavesLinksAlone(t *testing.T) {
 func TestRefusedFeedKeepsTheStepsOfItsProposal(t *testing.T) {
 	l := openLink(t, newLinkMachine(t), "u")
 	body := l.units(1, "INCR n", "FEED CREATE large MAXBYTES 4mb")
-	got := l.m.FeedDirectory().RefuseOversized(body, func() int64 { return 0 })
+	got, _ := l.m.FeedDirectory().Admit(body, 0, nil)
 	if want := l.units(1, "INCR n", "FEED _OOM"); !bytes.Equal(got, want) {
 		t.Errorf("%q, want %q", got, want)
 	}

@@ -181,6 +181,7 @@ func TestIndexLoadOfWrites(t *testing.T) {
 type pauseCounter struct{ pauses int }
 
 func (c *pauseCounter) Yield()                         { c.pauses++ }
+func (c *pauseCounter) MayRebuild() bool               { return true }
 func (c *pauseCounter) OpenGraph(string) io.ReadCloser { return nil }
 
 // Writes wait for a full queue, so a build that went on pausing would hold them up for seconds.

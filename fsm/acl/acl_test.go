@@ -177,7 +177,7 @@ func TestReadsAll(t *testing.T) {
 		"+sort ~l": false, "+sort ~l ~w*": false, "+sort ~l %W~*": false, "+sort ~l %R~*": true, "+sort ~*": true,
 		"+sort ~l (%R~*)": false, "(+sort %R~*)": true, "~*": false,
 	} {
-		if got := commands.Compile(newUser(t, rules)).ReadsAll(full.Lookup(args), args); got != want {
+		if got := commands.Compile(newUser(t, rules)).ReadsAllIn(0, full.Lookup(args), args); got != want {
 			t.Errorf("%q: %v", rules, got)
 		}
 	}

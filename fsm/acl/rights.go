@@ -107,11 +107,6 @@ func (r *Permissions) Check(spec *command.Spec, args [][]byte) (worst Denial) {
 	return r.CheckIn(noDatabase, spec, args)
 }
 
-// ReadsAll is ReadsAllIn without the rules about databases.
-func (r *Permissions) ReadsAll(spec *command.Spec, args [][]byte) bool {
-	return r.ReadsAllIn(noDatabase, spec, args)
-}
-
 // ReadsAllIn reports whether one selector allows both the call and reading every key, which SORT's patterns require.
 func (r *Permissions) ReadsAllIn(db int, spec *command.Spec, args [][]byte) bool {
 	k := callKeys{spec: spec, args: args, db: db}

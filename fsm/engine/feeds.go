@@ -20,9 +20,13 @@ type Feeds interface {
 	Copy() Feeds
 	// BeginCall precedes every call. It returns false if it has answered the call with an error.
 	BeginCall(tx *Tx, c *command.Call, r command.Reply) bool
-	// Refusal returns the error for a write to a key whose feed is full, or "". Refusing says if any feed may refuse.
+	// Refusing says if any feed may refuse. If so, UnitRefusal precedes a unit, and returns the error for calls that a
+	// feed has no room for, or "". CallRefusal does the same for a further call within the unit.
 	Refusing() bool
-	Refusal(c *command.Call) string
+	UnitRefusal(tx *Tx, calls []command.Call) string
+	CallRefusal(tx *Tx, c *command.Call) string
+	// Denies reports whether a feed would refuse a read to tx.Caller, which must not be nil.
+	Denies(tx *Tx, spec *command.Spec, args [][]byte) bool
 	// Changing precedes a change of a key in the selected database.
 	Changing(tx *Tx, key string, how Change)
 	Patch(tx *Tx, key string) *patch.Patch
@@ -72,26 +76,13 @@ func (tx *Tx) AppendRecords() {
 	}
 }
 
-// FeedGuards are further methods that Feeds may have. They are apart because a released interface cannot grow.
-type FeedGuards interface {
-	// UnitRefusal returns the error for the calls of a unit that a feed has no room for, or "". It precedes the unit.
-	// CallRefusal does the same for a further call within the unit. Neither is needed unless Refusing is true.
-	UnitRefusal(tx *Tx, calls []command.Call) string
-	CallRefusal(tx *Tx, c *command.Call) string
-	// Denies reports whether a feed would refuse a read to tx.Caller, which must not be nil.
-	Denies(tx *Tx, spec *command.Spec, args [][]byte) bool
-}
-
 // FeedRefusal returns the error for a write that the running unit's calls do not name, if a feed has no room for it.
 func (tx *Tx) FeedRefusal(c *command.Call) string {
 	feeds := tx.State.Feeds
 	if feeds == nil || !tx.Write || tx.Imports || !feeds.Refusing() {
 		return ""
 	}
-	if guards, ok := feeds.(FeedGuards); ok {
-		return guards.CallRefusal(tx, c)
-	}
-	return feeds.Refusal(c)
+	return feeds.CallRefusal(tx, c)
 }
 
 // UnblockFeedReaders ends the calls that are blocked on feeds as a new term does. Their nodes then propose them again.

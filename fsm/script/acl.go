@@ -3,7 +3,6 @@ package script
 import (
 	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/internal/lua"
 )
 
@@ -55,8 +54,8 @@ func (run *scriptRun) isAllowed(spec *command.Spec, args [][]byte) bool {
 	if run.checkACL(spec, args).Reason != acl.Allowed {
 		return false
 	}
-	feeds, ok := tx.State.Feeds.(engine.FeedGuards)
-	return !ok || !feeds.Denies(tx, spec, args)
+	feeds := tx.State.Feeds
+	return feeds == nil || !feeds.Denies(tx, spec, args)
 }
 
 // checkACL delegates node-local commands to the node, because the state machine's ACL rules do not cover them.

@@ -2,6 +2,7 @@ package slotdata
 
 import (
 	"iter"
+	"math"
 	"strconv"
 
 	"github.com/redoubtdb/redoubt/fsm/engine"
@@ -59,14 +60,14 @@ func countKeys(ks *store.Keyspace, set *slots.Set) (keys int64) {
 }
 
 func (e *Ending) anyDue(index *store.ExpiryIndex) bool {
-	first, ok := index.Min()
+	first, ok := index.GetAt(0)
 	return ok && first.At <= e.now
 }
 
 // due yields the deadlines in the slots that have passed, and makes room in w for each.
 func (e *Ending) due(w *store.PartWriter, index *store.ExpiryIndex) iter.Seq[store.Deadline] {
 	return func(yield func(store.Deadline) bool) {
-		index.Scan(func(d store.Deadline) bool {
+		index.Ascend(store.Deadline{At: math.MinInt64}, func(d store.Deadline) bool {
 			return d.At <= e.now && (!e.set.Has(slots.Of(store.UnsafeBytes(d.Key))) || w.Reserve(keyCost) && yield(d))
 		})
 	}

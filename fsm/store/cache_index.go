@@ -46,7 +46,7 @@ func (ks *Keyspace) IndexCache(limit int) (keys int) {
 		return 0
 	}
 	x.partial = false
-	itemsOf(ks).ascend(x.next, func(hash uint64, it *Item) bool {
+	itemsOf(ks).Ascend(x.next, func(hash uint64, it *Item) bool {
 		if keys >= limit {
 			x.partial, x.next = true, hash
 			return false

@@ -7,17 +7,14 @@ import (
 	"sync/atomic"
 
 	"github.com/redoubtdb/redoubt/fsm/internal/structures/deadlines"
-	"github.com/redoubtdb/redoubt/fsm/internal/structures/tree"
 )
 
 // ExpiryIndex orders keys by (deadline, hash, key). It stores only deadlines and hashes, and asks its keyspace for the
 // keys. It is rebuilt when a snapshot is loaded.
 type ExpiryIndex struct {
-	// Tree presents the index as an ordered set. Its Copy takes time for each key; Keyspace.Copy does not.
-	*tree.Tree[Deadline]
-	entries *deadlines.Index
-	ks      *Keyspace
-	subject interface{ deadline(*Item) int64 }
+	entries  *deadlines.Index
+	ks       *Keyspace
+	deadline func(*Item) int64 // the deadline under which the index holds an item
 	// visibleFrom, if not nil, is a position before which all keys are hidden. Hidden keys do not expire, so without it
 	// each search would pass over more of them. It changes no result, and readers advance it too.
 	visibleFrom atomic.Pointer[Deadline]
@@ -32,22 +29,10 @@ type Deadline struct {
 
 func (d Deadline) entry() deadlines.Entry { return deadlines.Entry{At: d.At, Hash: d.Hash} }
 
-// ofKey and ofFields tell under which deadline the two indexes of a keyspace hold an item. Functions would
-// make ExpiryIndex incomparable.
-type (
-	ofKey    struct{}
-	ofFields struct{}
-)
-
-func (ofKey) deadline(it *Item) int64    { return it.ExpireAt() }
-func (ofFields) deadline(it *Item) int64 { return it.IndexedFieldDeadline() }
-
 // setIndexes gives a keyspace the indexes of its keys and of its fields.
 func (ks *Keyspace) setIndexes(keys, fields *deadlines.Index) {
-	ks.Deadlines = &ExpiryIndex{entries: keys, ks: ks, subject: ofKey{}}
-	ks.Deadlines.Tree = newExpiryTree(ks.Deadlines)
-	ks.Fields = &ExpiryIndex{entries: fields, ks: ks, subject: ofFields{}}
-	ks.Fields.Tree = newExpiryTree(ks.Fields)
+	ks.Deadlines = &ExpiryIndex{entries: keys, ks: ks, deadline: (*Item).ExpireAt}
+	ks.Fields = &ExpiryIndex{entries: fields, ks: ks, deadline: (*Item).IndexedFieldDeadline}
 }
 
 // update moves a key from deadline was to at, where 0 means none.
@@ -76,15 +61,18 @@ func (x *ExpiryIndex) resolve(e deadlines.Entry, nth int) Deadline {
 		d.Key = it.Key()
 		return d
 	}
-	chain := slices.DeleteFunc(AppendChain(nil, it), func(it *Item) bool { return x.subject.deadline(it) != e.At })
+	chain := slices.DeleteFunc(AppendChain(nil, it), func(it *Item) bool { return x.deadline(it) != e.At })
 	if nth < len(chain) {
 		d.Key = chain[nth].Key()
 	}
 	return d
 }
 
-// at returns the deadline that has rank others before it.
-func (x *ExpiryIndex) at(rank int) (d Deadline, ok bool) {
+// Len returns the number of deadlines.
+func (x *ExpiryIndex) Len() int { return x.entries.Len() }
+
+// GetAt returns the deadline that has rank others before it.
+func (x *ExpiryIndex) GetAt(rank int) (d Deadline, ok bool) {
 	e, ok := x.entries.At(rank)
 	if !ok {
 		return d, false
@@ -94,6 +82,11 @@ func (x *ExpiryIndex) at(rank int) (d Deadline, ok bool) {
 		nth = rank - x.entries.Rank(e)
 	}
 	return x.resolve(e, nth), true
+}
+
+// Ascend yields the deadlines that are not less than from, in order.
+func (x *ExpiryIndex) Ascend(from Deadline, yield func(Deadline) bool) {
+	x.ascend(from, math.MaxInt64, yield)
 }
 
 // ascend yields the deadlines that are not less than from and not after until, in order.

@@ -85,8 +85,8 @@ func (t *items) free(ref segment.Ref) *Item {
 	return it
 }
 
-// ascend merges the two tables. f must not modify them, but the cleaner may run within it.
-func (t *items) ascend(from uint64, f func(hash uint64, first *Item) bool) {
+// Ascend merges the two tables. f must not modify them, but the cleaner may run within it.
+func (t *items) Ascend(from uint64, f func(hash uint64, first *Item) bool) {
 	records, objects, cleanings := t.records.Seek(from), t.objects.Seek(from), t.cleanings
 	for visited := 1; records.Valid() || objects.Valid(); visited++ {
 		if visited%touchedRecords == 0 {
@@ -154,22 +154,17 @@ func (t *items) touch(ahead exthash.Cursor[segment.Ref]) (sum byte) {
 	return sum
 }
 
-func (t *items) copy() anyItems {
+func (t *items) copy() *items {
 	return &items{records: *t.records.Copy(), objects: *t.objects.Copy(), arena: t.arena.Copy()}
 }
 
-// anyItems is always an *items. The package comment says why a Keyspace must not name that type.
-type anyItems interface {
+// itemTable is always an *items. The package comment says why a Keyspace must not name that type.
+type itemTable interface {
 	Len() int
-	Prefetch(hashes []uint64) (sum byte)
-	first(hash uint64) *Item
-	setObject(hash uint64, it *Item) (was *Item)
-	delete(hash uint64) (was *Item)
-	ascend(from uint64, f func(hash uint64, first *Item) bool)
-	copy() anyItems
+	Ascend(from uint64, f func(hash uint64, first *Item) bool)
 }
 
-func itemsOf(ks *Keyspace) *items { return ks.Items.anyItems.(*items) }
+func itemsOf(ks *Keyspace) *items { return ks.Items.(*items) }
 
 const (
 	cacheLineBytes = 64
@@ -203,24 +198,3 @@ func (ks *Keyspace) Prefetch(hashes []uint64) (sum uint64) {
 	}
 	return sum
 }
-
-// itemTable is Keyspace.Items. V is always *Item; the parameter is there because released programs may rely on it. The
-// methods are those of exthash.Table.
-type itemTable[V any] struct{ anyItems }
-
-func (t *itemTable[V]) present(it *Item) (V, bool) { return any(it).(V), it != nil }
-
-func (t *itemTable[V]) Get(hash uint64) (V, bool)    { return t.present(t.first(hash)) }
-func (t *itemTable[V]) Delete(hash uint64) (V, bool) { return t.present(t.delete(hash)) }
-
-func (t *itemTable[V]) Set(hash uint64, v V) (old V, replaced bool) {
-	return t.present(t.setObject(hash, any(v).(*Item)))
-}
-
-func (t *itemTable[V]) Ascend(from uint64, f func(hash uint64, v V) bool) {
-	t.ascend(from, func(hash uint64, first *Item) bool { return f(hash, any(first).(V)) })
-}
-
-func (t *itemTable[V]) Scan(f func(hash uint64, v V) bool) { t.Ascend(0, f) }
-
-func (t *itemTable[V]) Copy() *itemTable[V] { return &itemTable[V]{t.copy()} }

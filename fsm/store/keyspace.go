@@ -17,7 +17,7 @@ import (
 //
 // A snapshot copies a keyspace in microseconds and shares its items, which are then copied on write (see Item).
 type Keyspace struct {
-	Items *itemTable[*Item]
+	Items itemTable
 	// Deadlines indexes the keys that expire, and Fields the hashes by their earliest field deadline.
 	Deadlines, Fields *ExpiryIndex
 	Keys              int // number of keys, chained ones included
@@ -40,7 +40,7 @@ type Keyspace struct {
 
 // NewKeyspace returns an empty database that adds its usage to all.
 func NewKeyspace(all *Usage) *Keyspace {
-	ks := &Keyspace{Items: &itemTable[*Item]{new(items)}, Total: all}
+	ks := &Keyspace{Items: new(items), Total: all}
 	ks.setIndexes(new(deadlines.Index), new(deadlines.Index))
 	return ks
 }
@@ -48,7 +48,7 @@ func NewKeyspace(all *Usage) *Keyspace {
 // Snapshot returns a read-only copy without the indexes. The caller must also increment the generation.
 func (ks *Keyspace) Snapshot() *Keyspace {
 	return &Keyspace{
-		Items: ks.Items.Copy(), Keys: ks.Keys, ModuleKeys: ks.ModuleKeys, Hidden: ks.Hidden, owned: ks.owned,
+		Items: itemsOf(ks).copy(), Keys: ks.Keys, ModuleKeys: ks.ModuleKeys, Hidden: ks.Hidden, owned: ks.owned,
 	}
 }
 
@@ -192,7 +192,7 @@ func (ks *Keyspace) SetDeadline(hash uint64, it *Item, at int64, gen uint32) *It
 
 // Ascend visits the items in hash order, starting at hash from. Colliding items are ordered by key.
 func (ks *Keyspace) Ascend(from uint64, f func(hash uint64, it *Item) bool) {
-	itemsOf(ks).ascend(from, func(hash uint64, first *Item) bool {
+	itemsOf(ks).Ascend(from, func(hash uint64, first *Item) bool {
 		if first.Next() == nil {
 			return f(hash, first)
 		}
@@ -222,9 +222,9 @@ func (ks *Keyspace) RandomKey(random uint64, filter func(*Item) bool) (found *It
 		}
 		return found == nil
 	}
-	itemsOf(ks).ascend(random, look)
+	itemsOf(ks).Ascend(random, look)
 	if found == nil {
-		itemsOf(ks).ascend(0, look) // wrap around
+		itemsOf(ks).Ascend(0, look) // wrap around
 	}
 	return found
 }

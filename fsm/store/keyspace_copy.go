@@ -24,7 +24,7 @@ func (ks *Keyspace) Copy() *Keyspace {
 // Borrow makes the keys of another keyspace that have a hash visible to Get, without counting or indexing them. The
 // caller must also increment the generation.
 func (ks *Keyspace) Borrow(from *Keyspace, hash uint64) {
-	if first, ok := from.Items.Get(hash); ok {
-		ks.Items.Set(hash, first)
+	if first := itemsOf(from).first(hash); first != nil {
+		itemsOf(ks).setObject(hash, first)
 	}
 }

@@ -3,6 +3,7 @@ package store
 import (
 	"fmt"
 	"maps"
+	"math"
 	"math/rand"
 	"strings"
 	"testing"
@@ -79,7 +80,7 @@ func (c *chains) step(val string) {
 
 func (c *chains) check() string {
 	indexed := map[Deadline]bool{}
-	c.ks.Deadlines.Scan(func(d Deadline) bool { indexed[d] = true; return true })
+	c.ks.Deadlines.Ascend(Deadline{At: math.MinInt64}, func(d Deadline) bool { indexed[d] = true; return true })
 	switch {
 	case !maps.Equal(contents(c.ks), c.model) || c.ks.Keys != len(c.model):
 		return fmt.Sprintf("%d keys %v, want %v", c.ks.Keys, contents(c.ks), c.model)

@@ -200,16 +200,5 @@ func (s *Set) IndexOf(members [][]byte, exists bool) int {
 	return slices.IndexFunc(members, func(m []byte) bool { return s.Has(UnsafeString(m)) == exists })
 }
 
-// Scan calls f for a page of members and returns the next cursor, or 0 at the end. An intset is a single page.
-func (s *Set) Scan(cursor uint64, count int, f func(member string)) (next uint64) {
-	if s.Hashed {
-		return s.Members.Scan(cursor, count, func(member string, _ struct{}) { f(member) })
-	}
-	for member := range s.Elements() {
-		f(member)
-	}
-	return 0
-}
-
 // SetMemberSize estimates what a member of n bytes adds to the size of a large set.
 func SetMemberSize(n int) int { return setMemberBytes + n }

@@ -76,7 +76,7 @@ func (ks *Keyspace) indexSlot(hash uint64, key string, change Counts) {
 // the previous call's next. The results are the same on a node that has indexed those keys already.
 func (ks *Keyspace) IndexSlots(from uint64, limit int) (next uint64, keys int, done bool) {
 	x, done := ks.bySlot, true
-	itemsOf(ks).ascend(from, func(hash uint64, it *Item) bool {
+	itemsOf(ks).Ascend(from, func(hash uint64, it *Item) bool {
 		if keys >= limit {
 			next, done = hash, false
 			return false
@@ -138,11 +138,11 @@ type slotRef struct {
 	prefixes prefixset.Set
 }
 
-// ascend yields the slot's items in ks, starting at a prefix, and returns false if yield did.
+// Ascend yields the slot's items in ks, starting at a prefix, and returns false if yield did.
 func (r slotRef) ascend(ks *Keyspace, from uint32, yield func(uint64, *Item) bool) bool {
 	return r.prefixes.Ascend(from, func(prefix uint32) bool {
 		more := true
-		itemsOf(ks).ascend(uint64(prefix)<<prefixset.Bits, func(hash uint64, first *Item) bool {
+		itemsOf(ks).Ascend(uint64(prefix)<<prefixset.Bits, func(hash uint64, first *Item) bool {
 			if prefixset.Of(hash) != prefix {
 				return false
 			}

@@ -208,7 +208,7 @@ func deny(tx *engine.Tx, key, text string, r command.Reply) {
 	r.Error(text)
 }
 
-// Denies implements engine.FeedGuards.
+// Denies implements engine.Feeds.
 func (s *Set) Denies(tx *engine.Tx, spec *command.Spec, args [][]byte) bool {
 	if !tx.HasLevel(LevelAccess) || !spec.ReadsFeeds {
 		return false

@@ -60,9 +60,7 @@ func (s *Set) Refusing() bool {
 	return slices.ContainsFunc(s.feeds, protectsGroup) && s.unit.fixedCause != CausePutBack
 }
 
-var _ engine.FeedGuards = (*Set)(nil)
-
-// UnitRefusal implements engine.FeedGuards.
+// UnitRefusal implements engine.Feeds.
 func (s *Set) UnitRefusal(tx *engine.Tx, calls []command.Call) string {
 	calls = withUnnamedWrites(tx, calls)
 	if text := s.firstRefusal(calls); text != "" {
@@ -73,7 +71,7 @@ func (s *Set) UnitRefusal(tx *engine.Tx, calls []command.Call) string {
 	return text
 }
 
-// CallRefusal implements engine.FeedGuards.
+// CallRefusal implements engine.Feeds.
 func (s *Set) CallRefusal(tx *engine.Tx, c *command.Call) string {
 	calls := withUnnamedWrites(tx, []command.Call{*c})
 	if text := s.firstRefusal(calls); text != "" {
@@ -97,15 +95,15 @@ func withUnnamedWrites(tx *engine.Tx, calls []command.Call) []command.Call {
 
 func (s *Set) firstRefusal(calls []command.Call) string {
 	for i := range calls {
-		if text := s.Refusal(&calls[i]); text != "" {
+		if text := s.refusal(&calls[i]); text != "" {
 			return text
 		}
 	}
 	return ""
 }
 
-// Refusal implements engine.Feeds. It applies the first rule.
-func (s *Set) Refusal(c *command.Call) string {
+// refusal applies the first rule.
+func (s *Set) refusal(c *command.Call) string {
 	for _, f := range s.feeds {
 		if g := s.blockingGroup(f); g != nil && f.isWrittenBy(c) {
 			return fmt.Sprintf("%s nothing was written, because group %s of feed %s is too far behind",

@@ -91,12 +91,6 @@ func (d *Directory) Admit(body []byte, room int64, earlier map[string]int64) (_ 
 	return out, promises
 }
 
-// RefuseOversized is Admit for a caller that has promised nothing. Programs reach it through fsm.Machine.FeedDirectory.
-func (d *Directory) RefuseOversized(body []byte, room func() int64) []byte {
-	body, _ = d.Admit(body, room(), nil)
-	return body
-}
-
 // MayChange spares other writes the decoding. It looks in the body of a proposal for the name FEED after its length.
 func (*Directory) MayChange(body []byte) bool {
 	const name = "feed"

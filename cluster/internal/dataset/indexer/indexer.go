@@ -99,9 +99,7 @@ const (
 	restMax    = time.Minute
 )
 
-var _ indexwork.RebuildPacer = (*Indexer)(nil)
-
-// MayRebuild implements indexwork.RebuildPacer.
+// MayRebuild implements indexwork.Host.
 func (x *Indexer) MayRebuild() bool {
 	if x.rested != nil || !x.rebuildBegan.IsZero() {
 		return false

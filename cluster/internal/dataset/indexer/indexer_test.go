@@ -21,7 +21,7 @@ type crampedMachine struct {
 func (m *crampedMachine) SetIndexHost(h indexwork.Host) { m.host = h }
 
 func (m *crampedMachine) BuildIndexes() bool {
-	if !m.host.(indexwork.RebuildPacer).MayRebuild() {
+	if !m.host.MayRebuild() {
 		return false
 	}
 	m.attempts.Add(1)

@@ -62,7 +62,7 @@ func Refuse(tx *engine.Tx, u *command.Unit, lookup Lookup, r command.Reply) bool
 	if overMaxmemory(tx, u, lookup) || !Fits(tx, u) && NeedsMemory(u, lookup) {
 		text = command.ErrOOM
 	} else if feeds := tx.State.Feeds; feeds != nil && !tx.Imports && feeds.Refusing() {
-		text = feeds.(engine.FeedGuards).UnitRefusal(tx, bareCalls(u, lookup))
+		text = feeds.UnitRefusal(tx, bareCalls(u, lookup))
 	}
 	switch {
 	case text == "":

@@ -10,7 +10,6 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/internal/search/index"
 	"github.com/redoubtdb/redoubt/fsm/internal/search/schema"
 	"github.com/redoubtdb/redoubt/fsm/store"
-	"github.com/redoubtdb/redoubt/internal/base/contract/indexwork"
 )
 
 // An index may never decide a write, so a node that has no room for one gives it up. That is the index that is growing,
@@ -118,8 +117,7 @@ func (s *Set) reconsider(e *entry, state *engine.State) bool {
 // retryNearFit begins to build one index again that may fit by now.
 func (s *Set) retryNearFit(state *engine.State) {
 	e := s.nextWhere(func(e *entry) bool { return s.worthRetrying(e, state) }, &s.retryTurn)
-	pacer, paced := s.Host.(indexwork.RebuildPacer)
-	if e != nil && (!paced || pacer.MayRebuild()) {
+	if e != nil && (s.Host == nil || s.Host.MayRebuild()) {
 		s.reset(e, state)
 	}
 }

@@ -307,11 +307,6 @@ func (d *Dict[V]) ascend(from uint64, yield func(string, V) bool) {
 	}
 }
 
-// Scan is ScanPage with cursors of 63 bits, for programs that reach it through package store.
-func (d *Dict[V]) Scan(cursor uint64, count int, f func(name string, v V)) (next uint64) {
-	return d.ScanPage(scanpage.Long(cursor, count), f)
-}
-
 // ScanPage calls f with the entries of a page, and returns the next cursor or 0 at the end. A small Dict is one page.
 func (d *Dict[V]) ScanPage(page scanpage.Page, f func(name string, v V)) (next uint64) {
 	if !d.Big() {

@@ -7,6 +7,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"github.com/redoubtdb/redoubt/fsm/internal/structures/scanpage"
 )
 
 // TestAgainstMap applies the same random operations, including Copy, to a Dict and to a map.
@@ -106,7 +108,7 @@ func TestScan(t *testing.T) {
 	}
 	seen, cursor, pages := map[string]bool{}, uint64(0), 0
 	for {
-		cursor = d.Scan(cursor, 10, func(name string, _ int) { seen[name] = true })
+		cursor = d.ScanPage(scanpage.Long(cursor, 10), func(name string, _ int) { seen[name] = true })
 		if cursor > math.MaxInt64 {
 			t.Errorf("%d is no signed number", cursor)
 		}

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 	"unsafe"
+
+	"github.com/redoubtdb/redoubt/fsm/internal/structures/scanpage"
 )
 
 // TestFlatEqualsTree changes a Dict that starts flat and one that starts as a tree alike. The first one often moves to
@@ -81,7 +83,7 @@ func compare(t *testing.T, got, want *Dict[string]) {
 // pages returns the names and cursors of a whole scan.
 func pages(d *Dict[string]) (out []string) {
 	for cursor := uint64(0); len(out) == 0 || cursor != 0; {
-		cursor = d.Scan(cursor, 5, func(name, _ string) { out = append(out, name) })
+		cursor = d.ScanPage(scanpage.Long(cursor, 5), func(name, _ string) { out = append(out, name) })
 		out = append(out, strconv.FormatUint(cursor, 16))
 	}
 	return out

@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/redoubtdb/redoubt/fsm/internal/structures/scanpage"
 )
 
 // model is a big Dict beside the map that it must equal.
@@ -38,7 +40,7 @@ func (m *model) check(t *testing.T) {
 	})
 	var scanned []string
 	for cursor, first := uint64(0), true; first || cursor != 0; first = false {
-		cursor = m.Scan(cursor, 7, func(name, _ string) { scanned = append(scanned, name) })
+		cursor = m.ScanPage(scanpage.Long(cursor, 7), func(name, _ string) { scanned = append(scanned, name) })
 	}
 	if m.Len() != len(order) || !slices.Equal(scanned, order) {
 		t.Fatalf("Len is %d and Scan has %d names; want %d in order", m.Len(), len(scanned), len(order))

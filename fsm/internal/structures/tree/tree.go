@@ -51,9 +51,6 @@ func withDegree[T any](less func(a, b T) bool, degree int) *Tree[T] {
 	return &Tree[T]{impl[T]{btree.NewBTreeGOptions(less, btree.Options{Degree: degree, NoLocks: true})}}
 }
 
-// Adapt presents another ordered set as a Tree. Its methods must not retain the functions that they are passed.
-func Adapt[T any](set methods[T]) *Tree[T] { return &Tree[T]{set} }
-
 // Scan yields all items in ascending order.
 func (t *Tree[T]) Scan(yield func(T) bool) { t.methods.Scan(noEscape(yield)) }
 

@@ -336,11 +336,6 @@ func (s *Set) walkBig(rank, step int, yield func(Entry) bool) {
 	}
 }
 
-// Scan is ScanPage with cursors of 63 bits, for programs that reach it through package store.
-func (s *Set) Scan(cursor uint64, count int, f func(member string, score float64)) (next uint64) {
-	return s.ScanPage(scanpage.Long(cursor, count), f)
-}
-
 // ScanPage is like dict.Dict.ScanPage.
 func (s *Set) ScanPage(page scanpage.Page, f func(member string, score float64)) (next uint64) {
 	if s.order != nil {

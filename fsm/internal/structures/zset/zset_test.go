@@ -7,6 +7,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"github.com/redoubtdb/redoubt/fsm/internal/structures/scanpage"
 )
 
 // model is the reference implementation.
@@ -43,7 +45,7 @@ func check(t *testing.T, s *Set, m model) {
 		t.Fatal("from the middle on")
 	}
 	scanned := model{}
-	s.Scan(0, math.MaxInt32, func(member string, score float64) { scanned[member] = score })
+	s.ScanPage(scanpage.Long(0, math.MaxInt32), func(member string, score float64) { scanned[member] = score })
 	if !maps.Equal(scanned, m) {
 		t.Fatalf("scanned: %v", scanned)
 	}

@@ -116,7 +116,7 @@ func meterOf(r *rdb.Reader, taken int) jsonval.Meter {
 
 func decode(id rdb.ModuleID, data []byte, m jsonval.Meter) (jsonval.Value, error) {
 	if id == moduleCBOR {
-		return jsonval.ParseCBORWithin(data, m)
+		return jsonval.ParseCBOR(data, m)
 	}
 	v, _, err := jsonval.ParseWithin(store.UnsafeString(data), m)
 	return v, err

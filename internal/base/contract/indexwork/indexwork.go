@@ -4,16 +4,12 @@ package indexwork
 
 import "io"
 
-// Host is the node. A job calls it on its own goroutine, without the state machine's lock.
+// Host is the node. A job calls Yield and OpenGraph on its own goroutine, without the state machine's lock.
 type Host interface {
 	// Yield is called between small pieces of work that no client is waiting for. It may sleep.
 	Yield()
 	// OpenGraph returns what Graph.Save has last written under a name, or nil. The content may be damaged.
 	OpenGraph(name string) io.ReadCloser
-}
-
-// RebuildPacer is an optional ability of a Host.
-type RebuildPacer interface {
 	// MayRebuild reports whether an index that did not fit into memory may be tried again now. If not, the node looks
 	// for jobs again when it may. It is called under the lock, and must not block.
 	MayRebuild() bool

@@ -1,6 +1,5 @@
 // Package nodestate has the words by which a node reports its role: in cluster.Node.State, in the status, and as
-// raft_state in INFO. They are plain strings, because released Go programs and tools read them as such. Package life
-// has the finer states that say why a node is in one of these.
+// raft_state in INFO. Package life has the finer states that say why a node is in one of these.
 package nodestate
 
 const (

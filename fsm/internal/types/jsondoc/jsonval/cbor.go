@@ -30,10 +30,8 @@ const (
 )
 
 // ParseCBOR reads the binary form in which Redis 8.8 stores a document. The value does not alias it.
-func ParseCBOR(data []byte) (Value, error) { return ParseCBORWithin(data, nil) }
-
-// ParseCBORWithin is ParseCBOR under a meter, which may be nil.
-func ParseCBORWithin(data []byte, m Meter) (Value, error) {
+// The meter may be nil.
+func ParseCBOR(data []byte, m Meter) (Value, error) {
 	d := cborDecoder{builder: builders.Get().(*builder), rest: data}
 	d.meter = m
 	defer d.release()

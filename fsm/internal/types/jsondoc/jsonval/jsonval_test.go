@@ -219,7 +219,7 @@ var cbors = map[string]string{
 
 func TestCBOR(t *testing.T) {
 	for data, want := range cbors {
-		if v, err := ParseCBOR([]byte(data)); (err != nil) != (want == "") || err == nil && v.String() != want {
+		if v, err := ParseCBOR([]byte(data), nil); (err != nil) != (want == "") || err == nil && v.String() != want {
 			t.Errorf("% x: %s, %v; want %s", data, v, err, want)
 		}
 	}
@@ -230,7 +230,7 @@ func FuzzCBOR(f *testing.F) {
 		f.Add([]byte(data))
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
-		if v, err := ParseCBOR(data); err == nil {
+		if v, err := ParseCBOR(data, nil); err == nil {
 			checkCanonical(t, v)
 		}
 	})
