@@ -76,8 +76,8 @@ func TestFailover(t *testing.T) {
 	f := fakeLeader()
 	moved := make(chan string)
 	f.handover = func(_ context.Context, addr string) error {
-		f.set(func(f *fakeRoles) { f.leading = false })
 		moved <- addr
+		f.set(func(f *fakeRoles) { f.leading = false })
 		return nil
 	}
 	s := newRoleServer(t, f)

@@ -171,8 +171,8 @@ func titles(text string) string {
 
 func TestInfoSections(t *testing.T) {
 	c := newRoleServer(t, fakeLeader()).dial()
-	basic := "Server Clients Memory Persistence Stats Replication CPU Modules Errorstats Cluster Keyspace Raft"
-	full := "Server Clients Memory Persistence Stats Replication CPU Modules Commandstats Errorstats Latencystats Cluster Keyspace Raft"
+	basic := "Server Clients Memory Persistence Stats Replication CPU Modules Search Errorstats Cluster Keyspace Raft"
+	full := "Server Clients Memory Persistence Stats Replication CPU Modules Search Commandstats Errorstats Latencystats Cluster Keyspace Raft"
 	for args, want := range map[string]string{
 		"":                          basic,
 		"default":                   basic,

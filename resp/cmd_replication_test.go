@@ -67,12 +67,12 @@ func TestReplicaOf(t *testing.T) {
 		{"leader", fakeLeader, "no two", "-ERR Invalid master port", ""},
 		{"leader", fakeLeader, "a 65536", "-ERR Invalid master port", ""},
 		{"leader", fakeLeader, "a -1", "-ERR Invalid master port", ""},
-		{"leader", fakeLeader, "127.0.0.1 2", "OK", "handover 127.0.0.1:2"},
+		{"leader", fakeLeader, "127.0.0.1 2", "OK", "move n2"},
 		{"leader", fakeLeader, "127.0.0.1 1", "OK", "takeover"},
 		{"leader", fakeLeader, "127.0.0.1 9", "OK", "import 127.0.0.1:9"},
 		{"follower", fakeFollower, "127.0.0.1 1", "OK Already connected to specified master", ""},
 		{"follower", fakeFollower, "localhost 1", "OK", ""},
-		{"follower", fakeFollower, "127.0.0.1 3", "OK", "transfer-leader n3"},
+		{"follower", fakeFollower, "127.0.0.1 3", "OK", "move n3"},
 		{"follower", fakeFollower, "127.0.0.1 2", "OK", "takeover"},
 		{"follower", fakeFollower, "127.0.0.1 9", noMember, ""},
 		{"joining", joining, "127.0.0.1 1", "OK", "join 127.0.0.1:1"},
@@ -121,23 +121,10 @@ func TestImportByTLS(t *testing.T) {
 	}
 }
 
-// Operators send REPLICAOF NO ONE right after the master has died, so it must outlast the election.
-func TestTakeoverTriesAgain(t *testing.T) {
-	f := fakeFollower()
-	dead := errors.New("no leader")
-	f.takeover = func(context.Context, string) error {
-		if len(f.asked) < 2 {
-			return dead
-		}
-		return nil
-	}
-	if got := do(t, newRoleServer(t, f).dial(), "REPLICAOF", "NO", "ONE"); got != "OK" || len(f.asked) != 2 {
-		t.Errorf("%q after %d attempts", got, len(f.asked))
-	}
-
-	f = fakeFollower()
+func TestTakeoverTellsWhyItFails(t *testing.T) {
+	f, dead := fakeFollower(), errors.New("no leader")
 	f.takeover = func(context.Context, string) error { return dead }
-	s := newRoleServer(t, f, [2]string{"handover-timeout-ms", "50"})
+	s := newRoleServer(t, f)
 	if got := do(t, s.dial(), "REPLICAOF", "NO", "ONE"); got != "-ERR leadership could not be moved to this node: no leader" {
 		t.Error(got)
 	}

@@ -97,7 +97,6 @@ func (f *familyState) init(s *Server, peers *sentinel.Peers) {
 	*f = familyState{
 		failover: &failover.Coordinator{
 			Backend: s.backend, Roles: s.roles, Config: s.cfg, Log: s.log, Serving: s.ctx, Go: s.background,
-			Abilities: s.abilities.Failover,
 		},
 		saves: servercmd.NewSaves(s.backend, s.log, s.life.started),
 		sentinels: &sentinelcmd.Watcher{
@@ -108,12 +107,12 @@ func (f *familyState) init(s *Server, peers *sentinel.Peers) {
 		Backend: s.backend, Roles: s.roles, Clients: serverView{s}, Saves: f.saves, Failover: f.failover,
 		Config: s.cfg, Counters: s.stats, SlowLog: &s.calls.Logs[callstats.SlowLog], Events: s.events,
 		Backlog: s.backlog, RunID: replication.NewID(), Started: s.life.started, Now: s.now, Modules: s.table.Modules(),
-		ACLLog: &s.users.Log, HTTPDropped: s.life.http.Dropped, Abilities: s.abilities.Reports,
+		ACLLog: &s.users.Log, HTTPDropped: s.life.http.Dropped,
 	}
 	f.reporter.Recent.Writes = s.calls.Writes
 }
 
-func (s *Server) otherMembers() members.Others { return members.Of(s.abilities.RollCaller) }
+func (s *Server) otherMembers() members.Others { return members.Of(s.backend) }
 
 func aclEnv(c *conn) aclcmd.Env {
 	s := c.srv
@@ -127,7 +126,7 @@ func adminEnv(c *conn) admincmd.Env {
 	s := c.srv
 	return admincmd.Env{
 		Session: &c.Session, Backend: s.backend, Roles: s.roles, Reads: s.reads, Clients: serverView{s},
-		Imports: imports.Control{Backend: s.backend, Guard: s.abilities.ImportGuard, Serving: s.ctx}, Table: s.table,
+		Imports: imports.Control{Backend: s.backend, Serving: s.ctx}, Table: s.table,
 	}
 }
 
@@ -135,13 +134,13 @@ func peerEnv(c *conn) peercmd.Env { return c.srv.peerEnv(&c.Session, &c.sock.Cha
 
 func (s *Server) peerEnv(caller *session.Session, challenge *string) peercmd.Env {
 	return peercmd.Env{
-		Session: caller, Verifier: s.abilities.PeerVerifier, DelayFailure: s.users.DelayFailure, Challenge: challenge,
+		Session: caller, Verifier: s.backend, DelayFailure: s.users.DelayFailure, Challenge: challenge,
 	}
 }
 
 func backupEnv(c *conn) backupcmd.Env {
 	s := c.srv
-	return backupcmd.Env{Session: &c.Session, Client: connView{c}, Backend: s.backend, Abilities: s.abilities.Restore}
+	return backupcmd.Env{Session: &c.Session, Client: connView{c}, Backend: s.backend}
 }
 
 func clientEnv(c *conn) clientcmd.Env {
@@ -168,8 +167,7 @@ func configEnv(c *conn) configcmd.Env {
 	return configcmd.Env{
 		Session: &c.Session, Config: s.cfg, Log: s.log, Backend: s.backend, Stats: serverView{s},
 		Keyspace: &s.events.Keyspace, Members: s.otherMembers(), Users: s.users, Client: connView{c},
-		Reviewer: s.abilities.ConfigReviewer, Keeper: s.abilities.SettingsKeeper, Barrier: s.users.Barrier,
-		Raft: s.backend,
+		Keeper: s.backend, Barrier: s.users.Barrier,
 	}
 }
 
@@ -177,7 +175,7 @@ func connEnv(c *conn) conncmd.Env {
 	s := c.srv
 	return conncmd.Env{
 		Session: &c.Session, Client: connView{c}, Users: s.users, Events: s.events, Backend: s.backend, Roles: c.roles(),
-		Config: s.cfg, Version: s.abilities.Reports.Versioned,
+		Config: s.cfg,
 	}
 }
 
@@ -185,7 +183,6 @@ func debugEnv(c *conn) debugcmd.Env {
 	s := c.srv
 	return debugcmd.Env{
 		Session: &c.Session, Backend: s.backend, Table: s.table, Log: s.log, Now: s.now, Serving: s.ctx,
-		Clock: s.abilities.ClockShifter,
 	}
 }
 
@@ -212,11 +209,8 @@ func replEnv(c *conn) replcmd.Env {
 	s := c.srv
 	return replcmd.Env{
 		Session: &c.Session, Client: connView{c}, Backend: s.backend, Roles: c.shownRoles(), Failover: s.failover,
-		Imports: imports.Control{
-			Backend: s.backend, Guard: s.abilities.ImportGuard, StandIn: s.abilities.StandIn, Serving: s.ctx,
-		},
-		Config: s.cfg, AbortTimeout: s.timeouts.abortFailover, Members: s.otherMembers(),
-		ExactStream: s.abilities.ExactSource != nil,
+		Imports: imports.Control{Backend: s.backend, StandIn: s.standIn, Serving: s.ctx},
+		Config:  s.cfg, AbortTimeout: s.timeouts.abortFailover, Members: s.otherMembers(),
 	}
 }
 
@@ -232,7 +226,7 @@ func serverEnv(c *conn) servercmd.Env {
 	s := c.srv
 	return servercmd.Env{
 		Session: &c.Session, Client: c, Events: s.events, Backend: s.backend, Saves: s.saves, Log: s.log,
-		Serving: s.ctx, Modules: s.table.Modules(), Version: s.abilities.Reports.Versioned,
+		Serving: s.ctx, Modules: s.table.Modules(),
 	}
 }
 

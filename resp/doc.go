@@ -10,8 +10,6 @@
 // without writes needs only one confirmation of reads (docs/adr/0086). The table actions lists the commands that end a
 // batch.
 //
-// NewServer finds the backend's optional abilities once (internal/ability), and gives each part those that it uses.
-//
 // A connection has one owner at a time. While its proposal is in flight the owner is the goroutine that applies the
 // log, which also writes the replies. Other goroutines may use conn.Shared and the push queue.
 //

@@ -103,8 +103,7 @@ var pauseExempt = map[string]bool{"script|load": true, "script|flush": true}
 func (c *conn) nextStep(node batch.Node) (_ batch.Step, ok bool) {
 	return c.batch.NextStep(node, batch.Limits{
 		EntryBytesMax: c.srv.limits.EntryBytesMax, KeptBytesMax: int(c.srv.memory.KeptReadBytesMax.Load()) - c.link.Kept(),
-		MoreNumbered: c.link.Active(), Unmixed: c.srv.abilities.ReadEstimator == nil,
-		MemoryFull: c.batch.Len() > 1 && c.srv.memoryIsFull(), Input: c.sock.BytesIn.Load(),
+		MoreNumbered: c.link.Active(), MemoryFull: c.batch.Len() > 1 && c.srv.memoryIsFull(), Input: c.sock.BytesIn.Load(),
 	})
 }
 
@@ -115,15 +114,14 @@ type (
 )
 
 func (c stepNode) Estimate(call *command.Call) (pipelined.Cost, bool) {
-	return c.srv.abilities.ReadEstimator.EstimateRead(call, false)
+	return c.srv.backend.EstimateRead(call, false)
 }
 func (c loopStepNode) Estimate(call *command.Call) (pipelined.Cost, bool) {
-	return c.srv.abilities.ReadEstimator.EstimateRead(call, true)
+	return c.srv.backend.EstimateRead(call, true)
 }
 
 func (c stepNode) FeedsAdmit(earlier int, call *command.Call) bool {
-	feeds := c.srv.abilities.FeedPacer
-	return feeds == nil || feeds.FeedsAdmitToBatch(earlier, *call)
+	return c.srv.backend.FeedsAdmitToBatch(earlier, *call)
 }
 
 func (c stepNode) MayLog(read *batch.Item) bool {

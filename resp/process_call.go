@@ -28,7 +28,7 @@ func (c *conn) execute(spec *command.Spec, args [][]byte, handle handler, start 
 // answer runs a handler that does not depend on the batch. Its reply and its statistics wait for their turn.
 func (c *conn) answer(r *request) {
 	mark := c.w.Len()
-	if c.Txn.LacksMemory && r.spec.Name == "exec" && c.needsStandIn(r.spec) {
+	if c.Txn.LacksMemory && r.spec.Name == "exec" && c.link.HoldsUpOthers(r.spec) {
 		c.execute(r.spec, r.args, handlers[r.spec], c.srv.now())
 		c.addStandIn(mark)
 		return

@@ -299,7 +299,7 @@ func (c *conn) rejectCommand(spec *command.Spec, args [][]byte, text string) {
 	mark := c.w.Len()
 	c.w.Error(text)
 	c.w.TakeCalls(nil) // counted above
-	if lacksMemory && c.needsStandIn(spec) {
+	if lacksMemory && c.link.HoldsUpOthers(spec) {
 		c.addStandIn(mark)
 	} else {
 		c.holdReply(mark)

@@ -33,8 +33,7 @@ type memoryState struct {
 // its own copy of the data and from the leader's last refusal. The result decides where a step ends, and never what an
 // entry does.
 func (s *Server) memoryIsFull() bool {
-	gauge := s.abilities.MemoryGauge
-	return s.memory.leaderLacks.Load() || s.backend.OutOfMemory() || gauge != nil && gauge.MemoryIsFull()
+	return s.memory.leaderLacks.Load() || s.backend.OutOfMemory() || s.backend.MemoryIsFull()
 }
 
 // noteLeaderMemory is told of items whose results have just been recorded. It serves a follower whose own
@@ -56,14 +55,6 @@ func hasLogged(items []batch.Item, f func(*command.Spec) bool) bool {
 // refusesAtOnce reports whether a refusal for memory is final, because the batch is unlikely to make room.
 func (c *conn) refusesAtOnce(refusal string) bool {
 	return refusal == command.ErrOOM && !c.batch.MayMakeRoom(c.sock.BytesIn.Load())
-}
-
-// mayStandIn reports whether the backend tells where each item begins, without which no reply can be replaced.
-func (s *Server) mayStandIn() bool { return s.abilities.ReadEstimator != nil }
-
-// needsStandIn reports whether the current command would have the rest of a proxy's batch skipped if it were refused.
-func (c *conn) needsStandIn(spec *command.Spec) bool {
-	return c.link.HoldsUpOthers(spec) && c.srv.mayStandIn()
 }
 
 // addStandIn is holdReply for a refusal that needs a stand-in.
@@ -124,7 +115,7 @@ func isDiskRefusal(p *command.Proposal) bool {
 func (c *conn) keepPositions(items []batch.Item, culprit func(*command.Spec) bool, text string) (rest []batch.Item) {
 	spared := 0
 	for i, it := range c.batch.Items() {
-		if it.Number != 0 && it.Kind == batch.Write && !it.StandsIn && !it.Has(culprit) && c.srv.mayStandIn() {
+		if it.Number != 0 && it.Kind == batch.Write && !it.StandsIn && !it.Has(culprit) {
 			spared = min(i+1, len(items))
 		}
 	}

@@ -136,6 +136,6 @@ func linkEnv(c *conn) linkcmd.Env {
 	return linkcmd.Env{
 		Session: &c.Session, Batch: &c.link, Client: connView{c}, Backend: s.backend, Roles: s.roles, Users: s.users,
 		Router: s.router, Config: s.cfg, Events: s.events, Keyspace: &s.events.Keyspace, Serving: s.ctx,
-		Abilities: &s.abilities.Proxy, Others: s.otherMembers(), RunID: s.reporter.RunID,
+		Others: s.otherMembers(), RunID: s.reporter.RunID,
 	}
 }

@@ -11,17 +11,15 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/internal/ability"
 	"github.com/redoubtdb/redoubt/internal/base/contract/pipelined"
 	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
 	"github.com/redoubtdb/redoubt/resp"
 	"github.com/redoubtdb/redoubt/resp/resptest"
 )
 
-// mixingBackend gives estimates, so that its batches are mixed. It fails a proposal according to the names of its keys.
+// mixingBackend fails a proposal according to the names of its keys.
 type mixingBackend struct {
 	proxiedBackend
-	ability.ReadEstimator
 	follows, diskFull, oldLevel atomic.Bool
 	// late puts the clock an hour ahead of the log, which cannot catch up.
 	late atomic.Bool
@@ -32,7 +30,6 @@ func startMixing(t *testing.T) (*mixingBackend, *resptest.Server, func() *respcl
 	b := new(mixingBackend)
 	s, dial := startStandalone(t, func(inner resp.Backend) resp.Backend {
 		b.proxiedBackend = proxiedBackend{inner, new(atomic.Int64)}
-		b.ReadEstimator = inner.(ability.ReadEstimator)
 		return b
 	})
 	return b, s, dial

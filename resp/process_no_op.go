@@ -26,10 +26,10 @@ const noOpReadStepsMax = 20_000
 // looksLikeNoOps takes the first look at a step that would be proposed. If it returns true, the batch must get its
 // round and its second look. A batch has one attempt at most.
 func (c *conn) looksLikeNoOps(step batch.Step, noWait bool) bool {
-	viewer := c.srv.abilities.NoOpViewer
+	viewer := c.srv.backend
 	whole := step.Items == c.batch.Len() && !c.link.Active() // More numbered commands may need the log.
 	brief := step.ReadSteps <= noOpReadStepsMax && step.Bytes <= c.srv.limits.EntryBytesMax
-	if viewer == nil || !whole || !brief || !c.batch.MayBeNoOps(viewer) {
+	if !whole || !brief || !c.batch.MayBeNoOps(viewer) {
 		return false
 	}
 	o := command.ReadOptions{Clock: c.srv.backend.Time().UnixMilli(), NoWait: noWait}
@@ -47,7 +47,7 @@ func (c *conn) mayServeNoOps() bool {
 	switch {
 	case c.outage.Refusing(), c.Shared.Killed.Load():
 		return false
-	case !s.backend.Leading(), s.pauses.Active(), s.abilities.NoOpViewer.WriteError() != nil, c.roles().CheckWrite() != "":
+	case !s.backend.Leading(), s.pauses.Active(), s.backend.WriteError() != nil, c.roles().CheckWrite() != "":
 		return false
 	case c.Tracking != nil && slices.ContainsFunc(items, isRead): // Each read has its own state of CLIENT CACHING.
 		return false
@@ -83,12 +83,12 @@ func (c *conn) answerNoOps(noWait bool) bool {
 	o.NoWait = noWait
 	o.Copies = longread.Never{}
 	c.groupQuickCalls(items)
-	if !c.srv.abilities.NoOpViewer.ViewNoOps(c.batchCalls(), c.proxyBatch(), o, c.w) {
+	if !c.srv.backend.ViewNoOps(c.batchCalls(), c.proxyBatch(), o, c.w) {
 		c.dropReplies(mark)
 		return false
 	}
 	// As after any write, WAIT covers all that the client may have seen.
-	c.LastIndex = c.srv.abilities.NoOpViewer.AppliedIndex()
+	c.LastIndex = c.srv.backend.AppliedIndex()
 	c.SawLeader = true
 	c.complete(items, c.batch.LookedAt(), mark)
 	return true

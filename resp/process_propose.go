@@ -274,15 +274,8 @@ func (c *conn) endItemInFlight() {
 //     remembers the question, so that future entries with this script carry the answer.
 //   - The log has stopped a tentative script.
 //
-// stopped says that the script was rolled back and must run again, which noteUnanswered records in c.flight. ended is
-// the number of the proposal's calls that have ended before the script.
-func (c *conn) noteUnanswered(script *command.Call, question [][]byte, stopped bool, ended int) {
-	// The code below finds the script at items[begun-1]. NextItem advances begun, but some backends never call
-	// NextItem, so begun may still be 0. With such a backend, each item of the step is exactly one call
-	// (batch.Limits.Unmixed). So the script is at items[ended].
-	if stopped && c.flight.begun == 0 {
-		c.flight.begun = ended + 1
-	}
+// stopped says that the script was rolled back and must run again, which noteUnanswered records in c.flight.
+func (c *conn) noteUnanswered(script *command.Call, question [][]byte, stopped bool, _ int) {
 	if stopped && c.flight.items[c.flight.begun-1].Kind == batch.Read {
 		// The script is tentative, and runs as a read next. A read needs no answers in an entry, so the node need not
 		// remember the script's question.
@@ -303,9 +296,8 @@ func (c *conn) endFlight() {
 	f := &c.flight
 	c.proposalOver()
 	c.w.Observer = nil
-	// endItemInFlight completes the reply of items[begun-1], which a transaction needs. But begun is still 0 if the
-	// backend does not announce each item by calling NextItem. With such a backend, a transaction is the only item of
-	// its step (batch.Limits.Unmixed), so count the first item as begun.
+	// endItemInFlight completes the reply of items[begun-1], which a transaction needs. But begun is still 0 if no
+	// item has run, so count the first item as begun.
 	f.begun = max(f.begun, 1)
 	c.endItemInFlight()
 	c.enter(f.resume)

@@ -3,9 +3,7 @@ package resp_test
 import (
 	"testing"
 
-	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
-	"github.com/redoubtdb/redoubt/resp"
 	"github.com/redoubtdb/redoubt/resp/resptest"
 )
 
@@ -18,28 +16,6 @@ func TestOtherCallersGetNoDeletionRefusedOnAFullDisk(t *testing.T) {
 	l.expectMixed(3, "DEL a, PING, INCR n", "0 PONG -MISCONF")
 	expectPipeline(t, s.Dial(t), variedScript+"0, DEL k", "v 1")
 	expectPipeline(t, s.Dial(t), "MULTI, HEXPIRE h 9 FIELDS 1 f, EXEC, DEL k", "OK QUEUED -MISCONF 0")
-}
-
-// wrappingBackend passes replies through a receiver of its own, which is no pipelined.Observer.
-type wrappingBackend struct{ resp.Backend }
-
-func (b wrappingBackend) Propose(ps ...*command.Proposal) {
-	type askingReply interface {
-		command.Reply
-		command.Asker
-	}
-	for _, p := range ps {
-		if reply, ok := p.Reply.(askingReply); ok {
-			p.Reply = struct{ askingReply }{reply}
-		}
-	}
-	b.Backend.Propose(ps...)
-}
-
-func TestScriptIsStoppedAtABackendThatAnnouncesNoItems(t *testing.T) {
-	const asks = "EVAL redis.call('incr','n')return(redis.call('pub'..'sub','numsub',ARGV[1]..'x')) 0 "
-	_, dial := startStandalone(t, func(b resp.Backend) resp.Backend { return wrappingBackend{b} })
-	expectPipeline(t, dial(), asks+"a, INCR n, GET n, "+asks+"b, INCR n", "[ax 0] 2 2 [bx 0] 4")
 }
 
 func TestInvalidationFollowsTheReplyToItsWrite(t *testing.T) {

@@ -143,11 +143,10 @@ func (c *conn) readOptions(leaderClock bool) command.ReadOptions {
 // counts (docs/adr/0007). A hidden key may still be alive. A client that watches keys must therefore see it, or EXEC
 // would succeed on the strength of a read that the watch does not vouch for.
 func (c *conn) estimatedLogTime() int64 {
-	estimator := c.srv.abilities.Role.LogTimeEstimator
-	if estimator == nil || len(c.Txn.Watches) > 0 || !c.srv.reads.AcceptsStale(&c.Session) {
+	if len(c.Txn.Watches) > 0 || !c.srv.reads.AcceptsStale(&c.Session) {
 		return 0
 	}
-	return estimator.EstimatedLogTime()
+	return c.srv.backend.EstimatedLogTime()
 }
 
 // viewWithRetry runs a confirmed read until its result is valid.

@@ -5,31 +5,10 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/internal/ability"
 	"github.com/redoubtdb/redoubt/internal/base/contract/caller"
 	"github.com/redoubtdb/redoubt/internal/base/contract/callnotes"
 	"github.com/redoubtdb/redoubt/resp/internal/features/searches"
 	"github.com/redoubtdb/redoubt/resp/internal/request/batch"
-)
-
-// AllShards is an optional part of a Backend. It carries out the commands that have command.Spec.AllShards. A refusal
-// is the text of an error reply.
-type AllShards interface {
-	// SearchShards returns shares that have each slot exactly once.
-	SearchShards(ctx context.Context, args [][]byte) (shares []command.SearchShare, refusal string)
-	// ChangeIndexes proposes a call on every shard. Its arguments are those for the log.
-	ChangeIndexes(ctx context.Context, db int, args [][]byte) (refusal string)
-}
-
-// AllDictionaries is an optional addition to AllShards, for FT.DICTADD and FT.DICTDEL.
-type AllDictionaries interface {
-	// ChangeDictionary is like ChangeIndexes, and also returns how many words were added or removed.
-	ChangeDictionary(ctx context.Context, db int, args [][]byte) (count int64, refusal string)
-}
-
-var (
-	_ ability.AllShards       = AllShards(nil)
-	_ ability.AllDictionaries = AllDictionaries(nil)
 )
 
 // askAllShards answers a command that covers all shards.
@@ -40,16 +19,12 @@ func (c *conn) askAllShards(spec *command.Spec, args [][]byte) {
 		c.Quit = true
 		return
 	}
-	shards := c.srv.abilities.AllShards
-	refusal := "ERR this node cannot reach the other shards"
+	shards, refusal := c.srv.backend, ""
 	counts, count := command.CountsWords([]byte(spec.Name)), int64(0)
 	ctx := callnotes.NewContext(c.Ctx, c.w.Notes())
 	switch {
-	case shards == nil:
 	case counts:
-		if dictionaries := c.srv.abilities.AllDictionaries; dictionaries != nil {
-			count, refusal = dictionaries.ChangeDictionary(ctx, c.DB, c.argsForLog(spec, args))
-		}
+		count, refusal = shards.ChangeDictionary(ctx, c.DB, c.argsForLog(spec, args))
 	case reads:
 		refusal = c.searches.AwaitShares(c.Ctx, c.asCaller(), func(ctx context.Context) ([]command.SearchShare, string) {
 			return shards.SearchShards(ctx, args)

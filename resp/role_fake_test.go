@@ -15,8 +15,14 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/internal/base/config"
+	"github.com/redoubtdb/redoubt/internal/base/contract/changefeed"
+	"github.com/redoubtdb/redoubt/internal/base/contract/keptsettings"
+	"github.com/redoubtdb/redoubt/internal/base/contract/link"
+	"github.com/redoubtdb/redoubt/internal/base/contract/pipelined"
+	"github.com/redoubtdb/redoubt/internal/base/measure/loading"
 	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
 	"github.com/redoubtdb/redoubt/internal/base/netio/sockio"
+	"github.com/redoubtdb/redoubt/internal/base/redisversion"
 	"github.com/redoubtdb/redoubt/internal/testkit/bothways"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 	"github.com/redoubtdb/redoubt/resp/info"
@@ -26,7 +32,8 @@ import (
 // fakeRoles is a Backend whose role the test sets. It has no state machine, and answers every write with OK. Methods
 // that it does not implement panic.
 type fakeRoles struct {
-	Backend
+	Lone
+	unimplemented
 	mu          sync.Mutex
 	cond        *sync.Cond // signalled by set
 	node        info.Node
@@ -47,6 +54,9 @@ type fakeRoles struct {
 	// takeover, handover and join answer those operations.
 	takeover, handover, join func(ctx context.Context, addr string) error
 }
+
+// unimplemented puts the methods of Backend behind those of Lone.
+type unimplemented struct{ Backend }
 
 func newFakeRoles() *fakeRoles {
 	ok := func(context.Context, string) error { return nil }
@@ -114,12 +124,10 @@ func get[T any](f *fakeRoles, read func() T) T {
 
 func (f *fakeRoles) NodeInfo() info.Node       { return get(f, func() info.Node { return f.node }) }
 func (f *fakeRoles) ProbeReplicas()            { f.set(func(f *fakeRoles) { f.polls++ }) }
-func (f *fakeRoles) Removed() bool             { return false }
 func (f *fakeRoles) Loading() bool             { return get(f, func() bool { return f.loading }) }
 func (f *fakeRoles) Leading() bool             { return get(f, func() bool { return f.leading }) }
 func (f *fakeRoles) LeaderAddr() string        { return get(f, func() string { return f.leader }) }
 func (f *fakeRoles) TransferInProgress() bool  { return get(f, func() bool { return f.handing }) }
-func (f *fakeRoles) WritesInFlight() bool      { return false }
 func (f *fakeRoles) RecentlyTransferred() bool { return get(f, func() bool { return f.handed }) }
 func (f *fakeRoles) Level() uint32             { return 0 }
 func (f *fakeRoles) OutOfMemory() bool         { return false }
@@ -142,24 +150,53 @@ func (f *fakeRoles) Sharded() bool                                              
 func (f *fakeRoles) Slots() *slots.State                                        { return nil }
 func (f *fakeRoles) RoutingTable() *slots.RoutingTable                          { return nil }
 func (f *fakeRoles) ShardsChanged() <-chan struct{}                             { return nil }
-func (f *fakeRoles) ImportedBytes() int64                                       { return 0 }
-func (f *fakeRoles) ImportInfo() (info.Import, bool)                            { return info.Import{}, false }
 func (f *fakeRoles) OnEvents(command.EventClass, func(uint64, []command.Event)) {}
 func (f *fakeRoles) Databases() int                                             { return 16 }
-func (f *fakeRoles) LastSnapshot() time.Time                                    { return time.Time{} }
 func (f *fakeRoles) KeyspaceInfo() []info.Keyspace {
 	return []info.Keyspace{{DB: 0, Keys: 3, Expires: 2, AvgTTLMillis: 1234}, {DB: 9, Keys: 1}}
 }
 
-func (f *fakeRoles) Member(addr string) bool {
-	return get(f, func() bool {
-		for _, r := range f.replicas {
-			if r.RespAddr == addr {
-				return true
-			}
+func (f *fakeRoles) OnKeyspaceEvents(func(command.KeyspaceEvents) command.EventClass) {}
+
+func (f *fakeRoles) AppliedIndex() uint64                 { return f.NodeInfo().AppliedIndex }
+func (f *fakeRoles) ClusterID() string                    { return f.NodeInfo().ClusterID }
+func (f *fakeRoles) FormerSlots() *slots.State            { return nil }
+func (f *fakeRoles) KeptSettings() *keptsettings.State    { return nil }
+func (f *fakeRoles) ReportedVersion() string              { return redisversion.First.String() }
+func (f *fakeRoles) BlockingKeys() (keys, onDelete int)   { return 0, 0 }
+func (f *fakeRoles) LinkStats() link.Stats                { return link.Stats{} }
+func (f *fakeRoles) IndexStats(int64) command.IndexStats  { return command.IndexStats{} }
+func (f *fakeRoles) FeedStatus(int64) []changefeed.Status { return nil }
+func (f *fakeRoles) MayBeNoOp(*command.Call) bool         { return false }
+
+func (f *fakeRoles) EstimateRead(*command.Call, bool) (pipelined.Cost, bool) {
+	return pipelined.Cost{}, true
+}
+
+func (f *fakeRoles) Leadership() (self, leader string, term uint64) {
+	node := f.NodeInfo()
+	return node.ID, node.LeaderID, node.Term
+}
+
+func (f *fakeRoles) SyncState() loading.Sync {
+	empty := f.AppliedIndex() == 0
+	return loading.Sync{Behind: empty, Never: empty}
+}
+
+// FindMember knows this machine by the name localhost too.
+func (f *fakeRoles) FindMember(_ context.Context, addr string) (id, respAddr string, ok bool) {
+	addr = strings.Replace(addr, "localhost", "127.0.0.1", 1)
+	for _, r := range append(f.Replicas(), Replica{ID: f.NodeInfo().ID, RespAddr: f.NodeInfo().RespAddr}) {
+		if r.RespAddr == addr {
+			return r.ID, addr, true
 		}
-		return addr == f.node.RespAddr
-	})
+	}
+	return "", "", false
+}
+
+func (f *fakeRoles) Member(addr string) bool {
+	_, _, ok := f.FindMember(context.Background(), addr)
+	return ok
 }
 
 func (f *fakeRoles) WaitReplicas(ctx context.Context, index uint64, want int) int {
@@ -194,6 +231,9 @@ func (f *fakeRoles) AcquireLeadership(ctx context.Context) error {
 }
 func (f *fakeRoles) TransferLeadershipTo(ctx context.Context, addr string) error {
 	return f.ask("handover "+addr, f.handover, ctx, addr)
+}
+func (f *fakeRoles) MoveLeadership(ctx context.Context, id string) error {
+	return f.ask("move "+id, f.handover, ctx, id)
 }
 func (f *fakeRoles) JoinCluster(ctx context.Context, addr string) error {
 	return f.ask("join "+addr, f.join, ctx, addr)
@@ -239,6 +279,7 @@ func (f *fakeRoles) propose(p *command.Proposal) {
 	var units command.UnitReader
 	units.Reset(p.Body)
 	for u := units.Next(); u != nil; u = units.Next() {
+		p.Reply.(pipelined.Observer).NextItem(fakeEntry{})
 		if !u.Txn {
 			p.Reply.Simple("OK")
 			p.Reply.EndCall()
@@ -256,6 +297,11 @@ func (f *fakeRoles) propose(p *command.Proposal) {
 	}
 	p.Finish(command.Applied, index, nil)
 }
+
+type fakeEntry struct{}
+
+func (fakeEntry) DeliverEvents() {}
+func (fakeEntry) Micros() int64  { return 0 }
 
 // roleServer is a server over a fake, without a port of its own: dial connects to it.
 type roleServer struct {

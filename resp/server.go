@@ -14,7 +14,6 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/internal/ability"
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/internal/base/netio/network"
 	"github.com/redoubtdb/redoubt/internal/base/netio/reject"
@@ -76,16 +75,16 @@ type Options struct {
 
 // Server serves RESP clients. Its methods may be called from any goroutine.
 type Server struct {
-	cfg       *config.Config
-	backend   Backend
-	abilities ability.Set
-	table     *command.Table
-	renames   *rename.Map // nil without rename-command
-	limits    writes.Limits
-	log       *slog.Logger
-	now       func() time.Time
-	live      liveSettings
-	timeouts  timeouts
+	cfg      *config.Config
+	backend  Backend
+	standIn  replication.StandIn // the backend, if it is one
+	table    *command.Table
+	renames  *rename.Map // nil without rename-command
+	limits   writes.Limits
+	log      *slog.Logger
+	now      func() time.Time
+	live     liveSettings
+	timeouts timeouts
 
 	life lifeCycle
 	// ctx ends when Close begins, which stops background work.
@@ -142,7 +141,7 @@ type liveSettings struct {
 // NewServer returns a server that does not listen yet.
 func NewServer(o Options) *Server {
 	s := &Server{cfg: o.Config, backend: o.Backend, table: o.Table, log: o.Logger, now: o.Now}
-	s.abilities = ability.Of(o.Backend)
+	s.standIn, _ = o.Backend.(replication.StandIn)
 	s.limits = writes.Limits{EntryBytesMax: o.EntryBytesMax, WriteBytesMax: max(o.EntryBytesMax, o.WriteBytesMax)}
 	s.life = lifeCycle{
 		tls: o.TLS, network: o.Network, noLoops: o.NoEventLoops || o.Network != nil,
@@ -168,26 +167,29 @@ func NewServer(o Options) *Server {
 	})
 	s.life.pacer = pacing.New()
 	s.life.streams = streams.NewHost(s.memory.Budget, s.log)
-	s.hangups = hangup.NewWatcher(s.backend, s.abilities.PopReverser, s.background)
+	s.hangups = hangup.NewWatcher(s.backend, s.background)
 	peers := sentinel.NewPeers()
-	s.events = events.NewRouter(s.backend, s.abilities.Events, s.cfg, s.log, peers.HandleHello)
+	s.events = events.NewRouter(s.backend, s.cfg, s.log, peers.HandleHello)
 	s.backlog = replication.NewBacklog(s.backend, s.cfg, s.stats, s.log)
+	if s.standIn != nil {
+		s.standIn.UseStream(s.backlog.Stream())
+	}
 	s.calls = callstats.NewRecorder(s.stats, s.cfg, s.now)
-	s.calls.Audit = audit.New(s.backend, s.abilities.Role.FormerShard, s.table, s.log, s.now)
-	s.calls.Writes = s.abilities.WriteTimer
+	s.calls.Audit = audit.New(s.backend, s.table, s.log, s.now)
+	s.calls.Writes = s.backend.WriteTimes
 	s.renames, _ = rename.Parse(s.cfg, s.table) // The owner has validated them.
 	s.users = users.New(users.Config{
 		Backend: s.backend, Settings: s.cfg, Table: s.table, Renames: s.renames, EntryBytesMax: o.EntryBytesMax,
 		Logger: s.log, Now: s.now, Seed: o.Users, OnFile: o.OnUsersFile,
-		Barrier: catchup.New(s.ctx, s.backend), Feeds: s.abilities.FeedGuard,
+		Barrier: catchup.New(s.ctx, s.backend),
 	})
-	s.roles = role.NewView(s.backend, s.abilities.Role, s.cfg, s.now)
-	s.reads = reads.NewConfirmer(s.backend, s.abilities.Proxy.QuorumReader, s.cfg)
-	s.router = routing.New(s.backend, s.abilities.FeedLocator, s.abilities.Role.FormerShard, s.roles, s.cfg)
+	s.roles = role.NewView(s.backend, s.cfg, s.now)
+	s.reads = reads.NewConfirmer(s.backend, s.cfg)
+	s.router = routing.New(s.backend, s.roles, s.cfg)
 	s.scripts = scripts.NewNode(scripts.Config{
 		Backend: s.backend, Commands: nodeCommands{s}, Table: s.table, Roles: s.roles, Users: s.users,
 		Pauses: &s.pauses, Hub: s.events.Hub, BusyAfter: s.cfg.Live("busy-reply-threshold"), Logger: s.log,
-		Asker: s.abilities.LeaderAsker, Members: s.otherMembers(),
+		Members: s.otherMembers(),
 	})
 	s.checks = checks.Checker{
 		Backend: s.backend, Settings: s.cfg, Users: s.users, Roles: s.roles, Router: s.router, Scripts: s.scripts,
@@ -195,7 +197,7 @@ func NewServer(o Options) *Server {
 	}
 	s.life.http = httpport.New(s.ctx, httpport.Config{
 		Backend: s.backend, Settings: s.cfg, Users: s.users, Table: s.table, Log: s.log, MemoryLimit: o.MemoryLimit,
-		Attach: s.attach, Full: s.full, Lock: &s.life.mu, Counters: s.stats, Indexed: s.abilities.Indexed,
+		Attach: s.attach, Full: s.full, Lock: &s.life.mu, Counters: s.stats,
 	})
 	s.familyState.init(s, peers)
 	return s

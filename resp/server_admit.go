@@ -72,7 +72,7 @@ func (s *Server) deniedByProtectedMode(nc net.Conn) bool {
 // whether it has taken the connection.
 func (s *Server) serveDenied(nc net.Conn) bool {
 	env := s.peerEnv(&session.Session{Addr: nc.RemoteAddr(), Ctx: s.ctx}, new(string))
-	if _, isStream := nc.(*streams.Client); isStream || env.Verifier == nil || !env.Verifier.MayBeCalled() {
+	if _, isStream := nc.(*streams.Client); isStream || !env.Verifier.MayBeCalled() {
 		return false
 	}
 	serve := func() {

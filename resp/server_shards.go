@@ -6,7 +6,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/slots"
-	"github.com/redoubtdb/redoubt/internal/ability"
+	"github.com/redoubtdb/redoubt/internal/base/contract/link"
 	"github.com/redoubtdb/redoubt/resp/internal/clients/session"
 	"github.com/redoubtdb/redoubt/resp/internal/features/events"
 )
@@ -27,9 +27,6 @@ type Shards interface {
 	// call of WriteDelay reserves a turn.
 	Throttled(slot int) bool
 	WriteDelay(slot, bytes int) time.Duration
-	// WriteAtOwner sends a write, once, to the other shard that owns its slot, and discards the reply. The
-	// server does not call it.
-	WriteAtOwner(ctx context.Context, slot, db int, args [][]byte) command.Outcome
 	// ShardsStatus asks the leaders of all shards.
 	ShardsStatus(ctx context.Context) slots.Status
 	// ShardsAdmin carries out a request. transient is set if repeating it may help.
@@ -38,18 +35,24 @@ type Shards interface {
 	SlotUsage(set slots.Set) []slots.Usage
 	// KeysInSlot returns up to limit keys of a slot, and how many it has. ok is false unless keys are indexed by slot.
 	KeysInSlot(db, slot, limit int) (keys []string, count int, ok bool)
-}
-
-// FormerShard is an optional part of a Backend.
-type FormerShard interface {
 	// FormerSlots returns the last slot state of a cluster that is no longer a shard, or nil.
 	FormerSlots() *slots.State
+	// ShardMembers and PinSlots serve a proxy that routes to shards; see shard.Manager.
+	ShardMembers(ctx context.Context, shard string) ([]link.Member, error)
+	PinSlots(ctx context.Context, pin link.Pin) (holds bool, err error)
+
+	// The following methods carry out the commands that have command.Spec.AllShards. A refusal is the text of an error
+	// reply.
+
+	// SearchShards returns shares that have each slot exactly once.
+	SearchShards(ctx context.Context, args [][]byte) (shares []command.SearchShare, refusal string)
+	// ChangeIndexes proposes a call on every shard. Its arguments are those for the log.
+	ChangeIndexes(ctx context.Context, db int, args [][]byte) (refusal string)
+	// ChangeDictionary is like ChangeIndexes, and also returns how many words were added or removed.
+	ChangeDictionary(ctx context.Context, db int, args [][]byte) (count int64, refusal string)
 }
 
-var (
-	_ ability.FormerShard = FormerShard(nil)
-	_ events.Proxied      = (*conn)(nil)
-)
+var _ events.Proxied = (*conn)(nil)
 
 // watchSlots reacts to changes of the slot state until the server closes.
 func (s *Server) watchSlots() {

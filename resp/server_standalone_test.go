@@ -108,13 +108,13 @@ func TestPipelinesInAnOutage(t *testing.T) {
 }
 
 func testPipelinesInAnOutage(t *testing.T) {
-	// ECHO ends a batch, so the commands around it are proposed apart. n counts the writes that were applied.
+	// CLIENT SETNAME ends a batch, so the commands around it are proposed apart. n counts the writes that were applied.
 	for _, c := range []struct{ pipeline, replies, n string }{
-		{"INCR refused; ECHO x; INCR n", "closed", ""},
-		{"GET k; INCR refused; ECHO x; INCR n", "v closed", ""},
+		{"INCR refused; CLIENT SETNAME x; INCR n", "closed", ""},
+		{"GET k; CLIENT SETNAME x; INCR refused; INCR n", "v OK closed", ""},
 		{"MULTI; INCR refused; EXEC; INCR n", "OK QUEUED closed", ""},
-		{"INCR n; ECHO x; INCR refused; ECHO y; INCR n", "1 x CLUSTERDOWN y CLUSTERDOWN", "1"},
-		{"INCR unknown; ECHO x; INCR n; MULTI; INCR n; EXEC", "UNKNOWN x CLUSTERDOWN OK QUEUED CLUSTERDOWN", ""},
+		{"INCR n; CLIENT SETNAME x; INCR refused; CLIENT SETNAME y; INCR n", "1 OK CLUSTERDOWN OK CLUSTERDOWN", "1"},
+		{"INCR unknown; CLIENT SETNAME x; INCR n; MULTI; INCR n; EXEC", "UNKNOWN OK CLUSTERDOWN OK QUEUED CLUSTERDOWN", ""},
 		{"MULTI; INCR unknown; EXEC", "OK QUEUED UNKNOWN", ""},
 		{"BLPOP refused 0.01; INCR n", "nil 1", "1"},
 		{"BLPOP unknown 0; INCR n", "closed", ""},

@@ -4,19 +4,19 @@ import (
 	"net"
 	"syscall"
 
-	"github.com/redoubtdb/redoubt/internal/ability"
 	"github.com/redoubtdb/redoubt/resp/info"
 	"github.com/redoubtdb/redoubt/resp/internal/replication/role"
+	"github.com/redoubtdb/redoubt/resp/replication"
 	"github.com/redoubtdb/redoubt/resp/topology"
 )
 
 // shownRoles is a node's role as INFO replication and ROLE show it.
 type shownRoles struct {
 	*role.View
-	standIn ability.StandIn // may be nil
+	standIn replication.StandIn // may be nil
 }
 
-func (c *conn) shownRoles() shownRoles { return shownRoles{c.roles(), c.srv.abilities.StandIn} }
+func (c *conn) shownRoles() shownRoles { return shownRoles{c.roles(), c.srv.standIn} }
 
 // Role has the offsets and replicas of the replication stream instead of those of the log if the node stands in for
 // Redis. Tests wait until the offsets of a master and its replica are equal.

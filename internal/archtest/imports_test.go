@@ -15,7 +15,6 @@ var floors = [][]string{
 	{"internal/proxy"},
 	{"internal/clusterclient"},
 	{"cluster", "resp"},
-	{"internal/ability"},
 	{"internal/archive", "internal/httpapi", "internal/leadership"},
 	{"fsm", "transport"},
 	{"internal/base"},

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/internal/ability"
 	"github.com/redoubtdb/redoubt/internal/base/measure/writetime"
 	"github.com/redoubtdb/redoubt/resp/stats"
 )
@@ -41,7 +40,7 @@ const (
 // History holds the newest samples.
 type History struct {
 	// Writes may be set before the first use.
-	Writes ability.WriteTimer
+	Writes func() *writetime.Tracker
 
 	mu      sync.Mutex
 	samples []Sample // oldest first
@@ -85,7 +84,7 @@ func (r *History) endInterval(st *stats.Counters, now time.Time) {
 	m.Millis = m.EndMillis - from
 	m.Ops = m.Commands * 1000 / max(m.Millis, HistoryPeriod.Milliseconds())
 	if r.Writes != nil {
-		sums := r.Writes.WriteTimes().Sums()
+		sums := r.Writes().Sums()
 		m.WriteTime = sums.MeanSince(r.writeSums)
 		r.writeSums = sums
 	}

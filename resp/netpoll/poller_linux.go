@@ -184,9 +184,6 @@ func Delivered(rc syscall.RawConn, timeout time.Duration) bool {
 	return true // It may have arrived.
 }
 
-// Unsent returns how many bytes the peer has not acknowledged, or -1 if that is unknown.
-func Unsent(rc syscall.RawConn) int { return ioctlBytes(rc, unix.SIOCOUTQ) }
-
 // Unread returns how many bytes have arrived and were not read, or -1 if that is unknown.
 func Unread(rc syscall.RawConn) int { return ioctlBytes(rc, unix.SIOCINQ) }
 

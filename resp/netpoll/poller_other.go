@@ -153,5 +153,4 @@ func (p *Poller) Close() error {
 func (*Poller) Wait(bool, func(id int64, hungUp bool)) error { return errNoPoller }
 func (*Poller) Wake()                                        {}
 func Delivered(syscall.RawConn, time.Duration) bool          { return true }
-func Unsent(syscall.RawConn) int                             { return -1 }
 func Unread(syscall.RawConn) int                             { return -1 }

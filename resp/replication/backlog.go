@@ -11,7 +11,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/redoubtdb/redoubt/internal/ability"
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/resp/stats"
 )
@@ -24,14 +23,13 @@ import (
 //
 // feed runs under the state machine's lock, so mu must not be held while calling the source.
 type Backlog struct {
-	source  Source
-	modules ability.ModuleSource // may be nil
-	cfg     *config.Config
-	stats   *stats.Counters
-	log     *slog.Logger
+	source Source
+	cfg    *config.Config
+	stats  *stats.Counters
+	log    *slog.Logger
 	// listen is the source's method that starts and stops this stream.
 	listen func(listen func(index uint64, stream []byte))
-	// exact holds the stream for replicas with Options.Exact. It is nil in that Backlog, and if the source has none.
+	// exact holds the stream for replicas with Options.Exact. It is nil in that Backlog.
 	exact *Backlog
 	// starting serializes start and stop.
 	starting sync.Mutex
@@ -69,17 +67,11 @@ var errReplaced = errors.New("the data were replaced meanwhile")
 
 // NewBacklog returns a Backlog that costs nothing until the first replica comes.
 func NewBacklog(source Source, cfg *config.Config, counters *stats.Counters, log *slog.Logger) *Backlog {
-	abilities := ability.Of(source) // Other programs call this too, and they cannot pass an ability.Set.
 	backlogOf := func(listen func(func(index uint64, stream []byte))) *Backlog {
-		return &Backlog{source: source, modules: abilities.ModuleSource, cfg: cfg, stats: counters, log: log, listen: listen}
+		return &Backlog{source: source, cfg: cfg, stats: counters, log: log, listen: listen}
 	}
 	b := backlogOf(source.OnPropagate)
-	if s := abilities.ExactSource; s != nil {
-		b.exact = backlogOf(s.OnPropagateExact)
-	}
-	if s := abilities.StandIn; s != nil {
-		s.UseStream(streamView{b})
-	}
+	b.exact = backlogOf(source.OnPropagateExact)
 	return b
 }
 
@@ -103,9 +95,7 @@ func (b *Backlog) start() {
 	if started {
 		return
 	}
-	if b.modules != nil {
-		b.modules.SetReplicaModules(b.cfg.Live(ModulesSetting).Bool)
-	}
+	b.source.SetReplicaModules(b.cfg.Live(ModulesSetting).Bool)
 	b.listen(b.feed)
 }
 

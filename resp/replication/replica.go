@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/internal/ability"
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/internal/base/process/heaproom"
 	"github.com/redoubtdb/redoubt/resp/output"
@@ -23,11 +22,17 @@ type Source interface {
 	Export() (Export, error)
 	// OnPropagate passes later changes to listen as Redis commands; see fsm.Machine.OnPropagate.
 	OnPropagate(listen func(index uint64, stream []byte))
+	// OnPropagateExact is OnPropagate for replicas that are nodes of Redoubt; see fsm.Machine.OnPropagateExact.
+	OnPropagateExact(listen func(index uint64, stream []byte))
+	// SetReplicaModules can keep the values of modules out of the stream; see fsm.Machine.SetReplicaModules.
+	SetReplicaModules(takes func() bool)
 }
 
 // Export is a snapshot of the data at a log index. WriteTo writes it as an RDB file, the same one every time.
 type Export interface {
 	Index() uint64
+	// HasModuleValues reports that Redis 7.0 could not load the file.
+	HasModuleValues() bool
 	io.WriterTo
 }
 
@@ -144,7 +149,7 @@ func (r *replica) describe() string {
 // Serve serves a replica until it disconnects or ctx ends. id and has are the stream and offset that PSYNC asks to
 // resume; id is empty for a full sync. legacy is set for SYNC.
 func (b *Backlog) Serve(ctx context.Context, c Conn, o Options, id string, has int64, legacy bool) {
-	if o.Exact && b.exact != nil {
+	if o.Exact {
 		b.exact.Serve(ctx, c, o, id, has, legacy)
 		return
 	}
@@ -221,7 +226,7 @@ func (r *replica) fullSync(ctx context.Context) error {
 		return r.refuse(err)
 	}
 	takesModules := r.RDBOnly || r.Exact || r.backlog.cfg.Bool(ModulesSetting)
-	if m, ok := e.(ability.ModuleExport); ok && m.HasModuleValues() && !takesModules {
+	if e.HasModuleValues() && !takesModules {
 		return r.refuse(errModules)
 	}
 	r.backlog.log.Info("starting full sync of an external replica", "replica", r.addr(), "index", e.Index())

@@ -3,32 +3,33 @@ package replication
 import (
 	"context"
 	"time"
-
-	"github.com/redoubtdb/redoubt/internal/ability"
 )
 
-// streamView is a Backlog as ability.Stream, for a node that counts external replicas as its own.
+// streamView is a Backlog as a Stream, for a node that counts external replicas as its own.
 type streamView struct{ b *Backlog }
+
+// Stream returns the argument of StandIn.UseStream.
+func (b *Backlog) Stream() Stream { return streamView{b} }
 
 func (s streamView) Position() (id string, offset int64) {
 	id, _, offset = s.b.shown().span()
 	return id, offset
 }
 
-func (s streamView) Replicas() (all []ability.StreamReplica) {
+func (s streamView) Replicas() (all []StreamReplica) {
 	for _, b := range s.b.both() {
 		all = append(all, b.listReplicas()...)
 	}
 	return all
 }
 
-func (b *Backlog) listReplicas() (all []ability.StreamReplica) {
+func (b *Backlog) listReplicas() (all []StreamReplica) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	now := time.Now()
 	for _, r := range b.replicas {
 		if !r.RDBOnly && !r.c.Closed() {
-			all = append(all, ability.StreamReplica{Addr: r.addr(), Online: r.online, Offset: r.acked, Lag: r.silent(now)})
+			all = append(all, StreamReplica{Addr: r.addr(), Online: r.online, Offset: r.acked, Lag: r.silent(now)})
 		}
 	}
 	return all

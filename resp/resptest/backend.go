@@ -13,8 +13,11 @@ import (
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/base/contract/changefeed"
+	"github.com/redoubtdb/redoubt/internal/base/contract/keptsettings"
 	"github.com/redoubtdb/redoubt/internal/base/contract/link"
 	"github.com/redoubtdb/redoubt/internal/base/contract/pipelined"
+	"github.com/redoubtdb/redoubt/internal/base/measure/loading"
 	"github.com/redoubtdb/redoubt/internal/base/redisversion"
 	"github.com/redoubtdb/redoubt/resp"
 	"github.com/redoubtdb/redoubt/resp/info"
@@ -27,6 +30,7 @@ const Version = "0.0.0-test"
 
 // Backend is a cluster of one node in memory: a state machine without a log. It leads unless Follow is called.
 type Backend struct {
+	resp.Lone
 	machine *fsm.Machine
 	clock   func() time.Time
 	routes  routes
@@ -175,6 +179,10 @@ func (b *Backend) OnEvents(classes command.EventClass, listen func(uint64, []com
 	b.machine.OnEvents(classes, listen)
 }
 
+func (b *Backend) OnKeyspaceEvents(listen func(command.KeyspaceEvents) command.EventClass) {
+	b.machine.OnKeyspaceEvents(listen)
+}
+
 func (b *Backend) OnUsers(listen func(*acl.Users)) { b.machine.OnUsers(listen) }
 
 func (b *Backend) Leading() bool                     { return !b.following.Load() }
@@ -206,7 +214,6 @@ func (b *Backend) ViewNoOps(calls []command.Call, batch link.Step, o command.Rea
 
 func (b *Backend) MayBeNoOp(c *command.Call) bool { return b.machine.MayBeNoOp(c) }
 func (b *Backend) AppliedIndex() uint64           { return b.machine.Index() }
-func (b *Backend) WriteError() error              { return nil }
 
 func (b *Backend) ViewTxn(w []command.Watch, calls []command.Call, o command.ReadOptions, r command.Reply) bool {
 	return b.machine.ViewTxn(w, calls, o, r)
@@ -239,19 +246,14 @@ func (b *Backend) NodeInfo() info.Node {
 		CommitIndex: index, AppliedIndex: index, LastIndex: index, Voters: 1, LogTimeMillis: b.machine.Now()}
 }
 
-func (b *Backend) Replicas() []resp.Replica { return nil }
-func (b *Backend) ProbeReplicas()           {}
-func (b *Backend) LeaderAddr() string       { return "" }
-
+func (b *Backend) ClusterID() string                                     { return "test" }
+func (b *Backend) Leadership() (_, _ string, term uint64)                { return "n1", "n1", 1 }
+func (b *Backend) SyncState() loading.Sync                               { return loading.Sync{} }
 func (b *Backend) Loading() bool                                         { return false }
-func (b *Backend) Removed() bool                                         { return false }
 func (b *Backend) LinkUp() (bool, time.Duration)                         { return b.following.Load(), 0 }
-func (b *Backend) TransferInProgress() bool                              { return false }
-func (b *Backend) WritesInFlight() bool                                  { return false }
-func (b *Backend) RecentlyTransferred() bool                             { return false }
-func (b *Backend) Member(string) bool                                    { return false }
 func (b *Backend) AcquireLeadership(context.Context) error               { return errAlone }
 func (b *Backend) TransferLeadershipTo(context.Context, string) error    { return errAlone }
+func (b *Backend) MoveLeadership(context.Context, string) error          { return errAlone }
 func (b *Backend) JoinCluster(context.Context, string) error             { return errAlone }
 func (b *Backend) Admin(context.Context, string, []string) error         { return errAlone }
 func (b *Backend) ClusterStatus(context.Context, bool) ([]byte, error)   { return []byte("{}"), nil }
@@ -273,10 +275,8 @@ func (b *Backend) Snapshot() error {
 	return nil
 }
 
-func (b *Backend) LastSnapshot() time.Time  { return time.Time{} }
 func (b *Backend) Digest() (uint64, string) { return b.machine.DigestAt() }
 func (b *Backend) Reload() error            { return b.machine.Reload() }
-func (b *Backend) HoldExpiry(time.Time)     {}
 func (b *Backend) SetActiveExpire(on bool)  { b.activeExpire.Store(on) }
 func (b *Backend) Shutdown()                { b.shutdowns.Add(1) }
 
@@ -310,14 +310,18 @@ func (b *Backend) ScriptStats() info.Scripts {
 	return info.Scripts(b.machine.ScriptStats())
 }
 
+func (b *Backend) BlockingKeys() (keys, onDelete int)         { return b.machine.BlockingKeys() }
+func (b *Backend) LinkStats() link.Stats                      { return b.machine.LinkStats() }
+func (b *Backend) IndexStats(clock int64) command.IndexStats  { return b.machine.IndexStats(clock) }
+func (b *Backend) FeedStatus(clock int64) []changefeed.Status { return b.machine.FeedStatus(clock) }
+func (b *Backend) KeptSettings() *keptsettings.State          { return nil }
+
 var errNoImports = errors.New("a cluster in memory imports nothing")
 
-func (b *Backend) Importing() bool                                            { return false }
-func (b *Backend) ImportInfo() (info.Import, bool)                            { return info.Import{}, false }
-func (b *Backend) ImportedBytes() int64                                       { return 0 }
 func (b *Backend) StartImport(context.Context, resp.ImportSource, bool) error { return errNoImports }
+func (b *Backend) CheckImport(context.Context, resp.ImportSource, bool) error { return errNoImports }
+func (b *Backend) EndImportWithLoss(context.Context) error                    { return errNoImports }
 func (b *Backend) EndImport(context.Context, bool) error                      { return errNoImports }
-func (b *Backend) SourcePromoted(string, int)                                 {}
 
 func (b *Backend) WriteBackup(w io.Writer) error {
 	return b.machine.Snapshot().WriteBackup(w, fsm.BackupMeta{NodeID: "test"})
@@ -329,14 +333,16 @@ func (b *Backend) Restore(string, uint64, int64, []byte) (command.Outcome, error
 	return command.Refused, errNoRestores
 }
 
-func (b *Backend) Restoring() resp.RestoreInfo { return resp.RestoreInfo{} }
-
 func (b *Backend) Export() (replication.Export, error) { return b.machine.Snapshot(), nil }
 
 func (b *Backend) SetReplicaModules(takes func() bool) { b.machine.SetReplicaModules(takes) }
 
 func (b *Backend) OnPropagate(listen func(index uint64, stream []byte)) {
 	b.machine.OnPropagate(listen)
+}
+
+func (b *Backend) OnPropagateExact(listen func(index uint64, stream []byte)) {
+	b.machine.OnPropagateExact(listen)
 }
 
 // ReportedVersion returns the Redis version that scripts see.

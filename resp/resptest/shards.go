@@ -3,10 +3,8 @@ package resptest
 import (
 	"context"
 	"sync"
-	"time"
 
 	"github.com/redoubtdb/redoubt/fsm"
-	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/slots"
 )
 
@@ -68,16 +66,11 @@ func (b *Backend) ShardsChanged() <-chan struct{} {
 
 func (b *Backend) Sharded() bool                         { return b.machine.Slots() != nil }
 func (b *Backend) Slots() *slots.State                   { return b.machine.Slots() }
-func (b *Backend) Throttled(int) bool                    { return false }
-func (b *Backend) WriteDelay(_, _ int) time.Duration     { return 0 }
+func (b *Backend) FormerSlots() *slots.State             { return b.machine.FormerSlots() }
 func (b *Backend) SlotUsage(set slots.Set) []slots.Usage { return b.machine.SlotUsage(set) }
 
 func (b *Backend) KeysInSlot(db, slot, limit int) ([]string, int, bool) {
 	return b.machine.KeysInSlot(db, slot, limit)
-}
-
-func (b *Backend) WriteAtOwner(context.Context, int, int, [][]byte) command.Outcome {
-	return command.Refused
 }
 
 func (b *Backend) ShardsStatus(context.Context) slots.Status {

@@ -39,7 +39,7 @@ type verdict struct {
 	text string
 }
 
-// Missing implements ability.MajorityWatcher.
+// Missing is resp.Backend.MissingMajority.
 func (w *Watcher) Missing() string {
 	v := w.verdict.Load()
 	if v == nil || !lacksLeader(v.node) { // A leader may have come since the last round.

@@ -11,8 +11,8 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/redoubtdb/redoubt/internal/ability"
 	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
+	"github.com/redoubtdb/redoubt/resp"
 	"github.com/redoubtdb/redoubt/transport"
 )
 
@@ -59,7 +59,7 @@ func (p *Port) secrets() (all []string) {
 	return all
 }
 
-// Challenge implements ability.PeerVerifier. Only this process can tell its challenges from random text.
+// Challenge is that of resp.Backend. Only this process can tell its challenges from random text.
 func (p *Port) Challenge(nonce string) string {
 	salt := rand.Text()
 	return salt + "." + sign(p.challengeKey, nonce, salt)
@@ -70,7 +70,7 @@ func (p *Port) hasIssued(nonce, challenge string) bool {
 	return isSigned(signature, p.challengeKey, nonce, salt)
 }
 
-// AnswerProof implements ability.PeerVerifier.
+// AnswerProof is that of resp.Backend.
 func (p *Port) AnswerProof(ctx context.Context, challenge, text, proof string) (peerAddr string, err error) {
 	for _, secret := range p.secrets() {
 		if isSigned(proof, secret, proofLabel, challenge, text) {
@@ -78,7 +78,7 @@ func (p *Port) AnswerProof(ctx context.Context, challenge, text, proof string) (
 			return p.transport.Addr(), err
 		}
 	}
-	return "", ability.ErrNoProof
+	return "", resp.ErrNoProof
 }
 
 func (p *Port) answerMessage(ctx context.Context, text string) error {

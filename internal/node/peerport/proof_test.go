@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"github.com/redoubtdb/redoubt/fsm"
-	"github.com/redoubtdb/redoubt/internal/ability"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
+	"github.com/redoubtdb/redoubt/resp"
 	"github.com/redoubtdb/redoubt/transport"
 )
 
@@ -32,7 +32,7 @@ func TestNothingHappensWithoutAProof(t *testing.T) {
 			testenv.Must(t, err)
 			answer, err := p.AnswerProof(t.Context(), "fresh", call, c.proof)
 			for what, happened := range map[string]bool{
-				"accepted": !errors.Is(err, ability.ErrNoProof), "answered": answer != "", "dialed": f.dialed.Load(),
+				"accepted": !errors.Is(err, resp.ErrNoProof), "answered": answer != "", "dialed": f.dialed.Load(),
 				"stored": f.stored != nil, "remembered": f.caller.ClusterID == "c",
 			} {
 				if happened != c.valid {

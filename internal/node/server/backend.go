@@ -21,7 +21,6 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/contract/callnotes"
 	"github.com/redoubtdb/redoubt/internal/base/redisversion"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
-	"github.com/redoubtdb/redoubt/internal/leadership"
 	"github.com/redoubtdb/redoubt/internal/node/majority"
 	"github.com/redoubtdb/redoubt/internal/node/peerport"
 	"github.com/redoubtdb/redoubt/internal/node/rollcall"
@@ -105,8 +104,6 @@ func (b *backend) Replicas() []resp.Replica {
 	}
 	return out
 }
-
-var _ leadership.Owner = (*backend)(nil)
 
 func (b *backend) TransferLeadershipTo(ctx context.Context, respAddr string) error {
 	id := ""
@@ -236,7 +233,7 @@ func (b *backend) replaying() bool {
 	return b.s.warmUp.loading.Load() && !b.Node.Leading() && b.Withdrawn() == nil
 }
 
-// Withdrawn is an optional part of a resp.Backend. Such a node has applied its whole log.
+// Withdrawn implements resp.Backend. Such a node has applied its whole log.
 func (b *backend) Withdrawn() error {
 	if err := b.Node.Failed(); errors.Is(err, cluster.ErrOldCopy) {
 		return err
@@ -244,7 +241,7 @@ func (b *backend) Withdrawn() error {
 	return nil
 }
 
-// Lagging is an optional part of a resp.Backend. A node that is still catching up would deliver messages that are older
+// Lagging implements resp.Backend. A node that is still catching up would deliver messages that are older
 // than their subscriptions, and one that has not joined yet none at all.
 func (b *backend) Lagging() string {
 	if b.replaying() {
@@ -314,20 +311,20 @@ func (b *backend) Restoring() resp.RestoreInfo {
 // shards.
 func (b *backend) Sharded() bool { return b.wasSharded && b.replaying() || b.Machine.Slots() != nil }
 
-// FeedStream is an optional part of a resp.Backend, by which it routes the streams of feeds.
+// FeedStream implements resp.Backend.
 func (b *backend) FeedStream(feed string) string { return b.FeedDirectory().Stream(feed) }
 
-// FeedDenial is an optional part of a resp.Backend, by which ACL DRYRUN knows who may read a feed.
+// FeedDenial implements resp.Backend.
 func (b *backend) FeedDenial(user *acl.Permissions, c *command.Call) acl.Denial {
 	return b.FeedDirectory().Denial(user, uint32(b.Machine.Level()), c)
 }
 
-// FeedsAdmitToBatch is an optional part of a resp.Backend, by which it cuts a pipeline that gives feeds much work.
+// FeedsAdmitToBatch implements resp.Backend.
 func (b *backend) FeedsAdmitToBatch(writes int, c command.Call) bool {
 	return b.FeedDirectory().MayJoinBatch(writes, c)
 }
 
-// MemoryIsFull is an optional part of a resp.Backend, by which it lets a write wait for the room that a DEL makes.
+// MemoryIsFull implements resp.Backend.
 func (b *backend) MemoryIsFull() bool {
 	over, evictable := b.Machine.OverMaxmemory()
 	return over && !evictable
@@ -338,10 +335,6 @@ func (b *backend) ShardsChanged() <-chan struct{}    { return b.s.shards.Changed
 func (b *backend) Throttled(slot int) bool           { return b.s.shards.Throttled(slot) }
 func (b *backend) WriteDelay(slot, bytes int) time.Duration {
 	return b.s.shards.WriteDelay(slot, bytes)
-}
-
-func (b *backend) WriteAtOwner(ctx context.Context, slot, db int, args [][]byte) command.Outcome {
-	return b.s.shards.WriteAtOwner(ctx, slot, db, args)
 }
 
 func (b *backend) ShardsStatus(ctx context.Context) slots.Status {

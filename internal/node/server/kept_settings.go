@@ -62,7 +62,7 @@ func (n settingsNode) Members() (ids map[string]string, voters []string) {
 	return ids, voters
 }
 
-// The following methods complete ability.SettingsKeeper.
+// The following methods complete resp.Settings.
 
 func (b *backend) SettingsUndecided() bool { return b.s.syncers.settings.Load().Undecided() }
 func (b *backend) WaitingEdits() []string  { return b.s.syncers.settings.Load().Waiting() }

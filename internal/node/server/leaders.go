@@ -1,9 +1,9 @@
 package server
 
-// MissingMajority is an optional part of a resp.Backend, by which refusals name their cause.
+// MissingMajority implements resp.Backend.
 func (b *backend) MissingMajority() string { return b.majority.Missing() }
 
-// Drained is an optional part of a resp.Backend, by which FAILOVER refuses a target that may not lead.
+// Drained implements resp.Backend.
 func (b *backend) Drained(id string) bool {
 	m, _ := b.Machine.Member(id)
 	return m.Drained

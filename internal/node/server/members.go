@@ -14,7 +14,7 @@ func (b *backend) startRollCalls() {
 	b.s.spawn(b.rollCalls.Run)
 }
 
-// EachMember is an optional part of a resp.Backend.
+// EachMember implements resp.Backend.
 func (b *backend) EachMember(ctx context.Context, talk func(ask func(question []byte) ([]byte, error))) {
 	b.rollCalls.Each(ctx, talk)
 }

@@ -36,30 +36,30 @@ func (b *backend) serveNode(ctx context.Context, op string, args []string) error
 	return markRefusal(b.Node.Admin(ctx, cluster.AdminRequest{Op: cluster.OpJoin, Member: req.Member}))
 }
 
-// FindMember is an optional part of a resp.Backend.
+// FindMember implements resp.Backend.
 func (b *backend) FindMember(ctx context.Context, addr string) (id, respAddr string, ok bool) {
 	m, ok := b.s.peerPort.FindMember(ctx, b.Machine.Cluster().Members, addr)
 	return m.ID, m.RespAddr, ok
 }
 
-// MayBeCalled is an optional part of a resp.Backend.
+// MayBeCalled implements resp.Backend.
 func (b *backend) MayBeCalled() bool { return b.s.peerPort.MayBeCalled() }
 
-// Challenge is an optional part of a resp.Backend.
+// Challenge implements resp.Backend.
 func (b *backend) Challenge(nonce string) string { return b.s.peerPort.Challenge(nonce) }
 
-// AnswerProof is an optional part of a resp.Backend.
+// AnswerProof implements resp.Backend.
 func (b *backend) AnswerProof(ctx context.Context, challenge, message, proof string) (string, error) {
 	return b.s.peerPort.AnswerProof(ctx, challenge, message, proof)
 }
 
-// JoinFailure is an optional part of a resp.Backend.
+// JoinFailure implements resp.Backend.
 func (b *backend) JoinFailure() string {
 	_, why := b.s.explain()
 	return why
 }
 
-// HasEnded is an optional part of a resp.Backend.
+// HasEnded implements resp.Backend.
 func (b *backend) HasEnded(ctx context.Context, id string) bool {
 	return b.s.peerPort.HasEnded(ctx, id)
 }

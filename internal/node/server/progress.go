@@ -101,7 +101,7 @@ func (s *server) followReplay(ctx context.Context) {
 	}
 }
 
-// LoadingProgress is an optional part of a resp.Backend. ok is false once the node has caught up since its start.
+// LoadingProgress implements resp.Backend. ok is false once the node has caught up since its start.
 func (b *backend) LoadingProgress() (p loading.Progress, ok bool) {
 	return b.s.warmUp.tracker.Progress(), b.replaying()
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/redoubtdb/redoubt/resp/rename"
 )
 
-// ReviewConfig implements ability.ConfigReviewer. It adds the checks of a start that do not disturb the running node.
+// ReviewConfig implements resp.Backend. It adds the checks of a start that do not disturb the running node.
 func (b *backend) ReviewConfig() ([]byte, error) {
 	cfg := b.s.cfg
 	r, next := cfg.Review()

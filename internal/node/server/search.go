@@ -4,12 +4,6 @@ import (
 	"context"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/resp"
-)
-
-var (
-	_ resp.AllShards       = (*backend)(nil)
-	_ resp.AllDictionaries = (*backend)(nil)
 )
 
 func (b *backend) SearchShards(ctx context.Context, args [][]byte) ([]command.SearchShare, string) {

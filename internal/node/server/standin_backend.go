@@ -10,17 +10,17 @@ import (
 
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/fsm"
-	"github.com/redoubtdb/redoubt/internal/ability"
 	"github.com/redoubtdb/redoubt/internal/base/contract/callnotes"
 	"github.com/redoubtdb/redoubt/internal/base/netio/psync"
 	"github.com/redoubtdb/redoubt/resp"
+	"github.com/redoubtdb/redoubt/resp/replication"
 )
 
 // standIn is the backend of a Single. As a replica it runs a live import that never ends, and as a master it counts
 // the readers of its replication stream.
 type standIn struct {
 	*backend
-	stream ability.Stream
+	stream replication.Stream
 	// settled is set once the node has the role that its settings give it.
 	settled atomic.Bool
 	// usersSynced is set if the start has applied the edit of the configured users.
@@ -30,8 +30,7 @@ type standIn struct {
 }
 
 var (
-	_ ability.StandIn = (*standIn)(nil)
-	_ ability.Backend = (*standIn)(nil)
+	_ replication.StandIn = (*standIn)(nil)
 )
 
 // clientBackend returns the backend as the clients of this node get it.
@@ -43,9 +42,9 @@ func (s *server) clientBackend(b *backend) resp.Backend {
 	return s.program.single.backend
 }
 
-func (b *standIn) UseStream(stream ability.Stream) { b.stream = stream }
+func (b *standIn) UseStream(stream replication.Stream) { b.stream = stream }
 
-func (b *standIn) Stream() ability.Stream { return b.stream }
+func (b *standIn) Stream() replication.Stream { return b.stream }
 
 func (b *standIn) Alone() bool {
 	voters, nonVoters := b.Node.Suffrage()

@@ -62,7 +62,7 @@ func (s *server) keepInSync(ctx context.Context, proof *catchUp) {
 	}
 }
 
-// SyncState is an optional part of a resp.Backend.
+// SyncState implements resp.Backend.
 func (b *backend) SyncState() loading.Sync {
 	proof, stuck := b.s.warmUp.proof.Load(), b.Node.StuckFor()
 	state := loading.Sync{Never: proof == nil, Behind: proof == nil || !proof.holds()}

@@ -9,6 +9,8 @@ import (
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/slots"
+	"github.com/redoubtdb/redoubt/internal/base/contract/keptsettings"
+	"github.com/redoubtdb/redoubt/internal/base/measure/loading"
 	"github.com/redoubtdb/redoubt/internal/base/redisversion"
 	"github.com/redoubtdb/redoubt/resp"
 	"github.com/redoubtdb/redoubt/resp/info"
@@ -20,6 +22,7 @@ import (
 // the READONLY error that they know. The machine has the methods that read.
 type frozen struct {
 	*fsm.Machine
+	resp.Lone
 	moment           time.Time
 	cluster, version string
 	shutdown         func()
@@ -36,6 +39,9 @@ func (b *frozen) Digest() (uint64, string)                    { return b.DigestA
 func (b *frozen) KeyCounters() stats.KeyCounters              { return stats.KeyCounters(b.Counters()) }
 func (b *frozen) ScriptStats() info.Scripts                   { return info.Scripts(b.Machine.ScriptStats()) }
 func (b *frozen) Export() (replication.Export, error)         { return b.Machine.Snapshot(), nil }
+func (b *frozen) AppliedIndex() uint64                        { return b.Index() }
+func (b *frozen) ClusterID() string                           { return b.cluster }
+func (b *frozen) Leadership() (_, _ string, term uint64)      { return "archive", "", 0 }
 func (b *frozen) Shutdown()                                   { b.shutdown() }
 
 func (b *frozen) MemoryInfo() info.Dataset {
@@ -55,6 +61,11 @@ func (b *frozen) NodeInfo() info.Node {
 		ID: "archive", ClusterID: b.cluster, Version: b.version, State: "follower",
 		CommitIndex: index, AppliedIndex: index, LastIndex: index, LogTimeMillis: b.Now(),
 	}
+}
+
+func (b *frozen) SyncState() loading.Sync {
+	empty := b.Index() == 0
+	return loading.Sync{Behind: empty, Never: empty}
 }
 
 func (b *frozen) WriteBackup(w io.Writer) error {
@@ -83,12 +94,15 @@ func (b *frozen) Relay(_ context.Context, p *command.Proposal)             { b.P
 func (*frozen) AdvanceTime() error                                         { return errFrozen }
 func (*frozen) AcquireLeadership(context.Context) error                    { return errFrozen }
 func (*frozen) TransferLeadershipTo(context.Context, string) error         { return errFrozen }
+func (*frozen) MoveLeadership(context.Context, string) error               { return errFrozen }
 func (*frozen) JoinCluster(context.Context, string) error                  { return errFrozen }
 func (*frozen) Admin(context.Context, string, []string) error              { return errFrozen }
 func (*frozen) ClusterStatus(context.Context, bool) ([]byte, error)        { return nil, errFrozen }
 func (*frozen) Snapshot() error                                            { return errFrozen }
 func (*frozen) Reload() error                                              { return errFrozen }
 func (*frozen) StartImport(context.Context, resp.ImportSource, bool) error { return errFrozen }
+func (*frozen) CheckImport(context.Context, resp.ImportSource, bool) error { return errFrozen }
+func (*frozen) EndImportWithLoss(context.Context) error                    { return errFrozen }
 func (*frozen) EndImport(context.Context, bool) error                      { return errFrozen }
 func (*frozen) ShardsAdmin(context.Context, slots.Request) (bool, error)   { return false, errFrozen }
 
@@ -96,37 +110,19 @@ func (*frozen) Restore(string, uint64, int64, []byte) (command.Outcome, error) {
 	return command.Refused, errFrozen
 }
 
-func (*frozen) WriteAtOwner(context.Context, int, int, [][]byte) command.Outcome {
-	return command.Refused
-}
-
 // There are no other members, no shards and no work in progress.
 
 func (*frozen) Unblock(*command.Proposal, command.UnblockReason) {}
 func (*frozen) Leading() bool                                    { return false }
 func (*frozen) OutOfMemory() bool                                { return false }
-func (*frozen) Replicas() []resp.Replica                         { return nil }
-func (*frozen) ProbeReplicas()                                   {}
-func (*frozen) LeaderAddr() string                               { return "" }
-func (*frozen) Removed() bool                                    { return false }
 func (*frozen) WaitReplicas(context.Context, uint64, int) int    { return 0 }
-func (*frozen) TransferInProgress() bool                         { return false }
-func (*frozen) RecentlyTransferred() bool                        { return false }
-func (*frozen) WritesInFlight() bool                             { return false }
-func (*frozen) Member(string) bool                               { return false }
-func (*frozen) LastSnapshot() time.Time                          { return time.Time{} }
-func (*frozen) HoldExpiry(time.Time)                             {}
 func (*frozen) SetActiveExpire(bool)                             {}
-func (*frozen) Importing() bool                                  { return false }
-func (*frozen) ImportInfo() (info.Import, bool)                  { return info.Import{}, false }
-func (*frozen) ImportedBytes() int64                             { return 0 }
-func (*frozen) SourcePromoted(string, int)                       {}
+func (*frozen) KeptSettings() *keptsettings.State                { return nil }
+func (*frozen) Member(string) bool                               { return false }
 func (*frozen) Restoring() resp.RestoreInfo                      { return resp.RestoreInfo{} }
 func (*frozen) Sharded() bool                                    { return false }
 func (*frozen) RoutingTable() *slots.RoutingTable                { return nil }
 func (*frozen) ShardsChanged() <-chan struct{}                   { return nil }
-func (*frozen) Throttled(int) bool                               { return false }
-func (*frozen) WriteDelay(int, int) time.Duration                { return 0 }
 
 func (b *frozen) ShardsStatus(context.Context) slots.Status {
 	self := slots.ShardInfo{Shard: b.cluster, Owned: slots.All()}

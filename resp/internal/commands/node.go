@@ -7,8 +7,6 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/slots"
-	"github.com/redoubtdb/redoubt/internal/ability"
-	"github.com/redoubtdb/redoubt/internal/base/redisversion"
 	"github.com/redoubtdb/redoubt/resp/wire"
 )
 
@@ -67,12 +65,4 @@ func Peek(state Viewer, t *command.Table, db int, now time.Time, args ...[]byte)
 		return r.Err, false
 	}
 	return strconv.FormatInt(r.Integer, 10), true
-}
-
-// RedisVersion returns the version for INFO, HELLO and LOLWUT. backend may be nil.
-func RedisVersion(backend ability.Versioned) string {
-	if backend != nil {
-		return backend.ReportedVersion()
-	}
-	return redisversion.First.String()
 }

@@ -123,13 +123,6 @@ type Hello struct {
 	Leads   bool   `json:"leads,omitempty"`
 }
 
-// ClusterNamer is a server's backend that tells its cluster without the state machine's lock, even while it loads.
-type ClusterNamer interface {
-	ClusterID() string
-	// Rival is as in Hello.
-	Rival() string
-}
-
 // Info is the reply to REDOUBT LINK INFO, in JSON. It is the view of one node.
 type Info struct {
 	ID string `json:"id"`

@@ -12,7 +12,6 @@ import (
 	"syscall"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/internal/ability"
 	"github.com/redoubtdb/redoubt/internal/base/contract/caller"
 	"github.com/redoubtdb/redoubt/internal/base/netio/mux"
 	"github.com/redoubtdb/redoubt/resp/internal/clients/streams"
@@ -23,6 +22,7 @@ import (
 type Backend interface {
 	Propose(p ...*command.Proposal)
 	Unblock(p *command.Proposal, how command.UnblockReason)
+	PutBack(r command.Reply, db int, call [][]byte) command.Outcome
 }
 
 // Client is a blocked client.
@@ -51,7 +51,6 @@ type departure struct {
 // Watcher watches the blocked clients of a node.
 type Watcher struct {
 	backend    Backend
-	reverser   ability.PopReverser // may be nil
 	background func(func()) bool
 
 	count, departures atomic.Int32 // len(blocked) and len(leaving), readable without mu
@@ -65,9 +64,9 @@ type Watcher struct {
 }
 
 // NewWatcher returns a Watcher that has not started. background runs a function on a goroutine, or returns false.
-func NewWatcher(b Backend, reverser ability.PopReverser, background func(func()) bool) *Watcher {
+func NewWatcher(b Backend, background func(func()) bool) *Watcher {
 	return &Watcher{
-		backend: b, reverser: reverser, background: background, blocked: map[int64]Client{},
+		backend: b, background: background, blocked: map[int64]Client{},
 		leaving: map[int64]departure{}, shared: map[*mux.Conn]*sharedConn{},
 	}
 }

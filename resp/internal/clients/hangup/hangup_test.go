@@ -32,6 +32,8 @@ type calls chan string
 
 func (c calls) Unblock(*command.Proposal, command.UnblockReason) { c <- "unblock" }
 
+func (calls) PutBack(command.Reply, int, [][]byte) command.Outcome { return command.Refused }
+
 func (c calls) Propose(ps ...*command.Proposal) {
 	for _, p := range ps {
 		c <- string(p.Body)
@@ -42,7 +44,7 @@ func TestWritesToItsKeysWaitForAClientThatHasLeft(t *testing.T) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	asked := make(calls, 8)
-	h := NewWatcher(asked, nil, func(f func()) bool { wg.Go(f); return true })
+	h := NewWatcher(asked, func(f func()) bool { wg.Go(f); return true })
 	testenv.Must(t, h.Start())
 	defer h.Close()
 	expect := func(want string) {

@@ -8,10 +8,7 @@ import (
 
 // PutBack offers the cluster the elements that were popped for the client whose replies go to r.
 func (h *Watcher) PutBack(log *slog.Logger, r command.Reply, db int, call [][]byte) command.Outcome {
-	outcome := command.Refused
-	if h.reverser != nil {
-		outcome = h.reverser.PutBack(r, db, call)
-	}
+	outcome := h.backend.PutBack(r, db, call)
 	if outcome != command.Applied {
 		log.Warn("elements popped for a disconnected client may not have been put back", "with", string(call[0]))
 	}

@@ -25,7 +25,7 @@ func TestProposalFindsTheCloseOfAStream(t *testing.T) {
 		return accepted != nil
 	})
 	asked := make(calls, 8)
-	h := NewWatcher(asked, nil, nil)
+	h := NewWatcher(asked, nil)
 	h.Watch(Client{
 		ID: 1, Stream: &streams.Client{Stream: accepted}, HungUp: new(atomic.Bool), Wake: func() {},
 		Write: new(command.Proposal), Spec: &command.Spec{Name: "blpop"},

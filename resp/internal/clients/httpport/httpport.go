@@ -12,7 +12,6 @@ import (
 	"sync/atomic"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/internal/ability"
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/internal/httpapi"
 	"github.com/redoubtdb/redoubt/resp/internal/clients/socket"
@@ -36,12 +35,12 @@ var errStopping = errors.New("CLUSTERDOWN the request was not executed: the node
 type Backend interface {
 	catchup.Backend
 	Leading() bool
+	AppliedIndex() uint64
 }
 
 // Config configures a Port.
 type Config struct {
 	Backend  Backend
-	Indexed  ability.Indexed // may be nil
 	Settings *config.Config
 	Users    *users.Registry
 	Table    *command.Table
@@ -68,13 +67,9 @@ type Port struct {
 // New returns a Port of a server that stops when serving ends.
 func New(serving context.Context, c Config) *Port {
 	p := &Port{c: c, barrier: catchup.New(serving, c.Backend)}
-	o := httpapi.Options{
-		Connect: p.connect, Full: p.full, Accounts: p.accounts, Table: c.Table, Log: c.Log,
-	}
-	if c.Indexed != nil {
-		o.Index = c.Indexed.AppliedIndex
-	}
-	p.Server = httpapi.New(o)
+	p.Server = httpapi.New(httpapi.Options{
+		Connect: p.connect, Full: p.full, Accounts: p.accounts, Table: c.Table, Log: c.Log, Index: c.Backend.AppliedIndex,
+	})
 	p.SetMemoryLimit(c.MemoryLimit)
 	return p
 }

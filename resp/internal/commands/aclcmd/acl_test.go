@@ -3,16 +3,24 @@ package aclcmd
 import (
 	"testing"
 
+	"github.com/redoubtdb/redoubt/fsm/acl"
+	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/resp/internal/commands/cmdtest"
 	"github.com/redoubtdb/redoubt/resp/internal/features/users"
 )
 
-// newEnv has only the default user. It has no backend, so a proposal panics.
+type noFeeds struct{ users.Backend }
+
+func (noFeeds) FeedDenial(*acl.Permissions, *command.Call) acl.Denial {
+	return acl.Denial{Reason: acl.Allowed}
+}
+
+// newEnv has only the default user. A proposal panics.
 func newEnv(t *testing.T) Env {
 	cfg, table := config.New(), cmdtest.Table(Commands)
 	e := Env{Session: cmdtest.Session(t, 1), Config: cfg, Table: table, Now: cmdtest.Now}
-	e.Users = users.New(users.Config{Settings: cfg, Table: table})
+	e.Users = users.New(users.Config{Backend: noFeeds{}, Settings: cfg, Table: table})
 	e.Users.Logout(e.Session)
 	return e
 }

@@ -23,7 +23,7 @@ func (node) ShardsAdmin(context.Context, slots.Request) (bool, error) {
 }
 
 func TestOperations(t *testing.T) {
-	e := Env{Session: cmdtest.Session(t, 1), Backend: node{}, Reads: reads.NewConfirmer(nil, nil, config.New())}
+	e := Env{Session: cmdtest.Session(t, 1), Backend: node{}, Reads: reads.NewConfirmer(nil, config.New())}
 	cmdtest.Run(t, Commands, e, `
 		REDOUBT ADMIN remove n2 => -ERR asked remove [n2]
 		REDOUBT SHARDS ADMIN {} => -TRYAGAIN no leader

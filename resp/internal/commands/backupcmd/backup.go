@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/internal/ability"
 	"github.com/redoubtdb/redoubt/internal/base/contract/callnotes"
 	"github.com/redoubtdb/redoubt/internal/base/contract/effect"
 	"github.com/redoubtdb/redoubt/resp/internal/clients/session"
@@ -21,10 +20,9 @@ import (
 
 // Env is what the handlers may use.
 type Env struct {
-	Session   *session.Session
-	Client    Client
-	Backend   Backend
-	Abilities ability.Restore
+	Session *session.Session
+	Client  Client
+	Backend Backend
 }
 
 // Client is the caller's connection.
@@ -44,6 +42,8 @@ type Backend interface {
 	WriteBackup(w io.Writer) error
 	Restore(step string, id uint64, n int64, part []byte) (command.Outcome, error)
 	Restoring() RestoreInfo
+	CheckRestoreMemory(memory int64, dropFirst bool) error
+	RestoredAt(id uint64) uint64
 }
 
 // RestoreInfo is the JSON reply of REDOUBT RESTORE STATUS.
@@ -176,8 +176,8 @@ func (e Env) restore(w *wire.Writer, args [][]byte) {
 	outcome, err := b.Restore(step, uint64(id), n, part)
 	switch text := e.failureText(outcome, err); {
 	case outcome == command.Applied:
-		if log := e.Abilities.RestoreLocator; log != nil && step == "end" {
-			w.Notes().Logged(callnotes.Position{Index: log.RestoredAt(uint64(id))})
+		if step == "end" {
+			w.Notes().Logged(callnotes.Position{Index: b.RestoredAt(uint64(id))})
 		}
 		w.Simple("OK")
 	case strings.HasPrefix(text, "CLUSTERDOWN"): // The cluster is up; the leader refused the step.
@@ -199,11 +199,9 @@ func (e Env) checkRestore(w *wire.Writer, args [][]byte) {
 		w.Error(command.ErrNotInteger)
 		return
 	}
-	if b := e.Abilities.RestoreChecker; b != nil {
-		if err := b.CheckRestoreMemory(memory, dropFirst); err != nil {
-			w.Error("ERR " + err.Error())
-			return
-		}
+	if err := e.Backend.CheckRestoreMemory(memory, dropFirst); err != nil {
+		w.Error("ERR " + err.Error())
+		return
 	}
 	w.Simple("OK")
 }

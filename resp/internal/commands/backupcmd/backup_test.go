@@ -16,6 +16,8 @@ type node struct {
 	outcome command.Outcome
 }
 
+func (node) RestoredAt(uint64) uint64 { return 1 }
+
 func (n *node) SendAll() bool                 { n.sends--; return n.sends >= 0 }
 func (n *node) SetWriteTimeout(time.Duration) {}
 func (n *node) Leading() bool                 { return true }

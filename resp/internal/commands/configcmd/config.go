@@ -11,7 +11,6 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/internal/ability"
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/internal/base/contract/effect"
 	"github.com/redoubtdb/redoubt/internal/base/contract/keptsettings"
@@ -25,18 +24,16 @@ import (
 
 // Env is what the handlers may use.
 type Env struct {
-	Session  *session.Session
-	Client   Client
-	Config   *config.Config
-	Log      *slog.Logger
-	Backend  Backend
-	Reviewer ability.ConfigReviewer // may be nil
-	Keeper   ability.SettingsKeeper // may be nil
-	Barrier  interface {
+	Session *session.Session
+	Client  Client
+	Config  *config.Config
+	Log     *slog.Logger
+	Backend Backend
+	Keeper  Keeper
+	Barrier interface {
 		Wait(context.Context) (behind bool)
 		Confirm(context.Context) bool
 	}
-	Raft     Raft
 	Stats    interface{ ResetStats() }
 	Keyspace *events.Keyspace
 	Members  members.Others
@@ -52,11 +49,20 @@ type Backend interface {
 	Loading() bool
 	Level() uint32
 	NodeInfo() info.Node
+	Propose(ps ...*command.Proposal)
 }
 
-// Raft is the part of resp.Backend that is needed only with a Keeper.
-type Raft interface {
-	Propose(ps ...*command.Proposal)
+// Keeper is the part of resp.Backend that knows the settings in the node's log and in its files.
+type Keeper interface {
+	// KeptSettings returns nil unless the cluster keeps its settings. It must be cheap.
+	KeptSettings() *keptsettings.State
+	// SettingsUndecided reports whether the node has restarted in such a cluster, and has not applied them yet.
+	SettingsUndecided() bool
+	WaitingEdits() []string
+	AwaitEviction()
+	RewriteKept(ctx context.Context, portEvents *string) error
+	// ReviewConfig returns a config.Review as JSON. It reads files, and so may block.
+	ReviewConfig() ([]byte, error)
 }
 
 // Client is the caller's connection.
@@ -116,11 +122,11 @@ func (e Env) get(w *wire.Writer, args [][]byte) {
 			pairs = append(pairs, [2]string{config.ClusterEventsName, letters})
 		}
 	}
-	if e.Keeper != nil && command.HasWord(args[2:], keptsettings.ViewName) {
+	if command.HasWord(args[2:], keptsettings.ViewName) {
 		pairs = append(pairs, [2]string{keptsettings.ViewName, e.view()})
 	}
-	if e.Reviewer != nil && command.HasWord(args[2:], config.ReviewName) {
-		review, err := e.Reviewer.ReviewConfig()
+	if command.HasWord(args[2:], config.ReviewName) {
+		review, err := e.Keeper.ReviewConfig()
 		if err != nil {
 			w.Error("ERR " + err.Error())
 			return

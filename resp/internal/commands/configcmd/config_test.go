@@ -1,6 +1,7 @@
 package configcmd
 
 import (
+	"context"
 	"log/slog"
 	"testing"
 
@@ -11,6 +12,7 @@ import (
 	"github.com/redoubtdb/redoubt/resp/internal/clients/session"
 	"github.com/redoubtdb/redoubt/resp/internal/commands/cmdtest"
 	"github.com/redoubtdb/redoubt/resp/internal/features/events"
+	"github.com/redoubtdb/redoubt/resp/internal/replication/members"
 )
 
 type node struct {
@@ -34,6 +36,8 @@ func (n *node) Default() *acl.User { return acl.Default() }
 
 func (n *node) NodeInfo() info.Node { return info.Node{} }
 
+func (*node) EachMember(context.Context, func(func([]byte) ([]byte, error))) {}
+
 func (n *node) Failure(text string) string { return text }
 
 func (n *node) Propose(p *command.Proposal) {
@@ -48,10 +52,15 @@ func (n *node) Propose(p *command.Proposal) {
 	p.Finish(command.Applied, n.index, nil)
 }
 
+// backend is a node as a Backend, whose Propose differs from that of a Client.
+type backend struct{ *node }
+
+func (backend) Propose(...*command.Proposal) { panic("only the client proposes") }
+
 func newEnv(t *testing.T, n *node) Env {
 	return Env{
-		Session: cmdtest.Session(t, 1), Config: config.New(), Log: slog.New(slog.DiscardHandler), Backend: n, Stats: n,
-		Keyspace: &n.keyspace, Users: n, Client: n,
+		Session: cmdtest.Session(t, 1), Config: config.New(), Log: slog.New(slog.DiscardHandler), Backend: backend{n}, Stats: n,
+		Keyspace: &n.keyspace, Users: n, Client: n, Keeper: keeper{}, Barrier: keeper{}, Members: members.Of(n),
 	}
 }
 

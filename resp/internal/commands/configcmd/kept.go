@@ -21,13 +21,13 @@ func isKeepable(pair [2]string) bool { return config.IsKeepable(pair[0]) }
 
 // keeps reports whether this node knows that the cluster keeps its settings, or knew it during its last run.
 func (e Env) keeps() bool {
-	return e.Keeper != nil && (e.Keeper.KeptSettings() != nil || e.Keeper.SettingsUndecided())
+	return e.Keeper.KeptSettings() != nil || e.Keeper.SettingsUndecided()
 }
 
 // keepsNow is keeps for a command that would otherwise change this node alone. The cluster may have made its choice a
 // moment ago, so the node catches up first.
 func (e Env) keepsNow() bool {
-	if e.Keeper != nil && e.Keeper.KeptSettings() == nil && (e.keeps() || e.Backend.Level() >= keptsettings.Level) {
+	if e.Keeper.KeptSettings() == nil && (e.keeps() || e.Backend.Level() >= keptsettings.Level) {
 		e.Barrier.Wait(e.Session.Ctx)
 	}
 	return e.keeps()
@@ -109,7 +109,7 @@ func (e Env) proposeChange(w *wire.Writer, change keptsettings.Change) (errText 
 		e.Client.Propose(p)
 	} else {
 		p.Forward = true
-		e.Raft.Propose(p)
+		e.Backend.Propose(p)
 	}
 	<-p.Done
 	switch {
@@ -140,7 +140,7 @@ func (e Env) choose(w *wire.Writer, request string) (errText string) {
 		return "ERR " + keptsettings.ViewName + ` is changed with "redoubt cluster config keep"`
 	}
 	e.Barrier.Wait(e.Session.Ctx)
-	if e.Keeper == nil || e.Backend.Level() < keptsettings.Level {
+	if e.Backend.Level() < keptsettings.Level {
 		return "ERR a cluster can keep its settings once all nodes run 1.2.0 or later, and the upgrade is final"
 	}
 	values, _, err := e.Config.Split(config.Pairs(asked.Values), e.Session.Local())

@@ -4,18 +4,18 @@ import (
 	"context"
 	"testing"
 
-	"github.com/redoubtdb/redoubt/internal/ability"
 	"github.com/redoubtdb/redoubt/internal/base/contract/keptsettings"
 	"github.com/redoubtdb/redoubt/resp/internal/commands/cmdtest"
 )
 
 // keeper is a node that has caught up with a state.
 type keeper struct {
-	ability.SettingsKeeper
+	Keeper
 	state *keptsettings.State
 }
 
 func (k keeper) KeptSettings() *keptsettings.State  { return k.state }
+func (k keeper) SettingsUndecided() bool            { return false }
 func (k keeper) Wait(context.Context) (behind bool) { return false }
 func (k keeper) Confirm(context.Context) bool       { return true }
 

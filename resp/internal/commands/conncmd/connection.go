@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/internal/ability"
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/internal/base/contract/effect"
 	"github.com/redoubtdb/redoubt/resp/internal/clients/session"
@@ -26,7 +25,6 @@ type Env struct {
 	Users   *users.Registry
 	Events  *events.Router
 	Backend Backend
-	Version ability.Versioned // may be nil
 	Roles   Roles
 	Config  *config.Config
 }
@@ -43,6 +41,7 @@ type Client interface {
 type Backend interface {
 	Databases() int
 	Sharded() bool
+	ReportedVersion() string
 }
 
 // Roles is what the family asks of role.View.
@@ -261,7 +260,7 @@ func (e Env) hello(w *wire.Writer, args [][]byte) {
 	}
 	w.Map(n)
 	w.StringField("server", "redis")
-	w.StringField("version", commands.RedisVersion(e.Version))
+	w.StringField("version", e.Backend.ReportedVersion())
 	w.IntField("proto", w.Protocol())
 	w.BulkString("id")
 	w.Int(e.Session.ID())

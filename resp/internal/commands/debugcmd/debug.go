@@ -15,7 +15,6 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/internal/ability"
 	"github.com/redoubtdb/redoubt/internal/base/contract/effect"
 	"github.com/redoubtdb/redoubt/resp/cmdinfo"
 	"github.com/redoubtdb/redoubt/resp/info"
@@ -28,7 +27,6 @@ import (
 type Env struct {
 	Session *session.Session
 	Backend Backend
-	Clock   ability.ClockShifter // may be nil
 	Table   *command.Table
 	Log     *slog.Logger
 	Now     func() time.Time
@@ -41,6 +39,7 @@ type Backend interface {
 	Digest() (index uint64, sum string)
 	Reload() error
 	SetActiveExpire(on bool)
+	SetClockOffset(d time.Duration) error
 }
 
 // Commands is the family's table.
@@ -153,15 +152,11 @@ func (e Env) activeExpire(w *wire.Writer, args [][]byte) {
 
 func (e Env) clockOffset(w *wire.Writer, args [][]byte) {
 	ms, ok := command.ParseInt(args[0])
-	switch {
-	case !ok || ms > math.MaxInt64/int64(time.Millisecond) || ms < math.MinInt64/int64(time.Millisecond):
+	if !ok || ms > math.MaxInt64/int64(time.Millisecond) || ms < math.MinInt64/int64(time.Millisecond) {
 		w.Error(command.ErrNotInteger)
 		return
-	case e.Clock == nil:
-		w.Error("ERR not supported: this server's clock cannot be shifted")
-		return
 	}
-	if err := e.Clock.SetClockOffset(time.Duration(ms) * time.Millisecond); err != nil {
+	if err := e.Backend.SetClockOffset(time.Duration(ms) * time.Millisecond); err != nil {
 		w.Error("ERR " + err.Error())
 		return
 	}

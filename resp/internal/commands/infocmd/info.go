@@ -95,13 +95,13 @@ func (r *Reporter) text(to reader, words []string) string {
 	section("Server", byDefault|toSentinel, func() {
 		t.Server(info.Process{
 			Version: node().Version, Mode: commands.Mode(to.asSentinel, to.roles.ClusterMode()), Port: to.port,
-			RunID: r.RunID, Started: r.Started, Now: r.Now(), RedisVersion: commands.RedisVersion(r.Abilities.Versioned),
+			RunID: r.RunID, Started: r.Started, Now: r.Now(), RedisVersion: b.ReportedVersion(),
 		}, r.Config)
 	})
 	section("Clients", byDefault|toSentinel, func() {
 		t.Clients(r.Clients.Summary())
-		if waits := r.Abilities.BlockingReporter; waits != nil && !to.asSentinel {
-			keys, onDelete := waits.BlockingKeys()
+		if !to.asSentinel {
+			keys, onDelete := b.BlockingKeys()
 			t.Field("total_blocking_keys", keys)
 			t.Field("total_blocking_keys_on_nokey", onDelete)
 		}
@@ -114,10 +114,8 @@ func (r *Reporter) text(to reader, words []string) string {
 		if err := r.Saves.Failure(); err != nil {
 			t.Field("rdb_last_bgsave_error", strings.Join(strings.Fields(err.Error()), " "))
 		}
-		if start := r.Abilities.StartReporter; start != nil {
-			if progress, starting := start.LoadingProgress(); starting {
-				progress.Info(t.Field)
-			}
+		if progress, starting := b.LoadingProgress(); starting {
+			progress.Info(t.Field)
 		}
 	})
 	section("Stats", byDefault|toSentinel, func() {
@@ -131,7 +129,7 @@ func (r *Reporter) text(to reader, words []string) string {
 		if r.HTTPDropped != nil {
 			t.Field("http_api_messages_dropped", r.HTTPDropped())
 		}
-		writeLinks(t, r.Abilities.LinkReporter)
+		writeLinks(t, b.LinkStats())
 	})
 	section("Replication", byDefault, func() {
 		t.Replication(to.roles.Role(), string(r.Failover.Phase()), r.Config)
@@ -139,12 +137,10 @@ func (r *Reporter) text(to reader, words []string) string {
 	})
 	section("CPU", byDefault|toSentinel, t.CPU)
 	section("Modules", byDefault, func() { t.Modules(r.Modules) })
-	if indexes := r.Abilities.IndexReporter; indexes != nil {
-		section("Search", byDefault, func() { t.Search(indexes.IndexStats(r.Now().UnixMilli())) })
-	}
+	section("Search", byDefault, func() { t.Search(b.IndexStats(r.Now().UnixMilli())) })
 	// As with the archive, a cluster without feeds shows the section only to those who name it.
-	if feeds := r.Abilities.FeedReporter; feeds != nil && (has("feeds") || b.MemoryInfo().Feeds > 0) {
-		section("Feeds", byDefault, func() { t.Feeds(feeds.FeedStatus(r.Now().UnixMilli())) })
+	if has("feeds") || b.MemoryInfo().Feeds > 0 {
+		section("Feeds", byDefault, func() { t.Feeds(b.FeedStatus(r.Now().UnixMilli())) })
 	}
 	section("Commandstats", onRequest, func() { t.CommandStats(r.Counters) })
 	section("Errorstats", byDefault, func() { t.ErrorStats(r.Counters) })

@@ -16,13 +16,15 @@ type node struct {
 	Clients
 }
 
-func (node) KeyspaceInfo() []info.Keyspace { return []info.Keyspace{{DB: 2, Keys: 3}} }
-func (node) Summary() info.Clients         { return info.Clients{Connected: 7} }
+func (node) KeyspaceInfo() []info.Keyspace      { return []info.Keyspace{{DB: 2, Keys: 3}} }
+func (node) BlockingKeys() (keys, onDelete int) { return 5, 3 }
+func (node) MemoryInfo() info.Dataset           { return info.Dataset{} }
+func (node) Summary() info.Clients              { return info.Clients{Connected: 7} }
 
 func TestSections(t *testing.T) {
 	r := &Reporter{Backend: node{}, Clients: node{}}
 	text := r.Text(false, "KEYSPACE", "clients", "sentinel", "nothing")
-	testenv.Contains(t, text, "connected_clients:7", "db2:keys=3")
+	testenv.Contains(t, text, "connected_clients:7", "total_blocking_keys:5", "db2:keys=3")
 	if !strings.HasPrefix(text, "# Clients") || strings.Count(text, "# ") != 2 {
 		t.Errorf("%q", text)
 	}

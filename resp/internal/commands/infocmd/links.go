@@ -1,16 +1,12 @@
 package infocmd
 
 import (
-	"github.com/redoubtdb/redoubt/internal/ability"
+	"github.com/redoubtdb/redoubt/internal/base/contract/link"
 	"github.com/redoubtdb/redoubt/resp/info"
 )
 
 // writeLinks writes the fields of INFO stats about the links of proxies.
-func writeLinks(t *info.Text, links ability.LinkReporter) {
-	if links == nil {
-		return
-	}
-	stats := links.LinkStats()
+func writeLinks(t *info.Text, stats link.Stats) {
 	t.Field("links", stats.Open)
 	t.Field("link_reply_bytes", stats.ReplyBytes)
 	t.Field("link_settles", stats.Settles)

@@ -5,8 +5,10 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/slots"
-	"github.com/redoubtdb/redoubt/internal/ability"
 	"github.com/redoubtdb/redoubt/internal/base/config"
+	"github.com/redoubtdb/redoubt/internal/base/contract/changefeed"
+	"github.com/redoubtdb/redoubt/internal/base/contract/link"
+	"github.com/redoubtdb/redoubt/internal/base/measure/loading"
 	"github.com/redoubtdb/redoubt/internal/base/process/sysinfo"
 	"github.com/redoubtdb/redoubt/internal/leadership"
 	"github.com/redoubtdb/redoubt/resp/auth"
@@ -20,11 +22,10 @@ import (
 
 // Reporter collects the figures of a server. Any goroutine may call its methods, once the exported fields are set.
 type Reporter struct {
-	Backend   Backend
-	Abilities ability.Reports
-	Roles     Roles
-	Clients   Clients
-	Saves     interface {
+	Backend Backend
+	Roles   Roles
+	Clients Clients
+	Saves   interface {
 		Info() info.Saves
 		Failure() error
 	}
@@ -57,6 +58,12 @@ type Backend interface {
 	MemoryInfo() info.Dataset
 	ScriptStats() info.Scripts
 	ImportedBytes() int64
+	ReportedVersion() string
+	BlockingKeys() (keys, onDelete int)
+	LinkStats() link.Stats
+	IndexStats(clock int64) command.IndexStats
+	FeedStatus(clock int64) []changefeed.Status
+	LoadingProgress() (p loading.Progress, ok bool)
 }
 
 // Roles is what the family asks of role.View.

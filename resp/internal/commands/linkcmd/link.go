@@ -16,7 +16,6 @@ import (
 	"strings"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/internal/ability"
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/internal/base/contract/effect"
 	"github.com/redoubtdb/redoubt/internal/base/contract/link"
@@ -36,19 +35,18 @@ import (
 
 // Env is what the handlers may use.
 type Env struct {
-	Session   *session.Session
-	Batch     *Batch
-	Client    Client
-	Backend   Backend
-	Abilities *ability.Proxy
-	Others    members.Others
-	Roles     *role.View
-	Router    *routing.Router
-	Users     *users.Registry
-	Config    *config.Config
-	Events    interface{ Dismissals() uint64 }
-	Keyspace  interface{ TellsOfMisses() bool }
-	RunID     string
+	Session  *session.Session
+	Batch    *Batch
+	Client   Client
+	Backend  Backend
+	Others   members.Others
+	Roles    *role.View
+	Router   *routing.Router
+	Users    *users.Registry
+	Config   *config.Config
+	Events   interface{ Dismissals() uint64 }
+	Keyspace interface{ TellsOfMisses() bool }
+	RunID    string
 	// Serving ends before the server closes its clients.
 	Serving context.Context
 }
@@ -73,6 +71,11 @@ type Backend interface {
 	Loading() bool
 	Importing() bool
 	NodeInfo() info.Node
+	ClusterID() string
+	Rival() string
+	QuorumMember() link.QuorumMember
+	ShardMembers(ctx context.Context, shard string) ([]link.Member, error)
+	PinSlots(ctx context.Context, pin link.Pin) (holds bool, err error)
 }
 
 // Name is the name of the command in the table.
@@ -157,7 +160,7 @@ func (e Env) link(w *wire.Writer, args [][]byte) {
 
 func (e Env) referral() referral.Referral {
 	return referral.Referral{
-		Cluster: e.clusterID(),
+		Cluster: e.Backend.ClusterID(),
 		Port:    uint16(e.Config.Int("standalone-port")),
 		TLSPort: uint16(e.Config.Int("tls-standalone-port")),
 	}
@@ -232,7 +235,7 @@ func (e Env) client(w *wire.Writer, args [][]byte) {
 
 func (e Env) hello(w *wire.Writer) {
 	id, leader, _ := e.Roles.Leadership()
-	hello := link.Hello{Cluster: e.clusterID(), Led: leader != "", Upgraded: e.upgraded(), Seal: " #" + rand.Text()}
+	hello := link.Hello{Cluster: e.Backend.ClusterID(), Led: leader != "", Upgraded: e.upgraded(), Seal: " #" + rand.Text()}
 	hello.Node = id
 	hello.Process = e.RunID
 	hello.Leads = leader != "" && leader == id
@@ -246,9 +249,7 @@ func (e Env) hello(w *wire.Writer) {
 		hello.FirstShard = st.Cluster
 	}
 	hello.Fenced = e.fenced()
-	if namer := e.Abilities.ClusterNamer; namer != nil {
-		hello.Rival = namer.Rival()
-	}
+	hello.Rival = e.Backend.Rival()
 	e.Client.SetSeal(hello.Seal)
 	commands.ReplyJSON(w, hello)
 }
@@ -266,13 +267,6 @@ func (e Env) streams(w *wire.Writer, args [][]byte) {
 		w.Simple("OK")
 		e.Session.Quit = true
 	}
-}
-
-func (e Env) clusterID() string {
-	if namer := e.Abilities.ClusterNamer; namer != nil {
-		return namer.ClusterID()
-	}
-	return e.Backend.NodeInfo().ClusterID
 }
 
 func (e Env) upgraded() bool { return e.Backend.Level() >= release.Level060 }

@@ -38,11 +38,7 @@ func (e Env) read(w *wire.Writer, args [][]byte) {
 }
 
 func (e Env) term(w *wire.Writer) {
-	var reply link.TermReply
-	if node := e.Abilities.QuorumReader; node != nil {
-		reply = node.QuorumMember().Term()
-	}
-	commands.ReplyJSON(w, reply)
+	commands.ReplyJSON(w, e.Backend.QuorumMember().Term())
 }
 
 // readQuorum returns nil unless the proxy should confirm reads. It may repeat them, which would double keymiss events.
@@ -50,9 +46,8 @@ func (e Env) readQuorum() *link.ReadQuorum {
 	if e.Batch.proxied { // Each new client's connection sends INFO too, only to learn whether it needs a login.
 		return nil
 	}
-	node := e.Abilities.QuorumReader
-	if node == nil || e.Config.String("read-consistency") != "linearizable" || e.Keyspace.TellsOfMisses() {
+	if e.Config.String("read-consistency") != "linearizable" || e.Keyspace.TellsOfMisses() {
 		return nil
 	}
-	return node.QuorumMember().ReadQuorum()
+	return e.Backend.QuorumMember().ReadQuorum()
 }

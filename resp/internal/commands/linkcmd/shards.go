@@ -66,7 +66,7 @@ func CutOwning(s *session.Session, args [][]byte) (digest uint64, wrapped [][]by
 	return positive(args[3]), args[4:]
 }
 
-func (e Env) shardID() string { return slots.ShardID(e.clusterID()) }
+func (e Env) shardID() string { return slots.ShardID(e.Backend.ClusterID()) }
 
 func (e Env) fenced() bool {
 	st := e.Router.LastSlots()
@@ -82,34 +82,29 @@ func (e Env) shards(w *wire.Writer) {
 }
 
 func (e Env) shardMembers(w *wire.Writer, shard string) {
-	shards := e.Abilities.ProxyGuide
-	switch {
-	case shard == e.shardID():
+	if shard == e.shardID() {
 		commands.ReplyJSON(w, e.Members())
-	case shards == nil:
-		w.Error("ERR this node cannot reach the other shards")
-	default:
-		found, err := shards.ShardMembers(e.Session.Ctx, shard)
-		if err != nil {
-			w.Error("CLUSTERDOWN the shard does not answer: " + err.Error())
-			return
-		}
-		commands.ReplyJSON(w, found)
+		return
 	}
+	found, err := e.Backend.ShardMembers(e.Session.Ctx, shard)
+	if err != nil {
+		w.Error("CLUSTERDOWN the shard does not answer: " + err.Error())
+		return
+	}
+	commands.ReplyJSON(w, found)
 }
 
 // pin sets a pin, or removes it if its digest is 0. It holds up moves, so it takes the permission for a flush.
 func (e Env) pin(w *wire.Writer, token []byte, digest uint64) {
-	shards := e.Abilities.ProxyGuide
 	switch {
-	case shards == nil || tooLong(token):
+	case tooLong(token):
 		w.Error(command.ErrSyntax)
 		return
 	case !e.Client.May("flushdb") && !e.Client.May("flushall"):
 		w.Error("NOPERM this user has no permissions to run the 'flushdb' or 'flushall' command")
 		return
 	}
-	switch holds, err := shards.PinSlots(e.Session.Ctx, link.Pin{Token: string(token), Digest: digest}); {
+	switch holds, err := e.Backend.PinSlots(e.Session.Ctx, link.Pin{Token: string(token), Digest: digest}); {
 	case err != nil:
 		w.Error("CLUSTERDOWN " + err.Error() + w.Notes().Seal)
 	case !holds && digest != 0:

@@ -7,7 +7,6 @@ import (
 	"errors"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/internal/ability"
 	"github.com/redoubtdb/redoubt/resp/internal/clients/session"
 	"github.com/redoubtdb/redoubt/resp/internal/commands"
 	"github.com/redoubtdb/redoubt/resp/wire"
@@ -16,12 +15,26 @@ import (
 // Env is what the handlers may use.
 type Env struct {
 	Session  *session.Session
-	Verifier ability.PeerVerifier // nil if the backend has no peers
+	Verifier Verifier
 	// DelayFailure is that of users.Registry, so that wrong proofs and wrong passwords count together.
 	DelayFailure func(*session.Session)
 	// Challenge belongs to the connection. It is empty unless a challenge awaits its proof.
 	Challenge *string
 }
+
+// Verifier is the part of resp.Backend that answers other nodes which prove the cluster's secret at the client port.
+type Verifier interface {
+	// MayBeCalled reports whether other machines may have no other way to this node.
+	MayBeCalled() bool
+	// Challenge returns a text that it has never returned before.
+	Challenge(nonce string) string
+	// AnswerProof acts on a message, or does nothing and returns ErrNoProof. The caller must pass only a challenge that
+	// Challenge has returned, and each only once.
+	AnswerProof(ctx context.Context, challenge, message, proof string) (answer string, err error)
+}
+
+// ErrNoProof refuses a caller that has not proved the cluster's secret.
+var ErrNoProof = errors.New("the proof does not match the challenge and masterauth")
 
 const flags = commands.Unscripted | command.NoAuth | command.NoMulti | command.SkipMonitor | command.SkipSlowlog
 
@@ -36,8 +49,6 @@ var Commands = []commands.Entry[Env]{{
 
 func (e Env) peer(w *wire.Writer, args [][]byte) {
 	switch {
-	case e.Verifier == nil:
-		w.Error("ERR this server has no peers")
 	case len(args) == 4 && command.IsWord(args[2], "challenge"):
 		*e.Challenge = e.Verifier.Challenge(string(args[3]))
 		w.BulkString(*e.Challenge)
@@ -51,12 +62,12 @@ func (e Env) peer(w *wire.Writer, args [][]byte) {
 func (e Env) prove(w *wire.Writer, message, proof string) {
 	ctx, cancel := context.WithTimeout(e.Session.Ctx, commands.AdminTimeout)
 	defer cancel()
-	answer, err := "", ability.ErrNoProof
+	answer, err := "", ErrNoProof
 	if challenge := *e.Challenge; challenge != "" {
 		*e.Challenge = ""
 		answer, err = e.Verifier.AnswerProof(ctx, challenge, message, proof)
 	}
-	if errors.Is(err, ability.ErrNoProof) {
+	if errors.Is(err, ErrNoProof) {
 		e.DelayFailure(e.Session)
 		w.Error("WRONGPASS " + err.Error())
 		return

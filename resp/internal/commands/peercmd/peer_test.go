@@ -7,7 +7,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/redoubtdb/redoubt/internal/ability"
 	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 	"github.com/redoubtdb/redoubt/resp/internal/clients/session"
@@ -15,13 +14,13 @@ import (
 )
 
 // echo takes the nonce for the challenge, and the challenge for its proof.
-type echo struct{ ability.PeerVerifier }
+type echo struct{ Verifier }
 
 func (echo) Challenge(nonce string) string { return nonce }
 
 func (echo) AnswerProof(_ context.Context, challenge, message, proof string) (string, error) {
 	if proof != challenge {
-		return "", ability.ErrNoProof
+		return "", ErrNoProof
 	}
 	return message, nil
 }

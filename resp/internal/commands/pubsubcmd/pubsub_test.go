@@ -4,7 +4,6 @@ import (
 	"testing"
 
 	"github.com/redoubtdb/redoubt/fsm/slots"
-	"github.com/redoubtdb/redoubt/internal/ability"
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/resp/internal/commands/cmdtest"
 	"github.com/redoubtdb/redoubt/resp/internal/features/events"
@@ -20,11 +19,12 @@ func (*client) TakePushes() {}
 
 type backend struct{ events.Backend }
 
+func (backend) Lagging() string     { return "" }
 func (backend) Slots() *slots.State { return nil }
 
 func TestSubscriptions(t *testing.T) {
 	c := &client{}
-	router := events.NewRouter(backend{}, ability.Events{}, config.New(), nil, nil)
+	router := events.NewRouter(backend{}, config.New(), nil, nil)
 	e := Env{Session: cmdtest.Session(t, 1), Events: router, Client: c}
 	e.Session.Subs.Hub, e.Session.Subs.Client = e.Events.Hub, c
 	cmdtest.Run(t, Commands, e, `

@@ -30,7 +30,6 @@ type Env struct {
 	Session      *session.Session
 	Client       Client
 	Backend      Backend
-	ExactStream  bool // whether the backend is an ability.ExactSource
 	Roles        Roles
 	Failover     *failover.Coordinator
 	Imports      imports.Control

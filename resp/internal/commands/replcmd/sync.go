@@ -88,7 +88,7 @@ func (e Env) replconf(w *wire.Writer, args [][]byte) {
 				o.RDBFunctions = true
 			}
 		case "redoubt-stream": // Unlike a capa, an option that the master lacks gets an error.
-			if !e.ExactStream || !command.IsWord(value, "exact") {
+			if !command.IsWord(value, "exact") {
 				w.Error("ERR Unsupported redoubt-stream option: " + commands.Clip(value))
 				return
 			}

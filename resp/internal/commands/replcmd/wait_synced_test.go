@@ -7,7 +7,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/redoubtdb/redoubt/internal/ability"
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/internal/base/process/tick"
 	"github.com/redoubtdb/redoubt/resp/internal/commands/cmdtest"
@@ -17,7 +16,6 @@ import (
 // slowMembers is a leader whose followers take these times for an answer. Each has the entry from its second answer on.
 type slowMembers struct {
 	*node
-	ability.RollCaller
 	delays []time.Duration
 }
 

@@ -27,7 +27,7 @@ func (e Env) lolwut(w *wire.Writer, args [][]byte) {
 			return
 		}
 	}
-	w.Verbatim("txt", drawRedoubt()+"\nRedis ver. "+commands.RedisVersion(e.Version)+"\n")
+	w.Verbatim("txt", drawRedoubt()+"\nRedis ver. "+e.Backend.ReportedVersion()+"\n")
 }
 
 // The sizes of the drawing, in characters.

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/internal/ability"
 	"github.com/redoubtdb/redoubt/internal/base/contract/callnotes"
 	"github.com/redoubtdb/redoubt/internal/base/contract/effect"
 	"github.com/redoubtdb/redoubt/resp/cmdinfo"
@@ -27,7 +26,6 @@ type Env struct {
 	Client  events.Monitor
 	Events  *events.Router
 	Backend Backend
-	Version ability.Versioned // may be nil
 	Saves   *Saves
 	Modules []command.ModuleInfo
 	Log     *slog.Logger
@@ -38,6 +36,7 @@ type Env struct {
 type Backend interface {
 	Time() time.Time
 	Shutdown()
+	ReportedVersion() string
 }
 
 const saveFlags = command.Admin | command.NoScript | command.NoAsyncLoading

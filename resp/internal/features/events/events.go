@@ -13,7 +13,6 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/slots"
-	"github.com/redoubtdb/redoubt/internal/ability"
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/resp/internal/clients/session"
 	"github.com/redoubtdb/redoubt/resp/output"
@@ -27,6 +26,8 @@ type Backend interface {
 	OnEvents(classes command.EventClass, listen func(index uint64, happened []command.Event))
 	Loading() bool
 	Slots() *slots.State
+	OnKeyspaceEvents(listen func(command.KeyspaceEvents) command.EventClass)
+	Lagging() string
 }
 
 // Router holds a node's listeners, and subscribes to the events that they need.
@@ -39,11 +40,10 @@ type Router struct {
 	// Receivers is how many clients the last message went to. It belongs to the goroutine that applies the log.
 	Receivers int
 
-	backend   Backend
-	abilities ability.Events
-	cfg       *config.Config
-	onHello   func(message string)
-	log       *slog.Logger
+	backend Backend
+	cfg     *config.Config
+	onHello func(message string)
+	log     *slog.Logger
 	// lastWarning is the cause that was logged when listeners were last dismissed.
 	lastWarning atomic.Value
 	dismissals  atomic.Uint64
@@ -55,12 +55,10 @@ type Router struct {
 const trackedKeysSetting = "tracking-table-max-keys"
 
 // NewRouter returns a Router that gets no events before Start. onHello gets the hello messages of Sentinels.
-func NewRouter(
-	b Backend, abilities ability.Events, cfg *config.Config, log *slog.Logger, onHello func(message string),
-) *Router {
+func NewRouter(b Backend, cfg *config.Config, log *slog.Logger, onHello func(message string)) *Router {
 	r := &Router{
 		Hub: new(pubsub.Hub), SentinelHub: new(pubsub.Hub),
-		backend: b, abilities: abilities, cfg: cfg, log: log, onHello: onHello,
+		backend: b, cfg: cfg, log: log, onHello: onHello,
 	}
 	r.Tracker, r.Monitors.cfg = tracking.NewTable(cfg.Live(trackedKeysSetting), r.Delivery), cfg
 	return r
@@ -73,14 +71,12 @@ func (r *Router) Start() {
 	r.cfg.OnChange(trackedKeysSetting, func(_, _ string) error { r.Tracker.Shrink(); return nil })
 }
 
-// subscribeToKeyspace reads the setting anew. A log can change the setting too (ADR 93), so with such a backend it is
-// read under the state machine's lock, and takes effect with the very next command.
+// subscribeToKeyspace reads the setting anew. A log can change the setting too (ADR 93), so it is read under the
+// state machine's lock, and takes effect with the very next command.
 func (r *Router) subscribeToKeyspace() {
-	if b := r.abilities.KeyspaceNotifier; b != nil {
-		b.OnKeyspaceEvents(func(set command.KeyspaceEvents) command.EventClass {
-			return r.readKeyspaceSetting() | r.Keyspace.FollowCluster(set)
-		})
-	}
+	r.backend.OnKeyspaceEvents(func(set command.KeyspaceEvents) command.EventClass {
+		return r.readKeyspaceSetting() | r.Keyspace.FollowCluster(set)
+	})
 	r.Subscribe()
 }
 
@@ -95,15 +91,12 @@ func (r *Router) Delivery() output.Delivery {
 	return output.Delivery{Limit: r.cfg.OutputLimit(config.PubSubClient)}
 }
 
-// Subscribe subscribes to the events that are needed now: messages, the classes in notify-keyspace-events, key changes
-// while a client is tracking, and script calls while there is a monitor.
+// Subscribe subscribes to the events that are needed now: messages, key changes while a client is tracking, and script
+// calls while there is a monitor.
 func (r *Router) Subscribe() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	classes := command.EventMessages | command.EventGap
-	if r.abilities.KeyspaceNotifier == nil {
-		classes |= r.readKeyspaceSetting()
-	}
 	if r.Tracker.Active() {
 		classes |= command.EventTracking
 	}

@@ -11,7 +11,6 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/slots"
-	"github.com/redoubtdb/redoubt/internal/ability"
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 	"github.com/redoubtdb/redoubt/resp/internal/clients/session"
@@ -22,14 +21,17 @@ import (
 
 // machine remembers what the Router has subscribed to.
 type machine struct {
-	classes command.EventClass
-	loading bool
+	classes, keyspace command.EventClass
+	loading           bool
 	// lagsUntil is when it stops lagging.
 	lagsUntil time.Time
 }
 
 func (m *machine) OnEvents(classes command.EventClass, _ func(uint64, []command.Event)) {
 	m.classes = classes
+}
+func (m *machine) OnKeyspaceEvents(listen func(command.KeyspaceEvents) command.EventClass) {
+	m.keyspace = listen(command.KeyspaceEvents{})
 }
 func (m *machine) Loading() bool       { return m.loading }
 func (m *machine) Slots() *slots.State { return nil }
@@ -42,7 +44,7 @@ func (m *machine) Lagging() string {
 }
 
 func newRouter(m *machine, cfg *config.Config) *Router {
-	return NewRouter(m, ability.Of(m).Events, cfg, slog.New(slog.DiscardHandler), func(string) {})
+	return NewRouter(m, cfg, slog.New(slog.DiscardHandler), func(string) {})
 }
 
 type client struct {
@@ -69,8 +71,8 @@ func TestLoadingNodeDropsOnlyHellos(t *testing.T) {
 	r := newRouter(m, cfg)
 	r.Start()
 	testenv.Must(t, cfg.Set([][2]string{{"notify-keyspace-events", "K$"}}, true))
-	if m.classes != command.EventMessages|command.EventGap|command.EventString {
-		t.Errorf("subscribed to %b", m.classes)
+	if m.classes != command.EventMessages|command.EventGap || m.keyspace != command.EventString {
+		t.Errorf("subscribed to %b and %b", m.classes, m.keyspace)
 	}
 	subs := pubsub.Subscriptions{Hub: r.Hub, Client: c}
 	subs.Add(pubsub.Pattern, "*")

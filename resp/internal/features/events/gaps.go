@@ -44,10 +44,7 @@ func (r *Router) obstacle() string {
 	if st := r.backend.Slots(); st != nil && st.Removed {
 		return "its shard was removed"
 	}
-	if b := r.abilities.Lagger; b != nil {
-		return b.Lagging()
-	}
-	return ""
+	return r.backend.Lagging()
 }
 
 // Watch dismisses the listeners whenever this node cannot serve them, until ctx ends.

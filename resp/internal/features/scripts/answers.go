@@ -150,8 +150,8 @@ func (n *Node) deniesScript(s *session.Session, question [][]byte) bool {
 }
 
 func (n *Node) askLeader(s *session.Session, q nodecall.Request) (*command.Answers, error) {
-	if n.asker != nil && !n.backend.Leading() {
-		encoded, err := n.asker.AskLeader(s.Ctx, q.Encode())
+	if !n.backend.Leading() {
+		encoded, err := n.backend.AskLeader(s.Ctx, q.Encode())
 		if err != nil {
 			return nil, err
 		}

@@ -7,6 +7,7 @@ package scripts
 
 import (
 	"cmp"
+	"context"
 	"crypto/sha1" // Redis names scripts by it
 	"encoding/hex"
 	"log/slog"
@@ -17,7 +18,6 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/internal/ability"
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/internal/base/contract/pipelined"
 	"github.com/redoubtdb/redoubt/resp/info"
@@ -37,6 +37,7 @@ type Backend interface {
 	OutOfMemory() bool
 	ScriptStats() info.Scripts
 	View(calls []command.Call, o command.ReadOptions, r command.Reply) bool
+	AskLeader(ctx context.Context, questions []byte) ([]byte, error)
 }
 
 // Commands are those that the node executes outside the state machine, such as INFO.
@@ -49,7 +50,6 @@ type Commands interface {
 // Config configures a Node. All fields are required.
 type Config struct {
 	Backend  Backend
-	Asker    ability.LeaderAsker // may be nil
 	Members  members.Others
 	Commands Commands
 	Table    *command.Table
@@ -69,7 +69,6 @@ type Node struct {
 	ReadTimeMax time.Duration
 
 	backend   Backend
-	asker     ability.LeaderAsker // may be nil
 	members   members.Others
 	commands  Commands
 	table     *command.Table
@@ -98,7 +97,7 @@ func NewNode(c Config) *Node {
 	return &Node{
 		ReadTimeMax: 2 * time.Second, backend: c.Backend, commands: c.Commands, table: c.Table, roles: c.Roles,
 		users: c.Users, pauses: c.Pauses, hub: c.Hub, busyAfter: c.BusyAfter, log: c.Logger,
-		asker: c.Asker, members: c.Members,
+		members: c.Members,
 	}
 }
 

@@ -2,6 +2,7 @@ package scripts
 
 import (
 	"bytes"
+	"context"
 	"fmt"
 	"log/slog"
 	"testing"
@@ -9,7 +10,6 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/internal/ability"
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 	"github.com/redoubtdb/redoubt/resp/info"
@@ -24,6 +24,7 @@ func words(line string) [][]byte { return bytes.Fields([]byte(line)) }
 type leader struct{ role.Backend }
 
 func (leader) Leading() bool                                                { return true }
+func (leader) AskLeader(context.Context, []byte) ([]byte, error)            { return nil, nil }
 func (leader) Loading() bool                                                { return false }
 func (leader) Importing() bool                                              { return false }
 func (leader) OutOfMemory() bool                                            { return false }
@@ -45,7 +46,7 @@ func (c *counter) Run(*session.Session, command.Call) []byte {
 func begin(t *testing.T) (*Node, *Read) {
 	cfg := config.New()
 	n := NewNode(Config{
-		Backend: leader{}, Commands: new(counter), Roles: role.NewView(leader{}, ability.Role{}, cfg, time.Now),
+		Backend: leader{}, Commands: new(counter), Roles: role.NewView(leader{}, cfg, time.Now),
 		Pauses: new(pause.State), BusyAfter: cfg.Live("busy-reply-threshold"), Logger: slog.New(slog.DiscardHandler),
 	})
 	r := n.Begin(&session.Session{Ctx: t.Context()})

@@ -12,8 +12,8 @@ import (
 // DryRun returns the denial that a user would get for a call in a database.
 func (r *Registry) DryRun(user *acl.Permissions, db int, spec *command.Spec, args [][]byte) acl.Denial {
 	d := user.CheckIn(db, spec, args)
-	if r.feeds != nil && d.Reason == acl.Allowed {
-		return r.feeds.FeedDenial(user, &command.Call{Spec: spec, Args: args, DB: db})
+	if d.Reason == acl.Allowed {
+		return r.backend.FeedDenial(user, &command.Call{Spec: spec, Args: args, DB: db})
 	}
 	return d
 }

@@ -15,7 +15,6 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/internal/ability"
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/internal/base/contract/callnotes"
 	"github.com/redoubtdb/redoubt/resp/auth"
@@ -37,12 +36,12 @@ type Backend interface {
 	Level() uint32
 	Propose(p ...*command.Proposal)
 	Relay(ctx context.Context, p *command.Proposal)
+	FeedDenial(user *acl.Permissions, c *command.Call) acl.Denial
 }
 
 // Config configures a Registry. Seed, OnFile and Renames may be nil.
 type Config struct {
 	Backend       Backend
-	Feeds         ability.FeedGuard // may be nil
 	Barrier       *catchup.Barrier
 	Settings      *config.Config
 	Table         *command.Table
@@ -66,7 +65,6 @@ type Registry struct {
 	OnFile func(*acl.Users)
 
 	backend       Backend
-	feeds         ability.FeedGuard // may be nil
 	cfg           *config.Config
 	table         *command.Table
 	renames       *rename.Map
@@ -88,7 +86,7 @@ func New(c Config) *Registry {
 	r := &Registry{
 		Commands: acl.NewCommands(c.Table), OnFile: c.OnFile, backend: c.Backend, cfg: c.Settings, table: c.Table,
 		renames: c.Renames, entryBytesMax: c.EntryBytesMax, logger: c.Logger, now: c.Now, seed: c.Seed,
-		Barrier: c.Barrier, feeds: c.Feeds, changed: make(chan struct{}, 1),
+		Barrier: c.Barrier, changed: make(chan struct{}, 1),
 	}
 	if r.OnFile == nil {
 		r.OnFile = func(*acl.Users) {}

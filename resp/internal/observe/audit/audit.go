@@ -18,21 +18,20 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/slots"
-	"github.com/redoubtdb/redoubt/internal/ability"
 	"github.com/redoubtdb/redoubt/internal/base/contract/callnotes"
 	"github.com/redoubtdb/redoubt/resp/internal/clients/session"
 	"github.com/redoubtdb/redoubt/resp/wire"
 )
 
-// Backend is the node. resp.Backend describes the method.
+// Backend is the node. resp.Backend describes the methods.
 type Backend interface {
 	RoutingTable() *slots.RoutingTable
+	FormerSlots() *slots.State
 }
 
 // Trail is a node's audit trail.
 type Trail struct {
 	backend Backend
-	former  ability.FormerShard // may be nil
 	table   *command.Table
 	out     slog.Handler
 	now     func() time.Time
@@ -42,8 +41,8 @@ type Trail struct {
 }
 
 // New returns a Trail that writes to log, whatever its level is.
-func New(b Backend, former ability.FormerShard, table *command.Table, log *slog.Logger, now func() time.Time) *Trail {
-	return &Trail{backend: b, former: former, table: table, out: log.Handler(), now: now}
+func New(b Backend, table *command.Table, log *slog.Logger, now func() time.Time) *Trail {
+	return &Trail{backend: b, table: table, out: log.Handler(), now: now}
 }
 
 // Call is a command that has ended.
@@ -281,10 +280,8 @@ func (t *Trail) ownShard() string {
 	if table := t.backend.RoutingTable(); table != nil {
 		return table.Self
 	}
-	if t.former != nil {
-		if former := t.former.FormerSlots(); former != nil && len(former.Peers) > 0 {
-			return former.Shard
-		}
+	if former := t.backend.FormerSlots(); former != nil && len(former.Peers) > 0 {
+		return former.Shard
 	}
 	return ""
 }

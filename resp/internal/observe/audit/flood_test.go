@@ -18,6 +18,7 @@ import (
 
 type unsharded struct{}
 
+func (unsharded) FormerSlots() *slots.State         { return nil }
 func (unsharded) RoutingTable() *slots.RoutingTable { return nil }
 
 // fixture is a trail with a clock that the test moves.
@@ -30,7 +31,7 @@ type fixture struct {
 
 func newFixture() *fixture {
 	f := &fixture{now: time.Unix(1e9, 0)}
-	f.Trail = New(unsharded{}, nil, nil, slog.New(slog.NewTextHandler(&f.log, nil)), func() time.Time { return f.now })
+	f.Trail = New(unsharded{}, nil, slog.New(slog.NewTextHandler(&f.log, nil)), func() time.Time { return f.now })
 	return f
 }
 

@@ -9,8 +9,8 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/slots"
-	"github.com/redoubtdb/redoubt/internal/ability"
 	"github.com/redoubtdb/redoubt/internal/base/config"
+	"github.com/redoubtdb/redoubt/internal/base/measure/writetime"
 	"github.com/redoubtdb/redoubt/internal/base/process/sysinfo"
 	"github.com/redoubtdb/redoubt/resp/hotkeys"
 	"github.com/redoubtdb/redoubt/resp/internal/clients/session"
@@ -44,8 +44,8 @@ type Recorder struct {
 	SlotStats atomic.Pointer[slotstats.Counters] // nil while they are off
 	// Audit is set by the server, and called by connections, because it needs to know more of a call than Record does.
 	Audit *audit.Trail
-	// Writes is nil if the backend does not time its writes.
-	Writes ability.WriteTimer
+	// Writes must be set before Stalled is called.
+	Writes func() *writetime.Tracker
 
 	counters                                         *stats.Counters
 	cfg                                              *config.Config
@@ -68,12 +68,7 @@ func NewRecorder(counters *stats.Counters, cfg *config.Config, now func() time.T
 }
 
 // Stalled returns for how long slow entries have locked the state machine so far.
-func (r *Recorder) Stalled() time.Duration {
-	if r.Writes == nil {
-		return 0
-	}
-	return r.Writes.WriteTimes().Stalled()
-}
+func (r *Recorder) Stalled() time.Duration { return r.Writes().Stalled() }
 
 // Record enters one call into all statistics. Each of them that is switched off costs one comparison. Latencies count
 // took, for which the client has waited. Whatever names the cause of a load counts the call's execution alone.

@@ -10,10 +10,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/redoubtdb/redoubt/internal/ability"
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/internal/base/contract/callnotes"
-	"github.com/redoubtdb/redoubt/internal/base/process/tick"
 	"github.com/redoubtdb/redoubt/internal/leadership"
 	"github.com/redoubtdb/redoubt/resp/info"
 	"github.com/redoubtdb/redoubt/resp/internal/replication/role"
@@ -21,6 +19,7 @@ import (
 
 // Backend is the part of resp.Backend that moves leadership.
 type Backend interface {
+	leadership.Owner
 	Leading() bool
 	NodeInfo() info.Node
 	Replicas() []role.Replica
@@ -28,29 +27,20 @@ type Backend interface {
 	AcquireLeadership(ctx context.Context) error
 	TransferLeadershipTo(ctx context.Context, respAddr string) error
 	TransferInProgress() bool
-	Admin(ctx context.Context, op string, args []string) error
+	HasEnded(ctx context.Context, id string) bool
+	Drained(id string) bool
 }
 
 // Coordinator moves leadership. It runs at most one FAILOVER at a time. Set its exported fields before the first use.
 type Coordinator struct {
-	Backend   Backend
-	Abilities ability.Failover
-	Roles     *role.View
-	Config    *config.Config
-	Log       *slog.Logger
+	Backend Backend
+	Roles   *role.View
+	Config  *config.Config
+	Log     *slog.Logger
 	// Serving ends when the server closes. Go runs f on a goroutine that the server then waits for, or returns false if
 	// it is closed.
 	Serving context.Context
 	Go      func(f func()) bool
-
-	fallback leadership.Machine // serves a backend that is no leadership.Owner
-}
-
-func (c *Coordinator) machine() *leadership.Machine {
-	if owner := c.Abilities.Owner; owner != nil {
-		return owner.Transfers()
-	}
-	return &c.fallback
 }
 
 // Phase also reports leadership transfers that other commands have started.
@@ -58,26 +48,25 @@ func (c *Coordinator) Phase() leadership.Phase {
 	if c.Backend.TransferInProgress() {
 		return leadership.InProgress
 	}
-	return c.machine().Phase()
+	return c.Backend.Transfers().Phase()
 }
 
 // Busy reports whether other requests must be refused. A former leader that only watches the election takes them.
 func (c *Coordinator) Busy() bool {
-	watches := c.Abilities.Owner != nil
-	return c.Phase() != leadership.None && (c.Backend.Leading() || !watches)
+	return c.Phase() != leadership.None && c.Backend.Leading()
 }
 
 // Start starts a leadership transfer to a target. timeout limits the wait for it
 // to catch up; 0 means no limit. It returns false if a failover is running or the server is closed.
 func (c *Coordinator) Start(target role.Target, timeout time.Duration) bool {
 	ctx, cancel := context.WithCancel(c.Serving)
-	if !c.machine().Register(cancel) {
+	if !c.Backend.Transfers().Register(cancel) {
 		cancel()
 		return false
 	}
 	end := func() {
 		cancel()
-		c.machine().Advance(leadership.None)
+		c.Backend.Transfers().Advance(leadership.None)
 	}
 	started := c.Go(func() {
 		defer end()
@@ -93,7 +82,7 @@ func (c *Coordinator) Start(target role.Target, timeout time.Duration) bool {
 
 // Abort cancels the running failover, if there is one, and waits for it to end. After an error, leadership may move.
 func (c *Coordinator) Abort(ctx context.Context) (found bool, err error) {
-	ended, inTime := c.machine().Abort()
+	ended, inTime := c.Backend.Transfers().Abort()
 	if ended == nil {
 		return false, nil
 	}
@@ -122,7 +111,7 @@ func (c *Coordinator) run(ctx context.Context, target role.Target, timeout time.
 	if err := c.awaitSync(catchUp, target); err != nil {
 		return err
 	}
-	c.machine().Advance(leadership.InProgress)
+	c.Backend.Transfers().Advance(leadership.InProgress)
 	move, cancel := c.withHandoverTimeout(ctx)
 	defer cancel()
 	return c.Backend.TransferLeadershipTo(move, target.Addr)
@@ -157,15 +146,13 @@ func (c *Coordinator) awaitSync(ctx context.Context, target role.Target) error {
 // TargetIsDown reports whether every member that may be the target has ended, although it still counts as online.
 // FAILOVER would then reply OK and move nothing. One that is merely silent is waited for, as in Redis.
 func (c *Coordinator) TargetIsDown(ctx context.Context, target role.Target) bool {
-	b := c.Abilities.DeathReporter
-	return b != nil && !slices.ContainsFunc(c.Backend.Replicas(), func(r role.Replica) bool {
-		return c.Obstacle(r) == "" && (target.IsAny() || target.Is(r.ID, r.RespAddr)) && !b.HasEnded(ctx, r.ID)
+	return !slices.ContainsFunc(c.Backend.Replicas(), func(r role.Replica) bool {
+		return c.Obstacle(r) == "" && (target.IsAny() || target.Is(r.ID, r.RespAddr)) && !c.Backend.HasEnded(ctx, r.ID)
 	})
 }
 
 // Obstacle returns what keeps another member from leading, as the rest of a sentence about it, or "".
 func (c *Coordinator) Obstacle(r role.Replica) string {
-	drains := c.Abilities.DrainReporter
 	switch {
 	case r.Witness:
 		return "is a witness, so it cannot lead: it serves no clients"
@@ -173,7 +160,7 @@ func (c *Coordinator) Obstacle(r role.Replica) string {
 		return "is not online"
 	case !r.Voter:
 		return "has no vote, so it cannot lead: it is still catching up, or was demoted"
-	case drains != nil && drains.Drained(r.ID):
+	case c.Backend.Drained(r.ID):
 		return "is drained, so it may not lead: see redoubt cluster undrain"
 	}
 	return ""
@@ -183,20 +170,11 @@ func (c *Coordinator) withHandoverTimeout(ctx context.Context) (context.Context,
 	return context.WithTimeout(ctx, c.Config.Duration("handover-timeout-ms"))
 }
 
-// acquireRetry is the pause between two attempts with a backend that is no leadership.Owner.
-const acquireRetry = 250 * time.Millisecond
-
 // Acquire makes this node the leader. That may take an election, because the old leader may just have died.
 func (c *Coordinator) Acquire(ctx context.Context) error {
 	ctx, cancel := c.withHandoverTimeout(ctx)
 	defer cancel()
-	outlastsElections := c.Abilities.Owner != nil
-	for {
-		err := c.Backend.AcquireLeadership(ctx)
-		if err == nil || outlastsElections || !tick.Sleep(ctx, acquireRetry) {
-			return c.explain(err)
-		}
-	}
+	return c.explain(c.Backend.AcquireLeadership(ctx))
 }
 
 var errHandoverTimeout = leadership.UnknownAsWorded(
@@ -220,14 +198,8 @@ func (c *Coordinator) Transfer(ctx context.Context, to role.Target) error {
 			id = r.ID
 		}
 	}
-	switch owner := c.Abilities.Owner; {
-	case owner == nil && c.Backend.Leading():
-		return c.explain(c.Backend.TransferLeadershipTo(ctx, to.Addr))
-	case id == "" && !to.IsAny():
+	if id == "" && !to.IsAny() {
 		return callnotes.Refusal(fmt.Errorf("no other member is at %s", to.Addr))
-	case owner == nil:
-		return c.explain(c.Backend.Admin(ctx, "transfer-leader", []string{id}))
-	default:
-		return c.explain(owner.MoveLeadership(ctx, id))
 	}
+	return c.explain(c.Backend.MoveLeadership(ctx, id))
 }

@@ -18,11 +18,14 @@ import (
 type leader struct {
 	Backend
 	transfers int
+	machine   leadership.Machine
 }
 
-func (l *leader) Leading() bool            { return true }
-func (l *leader) TransferInProgress() bool { return false }
-func (l *leader) NodeInfo() info.Node      { return info.Node{AppliedIndex: 100} }
+func (l *leader) Transfers() *leadership.Machine { return &l.machine }
+func (l *leader) Drained(string) bool            { return false }
+func (l *leader) Leading() bool                  { return true }
+func (l *leader) TransferInProgress() bool       { return false }
+func (l *leader) NodeInfo() info.Node            { return info.Node{AppliedIndex: 100} }
 
 func (l *leader) Replicas() []role.Replica {
 	return []role.Replica{
@@ -76,8 +79,8 @@ func TestAbortAfterTimeoutNowIsNoSuccess(t *testing.T) {
 		return true
 	}
 	c.Start(role.Target{}, 0)
-	c.machine().Begin()
-	c.machine().Send(t.Context(), 1)
+	c.Backend.Transfers().Begin()
+	c.Backend.Transfers().Send(t.Context(), 1)
 	if found, err := c.Abort(t.Context()); !found || !errors.Is(err, leadership.ErrUnknown) {
 		t.Errorf("found %v, %v", found, err)
 	}

@@ -9,14 +9,21 @@ import (
 	"strconv"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/internal/ability"
 	"github.com/redoubtdb/redoubt/resp/info"
 	"github.com/redoubtdb/redoubt/resp/internal/commands"
+	"github.com/redoubtdb/redoubt/resp/replication"
 	"github.com/redoubtdb/redoubt/resp/wire"
 )
 
 // Source is where the data come from.
-type Source = ability.ImportSource
+type Source struct {
+	Host           string
+	Port           int
+	User, Password string
+	TLS            bool
+	// SkipUnsupported skips keys of unsupported types.
+	SkipUnsupported bool
+}
 
 // Backend is the part of resp.Backend that imports need.
 type Backend interface {
@@ -25,19 +32,20 @@ type Backend interface {
 	ImportInfo() (info.Import, bool)
 	StartImport(ctx context.Context, from Source, replace bool) error
 	EndImport(ctx context.Context, abandon bool) error
+	CheckImport(ctx context.Context, from Source, replace bool) error
+	EndImportWithLoss(ctx context.Context) error
 }
 
 // Control starts and ends imports. Its methods write one reply.
 type Control struct {
 	Backend Backend
-	Guard   ability.ImportGuard // may be nil
-	Serving context.Context     // ends when the server closes
+	Serving context.Context // ends when the server closes
 	// StandIn is set only for REPLICAOF, which makes a node that stands in for Redis a lasting replica.
-	StandIn ability.StandIn
+	StandIn replication.StandIn
 }
 
 // standIn returns the backend if the command is to work as in Redis, and otherwise nil.
-func (c Control) standIn() ability.StandIn {
+func (c Control) standIn() replication.StandIn {
 	if c.StandIn != nil && c.StandIn.Alone() {
 		return c.StandIn
 	}
@@ -88,25 +96,17 @@ func (c Control) End(ctx context.Context, w *wire.Writer, abandon bool) {
 
 // Check replies whether Start would be refused.
 func (c Control) Check(ctx context.Context, w *wire.Writer, from Source, replace bool) {
-	if c.Guard == nil {
-		w.Error(command.ErrSyntax)
-		return
-	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(c.Serving, cancel)()
-	commands.ReplyDone(w, "ERR the import would not start: ", c.Guard.CheckImport(ctx, from, replace))
+	commands.ReplyDone(w, "ERR the import would not start: ", c.Backend.CheckImport(ctx, from, replace))
 }
 
 // EndWithLoss ends the import and keeps the data, even if they are known to be incomplete.
 func (c Control) EndWithLoss(ctx context.Context, w *wire.Writer) {
-	if c.Guard == nil {
-		w.Error(command.ErrSyntax)
-		return
-	}
 	ctx, cancel := context.WithTimeout(ctx, commands.AdminTimeout)
 	defer cancel()
-	commands.ReplyDone(w, "ERR could not end the import: ", c.Guard.EndImportWithLoss(ctx))
+	commands.ReplyDone(w, "ERR could not end the import: ", c.Backend.EndImportWithLoss(ctx))
 }
 
 // ParsePort parses a master's port. If it returns false, it has replied with an error.

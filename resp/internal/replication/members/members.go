@@ -16,7 +16,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/redoubtdb/redoubt/internal/ability"
 	"github.com/redoubtdb/redoubt/internal/base/process/tick"
 	"github.com/redoubtdb/redoubt/resp/internal/clients/session"
 )
@@ -93,11 +92,16 @@ func Fit(args [][]byte) bool {
 	return size <= pageBytesGoal
 }
 
-// Others are the other members. The zero value has none.
-type Others struct{ backend ability.RollCaller }
+// Others are the other members.
+type Others struct{ backend Backend }
 
-// Of returns the members that a backend can call. There are none if it is nil.
-func Of(backend ability.RollCaller) Others { return Others{backend} }
+// Backend is the Raft node. resp.Backend describes the method.
+type Backend interface {
+	EachMember(ctx context.Context, talk func(ask func(question []byte) ([]byte, error)))
+}
+
+// Of returns the members that a backend can call.
+func Of(backend Backend) Others { return Others{backend} }
 
 // Ask is AskAll for a client of the standalone port. It asks nobody for a client of another port.
 func (o Others) Ask(s *session.Session, q Question) []Row {
@@ -109,9 +113,6 @@ func (o Others) Ask(s *session.Session, q Question) []Row {
 
 // AskAll returns the rows of all other members that answer, in no order.
 func (o Others) AskAll(ctx context.Context, q Question) (rows []Row) {
-	if o.backend == nil {
-		return nil
-	}
 	var mu sync.Mutex
 	o.backend.EachMember(ctx, func(ask func([]byte) ([]byte, error)) {
 		if theirs, err := readPages(ask, q); err == nil {
@@ -129,9 +130,6 @@ const askPauseMax = 50 * time.Millisecond
 // AskUntil asks each member again and again, until accept takes its rows or ctx ends. No member waits for another, so
 // accept is called concurrently.
 func (o Others) AskUntil(ctx context.Context, q Question, accept func([]Row) bool) {
-	if o.backend == nil {
-		return
-	}
 	o.backend.EachMember(ctx, func(ask func([]byte) ([]byte, error)) {
 		for pause := time.Millisecond; ; pause = min(2*pause, askPauseMax) {
 			if rows, err := readPages(ask, q); err == nil && accept(rows) {

@@ -3,12 +3,7 @@ package role
 // Leadership returns this node's id, that of the leader, and the term. leader is empty unless this node serves as the
 // leader, or is in contact with another one.
 func (v *View) Leadership() (self, leader string, term uint64) {
-	if b := v.abilities.LeadershipSource; b != nil {
-		self, leader, term = b.Leadership()
-	} else {
-		node := v.backend.NodeInfo()
-		self, leader, term = node.ID, node.LeaderID, node.Term
-	}
+	self, leader, term = v.backend.Leadership()
 	if v.backend.Leading() {
 		return self, self, term
 	}

@@ -24,14 +24,6 @@ func (v *View) describeLink(out *info.Role) {
 	out.LinkUp = heard && node.State != info.StateJoining
 }
 
-func (v *View) syncState() loading.Sync {
-	if b := v.abilities.SyncReporter; b != nil {
-		return b.SyncState()
-	}
-	empty := v.backend.NodeInfo().AppliedIndex == 0
-	return loading.Sync{Behind: empty, Never: empty}
-}
-
 // describeImport fills in the link of a leader that presents itself as a replica of an import's source.
 func describeImport(out *info.Role, im *info.Import) {
 	out.Master, out.Imports = false, im

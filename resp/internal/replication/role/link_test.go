@@ -5,7 +5,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/redoubtdb/redoubt/internal/ability"
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/internal/base/measure/loading"
 	"github.com/redoubtdb/redoubt/resp/info"
@@ -165,7 +164,7 @@ func TestLinkInEveryState(t *testing.T) {
 		}, down + "3", "slave redis 9 connect -1"},
 	} {
 		m, cfg := newMember(), config.New()
-		v := NewView(m, ability.Of(m).Role, cfg, time.Now)
+		v := NewView(m, cfg, time.Now)
 		v.Topology() // The server does this twice a second.
 		c.enter(m)
 		if got := replicationFields(v.Role(), cfg, "master_link", "master_last", "master_sync"); got != c.link {
@@ -179,7 +178,7 @@ func TestLinkInEveryState(t *testing.T) {
 
 func TestWitnessTellsOfItsLink(t *testing.T) {
 	m, cfg := newMember(), config.New()
-	v := NewView(m, ability.Of(m).Role, cfg, time.Now)
+	v := NewView(m, cfg, time.Now)
 	v.Witness = true
 	for _, want := range []string{"role:witness link_status:up", "role:witness link_status:down"} {
 		if got := replicationFields(v.Role(), cfg, "role", "master_link_status"); got != want {
@@ -200,7 +199,7 @@ func TestLeaderTellsOfItsFollowers(t *testing.T) {
 		m, cfg := newMember(), config.New()
 		m.lead()
 		m.replicas[0].Applied = c.applied
-		v := NewView(m, ability.Of(m).Role, cfg, time.Now)
+		v := NewView(m, cfg, time.Now)
 		if got := replicationFields(v.Role(), cfg, "slave0"); got != "slave0:ip=a,port=1,"+c.line+",lag=0" {
 			t.Errorf("%s: %s", name, got)
 		}
@@ -215,7 +214,7 @@ func TestLeaderTellsOfItsFollowers(t *testing.T) {
 
 func TestFollowerTellsSentinelClientsOfItsLink(t *testing.T) {
 	m := newMember()
-	v := NewView(m, ability.Of(m).Role, config.New(), time.Now)
+	v := NewView(m, config.New(), time.Now)
 	for _, want := range []string{"ok", "err"} {
 		if got := linkForSentinel(v); got != want {
 			t.Errorf("%q, want %q", got, want)

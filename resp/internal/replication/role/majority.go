@@ -9,24 +9,9 @@ import (
 
 // Client libraries recognize an error by its code or by the beginning of its text, so its cause comes last.
 
-func (v *View) missingMajority() string {
-	if b := v.abilities.MajorityWatcher; b != nil {
-		return b.MissingMajority()
-	}
-	return ""
-}
-
-// outsideCause returns why this node is in no cluster or serves no data for one, or "".
-func (v *View) outsideCause() string {
-	if b := v.abilities.JoinReporter; b != nil {
-		return b.JoinFailure()
-	}
-	return ""
-}
-
 // WithCause adds to the text of a refusal that this node serves no data or reaches no majority, if it knows that.
 func (v *View) WithCause(text string) string {
-	cause, outside := v.missingMajority(), v.outsideCause()
+	cause, outside := v.backend.MissingMajority(), v.backend.JoinFailure()
 	switch {
 	case outside != "" && strings.Contains(text, outside):
 		return text
@@ -54,7 +39,7 @@ func (v *View) WrapCause(err error) error {
 	if err == nil {
 		return nil
 	}
-	if cause := v.missingMajority(); cause != "" {
+	if cause := v.backend.MissingMajority(); cause != "" {
 		return fmt.Errorf("%w; %s", err, cause)
 	}
 	return err

@@ -6,6 +6,7 @@ package role
 
 import (
 	"cmp"
+	"context"
 	"net"
 	"slices"
 	"strconv"
@@ -14,8 +15,8 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/slots"
-	"github.com/redoubtdb/redoubt/internal/ability"
 	"github.com/redoubtdb/redoubt/internal/base/config"
+	"github.com/redoubtdb/redoubt/internal/base/measure/loading"
 	"github.com/redoubtdb/redoubt/resp/info"
 	"github.com/redoubtdb/redoubt/resp/topology"
 )
@@ -34,14 +35,19 @@ type Leadership interface {
 	LinkUp() (up bool, ago time.Duration)
 	RecentlyTransferred() bool
 	WritesInFlight() bool
+	Leadership() (self, leader string, term uint64)
+	SyncState() loading.Sync
+	MissingMajority() string
 }
 
 // Members describes the nodes of the cluster.
 type Members interface {
 	NodeInfo() info.Node
 	Replicas() []Replica
-	Member(respAddr string) bool
+	FindMember(ctx context.Context, addr string) (id, respAddr string, ok bool)
 	Removed() bool
+	JoinFailure() string
+	Withdrawn() error
 }
 
 // Data describes what this node holds.
@@ -52,6 +58,7 @@ type Data interface {
 	Sharded() bool
 	Slots() *slots.State
 	RoutingTable() *slots.RoutingTable
+	FormerSlots() *slots.State
 }
 
 // Replica is another member of the cluster.
@@ -80,7 +87,6 @@ type shared struct {
 	Cluster, Witness bool
 
 	backend                                 Backend
-	abilities                               ability.Role
 	cfg                                     *config.Config
 	now                                     func() time.Time
 	started                                 time.Time
@@ -99,10 +105,10 @@ type shared struct {
 }
 
 // NewView returns the view from the data port of a node that starts now.
-func NewView(b Backend, abilities ability.Role, cfg *config.Config, now func() time.Time) *View {
+func NewView(b Backend, cfg *config.Config, now func() time.Time) *View {
 	s := &shared{
 		Cluster: cfg.Bool("cluster-enabled"), Witness: cfg.Bool("witness"),
-		backend: b, abilities: abilities, cfg: cfg, now: now, started: now(),
+		backend: b, cfg: cfg, now: now, started: now(),
 		minReplicas: cfg.Live("min-replicas-to-write"), minReplicasLag: cfg.Live("min-replicas-max-lag"),
 		serveStale: cfg.Live("replica-serve-stale-data"),
 	}
@@ -118,7 +124,7 @@ func (v *View) Role() info.Role {
 	}
 	// Read the replicas first, so that their offsets never appear to be ahead of the leader's.
 	master, all := b.Leading(), b.Replicas()
-	sync := v.syncState() // Likewise, a node that is in sync must not show an offset from before that.
+	sync := v.backend.SyncState() // Likewise, a node that is in sync must not show an offset from before that.
 	out := info.Role{Node: b.NodeInfo(), Master: master, Witness: v.Witness, Writable: v.Forwards()}
 	out.NonVoter = !votes(&out.Node, all)
 	if master {
@@ -187,7 +193,7 @@ func (v *View) Topology() *topology.View {
 		Voter: votes(&node, others), Witness: v.Witness, Up: true, Offset: node.AppliedIndex, TLSPort: node.TLSPort,
 	}
 	if !self.Master {
-		state := v.syncState()
+		state := v.backend.SyncState()
 		self.OutOfSync = state.Behind || state.Halted
 	}
 	self.SetAddrs(node.RespAddr, node.RaftAddr)

@@ -7,8 +7,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/redoubtdb/redoubt/internal/ability"
 	"github.com/redoubtdb/redoubt/internal/base/config"
+	"github.com/redoubtdb/redoubt/internal/base/measure/loading"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 	"github.com/redoubtdb/redoubt/resp/info"
 	"github.com/redoubtdb/redoubt/resp/internal/clients/session"
@@ -30,6 +30,10 @@ func (n *node) RecentlyTransferred() bool { return n.transferred }
 func (n *node) WritesInFlight() bool      { return time.Now().Before(n.inFlightUntil) }
 func (n *node) Replicas() []Replica       { return slices.Clone(n.replicas) }
 func (*node) NodeInfo() info.Node         { return info.Node{RespAddr: "a:1"} }
+func (*node) MissingMajority() string     { return "" }
+func (*node) JoinFailure() string         { return "" }
+func (*node) Withdrawn() error            { return nil }
+func (*node) SyncState() loading.Sync     { return loading.Sync{} }
 func (*node) Importing() bool             { return false }
 func (*node) Sharded() bool               { return false }
 
@@ -55,7 +59,7 @@ func TestCheckWrite(t *testing.T) {
 		if c.settings != nil {
 			testenv.Must(t, cfg.Set(c.settings, true))
 		}
-		text := NewView(&c.node, ability.Role{}, cfg, time.Now).CheckWrite()
+		text := NewView(&c.node, cfg, time.Now).CheckWrite()
 		if code, _, _ := strings.Cut(text, " "); code != c.code {
 			t.Errorf("%s: %q", name, text)
 		}
@@ -65,7 +69,7 @@ func TestCheckWrite(t *testing.T) {
 func TestDrainClosesFollowersOfTheLeaderBetweenWrites(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := &node{transferred: true, leader: "b:1", inFlightUntil: time.Now().Add(2 * quiesceTimeout)}
-		v := NewView(n, ability.Role{}, config.New(), time.Now)
+		v := NewView(n, config.New(), time.Now)
 		var writer, late, sentinel session.Session
 		writer.Shared.SawLeader.Store(true)
 		sentinel.Shared.SawLeader.Store(true)
@@ -112,7 +116,7 @@ func TestDrainSparesClientsIfLeadershipComesBack(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			n := &reelected{until: time.Now().Add(c.after), serves: c.serves}
-			v := NewView(n, ability.Role{}, config.New(), time.Now)
+			v := NewView(n, config.New(), time.Now)
 			closed := false
 			v.Drain(t.Context(), func(func(*session.Session) bool) { closed = true })
 			if closed != c.closed {

@@ -32,11 +32,10 @@ func (v *View) ServesClusterClients() bool {
 	if v.ClusterMode() {
 		return true
 	}
-	b := v.abilities.FormerShard
-	if b == nil || v.standalone {
+	if v.standalone {
 		return false
 	}
-	former := b.FormerSlots()
+	former := v.backend.FormerSlots()
 	return former != nil && len(former.Peers) > 0
 }
 
@@ -123,7 +122,7 @@ func (v *View) CheckStale() string {
 		return v.CheckLoading()
 	}
 	heard, _ := v.backend.LinkUp()
-	sync := v.syncState()
+	sync := v.backend.SyncState()
 	fellBehind := sync.Behind && !v.backend.Loading() // It gets a snapshot, and still has its older data.
 	if !heard || sync.Halted || fellBehind {
 		return v.WithCause("MASTERDOWN Link with MASTER is down and replica-serve-stale-data is set to 'no'.")
@@ -145,10 +144,8 @@ func (v *View) CheckLoading() string {
 }
 
 func (v *View) checkWithdrawn() string {
-	if b := v.abilities.Withdrawer; b != nil {
-		if why := b.Withdrawn(); why != nil {
-			return "CLUSTERDOWN " + why.Error()
-		}
+	if why := v.backend.Withdrawn(); why != nil {
+		return "CLUSTERDOWN " + why.Error()
 	}
 	return ""
 }
@@ -158,7 +155,7 @@ func (v *View) UnlessJoining(text string) string {
 	if v.backend.NodeInfo().State != info.StateJoining {
 		return text
 	}
-	return wire.ErrorCode(text) + " this node is not in a cluster yet: " + cmp.Or(v.outsideCause(), "its log says why")
+	return wire.ErrorCode(text) + " this node is not in a cluster yet: " + cmp.Or(v.backend.JoinFailure(), "its log says why")
 }
 
 const (

@@ -35,29 +35,12 @@ func (t Target) Is(id, respAddr string) bool {
 // FindTarget finds the member that serves clients at an address, under whichever name. It may ask the other members.
 func (v *View) FindTarget(ctx context.Context, host string, port int) Target {
 	given := net.JoinHostPort(host, strconv.Itoa(port))
-	finder := v.abilities.MemberFinder
-	if finder == nil {
-		return v.findAnnounced(ctx, given)
-	}
-	id, announced, member := finder.FindMember(ctx, given)
+	id, announced, member := v.backend.FindMember(ctx, given)
 	t := Target{Given: given, Member: member, ID: id, Addr: given}
 	if member && v.countAnnouncers(announced) == 1 {
 		t.Addr = announced
 	}
 	return t
-}
-
-// findAnnounced is FindTarget for a backend that knows only the announced addresses.
-func (v *View) findAnnounced(ctx context.Context, given string) Target {
-	if v.backend.Member(given) {
-		return Target{Given: given, Member: true, Addr: given}
-	}
-	for _, addr := range resolve(ctx, given) {
-		if v.backend.Member(addr) {
-			return Target{Given: given, Member: true, Addr: addr}
-		}
-	}
-	return Target{Given: given, Addr: given}
 }
 
 // resolve returns host:port for each address of a host name, or nothing if it has none.

@@ -82,14 +82,6 @@ type Limits struct {
 	// MoreNumbered is set if the proxy has announced numbered commands that are not in the Batch yet. Those may be
 	// writes, so even the reads at the end of the Batch may be in front of a write.
 	MoreNumbered bool
-	// Unmixed is set if the backend, which executes commands for the server, lacks the support for mixed steps. Such a
-	// backend cannot estimate reads. It may also apply an entry without telling the connection when each item begins
-	// (pipelined.Observer). The connection then has no chance to write a reply of its own, such as PONG, between the
-	// replies that the entry produces. So if Unmixed is set, a proposal must have one of two forms:
-	//
-	//   - Single commands that read or write data, with no Answered item and no transaction among them.
-	//   - One transaction and nothing else.
-	Unmixed bool
 	// MemoryFull is set if the leader would probably refuse the writes that need memory.
 	MemoryFull bool
 	// Input is the number of bytes that the connection has received so far. While memory is full, writes may wait for
@@ -188,9 +180,8 @@ type planner struct {
 	// retried is set if the log is likely to stop a script of the step. No unit is then added to a step that already
 	// has retriedUnitsMax units or more.
 	retried bool
-	// loadsScripts is set if the step has a command such as SCRIPT LOAD. hasTxn is set if the step has a transaction that
-	// writes.
-	loadsScripts, hasTxn bool
+	// loadsScripts is set if the step has a command such as SCRIPT LOAD.
+	loadsScripts bool
 	// These two fields matter only while memory is full. relief says how likely the step's items so far are to free
 	// memory, and is the highest value that any of them has. leastRelief is the value from which waiting is worth a
 	// commit. Once relief has reached leastRelief, the step ends in front of the next item that needs memory, so that
@@ -201,8 +192,6 @@ type planner struct {
 // add adds the next item to the step if the item fits.
 func (p *planner) add(it *Item) fit {
 	switch {
-	case p.limits.Unmixed && p.mixes(it):
-		return never
 	case p.limits.MemoryFull && p.waitsForRoom(it):
 		return later
 	case it.Kind == p.Kind:
@@ -217,18 +206,6 @@ func (p *planner) add(it *Item) fit {
 		return never
 	}
 	return p.addRead(it)
-}
-
-// mixes reports whether adding an item would break the rule of Limits.Unmixed, by which a proposal has either only
-// single commands on data, or only one transaction.
-func (p *planner) mixes(it *Item) bool {
-	switch {
-	case p.hasTxn, it.Kind == Answered:
-		return true
-	case it.Kind == Read:
-		return it.Txn != nil || it.RunsScript() || it.Sharing == Beside && p.Units == 0
-	}
-	return it.Txn != nil && p.Items > 0
 }
 
 func (p *planner) addWrite(it *Item) fit {
@@ -250,7 +227,6 @@ func (p *planner) addWrite(it *Item) fit {
 		return later
 	}
 	p.writes = writes
-	p.hasTxn = p.hasTxn || it.Txn != nil
 	p.Asks = p.Asks || it.Asks
 	p.writtenBytes = max(p.writtenBytes, p.Bytes-before)
 	for c := range it.Calls {
@@ -296,7 +272,7 @@ func (p *planner) addRead(it *Item) fit {
 	}
 	var steps, bytes, calls int
 	for c := range it.Calls {
-		cost, ok := p.estimate(c)
+		cost, ok := p.node.Estimate(c)
 		if !ok {
 			return unknown
 		}
@@ -332,13 +308,6 @@ func (p *planner) addRead(it *Item) fit {
 	p.ReadSteps += steps
 	p.readBytes = readBytes
 	return fits
-}
-
-func (p *planner) estimate(c *command.Call) (_ pipelined.Cost, ok bool) {
-	if p.limits.Unmixed {
-		return pipelined.Cost{Bytes: unseenBytes}, true
-	}
-	return p.node.Estimate(c)
 }
 
 // addPostponed adds a read that is too long to run while the entry is applied. At the read's turn the node only copies

@@ -81,7 +81,6 @@ func batchOf(list string) *batch.Batch {
 func TestNextStep(t *testing.T) {
 	bytes := func(n int) fakeNode { return fakeNode{cost: pipelined.Cost{Bytes: n}} }
 	long := fakeNode{cost: pipelined.Cost{Steps: 200_000, Long: true}}
-	unmixed := batch.Limits{Unmixed: true}
 	for _, c := range []struct {
 		items, want string
 		node        fakeNode
@@ -122,10 +121,6 @@ func TestNextStep(t *testing.T) {
 		{items: "# get set", node: bytes(link.ReplyBytesMax), want: "read 1"},
 		{items: "# set get*3 set", node: bytes(50), limits: batch.Limits{KeptBytesMax: 100}, want: "write 3"},
 		{items: "# tentative set", limits: batch.Limits{KeptBytesMax: 100}, want: "read 1"},
-		{items: "set get ok set", limits: unmixed, want: "write 2"},
-		{items: "get set", limits: unmixed, want: "read 1"},
-		{items: "txn set", limits: unmixed, want: "write 1"},
-		{items: "set txn", limits: unmixed, want: "write 1"},
 	} {
 		c.limits.EntryBytesMax = cmp.Or(c.limits.EntryBytesMax, 8<<20)
 		c.limits.KeptBytesMax = cmp.Or(c.limits.KeptBytesMax, 8<<20)

@@ -6,7 +6,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/internal/ability"
+	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 	"github.com/redoubtdb/redoubt/resp/info"
@@ -32,6 +32,11 @@ func (*node) Sharded() bool             { return false }
 func (*node) Throttled(int) bool        { return false }
 func (*node) Removed() bool             { return false }
 func (*node) Importing() bool           { return false }
+func (*node) MissingMajority() string   { return "" }
+func (*node) JoinFailure() string       { return "" }
+func (*node) Withdrawn() error          { return nil }
+func (*node) FormerSlots() *slots.State { return nil }
+func (*node) FeedStream(string) string  { return "" }
 func (*node) RecentlyTransferred() bool { return false }
 func (*node) NodeInfo() info.Node       { return info.Node{ID: "2", LeaderID: "1"} }
 
@@ -43,9 +48,9 @@ func TestOrderOfChecks(t *testing.T) {
 	cfg, n := config.New(), &node{full: true}
 	testenv.Must(t, cfg.Set([][2]string{{"requirepass", "secret"}}, true))
 	k := &Checker{Backend: n, Settings: cfg, Scripts: new(scripts.Node)}
-	k.Roles = role.NewView(n, ability.Role{}, cfg, time.Now)
+	k.Roles = role.NewView(n, cfg, time.Now)
 	k.Users = users.New(users.Config{Settings: cfg, Table: table})
-	k.Router = routing.New(n, nil, nil, k.Roles, cfg)
+	k.Router = routing.New(n, k.Roles, cfg)
 
 	s, args := new(session.Session), [][]byte{[]byte("put")}
 	k.Users.Logout(s)
@@ -82,9 +87,9 @@ func TestOrderOfChecks(t *testing.T) {
 func TestLevelIsUnknownWhileLoading(t *testing.T) {
 	cfg, n := config.New(), &node{loading: true}
 	k := &Checker{Backend: n, Settings: cfg, Scripts: new(scripts.Node)}
-	k.Roles = role.NewView(n, ability.Role{}, cfg, time.Now)
+	k.Roles = role.NewView(n, cfg, time.Now)
 	k.Users = users.New(users.Config{Settings: cfg, Table: command.NewTable()})
-	k.Router = routing.New(n, nil, nil, k.Roles, cfg)
+	k.Router = routing.New(n, k.Roles, cfg)
 	s := new(session.Session)
 	k.Users.Logout(s)
 	for flags, want := range map[command.Flags]string{

@@ -30,7 +30,7 @@ func TestWhichReadsAreConfirmed(t *testing.T) {
 		if c.standalone {
 			s.Port = session.StandalonePort
 		}
-		if mode, _ := NewConfirmer(&node{leading: c.leading}, nil, cfg).Mode(s); mode != c.want {
+		if mode, _ := NewConfirmer(&node{leading: c.leading}, cfg).Mode(s); mode != c.want {
 			t.Errorf("%+v: the read gets the wrong confirmation, %d", c, mode)
 		}
 	}

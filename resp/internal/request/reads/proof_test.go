@@ -7,12 +7,14 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/config"
+	"github.com/redoubtdb/redoubt/internal/base/contract/link"
 	"github.com/redoubtdb/redoubt/resp/internal/clients/session"
 )
 
 // fixedLeader ends every confirmation with err.
 type fixedLeader struct{ err error }
 
+func (fixedLeader) QuorumMember() link.QuorumMember             { return nil }
 func (fixedLeader) Leading() bool                               { return true }
 func (l fixedLeader) ConfirmRead() error                        { return l.err }
 func (l fixedLeader) ConfirmLease() error                       { return l.err }
@@ -34,7 +36,7 @@ func TestOnlyARoundLeavesAProof(t *testing.T) {
 		var s session.Session
 		s.Consistency = c.consistency
 		proof := c.before
-		_, err := NewConfirmer(fixedLeader{c.err}, nil, config.New()).ConfirmOnce(&s, &proof, time.Time{})
+		_, err := NewConfirmer(fixedLeader{c.err}, config.New()).ConfirmOnce(&s, &proof, time.Time{})
 		if err != c.err || proof.Holds != c.holds {
 			t.Errorf("%+v: the proof is %+v, and the error %v", c, proof, err)
 		}

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/internal/ability"
 	"github.com/redoubtdb/redoubt/internal/base/config"
+	"github.com/redoubtdb/redoubt/internal/base/contract/link"
 	"github.com/redoubtdb/redoubt/internal/base/process/tick"
 	"github.com/redoubtdb/redoubt/resp/internal/clients/session"
 	"github.com/redoubtdb/redoubt/resp/internal/limits/longread"
@@ -23,18 +23,18 @@ type Backend interface {
 	ConfirmRead() error
 	ConfirmLease() error
 	ConfirmFollowerRead(ctx context.Context) error
+	QuorumMember() link.QuorumMember
 }
 
 // Confirmer confirms the reads of a node.
 type Confirmer struct {
 	backend Backend
-	quorum  ability.QuorumReader // may be nil
 	cfg     *config.Config
 }
 
 // NewConfirmer returns the Confirmer of a node.
-func NewConfirmer(b Backend, quorum ability.QuorumReader, cfg *config.Config) *Confirmer {
-	return &Confirmer{backend: b, quorum: quorum, cfg: cfg}
+func NewConfirmer(b Backend, cfg *config.Config) *Confirmer {
+	return &Confirmer{backend: b, cfg: cfg}
 }
 
 const followerReadTimeout = 5 * time.Second // allows for catching up, or for an election
@@ -161,11 +161,7 @@ func (c *Confirmer) ConfirmOnce(s *session.Session, proof *Proof, deadline time.
 // PrepareForProxy calls done when reads may run that a proxy confirms with the read quorum of that digest. After an
 // error they need the node's own confirmation.
 func (c *Confirmer) PrepareForProxy(digest uint64, done func(error)) {
-	if c.quorum != nil {
-		c.quorum.QuorumMember().PrepareRead(digest, done)
-	} else {
-		done(command.ErrNotConfirmed)
-	}
+	c.backend.QuorumMember().PrepareRead(digest, done)
 }
 
 // AwaitForProxy waits for the result of PrepareForProxy.

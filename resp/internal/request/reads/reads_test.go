@@ -33,7 +33,7 @@ func TestClientOfAFormerLeaderGetsNoStaleRead(t *testing.T) {
 	cfg := config.New()
 	testenv.Must(t, cfg.Set([][2]string{{"follower-read-consistency", "local"}}, true))
 	n := new(node)
-	c, s := NewConfirmer(n, nil, cfg), new(session.Session)
+	c, s := NewConfirmer(n, cfg), new(session.Session)
 	for i, want := range []Mode{Local, Round, Follower} {
 		n.leading = want == Round
 		if mode, leaderClock := c.Mode(s); mode != want || leaderClock != n.leading {
@@ -52,7 +52,7 @@ func TestConfirmRidesOutAnElection(t *testing.T) {
 			{math.MaxInt, command.ErrNotLeader, command.ErrNotLeader},
 			{1, command.ErrClosed, command.ErrClosed},
 		} {
-			confirmer := NewConfirmer(&node{leading: true, failures: c.failures, err: c.err}, nil, config.New())
+			confirmer := NewConfirmer(&node{leading: true, failures: c.failures, err: c.err}, config.New())
 			if _, err := confirmer.Confirm(&session.Session{Ctx: t.Context()}); !errors.Is(err, c.want) {
 				t.Errorf("%d times %v: %v", c.failures, c.err, err)
 			}

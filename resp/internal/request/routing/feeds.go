@@ -26,7 +26,7 @@ type feedCall struct {
 
 // asFeedCall recognizes a feedCall. A key that merely has such a name is routed like any other.
 func (r *Router) asFeedCall(spec *command.Spec, args [][]byte) (call feedCall, ok bool) {
-	if !spec.ReadsFeeds || r.feeds == nil || !changefeed.Mentioned(args) {
+	if !spec.ReadsFeeds || !changefeed.Mentioned(args) {
 		return call, false
 	}
 	refs, _ := spec.FindKeys(args) // The executor rejects malformed arguments.
@@ -49,7 +49,7 @@ func (r *Router) shardOfStream(name string) string {
 	if !ok {
 		return ""
 	}
-	switch own := r.feeds.FeedStream(feed); own {
+	switch own := r.backend.FeedStream(feed); own {
 	case "":
 		return ""
 	case name:

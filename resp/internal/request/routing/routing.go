@@ -10,7 +10,6 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/slots"
-	"github.com/redoubtdb/redoubt/internal/ability"
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/resp/info"
 	"github.com/redoubtdb/redoubt/resp/internal/clients/session"
@@ -29,6 +28,8 @@ type Backend interface {
 	Slots() *slots.State
 	RoutingTable() *slots.RoutingTable
 	Throttled(slot int) bool
+	FormerSlots() *slots.State
+	FeedStream(feed string) string
 }
 
 // Router routes the commands of a node's clients.
@@ -37,18 +38,14 @@ type Router struct {
 	SlotUse slotuse.Recorder
 
 	backend  Backend
-	feeds    ability.FeedLocator // nil if the backend has none
-	former   ability.FormerShard // nil if the backend has none
 	roles    *role.View
 	enforces config.Live // the setting cluster-enforce-slots
 	table    atomic.Pointer[proxyTable]
 }
 
 // New returns the Router of a node.
-func New(
-	b Backend, feeds ability.FeedLocator, former ability.FormerShard, roles *role.View, cfg *config.Config,
-) *Router {
-	return &Router{backend: b, feeds: feeds, former: former, roles: roles, enforces: cfg.Live("cluster-enforce-slots")}
+func New(b Backend, roles *role.View, cfg *config.Config) *Router {
+	return &Router{backend: b, roles: roles, enforces: cfg.Live("cluster-enforce-slots")}
 }
 
 // Route is what the leader of a shard has found out about a command with keys that it may execute. It is zero

@@ -8,7 +8,6 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/slots"
-	"github.com/redoubtdb/redoubt/internal/ability"
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/resp/info"
 	"github.com/redoubtdb/redoubt/resp/internal/clients/session"
@@ -30,6 +29,10 @@ func (n *node) RoutingTable() *slots.RoutingTable { return n.routes }
 func (n *node) Throttled(int) bool                { return n.throttled }
 func (*node) Level() uint32                       { return 0 }
 func (*node) Loading() bool                       { return false }
+func (*node) MissingMajority() string             { return "" }
+func (*node) JoinFailure() string                 { return "" }
+func (*node) Withdrawn() error                    { return nil }
+func (*node) FormerSlots() *slots.State           { return nil }
 func (*node) RecentlyTransferred() bool           { return false }
 func (*node) LeaderAddr() string                  { return "a:1" }
 func (*node) NodeInfo() info.Node {
@@ -56,7 +59,7 @@ func parse(line string) (*command.Spec, [][]byte) {
 func check(n *node, s *session.Session, line string) (Route, string) {
 	cfg := config.New()
 	spec, args := parse(line)
-	return New(n, n, nil, role.NewView(n, ability.Role{}, cfg, time.Now), cfg).Check(s, spec, args)
+	return New(n, role.NewView(n, cfg, time.Now), cfg).Check(s, spec, args)
 }
 
 // shard owns the slot of key b (3300). Shard "z" owns that of key a (15495), and none that of key c (7365).

@@ -43,11 +43,10 @@ var allSlots = slots.All().String()
 
 // LastSlots returns the slot state, or the last one if the cluster has no shards any more, or nil.
 func (r *Router) LastSlots() *slots.State {
-	st := r.backend.Slots()
-	if r.former != nil && st == nil {
-		return r.former.FormerSlots()
+	if st := r.backend.Slots(); st != nil {
+		return st
 	}
-	return st
+	return r.backend.FormerSlots()
 }
 
 func removedShards(st *slots.State) (ids []string) {

@@ -1,4 +1,4 @@
-package ability
+package replication
 
 import (
 	"context"
@@ -38,9 +38,4 @@ type StreamReplica struct {
 	Online bool  // it has its first copy
 	Offset int64 // as acknowledged
 	Lag    time.Duration
-}
-
-// ExactSource has a stream for replicas that are nodes of Redoubt; see fsm.Machine.OnPropagateExact.
-type ExactSource interface {
-	OnPropagateExact(listen func(index uint64, stream []byte))
 }
