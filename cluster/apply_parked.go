@@ -9,7 +9,6 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/internal/writes/poison"
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/internal/base/contract/capability"
 )
 
 // A parked applier returns committed entries to Raft unapplied, so that the node keeps voting and storing entries. It
@@ -58,8 +57,7 @@ func (a *applier) reached(index uint64) uint64 {
 // ParkedEntry describes an entry that a node does not apply, because it has died in it more than once.
 type ParkedEntry = poison.Entry
 
-// ApplyProgress is a word of memory that outlives the process. A Storage that has one offers it by the method
-// ApplyProgress() ApplyProgress; without it a node never parks.
+// ApplyProgress is a word of memory that outlives the process. A node whose Storage has none never parks.
 type ApplyProgress = poison.Progress
 
 // The operations on a parked entry, under the names that operators use.
@@ -82,14 +80,8 @@ func (n *Node) VoidEntry(ctx context.Context, index uint64, retire []string) err
 
 func (n *Node) openGuard() (*poison.Guard, error) {
 	s := n.cfg.Storage
-	cfg := poison.Config{
-		Stable: s.Stable(), Log: n.logs, Proves: fsm.Level(s.Level()) >= fsm.LevelGuards, Fail: n.StorageFailed,
-	}
-	if f, ok := cfg.Stable.(capability.FailStopStore); ok { // The guard writes while the machine is locked.
-		cfg.Stable = f.Unwrap()
-	}
-	if p, ok := s.(capability.ApplyMarker[ApplyProgress]); ok {
-		cfg.Progress = p.ApplyProgress()
-	}
-	return poison.Open(cfg)
+	return poison.Open(poison.Config{
+		Stable: s.FallibleStable(), // The guard writes while the machine is locked.
+		Log:    n.logs, Proves: fsm.Level(s.Level()) >= fsm.LevelGuards, Fail: n.StorageFailed, Progress: s.ApplyProgress(),
+	})
 }

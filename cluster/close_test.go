@@ -7,6 +7,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/redoubtdb/redoubt/cluster"
+	"github.com/redoubtdb/redoubt/cluster/internal/parttest/memstore"
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 	"github.com/redoubtdb/redoubt/transport"
@@ -19,6 +20,8 @@ func (noPeers) Go(transport.Target, byte, []byte, time.Time, func([]byte, transp
 }
 func (noPeers) Handle(byte, func(transport.Identity, []byte) ([]byte, error))             {}
 func (noPeers) HandleFast(byte, func(transport.Identity, []byte, []byte) ([]byte, error)) {}
+func (noPeers) Drop(func(transport.Identity) bool) int                                    { return 0 }
+func (noPeers) Process() string                                                           { return "p" }
 func (noPeers) CheckListening(string, time.Duration) error                                { return nil }
 
 func openSingleNode(t *testing.T) *cluster.Node {
@@ -32,7 +35,7 @@ func openSingleNodeWith(t *testing.T, clock cluster.Clock) *cluster.Node {
 	n, err := cluster.Open(cluster.Config{
 		Clock: clock, WriteTimeout: func() time.Duration { return time.Hour },
 		NodeID: "n1", RaftAddr: string(addr), RespAddr: "127.0.0.1:1", Bootstrap: true, BatchDelayMax: time.Nanosecond,
-		Transport: trans, Peers: noPeers{}, Storage: cluster.NewMemoryStorage(),
+		Transport: cluster.LoneTransport{InmemTransport: trans}, Peers: noPeers{}, Storage: memstore.New(),
 		OnLeadership: func(on bool) {
 			if on {
 				leading <- struct{}{}

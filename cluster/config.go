@@ -14,7 +14,9 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/redoubtdb/redoubt/cluster/internal/consensus/outbound"
+	"github.com/redoubtdb/redoubt/cluster/internal/dataset/indexer"
 	"github.com/redoubtdb/redoubt/cluster/internal/disk/compaction"
+	"github.com/redoubtdb/redoubt/cluster/internal/disk/diskspace"
 	"github.com/redoubtdb/redoubt/cluster/internal/members/rollback"
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/internal/archive/upload"
@@ -52,12 +54,34 @@ type Peers interface {
 	// CheckListening checks that a process listens at addr, even a busy or frozen one. It fails if none does, or if the
 	// host does not respond within timeout. Time during which the local process was stalled does not count.
 	CheckListening(addr string, timeout time.Duration) error
+	// Drop closes the connections whose peer matches, and returns their number.
+	Drop(match func(peer transport.Identity) bool) int
+	// Process returns the id by which peers tell this process from another one on a copy of its directory.
+	Process() string
 }
 
-// Storage is what Raft keeps on disk. *storage.Dir provides all of it; simulations have their own.
+// Transport carries Raft's messages. *transport.RaftTransport implements it; simulations have their own.
+type Transport interface {
+	outbound.Base
+	// SetHandler passes inbound messages to a function, on the goroutines that read them.
+	SetHandler(h func(raft.RPC))
+	// SetRoster sends a message only to the data directory that a function names for its server, if it names one.
+	SetRoster(lookup func(id raft.ServerID) (instance string, member bool))
+	// SetPipelineDepth limits the requests with entries that are in flight to one follower.
+	SetPipelineDepth(requests int)
+	// OnDisconnect calls a function when a peer has closed its connections.
+	OnDisconnect(f func(nodeID string))
+	// Release aborts the requests that Raft's shutdown would wait for.
+	Release()
+}
+
+// Storage is what a node keeps on disk. A real node has it from a *storage.Dir; simulations have their own.
 type Storage interface {
 	Log() raft.LogStore
+	// Stable may end the calling goroutine when a write fails. FallibleStable is the same store for a caller that holds
+	// a lock, and returns the error.
 	Stable() raft.StableStore
+	FallibleStable() raft.StableStore
 	Snapshots() raft.SnapshotStore
 	// Instance is the random id of the data directory.
 	Instance() string
@@ -69,7 +93,27 @@ type Storage interface {
 	Level() uint32
 	// Stalled reports a write that has not returned, and since when it has been waiting.
 	Stalled() (op string, waiting time.Duration, ok bool)
+	// LogBytes returns the size of the log on disk, and LogSync its fsync policy: "always", "everysec", "no" or "memory".
+	LogBytes() int64
+	LogSync() string
+	// DropOldSnapshots removes all snapshots but the newest good one.
+	DropOldSnapshots()
+	// Probe writes and syncs a few bytes, so that the latency of an idle disk can be measured.
+	Probe()
+	// ApplyProgress returns the word in which the node notes the entry that it applies, or nil.
+	ApplyProgress() ApplyProgress
+	// CheckedFiles gives access to the files behind Raft's stores. It returns nil if there are none.
+	CheckedFiles() capability.Files
+	// Scratch creates a file that does not survive the process.
+	Scratch() (fsm.ScratchFile, error)
+
+	diskspace.FileSystem
+	indexer.Cache
+	rollback.Store
 }
+
+// ApplyDelayer is a Storage that can keep its node from applying entries. Only simulations have one.
+type ApplyDelayer interface{ DelayApply() }
 
 // Config configures a node. Zero values take the defaults named here or in package defaults.
 type Config struct {
@@ -147,9 +191,8 @@ type Config struct {
 	// Eviction keeps the data within a limit; see Node.SetEviction. Default no limit.
 	Eviction fsm.Eviction
 
-	// Transport, Peers and Storage are required. Transport must also implement raft.WithPreVote and raft.WithClose.
-	// Clock defaults to SystemClock.
-	Transport raft.Transport
+	// Transport, Peers and Storage are required. Clock defaults to SystemClock.
+	Transport Transport
 	Peers     Peers
 	Storage   Storage
 	Clock     Clock
@@ -216,8 +259,6 @@ const entryBytesLimit = 32 << 20
 var errConfig = errors.New("cluster configuration")
 
 func (c *Config) validate() error {
-	_, complete := c.Transport.(outbound.Base)
-	_, keepsProgress := c.Storage.(rollback.Store)
 	switch {
 	case c.NodeID == "":
 		return fmt.Errorf("%w: node id is empty", errConfig)
@@ -227,13 +268,9 @@ func (c *Config) validate() error {
 		return fmt.Errorf("%w: node %s has no addresses", errConfig, c.NodeID)
 	case c.Transport == nil || c.Peers == nil || c.Storage == nil:
 		return fmt.Errorf("%w: transport, peers and storage are required", errConfig)
-	case !complete:
-		return fmt.Errorf("%w: the transport must support pre-votes and Close", errConfig)
 	case c.EntryBytesMax > entryBytesLimit || c.EntryBytesMax < 0:
 		return fmt.Errorf("%w: an entry size of %d bytes exceeds the maximum of %d", errConfig, c.EntryBytesMax,
 			entryBytesLimit)
-	case c.OldCopy && !keepsProgress:
-		return fmt.Errorf("%w: this storage cannot record that it is an old copy", errConfig)
 	case c.Witness && c.Bootstrap:
 		return fmt.Errorf("%w: a witness serves no clients, so it cannot create a cluster", errConfig)
 	case c.Databases < 0 || c.Databases > fsm.DatabasesMax:
@@ -325,6 +362,5 @@ func (c *Config) member() fsm.Member {
 
 // syncsLog reports whether entries are synced before they are acknowledged.
 func (c *Config) syncsLog() bool {
-	s, ok := c.Storage.(capability.LogSyncer)
-	return !ok || !slices.Contains([]string{"everysec", "no"}, s.LogSync())
+	return !slices.Contains([]string{"everysec", "no"}, c.Storage.LogSync())
 }

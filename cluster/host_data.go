@@ -11,7 +11,6 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/internal/lifecycle"
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/internal/base/contract/capability"
 	"github.com/redoubtdb/redoubt/internal/base/process/heaproom"
 )
 
@@ -176,12 +175,7 @@ func (h pacerHost) Stopped() bool { return h.n.isStopping() }
 // Urgent includes tight memory, because a snapshot keeps alive whatever is overwritten while it is written.
 func (h pacerHost) Urgent() bool { return h.n.disk.Tight() || heaproom.Tight() }
 
-func (h pacerHost) LogBytes() int64 {
-	if s, ok := h.n.cfg.Storage.(capability.LogSizer); ok {
-		return s.LogBytes()
-	}
-	return 0
-}
+func (h pacerHost) LogBytes() int64 { return h.n.cfg.Storage.LogBytes() }
 
 // DataSize counts the records of feeds as logged, because a snapshot grows by them although they are not in the log.
 func (h dataHost) DataSize() (int64, uint64) {

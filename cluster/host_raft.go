@@ -20,7 +20,6 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/internal/status/health"
 	"github.com/redoubtdb/redoubt/cluster/internal/writes/poison"
 	"github.com/redoubtdb/redoubt/fsm"
-	"github.com/redoubtdb/redoubt/internal/base/contract/capability"
 	"github.com/redoubtdb/redoubt/internal/base/contract/nodestate"
 	"github.com/redoubtdb/redoubt/internal/base/contract/serverid"
 	"github.com/redoubtdb/redoubt/transport"
@@ -150,9 +149,7 @@ func (h raftHost) NewestSnapshot() uint64 { return h.compactor.Index() }
 // For packages clones and generation.
 
 func (h raftHost) dropProcess(process string) {
-	if t, ok := h.cfg.Peers.(capability.Dropper[transport.Identity]); ok {
-		t.Drop(func(peer transport.Identity) bool { return peer.Process == process })
-	}
+	h.cfg.Peers.Drop(func(peer transport.Identity) bool { return peer.Process == process })
 }
 
 func (h raftHost) ConfirmQuorum(ctx context.Context) error {
@@ -275,9 +272,7 @@ func (h raftHost) TuneReplication(servers []raft.Server) {
 	if h.probes.MeasureNetwork(servers) > 0 {
 		depth = 2 * h.cfg.BatchInflight // each entry may be followed by a commit notification
 	}
-	if t, ok := h.cfg.Transport.(capability.DepthSetter); ok {
-		t.SetPipelineDepth(depth)
-	}
+	h.cfg.Transport.SetPipelineDepth(depth)
 	var voters []string
 	for s := range api.Others(servers, h.cfg.NodeID) {
 		if s.Suffrage == raft.Voter {

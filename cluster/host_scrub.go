@@ -4,18 +4,14 @@ import (
 	"context"
 
 	"github.com/redoubtdb/redoubt/cluster/internal/disk/scrub"
-	"github.com/redoubtdb/redoubt/internal/base/contract/capability"
 	"github.com/redoubtdb/redoubt/internal/base/contract/nodestate"
 )
 
 func (n *Node) newScrubber() *scrub.Scrubber {
-	cfg := scrub.Config{
-		Snapshots: n.cfg.Storage.Snapshots(), Host: scrubHost{raftHost{n}}, Disk: n.disk, Group: n.life, Log: n.log,
-	}
-	if s, ok := n.cfg.Storage.(capability.FileChecker); ok {
-		cfg.Files = s.CheckedFiles()
-	}
-	return scrub.New(cfg)
+	return scrub.New(scrub.Config{
+		Snapshots: n.cfg.Storage.Snapshots(), Files: n.cfg.Storage.CheckedFiles(), Host: scrubHost{raftHost{n}},
+		Disk: n.disk, Group: n.life, Log: n.log,
+	})
 }
 
 // scrubHost implements scrub.Host.

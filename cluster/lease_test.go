@@ -10,7 +10,6 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/redoubtdb/redoubt/cluster"
-	"github.com/redoubtdb/redoubt/cluster/internal/consensus/outbound"
 	"github.com/redoubtdb/redoubt/cluster/simtest"
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
@@ -111,14 +110,14 @@ func TestLateTimeoutNowBreaksNoLease(t *testing.T) {
 }
 
 // timeoutNowLoser loses each TimeoutNow, which its sender cannot tell from a delay.
-type timeoutNowLoser struct{ outbound.Base }
+type timeoutNowLoser struct{ cluster.Transport }
 
 func (timeoutNowLoser) TimeoutNow(raft.ServerID, raft.ServerAddress, *raft.TimeoutNowRequest, *raft.TimeoutNowResponse) error {
 	return transport.ErrTimeout
 }
 
 func TestNoLeaseAfterTheHandOverOfAParkedLeader(t *testing.T) {
-	tune := func(_ string, c *cluster.Config) { c.Transport = timeoutNowLoser{c.Transport.(outbound.Base)} }
+	tune := func(_ string, c *cluster.Config) { c.Transport = timeoutNowLoser{c.Transport} }
 	runCluster(t, 3, simtest.Options{Tune: tune}, func(t testing.TB, s *simtest.Sim) {
 		n := s.WaitLeader().Node()
 		s.WaitFor("a lease", time.Second, func() bool { return n.ConfirmLease() == nil && n.LeaseHolds() })

@@ -15,7 +15,8 @@ func (n *Node) SetMemoryLimit(bytes int64) {
 
 // resources describes this process to the state machine.
 func (n *Node) resources() fsm.Resources {
-	r := n.capacity.Resources(n.cfg.Storage)
+	r := n.capacity.Resources()
+	r.NewScratch = n.cfg.Storage.Scratch
 	r.MachineMemory = n.cfg.MachineMemory
 	r.NewYield = func() func() { return pacer.New(pacerHost{n}, pacer.Eager).Yield }
 	return r

@@ -19,7 +19,6 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/internal/peerrpc"
 	"github.com/redoubtdb/redoubt/cluster/internal/status/health"
 	"github.com/redoubtdb/redoubt/cluster/internal/writes/poison"
-	"github.com/redoubtdb/redoubt/internal/base/contract/capability"
 	"github.com/redoubtdb/redoubt/internal/base/process/tick"
 )
 
@@ -52,7 +51,7 @@ func (n *Node) newRaftParts(hasState bool) {
 		Header: n.rpcHeader, Stopping: n.stopping,
 		Votes: n.voter, Raft: n.view, Log: c.Storage.Log(), Book: c.Book, Life: n.life, Logger: n.log,
 	}, h)
-	n.replication = outbound.New(c.Transport.(outbound.Base), outbound.Config{
+	n.replication = outbound.New(c.Transport, outbound.Config{
 		Profile: c.Profile, Stopping: n.stopping, Log: n.logs, Guard: n.applier.guard, Life: n.life,
 		Pacer: pacerHost{n},
 	}, h)
@@ -87,9 +86,8 @@ func (n *Node) newRaftParts(hasState bool) {
 
 func (n *Node) newRollbackMonitor() *rollback.Monitor {
 	c := &n.cfg
-	store, _ := c.Storage.(rollback.Store)
 	return rollback.NewMonitor(rollback.MonitorConfig{
-		ID: c.NodeID, Instance: c.Storage.Instance(), OldCopy: c.OldCopy, Profile: c.Profile, Store: store,
+		ID: c.NodeID, Instance: c.Storage.Instance(), OldCopy: c.OldCopy, Profile: c.Profile, Store: c.Storage,
 		AwaitsOthers: c.Directory.awaitsOthers, InstanceOf: n.roster.Instance, OnForkedCaller: n.noteForkedCaller,
 		SyncsLog: c.syncsLog, Stopping: n.stopping, Raft: n.view, Log: n.logs, RPC: n.rpc, Life: n.life, Logger: n.log,
 	}, raftHost{n})
@@ -106,10 +104,8 @@ func (n *Node) startRaftParts() {
 	c.Peers.Handle(peerrpc.MethodRemoved, n.members.HandleRemoved)
 	c.Peers.Handle(peerrpc.MethodParked, n.parking.Handle)
 	monitor.Start()
-	n.filter.Start(c.Transport)
-	if t, ok := c.Transport.(capability.DisconnectNotifier); ok {
-		t.OnDisconnect(n.voter.Disconnected)
-	}
+	n.filter.Start(c.Transport.SetHandler)
+	c.Transport.OnDisconnect(n.voter.Disconnected)
 	n.life.Go(n.voter.Run)
 	n.life.Go(n.members.Run)
 	n.life.Go(n.health.Progress.Run)

@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/internal/base/contract/capability"
 	"github.com/redoubtdb/redoubt/internal/base/contract/link"
 )
 
@@ -48,13 +47,12 @@ func (m quorumMember) PrepareRead(digest uint64, done func(error)) {
 // Term makes the checks of handleProbe. It names what a handshake would have told the leader.
 func (m quorumMember) Term() link.TermReply {
 	n := m.n
-	namer, named := n.cfg.Peers.(capability.ProcessNamer)
 	now := n.view.Leadership()
-	if !named || n.Failed() != nil || !n.mayConfirm(string(now.ID), now.Term) {
+	if n.Failed() != nil || !n.mayConfirm(string(now.ID), now.Term) {
 		return link.TermReply{}
 	}
 	return link.TermReply{
-		Voter:      link.Voter{ID: n.cfg.NodeID, Instance: n.cfg.Storage.Instance(), Process: namer.Process()},
+		Voter:      link.Voter{ID: n.cfg.NodeID, Instance: n.cfg.Storage.Instance(), Process: n.cfg.Peers.Process()},
 		Leadership: link.Leadership{Cluster: n.cfg.Storage.ClusterID(), Term: now.Term, Leader: string(now.ID)},
 	}
 }

@@ -16,9 +16,6 @@ func (n *Node) ProbeReplicas() { n.probes.Refresh(n.view.Servers()) }
 // ProbeReplicas.
 func (n *Node) Replicas() []Replica { return n.replicas.List() }
 
-// CountReplicas returns how many followers certainly have the entry at index, which this node must have applied.
-func (n *Node) CountReplicas(index uint64) int { return n.replicas.Count(index) }
-
 // WaitReplicas waits until want followers have the entry at index, or until ctx ends, and returns how many have it. For
 // index 0 it counts the followers that respond.
 func (n *Node) WaitReplicas(ctx context.Context, index uint64, want int) int {

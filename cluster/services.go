@@ -25,7 +25,6 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/internal/writes/blocked"
 	"github.com/redoubtdb/redoubt/cluster/internal/writes/putback"
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/internal/base/contract/capability"
 )
 
 // services are the parts that work on the data beside the paths of writes and reads. Each is a package under
@@ -71,8 +70,8 @@ func (n *Node) newPathParts() {
 	disk := diskspace.Config{
 		Host: h, Writes: n.proposer, Peers: n.peerDisks, Self: c.NodeID, Clock: c.Clock, Group: n.life, Log: n.log,
 	}
-	if fs, ok := c.Storage.(diskspace.FileSystem); ok && c.DiskReserve > 0 {
-		disk.FS, disk.Reserve = fs, uint64(c.DiskReserve)
+	if c.DiskReserve > 0 {
+		disk.FS, disk.Reserve = c.Storage, uint64(c.DiskReserve)
 	}
 	n.disk = diskspace.New(disk)
 	n.evictor = evict.New(evict.Config{
@@ -95,8 +94,7 @@ func (n *Node) newServices() {
 		RedisVersion: c.RedisVersion,
 	})
 	n.expirer = expire.New(h, m, n.life)
-	cache, _ := c.Storage.(capability.Cacher)
-	n.indexer = indexer.New(m, n.life, pace, cache)
+	n.indexer = indexer.New(m, n.life, pace, c.Storage)
 	n.slowDisk = disklatency.NewWatcher(disklatency.Config{
 		Host: h, Peers: n.peerDisks, Member: m.Member, Self: c.NodeID, Suspicion: c.Profile.Suspicion,
 		Group: n.life, Log: n.log,
@@ -155,14 +153,10 @@ func (n *Node) startServices() {
 	n.everyTick(driver.DueSoon, driver.Cycle)
 	inherited := n.raft.LastIndex()
 	n.life.Go(func() { n.indexer.Run(inherited) })
-	if cache, ok := n.cfg.Storage.(capability.Cacher); ok {
-		saver := indexer.GraphSaver{
-			Graphs: n.machine.IndexGraphs, SnapshotIndex: n.compactor.Index, Cache: cache, Pacer: pacerHost{n},
-			Group: n.life, Log: n.log,
-		}
-		n.life.Go(saver.Run)
+	saver := indexer.GraphSaver{
+		Graphs: n.machine.IndexGraphs, SnapshotIndex: n.compactor.Index, Cache: n.cfg.Storage,
+		Pacer: pacerHost{n}, Group: n.life, Log: n.log,
 	}
-	if s, ok := n.cfg.Storage.(capability.Prober); ok {
-		n.life.Go(func() { n.slowDisk.RunProbes(s.Probe) })
-	}
+	n.life.Go(saver.Run)
+	n.life.Go(func() { n.slowDisk.RunProbes(n.cfg.Storage.Probe) })
 }

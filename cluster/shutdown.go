@@ -11,7 +11,6 @@ import (
 
 	"github.com/redoubtdb/redoubt/cluster/internal/lifecycle"
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/internal/base/contract/capability"
 )
 
 // shutdown is how far the node has come on the three ways to its end: Raft stops, the node fails, the node is closed.
@@ -62,9 +61,7 @@ func (n *Node) Shutdown(ctx context.Context) error {
 func (n *Node) beginRaftShutdown() raft.Future {
 	close(n.stopping)
 	stopped := n.raft.Shutdown()
-	if t, ok := n.cfg.Transport.(capability.Releaser); ok { // abort the RPCs that Raft waits for
-		t.Release()
-	}
+	n.cfg.Transport.Release() // abort the RPCs that Raft waits for
 	return stopped
 }
 

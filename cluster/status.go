@@ -8,7 +8,6 @@ import (
 
 	"github.com/redoubtdb/redoubt/cluster/internal/api"
 	"github.com/redoubtdb/redoubt/cluster/internal/status/health"
-	"github.com/redoubtdb/redoubt/internal/base/contract/capability"
 	"github.com/redoubtdb/redoubt/internal/base/contract/nodestate"
 )
 
@@ -77,9 +76,7 @@ func (n *Node) Status() NodeStatus {
 	latency := n.slowDisk.Report()
 	st.DiskSlow, st.DiskStallMillis = latency.Slow, latency.Longest.Milliseconds()
 	st.TakesEntries = !n.disk.Critical()
-	if s, ok := n.cfg.Storage.(capability.LogSyncer); ok {
-		st.LogSync = s.LogSync()
-	}
+	st.LogSync = n.cfg.Storage.LogSync()
 	if n.cfg.Certificates != nil {
 		st.Certificates = n.cfg.Certificates()
 	}

@@ -10,7 +10,6 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/internal/api"
 	"github.com/redoubtdb/redoubt/cluster/internal/members/zones"
 	"github.com/redoubtdb/redoubt/fsm"
-	"github.com/redoubtdb/redoubt/internal/base/contract/capability"
 )
 
 type (
@@ -98,9 +97,7 @@ func (n *Node) siteReport() *SiteReport {
 		return r
 	}
 	// A node that has restarted applies nothing until there is a leader.
-	if s, ok := n.cfg.Storage.(capability.CommitKeeper); ok {
-		r.Log.Committed = max(r.Log.Committed, min(s.Committed(), r.Log.Index))
-	}
+	r.Log.Committed = max(r.Log.Committed, min(n.cfg.Storage.Committed(), r.Log.Index))
 	stamp, _ := n.stampNear(r.Log.Index, -1)
 	r.Log.TimeMillis = max(r.Log.TimeMillis, stamp)
 	return r

@@ -41,6 +41,17 @@ var (
 	errPipelineClosed = fmt.Errorf("transport: %w", raft.ErrPipelineShutdown)
 )
 
+// Pipeline is what AppendEntriesPipeline returns. Raft's interface cannot declare that, so callers assert it.
+type Pipeline interface {
+	raft.AppendPipeline
+	// LastResponse returns when the follower last accepted a request.
+	LastResponse() time.Time
+	// Latency returns how long the follower takes to accept entries, or 0 while that is not known.
+	Latency() time.Duration
+}
+
+var _ Pipeline = (*appendPipeline)(nil)
+
 // appendPipeline is the sending end of an append stream. It implements raft.AppendPipeline.
 //
 // AppendEntries and Close never wait for raft to consume a response. Raft's own pipeline does, and can deadlock. Raft

@@ -10,9 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hashicorp/raft"
-
 	"github.com/redoubtdb/redoubt/cluster"
+	"github.com/redoubtdb/redoubt/cluster/internal/parttest/memstore"
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 	"github.com/redoubtdb/redoubt/transport"
@@ -83,11 +82,12 @@ func simulatePeers(b *testing.B, m *Manager, count int, exchanges *atomic.Int64)
 }
 
 func startLeader(b *testing.B) *Manager {
-	t := listen(b, "first")
+	t, storage := listen(b, "first"), memstore.New()
+	testenv.Must(b, storage.SetClusterID("first"))
 	n, err := cluster.Open(cluster.Config{
 		NodeID: "n1", RaftAddr: t.Addr(), RespAddr: t.Addr(), Bootstrap: true, Peers: t,
 		Transport: transport.NewRaftTransport(t, transport.RaftOptions{}),
-		Storage:   memoryStorage{raft.NewInmemStore(), raft.NewInmemSnapshotStore()},
+		Storage:   storage,
 	})
 	testenv.Must(b, err)
 	<-n.Elected()
@@ -107,21 +107,6 @@ func listen(b *testing.B, shard string) *transport.Transport {
 	b.Cleanup(func() { testenv.Must(b, t.Close()) })
 	return t
 }
-
-type memoryStorage struct {
-	log       *raft.InmemStore
-	snapshots raft.SnapshotStore
-}
-
-func (s memoryStorage) Log() raft.LogStore                   { return s.log }
-func (s memoryStorage) Stable() raft.StableStore             { return s.log }
-func (s memoryStorage) Snapshots() raft.SnapshotStore        { return s.snapshots }
-func (memoryStorage) Instance() string                       { return "instance" }
-func (memoryStorage) ClusterID() string                      { return "first" }
-func (memoryStorage) SetClusterID(string) error              { return nil }
-func (memoryStorage) Level() uint32                          { return 0 }
-func (memoryStorage) SetLevel(uint32) error                  { return nil }
-func (memoryStorage) Stalled() (string, time.Duration, bool) { return "", 0, false }
 
 func cpuTime(b *testing.B) time.Duration {
 	var usage syscall.Rusage

@@ -3,13 +3,11 @@ package shard
 import (
 	"context"
 	"errors"
-	"math/rand/v2"
 	"slices"
 	"strings"
 	"sync"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/transport"
 )
 
 // remoteWrite is a command that one shard asks another to execute. Each request has a new random ID.
@@ -17,24 +15,6 @@ type remoteWrite struct {
 	ID   uint64   `json:"id"`
 	DB   int      `json:"db"`
 	Args [][]byte `json:"args"`
-}
-
-// WriteAtOwner sends a write, once, to the other shard that the routing table names as the owner of its slot, and
-// discards the reply. The write counts as refused if that shard does not own the slot when it applies it.
-func (m *Manager) WriteAtOwner(ctx context.Context, slot, db int, args [][]byte) command.Outcome {
-	owner := m.otherOwner(slot)
-	if owner == nil {
-		return command.Refused
-	}
-	var applied bool
-	q := shardRequest{owner.Shard, methodWrite, remoteWrite{rand.Uint64(), db, args}, &applied}
-	switch resp, err := m.askNode(ctx, q, targetOf(owner.Leader())); {
-	case transport.NeverSent(err), err == nil && resp.Error != "":
-		return command.Refused
-	case applied:
-		return command.Applied
-	}
-	return command.Unknown
 }
 
 // handleWrite returns an error only if the write has certainly had no effect, and false if its outcome is unknown.

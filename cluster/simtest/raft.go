@@ -65,7 +65,7 @@ func (e *endpoint) target(id raft.ServerID, addr raft.ServerAddress) transport.T
 	return transport.Target{NodeID: name, Instance: instance, Addr: string(addr)}
 }
 
-// SetRoster implements capability.RosterSetter.
+// SetRoster implements cluster.Transport.
 func (t raftTransport) SetRoster(lookup func(raft.ServerID) (instance string, member bool)) {
 	t.e.roster.Store(&lookup)
 }

@@ -12,7 +12,7 @@ import (
 
 // A node that starts over moves its files into a folder of its data directory, which is only a rename. The folder's
 // name says what is to become of these former data. Older builds leave everything with keptPrefix alone. The exported
-// functions call the folder a quarantine, and keep their names for the programs that use them.
+// functions call the folder a quarantine.
 const (
 	// formerName waits for the proof that the cluster holds its writes.
 	formerName = "before-rejoin"
@@ -114,18 +114,6 @@ func QuarantinePath(path string) string {
 		return former
 	}
 	return ""
-}
-
-// RemoveQuarantine deletes the former data that wait for their proof.
-func RemoveQuarantine(path string) error {
-	return Former{Path: dirfd.ByName(path).Join(formerName).String()}.Delete()
-}
-
-// KeepQuarantine leaves those former data to the operator, and returns their new path. instance is that of their
-// identity.
-func KeepQuarantine(path, instance string) (string, error) {
-	kept, err := Former{Path: dirfd.ByName(path).Join(formerName).String()}.Keep(instance, "")
-	return kept.Path, err
 }
 
 // Former is a folder with the former data of a node. The tools read it like a data directory.

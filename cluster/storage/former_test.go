@@ -55,7 +55,7 @@ func TestQuarantine(t *testing.T) {
 	if err != nil || !kept.Kept() || kept.WhyKept() != "a reason" {
 		t.Errorf("%v, %v", kept, err)
 	}
-	testenv.Must(t, RemoveQuarantine(o.Path))
+	testenv.Must(t, Former{Path: QuarantinePath(o.Path)}.Delete())
 	if QuarantinePath(o.Path) != "" {
 		t.Error("it is still there")
 	}

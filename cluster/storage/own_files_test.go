@@ -68,7 +68,7 @@ func TestNoFileOfTheNodeOutlastsARejoin(t *testing.T) {
 			testenv.Must(t, changeEverything(d))
 			mustClose(t, d)
 			testenv.Must(t, Quarantine(path))
-			testenv.Must(t, RemoveQuarantine(path))
+			testenv.Must(t, Former{Path: QuarantinePath(path)}.Delete())
 			if left, _ := fs.Glob(os.DirFS(path), "*"); !slices.Equal(left, []string{lockName}) {
 				t.Errorf("the directory still has %v", left)
 			}

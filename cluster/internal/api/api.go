@@ -1,5 +1,5 @@
 // Package api is the vocabulary that package cluster and its parts share. Package cluster exports most of it under the
-// same names, so a change to those types is a change to the public interface. Nothing here has state.
+// same names. Nothing here has state.
 package api
 
 import "time"

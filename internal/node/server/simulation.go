@@ -12,7 +12,6 @@ import (
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/config"
-	"github.com/redoubtdb/redoubt/internal/base/contract/capability"
 	"github.com/redoubtdb/redoubt/internal/base/netio/network"
 	"github.com/redoubtdb/redoubt/internal/node/life"
 	"github.com/redoubtdb/redoubt/internal/node/ownaddr"
@@ -65,7 +64,7 @@ type simulatedStorage struct {
 	sim Simulation
 }
 
-var _ capability.ApplyDelayer = simulatedStorage{}
+var _ cluster.ApplyDelayer = simulatedStorage{}
 
 func (s simulatedStorage) DelayApply() { s.sim.BeforeApply() }
 

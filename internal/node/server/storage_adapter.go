@@ -7,7 +7,6 @@ import (
 
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/cluster/storage"
-	"github.com/redoubtdb/redoubt/internal/base/contract/capability"
 	"github.com/redoubtdb/redoubt/internal/base/measure/loading"
 )
 
@@ -17,8 +16,6 @@ type storageAdapter struct {
 	tracker *loading.Tracker
 }
 
-var _ capability.Storage[cluster.ApplyProgress] = storageAdapter{}
-
 func (s storageAdapter) Instance() string  { return s.Identity().Instance }
 func (s storageAdapter) ClusterID() string { return s.Identity().ClusterID }
 
@@ -27,6 +24,9 @@ func (s storageAdapter) Snapshots() raft.SnapshotStore { return s.tracker.Watch(
 
 // Stable returns a stable store that never returns a write error to raft.
 func (s storageAdapter) Stable() raft.StableStore { return failStopStore{s.Dir.Stable()} }
+
+// FallibleStable returns the same store, which does return its errors.
+func (s storageAdapter) FallibleStable() raft.StableStore { return s.Dir.Stable() }
 
 // ApplyProgress returns the word in which the node notes the entry that it applies, or nil.
 func (s storageAdapter) ApplyProgress() cluster.ApplyProgress {
@@ -49,10 +49,6 @@ func (s storageAdapter) LogBytes() int64 {
 // (setCurrentTerm) before the node has logged the cause and answered its clients, or continue without its own vote. The
 // directory has already reported the failure to the server, which stops.
 type failStopStore struct{ raft.StableStore }
-
-var _ capability.FailStopStore = failStopStore{}
-
-func (s failStopStore) Unwrap() raft.StableStore { return s.StableStore }
 
 func (s failStopStore) Set(key, val []byte) error { return goexitOnError(s.StableStore.Set(key, val)) }
 

@@ -42,7 +42,7 @@ func (t *Transport) AppendEntriesPipeline(id raft.ServerID, target raft.ServerAd
 	if err != nil {
 		return nil, err
 	}
-	return t.pipelines.open(id, p, t.cfg.Log), nil
+	return t.pipelines.open(id, p.(transport.Pipeline), t.cfg.Log), nil
 }
 
 // MessageBytesMax limits the entries of one message, unless a single entry is larger. Raft only limits their number,
@@ -81,12 +81,10 @@ type pipelines struct {
 // commitPoint is a commit index and the term of the leader that reports it.
 type commitPoint struct{ term, index uint64 }
 
-func (ps *pipelines) open(id raft.ServerID, inner raft.AppendPipeline, logs *logtail.Log) *pipeline {
-	p := &pipeline{AppendPipeline: inner, id: id, all: ps, logs: logs, sendLock: make(chan struct{}, 1)}
+func (ps *pipelines) open(id raft.ServerID, inner transport.Pipeline, logs *logtail.Log) *pipeline {
+	p := &pipeline{Pipeline: inner, id: id, all: ps, logs: logs, sendLock: make(chan struct{}, 1)}
 	p.appended = make(chan struct{}, 1)
-	if link, ok := inner.(thrifty.Link); ok {
-		p.follower = ps.thrift.Add(serverid.Name(id), link)
-	}
+	p.follower = ps.thrift.Add(serverid.Name(id), inner)
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
 	if ps.byID == nil {
@@ -137,7 +135,7 @@ func (ps *pipelines) notifyCommit(id string, c commitPoint) {
 // pipeline wraps Raft's pipeline to one follower and inserts commit notifications. Raft receives their responses too,
 // which is harmless because it sends empty AppendEntries of the same form.
 type pipeline struct {
-	raft.AppendPipeline
+	transport.Pipeline
 	id            raft.ServerID
 	all           *pipelines
 	logs          *logtail.Log
@@ -199,7 +197,7 @@ const restBytesMax = 256 << 10
 
 // mayRest reports whether entries that were just sent are few and the last in the log.
 func (p *pipeline) mayRest(sent []*raft.Log) bool {
-	if len(sent) == 0 || p.follower == nil || p.all.awake.Load() {
+	if len(sent) == 0 || p.all.awake.Load() {
 		return false
 	}
 	bytes := 0
@@ -220,7 +218,7 @@ func (p *pipeline) send(req *raft.AppendEntriesRequest, resp *raft.AppendEntries
 	if n := len(req.Entries); n > 0 {
 		p.last.PrevLogEntry, p.last.PrevLogTerm = req.Entries[n-1].Index, req.Entries[n-1].Term
 	}
-	return p.AppendPipeline.AppendEntries(req, resp)
+	return p.Pipeline.AppendEntries(req, resp)
 }
 
 // sendCommit sends the pending commit index, unless the follower already has it or will get it with the entries that it
@@ -241,7 +239,7 @@ func (p *pipeline) sendCommit() {
 
 func (p *pipeline) sendEmptyLocked() error {
 	req := p.last
-	_, err := p.AppendPipeline.AppendEntries(&req, &raft.AppendEntriesResponse{})
+	_, err := p.Pipeline.AppendEntries(&req, &raft.AppendEntriesResponse{})
 	return err
 }
 
@@ -252,8 +250,6 @@ func (p *pipeline) Close() error {
 		delete(p.all.byID, p.id)
 	}
 	p.all.mu.Unlock()
-	if p.follower != nil {
-		p.follower.Remove()
-	}
-	return p.AppendPipeline.Close()
+	p.follower.Remove()
+	return p.Pipeline.Close()
 }

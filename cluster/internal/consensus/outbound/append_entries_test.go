@@ -122,8 +122,14 @@ func TestCommitNotification(t *testing.T) {
 	}
 }
 
+// unmeasured is a pipeline whose follower has not answered yet.
+type unmeasured struct{ raft.AppendPipeline }
+
+func (unmeasured) LastResponse() time.Time { return time.Time{} }
+func (unmeasured) Latency() time.Duration  { return 0 }
+
 type recordingPipeline struct {
-	raft.AppendPipeline
+	unmeasured
 	sent []*raft.AppendEntriesRequest
 }
 

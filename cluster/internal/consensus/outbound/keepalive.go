@@ -9,7 +9,6 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/internal/api"
 	"github.com/redoubtdb/redoubt/cluster/internal/lifecycle"
 	"github.com/redoubtdb/redoubt/fsm"
-	"github.com/redoubtdb/redoubt/internal/base/contract/capability"
 	"github.com/redoubtdb/redoubt/internal/base/process/tick"
 )
 
@@ -56,8 +55,7 @@ func (t *Transport) sendHeartbeat(
 // keepsContact reports whether the pipeline is idle and the follower answers its keepalives, which Raft counts as
 // contact on both nodes.
 func (p *pipeline) keepsContact() bool {
-	inner, ok := p.AppendPipeline.(capability.ResponseTimer)
-	return ok && p.idle.Load() && time.Since(inner.LastResponse()) < p.all.idleSleep()*5/4
+	return p.idle.Load() && time.Since(p.LastResponse()) < p.all.idleSleep()*5/4
 }
 
 // keepalivesMax is how many keepalives are sent before Raft's replication goroutine gets to check whether it should

@@ -14,7 +14,7 @@ import (
 
 // countingPipeline counts its messages. The follower answers them at once, unless it is silent.
 type countingPipeline struct {
-	raft.AppendPipeline
+	unmeasured
 	sent, answeredAt atomic.Int64
 	silent           atomic.Bool
 }

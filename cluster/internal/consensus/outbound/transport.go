@@ -21,8 +21,8 @@ import (
 )
 
 // Base is what a node requires of its Raft transport. Without WithPreVote, Raft would silently disable
-// pre-votes; without WithClose, a failed node could not disconnect. In addition, a pipeline's AppendEntries and Close
-// must not wait for Raft to consume responses, because Raft stops doing so at the first rejection.
+// pre-votes; without WithClose, a failed node could not disconnect. Each pipeline must be a transport.Pipeline, whose
+// AppendEntries and Close do not wait for Raft to consume responses, since Raft stops doing so at the first rejection.
 type Base interface {
 	raft.Transport
 	raft.WithPreVote

@@ -59,7 +59,7 @@ func (n *network) AppendEntriesPipeline(raft.ServerID, raft.ServerAddress) (raft
 }
 
 type networkPipeline struct {
-	raft.AppendPipeline
+	unmeasured
 	network *network
 }
 

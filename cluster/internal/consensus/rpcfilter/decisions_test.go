@@ -69,13 +69,6 @@ func (n *follower) InterceptVote(rpc raft.RPC, req *raft.RequestVoteRequest) raf
 	return rpc
 }
 
-// directTransport calls its handler itself.
-type directTransport struct {
-	raft.Transport
-}
-
-func (directTransport) SetHandler(func(raft.RPC)) {}
-
 func withFollower(t *testing.T, test func(t *testing.T, n *follower)) {
 	synctest.Test(t, func(t *testing.T) {
 		n := &follower{
@@ -87,7 +80,7 @@ func withFollower(t *testing.T, test func(t *testing.T, n *follower)) {
 			Header: func() raft.RPCHeader { return raft.RPCHeader{} }, Stopping: n.stopping, Votes: n,
 			Raft: n.raft.View(), Log: &n.log, Book: addrbook.New(), Life: parttest.Life(t), Logger: parttest.Logger,
 		}, n)
-		n.filter.Start(directTransport{})
+		n.filter.Start(func(func(raft.RPC)) {})
 		defer n.filter.Break()
 		test(t, n)
 	})
@@ -265,19 +258,6 @@ func TestCampaignIsDecidedWhenRaftIsIdle(t *testing.T) {
 			if got := n.runRaft(); len(got) != messages {
 				t.Errorf("wanted is %t, and Raft gets %v", wanted, got)
 			}
-		}
-	})
-}
-
-func TestTransportWithoutAHandlerIsConsumed(t *testing.T) {
-	withFollower(t, func(t *testing.T, n *follower) {
-		addr, own := raft.NewInmemTransport("own")
-		_, peer := raft.NewInmemTransport("peer")
-		peer.Connect(addr, own)
-		n.filter.Start(own)
-		n.screen = errRefused
-		if err := peer.RequestVote("own", addr, &raft.RequestVoteRequest{}, nil); !errors.Is(err, errRefused) {
-			t.Errorf("the filter has not seen the message: %v", err)
 		}
 	})
 }

@@ -39,7 +39,6 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/internal/lifecycle"
 	"github.com/redoubtdb/redoubt/cluster/internal/members/addrbook"
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/internal/base/contract/capability"
 	"github.com/redoubtdb/redoubt/internal/base/contract/serverid"
 	"github.com/redoubtdb/redoubt/transport"
 )
@@ -111,25 +110,10 @@ func New(cfg Config, host Host) *Filter {
 // Consumer returns the channel that Raft receives from.
 func (f *Filter) Consumer() <-chan raft.RPC { return f.out }
 
-// Start takes the messages of a transport until the node closes. A transport with the method SetHandler calls the
-// filter directly, on its reading goroutines.
-func (f *Filter) Start(from raft.Transport) {
+// Start has a transport pass its messages to the filter, on its reading goroutines.
+func (f *Filter) Start(setHandler func(func(raft.RPC))) {
 	f.cfg.Life.Go(f.deliverHeartbeats)
-	if t, ok := from.(capability.HandlerSetter); ok {
-		t.SetHandler(f.handle)
-		return
-	}
-	in := from.Consumer()
-	f.cfg.Life.Go(func() {
-		for {
-			select {
-			case rpc := <-in:
-				f.handle(rpc)
-			case <-f.cfg.Life.Closing():
-				return
-			}
-		}
-	})
+	setHandler(f.handle)
 }
 
 // Break keeps all further messages from Raft, and waits for a delivery that had begun. It runs inside the first failed

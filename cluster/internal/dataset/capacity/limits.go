@@ -13,7 +13,6 @@ import (
 	"sync/atomic"
 
 	"github.com/redoubtdb/redoubt/fsm"
-	"github.com/redoubtdb/redoubt/internal/base/contract/capability"
 	"github.com/redoubtdb/redoubt/internal/base/process/heaproom"
 )
 
@@ -69,16 +68,12 @@ func (l *Limits) Lowest() int64 {
 	return least
 }
 
-// Resources describes this process and its storage to the state machine.
-func (l *Limits) Resources(storage any) fsm.Resources {
-	r := fsm.Resources{MemoryLimit: l.own.Load(), OnOverCapacity: func(memory, read int64) {
+// Resources describes this process to the state machine.
+func (l *Limits) Resources() fsm.Resources {
+	return fsm.Resources{MemoryLimit: l.own.Load(), OnOverCapacity: func(memory, read int64) {
 		l.log.Error("the snapshot needs more memory than the limit leaves, and may get this node killed",
 			"limit", MiB(l.own.Load()), "loaded", MiB(memory), "of_snapshot_bytes", read)
 	}}
-	if s, ok := storage.(capability.Scratcher); ok {
-		r.NewScratch = s.Scratch
-	}
-	return r
 }
 
 // MiB formats a size for a message.

@@ -8,7 +8,6 @@ import (
 
 	"github.com/redoubtdb/redoubt/cluster/internal/lifecycle"
 	"github.com/redoubtdb/redoubt/cluster/internal/pacer"
-	"github.com/redoubtdb/redoubt/internal/base/contract/capability"
 	"github.com/redoubtdb/redoubt/internal/base/contract/indexwork"
 )
 
@@ -18,7 +17,7 @@ import (
 type GraphSaver struct {
 	Graphs        func() []indexwork.Graph
 	SnapshotIndex func() uint64
-	Cache         capability.Cacher
+	Cache         Cache
 	Pacer         pacer.Host
 	Group         *lifecycle.Group
 	Log           *slog.Logger

@@ -13,13 +13,12 @@ import (
 
 	"github.com/redoubtdb/redoubt/cluster/internal/lifecycle"
 	"github.com/redoubtdb/redoubt/cluster/internal/parttest"
-	"github.com/redoubtdb/redoubt/internal/base/contract/capability"
 	"github.com/redoubtdb/redoubt/internal/base/contract/indexwork"
 )
 
 // saverTest stands for the machine and the cache.
 type saverTest struct {
-	capability.Cacher
+	Cache
 	hang chan struct{} // writes wait for it, unless it is nil
 
 	mu       sync.Mutex

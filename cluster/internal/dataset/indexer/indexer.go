@@ -11,7 +11,6 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/internal/lifecycle"
 	"github.com/redoubtdb/redoubt/cluster/internal/pacer"
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/internal/base/contract/capability"
 	"github.com/redoubtdb/redoubt/internal/base/contract/indexwork"
 	"github.com/redoubtdb/redoubt/internal/base/process/sparethread"
 )
@@ -25,23 +24,31 @@ type Machine interface {
 	IndexStats(clock int64) command.IndexStats
 }
 
+// Cache keeps files that only save time. One may be lost or damaged at any moment, and no error fails the directory.
+type Cache interface {
+	// WriteCache replaces a file with what write produces. It keeps the old one if that fails.
+	WriteCache(name string, write func(io.Writer) error) error
+	OpenCache(name string) (io.ReadCloser, error)
+	// PruneCache removes all files but those named.
+	PruneCache(keep []string)
+}
+
 // Indexer builds indexes on one goroutine.
 type Indexer struct {
 	machine Machine
 	group   *lifecycle.Group
 	wake    chan struct{}
 	node    pacer.Host
-	cache   capability.Cacher // may be nil
-	pacer   *pacer.Pacer      // of the jobs since the indexer last woke up
+	cache   Cache
+	pacer   *pacer.Pacer // of the jobs since the indexer last woke up
 	// rebuildBegan is when those jobs began to include an index that did not fit before, or zero.
 	rebuildBegan time.Time
 	// rested is nil unless the pause after such jobs is running.
 	rested <-chan time.Time
 }
 
-// New must be called before the machine applies entries, which leave all indexing to Run until that has begun. cache
-// may be nil.
-func New(m Machine, g *lifecycle.Group, node pacer.Host, cache capability.Cacher) *Indexer {
+// New must be called before the machine applies entries, which leave all indexing to Run until that has begun.
+func New(m Machine, g *lifecycle.Group, node pacer.Host, cache Cache) *Indexer {
 	x := &Indexer{machine: m, group: g, wake: make(chan struct{}, 1), node: node, cache: cache}
 	m.SetIndexHost(x)
 	m.OnIndexWork(func() {
@@ -117,9 +124,6 @@ func (x *Indexer) restAfterRebuild() {
 
 // OpenGraph implements indexwork.Host.
 func (x *Indexer) OpenGraph(name string) io.ReadCloser {
-	if x.cache == nil {
-		return nil
-	}
 	r, err := x.cache.OpenCache(name)
 	if err != nil {
 		return nil

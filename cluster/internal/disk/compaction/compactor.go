@@ -47,10 +47,12 @@ type Raft interface {
 	SetRetention(trailing, threshold uint64) error
 }
 
-// Storage is what Raft keeps on disk. It may also have the capabilities LogSizer and SnapshotPruner.
+// Storage is what Raft keeps on disk. cluster.Storage describes the methods.
 type Storage interface {
 	Log() raft.LogStore
 	Stable() raft.StableStore
+	LogBytes() int64
+	DropOldSnapshots()
 }
 
 // Config configures a Compactor. All fields but Held are required.

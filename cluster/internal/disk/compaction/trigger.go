@@ -7,7 +7,6 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/redoubtdb/redoubt/internal/base/contract/capability"
 	"github.com/redoubtdb/redoubt/internal/base/process/tick"
 )
 
@@ -34,16 +33,12 @@ const (
 	snapshotBackoffMax = time.Minute
 )
 
-// Run runs the snapshot trigger, if the storage reports the size of its log.
+// Run runs the snapshot trigger.
 func (c *Compactor) Run() {
-	s, ok := c.cfg.Storage.(capability.LogSizer)
-	if !ok {
-		return
-	}
 	t := trigger{Compactor: c}
 	period := tick.Busy // The first check finds out whether the disk is small.
 	c.cfg.Group.Every(func() time.Duration { return period }, func() {
-		t.check(s.LogBytes())
+		t.check(c.cfg.Storage.LogBytes())
 		period = logSizePeriod
 		if c.cfg.Disk.Tight() {
 			period = tick.Busy
@@ -190,9 +185,9 @@ func (t *trigger) snapshot() {
 // pruneSnapshots frees the space of all but the newest snapshot, which is the only one that a restart needs.
 func (t *trigger) pruneSnapshots() {
 	seen := t.seen.Load()
-	if s, ok := t.cfg.Storage.(capability.SnapshotPruner); ok && t.dropped != seen {
+	if t.dropped != seen {
 		t.dropped = seen
-		s.DropOldSnapshots()
+		t.cfg.Storage.DropOldSnapshots()
 	}
 }
 

@@ -178,8 +178,7 @@ func TestOnlyAConfirmedLeaderVouches(t *testing.T) {
 
 func TestTrustedNodeAsksForNoConfirmation(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newServer(t, func(s *server, cfg *MonitorConfig) {
-			cfg.Store = nil // It needs none.
+		s := newServer(t, func(s *server, _ *MonitorConfig) {
 			s.Leader = "b"
 			s.answerOthers = func(byte) ([]byte, error) {
 				t.Error("it has called the leader")

@@ -91,14 +91,12 @@ type Monitor struct {
 func NewMonitor(cfg MonitorConfig, host Host) *Monitor {
 	r := &Monitor{cfg: cfg, host: host, told: make(map[string]told), heard: make(map[string]Report)}
 	var saved savedProgress
-	if cfg.Store != nil {
-		if err := cfg.Store.LoadProgress(&saved); err != nil {
-			cfg.Logger.Warn("ignoring the saved progress of the members: this node may be taken for an old copy", "err",
-				err)
-			saved = savedProgress{}
-		}
-		r.loadHistory(saved.History)
+	if err := cfg.Store.LoadProgress(&saved); err != nil {
+		cfg.Logger.Warn("ignoring the saved progress of the members: this node may be taken for an old copy", "err",
+			err)
+		saved = savedProgress{}
 	}
+	r.loadHistory(saved.History)
 	r.guard = New(Config{
 		ID: cfg.ID, Instance: cfg.Instance, Saved: saved.State, Log: r.log(),
 		OldCopy: cfg.OldCopy, AwaitsOthers: cfg.AwaitsOthers, ElectionTimeout: cfg.Profile.Election, Logger: cfg.Logger,
@@ -110,10 +108,8 @@ func NewMonitor(cfg MonitorConfig, host Host) *Monitor {
 func (r *Monitor) Start() {
 	r.cfg.Life.Go(r.reportLoop)
 	r.cfg.Life.Go(r.recoverLoop)
-	if r.cfg.Store != nil {
-		r.cfg.Life.Go(r.saveLoop)
-		r.cfg.Life.Go(r.saveCommittedLoop)
-	}
+	r.cfg.Life.Go(r.saveLoop)
+	r.cfg.Life.Go(r.saveCommittedLoop)
 }
 
 // Guard returns the guard, for questions about this node's standing.
@@ -126,7 +122,7 @@ type told struct {
 	pending bool
 }
 
-// Store is the part of a cluster.Storage that lets its node notice rollbacks. Without it, none is noticed.
+// Store is the part of a cluster.Storage that lets its node notice rollbacks.
 type Store interface {
 	LoadProgress(v any) error
 	SaveProgress(v any) error
@@ -347,7 +343,7 @@ func (r *Monitor) saveLoop() {
 // save writes the progress file if it is outdated. Unless all is set, it puts off a change of mere terms and indexes,
 // and the retry of a failed write.
 func (r *Monitor) save(all bool) {
-	if r.cfg.Store == nil || r.host.Failed() != nil {
+	if r.host.Failed() != nil {
 		return
 	}
 	r.saveMu.Lock()

@@ -26,7 +26,7 @@ func newMonitor(t *testing.T, n *node) *Monitor {
 	r := &parttest.Raft{Term: 2, Last: 3, LastTerm: 1, Servers: parttest.Voters("n1")}
 	return NewMonitor(MonitorConfig{
 		ID: "n1", Profile: parttest.Profile, SyncsLog: func() bool { return true }, Raft: r.View(), Log: log,
-		InstanceOf: func(string) string { return "" }, Logger: parttest.Logger,
+		InstanceOf: func(string) string { return "" }, Store: &disk{progress: []byte("{}")}, Logger: parttest.Logger,
 	}, n)
 }
 

@@ -8,7 +8,7 @@ import (
 	"slices"
 )
 
-// WriteCache implements capability.Cacher.
+// WriteCache implements cluster.Storage.
 func (d *Disk) WriteCache(name string, write func(io.Writer) error) error {
 	var content bytes.Buffer
 	if err := write(&content); err != nil {
@@ -23,7 +23,7 @@ func (d *Disk) WriteCache(name string, write func(io.Writer) error) error {
 	return nil
 }
 
-// OpenCache implements capability.Cacher.
+// OpenCache implements cluster.Storage.
 func (d *Disk) OpenCache(name string) (io.ReadCloser, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -34,7 +34,7 @@ func (d *Disk) OpenCache(name string) (io.ReadCloser, error) {
 	return io.NopCloser(bytes.NewReader(content)), nil
 }
 
-// PruneCache implements capability.Cacher.
+// PruneCache implements cluster.Storage.
 func (d *Disk) PruneCache(keep []string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

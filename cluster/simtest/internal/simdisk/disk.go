@@ -181,7 +181,7 @@ func (d *Disk) DeferSyncs() {
 	d.lazy, d.logSync = true, "no"
 }
 
-// LogSync implements capability.LogSyncer.
+// LogSync implements cluster.Storage.
 func (d *Disk) LogSync() string { return cmp.Or(load(&d.mu, &d.logSync), "always") }
 
 // Hang makes writes wait until Unhang, or until the process is killed.
@@ -342,3 +342,6 @@ func store[T any](mu *sync.Mutex, field *T, v T) {
 	defer mu.Unlock()
 	*field = v
 }
+
+// FallibleStable implements cluster.Storage.
+func (d *Disk) FallibleStable() raft.StableStore { return d.Stable() }

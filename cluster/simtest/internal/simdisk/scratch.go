@@ -4,11 +4,11 @@ import (
 	"bytes"
 	"sync"
 
-	"github.com/redoubtdb/redoubt/internal/base/contract/capability"
+	"github.com/redoubtdb/redoubt/fsm"
 )
 
-// Scratch implements capability.Scratcher.
-func (d *Disk) Scratch() (capability.ScratchFile, error) { return &scratchFile{d: d}, nil }
+// Scratch implements cluster.Storage.
+func (d *Disk) Scratch() (fsm.ScratchFile, error) { return &scratchFile{d: d}, nil }
 
 // scratchFile cannot grow beyond the disk's free space. It takes none from the log, because a real one is freed by the
 // garbage collector, whose timing no seed controls.

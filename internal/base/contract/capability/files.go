@@ -1,7 +1,6 @@
+// Package capability is the vocabulary between a data directory, which can find damage in its files, and the node that
+// repairs them.
 package capability
-
-// FileChecker gives access to the files behind Raft's stores. CheckedFiles returns nil if there are none.
-type FileChecker interface{ CheckedFiles() Files }
 
 // DamageKind says what a damaged file holds, and thereby how it is replaced.
 type DamageKind string

@@ -6,36 +6,6 @@ import (
 	"testing"
 )
 
-// unnamedAssertions returns the type assertions of a file to an interface that has no name.
-func unnamedAssertions(f *file) (found []string) {
-	ast.Inspect(f.tree, func(n ast.Node) bool {
-		if assertion, ok := n.(*ast.TypeAssertExpr); ok {
-			if _, unnamed := assertion.Type.(*ast.InterfaceType); unnamed {
-				found = append(found, f.position(assertion))
-			}
-		}
-		return true
-	})
-	return found
-}
-
-// A type can only be held to a capability that has a name.
-func TestOptionalCapabilitiesAreNamed(t *testing.T) {
-	aboutSockets := []string{"resp/netpoll", "resp/internal/clients/socket"} // They ask types of the standard library.
-	for _, f := range append(sources(t, "cluster"), sources(t, "resp")...) {
-		if withinAny(f.dir, aboutSockets) {
-			continue
-		}
-		for _, at := range unnamedAssertions(f) {
-			t.Errorf("%s: name this interface in internal/base/contract/capability or internal/ability", at)
-		}
-	}
-	const control = "package p; var _, _ = x.(interface{ Probe() }); var _, _ = x.(Prober)"
-	if found := unnamedAssertions(parse(t, "cluster", "control.go", control)); len(found) != 1 {
-		t.Errorf("found %q in the control", found)
-	}
-}
-
 // uncheckedAssertions returns the type assertions to an interface of this module that the compiler holds no type to.
 // A declaration such as "var _ I = T{}" does that for I, and for the interfaces that I embeds.
 func uncheckedAssertions(files []*file) (found []string) {
@@ -81,10 +51,10 @@ func embeddedInterfaces(f *file, declared *ast.InterfaceType) (names []string) {
 
 // Without a check, renaming a method would switch a feature off and the program would still build.
 func TestAssertedInterfacesAreChecked(t *testing.T) {
-	// Each type of values has other abilities, and the recorded log holds it to them.
+	// Each type of values has other methods, and the recorded log holds it to them.
 	ofValues := func(f *file) bool { return f.dir == "fsm/store" || f.dir == "fsm/internal/types/sketch" }
 	for _, what := range uncheckedAssertions(slices.DeleteFunc(productSources(t), ofValues)) {
-		t.Errorf("%s needs a line such as var _ I = T{}; an ability of the backend belongs in ability.Backend", what)
+		t.Errorf("%s needs a line such as var _ I = T{}", what)
 	}
 	control := parse(t, "a", "a.go", `package a
 		type (inner interface{ A() }; outer interface{ inner }; loose interface{ B() })
