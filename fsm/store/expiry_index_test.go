@@ -3,6 +3,7 @@ package store
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -63,6 +64,7 @@ func compareIndex(t *testing.T, x *ExpiryIndex, model *tree.Tree[Deadline], prob
 	}
 	all := model.Items()
 	same("Ascend", from(x.Ascend), from(model.Ascend))
+	same("all", deadlinesOf(x), all)
 	var ranked []Deadline
 	for rank := range x.Len() {
 		d, _ := x.GetAt(rank)
@@ -78,4 +80,8 @@ func compareIndex(t *testing.T, x *ExpiryIndex, model *tree.Tree[Deadline], prob
 
 func deadlineLess(a, b Deadline) bool {
 	return cmp.Or(cmp.Compare(a.At, b.At), cmp.Compare(a.Hash, b.Hash), cmp.Compare(a.Key, b.Key)) < 0
+}
+
+func deadlinesOf(x *ExpiryIndex) []Deadline {
+	return slices.Collect(func(yield func(Deadline) bool) { x.Ascend(Deadline{At: math.MinInt64}, yield) })
 }

@@ -119,7 +119,7 @@ func (x *indexTrial) checkCounts() {
 // checkDue also expires what is due, which leaves only hidden keys before until.
 func (x *indexTrial) checkDue(until int64) {
 	index := x.ks.Deadlines
-	want := slices.DeleteFunc(index.Items(), func(d Deadline) bool { return d.At > until || !x.ks.owned.Has(slotOf(d.Key)) })
+	want := slices.DeleteFunc(deadlinesOf(index), func(d Deadline) bool { return d.At > until || !x.ks.owned.Has(slotOf(d.Key)) })
 	if got := slices.Collect(index.Due(until)); !slices.Equal(got, want) {
 		x.Fatalf("%d keys are due, want %d", len(got), len(want))
 	}
@@ -129,7 +129,7 @@ func (x *indexTrial) checkDue(until int64) {
 	if d, ok := index.FirstDue(until); ok {
 		x.Fatalf("%+v is still due", d)
 	}
-	for d := range index.Scan {
+	for _, d := range deadlinesOf(index) {
 		if from := index.visibleFrom.Load(); d.At <= until && (from == nil || from.At < d.At) {
 			x.Fatalf("the next search would pass over %+v again", d)
 		}
