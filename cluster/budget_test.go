@@ -48,15 +48,3 @@ func TestBudgetFitsTheSmallestMember(t *testing.T) {
 		s.WaitConverged()
 	})
 }
-
-func TestNoBudgetBelowItsLevel(t *testing.T) {
-	tune := func(_ string, c *cluster.Config) { c.MemoryLimit, c.Level = 400<<20, fsm.LevelCompat }
-	runCluster(t, 1, simtest.Options{Tune: tune}, func(t testing.TB, s *simtest.Sim) {
-		s.MustWrite("SET", "k", "v")
-		time.Sleep(time.Second)
-		m := s.WaitLeader().Node().Machine()
-		if m.Budget() != (fsm.Budget{}) || m.Cluster().Members[0].MemoryLimit != 0 {
-			t.Errorf("budget %+v, members %+v", m.Budget(), m.Cluster().Members)
-		}
-	})
-}

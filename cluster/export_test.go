@@ -1,15 +1,12 @@
 package cluster
 
 import (
-	"context"
 	"encoding/json"
 	"time"
 
 	"github.com/hashicorp/raft"
 
 	"github.com/redoubtdb/redoubt/cluster/internal/consensus/probe"
-	"github.com/redoubtdb/redoubt/cluster/internal/peerrpc"
-	"github.com/redoubtdb/redoubt/cluster/internal/writes/forward"
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/process/heaproom"
@@ -29,13 +26,6 @@ func (n *Node) PretendLease(term uint64, d time.Duration) {
 
 // LeaseValid reports whether the lease is valid, even while an entry is being applied.
 func (n *Node) LeaseValid() bool { return n.readIndex.LeaseHolds(n.serving.Load().id()) }
-
-// RelayAsFirstRelease sends a proposal to the leader the way followers of release 0.1.0 do.
-func (n *Node) RelayAsFirstRelease(p *command.Proposal) (command.Outcome, uint64) {
-	leader, _ := n.rpc.Leader()
-	r := forward.ResultOf(n.rpc.Call(context.Background(), leader, peerrpc.MethodPropose, p.Body))
-	return r.Outcome, r.Index
-}
 
 // BeginTerm logs that another node leads term, and then starts that term on this node.
 func (n *Node) BeginTerm(term uint64, other string) error {

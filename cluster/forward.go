@@ -163,9 +163,10 @@ func (n *Node) forwardOnce(entry *inflightEntry, units []byte) forward.Result {
 	if !known {
 		return forward.Refuse(command.ErrLeaderUnknown, true)
 	}
-	if n.machine.Level() < fsm.LevelFirst { // the leader's build may not support forwarding
-		// Retry if this node just has not applied anything yet.
-		return forward.Refuse(command.ErrNotLeader, n.machine.Cluster().ID == "")
+	// The units may use all that this build's lowest level has. A leader of 1.2.0 may be below that level, and would
+	// pass them to members that cannot apply them.
+	if n.machine.Level() < n.cfg.levelMin() {
+		return forward.Refuse(errNotApplying, true)
 	}
 	attempt, oldest, ok := n.proposer.beginAttempt(entry, term)
 	if !ok {
@@ -211,28 +212,12 @@ func (n *Node) queueForwarded(follower string, p *command.Proposal) *forward.Res
 	if l := n.serving.Load(); l == nil || l.term != p.Sender.Term {
 		return new(forward.Refuse(command.ErrNotLeader, true))
 	}
-	if n.machine.Level() < fsm.LevelFirst {
-		return new(forward.Refuse(fsm.ErrLevel, false))
-	}
 	// A node that is removed, or is about to be, would never get the entry, and so could not reply to its clients.
 	if _, member := n.view.Server(follower); !member || !n.proposer.inbox.Gate.Enter(follower) {
 		return new(forward.Refuse(command.ErrNotLeader, true))
 	}
 	n.Propose(p)
 	return nil
-}
-
-// handleLegacyPropose serves followers of release 0.1.0, which send PUBLISH and ACL changes by
-// peerrpc.MethodPropose.
-func (n *Node) handleLegacyPropose(_ transport.Identity, body []byte) ([]byte, error) {
-	units, err := fsm.CountUnits(body)
-	if err != nil {
-		return forward.Refuse(err, false).Encode(), nil
-	}
-	p := command.NewProposal(command.Discard)
-	p.Body, p.Units = body, units
-	n.Propose(p)
-	return awaitResult(p).Encode(), nil
 }
 
 // awaitResult waits for a follower's proposal to complete.

@@ -211,21 +211,6 @@ func TestRelay(t *testing.T) {
 	})
 }
 
-func TestLeaderServesFirstReleaseRelay(t *testing.T) {
-	runCluster(t, 3, simtest.Options{}, func(t testing.TB, s *simtest.Sim) {
-		for name, want := range map[string]command.Outcome{"INCR": command.Applied, "NOSUCH": command.Refused} {
-			p := command.NewProposal(command.Discard)
-			p.AddCall(0, simtest.Call(name, "n").Args)
-			if got, index := follower(s).Node().RelayAsFirstRelease(p); got != want || (index > 0) != (want == command.Applied) {
-				t.Errorf("%s: outcome %v at index %d", name, got, index)
-			}
-		}
-		if got := readCounter(t, s.WaitLeader(), simtest.Strong, "n"); got != 1 {
-			t.Errorf("applied %d times", got)
-		}
-	})
-}
-
 // Relay outlasts the write timeout if its deadline allows, and returns early if it is canceled.
 //
 //test:race

@@ -83,7 +83,7 @@ func (h raftHost) Replay(req *raft.InstallSnapshotRequest) *raft.AppendEntriesRe
 
 func (h raftHost) Consumer() <-chan raft.RPC { return h.filter.Consumer() }
 func (h raftHost) IdleSleep() time.Duration {
-	return outbound.IdleSleep(h.cfg.Profile, h.machine.Level())
+	return outbound.IdleSleep(h.cfg.Profile)
 }
 
 func (h raftHost) Leads(term uint64) bool {

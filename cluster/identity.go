@@ -16,6 +16,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/internal/base/contract/keptsettings"
 	"github.com/redoubtdb/redoubt/internal/base/contract/serverid"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 	"github.com/redoubtdb/redoubt/transport"
 )
 
@@ -150,10 +151,14 @@ func (d *Directory) explain() (state, why string) {
 	return d.Explain()
 }
 
+// levelMin returns the lowest level at which the node serves. Only a test's imitation of an old build supports less than
+// release.LevelMin.
+func (c *Config) levelMin() fsm.Level { return min(release.LevelMin, c.Level) }
+
 // levelMax returns the highest level that the node may give its cluster now.
 func (n *Node) levelMax() fsm.Level {
 	if limit := n.cfg.Directory.LevelMax; limit != nil && limit() != 0 {
-		return min(n.cfg.Level, limit())
+		return min(n.cfg.Level, max(limit(), n.cfg.levelMin()))
 	}
 	return n.cfg.Level
 }
@@ -190,12 +195,6 @@ func (n *Node) currentConflicts(forked []string) []string {
 func (n *Node) ConfiguredID() string {
 	rec, _ := n.machine.Member(n.cfg.NodeID)
 	return string(n.roster.ConfiguredID(rec))
-}
-
-// NeedsPlainID reports that the node has joined a cluster below fsm.LevelServerIDs, which knows it by its NodeID alone.
-// It has no vote until its owner has stored that as its Directory.ServerID and opened it again.
-func (n *Node) NeedsPlainID() bool {
-	return n.ConfiguredID() == n.cfg.NodeID && !serverid.IsPlain(n.cfg.serverID())
 }
 
 // ErrNotCaughtUp is returned by CheckHeld while it cannot tell.

@@ -14,7 +14,6 @@ var (
 	ErrHoldsData      = liveimport.ErrHoldsData
 	ErrImportUnsynced = liveimport.ErrImportUnsynced
 	ErrImportSharded  = liveimport.ErrImportSharded
-	ErrOldNodes       = liveimport.ErrOldNodes
 )
 
 // ImportLink is the state of the leader's connection to the source of a live import.

@@ -3,12 +3,14 @@ package cluster_test
 import (
 	"errors"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/cluster/simtest"
 	"github.com/redoubtdb/redoubt/fsm"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
 // The level rises only after the last node is upgraded, and older builds are refused from then on.
@@ -89,15 +91,44 @@ func TestDowngradedNodeStops(t *testing.T) {
 	})
 }
 
-// An import cannot skip values while older builds, which would not record that, are members.
-func TestSkippingWaitsForUpgrades(t *testing.T) {
-	simtest.Run(t, simtest.Options{}, func(s *simtest.Sim) {
+// Without auto-finalize-upgrade, an upgraded node can go back to the old build.
+func TestUpgradeWaitsForApproval(t *testing.T) {
+	const next = fsm.LevelNewest + 1
+	var approved atomic.Bool
+	simtest.Run(t, simtest.Options{Tune: func(_ string, c *cluster.Config) { c.AutoFinalize = approved.Load }}, func(s *simtest.Sim) {
 		m := s.NewMember("n1")
-		m.Bootstrap, m.Level = true, fsm.LevelImports
-		m.Start()
-		s.WaitLeader()
-		if err := m.Node().StartImport(t.Context(), fsm.ImportSource{Host: "n2", SkipUnsupported: true}, false); !errors.Is(err, cluster.ErrOldNodes) {
-			t.Errorf("%v", err)
+		m.Bootstrap = true
+		for _, m.Level = range []fsm.Level{release.LevelMin, next, release.LevelMin, next} {
+			m.Restart(time.Second)
+			s.MustWrite("INCR", "k")
+			time.Sleep(2 * time.Second) // give the leader a chance to raise the level
 		}
+		approved.Store(true)
+		s.WaitFor("the level to rise", time.Second, func() bool { return m.Node().Machine().Level() == next })
 	})
+}
+
+// A majority that starts on the log of an old release serves at the lowest level of this one. Neither the setting nor
+// the record of the third member holds that back.
+func TestOldLogIsRaisedBeforeItIsServed(t *testing.T) {
+	for _, old := range []fsm.Level{fsm.LevelServerIDs, release.Level110} {
+		build := old
+		tune := func(_ string, c *cluster.Config) { c.Level, c.AutoFinalize = build, func() bool { return false } }
+		simtest.Run(t, simtest.Options{Tune: tune}, func(s *simtest.Sim) {
+			s.Start(3)
+			s.MustWrite("INCR", "k")
+			members := s.Members()
+			for _, m := range members {
+				m.Crash()
+			}
+			build = fsm.LevelNewest
+			members[0].Start()
+			members[1].Start()
+			if got := s.WaitLeader().Node().Machine().Level(); got != release.LevelMin {
+				t.Errorf("a log of level %d is served at level %d", old, got)
+			}
+			s.MustWrite("INCR", "k")
+			members[2].Start()
+		})
+	}
 }

@@ -27,30 +27,18 @@ func (n *Node) Lagging() string {
 	return ""
 }
 
-// ApplyMessages logs, on the leader, the body of an EntryMessages that another shard has sent.
-func (n *Node) ApplyMessages(body []byte) (command.Outcome, error) {
-	if err := fsm.EachMessage(body, func(_, _ []byte) {}); err != nil { // never log an entry that cannot be applied
-		return command.Refused, err
-	}
-	return n.logMessages(fsm.EntryMessages, body)
-}
-
-// ApplyMail is like ApplyMessages for an EntryMail.
+// ApplyMail logs, on the leader, the body of an EntryMail that another shard has sent.
 func (n *Node) ApplyMail(body []byte) (command.Outcome, error) {
-	if _, err := fsm.EachMail(body, func(_, _ []byte) {}); err != nil {
+	if _, err := fsm.EachMail(body, func(_, _ []byte) {}); err != nil { // never log an entry that cannot be applied
 		return command.Refused, err
 	}
-	return n.logMessages(fsm.EntryMail, body)
-}
-
-func (n *Node) logMessages(kind fsm.EntryKind, body []byte) (command.Outcome, error) {
 	if err := n.disk.AwaitCredit(len(body)); err != nil {
 		return command.Refused, err
 	}
 	if !n.Leading() {
 		return command.Refused, command.ErrNotLeader
 	}
-	if err := n.applyRaw(kind, body, n.LogTime()); err != nil {
+	if err := n.applyRaw(fsm.EntryMail, body, n.LogTime()); err != nil {
 		return api.OutcomeOf(err)
 	}
 	return command.Applied, nil

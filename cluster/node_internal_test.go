@@ -9,7 +9,9 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/redoubtdb/redoubt/cluster/internal/members/levels"
 	"github.com/redoubtdb/redoubt/cluster/internal/parttest/memstore"
+	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
@@ -70,6 +72,7 @@ func TestGapAtStart(t *testing.T) {
 func TestGenesisKeepsStoredClusterID(t *testing.T) {
 	s := memstore.New()
 	n := &Node{cfg: Config{Storage: s, Databases: 16, Entropy: systemEntropy}}
+	n.levels = levels.New(levels.Config{Machine: fsm.New(), RedisVersion: func() string { return "" }})
 	if a, b := n.genesis().ClusterID, n.genesis().ClusterID; a == b || len(a) != 32 {
 		t.Errorf("two clusters are called %q and %q", a, b)
 	}

@@ -23,7 +23,7 @@ const (
 var errLevelUnknown = fmt.Errorf("%w: this node has not caught up since its start", command.ErrNotStarted)
 
 // needsStagingLocked reports whether p is too large to be proposed whole, but may be staged. A node that has just
-// started may not have applied the level that allows it, so it returns an error that clients repeat.
+// started may not have applied the level by which the parts are encoded, so it returns an error that clients repeat.
 func (pr *proposer) needsStagingLocked(p *command.Proposal) (bool, error) {
 	limit := pr.n.cfg.EntryBytesMax - fsm.EntryHeaderBytes
 	if p.Forward || !pr.leading {
@@ -32,13 +32,10 @@ func (pr *proposer) needsStagingLocked(p *command.Proposal) (bool, error) {
 	if len(p.Body) <= limit || len(p.Body) > fsm.WriteBytesMax || p.Sender.Serial != 0 {
 		return false, nil
 	}
-	loading := pr.n.cfg.Directory.Loading
-	behind := !pr.leading && loading != nil && loading() // It is read first, because it ends after the level is applied.
-	allowed := pr.n.machine.Level() >= fsm.LevelGuards
-	if behind && !allowed {
+	if pr.n.machine.Level() < pr.n.cfg.levelMin() {
 		return false, errLevelUnknown
 	}
-	return allowed, nil
+	return true, nil
 }
 
 // stage sends the body of p through the log in parts, and then proposes p with a body that refers to them. Until then

@@ -1,7 +1,6 @@
 package cluster_test
 
 import (
-	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -129,17 +128,5 @@ func TestLongDeleteWorksWhenMemoryIsFull(t *testing.T) {
 			}
 		}
 		s.WaitConverged()
-	})
-}
-
-func TestStagingWaitsForItsLevel(t *testing.T) {
-	older := func(id string, c *cluster.Config) {
-		entriesOf64K(id, c)
-		c.Level = fsm.LevelCompat
-	}
-	runCluster(t, 1, simtest.Options{Tune: older}, func(t testing.TB, s *simtest.Sim) {
-		if w := s.WaitLeader().Write("SET", "k", spanning(2)); !errors.Is(w.Err, command.ErrTooLarge) {
-			t.Errorf("%v: %v", w.Outcome, w.Err)
-		}
 	})
 }

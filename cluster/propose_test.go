@@ -112,7 +112,7 @@ func TestProposerRefusals(t *testing.T) {
 		want    error
 	}{
 		{"before the term", func(*Node, *proposer) {}, 10, command.ErrNotLeader},
-		{"too large", func(_ *Node, pr *proposer) { pr.start() }, 2000, command.ErrTooLarge},
+		{"too large", func(_ *Node, pr *proposer) { pr.start() }, fsm.WriteBytesMax + 1, command.ErrTooLarge},
 		{"queue full", func(n *Node, pr *proposer) {
 			pr.start()
 			n.Propose(proposalOf(1900))

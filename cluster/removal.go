@@ -14,8 +14,8 @@ import (
 
 // A follower makes the replies to its clients' writes from its own log, and that log ends with its removal. So the
 // leader first stops taking the follower's writes, ends the waits of its blocked clients, and lets it apply what has
-// been logged. Each write is then applied or refused. If the follower is too slow for that, or the leader is of release
-// 1.1.0 or earlier, the follower ends what is left as unknown once it learns of its removal (docs/adr/0032).
+// been logged. Each write is then applied or refused. If the follower is too slow for that, it
+// ends what is left as unknown once it learns of its removal (docs/adr/0032).
 
 // removedError is the command.ErrClosed of a node that was removed.
 type removedError struct{}

@@ -88,7 +88,7 @@ func (n *Node) newServices() {
 	}
 	m.SetResources(n.resources())
 	n.levels = levels.New(levels.Config{
-		Host: h, Machine: m, Log: n.log, Self: c.NodeID, Supported: c.Level, AutoFinalize: func() bool {
+		Host: h, Machine: m, Log: n.log, Supported: c.Level, Min: c.levelMin(), AutoFinalize: func() bool {
 			return n.levelMax() == c.Level && c.AutoFinalize()
 		},
 		RedisVersion: c.RedisVersion,

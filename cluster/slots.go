@@ -1,12 +1,9 @@
 package cluster
 
 import (
-	"context"
-
 	"github.com/hashicorp/raft"
 
 	"github.com/redoubtdb/redoubt/cluster/internal/api"
-	"github.com/redoubtdb/redoubt/cluster/internal/members/levels"
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/slots"
@@ -68,26 +65,6 @@ func (n *Node) ApplySlots(step slots.Step, data []byte) error {
 	if len(body)+len(data) > entryBytesLimit {
 		return command.ErrTooLarge
 	}
-	if n.machine.Level() < fsm.LevelShards {
-		return n.becomeShard(body)
-	}
 	_, err = api.OutcomeOf(n.applyRaw(fsm.EntrySlots, append(body, data...), n.LogTime()))
 	return err
 }
-
-// becomeShard logs the first step, which raises the level. No older build can join between the check and the entry.
-func (n *Node) becomeShard(body []byte) error {
-	ctx, cancel := context.WithTimeout(context.Background(), n.opTimeout())
-	defer cancel()
-	if err := n.members.Lock(ctx); err != nil {
-		return err
-	}
-	defer n.members.Unlock()
-	return n.levels.BecomeShard(body)
-}
-
-// ErrStillJoining means that a member's version is not known yet.
-var ErrStillJoining = levels.ErrStillJoining
-
-// CheckShardLevel returns the reason why this cluster's level cannot rise to that of shards.
-func (n *Node) CheckShardLevel() error { return n.levels.CheckShards() }

@@ -79,9 +79,7 @@ func (c askedCluster) Request(ctx context.Context, leader, to string) (_ leaders
 func (c askedCluster) requestOf(ctx context.Context, leader string, req AdminRequest) error {
 	body, _ := json.Marshal(membership.Call{Request: req, WantsFailure: true}) // A request always encodes.
 	resp, err := c.call(ctx, leader, peerrpc.MethodAdmin, body)
-	switch _, answered := errors.AsType[*transport.RemoteError](err); {
-	case answered: // The leader is of an earlier release.
-		return leadership.FromWords(err)
+	switch {
 	case transport.NeverSent(err):
 		return leadership.Later.Mark(err)
 	case err != nil:

@@ -166,7 +166,7 @@ func configEnv(c *conn) configcmd.Env {
 	s := c.srv
 	return configcmd.Env{
 		Session: &c.Session, Config: s.cfg, Log: s.log, Backend: s.backend, Stats: serverView{s},
-		Keyspace: &s.events.Keyspace, Members: s.otherMembers(), Users: s.users, Client: connView{c},
+		Keyspace: &s.events.Keyspace, Users: s.users, Client: connView{c},
 		Keeper: s.backend, Barrier: s.users.Barrier,
 	}
 }

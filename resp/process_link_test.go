@@ -256,7 +256,7 @@ func TestNoStepIsLoggedBelowItsLevel(t *testing.T) {
 	s, dial := startStandalone(t, func(b resp.Backend) resp.Backend { return earlierLevel{b} })
 	l := &linkConn{Conn: dial(), t: t, id: "1"}
 	entries := s.Backend.Entries()
-	expect(t, l.Conn, "-"+link.ErrLevel, "REDOUBT", "LINK", "OPEN")
+	expect(t, l.Conn, "-CLUSTERDOWN this node has not caught up with the cluster", "REDOUBT", "LINK", "OPEN")
 	l.expect(3, "INCR n, GET k, MULTI, INCR n, EXEC", "-NOLINK -NOLINK OK QUEUED -NOLINK")
 	l.expectSettled(l.Conn, "-CLUSTERDOWN")
 	if s.Backend.Entries() != entries {

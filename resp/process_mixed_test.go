@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/internal/base/contract/pipelined"
 	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
 	"github.com/redoubtdb/redoubt/resp"
 	"github.com/redoubtdb/redoubt/resp/resptest"
@@ -20,7 +19,7 @@ import (
 // mixingBackend fails a proposal according to the names of its keys.
 type mixingBackend struct {
 	proxiedBackend
-	follows, diskFull, oldLevel atomic.Bool
+	follows, diskFull atomic.Bool
 	// late puts the clock an hour ahead of the log, which cannot catch up.
 	late atomic.Bool
 }
@@ -59,13 +58,6 @@ func (b *mixingBackend) Time() time.Time {
 		return time.Now().Add(time.Hour)
 	}
 	return time.Now()
-}
-
-func (b *mixingBackend) Level() uint32 {
-	if b.oldLevel.Load() {
-		return pipelined.TentativeLevel - 1
-	}
-	return b.Backend.Level()
 }
 
 // expectPipeline sends commands, which are separated by commas, in one piece.
@@ -128,19 +120,16 @@ func TestEntriesOfAMixedBatch(t *testing.T) {
 	for _, c := range []struct {
 		commands, want string
 		entries        int64
-		oldLevel       bool
 	}{
-		{"GET n, INCR n, SELECT 1, INCR n, MULTI, GET k, EXEC, ECHO x", "nil 1 OK 1 OK QUEUED [nil] x", 1, false},
-		{"INCR n, MULTI, INCR n, GET, EXEC, MULTI, INCR k, INCR n, EXEC", "1 OK QUEUED -ERR -EXECABORT OK QUEUED QUEUED [-ERR 2]", 1, false},
-		{"INCR n, MULTI, INCR n, DISCARD, EXEC, INCR n", "1 OK QUEUED OK -ERR 2", 1, false},
-		{"WATCH n, INCR n, MULTI, INCR n, EXEC, INCR n", "OK 1 OK QUEUED nil 2", 2, false},
-		{among("0"), "1 v 1 2", 1, false},
-		{among("0"), "1 v 1 2", 2, true},
-		{among("50000"), "1 v 1 2", 2, false},
-		{among("50000 INCR n"), "1 v 2 3", 1, false},
+		{"GET n, INCR n, SELECT 1, INCR n, MULTI, GET k, EXEC, ECHO x", "nil 1 OK 1 OK QUEUED [nil] x", 1},
+		{"INCR n, MULTI, INCR n, GET, EXEC, MULTI, INCR k, INCR n, EXEC", "1 OK QUEUED -ERR -EXECABORT OK QUEUED QUEUED [-ERR 2]", 1},
+		{"INCR n, MULTI, INCR n, DISCARD, EXEC, INCR n", "1 OK QUEUED OK -ERR 2", 1},
+		{"WATCH n, INCR n, MULTI, INCR n, EXEC, INCR n", "OK 1 OK QUEUED nil 2", 2},
+		{among("0"), "1 v 1 2", 1},
+		{among("50000"), "1 v 1 2", 2},
+		{among("50000 INCR n"), "1 v 2 3", 1},
 	} {
-		b, s, dial := startMixing(t)
-		b.oldLevel.Store(c.oldLevel)
+		_, s, dial := startMixing(t)
 		showBriefRun(t, dial())
 		before := s.Backend.Entries()
 		expectPipeline(t, dial(), c.commands, c.want)

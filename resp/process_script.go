@@ -62,7 +62,7 @@ func (c *conn) tryScript(leaderClock, noWait bool, run []batch.Item) bool {
 // sendToLog makes a write of an item whose script was tried as a read.
 func (c *conn) sendToLog(it *batch.Item) {
 	it.Kind = batch.Write
-	it.Asks = c.srv.scripts.LogsAnswers() // It may ask what its source does not show.
+	it.Asks = true // It may ask what its source does not show.
 	if text := c.srv.checkSize(it.Spec, writes.CallBytes(it.Args)); text != "" {
 		it.Fail(text)
 	}

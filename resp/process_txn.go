@@ -67,7 +67,7 @@ func (c *conn) planLocal(p *transaction.Plan, i int) {
 // takeTxn moves the open transaction to the item of its EXEC.
 func (c *conn) takeTxn(it *batch.Item, t *batch.Txn) {
 	it.Txn = t
-	it.Asks = t.Writes && t.Scripts && c.srv.scripts.LogsAnswers()
+	it.Asks = t.Writes && t.Scripts
 	t.Audited = c.srv.calls.Audit.BeginTxn(&c.Session, t.Queue)
 	c.endMulti()
 	c.publishSession()

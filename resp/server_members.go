@@ -32,8 +32,6 @@ func (s *Server) AnswerMember(question []byte) ([]byte, error) {
 			return replEnv(caller).SyncedIndex(), nil
 		case members.OpenSentinelPort:
 			return sentinelEnv(caller).OpenPort(), nil
-		case members.KeyspaceEvents:
-			return nil, configEnv(caller).Answer(q)
 		}
 		return nil, members.ErrMalformed
 	})

@@ -21,7 +21,7 @@ fi
 
 sources=$(mktemp -d)
 trap 'rm -rf "$sources"' EXIT
-for release in a509fec5 ea32338d ce302ccd f51919e1; do
+for release in ea32338d 82ba0a68; do
 	[ ! -x "$prefix/$release/redoubt" ] || continue
 	git cat-file -e "$release^{commit}" 2>/dev/null || {
 		echo "kubernetes-tools: this clone lacks the commit $release; run git fetch --unshallow" >&2

@@ -172,7 +172,7 @@ func TestAppendStreamsUseAddressProvider(t *testing.T) {
 func authenticatedConn(t *testing.T, n *node, purpose byte) net.Conn {
 	t.Helper()
 	c := rawDial(t, n)
-	s := handshake{rw: c, secret: []byte("correct horse"), self: Identity{NodeID: "x"}, verify: func(Identity) error { return nil }}
+	s := handshake{rw: c, secret: []byte("correct horse"), self: Identity{NodeID: "x", Process: newProcess()}, verify: func(Identity) error { return nil }}
 	if _, err := s.dial(purpose); err != nil {
 		t.Fatal(err)
 	}

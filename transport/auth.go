@@ -37,9 +37,6 @@ func (s *handshake) dial(purpose byte) (Identity, error) {
 		return Identity{}, err
 	}
 	if err := readPrefix(s.rw); err != nil {
-		if purpose == purposeShard && errors.Is(err, errSilent) {
-			return Identity{}, ErrNoShards
-		}
 		if errors.Is(err, ErrDial) && !errors.Is(err, ErrTimeout) { // a TLS listener hangs up on plain text
 			err = fmt.Errorf("%w; is TLS set on both nodes (node-tls), or on neither?", err)
 		}

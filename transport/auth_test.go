@@ -220,7 +220,7 @@ func TestReplayedDialerFails(t *testing.T) {
 	n := startNode(t, "n")
 	rec := &bytes.Buffer{}
 	c := rawDial(t, n)
-	s := handshake{rw: &teeConn{c, rec}, secret: []byte("correct horse"), verify: func(Identity) error { return nil }}
+	s := handshake{rw: &teeConn{c, rec}, secret: []byte("correct horse"), self: Identity{Process: newProcess()}, verify: func(Identity) error { return nil }}
 	if _, err := s.dial(purposeCalls); err != nil {
 		t.Fatal(err)
 	}
@@ -294,4 +294,17 @@ func TestConnsMax(t *testing.T) {
 		t.Error("x is not connected")
 	}
 	testenv.Eventually(t, "room for z", func() bool { _, err := nodes[2].echo(b.Addr(), "hi"); return err == nil })
+}
+
+func TestOlderPeerIsRefusedInBothDirections(t *testing.T) {
+	for _, olderDials := range []bool{true, false} {
+		a, b := startNode(t, "a"), startNode(t, "b")
+		older := map[bool]*node{true: a, false: b}[olderDials]
+		older.process = strings.Repeat("ab", processBytes-4) + "70696e67" // This is how the ids of 1.1.0 end.
+		err := a.Handshake(t.Context(), b.Addr())
+		wantErr(t, err, ErrRefused, "upgrade to 1.2.0 first, or stop all nodes")
+		if !NeverSent(err) || errors.Is(err, ErrOlder) == olderDials {
+			t.Errorf("the older node dials: %v, and the dialer gets %v", olderDials, err)
+		}
+	}
 }

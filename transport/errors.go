@@ -11,6 +11,8 @@ import (
 	"strings"
 	"syscall"
 	"unicode"
+
+	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
 // Match these errors with errors.Is. NeverSent identifies those after which a call is safe to retry.
@@ -36,6 +38,8 @@ var (
 	ErrStarting = fmt.Errorf("%w: %s", ErrRefused, startingText)
 	// ErrOtherInstance comes with the ErrRefused for a node that runs on another data directory than its Target names.
 	ErrOtherInstance = errors.New("known with other data")
+	// ErrOlder comes with the ErrRefused for a peer whose release is too old.
+	ErrOlder = errors.New(release.AdviceOlder)
 	// ErrRetired matches the refusal of a peer that has answered with RefuseRetired.
 	ErrRetired = errors.New("transport: this node's data directory has been replaced")
 	// ErrProtocol means that the peer violated the protocol. A call returns it only from the handshake, when nothing

@@ -60,7 +60,7 @@ const (
 	refuseAuth     = 1
 	refuseIdentity = 2
 	refuseProtocol = 3
-	refuseCopy     = 4 // older builds treat it as refuseProtocol
+	refuseCopy     = 4
 )
 
 var magic = [4]byte{0xF5, 'R', 'D', 'T'} // cannot be the start of HTTP, RESP or TLS

@@ -8,8 +8,8 @@ import (
 	"strings"
 )
 
-// A hello has no field for the process id, and older builds reject a longer hello. The id is therefore embedded in the
-// nonce, where it looks random to them:
+// A hello has no field for the process id, and release 1.2.0 rejects a longer hello. The id is therefore embedded in
+// the nonce:
 //
 //	random 12 bytes | process 12 bytes | the first 8 bytes of SHA-256 over both
 const (
@@ -18,22 +18,17 @@ const (
 	nonceSumOffset = nonceSaltBytes + processBytes
 )
 
-// watcherMark ends the process id, in hexadecimal, of every build that follows the rules of silence.go and ping.go.
-// Older builds would reject a new flag in the hello.
-const watcherMark = "70696e67"
+// releaseMark ends the process id, in hexadecimal, of every release from 1.2.0 on. The random id of a process of 1.1.0
+// ends so once in 65,536 starts. Such a process is admitted, and stops at the first entry above its level.
+const releaseMark = "727070696e67"
 
-func (id Identity) watchesSilence() bool { return strings.HasSuffix(id.Process, watcherMark) }
-
-// raftPingMark ends the process id of every build that also answers the pings of raft_ping.go. The random id of a
-// process of release 1.1.0 ends so once in 65,536 starts. Its raft then refuses the pings, which counts as an answer.
-const raftPingMark = "7270" + watcherMark
-
-func (id Identity) answersRaftPings() bool { return strings.HasSuffix(id.Process, raftPingMark) }
+// Older reports whether an authenticated peer runs a release before 1.2.0, with which no connection is made.
+func (id Identity) Older() bool { return !strings.HasSuffix(id.Process, releaseMark) }
 
 func newProcess() string {
-	var b [processBytes - len(raftPingMark)/2]byte
+	var b [processBytes - len(releaseMark)/2]byte
 	_, _ = rand.Read(b[:]) // crypto/rand never fails
-	return hex.EncodeToString(b[:]) + raftPingMark
+	return hex.EncodeToString(b[:]) + releaseMark
 }
 
 // newNonce returns a nonce that embeds the process id, or a fully random one if process is empty.

@@ -13,7 +13,7 @@ import (
 // The streams for votes, heartbeats and catching up are idle from one change of leader to the next. A relay may forget
 // them meanwhile, and an election that meets a dead stream waits for a timeout. But a new stream costs up to five round
 // trips, and a change of leader needs three such streams in a row. So the dialer keeps an idle stream, and pings it
-// (docs/adr/0088). An earlier release would hand the ping to raft, so its streams are closed when they are idle.
+// (docs/adr/0088).
 
 const (
 	// idlePingPeriods is how long a stream is idle before it is pinged.
@@ -55,9 +55,9 @@ type keptStream struct {
 func (k *keptStreams) watch(s *stream, key streamKey, ping, closeIdle func()) {
 	s.watch(func(a activity) {
 		switch {
-		case a.unread == idlePingPeriods && s.peer.answersRaftPings():
+		case a.unread == idlePingPeriods:
 			k.startPing(s, key, ping)
-		case a.unread >= idlePeriodsMax: // The peer is of an earlier release, or the pings use another stream.
+		case a.unread >= idlePeriodsMax: // The pings use another stream.
 			closeIdle()
 		}
 	})

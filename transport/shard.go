@@ -1,9 +1,6 @@
 package transport
 
-import (
-	"fmt"
-	"sync/atomic"
-)
+import "sync/atomic"
 
 // Connections between shards are authenticated like all others. But their peers belong to other Raft clusters, whose
 // node ids may equal ours, so Config.Verify never sees them and they carry only calls of methods from ShardMethodMin.
@@ -17,9 +14,6 @@ const (
 	// shardFrameBytesMax replaces Config.FrameBytesMax. It fits the largest log entry and a header.
 	shardFrameBytesMax = 33 << 20
 )
-
-// ErrNoShards is the ErrDial for a peer that hung up on a connection between shards, as builds without shards do.
-var ErrNoShards = fmt.Errorf("%w: the peer hung up; it runs a version without shards, or only one side uses TLS", ErrDial)
 
 // quota holds the limits of a class of connections, and their use. Other shards have a quota of their own, so that
 // they cannot take what this shard's Raft needs.

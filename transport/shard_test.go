@@ -2,7 +2,6 @@ package transport
 
 import (
 	"errors"
-	"io"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -43,19 +42,6 @@ func TestShardsLeaveRoomForMembers(t *testing.T) {
 	wantErr(t, err, ErrBusy, "at the peer")
 	_, _, err = a.call(Target{Addr: b.Addr()}, methodSlow, nil)
 	testenv.Must(t, err)
-}
-
-// A build without shards reads the hello, does not know its purpose, and hangs up.
-func TestShardCallToOldBuild(t *testing.T) {
-	s := handshake{rw: struct {
-		io.Reader
-		io.Writer
-	}{strings.NewReader(""), io.Discard}}
-	_, err := s.dial(purposeShard)
-	wantErr(t, err, ErrNoShards, "version without shards")
-	if !NeverSent(err) {
-		t.Error("the call counts as possibly sent")
-	}
 }
 
 // Other shards refuse the moves and messages of a node whose handshake names no cluster.

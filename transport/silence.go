@@ -81,9 +81,9 @@ func (t *Transport) watchStreams() {
 }
 
 // closeIfAbandoned closes an inbound stream whose end was lost on the way, and which would count against ConnsMax for
-// good. A dialer of an earlier release may be silent for any time, and still rely on its stream.
+// good.
 func (s *stream) closeIfAbandoned(a activity) {
-	if a.silent >= abandonPeriods && s.peer.watchesSilence() {
+	if a.silent >= abandonPeriods {
 		_ = s.Close()
 	}
 }

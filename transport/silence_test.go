@@ -3,7 +3,6 @@ package transport
 import (
 	"bytes"
 	"io"
-	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -48,9 +47,6 @@ func (p *relayed) block() <-chan error {
 	<-p.b.entered
 	return ended
 }
-
-// poseAsEarlierRelease makes a node's handshakes those of a release that does not ping.
-func (n *node) poseAsEarlierRelease() { n.process = strings.Repeat("ab", processBytes) }
 
 func TestSilentCallConnectionIsReplaced(t *testing.T) {
 	for _, shard := range []bool{false, true} {
@@ -111,32 +107,14 @@ func TestCallOutlastsAFreeze(t *testing.T) {
 }
 
 func TestSlowLinkIsNotSilence(t *testing.T) {
-	for _, earlier := range []bool{false, true} {
-		runRelayed(t, func(t *testing.T, p *relayed) {
-			if earlier { // Then b sends nothing while the request arrives.
-				p.a.poseAsEarlierRelease()
-				p.b.poseAsEarlierRelease()
-			}
-			p.perKiB.Store(int64(50 * time.Millisecond))
-			_, _, err := p.a.call(Target{Addr: p.b.Addr()}, methodSlow, make([]byte, 1<<20))
-			testenv.Must(t, err)
-			p.a.mustEcho(t, p.b.Addr(), "next")
-			if n := p.dialed.Load(); n != 1 && !earlier {
-				t.Errorf("%d connections", n)
-			}
-		})
-	}
-}
-
-func TestEarlierReleaseNeedNotPing(t *testing.T) {
 	runRelayed(t, func(t *testing.T, p *relayed) {
-		p.a.poseAsEarlierRelease()
-		for _, purpose := range []byte{purposeCalls, purposeShard, purposeAppend, purposeRaft} {
-			_, err := p.a.dial(t.Context(), Target{Addr: p.b.Addr()}, purpose, time.Second)
-			testenv.Must(t, err)
+		p.perKiB.Store(int64(50 * time.Millisecond))
+		_, _, err := p.a.call(Target{Addr: p.b.Addr()}, methodSlow, make([]byte, 1<<20))
+		testenv.Must(t, err)
+		p.a.mustEcho(t, p.b.Addr(), "next")
+		if n := p.dialed.Load(); n != 1 {
+			t.Errorf("%d connections", n)
 		}
-		time.Sleep(time.Minute)
-		p.wantOpen(t, 4)
 	})
 }
 
@@ -206,16 +184,6 @@ func TestElectionNeedsNoNewStreams(t *testing.T) {
 		if n := p.dialed.Load(); n != 3 {
 			t.Errorf("%d connections", n)
 		}
-	})
-}
-
-func TestIdleStreamsToEarlierReleasesAreClosed(t *testing.T) {
-	runRelayed(t, func(t *testing.T, p *relayed) {
-		p.b.process = strings.Repeat("ab", processBytes-len(watcherMark)/2) + watcherMark // as in 1.1.0
-		p.follow(t)
-		p.elect(t)
-		time.Sleep((idlePeriodsMax + 2) * watchPeriod)
-		p.wantOpen(t, 0)
 	})
 }
 

@@ -11,7 +11,6 @@ import (
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/cluster/shard"
 	"github.com/redoubtdb/redoubt/cluster/simtest"
-	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/slots"
 )
 
@@ -57,16 +56,10 @@ func TestRefusedAddChangesNothing(t *testing.T) {
 		mustRefuse(a, addRequest(foreign), "another cluster")
 		mustRefuse(a, slots.Request{Action: slots.ActionAdd}, "must be host:port")
 		mustRefuse(a, slots.Request{Action: slots.ActionFence, Shard: a.ID}, "no other shards")
-		for why, change := range map[string]func(*cluster.Config){
-			"databases":             func(c *cluster.Config) { c.Databases = 2 },
-			"upgrade all nodes":     func(c *cluster.Config) { c.Level = fsm.LevelCommands },
-			"auto-finalize-upgrade": func(c *cluster.Config) { c.Level, c.AutoFinalize = fsm.LevelShards, func() bool { return false } },
-		} {
-			tune = change
-			other := c.NewShard(1)
-			mustRefuse(a, addRequest(other), why)
-			mustRefuse(other, addRequest(a), why)
-		}
+		tune = func(c *cluster.Config) { c.Databases = 2 }
+		other := c.NewShard(1)
+		mustRefuse(a, addRequest(other), "databases")
+		mustRefuse(other, addRequest(a), "databases")
 		for _, s := range c.All()[2:] {
 			st := s.Leader().Manager().Status(context.Background())
 			if st.Cluster != "" || st.Self != s.ID || st.Shards[0].Owned != slots.All() || s.Leader().Manager().RoutingTable() != nil {

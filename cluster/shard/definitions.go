@@ -10,7 +10,7 @@ import (
 // checkDefinitions refuses to take slots from a shard whose clients would miss users or functions here.
 func (m *Manager) checkDefinitions(ctx context.Context, source string) error {
 	var theirs definitions.Set
-	if err := unlessOlder(m.ask(ctx, shardRequest{source, methodDefined, nil, &theirs})); err != nil {
+	if err := m.ask(ctx, shardRequest{source, methodDefined, nil, &theirs}); err != nil {
 		return fmt.Errorf("compare the users and functions with those of shard %s: %w", source, err)
 	}
 	return definitions.CheckMove(source, m.node.ShardID(), theirs, m.definitions())

@@ -5,9 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/cluster/internal/dataset/allshards"
-	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/transport"
 )
@@ -61,7 +59,7 @@ func (m *Manager) add(ctx context.Context, addr string) error {
 		m.adding.Add(-1)
 		m.undoFailedAdd()
 	}()
-	if err := m.apply(slots.Step{Op: slots.OpFound, Tentative: m.machine.Level() >= fsm.LevelGuards}); err != nil {
+	if err := m.apply(slots.Step{Op: slots.OpFound, Tentative: true}); err != nil {
 		return err
 	}
 	ours := m.exchangeMessage(shard)
@@ -98,7 +96,7 @@ func (m *Manager) invite(ctx context.Context, shard, addr string, in invitation)
 	if err == nil {
 		return id, nil
 	}
-	if errors.Is(err, transport.ErrNoShards) || errors.Is(err, transport.ErrAuth) || errors.Is(err, transport.ErrProtocol) {
+	if errors.Is(err, transport.ErrOlder) || errors.Is(err, transport.ErrAuth) || errors.Is(err, transport.ErrProtocol) {
 		err = errors.New(err.Error()) // Only the operator can fix these.
 	}
 	return "", fmt.Errorf("the cluster at %s cannot become a shard: %w", addr, err)
@@ -152,8 +150,6 @@ func (m *Manager) checkInvitation(in *invitation) error {
 	switch {
 	case m.machine.FeedDirectory() != nil: // Consumers would take its records for those of the cluster.
 		return errors.New("it has change feeds, and a new shard must be empty")
-	case len(in.Feeds) > 0 && m.machine.Level() < fsm.LevelFeeds:
-		return errors.New("the cluster has change feeds, which it supports once all its nodes are upgraded")
 	case !m.feedsFit(in.Feeds...):
 		return errors.New("its maxmemory has no room for the cluster's change feeds")
 	}
@@ -173,9 +169,5 @@ func (m *Manager) checkShardable() error {
 	if restoring, _ := m.machine.Restoring(); restoring != nil || m.machine.Import() != nil {
 		return errors.New("an import or a restore is running; finish it first")
 	}
-	err := m.node.CheckShardLevel()
-	if errors.Is(err, cluster.ErrStillJoining) {
-		return transient{err}
-	}
-	return err
+	return nil
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
-	"strings"
 
 	"github.com/redoubtdb/redoubt/cluster/internal/writes/outbox"
 	"github.com/redoubtdb/redoubt/fsm"
@@ -12,6 +11,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/internal/base/contract/shardmail"
 	"github.com/redoubtdb/redoubt/internal/base/process/tick"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 	"github.com/redoubtdb/redoubt/transport"
 )
 
@@ -19,16 +19,12 @@ import (
 // They are numbered, so a batch is sent until it is answered, and a new leader begins with its whole backlog. The
 // receiver delivers each message once, and closes its subscribers if one is missing (docs/adr/0018).
 //
-// A request is the body of an EntryMail. The response is the serial number that the receiver has reached, as a u64. It
-// is empty if the receiver is below fsm.LevelMail.
+// A request is the body of an EntryMail. The response is the serial number that the receiver has reached, as a u64.
 
-// published runs under the machine's lock.
+// published runs under the machine's lock. A message has no number if it is replayed from an old release's log.
 func (m *Manager) published(serial uint64, channel, text string) {
-	switch leading := m.node.Leading(); {
-	case serial != 0:
-		m.backlog.Add(serial, outbox.Message{Encoded: fsm.AppendMessage(nil, channel, text), Led: leading})
-	case leading:
-		m.publisher.enqueue(fsm.AppendMessage(nil, channel, text), m.machine.Slots().Others()...)
+	if serial != 0 {
+		m.backlog.Add(serial, outbox.Message{Encoded: fsm.AppendMessage(nil, channel, text)})
 	}
 }
 
@@ -73,19 +69,13 @@ func (m *Manager) sendBatch(ctx context.Context, shard string, batch outbox.Batc
 		req = append(req, message.Encoded...)
 	}
 	resp, err := m.call(ctx, shard, methodMail, req)
-	olderBuild := err != nil && strings.Contains(err.Error(), "no handler for method")
-	switch {
-	case err != nil && !olderBuild:
+	if err != nil {
 		return 0, err
-	case len(resp) == 8:
-		return binary.LittleEndian.Uint64(resp), nil
 	}
-	for _, message := range batch.Messages {
-		if message.Led { // The receiver would not notice that it has had the others from an earlier leader.
-			m.publisher.enqueue(message.Encoded, shard)
-		}
+	if len(resp) != 8 {
+		return 0, errors.New(release.AdviceNotFinal)
 	}
-	return 0, nil
+	return binary.LittleEndian.Uint64(resp), nil
 }
 
 // handleMail logs a batch of another shard, unless it brings nothing new.
@@ -100,9 +90,6 @@ func (m *Manager) handleMail(_ context.Context, peer transport.Identity, req []b
 	}
 	if err := m.checkMail(shard, h.After.Incarnation); err != nil {
 		return nil, err
-	}
-	if m.machine.Level() < fsm.LevelMail {
-		return nil, nil
 	}
 	received := m.machine.MailReceived(shard)
 	var reached uint64

@@ -55,15 +55,13 @@ type Manager struct {
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
 
-	dir       *directory
-	mover     *mover
-	backlog   outbox.Backlog
-	publisher *publisher
-	writeIDs  recentIDs
-	farSite   farSite
-	searches  allshards.Running
-	incoming  allshards.Room
-	indexes   *allshards.Definer
+	dir      *directory
+	mover    *mover
+	backlog  outbox.Backlog
+	farSite  farSite
+	searches allshards.Running
+	incoming allshards.Room
+	indexes  *allshards.Definer
 	// handlers lets this node answer its own requests while it leads.
 	handlers map[byte]handler
 	// removalRecorded is set once another shard has recorded that this one was removed.
@@ -86,7 +84,7 @@ func Start(cfg Config) *Manager {
 	m.dir.awaitOthers(m.node.ShardID())
 	m.machine.OnSlots(func() { m.dir.table() })
 	m.machine.SetRouter(m.ownerAddr)
-	m.mover, m.publisher = newMover(m), newPublisher(m)
+	m.mover = newMover(m)
 	m.machine.OnMail(m.published)
 	m.indexes = allshards.NewDefiner(leaders{m})
 	m.searches.Outgoing.BytesMax, m.incoming.BytesMax = m.largeSharesMax, m.largeSharesMax
@@ -102,7 +100,6 @@ func Start(cfg Config) *Manager {
 // Close stops the background work and waits for it. The node must be closed first.
 func (m *Manager) Close() {
 	m.cancel()
-	m.publisher.close()
 	m.wg.Wait()
 }
 

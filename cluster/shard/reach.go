@@ -3,7 +3,6 @@ package shard
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -28,18 +27,10 @@ func (m *Manager) checkReach(ctx context.Context, shard, addr string) error {
 	if err == nil {
 		_, err = m.handleReach(ctx, request[peerNodes]{Body: theirs})
 	}
-	if err = unlessOlder(err); err != nil {
+	if err != nil {
 		return fmt.Errorf("the cluster at %s cannot become a shard: %w", addr, err)
 	}
 	return nil
-}
-
-// unlessOlder drops the error of a node whose version lacks a method. Its side then goes unchecked.
-func unlessOlder(err error) error {
-	if _, answered := errors.AsType[*transport.RemoteError](err); answered {
-		return nil
-	}
-	return err
 }
 
 func (m *Manager) ownNodes() peerNodes {
@@ -56,7 +47,7 @@ func (m *Manager) handleReach(ctx context.Context, req request[peerNodes]) (peer
 			to = thisNode
 		}
 		resp, err := m.askNode(ctx, shardRequest{own.Shard, methodDial, req.Body, nil}, to)
-		if err = unlessOlder(err); err != nil {
+		if err != nil {
 			return transient{err}
 		}
 		return resp.err()
@@ -65,7 +56,7 @@ func (m *Manager) handleReach(ctx context.Context, req request[peerNodes]) (peer
 
 func (m *Manager) handleDial(ctx context.Context, req request[peerNodes]) (none struct{}, err error) {
 	return none, firstError(req.Body.Nodes, func(n *slots.Node) error {
-		// Any response will do, and every version has this method.
+		// Any response will do.
 		if _, err := m.askNode(ctx, shardRequest{req.Body.Shard, methodStatus, nil, nil}, targetOf(n)); err != nil {
 			return transient{fmt.Errorf("node %s at %s cannot reach the peer port %s; check raft-advertise and the firewall: %w",
 				m.node.ID(), m.node.Self().RaftAddr, n.RaftAddr, err)}

@@ -12,17 +12,16 @@ import (
 )
 
 // Methods of calls between shards. The numbers are part of the protocol between nodes and never change. From
-// methodGossip on, the bodies named here travel in a request and a response, as JSON, and may be repeated.
+// methodGossip on, the bodies named here travel in a request and a response, as JSON, and may be repeated. Old
+// releases have used the numbers that are missing.
 const (
 	methodPull     = transport.ShardMethodMin      // see pullRequest
-	methodPublish  = transport.ShardMethodMin + 1  // see publisher
 	methodGossip   = transport.ShardMethodMin + 2  // gossip -> gossipReply
 	methodTable    = transport.ShardMethodMin + 3  // the same, from a leader to its follower
 	methodExchange = transport.ShardMethodMin + 4  // statement -> statement
 	methodStatus   = transport.ShardMethodMin + 5  // nothing -> slots.ShardStatus
 	methodAdmin    = transport.ShardMethodMin + 6  // slots.Request -> nothing
 	methodJoin     = transport.ShardMethodMin + 7  // invitation -> the shard's id
-	methodWrite    = transport.ShardMethodMin + 8  // remoteWrite -> whether it was applied; never repeated
 	methodReach    = transport.ShardMethodMin + 9  // the sender's peerNodes -> the receiver's
 	methodDial     = transport.ShardMethodMin + 10 // peerNodes -> nothing
 	methodDefined  = transport.ShardMethodMin + 11 // nothing -> definitions.Set
@@ -46,7 +45,6 @@ func (m *Manager) registerHandlers() {
 		methodStatus:   serve(m, m.onConfirmedLeader, m.handleStatus),
 		methodAdmin:    serve(m, m.onConfirmedLeader, m.handleAdmin),
 		methodJoin:     serve(m, m.onConfirmedLeader, m.handleJoin),
-		methodWrite:    serve(m, onAnyNode, m.handleWrite),
 		methodReach:    serve(m, m.onConfirmedLeader, m.handleReach),
 		methodDial:     serve(m, onAnyNode, m.handleDial),
 		methodDefined:  serve(m, m.onConfirmedLeader, m.handleDefined),
@@ -72,7 +70,7 @@ func timeoutOf(method byte) time.Duration {
 		return searchTimeout
 	case methodAdmin, methodIndexes:
 		return 3 * callTimeout
-	case methodExchange, methodJoin, methodWrite, methodReach, methodDial, methodCatalog:
+	case methodExchange, methodJoin, methodReach, methodDial, methodCatalog:
 		return callTimeout
 	}
 	return queryTimeout

@@ -3,7 +3,6 @@ package shard
 import (
 	"context"
 	"errors"
-	"fmt"
 	"strings"
 	"time"
 
@@ -48,7 +47,7 @@ func (l leaders) Incoming() *allshards.Room { return &l.incoming }
 
 func (l leaders) Order(ctx context.Context, shard string, c allshards.Call) (a allshards.Answer, err error) {
 	err = l.ask(ctx, shardRequest{shard, methodOrder, c, &a})
-	return a, markOlder(err)
+	return a, err
 }
 
 func (l leaders) Change(ctx context.Context, shard string, c allshards.Call) (a allshards.Answer, err error) {
@@ -58,15 +57,7 @@ func (l leaders) Change(ctx context.Context, shard string, c allshards.Call) (a 
 
 func (l leaders) Catalog(ctx context.Context, shard string) (c allshards.Catalog, err error) {
 	err = l.ask(ctx, shardRequest{shard, methodCatalog, nil, &c})
-	return c, markOlder(err)
-}
-
-// markOlder recognizes the answer of a node that does not know a method.
-func markOlder(err error) error {
-	if err != nil && unlessOlder(err) == nil && strings.Contains(err.Error(), "no handler for method") {
-		return fmt.Errorf("%w: %w", allshards.ErrOlder, err)
-	}
-	return err
+	return c, err
 }
 
 func (l leaders) Apply(db int, calls ...[][]byte) (refusal string, err error) {
@@ -161,14 +152,12 @@ func (m *Manager) handleIndexes(ctx context.Context, r request[allshards.Call]) 
 	c := r.Body
 	_, args, _ := acl.CutUser(c.Args)
 	switch {
-	case m.machine.Level() < fsm.LevelDocuments:
-		return a, errors.New("not all nodes of the shard support search yet")
 	case len(c.Args) == 0:
 		a.Refusal = []byte(m.machine.CheckIndexChange(c.Check))
 		if !m.feedsFit(c.Check) {
 			a.Refusal = []byte(command.ErrOOM)
 		}
-		a.Vocabulary = m.machine.Level() >= fsm.LevelSearchFeatures
+		a.Vocabulary = true
 	case !m.isDefinition(args):
 		return a, errInvalidChange
 	case c.Follow != "":
@@ -189,3 +178,11 @@ func (m *Manager) handleIndexes(ctx context.Context, r request[allshards.Call]) 
 	}
 	return a, err
 }
+
+// errorReply keeps only the text of an error.
+type errorReply struct {
+	command.Reply
+	text string
+}
+
+func (r *errorReply) Error(text string) { r.text = text }

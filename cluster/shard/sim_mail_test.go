@@ -3,14 +3,11 @@ package shard_test
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
-	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/cluster/internal/writes/outbox"
 	"github.com/redoubtdb/redoubt/cluster/simtest"
-	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
@@ -89,29 +86,4 @@ func TestSimLostMailIsAGap(t *testing.T) {
 		r.publish()
 		r.expect(in, append([]string{gapMark}, r.sent[5:]...)...)
 	})
-}
-
-func TestSimMailBetweenLevels(t *testing.T) {
-	for _, older := range []int{0, 1} {
-		var first string // what the addresses of the first shard begin with
-		tune := func(_ string, c *cluster.Config) {
-			if first == "" {
-				first = c.RaftAddr[:strings.Index(c.RaftAddr, c.NodeID)]
-			}
-			if strings.HasPrefix(c.RaftAddr, first) == (older == 0) {
-				c.Level = fsm.LevelMail - 1
-			}
-		}
-		runMailRoute(t, 1, simtest.Options{Tune: tune}, func(r *mailRoute) {
-			if from, to := r.from.WaitLeader().Node().Machine().Level(), r.to.WaitLeader().Node().Machine().Level(); from == to {
-				t.Fatalf("both shards are at level %d", from)
-			}
-			in := subscribe(r.follower())
-			r.publish()
-			time.Sleep(time.Second)
-			testenv.Must(t, r.from.WaitLeader().Node().TransferLeadership(r.T.Context(), ""))
-			r.publish()
-			r.expect(in, r.sent...)
-		})
-	}
 }

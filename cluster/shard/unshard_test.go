@@ -5,9 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/cluster/simtest"
-	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/slots"
 )
 
@@ -113,14 +111,5 @@ func TestSimUnshard(t *testing.T) {
 			}
 			fixture.check()
 		})
-	})
-}
-
-func TestUnshardWaitsForTheUpgrade(t *testing.T) {
-	tune := func(_ string, c *cluster.Config) { c.Level = fsm.LevelGuards - 1 }
-	simtest.RunShards(t, 1, simtest.Options{Tune: tune}, func(c *simtest.Shards) {
-		s := c.Start(2, 1)
-		mustAdmin(s[0], slots.Request{Action: slots.ActionRemove, Shard: s[1].ID})
-		mustRefuse(s[0], unshard, "upgrade of all nodes")
 	})
 }

@@ -18,7 +18,7 @@ import (
 
 func checkCommand(a *clusterclient.Admin) *cobra.Command {
 	var c clusteradmin.Check
-	production := false
+	var production, upgrade bool
 	cmd := &cobra.Command{
 		Use:   "check",
 		Short: "Exit with status 0 if the cluster is healthy",
@@ -37,13 +37,20 @@ this machine reaches some members at their client addresses, but not others. And
 verdict for each item.
 The exit status is 1 if an item has FAILED, or is UNKNOWN because a node did not tell. Each leader lists its archive
 for the check, and --patience also waits for the archive to pass. A warning is a choice that you
-may have made on purpose. Unchecked items cannot be seen from here, and are left to you.`,
+may have made on purpose. Unchecked items cannot be seen from here, and are left to you.
+
+--upgrade checks only that this release can replace the nodes one by one. It fails if they run a release before 1.2.0,
+or if their upgrade to 1.2.0 is not final. If no leader tells, it warns and passes, so that it does not stand in the way
+of an upgrade with all nodes stopped.`,
 		Example: `  redoubt cluster check --voters 3 --patience 1m
   redoubt cluster check --strict
   redoubt cluster check --production
   redoubt cluster check --production --except archive,drill`,
 		Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			if upgrade {
+				return checkUpgrade(cmd, a)
+			}
 			if production {
 				return checkProduction(cmd, a, c)
 			}
@@ -74,8 +81,22 @@ may have made on purpose. Unchecked items cannot be seen from here, and are left
 	f.DurationVar(&c.Patience, "patience", 0, "how long to wait for the cluster to become healthy")
 	f.BoolVar(&c.Strict, "strict", false, "also fail if a node could not take over, or the archive lags")
 	f.BoolVar(&production, "production", false, "go through the production checklist")
+	f.BoolVar(&upgrade, "upgrade", false, "only check that a rolling upgrade to this release is possible")
 	f.StringSliceVar(&c.Except, "except", nil, "`items` of the checklist to leave unchecked")
+	for _, other := range []string{"voters", "shards", "strict", "production"} {
+		cmd.MarkFlagsMutuallyExclusive("upgrade", other)
+	}
 	return cmd
+}
+
+func checkUpgrade(cmd *cobra.Command, a *clusterclient.Admin) error {
+	switch err := clusteradmin.CheckUpgrade(cmd.Context(), a); {
+	case errors.Is(err, clusterclient.ErrOlder):
+		return fmt.Errorf("check: %w", err)
+	case err != nil:
+		return report(cmd, "check", "", "warning: the cluster's release is unknown: %s", err.Error())
+	}
+	return report(cmd, "check", "", "the nodes can be upgraded one by one")
 }
 
 func checkProduction(cmd *cobra.Command, a *clusterclient.Admin, health clusteradmin.Check) error {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -14,7 +15,7 @@ var (
 	forRepair      = clusterclient.Purpose{FirstNode: true, Changes: true}
 	forLook        = clusterclient.Purpose{NoWait: true}
 	forRead        = clusterclient.Purpose{}
-	forChange      = clusterclient.Purpose{Changes: true}
+	forChange      = clusterclient.Purpose{Changes: true, NeedsFinal: true}
 	forShardChange = clusterclient.Purpose{Changes: true, OneShard: true}
 )
 
@@ -67,6 +68,7 @@ func purposeOf(cmd *cobra.Command, args []string) clusterclient.Purpose {
 		p.NoWait = cmd.Flags().Changed("patience") // It chooses again until its own patience ends.
 	case "cluster config set":
 		p.NoWait = isSet("force")
+		p.NeedsFinal = !slices.Contains(args, "auto-finalize-upgrade")
 	case "cluster add-shard":
 		p.Joining = args
 	}

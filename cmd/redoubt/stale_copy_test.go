@@ -2,7 +2,6 @@ package main
 
 import (
 	"bytes"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -17,38 +16,15 @@ import (
 
 const staleWarning = "warning: the file may lack acknowledged writes after"
 
+// TestCopiesOfLeaderlessNode copies a leader whose only follower has just frozen, so that it still claims to lead at
+// first.
 func TestCopiesOfLeaderlessNode(t *testing.T) {
 	t.Parallel()
-	checkCopiesOfLeaderlessNode(t, func(n *node, more ...string) { n.start(t, more...) })
-}
-
-// Such a node says nothing in its backup about whether it is current, so the tool has to.
-func TestCopiesOfLeaderlessNodeOfRelease070(t *testing.T) {
-	t.Parallel()
-	old := testenv.Release(t, testenv.Release070)
-	file := checkCopiesOfLeaderlessNode(t, func(n *node, more ...string) {
-		n.process = launchCommand(t, exec.Command(old, n.args(more...)...))
-		n.awaitReply("PONG", "PING")
-	})
-	target := newNode(t, "n1").start(t, "--bootstrap")
-	if out, err := exec.Command(old, "restore", file, "--patience", "1m", "--addr", target.resp).CombinedOutput(); err != nil {
-		t.Fatalf("0.7.0 cannot restore the file: %v\n%s", err, out)
-	}
-	target.expect("precious", "GET", "k")
-	export := filepath.Join(filepath.Dir(file), "export")
-	if out, err := exec.Command(old, "diff", export, file).CombinedOutput(); err != nil {
-		t.Fatalf("0.7.0 cannot read the export: %v\n%s", err, out)
-	}
-}
-
-// checkCopiesOfLeaderlessNode copies a leader whose only follower has just frozen, so that it still claims to lead at
-// first. It returns the path of the backup.
-func checkCopiesOfLeaderlessNode(t *testing.T, start func(n *node, more ...string)) string {
 	leader, follower, dir := newNode(t, "n1"), newNode(t, "n2"), t.TempDir()
 	flags := []string{"--raft-profile", "wan", "--stabilization-ms", "50", "--read-consistency", "stale"}
-	start(leader, append(flags, "--bootstrap")...)
+	leader.start(t, append(flags, "--bootstrap")...)
 	leader.awaitReply("OK", "SET", "k", "precious")
-	start(follower, append(flags, "--join", leader.resp)...)
+	follower.start(t, append(flags, "--join", leader.resp)...)
 	follower.awaitCluster("both vote", hasVoters(2))
 	follower.awaitReply("precious", "GET", "k")
 	for _, command := range []string{"backup", "export"} {
@@ -116,7 +92,6 @@ func checkCopiesOfLeaderlessNode(t *testing.T, start func(n *node, more ...strin
 	_, errs, _ = run(t, "restore", file, "--yes", "--patience", "1m", "--addr", target.resp)
 	testenv.Contains(t, errs, staleWarning)
 	target.expect("precious", "GET", "k")
-	return file
 }
 
 func hasVoters(n int) func(*cluster.ClusterStatus) bool {

@@ -192,28 +192,6 @@ func TestUpgrade(t *testing.T) {
 	l.finish()
 }
 
-// Chart 0.1 has left two pods that were removed and are never ready.
-func TestUpgradeFromFirstChart(t *testing.T) {
-	r := newRelease(t)
-	r.helm("install db " + filepath.Join(tools, "a509fec5", "chart") +
-		" --set image.tag=a509fec5,password=one,nodeSecret=two,nodes=5")
-	r.awaitHealthy(5)
-	l := r.startLedger(false) // It reconnects until it has found the leader.
-	for _, id := range []string{"db-4", "db-3"} {
-		r.await(id+" is removed", func() error {
-			_, _ = r.command(r.podAddr("db-0"), "REDOUBT", "ADMIN", "remove", id) // A leader that steps down hangs up.
-			return expect(!r.pods()[id].ready(), "it is ready")
-		})
-	}
-	r.refused("cannot scale down safely", "image.tag=1", "nodes=3")
-	r.upgrade("image.tag=1")
-	r.awaitHealthy(5)
-	l.startTransactions()
-	r.upgrade("nodes=3")
-	r.awaitHealthy(3)
-	l.finish()
-}
-
 func TestPasswords(t *testing.T) {
 	r := newRelease(t)
 	r.install("password=one")

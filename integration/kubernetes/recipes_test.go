@@ -82,8 +82,7 @@ func TestLargerVolume(t *testing.T) {
 // The commits of earlier releases, as scripts/kubernetes-tools.sh names their directories.
 const (
 	release030 = "ea32338d"
-	release040 = "ce302ccd"
-	release110 = "f51919e1"
+	release120 = "82ba0a68"
 )
 
 func (r *release) installEarlier(commit, values string) {
@@ -95,7 +94,7 @@ func (r *release) installEarlier(commit, values string) {
 // The last release is upgraded, rolled back and upgraded for good, under writes.
 func TestUpgradeFromLastRelease(t *testing.T) {
 	r := newRelease(t)
-	r.installEarlier(release110, "password=one")
+	r.installEarlier(release120, "password=one")
 	l := r.startLedger(false)
 	l.startTransactions()
 	r.upgrade("image.tag=1", "allowRollback=true")
@@ -107,25 +106,32 @@ func TestUpgradeFromLastRelease(t *testing.T) {
 	l.finish()
 }
 
-// Under --reuse-values the release has none of the values that this chart has added.
-func TestRollback(t *testing.T) {
+// A release before 1.2.0 is refused while it runs, and is upgraded once all its pods are stopped. Under --reuse-values
+// it has none of the values that later charts have added.
+func TestUpgradeFromOlderRelease(t *testing.T) {
 	r := newRelease(t)
 	r.installEarlier(release030, "password=84629173")
-	l := r.startLedger(false)
-	l.startTransactions()
-	r.upgrade("image.tag=1", "allowRollback=true")
+	r.awaitReply(r.serviceAddr(), "OK", "SET", "k", "kept")
+	r.refused("upgrade to 1.2.0 first", "image.tag=1")
+	r.kubectl("scale statefulset/db --replicas=0")
+	r.await("all pods are gone", func() error {
+		_, left := r.pods()["db-0"]
+		return expect(!left, "db-0 is still there")
+	})
+	r.upgrade("image.tag=1")
 	r.awaitHealthy(3)
 	r.awaitPassword("8.4629173e+07", "84629173")
-	r.helm("rollback db 1")
-	r.awaitHealthy(3)
-	l.finish()
+	r.awaitReply(r.serviceAddr(), "kept", "GET", "k")
+	if memory := r.pods()["db-0"].Spec.Containers[0].Resources.Requests["memory"]; memory != "1Gi" {
+		t.Errorf("the upgrade has changed the request to %s", memory)
+	}
 }
 
 // A release that names its image keeps that under --reuse-values, so this chart must be able to run it. Those who have
 // no Helm go back with kubectl.
 func TestUpgradeOfChartAlone(t *testing.T) {
 	r := newRelease(t)
-	r.helm("install db " + filepath.Join(tools, release040, "chart") + " --set nodes=1,image.tag=" + release040)
+	r.helm("install db " + filepath.Join(tools, release120, "chart") + " --set nodes=1,image.tag=" + release120)
 	// A node answers before its pod is ready. An upgrade then would replace the StatefulSet and lose its revisions.
 	r.awaitHealthy(1)
 	r.awaitOK("db-0", "SET", "k", "kept")
@@ -136,30 +142,4 @@ func TestUpgradeOfChartAlone(t *testing.T) {
 	r.uninstall("db")
 	r.install("nodes=1")
 	r.awaitReply(r.standaloneAddr(), "kept", "GET", "k")
-}
-
-// Without --reuse-values the release gets this chart's defaults.
-func TestRollbackTooLate(t *testing.T) {
-	r := newRelease(t)
-	r.installEarlier(release030, "networkPolicy=true")
-	l := r.startLedger(false)
-	l.startTransactions()
-	r.helm("upgrade db " + chart + " --set image.tag=1,networkPolicy=true")
-	r.awaitHealthy(3)
-	l.startRoleClient()
-	r.awaitReply(r.serviceAddr(), "maxmemory:536870912", "INFO", "memory")
-	if memory := r.pods()["db-0"].Spec.Containers[0].Resources.Requests["memory"]; memory != "1Gi" {
-		t.Errorf("the upgrade has changed the request to %s", memory)
-	}
-	l.awaitWrites(100)
-
-	// The new features are on, so the first pod that goes back cannot start. The rollout stops there.
-	majority := r.keepsMajority(2)
-	r.helm("rollback db 1")
-	r.awaitLog("db-2", "upgrade this node")
-	l.awaitWrites(40)
-	r.helm("rollback db 2")
-	r.awaitHealthy(3)
-	majority()
-	l.finish()
 }

@@ -19,17 +19,11 @@ import (
 )
 
 // TestUpgradeAndRollback takes a cluster under load from the last release to this build, back, and forward for good.
-// The two builds are compared after each restart. The upgrade from 1.0.0 also raises the level, which that from the
-// last release need not.
+// The two builds are compared after each restart.
 func TestUpgradeAndRollback(t *testing.T) {
 	testenv.FullOnly(t, "TestRollingRestart")
 	t.Parallel()
-	t.Run("last release", func(t *testing.T) { checkUpgradeAndRollback(t, testenv.LastRelease(t)) })
-	t.Run("1.0.0", func(t *testing.T) { checkUpgradeAndRollback(t, testenv.Release(t, testenv.Release100)) })
-}
-
-func checkUpgradeAndRollback(t *testing.T, released string) {
-	current := testcluster.Binary(t)
+	released, current := testenv.LastRelease(t), testcluster.Binary(t)
 	installed := filepath.Join(t.TempDir(), "redoubt")
 	testenv.Must(t, os.Symlink(released, installed))
 	c := testcluster.Start(t, testcluster.Options{Nodes: 3, Binary: installed, Flags: []string{"--auto-finalize-upgrade", "no"}})

@@ -154,47 +154,6 @@ func slowDown(nodes []*testcluster.Node) {
 	}
 }
 
-// Release 0.4.0 has neither a standalone port nor links. So the proxy begins with the first node that is upgraded,
-// and protects writes once the level has risen.
-func TestUpgradeUnderProxy(t *testing.T) {
-	testenv.FullOnly(t, "TestKilledLeaderIsOnlyAPause")
-	t.Parallel()
-	installed := filepath.Join(t.TempDir(), "redoubt")
-	testenv.Must(t, os.Symlink(testenv.Release(t, testenv.Release040), installed))
-	c := testcluster.Start(t, testcluster.Options{Nodes: 3, Password: password, Binary: installed})
-	testenv.Must(t, os.Remove(installed))
-	testenv.Must(t, os.Symlink(testcluster.Binary(t), installed))
-	upgrade := func(n *testcluster.Node) {
-		n.Term()
-		n.StandaloneAddr = testcluster.FreeAddr(t)
-		n.Restart()
-		c.AwaitVoters(3)
-	}
-	order := append(c.Followers(), c.Leader())
-	upgrade(order[0])
-	p := testcluster.StartProxy(t, testcluster.ProxyOptions{
-		Nodes: []string{order[0].StandaloneAddr}, Flags: []string{"--password", password, "--timeout", "20s"},
-	})
-	w := startWitnesses(t, p.Addr)
-	for _, n := range order[1:] {
-		w.awaitAcks()
-		if p.Metric("protected") != 0 || p.Metric("writes_unprotected_total") == 0 {
-			t.Error("the proxy does not report that writes are unprotected")
-		}
-		upgrade(n)
-	}
-	p.AwaitNodes(3)
-	w.awaitAcks()
-
-	unprotected, failures := p.Metric("writes_unprotected_total"), w.failures.Load()
-	c.Leader().Kill9()
-	w.awaitAcks()
-	if p.Metric("writes_unprotected_total") != unprotected || w.failures.Load() != failures {
-		t.Error("after the upgrade, a kill is more than a pause")
-	}
-	w.finish(c)
-}
-
 // Proxies of the last release and of this one serve side by side, while the nodes go from that release to this one,
 // back, and forward for good. No call may fail or run twice.
 func TestUpgradeAndRollbackUnderBothProxies(t *testing.T) {

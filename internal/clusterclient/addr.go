@@ -6,13 +6,14 @@ import (
 	"net"
 	"strconv"
 	"strings"
+	"unicode"
 )
 
 const defaultPort = "6379"
 
 // SplitAddrs returns the addresses of a list, each with a port. Its error continues the name of a flag.
 func SplitAddrs(list string) ([]string, error) {
-	addrs := strings.FieldsFunc(list, func(r rune) bool { return r == ',' || r == ' ' })
+	addrs := strings.FieldsFunc(list, func(r rune) bool { return r == ',' || unicode.IsSpace(r) })
 	if len(addrs) == 0 {
 		return nil, errors.New("is empty: it takes host or host:port")
 	}

@@ -142,6 +142,9 @@ func (a *Admin) Status(ctx context.Context, addr string, options ...string) (*cl
 	if err := json.Unmarshal([]byte(v.Str), st); err != nil {
 		return nil, fmt.Errorf("node at %s: status: %w", addr, err)
 	}
+	if err := a.checkRelease(addr, st); err != nil {
+		return nil, err
+	}
 	if a.shard != "" && st.ClusterID != "" && slots.ShardID(st.ClusterID) != a.shard {
 		return nil, retry.NotYet(fmt.Errorf("the node at %s no longer belongs to this shard", addr))
 	}
@@ -227,7 +230,7 @@ func (a *Admin) AwaitUnblocked(
 		}
 		err = cmp.Or(noMajority, err)
 		answered := a.reached || errors.Is(err, ErrNoLeader) || isLoading(err)
-		if errors.Is(err, ErrPassword) || errors.Is(err, errRedis) || !answered {
+		if errors.Is(err, ErrPassword) || errors.Is(err, errRedis) || errors.Is(err, ErrOlder) || !answered {
 			return nil, err // A node that has never answered is more likely a wrong address than a transient failure.
 		}
 		before = err

@@ -28,6 +28,9 @@ type Purpose struct {
 	// Surveys looks at all addresses even for the FirstNode, so that a list that spans two clusters gets its warning.
 	// An address that is merely silent gets none.
 	Surveys bool
+	// NeedsFinal refuses a cluster whose upgrade to 1.2.0 is not final. It is not for the commands that an operator may
+	// need in order to make it final, such as the removal of a dead member.
+	NeedsFinal bool
 	// Joining has addresses of clusters that the list may span, because they are about to become shards.
 	Joining []string
 }
@@ -69,6 +72,7 @@ func (a *Admin) ChooseAgain(ctx context.Context) error {
 		return nil
 	}
 	asker := &Admin{Options: a.Options, Purpose: a.Purpose, SpareUser: a.SpareUser, SparePassword: a.SparePassword}
+	asker.Purpose.NeedsFinal = false // The command itself refuses the node that is chosen, and says why.
 	c := &choice{Purpose: a.Purpose, admin: asker, start: time.Now()}
 	chosen, err := c.await(ctx, a.given)
 	if err != nil {

@@ -21,7 +21,7 @@ const confirmTimeout = 2 * quickTimeout
 // tries for as long as patience, to wait for an election or for a follower to catch up.
 //
 // No role that a node claims is proof, because a deposed leader may not know it yet. The leader has to serve a
-// linearizable read, and a follower has to reach the index at which the leader did. That works with every release. The
+// linearizable read, and a follower has to reach the index at which the leader did. The
 // user needs INFO, DBSIZE and REDOUBT CONSISTENCY; IsUnavailable recognizes the error of one who lacks them.
 func (a *Admin) ConfirmCurrent(ctx context.Context, addr string, patience time.Duration) error {
 	_, err := a.CurrentIndex(ctx, addr, patience)

@@ -168,8 +168,13 @@ func (c *LeaderConn) Select(db int) error {
 	return nil
 }
 
-// Retryable marks an error with ErrRetry.
-func Retryable(err error) error { return fmt.Errorf("%w: %w", ErrRetry, err) }
+// Retryable marks an error with ErrRetry, unless only an upgrade can end it.
+func Retryable(err error) error {
+	if errors.Is(err, ErrOlder) {
+		return err
+	}
+	return fmt.Errorf("%w: %w", ErrRetry, err)
+}
 
 // Refused returns the error for an error reply in a pipeline. It is Retryable if the refusal may pass, and otherwise
 // names what was refused.

@@ -61,7 +61,7 @@ func (a *Admin) shardAddrs() []string {
 func (a *Admin) shardsAt(ctx context.Context, addr string) (*slots.Status, error) {
 	v, err := a.Inspect(ctx, addr, "REDOUBT", "SHARDS", "STATUS")
 	if IsUnavailable(err) {
-		// Older versions lack the command, and older ACL rules do not allow it.
+		// The user may lack the permission, or the server may be no Redoubt.
 		st, statusErr := a.Status(ctx, addr)
 		switch {
 		case IsUnavailable(statusErr), statusErr == nil && !st.Sharded:
@@ -108,7 +108,7 @@ func (a *Admin) ForShard(s *slots.ShardStatus) *Admin {
 	if s.Shard == "" { // The server does not know shards.
 		addrs = a.Addrs()
 	}
-	b := &Admin{Options: a.Options, reached: true, shard: s.Shard}
+	b := &Admin{Options: a.Options, Purpose: Purpose{NeedsFinal: a.Purpose.NeedsFinal}, reached: true, shard: s.Shard}
 	if len(addrs) > 0 {
 		b.Addr, b.members = addrs[0], addrs[1:]
 	}

@@ -3,15 +3,15 @@ package clusterclient
 import (
 	"encoding/binary"
 	"fmt"
-	"github.com/redoubtdb/redoubt/internal/clusterclient/agreement"
 	"io"
 	"time"
 
 	"github.com/redoubtdb/redoubt/internal/archive"
+	"github.com/redoubtdb/redoubt/internal/clusterclient/agreement"
 )
 
 // The operations of REDOUBT ADMIN by which running nodes are recovered, in their order. Package agreement has the
-// rules. Older commands leave out the first operation and the ballot, and older nodes know neither.
+// rules.
 const (
 	// OpPrepareTakeover takes a Takeover as JSON. The node refuses lower ballots from then on.
 	OpPrepareTakeover = "prepare-takeover"

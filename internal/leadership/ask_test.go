@@ -135,21 +135,21 @@ func TestAnswersOfReleasedNodes(t *testing.T) {
 		"context deadline exceeded":                                                       Sent,
 	} {
 		err := errors.New(text)
-		read := func(err error) Answer { return AnswerOf(FromWords(errors.New(err.Error()))) }
+		read := func(err error) Answer { return AnswerOf(FromReply(errors.New(err.Error()))) }
 		if read(err) != want || read(fmt.Errorf("remote: %w", err)) != want || read(Unknown(err)) != Sent {
 			t.Errorf("%s: got %d, want %d", text, read(err), want)
 		}
 		if AnswerOf(err) != Sent {
 			t.Errorf("%s counts as a refusal by its words alone", text)
 		}
-		if quoted := Unknown(FromWords(errors.New(Unknown(err).Error()))); quoted.Error() != Unknown(err).Error() || !errors.Is(quoted, ErrUnknown) {
+		if quoted := Unknown(FromReply(errors.New(Unknown(err).Error()))); quoted.Error() != Unknown(err).Error() || !errors.Is(quoted, ErrUnknown) {
 			t.Errorf("%s has become %s", text, quoted)
 		}
 	}
 	if AnswerOf(nil) != Sent {
 		t.Error("a success counts as a refusal")
 	}
-	if err := Unknown(FromWords(errors.New("EOF"))); !strings.Contains(err.Error(), ErrUnknown.Error()) {
+	if err := Unknown(FromReply(errors.New("EOF"))); !strings.Contains(err.Error(), ErrUnknown.Error()) {
 		t.Errorf("a client cannot tell that the outcome is unknown: %v", err)
 	}
 }
@@ -177,5 +177,20 @@ func TestErrorsKeepTheirMeaningWhateverTheirWords(t *testing.T) {
 	}
 	if AnswerOf(Failure{Answer: Never + 1}.Mark(words)) != Sent {
 		t.Error("an answer of a later release counts as a refusal")
+	}
+}
+
+func TestCodeOutweighsTheWords(t *testing.T) {
+	words := errors.New("no such node: the words alone would mean Never")
+	for want, err := range map[Answer]error{
+		Sent: UnknownAsWorded(words), Later: Later.Mark(words), Unready: words, Never: Never.Mark(errors.New("new words")),
+	} {
+		got := FromReply(errors.New(WithCode(err).Error()))
+		if AnswerOf(got) != want || got.Error() != err.Error() || errors.Is(got, ErrUnknown) != (want == Sent) {
+			t.Errorf("%v arrives as %v, with the answer %d", err, got, AnswerOf(got))
+		}
+	}
+	if AnswerOf(fromWords(WithCode(words))) != Never {
+		t.Error("the code hides the words from a tool of 1.2.0")
 	}
 }

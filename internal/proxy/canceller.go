@@ -92,10 +92,10 @@ func (cc *canceller) insist(cancellations []relay.Cancellation) {
 		case err == nil:
 			p.counts.cancelled.Add(int64(len(cancellations)))
 			return
-		case isReply && relay.Lasting(string(reply)), !p.Protected():
+		case isReply && relay.Lasting(string(reply)):
 			p.counts.uncancelled.Add(int64(len(cancellations)))
 			cc.warn("a node refuses to cancel writes that were given up, so they may still run; "+
-				"it may be older than 0.6.0, or their password may have changed", err)
+				"their password may have changed", err)
 			return
 		case cc.overdue():
 			cc.warn(cancelOverdue, err)

@@ -125,7 +125,7 @@ func (p *Proxy) serveAfterHandshake(nc net.Conn) {
 
 func clientAt(addr net.Addr) relay.Client {
 	if remote := remoteAddr(addr); remote != "" {
-		return relay.Client{Addr: remote, Remote: true}
+		return relay.Client{Addr: remote}
 	}
 	if _, unnamed := addr.(*net.UnixAddr); unnamed {
 		return relay.Client{}

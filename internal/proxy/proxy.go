@@ -123,13 +123,10 @@ func Start(cfg Config) (*Proxy, error) {
 	return p, nil
 }
 
-// noteLinks takes the answer to a probe. A node that shows its links has taken the proxy's login, so it will show the
-// shards too.
-func (p *Proxy) noteLinks(exist bool) {
-	p.shared.NoteLinks(exist)
-	if exist {
-		p.shared.Routes.Store(true)
-	}
+// noteLinks is told of a node that shows its links. That node has taken the proxy's login, so it will show the shards too.
+func (p *Proxy) noteLinks() {
+	p.shared.NoteLinks()
+	p.shared.Routes.Store(true)
 }
 
 // Addrs returns the addresses of the listeners, in the order of Config.Listen.

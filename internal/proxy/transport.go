@@ -198,7 +198,7 @@ func (n *nodeConn) adopt(now time.Time, nc net.Conn) {
 	}
 	n.opened = now
 	n.socket = newSocket(n.transport.conn, n.transport, nc)
-	n.transport.upstream.Connected(remoteAddr(nc.LocalAddr()) == "")
+	n.transport.upstream.Connected()
 }
 
 func (n *nodeConn) explainEnd(end error) {

@@ -1,11 +1,9 @@
 package auth
 
 import (
-	"slices"
 	"strings"
 
 	"github.com/redoubtdb/redoubt/fsm/acl"
-	"github.com/redoubtdb/redoubt/internal/base/contract/seriesinfo"
 )
 
 // foreignRules are the commands and categories that only other versions of Redis or Valkey have, as ACL SAVE there
@@ -45,22 +43,4 @@ func withoutForeign(words []string, d acl.Defaults) []string {
 		}
 	}
 	return kept
-}
-
-// UsersAt returns configured users, which may be nil, without the rules that are still foreign at a cluster level. So a
-// file that names time series works before an upgrade is final, as it did with release 0.5.0. Level 0 is unknown.
-func UsersAt(level uint32, users *acl.Users) *acl.Users {
-	if users == nil || level == 0 || level >= seriesinfo.Level {
-		return users
-	}
-	isForeign := func(rule string) bool { return rule[1:] == "@"+seriesinfo.Module || strings.HasPrefix(rule[1:], "ts.") }
-	for _, u := range users.All() {
-		own := *u
-		own.Selectors = slices.Clone(u.Selectors)
-		for i, s := range own.Selectors {
-			own.Selectors[i].Commands = slices.DeleteFunc(slices.Clone(s.Commands), isForeign)
-		}
-		users, _ = users.With(&own) // It is no larger than the one that it replaces.
-	}
-	return users
 }

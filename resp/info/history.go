@@ -24,7 +24,7 @@ type Sample struct {
 	Misses   uint64 `json:"misses,omitempty"`
 	Evicted  uint64 `json:"evicted,omitempty"`
 	// The interval took Millis and ended EndMillis after the process's first sample began. Each interval begins where
-	// the previous one ended. Older nodes report neither.
+	// the previous one ended.
 	Millis    int64 `json:"ms,omitempty"`
 	EndMillis int64 `json:"end_ms,omitempty"`
 	// WriteTime has the means of the writes that this node has submitted.

@@ -2,6 +2,7 @@ package peerrpc
 
 // Methods of node-to-node calls. The numbers are part of the protocol between nodes and never change. Package
 // internal/node/rollcall has 34 and 35, internal/node/activity has 36, and internal/node/peerport 37 and 38.
+// Old releases have used 7.
 const (
 	MethodProbe     = 1  // read index and lease: probe.Request -> probe.Response, fixed binary
 	MethodAnnounce  = 2  // a node publishes its addresses: JSON announcement -> JSON announceResponse
@@ -9,7 +10,6 @@ const (
 	MethodStatus    = 4  // nothing, or JSON true to include the dashboard -> JSON NodeStatus
 	MethodReadIndex = 5  // a follower's linearizable read: nothing -> confirmed index u64
 	MethodRemoved   = 6  // the leader notifies a removed node: nothing -> nothing
-	MethodPropose   = 7  // sent only by release 0.1.0: units -> forward.Result
 	MethodForward   = 8  // forward.Request -> forward.Result
 	MethodUnblock   = 9  // the body of an EntryUnblock -> nothing, once it is applied
 	MethodPresence  = 10 // the leader's long poll: origin u64 -> the responder's origin u64

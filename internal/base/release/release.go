@@ -2,8 +2,6 @@
 // that equals one of these, so a search for the name finds all that a release changed in the state machine.
 package release
 
-import "strings"
-
 const (
 	// Level050 is the level of release 0.5.0. What an entry does at this level never changes.
 	Level050 = 13
@@ -22,15 +20,15 @@ const (
 	Level130 = 19
 )
 
-// LevelOf returns the level of a release whose nodes name only their version, or 0 for any other version. Text may
-// follow the version.
-func LevelOf(version string) uint32 {
-	for prefix, level := range map[string]uint32{
-		"0.5.": Level050, "0.6.": Level060, "0.7.": Level070, "1.0.": Level100, "1.1.": Level110,
-	} {
-		if strings.HasPrefix(strings.TrimPrefix(version, "v"), prefix) {
-			return level
-		}
-	}
-	return 0
-}
+// LevelMin is the level of the oldest release beside which this build runs. No node serves while its log is below that
+// level, so code outside the state machine need not ask for a lower one.
+const LevelMin = Level120
+
+// These texts tell an operator what to do about a peer or a log below LevelMin. The command needs --force, because a
+// node that waits for LevelMin counts as unhealthy.
+const (
+	AdviceOlder = "it runs a release before 1.2.0: upgrade to 1.2.0 first, or stop all nodes and start them with " +
+		"the new release"
+	AdviceNotFinal = `the upgrade to 1.2.0 is not final: once all members run 1.2.0, run "redoubt cluster config set ` +
+		`auto-finalize-upgrade yes --force"`
+)

@@ -3,10 +3,10 @@ package history
 import (
 	"context"
 	"encoding/json"
-	"fmt"
 	"log/slog"
 	"math"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -29,10 +29,18 @@ func (s *memoryStore) SaveHistory(v any) (err error) {
 	return err
 }
 
-func node(id, state string, ops, p99 int) cluster.MemberStatus {
+// intervals gives each dashboard an interval that no earlier one has had.
+var intervals atomic.Int64
+
+func node(id, state string, ops, p99 int64) cluster.MemberStatus {
+	end := intervals.Add(1) * 5000
+	dashboard, _ := json.Marshal(info.Dashboard{
+		RecentSeconds: 5, ElapsedMillis: end,
+		Recent: []info.Sample{{Ops: ops, Commands: 5 * ops, P99: p99, Hits: 10, EndMillis: end}},
+	})
 	return cluster.MemberStatus{
 		ID: id, State: state, Voter: true, StartedMillis: 1, Version: "1",
-		Dashboard: fmt.Appendf(nil, `{"recent_s":5,"recent":[{"ops":%d,"p99_us":%d,"hits":10}]}`, ops, p99),
+		Dashboard: dashboard,
 	}
 }
 
@@ -96,7 +104,7 @@ func TestWindows(t *testing.T) {
 func TestSavesSeldomWhileIdleAndContinuesAfterARestart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store := &memoryStore{saved: []byte("damaged")}
-		run := func(ops int) (r *Recorder, saves int) {
+		run := func(ops int64) (r *Recorder, saves int) {
 			ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute+time.Second)
 			defer cancel()
 			store.saves = 0

@@ -58,11 +58,6 @@ func (r *record) addMember(now time.Time, m cluster.MemberStatus) (active bool) 
 		return false
 	}
 	last := d.Recent[len(d.Recent)-1]
-	if last.EndMillis == 0 { // An older node does not say when its intervals were, so the newest stands for the present.
-		last.Commands, last.Millis, last.EndMillis = last.Ops*int64(d.RecentSeconds), 0, 1
-		d.Recent, d.ElapsedMillis = []info.Sample{last}, 1
-		delete(r.Cursors, m.ID)
-	}
 	seen, known := r.Cursors[m.ID]
 	var recorded time.Time // Records of older builds have no cursors.
 	if !known {

@@ -88,20 +88,14 @@ func TestAcceptedNodeWarnsUnlessItIsReached(t *testing.T) {
 
 func TestClusterBeginsAtTheLevelOfItsOldestFounder(t *testing.T) {
 	statesLevel := waiting("n2", "n1", "n2")
-	statesLevel.SupportedLevel = 17
-	play(t, "that states its level", given(expects(2), answers(otherAddr, statesLevel)), func(s *scene) {
-		s.run(2 * time.Second)
-		if s.LevelMax() != 17 {
-			s.t.Errorf("the limit is %d", s.LevelMax())
-		}
-	})
-	play(t, "that states only its release", given(expects(2), answers(otherAddr, waiting("n2", "n1", "n2"))), func(s *scene) {
+	statesLevel.SupportedLevel = 18
+	play(t, "through a restart", given(expects(2), answers(otherAddr, statesLevel)), func(s *scene) {
 		s.run(2 * time.Second)
 		s.reopen()
 		s.start()
 		s.pass(time.Second)
-		if s.LevelMax() != 16 {
-			s.t.Errorf("beside a founder of 1.0.0, the limit is %d", s.LevelMax())
+		if s.LevelMax() != 18 {
+			s.t.Errorf("beside a founder of 1.2.0, the limit is %d", s.LevelMax())
 		}
 		s.edit(func() { s.voters = 2 })
 		s.pass(2 * time.Second)

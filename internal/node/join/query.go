@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"net"
 	"slices"
-	"strings"
 	"sync"
 	"syscall"
 	"time"
@@ -16,7 +15,6 @@ import (
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/cluster/storage"
 	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
-	"github.com/redoubtdb/redoubt/internal/base/release"
 	"github.com/redoubtdb/redoubt/internal/node/life"
 )
 
@@ -39,23 +37,12 @@ func (j *Joiner) askAll(ctx context.Context, named []string, timeout time.Durati
 			answers[i] = life.Answer{Addr: addr, Status: st, Err: err, Denied: errors.Is(err, ErrDenied)}
 			answers[i].Stopped = errors.Is(err, syscall.ECONNREFUSED)
 			if err == nil && len(st.Members) == 0 {
-				answers[i].Level = j.supportedLevel(ctx, addr, st)
+				answers[i].Level = st.SupportedLevel
 			}
 		})
 	}
 	asked.Wait()
 	return answers
-}
-
-// supportedLevel returns the highest level of an empty node, or 0 if that cannot be told. A node before 1.2.0 tells
-// only its release.
-func (j *Joiner) supportedLevel(ctx context.Context, addr string, st *cluster.ClusterStatus) uint32 {
-	if st.SupportedLevel != 0 || j.cfg.Settings.Expect < 2 {
-		return st.SupportedLevel
-	}
-	info, _ := j.ask(ctx, addr, "INFO", "server") // The user may lack the permission.
-	_, version, _ := strings.Cut(info.Text(), "redoubt_version:")
-	return release.LevelOf(version)
 }
 
 // resolve expands each host name to all its current addresses, such as the pods of a headless service. A name that does

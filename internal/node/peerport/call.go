@@ -22,8 +22,8 @@ import (
 // such a node has also forgotten that it once opened its port, and would go on as a second master. So if a member's
 // machine refuses connections at the peer port, the others call it at its client port.
 
-// OpCall names such a call. Release 1.0.0 knows it only as an operation of REDOUBT ADMIN, which needs a login, and
-// whose argument is the caller's Request.
+// OpCall names such a call. A node without a secret sends it as an operation of REDOUBT ADMIN, which needs a login,
+// and whose argument is the caller's Request.
 const OpCall = "call-member"
 
 const (

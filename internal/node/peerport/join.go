@@ -15,12 +15,12 @@ import (
 	"github.com/redoubtdb/redoubt/transport"
 )
 
-// Request is the argument of REDOUBT ADMIN join. Releases before 1.0.0 send and read the Member alone.
+// Request is the argument of REDOUBT ADMIN join.
 type Request struct {
 	fsm.Member
 	// Route is nil if the two nodes are on one machine.
 	Route *Route `json:"route,omitempty"`
-	// Dialed is the member's client address, as the joining node has it. Releases up to 1.0.0 omit it.
+	// Dialed is the member's client address, as the joining node has it.
 	Dialed string `json:"dialed,omitempty"`
 }
 

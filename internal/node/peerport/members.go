@@ -164,7 +164,7 @@ func (p *Port) memberBinds(ctx context.Context, m fsm.Member, at netip.AddrPort)
 	if err == nil {
 		return binds
 	}
-	// A member that is down, or of an earlier release, is taken to serve clients at the host of its peer port.
+	// A member that is down is taken to serve clients at the host of its peer port.
 	_, port, _ := net.SplitHostPort(m.RespAddr)
 	hasPort := port == strconv.Itoa(int(at.Port())) || m.TLSPort != 0 && m.TLSPort == int(at.Port())
 	return hasPort && slices.Contains(peerIPs, at.Addr())

@@ -97,7 +97,7 @@ func (p *Port) answerMessage(ctx context.Context, text string) error {
 	return fmt.Errorf("unknown operation %q", m.Op)
 }
 
-// errNoChallenge says that a server does not know REDOUBT PEER, as releases up to 1.0.0 do not.
+// errNoChallenge says that a server refuses REDOUBT PEER, or that this node has no secret to prove.
 var errNoChallenge = errors.New("the server gives no challenge")
 
 func askChallenge(c *respclient.Conn, nonce string) (string, error) {

@@ -21,6 +21,7 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/contract/callnotes"
 	"github.com/redoubtdb/redoubt/internal/base/redisversion"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
+	"github.com/redoubtdb/redoubt/internal/leadership"
 	"github.com/redoubtdb/redoubt/internal/node/majority"
 	"github.com/redoubtdb/redoubt/internal/node/peerport"
 	"github.com/redoubtdb/redoubt/internal/node/rollcall"
@@ -150,7 +151,11 @@ func (b *backend) Admin(ctx context.Context, op string, args []string) error {
 	if len(args) > 0 {
 		req.Node = args[0]
 	}
-	return markRefusal(b.Node.Admin(ctx, req))
+	err := markRefusal(b.Node.Admin(ctx, req))
+	if err != nil && op == cluster.OpTransfer {
+		return leadership.WithCode(err)
+	}
+	return err
 }
 
 // markRefusal marks the errors of a membership operation that has not reached the leader, or that the leader has

@@ -91,7 +91,7 @@ func (s *server) explain() (state, why string) {
 	case life.Refusing:
 		return "", v.Text()
 	}
-	return "", ""
+	return "", s.warmUp.currentObstacle()
 }
 
 // memberClient reaches the client ports of other nodes with this node's current passwords and certificates.

@@ -36,6 +36,30 @@ type warmUp struct {
 	since   atomic.Pointer[time.Time] // when it got them
 	proof   atomic.Pointer[catchUp]   // of the last time that it has caught up
 	over    atomic.Bool
+	// obstacle is the last sign that an older release keeps the node from catching up.
+	obstacle atomic.Pointer[obstacle]
+}
+
+type obstacle struct {
+	text string
+	seen time.Time
+}
+
+// obstacleLasts covers the pause between two calls of a peer that keeps being refused.
+const obstacleLasts = 15 * time.Second
+
+// noteObstacle reports whether the obstacle is news.
+func (w *warmUp) noteObstacle(text string) bool {
+	last := w.obstacle.Swap(&obstacle{text, time.Now()})
+	return last == nil || last.text != text
+}
+
+// currentObstacle returns "" if the node has caught up, or has not met an obstacle lately.
+func (w *warmUp) currentObstacle() string {
+	if o := w.obstacle.Load(); o != nil && w.loading.Load() && time.Since(o.seen) < obstacleLasts {
+		return o.text
+	}
+	return ""
 }
 
 const (

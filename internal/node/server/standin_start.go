@@ -91,7 +91,6 @@ func (a appliedUsers) Users() *acl.Users { return a.machine.AppliedUsers() }
 // settings give.
 func (s *server) settleUsers(ctx context.Context) error {
 	applied := appliedUsers{s.resp, s.node.Machine()}
-	s.syncers.users.LimitTo(uint32(s.node.Machine().Level()))
 	switch err := s.syncers.users.Sync(ctx, applied); {
 	case errors.Is(err, aclsync.ErrNotSeeded): // The settings are in effect as they are.
 		return nil

@@ -8,6 +8,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/internal/base/measure/loading"
 	"github.com/redoubtdb/redoubt/internal/base/process/tick"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
 // catchUp is a proof that the node has applied an index which it got from the leader.
@@ -27,7 +28,8 @@ func (c *catchUp) holds() bool {
 	}
 }
 
-// awaitCatchUp waits until the node has applied a commit index obtained after the call. It returns false if ctx ends.
+// awaitCatchUp waits until the node has applied a commit index obtained after the call, and the lowest level at which
+// it serves. It returns false if ctx ends.
 func (s *server) awaitCatchUp(ctx context.Context) (proof *catchUp, ok bool) {
 	for {
 		proof = &catchUp{lapsed: s.node.SnapshotTransfer().Next}
@@ -43,7 +45,14 @@ func (s *server) awaitCatchUp(ctx context.Context) (proof *catchUp, ok bool) {
 func (s *server) caughtUp(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, catchUpTimeout)
 	defer cancel()
-	return s.node.ConfirmFollowerRead(ctx) == nil
+	if s.node.ConfirmFollowerRead(ctx) != nil {
+		return false
+	}
+	final := s.node.Machine().Level() >= release.LevelMin
+	if !final && s.warmUp.noteObstacle(release.AdviceNotFinal) {
+		s.log.Error("this node serves no data, because " + release.AdviceNotFinal)
+	}
+	return final
 }
 
 // keepInSync gets a new proof after each snapshot, which leaves the node behind by all that was written while it came.

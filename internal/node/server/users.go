@@ -32,7 +32,6 @@ func (s *server) syncUsers(ctx context.Context, configured bool) {
 		if single != nil && single.backend.usersSynced.Load() {
 			return
 		}
-		s.syncers.users.LimitTo(uint32(s.node.Machine().Level()))
 		switch err := s.syncers.users.Sync(ctx, s.resp); {
 		case errors.Is(err, aclsync.ErrNotSeeded) && configured:
 		case err == nil, errors.Is(err, aclsync.ErrNotSeeded):

@@ -185,7 +185,7 @@ func (w *world) serve(id string, nc net.Conn) {
 func (w *world) answer(id string, view *link.Table, args []string) any {
 	switch args[0] {
 	case "HELLO":
-		return link.Hello{Cluster: id, FirstShard: "A", Led: true, Upgraded: true, Routes: true}
+		return link.Hello{Cluster: id, FirstShard: "A", Led: true, Process: "p" + id}
 	case "INFO":
 		return link.Info{ID: id, Leader: id, Term: 1, Links: true, Upgraded: true, Table: view.Version}
 	case "SHARDS":
@@ -240,7 +240,7 @@ func (w *world) giveUpWrite(id string) {
 	node := new(hangingNode)
 	s := relay.New(w.cluster.Shared, w.shard(id).Relay(), node, relay.Client{})
 	s.FromClient(time.Now(), respclient.AppendCommand(nil, "INCR", "n"))
-	s.Connected(true)
+	s.Connected()
 	for i := 0; i < len(node.replies); i++ {
 		s.FromNode(time.Now(), []byte(node.replies[i]))
 	}

@@ -17,7 +17,7 @@ import (
 // The new process connects to a Unix socket of the old one, which serves on until the last line:
 //
 //	old  one byte 'L' with each listener's descriptor, then 'E'
-//	old  a line with its cluster, and in the same write 'A' if it is logged in there (0.6.0 neither sends nor needs that)
+//	old  a line with its cluster, and in the same write 'A' if it is logged in there
 //	new  one byte 'Y', once it has all that it needs
 const (
 	markListener = 'L'

@@ -12,6 +12,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/internal/base/contract/link"
 	"github.com/redoubtdb/redoubt/internal/base/contract/link/referral"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
 )
 
@@ -48,8 +49,7 @@ func (n *Node) findStandalone(ctx context.Context, reply error) (string, error) 
 	}
 	r, ok := referral.Parse(reply.Error())
 	if !ok {
-		return "", errors.New("the node is too old to name its standalone port; " +
-			"give --nodes its standalone-port, or with TLS its tls-standalone-port")
+		return "", errors.New(release.AdviceOlder)
 	}
 	setting, port := "standalone-port", r.Port
 	if n.dial.TLS {
@@ -115,11 +115,13 @@ func (s *source) forgetReferrals() {
 	})
 }
 
-// clientPortTrouble says what to change if only client ports answer, and is empty otherwise.
-func (d *Directory) clientPortTrouble(now time.Time) (trouble string) {
+// addressTrouble says what to change if only client ports or old releases answer, and is empty otherwise.
+func (d *Directory) addressTrouble(now time.Time) (trouble string) {
 	for _, n := range d.nodes {
 		if n.noStandalone != nil {
 			trouble = fmt.Sprintf("%s: %v", n.addr, n.noStandalone)
+		} else if n.identity.unfit == unfitOlder && n.identity.current(now) {
+			trouble = n.addr + ": " + release.AdviceOlder
 		} else if n.answers(now) {
 			return ""
 		}

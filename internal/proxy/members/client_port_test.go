@@ -53,7 +53,7 @@ func startAtClientPort(t *testing.T, refusal string) (*scene, *clientPorts) {
 	ports := &clientPorts{fakeCluster: s.fakeCluster, refusal: refusal, open: ":1"}
 	s.dir = Start(Config{
 		Seeds: []string{"c:6379"}, Dial: clusterclient.Options{Network: ports, Password: "secret"},
-		SilenceMax: 10 * time.Second, NoteLinks: func(bool) {}, Log: slog.New(slog.DiscardHandler),
+		SilenceMax: 10 * time.Second, NoteLinks: func() {}, Log: slog.New(slog.DiscardHandler),
 	})
 	t.Cleanup(s.dir.Close)
 	time.Sleep(time.Second)
@@ -80,7 +80,7 @@ func TestClientPortYieldsToTheStandalonePort(t *testing.T) {
 
 func TestClientPortThatLeadsNowhere(t *testing.T) {
 	for refusal, want := range map[string]string{
-		referral.Prefix:         "too old",
+		referral.Prefix:         "before 1.2.0",
 		referTo("ours", 0, 0):   "has no standalone-port",
 		referTo("ours", 0, 1):   "tls-standalone-port 1 with --tls",
 		referTo("ours", 2, 0):   "is not reached at c:2",

@@ -2,11 +2,11 @@ package members
 
 import (
 	"cmp"
-	"slices"
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/internal/base/contract/link"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
 // The proxy belongs to one cluster for life (docs/adr/0067). generation.go says which of its generations is followed.
@@ -22,24 +22,30 @@ const (
 // identity is what a node has last said about its cluster.
 type identity struct {
 	link.Hello
-	// old is set for a node of 0.5.0. It names its cluster only after a login, and only to a user that may call INFO.
-	old bool
-	// notRedoubt is set for another kind of server, such as Redis.
-	notRedoubt bool
-	// processUntold is set if a node whose Hello lacks the process has not told it when asked either.
-	processUntold bool
-	told          time.Time // is zero if the node has never said anything
+	// unfit says why the server is never used, as it does for a Redis or an old release. The Hello is then zero.
+	unfit string
+	told  time.Time // is zero if the node has never said anything
 }
 
-func (id *identity) unnamed() bool { return id.old && id.Cluster == "" }
+const (
+	unfitOther = "a server that is not Redoubt 1.2.0 or later answers, and is not used"
+	unfitOlder = "a node is not used, because " + release.AdviceOlder
+)
+
+// identityOf tells a release before 1.2.0 by the lack of a process.
+func identityOf(hello link.Hello) identity {
+	if hello.Process == "" {
+		return identity{unfit: unfitOlder}
+	}
+	return identity{Hello: hello}
+}
 
 func (id *identity) current(now time.Time) bool { return now.Sub(id.told) < silentAfter }
 
 // allegiance is the cluster that a Directory follows.
 type allegiance struct {
-	// id is that of the generation. It is empty before the choice, and if the nodes that were chosen are unnamed.
-	id     string
-	chosen bool
+	// id is that of the generation. It is empty before the choice.
+	id string
 	// met is set once a node of that generation has answered. Until then, only the operator has named it.
 	met bool
 	// family is what its nodes have in common with those of the other shards.
@@ -59,6 +65,8 @@ type allegiance struct {
 	// trouble says why no cluster can be used, or is empty.
 	trouble string
 }
+
+func (a *allegiance) chosen() bool { return a.id != "" }
 
 const (
 	troubleTie      = "the addresses of --nodes name several clusters equally often; correct them, or choose one with --cluster"
@@ -121,8 +129,8 @@ func (d *Directory) reviewCluster(now time.Time) {
 // so gets clients before the next one.
 func (n *Node) adopt() {
 	signal(n.probeSoon)
-	if n.up && n.info.ID != "" {
-		n.dir.cfg.NoteLinks(n.info.Links)
+	if n.up {
+		n.noteLinks()
 	}
 }
 
@@ -130,17 +138,7 @@ func (d *Directory) owns(id identity) bool {
 	if d.cluster.outvoted {
 		return false
 	}
-	if id.unnamed() {
-		return d.cluster.chosen && !d.upgraded(d.cluster.family)
-	}
 	return id.Cluster != "" && id.Cluster == d.cluster.id
-}
-
-// upgraded reports whether a cluster is known to have no old nodes.
-func (d *Directory) upgraded(origin string) bool {
-	return slices.ContainsFunc(d.nodes, func(n *Node) bool {
-		return n.identity.Upgraded && n.identity.family() == origin && origin != ""
-	})
 }
 
 // chooseCluster takes the cluster that most addresses name, once all have answered or are overdue.
@@ -151,13 +149,11 @@ func (d *Directory) chooseCluster(now time.Time) (trouble string) {
 	switch {
 	case most == 0, b.missing > 0 && waited < ballotTime: // Any of them may be a second generation.
 		return ""
-	case most == second && d.cluster.chosen: // Its nodes were unnamed, and may have been upgraded since.
-		return ""
 	case most == second:
 		return troubleTie
 	}
 	best := d.bestOfFamily(now, winner).Cluster
-	provisional := b.isMinority(winner) && !d.cluster.chosen
+	provisional := b.isMinority(winner)
 	if clear, trouble := d.checkRivals(now, best, false); !clear || provisional && waited < minorityWait {
 		return trouble
 	}
@@ -177,10 +173,8 @@ func (d *Directory) reviewChoice() {
 	if 2*most <= b.voters {
 		return
 	}
-	own := d.cluster.family
-	mayBeOwn := own == "" && (b.votes[own] == 0 || !d.upgraded(winner)) // The unnamed nodes may be of that cluster.
 	d.cluster.provisional = false
-	d.cluster.outvoted = winner != own && !mayBeOwn
+	d.cluster.outvoted = winner != d.cluster.family
 }
 
 // ballot is what the seeds have said.
@@ -205,24 +199,18 @@ func (b ballot) lead() (winner string, most, second int) {
 // isMinority is false for exactly half, because a name often has an IPv6 address at which its node does not listen.
 func (b ballot) isMinority(origin string) bool { return 2*b.votes[origin] < b.voters }
 
-// countVotes counts the seeds by their origin. One that is unnamed may belong to any cluster that is not upgraded,
-// or to one of its own, whose origin is empty.
+// countVotes counts the seeds by their origin.
 func (d *Directory) countVotes() ballot {
 	b := ballot{votes: make(map[string]int)}
 	for _, n := range d.nodes {
-		if !n.seed || n.identity.notRedoubt {
+		if !n.seed || n.identity.unfit != "" {
 			continue
 		}
 		b.voters++
-		if n.identity.Cluster != "" || n.identity.old {
+		if n.identity.Cluster != "" {
 			b.votes[n.identity.family()]++
 		} else if n.probed == 0 {
 			b.missing++
-		}
-	}
-	for origin := range b.votes {
-		if origin != "" && !d.upgraded(origin) {
-			b.votes[origin] += b.votes[""]
 		}
 	}
 	for _, s := range d.sources {
@@ -239,12 +227,11 @@ func (d *Directory) countVotes() ballot {
 func (d *Directory) follow(now time.Time, id string) {
 	if former := d.cluster.id; former != "" {
 		d.cfg.Log.Warn("following another generation of the cluster, because no leader of this one answers", "from", former, "to", id)
-	} else if id != "" {
+	} else {
 		d.cfg.Log.Info("following the cluster", "cluster", id)
 	}
 	d.cluster.id = id
 	d.cluster.family = cmp.Or(d.cluster.family, originOf(id))
-	d.cluster.chosen = true
 	d.cluster.led = now
 	d.cluster.seen = now
 	signal(d.discoverSoon)
@@ -255,7 +242,7 @@ func (n *Node) isStranger(now time.Time) bool {
 	if n.isSibling() || (n.dir.cluster.outvoted && n.isRelated(now)) {
 		return false
 	}
-	return n.foreign && n.dir.cluster.chosen && n.identity.current(now) && (n.identity.Cluster != "" || n.identity.old)
+	return n.foreign && n.dir.cluster.chosen() && n.identity.current(now) && n.identity.Cluster != ""
 }
 
 // isRelated reports whether a node of any generation of the proxy's cluster answers.
@@ -270,7 +257,7 @@ func (n *Node) warnOfStranger() {
 // identify records what the node says of itself. The caller must review.
 func (n *Node) identify(id identity) {
 	n.identity = id
-	if n.dir.cluster.firstContact.IsZero() && (id.Cluster != "" || id.old) {
+	if n.dir.cluster.firstContact.IsZero() && id.Cluster != "" {
 		n.dir.cluster.firstContact = id.told
 	}
 }
@@ -278,23 +265,18 @@ func (n *Node) identify(id identity) {
 // mayLogIn reports whether a node that has greeted so may get the proxy's own password.
 func (n *Node) mayLogIn(id identity) bool {
 	d := n.dir
-	if !id.old {
-		d.review(func() { n.identify(id) })
-	}
+	d.review(func() { n.identify(id) })
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return d.owns(id) || d.isContender(id) || (id.old && !d.cluster.chosen && d.cfg.Shard == nil)
+	return d.owns(id) || d.isContender(id)
 }
 
-// Admits reports whether a new connection has reached the proxy's cluster. hello is nil if the node is too old for it.
+// Admits reports whether a new connection has reached the proxy's cluster. hello is nil if the server has given none.
 // The address may have changed hands since it was probed.
 func (n *Node) Admits(hello *link.Hello) bool {
 	n.dir.mu.Lock()
 	defer n.dir.mu.Unlock()
-	admitted := n.identity.old && !n.foreign
-	if hello != nil {
-		admitted = n.dir.owns(identity{Hello: *hello}) && n.suspicion == cleared && !n.dir.twins.isTwin(time.Now(), hello)
-	}
+	admitted := hello != nil && n.dir.owns(identityOf(*hello)) && n.suspicion == cleared && !n.dir.twins.isTwin(time.Now(), hello)
 	if !admitted {
 		signal(n.probeSoon)
 	}

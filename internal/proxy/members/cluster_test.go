@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/internal/base/contract/link"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
 func (s *scene) kill(ids string) {
@@ -44,7 +45,7 @@ func (s *scene) expectCluster(after time.Duration, cluster string, ready bool) S
 func TestFirstContact(t *testing.T) {
 	for name, tc := range map[string]struct {
 		clusters, old, frozen, flag, want string
-		upgraded, tie, waits              bool
+		tie, waits                        bool
 	}{
 		"the most addresses win":          {clusters: "y,x,x", want: "x"},
 		"a tie is refused":                {clusters: "x,y", tie: true},
@@ -56,14 +57,12 @@ func TestFirstContact(t *testing.T) {
 		"a recovered shard comes last":    {clusters: "x-1.2.5,x-2", want: "x-2"},
 		"empty nodes do not count":        {clusters: ",,x", want: "x", waits: true},
 		"a frozen node is not waited for": {clusters: "x,y", frozen: "b", want: "x"},
-		"old nodes agree":                 {clusters: "x,x,x", old: "ab", want: "x"},
-		"old nodes alone will do":         {clusters: "x,x", old: "ab"},
-		"old nodes outvote a stranger":    {clusters: "x,x,y", old: "ab", upgraded: true},
+		"old nodes do not count":          {clusters: "y,y,x", old: "ab", want: "x"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				s := newScene(t)
-				s.old, s.upgraded, s.frozen[tc.frozen] = tc.old, tc.upgraded, true
+				s.old, s.frozen[tc.frozen] = tc.old, true
 				cfg := Config{Cluster: tc.flag}
 				for i, cluster := range strings.Split(tc.clusters, ",") {
 					id := string(rune('a' + i))
@@ -187,23 +186,20 @@ func TestPasswordIsSentOnlyAsGiven(t *testing.T) {
 }
 
 func TestStrangerIsNeverUsed(t *testing.T) {
-	for _, old := range []string{"", "c"} {
-		inScene(t, func(s *scene) {
-			s.change(func() { s.old, s.upgraded = old, true })
-			s.replace("c", "theirs")
-			s.expectAbandoned(time.Minute, false)
-			if s.expectPick("a").Admits(&link.Hello{Cluster: "theirs"}) || s.leader.Admits(nil) {
-				s.t.Error("a stranger is admitted between two probes")
+	inScene(t, func(s *scene) {
+		s.replace("c", "theirs")
+		s.expectAbandoned(time.Minute, false)
+		if s.expectPick("a").Admits(&link.Hello{Cluster: "theirs"}) || s.leader.Admits(nil) {
+			s.t.Error("a stranger is admitted between two probes")
+		}
+		s.kill("ab")
+		status := s.expectCluster(time.Minute, "ours", false)
+		s.change(func() {
+			if len(status.Strangers) != 1 || status.Trouble != troubleReplaced || strings.Contains(s.logins, "c") {
+				s.t.Errorf("%+v, logins at %q", status, s.logins)
 			}
-			s.kill("ab")
-			status := s.expectCluster(time.Minute, "ours", false)
-			s.change(func() {
-				if len(status.Strangers) != 1 || status.Trouble != troubleReplaced || strings.Contains(s.logins, "c") {
-					s.t.Errorf("%+v, logins at %q", status, s.logins)
-				}
-			})
 		})
-	}
+	})
 }
 
 func TestRecoveryIsFollowedOnlyWithoutLeader(t *testing.T) {
@@ -377,7 +373,7 @@ func TestContestOfTwoSitesCoversAllTheirShards(t *testing.T) {
 // Until it has heard of links, the proxy does not tell a shard that it routes, and its clients get an error there.
 func TestWinnerOfAContestGetsNoClientBeforeItsLinksAreKnown(t *testing.T) {
 	var known atomic.Bool
-	besideRecovery(t, Config{NoteLinks: known.Store}, "a", func(s *scene) {
+	besideRecovery(t, Config{NoteLinks: func() { known.Store(true) }}, "a", func(s *scene) {
 		s.expectCluster(2*time.Second, "", false)
 		s.change(func() { s.frozen["c"] = true })
 		s.dir.review(func() { s.dir.follow(time.Now(), "ours.2.5") })
@@ -454,5 +450,25 @@ func TestNames(t *testing.T) {
 		s.set("bc", "b", 2)
 		time.Sleep(time.Second)
 		s.expectPick("b")
+	})
+}
+
+func TestOlderNodeIsRefusedUntilItIsUpgraded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newScene(t)
+		s.old = "abc"
+		s.set("abc", "a", 1)
+		s.start(Config{Seeds: []string{"a:1", "b:1", "c:1"}})
+		status := s.expectCluster(time.Minute, "", false)
+		s.change(func() {
+			if !strings.Contains(status.Trouble, release.AdviceOlder) || s.logins != "" {
+				t.Errorf("%+v, logins at %q", status, s.logins)
+			}
+			s.old = ""
+		})
+		s.expectCluster(10*time.Second, "ours", true)
+		if s.expectPick("a").Admits(&link.Hello{Cluster: "ours"}) {
+			t.Error("an older node is admitted between two probes")
+		}
 	})
 }

@@ -31,27 +31,22 @@ type fakeCluster struct {
 	probes int
 	// Each connection has a number, and those up to silenced get no replies.
 	dials, silenced int
-	// clusters has the cluster of each node that is not in "ours". old nodes lack HELLO, and logins has those with
+	// clusters has the cluster of each node that is not in "ours". old nodes are of 1.1.0, and logins has those with
 	// AUTH. The cluster x-1 is a shard whose first shard is x.
 	clusters    map[string]string
 	old, logins string
-	upgraded    bool
 	// removed nodes list no members, and are listed by none.
 	removed string
 	// fenced has the nodes that say so, and rival is what all say.
 	fenced, rival string
 	// redis has the error with which a server of another kind answers everything but AUTH.
 	redis map[string]string
-	// processes has the run id at each address that tells one. With earlier, it does so only in INFO, which denied
-	// refuses. locked nodes answer only HELLO.
-	processes               map[string]string
-	earlier, denied, locked bool
+	// processes has the run id at each address whose id does not serve as that. locked nodes answer only HELLO.
+	processes map[string]string
+	locked    bool
 	// The nodes hang up when a proxy introduces itself with this text.
 	fatalAbout string
 }
-
-// bulkText is a reply that is not JSON.
-type bulkText string
 
 // set gives the nodes, whose ids are letters, a view.
 func (f *fakeCluster) set(ids, leader string, term uint64) {
@@ -102,8 +97,6 @@ func (f *fakeCluster) Dial(_ context.Context, addr string) (net.Conn, error) {
 			})
 			if err, failed := reply.(error); failed {
 				fmt.Fprintf(far, "-%v\r\n", err)
-			} else if text, plain := reply.(bulkText); plain {
-				fmt.Fprintf(far, "$%d\r\n%s\r\n", len(text), text)
 			} else if b, _ := json.Marshal(reply); reply != nil {
 				fmt.Fprintf(far, "$%d\r\n%s\r\n", len(b), b)
 			}
@@ -122,38 +115,32 @@ func (f *fakeCluster) answer(id, word string) (reply any, alive bool) {
 		return nil, false
 	case f.redis[id] != "" && word != "secret":
 		return errors.New(f.redis[id]), alive
-	case word == "REDOUBT-PROXY-PROBE":
-		return errors.New("ERR unknown command"), alive
 	case word == "secret\n":
 		f.logins += "!"
 		return errors.New("WRONGPASS invalid"), alive
-	case word == "HELLO" && strings.Contains(f.old, id), word == "raft":
-		return errors.New("NOAUTH or the like"), alive
 	case word == "HELLO":
-		hello := link.Hello{Cluster: f.clusterOf(id), Led: view.Leader != "", Upgraded: f.upgraded}
+		hello := link.Hello{Cluster: f.clusterOf(id), Led: view.Leader != ""}
 		if first, _, isShard := strings.Cut(hello.Cluster, "-"); isShard {
 			hello.FirstShard = first
 		}
 		hello.Fenced = strings.Contains(f.fenced, id)
 		hello.Rival = f.rival
-		hello.TakesAbout = f.fatalAbout != ""
-		if process := f.processes[id]; process != "" && !f.earlier {
-			hello.Node, hello.Process, hello.Leads = view.ID, process, view.Leader == view.ID
+		if !strings.Contains(f.old, id) {
+			hello.Node, hello.Process, hello.Leads = view.ID, cmp.Or(f.processes[id], id), view.Leader == view.ID
 		}
 		return hello, alive
 	case f.locked:
 		return errors.New("NOAUTH Authentication required."), alive
-	case word == "server" && f.denied:
-		return errors.New("NOPERM no"), alive
-	case word == "server":
-		return bulkText("run_id:" + f.processes[id] + "\r\n"), alive
 	case word == "MEMBERS" && f.processes != nil: // A process announces the address that its run id begins with.
 		return []link.Member{{ID: view.ID, Addr: f.processes[id][:1] + ":1"}}, alive
+	case word == "SHARDS":
+		return link.Table{}, alive
+	case word == "sharded", strings.HasPrefix(word, "{"): // These end ROUTES and ABOUT.
+		return "OK", alive
 	case word == "secret":
 		f.logins += id
 		return "OK", alive
 	case word == "INFO":
-		view.Upgraded = f.upgraded && !strings.Contains(f.old, id)
 		view.Fenced = strings.Contains(f.fenced, id)
 		f.probes++
 		return view, alive
@@ -192,7 +179,7 @@ func (s *scene) start(cfg Config) {
 	cfg.Dial = clusterclient.Options{Network: s.fakeCluster, Password: cmp.Or(cfg.Dial.Password, "secret")}
 	cfg.SilenceMax = 10 * time.Second
 	if cfg.NoteLinks == nil {
-		cfg.NoteLinks = func(bool) {}
+		cfg.NoteLinks = func() {}
 	}
 	cfg.Log = cmp.Or(cfg.Log, slog.New(slog.DiscardHandler))
 	s.dir = Start(cfg)

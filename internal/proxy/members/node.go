@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
-	"fmt"
 	"maps"
 	"net"
 	"slices"
@@ -278,7 +277,7 @@ func (n *Node) probe(side *sideConn) (link.Info, error) {
 }
 
 // DismissesListeners reports whether the node may just have closed all its subscribers, and not only one that is slow
-// or was killed. Nodes before 1.0.0 do not tell.
+// or was killed. A node tells only a proxy that has a login.
 func (n *Node) DismissesListeners() bool {
 	n.dir.mu.Lock()
 	defer n.dir.mu.Unlock()
@@ -294,11 +293,7 @@ func (n *Node) HasDismissedListeners() bool {
 
 // record takes the result of a probe.
 func (n *Node) record(number uint64, info link.Info, err error) {
-	if err == nil && !n.seed && n.identity.unnamed() && info.ID != n.member {
-		err = fmt.Errorf("node %s answers in place of %s", info.ID, n.member)
-	}
 	_, isReply := errors.AsType[respclient.ReplyError](err)
-	tooOld := isReplyOf(err, "ERR unknown subcommand")
 	needsLogin := isReplyOf(err, "NOAUTH ")
 	if !n.up || info.ID != n.info.ID {
 		n.replaced = time.Now()
@@ -312,27 +307,30 @@ func (n *Node) record(number uint64, info link.Info, err error) {
 		n.heard = time.Now()
 		n.info = info
 		n.needsLogin = needsLogin
-		n.refuses = err != nil && !tooOld && !needsLogin
+		n.refuses = err != nil && !needsLogin
 	}
 	switch {
-	case err == errForeign && n.identity.notRedoubt:
-		n.warn("a server that is not Redoubt answers, and is not used")
+	case err == errForeign && n.identity.unfit != "":
+		n.warn(n.identity.unfit)
 	case err == errForeign, n.up && n.foreign:
 	case n.isStranger(time.Now()): // It has just died. The two warnings would take turns until its word is old.
 	case err == nil:
 		n.trouble = ""
-		n.dir.cfg.NoteLinks(info.Links)
+		n.noteLinks()
 	case n.noStandalone != nil:
 		n.warn("the proxy cannot serve through this node", "err", n.noStandalone)
-	case tooOld:
-		n.warn("a node is too old to protect writes, or to name the leader and the members")
-		n.dir.cfg.NoteLinks(false)
 	case needsLogin:
 		n.warn("the proxy needs a login of its own to find the leader, the members and any shards, and to leave a node that is cut off", "err", err)
 	case n.up:
 		n.warn("a node refuses the proxy", "err", err)
 	default:
 		n.warn("a node does not answer", "err", clusterclient.Explain(err, clusterclient.Proxy))
+	}
+}
+
+func (n *Node) noteLinks() {
+	if n.info.Links {
+		n.dir.cfg.NoteLinks()
 	}
 }
 

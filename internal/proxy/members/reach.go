@@ -51,7 +51,7 @@ func (n *Node) isIndirect() bool {
 // introduce sends the proxy's link.About if the node has not got the present one.
 func (s *sideConn) introduce() {
 	current := s.node.dir.cfg.About
-	if current == nil || s.conn == nil || !s.identity.TakesAbout {
+	if current == nil || s.conn == nil {
 		return
 	}
 	if about := *current.Load(); about != s.introduced {

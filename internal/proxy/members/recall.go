@@ -95,7 +95,7 @@ func (r recollection) isWantedLocked(began time.Time) bool {
 	if known || slices.ContainsFunc(d.nodes, r.isContradictedBy) {
 		return false
 	}
-	if !d.cluster.chosen {
+	if !d.cluster.chosen() {
 		return time.Since(began) > minorityWait && d.cluster.firstContact.IsZero()
 	}
 	related := originOf(d.cluster.id) == originOf(r.roster.Cluster) && !cluster.Supersedes(d.cluster.id, r.roster.Cluster)
@@ -105,17 +105,17 @@ func (r recollection) isWantedLocked(began time.Time) bool {
 // isContradictedBy reports whether a seed has shown another cluster, or a node whose cluster cannot be told.
 func (r recollection) isContradictedBy(n *Node) bool {
 	other := n.identity.Cluster != "" && n.identity.family() != r.roster.FirstShard
-	return n.seed && (other || n.identity.old || n.noStandalone != nil)
+	return n.seed && (other || n.identity.unfit == unfitOlder || n.noStandalone != nil)
 }
 
 // admit makes the address that of a member. If nothing has chosen a cluster, the memory does. That choice is
 // provisional, so the proxy stops serving if most seeds come up as another cluster.
 func (r recollection) admit(began time.Time, hello link.Hello) {
 	d := r.dir
-	if !r.isWantedLocked(began) || !d.cluster.chosen && !serves(hello) {
+	if !r.isWantedLocked(began) || !d.cluster.chosen() && !serves(hello) {
 		return
 	}
-	if !d.cluster.chosen {
+	if !d.cluster.chosen() {
 		d.cluster.family = cmp.Or(hello.FirstShard, r.roster.FirstShard)
 		d.follow(time.Now(), r.roster.Cluster)
 		d.cluster.provisional = true

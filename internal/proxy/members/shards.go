@@ -160,7 +160,7 @@ func (s *sideConn) announce() bool {
 	if cfg.Splits {
 		command = append(command, "SPLITS")
 	}
-	if s.identity.TakesSlow && cfg.SlowPipelines != nil && cfg.SlowPipelines.Load() {
+	if cfg.SlowPipelines != nil && cfg.SlowPipelines.Load() {
 		command = append(command, "SLOW")
 	}
 	if cfg.SeedShards != nil {

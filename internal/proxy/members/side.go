@@ -24,8 +24,6 @@ type sideConn struct {
 	// identity is that of the node at the other end. loggedIn is set once that has answered what needs a login.
 	identity identity
 	loggedIn bool
-	// namedIn is the term in which an old node was last asked for its cluster.
-	namedIn uint64
 	// wrongPass is when the login was last refused, or zero. The connection then does without it for a while, because a
 	// node answers repeated failures ever more slowly, and would seem to be silent.
 	wrongPass time.Time
@@ -45,59 +43,11 @@ func (s *sideConn) probe(ctx context.Context) (info link.Info, err error) {
 		return link.Info{}, err
 	}
 	s.identity.Led = info.Leader != ""
-	s.identity.Upgraded = info.Upgraded
 	s.identity.Fenced = info.Fenced
 	s.identity.told = time.Now()
-	if s.identity.Routes {
-		s.updateView(info.Table)
-	}
+	s.updateView(info.Table)
 	s.introduce()
-	if s.conn == nil { // The connection broke after the answer, and the next one asks for the node's identity again.
-		return info, nil
-	}
-	if id := &s.identity; id.Process == "" && !id.processUntold && !id.old && s.node.hasNamesake(info.ID) {
-		return info, s.askProcess(info.ID)
-	}
-	// The answer changes while a node replays its log.
-	if s.identity.old && (s.namedIn != info.Term || (s.identity.Cluster != "" && s.node.isForeign())) {
-		return info, s.nameOldNode(info.Term)
-	}
 	return info, nil
-}
-
-// askProcess is for a node up to 1.1.0, which names its process only to a user that may call INFO. For any other user,
-// the address that the node announces has to do.
-func (s *sideConn) askProcess(id string) error {
-	text, err := s.do("INFO", "server")
-	process := respclient.ParseInfo(text)["run_id"]
-	var members []link.Member
-	if s.conn != nil && process == "" {
-		err = s.decode(&members, "MEMBERS")
-	}
-	if s.conn == nil {
-		return err
-	}
-	for _, m := range members {
-		if m.ID == id {
-			process = cmp.Or(m.Addr, m.TLSAddr)
-		}
-	}
-	s.identity.Process = process
-	s.identity.processUntold = process == ""
-	return nil
-}
-
-func (s *sideConn) nameOldNode(term uint64) error {
-	text, err := s.do("INFO", "raft")
-	if s.conn == nil {
-		return err
-	}
-	_, text, _ = strings.Cut(text, "raft_cluster_id:")
-	s.identity.Cluster, _, _ = strings.Cut(text, "\r")
-	if err != nil || s.identity.Cluster != "" {
-		s.namedIn = term
-	}
-	return nil
 }
 
 // ask sends a subcommand of REDOUBT LINK, and decodes its JSON.
@@ -131,12 +81,6 @@ func (n *Node) neverHeard() bool {
 	return n.heard.IsZero()
 }
 
-func (n *Node) isForeign() bool {
-	n.dir.mu.Lock()
-	defer n.dir.mu.Unlock()
-	return n.foreign
-}
-
 func (s *sideConn) call(result any, words ...string) error {
 	if !s.loggedIn {
 		if err := s.greet(); err != nil {
@@ -145,7 +89,7 @@ func (s *sideConn) call(result any, words ...string) error {
 	}
 	err := s.decode(result, words...)
 	// A shard answers only a proxy that routes, and a proxy without a login cannot.
-	if s.identity.Routes && !isReplyOf(err, "NOAUTH ") && s.announce() && err != nil {
+	if !isReplyOf(err, "NOAUTH ") && s.announce() && err != nil {
 		err = s.decode(result, words...)
 	}
 	if s.conn == nil {
@@ -163,7 +107,6 @@ func (s *sideConn) greet() error {
 	}
 	s.identity = id
 	s.identity.told = time.Now()
-	s.namedIn = 0
 	if !s.node.mayLogIn(s.identity) {
 		return errForeign
 	}
@@ -171,24 +114,15 @@ func (s *sideConn) greet() error {
 }
 
 // askIdentity needs no login.
-func (s *sideConn) askIdentity() (id identity, err error) {
-	const unknownCommand = "ERR unknown command"
-	err = s.decode(&id.Hello, "HELLO")
-	switch {
-	case isReplyOf(err, unknownCommand):
-		return identity{notRedoubt: true}, nil
-	case isReplyOf(err, "ERR syntax", "ERR unknown "):
-		return identity{old: true}, nil
-	case !isReplyOf(err, "NOAUTH "):
-		return id, err
+func (s *sideConn) askIdentity() (identity, error) {
+	var hello link.Hello
+	switch err := s.decode(&hello, "HELLO"); {
+	case isReplyOf(err, "ERR syntax", "ERR unknown ", "NOAUTH "):
+		return identity{unfit: unfitOther}, nil
+	case err != nil:
+		return identity{}, err
 	}
-	// An old node asks for a login only if it knows the command. Valkey 9 does so for any word.
-	_, err = s.do("REDOUBT-PROXY-PROBE")
-	if s.conn == nil {
-		return id, err
-	}
-	old := isReplyOf(err, unknownCommand)
-	return identity{old: old, notRedoubt: !old}, nil
+	return identityOf(hello), nil
 }
 
 func (s *sideConn) logIn() error {

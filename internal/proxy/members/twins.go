@@ -32,9 +32,7 @@ type stint struct {
 
 type place struct {
 	cluster, id string
-	// process is empty if the node has not told it. untold is set once the node has been asked in vain.
-	process string
-	untold  bool
+	process     string
 	// leader is empty if the node has none. Without a login, the proxy learns only whether the node itself leads.
 	leader string
 	term   uint64
@@ -73,9 +71,8 @@ func (n *Node) recordStint(id identity, began time.Time) {
 	if !n.up {
 		return
 	}
-	p := place{cluster: id.Cluster, id: n.info.ID, process: id.Process, untold: id.processUntold, leader: n.info.Leader}
+	p := place{cluster: id.Cluster, id: n.info.ID, process: id.Process, leader: n.info.Leader}
 	p.term = n.info.Term
-	p.untold = p.untold || id.old
 	if p.id == "" {
 		p.id = id.Node
 		if id.Leads {
@@ -90,15 +87,6 @@ func (n *Node) recordStint(id identity, began time.Time) {
 		n.stint = stint{place: p, first: time.Now()}
 	}
 	n.stint.last = began
-}
-
-// hasNamesake reports whether a node with this id answers at another address.
-func (n *Node) hasNamesake(id string) bool {
-	n.dir.mu.Lock()
-	defer n.dir.mu.Unlock()
-	return slices.ContainsFunc(n.dir.nodes, func(other *Node) bool {
-		return other != n && other.stint.id == id && other.responds(time.Now())
-	})
 }
 
 // reviewTwins decides which nodes are withheld from clients, and returns why none can be used, or "".
@@ -147,7 +135,7 @@ func (w *twinWatch) findUsed(leaders []*Node) (used *Node) {
 func (d *Directory) awaitsSeeds(now time.Time) bool {
 	early := now.Sub(d.cluster.firstContact) < ballotTime
 	return early && d.countVotes().missing > 0 || slices.ContainsFunc(d.nodes, func(n *Node) bool {
-		return n.seed && !n.foreign && !n.identity.old && n.identity.current(now) && n.heard.IsZero()
+		return n.seed && !n.foreign && n.identity.current(now) && n.heard.IsZero()
 	})
 }
 
@@ -162,12 +150,11 @@ func (d *Directory) judgeLeader(n, used *Node, leaders, live []*Node) {
 			if twin == n || twin.stint.id != n.stint.id || !twin.stint.follows(rival.stint.place) {
 				continue
 			}
-			if twin.stint.untold || n.stint.untold || twin.stint.isProcessOf(n.stint.place) {
+			if twin.stint.isProcessOf(n.stint.place) {
 				continue
 			}
 			n.withheld = true
-			told := twin.stint.process != "" && n.stint.process != ""
-			if told && n.stint.overlaps(twin.stint) && n.stint.overlaps(rival.stint) {
+			if n.stint.overlaps(twin.stint) && n.stint.overlaps(rival.stint) {
 				n.suspect(twin, used != nil)
 			}
 		}

@@ -38,14 +38,12 @@ func (s *scene) expectOnly(addr string, length time.Duration) {
 
 // withEachKindOfNode plays a scene for each way in which the proxy learns of processes. n1 leads alone at a.
 func withEachKindOfNode(t *testing.T, play func(s *scene)) {
-	for _, kind := range []string{"current", "without a login", "1.1.0", "1.1.0 without INFO"} {
+	for _, kind := range []string{"current", "without a login"} {
 		t.Run(kind, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				s := newScene(t)
 				s.processes = map[string]string{}
 				s.locked = kind == "without a login"
-				s.denied = kind == "1.1.0 without INFO"
-				s.earlier = kind == "1.1.0" || s.denied
 				s.runAt("a", "a1", "n1", "n1", 2)
 				play(s)
 			})

@@ -162,22 +162,6 @@ func TestCancellationsOfAShard(t *testing.T) {
 	}
 }
 
-func TestWritesGoWithoutNumbersOnlyWhileTheClusterHasNoLinks(t *testing.T) {
-	sh, now := newShared(), time.Unix(1e9, 0)
-	sh.protect()
-	later := now.Add(replacedAfter)
-	if sh.unprotect(now) || !sh.unprotect(later) {
-		t.Error("a denial of links must count only once it has lasted")
-	}
-	if end := later.Add(askAgainAfter); !sh.passesThrough(end.Add(-1)) || sh.passesThrough(end) {
-		t.Error("the cluster is asked again at the wrong time")
-	}
-	sh.protect()
-	if sh.passesThrough(later) {
-		t.Error("a write goes without a number although there are links")
-	}
-}
-
 func TestWhichErrorsLast(t *testing.T) {
 	for text, want := range map[string]bool{"NOPERM no": true, "CLUSTERDOWN no": false, errMaxClients: false} {
 		if Lasting(text) != want {

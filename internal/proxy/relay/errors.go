@@ -50,7 +50,7 @@ func (s *Session) takeError(now time.Time, reply []byte) {
 	switch {
 	case sealed && isErrorText(reply, link.ErrElsewhere):
 		s.takeElsewhere(now, reply)
-	case mayBeScript && !sealed && s.node.seal != nil:
+	case mayBeScript && !sealed:
 		s.answer(reply)
 	case f.risk == numbered && (isErrorText(reply, link.ErrSkipped) || isErrorText(reply, link.ErrNoLink)):
 		s.cutShort(reply)

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"math"
 	"slices"
 	"strings"
 	"testing"
@@ -63,8 +62,6 @@ type trial struct {
 	node    *modelConn
 	// left has the connections that the Session has left, whose commands may still run.
 	left []*modelConn
-	// mixers is how many of the next connections reach a node that offers MIXED.
-	mixers int
 
 	strikes []strike // are yet to come
 	moment  int
@@ -150,9 +147,8 @@ func (w *trial) step() bool {
 	switch deadline := w.session.Deadline(); {
 	case w.dialing && !w.outage:
 		w.dialing = false
-		w.node = &modelConn{log: &w.log, mixes: w.mixers > 0}
-		w.mixers--
-		w.session.Connected(true)
+		w.node = &modelConn{log: &w.log}
+		w.session.Connected()
 	case w.node != nil && len(w.node.input) > 0:
 		w.serve()
 	case w.cancellation():
@@ -223,7 +219,6 @@ type explorer struct {
 	replies []string
 	writes  [][]string
 	trials  int
-	mixers  int // see trial
 	// pieceBytes, unless it is 0, is the size of the pieces in which the pipeline arrives.
 	pieceBytes int
 }
@@ -244,7 +239,6 @@ func newExplorer(t *testing.T, pipeline string) *explorer {
 func (e *explorer) explore(strikes []strike, more int) {
 	e.trials++
 	w := &trial{now: time.Unix(1e9, 0), log: modelLog{links: map[string]*modelLink{}}, strikes: strikes}
-	w.mixers = e.mixers
 	if more > 0 {
 		w.further = []strike{}
 	}
@@ -352,16 +346,13 @@ func TestEverySequenceOfFaultsInAMixedBatch(t *testing.T) {
 		"PING, INCR a, TIME, INCR b, PING",
 		"MULTI, GET a, EXEC, SELECT 1, MULTI, INCR a, EXEC",
 	} {
-		for nodes, mixers := range map[string]int{"all nodes": math.MaxInt, "the first node": 1} {
-			t.Run(nodes+"/"+pipeline, func(t *testing.T) {
-				e := newExplorer(t, pipeline)
-				e.mixers = mixers
-				e.explore(nil, 2)
-				if !testing.Short() {
-					e.explore(nil, 3)
-				}
-			})
-		}
+		t.Run(pipeline, func(t *testing.T) {
+			e := newExplorer(t, pipeline)
+			e.explore(nil, 2)
+			if !testing.Short() {
+				e.explore(nil, 3)
+			}
+		})
 	}
 }
 
@@ -373,9 +364,8 @@ func TestFaultsInTheLargestBatch(t *testing.T) {
 		commands = append(commands, fmt.Sprint("INCR k", i))
 	}
 	e := newExplorer(t, strings.Join(commands, ","))
-	e.mixers = math.MaxInt
 	e.pieceBytes = 64 << 10
-	healthy := &trial{now: time.Unix(1e9, 0), log: modelLog{links: map[string]*modelLink{}}, mixers: e.mixers}
+	healthy := &trial{now: time.Unix(1e9, 0), log: modelLog{links: map[string]*modelLink{}}}
 	healthy.further = []strike{}
 	if err := e.run(healthy); err != nil {
 		t.Fatal(err)

@@ -26,9 +26,8 @@ func newTripCounter() *tripCounter {
 	shard := new(Shard)
 	shard.links.put(heldLink{id: "7", used: c.now})
 	c.Session = New(newShared(), shard, c.ports, Client{})
-	c.Connected(true)
+	c.Connected()
 	c.FromNode(c.now, encodeReplies("ours +info"))
-	c.node.mixes = true
 	c.FromClient(c.now, sets(1)) // Its reply shows that the application may send large commands.
 	c.answerAll()
 	return c

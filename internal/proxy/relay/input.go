@@ -12,10 +12,6 @@ import (
 const (
 	tripCallsMax = 8192
 	tripBytesMax = 256 << 10
-	// unmixedCallsMax replaces tripCallsMax at an older node, which does not let commands such as PING be part of a batch
-	// (the option MIXED, see mixed.go). Such a node commits each transaction separately, so a round trip of many commands
-	// would take too long.
-	unmixedCallsMax = 1024
 )
 
 // input holds the bytes that the application has sent, from the head command onwards.

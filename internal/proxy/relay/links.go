@@ -24,9 +24,8 @@ type Shared struct {
 
 	Order Order
 	// Routes is set once the proxy would find out if the cluster had shards. To find out, the proxy needs a connection
-	// of its own to a node, and a cluster that is new enough. So Routes is set when a node has accepted the proxy's own
-	// login, and has said that the cluster has links. From then on, each Session tells its node whether the proxy
-	// routes commands by shard (see Mode).
+	// of its own to a node. So Routes is set when a node has accepted the proxy's own login, and has said that the
+	// cluster has links. From then on, each Session tells its node whether the proxy routes commands by shard (see Mode).
 	Routes atomic.Bool
 	// SlowPipelines is set once the proxy has seen a pipeline that changes its shard often, or that would do so if the
 	// cluster had shards. Such a pipeline is slow: to keep the commands in order, the proxy waits for the replies of
@@ -36,16 +35,8 @@ type Shared struct {
 	Counters      Counters
 	Cancellations Cancellations
 
-	protection atomic.Int32 // says whether the cluster has links; see protectionUnknown
-	// A cluster has no links until all its nodes are upgraded, and until then it refuses requests to open a link.
-	//
-	// askAgain is the time at which such a cluster is next asked to open a link.
-	//
-	// deniedSince is when the present series of such refusals began. It returns to 0 whenever a node shows that the
-	// cluster has links. unprotect uses it to tell a brief series from a lasting one.
-	//
-	// Both fields are nanoseconds of Unix time.
-	askAgain, deniedSince                                             atomic.Int64
+	protected atomic.Bool
+
 	hangUpLog, dialLog, loginLog, settingLog, silenceLog, pipelineLog logLimit
 	// warnedOf has the names of the opaque commands, such as MONITOR, for which a warning has been logged already.
 	warnedOf sync.Map
@@ -105,71 +96,14 @@ type Counters struct {
 	ReadsConfirmed, ReadsRepeated, ReadsUnasked atomic.Int64
 }
 
-// These are the values of Shared.protection. protectionUnknown says that the proxy does not know yet whether the
-// cluster has links. protectionOff says that the cluster has no links, and protectionOn that it has links.
-const (
-	protectionUnknown = iota
-	protectionOff
-	protectionOn
-)
+// Protected reports whether the cluster has been seen to have links, which protect writes from running twice.
+func (sh *Shared) Protected() bool { return sh.protected.Load() }
 
-const (
-	// askAgainAfter is the pause between two requests for a link while the cluster does not support links yet.
-	askAgainAfter = time.Second
-	// replacedAfter is for a cluster that used to have links. If its nodes deny having links for this long, the proxy
-	// concludes that the cluster has been replaced by an older one.
-	replacedAfter = 30 * time.Second
-)
-
-// Protected reports whether the cluster is believed to have links, which protect writes from running twice.
-func (sh *Shared) Protected() bool { return sh.protection.Load() == protectionOn }
-
-// NoteLinks records whether a node says that the cluster has links. While the cluster is believed to have links,
-// NoteLinks ignores a no, because a node that has just started says no until it has replayed its log. Only unprotect
-// can end that belief.
-func (sh *Shared) NoteLinks(exist bool) {
-	if exist {
-		sh.protect()
-	} else if sh.protection.CompareAndSwap(protectionUnknown, protectionOff) {
-		sh.warnUnprotected()
-	}
-}
-
-func (sh *Shared) protect() {
-	sh.deniedSince.Store(0)
-	if sh.protection.Swap(protectionOn) != protectionOn {
+// NoteLinks records that a node has links.
+func (sh *Shared) NoteLinks() {
+	if !sh.protected.Swap(true) {
 		sh.Log.Info("writes are protected: none is repeated when a node fails")
 	}
-}
-
-// unprotect records that a node has refused to open a link, because the cluster's level is too low. The level is a
-// number in the replicated state that says which features the cluster may use. It rises once all nodes are upgraded.
-// unprotect returns true if the proxy believes the node, and so sends writes without links for now.
-//
-// A cluster's level never falls. So if the cluster has had links before, the node has probably just started, and has
-// not yet replayed its log up to the entry that raised the level. Such a node is not believed. Only when these refusals
-// have gone on for replacedAfter does the proxy conclude that an older cluster has replaced the one it knew.
-func (sh *Shared) unprotect(now time.Time) bool {
-	sh.deniedSince.CompareAndSwap(0, now.UnixNano())
-	since := sh.deniedSince.Load() // This is 0 if another Session has just called protect.
-	if sh.Protected() && (since == 0 || now.Sub(time.Unix(0, since)) < replacedAfter) {
-		return false
-	}
-	sh.askAgain.Store(now.Add(askAgainAfter).UnixNano())
-	if sh.protection.Swap(protectionOff) != protectionOff {
-		sh.warnUnprotected()
-	}
-	return true
-}
-
-func (sh *Shared) warnUnprotected() {
-	sh.Log.Warn("writes are passed through unprotected until every node of the cluster is upgraded")
-}
-
-// passesThrough reports whether writes are to be sent without a link for now, because the cluster has said within the
-// last askAgainAfter that it has no links.
-func (sh *Shared) passesThrough(now time.Time) bool {
-	return !sh.Protected() && now.UnixNano() < sh.askAgain.Load()
 }
 
 func (sh *Shared) warnOpaque(name string) {
@@ -304,11 +238,11 @@ func (l *heldLink) settleCommand() []byte {
 
 // appendNext advances the link to its next batch, and appends the REDOUBT LINK NEXT command that announces this batch
 // to b. It allocates nothing if b has room.
-func (l *heldLink) appendNext(b []byte, units int, mixed bool) []byte {
+func (l *heldLink) appendNext(b []byte, units int) []byte {
 	l.batch++
 	var digits [20]byte
 	header, option := "*6\r\n", ""
-	if mixed {
+	if units > 1 {
 		header, option = "*7\r\n", "$5\r\nMIXED\r\n"
 	}
 	b = append(b, header...)

@@ -35,8 +35,8 @@ type modelConn struct {
 	input [][]string // has the commands that have not run, without the words REDOUBT LINK
 	// forgetful is set if the node has kept no replies.
 	forgetful bool
-	// mixes is set if the node offers MIXED, and mixed if the batch has that option.
-	mixes, mixed bool
+	// mixed is set if the batch has the option MIXED.
+	mixed bool
 
 	user, db string
 	watching bool
@@ -75,7 +75,7 @@ func (c *modelConn) run() string {
 	switch args[0] {
 	case "CLIENT", "INFO":
 	case "HELLO":
-		return `+{"seal":" #1","mixes":` + strconv.FormatBool(c.mixes) + "}\r\n"
+		return `+{"seal":" #1"}` + "\r\n"
 	case "OPEN":
 		c.log.opened++
 		id := strconv.Itoa(c.log.opened)
@@ -83,7 +83,7 @@ func (c *modelConn) run() string {
 		return ":" + id + "\r\n"
 	case "NEXT":
 		c.link, c.batch, c.position, c.size = args[1], number(args[2]), 0, number(args[3])
-		c.mixed = c.mixes && len(args) > 4
+		c.mixed = len(args) > 4
 	case "SETTLE":
 		return c.settle(c.log.links[args[1]], number(args[2]))
 	case "AUTH":

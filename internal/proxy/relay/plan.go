@@ -51,15 +51,11 @@ type tripRules struct {
 	unitsMax int
 	// If mayWrite is false, the round trip ends before the first write. It is then empty if the head command writes.
 	mayWrite bool
-	mixes    bool // The node lets PING, SELECT and the like be part of a batch (mixed.go).
 	sharded  bool
 }
 
 // planRoundTrip takes as many units from the start of calls as can share one round trip.
 func (st *state) planRoundTrip(calls []call, rules tripRules) (p plan) {
-	if !rules.mixes {
-		calls = calls[:min(len(calls), unmixedCallsMax)]
-	}
 	writeMayFollow := rules.mayWrite
 	for units := 1; units <= rules.unitsMax && p.calls < len(calls); units++ {
 		first := calls[p.calls]
@@ -82,21 +78,15 @@ func (st *state) planRoundTrip(calls []call, rules tripRules) (p plan) {
 		if u.alone || (u.writes && u.local) {
 			break
 		}
-		writeMayFollow = writeMayFollow && (u.writes || st.mayPrecedeWrite(first, u, rules))
+		writeMayFollow = writeMayFollow && (u.writes || mayPrecedeWrite(first, u, rules))
 	}
 	return p
 }
 
 // mayPrecedeWrite is for a unit u that does not write. It reports whether a write may follow u in the same round trip,
 // which would make u part of the batch. The argument first is the first command of u.
-func (st *state) mayPrecedeWrite(first call, u unit, rules tripRules) bool {
-	switch {
-	case !rules.mixes:
-		// This is an older node. A read that is part of a batch goes through the log, and such a node may then fail to
-		// note the read's keys for CLIENT TRACKING. The application would cache a value and never hear that it has
-		// changed. So with tracking on, no write may follow a read in the same round trip.
-		return !u.execs && !u.unloggable && !st.cache.tracking
-	case u.execs:
+func mayPrecedeWrite(first call, u unit, rules tripRules) bool {
+	if u.execs {
 		return first.kind == kindMulti && u.calls > 2 && !u.unloggable
 	}
 	return !u.unloggable || first.passes() || first.is("xread") || (first.is("scan") && !rules.sharded)
@@ -115,7 +105,7 @@ func (st *state) unitAt(calls []call, first bool, rules tripRules) unit {
 		return st.restOfTransaction(unit{traits: traits{alone: st.watching}, calls: 1}, calls, mayWrite)
 	}
 	u := singleUnit(calls[0])
-	u.alone = u.alone && !(rules.mixes && calls[0].passes())
+	u.alone = u.alone && !calls[0].passes()
 	return u
 }
 

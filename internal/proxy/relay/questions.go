@@ -54,11 +54,10 @@ func (s *Session) ask(q question, command []byte) {
 	s.ports.ToNode(command)
 }
 
-// Connected reports that the connection which Ports.Connect has asked for is open. loopback is set if the node sees the
-// connection as coming from its own machine.
-func (s *Session) Connected(loopback bool) {
+// Connected reports that the connection which Ports.Connect has asked for is open.
+func (s *Session) Connected() {
 	s.phase = greeting
-	s.node = node{loopback: loopback}
+	s.node = node{}
 	s.ask(askGreeting, greetingCommand(s.client))
 	s.ask(askHello, helloCommand)
 	s.tellMode()
@@ -77,8 +76,6 @@ func (s *Session) takeHello(now time.Time, reply []byte) {
 	var hello *link.Hello
 	if !isError(reply) && json.Unmarshal([]byte(textOf(reply)), &hello) == nil && hello != nil {
 		s.node.seal = []byte(hello.Seal + "\r\n")
-		s.node.mixes = hello.Mixes
-		s.node.takesTracks = hello.TakesTracks
 	}
 	if !s.ports.Admits(hello) {
 		s.fail(now, Abandoned, nil)
@@ -87,9 +84,6 @@ func (s *Session) takeHello(now time.Time, reply []byte) {
 	s.phase = ready
 	s.shard.greeted.Store(now.UnixNano())
 	s.tellMode()
-	if s.owesTracks() {
-		s.tellMode()
-	}
 	s.restoreState()
 }
 
@@ -164,13 +158,12 @@ func (s *Session) takeAnswer(now time.Time, reply []byte) {
 		s.node.unwanted = s.state.txn.count
 		s.state.txn.atNode = true
 	case !isError(reply), isErrorOf(reply, ErrNoPassword):
-		s.node.knowsLinks = s.node.knowsLinks || q == askGreeting
 	case q == askNext:
 		s.takeUnnumbered()
 	case isErrorOf(reply, outageCodes...), isErrorText(reply, link.ErrElsewhere):
 		s.fail(now, Abandoned, nil)
 	case q == askGreeting && !isErrorOf(reply, "DENIED ", errMaxClients):
-		s.takeUnknownGreeting(reply)
+		s.takeUnknownGreeting(now, reply)
 	case q.restores() && isErrorOf(reply, "NOPERM ") && !s.replaysLogins && s.state.outlastsLogins():
 		s.replaysLogins = true
 		s.fail(now, Abandoned, nil)
@@ -201,22 +194,16 @@ const (
 	ErrNoPassword = "ERR AUTH <password> called without any password"
 )
 
-// takeUnknownGreeting handles a node that has rejected REDOUBT LINK CLIENT, the greeting that tells it the
-// application's address. A node that is too old for the greeting sees only the proxy's address. If the proxy runs on
-// that node's machine, the node would take a remote application for a local one, and exempt it from protected mode and
-// similar rules. So such an application is refused.
-func (s *Session) takeUnknownGreeting(reply []byte) {
-	if !isErrorOf(reply, "ERR unknown ", "NOAUTH ") {
-		// The node knows the greeting, but does not serve proxies at this port. Its error explains that.
-		s.toClient(reply)
-		s.close()
+// takeUnknownGreeting handles a server that has rejected REDOUBT LINK CLIENT, the greeting that tells it the
+// application's address.
+func (s *Session) takeUnknownGreeting(now time.Time, reply []byte) {
+	if isErrorOf(reply, "ERR unknown ", "NOAUTH ") { // Another kind of server has taken the address since its last probe.
+		s.fail(now, Abandoned, nil)
 		return
 	}
-	if s.client.Remote && s.node.loopback {
-		s.toClient(errorReply("DENIED this node would take the proxy's clients from other machines for local " +
-			"ones. Upgrade it, or give the proxy an address of it that is not a loopback address."))
-		s.close()
-	}
+	// The node knows the greeting, but does not serve proxies at this port. Its error explains that.
+	s.toClient(reply)
+	s.close()
 }
 
 // takeUnnumbered handles an error in reply to REDOUBT LINK NEXT, as when the connection is no longer logged in. The
@@ -231,17 +218,17 @@ func (s *Session) takeUnnumbered() {
 // link is free, and the Session must first ask the node to open a new link. It returns true if the batch need not wait
 // for a link.
 //
-// True does not promise a link. The batch goes without a link if the node or the cluster does not support links. The
-// same holds if the application is a subscriber in RESP2, because a node rejects REDOUBT LINK on such a connection.
+// True does not promise a link. The batch goes without a link if the application is a subscriber in RESP2, because a
+// node rejects REDOUBT LINK on such a connection.
 func (s *Session) findLink(now time.Time) bool {
-	if !s.node.knowsLinks || s.state.onlySubscribes() {
+	if s.state.onlySubscribes() {
 		s.releaseLink()
 		return true
 	}
 	if s.link.id == "" || now.Sub(s.link.used) >= linkIdleMax {
 		s.link = s.shard.links.take(s.state.user, now)
 	}
-	return s.link.id != "" || s.shared.passesThrough(now)
+	return s.link.id != ""
 }
 
 func (s *Session) releaseLink() {
@@ -256,11 +243,7 @@ func (s *Session) takeLink(now time.Time, reply []byte) {
 	case !isError(reply):
 		s.link = heldLink{id: textOf(reply), user: s.state.user, used: now}
 		s.shared.Counters.LinksOpened.Add(1)
-		s.shared.protect()
-	case isErrorText(reply, link.ErrLevel):
-		if !s.shared.unprotect(now) {
-			s.fail(now, Abandoned, nil)
-		}
+		s.shared.NoteLinks()
 	case s.isOutage(reply):
 		s.ports.Blame()
 		s.fail(now, Abandoned, nil)

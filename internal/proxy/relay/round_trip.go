@@ -1,7 +1,6 @@
 package relay
 
 import (
-	"bytes"
 	"cmp"
 	"time"
 
@@ -54,7 +53,7 @@ var (
 func (s *Session) send(now time.Time) (answered bool) {
 	calls := s.steeredCalls()
 	p := s.state.planRoundTrip(calls, tripRules{
-		unitsMax: s.unitsMax, mayWrite: s.refusal == nil, mixes: s.node.mixes, sharded: s.mode != Plain,
+		unitsMax: s.unitsMax, mayWrite: s.refusal == nil, sharded: s.mode != Plain,
 	})
 	if p.calls == 0 {
 		s.refuse(s.refusal)
@@ -139,7 +138,7 @@ func (s *Session) transmit(now time.Time, p plan) {
 	if p.batchUnits > 0 && s.link.id != "" {
 		s.trip.risk = numbered
 		s.trip.batchCalls = p.batchCalls
-		s.ask(askNext, s.link.appendNext(s.node.scratch[:0], p.batchUnits, s.node.mixes && p.batchUnits > 1))
+		s.ask(askNext, s.link.appendNext(s.node.scratch[:0], p.batchUnits))
 		s.shared.Counters.Batches.Add(1)
 	} else if p.batchUnits > 0 || s.state.onlySubscribes() {
 		s.trip.risk = unprotected
@@ -255,12 +254,6 @@ func (s *Session) takeReply(now time.Time, reply []byte) {
 		s.takeAnswer(now, reply)
 	case isError(reply):
 		s.takeError(now, reply)
-	case s.node.seal == nil && s.Pops() && s.wait.blockEnd.IsZero() && bytes.Equal(reply, s.state.nullArray()):
-		// A pop that should wait forever has got nil, the reply that usually means a timeout. That has two possible
-		// causes. Somebody may have ended the wait with CLIENT UNBLOCK, and then the application should get the nil. Or
-		// the node is of version 0.5.0, which has no seal and ends waits in this way in an outage, and then the pop
-		// should go on waiting. The Session leaves the node and settles the pop, which tells the two apart.
-		s.fail(now, Abandoned, nil)
 	default:
 		s.answer(reply)
 	}

@@ -38,7 +38,7 @@ func (r *recorder) ToNode(b []byte)           { r.node = append(r.node, b...) }
 func (r *recorder) Blame()                    {}
 func (r *recorder) Led() bool                 { return r.led }
 func (r *recorder) Wake()                     { r.woken = true }
-func (r *recorder) Admits(h *link.Hello) bool { return h == nil || h.Cluster == "ours" }
+func (r *recorder) Admits(h *link.Hello) bool { return h != nil && h.Cluster == "ours" }
 func (r *recorder) Disconnect()               { r.misplaced = false }
 func (r *recorder) Misplaced(Place) bool      { return r.misplaced }
 func (r *recorder) Close()                    { r.acts = append(r.acts, "close") }
@@ -118,7 +118,7 @@ func play(t *testing.T, script string) {
 	shared, shard := newShared(), new(Shard)
 	shard.links.put(heldLink{id: "7", used: now})
 	s := New(shared, shard, r, Client{})
-	s.Connected(true)
+	s.Connected()
 	s.FromNode(now, encodeReplies("ours +info"))
 	r.take()
 	for line := range strings.Lines(strings.TrimSpace(script)) {
@@ -142,15 +142,13 @@ func play(t *testing.T, script string) {
 		case "died", "dismissed", "abandoned":
 			s.NodeLost(now, map[string]Loss{"died": Died, "dismissed": Dismissed, "abandoned": Abandoned}[verb])
 		case "connected":
-			s.Connected(true)
+			s.Connected()
 		case "after":
 			d, _ := time.ParseDuration(rest)
 			now = now.Add(d)
 			if deadline := s.Deadline(); !deadline.IsZero() && !now.Before(deadline) {
 				s.Tick(now)
 			}
-		case "mixes": // The connected node has offered that.
-			s.node.mixes = true
 		case "quorum":
 			r.quorum = 9
 		case "confirmed", "unconfirmed":
@@ -160,7 +158,7 @@ func play(t *testing.T, script string) {
 			r.led = true
 		case "greeted": // Another Session is.
 			newcomer := New(shared, shard, other, Client{})
-			newcomer.Connected(true)
+			newcomer.Connected()
 			newcomer.FromNode(now, encodeReplies("ours"))
 		case "abandons": // Another Session does.
 			shared.Cancellations.order(nil, scope{shard: shard}, Cancellation{Login: rest, Link: rest, Batch: 1})

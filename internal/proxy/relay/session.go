@@ -24,7 +24,7 @@ type Ports interface {
 	// the preferred node is not known. For example, Misplaced(AtLeader) is true once another node leads.
 	Misplaced(p Place) bool
 	// Admits reports whether the connected node belongs to the proxy's cluster. hello is the node's reply to REDOUBT
-	// LINK HELLO, or nil if the node is too old to know that command.
+	// LINK HELLO, or nil if the node has given no such reply.
 	Admits(hello *link.Hello) bool
 	// Blame says that the connected node has failed a command. That matters if the node is a former leader. Listeners,
 	// which are subscribers and applications with a cache, stay at their node when the leader changes. If the blamed
@@ -81,10 +81,8 @@ type Route struct {
 
 // Client describes an application.
 type Client struct {
-	// Addr is the application's address as ip:port, or empty if the application uses a Unix socket. Remote is set if
-	// the application runs on another machine than the proxy.
-	Addr   string
-	Remote bool
+	// Addr is the application's address as ip:port, or empty if the application uses a Unix socket.
+	Addr string
 	// Own is set if the application is the proxy itself, which connects in this way to cancel batches. No other
 	// application may send REDOUBT LINK.
 	Own bool
@@ -157,19 +155,13 @@ type upstream struct {
 
 // node is the state of the connection to a node.
 type node struct {
-	loopback   bool   // The node sees the proxy as a client on its own machine.
-	knowsLinks bool   // The node has accepted REDOUBT LINK CLIENT.
-	mixes      bool   // The node lets PING, SELECT and the like be part of a batch (mixed.go).
-	seal       []byte // is the seal followed by "\r\n", or nil if the node has none, as in version 0.5.0
-	partial    Buffer // holds an incomplete reply, or the replies that wait for the voters (reads.go)
-	scanner    respscan.Scanner
+	seal    []byte // is the seal followed by "\r\n", or nil while the node does not seal its errors
+	partial Buffer // holds an incomplete reply, or the replies that wait for the voters (reads.go)
+	scanner respscan.Scanner
 	// mode is the Mode that the node has last been told, or empty. revision is the revision of the profile that the
 	// node has been told.
 	mode     Mode
 	revision int
-	// The option TRACKS of REDOUBT LINK ROUTES tells a node that this proxy can keep a cache correct across shards.
-	// takesTracks is set if the node knows that option. toldTracks is set once the Session has sent the option.
-	takesTracks, toldTracks bool
 	// tracks is set once the node has accepted CLIENT TRACKING ON. caching is set if the node may have got a CLIENT
 	// CACHING that it would apply to the next command.
 	tracks, caching bool

@@ -7,20 +7,18 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
 )
 
-// An old node on the proxy's machine would take every client for a local one.
-func TestRemoteClientIsNotPassedOffAsLocal(t *testing.T) {
-	for loopback, want := range map[bool]string{true: "app -DENIED; close", false: "node PING"} {
-		r := new(recorder)
-		s := New(newShared(), new(Shard), r, Client{Addr: "192.0.2.1:5", Remote: true})
-		s.Connected(loopback)
-		s.FromClient(time.Now(), []byte("PING\r\n"))
-		if got := r.take(); got != "node CLIENT 192.0.2.1:5, HELLO, INFO; connect" {
-			t.Errorf("greeting: %s", got)
-		}
-		s.FromNode(time.Now(), encodeReplies("-OLD -OLD -OLD"))
-		if got := r.take(); got != want {
-			t.Errorf("over loopback %v: %s", loopback, got)
-		}
+// A server that does not know the greeting would take every client for a local one.
+func TestServerThatRejectsTheGreetingGetsNoCommand(t *testing.T) {
+	r := new(recorder)
+	s := New(newShared(), new(Shard), r, Client{Addr: "192.0.2.1:5"})
+	s.Connected()
+	s.FromClient(time.Now(), []byte("PING\r\n"))
+	if got := r.take(); got != "node CLIENT 192.0.2.1:5, HELLO, INFO; connect" {
+		t.Errorf("greeting: %s", got)
+	}
+	s.FromNode(time.Now(), encodeReplies("-OLD"))
+	if got := r.take(); got != "connect" {
+		t.Errorf("after the refusal: %s", got)
 	}
 }
 
@@ -34,7 +32,7 @@ func TestLargeCommandsNeedALogin(t *testing.T) {
 	} {
 		r := new(recorder)
 		s := New(newShared(), new(Shard), r, Client{})
-		s.Connected(true)
+		s.Connected()
 		s.FromClient(time.Now(), []byte(tc.login))
 		s.FromNode(time.Now(), encodeReplies("ours -NOAUTH"))
 		s.FromNode(time.Now(), encodeReplies(tc.loginReply))
@@ -53,7 +51,7 @@ func warmSession() func() {
 	shared, shard := newShared(), new(Shard)
 	shard.links.put(heldLink{id: "1234567890123", used: now})
 	s := New(shared, shard, r, Client{})
-	s.Connected(true)
+	s.Connected()
 	s.FromNode(now, encodeReplies("ours +info"))
 	commands := respclient.AppendCommand(respclient.AppendCommand(nil, "SET", "key", "value"), "GET", "key")
 	replies := encodeReplies("+OK +OK $5 value")
@@ -91,7 +89,7 @@ func FuzzSession(f *testing.F) {
 			s.FromClient(now, commands[:n])
 			commands = commands[n:]
 			if s.phase == connecting {
-				s.Connected(true)
+				s.Connected()
 			}
 			n = min(int(piece)+1, len(replies))
 			if s.phase.conversing() || s.phase == passing {

@@ -335,35 +335,19 @@ func (s *Session) steeredCalls() []call {
 func (s *Session) outdated() bool { return s.node.revision != s.state.revision || s.owesMode() }
 
 func (s *Session) owesMode() bool {
-	return (s.node.mode != s.mode || s.owesTracks()) && s.shared.Routes.Load()
+	return s.node.mode != s.mode && s.shared.Routes.Load()
 }
 
-// owesTracks reports whether the Session must send REDOUBT LINK ROUTES again, with the option TRACKS. That option tells
-// the node that this proxy can keep a cache correct across shards. Older nodes reject the option. The first ROUTES is
-// sent before the reply to REDOUBT LINK HELLO has shown whether the node is that old. So the first ROUTES lacks the
-// option, and a second one is sent only for an application that uses CLIENT TRACKING.
-func (s *Session) owesTracks() bool {
-	if !s.node.takesTracks || s.node.toldTracks || s.state.txn.atNode { // An open MULTI would queue ROUTES.
-		return false
-	}
-	calls := s.in.calls()
-	return s.Tracks() || len(calls) > 0 && calls[0].is("client|tracking")
-}
-
-// tellMode sends REDOUBT LINK ROUTES if the node has yet to learn the upstream's Mode, or that this proxy can keep a
-// cache correct across shards (see owesTracks). It sends nothing until the proxy is able to find out whether the
-// cluster has shards (Shared.Routes). A node that is too old for ROUTES answers with an error, which is ignored.
+// tellMode sends REDOUBT LINK ROUTES if the node has yet to learn the upstream's Mode. The option TRACKS says that this
+// proxy can keep a cache correct across shards. tellMode sends nothing until the proxy is able to find out whether the
+// cluster has shards (Shared.Routes).
 func (s *Session) tellMode() {
 	if !s.owesMode() {
 		return
 	}
-	args := []string{"REDOUBT", "LINK", "ROUTES", string(s.mode)}
+	args := []string{"REDOUBT", "LINK", "ROUTES", string(s.mode), "TRACKS"}
 	if s.shared.Order == Split {
 		args = append(args, "SPLITS")
-	}
-	if s.node.takesTracks {
-		args = append(args, "TRACKS")
-		s.node.toldTracks = true
 	}
 	s.ask(askIgnored, respclient.AppendCommand(nil, args...))
 	s.node.mode = s.mode

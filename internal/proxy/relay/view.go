@@ -158,9 +158,6 @@ func (s *Session) HasSelected(db []byte) bool {
 //   - The application has sent an opaque command such as MONITOR. The Session then only copies bytes to one node.
 func (s *Session) Unroutable() bool { return s.Tracks() && !s.CarriesCache() || s.phase == passing }
 
-// EndsWithNode reports whether the application is closed when the Session's upstream loses its node.
-func (s *Session) EndsWithNode() bool { return s.state.endsWithNode() }
-
 // Subscribing reports whether a command such as SUBSCRIBE or UNSUBSCRIBE is under way on the Session's present
 // upstream. That is so if the head command is of that kind, and has been sent to the node or given to a helper. A
 // command that still waits in the application's Session does not count, because the Router may yet choose another

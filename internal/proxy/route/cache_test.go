@@ -196,7 +196,6 @@ func TestCacheStaysRightThroughFaults(t *testing.T) {
 		w := newWorld(t, 1+seed%2*2)
 		w.random = rand.New(rand.NewPCG(uint64(seed), 2))
 		w.cluster.Shared.Order = relay.Order(seed % 3)
-		w.oldNodes = seed%5 == 0
 		a := &cachingApp{app: w.connect(), cache: map[string]string{}, written: map[string]string{}}
 		a.mode = []string{"", "OPTIN", "OPTOUT", "BCAST"}[w.random.IntN(4)]
 		a.call("HELLO 3")

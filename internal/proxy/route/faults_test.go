@@ -19,7 +19,6 @@ func TestFaultsDoNotShow(t *testing.T) {
 		w, single := newWorld(t, 1), newWorld(t, 1)
 		w.random = rand.New(rand.NewPCG(uint64(seed), 1))
 		w.cluster.Shared.Order = relay.Order(seed % 3)
-		w.oldNodes = seed%4 == 0
 		pipeline := w.randomPipeline()
 		a, reference := w.connect(), single.connect()
 		reference.send(strings.Join(pipeline, ","))

@@ -199,7 +199,7 @@ func (c *modelConn) runLink(args []string) string {
 	s := c.shard
 	switch args[0] {
 	case "HELLO":
-		text, _ := json.Marshal(link.Hello{Seal: " #1", Mixes: !c.world.oldNodes})
+		text, _ := json.Marshal(link.Hello{Seal: " #1"})
 		return bulk(string(text))
 	case "ROUTES":
 		c.mode = args[1]

@@ -55,9 +55,9 @@ func (u *Upstream) session() *relay.Session {
 }
 
 // Connected reports the connection that Transport.Connect has asked for.
-func (u *Upstream) Connected(loopback bool) {
+func (u *Upstream) Connected() {
 	u.setMode()
-	u.session().Connected(loopback)
+	u.session().Connected()
 }
 
 // FromNode takes bytes from the connected node.

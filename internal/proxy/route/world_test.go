@@ -32,8 +32,6 @@ type world struct {
 	apps     []*app
 	values   map[string]string
 	appended []string
-	// oldNodes is set if the nodes do not offer mixed batches.
-	oldNodes bool
 	// later has what the Routers have asked for.
 	later []func()
 }
@@ -268,7 +266,7 @@ func (l *modelTransport) step() {
 	if l.dials {
 		l.dials = false
 		l.conn = &modelConn{world: l.world, shard: l.shard, watched: map[string]string{}}
-		l.upstream.Connected(true)
+		l.upstream.Connected()
 	} else {
 		l.upstream.FromNode(l.world.now, []byte(l.conn.run()))
 	}

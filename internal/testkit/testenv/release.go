@@ -10,11 +10,6 @@ import (
 
 // The commits of the releases that tests upgrade from.
 const (
-	Release040 = "ce302ccd"
-	Release050 = "e9ef180e"
-	Release060 = "81444865"
-	Release070 = "bf88277c"
-	Release100 = "e03c93a1"
 	Release110 = "f51919e1"
 	Release120 = "82ba0a68"
 )

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/cluster"
-	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/backup"
 	"github.com/redoubtdb/redoubt/internal/base/contract/nodestate"
 	"github.com/redoubtdb/redoubt/internal/base/text/terminal"
@@ -121,30 +120,12 @@ func fetch(ctx context.Context, a *clusterclient.Admin, progress *terminal.Progr
 	defer progress.End()
 	to := &countingWriter{w: dst, progress: progress}
 	if meta.Cluster == "" || o.ThisShard {
-		meta, err = copyBackup(to, io.MultiReader(&head, first), meta, current.doubt(meta.Index), o)
+		if err = o.checkConfirmed(&meta); err == nil {
+			_, err = io.Copy(to, io.MultiReader(&head, first))
+		}
 		return to.n, meta, first.explain(err)
 	}
 	closeFirst()
 	meta, err = fetchShards(ctx, a, o, to)
 	return to.n, meta, err
-}
-
-// copyBackup copies one node's backup, whose metadata are meta, and returns those of the copy.
-func copyBackup(dst io.Writer, src io.Reader, meta backup.Meta, doubt error, o Options) (backup.Meta, error) {
-	if !needsMark(&meta, doubt) {
-		if err := o.checkConfirmed(&meta); err != nil {
-			return meta, err
-		}
-		_, err := io.Copy(dst, src)
-		return meta, err
-	}
-	r, err := fsm.OpenBackup(src)
-	if err != nil {
-		return meta, err
-	}
-	markUnconfirmed(&r.Meta, doubt)
-	if err := o.checkConfirmed(&r.Meta); err != nil {
-		return r.Meta, err
-	}
-	return r.Meta, r.Copy(dst)
 }

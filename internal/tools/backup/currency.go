@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/backup"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 	"github.com/redoubtdb/redoubt/internal/base/text/terminal"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
 	"github.com/redoubtdb/redoubt/internal/tools/unconfirmed"
@@ -13,7 +14,7 @@ import (
 
 // A node says in its backup whether a leader has confirmed that its data are current, and its word counts, because it
 // needs no permission of the user's. The tool seeks that proof too, before the copy. This waits through an election,
-// and is the only proof for an export, and for the backup of a node before 1.0.0.
+// and is the only proof for an export.
 
 // briefPatience is how long a copy waits for proof if it can do without. After a disaster none will come.
 const briefPatience = 2 * time.Second
@@ -42,18 +43,11 @@ func (p proof) doubt(index uint64) error {
 	return p.err
 }
 
-// needsMark reports whether a backup is in doubt, and comes from a node that is too old to say anything about that.
-func needsMark(m *backup.Meta, doubt error) bool {
-	return doubt != nil && !m.Confirmed && m.Unconfirmed == ""
-}
-
-// markUnconfirmed notes the doubt in the metadata of a BackupReader, and dates them by the data.
-func markUnconfirmed(m *backup.Meta, doubt error) {
-	m.Unconfirmed, m.TimeMilli = doubt.Error(), min(m.TimeMilli, m.LogTimeMilli)
-}
-
 // checkConfirmed enforces RequireLeader for the backup of one node.
 func (o Options) checkConfirmed(m *backup.Meta) error {
+	if !m.Confirmed && m.Unconfirmed == "" { // Only an old release says neither.
+		return fmt.Errorf("%s: %s", unconfirmed.Origin(m), release.AdviceOlder)
+	}
 	if o.RequireLeader && m.Unconfirmed != "" {
 		return errUnconfirmed(unconfirmed.Origin(m), m.Unconfirmed)
 	}

@@ -39,7 +39,6 @@ func mergeShards(ctx context.Context, a *clusterclient.Admin, o Options, to io.W
 	// A shard without slots may be down without harm.
 	shards = slices.DeleteFunc(shards, func(s *clusterclient.Shard) bool { return s.Owned.Empty() })
 	streams, parts := make([]*stream, len(shards)), make([]*fsm.BackupReader, len(shards))
-	proofs := make([]proof, len(shards))
 	err = shards.Each(func(i int, s *clusterclient.Shard) (err error) {
 		var addr string
 		if o.Follower {
@@ -48,7 +47,7 @@ func mergeShards(ctx context.Context, a *clusterclient.Admin, o Options, to io.W
 			addr, err = s.Admin.LeaderAddr(ctx)
 		}
 		if err == nil {
-			proofs[i] = seekProof(ctx, s.Admin, addr, o)
+			seekProof(ctx, s.Admin, addr, o)
 			streams[i], err = dialStream(ctx, addr, a.Options)
 		}
 		return err
@@ -62,11 +61,7 @@ func mergeShards(ctx context.Context, a *clusterclient.Admin, o Options, to io.W
 			if parts[i], err = fsm.OpenBackup(streams[i]); err != nil {
 				return streams[i].explain(err)
 			}
-			meta := &parts[i].Meta
-			if doubt := proofs[i].doubt(meta.Index); needsMark(meta, doubt) {
-				markUnconfirmed(meta, doubt)
-			}
-			return o.checkConfirmed(meta)
+			return o.checkConfirmed(&parts[i].Meta)
 		})
 	}
 	if err != nil {

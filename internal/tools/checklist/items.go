@@ -44,7 +44,7 @@ var items = []item{
 	{"password", "nobody gets in without a password or a certificate", eachNode(toldUser, checkPassword)},
 	{"client-tls", "clients and the console can only connect with TLS", eachNode(toldSettings, checkClientTLS)},
 	{"node-tls", "the nodes authenticate each other and use TLS", eachNode(toldSettings, checkNodeTLS)},
-	{"certificates", "each certificate is valid for its node's addresses, and none expires soon", eachNode(answered, checkCertificates)},
+	{"certificates", "each certificate is valid for its node's addresses, and none expires soon", eachNode(answered, onlyFindings)},
 	{"debug", "DEBUG is off", eachNode(toldSettings, checkDebug)},
 	{"archive", "every write reaches the archive", eachShard(checkArchive)},
 	{"drill", "a restore was rehearsed within the last eight days", eachShard(checkDrill)},
@@ -344,20 +344,6 @@ func checkNodeTLS(n *node, f *findings) {
 		f.add(Failed, "node-allow-insecure lets other machines act as nodes without masterauth or TLS; turn it off")
 	default:
 		f.add(Warning, "the log travels between the nodes in the clear; set node-tls")
-	}
-}
-
-// checkCertificates is for the status of an older node, which has no findings.
-func checkCertificates(n *node, f *findings) {
-	if len(n.Findings) > 0 {
-		return
-	}
-	for _, c := range n.Certificates {
-		if c.DaysLeft < 0 && !c.Obsolete {
-			f.add(Failed, "the %s certificate %q has expired", c.Use, c.Subject)
-		} else if c.Soon {
-			f.add(Warning, "the %s certificate %q has %s left", c.Use, c.Subject, terminal.Count(c.DaysLeft, "day"))
-		}
 	}
 }
 

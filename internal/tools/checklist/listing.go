@@ -23,7 +23,7 @@ const (
 type listing struct {
 	// err is nil once the leader's status rests on a listing that began after the request.
 	err error
-	// refused is set if the leader is of an older release, or the user may not ask.
+	// refused is set if the user may not ask.
 	refused bool
 	// lostUntil is the newest moment that the leader had offered, if the listing has shown all its moments to be gone.
 	lostUntil int64

@@ -10,7 +10,6 @@ import (
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/internal/base/contract/finding"
 	"github.com/redoubtdb/redoubt/internal/base/contract/nodestate"
-	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
 // unhealthyReason returns why it is unsafe to take a node down, or "" if it is safe. It names all nodes concerned, and
@@ -66,7 +65,7 @@ func (o *Overview) WriteRefusals() (lines []string) {
 	statuses := o.statuses()
 	for _, shard := range slices.Sorted(maps.Keys(statuses)) {
 		leader, _ := statuses[shard].Leader()
-		for _, f := range leader.Findings { // An older node passes these on, but sets no WriteRefusal.
+		for _, f := range leader.Findings {
 			if f.Topic == finding.Health {
 				lines = append(lines, inShard(shard, f.Text).Error())
 			}
@@ -106,12 +105,6 @@ func (o *Overview) strictReasons(except []string) []string {
 		st := statuses[shard]
 		if a := st.Archive; a != nil && a.Problem() != "" && !slices.Contains(except, finding.Archive) {
 			lines = append(lines, NodeName(shard, st.LeaderID)+": "+a.Problem())
-		}
-		for _, m := range st.Members {
-			if m.Level < uint32(release.Level060) {
-				lines = append(lines, fmt.Sprintf("%s: its version (%s) does not tell whether it could take over: upgrade it",
-					NodeName(shard, m.ID), m.Version))
-			}
 		}
 	}
 	return lines

@@ -9,7 +9,6 @@ import (
 
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/internal/base/contract/finding"
-	"github.com/redoubtdb/redoubt/internal/base/release"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 	"github.com/redoubtdb/redoubt/resp/resptest"
@@ -34,13 +33,13 @@ func TestNodesAtFaultComeFirst(t *testing.T) {
 func TestStrictReasons(t *testing.T) {
 	o := &Overview{ClusterStatus: &cluster.ClusterStatus{
 		LeaderID: "n1", Archive: &cluster.ArchiveStatus{Late: true},
-		Members: []cluster.MemberStatus{{ID: "n1", Level: uint32(release.Level060)}, {ID: "n2", Level: uint32(release.Level050)}},
+		Members: []cluster.MemberStatus{{ID: "n1"}},
 	}}
 	got := o.strictReasons(nil)
-	if len(got) != 2 || !strings.HasPrefix(got[0], "n1: the archive lacks") || !strings.HasPrefix(got[1], "n2: its version") {
+	if len(got) != 1 || !strings.HasPrefix(got[0], "n1: the archive lacks") {
 		t.Errorf("%q", got)
 	}
-	if got := o.strictReasons([]string{finding.Archive}); len(got) != 1 {
+	if got := o.strictReasons([]string{finding.Archive}); len(got) != 0 {
 		t.Errorf("except the archive: %q", got)
 	}
 }

@@ -43,7 +43,7 @@ type roller struct {
 func (r *Restart) Run(ctx context.Context, a *clusterclient.Admin) error {
 	rollers, err := r.rollers(ctx, a)
 	if err != nil {
-		return fmt.Errorf("roll: %w", err)
+		return fmt.Errorf("roll: nothing was restarted: %w", err)
 	}
 	if err := r.check(ctx, rollers); err != nil {
 		return fmt.Errorf("roll: nothing was restarted: %w", err)
@@ -69,7 +69,7 @@ func (r *Restart) rollers(ctx context.Context, a *clusterclient.Admin) (rollers 
 	// restart by hand, or a recovery.
 	if st, err := a.Status(ctx, a.Addr); err == nil {
 		if slices.ContainsFunc(st.Members, func(m cluster.MemberStatus) bool { return m.Misplaced != "" || m.Refuses }) {
-			return nil, errors.New("nothing was restarted: " + unhealthyReason(st))
+			return nil, errors.New(unhealthyReason(st))
 		}
 	}
 	own, err := a.AwaitLeader(ctx)
@@ -84,6 +84,9 @@ func (r *Restart) rollers(ctx context.Context, a *clusterclient.Admin) (rollers 
 		return nil, err
 	}
 	if r.OnlyShard != "" {
+		if err := CheckUpgrade(ctx, a); errors.Is(err, clusterclient.ErrOlder) { // The other shards count too.
+			return nil, err
+		}
 		s, err := shardadmin.Find(all, r.OnlyShard)
 		if err != nil {
 			return nil, err

@@ -55,13 +55,6 @@ func keepLeader(ctx context.Context, a *clusterclient.Admin, st *cluster.Cluster
 		return err
 	}
 	lead, _ := st.Leader()
-	if lead.Failover == "" { // Releases up to 1.0.0 tell it only in INFO, which a user may not be allowed.
-		fields, err := a.Info(ctx, lead.RespAddr, "replication")
-		if err != nil && a.Warn != nil {
-			a.Warn(fmt.Sprintf("could not check whether a FAILOVER is waiting to move the leadership away: %v", err))
-		}
-		lead.Failover = fields["master_failover_state"]
-	}
 	if lead.Failover == string(leadership.WaitingForSync) {
 		return fmt.Errorf("%s leads, but a FAILOVER is waiting to move the leadership away; "+
 			"send FAILOVER ABORT to that node", lead.ID)
@@ -104,8 +97,8 @@ func (c *askedCluster) Request(ctx context.Context, _, to string) (leadership.An
 	case !errcode.Is(err, errcode.Err), errcode.Is(err, errcode.UnknownAnything): // It has failed a check.
 		return leadership.Never, err
 	default:
-		answer := leadership.AnswerOf(leadership.FromWords(reply))
-		return answer, leadership.FromWords(err)
+		err = leadership.FromReply(reply)
+		return leadership.AnswerOf(err), err
 	}
 }
 

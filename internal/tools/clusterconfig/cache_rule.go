@@ -29,16 +29,10 @@ func (c *Change) newRule() (rule *cachekeys.Rule) {
 
 // checkRule refuses a rule that could delete other keys than its author expects. No flag skips this, because each
 // doubtful word has a spelling that is not.
-func (c *Change) checkRule(ctx context.Context, a *clusterclient.Admin, nodes []node) error {
+func (c *Change) checkRule(ctx context.Context, a *clusterclient.Admin) error {
 	rule := c.newRule()
 	if rule == nil {
 		return nil
-	}
-	for _, n := range nodes {
-		if n.status.Level < rule.Level() {
-			return errors.New("volatile() and except() need 1.2.0 or later on all nodes, and an upgrade that is final, " +
-				"because an older leader would evict what they protect")
-		}
 	}
 	reply, _ := a.Inspect(ctx, a.Addr, "CONFIG", "GET", "databases", cachekeys.Setting) // The change would fail there too.
 	databases, err := strconv.Atoi(reply.Fields()["databases"])

@@ -56,7 +56,7 @@ func (c *Change) Run(ctx context.Context, a *clusterclient.Admin) error {
 			return fmt.Errorf("nothing was changed: %w", err)
 		}
 	}
-	if err := c.checkRule(ctx, a, nodes); err != nil {
+	if err := c.checkRule(ctx, a); err != nil {
 		return fmt.Errorf("nothing was changed: %w", err)
 	}
 	if err := c.checkHealth(ctx, a); ctx.Err() != nil {

@@ -61,13 +61,8 @@ func byShard(nodes []node) (shards [][]node) {
 // checkChoice returns the values that a shard is to keep or release, or nil if it has made the choice already.
 func checkChoice(ctx context.Context, a *clusterclient.Admin, shard []node, keep bool) (keptsettings.Values, error) {
 	leader := shard[len(shard)-1]
-	switch {
-	case leader.status.LeaderID == "":
+	if leader.status.LeaderID == "" {
 		return nil, errors.New("there is no leader")
-	case leader.status.Level < keptsettings.Level && keep:
-		return nil, errors.New("a cluster can keep its settings once all nodes run 1.2.0 or later, and the upgrade is final")
-	case leader.status.Level < keptsettings.Level:
-		return nil, nil
 	}
 	norm, err := leader.currentView(ctx, a)
 	if err != nil || keep == (norm.State != nil) {
@@ -143,11 +138,8 @@ func (n node) currentView(ctx context.Context, a *clusterclient.Admin) (*keptset
 	return view, nil
 }
 
-// viewOf returns the view of the last node of a shard that answers, or nil if the shard cannot keep settings.
+// viewOf returns the view of the last node of a shard that answers.
 func viewOf(ctx context.Context, a *clusterclient.Admin, shard []node) (view *keptsettings.View, err error) {
-	if level := shard[0].status.Level; level != 0 && level < keptsettings.Level { // A node that has restarted may say 0.
-		return nil, nil
-	}
 	for _, n := range slices.Backward(shard) {
 		if view, err = n.view(ctx, a); err == nil {
 			break

@@ -159,8 +159,6 @@ func (im *importer) askLeader(ctx context.Context, s *liveSource, leader string)
 	}
 	switch _, err := im.Do(ctx, leader, words...); {
 	case err == nil:
-	case errcode.Is(err, errcode.Syntax):
-		im.ui.Warnf("whether the leader reaches the source and has room for it could not be checked, because it runs an older release")
 	case errcode.Is(err, errcode.HoldsData):
 		return errHoldsData
 	default:

@@ -230,9 +230,7 @@ func (c *cutOver) awaitOffset(ctx context.Context, offset int64) error {
 func (c *cutOver) takeOver(ctx context.Context) error {
 	_, err := c.im.Do(ctx, c.leader, "REPLICAOF", "NO", "ONE")
 	// If some of the source's writes have failed in the cluster, the leader refuses REPLICAOF NO ONE. REDOUBT IMPORT
-	// ACCEPT-LOSS ends the import in spite of those writes. It is sent only as a second attempt, because a leader of an
-	// older release does not know it. Such a leader accepts REPLICAOF NO ONE even after failed writes, so it never gets
-	// the second attempt.
+	// ACCEPT-LOSS ends the import in spite of those writes.
 	if c.im.opts.LoseFailedWrites && errcode.Is(err, errcode.ImportLostWrites) {
 		_, err = c.im.Do(ctx, c.leader, "REDOUBT", "IMPORT", "ACCEPT-LOSS")
 	}

@@ -37,9 +37,8 @@ func (im *importer) noteCrossingRules(leaveOut func(int, []byte, string), take r
 
 // checkSourceSeries refuses a running source whose settings for time series would make its series behave differently in
 // the cluster. If the cluster has shards, it also refuses rules that cross slots, unless --skip-unsupported was given.
-// It checks nothing if the cluster does not accept time series.
 func (im *importer) checkSourceSeries(ctx context.Context, source *sourceMasters) error {
-	if _, err := im.surveyTarget(ctx); err != nil || !im.takesSeries() {
+	if _, err := im.surveyTarget(ctx); err != nil {
 		return err
 	}
 	for _, m := range source.Masters {
@@ -98,20 +97,12 @@ func (im *importer) recheckSeries(ctx context.Context, s *liveSource) error {
 	if !seriesinfo.HasModule(c.words) {
 		return nil
 	}
-	if _, err := im.surveyTarget(ctx); err == nil && !im.takesSeries() {
-		return nil
-	}
 	im.noteIncrements(c)
 	if err := im.checkSeriesSettings(c); err != nil {
 		return fmt.Errorf("%w; then abort this import (redoubt import --stop) and start it again", err)
 	}
 	return nil
 }
-
-// takesSeries reports whether the cluster accepts time series. That depends on the cluster's level, a number that says
-// which features are enabled on all its nodes. The level may be too low if the nodes were upgraded from an older
-// release, because it rises only when the upgrade is finalized. If the level is unknown (0), the result is true.
-func (im *importer) takesSeries() bool { return im.level == 0 || im.level >= seriesinfo.Level }
 
 // words runs a command, and returns its reply as a flat list of strings, or nil after any error. It has the form that
 // the type seriesinfo.Ask requires.

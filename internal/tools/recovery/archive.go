@@ -119,10 +119,7 @@ func (t *ArchiveTail) stage(
 		for len(pending) >= keepBelow {
 			piece := pending[:min(len(pending), stageBytes)]
 			offset := strconv.FormatInt(sent, 10)
-			words := []string{"REDOUBT", "ADMIN", clusterclient.OpStageEntries, offset, string(piece)}
-			if !to.older {
-				words = append(words, strconv.FormatUint(ballot, 10))
-			}
+			words := []string{"REDOUBT", "ADMIN", clusterclient.OpStageEntries, offset, string(piece), strconv.FormatUint(ballot, 10)}
 			if _, err := a.Do(ctx, to.addr, words...); err != nil {
 				return err
 			}

@@ -5,22 +5,15 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"github.com/redoubtdb/redoubt/internal/clusterclient/agreement"
 	"math/rand/v2"
 	"time"
 
-	"github.com/redoubtdb/redoubt/cluster"
-	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
+	"github.com/redoubtdb/redoubt/internal/clusterclient/agreement"
 )
 
 // participant is a running node that takes part in a recovery.
-type participant struct {
-	id, addr string
-	older    bool // its version knows no ballots
-}
-
-func knowsBallots(m cluster.MemberStatus) bool { return fsm.Level(m.Level) >= fsm.LevelServerIDs }
+type participant struct{ id, addr string }
 
 func idsOf(nodes []participant) (ids []string) {
 	for _, n := range nodes {
@@ -36,9 +29,6 @@ func sendToAll(ctx context.Context, a *clusterclient.Admin, to []participant, op
 		return err
 	}
 	for _, n := range to {
-		if n.older && op == clusterclient.OpPrepareTakeover {
-			continue
-		}
 		_, err := a.Do(ctx, n.addr, "REDOUBT", "ADMIN", op, string(body))
 		if c, ok := errors.AsType[*agreement.Conflict](err); ok {
 			return c

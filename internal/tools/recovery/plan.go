@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"github.com/redoubtdb/redoubt/internal/clusterclient/agreement"
 	"maps"
 	"slices"
 	"strings"
@@ -17,6 +16,7 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/process/tick"
 	"github.com/redoubtdb/redoubt/internal/base/text/terminal"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
+	"github.com/redoubtdb/redoubt/internal/clusterclient/agreement"
 	"github.com/redoubtdb/redoubt/internal/tools/clusteradmin"
 )
 
@@ -80,7 +80,6 @@ type Member struct {
 
 	forked  []string
 	witness bool
-	older   bool // its version knows no ballots
 }
 
 // PlanMajority examines the cluster or shard of the node at a.Addr, which has lost its majority. It changes nothing.
@@ -405,12 +404,12 @@ func (v views) describe(newest *cluster.ClusterStatus, m cluster.MemberStatus) (
 		return member, nil
 	}
 	if self.Log == nil {
-		return member, errOlder(m.ID)
+		return member, fmt.Errorf("node %s does not tell how far its log goes", m.ID)
 	}
 	if err := checkSilence(self); err != nil {
 		return member, err
 	}
-	member.Zone, member.RespAddr, member.Log, member.older = self.Zone, addr, self.Log, !knowsBallots(self)
+	member.Zone, member.RespAddr, member.Log = self.Zone, addr, self.Log
 	member.CanVote = canVote(self, m.Voter)
 	member.forked = self.Forked
 	return member, nil
@@ -442,11 +441,6 @@ func checkSilence(m cluster.MemberStatus) error {
 	return nil
 }
 
-func errOlder(id string) error {
-	return fmt.Errorf("node %s runs a version that cannot be recovered while it runs: "+
-		"stop it, and run redoubt cluster recover on its data directory", id)
-}
-
 // chooseSurvivor takes the member that has the most. That may be a witness, which has the data like any other node and
 // leads until one has joined that serves clients.
 func (p *Plan) chooseSurvivor(zone string) error {
@@ -459,8 +453,6 @@ func (p *Plan) chooseSurvivor(zone string) error {
 	case zone != "" && !slices.ContainsFunc(p.Members, func(m Member) bool { return m.servesIn(zone) }):
 		return errUnrecoverable{fmt.Errorf("no node of zone %s answers that could serve clients; node %s has the data, "+
 			"so run redoubt cluster recover --addr %s without --zone", zone, best.ID, terminal.ShellQuote(best.RespAddr))}
-	case zone == "" && best.older:
-		return errOlder(best.ID)
 	}
 	p.Survivor, p.LastIndex, p.LastMillis = best.ID, best.Log.Index, best.Log.TimeMillis
 	return nil

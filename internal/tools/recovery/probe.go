@@ -28,7 +28,7 @@ type probeResult struct {
 	status      cluster.MemberStatus
 	term, index uint64
 	text        string
-	promisesAt  string // its client address, if its version makes promises to recoveries
+	promisesAt  string // its client address, if it answers there
 }
 
 // probeMembers probes all other members and records any reasons against a recovery.
@@ -126,10 +126,7 @@ func probeClientPort(ctx context.Context, a *clusterclient.Admin, addr, id, clus
 	case st.ClusterID != clusterID && !cluster.Supersedes(clusterID, st.ClusterID):
 		return probeResult{clusterID: st.ClusterID, text: "running in cluster " + st.ClusterID}, true
 	}
-	p = probeResult{alive: true, clusterID: st.ClusterID, term: st.Term, status: own(st)}
-	if knowsBallots(own(st)) {
-		p.promisesAt = addr
-	}
+	p = probeResult{alive: true, clusterID: st.ClusterID, term: st.Term, status: own(st), promisesAt: addr}
 	if info, err := a.Info(ctx, addr, "raft"); err == nil {
 		p.index, _ = strconv.ParseUint(info["raft_last_index"], 10, 64)
 	}

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"github.com/redoubtdb/redoubt/internal/clusterclient/agreement"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -15,6 +14,7 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/process/tick"
 	"github.com/redoubtdb/redoubt/internal/base/text/terminal"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
+	"github.com/redoubtdb/redoubt/internal/clusterclient/agreement"
 	"github.com/redoubtdb/redoubt/internal/tools/clusteradmin"
 )
 
@@ -37,7 +37,7 @@ func (p *Plan) Run(ctx context.Context, o Options, ui *terminal.UI) (err error) 
 // participants returns the members that run, with the survivor first.
 func (p *Plan) participants() (nodes []participant) {
 	for _, m := range p.Members {
-		switch n := (participant{m.ID, m.RespAddr, m.older}); {
+		switch n := (participant{m.ID, m.RespAddr}); {
 		case m.ID == p.Survivor:
 			nodes = slices.Insert(nodes, 0, n)
 		case m.Log != nil:

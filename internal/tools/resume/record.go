@@ -104,14 +104,11 @@ func (r *Record) Read(ctx context.Context) (_ *State, err error) {
 	return state, nil
 }
 
-// identify returns the id of a shard that keeps records. It stays the same when a plain cluster becomes a shard.
+// identify returns the id of a shard. It stays the same when a plain cluster becomes a shard.
 func identify(ctx context.Context, shard *clusterclient.Admin) (string, error) {
 	status, err := shard.AwaitLeader(ctx)
 	if err != nil {
 		return "", err
-	}
-	if status.Level < restorerecord.Level {
-		return "", fmt.Errorf("%w, because the cluster is below level %d", ErrUnavailable, restorerecord.Level)
 	}
 	return slots.ShardID(status.ClusterID), nil
 }

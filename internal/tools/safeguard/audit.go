@@ -30,7 +30,7 @@ const (
 )
 
 // Audit has the leader log that a restore begins, and returns the function that has it log the end. A node that does
-// not take the note, such as one of 0.6.0, causes a warning.
+// not take the note causes a warning.
 func Audit(ctx context.Context, a *clusterclient.Admin, ui *terminal.UI, n Note) (end func(written int, err error)) {
 	endWith := AuditCounts(ctx, a, ui, n)
 	return func(written int, err error) { endWith(Counts{Written: written}, err) }
@@ -44,7 +44,7 @@ type Counts struct{ Written, Left, Outside int }
 func AuditCounts(ctx context.Context, a *clusterclient.Admin, ui *terminal.UI, n Note) (end func(Counts, error)) {
 	n.Keys = n.Keys[:min(len(n.Keys), keysBytesMax)]
 	if err := (line{Note: n, State: "begun"}).send(ctx, a); err != nil {
-		ui.Warnf("the audit trail may lack this restore, as with nodes before 0.7.0: %s", err.Error())
+		ui.Warnf("the audit trail may lack this restore: %s", err.Error())
 		return func(Counts, error) {}
 	}
 	return func(c Counts, err error) {

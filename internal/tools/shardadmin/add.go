@@ -18,7 +18,7 @@ import (
 
 const firstShardNotice = `
 This cluster has had a single shard so far. With a second one, even before any slot moves:
-  - Applications need the proxy of 0.7.0 or later, or a Redis Cluster client. Other clients reach only
+  - Applications need the proxy, or a Redis Cluster client. Other clients reach only
     one shard's keys, and the nodes' standalone ports and HTTP API refuse them.
   - The keys of a command, transaction or script must be in one slot, and scripts must declare them.
     A hash tag keeps keys together: {user1}:cart and {user1}:orders.

@@ -99,7 +99,7 @@ func (c *candidate) copyProfile(ctx context.Context, want *profile) error {
 	}
 	if letters, differ := c.profile.eventsToCopy(want); differ {
 		if _, err := a.Do(ctx, a.Addr, "CONFIG", "SET", config.ClusterEventsName, letters); err != nil {
-			return fmt.Errorf("copy notify-keyspace-events, which needs 1.0.0 there: %w", err)
+			return fmt.Errorf("copy notify-keyspace-events: %w", err)
 		}
 	}
 	return c.profile.copyTo(ctx, a, want)

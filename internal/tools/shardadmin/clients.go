@@ -140,7 +140,7 @@ func (c *clients) brokenByShards(keyspace map[string]string) []string {
 		dbs = nil
 	}
 	return slices.Concat(
-		lineIfAny("Proxies that cannot route, and will fail every command unless they have 0.7.0 and a login, at %s",
+		lineIfAny("Proxies that cannot route, and will fail every command unless they have a login, at %s",
 			hostList(c.proxyHosts(func(p clientuse.Proxy) bool { return !p.Routes }))),
 		c.refusedByProxies(),
 		lineIfAny("Clients of the standalone port, which will serve only proxies, at %s", hostList(c.Standalone)),
@@ -189,7 +189,7 @@ func ShutOut(ctx context.Context, a *clusterclient.Admin, st *slots.Status) []fi
 		return nil
 	}
 	text := fmt.Sprintf("within the last minute, the shards have refused a standalone client, an HTTP client or a proxy "+
-		"that cannot route, at %s: give it a proxy of 0.7.0 or later that has a login", hostList(hosts))
+		"that cannot route, at %s: give it a proxy that has a login", hostList(hosts))
 	return []finding.Finding{{Topic: finding.Connections, Text: text}}
 }
 

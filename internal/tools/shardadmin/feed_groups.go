@@ -2,7 +2,6 @@ package shardadmin
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 
@@ -82,28 +81,8 @@ func groupsOf(ctx context.Context, a *clusterclient.Admin, feed string) (stream 
 	return field(info, "stream").Str, groups, nil
 }
 
-// inheritGroup makes a group that its consumer may still create. It fails at a shard that is not upgraded.
+// inheritGroup makes a group that its consumer may still create.
 func inheritGroup(ctx context.Context, a *clusterclient.Admin, g feedGroup) error {
 	_, err := a.Do(ctx, a.Addr, "FEED", "_INHERIT", g.feed, g.name)
-	if errcode.Is(err, errcode.Err) && !errcode.Is(err, errcode.FeedLimit) {
-		return errNotUpgraded
-	}
 	return err
-}
-
-var errNotUpgraded = errors.New("not all its nodes are upgraded")
-
-// createGroup is inheritGroup, but makes an ordinary group at a shard that is not upgraded.
-func (o *Operation) createGroup(ctx context.Context, a *clusterclient.Admin, g feedGroup) error {
-	err := inheritGroup(ctx, a, g)
-	if !errors.Is(err, errNotUpgraded) {
-		return err
-	}
-	switch _, err := a.Do(ctx, a.Addr, "XGROUP", "CREATE", g.stream, g.name, "$"); {
-	case err == nil:
-		o.printf("Created the group %q of %s.", g.name, g.stream)
-	case !errcode.Is(err, errcode.BusyGroup):
-		return fmt.Errorf("create the group %q of %s: %w", g.name, g.stream, err)
-	}
-	return nil
 }

@@ -21,7 +21,7 @@ func (p *profile) kept() keptsettings.Values {
 // checkCanKeep refuses a new shard that could not get the settings of want.
 func (p *profile) checkCanKeep(want *profile) error {
 	if want.kept() != nil && p.view == nil {
-		return errors.New("this cluster keeps its settings in the log, so its nodes need 1.2.0 or later, and must allow CONFIG")
+		return errors.New("this cluster keeps its settings in the log, so its nodes must allow CONFIG")
 	}
 	return nil
 }

@@ -165,7 +165,7 @@ func (o *Operation) complete(ctx context.Context, m Move, doneBytes int64) (slot
 // migrate queues a migration unless its target has it already, and waits for its end. It returns the last state that
 // it saw. doneBytes is the progress of the plan before this migration.
 func (o *Operation) migrate(ctx context.Context, m Move, doneBytes int64) (last slots.Migration, err error) {
-	if err := o.copyGroups(ctx, m.Source, m.Target, o.createGroup); err != nil {
+	if err := o.copyGroups(ctx, m.Source, m.Target, inheritGroup); err != nil {
 		return last, err
 	}
 	_, err = o.awaitStatus(ctx, func(st *slots.Status) error {

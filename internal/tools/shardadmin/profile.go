@@ -46,7 +46,7 @@ func readProfile(ctx context.Context, a *clusterclient.Admin) (*profile, error) 
 		f := library.Fields()
 		p.libraries[f["library_name"]] = f["library_code"]
 	}
-	if v, err = a.Inspect(ctx, a.Addr, "FT._DUMP"); retry.MayPass(err) { // An older build has no indexes.
+	if v, err = a.Inspect(ctx, a.Addr, "FT._DUMP"); retry.MayPass(err) { // The user may lack the permission.
 		return nil, fmt.Errorf("read the search indexes: %w", err)
 	}
 	for _, words := range v.Elems {

@@ -105,7 +105,7 @@ func TestGrantedVoteWaitsForThePromise(t *testing.T) {
 func TestTransferNeedsTheLeader(t *testing.T) {
 	v := follower(t, "n1", host{})
 	for _, from := range []string{"n2", "n3"} {
-		refusal := v.CheckTransfer(&raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{ID: []byte(from)}})
+		refusal := v.CheckTransfer(NameTerm(&raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{ID: []byte(from)}}, 5))
 		req, err := v.PrepareRequest(&raft.RequestVoteRequest{Term: 6, LeadershipTransfer: true})
 		if want := from == "n3"; err != nil || (refusal == nil) != want || req.LeadershipTransfer != want {
 			t.Errorf("from %s: refused with %v; sends %+v, %v", from, refusal, req, err)

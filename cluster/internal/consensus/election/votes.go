@@ -5,7 +5,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"strconv"
-	"strings"
 	"sync/atomic"
 	"time"
 
@@ -80,15 +79,12 @@ func NameTerm(args *raft.TimeoutNowRequest, term uint64) *raft.TimeoutNowRequest
 // CheckTransfer only accepts a TimeoutNow that the current leader has sent in the current term. The votes that follow
 // wait for no promise, which is safe only because the sender has given up its lease for that term. Raft checks neither
 // sender nor term. So a delayed message could break the lease of a later term, which the same node may lead again.
-//
-// A leader up to release 1.1.0 names no term, and has to be believed.
 func (v *Voter) CheckTransfer(req *raft.TimeoutNowRequest) error {
 	l := v.cfg.Raft.Leadership()
 	if l.ID == "" || serverid.Name(req.ID) != string(l.ID) {
 		return errNotFromLeader
 	}
-	term, named := strings.CutPrefix(string(req.Addr), transferTermPrefix)
-	if named && term != strconv.FormatUint(l.Term, 10) {
+	if string(req.Addr) != transferTermPrefix+strconv.FormatUint(l.Term, 10) {
 		return errOtherTerm
 	}
 	v.transferTerm.Store(l.Term + 1)

@@ -123,7 +123,7 @@ func TestNoTransferWithoutALeader(t *testing.T) {
 func TestOnlyATransferOverridesTheCandidatesPromise(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNode(t)
-		testenv.Must(t, n.CheckTransfer(&raft.TimeoutNowRequest{RPCHeader: from("n3")}))
+		testenv.Must(t, n.CheckTransfer(NameTerm(&raft.TimeoutNowRequest{RPCHeader: from("n3")}, n.Term)))
 		for transfer, want := range map[bool]time.Duration{true: 0, false: parttest.Profile.VotePromise} {
 			n.GivePromise(nil)
 			began := time.Now()
@@ -142,8 +142,10 @@ func TestOnlyATransferOverridesTheCandidatesPromise(t *testing.T) {
 
 func TestTransferCountsOnlyInItsOwnTerm(t *testing.T) {
 	n := newNode(t)
-	unnamed := &raft.TimeoutNowRequest{RPCHeader: from("n3")} // as from a leader up to 1.1.0
-	testenv.Must(t, n.CheckTransfer(unnamed))
+	unnamed := &raft.TimeoutNowRequest{RPCHeader: from("n3")}
+	if n.CheckTransfer(unnamed) == nil {
+		t.Error("a TimeoutNow without a term is believed")
+	}
 	for _, term := range []uint64{n.Term - 1, n.Term, n.Term + 1} {
 		if err := n.CheckTransfer(NameTerm(unnamed, term)); (err == nil) != (term == n.Term) {
 			t.Errorf("a TimeoutNow of term %d in term %d: %v", term, n.Term, err)

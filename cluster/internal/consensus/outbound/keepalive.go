@@ -8,7 +8,6 @@ import (
 
 	"github.com/redoubtdb/redoubt/cluster/internal/api"
 	"github.com/redoubtdb/redoubt/cluster/internal/lifecycle"
-	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/internal/base/process/tick"
 )
 
@@ -105,11 +104,5 @@ func (ps *pipelines) keepAwake(on bool) {
 	ps.wake()
 }
 
-// IdleSleep returns the period of an idle leader's messages. Followers of release 0.1.0 start an election after
-// 200 ms of silence, so it is shorter until all nodes are upgraded.
-func IdleSleep(p api.Profile, level fsm.Level) time.Duration {
-	if level < fsm.LevelCommands {
-		return p.Suspicion * 2 / 5
-	}
-	return p.Suspicion * 4 / 5
-}
+// IdleSleep returns the period of an idle leader's messages.
+func IdleSleep(p api.Profile) time.Duration { return p.Suspicion * 4 / 5 }

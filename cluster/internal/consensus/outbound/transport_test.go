@@ -343,11 +343,3 @@ func TestOnlyARowOfEmptyMessagesIsPaced(t *testing.T) {
 		}
 	})
 }
-
-func TestFirstReleaseHearsFromItsLeaderInTime(t *testing.T) {
-	const patience = 200 * time.Millisecond
-	before, after := IdleSleep(parttest.Profile, fsm.LevelCommands-1), IdleSleep(parttest.Profile, fsm.LevelCommands)
-	if before >= patience || after <= before {
-		t.Errorf("an idle leader sleeps for %v before the upgrade, and for %v after it", before, after)
-	}
-}

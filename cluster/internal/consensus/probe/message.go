@@ -7,8 +7,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/internal/peerrpc"
 )
 
-// Request encodes a probe that requests a promise of the given length, or none for zero. Release 0.1.0 sends
-// an empty body, and treats every probe as a request for Profile.VotePromise.
+// Request encodes a probe that requests a promise of the given length, or none for zero.
 func Request(promise time.Duration) []byte {
 	return binary.LittleEndian.AppendUint32(nil, uint32(promise/time.Millisecond))
 }

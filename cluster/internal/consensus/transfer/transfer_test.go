@@ -163,7 +163,7 @@ func TestRefusalNamesItsReason(t *testing.T) {
 			if !errors.Is(err, api.ErrNoSuchNode) || err.Error() != c.want {
 				t.Errorf("got %q, want %q", err, c.want)
 			}
-			byWords := leadership.AnswerOf(leadership.FromWords(errors.New(c.want))) // This is what a tool gets.
+			byWords := leadership.AnswerOf(leadership.FromReply(errors.New(c.want))) // This is what a tool gets.
 			if got := leadership.AnswerOf(err); got != byWords || got == leadership.Sent {
 				t.Errorf("%q is answer %d by its type, and %d by its words", err, got, byWords)
 			}

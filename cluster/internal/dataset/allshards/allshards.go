@@ -24,8 +24,8 @@ type Answer struct {
 	// was equal to Call.Follow already.
 	Differs   bool `json:"differs,omitempty"`
 	Unchanged bool `json:"unchanged,omitempty"`
-	// Count is the reply of a change that counts words. Vocabulary is set if the shard can hold synonyms,
-	// dictionaries and feeds, which came with one level.
+	// Count is the reply of a change that counts words. Vocabulary is always set in the answer to a check. Without
+	// that flag, a node of 1.2.0 would refuse changes of synonyms, dictionaries and feeds.
 	Count      int64 `json:"count,omitempty"`
 	Vocabulary bool  `json:"vocabulary,omitempty"`
 	// Position is where the shard has logged the command as the client sent it, for the audit trail.

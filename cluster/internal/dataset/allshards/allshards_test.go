@@ -54,7 +54,7 @@ func (s *scripted) Order(ctx context.Context, _ string, c Call) (Answer, error) 
 	return NewDefiner(s).Order(ctx, c), nil
 }
 
-func (*scripted) Catalog(context.Context, string) (Catalog, error) { return nil, ErrOlder }
+func (*scripted) Catalog(context.Context, string) (Catalog, error) { return nil, errDown }
 func (*scripted) Apply(int, ...[][]byte) (string, error)           { return "", errDown }
 
 func owning(ranges string) reply {

@@ -36,7 +36,7 @@ type Call struct {
 	// Args are as for the log. Without them nothing is changed, and Check may hold those whose permissions are checked.
 	Args  [][]byte `json:"args"`
 	Check [][]byte `json:"check,omitempty"`
-	// Follow, if not empty, is the shard that has applied the change. Older builds ignore it, and run the command.
+	// Follow, if not empty, is the shard that has applied the change.
 	Follow string `json:"follow,omitempty"`
 }
 
@@ -48,14 +48,11 @@ type Shards interface {
 	// After an error they may have had an effect.
 	Order(ctx context.Context, shard string, c Call) (Answer, error)
 	Change(ctx context.Context, shard string, c Call) (Answer, error)
-	// Catalog is a linearizable read. Like Order, it fails with ErrOlder if the leader runs a build without it.
+	// Catalog is a linearizable read.
 	Catalog(ctx context.Context, shard string) (Catalog, error)
 	// Apply proposes one call, or several as a transaction, on this node. It returns the last error reply.
 	Apply(db int, calls ...[][]byte) (refusal string, err error)
 }
-
-// ErrOlder says that a request was not understood, and had no effect.
-var ErrOlder = errors.New("the shard runs an older build")
 
 // First returns the shard that orders the changes. That is the oldest, so adding one does not change it. Once that has
 // been removed, it is the first that has slots, since only a shard that has all definitions can get some.
@@ -105,13 +102,7 @@ func (d *Definer) SubmitAndCount(ctx context.Context, c Call) (count int64, refu
 		if err != nil {
 			return fmt.Errorf("shard %.8s: %w", first, err)
 		}
-		if !a.Vocabulary && needsVocabulary(c) {
-			a = notUpgraded(first)
-			return nil
-		}
-		if a, err = d.shards.Order(ctx, first, c); errors.Is(err, ErrOlder) {
-			a, err = d.carryOut(ctx, table, c, ""), nil
-		}
+		a, err = d.shards.Order(ctx, first, c)
 		unknown = unknown || err != nil
 		if err == nil && string(a.Refusal) == notFirst {
 			return errors.New("the shards do not agree yet on which of them orders the changes")
@@ -155,15 +146,12 @@ func (d *Definer) Order(ctx context.Context, c Call) Answer {
 	if table == nil || First(table) != table.Self {
 		return refusing(notFirst)
 	}
-	return d.carryOut(ctx, table, c, table.Self)
+	return d.carryOut(ctx, table, c)
 }
 
-// carryOut takes the three steps. If follow is empty, each shard runs the command itself, as in older builds.
-func (d *Definer) carryOut(ctx context.Context, table *slots.RoutingTable, c Call, follow string) Answer {
-	var shards []string
-	if follow != "" {
-		shards = append(shards, follow)
-	}
+// carryOut takes the three steps.
+func (d *Definer) carryOut(ctx context.Context, table *slots.RoutingTable, c Call) Answer {
+	shards := []string{table.Self}
 	learn := func(more ...string) {
 		for _, shard := range more {
 			if !slices.Contains(shards, shard) {
@@ -181,9 +169,6 @@ func (d *Definer) carryOut(ctx context.Context, table *slots.RoutingTable, c Cal
 		}
 		if len(a.Refusal) > 0 {
 			return a
-		}
-		if !a.Vocabulary && needsVocabulary(c) { // An older build would misread the definitions of the First.
-			return notUpgraded(shards[i])
 		}
 		learn(a.Peers...)
 	}
@@ -209,7 +194,7 @@ func (d *Definer) carryOut(ctx context.Context, table *slots.RoutingTable, c Cal
 			return a
 		}
 		learn(a.Peers...)
-		c.Follow = follow
+		c.Follow = table.Self
 	}
 	if changed {
 		return Answer{Count: count, Position: first}
@@ -225,15 +210,6 @@ func (d *Definer) change(ctx context.Context, shard string, c Call) (a Answer, u
 		return err
 	})
 	return a, unknown, err
-}
-
-func needsVocabulary(c Call) bool {
-	_, args, _ := acl.CutUser(c.Args)
-	return command.IsWord(args[0], "ft.synupdate") || command.CountsWords(args[0]) || isFeed(args)
-}
-
-func notUpgraded(shard string) Answer {
-	return refusing(fmt.Sprintf("ERR the command works once all nodes are upgraded; shard %.8s is not", shard))
 }
 
 // isDone reports whether an answer is what a change gets when it is repeated.

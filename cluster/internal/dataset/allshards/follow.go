@@ -104,10 +104,7 @@ func (d *Definer) Adopt(ctx context.Context, inviter string) error {
 	if err != nil {
 		a, err = d.copy(ctx, inviter, everything)
 	}
-	switch {
-	case errors.Is(err, ErrOlder): // The copy that add-shard has made must do.
-		return nil
-	case len(a.Refusal) > 0:
+	if len(a.Refusal) > 0 {
 		return errors.New(string(a.Refusal))
 	}
 	return err

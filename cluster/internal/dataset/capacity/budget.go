@@ -6,7 +6,6 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/internal/base/contract/scriptlimit"
-	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
 // These are shares of the smallest member's memory limit, in percent (docs/adr/0041).
@@ -81,9 +80,6 @@ func (l *Limits) nextBudget(old fsm.Budget, limit int64) fsm.Budget {
 	memory := l.machine.Memory()
 	b := holdData(budgetFor(limit, l.host.MaxMemory()), old, memory)
 	b.Peak = l.peakWithin(b.Peak, limit)
-	if l.machine.Level() < fsm.LevelMemory {
-		return b
-	}
 	if machine := l.smallestMachine(); machine > 0 && (limit == 0 || machine < limit) {
 		b.Machine = machine - machine/kernelShare
 		// The size of the data counts padding and shared parts, and the heap has more than the data.
@@ -98,7 +94,7 @@ func (l *Limits) nextBudget(old fsm.Budget, limit int64) fsm.Budget {
 
 // scriptSteps returns Budget.ScriptSteps as this node would log it.
 func (l *Limits) scriptSteps() int64 {
-	if l.ScriptSteps == nil || l.machine.Level() < release.Level070 {
+	if l.ScriptSteps == nil {
 		return 0
 	}
 	if steps := l.ScriptSteps(); steps > scriptlimit.DefaultSteps {
@@ -111,7 +107,7 @@ func (l *Limits) scriptSteps() int64 {
 func (l *Limits) SyncBudget() error {
 	limit, old := l.Lowest(), l.machine.Budget()
 	b := l.nextBudget(old, limit)
-	if l.machine.Level() < fsm.LevelGuards || b == old {
+	if b == old {
 		return nil
 	}
 	body, err := json.Marshal(b)

@@ -77,7 +77,6 @@ func (l *Limits) HandleCeiling(transport.Identity, []byte) ([]byte, error) {
 }
 
 // PollCeilings is called at every tick. The leader asks the members that have a memory limit, without waiting for them.
-// An older build answers with an error, and has no ceiling.
 func (l *Limits) PollCeilings(rpc *peerrpc.Client, servers []raft.Server) {
 	_, id := rpc.LeaderWithID()
 	leader, _ := serverid.Split(id)

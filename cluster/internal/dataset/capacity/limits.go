@@ -57,7 +57,7 @@ func New(h Host, m *fsm.Machine, own int64, log *slog.Logger) *Limits {
 func (l *Limits) SetOwn(bytes int64) { l.own.Store(bytes) }
 
 // Lowest returns the lowest memory limit of all members, in bytes, or 0 if none knows a limit. A member that is
-// down counts with what it announced last. Below fsm.LevelGuards only this node's own limit is known.
+// down counts with what it announced last.
 func (l *Limits) Lowest() int64 {
 	least := l.own.Load()
 	for _, m := range l.machine.Cluster().Members {

@@ -68,7 +68,7 @@ func (im *Importer) checkSourceSettings(l *psync.Link) error {
 		}
 		return words
 	}
-	if im.cfg.Machine.Level() < seriesinfo.Level || !seriesinfo.HasModule(ask) {
+	if !seriesinfo.HasModule(ask) {
 		return broken
 	}
 	err := seriesinfo.CheckSource(ask)
@@ -184,10 +184,6 @@ var errOtherData = fmt.Errorf("%w: its replication id is not that of the import'
 // switchSource logs a new source after checking that it has the same data. A promoted replica keeps its former master's
 // replication ID.
 func (s *session) switchSource(l *psync.Link, to *fsm.ImportSource) error {
-	if s.im.cfg.Machine.Level() < fsm.LevelImports {
-		return fmt.Errorf("%w: the source is %s now, which an import can follow once all nodes are upgraded",
-			errBlocked, sourceAddr(*to))
-	}
 	info, err := l.Do("INFO", "replication")
 	if err != nil {
 		return err

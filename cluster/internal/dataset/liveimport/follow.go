@@ -10,7 +10,6 @@ import (
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/redisimport"
 	"github.com/redoubtdb/redoubt/internal/base/netio/psync"
-	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
 // Follow is Start as Redis's REPLICAOF means it. It neither waits for the source nor checks it, so the source may be
@@ -69,19 +68,13 @@ func (s *session) dialMaster(ctx context.Context) (*psync.Link, error) {
 	return l, nil
 }
 
-var (
-	errOldMaster = fmt.Errorf("%w: the master is a Redoubt before 1.0.0, whose stream lacks the TTLs of hash fields "+
-		"and more; upgrade it", errBlocked)
-	errOldLevel = errors.New("this server's data are not at the level of 1.0.0 yet")
-)
+var errOldMaster = fmt.Errorf("%w: the master is a Redoubt before 1.0.0, whose stream lacks the TTLs of hash fields "+
+	"and more; upgrade it", errBlocked)
 
 // askForExactStream asks a Redoubt for the stream that loses nothing. A Redis refuses, and its only stream is complete.
 func (s *session) askForExactStream(l *psync.Link) error {
 	_, err := l.Do("REPLCONF", "redoubt-stream", "exact")
 	s.exact = err == nil
-	if s.exact && s.im.cfg.Machine.Level() < release.Level100 {
-		return errOldLevel
-	}
 	if !errors.As(err, new(psync.ReplyError)) {
 		return err
 	}

@@ -49,7 +49,6 @@ var (
 	ErrImportUnsynced = refusal("the first copy of the source's data is not complete")
 	ErrImportSharded  = refusal("a shard cannot replicate a source by itself; " +
 		"use redoubt import, which sends each key to its shard")
-	ErrOldNodes = refusal("unsupported data cannot be skipped until all nodes are upgraded")
 )
 
 // errMoved means that the log contains import steps from another session.
@@ -169,9 +168,6 @@ func (im *Importer) checkCluster(from fsm.ImportSource, replace bool) error {
 	if !replace && len(im.cfg.Machine.Keyspaces()) > 0 {
 		return ErrHoldsData // fail before the source starts a dump
 	}
-	if from.SkipUnsupported && im.cfg.Machine.Level() < fsm.LevelSkips {
-		return ErrOldNodes
-	}
 	return nil
 }
 
@@ -241,8 +237,7 @@ func sourceAddr(s fsm.ImportSource) string { return net.JoinHostPort(s.Host, str
 // End applies what has arrived and makes the cluster writable again. With abandon, which is allowed at any stage,
 // it deletes the imported data instead. It refuses to keep data that are known to differ from the source's.
 func (im *Importer) End(ctx context.Context, abandon bool) error {
-	acceptsLoss := abandon || im.leading() && im.cutOverAcceptsLoss(ctx)
-	return im.awaitEnd(ctx, &ending{abandon: abandon, acceptsLoss: acceptsLoss})
+	return im.awaitEnd(ctx, &ending{abandon: abandon, acceptsLoss: abandon})
 }
 
 // EndWithLoss ends the import and keeps the data, even if they lack some of the source's writes.

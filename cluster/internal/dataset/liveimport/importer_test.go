@@ -17,7 +17,6 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/internal/dataset/capacity"
 	"github.com/redoubtdb/redoubt/cluster/internal/parttest"
 	"github.com/redoubtdb/redoubt/fsm"
-	"github.com/redoubtdb/redoubt/internal/base/netio/psync"
 	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
@@ -127,15 +126,6 @@ func TestNextLeaderKnowsOfMissingWrites(t *testing.T) {
 	}
 }
 
-func TestObstacleIsRecordedOnceTheUpgradeIsFinal(t *testing.T) {
-	im, h := start(t)
-	testenv.Must(t, im.Start(t.Context(), source(t, "", "*1\r\n$4\r\nWHAT\r\n"), false))
-	testenv.Eventually(t, "a blocked link", func() bool { _, link := im.State(); return link.Blocked })
-	im.SourcePromoted("127.0.0.1", 1<<16) // No retry reaches a source, so none meets the obstacle again.
-	testenv.Must(t, h.Append(fsm.EntryLevel, fsm.AppendLevel(nil, fsm.LevelNewest)))
-	testenv.Eventually(t, "the obstacle is in the log", func() bool { return h.Machine.Import().Obstacle != "" })
-}
-
 func TestOwnReplicaIsNoSource(t *testing.T) {
 	from := source(t, "master_host:127.0.0.1\r\nmaster_port:1\r\n", "")
 	im, _ := start(t)
@@ -224,16 +214,4 @@ func TestImportThatLagsEndsOnlyOnRequest(t *testing.T) {
 	defer cancel()
 	testenv.Contains(t, fmt.Sprint(im.End(ctx, false)), "30 bytes of the source's writes")
 	testenv.Must(t, im.EndWithLoss(t.Context()))
-}
-
-func TestCutOverOfAnOlderToolMayLoseFailedWrites(t *testing.T) {
-	failing := string(respclient.AppendCommand(nil, "LPUSH", "a", "x"))
-	for setting, ends := range map[string]bool{"0": false, psync.NoWrites: true} {
-		im, h := start(t)
-		testenv.Must(t, im.Start(t.Context(), source(t, "min-replicas-to-write:"+setting+"\r\n", failing), false))
-		testenv.Eventually(t, "a failed write", func() bool { return h.Machine.Import().Failed > 0 })
-		if err := im.End(t.Context(), false); (err == nil) != ends {
-			t.Errorf("with min-replicas-to-write %s: %v", setting, err)
-		}
-	}
 }

@@ -3,12 +3,10 @@ package liveimport
 import (
 	"context"
 	"fmt"
-	"slices"
 	"strconv"
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm"
-	"github.com/redoubtdb/redoubt/internal/base/netio/psync"
 	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
 	"github.com/redoubtdb/redoubt/internal/base/process/tick"
 )
@@ -30,18 +28,6 @@ func (im *Importer) askSource(ctx context.Context, from fsm.ImportSource, comman
 	}
 	defer l.Close()
 	return l.DoFlat(command...)
-}
-
-// cutOverAcceptsLoss reports whether redoubt import has fenced the source although writes have failed here. It does so
-// only with --lose-failed-writes. Releases up to 0.6.0 have no other way to say that, and a refusal would leave neither
-// side taking writes.
-func (im *Importer) cutOverAcceptsLoss(ctx context.Context) bool {
-	state, link := im.State()
-	if state == nil || state.Failed == 0 || link.obstacle != "" {
-		return false
-	}
-	setting, _ := im.askSource(ctx, state.ImportSource, "CONFIG", "GET", "min-replicas-to-write")
-	return slices.Contains(setting, psync.NoWrites)
 }
 
 // catchUp waits for the writes that the source has taken so far. A source that has failed, or has lost its data or its

@@ -17,7 +17,6 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/rdb"
 	"github.com/redoubtdb/redoubt/fsm/redisimport"
 	"github.com/redoubtdb/redoubt/internal/base/netio/psync"
-	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
 const (
@@ -195,10 +194,10 @@ func (s *session) run() error {
 }
 
 // recordObstacle logs why the stream cannot go on, so that a later leader knows of the missing writes even if the
-// source is gone. The next position replaces the record. Run calls this again, since an upgrade may have to end first.
+// source is gone. The next position replaces the record. Run calls this again, since the entry may be lost.
 func (im *Importer) recordObstacle() {
 	at := im.blockedAt
-	if at == nil || im.cfg.Machine.Level() < release.Level100 {
+	if at == nil {
 		return
 	}
 	s := newSession(im)
@@ -222,7 +221,7 @@ func (s *session) fullSync(answer psync.PsyncReply) (rest io.Reader, err error) 
 	s.im.attach(s.link)
 	s.im.updateLink(func(l *Link) { l.Up, l.LastContact, l.Total, l.Bytes, l.Keys = true, time.Now(), size, 0, 0 })
 	o := redisimport.Options{RestoreBytesMax: min(valueBytesMax, s.units.BytesMax/2), Temp: tempKey, Replace: true}
-	o.Level = uint32(max(s.im.cfg.Machine.Level(), fsm.LevelFirst))
+	o.Level = uint32(s.im.cfg.Machine.Level())
 	if s.state.SkipUnsupported {
 		o.OnUnsupported = s.skipped.Skip
 	}
@@ -283,7 +282,7 @@ type streamBoundary struct {
 // follow applies the source's command stream until reading fails.
 func (s *session) follow(src io.Reader) error {
 	c := redisimport.NewCommandReader(src, s.state.Offset, s.units.BytesMax)
-	c.KeepProducers = s.im.cfg.Machine.Level() >= fsm.LevelCommands
+	c.KeepProducers = true
 	good := streamBoundary{db: s.units.DB, offset: s.state.Offset}
 	for {
 		args, err := c.Next()

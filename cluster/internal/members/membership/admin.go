@@ -53,8 +53,7 @@ func (m *Manager) Admin(ctx context.Context, req Request) error {
 // Call is the request of peerrpc.MethodAdmin.
 type Call struct {
 	Request
-	// WantsFailure asks for a leadership.Failure as the response, in place of an error. Nodes up to release 1.1.0
-	// ignore it.
+	// WantsFailure asks for a leadership.Failure as the response, in place of an error.
 	WantsFailure bool `json:"wants_failure,omitempty"`
 }
 

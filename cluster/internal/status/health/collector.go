@@ -184,6 +184,8 @@ func explain(a *api.NodeStatus, failure error) string {
 	case errors.Is(failure, transport.ErrAuth):
 		_, cause, _ := strings.Cut(failure.Error(), transport.ErrAuth.Error())
 		return "the handshake with it fails" + cause
+	case errors.Is(failure, transport.ErrOlder):
+		return transport.ErrOlder.Error()
 	case errors.Is(failure, transport.ErrStarting):
 		return "a node at its address is starting; its log and its INFO show how far it has loaded its data"
 	case a == nil, a.Parked != nil, a.Stuck != nil:

@@ -17,8 +17,8 @@ import (
 // catchesUp reports whether a node's list of members may be long out of date.
 func catchesUp(own api.NodeStatus) bool { return own.Loading || own.State == nodestate.Joining }
 
-// leaderView returns the status as the leader has it. ok is false if no leader tells it, as none of an older build
-// does, or if the leader does not reach this node, which then knows more about itself.
+// leaderView returns the status as the leader has it. ok is false if no leader tells it,
+// or if the leader does not reach this node, which then knows more about itself.
 func (c *Collector) leaderView(ctx context.Context, detail bool) (st api.ClusterStatus, ok bool) {
 	leader, known := c.cfg.RPC.Leader()
 	if !known {

@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"github.com/redoubtdb/redoubt/cluster/internal/api"
-	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/internal/base/contract/finding"
 	"github.com/redoubtdb/redoubt/internal/base/text/terminal"
@@ -134,10 +133,5 @@ func evaluateSettings(out *api.ClusterStatus, nodes []*api.NodeStatus) {
 			listed.Values = append(listed.Values, api.SettingValue{Value: g.Value, Nodes: g.nodes})
 		}
 		out.Differences = append(out.Differences, listed)
-		if (d.name == "archive-recipient" || d.name == "archive-retention") && out.Archive != nil &&
-			out.Level < uint32(fsm.LevelArchiveSettings) {
-			out.Problems = append(out.Problems, fmt.Sprintf(
-				"the nodes differ in %s, and until the upgrade is final each leader follows its own", d.name))
-		}
 	}
 }

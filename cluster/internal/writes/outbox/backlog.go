@@ -21,10 +21,7 @@ const (
 // Message is one PUBLISH.
 type Message struct {
 	Encoded []byte
-	// Led is set if this node led when the message was published.
-	Led bool
-
-	added time.Time
+	added   time.Time
 }
 
 func (m *Message) cost() int { return len(m.Encoded) + overheadBytes }

@@ -84,7 +84,7 @@ func (s *Service) PutBack(r command.Reply, db int, call [][]byte) command.Outcom
 
 func (s *Service) run(p fsm.PutBack) command.Outcome {
 	size := fsm.EntryHeaderBytes + len(fsm.AppendPutBack(nil, 0, nil)) + len(p.Units)
-	if !s.cfg.Host.Leading() || s.cfg.Machine.Level() < fsm.LevelGuards || size > s.cfg.EntryBytesMax {
+	if !s.cfg.Host.Leading() || size > s.cfg.EntryBytesMax {
 		return command.Refused
 	}
 	return s.coordinator.Run(p)

@@ -88,6 +88,7 @@ A job's pod, given a map:
   context        the chart's
   steps          the containers in the order in which they run, each a map with a "name" and "args"
   addr           where the CLI connects, if not to the first shard's nodes; "none" for a step that is no client
+  mayLackLogin   lets the pod run without its Secret, as a hook must that Argo CD runs before an installation
   holds          see redoubt.jobResources
   annotations    of the pod
   archive, beforeUpgrade, volumes    see redoubt.podSpec
@@ -109,11 +110,16 @@ A job's pod, given a map:
   {{- with $jobs.user }}{{ $login = append $login (print "--user=" .) }}{{ end }}
   {{- if $values.tls.secret }}{{ $login = concat $login (list "--tls" "--cacert=/tls/ca.crt" "--cert=/tls/tls.crt" "--key=/tls/tls.key") }}{{ end }}
   {{- $secret := dict "name" ($jobs.passwordSecret | default (include "redoubt.secret" $context)) "items" (list (dict "key" "password" "path" "password")) }}
-  {{- $volume := dict "name" "redoubt-login" "mountPath" "/redoubt-login" "readOnly" true "projected" (dict "sources" (list (dict "secret" $secret))) }}
-  {{- $_ = set $job "Volumes" (append (.volumes | default list) $volume) }}
-  {{- /* The nodes keep the final line break of the default user's password. Other users get theirs by ACL SETUSER. */}}
-  {{- $keep := eq ($jobs.user | default "default" | toString) "default" | ternary "yes" "no" }}
-  {{- $_ = set $job "Env" (list (dict "name" "REDOUBT_PASSWORD_FILE" "value" "/redoubt-login/password") (dict "name" "REDOUBT_PASSWORD_KEEP_NEWLINE" "value" $keep)) }}
+  {{- if .mayLackLogin }}
+    {{- $key := dict "name" $secret.name "key" "password" "optional" true }}
+    {{- $_ = set $job "Env" (list (dict "name" "REDOUBT_PASSWORD" "valueFrom" (dict "secretKeyRef" $key))) }}
+  {{- else }}
+    {{- $volume := dict "name" "redoubt-login" "mountPath" "/redoubt-login" "readOnly" true "projected" (dict "sources" (list (dict "secret" $secret))) }}
+    {{- $_ = set $job "Volumes" (append (.volumes | default list) $volume) }}
+    {{- /* The nodes keep the final line break of the default user's password. Other users get theirs by ACL SETUSER. */}}
+    {{- $keep := eq ($jobs.user | default "default" | toString) "default" | ternary "yes" "no" }}
+    {{- $_ = set $job "Env" (list (dict "name" "REDOUBT_PASSWORD_FILE" "value" "/redoubt-login/password") (dict "name" "REDOUBT_PASSWORD_KEEP_NEWLINE" "value" $keep)) }}
+  {{- end }}
 {{- end }}
 {{- include "redoubt.podMetadata" (list $job (include "redoubt.jobLabels" $context) .annotations) }}
 spec:

@@ -16,4 +16,24 @@ spec:
   ttlSecondsAfterFinished: 86400
   {{- end }}
   template: {{- $pod | nindent 4 }}
+{{- /* Only a new image needs the second check, and an image of 1.2.0 lacks the flag. */}}
+{{- $image := include "redoubt.image" . }}
+{{- $live := lookup "apps/v1" "StatefulSet" .Release.Namespace (include "redoubt.name" .) }}
+{{- $running := dig "spec" "template" "spec" "containers" (list dict) $live | first }}
+{{- if and (ne $image ($running.image | default "")) (not (regexMatch `:v?1\.2\.` $image)) }}
+{{- $step = dict "name" "check-upgrade" "args" (list "cluster" "check" "--upgrade") }}
+{{- $pod = include "redoubt.jobPod" (dict "context" . "steps" (list $step) "beforeUpgrade" true "mayLackLogin" true) }}
+{{- $suffix = include "redoubt.hookSuffix" (list . $pod) }}
+---
+# Asks the running nodes whether the new image can replace them one by one.
+apiVersion: batch/v1
+kind: Job
+{{ include "redoubt.jobMetadata" (list . (print "upgrade" $suffix) (include "redoubt.hook" (list "pre-upgrade" 0))) }}
+spec:
+  backoffLimit: 0
+  {{- if $suffix }}
+  ttlSecondsAfterFinished: 86400
+  {{- end }}
+  template: {{- $pod | nindent 4 }}
+{{- end }}
 {{- end }}

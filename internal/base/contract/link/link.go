@@ -55,7 +55,7 @@ const (
 	ErrReplyLost = "UNKNOWN the write was applied, but its reply is lost"
 	// ErrLocalReplyLost stands in a settled transaction for a command that a node answers itself.
 	ErrLocalReplyLost = "ERR the transaction was applied, but its node was lost before it answered this command"
-	// ErrLevel and ErrFull answer OPEN.
+	// ErrLevel and ErrFull answer OPEN. The first is only for an entry of an old log.
 	ErrLevel = "ERR REDOUBT LINK works once every node of the cluster is upgraded"
 	ErrFull  = "ERR too many links wait for keys already"
 )
@@ -84,31 +84,18 @@ type Stats struct {
 }
 
 // Hello is the reply to REDOUBT LINK HELLO, in JSON. It needs no login, so that a proxy can tell a stranger before it
-// sends a password. Nodes of 0.5.0 lack it.
+// sends a password.
 type Hello struct {
 	// Cluster is the id of the node's cluster, or empty if the node belongs to none yet.
 	Cluster string `json:"cluster"`
 	// Led is set if the node leads, or is in contact with a leader.
 	Led bool `json:"led"`
-	// Upgraded is set once the cluster can have no member that lacks HELLO.
-	Upgraded bool `json:"upgraded"`
+	Offers
 	// Seal is a random text. On this connection it ends each error by which the node says that a command has not run
 	// because of the cluster or its batch, or that its outcome is unknown. No script can learn it.
 	Seal string `json:"seal"`
-	// Streams is the highest version that REDOUBT LINK STREAMS takes, or 0 if the node lacks that command.
+	// Streams is the highest version that REDOUBT LINK STREAMS takes.
 	Streams int `json:"streams,omitempty"`
-	// Routes is set if the node knows REDOUBT LINK ROUTES.
-	Routes bool `json:"routes,omitempty"`
-	// TakesSlow is set if ROUTES has the option SLOW.
-	TakesSlow bool `json:"takes_slow,omitempty"`
-	// TakesTracks is set if ROUTES has the option TRACKS. With that option a proxy says that the client's cache would
-	// survive shards, provided that the client speaks RESP3 and does not redirect its invalidations.
-	TakesTracks bool `json:"takes_tracks,omitempty"`
-	// TakesAbout is set if the node knows REDOUBT LINK ABOUT.
-	TakesAbout bool `json:"takes_about,omitempty"`
-	// Mixes is set if NEXT has the option MIXED. Such a node also logs tracked reads, transactions that only read, XREAD
-	// and SCAN in front of a write.
-	Mixes bool `json:"mixes,omitempty"`
 	// FirstShard names the cluster of shards to which the node belongs or last belonged, even if that shard is removed.
 	FirstShard string `json:"first_shard,omitempty"`
 	// Fenced is set while the node's shard serves no keys, because it awaits the other shards or they follow another
@@ -117,11 +104,25 @@ type Hello struct {
 	// Rival is the id of another generation of this cluster, if nodes of that are seen to run.
 	Rival string `json:"rival,omitempty"`
 	// Node is the node's id, and Process its run id, by which two copies of one node differ. Leads is set if the node
-	// itself is the leader. Nodes up to 1.1.0 omit all three.
+	// itself is the leader. Releases before 1.2.0 omit all three.
 	Node    string `json:"node,omitempty"`
 	Process string `json:"process,omitempty"`
 	Leads   bool   `json:"leads,omitempty"`
 }
+
+// Offers are flags in a Hello that only the proxies of 1.2.0 read. Without a flag, such a proxy does without a feature
+// that every node has.
+type Offers struct {
+	Upgraded    bool `json:"upgraded"`
+	Routes      bool `json:"routes,omitempty"`
+	TakesSlow   bool `json:"takes_slow,omitempty"`
+	TakesTracks bool `json:"takes_tracks,omitempty"`
+	TakesAbout  bool `json:"takes_about,omitempty"`
+	Mixes       bool `json:"mixes,omitempty"`
+}
+
+// AllOffers is what a node sends.
+var AllOffers = Offers{Upgraded: true, Routes: true, TakesSlow: true, TakesTracks: true, TakesAbout: true, Mixes: true}
 
 // Info is the reply to REDOUBT LINK INFO, in JSON. It is the view of one node.
 type Info struct {
@@ -131,9 +132,9 @@ type Info struct {
 	Term   uint64 `json:"term"`
 	// Stopping is set before a node that shuts down closes its clients.
 	Stopping bool `json:"stopping"`
-	// Links is set once the node has seen the cluster reach Level.
+	// Links is set once the node has applied enough of its log to number commands.
 	Links bool `json:"links"`
-	// Upgraded and Fenced are as in Hello.
+	// Upgraded is as in Offers, and Fenced as in Hello.
 	Upgraded bool `json:"upgraded"`
 	Fenced   bool `json:"fenced,omitempty"`
 	// Protected is set while the node accepts only clients on its own machine, because it has no password.

@@ -33,7 +33,7 @@ type Table struct {
 type Shard struct {
 	// ID is the Cluster of its nodes' Hello, up to the first dot.
 	ID string `json:"id"`
-	// Cluster is that whole id, of the generation that the node follows. Releases before 1.0.0 do not tell it.
+	// Cluster is that whole id, of the generation that the node follows.
 	Cluster string `json:"cluster,omitempty"`
 	// Slots are those that are routed to the shard, as slots.Set prints them. No slot is in two shards.
 	Slots string `json:"slots"`

@@ -120,7 +120,6 @@ func (e Env) load(w *wire.Writer, _ [][]byte) {
 		e.Log.Warn("the ACL file has no administrator; create one with redoubt reset-admin", "file", file)
 	}
 	e.Users.Seed(e.Serving)
-	loaded = e.Users.Supported(loaded)
 	errText, _ := e.propose(w, loaded.Calls(e.Users.Accounts().Users)...)
 	if errText == "" {
 		e.Users.OnFile(loaded)

@@ -18,7 +18,6 @@ import (
 	"github.com/redoubtdb/redoubt/resp/internal/clients/session"
 	"github.com/redoubtdb/redoubt/resp/internal/commands"
 	"github.com/redoubtdb/redoubt/resp/internal/features/events"
-	"github.com/redoubtdb/redoubt/resp/internal/replication/members"
 	"github.com/redoubtdb/redoubt/resp/wire"
 )
 
@@ -36,7 +35,6 @@ type Env struct {
 	}
 	Stats    interface{ ResetStats() }
 	Keyspace *events.Keyspace
-	Members  members.Others
 	Users    interface {
 		CatchUp(*session.Session) (behind bool)
 		Default() *acl.User

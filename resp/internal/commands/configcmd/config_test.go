@@ -12,7 +12,6 @@ import (
 	"github.com/redoubtdb/redoubt/resp/internal/clients/session"
 	"github.com/redoubtdb/redoubt/resp/internal/commands/cmdtest"
 	"github.com/redoubtdb/redoubt/resp/internal/features/events"
-	"github.com/redoubtdb/redoubt/resp/internal/replication/members"
 )
 
 type node struct {
@@ -60,22 +59,14 @@ func (backend) Propose(...*command.Proposal) { panic("only the client proposes")
 func newEnv(t *testing.T, n *node) Env {
 	return Env{
 		Session: cmdtest.Session(t, 1), Config: config.New(), Log: slog.New(slog.DiscardHandler), Backend: backend{n}, Stats: n,
-		Keyspace: &n.keyspace, Users: n, Client: n, Keeper: keeper{}, Barrier: keeper{}, Members: members.Of(n),
+		Keyspace: &n.keyspace, Users: n, Client: n, Keeper: keeper{}, Barrier: keeper{},
 	}
 }
 
 func TestKeyspaceEventsOfTheCluster(t *testing.T) {
-	n := &node{level: command.LevelKeyspaceEvents - 1, loading: true, outcome: command.Applied}
+	n := &node{outcome: command.Applied}
 	e := newEnv(t, n)
 	e.Session.Port = session.StandalonePort
-	cmdtest.Run(t, Commands, e, `CONFIG SET notify-keyspace-events Kl => -LOADING...`)
-	n.loading = false
-	cmdtest.Run(t, Commands, e, `CONFIG SET notify-keyspace-events Kl => +OK`)
-	if n.index != 0 {
-		t.Fatal("an earlier build would stop at the entry")
-	}
-
-	n.level++
 	cmdtest.Run(t, Commands, e, `
 		CONFIG SET notify-keyspace-events E notify-keyspace-events K => -ERR CONFIG SET failed...
 		CONFIG SET Notify-Keyspace-Events KEAn timeout 5 => +OK

@@ -141,7 +141,7 @@ func (e Env) choose(w *wire.Writer, request string) (errText string) {
 	}
 	e.Barrier.Wait(e.Session.Ctx)
 	if e.Backend.Level() < keptsettings.Level {
-		return "ERR a cluster can keep its settings once all nodes run 1.2.0 or later, and the upgrade is final"
+		return role.ErrLoading
 	}
 	values, _, err := e.Config.Split(config.Pairs(asked.Values), e.Session.Local())
 	if err != nil {

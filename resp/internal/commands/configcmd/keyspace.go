@@ -7,8 +7,6 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/resp/internal/features/events"
-	"github.com/redoubtdb/redoubt/resp/internal/replication/members"
-	"github.com/redoubtdb/redoubt/resp/internal/replication/role"
 	"github.com/redoubtdb/redoubt/resp/internal/request/writes"
 )
 
@@ -44,12 +42,6 @@ func (e Env) setWithCluster(pairs [][2]string, i int) (errText string) {
 		}
 		letters = parsed.EventLetters()
 	}
-	if e.Backend.Level() < command.LevelKeyspaceEvents {
-		e.Users.CatchUp(e.Session)
-	}
-	if e.Backend.Level() < command.LevelKeyspaceEvents {
-		return e.setBeforeLevel(pairs, letters)
-	}
 	own := slices.Delete(slices.Clone(pairs), i, i+1)
 	var former [][2]string
 	for _, p := range own {
@@ -65,28 +57,6 @@ func (e Env) setWithCluster(pairs [][2]string, i int) (errText string) {
 	e.Log.Info("setting changed for the cluster", "name", events.KeyspaceSetting, "value", letters,
 		"client", e.Session.Addr)
 	return ""
-}
-
-// setBeforeLevel serves a cluster whose log cannot hold the value yet. It changes the members that answer.
-func (e Env) setBeforeLevel(pairs [][2]string, letters string) (errText string) {
-	if e.Backend.Loading() { // The node does not know the cluster's level.
-		return role.ErrLoading
-	}
-	if errText = e.setOwn(pairs); errText != "" {
-		return errText
-	}
-	e.Members.Ask(e.Session, members.Question{Topic: members.KeyspaceEvents, Args: [][]byte{[]byte(letters)}})
-	e.Log.Warn("until the upgrade is final, a node of an earlier release and one that restarts keep their own value",
-		"name", events.KeyspaceSetting)
-	return ""
-}
-
-// Answer carries out members.KeyspaceEvents.
-func (e Env) Answer(q members.Question) error {
-	if len(q.Args) != 1 {
-		return members.ErrMalformed
-	}
-	return e.Config.Set([][2]string{{events.KeyspaceSetting, string(q.Args[0])}}, false)
 }
 
 // propose logs the cluster's value like a write of the client, and waits until this node has applied it.

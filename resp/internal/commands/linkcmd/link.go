@@ -202,7 +202,8 @@ func (e Env) next(w *wire.Writer, args [][]byte) {
 	w.Simple("OK")
 }
 
-func (e Env) hasLinks() bool { return e.Backend.Level() >= link.Level }
+// hasLinks is false while the node replays the start of its log, or follows a leader whose upgrade is not final.
+func (e Env) hasLinks() bool { return e.Backend.Level() >= release.LevelMin }
 
 // client applies the rules about addresses to the proxy's client, too. It can only take privileges away. It also
 // undoes HELLO and ROUTES, for a proxy that is going to pass replies on unseen.
@@ -235,16 +236,11 @@ func (e Env) client(w *wire.Writer, args [][]byte) {
 
 func (e Env) hello(w *wire.Writer) {
 	id, leader, _ := e.Roles.Leadership()
-	hello := link.Hello{Cluster: e.Backend.ClusterID(), Led: leader != "", Upgraded: e.upgraded(), Seal: " #" + rand.Text()}
+	hello := link.Hello{Cluster: e.Backend.ClusterID(), Led: leader != "", Offers: link.AllOffers, Seal: " #" + rand.Text()}
 	hello.Node = id
 	hello.Process = e.RunID
 	hello.Leads = leader != "" && leader == id
 	hello.Streams = mux.Version
-	hello.Routes = true
-	hello.TakesSlow = true
-	hello.TakesTracks = true
-	hello.TakesAbout = true
-	hello.Mixes = true
 	if st := e.Router.LastSlots(); st != nil {
 		hello.FirstShard = st.Cluster
 	}
@@ -269,21 +265,15 @@ func (e Env) streams(w *wire.Writer, args [][]byte) {
 	}
 }
 
-func (e Env) upgraded() bool { return e.Backend.Level() >= release.Level060 }
-
 // errBehind is the reply of a node that cannot know of a link yet.
 const errBehind = "CLUSTERDOWN this node has not caught up with the cluster"
 
 func (e Env) open(w *wire.Writer) {
-	loading := e.Backend.Loading() // It is read first, because it ends after the level is applied.
-	switch {
-	case e.hasLinks():
-		e.logCall(w, link.OpenCall(e.Session.Account.User.Name))
-	case loading:
+	if !e.hasLinks() {
 		w.Error(errBehind)
-	default:
-		w.Error(link.ErrLevel)
+		return
 	}
+	e.logCall(w, link.OpenCall(e.Session.Account.User.Name))
 }
 
 func (e Env) settle(w *wire.Writer, args [][]byte) {
@@ -357,7 +347,7 @@ func (e Env) CoverEarlierWrites() (errText string) {
 func (e Env) info(w *wire.Writer) {
 	e.noteProbe()
 	view := link.Info{
-		Stopping: e.Serving.Err() != nil, Links: e.hasLinks(), Upgraded: e.upgraded(), Protected: e.Users.Protected(),
+		Stopping: e.Serving.Err() != nil, Links: e.hasLinks(), Upgraded: true, Protected: e.Users.Protected(),
 		CertificateUsers: e.Config.String("tls-auth-clients-user") != "off",
 		Table:            e.Router.ProxyTable(e.shardID()).Version, IdleTimeout: e.Config.Int("timeout"),
 		ListenerEpoch: e.Events.Dismissals() + 1, Fenced: e.fenced(), ReadQuorum: e.readQuorum(),

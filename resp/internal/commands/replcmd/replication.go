@@ -54,7 +54,6 @@ type Client interface {
 // Backend is the family's part of resp.Backend.
 type Backend interface {
 	NodeInfo() info.Node
-	Level() uint32
 	Leading() bool
 	LeaderAddr() string
 	Loading() bool

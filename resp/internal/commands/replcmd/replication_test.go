@@ -21,7 +21,6 @@ type node struct {
 }
 
 func (n *node) Leading() bool       { return true }
-func (n *node) Level() uint32       { return 0 }
 func (n *node) NodeInfo() info.Node { return info.Node{} }
 func (n *node) Loading() bool       { return false }
 func (n *node) Removed() bool       { return false }
@@ -44,8 +43,7 @@ func TestWait(t *testing.T) {
 		cmdtest.Run(t, Commands, e, `
 			WAIT 1 0 => :1
 			WAIT 2 60000 => :1
-			WAIT 2 -1 => -ERR timeout is negative
-			WAITAOF 1 1 0 => *2 :1 :1`)
+			WAIT 2 -1 => -ERR timeout is negative`)
 		n.onWait = func() { e.Session.Shared.Unblock.Store(session.UnblockError) }
 		cmdtest.Run(t, Commands, e, `WAIT 2 0 => -UNBLOCKED client unblocked via CLIENT UNBLOCK`)
 	})

@@ -6,12 +6,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/redoubtdb/redoubt/internal/base/release"
 	"github.com/redoubtdb/redoubt/resp/internal/replication/members"
 )
-
-// levelSyncQuestion is the level from which every member answers members.SyncedIndex.
-const levelSyncQuestion = release.Level060
 
 // syncRoundPeriod is how often a syncPoll begins anew, so that it finds members that have joined.
 const syncRoundPeriod = 5 * time.Second
@@ -31,13 +27,6 @@ type syncPoll struct {
 
 // count is a counter.
 func (p *syncPoll) count(ctx context.Context, index uint64, want int) int {
-	backend := p.env.Backend
-	if backend.Level() < levelSyncQuestion { // Some cannot answer, so they are taken to be set up like this node.
-		if !backend.NodeInfo().SyncsEveryWrite() {
-			return 0
-		}
-		return backend.WaitReplicas(ctx, index, want)
-	}
 	if want == 0 {
 		return countSynced(p.env.Members.AskAll(ctx, syncQuestion), index)
 	}

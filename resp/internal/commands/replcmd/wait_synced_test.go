@@ -19,8 +19,6 @@ type slowMembers struct {
 	delays []time.Duration
 }
 
-func (slowMembers) Level() uint32 { return levelSyncQuestion }
-
 func (m slowMembers) EachMember(ctx context.Context, talk func(func([]byte) ([]byte, error))) {
 	var talks sync.WaitGroup
 	for _, delay := range m.delays {

@@ -12,9 +12,6 @@ import (
 // answersBytesGoal is the size of a proposal's answers from which its scripts get no more censuses.
 const answersBytesGoal = 1 << 20
 
-// LogsAnswers reports whether all nodes can apply entries that carry answers.
-func (n *Node) LogsAnswers() bool { return n.backend.Level() >= command.LevelAnswers }
-
 // Learn records that a logged script had a question for which its entry held no answer.
 func (n *Node) Learn(script *command.Call, question [][]byte) {
 	n.noteScript(script, func(k *knownScript) { k.plan = k.plan.Learn(script.Args, question) })

@@ -39,7 +39,7 @@ type Read struct {
 func (n *Node) Begin(s *session.Session) *Read {
 	r := &Read{node: n, session: s, since: time.Now()}
 	r.Refusal, r.OOM, r.WritesPaused = n.roles.For(s).CheckWrite(), n.backend.OutOfMemory(), n.pauses.Active()
-	r.asksLeader = r.Refusal == "" && !n.backend.Leading() && n.LogsAnswers()
+	r.asksLeader = r.Refusal == "" && !n.backend.Leading()
 	r.Node, r.UniqueTime, r.ShouldContinue = r, n.uniqueTime, r.mayContinue
 	return r
 }

@@ -19,7 +19,6 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/config"
-	"github.com/redoubtdb/redoubt/internal/base/contract/pipelined"
 	"github.com/redoubtdb/redoubt/resp/info"
 	"github.com/redoubtdb/redoubt/resp/internal/clients/session"
 	"github.com/redoubtdb/redoubt/resp/internal/features/nodecall"
@@ -190,15 +189,12 @@ func (n *Node) Foresee(s *session.Session, spec *command.Spec, args [][]byte) Fo
 	n.mu.Unlock()
 	return Forecast{
 		AsRead: !k.writes || n.roles.For(s).CheckWrite() != "",
-		Brief:  brief && n.backend.Level() >= pipelined.TentativeLevel,
-		MayAsk: k.plan.MayAsk(args) && n.LogsAnswers(),
+		Brief:  brief,
+		MayAsk: k.plan.MayAsk(args),
 	}
 }
 
 // CacheCall returns the call that adds a script which ran as a read to the replicated script cache.
 func (n *Node) CacheCall(source string) [][]byte {
-	if n.LogsAnswers() {
-		return [][]byte{[]byte(command.CallCacheScript), []byte(source)}
-	}
-	return [][]byte{[]byte("SCRIPT"), []byte("LOAD"), []byte(source)}
+	return [][]byte{[]byte(command.CallCacheScript), []byte(source)}
 }

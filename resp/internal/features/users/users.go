@@ -152,19 +152,11 @@ func (r *Registry) Seed(ctx context.Context) bool {
 	case !r.backend.Leading():
 		return false
 	}
-	errText, _ := r.Propose(ctx, r.Supported(r.seed).Calls(acl.NewUsers())...)
+	errText, _ := r.Propose(ctx, r.seed.Calls(acl.NewUsers())...)
 	if errText != "" {
 		r.logger.Warn("could not replicate the configured users yet", "err", errText)
 	}
 	return errText == ""
-}
-
-// Supported returns configured users as far as all nodes know their rules. A node that is loading cannot tell.
-func (r *Registry) Supported(users *acl.Users) *acl.Users {
-	if r.backend.Loading() {
-		return users
-	}
-	return auth.UsersAt(r.backend.Level(), users)
 }
 
 // usersTimeout bounds the wait for the leader to change users.

@@ -37,8 +37,6 @@ const (
 	// a key has the number of clients.
 	KillClients   Topic = "kill"
 	UnblockClient Topic = "unblock"
-	// KeyspaceEvents takes a value of notify-keyspace-events, and has no rows.
-	KeyspaceEvents Topic = "keyspace-events"
 	// StandalonePorts takes nothing. The text of the one row is a link.Member.
 	StandalonePorts Topic = "standalone-ports"
 	// SyncedIndex takes nothing. A member that syncs every write has one row, whose count is its applied index.

@@ -11,7 +11,6 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/config"
-	"github.com/redoubtdb/redoubt/internal/base/release"
 	"github.com/redoubtdb/redoubt/resp/internal/clients/session"
 	"github.com/redoubtdb/redoubt/resp/internal/features/scripts"
 	"github.com/redoubtdb/redoubt/resp/internal/features/users"
@@ -171,8 +170,7 @@ func (k *Checker) needsMemory(s *session.Session, spec *command.Spec) bool {
 	case s.Txn.Open && spec.Name == "exec":
 		return s.Txn.Has(command.DenyOOM)
 	case s.Txn.Open && spec.RunsScript():
-		// Below this level the state machine would run the rest of a transaction whose script cannot start.
-		return k.Backend.Level() < release.Level070
+		return false // The state machine refuses the whole transaction if its script cannot start.
 	}
 	return spec.Is(command.DenyOOM)
 }

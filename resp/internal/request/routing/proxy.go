@@ -15,7 +15,7 @@ import (
 
 // ProxyRules returns the rules under which a client's current command runs. They are zero unless its proxy routes.
 func (r *Router) ProxyRules(s *session.Session) link.Rules {
-	if !s.Routes() || r.backend.Level() < link.RoutingLevel {
+	if !s.Routes() {
 		return link.Rules{}
 	}
 	return link.Rules{Routed: true, Rehearsal: r.enforces.Bool(), Owning: s.Shared.ProxyFor.Owning.Load()}

@@ -21,7 +21,7 @@ func (r *Router) ProxyTable(self string) link.Table {
 	st := r.backend.Slots()
 	if routes == nil || st == nil {
 		t := link.Table{Self: self, Shards: []link.Shard{{ID: self, Slots: allSlots}}, Gone: removedShards(r.LastSlots())}
-		if t.Enforced = r.enforces.Bool() && r.backend.Level() >= link.RoutingLevel; t.Enforced {
+		if t.Enforced = r.enforces.Bool(); t.Enforced {
 			t.Version = link.Digest(self)
 		}
 		return t

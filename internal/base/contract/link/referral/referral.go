@@ -4,7 +4,7 @@ package referral
 
 import "fmt"
 
-// Prefix begins the error. Nodes up to 1.0.0 say no more than this.
+// Prefix begins the error. Old releases say no more than this.
 const Prefix = "ERR REDOUBT LINK works only at a standalone port"
 
 const format = Prefix + "; this node of cluster %q has standalone-port %d and tls-standalone-port %d"
