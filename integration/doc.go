@@ -5,7 +5,7 @@
 //	clients      what clients see of a cluster, also while its leader changes
 //	compat       replies, dumps and replication, compared with real servers
 //	feeds        feeds of changes and their consumers
-//	manual       the manual's commands as written, and the console in a browser
+//	manual       the manual's commands as written, the console in a browser, and upgrades of the real packages
 //	members      forming a cluster, failovers, changes of members and upgrades
 //	migration    imports from Redis, cutovers and their proof
 //	pipelines    commands that arrive together, as on a connection that many callers share

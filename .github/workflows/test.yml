@@ -31,6 +31,8 @@ jobs:
         with:
           node-version: 26
       - run: .ci/run ${{ matrix.part }}
-      # Only root can make the machines on which the commands of the manual run.
+      # Only root can make the machines on which the commands of the manual run and the packages are installed.
       - if: matrix.part == 'check-processes'
-        run: REDOUBT_BIN="$PWD/bin/redoubt-under-test" go test -exec 'sudo --preserve-env=REDOUBT_BIN' -run '^TestPage' ./integration/manual
+        run: >-
+          REDOUBT_BIN="$PWD/bin/redoubt-under-test" go test -exec "sudo --preserve-env=REDOUBT_BIN env PATH=$PATH"
+          -run '^Test(Page|Packages)' ./integration/manual/...

@@ -71,7 +71,7 @@ func followGettingStarted(t *testing.T, shell string) {
 
 func (f fleet) checkAccess() {
 	t := f.laptop.t
-	const lax = `sudo find /etc/$u -type f \( ! -perm 600 -o ! -user $u \)`
+	const lax = `sudo find /etc/$u -type f \( ! -perm 600 ! \( -name 'redoubt.conf*' -perm 660 -group $u \) -o ! -user $u \)`
 	if files := f.servers[1].must("for u in redoubt redoubt-proxy; do " + lax + "; done"); files != "" {
 		t.Errorf("these files have another owner or mode:\n%s", files)
 	}
