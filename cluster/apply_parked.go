@@ -9,6 +9,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/internal/writes/poison"
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
 // A parked applier returns committed entries to Raft unapplied, so that the node keeps voting and storing entries. It
@@ -82,6 +83,6 @@ func (n *Node) openGuard() (*poison.Guard, error) {
 	s := n.cfg.Storage
 	return poison.Open(poison.Config{
 		Stable: s.FallibleStable(), // The guard writes while the machine is locked.
-		Log:    n.logs, Proves: fsm.Level(s.Level()) >= fsm.LevelGuards, Fail: n.StorageFailed, Progress: s.ApplyProgress(),
+		Log:    n.logs, Proves: fsm.Level(s.Level()) >= release.LevelGuards, Fail: n.StorageFailed, Progress: s.ApplyProgress(),
 	})
 }

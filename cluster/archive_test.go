@@ -14,10 +14,10 @@ import (
 
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/cluster/simtest"
-	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/internal/archive"
 	"github.com/redoubtdb/redoubt/internal/base/files/objstore"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 	"github.com/redoubtdb/redoubt/internal/testkit/archivetest"
 	"github.com/redoubtdb/redoubt/internal/testkit/s3test"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
@@ -211,12 +211,12 @@ func TestArchiveGoesOnThroughAnUpgrade(t *testing.T) {
 	b := &bucket{}
 	simtest.Run(t, simtest.Options{Tune: b.tune()}, func(s *simtest.Sim) {
 		m := s.NewMember("n1")
-		m.Bootstrap, m.Level = true, fsm.LevelFirst
+		m.Bootstrap, m.Level = true, release.Level010
 		m.Start()
 		writeFor(s, 2*time.Second)
 		m.Level = 0
 		m.Restart(time.Second)
-		s.WaitFor("the level to rise", time.Minute, func() bool { return m.Node().Machine().Level() > fsm.LevelFirst })
+		s.WaitFor("the level to rise", time.Minute, func() bool { return m.Node().Machine().Level() > release.Level010 })
 		writeFor(s, 2*time.Second)
 		if found := b.audit(s); found.Gaps > 0 {
 			t.Error(found)

@@ -26,7 +26,7 @@ func TestRollingUpgrade(t *testing.T) {
 			return least, most
 		}
 		for _, m := range s.Members() {
-			if _, most := levels(); most != fsm.LevelNewest.Unsharded() {
+			if _, most := levels(); most != fsm.LevelNewest {
 				t.Errorf("level %d before %s is upgraded", most, m.ID)
 			}
 			m.Crash()
@@ -111,7 +111,7 @@ func TestUpgradeWaitsForApproval(t *testing.T) {
 // A majority that starts on the log of an old release serves at the lowest level of this one. Neither the setting nor
 // the record of the third member holds that back.
 func TestOldLogIsRaisedBeforeItIsServed(t *testing.T) {
-	for _, old := range []fsm.Level{fsm.LevelServerIDs, release.Level110} {
+	for _, old := range []fsm.Level{release.LevelServerIDs, release.Level110} {
 		build := old
 		tune := func(_ string, c *cluster.Config) { c.Level, c.AutoFinalize = build, func() bool { return false } }
 		simtest.Run(t, simtest.Options{Tune: tune}, func(s *simtest.Sim) {

@@ -9,8 +9,8 @@ import (
 
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/cluster/simtest"
-	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
@@ -21,7 +21,7 @@ func poison(s *simtest.Sim, victims ...*simtest.Member) {
 	s.MustWrite("SET", "k", "before")
 	s.WaitConverged()
 	for _, m := range s.Up() { // Only a directory that old builds refuse can hold a proof.
-		s.WaitFor("the level to be saved", 5*time.Second, func() bool { return m.Disk().Level() >= uint32(fsm.LevelGuards) })
+		s.WaitFor("the level to be saved", 5*time.Second, func() bool { return m.Disk().Level() >= uint32(release.LevelGuards) })
 	}
 	for _, m := range victims {
 		m.DieOn(poisonKey)

@@ -9,6 +9,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/internal/entries/links"
 	"github.com/redoubtdb/redoubt/fsm/internal/entries/units"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
 // Target receives the replies of one proposal, which occupies Units consecutive units of an entry.
@@ -307,5 +308,5 @@ func (m *machine) runCall(tx *engine.Tx, c *command.Call, r command.Reply) error
 // allowedDuringImport reports whether a client's command takes effect during an import. Clients can publish and load
 // scripts, but their scripts run read-only.
 func allowedDuringImport(tx *engine.Tx, spec *command.Spec) bool {
-	return spec.Is(command.PubSub) || (spec.Name == "script|load" && tx.HasLevel(engine.LevelGuards))
+	return spec.Is(command.PubSub) || (spec.Name == "script|load" && tx.HasLevel(release.LevelGuards))
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/backup"
 	"github.com/redoubtdb/redoubt/fsm/internal/bulk/spool"
 	"github.com/redoubtdb/redoubt/fsm/script"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
@@ -231,10 +232,10 @@ func TestRestoreRejectsNewerStreams(t *testing.T) {
 		level Level
 		ok    bool
 	}{
-		{"XADD s IDMP p i * f v", LevelCommands - 1, false},
-		{"XNACK s g FAIL IDS 1 1 FORCE", LevelCommands - 1, false},
-		{"XDEL s 1", LevelCommands - 1, true},
-		{"XADD s IDMP p i * f v", LevelCommands, true},
+		{"XADD s IDMP p i * f v", release.LevelCommands - 1, false},
+		{"XNACK s g FAIL IDS 1 1 FORCE", release.LevelCommands - 1, false},
+		{"XDEL s 1", release.LevelCommands - 1, true},
+		{"XADD s IDMP p i * f v", release.LevelCommands, true},
 	} {
 		source, r := newReplicas(t), newReplicas(t)
 		source.applyLines(EntryCalls, "XADD s 1 f v", "XADD s 2 f v", "XGROUP CREATE s g 0", tc.line)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/rdb"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 	"github.com/redoubtdb/redoubt/internal/testkit/replytest"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
@@ -176,11 +177,11 @@ func TestBloomFiltersOfValkey(t *testing.T) {
 }
 
 func TestBloomWaitsForItsLevel(t *testing.T) {
-	old := foundedAt(t, LevelGuards)
+	old := foundedAt(t, release.LevelGuards)
 	for _, payload := range []string{valkeyPayload(), call(t, withRoom(t, 0, "BF.ADD f a"), "DUMP", "f").Str} {
 		replyHas(t, call(t, old, "RESTORE", "f", "0", payload), "Bad data format")
 	}
-	if level := Level(callOf("BF.ADD", "f", "a").Spec.Level); level != LevelDocuments {
+	if level := Level(callOf("BF.ADD", "f", "a").Spec.Level); level != release.LevelDocuments {
 		t.Errorf("BF.ADD has level %d", level)
 	}
 }

@@ -6,7 +6,6 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/internal/entries/units"
-	"github.com/redoubtdb/redoubt/fsm/internal/memory/oom"
 	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
@@ -18,7 +17,7 @@ type Budget struct {
 	// Peak bounds the data plus what the running command allocates. A command that would exceed it is refused.
 	Peak int64 `json:"peak,omitempty"`
 
-	// The others are set from LevelMemory on.
+	// The others are set from release.LevelMemory on.
 
 	// Indexes is about what the search indexes take on the leader. Peak covers them too.
 	Indexes int64 `json:"indexes,omitempty"`
@@ -43,7 +42,7 @@ func (m *machine) applyBudget(b Budget) error {
 	if min(b.Data, b.Peak, b.Indexes, b.Machine, b.InUse, b.ScriptSteps) < 0 {
 		return ErrEntryCorrupt
 	}
-	if m.cluster.Level < LevelMemory {
+	if m.cluster.Level < release.LevelMemory {
 		b = Budget{Data: b.Data, Peak: b.Peak}
 	}
 	if m.cluster.Level < release.Level070 {
@@ -110,7 +109,7 @@ func (m *machine) bounds() (out engine.Bounds) {
 	_, records := m.feeds().Memory()
 	inUse := min(b.InUse, m.core.DBs[0].Total.Bytes+out.Indexes+records)
 	out.Machine = max(b.Machine-inUse, b.Machine/machineShareMin)
-	if m.cluster.Level >= oom.LevelReserves {
+	if m.cluster.Level >= release.LevelReserves {
 		// Peak is below Data while a member's heap is fragmented, and the data may then be anywhere between them.
 		out.Consumers = max(b.Data-b.Peak, 0) + b.Data/consumerShare
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 	"github.com/redoubtdb/redoubt/internal/testkit/replytest"
 )
 
@@ -22,7 +23,7 @@ func setBudget(t testing.TB, m *machine, b Budget) {
 
 //test:checkptr
 func TestMachineRefusesOnlyWhatCannotFit(t *testing.T) {
-	m := atLevel(t, LevelMemory)
+	m := atLevel(t, release.LevelMemory)
 	setBudget(t, m, Budget{Machine: 8 << 20})
 	execute(t, m, "RPUSH orders"+numbered(1000, "1"))
 	for _, c := range [][2]string{
@@ -68,7 +69,7 @@ func TestMachineDiscardsATransactionAsAWhole(t *testing.T) {
 }
 
 func TestBudgetLeavesRoomForIndexes(t *testing.T) {
-	for level, refuses := range map[Level]bool{LevelDocuments: false, LevelMemory: true} {
+	for level, refuses := range map[Level]bool{release.LevelDocuments: false, release.LevelMemory: true} {
 		m := atLevel(t, level)
 		execute(t, m, "FT.CREATE i SCHEMA f TAG")
 		setBudget(t, m, Budget{Data: 8 << 20, Peak: 10 << 20, Indexes: 6 << 20})

@@ -15,6 +15,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/script"
 	"github.com/redoubtdb/redoubt/fsm/store"
 	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 	"github.com/redoubtdb/redoubt/internal/testkit/replytest"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
@@ -389,7 +390,7 @@ func TestScriptMemoryWithoutBudget(t *testing.T) {
 		for i = 1, #due do redis.call('rpush', 'b', due[i]) end
 		return due`
 	const exceed = `redis.call('set', 'half', 1) return redis.call('mget', 's', 's')[1][1]`
-	for level, want := range map[Level][2]string{LevelCompat: {"0", "index"}, LevelGuards: {"600", "nothing stays"}} {
+	for level, want := range map[Level][2]string{release.LevelCompat: {"0", "index"}, release.LevelGuards: {"600", "nothing stays"}} {
 		m := newMachine()
 		applyNext(t, m, rawEntry(EntryInit, testTime, toJSON(t, Genesis{ClusterID: "test", Databases: 1, Level: level})))
 		execute(t, m, "RPUSH a"+numbered(600, strings.Repeat("x", 1000)))

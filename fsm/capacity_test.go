@@ -14,6 +14,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/internal/bulk/snapfile"
 	"github.com/redoubtdb/redoubt/fsm/rdb"
 	"github.com/redoubtdb/redoubt/fsm/store"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
@@ -185,11 +186,11 @@ func (f readerFunc) Read(b []byte) (int, error) { return f(b) }
 // A node under a memory limit frees its keys before it loads a snapshot, unless it could not use that snapshot anyway.
 func TestSnapshotInstallDropsFirst(t *testing.T) {
 	source := limitedMachine(t, Resources{}, "new", 6000)
-	source.setLevel(LevelHashes)
+	source.setLevel(release.LevelHashes)
 	file := snapshotBytes(t, source.Snapshot())
 	var over int64
 	m := limitedMachine(t, Resources{MemoryLimit: 10 << 20, OnOverCapacity: func(memory, _ int64) { over += memory }}, "old", 3000)
-	m.SetMaxLevel(LevelFirst)
+	m.SetMaxLevel(release.Level010)
 	if err := m.Restore(bytes.NewReader(file)); !errors.Is(err, ErrLevel) || m.Loading() {
 		t.Fatalf("a snapshot of a higher level: %v", err)
 	}

@@ -6,6 +6,7 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 	"maps"
 	"slices"
 
@@ -65,7 +66,7 @@ type Recovery struct {
 	ClusterID string `json:"cluster_id"`
 	// Incarnation is the incarnation that a shard takes as it fences itself. See slots.NewIncarnation.
 	Incarnation uint64 `json:"age,omitempty"`
-	// Voters, if not nil, names the members that are to vote. The others become standbys, from LevelZones on. It is a
+	// Voters, if not nil, names the members that are to vote. The others become standbys, from release.LevelZones on. It is a
 	// pointer so that programs can compare a Recovery.
 	Voters *[]string `json:"voters,omitempty"`
 }
@@ -116,20 +117,20 @@ type MemberArchive struct {
 
 // At returns the record as a cluster at level l stores it: without the fields that an older build would drop.
 func (mem Member) At(l Level) Member {
-	if l < LevelGuards {
+	if l < release.LevelGuards {
 		mem.TLSPort = 0
 		mem.MemoryLimit = 0
 	}
-	if l < LevelZones {
+	if l < release.LevelZones {
 		mem.Zone, mem.LeaderZones, mem.AvoidsLead = "", "", false
 	}
-	if l < LevelServerIDs {
+	if l < release.LevelServerIDs {
 		mem.ServerID = ""
 	}
-	if l < LevelMemory {
+	if l < release.LevelMemory {
 		mem.MachineMemory = 0
 	}
-	if l < LevelArchiveSettings {
+	if l < release.LevelArchiveSettings {
 		mem.Archive = MemberArchive{}
 	}
 	return mem
@@ -203,14 +204,14 @@ func (m *machine) beginTerm(index uint64, l TermStart) {
 
 func (c *clusterState) recover(r Recovery) {
 	c.ID = r.ClusterID
-	if r.Voters == nil || len(*r.Voters) == 0 || c.Level < LevelZones {
+	if r.Voters == nil || len(*r.Voters) == 0 || c.Level < release.LevelZones {
 		return
 	}
 	for _, id := range slices.Sorted(maps.Keys(c.members)) {
 		mem := c.members[id]
 		mem.Standby = !slices.Contains(*r.Voters, id)
 		c.members[id] = mem
-		if mem.Standby && mem.Zone != "" && c.Level >= LevelServerIDs && !slices.Contains(c.lostZones, mem.Zone) {
+		if mem.Standby && mem.Zone != "" && c.Level >= release.LevelServerIDs && !slices.Contains(c.lostZones, mem.Zone) {
 			c.lostZones = append(c.lostZones, mem.Zone)
 		}
 	}

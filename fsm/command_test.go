@@ -11,6 +11,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/store"
 	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 	"github.com/redoubtdb/redoubt/internal/testkit/replytest"
 )
 
@@ -141,7 +142,7 @@ func TestScanSeesEveryKeyThatStays(t *testing.T) {
 
 // Keys whose hashes begin alike must be returned in one page, because a cursor cannot point between them.
 func TestScanKeepsAHashTogether(t *testing.T) {
-	for level, droppedBits := range map[Level]int{LevelFirst: 1, LevelNewest: 33} {
+	for level, droppedBits := range map[Level]int{release.Level010: 1, LevelNewest: 33} {
 		m := machineOfLevel(t, level)
 		for i := range 20 {
 			hash := uint64(2+i%2*2)<<droppedBits + uint64(i/10)<<(droppedBits-1)

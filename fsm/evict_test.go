@@ -9,6 +9,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/internal/memory/evict"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
 // evict applies the victims that replica 0 chooses until it finds no more.
@@ -124,7 +125,7 @@ func TestEvictionOfAllKeys(t *testing.T) {
 //test:race
 func TestEvictionOfAKeyLongerThanAnEntry(t *testing.T) {
 	r := newReplicas(t)
-	r.apply(EntryLevel, AppendLevel(nil, LevelGuards))
+	r.apply(EntryLevel, AppendLevel(nil, release.LevelGuards))
 	r.applyLines(EntryCalls, "SET "+strings.Repeat("k", 2*evict.KeyBytesMax)+" v")
 	r.setEviction(engine.Eviction{Limit: 1, Policy: engine.EvictionPolicies["allkeys-lru"], Samples: 5})
 	if n := len(r.m[0].EvictionCandidates(r.now, 1)); n > 32 {

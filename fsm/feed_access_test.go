@@ -7,6 +7,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 	"github.com/redoubtdb/redoubt/internal/testkit/replytest"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
@@ -110,7 +111,7 @@ func TestFeedAsksForTheTypesThatItHolds(t *testing.T) {
 	f.expectShown(read, false)
 	f.m = restored(t, snapshotOf(t, f.m))
 	f.expectShown(read, false)
-	f.m.setLevel(LevelFeeds)
+	f.m.setLevel(release.LevelFeeds)
 	f.expectShown(read, true)
 }
 

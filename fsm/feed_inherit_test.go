@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/redoubtdb/redoubt/fsm/slots"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
@@ -117,7 +118,7 @@ func TestFeedGroupsFollowAsTheyAreAtTheMove(t *testing.T) {
 func TestFeedGroupsDoNotFollowBeforeTheUpgrade(t *testing.T) {
 	h := newHeir(t, "")
 	h.follower = nil
-	h.target.setLevel(LevelFeeds)
+	h.target.setLevel(release.LevelFeeds)
 	h.open()
 	h.finishMove(strings.NewReplacer())
 	if got := groupsAtTarget(&fed{t: t, m: h.target}); got != "" || h.target.Slots().Owned.Empty() {

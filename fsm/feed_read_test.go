@@ -9,6 +9,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 	"github.com/redoubtdb/redoubt/internal/testkit/feedmirror"
 	"github.com/redoubtdb/redoubt/internal/testkit/replytest"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
@@ -229,7 +230,7 @@ func TestFeedScanKeepsItsRateBesideAGroup(t *testing.T) {
 func TestFeedGetsItsIdentityWithTheLevel(t *testing.T) {
 	f := newFed(t, "")
 	f.do("FEED DROP f")
-	f.m.setLevel(LevelFeeds)
+	f.m.setLevel(release.LevelFeeds)
 	f.expect("FEED CREATE f ORDERED g", "unknown option")
 	f.do("FEED CREATE f", "SET old 1")
 	f.expectRecords("key prev feed", "old")

@@ -8,6 +8,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/internal/feed"
 	"github.com/redoubtdb/redoubt/internal/base/contract/changefeed"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
 // FeedStep is the body of EntryFeeds.
@@ -65,7 +66,7 @@ func (m *machine) permissionsOfExisting(name string) *acl.Permissions {
 // recheckFeedReaders follows a change of the users. A blocked XREADGROUP does not know its user, so it has to come
 // again.
 func (m *machine) recheckFeedReaders() {
-	if m.core.Feeds != nil && m.core.Level >= feed.LevelAccess {
+	if m.core.Feeds != nil && m.core.Level >= release.LevelFeedAccess {
 		m.core.UnblockFeedReaders()
 	}
 }

@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/fsm/internal/memory/oom"
 	"github.com/redoubtdb/redoubt/fsm/script"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 	"github.com/redoubtdb/redoubt/internal/testkit/replytest"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
@@ -68,7 +68,7 @@ func TestWhatWorksWhenMemoryIsFull(t *testing.T) {
 		{belowPeak, beforeDel("EVALSHA", script.SHA(writingScript), "0"), "", "EXECABORT"},
 		{belowPeak, beforeDel("FCALL", "f", "0"), "", "EXECABORT"},
 	} {
-		for level, want := range map[Level]string{oom.LevelReserves - 1: c.former, oom.LevelReserves: c.want} {
+		for level, want := range map[Level]string{release.LevelReserves - 1: c.former, release.LevelReserves: c.want} {
 			m := fullMachine(t, level, c.excess)
 			before := m.Memory()
 			if got := errorWhenFull(t, m, c.unit); got != want || got != "" && m.Memory() != before {
@@ -90,19 +90,19 @@ func TestScriptWithoutRoomCopiesLittle(t *testing.T) {
 }
 
 func TestReserveForStagedWrites(t *testing.T) {
-	m := fullMachine(t, oom.LevelReserves, 1)
+	m := fullMachine(t, release.LevelReserves, 1)
 	name := strings.Repeat("n", 600_000) // The reserve is an eighth of 8 MB.
 	for _, c := range []struct {
 		id, want string
 		level    Level
 		args     []string
 	}{
-		{"too early", "OOM", oom.LevelReserves - 1, []string{"DEL", name}},
-		{"stores", "OOM", oom.LevelReserves, []string{"SET", name, "v"}},
-		{"frees nothing", "OOM", oom.LevelReserves, []string{"PUBLISH", name, "v"}},
-		{"too large", "OOM", oom.LevelReserves, []string{"DEL", name, name, name}},
-		{"first", "", oom.LevelReserves, []string{"DEL", name, "job"}},
-		{"second", "TRYAGAIN", oom.LevelReserves, []string{"DEL", name}},
+		{"too early", "OOM", release.LevelReserves - 1, []string{"DEL", name}},
+		{"stores", "OOM", release.LevelReserves, []string{"SET", name, "v"}},
+		{"frees nothing", "OOM", release.LevelReserves, []string{"PUBLISH", name, "v"}},
+		{"too large", "OOM", release.LevelReserves, []string{"DEL", name, name, name}},
+		{"first", "", release.LevelReserves, []string{"DEL", name, "job"}},
+		{"second", "TRYAGAIN", release.LevelReserves, []string{"DEL", name}},
 	} {
 		got := ""
 		for part := range StageCalls(c.level, c.id, command.AppendCall(nil, 0, words(c.args...)), 400_000) {

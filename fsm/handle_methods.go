@@ -436,7 +436,7 @@ func (m *Machine) OnPublish(listen func(channel, message string)) {
 	m.hidden.(*machine).OnPublish(listen)
 }
 
-// OnMail is like OnPublish, and also passes each message's serial number, which is 0 below LevelMail.
+// OnMail is like OnPublish, and also passes each message's serial number, which is 0 below release.LevelMail.
 //
 //go:noinline
 func (m *Machine) OnMail(listen func(serial uint64, channel, message string)) {

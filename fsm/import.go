@@ -66,7 +66,7 @@ func (m *machine) applyImport(index uint64, body []byte, seed uint64) error {
 	if s.Source != nil {
 		next.ImportSource = *s.Source
 	}
-	if s.Flush && m.cluster.Level >= LevelImports {
+	if s.Flush && m.cluster.Level >= release.LevelImports {
 		next.Failed, next.Failure, next.FailedKeys, next.GuessedTimes = 0, "", "", ""
 	}
 	m.cluster.terms[0].Import = &next
@@ -106,7 +106,7 @@ func (m *machine) applyImported(im *Import, units []byte, seed uint64, flush boo
 	}
 	m.reader.Reset(&m.core, units)
 	for u := m.reader.Next(&m.core); u != nil; u = m.reader.Next(&m.core) {
-		r := &importstate.Reply{Reply: command.Discard, Import: im, Call: &u.Calls[0], NamesCall: m.cluster.Level >= LevelImports}
+		r := &importstate.Reply{Reply: command.Discard, Import: im, Call: &u.Calls[0], NamesCall: m.cluster.Level >= release.LevelImports}
 		if tx.HasLevel(release.Level070) {
 			r.Call.Spec = m.reader.Lookup(r.Call.Args, lookupLogged)
 			r.Inspect(tx)

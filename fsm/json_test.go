@@ -12,6 +12,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/rdb"
 	"github.com/redoubtdb/redoubt/fsm/redisimport"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 	"github.com/redoubtdb/redoubt/internal/testkit/replytest"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
@@ -195,7 +196,7 @@ func TestJSONPowerIsCorrectlyRounded(t *testing.T) {
 
 // An older build would refuse each of these, so a newer one must too.
 func TestJSONWaitsForItsLevel(t *testing.T) {
-	old, source := foundedAt(t, LevelGuards), withRoom(t, 0, "JSON.SET d $ 1")
+	old, source := foundedAt(t, release.LevelGuards), withRoom(t, 0, "JSON.SET d $ 1")
 	replyHas(t, call(t, old, "RESTORE", "d", "0", modulePayload(3, "1")), "Bad data format")
 	for _, rule := range []string{"+@json", "(~* -@BLOOM)", `(~* "+@search")`, `("\x2b@json")`} {
 		unit := command.AppendCall(nil, 0, acl.SetCall("u", acl.Defaults{}, []string{rule}))
@@ -204,12 +205,12 @@ func TestJSONWaitsForItsLevel(t *testing.T) {
 	}
 	var backup bytes.Buffer
 	testenv.Must(t, source.Snapshot().WriteBackup(&backup, BackupMeta{}))
-	for level, want := range map[Level]error{LevelDocuments - 1: errBackupTooNew, LevelDocuments: nil} {
+	for level, want := range map[Level]error{release.LevelDocuments - 1: errBackupTooNew, release.LevelDocuments: nil} {
 		if err := CheckBackupLevel(bytes.NewReader(backup.Bytes()), level); err != want {
 			t.Errorf("the backup at level %d: %v", level, err)
 		}
 	}
-	err := importFile(backup.Bytes(), redisimport.Options{Level: uint32(LevelGuards)}, nil)
+	err := importFile(backup.Bytes(), redisimport.Options{Level: uint32(release.LevelGuards)}, nil)
 	if !errors.Is(err, rdb.ErrUnsupported) {
 		t.Errorf("the import ends with %v", err)
 	}

@@ -5,9 +5,6 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/engine"
 )
 
-// LevelKeyspaceEvents has a value of notify-keyspace-events for the whole cluster.
-const LevelKeyspaceEvents Level = command.LevelKeyspaceEvents
-
 func init() {
 	spec := command.Spec{Name: command.CallKeyspaceEvents, Arity: 2, Flags: command.NoScript}
 	logTable.Add(engine.Bind(&engine.Command{Spec: spec, Run: execKeyspaceEvents}))

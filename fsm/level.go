@@ -5,8 +5,6 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/redoubtdb/redoubt/fsm/engine"
-	"github.com/redoubtdb/redoubt/fsm/internal/feed"
 	"github.com/redoubtdb/redoubt/fsm/store"
 	"github.com/redoubtdb/redoubt/internal/base/redisversion"
 	"github.com/redoubtdb/redoubt/internal/base/release"
@@ -17,75 +15,8 @@ import (
 // the leader proposes once every member supports it (docs/adr/0028).
 type Level uint32
 
-// A number never changes its meaning. These are the levels that other packages or programs ask for by name. From level
-// 13 on, each release has one level, which internal/base/release names, and a feature declares its constant beside its
-// own code. The levels of commands are in command_levels.go.
-const (
-	// LevelFirst is release 0.1.0. Level 0 behaves the same.
-	LevelFirst Level = 1
-	// LevelHashes raises the listpack limit of hashes from 128 fields to Redis 7.0's 512.
-	LevelHashes Level = 2
-	// LevelScriptRollback rolls back the writes of a script that hits a limit, and allows more steps to a script that
-	// has written.
-	LevelScriptRollback Level = engine.LevelScriptRollback
-	// LevelImports names the command and key in an import's first failure, clears failures at a full resynchronization,
-	// and lets an import switch its source.
-	LevelImports Level = 4
-	// LevelSkips lets an import skip values of unsupported types.
-	LevelSkips Level = 5
-	// LevelCommands has the commands and options of Redis 7.4 to 8.10 and of Valkey 9 that release 0.1.0 lacks.
-	LevelCommands Level = engine.LevelCommands
-	// LevelShards has slot ownership and migrations. A cluster without other shards skips it.
-	LevelShards Level = 7
-	// LevelCompat corrects replies and effects of the commands newer than Redis 7.0 to those of Redis 8.8.
-	LevelCompat Level = engine.LevelCompat
-	// LevelGuards keeps one entry from taking all nodes down, and later writes from undoing acknowledged ones.
-	LevelGuards Level = engine.LevelGuards
-	// LevelZones has the zones of members.
-	LevelZones Level = 10
-	// LevelArchive is another name of LevelZones. The archive itself needs no level.
-	LevelArchive = LevelZones
-	// LevelDocuments has JSON, search and Bloom filters, and the same math in scripts on every processor.
-	LevelDocuments Level = engine.LevelDocuments
-	// LevelServerIDs lets Raft know each new member by its data directory instead of by its name alone.
-	LevelServerIDs Level = 12
-	// LevelSearchFeatures has indexes in other languages than English, synonyms, dictionaries and suggestions.
-	LevelSearchFeatures Level = engine.LevelSearchFeatures
-	// LevelSearchFilters lets FT.DROPINDEX DD read an index's FILTER and paths as Redis 8 does.
-	LevelSearchFilters Level = engine.LevelSearchFilters
-	// LevelMemory bounds commands by the memory of the members' machines, counts search indexes in the budget, and has
-	// the estimates that were corrected by measurement.
-	LevelMemory Level = engine.LevelMemory
-	// LevelArchiveSettings has each member's archive settings in its record, so that a leader can honour the safest.
-	LevelArchiveSettings Level = 12
-	// LevelRedis8 reports Redis 8.4 or a chosen version, behaves as that release does, and has ACLs by database.
-	LevelRedis8 Level = engine.LevelRedis8
-	// LevelSketches has cuckoo filters, count-min sketches, top-k and t-digest, with their ACL categories.
-	LevelSketches Level = engine.LevelSketches
-	// LevelFeeds has change feeds.
-	LevelFeeds Level = engine.LevelFeeds
-	// LevelNewerPayloads lets RESTORE and FUNCTION RESTORE read the payloads of Redis 8.8 and Valkey 9.1.
-	LevelNewerPayloads Level = engine.LevelNewerPayloads
-	// LevelKeyLocking lets scripts and functions declare the flag allow-key-locking.
-	LevelKeyLocking Level = engine.LevelKeyLocking
-	// LevelMail numbers the messages between shards.
-	LevelMail Level = engine.LevelMail
-	// LevelFeedPositions gives feeds an identity and ordered groups, and their records the ID of their predecessor.
-	LevelFeedPositions Level = feed.LevelPositions
-	// levelLostSlots keeps the notice that the keys of some slots were lost through a recovery.
-	levelLostSlots Level = release.Level050
-
-	// LevelNewest is the highest level that this build supports.
-	LevelNewest = max(release.Level120, levelNewestCommand)
-)
-
-// Unsharded returns the level at which a cluster without other shards runs if its nodes support l.
-func (l Level) Unsharded() Level {
-	if l == LevelShards {
-		return LevelCommands
-	}
-	return l
-}
+// LevelNewest is the highest level that this build supports. Package release has the table of all levels.
+const LevelNewest = max(release.Level120, levelNewestCommand)
 
 // ErrLevel means that an entry, snapshot or data directory needs a level that this build does not support.
 var ErrLevel = errors.New("the cluster uses features that this build does not support; upgrade this node")
@@ -136,7 +67,7 @@ func (m *machine) setLevel(l Level) {
 
 // sizeRule returns the encoding limits that apply at this level.
 func (l Level) sizeRule() store.SizeRule {
-	if l < LevelHashes {
+	if l < release.LevelHashes {
 		return store.ByFirstReleaseRules
 	}
 	return store.ByRedisRules

@@ -8,6 +8,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/store"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
@@ -77,10 +78,10 @@ func TestLevelUnknown(t *testing.T) {
 // The listpack limit of hashes follows the level. A hash that is already a hashtable stays one.
 func TestLevelHashes(t *testing.T) {
 	m := machineAt(t, LevelNewest)
-	m.setLevel(LevelFirst)
+	m.setLevel(release.Level010)
 	fill := "for i = 1, 200 do redis.call('HSET', KEYS[1], i, i) end redis.call('RESTORE', KEYS[2], 0, redis.call('DUMP', KEYS[1]))"
 	mustApply(t, m, 2, entryOf(testTime, 0, []string{"EVAL", fill, "2", "a", "b"}))
-	mustApply(t, m, 3, levelEntry(LevelHashes))
+	mustApply(t, m, 3, levelEntry(release.LevelHashes))
 	mustApply(t, m, 4, entryOf(testTime, 0, []string{"EVAL", fill, "2", "c", "d"}, []string{"HSET", "a", "f", "v"}))
 	big := map[string]bool{}
 	for it := range m.core.DBs[0].Each {
@@ -100,11 +101,11 @@ func TestNodeCommandsFollowLevel(t *testing.T) {
 		"redis.pcall('waitaof').err == '" + errCallUnknown + "'",
 		"#redis.call('script', 'help') == 13",
 	} {
-		for _, level := range []Level{LevelCommands - 1, LevelCommands} {
+		for _, level := range []Level{release.LevelCommands - 1, release.LevelCommands} {
 			m := machineAt(t, LevelNewest)
 			m.setLevel(level)
 			mustApply(t, m, 2, entryOf(testTime, 0, []string{"EVAL", "if " + wasSo + " then redis.call('set', 'k', 1) end", "0"}))
-			if holds := len(m.Keyspaces()) > 0; holds != (level < LevelCommands) {
+			if holds := len(m.Keyspaces()) > 0; holds != (level < release.LevelCommands) {
 				t.Errorf("level %d: %s is %v", level, wasSo, holds)
 			}
 		}

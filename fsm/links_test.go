@@ -9,6 +9,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/contract/link"
 	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 	"github.com/redoubtdb/redoubt/internal/testkit/replytest"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
@@ -113,7 +114,7 @@ func TestLinkBelongsToItsUser(t *testing.T) {
 
 func TestLinksNeedTheirLevel(t *testing.T) {
 	m := newMachine()
-	applyNext(t, m, rawEntry(EntryInit, testTime, toJSON(t, Genesis{ClusterID: "c", Databases: 1, Level: link.Level - 1})))
+	applyNext(t, m, rawEntry(EntryInit, testTime, toJSON(t, Genesis{ClusterID: "c", Databases: 1, Level: release.LevelLinks - 1})))
 	if got := applyUnit(t, m, command.AppendCall(nil, 0, link.OpenCall("u"))); got.Str != link.ErrLevel {
 		t.Error(replytest.Render(got))
 	}
@@ -361,23 +362,23 @@ func TestLaterBatchEndsAWait(t *testing.T) {
 }
 
 func recordLinks(rec *logRecorder) {
-	rec.begin(link.Level)
+	rec.begin(release.LevelLinks)
 	open := command.AppendCall(nil, 0, link.OpenCall("u"))
 	probe := restored(rec.t, snapshotOf(rec.t, rec.m))
 	data := rec.entry(EntryCalls, open)
 	replies := &replytest.Recorder{}
 	testenv.Must(rec.t, probe.Apply(probe.Index()+1, data, []Target{{Units: 1, Reply: replies}}))
 	opened, _ := replies.Take()
-	rec.add(link.Level, data)
+	rec.add(release.LevelLinks, data)
 	l := testLink{user: "u", id: uint64(opened[0].Int)}
 	for _, body := range [][]byte{
 		l.units(1, "INCR n", "INCR n;GET n", "BLPOP q 0"), l.units(1, "INCR n"), appendLine(nil, "RPUSH q job"),
 		command.AppendCall(nil, 0, link.SettleCall(l.user, l.id, 2)), l.units(2, "INCR n"), l.units(3, "INCR n"),
 	} {
-		rec.log(link.Level, EntryCalls, body)
+		rec.log(release.LevelLinks, EntryCalls, body)
 		rec.compare()
 	}
 	rec.now += 61_000
-	rec.log(link.Level, EntryCalls, l.units(4, "INCR n"))
+	rec.log(release.LevelLinks, EntryCalls, l.units(4, "INCR n"))
 	rec.compare()
 }

@@ -4,6 +4,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/store"
 	"github.com/redoubtdb/redoubt/internal/base/contract/shardmail"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
 // OnPublish sets the listener for the messages that other shards must get. It sees what this shard's clients and
@@ -14,7 +15,7 @@ func (m *machine) OnPublish(listen func(channel, message string)) {
 	m.core.Events.Forward = listen
 }
 
-// OnMail is like OnPublish, and also passes each message's serial number, which is 0 below LevelMail.
+// OnMail is like OnPublish, and also passes each message's serial number, which is 0 below release.LevelMail.
 func (m *machine) OnMail(listen func(serial uint64, channel, message string)) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -78,7 +79,7 @@ func (m *machine) applyMessages(body []byte) error { return EachMessage(body, m.
 // applyMail delivers the messages that this shard has not had yet, after the news of a gap before them.
 func (m *machine) applyMail(body []byte) error {
 	h, err := EachMail(body, func(_, _ []byte) {})
-	if err != nil || m.core.Slots == nil || m.cluster.Level < LevelMail {
+	if err != nil || m.core.Slots == nil || m.cluster.Level < release.LevelMail {
 		return err
 	}
 	known, gap := m.core.Mail.Accept(h)

@@ -9,6 +9,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/internal/lua"
 	"github.com/redoubtdb/redoubt/fsm/script"
 	"github.com/redoubtdb/redoubt/fsm/slots"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
@@ -65,13 +66,13 @@ func TestMessagesForOtherShardsAreNumbered(t *testing.T) {
 }
 
 func recordMail(rec *logRecorder) {
-	rec.begin(LevelMail)
+	rec.begin(release.LevelMail)
 	found, err := AppendSlots(nil, slots.Step{Op: slots.OpFound})
 	testenv.Must(rec.t, err)
-	rec.log(LevelMail, EntrySlots, found)
+	rec.log(release.LevelMail, EntrySlots, found)
 	rec.must("PUBLISH news hello")
 	for _, body := range [][]byte{mailOf(0, 2), mailOf(1, 2), mailOf(5, 0)} {
-		rec.log(LevelMail, EntryMail, body)
+		rec.log(release.LevelMail, EntryMail, body)
 		rec.compare()
 	}
 }

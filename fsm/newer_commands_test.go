@@ -7,13 +7,14 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/rdb"
 	"github.com/redoubtdb/redoubt/fsm/rdb/rdbtest"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
-// Below LevelCommands, new commands and options fail exactly as in older builds.
+// Below release.LevelCommands, new commands and options fail exactly as in older builds.
 func TestLevelCommands(t *testing.T) {
 	r := newReplicas(t)
 	for _, m := range r.m {
-		m.setLevel(LevelCommands - 1)
+		m.setLevel(release.LevelCommands - 1)
 	}
 	for line, want := range map[string]string{
 		"XADD s ACKED * f v":                         "Invalid stream ID",
@@ -34,11 +35,11 @@ func TestLevelCommands(t *testing.T) {
 	r.expect("XINFO STREAM s", `"0-0", "groups"`)
 }
 
-// Below LevelCompat, logs replay as in older builds. The scripts cover the corrected behaviour.
+// Below release.LevelCompat, logs replay as in older builds. The scripts cover the corrected behaviour.
 func TestLevelCompat(t *testing.T) {
 	r := newReplicas(t)
 	for _, m := range r.m {
-		m.setLevel(LevelCompat - 1)
+		m.setLevel(release.LevelCompat - 1)
 	}
 	for _, c := range [][2]string{
 		{"SET k v", "OK"},
@@ -122,7 +123,7 @@ func TestEventsOfNewerCommands(t *testing.T) {
 
 func TestPropagateNewerCommands(t *testing.T) {
 	m, emitted := effectsOf(t)
-	m.setLevel(LevelCommands)
+	m.setLevel(release.LevelCommands)
 	const release = "XCLAIM s g  0 1-0 TIME 0 RETRYCOUNT 0 FORCE JUSTID"
 	for _, tc := range []eventCase{
 		{"INCREX n PX 5", "SELECT 0 | SET n 1 PXAT 1700000000005"},

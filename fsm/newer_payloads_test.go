@@ -44,7 +44,7 @@ func TestRestoreOfRecordedPayloads(t *testing.T) {
 		testenv.Must(t, json.Unmarshal(testenv.ReadFile(t, "testdata/payloads/"+server+".json"), &values))
 		for _, v := range values {
 			t.Run(server+"/"+v.Name, func(t *testing.T) {
-				replicasAt(t, LevelNewerPayloads-1).expectError(cmdutil.ErrDumpChecksum, "RESTORE", "k", "0", string(v.Payload))
+				replicasAt(t, release.LevelNewerPayloads-1).expectError(cmdutil.ErrDumpChecksum, "RESTORE", "k", "0", string(v.Payload))
 				r := newReplicas(t)
 				r.expect("RESTORE k 0", "OK", string(v.Payload))
 				for _, reply := range v.Replies {
@@ -63,7 +63,7 @@ func TestRestoreNamesWhatItLacks(t *testing.T) {
 		checksum  = cmdutil.ErrDumpChecksum
 		vectorSet = "\x07\x81\xbd\xe7\x2d\xa2\xbb\x1e\xb4\x00\x00"
 	)
-	r, old := newReplicas(t), replicasAt(t, LevelNewerPayloads-1)
+	r, old := newReplicas(t), replicasAt(t, release.LevelNewerPayloads-1)
 	for _, c := range []struct {
 		body          string
 		version       int
@@ -95,7 +95,7 @@ func TestFunctionRestoreFromNewerServers(t *testing.T) {
 	body := append([]byte{0xF5, 0x40, byte(len(code))}, code...)
 	for _, version := range []int{versionOfRedis8, versionOfValkey9} {
 		payload := rdbtest.Seal(slices.Clone(body), version)
-		replicasAt(t, LevelNewerPayloads-1).expectError(cmdutil.ErrDumpChecksum, "FUNCTION", "RESTORE", payload)
+		replicasAt(t, release.LevelNewerPayloads-1).expectError(cmdutil.ErrDumpChecksum, "FUNCTION", "RESTORE", payload)
 		r := newReplicas(t)
 		r.expect("FUNCTION RESTORE", "OK", payload)
 		r.expect("FCALL f 0", "7")
@@ -145,7 +145,7 @@ func TestKeyLockingFlag(t *testing.T) {
 	r.expect("FUNCTION LOAD", `"l"`, library)
 	r.expect("FCALL f 0", "7")
 
-	old := replicasAt(t, LevelKeyLocking-1)
+	old := replicasAt(t, release.LevelKeyLocking-1)
 	old.expectError("ERR Unexpected flag in script shebang: allow-key-locking", "EVAL", script, "0")
 	old.expect("FUNCTION LOAD", "unknown flag given", library)
 }

@@ -11,8 +11,8 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/internal/memory/evict"
-	"github.com/redoubtdb/redoubt/fsm/internal/memory/oom"
 	"github.com/redoubtdb/redoubt/internal/base/contract/keptsettings"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
@@ -70,68 +70,68 @@ func countedArgs(pattern string, n int) (args []string) {
 
 func recordMembers(rec *logRecorder) {
 	rec.begin(LevelNewest)
-	rec.log(LevelFirst, EntryTermStart, toJSON(rec.t, TermStart{Term: 2, NodeID: "a"}))
+	rec.log(release.Level010, EntryTermStart, toJSON(rec.t, TermStart{Term: 2, NodeID: "a"}))
 	// Digests cover the JSON of members, whose escapes are the choice of package encoding/json.
 	for _, id := range []string{"a", "b", "c", "<&>\b\f\x00\x7f\xff" + oddRunes} {
-		rec.log(LevelFirst, EntryMember, toJSON(rec.t, Member{
+		rec.log(release.Level010, EntryMember, toJSON(rec.t, Member{
 			ID: id, RaftAddr: "r", RespAddr: "c", Instance: "of " + id, Version: "1", Drained: id == "b", Witness: id == "c",
 			TLSPort: 1, MemoryLimit: 1 << 30, Zone: "east", LeaderZones: "east,west", AvoidsLead: true,
 		}))
 	}
 	rec.compare()
-	rec.log(LevelFirst, EntryForget, []byte("b"))
-	rec.log(LevelFirst, EntryRecover, toJSON(rec.t, Recovery{ClusterID: "next", Voters: &[]string{"a"}}))
-	rec.log(LevelGuards, EntryVoid, nil)
+	rec.log(release.Level010, EntryForget, []byte("b"))
+	rec.log(release.Level010, EntryRecover, toJSON(rec.t, Recovery{ClusterID: "next", Voters: &[]string{"a"}}))
+	rec.log(release.LevelGuards, EntryVoid, nil)
 	set, _ := encodeCalls("INCR n")
 	for term := range uint64(3) {
-		rec.log(LevelFirst, EntryForwarded, append(AppendForwarded(nil, term, false), set...))
+		rec.log(release.Level010, EntryForwarded, append(AppendForwarded(nil, term, false), set...))
 	}
-	rec.log(LevelFirst, EntryCallsOOM, set)
+	rec.log(release.Level010, EntryCallsOOM, set)
 }
 
 func recordInternalCalls(rec *logRecorder) {
 	rec.begin(LevelNewest)
 	log := func(from Level, args [][]byte) { rec.log(from, EntryCalls, command.AppendCall(nil, 0, args)) }
-	log(LevelFirst, acl.SetCall("app", acl.Defaults{}, []string{"on", ">secret", "%RW~app:*", "+@all", "-DEL", "(~b:* +get)"}))
-	log(LevelFirst, acl.SetCall("odd", acl.Defaults{}, []string{"+select|" + oddRunes}))
-	log(LevelFirst, acl.SetCall("gone", acl.Defaults{Channels: true}, nil))
-	log(LevelFirst, acl.DeleteCall("gone"))
+	log(release.Level010, acl.SetCall("app", acl.Defaults{}, []string{"on", ">secret", "%RW~app:*", "+@all", "-DEL", "(~b:* +get)"}))
+	log(release.Level010, acl.SetCall("odd", acl.Defaults{}, []string{"+select|" + oddRunes}))
+	log(release.Level010, acl.SetCall("gone", acl.Defaults{Channels: true}, nil))
+	log(release.Level010, acl.DeleteCall("gone"))
 	for _, key := range []string{"app:1", "other"} {
-		log(LevelFirst, acl.As("app", words("EVAL", "return redis.call('INCR', ARGV[1])", "0", key)))
+		log(release.Level010, acl.As("app", words("EVAL", "return redis.call('INCR', ARGV[1])", "0", key)))
 	}
-	log(LevelGuards, words(command.CallCacheScript, "return 1"))
-	log(LevelKeyspaceEvents, words(command.CallKeyspaceEvents, "gxE"))
+	log(release.LevelGuards, words(command.CallCacheScript, "return 1"))
+	log(release.LevelKeyspaceEvents, words(command.CallKeyspaceEvents, "gxE"))
 	recordKeptSettings(rec)
 
 	large := command.AppendCall(nil, 0, words("SET", "large", strings.Repeat("0123456789", 30)))
-	log(LevelGuards, StageCall("dropped", large, 0, 100))
-	log(LevelGuards, StageCall("kept", large, 0, 100))
+	log(release.LevelGuards, StageCall("dropped", large, 0, 100))
+	log(release.LevelGuards, StageCall("kept", large, 0, 100))
 	rec.compare()
-	log(LevelGuards, UnstageCall("dropped"))
-	log(LevelGuards, StageCall("kept", large, 100, len(large)))
-	log(LevelGuards, StagedCall("kept"))
-	for part := range StageCalls(oom.LevelReserves, "freeing", command.AppendCall(nil, 0, words("DEL", "large")), 8) {
-		log(oom.LevelReserves, part)
+	log(release.LevelGuards, UnstageCall("dropped"))
+	log(release.LevelGuards, StageCall("kept", large, 100, len(large)))
+	log(release.LevelGuards, StagedCall("kept"))
+	for part := range StageCalls(release.LevelReserves, "freeing", command.AppendCall(nil, 0, words("DEL", "large")), 8) {
+		log(release.LevelReserves, part)
 	}
-	log(oom.LevelReserves, StagedCall("freeing"))
+	log(release.LevelReserves, StagedCall("freeing"))
 
 	txn := []command.Call{callOf("INCR", "n"), callOf("LPUSH", "n", "x"), callOf("GET", "n")}
 	watches := rec.m.Watch(0, words("n"), 0)
 	for range 2 { // The first transaction changes the key that the second watches.
-		rec.log(LevelFirst, EntryCalls, command.AppendTxn(nil, watches, txn))
+		rec.log(release.Level010, EntryCalls, command.AppendTxn(nil, watches, txn))
 	}
 }
 
 // recordKeptSettings takes the settings through an edit that takes effect and one that is cancelled.
 func recordKeptSettings(rec *logRecorder) {
 	log := func(change string) {
-		rec.log(keptsettings.Level, EntryCalls, command.AppendCall(nil, 0, words(keptsettings.Call, change)))
+		rec.log(release.LevelKeptSettings, EntryCalls, command.AppendCall(nil, 0, words(keptsettings.Call, change)))
 	}
 	report := func(instance, limit string) {
 		log(`{"op":"report","instance":"` + instance + `","values":{"maxmemory":{"text":"` + limit + `"}}}`)
 	}
 	for _, id := range []string{"a", "b", "c"} {
-		rec.log(keptsettings.Level, EntryMember, []byte(`{"id":"`+id+`","instance":"`+id+`"}`))
+		rec.log(release.LevelKeptSettings, EntryMember, []byte(`{"id":"`+id+`","instance":"`+id+`"}`))
 	}
 	log(`{"op":"keep","by":"admin","values":{"archive-retention":{"text":"7d","number":604800000},` +
 		`"lfu-decay-time":{"text":"1","number":1},"lfu-log-factor":{"text":"10","number":10},"maxmemory":{"text":"0"},` +
@@ -163,7 +163,7 @@ func recordBlocked(rec *logRecorder) {
 		BZPOPMIN k 0
 		BZPOPMAX none k 0
 		BZMPOP 0 1 k MAX COUNT 2`) {
-		rec.log(LevelFirst, EntryCalls, command.AppendCall(nil, 0, splitWords(line)))
+		rec.log(release.Level010, EntryCalls, command.AppendCall(nil, 0, splitWords(line)))
 		rec.compare()
 		if strings.Contains(line, "BZ") {
 			rec.must("ZADD k 1 a 2 b 3 c")
@@ -175,7 +175,7 @@ func recordBlocked(rec *logRecorder) {
 		rec.must(line)
 	}
 	back := command.AppendTxn(nil, nil, []command.Call{callOf("LPUSH", "k", "a")})
-	rec.log(LevelGuards, EntryPutBack, AppendPutBack(nil, rec.m.Index(), back))
+	rec.log(release.LevelGuards, EntryPutBack, AppendPutBack(nil, rec.m.Index(), back))
 }
 
 func recordRemovals(rec *logRecorder) {
@@ -185,11 +185,11 @@ func recordRemovals(rec *logRecorder) {
 	}
 	rec.must("HSETEX hash PX 500 FIELDS 2 a 1 b 2")
 	rec.must("SET victim v")
-	rec.log(LevelFirst, EntryEvict, evict.Append(nil, 0, itemOf(rec.m, "victim").Version, "victim"))
+	rec.log(release.Level010, EntryEvict, evict.Append(nil, 0, itemOf(rec.m, "victim").Version, "victim"))
 	rec.now += 2000
-	rec.log(LevelFirst, EntryTick, nil)
+	rec.log(release.Level010, EntryTick, nil)
 	for range 3 {
-		rec.log(LevelFirst, EntryExpire, binary.LittleEndian.AppendUint32(nil, 7))
+		rec.log(release.Level010, EntryExpire, binary.LittleEndian.AppendUint32(nil, 7))
 		rec.compare()
 	}
 }
@@ -199,7 +199,7 @@ func recordImport(rec *logRecorder) {
 	log := func(s ImportStep, args ...string) {
 		body, err := AppendImport(nil, &s)
 		testenv.Must(rec.t, err)
-		rec.log(LevelFirst, EntryImport, command.AppendCall(body, 0, words(args...)))
+		rec.log(release.Level010, EntryImport, command.AppendCall(body, 0, words(args...)))
 		rec.compare()
 	}
 	key := "\xff\"" + oddRunes + strings.Repeat("é", 100)
@@ -234,7 +234,7 @@ func recordRestore(rec *logRecorder) {
 		source.must(line)
 	}
 	var backup bytes.Buffer
-	source.m.setLevel(LevelFirst) // Every level must be able to restore it.
+	source.m.setLevel(release.Level010) // Every level must be able to restore it.
 	testenv.Must(rec.t, source.m.Snapshot().WriteBackup(&backup, BackupMeta{}))
 
 	rec.begin(LevelNewest)
@@ -242,7 +242,7 @@ func recordRestore(rec *logRecorder) {
 	log := func(s RestoreStep, part []byte) {
 		body, err := AppendRestore(nil, s)
 		testenv.Must(rec.t, err)
-		rec.log(LevelFirst, EntryRestore, append(body, part...))
+		rec.log(release.Level010, EntryRestore, append(body, part...))
 		rec.compare()
 	}
 	log(RestoreStep{Op: RestoreBegin, ID: 1, Bytes: int64(backup.Len())}, nil)
@@ -253,15 +253,15 @@ func recordRestore(rec *logRecorder) {
 
 // recordUpgrade takes a cluster with data through all levels.
 func recordUpgrade(rec *logRecorder) {
-	rec.begin(LevelFirst)
-	for level := LevelFirst; level <= LevelNewest; level++ {
+	rec.begin(release.Level010)
+	for level := Level(release.Level010); level <= LevelNewest; level++ {
 		first := len(rec.from)
 		rec.log(level, EntryLevel, AppendLevel(nil, level))
 		rec.must(fmt.Sprint("HSET hash", level), countedArgs("f# #", 130)...)
 		rec.must("HSET hash1 level", fmt.Sprint(level))
-		if level >= LevelDocuments {
+		if level >= release.LevelDocuments {
 			rec.must(fmt.Sprint("JSON.SET json", level, " $"), `{"a":[1,"two",{}]}`)
-			rec.must(fmt.Sprint("JSON.ARRAPPEND json", LevelDocuments, " $.a 3"))
+			rec.must(fmt.Sprint("JSON.ARRAPPEND json", release.LevelDocuments, " $.a 3"))
 			rec.must("BF.ADD bloom", fmt.Sprint(level))
 			rec.must(fmt.Sprint("FT.CREATE index", level, " SCHEMA level NUMERIC"))
 		}
@@ -275,7 +275,7 @@ func recordUpgrade(rec *logRecorder) {
 func recordShard(rec *logRecorder, file string) {
 	dir := filepath.Join(rec.t.TempDir(), "move")
 	recordMove(rec.t, dir)
-	rec.addLog(LevelShards, testenv.ReadFile(rec.t, filepath.Join(dir, file)))
+	rec.addLog(release.LevelShards, testenv.ReadFile(rec.t, filepath.Join(dir, file)))
 }
 
 // recordCharges has the commands that take much more memory than their arguments.
@@ -464,7 +464,7 @@ func recordFilters(rec *logRecorder) {
 			calls = append(calls, callOf("HSET", fmt.Sprint(i), "v", v))
 		}
 		rec.must("FLUSHALL")
-		rec.log(LevelDocuments, EntryCalls, command.AppendTxn(nil, nil, calls))
+		rec.log(release.LevelDocuments, EntryCalls, command.AppendTxn(nil, nil, calls))
 		rec.must("FT.CREATE index FILTER", filter, "SCHEMA", "v", fieldType)
 		rec.must("FT.DROPINDEX index DD")
 		rec.must("KEYS *")

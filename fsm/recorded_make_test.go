@@ -11,6 +11,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 	"github.com/redoubtdb/redoubt/internal/testkit/replytest"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
@@ -73,7 +74,7 @@ func (rec *logRecorder) chapter(name string, r recording) chapter {
 }
 
 func (rec *logRecorder) begin(level Level) {
-	rec.log(LevelFirst, EntryInit, toJSON(rec.t, Genesis{ClusterID: "test", HashKey0: 1, HashKey1: 2, Databases: 16, Level: level}))
+	rec.log(release.Level010, EntryInit, toJSON(rec.t, Genesis{ClusterID: "test", HashKey0: 1, HashKey1: 2, Databases: 16, Level: level}))
 }
 
 func (rec *logRecorder) entry(k EntryKind, body []byte) []byte {
@@ -92,7 +93,7 @@ func (rec *logRecorder) add(from Level, data []byte) entryOutcome {
 
 func (rec *logRecorder) compare() {
 	rec.writes = 0
-	rec.log(LevelFirst, EntryCompare, nil)
+	rec.log(release.Level010, EntryCompare, nil)
 }
 
 // do logs a command line, followed by arguments that may have blanks.
@@ -162,13 +163,13 @@ func (rec *logRecorder) probe(s *command.Spec, body []byte) bool {
 	rec.probed[s.Name] = true
 	least := 1 + sort.Search(peakMax, func(n int) bool { return fits(n + 1) })
 	rec.setPeak(least - 1)
-	rec.log(max(LevelGuards, Level(s.Level)), EntryCalls, body)
+	rec.log(max(release.LevelGuards, Level(s.Level)), EntryCalls, body)
 	rec.setPeak(least)
 	return true
 }
 
 func (rec *logRecorder) setPeak(peak int) {
-	rec.log(LevelGuards, EntryBudget, toJSON(rec.t, Budget{Peak: int64(peak)}))
+	rec.log(release.LevelGuards, EntryBudget, toJSON(rec.t, Budget{Peak: int64(peak)}))
 }
 
 // Open implements replytest.Target.
@@ -201,7 +202,7 @@ func (rec *logRecorder) addLog(from Level, log []byte) {
 		data, err := strconv.Unquote(string(bytes.TrimSpace(line)))
 		testenv.Must(rec.t, err)
 		if len(rec.entries) == 0 { // The EntryInit is needed at every level.
-			rec.add(LevelFirst, []byte(data))
+			rec.add(release.Level010, []byte(data))
 		} else {
 			rec.add(from, []byte(data))
 		}

@@ -35,10 +35,10 @@ type recording struct{ first, last Level }
 // HGETDEL of an expired field had two results: the field stayed if a snapshot shared the hash, and was dropped
 // otherwise. Every later release keeps the field.
 var releasedRecordings = []recording{
-	{LevelFirst, LevelFirst},         // 0.1.0
-	{LevelCompat, LevelCompat},       // 0.2.0
-	{LevelFirst, LevelDocuments},     // 0.3.0
-	{LevelServerIDs, LevelServerIDs}, // 0.4.0
+	{release.Level010, release.Level010},             // 0.1.0
+	{release.LevelCompat, release.LevelCompat},       // 0.2.0
+	{release.Level010, release.LevelDocuments},       // 0.3.0
+	{release.LevelServerIDs, release.LevelServerIDs}, // 0.4.0
 	{release.Level050, release.Level050},
 	{release.Level060, release.Level060},
 	{release.Level070, release.Level070},
@@ -103,7 +103,7 @@ func TestRecordedLog(t *testing.T) {
 
 // check replays a chapter up to the first entry that differs.
 func (c *chapter) check(t *testing.T, level Level, seen logCoverage) {
-	if c.name == chapterOfMath && level < LevelDocuments && runtime.GOARCH != "amd64" {
+	if c.name == chapterOfMath && level < release.LevelDocuments && runtime.GOARCH != "amd64" {
 		return // Scripts use Go's package math at these levels, whose last bits depend on the processor.
 	}
 	advice := "a released level must never change: make the new behaviour depend on the newest level"

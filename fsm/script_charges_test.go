@@ -11,11 +11,11 @@ import (
 )
 
 // What a script is charged decides whether it is stopped, so two builds that share a log must charge exactly alike.
-// The numbers are those of the release with LevelCompat, and never change.
+// The numbers are those of the release with release.LevelCompat, and never change.
 func TestScriptChargesOfReleasedLevel(t *testing.T) {
 	defer func(l lua.Limits) { script.Limits = l }(script.Limits)
 	const ample = 1 << 16
-	released := toJSON(t, Genesis{ClusterID: "test", Databases: 1, Level: LevelCompat})
+	released := toJSON(t, Genesis{ClusterID: "test", Databases: 1, Level: release.LevelCompat})
 	for _, c := range []struct {
 		steps, bytes int
 		source       string

@@ -7,6 +7,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/script"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
 // Entries of one millisecond give their scripts different times, also on a replica that was restored in between.
@@ -50,10 +51,10 @@ func TestScriptsAreEvictedAlike(t *testing.T) {
 	}
 }
 
-// Below LevelGuards scripts must see what a node of an older build shows them.
+// Below release.LevelGuards scripts must see what a node of an older build shows them.
 func TestScriptsBeforeAnswers(t *testing.T) {
 	m := newMachine()
-	applyNext(t, m, rawEntry(EntryInit, testTime, toJSON(t, Genesis{ClusterID: "c", Databases: 1, Level: LevelCompat})))
+	applyNext(t, m, rawEntry(EntryInit, testTime, toJSON(t, Genesis{ClusterID: "c", Databases: 1, Level: release.LevelCompat})))
 	for i := range 501 {
 		if got := call(t, m, "EVAL", "return redis.call('time')[2] % 1000 -- "+strconv.Itoa(i), "0"); got.Int != 0 {
 			t.Fatalf("TIME has %d microseconds", got.Int)

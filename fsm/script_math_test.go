@@ -7,11 +7,12 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/internal/stable/portable"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
 func TestScriptMathFollowsTheLevel(t *testing.T) {
 	type function = func(float64) float64
-	cases := map[string][2]function{ // below LevelDocuments, and from it on
+	cases := map[string][2]function{ // below release.LevelDocuments, and from it on
 		"math.exp(x)": {math.Exp, portable.Exp}, "math.log(x)": {math.Log, portable.FastLog},
 		"math.log10(x)": {math.Log10, portable.Log10}, "math.sin(x)": {math.Sin, portable.Sin},
 		"math.cos(x)": {math.Cos, portable.Cos}, "math.tan(x)": {math.Tan, portable.Tan},
@@ -27,7 +28,7 @@ func TestScriptMathFollowsTheLevel(t *testing.T) {
 			func(x float64) float64 { return portable.FastPow(x, 7.3) },
 		}
 	}
-	for i, level := range []Level{LevelDocuments - 1, LevelDocuments} {
+	for i, level := range []Level{release.LevelDocuments - 1, release.LevelDocuments} {
 		m := newMachine()
 		applyNext(t, m, rawEntry(EntryInit, testTime, toJSON(t, Genesis{ClusterID: "c", Databases: 1, Level: level})))
 		for expression, functions := range cases {

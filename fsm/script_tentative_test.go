@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/internal/base/contract/pipelined"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 	"github.com/redoubtdb/redoubt/internal/testkit/replytest"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
@@ -41,14 +41,14 @@ func tentativeUnits(name, script string) []byte {
 
 func TestTentativeScriptStopsAlikeOnAllNodes(t *testing.T) {
 	for _, c := range tentativeCases {
-		for _, level := range []Level{pipelined.TentativeLevel - 1, pipelined.TentativeLevel} {
+		for _, level := range []Level{release.LevelTentativeScripts - 1, release.LevelTentativeScripts} {
 			own, replica := newMachine(), newMachine()
 			for m, targets := range map[*machine][]Target{own: {{Units: 3, Reply: new(replytest.Recorder)}}, replica: nil} {
 				applyNext(t, m, rawEntry(EntryInit, testTime, toJSON(t, Genesis{ClusterID: "c", Databases: 1, Level: level})))
 				testenv.Must(t, m.Apply(m.Index()+1, rawEntry(EntryCalls, testTime, tentativeUnits(c.command, c.script)), targets))
 			}
 			stopped := viewCall(own, "GET", "n").Str == "1"
-			if stopped != (c.stops && level == pipelined.TentativeLevel) {
+			if stopped != (c.stops && level == release.LevelTentativeScripts) {
 				t.Errorf("%s at level %d: stopped is %v", c.name, level, stopped)
 			}
 			if wrote := itemOf(own, "w") != nil; wrote != (!stopped && strings.Contains(c.script, writesW)) {
@@ -66,7 +66,7 @@ func recordTentativeScripts(rec *logRecorder) {
 	rec.begin(LevelNewest)
 	stops := func(name, script string) bool {
 		rec.must("DEL n")
-		rec.log(pipelined.TentativeLevel, EntryCalls, tentativeUnits(name, script))
+		rec.log(release.LevelTentativeScripts, EntryCalls, tentativeUnits(name, script))
 		return rec.do("GET n").Str == "1"
 	}
 	for _, c := range tentativeCases {

@@ -4,6 +4,8 @@ import (
 	"encoding/binary"
 	"strings"
 	"testing"
+
+	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
 // The replicas are restored from snapshots in between, so the choice must be in those.
@@ -15,8 +17,8 @@ func TestScriptsSeeTheLoggedVersion(t *testing.T) {
 		chosen uint32
 		want   string
 	}{{0x07000f, "7.0.15 458767"}, {0, "8.4.0 525312"}, {0x080a01, "8.10.1 526849"}} {
-		r.apply(EntryLevel, binary.LittleEndian.AppendUint32(AppendLevel(nil, LevelRedis8), step.chosen))
-		r.apply(EntryLevel, AppendLevel(nil, LevelRedis8))
+		r.apply(EntryLevel, binary.LittleEndian.AppendUint32(AppendLevel(nil, release.LevelRedis8), step.chosen))
+		r.apply(EntryLevel, AppendLevel(nil, release.LevelRedis8))
 		for range restoreEvery {
 			r.run("EVAL", "redis.call('set', 'v', redis.REDIS_VERSION .. ' ' .. redis.REDIS_VERSION_NUM)", "0")
 			if eval, fcall := r.run("GET", "v").Str, r.run("FCALL", "f", "0").Str; eval != step.want || fcall != step.want {
@@ -29,7 +31,7 @@ func TestScriptsSeeTheLoggedVersion(t *testing.T) {
 
 func TestScriptsOfNewerServers(t *testing.T) {
 	r, old := newReplicas(t), newMachine()
-	applyNext(t, old, rawEntry(EntryInit, testTime, toJSON(t, Genesis{ClusterID: "c", Databases: 1, Level: LevelDocuments})))
+	applyNext(t, old, rawEntry(EntryInit, testTime, toJSON(t, Genesis{ClusterID: "c", Databases: 1, Level: release.LevelDocuments})))
 	for _, tc := range []struct{ source, want, before string }{
 		{"return redis.REDIS_VERSION", "8.4.0", "7.0.15"},
 		{"return tostring(server == redis)", "true", "nonexistent global variable 'server'"},

@@ -6,12 +6,13 @@ import (
 	"testing"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 	"github.com/redoubtdb/redoubt/internal/testkit/replytest"
 )
 
 // The index is a node's own and has the newest rules at once. What DD deletes is the same on all builds of a level.
 func TestDropIndexReadsFiltersByTheLevel(t *testing.T) {
-	for level, left := range map[Level]string{LevelDocuments: `["j"]`, LevelSearchFilters: `["h"]`} {
+	for level, left := range map[Level]string{release.LevelDocuments: `["j"]`, release.LevelSearchFilters: `["h"]`} {
 		m := machineAt(t, LevelNewest)
 		m.setLevel(level)
 		for _, line := range []string{

@@ -15,6 +15,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 	"github.com/redoubtdb/redoubt/internal/testkit/replytest"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
@@ -206,7 +207,7 @@ func TestIndexesInBackups(t *testing.T) {
 	var backup bytes.Buffer
 	testenv.Must(t, m.Snapshot().WriteBackup(&backup, BackupMeta{}))
 	s, err := new(loader).run(&backup)
-	if err != nil || s.needsLevel != LevelDocuments ||
+	if err != nil || s.needsLevel != release.LevelDocuments ||
 		!slices.EqualFunc(s.Indexes.Commands(), m.IndexCommands(), slices.Equal) {
 		t.Errorf("the backup has %q at level %d: %v", s.Indexes.Commands(), s.needsLevel, err)
 	}

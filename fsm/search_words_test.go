@@ -8,13 +8,14 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 	"github.com/redoubtdb/redoubt/internal/testkit/replytest"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
 // A script can store these errors, so they are those of the release with level 11, whatever else is wrong later on.
 func TestLanguagesWaitForTheirLevel(t *testing.T) {
-	m := atLevel(t, LevelDocuments)
+	m := atLevel(t, release.LevelDocuments)
 	for line, want := range map[string]string{
 		"FT.CREATE i LANGUAGE German SCHEMA t NONE":  "(error) ERR LANGUAGE German is not supported",
 		"FT.CREATE i language_field":                 "(error) ERR LANGUAGE_FIELD is not supported",
@@ -33,7 +34,7 @@ func TestVocabularyAndLanguagesInSnapshotsAndBackups(t *testing.T) {
 		var backup bytes.Buffer
 		testenv.Must(t, m.Snapshot().WriteBackup(&backup, BackupMeta{}))
 		s, err := new(loader).run(&backup)
-		if err != nil || s.needsLevel != LevelSearchFeatures ||
+		if err != nil || s.needsLevel != release.LevelSearchFeatures ||
 			!slices.EqualFunc(s.Indexes.Commands(), m.IndexCommands(), slices.Equal) {
 			t.Errorf("%s: the backup has %q at level %d: %v", line, s.Indexes.Commands(), s.needsLevel, err)
 		}

@@ -6,6 +6,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/internal/base/contract/keptsettings"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
 func init() {
@@ -28,7 +29,7 @@ func execKeptSettings(tx *engine.Tx, c *command.Call, r command.Reply) {
 }
 
 func (m *machine) changeSettings(change keptsettings.Change) error {
-	if m.cluster.Level < keptsettings.Level {
+	if m.cluster.Level < release.LevelKeptSettings {
 		return keptsettings.ErrMalformed
 	}
 	at := keptsettings.Context{NowMillis: m.core.Now, Members: map[string]string{}}

@@ -8,6 +8,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/internal/base/contract/keptsettings"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
@@ -32,7 +33,7 @@ func keptLimit(state *keptsettings.State) int64 {
 }
 
 func TestKeptSettingsNeedTheirLevel(t *testing.T) {
-	if got := keptLimit(founded(t, keptsettings.Level-1, 7).KeptSettings()); got != -1 {
+	if got := keptLimit(founded(t, release.LevelKeptSettings-1, 7).KeptSettings()); got != -1 {
 		t.Errorf("the limit is %d", got)
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/rdb"
 	"github.com/redoubtdb/redoubt/fsm/rdb/rdbtest"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 	"github.com/redoubtdb/redoubt/internal/testkit/replytest"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
@@ -166,7 +167,7 @@ func TestSketchEvents(t *testing.T) {
 }
 
 func TestSketchesWaitForTheirLevel(t *testing.T) {
-	old, source := foundedAt(t, LevelDocuments), withRoom(t, 0, smallSketches...)
+	old, source := foundedAt(t, release.LevelDocuments), withRoom(t, 0, smallSketches...)
 	for _, key := range sketchKeys {
 		replyHas(t, call(t, old, "RESTORE", key, "0", call(t, source, "DUMP", key).Str), "Bad data format")
 	}
@@ -176,7 +177,7 @@ func TestSketchesWaitForTheirLevel(t *testing.T) {
 		replyHas(t, applyUnit(t, source, unit), "OK")
 	}
 	for spec := range testTable().Each {
-		if spec.Module == "bf" && spec.Group != "bloom" && Level(spec.Level) != LevelSketches {
+		if spec.Module == "bf" && spec.Group != "bloom" && Level(spec.Level) != release.LevelSketches {
 			t.Errorf("%s has level %d", spec.Name, spec.Level)
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/fsm/store"
 	"github.com/redoubtdb/redoubt/internal/base/contract/shardmail"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
 // slotState publishes the slot state to readers that take no lock.
@@ -68,7 +69,7 @@ func (m *machine) checkOp(op slots.Op) error {
 	switch {
 	case m.cluster.ID == "":
 		return errors.New("the cluster is not initialized yet")
-	case op == slots.OpUnshard && m.cluster.Level < LevelGuards:
+	case op == slots.OpUnshard && m.cluster.Level < release.LevelGuards:
 		return errors.New("the upgrade of all nodes must be finished first")
 	case !slices.Contains([]slots.Op{slots.OpFound, slots.OpJoin, slots.OpBegin, slots.OpRelease, slots.OpUnshard}, op):
 	case m.cluster.currentImport() != nil:
@@ -103,7 +104,7 @@ func (m *machine) applyStep(step slots.Step, data []byte) error {
 	if next == m.lastSlots() {
 		return nil
 	}
-	if err := m.maxLevel.Check(LevelShards); err != nil {
+	if err := m.maxLevel.Check(release.LevelShards); err != nil {
 		return err
 	}
 	m.keepLostSlots(&step, next)
@@ -130,7 +131,7 @@ func (m *machine) applyStep(step slots.Step, data []byte) error {
 // only an operator's fence means that somebody has read it. That is the one without an incarnation.
 func (m *machine) keepLostSlots(step *slots.Step, next *slots.State) {
 	was := m.core.Slots
-	if was == nil || next.Plain || m.cluster.Level < levelLostSlots {
+	if was == nil || next.Plain || m.cluster.Level < release.LevelLostSlots {
 		return
 	}
 	byOperator := step.Op == slots.OpFence && step.Incarnation == 0
@@ -163,7 +164,7 @@ func (m *machine) changeOwnership(next *slots.State) {
 	if m.core.Slots != nil {
 		had = m.core.Slots.Owned
 	} else {
-		m.setLevel(max(m.cluster.Level, LevelShards))
+		m.setLevel(max(m.cluster.Level, release.LevelShards))
 		m.indexing, m.formerSlots = &indexCursor{}, nil
 		m.advanceIndex()
 	}

@@ -7,16 +7,17 @@ import (
 	"testing"
 
 	"github.com/redoubtdb/redoubt/fsm/slots"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
 func TestFirstSlotStateRaisesTheLevel(t *testing.T) {
 	found, err := AppendSlots(nil, slots.Step{Op: slots.OpFound})
 	testenv.Must(t, err)
-	for known, want := range map[Level]error{LevelCommands: ErrLevel, LevelShards: nil} {
+	for known, want := range map[Level]error{release.LevelCommands: ErrLevel, release.LevelShards: nil} {
 		m := newMachine()
 		m.SetMaxLevel(known)
-		applyNext(t, m, rawEntry(EntryInit, testTime, toJSON(t, Genesis{ClusterID: "test", Databases: 1, Level: LevelCommands})))
+		applyNext(t, m, rawEntry(EntryInit, testTime, toJSON(t, Genesis{ClusterID: "test", Databases: 1, Level: release.LevelCommands})))
 		applyNext(t, m, rawEntry(EntryRecover, testTime, toJSON(t, Recovery{ClusterID: "test.2.1", Incarnation: 1})))
 		err := m.Apply(3, rawEntry(EntrySlots, testTime, found), nil)
 		newFormat := bytes.Contains(snapshotOf(t, m), []byte(`{"version":7,`))

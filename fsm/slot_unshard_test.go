@@ -6,12 +6,13 @@ import (
 	"testing"
 
 	"github.com/redoubtdb/redoubt/fsm/slots"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
 func TestUnshardKeepsWatchesAndSnapshots(t *testing.T) {
 	r, p := foundedReplicas(t)
-	r.apply(EntryLevel, AppendLevel(nil, LevelGuards))
+	r.apply(EntryLevel, AppendLevel(nil, release.LevelGuards))
 	r.run("SET", "a", "1")
 	watch := func(key string) func() bool {
 		w := r.m[0].Watch(0, [][]byte{[]byte(key)}, testTime)

@@ -5,6 +5,7 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 	"io"
 	"slices"
 
@@ -63,7 +64,7 @@ const (
 	snapshotVersion        = 5
 	snapshotVersionRestore = 6  // adds restore state, which older builds would silently drop
 	snapshotVersionShards  = 7  // adds the slot state
-	snapshotVersionGuards  = 8  // adds the state of LevelGuards
+	snapshotVersionGuards  = 8  // adds the state of release.LevelGuards
 	snapshotVersionModules = 9  // adds the values of modules' types, and the definitions of search indexes
 	snapshotVersionFeeds   = 10 // adds change feeds
 	snapshotVersionLevel13 = 11 // adds the state of level 13
@@ -106,7 +107,7 @@ type snapshotMeta struct {
 	// Slots and Indexing are only set in a shard.
 	Slots    *slots.State `json:"slots,omitempty"`
 	Indexing *indexCursor `json:"indexing,omitempty"`
-	// Mail is only set in a shard that has sent or received a message at LevelMail.
+	// Mail is only set in a shard that has sent or received a message at release.LevelMail.
 	Mail shardmail.State `json:"mail,omitzero"`
 	// FormerSlots is only set in a cluster that is no longer a shard.
 	FormerSlots *slots.State `json:"former_slots,omitempty"`
@@ -252,7 +253,7 @@ func (s *machineSnapshot) WriteTo(dst io.Writer) (int64, error) {
 	if head.KeyspaceEvents.Index != 0 || head.Mail.Sent != 0 || len(head.Mail.Received) > 0 || len(s.links) > 0 {
 		head.Version = snapshotVersionLevel13
 	}
-	if s.feeds != nil && head.Level >= LevelFeedPositions {
+	if s.feeds != nil && head.Level >= release.LevelFeedPositions {
 		head.Version = snapshotVersionLevel13
 	}
 	if s.records != nil {

@@ -22,6 +22,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/fsm/store"
 	"github.com/redoubtdb/redoubt/internal/base/process/workqueue"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
 // Sentinel errors of Restore.
@@ -218,7 +219,7 @@ func (l *loader) loadField(name string, val []byte) error {
 			return snapfile.Corrupt("scripts malformed")
 		}
 	case fieldEvaluated:
-		l.s.needsLevel = LevelGuards
+		l.s.needsLevel = release.LevelGuards
 		if !l.s.scripts.LoadEvictable(val) {
 			return snapfile.Corrupt("scripts malformed")
 		}
@@ -328,7 +329,7 @@ func (l *loader) loadSlots(meta *snapshotMeta) error {
 	}
 	l.s.Slots, l.s.indexing = meta.Slots, meta.Indexing
 	if meta.Slots != nil {
-		l.s.needsLevel = LevelShards
+		l.s.needsLevel = release.LevelShards
 	}
 	l.s.formerSlots = meta.FormerSlots
 	l.s.Mail = meta.Mail

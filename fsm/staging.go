@@ -8,7 +8,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/internal/entries/staging"
 	"github.com/redoubtdb/redoubt/fsm/internal/entries/units"
-	"github.com/redoubtdb/redoubt/fsm/internal/memory/oom"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
 // WriteBytesMax limits the encoded units of a write that is too large for one entry, and is staged in several. It is
@@ -25,7 +25,7 @@ func StageCall(id string, body []byte, offset, end int) [][]byte {
 // If body may free memory, they work while that is full. Each of its units is still checked when it is applied.
 func StageCalls(level Level, id string, body []byte, partBytes int) iter.Seq[[][]byte] {
 	name := staging.CallStage
-	if level >= oom.LevelReserves && units.MayFreeMemory(body, lookupLogged) {
+	if level >= release.LevelReserves && units.MayFreeMemory(body, lookupLogged) {
 		name = staging.CallStageFreeing
 	}
 	return func(yield func([][]byte) bool) {

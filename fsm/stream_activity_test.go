@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/redoubtdb/redoubt/fsm/store"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
 // activity lists the consumers of group g of stream s, with their seen and active times relative to base.
@@ -41,7 +42,7 @@ func TestPollingKeepsAConsumerSeen(t *testing.T) {
 // Until the upgrade is final, a node must do what those of the older build do.
 func TestRedis8WaitsForItsLevel(t *testing.T) {
 	m := newMachine()
-	applyNext(t, m, rawEntry(EntryInit, testTime, toJSON(t, Genesis{ClusterID: "c", Databases: 1, Level: LevelDocuments})))
+	applyNext(t, m, rawEntry(EntryInit, testTime, toJSON(t, Genesis{ClusterID: "c", Databases: 1, Level: release.LevelDocuments})))
 	call(t, m, "XGROUP", "CREATE", "s", "g", "$", "MKSTREAM")
 	call(t, m, "XREADGROUP", "GROUP", "g", "c", "STREAMS", "s", ">")
 	call(t, m, "XAUTOCLAIM", "s", "g", "c", "0", "0")

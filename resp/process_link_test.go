@@ -10,6 +10,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/contract/link"
 	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 	"github.com/redoubtdb/redoubt/resp"
 	"github.com/redoubtdb/redoubt/resp/info"
@@ -250,7 +251,7 @@ func TestFailedNextClosesTheConnection(t *testing.T) {
 // earlierLevel is a cluster in which a member could not decode a step.
 type earlierLevel struct{ resp.Backend }
 
-func (earlierLevel) Level() uint32 { return link.Level - 1 }
+func (earlierLevel) Level() uint32 { return release.LevelLinks - 1 }
 
 func TestNoStepIsLoggedBelowItsLevel(t *testing.T) {
 	s, dial := startStandalone(t, func(b resp.Backend) resp.Backend { return earlierLevel{b} })

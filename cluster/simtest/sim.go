@@ -37,7 +37,7 @@ type Options struct {
 	TuneShard func(c *shard.Config)
 	// PersistAddressBooks persists address books across restarts, as data directories do.
 	PersistAddressBooks bool
-	// ServerIDs gives each member a server id with its instance. All members must support fsm.LevelServerIDs.
+	// ServerIDs gives each member a server id with its instance. All members must support release.LevelServerIDs.
 	ServerIDs bool
 	// RaftTimeout bounds one raft RPC. Default 1 s.
 	RaftTimeout time.Duration

@@ -89,25 +89,17 @@ func DeleteCall(names ...string) [][]byte {
 	return args
 }
 
-// The cluster levels that brought new rules. See fsm.Level.
-const (
-	levelModuleCategories = 11
-	levelSketchCategories = 12
-	levelDatabases        = 12
-	levelSeriesCategory   = release.Level060
-)
-
 // LevelError returns the error for rules that some nodes of a cluster at the given level do not know, or "".
 func LevelError(level uint32, rules []string) string {
 	switch {
-	case level < levelSeriesCategory && slices.ContainsFunc(rules, namesSeriesCategory): // in the words of 0.5.0
+	case level < release.LevelSeries && slices.ContainsFunc(rules, namesSeriesCategory): // in the words of 0.5.0
 		rule := rules[slices.IndexFunc(rules, namesSeriesCategory)]
 		return "ERR Error in ACL SETUSER modifier '" + rule + "': " + errUnknown.Error()
-	case level < levelSketchCategories && slices.ContainsFunc(rules, namesSketchCategory):
+	case level < release.LevelSketches && slices.ContainsFunc(rules, namesSketchCategory):
 		return "ERR the categories cuckoo, cms, topk and tdigest exist once all nodes are upgraded"
-	case level < levelModuleCategories && slices.ContainsFunc(rules, NamesModuleCategory):
+	case level < release.LevelDocuments && slices.ContainsFunc(rules, NamesModuleCategory):
 		return "ERR the categories of JSON, search and Bloom filters exist once all nodes are upgraded"
-	case level < levelDatabases && slices.ContainsFunc(rules, NamesDatabases):
+	case level < release.LevelRedis8 && slices.ContainsFunc(rules, NamesDatabases):
 		return "ERR the rules for databases exist once all nodes are upgraded"
 	}
 	return ""

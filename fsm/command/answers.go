@@ -15,9 +15,6 @@ const callAnswers = "answers"
 // CallCacheScript is the internal command "cachescript SOURCE". It caches a script as EVAL does, without running it.
 const CallCacheScript = "cachescript"
 
-// LevelAnswers is the cluster level from which entries may have answers and CallCacheScript.
-const LevelAnswers = 9
-
 // WithAnswers prefixes the arguments of a script's call with encoded Answers.
 func WithAnswers(answers []byte, args [][]byte) [][]byte {
 	return append([][]byte{[]byte(callAnswers), answers}, args...)

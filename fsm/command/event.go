@@ -53,7 +53,7 @@ type Event struct {
 	Key    string // the key, or the channel of a message
 	// Message is what was published, empty for other events.
 	Message string
-	// Serial numbers a message for the other shards. It is 0 without shards, and below fsm.LevelMail.
+	// Serial numbers a message for the other shards. It is 0 without shards, and below release.LevelMail.
 	Serial uint64
 	Call   *Call // only set for EventCall
 	// By is the Reply of the call that caused a tracking event, which lets a node recognize its own clients. It is nil

@@ -1,12 +1,9 @@
 package command
 
-import "github.com/redoubtdb/redoubt/internal/base/release"
-
 const (
 	// CallKeyspaceEvents is the internal command "keyspaceevents LETTERS", which sets notify-keyspace-events for the
-	// whole cluster. LevelKeyspaceEvents is the cluster level from which entries may have it.
-	CallKeyspaceEvents  = "keyspaceevents"
-	LevelKeyspaceEvents = release.Level050
+	// whole cluster. Entries may have it from release.LevelKeyspaceEvents on.
+	CallKeyspaceEvents = "keyspaceevents"
 	// OwnKeyspaceEvents stands for the letters if every node is to use its own setting again.
 	OwnKeyspaceEvents = "default"
 )

@@ -8,6 +8,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/rdb"
 	"github.com/redoubtdb/redoubt/internal/base/process/heaproom"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
 // budget bounds the memory that the calls of a Tx take (docs/adr/0041). In an entry it decides outcomes, so every
@@ -31,7 +32,7 @@ type budget struct {
 	cleared int64
 }
 
-// Bounds are the parts of a budget that LevelMemory has added. The zero value adds nothing.
+// Bounds are the parts of a budget that release.LevelMemory has added. The zero value adds nothing.
 type Bounds struct {
 	// Indexes is the memory of the search indexes, which the limit must leave room for.
 	Indexes int64
@@ -186,7 +187,7 @@ func (tx *Tx) LimitPayload(in *rdb.Reader) {
 	}
 	room := int(min(tx.Room(), tx.machineRoom(), math.MaxInt))
 	in.LimitValues(max(room/2, 1))
-	if tx.HasLevel(LevelMemory) {
+	if tx.HasLevel(release.LevelMemory) {
 		in.LimitDecoding(max(room, 1))
 	}
 }

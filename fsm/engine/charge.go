@@ -5,9 +5,6 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
-// levelCharges is the level from which a command with a CostMax costs a script only what its executor charges.
-const levelCharges = release.Level070
-
 // Payer is the run of a script, which pays for the work of its calls.
 type Payer interface {
 	// ChargeDeferred reports whether the run is still within its limits once it has paid.
@@ -25,7 +22,7 @@ type bill struct {
 // ExecuteFor is Execute for a call of a script. It returns false if the script has run out of steps within the call.
 // The reply and the effects are then incomplete, so the caller must stop the script and roll it back.
 func (tx *Tx) ExecuteFor(payer Payer, c *command.Call, r command.Reply) (paid bool) {
-	if costMax := CommandOf(c.Spec).CostMax; costMax != nil && tx.HasLevel(levelCharges) {
+	if costMax := CommandOf(c.Spec).CostMax; costMax != nil && tx.HasLevel(release.LevelCharges) {
 		tx.budget.bill = bill{payer: payer, left: costMax(tx, c)}
 		defer func() { tx.budget.bill = bill{} }()
 	}

@@ -5,13 +5,14 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/store"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
 // ClaimSkipsMax returns how many deleted entries XREADGROUP CLAIM leaves in the pending list. Redis leaves all of them,
 // and scans them again in each call. That would slow down every node without limit, so further ones are dropped, as
 // XAUTOCLAIM would do.
 func (m *State) ClaimSkipsMax() int {
-	if m.Level < LevelCompat {
+	if m.Level < release.LevelCompat {
 		return 0
 	}
 	return 100

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
 // Executor runs one command that has passed the arity check. It accesses state only through tx and writes exactly one
@@ -187,7 +188,7 @@ func (tx *Tx) CostBefore(c *command.Call) int {
 	case !ok:
 	case cmd.Cost != nil:
 		return cmd.Cost(tx, c)
-	case cmd.CostMax != nil && !tx.HasLevel(levelCharges):
+	case cmd.CostMax != nil && !tx.HasLevel(release.LevelCharges):
 		return cmd.CostMax(tx, c)
 	}
 	return 0

@@ -5,13 +5,12 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
-// levelFingerprints is the cluster level from which a bucket of State.Created tells which keys were created last:
+// From release.LevelFingerprints on, a bucket of State.Created tells which keys were created last:
 //
 //	| 12 bits: the key before | 12 bits: the last key | 40 bits: a count of creations |
 //
 // Below it a bucket holds State.Seq as of its last creation. That reads as a count with the fingerprints anyKey, so a
 // watch may span the change of level.
-const levelFingerprints = release.Level060
 
 const (
 	creationCountBits = 40
@@ -28,7 +27,7 @@ func fingerprintOf(hash uint64) uint64 { return hash/CreationBuckets%fingerprint
 
 // recordCreation notes a new key. The caller has just raised Seq, so no count exceeds Seq.
 func (m *State) recordCreation(bucket int, fingerprint uint64) {
-	if m.Level < levelFingerprints {
+	if m.Level < release.LevelFingerprints {
 		m.Created.Set(bucket, m.Seq)
 		return
 	}
@@ -48,7 +47,7 @@ func (m *State) BreakWatchesOfAbsentKeys() {
 // creationCount returns what WATCH records for an absent key. epoch grows whenever keys may have come and gone
 // unrecorded, as in a restore, so each of its steps counts for more creations than the fingerprints can explain.
 func (m *State) creationCount(bucket int, epoch uint64) uint64 {
-	if m.Level < levelFingerprints {
+	if m.Level < release.LevelFingerprints {
 		return epoch + m.Created.Get(bucket)
 	}
 	return epoch*(fingerprintsKept+1) + m.Created.Get(bucket)&creationCountMask
@@ -56,7 +55,7 @@ func (m *State) creationCount(bucket int, epoch uint64) uint64 {
 
 // onlyOthersCreated reports whether w watches an absent key that was surely not among the last n created in its bucket.
 func (m *State) onlyOthersCreated(w *command.Watch, n uint64) bool {
-	if m.Level < levelFingerprints || w.Version != 0 || n > fingerprintsKept {
+	if m.Level < release.LevelFingerprints || w.Version != 0 || n > fingerprintsKept {
 		return false
 	}
 	hash := m.Hash.Sum(w.Key)

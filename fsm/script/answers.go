@@ -3,9 +3,9 @@ package script
 import (
 	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/internal/lua"
 	"github.com/redoubtdb/redoubt/fsm/internal/stable/unicode15"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 	"github.com/redoubtdb/redoubt/internal/base/text/glob"
 )
 
@@ -14,7 +14,7 @@ import (
 const (
 	errUnanswered = errCallNoScript + "s that write unless the node can foresee the call, which it did not. " +
 		"It does from now on"
-	// errUnforeseen replaces errUnanswered from levelLimitsRollBack on, and rolls the script back.
+	// errUnforeseen replaces errUnanswered from release.LevelLimitsRollBack on, and rolls the script back.
 	errUnforeseen = "ERR Script stopped: the node did not foresee this call. A script that writes may make 64 different " +
 		"calls that only a node can answer, and in a transaction only those that the node has seen before"
 	// errStopped never reaches a client, because the script runs again.
@@ -25,7 +25,7 @@ const (
 
 // usesAnswers reports whether the script is logged at a level that has answers.
 func (run *scriptRun) usesAnswers() bool {
-	return run.tx.Scripts == nil && run.tx.HasLevel(engine.LevelGuards)
+	return run.tx.Scripts == nil && run.tx.HasLevel(release.LevelGuards)
 }
 
 // answers decodes the answers when they are first needed.
@@ -59,7 +59,7 @@ func (run *scriptRun) askNode(c *lua.Call, args [][]byte) (v lua.Value, failed b
 		}
 	} else if !numSub(run.answers(), args, reply) {
 		run.unanswered(c, args)
-		if run.tx.HasLevel(levelLimitsRollBack) {
+		if run.tx.HasLevel(release.LevelLimitsRollBack) {
 			c.Abort(errUnforeseen)
 		}
 		return run.reject(c, nil, errUnanswered), true

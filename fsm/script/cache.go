@@ -6,6 +6,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/store"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
 // Cache is the replicated script cache that EVALSHA uses. As in Redis 7.4, scripts from SCRIPT LOAD stay until SCRIPT
@@ -73,7 +74,7 @@ func (s *Cache) add(sha, source string) bool {
 // cacheEvaluated caches the script of an EVAL, if there is room. The scripts of an import stay, because its source
 // relies on them.
 func cacheEvaluated(tx *engine.Tx, s *Cache, sha, source string) {
-	if !tx.HasLevel(engine.LevelGuards) || tx.Imports {
+	if !tx.HasLevel(release.LevelGuards) || tx.Imports {
 		s.add(sha, source)
 		return
 	}
@@ -98,7 +99,7 @@ func (s *Cache) addEvictable(sha, source string) bool {
 
 // cacheAdmits reports whether cacheEvaluated would cache a new script.
 func cacheAdmits(tx *engine.Tx, s *Cache, bytes int) bool {
-	return s.hasRoom(bytes) && (len(s.Order) < scriptsMax || tx.HasLevel(engine.LevelGuards))
+	return s.hasRoom(bytes) && (len(s.Order) < scriptsMax || tx.HasLevel(release.LevelGuards))
 }
 
 // hasRoom reports whether evictions can make room for a script of that size.

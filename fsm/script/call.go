@@ -9,6 +9,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/internal/memory/oom"
 	"github.com/redoubtdb/redoubt/fsm/store"
 	"github.com/redoubtdb/redoubt/internal/base/contract/callnotes"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
 // These are Redis's errors for a rejected redis.call.
@@ -87,8 +88,8 @@ func (run *scriptRun) call(c *lua.Call) (v lua.Value, failed bool) {
 	cost := tx.CostBefore(call)
 	tx.Meter.Steps -= cost // A cost is a worst case, and the executor tells the meter what it really does.
 	c.State().Spend(callSteps + cost)
-	*reply = luaReply{st: c.State(), open: reply.open[:0], resp3: run.resp3, guarded: tx.HasLevel(engine.LevelGuards)}
-	reply.presizes = tx.HasLevel(levelCredit)
+	*reply = luaReply{st: c.State(), open: reply.open[:0], resp3: run.resp3, guarded: tx.HasLevel(release.LevelGuards)}
+	reply.presizes = tx.HasLevel(release.LevelScriptCredit)
 	reply.shares = run.sharesReply(call)
 	seq := tx.State.Seq
 	run.steps.inCall = true
@@ -276,4 +277,4 @@ func lower(b []byte) string {
 }
 
 // mayCallBlocking reports whether blocking commands are allowed. As in Redis 7.2, they answer at once, as inside MULTI.
-func (run *scriptRun) mayCallBlocking() bool { return run.tx.HasLevel(engine.LevelRedis8) }
+func (run *scriptRun) mayCallBlocking() bool { return run.tx.HasLevel(release.LevelRedis8) }

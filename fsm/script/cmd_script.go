@@ -9,6 +9,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/internal/stable/unicode15"
 	"github.com/redoubtdb/redoubt/fsm/store"
 	"github.com/redoubtdb/redoubt/internal/base/contract/effect"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
 // EVAL, EVALSHA and FCALL are flagged MayReplicate, because whether a script writes is known only once it runs. The _RO
@@ -257,7 +258,7 @@ var scriptHelpLines = []string{
 
 func scriptHelp(tx *engine.Tx, c *command.Call, r command.Reply) {
 	lines := scriptHelpLines
-	if tx.State.Level >= engine.LevelCommands { // a script in the log can store these lines
+	if tx.State.Level >= release.LevelCommands { // a script in the log can store these lines
 		lines = slices.Insert(slices.Clone(lines), len(lines)-2, "SHOW <sha1>", "    Returns the source of a script.")
 	}
 	cmdutil.ReplyLines(lines)(tx, c, r)

@@ -7,6 +7,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/internal/lua"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
 // compiled is a compiled script and the flags from its shebang.
@@ -18,7 +19,7 @@ type compiled struct {
 
 // validIn keeps a result from depending on what this node has compiled at another level.
 func (c *compiled) validIn(tx *engine.Tx) bool {
-	return c.flags&flagKeyLocking == 0 || tx.HasLevel(engine.LevelKeyLocking)
+	return c.flags&flagKeyLocking == 0 || tx.HasLevel(release.LevelKeyLocking)
 }
 
 // Compiler is a node-local cache of compiled code, which evicts the least recently used. It is safe for concurrent use,

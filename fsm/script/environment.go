@@ -7,6 +7,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/internal/lua"
 	"github.com/redoubtdb/redoubt/fsm/internal/lualib"
 	"github.com/redoubtdb/redoubt/internal/base/redisversion"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
 // edition is what the globals of a script depend on.
@@ -28,7 +29,7 @@ type environments struct {
 var lastEnvironments atomic.Pointer[environments]
 
 func environmentsOf(tx *engine.Tx) *environments {
-	e := edition{version: tx.State.RedisVersion.At(tx.State.Level), redis8: tx.HasLevel(engine.LevelRedis8)}
+	e := edition{version: tx.State.RedisVersion.At(tx.State.Level), redis8: tx.HasLevel(release.LevelRedis8)}
 	if last := lastEnvironments.Load(); last != nil && last.edition == e {
 		return last
 	}

@@ -6,6 +6,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/internal/stable/unicode15"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
 // scriptFlags are declared in a script's shebang or in a function's registration.
@@ -35,7 +36,7 @@ var scriptFlagNames = []struct {
 
 // flagByName returns 0 for a name that the cluster's level does not know.
 func flagByName(tx *engine.Tx, name string) scriptFlags {
-	if name == "allow-key-locking" && tx.HasLevel(engine.LevelKeyLocking) {
+	if name == "allow-key-locking" && tx.HasLevel(release.LevelKeyLocking) {
 		return flagKeyLocking
 	}
 	for _, f := range scriptFlagNames {

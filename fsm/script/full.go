@@ -4,9 +4,9 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/internal/lua"
-	"github.com/redoubtdb/redoubt/fsm/internal/memory/oom"
 	"github.com/redoubtdb/redoubt/fsm/internal/stable/unicode15"
 	"github.com/redoubtdb/redoubt/fsm/store"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
 // overdraftBytesMax is how far a run that has no room may grow the data before it has removed as much.
@@ -27,7 +27,7 @@ func (o *overdraft) admits(tx *engine.Tx, bytes int64) bool {
 	if bytes <= tx.Room() {
 		return true
 	}
-	if !tx.HasLevel(oom.LevelReserves) || dataBytes(tx)+bytes > o.dataBefore+overdraftBytesMax {
+	if !tx.HasLevel(release.LevelReserves) || dataBytes(tx)+bytes > o.dataBefore+overdraftBytesMax {
 		return false
 	}
 	o.used = true

@@ -9,6 +9,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/internal/stable/unicode15"
 	"github.com/redoubtdb/redoubt/fsm/rdb"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
 // A function dump is an RDB payload of library sources, so Redis and Redoubt can restore each other's dumps.
@@ -50,7 +51,7 @@ func functionRestore(tx *engine.Tx, c *command.Call, r command.Reply) {
 		return
 	}
 	args := c.Args
-	if tx.HasLevel(engine.LevelNewerPayloads) && tx.State.Propagation.Listen != nil {
+	if tx.HasLevel(release.LevelNewerPayloads) && tx.State.Propagation.Listen != nil {
 		args = slices.Clone(args)
 		args[2] = dumpOf(libs) // A Redis replica may be older than the server that made the dump.
 	}

@@ -11,9 +11,6 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
-// levelWholeNumbers is the level from which a command takes each whole number of a script as an integer.
-const levelWholeNumbers = release.Level070
-
 const (
 	// exponentFrom is the least number that format17g prints with an exponent although it is whole.
 	exponentFrom = 1e17
@@ -28,7 +25,7 @@ const (
 // members may have been stored with the other text, and the script must go on finding them.
 func (run *scriptRun) spellIntegers(c *lua.Call, spec *command.Spec, args [][]byte) {
 	values := c.Args()
-	if spec == nil || !slices.ContainsFunc(values, isDisguisedInteger) || !run.tx.HasLevel(levelWholeNumbers) {
+	if spec == nil || !slices.ContainsFunc(values, isDisguisedInteger) || !run.tx.HasLevel(release.LevelWholeNumbers) {
 		return
 	}
 	c.State().Spend(spellingSteps)

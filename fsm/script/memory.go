@@ -16,7 +16,7 @@ import (
 // allowance returns the memory of a run without a budget. From LevelGuards on it is a quarter more than its limit,
 // which lets a script move the 260,000 delayed jobs of 1 KB that it can move in Redis.
 func allowance(tx *engine.Tx, limit int64) int64 {
-	if tx.HasLevel(engine.LevelGuards) {
+	if tx.HasLevel(release.LevelGuards) {
 		return limit + limit/4
 	}
 	return limit
@@ -24,9 +24,6 @@ func allowance(tx *engine.Tx, limit int64) int64 {
 
 // pinBytes is the step in which a run takes memory from the budget.
 const pinBytes = 16 << 10
-
-// levelArgTables is the cluster level from which Lua functions have the variable arg.
-const levelArgTables = release.Level060
 
 // newState starts a run. Under a budget, the caller must call tx.Unpin when the run has ended.
 func newState(tx *engine.Tx, lib *lua.Library, limits lua.Limits, seed uint64) *lua.State {
@@ -36,8 +33,8 @@ func newState(tx *engine.Tx, lib *lua.Library, limits lua.Limits, seed uint64) *
 		limits.Bytes = allowance(tx, limits.Bytes)
 	}
 	st := lua.NewState(lib, limits, seed)
-	st.PortableMath = tx.HasLevel(engine.LevelDocuments)
-	st.ArgTables = tx.HasLevel(levelArgTables)
+	st.PortableMath = tx.HasLevel(release.LevelDocuments)
+	st.ArgTables = tx.HasLevel(release.LevelArgTables)
 	if !tx.Limited() {
 		return st
 	}
@@ -59,7 +56,7 @@ func (run *scriptRun) memoryError() string {
 	switch bound, isMachine := tx.TightestBound(); {
 	case !tx.Limited() && !tx.Refused():
 		return fmt.Sprintf("ERR Script stopped: it used more than %d MiB of memory", allowance(tx, scriptBytesMax)>>20)
-	case !tx.HasLevel(levelShared):
+	case !tx.HasLevel(release.LevelSharedStrings):
 		return command.ErrOOM
 	case max(run.argBytes, run.resultBytes) > run.copyLimit():
 		return fmt.Sprintf(errNoRoom+"passes more than %d MiB to its calls or returns as much", run.copyLimit()>>20)
@@ -80,7 +77,7 @@ func mayCompile(tx *engine.Tx, source int, r command.Reply) bool {
 // The strings were charged for when they were made, so their copies have an allowance of their own. Without one, a
 // short loop could pass on the same string without end.
 func (run *scriptRun) chargeCopy(st *lua.State, total *int64, bytes int) {
-	if !run.tx.HasLevel(engine.LevelGuards) {
+	if !run.tx.HasLevel(release.LevelGuards) {
 		st.Charge(bytes)
 		return
 	}
@@ -106,7 +103,7 @@ func (run *scriptRun) chargeArgs(st *lua.State, args [][]byte) {
 		steps += lua.CopySteps(len(arg))
 	}
 	withinLimits := int64(steps) <= st.Steps() && run.argBytes+int64(bytes) <= run.copyLimit()
-	if withinLimits && len(args) > 0 && run.tx.HasLevel(engine.LevelGuards) {
+	if withinLimits && len(args) > 0 && run.tx.HasLevel(release.LevelGuards) {
 		run.argBytes += int64(bytes)
 		st.Spend(steps)
 		run.borrow(st, bytes)
@@ -154,7 +151,7 @@ func (run *scriptRun) checkBudget(st *lua.State, spec *command.Spec, args [][]by
 // paysAfter reports whether a write is charged for its event only if it changes something. Scripts that remove jobs
 // delete many keys that do not exist.
 func paysAfter(tx *engine.Tx, spec *command.Spec) bool {
-	return tx.HasLevel(levelCredit) && spec.Is(command.Write) && !spec.Is(command.DenyOOM)
+	return tx.HasLevel(release.LevelScriptCredit) && spec.Is(command.Write) && !spec.Is(command.DenyOOM)
 }
 
 // holdChange reports whether the budget has room for the event and the undo records of a call that has changed data.

@@ -38,7 +38,7 @@ func (run *scriptRun) nodeCommandError(args [][]byte) string {
 	}
 	readable, container := slices.Contains(nodeCommands, name), slices.Contains(helpOnlyCommands, name)
 	known := readable || container || slices.Contains(noScriptCommands, name)
-	if run.tx.State.Level >= engine.LevelCommands {
+	if run.tx.State.Level >= release.LevelCommands {
 		help := len(args) > 1 && engine.IsOption(args[1], "help")
 		if readable || name == "commandlog" || name == "memory" && len(args) > 1 || help && (container || name == "hotkeys") {
 			return errCallNode
@@ -51,12 +51,9 @@ func (run *scriptRun) nodeCommandError(args [][]byte) string {
 	return ""
 }
 
-// levelWaitInScripts is the level from which scripts may call WAIT and WAITAOF, as in Redis 7.2.
-const levelWaitInScripts = release.Level070
-
 // mayCountReplicas reports whether name is WAIT or WAITAOF, and allowed. The node answers them at once.
 func (run *scriptRun) mayCountReplicas(name string) bool {
-	return (name == "wait" || name == "waitaof") && run.tx.HasLevel(levelWaitInScripts)
+	return (name == "wait" || name == "waitaof") && run.tx.HasLevel(release.LevelWaitInScripts)
 }
 
 // allowedSinceRedis72 reports whether a script may call a command although it has the flag NoScript of Redis 7.0.

@@ -24,9 +24,9 @@ type luaReply struct {
 	// value is the completed reply. failed is set if it is an error, and full if the run exceeded a limit.
 	value        lua.Value
 	failed, full bool
-	// guarded is set from engine.LevelGuards on. Below it, a script goes on with a reply that has exhausted its memory.
+	// guarded is set from release.LevelGuards on. Below it, a script goes on with a reply that has exhausted its memory.
 	guarded bool
-	// presizes is set from levelCredit on, and long once it has taken effect. See begin.
+	// presizes is set from release.LevelScriptCredit on, and long once it has taken effect. See begin.
 	presizes, long bool
 	// shares is the result of sharesReply, and sharedBytes the size of the strings that it has applied to.
 	shares      bool

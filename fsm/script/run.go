@@ -30,10 +30,6 @@ const (
 	replyDepthMax = 1000
 )
 
-// levelLimitsRollBack is the cluster level from which a long string or a call without an answer also stops a script and
-// rolls it back. Below it they raise ordinary errors, after which the earlier writes stay.
-const levelLimitsRollBack = release.Level060
-
 // Limits applies to every run. Only tests may change it.
 var Limits = lua.Limits{Steps: scriptlimit.DefaultSteps, Bytes: scriptBytesMax, StringBytes: scriptStringMax}
 
@@ -116,8 +112,8 @@ func newRun(tx *engine.Tx, lib *lua.Library, run *scriptRun, r command.Reply) *l
 		limits.Steps = min(limits.Steps, firstSliceSteps)
 	}
 	st := newState(tx, lib, limits, tx.Rand())
-	st.UnpackPadding = tx.HasLevel(engine.LevelCommands)
-	st.LongStringsFatal = tx.HasLevel(levelLimitsRollBack)
+	st.UnpackPadding = tx.HasLevel(release.LevelCommands)
+	st.LongStringsFatal = tx.HasLevel(release.LevelLimitsRollBack)
 	run.tx, run.countsHits, run.copyBytesMax = tx, tx.HasClient, copyBytesMax(tx)
 	run.counter, _ = r.(command.CallCounter)
 	run.asker, _ = r.(command.Asker)
@@ -244,7 +240,7 @@ func describeThrown(v lua.Value) string {
 // beginUndo starts the undo log, and lets the step limit grow with what the script does.
 func (run *scriptRun) beginUndo(st *lua.State) {
 	tx := run.tx
-	if !tx.Write || run.readOnly || tx.State.Level < engine.LevelScriptRollback {
+	if !tx.Write || run.readOnly || tx.State.Level < release.LevelScriptRollback {
 		return
 	}
 	tx.State.Undo.Begin(tx)

@@ -13,9 +13,6 @@ import (
 // part of the data or kept by the undo log, and the budget counts both. Lists and streams keep their elements in
 // buffers that later writes change, so those are copied.
 
-// levelShared is the cluster level from which a run shares strings, and its OOM error names the limit.
-const levelShared = release.Level110
-
 // From these sizes on, an element is an immutable allocation of its own in every layout, and never part of a segment.
 // They decide where a script stops, so changing them requires a new cluster level.
 const (
@@ -35,7 +32,7 @@ type sharing struct {
 
 // sharesReply reports whether the long strings in the reply of a call, which has not run yet, may be shared.
 func (run *scriptRun) sharesReply(c *command.Call) bool {
-	if !returnsElements(c.Spec) || !run.tx.HasLevel(levelShared) {
+	if !returnsElements(c.Spec) || !run.tx.HasLevel(release.LevelSharedStrings) {
 		return false
 	}
 	it := run.tx.State.At(engine.DBKey{DB: c.DB, Key: store.UnsafeString(c.Args[1])})

@@ -5,6 +5,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/internal/lua"
 	"github.com/redoubtdb/redoubt/internal/base/contract/pipelined"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
 // A script that has only read so far is logged tentatively if it arrives among writes (ADR 86). It must not hold up all
@@ -12,7 +13,7 @@ import (
 // answer, and its client's node runs it as a read. With its first write it becomes an ordinary logged script.
 
 func isTentative(tx *engine.Tx) bool {
-	return len(tx.Answers) > 0 && tx.HasLevel(pipelined.TentativeLevel) && command.DecodeAnswers(tx.Answers).Tentative
+	return len(tx.Answers) > 0 && tx.HasLevel(release.LevelTentativeScripts) && command.DecodeAnswers(tx.Answers).Tentative
 }
 
 // handBack stops a tentative script that has had no effect, and skips the units that its client has sent behind it.

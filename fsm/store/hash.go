@@ -18,7 +18,7 @@ type Hash struct {
 // Redis 7.0's hash-max-listpack-entries and hash-max-listpack-value.
 const (
 	HashSmallFieldsMax      = 512
-	HashSmallFieldsMaxFirst = 128 // the limit below fsm.LevelHashes
+	HashSmallFieldsMaxFirst = 128 // the limit below release.LevelHashes
 	hashSmallBytesMax       = 64
 )
 

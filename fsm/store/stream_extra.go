@@ -18,7 +18,7 @@ const (
 	flagActiveTimes = 2 // the active times follow; otherwise they equal the seen times
 )
 
-// HasActiveTimes reports whether a consumer's active time differs from its seen time, which needs fsm.LevelRedis8.
+// HasActiveTimes reports whether a consumer's active time differs from its seen time, which needs release.LevelRedis8.
 func (s *Stream) HasActiveTimes() bool {
 	for g := range s.Groups.Scan {
 		if g.hasActiveTimes() {

@@ -9,7 +9,7 @@ const (
 	KeepSmall SizeRule = iota
 	KeepBig
 	ByRedisRules        // by the listpack limits of Redis 7.0
-	ByFirstReleaseRules // by the limits below fsm.LevelHashes
+	ByFirstReleaseRules // by the limits below release.LevelHashes
 )
 
 func (as SizeRule) byRules() bool { return as >= ByRedisRules }
@@ -110,7 +110,7 @@ func (v Value) WriteExtra(write func(piece []byte)) {
 	}
 }
 
-// ReadExtra applies the output of WriteExtra to a loaded value. newer reports state that needs fsm.LevelCommands.
+// ReadExtra applies the output of WriteExtra to a loaded value. newer reports state that needs release.LevelCommands.
 func (v Value) ReadExtra(d *Decoder) (newer bool) {
 	if c, ok := v.Obj.(extendedModule); ok {
 		c.ReadExtra(d)

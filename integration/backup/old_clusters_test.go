@@ -11,6 +11,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/integration/testcluster"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
@@ -184,7 +185,7 @@ func (old oldCluster) reservePorts(t *testing.T) func(*testcluster.Node) {
 // record writes the cluster's directories with the program under test, which must be that of the release.
 func (old oldCluster) record(t *testing.T) {
 	o := testcluster.Options{Nodes: 3, Binary: testcluster.Binary(t), Prepare: old.reservePorts(t)}
-	if old.level > fsm.LevelFirst {
+	if old.level > release.Level010 {
 		o.Flags = []string{"--raft-max-entry-bytes", "64kb"} // The scripts' large writes are then staged.
 	}
 	if old.compacted {

@@ -12,7 +12,7 @@ func OpenPayload(tx *engine.Tx, in *rdb.Reader, payload []byte) bool {
 	if tx.HasLevel(release.Level070) {
 		return in.OpenPayloadV15(payload)
 	}
-	if tx.HasLevel(engine.LevelNewerPayloads) {
+	if tx.HasLevel(release.LevelNewerPayloads) {
 		return in.OpenNewerPayload(payload)
 	}
 	return in.OpenPayload(payload)

@@ -108,8 +108,8 @@ func decodePayload(tx *engine.Tx, payload, extra []byte, r command.Reply) (v sto
 	in := &tx.State.Payload
 	defer in.Release()
 	ofModule := len(payload) > 0 && rdb.Type(payload[0]) == rdb.Module
-	newer := tx.HasLevel(engine.LevelNewerPayloads)
-	if ofModule && !newer && tx.HasLevel(engine.LevelSketches) {
+	newer := tx.HasLevel(release.LevelNewerPayloads)
+	if ofModule && !newer && tx.HasLevel(release.LevelSketches) {
 		// A module's encoding has a version of its own, so that of the server which made the payload does not matter.
 		payload = rdb.DowngradePayload(payload)
 	}
@@ -118,7 +118,7 @@ func decodePayload(tx *engine.Tx, payload, extra []byte, r command.Reply) (v sto
 		return v, false
 	}
 	tx.LimitPayload(in)
-	in.KeepsActiveTimes = tx.HasLevel(engine.LevelRedis8)
+	in.KeepsActiveTimes = tx.HasLevel(release.LevelRedis8)
 	if ofModule || newer && rdb.Type(payload[0]).Kind() == 0 { // Metadata may precede a module's value.
 		in.KnowsModule = store.KnowsModuleAt(tx.State.Level)
 	}
@@ -143,7 +143,7 @@ func decodePayload(tx *engine.Tx, payload, extra []byte, r command.Reply) (v sto
 			r.Error(errDumpFormat)
 			return v, false
 		}
-	} else if tx.HasLevel(engine.LevelCommands) {
+	} else if tx.HasLevel(release.LevelCommands) {
 		v.Restored(in.Buffered())
 	}
 	return v, true

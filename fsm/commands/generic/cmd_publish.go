@@ -4,6 +4,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/internal/base/process/piecewise"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
 // Messages go through the log although they change no key. That way all nodes deliver them in the same order, and
@@ -41,7 +42,7 @@ func publishTo(tx *engine.Tx, class command.EventClass, c *command.Call, r comma
 	}
 	tx.Propagate(c.Args...)
 	var serial uint64
-	if class == command.EventMessage && tx.State.Slots != nil && tx.State.Level >= engine.LevelMail {
+	if class == command.EventMessage && tx.State.Slots != nil && tx.State.Level >= release.LevelMail {
 		tx.State.Mail.Sent++
 		serial = tx.State.Mail.Sent
 	}

@@ -62,9 +62,6 @@ func keys(tx *engine.Tx, c *command.Call, r command.Reply) {
 	})
 }
 
-// levelWithType gives SCAN the option WITHTYPE of Upstash, which puts each key's type behind its name.
-const levelWithType = release.Level060
-
 func scan(tx *engine.Tx, c *command.Call, r command.Reply) {
 	cursor, ok := cmdutil.ParseCursor(tx, c.Args[1])
 	if !ok {
@@ -72,7 +69,7 @@ func scan(tx *engine.Tx, c *command.Call, r command.Reply) {
 		return
 	}
 	flag := ""
-	if tx.HasLevel(levelWithType) {
+	if tx.HasLevel(release.LevelScanWithType) {
 		flag = "withtype"
 	}
 	o, ok := engine.ParseScanOptions(c.Args[2:], true, flag, r)
@@ -122,12 +119,12 @@ func randomkey(tx *engine.Tx, _ *command.Call, r command.Reply) {
 }
 
 func randomItem(tx *engine.Tx) *store.Item {
-	if even := tx.HasLevel(engine.LevelEvenDraws); even || tx.Keyspace.Hidden.Keys > 0 {
+	if even := tx.HasLevel(release.LevelEvenDraws); even || tx.Keyspace.Hidden.Keys > 0 {
 		s := store.Sampler{Keyspace: tx.Keyspace, Even: even}
 		return s.Pick(tx.Rand, tx.Present)
 	}
 	it := tx.Keyspace.RandomKey(tx.Rand(), tx.Present)
-	if it == nil && (!tx.Write || tx.HasLevel(engine.LevelCommands)) {
+	if it == nil && (!tx.Write || tx.HasLevel(release.LevelCommands)) {
 		// The random skip may have passed the only keys that have not expired, so search again without it. Older builds
 		// reply null here, which a script in the log can observe.
 		it = tx.Keyspace.RandomKey(0, tx.Present)

@@ -10,6 +10,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/fsm/store"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
 // newTx begins a write in database 0 of an empty state, at log time 0.
@@ -34,7 +35,7 @@ func TestRandomKeyAmongExpiredKeys(t *testing.T) {
 	for _, c := range []struct {
 		level         uint32
 		write, misses bool
-	}{{engine.LevelEvenDraws, true, false}, {engine.LevelCommands, true, false}, {1, false, false}, {1, true, true}} {
+	}{{release.LevelEvenDraws, true, false}, {release.LevelCommands, true, false}, {1, false, false}, {1, true, true}} {
 		r := &nullCounter{Reply: command.Discard}
 		for live := range 8 {
 			tx := newTx()
@@ -77,7 +78,7 @@ func TestRandomKeyIsEvenAfterAPartialScan(t *testing.T) {
 		return strconv.Itoa(i)
 	}
 	for _, hide := range []bool{false, true} {
-		tx := afterPartialScan(engine.LevelEvenDraws, key)
+		tx := afterPartialScan(release.LevelEvenDraws, key)
 		if hide {
 			tx.Set([]byte("{small}"), store.IntValue(1), 0)
 			var owned slots.Set
@@ -98,7 +99,7 @@ func TestRandomKeyIsEvenAfterAPartialScan(t *testing.T) {
 
 // A script can store the key and later random numbers, so both must be those of the older builds.
 func TestRandomKeyOfOlderLevels(t *testing.T) {
-	tx := afterPartialScan(engine.LevelEvenDraws-1, strconv.Itoa)
+	tx := afterPartialScan(release.LevelEvenDraws-1, strconv.Itoa)
 	older := engine.Tx{Seed: tx.Seed}
 	for range 100 {
 		if got, want := randomItem(tx), tx.Keyspace.RandomKey(older.Rand(), tx.Present); got != want || tx.Seed != older.Seed {

@@ -306,7 +306,7 @@ func (s *sorter) rows(elems []string) (rows []patternValue, errText string) {
 		return nil, s.exhausted()
 	}
 	rows = make([]patternValue, 0, min(len(elems)*max(1, len(s.gets)), max(len(elems), s.budget/sortLookupBytes)))
-	s.defersLong = s.tx.HasLevel(engine.LevelMemory)
+	s.defersLong = s.tx.HasLevel(release.LevelMemory)
 	for _, elem := range elems {
 		if len(s.gets) == 0 {
 			rows = append(rows, patternValue{elem, true})

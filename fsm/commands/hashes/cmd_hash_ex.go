@@ -6,6 +6,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/store"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
 var hashExCommands = []engine.Command{
@@ -79,7 +80,7 @@ func parseFieldOptions(tx *engine.Tx, c *command.Call, values bool, r command.Re
 		switch fnx, fxx := engine.IsOption(args[0], "fnx"), engine.IsOption(args[0], "fxx"); {
 		case engine.IsOption(args[0], "fields"):
 			used, errText = o.parseFields(args, values)
-			if errText == errFieldsShort && len(args) == 1 && tx.HasLevel(engine.LevelCompat) {
+			if errText == errFieldsShort && len(args) == 1 && tx.HasLevel(release.LevelCompat) {
 				errText = command.ErrWrongArgs(c.Spec)
 			}
 		case values && (fnx || fxx):
@@ -87,7 +88,7 @@ func parseFieldOptions(tx *engine.Tx, c *command.Call, values bool, r command.Re
 				errText = errFieldsOneOf
 			}
 			o.fnx, o.fxx = fnx, fxx
-		case values && (nx || xx) && tx.HasLevel(engine.LevelCommands):
+		case values && (nx || xx) && tx.HasLevel(release.LevelCommands):
 			o.nx, o.xx = o.nx || nx, o.xx || xx
 			if o.nx && o.xx {
 				errText = command.ErrSyntax
@@ -168,7 +169,7 @@ func (o *fieldOptions) setsTTL() bool {
 }
 
 func hgetex(tx *engine.Tx, c *command.Call, r command.Reply) {
-	if !tx.HasLevel(engine.LevelCompat) { // older builds check the options before the type
+	if !tx.HasLevel(release.LevelCompat) { // older builds check the options before the type
 		if _, ok := parseFieldOptions(tx, c, false, r); !ok {
 			return
 		}

@@ -5,6 +5,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/commands/cmdutil"
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/store"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
 var hashExpireCommands = []engine.Command{
@@ -88,7 +89,7 @@ func hexpireGeneric(tx *engine.Tx, c *command.Call, r command.Reply, base, unit 
 		return
 	}
 	parse := parseExpireOptions
-	if !tx.HasLevel(engine.LevelCompat) {
+	if !tx.HasLevel(release.LevelCompat) {
 		parse = parseExpireOptionsInOrder
 	}
 	o, fields, ok := parse(c.Args[3:], r)

@@ -11,6 +11,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/internal/structures/quicklist"
 	"github.com/redoubtdb/redoubt/fsm/store"
 	"github.com/redoubtdb/redoubt/internal/base/contract/effect"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
 var listMoveManyCommands = []engine.Command{
@@ -91,7 +92,7 @@ func (m *listMove) run(tx *engine.Tx, r command.Reply) bool {
 	const elementBytes = 48 // a slice and a small allocation
 	n := int(min(m.count, int64(l.Size())))
 	each := elementBytes
-	if tx.HasLevel(engine.LevelMemory) { // The copies last until the reply is written.
+	if tx.HasLevel(release.LevelMemory) { // The copies last until the reply is written.
 		each += store.Bytes(l) / l.Size()
 	}
 	if n > 1 && !tx.Borrow(each*n, r) {

@@ -10,6 +10,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/internal/feed/patch"
 	"github.com/redoubtdb/redoubt/fsm/internal/structures/stream"
 	"github.com/redoubtdb/redoubt/fsm/store"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
 var streamCommands = []engine.Command{
@@ -55,7 +56,7 @@ const trimLimitDefault = 100 * 100
 // parseAddOptions parses the options of XADD if add is set, and those of XTRIM otherwise.
 func parseAddOptions(tx *engine.Tx, c *command.Call, add bool, r command.Reply) (o xaddOptions, ok bool) {
 	o.limit = -1
-	newer := tx.HasLevel(engine.LevelCommands)
+	newer := tx.HasLevel(release.LevelCommands)
 	for i := 2; i < len(c.Args) && o.fieldsPos == 0; i++ {
 		opt, more := c.Args[i], len(c.Args)-1-i
 		switch {

@@ -7,6 +7,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/internal/structures/stream"
 	"github.com/redoubtdb/redoubt/fsm/store"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
 var streamDeleteCommands = []engine.Command{
@@ -60,7 +61,7 @@ func parseDeletion(tx *engine.Tx, args [][]byte, r command.Reply) (o deletion, r
 			args = args[1:]
 			continue
 		}
-		if !engine.IsOption(args[0], "ids") || len(args) < 2 || rawIDs != nil && !tx.HasLevel(engine.LevelCompat) {
+		if !engine.IsOption(args[0], "ids") || len(args) < 2 || rawIDs != nil && !tx.HasLevel(release.LevelCompat) {
 			r.Error(command.ErrSyntax)
 			return o, nil, false
 		}
@@ -93,7 +94,7 @@ func referencesOf(arg []byte) references {
 
 // findDeletion parses c.Args[from:] and looks up the stream. For a missing key it replies and returns false.
 func findDeletion(tx *engine.Tx, c *command.Call, from int, r command.Reply) (it *store.Item, s *store.Stream, o deletion, ok bool) {
-	if !tx.HasLevel(engine.LevelCompat) { // older builds check the options before the type
+	if !tx.HasLevel(release.LevelCompat) { // older builds check the options before the type
 		if _, _, ok := parseDeletion(tx, c.Args[from:], r); !ok {
 			return nil, nil, o, false
 		}
@@ -146,7 +147,7 @@ func (o *deletion) delete(tx *engine.Tx, key []byte, s *store.Stream, id stream.
 
 // referenced reports whether a group has yet to read or acknowledge an ID.
 func (o *deletion) referenced(tx *engine.Tx, s *store.Stream, id stream.ID, exists bool) bool {
-	if !tx.HasLevel(engine.LevelCompat) && (!exists || s.Groups.Len() == 0) {
+	if !tx.HasLevel(release.LevelCompat) && (!exists || s.Groups.Len() == 0) {
 		return exists // older builds keep every entry of a stream without groups
 	}
 	return id.Compare(o.deliveredToAll) > 0 || s.PendingSomewhere(id)

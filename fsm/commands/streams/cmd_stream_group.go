@@ -7,6 +7,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/internal/feed"
 	"github.com/redoubtdb/redoubt/fsm/internal/structures/stream"
 	"github.com/redoubtdb/redoubt/fsm/store"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
 var xgroupCommands = []engine.Command{
@@ -227,7 +228,7 @@ func touchConsumer(tx *engine.Tx, g *store.Group, consumer, key []byte, active b
 
 // countsAttempts reports whether a read or claim that finds nothing shows that its consumer is alive, as it does since
 // Redis 7.2.
-func countsAttempts(tx *engine.Tx) bool { return tx.HasLevel(engine.LevelRedis8) }
+func countsAttempts(tx *engine.Tx) bool { return tx.HasLevel(release.LevelRedis8) }
 
 func xgroupDelConsumer(tx *engine.Tx, c *command.Call, r command.Reply) {
 	it, s, g, ok := findGroup(tx, c, r)

@@ -9,6 +9,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/internal/feed"
 	"github.com/redoubtdb/redoubt/fsm/internal/structures/stream"
 	"github.com/redoubtdb/redoubt/fsm/store"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
 var xinfoCommands = []engine.Command{
@@ -182,7 +183,7 @@ func replyProgress(tx *engine.Tx, s *store.Stream, g *store.Group, r command.Rep
 	}
 	r.BulkString("lag")
 	lagOf := s.Lag
-	if tx.HasLevel(engine.LevelRedis8) {
+	if tx.HasLevel(release.LevelRedis8) {
 		lagOf = s.Unread
 	}
 	if lag, ok := lagOf(g); ok {

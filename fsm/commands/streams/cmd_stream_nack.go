@@ -9,6 +9,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/internal/feed"
 	"github.com/redoubtdb/redoubt/fsm/internal/structures/stream"
 	"github.com/redoubtdb/redoubt/fsm/store"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
 var streamNackCommands = []engine.Command{
@@ -24,7 +25,7 @@ const deliveriesFatal = math.MaxInt64
 // incrDeliveries increments a delivery count, saturating at deliveriesFatal. Below LevelCommands it overflows, as it
 // does in older builds.
 func incrDeliveries(tx *engine.Tx, deliveries int64) int64 {
-	if deliveries == deliveriesFatal && tx.HasLevel(engine.LevelCommands) {
+	if deliveries == deliveriesFatal && tx.HasLevel(release.LevelCommands) {
 		return deliveries
 	}
 	return deliveries + 1

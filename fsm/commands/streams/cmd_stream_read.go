@@ -129,9 +129,6 @@ func replyContent(tx *engine.Tx, e stream.Entry, r command.Reply) {
 	}
 }
 
-// levelMaxCount is the level from which XREAD and XREADGROUP have MAXCOUNT.
-const levelMaxCount = release.Level060
-
 // readOptions are the options of XREAD and XREADGROUP.
 type readOptions struct {
 	count           int // maximum number of entries of the next stream
@@ -157,7 +154,7 @@ func parseReadOptions(tx *engine.Tx, c *command.Call, ofGroup bool, r command.Re
 		case engine.IsOption(opt, "count") && more > 0:
 			i++
 			o.count, ok = countArg(c.Args[i], r)
-		case engine.IsOption(opt, "maxcount") && more > 0 && tx.HasLevel(levelMaxCount):
+		case engine.IsOption(opt, "maxcount") && more > 0 && tx.HasLevel(release.LevelStreamMaxCount):
 			i++
 			o.left, ok = maxCountArg(c.Args[i], r)
 		case engine.IsOption(opt, "claim") && more > 0 && ofGroup:
@@ -306,7 +303,7 @@ func afterIDArg(tx *engine.Tx, arg []byte, s *store.Stream, r command.Reply) (id
 	case string(arg) == ">":
 		r.Error("ERR The > ID can be specified only when calling XREADGROUP using the GROUP <group> <consumer> option.")
 		return id, false
-	case string(arg) == "+" && tx.HasLevel(engine.LevelCommands):
+	case string(arg) == "+" && tx.HasLevel(release.LevelCommands):
 		if s != nil && s.Size() > 0 {
 			last, _ := s.Log.Last()
 			id, _ = last.ID.Prev()

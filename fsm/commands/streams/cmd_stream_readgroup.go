@@ -8,6 +8,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/internal/feed"
 	"github.com/redoubtdb/redoubt/fsm/internal/structures/stream"
 	"github.com/redoubtdb/redoubt/fsm/store"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
 // groupRead holds XREADGROUP's request and result for one stream.
@@ -231,7 +232,7 @@ func readUndelivered(tx *engine.Tx, s *store.Stream, g *store.Group, o *readOpti
 			return
 		}
 		read.entries = append(read.entries, e)
-		if tx.HasLevel(engine.LevelRedis8) {
+		if tx.HasLevel(release.LevelRedis8) {
 			s.Advance(g, e.ID)
 		} else {
 			s.Deliver(g, e.ID)

@@ -9,6 +9,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/store"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
 // These conditional string commands come from Redis 8.4 and Valkey 9.
@@ -75,7 +76,7 @@ func (o valueCondition) matches(tx *engine.Tx, v store.Value, r command.Reply) (
 	case ifDigest, ifNotDigest:
 		// Redis validates only the length. A digest that is not hexadecimal simply never matches.
 		if len(o.arg) != digestDigits {
-			if tx.HasLevel(engine.LevelCompat) {
+			if tx.HasLevel(release.LevelCompat) {
 				r.Error("ERR must be exactly 16 hexadecimal characters")
 			} else {
 				r.Error("ERR digest must be exactly 16 hexadecimal characters")

@@ -10,6 +10,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/internal/stable/unicode15"
 	"github.com/redoubtdb/redoubt/fsm/internal/structures/geohash"
 	"github.com/redoubtdb/redoubt/fsm/store"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
 // A geospatial index is a sorted set whose scores are geohashes.
@@ -241,7 +242,7 @@ func geopos(tx *engine.Tx, c *command.Call, r command.Reply) {
 func geoSearchCost(tx *engine.Tx, c *command.Call) int {
 	const memberSteps, edgesPerStep = 20, 8
 	steps := memberSteps
-	if tx.HasLevel(engine.LevelCommands) {
+	if tx.HasLevel(release.LevelCommands) {
 		steps += len(c.Args) / (2 * edgesPerStep)
 	}
 	return cmdutil.PerElement(steps)(tx, c)

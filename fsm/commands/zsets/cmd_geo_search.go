@@ -10,6 +10,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/internal/structures/topn"
 	"github.com/redoubtdb/redoubt/fsm/internal/structures/zset"
 	"github.com/redoubtdb/redoubt/fsm/store"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
 // geoQuery holds the arguments of the GEOSEARCH and GEORADIUS families.
@@ -226,7 +227,7 @@ func (q *geoQuery) option(args [][]byte, r command.Reply) (n int, ok bool) {
 // An option may be repeated, but not combined with its alternative.
 func (q *geoQuery) areaOption(tx *engine.Tx, z *store.ZSet, args [][]byte, r command.Reply) (n int, ok bool) {
 	switch opt, more := args[0], len(args)-1; {
-	case engine.IsOption(opt, "bypolygon") && more >= 2 && tx.HasLevel(engine.LevelCommands) &&
+	case engine.IsOption(opt, "bypolygon") && more >= 2 && tx.HasLevel(release.LevelCommands) &&
 		!q.fromMember && !q.fromLonLat && !q.byRadius && !q.byBox:
 		return q.setPolygon(args, r)
 	case q.area.Vertices != nil: // a polygon has its own center and size

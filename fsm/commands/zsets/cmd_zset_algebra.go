@@ -11,6 +11,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/internal/structures/zset"
 	"github.com/redoubtdb/redoubt/fsm/store"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
 // These commands also accept plain sets, whose members have the score 1.
@@ -280,7 +281,7 @@ func (q *mergeQuery) parseWeights(args [][]byte, r command.Reply) (ok bool) {
 }
 
 func (q *mergeQuery) parseAggregate(tx *engine.Tx, arg []byte, r command.Reply) bool {
-	if q.count = engine.IsOption(arg, "count") && tx.HasLevel(engine.LevelCommands); q.count {
+	if q.count = engine.IsOption(arg, "count") && tx.HasLevel(release.LevelCommands); q.count {
 		arg = []byte("sum")
 	}
 	for _, a := range aggregates {

@@ -22,9 +22,6 @@ import (
 //
 // Only the types that the feed holds count. A user with GET alone may thus follow a feed of strings.
 
-// LevelAccess is the level from which a reader needs the commands too, and not only the keys.
-const LevelAccess = release.Level050
-
 // typesMax is the number of values that a store.Kind can have.
 const typesMax = 16
 
@@ -158,7 +155,7 @@ func (d *definition) errTypes(types typeMask, mayUseOneOf func(commands []string
 
 // typesShownBy returns the types that the caller of a command must be able to read.
 func typesShownBy(spec *command.Spec, held typeMask, level uint32) typeMask {
-	if level < LevelAccess || !showsRecords[spec.Name] {
+	if level < release.LevelFeedAccess || !showsRecords[spec.Name] {
 		return 0
 	}
 	return held
@@ -187,7 +184,7 @@ func (s *Set) mayRead(tx *engine.Tx, c *command.Call, f *feed, more typeMask, r 
 
 // mayGet is mayRead for FEED GET. it is nil if the key is absent.
 func (f *feed) mayGet(tx *engine.Tx, key []byte, it *store.Item, r command.Reply) bool {
-	if tx.Caller == nil || !tx.HasLevel(LevelAccess) {
+	if tx.Caller == nil || !tx.HasLevel(release.LevelFeedAccess) {
 		return true
 	}
 	text := f.errKeyAccess(tx.Caller, f.types()|f.typeShownOf(it), tx.DB, key)
@@ -210,7 +207,7 @@ func deny(tx *engine.Tx, key, text string, r command.Reply) {
 
 // Denies implements engine.Feeds.
 func (s *Set) Denies(tx *engine.Tx, spec *command.Spec, args [][]byte) bool {
-	if !tx.HasLevel(LevelAccess) || !spec.ReadsFeeds {
+	if !tx.HasLevel(release.LevelFeedAccess) || !spec.ReadsFeeds {
 		return false
 	}
 	c := command.Call{Spec: spec, Args: args, DB: tx.DB}
@@ -227,7 +224,7 @@ func (d *Directory) Denial(user *acl.Permissions, level uint32, c *command.Call)
 		for i, f := range d.all() {
 			text := ""
 			switch {
-			case c.Spec.Name == "feed|get" && f.Name == string(c.Args[2]) && level >= LevelAccess:
+			case c.Spec.Name == "feed|get" && f.Name == string(c.Args[2]) && level >= release.LevelFeedAccess:
 				text = f.errKeyAccess(user, d.types[i], c.DB, key)
 			case isStream && f.Name == name && needsAccess(c.Spec):
 				text = f.errAccess(user, typesShownBy(c.Spec, d.types[i], level))

@@ -4,15 +4,11 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/internal/feed/patch"
-	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
 // Cuckoo filters, sketches and suggestions have no parts that a patch could name. In a feed with CALLS their patch
 // lists the commands that have changed them, which a consumer repeats on its copy. That is an option, because readers
 // that were written without it rely on a put for such a value of up to 64 KiB.
-
-// LevelCalls is the level of the option CALLS.
-const LevelCalls = release.Level050
 
 // repeatable has the commands that change their first argument, as a function of its value and the other arguments.
 // They change nothing if they are refused. The value says whether they also draw random numbers.

@@ -12,6 +12,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/internal/stable/unicode15"
 	"github.com/redoubtdb/redoubt/fsm/store"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
 const (
@@ -136,8 +137,8 @@ func (d *definition) options() []string {
 
 // optionLevels has the options that came after feeds did. Below its level an option is unknown, as in older builds.
 var optionLevels = map[string]uint32{
-	"ORDERED": LevelPositions, "UNORDERED": LevelPositions,
-	"CALLS": LevelCalls, "NOCALLS": LevelCalls, "GROUPBYTES": LevelGroupBytes,
+	"ORDERED": release.LevelFeedPositions, "UNORDERED": release.LevelFeedPositions,
+	"CALLS": release.LevelFeedCalls, "NOCALLS": release.LevelFeedCalls, "GROUPBYTES": release.LevelFeedGroupBytes,
 }
 
 func errUnknownOption(option string) error {

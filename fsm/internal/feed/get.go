@@ -11,6 +11,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/internal/structures/stream"
 	"github.com/redoubtdb/redoubt/fsm/store"
 	"github.com/redoubtdb/redoubt/internal/base/contract/changefeed"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
 // fetchedBytesMax limits the value in a reply of FEED GET.
@@ -68,7 +69,7 @@ func feedGet(tx *engine.Tx, c *command.Call, r command.Reply) {
 func workingBytes(tx *engine.Tx, f *feed, it *store.Item) int {
 	const formerShare = 4
 	switch {
-	case tx.Logged() && !tx.HasLevel(LevelPositions): // An entry must end as it does in older builds.
+	case tx.Logged() && !tx.HasLevel(release.LevelFeedPositions): // An entry must end as it does in older builds.
 		return formerShare * int(it.CountedSize())
 	case f.NoValues:
 		return 0

@@ -5,6 +5,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/internal/structures/stream"
 	"github.com/redoubtdb/redoubt/internal/base/contract/changefeed"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
 // feedInfo describes a feed. Everything from "stream" on is about this shard.
@@ -42,10 +43,10 @@ func feedInfo(tx *engine.Tx, c *command.Call, r command.Reply) {
 		"history-seconds", status.HistoryMillis / 1000, "scanning", status.Scanning, "scanned-keys", scanned,
 		"refusing", status.Refusing, "groups", status.Groups,
 	}
-	if tx.HasLevel(LevelPositions) {
+	if tx.HasLevel(release.LevelFeedPositions) {
 		pairs = append(pairs, "identity", f.Identity, "ordered", ordered)
 	}
-	if tx.HasLevel(LevelGroupBytes) {
+	if tx.HasLevel(release.LevelFeedGroupBytes) {
 		pairs = append(pairs, "calls", f.Calls, "groupbytes", status.MaxGroupBytes, "groups-bytes", status.GroupBytes)
 	}
 	if f.FormerShard != "" {

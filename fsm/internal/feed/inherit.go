@@ -18,9 +18,6 @@ import (
 // Consumers may create their group on a new stream themselves, and expect OK. An inherited group is therefore unclaimed
 // until a client creates, positions or reads it. Creating an unclaimed group succeeds, and skips none of its records.
 
-// levelInheritance lets groups follow the slots, and a stream remember the shard that it had before an unshard.
-const levelInheritance = release.Level050
-
 // groupNamesBytesMax limits the names of groups in a handover, which travels in the target's reports until the move is
 // confirmed. Each name counts for groupNameOverhead more than its length.
 const (
@@ -67,7 +64,7 @@ func (in *inheritance) forgetInherited(name string) {
 
 // followGroups precedes the slots-in of a move. names is nil if the source has not said which groups it has.
 func (w *writer) followGroups(names [][]byte) {
-	if !w.tx.HasLevel(levelInheritance) {
+	if !w.tx.HasLevel(release.LevelFeedInheritance) {
 		return
 	}
 	if names == nil {

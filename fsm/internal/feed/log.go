@@ -77,7 +77,7 @@ var fieldNames = [...]string{
 	"op", "db", "key", "type", "value", "old", "expires", "cause", "left", "epoch", "extra", "prev", "feed",
 }
 
-// firstFields is how many of those a record has below LevelPositions.
+// firstFields is how many of those a record has below release.LevelFeedPositions.
 const firstFields = 11
 
 // recordFields lays a record out for the stream without allocating.

@@ -17,9 +17,6 @@ import (
 // the others leave, so a consumer that never acknowledges stops only its own group. Nothing is dropped to make room:
 // the command that needs more fails. The executors of the stream commands ask here before they add to a group.
 
-// LevelGroupBytes is the level from which the memory of groups is bounded.
-const LevelGroupBytes = release.Level050
-
 const (
 	// By default the groups get half of MAXBYTES. groupBytesMin has room for the most groups that a feed can have.
 	groupBytesShare = 2
@@ -48,7 +45,7 @@ func (f *feed) pendingRoom(st *store.Stream, g *store.Group) int64 {
 
 // boundedFeed returns the feed whose stream a stream command works on, or nil if its groups have no bound.
 func boundedFeed(tx *engine.Tx, key []byte) *feed {
-	if tx.DB != engine.FeedDB || !tx.HasLevel(LevelGroupBytes) {
+	if tx.DB != engine.FeedDB || !tx.HasLevel(release.LevelFeedGroupBytes) {
 		return nil
 	}
 	return Of(&tx.State.Data).withStream(key)

@@ -9,18 +9,13 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
-// LevelPositions lets readers check their positions: a stream has an identity, and a record names it and the record's
-// predecessor. It also has ordered groups, a SETID that leaves no hole after pending records, and SCANRATE beside
-// groups.
-const LevelPositions = release.Level050
-
 // aheadMillisMax is how far a position may be beyond log time. It allows for a reader that takes its start from a clock
 // of its own, and for a follower's estimate of log time.
 const aheadMillisMax = 60_000
 
-// lacksIdentity reports whether a stream is from before LevelPositions, and can get its identity now.
+// lacksIdentity reports whether a stream is from before release.LevelFeedPositions, and can get its identity now.
 func (f *feed) lacksIdentity(state *engine.State) bool {
-	return f.Identity == "" && state.Level >= LevelPositions
+	return f.Identity == "" && state.Level >= release.LevelFeedPositions
 }
 
 // identify gives a stream its identity, unless it has one. The key of the hashes is a cluster's only replicated chance.
@@ -63,7 +58,7 @@ func (r reading) checkKept(arg []byte) string {
 // A follower's log may be hours behind, so a read goes by the clock. A blocked read has only log time when it is
 // retried, and was checked when it began.
 func (r reading) isAhead(id stream.ID) bool {
-	if !r.tx.HasLevel(LevelPositions) || r.tx.Attempt == engine.AttemptRetry {
+	if !r.tx.HasLevel(release.LevelFeedPositions) || r.tx.Attempt == engine.AttemptRetry {
 		return false
 	}
 	return id.Ms > max(uint64(r.tx.Clock), r.stream.Last.Ms)+aheadMillisMax

@@ -11,6 +11,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/internal/structures/stream"
 	"github.com/redoubtdb/redoubt/fsm/store"
 	"github.com/redoubtdb/redoubt/internal/base/contract/changefeed"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
 // reading is a call on the stream of a feed, which is the argument at. The call has count such arguments.
@@ -30,7 +31,7 @@ func Readable(cmd engine.Command) engine.Command {
 	cmd.ReadsFeeds = true
 	cmd.Run = func(tx *engine.Tx, c *command.Call, r command.Reply) {
 		// To the source of an import such a name is an ordinary key.
-		if changefeed.Mentioned(c.Args) && tx.HasLevel(engine.LevelFeeds) && !tx.Imports {
+		if changefeed.Mentioned(c.Args) && tx.HasLevel(release.LevelFeeds) && !tx.Imports {
 			Of(&tx.State.Data).read(tx, c, run, r)
 		} else {
 			run(tx, c, r)
@@ -249,7 +250,7 @@ func (s *Set) changeGroup(tx *engine.Tx, c *command.Call, run engine.Executor, r
 		}
 		// Pending records from before a hole would bring back values whose later changes the group never gets.
 		skips := s.stream(f).Group(name).LastDelivered.Compare(delivered) > 0
-		if tx.HasLevel(LevelPositions) && (hadGap || skips) {
+		if tx.HasLevel(release.LevelFeedPositions) && (hadGap || skips) {
 			s.forgetPending(tx, f, name, stream.Max)
 		} else {
 			s.forgetPending(tx, f, name, f.Horizon)

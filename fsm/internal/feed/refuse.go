@@ -21,9 +21,6 @@ import (
 // At any time a unit is refused if its records would not fit into what is spare. Only their keys count for that, since
 // those are known before the unit runs, and a value that does not fit is left out of its record.
 
-// LevelSpare is the level from which the second rule holds.
-const LevelSpare = release.Level050
-
 // spareMarginBytes is for the nodes of the stream that even a few small records may begin.
 const spareMarginBytes = 1 << 10
 
@@ -42,7 +39,7 @@ func (s *Set) blockingGroup(f *feed) *store.Group {
 
 // spare returns the group that the second rule protects, or nil, and what records may take before it loses any.
 func (s *Set) spare(tx *engine.Tx, f *feed) (*store.Group, int64) {
-	if !f.Refuses || !tx.HasLevel(LevelSpare) {
+	if !f.Refuses || !tx.HasLevel(release.LevelFeedSpare) {
 		return nil, 0
 	}
 	st := s.stream(f)
@@ -249,7 +246,7 @@ func (s *Set) errServing(tx *engine.Tx, c *command.Call) string {
 func (s *Set) errShrinking(tx *engine.Tx, f *feed, next definition) string {
 	st := s.stream(f)
 	g := f.slowestGroup(st)
-	if tx.HasLevel(LevelSpare) && next.Refuses && g != nil && f.bytesAfter(st, position(g)) > next.MaxBytes {
+	if tx.HasLevel(release.LevelFeedSpare) && next.Refuses && g != nil && f.bytesAfter(st, position(g)) > next.MaxBytes {
 		return errNoRoom(f, g)
 	}
 	return ""

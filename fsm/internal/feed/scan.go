@@ -9,6 +9,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/fsm/store"
 	"github.com/redoubtdb/redoubt/internal/base/contract/changefeed"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
 // scan is the progress of a scan. It passes over the keys in the order of their hashes, which is alike on all nodes.
@@ -133,7 +134,7 @@ func (f *feed) mayScan(state *engine.State, st *store.Stream, now int64) bool {
 	if f.keepsScanRate(state, st) && now*1000 < f.Scan.NotBefore {
 		return false
 	}
-	if state.Level >= LevelPositions && f.awaitsCopy() {
+	if state.Level >= release.LevelFeedPositions && f.awaitsCopy() {
 		return true // FEED READ waits for this first step, and must not depend on a group.
 	}
 	slowest, exists := f.slowest(st)
@@ -141,9 +142,9 @@ func (f *feed) mayScan(state *engine.State, st *store.Stream, now int64) bool {
 }
 
 // keepsScanRate reports whether SCANRATE applies. It protects the readers without a group, which the feed cannot see.
-// Below LevelPositions a group sets the pace instead.
+// Below release.LevelFeedPositions a group sets the pace instead.
 func (f *feed) keepsScanRate(state *engine.State, st *store.Stream) bool {
-	return state.Level >= LevelPositions || f.slowestGroup(st) == nil
+	return state.Level >= release.LevelFeedPositions || f.slowestGroup(st) == nil
 }
 
 // continueScan writes about that many records.

@@ -43,7 +43,7 @@ type feed struct {
 	Ended []stream.ID `json:"ended,omitempty"`
 	Scan  *scan       `json:"scan,omitempty"`
 	// Identity tells the stream from those of other shards and clusters, and from a dropped one of its name. It is empty
-	// below LevelPositions.
+	// below release.LevelFeedPositions.
 	Identity string `json:"identity,omitempty"`
 	// FormerShard is what ended the stream's name until the cluster became one without shards again.
 	FormerShard string `json:"former_shard,omitempty"`

@@ -8,6 +8,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/internal/base/contract/changefeed"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
 // shardOf returns what ends the names of a shard's streams. That is nothing until it has known a second shard.
@@ -76,7 +77,7 @@ func (s *Set) ChangeSlots(tx *engine.Tx, next *slots.State, step *slots.Step) {
 	if shard := shardOf(next); shard != s.shard {
 		s.rename(tx, shard)
 	}
-	if next.Plain && tx.HasLevel(levelUnshardGap) {
+	if next.Plain && tx.HasLevel(release.LevelFeedUnshardGap) {
 		s.each(tx, (*writer).unshard)
 	}
 	was, had := tx.State.Slots, slots.All()
@@ -103,7 +104,7 @@ func (s *Set) rename(tx *engine.Tx, shard string) {
 	var formerNames []string
 	for _, f := range s.feeds {
 		formerNames = append(formerNames, f.place.key)
-		if tx.HasLevel(levelInheritance) {
+		if tx.HasLevel(release.LevelFeedInheritance) {
 			f.FormerShard = s.shard
 		}
 	}

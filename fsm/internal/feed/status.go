@@ -7,6 +7,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/internal/structures/stream"
 	"github.com/redoubtdb/redoubt/fsm/store"
 	"github.com/redoubtdb/redoubt/internal/base/contract/changefeed"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 	"github.com/redoubtdb/redoubt/internal/base/text/splitargs"
 )
 
@@ -25,7 +26,7 @@ func (s *Set) Status(now int64, level uint32, users Users) (all []changefeed.Sta
 		status := s.status(f, now)
 		for i, g := range status.Groups {
 			status.Groups[i].Name = shownName(g.Name)
-			status.Groups[i].Full = g.Full && level >= LevelGroupBytes
+			status.Groups[i].Full = g.Full && level >= release.LevelFeedGroupBytes
 		}
 		status.Denied = s.denied.of(f, now, users)
 		all = append(all, status)

@@ -4,14 +4,10 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/internal/structures/stream"
 	"github.com/redoubtdb/redoubt/fsm/store"
 	"github.com/redoubtdb/redoubt/internal/base/contract/changefeed"
-	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
 // Under its plain name a stream promises every change. But those of slots that were at other shards went to streams
 // that are gone, so after an unshard the promise holds only from the last arrival of slots on (docs/adr/0079).
-
-// levelUnshardGap gives a gap to the readers that are before that arrival.
-const levelUnshardGap = release.Level070
 
 // unshard drops the incomplete part of the stream, except for what a group has yet to acknowledge.
 func (w *writer) unshard() {

@@ -19,9 +19,6 @@ import (
 // Many clients together, or commands such as RENAME whose cost WHOLE does not bound, can still fill an entry. Once it
 // has cost entryWorkBytesMax, its further changes of large values become patches or stale records.
 
-// LevelWork is the level from which an entry's work is limited.
-const LevelWork = release.Level050
-
 const (
 	batchWorkBytesMax = 16 << 20
 	entryWorkBytesMax = valuesBytesMax
@@ -39,7 +36,7 @@ func (s *Set) encodeWhole(tx *engine.Tx, it *store.Item, limit int) (_ encode.Va
 	if s.work.index != tx.State.Index {
 		s.work = work{index: tx.State.Index}
 	}
-	if s.work.bytes >= entryWorkBytesMax && tx.HasLevel(LevelWork) {
+	if s.work.bytes >= entryWorkBytesMax && tx.HasLevel(release.LevelFeedWork) {
 		limit = min(limit, wholeDefault)
 	}
 	if encode.LeastBytes(it) > limit {

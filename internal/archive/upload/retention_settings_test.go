@@ -8,6 +8,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/internal/base/contract/keptsettings"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 	"github.com/redoubtdb/redoubt/internal/testkit/archivetest"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
@@ -66,7 +67,7 @@ func TestFailoverIsNoSecondRun(t *testing.T) {
 }
 
 func announce(n *archivetest.Node, id string, settings fsm.MemberArchive) {
-	n.Append(fsm.EntryLevel, fsm.AppendLevel(nil, fsm.LevelArchiveSettings))
+	n.Append(fsm.EntryLevel, fsm.AppendLevel(nil, release.LevelArchiveSettings))
 	n.AppendJSON(fsm.EntryMember, fsm.Member{ID: id, Instance: id, Archive: settings})
 }
 
@@ -96,7 +97,7 @@ func TestLongestRetentionHolds(t *testing.T) {
 func TestKeptRetentionTakesPrecedence(t *testing.T) {
 	inWorld(t, func(w *world, n *archivetest.Node) {
 		w.retention = 4 * time.Second
-		n.Append(fsm.EntryLevel, fsm.AppendLevel(nil, keptsettings.Level))
+		n.Append(fsm.EntryLevel, fsm.AppendLevel(nil, release.LevelKeptSettings))
 		change := func(op keptsettings.Op, retention time.Duration) {
 			values := config.New().Own()
 			values[keptsettings.Retention] = keptsettings.Value{Number: retention.Milliseconds()}

@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+
+	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
 // Version has one byte each for major, minor and patch, like REDIS_VERSION_NUM. Zero stands for the default.
@@ -14,18 +16,16 @@ type Version uint32
 
 // The defaults. Logged scripts have seen them, so another default needs a new constant and a new cluster level.
 const (
-	// First is reported below Level, whatever was chosen.
+	// First is reported below release.LevelRedis8, whatever was chosen.
 	First Version = 7<<16 | 15
-	// Current is the default from Level on.
+	// Current is the default from release.LevelRedis8 on.
 	Current Version = 8<<16 | 4<<8
-	// Level is the cluster level from which the version can be chosen.
-	Level = 12
 )
 
 // At returns what a cluster at the given level reports if v was chosen.
 func (v Version) At(level uint32) Version {
 	switch {
-	case level < Level:
+	case level < release.LevelRedis8:
 		return First
 	case v == 0:
 		return Current

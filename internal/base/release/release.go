@@ -1,24 +1,6 @@
-// Package release names the cluster level of each release (docs/adr/0028). A feature declares a constant of its own
-// that equals one of these, so a search for the name finds all that a release changed in the state machine.
+// Package release has the table of the cluster's levels (docs/adr/0028), and the oldest release with which this build
+// runs. A level says which behaviour all members follow, and what a log entry does at a level never changes.
 package release
-
-const (
-	// Level050 is the level of release 0.5.0. What an entry does at this level never changes.
-	Level050 = 13
-	// Level060 is the level of release 0.6.0. What an entry does at this level never changes.
-	Level060 = 14
-	// Level070 is the level of release 0.7.0. What an entry does at this level never changes.
-	Level070 = 15
-	// Level100 is the level of release 1.0.0. What an entry does at this level never changes.
-	Level100 = 16
-	// Level110 is the level of release 1.1.0. What an entry does at this level never changes.
-	Level110 = 17
-	// Level120 is the level of release 1.2.0. What an entry does at this level never changes.
-	Level120 = 18
-	// Level130 is the level of the next release. New behaviour starts here. The first change that uses it must also
-	// raise fsm.LevelNewest, because a build that announced it earlier would claim behaviour that it lacks.
-	Level130 = 19
-)
 
 // LevelMin is the level of the oldest release beside which this build runs. No node serves while its log is below that
 // level, so code outside the state machine need not ask for a lower one.

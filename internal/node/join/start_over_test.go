@@ -18,6 +18,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/storage"
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 	"github.com/redoubtdb/redoubt/internal/node/life"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
@@ -54,11 +55,11 @@ func TestRejoin(t *testing.T) {
 		acts, refusal string
 	}{
 		"it is no member":            {given(silent(ownAddr), answers(otherAddr, ours)), "", ""},
-		"the leader removes it":      {given(lists(lostSelf, fsm.LevelZones), removes), "remove at 2", ""},
-		"a non-voter":                {given(lists(lost, fsm.LevelZones), removes), "remove at 2", ""},
-		"a standby stays one":        {given(lists(standby, fsm.LevelZones), removes), "", ""},
-		"unless it votes":            {given(lists(votingStandby, fsm.LevelZones), removes), "remove at 2", ""},
-		"or the level is too low":    {given(lists(standby, fsm.LevelZones-1), removes), "remove at 2", ""},
+		"the leader removes it":      {given(lists(lostSelf, release.LevelZones), removes), "remove at 2", ""},
+		"a non-voter":                {given(lists(lost, release.LevelZones), removes), "remove at 2", ""},
+		"a standby stays one":        {given(lists(standby, release.LevelZones), removes), "", ""},
+		"unless it votes":            {given(lists(votingStandby, release.LevelZones), removes), "remove at 2", ""},
+		"or the level is too low":    {given(lists(standby, release.LevelZones-1), removes), "remove at 2", ""},
 		"the cluster was recovered":  {given(answers(otherAddr, ledBy("n2", recoveredID))), "", ""},
 		"its identity is unreadable": {given(answers(otherAddr, ours), unreadable), "", ""},
 		"the book names a member":    {given(rejoins, inBook("n2", otherAddr, ours)), "", ""},
@@ -69,8 +70,8 @@ func TestRejoin(t *testing.T) {
 		"nobody answers":         {given(silent(otherAddr)), "", "connection refused"},
 		"there is no leader":     {given(answers(otherAddr, leaderless("n2", "ours"))), "", "has no leader"},
 		"another cluster":        {given(answers(otherAddr, ledBy("n2", "theirs"))), "", "belongs to cluster ours"},
-		"it runs elsewhere":      {given(lists(runningSelf, fsm.LevelZones)), "", "runs elsewhere"},
-		"the leader refuses":     {given(lists(lostSelf, fsm.LevelZones), refuses), "remove at 2", "this node: no majority"},
+		"it runs elsewhere":      {given(lists(runningSelf, release.LevelZones)), "", "runs elsewhere"},
+		"the leader refuses":     {given(lists(lostSelf, release.LevelZones), refuses), "remove at 2", "this node: no majority"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/fsm"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
 // Answer is what the node at a client address has said.
@@ -253,7 +254,7 @@ func leaderView(self Self, a Answer) (view Leader, rank int) {
 	case !listed:
 	case m.State != cluster.StateUnreachable:
 		view.Listing = Runs
-	case m.Standby && !m.Voter && fsm.Level(st.Level) >= fsm.LevelZones:
+	case m.Standby && !m.Voter && fsm.Level(st.Level) >= release.LevelZones:
 		view.Listing = LostStandby
 	default:
 		view.Listing = Lost

@@ -7,6 +7,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/fsm"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
 type (
@@ -31,7 +32,7 @@ func changed(m member, change func(*member)) member {
 
 // view returns the status of the first of the members.
 func view(clusterID string, members ...member) *status {
-	st := &status{NodeID: members[0].ID, ClusterID: clusterID, Members: members, Level: uint32(fsm.LevelZones)}
+	st := &status{NodeID: members[0].ID, ClusterID: clusterID, Members: members, Level: uint32(release.LevelZones)}
 	for _, m := range members {
 		if m.State == "leader" {
 			st.LeaderID = m.ID
@@ -204,13 +205,13 @@ func TestHearHowALeaderListsTheNode(t *testing.T) {
 		level  fsm.Level
 		want   Listing
 	}{
-		{voter("n3", "follower"), fsm.LevelZones, Unlisted},
-		{voter("n1", "follower"), fsm.LevelZones, Runs},
-		{lost, fsm.LevelZones, Lost},
-		{standby, fsm.LevelZones, LostStandby},
-		{standby, fsm.LevelZones - 1, Lost},
-		{changed(standby, func(m *member) { m.Voter = true }), fsm.LevelZones, Lost},
-		{changed(standby, func(m *member) { m.Standby = false }), fsm.LevelZones, Lost},
+		{voter("n3", "follower"), release.LevelZones, Unlisted},
+		{voter("n1", "follower"), release.LevelZones, Runs},
+		{lost, release.LevelZones, Lost},
+		{standby, release.LevelZones, LostStandby},
+		{standby, release.LevelZones - 1, Lost},
+		{changed(standby, func(m *member) { m.Voter = true }), release.LevelZones, Lost},
+		{changed(standby, func(m *member) { m.Standby = false }), release.LevelZones, Lost},
 	} {
 		st := view("ours", voter("n2", "leader"), c.listed)
 		st.Level = uint32(c.level)

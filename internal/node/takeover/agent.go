@@ -12,7 +12,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"github.com/redoubtdb/redoubt/internal/clusterclient/agreement"
 	"io"
 	"slices"
 	"strconv"
@@ -23,7 +22,9 @@ import (
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/cluster/storage"
 	"github.com/redoubtdb/redoubt/fsm"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
+	"github.com/redoubtdb/redoubt/internal/clusterclient/agreement"
 )
 
 // Node is the running Raft node.
@@ -126,7 +127,7 @@ func (a *Agent) checkLocked(op string, t agreement.Takeover, led bool) error {
 	case op == clusterclient.OpStageEntries:
 	case own != t.From || !cluster.Supersedes(t.To, own):
 		return fmt.Errorf("the recovery does not fit this node's cluster, %s", own)
-	case len(t.Voters) > 0 && fsm.Level(a.dir.Level()) < fsm.LevelZones:
+	case len(t.Voters) > 0 && fsm.Level(a.dir.Level()) < release.LevelZones:
 		return errors.New("the cluster was lost before its upgrade to a version with zones was complete: " +
 			"run redoubt cluster recover without --zone")
 	}

@@ -3,7 +3,6 @@ package takeover
 import (
 	"encoding/json"
 	"fmt"
-	"github.com/redoubtdb/redoubt/internal/clusterclient/agreement"
 	"strings"
 	"testing"
 	"time"
@@ -12,10 +11,11 @@ import (
 
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/cluster/storage"
-	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/internal/archive"
 	"github.com/redoubtdb/redoubt/internal/base/files/dirpin"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
+	"github.com/redoubtdb/redoubt/internal/clusterclient/agreement"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
@@ -45,7 +45,7 @@ func farNode(t *testing.T) (*storage.Dir, storage.Options, agreement.Takeover) {
 	t.Cleanup(func() { _ = d.Close() })
 	for _, err := range []error{
 		d.Stable().SetUint64(termKey, 2), d.Log().StoreLogs(entries(1, "11222")), d.SaveCommitted(2),
-		d.SetClusterID("c"), d.SetLevel(uint32(fsm.LevelZones)),
+		d.SetClusterID("c"), d.SetLevel(uint32(release.LevelZones)),
 	} {
 		testenv.Must(t, err)
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/archive"
 	"github.com/redoubtdb/redoubt/internal/archive/upload"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
 // Node is an upload.Node that applies each entry at once. Its log time is time.Now. It panics if an entry fails.
@@ -32,7 +33,7 @@ type Node struct {
 // NewNode returns a node with the first entry of a cluster.
 func NewNode(clusterID string) *Node {
 	n := newNode()
-	n.AppendJSON(fsm.EntryInit, fsm.Genesis{ClusterID: clusterID, HashKey0: 1, Databases: 4, Level: fsm.LevelGuards})
+	n.AppendJSON(fsm.EntryInit, fsm.Genesis{ClusterID: clusterID, HashKey0: 1, Databases: 4, Level: release.LevelGuards})
 	return n
 }
 

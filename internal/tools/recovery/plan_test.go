@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/redoubtdb/redoubt/cluster"
-	"github.com/redoubtdb/redoubt/fsm"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
 func TestDecide(t *testing.T) {
@@ -76,7 +76,7 @@ func TestDecideWithoutZone(t *testing.T) {
 		all := cluster.ClusterStatus{ClusterID: "c", Quorum: 2}
 		for _, id := range []string{"n1", "n2", "n3"} {
 			all.Members = append(all.Members, cluster.MemberStatus{
-				ID: id, Voter: true, State: "follower", LastContactMillis: -1, Level: uint32(fsm.LevelServerIDs),
+				ID: id, Voter: true, State: "follower", LastContactMillis: -1, Level: uint32(release.LevelServerIDs),
 				Log: &cluster.LogEnd{Term: 2, Index: 9},
 			})
 		}
@@ -105,7 +105,7 @@ func TestReplacedDirectoryHasNoVote(t *testing.T) {
 			m := cluster.MemberStatus{ID: id, Instance: instance, Voter: true, State: cluster.StateUnreachable, LastContactMillis: -1}
 			if id == asked {
 				m.State = "follower"
-				m.Level = uint32(fsm.LevelServerIDs)
+				m.Level = uint32(release.LevelServerIDs)
 				m.Log = &cluster.LogEnd{Term: 2, Index: index}
 			}
 			st.Members = append(st.Members, m)
@@ -137,7 +137,7 @@ func TestMemberThatDoesNotListItself(t *testing.T) {
 	} {
 		members := []cluster.MemberStatus{
 			{
-				ID: "n1", Voter: true, State: "follower", LastContactMillis: -1, Level: uint32(fsm.LevelServerIDs),
+				ID: "n1", Voter: true, State: "follower", LastContactMillis: -1, Level: uint32(release.LevelServerIDs),
 				Log: &cluster.LogEnd{Term: 2, Index: 20},
 			},
 			{ID: "n2", Voter: true, State: cluster.StateUnreachable},

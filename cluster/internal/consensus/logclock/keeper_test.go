@@ -11,7 +11,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/cluster/internal/consensus/logclock"
 	"github.com/redoubtdb/redoubt/cluster/internal/parttest"
-	"github.com/redoubtdb/redoubt/fsm"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
@@ -36,7 +36,7 @@ func (v *voters) ProbeEach(_ []raft.Server, done func()) {
 
 func TestOwnClockAloneNeverEntersTheLog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		v, logged := &voters{Node: parttest.New(t, fsm.LevelGuards), ahead: -time.Hour}, int64(1000)
+		v, logged := &voters{Node: parttest.New(t, release.LevelGuards), ahead: -time.Hour}, int64(1000)
 		var out testenv.Output
 		k := logclock.NewKeeper(logclock.Config{
 			Host: v, Peers: v, Self: "n1", Clock: v.Clock, Logged: func() int64 { return logged }, Group: v.Group,

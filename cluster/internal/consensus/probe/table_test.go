@@ -9,7 +9,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/internal/api"
 	"github.com/redoubtdb/redoubt/cluster/internal/consensus/probe"
 	"github.com/redoubtdb/redoubt/cluster/internal/parttest"
-	"github.com/redoubtdb/redoubt/fsm"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
 func TestResponseEncoding(t *testing.T) {
@@ -28,7 +28,7 @@ func TestResponseEncoding(t *testing.T) {
 
 func TestDelayIsThatOfTheNearestMajority(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		n := parttest.New(t, fsm.LevelGuards)
+		n := parttest.New(t, release.LevelGuards)
 		table := probe.NewTable(n, n.RPC, n.Clock, api.Profile{})
 		delays := map[string]time.Duration{"n2": 30 * time.Millisecond, "n3": 10 * time.Millisecond}
 		n.SetPeers(func(to string, _ byte, _ []byte) ([]byte, error) {

@@ -9,8 +9,8 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/internal/api"
 	"github.com/redoubtdb/redoubt/cluster/internal/consensus/probe"
 	"github.com/redoubtdb/redoubt/cluster/internal/parttest"
-	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
@@ -24,7 +24,7 @@ func (h *host) ConfigurationChanges() uint64 { return h.changes }
 const promise = 200 * time.Millisecond
 
 func newIndexer(t *testing.T) (*Indexer, *host) {
-	h, profile := &host{Node: parttest.New(t, fsm.LevelGuards)}, api.Profile{VotePromise: promise}
+	h, profile := &host{Node: parttest.New(t, release.LevelGuards)}, api.Profile{VotePromise: promise}
 	probes := probe.NewTable(h, h.RPC, h.Clock, profile)
 	return New(Config{Host: h, Probes: probes, RPC: h.RPC, Clock: h.Clock, Profile: profile}), h
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/internal/parttest"
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
@@ -22,7 +23,7 @@ func (h *host) MaxMemory() int64 { return h.maxMemory }
 
 // newLimits returns the limits of a node with 1000 MiB, whose peer has 100 MiB.
 func newLimits(t *testing.T) (*Limits, *host) {
-	h := &host{Node: parttest.New(t, fsm.LevelGuards)}
+	h := &host{Node: parttest.New(t, release.LevelGuards)}
 	h.Put(fsm.EntryMember, fsm.Member{ID: "n2", MemoryLimit: 100 * mebibyte})
 	return New(h, h.Machine, 1000*mebibyte, h.Log), h
 }
@@ -98,7 +99,7 @@ func TestATinyMemberCausesNoEviction(t *testing.T) {
 func TestMachineMemoryBoundsOnlyCommands(t *testing.T) {
 	const machine = 160 * mebibyte
 	for level, want := range map[fsm.Level]fsm.Budget{
-		fsm.LevelDocuments: {}, fsm.LevelMemory: {Machine: 150 * mebibyte, InUse: 20 * mebibyte},
+		release.LevelDocuments: {}, release.LevelMemory: {Machine: 150 * mebibyte, InUse: 20 * mebibyte},
 	} {
 		h := &host{Node: parttest.New(t, level)}
 		h.Put(fsm.EntryMember, fsm.Member{ID: "n2", MachineMemory: machine})

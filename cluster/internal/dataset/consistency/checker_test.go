@@ -9,12 +9,13 @@ import (
 
 	"github.com/redoubtdb/redoubt/cluster/internal/parttest"
 	"github.com/redoubtdb/redoubt/fsm"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 	"github.com/redoubtdb/redoubt/transport"
 )
 
 func TestMismatchIsReportedUntilACheckpointMatches(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		n := parttest.New(t, fsm.LevelGuards)
+		n := parttest.New(t, release.LevelGuards)
 		for _, id := range []string{"n1", "n2", "n3"} {
 			n.Put(fsm.EntryMember, fsm.Member{ID: id, Version: "v"})
 		}

@@ -14,6 +14,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/internal/base/contract/keptsettings"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
 type host struct {
@@ -25,7 +26,7 @@ func (h *host) MadeRoom() { h.woken.Add(1) }
 
 // start returns a running Evictor without a limit, and a limit that half of its data exceed.
 func start(t *testing.T) (*Evictor, *host, fsm.Eviction) {
-	h := &host{Node: parttest.New(t, fsm.LevelGuards)}
+	h := &host{Node: parttest.New(t, release.LevelGuards)}
 	for i := range 100 {
 		h.Write("SET", strconv.Itoa(i), strings.Repeat("x", 1000))
 	}
@@ -76,7 +77,7 @@ func TestFollowerEvictsNothing(t *testing.T) {
 func TestKeptSettingsTakePrecedence(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ev, h, own := start(t)
-		if err := h.Append(fsm.EntryLevel, fsm.AppendLevel(nil, keptsettings.Level)); err != nil {
+		if err := h.Append(fsm.EntryLevel, fsm.AppendLevel(nil, release.LevelKeptSettings)); err != nil {
 			t.Fatal(err)
 		}
 		values := config.New().Own()

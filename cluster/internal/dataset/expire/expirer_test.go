@@ -10,11 +10,12 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/internal/parttest"
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
 // withExpiredKeys returns an Expirer whose node has more expired keys than one entry removes.
 func withExpiredKeys(t *testing.T) (*Expirer, *parttest.Node) {
-	n := parttest.New(t, fsm.LevelGuards)
+	n := parttest.New(t, release.LevelGuards)
 	for i := range batchKeys + 1 {
 		n.Write("SET", strconv.Itoa(i), "v", "PX", "10")
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/backup"
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
@@ -23,7 +24,7 @@ func (h *host) CatchUp() error        { return h.failure }
 func (*host) TermOf(uint64) uint64    { return 7 }
 
 func newExporter(t *testing.T) (*Exporter, *host, *parttest.Node) {
-	n, h := parttest.New(t, fsm.LevelGuards), new(host)
+	n, h := parttest.New(t, release.LevelGuards), new(host)
 	n.Write("SET", "early", "v")
 	return New(Config{Host: h, Machine: n.Machine, Pacer: parttest.Unpaced{}, Clock: n.Clock}), h, n
 }

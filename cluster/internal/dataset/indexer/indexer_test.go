@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/cluster/internal/parttest"
-	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/internal/base/contract/indexwork"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
 // crampedMachine has an index that is always worth another attempt, which fails after a second.
@@ -31,7 +31,7 @@ func (m *crampedMachine) BuildIndexes() bool {
 
 func TestRebuildsArePacedAndNeedNoWrite(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		n := parttest.New(t, fsm.LevelGuards)
+		n := parttest.New(t, release.LevelGuards)
 		m := &crampedMachine{Machine: n.Machine}
 		x := New(m, n.Group, parttest.Unpaced{}, nil)
 		n.Group.Go(func() { x.Run(0) })

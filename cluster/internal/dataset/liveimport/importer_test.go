@@ -18,6 +18,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/internal/parttest"
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
@@ -56,7 +57,7 @@ func source(t *testing.T, info, stream string) fsm.ImportSource {
 }
 
 func start(t *testing.T) (*Importer, host) {
-	h := host{parttest.New(t, fsm.LevelGuards)}
+	h := host{parttest.New(t, release.LevelGuards)}
 	im := newImporter(h)
 	h.Group.Go(im.Run)
 	return im, h
@@ -176,7 +177,7 @@ func TestSourceIsRetriedAfterTheDelay(t *testing.T) {
 	const port = 1 << 16 // No socket can be opened to this port or a higher one.
 	for _, lag := range []time.Duration{0, pollPeriod + time.Millisecond} {
 		synctest.Test(t, func(t *testing.T) {
-			h := &countingHost{host: host{parttest.New(t, fsm.LevelGuards)}, lag: lag}
+			h := &countingHost{host: host{parttest.New(t, release.LevelGuards)}, lag: lag}
 			im := newImporter(h.host)
 			im.cfg.Host = h
 			h.Group.Go(im.Run)

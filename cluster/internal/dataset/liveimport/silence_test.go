@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/cluster/internal/parttest"
-	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/internal/base/netio/psync"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 	"github.com/redoubtdb/redoubt/internal/testkit/netfault"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
@@ -28,7 +28,7 @@ func TestLongSaveOfTheSourceIsNotSilence(t *testing.T) {
 			}
 			fmt.Fprint(c, "$100\r\n")
 		})
-		im := newImporter(host{parttest.New(t, fsm.LevelGuards)})
+		im := newImporter(host{parttest.New(t, release.LevelGuards)})
 		link, err := psync.Dial(t.Context(), psync.Options{Network: redis, Received: &im.received})
 		testenv.Must(t, err)
 		s := &session{im: im, link: link}

@@ -11,6 +11,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/internal/parttest"
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
@@ -24,7 +25,7 @@ func (*host) AwaitDisk(int) error         { return nil }
 func (h *host) DiskSpace() (uint64, bool) { return h.free, false }
 
 func newRestorer(t *testing.T) (*Restorer, *host) {
-	h := &host{Node: parttest.New(t, fsm.LevelGuards), free: math.MaxUint64}
+	h := &host{Node: parttest.New(t, release.LevelGuards), free: math.MaxUint64}
 	limits := capacity.New(h, h.Machine, 0, h.Log)
 	return New(Config{Host: h, Machine: h.Machine, Capacity: limits, Group: h.Group, Log: h.Log}), h
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/internal/disk/diskspace"
 	"github.com/redoubtdb/redoubt/cluster/internal/parttest"
 	"github.com/redoubtdb/redoubt/fsm"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
@@ -47,7 +48,7 @@ func (h *host) DropOldSnapshots()                     { h.prunings++ }
 func (h *host) LogBytes() int64                       { return h.logBytes.Load() }
 
 func newCompactor(t *testing.T) (*Compactor, *host) {
-	h := &host{Node: parttest.New(t, fsm.LevelGuards), store: raft.NewInmemStore()}
+	h := &host{Node: parttest.New(t, release.LevelGuards), store: raft.NewInmemStore()}
 	testenv.Must(t, h.store.StoreLogs([]*raft.Log{{Index: 1, Term: 1}, {Index: 1000, Term: 2}}))
 	disk := diskspace.New(diskspace.Config{Host: &h.data})
 	return New(Config{

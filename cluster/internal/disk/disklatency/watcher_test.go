@@ -10,7 +10,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/internal/api"
 	"github.com/redoubtdb/redoubt/cluster/internal/disk/diskpeers"
 	"github.com/redoubtdb/redoubt/cluster/internal/parttest"
-	"github.com/redoubtdb/redoubt/fsm"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
 type host struct {
@@ -33,7 +33,7 @@ func TestSlowLeaderHandsOverToAFasterMajority(t *testing.T) {
 		"one fails the trial": {fast, api.NodeStatus{LastIndex: 9}, ""},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			h := &host{Node: parttest.New(t, fsm.LevelGuards)}
+			h := &host{Node: parttest.New(t, release.LevelGuards)}
 			c.n2.ID, c.n3.ID = "n2", "n3"
 			h.SetPeers(func(to string, _ byte, _ []byte) ([]byte, error) {
 				return json.Marshal(map[string]api.NodeStatus{"n2": c.n2, "n3": c.n3}[to])

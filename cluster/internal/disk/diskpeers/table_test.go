@@ -8,12 +8,12 @@ import (
 
 	"github.com/redoubtdb/redoubt/cluster/internal/api"
 	"github.com/redoubtdb/redoubt/cluster/internal/parttest"
-	"github.com/redoubtdb/redoubt/fsm"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
 func TestReportsRankPeersUntilTheyAge(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		n := parttest.New(t, fsm.LevelGuards)
+		n := parttest.New(t, release.LevelGuards)
 		table := New(n.RPC, n.Group)
 		for want, st := range []api.NodeStatus{{}, {DiskSlow: true}, {DiskLow: true}, {OldCopy: "yes"}} {
 			n.SetPeers(func(to string, _ byte, _ []byte) ([]byte, error) {

@@ -16,6 +16,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/internal/parttest"
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
@@ -43,7 +44,7 @@ func (h *host) Leading() bool                                    { return !h.dep
 func (*host) Wake()                                              {}
 
 func start(t *testing.T, peersLow bool) (*Monitor, *host) {
-	h := &host{Node: parttest.New(t, fsm.LevelGuards)}
+	h := &host{Node: parttest.New(t, release.LevelGuards)}
 	h.free.Store(512 * mebibyte)
 	h.SetPeers(func(to string, _ byte, _ []byte) ([]byte, error) {
 		return json.Marshal(api.NodeStatus{ID: to, DiskLow: peersLow, TakesEntries: true})

@@ -12,7 +12,7 @@ import (
 )
 
 func newGate(t *testing.T, finalize bool) (*Gate, *parttest.Node) {
-	n := parttest.New(t, fsm.LevelFirst)
+	n := parttest.New(t, release.Level010)
 	for _, id := range []string{"n1", "n2"} {
 		n.Put(fsm.EntryMember, fsm.Member{ID: id, Level: fsm.LevelNewest})
 	}
@@ -23,13 +23,13 @@ func newGate(t *testing.T, finalize bool) (*Gate, *parttest.Node) {
 }
 
 func TestLevelFollowsTheOldestMember(t *testing.T) {
-	for finalize, want := range map[bool]fsm.Level{true: fsm.LevelGuards, false: fsm.LevelFirst} {
+	for finalize, want := range map[bool]fsm.Level{true: release.LevelGuards, false: release.Level010} {
 		g, n := newGate(t, finalize)
 		testenv.Must(t, g.Raise(n.Servers()))
-		if got := n.Machine.Level(); got != fsm.LevelFirst {
+		if got := n.Machine.Level(); got != release.Level010 {
 			t.Errorf("level %d while a member is unknown", got)
 		}
-		n.Put(fsm.EntryMember, fsm.Member{ID: "n3", Level: fsm.LevelGuards})
+		n.Put(fsm.EntryMember, fsm.Member{ID: "n3", Level: release.LevelGuards})
 		testenv.Must(t, g.Raise(n.Servers()))
 		if got := n.Machine.Level(); got != want {
 			t.Errorf("finalize %v: level %d beside an older member, want %d", finalize, got, want)
@@ -57,7 +57,7 @@ func TestRedisVersionIsLogged(t *testing.T) {
 
 func TestMinIsLoggedOnceWhateverTheMembersSay(t *testing.T) {
 	g, n := newGate(t, false)
-	n.Put(fsm.EntryMember, fsm.Member{ID: "n3", Level: fsm.LevelFirst})
+	n.Put(fsm.EntryMember, fsm.Member{ID: "n3", Level: release.Level010})
 	for range 2 {
 		testenv.Must(t, g.RaiseToMin())
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/internal/consensus/probe"
 	"github.com/redoubtdb/redoubt/cluster/internal/parttest"
 	"github.com/redoubtdb/redoubt/fsm"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
 type host struct {
@@ -20,7 +21,7 @@ type host struct {
 func (h *host) ConfigurationIndex() uint64 { return h.configuration }
 
 func newSet(t *testing.T) (*Set, *host) {
-	h := &host{Node: parttest.New(t, fsm.LevelGuards)}
+	h := &host{Node: parttest.New(t, release.LevelGuards)}
 	return New(Config{
 		Raft: h, Probes: probe.NewTable(h, h.RPC, h.Clock, api.Profile{}), Member: h.Machine.Member, Self: "n1",
 		Clock: h.Clock, Group: h.Group, Commit: 10 * time.Millisecond,

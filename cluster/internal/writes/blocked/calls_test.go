@@ -11,6 +11,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/internal/parttest"
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
 // host records the unblock requests that reach the log.
@@ -31,7 +32,7 @@ func (h *host) Submit(_ fsm.EntryKind, body []byte) func() (uint64, error) {
 const writeTimeout = 4 * time.Second
 
 func start(t *testing.T) (*Calls, *host) {
-	h := &host{parttest.New(t, fsm.LevelGuards), make(chan []byte, 1)}
+	h := &host{parttest.New(t, release.LevelGuards), make(chan []byte, 1)}
 	b := New(Config{
 		Host: h, RPC: h.RPC, Origin: 1, Suspicion: time.Second / 4, Clock: h.Clock, Group: h.Group, Log: h.Log,
 		WriteTimeout: func() time.Duration { return writeTimeout },

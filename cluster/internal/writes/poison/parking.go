@@ -17,6 +17,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/internal/peerrpc"
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 	"github.com/redoubtdb/redoubt/transport"
 )
 
@@ -230,8 +231,8 @@ func (p *Parking) voidAsLeader(ctx context.Context, index uint64, retire []strin
 		return fmt.Errorf("the leader is not parked at entry %d yet; %w", index, ErrTryAgain)
 	case !e.Voidable:
 		return fmt.Errorf("%w: the cluster cannot do without %s", api.ErrRefusedOp, e)
-	case p.cfg.State.Level() < fsm.LevelGuards:
-		return fmt.Errorf("%w: the cluster's upgrade to level %d is not final", api.ErrRefusedOp, fsm.LevelGuards)
+	case p.cfg.State.Level() < release.LevelGuards:
+		return fmt.Errorf("%w: the cluster's upgrade to level %d is not final", api.ErrRefusedOp, release.LevelGuards)
 	}
 	p.ballots++
 	if err := Void(ctx, v, index, Ballot{Term: v.term, Serial: p.ballots}, retire); err != nil {

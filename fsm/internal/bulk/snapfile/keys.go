@@ -4,9 +4,9 @@ import (
 	"encoding/binary"
 	"math"
 
-	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/rdb"
 	"github.com/redoubtdb/redoubt/fsm/store"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
 // Two AUX fields carry the key metadata that RDB has no place for:
@@ -154,10 +154,10 @@ func (r *KeyReader) decode(in *rdb.Reader, hint byte) (v store.Value, err error)
 func (r *KeyReader) readExtra(v store.Value) error {
 	d := store.Decoder{Rest: r.extra}
 	if v.ReadExtra(&d) {
-		r.Level = max(r.Level, engine.LevelCommands)
+		r.Level = max(r.Level, release.LevelCommands)
 	}
 	if s, ok := v.Obj.(*store.Stream); ok && s.HasActiveTimes() {
-		r.Level = max(r.Level, engine.LevelRedis8)
+		r.Level = max(r.Level, release.LevelRedis8)
 	}
 	if d.Bad || len(d.Rest) > 0 {
 		return Corrupt("what belongs to a value is malformed")

@@ -6,6 +6,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/internal/base/contract/link"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
 // OpenCommand and SettleCommand are the internal commands that open a link and settle a batch. A proxy sends REDOUBT
@@ -21,7 +22,7 @@ var (
 
 // open creates a link for a user, and replies with the link's id.
 func open(tx *engine.Tx, c *command.Call, r command.Reply) {
-	if !tx.HasLevel(link.Level) {
+	if !tx.HasLevel(release.LevelLinks) {
 		r.Error(link.ErrLevel)
 		return
 	}

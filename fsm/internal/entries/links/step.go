@@ -6,6 +6,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/internal/base/contract/link"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
 // Begin decides whether a numbered unit may run. If so, Begin returns the Reply to which the unit must write, and the
@@ -54,7 +55,7 @@ func End(tx *engine.Tx) {
 		return
 	}
 	tx.Proxy = link.Rules{}
-	if tx.Elsewhere && tx.HasLevel(link.RoutingLevel) {
+	if tx.Elsewhere && tx.HasLevel(release.LevelRouting) {
 		// This shard does not serve the command's slots, so the proxy will send the command to another shard. The later
 		// commands of the batch must not run before that command. So the batch is closed here.
 		t.running.settled = true

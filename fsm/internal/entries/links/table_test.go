@@ -9,6 +9,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/store"
 	"github.com/redoubtdb/redoubt/internal/base/contract/link"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
 // Links are replicated state, so all builds must let an idle link expire at exactly the same entry.
@@ -34,7 +35,7 @@ func TestWhenALinkExpires(t *testing.T) {
 }
 
 func TestLinkCountsARedirectionBelowTheLevelOfRouting(t *testing.T) {
-	for level, want := range map[uint32]uint64{link.RoutingLevel - 1: 1, link.RoutingLevel: 0} {
+	for level, want := range map[uint32]uint64{release.LevelRouting - 1: 1, release.LevelRouting: 0} {
 		tx := &engine.Tx{State: &engine.State{Data: engine.NewData(1)}}
 		tx.State.Level = level
 		l := ensure(&tx.State.Data).add("", progress{id: 1})

@@ -8,6 +8,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/internal/memory/oom"
 	"github.com/redoubtdb/redoubt/fsm/script"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
 const errTxnDiscarded = "EXECABORT Transaction discarded because of: "
@@ -52,7 +53,7 @@ func MayFreeMemory(body []byte, lookup Lookup) bool {
 // transaction, whose other commands may rely on it.
 func overMaxmemory(tx *engine.Tx, u *command.Unit, lookup Lookup) bool {
 	return tx.OOM && hasCall(u, lookup, func(c command.Call) bool {
-		return oom.Denies(tx, c.Spec) || u.Txn && tx.HasLevel(oom.LevelReserves) && script.NeedsMemory(tx, &c)
+		return oom.Denies(tx, c.Spec) || u.Txn && tx.HasLevel(release.LevelReserves) && script.NeedsMemory(tx, &c)
 	})
 }
 

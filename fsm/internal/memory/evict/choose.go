@@ -9,6 +9,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/store"
 	"github.com/redoubtdb/redoubt/internal/base/contract/cachekeys"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
 const (
@@ -68,7 +69,7 @@ func Choose(s *engine.State, indexes Indexes, e engine.Eviction, excess, clock i
 
 func appendVictim(body []byte, s *engine.State, v candidate) []byte {
 	db, key := v.db, v.it.Key()
-	if len(key) > KeyBytesMax && s.Level >= engine.LevelGuards {
+	if len(key) > KeyBytesMax && s.Level >= release.LevelGuards {
 		hash := s.Hash.Sum(store.UnsafeBytes(key))
 		db, key = db|victimByHash, string(binary.LittleEndian.AppendUint64(nil, hash))
 	}

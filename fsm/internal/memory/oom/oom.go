@@ -7,15 +7,12 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
-// LevelReserves is the cluster level from which writes that free memory have reserves beyond the budget.
-const LevelReserves = release.Level070
-
 // Stores reports whether the budget must have room for the arguments of a command.
 func Stores(spec *command.Spec) bool { return spec.Is(command.DenyOOM) || expiresFields(spec) }
 
 // Denies reports whether a command is refused because the data were above maxmemory when its entry was proposed.
 func Denies(tx *engine.Tx, spec *command.Spec) bool {
-	if tx.HasLevel(LevelReserves) {
+	if tx.HasLevel(release.LevelReserves) {
 		return tx.OOM && spec.Is(command.DenyOOM)
 	}
 	return tx.OOM && Stores(spec)

@@ -35,7 +35,7 @@ type Scope struct {
 	// fails where it computes with a missing value or orders a number and a word, for which an aggregation has null and
 	// false.
 	Index bool
-	// Former evaluates the FILTER of an index as clusters below engine.LevelSearchFilters do.
+	// Former evaluates the FILTER of an index as clusters below release.LevelSearchFilters do.
 	Former bool
 	// Spend, if not nil, is told the size of the strings that an operation is about to read.
 	Spend func(bytes int)

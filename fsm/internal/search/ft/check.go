@@ -5,17 +5,17 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/internal/search/catalog"
 	"github.com/redoubtdb/redoubt/fsm/internal/search/live"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
 // LevelOf returns the lowest cluster level that has everything in a catalog.
 func LevelOf(all *catalog.Catalog) uint32 {
 	if all.VocabularyBytes() > 0 {
-		return engine.LevelSearchFeatures
+		return release.LevelSearchFeatures
 	}
-	level := uint32(engine.LevelDocuments)
+	level := uint32(release.LevelDocuments)
 	for _, d := range all.Definitions() {
 		if s, err := live.ParseSchema(d.Args); err == nil {
 			level = max(level, s.Level)

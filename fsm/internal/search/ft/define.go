@@ -5,7 +5,6 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/engine"
-	"github.com/redoubtdb/redoubt/fsm/internal/feed"
 	"github.com/redoubtdb/redoubt/fsm/internal/search/catalog"
 	"github.com/redoubtdb/redoubt/fsm/internal/search/cmdargs"
 	"github.com/redoubtdb/redoubt/fsm/internal/search/live"
@@ -13,6 +12,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/internal/stable/unicode15"
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/fsm/store"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
 // unlessDone turns the error that a command's work is done already into success.
@@ -173,7 +173,7 @@ func dropIndex(tx *engine.Tx, c *command.Call, r command.Reply) {
 
 // askFeeds fails if a change feed would refuse a DEL of some keys.
 func askFeeds(tx *engine.Tx, doomed []*store.Item) {
-	if tx.State.Feeds == nil || !tx.HasLevel(feed.LevelSpare) {
+	if tx.State.Feeds == nil || !tx.HasLevel(release.LevelFeedSpare) {
 		return
 	}
 	del := command.Call{Spec: engine.Table.Get("del"), Args: [][]byte{[]byte("del")}, DB: tx.DB}
@@ -188,13 +188,13 @@ func askFeeds(tx *engine.Tx, doomed []*store.Item) {
 // deleteDocuments deletes what the complete index would have. It asks the keys and not the index, which some nodes may
 // still be building.
 func deleteDocuments(tx *engine.Tx, d *catalog.Definition, s *schema.Definition) {
-	if !tx.HasLevel(engine.LevelSearchFilters) { // All nodes must delete what the index has on the older ones.
+	if !tx.HasLevel(release.LevelSearchFilters) { // All nodes must delete what the index has on the older ones.
 		if former, err := live.ParseSchemaAt(d.Args, tx.State.Level); err == nil {
 			s = former
 		}
 	}
 	reader := live.Reader{Now: tx.Now}
-	if tx.HasLevel(engine.LevelMemory) {
+	if tx.HasLevel(release.LevelMemory) {
 		reader.OnNeed = borrower(tx)
 	}
 	var record schema.Record

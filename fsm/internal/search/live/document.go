@@ -5,7 +5,6 @@ import (
 	"math"
 	"strings"
 
-	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/internal/search/catalog"
 	"github.com/redoubtdb/redoubt/fsm/internal/search/cmdargs"
 	"github.com/redoubtdb/redoubt/fsm/internal/search/expr"
@@ -14,6 +13,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/internal/types/jsondoc/jsonpath"
 	"github.com/redoubtdb/redoubt/fsm/internal/types/jsondoc/jsonval"
 	"github.com/redoubtdb/redoubt/fsm/store"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
 // ParseSchema parses the arguments of a definition that has been accepted.
@@ -26,7 +26,7 @@ func ParseSchemaAt(args []string, level uint32) (*schema.Definition, error) {
 	return schema.Parse(args, func(path string) (any, error) {
 		p, err := jsonpath.Parse(path)
 		// Unlike the JSON commands, search reads "$name" as "$.name".
-		if err == nil && level >= engine.LevelSearchFilters && strings.HasPrefix(path, "$") && jsonpath.IsLegacy(path) {
+		if err == nil && level >= release.LevelSearchFilters && strings.HasPrefix(path, "$") && jsonpath.IsLegacy(path) {
 			if dotted, err := jsonpath.Parse("$." + path[1:]); err == nil {
 				return dotted, nil
 			}

@@ -9,12 +9,12 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/internal/search/cmdargs"
 	"github.com/redoubtdb/redoubt/fsm/internal/search/expr"
 	"github.com/redoubtdb/redoubt/fsm/internal/search/text"
 	"github.com/redoubtdb/redoubt/fsm/internal/search/vector"
 	"github.com/redoubtdb/redoubt/fsm/internal/stable/unicode15"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
 // The limits of a definition.
@@ -191,7 +191,7 @@ func Parse(args []string, compile Compiler, level uint32) (d *Definition, err er
 	}
 	if d.Filter != "" {
 		d.filter = expr.Parse(d.Filter, expr.Scope{
-			Column: d.filterColumn, Index: true, Former: level < engine.LevelSearchFilters,
+			Column: d.filterColumn, Index: true, Former: level < release.LevelSearchFilters,
 		})
 		d.splits = strings.Count(unicode15.ToLower(d.Filter), "split")
 	}
@@ -216,10 +216,10 @@ func (d *Definition) parseOptions(r *cmdargs.Reader) {
 			name := r.Next("LANGUAGE")
 			d.Language = ParseLanguage(name)
 			if d.Language != text.English {
-				d.needs(engine.LevelSearchFeatures, "LANGUAGE "+name)
+				d.needs(release.LevelSearchFeatures, "LANGUAGE "+name)
 			}
 		case "LANGUAGE_FIELD":
-			d.needs(engine.LevelSearchFeatures, "LANGUAGE_FIELD")
+			d.needs(release.LevelSearchFeatures, "LANGUAGE_FIELD")
 			d.LanguageField = &Path{Text: r.Next("LANGUAGE_FIELD")}
 		case "SCORE":
 			d.Score = r.Float("SCORE", 0, 1)
@@ -353,7 +353,7 @@ func (f *Field) takeOption(r *cmdargs.Reader) bool {
 func (d *Definition) parseVector(r *cmdargs.Reader) (p vector.Params, vamana *Vamana) {
 	p = vector.Params{M: 16, EFConstruction: 200, Epsilon: 0.01}
 	if r.Take("SVS-VAMANA") {
-		d.needs(engine.LevelSearchFeatures, "SVS-VAMANA")
+		d.needs(release.LevelSearchFeatures, "SVS-VAMANA")
 		vamana = &Vamana{GraphMaxDegree: vamanaDegree, ConstructionWindowSize: vamanaWindow}
 	} else {
 		p.HNSW = oneOf(r, "vector similarity algorithm", []string{"FLAT", "HNSW"}) == 1

@@ -10,9 +10,6 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
-// levelShort is the cluster level from which cursors are short.
-const levelShort = release.Level060
-
 // These are the numbers of bits that a cursor drops from a hash.
 const (
 	// shortShift leaves 31 bits. Redis's cursors are no larger than its tables, so programs keep them in a double or an
@@ -34,7 +31,7 @@ type Page struct {
 // New returns the page of about count names at a cursor. Even a read follows the cluster's level, because the next call
 // may reach an older build, which would take a short cursor for a point near the start.
 func New(level uint32, cursor uint64, count int) Page {
-	if level < levelShort {
+	if level < release.LevelShortCursors {
 		return Long(cursor, count)
 	}
 	if cursor > math.MaxInt32 { // The scan has begun at an earlier level.

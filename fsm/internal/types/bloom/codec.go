@@ -5,11 +5,11 @@ import (
 	"errors"
 	"math"
 
-	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/internal/structures/paged"
 	"github.com/redoubtdb/redoubt/fsm/internal/types/sketch"
 	"github.com/redoubtdb/redoubt/fsm/rdb"
 	"github.com/redoubtdb/redoubt/fsm/store"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
 const typeName = "MBbloom--"
@@ -22,7 +22,7 @@ const typeName = "MBbloom--"
 var moduleRedis = rdb.NewModuleID(typeName, 4)
 
 var values = &store.Type{
-	Kind: kind, Name: typeName, Level: engine.LevelDocuments, ReadRDB: readRDB, ReadPart: sketch.PartReader(newFilter),
+	Kind: kind, Name: typeName, Level: release.LevelDocuments, ReadRDB: readRDB, ReadPart: sketch.PartReader(newFilter),
 	Modules: []rdb.ModuleID{moduleRedis, rdb.NewModuleID(typeName, 2), rdb.NewModuleID(typeName, 3), moduleValkey},
 }
 

@@ -1,11 +1,11 @@
 package countmin
 
 import (
-	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/internal/structures/paged"
 	"github.com/redoubtdb/redoubt/fsm/internal/types/sketch"
 	"github.com/redoubtdb/redoubt/fsm/rdb"
 	"github.com/redoubtdb/redoubt/fsm/store"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
 const typeName = "CMSk-TYPE"
@@ -16,7 +16,7 @@ const typeName = "CMSk-TYPE"
 var moduleID = rdb.NewModuleID(typeName, 0)
 
 var values = &store.Type{
-	Kind: kind, Name: typeName, Level: engine.LevelSketches, Modules: []rdb.ModuleID{moduleID},
+	Kind: kind, Name: typeName, Level: release.LevelSketches, Modules: []rdb.ModuleID{moduleID},
 	ReadRDB: readRDB, ReadPart: sketch.PartReader(newTable),
 }
 

@@ -5,11 +5,11 @@ import (
 	"math"
 	"math/bits"
 
-	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/internal/structures/paged"
 	"github.com/redoubtdb/redoubt/fsm/internal/types/sketch"
 	"github.com/redoubtdb/redoubt/fsm/rdb"
 	"github.com/redoubtdb/redoubt/fsm/store"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
 const typeName = "MBbloomCF"
@@ -20,7 +20,7 @@ const typeName = "MBbloomCF"
 var moduleID = rdb.NewModuleID(typeName, 4)
 
 var values = &store.Type{
-	Kind: kind, Name: typeName, Level: engine.LevelSketches, Modules: []rdb.ModuleID{moduleID},
+	Kind: kind, Name: typeName, Level: release.LevelSketches, Modules: []rdb.ModuleID{moduleID},
 	ReadRDB: readRDB, ReadPart: sketch.PartReader(newFilter),
 }
 

@@ -181,7 +181,7 @@ type inspection struct {
 	reply func(q *request, v jsonval.Value)
 	// stepsPerByte is not 0 if reply goes through the value.
 	stepsPerByte int
-	// charge replaces stepsPerByte from levelCharges on, if reply needs only a part of the value. It runs for every
+	// charge replaces stepsPerByte from release.LevelJSONCharges on, if reply needs only a part of the value. It runs for every
 	// match before the reply begins, because the call may still fail.
 	charge func(q *request, v jsonval.Value) error
 	// noKey is the error for a JSONPath. The others are for a legacy path.
@@ -225,11 +225,8 @@ func (q *request) inspect(at int, in *inspection) error {
 	return nil
 }
 
-// levelCharges is the level from which an inspection pays only for the parts of a value that it looks at.
-const levelCharges = release.Level070
-
 func (q *request) chargeInspection(in *inspection) error {
-	if in.charge == nil || !q.tx.HasLevel(levelCharges) {
+	if in.charge == nil || !q.tx.HasLevel(release.LevelJSONCharges) {
 		return q.visitMatches(in.stepsPerByte)
 	}
 	err := q.visitMatches(0)
@@ -364,7 +361,7 @@ func (s *arraySearch) charge(q *request, array jsonval.Value) error {
 }
 
 func (s *arraySearch) reply(q *request, array jsonval.Value) {
-	if len(s.found) == 0 { // Below levelCharges the whole array has been paid for, and not searched yet.
+	if len(s.found) == 0 { // Below release.LevelJSONCharges the whole array has been paid for, and not searched yet.
 		rank, _ := s.indexIn(array, func(int) error { return nil })
 		q.r.Int(rank)
 		return

@@ -5,10 +5,10 @@ package jsondoc
 import (
 	"errors"
 
-	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/internal/types/jsondoc/jsonval"
 	"github.com/redoubtdb/redoubt/fsm/rdb"
 	"github.com/redoubtdb/redoubt/fsm/store"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
 const (
@@ -25,7 +25,7 @@ var (
 )
 
 var values = &store.Type{
-	Kind: kind, Name: typeName, Level: engine.LevelDocuments, Modules: []rdb.ModuleID{moduleText, moduleCBOR},
+	Kind: kind, Name: typeName, Level: release.LevelDocuments, Modules: []rdb.ModuleID{moduleText, moduleCBOR},
 	ReadRDB: readRDB, ReadPart: readPart, Unpack: unpack, HeaderBytes: headerBytes,
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/internal/types/jsondoc/jsonpath"
 	"github.com/redoubtdb/redoubt/fsm/internal/types/jsondoc/jsonval"
 	"github.com/redoubtdb/redoubt/fsm/store"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
 // replyError is the text of an error reply.
@@ -47,7 +48,7 @@ const (
 	portionBytes = 16 << 10
 	matchBytes   = 160 // for a match, with the spare capacity of its slice
 	rankBytes    = 8
-	// Below engine.LevelMemory a text is taken to need parseFactor times its length while it is parsed.
+	// Below release.LevelMemory a text is taken to need parseFactor times its length while it is parsed.
 	parseFactor = 3
 )
 
@@ -150,7 +151,7 @@ func (q *request) borrow(bytes int) error {
 }
 
 // measures reports whether the call pays for each value that it makes.
-func (q *request) measures() bool { return q.tx.HasLevel(engine.LevelMemory) && q.tx.MayRefuse() }
+func (q *request) measures() bool { return q.tx.HasLevel(release.LevelMemory) && q.tx.MayRefuse() }
 
 // lend borrows memory for a new value, and reports whether it is available.
 func (q *request) lend(bytes int) bool {

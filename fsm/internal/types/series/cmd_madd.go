@@ -6,6 +6,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/internal/types/sketch"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
 // sampleArgs is the number of arguments that TS.MADD has for a sample: a key, a time and a value.
@@ -20,7 +21,7 @@ func madd(tx *engine.Tx, c *command.Call, r command.Reply) {
 	if !reserveEdits(tx, args, sampleArgs, r) {
 		return
 	}
-	batches := tx.HasLevel(levelBatches)
+	batches := tx.HasLevel(release.LevelSeriesBatches)
 	if batches && !admit(tx, args, r) {
 		return
 	}
@@ -75,7 +76,7 @@ func addAll(tx *engine.Tx, args [][]byte, a *answers) {
 	}
 }
 
-// addUntilOverworked is TS.MADD below levelBatches.
+// addUntilOverworked is TS.MADD below release.LevelSeriesBatches.
 func addUntilOverworked(tx *engine.Tx, args [][]byte, a *answers) {
 	for sample := range slices.Chunk(args, sampleArgs) {
 		a.next(addOne(tx, sample, nil))

@@ -12,6 +12,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/rdb"
 	"github.com/redoubtdb/redoubt/fsm/store"
 	"github.com/redoubtdb/redoubt/internal/base/contract/seriesinfo"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
 // A series is stored in Redis's encoding. A field is an unsigned integer, unless it is marked as a float (f) or a
@@ -59,7 +60,7 @@ const (
 )
 
 var values = &store.Type{
-	Kind: kind, Name: seriesinfo.TypeName, Level: seriesinfo.Level, Modules: moduleIDs(), ReadRDB: readRDB, ReadPart: readPart,
+	Kind: kind, Name: seriesinfo.TypeName, Level: release.LevelSeries, Modules: moduleIDs(), ReadRDB: readRDB, ReadPart: readPart,
 }
 
 func moduleIDs() (ids []rdb.ModuleID) {

@@ -6,6 +6,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/internal/feed/patch"
 	"github.com/redoubtdb/redoubt/fsm/internal/types/series/samples"
 	"github.com/redoubtdb/redoubt/fsm/store"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
 // edit is a series that a call is changing. It tells the feeds what changes, and must end with save.
@@ -55,7 +56,7 @@ func (e *edit) put(s samples.Sample) {
 		e.patch.AddSamples(s.Time, s.Time)
 		e.tx.Spend(e.samples.Put(s) * (decodeSteps + encodeSteps))
 	}
-	if e.samples.ChunkCount() > chunks && (appends || e.tx.HasLevel(levelBatches)) {
+	if e.samples.ChunkCount() > chunks && (appends || e.tx.HasLevel(release.LevelSeriesBatches)) {
 		// With the former horizon, one sample with a wrong time removes nothing, and TS.DEL can undo it.
 		e.trim(horizon)
 	}
@@ -79,7 +80,7 @@ func (e *edit) trim(horizon int64) {
 func (e *edit) remove(span samples.Span) int {
 	count, chunks := e.samples.Len(), e.samples.ChunkCount()
 	kept, steps := e.samples.Delete(span), decodeSteps+encodeSteps
-	if e.samples.Len() == count && e.tx.HasLevel(levelBatches) {
+	if e.samples.Len() == count && e.tx.HasLevel(release.LevelSeriesBatches) {
 		steps = decodeSteps
 	}
 	e.tx.Spend(kept*steps + max(chunks-e.samples.ChunkCount(), 0)*lookupSteps)

@@ -11,11 +11,12 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/internal/types/series/samples"
 	"github.com/redoubtdb/redoubt/fsm/store"
 	"github.com/redoubtdb/redoubt/internal/base/contract/seriesinfo"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
 // answerGroups implements GROUPBY.
 func (m *multiRange) answerGroups(rd *reading, c *command.Call) {
-	if rd.tx.Logged() && !rd.tx.HasLevel(levelBatches) {
+	if rd.tx.Logged() && !rd.tx.HasLevel(release.LevelSeriesBatches) {
 		m.answerGroupsUnfolded(rd, c)
 		return
 	}
@@ -30,7 +31,7 @@ func (m *multiRange) answerGroups(rd *reading, c *command.Call) {
 	}
 }
 
-// answerGroupsUnfolded holds the samples of all series at once. Below levelBatches, an entry must be charged for that.
+// answerGroupsUnfolded holds the samples of all series at once. Below release.LevelSeriesBatches, an entry must be charged for that.
 func (m *multiRange) answerGroupsUnfolded(rd *reading, c *command.Call) {
 	each := m.query
 	if each.order == samples.Descending {

@@ -16,13 +16,9 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/internal/types/series/samples"
 	"github.com/redoubtdb/redoubt/fsm/internal/types/sketch"
 	"github.com/redoubtdb/redoubt/fsm/store"
-	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
 const kind store.Kind = 13
-
-// levelBatches is the level from which TS.MADD has a backfill, GROUPBY has a reduction, and late samples cause trims.
-const levelBatches = release.Level070
 
 // The limits of one series.
 const (

@@ -5,10 +5,10 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/internal/types/datatype"
 	"github.com/redoubtdb/redoubt/fsm/rdb"
 	"github.com/redoubtdb/redoubt/fsm/store"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
 const typeName = "trietype0"
@@ -22,7 +22,7 @@ const typeName = "trietype0"
 var moduleWritten = rdb.NewModuleID(typeName, 1)
 
 var values = &store.Type{
-	Kind: kind, Name: typeName, Level: engine.LevelSearchFeatures, ReadRDB: readRDB, ReadPart: readPart,
+	Kind: kind, Name: typeName, Level: release.LevelSearchFeatures, ReadRDB: readRDB, ReadPart: readPart,
 	Modules: []rdb.ModuleID{moduleWritten, rdb.NewModuleID(typeName, 0), rdb.NewModuleID(typeName, 2)},
 }
 

@@ -6,11 +6,11 @@ import (
 	"math"
 	"slices"
 
-	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/internal/types/datatype"
 	"github.com/redoubtdb/redoubt/fsm/internal/types/sketch"
 	"github.com/redoubtdb/redoubt/fsm/rdb"
 	"github.com/redoubtdb/redoubt/fsm/store"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
 const typeName = "TDIS-TYPE"
@@ -24,7 +24,7 @@ const typeName = "TDIS-TYPE"
 var moduleID = rdb.NewModuleID(typeName, 0)
 
 var values = &store.Type{
-	Kind: kind, Name: typeName, Level: engine.LevelSketches, Modules: []rdb.ModuleID{moduleID}, ReadRDB: readRDB, ReadPart: readPart,
+	Kind: kind, Name: typeName, Level: release.LevelSketches, Modules: []rdb.ModuleID{moduleID}, ReadRDB: readRDB, ReadPart: readPart,
 }
 
 var errTooLarge = errors.New("the compression would exceed 100000")

@@ -4,11 +4,11 @@ import (
 	"encoding/binary"
 	"math"
 
-	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/internal/structures/paged"
 	"github.com/redoubtdb/redoubt/fsm/internal/types/sketch"
 	"github.com/redoubtdb/redoubt/fsm/rdb"
 	"github.com/redoubtdb/redoubt/fsm/store"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
 const typeName = "TopK-TYPE"
@@ -31,7 +31,7 @@ const (
 )
 
 var values = &store.Type{
-	Kind: kind, Name: typeName, Level: engine.LevelSketches, Modules: []rdb.ModuleID{moduleID},
+	Kind: kind, Name: typeName, Level: release.LevelSketches, Modules: []rdb.ModuleID{moduleID},
 	ReadRDB: readRDB, ReadPart: sketch.PartReader(newKeeper),
 }
 

@@ -16,8 +16,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-
-	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
 // Setting is the name of the setting that holds the rule.
@@ -142,14 +140,6 @@ func (r *Rule) Covers(db int, key string, hasTTL bool) (named bool) {
 // Reaches reports whether a database can have keys of the cache.
 func (r *Rule) Reaches(db int) bool {
 	return r != nil && slices.ContainsFunc(r.words, func(w word) bool { return w.effect != except && w.reaches(db) })
-}
-
-// Level returns the lowest cluster level at which all nodes understand the rule, or 0.
-func (r *Rule) Level() uint32 {
-	if r != nil && slices.ContainsFunc(r.words, func(w word) bool { return w.effect != names }) {
-		return release.Level120
-	}
-	return 0
 }
 
 // MayLack reports whether the rule may leave out keys that another rule has.

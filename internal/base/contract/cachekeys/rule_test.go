@@ -62,7 +62,7 @@ func TestNumberOfWordsIsLimited(t *testing.T) {
 }
 
 func TestNoWordsAreNoRule(t *testing.T) {
-	if r := parse(t, ""); r != nil || r.Covers(0, "a", true) || r.Reaches(0) || r.Level() != 0 || r.String() != "" {
+	if r := parse(t, ""); r != nil || r.Covers(0, "a", true) || r.Reaches(0) || r.String() != "" {
 		t.Errorf("got the rule %q", r)
 	}
 	if text := parse(t, "db1 a* db1").String(); text != "a* db1" {
@@ -94,16 +94,6 @@ func TestProtectionWins(t *testing.T) {
 	}
 	if only := parse(t, "db1 except(a*)"); only.Reaches(0) || !only.Reaches(1) {
 		t.Error("an exception reaches a database")
-	}
-}
-
-// Release 1.1.0 took a word only if it matched one of these two patterns, so it refuses all that has a new meaning.
-func TestNewWordsNeedTheirLevel(t *testing.T) {
-	for _, word := range []string{"volatile(db1)", "volatile(a*)", "except(db1)", "except(a*)", "db1", "except(a)*", "volatile(a*"} {
-		wasValid := databaseWord.MatchString(word) || prefixWord.MatchString(word)
-		if r := parse(t, word); (r.Level() == 0) != wasValid {
-			t.Errorf("%s needs level %d", word, r.Level())
-		}
 	}
 }
 

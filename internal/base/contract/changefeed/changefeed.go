@@ -7,8 +7,6 @@ import "strings"
 const (
 	// StreamPrefix begins the name of every feed's stream.
 	StreamPrefix = "__feed__:"
-	// Level is the cluster level that introduced feeds.
-	Level = 12
 	// Apply is the subcommand of FEED by which a shard copies the definition of another.
 	Apply = "_APPLY"
 )

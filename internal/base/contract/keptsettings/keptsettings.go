@@ -24,11 +24,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/internal/base/contract/cachekeys"
-	"github.com/redoubtdb/redoubt/internal/base/release"
 )
-
-// Level is the cluster level from which the log may keep settings.
-const Level = release.Level120
 
 // The settings that can be kept.
 const (

@@ -2,14 +2,7 @@
 // of REDOUBT LINK, and the number that a command carries into the log. It has no state.
 package link
 
-import (
-	"strconv"
-
-	"github.com/redoubtdb/redoubt/internal/base/release"
-)
-
-// Level is the cluster level from which there are links.
-const Level = release.Level050
+import "strconv"
 
 // CommandsMax is the most commands that a batch may number.
 const CommandsMax = 1 << 16

@@ -1,13 +1,6 @@
 package link
 
-import (
-	"hash/fnv"
-
-	"github.com/redoubtdb/redoubt/internal/base/release"
-)
-
-// RoutingLevel is the cluster level from which a shard serves a proxy that has sent REDOUBT LINK ROUTES.
-const RoutingLevel = release.Level070
+import "hash/fnv"
 
 // ErrElsewhere answers a command that this shard cannot serve now, because a slot has left or has not arrived. The
 // command has not run and has taken no position, so no later write of its batch runs either. The reply is sealed.

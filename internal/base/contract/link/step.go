@@ -8,7 +8,7 @@ type Step struct {
 	// Position counts from 0.
 	Position uint64
 	Flags    Flags
-	// Rules may be set from RoutingLevel on.
+	// Rules may be set from release.LevelRouting on.
 	Rules Rules
 	// User is the client's ACL user. It is not copied when a step is decoded.
 	User []byte

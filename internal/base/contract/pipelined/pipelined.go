@@ -2,8 +2,6 @@
 // together with its writes (docs/adr/0086). It has no state.
 package pipelined
 
-import "github.com/redoubtdb/redoubt/internal/base/release"
-
 // Cost is what a read takes on the present state of one node. It never decides what an entry does.
 type Cost struct {
 	// Steps is its work, in steps of about 10 ns, and Bytes is about the size of its reply.
@@ -15,7 +13,6 @@ type Cost struct {
 // A tentative script is expected only to read, and is logged to keep its place among writes. Every node stops it if it
 // passes one of these limits before its first write, so changing one takes a new cluster level.
 const (
-	TentativeLevel         = release.Level110
 	TentativeStepsMax      = 25_000
 	TentativeReplyBytesMax = 16 << 10
 )

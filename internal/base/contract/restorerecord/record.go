@@ -28,12 +28,7 @@
 // that a exists only because the first run has brought it back. So the second run creates only old:b.
 package restorerecord
 
-import "github.com/redoubtdb/redoubt/internal/base/release"
-
 const (
-	// Level is the lowest cluster level at which shards keep records. The cluster level is a version number that says
-	// which features the cluster may use. It rises only when all nodes run a release that supports the higher level.
-	Level = release.Level070
 	// RecordsMax is the most records that a shard keeps, and StepsMax the most steps that those records may have
 	// together. Beyond either limit, the shard forgets the records that were opened longest ago.
 	RecordsMax = 32

@@ -6,13 +6,9 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-
-	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
 const (
-	// Level is the cluster level from which there are time series.
-	Level = release.Level060
 	// Module is the name in MODULE LIST, and the ACL category.
 	Module = "timeseries"
 	// TypeName is the reply of TYPE.

@@ -1,7 +1,7 @@
 // Package serverid is the format of the ids by which Raft knows its servers.
 //
 // An id is a node's name and the instance of its data directory, as in "n1#5f0c…", so that a node with another
-// directory is another server. A member that was added below fsm.LevelServerIDs has a plain id, which is its name
+// directory is another server. A member that was added below release.LevelServerIDs has a plain id, which is its name
 // alone.
 package serverid
 

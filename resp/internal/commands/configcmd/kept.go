@@ -9,6 +9,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/internal/base/contract/keptsettings"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 	"github.com/redoubtdb/redoubt/resp/internal/observe/audit"
 	"github.com/redoubtdb/redoubt/resp/internal/replication/role"
 	"github.com/redoubtdb/redoubt/resp/internal/request/writes"
@@ -27,7 +28,7 @@ func (e Env) keeps() bool {
 // keepsNow is keeps for a command that would otherwise change this node alone. The cluster may have made its choice a
 // moment ago, so the node catches up first.
 func (e Env) keepsNow() bool {
-	if e.Keeper.KeptSettings() == nil && (e.keeps() || e.Backend.Level() >= keptsettings.Level) {
+	if e.Keeper.KeptSettings() == nil && (e.keeps() || e.Backend.Level() >= release.LevelKeptSettings) {
 		e.Barrier.Wait(e.Session.Ctx)
 	}
 	return e.keeps()
@@ -140,7 +141,7 @@ func (e Env) choose(w *wire.Writer, request string) (errText string) {
 		return "ERR " + keptsettings.ViewName + ` is changed with "redoubt cluster config keep"`
 	}
 	e.Barrier.Wait(e.Session.Ctx)
-	if e.Backend.Level() < keptsettings.Level {
+	if e.Backend.Level() < release.LevelKeptSettings {
 		return role.ErrLoading
 	}
 	values, _, err := e.Config.Split(config.Pairs(asked.Values), e.Session.Local())

@@ -11,6 +11,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/config"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 	"github.com/redoubtdb/redoubt/resp/info"
 	"github.com/redoubtdb/redoubt/resp/internal/clients/session"
@@ -28,7 +29,7 @@ func (leader) AskLeader(context.Context, []byte) ([]byte, error)            { re
 func (leader) Loading() bool                                                { return false }
 func (leader) Importing() bool                                              { return false }
 func (leader) OutOfMemory() bool                                            { return false }
-func (leader) Level() uint32                                                { return command.LevelAnswers }
+func (leader) Level() uint32                                                { return release.LevelAnswers }
 func (leader) ScriptStats() info.Scripts                                    { return info.Scripts{} }
 func (leader) View([]command.Call, command.ReadOptions, command.Reply) bool { return true }
 

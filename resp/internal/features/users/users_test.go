@@ -10,8 +10,8 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/internal/base/config"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 	"github.com/redoubtdb/redoubt/resp/internal/clients/session"
 	"github.com/redoubtdb/redoubt/resp/output"
@@ -125,7 +125,7 @@ type upgrading struct {
 }
 
 func (u upgrading) Loading() bool { return u.loading }
-func (upgrading) Level() uint32   { return engine.LevelDocuments - 1 }
+func (upgrading) Level() uint32   { return release.LevelDocuments - 1 }
 
 func TestUsersWithNewCategoriesAreRefusedAsAWhole(t *testing.T) {
 	for loading, want := range map[bool]string{false: "once all nodes are upgraded", true: "LOADING"} {
