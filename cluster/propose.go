@@ -15,7 +15,6 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/internal/lifecycle"
 	"github.com/redoubtdb/redoubt/cluster/internal/pacer"
 	"github.com/redoubtdb/redoubt/cluster/internal/writes/audience"
-	"github.com/redoubtdb/redoubt/cluster/internal/writes/batching"
 	"github.com/redoubtdb/redoubt/cluster/internal/writes/forward"
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/command"
@@ -34,7 +33,7 @@ type proposer struct {
 	queueBytes  int
 	oldest      time.Time   // when the current batch began to fill
 	flushTimer  *time.Timer // wakes the proposer when the batch is due
-	delay       batching.Delay
+	delay       batchDelay
 	nextEntryAt time.Time                 // when the next entry is due, if the nodes are far apart
 	commitTime  time.Duration             // moving average of how long an entry is in flight
 	refusedAt   time.Time                 // when proposals that Raft refused were last requeued

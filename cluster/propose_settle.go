@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/redoubtdb/redoubt/cluster/internal/consensus/absence"
 	"github.com/redoubtdb/redoubt/cluster/internal/lifecycle"
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/command"
@@ -76,8 +75,8 @@ func (pr *proposer) abortUnknown(err error, isLost func(*inflightEntry) bool) {
 // this node's own work. It belongs to the watchdog's goroutine.
 type writeTimer struct {
 	lastTick time.Time
-	commit   uint64          // the commit index at lastTick
-	absence  absence.Tracker // Any goroutine may use this field.
+	commit   uint64         // the commit index at lastTick
+	absence  absenceTracker // Any goroutine may use this field.
 }
 
 // expireLate times out the proposals that have waited too long. The timeout begins anew while this node is applying
@@ -88,7 +87,7 @@ func (pr *proposer) expireLate() {
 	now := n.cfg.Clock.Now()
 	behind := n.applier.applying.Load() && n.applier.index() < t.commit
 	// After the clock was set back, timeoutFrom must not stay in the future.
-	if behind || now.Sub(t.lastTick) > absence.FrozenGapMin || now.Before(t.lastTick) {
+	if behind || now.Sub(t.lastTick) > frozenGapMin || now.Before(t.lastTick) {
 		pr.restartTimeouts(now)
 	}
 	t.lastTick = now

@@ -13,7 +13,6 @@ import (
 	"github.com/redoubtdb/redoubt/resp/internal/request/batch"
 	"github.com/redoubtdb/redoubt/resp/internal/request/outage"
 	"github.com/redoubtdb/redoubt/resp/internal/request/reads"
-	"github.com/redoubtdb/redoubt/resp/undo"
 	"github.com/redoubtdb/redoubt/resp/wire"
 )
 
@@ -183,7 +182,7 @@ func (c *conn) detachProposal(b blockedWrite) {
 		if prop.Outcome != command.Applied {
 			return
 		}
-		if call := undo.Command(b.spec.Name, args, w.Bytes()); call != nil {
+		if call := undoCommand(b.spec.Name, args, w.Bytes()); call != nil {
 			s.hangups.PutBack(s.log, w, db, call)
 		}
 	}()

@@ -4,7 +4,6 @@ import (
 	"bytes"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/resp/undo"
 )
 
 // rescuePop handles the reply to a blocking write whose client has closed or half-closed its connection. The elements
@@ -12,7 +11,7 @@ import (
 func (c *conn) rescuePop(b blockedWrite, waited bool) {
 	c.Quit = c.Quit || waited // As in Redis, what was sent behind a wait is not executed.
 	reply := bytes.Clone(c.w.Bytes()[b.mark:])
-	call := undo.Command(b.spec.Name, b.args, reply)
+	call := undoCommand(b.spec.Name, b.args, reply)
 	if call == nil {
 		return
 	}

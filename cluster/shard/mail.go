@@ -5,7 +5,6 @@ import (
 	"encoding/binary"
 	"errors"
 
-	"github.com/redoubtdb/redoubt/cluster/internal/writes/outbox"
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/slots"
@@ -24,7 +23,7 @@ import (
 // published runs under the machine's lock. A message has no number if it is replayed from an old release's log.
 func (m *Manager) published(serial uint64, channel, text string) {
 	if serial != 0 {
-		m.backlog.Add(serial, outbox.Message{Encoded: fsm.AppendMessage(nil, channel, text)})
+		m.backlog.Add(serial, mailMessage{Encoded: fsm.AppendMessage(nil, channel, text)})
 	}
 }
 
@@ -55,7 +54,7 @@ func (m *Manager) sendMail(ctx context.Context, shard string) {
 // mailRetryMax bounds the delay that retries add to a message after an election.
 const mailRetryMax = 10 * moveRetryMin
 
-func (m *Manager) sendBatch(ctx context.Context, shard string, batch outbox.Batch) (reached uint64, err error) {
+func (m *Manager) sendBatch(ctx context.Context, shard string, batch mailBatch) (reached uint64, err error) {
 	s := m.machine.Slots()
 	if s == nil || s.Removed {
 		return 0, slots.ErrNotSharded

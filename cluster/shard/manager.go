@@ -11,7 +11,6 @@ import (
 
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/cluster/internal/dataset/allshards"
-	"github.com/redoubtdb/redoubt/cluster/internal/writes/outbox"
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/slots"
@@ -57,7 +56,7 @@ type Manager struct {
 
 	dir      *directory
 	mover    *mover
-	backlog  outbox.Backlog
+	backlog  mailBacklog
 	farSite  farSite
 	searches allshards.Running
 	incoming allshards.Room

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/redoubtdb/redoubt/cluster/internal/writes/outbox"
+	"github.com/redoubtdb/redoubt/cluster/shard"
 	"github.com/redoubtdb/redoubt/cluster/simtest"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
@@ -79,7 +79,7 @@ func TestSimLostMailIsAGap(t *testing.T) {
 		in := subscribe(r.follower())
 		r.Cut(r.from, r.to)
 		r.publish()
-		time.Sleep(outbox.KeepFor + 2*time.Second)
+		time.Sleep(shard.MailKeepFor + 2*time.Second)
 		r.from.WaitLeader().Crash()
 		r.Net.Heal()
 		r.expect(in, gapMark)

@@ -1,7 +1,6 @@
 package store
 
 import (
-	"github.com/redoubtdb/redoubt/fsm/internal/structures/prefixset"
 	"github.com/redoubtdb/redoubt/internal/base/contract/cachekeys"
 )
 
@@ -10,7 +9,7 @@ import (
 type cacheIndex struct {
 	rule   *cachekeys.Rule
 	db     int
-	hashes prefixset.Set // It is never shared, so its generation stays 0.
+	hashes prefixSet // It is never shared, so its generation stays 0.
 	bytes  int64
 	// partial is set while the index has only the keys whose hash is less than next.
 	partial bool
@@ -80,9 +79,9 @@ func (ks *Keyspace) changeCache(hash uint64, key string, hasTTL bool, change Cou
 	ks.cache.bytes += change.Bytes
 	switch {
 	case change.Keys > 0:
-		ks.cache.hashes.Add(prefixset.Of(hash), 0)
+		ks.cache.hashes.Add(prefixOf(hash), 0)
 	case change.Keys < 0:
-		ks.cache.hashes.Remove(prefixset.Of(hash), 0)
+		ks.cache.hashes.Remove(prefixOf(hash), 0)
 	}
 }
 
@@ -95,8 +94,8 @@ func (ks *Keyspace) SampleCache(rule *cachekeys.Rule, db int, random uint64, yie
 	}
 	visit := func(half uint32) bool {
 		more := true
-		ks.Ascend(uint64(half)<<prefixset.Bits, func(hash uint64, it *Item) bool {
-			if prefixset.Of(hash) != half {
+		ks.Ascend(uint64(half)<<Bits, func(hash uint64, it *Item) bool {
+			if prefixOf(hash) != half {
 				return false
 			}
 			// The index has only half of each hash, which any other key may share.

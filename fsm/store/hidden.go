@@ -1,7 +1,6 @@
 package store
 
 import (
-	"github.com/redoubtdb/redoubt/fsm/internal/structures/prefixset"
 	"github.com/redoubtdb/redoubt/fsm/slots"
 )
 
@@ -137,7 +136,7 @@ func (s *Sampler) search(random uint64, filter func(*Item) bool) (found *Item) {
 // searchStart returns a random index in s.slots, and a position in that slot.
 func (s *Sampler) searchStart(random uint64) (i int, from uint32) {
 	if !s.Even {
-		return int(random % uint64(len(s.slots))), prefixset.Of(random)
+		return int(random % uint64(len(s.slots))), prefixOf(random)
 	}
 	rank := int(random % uint64(s.slotKeys))
 	for ; rank >= s.slots[i].prefixes.Len(); i++ {

@@ -4,7 +4,6 @@ import (
 	"iter"
 	"math"
 
-	"github.com/redoubtdb/redoubt/fsm/internal/structures/prefixset"
 	"github.com/redoubtdb/redoubt/fsm/slots"
 )
 
@@ -24,7 +23,7 @@ const slotsPerPage = 32
 // slotKeys describes the keys of one slot. It fills one cache line.
 type slotKeys struct {
 	Counts
-	prefixes prefixset.Set
+	prefixes prefixSet
 }
 
 func slotOf(key string) int { return slots.Of(UnsafeBytes(key)) }
@@ -63,9 +62,9 @@ func (ks *Keyspace) indexSlot(hash uint64, key string, change Counts) {
 	s.add(change)
 	switch {
 	case change.Keys > 0:
-		s.prefixes.Add(prefixset.Of(hash), x.gen)
+		s.prefixes.Add(prefixOf(hash), x.gen)
 	case change.Keys < 0:
-		s.prefixes.Remove(prefixset.Of(hash), x.gen)
+		s.prefixes.Remove(prefixOf(hash), x.gen)
 	}
 	if !ks.owned.Has(slot) {
 		ks.addHidden(change)
@@ -126,7 +125,7 @@ func (ks *Keyspace) AscendSlots(first, last int, from uint64, f func(slot int, h
 			from = 0
 		}
 		each := func(hash uint64, it *Item) bool { return hash < from || f(slot, hash, it) }
-		if !(slotRef{slot, s.prefixes}).ascend(ks, prefixset.Of(from), each) {
+		if !(slotRef{slot, s.prefixes}).ascend(ks, prefixOf(from), each) {
 			return
 		}
 	}
@@ -135,15 +134,15 @@ func (ks *Keyspace) AscendSlots(first, last int, from uint64, f func(slot int, h
 // slotRef is a slot with the root of its prefixes.
 type slotRef struct {
 	slot     int
-	prefixes prefixset.Set
+	prefixes prefixSet
 }
 
 // Ascend yields the slot's items in ks, starting at a prefix, and returns false if yield did.
 func (r slotRef) ascend(ks *Keyspace, from uint32, yield func(uint64, *Item) bool) bool {
 	return r.prefixes.Ascend(from, func(prefix uint32) bool {
 		more := true
-		itemsOf(ks).Ascend(uint64(prefix)<<prefixset.Bits, func(hash uint64, first *Item) bool {
-			if prefixset.Of(hash) != prefix {
+		itemsOf(ks).Ascend(uint64(prefix)<<Bits, func(hash uint64, first *Item) bool {
+			if prefixOf(hash) != prefix {
 				return false
 			}
 			for _, it := range AppendChain(make([]*Item, 0, 1), first) {

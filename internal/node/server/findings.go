@@ -8,7 +8,6 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/contract/scriptlimit"
 	"github.com/redoubtdb/redoubt/internal/base/process/heaproom"
 	"github.com/redoubtdb/redoubt/internal/node/life"
-	"github.com/redoubtdb/redoubt/internal/node/writable"
 )
 
 // findings implements cluster.Config.Findings. The status, the console, the strict check, the checklist and the choice
@@ -64,7 +63,7 @@ func (s *server) cacheWarnings() []string {
 // writeRefusal returns why this node leads but refuses ordinary writes, or "".
 func (s *server) writeRefusal() string {
 	if node := s.opened.Load(); node != nil {
-		return writable.Refusal(node, s.cfg)
+		return explainWriteRefusal(node, s.cfg)
 	}
 	return ""
 }

@@ -13,7 +13,6 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/contract/restorerecord"
 	"github.com/redoubtdb/redoubt/internal/base/text/terminal"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
-	"github.com/redoubtdb/redoubt/internal/tools/resume"
 )
 
 // With --only-missing and --as, a key that exists gets a copy, which the operator then adds to it. So a second run must
@@ -42,9 +41,9 @@ func stepOf(p keyPass, place int) int { return place*int(passes) + int(p) }
 // findEarlierRuns reads the record, and refuses to go on if it cannot tell what earlier runs have done.
 func (k *keyRestore) findEarlierRuns(ctx context.Context) error {
 	k.id = k.identity()
-	record := resume.New(k.admin, k.id, len(k.keys)*int(passes), k.result.Plan.origin())
+	record := newRestoreRecord(k.admin, k.id, len(k.keys)*int(passes), k.result.Plan.origin())
 	state, err := record.Read(ctx)
-	if errors.Is(err, resume.ErrUnavailable) {
+	if errors.Is(err, errNoRecord) {
 		k.warnf("%s. Do not run it twice: keys that the first run has brought back would get copies", err.Error())
 		return k.doubtKeys(relation.mayBeOld, "there is no record of earlier runs")
 	} else if err != nil {
@@ -80,7 +79,7 @@ func (k *keyRestore) anyKeyExists() bool {
 
 // checkOtherRestores looks for signs that the keys came back under another record. That happens if "10m ago" or the
 // name of a command stands for a later moment in the second run.
-func (k *keyRestore) checkOtherRestores(ctx context.Context, state *resume.State) error {
+func (k *keyRestore) checkOtherRestores(ctx context.Context, state *recordState) error {
 	plan := k.result.Plan
 	for _, other := range state.Others {
 		if err := k.checkOtherRestore(other); err != nil {
@@ -103,7 +102,7 @@ func (k *keyRestore) checkOtherRestores(ctx context.Context, state *resume.State
 // abandonedAfter is how long before the moment an incomplete restore must have run to have nothing to do with this one.
 const abandonedAfter = 24 * time.Hour
 
-func (k *keyRestore) checkOtherRestore(other resume.Other) error {
+func (k *keyRestore) checkOtherRestore(other otherRecord) error {
 	name := "another restore (" + terminal.Sanitize(other.Source) + ")"
 	switch age := k.result.TimeMilli - other.OpenedAt; {
 	case age > 0 && k.isErased(other.Erased):

@@ -15,7 +15,6 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/text/terminal"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
 	"github.com/redoubtdb/redoubt/internal/tools/importer"
-	"github.com/redoubtdb/redoubt/internal/tools/resume"
 	"github.com/redoubtdb/redoubt/internal/tools/safeguard"
 )
 
@@ -52,7 +51,7 @@ type keyRestore struct {
 	indexBytes int64
 	// record is nil unless the cluster keeps one, under id. dropsRecord is set if the record of earlier runs must be
 	// discarded.
-	record      *resume.Record
+	record      *restoreRecord
 	id          string
 	dropsRecord bool
 }
@@ -146,7 +145,7 @@ const reopeningsMax = 20
 
 func (k *keyRestore) sendThroughMoves(ctx context.Context, p keyPass) error {
 	for range reopeningsMax {
-		if err := k.send(ctx, p); !resume.NeedsOpen(err) {
+		if err := k.send(ctx, p); !needsOpenRecord(err) {
 			return err
 		}
 		if err := k.reopenRecord(ctx); err != nil {

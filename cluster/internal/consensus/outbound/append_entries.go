@@ -8,7 +8,6 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/redoubtdb/redoubt/cluster/internal/consensus/logtail"
-	"github.com/redoubtdb/redoubt/cluster/internal/consensus/thrifty"
 	"github.com/redoubtdb/redoubt/cluster/internal/lifecycle"
 	"github.com/redoubtdb/redoubt/cluster/internal/writes/poison"
 	"github.com/redoubtdb/redoubt/internal/base/contract/serverid"
@@ -71,7 +70,7 @@ type pipelines struct {
 	// awake suspends the sleep during a leadership transfer, in which Raft waits for the replication goroutine.
 	awake        atomic.Bool
 	awakeChanges atomic.Uint64
-	thrift       thrifty.Group
+	thrift       thriftyGroup
 	catchUps     catchUps
 
 	mu   sync.Mutex
@@ -139,8 +138,8 @@ type pipeline struct {
 	id            raft.ServerID
 	all           *pipelines
 	logs          *logtail.Log
-	follower      *thrifty.Follower // nil if the transport does not measure its latency
-	pendingCommit commitPoint       // set while a goroutine is about to send it; guarded by all.mu
+	follower      *thriftyFollower // nil if the transport does not measure its latency
+	pendingCommit commitPoint      // set while a goroutine is about to send it; guarded by all.mu
 
 	appended    chan struct{} // signals that the log has grown
 	idle        atomic.Bool   // the follower has been sent the whole log, and that it is committed

@@ -89,7 +89,7 @@ func (t *Transport) LogGrew() { t.pipelines.wake() }
 func (t *Transport) KeepAwake(on bool) { t.pipelines.keepAwake(on) }
 
 // SetVoters names the other voters in the order in which they campaign, and says how many of them a commit needs. The
-// rest get their entries in batches; see package thrifty.
+// rest get their entries in batches; see thrifty.go.
 func (t *Transport) SetVoters(ids []string, need int) { t.pipelines.thrift.SetVoters(ids, need) }
 
 // Hurry sends each entry to all followers at once for a while, because a client waits for them.

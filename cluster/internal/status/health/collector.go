@@ -21,7 +21,6 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/internal/api"
 	"github.com/redoubtdb/redoubt/cluster/internal/consensus/raftview"
 	"github.com/redoubtdb/redoubt/cluster/internal/lifecycle"
-	"github.com/redoubtdb/redoubt/cluster/internal/members/conflict"
 	"github.com/redoubtdb/redoubt/cluster/internal/peerrpc"
 	"github.com/redoubtdb/redoubt/cluster/internal/status/progress"
 	"github.com/redoubtdb/redoubt/fsm"
@@ -78,7 +77,7 @@ type Config struct {
 
 // Collector builds the status of the cluster.
 type Collector struct {
-	Conflicts conflict.Board
+	Conflicts ConflictBoard
 	Progress  *progress.Watcher
 
 	cfg        Config
@@ -90,7 +89,7 @@ type Collector struct {
 // New returns a collector. Its owner registers the handlers with the transport, and runs Progress.
 func New(cfg Config, host Host) *Collector {
 	watcher := progress.New(progress.Config{Raft: cfg.Raft, RPC: cfg.RPC, Life: cfg.Life, Logger: cfg.Logger}, host)
-	return &Collector{Conflicts: conflict.Board{Logger: cfg.Logger}, Progress: watcher, cfg: cfg, host: host}
+	return &Collector{Conflicts: ConflictBoard{Logger: cfg.Logger}, Progress: watcher, cfg: cfg, host: host}
 }
 
 // SetDiscovered sets the other waiting nodes that the status lists while this node has no cluster.

@@ -16,7 +16,6 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/internal/search/live"
 	"github.com/redoubtdb/redoubt/fsm/internal/search/plan"
 	"github.com/redoubtdb/redoubt/fsm/internal/search/schema"
-	"github.com/redoubtdb/redoubt/fsm/internal/search/spell"
 	"github.com/redoubtdb/redoubt/fsm/internal/stable/unicode15"
 	"github.com/redoubtdb/redoubt/fsm/internal/structures/exthash"
 	"github.com/redoubtdb/redoubt/fsm/slots"
@@ -264,7 +263,7 @@ type share struct {
 	Part     plan.Part
 	Info     *counts
 	Tags     []string
-	Spelling *spell.Part
+	Spelling *spellPart
 }
 
 // sharing reports whether the reply is a share, and merging whether it is made from shares.

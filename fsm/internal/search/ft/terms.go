@@ -9,7 +9,6 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/internal/search/cmdargs"
 	"github.com/redoubtdb/redoubt/fsm/internal/search/plan"
 	"github.com/redoubtdb/redoubt/fsm/internal/search/schema"
-	"github.com/redoubtdb/redoubt/fsm/internal/search/spell"
 	"github.com/redoubtdb/redoubt/fsm/store"
 )
 
@@ -55,7 +54,7 @@ func tagField(def *schema.Definition, name string) *schema.Field {
 
 func spellCheck(tx *engine.Tx, c *command.Call, r command.Reply) {
 	withIndexes(tx, c, func(rd *reading) {
-		var parts []*spell.Part
+		var parts []*spellPart
 		if rd.merging() {
 			for _, s := range rd.receive() {
 				parts = append(parts, s.Spelling)
@@ -63,7 +62,7 @@ func spellCheck(tx *engine.Tx, c *command.Call, r command.Reply) {
 		} else {
 			rd.open(noSuchIndex)
 		}
-		q := spell.Parse(rd.status.Schema, rd.arguments(), rd)
+		q := parseSpellCheck(rd.status.Schema, rd.arguments(), rd)
 		if !rd.merging() {
 			terms := rd.complete().Terms(rd.env())
 			parts = append(parts, q.Collect(terms, rd.count().Stats.Docs, rd.state.Indexes))

@@ -9,7 +9,6 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/resp/internal/commands"
 	"github.com/redoubtdb/redoubt/resp/replication"
-	"github.com/redoubtdb/redoubt/resp/reshard"
 	"github.com/redoubtdb/redoubt/resp/topology"
 	"github.com/redoubtdb/redoubt/resp/wire"
 )
@@ -19,7 +18,7 @@ import (
 
 // migrateSlots is Valkey's CLUSTER MIGRATESLOTS.
 func (e Env) migrateSlots(w *wire.Writer, args [][]byte, t topology.Cluster) {
-	requests, errText := reshard.ParseExports(args[2:], t)
+	requests, errText := parseExports(args[2:], t)
 	if errText == "" {
 		errText = e.startExports(w, requests)
 	}
@@ -31,7 +30,7 @@ func (e Env) startExports(w *wire.Writer, requests []slots.Request) (errText str
 	for i := range requests {
 		all = all.Union(requests[i].Slots)
 	}
-	if moving := slices.Collect(reshard.Pending(e.shardsStatus(), all).Slots()); len(moving) > 0 {
+	if moving := slices.Collect(pendingMigrations(e.shardsStatus(), all).Slots()); len(moving) > 0 {
 		return fmt.Sprintf("ERR I am already migrating slot %d.", moving[0])
 	}
 	for i, req := range requests {
@@ -51,7 +50,7 @@ func (e Env) startExports(w *wire.Writer, requests []slots.Request) (errText str
 func (e Env) shardsStatus() slots.Status { return commands.ShardsStatus(e.Session.Ctx, e.Backend) }
 
 func (e Env) getMigrations(w *wire.Writer, _ [][]byte, t topology.Cluster) {
-	reshard.WriteJobs(w, reshard.List(e.shardsStatus(), func(*slots.Migration) bool { return true }), t)
+	writeJobs(w, listMigrations(e.shardsStatus(), func(*slots.Migration) bool { return true }), t)
 }
 
 // cancelExports is Valkey's CLUSTER CANCELSLOTMIGRATIONS, which leaves imports alone.
@@ -66,7 +65,7 @@ func (e Env) cancelExports(w *wire.Writer, _ [][]byte, t topology.Cluster) {
 // cancelMigrations cancels as many of the matching migrations as it can.
 func (e Env) cancelMigrations(matches func(*slots.Migration) bool) (canceled int, errText string) {
 	st := e.shardsStatus()
-	for _, m := range reshard.List(st, matches) {
+	for _, m := range listMigrations(st, matches) {
 		if m.Phase.Ended() {
 			continue
 		}
@@ -87,7 +86,7 @@ func (e Env) cancelMigrations(matches func(*slots.Migration) bool) (canceled int
 
 // migration is Redis's CLUSTER MIGRATION.
 func (e Env) migration(w *wire.Writer, args [][]byte, t topology.Cluster) {
-	errText := reshard.ErrUnknownArgument
+	errText := errUnknownArgument
 	switch {
 	case command.IsWord(args[2], "import"):
 		errText = e.migrationImport(w, args[3:], t)
@@ -102,12 +101,12 @@ func (e Env) migration(w *wire.Writer, args [][]byte, t topology.Cluster) {
 }
 
 func (e Env) migrationImport(w *wire.Writer, args [][]byte, t topology.Cluster) (errText string) {
-	req, errText := reshard.ParseImport(args, t)
+	req, errText := parseImport(args, t)
 	if errText != "" {
 		return errText
 	}
-	if moving := reshard.Pending(e.shardsStatus(), req.Slots); !moving.Empty() {
-		return "ERR overlapping import exists for slot range: " + reshard.Ranges(moving)
+	if moving := pendingMigrations(e.shardsStatus(), req.Slots); !moving.Empty() {
+		return "ERR overlapping import exists for slot range: " + rangesText(moving)
 	}
 	req.Migration = replication.NewID()
 	if errText = commands.ChangeShards(e.Session.Ctx, e.Backend, req); errText == "" {
@@ -117,15 +116,15 @@ func (e Env) migrationImport(w *wire.Writer, args [][]byte, t topology.Cluster) 
 }
 
 func (e Env) migrationStatus(w *wire.Writer, args [][]byte, t topology.Cluster) (errText string) {
-	matches, errText := reshard.ParseFilter(args)
+	matches, errText := parseFilter(args)
 	if errText == "" {
-		reshard.WriteTasks(w, reshard.List(e.shardsStatus(), matches), t)
+		writeTasks(w, listMigrations(e.shardsStatus(), matches), t)
 	}
 	return errText
 }
 
 func (e Env) migrationCancel(w *wire.Writer, args [][]byte) (errText string) {
-	matches, errText := reshard.ParseFilter(args)
+	matches, errText := parseFilter(args)
 	if errText != "" {
 		return errText
 	}

@@ -15,7 +15,6 @@ import (
 	"github.com/redoubtdb/redoubt/resp/internal/replication/role"
 	"github.com/redoubtdb/redoubt/resp/internal/request/reads"
 	"github.com/redoubtdb/redoubt/resp/internal/request/writes"
-	"github.com/redoubtdb/redoubt/resp/migrate"
 	"github.com/redoubtdb/redoubt/resp/pause"
 	"github.com/redoubtdb/redoubt/resp/wire"
 )
@@ -54,10 +53,10 @@ var Commands = []commands.Entry[Env]{{Spec: command.Spec{
 	Effect:     effect.Operation,
 	Categories: []string{"dangerous"},
 	Keys: []command.KeySpec{
-		{Flags: migrate.KeyFlags, Index: 3, Step: 1},
-		{Flags: migrate.KeyFlags | command.Incomplete, Keyword: "KEYS", StartFrom: -2, Last: -1, Step: 1},
+		{Flags: KeyFlags, Index: 3, Step: 1},
+		{Flags: KeyFlags | command.Incomplete, Keyword: "KEYS", StartFrom: -2, Last: -1, Step: 1},
 	},
-	KeysFunc: migrate.FindKeys, Tips: []string{commands.Nondeterministic},
+	KeysFunc: findKeys, Tips: []string{commands.Nondeterministic},
 	Summary: "Moves keys to another server.", Complexity: "As DUMP and DEL here, and RESTORE there, for each key",
 }, Run: Env.run}}
 
@@ -72,7 +71,7 @@ const (
 )
 
 func (e Env) run(w *wire.Writer, args [][]byte) {
-	m, errText := migrate.Parse(args)
+	m, errText := parseRequest(args)
 	if errText == "" {
 		errText = e.move(&m)
 	}
@@ -94,7 +93,7 @@ const errCut = "ERR the target has the keys, but they could not all be deleted h
 const noKey = "NOKEY"
 
 // move sends the keys, and resends those that changed before they could be deleted.
-func (e Env) move(m *migrate.Request) (errText string) {
+func (e Env) move(m *request) (errText string) {
 	for round := range roundsMax {
 		if more := round - unpausedRounds; more >= 0 {
 			e.Pauses.Begin(min(firstPause<<more, pauseMax), false)
@@ -128,7 +127,7 @@ func (e Env) move(m *migrate.Request) (errText string) {
 }
 
 // dumpAll dumps the keys that exist, and returns them with their watches.
-func (e Env) dumpAll(keys [][]byte, watches []command.Watch) (sent []migrate.Key, kept []command.Watch,
+func (e Env) dumpAll(keys [][]byte, watches []command.Watch) (sent []dumpedKey, kept []command.Watch,
 	errText string) {
 	for i, key := range keys {
 		var payload, ttl *wire.Capture
@@ -145,7 +144,7 @@ func (e Env) dumpAll(keys [][]byte, watches []command.Watch) (sent []migrate.Key
 		if payload.Strings == nil || ttl.Integer == -2 {
 			continue
 		}
-		d := migrate.Key{Name: key, Payload: payload.Strings[0]}
+		d := dumpedKey{Name: key, Payload: payload.Strings[0]}
 		if ttl.Integer >= 0 {
 			d.TTL = max(1, ttl.Integer)
 		}
@@ -160,7 +159,7 @@ func (e Env) view(name string, key []byte, o command.ReadOptions, reply command.
 }
 
 // removeSent deletes the keys that the target has accepted, except those that have changed, which it returns.
-func (e Env) removeSent(sent []migrate.Key, watches []command.Watch) (changed [][]byte, errText string) {
+func (e Env) removeSent(sent []dumpedKey, watches []command.Watch) (changed [][]byte, errText string) {
 	for i, d := range sent {
 		if !d.Accepted {
 			continue

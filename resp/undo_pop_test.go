@@ -1,4 +1,4 @@
-package undo
+package resp
 
 import (
 	"strings"
@@ -52,7 +52,7 @@ func TestUndoCommand(t *testing.T) {
 				args = append(args, []byte(a))
 			}
 			var got []string
-			for _, a := range Command(string(args[0]), args, w.Bytes()) {
+			for _, a := range undoCommand(string(args[0]), args, w.Bytes()) {
 				got = append(got, string(a))
 			}
 			if text := strings.Join(got, " "); text != want.undo {

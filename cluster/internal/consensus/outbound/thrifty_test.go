@@ -1,4 +1,4 @@
-package thrifty
+package outbound
 
 import (
 	"strings"
@@ -12,23 +12,23 @@ type link struct{ took time.Duration }
 func (l *link) Latency() time.Duration { return l.took }
 
 // group returns followers named a, b, ... with the given latencies in microseconds.
-func group(voters string, need int, micros ...time.Duration) (*Group, []*Follower) {
-	g := new(Group)
+func group(voters string, need int, micros ...time.Duration) (*thriftyGroup, []*thriftyFollower) {
+	g := new(thriftyGroup)
 	g.SetVoters(strings.Split(voters, ""), need)
-	var all []*Follower
+	var all []*thriftyFollower
 	for i, took := range micros {
 		all = append(all, g.Add(string(rune('a'+i)), &link{took * time.Microsecond}))
 	}
 	return g, all
 }
 
-func rested(f *Follower) time.Duration {
+func rested(f *thriftyFollower) time.Duration {
 	start := time.Now()
 	f.Rest(nil)
 	return time.Since(start)
 }
 
-func spares(all []*Follower) (ids string) {
+func spares(all []*thriftyFollower) (ids string) {
 	for _, f := range all {
 		if rested(f) > 0 {
 			ids += f.id
@@ -78,10 +78,10 @@ func TestSpareTakesOverFromAStalledFollower(t *testing.T) {
 }
 
 func TestRestEndsEarly(t *testing.T) {
-	for name, end := range map[string]func(*Group, []*Follower){
-		"somebody waits for it":  func(g *Group, _ []*Follower) { g.Hurry("b") },
-		"somebody waits for all": func(g *Group, _ []*Follower) { g.Hurry("") },
-		"the other link closes":  func(_ *Group, all []*Follower) { all[0].Remove() },
+	for name, end := range map[string]func(*thriftyGroup, []*thriftyFollower){
+		"somebody waits for it":  func(g *thriftyGroup, _ []*thriftyFollower) { g.Hurry("b") },
+		"somebody waits for all": func(g *thriftyGroup, _ []*thriftyFollower) { g.Hurry("") },
+		"the other link closes":  func(_ *thriftyGroup, all []*thriftyFollower) { all[0].Remove() },
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			g, all := group("ab", 1, 300, 300)

@@ -1,7 +1,4 @@
-// Package reshard translates between slot migrations and the commands by which Valkey 9 (CLUSTER MIGRATESLOTS) and
-// Redis 8.4 (CLUSTER MIGRATION) know them. The error texts are those of the two servers. It is pure, so any goroutine
-// may call it.
-package reshard
+package clustercmd
 
 import (
 	"bytes"
@@ -14,15 +11,19 @@ import (
 	"github.com/redoubtdb/redoubt/resp/wire"
 )
 
-// ErrUnknownArgument is Redis's error for an unknown word in CLUSTER MIGRATION.
-const ErrUnknownArgument = "ERR unknown argument"
+// This file translates between slot migrations and the commands by which Valkey 9 (CLUSTER MIGRATESLOTS) and
+// Redis 8.4 (CLUSTER MIGRATION) know them. The error texts are those of the two servers. It is pure, so any goroutine
+// may call it.
+
+// errUnknownArgument is Redis's error for an unknown word in CLUSTER MIGRATION.
+const errUnknownArgument = "ERR unknown argument"
 
 const errArity = "ERR wrong number of arguments for 'cluster|migration' command"
 
 const nodeIDBytes = 40
 
-// ParseExports parses the arguments of CLUSTER MIGRATESLOTS. The requests have no ids yet.
-func ParseExports(args [][]byte, c topology.Cluster) (requests []slots.Request, errText string) {
+// parseExports parses the arguments of CLUSTER MIGRATESLOTS. The requests have no ids yet.
+func parseExports(args [][]byte, c topology.Cluster) (requests []slots.Request, errText string) {
 	var all slots.Set
 	for len(args) > 0 {
 		// valkey-cli 9.1 sends the word with its terminating NUL.
@@ -93,8 +94,8 @@ func parseTarget(id string, c topology.Cluster) (shard, errText string) {
 	}
 }
 
-// ParseImport parses the arguments of CLUSTER MIGRATION IMPORT. The request has no id yet.
-func ParseImport(args [][]byte, c topology.Cluster) (req slots.Request, errText string) {
+// parseImport parses the arguments of CLUSTER MIGRATION IMPORT. The request has no id yet.
+func parseImport(args [][]byte, c topology.Cluster) (req slots.Request, errText string) {
 	if len(args)%2 != 0 {
 		return req, errArity
 	}
@@ -121,11 +122,11 @@ func ParseImport(args [][]byte, c topology.Cluster) (req slots.Request, errText 
 	}
 }
 
-// ParseFilter parses the ID or ALL of CLUSTER MIGRATION STATUS and CANCEL.
-func ParseFilter(args [][]byte) (matches func(*slots.Migration) bool, errText string) {
+// parseFilter parses the ID or ALL of CLUSTER MIGRATION STATUS and CANCEL.
+func parseFilter(args [][]byte) (matches func(*slots.Migration) bool, errText string) {
 	switch all, byID := command.IsWord(args[0], "all"), command.IsWord(args[0], "id"); {
 	case !all && !byID:
-		return nil, ErrUnknownArgument
+		return nil, errUnknownArgument
 	case all && len(args) != 1, byID && len(args) != 2:
 		return nil, errArity
 	default:

@@ -1,6 +1,4 @@
-// Package migrate parses MIGRATE and restores keys at its target. The caller dumps the keys beforehand and deletes them
-// afterwards. A Request belongs to one goroutine, which Send blocks for up to the timeout per network operation.
-package migrate
+package migratecmd
 
 import (
 	"cmp"
@@ -16,14 +14,17 @@ import (
 	"github.com/redoubtdb/redoubt/resp/wire"
 )
 
+// This file parses MIGRATE and restores keys at its target. The caller dumps the keys beforehand and deletes them
+// afterwards. A request belongs to one goroutine, which Send blocks for up to the timeout per network operation.
+
 const (
 	// KeyFlags says how MIGRATE accesses its keys.
 	KeyFlags       = command.RW | command.Access | command.Delete
 	defaultTimeout = time.Second // the default, as in Redis
 )
 
-// Request holds the arguments of MIGRATE.
-type Request struct {
+// request holds the arguments of MIGRATE.
+type request struct {
 	host, port    string
 	db            int64
 	timeout       time.Duration
@@ -32,15 +33,15 @@ type Request struct {
 	Keys          [][]byte
 }
 
-// Key is a key to be restored at the target.
-type Key struct {
+// dumpedKey is a key to be restored at the target.
+type dumpedKey struct {
 	Name, Payload []byte
 	TTL           int64 // milliseconds, or 0 for no expiry
 	Accepted      bool  // set once the target has accepted it
 }
 
-// FindKeys locates the keys in the arguments of MIGRATE.
-func FindKeys(args [][]byte) (refs []command.KeyRef) {
+// findKeys locates the keys in the arguments of MIGRATE.
+func findKeys(args [][]byte) (refs []command.KeyRef) {
 	first, last := keyRange(args)
 	for i := first; i <= last; i++ {
 		refs = append(refs, command.KeyRef{Pos: i, Flags: KeyFlags})
@@ -63,8 +64,8 @@ func keyRange(args [][]byte) (first, last int) {
 	return 3, 3
 }
 
-// Parse parses the arguments of MIGRATE, with Redis's errors.
-func Parse(args [][]byte) (m Request, errText string) {
+// parseRequest parses the arguments of MIGRATE, with Redis's errors.
+func parseRequest(args [][]byte) (m request, errText string) {
 	for i := 6; i < len(args); i++ {
 		left := len(args) - 1 - i
 		switch {
@@ -113,7 +114,7 @@ const (
 const writeBytes = 64 << 10
 
 // Send restores the keys at the target and marks those that it accepts.
-func (m *Request) Send(keys []Key) (errText string) {
+func (m *request) Send(keys []dumpedKey) (errText string) {
 	nc, err := net.DialTimeout("tcp", net.JoinHostPort(m.host, m.port), m.timeout)
 	if errors.Is(err, syscall.ECONNREFUSED) {
 		return errWrite // Redis connects asynchronously, so it fails on the write.
@@ -152,7 +153,7 @@ func (m *Request) Send(keys []Key) (errText string) {
 
 // readReplies reads the replies to AUTH and SELECT, whose failure fails all keys, and then one for each key. It
 // returns the first error.
-func readReplies(target *respclient.Conn, ahead int, keys []Key) (errText string) {
+func readReplies(target *respclient.Conn, ahead int, keys []dumpedKey) (errText string) {
 	refused := false
 	for i := range ahead + len(keys) {
 		line, err := target.ReceiveLine()

@@ -1,4 +1,4 @@
-package writable
+package server
 
 import (
 	"encoding/json"

@@ -1,17 +1,18 @@
-// Package absence knows whether a follower has caught up since it was last frozen or cut off. Until it has, it may need
-// a snapshot, which would leave the outcome of every write that it has forwarded unknown.
-package absence
+package cluster
 
 import (
 	"sync"
 	"time"
 )
 
-// FrozenGapMin is the gap between two ticks from which the process counts as having been frozen.
-const FrozenGapMin = time.Second
+// An absenceTracker knows whether a follower has caught up since it was last frozen or cut off. Until it has, it may need
+// a snapshot, which would leave the outcome of every write that it has forwarded unknown.
 
-// Tracker is safe for concurrent use. The zero value has never been absent.
-type Tracker struct {
+// frozenGapMin is the gap between two ticks from which the process counts as having been frozen.
+const frozenGapMin = time.Second
+
+// absenceTracker is safe for concurrent use. The zero value has never been absent.
+type absenceTracker struct {
 	mu       sync.Mutex
 	lastTick time.Time
 	// absences counts the ticks that found the node absent. madeUp is that count as of the last successful check.
@@ -21,7 +22,7 @@ type Tracker struct {
 
 // Tick must be called several times a second. If it returns a function, the caller must find out whether the node has
 // all that is committed, and pass it the answer.
-func (t *Tracker) Tick(now time.Time, cutOff bool) (checked func(caughtUp bool)) {
+func (t *absenceTracker) Tick(now time.Time, cutOff bool) (checked func(caughtUp bool)) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if cutOff || t.frozenLocked(now) {
@@ -45,12 +46,12 @@ func (t *Tracker) Tick(now time.Time, cutOff bool) (checked func(caughtUp bool))
 
 // MayLag reports whether the node has been absent, and has not caught up since. It does not wait for the tick that
 // follows a freeze, because clients' commands may come first.
-func (t *Tracker) MayLag(now time.Time) bool {
+func (t *absenceTracker) MayLag(now time.Time) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.madeUp != t.absences || t.frozenLocked(now)
 }
 
-func (t *Tracker) frozenLocked(now time.Time) bool {
-	return !t.lastTick.IsZero() && now.Sub(t.lastTick) > FrozenGapMin
+func (t *absenceTracker) frozenLocked(now time.Time) bool {
+	return !t.lastTick.IsZero() && now.Sub(t.lastTick) > frozenGapMin
 }

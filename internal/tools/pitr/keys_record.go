@@ -1,6 +1,4 @@
-// Package resume is the tool's side of the record of a restore (ADR 77). Each shard marks the steps that it has taken,
-// and this package opens the record on all of them and merges their marks.
-package resume
+package pitr
 
 import (
 	"context"
@@ -18,11 +16,14 @@ import (
 	"github.com/redoubtdb/redoubt/internal/clusterclient/errcode"
 )
 
-// ErrUnavailable means that no record can be kept of a restore.
-var ErrUnavailable = errors.New("no record can be kept of this restore")
+// This file is the tool's side of the record of a restore (ADR 77). Each shard marks the steps that it has taken,
+// and the tool opens the record on all of them and merges their marks.
 
-// Note is what the tool keeps beside the marks.
-type Note struct {
+// errNoRecord means that no record can be kept of a restore.
+var errNoRecord = errors.New("no record can be kept of this restore")
+
+// recordNote is what the tool keeps beside the marks.
+type recordNote struct {
 	// Source tells an operator which restore this is.
 	Source string `json:"source"`
 	// Shards has all that may have marks.
@@ -30,62 +31,62 @@ type Note struct {
 	Complete bool     `json:"complete"`
 }
 
-// Other is the record of another restore.
-type Other struct {
-	Note
+// otherRecord is the record of another restore.
+type otherRecord struct {
+	recordNote
 	OpenedAt int64
 	Erased   restorerecord.Databases
 }
 
-// State is what the shards know together.
-type State struct {
+// recordState is what the shards know together.
+type recordState struct {
 	// Found is set if a run has come far enough to take steps, and Complete if it has taken all.
 	Found, Complete bool
 	Marks           restorerecord.Marks
 	Erased          restorerecord.Databases
 	// Shards has the present ones, and Lost those that may have taken steps but are gone or have forgotten them.
 	Shards, Lost []string
-	Others       []Other
+	Others       []otherRecord
 	ForgottenAt  int64
 
 	named []string // the union of the notes' Shards
 	runs  []string
 }
 
-// Record is that of one restore, as one run uses it.
-type Record struct {
+// restoreRecord is that of one restore, as one run uses it.
+type restoreRecord struct {
 	admin *clusterclient.Admin
 	id    string
 	steps int
-	note  Note
+	note  recordNote
 	// process begins the name of the run, and opened ends it. So each Open fences the requests that were sent before.
 	process string
 	opened  int
 	shards  clusterclient.SlotMap
 }
 
-// New returns the record of an id. It sends nothing.
-func New(a *clusterclient.Admin, id string, steps int, source string) *Record {
-	return &Record{admin: a, id: id, steps: steps, note: Note{Source: source}, process: rand.Text()[:12]}
+// newRestoreRecord returns the record of an id. It sends nothing.
+func newRestoreRecord(a *clusterclient.Admin, id string, steps int, source string) *restoreRecord {
+	return &restoreRecord{admin: a, id: id, steps: steps, note: recordNote{Source: source}, process: rand.Text()[:12]}
 }
 
 // Run returns the name under which steps are taken until the next Open.
-func (r *Record) Run() string { return r.process + strconv.Itoa(r.opened) }
+func (r *restoreRecord) Run() string { return r.process + strconv.Itoa(r.opened) }
 
-// NeedsOpen reports whether a step was refused for a reason that Open mends or explains.
-func NeedsOpen(err error) bool {
+// needsOpenRecord reports whether a step was refused for a reason that Open mends or explains.
+func needsOpenRecord(err error) bool {
 	return errcode.Is(err, errcode.RestoreSlotsMoved, errcode.RestoreSuperseded)
 }
 
 // Read changes nothing. Another run may add marks at any time.
-func (r *Record) Read(ctx context.Context) (_ *State, err error) {
+func (r *restoreRecord) Read(ctx context.Context) (_ *recordState, err error) {
 	if r.steps > restorerecord.StepsMax {
-		return nil, fmt.Errorf("%w, because it has too many keys", ErrUnavailable)
+		return nil, fmt.Errorf("%w, because it has too many keys", errNoRecord)
 	}
 	if r.shards, err = clusterclient.AwaitSlotMap(ctx, r.admin, clusterclient.SlotMap.CheckAnswered); err != nil {
 		return nil, err
 	}
-	state := &State{Marks: restorerecord.NewMarks(r.steps)}
+	state := &recordState{Marks: restorerecord.NewMarks(r.steps)}
 	var holders []string
 	for _, shard := range r.shards {
 		id, err := identify(ctx, shard.Admin)
@@ -113,10 +114,10 @@ func identify(ctx context.Context, shard *clusterclient.Admin) (string, error) {
 	return slots.ShardID(status.ClusterID), nil
 }
 
-func (r *Record) readShard(ctx context.Context, shard *clusterclient.Admin, into *State) (holds bool, _ error) {
+func (r *restoreRecord) readShard(ctx context.Context, shard *clusterclient.Admin, into *recordState) (holds bool, _ error) {
 	v, err := shard.DoAtLeader(ctx, "RESTORE-RECORD", "LIST")
 	if errcode.Is(err, errcode.NoPerm) {
-		return false, fmt.Errorf("%w, because this user may not run RESTORE-RECORD", ErrUnavailable)
+		return false, fmt.Errorf("%w, because this user may not run RESTORE-RECORD", errNoRecord)
 	} else if err != nil {
 		return false, err
 	}
@@ -126,7 +127,7 @@ func (r *Record) readShard(ctx context.Context, shard *clusterclient.Admin, into
 	}
 	into.ForgottenAt = max(into.ForgottenAt, list.ForgottenAt)
 	for _, h := range list.Records {
-		var note Note
+		var note recordNote
 		_ = json.Unmarshal([]byte(h.Note), &note) // A record that this tool did not open names no shards.
 		if h.ID == r.id {
 			into.Complete = into.Complete || note.Complete
@@ -134,7 +135,7 @@ func (r *Record) readShard(ctx context.Context, shard *clusterclient.Admin, into
 			into.runs = append(into.runs, h.Run)
 			into.named = slices.Compact(slices.Sorted(slices.Values(append(into.named, note.Shards...))))
 		} else if len(note.Shards) > 0 {
-			into.Others = append(into.Others, Other{note, h.OpenedAt, h.Erased})
+			into.Others = append(into.Others, otherRecord{note, h.OpenedAt, h.Erased})
 		}
 	}
 	v, err = shard.DoAtLeader(ctx, "RESTORE-RECORD", "MARKS", r.id)
@@ -143,7 +144,7 @@ func (r *Record) readShard(ctx context.Context, shard *clusterclient.Admin, into
 }
 
 // readOwn is Read for a run that wants to go on.
-func (r *Record) readOwn(ctx context.Context) (*State, error) {
+func (r *restoreRecord) readOwn(ctx context.Context) (*recordState, error) {
 	state, err := r.Read(ctx)
 	switch {
 	case err != nil:
@@ -160,7 +161,7 @@ func (r *Record) readOwn(ctx context.Context) (*State, error) {
 }
 
 // Open takes the record over from any earlier run, and returns the marks, to which only this run can add from then on.
-func (r *Record) Open(ctx context.Context) (restorerecord.Marks, error) {
+func (r *restoreRecord) Open(ctx context.Context) (restorerecord.Marks, error) {
 	state, err := r.readOwn(ctx)
 	if err != nil {
 		return nil, err
@@ -179,22 +180,22 @@ func (r *Record) Open(ctx context.Context) (restorerecord.Marks, error) {
 }
 
 // Complete notes that no step is left.
-func (r *Record) Complete(ctx context.Context) error {
+func (r *restoreRecord) Complete(ctx context.Context) error {
 	r.note.Complete = true
 	return r.write(ctx)
 }
 
 // Drop forgets the earlier runs. It must follow Read.
-func (r *Record) Drop(ctx context.Context) error {
+func (r *restoreRecord) Drop(ctx context.Context) error {
 	return r.tellAll(ctx, "RESTORE-RECORD", "DROP", r.id)
 }
 
-func (r *Record) write(ctx context.Context) error {
+func (r *restoreRecord) write(ctx context.Context) error {
 	note, _ := json.Marshal(r.note) // It has only strings and a boolean.
 	return r.tellAll(ctx, "RESTORE-RECORD", "OPEN", r.id, r.Run(), strconv.Itoa(r.steps), string(note))
 }
 
-func (r *Record) tellAll(ctx context.Context, words ...string) error {
+func (r *restoreRecord) tellAll(ctx context.Context, words ...string) error {
 	return r.shards.Each(func(_ int, shard *clusterclient.Shard) error {
 		_, err := shard.Admin.DoAtLeader(ctx, words...)
 		return err

@@ -1,11 +1,12 @@
-// Package batching decides how long a proposer waits, after an entry has completed, for that entry's clients to send
-// their next writes (docs/adr/0001). It reads no clock.
-package batching
+package cluster
 
 import "time"
 
-// Delay is the proposer's memory of the last entries. The zero value waits for nothing. It has no lock.
-type Delay struct {
+// A batchDelay decides how long a proposer waits, after an entry has completed, for that entry's clients to send
+// their next writes (docs/adr/0001). It reads no clock.
+
+// batchDelay is the proposer's memory of the last entries. The zero value waits for nothing. It has no lock.
+type batchDelay struct {
 	several bool      // more than one proposal was completed or queued
 	at      time.Time // when the last entry completed
 	streak  int       // recent entries that immediately followed their predecessor
@@ -24,7 +25,7 @@ const (
 )
 
 // Completed plans the wait that follows an entry.
-func (r *Delay) Completed(answered, queued int, took time.Duration, now time.Time) {
+func (r *batchDelay) Completed(answered, queued int, took time.Duration, now time.Time) {
 	streak := 0
 	switch gap := now.Add(-took).Sub(r.at); {
 	case gap < took/2:
@@ -32,7 +33,7 @@ func (r *Delay) Completed(answered, queued int, took time.Duration, now time.Tim
 	case gap < waitMax: // One late write halves the streak instead of resetting it.
 		streak = r.streak / 2
 	}
-	*r = Delay{
+	*r = batchDelay{
 		several: answered+queued > 1, at: now, streak: streak,
 		goal: (answered + queued) * 7 / 8, until: now.Add(min(2*took, waitMax)), misses: r.misses, skip: r.skip,
 	}
@@ -43,7 +44,7 @@ func (r *Delay) Completed(answered, queued int, took time.Duration, now time.Tim
 }
 
 // Remaining returns how much longer to wait, given the length of the queue.
-func (r *Delay) Remaining(queued int, now time.Time) time.Duration {
+func (r *batchDelay) Remaining(queued int, now time.Time) time.Duration {
 	if queued >= r.goal {
 		if r.waiting {
 			r.misses, r.waiting = 0, false
@@ -65,7 +66,7 @@ func (r *Delay) Remaining(queued int, now time.Time) time.Duration {
 
 // Expecting returns for how much longer the clients of the last entry are likely to write again. It is not positive if
 // they are not.
-func (r *Delay) Expecting(now time.Time) time.Duration {
+func (r *batchDelay) Expecting(now time.Time) time.Duration {
 	if !r.several && r.streak < streakMin {
 		return 0
 	}

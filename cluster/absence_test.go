@@ -1,4 +1,4 @@
-package absence
+package cluster
 
 import (
 	"testing"
@@ -6,7 +6,7 @@ import (
 )
 
 func TestOnlyALaterCheckEndsAnAbsence(t *testing.T) {
-	var tr Tracker
+	var tr absenceTracker
 	now := time.Now()
 	expect := func(when string, want bool) {
 		t.Helper()
@@ -19,7 +19,7 @@ func TestOnlyALaterCheckEndsAnAbsence(t *testing.T) {
 	}
 	expect("at the start", false)
 
-	now = now.Add(2 * FrozenGapMin)
+	now = now.Add(2 * frozenGapMin)
 	expect("after a freeze, before the tick", true)
 	tr.Tick(now, false)(false)
 	expect("after a failed check", true)

@@ -1,36 +1,37 @@
-// Package outbox keeps a shard's latest messages for the other shards (docs/adr/0018).
-//
-// Every node has a Backlog, so that a new leader can send what the last one may not have. Its methods are safe for
-// concurrent use, and do not block.
-package outbox
+package shard
 
 import (
 	"sync"
 	"time"
 )
 
+// A mailBacklog keeps a shard's latest messages for the other shards (docs/adr/0018).
+//
+// Every node has a mailBacklog, so that a new leader can send what the last one may not have. Its methods are safe for
+// concurrent use, and do not block.
+
 const (
 	// BytesMax limits the messages that follow the oldest one.
 	BytesMax = 32 << 20
-	// KeepFor is how long a message is kept. It covers an election in the sending shard and one in the receiving one.
-	KeepFor = 15 * time.Second
+	// mailKeepFor is how long a message is kept. It covers an election in the sending shard and one in the receiving one.
+	mailKeepFor = 15 * time.Second
 	// overheadBytes is what a message costs beside its bytes.
 	overheadBytes = 64
 )
 
-// Message is one PUBLISH.
-type Message struct {
+// mailMessage is one PUBLISH.
+type mailMessage struct {
 	Encoded []byte
 	added   time.Time
 }
 
-func (m *Message) cost() int { return len(m.Encoded) + overheadBytes }
+func (m *mailMessage) cost() int { return len(m.Encoded) + overheadBytes }
 
-// Backlog holds consecutive messages. The zero value is empty.
-type Backlog struct {
+// mailBacklog holds consecutive messages. The zero value is empty.
+type mailBacklog struct {
 	mu       sync.Mutex
 	dropped  uint64 // the serial number before that of messages[0]
-	messages []Message
+	messages []mailMessage
 	bytes    int
 	// grown is closed at the next change of the last serial number. It is nil while nobody waits for that.
 	grown chan struct{}
@@ -39,7 +40,7 @@ type Backlog struct {
 }
 
 // Add appends the message with a serial number.
-func (b *Backlog) Add(serial uint64, m Message) {
+func (b *mailBacklog) Add(serial uint64, m mailMessage) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if serial != b.last()+1 { // A snapshot has skipped messages.
@@ -53,13 +54,13 @@ func (b *Backlog) Add(serial uint64, m Message) {
 	}
 	if !b.expiring {
 		b.expiring = true
-		time.AfterFunc(KeepFor, b.expire)
+		time.AfterFunc(mailKeepFor, b.expire)
 	}
 	b.signal()
 }
 
 // SetLast names the shard's last message, which a snapshot may have kept this node from seeing.
-func (b *Backlog) SetLast(serial uint64) {
+func (b *mailBacklog) SetLast(serial uint64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if serial != b.last() {
@@ -68,27 +69,27 @@ func (b *Backlog) SetLast(serial uint64) {
 	}
 }
 
-// Batch is a part of a Backlog.
-type Batch struct {
+// mailBatch is a part of a mailBacklog.
+type mailBatch struct {
 	// After is the serial number before that of the first message.
 	After    uint64
-	Messages []Message
+	Messages []mailMessage
 }
 
 // Last returns the serial number with which the batch ends.
-func (b Batch) Last() uint64 { return b.After + uint64(len(b.Messages)) }
+func (b mailBatch) Last() uint64 { return b.After + uint64(len(b.Messages)) }
 
 // Next returns the batch for a receiver that has the messages up to a serial number. It has one message, and more while
 // they fit into bytesMax. It begins later, or is empty, if the messages that are due have been dropped. If nothing is
 // due, Next returns a channel instead, which is closed when that may have changed.
-func (b *Backlog) Next(received uint64, bytesMax int) (batch Batch, wait <-chan struct{}) {
+func (b *mailBacklog) Next(received uint64, bytesMax int) (batch mailBatch, wait <-chan struct{}) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if received >= b.last() {
 		if b.grown == nil {
 			b.grown = make(chan struct{})
 		}
-		return Batch{}, b.grown
+		return mailBatch{}, b.grown
 	}
 	batch.After = max(received, b.dropped)
 	for _, m := range b.messages[batch.After-b.dropped:] {
@@ -101,22 +102,22 @@ func (b *Backlog) Next(received uint64, bytesMax int) (batch Batch, wait <-chan 
 	return batch, nil
 }
 
-func (b *Backlog) last() uint64 { return b.dropped + uint64(len(b.messages)) }
+func (b *mailBacklog) last() uint64 { return b.dropped + uint64(len(b.messages)) }
 
-func (b *Backlog) restart(after uint64) {
+func (b *mailBacklog) restart(after uint64) {
 	b.dropped = after
 	b.messages = nil
 	b.bytes = 0
 }
 
-func (b *Backlog) dropOldest() {
+func (b *mailBacklog) dropOldest() {
 	b.bytes -= b.messages[0].cost()
-	b.messages[0] = Message{}
+	b.messages[0] = mailMessage{}
 	b.messages = b.messages[1:]
 	b.dropped++
 }
 
-func (b *Backlog) signal() {
+func (b *mailBacklog) signal() {
 	if b.grown != nil {
 		close(b.grown)
 		b.grown = nil
@@ -124,10 +125,10 @@ func (b *Backlog) signal() {
 }
 
 // expire drops the old messages, and looks again every second while any are left.
-func (b *Backlog) expire() {
+func (b *mailBacklog) expire() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	for len(b.messages) > 0 && time.Since(b.messages[0].added) >= KeepFor {
+	for len(b.messages) > 0 && time.Since(b.messages[0].added) >= mailKeepFor {
 		b.dropOldest()
 	}
 	b.expiring = len(b.messages) > 0

@@ -1,4 +1,4 @@
-package reshard
+package clustercmd
 
 import (
 	"cmp"
@@ -11,8 +11,8 @@ import (
 	"github.com/redoubtdb/redoubt/resp/wire"
 )
 
-// List returns the matching migrations from or to the shard that was asked, newest first.
-func List(st slots.Status, matches func(*slots.Migration) bool) (list []*slots.Migration) {
+// listMigrations returns the matching migrations from or to the shard that was asked, newest first.
+func listMigrations(st slots.Status, matches func(*slots.Migration) bool) (list []*slots.Migration) {
 	for i := range st.Shards {
 		for _, m := range slices.Backward(st.Shards[i].Migrations) {
 			if (m.Source == st.Self || m.Target == st.Self) && matches(&m) {
@@ -24,8 +24,8 @@ func List(st slots.Status, matches func(*slots.Migration) bool) (list []*slots.M
 	return list
 }
 
-// Pending returns the slots of a set that any shard is to get by a migration that has not ended.
-func Pending(st slots.Status, set slots.Set) (moving slots.Set) {
+// pendingMigrations returns the slots of a set that any shard is to get by a migration that has not ended.
+func pendingMigrations(st slots.Status, set slots.Set) (moving slots.Set) {
 	for i := range st.Shards {
 		for _, m := range st.Shards[i].Migrations {
 			if !m.Phase.Ended() {
@@ -42,8 +42,8 @@ var (
 	redisStates  = map[slots.Phase]string{slots.Done: "completed"}
 )
 
-// WriteJobs writes the reply to CLUSTER GETSLOTMIGRATIONS.
-func WriteJobs(w *wire.Writer, list []*slots.Migration, c topology.Cluster) {
+// writeJobs writes the reply to CLUSTER GETSLOTMIGRATIONS.
+func writeJobs(w *wire.Writer, list []*slots.Migration, c topology.Cluster) {
 	w.Array(len(list))
 	for _, m := range list {
 		operation := "IMPORT"
@@ -53,7 +53,7 @@ func WriteJobs(w *wire.Writer, list []*slots.Migration, c topology.Cluster) {
 		w.Map(12)
 		w.StringField("name", m.ID)
 		w.StringField("operation", operation)
-		w.StringField("slot_ranges", Ranges(m.Slots))
+		w.StringField("slot_ranges", rangesText(m.Slots))
 		w.StringField("target_node", c.MasterID(m.Target))
 		w.StringField("source_node", c.MasterID(m.Source))
 		timeField(w, "create_time", m.CreatedAt/1000)
@@ -66,8 +66,8 @@ func WriteJobs(w *wire.Writer, list []*slots.Migration, c topology.Cluster) {
 	}
 }
 
-// WriteTasks writes the reply to CLUSTER MIGRATION STATUS.
-func WriteTasks(w *wire.Writer, list []*slots.Migration, c topology.Cluster) {
+// writeTasks writes the reply to CLUSTER MIGRATION STATUS.
+func writeTasks(w *wire.Writer, list []*slots.Migration, c topology.Cluster) {
 	w.Array(len(list))
 	for _, m := range list {
 		operation, endedAt := "import", int64(0)
@@ -79,7 +79,7 @@ func WriteTasks(w *wire.Writer, list []*slots.Migration, c topology.Cluster) {
 		}
 		w.Map(12)
 		w.StringField("id", m.ID)
-		w.StringField("slots", Ranges(m.Slots))
+		w.StringField("slots", rangesText(m.Slots))
 		w.StringField("source", c.MasterID(m.Source))
 		w.StringField("dest", c.MasterID(m.Target))
 		w.StringField("operation", operation)
@@ -99,8 +99,8 @@ func timeField(w *wire.Writer, name string, t int64) {
 	w.Int(cmp.Or(t, -1))
 }
 
-// Ranges formats slots as both servers do: "1-1 3000-4000".
-func Ranges(set slots.Set) string {
+// rangesText formats slots as both servers do: "1-1 3000-4000".
+func rangesText(set slots.Set) string {
 	var ranges []string
 	for first, last := range set.Ranges() {
 		ranges = append(ranges, fmt.Sprintf("%d-%d", first, last))

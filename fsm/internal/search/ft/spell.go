@@ -1,11 +1,4 @@
-// Package spell parses, runs and answers FT.SPELLCHECK.
-//
-// It runs in two halves, as a search does. Collect asks one shard's index and dictionaries about each word of the
-// query, and Write adds up the parts of all shards. A word is misspelled if no shard knows it. Its corrections are
-// ranked by the share of all documents that have them.
-//
-// Functions report a bad request by a panic with a cmdargs.Error.
-package spell
+package ft
 
 import (
 	"cmp"
@@ -21,14 +14,22 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/internal/search/text"
 )
 
+// This file parses, runs and answers FT.SPELLCHECK.
+//
+// It runs in two halves, as a search does. Collect asks one shard's index and dictionaries about each word of the
+// query, and Write adds up the parts of all shards. A word is misspelled if no shard knows it. Its corrections are
+// ranked by the share of all documents that have them.
+//
+// Functions report a bad request by a panic with a cmdargs.Error.
+
 // The limits of a request.
 const (
 	DistanceMax = 4
 	paramsMax   = 4096
 )
 
-// Request is a parsed FT.SPELLCHECK.
-type Request struct {
+// spellRequest is a parsed FT.SPELLCHECK.
+type spellRequest struct {
 	meter    index.Meter
 	distance int
 	// include names the dictionaries that add corrections, and exclude those whose words are taken to be right.
@@ -37,9 +38,9 @@ type Request struct {
 	words []*query.Node
 }
 
-// Parse parses the arguments that follow the name of the index.
-func Parse(def *schema.Definition, args cmdargs.Reader, meter index.Meter) *Request {
-	r := &Request{meter: meter, distance: 1}
+// parseSpellCheck parses the arguments that follow the name of the index.
+func parseSpellCheck(def *schema.Definition, args cmdargs.Reader, meter index.Meter) *spellRequest {
+	r := &spellRequest{meter: meter, distance: 1}
 	source := args.Next("FT.SPELLCHECK")
 	o := query.Options{Dialect: 1, In: query.AllFields, Slop: -1, Language: def.Language}
 	for args.More() {
@@ -69,28 +70,28 @@ func Parse(def *schema.Definition, args cmdargs.Reader, meter index.Meter) *Requ
 	return r
 }
 
-// Part is what one shard contributes. It travels between nodes.
-type Part struct {
+// spellPart is what one shard contributes. It travels between nodes.
+type spellPart struct {
 	Docs int64
 	// Words follow the order of the query.
-	Words []Word
+	Words []spellWord
 }
 
-// Word is what a shard knows of one word of the query.
-type Word struct {
+// spellWord is what a shard knows of one word of the query.
+type spellWord struct {
 	Known bool
 	// Corrections has the number of documents for each.
 	Corrections map[string]int
 }
 
 // Collect runs the first half of the request, on an index with a number of documents.
-func (r *Request) Collect(terms index.Terms, docs int64, all *catalog.Catalog) *Part {
+func (r *spellRequest) Collect(terms index.Terms, docs int64, all *catalog.Catalog) *spellPart {
 	for _, name := range slices.Concat(r.include, r.exclude) {
 		if all.Dictionary(name) == nil {
 			panic(cmdargs.Errorf("Dict does not exist: %.100s", name))
 		}
 	}
-	p := &Part{Docs: docs, Words: make([]Word, len(r.words))}
+	p := &spellPart{Docs: docs, Words: make([]spellWord, len(r.words))}
 	for i, n := range r.words {
 		word, w := n.Patterns[0].Text, &p.Words[i]
 		w.Known = terms.HasWord(word) || len(r.near(all, r.exclude, word, 0)) > 0
@@ -107,7 +108,7 @@ func (r *Request) Collect(terms index.Terms, docs int64, all *catalog.Catalog) *
 }
 
 // near returns the words of some dictionaries that are within a distance of a word, in any case.
-func (r *Request) near(all *catalog.Catalog, dictionaries []string, word string, distance int) (found []string) {
+func (r *spellRequest) near(all *catalog.Catalog, dictionaries []string, word string, distance int) (found []string) {
 	runes := []rune(word)
 	for _, name := range dictionaries {
 		for listed := range all.Dictionary(name).Words {
@@ -128,7 +129,7 @@ type misspelling struct {
 	counts      map[string]int
 }
 
-func (r *Request) merge(parts []*Part) (all []misspelling, docs int64) {
+func (r *spellRequest) merge(parts []*spellPart) (all []misspelling, docs int64) {
 	for _, p := range parts {
 		if p == nil || len(p.Words) != len(r.words) {
 			panic(cmdargs.Error("ERR the shards read the query differently; try again when all are upgraded"))
@@ -136,7 +137,7 @@ func (r *Request) merge(parts []*Part) (all []misspelling, docs int64) {
 		docs += p.Docs
 	}
 	for i, n := range r.words {
-		if slices.ContainsFunc(parts, func(p *Part) bool { return p.Words[i].Known }) {
+		if slices.ContainsFunc(parts, func(p *spellPart) bool { return p.Words[i].Known }) {
 			continue
 		}
 		m := misspelling{word: n.Patterns[0].Text, counts: map[string]int{}}
@@ -154,7 +155,7 @@ func (r *Request) merge(parts []*Part) (all []misspelling, docs int64) {
 }
 
 // Write runs the second half, and writes the reply.
-func (r *Request) Write(parts []*Part, w command.Reply) {
+func (r *spellRequest) Write(parts []*spellPart, w command.Reply) {
 	all, docs := r.merge(parts)
 	resp3 := command.IsRESP3(w)
 	if resp3 {

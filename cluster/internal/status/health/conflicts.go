@@ -1,8 +1,4 @@
-// Package conflict remembers the signs that two clusters, or two histories of one, serve side by side.
-//
-// A node cannot know which side its clients should use, so it keeps serving. It says what it has seen in its log, and
-// in its status for as long as it keeps seeing it. All methods of Board are safe for concurrent use, and do not block.
-package conflict
+package health
 
 import (
 	"log/slog"
@@ -12,6 +8,11 @@ import (
 	"time"
 )
 
+// A ConflictBoard remembers the signs that two clusters, or two histories of one, serve side by side.
+//
+// A node cannot know which side its clients should use, so it keeps serving. It says what it has seen in its log, and
+// in its status for as long as it keeps seeing it. All methods of ConflictBoard are safe for concurrent use, and do not block.
+
 const (
 	// shownFor is several times the longest pause between two calls of a node that looks for its peers.
 	shownFor  = 10 * time.Second
@@ -20,8 +21,8 @@ const (
 	conflictsMax = 16
 )
 
-// Board holds the current conflicts. Logger is required.
-type Board struct {
+// ConflictBoard holds the current conflicts. Logger is required.
+type ConflictBoard struct {
 	Logger *slog.Logger
 
 	mu     sync.Mutex
@@ -31,7 +32,7 @@ type Board struct {
 type sighting struct{ seen, logged time.Time }
 
 // Note records that a conflict exists now. The text is for an operator.
-func (b *Board) Note(text string) {
+func (b *ConflictBoard) Note(text string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.expireLocked()
@@ -51,13 +52,13 @@ func (b *Board) Note(text string) {
 }
 
 // Current returns the conflicts that were noted a moment ago.
-func (b *Board) Current() []string {
+func (b *ConflictBoard) Current() []string {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.expireLocked()
 	return slices.Sorted(maps.Keys(b.byText))
 }
 
-func (b *Board) expireLocked() {
+func (b *ConflictBoard) expireLocked() {
 	maps.DeleteFunc(b.byText, func(_ string, s sighting) bool { return time.Since(s.seen) > shownFor })
 }

@@ -1,16 +1,17 @@
-// Package prefixset holds the keys of one slot for the slot index of a keyspace.
-package prefixset
+package store
 
 import "slices"
 
-// Set is a copy-on-write multiset of the upper halves of key hashes, which is enough to find the keys in their
+// A prefixSet holds the keys of one slot for the slot index of a keyspace.
+
+// prefixSet is a copy-on-write multiset of the upper halves of key hashes, which is enough to find the keys in their
 // keyspace. It is a trie whose leaves are unsorted, so an insertion is usually one append. Hashes are uniform, so the
 // trie needs no balancing, however many keys share a slot.
-type Set struct {
+type prefixSet struct {
 	leaf     []uint32
-	children *[1 << digitBits]Set // nil in a leaf
-	gen      uint32               // The arrays of an older generation may be shared with a snapshot.
-	n        uint32               // the number of prefixes, with repetitions
+	children *[1 << digitBits]prefixSet // nil in a leaf
+	gen      uint32                     // The arrays of an older generation may be shared with a snapshot.
+	n        uint32                     // the number of prefixes, with repetitions
 }
 
 const (
@@ -20,15 +21,15 @@ const (
 	leafMax   = 256
 )
 
-// Of returns the prefix of a hash.
-func Of(hash uint64) uint32 { return uint32(hash >> Bits) }
+// prefixOf returns the prefix of a hash.
+func prefixOf(hash uint64) uint32 { return uint32(hash >> Bits) }
 
 // digitOf selects the child of a node whose prefixes share their first depth bits.
 func digitOf(prefix uint32, depth int) uint32 {
 	return prefix << depth >> (Bits - digitBits)
 }
 
-func (s *Set) unshare(gen uint32) {
+func (s *prefixSet) unshare(gen uint32) {
 	if s.gen == gen {
 		return
 	}
@@ -38,7 +39,7 @@ func (s *Set) unshare(gen uint32) {
 	}
 }
 
-func (s *Set) add(prefix uint32, depth int, gen uint32) {
+func (s *prefixSet) add(prefix uint32, depth int, gen uint32) {
 	s.unshare(gen)
 	s.n++
 	if s.children != nil {
@@ -47,14 +48,14 @@ func (s *Set) add(prefix uint32, depth int, gen uint32) {
 	}
 	if s.leaf = append(s.leaf, prefix); len(s.leaf) == leafMax && depth < Bits {
 		full := s.leaf
-		s.leaf, s.children = nil, new([1 << digitBits]Set)
+		s.leaf, s.children = nil, new([1 << digitBits]prefixSet)
 		for _, p := range full {
 			s.children[digitOf(p, depth)].add(p, depth+digitBits, gen)
 		}
 	}
 }
 
-func (s *Set) remove(prefix uint32, depth int, gen uint32) {
+func (s *prefixSet) remove(prefix uint32, depth int, gen uint32) {
 	s.unshare(gen)
 	s.n--
 	if s.children != nil {
@@ -73,10 +74,10 @@ func (s *Set) remove(prefix uint32, depth int, gen uint32) {
 	}
 }
 
-func inUse(s Set) bool { return s.leaf != nil || s.children != nil }
+func inUse(s prefixSet) bool { return s.leaf != nil || s.children != nil }
 
 // ascend sorts each leaf, because the shape of the trie and the order in a leaf differ between nodes.
-func (s *Set) ascend(from uint32, depth int, yield func(uint32) bool) bool {
+func (s *prefixSet) ascend(from uint32, depth int, yield func(uint32) bool) bool {
 	if s.children != nil {
 		for i := int(digitOf(from, depth)); i < len(s.children); i, from = i+1, 0 {
 			if !s.children[i].ascend(from, depth+digitBits, yield) {
@@ -96,19 +97,21 @@ func (s *Set) ascend(from uint32, depth int, yield func(uint32) bool) bool {
 }
 
 // Add adds a prefix. Arrays of another generation than gen are copied before they change.
-func (s *Set) Add(prefix, gen uint32) { s.add(prefix, 0, gen) }
+func (s *prefixSet) Add(prefix, gen uint32) { s.add(prefix, 0, gen) }
 
 // Remove removes one occurrence of a prefix that is in the set.
-func (s *Set) Remove(prefix, gen uint32) { s.remove(prefix, 0, gen) }
+func (s *prefixSet) Remove(prefix, gen uint32) { s.remove(prefix, 0, gen) }
 
 // Ascend yields the distinct prefixes that are not less than from, and returns false if yield did.
-func (s *Set) Ascend(from uint32, yield func(uint32) bool) bool { return s.ascend(from, 0, yield) }
+func (s *prefixSet) Ascend(from uint32, yield func(uint32) bool) bool {
+	return s.ascend(from, 0, yield)
+}
 
 // Len returns the number of prefixes, with repetitions.
-func (s *Set) Len() int { return int(s.n) }
+func (s *prefixSet) Len() int { return int(s.n) }
 
 // At returns the prefix of a rank in ascending order. The rank must be less than Len.
-func (s *Set) At(rank int) uint32 {
+func (s *prefixSet) At(rank int) uint32 {
 	for s.children != nil {
 		i := 0
 		for ; rank >= s.children[i].Len(); i++ {
@@ -122,4 +125,4 @@ func (s *Set) At(rank int) uint32 {
 }
 
 // Empty reports whether the set holds no prefix, and so no memory.
-func (s *Set) Empty() bool { return !inUse(*s) }
+func (s *prefixSet) Empty() bool { return !inUse(*s) }

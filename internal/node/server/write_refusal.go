@@ -1,6 +1,4 @@
-// Package writable explains to an operator why a leader refuses ordinary writes. It covers the causes that last until
-// somebody acts, and decides nothing.
-package writable
+package server
 
 import (
 	"cmp"
@@ -15,9 +13,12 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/text/terminal"
 )
 
-// Refusal returns the error that writes get, its cause and the way out. It returns "" if the node accepts writes, and
+// This file explains to an operator why a leader refuses ordinary writes. It covers the causes that last until
+// somebody acts, and decides nothing.
+
+// explainWriteRefusal returns the error that writes get, its cause and the way out. It returns "" if the node accepts writes, and
 // if it does not lead.
-func Refusal(n *cluster.Node, cfg *config.Config) string {
+func explainWriteRefusal(n *cluster.Node, cfg *config.Config) string {
 	m := n.Machine()
 	switch diskErr := n.WriteError(); {
 	case !n.Leading(), m.Loading():

@@ -1,0 +1,4 @@
+package shard
+
+// MailKeepFor is for the simulations.
+const MailKeepFor = mailKeepFor
