@@ -12,7 +12,7 @@
 //	fsm           Machine: entries, reads, snapshots, imports, users
 //	fsm/internal  the machine's parts, in groups such as types, structures, entries and memory
 //	fsm/script    EVAL, FCALL, the script cache and function libraries
-//	fsm/commands  command tables and executors, one package per data type
+//	fsm/internal/commands  command tables and executors, one package per data type
 //	fsm/engine    Tx, the executors' API: keys, time, events, blocking, propagation
 //	fsm/store     databases and values
 //	fsm/command   types shared with the rest of the project

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/resp/internal/replication/role"
-	"github.com/redoubtdb/redoubt/resp/topology"
+	"github.com/redoubtdb/redoubt/resp/internal/replication/topology"
 )
 
 // newClusterServer speaks the cluster protocol. Its table has a SET.

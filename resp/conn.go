@@ -10,6 +10,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/netio/sockio"
+	"github.com/redoubtdb/redoubt/resp/internal/clients/output"
 	"github.com/redoubtdb/redoubt/resp/internal/clients/session"
 	"github.com/redoubtdb/redoubt/resp/internal/clients/socket"
 	"github.com/redoubtdb/redoubt/resp/internal/commands/linkcmd"
@@ -17,6 +18,7 @@ import (
 	"github.com/redoubtdb/redoubt/resp/internal/features/events"
 	"github.com/redoubtdb/redoubt/resp/internal/features/scripts"
 	"github.com/redoubtdb/redoubt/resp/internal/features/searches"
+	"github.com/redoubtdb/redoubt/resp/internal/features/tracking"
 	"github.com/redoubtdb/redoubt/resp/internal/limits/inflow"
 	"github.com/redoubtdb/redoubt/resp/internal/limits/longread"
 	"github.com/redoubtdb/redoubt/resp/internal/observe/stopwatch"
@@ -25,8 +27,6 @@ import (
 	"github.com/redoubtdb/redoubt/resp/internal/request/outage"
 	"github.com/redoubtdb/redoubt/resp/internal/request/reads"
 	"github.com/redoubtdb/redoubt/resp/internal/request/routing"
-	"github.com/redoubtdb/redoubt/resp/output"
-	"github.com/redoubtdb/redoubt/resp/tracking"
 	"github.com/redoubtdb/redoubt/resp/wire"
 )
 

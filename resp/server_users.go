@@ -5,8 +5,8 @@ import (
 	"errors"
 
 	"github.com/redoubtdb/redoubt/fsm/acl"
+	"github.com/redoubtdb/redoubt/resp/internal/clients/output"
 	"github.com/redoubtdb/redoubt/resp/internal/clients/session"
-	"github.com/redoubtdb/redoubt/resp/output"
 )
 
 // Users returns the users that are in effect on this node.

@@ -6,8 +6,8 @@ import (
 
 	"github.com/redoubtdb/redoubt/resp/info"
 	"github.com/redoubtdb/redoubt/resp/internal/replication/role"
+	"github.com/redoubtdb/redoubt/resp/internal/replication/topology"
 	"github.com/redoubtdb/redoubt/resp/replication"
-	"github.com/redoubtdb/redoubt/resp/topology"
 )
 
 // shownRoles is a node's role as INFO replication and ROLE show it.

@@ -39,7 +39,7 @@ var walls = []struct {
 	// The Raft node is handed its storage, so that simulations can replace it.
 	{"cluster", "cluster/storage", []string{"cluster/storage"}, nil},
 	// A family of commands does not depend on another.
-	{"fsm/commands", "fsm/commands", nil, []string{"fsm/commands/cmdutil"}},
+	{"fsm/internal/commands", "fsm/internal/commands", nil, []string{"fsm/internal/commands/cmdutil"}},
 	// The tests of whole processes see the program from outside.
 	{"integration", "cluster", nil, nil},
 	{"integration", "resp", nil, nil},
@@ -126,7 +126,7 @@ func TestMayImport(t *testing.T) {
 		{"fsm", "fsm/command", true},
 		{"fsm/engine", "internal/base/text/glob", true},
 		{"fsm", "cluster", false},
-		{"fsm/commands/lists", "fsm/commands/sets", false},
+		{"fsm/internal/commands/lists", "fsm/internal/commands/sets", false},
 		{"cluster", "cluster/storage", false},
 		{"cluster", "resp", false},
 		{"resp", "fsm", false},

@@ -42,7 +42,7 @@ var unpinned = []struct {
 		instead: "the order of equal elements may change, so use a stable sort",
 		allowed: []string{
 			// No two elements are equal here: they are members, shards, keys or ranks.
-			"fsm/cluster.go", "fsm/commands/zsets/cmd_zset_algebra.go", "fsm/internal/types/jsondoc/jsonval/edit.go",
+			"fsm/cluster.go", "fsm/internal/commands/zsets/cmd_zset_algebra.go", "fsm/internal/types/jsondoc/jsonval/edit.go",
 			"fsm/internal/types/jsondoc/jsonval/large.go", "fsm/rdb/rdbtest", "fsm/slots/routing.go", "fsm/store/keyspace.go",
 			"fsm/internal/types/jsondoc/jsonval/names.go",
 			// What an index says never reaches a write.

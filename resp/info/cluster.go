@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"github.com/redoubtdb/redoubt/fsm/slots"
-	"github.com/redoubtdb/redoubt/resp/topology"
+	"github.com/redoubtdb/redoubt/resp/internal/replication/topology"
 )
 
 // Cluster writes INFO cluster. st is nil unless the node knows the slots of its shard.

@@ -10,9 +10,9 @@ import (
 
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/internal/base/process/heaproom"
-	"github.com/redoubtdb/redoubt/resp/pubsub"
+	"github.com/redoubtdb/redoubt/resp/internal/features/pubsub"
+	"github.com/redoubtdb/redoubt/resp/internal/features/tracking"
 	"github.com/redoubtdb/redoubt/resp/stats"
-	"github.com/redoubtdb/redoubt/resp/tracking"
 )
 
 // Saves is the state of SAVE, BGSAVE and BGREWRITEAOF.

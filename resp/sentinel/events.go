@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strconv"
 
-	"github.com/redoubtdb/redoubt/resp/topology"
+	"github.com/redoubtdb/redoubt/resp/internal/replication/topology"
 )
 
 // SwitchMaster is the event of a new leader.

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/redoubtdb/redoubt/resp/topology"
+	"github.com/redoubtdb/redoubt/resp/internal/replication/topology"
 )
 
 func TestSentinelChanges(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/redoubtdb/redoubt/resp/topology"
+	"github.com/redoubtdb/redoubt/resp/internal/replication/topology"
 )
 
 // Config holds the node's settings that descriptions show.

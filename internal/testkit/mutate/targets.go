@@ -35,7 +35,7 @@ var targets = []target{
 	{path: "./cluster/internal/consensus/transfer", only: transferDecisions},
 	{path: "./cluster/storage", only: "log_obsolete.go lastGapEnd", tests: obsoleteLogTests},
 	{path: "./fsm/internal/entries/links", only: linkDecisions, testPaths: "./fsm/internal/entries/links ./fsm", tests: linkTests},
-	{path: "./fsm/slotdata", testPaths: "./fsm/slotdata ./fsm", tests: moveTests},
+	{path: "./fsm/internal/bulk/slotdata", testPaths: "./fsm/internal/bulk/slotdata ./fsm", tests: moveTests},
 	{path: "./internal/archive", only: "tidy.go", tests: "^Test(Tidy|Retention)"},
 	{path: "./internal/base/contract/cachekeys", only: "rule.go"},
 	{path: "./internal/base/contract/keptsettings"},

@@ -5,7 +5,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/contract/effect"
-	"github.com/redoubtdb/redoubt/resp/cmdinfo"
+	"github.com/redoubtdb/redoubt/resp/internal/features/cmdinfo"
 	"github.com/redoubtdb/redoubt/resp/wire"
 )
 

@@ -12,10 +12,10 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/resp/internal/features/pubsub"
+	"github.com/redoubtdb/redoubt/resp/internal/features/tracking"
 	"github.com/redoubtdb/redoubt/resp/internal/request/transaction"
-	"github.com/redoubtdb/redoubt/resp/pubsub"
 	"github.com/redoubtdb/redoubt/resp/replication"
-	"github.com/redoubtdb/redoubt/resp/tracking"
 	"github.com/redoubtdb/redoubt/resp/wire"
 )
 

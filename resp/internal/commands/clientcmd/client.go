@@ -14,9 +14,9 @@ import (
 	"github.com/redoubtdb/redoubt/resp/internal/clients/session"
 	"github.com/redoubtdb/redoubt/resp/internal/commands"
 	"github.com/redoubtdb/redoubt/resp/internal/features/events"
+	"github.com/redoubtdb/redoubt/resp/internal/features/tracking"
+	"github.com/redoubtdb/redoubt/resp/internal/limits/pause"
 	"github.com/redoubtdb/redoubt/resp/internal/replication/members"
-	"github.com/redoubtdb/redoubt/resp/pause"
-	"github.com/redoubtdb/redoubt/resp/tracking"
 	"github.com/redoubtdb/redoubt/resp/wire"
 )
 

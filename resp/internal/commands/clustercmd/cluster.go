@@ -9,16 +9,16 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/slots"
-	"github.com/redoubtdb/redoubt/resp/cmdinfo"
 	"github.com/redoubtdb/redoubt/resp/info"
 	"github.com/redoubtdb/redoubt/resp/internal/clients/session"
 	"github.com/redoubtdb/redoubt/resp/internal/commands"
+	"github.com/redoubtdb/redoubt/resp/internal/features/cmdinfo"
+	"github.com/redoubtdb/redoubt/resp/internal/observe/slotstats"
 	"github.com/redoubtdb/redoubt/resp/internal/observe/slotuse"
 	"github.com/redoubtdb/redoubt/resp/internal/replication/role"
+	"github.com/redoubtdb/redoubt/resp/internal/replication/topology"
 	"github.com/redoubtdb/redoubt/resp/internal/request/reads"
 	"github.com/redoubtdb/redoubt/resp/internal/request/routing"
-	"github.com/redoubtdb/redoubt/resp/slotstats"
-	"github.com/redoubtdb/redoubt/resp/topology"
 	"github.com/redoubtdb/redoubt/resp/wire"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/slots"
-	"github.com/redoubtdb/redoubt/resp/topology"
+	"github.com/redoubtdb/redoubt/resp/internal/replication/topology"
 	"github.com/redoubtdb/redoubt/resp/wire"
 )
 

@@ -15,9 +15,9 @@ import (
 	"github.com/redoubtdb/redoubt/resp/info"
 	"github.com/redoubtdb/redoubt/resp/internal/clients/session"
 	"github.com/redoubtdb/redoubt/resp/internal/features/events"
+	"github.com/redoubtdb/redoubt/resp/internal/replication/topology"
 	"github.com/redoubtdb/redoubt/resp/replication"
 	"github.com/redoubtdb/redoubt/resp/stats"
-	"github.com/redoubtdb/redoubt/resp/topology"
 )
 
 // Reporter collects the figures of a server. Any goroutine may call its methods, once the exported fields are set.

@@ -9,8 +9,8 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/process/tick"
+	"github.com/redoubtdb/redoubt/resp/internal/replication/topology"
 	"github.com/redoubtdb/redoubt/resp/sentinel"
-	"github.com/redoubtdb/redoubt/resp/topology"
 )
 
 // Real Redis Sentinels may monitor this cluster on behalf of existing applications. A Sentinel adopts the master that a

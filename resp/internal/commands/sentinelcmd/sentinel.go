@@ -22,8 +22,8 @@ import (
 	"github.com/redoubtdb/redoubt/resp/internal/replication/failover"
 	"github.com/redoubtdb/redoubt/resp/internal/replication/members"
 	"github.com/redoubtdb/redoubt/resp/internal/replication/role"
+	"github.com/redoubtdb/redoubt/resp/internal/replication/topology"
 	"github.com/redoubtdb/redoubt/resp/sentinel"
-	"github.com/redoubtdb/redoubt/resp/topology"
 	"github.com/redoubtdb/redoubt/resp/wire"
 )
 

@@ -10,12 +10,12 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/internal/base/process/tick"
 	"github.com/redoubtdb/redoubt/resp/info"
+	"github.com/redoubtdb/redoubt/resp/internal/clients/output"
 	"github.com/redoubtdb/redoubt/resp/internal/features/events"
+	"github.com/redoubtdb/redoubt/resp/internal/features/pubsub"
 	"github.com/redoubtdb/redoubt/resp/internal/replication/role"
-	"github.com/redoubtdb/redoubt/resp/output"
-	"github.com/redoubtdb/redoubt/resp/pubsub"
+	"github.com/redoubtdb/redoubt/resp/internal/replication/topology"
 	"github.com/redoubtdb/redoubt/resp/sentinel"
-	"github.com/redoubtdb/redoubt/resp/topology"
 )
 
 // Node is the Watcher's part of resp.Backend.

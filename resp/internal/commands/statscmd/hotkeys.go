@@ -3,8 +3,8 @@ package statscmd
 import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/contract/effect"
-	"github.com/redoubtdb/redoubt/resp/hotkeys"
 	"github.com/redoubtdb/redoubt/resp/internal/commands"
+	"github.com/redoubtdb/redoubt/resp/internal/observe/hotkeys"
 	"github.com/redoubtdb/redoubt/resp/wire"
 )
 

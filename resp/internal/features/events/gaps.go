@@ -5,11 +5,11 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/internal/base/process/tick"
+	"github.com/redoubtdb/redoubt/resp/internal/clients/output"
 	"github.com/redoubtdb/redoubt/resp/internal/clients/session"
-	"github.com/redoubtdb/redoubt/resp/output"
-	"github.com/redoubtdb/redoubt/resp/pubsub"
+	"github.com/redoubtdb/redoubt/resp/internal/features/pubsub"
+	"github.com/redoubtdb/redoubt/resp/internal/features/tracking"
 	"github.com/redoubtdb/redoubt/resp/sentinel"
-	"github.com/redoubtdb/redoubt/resp/tracking"
 )
 
 // An open connection has no gap in its messages and invalidations (docs/adr/0018). Libraries rely on that: they

@@ -9,8 +9,8 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/resp/internal/clients/session"
-	"github.com/redoubtdb/redoubt/resp/pubsub"
-	"github.com/redoubtdb/redoubt/resp/tracking"
+	"github.com/redoubtdb/redoubt/resp/internal/features/pubsub"
+	"github.com/redoubtdb/redoubt/resp/internal/features/tracking"
 	"github.com/redoubtdb/redoubt/resp/wire"
 )
 

@@ -22,11 +22,11 @@ import (
 	"github.com/redoubtdb/redoubt/resp/info"
 	"github.com/redoubtdb/redoubt/resp/internal/clients/session"
 	"github.com/redoubtdb/redoubt/resp/internal/features/nodecall"
+	"github.com/redoubtdb/redoubt/resp/internal/features/pubsub"
 	"github.com/redoubtdb/redoubt/resp/internal/features/users"
+	"github.com/redoubtdb/redoubt/resp/internal/limits/pause"
 	"github.com/redoubtdb/redoubt/resp/internal/replication/members"
 	"github.com/redoubtdb/redoubt/resp/internal/replication/role"
-	"github.com/redoubtdb/redoubt/resp/pause"
-	"github.com/redoubtdb/redoubt/resp/pubsub"
 )
 
 // Backend is the state machine. resp.Backend describes the methods.

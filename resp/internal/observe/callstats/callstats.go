@@ -12,10 +12,10 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/internal/base/measure/writetime"
 	"github.com/redoubtdb/redoubt/internal/base/process/sysinfo"
-	"github.com/redoubtdb/redoubt/resp/hotkeys"
 	"github.com/redoubtdb/redoubt/resp/internal/clients/session"
 	"github.com/redoubtdb/redoubt/resp/internal/observe/audit"
-	"github.com/redoubtdb/redoubt/resp/slotstats"
+	"github.com/redoubtdb/redoubt/resp/internal/observe/hotkeys"
+	"github.com/redoubtdb/redoubt/resp/internal/observe/slotstats"
 	"github.com/redoubtdb/redoubt/resp/stats"
 	"github.com/redoubtdb/redoubt/resp/wire"
 )

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/redoubtdb/redoubt/resp/topology"
+	"github.com/redoubtdb/redoubt/resp/internal/replication/topology"
 )
 
 // Target is the node at an address that an operator has given. The zero value stands for any member.
