@@ -79,14 +79,14 @@ UNIT = $(shell $(GO) list ./... | grep -v '/integration')
 # none, the simulations cover the same paths many times over, and the command line's tests start hundreds of processes.
 PARTLY_RACED := ./fsm ./cluster ./cmd/redoubt
 PLAIN  := ./fsm/... ./cluster ./cluster/shard ./internal/archtest ./internal/testkit/cmddocs ./internal/base/netio/sockio
-PLAIN  += ./internal/testkit/nodesim ./resp/internal/commands/... ./internal/tools/clusteradmin
+PLAIN  += ./internal/testkit/nodesim ./resp/internal/commands/... ./internal/app/tools/clusteradmin
 RACED_PACKAGES = $(filter-out $(shell $(GO) list $(PLAIN) ./cmd/redoubt),$(UNIT)) ./fsm/store
 
 # Linking a package's tests takes about as long as running them. So make test leaves some packages to make check: the
 # harness of the tests, and the tools that neither write, delete nor compare users' data.
 MODULE := github.com/redoubtdb/redoubt
 TOOLS  := $(addprefix $(MODULE)/,internal/testkit/% cluster/simtest% deploy/%)
-TOOLS  += $(addprefix $(MODULE)/internal/tools/,certgen checklist clusterconfig feedtail% inspect)
+TOOLS  += $(addprefix $(MODULE)/internal/app/tools/,certgen checklist clusterconfig feedtail% inspect)
 VITAL  := $(addprefix $(MODULE)/,internal/testkit/nodesim internal/testkit/cmddocs)
 tools-among   = $(filter-out $(VITAL),$(filter $(TOOLS),$1))
 without-tools = $(filter-out $(call tools-among,$1),$1)
@@ -230,7 +230,7 @@ race-command-line:
 	$(GO_RACE) -skip $(call marked,race) ./cmd/redoubt -parallel 3
 
 race-others:
-	$(GO_RACE) -short ./cluster/shard ./resp/internal/commands/... ./internal/tools/clusteradmin
+	$(GO_RACE) -short ./cluster/shard ./resp/internal/commands/... ./internal/app/tools/clusteradmin
 
 # Tests leave cores idle. The compiler and the linters use them at the lowest priority, so that they delay no test.
 compile-race-when-idle:
@@ -323,8 +323,8 @@ conformance: test-deps ## Redis's own test suite against three nodes, beside wha
 rewrite: test-deps ## regenerate the methods of fsm's handles, the levels of commands, the reference pages, the replies in the scripts and the unreleased level's recording
 	$(GO) generate ./fsm
 	$(GO) test -vet=off ./fsm -run $(call marked,levels) -rewrite
-	$(GO) test -vet=off ./internal/testkit/cmddocs ./internal/base/config ./internal/node/life ./internal/node/metrics -rewrite
-	$(GO) test -vet=off ./fsm ./internal/httpapi ./internal/proxy/relay -run $(call marked,pin) -pin
+	$(GO) test -vet=off ./internal/testkit/cmddocs ./internal/base/config ./internal/app/node/life ./internal/app/node/metrics -rewrite
+	$(GO) test -vet=off ./fsm ./internal/middle/httpapi ./internal/app/proxy/relay -run $(call marked,pin) -pin
 	$(GO) test -vet=off ./cmd/redoubt -run $(call marked,rewrite) -rewrite
 	$(NEWER_SERVERS) $(GO) test -vet=off ./integration/compat -run $(call marked,rewrite) -rewrite
 	$(GO) test -vet=off ./fsm -run $(call marked,rewrite) -rewrite

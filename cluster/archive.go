@@ -8,8 +8,8 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/internal/dataset/archiver"
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/internal/archive"
-	"github.com/redoubtdb/redoubt/internal/archive/upload"
+	"github.com/redoubtdb/redoubt/internal/middle/archive"
+	"github.com/redoubtdb/redoubt/internal/middle/archive/upload"
 )
 
 type (

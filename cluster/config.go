@@ -19,12 +19,12 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/internal/disk/diskspace"
 	"github.com/redoubtdb/redoubt/cluster/internal/members/rollback"
 	"github.com/redoubtdb/redoubt/fsm"
-	"github.com/redoubtdb/redoubt/internal/archive/upload"
 	"github.com/redoubtdb/redoubt/internal/base/contract/capability"
 	"github.com/redoubtdb/redoubt/internal/base/contract/finding"
 	"github.com/redoubtdb/redoubt/internal/base/contract/serverid"
 	"github.com/redoubtdb/redoubt/internal/base/defaults"
 	"github.com/redoubtdb/redoubt/internal/base/process/heaproom"
+	"github.com/redoubtdb/redoubt/internal/middle/archive/upload"
 	"github.com/redoubtdb/redoubt/transport"
 )
 

@@ -14,7 +14,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/internal/peerrpc"
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/contract/callnotes"
-	"github.com/redoubtdb/redoubt/internal/leadership"
+	"github.com/redoubtdb/redoubt/internal/middle/leadership"
 	"github.com/redoubtdb/redoubt/transport"
 )
 

@@ -11,7 +11,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/cluster/simtest"
-	"github.com/redoubtdb/redoubt/internal/leadership"
+	"github.com/redoubtdb/redoubt/internal/middle/leadership"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 

@@ -12,7 +12,7 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/contract/pipelined"
 	"github.com/redoubtdb/redoubt/internal/base/measure/loading"
 	"github.com/redoubtdb/redoubt/internal/base/measure/writetime"
-	"github.com/redoubtdb/redoubt/internal/leadership"
+	"github.com/redoubtdb/redoubt/internal/middle/leadership"
 	"github.com/redoubtdb/redoubt/resp/info"
 	"github.com/redoubtdb/redoubt/resp/internal/commands/backupcmd"
 	"github.com/redoubtdb/redoubt/resp/internal/commands/configcmd"
@@ -223,7 +223,7 @@ type Reports interface {
 	WriteTimes() *writetime.Tracker
 }
 
-// Settings serves CONFIG. A log can keep settings; see internal/node/settingsync.
+// Settings serves CONFIG. A log can keep settings; see internal/app/node/settingsync.
 type Settings = configcmd.Keeper
 
 // Feeds is what the server must know of change feeds (docs/adr/0059).

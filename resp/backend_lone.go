@@ -11,7 +11,7 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/contract/link"
 	"github.com/redoubtdb/redoubt/internal/base/measure/loading"
 	"github.com/redoubtdb/redoubt/internal/base/measure/writetime"
-	"github.com/redoubtdb/redoubt/internal/leadership"
+	"github.com/redoubtdb/redoubt/internal/middle/leadership"
 	"github.com/redoubtdb/redoubt/resp/info"
 )
 

@@ -7,9 +7,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/redoubtdb/redoubt/internal/app/tools/clusteradmin"
 	"github.com/redoubtdb/redoubt/internal/base/text/terminal"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
-	"github.com/redoubtdb/redoubt/internal/tools/clusteradmin"
 )
 
 func TestWaitsGiveTheirReason(t *testing.T) {

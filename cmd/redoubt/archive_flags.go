@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/redoubtdb/redoubt/internal/tools/pitr"
+	"github.com/redoubtdb/redoubt/internal/app/tools/pitr"
 )
 
 func locationFlags(l *pitr.Location, f *pflag.FlagSet) {

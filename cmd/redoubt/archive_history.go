@@ -8,9 +8,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/redoubtdb/redoubt/internal/archive"
+	"github.com/redoubtdb/redoubt/internal/app/tools/pitr"
 	"github.com/redoubtdb/redoubt/internal/base/text/terminal"
-	"github.com/redoubtdb/redoubt/internal/tools/pitr"
+	"github.com/redoubtdb/redoubt/internal/middle/archive"
 )
 
 func archiveHistoryCommand(l *pitr.Location) *cobra.Command {

@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/redoubtdb/redoubt/internal/clusterclient"
+	"github.com/redoubtdb/redoubt/internal/app/clusterclient"
 )
 
 // These check the number of a command's arguments. Unlike cobra's checks, they say what to type.

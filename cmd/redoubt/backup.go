@@ -12,9 +12,9 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/redoubtdb/redoubt/internal/clusterclient"
-	"github.com/redoubtdb/redoubt/internal/tools/backup"
-	"github.com/redoubtdb/redoubt/internal/tools/pitr"
+	"github.com/redoubtdb/redoubt/internal/app/clusterclient"
+	"github.com/redoubtdb/redoubt/internal/app/tools/backup"
+	"github.com/redoubtdb/redoubt/internal/app/tools/pitr"
 )
 
 var errNoOutput = errors.New("name the file to write with -o FILE, or the standard output with -o -")

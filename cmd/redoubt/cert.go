@@ -3,7 +3,7 @@ package main
 import (
 	"github.com/spf13/cobra"
 
-	"github.com/redoubtdb/redoubt/internal/tools/certgen"
+	"github.com/redoubtdb/redoubt/internal/app/tools/certgen"
 )
 
 const (

@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/redoubtdb/redoubt/internal/app/tools/checklist"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
-	"github.com/redoubtdb/redoubt/internal/tools/checklist"
 )
 
 // expectItem fails unless the production check gives an item one of some verdicts.

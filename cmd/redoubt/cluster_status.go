@@ -13,15 +13,15 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/redoubtdb/redoubt/cluster"
+	"github.com/redoubtdb/redoubt/internal/app/clusterclient"
+	"github.com/redoubtdb/redoubt/internal/app/node/life"
+	"github.com/redoubtdb/redoubt/internal/app/tools/addresslist"
+	"github.com/redoubtdb/redoubt/internal/app/tools/clusteradmin"
+	"github.com/redoubtdb/redoubt/internal/app/tools/shardadmin"
 	"github.com/redoubtdb/redoubt/internal/base/contract/changefeed"
 	"github.com/redoubtdb/redoubt/internal/base/contract/clientuse"
 	"github.com/redoubtdb/redoubt/internal/base/contract/finding"
 	"github.com/redoubtdb/redoubt/internal/base/text/terminal"
-	"github.com/redoubtdb/redoubt/internal/clusterclient"
-	"github.com/redoubtdb/redoubt/internal/node/life"
-	"github.com/redoubtdb/redoubt/internal/tools/addresslist"
-	"github.com/redoubtdb/redoubt/internal/tools/clusteradmin"
-	"github.com/redoubtdb/redoubt/internal/tools/shardadmin"
 )
 
 func statusCommand(a *clusterclient.Admin) *cobra.Command {

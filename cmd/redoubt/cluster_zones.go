@@ -11,12 +11,12 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/redoubtdb/redoubt/internal/archive"
+	"github.com/redoubtdb/redoubt/internal/app/clusterclient"
+	"github.com/redoubtdb/redoubt/internal/app/tools/clusteradmin"
+	"github.com/redoubtdb/redoubt/internal/app/tools/recovery"
+	"github.com/redoubtdb/redoubt/internal/app/tools/shardadmin"
 	"github.com/redoubtdb/redoubt/internal/base/text/terminal"
-	"github.com/redoubtdb/redoubt/internal/clusterclient"
-	"github.com/redoubtdb/redoubt/internal/tools/clusteradmin"
-	"github.com/redoubtdb/redoubt/internal/tools/recovery"
-	"github.com/redoubtdb/redoubt/internal/tools/shardadmin"
+	"github.com/redoubtdb/redoubt/internal/middle/archive"
 )
 
 const zonePatienceDefault = 10 * time.Minute

@@ -11,10 +11,10 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/redoubtdb/redoubt/internal/app/clusterclient"
+	"github.com/redoubtdb/redoubt/internal/app/node/server"
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/internal/base/netio/certreload"
-	"github.com/redoubtdb/redoubt/internal/clusterclient"
-	"github.com/redoubtdb/redoubt/internal/node/server"
 )
 
 // The variables that stand in for connection flags, beside those of the password.

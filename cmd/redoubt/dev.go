@@ -6,7 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/redoubtdb/redoubt/internal/tools/devcluster"
+	"github.com/redoubtdb/redoubt/internal/app/tools/devcluster"
 )
 
 func devCommand() *cobra.Command {

@@ -12,12 +12,12 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/redoubtdb/redoubt/internal/app/clusterclient"
+	"github.com/redoubtdb/redoubt/internal/app/tools/content"
+	"github.com/redoubtdb/redoubt/internal/app/tools/dataset"
+	"github.com/redoubtdb/redoubt/internal/app/tools/diff"
+	"github.com/redoubtdb/redoubt/internal/app/tools/importer"
 	"github.com/redoubtdb/redoubt/internal/base/text/terminal"
-	"github.com/redoubtdb/redoubt/internal/clusterclient"
-	"github.com/redoubtdb/redoubt/internal/tools/content"
-	"github.com/redoubtdb/redoubt/internal/tools/dataset"
-	"github.com/redoubtdb/redoubt/internal/tools/diff"
-	"github.com/redoubtdb/redoubt/internal/tools/importer"
 )
 
 const requireLeaderOfSource = "fail if the data may be outdated: a server has no leader or has lost its master, or a backup is not confirmed"

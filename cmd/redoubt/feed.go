@@ -11,10 +11,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/redoubtdb/redoubt/internal/app/clusterclient"
+	"github.com/redoubtdb/redoubt/internal/app/tools/feedtail"
+	"github.com/redoubtdb/redoubt/internal/app/tools/feedtail/follow"
 	"github.com/redoubtdb/redoubt/internal/base/text/terminal"
-	"github.com/redoubtdb/redoubt/internal/clusterclient"
-	"github.com/redoubtdb/redoubt/internal/tools/feedtail"
-	"github.com/redoubtdb/redoubt/internal/tools/feedtail/follow"
 )
 
 func feedCommand() *cobra.Command {

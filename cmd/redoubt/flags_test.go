@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/redoubtdb/redoubt/internal/app/clusterclient"
 	"github.com/redoubtdb/redoubt/internal/base/netio/certreload"
-	"github.com/redoubtdb/redoubt/internal/clusterclient"
 )
 
 func TestClusterFlags(t *testing.T) {

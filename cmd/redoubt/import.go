@@ -6,9 +6,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/redoubtdb/redoubt/internal/app/clusterclient"
+	"github.com/redoubtdb/redoubt/internal/app/tools/importer"
 	"github.com/redoubtdb/redoubt/internal/base/netio/certreload"
-	"github.com/redoubtdb/redoubt/internal/clusterclient"
-	"github.com/redoubtdb/redoubt/internal/tools/importer"
 )
 
 func importCommand() *cobra.Command {

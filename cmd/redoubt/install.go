@@ -3,9 +3,9 @@ package main
 import (
 	"github.com/spf13/cobra"
 
-	"github.com/redoubtdb/redoubt/internal/node/join"
-	"github.com/redoubtdb/redoubt/internal/node/ownaddr"
-	"github.com/redoubtdb/redoubt/internal/tools/provision"
+	"github.com/redoubtdb/redoubt/internal/app/node/join"
+	"github.com/redoubtdb/redoubt/internal/app/node/ownaddr"
+	"github.com/redoubtdb/redoubt/internal/app/tools/provision"
 )
 
 func installCommand() *cobra.Command {

@@ -7,10 +7,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/redoubtdb/redoubt/internal/app/tools/checklist"
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 	"github.com/redoubtdb/redoubt/internal/testkit/testport"
-	"github.com/redoubtdb/redoubt/internal/tools/checklist"
 )
 
 // These tests share a node, because its start takes longer than they do.

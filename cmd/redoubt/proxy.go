@@ -18,8 +18,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/redoubtdb/redoubt/fsm"
-	"github.com/redoubtdb/redoubt/internal/proxy"
-	"github.com/redoubtdb/redoubt/internal/proxy/handover"
+	"github.com/redoubtdb/redoubt/internal/app/proxy"
+	"github.com/redoubtdb/redoubt/internal/app/proxy/handover"
 	"github.com/redoubtdb/redoubt/resp"
 )
 

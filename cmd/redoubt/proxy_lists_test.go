@@ -6,12 +6,12 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/redoubtdb/redoubt/internal/app/node/life"
+	"github.com/redoubtdb/redoubt/internal/app/node/server"
+	"github.com/redoubtdb/redoubt/internal/app/proxy"
+	"github.com/redoubtdb/redoubt/internal/app/proxy/statefile"
 	"github.com/redoubtdb/redoubt/internal/base/contract/clientuse"
 	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
-	"github.com/redoubtdb/redoubt/internal/node/life"
-	"github.com/redoubtdb/redoubt/internal/node/server"
-	"github.com/redoubtdb/redoubt/internal/proxy"
-	"github.com/redoubtdb/redoubt/internal/proxy/statefile"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/redoubtdb/redoubt/internal/clusterclient"
+	"github.com/redoubtdb/redoubt/internal/app/clusterclient"
 )
 
 // completeNodes turns --nodes into a list of host:port, and fills the flags of access from a URL and the environment.

@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"github.com/redoubtdb/redoubt/cluster"
+	"github.com/redoubtdb/redoubt/internal/app/tools/recovery"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
-	"github.com/redoubtdb/redoubt/internal/tools/recovery"
 )
 
 // TestRecover loses two of three nodes and checks what recover refuses, shows and does. When the lost nodes return,

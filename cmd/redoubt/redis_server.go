@@ -7,10 +7,10 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/redoubtdb/redoubt/internal/app/node/redisserver"
+	"github.com/redoubtdb/redoubt/internal/app/node/server"
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/internal/base/text/terminal"
-	"github.com/redoubtdb/redoubt/internal/node/redisserver"
-	"github.com/redoubtdb/redoubt/internal/node/server"
 )
 
 const redisServerHelp = `Usage: redis-server [FILE] [--SETTING VALUE...]... [-]

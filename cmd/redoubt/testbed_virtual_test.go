@@ -5,8 +5,8 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/redoubtdb/redoubt/internal/clusterclient"
-	"github.com/redoubtdb/redoubt/internal/node/server"
+	"github.com/redoubtdb/redoubt/internal/app/clusterclient"
+	"github.com/redoubtdb/redoubt/internal/app/node/server"
 	"github.com/redoubtdb/redoubt/internal/testkit/nodesim"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 	"github.com/redoubtdb/redoubt/resp/resptest"

@@ -17,10 +17,10 @@ import (
 	"golang.org/x/term"
 
 	"github.com/redoubtdb/redoubt/cluster"
+	"github.com/redoubtdb/redoubt/internal/app/clusterclient"
+	"github.com/redoubtdb/redoubt/internal/app/tools/clusteradmin"
+	"github.com/redoubtdb/redoubt/internal/app/tools/shardadmin"
 	"github.com/redoubtdb/redoubt/internal/base/text/terminal"
-	"github.com/redoubtdb/redoubt/internal/clusterclient"
-	"github.com/redoubtdb/redoubt/internal/tools/clusteradmin"
-	"github.com/redoubtdb/redoubt/internal/tools/shardadmin"
 	"github.com/redoubtdb/redoubt/resp/info"
 )
 

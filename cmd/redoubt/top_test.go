@@ -10,10 +10,10 @@ import (
 	"testing"
 
 	"github.com/redoubtdb/redoubt/cluster"
+	"github.com/redoubtdb/redoubt/internal/app/tools/clusteradmin"
 	"github.com/redoubtdb/redoubt/internal/base/measure/writetime"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 	"github.com/redoubtdb/redoubt/internal/testkit/testport"
-	"github.com/redoubtdb/redoubt/internal/tools/clusteradmin"
 	"github.com/redoubtdb/redoubt/resp/info"
 )
 

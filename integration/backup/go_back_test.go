@@ -113,7 +113,7 @@ func TestRestoreAfterADisaster(t *testing.T) {
 
 // The archive alone cannot tell a cluster that has stopped uploading from an idle one.
 func TestRestoreRefusesATimeThatTheArchiveLacks(t *testing.T) {
-	testenv.FullOnly(t, "TestExtractFindsTheMoment in internal/tools/pitr")
+	testenv.FullOnly(t, "TestExtractFindsTheMoment in internal/app/tools/pitr")
 	s3test.Setenv(t)
 	bucket := s3test.NewServer()
 	defer bucket.Close()
@@ -196,7 +196,7 @@ func (q *sequence) run(t *testing.T, addr string, stop <-chan struct{}) {
 
 // TestMomentOfShardsInAMove restores moments of a move under load into clusters with fewer and more shards.
 func TestMomentOfShardsInAMove(t *testing.T) {
-	testenv.FullOnly(t, "the moments of a move in internal/tools/pitr")
+	testenv.FullOnly(t, "the moments of a move in internal/app/tools/pitr")
 	t.Parallel()
 	launcher.Reserve(t, 6)
 	url := objstore.FolderURL(t.TempDir())

@@ -10,8 +10,8 @@ import (
 	"github.com/redoubtdb/redoubt/integration/internal/revertmodel"
 	"github.com/redoubtdb/redoubt/integration/internal/talk"
 	"github.com/redoubtdb/redoubt/integration/testcluster"
-	"github.com/redoubtdb/redoubt/internal/archive"
 	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
+	"github.com/redoubtdb/redoubt/internal/middle/archive"
 )
 
 // modelClient is the application of package revertmodel on a real node. It turns the model's deadlines into times.

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/integration/testcluster"
-	"github.com/redoubtdb/redoubt/internal/archive"
 	"github.com/redoubtdb/redoubt/internal/base/files/objstore/connect"
+	"github.com/redoubtdb/redoubt/internal/middle/archive"
 	"github.com/redoubtdb/redoubt/internal/testkit/s3test"
 )
 

@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/redoubtdb/redoubt/internal/archive"
+	"github.com/redoubtdb/redoubt/internal/middle/archive"
 )
 
 // undo measures the two ways of taking back a mistake beside a running application, each on a cluster of its own.

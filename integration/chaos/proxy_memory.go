@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/integration/testcluster"
+	"github.com/redoubtdb/redoubt/internal/app/proxy/statefile"
 	"github.com/redoubtdb/redoubt/internal/base/process/tick"
-	"github.com/redoubtdb/redoubt/internal/proxy/statefile"
 )
 
 // recallPatience is twice the time for which a proxy waits for its --nodes before it turns to its memory.

@@ -84,7 +84,7 @@ func TestLostNodeReplacesItself(t *testing.T) {
 
 // TestStopWaitsForMajority stops a node while another is down.
 func TestStopWaitsForMajority(t *testing.T) {
-	testenv.FullOnly(t, "the tests of internal/node/autopilot")
+	testenv.FullOnly(t, "the tests of internal/app/node/autopilot")
 	t.Parallel()
 	c := testcluster.Start(t, testcluster.Options{Nodes: 3})
 	first, second, third := c.Nodes[0], c.Nodes[1], c.Nodes[2]

@@ -9,9 +9,9 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/integration/testcluster"
-	"github.com/redoubtdb/redoubt/internal/clusterclient"
+	"github.com/redoubtdb/redoubt/internal/app/clusterclient"
+	"github.com/redoubtdb/redoubt/internal/app/tools/clusteradmin"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
-	"github.com/redoubtdb/redoubt/internal/tools/clusteradmin"
 )
 
 const (

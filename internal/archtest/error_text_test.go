@@ -11,8 +11,8 @@ import (
 
 // textReaders may match the text of errors.
 var textReaders = []string{
-	"internal/clusterclient/errcode",
-	"internal/clusterclient/mismatch.go", // crypto/tls has no type for an alert that it receives.
+	"internal/app/clusterclient/errcode",
+	"internal/app/clusterclient/mismatch.go", // crypto/tls has no type for an alert that it receives.
 }
 
 var (
@@ -22,7 +22,7 @@ var (
 )
 
 func TestToolsDoNotMatchTheTextOfErrors(t *testing.T) {
-	for _, f := range slices.Concat(sources(t, "cmd"), sources(t, "internal/tools"), sources(t, "internal/clusterclient")) {
+	for _, f := range slices.Concat(sources(t, "cmd"), sources(t, "internal/app/tools"), sources(t, "internal/app/clusterclient")) {
 		if withinAny(path.Join(f.dir, f.name), textReaders) {
 			continue
 		}
@@ -90,7 +90,7 @@ func TestMatchesOfErrorText(t *testing.T) {
 		`_ = strings.HasPrefix(line, "ASKING")`:     0,
 		`c.Do("READONLY")`:                          0,
 	} {
-		f := parse(t, "internal/tools/x", "x.go", "package x\nfunc f() {\n"+statement+"\n}")
+		f := parse(t, "internal/app/tools/x", "x.go", "package x\nfunc f() {\n"+statement+"\n}")
 		if got := len(matchesOfErrorText(f)); got != want {
 			t.Errorf("%s: %d matches", statement, got)
 		}

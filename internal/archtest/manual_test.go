@@ -166,7 +166,7 @@ func TestTroubleshootingQuotesMessages(t *testing.T) {
 		}
 		return err
 	}
-	for _, dir := range strings.Fields("cluster cmd fsm internal/clusterclient internal/node internal/proxy internal/tools resp transport") {
+	for _, dir := range strings.Fields("cluster cmd fsm internal/app/clusterclient internal/app/node internal/app/proxy internal/app/tools resp transport") {
 		testenv.Must(t, fs.WalkDir(os.DirFS(root), dir, collect))
 	}
 	_, sections, _ := strings.Cut(readPage(t, "docs/operate/TROUBLESHOOTING.md"), "\n### ")

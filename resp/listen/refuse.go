@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/internal/base/config"
-	"github.com/redoubtdb/redoubt/internal/httpapi"
+	"github.com/redoubtdb/redoubt/internal/middle/httpapi"
 	"github.com/redoubtdb/redoubt/resp/internal/clients/session"
 )
 

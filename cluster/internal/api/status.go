@@ -5,10 +5,10 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/redoubtdb/redoubt/internal/archive/upload"
 	"github.com/redoubtdb/redoubt/internal/base/contract/changefeed"
 	"github.com/redoubtdb/redoubt/internal/base/contract/finding"
 	"github.com/redoubtdb/redoubt/internal/base/contract/nodestate"
+	"github.com/redoubtdb/redoubt/internal/middle/archive/upload"
 )
 
 // StateUnreachable is the State of a member that has not responded.

@@ -7,8 +7,8 @@ import (
 	"path/filepath"
 
 	"github.com/redoubtdb/redoubt/fsm/slots"
-	"github.com/redoubtdb/redoubt/internal/archive"
 	"github.com/redoubtdb/redoubt/internal/base/files/objstore"
+	"github.com/redoubtdb/redoubt/internal/middle/archive"
 	"github.com/redoubtdb/redoubt/internal/testkit/archivetest"
 )
 

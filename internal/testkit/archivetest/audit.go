@@ -10,9 +10,9 @@ import (
 	"slices"
 
 	"github.com/redoubtdb/redoubt/fsm"
-	"github.com/redoubtdb/redoubt/internal/archive"
 	"github.com/redoubtdb/redoubt/internal/base/contract/changefeed"
 	"github.com/redoubtdb/redoubt/internal/base/files/objstore"
+	"github.com/redoubtdb/redoubt/internal/middle/archive"
 )
 
 // Audit checks the archive of a cluster that has never taken an entry back.

@@ -13,9 +13,9 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/internal/archive"
-	"github.com/redoubtdb/redoubt/internal/archive/upload"
 	"github.com/redoubtdb/redoubt/internal/base/release"
+	"github.com/redoubtdb/redoubt/internal/middle/archive"
+	"github.com/redoubtdb/redoubt/internal/middle/archive/upload"
 )
 
 // Node is an upload.Node that applies each entry at once. Its log time is time.Now. It panics if an entry fails.

@@ -9,7 +9,7 @@ import (
 	"math"
 
 	"github.com/redoubtdb/redoubt/fsm"
-	"github.com/redoubtdb/redoubt/internal/archive"
+	"github.com/redoubtdb/redoubt/internal/middle/archive"
 )
 
 // restore checks that a new cluster, into which an entry's moment is restored, has the data of the replay.

@@ -36,19 +36,19 @@ var targets = []target{
 	{path: "./cluster/storage", only: "log_obsolete.go lastGapEnd", tests: obsoleteLogTests},
 	{path: "./fsm/internal/entries/links", only: linkDecisions, testPaths: "./fsm/internal/entries/links ./fsm", tests: linkTests},
 	{path: "./fsm/internal/bulk/slotdata", testPaths: "./fsm/internal/bulk/slotdata ./fsm", tests: moveTests},
-	{path: "./internal/archive", only: "tidy.go", tests: "^Test(Tidy|Retention)"},
+	{path: "./internal/middle/archive", only: "tidy.go", tests: "^Test(Tidy|Retention)"},
 	{path: "./internal/base/contract/cachekeys", only: "rule.go"},
 	{path: "./internal/base/contract/keptsettings"},
 	{path: "./internal/base/netio/mux", only: muxDecisions},
-	{path: "./internal/leadership"},
-	{path: "./internal/node/join"},
-	{path: "./internal/node/life", tests: lifeTests},
-	{path: "./internal/proxy/atlas", only: atlasDecisions},
+	{path: "./internal/middle/leadership"},
+	{path: "./internal/app/node/join"},
+	{path: "./internal/app/node/life", tests: lifeTests},
+	{path: "./internal/app/proxy/atlas", only: atlasDecisions},
 	{
-		path: "./internal/proxy/relay", only: relayDecisions,
-		testPaths: "./internal/proxy/relay ./internal/proxy/route",
+		path: "./internal/app/proxy/relay", only: relayDecisions,
+		testPaths: "./internal/app/proxy/relay ./internal/app/proxy/route",
 	},
-	{path: "./internal/proxy/route", only: routeDecisions},
+	{path: "./internal/app/proxy/route", only: routeDecisions},
 }
 
 // lifeTests leaves out the test of all facts, which would take seconds for each survivor. The slips use that test.

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/redoubtdb/redoubt/internal/node/life"
+	"github.com/redoubtdb/redoubt/internal/app/node/life"
 )
 
 // This file is the operator who does what a node advises, and holds the node to the promise.

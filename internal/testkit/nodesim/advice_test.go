@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/redoubtdb/redoubt/internal/node/life"
+	"github.com/redoubtdb/redoubt/internal/app/node/life"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
@@ -18,7 +18,7 @@ var followedElsewhere = map[life.State]struct{ file, test string }{
 	// The simulated network has no firewall for single ports.
 	life.Unreached: {"../../../cmd/redoubt/mismatch_test.go", "TestMismatches"},
 	// Two copies must each ask the other before either leads, which no order of starts makes sure.
-	life.Contested: {"../../node/join/copies_test.go", "TestCloneOfASoleVoter"},
+	life.Contested: {"../../app/node/join/copies_test.go", "TestCloneOfASoleVoter"},
 	// The advice is a page of the manual, which the move keep-sole-copy follows.
 	life.Withdrawing: {"excuses_test.go", "TestMovesHaveTheirEffect"},
 }

@@ -4,9 +4,9 @@ import (
 	_ "embed" // for the recorded volumes
 	"time"
 
+	"github.com/redoubtdb/redoubt/internal/app/tools/clusteradmin"
+	"github.com/redoubtdb/redoubt/internal/app/tools/shardadmin"
 	"github.com/redoubtdb/redoubt/internal/base/text/terminal"
-	"github.com/redoubtdb/redoubt/internal/tools/clusteradmin"
-	"github.com/redoubtdb/redoubt/internal/tools/shardadmin"
 )
 
 // beginning is a way in which a cluster came to be. Its log still tells of it, unless there is a snapshot.

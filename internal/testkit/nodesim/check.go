@@ -9,7 +9,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/slots"
-	"github.com/redoubtdb/redoubt/internal/tools/clusteradmin"
+	"github.com/redoubtdb/redoubt/internal/app/tools/clusteradmin"
 )
 
 // ledger is what the clients were promised.

@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/cluster"
+	"github.com/redoubtdb/redoubt/internal/app/clusterclient"
 	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
 	"github.com/redoubtdb/redoubt/internal/base/process/tick"
-	"github.com/redoubtdb/redoubt/internal/clusterclient"
 )
 
 // write is an acknowledged INCR of a key that nothing else writes, so the key's value says how often it was applied.

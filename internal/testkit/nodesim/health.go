@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/cluster"
+	"github.com/redoubtdb/redoubt/internal/app/tools/clusteradmin"
 	"github.com/redoubtdb/redoubt/internal/base/process/tick"
-	"github.com/redoubtdb/redoubt/internal/tools/clusteradmin"
 )
 
 // fault is something that keeps a running node from doing its job.

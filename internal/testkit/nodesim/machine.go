@@ -16,9 +16,9 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/redoubtdb/redoubt/cluster"
+	"github.com/redoubtdb/redoubt/internal/app/node/life"
+	"github.com/redoubtdb/redoubt/internal/app/node/server"
 	"github.com/redoubtdb/redoubt/internal/base/files/objstore"
-	"github.com/redoubtdb/redoubt/internal/node/life"
-	"github.com/redoubtdb/redoubt/internal/node/server"
 )
 
 // machine is a place where a node can run, with a supervisor that restarts it. world.mu guards its fields.

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/cluster"
+	"github.com/redoubtdb/redoubt/internal/app/tools/backup"
+	"github.com/redoubtdb/redoubt/internal/app/tools/recovery"
 	"github.com/redoubtdb/redoubt/internal/base/text/terminal"
-	"github.com/redoubtdb/redoubt/internal/tools/backup"
-	"github.com/redoubtdb/redoubt/internal/tools/recovery"
 )
 
 // This file is the operator who follows docs/operate/DISASTER.md as it is written, and pauses between its steps.

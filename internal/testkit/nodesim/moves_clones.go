@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/cluster"
-	"github.com/redoubtdb/redoubt/internal/node/life"
+	"github.com/redoubtdb/redoubt/internal/app/node/life"
 )
 
 // The moves of this file copy whole machines. Each ends with the advice of the node that is the copy (advice.go).

@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/cluster"
-	"github.com/redoubtdb/redoubt/internal/node/life"
+	"github.com/redoubtdb/redoubt/internal/app/node/life"
 )
 
 // The moves of this file leave a node outside the cluster that it is meant for. Each ends with that node's advice.

@@ -7,10 +7,10 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/cluster"
+	"github.com/redoubtdb/redoubt/internal/app/tools/clusteradmin"
+	"github.com/redoubtdb/redoubt/internal/app/tools/recovery"
+	"github.com/redoubtdb/redoubt/internal/app/tools/shardadmin"
 	"github.com/redoubtdb/redoubt/internal/base/text/terminal"
-	"github.com/redoubtdb/redoubt/internal/tools/clusteradmin"
-	"github.com/redoubtdb/redoubt/internal/tools/recovery"
-	"github.com/redoubtdb/redoubt/internal/tools/shardadmin"
 )
 
 // recoverFrom follows docs/operate/DISASTER.md after the loss of all nodes but one. The others come back with --rejoin,

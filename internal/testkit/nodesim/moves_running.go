@@ -8,8 +8,8 @@ import (
 
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/cluster/storage"
+	"github.com/redoubtdb/redoubt/internal/app/tools/clusteradmin"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
-	"github.com/redoubtdb/redoubt/internal/tools/clusteradmin"
 )
 
 // The moves of this file happen to nodes that keep running.

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/redoubtdb/redoubt/internal/tools/recovery"
+	"github.com/redoubtdb/redoubt/internal/app/tools/recovery"
 )
 
 // startWithWrongSecret restarts a node with a masterauth that the others lack. The operator takes that for a lost

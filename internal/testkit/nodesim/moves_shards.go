@@ -10,10 +10,10 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/slots"
+	"github.com/redoubtdb/redoubt/internal/app/tools/shardadmin"
 	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
 	"github.com/redoubtdb/redoubt/internal/base/process/tick"
 	"github.com/redoubtdb/redoubt/internal/base/text/terminal"
-	"github.com/redoubtdb/redoubt/internal/tools/shardadmin"
 )
 
 // beginOutgrown has one cluster in service, and two empty ones that only the proxy's clients are going to use.

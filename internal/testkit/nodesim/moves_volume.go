@@ -9,7 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/redoubtdb/redoubt/cluster/storage"
-	"github.com/redoubtdb/redoubt/internal/node/life"
+	"github.com/redoubtdb/redoubt/internal/app/node/life"
 )
 
 // lose gives a node an empty volume in place of its own.

@@ -10,10 +10,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/redoubtdb/redoubt/internal/app/clusterclient"
+	"github.com/redoubtdb/redoubt/internal/app/node/server"
+	"github.com/redoubtdb/redoubt/internal/app/proxy"
 	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
-	"github.com/redoubtdb/redoubt/internal/clusterclient"
-	"github.com/redoubtdb/redoubt/internal/node/server"
-	"github.com/redoubtdb/redoubt/internal/proxy"
 )
 
 // firstReads are pipelines that read the key k. The reply for "large" is more than the proxy holds for a verdict.

@@ -12,10 +12,10 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/redoubtdb/redoubt/internal/clusterclient"
+	"github.com/redoubtdb/redoubt/internal/app/clusterclient"
+	"github.com/redoubtdb/redoubt/internal/app/tools/clusteradmin"
 	"github.com/redoubtdb/redoubt/internal/testkit/registers"
 	"github.com/redoubtdb/redoubt/internal/testkit/replay"
-	"github.com/redoubtdb/redoubt/internal/tools/clusteradmin"
 )
 
 // world is the state of one scenario.

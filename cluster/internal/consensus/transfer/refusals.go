@@ -10,7 +10,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/cluster/internal/api"
 	"github.com/redoubtdb/redoubt/cluster/internal/consensus/probe"
-	"github.com/redoubtdb/redoubt/internal/leadership"
+	"github.com/redoubtdb/redoubt/internal/middle/leadership"
 )
 
 // noTargetError says why no member can take over. It also matches api.ErrNoSuchNode, by which callers tell the want of

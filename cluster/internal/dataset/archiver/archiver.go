@@ -26,9 +26,9 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/internal/peerrpc"
 	"github.com/redoubtdb/redoubt/cluster/internal/writes/poison"
 	"github.com/redoubtdb/redoubt/fsm"
-	"github.com/redoubtdb/redoubt/internal/archive"
-	"github.com/redoubtdb/redoubt/internal/archive/upload"
 	"github.com/redoubtdb/redoubt/internal/base/process/heaproom"
+	"github.com/redoubtdb/redoubt/internal/middle/archive"
+	"github.com/redoubtdb/redoubt/internal/middle/archive/upload"
 	"github.com/redoubtdb/redoubt/transport"
 )
 

@@ -6,7 +6,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/redoubtdb/redoubt/internal/archive/upload"
+	"github.com/redoubtdb/redoubt/internal/middle/archive/upload"
 )
 
 // fullLog has every entry, as the log of a deposed leader does until Raft removes it.

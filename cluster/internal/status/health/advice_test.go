@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/redoubtdb/redoubt/cluster/internal/api"
-	"github.com/redoubtdb/redoubt/internal/archive/upload"
+	"github.com/redoubtdb/redoubt/internal/middle/archive/upload"
 )
 
 func TestNoRemovalIsAdvisedWithoutAMajority(t *testing.T) {

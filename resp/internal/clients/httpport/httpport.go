@@ -13,7 +13,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/config"
-	"github.com/redoubtdb/redoubt/internal/httpapi"
+	"github.com/redoubtdb/redoubt/internal/middle/httpapi"
 	"github.com/redoubtdb/redoubt/resp/internal/clients/socket"
 	"github.com/redoubtdb/redoubt/resp/internal/features/users"
 	"github.com/redoubtdb/redoubt/resp/internal/replication/role"

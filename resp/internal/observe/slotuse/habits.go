@@ -13,7 +13,7 @@ import (
 )
 
 // A habit is something that an application does, and that its proxy refuses with shards, such as "MONITOR". The rules
-// are those of internal/proxy/route/rules.go, as far as a node can see them. A habit is worded for the operator.
+// are those of internal/app/proxy/route/rules.go, as far as a node can see them. A habit is worded for the operator.
 
 // habits has the hosts of the proxies behind which each habit was seen. The table of commands limits its keys.
 type habits map[string]hosts

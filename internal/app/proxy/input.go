@@ -1,0 +1,78 @@
+package proxy
+
+import (
+	"time"
+
+	"github.com/redoubtdb/redoubt/internal/app/proxy/relay"
+)
+
+const (
+	// commandBacklogBytes is how much of an application's input may wait before no more is read.
+	commandBacklogBytes = 1 << 20
+	// replyBacklogBytes is how many replies may wait for an application before its node is no longer read.
+	replyBacklogBytes = 8 << 20
+	// pipelineBytesMax replaces commandBacklogBytes then. It slows down an application that sends faster than it reads.
+	// One that has stopped reading may go on only when it has sent all, so its only limit is the proxy's memory.
+	pipelineBytesMax = 64 << 20
+)
+
+// throttles reports whether a socket's input should be left with the kernel for now.
+func (c *conn) throttles(s *socket) bool {
+	repliesWait := c.client.unsent() >= replyBacklogBytes
+	switch {
+	case s != c.client:
+		return repliesWait || s.transport.upstream.Ahead()
+	case c.truncated, repliesWait && s.stalled:
+		return false
+	case repliesWait:
+		return c.backlog()+c.waiting.Len() >= pipelineBytesMax
+	}
+	return c.backlog()+c.waiting.Len() >= commandBacklogBytes
+}
+
+// backlog returns the size of the commands that the Router has, and that no node has taken.
+func (c *conn) backlog() int {
+	size := c.router.Backlog()
+	for _, t := range c.transports {
+		size += t.socket().unsent()
+	}
+	return size
+}
+
+// takeInput takes what the application has sent.
+func (c *conn) takeInput(now time.Time, b []byte) {
+	if !c.client.behind {
+		c.lastInput = now
+	}
+	switch {
+	case c.truncated:
+	case c.waiting.Len() > 0, c.backlog() >= commandBacklogBytes:
+		c.waiting.Append(b)
+	default:
+		c.router.FromClient(now, b)
+	}
+}
+
+// passInput gives the Router the next piece of the input that waits.
+func (c *conn) passInput(now time.Time) {
+	piece := c.waiting.TakeFirst()
+	c.router.FromClient(now, piece.Bytes())
+	piece.Reset()
+}
+
+// hangUp reports that the application sends no more.
+func (c *conn) hangUp(now time.Time) {
+	c.timedOut = now.Sub(c.lastInput) >= relay.HangUpCountsAfter
+	if c.hasGivenUp() {
+		c.waiting.Reset()
+	}
+	for c.waiting.Len() > 0 {
+		c.passInput(now)
+	}
+	c.router.ClientHungUp(now)
+}
+
+// hasGivenUp reports whether the application has waited for its replies, and then closed its connection. Its library
+// will send the pipeline again, so the rest must not run. Only a reset, or a reply that cannot be sent, tells that from
+// an application that has closed just its sending side.
+func (c *conn) hasGivenUp() bool { return c.timedOut && c.client.broken }

@@ -1,0 +1,66 @@
+package route
+
+import (
+	"slices"
+
+	"github.com/redoubtdb/redoubt/internal/app/proxy/relay"
+	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
+)
+
+// resolveLastIDs returns a fan-out that replaces each "$" of a blocking XREAD by the ID of the stream's last entry. It
+// returns nil, so that the XREAD is steered unchanged, in three cases:
+//
+//   - The command has no "$".
+//   - The streams are not in a single slot.
+//   - The first stream's name ties it to a certain shard instead of a slot (see target.feedShard).
+//
+// "$" asks for the entries that are added after the command reaches a node. If the slot moves while the command waits,
+// the command is sent again to the new owner. With "$", it would then miss the entries that were added in between.
+func resolveLastIDs(head relay.Call) func(*fanOut) {
+	args := head.Args()
+	t := findTarget(head.Spec, args)
+	if t.slot < 0 || t.feedShard != "" || !slices.ContainsFunc(args, isLastID) {
+		return nil
+	}
+	return askLastIDs
+}
+
+func isLastID(arg []byte) bool { return string(arg) == "$" }
+
+func askLastIDs(f *fanOut) {
+	spec, args := f.head().Spec, f.head().Args()
+	shard := f.table().shardOf(spec.Slot(args))
+	keys, _ := spec.FindKeys(args) // If the XREAD is invalid, the node that gets it replies with the error.
+	var subrequests []*subrequest
+	var places []int
+	for _, key := range keys {
+		if place := key.Pos + len(keys); isLastID(args[place]) {
+			places = append(places, place)
+			subrequests = append(subrequests, f.send(shard, encode("XREVRANGE", string(args[key.Pos]), "+", "-", "COUNT", "1")))
+		}
+	}
+	f.then(func() {
+		if anyMisrouted(subrequests) {
+			f.restart(askLastIDs)
+			return
+		}
+		args := f.head().Args()
+		for i, e := range subrequests {
+			if !e.failed() {
+				args[places[i]] = []byte(firstID(e.reply))
+			}
+		}
+		f.router.main.Rewrite(respclient.AppendCommand(nil, args...))
+	})
+}
+
+// firstID returns the ID of the first entry in a reply to XREVRANGE. If the reply has no entries, it returns "0-0",
+// which is lower than any entry's ID.
+func firstID(entries relay.Reply) string {
+	for _, entry := range entries.Elements() {
+		if fields := relay.Reply(entry).Elements(); len(fields) > 0 {
+			return relay.Reply(fields[0]).Text()
+		}
+	}
+	return "0-0"
+}

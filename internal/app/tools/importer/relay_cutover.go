@@ -1,0 +1,175 @@
+package importer
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/redoubtdb/redoubt/internal/app/clusterclient"
+	"github.com/redoubtdb/redoubt/internal/app/tools/walker"
+	"github.com/redoubtdb/redoubt/internal/base/text/terminal"
+)
+
+// checkFence fails if this server cannot be fenced, that is, made to refuse all writes. The fence is the setting
+// min-replicas-to-write, so the server must allow the command CONFIG. The server must also be Redis 7.0 or later,
+// because in earlier versions scripts can write despite that setting.
+func (c *sourceConn) checkFence() error {
+	if c.major() < scriptFenceVersion || c.setting("min-replicas-to-write") == "" {
+		return fmt.Errorf("--cut-over needs CONFIG and Redis 7.0 or later at %s: import without it, stop the writers and press Ctrl-C", c.Addr)
+	}
+	return nil
+}
+
+// cutOver pauses and fences all masters, and copies their last changes to the cluster. If that fails or takes longer
+// than maxPause, the masters take writes again.
+func (r *relay) cutOver(ctx context.Context, maxPause time.Duration) (summary string, err error) {
+	// Catch up first to keep the pause short.
+	if err := r.retry(ctx, func() error { return r.completeRound(ctx) }); err != nil {
+		return "", err
+	}
+	masters := slices.Clone(r.source.Masters)
+	var fences []*cutOver
+	for _, m := range masters {
+		c, err := r.source.dial(ctx, m.Addr)
+		if err != nil {
+			return "", err
+		}
+		defer c.Close()
+		if err = c.checkFence(); err == nil && !r.source.Cluster {
+			_, err = r.im.listSentinels(ctx, r.source.liveSource, c) // This fails if Sentinels name another master.
+		}
+		if err != nil {
+			return "", err
+		}
+		fences = append(fences, &cutOver{im: r.im, master: c})
+	}
+	began := time.Now()
+	err = whileFenced(fences, maxPause, func() error {
+		if err := r.completeRound(ctx); err != nil {
+			return err
+		}
+		if !slices.EqualFunc(masters, r.source.Masters, func(a, b walker.Node) bool { return a.Addr == b.Addr }) {
+			return errors.New("the source has failed over")
+		}
+		return nil
+	})
+	if err != nil {
+		return "", fmt.Errorf("cut over: %w", err)
+	}
+	r.fenced = true
+	moment := r.im.readShardsMoment(ctx)
+	summary = fmt.Sprintf("the cluster takes writes now, %s after the source accepted its last write; the source now refuses writes (min-replicas-to-write)\n", time.Since(began).Round(time.Millisecond))
+	summary += r.fenceReplicas(ctx, fences[0].master) + r.compareCounts(ctx)
+	for _, f := range fences {
+		_, _ = f.master.Ask("CLIENT", "UNPAUSE") // If this fails, the pause still ends by its timeout.
+		f.unblockClients()
+	}
+	return summary + r.im.describeProof(ctx, r.source.liveSource, moment, false), nil
+}
+
+// whileFenced pauses and fences all masters, and then runs the function catchUp, which copies their last changes. If
+// catchUp succeeds, the masters stay paused and fenced. If it fails, or has not finished after maxPause, whileFenced
+// lets the masters take writes again at once. In every case it waits for a running catchUp before it returns.
+func whileFenced(fences []*cutOver, maxPause time.Duration, catchUp func() error) error {
+	unfence := func(fences []*cutOver) (err error) {
+		for _, f := range fences {
+			if failed := f.unfence(); failed != nil {
+				err = errors.Join(err, fmt.Errorf("%s may still refuse writes, so check its min-replicas-to-write: %w", f.master.Addr, failed))
+			}
+		}
+		return err
+	}
+	for i, f := range fences {
+		if err := f.pause(maxPause); err != nil {
+			return errors.Join(err, unfence(fences[:i]))
+		}
+		if err := f.fence(); err != nil {
+			return errors.Join(err, unfence(fences[:i+1]))
+		}
+	}
+	done := make(chan error, 1)
+	go func() { done <- catchUp() }()
+	select {
+	case err := <-done:
+		if err != nil {
+			return errors.Join(err, unfence(fences))
+		}
+		return nil
+	case <-time.After(maxPause):
+		err := unfence(fences)
+		return errors.Join(fmt.Errorf("the last changes were not copied within %s (--max-pause), so the source takes writes again", maxPause), err, <-done)
+	}
+}
+
+// fenceReplicas fences the source's replicas too. Otherwise a failover could promote one of them, and the source would
+// take writes again. It returns a line of warning for each replica that could not be fenced.
+func (r *relay) fenceReplicas(ctx context.Context, master *sourceConn) (warnings string) {
+	var addrs []string
+	for _, n := range r.source.Others {
+		addrs = append(addrs, n.Addr)
+	}
+	// For a single Redis, take the replicas from the master's INFO. That list includes this relay, which acts as a
+	// replica. The relay has announced 0 as its port, so leave out the addresses with that port.
+	if !r.source.Cluster {
+		addrs = slices.DeleteFunc(master.replicas(), func(addr string) bool { return strings.HasSuffix(addr, ":0") })
+	}
+	for _, addr := range addrs {
+		c, err := r.source.conn(ctx, addr)
+		if err == nil {
+			err = (&cutOver{master: c}).fence()
+		}
+		if err != nil {
+			warnings += fmt.Sprintf("warning: a replica would take writes if it were promoted: %s\n", terminal.Sanitize(err.Error()))
+		}
+	}
+	return warnings
+}
+
+// compareCounts compares the number of keys in the source and in the cluster, and returns a warning if the numbers
+// differ or cannot be compared, or else "". It counts only keys without an expiry time, because the others can vanish
+// between the two counts. If the source is fenced, its count is final, so a lower count in the cluster is also recorded
+// as a loss.
+func (r *relay) compareCounts(ctx context.Context) string {
+	const unchecked = "warning: the numbers of keys on the two sides could not be compared\n"
+	shards, err := clusterclient.FetchSlotMap(ctx, r.im.Admin)
+	if err != nil || shards.CheckIdle() != nil {
+		return unchecked
+	}
+	keyspace, err := shards.Keyspace(ctx)
+	here, there := persistentKeys(keyspace)-1, 0 // Subtract the marker, the relay's own key in the cluster.
+	for _, m := range r.source.Masters {
+		c, failed := r.source.conn(ctx, m.Addr)
+		if failed != nil {
+			return unchecked
+		}
+		v, failed := c.Ask("INFO", "keyspace")
+		if !strings.Contains(v.Str, "# Keyspace") {
+			return unchecked
+		}
+		there, err = there+persistentKeys(v.Str), cmp.Or(err, failed)
+	}
+	switch {
+	case err != nil:
+		return unchecked
+	case here == there:
+		return ""
+	case here < there && r.fenced:
+		r.im.recordLoss(fmt.Sprintf("%d keys are missing, which redoubt diff names", there-here))
+	}
+	return fmt.Sprintf("warning: the source has %d keys without an expiry time, and the cluster %d; check for skipped values, eviction and other writers\n", there, here)
+}
+
+// persistentKeys counts the keys without an expiry time in lines of INFO keyspace.
+func persistentKeys(text string) (n int) {
+	for line := range strings.Lines(text) {
+		var db, keys, expires int
+		if _, err := fmt.Sscanf(strings.TrimSpace(line), "db%d:keys=%d,expires=%d", &db, &keys, &expires); err == nil {
+			n += keys - expires
+		}
+	}
+	return n
+}

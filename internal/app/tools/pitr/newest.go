@@ -1,0 +1,70 @@
+package pitr
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/redoubtdb/redoubt/internal/base/process/tick"
+	"github.com/redoubtdb/redoubt/internal/middle/archive"
+)
+
+// AwaitUploads gives the writes that were made just now the time to reach the archive, and lists it again. People look
+// for a mistake right after they have made it, and an archive alone cannot tell whether more is on its way.
+func (s *Source) AwaitUploads(ctx context.Context) (err error) {
+	fromDataDir, vouchedFor := s.temp != "", len(s.into.complete) > 0
+	if fromDataDir || vouchedFor {
+		return nil
+	}
+	if !tick.Sleep(ctx, uploadWait) {
+		return ctx.Err()
+	}
+	s.catalog, err = archive.Load(ctx, s.reader.Store)
+	return err
+}
+
+// noteSearchEnds says how far the last use of a command was looked for, unless the cluster has vouched for the archive.
+func (x *extraction) noteSearchEnds() {
+	if x.command == "" {
+		return
+	}
+	for _, c := range x.cuts {
+		if !x.into.vouchesFor(c.shard, c.timeline) {
+			x.notef("%s reaches up to %s. A later %s that has not arrived there would not be seen",
+				x.archiveOf(c), archive.FormatTime(c.timeline.Through), x.command)
+		}
+	}
+}
+
+// lastUse returns the position of the last command of a name. It fails where an even later one may be hidden.
+func (s *Source) lastUse(ctx context.Context, name string) (string, error) {
+	const cure = `give --before a position that "redoubt archive search" prints`
+	if err := s.AwaitUploads(ctx); err != nil {
+		return "", err
+	}
+	c, err := s.cluster(ctx)
+	switch {
+	case err != nil:
+		return "", err
+	case len(s.into.lacks) > 0 && s.temp == "":
+		return "", errors.New("the cluster's newest writes have not reached the archive yet; try again, or " + cure)
+	}
+	s.Cluster = c.ID // Nobody is asked to choose it again.
+	found, err := s.Search(ctx, Query{Commands: []string{name}, Limit: 1})
+	if err != nil {
+		return "", fmt.Errorf("--before takes a position or the name of a command: %w", err)
+	}
+	if len(found.Matches) == 0 {
+		return "", fmt.Errorf("the archive has no %s up to %s", name, archive.FormatTime(found.Searched.To.Time))
+	}
+	last := found.Matches[0]
+	if len(found.Warnings) > 0 { // What precedes the match does not matter, so only the rest is searched again.
+		if found, err = s.Search(ctx, Query{Commands: []string{name}, Since: last.Time, Limit: 1}); err != nil {
+			return "", err
+		}
+	}
+	if len(found.Warnings) > 0 {
+		return "", fmt.Errorf("the last %s is not certain, because %s; %s", name, found.Warnings[0], cure)
+	}
+	return last.Position, nil
+}
