@@ -19,7 +19,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/internal/disk/diskspace"
 	"github.com/redoubtdb/redoubt/cluster/internal/members/rollback"
 	"github.com/redoubtdb/redoubt/fsm"
-	"github.com/redoubtdb/redoubt/internal/base/contract/capability"
+	"github.com/redoubtdb/redoubt/internal/base/contract/datafiles"
 	"github.com/redoubtdb/redoubt/internal/base/contract/finding"
 	"github.com/redoubtdb/redoubt/internal/base/contract/serverid"
 	"github.com/redoubtdb/redoubt/internal/base/defaults"
@@ -103,7 +103,7 @@ type Storage interface {
 	// ApplyProgress returns the word in which the node notes the entry that it applies, or nil.
 	ApplyProgress() ApplyProgress
 	// CheckedFiles gives access to the files behind Raft's stores. It returns nil if there are none.
-	CheckedFiles() capability.Files
+	CheckedFiles() datafiles.Files
 	// Scratch creates a file that does not survive the process.
 	Scratch() (fsm.ScratchFile, error)
 

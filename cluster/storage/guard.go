@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/redoubtdb/redoubt/internal/base/contract/capability"
+	"github.com/redoubtdb/redoubt/internal/base/contract/datafiles"
 	"github.com/redoubtdb/redoubt/internal/base/files/reaper"
 )
 
@@ -46,7 +46,7 @@ type guard struct {
 	base       time.Time
 
 	firstErr atomic.Pointer[error]
-	onDamage atomic.Pointer[func(capability.Damage) bool] // see CheckedFiles
+	onDamage atomic.Pointer[func(datafiles.Damage) bool] // see CheckedFiles
 	progress openProgress
 	opened   atomic.Bool // until it is set, Open returns failures and onFailure is not called
 	closed   atomic.Bool

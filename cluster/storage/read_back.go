@@ -7,7 +7,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/redoubtdb/redoubt/cluster/storage/internal/readback"
-	"github.com/redoubtdb/redoubt/internal/base/contract/capability"
+	"github.com/redoubtdb/redoubt/internal/base/contract/datafiles"
 	"github.com/redoubtdb/redoubt/internal/base/files/dirfd"
 )
 
@@ -15,12 +15,12 @@ import (
 const damagedName = "damaged"
 
 // CheckedFiles returns the means by which a node finds damage in the directory and gets rid of it (docs/adr/0061).
-func (d *Dir) CheckedFiles() capability.Files {
+func (d *Dir) CheckedFiles() datafiles.Files {
 	return readback.Files{Stores: stores{d}, Snapshots: d.snaps.dir, Kept: d.File(damagedName)}
 }
 
 // report tells the node of damage, and returns whether that can do without the entry.
-func (g *guard) report(d capability.Damage) (dispensable bool) {
+func (g *guard) report(d datafiles.Damage) (dispensable bool) {
 	found := g.onDamage.Load()
 	return found != nil && g.err() == nil && (*found)(d)
 }
@@ -29,13 +29,13 @@ func (g *guard) report(d capability.Damage) (dispensable bool) {
 type stores struct{ d *Dir }
 
 func (s stores) Usable() bool                          { return s.d.guard.err() == nil }
-func (s stores) Report(d capability.Damage)            { s.d.guard.report(d) }
+func (s stores) Report(d datafiles.Damage)             { s.d.guard.report(d) }
 func (s stores) MarkSnapshot(name string, cause error) { s.d.snaps.markBad(name, cause) }
 func (s stores) Log() readback.Log                     { return s.d.log.describe() }
 func (s stores) DropPages(f *os.File)                  { dropPages(f, 0) }
 func (s stores) SealTail()                             { s.d.log.wal.sealNext.Store(true) }
 
-func (s stores) OnDamage(found func(capability.Damage) bool) {
+func (s stores) OnDamage(found func(datafiles.Damage) bool) {
 	snaps := s.d.snaps
 	snaps.mu.Lock()
 	defer snaps.mu.Unlock()

@@ -9,20 +9,20 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/redoubtdb/redoubt/internal/base/contract/capability"
+	"github.com/redoubtdb/redoubt/internal/base/contract/datafiles"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
 // watched collects the damage of a directory whose node can do without any entry.
 type watched struct {
-	capability.Files
+	datafiles.Files
 	mu    sync.Mutex
-	found []capability.Damage
+	found []datafiles.Damage
 }
 
 func watchDamage(d *Dir) *watched {
 	w := &watched{Files: d.CheckedFiles()}
-	w.OnDamage(func(damage capability.Damage) bool {
+	w.OnDamage(func(damage datafiles.Damage) bool {
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		w.found = append(w.found, damage)
@@ -32,7 +32,7 @@ func watchDamage(d *Dir) *watched {
 }
 
 // pass reads everything back, and returns what was found since the last call.
-func (w *watched) pass() []capability.Damage {
+func (w *watched) pass() []datafiles.Damage {
 	w.ReadBack(func(int) bool { return true })
 	others, _ := w.CheckOthers()
 	w.mu.Lock()
@@ -146,17 +146,17 @@ func TestReadBackFindsDamagedFiles(t *testing.T) {
 	for name, tc := range map[string]struct {
 		pattern string
 		harm    func(string) error
-		kind    capability.DamageKind
+		kind    datafiles.DamageKind
 	}{
-		"short state":      {"snapshots/*/state", truncate, capability.DamagedSnapshot},
-		"missing state":    {"snapshots/*/state", os.Remove, capability.DamagedSnapshot},
-		"short meta":       {"snapshots/*/meta", truncate, capability.DamagedSnapshot},
-		"missing snapshot": {"snapshots/*", os.RemoveAll, capability.DamagedSnapshot},
-		"short segment":    {"log/*.wal", truncate, capability.DamagedLog},
-		"short table":      {"log/meta", truncate, capability.DamagedOther},
-		"short identity":   {identityName, truncate, capability.DamagedOther},
-		"short mark":       {markName, truncate, capability.DamagedOther},
-		"short votes":      {stableName, truncate, capability.DamagedOther},
+		"short state":      {"snapshots/*/state", truncate, datafiles.DamagedSnapshot},
+		"missing state":    {"snapshots/*/state", os.Remove, datafiles.DamagedSnapshot},
+		"short meta":       {"snapshots/*/meta", truncate, datafiles.DamagedSnapshot},
+		"missing snapshot": {"snapshots/*", os.RemoveAll, datafiles.DamagedSnapshot},
+		"short segment":    {"log/*.wal", truncate, datafiles.DamagedLog},
+		"short table":      {"log/meta", truncate, datafiles.DamagedOther},
+		"short identity":   {identityName, truncate, datafiles.DamagedOther},
+		"short mark":       {markName, truncate, datafiles.DamagedOther},
+		"short votes":      {stableName, truncate, datafiles.DamagedOther},
 	} {
 		t.Run(name, func(t *testing.T) {
 			d := mustOpen(t, testOptions(tempDir(t), LogWAL))
@@ -169,7 +169,7 @@ func TestReadBackFindsDamagedFiles(t *testing.T) {
 			if len(found) != 1 || found[0].Kind != tc.kind {
 				t.Fatalf("found %+v", found)
 			}
-			if tc.kind != capability.DamagedSnapshot {
+			if tc.kind != datafiles.DamagedSnapshot {
 				return
 			}
 			testenv.Must(t, snapshotAt(d, 2))

@@ -19,7 +19,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/redoubtdb/redoubt/cluster/storage/internal/readback"
-	"github.com/redoubtdb/redoubt/internal/base/contract/capability"
+	"github.com/redoubtdb/redoubt/internal/base/contract/datafiles"
 	"github.com/redoubtdb/redoubt/internal/base/files/dirfd"
 	"github.com/redoubtdb/redoubt/internal/base/process/sparethread"
 )
@@ -233,7 +233,7 @@ func (s *snapshotStore) reportLocked(name string, err error) {
 // announceLocked tells the node of a bad snapshot, unless a newer build could read it.
 func (s *snapshotStore) announceLocked(name string) {
 	if err := causeOf(s.bad[name]); !errors.Is(err, ErrVersion) {
-		s.guard.report(capability.Damage{Kind: capability.DamagedSnapshot, Path: s.dir.Join(name).String(), Cause: err.Error()})
+		s.guard.report(datafiles.Damage{Kind: datafiles.DamagedSnapshot, Path: s.dir.Join(name).String(), Cause: err.Error()})
 	}
 }
 

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/redoubtdb/redoubt/internal/base/contract/capability"
+	"github.com/redoubtdb/redoubt/internal/base/contract/datafiles"
 	"github.com/redoubtdb/redoubt/internal/base/process/tick"
 )
 
@@ -100,12 +100,12 @@ func (r *repairer) step() {
 		switch {
 		case !present:
 			err = errors.New("the data directory cannot be written")
-		case d.Kind == capability.DamagedOther:
-			done = !slices.ContainsFunc(others, func(o capability.Damage) bool { return o.Path == d.Path })
+		case d.Kind == datafiles.DamagedOther:
+			done = !slices.ContainsFunc(others, func(o datafiles.Damage) bool { return o.Path == d.Path })
 		case f.began.IsZero():
 			f.began = time.Now()
 			r.begin(d)
-		case d.Kind == capability.DamagedSnapshot:
+		case d.Kind == datafiles.DamagedSnapshot:
 			done, err = r.replaceSnapshot(d)
 		default:
 			done, err = r.compactLog(d, time.Since(f.began))
@@ -125,7 +125,7 @@ func (r *repairer) record(f *finding, done bool, obstacle error) {
 }
 
 // begin saves a damaged file for inspection. The repair goes on without that if need be.
-func (r *repairer) begin(d capability.Damage) {
+func (r *repairer) begin(d datafiles.Damage) {
 	limit := int64(copyBytesMax)
 	if r.cfg.Disk.Tight() {
 		limit = min(limit, r.cfg.Disk.Spare()/keptShare)
@@ -136,13 +136,13 @@ func (r *repairer) begin(d capability.Damage) {
 		r.cfg.Log.Warn("saved the damaged file for inspection", "path", d.Path, "in", folder)
 	}
 	r.keptBytes = r.cfg.Files.KeptBytes()
-	if d.Kind == capability.DamagedLog {
+	if d.Kind == datafiles.DamagedLog {
 		r.cfg.Files.LogEnd(d) // This ends the file, so that one snapshot covers it.
 	}
 }
 
 // replaceSnapshot removes a damaged snapshot once the node has another from which its log goes on.
-func (r *repairer) replaceSnapshot(d capability.Damage) (done bool, err error) {
+func (r *repairer) replaceSnapshot(d datafiles.Damage) (done bool, err error) {
 	need := r.cfg.Host.SnapshotIndex()
 	if !r.hasSnapshot(need) {
 		return false, r.snapshot()
@@ -155,7 +155,7 @@ func (r *repairer) replaceSnapshot(d capability.Damage) (done bool, err error) {
 }
 
 // compactLog deletes the log up to the end of a damaged file, once a snapshot has been seen to hold all of that.
-func (r *repairer) compactLog(d capability.Damage, waited time.Duration) (done bool, err error) {
+func (r *repairer) compactLog(d datafiles.Damage, waited time.Duration) (done bool, err error) {
 	end, applied := r.cfg.Files.LogEnd(d), r.cfg.Host.Applied()
 	if end == 0 {
 		return true, nil

@@ -21,7 +21,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/redoubtdb/redoubt/cluster/internal/lifecycle"
-	"github.com/redoubtdb/redoubt/internal/base/contract/capability"
+	"github.com/redoubtdb/redoubt/internal/base/contract/datafiles"
 )
 
 // Damage is noticed within passPause, plus one second for each readBytesPerSecond of the snapshot and the log.
@@ -55,7 +55,7 @@ type Disk interface {
 
 // Config configures a Scrubber. All fields but Files are required.
 type Config struct {
-	Files     capability.Files // nil if the storage has none; the Scrubber then does nothing
+	Files     datafiles.Files // nil if the storage has none; the Scrubber then does nothing
 	Snapshots raft.SnapshotStore
 	Host      Host
 	Disk      Disk
@@ -76,8 +76,8 @@ type Scrubber struct {
 // finding is a damaged file and the state of its repair.
 type finding struct {
 	// These are guarded by Scrubber.mu.
-	damage   capability.Damage // with the highest Entry that was reported
-	obstacle error             // why the last attempt has not repaired it
+	damage   datafiles.Damage // with the highest Entry that was reported
+	obstacle error            // why the last attempt has not repaired it
 
 	began time.Time // when the repair began; only the goroutine that repairs uses it
 }
@@ -121,7 +121,7 @@ func (s *Scrubber) readBack() {
 func (s *Scrubber) sleep(d time.Duration) bool { return s.cfg.Group.Sleep(context.Background(), d) }
 
 // note records damage, and reports whether the node can do without the entry.
-func (s *Scrubber) note(d capability.Damage) (dispensable bool) {
+func (s *Scrubber) note(d datafiles.Damage) (dispensable bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if f, known := s.findings[d.Path]; known {
@@ -156,7 +156,7 @@ func (s *Scrubber) Status() (problems []string, found uint64) {
 	defer s.mu.Unlock()
 	for _, f := range all[:min(len(all), problemsMax)] {
 		remedy := "a new snapshot is replacing it"
-		if f.damage.Kind == capability.DamagedOther {
+		if f.damage.Kind == datafiles.DamagedOther {
 			remedy = "restart it with --rejoin while the others are healthy"
 		} else if f.obstacle != nil {
 			remedy = fmt.Sprintf("no new snapshot has replaced it yet: %v", f.obstacle)
@@ -185,7 +185,7 @@ func (s *Scrubber) repairing() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, f := range s.findings {
-		if f.damage.Kind != capability.DamagedOther && f.obstacle == nil {
+		if f.damage.Kind != datafiles.DamagedOther && f.obstacle == nil {
 			return true
 		}
 	}

@@ -13,7 +13,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/redoubtdb/redoubt/cluster/internal/lifecycle"
-	"github.com/redoubtdb/redoubt/internal/base/contract/capability"
+	"github.com/redoubtdb/redoubt/internal/base/contract/datafiles"
 )
 
 // node is a node whose log has one damaged file, which ends at entry 20. Its fields are guarded by mu.
@@ -28,12 +28,12 @@ type node struct {
 	kept                         int64
 	low                          bool
 	readBytes                    int
-	found                        func(capability.Damage) bool
+	found                        func(datafiles.Damage) bool
 }
 
 const fileEnd = 20
 
-var badEntry = capability.Damage{Kind: capability.DamagedLog, Path: "log/1.wal", Entry: 10, Cause: "bad sum"}
+var badEntry = datafiles.Damage{Kind: datafiles.DamagedLog, Path: "log/1.wal", Entry: 10, Cause: "bad sum"}
 
 func get[T any](n *node, field *T) T {
 	n.mu.Lock()
@@ -55,9 +55,9 @@ func (n *node) Tight() bool           { return false }
 func (n *node) Spare() int64          { return 0 }
 func (n *node) KeptBytes() int64      { return get(n, &n.kept) }
 
-func (n *node) OnDamage(found func(capability.Damage) bool) { n.found = found }
-func (n *node) CheckOthers() ([]capability.Damage, bool)    { return nil, true }
-func (n *node) RemoveSnapshot(capability.Damage)            {}
+func (n *node) OnDamage(found func(datafiles.Damage) bool) { n.found = found }
+func (n *node) CheckOthers() ([]datafiles.Damage, bool)    { return nil, true }
+func (n *node) RemoveSnapshot(datafiles.Damage)            {}
 
 func (n *node) Archived() (uint64, bool) {
 	index := get(n, &n.archived)
@@ -85,14 +85,14 @@ func (n *node) ReadBack(pause func(int) bool) {
 	}
 }
 
-func (n *node) LogEnd(capability.Damage) uint64 {
+func (n *node) LogEnd(datafiles.Damage) uint64 {
 	if get(n, &n.compacted) >= fileEnd {
 		return 0
 	}
 	return fileEnd
 }
 
-func (n *node) Keep(capability.Damage, int64) (string, error) {
+func (n *node) Keep(datafiles.Damage, int64) (string, error) {
 	n.do(func() { n.kept = 100 })
 	return "damaged/log", nil
 }

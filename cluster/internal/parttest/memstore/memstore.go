@@ -11,7 +11,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/cluster/internal/writes/poison"
 	"github.com/redoubtdb/redoubt/fsm"
-	"github.com/redoubtdb/redoubt/internal/base/contract/capability"
+	"github.com/redoubtdb/redoubt/internal/base/contract/datafiles"
 )
 
 // Storage keeps Raft's stores and the cluster's id, and has no files.
@@ -47,7 +47,7 @@ func (*Storage) LogSync() string                                { return "memory
 func (*Storage) DropOldSnapshots()                              {}
 func (*Storage) Probe()                                         {}
 func (*Storage) ApplyProgress() poison.Progress                 { return nil }
-func (*Storage) CheckedFiles() capability.Files                 { return nil }
+func (*Storage) CheckedFiles() datafiles.Files                  { return nil }
 func (*Storage) Scratch() (fsm.ScratchFile, error)              { return nil, errNoFiles }
 func (*Storage) DiskSpace() (free, total uint64, err error)     { return 0, 0, errNoFiles }
 func (*Storage) WriteCache(string, func(io.Writer) error) error { return errNoFiles }

@@ -8,15 +8,15 @@ import (
 	"strings"
 	"time"
 
-	"github.com/redoubtdb/redoubt/internal/base/contract/capability"
+	"github.com/redoubtdb/redoubt/internal/base/contract/datafiles"
 	"github.com/redoubtdb/redoubt/internal/base/files/dirfd"
 )
 
 // whyName is a text file beside the damaged one.
 const whyName = "why"
 
-// Keep implements capability.Files. Nothing is synced, because nothing depends on these files.
-func (f Files) Keep(d capability.Damage, copyBytesMax int64) (string, error) {
+// Keep implements datafiles.Files. Nothing is synced, because nothing depends on these files.
+func (f Files) Keep(d datafiles.Damage, copyBytesMax int64) (string, error) {
 	folder := f.Kept.Join(string(d.Kind))
 	if err := errors.Join(f.Kept.EnsureDir(), folder.RemoveAll(), folder.Mkdir()); err != nil {
 		return "", err
@@ -35,9 +35,9 @@ func (f Files) Keep(d capability.Damage, copyBytesMax int64) (string, error) {
 
 // filesOf returns the files that make up the damage. The one file of raft-boltdb is not linkable, since it stays in use
 // and its damage will be overwritten.
-func (f Files) filesOf(d capability.Damage) (files []dirfd.Path, linkable bool) {
+func (f Files) filesOf(d datafiles.Damage) (files []dirfd.Path, linkable bool) {
 	name := dirfd.ByName(d.Path).Base()
-	if d.Kind == capability.DamagedSnapshot {
+	if d.Kind == datafiles.DamagedSnapshot {
 		folder := f.Snapshots.Join(name)
 		entries, _ := folder.ReadDir() // It may be missing.
 		for _, e := range entries {
@@ -81,9 +81,9 @@ func create(path dirfd.Path, content io.Reader) error {
 	return nil
 }
 
-// KeptBytes implements capability.Files.
+// KeptBytes implements datafiles.Files.
 func (f Files) KeptBytes() (bytes int64) {
-	for _, kind := range []capability.DamageKind{capability.DamagedSnapshot, capability.DamagedLog} {
+	for _, kind := range []datafiles.DamageKind{datafiles.DamagedSnapshot, datafiles.DamagedLog} {
 		folder := f.Kept.Join(string(kind))
 		entries, _ := folder.ReadDir() // Most directories have none.
 		for _, e := range entries {
@@ -94,5 +94,5 @@ func (f Files) KeptBytes() (bytes int64) {
 	return bytes
 }
 
-// DropKept implements capability.Files.
+// DropKept implements datafiles.Files.
 func (f Files) DropKept() error { return f.Kept.RemoveAll() }

@@ -1,4 +1,4 @@
-// Package readback implements capability.Files for an open data directory (docs/adr/0061).
+// Package readback implements datafiles.Files for an open data directory (docs/adr/0061).
 //
 // It reads files by their names and past the page cache, as the next start would, and not through the descriptors that
 // the stores hold. The stores go on writing and deleting meanwhile, so a file only counts as damaged if it is still in
@@ -18,7 +18,7 @@ import (
 	"github.com/hashicorp/raft-wal/types"
 
 	"github.com/redoubtdb/redoubt/cluster/storage/internal/walformat"
-	"github.com/redoubtdb/redoubt/internal/base/contract/capability"
+	"github.com/redoubtdb/redoubt/internal/base/contract/datafiles"
 	"github.com/redoubtdb/redoubt/internal/base/files/dirfd"
 )
 
@@ -40,9 +40,9 @@ type Log struct {
 type Stores interface {
 	// Usable is false once the directory has failed or is closed.
 	Usable() bool
-	// OnDamage is that of capability.Files, and Report calls its function.
-	OnDamage(func(capability.Damage) bool)
-	Report(capability.Damage)
+	// OnDamage is that of datafiles.Files, and Report calls its function.
+	OnDamage(func(datafiles.Damage) bool)
+	Report(datafiles.Damage)
 	// NewestSnapshot returns the one that the next start would load. MarkSnapshot reports one and keeps it from being
 	// used, and RemoveSnapshot deletes it.
 	NewestSnapshot() (s Snapshot, ok bool)
@@ -66,12 +66,12 @@ type Files struct {
 	Kept      dirfd.Path // the folder for damaged files
 }
 
-var _ capability.Files = Files{}
+var _ datafiles.Files = Files{}
 
-// OnDamage implements capability.Files.
-func (f Files) OnDamage(found func(capability.Damage) bool) { f.Stores.OnDamage(found) }
+// OnDamage implements datafiles.Files.
+func (f Files) OnDamage(found func(datafiles.Damage) bool) { f.Stores.OnDamage(found) }
 
-// ReadBack implements capability.Files.
+// ReadBack implements datafiles.Files.
 func (f Files) ReadBack(pause func(bytes int) bool) {
 	f.readSnapshot(pause)
 	log := f.Stores.Log()
@@ -115,7 +115,7 @@ func (f Files) readSegment(log Log, s types.SegmentInfo, pause func(int) bool) {
 	})
 	same := func(now types.SegmentInfo) bool { return now.ID == s.ID }
 	if IsDamage(err) && slices.ContainsFunc(f.Stores.Log().Segments, same) {
-		f.Stores.Report(capability.Damage{Kind: capability.DamagedLog, Path: log.file(s).String(), Cause: err.Error()})
+		f.Stores.Report(datafiles.Damage{Kind: datafiles.DamagedLog, Path: log.file(s).String(), Cause: err.Error()})
 	}
 }
 
@@ -136,14 +136,14 @@ func (f Files) readEntries(log Log, pause func(int) bool) {
 }
 
 // EntryDamage attributes an entry that cannot be read to its file.
-func (l Log) EntryDamage(index uint64, cause error) capability.Damage {
+func (l Log) EntryDamage(index uint64, cause error) datafiles.Damage {
 	path := l.Path
 	for _, s := range l.Segments {
 		if s.BaseIndex <= index {
 			path = l.file(s)
 		}
 	}
-	return capability.Damage{Kind: capability.DamagedLog, Path: path.String(), Entry: index, Cause: cause.Error()}
+	return datafiles.Damage{Kind: datafiles.DamagedLog, Path: path.String(), Entry: index, Cause: cause.Error()}
 }
 
 func (l Log) file(s types.SegmentInfo) dirfd.Path { return l.Path.Join(segment.FileName(s)) }
@@ -156,8 +156,8 @@ func (l Log) end(s types.SegmentInfo) uint64 {
 	return s.MaxIndex
 }
 
-// LogEnd implements capability.Files. A segment has to go as a whole, because a start may read all of its frames.
-func (f Files) LogEnd(d capability.Damage) uint64 {
+// LogEnd implements datafiles.Files. A segment has to go as a whole, because a start may read all of its frames.
+func (f Files) LogEnd(d datafiles.Damage) uint64 {
 	log := f.Stores.Log()
 	if log.Segments == nil {
 		if _, err := f.Stores.CheckEntry(d.Entry); err == nil {
@@ -177,16 +177,16 @@ func (f Files) LogEnd(d capability.Damage) uint64 {
 	return 0
 }
 
-// RemoveSnapshot implements capability.Files.
-func (f Files) RemoveSnapshot(d capability.Damage) {
+// RemoveSnapshot implements datafiles.Files.
+func (f Files) RemoveSnapshot(d datafiles.Damage) {
 	f.Stores.RemoveSnapshot(dirfd.ByName(d.Path).Base())
 }
 
-// CheckOthers implements capability.Files.
-func (f Files) CheckOthers() (all []capability.Damage, present bool) {
+// CheckOthers implements datafiles.Files.
+func (f Files) CheckOthers() (all []datafiles.Damage, present bool) {
 	for path, err := range f.Stores.CheckOthers() {
 		if IsDamage(err) {
-			all = append(all, capability.Damage{Kind: capability.DamagedOther, Path: path.String(), Cause: err.Error()})
+			all = append(all, datafiles.Damage{Kind: datafiles.DamagedOther, Path: path.String(), Cause: err.Error()})
 		}
 	}
 	return all, f.Stores.Usable()

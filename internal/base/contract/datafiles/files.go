@@ -1,6 +1,6 @@
-// Package capability is the vocabulary between a data directory, which can find damage in its files, and the node that
+// Package datafiles is the vocabulary between a data directory, which can find damage in its files, and the node that
 // repairs them.
-package capability
+package datafiles
 
 // DamageKind says what a damaged file holds, and thereby how it is replaced.
 type DamageKind string
