@@ -273,7 +273,7 @@ func (w *linkWorld) play() {
 		for range linkProgramLength {
 			w.feed(c)
 		}
-		for _, suffix := range strings.Split("nsklzhtbq", "") {
+		for suffix := range strings.SplitSeq("nsklzhtbq", "") {
 			w.expectKey(plain, c.name+suffix)
 		}
 	}

@@ -283,7 +283,7 @@ func recordCharges(rec *logRecorder) {
 	rec.begin(LevelNewest)
 	rec.probeAll = true
 	recordValues(rec)
-	for _, name := range strings.Fields("string list set integers hash zset stream hll bloom json") {
+	for name := range strings.FieldsSeq("string list set integers hash zset stream hll bloom json") {
 		rec.must("MEMORY USAGE " + name + "600")
 		rec.must("COPY " + name + "600 copy REPLACE")
 		rec.must("RESTORE restored 0", rec.do("DUMP "+name+"3").Str, "REPLACE")
@@ -372,7 +372,7 @@ func recordSketches(rec *logRecorder) {
 	rec.do("TDIGEST.QUANTILE merged", countedArgs("0.#7", 100)...)
 	rec.do("TDIGEST.CDF td", countedArgs("#.3e-1", 100)...)
 	rec.do("TDIGEST.TRIMMED_MEAN td 0.13 0.87")
-	for _, key := range strings.Fields("cf cms0 topk td") {
+	for key := range strings.FieldsSeq("cf cms0 topk td") {
 		rec.do("MEMORY USAGE " + key)
 		rec.do("DUMP " + key)
 	}
@@ -434,7 +434,7 @@ func recordNumbers(rec *logRecorder) {
 
 func recordMath(rec *logRecorder) {
 	rec.begin(LevelNewest)
-	for _, f := range strings.Fields("acos asin atan atan2 cos cosh exp fmod log log10 pow sin sinh sqrt tan tanh") {
+	for f := range strings.FieldsSeq("acos asin atan atan2 cos cosh exp fmod log log10 pow sin sinh sqrt tan tanh") {
 		rec.must("EVAL", `local out = {}
 			for i = -20, 40 do out[#out + 1] = string.format('%.17g', math[ARGV[1]](i * i * i / 977, 0.37)) end
 			return out`, "0", f)
@@ -444,7 +444,7 @@ func recordMath(rec *logRecorder) {
 func recordPatterns(rec *logRecorder) {
 	rec.begin(LevelNewest)
 	texts := toJSON(rec.t, append(strings.Split(oddRunes, ""), "", "ab", "a\nb", "a{2}", "a b", "_", "1"))
-	for _, pattern := range strings.Fields(`\p{L} \PL \p{Lu} \p{Ll} (?i)\p{Lu} (?i)\P{Ll} \p{Mn} \p{Nd} \p{So} \p{Cn} \pC \pZ
+	for pattern := range strings.FieldsSeq(`\p{L} \PL \p{Lu} \p{Ll} (?i)\p{Lu} (?i)\P{Ll} \p{Mn} \p{Nd} \p{So} \p{Cn} \pC \pZ
 		\p{Han} \p{^Latin} \p{greek} \p{Garay} \p{Old_Italic} \p{Letter} \p{Assigned} \p{Any} (?i)\p{ASCII} \p{LC} [\pN\pS] [^\pL\d]
 		(?i)k (?i)s (?i)ß (?i)i (?i)σ (?i)\x{264} (?i)\x{19b} (?i)\x{390} (?i)\x{fb05} (?i)\x{a7d3} (?i)[\x{250}-\x{2af}]
 		(?i)[^\x{10d50}] (?i)\w (?i)\W (?i)[[:upper:]] (?i:A)b (?i)\QA\E \s \bb (?m)^b (?s)a.b ^$ a{2} a{,2} a{1001} a** a++

@@ -156,7 +156,7 @@ func TestClientKillStuck(t *testing.T) {
 		}
 	}()
 	testenv.Eventually(t, "replies pile up", func() bool {
-		for _, line := range strings.Split(text(t, admin, "CLIENT", "LIST"), "\n") {
+		for line := range strings.SplitSeq(text(t, admin, "CLIENT", "LIST"), "\n") {
 			if f := fields(line); f["events"] == "w" && f["obl"] != "0" {
 				return true
 			}

@@ -205,7 +205,7 @@ func TestGetKeysLikeRedis(t *testing.T) {
 	redis := must(respclient.Dial(startRedis(t)))
 	defer redis.Close()
 	ours := resptest.Start(t).Dial(t)
-	for _, line := range strings.Split(keyLines, "\n") {
+	for line := range strings.SplitSeq(keyLines, "\n") {
 		words := strings.Fields(line)
 		if resptest.Table().Get(words[0]) == nil {
 			continue

@@ -161,7 +161,7 @@ raft_differs_from:n1,n3
 // titles lists the section titles in a reply of INFO.
 func titles(text string) string {
 	var out []string
-	for _, l := range strings.Split(text, "\r\n") {
+	for l := range strings.SplitSeq(text, "\r\n") {
 		if title, ok := strings.CutPrefix(l, "# "); ok {
 			out = append(out, title)
 		}
@@ -189,7 +189,7 @@ func TestInfoSections(t *testing.T) {
 		if got := titles(text); got != want {
 			t.Errorf("INFO %s: %s, want %s", args, got, want)
 		}
-		for _, l := range strings.Split(text, "\r\n") {
+		for l := range strings.SplitSeq(text, "\r\n") {
 			if l != "" && !strings.HasPrefix(l, "# ") && !strings.Contains(l, ":") {
 				t.Errorf("INFO %s: odd line %q", args, l)
 			}
@@ -202,7 +202,7 @@ func TestInfoSections(t *testing.T) {
 
 // field finds a field of INFO.
 func field(text, name string) string {
-	for _, l := range strings.Split(text, "\r\n") {
+	for l := range strings.SplitSeq(text, "\r\n") {
 		if v, ok := strings.CutPrefix(l, name+":"); ok {
 			return v
 		}

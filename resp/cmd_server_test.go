@@ -200,7 +200,7 @@ func TestDebug(t *testing.T) {
 	expect(t, c, "-ERR unknown subcommand or wrong number of arguments for 'sleep'. Try DEBUG HELP.", "DEBUG", "sleep")
 	for _, proto := range []string{"2", "3"} {
 		text(t, c, "HELLO", proto)
-		for _, kind := range strings.Fields("string integer double bignum null array set map attrib verbatim true false") {
+		for kind := range strings.FieldsSeq("string integer double bignum null array set map attrib verbatim true false") {
 			if v, err := c.Do("DEBUG", "PROTOCOL", kind); err != nil || v.IsError() {
 				t.Errorf("%s: %v %v", kind, v, err)
 			}

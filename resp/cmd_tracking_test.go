@@ -114,7 +114,7 @@ func TestTrackingRedirected(t *testing.T) {
 func tracked(t *testing.T, c *respclient.Conn) string {
 	t.Helper()
 	var out []string
-	for _, line := range strings.Split(text(t, c, "INFO", "clients", "stats"), "\r\n") {
+	for line := range strings.SplitSeq(text(t, c, "INFO", "clients", "stats"), "\r\n") {
 		if name, n, ok := strings.Cut(line, ":"); ok && strings.HasPrefix(name, "tracking_") {
 			out = append(out, n)
 		}

@@ -234,7 +234,7 @@ func TestTheLargestClientIsEvicted(t *testing.T) {
 	}
 	memory := func() map[string]int {
 		sizes := map[string]int{}
-		for _, line := range strings.Split(strings.TrimSpace(text(t, admin, "CLIENT", "LIST")), "\n") {
+		for line := range strings.SplitSeq(strings.TrimSpace(text(t, admin, "CLIENT", "LIST")), "\n") {
 			f := fields(line)
 			sizes[f["name"]], _ = strconv.Atoi(f["tot-mem"])
 		}

@@ -135,7 +135,7 @@ func expectClosed(t *testing.T, c *respclient.Conn) {
 // fields reads a line of CLIENT LIST.
 func fields(line string) map[string]string {
 	m := map[string]string{}
-	for _, f := range strings.Fields(line) {
+	for f := range strings.FieldsSeq(line) {
 		k, v, _ := strings.Cut(f, "=")
 		m[k] = v
 	}

@@ -48,7 +48,7 @@ func TestUndoCommand(t *testing.T) {
 			w, args := wire.NewWriter(), [][]byte(nil)
 			w.SetProtocol(protocol)
 			want.reply(w)
-			for _, a := range strings.Fields(call) {
+			for a := range strings.FieldsSeq(call) {
 				args = append(args, []byte(a))
 			}
 			var got []string

@@ -65,7 +65,7 @@ func parseShebang(tx *engine.Tx, source string) (flags scriptFlags, rest, errTex
 		if !ok {
 			return 0, "", "ERR Unknown lua shebang option: " + w
 		}
-		for _, name := range strings.Split(list, ",") {
+		for name := range strings.SplitSeq(list, ",") {
 			f := flagByName(tx, name)
 			if f == 0 && name != "" {
 				return 0, "", "ERR Unexpected flag in script shebang: " + name

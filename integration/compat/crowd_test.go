@@ -178,7 +178,7 @@ func (c *crowd) state() (s crowdState) {
 	listed := map[string]map[string]string{}
 	for line := range strings.Lines(talk.MustDo(c.t, c.control, "CLIENT", "LIST").Str) {
 		fields := map[string]string{}
-		for _, f := range strings.Fields(line) {
+		for f := range strings.FieldsSeq(line) {
 			name, value, _ := strings.Cut(f, "=")
 			fields[name] = value
 		}

@@ -227,7 +227,7 @@ func (g *streamGenerator) next() []string {
 		form = streamForms[0]
 	}
 	var out []string
-	for _, w := range strings.Fields(form) {
+	for w := range strings.FieldsSeq(form) {
 		if w == "V" {
 			out = append(out, g.fields()...)
 			continue

@@ -352,7 +352,7 @@ type typeGenerator struct{ rng *rand.Rand }
 func (g *typeGenerator) next() []string {
 	form := typeForms[g.rng.IntN(len(typeForms))]
 	var out []string
-	for _, w := range strings.Fields(form) {
+	for w := range strings.FieldsSeq(form) {
 		out = append(out, g.word(w)...)
 	}
 	return out

@@ -166,7 +166,7 @@ func TestTroubleshootingQuotesMessages(t *testing.T) {
 		}
 		return err
 	}
-	for _, dir := range strings.Fields("cluster cmd fsm internal/app/clusterclient internal/app/node internal/app/proxy internal/app/tools resp transport") {
+	for dir := range strings.FieldsSeq("cluster cmd fsm internal/app/clusterclient internal/app/node internal/app/proxy internal/app/tools resp transport") {
 		testenv.Must(t, fs.WalkDir(os.DirFS(root), dir, collect))
 	}
 	_, sections, _ := strings.Cut(readPage(t, "docs/operate/TROUBLESHOOTING.md"), "\n### ")
@@ -198,7 +198,7 @@ func TestSourcesNamePagesThatExist(t *testing.T) {
 		}
 		return nil
 	}
-	for _, dir := range strings.Fields("Makefile cluster cmd deploy fsm integration internal resp scripts transport") {
+	for dir := range strings.FieldsSeq("Makefile cluster cmd deploy fsm integration internal resp scripts transport") {
 		if err := fs.WalkDir(os.DirFS(root), dir, check); err != nil {
 			t.Fatal(err)
 		}

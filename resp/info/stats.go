@@ -156,7 +156,7 @@ func (t *Text) LatencyStats(st *stats.Counters, cfg *config.Config) {
 
 // latencyPercentiles reads the setting, which was checked when it was set.
 func latencyPercentiles(setting string) (percentages []float64) {
-	for _, w := range strings.Fields(setting) {
+	for w := range strings.FieldsSeq(setting) {
 		if f, err := strconv.ParseFloat(w, 64); err == nil {
 			percentages = append(percentages, f)
 		}

@@ -2,6 +2,7 @@ package lua
 
 import (
 	"math"
+	"slices"
 	"strings"
 
 	"github.com/redoubtdb/redoubt/fsm/internal/lua/syntax"
@@ -49,7 +50,7 @@ func baseError(c *Call) {
 // level returns the position at stack level n, where 1 is the builtin's caller. Builtins have no position.
 func (c *Call) level(n int) string {
 	host := c.caller == nil
-	for at := len(c.t.frames) - 1; at >= 0; at-- {
+	for at, v := range slices.Backward(c.t.frames) {
 		if host {
 			n--
 		}
@@ -60,7 +61,7 @@ func (c *Call) level(n int) string {
 			caller := Coroutine{frames: c.t.frames[:at+1]}
 			return caller.where()
 		}
-		host = c.t.frames[at].fromBuiltin
+		host = v.fromBuiltin
 	}
 	return ""
 }

@@ -1,5 +1,7 @@
 package lua
 
+import "slices"
+
 import "github.com/redoubtdb/redoubt/fsm/internal/lua/syntax"
 
 // assign evaluates everything first, then assigns from the right to the left.
@@ -27,15 +29,15 @@ func (g *generator) assign(s *syntax.AssignStmt) {
 	}
 	first := g.free
 	g.values(s.Exprs, len(s.Targets))
-	for i := len(s.Targets) - 1; i >= 0; i-- {
+	for i, v := range slices.Backward(s.Targets) {
 		src := int32(first + i)
-		if ix, ok := s.Targets[i].(*syntax.IndexExpr); ok {
+		if ix, ok := v.(*syntax.IndexExpr); ok {
 			g.line = ix.Line
 			at := g.emit(instr{op: opSetTable, a: places[i].obj, b: places[i].key, c: src})
 			g.setNames(at, operandNames{b: describe(ix.Obj)})
 			continue
 		}
-		g.store(s.Targets[i], src)
+		g.store(v, src)
 	}
 }
 

@@ -2,6 +2,7 @@ package lua
 
 import (
 	"math"
+	"slices"
 	"strings"
 
 	"github.com/redoubtdb/redoubt/fsm/internal/stable/portable"
@@ -284,8 +285,8 @@ func (t *Coroutine) concatError(vs []Value, count int) {
 // joinable counts the strings and numbers at the end.
 func joinable(vs []Value) int {
 	n := 0
-	for i := len(vs) - 1; i >= 0; i-- {
-		if _, ok := vs[i].Str(); !ok && !vs[i].IsNumber() {
+	for _, v := range slices.Backward(vs) {
+		if _, ok := v.Str(); !ok && !v.IsNumber() {
 			break
 		}
 		n++

@@ -3,6 +3,7 @@ package archive
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 )
 
@@ -97,8 +98,8 @@ func (t *Timeline) Resolve(to Target) (Range, error) {
 	} else if to == (Target{}) {
 		return last, nil
 	}
-	for i := len(t.Ranges) - 1; i >= 0; i-- {
-		switch r := t.Ranges[i]; {
+	for _, r := range slices.Backward(t.Ranges) {
+		switch {
 		case !to.includes(r.From.Index, r.From.Time):
 			e.Later = r.From
 		case to.reachedBy(r.To):

@@ -47,7 +47,7 @@ type group struct {
 func redisGroups() []group {
 	var out []group
 	container := ""
-	for _, w := range strings.Fields(redisCommands) {
+	for w := range strings.FieldsSeq(redisCommands) {
 		if name, ok := strings.CutSuffix(w, ":"); ok {
 			out = append(out, group{name: name})
 			continue

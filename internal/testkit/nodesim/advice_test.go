@@ -43,7 +43,7 @@ func TestEachAdviceIsFollowed(t *testing.T) {
 func TestAdvicesKeepTheirPromises(t *testing.T) {
 	for state, ways := range advices {
 		for _, y := range ways {
-			for _, name := range strings.Fields(y.moves) {
+			for name := range strings.FieldsSeq(y.moves) {
 				t.Run(fmt.Sprint(name, ", ", y.words), func(t *testing.T) {
 					t.Parallel()
 					s := firstScenarioOf(name)

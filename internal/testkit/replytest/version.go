@@ -10,7 +10,7 @@ import (
 // version reads "7.4" or "7.0.15".
 func version(s string) ([]int, error) {
 	var v []int
-	for _, part := range strings.Split(s, ".") {
+	for part := range strings.SplitSeq(s, ".") {
 		n, err := strconv.Atoi(part)
 		if err != nil || n < 0 {
 			return nil, fmt.Errorf("invalid version %q", s)

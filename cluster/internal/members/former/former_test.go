@@ -17,7 +17,7 @@ import (
 // dash is an entry of Raft's own, and a question mark a tick that is cut short.
 func logOf(text string) (entries []*raft.Log) {
 	kinds := map[rune]fsm.EntryKind{'s': fsm.EntryTermStart, 'w': fsm.EntryCalls, '.': fsm.EntryTick, '?': fsm.EntryTick}
-	for _, word := range strings.Fields(text) {
+	for word := range strings.FieldsSeq(text) {
 		for _, kind := range "s" + word[3:] {
 			index := uint64(len(entries) + 1)
 			data := fsm.AppendEntryHeader(nil, fsm.EntryHeader{Kind: kinds[kind], Seed: uint64(word[1])<<32 | index})

@@ -41,7 +41,7 @@ func TestMeaningIsFixed(t *testing.T) {
 
 // Package regexp must not be the one that refuses what a later release may accept.
 func TestNewerSyntaxIsNotPassedOn(t *testing.T) {
-	for _, source := range strings.Fields(`\p{Garay} \p{Old_Italic} (?<=a)b (?<!a)b (?=a) (?x)a (?#c) \h \R \1 \Z [\e] [[:foo:]]`) {
+	for source := range strings.FieldsSeq(`\p{Garay} \p{Old_Italic} (?<=a)b (?<!a)b (?=a) (?x)a (?#c) \h \R \1 \Z [\e] [[:foo:]]`) {
 		if tr := translate(source); !tr.failed {
 			t.Errorf("%s becomes %s", source, tr.out.String())
 		}
@@ -117,7 +117,7 @@ func TestLargeClassesAreShared(t *testing.T) {
 }
 
 func FuzzAsInGo(f *testing.F) {
-	for _, source := range strings.Fields(`a(?i)* a*(?i)* a*\Q\E* a{\x32} a{\Q2\E} ((?i)a)a (?i:a)|b a|(?i)b|c (?i)a.|Ab []a] [^]] [a-] [\d-a] (?i))`) {
+	for source := range strings.FieldsSeq(`a(?i)* a*(?i)* a*\Q\E* a{\x32} a{\Q2\E} ((?i)a)a (?i:a)|b a|(?i)b|c (?i)a.|Ab []a] [^]] [a-] [\d-a] (?i))`) {
 		f.Add(source, "Aa{2}]B")
 	}
 	f.Fuzz(func(t *testing.T, source, text string) {

@@ -1,5 +1,7 @@
 package geohash
 
+import "slices"
+
 import "math"
 
 // These functions use only sums, products and square roots in a fixed order, so every processor computes the same bits.
@@ -62,8 +64,8 @@ var (
 // horner is terms[0] + terms[1]*z + terms[2]*z*z...
 func horner(terms []float64, z float64) float64 {
 	sum := 0.0
-	for i := len(terms) - 1; i >= 0; i-- {
-		sum = mul(sum, z) + terms[i]
+	for _, term := range slices.Backward(terms) {
+		sum = mul(sum, z) + term
 	}
 	return sum
 }

@@ -3,6 +3,7 @@ package relay
 import (
 	"cmp"
 	"log/slog"
+	"slices"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -196,10 +197,10 @@ func (p *linkPool) take(user string, now time.Time) heldLink {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	idle := p.idle[user]
-	for last := len(idle) - 1; last >= 0; last-- {
-		if now.Sub(idle[last].used) < linkIdleMax {
+	for last, i := range slices.Backward(idle) {
+		if now.Sub(i.used) < linkIdleMax {
 			p.idle[user] = idle[:last]
-			return idle[last]
+			return i
 		}
 	}
 	delete(p.idle, user)

@@ -59,7 +59,7 @@ func parseCalendar(text string) (c calendarTime, ok bool) {
 		}
 		text = strings.Replace(text, "|", "", 1)
 	}
-	for _, word := range strings.Fields(strings.ReplaceAll(text, ",", " ")) {
+	for word := range strings.FieldsSeq(strings.ReplaceAll(text, ",", " ")) {
 		if !c.setWord(word) {
 			return c, false
 		}

@@ -2,6 +2,8 @@
 // (docs/build/FEEDS.md): the names of their streams, the vocabulary of their records, and their status.
 package changefeed
 
+import "slices"
+
 import "strings"
 
 const (
@@ -33,12 +35,7 @@ func IsStreamName(arg []byte) bool {
 
 // Mentioned reports whether any argument of a call could name a feed's stream. It is cheap enough for every call.
 func Mentioned(args [][]byte) bool {
-	for _, arg := range args {
-		if IsStreamName(arg) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(args, IsStreamName)
 }
 
 // The values of a record's field "op".

@@ -88,7 +88,7 @@ func limit(text string) Values {
 //	+d, -a  a voter joins or leaves
 func (s *story) tell(steps string) {
 	s.t.Helper()
-	for _, step := range strings.Fields(steps) {
+	for step := range strings.FieldsSeq(steps) {
 		node, text := step[:1], step[min(2, len(step)):]
 		switch {
 		case strings.HasPrefix(step, "set="):

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -82,10 +83,8 @@ func settle() { time.Sleep(2 * time.Second) }
 
 func (w *world) fail(err error, ops ...s3test.Op) {
 	w.store.SetFault(func(_ context.Context, op s3test.Op, _ string) error {
-		for _, o := range ops {
-			if o == op {
-				return err
-			}
+		if slices.Contains(ops, op) {
+			return err
 		}
 		return nil
 	})

@@ -80,7 +80,7 @@ func (e Env) replconf(w *wire.Writer, args [][]byte) {
 			o.PSync2 = o.PSync2 || command.IsWord(value, "psync2")
 		case "rdb-filter-only":
 			o.RDBNoData, o.RDBFunctions = true, false
-			for _, what := range bytes.Fields(value) {
+			for what := range bytes.FieldsSeq(value) {
 				if !command.IsWord(what, "functions") {
 					w.Error("ERR Unsupported rdb-filter-only option: " + commands.Clip(what))
 					return

@@ -90,7 +90,7 @@ func roleWords(r info.Role) string {
 	w := wire.NewWriter()
 	r.WriteReply(w)
 	var words []string
-	for _, line := range strings.Fields(string(w.Bytes())) {
+	for line := range strings.FieldsSeq(string(w.Bytes())) {
 		if line[0] != '*' && line[0] != '$' {
 			words = append(words, strings.TrimPrefix(line, ":"))
 		}
