@@ -66,7 +66,7 @@ func (n *Node) Status() NodeStatus {
 		st.StillMillis = n.health.Progress.StillFor().Milliseconds()
 	}
 	st.Witness = n.cfg.Witness
-	// Nodes and tools of older builds know nothing of Stuck, but call no node healthy that is loading.
+	// No node or tool calls a member healthy that is loading, so a stuck node says that too.
 	st.Loading = st.Loading || st.Stuck != nil || n.health.Progress.Receiving()
 	if indexing := n.cfg.Directory.Indexing; indexing != nil {
 		st.Indexing = indexing()

@@ -39,7 +39,7 @@ type pullResponse struct {
 	Batch  slots.Batch `json:"batch"`
 	// Refusal is a permanent error, which the target does not retry.
 	Refusal string `json:"refusal,omitempty"`
-	// Memory is the size of the slots' keys. Only the first batch has it, and older versions omit it.
+	// Memory is the size of the slots' keys. Only the first batch has it.
 	Memory int64 `json:"memory,omitempty"`
 	// Time is the source's log time when it responded, and asked the target's when it sent the request.
 	Time  int64 `json:"time_ms,omitempty"`

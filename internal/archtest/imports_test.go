@@ -87,9 +87,14 @@ func mayImport(from, to string) bool {
 	return fromGroup != "" && toGroup != "" && (fromGroup == toGroup || fromFloor < toFloor)
 }
 
+// isFloorComment reports whether a file only describes a folder of several groups.
+func isFloorComment(f file) bool {
+	return len(f.tree.Decls) == 0 && (f.dir == "internal/app" || f.dir == "internal/middle")
+}
+
 func TestImportsRunDown(t *testing.T) {
 	for _, f := range sources(t, ".") {
-		if group, _ := groupOf(f.dir); group == "" && !within(f.dir, testkit) {
+		if group, _ := groupOf(f.dir); group == "" && !within(f.dir, testkit) && !isFloorComment(f) {
 			t.Errorf("%s is on no floor: move it into one of the groups", f.dir)
 			continue
 		}

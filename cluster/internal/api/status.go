@@ -44,7 +44,7 @@ type NodeStatus struct {
 	UptimeSeconds     int64  `json:"uptime_s"`
 	ClusterID         string `json:"cluster_id"`
 	ClockMillis       int64  `json:"clock_ms"`
-	// StartedMillis is when the process started, which reveals a restart. Older nodes omit it.
+	// StartedMillis is when the process started, which reveals a restart.
 	StartedMillis int64 `json:"started_ms,omitempty"`
 	// LogTimeAheadMillis is how far log time is ahead of the clocks; see Node.LogTimeAhead.
 	LogTimeAheadMillis int64 `json:"log_time_ahead_ms"`
@@ -52,13 +52,12 @@ type NodeStatus struct {
 	DiskFreeBytes uint64 `json:"disk_free_bytes"`
 	DiskLow       bool   `json:"disk_short"`
 	// DiskSlow is set while the disk's writes keep taking long. DiskStallMillis is the longest recent one that did, or
-	// 0. Older nodes omit both.
+	// 0.
 	DiskSlow        bool  `json:"disk_slow,omitempty"`
 	DiskStallMillis int64 `json:"disk_stall_ms,omitempty"`
-	// TakesEntries is set while the node has enough space to accept a leader's entries. Older nodes omit it.
+	// TakesEntries is set while the node has enough space to accept a leader's entries.
 	TakesEntries bool `json:"takes_entries,omitempty"`
-	// LogSync is the fsync policy: "always", "everysec", "no", or "memory" if the directory is not on a disk. Older
-	// nodes omit it.
+	// LogSync is the fsync policy: "always", "everysec", "no", or "memory" if the directory is not on a disk.
 	LogSync string `json:"log_sync,omitempty"`
 	// Diverged lists the members whose data differed from this node's at the last consistency check.
 	Diverged []string `json:"differs,omitempty"`
@@ -66,18 +65,16 @@ type NodeStatus struct {
 	// a recent start of so many voters from old copies that writes may be lost.
 	OldCopy  string `json:"old_copy,omitempty"`
 	Rollback string `json:"rollback,omitempty"`
-	// Loading is set while a follower has not caught up since its start, gets a snapshot or is stuck. Older nodes omit
-	// it.
+	// Loading is set while a follower has not caught up since its start, gets a snapshot or is stuck.
 	Loading bool `json:"loading,omitempty"`
-	// Stuck is nil unless the node is. Without TellsStuck the node cannot judge that. Older nodes omit both, and
-	// Witness.
+	// Stuck is nil unless the node is. Without TellsStuck the node cannot judge that.
 	Stuck      *Stuck `json:"stuck,omitempty"`
 	TellsStuck bool   `json:"tells_stuck,omitempty"`
 	Witness    bool   `json:"witness,omitempty"`
-	// StillMillis is how long a node that cannot judge whether it is stuck has not advanced. Older nodes omit it.
+	// StillMillis is how long a node that cannot judge whether it is stuck has not advanced.
 	StillMillis int64 `json:"still_ms,omitempty"`
 	// Misplaced, if not empty, says why a restart would not find the node's data directory as it is. If the State is
-	// "failed", the node stays alive with its data in memory. Older nodes omit it.
+	// "failed", the node stays alive with its data in memory.
 	Misplaced string `json:"misplaced,omitempty"`
 	// Indexing is set while the node builds its search indexes after its start, so that searches wait or are slow.
 	Indexing bool `json:"indexing,omitempty"`
@@ -96,23 +93,21 @@ type NodeStatus struct {
 	// IgnoredSettings explains to an operator what the node was started with that is not in effect.
 	IgnoredSettings []string `json:"ignored_settings,omitempty"`
 	// Parked is the entry that the node does not apply because it has died in it, or nil.
-	Parked *ParkedEntry `json:"parked,omitempty"`
-	// Stopping is omitted by older nodes.
-	Stopping StopStage `json:"stopping,omitempty"`
+	Parked   *ParkedEntry `json:"parked,omitempty"`
+	Stopping StopStage    `json:"stopping,omitempty"`
 	// Archive is nil if the node has none.
 	Archive *upload.Status `json:"archive,omitempty"`
-	// Site is set in the answers that make up a ClusterStatus, except by older nodes.
+	// Site is set in the answers that make up a ClusterStatus.
 	Site *SiteReport `json:"site,omitempty"`
 	// Settings is likewise set only there. It has those that act on the whole cluster while the node leads, by name.
 	Settings map[string]Setting `json:"settings,omitempty"`
 	// Findings is likewise set only there. It has those that the node can make alone.
 	Findings []finding.Finding `json:"findings,omitempty"`
-	// Bootstraps is set if the node would begin a cluster on an empty directory, unless it hears of one. Older nodes
-	// omit it.
+	// Bootstraps is set if the node would begin a cluster on an empty directory, unless it hears of one.
 	Bootstraps bool `json:"bootstraps,omitempty"`
-	// Failure is the fatal error of a node whose state is "failed". Older nodes omit it.
+	// Failure is the fatal error of a node whose state is "failed".
 	Failure string `json:"failure,omitempty"`
-	// Failover is INFO's master_failover_state. Older nodes omit it.
+	// Failover is INFO's master_failover_state.
 	Failover string `json:"failover,omitempty"`
 	// Feeds is likewise set only there.
 	Feeds []changefeed.Status `json:"feeds,omitempty"`
@@ -132,9 +127,9 @@ type MemberStatus struct {
 	Zone     string `json:"zone,omitempty"`
 	// TLSPort is the port for TLS clients if the node has one beside that of RespAddr.
 	TLSPort int `json:"tls_port,omitempty"`
-	// Instance names the member's data directory, as the log of the node that was asked has it. Older nodes omit it.
+	// Instance names the member's data directory, as the log of the node that was asked has it.
 	Instance string `json:"instance,omitempty"`
-	// Log is nil if the node did not respond, or is an older one.
+	// Log is nil if the node did not respond.
 	Log *LogEnd `json:"log,omitempty"`
 	// Witness is set if the node votes but serves no clients.
 	Witness bool `json:"witness"`
@@ -170,9 +165,9 @@ type MemberStatus struct {
 	Problems []string `json:"problems,omitempty"`
 	// Bootstraps is that of NodeStatus. It does not count among the Problems.
 	Bootstraps bool `json:"bootstraps,omitempty"`
-	// Failure is the fatal error of a node whose state is "failed". Older nodes omit it.
+	// Failure is the fatal error of a node whose state is "failed".
 	Failure string `json:"failure,omitempty"`
-	// Failover is INFO's master_failover_state. Older nodes omit it.
+	// Failover is INFO's master_failover_state.
 	Failover string `json:"failover,omitempty"`
 	// Findings are those of its Problems that do not stop the cluster now, but may once the node leads or restarts.
 	Findings []finding.Finding `json:"findings,omitempty"`
@@ -236,8 +231,7 @@ type ClusterStatus struct {
 	// JoinFailure is only set on a node without a cluster. It says what keeps the node from joining or forming one.
 	JoinFailure string `json:"join_failure,omitempty"`
 	// Process is a random id of the process that was asked, by which two copies of one data directory differ.
-	// SupportedLevel is the highest fsm.Level of its build, and Life is its state in the table of docs/adr/0055. Older
-	// nodes omit all three.
+	// SupportedLevel is the highest fsm.Level of its build, and Life is its state in the table of docs/adr/0055.
 	Life           string `json:"life,omitempty"`
 	Process        string `json:"process,omitempty"`
 	SupportedLevel uint32 `json:"supported_level,omitempty"`
@@ -280,7 +274,7 @@ type Certificate struct {
 	DaysLeft int `json:"days_left"`
 	// Soon is set if the certificate should be replaced now.
 	Soon bool `json:"expires_soon,omitempty"`
-	// RenewBy is the time from which Soon is set. Older nodes leave it zero.
+	// RenewBy is the time from which Soon is set.
 	RenewBy time.Time `json:"renew_by,omitzero"`
 	// Obsolete marks an expired CA that has signed none of the node's certificates. It calls for no action.
 	Obsolete bool `json:"obsolete,omitempty"`

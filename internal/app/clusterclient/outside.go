@@ -11,7 +11,7 @@ func WhyOutside(st *cluster.ClusterStatus) string {
 	return fmt.Sprintf("node %s is not in a cluster yet%s", st.NodeID, joinFailure(st))
 }
 
-// joinFailure ends a sentence with the node's reason. An older node gives none, nor does one that has just started.
+// joinFailure ends a sentence with the node's reason. A node that has just started gives none.
 func joinFailure(st *cluster.ClusterStatus) string {
 	if st.JoinFailure == "" {
 		return ""

@@ -238,10 +238,8 @@ func (r *Running) Run(ctx context.Context, q Query, search SearchFunc) (Answer, 
 		return r.piece(q.ID, *q.PieceAt)
 	}
 	presence := new(atomic.Uint32)
-	if q.ID != 0 { // Older builds send none.
-		r.byID.Store(q.ID, presence)
-		defer r.byID.CompareAndDelete(q.ID, presence)
-	}
+	r.byID.Store(q.ID, presence)
+	defer r.byID.CompareAndDelete(q.ID, presence)
 	who := caller.Caller{
 		DB: q.DB, Restricted: q.Restricted, Format: q.Format, Wanted: q.Wanted,
 		Probe: func() caller.Presence { return caller.Presence(presence.Load()) },

@@ -18,7 +18,7 @@ func evaluateFindings(out *api.ClusterStatus, answers []*api.NodeStatus) {
 	var announced []finding.Announcement
 	for _, m := range out.Members {
 		if a := answerOf(m.ID, answers); a != nil {
-			a.Witness = a.Witness || m.Witness // An older node does not say so itself.
+			a.Witness = a.Witness || m.Witness
 			nodes = append(nodes, a)
 			announced = append(announced, finding.Announcement{Node: m.ID, Addr: m.RespAddr, TLSPort: m.TLSPort, Witness: a.Witness})
 		}

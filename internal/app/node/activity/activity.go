@@ -26,7 +26,7 @@ type Report struct {
 	TLSStandalonePort int64  `json:"tls_standalone_port,omitempty"`
 	Links             int64  `json:"links,omitempty"` // of all proxies of the cluster
 	Audit             []Line `json:"audit,omitempty"`
-	// Proxies has those that are connected to the member. Nodes up to 1.1.0 omit it.
+	// Proxies has those that are connected to the member.
 	Proxies []clientuse.Connected `json:"proxies,omitempty"`
 }
 

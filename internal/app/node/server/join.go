@@ -144,8 +144,7 @@ func (m *memberClient) cure() string {
 		return "give this node the cluster's requirepass as its own or as masterauth, or set masteruser to a user that has masterauth as its password " +
 			"and the rights +psync +replconf +ping"
 	}
-	return fmt.Sprintf("on the cluster, run ACL SETUSER %s on >MASTERAUTH +psync +replconf +ping with this node's masterauth; "+
-		"members of an older version also need +redoubt|status +redoubt|admin", user)
+	return fmt.Sprintf("on the cluster, run ACL SETUSER %s on >MASTERAUTH +psync +replconf +ping with this node's masterauth", user)
 }
 
 func (m *memberClient) send(ctx context.Context, addr, serverName string, words []string) (respclient.Value, error) {

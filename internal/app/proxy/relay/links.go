@@ -197,10 +197,10 @@ func (p *linkPool) take(user string, now time.Time) heldLink {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	idle := p.idle[user]
-	for last, i := range slices.Backward(idle) {
-		if now.Sub(i.used) < linkIdleMax {
+	for last, l := range slices.Backward(idle) {
+		if now.Sub(l.used) < linkIdleMax {
 			p.idle[user] = idle[:last]
-			return i
+			return l
 		}
 	}
 	delete(p.idle, user)

@@ -54,11 +54,11 @@ type node struct {
 
 // number returns a numeric field of INFO.
 func (n *node) number(field string) int64 {
-	v, _ := strconv.ParseInt(n.info[field], 10, 64) // An older node may lack the field, which then counts as 0.
+	v, _ := strconv.ParseInt(n.info[field], 10, 64) // A field that is missing counts as 0.
 	return v
 }
 
-// servesPlainText reports whether clients can reach the data without TLS. An older node lacks some ports.
+// servesPlainText reports whether clients can reach the data without TLS.
 func (n *node) servesPlainText() bool {
 	isOpen := func(port string) bool { return cmp.Or(n.settings[port], "0") != "0" }
 	return n.settings["port"] != "0" || isOpen("standalone-port") || isOpen("http-api-port")

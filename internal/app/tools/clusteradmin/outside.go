@@ -17,7 +17,7 @@ import (
 )
 
 // The findings in this file need a view from outside, because a node knows neither the members of other shards nor
-// any clock but those of its own. They also cover what a node of an older build does not report.
+// any clock but those of its own.
 
 // aheadOfToolMax is generous, because nothing vouches for the clock of the machine that runs the check.
 const aheadOfToolMax = time.Hour

@@ -11,7 +11,7 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/text/terminal"
 )
 
-// A status calls a member stuck only after some seconds, and that of an older build never does. So the tools that vouch
+// A status calls a member stuck only after some seconds. So the tools that vouch
 // for a cluster do not rest on one status: they want to see each member that was behind in it advance.
 
 // laggard returns why a status does not show that all members have advanced which were behind in an earlier one, or "".

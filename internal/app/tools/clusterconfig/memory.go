@@ -59,7 +59,7 @@ func (s *session) readMemory(ctx context.Context) (memory, error) {
 
 func parseMemory(info map[string]string) memory {
 	number := func(name string) int64 {
-		n, _ := strconv.ParseInt(info[name], 10, 64) // A field that an older node lacks counts as 0.
+		n, _ := strconv.ParseInt(info[name], 10, 64) // A field that is missing counts as 0.
 		return n
 	}
 	m := memory{used: number("used_memory"), limit: number("maxmemory")}

@@ -63,7 +63,7 @@ func ReadUsage(ctx context.Context, shard *clusterclient.Admin) (Usage, error) {
 	fields, err := countedInfo(ctx, shard)
 	cache, _ := cachekeys.Parse(strings.Fields(fields[cachekeys.RuleField])...) // A newer node's rule counts as none.
 	number := func(field string) int64 {
-		n, _ := strconv.ParseInt(fields[field], 10, 64) // An older node lacks some fields.
+		n, _ := strconv.ParseInt(fields[field], 10, 64) // A field that is missing counts as 0.
 		return n
 	}
 	setting, budget := number("maxmemory"), number("maxmemory_budget")

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -50,7 +49,7 @@ func askClients(ctx context.Context, a *clusterclient.Admin, shards ...slots.Sha
 func (c *clients) add(reply string) error {
 	var use struct {
 		slots.ClientUse
-		*clientuse.Ports
+		clientuse.Ports
 	}
 	if err := json.Unmarshal([]byte(reply), &use); err != nil {
 		return err
@@ -60,19 +59,12 @@ func (c *clients) add(reply string) error {
 	}
 	c.Using = append(c.Using, use.Using...)
 	c.Asking = append(c.Asking, use.Asking...)
-	if use.Ports == nil {
-		return errors.New("its version does not list proxies, standalone clients and HTTP clients, ALL OF WHICH WILL FAIL")
-	}
 	c.Standalone = append(c.Standalone, use.Standalone...)
 	c.HTTP = append(c.HTTP, use.HTTP...)
 	c.Refused = append(c.Refused, use.Refused...)
 	c.Proxies = append(c.Proxies, use.Proxies...)
 	for habit, hosts := range use.Unshardable {
 		c.Unshardable[habit] = append(c.Unshardable[habit], hosts...)
-	}
-	if use.Unshardable == nil && len(use.Proxies) > 0 {
-		return errors.New("its version does not list the applications behind proxies that use CLIENT TRACKING, " +
-			"CLIENT REPLY or MONITOR, which may fail")
 	}
 	return nil
 }

@@ -31,7 +31,7 @@ type Ports struct {
 	// Proxies has only those that are connected, as every running one is.
 	Proxies []Proxy `json:"proxies"`
 	// Unshardable has what applications do that a proxy refuses with shards, such as "MONITOR", with the hosts of their
-	// proxies. It is nil only in the reply of a node of 1.1.0 or older, which does not record that.
+	// proxies. A tool of 1.2.0 takes nil for the answer of an older node, so the map is never nil.
 	Unshardable map[string][]string `json:"unshardable"`
 	// Refused has the last one that was refused because there are shards, if that was within RefusalSpan.
 	Refused []string `json:"refused_hosts,omitempty"`
@@ -48,6 +48,6 @@ type Proxy struct {
 	// tell.
 	SlowPipelines bool `json:"slow_pipelines,omitempty"`
 	// About is set only for the connection on which a proxy probes the node, and points to the zero value if the proxy
-	// does not introduce itself. Nodes up to 1.1.0 omit it.
+	// does not introduce itself.
 	About *link.About `json:"about,omitempty"`
 }

@@ -12,7 +12,7 @@ type Connected struct {
 	// Host is the address from which a node has seen it connect.
 	Host string `json:"host"`
 	TLS  bool   `json:"tls"`
-	// About is zero if the proxy or the nodes are of 1.1.0 or older, or if the proxy has no login. Several such proxies
+	// About is zero if the proxy is of 1.1.0 or older, or if the proxy has no login. Several such proxies
 	// on one host look like one.
 	link.About
 }

@@ -58,7 +58,7 @@ type Status struct {
 	UploadedBytes uint64 `json:"uploaded_bytes"`
 }
 
-// Evidence is what the claims of a Status rest on. Leaders of older builds report none.
+// Evidence is what the claims of a Status rest on.
 type Evidence struct {
 	// Listed is when the archive was last listed. Unlisted is set if an attempt has failed since.
 	Listed   int64 `json:"listed_ms,omitempty"`
@@ -88,7 +88,7 @@ type Evidence struct {
 	DrillFailed int64         `json:"drill_failed_ms,omitempty"`
 }
 
-// Settings are those that the leader follows, of all that the members have. Leaders of older builds report none.
+// Settings are those that the leader follows, of all that the members have.
 type Settings struct {
 	// Retention is the longest one, and RetentionOf the node whose setting it is.
 	Retention   time.Duration `json:"retention_ns"`
