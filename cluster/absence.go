@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// An absenceTracker knows whether a follower has caught up since it was last frozen or cut off. Until it has, it may need
-// a snapshot, which would leave the outcome of every write that it has forwarded unknown.
+// An absenceTracker knows whether a follower has caught up since it was last frozen or cut off. Until it has, it may
+// need a snapshot, which would leave the outcome of every write that it has forwarded unknown.
 
 // frozenGapMin is the gap between two ticks from which the process counts as having been frozen.
 const frozenGapMin = time.Second

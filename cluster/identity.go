@@ -151,8 +151,8 @@ func (d *Directory) explain() (state, why string) {
 	return d.Explain()
 }
 
-// levelMin returns the lowest level at which the node serves. Only a test's imitation of an old build supports less than
-// release.LevelMin.
+// levelMin returns the lowest level at which the node serves. Only a test's imitation of an old build supports less
+// than release.LevelMin.
 func (c *Config) levelMin() fsm.Level { return min(release.LevelMin, c.Level) }
 
 // levelMax returns the highest level that the node may give its cluster now.

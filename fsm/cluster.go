@@ -66,8 +66,8 @@ type Recovery struct {
 	ClusterID string `json:"cluster_id"`
 	// Incarnation is the incarnation that a shard takes as it fences itself. See slots.NewIncarnation.
 	Incarnation uint64 `json:"age,omitempty"`
-	// Voters, if not nil, names the members that are to vote. The others become standbys, from release.LevelZones on. It is a
-	// pointer so that programs can compare a Recovery.
+	// Voters, if not nil, names the members that are to vote. The others become standbys, from release.LevelZones on.
+	// It is a pointer so that programs can compare a Recovery.
 	Voters *[]string `json:"voters,omitempty"`
 }
 

@@ -12,9 +12,9 @@ import (
 // Serving a blocked client takes a commit, not microseconds as in Redis, and a client that disconnects meanwhile would
 // lose the element. So the server offers the cluster to put it back (docs/adr/0017).
 
-// undoCommand returns the command that puts back what a blocking command took, given its encoded reply. Its first argument
-// is the key. It returns nil if nothing was taken, or if nothing is lost, because the elements are in the destination
-// of a move or pending in a consumer group.
+// undoCommand returns the command that puts back what a blocking command took, given its encoded reply. Its first
+// argument is the key. It returns nil if nothing was taken, or if nothing is lost, because the elements are in the
+// destination of a move or pending in a consumer group.
 func undoCommand(name string, args [][]byte, reply []byte) (call [][]byte) {
 	decoded := wire.NewCapture()
 	wire.Replay(reply, decoded)

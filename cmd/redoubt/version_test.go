@@ -53,7 +53,7 @@ func TestCopiesOfTheVersion(t *testing.T) {
 			t.Errorf("%s has another version than %s; run make rewrite", file, release)
 		}
 	}
-	for file, entry := range map[string]string{"CHANGELOG.md": "\n## " + release + "\n", "docs/operate/UPGRADING.md": "\n| " + release + " |"} {
+	for file, entry := range map[string]string{"CHANGELOG.md": "\n## " + release + "\n", "docs/internals/FORMATS.md": "\n| " + release + " |"} {
 		if !strings.Contains(testenv.ReadText(t, "../../"+file), entry) {
 			t.Errorf("%s lacks the release %s", file, release)
 		}

@@ -106,7 +106,7 @@ metadata:
     app.kubernetes.io/name: redoubt
     app.kubernetes.io/version: 1.3.0
   annotations:
-    checksum/pod: d80c5efea7eff3a027c6302b62197b4c87fd73fd28b3e14d1625cc8417a82191
+    checksum/pod: 030658f3c7ff908ff2a5670f5684d957827c006fc9aee45dc242f2a8136e0d81
     redoubt/chart: redoubt
 spec:
   serviceName: redoubt-nodes
@@ -184,6 +184,7 @@ spec:
             - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
             - {"name":"ZONE","valueFrom":{"fieldRef":{"fieldPath":"metadata.labels['topology.kubernetes.io/zone']"}}}
             - {"name":"REDOUBT_PASSWORD_FILE","value":"/settings/requirepass"}
+            - {"name":"REDOUBT_PASSWORD_KEEP_NEWLINE","value":"yes"}
           volumeMounts:
             - {name: data, mountPath: /data}
             - {"mountPath":"/tmp","name":"redoubt-tmp"}

@@ -88,7 +88,7 @@ func mayImport(from, to string) bool {
 }
 
 // isFloorComment reports whether a file only describes a folder of several groups.
-func isFloorComment(f file) bool {
+func isFloorComment(f *file) bool {
 	return len(f.tree.Decls) == 0 && (f.dir == "internal/app" || f.dir == "internal/middle")
 }
 

@@ -123,7 +123,8 @@ func Start(cfg Config) (*Proxy, error) {
 	return p, nil
 }
 
-// noteLinks is told of a node that shows its links. That node has taken the proxy's login, so it will show the shards too.
+// noteLinks is told of a node that shows its links. That node has taken the proxy's login, so it will show the shards
+// too.
 func (p *Proxy) noteLinks() {
 	p.shared.NoteLinks()
 	p.shared.Routes.Store(true)

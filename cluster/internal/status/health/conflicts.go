@@ -11,7 +11,8 @@ import (
 // A ConflictBoard remembers the signs that two clusters, or two histories of one, serve side by side.
 //
 // A node cannot know which side its clients should use, so it keeps serving. It says what it has seen in its log, and
-// in its status for as long as it keeps seeing it. All methods of ConflictBoard are safe for concurrent use, and do not block.
+// in its status for as long as it keeps seeing it. All methods of ConflictBoard are safe for concurrent use, and do not
+// block.
 
 const (
 	// shownFor is several times the longest pause between two calls of a node that looks for its peers.

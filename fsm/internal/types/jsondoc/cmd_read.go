@@ -181,8 +181,8 @@ type inspection struct {
 	reply func(q *request, v jsonval.Value)
 	// stepsPerByte is not 0 if reply goes through the value.
 	stepsPerByte int
-	// charge replaces stepsPerByte from release.LevelJSONCharges on, if reply needs only a part of the value. It runs for every
-	// match before the reply begins, because the call may still fail.
+	// charge replaces stepsPerByte from release.LevelJSONCharges on, if reply needs only a part of the value. It runs
+	// for every match before the reply begins, because the call may still fail.
 	charge func(q *request, v jsonval.Value) error
 	// noKey is the error for a JSONPath. The others are for a legacy path.
 	noKey, legacyNoKey, noPath, otherKind error

@@ -31,7 +31,8 @@ func (m *multiRange) answerGroups(rd *reading, c *command.Call) {
 	}
 }
 
-// answerGroupsUnfolded holds the samples of all series at once. Below release.LevelSeriesBatches, an entry must be charged for that.
+// answerGroupsUnfolded holds the samples of all series at once. Below release.LevelSeriesBatches, an entry must be
+// charged for that.
 func (m *multiRange) answerGroupsUnfolded(rd *reading, c *command.Call) {
 	each := m.query
 	if each.order == samples.Descending {

@@ -16,8 +16,8 @@ import (
 // This file explains to an operator why a leader refuses ordinary writes. It covers the causes that last until
 // somebody acts, and decides nothing.
 
-// explainWriteRefusal returns the error that writes get, its cause and the way out. It returns "" if the node accepts writes, and
-// if it does not lead.
+// explainWriteRefusal returns the error that writes get, its cause and the way out. It returns "" if the node accepts
+// writes, and if it does not lead.
 func explainWriteRefusal(n *cluster.Node, cfg *config.Config) string {
 	m := n.Machine()
 	switch diskErr := n.WriteError(); {

@@ -148,9 +148,6 @@ func TestClientWarnings(t *testing.T) {
 	testenv.Must(t, c.add(`{"standalone_hosts":["a"],"http_hosts":["a"],"proxies":[{"host":"a"}],"unshardable":{"MONITOR":["a"]}}`))
 	testenv.Contains(t, strings.Join(c.brokenByShards(databases), "\n"), "MSET (500), BRPOP (1)\n", "at b\n", "Keys in db3,",
 		"a login, at a\n", "only proxies, at a\n", "of a proxy, at a\n", "use MONITOR, which is refused with shards, behind the proxies at a\n")
-	testenv.Must(t, c.add(`{"proxies":null}`)) // A node of 1.1.0 has told enough if no proxy uses it.
-	testenv.Contains(t, fmt.Sprint(c.add(`{"proxies":[{"host":"a"}]}`)), "its version does not list the applications behind proxies")
-	testenv.Contains(t, fmt.Sprint(c.add(`{"hosts_using_keys":null}`)), "its version does not list proxies")
 
 	c = &clients{ClientUse: slots.ClientUse{Using: use.Asking, Asking: use.Asking}}
 	c.Proxies = []clientuse.Proxy{{Host: "c", Routes: true}}

@@ -1,6 +1,7 @@
 // Package restorerecord defines the record that a shard keeps of a restore. The record lets an interrupted restore go
 // on without repeating a write (ADR 77). The state machine stores the records (fsm/internal/bulk/restoreonce), and the
-// tool reads them (internal/app/tools/pitr/keys_record.go). This package has the types and limits that both need, and no state.
+// tool reads them (internal/app/tools/pitr/keys_record.go). This package has the types and limits that both need, and
+// no state.
 //
 // "redoubt restore --only-missing --as" brings back the old values of chosen keys. A key that is missing gets its old
 // value. A key that exists is left alone, and its old value is put beside it under another name, as a copy. The package
