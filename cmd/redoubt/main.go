@@ -48,8 +48,11 @@ func execute(cmd *cobra.Command) int {
 
 func root() *cobra.Command {
 	cmd := &cobra.Command{
-		Use:           "redoubt",
-		Short:         "Redis, but it never loses a write",
+		Use:   "redoubt",
+		Short: "Redis, but it never loses a write",
+		Long: `Redis, but it never loses a write.
+
+Messages name pages of the manual, such as docs/operate/DISASTER.md. The packages install those in /usr/share/redoubt.`,
 		Version:       version,
 		SilenceUsage:  true,
 		SilenceErrors: true,

@@ -51,9 +51,14 @@ func TestUpgradeThatSkipsAReleaseIsRefused(t *testing.T) {
 		_, body := p.Get("/readyz")
 		return strings.Contains(body, release.AdviceOlder)
 	})
+	operator.RefusedCluster(t, c.Leader(), release.AdviceOlder, "acl", "setuser", "app")
+	operator.RefusedCluster(t, c.Leader(), release.AdviceOlder, "check", "--patience", "1h")
+	checkJoinIsRefused(t, c.Leader())
 	early := c.Followers()[0]
 	restartAs(early, this)
 	awaitLoading(early, release.AdviceOlder)
+	operator.RefusedCluster(t, early, release.AdviceOlder, "check", "--upgrade")
+	operator.RefusedCluster(t, early, release.AdviceOlder, "roll", "--restart-command", "false")
 	c.Await("the old nodes are told", func() bool { return strings.Count(testnode.Logs(c), "the peer says: node") > 0 })
 
 	restartAs(early, last)
@@ -68,6 +73,9 @@ func TestUpgradeThatSkipsAReleaseIsRefused(t *testing.T) {
 	early = c.Followers()[0]
 	restartAs(early, this)
 	awaitLoading(early, release.AdviceNotFinal)
+	if out, _, _ := operator.Cluster(t, c.Leader(), "status"); !strings.Contains(out, "the upgrade to 1.2.0 is not final") {
+		t.Errorf("the status does not explain the node that waits:\n%s", out)
+	}
 
 	// The operator may have the tool of either release.
 	operator.MustCluster(t, early, "config", "set", "auto-finalize-upgrade", "yes", "--force")
@@ -82,4 +90,18 @@ func TestUpgradeThatSkipsAReleaseIsRefused(t *testing.T) {
 	operator.MustCluster(t, c.Leader(), "check", "--upgrade")
 	p.AwaitNodes(3)
 	c.CheckDigests()
+}
+
+func checkJoinIsRefused(t *testing.T, leader *testcluster.Node) {
+	other := testcluster.New(t, testcluster.Options{Nodes: 1})
+	n := other.Add()
+	n.ID = "newcomer"
+	n.Launch("--join", leader.RespAddr)
+	other.Await("the node says why it does not join", func() bool {
+		return strings.Contains(testnode.Logs(other), "is refused, because "+release.AdviceOlder)
+	})
+	if members := testnode.MustStatus(t, leader).Members; len(members) != 3 {
+		t.Errorf("the cluster has %d members", len(members))
+	}
+	other.Stop()
 }

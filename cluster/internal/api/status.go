@@ -8,6 +8,7 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/contract/changefeed"
 	"github.com/redoubtdb/redoubt/internal/base/contract/finding"
 	"github.com/redoubtdb/redoubt/internal/base/contract/nodestate"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 	"github.com/redoubtdb/redoubt/internal/middle/archive/upload"
 )
 
@@ -174,6 +175,8 @@ type MemberStatus struct {
 	// Refuses is set if the node is unreachable although it runs, because it and the node that was asked do not accept
 	// each other's secret or certificate.
 	Refuses bool `json:"refuses,omitempty"`
+	// Older is set if the node is unreachable although it runs, because its release is before 1.2.0.
+	Older bool `json:"older,omitempty"`
 	// StaleMillis is the age of an unreachable node's AppliedIndex, or 0 if that index is unknown.
 	StaleMillis int64 `json:"stale_ms,omitempty"`
 	// Diverged lists the members whose data differed from this one's at the last consistency check.
@@ -295,4 +298,9 @@ type ParkedEntry struct {
 // String names the entry for an operator.
 func (e ParkedEntry) String() string {
 	return fmt.Sprintf("entry %d of %s (%s)", e.Index, e.Time.Format(time.RFC3339), e.What)
+}
+
+// RunsOlderRelease reports whether the member is seen to run a release with which this build does not work.
+func (m MemberStatus) RunsOlderRelease() bool {
+	return m.Older || m.State != StateUnreachable && m.Level != 0 && m.Level < release.LevelMin
 }

@@ -142,7 +142,7 @@ func (a *Admin) Status(ctx context.Context, addr string, options ...string) (*cl
 	if err := json.Unmarshal([]byte(v.Str), st); err != nil {
 		return nil, fmt.Errorf("node at %s: status: %w", addr, err)
 	}
-	if err := a.checkRelease(addr, st); err != nil {
+	if err := a.checkRelease(st); err != nil {
 		return nil, err
 	}
 	if a.shard != "" && st.ClusterID != "" && slots.ShardID(st.ClusterID) != a.shard {

@@ -183,8 +183,6 @@ func explain(a *api.NodeStatus, failure error) string {
 	case errors.Is(failure, transport.ErrAuth):
 		_, cause, _ := strings.Cut(failure.Error(), transport.ErrAuth.Error())
 		return "the handshake with it fails" + cause
-	case errors.Is(failure, transport.ErrOlder):
-		return transport.ErrOlder.Error()
 	case errors.Is(failure, transport.ErrStarting):
 		return "a node at its address is starting; its log and its INFO show how far it has loaded its data"
 	case a == nil, a.Parked != nil, a.Stuck != nil:
@@ -212,6 +210,7 @@ func (c *Collector) buildClusterStatus(
 	for i, s := range servers {
 		m := c.memberStatus(s, answers[i])
 		m.Refuses = errors.Is(failures[i], transport.ErrAuth) && !errors.Is(failures[i], transport.ErrStranger)
+		m.Older = errors.Is(failures[i], transport.ErrOlder)
 		m.Lag = max(newest, m.AppliedIndex) - m.AppliedIndex
 		if m.State == api.StateUnreachable && m.StaleMillis == 0 {
 			m.Lag = 0

@@ -13,6 +13,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/internal/writes/poison"
 	"github.com/redoubtdb/redoubt/internal/base/contract/finding"
 	"github.com/redoubtdb/redoubt/internal/base/contract/nodestate"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 	"github.com/redoubtdb/redoubt/internal/base/text/terminal"
 )
 
@@ -51,7 +52,7 @@ func (c *Collector) evaluateHealth(out *api.ClusterStatus, ownState string, answ
 	for i := range out.Members {
 		m := &out.Members[i]
 		m.Problems = c.problemsOf(out, m, clocks)
-		if m.Level < newest && m.RespAddr != "" {
+		if m.Level < newest && m.RespAddr != "" && !m.Older {
 			m.Problems = append(m.Problems, fmt.Sprintf(
 				"it runs an older build (%s): new features stay off until every node is upgraded", m.Version))
 		}
@@ -149,7 +150,9 @@ func (c *Collector) problemsOf(st *api.ClusterStatus, m *api.MemberStatus, clock
 	report := func(format string, a ...any) { out = append(out, fmt.Sprintf(format, a...)) }
 	switch m.State {
 	case api.StateUnreachable:
-		if m.Refuses {
+		if m.Older {
+			report("%s", release.AdviceOlder)
+		} else if m.Refuses {
 			report("it runs, but it and %s do not accept each other's secret or certificate", c.cfg.ID)
 		} else if m.StaleMillis > 0 {
 			report("it has not answered for %s: %s",

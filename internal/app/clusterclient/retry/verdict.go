@@ -12,6 +12,7 @@ package retry
 
 import (
 	"context"
+	"errors"
 	"io"
 	"net"
 	"os"
@@ -98,8 +99,14 @@ func mark(err error, verdict Verdict) error {
 	if err == nil {
 		return nil
 	}
+	if errors.Is(err, ErrHopeless) {
+		verdict = Lasting
+	}
 	return marked{err, verdict}
 }
+
+// ErrHopeless matches an error that no wait can end, even for a caller that marks all its errors as passing.
+var ErrHopeless = errors.New("only an operator can change that")
 
 // NotYet marks an error as one that may pass. An unknown outcome stays unknown. Like the other marks, it keeps nil.
 func NotYet(err error) error { return mark(err, max(NotApplied, Judge(err))) }

@@ -12,6 +12,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/internal/app/node/life"
 	"github.com/redoubtdb/redoubt/internal/app/node/peerport"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
 const (
@@ -128,6 +129,10 @@ func (m *Member) requestJoin(ctx context.Context, addr string, req peerport.Requ
 	if st := m.statusAt(ctx, addr); st != nil {
 		_, listed = st.Member(m.cfg.Settings.NodeID)
 		led = st.LeaderID != ""
+		// An older leader would add this node, and then never reach it.
+		if leader, _ := st.Leader(); leader.RunsOlderRelease() {
+			return fmt.Errorf("the leader %s is refused, because %s", leader.ID, release.AdviceOlder)
+		}
 	}
 	if listed {
 		m.joins.edit(func() { m.joins.replacedAt = time.Now() })

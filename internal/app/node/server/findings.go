@@ -16,6 +16,9 @@ func (s *server) findings() (all []finding.Finding) {
 	if text := s.writeRefusal(); text != "" {
 		all = append(all, finding.Finding{Topic: finding.Health, Text: text, Advisory: true})
 	}
+	if text := s.warmUp.currentObstacle(); text != "" {
+		all = append(all, finding.Finding{Topic: finding.Bootstrap, Text: "it serves no data: " + text})
+	}
 	if s.resp.Full() && !s.cfg.Bool("witness") {
 		text := fmt.Sprintf("it has reached maxclients (%d), and turns new clients away: raise that, or close idle "+
 			"connections", s.cfg.Int("maxclients"))

@@ -175,7 +175,8 @@ func (s *server) verify(peer transport.Identity) error {
 	}
 	s.member.NoteCall(peer)
 	if peer.Older() { // The transport refuses it.
-		s.warmUp.noteObstacle("node " + peer.NodeID + " is refused, because " + release.AdviceOlder)
+		s.warmUp.noteObstacle("node " + peer.NodeID + " is refused, because " + release.AdviceOlder +
+			"; to go through 1.2.0, restart this node with that release too")
 	}
 	if n := s.opened.Load(); n != nil {
 		return n.VerifyPeer(peer)

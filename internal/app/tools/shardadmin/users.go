@@ -1,6 +1,7 @@
 package shardadmin
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,7 +15,7 @@ import (
 func ChangeUsers(ctx context.Context, a *clusterclient.Admin, args []string) error {
 	shards, err := clusterclient.FetchSlotMap(ctx, a)
 	if err == nil {
-		err = shards.CheckAnswered()
+		err = cmp.Or(shards.CheckAnswered(), a.RefuseOlder(ctx))
 	}
 	if err != nil {
 		return fmt.Errorf("nothing was changed: %w", err)
