@@ -34,13 +34,14 @@ func TestEveryCommandWithAnAddressHasAPurpose(t *testing.T) {
 
 func TestPurposeFollowsTheCommandLine(t *testing.T) {
 	for line, want := range map[string]clusterclient.Purpose{
-		"cluster drain":                  {FirstNode: true, Changes: true, OneShard: true},
-		"cluster drain n1":               {Changes: true, OneShard: true},
-		"backup --this-shard":            {OneShard: true},
-		"cluster check --patience 1s":    {NoWait: true, OneCluster: true},
-		"export --require-leader":        {OneCluster: true},
-		"cluster config set --force a b": {Changes: true, NoWait: true},
-		"cluster add-shard b1":           {Changes: true, Joining: []string{"b1"}},
+		"cluster drain":                                {FirstNode: true, Changes: true, OneShard: true},
+		"cluster drain n1":                             {Changes: true, OneShard: true},
+		"backup --this-shard":                          {OneShard: true},
+		"cluster check --patience 1s":                  {NoWait: true, OneCluster: true},
+		"export --require-leader":                      {OneCluster: true},
+		"cluster config set --force a b":               {Changes: true, NoWait: true, NeedsFinal: true},
+		"cluster config set auto-finalize-upgrade yes": {Changes: true},
+		"cluster add-shard b1":                         {Changes: true, NeedsFinal: true, Joining: []string{"b1"}},
 	} {
 		cmd, rest, err := root().Find(strings.Fields(line))
 		testenv.Must(t, err)

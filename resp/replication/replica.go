@@ -149,7 +149,7 @@ func (r *replica) describe() string {
 // Serve serves a replica until it disconnects or ctx ends. id and has are the stream and offset that PSYNC asks to
 // resume; id is empty for a full sync. legacy is set for SYNC.
 func (b *Backlog) Serve(ctx context.Context, c Conn, o Options, id string, has int64, legacy bool) {
-	if o.Exact {
+	if o.Exact && b.exact != nil { // The exact Backlog itself has none.
 		b.exact.Serve(ctx, c, o, id, has, legacy)
 		return
 	}

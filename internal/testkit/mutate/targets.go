@@ -92,7 +92,6 @@ const moveTests = "^Test(Move(Carries|Expires|Follows|Is|Keeps|Leaves|Revives|Se
 // package relay parses, keeps a connection's state, and chooses when to wait or to close.
 const relayDecisions = `errors.go cancellations.go plan.go
 	Session.prepareBatch Session.countRoundTrip Session.transmit Session.findLink Session.takeLink Session.releaseLink
-	Shared.unprotect Shared.passesThrough
 	Session.answer Session.countReply Session.endsUnit Session.cutShort Session.refuse
 	Session.fail Session.takeSettlement Session.giveUp Session.dropSubrequests Session.abandonBatch Session.orderCancellation
 	Session.repeatable pipeline.noteInput pipeline.mayHaveWritten state.doomed state.noteRefusedWatch`
