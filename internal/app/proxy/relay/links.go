@@ -3,7 +3,6 @@ package relay
 import (
 	"cmp"
 	"log/slog"
-	"slices"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -197,10 +196,10 @@ func (p *linkPool) take(user string, now time.Time) heldLink {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	idle := p.idle[user]
-	for last, l := range slices.Backward(idle) {
-		if now.Sub(l.used) < linkIdleMax {
+	for last := len(idle) - 1; last >= 0; last-- { // slices.Backward would allocate in a build without inlining.
+		if now.Sub(idle[last].used) < linkIdleMax {
 			p.idle[user] = idle[:last]
-			return l
+			return idle[last]
 		}
 	}
 	delete(p.idle, user)
