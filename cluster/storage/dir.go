@@ -3,6 +3,7 @@ package storage
 import (
 	"errors"
 	"os"
+	"path/filepath"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -135,7 +136,18 @@ func (d *Dir) LogSync() string {
 	return FsyncMode(d.fsync.Load()).String()
 }
 
-// inMemory reports whether path is on a memory-backed file system.
+// InMemory reports whether a directory is on a memory-backed file system, or would be once it is created.
+func InMemory(path string) bool {
+	for {
+		_, err := os.Stat(path)
+		if parent := filepath.Dir(path); errors.Is(err, os.ErrNotExist) && parent != path {
+			path = parent
+			continue
+		}
+		return inMemory(dirfd.ByName(path))
+	}
+}
+
 func inMemory(path dirfd.Path) bool {
 	const tmpfs, ramfs = 0x01021994, 0x858458f6 // statfs(2)
 	var st syscall.Statfs_t

@@ -2,10 +2,12 @@ package main
 
 import (
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/redoubtdb/redoubt/cluster"
+	"github.com/redoubtdb/redoubt/internal/testkit/launcher"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 	"github.com/redoubtdb/redoubt/internal/testkit/testport"
 	"github.com/redoubtdb/redoubt/resp/resptest"
@@ -13,7 +15,8 @@ import (
 
 // minimalArgs returns server arguments that give only the directory and the addresses.
 func (n *node) minimalArgs(more ...string) []string {
-	return append([]string{"server", "--data-dir", n.dir, "--resp-addr", n.resp, "--raft-addr", n.raft}, more...)
+	args := []string{"server", "--data-dir", n.dir, "--resp-addr", n.resp, "--raft-addr", n.raft}
+	return slices.Concat(args, launcher.DirFlags(n.dir), more)
 }
 
 // A server without settings forms a single-node cluster, and no flag on a later start makes it lose data.
@@ -37,7 +40,9 @@ func TestServerWithoutSettings(t *testing.T) {
 		t.Errorf("%+v\n%s", began, first.out)
 	}
 
-	if out := first.out.String(); strings.Contains(out, "level=WARN") || strings.Contains(out, "level=ERROR") {
+	// The test's directory may be in memory.
+	out := strings.ReplaceAll(first.out.String(), `level=WARN msg="the data directory is in memory`, "")
+	if strings.Contains(out, "level=WARN") || strings.Contains(out, "level=ERROR") {
 		t.Errorf("a healthy start warns:\n%s", out)
 	}
 

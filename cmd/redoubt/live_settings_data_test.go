@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/redoubtdb/redoubt/internal/testkit/launcher"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
@@ -229,11 +230,8 @@ func tryArchiveInterval(tr *trial) {
 
 // startOnDisk returns a node that tells when it syncs. The volumes of a simulation are in memory, where no sync counts.
 func (tr *trial) startOnDisk(flags ...string) *bedNode {
-	n := tr.start(append(flags, "--dir", tr.TempDir())...)
-	if infoField(n, "raft_log_sync") == "memory" {
-		testenv.Skipf(tr, "the directory for temporary files is in memory")
-	}
-	return n
+	launcher.NeedDisk(tr)
+	return tr.start(append(flags, "--dir", tr.TempDir())...)
 }
 
 func (tr *trial) expectSync(n *bedNode, want string) {

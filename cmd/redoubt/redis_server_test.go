@@ -66,7 +66,7 @@ func TestRedisServersSideBySide(t *testing.T) {
 	increment(0, "2")
 	again.awaitOutput("redoubt import ./dump.rdb")
 
-	out, err := redisServer(t, dir, "server", "--check-config").CombinedOutput()
+	out, err := redisServer(t, dir, append([]string{"server", "--check-config"}, launcher.DirFlags(dir)...)...).CombinedOutput()
 	testenv.Must(t, err)
 	testenv.Contains(t, string(out), "redoubt import ./dump.rdb")
 }

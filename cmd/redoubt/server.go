@@ -2,6 +2,7 @@ package main
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -66,7 +67,7 @@ func checkCautions(ui *terminal.UI, cfg *config.Config) error {
 			ui.Warnf("%s", text)
 		}
 	}
-	return cfg.CheckCache()
+	return errors.Join(cfg.CheckCache(), server.CheckDir(cfg))
 }
 
 // printCheck prints the warnings for --check-config and passes the error on.

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/redoubtdb/redoubt/cluster"
+	"github.com/redoubtdb/redoubt/internal/testkit/launcher"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 	"github.com/redoubtdb/redoubt/internal/testkit/testport"
 )
@@ -152,6 +153,7 @@ func TestServerIgnoresBootstrapAndJoinOnceItHasState(t *testing.T) {
 // Nearly every redis.conf has "appendfsync everysec". That alone must not weaken durability.
 func TestAppendfsyncAloneKeepsDurability(t *testing.T) {
 	t.Parallel()
+	launcher.NeedDisk(t)
 	n := newNode(t, "n1")
 	conf := testenv.WriteFile(t, filepath.Join(t.TempDir(), "redis.conf"), "appendfsync everysec\nno-appendfsync-on-rewrite yes\n")
 	const notice, warning = "appendfsync has no effect without", "loses writes that were acknowledged"

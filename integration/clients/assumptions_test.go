@@ -14,6 +14,7 @@ import (
 	"github.com/redoubtdb/redoubt/integration/internal/standalone"
 	"github.com/redoubtdb/redoubt/integration/internal/talk"
 	"github.com/redoubtdb/redoubt/integration/testcluster"
+	"github.com/redoubtdb/redoubt/internal/testkit/launcher"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
@@ -88,6 +89,7 @@ func TestPromotionClosesClientsBetweenTheirWrites(t *testing.T) {
 
 func TestWaitAOFCountsOnlyNodesThatSync(t *testing.T) {
 	t.Parallel()
+	launcher.NeedDisk(t)
 	c := testcluster.Start(t, testcluster.Options{Nodes: 3})
 	client := standalone.Client{Conn: talk.Dial(t, c.Leader().RespAddr), T: t}
 	client.Expect("SET k 1", "OK")

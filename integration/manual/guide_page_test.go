@@ -12,6 +12,7 @@ import (
 	"github.com/redoubtdb/redoubt/integration/internal/operator"
 	"github.com/redoubtdb/redoubt/integration/internal/testnode"
 	"github.com/redoubtdb/redoubt/integration/testcluster"
+	"github.com/redoubtdb/redoubt/internal/testkit/launcher"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 	"github.com/redoubtdb/redoubt/internal/testkit/testport"
 )
@@ -97,6 +98,7 @@ func (r *pageRunner) run(command string) string {
 // joins a second node.
 func TestSecurityPage(t *testing.T) {
 	t.Parallel()
+	launcher.NeedDisk(t)
 	port, dir := testport.Reserve(t, 4), t.TempDir()
 	server := func(name string, at int, more ...string) string {
 		log := filepath.Join(dir, name+".log")

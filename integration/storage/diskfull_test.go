@@ -56,7 +56,9 @@ func startOnSmallDisks(t *testing.T, small int, flags ...string) (*testcluster.C
 	for range small {
 		disks = append(disks, &smallDisk{t, testenv.SmallDisk(t, smallDiskBytes())})
 	}
-	c := testcluster.New(t, testcluster.Options{Flags: append([]string{"--snapshot-interval", "1000"}, flags...)})
+	// The small disks are in memory, and the status would report nodes that differ in their consent to that.
+	flags = append([]string{"--snapshot-interval", "1000", "--lose-acknowledged-writes=yes"}, flags...)
+	c := testcluster.New(t, testcluster.Options{Flags: flags})
 	for i := range 3 {
 		n := c.Add()
 		if i < small {

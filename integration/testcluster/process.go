@@ -97,7 +97,7 @@ func (n *Node) args() []string {
 	if !n.c.o.DefaultTimeouts {
 		args = append(args, "--raft-profile", "wan", "--write-timeout-ms", "7000")
 	}
-	return append(append(args, n.c.o.Flags...), n.Flags...)
+	return slices.Concat(args, launcher.DirFlags(n.Dir), n.c.o.Flags, n.Flags)
 }
 
 // Running reports whether the process has been started and has not exited. A paused process counts as running.

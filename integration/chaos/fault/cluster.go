@@ -10,6 +10,8 @@ import (
 	"strconv"
 	"sync"
 	"time"
+
+	"github.com/redoubtdb/redoubt/internal/testkit/launcher"
 )
 
 // AwaitTimeout is how long a healed cluster may take to settle before it counts as stuck.
@@ -203,6 +205,7 @@ func (n *Node) args() []string {
 	if !n.c.joinsOpenPeerPorts() {
 		args = append(args, "--raft-addr", n.RaftAddr)
 	}
+	args = append(args, launcher.DirFlags(n.dir)...)
 	if n.zone != "" {
 		args = append(args, "--zone", n.zone)
 	}

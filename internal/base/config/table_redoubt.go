@@ -46,7 +46,7 @@ var redoubtSettings = []*Setting{
 	integer("min-quorum", defaults.VotersMin, 1, 64, "voters", "minimum number of voters that dead-node-timeout leaves").needsRestart().clusterWide(),
 	boolean("rejoin", false, "if this node's data is damaged, has forked from the cluster's, predates a cluster recovery or is in another log-store, move it aside and copy the cluster's; ignored otherwise").forOneStart().optionalValue().needsRestart(),
 	boolean("old-copy", false, "the data directory was put back from an older copy: do not vote before catching up").forOneStart().optionalValue().needsRestart(),
-	boolean("lose-acknowledged-writes", false, "apply appendfsync everysec or no to the Raft log; this is faster, but a power failure loses acknowledged writes").compared().
+	boolean("lose-acknowledged-writes", false, "apply appendfsync everysec or no to the Raft log, and allow a dir in memory; this is faster, but a power failure loses acknowledged writes").compared().
 		optionalValue().hooked(),
 	enum("log-store", "wal", "storage engine of the Raft log; a node with data changes it only with rejoin", "wal", "boltdb").needsRestart(),
 	enum("raft-profile", "lan", "timeouts for detecting a failed leader", "lan", "wan").needsRestart().clusterWide(),

@@ -1,6 +1,8 @@
 package server
 
 import (
+	"cmp"
+
 	"github.com/redoubtdb/redoubt/cluster/storage"
 	"github.com/redoubtdb/redoubt/internal/base/config"
 )
@@ -19,7 +21,7 @@ func (s *server) hookFsync() {
 	for _, name := range []string{"appendfsync", "lose-acknowledged-writes"} {
 		s.cfg.OnChange(name, func(_, _ string) error {
 			mode, err := fsyncMode(s.cfg)
-			if err != nil {
+			if err = cmp.Or(err, s.checkDir(s.cfg)); err != nil {
 				return err
 			}
 			if err := s.dir.SetFsync(mode); err != nil {

@@ -27,6 +27,9 @@ func (b *backend) ReviewConfig() ([]byte, error) {
 	}
 	b.s.reviewTLS(r, next)
 	reviewDir(r, cfg, next)
+	if err := b.s.checkDir(next); err != nil {
+		r.AddError("%v", err)
+	}
 	reviewPorts(r, next)
 	reviewSecret(r, cfg, next)
 	reviewLogFile(r, next.String("logfile"))

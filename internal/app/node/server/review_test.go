@@ -23,6 +23,7 @@ func TestReviewLooksAtTheMachine(t *testing.T) {
 	ca.Write(dir+"/ca", dir+"/ca.key")
 	ca.IssueFor("n1", "db1").Write(dir+"/cert", dir+"/key")
 	text := fmt.Sprintf("node-id n1\ndir %[1]s\ntls-port 1\ntls-cert-file %[1]s/cert\ntls-key-file %[1]s/key\ntls-ca-cert-file %[1]s/ca\n", dir)
+	text += "lose-acknowledged-writes yes\n" // The test's directory may be in memory.
 	flags := pflag.NewFlagSet("", pflag.ContinueOnError)
 	config.BindFlags(flags)
 	cfg, _, err := LoadConfig(flags, testenv.WriteFile(t, dir+"/conf", text))

@@ -60,6 +60,9 @@ func Run(cfg *config.Config, warnings []config.Warning, version string) error {
 
 func run(p *process, warnings []config.Warning) error {
 	cfg := p.cfg
+	if err := p.checkDir(cfg); err != nil {
+		return err
+	}
 	if err := applyFirstStartDefaults(cfg); err != nil {
 		return err
 	}

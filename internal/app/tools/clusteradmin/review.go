@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/redoubtdb/redoubt/cluster"
+	"github.com/redoubtdb/redoubt/cluster/storage"
 	"github.com/redoubtdb/redoubt/internal/app/clusterclient"
 	"github.com/redoubtdb/redoubt/internal/base/config"
 )
@@ -50,6 +51,9 @@ func (r *roller) review(ctx context.Context, m cluster.MemberStatus) (problems [
 	}
 	if err != nil {
 		r.warnOnce(prefix + "its configuration was not checked: " + err.Error())
+	} else if r.overlooksDirInMemory(ctx, m, review) {
+		review.AddError("its data directory is in memory, which releases from 1.3.0 on refuse: put dir on a disk, " +
+			"or set lose-acknowledged-writes yes")
 	}
 	for _, text := range slices.Concat(review.Doubts, review.Reverts) { // Edits are what a restart is for.
 		r.warnOnce(prefix + text)
@@ -62,6 +66,22 @@ func (r *roller) review(ctx context.Context, m cluster.MemberStatus) (problems [
 		}
 	}
 	return problems
+}
+
+// overlooksDirInMemory reports whether a node of 1.2, which takes a data directory in memory, has a configuration with
+// which this release would not start.
+func (r *roller) overlooksDirInMemory(ctx context.Context, m cluster.MemberStatus, review config.Review) bool {
+	if m.LogSync != storage.LogSyncMemory || !strings.HasPrefix(m.Version, "1.2.") {
+		return false
+	}
+	const consent = "lose-acknowledged-writes"
+	changes := strings.Join(slices.Concat(review.Edits, review.Reverts), "\n")
+	if strings.Contains(changes, "would change dir") { // Only the node's machine can tell where the new one is.
+		return false
+	}
+	reply, err := r.Admin.Inspect(ctx, m.RespAddr, "CONFIG", "GET", consent)
+	consentsNow, flips := reply.Fields()[consent] == "yes", strings.Contains(changes, "would change "+consent)
+	return err == nil && consentsNow == flips
 }
 
 func (r *Restart) warnOnce(text string) {

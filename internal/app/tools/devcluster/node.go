@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/redoubtdb/redoubt/cluster/storage"
 	"github.com/redoubtdb/redoubt/internal/base/text/terminal"
 )
 
@@ -60,6 +61,9 @@ func (d *dev) start() error {
 func (n *devNode) serverArgs() []string {
 	args := []string{"server", "--node-id", n.id, "--data-dir", n.dir, "--resp-addr", n.respAddr, "--raft-addr", n.raftAddr,
 		"--io-threads", strconv.Itoa(n.ioThreads)}
+	if storage.InMemory(n.dir) {
+		args = append(args, "--lose-acknowledged-writes")
+	}
 	if n.archiveURL != "" {
 		args = append(args, "--archive-url", n.archiveURL)
 	}
