@@ -144,7 +144,7 @@ type Config struct {
 	OldCopy bool
 	// Directory has the id by which Raft knows the node, and more about its data directory.
 	Directory Directory
-	// Databases is used by Bootstrap. Default 16.
+	// Databases is used by Bootstrap, and to check the rule of Eviction. Default 16.
 	Databases int
 	// Witness makes this node a voter that serves no clients (docs/adr/0029).
 	Witness bool

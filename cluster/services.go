@@ -75,7 +75,7 @@ func (n *Node) newPathParts() {
 	}
 	n.disk = diskspace.New(disk)
 	n.evictor = evict.New(evict.Config{
-		Host: h, Machine: n.machine, Group: n.life, Log: n.log, Entropy: c.Entropy,
+		Host: h, Machine: n.machine, Group: n.life, Log: n.log, Entropy: c.Entropy, Databases: c.Databases,
 	}, c.Eviction)
 }
 

@@ -39,11 +39,14 @@ func TestRuleOfTheCacheFromAnOperatorsView(t *testing.T) {
 				n.expect("OK", append([]string{"SET", "c:page:" + strconv.Itoa(i), strings.Repeat("x", 50_000)}, options...)...)
 			}
 		}
-		n.expect("OK", "CONFIG", "SET", setting, "c:* -c:lock:*")
-		if !n.HasLogged("except(c:lock:*)") {
-			t.Error("the log has no warning")
-		}
-		expect(0, []string{"except(c:lock:*)"}, "status")
+		testenv.Contains(t, n.ask("CONFIG", "SET", setting, "c:* -c:lock:*"), "ERR CONFIG SET failed", "except(c:lock:*)")
+		expect(0, []string{"except(c:lock:*)", "evicts nothing until"}, "status")
+		testenv.Contains(t, n.ask("INFO", "memory"), "maxmemory_evict_keys:\r\n")
+		n.expect("OK", "SET", "c:lock:1", strings.Repeat("x", 3<<20))
+		testenv.Contains(t, n.ask("SET", "c:page", "v"), "OOM")
+		n.expect("1", "DEL", "c:lock:1")
+		expect(1, []string{"is left empty", "former values again"},
+			"config", "set", setting, "c:*", "min-replicas-to-write", "5", "--patience", "1s")
 		expect(1, []string{"nothing was changed", "write db1"}, "config", "set", setting, "db1:*", "--force")
 		expect(1, []string{"db0 to db15"}, "config", "set", setting, "db16")
 		expect(0, nil, "config", "set", setting, "c:*")

@@ -65,7 +65,7 @@ func (t *Text) Memory(m Memory, clients int64, scripts Scripts, cfg *config.Conf
 	t.scripts(scripts)
 	human("maxmemory", cfg.Bytes("maxmemory"))
 	t.Field("maxmemory_policy", cfg.String("maxmemory-policy"))
-	t.Field(cachekeys.RuleField, cfg.String(cachekeys.Setting))
+	t.Field(cachekeys.RuleField, cfg.CacheRule())
 	t.Field("maxmemory_budget", m.Budget)
 	t.Field("allocator_frag_ratio", ratio(h.active, h.used))
 	t.Field("allocator_frag_bytes", h.active-h.used)

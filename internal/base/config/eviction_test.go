@@ -83,6 +83,8 @@ func TestWarningsOfTheNamedCache(t *testing.T) {
 		"keys db2\ninclude SHARED":              "add up to `db1 db2`",
 		"include SHARED\nkeys \"\"\nkeys db2":   "",
 		"keys db1\r\nkeys db16\r\ndatabases 17": "",
+		"keys c:*\nkeys except(c:lock:*)":       "",
+		"keys c:*\nkeys !c:lock:*":              "evicts nothing until",
 		"keys db16":                             "the 16 databases are db0 to db15",
 		"keys cache:page:* #old:* cache:*":      "a remark needs a line of its own",
 	} {

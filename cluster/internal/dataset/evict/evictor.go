@@ -39,6 +39,8 @@ type Config struct {
 	Group   *lifecycle.Group
 	Log     *slog.Logger
 	Entropy func() uint64
+	// Databases is the setting by which a rule of the cache is checked.
+	Databases int
 }
 
 // Evictor enforces maxmemory.
@@ -81,6 +83,10 @@ func (ev *Evictor) followLog(state *keptsettings.State) {
 // putIntoEffect needs mu.
 func (ev *Evictor) putIntoEffect() {
 	e := *cmp.Or(ev.kept, &ev.own)
+	// A doubtful word may be a misspelled protection, so the other words of its rule are not safe either.
+	if len(e.Cache.Doubts(ev.cfg.Databases)) > 0 {
+		e.Cache = nil
+	}
 	ev.cfg.Machine.SetEviction(e)
 	ev.hasCache.Store(e.Cache != nil)
 	ev.limit.Store(e.Limit)

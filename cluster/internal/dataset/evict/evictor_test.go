@@ -31,6 +31,7 @@ func start(t *testing.T) (*Evictor, *host, fsm.Eviction) {
 		h.Write("SET", strconv.Itoa(i), strings.Repeat("x", 1000))
 	}
 	cfg := Config{Host: h, Machine: h.Machine, Group: h.Group, Log: h.Log, Entropy: func() uint64 { return 1 }}
+	cfg.Databases = 16
 	ev := New(cfg, fsm.Eviction{})
 	h.Group.Go(ev.Run)
 	policy, _ := fsm.PolicyByName("allkeys-random")
@@ -102,4 +103,19 @@ func TestKeptSettingsTakePrecedence(t *testing.T) {
 			t.Errorf("the data take %d of %d bytes", used, own.Limit)
 		}
 	})
+}
+
+func TestDoubtfulRuleEvictsNothing(t *testing.T) {
+	for rule, evicts := range map[string]bool{"db0 !1*": false, "db0 db16": false, "db0 db15": true, `db0 \x211*`: true} {
+		synctest.Test(t, func(t *testing.T) {
+			ev, h, e := start(t)
+			e.Policy = 0
+			e.Cache = fsm.EvictionOf(keptsettings.Values{keptsettings.EvictKeys: {Text: rule}}).Cache
+			ev.Set(e)
+			over, evictable := h.Machine.OverMaxmemory()
+			if (h.Keys() < 100) != evicts || over == evicts || evictable {
+				t.Errorf("%s leaves %d keys; over the limit: %t, evictable: %t", rule, h.Keys(), over, evictable)
+			}
+		})
+	}
 }

@@ -34,18 +34,37 @@ func (c *Change) checkRule(ctx context.Context, a *clusterclient.Admin) error {
 	if rule == nil {
 		return nil
 	}
-	reply, _ := a.Inspect(ctx, a.Addr, "CONFIG", "GET", "databases", cachekeys.Setting) // The change would fail there too.
-	databases, err := strconv.Atoi(reply.Fields()["databases"])
-	if err != nil {
-		databases = fsm.DatabasesMax
-	}
+	reply, _ := a.Inspect(ctx, a.Addr, "CONFIG", "GET", cachekeys.Setting) // The change would fail there too.
 	view, _ := a.SettingsView(ctx, a.Addr)
 	// The status advises to repeat a kept value, in order to cancel an edit.
 	isKept := view != nil && view.State != nil && reply.Fields()[cachekeys.Setting] == rule.String()
-	if doubts := rule.Doubts(databases); len(doubts) > 0 && !isKept {
+	if doubts := rule.Doubts(databases(ctx, a, a.Addr)); len(doubts) > 0 && !isKept {
 		return errors.New(strings.Join(doubts, "\n"))
 	}
 	return nil
+}
+
+// dropDoubtfulRule empties a rule among the pairs that undo a change, if CONFIG SET would refuse it and so undo
+// nothing. Both rules evict no key.
+func (c *Change) dropDoubtfulRule(ctx context.Context, s *session) {
+	for pair := range slices.Chunk(s.before, 2) {
+		if !strings.EqualFold(pair[0], cachekeys.Setting) || pair[1] == "" {
+			continue
+		}
+		if rule, _ := cachekeys.Parse(strings.Fields(pair[1])...); len(rule.Doubts(databases(ctx, s.admin, s.addr))) > 0 {
+			pair[1] = ""
+			c.UI.Printf("the former %s of %s has a doubtful word, and is left empty", cachekeys.Setting, s.subject())
+		}
+	}
+}
+
+// databases returns the setting of a node, or the highest value if it does not answer. The change then fails there too.
+func databases(ctx context.Context, a *clusterclient.Admin, addr string) int {
+	reply, _ := a.Inspect(ctx, addr, "CONFIG", "GET", "databases")
+	if n, err := strconv.Atoi(reply.Fields()["databases"]); err == nil {
+		return n
+	}
+	return fsm.DatabasesMax
 }
 
 // showCoverage prints which of the present keys the new rule names.

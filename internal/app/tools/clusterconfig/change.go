@@ -201,7 +201,10 @@ func (c *Change) undo(ctx context.Context, changed []*session) (failures error) 
 		}
 		if s.unchanged {
 			c.UI.Printf(`%s had the new values before this run, and keeps them; "redoubt cluster config" shows how the nodes differ`, s.subject())
-		} else if err := s.restore(ctx, c.Patience); err != nil {
+			continue
+		}
+		c.dropDoubtfulRule(ctx, s)
+		if err := s.restore(ctx, c.Patience); err != nil {
 			failures = errors.Join(failures, err)
 		} else {
 			c.UI.Printf("%s has its former values again", s.subject())

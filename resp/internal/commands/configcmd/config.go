@@ -158,16 +158,31 @@ func (e Env) set(w *wire.Writer, args [][]byte) {
 	for i := 2; i < len(args); i += 2 {
 		pairs = append(pairs, [2]string{string(args[i]), string(args[i+1])})
 	}
-	errText := e.setPairs(w, pairs)
-	if errText == "" && slices.ContainsFunc(pairs, isCacheRule) {
-		for _, doubt := range e.Config.CacheDoubts() {
-			e.Log.Warn(doubt)
-		}
+	if err := e.checkCacheRule(pairs); err != nil {
+		w.Error(errorText(err))
+		return
 	}
-	commands.ReplyOK(w, errText)
+	commands.ReplyOK(w, e.setPairs(w, pairs))
 }
 
-func isCacheRule(pair [2]string) bool { return strings.EqualFold(pair[0], keptsettings.EvictKeys) }
+// checkCacheRule refuses a rule with a doubtful word. The rule that the cluster keeps may be repeated, because the
+// status advises that in order to cancel an edit.
+func (e Env) checkCacheRule(pairs [][2]string) error {
+	i := slices.IndexFunc(pairs, func(pair [2]string) bool { return strings.EqualFold(pair[0], keptsettings.EvictKeys) })
+	if i < 0 {
+		return nil
+	}
+	values, _, err := e.Config.Split(pairs[i:i+1], e.Session.Local())
+	if err != nil {
+		return err
+	}
+	rule, kept := values[keptsettings.EvictKeys].Text, e.Keeper.KeptSettings()
+	doubts := e.Config.DoubtsOf(rule)
+	if len(doubts) == 0 || kept != nil && kept.Values[keptsettings.EvictKeys].Text == rule {
+		return nil
+	}
+	return config.ConflictError(strings.Join(doubts, "; "))
+}
 
 func (e Env) setPairs(w *wire.Writer, pairs [][2]string) (errText string) {
 	switch name, value := pairs[0][0], pairs[0][1]; {

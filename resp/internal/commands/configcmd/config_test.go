@@ -104,3 +104,12 @@ func TestSettings(t *testing.T) {
 	n.sharded = true
 	cmdtest.Run(t, Commands, e, `CONFIG GET cluster-enabled => *2 $15 cluster-enabled $3 yes`)
 }
+
+func TestDoubtfulRuleIsRefused(t *testing.T) {
+	cmdtest.Run(t, Commands, newEnv(t, &node{}), `
+		CONFIG SET maxmemory-evict-keys db15 => +OK
+		CONFIG SET timeout 5 Maxmemory-Evict-Keys !lock:* => -ERR CONFIG SET failed...
+		CONFIG SET maxmemory-evict-keys db16 => -ERR CONFIG SET failed...
+		CONFIG SET maxmemory-evict-keys except(lock:*) => -ERR CONFIG SET failed...
+		CONFIG GET maxmemory-evict-keys timeout => *4 $20 maxmemory-evict-keys $4 db15 $7 timeout $1 0`)
+}
