@@ -33,9 +33,7 @@ type word struct {
 
 // translateHabits returns the arguments in the form that cobra takes.
 func translateHabits(root *cobra.Command, args []string) ([]string, error) {
-	if len(args) > 0 && slices.Contains(lookingCommands, args[0]) {
-		args = append([]string{"cluster"}, args...)
-	}
+	args = withGroup(args)
 	cmd, _, err := root.Find(args)
 	if err != nil || cmd == root {
 		return args, nil // Cobra reports the mistake, or runs one of its own commands.
@@ -66,36 +64,49 @@ func translateHabits(root *cobra.Command, args []string) ([]string, error) {
 	return append(translated, rest...), nil
 }
 
+// withGroup puts "cluster" before one of lookingCommands.
+func withGroup(args []string) []string {
+	if len(args) > 0 && slices.Contains(lookingCommands, args[0]) {
+		return append([]string{"cluster"}, args...)
+	}
+	return args
+}
+
 // splitWords gives each flag its value, and the name that it has here.
 func splitWords(cmd *cobra.Command, args []string) (words []word) {
 	for len(args) > 0 {
-		arg := args[0]
-		args = args[1:]
-		if !isFlag(arg) {
-			words = append(words, word{value: arg})
-			continue
-		}
-		w := word{name: arg}
-		if strings.HasPrefix(arg, "--") {
-			w.name, w.value, w.hasValue = strings.Cut(arg, "=")
-		}
-		if own := cliSynonyms[w.name]; own != "" && findFlag(cmd, w.name) == nil && knowsFlag(cmd, own) {
-			w.name = own
-		}
-		if arg == "--json" && findFlag(cmd, arg) == nil && hasOutputFormat(cmd) {
-			w = word{"--output", "json", true}
-		}
-		if w.name == "-h" && len(args) > 0 && clusterclient.IsAddress(args[0]) && knowsFlag(cmd, "--host") {
-			w.name = "--host"
-		}
-		if count := valueCount(cmd, w.name, args); count > 0 && !w.hasValue {
-			w.value = strings.Join(args[:count], " ")
-			w.hasValue = true
-			args = args[count:]
-		}
+		var w word
+		w, args = nextWord(cmd, args)
 		words = append(words, w)
 	}
 	return words
+}
+
+// nextWord returns the first of splitWords, and the arguments that follow it.
+func nextWord(cmd *cobra.Command, args []string) (w word, rest []string) {
+	arg, rest := args[0], args[1:]
+	if !isFlag(arg) {
+		return word{value: arg}, rest
+	}
+	w = word{name: arg}
+	if strings.HasPrefix(arg, "--") {
+		w.name, w.value, w.hasValue = strings.Cut(arg, "=")
+	}
+	if own := cliSynonyms[w.name]; own != "" && findFlag(cmd, w.name) == nil && knowsFlag(cmd, own) {
+		w.name = own
+	}
+	if arg == "--json" && findFlag(cmd, arg) == nil && hasOutputFormat(cmd) {
+		w = word{"--output", "json", true}
+	}
+	if w.name == "-h" && len(rest) > 0 && clusterclient.IsAddress(rest[0]) && knowsFlag(cmd, "--host") {
+		w.name = "--host"
+	}
+	if count := valueCount(cmd, w.name, rest); count > 0 && !w.hasValue {
+		w.value = strings.Join(rest[:count], " ")
+		w.hasValue = true
+		rest = rest[count:]
+	}
+	return w, rest
 }
 
 func isFlag(arg string) bool { return len(arg) > 1 && arg[0] == '-' }

@@ -9,14 +9,19 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/redoubtdb/redoubt/internal/app/clusterclient"
+	"github.com/redoubtdb/redoubt/internal/app/node/redisserver"
+	"github.com/redoubtdb/redoubt/internal/base/process/cmdline"
 	"github.com/redoubtdb/redoubt/internal/base/text/terminal"
 )
 
 func main() {
 	if actsAsRedisServer(os.Args) {
+		cmdline.Overwrite(redisserver.MaskSecrets)
 		os.Exit(executeRedisServer(os.Args[1:]))
 	}
-	os.Exit(executeArgs(root(), os.Args[1:]))
+	cmd := root()
+	cmdline.Overwrite(func(args []string) []string { return maskSecrets(cmd, args) })
+	os.Exit(executeArgs(cmd, os.Args[1:]))
 }
 
 // executeArgs runs the command with the arguments as the user typed them, and returns the exit status.

@@ -30,6 +30,9 @@ func ProgramPath() (string, error) {
 
 // reexec execs the program with the same process id, and the same arguments followed by more. That discards everything
 // of the failed node, including stuck goroutines. It returns only on failure.
+//
+// The arguments have their secrets, which the new program overwrites in its turn. Stars in their place would become the
+// password of a release that has been put at the program's path meanwhile.
 func reexec(more ...string) error {
 	program, err := ProgramPath()
 	if err != nil {
