@@ -53,7 +53,7 @@ func watch(c *conn, w *wire.Writer, args [][]byte) {
 		w.Error("ERR WATCH inside MULTI is not allowed")
 		return
 	}
-	if c.Standalone() && !c.srv.backend.Leading() {
+	if !c.srv.backend.Leading() && !c.srv.reads.AcceptsStale(&c.Session) {
 		// A follower catches up first, or a write that was acknowledged before WATCH would abort the transaction. If it
 		// cannot, it watches older versions, which is safe. An error is not: EXEC may be on its way already.
 		if _, err := c.confirm(); err != nil {

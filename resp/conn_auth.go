@@ -2,8 +2,10 @@ package resp
 
 import (
 	"crypto/tls"
+	"slices"
 
 	"github.com/redoubtdb/redoubt/fsm/acl"
+	"github.com/redoubtdb/redoubt/resp/internal/request/batch"
 	"github.com/redoubtdb/redoubt/resp/internal/request/transaction"
 	"github.com/redoubtdb/redoubt/resp/wire"
 )
@@ -64,6 +66,35 @@ func (c *conn) tryLogin(r *request) bool {
 		w.Simple("OK")
 	}, c.srv.now())
 	return true
+}
+
+// readsRevoked reports whether the client's user is gone, or may no longer run one of the batched reads. A follower
+// checks a read by the users that it has, and may learn of a change only when it catches up for that read.
+func (c *conn) readsRevoked() bool {
+	accounts := c.srv.users.Accounts()
+	if accounts == c.Accounts {
+		return false
+	}
+	if !c.Refresh(accounts) {
+		return true
+	}
+	denied := func(q transaction.Call) bool { return c.queuedDenial(&q).Reason != acl.Allowed }
+	return slices.ContainsFunc(c.batch.Items(), func(it batch.Item) bool {
+		if it.Kind != batch.Read {
+			return false
+		}
+		if it.Txn != nil {
+			return slices.ContainsFunc(it.Txn.Queue, denied)
+		}
+		return denied(transaction.Call{Spec: it.Spec, Args: it.Args, DB: it.DB})
+	})
+}
+
+var staleCall = [][]byte{[]byte("redoubt"), []byte("consistency"), []byte("stale")}
+
+// mayChooseStale reports whether the client's user may ask for reads that no leader confirms.
+func (c *conn) mayChooseStale() bool {
+	return c.Rights == nil || c.Rights.Check(c.srv.table.Lookup(staleCall), staleCall).Reason == acl.Allowed
 }
 
 // queuedDenial checks a queued command again at EXEC.

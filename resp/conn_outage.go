@@ -25,13 +25,8 @@ func (o outageConn) Buffered() bool {
 func (o outageConn) HasInput() bool  { return o.c.sock.HasInput() }
 func (o outageConn) ReplyBytes() int { return o.c.w.Len() }
 
-// confirm waits until the client's reads may be served.
-func (c *conn) confirm() (leaderClock bool, err error) {
-	c.proof.NoteInput(c.sock.BytesIn.Load())
-	if c.outage == nil {
-		leaderClock, err = c.srv.reads.ConfirmWith(&c.Session, &c.proof)
-		return leaderClock, c.srv.roles.WrapCause(err)
-	}
+// confirmThroughOutage is confirm at the standalone port.
+func (c *conn) confirmThroughOutage() (leaderClock bool, err error) {
 	err = c.outage.Await(false, func(deadline time.Time) (err error) {
 		if digest := c.link.ReadQuorum(); digest != 0 && c.srv.reads.AwaitForProxy(digest) == nil {
 			leaderClock = true

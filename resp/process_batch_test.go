@@ -23,7 +23,7 @@ func TestRepliesBeforeLimitClose(t *testing.T) {
 
 // A deposed leader confirms the reads of its existing clients with the new leader, so that they are never stale.
 func TestNoFollowerReadForALeadersClient(t *testing.T) {
-	s := resptest.Start(t)
+	s := resptest.Start(t, "follower-read-consistency local")
 	fresh, used := s.Dial(t), s.Dial(t)
 	expect(t, used, "OK", "SET", "k", "v")
 	text(t, fresh, "PING")

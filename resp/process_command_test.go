@@ -106,6 +106,9 @@ func TestLeaderClientsKeepLinearizableReads(t *testing.T) {
 	} {
 		f := fakeFollower()
 		c := unservedConn(t, f)
+		if err := c.srv.cfg.Set([][2]string{{"follower-read-consistency", "local"}}, true); err != nil {
+			t.Fatal(err)
+		}
 		f.set(func(f *fakeRoles) { f.leading = true })
 		if ask != "" {
 			process(c, ask)

@@ -1,6 +1,7 @@
 package resp
 
 import (
+	"errors"
 	"math/rand/v2"
 	"time"
 
@@ -34,6 +35,35 @@ func (c *conn) runReads(items int) {
 	}
 	leaderClock, err := c.confirm()
 	c.endReads(items, start, leaderClock, err)
+}
+
+// confirm waits until the client's reads may be served.
+func (c *conn) confirm() (leaderClock bool, err error) {
+	c.proof.NoteInput(c.sock.BytesIn.Load())
+	if c.outage == nil {
+		leaderClock, err = c.confirmAtMainPort()
+	} else {
+		leaderClock, err = c.confirmThroughOutage()
+	}
+	if err == nil && !c.srv.backend.Leading() && c.readsRevoked() {
+		c.Quit = true
+		return leaderClock, errRevoked
+	}
+	return leaderClock, err
+}
+
+const errRevoked = reads.Refusal("NOPERM this user has lost the permission while the read was waiting")
+
+func (c *conn) confirmAtMainPort() (leaderClock bool, err error) {
+	leaderClock, err = c.srv.reads.ConfirmWith(&c.Session, &c.proof)
+	switch {
+	case !errors.Is(err, reads.ErrMasterDown):
+		return leaderClock, c.srv.roles.WrapCause(err)
+	case c.InProcess && c.mayChooseStale(): // An operator needs the console most when there is no leader.
+		c.Consistency = "stale"
+		return c.srv.reads.Confirm(&c.Session)
+	}
+	return leaderClock, reads.Refusal(c.srv.roles.WithCause(role.ErrMasterDown))
 }
 
 // endReads answers a step of reads, given the result of their confirmation. It stops early if the replies must be sent

@@ -18,7 +18,7 @@ func TestOnlyStaleReadsUseTheEstimate(t *testing.T) {
 	s := resptest.StartWith(t, func(o *resp.Options) {
 		b.Backend = o.Backend.(*resptest.Backend)
 		o.Backend = b
-	})
+	}, "follower-read-consistency local")
 	atLeader := s.Dial(t)
 	expectPipeline(t, atLeader, "SET k v EX 600, SET far v EX 7200, HSET h f 1 g 2, HEXPIRE h 600 FIELDS 1 f", "OK OK 2 [1]")
 	expectPipeline(t, atLeader, "REDOUBT CONSISTENCY stale, GET k, REDOUBT CONSISTENCY default", "OK v OK")

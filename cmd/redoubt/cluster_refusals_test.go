@@ -140,7 +140,7 @@ func testRefusalsForWantOfAMajority(t *testing.T, bed testbed) {
 	checkRefusals(t, []refusal{
 		{master, "SET k v", readOnly + " There is " + cause + "."},
 		{master, "FAILOVER", "ERR FAILOVER is not valid when server is a replica. There is " + cause + "."},
-		{master, "CONFIG SET handover-timeout-ms 100 follower-read-consistency linearizable", "OK"},
+		{master, "CONFIG SET handover-timeout-ms 100 follower-read-consistency linearizable replica-serve-stale-data yes", "OK"},
 		{master, "REPLICAOF NO ONE", "no leader at the moment; " + cause},
 		{master, "REPLICAOF " + replica.hostPort(), "no leader at the moment; " + cause},
 		{master, "REPLICAOF " + fresh.hostPort(), "no leader at the moment; " + cause},

@@ -47,7 +47,8 @@ of A can also be in ` + importer.SourcePasswordEnv + `. The user needs +@read +i
 
 Any node stands for its whole cluster, whose leaders are read. But if both sides are nodes of one cluster, just
 these two nodes are compared, and they must belong to the same shard. A side without a leader, or a replica
-without its master, is read with a warning, unless you give --require-leader.
+without its master, is read with a warning, unless you give --require-leader. To read a Redoubt without a
+leader, the user also needs +redoubt|consistency.
 
 Reading resets the idle times by which a server evicts keys, unless it allows CLIENT NO-TOUCH, as Redis does
 from 7.2 on. The command warns of that first. Name a replica or a file to spare such a server.

@@ -5,13 +5,13 @@ import (
 	"time"
 )
 
-// As a Redis replica does, a follower ends sessions although it hears from no leader.
+// As a Redis replica does, a follower with local reads ends sessions although it hears from no leader.
 //
 //test:core
 func TestFollowerWithoutALeaderHidesExpiredKeys(t *testing.T) {
 	t.Parallel()
 	inVirtualTime(t, func(t *testing.T, bed testbed) {
-		nodes := formCluster(bed, 3, "--enable-debug-command=yes")
+		nodes := formCluster(bed, 3, "--enable-debug-command=yes", "--replica-serve-stale-data=yes")
 		leader, follower := nodes[0], nodes[1]
 		leader.expect("OK", "SET", "long", "valid", "EX", "600")
 		leader.expect("OK", "SET", "token", "valid", "EX", "20")

@@ -175,7 +175,7 @@ func (w *world) do(t testing.TB, words ...string) (reply string) {
 	pollUntil(t, "the leader answers "+words[0], func() bool {
 		reply = w.leader(t).ask(words...)
 		code, _, _ := strings.Cut(reply, " ")
-		return !slices.Contains([]string{"LOADING", "CLUSTERDOWN", "READONLY", "TRYAGAIN", "UNKNOWN", "respclient:"}, code)
+		return !slices.Contains([]string{"LOADING", "CLUSTERDOWN", "MASTERDOWN", "READONLY", "TRYAGAIN", "UNKNOWN", "respclient:"}, code)
 	})
 	return reply
 }

@@ -48,6 +48,7 @@ func tryStaleData(tr *trial) {
 	follower.awaitReply("v", "GET", "k")
 	leader.Kill()
 	follower.await("the follower misses its leader", func() bool { return infoField(follower, "master_link_status") == "down" })
+	tr.set(follower, "yes")
 	follower.expect("v", "GET", "k")
 	tr.set(follower, "no")
 	testenv.Contains(tr, follower.ask("GET", "k"), "MASTERDOWN")

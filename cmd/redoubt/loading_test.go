@@ -25,7 +25,8 @@ func TestRestartedNodeLoads(t *testing.T) {
 	got := ""
 	alone.await("n2 has loaded", func() bool {
 		got = alone.ask("GET", "k")
-		return !strings.HasPrefix(got, loading) && !strings.HasPrefix(got, "CLUSTERDOWN") && !strings.HasPrefix(got, "respclient: ")
+		return !strings.HasPrefix(got, loading) && !strings.HasPrefix(got, "CLUSTERDOWN") && !strings.HasPrefix(got, "MASTERDOWN") &&
+			!strings.HasPrefix(got, "respclient: ")
 	})
 	if got != "v" {
 		t.Errorf("GET: %q", got)

@@ -41,7 +41,8 @@ moment of an archive. Given two sources, the command shows what has grown from t
 
 A running server is sampled for a few seconds, up to 100,000 keys of each database and shard. A sample can
 miss a few huge keys, which --all finds. The user needs +@read +info +select +cluster|slots. A node without a
-leader, or a replica without its master, is measured with a warning, unless you give --require-leader.
+leader, or a replica without its master, is measured with a warning, unless you give --require-leader. For such
+a node the user also needs +redoubt|consistency.
 
 Sizes are those of the server's MEMORY USAGE. With --all, a Redis looks at every element of a collection, which
 delays its other clients while it measures a huge one. If a server refuses that command, sizes are estimated

@@ -24,7 +24,7 @@ type control struct {
 var controls = []control{
 	{
 		name:  "stale-reads", // Clients read from any node, and nodes answer from local state.
-		flags: []string{"--read-consistency", "stale"}, minutes: 0.5,
+		flags: []string{"--read-consistency", "stale", "--follower-read-consistency", "local"}, minutes: 0.5,
 		faults: []string{"pause", "kill9-leader"}, workloads: []string{"register"},
 		sabotage: func(o *workload.Options) { o.StaleReads = true },
 	},

@@ -124,12 +124,12 @@ func (f fleet) checkOutdatedSecrets() {
 func (f fleet) checkOutdatedSettings() {
 	const install = "sudo redoubt install redoubt.node 2>&1 && sudo mv /etc/redoubt/redoubt.conf{.packaged,}"
 	f.laptop.must("redoubt init 10.0.0.4 --add && scp redoubt-cluster/10.0.0.4.node 10.0.0.4:redoubt.node")
-	f.laptop.must("redoubt cluster config set maxmemory-evict-keys 'cache:*' follower-read-consistency linearizable")
+	f.laptop.must("redoubt cluster config set maxmemory-evict-keys 'cache:*' follower-writes forward")
 	// The stand-in for systemd gives the running nodes their profile.
 	testenv.Contains(f.spare.t, f.spare.must(install),
 		"the node takes maxmemory-evict-keys cache:* from the cluster",
-		"the service:\n  follower-read-consistency linearizable\n  raft-profile wan\nto start it")
-	f.laptop.must("redoubt cluster config set maxmemory-evict-keys '' follower-read-consistency local")
+		"the service:\n  follower-writes forward\n  raft-profile wan\nto start it")
+	f.laptop.must("redoubt cluster config set maxmemory-evict-keys '' follower-writes refuse")
 }
 
 // This follows the lines that "redoubt init" prints.

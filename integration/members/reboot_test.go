@@ -80,7 +80,9 @@ func TestRollingRebootWaitsForTheLink(t *testing.T) {
 func TestFollowerRelaysTheMessagesOfAScript(t *testing.T) {
 	t.Parallel()
 	const script = "return redis.call('publish', 'news', 'hello')"
-	c := testcluster.Start(t, testcluster.Options{Nodes: 2, Flags: []string{"--write-timeout-ms", "2000"}})
+	// With local reads the script runs without a leader, and only its message fails.
+	flags := []string{"--write-timeout-ms", "2000", "--follower-read-consistency", "local"}
+	c := testcluster.Start(t, testcluster.Options{Nodes: 2, Flags: flags})
 	lead, follower := c.Leader(), c.Followers()[0]
 	testnode.AwaitFollower(c, follower, lead)
 	listener := lead.Dial()

@@ -96,7 +96,7 @@ func TestDirectoryDeletedInAnEntry(t *testing.T) {
 	t.Parallel()
 	for range 10 {
 		c := testcluster.Start(t, testcluster.Options{Nodes: 1, Unchecked: true, Prepare: func(n *testcluster.Node) {
-			n.Flags = append(n.Flags, "--read-consistency", "stale")
+			n.Flags = append(n.Flags, "--read-consistency", "stale", "--follower-read-consistency", "local")
 		}})
 		c.Do("SET", "order", "17")
 		n := c.Leader()

@@ -74,7 +74,7 @@ func (s *retryReader) read(args ...string) (texts []string) {
 		}
 		v, err := s.conn.Do(args...)
 		switch {
-		case err != nil || strings.HasPrefix(v.Str, "CLUSTERDOWN"):
+		case err != nil || strings.HasPrefix(v.Str, "CLUSTERDOWN") || strings.HasPrefix(v.Str, "MASTERDOWN"):
 			_ = s.conn.Close()
 			s.conn = nil
 			return false

@@ -73,7 +73,8 @@ func TestDroppedRecordIsFound(t *testing.T) {
 // TestStaleReadsAreFound is a negative control in which clients treat reads from any node as linearizable.
 func TestStaleReadsAreFound(t *testing.T) {
 	testenv.FullOnly(t, "TestRegister and TestCounter")
-	c := testcluster.Start(t, testcluster.Options{Nodes: 3, DefaultTimeouts: true})
+	local := []string{"--follower-read-consistency", "local"}
+	c := testcluster.Start(t, testcluster.Options{Nodes: 3, DefaultTimeouts: true, Flags: local})
 	defer makeLag(t.Context(), c.Followers()[0])()
 	for _, name := range []string{"register", "counter", "types"} {
 		t.Run(name, func(t *testing.T) {

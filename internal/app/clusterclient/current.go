@@ -122,7 +122,7 @@ func (p *currencyProof) compareWithLeader(ctx context.Context) error {
 	return nil
 }
 
-// readAtLeader has a leader serve a linearizable read, and returns its state afterwards. A follower would answer the
+// readAtLeader has a leader serve a linearizable read, and returns its state afterwards. A follower may answer the
 // read without asking anybody, so the node must lead in one term before and after it.
 func (p *currencyProof) readAtLeader(ctx context.Context, addr string) (*raftState, error) {
 	replies, err := p.admin.doInTurn(ctx, addr, [][]string{

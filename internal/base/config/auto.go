@@ -106,7 +106,6 @@ func (c *Config) Given(name string) bool {
 }
 
 // givenValue returns the value that the setting has apart from Derive.
-func (c *cell) givenValue() *value {
-	v := c.val.Load()
-	return cmp.Or(v.given, v)
-}
+func (c *cell) givenValue() *value { return c.val.Load().asGiven() }
+
+func (v *value) asGiven() *value { return cmp.Or(v.given, v) }

@@ -172,10 +172,12 @@ func (c *Config) JoinAddrs() []string {
 	return addrs
 }
 
-// writeTimeout is the one setting for which it matters whether the default was chosen.
-const writeTimeout = "write-timeout-ms"
+var writeTimeoutIndex = byName["write-timeout-ms"].index
 
-var writeTimeoutIndex = byName[writeTimeout].index
+// choiceMatters reports whether a setting can act differently once it is given, even with its default value.
+func choiceMatters(index int) bool {
+	return index == writeTimeoutIndex || index == followerReadsIndex || index == serveStaleIndex
+}
 
 // StandaloneWriteTimeout returns how long a write may take at the standalone port. That is write-timeout-ms if it was
 // set, to whatever value. The default there outlasts the replacement of a leader that hangs. It is still below 3 s,

@@ -44,6 +44,9 @@ func TestEveryRedisSettingIsThereWithItsDefault(t *testing.T) {
 		"save":        "",
 		"appendfsync": "always",
 		"io-threads":  "0",
+
+		"replica-serve-stale-data": "no",
+		"slave-serve-stale-data":   "no",
 	}
 	data := testenv.ReadFile(t, "testdata/redis-7.0.15-defaults.tsv")
 	c := New()

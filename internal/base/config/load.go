@@ -97,8 +97,9 @@ func (c *Config) values() []*value {
 	return vals
 }
 
-// commit stores the values that differ from those in place. The caller holds mu.
+// commit adds to vals what they imply, and stores those that differ from the values in place. The caller holds mu.
 func (c *Config) commit(vals []*value) {
+	c.implyFollowerReads(vals)
 	for i, v := range vals {
 		if c.cells[i].val.Load() != v {
 			c.cells[i].store(v)

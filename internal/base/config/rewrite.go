@@ -2,7 +2,6 @@ package config
 
 import (
 	"bytes"
-	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -85,7 +84,7 @@ func (c *Config) parseAlone(path string, data []byte) *loader {
 // valuesToSave replaces the values in use that do not belong into the file by those that the file has now.
 func valuesToSave(vals []*value, file *loader) []*value {
 	for i, s := range table {
-		v := cmp.Or(vals[i].given, vals[i])
+		v := vals[i].asGiven()
 		// CONFIG SET cannot have changed such a setting, so a line that differs is an edit for the next start.
 		awaitsRestart := s.Change >= OnRestart && v.origin == fromFile && file.seen[i]
 		if s.oneStart || v.origin == fromEnvironment || awaitsRestart {
@@ -112,7 +111,7 @@ func (c *Config) rewritten(path string, data []byte, vals []*value) ([]byte, err
 		}
 		same := true
 		for i, v := range l.vals {
-			choiceLost := i == writeTimeoutIndex && v == parsedDefaults[i] && vals[i] != v
+			choiceLost := choiceMatters(i) && v == parsedDefaults[i] && vals[i] != v
 			if v.text != vals[i].text || choiceLost {
 				same, atEnd[i] = false, true
 			}
@@ -186,6 +185,7 @@ func (r *rewriter) compose(atEnd map[int]bool) []byte {
 		switch {
 		case i < 0, r.keep[i] && !atEnd[i]:
 			out.WriteString(line.text + "\n")
+		case choiceMatters(i) && r.vals[i] == parsedDefaults[i]: // Any line would count as a choice.
 		case !written[i] && !atEnd[i]:
 			written[i] = true
 			r.write(&out, i, false)

@@ -7,6 +7,7 @@ import "strconv"
 func NewStandIn() *Config {
 	c := New()
 	c.standIn = true
+	c.commit(c.values())
 	return c
 }
 

@@ -51,7 +51,7 @@ var redoubtSettings = []*Setting{
 	enum("log-store", "wal", "storage engine of the Raft log; a node with data changes it only with rejoin", "wal", "boltdb").needsRestart(),
 	enum("raft-profile", "lan", "timeouts for detecting a failed leader", "lan", "wan").needsRestart().clusterWide(),
 	enum("read-consistency", "linearizable", "consistency of reads on the leader", "linearizable", "lease", "stale").compared(),
-	enum("follower-read-consistency", "local", "consistency of reads on a follower", "local", "linearizable"),
+	enum("follower-read-consistency", "linearizable", "consistency of reads on a follower; unless it is set, replica-serve-stale-data yes makes it local", "local", "linearizable"),
 	integer("snapshot-threshold", defaults.SnapshotThreshold, 1, maxI32, "entries", "number of new log entries that triggers a snapshot").needsRestart(),
 	integer("snapshot-interval", int64(defaults.SnapshotInterval.Seconds()), 1, maxI32, "s", "how often snapshot-threshold is checked").needsRestart(),
 	integer("trailing-logs", defaults.TrailingLogs, 0, maxI32, "entries", "log entries kept after a snapshot for lagging followers").needsRestart(),

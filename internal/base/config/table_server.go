@@ -41,7 +41,8 @@ var serverSettings = []*Setting{
 	integer("min-replicas-to-write", 0, 0, maxI32, "nodes", "refuse writes if fewer followers are connected; 0 disables it").compared().
 		alias("min-slaves-to-write"),
 	integer("min-replicas-max-lag", 10, 0, maxI32, "s", "time without contact after which a follower does not count for min-replicas-to-write").compared().alias("min-slaves-max-lag"),
-	boolean("replica-serve-stale-data", true, "let a follower serve reads while it has no leader").alias("slave-serve-stale-data"),
+	boolean("replica-serve-stale-data", false, "let a follower with local reads serve them while it has no leader; unless it is set, follower-read-consistency local makes it yes").
+		alias("slave-serve-stale-data"),
 	integer("replica-priority", 100, 0, maxI32, "", "0 makes this node the last choice for a leader; other values are only reported").
 		alias("slave-priority"),
 	memory("repl-backlog-size", 1<<20, 1, maxI64, "size of the backlog for Redis replicas of this node"),

@@ -134,7 +134,6 @@ func (w *world) addMachine(s *shard, settings ...string) *machine {
 	defer w.mu.Unlock()
 	m := &machine{number: len(w.machines) + 1, shard: s, volume: w.newVolume(), apart: s.apart}
 	m.settings = map[string]string{"node-id": m.String()}
-	m.flags = []string{"--follower-read-consistency=linearizable"}
 	if m.apart {
 		m.settings["masterauth"] = "shared"
 	}

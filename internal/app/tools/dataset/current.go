@@ -72,6 +72,8 @@ func (r *running) readWithoutLeaders() {
 // checkCurrent returns a doubt, or the error of a server that cannot be read at the moment.
 func (r *running) checkCurrent(ctx context.Context, n *node) error {
 	switch err := n.conn.CheckServing(); {
+	case errors.Is(err, walker.ErrNeedsLeader): // The node has waited for an election.
+		return retry.Final(err)
 	case retry.MayPass(err) && !errors.Is(err, walker.ErrNoMaster), errors.Is(err, walker.ErrLoading):
 		return err
 	case errors.Is(err, walker.ErrNoMaster):

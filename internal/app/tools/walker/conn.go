@@ -39,6 +39,7 @@ type Conn struct {
 	DB int
 
 	listsDatabases bool // INFO has a Keyspace section
+	needsLeader    bool // the user may not ask a follower of Redoubt for stale reads
 	warn           func(text string)
 }
 
@@ -54,6 +55,11 @@ func Dial(ctx context.Context, addr string, o Options) (*Conn, error) {
 			err = o.DiagnoseNoReply(ctx, addr, err)
 		}
 		return nil, errors.Join(err, c.Close())
+	}
+	if c.IsRedoubt() && c.Info["role"] != "master" {
+		// A follower without a leader may have the last copy of the keys, so the caller decides how current they must be.
+		_, err := c.Ask("REDOUBT", "CONSISTENCY", "STALE") // The next command reports a broken connection.
+		c.needsLeader = errcode.Is(err, errcode.NoPerm)
 	}
 	return c, nil
 }
@@ -146,8 +152,9 @@ func (c *Conn) mode() string { return cmp.Or(c.Info["redis_mode"], c.Info["serve
 
 // The errors of CheckServing.
 var (
-	ErrLoading  = errors.New("is loading its data")
-	ErrNoMaster = errors.New("is a replica that has lost its master")
+	ErrLoading     = errors.New("is loading its data")
+	ErrNoMaster    = errors.New("is a replica that has lost its master")
+	ErrNeedsLeader = errors.New("only a user with +redoubt|consistency can read its keys without one")
 )
 
 // CheckServing fails if the server has only part of its keys, or may have outdated ones. It goes by Info, and by
@@ -158,6 +165,8 @@ func (c *Conn) CheckServing() error {
 	switch {
 	case errcode.Is(err, errcode.Loading):
 		return fmt.Errorf("%s %w: %w", c.Addr, ErrLoading, err)
+	case errcode.Is(err, errcode.MasterDown) && c.needsLeader:
+		return fmt.Errorf("%s has no leader, and %w", c.Addr, ErrNeedsLeader)
 	case errcode.Is(err, errcode.MasterDown):
 		return fmt.Errorf("%s %w: %w", c.Addr, ErrNoMaster, err)
 	case err != nil:

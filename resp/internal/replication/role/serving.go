@@ -17,6 +17,9 @@ const ErrNoLeader = "CLUSTERDOWN the cluster has no leader at the moment; nothin
 // ErrLoading refuses a command on a node that does not have the data yet.
 const ErrLoading = "LOADING Redis is loading the dataset in memory"
 
+// ErrMasterDown refuses a read at a follower that does not follow a leader.
+const ErrMasterDown = "MASTERDOWN Link with MASTER is down and replica-serve-stale-data is set to 'no'."
+
 const errRemoved = "CLUSTERDOWN this node was removed from its cluster"
 
 // IsLoading reports whether a refusal is ErrLoading, with or without a cause.
@@ -116,16 +119,17 @@ func (v *View) goodReplicas() int64 {
 	return good
 }
 
-// CheckStale implements replica-serve-stale-data. A node that is still loading refuses reads regardless.
+// CheckStale implements replica-serve-stale-data for local reads. A linearizable read passes, because it first waits
+// for a leader. A node that is still loading refuses reads regardless.
 func (v *View) CheckStale() string {
-	if v.serveStale.Bool() || v.standalone || v.backend.Leading() {
+	if !v.cfg.LocalFollowerReads() || v.serveStale.Bool() || v.standalone || v.backend.Leading() {
 		return v.CheckLoading()
 	}
 	heard, _ := v.backend.LinkUp()
 	sync := v.backend.SyncState()
 	fellBehind := sync.Behind && !v.backend.Loading() // It gets a snapshot, and still has its older data.
 	if !heard || sync.Halted || fellBehind {
-		return v.WithCause("MASTERDOWN Link with MASTER is down and replica-serve-stale-data is set to 'no'.")
+		return v.WithCause(ErrMasterDown)
 	}
 	return v.CheckLoading()
 }

@@ -20,8 +20,11 @@ func TestWhichReadsAreConfirmed(t *testing.T) {
 		{leading: true, setting: "read-consistency stale", want: Local},
 		{leading: true, standalone: true, setting: "read-consistency stale", want: Round},
 		{standalone: true, want: Follower},
-		{setting: "follower-read-consistency linearizable", want: Follower},
-		{want: Local},
+		{want: Follower},
+		{setting: "replica-serve-stale-data no", want: Follower},
+		{setting: "replica-serve-stale-data yes", want: Local},
+		{setting: "follower-read-consistency local", want: Local},
+		{standalone: true, setting: "replica-serve-stale-data yes", want: Follower},
 	} {
 		cfg, s := config.New(), new(session.Session)
 		if name, value, ok := strings.Cut(c.setting, " "); ok {

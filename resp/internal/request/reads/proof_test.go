@@ -12,7 +12,10 @@ import (
 )
 
 // fixedLeader ends every confirmation with err.
-type fixedLeader struct{ err error }
+type fixedLeader struct {
+	Backend
+	err error
+}
 
 func (fixedLeader) QuorumMember() link.QuorumMember             { return nil }
 func (fixedLeader) Leading() bool                               { return true }
@@ -36,7 +39,7 @@ func TestOnlyARoundLeavesAProof(t *testing.T) {
 		var s session.Session
 		s.Consistency = c.consistency
 		proof := c.before
-		_, err := NewConfirmer(fixedLeader{c.err}, config.New()).ConfirmOnce(&s, &proof, time.Time{})
+		_, err := NewConfirmer(fixedLeader{err: c.err}, config.New()).ConfirmOnce(&s, &proof, time.Time{})
 		if err != c.err || proof.Holds != c.holds {
 			t.Errorf("%+v: the proof is %+v, and the error %v", c, proof, err)
 		}

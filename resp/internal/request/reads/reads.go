@@ -11,10 +11,12 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/internal/base/contract/link"
+	"github.com/redoubtdb/redoubt/internal/base/measure/loading"
 	"github.com/redoubtdb/redoubt/internal/base/process/tick"
 	"github.com/redoubtdb/redoubt/resp/internal/clients/session"
 	"github.com/redoubtdb/redoubt/resp/internal/limits/longread"
 	"github.com/redoubtdb/redoubt/resp/internal/replication/role"
+	"github.com/redoubtdb/redoubt/resp/internal/request/outage"
 )
 
 // Backend is the Raft node. resp.Backend describes the methods.
@@ -24,6 +26,8 @@ type Backend interface {
 	ConfirmLease() error
 	ConfirmFollowerRead(ctx context.Context) error
 	QuorumMember() link.QuorumMember
+	LinkUp() (up bool, ago time.Duration)
+	SyncState() loading.Sync
 }
 
 // Confirmer confirms the reads of a node.
@@ -80,8 +84,11 @@ func (c *Confirmer) AcceptsStale(s *session.Session) bool {
 	if s.Consistency == "stale" {
 		return true
 	}
-	return !s.Standalone() && !tookForLeader(s) && c.cfg.String("follower-read-consistency") != "linearizable"
+	return knowsReplica(s) && c.cfg.LocalFollowerReads()
 }
+
+// knowsReplica reports whether a client of a follower takes it for a replica.
+func knowsReplica(s *session.Session) bool { return !s.Standalone() && !tookForLeader(s) }
 
 // tookForLeader reports whether a client has seen this node lead. That client keeps linearizable reads until it
 // reconnects.
@@ -116,10 +123,13 @@ func (c *Confirmer) Confirm(s *session.Session) (leaderClock bool, err error) {
 // ConfirmWith waits until reads may be served. It retries for role.LeaderWaitTimeout, to ride out a change of leader.
 // That time counts from the first failure, since the first attempt may have waited for a leader that was silent.
 func (c *Confirmer) ConfirmWith(s *session.Session, proof *Proof) (leaderClock bool, err error) {
+	if mode, _ := c.Mode(s); mode == Follower && knowsReplica(s) {
+		return c.confirmAtReplica(s, proof)
+	}
 	var failed time.Time
 	for {
 		leaderClock, err = c.ConfirmOnce(s, proof, time.Time{})
-		if err == nil || errors.Is(err, command.ErrClosed) || errors.Is(err, command.ErrFailed) {
+		if isFinal(err) {
 			return leaderClock, err
 		}
 		if failed.IsZero() {
@@ -129,6 +139,47 @@ func (c *Confirmer) ConfirmWith(s *session.Session, proof *Proof) (leaderClock b
 			return leaderClock, err
 		}
 	}
+}
+
+// isFinal reports whether another attempt is needless or futile.
+func isFinal(err error) bool {
+	return err == nil || errors.Is(err, command.ErrClosed) || errors.Is(err, command.ErrFailed)
+}
+
+// ErrMasterDown is the error of a read at a follower that does not follow a leader.
+const ErrMasterDown = Refusal(role.ErrMasterDown)
+
+// confirmAtReplica is ConfirmWith for a client that knows this node as a replica. Such a client has no leader to look
+// for, so its read waits for as long as an election may take. A node that has been without a leader for longer than
+// that waits only briefly, so that the client can try another.
+func (c *Confirmer) confirmAtReplica(s *session.Session, proof *Proof) (leaderClock bool, err error) {
+	if c.backend.SyncState().Halted {
+		return false, c.replicaError(command.ErrReadTimeout)
+	}
+	began := time.Now()
+	deadline := began.Add(outage.ReadTimeoutMin)
+	for {
+		if leaderClock, err = c.ConfirmOnce(s, proof, deadline); isFinal(err) {
+			return leaderClock, err
+		}
+		_, silence := c.backend.LinkUp()
+		cutOff := silence > outage.ReadTimeoutMin && time.Since(began) > role.LeaderWaitTimeout
+		if cutOff || time.Until(deadline) <= role.LeaderRetry || !tick.Sleep(s.Ctx, role.LeaderRetry) {
+			return leaderClock, c.replicaError(err)
+		}
+	}
+}
+
+// replicaError words the failure of confirmAtReplica as Redis does, unless those words would be untrue: if the follower
+// only lags, or replica-serve-stale-data is yes.
+func (c *Confirmer) replicaError(err error) error {
+	heard, _ := c.backend.LinkUp()
+	state := c.backend.SyncState()
+	lags := errors.Is(err, command.ErrReadTimeout) && heard && !state.Behind && !state.Halted
+	if lags || c.cfg.Bool("replica-serve-stale-data") {
+		return err
+	}
+	return ErrMasterDown
 }
 
 // ConfirmOnce is one attempt of Confirm. A follower gives it up at the deadline, unless that is zero.
