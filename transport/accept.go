@@ -99,6 +99,7 @@ func (t *Transport) serverHandshake(raw net.Conn, elem *list.Element) (*stream, 
 	}
 	var s *stream
 	hs := handshake{rw: conn, secret: t.cfg.CurrentSecret(), alternate: t.cfg.AlternateSecret(), binding: binding, self: t.self()}
+	hs.sparesTLS = t.cfg.TLS != nil && binding == nil
 	hs.verify = func(peer Identity) error { return s.verify(peer) }
 	hs.onShard = func() { // Hundreds of shards may dial a new leader at once, and must not evict its followers.
 		t.mu.Lock()
@@ -106,7 +107,7 @@ func (t *Transport) serverHandshake(raw net.Conn, elem *list.Element) (*stream, 
 		t.pending.MoveToFront(elem)
 	}
 	hs.admit = func(peer Identity, purpose byte) error {
-		s = &stream{Conn: conn, raw: raw, t: t, peer: peer, purpose: purpose, inbound: true}
+		s = &stream{Conn: conn, raw: raw, t: t, peer: peer, purpose: purpose, inbound: true, secure: binding != nil}
 		return t.promote(s, elem)
 	}
 	if err := hs.accept(); err != nil {

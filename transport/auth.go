@@ -14,6 +14,8 @@ type handshake struct {
 	secret  []byte
 	binding []byte // TLS channel binding, empty on plain TCP
 	self    Identity
+	// sparesTLS is set if the connection is plain although this side has TLS. See tlsMark.
+	sparesTLS bool
 	// alternate is a second secret that the acceptor takes. It then proves itself with that one too.
 	alternate []byte
 	// claimed is who the acceptor has said it is, before any proof.
@@ -38,7 +40,7 @@ func (s *handshake) dial(purpose byte) (Identity, error) {
 	}
 	if err := readPrefix(s.rw); err != nil {
 		if errors.Is(err, ErrDial) && !errors.Is(err, ErrTimeout) { // a TLS listener hangs up on plain text
-			err = fmt.Errorf("%w; is TLS set on both nodes (node-tls), or on neither?", err)
+			err = wrongForm{fmt.Errorf("%w; is TLS set on both nodes (node-tls), or on neither?", err)}
 		}
 		return Identity{}, err
 	}
@@ -49,6 +51,9 @@ func (s *handshake) dial(purpose byte) (Identity, error) {
 	s.claimed = peer.id
 	if peer.purpose != purpose || peer.nonce == own.nonce {
 		return Identity{}, fmt.Errorf("%w: the response does not match this hello", ErrProtocol)
+	}
+	if s.sparesTLS && string(peer.nonce[:len(tlsMark)]) == tlsMark {
+		return Identity{}, errTakesTLS
 	}
 	if err := s.checkSecretFlag(peer.hasSecret); err != nil {
 		return Identity{}, err
@@ -100,6 +105,9 @@ func (s *handshake) accept() error {
 	if err != nil {
 		return err
 	}
+	if s.sparesTLS {
+		own.nonce = newNonce(s.self.Process, tlsMark)
+	}
 	ownRaw := own.encode()
 	if err := s.write(appendMessage(appendPrefix(nil), msgHello, ownRaw)); err != nil {
 		return err
@@ -132,7 +140,7 @@ func (s *handshake) sendVerdict(peer hello, ownProof []byte) error {
 }
 
 func (s *handshake) hello(purpose byte) (hello, error) {
-	h := hello{hasSecret: len(s.secret) > 0, purpose: purpose, nonce: newNonce(s.self.Process), id: s.self}
+	h := hello{hasSecret: len(s.secret) > 0, purpose: purpose, nonce: newNonce(s.self.Process, ""), id: s.self}
 	if err := h.id.check(); err != nil {
 		return h, fmt.Errorf("%w: this node's own identity: %w", ErrConfig, err)
 	}
@@ -178,7 +186,7 @@ func (s *handshake) checkProof(label string, dialer, acceptor []byte) error {
 
 func (s *handshake) verifyPeer(peer Identity) error {
 	err := s.verify(peer)
-	if err != nil && !errors.Is(err, ErrRefused) {
+	if err != nil && !isAny(err, ErrRefused, ErrAuth) {
 		err = fmt.Errorf("%w: %w", ErrRefused, err)
 	}
 	return err

@@ -68,8 +68,8 @@ func (id Identity) check() error {
 	return nil
 }
 
-// Config configures a Transport. Only Listen and Self are required. Nodes must agree on Secret, on FrameBytesMax and on
-// whether to use TLS.
+// Config configures a Transport. Only Listen and Self are required. Nodes must agree on Secret and on FrameBytesMax. A
+// node that requires TLS cannot talk to one without it.
 type Config struct {
 	// Listen is host:port; port 0 takes a free one.
 	Listen string
@@ -89,7 +89,7 @@ type Config struct {
 	AlternateSecret func() []byte
 	// TLS is nil for plain TCP.
 	TLS *TLSConfig
-	// AllowInsecure permits a non-loopback Listen with neither Secret nor TLS.
+	// AllowInsecure permits a non-loopback Listen with neither Secret nor a TLS that is required.
 	AllowInsecure bool
 
 	// Self returns this node's identity. It is called concurrently for each handshake, possibly before Listen returns,
@@ -181,13 +181,15 @@ func (c Config) listenAddr() (*net.TCPAddr, error) {
 	}
 	if c.needsLoopback() && !addr.IP.IsLoopback() {
 		return nil, fmt.Errorf("%w on %s: with no secret and no TLS, anyone who can reach this port can rewrite all data; "+
-			"set masterauth on every node, or TLS certificates, or listen on a loopback address", ErrInsecure, c.Listen)
+			"set masterauth on every node, or node-tls yes, or listen on a loopback address", ErrInsecure, c.Listen)
 	}
 	return addr, nil
 }
 
 // needsLoopback reports whether other machines must not reach the port, because nothing protects it.
-func (c Config) needsLoopback() bool { return len(c.Secret) == 0 && c.TLS == nil && !c.AllowInsecure }
+func (c Config) needsLoopback() bool {
+	return len(c.Secret) == 0 && !c.TLS.isRequired() && !c.AllowInsecure
+}
 
 // advertised returns the address that peers dial.
 func (c Config) advertised(bound *net.TCPAddr) (string, error) {

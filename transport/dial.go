@@ -38,7 +38,26 @@ func (t *Transport) Handshake(ctx context.Context, addr string) error {
 	return s.Close()
 }
 
+// connect chooses between TLS and plain text. If TLS is optional, it begins with the form that it has last turned to at
+// that address.
 func (t *Transport) connect(ctx context.Context, to Target, purpose byte, secret []byte) (*stream, error) {
+	attempt := func(secure bool) (*stream, error) {
+		return t.open(ctx, &stream{t: t, purpose: purpose, secure: secure}, to, secret)
+	}
+	if !t.cfg.TLS.isOptional() {
+		return attempt(t.cfg.TLS != nil)
+	}
+	secure := !t.plain.comesFirst(to.Addr)
+	s, err := attempt(secure)
+	if !isWrongForm(err) {
+		return s, err
+	}
+	t.plain.setFirst(to.Addr, secure)
+	return attempt(!secure)
+}
+
+// open connects and authenticates a stream that has only its purpose and its form.
+func (t *Transport) open(ctx context.Context, s *stream, to Target, secret []byte) (*stream, error) {
 	if t.cfg.Shuns != nil && t.cfg.Shuns(to.Addr) {
 		return nil, dialError(fmt.Errorf("this node may be a clone, and does not call %s", to.Addr))
 	}
@@ -50,7 +69,8 @@ func (t *Transport) connect(ctx context.Context, to Target, purpose byte, secret
 	deadline, _ := ctx.Deadline()
 	_ = raw.SetDeadline(deadline)                              // fails only if the connection is closed
 	stop := context.AfterFunc(ctx, func() { _ = raw.Close() }) // interrupts the handshake
-	s, err := t.clientHandshake(ctx, &stream{raw: raw, t: t, purpose: purpose}, to, secret)
+	s.raw = raw
+	s, err = t.clientHandshake(ctx, s, to, secret)
 	if !stop() && (err == nil || errors.Is(err, net.ErrClosed)) {
 		err = dialError(ctx.Err()) // the context closed the connection
 	}
@@ -66,7 +86,11 @@ func (t *Transport) connect(ctx context.Context, to Target, purpose byte, secret
 
 // clientHandshake runs the dialing side of TLS and of our handshake.
 func (t *Transport) clientHandshake(ctx context.Context, s *stream, to Target, secret []byte) (*stream, error) {
-	conn, binding, err := t.cfg.TLS.dial(ctx, s.raw, to.Addr)
+	var layer *TLSConfig
+	if s.secure {
+		layer = t.cfg.TLS
+	}
+	conn, binding, err := layer.dial(ctx, s.raw, to.Addr)
 	if err != nil {
 		return nil, err
 	}
@@ -78,6 +102,7 @@ func (t *Transport) clientHandshake(ctx context.Context, s *stream, to Target, s
 		}
 		return to.check(peer)
 	}}
+	hs.sparesTLS = t.cfg.TLS != nil && !s.secure
 	if s.peer, err = hs.dial(s.purpose); err != nil {
 		isOther := hs.claimed.NodeID != "" && to.check(hs.claimed) != nil
 		if errors.Is(err, ErrAuth) && isOther && hs.claimed.ClusterID != hs.self.ClusterID {

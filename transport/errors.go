@@ -25,7 +25,8 @@ var (
 	ErrInsecure = errors.New("transport: refusing to listen unprotected")
 	// ErrDial means that connecting or the handshake failed with a network error. Nothing was sent.
 	ErrDial = errors.New("transport: cannot connect")
-	// ErrAuth means that the secrets differ, that only one side has a secret, or that TLS verification failed.
+	// ErrAuth means that the secrets differ, that only one side has a secret, that TLS verification failed, or that one
+	// side refuses plain text.
 	ErrAuth = errors.New("transport: authentication failed")
 	// ErrStranger comes with the ErrAuth for a node that says it is neither its Target nor in this node's cluster.
 	ErrStranger = errors.New("the node at that address is not of this cluster")

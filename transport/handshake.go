@@ -150,7 +150,7 @@ func readPrefix(r io.Reader) error {
 	if [4]byte(p[:4]) != magic {
 		hint := ""
 		if p[0] == 0x15 || p[0] == 0x16 { // a TLS alert or handshake record
-			hint = " (it speaks TLS, and this node has node-tls no)"
+			hint = " (it speaks TLS, and this node has node-tls no, or no certificate)"
 		}
 		return fmt.Errorf("%w: the peer uses another protocol%s; its first bytes are %q", ErrProtocol, hint, p[:])
 	}

@@ -12,6 +12,8 @@ import (
 // the nonce:
 //
 //	random 12 bytes | process 12 bytes | the first 8 bytes of SHA-256 over both
+//
+// The random bytes may begin with tlsMark.
 const (
 	processBytes   = 12
 	nonceSaltBytes = 12
@@ -31,9 +33,10 @@ func newProcess() string {
 	return hex.EncodeToString(b[:]) + releaseMark
 }
 
-// newNonce returns a nonce that embeds the process id, or a fully random one if process is empty.
-func newNonce(process string) (n [nonceBytes]byte) {
+// newNonce returns a nonce that begins with mark and embeds the process id. Either may be empty.
+func newNonce(process, mark string) (n [nonceBytes]byte) {
 	_, _ = rand.Read(n[:]) // crypto/rand never fails
+	copy(n[:], mark)
 	if id, err := hex.DecodeString(process); err == nil && len(id) == processBytes {
 		copy(n[nonceSaltBytes:], id)
 		sum := sha256.Sum256(n[:nonceSumOffset])

@@ -24,8 +24,12 @@ type TLSKeys struct {
 	CAs          *x509.CertPool
 }
 
-// TLSConfig makes every connection mutual TLS 1.3. A dialed node's certificate must be valid for the dialed host.
+// TLSConfig makes every connection mutual TLS 1.3, unless it is Optional. A dialed node's certificate must be valid for
+// the dialed host.
 type TLSConfig struct {
+	// Optional also allows plain text with peers that have no TLS (plain.go). TLS then only encrypts, and no
+	// certificate is verified: Config.Secret authenticates the peer, with proofs that are bound to the TLS session.
+	Optional bool
 	// Keys is called concurrently for every handshake, so certificates can be rotated at run time. Existing connections
 	// are not affected.
 	Keys func() TLSKeys
@@ -34,9 +38,10 @@ type TLSConfig struct {
 func (c *TLSConfig) client(serverName string) *tls.Config {
 	keys := c.Keys()
 	return &tls.Config{
-		MinVersion: tls.VersionTLS13,
-		RootCAs:    keys.CAs,
-		ServerName: serverName,
+		MinVersion:         tls.VersionTLS13,
+		RootCAs:            keys.CAs,
+		ServerName:         serverName,
+		InsecureSkipVerify: c.Optional,
 		// With Certificates, crypto/tls would withhold a certificate from another CA, and the acceptor could only
 		// report that it received none.
 		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return keys.Dial, nil },
@@ -44,11 +49,14 @@ func (c *TLSConfig) client(serverName string) *tls.Config {
 }
 
 func (c *TLSConfig) server() *tls.Config {
-	keys := c.Keys()
+	keys, clientAuth := c.Keys(), tls.RequireAndVerifyClientCert
+	if c.Optional {
+		clientAuth = tls.NoClientCert
+	}
 	return &tls.Config{
 		MinVersion:   tls.VersionTLS13,
 		Certificates: []tls.Certificate{*keys.Accept},
-		ClientAuth:   tls.RequireAndVerifyClientCert,
+		ClientAuth:   clientAuth,
 		ClientCAs:    keys.CAs,
 		// Nodes ask for no protocol. A tool does, and so recognizes a peer port although it has no certificate for it.
 		NextProtos: []string{"redoubt-peer"},
@@ -57,10 +65,21 @@ func (c *TLSConfig) server() *tls.Config {
 	}
 }
 
+func (c *TLSConfig) isOptional() bool { return c != nil && c.Optional }
+func (c *TLSConfig) isRequired() bool { return c != nil && !c.Optional }
+
 // accept and dial run the TLS handshake, bounded by ctx and raw's deadline. They return the TLS connection and its
-// channel binding, or a plain connection if c is nil.
+// channel binding, or a plain connection and nil if c is nil or allows a dialer's plain text.
 func (c *TLSConfig) accept(ctx context.Context, raw net.Conn) (net.Conn, []byte, error) {
-	if c == nil {
+	plain := c == nil
+	if c.isOptional() {
+		first, unread, err := peek(raw)
+		if err != nil {
+			return nil, nil, err
+		}
+		raw, plain = unread, first != tlsHandshakeRecord
+	}
+	if plain {
 		return sockio.Wrap(raw), nil, nil
 	}
 	return secure(ctx, tls.Server(sockio.UnderTLS(raw), c.server()))
@@ -95,11 +114,16 @@ func tlsError(err error) error {
 	var header tls.RecordHeaderError
 	switch {
 	case errors.As(err, &header):
-		return fmt.Errorf("%w: the peer does not speak TLS, and this node has node-tls yes: %w", ErrProtocol, err)
+		err = fmt.Errorf("%w: the peer does not speak TLS, and this node has node-tls yes: %w", ErrProtocol, err)
+		return wrongForm{err}
 	case errors.Is(err, io.EOF):
-		return fmt.Errorf("%w; does it speak TLS?", errSilent)
+		return wrongForm{fmt.Errorf("%w; does it speak TLS?", errSilent)}
 	case isNetworkError(err):
-		return fmt.Errorf("%w (in the TLS handshake; does the peer speak TLS?)", dialError(err))
+		failure := fmt.Errorf("%w (in the TLS handshake; does the peer speak TLS?)", dialError(err))
+		if errors.Is(failure, ErrTimeout) {
+			return failure
+		}
+		return wrongForm{failure}
 	}
 	return fmt.Errorf("%w: TLS: %w", ErrAuth, err)
 }

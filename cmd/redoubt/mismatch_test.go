@@ -133,7 +133,7 @@ func (s *site) testNode(t *testing.T) {
 			want: "this node's tls-cert-file must be valid, and signed by an authority in the member's tls-ca-cert-file"},
 		{join: s.secure.resp, flags: append(s.keys("own/far", "own"), nodeTLS...),
 			want: "peer port of m9, so compare their masterauth, node-tls, tls-cert-file"},
-		{join: s.secure.resp, flags: append(s.keys("own/n", "own"), "--port", "0", "--tls-port", strconv.Itoa(testport.Reserve(t, 1))),
+		{join: s.secure.resp, flags: append(s.keys("own/n", "own"), "--node-tls=no", "--port", "0", "--tls-port", strconv.Itoa(testport.Reserve(t, 1))),
 			want: "it speaks TLS, and this node has node-tls no"},
 		{join: s.plain.resp, flags: slices.Concat(passwords, s.keys("own/n", "own"), nodeTLS), slow: true,
 			want: "the server does not use TLS, but this node does, because it has node-tls yes"},

@@ -160,7 +160,7 @@ func TestUnprotectedNodePort(t *testing.T) {
 	_, port, _ := net.SplitHostPort(n.RaftAddr)
 	n.RaftAddr = net.JoinHostPort("0.0.0.0", port)
 	n.Launch("--bootstrap")
-	if exit := n.Wait(); exit.Code != 1 || !strings.Contains(n.Log(), "set masterauth on every node, or TLS certificates, or listen on a loopback address") {
+	if exit := n.Wait(); exit.Code != 1 || !strings.Contains(n.Log(), "set masterauth on every node, or node-tls yes, or listen on a loopback address") {
 		t.Errorf("exit status %d: %s", exit.Code, n.Log())
 	}
 }

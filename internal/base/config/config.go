@@ -163,6 +163,12 @@ func (c *Config) EventLetters() string {
 // NodeTLS reports whether node-tls or its Redis equivalent is set.
 func (c *Config) NodeTLS() bool { return c.Bool("node-tls") || c.Bool("tls-replication") }
 
+// OffersNodeTLS reports whether the node has a certificate, and no setting says whether to use it between nodes. It
+// then takes both TLS and plain text at its peer port.
+func (c *Config) OffersNodeTLS() bool {
+	return c.String("tls-cert-file") != "" && !slices.ContainsFunc(linkSettings, c.Given)
+}
+
 // JoinAddrs returns the addresses of join and replicaof as host:port. A stand-in's replicaof is not among them.
 func (c *Config) JoinAddrs() []string {
 	addrs := slices.Clone(c.Words("join"))

@@ -123,7 +123,7 @@ var compatSettings = []*Setting{
 		Change: Never, NoEffect: whySocket},
 	text("bind-source-addr", "", "source address of connections").noEffect(whySocket),
 	integer("socket-mark-id", 0, 0, maxU32, "", "mark of sockets").immutable().noEffect(whySocket),
-	boolean("tls-cluster", false, "TLS on the cluster bus").noEffect("use node-tls instead"),
+	boolean("tls-cluster", false, "TLS on the cluster bus").noEffect("nodes with certificates use TLS unless they have node-tls no"),
 }
 
 func shutdownSetting(name string) *Setting {

@@ -63,7 +63,8 @@ var redoubtSettings = []*Setting{
 	memory("disk-reserve-bytes", defaults.DiskReserve, 0, diskReserveBytesMax,
 		"free disk space below which the node refuses writes and transfers leadership; 0 disables it").needsRestart(),
 	integer("write-timeout-ms", defaults.WriteTimeout.Milliseconds(), 1, writeTimeoutMsMax, "ms", "maximum wait for a write before replying, with UNKNOWN if necessary; unless it is set, the standalone port waits 2700 ms").compared(),
-	boolean("node-tls", false, "use TLS between nodes, with the files of the tls-* settings").optionalValue().needsRestart().clusterWide(),
+	boolean("node-tls", false, "yes requires TLS between nodes, with certificates from the CA, and no forbids it; "+
+		"if it is left out, nodes that have tls-cert-file use TLS with each other").optionalValue().needsRestart().clusterWide(),
 	boolean("node-allow-insecure", false, "allow peer connections from other machines without masterauth or TLS").optionalValue().needsRestart(),
 	integer("handover-timeout-ms", 5000, 1, handoverTimeoutMsMax, "ms", "timeout of a leadership transfer"),
 	boolean("active-expire-enabled", true, "have the leader remove expired keys in the background").compared(),

@@ -35,6 +35,25 @@ func TestBudgetFollowsAResizedMember(t *testing.T) {
 	})
 }
 
+// No certificate is verified without node-tls, so one for another host serves.
+func TestTLSIsTurnedOnNodeByNode(t *testing.T) {
+	dir := t.TempDir()
+	playOnThree(t, func(w *world, s *shard) {
+		cert, key := testcert.SelfSigned(t, "ca", time.Hour).IssueLasting(time.Hour, "for another host").
+			Write(filepath.Join(dir, "cert"), filepath.Join(dir, "key"))
+		for _, m := range slices.Concat(s.main, s.main) { // The second round meets the refusal of plain text.
+			w.kill(m)
+			w.set("tls-cert-file", cert, m)
+			w.set("tls-key-file", key, m)
+			w.start(m)
+			if !w.await(settleLimit, w.healthy) {
+				w.violatef("the cluster is not healthy once %s has a certificate", m)
+			}
+			time.Sleep(5 * time.Second)
+		}
+	})
+}
+
 func TestCertificatesThatLastAMinute(t *testing.T) {
 	dir := t.TempDir()
 	playOnThree(t, func(w *world, s *shard) {

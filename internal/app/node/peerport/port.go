@@ -33,6 +33,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/internal/app/node/ownaddr"
+	"github.com/redoubtdb/redoubt/internal/app/node/peertls"
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/internal/base/netio/network"
 	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
@@ -95,6 +96,9 @@ type Node interface {
 
 // Port is a node's peer port.
 type Port struct {
+	// Guard decides whether the port takes plain text. The server sets it as soon as the port listens.
+	Guard *peertls.Guard
+
 	cfg       Config
 	settings  *config.Config
 	transport Transport

@@ -69,7 +69,7 @@ func awaitDiskSpace(cfg *config.Config, l *logs, signals <-chan os.Signal, cause
 
 // refuseClients answers every client with MISCONF until end is called. It is best effort.
 func refuseClients(cfg *config.Config, log *slog.Logger, want uint64) (end func()) {
-	reloader, err := openTLS(cfg, log)
+	reloader, err := openTLS(cfg, false, log)
 	if err != nil {
 		return func() {}
 	}

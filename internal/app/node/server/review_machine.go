@@ -25,9 +25,14 @@ var hostSettings = []string{
 
 // reviewTLS finds files that do not load, and a renewal that the running node holds back.
 func (s *server) reviewTLS(r *config.Review, next *config.Config) {
-	keys, err := openTLS(next, slog.New(slog.DiscardHandler))
+	refusesPlain := s.peerPort != nil && s.peerPort.Guard.Refuses()
+	keys, err := openTLS(next, refusesPlain, slog.New(slog.DiscardHandler))
 	if err != nil {
 		r.AddError("%v", err)
+	}
+	if refusesPlain && !next.NodeTLS() && !next.OffersNodeTLS() {
+		r.AddError("after a restart it would speak only plain text, which the other nodes refuse: first run " +
+			"CONFIG SET auto-finalize-upgrade no")
 	}
 	if keys == nil || s.keys == nil {
 		return

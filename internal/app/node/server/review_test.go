@@ -28,7 +28,7 @@ func TestReviewLooksAtTheMachine(t *testing.T) {
 	config.BindFlags(flags)
 	cfg, _, err := LoadConfig(flags, testenv.WriteFile(t, dir+"/conf", text))
 	testenv.Must(t, err)
-	keys, err := openTLS(cfg, slog.New(slog.DiscardHandler))
+	keys, err := openTLS(cfg, false, slog.New(slog.DiscardHandler))
 	testenv.Must(t, err)
 	keys.Expect(certreload.Hosts{Peers: "db1"})
 	b := &backend{s: &server{process: &process{cfg: cfg}, keys: keys}}

@@ -200,8 +200,8 @@ func (s *server) fail(err error) {
 
 func (s *server) startNode() error {
 	started := time.Now()
-	var err error
-	if s.keys, err = openTLS(s.cfg, s.log); err != nil {
+	err := s.openKeys()
+	if err != nil {
 		return err
 	}
 	if s.cfg.Int("http-port") != 0 {
@@ -215,7 +215,7 @@ func (s *server) startNode() error {
 	}
 	s.transport, err = transport.Listen(transport.Config{
 		Listen: s.cfg.String("raft-addr"), Advertise: s.cfg.String("raft-advertise"),
-		Secret: []byte(s.cfg.String("masterauth")), TLS: nodeTLS(s.cfg, s.keys), AllowInsecure: s.cfg.Bool("node-allow-insecure"),
+		Secret: []byte(s.cfg.String("masterauth")), TLS: s.nodeTLS(), AllowInsecure: s.cfg.Bool("node-allow-insecure"),
 		CurrentSecret:   func() []byte { return []byte(s.cfg.String("masterauth")) },
 		AlternateSecret: func() []byte { return []byte(s.cfg.String("masterauth-alternate")) },
 		Self:            s.identity,
@@ -224,6 +224,9 @@ func (s *server) startNode() error {
 	})
 	if err != nil {
 		return addPortHint(fmt.Errorf("peer port: %w", err), "raft-addr")
+	}
+	if err := s.guardPeerPort(); err != nil {
+		return err
 	}
 	s.expectHosts()
 	users, err := auth.ConfiguredUsers(s.cfg, commandTable())
@@ -266,6 +269,7 @@ func (s *server) startNode() error {
 	s.spawn(s.followReplay)
 	s.spawn(s.watchAdminFile)
 	s.spawn(s.watchCertificates)
+	s.spawn(func(ctx context.Context) { s.peerPort.Guard.Run(ctx, s.node.OtherMembers) })
 	s.spawn(s.watchConfigDir)
 	s.spawn(func(ctx context.Context) { backend.majority.Run(ctx, s.node) })
 	s.spawn(s.peerPort.CallMembers)

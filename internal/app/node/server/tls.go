@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/cluster"
+	"github.com/redoubtdb/redoubt/internal/app/node/peertls"
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/internal/base/netio/certreload"
 	"github.com/redoubtdb/redoubt/internal/base/process/tick"
@@ -18,15 +19,21 @@ import (
 )
 
 // openTLS loads the certificates and makes CONFIG SET reload them. It returns nil if TLS is not used.
-func openTLS(cfg *config.Config, log *slog.Logger) (*certreload.Reloader, error) {
+//
+// Files that no setting asks to use may be left over, and only serve the peer port if they load. But a node that
+// refuses plain text cannot do without them.
+func openTLS(cfg *config.Config, refusesPlain bool, log *slog.Logger) (*certreload.Reloader, error) {
 	reload := func() error { return nil }
 	var k *certreload.Reloader
-	if cfg.ClientTLS() || cfg.NodeTLS() || httpUsesTLS(cfg) {
-		var err error
-		if k, err = certreload.Open(func() certreload.Settings { return tlsSettings(cfg) }, log); err != nil {
+	if needed := cfg.ClientTLS() || cfg.NodeTLS() || httpUsesTLS(cfg); needed || cfg.OffersNodeTLS() {
+		switch opened, err := certreload.Open(func() certreload.Settings { return tlsSettings(cfg) }, log); {
+		case err == nil:
+			k, reload = opened, opened.Reload
+		case needed || refusesPlain:
 			return nil, err
+		default:
+			log.Warn("the TLS files do not load, so this node talks to the others in plain text", "err", err)
 		}
-		reload = k.Reload
 	}
 	for _, name := range config.TLSReload() {
 		cfg.OnChange(name, func(_, _ string) error {
@@ -77,15 +84,54 @@ func clientTLS(cfg *config.Config, k *certreload.Reloader) *tls.Config {
 // httpUsesTLS reports whether the HTTP port speaks TLS.
 func httpUsesTLS(cfg *config.Config) bool { return cfg.Int("http-port") != 0 && cfg.Bool("http-tls") }
 
-// nodeTLS returns the configuration of the peer port, or nil without node-tls.
-func nodeTLS(cfg *config.Config, k *certreload.Reloader) *transport.TLSConfig {
-	if !cfg.NodeTLS() {
+// openKeys is openTLS for a node that starts.
+func (s *server) openKeys() error {
+	refusesPlain, err := peertls.WasRefusing(s.dir.Stable())
+	if err == nil {
+		s.keys, err = openTLS(s.cfg, refusesPlain, s.log)
+	}
+	return err
+}
+
+// peerMode returns what the node speaks at its peer port. Only a start may call it, since CONFIG SET can change the
+// name of the certificate's file.
+func (s *server) peerMode() peertls.Mode {
+	switch {
+	case s.cfg.NodeTLS():
+		return peertls.TLSOnly
+	case s.cfg.OffersNodeTLS() && s.keys != nil:
+		return peertls.Both
+	}
+	return peertls.PlainOnly
+}
+
+// nodeTLS returns the configuration of the peer port, or nil if it speaks only plain text.
+func (s *server) nodeTLS() *transport.TLSConfig {
+	if s.peerMode() == peertls.PlainOnly {
 		return nil
 	}
-	return &transport.TLSConfig{Keys: func() transport.TLSKeys {
-		keys := k.Keys()
+	return &transport.TLSConfig{Optional: s.peerMode() == peertls.Both, Keys: func() transport.TLSKeys {
+		keys := s.keys.Keys()
 		return transport.TLSKeys{Accept: keys.Server, Dial: keys.Client, CAs: keys.CAs}
 	}}
+}
+
+func (s *server) guardPeerPort() (err error) {
+	s.peerPort.Guard, err = peertls.Start(peertls.Config{
+		Mode: s.peerMode(), Store: s.dir.Stable(), Transport: s.transport, Logger: s.log,
+		Final: s.cfg.Live("auto-finalize-upgrade").Bool,
+	})
+	return err
+}
+
+// plainText says why the node's traffic with others is not encrypted although it has a certificate, or returns "".
+func (s *server) plainText() string {
+	node := s.opened.Load()
+	if s.keys == nil && s.cfg.OffersNodeTLS() && node != nil && len(node.OtherMembers()) > 0 {
+		return "it has not loaded its tls-cert-file, and talks to other nodes in plain text: restart it with files " +
+			"that load, or set node-tls no on all nodes"
+	}
+	return s.peerPort.Guard.Finding()
 }
 
 // expectHosts tells the reloader for which of the node's addresses its certificate must be valid.

@@ -343,7 +343,7 @@ func checkNodeTLS(n *node, f *findings) {
 	case n.settings["node-allow-insecure"] == "yes":
 		f.add(Failed, "node-allow-insecure lets other machines act as nodes without masterauth or TLS; turn it off")
 	default:
-		f.add(Warning, "the log travels between the nodes in the clear; set node-tls")
+		f.add(Warning, "the nodes check no certificates, and without any the log travels in the clear; set node-tls")
 	}
 }
 
