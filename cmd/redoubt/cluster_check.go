@@ -39,7 +39,7 @@ The exit status is 1 if an item has FAILED, or is UNKNOWN because a node did not
 for the check, and --patience also waits for the archive to pass. A warning is a choice that you
 may have made on purpose. Unchecked items cannot be seen from here, and are left to you.
 
---upgrade checks only that this release can replace the nodes one by one. It fails if they run a release before 1.2.0,
+--upgrade checks only that the nodes' release allows a rolling upgrade. It fails if they run a release before 1.2.0,
 or if their upgrade to 1.2.0 is not final. If no leader tells, it warns and passes, so that it does not stand in the way
 of an upgrade with all nodes stopped.`,
 		Example: `  redoubt cluster check --voters 3 --patience 1m
@@ -81,7 +81,7 @@ of an upgrade with all nodes stopped.`,
 	f.DurationVar(&c.Patience, "patience", 0, "how long to wait for the cluster to become healthy")
 	f.BoolVar(&c.Strict, "strict", false, "also fail if a node could not take over, or the archive lags")
 	f.BoolVar(&production, "production", false, "go through the production checklist")
-	f.BoolVar(&upgrade, "upgrade", false, "only check that a rolling upgrade to this release is possible")
+	f.BoolVar(&upgrade, "upgrade", false, "only check that the nodes' release allows a rolling upgrade to this one")
 	f.StringSliceVar(&c.Except, "except", nil, "`items` of the checklist to leave unchecked")
 	for _, other := range []string{"voters", "shards", "strict", "production"} {
 		cmd.MarkFlagsMutuallyExclusive("upgrade", other)
@@ -96,7 +96,7 @@ func checkUpgrade(cmd *cobra.Command, a *clusterclient.Admin) error {
 	case err != nil:
 		return report(cmd, "check", "", "warning: the cluster's release is unknown: %s", err.Error())
 	}
-	return report(cmd, "check", "", "the nodes can be upgraded one by one")
+	return report(cmd, "check", "", "the nodes' release allows a rolling upgrade; cluster roll also checks their files")
 }
 
 func checkProduction(cmd *cobra.Command, a *clusterclient.Admin, health clusteradmin.Check) error {

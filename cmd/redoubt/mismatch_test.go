@@ -126,7 +126,7 @@ func (s *site) testNode(t *testing.T) {
 			want: "the node-id n1 is taken by the member that runs at " + s.plain.resp},
 		{join: s.plain.raft, want: "not its raft-addr"},
 		{join: s.plainHTTP, want: "not its http-port"},
-		{join: s.secure.resp, want: "the server requires TLS, but this node has node-tls no"},
+		{join: s.secure.resp, want: "the server requires TLS, but this node joins without TLS: give it a certificate"},
 		{join: s.secure.resp, flags: append(s.keys("other/n", "other"), nodeTLS...),
 			want: "this node's tls-ca-cert-file lacks the authority that signed the member's tls-cert-file"},
 		{join: s.secure.resp, flags: append(s.keys("other/n", "own"), nodeTLS...),
@@ -141,7 +141,7 @@ func (s *site) testNode(t *testing.T) {
 			want: "has not reached its peer port"},
 		{join: s.plain.resp, flags: slices.Concat(passwords, []string{"--raft-advertise", testport.Addr(t)}),
 			want: "the member does not reach the joining node's peer port"},
-		{join: s.secure.resp, flags: []string{"--bootstrap-expect", "2"}, want: "but this node has node-tls no"},
+		{join: s.secure.resp, flags: []string{"--bootstrap-expect", "2"}, want: "but this node joins without TLS"},
 	} {
 		t.Run(c.want, func(t *testing.T) {
 			if c.slow {

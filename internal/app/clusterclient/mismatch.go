@@ -52,8 +52,9 @@ func as[E error](err error) bool { return errors.As(err, new(E)) }
 
 var cures = []cure{
 	{is(errSpeaksTLS), cureTexts{
-		Tool:     ": add --tls",
-		Node:     ", but this node has node-tls no: turn it on here, or give join a port without TLS",
+		Tool: ": add --tls",
+		Node: ", but this node joins without TLS: give it a certificate and the same TLS settings as the members, " +
+			"or give join a port without TLS",
 		Importer: ": begin the source's address with rediss://",
 	}},
 	{is(errNoTLS), cureTexts{
