@@ -300,7 +300,7 @@ func TestOlderPeerIsRefusedInBothDirections(t *testing.T) {
 	for _, olderDials := range []bool{true, false} {
 		a, b := startNode(t, "a"), startNode(t, "b")
 		older := map[bool]*node{true: a, false: b}[olderDials]
-		older.mu.Lock() // Its accepting goroutine runs already, and takes this lock before a handshake.
+		older.mu.Lock()                                                   // Its accepting goroutine runs already, and takes this lock before a handshake.
 		older.process = strings.Repeat("ab", processBytes-4) + "70696e67" // This is how the ids of 1.1.0 end.
 		older.mu.Unlock()
 		err := a.Handshake(t.Context(), b.Addr())
