@@ -18,12 +18,13 @@ import (
 	"github.com/redoubtdb/redoubt/internal/app/node/takeover"
 	"github.com/redoubtdb/redoubt/internal/base/files/dirfd"
 	"github.com/redoubtdb/redoubt/internal/base/files/dirpin"
+	"github.com/redoubtdb/redoubt/internal/testkit/bubble"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
 func TestVolumeThatArrivesWhileTheNodeStopsIsLeftAlone(t *testing.T) {
 	for _, cause := range []error{join.ErrComeback, join.ErrServerID, join.ErrLeavesUnused, new(takeover.Order)} {
-		synctest.Test(t, func(t *testing.T) {
+		bubble.Run(t, false, func(t *testing.T) {
 			dir := t.TempDir()
 			s, err := startAlone(t, dir)
 			testenv.Must(t, err)
@@ -46,7 +47,7 @@ func TestVolumeThatArrivesWhileTheNodeStopsIsLeftAlone(t *testing.T) {
 
 func TestFilesThatAreOverwrittenWhileTheNodeStopsAreLeftAlone(t *testing.T) {
 	for _, cause := range []error{join.ErrComeback, join.ErrServerID, join.ErrLeavesUnused, new(takeover.Order)} {
-		synctest.Test(t, func(t *testing.T) {
+		bubble.Run(t, false, func(t *testing.T) {
 			dir, earlier := t.TempDir(), t.TempDir()
 			s, err := startAlone(t, dir)
 			testenv.Must(t, err)
@@ -77,7 +78,7 @@ type leaderless struct{}
 func (leaderless) LinkUp() (bool, time.Duration) { return false, 0 }
 
 func TestRecoveryThatFindsAnEarlierCopyDoesNotRestartOnIt(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Run(t, false, func(t *testing.T) {
 		dir, earlier := t.TempDir(), t.TempDir()
 		s, err := startAlone(t, dir)
 		testenv.Must(t, err)

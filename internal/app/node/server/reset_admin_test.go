@@ -5,14 +5,14 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
+	"github.com/redoubtdb/redoubt/internal/testkit/bubble"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
 func TestAwaitAdminGivesTheReason(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Run(t, false, func(t *testing.T) {
 		dir := t.TempDir()
 		s, err := startAlone(t, dir)
 		testenv.Must(t, err)

@@ -17,6 +17,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/cluster/storage"
 	"github.com/redoubtdb/redoubt/internal/app/clusterclient"
+	"github.com/redoubtdb/redoubt/internal/testkit/bubble"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
@@ -60,7 +61,7 @@ func startAlone(t *testing.T, dir string) (*server, error) {
 
 // With --rejoin the process goes on after a start that has failed, so that start must leave nothing running.
 func TestFailedStartClosesRaftsTransport(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Run(t, false, func(t *testing.T) {
 		dir, err := storage.Open(storage.Options{Path: t.TempDir(), NodeID: "n1", SegmentBytes: 64 << 10})
 		testenv.Must(t, err)
 		testenv.Must(t, errors.Join(dir.SetLevel(9999), dir.Close())) // cluster.Open refuses this.
@@ -81,7 +82,7 @@ func TestRecoveryFindsUnnoticedDamage(t *testing.T) {
 	for file, word := range map[string]string{
 		"log/00000000000000000001-0000000000000000.wal": "Servers", "log/meta": "Segments", "identity": "node_id",
 	} {
-		synctest.Test(t, func(t *testing.T) {
+		bubble.Run(t, false, func(t *testing.T) {
 			s, err := startAlone(t, t.TempDir())
 			testenv.Must(t, err)
 			defer func() {
