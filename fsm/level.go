@@ -16,7 +16,7 @@ import (
 type Level uint32
 
 // LevelNewest is the highest level that this build supports. Package release has the table of all levels.
-const LevelNewest = max(release.Level120, levelNewestCommand)
+const LevelNewest = max(release.Level130, levelNewestCommand)
 
 // ErrLevel means that an entry, snapshot or data directory needs a level that this build does not support.
 var ErrLevel = errors.New("the cluster uses features that this build does not support; upgrade this node")

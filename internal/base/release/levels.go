@@ -146,4 +146,10 @@ const (
 	LevelKeptSettings = Level120
 	// LevelEvenDraws makes RANDOMKEY draw each key with the same chance.
 	LevelEvenDraws = Level120
+
+	// LevelOneConfiguration makes every cluster keep its settings and its password in the log.
+	LevelOneConfiguration = Level130
+
+	// LevelMachineBudget lets the memory of the members' machines bound the data.
+	LevelMachineBudget = Level130
 )
