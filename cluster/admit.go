@@ -43,8 +43,8 @@ func (n *Node) awaitCommittedRoom() {
 // AwaitEviction returns once the data fit the memory limit, or after a second.
 func (n *Node) AwaitEviction() { n.evictor.AwaitPass() }
 
-// SetEviction changes the memory limit and policy. It returns once the data fit, or after a second. They are not in
-// effect while the cluster keeps its settings in the log.
+// SetEviction changes the memory limit and policy. It returns once the data fit, or after a second. The settings that
+// the cluster keeps take precedence.
 func (n *Node) SetEviction(e fsm.Eviction) {
 	n.evictor.Set(e)
 	n.proposer.Wake() // release the writes that were held back

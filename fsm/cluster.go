@@ -6,9 +6,10 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
-	"github.com/redoubtdb/redoubt/internal/base/release"
 	"maps"
 	"slices"
+
+	"github.com/redoubtdb/redoubt/internal/base/release"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/engine"
@@ -277,6 +278,7 @@ func (m *machine) applyGenesis(g Genesis) error {
 	m.cluster.Databases = g.Databases
 	m.core.Hash = store.HashKey{K0: g.HashKey0, K1: g.HashKey1}
 	m.core.DBs = engine.NewDatabases(g.Databases)
+	m.upgradeSettings()
 	if g.Settings != nil {
 		_ = m.changeSettings(*g.Settings) // A cluster without them is better than no cluster.
 	}

@@ -22,15 +22,26 @@ func PolicyByName(name string) (engine.EvictionPolicy, bool) {
 	return p, ok
 }
 
-// EvictionOf returns the eviction settings among values. If this build did not know the policy or the rule of the
-// cache, it would evict nothing by them.
-func EvictionOf(values keptsettings.Values) Eviction {
-	policy, _ := PolicyByName(values[keptsettings.Policy].Text)
-	cache, _ := cachekeys.Parse(unicode15.Fields(values[keptsettings.EvictKeys].Text)...)
-	return Eviction{
-		Limit: values[keptsettings.MaxMemory].Number, Policy: policy, Samples: int(values[keptsettings.Samples].Number),
-		LFULogFactor: values[keptsettings.LFUFactor].Number, LFUDecay: values[keptsettings.LFUDecay].Number, Cache: cache,
+// EvictionOf returns e with the eviction settings that are among values. If this build did not know the policy or the
+// rule of the cache, it would evict nothing by them.
+func EvictionOf(e Eviction, values keptsettings.Values) Eviction {
+	for name, v := range values {
+		switch name {
+		case keptsettings.MaxMemory:
+			e.Limit = v.Number
+		case keptsettings.Policy:
+			e.Policy, _ = PolicyByName(v.Text)
+		case keptsettings.EvictKeys:
+			e.Cache, _ = cachekeys.Parse(unicode15.Fields(v.Text)...)
+		case keptsettings.Samples:
+			e.Samples = int(v.Number)
+		case keptsettings.LFUFactor:
+			e.LFULogFactor = v.Number
+		case keptsettings.LFUDecay:
+			e.LFUDecay = v.Number
+		}
 	}
+	return e
 }
 
 // SetEviction changes this node's eviction settings.

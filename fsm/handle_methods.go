@@ -566,7 +566,15 @@ func (m *Machine) CheckIndexChange(logged [][]byte) (refusal string) {
 	return m.hidden.(*machine).CheckIndexChange(logged)
 }
 
-// KeptSettings returns the settings that the cluster keeps in its log, or nil if it keeps none. It takes no lock.
+// SettingsContext returns what the rules of KeptSettings need of the rest of the state.
+//
+//go:noinline
+func (m *Machine) SettingsContext() keptsettings.Context {
+	return m.hidden.(*machine).SettingsContext()
+}
+
+// KeptSettings returns the settings that the cluster keeps in its log, or nil below level 19 if it keeps none. It
+// takes no lock.
 //
 //go:noinline
 func (m *Machine) KeptSettings() *keptsettings.State { return m.hidden.(*machine).KeptSettings() }
@@ -731,7 +739,7 @@ func (m *Machine) Trace(index uint64, data, units []byte, show func(*Effect)) er
 //go:noinline
 func (m *Machine) OnUsers(listen func(*acl.Users)) { m.hidden.(*machine).OnUsers(listen) }
 
-// AppliedUsers returns the users as of the last applied entry.
+// AppliedUsers returns the users as of the last applied change. It takes no lock.
 //
 //go:noinline
 func (m *Machine) AppliedUsers() *acl.Users { return m.hidden.(*machine).AppliedUsers() }

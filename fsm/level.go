@@ -55,6 +55,7 @@ func (m *machine) applyLevel(body []byte) error {
 		m.cluster.redisVersion = binary.LittleEndian.Uint32(body[4:])
 	}
 	m.setLevel(max(m.cluster.Level, l))
+	m.upgradeSettings()
 	return nil
 }
 

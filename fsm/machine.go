@@ -4,6 +4,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/internal/aclstate"
 	"github.com/redoubtdb/redoubt/fsm/internal/bulk/restore"
@@ -85,6 +86,7 @@ type machine struct {
 type agreed struct {
 	level, redisVersion atomic.Uint32
 	settings            atomic.Pointer[keptsettings.State]
+	users               atomic.Pointer[acl.Users]
 }
 
 // state is the replicated state: everything that a snapshot must carry.

@@ -5,9 +5,10 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
-	"github.com/redoubtdb/redoubt/internal/base/release"
 	"io"
 	"slices"
+
+	"github.com/redoubtdb/redoubt/internal/base/release"
 
 	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/command"
@@ -70,6 +71,7 @@ const (
 	snapshotVersionLevel13 = 11 // adds the state of level 13
 	snapshotVersionLevel15 = 12 // adds the records of restores
 	snapshotVersionLevel18 = 13 // adds the settings that the cluster keeps
+	snapshotVersionLevel19 = 14 // adds the password, and the rules of level 19 for those settings
 
 	fieldState     = "redoubt-state"
 	fieldCreated   = "redoubt-born"
@@ -113,7 +115,7 @@ type snapshotMeta struct {
 	FormerSlots *slots.State `json:"former_slots,omitempty"`
 	// KeyspaceEvents is only set once a client has set notify-keyspace-events for the whole cluster.
 	KeyspaceEvents command.KeyspaceEvents `json:"keyspace_events,omitzero"`
-	// Settings is only set while the cluster keeps its settings.
+	// Settings is always set from level 19 on, and before that while the cluster has chosen to keep them.
 	Settings *keptsettings.State `json:"settings,omitempty"`
 }
 
@@ -261,6 +263,9 @@ func (s *machineSnapshot) WriteTo(dst io.Writer) (int64, error) {
 	}
 	if head.Settings != nil {
 		head.Version = snapshotVersionLevel18
+	}
+	if head.Settings != nil && head.Settings.Always {
+		head.Version = snapshotVersionLevel19
 	}
 	meta, err := json.Marshal(head)
 	if err != nil {

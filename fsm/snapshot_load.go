@@ -81,8 +81,8 @@ func (m *machine) afterReplace() {
 	m.core.Gen = 0
 	m.core.BlockedReads.SignalAll()
 	m.serveReads()
+	m.notifySettings() // It goes first, because the new users may stand for the new requirepass.
 	m.notifyUsers()
-	m.notifySettings()
 	m.core.Events.QueueFlush(nil)
 	m.core.Propagation.Failed = m.core.Propagation.Listen != nil // replicas need a full resynchronization
 }
@@ -303,7 +303,7 @@ func (l *loader) loadMeta(payload []byte) error {
 	if meta.Databases < 1 || meta.Databases > DatabasesMax {
 		return snapfile.Corrupt("meta: %d databases", meta.Databases)
 	}
-	if meta.Version > snapshotVersionLevel18 {
+	if meta.Version > snapshotVersionLevel19 {
 		return fmt.Errorf("%w: version %d", ErrSnapshotVersion, meta.Version)
 	}
 	l.s = newState()

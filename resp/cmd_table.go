@@ -117,6 +117,7 @@ func (s *Server) otherMembers() members.Others { return members.Of(s.backend) }
 func aclEnv(c *conn) aclcmd.Env {
 	s := c.srv
 	return aclcmd.Env{
+		Sharded: s.backend.Sharded,
 		Session: &c.Session, Client: connView{c}, Users: s.users, Config: s.cfg, Table: s.table, Log: s.log,
 		Now: s.now, Serving: s.ctx,
 	}
@@ -167,7 +168,7 @@ func configEnv(c *conn) configcmd.Env {
 	return configcmd.Env{
 		Session: &c.Session, Config: s.cfg, Log: s.log, Backend: s.backend, Stats: serverView{s},
 		Keyspace: &s.events.Keyspace, Users: s.users, Client: connView{c},
-		Keeper: s.backend, Barrier: s.users.Barrier,
+		Keeper: s.backend,
 	}
 }
 

@@ -36,6 +36,7 @@ func (c *conn) loginByCertificate(state tls.ConnectionState) {
 func (c *conn) login(name, user, pass []byte) bool {
 	if accounts, a := c.srv.users.Credentials(user, pass); a != nil {
 		c.SetUser(accounts, a, true)
+		c.srv.users.NoteLogin(&c.Session, acl.Hash(pass))
 		return true
 	}
 	c.logDenial(acl.Denial{Reason: acl.ByPassword, Object: string(name)}, string(user), c.ACLContext())
@@ -63,6 +64,7 @@ func (c *conn) tryLogin(r *request) bool {
 	c.Shared.LastCmd.Store(r.spec)
 	c.execute(r.spec, args, func(c *conn, w *wire.Writer, _ [][]byte) {
 		c.SetUser(accounts, account, true)
+		c.srv.users.NoteLogin(&c.Session, acl.Hash(pass))
 		w.Simple("OK")
 	}, c.srv.now())
 	return true
@@ -75,7 +77,7 @@ func (c *conn) readsRevoked() bool {
 	if accounts == c.Accounts {
 		return false
 	}
-	if !c.Refresh(accounts) {
+	if !c.srv.users.Refresh(&c.Session, accounts) {
 		return true
 	}
 	denied := func(q transaction.Call) bool { return c.queuedDenial(&q).Reason != acl.Allowed }

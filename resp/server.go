@@ -3,7 +3,6 @@ package resp
 import (
 	"context"
 	"crypto/tls"
-	"errors"
 	"log/slog"
 	"maps"
 	"net"
@@ -60,6 +59,8 @@ type Options struct {
 	Users *acl.Users
 	// OnUsersFile, if not nil, gets the users of the ACL file after ACL LOAD and ACL SAVE.
 	OnUsersFile func(*acl.Users)
+	// Cluster is nil for a server that stands alone.
+	Cluster Cluster
 	// AwaitsRestore, if not nil, reports that the cluster serves no data before its first restore. It must be cheap.
 	AwaitsRestore func() bool
 	// TLS serves the client ports whose settings begin with tls.
@@ -180,7 +181,7 @@ func NewServer(o Options) *Server {
 	s.renames, _ = rename.Parse(s.cfg, s.table) // The owner has validated them.
 	s.users = users.New(users.Config{
 		Backend: s.backend, Settings: s.cfg, Table: s.table, Renames: s.renames, EntryBytesMax: o.EntryBytesMax,
-		Logger: s.log, Now: s.now, Seed: o.Users, OnFile: o.OnUsersFile,
+		Logger: s.log, Now: s.now, Seed: o.Users, OnFile: o.OnUsersFile, Cluster: o.Cluster,
 		Barrier: catchup.New(s.ctx, s.backend),
 	})
 	s.roles = role.NewView(s.backend, s.cfg, s.now)
@@ -226,13 +227,7 @@ func (s *Server) Serve() {
 		s.life.loops = startLoops(s)
 	}
 	s.backend.OnUsers(s.users.Update)
-	s.cfg.OnChange("requirepass", func(_, to string) error {
-		// During a rotation the user has two passwords, and the setting may move from one to the other.
-		if u := s.users.Default(); !u.NodePass && !slices.Contains(u.Passwords, acl.Hash(to)) {
-			return errors.New("the default user has its own cluster-wide passwords: change them with ACL SETUSER")
-		}
-		return nil
-	})
+	s.cfg.OnChange("requirepass", func(_, _ string) error { s.users.UpdateOwn(); return nil })
 	s.events.Start()
 	s.resetSlotStats()
 	s.cfg.OnChange(callstats.SlotStatsSetting, func(_, _ string) error { s.resetSlotStats(); return nil })

@@ -5,9 +5,21 @@ import (
 	"errors"
 
 	"github.com/redoubtdb/redoubt/fsm/acl"
+	"github.com/redoubtdb/redoubt/resp/auth"
 	"github.com/redoubtdb/redoubt/resp/internal/clients/output"
 	"github.com/redoubtdb/redoubt/resp/internal/clients/session"
+	"github.com/redoubtdb/redoubt/resp/internal/features/users"
 )
+
+// Cluster is what the users need to know beyond the node's own log.
+type Cluster = users.Cluster
+
+// UpdateKept tells the server what the node knows of its cluster's password. It never waits, so the state machine may
+// call it.
+func (s *Server) UpdateKept(kept auth.Kept) { s.users.UpdateKept(kept) }
+
+// RequirePass returns the hash of the requirepass that is in effect, or "".
+func (s *Server) RequirePass() string { return s.users.Accounts().RequirePass }
 
 // Users returns the users that are in effect on this node.
 func (s *Server) Users() *acl.Users { return s.users.Accounts().Users }
@@ -26,7 +38,7 @@ func (s *Server) MakeAdministrator(ctx context.Context, name, hash string) error
 	if _, err := acl.New(name, d).With(rules, d); err != nil || !acl.ValidName(name) {
 		return errors.Join(errors.New("the name or the hash is malformed"), err)
 	}
-	s.users.Seed(s.ctx)
+	_ = s.users.Seed(ctx) // Whoever is locked out needs the user even if the nodes' files differ.
 	errText, at := s.users.Propose(ctx, acl.SetCall(name, d, rules))
 	s.calls.Audit.RecordResetAdmin(name, errText, at)
 	if errText != "" {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 	"sync/atomic"
 )
 
@@ -105,7 +106,7 @@ func (sc *serverConn) dispatch(f frame) {
 	case sc.s.purpose == purposeShard && f.method < ShardMethodMin:
 		sc.batch = appendError(sc.batch, f.method, f.id, fmt.Sprintf("other shards may not call method %d", f.method))
 	case h == nil:
-		sc.batch = appendError(sc.batch, f.method, f.id, fmt.Sprintf("no handler for method %d", f.method))
+		sc.batch = appendError(sc.batch, f.method, f.id, fmt.Sprint(noHandler, f.method))
 	case h.fast != nil:
 		resp, err := h.fast(sc.s.peer, f.payload, sc.scratch[:0])
 		sc.batch = sc.appendResult(sc.batch, f.method, f.id, resp, err)
@@ -156,3 +157,8 @@ func (sc *serverConn) appendResult(b []byte, method byte, id uint64, resp []byte
 func appendError(b []byte, method byte, id uint64, text string) []byte {
 	return appendFrame(b, frameError, method, id, []byte(truncateUTF8(text, errorTextBytesMax)))
 }
+
+const noHandler = "no handler for method "
+
+// IsUnknownMethod reports whether a call has failed because the peer is of a release without that method.
+func IsUnknownMethod(err error) bool { return err != nil && strings.Contains(err.Error(), noHandler) }

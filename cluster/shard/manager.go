@@ -61,6 +61,7 @@ type Manager struct {
 	searches allshards.Running
 	incoming allshards.Room
 	indexes  *allshards.Definer
+	access   accessSync
 	// handlers lets this node answer its own requests while it leads.
 	handlers map[byte]handler
 	// removalRecorded is set once another shard has recorded that this one was removed.
@@ -87,6 +88,7 @@ func Start(cfg Config) *Manager {
 	m.machine.OnMail(m.published)
 	m.indexes = allshards.NewDefiner(leaders{m})
 	m.searches.Outgoing.BytesMax, m.incoming.BytesMax = m.largeSharesMax, m.largeSharesMax
+	m.access.turn = make(chan struct{}, 1)
 	m.registerHandlers()
 	m.wg.Go(m.run)
 	m.wg.Go(m.remindLoop)

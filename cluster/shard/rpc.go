@@ -35,6 +35,11 @@ const (
 	methodMail     = transport.ShardMethodMin + 19 // not in JSON; see sendMail
 	methodMembers  = transport.ShardMethodMin + 20 // nothing -> []link.Member
 	methodPin      = transport.ShardMethodMin + 21 // link.Pin -> whether it holds
+
+	methodAccess       = transport.ShardMethodMin + 22 // accessVersion -> access
+	methodFollow       = transport.ShardMethodMin + 23 // nothing -> whether the shard follows the first
+	methodChangeAccess = transport.ShardMethodMin + 24 // calls -> accessChange; to the first shard
+	methodAgreed       = transport.ShardMethodMin + 25 // nothing -> keptsettings.Values
 )
 
 func (m *Manager) registerHandlers() {
@@ -58,6 +63,11 @@ func (m *Manager) registerHandlers() {
 		methodRemind:   serve(m, onAnyNode, m.handleRemind),
 		methodMembers:  serve(m, m.onLeader, m.handleMembers),
 		methodPin:      serve(m, m.onConfirmedLeader, m.handlePin),
+
+		methodAccess:       serve(m, m.onConfirmedLeader, m.handleAccess),
+		methodFollow:       serve(m, m.onConfirmedLeader, m.handleFollow),
+		methodChangeAccess: serve(m, m.onConfirmedLeader, m.handleChangeAccess),
+		methodAgreed:       serve(m, m.onConfirmedLeader, m.handleAgreed),
 	}
 	for method, h := range m.handlers {
 		m.cfg.Peers.Handle(method, func(peer transport.Identity, req []byte) ([]byte, error) { return h(m.ctx, peer, req) })
@@ -68,9 +78,9 @@ func timeoutOf(method byte) time.Duration {
 	switch method {
 	case methodSearch, methodOrder:
 		return searchTimeout
-	case methodAdmin, methodIndexes:
+	case methodAdmin, methodIndexes, methodChangeAccess:
 		return 3 * callTimeout
-	case methodExchange, methodJoin, methodReach, methodDial, methodCatalog:
+	case methodExchange, methodJoin, methodReach, methodDial, methodCatalog, methodAccess, methodFollow:
 		return callTimeout
 	}
 	return queryTimeout

@@ -76,3 +76,21 @@ func (u *Users) Calls(others *Users) (calls [][][]byte) {
 	}
 	return calls
 }
+
+// CallsFor returns the calls that make the named users of others equal to those of u. The names must be sorted. A user
+// who stays keeps its connections.
+func (u *Users) CallsFor(names []string, others *Users) (calls [][][]byte) {
+	for _, call := range u.Calls(others) {
+		if string(call[0]) != CallSet {
+			continue
+		}
+		if _, named := slices.BinarySearch(names, string(call[1])); named {
+			calls = append(calls, call)
+		}
+	}
+	gone := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return u.Get(name) != nil })
+	if len(gone) > 0 {
+		calls = slices.Insert(calls, 0, DeleteCall(gone...))
+	}
+	return calls
+}

@@ -19,7 +19,7 @@ type User struct {
 	// same name. It is 0 for a user defined in a node's configuration.
 	CreatedIndex uint64
 	On           bool
-	// NoPass accepts any password. NodePass, valid only for the default user, uses each node's requirepass.
+	// NoPass accepts any password. NodePass, valid only for the default user, stands for requirepass; see Resolved.
 	NoPass, NodePass bool
 	Passwords        []string // hashes
 	Sanitize         Sanitizing
@@ -157,37 +157,34 @@ func (u *User) changePassword(rule string) error {
 	return nil
 }
 
-// Authenticate reports whether the password authenticates this user. nodePass is the node's requirepass. The comparison
-// takes constant time.
-func (u *User) Authenticate(password []byte, nodePass string) bool {
-	given, same := []byte(Hash(password)), 0
-	for _, hash := range u.hashes(nodePass) {
-		same |= subtle.ConstantTimeCompare(given, []byte(hash))
+// Accepts reports whether the password with this hash logs a resolved user in. The comparison takes constant time.
+func (u *User) Accepts(hash string) bool {
+	same := 0
+	for _, own := range u.Passwords {
+		same |= subtle.ConstantTimeCompare([]byte(hash), []byte(own))
 	}
-	return u.On && (same == 1 || u.AcceptsAnyPassword(nodePass))
+	return u.On && (same == 1 || u.NoPass)
 }
 
-// AcceptsAnyPassword reports whether any password is accepted, regardless of whether the user is enabled.
-func (u *User) AcceptsAnyPassword(nodePass string) bool {
-	return u.NoPass || u.NodePass && nodePass == ""
-}
-
-// hashes returns the hashes of the accepted passwords.
-func (u *User) hashes(nodePass string) []string {
-	if u.NodePass && nodePass != "" {
-		return []string{Hash(nodePass)}
-	}
-	return u.Passwords
-}
-
-// ForNode returns the user with the node's requirepass resolved into an ordinary password.
-func (u *User) ForNode(nodePass string) *User {
+// Resolved returns the user with requirepass as an ordinary password, given its HashOrNone.
+func (u *User) Resolved(hash string) *User {
 	if !u.NodePass {
 		return u
 	}
 	own := *u
-	own.NodePass, own.NoPass, own.Passwords = false, u.AcceptsAnyPassword(nodePass), u.hashes(nodePass)
+	own.NodePass, own.NoPass, own.Passwords = false, hash == "", nil
+	if hash != "" {
+		own.Passwords = []string{hash}
+	}
 	return &own
+}
+
+// HashOrNone returns the hash of requirepass, or "" if that setting is empty.
+func HashOrNone(requirePass string) string {
+	if requirePass == "" {
+		return ""
+	}
+	return Hash(requirePass)
 }
 
 // Rules returns rules that recreate u exactly from a new user. They are meant for the log and snapshots, not for

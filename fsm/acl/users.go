@@ -2,6 +2,7 @@ package acl
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 )
@@ -89,3 +90,51 @@ func (u *Users) WithoutAll(names map[string]bool) (rest *Users, removed []string
 
 // Untouched reports whether the log has never changed the users.
 func (u *Users) Untouched() bool { return u.Changed == 0 }
+
+// Rules returns the rules of each user by name. Passwords are hashes, as in the log. u may be nil.
+func (u *Users) Rules() map[string][]string {
+	all := map[string][]string{}
+	if u != nil {
+		for _, user := range u.list {
+			all[user.Name] = user.Rules()
+		}
+	}
+	return all
+}
+
+// FromRules is the inverse of Users.Rules.
+func FromRules(all map[string][]string) (*Users, error) {
+	users := &Users{}
+	if _, declared := all[DefaultName]; !declared {
+		users.list = append(users.list, Default())
+	}
+	for name, rules := range all {
+		user, err := New(name, Defaults{}).With(rules, Defaults{})
+		if err != nil {
+			return nil, fmt.Errorf("user %q: %w", name, err)
+		}
+		users.list = append(users.list, user)
+	}
+	slices.SortFunc(users.list, func(a, b *User) int { return strings.Compare(a.Name, b.Name) })
+	return users, nil
+}
+
+// Digest returns a hash of the users' rules, or "" if u is nil.
+func (u *Users) Digest() string {
+	if u == nil {
+		return ""
+	}
+	var lines []string
+	for _, user := range u.list {
+		lines = append(lines, user.Name+" "+strings.Join(user.Rules(), " "))
+	}
+	return Hash(strings.Join(lines, "\n"))
+}
+
+// WithDefault returns a copy of u with another default user. Unlike With it checks no limit.
+func (u *Users) WithDefault(user *User) *Users {
+	at, _ := u.find(DefaultName)
+	list := slices.Clone(u.list)
+	list[at] = user
+	return &Users{list: list, Changed: u.Changed}
+}

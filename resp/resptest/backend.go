@@ -314,6 +314,7 @@ func (b *Backend) BlockingKeys() (keys, onDelete int)         { return b.machine
 func (b *Backend) LinkStats() link.Stats                      { return b.machine.LinkStats() }
 func (b *Backend) IndexStats(clock int64) command.IndexStats  { return b.machine.IndexStats(clock) }
 func (b *Backend) FeedStatus(clock int64) []changefeed.Status { return b.machine.FeedStatus(clock) }
+func (b *Backend) OwnSettingsChanged()                        {}
 func (b *Backend) KeptSettings() *keptsettings.State          { return nil }
 
 var errNoImports = errors.New("a cluster in memory imports nothing")

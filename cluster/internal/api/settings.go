@@ -12,6 +12,8 @@ type Setting struct {
 	FileText string `json:"file_text,omitempty"`
 	// Secret is set if Value is a hash that only serves to compare. It is never shown.
 	Secret bool `json:"secret,omitempty"`
+	// Lasts is set if CONFIG SET would make a value the cluster's. It is not compared.
+	Lasts bool `json:"lasts,omitempty"`
 	// DataBytes is only set for maxmemory. It is the size of the node's data, and is not compared.
 	DataBytes int64 `json:"data_bytes,omitempty"`
 }

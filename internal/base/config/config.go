@@ -24,6 +24,8 @@ type Config struct {
 	cells   []cell // indexed like the table; read without the lock
 	ownHost string // set by ResolveAuto
 	standIn bool   // set by NewStandIn
+	// keepsPassword is set while the log has requirepass, and that of this node is the same thing.
+	keepsPassword atomic.Bool
 
 	mu         sync.Mutex // held by Set, Rewrite, OnChange and loading; guards the fields below and writes to cells
 	hooks      [][]Hook   // indexed like the table
@@ -40,6 +42,7 @@ type cell struct {
 	val        atomic.Pointer[value] // the node's own
 	kept       atomic.Pointer[value] // nil unless the cluster keeps the setting
 	configured atomic.Pointer[value] // nil if the configuration has no line or flag for it
+	hooked     *value                // the kept value that the hooks know, or nil; Config.mu guards it
 	// num repeats the number of the value in effect, so that hot paths read it with one atomic load.
 	num atomic.Int64
 	mu  sync.Mutex // orders the writers of num
@@ -147,7 +150,7 @@ func (c *Config) Words(name string) []string {
 // OutputLimit reads client-output-buffer-limit.
 func (c *Config) OutputLimit(class ClientClass) OutputLimit {
 	_, cell := c.mustLookup("client-output-buffer-limit")
-	return cell.val.Load().limits[class]
+	return cell.inEffect().limits[class]
 }
 
 // ClusterEventsName is the name under which CONFIG GET and CONFIG SET reach the value of notify-keyspace-events that

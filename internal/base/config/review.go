@@ -6,6 +6,8 @@ import (
 	"strings"
 
 	"github.com/spf13/pflag"
+
+	"github.com/redoubtdb/redoubt/internal/base/contract/keptsettings"
 )
 
 // ReviewName is the name under which CONFIG GET returns a Review as JSON. It is no setting, so no pattern matches it.
@@ -132,6 +134,12 @@ func (c *Config) reviewChanges(next *Config, r *Review) {
 			c.reviewKept(i, then, r)
 			continue
 		}
+		if s.Name == keptsettings.Password && c.keepsPassword.Load() { // No restart undoes CONFIG SET then.
+			if then.text != c.ConfiguredPassword() && then.text != now.text {
+				addLimited(&r.Edits, "a restart would change requirepass, because its configuration was edited")
+			}
+			continue
+		}
 		if now.text == then.text || s.NoEffect != "" || s.oneStart || now.origin == fromStream {
 			continue
 		}
@@ -148,12 +156,12 @@ func (c *Config) reviewChanges(next *Config, r *Review) {
 }
 
 // reviewKept judges the value that the next start would read for a setting that the cluster keeps. No restart undoes
-// the kept value, and a deleted line is no edit.
+// the kept value, and a deleted line changes only a value that it has.
 func (c *Config) reviewKept(index int, then *value, r *Review) {
-	was, kept := c.cells[index].configured.Load(), c.cells[index].inEffect()
-	next := then.exportWithHidden()
-	staysAsItWas := was != nil && (next.Same(was.export()) || next.Uncovers(was.exportWithHidden()))
-	if then != parsedDefaults[index] && !staysAsItWas && !next.Same(kept.export()) {
+	was, kept := exportConfigured(index, c.cells[index].configured.Load()), c.cells[index].inEffect().export()
+	next := exportConfigured(index, then)
+	isDeletion := next.Default || next.Uncovers(was)
+	if !next.SameLine(was) && !next.Same(kept) && (!isDeletion || was.Same(kept)) {
 		addLimited(&r.Edits, "a restart of most voters would change %s for the cluster, because its configuration was edited",
 			table[index].Name)
 	}

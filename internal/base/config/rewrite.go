@@ -57,7 +57,7 @@ func (c *Config) rewrite(except []string) error {
 		}
 	}
 	keepLines(except...)
-	if why := c.conflictAtStart(vals); why != "" && c.keepsAny() { // The log has the values, so no file needs them.
+	if why := c.conflictAtStart(vals); why != "" && c.keepsEviction() { // The log has the values, so no file needs them.
 		except = append(slices.Clip(except), keptsettings.Policy, keptsettings.EvictKeys)
 		keepLines(except...)
 	} else if why != "" {

@@ -59,24 +59,23 @@ func (c *Config) Get(patterns ...string) [][2]string {
 func (c *Config) Set(pairs [][2]string, local bool) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	refs, after, err := c.parsePairs(pairs, local)
+	before := c.values()
+	refs, after, err := c.parsePairs(before, pairs, local)
 	if err != nil {
 		return err
 	}
 	if why := evictionConflict(after); why != "" {
 		return ConflictError(why)
 	}
-	before := c.values()
 	c.commit(after)
 	return c.runHooks(refs, before, after)
 }
 
 // parsePairs returns the settings that the pairs name, and all values as they would be afterwards. The caller holds mu.
-func (c *Config) parsePairs(pairs [][2]string, local bool) (refs []ref, after []*value, err error) {
+func (c *Config) parsePairs(before []*value, pairs [][2]string, local bool) (refs []ref, after []*value, err error) {
 	if refs, err = c.checkNames(pairs, local); err != nil {
 		return nil, nil, err
 	}
-	before := c.values()
 	after = slices.Clone(before)
 	for i, p := range pairs {
 		index := refs[i].index

@@ -14,7 +14,7 @@ func (c *Config) Shared() (plain, secret map[string]string) {
 	plain, secret = map[string]string{}, map[string]string{}
 	for _, s := range table {
 		switch {
-		case !s.ClusterWide && !s.compare, slices.Contains(linkSettings, s.Name):
+		case !s.ClusterWide && !s.compare && !IsKeepable(s.Name), slices.Contains(linkSettings, s.Name):
 		case s.Sensitive:
 			secret[s.Name] = c.String(s.Name)
 		case strings.HasSuffix(s.Name, "port") && c.Int(s.Name) != 0:
@@ -43,6 +43,12 @@ func (c *Config) FileText(name string) string {
 		return v.text
 	}
 	return s.fileText(v)
+}
+
+// IsMutable reports whether CONFIG SET can change a setting.
+func IsMutable(name string) bool {
+	s, known := Lookup(name)
+	return known && s.Change < OnRestart
 }
 
 // SetCommand returns the command line that gives a setting a value on all nodes.

@@ -35,7 +35,7 @@ var redoubtSettings = []*Setting{
 		"a node that has never had a write or a second member gives up its own cluster for theirs",
 		parseJoin).accumulating().needsRestart(),
 	integer("bootstrap-expect", 0, 0, 64, "nodes", "create a cluster once this many new nodes, which must be all the join addresses, have found each other; 0 disables it").needsRestart(),
-	boolean("initial-keep-settings", false, "let a cluster that this node creates keep maxmemory and related settings in its log; for an existing one, run redoubt cluster config keep yes").needsRestart(),
+	boolean("initial-keep-settings", false, "was a choice of release 1.2.0").needsRestart().hidden().noEffect("every cluster keeps its settings"),
 	boolean("bootstrap-force", false, "let bootstrap or bootstrap-expect create a cluster although another one still counts on this node; for one start only").forOneStart().optionalValue().needsRestart(),
 	boolean("await-restore", false, "answer LOADING until the cluster is restored; ignored once it has been, or has held a key").forOneStart().optionalValue().needsRestart(),
 	integer("cluster-size", 0, 0, 64, "nodes", "the leader removes the members beyond this number, by the order of "+

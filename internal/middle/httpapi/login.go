@@ -106,7 +106,7 @@ func (x *exchange) authenticate(s *session, token string, accounts Accounts) *re
 			hash := sha256.Sum256([]byte(token))
 			x.srv.plainToken.Store(&hash)
 		case !plain && accounts.Users != nil:
-			s.login.anonymous = accounts.Users.Get(args[1]).AcceptsAnyPassword(accounts.RequirePass)
+			s.login.anonymous = accounts.Users.Get(args[1]).NoPass
 		}
 		return nil
 	}

@@ -58,8 +58,8 @@ type Peer struct {
 
 // Accounts is all that a login depends on. Two equal values accept the same tokens.
 type Accounts struct {
-	Users       *acl.Users
-	RequirePass string
+	// Users are resolved.
+	Users *acl.Users
 	// CertificateField is the setting tls-auth-clients-user.
 	CertificateField string
 	ProtectedMode    bool

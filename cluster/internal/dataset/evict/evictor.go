@@ -6,7 +6,6 @@
 package evict
 
 import (
-	"cmp"
 	"log/slog"
 	"runtime"
 	"sync"
@@ -52,9 +51,9 @@ type Evictor struct {
 	requests chan chan struct{} // requests a pass; the inner channel is closed after it
 	ceiling  atomic.Int64       // in bytes; 0 until a pass has applied its first entry
 
-	mu   sync.Mutex    // orders the changes of the settings in effect, and guards the fields below
-	own  fsm.Eviction  // the node's settings
-	kept *fsm.Eviction // those in the log, which take precedence, or nil
+	mu   sync.Mutex          // orders the changes of the settings in effect, and guards the fields below
+	own  fsm.Eviction        // the node's settings
+	kept keptsettings.Values // those in the log, which take precedence
 }
 
 // New returns an Evictor whose node has the limit and policy e. It must be called before the machine applies an entry,
@@ -71,7 +70,7 @@ func (ev *Evictor) followLog(state *keptsettings.State) {
 	wasKept := ev.kept != nil
 	ev.kept = nil
 	if state != nil {
-		ev.kept = new(fsm.EvictionOf(state.Values))
+		ev.kept = state.Values
 	}
 	ev.putIntoEffect()
 	if wasKept || state != nil {
@@ -82,7 +81,7 @@ func (ev *Evictor) followLog(state *keptsettings.State) {
 
 // putIntoEffect needs mu.
 func (ev *Evictor) putIntoEffect() {
-	e := *cmp.Or(ev.kept, &ev.own)
+	e := fsm.EvictionOf(ev.own, ev.kept)
 	// A doubtful word may be a misspelled protection, so the other words of its rule are not safe either.
 	if len(e.Cache.Doubts(ev.cfg.Databases)) > 0 {
 		e.Cache = nil

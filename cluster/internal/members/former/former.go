@@ -35,6 +35,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/cluster/internal/members/rollback"
 	"github.com/redoubtdb/redoubt/fsm"
+	"github.com/redoubtdb/redoubt/internal/base/contract/keptsettings"
 )
 
 // Directory is what can be read of a data directory that is no longer in use.
@@ -188,5 +189,8 @@ func MayWrite(e *raft.Log) bool {
 		return false
 	}
 	h, _, err := fsm.DecodeEntry(e.Data)
+	if ops := fsm.SettingsOps(e.Data); ops != nil {
+		return slices.ContainsFunc(ops, func(op keptsettings.Op) bool { return !op.IsBookkeeping() })
+	}
 	return err != nil || !h.Kind.IsBookkeeping()
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/internal/api"
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/internal/base/contract/finding"
+	"github.com/redoubtdb/redoubt/internal/base/contract/keptsettings"
 	"github.com/redoubtdb/redoubt/internal/base/text/terminal"
 )
 
@@ -106,9 +107,11 @@ func (d difference) describe(g, norm group) finding.Finding {
 func (d difference) remedy(norm group) string {
 	value := cmp.Or(norm.FileText, norm.Value, `""`)
 	switch {
+	case d.name == keptsettings.Password && norm.Lasts:
+		return fmt.Sprintf("run `%s` with the password that is to hold for the cluster", config.SetCommand(d.name, "PASSWORD"))
 	case norm.Secret: // In the middle of a rotation, the majority may have the secret that is being retired.
 		return "give all nodes the current value"
-	case !config.IsKeepable(d.name):
+	case !config.IsMutable(d.name):
 		return fmt.Sprintf("put `%s %s` into its file, and restart it", d.name, value)
 	case d.isTooLow(norm):
 		return fmt.Sprintf("the data take %s, which is more than any node's limit, so set a higher one with `redoubt cluster config set`",
@@ -118,8 +121,11 @@ func (d difference) remedy(norm group) string {
 	if norm.Value == "" {
 		argument = ""
 	}
-	return fmt.Sprintf("run `%s`; to make that last, put `%s %s` into the nodes' files, or run `redoubt cluster config keep yes`",
-		config.SetCommand(d.name, argument), d.name, value)
+	advice := fmt.Sprintf("run `%s`", config.SetCommand(d.name, argument))
+	if !norm.Lasts {
+		advice += fmt.Sprintf("; to make that last, put `%s %s` into the nodes' files", d.name, value)
+	}
+	return advice
 }
 
 // evaluateSettings lists the settings in which the members differ.

@@ -17,6 +17,7 @@ import (
 	"sync"
 
 	"github.com/redoubtdb/redoubt/fsm/acl"
+	"github.com/redoubtdb/redoubt/internal/base/contract/keptsettings"
 )
 
 // Cluster holds the replicated users. Its methods may be called from any goroutine.
@@ -38,8 +39,10 @@ type Store interface {
 // Config configures a Syncer.
 type Config struct {
 	// Users are those of the configuration, or nil if it declares none.
-	Users       *acl.Users
+	Users *acl.Users
+	// RequirePass returns the hash of the requirepass that is in effect, or "". Kept is fsm.Machine.KeptSettings.
 	RequirePass func() string
+	Kept        func() *keptsettings.State
 	Commands    *acl.Commands
 	Store       Store
 	Logger      *slog.Logger
@@ -50,20 +53,12 @@ type Config struct {
 // record has the rules of each configured user by name. Passwords are hashes, as in the log.
 type record map[string][]string
 
-func recordOf(users *acl.Users) record {
-	r := record{}
-	if users != nil {
-		for _, u := range users.All() {
-			r[u.Name] = u.Rules()
-		}
-	}
-	return r
-}
-
 // user returns nil for a user that the record lacks.
 func (r record) user(name string) *acl.User {
 	rules, ok := r[name]
-	if !ok {
+	if !ok && name == acl.DefaultName {
+		return acl.Default()
+	} else if !ok {
 		return nil
 	}
 	u, _ := acl.New(name, acl.Defaults{}).With(rules, acl.Defaults{}) // Rules that do not parse match no user.
@@ -92,9 +87,12 @@ func New(cfg Config) *Syncer {
 	if err := cfg.Store.LoadUsers(&s.previous); err != nil {
 		cfg.Logger.Warn("cannot tell whether the configured users were edited, so no edit is applied", "err", err)
 		s.previous = nil
+	} else if s.previous == nil && !cfg.NewNode { // Release 1.2.0 kept no record while the configuration had no users.
+		s.previous = record{}
+		return s
 	}
-	if s.previous == nil && cfg.Users != nil {
-		s.save(recordOf(cfg.Users))
+	if s.previous == nil {
+		s.save(cfg.Users.Rules())
 	}
 	return s
 }
@@ -109,7 +107,7 @@ func (s *Syncer) save(r record) {
 func (s *Syncer) Adopt(users *acl.Users) {
 	s.saving.Lock()
 	defer s.saving.Unlock()
-	s.previous = recordOf(users)
+	s.previous = users.Rules()
 	s.save(s.previous)
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -133,7 +131,7 @@ func (s *Syncer) Sync(ctx context.Context, c Cluster) error {
 		if err := s.checkSafe(c, edited, want, have); err != nil {
 			s.cfg.Logger.Error("THE EDIT OF THE CONFIGURED USERS IS NOT APPLIED", "reason", err)
 			unapplied = append(unapplied, edited...)
-		} else if err := c.ChangeUsers(ctx, calls(edited, want)); err != nil {
+		} else if err := c.ChangeUsers(ctx, want.CallsFor(edited, have)); err != nil {
 			return err
 		} else {
 			s.cfg.Logger.Warn("applied the edit of the configured users to the whole cluster", "users", brief(edited))
@@ -169,7 +167,11 @@ func (s *Syncer) edits(want, have *acl.Users) (edited, unapplied []string) {
 	for _, name := range s.differing(names(want, have), want, have) {
 		switch was, is := s.previous.user(name), want.Get(name); {
 		case s.same(was, is):
-		case is == nil || s.same(was, have.Get(name)):
+		case is == nil:
+			edited = append(edited, name)
+		case is.On && slices.ContainsFunc(s.passwords(is), s.isRetired(name)):
+			unapplied = append(unapplied, name)
+		case s.same(was, have.Get(name)) || !is.On || s.hasNewPassword(is, have.Get(name)):
 			edited = append(edited, name)
 		default: // A command has changed the user too, perhaps later.
 			unapplied = append(unapplied, name)
@@ -178,12 +180,29 @@ func (s *Syncer) edits(want, have *acl.Users) (edited, unapplied []string) {
 	return edited, unapplied
 }
 
+func (s *Syncer) passwords(u *acl.User) []string { return u.Resolved(s.cfg.RequirePass()).Passwords }
+
+func (s *Syncer) isRetired(user string) func(hash string) bool {
+	state := s.cfg.Kept()
+	return func(hash string) bool { return state != nil && state.Access.HasRetiredOf(user, hash) }
+}
+
+// hasNewPassword reports whether an edited user has a password that the cluster's user, who exists, has never had. Then
+// no other node has applied this edit, so no command can have come after it.
+func (s *Syncer) hasNewPassword(edited, have *acl.User) bool {
+	state := s.cfg.Kept()
+	if have == nil || state == nil || !state.Always { // Only such a cluster knows the passwords that a user has had.
+		return false
+	}
+	return slices.ContainsFunc(edited.Passwords, func(hash string) bool { return !slices.Contains(s.passwords(have), hash) })
+}
+
 // remember saves the record. An edit that was not applied stays an edit, so the next start reports it again.
 func (s *Syncer) remember(want *acl.Users, unapplied []string) {
 	if s.previous == nil {
 		return
 	}
-	next := recordOf(want)
+	next := record(want.Rules())
 	for _, name := range unapplied {
 		delete(next, name)
 		if want != nil && s.previous[name] != nil {
@@ -204,7 +223,7 @@ func (s *Syncer) checkSafe(c Cluster, edited []string, want, have *acl.Users) er
 		}
 		return have.Get(name)
 	}
-	open := func(u *acl.User) bool { return u.On && u.AcceptsAnyPassword(s.cfg.RequirePass()) }
+	open := func(u *acl.User) bool { return u.Resolved(s.cfg.RequirePass()).Accepts("") }
 	if open(after(acl.DefaultName)) && !open(have.Get(acl.DefaultName)) {
 		return errors.New("it would let the default user in without a password")
 	}
@@ -213,22 +232,6 @@ func (s *Syncer) checkSafe(c Cluster, edited []string, want, have *acl.Users) er
 		return errors.New("it would remove the last administrator")
 	}
 	return nil
-}
-
-// calls returns the calls that give the named users their configured state. A changed user keeps its connections.
-func calls(edited []string, want *acl.Users) (all [][][]byte) {
-	for _, name := range edited {
-		if want.Get(name) == nil {
-			all = append(all, acl.DeleteCall(name))
-		}
-	}
-	for _, call := range want.Calls(acl.NewUsers()) {
-		name, _, _ := acl.ReadSetCall(call)
-		if _, found := slices.BinarySearch(edited, name); found {
-			all = append(all, call)
-		}
-	}
-	return all
 }
 
 // Problems describes what this node was started with that is not in effect, given the current users.
@@ -247,8 +250,9 @@ func (s *Syncer) Problems(have *acl.Users) (problems []string) {
 }
 
 func (s *Syncer) ignoresPass(have *acl.Users) bool {
-	pass, u := s.cfg.RequirePass(), have.Get(acl.DefaultName)
-	return pass != "" && u.On && (u.NoPass || !u.Authenticate([]byte(pass), pass))
+	_, isKept := s.cfg.Kept().Kept(keptsettings.Password)
+	own, u := s.cfg.RequirePass(), have.Get(acl.DefaultName)
+	return !isKept && own != "" && u.On && !slices.Contains(s.passwords(u), own)
 }
 
 // differing returns those of the named users that are not the same in both lists. want may be nil.
@@ -263,7 +267,7 @@ func (s *Syncer) same(a, b *acl.User) bool {
 		return a == b
 	}
 	line := func(u *acl.User) string {
-		plain := *u.ForNode(s.cfg.RequirePass())
+		plain := *u.Resolved(s.cfg.RequirePass())
 		plain.Sanitize, plain.Passwords = acl.SanitizeUnset, slices.Sorted(slices.Values(plain.Passwords))
 		return s.cfg.Commands.Compile(u).Line(&plain)
 	}

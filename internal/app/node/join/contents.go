@@ -81,14 +81,15 @@ func isUnused(dir string) bool {
 	return err == nil && unused
 }
 
-// isBookkeeping reports whether an entry is one that an idle single node writes by itself.
+// isBookkeeping reports whether an entry is one that an idle single node writes by itself. A change of settings counts as
+// one too, because Redis's users send CONFIG SET to a new server before REPLICAOF.
 func isBookkeeping(e *storage.LogEntry) bool {
 	switch e.Type {
 	case raft.LogConfiguration:
 		return len(storage.DecodeConfiguration(e.Data).Servers) == 1
 	case raft.LogCommand:
 		h, _, err := fsm.DecodeEntry(e.Data)
-		return err == nil && h.Kind.IsBookkeeping()
+		return err == nil && h.Kind.IsBookkeeping() || fsm.SettingsOps(e.Data) != nil
 	}
 	return true // Raft's other entries carry no data.
 }

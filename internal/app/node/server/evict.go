@@ -12,7 +12,7 @@ func (s *server) hookEviction() {
 		keptsettings.LFUDecay,
 	} {
 		s.cfg.OnChange(name, func(_, _ string) error {
-			s.node.SetEviction(fsm.EvictionOf(s.cfg.Own()))
+			s.node.SetEviction(fsm.EvictionOf(fsm.Eviction{}, s.cfg.Own()))
 			return nil
 		})
 	}

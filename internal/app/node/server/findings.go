@@ -33,7 +33,7 @@ func (s *server) findings() (all []finding.Finding) {
 	for _, text := range s.cfg.Leftovers() {
 		all = append(all, finding.Finding{Topic: finding.Bootstrap, Text: text, Advisory: true})
 	}
-	for _, text := range slices.Concat(s.waitingEdits(), s.cacheWarnings()) {
+	for _, text := range slices.Concat(s.settingsFindings(), s.cacheWarnings()) {
 		all = append(all, finding.Finding{Topic: finding.Settings, Text: text, Advisory: true})
 	}
 	if v := s.member.Verdict(); v.Standing == life.Doubtful {

@@ -4,6 +4,7 @@ import (
 	"crypto/hmac"
 	"crypto/sha256"
 	"encoding/hex"
+	"slices"
 	"strings"
 
 	"github.com/redoubtdb/redoubt/cluster"
@@ -27,11 +28,6 @@ func (s *server) sharedSettings() map[string]cluster.Setting {
 		}
 		out[name] = setting
 	}
-	if node := s.opened.Load(); node != nil {
-		describeKeepable(out, node.Machine())
-	}
-	// The standalone port has a value of its own, so nodes can differ in this setting even if the cluster keeps it.
-	out[keptsettings.Events] = cluster.Setting{Value: s.resp.KeyspaceEvents()}
 	for name, value := range secret {
 		if value != "" {
 			hash := hmac.New(sha256.New, []byte(s.dir.Identity().ClusterID))
@@ -40,21 +36,30 @@ func (s *server) sharedSettings() map[string]cluster.Setting {
 		}
 		out[name] = cluster.Setting{Value: value, Secret: true}
 	}
+	if node := s.opened.Load(); node != nil {
+		describeKeepable(out, node.Machine())
+	}
+	// The standalone port has a value of its own, so nodes can differ in this setting even if the cluster keeps it.
+	out[keptsettings.Events] = cluster.Setting{Value: s.resp.KeyspaceEvents(), Lasts: out[keptsettings.Events].Lasts}
 	return out
 }
 
 // describeKeepable leaves out the settings that the cluster keeps, in which a node differs only while it lags. To the
 // node's own maxmemory it adds the size of the data.
 func describeKeepable(settings map[string]cluster.Setting, m *fsm.Machine) {
-	if m.KeptSettings() != nil {
-		for _, name := range keptsettings.Names {
+	state := m.KeptSettings()
+	for _, name := range append(slices.Clip(keptsettings.Names), keptsettings.Password) {
+		if _, kept := state.Kept(name); kept {
 			delete(settings, name)
+			continue
 		}
-		return
+		setting := settings[name]
+		setting.Lasts = state != nil && state.Always
+		if name == keptsettings.MaxMemory {
+			setting.DataBytes = m.Memory()
+		}
+		settings[name] = setting
 	}
-	limit := settings[keptsettings.MaxMemory]
-	limit.DataBytes = m.Memory()
-	settings[keptsettings.MaxMemory] = limit
 }
 
 // comparableSettings returns those of sharedSettings that a metric may show. A witness need not agree in them, and a

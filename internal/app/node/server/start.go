@@ -16,6 +16,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/shard"
 	"github.com/redoubtdb/redoubt/cluster/storage"
 	"github.com/redoubtdb/redoubt/fsm"
+	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/internal/app/clusterclient"
 	"github.com/redoubtdb/redoubt/internal/app/node/aclsync"
 	"github.com/redoubtdb/redoubt/internal/app/node/adminhttp"
@@ -73,8 +74,9 @@ type server struct {
 
 // syncers carry the node's configuration into the log.
 type syncers struct {
-	users    *aclsync.Syncer
-	settings atomic.Pointer[settingsync.Syncer] // nil until the node is open
+	configuredUsers *acl.Users // nil if the configuration declares none
+	users           *aclsync.Syncer
+	settings        atomic.Pointer[settingsync.Syncer] // nil until the node is open
 }
 
 // startsMax is enough for a node that completes an interrupted start over, and then has another reason to start over.
@@ -233,14 +235,14 @@ func (s *server) startNode() error {
 	if err != nil {
 		return err
 	}
-	s.syncers.users = s.newUserSyncer(users)
+	s.syncers.configuredUsers, s.syncers.users = users, s.newUserSyncer(users)
 	backend := &backend{s: s}
 	s.resp = resp.NewServer(resp.Options{
 		Config: s.cfg, Backend: s.clientBackend(backend), Table: commandTable(), EntryBytesMax: int(s.cfg.Bytes("raft-max-entry-bytes")) - fsm.EntryHeaderBytes,
 		WriteBytesMax: fsm.WriteBytesMax,
 		Users:         users, OnUsersFile: s.syncers.users.Adopt, TLS: clientTLS(s.cfg, s.keys), Logger: s.log, Now: s.clock.Now,
 		MemoryLimit: gctuner.MemoryLimit(sysinfo.AvailableMemory()), OnLargeRead: gctuner.Burst, Network: s.sim.Network,
-		AwaitsRestore: backend.restoreGate(),
+		AwaitsRestore: backend.restoreGate(), Cluster: s.usersCluster(),
 	})
 	if err := s.listenForClients(); err != nil {
 		if failed, ok := errors.AsType[*listen.PortError](err); ok {
@@ -357,7 +359,7 @@ func (s *server) nodeConfig(book *cluster.AddressBook) cluster.Config {
 		SnapshotInterval: s.cfg.Duration("snapshot-interval"), TrailingLogs: uint64(s.cfg.Int("trailing-logs")), DiskReserve: diskReserve(s.cfg),
 		Peers: s.transport, Storage: s.sim.storage(storageAdapter{s.dir, s.warmUp.tracker}), Clock: &s.clock, Book: book,
 		MemoryLimit: gctuner.MemoryLimit(sysinfo.MemoryLimit()), MachineMemory: sysinfo.MachineMemory(),
-		Eviction: fsm.EvictionOf(s.cfg.Own()),
+		Eviction: fsm.EvictionOf(fsm.Eviction{}, s.cfg.Own()),
 		Directory: cluster.Directory{
 			ServerID: s.dir.Identity().ServerID, AwaitsOthers: s.member.AwaitsOthers,
 			Held: s.member.Held, Explain: s.explain, LevelMax: s.member.LevelMax, FoundingSettings: s.foundingSettings,
@@ -372,6 +374,7 @@ func (s *server) nodeConfig(book *cluster.AddressBook) cluster.Config {
 		OnLeadership: func(leading bool) {
 			if leading {
 				s.resp.Promoted()
+				s.wakeSettings()
 			} else {
 				s.resp.Demoted()
 			}

@@ -13,7 +13,8 @@ import (
 func (s *server) newUserSyncer(configured *acl.Users) *aclsync.Syncer {
 	last, err := s.dir.Log().LastIndex()
 	return aclsync.New(aclsync.Config{
-		Users: configured, RequirePass: func() string { return s.cfg.String("requirepass") },
+		Users: configured, RequirePass: func() string { return s.resp.RequirePass() },
+		Kept:     s.keptSettings,
 		Commands: acl.NewCommands(commandTable()), Store: s.dir, Logger: s.log, NewNode: err == nil && last == 0,
 	})
 }

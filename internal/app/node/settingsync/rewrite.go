@@ -9,7 +9,7 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/contract/keptsettings"
 )
 
-// Rewrite is CONFIG REWRITE on a node whose cluster keeps its settings, or may do so. portEvents, if not nil, is saved
+// Rewrite is CONFIG REWRITE on a node whose cluster keeps settings, or may do so. portEvents, if not nil, is saved
 // as the value of notify-keyspace-events.
 //
 // What it writes must not pass for an edit at the next start, also after a crash in the middle. So the log learns of
@@ -24,20 +24,20 @@ func (s *Syncer) Rewrite(ctx context.Context, portEvents *string) error {
 	if state == nil || settings.File() == "" {
 		return settings.RewriteExcept(keptsettings.Names)
 	}
-	values := maps.Clone(state.Values)
+	values := state.Values.Only(keptsettings.Names...)
 	if portEvents != nil {
 		values[keptsettings.Events] = keptsettings.Value{Text: *portEvents}
 	}
 	var inRollout []string // The file may have such an edit already, and must not lose it.
-	for _, e := range state.Waiting {
-		if !e.Value.Same(state.Values[e.Name]) {
-			inRollout = append(inRollout, e.Name)
+	for _, p := range state.Pending(s.cfg.Node.Voters(), s.cfg.Node.SettingsContext()) {
+		if p.Obstacle == 0 && !p.Value.Same(state.Values[p.Name]) && config.IsKeepable(p.Name) {
+			inRollout = append(inRollout, p.Name)
 		}
 	}
 	s.readConfigured()
-	if err := s.report(ctx, s.changedLines(values, inRollout)); err != nil {
+	if err := s.reportRewritten(ctx, state, s.changedLines(values, inRollout)); err != nil {
 		s.cfg.Logger.Warn("CONFIG REWRITE leaves out the settings that the cluster keeps", "err", err)
-		return settings.RewriteExcept(keptsettings.Names)
+		return settings.RewriteExcept(slices.Collect(maps.Keys(values)))
 	}
 	err := settings.Set(config.Pairs(values), true)
 	if err == nil {
@@ -46,18 +46,25 @@ func (s *Syncer) Rewrite(ctx context.Context, portEvents *string) error {
 	if err != nil { // The file is often read-only. If this report fails too, a later edit to these values is missed.
 		former := keptsettings.Values{}
 		maps.Copy(former, state.Reports[s.cfg.Instance].Rewritten)
-		_ = s.report(ctx, former)
+		_ = s.reportRewritten(ctx, state, former)
 	}
+	return err
+}
+
+// reportRewritten needs the turn.
+func (s *Syncer) reportRewritten(ctx context.Context, state *keptsettings.State, values keptsettings.Values) error {
+	c := s.newReport(state)
+	c.Rewritten = values
+	_, err := s.propose(ctx, c)
 	return err
 }
 
 // changedLines returns those of the values that the next start could find, and that the node has not been configured
 // with. The result is not nil. It needs the turn.
 func (s *Syncer) changedLines(values keptsettings.Values, except []string) keptsettings.Values {
-	next := s.cfg.Settings.AtNextStart()
 	changed := maps.Clone(values)
 	maps.DeleteFunc(changed, func(name string, v keptsettings.Value) bool {
-		return v.Same(next[name]) || slices.Contains(except, name)
+		return v.Same(s.configured[name]) || slices.Contains(except, name)
 	})
 	return changed
 }

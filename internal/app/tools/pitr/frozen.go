@@ -117,6 +117,7 @@ func (*frozen) Leading() bool                                    { return false 
 func (*frozen) OutOfMemory() bool                                { return false }
 func (*frozen) WaitReplicas(context.Context, uint64, int) int    { return 0 }
 func (*frozen) SetActiveExpire(bool)                             {}
+func (*frozen) OwnSettingsChanged()                              {}
 func (*frozen) KeptSettings() *keptsettings.State                { return nil }
 func (*frozen) Member(string) bool                               { return false }
 func (*frozen) Restoring() resp.RestoreInfo                      { return resp.RestoreInfo{} }

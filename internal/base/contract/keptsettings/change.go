@@ -1,11 +1,10 @@
 package keptsettings
 
 import (
-	"cmp"
+	"encoding/json"
 	"errors"
 	"maps"
 	"slices"
-	"strings"
 )
 
 // Call is the internal command "keptsettings CHANGE", whose argument is a Change in JSON.
@@ -15,20 +14,31 @@ const Call = "keptsettings"
 type Op string
 
 const (
-	// OpFound and OpKeep begin to keep Values, at the cluster's creation and later.
+	// OpFound gives a new cluster its Values.
 	OpFound Op = "found"
-	OpKeep  Op = "keep"
-	// OpRelease ends that, unless the log has other values than Values by then.
-	OpRelease Op = "release"
 	// OpSet is CONFIG SET of some Values.
 	OpSet Op = "set"
-	// OpReport reports the configuration of the node Instance: Values has the given settings.
+	// OpReport reports the configuration of the node Instance, which is Values.
 	OpReport Op = "report"
+	// OpAgree keeps those of the Values that all members use.
+	OpAgree Op = "agree"
+	// OpEdit lets the edits take effect that are due among Voters.
+	OpEdit Op = "edit"
 	// OpCancel cancels all edits that wait.
 	OpCancel Op = "cancel"
-	// OpEdit lets the edits take effect that a majority of Voters have made.
-	OpEdit Op = "edit"
+
+	// OpPass gives the first shard a Password to which the files of another shard were edited.
+	OpPass Op = "pass"
+	// OpCopy gives another shard the Password of the first, if Values has it, and that shard's Access.
+	OpCopy Op = "copy"
+
+	// OpKeep and OpRelease make the choice of level 18. OpRelease fails if the log has other values than Values.
+	OpKeep    Op = "keep"
+	OpRelease Op = "release"
 )
+
+// IsBookkeeping reports whether nodes log such changes by themselves, and would do so again if one were lost.
+func (op Op) IsBookkeeping() bool { return op == OpReport || op == OpAgree || op == OpEdit }
 
 // Change is a step from one State to the next. The log holds it as JSON.
 type Change struct {
@@ -42,18 +52,35 @@ type Change struct {
 	Instance string `json:"instance,omitempty"`
 	// AgeMillis is how long the node has run with the configuration that it reports.
 	AgeMillis int64 `json:"age_ms,omitempty"`
-	// Rewritten, if not nil, replaces Report.Rewritten.
+	// Rewritten, if not nil, replaces Report.Rewritten. Own and Replica are as in a Report.
 	Rewritten Values `json:"rewritten,omitzero"`
+	Own       Values `json:"own,omitempty"`
+	Replica   bool   `json:"replica,omitempty"`
 
 	// Voters has instances.
 	Voters []string `json:"voters,omitempty"`
+
+	// Access belongs to OpCopy.
+	Access Access `json:"access,omitzero"`
+}
+
+// Call returns the arguments of the command that logs the change.
+func (c Change) Call() [][]byte {
+	body, _ := json.Marshal(c) // It has only strings and numbers.
+	return [][]byte{[]byte(Call), body}
 }
 
 // Context is what a Change needs of the rest of the state.
 type Context struct {
+	Index     uint64
 	NowMillis int64
-	// Members has the node id of each member, by instance.
-	Members map[string]string
+	// Members has the node id of each member by instance, and Witnesses the instances that serve no clients.
+	Members   map[string]string
+	Witnesses []string
+	// ByACL is set if the default user's passwords come from ACL SETUSER or a file of users, and not from requirepass.
+	// Passwords then has their hashes.
+	ByACL     bool
+	Passwords []string
 }
 
 // The reasons for refusing a Change, apart from Values.Conflict.
@@ -63,267 +90,135 @@ var (
 	ErrMalformed = errors.New("the change of the cluster's settings is malformed")
 )
 
-// closedMax limits State.Closed. A rollout that is that many edits old has ended.
-const closedMax = 64
-
 // Apply returns the state after a change. s may be nil, and stays as it is.
 func (s *State) Apply(c Change, at Context) (*State, error) {
-	switch {
-	case !c.Values.areKept() || !c.Rewritten.areKept():
-		return s, ErrMalformed
-	case s == nil && (c.Op == OpFound || c.Op == OpKeep):
-		return begin(c, at)
-	case s == nil && c.Op == OpRelease:
-		return nil, nil
-	case s == nil:
-		return nil, ErrNotKept
+	if s == nil || !s.Always {
+		return s.applyAtLevel18(c, at)
 	}
-	next := s.cloneFor(at.Members)
+	if !c.Values.areAmong(All) || !c.Rewritten.areAmong(All) || !c.Own.areAmong(All) {
+		return s, ErrMalformed
+	}
+	next := s.clone()
+	maps.DeleteFunc(next.Reports, func(instance string, _ Report) bool { return at.Members[instance] == "" })
 	switch c.Op {
-	case OpKeep, OpRelease:
-		return s.confirm(c)
+	case OpFound:
+		if len(s.Values) > 0 {
+			return s, ErrMalformed
+		}
+		next.keepAll(c, at)
 	case OpSet:
 		next.set(c, at)
 	case OpReport:
 		next.report(c, at)
-	case OpCancel:
-		next.cancel()
+	case OpAgree:
+		next.agree(c.Values, at)
 	case OpEdit:
-		next.applyEdits(c.Voters, at)
+		for _, e := range next.Due(c.Voters, at) {
+			next.keep(e.Name, e.Value, Origin{Op: OpEdit, By: e.Nodes(at.Members)}, at)
+		}
+	case OpCancel:
+		next.cancelEdits()
+	case OpPass:
+		if hash := c.Values[Password]; hash.Text != "" && !s.Access.HasRetired(hash.Text) {
+			next.keep(Password, hash, Origin{Op: OpEdit, By: c.By}, at)
+		}
+	case OpCopy:
+		next.copyAccess(c, at)
 	default:
 		return s, ErrMalformed
 	}
 	if why := next.Values.Conflict(); why != "" {
 		return s, errors.New(why)
 	}
-	next.dropEmptyEdits()
+	next.forgetOverruled()
 	return next, nil
 }
 
-func (v Values) areKept() bool {
-	for name := range v {
-		if !slices.Contains(Names, name) {
-			return false
-		}
-	}
-	return true
-}
-
-func begin(c Change, at Context) (*State, error) {
-	if len(c.Values) != len(Names) || c.Values.Conflict() != "" {
-		return nil, ErrMalformed
-	}
-	s := &State{Values: c.Values, Origins: map[string]Origin{}}
-	for _, name := range Names {
-		s.Origins[name] = Origin{Op: c.Op, By: c.By, TimeMillis: at.NowMillis}
-	}
-	return s, nil
-}
-
-// confirm applies a choice to a cluster that keeps its settings. Whoever chose has compared the nodes with c.Values.
-func (s *State) confirm(c Change) (*State, error) {
-	switch {
-	case !s.Values.Same(c.Values):
-		return s, ErrChanged
-	case c.Op == OpRelease:
-		return nil, nil
-	}
-	return s, nil
-}
-
-// cloneFor returns a copy that may be changed, without the nodes that are no longer members.
-func (s *State) cloneFor(members map[string]string) *State {
-	hasLeft := func(instance string) bool { return members[instance] == "" }
-	cloneEdits := func(edits []Edit) []Edit {
-		edits = slices.Clone(edits)
-		for i := range edits {
-			edits[i].Instances = slices.DeleteFunc(slices.Clone(edits[i].Instances), hasLeft)
-		}
-		return edits
-	}
+// clone returns a copy whose maps may be changed. It has nothing of level 18.
+func (s *State) clone() *State {
 	next := &State{
-		Values: maps.Clone(s.Values), Origins: maps.Clone(s.Origins), Reports: map[string]Report{},
-		Waiting: cloneEdits(s.Waiting), Closed: cloneEdits(s.Closed),
+		Always: s.Always, Values: cloneMap(s.Values), Origins: cloneMap(s.Origins), Reports: cloneMap(s.Reports),
+		Overruled: cloneMap(s.Overruled), Access: s.Access,
 	}
-	for instance, r := range s.Reports {
-		if !hasLeft(instance) {
-			next.Reports[instance] = r.clone()
-		}
+	for instance, r := range next.Reports {
+		r.Own, r.Edits, r.Rewritten, r.Former = cloneMap(r.Own), cloneMap(r.Edits), cloneMap(r.Rewritten), cloneMap(r.Former)
+		next.Reports[instance] = r
 	}
-	next.dropEmptyEdits()
 	return next
 }
 
-func (s *State) dropEmptyEdits() {
-	isEmpty := func(e Edit) bool { return len(e.Instances) == 0 }
-	s.Waiting = slices.DeleteFunc(s.Waiting, isEmpty)
-	s.Closed = slices.DeleteFunc(s.Closed, isEmpty)
-	s.Closed = s.Closed[max(0, len(s.Closed)-closedMax):]
-}
-
-func (s *State) set(c Change, at Context) {
-	for _, e := range s.Waiting {
-		if _, cancelled := c.Values[e.Name]; cancelled {
-			s.close(e.Name, e.Value)
-		}
-	}
-	for name, value := range c.Values {
-		s.assign(name, value, Origin{Op: OpSet, By: c.By, TimeMillis: at.NowMillis})
-	}
-}
-
-func (s *State) cancel() {
-	for _, e := range s.Waiting {
-		s.close(e.Name, e.Value)
-	}
-	s.Waiting = nil
-}
-
-// assign changes a value, and ends the wait of all edits of that setting.
-func (s *State) assign(name string, value Value, origin Origin) {
-	s.Values[name] = value
-	s.Origins[name] = origin
-	s.Waiting = withoutSetting(s.Waiting, name)
-}
-
-func withoutSetting(edits []Edit, name string) []Edit {
-	return slices.DeleteFunc(edits, func(e Edit) bool { return e.Name == name })
-}
-
-// close closes an edit for the nodes whose configuration does not have its value yet.
-func (s *State) close(name string, value Value) {
-	closed := Edit{Name: name, Value: value}
-	for _, instance := range slices.Sorted(maps.Keys(s.Reports)) {
-		if !s.Reports[instance].Given.has(name, value) {
-			closed.Instances = append(closed.Instances, instance)
-		}
-	}
-	s.Closed = append(slices.DeleteFunc(s.Closed, closed.equals), closed)
-}
-
-func (e Edit) equals(other Edit) bool { return e.Name == other.Name && e.Value.Same(other.Value) }
-
-func (s *State) report(c Change, at Context) {
-	if at.Members[c.Instance] == "" {
-		return
-	}
-	previous, hasReported := s.Reports[c.Instance]
-	current := previous.clone()
-	current.Given = c.Values
-	s.Reports[c.Instance] = current
-	for _, name := range Names {
-		value, isGiven := current.Given[name]
-		_, wasGiven := previous.Given[name]
-		if hasReported && (isGiven && !previous.Given.has(name, value) || !isGiven && wasGiven) {
-			s.noteChange(name, c.Instance, previous, at.NowMillis-c.AgeMillis)
-		}
-	}
-	if c.Rewritten != nil {
-		current.Rewritten = c.Rewritten
-		s.Reports[c.Instance] = current
-	}
-}
-
-// clone returns a copy whose Rewritten and Former may be changed.
-func (r Report) clone() Report {
-	c := Report{Given: r.Given, Rewritten: Values{}, Former: Values{}}
-	maps.Copy(c.Rewritten, r.Rewritten)
-	maps.Copy(c.Former, r.Former)
+// cloneMap never returns nil.
+func cloneMap[M ~map[string]V, V any](m M) M {
+	c := make(M, len(m))
+	maps.Copy(c, m)
 	return c
 }
 
-// noteChange judges a setting in which a node's report differs from its previous one. The node has run with the new
-// configuration since startMillis.
-func (s *State) noteChange(name, instance string, previous Report, startMillis int64) {
-	current := s.Reports[instance]
-	value, isGiven := current.Given[name]
-	was, wasGiven := previous.Given[name]
-	isDeletion := !isGiven || value.Uncovers(was)
-	value.Hidden, was.Hidden = "", ""
-	e := Edit{Name: name, Value: value, Instances: []string{instance}}
-	withdraw(s.Waiting, e)
-	if _, hasFormer := previous.Former[name]; wasGiven && !hasFormer {
-		current.Former[name] = was
-	}
-	switch {
-	case isGiven && previous.Rewritten.has(name, value):
-		delete(current.Rewritten, name)
-	case isDeletion, previous.Former.has(name, value):
-		delete(current.Former, name)
-		s.takeBack(Edit{Name: name, Value: was})
-	case s.isClosed(e):
-		// Rollouts reach a node in their order, so the node may still get those that were closed later.
-		withdraw(s.Closed[:slices.IndexFunc(s.Closed, e.equals)+1], e)
-		if s.Values.has(name, value) { // The edit has taken effect without this node.
-			delete(current.Former, name)
-		}
-	default:
-		withdraw(s.Closed, e)
-		s.addEdit(e, startMillis)
-	}
-}
-
-// takeBack forgets a closed edit once no node has its value any more, because its rollout has then been given up.
-func (s *State) takeBack(e Edit) {
+// keep makes a value the cluster's, and ends the wait of all edits of that setting.
+func (s *State) keep(name string, value Value, origin Origin, at Context) {
+	origin.TimeMillis = at.NowMillis
+	s.Values[name], s.Origins[name] = value.plain(), origin
+	delete(s.Overruled, name)
 	for _, r := range s.Reports {
-		if r.Given.has(e.Name, e.Value) {
-			return
+		delete(r.Edits, name)
+		delete(r.Own, name)
+	}
+	if name == Password {
+		s.Access.Index = at.Index
+	}
+}
+
+func (s *State) keepAll(c Change, at Context) {
+	for name, value := range c.Values {
+		s.keep(name, value, Origin{Op: c.Op, By: c.By}, at)
+	}
+}
+
+func (s *State) set(c Change, at Context) {
+	if hash, sets := c.Values[Password]; sets {
+		s.retireOwnPasswords(func(r Report) bool { return !r.Replica && r.Own[Password].Text != hash.Text })
+	}
+	earlier := maps.Clone(s.Overruled)
+	s.keepAll(c, at)
+	for name := range c.Values {
+		s.Overruled[name] = earlier[name]
+		s.overruleFiles(name, func(instance string) bool { return name != Password || !s.Reports[instance].Replica })
+	}
+}
+
+// Agreed returns the values that the cluster keeps, and those that all members which serve clients use of their own.
+func (s *State) Agreed(at Context) Values {
+	agreed := cloneMap(s.Values)
+	var reports []Report
+	for _, instance := range slices.Sorted(maps.Keys(at.Members)) {
+		if !slices.Contains(at.Witnesses, instance) {
+			reports = append(reports, s.Reports[instance])
 		}
 	}
-	s.Closed = slices.DeleteFunc(s.Closed, e.equals)
-}
-
-func (s *State) forgetFormer(name string) {
-	for _, r := range s.Reports {
-		delete(r.Former, name)
+	if len(reports) == 0 || slices.ContainsFunc(reports, func(r Report) bool { return !r.Complete() }) {
+		return agreed
 	}
-}
-
-// isClosed reports whether an edit of one node is closed for that node.
-func (s *State) isClosed(e Edit) bool {
-	i := slices.IndexFunc(s.Closed, e.equals)
-	return i >= 0 && slices.Contains(s.Closed[i].Instances, e.Instances[0])
-}
-
-// withdraw takes the one node of an edit out of the given edits of the same setting.
-func withdraw(edits []Edit, of Edit) {
-	for i, e := range edits {
-		if e.Name == of.Name {
-			edits[i].Instances = slices.DeleteFunc(e.Instances, func(instance string) bool { return instance == of.Instances[0] })
+	for name, value := range reports[0].Own {
+		if !slices.ContainsFunc(reports, func(r Report) bool { return !r.Own.has(name, value) }) {
+			agreed[name] = value
 		}
 	}
+	if _, kept := s.Values[Password]; !kept && at.ByACL {
+		agreed[Password] = passwordBesideACL(reports, at)
+	}
+	return agreed
 }
 
-// addEdit counts the edit of one node, which has run with it since startMillis. A node can report only after it has
-// caught up. So a CONFIG SET may be logged ahead of the report although it came after the start, and must then win.
-func (s *State) addEdit(e Edit, startMillis int64) {
-	i := slices.IndexFunc(s.Waiting, e.equals)
-	switch last := s.Origins[e.Name]; {
-	case last.Op == OpSet && last.TimeMillis >= startMillis:
-		s.close(e.Name, e.Value)
-	case i >= 0:
-		s.Waiting[i].Instances = append(s.Waiting[i].Instances, e.Instances...)
-	default:
-		s.Waiting = append(s.Waiting, e)
+func (s *State) agree(values Values, at Context) {
+	agreed := s.Agreed(at)
+	for _, name := range All {
+		value, asked := values[name]
+		if _, kept := s.Values[name]; kept || !asked || !agreed.has(name, value) {
+			continue
+		}
+		if name == Password && at.ByACL {
+			s.retireOwnPasswords(func(r Report) bool { return !slices.Contains(at.Passwords, r.Own[Password].Text) })
+		}
+		s.keep(name, value, Origin{Op: OpAgree}, at)
 	}
-}
-
-func (s *State) applyEdits(voters []string, at Context) {
-	due, _ := s.Due(voters)
-	for _, e := range due {
-		s.assign(e.Name, e.Value, Origin{Op: OpEdit, By: e.Nodes(at.Members), TimeMillis: at.NowMillis})
-		s.Closed = withoutSetting(s.Closed, e.Name) // A rollback to one of those values is a new edit.
-		s.close(e.Name, e.Value)
-		s.forgetFormer(e.Name)
-	}
-}
-
-// Nodes lists the node ids of the edit's instances, given those of the members.
-func (e Edit) Nodes(members map[string]string) string {
-	var ids []string
-	for _, instance := range e.Instances {
-		ids = append(ids, cmp.Or(members[instance], "a former member"))
-	}
-	slices.Sort(ids)
-	return strings.Join(ids, ", ")
 }

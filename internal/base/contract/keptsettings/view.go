@@ -1,14 +1,13 @@
 package keptsettings
 
-// ViewName is the name under which CONFIG GET returns a View as JSON, and CONFIG SET takes a Change with OpKeep or
-// OpRelease. It is no setting, so no pattern matches it.
+// ViewName is the name under which CONFIG GET returns a View as JSON. It is no setting, so no pattern matches it.
 const ViewName = "cluster-settings"
 
 // View is what a node tells tools.
 type View struct {
-	// State is nil unless the cluster keeps its settings.
+	// State is nil if the cluster is below level 19, and has not chosen to keep its settings.
 	State *State `json:"state,omitempty"`
-	// Own has the values that the node uses if the cluster keeps none, and Next those that it would use after a restart
+	// Own has the values that the node uses where the cluster keeps none, and Next those that it would use after a restart
 	// with the same configuration.
 	Own  Values `json:"own"`
 	Next Values `json:"next"`

@@ -119,7 +119,7 @@ func (p *Port) accounts(ctx context.Context) (httpapi.Accounts, error) {
 		}
 	}
 	return httpapi.Accounts{
-		Users: p.c.Users.Accounts().Users, RequirePass: p.c.Settings.String("requirepass"),
+		Users:            p.c.Users.Accounts().Logins,
 		CertificateField: p.c.Settings.String("tls-auth-clients-user"),
 		ProtectedMode:    p.c.Settings.Bool("protected-mode"),
 	}, nil

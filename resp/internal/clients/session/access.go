@@ -14,9 +14,17 @@ type Access struct {
 	Denial        acl.Denial       // why the current command was denied, for ACL LOG
 }
 
+// Login is how a client has got in; see users.Registry.ConfirmLogins.
+type Login struct {
+	// Hash is that of the password, or "" without one.
+	Hash  string
+	Round uint64
+}
+
 // SetUser makes a, which is one of accounts, the client's user.
 func (s *Session) SetUser(accounts *auth.Accounts, a *auth.Account, authenticated bool) {
 	s.use(accounts, a)
+	s.Shared.Login.Store(nil)
 	s.Shared.User.Store(a.User)
 	s.SetAuthenticated(authenticated)
 }

@@ -19,7 +19,9 @@ type Shared struct {
 	Name, LibName, LibVer string
 
 	// User is replaced after an ACL change.
-	User     atomic.Pointer[acl.User]
+	User atomic.Pointer[acl.User]
+	// Login is nil unless the client has got in with a password, or for lack of one.
+	Login    atomic.Pointer[Login]
 	LastUsed atomic.Int64 // unix nanoseconds
 	LastCmd  atomic.Pointer[command.Spec]
 	Commands atomic.Int64 // how many were executed

@@ -29,6 +29,7 @@ type Env struct {
 	Table   *command.Table
 	Log     *slog.Logger
 	Now     func() time.Time
+	Sharded func() bool
 	Serving context.Context // ends when the server closes
 }
 
@@ -117,13 +118,14 @@ func (e Env) userNames(w *wire.Writer, _ [][]byte) {
 func (e Env) list(w *wire.Writer, _ [][]byte) { w.BulkStrings(e.Users.Lines()) }
 
 func (e Env) getUser(w *wire.Writer, args [][]byte) {
-	a := e.Users.Accounts().ByName[string(args[2])]
-	if a == nil {
+	accounts := e.Users.Accounts()
+	u := accounts.Users.Get(string(args[2]))
+	if u == nil {
 		w.Null()
 		return
 	}
-	u := a.User.ForNode(e.Config.String("requirepass"))
-	selectors := a.Rights().Describe()
+	selectors := e.Users.RightsOf(accounts, u).Describe()
+	u = u.Resolved(accounts.RequirePass)
 	// Redis has no field for databases, so only the users that Valkey alone could have get it.
 	databases := w.Modern() && slices.ContainsFunc(u.Selectors, func(s acl.Selector) bool { return s.Confined })
 	fields := 3

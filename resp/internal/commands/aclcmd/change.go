@@ -1,12 +1,14 @@
 package aclcmd
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
 	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/internal/base/contract/callnotes"
+	"github.com/redoubtdb/redoubt/internal/base/contract/keptsettings"
 	"github.com/redoubtdb/redoubt/resp/auth"
 	"github.com/redoubtdb/redoubt/resp/internal/commands"
 	"github.com/redoubtdb/redoubt/resp/internal/features/users"
@@ -19,7 +21,9 @@ func (e Env) setUser(w *wire.Writer, args [][]byte) {
 		w.Error("ERR Usernames can't contain spaces or null characters")
 		return
 	}
-	e.Users.Seed(e.Serving)
+	if !e.prepare(w) {
+		return
+	}
 	rules, err := acl.Merge(commands.Strings(args[3:]))
 	d, u := e.Users.Defaults(), (*acl.User)(nil)
 	if err == nil {
@@ -34,36 +38,52 @@ func (e Env) setUser(w *wire.Writer, args [][]byte) {
 		return
 	}
 	errText, index := e.propose(w, acl.SetCall(name, d, rules))
-	if errText == "" && e.Users.Accounts().Users.Changed < index {
+	if errText == "" && index != 0 && e.Users.Accounts().Users.Changed < index {
 		errText = "ERR the user was changed concurrently, and these rules no longer apply"
 	}
 	e.replyChange(w, errText, func() { w.Simple("OK") })
 }
 
-// propose logs a change of the users. At the standalone port it is a write like any other.
+// prepare reports whether the client may change a user now, and replies if not.
+func (e Env) prepare(w *wire.Writer) bool {
+	errText := e.Users.PrepareChange(e.Session)
+	if errText == "" {
+		errText = e.Users.Seed(e.Serving)
+	}
+	if errText != "" {
+		w.Error(e.Client.Failure(errText))
+	}
+	return errText == ""
+}
+
+// propose logs a change of the users. At the standalone port it is a write like any other. index is 0 if the first
+// shard has decided on the change.
 func (e Env) propose(w *wire.Writer, calls ...[][]byte) (errText string, index uint64) {
 	var at callnotes.Position
 	if e.Session.Standalone() {
-		errText, at = e.Users.ProposeBy(e.Client.Propose, calls...)
+		errText, at = e.Users.ProposeBy(e.Session.Ctx, e.Client.Propose, calls...)
 	} else {
 		errText, at = e.Users.Propose(e.Session.Ctx, calls...)
 	}
 	w.Notes().Logged(at)
+	if at.Shard != "" {
+		return errText, 0
+	}
 	return errText, at.Index
 }
 
-// applyRules applies rules to a copy of a user, and returns the result and the rules to propose. If the default user
-// still uses requirepass, a password rule refers to that password, so its hash is proposed first.
+// applyRules applies rules to a copy of a user, as the log will, and returns the result and the rules to propose. If
+// the default user goes by this node's own requirepass, a password rule refers to that password, so its hash is proposed
+// first.
 func (e Env) applyRules(name string, rules []string, d acl.Defaults) (*acl.User, []string, error) {
-	u, pass := acl.New(name, d), e.Config.String("requirepass")
-	if a := e.Users.Accounts().ByName[name]; a != nil {
-		u = a.User
+	accounts, state := e.Users.Accounts(), e.Users.State()
+	u := cmp.Or(accounts.Users.Get(name), acl.New(name, d))
+	_, isKept := state.Kept(keptsettings.Password)
+	if own := accounts.RequirePass; !isKept && u.NodePass && own != "" && slices.ContainsFunc(rules, acl.IsPasswordRule) {
+		rules = append([]string{"#" + own}, rules...)
 	}
-	if u.NodePass && pass != "" && slices.ContainsFunc(rules, acl.IsPasswordRule) {
-		u = u.ForNode(pass)
-		rules = append([]string{"#" + acl.Hash(pass)}, rules...)
-	}
-	u, err := u.With(rules, d)
+	u, effective := acl.Prepare(u, rules, state, e.Sharded())
+	u, err := u.With(effective, d)
 	return u, rules, err
 }
 
@@ -78,7 +98,9 @@ func (e Env) replyChange(w *wire.Writer, errText string, reply func()) {
 }
 
 func (e Env) delUser(w *wire.Writer, args [][]byte) {
-	e.Users.Seed(e.Serving)
+	if !e.prepare(w) {
+		return
+	}
 	accounts, names := e.Users.Accounts(), []string{}
 	for _, a := range args[2:] {
 		name := string(a)
@@ -86,7 +108,7 @@ func (e Env) delUser(w *wire.Writer, args [][]byte) {
 			w.Error("ERR The 'default' user cannot be removed")
 			return
 		}
-		if accounts.ByName[name] != nil {
+		if accounts.Users.Get(name) != nil {
 			names = append(names, name)
 		}
 	}
@@ -119,8 +141,11 @@ func (e Env) load(w *wire.Writer, _ [][]byte) {
 	if !slices.ContainsFunc(loaded.All(), e.Users.IsAdministrator) {
 		e.Log.Warn("the ACL file has no administrator; create one with redoubt reset-admin", "file", file)
 	}
-	e.Users.Seed(e.Serving)
-	errText, _ := e.propose(w, loaded.Calls(e.Users.Accounts().Users)...)
+	errText := e.Users.PrepareChange(e.Session)
+	if errText == "" {
+		_ = e.Users.Seed(e.Serving) // The file replaces all users, so the nodes need not agree.
+		errText, _ = e.propose(w, loaded.Calls(e.Users.Accounts().Users)...)
+	}
 	if errText == "" {
 		e.Users.OnFile(loaded)
 	}

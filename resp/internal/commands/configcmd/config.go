@@ -1,5 +1,5 @@
-// Package configcmd is CONFIG. It reads and changes the settings of this node, except that the standalone port sets
-// notify-keyspace-events for the whole cluster (ADR 58), and that a cluster may keep some settings in its log (ADR 93).
+// Package configcmd is CONFIG. It reads and changes the settings of this node, and those that the cluster keeps in its
+// log (ADR 93). The standalone port has a notify-keyspace-events of its own for the whole cluster (ADR 58).
 package configcmd
 
 import (
@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/internal/base/contract/effect"
@@ -18,33 +17,28 @@ import (
 	"github.com/redoubtdb/redoubt/resp/internal/clients/session"
 	"github.com/redoubtdb/redoubt/resp/internal/commands"
 	"github.com/redoubtdb/redoubt/resp/internal/features/events"
+	"github.com/redoubtdb/redoubt/resp/internal/features/users"
 	"github.com/redoubtdb/redoubt/resp/wire"
 )
 
 // Env is what the handlers may use.
 type Env struct {
-	Session *session.Session
-	Client  Client
-	Config  *config.Config
-	Log     *slog.Logger
-	Backend Backend
-	Keeper  Keeper
-	Barrier interface {
-		Wait(context.Context) (behind bool)
-		Confirm(context.Context) bool
-	}
+	Session  *session.Session
+	Client   Client
+	Config   *config.Config
+	Log      *slog.Logger
+	Backend  Backend
+	Keeper   Keeper
 	Stats    interface{ ResetStats() }
 	Keyspace *events.Keyspace
-	Users    interface {
-		CatchUp(*session.Session) (behind bool)
-		Default() *acl.User
-	}
+	Users    *users.Registry
 }
 
 // Backend is the family's part of resp.Backend.
 type Backend interface {
 	Sharded() bool
 	Loading() bool
+	Leading() bool
 	Level() uint32
 	NodeInfo() info.Node
 	Propose(ps ...*command.Proposal)
@@ -52,11 +46,13 @@ type Backend interface {
 
 // Keeper is the part of resp.Backend that knows the settings in the node's log and in its files.
 type Keeper interface {
-	// KeptSettings returns nil unless the cluster keeps its settings. It must be cheap.
+	// KeptSettings is that of fsm.Machine. It must be cheap.
 	KeptSettings() *keptsettings.State
-	// SettingsUndecided reports whether the node has restarted in such a cluster, and has not applied them yet.
+	// SettingsUndecided reports whether the node has restarted, and has not applied the kept settings again yet.
 	SettingsUndecided() bool
 	WaitingEdits() []string
+	// OwnSettingsChanged must follow a CONFIG SET that changes this node.
+	OwnSettingsChanged()
 	AwaitEviction()
 	RewriteKept(ctx context.Context, portEvents *string) error
 	// ReviewConfig returns a config.Review as JSON. It reads files, and so may block.
@@ -94,8 +90,8 @@ var shardSettings = map[string]string{"cluster-enabled": "yes", "cluster-require
 func (e Env) get(w *wire.Writer, args [][]byte) {
 	patterns := commands.Strings(args[2:])
 	pairs := e.Config.Get(patterns...)
-	if e.keeps() && slices.ContainsFunc(pairs, isKeepable) {
-		e.Barrier.Wait(e.Session.Ctx) // Another node may have acknowledged a change.
+	if e.keepsAny() && slices.ContainsFunc(pairs, isOfLog) {
+		e.Users.Barrier.Wait(e.Session.Ctx) // Another node may have acknowledged a change.
 		pairs = e.Config.Get(patterns...)
 		showKept(pairs, e.Keeper.KeptSettings())
 	}
@@ -106,8 +102,8 @@ func (e Env) get(w *wire.Writer, args [][]byte) {
 		if strings.EqualFold(p[0], "appendonly") {
 			pairs[i][1] = e.appendOnly()
 		}
-		if strings.EqualFold(p[0], "requirepass") && e.Config.StandsIn() && !e.isPassword(p[1]) {
-			pairs[i][1] = ""
+		if isPassword(p) {
+			pairs[i][1] = e.showPassword(p[1])
 		}
 		if isKeyspace(p) {
 			e.Users.CatchUp(e.Session)
@@ -132,12 +128,6 @@ func (e Env) get(w *wire.Writer, args [][]byte) {
 		pairs = append(pairs, [2]string{config.ReviewName, string(review)})
 	}
 	w.StringMap(pairs)
-}
-
-// isPassword reports whether the default user needs and takes requirepass. The users of an earlier run override it.
-func (e Env) isPassword(requirePass string) bool {
-	u := e.Users.Default()
-	return !u.NoPass && u.Authenticate([]byte(requirePass), requirePass)
 }
 
 // appendOnly agrees with aof_enabled of INFO, whatever the configuration says. Services read it to learn whether their
@@ -185,16 +175,16 @@ func (e Env) checkCacheRule(pairs [][2]string) error {
 }
 
 func (e Env) setPairs(w *wire.Writer, pairs [][2]string) (errText string) {
-	switch name, value := pairs[0][0], pairs[0][1]; {
-	case len(pairs) == 1 && strings.EqualFold(name, config.ClusterEventsName):
-		return e.setWithCluster([][2]string{{events.KeyspaceSetting, value}}, 0)
-	case len(pairs) == 1 && strings.EqualFold(name, keptsettings.ViewName):
-		return e.choose(w, value)
+	if len(pairs) == 1 && strings.EqualFold(pairs[0][0], config.ClusterEventsName) {
+		return e.setWithCluster([][2]string{{events.KeyspaceSetting, pairs[0][1]}}, 0)
 	}
-	if slices.ContainsFunc(pairs, isKeepable) && e.keepsNow() {
+	if slices.ContainsFunc(pairs, isOfLog) && e.keepsAnyNow() {
 		if errText = e.setKept(w, pairs); errText != errNotKept {
 			return errText
 		}
+	}
+	if err := e.checkOwnPassword(pairs); err != nil {
+		return errorText(err)
 	}
 	if i := e.clusterPair(pairs); i >= 0 {
 		return e.setWithCluster(pairs, i)
@@ -204,9 +194,13 @@ func (e Env) setPairs(w *wire.Writer, pairs [][2]string) (errText string) {
 
 // setOwn changes settings of this node.
 func (e Env) setOwn(pairs [][2]string) (errText string) {
+	if slices.ContainsFunc(pairs, isPassword) {
+		e.Users.PrepareOwnPassword(e.Session)
+	}
 	if err := e.Config.Set(pairs, e.Session.Local()); err != nil {
 		return errorText(err)
 	}
+	e.Keeper.OwnSettingsChanged()
 	if slices.ContainsFunc(pairs, isKeyspace) {
 		e.Keyspace.UseOwn()
 	}
@@ -238,8 +232,8 @@ func (e Env) rewrite(w *wire.Writer, _ [][]byte) {
 }
 
 func (e Env) rewriteFile() error {
-	if e.keepsNow() {
-		e.Barrier.Wait(e.Session.Ctx)
+	if e.keepsAnyNow() {
+		e.Users.Barrier.Wait(e.Session.Ctx)
 		return e.Keeper.RewriteKept(e.Session.Ctx, e.portEvents())
 	}
 	if err := e.adoptKeyspace(); err != nil {

@@ -13,18 +13,18 @@ import (
 )
 
 // Open reports whether the default user accepts any password.
-func (r *Registry) Open() bool { return r.Default().AcceptsAnyPassword(r.cfg.String("requirepass")) }
+func (r *Registry) Open() bool { return r.Default().NoPass }
 
 // AuthRequired reports whether a new client must authenticate.
-func (r *Registry) AuthRequired() bool {
-	u := r.Default()
-	return !u.On || !u.AcceptsAnyPassword(r.cfg.String("requirepass"))
-}
+func (r *Registry) AuthRequired() bool { return !r.Default().Accepts("") }
 
 // Logout gives a session the default user. It stays authenticated only if that user needs no password.
 func (r *Registry) Logout(s *session.Session) {
 	accounts := r.current.Load()
-	s.SetUser(accounts, accounts.ByName[acl.DefaultName], !r.AuthRequired())
+	a := accounts.ByName[acl.DefaultName]
+	if s.SetUser(accounts, a, a.User.Accepts("")); s.Authenticated {
+		r.NoteLogin(s, "")
+	}
 }
 
 // CatchUp lets a client of the standalone port see all acknowledged changes of users and settings; see
@@ -57,7 +57,7 @@ func (r *Registry) Credentials(user, pass []byte) (*auth.Accounts, *auth.Account
 	if a != nil {
 		u = a.User
 	}
-	if !u.Authenticate(pass, r.cfg.String("requirepass")) {
+	if !u.Accepts(acl.Hash(pass)) {
 		return nil, nil
 	}
 	return accounts, a
@@ -103,16 +103,17 @@ func (r *Registry) LoggedIn(s *session.Session) bool {
 // CheckAuthenticated refuses clients that have not logged in or whose user was deleted. If the default user's password
 // has been removed meanwhile, the client is logged in implicitly.
 func (r *Registry) CheckAuthenticated(s *session.Session, spec *command.Spec) string {
-	if s.Accounts != r.current.Load() && !s.Refresh(r.current.Load()) {
+	if accounts := r.current.Load(); s.Accounts != accounts && !r.Refresh(s, accounts) {
 		s.Quit = true
 		return ErrNoAuth
 	}
 	if s.Authenticated || spec.Is(command.NoAuth) {
 		return ""
 	}
-	if r.AuthRequired() {
+	if !s.Account.User.Accepts("") {
 		return ErrNoAuth
 	}
 	s.SetAuthenticated(true)
+	r.NoteLogin(s, "")
 	return ""
 }

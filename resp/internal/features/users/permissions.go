@@ -65,7 +65,7 @@ func (r *Registry) isNodeCall(s *session.Session, spec *command.Spec, args [][]b
 	if s.InProcess {
 		return false
 	}
-	u, secret := s.Account.User.ForNode(r.cfg.String("requirepass")), r.cfg.String("masterauth")
+	u, secret := s.Account.User, r.cfg.String("masterauth")
 	ofNodes := u.Name == r.cfg.String("masteruser") || secret != "" && slices.Contains(u.Passwords, acl.Hash(secret))
 	psync := r.table.Lookup(psyncCall)
 	return ofNodes && psync != nil && s.Rights.Check(psync, psyncCall).Reason == acl.Allowed
@@ -142,7 +142,7 @@ func (r *Registry) ScriptMayCall(s *session.Session, spec *command.Spec, args []
 // Revoked reports whether the users have changed so that a client may no longer run the command in which it waits.
 func (r *Registry) Revoked(s *session.Session, spec *command.Spec, args [][]byte) bool {
 	accounts := r.Accounts()
-	if accounts == s.Accounts || !s.Refresh(accounts) || s.Rights == nil {
+	if accounts == s.Accounts || !r.Refresh(s, accounts) || s.Rights == nil {
 		return false
 	}
 	return s.Rights.CheckIn(s.DB, spec, args).Reason != acl.Allowed

@@ -17,6 +17,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/internal/base/contract/callnotes"
+	"github.com/redoubtdb/redoubt/internal/base/contract/keptsettings"
 	"github.com/redoubtdb/redoubt/resp/auth"
 	"github.com/redoubtdb/redoubt/resp/internal/clients/output"
 	"github.com/redoubtdb/redoubt/resp/internal/clients/session"
@@ -34,12 +35,13 @@ type Backend interface {
 	Leading() bool
 	Loading() bool
 	Level() uint32
+	ConfirmFollowerRead(ctx context.Context) error
 	Propose(p ...*command.Proposal)
 	Relay(ctx context.Context, p *command.Proposal)
 	FeedDenial(user *acl.Permissions, c *command.Call) acl.Denial
 }
 
-// Config configures a Registry. Seed, OnFile and Renames may be nil.
+// Config configures a Registry. Seed, OnFile, Renames and Cluster may be nil.
 type Config struct {
 	Backend       Backend
 	Barrier       *catchup.Barrier
@@ -52,7 +54,17 @@ type Config struct {
 	// Seed holds the users from this node's configuration. They apply until the log has users.
 	Seed *acl.Users
 	// OnFile gets the users of the ACL file after ACL LOAD and ACL SAVE.
-	OnFile func(*acl.Users)
+	OnFile  func(*acl.Users)
+	Cluster Cluster
+}
+
+// Cluster is what lies beyond the node's own log. A server that stands alone has none.
+type Cluster interface {
+	// OthersMayHavePassword reports whether another member has a requirepass of its own, or cannot be asked.
+	OthersMayHavePassword(ctx context.Context) bool
+	// ChangeInAllShards applies calls in the shards that have the same users. If there are no such shards it does
+	// nothing, and handled is false.
+	ChangeInAllShards(ctx context.Context, calls [][][]byte) (handled bool, errText string, at callnotes.Position)
 }
 
 // Registry holds the users that are in effect on a node.
@@ -72,12 +84,19 @@ type Registry struct {
 	logger        *slog.Logger
 	now           func() time.Time
 	seed          *acl.Users
+	seedDigest    string
+	cluster       Cluster
 
-	current atomic.Pointer[auth.Accounts] // checked for every command
+	// updating orders the stores of current, and guards what that is made of.
+	updating sync.Mutex
+	logged   *acl.Users
+	kept     auth.Kept
+	current  atomic.Pointer[auth.Accounts] // checked for every command
+	logins   logins
 	// changed signals Watch that current has changed. Its capacity is 1.
 	changed   chan struct{}
-	seeding   sync.Mutex // serializes Seed
-	enforcing sync.Mutex // serializes Enforce
+	seeding   chan struct{} // has an element during logSeed, which waits for the log
+	enforcing sync.Mutex    // serializes Enforce
 	throttle  auth.Throttle
 }
 
@@ -86,8 +105,9 @@ func New(c Config) *Registry {
 	r := &Registry{
 		Commands: acl.NewCommands(c.Table), OnFile: c.OnFile, backend: c.Backend, cfg: c.Settings, table: c.Table,
 		renames: c.Renames, entryBytesMax: c.EntryBytesMax, logger: c.Logger, now: c.Now, seed: c.Seed,
-		Barrier: c.Barrier, changed: make(chan struct{}, 1),
+		Barrier: c.Barrier, changed: make(chan struct{}, 1), seedDigest: c.Seed.Digest(), cluster: c.Cluster,
 	}
+	r.logins.pending, r.seeding = make(chan struct{}, 1), make(chan struct{}, 1)
 	if r.OnFile == nil {
 		r.OnFile = func(*acl.Users) {}
 	}
@@ -99,18 +119,37 @@ func New(c Config) *Registry {
 func (r *Registry) Accounts() *auth.Accounts { return r.current.Load() }
 
 // Update installs the replicated users. It runs on the goroutine that applies the log.
-func (r *Registry) Update(users *acl.Users) {
+func (r *Registry) Update(users *acl.Users) { r.update(func() { r.logged = users }) }
+
+// UpdateKept installs what the node knows of the cluster's password. It may run on that goroutine too.
+func (r *Registry) UpdateKept(kept auth.Kept) { r.update(func() { r.kept = kept }) }
+
+// UpdateOwn must follow a change of the node's requirepass.
+func (r *Registry) UpdateOwn() { r.update(func() {}) }
+
+func (r *Registry) update(change func()) {
+	r.updating.Lock()
+	defer r.updating.Unlock()
+	change()
+	users := r.logged
 	if users.Untouched() && r.seed != nil {
 		users = r.seed
 	}
-	r.current.Store(auth.NewAccounts(users, r.Commands, r.current.Load()))
+	r.current.Store(auth.NewAccounts(users, r.kept, r.cfg.String("requirepass"), r.Commands, r.current.Load()))
 	select {
 	case r.changed <- struct{}{}:
 	default:
 	}
 }
 
-// Default returns the default user.
+// State returns the settings in the log, which may be nil.
+func (r *Registry) State() *keptsettings.State {
+	r.updating.Lock()
+	defer r.updating.Unlock()
+	return r.kept.State
+}
+
+// Default returns the default user, with the passwords that this node accepts.
 func (r *Registry) Default() *acl.User { return r.current.Load().ByName[acl.DefaultName].User }
 
 // Defaults returns the settings of this node that ACL rules depend on.
@@ -118,45 +157,22 @@ func (r *Registry) Defaults() acl.Defaults {
 	return acl.Defaults{Channels: r.cfg.String("acl-pubsub-default") == "allchannels", Known: r.Commands.Known}
 }
 
-const seedPeriod = 20 * time.Millisecond
-
-// Watch calls enforce after changes of the users, and seeds them once this node leads. It runs until ctx ends.
+// Watch calls enforce after changes of the users, confirms logins, and seeds the users once it may. It runs until ctx
+// ends.
 func (r *Registry) Watch(ctx context.Context, enforce func()) {
-	look := time.NewTicker(seedPeriod)
-	defer look.Stop()
-	if r.seed == nil {
-		look.Stop()
-	}
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	r.logins.enforce.Store(&enforce)
+	wg.Go(func() { r.confirmLogins(ctx) })
+	wg.Go(func() { r.awaitSeeding(ctx) })
 	for {
 		select {
 		case <-r.changed:
 			enforce()
-		case <-look.C:
-			if r.Seed(ctx) {
-				look.Stop()
-			}
 		case <-ctx.Done():
 			return
 		}
 	}
-}
-
-// Seed proposes the configured users if this node leads a cluster that has none. It returns false if it has to be
-// called again.
-func (r *Registry) Seed(ctx context.Context) bool {
-	r.seeding.Lock()
-	defer r.seeding.Unlock()
-	switch users := r.current.Load().Users; {
-	case r.seed == nil || users != r.seed:
-		return true
-	case !r.backend.Leading():
-		return false
-	}
-	errText, _ := r.Propose(ctx, r.seed.Calls(acl.NewUsers())...)
-	if errText != "" {
-		r.logger.Warn("could not replicate the configured users yet", "err", errText)
-	}
-	return errText == ""
 }
 
 // usersTimeout bounds the wait for the leader to change users.
@@ -165,7 +181,7 @@ const usersTimeout = 5 * time.Second
 // Propose applies the calls atomically, through the leader, and waits until this node has applied them. errText
 // says why the change failed or has an unknown outcome.
 func (r *Registry) Propose(ctx context.Context, calls ...[][]byte) (errText string, at callnotes.Position) {
-	return r.ProposeBy(func(p *command.Proposal) {
+	return r.ProposeBy(ctx, func(p *command.Proposal) {
 		if r.backend.Leading() {
 			r.backend.Propose(p)
 			return
@@ -178,7 +194,7 @@ func (r *Registry) Propose(ctx context.Context, calls ...[][]byte) (errText stri
 
 // ProposeBy is Propose for a caller that has its own way to the log.
 func (r *Registry) ProposeBy(
-	submit func(*command.Proposal), calls ...[][]byte,
+	ctx context.Context, submit func(*command.Proposal), calls ...[][]byte,
 ) (errText string, at callnotes.Position) {
 	// The state machine would refuse only the one user, after ACL LOAD has removed it.
 	loading := r.backend.Loading() // The node does not know the cluster's level yet.
@@ -197,6 +213,12 @@ func (r *Registry) ProposeBy(
 	}
 	if size > r.entryBytesMax {
 		return "ERR the users do not fit in one log entry (raft-max-entry-bytes)", at
+	}
+	if r.cluster != nil {
+		if handled, errText, at := r.cluster.ChangeInAllShards(ctx, calls); handled {
+			r.Barrier.Wait(ctx)
+			return errText, at
+		}
 	}
 	p.AddTxn(nil, txn)
 	submit(p)
@@ -255,7 +277,7 @@ func (r *Registry) Enforce(sessions iter.Seq[*session.Session], end func(output.
 		was := s.Shared.User.Load()
 		a := now.ByName[was.Name]
 		switch {
-		case a == nil || !auth.SameUser(was, a.User):
+		case a == nil || !auth.SameUser(was, a.User) || r.cameTooLate(s, a.User):
 			end(s.Subs.Client)
 		case a.User != was:
 			s.Shared.User.CompareAndSwap(was, a.User)
@@ -285,7 +307,16 @@ func (r *Registry) Enforce(sessions iter.Seq[*session.Session], end func(output.
 func (r *Registry) Lines() (lines []string) {
 	accounts := r.Accounts()
 	for _, u := range accounts.Users.All() {
-		lines = append(lines, "user "+accounts.ByName[u.Name].Rights().Line(u.ForNode(r.cfg.String("requirepass"))))
+		lines = append(lines, "user "+r.RightsOf(accounts, u).Line(u.Resolved(accounts.RequirePass)))
 	}
 	return lines
+}
+
+// RightsOf returns the rights of one of accounts.Users. Those are compiled already, unless the node has restarted and
+// logs clients in with later users than it has applied.
+func (r *Registry) RightsOf(accounts *auth.Accounts, u *acl.User) *acl.Permissions {
+	if accounts.Logins.Changed == accounts.Users.Changed {
+		return accounts.ByName[u.Name].Rights()
+	}
+	return r.Commands.Compile(u)
 }

@@ -12,7 +12,6 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/config"
-	"github.com/redoubtdb/redoubt/internal/base/contract/keptsettings"
 )
 
 // An argument is hidden unless a rule knows it to be harmless. A list of the places where secrets belong would not do,
@@ -122,11 +121,8 @@ func userRules(args [][]byte, applied bool) []string {
 }
 
 // settings shows the names of known settings. It shows a value once it is applied, unless the setting takes free text.
-// The settings that a cluster can keep have a strict grammar, and no secret among them.
+// The settings that a cluster keeps have no secret among them.
 func settings(args [][]byte, applied bool) []string {
-	if len(args) == 2 && command.IsWord(args[0], keptsettings.ViewName) {
-		return append([]string{keptsettings.ViewName}, fields("op")(args[1:], applied)...)
-	}
 	var setting *config.Setting
 	return each(func(i int, arg []byte) (known bool) {
 		if i%2 == 0 {

@@ -1,0 +1,138 @@
+package users
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+
+	"github.com/redoubtdb/redoubt/fsm/acl"
+	"github.com/redoubtdb/redoubt/internal/base/contract/keptsettings"
+	"github.com/redoubtdb/redoubt/internal/base/process/tick"
+	"github.com/redoubtdb/redoubt/resp/auth"
+	"github.com/redoubtdb/redoubt/resp/internal/clients/session"
+	"github.com/redoubtdb/redoubt/resp/internal/replication/role"
+)
+
+// As in Redis, a connection outlasts the password with which it has logged in. But a node that lags, is cut off or has
+// just started may let a client in after the cluster has changed that password. Such a login must not last. So a login
+// is on trial until the node has once caught up with the leader after it, and ends if the users refuse it by then.
+
+// logins numbers the rounds of catching up.
+type logins struct {
+	begun, confirmed atomic.Uint64
+	pending          chan struct{} // signals a login on trial
+	// swept has the accounts against which all sessions were last checked by a round.
+	swept   atomic.Pointer[auth.Accounts]
+	enforce atomic.Pointer[func()]
+}
+
+// NoteLogin puts a login on trial. hash is that of its password, or "".
+func (r *Registry) NoteLogin(s *session.Session, hash string) {
+	if r.cluster == nil {
+		return
+	}
+	s.Shared.Login.Store(&session.Login{Hash: hash, Round: r.logins.begun.Load() + 1})
+	select {
+	case r.logins.pending <- struct{}{}:
+	default:
+	}
+}
+
+func (r *Registry) isOnTrial(login *session.Login) bool {
+	return login != nil && login.Round > r.logins.confirmed.Load()
+}
+
+// cameTooLate reports whether a session's login is on trial, and its user as it is now would refuse that login.
+func (r *Registry) cameTooLate(s *session.Session, u *acl.User) bool {
+	login := s.Shared.Login.Load()
+	return r.isOnTrial(login) && !u.Accepts(login.Hash)
+}
+
+// Refresh looks a session's user up again after a change. It returns false if the session must end.
+func (r *Registry) Refresh(s *session.Session, accounts *auth.Accounts) bool {
+	a := accounts.ByName[s.Account.User.Name]
+	return a != nil && !r.cameTooLate(s, a.User) && s.Refresh(accounts)
+}
+
+const (
+	roundTimeout = time.Second
+	// roundPause limits what a stream of logins costs the leader, and retryPause what a node without a leader tries.
+	roundPause = 10 * time.Millisecond
+	retryPause = 100 * time.Millisecond
+)
+
+func (r *Registry) confirmLogins(ctx context.Context) {
+	for {
+		select {
+		case <-r.logins.pending:
+		case <-ctx.Done():
+			return
+		}
+		for !r.ConfirmLogins(ctx) {
+			if !tick.Sleep(ctx, retryPause) {
+				return
+			}
+		}
+		tick.Sleep(ctx, roundPause)
+	}
+}
+
+// ConfirmLogins is one attempt to end the trial of all logins so far.
+func (r *Registry) ConfirmLogins(ctx context.Context) bool {
+	round := r.logins.begun.Add(1)
+	ctx, cancel := context.WithTimeout(ctx, roundTimeout)
+	defer cancel()
+	if r.backend.ConfirmFollowerRead(ctx) != nil {
+		return false
+	}
+	if accounts, enforce := r.current.Load(), r.logins.enforce.Load(); enforce != nil && accounts != r.logins.swept.Load() {
+		(*enforce)()
+		r.logins.swept.Store(accounts)
+	}
+	for confirmed := r.logins.confirmed.Load(); confirmed < round; confirmed = r.logins.confirmed.Load() {
+		r.logins.confirmed.CompareAndSwap(confirmed, round)
+	}
+	return true
+}
+
+const errOpenNode = "ERR this node has no password, but another member has one or does not answer, so this node changes no " +
+	"user and no setting of the cluster: send the command to a node that has the password"
+
+// PrepareChange must precede a client's change of the users, the password or a setting that the cluster keeps. It
+// returns the error that refuses the change, or "".
+//
+// It confirms the logins so far. So the change ends none of this node's connections that were there before it.
+func (r *Registry) PrepareChange(s *session.Session) (errText string) {
+	if r.cluster == nil {
+		return ""
+	}
+	login := s.Shared.Login.Load()
+	wasOnTrial := r.isOnTrial(login)
+	for end := time.Now().Add(usersTimeout); !r.ConfirmLogins(s.Ctx) && r.isOnTrial(login); {
+		if time.Now().After(end) || !tick.Sleep(s.Ctx, retryPause) {
+			if r.backend.Loading() {
+				return role.ErrLoading
+			}
+			return role.ErrNoLeader
+		}
+	}
+	accounts := r.current.Load()
+	if !s.Refresh(accounts) || wasOnTrial && !s.Account.User.Accepts(login.Hash) {
+		s.Quit = true
+		return ErrNoAuth
+	}
+	_, isKept := r.State().Kept(keptsettings.Password)
+	goesByOwn := !isKept && accounts.Users.Get(acl.DefaultName).NodePass
+	if goesByOwn && !r.AuthRequired() && r.cluster.OthersMayHavePassword(s.Ctx) {
+		return errOpenNode
+	}
+	return ""
+}
+
+// PrepareOwnPassword must precede a client's change of this node's own requirepass, which needs no leader. That change
+// is not to end the client's connection, nor those of others if there is a leader.
+func (r *Registry) PrepareOwnPassword(s *session.Session) {
+	if r.cluster != nil && !r.ConfirmLogins(s.Ctx) {
+		s.Shared.Login.Store(nil)
+	}
+}
