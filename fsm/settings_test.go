@@ -3,8 +3,11 @@ package fsm
 import (
 	"bytes"
 	"encoding/json"
+	"slices"
+	"strings"
 	"testing"
 
+	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/internal/base/contract/keptsettings"
@@ -15,6 +18,10 @@ import (
 // founded returns a machine whose cluster was created with the wish to keep a limit of memory.
 func founded(t *testing.T, level Level, limit int64) *machine {
 	values := config.New().Own()
+	values[keptsettings.Password] = keptsettings.Value{}
+	if level < release.LevelOneConfiguration {
+		values = values.Only(keptsettings.Level18Names...)
+	}
 	values[keptsettings.MaxMemory] = keptsettings.Value{Text: "limit", Number: limit}
 	genesis, err := json.Marshal(Genesis{
 		ClusterID: "c", Databases: 1, Level: level, Settings: &keptsettings.Change{Op: keptsettings.OpFound, Values: values},
@@ -70,20 +77,75 @@ func TestKeptSettingsAreInSnapshotsOnly(t *testing.T) {
 }
 
 func TestRecoveryCancelsWaitingEdits(t *testing.T) {
+	for _, level := range []Level{release.LevelKeptSettings, LevelNewest} {
+		m := founded(t, level, 7)
+		log := func(change string) { logCall(t, m, keptsettings.Call, change) }
+		applyNext(t, m, rawEntry(EntryMember, testTime, []byte(`{"id":"n3","instance":"i"}`)))
+		log(`{"op":"report","instance":"i"}`)
+		log(`{"op":"report","instance":"i","values":{"maxmemory":{"text":"1","number":1}}}`)
+		if !m.KeptSettings().HasEdits() {
+			t.Fatalf("%+v", m.KeptSettings())
+		}
+		applyNext(t, m, rawEntry(EntryRecover, testTime, []byte(`{"cluster_id":"recovered"}`)))
+		log(`{"op":"edit","voters":["i"]}`)
+		if got := keptLimit(m.KeptSettings()); got != 7 {
+			t.Errorf("the limit is %d", got)
+		}
+	}
+}
+
+func logCall(t *testing.T, m *machine, args ...string) {
+	applyNext(t, m, rawEntry(EntryCalls, testTime, command.AppendCall(nil, 0, words(args...))))
+}
+
+func TestPasswordAndUsersAreOneThing(t *testing.T) {
 	m := founded(t, LevelNewest, 7)
-	log := func(change string) {
-		applyNext(t, m, rawEntry(EntryCalls, testTime, command.AppendCall(nil, 0, words(keptsettings.Call, change))))
+	change := func(op keptsettings.Op, password string) {
+		c := keptsettings.Change{Op: op, Values: keptsettings.Values{keptsettings.Password: {Text: acl.HashOrNone(password)}}}
+		logCall(t, m, keptsettings.Call, string(c.Call()[1]))
 	}
-	applyNext(t, m, rawEntry(EntryMember, testTime, []byte(`{"id":"n3","instance":"i"}`)))
-	log(`{"op":"report","instance":"i"}`)
-	log(`{"op":"report","instance":"i","values":{"maxmemory":{"text":"1","number":1}}}`)
-	if waiting := m.KeptSettings().Waiting; len(waiting) != 1 {
-		t.Fatalf("%+v", waiting)
+	setUser := func(rules ...string) {
+		applyNext(t, m, rawEntry(EntryCalls, testTime, command.AppendCall(nil, 0, acl.SetCall(acl.DefaultName, acl.Defaults{}, rules))))
 	}
-	applyNext(t, m, rawEntry(EntryRecover, testTime, []byte(`{"cluster_id":"recovered"}`)))
-	log(`{"op":"edit","voters":["i"]}`)
-	if got := keptLimit(m.KeptSettings()); got != 7 {
-		t.Errorf("the limit is %d", got)
+	want := func(why, accepted, retired string) {
+		t.Helper()
+		var got [2]string
+		for _, password := range strings.Split("abcde", "") {
+			if slices.Contains(m.passwordsOf(m.AppliedUsers().Get(acl.DefaultName)), acl.Hash(password)) {
+				got[0] += password
+			}
+			if m.KeptSettings().Access.HasRetired(acl.Hash(password)) {
+				got[1] += password
+			}
+		}
+		if got != [2]string{accepted, retired} {
+			t.Errorf("%s: %q", why, got)
+		}
+	}
+	change(keptsettings.OpSet, "a")
+	setUser(">b")
+	want("a rule adds to requirepass", "ab", "")
+	change(keptsettings.OpPass, "b")
+	want("an edit in a rotation leaves the old password", "ab", "")
+	change(keptsettings.OpSet, "b")
+	want("CONFIG SET replaces all", "b", "a")
+	setUser("<a", ">c")
+	want("removing it again is no error", "bc", "a")
+	change(keptsettings.OpPass, "a")
+	want("no file brings it back", "bc", "a")
+	change(keptsettings.OpPass, "d")
+	want("an edit to a new password replaces all", "d", "abc")
+	setUser("resetpass", ">a")
+	want("a command may bring it back", "a", "bcd")
+}
+
+func TestSettingsOps(t *testing.T) {
+	report := command.AppendCall(nil, 0, keptsettings.Change{Op: keptsettings.OpReport}.Call())
+	if ops := SettingsOps(rawEntry(EntryForwarded, testTime, append(AppendForwarded(nil, 1, false), report...))); len(ops) != 1 {
+		t.Errorf("a report: %q", ops)
+	}
+	if ops := SettingsOps(rawEntry(EntryCalls, testTime, command.AppendCall(report, 0, words("del", "k")))); ops != nil {
+		t.Errorf("with a write: %q", ops)
 	}
 }
 

@@ -79,7 +79,7 @@ func TestUsersInSnapshots(t *testing.T) {
 	}
 	back := again.users.All
 	if back.Changed != 7 || len(back.All()) != 2 || back.Get("alice").CreatedIndex != 7 ||
-		!back.Get("alice").Authenticate([]byte("x"), "") ||
+		!back.Get("alice").Accepts(acl.Hash("x")) ||
 		again.users.PermissionsOf("default") == nil {
 		t.Errorf("%+v", back.Get("alice"))
 	}

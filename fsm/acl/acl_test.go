@@ -265,11 +265,11 @@ func TestPasswords(t *testing.T) {
 		{newUser(t, "on >a >b"), "", "", false},
 		{newUser(t, ">a"), "a", "", false},
 	} {
-		if got := x.user.Authenticate([]byte(x.given), x.node); got != x.want {
+		if got := x.user.Resolved(acl.HashOrNone(x.node)).Accepts(acl.Hash(x.given)); got != x.want {
 			t.Errorf("%v, %q, requirepass %q: %v", x.user.Rules(), x.given, x.node, got)
 		}
 	}
-	shown := acl.Default().ForNode("a")
+	shown := acl.Default().Resolved(acl.Hash("a"))
 	if line := commands.Compile(shown).Line(shown); line != "default on #"+acl.Hash("a")+" ~* &* +@all" {
 		t.Error(line)
 	}

@@ -2,6 +2,7 @@ package config
 
 import (
 	"errors"
+	"maps"
 	"os"
 	"path/filepath"
 	"strings"
@@ -28,6 +29,7 @@ func startWith(t *testing.T, lines string, args ...string) (c *Config, file stri
 
 func expectValues(t *testing.T, got keptsettings.Values, want ...string) {
 	t.Helper()
+	maps.DeleteFunc(got, func(_ string, v keptsettings.Value) bool { return v.Default })
 	pairs := Pairs(got)
 	for i, pair := range pairs {
 		if len(pairs) != len(want) || pair[0]+" "+pair[1] != want[i] {
@@ -39,11 +41,11 @@ func expectValues(t *testing.T, got keptsettings.Values, want ...string) {
 func TestKeptValuesHideTheOwnOnes(t *testing.T) {
 	c, _ := startWith(t, "maxmemory 1\n")
 	limit := c.Live("maxmemory")
-	values, others, err := c.Split([][2]string{{"MaxMemory", "2kb"}, {"timeout", "5"}, {"notify-keyspace-events", "KAn"}}, false)
+	values, others, err := c.Split([][2]string{{"MaxMemory", "2kb"}, {"maxclients", "5"}, {"notify-keyspace-events", "KAn"}}, false)
 	testenv.Must(t, err)
 	expectValues(t, values, "maxmemory 2048", "notify-keyspace-events AKn")
-	if len(others) != 1 || c.Int("timeout") != 0 {
-		t.Errorf("%q, timeout %d", others, c.Int("timeout"))
+	if len(others) != 1 || c.Int("maxclients") == 5 {
+		t.Errorf("%q, maxclients %d", others, c.Int("maxclients"))
 	}
 	c.Keep(values)
 	testenv.Must(t, c.Set([][2]string{{"maxmemory", "3"}}, false))
@@ -77,9 +79,34 @@ func TestReviewOfKeptSettings(t *testing.T) {
 	c, file := startWith(t, "maxmemory 1\nlfu-decay-time 2\nmaxmemory-samples 3\n")
 	testenv.Must(t, c.Set([][2]string{{"maxmemory", "4"}}, false))
 	c.Keep(c.Own())
-	testenv.WriteFile(t, file, "maxmemory 1\nlfu-decay-time 5\n")
-	if r, _ := c.Review(); len(r.Reverts) != 0 || len(r.Edits) != 1 {
+	testenv.WriteFile(t, file, "lfu-decay-time 5\n") // The line of maxmemory has not set its value.
+	if r, _ := c.Review(); len(r.Reverts) != 0 || len(r.Edits) != 2 {
 		t.Errorf("%+v", r)
+	}
+}
+
+func TestKeptValueOfSeveralParts(t *testing.T) {
+	const name = "client-output-buffer-limit"
+	c, _ := startWith(t, "")
+	var hooked []string
+	c.OnChange(name, func(_, to string) error { hooked = append(hooked, to); return nil })
+	for _, part := range []string{"normal 1 2 3", "pubsub 4 5 6"} {
+		values, _, err := c.Split([][2]string{{name, part}}, false)
+		testenv.Must(t, err)
+		c.Keep(values)
+		testenv.Must(t, errors.Join(c.RunKeptHooks(), c.RunKeptHooks()))
+	}
+	if c.OutputLimit(NormalClient).HardBytes != 1 || c.OutputLimit(PubSubClient).HardBytes != 4 || len(hooked) != 2 {
+		t.Errorf("%s; the hook got %q", c.String(name), hooked)
+	}
+}
+
+// One of these in the log could lock every node at once, or keep an operator from ending an outage at one of them.
+func TestKeptSettingsAreNoSecretsAndCanChange(t *testing.T) {
+	for _, name := range keptsettings.Names {
+		if s, known := Lookup(name); !known || s.Sensitive || s.Protected || s.NoEffect != "" || !IsMutable(name) {
+			t.Errorf("%s cannot be kept", name)
+		}
 	}
 }
 

@@ -81,7 +81,7 @@ func TestKeptSettingsTakePrecedence(t *testing.T) {
 		if err := h.Append(fsm.EntryLevel, fsm.AppendLevel(nil, release.LevelKeptSettings)); err != nil {
 			t.Fatal(err)
 		}
-		values := config.New().Own()
+		values := config.New().Own().Only(keptsettings.Level18Names...)
 		log := func(op keptsettings.Op) {
 			text, _ := json.Marshal(keptsettings.Change{Op: op, Values: values})
 			h.Write(keptsettings.Call, string(text))
@@ -105,12 +105,27 @@ func TestKeptSettingsTakePrecedence(t *testing.T) {
 	})
 }
 
+func TestOwnSettingsHoldUntilTheClusterHasAValue(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ev, h, own := start(t)
+		if err := h.Append(fsm.EntryLevel, fsm.AppendLevel(nil, release.LevelOneConfiguration)); err != nil {
+			t.Fatal(err)
+		}
+		change := keptsettings.Change{Op: keptsettings.OpSet, Values: keptsettings.Values{keptsettings.Policy: {Text: "noeviction"}}}
+		h.Write(keptsettings.Call, string(change.Call()[1]))
+		ev.Set(own)
+		if h.Keys() != 100 || ev.Limit() != own.Limit {
+			t.Errorf("%d keys, limit %d", h.Keys(), ev.Limit())
+		}
+	})
+}
+
 func TestDoubtfulRuleEvictsNothing(t *testing.T) {
 	for rule, evicts := range map[string]bool{"db0 !1*": false, "db0 db16": false, "db0 db15": true, `db0 \x211*`: true} {
 		synctest.Test(t, func(t *testing.T) {
 			ev, h, e := start(t)
 			e.Policy = 0
-			e.Cache = fsm.EvictionOf(keptsettings.Values{keptsettings.EvictKeys: {Text: rule}}).Cache
+			e.Cache = fsm.EvictionOf(e, keptsettings.Values{keptsettings.EvictKeys: {Text: rule}}).Cache
 			ev.Set(e)
 			over, evictable := h.Machine.OverMaxmemory()
 			if (h.Keys() < 100) != evicts || over == evicts || evictable {

@@ -46,6 +46,8 @@ type Config struct {
 	Commands    *acl.Commands
 	Store       Store
 	Logger      *slog.Logger
+	// HasFile is set if Users come from an aclfile.
+	HasFile bool
 	// NewNode is set if the node starts without data, so that it has had no earlier configuration.
 	NewNode bool
 }
@@ -87,9 +89,6 @@ func New(cfg Config) *Syncer {
 	if err := cfg.Store.LoadUsers(&s.previous); err != nil {
 		cfg.Logger.Warn("cannot tell whether the configured users were edited, so no edit is applied", "err", err)
 		s.previous = nil
-	} else if s.previous == nil && !cfg.NewNode { // Release 1.2.0 kept no record while the configuration had no users.
-		s.previous = record{}
-		return s
 	}
 	if s.previous == nil {
 		s.save(cfg.Users.Rules())
@@ -171,7 +170,7 @@ func (s *Syncer) edits(want, have *acl.Users) (edited, unapplied []string) {
 			edited = append(edited, name)
 		case is.On && slices.ContainsFunc(s.passwords(is), s.isRetired(name)):
 			unapplied = append(unapplied, name)
-		case s.same(was, have.Get(name)) || !is.On || s.hasNewPassword(is, have.Get(name)):
+		case s.same(was, have.Get(name)) || turnsOff(was, is) || s.hasNewPassword(is, have.Get(name)):
 			edited = append(edited, name)
 		default: // A command has changed the user too, perhaps later.
 			unapplied = append(unapplied, name)
@@ -179,6 +178,8 @@ func (s *Syncer) edits(want, have *acl.Users) (edited, unapplied []string) {
 	}
 	return edited, unapplied
 }
+
+func turnsOff(was, is *acl.User) bool { return was != nil && was.On && !is.On }
 
 func (s *Syncer) passwords(u *acl.User) []string { return u.Resolved(s.cfg.RequirePass()).Passwords }
 
@@ -239,8 +240,12 @@ func (s *Syncer) Problems(have *acl.Users) (problems []string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.unapplied = s.differing(s.unapplied, s.users, have); len(s.unapplied) > 0 {
-		problems = append(problems, fmt.Sprintf("its aclfile or user lines are not in effect for the users %s: run ACL LOAD "+
-			"on it, or ACL SETUSER and ACL DELUSER, to apply them; ACL SAVE keeps the cluster's users", brief(s.unapplied)))
+		advice := "apply them with ACL SETUSER and ACL DELUSER, or correct the lines and restart it"
+		if s.cfg.HasFile {
+			advice = "run ACL LOAD on it to apply the file, or ACL SAVE to keep the cluster's users"
+		}
+		problems = append(problems, fmt.Sprintf("its aclfile or user lines are not in effect for the users %s: %s",
+			brief(s.unapplied), advice))
 	}
 	if s.passIgnored = s.passIgnored && s.ignoresPass(have); s.passIgnored {
 		problems = append(problems, "its requirepass is ignored, because the default user has other passwords in the cluster: "+

@@ -10,6 +10,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/base/contract/keptsettings"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
@@ -63,31 +64,45 @@ func TestSync(t *testing.T) {
 		want                        string // the cluster's users afterwards, if they change
 		problem                     string
 		newNode                     bool
+		retired                     string // a user and its former password
 	}{
-		"edits":            {before: "a >1, b >1", file: "b >2, c >1", cluster: "a >1, b >1, d", want: "b >2, c >1, d"},
-		"already applied":  {before: "a >1", file: "a >2", cluster: "a >2"},
-		"stale file":       {before: "a >1, b", file: "a >1, b", cluster: "a >2, c"},
-		"changed twice":    {before: "a >1", file: "a >2", cluster: "a >3", problem: "users a:"},
-		"removal wins":     {before: "a >1, b", file: "b", cluster: "a >3, b", want: "b"},
-		"deleted by hand":  {before: "a >1", file: "a >2", cluster: "b", problem: "users a:"},
-		"no record":        {file: "a", cluster: "a, b", problem: "users b:"},
-		"new node":         {newNode: true, file: "a", cluster: "a, b, default off"},
-		"new node differs": {newNode: true, file: "a >1, c", cluster: "a >2, b", problem: "users a, c:"},
-		"no configuration": {before: "a", cluster: "a, b", problem: "users a:"},
-		"opens default":    {before: "default off, a", file: "b", cluster: "default off, a", problem: "users a, b, default:"},
-		"last admin":       {before: "admin, a", file: "a", cluster: "admin, a", problem: "users admin:"},
-		"requirepass":      {cluster: "default on >old", pass: "new", problem: "requirepass is ignored"},
-		"same password":    {cluster: "default on >new", pass: "new"},
+		"edits":             {before: "a >1, b >1", file: "b >2, c >1", cluster: "a >1, b >1, d", want: "b >2, c >1, d"},
+		"already applied":   {before: "a >1", file: "a >2", cluster: "a >2"},
+		"stale file":        {before: "a >1, b", file: "a >1, b", cluster: "a >2, c"},
+		"changed twice":     {before: "a >1", file: "a >2", cluster: "a >3", problem: "users a:"},
+		"removal wins":      {before: "a >1, b", file: "b", cluster: "a >3, b", want: "b"},
+		"deleted by hand":   {before: "a >1", file: "a >2", cluster: "b", problem: "users a:"},
+		"no record":         {file: "a", cluster: "a, b", problem: "users b:"},
+		"first lines":       {file: "admin, default off", cluster: "b", want: "admin, b, default off"},
+		"turning off wins":  {before: "a", file: "a, default off", cluster: "a, default on >x", want: "a, default off"},
+		"new password wins": {before: "a >1", file: "a >2", cluster: "a >3", retired: "a 1", want: "a >2"},
+		"late in a rollout": {before: "a on >1", file: "a on >2", cluster: "a on >3", retired: "a 2", problem: "users a:"},
+		"old file is back":  {before: "default on >2", file: "default on >1", cluster: "default on >2", retired: "default 1", problem: "users default:"},
+		"new node":          {newNode: true, file: "a", cluster: "a, b, default off"},
+		"new node differs":  {newNode: true, file: "a >1, c", cluster: "a >2, b", problem: "users a, c:"},
+		"no configuration":  {before: "a", cluster: "a, b", problem: "users a:"},
+		"opens default":     {before: "default off, a", file: "b", cluster: "default off, a", problem: "users a, b, default:"},
+		"last admin":        {before: "admin, a", file: "a", cluster: "admin, a", problem: "users admin:"},
+		"requirepass":       {cluster: "default on >old", pass: "new", problem: "requirepass is ignored"},
+		"same password":     {cluster: "default on >new", pass: "new"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			store, cluster, log := &memoryStore{}, &fakeCluster{parse(t, c.cluster)}, new(strings.Builder)
+			var state *keptsettings.State
+			if c.retired != "" {
+				user, password, _ := strings.Cut(c.retired, " ")
+				state = state.Upgrade().NotePasswords(user, []string{acl.Hash(password)}, nil, 1)
+			}
 			start := func(file string) *Syncer {
 				return New(Config{
-					Users: parse(t, file), RequirePass: func() string { return c.pass }, Store: store, NewNode: c.newNode,
+					Users: parse(t, file), RequirePass: func() string { return acl.HashOrNone(c.pass) },
+					Kept: func() *keptsettings.State { return state }, Store: store, NewNode: c.newNode,
 					Commands: acl.NewCommands(command.NewTable()), Logger: slog.New(slog.NewTextHandler(log, nil)),
 				})
 			}
-			start(c.before)
+			if !c.newNode && name != "no record" {
+				start(c.before)
+			}
 			s := start(c.file)
 			testenv.Must(t, s.Sync(t.Context(), cluster))
 			want := parse(t, cmp.Or(c.want, c.cluster))

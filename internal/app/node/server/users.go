@@ -14,7 +14,7 @@ func (s *server) newUserSyncer(configured *acl.Users) *aclsync.Syncer {
 	last, err := s.dir.Log().LastIndex()
 	return aclsync.New(aclsync.Config{
 		Users: configured, RequirePass: func() string { return s.resp.RequirePass() },
-		Kept:     s.keptSettings,
+		Kept: s.keptSettings, HasFile: s.cfg.String("aclfile") != "",
 		Commands: acl.NewCommands(commandTable()), Store: s.dir, Logger: s.log, NewNode: err == nil && last == 0,
 	})
 }

@@ -9,10 +9,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/internal/base/contract/keptsettings"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
+	"github.com/redoubtdb/redoubt/resp/auth"
 )
 
 // founder is the Node and the Store of the only voter, whose instance is "a".
@@ -23,6 +25,8 @@ type founder struct {
 	listen  func(*keptsettings.State)
 	entries int // after the first
 	stored  []byte
+	kept    auth.Kept
+	shards  map[string]keptsettings.Values
 }
 
 func (f *founder) OnKeptSettings(listen func(*keptsettings.State)) {
@@ -30,11 +34,26 @@ func (f *founder) OnKeptSettings(listen func(*keptsettings.State)) {
 	listen(f.state)
 }
 
-func (f *founder) CaughtUp() bool                         { return true }
-func (f *founder) Leading() bool                          { return true }
-func (f *founder) Members() (map[string]string, []string) { return f.members, []string{"a"} }
-func (f *founder) AuditEdit(_, _, _ string, _ uint64)     {}
-func (f *founder) LoadSettings(v any) error               { return json.Unmarshal(f.stored, v) }
+func (f *founder) CaughtUp() bool                     { return true }
+func (f *founder) Leading() bool                      { return true }
+func (f *founder) Voters() []string                   { return []string{"a"} }
+func (f *founder) AppliedUsers() *acl.Users           { return acl.NewUsers() }
+func (f *founder) UpdateKept(kept auth.Kept)          { f.kept = kept }
+func (f *founder) SyncAccess(context.Context) error   { return nil }
+func (f *founder) AuditEdit(_, _, _ string, _ uint64) {}
+func (f *founder) LoadSettings(v any) error           { return json.Unmarshal(f.stored, v) }
+
+func (f *founder) SettingsContext() keptsettings.Context {
+	return keptsettings.Context{Members: f.members, Index: uint64(f.entries + 1)}
+}
+
+func (f *founder) AgreedElsewhere(context.Context) (map[string]keptsettings.Values, error) {
+	return f.shards, nil
+}
+
+func (f *founder) PassPassword(context.Context, keptsettings.Value, string) error {
+	return errors.New("it is the first shard")
+}
 
 func (f *founder) SaveSettings(v any) (err error) {
 	f.stored, err = json.Marshal(v)
@@ -52,60 +71,82 @@ func (f *founder) Propose(p *command.Proposal) {
 }
 
 func (f *founder) apply(change keptsettings.Change) {
-	state, err := f.state.Apply(change, keptsettings.Context{Members: f.members})
+	state, err := f.state.Apply(change, f.SettingsContext())
 	testenv.Must(f.t, err)
 	f.state = state
 	f.listen(state)
 }
 
-// start runs the node with a configuration file until it has nothing more to do.
-func (f *founder) start(file string) *Syncer {
+// open starts the node with a configuration file.
+func (f *founder) open(file string) *Syncer {
 	settings := config.New()
 	_, err := settings.ParseReader("file", strings.NewReader(file))
 	testenv.Must(f.t, err)
-	s := New(Config{Node: f, Store: f, Settings: settings, Logger: slog.New(slog.DiscardHandler), Instance: "a", Started: time.Now()})
-	if f.state == nil {
-		f.apply(keptsettings.Change{Op: keptsettings.OpFound, Values: settings.Own()})
-	}
-	if !s.round(f.t.Context()) {
-		f.t.Fatalf("the node has work left: %+v", f.state)
+	return New(Config{
+		Node: f, Store: f, Shards: f, Settings: settings, Logger: slog.New(slog.DiscardHandler), Instance: "a", Started: time.Now(),
+	})
+}
+
+// start also runs the node until it has nothing more to do.
+func (f *founder) start(file string) *Syncer {
+	s := f.open(file)
+	for range 2 {
+		testenv.Must(f.t, s.round(f.t.Context()))
 	}
 	return s
 }
 
 func newFounder(t *testing.T) *founder {
-	return &founder{t: t, members: map[string]string{"a": "n1"}, stored: []byte("{}")}
+	return &founder{t: t, members: map[string]string{"a": "n1"}, stored: []byte("{}"), state: (*keptsettings.State)(nil).Upgrade()}
 }
 
-func TestLoneFounderLogsNothingUntilAnEdit(t *testing.T) {
-	for _, file := range []string{"", "maxmemory-samples 6"} {
-		f := newFounder(t)
-		f.start(file)
-		f.start(file)
-		if f.entries != 0 {
-			t.Errorf("%q: the node has logged %d entries, so it can no longer join another cluster", file, f.entries)
-		}
-		f.start("maxmemory-samples 7")
-		if got := f.state.Values[keptsettings.Samples].Text; got != "7" {
-			t.Errorf("%q: after the edit the value is %s", file, got)
-		}
+func TestRestartLogsNothing(t *testing.T) {
+	f := newFounder(t)
+	f.start("maxmemory-samples 6\nrequirepass x")
+	before := f.entries
+	f.start("maxmemory-samples 6\nrequirepass x")
+	if f.entries != before || len(f.state.Values) != len(keptsettings.All) {
+		t.Errorf("%d more entries, and %d values", f.entries-before, len(f.state.Values))
 	}
 }
 
-func TestFounderReportsOnceTheLogHasAChange(t *testing.T) {
-	for _, change := range []keptsettings.Change{
-		{Op: keptsettings.OpSet, Values: keptsettings.Values{keptsettings.Samples: {Text: "7", Number: 7}}},
-		{Op: keptsettings.OpReport, Instance: "b"},
-	} {
-		f := newFounder(t)
-		s := f.start("maxmemory-samples 6")
-		if change.Instance != "" {
-			f.members[change.Instance] = "n2"
-		}
-		f.apply(change)
-		s.round(t.Context())
-		if got := f.state.Reports["a"].Given[keptsettings.Samples].Text; got != "6" {
-			t.Errorf("after a %s, the report has %q", change.Op, got)
+func TestEditThatComesWithTheUpgradeOfALoneFounder(t *testing.T) {
+	f := newFounder(t)
+	values := config.New().Own().Only(keptsettings.Level18Names...)
+	f.state, _ = (*keptsettings.State)(nil).Apply(keptsettings.Change{Op: keptsettings.OpFound, Values: values}, f.SettingsContext())
+	f.state, f.stored = f.state.Upgrade(), []byte(`{"kept":true,"unreported":{}}`)
+	f.start("maxmemory-samples 7")
+	if got := f.state.Values[keptsettings.Samples].Text; got != "7" {
+		t.Errorf("the value is %s", got)
+	}
+}
+
+func TestShardsMustAgree(t *testing.T) {
+	f := newFounder(t)
+	theirs := OwnValues(config.New(), nil)
+	theirs[keptsettings.Password] = keptsettings.Value{Text: acl.Hash("theirs")}
+	delete(theirs, "timeout")
+	f.shards = map[string]keptsettings.Values{"other": theirs}
+	texts := strings.Join(f.start("requirepass ours").Waiting(), "\n")
+	if kept := f.state.Values.Only(keptsettings.Password, "timeout", keptsettings.Policy); len(kept) != 1 {
+		t.Errorf("the cluster keeps %v", kept)
+	}
+	testenv.Contains(t, texts, "redoubt cluster config set requirepass PASSWORD")
+	if strings.Contains(texts, acl.Hash("ours")) || strings.Contains(texts, acl.Hash("theirs")) {
+		t.Errorf("the status shows a hash: %s", texts)
+	}
+}
+
+func TestRestartedNodeKnowsThePasswordBeforeTheLog(t *testing.T) {
+	f := newFounder(t)
+	s := f.start("")
+	f.apply(keptsettings.Change{Op: keptsettings.OpSet, Values: keptsettings.Values{keptsettings.Password: {Text: "hash"}}})
+	testenv.Must(t, s.round(t.Context()))
+	f.state = nil
+	for file, edited := range map[string]bool{"": false, "requirepass new": true} {
+		f.open(file)
+		if got, _ := f.kept.Last.Settings.Kept(keptsettings.Password); got.Text != "hash" || f.kept.EditedOwn != edited || f.kept.TakesOwn {
+			t.Errorf("%q: %+v", file, f.kept)
 		}
 	}
 }

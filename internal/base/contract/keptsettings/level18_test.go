@@ -20,7 +20,7 @@ type story struct {
 
 func founding() Values {
 	values := Values{}
-	for _, name := range Names {
+	for _, name := range Level18Names {
 		values[name] = Value{}
 	}
 	values[MaxMemory], values[Policy] = Value{Text: "w"}, Value{Text: "noeviction"}
@@ -110,7 +110,7 @@ func (s *story) tell(steps string) {
 	}
 }
 
-func TestEdits(t *testing.T) {
+func TestEditsAtLevel18(t *testing.T) {
 	for _, c := range []struct{ why, steps, want, waiting string }{
 		{"one voter is no majority", "a=e", "w", "e"},
 		{"a repeated report counts once", "a=e a=e", "w", "e"},
@@ -206,7 +206,7 @@ func TestConflictsNeverTakeEffect(t *testing.T) {
 		s.must(Change{Op: OpEdit, Voters: []string{"a", "b", "c"}})
 	}
 	edit(both)
-	if _, why := s.state.Due([]string{"a", "b", "c"}); why == "" || s.state.Values[MaxMemory].Text != "e" {
+	if _, why := s.state.dueAtLevel18([]string{"a", "b", "c"}); why == "" || s.state.Values[MaxMemory].Text != "e" {
 		t.Fatalf("%q, %+v", why, s.state.Values)
 	}
 	edit(Values{Policy: {Text: "allkeys-lru"}, EvictKeys: {}})

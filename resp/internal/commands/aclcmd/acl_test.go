@@ -19,7 +19,7 @@ func (noFeeds) FeedDenial(*acl.Permissions, *command.Call) acl.Denial {
 // newEnv has only the default user. A proposal panics.
 func newEnv(t *testing.T) Env {
 	cfg, table := config.New(), cmdtest.Table(Commands)
-	e := Env{Session: cmdtest.Session(t, 1), Config: cfg, Table: table, Now: cmdtest.Now}
+	e := Env{Sharded: func() bool { return false }, Session: cmdtest.Session(t, 1), Config: cfg, Table: table, Now: cmdtest.Now}
 	e.Users = users.New(users.Config{Backend: noFeeds{}, Settings: cfg, Table: table})
 	e.Users.Logout(e.Session)
 	return e

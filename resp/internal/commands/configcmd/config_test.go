@@ -4,14 +4,16 @@ import (
 	"context"
 	"log/slog"
 	"testing"
+	"time"
 
-	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/resp/info"
 	"github.com/redoubtdb/redoubt/resp/internal/clients/session"
 	"github.com/redoubtdb/redoubt/resp/internal/commands/cmdtest"
 	"github.com/redoubtdb/redoubt/resp/internal/features/events"
+	"github.com/redoubtdb/redoubt/resp/internal/features/users"
+	"github.com/redoubtdb/redoubt/resp/internal/request/catchup"
 )
 
 type node struct {
@@ -27,11 +29,12 @@ type node struct {
 func (n *node) Sharded() bool { return n.sharded }
 func (n *node) ResetStats()   { n.resets++ }
 
-func (n *node) Loading() bool                 { return n.loading }
-func (n *node) Level() uint32                 { return n.level }
-func (n *node) CatchUp(*session.Session) bool { return false }
+func (n *node) Loading() bool { return n.loading }
+func (n *node) Level() uint32 { return n.level }
+func (n *node) Leading() bool { return true }
 
-func (n *node) Default() *acl.User { return acl.Default() }
+func (*node) ConfirmFollowerRead(context.Context) error { return nil }
+func (*node) LinkUp() (bool, time.Duration)             { return true, 0 }
 
 func (n *node) NodeInfo() info.Node { return info.Node{} }
 
@@ -57,9 +60,11 @@ type backend struct{ *node }
 func (backend) Propose(...*command.Proposal) { panic("only the client proposes") }
 
 func newEnv(t *testing.T, n *node) Env {
+	settings := config.New()
 	return Env{
-		Session: cmdtest.Session(t, 1), Config: config.New(), Log: slog.New(slog.DiscardHandler), Backend: backend{n}, Stats: n,
-		Keyspace: &n.keyspace, Users: n, Client: n, Keeper: keeper{}, Barrier: keeper{},
+		Session: cmdtest.Session(t, 1), Config: settings, Log: slog.New(slog.DiscardHandler), Backend: backend{n}, Stats: n,
+		Keyspace: &n.keyspace, Client: n, Keeper: keeper{},
+		Users: users.New(users.Config{Settings: settings, Table: command.NewTable(), Barrier: catchup.New(t.Context(), n)}),
 	}
 }
 

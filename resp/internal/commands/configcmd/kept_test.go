@@ -1,7 +1,6 @@
 package configcmd
 
 import (
-	"context"
 	"testing"
 
 	"github.com/redoubtdb/redoubt/internal/base/contract/keptsettings"
@@ -14,15 +13,14 @@ type keeper struct {
 	state *keptsettings.State
 }
 
-func (k keeper) KeptSettings() *keptsettings.State  { return k.state }
-func (k keeper) SettingsUndecided() bool            { return false }
-func (k keeper) Wait(context.Context) (behind bool) { return false }
-func (k keeper) Confirm(context.Context) bool       { return true }
+func (k keeper) KeptSettings() *keptsettings.State { return k.state }
+func (k keeper) SettingsUndecided() bool           { return false }
+func (k keeper) OwnSettingsChanged()               {}
 
 func TestGetShowsNoHalfOfAChange(t *testing.T) {
 	e := newEnv(t, &node{})
 	k := keeper{state: &keptsettings.State{Values: e.Config.Own()}}
-	e.Keeper, e.Barrier = k, k
+	e.Keeper = k
 	half := e.Config.Own() // The state machine is in the middle of a change of two settings.
 	half[keptsettings.LFUDecay] = keptsettings.Value{Text: "7", Number: 7}
 	e.Config.Keep(half)

@@ -59,12 +59,12 @@ func (r *Registry) Seed(ctx context.Context) (errText string) {
 	state := r.State()
 	digest, kept := state.Kept(keptsettings.Users)
 	switch {
-	case !r.usesSeed() && !r.current.Load().Users.Untouched():
+	case !r.usesSeed() && !r.current.Load().Users.Untouched(), kept && digest.Text == "":
 		return ""
-	case state == nil || !state.Always || r.seedIsClusters():
-		return r.logSeed(ctx)
-	case kept && digest.Text == "":
+	case state != nil && state.Always && !r.seedIsClusters():
+		return errUsersDiffer
+	case r.seed == nil:
 		return ""
 	}
-	return errUsersDiffer
+	return r.logSeed(ctx)
 }
