@@ -31,12 +31,15 @@ type oldCluster struct {
 	killed bool
 	// compacted means that the logs of n1 and n2 have dropped entries which n3 lacks, so that n3 needs a snapshot.
 	compacted bool
+	// keeps means that the cluster keeps its settings, so that its snapshots have version 13.
+	keeps bool
 }
 
 var oldClusters = []oldCluster{
 	{release: "0.1.0", level: 1, scripts: "format-1", firstPort: 31710, killed: true, compacted: true},
 	{release: "0.3.0", level: 11, scripts: "format-3", firstPort: 31720},
 	{release: "1.1.0", level: 17, scripts: "format-4", firstPort: 31730, killed: true},
+	{release: "1.2.0", level: 18, scripts: "format-4", firstPort: 31740, compacted: true, keeps: true},
 }
 
 // TestOldClusters upgrades clusters by stopping all nodes and starting them with this build, which is how a release
@@ -91,6 +94,9 @@ func (old oldCluster) checkWithoutFinalizing(t *testing.T) {
 	c.LaunchAll()
 	c.AwaitVoters(3)
 	old.checkServes(t, c)
+	if !runsAt(c.Leader(), release.LevelMin) {
+		t.Error("the cluster is not at the level of the last release, so it cannot be rolled back to that")
+	}
 }
 
 // checkLateLeader starts with a majority in which only n1 has the last writes.
@@ -114,6 +120,9 @@ func (old oldCluster) checkServes(t *testing.T, c *testcluster.Cluster) {
 		c.Await(n.ID+" has loaded", func() bool { return n.Info("persistence", "loading") == "0" })
 		if got := n.Do("GET", "upgraded").Str; got != "yes" {
 			t.Errorf("%s reads the new write as %q", n.ID, got)
+		}
+		if got := n.Do("CONFIG", "GET", "lfu-log-factor").Elems[1].Str; old.keeps && got != "7" {
+			t.Errorf("%s has lost a kept setting, and has %s instead", n.ID, got)
 		}
 	}
 	c.Do("DEL", "upgraded") // The script counts the keys.
@@ -190,6 +199,9 @@ func (old oldCluster) record(t *testing.T) {
 	}
 	if old.compacted {
 		o.Flags = append(o.Flags, "--trailing-logs", "1")
+	}
+	if old.keeps {
+		o.Flags = append(o.Flags, "--initial-keep-settings", "yes", "--lfu-log-factor", "7")
 	}
 	c := testcluster.Start(t, o)
 	first, last, lagging := c.Nodes[0], c.Nodes[1], c.Nodes[2]

@@ -15,6 +15,7 @@ import (
 	"github.com/redoubtdb/redoubt/integration/internal/talk"
 	"github.com/redoubtdb/redoubt/integration/internal/testnode"
 	"github.com/redoubtdb/redoubt/integration/testcluster"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
@@ -29,9 +30,12 @@ func TestUpgradeAndRollback(t *testing.T) {
 	c := testcluster.Start(t, testcluster.Options{Nodes: 3, Binary: installed, Flags: []string{"--auto-finalize-upgrade", "no"}})
 	rng := rand.New(rand.NewPCG(1, 2))
 	var records []testcluster.Record
-	for _, program := range []string{current, released, current} {
+	install := func(program string) {
 		testenv.Must(t, os.Remove(installed))
 		testenv.Must(t, os.Symlink(program, installed))
+	}
+	for _, program := range []string{current, released, current} {
+		install(program)
 		for _, n := range append(c.Followers(), c.Leader()) {
 			n.Do("SAVE") // The other build loads this snapshot, and replays the load's entries behind it.
 			load := pace.StartLoad(c, testcluster.LoadOptions{Writers: 4, Pause: time.Millisecond})
@@ -43,6 +47,9 @@ func TestUpgradeAndRollback(t *testing.T) {
 			records = append(records, load.Stop())
 			churnSmallKeys(t, c, rng)
 			checkNodesAlike(t, c)
+		}
+		if level := testnode.MustStatus(t, c.Leader()).Level; level != release.LevelMin {
+			t.Fatalf("the level has risen to %d without consent", level)
 		}
 	}
 	for _, n := range c.Nodes {
@@ -60,6 +67,19 @@ func TestUpgradeAndRollback(t *testing.T) {
 		}
 		record.Verify(c)
 	}
+
+	// A final upgrade cannot be rolled back, and the attempt does the node no harm.
+	late := c.Followers()[0]
+	late.Term()
+	install(released)
+	late.Launch()
+	if exit := late.Wait(); exit.Code != 1 || !strings.Contains(late.Log(), fsm.ErrLevel.Error()) {
+		t.Errorf("the last release ends with %+v:\n%s", exit, late.Log())
+	}
+	install(current)
+	late.Restart()
+	c.AwaitVoters(3)
+	checkNodesAlike(t, c)
 }
 
 // churnSmallKeys writes more data than a database holds outside of segments, in each form that an item can pack. It

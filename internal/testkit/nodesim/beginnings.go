@@ -133,7 +133,7 @@ func (w *world) beginRecovered() {
 //go:embed testdata/0.3.0.tar.gz
 var recorded []byte
 
-// upgrade starts the recorded nodes. If finalize is "no", the cluster stays at the level of that release.
+// upgrade starts the recorded nodes. If finalize is "no", the cluster rises only to the level of the last release.
 func (w *world) upgrade(finalize string) {
 	s, volumes := w.addShard(), w.unpack(recorded)
 	for _, m := range s.main {
