@@ -50,7 +50,7 @@ func (n *Node) SetEviction(e fsm.Eviction) {
 	n.proposer.Wake() // release the writes that were held back
 }
 
-// MemoryLimit returns the lowest memory limit of all members, in bytes, or 0 if none knows a limit.
+// MemoryLimit returns the lowest memory limit of all members, in bytes, or 0 if none knows a limit. It takes no lock.
 func (n *Node) MemoryLimit() int64 { return n.capacity.Lowest() }
 
 // CheckCapacity returns ErrNoMemory, with the figures, unless every member can hold a dataset of the given size. what

@@ -157,7 +157,7 @@ func (m *machine) applyCluster(k EntryKind, index uint64, body []byte) error {
 	case EntryTermStart:
 		return applyJSON(body, func(l TermStart) error { m.beginTerm(index, l); return nil })
 	case EntryMember:
-		return applyJSON(body, func(mem Member) error { c.setMember(mem); return nil })
+		return applyJSON(body, func(mem Member) error { c.setMember(mem); m.publishMemoryLimit(); return nil })
 	case EntryRecover:
 		return applyJSON(body, func(r Recovery) error {
 			c.recover(r)
@@ -178,6 +178,7 @@ func (m *machine) applyCluster(k EntryKind, index uint64, body []byte) error {
 	case EntryForget:
 		c.retire(c.members[string(body)].Instance)
 		delete(c.members, string(body))
+		m.publishMemoryLimit()
 		return nil
 	}
 	return ErrEntryVersion

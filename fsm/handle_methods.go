@@ -428,6 +428,12 @@ func (m *Machine) Counters() engine.Counters { return m.hidden.(*machine).Counte
 //go:noinline
 func (m *Machine) LinkStats() link.Stats { return m.hidden.(*machine).LinkStats() }
 
+// LowestMemoryLimit returns the lowest memory limit that a member has announced, in bytes, or 0 if none has a limit.
+// It takes no lock.
+//
+//go:noinline
+func (m *Machine) LowestMemoryLimit() int64 { return m.hidden.(*machine).LowestMemoryLimit() }
+
 // OnPublish sets the listener for the messages that other shards must get. It sees what this shard's clients and
 // scripts PUBLISH, provided that OnEvents has asked for messages. It runs under the machine's lock and must not block.
 //

@@ -85,6 +85,7 @@ type machine struct {
 type agreed struct {
 	level, redisVersion atomic.Uint32
 	settings            atomic.Pointer[keptsettings.State]
+	memoryLimit         atomic.Int64 // see LowestMemoryLimit
 }
 
 // state is the replicated state: everything that a snapshot must carry.

@@ -46,6 +46,7 @@ func (m *machine) Restore(r io.Reader) error {
 	m.core.Data, m.catalog = s.Data, s.catalog
 	m.setLevel(s.cluster.Level)
 	m.setBudget(s.cluster.budget)
+	m.publishMemoryLimit()
 	m.publish()
 	if s.Slots != m.Slots() || s.formerSlots != m.FormerSlots() {
 		m.setSlots(s.Slots)

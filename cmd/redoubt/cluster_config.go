@@ -139,8 +139,8 @@ func configSetCommand(a *clusterclient.Admin) *cobra.Command {
 		Long: `Run CONFIG SET on one node after another, with the leader last, and check the cluster after each. The command
 stops at the first node that refuses, or after which the cluster is not healthy. All nodes then get their former values.
 The same happens if a lower maxmemory or stricter settings for eviction leave no room for writes.
-If the command is killed, run it again. A doubtful word in maxmemory-evict-keys is refused, and --dry-run shows which
-of the present keys a new rule covers.
+If the command is killed, run it again. A maxmemory above a node's memory is refused. So is a doubtful word in
+maxmemory-evict-keys, and --dry-run shows which of the present keys a new rule covers.
 
 Settings that the cluster keeps (see "redoubt cluster config keep") change once for each shard, and last.
 For all others a node starts with what its file says. So put the values there too, or use --rewrite.

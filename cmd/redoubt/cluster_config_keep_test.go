@@ -185,7 +185,7 @@ func TestKeptRuleDecidesWhatIsEvicted(t *testing.T) {
 		if refused := fill("job:", 10) + fill("cache:", 60); refused > 0 || countOf("job:") != 10 || countOf("cache:") == 60 {
 			t.Fatalf("%d refused, %d jobs and %d cached", refused, countOf("job:"), countOf("cache:"))
 		}
-		n1.expect("OK", "CONFIG", "SET", "maxmemory-evict-keys", "other:*", "maxmemory", "1")
+		n2.expect("OK", "CONFIG", "SET", "maxmemory-evict-keys", "other:*", "maxmemory", "1")
 		cached := countOf("cache:")
 		if fill("cache:more:", 1) != 1 || countOf("cache:") != cached {
 			t.Fatal("the former rule or limit is still in effect")

@@ -16,6 +16,8 @@ import (
 type Dataset struct {
 	Used, Empty int64
 	Budget      int64 // what the members' memory limits allow Used to be, or 0
+	// Limit is the lowest memory limit of the members, or 0.
+	Limit int64
 	// Feeds is the part of Used that is set aside for change feeds, and Unfilled what they have yet to fill of it.
 	Feeds, Unfilled int64
 	// Cache is the part of Used that maxmemory-evict-keys names.
@@ -67,6 +69,7 @@ func (t *Text) Memory(m Memory, clients int64, scripts Scripts, cfg *config.Conf
 	t.Field("maxmemory_policy", cfg.String("maxmemory-policy"))
 	t.Field(cachekeys.RuleField, cfg.CacheRule())
 	t.Field("maxmemory_budget", m.Budget)
+	t.Field("lowest_memory_limit", m.Limit)
 	t.Field("allocator_frag_ratio", ratio(h.active, h.used))
 	t.Field("allocator_frag_bytes", h.active-h.used)
 	t.Field("allocator_rss_ratio", ratio(h.resident, h.active))

@@ -153,7 +153,7 @@ func (w *world) setByTool(m *machine) {
 		w.endChange(parts, respclient.Value{}, err)
 	}
 	markTentative(false)
-	if err != nil && w.undisturbed {
+	if err != nil && w.undisturbed && !errors.Is(err, clusterconfig.ErrBeyondMemory) { // See limitMemory.
 		w.violatef("cluster config set fails: %v", err)
 	}
 }

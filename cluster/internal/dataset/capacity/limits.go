@@ -57,16 +57,11 @@ func New(h Host, m *fsm.Machine, own int64, log *slog.Logger) *Limits {
 func (l *Limits) SetOwn(bytes int64) { l.own.Store(bytes) }
 
 // Lowest returns the lowest memory limit of all members, in bytes, or 0 if none knows a limit. A member that is
-// down counts with what it announced last.
-func (l *Limits) Lowest() int64 {
-	least := l.own.Load()
-	for _, m := range l.machine.Cluster().Members {
-		if m.MemoryLimit > 0 && (least == 0 || m.MemoryLimit < least) {
-			least = m.MemoryLimit
-		}
-	}
-	return least
-}
+// down counts with what it announced last. Lowest takes no lock.
+func (l *Limits) Lowest() int64 { return lower(l.own.Load(), l.machine.LowestMemoryLimit()) }
+
+// lower returns the lower of two bounds, where 0 stands for none.
+func lower(a, b int64) int64 { return min(cmp.Or(a, b), cmp.Or(b, a)) }
 
 // Resources describes this process to the state machine.
 func (l *Limits) Resources() fsm.Resources {

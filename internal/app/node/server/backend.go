@@ -207,11 +207,13 @@ func (b *backend) KeyCounters() stats.KeyCounters {
 
 func (b *backend) Export() (replication.Export, error) { return b.Node.Export() }
 
+// MemoryInfo may call only what takes no lock. The quota of replies calls it from inside the state machine.
 func (b *backend) MemoryInfo() info.Dataset {
 	used := b.Machine.Memory()
 	return info.Dataset{
 		Used: used, Empty: fsm.MemoryBase, Budget: min(b.Machine.Budget().Data, b.Machine.Budget().Peak),
 		Feeds: b.Machine.FeedMemory(), Unfilled: max(used-b.Machine.HeldMemory(), 0), Cache: b.Machine.CacheSize(),
+		Limit: b.Node.MemoryLimit(),
 	}
 }
 

@@ -113,7 +113,7 @@ func (c *Change) foreseeRoom(ctx context.Context, s *session) error {
 		return nil
 	}
 	old, settings := parseMemory(info), config.New()
-	oldRule := info[cachekeys.RuleField]
+	oldRule, oldLimit := info[cachekeys.RuleField], info["maxmemory"]
 	for pair := range slices.Chunk(c.Pairs, 2) {
 		name := strings.ToLower(pair[0])
 		limitsMemory := name == "maxmemory" || name == "maxmemory-policy" || name == cachekeys.Setting
@@ -123,6 +123,9 @@ func (c *Change) foreseeRoom(ctx context.Context, s *session) error {
 	}
 	if info[cachekeys.RuleField] != oldRule {
 		info[cachekeys.CountingField] = "1" // Only the node can tell what the new rule names.
+	}
+	if err := checkFits(info); err != nil && info["maxmemory"] != oldLimit { // The status may advise to repeat a value.
+		return err
 	}
 	m := parseMemory(info)
 	if m.tighterThan(old) && m.full() {

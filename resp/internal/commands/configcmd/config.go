@@ -45,6 +45,8 @@ type Env struct {
 type Backend interface {
 	Sharded() bool
 	Loading() bool
+	Leading() bool
+	MemoryInfo() info.Dataset
 	Level() uint32
 	NodeInfo() info.Node
 	Propose(ps ...*command.Proposal)

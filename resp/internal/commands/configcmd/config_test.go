@@ -33,6 +33,9 @@ func (n *node) CatchUp(*session.Session) bool { return false }
 
 func (n *node) Default() *acl.User { return acl.Default() }
 
+func (*node) Leading() bool            { return true }
+func (*node) MemoryInfo() info.Dataset { return info.Dataset{} }
+
 func (n *node) NodeInfo() info.Node { return info.Node{} }
 
 func (*node) EachMember(context.Context, func(func([]byte) ([]byte, error))) {}

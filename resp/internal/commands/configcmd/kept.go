@@ -55,6 +55,9 @@ func (e Env) setKept(w *wire.Writer, pairs [][2]string) (errText string) {
 		return role.ErrLoading
 	}
 	change, others, err := e.splitPairs(pairs)
+	if err == nil {
+		err = e.checkLimitAtFollower(change.Values)
+	}
 	if err != nil {
 		return errorText(err)
 	}
