@@ -53,6 +53,10 @@ func (n *Node) SetEviction(e fsm.Eviction) {
 // MemoryLimit returns the lowest memory limit of all members, in bytes, or 0 if none knows a limit. It takes no lock.
 func (n *Node) MemoryLimit() int64 { return n.capacity.Lowest() }
 
+// DataBudget returns the bytes that the members' memory allows the data to take, or 0 if there is no such
+// bound. It takes no lock.
+func (n *Node) DataBudget() int64 { return n.capacity.DataMax() }
+
 // CheckCapacity returns ErrNoMemory, with the figures, unless every member can hold a dataset of the given size. what
 // names that dataset.
 func (n *Node) CheckCapacity(what string, memory int64) error { return n.capacity.Check(what, memory) }

@@ -28,6 +28,18 @@ type Budget struct {
 
 	// ScriptSteps raises the step limit of scripts, from level 15 on. It is 0 for the default.
 	ScriptSteps int64 `json:"script_steps,omitempty"`
+
+	// MachineData is the bound of the data that follows from the smallest machine, from release.LevelMachineBudget on.
+	// Nobody has chosen that bound, so unlike Data it counts only while maxmemory is unset, and never evicts a key.
+	MachineData int64 `json:"machine_data,omitempty"`
+}
+
+// DataMax returns the budget's bound of the data beside the given maxmemory, or 0 if there is none.
+func (b Budget) DataMax(maxmemory int64) int64 {
+	if maxmemory != 0 || b.MachineData == 0 {
+		return b.Data
+	}
+	return min(cmp.Or(b.Data, b.MachineData), b.MachineData)
 }
 
 // Budget returns the budget that is in force. It takes no lock.
@@ -39,7 +51,7 @@ func (m *machine) Budget() Budget {
 }
 
 func (m *machine) applyBudget(b Budget) error {
-	if min(b.Data, b.Peak, b.Indexes, b.Machine, b.InUse, b.ScriptSteps) < 0 {
+	if min(b.Data, b.Peak, b.Indexes, b.Machine, b.InUse, b.ScriptSteps, b.MachineData) < 0 {
 		return ErrEntryCorrupt
 	}
 	if m.cluster.Level < release.LevelMemory {
@@ -47,6 +59,9 @@ func (m *machine) applyBudget(b Budget) error {
 	}
 	if m.cluster.Level < release.Level070 {
 		b.ScriptSteps = 0
+	}
+	if m.cluster.Level < release.LevelMachineBudget {
+		b.MachineData = 0
 	}
 	m.setBudget(b)
 	return nil
@@ -73,7 +88,7 @@ func (m *machine) eviction() engine.Eviction {
 	if e.Cache != nil {
 		e.Policy = engine.EvictLRU
 	}
-	switch most := m.Budget().Data; {
+	switch most := m.Budget().DataMax(e.Limit); {
 	case most == 0:
 	case e.Limit == 0:
 		e.Limit, e.Policy = most, 0
@@ -93,8 +108,8 @@ func (m *machine) memoryLimit() int64 {
 	return max(peak-min(MemoryBase+int64(m.scripts.Bytes+m.functions.Bytes), peak/2)-m.staging.Bytes(), 1)
 }
 
-// machineShareMin is the fraction of Budget.Machine that an entry may allocate however much is in use. The machine's
-// memory thus never stops the data from growing.
+// machineShareMin is the fraction of Budget.Machine that an entry may allocate however much is in use.
+// Budget.Machine thus never stops the data from growing.
 const machineShareMin = 8
 
 // consumerShare is the fraction of Budget.Data by which the pending entries of streams may exceed the budget.

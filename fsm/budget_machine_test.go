@@ -68,6 +68,16 @@ func TestMachineDiscardsATransactionAsAWhole(t *testing.T) {
 	}
 }
 
+func TestMachineDataWaitsForItsLevel(t *testing.T) {
+	for level, want := range map[Level]int64{release.Level120: 0, release.LevelMachineBudget: 1 << 20} {
+		m := atLevel(t, level)
+		setBudget(t, m, Budget{MachineData: 1 << 20})
+		if got := restored(t, snapshotOf(t, m)).Budget(); got != (Budget{MachineData: want}) {
+			t.Errorf("level %d: %+v", level, got)
+		}
+	}
+}
+
 func TestBudgetLeavesRoomForIndexes(t *testing.T) {
 	for level, refuses := range map[Level]bool{release.LevelDocuments: false, release.LevelMemory: true} {
 		m := atLevel(t, level)

@@ -41,8 +41,8 @@ func bottleneck(members []fsm.Member, budget fsm.Budget, maxmemory int64) string
 		return ""
 	}
 	bound := ""
-	if budget.Data > 0 {
-		bound = ", so the data cannot exceed " + MiB(budget.Data)
+	if most := budget.DataMax(maxmemory); most > 0 {
+		bound = ", so the data cannot exceed " + MiB(most)
 	}
 	return fmt.Sprintf("the memory budget is set by %s, with only %s of memory%s: the other members allow more, and "+
 		"every member holds all data, a witness too; add memory, or lower maxmemory", strings.Join(small, " and "),

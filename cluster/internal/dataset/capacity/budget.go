@@ -81,7 +81,7 @@ func (l *Limits) nextBudget(old fsm.Budget, limit int64) fsm.Budget {
 	b := holdData(budgetFor(limit, l.host.MaxMemory()), old, memory)
 	b.Peak = l.peakWithin(b.Peak, limit)
 	if machine := l.smallestMachine(); machine > 0 && (limit == 0 || machine < limit) {
-		b.Machine = machine - machine/kernelShare
+		b.Machine, b.MachineData = machine-machine/kernelShare, l.nextMachineData(old.MachineData, machine)
 		// The size of the data counts padding and shared parts, and the heap has more than the data.
 		b.InUse = follow(old.InUse, min(l.machine.HeldMemory(), l.liveHeap()), b.Machine/stepShare)
 	}
@@ -120,11 +120,15 @@ func (l *Limits) SyncBudget() error {
 	if b.ScriptSteps != old.ScriptSteps {
 		l.log.Info("set the step limit of scripts", "steps", cmp.Or(b.ScriptSteps, scriptlimit.DefaultSteps))
 	}
-	log := l.log.With("lowest_memory_limit", limit, "data_bytes", b.Data, "peak_bytes", b.Peak, "machine_bytes", b.Machine)
+	log := l.log.With("lowest_memory_limit", limit, "data_bytes", b.Data, "peak_bytes", b.Peak, "machine_bytes", b.Machine,
+		"machine_data_bytes", b.MachineData)
 	switch {
 	case lowered(b) && !lowered(old):
 		log.Warn("a member's memory is fragmented, so the data may grow only to peak_bytes until it is back")
-	case b.Data == old.Data && lowered(b) == lowered(old) && b.Machine == old.Machine:
+	case b.MachineData != old.MachineData && b.MachineData > budgetFor(l.smallestMachine(), 0).Data:
+		log.Warn("the data take most of the smallest machine's memory, and may grow only to machine_data_bytes: " +
+			"add memory, or choose the bound with maxmemory")
+	case b.Data == old.Data && lowered(b) == lowered(old) && b.Machine == old.Machine && b.MachineData == old.MachineData:
 	case b.Data > budgetFor(limit, l.host.MaxMemory()).Data:
 		log.Warn("the data exceed what the member with the least memory can hold; they may not grow, and no key is " +
 			"evicted for that member: give it more memory, remove it, or lower maxmemory")

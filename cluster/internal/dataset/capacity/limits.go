@@ -63,6 +63,13 @@ func (l *Limits) Lowest() int64 { return lower(l.own.Load(), l.machine.LowestMem
 // lower returns the lower of two bounds, where 0 stands for none.
 func lower(a, b int64) int64 { return min(cmp.Or(a, b), cmp.Or(b, a)) }
 
+// DataMax returns the size above which the budget in force refuses to let the data grow, or 0 if there is none. It
+// takes no lock.
+func (l *Limits) DataMax() int64 {
+	b := l.machine.Budget()
+	return lower(b.DataMax(l.host.MaxMemory()), b.Peak)
+}
+
 // Resources describes this process to the state machine.
 func (l *Limits) Resources() fsm.Resources {
 	return fsm.Resources{MemoryLimit: l.own.Load(), OnOverCapacity: func(memory, read int64) {
@@ -83,8 +90,11 @@ func (l *Limits) Check(what string, memory int64) error {
 
 // CheckImport is stricter than Check, because the budget must have room for the source's next commands.
 func (l *Limits) CheckImport(what string, memory int64) error {
-	limit, b := l.Lowest(), l.machine.Budget()
-	room := cmp.Or(min(b.Data, b.Peak), fsm.Capacity(limit))
+	limit, budget := l.Lowest(), l.DataMax()
+	if budget != 0 {
+		limit = lower(limit, l.smallestMachine())
+	}
+	room := cmp.Or(budget, fsm.Capacity(limit))
 	return checkRoom(what, memory, "the smallest member", limit, min(room, l.lowestCeiling()))
 }
 

@@ -211,7 +211,7 @@ func (b *backend) Export() (replication.Export, error) { return b.Node.Export() 
 func (b *backend) MemoryInfo() info.Dataset {
 	used := b.Machine.Memory()
 	return info.Dataset{
-		Used: used, Empty: fsm.MemoryBase, Budget: min(b.Machine.Budget().Data, b.Machine.Budget().Peak),
+		Used: used, Empty: fsm.MemoryBase, Budget: b.Node.DataBudget(),
 		Feeds: b.Machine.FeedMemory(), Unfilled: max(used-b.Machine.HeldMemory(), 0), Cache: b.Machine.CacheSize(),
 		Limit: b.Node.MemoryLimit(),
 	}

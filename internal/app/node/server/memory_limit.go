@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"time"
@@ -31,10 +32,10 @@ func (p *process) followMemoryLimit(ctx context.Context, limit int64, read func(
 	}
 }
 
-// limitHeap fits the Go runtime to a container's limit.
+// limitHeap fits the Go runtime to a container's limit, or else to the machine's memory.
 func limitHeap(log *slog.Logger, container int64) {
 	machine := sysinfo.MachineMemory()
-	gctuner.SetMemoryLimit(container)
+	gctuner.SetMemoryLimit(cmp.Or(container, machine))
 	heaproom.SetLimit(gctuner.HeapLimit(machine))
 	warnOfThrottling(log, sysinfo.MemoryHigh(), gctuner.MemoryLimit(container), machine)
 }

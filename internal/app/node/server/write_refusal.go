@@ -48,15 +48,15 @@ func lacksMemory(m *fsm.Machine, maxmemory int64) string {
 		cause := "the data take " + terminal.FormatBytes(used) + fmt.Sprintf(format, terminal.FormatBytes(bytes))
 		return finding.Refusal("OOM", cause+"; redoubt usage and the console show what fills the memory")
 	}
-	switch {
+	switch most := budget.DataMax(maxmemory); {
 	case evictable, !over && !atPeak:
 		return ""
 	case atPeak && budget.Peak < budget.Data:
 		return describe(", and a member's fragmented memory has room for %s; delete keys, or see MEMORY DOCTOR on each node", budget.Peak)
 	case !over:
 		return describe(", and %s of scripts and functions fill the rest of the memory budget; delete some of either", code)
-	case budget.Data > 0 && (maxmemory == 0 || budget.Data < maxmemory):
-		return describe(", and the memory budget is %s; delete keys, or give every node more memory", budget.Data)
+	case most > 0 && (maxmemory == 0 || most < maxmemory):
+		return describe(", and the memory budget is %s; delete keys, or give every node more memory", most)
 	}
 	return describe(", maxmemory is %s, and no key can be evicted; delete keys, or raise maxmemory with redoubt cluster config set", maxmemory)
 }

@@ -45,4 +45,7 @@ func TestLacksMemory(t *testing.T) {
 			t.Errorf("%+v: %q", c, got)
 		}
 	}
+	m.SetEviction(fsm.Eviction{})
+	applyJSON(fsm.EntryBudget, fsm.Budget{MachineData: used - 1})
+	testenv.Contains(t, lacksMemory(m, 0), "memory budget is")
 }

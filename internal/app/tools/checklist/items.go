@@ -264,7 +264,8 @@ func checkConsistency(n *node, f *findings) {
 }
 
 func checkMemory(n *node, f *findings) {
-	// The budget follows from the memory limits of the members' containers or units, and is 0 without any.
+	// The budget follows from the memory limits of the members' containers or units. Without any, it is 0 while
+	// maxmemory is set, and otherwise follows from the machines.
 	setting, budget, machine := n.number("maxmemory"), n.number("maxmemory_budget"), n.number("total_system_memory")
 	limit := min(cmp.Or(setting, budget), cmp.Or(budget, setting))
 	switch {

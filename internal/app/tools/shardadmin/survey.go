@@ -115,7 +115,7 @@ func (v *survey) applyBudget(ctx context.Context, a *clusterclient.Admin, s *slo
 	if err := v.noteCache(s, info); err != nil {
 		return err
 	}
-	budget, _ := strconv.ParseInt(info["maxmemory_budget"], 10, 64) // It is 0 without a limit.
+	budget, _ := strconv.ParseInt(info["maxmemory_budget"], 10, 64) // It is 0 if there is no budget.
 	if budget > 0 && (s.MaxMemory == 0 || budget < s.MaxMemory) {
 		s.EvictsAnyKey = s.EvictsAnyKey && s.MaxMemory > 0 // The budget alone evicts nothing.
 		s.MaxMemory = budget
@@ -204,7 +204,7 @@ func (v *survey) checkMemory(moves []Move) error {
 		if bytes, exceeds := v.needsBesideCache(&s, moves); exceeds && !s.EvictsAnyKey {
 			limit := "its maxmemory"
 			if slices.Contains(v.budgeted, s.Shard) {
-				limit = "the budget within its nodes' memory limit"
+				limit = "the budget within its nodes' memory"
 			}
 			return fmt.Errorf("nothing was changed: shard %s would need %s, but %s is %s; raise that, or move fewer slots to it with move-slots",
 				Name(s.Shard), terminal.FormatBytes(bytes), limit, terminal.FormatBytes(s.MaxMemory))
