@@ -215,6 +215,8 @@ func TestJSONWaitsForItsLevel(t *testing.T) {
 		t.Errorf("the import ends with %v", err)
 	}
 	const version9 = `{"version":9,`
+	source = foundedAt(t, release.Level120) // All snapshots of later levels have a higher version.
+	call(t, source, "JSON.SET", "d", "$", "1")
 	had := bytes.Contains(snapshotOf(t, source), []byte(version9))
 	call(t, source, "SET", "d", "v")
 	if !had || bytes.Contains(snapshotOf(t, source), []byte(version9)) {

@@ -87,6 +87,7 @@ type agreed struct {
 	level, redisVersion atomic.Uint32
 	settings            atomic.Pointer[keptsettings.State]
 	users               atomic.Pointer[acl.Users]
+	memoryLimit         atomic.Int64 // see LowestMemoryLimit
 }
 
 // state is the replicated state: everything that a snapshot must carry.

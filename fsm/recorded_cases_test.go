@@ -122,6 +122,48 @@ func recordInternalCalls(rec *logRecorder) {
 	}
 }
 
+// recordOneConfiguration takes an upgraded cluster through an agreement, edits, and changes of its password.
+func recordOneConfiguration(rec *logRecorder) {
+	const level = release.LevelOneConfiguration
+	log := func(call [][]byte) { rec.log(level, EntryCalls, command.AppendCall(nil, 0, call)) }
+	voters := []string{"a", "b", "c"}
+	values := func(limit, password string) keptsettings.Values {
+		all := keptsettings.Values{}
+		for _, name := range keptsettings.All {
+			all[name] = keptsettings.Value{Default: true}
+		}
+		all[keptsettings.MaxMemory] = keptsettings.Value{Text: limit, Default: limit == ""}
+		all[keptsettings.Password] = keptsettings.Value{Text: acl.HashOrNone(password), Default: password == ""}
+		return all
+	}
+	report := func(limit, password string, instances ...string) {
+		for _, instance := range instances {
+			v := values(limit, password)
+			log(keptsettings.Change{Op: keptsettings.OpReport, Instance: instance, Values: v, Own: v, Replica: instance == "c"}.Call())
+		}
+		log(keptsettings.Change{Op: keptsettings.OpEdit, Voters: voters}.Call())
+		rec.compare()
+	}
+	change := func(op keptsettings.Op, name, text string) {
+		log(keptsettings.Change{Op: op, Values: keptsettings.Values{name: {Text: text}}}.Call())
+	}
+	for _, id := range voters {
+		rec.log(level, EntryMember, []byte(`{"id":"`+id+`","instance":"`+id+`"}`))
+	}
+	report("1000", "first", "a", "b")
+	report("1000", "own", "c")
+	log(keptsettings.Change{Op: keptsettings.OpAgree, Values: values("1000", "first")}.Call())
+	change(keptsettings.OpSet, keptsettings.Password, acl.Hash("second"))
+	report("", "third", "a", "b")
+	log(acl.SetCall(acl.DefaultName, acl.Defaults{}, []string{">fourth", "<first"}))
+	report("2000", "first", "a")
+	change(keptsettings.OpSet, keptsettings.MaxMemory, "3000")
+	report("2000", "first", "b")
+	change(keptsettings.OpPass, keptsettings.Password, acl.Hash("fifth"))
+	change(keptsettings.OpCopy, keptsettings.Password, acl.Hash("sixth"))
+	rec.compare()
+}
+
 // recordKeptSettings takes the settings through an edit that takes effect and one that is cancelled.
 func recordKeptSettings(rec *logRecorder) {
 	log := func(change string) {

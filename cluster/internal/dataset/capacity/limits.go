@@ -57,15 +57,17 @@ func New(h Host, m *fsm.Machine, own int64, log *slog.Logger) *Limits {
 func (l *Limits) SetOwn(bytes int64) { l.own.Store(bytes) }
 
 // Lowest returns the lowest memory limit of all members, in bytes, or 0 if none knows a limit. A member that is
-// down counts with what it announced last.
-func (l *Limits) Lowest() int64 {
-	least := l.own.Load()
-	for _, m := range l.machine.Cluster().Members {
-		if m.MemoryLimit > 0 && (least == 0 || m.MemoryLimit < least) {
-			least = m.MemoryLimit
-		}
-	}
-	return least
+// down counts with what it announced last. Lowest takes no lock.
+func (l *Limits) Lowest() int64 { return lower(l.own.Load(), l.machine.LowestMemoryLimit()) }
+
+// lower returns the lower of two bounds, where 0 stands for none.
+func lower(a, b int64) int64 { return min(cmp.Or(a, b), cmp.Or(b, a)) }
+
+// DataMax returns the size above which the budget in force refuses to let the data grow, or 0 if there is none. It
+// takes no lock.
+func (l *Limits) DataMax() int64 {
+	b := l.machine.Budget()
+	return lower(b.DataMax(l.host.MaxMemory()), b.Peak)
 }
 
 // Resources describes this process to the state machine.
@@ -88,8 +90,11 @@ func (l *Limits) Check(what string, memory int64) error {
 
 // CheckImport is stricter than Check, because the budget must have room for the source's next commands.
 func (l *Limits) CheckImport(what string, memory int64) error {
-	limit, b := l.Lowest(), l.machine.Budget()
-	room := cmp.Or(min(b.Data, b.Peak), fsm.Capacity(limit))
+	limit, budget := l.Lowest(), l.DataMax()
+	if budget != 0 {
+		limit = lower(limit, l.smallestMachine())
+	}
+	room := cmp.Or(budget, fsm.Capacity(limit))
 	return checkRoom(what, memory, "the smallest member", limit, min(room, l.lowestCeiling()))
 }
 

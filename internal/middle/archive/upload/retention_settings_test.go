@@ -1,12 +1,10 @@
 package upload_test
 
 import (
-	"encoding/json"
 	"testing"
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm"
-	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/internal/base/contract/keptsettings"
 	"github.com/redoubtdb/redoubt/internal/base/release"
 	"github.com/redoubtdb/redoubt/internal/testkit/archivetest"
@@ -97,22 +95,19 @@ func TestLongestRetentionHolds(t *testing.T) {
 func TestKeptRetentionTakesPrecedence(t *testing.T) {
 	inWorld(t, func(w *world, n *archivetest.Node) {
 		w.retention = 4 * time.Second
-		n.Append(fsm.EntryLevel, fsm.AppendLevel(nil, release.LevelKeptSettings))
-		change := func(op keptsettings.Op, retention time.Duration) {
-			values := config.New().Own()
-			values[keptsettings.Retention] = keptsettings.Value{Number: retention.Milliseconds()}
-			text, err := json.Marshal(keptsettings.Change{Op: op, Values: values})
-			testenv.Must(w, err)
-			n.Do(keptsettings.Call + " " + string(text))
+		n.Append(fsm.EntryLevel, fsm.AppendLevel(nil, release.LevelOneConfiguration))
+		change := func(retention time.Duration) {
+			values := keptsettings.Values{keptsettings.Retention: {Number: retention.Milliseconds()}}
+			n.Do(keptsettings.Call + " " + string(keptsettings.Change{Op: keptsettings.OpSet, Values: values}.Call()[1]))
 		}
-		change(keptsettings.OpKeep, 48*time.Hour)
+		change(48 * time.Hour)
 		l := w.lead(n)
 		first := l.Status().From
 		write(n, 15*time.Second)
 		testenv.Contains(w, details(l), "retention 2d, set on the cluster")
 		w.reaches(w.timeline(1), n, first.Index)
 		announce(n, "down", fsm.MemberArchive{URL: "s3://test"})
-		change(keptsettings.OpSet, 5*time.Second)
+		change(5 * time.Second)
 		time.Sleep(11 * time.Minute)
 		write(n, 15*time.Second)
 		if l.Status().From == first {

@@ -39,6 +39,7 @@ type Backend interface {
 	Sharded() bool
 	Loading() bool
 	Leading() bool
+	MemoryInfo() info.Dataset
 	Level() uint32
 	NodeInfo() info.Node
 	Propose(ps ...*command.Proposal)

@@ -31,10 +31,12 @@ func (n *node) ResetStats()   { n.resets++ }
 
 func (n *node) Loading() bool { return n.loading }
 func (n *node) Level() uint32 { return n.level }
-func (n *node) Leading() bool { return true }
 
 func (*node) ConfirmFollowerRead(context.Context) error { return nil }
 func (*node) LinkUp() (bool, time.Duration)             { return true, 0 }
+
+func (*node) Leading() bool            { return true }
+func (*node) MemoryInfo() info.Dataset { return info.Dataset{} }
 
 func (n *node) NodeInfo() info.Node { return info.Node{} }
 
