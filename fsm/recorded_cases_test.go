@@ -31,6 +31,7 @@ var recordedCases = []struct {
 	{"import", recordImport},
 	{"restore", recordRestore},
 	{"upgrade", recordUpgrade},
+	{"one configuration", recordOneConfiguration},
 	{"source of a move", func(rec *logRecorder) { recordShard(rec, "source.log") }},
 	{"target of a move", func(rec *logRecorder) { recordShard(rec, "target.log") }},
 	{"charges", recordCharges},
