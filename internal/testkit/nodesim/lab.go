@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/internal/base/netio/network"
 	"github.com/redoubtdb/redoubt/internal/testkit/bubble"
 )
@@ -68,6 +69,13 @@ func (n *Node) Start(flags ...string) {
 	n.m.flags = slices.Clone(flags)
 	n.w.mu.Unlock()
 	n.w.start(n.m)
+}
+
+// HoldLevel keeps the node, from its next start, from beginning a cluster above a level or raising one. 0 ends that.
+func (n *Node) HoldLevel(level fsm.Level) {
+	n.w.mu.Lock()
+	defer n.w.mu.Unlock()
+	n.m.levelMax = level
 }
 
 // Kill ends the process as SIGKILL does, and leaves the node off.

@@ -79,7 +79,7 @@ func (w *world) choose(s *shard, keep bool) (err error) {
 	w.await(2*restartDelay, func() bool {
 		err = errors.New("nobody leads")
 		if lead := w.leader(s); lead != nil {
-			_, err = clusterconfig.Keep(w.ctx, w.admin(lead), keep)
+			err = errors.New("the choice is gone")
 		}
 		return err == nil
 	})
