@@ -305,7 +305,8 @@ func (m *Manager) ChangeAccess(ctx context.Context, calls [][][]byte) (handled b
 		return true, fmt.Sprintf("TRYAGAIN nothing was changed: shard %.8s, which orders the changes of users: %v", first, err), at
 	}
 	var result accessChange
-	if err := m.ask(ctx, shardRequest{first, methodChangeAccess, calls, &result}); err != nil {
+	// The change may end the caller's connection, and with that ctx, before all shards have it. The request has a timeout.
+	if err := m.ask(context.WithoutCancel(ctx), shardRequest{first, methodChangeAccess, calls, &result}); err != nil {
 		return true, fmt.Sprintf("UNKNOWN the change may have reached shard %.8s: %v", first, err), at
 	}
 	return true, string(result.Refusal), result.Position

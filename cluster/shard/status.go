@@ -83,6 +83,7 @@ func (m *Manager) localStatus() slots.ShardStatus {
 		ShardInfo: *m.describe(&s.Report), Memory: m.machine.Memory(), MaxMemory: m.node.MaxMemory(),
 		IndexMemory: m.machine.IndexMemory(), FeedMemory: m.machine.FeedMemory(),
 		Busy:       migrating(s) || s.Import != nil || len(s.Releases) > 0 || !s.Garbage.Empty() || s.Fenced || !s.Joined,
+		Follows:    m.machine.KeptSettings().Follows(),
 		Migrations: slices.Clone(s.Migrations), WaitingFor: s.WaitingFor(), Lost: s.Lost, Time: m.node.UpcomingLogTime(),
 	}
 	st.FarSiteLacks, st.AwaitsFarSite = m.checkFarSite(m.machine.Slots())

@@ -76,6 +76,8 @@ type ShardStatus struct {
 	TimeOffset int64 `json:"time_offset_ms,omitempty"`
 	// Busy is set while the shard has a pending migration, an import, a release, garbage or a fence, or has not joined.
 	Busy bool `json:"busy,omitempty"`
+	// Follows is the cluster id of the shard whose users and password this one copies, or "".
+	Follows string `json:"follows,omitempty"`
 	// FarSiteLacks has the slots that have moved to the shard and have not reached its far site. While AwaitsFarSite is
 	// set, their source keeps its copy.
 	FarSiteLacks  Set  `json:"far_site_lacks,omitzero"`

@@ -25,6 +25,14 @@ const RetiredMax = 1024
 // defaultUser is acl.DefaultName.
 const defaultUser = "default"
 
+// Follows returns Access.Follows. s may be nil.
+func (s *State) Follows() string {
+	if s == nil {
+		return ""
+	}
+	return s.Access.Follows
+}
+
 // HasRetired reports whether the default user has lost a password.
 func (a Access) HasRetired(hash string) bool { return slices.Contains(a.Retired, hash) }
 
