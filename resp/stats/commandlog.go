@@ -80,7 +80,7 @@ func Redact(args [][]byte) [][]byte {
 		}
 	case command.IsWord(args[0], "config") && len(args) > 3 && command.IsWord(args[1], "set"):
 		for i := 2; i+1 < len(args); i += 2 {
-			if s, ok := config.Lookup(string(args[i])); ok && s.Sensitive {
+			if s, ok := config.Lookup(string(args[i])); ok && s.Sensitive || command.IsWord(args[i], config.ClusterPasswordName) {
 				hide = append(hide, i+1)
 			}
 		}

@@ -157,6 +157,10 @@ func (c *Config) OutputLimit(class ClientClass) OutputLimit {
 // the log holds for all nodes. It is no setting, so no pattern matches it.
 const ClusterEventsName = "cluster-notify-keyspace-events"
 
+// ClusterPasswordName is the name under which CONFIG SET takes the hash of the cluster's requirepass, or "" for none. It
+// is for tools: any node takes it, and the node's own requirepass stays as it is.
+const ClusterPasswordName = "cluster-requirepass-hash"
+
 // EventLetters returns notify-keyspace-events, including an "n" that String omits after "A".
 func (c *Config) EventLetters() string {
 	_, cell := c.mustLookup("notify-keyspace-events")

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/redoubtdb/redoubt/internal/base/contract/keptsettings"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
@@ -28,7 +29,8 @@ Text files may have Unix or Windows line ends, and may be in UTF-16 if they begi
 All invalid lines are reported before the server starts, with suggestions for misspelled names. Directives of Valkey or other
 Redis versions are ignored with a warning. ` + "`redoubt server --config FILE --check-config`" + ` lists them and exits.
 
-"Restart" marks settings that CONFIG SET cannot change, "all nodes" those that must be the same on every node.
+"Restart" marks settings that CONFIG SET cannot change, "kept" those that the cluster keeps in its log, and "all nodes" the others
+that must be the same on every node.
 
 This page is generated from the table of settings by ` + "`go test ./internal/base/config -rewrite`" + `; a test fails when it is out of date.
 `
@@ -101,7 +103,9 @@ func pageChange(s *Setting) string {
 	if s.Change == OnRestart || s.Change == Never {
 		notes = append(notes, "restart")
 	}
-	if s.ClusterWide {
+	if IsKeepable(s.Name) || s.Name == keptsettings.Password {
+		notes = append(notes, "kept")
+	} else if s.ClusterWide {
 		notes = append(notes, "all nodes")
 	}
 	return strings.Join(notes, ", ")

@@ -31,7 +31,8 @@ var networkSettings = []*Setting{
 		merging().writtenAs(outputLimitLines),
 	{Name: "maxmemory-clients", Kind: Percent, Default: "0", Max: maxI64, Unit: "bytes", compare: true,
 		Doc: "limit on all client buffers together, in bytes or percent of maxmemory; above it the largest client is disconnected; 0 for an eighth of the machine's memory"},
-	text("requirepass", "", "password of the default user; empty for none").compared().
+	text("requirepass", "", "password of the default user, or empty for none; the cluster keeps its hash, a deleted line "+
+		"does not remove it, and a node with replicaof accepts its own as well").compared().
 		checked("text of at most 512 bytes", maxLen(512)).secret(),
 	text("masterauth", "", "secret for authenticating to other nodes and to an imported Redis; CONFIG SET changes it only "+
 		"while masterauth-alternate has the old or the new one").

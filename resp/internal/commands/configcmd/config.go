@@ -179,6 +179,9 @@ func (e Env) setPairs(w *wire.Writer, pairs [][2]string) (errText string) {
 	if len(pairs) == 1 && strings.EqualFold(pairs[0][0], config.ClusterEventsName) {
 		return e.setWithCluster([][2]string{{events.KeyspaceSetting, pairs[0][1]}}, 0)
 	}
+	if len(pairs) == 1 && strings.EqualFold(pairs[0][0], config.ClusterPasswordName) {
+		return e.setPasswordByHash(w, pairs[0][1])
+	}
 	if slices.ContainsFunc(pairs, isOfLog) && e.keepsAnyNow() {
 		if errText = e.setKept(w, pairs); errText != errNotKept {
 			return errText

@@ -74,7 +74,7 @@ func (e Env) setKept(w *wire.Writer, pairs [][2]string) (errText string) {
 	if len(change.Values) > 0 || change.PortEvents != nil {
 		steps = append(steps, func() string { return e.setInLog(w, change) })
 	}
-	if i := slices.IndexFunc(others, isPassword); i >= 0 && e.setsClustersPassword(state) {
+	if i := slices.IndexFunc(others, isPassword); i >= 0 && e.setsClustersPassword(state, others[i][1]) {
 		hash, isHash := e.parsePassword(state, others[i][1])
 		steps = append(steps, func() string { return e.setPassword(w, hash) })
 		if isHash {

@@ -9,6 +9,7 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/contract/callnotes"
 	"github.com/redoubtdb/redoubt/internal/base/contract/keptsettings"
 	"github.com/redoubtdb/redoubt/internal/base/release"
+	"github.com/redoubtdb/redoubt/resp/internal/replication/role"
 	"github.com/redoubtdb/redoubt/resp/wire"
 )
 
@@ -47,9 +48,29 @@ func (e Env) parsePassword(state *keptsettings.State, value string) (hash string
 
 // setsClustersPassword reports whether CONFIG SET requirepass is meant for the cluster. In Redis's usual setup a replica
 // has a password of its own, so a client that takes such a node for a replica changes only that.
-func (e Env) setsClustersPassword(state *keptsettings.State) bool {
+// The value that stands for the cluster's password must not become a replica's own, or the hash would log clients in.
+func (e Env) setsClustersPassword(state *keptsettings.State, value string) bool {
+	_, isHash := e.parsePassword(state, value)
 	isReplica := e.Config.IsReplica() && !e.Config.StandsIn() && !e.Session.Standalone() && !e.Backend.Leading()
-	return state.Always && !isReplica
+	return state.Always && (!isReplica || isHash)
+}
+
+// setPasswordByHash is CONFIG SET of config.ClusterPasswordName.
+func (e Env) setPasswordByHash(w *wire.Writer, hash string) (errText string) {
+	if _, err := acl.Default().With([]string{hashMark + hash}, acl.Defaults{}); err != nil && hash != "" {
+		return errorText(config.Refusal(config.ClusterPasswordName, "it takes a hash as ACL LIST shows it, without the #"))
+	}
+	keeps := e.keepsAnyNow()
+	if e.Keeper.SettingsUndecided() {
+		return role.ErrLoading
+	}
+	if state := e.Keeper.KeptSettings(); !keeps || state == nil || !state.Always {
+		return errorText(config.Refusal(config.ClusterPasswordName, "this cluster keeps no password in its log"))
+	}
+	if errText = e.Users.PrepareChange(e.Session); errText != "" {
+		return e.Client.Failure(errText)
+	}
+	return e.setPassword(w, hash)
 }
 
 func (e Env) setPassword(w *wire.Writer, hash string) (errText string) {

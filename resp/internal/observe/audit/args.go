@@ -127,7 +127,7 @@ func settings(args [][]byte, applied bool) []string {
 	return each(func(i int, arg []byte) (known bool) {
 		if i%2 == 0 {
 			setting, known = config.Lookup(word(arg))
-			return known
+			return known || command.IsWord(arg, config.ClusterPasswordName)
 		}
 		if !applied || setting == nil || setting.Sensitive {
 			return false
