@@ -24,6 +24,9 @@ func (s *Server) RequirePass() string { return s.users.Accounts().RequirePass }
 // Users returns the users that are in effect on this node.
 func (s *Server) Users() *acl.Users { return s.users.Accounts().Users }
 
+// AcceptsOwnPassword reports whether this node's requirepass logs a client in.
+func (s *Server) AcceptsOwnPassword() bool { return s.users.AcceptsOwnPassword() }
+
 // ChangeUsers applies calls of package acl atomically, through the leader. After an error the outcome may be unknown.
 func (s *Server) ChangeUsers(ctx context.Context, calls [][][]byte) error {
 	if errText, _ := s.users.Propose(ctx, calls...); errText != "" {

@@ -5,9 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/redoubtdb/redoubt/internal/base/config"
+	"github.com/redoubtdb/redoubt/internal/base/contract/keptsettings"
 	"github.com/redoubtdb/redoubt/resp/auth"
 	"github.com/redoubtdb/redoubt/resp/rename"
 )
@@ -16,6 +18,9 @@ import (
 func (b *backend) ReviewConfig() ([]byte, error) {
 	cfg := b.s.cfg
 	r, next := cfg.Review()
+	if !b.s.resp.AcceptsOwnPassword() { // The cluster has replaced that password, so its strength does not matter.
+		r.WeakSecrets = slices.DeleteFunc(r.WeakSecrets, func(name string) bool { return name == keptsettings.Password })
+	}
 	if next == nil {
 		return json.Marshal(r)
 	}

@@ -152,6 +152,11 @@ func (r *Registry) State() *keptsettings.State {
 // Default returns the default user, with the passwords that this node accepts.
 func (r *Registry) Default() *acl.User { return r.current.Load().ByName[acl.DefaultName].User }
 
+// AcceptsOwnPassword reports whether this node's requirepass is among the passwords of Default.
+func (r *Registry) AcceptsOwnPassword() bool {
+	return slices.Contains(r.Default().Passwords, acl.HashOrNone(r.cfg.String("requirepass")))
+}
+
 // Defaults returns the settings of this node that ACL rules depend on.
 func (r *Registry) Defaults() acl.Defaults {
 	return acl.Defaults{Channels: r.cfg.String("acl-pubsub-default") == "allchannels", Known: r.Commands.Known}
