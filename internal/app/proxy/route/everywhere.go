@@ -88,7 +88,7 @@ func wait(f *fanOut) {
 	}, least)(f)
 }
 
-// broadcast is the fan-out of a change that every shard must get exactly once, such as CONFIG SET or ACL SETUSER.
+// broadcast is the fan-out of a change that every shard must get exactly once, such as CONFIG SET or FUNCTION LOAD.
 //
 // Before sending the change, broadcast asks every shard which shards the cluster has. This question has two purposes:
 //
@@ -99,20 +99,53 @@ func wait(f *fanOut) {
 //
 // If the question fails at a shard, that shard does not get the change. The failure goes into the application's reply
 // (see outcomeOfWrite).
-func broadcast(f *fanOut) {
+func broadcast(f *fanOut) { broadcastUnless(f, func(link.Table) bool { return false }) }
+
+// changeUsers is broadcast for a change of the users. The first shard passes such a change on to the shards that follow
+// it, before it replies. Those are left out, because the change may have deleted the application's user or taken its
+// permissions by the time at which the command arrives there.
+func changeUsers(f *fanOut) {
+	broadcastUnless(f, func(view link.Table) bool {
+		// After a recovery the first shard has another cluster id, and nobody follows it at first.
+		return view.Follows != "" && slices.ContainsFunc(view.Shards, func(s link.Shard) bool { return s.Cluster == view.Follows })
+	})
+}
+
+// broadcastUnless is broadcast without the shards whose answer to the question shows that they get the change anyway.
+func broadcastUnless(f *fanOut, getsItAnyway func(link.Table) bool) {
 	table := f.table()
 	subrequests := f.sendEach(table.Owners, verbatim(encode("REDOUBT", "LINK", "SHARDS")))
 	f.then(func() {
-		if slices.ContainsFunc(subrequests, func(e *subrequest) bool { return !e.failed() && !listsOnly(e.reply, table) }) {
-			f.restart(broadcast)
-			return
+		var leftOut []*subrequest
+		for _, e := range subrequests {
+			if e.failed() {
+				continue
+			}
+			var view link.Table
+			if json.Unmarshal([]byte(e.reply.Text()), &view) != nil || !listsOnly(view, table) {
+				f.restart(func(f *fanOut) { broadcastUnless(f, getsItAnyway) })
+				return
+			}
+			if getsItAnyway(view) {
+				leftOut = append(leftOut, e)
+			}
+		}
+		if len(leftOut) == len(subrequests) { // The first shard has been removed, and the others have not noticed yet.
+			leftOut = nil
 		}
 		for i, e := range subrequests {
-			if !e.failed() {
+			if !e.failed() && !slices.Contains(leftOut, e) {
 				subrequests[i] = f.sendChange(table.Owners[i:i+1], verbatim(f.head().Raw))[0]
 			}
 		}
-		f.then(func() { f.answer(outcomeOfWrite(withoutRemoved(table, subrequests), most)) })
+		f.then(func() {
+			asked := slices.DeleteFunc(withoutRemoved(table, subrequests), func(e *subrequest) bool { return slices.Contains(leftOut, e) })
+			if len(asked) == 0 { // Only a shard that has been removed was asked, so the change has run nowhere.
+				f.restart(func(f *fanOut) { broadcastUnless(f, getsItAnyway) })
+				return
+			}
+			f.answer(outcomeOfWrite(asked, most))
+		})
 	})
 }
 
@@ -134,12 +167,8 @@ func withoutRemoved(table *Table, subrequests []*subrequest) (kept []*subrequest
 
 // listsOnly checks a node's reply to REDOUBT LINK SHARDS. It returns true if two things hold: the node's own shard
 // still belongs to the cluster, and table has every shard that the node lists.
-func listsOnly(reply relay.Reply, table *Table) bool {
-	var view link.Table
-	if json.Unmarshal([]byte(reply.Text()), &view) != nil || view.Removed {
-		return false
-	}
-	return !slices.ContainsFunc(view.Shards, func(s link.Shard) bool { return table.named(s.ID) == nil })
+func listsOnly(view link.Table, table *Table) bool {
+	return !view.Removed && !slices.ContainsFunc(view.Shards, func(s link.Shard) bool { return table.named(s.ID) == nil })
 }
 
 // flush is the fan-out of FLUSHALL and FLUSHDB. The keys of a slot would survive if the slot moved from a shard that is

@@ -21,6 +21,7 @@ type modelShard struct {
 	relay            relay.Shard
 	owned            slots.Set
 	down, closesIdle bool
+	follows          string // is link.Table.Follows
 	links            []*modelLink
 	scripts          map[string]string
 	// ran has the commands that it has run, and replies replaces the reply to those with a name.
@@ -214,9 +215,9 @@ func (c *modelConn) runLink(args []string) string {
 		l.settled = true
 		return list(l.replies...)
 	case "SHARDS":
-		var view link.Table
+		view := link.Table{Follows: s.follows}
 		for _, other := range c.world.shards {
-			view.Shards = append(view.Shards, link.Shard{ID: other.id})
+			view.Shards = append(view.Shards, link.Shard{ID: other.id, Cluster: other.id})
 		}
 		text, _ := json.Marshal(view)
 		return bulk(string(text))

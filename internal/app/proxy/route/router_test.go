@@ -149,6 +149,18 @@ func TestReadsCoverAllShards(t *testing.T) {
 	client.do("WAIT 2 5", ":1")
 }
 
+func TestChangesOfUsersSkipTheShardsThatCopyThem(t *testing.T) {
+	w, client, a, b := twoShards(t)
+	apart, ofFormerGeneration := w.addShard(), w.addShard()
+	b.follows, ofFormerGeneration.follows = a.id, a.id+".1"
+	a.replies["ACL"], apart.replies["ACL"], ofFormerGeneration.replies["ACL"] = ":2\r\n", ":1\r\n", ":0\r\n"
+	b.replies["ACL"] = "-NOPERM the first shard's change has arrived\r\n"
+	client.do("ACL DELUSER u v, ACL SETUSER u, ACL LOAD", ":2 :2 :2")
+	w.expectArrived("ACL", 3, 0, 3, 3)
+	client.do("CONFIG SET timeout 1", "+OK")
+	w.expectArrived("CONFIG", 1, 1, 1, 1)
+}
+
 func TestChangesReachAllShardsOrSayWhereNot(t *testing.T) {
 	w, client, a, b := twoShards(t)
 	c := w.addShard()

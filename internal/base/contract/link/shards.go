@@ -20,6 +20,8 @@ type Table struct {
 	Shards []Shard `json:"shards"`
 	// Gone has the ids of the shards that the node knows to be removed.
 	Gone []string `json:"gone,omitempty"`
+	// Follows is the Cluster of the shard whose users and password the node's shard copies, or "".
+	Follows string `json:"follows,omitempty"`
 }
 
 // Shard is an element of a Table.

@@ -78,7 +78,9 @@ func (e Env) shards(w *wire.Writer) {
 		w.Error(errBehind)
 		return
 	}
-	commands.ReplyJSON(w, e.Router.ProxyTable(e.shardID()))
+	table := e.Router.ProxyTable(e.shardID())
+	table.Follows = e.Users.State().Follows()
+	commands.ReplyJSON(w, table)
 }
 
 func (e Env) shardMembers(w *wire.Writer, shard string) {
