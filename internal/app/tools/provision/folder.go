@@ -98,6 +98,8 @@ func (f folder) derive(name, text string) error {
 		return nil
 	case strings.HasPrefix(tidy(seal), sealOf(withoutMetrics(text))): // An edited app.proxy of 1.1.0 still fits.
 		return nil
+	case strings.HasPrefix(tidy(seal), sealOf(withChoice(text))): // So does an edited file of a node of 1.2.0.
+		return nil
 	}
 	return fmt.Errorf("%s is out of date, but was edited and stays as it is; move it away, and run this again", f.path(name))
 }

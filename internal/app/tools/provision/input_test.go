@@ -348,3 +348,33 @@ func TestMetricsOfTheProxy(t *testing.T) {
 	testenv.Contains(t, s.printed.String(), "serves no metrics")
 	testenv.Contains(t, s.read(t, conf), "--pipeline-order slot\n")
 }
+
+func TestFolderWithTheChoiceOfRelease120(t *testing.T) {
+	const line, name = "initial-keep-settings yes", "db1.node"
+	f, _ := installed(t)
+	text, _ := cutSeal(testenv.ReadText(t, f.path(name)))
+	old := withChoice(text)
+	if strings.Contains(text, line) || !strings.Contains(old, line) {
+		t.Fatalf("init writes:\n%s", text)
+	}
+	for _, file := range []string{strings.Replace(old, "\nport 0\n", "\nport 0\nmaxmemory 1gb\n", 1), old} {
+		testenv.WriteFile(t, f.path(name), file+sealOf(old))
+		testenv.Must(t, newServer(t).install(f.path(name), false))
+		testenv.Must(t, runInit(f, Init{}))
+		if isEdited, stays := file != old, testenv.ReadText(t, f.path(name)) == file+sealOf(old); isEdited != stays {
+			t.Errorf("edited: %v, stays: %v", isEdited, stays)
+		}
+	}
+}
+
+// A server that was installed from a folder of 1.2.0 has a line which the folder has lost since.
+func TestInstallOverTheChoiceOfRelease120(t *testing.T) {
+	const name = "db1.node"
+	f, _ := installed(t)
+	text, _ := cutSeal(testenv.ReadText(t, f.path(name)))
+	testenv.WriteFile(t, f.path(name), withChoice(text)+sealOf(withChoice(text)))
+	s := newServer(t)
+	testenv.Must(t, s.install(f.path(name), false))
+	testenv.Must(t, runInit(f, Init{}))
+	testenv.Must(t, s.install(f.path(name), false))
+}

@@ -165,7 +165,7 @@ func adviseSettings(ui *terminal.UI, addr string, lines []string, view *keptsett
 	var own []string
 	for _, line := range lines {
 		name, _, _ := strings.Cut(line, " ")
-		if view != nil && view.State != nil && slices.Contains(keptsettings.Names, name) {
+		if view != nil && view.State != nil && len(view.State.Values.Only(name)) > 0 {
 			ui.Printf(`the node takes %s from the cluster, whatever its file says; "redoubt cluster config set" changes that`, line)
 		} else {
 			own = append(own, line)

@@ -26,11 +26,15 @@ const (
 // withoutMetrics returns a proxy's settings as release 1.1.0 wrote them.
 var withoutMetrics = strings.NewReplacer(proxyMetricsFlag, "", proxyMetricsNote, "").Replace
 
+// withChoice returns a node's settings as release 1.2.0 wrote them, in which keeping settings in the log was a choice.
+var withChoice = strings.NewReplacer("\ndir "+dataDir+"\n", "\ndir "+dataDir+`
+# A new cluster keeps maxmemory and related settings in its log. "redoubt cluster config" shows them.
+initial-keep-settings yes
+`).Replace
+
 const nodeTemplate = `# Written by "redoubt init", and yours to edit. "redoubt server --help" lists the settings.
 %s
 dir ` + dataDir + `
-# A new cluster keeps maxmemory and related settings in its log. "redoubt cluster config" shows them.
-initial-keep-settings yes
 
 # The host auto stands for this server's address in join.
 bind auto
