@@ -84,8 +84,8 @@ func TestRollAsksForTheFile(t *testing.T) {
 	// The status of the restart command shows that the roll has gone on.
 	runFails(t, append(roll, "--ignore-config-errors"), "warning: n1: ", "exit status 7")
 	edit("newer-tls-setting yes\nuser a on +newer")
-	n.expect("OK", "CONFIG", "SET", "maxmemory", "1gb")
-	runFails(t, roll, ":1: the name is unknown", ":2: a command or category", "maxmemory back from 1gb", "exit status 7")
+	n.expect("OK", "CONFIG", "SET", "maxclients", "777")
+	runFails(t, roll, ":1: the name is unknown", ":2: a command or category", "maxclients back from 777", "exit status 7")
 	n.expect("OK", "ACL", "SETUSER", "default", "-config")
 	runFails(t, roll, "its configuration was not checked", "exit status 7")
 }

@@ -15,8 +15,9 @@ func aclCommand(a *clusterclient.Admin) *cobra.Command {
 	return &cobra.Command{
 		Use:   "acl setuser|deluser USER [RULE...]",
 		Short: "Change or delete a user on all shards",
-		Long: `Run ACL SETUSER or ACL DELUSER on every shard. Sent to a node, these commands reach only its own shard.
-Nothing is changed while a shard is down. Put -- after the flags if a rule begins with a minus.`,
+		Long: `Run ACL SETUSER or ACL DELUSER on every shard. Sent to a node, these commands miss a shard whose users differ from
+the others', as they may after an upgrade. Nothing is changed while a shard is down.
+Put -- after the flags if a rule begins with a minus.`,
 		Example: `  redoubt cluster acl setuser default '>new-horse'
   redoubt cluster acl setuser app -- -flushall
   redoubt cluster acl deluser app`,

@@ -22,12 +22,12 @@ func configCommand(a *clusterclient.Admin) *cobra.Command {
 		Use:   "config",
 		Short: "Show how the nodes' settings differ, or change them on all",
 		Long: `Show the settings on which the running nodes of all shards differ, apart from their names and addresses.
-Secrets are compared, but not shown. If the cluster keeps settings in its log, show each with its origin.
-The exit status is 1 if a node could not be asked.`,
+Secrets are compared, but not shown. Also show where the values in the cluster's log came from, except for
+defaults that nobody has chosen. The exit status is 1 if a node could not be asked.`,
 		Example: `  redoubt cluster config
   redoubt cluster config get 'maxmemory*'
   redoubt cluster config set maxmemory 4gb --rewrite`,
-	}, configGetCommand(a), configSetCommand(a), configKeepCommand(a))
+	}, configGetCommand(a), configSetCommand(a))
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		r, err := clusterconfig.Differences(cmd.Context(), a)
 		if err != nil {
@@ -70,6 +70,9 @@ func showSettings(cmd *cobra.Command, r *clusterconfig.Report) error {
 		for _, k := range r.Kept {
 			ui.Printf("  %s", k.String())
 		}
+		if len(r.Unagreed) > 0 {
+			ui.Printf(`not kept until all nodes agree, or "redoubt cluster config set" chooses a value: %s`, strings.Join(r.Unagreed, ", "))
+		}
 		for _, text := range r.Waiting {
 			ui.Printf("%s", completeAdvice(cmd, text))
 		}
@@ -79,39 +82,6 @@ func showSettings(cmd *cobra.Command, r *clusterconfig.Report) error {
 		err = errors.Join(err, errors.New("not compared: "+failure))
 	}
 	return err
-}
-
-func configKeepCommand(a *clusterclient.Admin) *cobra.Command {
-	return &cobra.Command{
-		Use:   "keep yes|no",
-		Short: "Choose whether the cluster keeps maxmemory and related settings in its log",
-		Long: `Choose whether all shards keep these settings in their logs: maxmemory, maxmemory-policy, maxmemory-samples,
-maxmemory-evict-keys, lfu-log-factor, lfu-decay-time, notify-keyspace-events and archive-retention. CONFIG SET at any node
-then changes them for all nodes and for good. An edit of the nodes' files takes effect once most voters have started with it.
-
-The choice itself changes no value. So it is refused while the nodes' own values differ from each other or from the log,
-or while a node does not answer. Clusters of "redoubt init" begin with yes.`,
-		Example: "  redoubt cluster config keep yes",
-		Args:    someArgs,
-		RunE: func(cmd *cobra.Command, args []string) error {
-			keep, known := map[string]bool{"yes": true, "on": true, "no": false, "off": false}[strings.ToLower(args[0])]
-			if !known || len(args) > 1 {
-				return fmt.Errorf("the choice is yes or no; %s", howToCall(cmd))
-			}
-			changed, err := clusterconfig.Keep(cmd.Context(), a, keep)
-			if err != nil {
-				return err
-			}
-			result := "each node goes by its own settings"
-			if keep {
-				result = "the cluster keeps its settings in the log"
-			}
-			if !changed {
-				result += ", so nothing was changed"
-			}
-			return report(cmd, "config", "", "%s", result)
-		},
-	}
 }
 
 // warnOfRehearsal names the applications that will fail if the pairs turn cluster-enforce-slots on. It must run before
@@ -142,8 +112,10 @@ The same happens if a lower maxmemory or stricter settings for eviction leave no
 If the command is killed, run it again. A maxmemory above a node's memory is refused. So is a doubtful word in
 maxmemory-evict-keys, and --dry-run shows which of the present keys a new rule covers.
 
-Settings that the cluster keeps (see "redoubt cluster config keep") change once for each shard, and last.
-For all others a node starts with what its file says. So put the values there too, or use --rewrite.
+Settings that the cluster keeps in its log change once for each shard, and last. For all others a node starts
+with what its file says. So put the values there too, or use --rewrite.
+A new requirepass needs a login at only one node of each shard, and is not undone. A node with replicaof keeps a password
+of its own.
 A setting that is read only at the start is refused: change it in the files, and run "redoubt cluster roll".`,
 		Example: `  redoubt cluster config set maxmemory 4gb --rewrite
   redoubt cluster config set -- slowlog-log-slower-than -1`,

@@ -43,8 +43,7 @@ var purposes = map[string]clusterclient.Purpose{
 
 	"import": forChange, "restore": forChange, "revert": forChange, "archive base": forChange,
 	"cluster roll": forChange, "cluster switch-zone": forChange, "cluster acl": forChange, "cluster config set": forChange,
-	"cluster config keep": forChange,
-	"cluster add-shard":   forChange, "cluster remove-shard": forChange, "cluster retire-shards": forChange,
+	"cluster add-shard": forChange, "cluster remove-shard": forChange, "cluster retire-shards": forChange,
 	"cluster rebalance": forChange, "cluster move-slots": forChange, "cluster cancel-migration": forChange,
 	"cluster fence-shard": forChange, "cluster unfence-shard": forChange, "cluster unshard": forChange,
 	"cluster copy-users-and-functions": forChange,

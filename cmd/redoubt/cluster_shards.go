@@ -78,8 +78,9 @@ func addShardCommand(o *shardadmin.Operation) *cobra.Command {
 		Use:   "add-shard NEW...",
 		Short: "Add empty clusters as new shards",
 		Long: `Add empty clusters as shards of the cluster at --addr. NEW is the client address of any node of such a
-cluster, which needs the same masterauth or certificate authority, requirepass and number of databases. Users and
-functions are copied to it first. It owns no slots until you run "redoubt cluster rebalance".
+cluster, which needs the same masterauth or certificate authority, and the same number of databases. It first gets
+this cluster's kept settings, functions, password and users, and loses any further users.
+It owns no slots until you run "redoubt cluster rebalance".
 
 From the second shard on, applications need the proxy or a Redis Cluster client, and the keys of a command must
 be in one slot. The plan lists the clients that will break. --yes goes on all the same, unless --protect-clients

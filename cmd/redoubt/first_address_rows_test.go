@@ -106,7 +106,7 @@ var memberStages = []stage{{
 }, {
 	{line: "cluster config set maxclients 777 --patience $PATIENCE", done: replies("maxclients 777", "CONFIG", "GET", "maxclients"), excuses: oddIsDown},
 }, {
-	{line: "cluster config keep yes", shows: prints("keeps its settings"), excuses: oddIsDown},
+	{line: "cluster config set timeout 777 --patience $PATIENCE", done: replies("timeout 777", "CONFIG", "GET", "timeout"), excuses: oddIsDown},
 }, {
 	{line: "cluster roll --skip $ALL_BUT_N3 --restart-command $RESTART_N3", run: restartN3, done: n3HasRestarted, excuses: oddIsDown},
 }, {

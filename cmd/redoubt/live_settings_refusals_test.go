@@ -172,3 +172,25 @@ func tryTrackedKeys(tr *trial) {
 		return len(c.Pushes()) > 0
 	})
 }
+
+func tryChannelsDefault(tr *trial) {
+	n := tr.start()
+	tr.set(n, "allchannels")
+	n.expect("OK", "ACL", "SETUSER", "earlier", "+publish")
+	n.expect("OK", "ACL", "DRYRUN", "earlier", "PUBLISH", "news", "x")
+	tr.set(n, "resetchannels")
+	n.expect("OK", "ACL", "SETUSER", "later", "+publish")
+	testenv.Contains(tr, n.ask("ACL", "DRYRUN", "later", "PUBLISH", "news", "x"), "no permissions")
+}
+
+func tryRedisVersion(tr *trial) {
+	n := tr.start()
+	tr.set(n, "7.2.4")
+	n.await("INFO has the version", func() bool { return infoField(n, "redis_version") == "7.2.4" })
+}
+
+func tryMasterName(tr *trial) {
+	n := tr.start()
+	tr.set(n, "orders")
+	testenv.Contains(tr, n.ask("SENTINEL", "GET-MASTER-ADDR-BY-NAME", "orders"), n.hostPort())
+}

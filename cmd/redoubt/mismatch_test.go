@@ -158,9 +158,8 @@ func (s *site) testNode(t *testing.T) {
 func TestStatusNamesDifferentSettings(t *testing.T) {
 	t.Parallel()
 	differing := []string{
-		"--databases", "4", "--maxmemory", "1gb", "--maxmemory-policy", "allkeys-lru", "--raft-profile", "wan",
-		"--stabilization-ms", "50", "--read-consistency", "lease", "--auto-finalize-upgrade", "no", "--timeout", "900",
-		"--masteruser", "default",
+		"--databases", "4", "--raft-profile", "wan", "--stabilization-ms", "50", "--read-consistency", "lease",
+		"--auto-finalize-upgrade", "no", "--masteruser", "default",
 	}
 	first := newNode(t, "n1").start(t, "--bootstrap")
 	newNode(t, "n2").start(t, append(differing, "--join", first.resp)...)

@@ -20,8 +20,11 @@ func TestProductionJudgesFilesAndPasswords(t *testing.T) {
 		}
 		return strings.Join(strings.Fields(out), " ")
 	}
-	testenv.Contains(t, check(), "warning password n1: requirepass is easy", "user app is easy",
-		"warning settings n1: a restart would change requirepass back")
+	out := check()
+	testenv.Contains(t, out, "warning password n1: requirepass is easy", "user app is easy")
+	if strings.Contains(out, "would change requirepass") {
+		t.Errorf("the cluster keeps the password through a restart: %s", out)
+	}
 	edit("requirepass correct-horse x")
 	testenv.Contains(t, check(), "FAILED settings n1: it would not start again")
 }

@@ -148,7 +148,8 @@ func TestStrictCheckComparesShards(t *testing.T) {
 	runClusterFails(t, "archive-url is", line("check --strict")...)
 
 	first.expect("OK", "ACL", "SETUSER", "default", "-keys")
-	runClusterFails(t, `user "default" is defined differently`, line(strict)...)
+	testenv.Contains(t, second.ask("KEYS", "*"), "NOPERM")
+	runCluster(t, line(strict)...)
 	runCluster(t, line("acl setuser default allcommands")...)
 	runCluster(t, line("acl setuser monitor on >look ~* +del +redoubt|status +redoubt|shards")...)
 	runCluster(t, line(strict)...)

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"slices"
 	"strconv"
 	"strings"
@@ -10,6 +11,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/internal/app/clusterclient"
 	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
+	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
 // testbed is where the nodes and commands of a test run: in a simulation, or as processes.
@@ -39,6 +41,15 @@ type bedNode struct {
 	t                    testing.TB
 	bed                  testbed
 	id, resp, standalone string
+	// password is that with which the methods log in, or "".
+	password string
+}
+
+// as returns the node for a client that logs in with a password.
+func (n *bedNode) as(password string) *bedNode {
+	other := *n
+	other.password = password
+	return &other
 }
 
 // start starts the node and waits until it answers.
@@ -56,11 +67,13 @@ func (n *bedNode) start(flags ...string) *bedNode {
 func (n *bedNode) hostPort() string { return strings.Replace(n.resp, ":", " ", 1) }
 
 func (n *bedNode) admin() *clusterclient.Admin {
-	return &clusterclient.Admin{Addr: n.resp, Options: n.bed.access()}
+	a := &clusterclient.Admin{Addr: n.resp, Options: n.bed.access()}
+	a.Options.Password = cmp.Or(n.password, a.Options.Password)
+	return a
 }
 
 func (n *bedNode) dial() (*respclient.Conn, error) {
-	return clusterclient.Dial(n.t.Context(), n.resp, n.bed.access())
+	return clusterclient.Dial(n.t.Context(), n.resp, n.admin().Options)
 }
 
 // ask sends one command on a new connection, and returns its replyText.
@@ -91,6 +104,9 @@ func (n *bedNode) expect(want string, words ...string) {
 
 // run runs a command of the program with the node's address.
 func (n *bedNode) run(args ...string) (stdout, stderr string, status int) {
+	if n.password != "" {
+		args = append(slices.Clip(args), "--password", n.password)
+	}
 	return n.bed.run(n.t, slices.Concat(args, []string{"--addr", n.resp})...)
 }
 
@@ -102,6 +118,23 @@ func (n *bedNode) mustRun(args ...string) string {
 		n.t.Fatalf("%q: exit status %d, %s%s", args, status, stdout, stderr)
 	}
 	return stdout
+}
+
+// expectRun runs a command of "redoubt cluster", and returns all that it has printed in one line. Two apostrophes stand
+// for an empty word.
+func (n *bedNode) expectRun(line string, wantStatus int, want ...string) string {
+	n.t.Helper()
+	words := strings.Fields("cluster " + line)
+	for i, word := range words {
+		words[i] = strings.Trim(word, "'")
+	}
+	stdout, stderr, status := n.run(words...)
+	if status != wantStatus {
+		n.t.Fatalf("%s: exit status %d: %s%s", line, status, stdout, stderr)
+	}
+	printed := strings.Join(strings.Fields(stdout+stderr), " ")
+	testenv.Contains(n.t, printed, want...)
+	return printed
 }
 
 func (n *bedNode) await(what string, holds func() bool) {

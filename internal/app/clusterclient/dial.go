@@ -153,6 +153,9 @@ type LoginError struct{ error }
 
 func (e LoginError) Unwrap() error { return e.error }
 
+// RefusesLogin reports whether a server has refused the given password, or has asked for one.
+func RefusesLogin(err error) bool { return errors.Is(err, ErrPassword) || as[LoginError](err) }
+
 // authError ignores the error of a server that has no password, so that a script can pass one to every node.
 func authError(err error, password string) error {
 	if err == nil || errcode.Is(err, errcode.NoPasswordSet) {

@@ -17,10 +17,10 @@ import (
 // Shard is the status of a shard and the way to reach it. Its id is empty in a cluster without other shards.
 type Shard struct {
 	slots.ShardInfo
-	// Error and Busy are those of slots.ShardStatus.
-	Error string
-	Busy  bool
-	Admin *Admin
+	// Error, Follows and Busy are those of slots.ShardStatus.
+	Error, Follows string
+	Busy           bool
+	Admin          *Admin
 	// Asked is set for the shard of the node that supplied the map.
 	Asked bool
 }
@@ -46,7 +46,9 @@ func FetchSlotMap(ctx context.Context, a *Admin) (SlotMap, error) {
 	var m SlotMap
 	for i := range st.Shards {
 		s := &st.Shards[i]
-		m = append(m, &Shard{ShardInfo: s.ShardInfo, Error: s.Error, Busy: s.Busy, Admin: a.ForShard(s), Asked: s.Shard == st.Self})
+		m = append(m, &Shard{
+			ShardInfo: s.ShardInfo, Error: s.Error, Follows: s.Follows, Busy: s.Busy, Admin: a.ForShard(s), Asked: s.Shard == st.Self,
+		})
 	}
 	if len(m) == 0 {
 		return nil, fmt.Errorf("the node at %s knows no shards", a.Addr)
@@ -71,6 +73,14 @@ func AwaitSlotMap(ctx context.Context, a *Admin, check func(SlotMap) error) (m S
 
 // Sharded reports whether the rules of a cluster of shards apply.
 func (m SlotMap) Sharded() bool { return m[0].Shard != "" }
+
+// WithOwnUsers leaves out the shards that copy their users and their password from another shard of the map. A change
+// must not be sent to those too, because it may have ended the sender's login or taken its permissions there.
+func (m SlotMap) WithOwnUsers() SlotMap {
+	return slices.DeleteFunc(slices.Clone(m), func(s *Shard) bool {
+		return s.Follows != "" && slices.ContainsFunc(m, func(first *Shard) bool { return first.ClusterID == s.Follows })
+	})
+}
 
 // CheckAnswered fails if the leader of a shard did not answer, so that its slots may be outdated.
 func (m SlotMap) CheckAnswered() error {

@@ -57,6 +57,10 @@ func describeDisagreement(name string, ours keptsettings.Value, shard string, th
 	if name == keptsettings.Users {
 		return fmt.Sprintf("the configuration of shard %.8s declares other users: give all nodes the same", shard)
 	}
+	if name == keptsettings.Password && ours.Text != "" && theirs.Text != "" { // The command needs a login at each shard.
+		return fmt.Sprintf("the cluster does not keep requirepass yet, because shard %.8s has another: run `%s` with the password "+
+			"of that shard, and log in with the password of this one", shard, setCommand(name, ours))
+	}
 	return fmt.Sprintf("the cluster does not keep %s yet, because this shard has %s and shard %.8s has %s: run `%s`, or the "+
 		"same with another value", name, show(name, ours), shard, show(name, theirs), setCommand(name, ours))
 }

@@ -28,6 +28,8 @@ type Check struct {
 	// topics in Except.
 	Strict bool
 	Except []string
+	// StatusOnly leaves out what needs a login at the leaders, such as the write.
+	StatusOnly bool
 }
 
 const checkInterval = 500 * time.Millisecond
@@ -57,6 +59,9 @@ func (c Check) try(ctx context.Context, a *clusterclient.Admin) (*Overview, erro
 	o, err := FetchOverview(ctx, a)
 	if err == nil {
 		err = c.judge(o)
+	}
+	if c.StatusOnly {
+		return o, err
 	}
 	if err == nil && c.Strict {
 		err = o.refuseTwinOfLeader(ctx, a)

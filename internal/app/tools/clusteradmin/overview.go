@@ -52,6 +52,8 @@ type ShardOverview struct {
 	Slots  slots.Set              `json:"slots"`
 	Status *cluster.ClusterStatus `json:"status,omitempty"`
 	Error  string                 `json:"error,omitempty"`
+	// RefusesLogin is set if a node of the shard has not accepted the operator's login.
+	RefusesLogin bool `json:"-"`
 }
 
 // Upgrade says whether a cluster has taken on the level of its nodes' builds. It is empty if that is unknown.
@@ -171,7 +173,7 @@ func (s *ShardOverview) fetch(ctx context.Context, a *clusterclient.Admin, optio
 			s.Status, s.Error = st, ""
 			return
 		}
-		s.Error = err.Error()
+		s.Error, s.RefusesLogin = err.Error(), s.RefusesLogin || clusterclient.RefusesLogin(err)
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/internal/app/clusterclient"
 	"github.com/redoubtdb/redoubt/internal/base/contract/cachekeys"
+	"github.com/redoubtdb/redoubt/internal/base/contract/keptsettings"
 	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
 	"github.com/redoubtdb/redoubt/internal/base/text/terminal"
 )
@@ -37,11 +38,18 @@ func (c *Change) checkRule(ctx context.Context, a *clusterclient.Admin) error {
 	reply, _ := a.Inspect(ctx, a.Addr, "CONFIG", "GET", cachekeys.Setting) // The change would fail there too.
 	view, _ := a.SettingsView(ctx, a.Addr)
 	// The status advises to repeat a kept value, in order to cancel an edit.
-	isKept := view != nil && view.State != nil && reply.Fields()[cachekeys.Setting] == rule.String()
+	isKept := keepsRule(view) && reply.Fields()[cachekeys.Setting] == rule.String()
 	if doubts := rule.Doubts(databases(ctx, a, a.Addr)); len(doubts) > 0 && !isKept {
 		return errors.New(strings.Join(doubts, "\n"))
 	}
 	return nil
+}
+
+func keepsRule(view *keptsettings.View) (kept bool) {
+	if view != nil {
+		_, kept = view.State.Kept(cachekeys.Setting)
+	}
+	return kept
 }
 
 // dropDoubtfulRule empties a rule among the pairs that undo a change, if CONFIG SET would refuse it and so undo

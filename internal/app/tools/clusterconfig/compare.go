@@ -1,9 +1,10 @@
 // Package clusterconfig compares and changes the settings of all nodes with CONFIG GET and CONFIG SET. It stores
-// nothing: the nodes' files hold the values, or the log of a cluster that keeps them (ADR 93). No result or error
-// has the value of a secret.
+// nothing: the nodes' files hold the values, or the cluster's log (ADR 93). No result or error has the value of a
+// secret, nor its hash.
 package clusterconfig
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,6 +15,7 @@ import (
 	"github.com/redoubtdb/redoubt/internal/app/clusterclient"
 	"github.com/redoubtdb/redoubt/internal/app/tools/clusteradmin"
 	"github.com/redoubtdb/redoubt/internal/base/config"
+	"github.com/redoubtdb/redoubt/internal/base/contract/keptsettings"
 	"github.com/redoubtdb/redoubt/internal/base/text/glob"
 )
 
@@ -21,35 +23,46 @@ type node struct {
 	name, addr, shard string
 	member            cluster.MemberStatus
 	status            *cluster.ClusterStatus // of its shard
+	// refusesLogin is set by Change. Until a cluster keeps its password, each node may have another.
+	refusesLogin bool
 }
 
-// listNodes returns the members of all shards, with the leader of each after its followers.
-func listNodes(ctx context.Context, a *clusterclient.Admin) (nodes []node, err error) {
+// listNodes returns the members of all shards, with the leader of each after its followers. It leaves out the shards
+// that refuse the login, and names them in refusals.
+func listNodes(ctx context.Context, a *clusterclient.Admin) (nodes []node, refusals, err error) {
 	o, err := clusteradmin.FetchOverview(ctx, a)
 	switch {
 	case err != nil:
-		return nil, err
+		return nil, nil, err
 	case len(o.Members) == 0:
-		return nil, fmt.Errorf("the node at %s is not in a cluster", a.Addr)
+		return nil, nil, fmt.Errorf("the node at %s is not in a cluster", a.Addr)
 	case !o.Sharded:
 		o.Shards = []clusteradmin.ShardOverview{{Status: o.ClusterStatus}}
 	case len(o.Shards) == 0:
-		return nil, errors.New(strings.Join(o.ShardProblems, "; "))
+		return nil, nil, errors.New(strings.Join(o.ShardProblems, "; "))
 	}
 	for _, s := range o.Shards {
 		if s.Status == nil {
-			return nil, fmt.Errorf("shard %.8s: %s", s.Shard, s.Error)
+			failure := fmt.Errorf("shard %.8s: %s", s.Shard, s.Error)
+			if !s.RefusesLogin {
+				return nil, nil, failure
+			}
+			refusals = errors.Join(refusals, failure)
+			continue
+		}
+		add := func(m cluster.MemberStatus) {
+			nodes = append(nodes, node{name: clusteradmin.NodeName(s.Shard, m.ID), addr: m.RespAddr, shard: s.Shard, member: m, status: s.Status})
 		}
 		for _, m := range s.Status.Members {
 			if m.ID != s.Status.LeaderID {
-				nodes = append(nodes, node{clusteradmin.NodeName(s.Shard, m.ID), m.RespAddr, s.Shard, m, s.Status})
+				add(m)
 			}
 		}
 		if m, ok := s.Status.Leader(); ok {
-			nodes = append(nodes, node{clusteradmin.NodeName(s.Shard, m.ID), m.RespAddr, s.Shard, m, s.Status})
+			add(m)
 		}
 	}
-	return nodes, nil
+	return nodes, refusals, nil
 }
 
 // Report has the values of some settings, each with the nodes that have it.
@@ -61,6 +74,8 @@ type Report struct {
 	// Kept has the values that the logs keep, and Waiting describes the edits of them that wait.
 	Kept    []Kept   `json:"kept,omitempty"`
 	Waiting []string `json:"waiting,omitempty"`
+	// Unagreed names the settings that some log does not keep yet, because the nodes have not agreed on them.
+	Unagreed []string `json:"unagreed,omitempty"`
 
 	shardOf map[string]string // by node
 }
@@ -75,7 +90,8 @@ var individual = []string{
 // IsIndividual reports whether a setting is a name or an address of one node.
 func IsIndividual(name string) bool { return slices.Contains(individual, name) }
 
-// Differences returns the settings on which the nodes differ, apart from their names and addresses.
+// Differences returns the settings on which the nodes differ, apart from their names and addresses. Of the kept values
+// it leaves out the defaults that nobody has chosen.
 func Differences(ctx context.Context, a *clusterclient.Admin) (*Report, error) {
 	r, err := Get(ctx, a, []string{"*"})
 	if err != nil {
@@ -84,6 +100,7 @@ func Differences(ctx context.Context, a *clusterclient.Admin) (*Report, error) {
 	r.Settings = slices.DeleteFunc(r.Settings, func(s cluster.SettingDifference) bool {
 		return len(s.Values) < 2 || IsIndividual(s.Name) || s.Name == "join" && !r.splitsAShard(s)
 	})
+	r.Kept = slices.DeleteFunc(r.Kept, func(k Kept) bool { return k.isUntouched })
 	return r, nil
 }
 
@@ -108,15 +125,17 @@ func Get(ctx context.Context, a *clusterclient.Admin, patterns []string) (*Repor
 	if len(names) == 0 {
 		return nil, fmt.Errorf("no setting matches %s", strings.Join(patterns, " or "))
 	}
-	nodes, err := listNodes(ctx, a)
-	if err != nil {
+	nodes, refusals, err := listNodes(ctx, a)
+	if err = cmp.Or(err, refusals); err != nil {
 		return nil, err
 	}
 	r, settingsOf := &Report{shardOf: map[string]string{}}, map[string]map[string]string{}
+	keepsPassword := map[string]bool{} // by shard
 	for _, shard := range byShard(nodes) {
 		// A shard that does not answer here has its nodes among the failures below.
 		if view, _ := viewOf(ctx, a, shard); view != nil && view.State != nil {
 			r.addKept(shard, view, names)
+			_, keepsPassword[shard[0].shard] = view.State.Kept(keptsettings.Password)
 		}
 	}
 	slices.SortFunc(nodes, func(a, b node) int { return strings.Compare(a.name, b.name) })
@@ -125,6 +144,9 @@ func Get(ctx context.Context, a *clusterclient.Admin, patterns []string) (*Repor
 		if err != nil {
 			r.Failures = append(r.Failures, n.name+": "+err.Error())
 			continue
+		}
+		if password, asked := settings[keptsettings.Password]; asked {
+			settings[keptsettings.Password] = hashOfShown(password, keepsPassword[n.shard])
 		}
 		r.Nodes = append(r.Nodes, n.name)
 		r.shardOf[n.name] = n.shard

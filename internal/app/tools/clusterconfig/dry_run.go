@@ -18,13 +18,18 @@ func (c *Change) rehearse(ctx context.Context, s *session) error {
 	if err := s.open(ctx); err != nil {
 		return err
 	}
-	defer s.conn.Close()
+	defer s.close()
 	if err := c.checkValues(ctx, s); err != nil || !c.DryRun {
 		return err
 	}
 	if c.Rewrite {
 		if info, err := s.admin.Info(ctx, s.addr, "server"); err == nil && info["config_file"] == "" {
 			return errors.New("it runs without a configuration file, so --rewrite would fail")
+		}
+	}
+	if s.conn == nil { // It has broken during the checks.
+		if err := s.open(ctx); err != nil {
+			return err
 		}
 	}
 	// A node checks the permission for a command as it queues it. The transaction ends with the connection.

@@ -137,18 +137,14 @@ type definer struct {
 	lockouts []string
 }
 
-// define runs a step in every shard, and returns what it has written in any, and kept in any. It logs in to all before
+// define runs a step in some shards, and returns what it has written in any, and kept in any. It logs in to all before
 // it changes one, and uses one connection for each, since new users may end this login.
 func (d *definitions) define(
-	ctx context.Context, a *clusterclient.Admin, thisShard bool, step func(*definer) error,
+	ctx context.Context, shards clusterclient.SlotMap, step func(*definer) error,
 ) (written, kept Names, err error) {
-	shards, err := targetShards(ctx, a, thisShard)
-	if err != nil {
-		return written, kept, err
-	}
 	definers := make([]*definer, len(shards))
 	for i, s := range shards {
-		definers[i] = &definer{definitions: d, sender: cmp.Or(a.Options.User, acl.DefaultName)}
+		definers[i] = &definer{definitions: d, sender: cmp.Or(s.Admin.Options.User, acl.DefaultName)}
 		leader := clusterclient.NewLeader(s.Admin)
 		defer leader.Close()
 		if definers[i].conn, err = leader.Conn(ctx, 0); err != nil {
@@ -244,12 +240,12 @@ func (d *definer) setUsers(replace bool) error {
 		if slices.Contains(d.kept.Users, name) {
 			continue
 		}
-		lost := d.lostPasswords(d.users[name])
-		if _, err := d.do(setUser(d.users[name])...); err != nil {
+		u, warning := d.reviewPasswords(d.users[name])
+		if _, err := d.do(setUser(u)...); err != nil {
 			return fmt.Errorf("user %q: %w", name, err)
 		}
-		if len(lost) > 0 {
-			d.lockouts = append(d.lockouts, lockout(name, lost))
+		if warning != "" {
+			d.lockouts = append(d.lockouts, warning)
 		}
 		d.written.Users = append(d.written.Users, name)
 	}

@@ -1,27 +1,61 @@
 package pitr
 
 import (
+	"encoding/json"
 	"fmt"
 	"slices"
 
 	"github.com/redoubtdb/redoubt/fsm/acl"
+	"github.com/redoubtdb/redoubt/internal/base/contract/keptsettings"
 )
 
 // proxyUser is the user of the proxies in a cluster of "redoubt init". Each folder of init has its own password for it.
 const proxyUser = "proxy"
 
-// lostPasswords returns the hashes of the passwords that the shard accepts for a user, and u does not.
-func (d *definer) lostPasswords(u *acl.User) (hashes []string) {
-	if u.NoPass || u.NodePass {
-		return nil
+// reviewPasswords returns the user to write in place of u, and a warning about its passwords or "".
+//
+// A default user that went by requirepass has no password in the archive, and goes by the cluster's requirepass again.
+// If the cluster has none, that would let everybody in. So the user then keeps the passwords that it has now.
+func (d *definer) reviewPasswords(u *acl.User) (_ *acl.User, warning string) {
+	present, after := d.presentPasswords(u.Name), u
+	if u.NodePass {
+		hash, known := d.requirePass()
+		if !known {
+			return u, ""
+		}
+		if hash == "" && len(present) > 0 {
+			closed := *u
+			closed.NodePass, closed.Passwords = false, present
+			return &closed, `the user "default" keeps its present passwords, because it went by requirepass at that moment, ` +
+				"and this cluster has none"
+		}
+		after = u.Resolved(hash)
 	}
-	present, _ := d.do("ACL", "GETUSER", u.Name) // A restore does not require this permission.
+	lost := slices.DeleteFunc(present, func(hash string) bool { return slices.Contains(after.Passwords, hash) })
+	if len(lost) > 0 && !after.NoPass {
+		return u, lockout(u.Name, lost)
+	}
+	return u, ""
+}
+
+// presentPasswords returns the hashes of the passwords that the shard accepts for a user.
+func (d *definer) presentPasswords(user string) []string {
+	present, _ := d.do("ACL", "GETUSER", user) // A restore does not require this permission.
 	for pair := range slices.Chunk(present.Elems, 2) {
 		if len(pair) == 2 && pair[0].Str == "passwords" {
-			hashes = pair[1].Strings()
+			return pair[1].Strings()
 		}
 	}
-	return slices.DeleteFunc(hashes, func(hash string) bool { return slices.Contains(u.Passwords, hash) })
+	return nil
+}
+
+// requirePass returns the hash of the password that the shard keeps in its log, or "" if it keeps that there is none.
+func (d *definer) requirePass() (hash string, known bool) {
+	reply, _ := d.do("CONFIG", "GET", keptsettings.ViewName) // A restore does not require this permission either.
+	var view keptsettings.View
+	_ = json.Unmarshal([]byte(reply.Fields()[keptsettings.ViewName]), &view)
+	value, known := view.State.Kept(keptsettings.Password)
+	return value.Text, known
 }
 
 // lockout tells that a user has lost passwords. It shows only the hashes of the proxies, whose passwords are random and

@@ -126,19 +126,25 @@ func (r *restoration) close() {
 func (r *restoration) apply(ctx context.Context) (err error) {
 	a, ui, e, o, result := r.admin, r.ui, r.moment, r.options, r.result
 	var failed error
-	define := func(names []string, step func(*definer) error) {
-		if len(names) > 0 {
-			written, kept, err := e.definitions.define(ctx, a, o.ThisShard, step)
+	define := func(names []string, choose func(clusterclient.SlotMap) clusterclient.SlotMap, step func(*definer) error) {
+		if len(names) == 0 {
+			return
+		}
+		shards, err := targetShards(ctx, a, o.ThisShard)
+		if err == nil {
+			var written, kept Names
+			written, kept, err = e.definitions.define(ctx, choose(shards), step)
 			written.print(ui, "restored", false)
 			kept.print(ui, "kept as in the cluster:", false)
 			result.Defined.merge(written)
 			result.Unchanged.merge(kept)
-			failed = errors.Join(failed, err)
 		}
+		failed = errors.Join(failed, err)
 	}
+	all := func(shards clusterclient.SlotMap) clusterclient.SlotMap { return shards }
 	if r.request.onlyKeys() {
-		define(e.Plan.Taken.Indexes, (*definer).addIndexes)
-		define(e.Plan.Taken.Functions, func(d *definer) error { return d.loadFunctions(!r.request.onlyAdds()) })
+		define(e.Plan.Taken.Indexes, all, (*definer).addIndexes)
+		define(e.Plan.Taken.Functions, all, func(d *definer) error { return d.loadFunctions(!r.request.onlyAdds()) })
 		err = r.keys.run(ctx)
 	} else {
 		o.Yes = true
@@ -147,7 +153,7 @@ func (r *restoration) apply(ctx context.Context) (err error) {
 	if err != nil {
 		return errors.Join(failed, err)
 	}
-	define(e.Plan.Taken.Users, r.setUsers)
+	define(e.Plan.Taken.Users, clusterclient.SlotMap.WithOwnUsers, r.setUsers)
 	if failed != nil {
 		return fmt.Errorf("the keys are restored, but not everything else; the command can be repeated: %w", failed)
 	}

@@ -22,7 +22,7 @@ This cluster has had a single shard so far. With a second one, even before any s
     one shard's keys, and the nodes' standalone ports and HTTP API refuse them.
   - The keys of a command, transaction or script must be in one slot, and scripts must declare them.
     A hash tag keeps keys together: {user1}:cart and {user1}:orders.
-  - Without the proxy, KEYS, SCAN, DBSIZE, FLUSHALL and changes to users and functions reach one shard.
+  - Without the proxy, KEYS, SCAN, DBSIZE, FLUSHALL and changes to functions reach one shard.
 To end these rules, remove the other shards and run "redoubt cluster unshard". THERE IS NO ROLLBACK
 to a version of Redoubt without shards: it can no longer open the data.`
 
@@ -39,11 +39,8 @@ func Grow(ctx context.Context, a *clusterclient.Admin, addrs []string, patience 
 // Add makes the empty clusters at addrs shards. It logs in there as the default user if the operator's login fails.
 func (o *Operation) Add(ctx context.Context, addrs []string, defaultPassword string) (string, error) {
 	var want *profile
-	st, err := o.awaitStatus(ctx, func(st *slots.Status) error {
-		own, err := ledShard(st, st.Self)
-		if err == nil {
-			want, err = readProfile(ctx, o.ForShard(own))
-		}
+	st, err := o.awaitStatus(ctx, func(st *slots.Status) (err error) {
+		want, err = o.ownProfile(ctx, st)
 		return err
 	})
 	if err != nil {
@@ -89,7 +86,7 @@ func (o *Operation) Add(ctx context.Context, addrs []string, defaultPassword str
 		return "", err
 	}
 	for _, c := range chosen {
-		if st, err = o.join(ctx, c, want); err != nil {
+		if st, err = o.join(ctx, c); err != nil {
 			if first {
 				o.describeFailedFirstAdd(ctx)
 			}
@@ -102,6 +99,14 @@ func (o *Operation) Add(ctx context.Context, addrs []string, defaultPassword str
 		}
 	}
 	return fmt.Sprintf(`The cluster has %d shards. Run "redoubt cluster rebalance" to spread the slots over them.`, len(st.Shards)), nil
+}
+
+func (o *Operation) ownProfile(ctx context.Context, st *slots.Status) (*profile, error) {
+	own, err := ledShard(st, st.Self)
+	if err != nil {
+		return nil, err
+	}
+	return readProfile(ctx, o.ForShard(own))
 }
 
 // describeFailedFirstAdd says which rules apply to the applications now.
@@ -134,6 +139,10 @@ func (o *Operation) describe(c *candidate, want *profile) {
 	if users := definitions.Differing(c.profile.users, want.users); len(users) > 0 {
 		o.printf("  Users to copy: %s", strings.Join(users, ", "))
 	}
+	further := c.profile.furtherUsers(want)
+	if len(further) > 0 {
+		o.printf("  Users to delete there, because all shards have the same: %s", strings.Join(further, ", "))
+	}
 	if libraries := definitions.Differing(c.profile.libraries, want.libraries); len(libraries) > 0 {
 		o.printf("  Function libraries to copy: %s", strings.Join(libraries, ", "))
 	}
@@ -150,6 +159,7 @@ func (o *Operation) describe(c *candidate, want *profile) {
 	}
 	o.describeKept(c.profile, want, after.settings)
 	maps.Copy(after.users, want.users)
+	maps.DeleteFunc(after.users, func(name string, _ definitions.User) bool { return slices.Contains(further, name) })
 	maps.Copy(after.libraries, want.libraries)
 	for _, difference := range after.differences(want) {
 		o.printf("  Warning: %s.", difference.Text)
@@ -160,10 +170,14 @@ func (o *Operation) describe(c *candidate, want *profile) {
 }
 
 // join copies users and functions before it adds the shard, so that no client is ever sent to a shard without them.
-func (o *Operation) join(ctx context.Context, c *candidate, want *profile) (*slots.Status, error) {
+func (o *Operation) join(ctx context.Context, c *candidate) (*slots.Status, error) {
 	return o.awaitStatus(ctx, func(st *slots.Status) error {
 		if checkAnswers(st, c.shard.Shard) == nil {
 			return nil
+		}
+		want, err := o.ownProfile(ctx, st) // The users may have changed while the operator read the plan.
+		if err != nil {
+			return err
 		}
 		if err := c.examine(ctx, st, want); err != nil {
 			return err
@@ -171,7 +185,7 @@ func (o *Operation) join(ctx context.Context, c *candidate, want *profile) (*slo
 		if err := c.copyProfile(ctx, want); err != nil {
 			return err
 		}
-		err := o.ChangeShards(ctx, slots.Request{Action: slots.ActionAdd, RaftAddr: c.shard.Leader().RaftAddr})
+		err = o.ChangeShards(ctx, slots.Request{Action: slots.ActionAdd, RaftAddr: c.shard.Leader().RaftAddr})
 		return cmp.Or(err, notYetf("shard %s has not answered the other shards yet", Name(c.shard.Shard)))
 	})
 }

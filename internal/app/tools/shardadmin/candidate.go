@@ -34,7 +34,7 @@ func newCandidate(addr string, login clusterclient.Options, defaultPassword stri
 func (c *candidate) status(ctx context.Context) (st *slots.Status, err error) {
 	for range 2 {
 		st, err = Status(ctx, c.admin)
-		if !errors.Is(err, clusterclient.ErrPassword) && !errors.As(err, new(clusterclient.LoginError)) {
+		if !clusterclient.RefusesLogin(err) {
 			return st, err
 		}
 		c.admin.Options, c.otherLogin = c.otherLogin, c.admin.Options
@@ -102,7 +102,7 @@ func (c *candidate) copyProfile(ctx context.Context, want *profile) error {
 			return fmt.Errorf("copy notify-keyspace-events: %w", err)
 		}
 	}
-	return c.profile.copyTo(ctx, a, want)
+	return c.profile.copyTo(ctx, a, want, c.profile.furtherUsers(want))
 }
 
 // ledShard returns a shard that has a leader. A cluster without other shards reports no error while it has none.

@@ -94,7 +94,7 @@ func (o *Operation) CopyUsersAndFunctions(ctx context.Context, from string) (str
 			if err != nil {
 				return err
 			}
-			return profiles[id].copyTo(ctx, o.ForShard(s), want)
+			return profiles[id].copyTo(ctx, o.ForShard(s), want, nil)
 		})
 		if err != nil {
 			return "", fmt.Errorf("shard %s: %w", Name(id), err)
@@ -103,10 +103,22 @@ func (o *Operation) CopyUsersAndFunctions(ctx context.Context, from string) (str
 	return fmt.Sprintf("All shards have the users and functions of shard %s.", Name(source.Shard)), nil
 }
 
-// copyTo gives the leader at a.Addr, whose profile is p, the users and functions of want. It may be repeated.
-func (p *profile) copyTo(ctx context.Context, a *clusterclient.Admin, want *profile) error {
-	for _, words := range p.copyCommands(want, cmp.Or(a.Options.User, acl.DefaultName)) {
-		if _, err := a.Do(ctx, a.Addr, words...); err != nil {
+// copyTo sends the copyCommands to the leader at a.Addr, whose profile is p. It may be repeated. It uses one connection,
+// because the password with which it has logged in may be replaced on the way.
+func (p *profile) copyTo(ctx context.Context, a *clusterclient.Admin, want *profile, toDelete []string) error {
+	conn, err := clusterclient.Dial(ctx, a.Addr, a.Options)
+	if err != nil {
+		return fmt.Errorf("node at %s: %w", a.Addr, err)
+	}
+	defer conn.Close()
+	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
+	conn.Timeout = clusterclient.ReplyTimeout
+	for _, words := range p.copyCommands(want, cmp.Or(a.Options.User, acl.DefaultName), toDelete) {
+		reply, err := conn.Do(words...)
+		if err == nil {
+			err = clusterclient.NodeError(reply)
+		}
+		if err != nil {
 			return fmt.Errorf("%s: %w", strings.Join(words[:min(3, len(words))], " "), err)
 		}
 	}

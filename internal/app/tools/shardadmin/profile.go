@@ -23,7 +23,8 @@ type profile struct {
 	libraries map[string]string // the code of each function library
 	search    [][]string        // the reply of FT._DUMP
 	settings  map[string]string
-	// requirepass is that setting in the form of User.Passwords, or "" if it cannot be read.
+	// requirepass is that setting in the form of User.Passwords, or "" if it cannot be read. It is also "" if the log
+	// keeps the password. The default user then shows it, and a node's own value may be out of date or a replica's.
 	requirepass string
 	// settingsRefusal is why there are no settings, or nil.
 	settingsRefusal error
@@ -62,10 +63,10 @@ func readProfile(ctx context.Context, a *clusterclient.Admin) (*profile, error) 
 			return nil, fmt.Errorf("read the settings: %w", err)
 		}
 	}
-	if password, ok := p.settings["requirepass"]; password != "" {
-		p.requirepass = "#" + acl.Hash(password)
-	} else if ok {
-		p.requirepass = "nopass"
+	if _, kept := p.state().Kept(keptsettings.Password); kept {
+		delete(p.settings, keptsettings.Password)
+	} else if password, told := p.settings[keptsettings.Password]; told {
+		p.requirepass = passwordRule(acl.HashOrNone(password))
 	}
 	return p, nil
 }
@@ -83,7 +84,6 @@ func (p *profile) differences(other *profile) []finding.Finding {
 	all = append(all, describeDiffering("search alias", aliases, otherAliases)...)
 	words, otherWords := definitions.ParseVocabulary(p.search), definitions.ParseVocabulary(other.search)
 	all = append(all, describeDiffering("search dictionary", words.Dictionaries(), otherWords.Dictionaries())...)
-	all = append(all, p.differingChoice(other)...)
 	var found []finding.Finding
 	for _, text := range all {
 		found = append(found, finding.Finding{Topic: finding.Settings, Text: text})
@@ -112,9 +112,11 @@ func (p *profile) checkFits(want *profile) error {
 	if has, needs := p.settings["databases"], want.settings["databases"]; has != "" && needs != "" && has != needs {
 		return fmt.Errorf("it has %s databases, but this cluster has %s", has, needs)
 	}
-	// A copy of the password would override requirepass, so a later change of that setting would miss this shard.
+	// Unless the shard follows, a copy of the password would override requirepass, and miss a later change of that setting.
 	passwords := want.users[acl.DefaultName].Passwords
-	if passwords == want.requirepass && passwords != "" && p.users[acl.DefaultName].Passwords != passwords {
+	kept, isKept := want.state().Kept(keptsettings.Password)
+	goesByRequirepass := passwords != "" && passwords == want.requirepass || isKept && passwords == passwordRule(kept.Text)
+	if goesByRequirepass && !p.canFollow(want) && p.users[acl.DefaultName].Passwords != passwords {
 		return errors.New("its default user has a different password; start its nodes with this cluster's requirepass")
 	}
 	return p.checkCanKeep(want)
@@ -128,25 +130,40 @@ func (p *profile) eventsToCopy(want *profile) (letters string, differ bool) {
 }
 
 // copyCommands returns the commands that give a shard with profile p the users, functions and search indexes of want.
-// Additional ones stay. The user who sends the commands changes last, when every other administrator exists.
-func (p *profile) copyCommands(want *profile, sender string) (commands [][]string) {
+// Additional ones stay, except for the users to delete. The user who sends the commands changes last, when every other
+// administrator exists.
+func (p *profile) copyCommands(want *profile, sender string, toDelete []string) (commands [][]string) {
 	for _, name := range definitions.Differing(p.libraries, want.libraries) {
 		commands = append(commands, []string{"FUNCTION", "LOAD", "REPLACE", want.libraries[name]})
 	}
 	commands = append(commands, p.searchCommands(want)...)
 	users := definitions.Differing(p.users, want.users)
-	if i := slices.Index(users, sender); i >= 0 {
-		users = append(slices.Delete(users, i, i+1), sender)
-	}
 	for _, name := range users {
-		u := want.users[name]
-		rules := "resetkeys resetchannels clearselectors " + u.Permissions
-		if u.Passwords != p.users[name].Passwords { // Otherwise the default user keeps following requirepass.
-			rules = strings.TrimSpace("resetpass "+u.Passwords) + " " + rules
+		if name != sender {
+			commands = append(commands, p.userCommand(want, name))
 		}
-		commands = append(commands, append([]string{"ACL", "SETUSER", name}, strings.Split(rules, " ")...))
+	}
+	if len(toDelete) > 0 {
+		commands = append(commands, append([]string{"ACL", "DELUSER"}, toDelete...))
+	}
+	if hash, differs := p.passwordToCopy(want); differs {
+		commands = append(commands, []string{"CONFIG", "SET", config.ClusterPasswordName, hash})
+	}
+	if slices.Contains(users, sender) {
+		commands = append(commands, p.userCommand(want, sender))
 	}
 	return commands
+}
+
+func (p *profile) userCommand(want *profile, name string) []string {
+	u := want.users[name]
+	rules := "resetkeys resetchannels clearselectors " + u.Permissions
+	_, getsRequirepass := p.passwordToCopy(want)
+	// A rule for passwords would keep the default user from following requirepass.
+	if u.Passwords != p.users[name].Passwords && (name != acl.DefaultName || !getsRequirepass) {
+		rules = strings.TrimSpace("resetpass "+u.Passwords) + " " + rules
+	}
+	return append([]string{"ACL", "SETUSER", name}, strings.Split(rules, " ")...)
 }
 
 // searchCommands returns the commands that give a shard with profile p the indexes, aliases and

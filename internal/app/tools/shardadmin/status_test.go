@@ -72,7 +72,7 @@ func TestCopyLocksNobodyOut(t *testing.T) {
 	}}
 	const commands = "[[ACL SETUSER ops resetpass #2 resetkeys resetchannels clearselectors on ~* +@all] " +
 		"[ACL SETUSER default resetkeys resetchannels clearselectors off -@all]]"
-	if got := fmt.Sprint(have.copyCommands(want, "default")); got != commands || have.checkFits(want) != nil {
+	if got := fmt.Sprint(have.copyCommands(want, "default", nil)); got != commands || have.checkFits(want) != nil {
 		t.Error(got, have.checkFits(want))
 	}
 	have.users["default"] = definitions.ParseUser("on nopass ~* +@all")
