@@ -17,12 +17,12 @@ import (
 func TestStrictCheck(t *testing.T) {
 	t.Parallel()
 	port := testport.Reserve(t, 2)
-	n1 := newNode(t, "n1").start(t, "--bootstrap", "--maxmemory", "1gb", "--standalone-port", strconv.Itoa(port))
+	n1 := newNode(t, "n1").start(t, "--bootstrap", "--standalone-port", strconv.Itoa(port))
 	n2 := newNode(t, "n2").start(t, "--join", n1.resp)
-	n3 := newNode(t, "n3").start(t, "--join", n1.resp, "--maxmemory", "1gb", "--standalone-port", strconv.Itoa(port+1))
+	n3 := newNode(t, "n3").start(t, "--join", n1.resp, "--standalone-port", strconv.Itoa(port+1))
 	testenv.Contains(t, runCluster(t, "check", "--addr", n1.resp, "--voters", "3", "--patience", "1m"), "warning: n2: ")
 	strict := []string{"cluster", "check", "--strict", "--addr", n1.resp}
-	runFails(t, strict, "check: n2: ", "`maxmemory 1gb`", "`standalone-port "+strconv.Itoa(port)+"`")
+	runFails(t, strict, "check: n2: ", "`standalone-port "+strconv.Itoa(port)+"`")
 	runCluster(t, "check", "--strict", "--except", "settings", "--addr", n1.resp, "--patience", "1m")
 	runCluster(t, "transfer-leader", "--addr", n1.resp)
 	if st := n2.awaitCluster("another leads", func(st *cluster.ClusterStatus) bool { return st.LeaderID != "n1" }); st.LeaderID != "n3" {

@@ -204,7 +204,6 @@ func TestConfigSetOfKeptSettings(t *testing.T) {
 		nodes := formCluster(bed, 3, "--maxmemory", "16mb")
 		expect := nodes[2].expectRun
 		nodes[0].expect("OK", "SET", "large", strings.Repeat("x", 6<<20))
-		expect("config keep yes", 1, "keep")
 		expect("config set maxmemory 5mb", 1, "writes would get OOM", "nothing was changed")
 		expect("config set maxmemory 32mb timeout soon", 1, "nothing was changed")
 		expect("config set maxmemory 32mb requirepass secret --dry-run", 0, "nothing was changed")

@@ -157,8 +157,8 @@ func (c *Config) OutputLimit(class ClientClass) OutputLimit {
 // the log holds for all nodes. It is no setting, so no pattern matches it.
 const ClusterEventsName = "cluster-notify-keyspace-events"
 
-// ClusterPasswordName is the name under which CONFIG SET takes the hash of the cluster's requirepass, or "" for none. It
-// is for tools: any node takes it, and the node's own requirepass stays as it is.
+// ClusterPasswordName is the name under which CONFIG SET takes the hash of the cluster's requirepass, or "" for none.
+// It is for tools: any node takes it, and the node's own requirepass stays as it is.
 const ClusterPasswordName = "cluster-requirepass-hash"
 
 // EventLetters returns notify-keyspace-events, including an "n" that String omits after "A".

@@ -95,8 +95,8 @@ func (c *Change) assignPairs(ctx context.Context, a *clusterclient.Admin, nodes 
 	return slices.Concat(sessions, logging, passwords)
 }
 
-// wayToLog returns the node that is to put a change into a shard's log. While the shard keeps no password, a node without
-// one refuses that if another has one.
+// wayToLog returns the node that is to put a change into a shard's log. While the shard keeps no password, a node
+// without one refuses that if another has one.
 func wayToLog(shard []node, state *keptsettings.State) node {
 	usable := slices.DeleteFunc(slices.Clone(shard), func(n node) bool { return n.refusesLogin || n.isDown() })
 	if len(usable) == 0 {

@@ -15,9 +15,9 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/contract/keptsettings"
 )
 
-// From level 19 a change of requirepass has two steps (ADR 26). First the log of each shard gets the hash, which needs a
-// login at only one node. All nodes accept the new password from then on, whichever they had. Then each node is told the
-// password itself, because CONFIG GET shows that and CONFIG REWRITE saves it.
+// From level 19 a change of requirepass has two steps (ADR 26). First the log of each shard gets the hash, which needs
+// a login at only one node. All nodes accept the new password from then on, whichever they had. Then each node is told
+// the password itself, because CONFIG GET shows that and CONFIG REWRITE saves it.
 //
 // The password changes after all other settings, and is never undone, because the former one may have leaked.
 
@@ -81,7 +81,8 @@ func (c *Change) outlastLag(ctx context.Context, step func() error) error {
 	})
 }
 
-// spreadPassword is the second step. It returns the sessions that had no part in the change before, and are in reach now.
+// spreadPassword is the second step. It returns the sessions that had no part in the change before, and are in reach
+// now.
 func (c *Change) spreadPassword(ctx context.Context, a *clusterclient.Admin, sessions []*session) (opened []*session, failures error) {
 	if o, password := &a.Options, c.newPassword(); password != "" && (o.User == "" || o.User == acl.DefaultName) {
 		o.Password, o.OtherPassword = password, o.Password // A node delays its reply to a wrong password.
@@ -125,7 +126,8 @@ func (c *Change) tellPassword(ctx context.Context, s *session) error {
 }
 
 // hasOwnPassword reports whether the node is a replica that still accepts another password than the cluster's. A node
-// shows its own password only then. So one that had the cluster's former password, which is retired now, gets the new one.
+// shows its own password only then. So one that had the cluster's former password, which is retired now, gets the new
+// one.
 func (s *session) hasOwnPassword(ctx context.Context, password string) (bool, error) {
 	if !s.mayBeReplica {
 		return false, nil

@@ -54,7 +54,8 @@ func TestNewLimitNeedsConfigSet(t *testing.T) {
 }
 
 func TestKeptSettingNeedsNoLine(t *testing.T) {
-	for _, view := range []*keptsettings.View{nil, {}, {State: new(keptsettings.State)}} {
+	partly := &keptsettings.State{Always: true, Values: keptsettings.Values{keptsettings.MaxMemory: {Text: "5"}}}
+	for _, view := range []*keptsettings.View{nil, {}, {State: partly}} {
 		var out strings.Builder
 		adviseSettings(terminal.New(nil, &out, &out), "db1:6379", []string{"maxmemory 5", "timeout 300"}, view)
 		kept := view != nil && view.State != nil

@@ -103,8 +103,8 @@ func (o *Operation) CopyUsersAndFunctions(ctx context.Context, from string) (str
 	return fmt.Sprintf("All shards have the users and functions of shard %s.", Name(source.Shard)), nil
 }
 
-// copyTo sends the copyCommands to the leader at a.Addr, whose profile is p. It may be repeated. It uses one connection,
-// because the password with which it has logged in may be replaced on the way.
+// copyTo sends the copyCommands to the leader at a.Addr, whose profile is p. It may be repeated. It uses one
+// connection, because the password with which it has logged in may be replaced on the way.
 func (p *profile) copyTo(ctx context.Context, a *clusterclient.Admin, want *profile, toDelete []string) error {
 	conn, err := clusterclient.Dial(ctx, a.Addr, a.Options)
 	if err != nil {

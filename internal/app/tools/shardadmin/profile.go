@@ -112,7 +112,8 @@ func (p *profile) checkFits(want *profile) error {
 	if has, needs := p.settings["databases"], want.settings["databases"]; has != "" && needs != "" && has != needs {
 		return fmt.Errorf("it has %s databases, but this cluster has %s", has, needs)
 	}
-	// Unless the shard follows, a copy of the password would override requirepass, and miss a later change of that setting.
+	// Unless the shard follows, a copy of the password would override requirepass, and miss a later change of that
+	// setting.
 	passwords := want.users[acl.DefaultName].Passwords
 	kept, isKept := want.state().Kept(keptsettings.Password)
 	goesByRequirepass := passwords != "" && passwords == want.requirepass || isKept && passwords == passwordRule(kept.Text)

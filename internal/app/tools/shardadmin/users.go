@@ -10,8 +10,8 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
 )
 
-// ChangeUsers runs a subcommand of ACL at every shard that has users of its own. It logs in at all of them first, so that
-// a shard which is down leaves them equal.
+// ChangeUsers runs a subcommand of ACL at every shard that has users of its own. It logs in at all of them first, so
+// that a shard which is down leaves them equal.
 func ChangeUsers(ctx context.Context, a *clusterclient.Admin, args []string) error {
 	shards, err := clusterclient.FetchSlotMap(ctx, a)
 	if err == nil {

@@ -46,9 +46,9 @@ func (e Env) parsePassword(state *keptsettings.State, value string) (hash string
 	return acl.HashOrNone(value), false
 }
 
-// setsClustersPassword reports whether CONFIG SET requirepass is meant for the cluster. In Redis's usual setup a replica
-// has a password of its own, so a client that takes such a node for a replica changes only that.
-// The value that stands for the cluster's password must not become a replica's own, or the hash would log clients in.
+// setsClustersPassword reports whether CONFIG SET requirepass is meant for the cluster. In Redis's usual setup a
+// replica has a password of its own, so a client that takes such a node for a replica changes only that. The value that
+// stands for the cluster's password must not become a replica's own, or the hash would log clients in.
 func (e Env) setsClustersPassword(state *keptsettings.State, value string) bool {
 	_, isHash := e.parsePassword(state, value)
 	isReplica := e.Config.IsReplica() && !e.Config.StandsIn() && !e.Session.Standalone() && !e.Backend.Leading()
