@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/redoubtdb/redoubt/fsm/acl"
+	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/resp/internal/request/batch"
 	"github.com/redoubtdb/redoubt/resp/internal/request/transaction"
 	"github.com/redoubtdb/redoubt/resp/wire"
@@ -68,6 +69,31 @@ func (c *conn) tryLogin(r *request) bool {
 		w.Simple("OK")
 	}, c.srv.now())
 	return true
+}
+
+// holdForLogin takes over a proposal whose client may have logged in with a password that the cluster has replaced, and
+// reports whether it has. It submits or refuses that proposal once the node knows. It never waits, and any goroutine may
+// call it.
+func (c *conn) holdForLogin(p *command.Proposal) bool {
+	users := c.srv.users
+	if (!users.OnTrial(&c.Session) || c.srv.backend.Leading()) && !users.CameTooLate(&c.Session) {
+		return false
+	}
+	go func() { // It ends with the proposal, of which a connection has one at a time.
+		if c.confirmWriter(p) {
+			c.srv.hangups.Propose(p)
+		}
+	}()
+	return true
+}
+
+// confirmWriter waits until the client's login is confirmed. If that fails, it refuses the proposal and returns false.
+func (c *conn) confirmWriter(p *command.Proposal) bool {
+	err := c.srv.users.ConfirmWriter(c.srv.ctx, &c.Session)
+	if err != nil {
+		p.Finish(command.Refused, 0, err)
+	}
+	return err == nil
 }
 
 // readsRevoked reports whether the client's user is gone, or may no longer run one of the batched reads. A follower

@@ -15,10 +15,15 @@ import (
 // outageConn implements outage.Conn.
 type outageConn struct{ c *conn }
 
-func (o outageConn) Submit(p *command.Proposal) { o.c.srv.hangups.Propose(p) }
-func (o outageConn) HungUp() bool               { return o.c.sock.Presence() != caller.Present }
-func (o outageConn) Closing() bool              { return o.c.Shared.Closing.Load() }
-func (o outageConn) Removed() bool              { return o.c.srv.backend.Removed() }
+func (o outageConn) Submit(p *command.Proposal) {
+	if !o.c.holdForLogin(p) {
+		o.c.srv.hangups.Propose(p)
+	}
+}
+
+func (o outageConn) HungUp() bool  { return o.c.sock.Presence() != caller.Present }
+func (o outageConn) Closing() bool { return o.c.Shared.Closing.Load() }
+func (o outageConn) Removed() bool { return o.c.srv.backend.Removed() }
 func (o outageConn) Buffered() bool {
 	return !o.c.batch.Empty() || o.c.rd.Pending() > 0 || o.c.rd.Buffered()
 }

@@ -16,6 +16,9 @@ const noLimit = math.MaxInt
 
 // Receive queues a push. It never waits, and may be called by any goroutine.
 func (c *conn) Receive(p output.Push, limit config.OutputLimit, now time.Time) {
+	if c.srv.users.CameTooLate(&c.Session) { // The connection is about to be closed.
+		return
+	}
 	first, ok := c.pushes.Put(p, c.bytesBeforePushes(), limit, now)
 	if !ok {
 		go c.closeSlowClient(outputLimitText) // The caller may hold locks. Close waits for the connection instead.

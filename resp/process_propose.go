@@ -441,7 +441,7 @@ func (c *conn) redirectFailed(it *batch.Item, text string) string {
 }
 
 // propose submits a proposal of this client. The caller can always wait for p.Done afterwards. If prepare returns
-// false, package outage has taken the proposal over, and signals p.Done when it has refused or completed the proposal.
+// false, another part has taken the proposal over, and signals p.Done when it has refused or completed the proposal.
 func (c *conn) propose(p *command.Proposal) {
 	if c.prepare(p) {
 		c.srv.hangups.Propose(p)
@@ -453,11 +453,11 @@ func (c *conn) propose(p *command.Proposal) {
 // and the node is not in cluster mode. Just after this node has handed its leadership over, forwarding is allowed for
 // every client.
 //
-// prepare returns false if the caller must not submit the proposal. That happens only on the standalone port, where
-// package outage may refuse the proposal or submit it itself.
+// prepare returns false if the caller must not submit the proposal. On the standalone port, package outage may refuse
+// the proposal or submit it itself. On any port, holdForLogin may do so.
 func (c *conn) prepare(p *command.Proposal) bool {
 	p.Forward, p.ForwardAfterTransfer = c.roles().Forwards(), true
-	return c.outage.Prepare(p, c.batch.LookedAt())
+	return c.outage.Prepare(p, c.batch.LookedAt()) && !c.holdForLogin(p)
 }
 
 // argsForLog returns the arguments with which a call of this client is logged. They include the client's user if the

@@ -45,7 +45,8 @@ func (c *conn) confirm() (leaderClock bool, err error) {
 	} else {
 		leaderClock, err = c.confirmThroughOutage()
 	}
-	if err == nil && !c.srv.backend.Leading() && c.readsRevoked() {
+	// A node that leads now may have been a follower when the read began to wait.
+	if err == nil && (c.srv.users.CameTooLate(&c.Session) || !c.srv.backend.Leading() && c.readsRevoked()) {
 		c.Quit = true
 		return leaderClock, errRevoked
 	}

@@ -37,7 +37,9 @@ func (c *conn) relayProposal(p *command.Proposal) {
 	ctx, cancel := context.WithTimeout(c.Ctx, c.srv.cfg.Duration("write-timeout-ms"))
 	defer cancel()
 	p.Reply = command.Discard
-	c.srv.backend.Relay(ctx, p)
+	if c.confirmWriter(p) {
+		c.srv.backend.Relay(ctx, p)
+	}
 	<-p.Done
 	p.Reply = c.w
 }
@@ -70,7 +72,9 @@ func (c *conn) forwardNow(args [][]byte) {
 	p := command.NewProposal(w)
 	p.AddCall(c.DB, args)
 	p.Forward = true
-	c.srv.backend.Propose(p)
+	if c.confirmWriter(p) {
+		c.srv.backend.Propose(p)
+	}
 	<-p.Done
 	if p.Outcome != command.Applied {
 		c.w.Error(c.roles().ExplainRefusal(role.Refusal(&c.Session, writes.OutcomeText(p.Outcome, p.Err))))

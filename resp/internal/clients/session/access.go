@@ -1,6 +1,8 @@
 package session
 
 import (
+	"sync/atomic"
+
 	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/resp/auth"
 )
@@ -16,9 +18,12 @@ type Access struct {
 
 // Login is how a client has got in; see users.Registry.ConfirmLogins.
 type Login struct {
+	User string
 	// Hash is that of the password, or "" without one.
 	Hash  string
 	Round uint64
+	// Late is set for good once the node has learnt that the cluster would have refused the login.
+	Late atomic.Bool
 }
 
 // SetUser makes a, which is one of accounts, the client's user.

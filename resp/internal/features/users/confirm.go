@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/acl"
+	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/contract/keptsettings"
 	"github.com/redoubtdb/redoubt/internal/base/process/tick"
 	"github.com/redoubtdb/redoubt/resp/auth"
@@ -16,6 +17,10 @@ import (
 // As in Redis, a connection outlasts the password with which it has logged in. But a node that lags, is cut off or has
 // just started may let a client in after the cluster has changed that password. Such a login must not last. So a login
 // is on trial until the node has once caught up with the leader after it, and ends if the users refuse it by then.
+//
+// Closing the connection is not enough, because the node may apply the change and later entries in one go. So a read, a
+// write and a push each ask CameTooLate themselves. A follower also holds a write back until the trial has ended, since
+// the leader does not know who sent it.
 
 // logins numbers the rounds of catching up.
 type logins struct {
@@ -31,7 +36,7 @@ func (r *Registry) NoteLogin(s *session.Session, hash string) {
 	if r.cluster == nil {
 		return
 	}
-	s.Shared.Login.Store(&session.Login{Hash: hash, Round: r.logins.begun.Load() + 1})
+	s.Shared.Login.Store(&session.Login{User: s.Account.User.Name, Hash: hash, Round: r.logins.begun.Load() + 1})
 	select {
 	case r.logins.pending <- struct{}{}:
 	default:
@@ -42,16 +47,36 @@ func (r *Registry) isOnTrial(login *session.Login) bool {
 	return login != nil && login.Round > r.logins.confirmed.Load()
 }
 
-// cameTooLate reports whether a session's login is on trial, and its user as it is now would refuse that login.
-func (r *Registry) cameTooLate(s *session.Session, u *acl.User) bool {
+// OnTrial reports whether a session's login has not been confirmed yet. Any goroutine may call it.
+func (r *Registry) OnTrial(s *session.Session) bool { return r.isOnTrial(s.Shared.Login.Load()) }
+
+// CameTooLate reports whether the users have refused a session's login during its trial. Any goroutine may call it.
+func (r *Registry) CameTooLate(s *session.Session) bool {
 	login := s.Shared.Login.Load()
-	return r.isOnTrial(login) && !u.Accepts(login.Hash)
+	if r.isOnTrial(login) {
+		if a := r.current.Load().ByName[login.User]; a == nil || !a.User.Accepts(login.Hash) {
+			login.Late.Store(true)
+		}
+	}
+	return login != nil && login.Late.Load()
+}
+
+// ConfirmWriter returns nil if a session may send a write to the leader, and otherwise the reason for refusing the write.
+// It makes one attempt to end the trial of the login, so it may wait. Any goroutine may call it.
+func (r *Registry) ConfirmWriter(ctx context.Context, s *session.Session) error {
+	switch {
+	case r.OnTrial(s) && !r.backend.Leading() && !r.ConfirmLogins(ctx) && r.OnTrial(s):
+		return command.ErrLeaderUnknown
+	case r.CameTooLate(s):
+		return command.Rejection(ErrNoAuth)
+	}
+	return nil
 }
 
 // Refresh looks a session's user up again after a change. It returns false if the session must end.
 func (r *Registry) Refresh(s *session.Session, accounts *auth.Accounts) bool {
 	a := accounts.ByName[s.Account.User.Name]
-	return a != nil && !r.cameTooLate(s, a.User) && s.Refresh(accounts)
+	return a != nil && !r.CameTooLate(s) && s.Refresh(accounts)
 }
 
 const (
@@ -117,7 +142,7 @@ func (r *Registry) PrepareChange(s *session.Session) (errText string) {
 		}
 	}
 	accounts := r.current.Load()
-	if !s.Refresh(accounts) || wasOnTrial && !s.Account.User.Accepts(login.Hash) {
+	if !r.Refresh(s, accounts) || wasOnTrial && !s.Account.User.Accepts(login.Hash) {
 		s.Quit = true
 		return ErrNoAuth
 	}

@@ -277,7 +277,7 @@ func (r *Registry) Enforce(sessions iter.Seq[*session.Session], end func(output.
 		was := s.Shared.User.Load()
 		a := now.ByName[was.Name]
 		switch {
-		case a == nil || !auth.SameUser(was, a.User) || r.cameTooLate(s, a.User):
+		case r.CameTooLate(s) || a == nil || !auth.SameUser(was, a.User):
 			end(s.Subs.Client)
 		case a.User != was:
 			s.Shared.User.CompareAndSwap(was, a.User)
