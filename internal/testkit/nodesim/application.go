@@ -108,7 +108,7 @@ func (w *world) sendJob(m *machine, c *respclient.Conn, round int, history, numb
 	if round%2 == 0 {
 		return c.Do(script...)
 	}
-	web := httpcall.Client{Addr: m.httpAPIAddr(), Token: "any", Timeout: patience, Dial: w.outside.Dial}
+	web := httpcall.Client{Addr: m.httpAPIAddr(), Token: w.login().token(), Timeout: patience, Dial: w.outside.Dial}
 	defer web.Close()
 	switch (round/2 + m.number) % 3 {
 	case 0:
@@ -153,7 +153,7 @@ func (w *world) checkWorkerError(m *machine, n *cluster.Node, text string) {
 	w.mu.Lock()
 	sharded := slices.ContainsFunc(w.machines, func(other *machine) bool { return other.shard != m.shard })
 	w.mu.Unlock()
-	lockedOut := strings.HasPrefix(text, "NOAUTH") // The workers know no password.
+	lockedOut := strings.HasPrefix(text, "NOAUTH") && w.login() == login{}
 	servesAtAll := !sharded && !lockedOut && n.Machine().Slots() == nil && !n.Self().Witness
 	if servesAtAll && !strings.HasPrefix(text, "LOADING") {
 		w.violatef("a worker dies: BLPOP at %s gets %q", m, text)

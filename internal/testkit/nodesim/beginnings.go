@@ -42,6 +42,9 @@ var beginnings = []beginning{
 	{name: "single-apart", build: func(w *world) { w.beginSingle(true) }, special: true},
 	{name: "trio", build: func(w *world) { w.beginTrio(false) }, special: true},
 	{name: "trio-apart", build: func(w *world) { w.beginTrio(true) }, special: true},
+	{name: "replicas", build: (*world).beginReplicas, special: true},
+	{name: "level-18", build: func(w *world) { w.beginAtLevel18(false) }, special: true},
+	{name: "level-18-kept", build: func(w *world) { w.beginAtLevel18(true) }, special: true},
 }
 
 // The moves that follow an advice need a known world, so that its promise can be checked. They have these beginnings.

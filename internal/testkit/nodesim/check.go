@@ -30,8 +30,10 @@ type ledger struct {
 	excused keySet
 	// epoch grows whenever an excuse begins or ends, and when the operator destroys the last copy of a write.
 	epoch int
-	// tuning is nil unless the scenario may keep its settings. The field is set before the first node starts.
+	// tuning is nil unless the scenario changes settings, and guard unless it changes passwords. Both fields are set
+	// before the first node starts.
 	tuning *tuning
+	guard  *guard
 }
 
 func newLedger() ledger {
@@ -231,6 +233,7 @@ func (w *world) checkOutcome() {
 	w.checkOneCluster()
 	w.checkWrites()
 	w.checkSettings()
+	w.checkPasswords()
 }
 
 // checkOneCluster requires that the cluster that a recovery has replaced is gone, once the operator has done all that

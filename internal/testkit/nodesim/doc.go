@@ -17,8 +17,10 @@
 // The moves that clone a machine or leave a node outside its cluster (moves_clones.go, moves_joins.go) end with the
 // advice of that node. advice.go says what the operator does for each state, and how the node must then end.
 //
-// Half of the soak's clusters keep their settings in the log. A client then changes those through all moves
-// (settings.go), and so does the operator (moves_settings.go). settings_check.go judges what the nodes show.
+// In most of the soak's scenarios a client changes settings through all moves (settings.go), and so does the operator
+// (moves_settings.go). settings_check.go judges what the nodes show. In a third they also change the password and the
+// users (passwords.go, moves_passwords.go), while intruders try the replaced passwords, and none (intruders.go).
+// moves_upgrade.go has clusters in which all of these still belong to single nodes.
 //
 // A Lab (lab.go) has the same machines without a scenario, for tests of replies and of the command line.
 //

@@ -16,6 +16,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/redoubtdb/redoubt/cluster"
+	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/internal/app/node/life"
 	"github.com/redoubtdb/redoubt/internal/app/node/server"
 	"github.com/redoubtdb/redoubt/internal/base/files/objstore"
@@ -41,6 +42,8 @@ type machine struct {
 	restartFlags []string
 	// edit is the one that the operator has last made in its file or flags, or nil.
 	edit *edit
+	// levelMax is that of server.Simulation. It stands in for the last release.
+	levelMax fsm.Level
 
 	earlier   []*volume // copies of its volume, oldest first
 	unmounted []*volume // volumes that the operator has replaced by mistake
@@ -186,7 +189,7 @@ func (w *world) superviseLocked(m *machine) {
 		Network: p.host, Logger: slog.New(&processLog{w: w, m: m, p: p}), Signals: p.signals,
 		SegmentBytes: segmentBytes, OnStarted: p.noteStart,
 		WrapLog:   func(s raft.LogStore) raft.LogStore { return watchedLog{s, w, m, p} },
-		DiskSpace: m.diskSpace, BeforeApply: p.beforeApply,
+		DiskSpace: m.diskSpace, BeforeApply: p.beforeApply, LevelMax: m.levelMax,
 	}
 	w.running.Go(func() {
 		err := sim.Run(args)

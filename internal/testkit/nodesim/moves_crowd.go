@@ -35,7 +35,7 @@ func (w *world) crowd(m *machine) {
 
 // runCrowdMember counts. In between, every other member waits for a job that never comes.
 func (a *proxied) runCrowdMember(ctx context.Context, number int) {
-	c := &proxiedConn{proxy: &a.proxy}
+	c := a.newConn()
 	defer c.close()
 	history := a.history()
 	commands := [][]string{{"INCR", fmt.Sprint("p:crowd:", time.Now().UnixNano(), ":", number)}}

@@ -84,7 +84,24 @@ func (w *world) bootstrapDenied(m *machine) {
 	w.followAdvice(added, life.Denied)
 	w.dismissForeign()
 	w.set("requirepass", "", m)
+	w.removePassword(m)
+}
+
+// removePassword lets the clients in again. A deleted line would not, because the cluster has taken the password.
+func (w *world) removePassword(m *machine) {
+	admin := w.admin(m)
+	admin.Options.Password = password
+	w.await(serviceLimit, func() bool {
+		_, err := admin.Do(w.ctx, m.respAddr(), "CONFIG", "SET", "requirepass", "")
+		w.notef("the password is removed at %s: %v", m, err)
+		return err == nil || !w.asksForPassword(m)
+	})
 	w.restart(m)
+}
+
+func (w *world) asksForPassword(m *machine) bool {
+	_, err := w.admin(m).Do(w.ctx, m.respAddr(), "PING")
+	return err != nil
 }
 
 // bootstrapCalled starts a member without its volume, with bootstrap and without join.

@@ -179,7 +179,7 @@ func (a *proxied) drawGang(prefix string) (gang []*errand) {
 	pageSizes := []int{3000, 30_000, 300_000, 300_000, 300_000, 300_000, 300_000}
 	jobSizes := []int{10, 10, 10, 10, 2000, 2000, 10_000, 10_000, 10_000, 100_000}
 	for i := range gangSize {
-		e := &errand{conn: &proxiedConn{proxy: &a.proxy}, queue: fmt.Sprint(prefix, i)}
+		e := &errand{conn: a.newConn(), queue: fmt.Sprint(prefix, i)}
 		e.shape = errandShape(random.IntN(int(errandShapes)))
 		e.pageBytes = pageSizes[random.IntN(len(pageSizes))]
 		e.page = fmt.Sprint(prefix, "page:", e.pageBytes)

@@ -19,7 +19,7 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/text/terminal"
 )
 
-// The moves of this file change the settings that a cluster keeps. Each turns the keeping on first, if it is off.
+// The moves of this file change the settings that a cluster keeps.
 
 // settingsMove begins their names.
 const settingsMove = "settings-"
@@ -32,15 +32,20 @@ func (w *world) editFileLocked(m *machine, remove []string, pairs ...string) {
 	text, _ := os.ReadFile(w.configPath(m)) // It may not exist yet.
 	var edited []byte
 	for line := range strings.Lines(string(text)) {
-		if name, _, _ := strings.Cut(line, " "); config.IsKeepable(name) && !slices.Contains(remove, name) {
+		if name, _, _ := strings.Cut(line, " "); isKept(name) && !slices.Contains(remove, name) {
 			edited = append(edited, line...)
 		}
 	}
 	for pair := range slices.Chunk(pairs, 2) {
 		edited = fmt.Appendln(edited, pair[0], pair[1])
 	}
+	if w.ledger.guard != nil {
+		edited = fmt.Appendln(edited, staffLine)
+	}
 	w.must(os.WriteFile(w.configPath(m), edited, 0o600))
 }
+
+func isKept(name string) bool { return config.IsKeepable(name) || name == keptsettings.Password }
 
 // tuningFlagsLocked must be called at each start of a machine. It returns the flags that a scenario with settings adds.
 func (w *world) tuningFlagsLocked(m *machine) []string {
@@ -51,10 +56,8 @@ func (w *world) tuningFlagsLocked(m *machine) []string {
 		m.edit.started[editedNode{m, m.settings["node-id"]}] = time.Now()
 	}
 	w.editFileLocked(m, nil)
-	return []string{"--config=" + w.configPath(m), "--initial-keep-settings=" + yesOrNo(w.ledger.tuning.fromFounding)}
+	return []string{"--config=" + w.configPath(m)}
 }
-
-func yesOrNo(b bool) string { return map[bool]string{true: "yes", false: "no"}[b] }
 
 // editedNames are the settings that the operator writes into files and flags.
 var editedNames = append(operatorsGroup[:], keptsettings.EvictKeys)
@@ -74,36 +77,13 @@ func (w *world) configure(m *machine, e *edit, asFlags bool, pairs ...string) {
 	}
 }
 
-// choose runs "redoubt cluster config keep" until it succeeds, or for some seconds.
-func (w *world) choose(s *shard, keep bool) (err error) {
-	w.await(2*restartDelay, func() bool {
-		err = errors.New("nobody leads")
-		if lead := w.leader(s); lead != nil {
-			_, err = clusterconfig.Keep(w.ctx, w.admin(lead), keep)
-		}
-		return err == nil
-	})
-	w.notef("keep %s: %v", yesOrNo(keep), err)
-	return err
-}
-
-// ensureKept reports whether the settings are kept, after it has tried to turn that on.
-func (w *world) ensureKept(s *shard) bool {
-	if lead := w.leader(s); lead != nil && keeps(w.inspect(lead)) {
-		return true
-	}
-	err := w.choose(s, true)
-	if err != nil && w.undisturbed && s.main[0].settings["auto-finalize-upgrade"] != "no" {
-		w.violatef("keep yes fails: %v", err)
-	}
-	return err == nil
-}
-
-// ifKept makes a move that needs kept settings.
+// ifKept makes a move that needs kept settings. A cluster has none until its upgrade is final.
 func ifKept(act func(*world, *machine)) func(*world, *machine) {
 	return func(w *world, m *machine) {
-		if w.ensureKept(m.shard) {
+		if w.await(2*restartDelay, func() bool { return w.areKeeping(m.shard) }) {
 			act(w, m)
+		} else if w.undisturbed && m.settings["auto-finalize-upgrade"] != "no" {
+			w.violatef("settings not kept: the shard of %s has not agreed on all of them", m)
 		}
 	}
 }
@@ -159,7 +139,7 @@ func (w *world) setByTool(m *machine) {
 }
 
 // beginEdit returns nil if the shard has no leader.
-func (w *world) beginEdit(s *shard) *change {
+func (w *world) beginEdit(s *shard, g group) *change {
 	var n *cluster.Node
 	if lead := w.leader(s); lead != nil {
 		n = w.nodeOf(lead)
@@ -173,7 +153,7 @@ func (w *world) beginEdit(s *shard) *change {
 			e.votersMin++
 		}
 	}
-	c := w.beginChange(operatorsGroup, s)[0]
+	c := w.beginChange(g, s)[0]
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	c.edit = e
@@ -195,11 +175,14 @@ type rollout struct {
 	interrupted bool // a CONFIG SET follows the first or the second machine
 }
 
-func (o rollout) make(w *world, m *machine) {
+func (o rollout) make(w *world, m *machine) { o.run(w, m) }
+
+// run reports whether a node has shown the edit.
+func (o rollout) run(w *world, m *machine) bool {
 	s := m.shard
-	c := w.beginEdit(s)
+	c := w.beginEdit(s, operatorsGroup)
 	if c == nil {
-		return
+		return false
 	}
 	machines := append([]*machine{m}, without(w.machinesOn(s), m)...)
 	if o.minority {
@@ -218,16 +201,51 @@ func (o rollout) make(w *world, m *machine) {
 	if w.undisturbed && o == (rollout{}) && !c.shown {
 		w.violatef("an edit is ignored: all nodes have started with %s", c)
 	}
+	return c.shown
 }
 
-// noteWaiting records that a CONFIG SET must cancel an edit from now on. The log cannot close the edit for a node of
-// which it has no report.
+// deletion rolls out an edit, and then deletes its lines. That brings the defaults back, unless CONFIG SET has come
+// between the two.
+type deletion struct{ afterSet bool }
+
+func (o deletion) make(w *world, m *machine) {
+	if !(rollout{}).run(w, m) {
+		return
+	}
+	if lead := w.leader(m.shard); o.afterSet && (lead == nil || !w.setAt(lead, lead.respAddr(), operatorsGroup)) {
+		return
+	}
+	c := w.beginEdit(m.shard, operatorsGroup)
+	if c == nil {
+		return
+	}
+	w.stopTheWorld(func() {
+		// A recovery may lose the CONFIG SET, and then the deletion counts.
+		if c.serial = 0; o.afterSet && w.undisturbed {
+			c.refusal = "the deleted lines have not set the values"
+		}
+	})
+	for _, next := range w.machinesOn(m.shard) {
+		w.restartWith(next, c.edit, false)
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.undisturbed && !o.afterSet && !c.shown {
+		w.violatef("a deletion is ignored: no node has the lines any more, but their values stay")
+	}
+}
+
+// noteWaiting records that a CONFIG SET must overrule an edit from now on.
 func (w *world) noteWaiting(c *change, view *keptsettings.View) {
-	isEdit := func(e keptsettings.Edit) bool { return serialIn(e.Value.Text) == c.serial }
-	if keeps(view) && slices.ContainsFunc(view.State.Waiting, isEdit) && len(view.State.Reports) == len(w.machinesOn(c.shard)) {
-		w.mu.Lock()
-		defer w.mu.Unlock()
-		c.edit.waited = time.Now()
+	if !keeps(view) {
+		return
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, r := range view.State.Reports {
+		if serialIn(r.Configured(c.group[0]).Text) == c.serial {
+			c.edit.waited = time.Now()
+		}
 	}
 }
 
@@ -249,41 +267,6 @@ func (w *world) rewriteThenSet(m *machine) {
 	}
 }
 
-// releaseAndKeep turns the keeping off and on again, with a restart in between. No value may change by that.
-func (w *world) releaseAndKeep(m *machine) {
-	defer w.holdTuner()()
-	w.setAt(m, m.respAddr(), operatorsGroup)
-	if w.choose(m.shard, false) == nil && w.undisturbed && m.settings["witness"] != "yes" {
-		w.violatef("keep no changes values: it has succeeded although no file has the kept ones")
-	}
-	for _, s := range w.shards {
-		for _, each := range w.machinesOn(s) {
-			if each.settings[keptsettings.MaxMemory] != "" { // The flags would hide what CONFIG REWRITE writes.
-				w.restartWith(each, nil, false)
-			}
-		}
-		w.rewriteFiles(w.machinesOn(s))
-	}
-	w.noteReleased(time.Now().Add(time.Hour))
-	before := w.valuesOfLeader(m.shard)
-	if err := w.choose(m.shard, false); err != nil && w.undisturbed {
-		w.violatef("keep no fails: %v", err)
-	}
-	w.restart(m)
-	w.settle()
-	kept := w.ensureKept(m.shard)
-	w.noteReleased(time.Now())
-	if after := w.valuesOfLeader(m.shard); kept && before != nil && after != nil && !maps.Equal(before, after) {
-		w.violatef("a choice changes values: %v have become %v", before, after)
-	}
-}
-
-func (w *world) noteReleased(until time.Time) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.ledger.tuning.released = until
-}
-
 // harmfulRule gives a node a limit below the data, and a rule that would evict the clients' keys. The node then leads,
 // also just after all nodes have restarted.
 type harmfulRule struct {
@@ -292,10 +275,10 @@ type harmfulRule struct {
 
 func (o harmfulRule) make(w *world, m *machine) {
 	s := m.shard
-	if !w.settle() || !w.ensureKept(s) || w.historyOf(s) == "" || !slices.Contains(w.machinesOn(s), m) {
+	if !w.settle() || !w.areKeeping(s) || w.historyOf(s) == "" || !slices.Contains(w.machinesOn(s), m) {
 		return
 	}
-	c := w.beginEdit(s)
+	c := w.beginEdit(s, operatorsGroup)
 	if c == nil || c.edit.votersMin < 3 {
 		return
 	}

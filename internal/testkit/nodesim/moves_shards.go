@@ -118,7 +118,7 @@ func (a *proxied) keepBusy(seed uint64) (stop func()) {
 // runTeller counts in several slots, without a pause while some are moving. So a release often meets one of its
 // batches between the server's checks and the log, where no write may overtake the one that is refused.
 func (a *proxied) runTeller(ctx context.Context, id int) {
-	c := &proxiedConn{proxy: &a.proxy}
+	c := a.newConn()
 	defer c.close()
 	busy := counterKey(a.history())
 	pipeline := [][]string{{"INCR", fmt.Sprint(busy, id)}, {"INCR", fmt.Sprint("{b}", id)}, {"INCR", fmt.Sprint("{a}", id)}}
@@ -151,7 +151,7 @@ func (w *world) slotsMove() bool {
 
 // runLibrarian fills a database of its own, lists it in all ways, and flushes it.
 func (a *proxied) runLibrarian(ctx context.Context) {
-	c := &proxiedConn{proxy: &a.proxy}
+	c := a.newConn()
 	defer c.close()
 	do := func(args ...string) respclient.Value {
 		reply := c.exchange([][]string{{"SELECT", "1"}, args}, func() {})[1]

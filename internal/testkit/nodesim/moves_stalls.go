@@ -73,10 +73,14 @@ func (w *world) readSlowly(m *machine) {
 		return
 	}
 	defer nc.Close()
+	c, err := w.login().at(respclient.NewConn(nc), nil)
+	if err != nil {
+		return
+	}
 	w.board.mu.Lock()
 	nc.(*conn).window = 1
 	w.board.mu.Unlock()
-	c, padding := respclient.NewConn(nc), strings.Repeat("x", 16<<10)
+	padding := strings.Repeat("x", 16<<10)
 	for i := range rounds {
 		_ = c.Send("SET", "slow", strconv.Itoa(i)) // A failure shows in the replies.
 		_ = c.Send("ECHO", strconv.Itoa(i)+padding)

@@ -145,7 +145,7 @@ func TestFaultsFound(t *testing.T) {
 		"an old copy announces its closed peer port":        "tutorial/true/put-back-in-outage:first/false/0/false/649235/45",
 		"a master without its data is never called":         "tutorial/false/miss:first/false/0/false/1/1",
 		"Raft panics at a damaged entry that it must apply": "chart/false/damage-needed-entry:first/false/4/false/537335/1",
-		"a founder's report of its settings is a write":     "trio/true/drop-join:first/false/0/false/80942/45/kept",
+		"a founder's report of its settings is a write":     "trio/true/drop-join:first/false/0/false/80942/45/tuned",
 		"a member that is catching up prevents a recovery":  "package/false/recover-cut-off-again:first/false/8/true/665586/8",
 		"a log of two histories passes for the cluster's":   "upgrading/false/put-back-in-outage:first,put-back-oldest:first/true/0/false/858787/8",
 	} {

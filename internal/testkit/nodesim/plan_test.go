@@ -49,7 +49,9 @@ func (p plan) scenario(b beginning, moves ...string) Scenario {
 		Seed: random.Uint64N(1e6),
 		// The pause is that of a script, of a quick person, or longer than the product's timeouts.
 		PauseSeconds: []int{1, 8, 45}[random.IntN(3)],
-		Kept:         random.IntN(2) == 0,
+		Tuned:        random.IntN(2) == 0,
+		// The moves of the special beginnings have passwords of their own, or begin new clusters.
+		Guarded: random.IntN(3) == 0 && !b.special,
 	}
 }
 

@@ -39,7 +39,7 @@ type cacher struct {
 }
 
 func (a *proxied) runCacher(random *rand.Rand) {
-	c := &cacher{a: a, random: random, writer: &proxiedConn{proxy: &a.proxy}}
+	c := &cacher{a: a, random: random, writer: a.newConn()}
 	c.cached, c.written = map[string]int64{}, map[string]int64{}
 	defer c.writer.close()
 	defer c.close()
@@ -60,7 +60,7 @@ func cachedKey(history string, number int) string {
 
 // connect chooses a mode of tracking.
 func (c *cacher) connect() bool {
-	conn, err := c.a.w.outside.dialProxy()
+	conn, err := c.a.w.login().at(c.a.w.outside.dialProxy())
 	if err != nil {
 		return false
 	}

@@ -16,7 +16,7 @@ import (
 
 // runReader must see each count that the clerk has seen.
 func (a *proxied) runReader() {
-	c := &proxiedConn{proxy: &a.proxy}
+	c := a.newConn()
 	defer c.close()
 	for tick.Wait(a.w.ctx, clerkPeriod/2) {
 		history := a.history()
@@ -110,7 +110,7 @@ func (a *proxied) useRegister() (stop func()) {
 		})
 	}
 	clients.Go(func() {
-		c := &proxiedConn{proxy: &a.proxy}
+		c := a.newConn()
 		defer c.close()
 		repeat(func(history, key string) {
 			call := w.history.Begin()
@@ -120,7 +120,7 @@ func (a *proxied) useRegister() (stop func()) {
 		})
 	})
 	clients.Go(func() {
-		c := &proxiedConn{proxy: &a.proxy}
+		c := a.newConn()
 		defer c.close()
 		repeat(func(history, key string) { contend(c.do, 0, &queues[len(machines)], history, key) })
 	})

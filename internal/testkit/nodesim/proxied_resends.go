@@ -47,7 +47,7 @@ type resender struct {
 }
 
 func (a *proxied) runResender(random *rand.Rand) {
-	r := &resender{a: a, conn: &proxiedConn{library: a.w.outside}, random: random}
+	r := &resender{a: a, conn: &proxiedConn{library: a.w.outside, login: a.w.login()}, random: random}
 	defer r.conn.close()
 	for number := 0; a.awaitTurn(resendPeriod); number++ {
 		if history := a.history(); history != "" && a.proxy.Load().Protected() {

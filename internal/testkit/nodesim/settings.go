@@ -16,16 +16,16 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/process/tick"
 )
 
-// While a cluster keeps its settings (docs/adr/0093), a client called the tuner reads them at one node after the other,
-// and changes two of them with CONFIG SET. The operator changes two others (moves_settings.go). Each change has a
+// A cluster keeps its settings in its log (docs/adr/0093). A client called the tuner reads them at one node after the
+// other, and changes two of them with CONFIG SET. The operator changes two others (moves_settings.go). Each change has a
 // serial number, which is part of its values. So each read names the change that it shows, and settings_check.go judges
-// whether the node may still show that change.
+// whether the node may still show that change. The deletion of the lines is a change with the serial 0.
 
 // group is two settings that always change together.
 type group [2]string
 
 var (
-	tunersGroup    = group{keptsettings.LFUFactor, keptsettings.LFUDecay}
+	tunersGroup    = group{keptsettings.LFUFactor, "min-replicas-max-lag"}
 	operatorsGroup = group{keptsettings.MaxMemory, keptsettings.Samples}
 )
 
@@ -60,20 +60,14 @@ func serialIn(value string) int {
 
 // tuning is what the tuner and the operator have done to the settings. world.mu guards it.
 type tuning struct {
-	// fromFounding gives all machines initial-keep-settings.
-	fromFounding bool
 	// busy is held during a round of the tuner, and by whoever needs the tuner to rest.
 	busy    chan struct{}
 	serials int
 	changes []*change
-	// released is the last moment at which the operator may have had the keeping turned off.
-	released time.Time
-	reads    int
+	reads   int
 }
 
-func newTuning(fromFounding bool) *tuning {
-	return &tuning{fromFounding: fromFounding, busy: make(chan struct{}, 1)}
-}
+func newTuning() *tuning { return &tuning{busy: make(chan struct{}, 1)} }
 
 // holdTuner waits for the tuner's round to end, and keeps the next one from beginning until resume is called.
 func (w *world) holdTuner() (resume func()) {
@@ -147,6 +141,8 @@ func (w *world) runTuner(random *rand.Rand, shards []*shard, a *proxied) {
 		}
 		m, resume := on[random.IntN(len(on))], w.holdTuner()
 		switch way := random.IntN(4); {
+		case w.ledger.guard != nil && random.IntN(3) == 0:
+			w.changeAccess(m, a, shards, random)
 		case way == 0:
 			w.inspect(m)
 		case way == 1 && a != nil:
@@ -161,19 +157,12 @@ func (w *world) runTuner(random *rand.Rand, shards []*shard, a *proxied) {
 // setAt sends CONFIG SET to a port of a machine, and reports whether that was acknowledged. It looks at the settings
 // first, because the change would hide that an earlier one was lost.
 func (w *world) setAt(m *machine, addr string, g group) bool {
-	n := w.nodeOf(m)
 	w.inspect(m)
-	if n == nil || n.Machine().KeptSettings() == nil {
-		return false // CONFIG SET might change this node alone.
-	}
-	c, answers := w.dialAt(m, addr)
+	c := w.dialKeeper(m, addr)
 	if c == nil {
 		return false
 	}
 	defer c.Close()
-	if answers != n {
-		return false
-	}
 	parts := w.beginChange(g, m.shard)
 	reply, err := c.Do(append([]string{"CONFIG", "SET"}, g.pairs(parts[0].serial)...)...)
 	w.notef("%s at %s: %s %v", parts[0], addr, reply.Str, err)
@@ -181,14 +170,23 @@ func (w *world) setAt(m *machine, addr string, g group) bool {
 	return err == nil && !reply.IsError()
 }
 
+// dialKeeper returns nil unless the node knows that its cluster keeps the settings. CONFIG SET might change any other
+// node alone.
+func (w *world) dialKeeper(m *machine, addr string) *respclient.Conn {
+	c, n := w.dialAt(m, addr)
+	if c != nil && !keeps(&keptsettings.View{State: n.Machine().KeptSettings()}) {
+		_ = c.Close()
+		return nil
+	}
+	return c
+}
+
 // setThroughProxy is setAt for all shards.
 func (w *world) setThroughProxy(a *proxied, g group, shards []*shard) bool {
-	for _, s := range shards {
-		if lead := w.leader(s); lead == nil || !keeps(w.inspect(lead)) {
-			return false
-		}
+	if !w.areKeeping(shards...) {
+		return false
 	}
-	c := &proxiedConn{proxy: &a.proxy}
+	c := a.newConn()
 	defer c.close()
 	parts := w.beginChange(g, shards...)
 	reply := c.exchange([][]string{append([]string{"CONFIG", "SET"}, g.pairs(parts[0].serial)...)}, func() {})[0]
@@ -197,7 +195,18 @@ func (w *world) setThroughProxy(a *proxied, g group, shards []*shard) bool {
 	return !reply.IsError()
 }
 
-func keeps(view *keptsettings.View) bool { return view != nil && view.State != nil }
+// keeps reports whether a view is of a cluster whose upgrade is final, and whose members have agreed on all values.
+func keeps(view *keptsettings.View) bool {
+	return view != nil && view.State != nil && view.State.Always && len(view.State.Values) == len(keptsettings.All)
+}
+
+// areKeeping reports whether each of the shards has a leader that keeps its settings.
+func (w *world) areKeeping(shards ...*shard) bool {
+	return !slices.ContainsFunc(shards, func(s *shard) bool {
+		lead := w.leader(s)
+		return lead == nil || !keeps(w.inspect(lead))
+	})
+}
 
 // inspect reads and judges the settings of a machine's node. It returns nil unless the node claims to be up to date.
 func (w *world) inspect(m *machine) *keptsettings.View {
@@ -217,7 +226,7 @@ func (w *world) readSettings(m *machine) (*keptsettings.View, map[string]string)
 	if err != nil || view == nil || view.Behind || r.history == "" {
 		return nil, nil
 	}
-	r.kept = view.State != nil
+	r.kept = keeps(view)
 	if r.values = keepableValues(c); r.values == nil || w.nodeOf(m) != n || w.historyAt(m, n) != r.history {
 		return nil, nil
 	}
@@ -226,6 +235,7 @@ func (w *world) readSettings(m *machine) (*keptsettings.View, map[string]string)
 	if r.kept {
 		w.checkNoEviction(m, c)
 		w.checkOrigins(m, view.State)
+		w.notePassword(r, view.State)
 	}
 	return view, r.values
 }
@@ -257,7 +267,7 @@ func (w *world) checkOrigins(m *machine, state *keptsettings.State) {
 	defer w.mu.Unlock()
 	for name, origin := range state.Origins {
 		isEdit := func(c *change) bool { return c.edit != nil && c.serial == serialIn(state.Values[name].Text) }
-		if w.undisturbed && origin.Op == keptsettings.OpEdit && !slices.ContainsFunc(w.ledger.tuning.changes, isEdit) {
+		if w.undisturbed && name != keptsettings.Password && origin.Op == keptsettings.OpEdit && !slices.ContainsFunc(w.ledger.tuning.changes, isEdit) {
 			w.violatef("an edit that nobody has made: %s has %s from %s", m, name, origin.By)
 		}
 	}

@@ -41,7 +41,7 @@ type edit struct {
 	clusterID string
 	index     uint64
 	votersMin int
-	// waited is when the log was seen to have the edit waiting, and the reports of all nodes. It may be zero.
+	// waited is when the log was seen to have a report of the edit. It may be zero.
 	waited time.Time
 }
 
@@ -116,7 +116,7 @@ func (w *world) owed(r reading, g group) *change {
 	var candidates []change
 	w.mu.Lock()
 	for _, c := range w.ledger.tuning.changes {
-		isKnown := !c.inEffect.IsZero() && c.inEffect.Before(r.asked) && c.inEffect.After(w.ledger.tuning.released)
+		isKnown := !c.inEffect.IsZero() && c.inEffect.Before(r.asked)
 		if c.shard == r.machine.shard && c.group == g && isKnown {
 			candidates = append(candidates, *c)
 		}
@@ -145,7 +145,7 @@ func (w *world) judge(r reading) {
 		w.ledger.tuning.reads++
 		if r.kept {
 			w.judgeLocked(r, g, owed)
-		} else if owed != nil && owed.inEffect.After(w.ledger.tuning.released) {
+		} else if owed != nil {
 			w.violatef("settings no longer kept: %s keeps none after %s", r.machine, owed)
 		}
 		w.mu.Unlock()
@@ -160,7 +160,8 @@ func (w *world) judgeLocked(r reading, g group, owed *change) {
 	}
 	var shown *change
 	for _, c := range w.ledger.tuning.changes {
-		if c.shard == r.machine.shard && c.group == g && c.serial == serial {
+		// The defaults may also be those of the beginning.
+		if c.shard == r.machine.shard && c.group == g && c.serial == serial && (serial != 0 || c.edit.hasMajority(c.sent, r.clusterID)) {
 			shown = c
 		}
 	}

@@ -12,9 +12,10 @@ import (
 func TestSettingsThroughFaults(t *testing.T) {
 	for _, text := range []string{
 		"chart/true/settings-edit-interrupted:follower/false/0/false/2/1",
-		"chart/false/settings-harmful-newcomer:first/false/0/false/1/1/kept",
-		"grown/true/settings-rewrite:first/false/0/false/1/1/kept",
-		"grown/true/settings-set:follower,recover:follower/false/0/false/1/1/kept",
+		"chart/false/settings-harmful-newcomer:first/false/0/false/1/1/tuned",
+		"grown/true/settings-rewrite:first/false/0/false/1/1/tuned",
+		"chart/false/settings-delete:first/false/0/false/1/1",
+		"grown/true/settings-set:follower,recover:follower/false/0/false/1/1/tuned",
 	} {
 		t.Run(text, func(t *testing.T) {
 			t.Parallel()
@@ -41,7 +42,7 @@ func TestFollowerWithoutEntriesIsBehind(t *testing.T) {
 		}
 	}})
 	defer func() { moves = moves[:len(moves)-1] }()
-	newTally(t).run(Scenario{Beginning: "chart", Moves: []string{"ask-stuck-follower:follower"}, Kept: true, Brief: true})
+	newTally(t).run(Scenario{Beginning: "chart", Moves: []string{"ask-stuck-follower:follower"}, Tuned: true, Brief: true})
 }
 
 // The operator changes the settings behind the back of the checks.
@@ -61,7 +62,7 @@ func TestChecksNoticeSabotagedSettings(t *testing.T) {
 				}
 			}})
 			defer func() { moves = moves[:len(moves)-1] }()
-			r := Scenario{Beginning: "chart", Moves: []string{"sabotage:first"}, Kept: true, Brief: true}.Run(t)
+			r := Scenario{Beginning: "chart", Moves: []string{"sabotage:first"}, Tuned: true, Brief: true}.Run(t)
 			testenv.Contains(t, strings.Join(r.Violations, "\n"), violation)
 		})
 	}

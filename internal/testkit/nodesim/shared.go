@@ -117,7 +117,7 @@ func (s *sharing) awaitBurst(ctx context.Context) bool {
 
 func (s *sharing) dialProxy(c *sharedClient) {
 	if c.conn == nil {
-		c.conn, _ = connectTo(s.proxied.proxy.Load()) // The next burst tries again.
+		c.conn, _ = s.proxied.newConn().connect() // The next burst tries again.
 	}
 }
 
@@ -185,7 +185,7 @@ func (s *sharing) check(trial *sharedconn.Trial, history string) {
 }
 
 func (s *sharing) checkOnce(trial *sharedconn.Trial) (violations []string, err error) {
-	conn, err := connectTo(s.proxied.proxy.Load())
+	conn, err := s.proxied.newConn().connect()
 	if err != nil {
 		return nil, err
 	}

@@ -137,6 +137,9 @@ func (w *world) addMachine(s *shard, settings ...string) *machine {
 	if m.apart {
 		m.settings["masterauth"] = "shared"
 	}
+	if w.ledger.guard != nil {
+		w.guardLocked(m)
+	}
 	if w.hasSnapshot {
 		m.settings["trailing-logs"] = "4"
 	}
@@ -153,7 +156,7 @@ func (w *world) addMachine(s *shard, settings ...string) *machine {
 }
 
 func (w *world) admin(m *machine) *clusterclient.Admin {
-	return &clusterclient.Admin{Addr: m.respAddr(), Options: clusterclient.Options{Network: w.outside}}
+	return &clusterclient.Admin{Addr: m.respAddr(), Options: w.login().options(w.outside)}
 }
 
 const pollPeriod = 250 * time.Millisecond

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/redoubtdb/redoubt/cluster"
+	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/app/node/life"
 	"github.com/redoubtdb/redoubt/internal/app/node/ownaddr"
@@ -31,6 +32,8 @@ type Simulation struct {
 	DiskSpace func() (free, total uint64)
 	// BeforeApply is called before the node applies entries, and holds no lock. It may block.
 	BeforeApply func()
+	// LevelMax, unless it is 0, keeps the node from beginning a cluster above that level, and from raising one.
+	LevelMax fsm.Level
 	// OnStarted is called once the node serves clients. Any goroutine may call verdict.
 	OnStarted func(n *cluster.Node, verdict func() life.Verdict)
 }
@@ -41,6 +44,14 @@ func (sim Simulation) storage(dir storageAdapter) cluster.Storage {
 		return dir
 	}
 	return simulatedStorage{dir, sim}
+}
+
+// levelMax returns cluster.Directory.LevelMax. Outside of simulations that is own.
+func (sim Simulation) levelMax(own func() fsm.Level) func() fsm.Level {
+	if sim.LevelMax == 0 {
+		return own
+	}
+	return func() fsm.Level { return sim.LevelMax }
 }
 
 // isLocal reports whether an address is this machine's. A simulation must not depend on the real machine's addresses.

@@ -362,7 +362,7 @@ func (s *server) nodeConfig(book *cluster.AddressBook) cluster.Config {
 		Eviction: fsm.EvictionOf(fsm.Eviction{}, s.cfg.Own()),
 		Directory: cluster.Directory{
 			ServerID: s.dir.Identity().ServerID, AwaitsOthers: s.member.AwaitsOthers,
-			Held: s.member.Held, Explain: s.explain, LevelMax: s.member.LevelMax, FoundingSettings: s.foundingSettings,
+			Held: s.member.Held, Explain: s.explain, LevelMax: s.sim.levelMax(s.member.LevelMax), FoundingSettings: s.foundingSettings,
 			Kept: s.member.Kept, Loading: s.warmUp.loading.Load, Indexing: s.indexing, Misplaced: s.dir.Misplaced,
 		},
 		NotSuccessor: s.dir.Identity().NotSuccessor, SaveNotSuccessor: s.dir.SetNotSuccessor,
