@@ -23,7 +23,7 @@ const (
 	modeProxy      = "proxy"
 	modeZones      = "zones"
 	modeGuide      = "guide"
-	modeKept       = "kept"
+	modeTuned      = "tuned"
 )
 
 var modes = []mode{
@@ -31,14 +31,14 @@ var modes = []mode{
 	{name: modeFollowers, flags: []string{"--follower-read-consistency", "linearizable"}},
 	{name: modeStandalone},         // Some clients use the standalone port, whose flag differs from node to node.
 	{name: modeProxy},              // Some clients use "redoubt proxy".
-	{name: modeGuide, drawn: true}, // TLS, a password and an ACL user; see fault.Options.Secured.
+	{name: modeGuide, drawn: true}, // TLS, users and a changing password; see locksmith and fault.Options.Secured.
 	{name: "lease", flags: []string{"--read-consistency", "lease"}, drawn: true},
 	{name: modeZones, flags: []string{"--leader-zones", "a,b"}, drawn: true},
 	{name: "small-entries", drawn: true, flags: []string{
 		"--raft-max-entry-bytes", strconv.Itoa(workload.SmallEntryBytes), "--batch-entry-bytes", strconv.Itoa(workload.SmallEntryBytes / 2),
 	}},
 	{name: "retention", flags: []string{"--archive-retention", "30s"}, drawn: true},
-	{name: modeKept, drawn: true}, // The log keeps the settings; see tuner and fault.Options.KeepsSettings.
+	{name: modeTuned, drawn: true}, // The settings keep changing; see tuner and fault.Options.Tuned.
 }
 
 // drawModes returns the modes of a seed. Any 64 seeds in a row have all combinations.
@@ -96,4 +96,4 @@ func (o *options) proxied() bool { return slices.Contains(o.modes, modeProxy) }
 
 func (o *options) secured() bool { return slices.Contains(o.modes, modeGuide) }
 
-func (o *options) keepsSettings() bool { return slices.Contains(o.modes, modeKept) }
+func (o *options) tuned() bool { return slices.Contains(o.modes, modeTuned) }

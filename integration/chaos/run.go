@@ -87,7 +87,7 @@ func (r *run) do(ctx, after context.Context) (err error) {
 	r.shards, err = fault.Start(after, fault.Options{
 		Binary: r.o.binary, Dir: r.o.dir, Nodes: r.o.nodes, Shards: r.o.shards, Tags: r.o.tags(), Flags: r.o.flags,
 		Zones: r.o.zones(), ToolBinary: r.o.toolBinary,
-		Standalone: r.o.standalone(), Secured: r.o.secured(), KeepsSettings: r.o.keepsSettings(),
+		Standalone: r.o.standalone(), Secured: r.o.secured(), Tuned: r.o.tuned(),
 		Isolated: fault.Inside(), Disk: fault.DiskFor(r.kinds), MemoryLimit: r.o.memoryMiB << 20, Log: r.logf,
 	})
 	if err != nil {
@@ -160,7 +160,10 @@ func (r *run) createWorkloads() error {
 		}
 		r.workloads = append(r.workloads, w)
 	}
-	if r.o.keepsSettings() {
+	if r.o.secured() {
+		r.workloads = append(r.workloads, newLocksmith(r.shards, r.o))
+	}
+	if r.o.tuned() {
 		r.workloads = append(r.workloads, newTuner(r.shards, r.o.seed, r.started))
 	}
 	return nil

@@ -20,7 +20,7 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/process/tick"
 )
 
-// tuner is the workload of the mode kept. Its clients set and read two settings at random nodes, always to one value,
+// tuner is the workload of the mode tuned. Its clients set and read two settings at random nodes, always to one value,
 // and the history of each shard must be that of a register. It is not in package workload, whose clients have keys and
 // may not send CONFIG.
 type tuner struct {
@@ -41,6 +41,9 @@ const (
 	tunedValueMin     = 100
 	tunerCheckTimeout = time.Minute
 )
+
+// tunedSettings do no harm at any value. A cluster keeps the second only from level 19 on.
+var tunedSettings = [2]string{keptsettings.LFUFactor, "min-replicas-max-lag"}
 
 func newTuner(shards *fault.Shards, seed uint64, started time.Time) *tuner {
 	return &tuner{shards: shards, seed: seed, started: started, value: tunedValueMin, ops: make([][]check.RegisterOp, shards.Count())}
@@ -90,7 +93,7 @@ func (t *tuner) read(conn *respclient.Conn, n *fault.Node, shard, client int) (k
 	if err != nil || view.Behind {
 		return view.State != nil, false
 	}
-	reply, err := respclient.Check(conn.Do("CONFIG", "GET", keptsettings.LFUFactor, keptsettings.LFUDecay))
+	reply, err := respclient.Check(conn.Do("CONFIG", "GET", tunedSettings[0], tunedSettings[1]))
 	words := reply.Strings()
 	if err != nil || len(words) != 4 {
 		return false, false
@@ -110,11 +113,11 @@ func (t *tuner) read(conn *respclient.Conn, n *fault.Node, shard, client int) (k
 	return view.State != nil, true
 }
 
-// tunerViolationsMax limits those of single reads, which tend to repeat.
-const tunerViolationsMax = 10
+// violationsMax limits those of single reads, which tend to repeat.
+const violationsMax = 10
 
 func (t *tuner) violatefLocked(format string, args ...any) {
-	if len(t.report.Violations) < tunerViolationsMax {
+	if len(t.report.Violations) < violationsMax {
 		t.report.Violations = append(t.report.Violations, fmt.Sprintf(format, args...))
 	}
 }
@@ -142,7 +145,7 @@ func (t *tuner) write(conn *respclient.Conn, shard, client int) {
 	t.mu.Unlock()
 	text := strconv.FormatInt(op.Value, 10)
 	op.Call = t.now()
-	reply, err := conn.Do("CONFIG", "SET", keptsettings.LFUFactor, text, keptsettings.LFUDecay, text)
+	reply, err := conn.Do("CONFIG", "SET", tunedSettings[0], text, tunedSettings[1], text)
 	op.Return = t.now()
 	t.mu.Lock()
 	defer t.mu.Unlock()

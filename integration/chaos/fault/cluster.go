@@ -40,8 +40,8 @@ type Options struct {
 	Standalone bool
 	// Secured gives the nodes TLS, a password and AppUser.
 	Secured bool
-	// KeepsSettings has each cluster keep its settings in the log, and gives all nodes but the first harmful ones.
-	KeepsSettings bool
+	// Tuned gives all nodes but the first of each cluster harmful settings, which the log must overrule.
+	Tuned bool
 	// Isolated gives each node its own network namespace. The program must have been started by Isolated.
 	Isolated bool
 	// Disk is the file system for the data directories.
@@ -209,7 +209,7 @@ func (n *Node) args() []string {
 	if n.zone != "" {
 		args = append(args, "--zone", n.zone)
 	}
-	return slices.Concat(args, n.portFlags(), snapshotFlags, n.c.archiveFlags(), n.c.o.Flags, n.keptFlags(), n.flags, n.passingFlags)
+	return slices.Concat(args, n.portFlags(), snapshotFlags, n.c.archiveFlags(), n.c.o.Flags, n.tunedFlags(), n.flags, n.passingFlags)
 }
 
 // joinsOpenPeerPorts reports whether the nodes go without raft-addr, as in a tutorial for Redis. That needs machines of

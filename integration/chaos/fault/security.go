@@ -16,19 +16,44 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
 )
 
-// A secured cluster has the settings of docs/operate/DEPLOYMENT.md: TLS on every port, and a password.
+// A secured cluster has the settings of docs/operate/DEPLOYMENT.md: TLS on every port, and a password. The password of
+// the default user keeps changing during a run, so the nodes, the tools and the harness have a user of their own.
 
 const (
-	password = "correct-horse"
+	// FirstPassword is the requirepass with which a secured cluster begins.
+	FirstPassword = "correct-horse"
+	// The user staff has both secrets of rotateSecret, and staffPassword for the tools.
+	staffUser, staffPassword = "staff", "an-operators-password"
 	// AppUser and AppPassword are the ACL user of a secured cluster's workloads.
 	AppUser, AppPassword = "app", "an-applications-password"
 )
 
 func (s *Shards) certFile() string { return filepath.Join(s.o.Dir, "node.crt") }
 func (s *Shards) keyFile() string  { return filepath.Join(s.o.Dir, "node.key") }
+
+func (s *Shards) aclFile() string { return filepath.Join(s.o.Dir, "users.acl") }
+
+// writeUsers declares the user staff, so that an empty node knows it too.
+func (s *Shards) writeUsers() error {
+	line := fmt.Sprintf("user %s on >%s #%s #%s ~* &* +@all\n",
+		staffUser, staffPassword, acl.HashOrNone(secret), acl.HashOrNone(nextSecret))
+	return os.WriteFile(s.aclFile(), []byte(line), 0o600)
+}
+
+// ConfigurePassword sets the requirepass of each node that starts from now on. "" stands for none.
+func (s *Shards) ConfigurePassword(password string) { s.password.Store(&password) }
+
+// ConfiguredPassword returns that requirepass.
+func (s *Shards) ConfiguredPassword() string {
+	if password := s.password.Load(); password != nil {
+		return *password
+	}
+	return FirstPassword
+}
 
 // makeCertificate writes one for all nodes, because faults pass addresses from one to another. It is its own authority.
 func (s *Shards) makeCertificate() error {
@@ -61,7 +86,8 @@ func (n *Node) portFlags() []string {
 		host, port, _ := net.SplitHostPort(n.RespAddr)
 		prefix = "--tls-"
 		flags = []string{
-			"--bind", host, "--port", "0", "--tls-port", port, "--requirepass", password, "--node-tls", "yes",
+			"--bind", host, "--port", "0", "--tls-port", port, "--node-tls", "yes",
+			"--requirepass", s.ConfiguredPassword(), "--aclfile", s.aclFile(), "--masteruser", staffUser,
 			"--tls-cert-file", s.certFile(), "--tls-key-file", s.keyFile(), "--tls-ca-cert-file", s.certFile(), "--tls-auth-clients", "no",
 		}
 	}
@@ -78,7 +104,7 @@ func (s *Shards) ToolFlags() []string {
 	if !s.o.Secured {
 		return nil
 	}
-	return []string{"--tls", "--cacert", s.certFile(), "--password", password}
+	return []string{"--tls", "--cacert", s.certFile(), "--user", staffUser, "--password", staffPassword}
 }
 
 // addAppUser creates the user once, so the cluster has to bring it to every later node and through every recovery.
@@ -97,7 +123,7 @@ func (s *Shards) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	return new(net.Dialer).DialContext(ctx, "tcp", addr)
 }
 
-// connect returns a connection of the default user.
+// connect returns a connection with all permissions.
 func (n *Node) connect(limit time.Duration) (net.Conn, error) {
 	if !n.c.o.Secured {
 		return net.DialTimeout("tcp", n.RespAddr, min(limit, time.Second))
@@ -110,7 +136,7 @@ func (n *Node) connect(limit time.Duration) (net.Conn, error) {
 	}
 	conn := respclient.NewConn(nc)
 	conn.Timeout = limit
-	if _, err := respclient.Check(conn.Do("AUTH", password)); err != nil {
+	if _, err := respclient.Check(conn.Do("AUTH", staffUser, staffPassword)); err != nil {
 		return nil, errors.Join(err, nc.Close())
 	}
 	return nc, nil

@@ -9,14 +9,11 @@ import (
 // harmfulFlags would evict every key of the workloads if they were ever in effect.
 var harmfulFlags = []string{"--maxmemory", "1", "--maxmemory-policy", "noeviction", "--maxmemory-evict-keys", "db0"}
 
-// keptFlags lets the first node of a cluster put its settings into the log. All other nodes have harmful ones from
-// their first start on, which is no edit.
-func (n *Node) keptFlags() []string {
-	switch {
-	case !n.c.o.KeepsSettings:
+// tunedFlags gives harmful settings to all nodes but the first, whose values the cluster takes. They have them from their
+// first start on, which is no edit.
+func (n *Node) tunedFlags() []string {
+	if !n.c.o.Tuned || n.ID == n.c.founder {
 		return nil
-	case n.ID == n.c.founder:
-		return []string{"--initial-keep-settings", "yes"}
 	}
 	return harmfulFlags
 }
@@ -35,7 +32,7 @@ func (s *Shards) AnyNodeOf(shard int, r *rand.Rand) *Node {
 	return nil
 }
 
-// Connect returns a connection of the default user, who may send CONFIG.
+// Connect returns a connection of a user who may send CONFIG.
 func (n *Node) Connect() (*respclient.Conn, error) {
 	nc, err := n.connect(pollTimeout)
 	if err != nil {

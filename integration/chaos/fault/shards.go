@@ -30,9 +30,10 @@ type Shards struct {
 	audit auditCheck
 	tls   *tls.Config // of the clients of a secured cluster
 
-	queued     chan route   // Migrate offers the route of each new migration to Aim.
-	aimed      route        // belongs to the goroutine that begins faults
-	moveMillis atomic.Int64 // the duration of the latest completed move
+	queued     chan route             // Migrate offers the route of each new migration to Aim.
+	aimed      route                  // belongs to the goroutine that begins faults
+	moveMillis atomic.Int64           // the duration of the latest completed move
+	password   atomic.Pointer[string] // see ConfigurePassword
 	// final is the status in which Check found all migrations ended.
 	final slots.Status
 }
@@ -60,7 +61,7 @@ func Start(ctx context.Context, o Options) (*Shards, error) {
 func (s *Shards) start(ctx context.Context) error {
 	net, err := newNetwork(s.o.Isolated)
 	if err == nil && s.o.Secured {
-		err = s.makeCertificate()
+		err = errors.Join(s.makeCertificate(), s.writeUsers())
 	}
 	if err != nil {
 		return err
