@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/redoubtdb/redoubt/cluster"
@@ -77,10 +78,12 @@ func (w *world) sendIntruder(m *machine, places chan struct{}, random *rand.Rand
 // intrudeEverywhere tries the newest of the replaced passwords at the main port of each node, and waits for the outcome.
 func (w *world) intrudeEverywhere() {
 	time.Sleep(delayMin)
+	var intruders sync.WaitGroup
+	defer intruders.Wait()
 	for _, m := range w.clientsMachines() {
 		if last := w.lastPasswordChange(m.shard); last != nil {
 			replaced := w.replacedBy(last)
-			w.newIntruder(m, m.respAddr(), replaced[len(replaced)-1], toRead).run()
+			intruders.Go(w.newIntruder(m, m.respAddr(), replaced[len(replaced)-1], toRead).run)
 		}
 	}
 }

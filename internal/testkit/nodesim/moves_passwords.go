@@ -17,6 +17,10 @@ const passwordMove = "password-"
 // setPasswordEverywhere is setEverywhere for the password, by CONFIG SET or by ACL SETUSER.
 func (w *world) setPasswordEverywhere(m *machine) {
 	shards := w.shards
+	for range 3 { // Without a fault the intruders come at once, before any node or shard has caught up by itself.
+		w.rotate(m.shard)
+		w.intrudeEverywhere()
+	}
 	var ways []func(passwordCommand) bool
 	if m.settings["witness"] != "yes" {
 		ways = append(ways, func(c passwordCommand) bool { return w.setPasswordAt(m, m.respAddr(), c, shards) })

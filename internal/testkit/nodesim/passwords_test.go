@@ -23,12 +23,25 @@ func TestLoginAtACutOffNodeDoesNotLast(t *testing.T) {
 	runGuarded(t, "chart/false/password-cut-off:follower/false/0/false/1/1")
 }
 
+func TestLaggingFollowerForwardsNoIntrudersWrite(t *testing.T) {
+	runGuarded(t, "chart/false/password-stall:follower/false/0/false/1/1")
+}
+
+// These followers forward no writes.
+func TestLaggingFollowerRelaysNoIntrudersMessage(t *testing.T) {
+	runGuarded(t, "grown/false/password-stall:follower/false/0/false/1/1")
+}
+
 func TestRestartedNodeRemembersThePassword(t *testing.T) {
 	runGuarded(t, "chart/false/password-restart:follower/false/0/false/2/1")
 }
 
 func TestPasswordHoldsInAllShards(t *testing.T) {
 	runGuarded(t, "shards/false/password-set:follower/false/0/false/1/1")
+}
+
+func TestEditedPasswordHoldsInAllShards(t *testing.T) {
+	runGuarded(t, "shards/false/password-edit:first/false/0/false/1/1")
 }
 
 func TestStaleFilesBringNoPasswordBack(t *testing.T) {
@@ -42,7 +55,6 @@ func TestUpgradeKeepsOnlyWhatAllAgreeOn(t *testing.T) {
 //test:check
 func TestPasswordsThroughFaults(t *testing.T) {
 	for _, text := range []string{
-		"shards/false/password-edit:first/false/0/false/1/1",
 		"grown/true/password-newcomers:first/false/0/false/2/1",
 		"replicas/false/password-replicas:first/false/0/false/1/1",
 		"level-18-kept/true/password-upgrade:first/false/0/false/1/1",
