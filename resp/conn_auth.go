@@ -80,16 +80,16 @@ func (c *conn) holdForLogin(p *command.Proposal) bool {
 		return false
 	}
 	go func() { // It ends with the proposal, of which a connection has one at a time.
-		if c.confirmWriter(p) {
+		if c.confirmSender(p) {
 			c.srv.hangups.Propose(p)
 		}
 	}()
 	return true
 }
 
-// confirmWriter waits until the client's login is confirmed. If that fails, it refuses the proposal and returns false.
-func (c *conn) confirmWriter(p *command.Proposal) bool {
-	err := c.srv.users.ConfirmWriter(c.srv.ctx, &c.Session)
+// confirmSender waits until the client's login is confirmed. If that fails, it refuses the proposal and returns false.
+func (c *conn) confirmSender(p *command.Proposal) bool {
+	err := c.srv.users.ConfirmSender(c.srv.ctx, &c.Session)
 	if err != nil {
 		p.Finish(command.Refused, 0, err)
 	}

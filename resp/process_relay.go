@@ -37,7 +37,7 @@ func (c *conn) relayProposal(p *command.Proposal) {
 	ctx, cancel := context.WithTimeout(c.Ctx, c.srv.cfg.Duration("write-timeout-ms"))
 	defer cancel()
 	p.Reply = command.Discard
-	if c.confirmWriter(p) {
+	if c.confirmSender(p) {
 		c.srv.backend.Relay(ctx, p)
 	}
 	<-p.Done
@@ -72,7 +72,7 @@ func (c *conn) forwardNow(args [][]byte) {
 	p := command.NewProposal(w)
 	p.AddCall(c.DB, args)
 	p.Forward = true
-	if c.confirmWriter(p) {
+	if c.confirmSender(p) {
 		c.srv.backend.Propose(p)
 	}
 	<-p.Done

@@ -8,6 +8,7 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/contract/caller"
 	"github.com/redoubtdb/redoubt/internal/base/contract/callnotes"
 	"github.com/redoubtdb/redoubt/resp/internal/features/searches"
+	"github.com/redoubtdb/redoubt/resp/internal/replication/role"
 	"github.com/redoubtdb/redoubt/resp/internal/request/batch"
 )
 
@@ -22,7 +23,12 @@ func (c *conn) askAllShards(spec *command.Spec, args [][]byte) {
 	shards, refusal := c.srv.backend, ""
 	counts, count := command.CountsWords([]byte(spec.Name)), int64(0)
 	ctx := callnotes.NewContext(c.Ctx, c.w.Notes())
-	switch {
+	switch err := c.srv.users.ConfirmSender(c.Ctx, &c.Session); {
+	case err != nil: // The leaders of the shards would answer, however far this node lags.
+		refusal = c.srv.roles.WithCause(role.ErrNoLeader)
+		if c.srv.users.CameTooLate(&c.Session) {
+			refusal = err.Error()
+		}
 	case counts:
 		count, refusal = shards.ChangeDictionary(ctx, c.DB, c.argsForLog(spec, args))
 	case reads:

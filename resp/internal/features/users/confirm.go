@@ -61,9 +61,9 @@ func (r *Registry) CameTooLate(s *session.Session) bool {
 	return login != nil && login.Late.Load()
 }
 
-// ConfirmWriter returns nil if a session may send a write to the leader, and otherwise the reason for refusing the write.
+// ConfirmSender returns nil if a session's command may be passed to a leader, and otherwise the reason for refusing it.
 // It makes one attempt to end the trial of the login, so it may wait. Any goroutine may call it.
-func (r *Registry) ConfirmWriter(ctx context.Context, s *session.Session) error {
+func (r *Registry) ConfirmSender(ctx context.Context, s *session.Session) error {
 	switch {
 	case r.OnTrial(s) && !r.backend.Leading() && !r.ConfirmLogins(ctx) && r.OnTrial(s):
 		return command.ErrLeaderUnknown
