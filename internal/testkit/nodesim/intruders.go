@@ -96,6 +96,7 @@ const (
 	toWrite
 	toListen
 	toPublish
+	toAskAllShards
 	toAddUser
 	aims
 )
@@ -146,6 +147,8 @@ func (i *intruder) command() []string {
 		return []string{"SET", i.name, ""}
 	case toPublish:
 		return []string{"PUBLISH", i.name, ""}
+	case toAskAllShards:
+		return []string{"TS.QUERYINDEX", "a=b"}
 	case toAddUser:
 		return []string{"ACL", "SETUSER", i.name}
 	}

@@ -32,6 +32,10 @@ func TestLaggingFollowerRelaysNoIntrudersMessage(t *testing.T) {
 	runGuarded(t, "grown/false/password-stall:follower/false/0/false/1/1")
 }
 
+func TestLaggingFollowerAsksNoShardForAnIntruder(t *testing.T) {
+	runGuarded(t, "shards/false/password-stall:follower/false/0/false/1/1")
+}
+
 func TestRestartedNodeRemembersThePassword(t *testing.T) {
 	runGuarded(t, "chart/false/password-restart:follower/false/0/false/2/1")
 }
