@@ -1,8 +1,10 @@
 package resp
 
 import (
+	"context"
 	"crypto/tls"
 	"slices"
+	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/command"
@@ -75,8 +77,7 @@ func (c *conn) tryLogin(r *request) bool {
 // reports whether it has. It submits or refuses that proposal once the node knows. It never waits, and any goroutine may
 // call it.
 func (c *conn) holdForLogin(p *command.Proposal) bool {
-	users := c.srv.users
-	if (!users.OnTrial(&c.Session) || c.srv.backend.Leading()) && !users.CameTooLate(&c.Session) {
+	if !c.srv.users.MustConfirm(&c.Session) && !c.srv.users.CameTooLate(&c.Session) {
 		return false
 	}
 	go func() { // It ends with the proposal, of which a connection has one at a time.
@@ -89,7 +90,14 @@ func (c *conn) holdForLogin(p *command.Proposal) bool {
 
 // confirmSender waits until the client's login is confirmed. If that fails, it refuses the proposal and returns false.
 func (c *conn) confirmSender(p *command.Proposal) bool {
-	err := c.srv.users.ConfirmSender(c.srv.ctx, &c.Session)
+	ctx, began := c.srv.ctx, time.Now()
+	if p.Timeout > 0 { // The wait is part of that time, after which a library may send the write again.
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, p.Timeout/2)
+		defer cancel()
+	}
+	err := c.srv.users.ConfirmSender(ctx, &c.Session)
+	p.Timeout -= min(time.Since(began), p.Timeout/2)
 	if err != nil {
 		p.Finish(command.Refused, 0, err)
 	}

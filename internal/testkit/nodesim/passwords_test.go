@@ -1,9 +1,13 @@
 package nodesim
 
 import (
+	"slices"
 	"strings"
+	"sync"
 	"testing"
+	"time"
 
+	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
@@ -66,4 +70,25 @@ func TestPasswordsThroughFaults(t *testing.T) {
 	} {
 		t.Run(text, func(t *testing.T) { runGuarded(t, text) })
 	}
+}
+
+// Some applications connect anew for each request, so each of their writes comes from a login on trial.
+func TestNewLoginWritesThroughAHandover(t *testing.T) {
+	moves = append(moves, move{name: "hand-over", make: func(w *world, m *machine) {
+		var clients sync.WaitGroup
+		defer clients.Wait()
+		for _, at := range slices.Repeat(m.shard.main, 4) {
+			clients.Go(func() {
+				for range 20 {
+					if _, err := w.admin(at).Do(w.ctx, at.respAddr(), "SET", "k", ""); err != nil {
+						w.violatef("a handover fails a write: %v", err)
+					}
+				}
+			})
+		}
+		time.Sleep(flightTimeMax)
+		w.perform(cluster.OpTransfer, m)
+	}})
+	defer func() { moves = moves[:len(moves)-1] }()
+	newTally(t).run(Scenario{Beginning: "chart", Moves: []string{"hand-over:follower"}, Brief: true})
 }

@@ -47,8 +47,10 @@ func (r *Registry) isOnTrial(login *session.Login) bool {
 	return login != nil && login.Round > r.logins.confirmed.Load()
 }
 
-// OnTrial reports whether a session's login has not been confirmed yet. Any goroutine may call it.
-func (r *Registry) OnTrial(s *session.Session) bool { return r.isOnTrial(s.Shared.Login.Load()) }
+// MustConfirm reports whether ConfirmSender would wait. A leader has applied all that was acknowledged, so it need not.
+func (r *Registry) MustConfirm(s *session.Session) bool {
+	return r.isOnTrial(s.Shared.Login.Load()) && !r.backend.Leading()
+}
 
 // CameTooLate reports whether the users have refused a session's login during its trial. Any goroutine may call it.
 func (r *Registry) CameTooLate(s *session.Session) bool {
@@ -62,12 +64,19 @@ func (r *Registry) CameTooLate(s *session.Session) bool {
 }
 
 // ConfirmSender returns nil if a session's command may be passed to a leader, and otherwise the reason for refusing it.
-// It makes one attempt to end the trial of the login, so it may wait. Any goroutine may call it.
+// A follower tries to end the trial of the login, for as long as a command waits for an election. Any goroutine may call
+// it.
 func (r *Registry) ConfirmSender(ctx context.Context, s *session.Session) error {
-	switch {
-	case r.OnTrial(s) && !r.backend.Leading() && !r.ConfirmLogins(ctx) && r.OnTrial(s):
-		return command.ErrLeaderUnknown
-	case r.CameTooLate(s):
+	if r.MustConfirm(s) {
+		ctx, cancel := context.WithTimeout(ctx, role.LeaderWaitTimeout)
+		defer cancel()
+		for r.MustConfirm(s) && !r.ConfirmLogins(ctx) {
+			if !tick.Sleep(ctx, role.LeaderRetry) {
+				return command.ErrLeaderUnknown
+			}
+		}
+	}
+	if r.CameTooLate(s) {
 		return command.Rejection(ErrNoAuth)
 	}
 	return nil
