@@ -74,8 +74,8 @@ func (c *conn) tryLogin(r *request) bool {
 }
 
 // holdForLogin takes over a proposal whose client may have logged in with a password that the cluster has replaced, and
-// reports whether it has. It submits or refuses that proposal once the node knows. It never waits, and any goroutine may
-// call it.
+// reports whether it has. It submits or refuses that proposal once the node knows. It never waits, and any goroutine
+// may call it.
 func (c *conn) holdForLogin(p *command.Proposal) bool {
 	if !c.srv.users.MustConfirm(&c.Session) && !c.srv.users.CameTooLate(&c.Session) {
 		return false

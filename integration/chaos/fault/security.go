@@ -5,6 +5,7 @@ import (
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
+	"crypto/sha256"
 	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
@@ -16,7 +17,6 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
 )
 
@@ -39,8 +39,8 @@ func (s *Shards) aclFile() string { return filepath.Join(s.o.Dir, "users.acl") }
 
 // writeUsers declares the user staff, so that an empty node knows it too.
 func (s *Shards) writeUsers() error {
-	line := fmt.Sprintf("user %s on >%s #%s #%s ~* &* +@all\n",
-		staffUser, staffPassword, acl.HashOrNone(secret), acl.HashOrNone(nextSecret))
+	line := fmt.Sprintf("user %s on >%s #%x #%x ~* &* +@all\n",
+		staffUser, staffPassword, sha256.Sum256([]byte(secret)), sha256.Sum256([]byte(nextSecret)))
 	return os.WriteFile(s.aclFile(), []byte(line), 0o600)
 }
 

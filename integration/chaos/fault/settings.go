@@ -9,8 +9,8 @@ import (
 // harmfulFlags would evict every key of the workloads if they were ever in effect.
 var harmfulFlags = []string{"--maxmemory", "1", "--maxmemory-policy", "noeviction", "--maxmemory-evict-keys", "db0"}
 
-// tunedFlags gives harmful settings to all nodes but the first, whose values the cluster takes. They have them from their
-// first start on, which is no edit.
+// tunedFlags gives harmful settings to all nodes but the first, whose values the cluster takes. They have them from
+// their first start on, which is no edit.
 func (n *Node) tunedFlags() []string {
 	if !n.c.o.Tuned || n.ID == n.c.founder {
 		return nil

@@ -15,8 +15,8 @@ import (
 )
 
 // Once a change of the password is known to be in effect, intruders connect to every node with a password that it has
-// replaced, or with none. A node that lags, is cut off or is new cannot know better, and may let them in. They then stay
-// for as long as they can, and must never get data: no read, no write, and no message that was published later.
+// replaced, or with none. A node that lags, is cut off or is new cannot know better, and may let them in. They then
+// stay for as long as they can, and must never get data: no read, no write, and no message that was published later.
 
 const (
 	intruderPeriod = 900 * time.Millisecond
@@ -75,7 +75,8 @@ func (w *world) sendIntruder(m *machine, places chan struct{}, random *rand.Rand
 	})
 }
 
-// intrudeEverywhere tries the newest of the replaced passwords at the main port of each node, and waits for the outcome.
+// intrudeEverywhere tries the newest of the replaced passwords at the main port of each node, and waits for the
+// outcome.
 func (w *world) intrudeEverywhere() {
 	time.Sleep(delayMin)
 	var intruders sync.WaitGroup

@@ -86,8 +86,8 @@ func (o missedChange) make(w *world, m *machine) {
 	time.Sleep(3 * intruderPeriod)
 }
 
-// restartOutOfReach restarts a node that cannot learn from the others what its snapshot lacks. It has seen the change of
-// the password, so it must not even admit a client with the old one.
+// restartOutOfReach restarts a node that cannot learn from the others what its snapshot lacks. It has seen the change
+// of the password, so it must not even admit a client with the old one.
 func (w *world) restartOutOfReach(m *machine) {
 	defer w.holdTuner()()
 	old := w.rotate(m.shard)

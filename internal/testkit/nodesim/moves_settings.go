@@ -220,8 +220,9 @@ func (o deletion) make(w *world, m *machine) {
 		return
 	}
 	w.stopTheWorld(func() {
+		c.serial = 0
 		// A recovery may lose the CONFIG SET, and then the deletion counts.
-		if c.serial = 0; o.afterSet && w.undisturbed {
+		if o.afterSet && w.undisturbed {
 			c.refusal = "the deleted lines have not set the values"
 		}
 	})

@@ -44,7 +44,8 @@ func (w *world) chooseToKeep(lead *machine) {
 	p.AddCall(0, keptsettings.Change{Op: keptsettings.OpKeep, Values: view.Own.Only(keptsettings.Level18Names...)}.Call())
 	n := w.nodeOf(lead)
 	n.Propose(p)
-	if <-p.Done; n.Machine().KeptSettings() == nil {
+	<-p.Done
+	if n.Machine().KeptSettings() == nil {
 		w.violatef("no beginning: the cluster does not keep its settings: %v", p.Err)
 	}
 }

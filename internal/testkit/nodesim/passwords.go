@@ -172,7 +172,8 @@ func (w *world) notePassword(r reading, state *keptsettings.State) {
 		if acl.HashOrNone(passwordOf(c)) != state.Values[keptsettings.Password].Text {
 			continue
 		}
-		if c.shown = true; c.refusal != "" {
+		c.shown = true
+		if c.refusal != "" {
 			w.violatef("a password changed though refused: %s shows %s, despite %q", r.machine, c, c.refusal)
 		}
 		w.noteInEffectLocked(c, r.history)

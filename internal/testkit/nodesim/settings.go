@@ -17,9 +17,9 @@ import (
 )
 
 // A cluster keeps its settings in its log (docs/adr/0093). A client called the tuner reads them at one node after the
-// other, and changes two of them with CONFIG SET. The operator changes two others (moves_settings.go). Each change has a
-// serial number, which is part of its values. So each read names the change that it shows, and settings_check.go judges
-// whether the node may still show that change. The deletion of the lines is a change with the serial 0.
+// other, and changes two of them with CONFIG SET. The operator changes two others (moves_settings.go). Each change has
+// a serial number, which is part of its values. So each read names the change that it shows, and settings_check.go
+// judges whether the node may still show that change. The deletion of the lines is a change with the serial 0.
 
 // group is two settings that always change together.
 type group [2]string

@@ -64,8 +64,8 @@ func (r *Registry) CameTooLate(s *session.Session) bool {
 }
 
 // ConfirmSender returns nil if a session's command may be passed to a leader, and otherwise the reason for refusing it.
-// A follower tries to end the trial of the login, for as long as a command waits for an election. Any goroutine may call
-// it.
+// A follower tries to end the trial of the login, for as long as a command waits for an election. Any goroutine may
+// call it.
 func (r *Registry) ConfirmSender(ctx context.Context, s *session.Session) error {
 	if r.MustConfirm(s) {
 		ctx, cancel := context.WithTimeout(ctx, role.LeaderWaitTimeout)
