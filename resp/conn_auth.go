@@ -1,10 +1,13 @@
 package resp
 
 import (
+	"context"
 	"crypto/tls"
 	"slices"
+	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/acl"
+	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/resp/internal/request/batch"
 	"github.com/redoubtdb/redoubt/resp/internal/request/transaction"
 	"github.com/redoubtdb/redoubt/resp/wire"
@@ -68,6 +71,37 @@ func (c *conn) tryLogin(r *request) bool {
 		w.Simple("OK")
 	}, c.srv.now())
 	return true
+}
+
+// holdForLogin takes over a proposal whose client may have logged in with a password that the cluster has replaced, and
+// reports whether it has. It submits or refuses that proposal once the node knows. It never waits, and any goroutine
+// may call it.
+func (c *conn) holdForLogin(p *command.Proposal) bool {
+	if !c.srv.users.MustConfirm(&c.Session) && !c.srv.users.CameTooLate(&c.Session) {
+		return false
+	}
+	go func() { // It ends with the proposal, of which a connection has one at a time.
+		if c.confirmSender(p) {
+			c.srv.hangups.Propose(p)
+		}
+	}()
+	return true
+}
+
+// confirmSender waits until the client's login is confirmed. If that fails, it refuses the proposal and returns false.
+func (c *conn) confirmSender(p *command.Proposal) bool {
+	ctx, began := c.srv.ctx, time.Now()
+	if p.Timeout > 0 { // The wait is part of that time, after which a library may send the write again.
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, p.Timeout/2)
+		defer cancel()
+	}
+	err := c.srv.users.ConfirmSender(ctx, &c.Session)
+	p.Timeout -= min(time.Since(began), p.Timeout/2)
+	if err != nil {
+		p.Finish(command.Refused, 0, err)
+	}
+	return err == nil
 }
 
 // readsRevoked reports whether the client's user is gone, or may no longer run one of the batched reads. A follower
