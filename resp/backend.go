@@ -161,8 +161,12 @@ type Peers interface {
 	QuorumMember() link.QuorumMember
 }
 
-// ErrNoProof is the error of AnswerProof for a caller that has not proved the cluster's secret.
-var ErrNoProof = peercmd.ErrNoProof
+var (
+	// ErrNoProof is the error of AnswerProof and CheckCall for a caller that has not proved the cluster's secret.
+	ErrNoProof = peercmd.ErrNoProof
+	// ErrNoSecret is the error of CheckCall at a node that has no secret to prove.
+	ErrNoSecret = peercmd.ErrNoSecret
+)
 
 // Operations are administrative actions and queries. Those that change the cluster return once the change is committed.
 type Operations interface {

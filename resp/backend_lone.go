@@ -46,6 +46,7 @@ func (*Lone) HasEnded(context.Context, string) bool                          { r
 func (*Lone) FindMember(context.Context, string) (_, _ string, ok bool)      { return "", "", false }
 func (*Lone) AskLeader(context.Context, []byte) ([]byte, error)              { return nil, nil }
 func (*Lone) AnswerProof(_ context.Context, _, _, _ string) (string, error)  { return "", ErrNoProof }
+func (*Lone) CheckCall(_, _ string, _ []string) error                        { return ErrNoSecret }
 func (*Lone) EachMember(context.Context, func(func([]byte) ([]byte, error))) {}
 
 type noQuorum struct{}

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/resp/internal/clients/session"
 	"github.com/redoubtdb/redoubt/resp/internal/commands"
 	"github.com/redoubtdb/redoubt/resp/internal/commands/aclcmd"
 	"github.com/redoubtdb/redoubt/resp/internal/commands/admincmd"
@@ -130,11 +129,10 @@ func adminEnv(c *conn) admincmd.Env {
 	}
 }
 
-func peerEnv(c *conn) peercmd.Env { return c.srv.peerEnv(&c.Session, &c.sock.Challenge) }
-
-func (s *Server) peerEnv(caller *session.Session, challenge *string) peercmd.Env {
+func peerEnv(c *conn) peercmd.Env {
 	return peercmd.Env{
-		Session: caller, Verifier: s.backend, DelayFailure: s.users.DelayFailure, Challenge: challenge,
+		Session: &c.Session, Verifier: c.srv.backend, FailLogin: c.failProof, RunForNode: c.runForNode,
+		Challenge: &c.sock.Challenge,
 	}
 }
 

@@ -71,7 +71,10 @@ func (s *Server) deniedByProtectedMode(nc net.Conn) bool {
 // serveDenied rejects a connection for protected mode, but lets it prove that it comes from a member. It reports
 // whether it has taken the connection.
 func (s *Server) serveDenied(nc net.Conn) bool {
-	env := s.peerEnv(&session.Session{Addr: nc.RemoteAddr(), Ctx: s.ctx}, new(string))
+	caller := &session.Session{Addr: nc.RemoteAddr(), Ctx: s.ctx}
+	env := peercmd.Env{
+		Session: caller, Verifier: s.backend, FailLogin: func() { s.users.DelayFailure(caller) }, Challenge: new(string),
+	}
 	if _, isStream := nc.(*streams.Client); isStream || !env.Verifier.MayBeCalled() {
 		return false
 	}

@@ -253,7 +253,7 @@ A node waits for this command if it was started with node-id and raft-addr, but 
 A member that has lost its data directory comes back in the same way. The command then waits for ten seconds,
 in which the old member must stay silent, before the node takes its place.
 
-If --to requires a password, the joining node tries its own requirepass, then its masteruser and masterauth.
+If --to requires a password, the joining node proves its masterauth. Without one, it logs in with its own requirepass.
 A login in the URL of --to is used only by this command, to look at the cluster.`,
 		Example: "  redoubt cluster join --addr 10.0.0.4:6379 --to 10.0.0.1:6379\n" +
 			"  redoubt cluster join --addr 10.0.0.4 --to 10.0.0.1,10.0.0.2,10.0.0.3",

@@ -30,8 +30,7 @@ then remove those hosts with "redoubt cluster remove". A dead node may also be r
 
 If you change a password of the cluster, put the new one into its file in secrets/, and run this again. The authority
 changes in three steps: --new-authority, --renew and --drop-authority. Install the files everywhere after each step.
-If you turn the default user off, add the line masteruser to the file of a further node. For a further shard, first copy
-secrets/, ca.crt and ca.key into its --dir.
+For a further shard, first copy secrets/, ca.crt and ca.key into its --dir.
 
 If the folder is lost, --from makes a new one for the running cluster. It takes a folder with copies of a server's
 /etc/redoubt and a proxy's /etc/redoubt-proxy, and includes the first step of a change of the authority.`,

@@ -118,10 +118,11 @@ func (s *site) testNode(t *testing.T) {
 		want  string
 		slow  bool // The message follows a timeout.
 	}{
-		{join: s.plain.resp, flags: []string{"--requirepass", "other"}, want: "give this node the cluster's requirepass"},
+		{join: s.plain.resp, flags: []string{"--requirepass", "other"}, want: "give this node the masterauth of the members. If they have none"},
+		{join: s.plain.resp, flags: []string{"--masterauth", "other"}, want: "it has another masterauth. To join, give this node"},
 		{join: s.plain.resp, flags: passwords[:2], want: "the peer has a secret (masterauth), this node has none"},
 		{join: s.plain.resp, flags: slices.Concat(passwords, []string{"--masterauth", "other"}),
-			want: "the leader n1 cannot use the peer port of m2, so compare their masterauth"},
+			want: "the leader n1 cannot use the peer port of m3, so compare their masterauth"},
 		{join: s.plain.resp, flags: slices.Concat(passwords, []string{"--node-id", "n1"}),
 			want: "the node-id n1 is taken by the member that runs at " + s.plain.resp},
 		{join: s.plain.raft, want: "not its raft-addr"},
@@ -132,7 +133,7 @@ func (s *site) testNode(t *testing.T) {
 		{join: s.secure.resp, flags: append(s.keys("other/n", "own"), nodeTLS...),
 			want: "this node's tls-cert-file must be valid, and signed by an authority in the member's tls-ca-cert-file"},
 		{join: s.secure.resp, flags: append(s.keys("own/far", "own"), nodeTLS...),
-			want: "peer port of m9, so compare their masterauth, node-tls, tls-cert-file"},
+			want: "peer port of m10, so compare their masterauth, node-tls, tls-cert-file"},
 		{join: s.secure.resp, flags: append(s.keys("own/n", "own"), "--node-tls=no", "--port", "0", "--tls-port", strconv.Itoa(testport.Reserve(t, 1))),
 			want: "it speaks TLS, and this node has node-tls no"},
 		{join: s.plain.resp, flags: slices.Concat(passwords, s.keys("own/n", "own"), nodeTLS), slow: true,

@@ -111,7 +111,7 @@ func TestSecurityPage(t *testing.T) {
 	r := newPageRunner(t, "../../docs/operate/SECURITY.md", "redis-cli", fmt.Sprint("redis-cli -p ", port), `"6379"`, fmt.Sprintf("%q", strconv.Itoa(port)),
 		"/var/lib/redoubt", filepath.Join(dir, "first"))
 	r.follow("\n## Users\n", "\n## Permission checks\n")
-	testnode.AwaitText(t, server("second", port+2, "--masteruser", "node", "--join", fmt.Sprint("127.0.0.1:", port)), "joined the cluster")
+	testnode.AwaitText(t, server("second", port+2, "--join", fmt.Sprint("127.0.0.1:", port)), "joined the cluster")
 }
 
 // TestHAProxyExample runs deploy/haproxy.cfg in front of a leader, a follower and a witness.

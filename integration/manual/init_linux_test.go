@@ -99,6 +99,9 @@ func (f fleet) checkRenewal(guide string) {
 	f.servers[0].must(unchanged + " | cmp - before")
 }
 
+// installAndUndo puts the package's settings back, so that the next installation counts as the first.
+const installAndUndo = "sudo redoubt install redoubt.node 2>&1 && sudo mv /etc/redoubt/redoubt.conf{.packaged,}"
+
 func (f fleet) checkOutdatedSecrets() {
 	refused := func(advice string) {
 		output := f.spare.must("! sudo redoubt install redoubt.node --start && sudo test ! -e /etc/redoubt/tls")
@@ -113,20 +116,20 @@ func (f fleet) checkOutdatedSecrets() {
 	f.laptop.must("redoubt cluster acl setuser default '>new-requirepass' && export REDISCLI_AUTH=new-requirepass")
 	f.laptop.must(set + "requirepass new-requirepass")
 	f.laptop.must(`redoubt cluster acl setuser default "<$(cat redoubt-cluster/secrets/requirepass)"`)
-	for _, name := range []string{"requirepass", "masterauth"} {
-		f.laptop.must("redoubt init 10.0.0.4 --add && scp redoubt-cluster/10.0.0.4.node 10.0.0.4:redoubt.node")
-		refused("put the current one into secrets/" + name)
-		f.laptop.must("echo new-" + name + " >redoubt-cluster/secrets/" + name)
-	}
+	const copyFile = "redoubt init 10.0.0.4 --add && scp redoubt-cluster/10.0.0.4.node 10.0.0.4:redoubt.node"
+	f.laptop.must(copyFile)
+	refused("put the current one into secrets/masterauth")
+	f.laptop.must("echo new-masterauth >redoubt-cluster/secrets/masterauth && " + copyFile)
+	testenv.Contains(f.spare.t, f.spare.must(installAndUndo), "can join without it", "put the current one into secrets/requirepass")
+	f.laptop.must("echo new-requirepass >redoubt-cluster/secrets/requirepass")
 }
 
 // checkOutdatedSettings leaves the fourth server with the package's settings.
 func (f fleet) checkOutdatedSettings() {
-	const install = "sudo redoubt install redoubt.node 2>&1 && sudo mv /etc/redoubt/redoubt.conf{.packaged,}"
 	f.laptop.must("redoubt init 10.0.0.4 --add && scp redoubt-cluster/10.0.0.4.node 10.0.0.4:redoubt.node")
 	f.laptop.must("redoubt cluster config set maxmemory-evict-keys 'cache:*' follower-writes forward")
 	// The stand-in for systemd gives the running nodes their profile.
-	testenv.Contains(f.spare.t, f.spare.must(install),
+	testenv.Contains(f.spare.t, f.spare.must(installAndUndo),
 		"the node takes maxmemory-evict-keys cache:* from the cluster",
 		"the service:\n  follower-writes forward\n  raft-profile wan\nto start it")
 	f.laptop.must("redoubt cluster config set maxmemory-evict-keys '' follower-writes refuse")

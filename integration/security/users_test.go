@@ -110,7 +110,7 @@ func TestACLUsersReplicate(t *testing.T) {
 	}
 }
 
-// TestACLFileRolledOut runs nodes whose user has only a Redis replica's rights, and edits their ACL file.
+// TestACLFileRolledOut edits the nodes' ACL file, whose user for nodes has only a Redis replica's rights.
 func TestACLFileRolledOut(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "users.acl")
@@ -124,14 +124,12 @@ func TestACLFileRolledOut(t *testing.T) {
 	first.Flags = []string{"--bootstrap"}
 	first.Launch()
 	c.AwaitVoters(1)
-	second := c.Add()
-	second.Flags = []string{"--join", first.RespAddr, "--masteruser", "node"}
-	second.Launch()
-	c.Await("the refusal is logged with its cure", func() bool { return strings.Contains(second.Log(), "ACL SETUSER node on") })
 	first.Do("ACL", "SETUSER", "manual", "on")
+	first.Term()
+	second := c.Join(first)
+	second.AwaitUp() // It has read the old file.
 
 	write("user node on >secret +psync +replconf +ping\n")
-	first.Term()
 	first.Launch()
 	c.AwaitVoters(2)
 	if got := first.Do("ACL", "USERS").Strings(); !slices.Equal(got, []string{"backup", "default", "manual", "node"}) {
@@ -140,6 +138,7 @@ func TestACLFileRolledOut(t *testing.T) {
 	c.Await("the status names the new node's old file", func() bool {
 		return strings.Contains(first.Do("REDOUBT", "STATUS").Str, "not in effect for the users gone, node:")
 	})
+	talk.SendAll(t, talk.Dial(t, first.RespAddr), strings.Fields("AUTH node secret"), strings.Fields("REDOUBT STATUS"))
 	for login, calls := range map[string][]string{
 		"node secret": {"STATUS DETAIL", "ADMIN remove " + second.ID, "ADMIN drain " + first.ID, "ADMIN transfer", "BACKUP"},
 		"backup b":    {"STATUS", "ADMIN join {}"},

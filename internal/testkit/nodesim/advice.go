@@ -72,7 +72,7 @@ var advices = map[life.State][]way{
 		{"move its data directory away", "drop-join", (*world).beginEmpty, asOwnCluster},
 	},
 	life.Denied: {
-		{"give this node the password", "bootstrap-denied", (*world).restartWithPassword, asMember},
+		{"give this node the masterauth", "bootstrap-denied", (*world).restartWithPassword, asMember},
 		{"start once with --bootstrap-force", "bootstrap-denied", makeForeignWith("bootstrap-force", "yes"), asOwnCluster},
 	},
 	life.Expected: {

@@ -158,7 +158,7 @@ var emptyRules = []rule{{
 	},
 	Verdict: Verdict{
 		State: Denied, Standing: Outside, Asks: true, Pause: time.Second, Headline: headlineWaiting, Level: slog.LevelError,
-		Advice: "give this node the password of that one, or, to begin a new cluster, start once with --bootstrap-force",
+		Advice: "give this node the masterauth of that one (without any, its password), or, to begin a new cluster, start once with --bootstrap-force",
 	},
 }, {
 	has: "nothing, and `bootstrap-expect N`", hears: "not exactly N empty nodes that agree, or one with a lower id", does: "waits",

@@ -13,6 +13,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/internal/app/node/ownaddr"
+	"github.com/redoubtdb/redoubt/internal/base/netio/nodeproof"
 	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
 	"github.com/redoubtdb/redoubt/internal/base/process/tick"
 	"github.com/redoubtdb/redoubt/transport"
@@ -110,7 +111,7 @@ func (p *Port) callIfClosed(ctx context.Context, member transport.Target) (refus
 
 func (p *Port) sendCall(ctx context.Context, addr string, req Request) (respclient.Value, error) {
 	reply, err := p.sendProven(ctx, addr, OpCall, req)
-	if !errors.Is(err, errNoChallenge) {
+	if !errors.Is(err, nodeproof.ErrUnavailable) {
 		return reply, err
 	}
 	text, err := json.Marshal(req)

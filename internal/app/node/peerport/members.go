@@ -15,6 +15,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/internal/app/node/ownaddr"
+	"github.com/redoubtdb/redoubt/internal/base/netio/nodeproof"
 	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
 	"github.com/redoubtdb/redoubt/transport"
 )
@@ -60,7 +61,7 @@ func (p *Port) FindMember(ctx context.Context, members []fsm.Member, addr string
 func (p *Port) findByChallenge(ctx context.Context, members []fsm.Member, addr string) (fsm.Member, bool) {
 	nonce := rand.Text()
 	challenge, err := p.fetchChallenge(ctx, addr, nonce, p.expectsTLS())
-	if err != nil && !errors.Is(err, errNoChallenge) && p.settings.String("tls-cert-file") != "" {
+	if err != nil && !errors.Is(err, nodeproof.ErrUnavailable) && p.settings.String("tls-cert-file") != "" {
 		challenge, err = p.fetchChallenge(ctx, addr, nonce, !p.expectsTLS()) // A node may have ports of both kinds.
 	}
 	if err != nil || len(challenge) > challengeBytesMax {
@@ -83,7 +84,7 @@ func (p *Port) fetchChallenge(ctx context.Context, addr, nonce string, useTLS bo
 	ctx, cancel := context.WithTimeout(ctx, memberTimeout)
 	defer cancel()
 	err = p.cfg.Talk(ctx, addr, useTLS, func(c *respclient.Conn) (err error) {
-		challenge, err = askChallenge(c, nonce)
+		challenge, err = nodeproof.AskChallenge(c, nonce)
 		return err
 	})
 	return challenge, err

@@ -13,6 +13,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/internal/base/config"
+	"github.com/redoubtdb/redoubt/internal/base/netio/nodeproof"
 	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 	"github.com/redoubtdb/redoubt/transport"
@@ -80,7 +81,7 @@ func (f *fake) start(t *testing.T, file string) (*Port, error) {
 		Settings: settings, Store: f, Book: book, IsLocal: netip.Addr.IsLoopback,
 		Logger:    slog.New(slog.DiscardHandler),
 		Source:    func(netip.Addr) (netip.Addr, bool) { return netip.Addr{}, false },
-		Talk:      func(context.Context, string, bool, func(*respclient.Conn) error) error { return errNoChallenge },
+		Talk:      func(context.Context, string, bool, func(*respclient.Conn) error) error { return nodeproof.ErrUnavailable },
 		OnCall:    func(caller transport.Identity) { f.caller = caller },
 		ClusterID: func() string { return "own" },
 	})

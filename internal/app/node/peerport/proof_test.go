@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/redoubtdb/redoubt/fsm"
+	"github.com/redoubtdb/redoubt/internal/base/netio/nodeproof"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 	"github.com/redoubtdb/redoubt/resp"
 	"github.com/redoubtdb/redoubt/transport"
@@ -14,17 +15,19 @@ import (
 func TestNothingHappensWithoutAProof(t *testing.T) {
 	const call = `{"op":"call-member","cluster":"c","from":{"id":"n2","raft_addr":"192.0.2.2:7379",` +
 		`"route":{"from":"192.0.2.2","to":"192.0.2.1"}}}`
+	sign := nodeproof.ForMessage.Proof
 	for name, c := range map[string]struct {
 		file, proof string
 		valid       bool
 	}{
-		"the secret":        {usual, sign("secret", proofLabel, "fresh", call), true},
-		"the second secret": {usual + "masterauth-alternate next", sign("next", proofLabel, "fresh", call), true},
-		"a password":        {usual + "requirepass app", sign("app", proofLabel, "fresh", call), false},
-		"an empty secret":   {usual, sign("", proofLabel, "fresh", call), false},
-		"no secret at all":  {"bind 192.0.2.1", sign("", proofLabel, "fresh", call), false},
-		"another challenge": {usual, sign("secret", proofLabel, "old", call), false},
-		"another message":   {usual, sign("secret", proofLabel, "fresh", "{}"), false},
+		"the secret":         {usual, sign("secret", "fresh", call), true},
+		"the second secret":  {usual + "masterauth-alternate next", sign("next", "fresh", call), true},
+		"a password":         {usual + "requirepass app", sign("app", "fresh", call), false},
+		"an empty secret":    {usual, sign("", "fresh", call), false},
+		"no secret at all":   {"bind 192.0.2.1", sign("", "fresh", call), false},
+		"another challenge":  {usual, sign("secret", "old", call), false},
+		"another message":    {usual, sign("secret", "fresh", "{}"), false},
+		"a proof for a call": {usual, nodeproof.ForCall.Proof("secret", "fresh", call), false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := &fake{}
@@ -40,6 +43,30 @@ func TestNothingHappensWithoutAProof(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+func TestACallNeedsItsOwnProof(t *testing.T) {
+	sign, words := nodeproof.ForCall.Proof, []string{"ADMIN", "remove", "n2"}
+	for name, c := range map[string]struct {
+		file, proof string
+		want        error
+	}{
+		"the secret":        {usual, sign("secret", "fresh", words...), nil},
+		"the second secret": {usual + "masterauth-alternate next", sign("next", "fresh", words...), nil},
+		"a password":        {usual + "requirepass app", sign("app", "fresh", words...), resp.ErrNoProof},
+		"an empty secret":   {usual, sign("", "fresh", words...), resp.ErrNoProof},
+		"no secret at all":  {"bind 192.0.2.1", sign("", "fresh", words...), resp.ErrNoSecret},
+		"another challenge": {usual, sign("secret", "old", words...), resp.ErrNoProof},
+		"another node":      {usual, sign("secret", "fresh", "ADMIN", "remove", "n3"), resp.ErrNoProof},
+		"other bounds":      {usual, sign("secret", "fresh", "ADMIN", "removen", "2"), resp.ErrNoProof},
+		"another label":     {usual, nodeproof.ForMessage.Proof("secret", "fresh", words...), resp.ErrNoProof},
+	} {
+		p, err := new(fake).start(t, c.file)
+		testenv.Must(t, err)
+		if err := p.CheckCall("fresh", c.proof, words); !errors.Is(err, c.want) {
+			t.Errorf("%s: got %v, want %v", name, err, c.want)
+		}
 	}
 }
 

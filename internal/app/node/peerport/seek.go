@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/internal/app/node/ownaddr"
+	"github.com/redoubtdb/redoubt/internal/base/netio/nodeproof"
 	"github.com/redoubtdb/redoubt/internal/base/process/tick"
 	"github.com/redoubtdb/redoubt/transport"
 )
@@ -80,7 +81,7 @@ func (p *Port) tryClientPort(ctx context.Context, addr string) {
 	reply, err := p.sendProven(limited, addr, opSeek, Request{Member: p.node.Self(), Route: route})
 	if err == nil {
 		p.tryPeerPort(ctx, reply.Text())
-	} else if errors.Is(err, errNoChallenge) {
+	} else if errors.Is(err, nodeproof.ErrUnavailable) {
 		p.tryPeerPort(ctx, addrAt(route.To))
 	}
 	if reply.IsError() || !p.hasLostAddr() {

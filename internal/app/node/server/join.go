@@ -2,24 +2,15 @@ package server
 
 import (
 	"context"
-	"errors"
-	"fmt"
-	"log/slog"
 	"net"
-	"strings"
-	"sync/atomic"
-	"time"
 
 	"github.com/redoubtdb/redoubt/cluster/shard"
-	"github.com/redoubtdb/redoubt/internal/app/clusterclient"
 	"github.com/redoubtdb/redoubt/internal/app/node/join"
 	"github.com/redoubtdb/redoubt/internal/app/node/life"
 	"github.com/redoubtdb/redoubt/internal/app/node/ownaddr"
 	"github.com/redoubtdb/redoubt/internal/app/node/peerport"
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/internal/base/contract/nodestate"
-	"github.com/redoubtdb/redoubt/internal/base/netio/network"
-	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
 )
 
 // newJoiner translates the settings that say which cluster the node belongs to.
@@ -92,149 +83,4 @@ func (s *server) explain() (state, why string) {
 		return "", v.Text()
 	}
 	return "", s.warmUp.currentObstacle()
-}
-
-// memberClient reaches the client ports of other nodes with this node's current passwords and certificates.
-type memberClient struct {
-	cfg     *config.Config
-	log     *slog.Logger
-	network network.Network
-	// shuns, unless it is nil, is join.Member.Shuns.
-	shuns func(addr string) bool
-	// refusalLogged is when a refusal was last logged, in Unix seconds.
-	refusalLogged atomic.Int64
-}
-
-const refusalLogPeriod = time.Minute
-
-// ask implements join.Config.Ask. Its callers repeat a failed request calmly, because other nodes may be starting. A
-// refused login does not pass by itself, so it is logged here.
-func (m *memberClient) ask(ctx context.Context, addr, serverName string, words ...string) (respclient.Value, error) {
-	reply, err := m.send(ctx, addr, serverName, words)
-	if errors.As(err, new(deniedError)) {
-		now, last := time.Now().Unix(), m.refusalLogged.Load()
-		if now-last >= int64(refusalLogPeriod.Seconds()) && m.refusalLogged.CompareAndSwap(last, now) {
-			m.log.Error("ANOTHER NODE REFUSES THIS NODE'S LOGIN OR COMMAND", "addr", addr, "err", err, "cure", m.cure())
-		}
-	}
-	return reply, clusterclient.Explain(err, clusterclient.Node)
-}
-
-// deniedError is a refusal of this node's user or password.
-type deniedError struct{ error }
-
-func (e deniedError) Unwrap() error      { return e.error }
-func (deniedError) Is(target error) bool { return target == join.ErrDenied }
-
-func isDenial(reply respclient.Value) bool {
-	code, _, _ := strings.Cut(reply.Text(), " ")
-	return reply.IsError() && (code == "NOAUTH" || code == "NOPERM" || code == "WRONGPASS")
-}
-
-func replyError(reply respclient.Value) error {
-	if isDenial(reply) {
-		return deniedError{clusterclient.ReplyError(reply)}
-	}
-	return clusterclient.ReplyError(reply)
-}
-
-func (m *memberClient) cure() string {
-	user := m.cfg.String("masteruser")
-	if user == "" {
-		return "give this node the cluster's requirepass as its own or as masterauth, or set masteruser to a user that has masterauth as its password " +
-			"and the rights +psync +replconf +ping"
-	}
-	return fmt.Sprintf("on the cluster, run ACL SETUSER %s on >MASTERAUTH +psync +replconf +ping with this node's masterauth", user)
-}
-
-func (m *memberClient) send(ctx context.Context, addr, serverName string, words []string) (respclient.Value, error) {
-	c, err := m.dial(ctx, addr, serverName)
-	if err != nil {
-		return respclient.Value{}, err
-	}
-	defer c.Close()
-	defer context.AfterFunc(ctx, func() { _ = c.Close() })() // Shutdown must not wait for the reply.
-	reply, err := c.Do(words...)
-	if err == nil && isDenial(reply) && m.cfg.String("masteruser") != "" { // The default user may be open, but restricted.
-		if err = m.authenticate(c); err == nil {
-			reply, err = c.Do(words...)
-		}
-	}
-	if err != nil {
-		return respclient.Value{}, fmt.Errorf("ask %s: %w", addr, err)
-	}
-	return reply, replyError(reply)
-}
-
-// talk implements peerport.Config.Talk.
-func (m *memberClient) talk(ctx context.Context, addr string, useTLS bool, talk func(*respclient.Conn) error) error {
-	if m.shuns != nil && m.shuns(addr) {
-		return fmt.Errorf("this node may be a clone, and does not call %s", addr)
-	}
-	c, err := clusterclient.Dial(ctx, addr, clusterclient.Options{TLS: useTLS, Files: tlsPaths(m.cfg), Network: m.network})
-	if err != nil {
-		return err
-	}
-	defer c.Close()
-	defer context.AfterFunc(ctx, func() { _ = c.Close() })()
-	return talk(c)
-}
-
-// dial connects to a member's client port and authenticates only if asked to. It tries this node's requirepass
-// first, which nodes usually share, and then masterauth, as a Redis replica would. That order keeps the peer secret off
-// the wire when the two differ.
-func (m *memberClient) dial(ctx context.Context, addr, serverName string) (*respclient.Conn, error) {
-	// Assume that the other nodes require TLS if this one does.
-	secure := m.cfg.NodeTLS() || m.cfg.Int("port") == 0
-	options := clusterclient.Options{TLS: secure, ServerName: serverName, Files: tlsPaths(m.cfg), Network: m.network}
-	c, err := clusterclient.Dial(ctx, addr, options)
-	if err != nil {
-		return nil, err
-	}
-	defer context.AfterFunc(ctx, func() { _ = c.Close() })() // A starting node accepts long before it replies.
-	reply, err := c.Do("PING")
-	switch {
-	case err != nil:
-		err = options.DiagnoseNoReply(ctx, addr, err)
-	case strings.HasPrefix(reply.Text(), "NOAUTH"):
-		if err = m.authenticate(c); errors.As(err, new(deniedError)) && !errors.Is(err, errNoPassword) {
-			err = fmt.Errorf("%w To join, %s", err, m.cure())
-		}
-	case isDenial(reply): // The default user need not have the right to PING.
-	default:
-		err = clusterclient.ReplyError(reply) // for example protected mode
-	}
-	if err != nil {
-		return nil, errors.Join(fmt.Errorf("connect to %s: %w", addr, err), c.Close())
-	}
-	return c, nil
-}
-
-var errNoPassword = errors.New("it asks for a password: set requirepass, or masterauth, to its client password")
-
-func (m *memberClient) authenticate(c *respclient.Conn) error {
-	user, own := m.cfg.String("masteruser"), m.cfg.String("requirepass")
-	var tries [][]string
-	if own != "" && user == "" {
-		tries = append(tries, []string{"AUTH", own})
-	}
-	for _, auth := range []string{m.cfg.String("masterauth"), m.cfg.String("masterauth-alternate")} {
-		switch {
-		case auth != "" && user != "":
-			tries = append(tries, []string{"AUTH", user, auth})
-		case auth != "" && auth != own:
-			tries = append(tries, []string{"AUTH", auth})
-		}
-	}
-	var err error = deniedError{errNoPassword}
-	for _, args := range tries {
-		var reply respclient.Value
-		if reply, err = c.Do(args...); err == nil {
-			err = replyError(reply)
-		}
-		if err == nil {
-			return nil
-		}
-	}
-	return err
 }

@@ -53,6 +53,11 @@ func (b *backend) AnswerProof(ctx context.Context, challenge, message, proof str
 	return b.s.peerPort.AnswerProof(ctx, challenge, message, proof)
 }
 
+// CheckCall implements resp.Backend.
+func (b *backend) CheckCall(challenge, proof string, words []string) error {
+	return b.s.peerPort.CheckCall(challenge, proof, words)
+}
+
 // JoinFailure implements resp.Backend.
 func (b *backend) JoinFailure() string {
 	_, why := b.s.explain()

@@ -17,6 +17,7 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/internal/base/contract/keptsettings"
 	"github.com/redoubtdb/redoubt/internal/base/netio/network"
+	"github.com/redoubtdb/redoubt/internal/base/netio/nodeproof"
 	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
 	"github.com/redoubtdb/redoubt/internal/base/text/terminal"
 )
@@ -38,6 +39,7 @@ const (
 
 	updateCA     = `put the current ca.crt and ca.key into the folder of redoubt init, run "redoubt init --renew", and copy the file again`
 	updateSecret = `put the current one into %s in the folder of redoubt init, run "redoubt init", and copy the file again`
+	notCompared  = `the file's settings were not compared with the cluster's; run "redoubt cluster check --strict" once it has joined`
 )
 
 var errOutdated = errors.New("nothing was installed, because the cluster's secrets have changed since this file was written")
@@ -119,12 +121,25 @@ func (p probe) askAll(ctx context.Context, login clusterclient.Options, ui *term
 }
 
 func (p probe) ask(ctx context.Context, addr string, login clusterclient.Options, ui *terminal.UI) error {
+	proven, err := p.prove(ctx, addr, login)
+	if err != nil {
+		return err
+	}
+	if proven && p.user != "" { // That user may not read settings, so its login would only send the secret.
+		ui.Warnf(notCompared)
+		return nil
+	}
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	c, err := clusterclient.Dial(ctx, addr, login)
 	switch {
 	case errors.As(err, new(x509.UnknownAuthorityError)):
-		return fmt.Errorf("%w: %s has another authority; %s", errOutdated, addr, updateCA)
+		return otherAuthority(addr)
+	case errors.As(err, new(clusterclient.LoginError)) && proven:
+		ui.Warnf("%s refuses the file's requirepass. The node can join without it, but commands on this server then "+
+			"need a login. If that password is out of date, "+updateSecret, addr, clientSecret)
+		ui.Warnf(notCompared)
+		return nil
 	case errors.As(err, new(clusterclient.LoginError)):
 		return fmt.Errorf("%w: %s refuses the password of the user %s; "+updateSecret,
 			errOutdated, addr, cmp.Or(p.user, "default"), p.passwordFile)
@@ -134,7 +149,7 @@ func (p probe) ask(ctx context.Context, addr string, login clusterclient.Options
 	defer c.Close()
 	if p.user != "" { // Such a user may not read settings, and its password is its only secret.
 		if p.settings != nil {
-			ui.Warnf(`the file's settings were not compared with the cluster's; run "redoubt cluster check --strict" once it has joined`)
+			ui.Warnf(notCompared)
 		}
 		return nil
 	}
@@ -145,7 +160,7 @@ func (p probe) ask(ctx context.Context, addr string, login clusterclient.Options
 		return err
 	}
 	if !slices.Contains(slices.Collect(maps.Values(v.Fields())), p.masterauth) {
-		return fmt.Errorf("%w: %s has another masterauth; "+updateSecret, errOutdated, addr, nodeSecret)
+		return otherSecret(addr)
 	}
 	v, err = respclient.Check(c.Do("CONFIG", "GET", "*"))
 	if err != nil {
@@ -157,6 +172,40 @@ func (p probe) ask(ctx context.Context, addr string, login clusterclient.Options
 	}
 	adviseSettings(ui, addr, missingLines(p.settings, v.Fields()), view)
 	return nil
+}
+
+// prove reports whether a node has accepted a proof of the bundle's masterauth, which is all that a join needs. It
+// returns false for a proxy's bundle, and for a node of release 1.2.0.
+func (p probe) prove(ctx context.Context, addr string, options clusterclient.Options) (proven bool, _ error) {
+	if p.masterauth == "" {
+		return false, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	options.User, options.Password = "", ""
+	c, err := clusterclient.Dial(ctx, addr, options)
+	if err == nil {
+		defer c.Close()
+		defer context.AfterFunc(ctx, func() { _ = c.Close() })()
+		_, err = respclient.Check(nodeproof.Call(c, []string{p.masterauth}, "STATUS"))
+	}
+	switch {
+	case errors.As(err, new(x509.UnknownAuthorityError)):
+		return false, otherAuthority(addr)
+	case errors.Is(err, nodeproof.ErrRefused):
+		return false, otherSecret(addr)
+	case errors.Is(err, nodeproof.ErrUnavailable):
+		return false, nil
+	}
+	return err == nil, err
+}
+
+func otherAuthority(addr string) error {
+	return fmt.Errorf("%w: %s has another authority; %s", errOutdated, addr, updateCA)
+}
+
+func otherSecret(addr string) error {
+	return fmt.Errorf("%w: %s has another masterauth; "+updateSecret, errOutdated, addr, nodeSecret)
 }
 
 // adviseSettings says what to do about the lines in which a running node differs from the bundle. A setting that the

@@ -129,10 +129,27 @@ func (e Env) consistency(w *wire.Writer, args [][]byte) {
 	w.Simple("OK")
 }
 
+// RunForNode runs REDOUBT STATUS or REDOUBT ADMIN for a node that has proved masterauth.
+func (e Env) RunForNode(w *wire.Writer, spec *command.Spec, args [][]byte) {
+	if spec.Name == "redoubt|status" {
+		e.status(w, args)
+		return
+	}
+	e.operate(w, args, true)
+}
+
+// admin takes a user for a node if the checks have let the call pass without the right to it.
 func (e Env) admin(w *wire.Writer, args [][]byte) {
+	rights := e.Session.Rights
+	e.operate(w, args, rights != nil && rights.Check(e.Table.Lookup(args), args).Reason != acl.Allowed)
+}
+
+// operate is REDOUBT ADMIN. A node removes only its former self, when it rejoins with new data, and that no longer
+// answers.
+func (e Env) operate(w *wire.Writer, args [][]byte, forNode bool) {
 	ctx, cancel := context.WithTimeout(e.Session.Ctx, commands.AdminTimeout)
 	defer cancel()
-	if len(args) == 4 && string(args[2]) == "remove" && !e.mayRemove(ctx, args) {
+	if forNode && len(args) == 4 && string(args[2]) == "remove" && !e.isUnreachable(ctx, string(args[3])) {
 		w.Error("NOPERM without +redoubt|admin this user can remove only a member that does not answer")
 		return
 	}
@@ -156,15 +173,10 @@ func (e Env) status(w *wire.Writer, args [][]byte) {
 	commands.ReplyBulk(w, text, err)
 }
 
-// mayRemove reports whether the user may remove a member. A node removes only its former self, when it rejoins with new
-// data, and that no longer answers.
-func (e Env) mayRemove(ctx context.Context, args [][]byte) bool {
-	if e.Session.Rights == nil || e.Session.Rights.Check(e.Table.Lookup(args), args).Reason == acl.Allowed {
-		return true
-	}
+func (e Env) isUnreachable(ctx context.Context, id string) bool {
 	type member struct{ ID, State string }
 	var st struct{ Members []member }
 	text, err := e.Backend.ClusterStatus(ctx, false)
 	return err == nil && json.Unmarshal(text, &st) == nil &&
-		slices.Contains(st.Members, member{string(args[3]), "unreachable"})
+		slices.Contains(st.Members, member{id, "unreachable"})
 }

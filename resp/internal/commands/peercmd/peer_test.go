@@ -1,6 +1,7 @@
 package peercmd
 
 import (
+	"bytes"
 	"context"
 	"net"
 	"strings"
@@ -25,14 +26,25 @@ func (echo) AnswerProof(_ context.Context, challenge, message, proof string) (st
 	return message, nil
 }
 
+func (echo) CheckCall(challenge, proof string, _ []string) error {
+	if proof != challenge {
+		return ErrNoProof
+	}
+	return nil
+}
+
 func TestAChallengeIsGoodForOneAttempt(t *testing.T) {
 	var delayed bool
-	e := Env{&session.Session{Ctx: t.Context()}, echo{}, func(*session.Session) { delayed = true }, new(string)}
+	run := func(w *wire.Writer, args [][]byte) { w.Bulk(bytes.Join(args, []byte(" "))) }
+	e := Env{&session.Session{Ctx: t.Context()}, echo{}, func() { delayed = true }, run, new(string)}
 	for _, step := range [][2]string{
 		{"PROVE hello ", "WRONGPASS"},
 		{"CHALLENGE a", "a"}, {"PROVE hello b", "WRONGPASS"}, {"PROVE hello a", "WRONGPASS"},
 		{"CHALLENGE b", "b"}, {"PROVE hello b", "hello"}, {"PROVE hello b", "WRONGPASS"},
-		{"PROVE hello", "syntax"},
+		{"CALL  status", "WRONGPASS"},
+		{"CHALLENGE c", "c"}, {"CALL d status", "WRONGPASS"}, {"CALL c status", "WRONGPASS"},
+		{"CHALLENGE d", "d"}, {"CALL d status", "redoubt status"}, {"CALL d status", "WRONGPASS"}, {"PROVE hello d", "WRONGPASS"},
+		{"PROVE hello", "syntax"}, {"CALL d", "syntax"},
 	} {
 		var args [][]byte
 		for word := range strings.SplitSeq("REDOUBT PEER "+step[0], " ") {

@@ -46,23 +46,24 @@ func isDiscovery(s *session.Session, spec *command.Spec) bool {
 		spec.Name == "role" && s.Sentinel()
 }
 
-// A Redis replica logs in as masteruser and needs +psync, +replconf and +ping. A node logs in the same way, but sends
-// other commands, so for its user +psync includes those. Other users with +psync, such as a backup tool's, get nothing.
+// A Redis replica logs in as masteruser and needs +psync, +replconf and +ping. A node that cannot prove masterauth logs
+// in the same way, but sends other commands, so for its user +psync includes those. Other users with +psync, such as a
+// backup tool's, get nothing.
 
 var psyncCall = [][]byte{[]byte("psync"), []byte("?"), []byte("-1")}
 
 // nodeOperations are those of REDOUBT ADMIN that nodes send.
 var nodeOperations = []string{"join", "remove", "call-member"}
 
+// IsSentByNodes reports whether a call is one that nodes send to each other's client ports.
+func IsSentByNodes(spec *command.Spec, args [][]byte) bool {
+	return spec.Name == "redoubt|status" && len(args) == 2 ||
+		spec.Name == "redoubt|admin" && len(args) == 4 && slices.Contains(nodeOperations, string(args[2]))
+}
+
 // isNodeCall reports whether a call is one that nodes send to each other, and comes from their user.
 func (r *Registry) isNodeCall(s *session.Session, spec *command.Spec, args [][]byte) bool {
-	switch {
-	case spec.Name == "redoubt|status" && len(args) == 2:
-	case spec.Name == "redoubt|admin" && len(args) == 4 && slices.Contains(nodeOperations, string(args[2])):
-	default:
-		return false
-	}
-	if s.InProcess {
+	if !IsSentByNodes(spec, args) || s.InProcess {
 		return false
 	}
 	u, secret := s.Account.User.ForNode(r.cfg.String("requirepass")), r.cfg.String("masterauth")

@@ -83,6 +83,13 @@ func (t *Trail) RecordScripted(s *session.Session, c command.Call, w *wire.Write
 	}
 }
 
+// RecordProven is Record for a command that a node has sent with a proof of masterauth, and so as no user. Its reply
+// begins at mark, and is that of the only call in w.
+func (t *Trail) RecordProven(s *session.Session, spec *command.Spec, args [][]byte, w *wire.Writer, mark int) {
+	from := sender{session: s, via: "masterauth"}
+	t.record(from, Call{Spec: spec, Args: args, Code: codeOf(w.ErrorAt(mark)), Note: w.Notes().Of(0)})
+}
+
 // Reject writes the line for a command that a check has refused with an error. spec is nil if the client cannot use the
 // name, which may be because the command was renamed.
 func (t *Trail) Reject(s *session.Session, spec *command.Spec, args [][]byte, errText string) {
