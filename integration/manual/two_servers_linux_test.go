@@ -111,7 +111,7 @@ func TestTutorialWithABareFile(t *testing.T) {
 
 	u.add(u.master, "masterauth another")
 	u.restart(u.master)
-	u.replica.await("redis-cli GET test", `give both the same lines "masterauth"`)
+	u.replica.await("redis-cli GET test", "it has another masterauth. To join, give this node the masterauth")
 	u.checkMasterIsClosed()
 
 	u.add(u.master, "masterauth first")

@@ -129,7 +129,7 @@ func TestPasswords(t *testing.T) {
 	stranger := testcluster.New(t, testcluster.Options{Password: "guess", Unchecked: true}).Add()
 	stranger.ID, stranger.Flags = "stranger", []string{"--join", lead.RespAddr}
 	stranger.Launch()
-	c.Await("the stranger is told why", func() bool { return strings.Contains(stranger.Log(), "WRONGPASS") })
+	c.Await("the stranger is told why", func() bool { return strings.Contains(stranger.Log(), "it has another masterauth") })
 	if st := testnode.MustStatus(t, c.Leader()); len(st.Members) != 3 {
 		t.Errorf("%+v", st)
 	}
