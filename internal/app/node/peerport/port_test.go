@@ -79,9 +79,11 @@ func (f *fake) start(t *testing.T, file string) (*Port, error) {
 	}
 	p, err := Load(Config{
 		Settings: settings, Store: f, Book: book, IsLocal: netip.Addr.IsLoopback,
-		Logger:    slog.New(slog.DiscardHandler),
-		Source:    func(netip.Addr) (netip.Addr, bool) { return netip.Addr{}, false },
-		Talk:      func(context.Context, string, bool, func(*respclient.Conn) error) error { return nodeproof.ErrUnavailable },
+		Logger: slog.New(slog.DiscardHandler),
+		Source: func(netip.Addr) (netip.Addr, bool) { return netip.Addr{}, false },
+		Talk: func(context.Context, string, bool, func(*respclient.Conn) error) error {
+			return nodeproof.ErrUnavailable
+		},
 		OnCall:    func(caller transport.Identity) { f.caller = caller },
 		ClusterID: func() string { return "own" },
 	})
