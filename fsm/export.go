@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 
+	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/internal/bulk/slotmove"
 	"github.com/redoubtdb/redoubt/fsm/internal/bulk/snapfile"
 	"github.com/redoubtdb/redoubt/fsm/internal/bulk/spool"
@@ -19,8 +20,9 @@ var ErrSnapshotReleased = snapfile.ErrReleased
 // ErrFenced means that a shard cannot tell which of its keys are current.
 var ErrFenced = errors.New("the shard does not know which slots it owns until the other shards have answered")
 
-// Visible returns the snapshot as it may leave the cluster, without hidden keys, the slot state and a staged backup. It
-// fails for a fenced shard, whose export would look complete but be empty.
+// Visible returns the snapshot as it may leave the cluster, without hidden keys, the slot state, a staged backup, the
+// users and the password of an import's source. It fails for a fenced shard, whose export would look complete but be
+// empty.
 func (s *machineSnapshot) Visible() (*machineSnapshot, error) {
 	if s.slots != nil && s.slots.Fenced {
 		return nil, ErrFenced
@@ -28,14 +30,15 @@ func (s *machineSnapshot) Visible() (*machineSnapshot, error) {
 	if s.keys.Released() {
 		return nil, ErrSnapshotReleased
 	}
-	v := *s
+	v := s.withoutPassword()
+	v.users = new(acl.Users) // Whoever may run PSYNC need not be allowed ACL LIST.
 	v.meta.Restoring, v.parts, v.staging = nil, spool.Spool{}, nil
 	v.visibleOnly, v.departures, v.meta.Indexing, v.staged = true, nil, nil, slotmove.Pieces{}
 	v.meta.Mail = shardmail.State{}
 	v.meta.ScriptTime, v.evictable = 0, nil
 	v.meta.FormerSlots, v.meta.Settings = nil, nil
 	v.links, v.records = nil, nil
-	return &v, nil
+	return v, nil
 }
 
 // omitted counts the keys of a database that the snapshot leaves out.

@@ -258,6 +258,20 @@ func (m *Machine) FeedDirectory() *feed.Directory { return m.hidden.(*machine).F
 //go:noinline
 func (m *Machine) FeedRoom() int64 { return m.hidden.(*machine).FeedRoom() }
 
+// HasSourcePassword reports whether an import is running whose source has a password. The snapshot's digest then
+// depends on that password.
+//
+//go:noinline
+func (s *Snapshot) HasSourcePassword() bool { return s.hidden.(*machineSnapshot).HasSourcePassword() }
+
+// LacksSourcePassword reports whether the state comes from entries or a snapshot without that password, so that its
+// digest differs from the cluster's.
+//
+//go:noinline
+func (s *Snapshot) LacksSourcePassword() bool {
+	return s.hidden.(*machineSnapshot).LacksSourcePassword()
+}
+
 // OnKeyspaceEvents sets the listener for the cluster's notify-keyspace-events. It is called like that of OnUsers, and
 // returns the classes that the listener of OnEvents is to get beside its own, from the next command on.
 //

@@ -40,13 +40,21 @@ func (m *Machine) TakeCheckpoint() *Snapshot {
 	return snapshotHandle(m.hidden.(*machine).TakeCheckpoint())
 }
 
-// Visible returns the snapshot as it may leave the cluster, without hidden keys, the slot state and a staged backup. It
-// fails for a fenced shard, whose export would look complete but be empty.
+// Visible returns the snapshot as it may leave the cluster, without hidden keys, the slot state, a staged backup, the
+// users and the password of an import's source. It fails for a fenced shard, whose export would look complete but be
+// empty.
 //
 //go:noinline
 func (s *Snapshot) Visible() (*Snapshot, error) {
 	visible, err := s.hidden.(*machineSnapshot).Visible()
 	return snapshotHandle(visible), err
+}
+
+// WithoutPassword returns the snapshot without the password of an import's source, and with all other state.
+//
+//go:noinline
+func (s *Snapshot) WithoutPassword() *Snapshot {
+	return snapshotHandle(s.hidden.(*machineSnapshot).withoutPassword())
 }
 
 func snapshotHandle(s *machineSnapshot) *Snapshot {

@@ -49,6 +49,14 @@ func (e Entry) Mark() uint64 {
 	return max(h.Sum64(), 1)
 }
 
+// WithoutPassword returns the entry as it is archived. See fsm.EntryWithoutPassword.
+func (e Entry) WithoutPassword() Entry {
+	if e.Type == TypeCommand {
+		e.Data = fsm.EntryWithoutPassword(e.Data)
+	}
+	return e
+}
+
 func marksAgree(a, b uint64) bool { return a == b || a == 0 || b == 0 }
 
 // Units returns the encoded calls and transactions that the entry carries, for a command.UnitReader.

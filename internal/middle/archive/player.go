@@ -57,6 +57,8 @@ type Player struct {
 // checkpoint is the state at the last fsm.EntryCompare, until its digest arrives. In an idle cluster most never
 // do, so it is hashed only then. But it keeps alive whatever has changed since, so that has a limit.
 type checkpoint struct {
+	lacksPassword bool // see fsm.Snapshot.LacksSourcePassword
+
 	index uint64
 	state *fsm.Snapshot // nil once it is hashed
 	sum   string
@@ -222,7 +224,7 @@ func (p *Player) apply(e Entry) (err error) {
 // compare checks the checkpoint's digest once that has arrived. e is the entry that was just applied.
 func (p *Player) compare(e Entry) error {
 	if s := p.Machine.TakeCheckpoint(); s != nil && p.options.OnDigest != nil {
-		p.checkpoint = &checkpoint{index: s.Index(), state: s}
+		p.checkpoint = &checkpoint{index: s.Index(), state: s, lacksPassword: s.LacksSourcePassword()}
 	}
 	c := p.checkpoint
 	if c == nil {
@@ -238,6 +240,7 @@ func (p *Player) compare(e Entry) error {
 	}
 	p.checkpoint = nil
 	switch want := p.block.Digests[i]; {
+	case c.lacksPassword: // Only a leader of release 1.2.0 archives such a digest.
 	case c.digest() == want.Sum:
 		p.options.OnDigest(want)
 	case p.options.OnDifference != nil:

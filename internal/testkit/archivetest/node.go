@@ -175,7 +175,7 @@ func (n *Node) Void(index uint64) *Node {
 func (n *Node) Snapshot() (upload.Snapshot, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	s := n.Machine.Snapshot()
+	s := n.Machine.Snapshot().WithoutPassword()
 	return upload.Snapshot{Index: s.Index(), Time: n.Machine.Now(), Write: func(w io.Writer) error {
 		_, err := s.WriteTo(w)
 		return err

@@ -242,7 +242,7 @@ func (s source) Snapshot() (upload.Snapshot, error) {
 	return upload.Snapshot{
 		Index: index, Time: now,
 		Write: func(w io.Writer) error {
-			_, err := state.WriteTo(pacer.NewBackgroundWriter(w, s.cfg.Pacer))
+			_, err := state.WithoutPassword().WriteTo(pacer.NewBackgroundWriter(w, s.cfg.Pacer))
 			return err
 		},
 		Burdens: func() bool { return s.Applied() > index && heaproom.Tight() },

@@ -44,7 +44,8 @@ type Config struct {
 	Version string // of this build
 	// Interval returns the current time between checkpoints. Nil or zero means none.
 	Interval func() time.Duration
-	// OnDigest receives this node's digests, for which even a single node makes checkpoints.
+	// OnDigest receives this node's digests, for which even a single node makes checkpoints. It gets none that
+	// depends on the password of an import's source, because the archive lacks that.
 	OnDigest func(index uint64, sum string)
 }
 
@@ -128,9 +129,13 @@ func (c *Checker) Run() {
 			if c.cfg.Pacer.Stopped() { // the digest may be incomplete
 				return
 			}
-			if sum != "" { // Otherwise the data were replaced meanwhile.
-				c.broadcast(digest{s.Index(), sum})
+			if sum == "" { // The data were replaced meanwhile.
+				continue
 			}
+			if c.cfg.OnDigest != nil && !s.HasSourcePassword() {
+				c.cfg.OnDigest(s.Index(), sum)
+			}
+			c.broadcast(digest{s.Index(), sum})
 		case <-c.cfg.Group.Closing():
 			return
 		}
@@ -143,9 +148,6 @@ func (c *Checker) broadcast(d digest) {
 	c.own = d
 	c.compareLocked()
 	c.mu.Unlock()
-	if c.cfg.OnDigest != nil {
-		c.cfg.OnDigest(d.Index, d.Sum)
-	}
 	body, err := json.Marshal(d)
 	if err != nil {
 		return

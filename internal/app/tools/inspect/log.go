@@ -90,7 +90,7 @@ func describeServers(c raft.Configuration) (all []string) {
 
 // command describes a state machine entry. One that this build cannot decode is shown as unknown.
 func (e *Entry) command(data []byte) {
-	h, body, err := fsm.DecodeEntry(data)
+	h, body, err := fsm.DecodeEntry(fsm.EntryWithoutPassword(data))
 	if err != nil {
 		e.Kind, e.What = "unknown", []string{err.Error()}
 		return

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/internal/base/files/objstore"
 	"github.com/redoubtdb/redoubt/internal/middle/archive"
@@ -183,7 +184,7 @@ func (v *verifier) replay(
 		}
 	} else {
 		v.Bases++
-		if want != "" && want != p.Machine.Digest() {
+		if want != "" && want != digestOf(p.Machine) {
 			v.problemf("the replay up to %s does not arrive at the state of the base there", s.from.Point)
 		} else if want != "" {
 			v.Compared++
@@ -198,7 +199,12 @@ func (v *verifier) replay(
 	if err != nil || last {
 		return "", err
 	}
-	return p.Machine.Digest(), nil
+	return digestOf(p.Machine), nil
+}
+
+// digestOf leaves out the password of an import's source, which only the objects of release 1.2.0 and earlier have.
+func digestOf(m *fsm.Machine) string {
+	return m.Snapshot().WithoutPassword().Digest(func(w io.Writer) io.Writer { return w })
 }
 
 func (v *verifier) addWorks(r archive.Range) {

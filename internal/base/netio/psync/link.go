@@ -145,6 +145,11 @@ func (l *Link) authenticate(o Options) error {
 		words = []string{"AUTH", user, password}
 	}
 	_, err = l.Do(words...)
+	// A Redis whose AUTH is renamed repeats the arguments, and the error ends up in the log and in INFO.
+	if refusal, ok := errors.AsType[ReplyError](err); ok {
+		text, _, _ := strings.Cut(string(refusal), ", with args beginning with")
+		return ReplyError(text)
+	}
 	return err
 }
 

@@ -55,6 +55,13 @@ func TestPsync(t *testing.T) {
 	}
 }
 
+func TestRefusalDoesNotRepeatThePassword(t *testing.T) {
+	l := scriptedLink("+PONG\r\n-ERR unknown command 'AUTH', with args beginning with: 'secret' \r\n")
+	if err := l.authenticate(Options{Password: "secret"}); err == nil || strings.Contains(err.Error(), "secret") {
+		t.Errorf("%v", err)
+	}
+}
+
 // The replica must terminate on any input from the source.
 func FuzzSource(f *testing.F) {
 	empty := "REDIS0011\xff\x00\x00\x00\x00\x00\x00\x00\x00"

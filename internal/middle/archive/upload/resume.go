@@ -99,7 +99,7 @@ func (u *Uploader) compare(p archive.Point) (verdict, error) {
 	switch e, err := u.node.Entry(p.Index); {
 	case errors.Is(err, ErrCompacted), p.Mark == 0:
 		return compacted, nil
-	case err != nil || e.Mark() != p.Mark:
+	case err != nil || e.WithoutPassword().Mark() != p.Mark && e.Mark() != p.Mark: // 1.2.0 has archived the password.
 		return differs, err
 	}
 	return same, nil

@@ -170,7 +170,7 @@ func (r *run) read(upTo uint64) error {
 	defer r.passDigest(r.batch)
 	// Raft's own entries have nothing random, so a segment does not end with one if that can be helped.
 	for mayEnd := true; r.batch.Next() <= upTo && !(mayEnd && r.batch.Full()); {
-		e, err := r.node.Entry(r.batch.Next())
+		e, err := r.entry(r.batch.Next())
 		if err != nil {
 			return err
 		}
@@ -234,7 +234,7 @@ func (r *run) restart(ctx context.Context, asked uint64) error {
 		return err
 	}
 	at := archive.Point{Index: s.Index, Time: s.Time}
-	switch e, err := r.node.Entry(s.Index); {
+	switch e, err := r.entry(s.Index); {
 	case err == nil && e.Term > r.term:
 		return errDeposed
 	case err == nil:
@@ -300,4 +300,10 @@ func (r *run) flush(ctx context.Context) {
 // spawn runs a job, and later the function that it returns on the run's own goroutine.
 func (r *run) spawn(job func() (result func())) {
 	r.jobs.Go(func() { r.results <- job() })
+}
+
+// entry returns an applied entry as it is archived.
+func (r *run) entry(index uint64) (archive.Entry, error) {
+	e, err := r.node.Entry(index)
+	return e.WithoutPassword(), err
 }

@@ -39,7 +39,7 @@ type Node interface {
 	ChangedNoKey(index uint64) bool
 	// Voids returns the index of the entry that e declares void, or 0.
 	Voids(e archive.Entry) uint64
-	// Snapshot captures the applied state.
+	// Snapshot captures the applied state, without the password of an import's source.
 	Snapshot() (Snapshot, error)
 	// IDs returns the id of the Raft cluster, and that of the first shard, which is empty without shards.
 	IDs() (raft, shards string)
