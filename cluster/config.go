@@ -231,7 +231,8 @@ type Config struct {
 	OnSnapshotLoad func()
 	// Dashboard returns this node's dashboard data for ClusterDetail. Optional.
 	Dashboard func() (json.RawMessage, error)
-	// Certificates and IgnoredSettings fill the fields of NodeStatus of those names. Both are optional.
+	// PeerTraffic, Certificates and IgnoredSettings fill the fields of NodeStatus of those names. All are optional.
+	PeerTraffic     func() string
 	Certificates    func() []Certificate
 	IgnoredSettings func() []string
 	// SharedSettings returns the settings whose differences between the members ClusterStatus lists. Optional.

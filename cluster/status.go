@@ -77,6 +77,9 @@ func (n *Node) Status() NodeStatus {
 	st.DiskSlow, st.DiskStallMillis = latency.Slow, latency.Longest.Milliseconds()
 	st.TakesEntries = !n.disk.Critical()
 	st.LogSync = n.cfg.Storage.LogSync()
+	if n.cfg.PeerTraffic != nil {
+		st.PeerTraffic = n.cfg.PeerTraffic()
+	}
 	if n.cfg.Certificates != nil {
 		st.Certificates = n.cfg.Certificates()
 	}

@@ -9,6 +9,9 @@ import (
 	"github.com/redoubtdb/redoubt/resp/internal/clients/session"
 )
 
+// AuthRequired reports whether a new client must log in.
+func (s *Server) AuthRequired() bool { return s.users.AuthRequired() }
+
 // Users returns the users that are in effect on this node.
 func (s *Server) Users() *acl.Users { return s.users.Accounts().Users }
 

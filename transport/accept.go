@@ -100,6 +100,7 @@ func (t *Transport) serverHandshake(raw net.Conn, elem *list.Element) (*stream, 
 	var s *stream
 	hs := handshake{rw: conn, secret: t.cfg.CurrentSecret(), alternate: t.cfg.AlternateSecret(), binding: binding, self: t.self()}
 	hs.sparesTLS = t.cfg.TLS != nil && binding == nil
+	hs.keyFiles, hs.requiresKey = t.cfg.KeyFiles, t.requiresKey()
 	hs.verify = func(peer Identity) error { return s.verify(peer) }
 	hs.onShard = func() { // Hundreds of shards may dial a new leader at once, and must not evict its followers.
 		t.mu.Lock()
@@ -125,6 +126,9 @@ func (t *Transport) promote(s *stream, elem *list.Element) error {
 	defer t.mu.Unlock()
 	if t.closed {
 		return ErrClosed
+	}
+	if err := s.checkKey(); err != nil {
+		return err
 	}
 	q := s.quota()
 	if q.inbound >= q.connsMax {

@@ -18,6 +18,9 @@ type handshake struct {
 	sparesTLS bool
 	// alternate is a second secret that the acceptor takes. It then proves itself with that one too.
 	alternate []byte
+	// keyFiles is that of Config. With requiresKey, a peer that does not prove this node's key file is refused.
+	keyFiles    KeyFiles
+	requiresKey bool
 	// claimed is who the acceptor has said it is, before any proof.
 	claimed Identity
 	// onShard, if set, is called by the acceptor as soon as a hello names purposeShard.
@@ -30,7 +33,7 @@ type handshake struct {
 
 // dial runs the dialing side and returns the acceptor's identity.
 func (s *handshake) dial(purpose byte) (Identity, error) {
-	own, err := s.hello(purpose)
+	own, err := s.hello(purpose, false)
 	if err != nil {
 		return Identity{}, err
 	}
@@ -56,6 +59,9 @@ func (s *handshake) dial(purpose byte) (Identity, error) {
 		return Identity{}, errTakesTLS
 	}
 	if err := s.checkSecretFlag(peer.hasSecret); err != nil {
+		return Identity{}, err
+	}
+	if err := s.exchangeKeys((*keyExchange).asDialer, &peer, ownRaw, peerRaw); err != nil {
 		return Identity{}, err
 	}
 	if err := s.write(appendMessage(nil, msgProof, prove(s.secret, labelDialer, ownRaw, peerRaw, s.binding))); err != nil {
@@ -101,18 +107,18 @@ func (s *handshake) accept() error {
 	if peer.purpose == purposeShard && s.onShard != nil {
 		s.onShard()
 	}
-	own, err := s.hello(peer.purpose)
+	own, err := s.hello(peer.purpose, s.sparesTLS)
 	if err != nil {
 		return err
-	}
-	if s.sparesTLS {
-		own.nonce = newNonce(s.self.Process, tlsMark)
 	}
 	ownRaw := own.encode()
 	if err := s.write(appendMessage(appendPrefix(nil), msgHello, ownRaw)); err != nil {
 		return err
 	}
 	if err := s.checkSecretFlag(peer.hasSecret); err != nil {
+		return err
+	}
+	if err := s.exchangeKeys((*keyExchange).asAcceptor, &peer, peerRaw, ownRaw); err != nil {
 		return err
 	}
 	if err := s.checkProof(labelDialer, peerRaw, ownRaw); err != nil {
@@ -139,8 +145,15 @@ func (s *handshake) sendVerdict(peer hello, ownProof []byte) error {
 	return s.write(appendMessage(msg, msgAccept, nil))
 }
 
-func (s *handshake) hello(purpose byte) (hello, error) {
-	h := hello{hasSecret: len(s.secret) > 0, purpose: purpose, nonce: newNonce(s.self.Process, ""), id: s.self}
+func (s *handshake) hello(purpose byte, takesTLS bool) (hello, error) {
+	var marks [2]string
+	if takesTLS {
+		marks[0] = tlsMark
+	}
+	if s.keyFiles != nil {
+		marks[1] = keyMark
+	}
+	h := hello{hasSecret: len(s.secret) > 0, purpose: purpose, nonce: newNonce(s.self.Process, marks[:]...), id: s.self}
 	if err := h.id.check(); err != nil {
 		return h, fmt.Errorf("%w: this node's own identity: %w", ErrConfig, err)
 	}

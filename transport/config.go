@@ -51,6 +51,9 @@ type Identity struct {
 	Process string
 	// DialedAt is the address at which we dialed the peer. It is empty for inbound connections.
 	DialedAt string
+	// ProvedKey is set if the peer has proved that it can read this node's key file. RequiresKey is set if that peer also
+	// refuses all nodes that cannot read its own.
+	ProvedKey, RequiresKey bool
 }
 
 func (id Identity) check() error {
@@ -87,6 +90,8 @@ type Config struct {
 	// AlternateSecret, if set, returns a second secret or nothing. A node that has a secret accepts that one too, and
 	// dials with it if a peer refuses the first. It must be safe for concurrent use.
 	AlternateSecret func() []byte
+	// KeyFiles, if set, lets nodes on one machine prove themselves without a secret. See RequireKey.
+	KeyFiles KeyFiles
 	// TLS is nil for plain TCP.
 	TLS *TLSConfig
 	// AllowInsecure permits a non-loopback Listen with neither Secret nor a TLS that is required.

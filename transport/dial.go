@@ -103,6 +103,7 @@ func (t *Transport) clientHandshake(ctx context.Context, s *stream, to Target, s
 		return to.check(peer)
 	}}
 	hs.sparesTLS = t.cfg.TLS != nil && !s.secure
+	hs.keyFiles, hs.requiresKey = t.cfg.KeyFiles, t.requiresKey()
 	if s.peer, err = hs.dial(s.purpose); err != nil {
 		isOther := hs.claimed.NodeID != "" && to.check(hs.claimed) != nil
 		if errors.Is(err, ErrAuth) && isOther && hs.claimed.ClusterID != hs.self.ClusterID {

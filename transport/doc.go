@@ -8,7 +8,8 @@
 // With Config.Secret (masterauth), both sides prove by HMAC-SHA256 that they know the secret, which is never sent. With
 // Config.TLS, both present certificates from a trusted CA. If both are set, the proofs are bound to the TLS session and
 // cannot be relayed. If neither is, Listen binds only loopback addresses (ErrInsecure). With TLSConfig.Optional,
-// TLS encrypts wherever both sides have it, and only the secret authenticates.
+// TLS encrypts wherever both sides have it, and only the secret authenticates. With Config.KeyFiles, nodes on one
+// machine prove that they can read each other's data directories (key_file.go).
 //
 // The secret alone authenticates the peer but does not protect later traffic, and a host that a node dials can try to
 // guess a weak secret offline. Use a long random secret, and TLS on any network that is not trusted.

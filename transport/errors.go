@@ -26,7 +26,7 @@ var (
 	// ErrDial means that connecting or the handshake failed with a network error. Nothing was sent.
 	ErrDial = errors.New("transport: cannot connect")
 	// ErrAuth means that the secrets differ, that only one side has a secret, that TLS verification failed, or that one
-	// side refuses plain text.
+	// side refuses plain text or requires its key file.
 	ErrAuth = errors.New("transport: authentication failed")
 	// ErrStranger comes with the ErrAuth for a node that says it is neither its Target nor in this node's cluster.
 	ErrStranger = errors.New("the node at that address is not of this cluster")
@@ -67,6 +67,17 @@ const (
 // RefuseRetired returns the error with which Verify refuses a data directory that another one has replaced.
 func RefuseRetired(peer Identity) error {
 	return fmt.Errorf("node %s %s: the data directory of instance %s is out of date", peer.NodeID, retiredText, peer.Instance)
+}
+
+// Cure returns the cause and the cure of an ErrAuth that no secret or certificate is to blame for. For every other error
+// it returns "".
+func Cure(err error) string {
+	for _, known := range []error{ErrPlainRefused, ErrNoKey} {
+		if errors.Is(err, known) {
+			return refusalText(known)
+		}
+	}
+	return ""
 }
 
 // RemoteError is an error returned by the peer's handler.

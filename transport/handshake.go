@@ -27,10 +27,11 @@ const (
 	protocolVersion = 1
 	prefixBytes     = 5
 
-	msgHello  = 1
-	msgProof  = 2
-	msgAccept = 3
-	msgRefuse = 4
+	msgHello   = 1
+	msgProof   = 2
+	msgAccept  = 3
+	msgRefuse  = 4
+	msgKeyFile = 5 // see key_file.go
 
 	messageHeaderBytes  = 3
 	nonceBytes          = 32
@@ -196,6 +197,8 @@ func messageBytesMax(typ byte) int {
 		return helloBytesMax
 	case msgProof:
 		return proofBytes
+	case msgKeyFile:
+		return 1 + keyPathBytesMax
 	case msgRefuse:
 		return 1 + refusalTextBytesMax
 	}
@@ -235,8 +238,12 @@ type peerRefusal struct {
 func (e *peerRefusal) Error() string { return fmt.Sprintf("%v: the peer says: %s", e.kind, e.text) }
 func (e *peerRefusal) Unwrap() error { return e.kind }
 
-// Is recognizes ErrStarting and ErrRetired by their texts, because they have no refusal codes of their own.
+// Is recognizes some errors by their texts, because they have no refusal codes of their own.
 func (e *peerRefusal) Is(target error) bool {
+	if errors.Is(e.kind, ErrAuth) {
+		return target == ErrNoKey && strings.HasPrefix(e.text, noKeyText) ||
+			target == ErrPlainRefused && strings.HasPrefix(e.text, plainRefusedText)
+	}
 	return errors.Is(e.kind, ErrRefused) &&
 		(target == ErrStarting && e.text == startingText || target == ErrRetired && strings.Contains(e.text, retiredText))
 }

@@ -24,12 +24,15 @@ const tlsHandshakeRecord = 0x16
 // 1.2.0 rejects unknown flags. One random nonce in 16 million begins so, which costs a failed dial.
 const tlsMark = "TLS"
 
+// plainRefusedText identifies ErrPlainRefused on the wire, and must not change.
+const plainRefusedText = "plain text is refused, because all members have used TLS"
+
 var (
 	errTakesTLS = wrongForm{fmt.Errorf("%w: the peer takes TLS, so plain text is not used", ErrDial)}
-	// errPlainRefused is read on both sides.
-	errPlainRefused = fmt.Errorf("%w: plain text is refused, because all members have used TLS: give the node without "+
+	// ErrPlainRefused is the ErrAuth for a node without TLS and one that refuses plain text. Both sides get it.
+	ErrPlainRefused = fmt.Errorf("%w: %s: give the node without "+
 		"TLS release 1.3.0 or later, tls-cert-file and tls-key-file, and leave out node-tls; or allow plain text again "+
-		"with CONFIG SET auto-finalize-upgrade no at a member that uses TLS", ErrAuth)
+		"with CONFIG SET auto-finalize-upgrade no at a member that uses TLS", ErrAuth, plainRefusedText)
 )
 
 // wrongForm is the error of a dial that might succeed with TLS in place of plain text, or the other way round.
@@ -78,7 +81,7 @@ func (t *Transport) RefusePlain(refuse bool) {
 // that puts it there, so that no stream escapes both this check and that of RefusePlain.
 func (s *stream) checkForm() error {
 	if !s.secure && s.purpose != purposeShard && s.t.plain.refused.Load() {
-		return errPlainRefused
+		return ErrPlainRefused
 	}
 	return nil
 }

@@ -13,7 +13,7 @@ import (
 //
 //	random 12 bytes | process 12 bytes | the first 8 bytes of SHA-256 over both
 //
-// The random bytes may begin with tlsMark.
+// The random bytes may begin with tlsMark, and their second three may be keyMark.
 const (
 	processBytes   = 12
 	nonceSaltBytes = 12
@@ -33,10 +33,13 @@ func newProcess() string {
 	return hex.EncodeToString(b[:]) + releaseMark
 }
 
-// newNonce returns a nonce that begins with mark and embeds the process id. Either may be empty.
-func newNonce(process, mark string) (n [nonceBytes]byte) {
+// newNonce returns a nonce that begins with marks of three bytes each, and embeds the process id. The id may be empty, and
+// an empty mark leaves its place random.
+func newNonce(process string, marks ...string) (n [nonceBytes]byte) {
 	_, _ = rand.Read(n[:]) // crypto/rand never fails
-	copy(n[:], mark)
+	for i, mark := range marks {
+		copy(n[i*len(tlsMark):], mark)
+	}
 	if id, err := hex.DecodeString(process); err == nil && len(id) == processBytes {
 		copy(n[nonceSaltBytes:], id)
 		sum := sha256.Sum256(n[:nonceSumOffset])

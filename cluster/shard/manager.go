@@ -106,6 +106,21 @@ func (m *Manager) Close() {
 // the moment of a change. The slots in this shard's own ShardInfo are always those of this node's applied state.
 func (m *Manager) RoutingTable() *slots.RoutingTable { return m.dir.table() }
 
+// OtherNodes returns the nodes of the other shards. complete is false while those of some shard are unknown.
+func (m *Manager) OtherNodes() (nodes []transport.Target, complete bool) {
+	state, table := m.machine.Slots(), m.RoutingTable()
+	if state == nil || table == nil {
+		return nil, state == nil
+	}
+	known := 0
+	for _, info := range table.Shards {
+		if info.Shard != table.Self && len(info.Nodes) > 0 {
+			nodes, known = append(nodes, targetsOf(info)...), known+1
+		}
+	}
+	return nodes, known >= len(state.Others())
+}
+
 // Changed returns a channel that is closed at the next change of RoutingTable or of fsm.Machine.Slots.
 func (m *Manager) Changed() <-chan struct{} { return m.dir.view.Load().replaced }
 

@@ -21,6 +21,7 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/contract/changefeed"
 	"github.com/redoubtdb/redoubt/internal/base/contract/clientuse"
 	"github.com/redoubtdb/redoubt/internal/base/contract/finding"
+	"github.com/redoubtdb/redoubt/internal/base/contract/nodestate"
 	"github.com/redoubtdb/redoubt/internal/base/text/terminal"
 )
 
@@ -141,8 +142,38 @@ func printStatus(w io.Writer, st *cluster.ClusterStatus) error {
 	if err := t.Flush(); err != nil {
 		return err
 	}
-	return cmp.Or(printUpgrade(w, st), printZones(w, st.Zones), printFeeds(w, st.Feeds), printArchive(w, st.Archive),
+	return cmp.Or(printUpgrade(w, st), printTraffic(w, st.Members), printZones(w, st.Zones), printFeeds(w, st.Feeds), printArchive(w, st.Archive),
 		printDifferences(w, st.Differences), printBootstraps(w, st.Members), printProblems(w, st))
+}
+
+// trafficTexts has the words for each MemberStatus.PeerTraffic.
+var trafficTexts = []struct{ traffic, text string }{
+	{nodestate.TrafficTLSOnly, "TLS only"},
+	{nodestate.TrafficTLS, "TLS, but plain text is accepted"},
+	{nodestate.TrafficMixed, "partly plain text"},
+	{nodestate.TrafficPlain, "plain text"},
+}
+
+// printTraffic says whether the traffic between the nodes is encrypted. It names the nodes unless all say the same.
+func printTraffic(w io.Writer, members []cluster.MemberStatus) error {
+	var parts []string
+	for _, t := range trafficTexts {
+		var ids []string
+		for _, m := range members {
+			if m.PeerTraffic == t.traffic {
+				ids = append(ids, m.ID)
+			}
+		}
+		if len(ids) == len(members) {
+			parts = append(parts, t.text)
+		} else if len(ids) > 0 {
+			parts = append(parts, t.text+" at "+strings.Join(ids, ", "))
+		}
+	}
+	if len(parts) == 0 || len(members) < 2 {
+		return nil
+	}
+	return terminal.PrintText(w, "\ntraffic between nodes: %s\n", strings.Join(parts, "; "))
 }
 
 // printBootstraps warns of the nodes that could begin a second cluster. A single node has no other to name in join.

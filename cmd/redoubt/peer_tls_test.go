@@ -30,8 +30,18 @@ func TestNodesTurnToTLSOneByOne(t *testing.T) {
 			return strings.Contains(out+errs, want)
 		})
 	}
+	awaitStatus := func(n *node, want string) (text string) {
+		t.Helper()
+		n.await("the status says: "+want, func() bool {
+			out, errs, _ := run(t, "cluster", "status", "--addr", n.resp)
+			text = out + errs
+			return strings.Contains(text, want)
+		})
+		return text
+	}
 	restart(first, files...)
 	awaitCheck("it talks to n2, n3 in plain text")
+	awaitStatus(first, "traffic between nodes: partly plain text at n1; plain text at n2, n3")
 	restart(nodes[1], files...)
 	awaitCheck("it talks to n3 in plain text")
 	restart(last, files...)
@@ -39,6 +49,8 @@ func TestNodesTurnToTLSOneByOne(t *testing.T) {
 		n.awaitOutput("refuses plain text from now on")
 	}
 	awaitCheck("the cluster is healthy")
+	awaitStatus(first, "traffic between nodes: TLS only\n")
+	testenv.Contains(t, first.ask("INFO", "raft"), "raft_peer_traffic:tls-only")
 
 	// The refusal lasts through a restart, during which the member without TLS cannot be asked.
 	restart(last, "--node-tls", "no")
@@ -49,8 +61,17 @@ func TestNodesTurnToTLSOneByOne(t *testing.T) {
 	})
 	refused, _ := st.Member(last.id)
 	testenv.Contains(t, strings.Join(refused.Problems, "; "), "plain text is refused", "CONFIG SET auto-finalize-upgrade no")
+	for _, n := range []*node{first, last} {
+		status := awaitStatus(n, "plain text is refused")
+		_, roll, _ := run(t, "cluster", "roll", "--addr", n.resp, "--restart-command", "false")
+		testenv.Contains(t, roll, "plain text is refused")
+		if text := status + roll; strings.Contains(text, "secret") || strings.Contains(text, "ROTATION") {
+			t.Errorf("a secret is blamed:\n%s", text)
+		}
+	}
 
 	nodes[1].expect("OK", "CONFIG", "SET", "auto-finalize-upgrade", "no")
 	first.awaitOutput("takes plain text again")
+	awaitCheck("Leave that while you need a rollback, or while a node is to run without TLS")
 	awaitCheck("it talks to n3 in plain text")
 }

@@ -37,6 +37,8 @@ type Node struct {
 	SnapshotBytes, LogBytes int64
 	// TLSPort is 0 unless the node has a TLS port beside that of RespAddr.
 	TLSPort int
+	// PeerTraffic is one of the constants Traffic of package nodestate.
+	PeerTraffic string
 	// Certificates are for INFO tls, the earliest to expire first.
 	Certificates []Certificate
 	// Archive is nil if the node has none.
@@ -73,6 +75,7 @@ func (t *Text) Raft(n Node, leaderAddr string) {
 	t.Field("raft_voters", n.Voters)
 	t.Field("raft_nonvoters", n.NonVoters)
 	t.Field("raft_addr", n.RaftAddr)
+	t.Field("raft_peer_traffic", n.PeerTraffic)
 	t.Field("raft_log_store", n.LogStore)
 	t.Field("raft_clock_skew_ms", n.ClockSkewMillis)
 	t.Field("raft_log_time_ms", n.LogTimeMillis)

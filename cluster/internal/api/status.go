@@ -91,6 +91,8 @@ type NodeStatus struct {
 	DamageFound uint64   `json:"damage_found,omitempty"`
 	// Certificates are the TLS certificates that the node uses, the earliest to expire first.
 	Certificates []Certificate `json:"certificates,omitempty"`
+	// PeerTraffic is one of the constants Traffic of package nodestate. Release 1.2.0 leaves it empty.
+	PeerTraffic string `json:"peer_traffic,omitempty"`
 	// IgnoredSettings explains to an operator what the node was started with that is not in effect.
 	IgnoredSettings []string `json:"ignored_settings,omitempty"`
 	// Parked is the entry that the node does not apply because it has died in it, or nil.
@@ -173,8 +175,9 @@ type MemberStatus struct {
 	// Findings are those of its Problems that do not stop the cluster now, but may once the node leads or restarts.
 	Findings []finding.Finding `json:"findings,omitempty"`
 	// Refuses is set if the node is unreachable although it runs, because it and the node that was asked do not accept
-	// each other's secret or certificate.
-	Refuses bool `json:"refuses,omitempty"`
+	// each other's secret or certificate. If there is another cause, such as the lack of TLS, Cure names it and its cure.
+	Refuses bool   `json:"refuses,omitempty"`
+	Cure    string `json:"cure,omitempty"`
 	// Older is set if the node is unreachable although it runs, because its release is before 1.2.0.
 	Older bool `json:"older,omitempty"`
 	// StaleMillis is the age of an unreachable node's AppliedIndex, or 0 if that index is unknown.
@@ -190,7 +193,8 @@ type MemberStatus struct {
 	Kept      []KeptData `json:"kept,omitempty"`
 	// Damaged is that of NodeStatus. A node that has any might not start again.
 	Damaged []string `json:"damaged,omitempty"`
-	// Certificates and IgnoredSettings are those of NodeStatus.
+	// PeerTraffic, Certificates and IgnoredSettings are those of NodeStatus.
+	PeerTraffic     string        `json:"peer_traffic,omitempty"`
 	Certificates    []Certificate `json:"certificates,omitempty"`
 	IgnoredSettings []string      `json:"ignored_settings,omitempty"`
 	// Parked and Stopping are those of NodeStatus.
@@ -265,6 +269,19 @@ func (st *ClusterStatus) Member(id string) (MemberStatus, bool) {
 func (st *ClusterStatus) Leader() (MemberStatus, bool) {
 	m, ok := st.Member(st.LeaderID)
 	return m, ok && m.State == nodestate.Leader
+}
+
+// RefusalCure returns the Cure of the members that refuse the node that was asked. It returns "" if there is none, or if a
+// secret or certificate is to blame for one of them.
+func (st *ClusterStatus) RefusalCure() (cure string) {
+	for _, m := range st.Members {
+		if m.Refuses {
+			if cure = m.Cure; cure == "" {
+				return ""
+			}
+		}
+	}
+	return cure
 }
 
 // Certificate describes a TLS certificate that a node uses.

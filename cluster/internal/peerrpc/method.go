@@ -2,7 +2,7 @@ package peerrpc
 
 // Methods of node-to-node calls. The numbers are part of the protocol between nodes and never change. Package
 // internal/app/node/rollcall has 34 and 35, internal/app/node/activity has 36, internal/app/node/peerport 37 to 39,
-// and internal/app/node/peertls 47. Old releases have used 7.
+// internal/app/node/peertls 47, and internal/app/node/peerkey 127. Old releases have used 7.
 const (
 	MethodProbe     = 1  // read index and lease: probe.Request -> probe.Response, fixed binary
 	MethodAnnounce  = 2  // a node publishes its addresses: JSON announcement -> JSON announceResponse

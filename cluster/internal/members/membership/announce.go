@@ -163,6 +163,9 @@ func (m *Manager) checkPeerPort(ctx context.Context, rec fsm.Member) error {
 	ctx, cancel := context.WithTimeout(ctx, probe.AliveWithin)
 	defer cancel()
 	_, err := m.cfg.RPC.Call(ctx, transport.Target{NodeID: rec.ID, Addr: rec.RaftAddr}, peerrpc.MethodProbe, nil)
+	if cure := transport.Cure(err); cure != "" {
+		return fmt.Errorf("%w: the leader %s cannot talk to %s; %s", api.ErrRefusedOp, m.cfg.Self.ID, rec.ID, cure)
+	}
 	if errors.Is(err, transport.ErrAuth) || errors.Is(err, transport.ErrProtocol) {
 		return fmt.Errorf("%w: the leader %s cannot use the peer port of %s, so compare their masterauth, node-tls, "+
 			"tls-cert-file and tls-ca-cert-file; %[2]s reports: %[4]w", api.ErrRefusedOp, m.cfg.Self.ID, rec.ID, err)

@@ -180,6 +180,8 @@ func explain(a *api.NodeStatus, failure error) string {
 			"member's volume is only missing, stop that node, mount the volume, and then start the node again"
 	case errors.Is(failure, transport.ErrStranger):
 		return "a node that is not of this cluster, and has another masterauth, runs at its address"
+	case transport.Cure(failure) != "": // It is the problem itself.
+		return ""
 	case errors.Is(failure, transport.ErrAuth):
 		_, cause, _ := strings.Cut(failure.Error(), transport.ErrAuth.Error())
 		return "the handshake with it fails" + cause
@@ -210,6 +212,9 @@ func (c *Collector) buildClusterStatus(
 	for i, s := range servers {
 		m := c.memberStatus(s, answers[i])
 		m.Refuses = errors.Is(failures[i], transport.ErrAuth) && !errors.Is(failures[i], transport.ErrStranger)
+		if m.Refuses {
+			m.Cure = transport.Cure(failures[i])
+		}
 		m.Older = errors.Is(failures[i], transport.ErrOlder)
 		m.Lag = max(newest, m.AppliedIndex) - m.AppliedIndex
 		if m.State == api.StateUnreachable && m.StaleMillis == 0 {
@@ -264,7 +269,7 @@ func (c *Collector) memberStatus(s raft.Server, a *api.NodeStatus) api.MemberSta
 		m.Failure = a.Failure
 		m.Damaged = a.Damaged
 		m.Level = a.Level // an older leader may have left it out of the log
-		m.Certificates, m.IgnoredSettings = a.Certificates, a.IgnoredSettings
+		m.PeerTraffic, m.Certificates, m.IgnoredSettings = a.PeerTraffic, a.Certificates, a.IgnoredSettings
 		m.Diverged, m.Dashboard, m.LogSync = a.Diverged, a.Dashboard, a.LogSync
 		m.DiskSlow, m.DiskStallMillis = a.DiskSlow, a.DiskStallMillis
 		m.StartedMillis, m.DiskFreeBytes, m.OldCopy = a.StartedMillis, a.DiskFreeBytes, a.OldCopy

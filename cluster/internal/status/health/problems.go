@@ -90,6 +90,9 @@ func (c *Collector) evaluateHealth(out *api.ClusterStatus, ownState string, answ
 	case ownState == nodestate.Removed:
 		report("node %s was removed, so ask a member. To bring it back, empty its data directory; %s", out.NodeID,
 			finding.NoBootstrap)
+	case up < out.Quorum && out.RefusalCure() != "":
+		report("node %s cannot talk to members that run (%s), so the cluster may be serving without it, and must not be "+
+			"recovered; %s", out.NodeID, strings.Join(refusingMembers(out), ", "), out.RefusalCure())
 	case up < out.Quorum && len(refusingMembers(out)) > 0:
 		report("node %s has no secret (masterauth) or certificate in common with members that run (%s), so the cluster "+
 			"may be serving without it: mend that as docs/operate/ROTATION.md says, and do not recover the cluster",
@@ -152,6 +155,8 @@ func (c *Collector) problemsOf(st *api.ClusterStatus, m *api.MemberStatus, clock
 	case api.StateUnreachable:
 		if m.Older {
 			report("%s", release.AdviceOlder)
+		} else if m.Cure != "" {
+			report("it runs, but cannot talk to %s; %s", c.cfg.ID, m.Cure)
 		} else if m.Refuses {
 			report("it runs, but it and %s do not accept each other's secret or certificate", c.cfg.ID)
 		} else if m.StaleMillis > 0 {

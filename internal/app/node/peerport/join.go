@@ -201,6 +201,9 @@ func hiddenError(machine netip.Addr, peerAddr string, advice []string) error {
 }
 
 func unreachedError(req Request, cause error) error {
+	if cure := transport.Cure(cause); cure != "" {
+		return fmt.Errorf("%s cannot talk to %s; %s", req.Route.To, req.Route.From, cure)
+	}
 	if errors.Is(cause, transport.ErrAuth) || errors.Is(cause, transport.ErrProtocol) {
 		return fmt.Errorf(`%s and %s do not accept each other at their peer ports, so give both the same lines `+
 			`"masterauth" and "node-tls": %w`, req.Route.To, req.Route.From, cause)

@@ -33,6 +33,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/internal/app/node/ownaddr"
+	"github.com/redoubtdb/redoubt/internal/app/node/peerkey"
 	"github.com/redoubtdb/redoubt/internal/app/node/peertls"
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/internal/base/netio/network"
@@ -98,6 +99,8 @@ type Node interface {
 type Port struct {
 	// Guard decides whether the port takes plain text. The server sets it as soon as the port listens.
 	Guard *peertls.Guard
+	// Key decides whether peers must prove the key file. The server sets it before the port listens, unless it has a secret.
+	Key *peerkey.Guard
 
 	cfg       Config
 	settings  *config.Config

@@ -15,6 +15,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/redoubtdb/redoubt/internal/base/contract/nodestate"
 	"github.com/redoubtdb/redoubt/internal/base/process/tick"
 	"github.com/redoubtdb/redoubt/transport"
 )
@@ -100,6 +101,21 @@ func Start(cfg Config) (*Guard, error) {
 
 // Refuses reports whether the node refuses plain text because all members have used TLS.
 func (g *Guard) Refuses() bool { return g.refuses.Load() }
+
+// Traffic says whether the node's connections with other nodes are encrypted, as one of the constants of package
+// nodestate.
+func (g *Guard) Traffic() string {
+	if g.cfg.Mode == PlainOnly {
+		return nodestate.TrafficPlain
+	}
+	switch own, otherShards := g.cfg.Transport.PlainPeers(); {
+	case len(own)+len(otherShards) > 0:
+		return nodestate.TrafficMixed
+	case g.cfg.Mode == TLSOnly || g.Refuses():
+		return nodestate.TrafficTLSOnly
+	}
+	return nodestate.TrafficTLS
+}
 
 // needsPlain counts the connection of a node that is still joining too.
 func (g *Guard) needsPlain() bool {

@@ -89,6 +89,7 @@ func (b *backend) NodeInfo() info.Node {
 		FirstIndex: st.FirstIndex, Voters: voters, NonVoters: nonVoters, ReplID: c.ReplID, ReplID2: c.ReplID2,
 		ReplOffset2: c.ReplOffset2, RaftAddr: st.RaftAddr, RespAddr: st.RespAddr, LogStore: b.s.cfg.String("log-store"), LogSync: st.LogSync,
 		TLSPort: b.Node.Self().TLSPort, LogBytes: b.s.diskUsage.log.Load(), SnapshotBytes: b.s.diskUsage.snapshots.Load(),
+		PeerTraffic:  st.PeerTraffic,
 		Certificates: infoCertificates(st.Certificates), DiskFreeBytes: st.DiskFreeBytes, DiskLow: st.DiskLow, DiskSlow: st.DiskSlow, DiskStallMillis: st.DiskStallMillis,
 		LogTimeMillis: b.Machine.Now(), LogTimeAheadMillis: st.LogTimeAheadMillis, ClockSkewMillis: int64(counters.ClockSkewSeconds * 1000),
 		QueuedWrites: counters.QueuedWrites, EntriesInFlight: counters.InFlight, Leaderships: counters.Leaderships, Snapshots: counters.Snapshots,

@@ -39,6 +39,9 @@ func (s *server) findings() (all []finding.Finding) {
 	if v := s.member.Verdict(); v.Standing == life.Doubtful {
 		all = append(all, finding.Finding{Topic: finding.Bootstrap, Text: v.Text()})
 	}
+	if text := s.peerPort.Key.Finding(); text != "" {
+		all = append(all, finding.Finding{Topic: finding.Settings, Text: text, Advisory: true})
+	}
 	if text := s.plainText(); text != "" {
 		all = append(all, finding.Finding{Topic: finding.Certificates, Text: text, Advisory: true})
 	}

@@ -327,6 +327,9 @@ func (s *server) closeAll() error {
 		if s.transport != nil {
 			errs = append(errs, s.transport.Close())
 		}
+		if s.peerPort != nil {
+			errs = append(errs, s.peerPort.Key.Close())
+		}
 		errs = append(errs, s.dir.Close())
 	})
 	if err := errors.Join(errs...); err != nil {

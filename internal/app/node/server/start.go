@@ -179,7 +179,11 @@ func (s *server) verify(peer transport.Identity) error {
 			"; to go through 1.2.0, restart this node with that release too")
 	}
 	if n := s.opened.Load(); n != nil {
-		return n.VerifyPeer(peer)
+		err := n.VerifyPeer(peer)
+		if err == nil {
+			s.peerPort.Key.Note(peer)
+		}
+		return err
 	}
 	s.member.NotePeer(peer)
 	return transport.ErrStarting
@@ -213,6 +217,10 @@ func (s *server) startNode() error {
 	if err := s.loadPeerPort(book); err != nil {
 		return err
 	}
+	keyFiles, err := s.openPeerKey()
+	if err != nil {
+		return err
+	}
 	s.transport, err = transport.Listen(transport.Config{
 		Listen: s.cfg.String("raft-addr"), Advertise: s.cfg.String("raft-advertise"),
 		Secret: []byte(s.cfg.String("masterauth")), TLS: s.nodeTLS(), AllowInsecure: s.cfg.Bool("node-allow-insecure"),
@@ -220,7 +228,7 @@ func (s *server) startNode() error {
 		AlternateSecret: func() []byte { return []byte(s.cfg.String("masterauth-alternate")) },
 		Self:            s.identity,
 		Verify:          s.verify, OnShardCall: s.member.NoteShardCall, Shuns: s.member.Shuns, Logger: s.log, Network: s.sim.Network,
-		ListenAtName: s.cfg.IsOwnAddr(s.cfg.String("raft-addr")),
+		ListenAtName: s.cfg.IsOwnAddr(s.cfg.String("raft-addr")), KeyFiles: keyFiles,
 	})
 	if err != nil {
 		return addPortHint(fmt.Errorf("peer port: %w", err), "raft-addr")
@@ -270,6 +278,7 @@ func (s *server) startNode() error {
 	s.spawn(s.watchAdminFile)
 	s.spawn(s.watchCertificates)
 	s.spawn(func(ctx context.Context) { s.peerPort.Guard.Run(ctx, s.node.OtherMembers) })
+	s.spawn(func(ctx context.Context) { s.peerPort.Key.Run(ctx, s.transport) })
 	s.spawn(s.watchConfigDir)
 	s.spawn(func(ctx context.Context) { backend.majority.Run(ctx, s.node) })
 	s.spawn(s.peerPort.CallMembers)
@@ -377,6 +386,7 @@ func (s *server) nodeConfig(book *cluster.AddressBook) cluster.Config {
 			}
 		},
 		OnFatal: s.nodeFailed, CompareInterval: s.cfg.Live("compare-interval").Duration,
+		PeerTraffic:  s.peerPort.Guard.Traffic,
 		Certificates: s.certificates, IgnoredSettings: func() []string { return s.syncers.users.Problems(s.resp.Users()) },
 		SharedSettings: s.sharedSettings, Findings: s.findings, Bootstraps: bootstrapsIfEmpty(s.cfg),
 		AutoFinalize:   s.cfg.Live("auto-finalize-upgrade").Bool,

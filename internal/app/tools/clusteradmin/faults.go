@@ -56,6 +56,9 @@ func LockoutReason(st *cluster.ClusterStatus) string {
 	case len(few) > len(many):
 		few, many = many, few
 	}
+	if cure := st.RefusalCure(); cure != "" {
+		return fmt.Sprintf("%s cannot talk to %s; %s", strings.Join(few, " and "), strings.Join(many, " and "), cure)
+	}
 	return fmt.Sprintf("%s cannot authenticate with %s (%s): see docs/operate/ROTATION.md",
 		strings.Join(few, " and "), strings.Join(many, " and "), cause)
 }

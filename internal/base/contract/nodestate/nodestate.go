@@ -18,3 +18,11 @@ const (
 	// Shutdown has stopped its Raft node.
 	Shutdown = "shutdown"
 )
+
+// These say whether a node's traffic with other nodes is encrypted.
+const (
+	TrafficPlain   = "plain"    // it has no TLS at its peer port
+	TrafficMixed   = "mixed"    // it has TLS, but some of its connections lack it
+	TrafficTLS     = "tls"      // none of its connections lacks TLS, but it would take plain text
+	TrafficTLSOnly = "tls-only" // none lacks TLS, and it refuses plain text from members
+)
