@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/internal/base/config"
+	"github.com/redoubtdb/redoubt/internal/base/text/userdata"
 )
 
 // Replication writes INFO replication, which is Raft's state in Redis's terms: offsets are log indexes, and the backlog
@@ -143,11 +144,19 @@ type Import struct {
 func (t *Text) importProgress(im *Import) {
 	t.Field("import_keys", im.Keys)
 	t.Field("import_failed_commands", im.Failed)
-	t.Field("import_first_failure", im.Failure)
-	t.Field("import_failed_keys", im.FailedKeys)
+	t.Field("import_first_failure", t.withKeys(im.Failure))
+	t.Field("import_failed_keys", t.withKeys(im.FailedKeys))
 	t.Field("import_skipped", im.Skipped)
-	t.Field("import_first_skipped", im.FirstSkipped)
-	t.Field("import_problem", im.Problem)
+	t.Field("import_first_skipped", t.withKeys(im.FirstSkipped))
+	t.Field("import_problem", t.withKeys(im.Problem))
 	t.flag("import_blocked", im.Blocked)
 	t.Field("import_replid", im.ReplID)
+}
+
+// withKeys returns a message that may name keys, as the reader may see it.
+func (t *Text) withKeys(message string) string {
+	if t.HidesKeys {
+		return userdata.Hide(message)
+	}
+	return message
 }

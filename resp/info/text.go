@@ -15,6 +15,8 @@ type Text struct {
 	strings.Builder
 	// Modern adds what newer versions of Redis have appended to old lines. See command.IsModern.
 	Modern bool
+	// HidesKeys leaves the names of keys out.
+	HidesKeys bool
 }
 
 // Section starts a section.

@@ -49,7 +49,7 @@ func (l *CommandLog) Add(e LogEntry, args [][]byte, keep int) {
 
 const redactedText = "(redacted)"
 
-// Redact hides the passwords in AUTH, HELLO, ACL SETUSER, MIGRATE and CONFIG SET. It does not modify args.
+// Redact hides the passwords in AUTH, HELLO, ACL SETUSER, MIGRATE, CONFIG SET and the settings of SENTINEL. It does not modify args.
 func Redact(args [][]byte) [][]byte {
 	var hide []int
 	switch {
@@ -80,7 +80,13 @@ func Redact(args [][]byte) [][]byte {
 		}
 	case command.IsWord(args[0], "config") && len(args) > 3 && command.IsWord(args[1], "set"):
 		for i := 2; i+1 < len(args); i += 2 {
-			if s, ok := config.Lookup(string(args[i])); ok && s.Sensitive {
+			if s, ok := config.Lookup(string(args[i])); !ok || s.Sensitive { // An unknown name may be a mistyped requirepass.
+				hide = append(hide, i+1)
+			}
+		}
+	case command.IsWord(args[0], "sentinel"):
+		for i := 1; i+1 < len(args); i++ {
+			if command.IsWord(args[i], "auth-pass") || command.IsWord(args[i], "sentinel-pass") {
 				hide = append(hide, i+1)
 			}
 		}

@@ -53,17 +53,13 @@ func (s *Server) withSession(f func(w http.ResponseWriter, r *http.Request, conn
 }
 
 // cluster serves the current status of all nodes.
-func (s *Server) cluster(w http.ResponseWriter, r *http.Request, conn *respclient.Conn) {
+func (s *Server) cluster(w http.ResponseWriter, _ *http.Request, conn *respclient.Conn) {
 	v, err := do(conn, "REDOUBT", "STATUS", "DETAIL")
-	var status any = json.RawMessage(v.Str)
-	if err == nil && !s.visibilityOf(r).showsAll() {
-		status, err = withoutSlowArguments(v.Str)
-	}
 	if err != nil {
 		writeError(w, err)
 		return
 	}
-	writeJSON(w, status)
+	writeJSON(w, json.RawMessage(v.Str))
 }
 
 // shards serves the status of all shards to those who may run REDOUBT STATUS. Requiring REDOUBT SHARDS would force

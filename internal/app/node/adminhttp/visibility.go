@@ -1,9 +1,7 @@
 package adminhttp
 
 import (
-	"encoding/json"
 	"net/http"
-	"strings"
 	"sync"
 	"time"
 
@@ -45,29 +43,4 @@ func (v visibility) showsKey(db int, key string) bool {
 func (v visibility) showsAll() bool {
 	const everyDatabase = -1
 	return v.rights != nil && v.rights.MayReadPrefixWith(readingCommands, "", everyDatabase)
-}
-
-// withoutSlowArguments leaves only the names of the slow commands in a status, since any argument may name a key. It
-// keeps the fields that only a newer member knows.
-func withoutSlowArguments(status string) (any, error) {
-	type object = map[string]any
-	field := func(parent any, name string) any {
-		fields, _ := parent.(object)
-		return fields[name]
-	}
-	var decoded any
-	d := json.NewDecoder(strings.NewReader(status))
-	d.UseNumber()
-	err := d.Decode(&decoded)
-	members, _ := field(decoded, "members").([]any)
-	for _, member := range members {
-		calls, _ := field(field(member, "picture"), "slow").([]any)
-		for _, call := range calls {
-			if args, _ := field(call, "args").([]any); len(args) > 1 {
-				call.(object)["args"] = args[:1]
-				call.(object)["more_args"] = true
-			}
-		}
-	}
-	return decoded, err
 }

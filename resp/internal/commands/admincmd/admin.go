@@ -153,6 +153,9 @@ func (e Env) status(w *wire.Writer, args [][]byte) {
 	ctx, cancel := context.WithTimeout(e.Session.Ctx, commands.StatusTimeout)
 	defer cancel()
 	text, err := e.Backend.ClusterStatus(ctx, detail)
+	if err == nil {
+		text, err = e.visibleStatus(text)
+	}
 	commands.ReplyBulk(w, text, err)
 }
 

@@ -43,6 +43,7 @@ const (
 
 func (e Env) info(w *wire.Writer, args [][]byte) {
 	to := reader{roles: e.PortRoles, asSentinel: e.Session.AnswersAsSentinel(), modern: w.Modern()}
+	to.hidesKeys = !e.Session.SeesAllKeys()
 	if a, ok := e.Session.LAddr.(*net.TCPAddr); ok && e.Session.Port != session.DataPort {
 		to.port = a.Port
 	}
@@ -61,6 +62,7 @@ type reader struct {
 	roles      Roles
 	asSentinel bool
 	modern     bool // see command.IsModern
+	hidesKeys  bool // see info.Text.HidesKeys
 	port       int  // see info.Process.Port
 }
 
@@ -74,7 +76,7 @@ func (r *Reporter) Text(asSentinel bool, words ...string) string {
 const usualBytes = 8 << 10
 
 func (r *Reporter) text(to reader, words []string) string {
-	t, b, shown := &info.Text{Modern: to.modern}, r.Backend, byDefault|onRequest
+	t, b, shown := &info.Text{Modern: to.modern, HidesKeys: to.hidesKeys}, r.Backend, byDefault|onRequest
 	if to.asSentinel {
 		shown = toSentinel
 	}
