@@ -49,7 +49,7 @@ var settingsWithoutTrial = map[string]string{
 	"it changes only what is logged or reported": `loglevel slowlog-log-slower-than slowlog-max-len acllog-max-len
 		commandlog-request-larger-than commandlog-reply-larger-than commandlog-large-request-max-len
 		commandlog-large-reply-max-len latency-monitor-threshold latency-tracking latency-tracking-info-percentiles
-		cluster-slot-stats-enabled compare-interval redis-version http-open-metrics http-pprof`,
+		cluster-slot-stats-enabled compare-interval redis-version http-open-metrics http-pprof hide-user-data-from-log`,
 	"it changes only how clients find a node": `replica-announce-ip replica-announce-port cluster-announce-ip
 		cluster-announce-port cluster-announce-tls-port cluster-announce-hostname cluster-preferred-endpoint-type
 		sentinel-master-name sentinel-open-discovery`,
@@ -63,7 +63,9 @@ var settingsWithoutTrial = map[string]string{
 		repl-module-types import-tls`,
 	"it decides who is let in, whatever the data": `protected-mode acl-pubsub-default tls-cert-file tls-key-file
 		tls-key-file-pass tls-client-cert-file tls-client-key-file tls-client-key-file-pass tls-ca-cert-file tls-ca-cert-dir
-		tls-auth-clients tls-auth-clients-user tls-protocols tls-ciphers tls-ciphersuites tls-session-caching`,
+		tls-auth-clients tls-auth-clients-user tls-protocols tls-ciphers tls-ciphersuites tls-session-caching
+		tls-session-cache-timeout`,
+	"it has only one value": `bind-source-addr`,
 }
 
 //test:core

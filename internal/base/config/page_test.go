@@ -65,9 +65,9 @@ func settingsPage() string {
 		}
 	}
 	b.WriteString(strings.Join(names, ", ") + "\n")
-	b.WriteString("\nFour of them cannot be ignored safely, so CONFIG SET accepts only the values that describe what Redoubt does:\n\n" +
+	b.WriteString("\nThree of them cannot be ignored safely, so CONFIG SET accepts only the values that describe what Redoubt does:\n\n" +
 		"| setting | values | why |\n| --- | --- | --- |\n")
-	for _, name := range []string{"hide-user-data-from-log", "locale-collate", "stream-idmp-duration", "stream-idmp-maxsize"} {
+	for _, name := range []string{"locale-collate", "stream-idmp-duration", "stream-idmp-maxsize"} {
 		s, _ := Lookup(name)
 		fmt.Fprintf(&b, "| `%s` | %s | %s |\n", name, s.Expects(), s.NoEffect)
 	}

@@ -31,7 +31,7 @@ var compatSettings = []*Setting{
 	integer("key-load-delay", 0, -1<<31, maxI32, "us", "debugging delay").hidden().noEffect(whySnapshots),
 	integer("loading-process-events-interval-bytes", 2<<20, 1024, maxI32, "bytes", "events while loading").
 		hidden().noEffect(whyGoroutines),
-	enum("sanitize-dump-payload", "no", "validate RESTORE payloads", "no", "yes", "clients").noEffect(whyAlways),
+	enum("sanitize-dump-payload", "no", "validate RESTORE payloads", "no", "yes", "clients").noEffect("payloads are always validated"),
 
 	boolean("appendonly", false, "append-only file").noEffect(whyAOF),
 	text("appendfilename", "appendonly.aof", "name of the append-only file").immutable().noEffect(whyAOF),
@@ -121,9 +121,6 @@ var compatSettings = []*Setting{
 	text("unixsocket", "", "Unix socket for clients").immutable().noEffect(whySocket),
 	{Name: "unixsocketperm", Kind: Octal, Default: "0", Max: 0o777, Doc: "permissions of the Unix socket",
 		Change: Never, NoEffect: whySocket},
-	text("bind-source-addr", "", "source address of connections").noEffect(whySocket),
-	integer("socket-mark-id", 0, 0, maxU32, "", "mark of sockets").immutable().noEffect(whySocket),
-	boolean("tls-cluster", false, "TLS on the cluster bus").noEffect("nodes with certificates use TLS unless they have node-tls no"),
 }
 
 func shutdownSetting(name string) *Setting {

@@ -4,6 +4,17 @@ const defaultOutputLimits = "normal 0 0 0 slave 268435456 67108864 60 pubsub 335
 
 const alternateSecret = "masterauth-alternate"
 
+const whyNoRouting = "the node cannot steer its connections, so use the machine's routes or a network namespace"
+
+// checkNoRouting refuses a setting with which Redis's traffic stays in a tunnel or passes a firewall. Ignoring it could
+// send the data another way.
+func checkNoRouting(v *value) error {
+	if v.text != "" && v.text != "0" {
+		return badValue(whyNoRouting)
+	}
+	return nil
+}
+
 // networkSettings cover listeners, authentication and connection limits.
 var networkSettings = []*Setting{
 	words("bind", "127.0.0.1 -::1", "listen addresses for clients; * means all, auto means this machine's address in join, and a leading - marks an optional address").
@@ -19,6 +30,10 @@ var networkSettings = []*Setting{
 		"TCP port for commands over HTTP, as the clients of Upstash send them; 0 for none").compared().needsRestart(),
 	integer("tls-http-api-port", 0, 0, portMax, "", "the same as http-api-port for HTTPS; 0 for none").compared().needsRestart(),
 	boolean("protected-mode", true, "refuse clients from other machines while no password is set").compared(),
+	text("bind-source-addr", "", "must be empty; the kernel chooses the source address of connections").
+		checked("nothing: "+whyNoRouting, checkNoRouting),
+	integer("socket-mark-id", 0, 0, maxU32, "", "must be 0; sockets are not marked").immutable().
+		checked("0: "+whyNoRouting, checkNoRouting),
 	integer("tcp-backlog", 511, 0, maxI32, "connections", "not used: the listen backlog is the kernel's somaxconn").immutable(),
 	integer("tcp-keepalive", 300, 0, maxI32, "s", "interval of TCP keepalive probes; 0 for none"),
 	integer("timeout", 0, 0, maxI32, "s", "idle time after which a client is disconnected; 0 for never").compared(),

@@ -31,10 +31,7 @@ var redis8Settings = append([]*Setting{
 	integer("slowlog-entry-max-string-len", 128, 1, maxI64, "bytes", "length of an argument in a SLOWLOG entry").noEffect(whySlowLog),
 	boolean("vset-force-single-threaded-execution", false, "no threads for vector sets").noEffect("vector sets are not supported"),
 
-	// A client that changed one of these would rely on it: for its privacy, the order of its results, or writes that
-	// are not doubled.
-	boolean("hide-user-data-from-log", false, "keep keys and arguments out of the log").
-		fixedAt("the log may name keys", "no"),
+	// A client that changed one of these would rely on it: for the order of its results, or for writes that are not doubled.
 	text("locale-collate", "", "locale for comparing strings").fixedAt("strings are compared byte by byte", "", "C", "POSIX"),
 	integer("stream-idmp-duration", 100, 1, 86400, "s", "how long streams remember idempotent IDs").fixedAt(whyIDMP, "100"),
 	integer("stream-idmp-maxsize", 100, 1, 10000, "", "idempotent IDs remembered per producer").fixedAt(whyIDMP, "100"),

@@ -14,7 +14,7 @@ func TestSettingsOfRedis8(t *testing.T) {
 	}
 	testenv.Must(t, c.Set([][2]string{{"lookahead", "4"}, {"locale-collate", "C"}}, false))
 	for name, value := range map[string]string{
-		"hide-user-data-from-log": "yes", "locale-collate": "de_DE.UTF-8", "stream-idmp-duration": "3600", "stream-idmp-maxsize": "500",
+		"locale-collate": "de_DE.UTF-8", "stream-idmp-duration": "3600", "stream-idmp-maxsize": "500",
 	} {
 		s, _ := Lookup(name)
 		if err := c.Set([][2]string{{name, value}}, false); !errors.Is(err, ErrInvalidValue) {

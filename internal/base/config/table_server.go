@@ -12,6 +12,7 @@ var serverSettings = []*Setting{
 	enum("log-format", "text", "format of log lines", "text", "json").
 		synonym("legacy", "text").synonym("logfmt", "text").needsRestart(),
 	text("logfile", "", "log file; empty for standard error, stdout for standard output").immutable(),
+	boolean("hide-user-data-from-log", false, "keep the names of keys and the arguments of commands out of the log"),
 	boolean("daemonize", false, "run in the background").
 		checked("no (a service manager runs the server in the background)", checkStaysNo).
 		immutable().noEffect("the server stays in the foreground"),

@@ -22,6 +22,7 @@ var tlsSettings = []*Setting{
 	enum("tls-auth-clients", "yes", "whether clients must present a certificate", "no", "yes", "optional").compared().hooked(),
 	enum("tls-auth-clients-user", "off", "field of the client certificate that selects the ACL user", "off", "CN", "URI").compared(),
 	boolean("tls-replication", false, "TLS between the nodes; the same as node-tls").needsRestart().clusterWide(),
+	boolean("tls-cluster", false, "refuse to start unless the node can use TLS with other nodes").needsRestart(),
 	boolean("import-tls", false, "use TLS when REPLICAOF imports from a Redis"),
 	text("tls-protocols", "", "TLS versions for clients, from TLSv1 TLSv1.1 TLSv1.2 TLSv1.3; empty for the last two; nodes always use 1.3").
 		checked("some of TLSv1 TLSv1.1 TLSv1.2 TLSv1.3, without a gap", func(v *value) error {
@@ -41,7 +42,7 @@ var tlsSettings = []*Setting{
 	boolean("tls-prefer-server-ciphers", false, "prefer the server's cipher order").noEffect(whyOrder),
 	text("tls-dh-params-file", "", "Diffie-Hellman parameters").noEffect(whyDH),
 	integer("tls-session-cache-size", 20480, 0, maxI32, "sessions", "sessions remembered").noEffect(whySessions),
-	integer("tls-session-cache-timeout", 300, 0, maxI32, "s", "lifetime of a TLS session").noEffect(whySessions),
+	integer("tls-session-cache-timeout", 300, 0, maxI32, "s", "time for which a client can resume a TLS session; 0 for up to two days").hooked(),
 }
 
 // TLSReload returns the settings whose change requires a certificate reload.

@@ -62,6 +62,9 @@ func (c *Config) ClientTLS() bool {
 }
 
 func (c *Config) checkTLS() string {
+	if c.Bool("tls-cluster") && !c.NodeTLS() && !c.OffersNodeTLS() {
+		return "tls-cluster needs tls-cert-file and tls-key-file, and neither node-tls no nor tls-replication no"
+	}
 	if !c.ClientTLS() && !c.NodeTLS() {
 		return ""
 	}

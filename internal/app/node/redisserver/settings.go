@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -91,6 +92,11 @@ func (s *Server) read(line commandLine, stdin func() ([]byte, error)) error {
 		note(s.cfg.ParseMore("standard input", bytes.NewReader(text)))
 	}
 	note(s.cfg.ParseOptions(line.options))
+	// With the node's own group in its place, unixsocketperm would admit other users than those meant.
+	hasGroup := slices.ContainsFunc(s.Warnings, func(w config.Warning) bool { return w.Name == "unixsocketgroup" })
+	if hasGroup && s.cfg.String("unixsocket") != "" {
+		errs = append(errs, errors.New("unixsocketgroup is not supported: remove it, and put the socket into a setgid folder of that group"))
+	}
 	return config.JoinErrors(errs...)
 }
 

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -17,6 +18,7 @@ import (
 	"github.com/redoubtdb/redoubt/internal/app/node/activity"
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/internal/base/files/dirfd"
+	"github.com/redoubtdb/redoubt/internal/base/text/userdata"
 )
 
 // logs holds the process's loggers, which share one destination and one level setting. The file is unbuffered and stays
@@ -46,7 +48,7 @@ func openLogs(cfg *config.Config) (*logs, error) {
 		}
 		out = l.file
 	}
-	options := &slog.HandlerOptions{Level: l.level}
+	options := &slog.HandlerOptions{Level: l.level, ReplaceAttr: hideUserData(cfg.Live("hide-user-data-from-log"))}
 	l.slog = slog.New(slog.NewTextHandler(out, options))
 	if cfg.String("log-format") == "json" {
 		l.slog = slog.New(slog.NewJSONHandler(out, options))
@@ -56,6 +58,19 @@ func openLogs(cfg *config.Config) (*logs, error) {
 	_ = l.setLevel("", cfg.String("loglevel"))
 	cfg.OnChange("loglevel", l.setLevel)
 	return l, nil
+}
+
+// dataAttributes are those of log lines in which a key or the argument of a command can appear.
+var dataAttributes = []string{"args", "cause", "command", "err", "loss", "panic", "reason"}
+
+// hideUserData returns the function that obeys hide-user-data-from-log.
+func hideUserData(hides config.Live) func([]string, slog.Attr) slog.Attr {
+	return func(_ []string, a slog.Attr) slog.Attr {
+		if hides.Bool() && slices.Contains(dataAttributes, a.Key) {
+			return slog.String(a.Key, userdata.Hide(a.Value.String()))
+		}
+		return a
+	}
 }
 
 // logPath returns the way to the log file. One in the data directory stays there, like the node's other files, when

@@ -25,7 +25,7 @@ import (
 func openTLS(cfg *config.Config, refusesPlain bool, log *slog.Logger) (*certreload.Reloader, error) {
 	reload := func() error { return nil }
 	var k *certreload.Reloader
-	if needed := cfg.ClientTLS() || cfg.NodeTLS() || httpUsesTLS(cfg); needed || cfg.OffersNodeTLS() {
+	if needed := cfg.ClientTLS() || cfg.NodeTLS() || cfg.Bool("tls-cluster") || httpUsesTLS(cfg); needed || cfg.OffersNodeTLS() {
 		switch opened, err := certreload.Open(func() certreload.Settings { return tlsSettings(cfg) }, log); {
 		case err == nil:
 			k, reload = opened, opened.Reload
@@ -52,6 +52,7 @@ func tlsSettings(cfg *config.Config) certreload.Settings {
 	s := certreload.Settings{
 		Paths:     tlsPaths(cfg),
 		Protocols: cfg.String("tls-protocols"), Ciphers: cfg.String("tls-ciphers"), NoTickets: !cfg.Bool("tls-session-caching"),
+		TicketLife: time.Duration(cfg.Int("tls-session-cache-timeout")) * time.Second,
 	}
 	if !cfg.ClientTLS() {
 		return s

@@ -19,6 +19,8 @@ type Settings struct {
 	Protocols  string // parsed by Versions
 	Ciphers    string // parsed by Ciphers
 	NoTickets  bool   // disables session resumption
+	// TicketLife is how long a session can be resumed after its ticket was issued. With 0, only ticketKeyLife limits that.
+	TicketLife time.Duration
 }
 
 const (
@@ -159,6 +161,9 @@ func (r *Reloader) install(s Settings, files *contents) (err error) {
 	}
 	if next.clients, err = s.serverConfig(next.keys); err != nil {
 		return err
+	}
+	if s.TicketLife > 0 {
+		limitTickets(next.clients, s.TicketLife, r.now)
 	}
 	next.certificates = listCertificates(next.keys)
 	next.logged = make([]time.Time, len(next.certificates))

@@ -91,6 +91,18 @@ func TestTickets(t *testing.T) {
 	kt.now.Add(int64(reloadInterval))
 	resumes(false)
 	resumes(true)
+
+	settings := kt.k.settings()
+	settings.TicketLife = time.Minute
+	kt.k.mu.Lock()
+	kt.k.settings = func() Settings { return settings }
+	kt.k.mu.Unlock()
+	testenv.Must(t, kt.k.Reload())
+	resumes(false)
+	kt.now.Add(int64(time.Minute))
+	resumes(true)
+	kt.now.Add(int64(time.Minute + time.Second))
+	resumes(false)
 }
 
 func TestFilesReplaced(t *testing.T) {
