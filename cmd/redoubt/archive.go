@@ -280,8 +280,9 @@ func archiveServeCommand(l *pitr.Location) *cobra.Command {
 		Long: `Run a read-only server with the data of a moment, to look at them before a restore. Its clock is stopped
 at that moment, so no key expires. It has the keys of all shards, and needs memory for them.
 
-The cluster's users do not apply. The server takes its password as other commands do, and without one accepts
-only clients on this machine. Without a URL it is the password with which the cluster is asked.`,
+The cluster's users do not apply. The server takes its password as other commands do. Without a URL it is the
+password with which the cluster is asked. If you give none, the server makes one up and prints it. Only the moments
+of a cluster that had no password are served without one, and then only to clients on this machine.`,
 		Example: `  redoubt archive serve data/archive --before 1234.2 --port 6400
   redis-cli -p 6400 GET greeting`,
 		Args: optionalArg,

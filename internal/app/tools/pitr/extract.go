@@ -59,6 +59,8 @@ type Extract struct {
 	*os.File
 	Plan        *Plan
 	definitions definitions
+	// guarded is set unless the moment shows that the cluster has served its data without a login.
+	guarded bool
 	// unanswered is why a dry run has found no cluster to ask. It does not wait for one again.
 	unanswered error
 }
@@ -105,6 +107,7 @@ type extraction struct {
 	plan   Plan
 	// lastBytes is the size of the state that was replayed last.
 	lastBytes int64
+	guarded   bool // see Extract
 }
 
 // garbageBytesMax is the size of a state that may stay in memory while the next one is replayed.
@@ -155,7 +158,7 @@ func (s *Source) extractWith(ctx context.Context, sel Selection, also map[fsm.Ch
 	if err := ctx.Err(); err != nil { // Writing does not notice Ctrl-C, and a restore must not follow it.
 		return nil, errors.Join(err, f.Close())
 	}
-	return &Extract{File: f, Plan: &x.plan, definitions: defined}, nil
+	return &Extract{File: f, Plan: &x.plan, definitions: defined, guarded: x.guarded}, nil
 }
 
 // findCuts decides the moment and each shard's target. It refuses what names alone show to be out of reach.
@@ -341,6 +344,7 @@ func (x *extraction) replay(ctx context.Context, c *cut) (m *fsm.Machine, err er
 		return nil, inShard(x.cluster, c.shard.ID, err)
 	}
 	c.state, c.defined, x.lastBytes = m.Slots(), m.Definitions(), m.HeldMemory()
+	x.guarded = x.guarded || mayNeedLogin(m.Level(), c.defined.Users)
 	if last := cmp.Or(c.state, m.FormerSlots()); last != nil {
 		c.peers = last.Peers
 	}
