@@ -21,6 +21,9 @@ func (s *Server) UpdateKept(kept auth.Kept) { s.users.UpdateKept(kept) }
 // RequirePass returns the hash of the requirepass that is in effect, or "".
 func (s *Server) RequirePass() string { return s.users.Accounts().RequirePass }
 
+// AuthRequired reports whether a new client must log in.
+func (s *Server) AuthRequired() bool { return s.users.AuthRequired() }
+
 // Users returns the users that are in effect on this node.
 func (s *Server) Users() *acl.Users { return s.users.Accounts().Users }
 
