@@ -49,6 +49,10 @@ fi
 manifest() {
 	echo '# Three nodes in the namespace "default", made from deploy/helm/redoubt by "make deploy-check WRITE=1". First of all:'
 	echo '#   kubectl create secret generic redoubt-secrets --from-literal=password=SECRET --from-literal=node-secret=ANOTHER'
+	echo '# Each pod needs a host of its own. For a test on one host, or for pods that already share one, render the chart with'
+	echo '# allowMajorityOnOneHost=true, or remove the label redoubt/own-host and the required podAntiAffinity below.'
+	echo '# If a NetworkPolicy of yours covers the pods, remove the one below, which would open their client ports to all.'
+	echo '# The nodes talk to each other in plain text. To encrypt that, render the chart with tls.peerSecret.'
 	helm template redoubt deploy/helm/redoubt --namespace default --no-hooks --set existingSecret=redoubt-secrets |
 		sed -e '/^# Source:/d' -e '/^$/d'
 }
@@ -66,12 +70,36 @@ check_proxy_monitor() {
 		<(grep -o "redoubt_proxy_[a-z_]*{job=\"$job\"" <<<"$text" | cut -d'{' -f1)
 	if need promtool; then promtool check rules <(sed -n '/^kind: PrometheusRule/,$p' <<<"$text" | sed '1,/^spec:/d'); fi
 }
+# Given a number, a pattern and values, checks that the chart's rendering has that many such lines.
+renders() {
+	local text count
+	text=$(helm template redoubt deploy/helm/redoubt --set "existingSecret=secrets,$3")
+	count=$(grep -c -- "$2" <<<"$text" || true)
+	[ "$count" = "$1" ] || { echo "with $3, the chart has $count lines with '$2' instead of $1"; exit 1; }
+}
+# Only a value that says so gives up a safe default. The defaults of 1.2.0 do not, which --reuse-values passes on.
+check_safe_defaults() {
+	local old=valuesVersion=2,spread=preferred,networkPolicy=false values
+	for values in shards=2 "shards=2,$old"; do
+		renders 2 'own-host: required' "$values"
+		renders 2 '^kind: NetworkPolicy' "$values"
+		renders 0 'tls\.key' "$values"
+	done
+	renders 0 requiredDuringScheduling allowMajorityOnOneHost=true
+	renders 0 '^kind: NetworkPolicy' "$old,allowAnyPodAtPeerPort=true"
+	renders 0 '^kind: NetworkPolicy' networkPolicy=false
+	renders 0 endPort networkPolicy=true
+	renders 1 '"secretName":"mine"' tls.peerSecret=mine
+	renders 0 'kubernetes.io/tls' tls.peerSecret=mine
+	renders 0 peer-tls tls.peerSecret=mine,tls.secret=certs
+}
 if [ "${1:-}" = -write ]; then
 	text=$(manifest)
 	echo "$text" >deploy/kubernetes/redoubt.yaml
 elif have helm; then
 	helm lint --strict --quiet deploy/helm/redoubt
 	check_proxy_monitor
+	check_safe_defaults
 	manifest | diff deploy/kubernetes/redoubt.yaml - || { echo "make deploy-check WRITE=1 renders the manifest anew"; exit 1; }
 fi
 

@@ -1,5 +1,38 @@
 # Three nodes in the namespace "default", made from deploy/helm/redoubt by "make deploy-check WRITE=1". First of all:
 #   kubectl create secret generic redoubt-secrets --from-literal=password=SECRET --from-literal=node-secret=ANOTHER
+# Each pod needs a host of its own. For a test on one host, or for pods that already share one, render the chart with
+# allowMajorityOnOneHost=true, or remove the label redoubt/own-host and the required podAntiAffinity below.
+# If a NetworkPolicy of yours covers the pods, remove the one below, which would open their client ports to all.
+# The nodes talk to each other in plain text. To encrypt that, render the chart with tls.peerSecret.
+---
+# Only the nodes of this release, of any shard, may use the peer port.
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: redoubt-peer-port
+  namespace: "default"
+  labels:
+    app.kubernetes.io/instance: redoubt
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: redoubt
+    app.kubernetes.io/version: 1.3.0
+spec:
+  podSelector:
+    matchLabels:
+      app.kubernetes.io/name: redoubt
+      app.kubernetes.io/instance: "redoubt"
+  policyTypes: [Ingress]
+  ingress:
+    - ports: [{port: 6379}, {port: 6390}, {port: 26379}, {port: 8080}]
+    # All other ports stay open too, such as a sidecar's. The rule above serves network plugins that know no ranges.
+    - ports: [{port: 1, endPort: 7378}, {port: 7380, endPort: 65535}, {protocol: UDP}]
+    - ports: [{port: 7379}]
+      from:
+        - podSelector:
+            matchLabels:
+              app.kubernetes.io/instance: "redoubt"
+            matchExpressions:
+              - {key: app.kubernetes.io/name, operator: In, values: [redoubt, redoubt-shard]}
 ---
 # Evict one pod at a time, so that a majority stays up.
 apiVersion: policy/v1
@@ -106,7 +139,7 @@ metadata:
     app.kubernetes.io/name: redoubt
     app.kubernetes.io/version: 1.3.0
   annotations:
-    checksum/pod: 030658f3c7ff908ff2a5670f5684d957827c006fc9aee45dc242f2a8136e0d81
+    checksum/pod: 94d8497c24416470fe11d8ad06ca6675aa3870ff6d305534d352def303261ea1
     redoubt/chart: redoubt
 spec:
   serviceName: redoubt-nodes
@@ -125,6 +158,7 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: redoubt
         app.kubernetes.io/version: 1.3.0
+        redoubt/own-host: required
       annotations:
         checksum/config: f02cdfb707c13e23fb04623e901e4eb186411f11b83209b43621c676fa72c5d0
     spec:
@@ -169,6 +203,12 @@ spec:
                   app.kubernetes.io/name: redoubt
               topologyKey: topology.kubernetes.io/zone
             weight: 100
+          requiredDuringSchedulingIgnoredDuringExecution:
+          - labelSelector:
+              matchLabels:
+                app.kubernetes.io/instance: redoubt
+                app.kubernetes.io/name: redoubt
+            topologyKey: kubernetes.io/hostname
       containers:
         - name: redoubt
           image: "redoubt:1.3.0"

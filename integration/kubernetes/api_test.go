@@ -87,6 +87,7 @@ type fileSources struct{ ConfigMap, Secret, DownwardAPI *fileSource }
 
 type fileSource struct {
 	Name, SecretName string
+	Optional         bool
 	Items            []struct {
 		Key, Path string
 		FieldRef  fieldRef
@@ -96,9 +97,9 @@ type fileSource struct {
 type claim struct {
 	Metadata metadata
 	Spec     struct {
-		VolumeName  string
-		AccessModes []string
-		Resources   struct{ Requests object }
+		VolumeName, StorageClassName string
+		AccessModes                  []string
+		Resources                    struct{ Requests object }
 	}
 }
 

@@ -23,6 +23,9 @@ func TestInstall(t *testing.T) {
 	r.helm("install db " + chart + " --set image.repository=mine --wait")
 	r.awaitHealthy(3)
 	r.checkZones(1)
+	r.checkOwnHosts(true)
+	r.awaitPeerTLS()
+	keptCertificate := r.keepsPeerCertificate()
 	l := r.startLoad(false)
 	for name := range r.pods() {
 		r.awaitOK(name, "SET", "k", name)
@@ -47,6 +50,8 @@ func TestInstall(t *testing.T) {
 	r.uninstall("db")
 	r.install()
 	r.awaitHealthy(3)
+	r.checkOwnHosts(true)
+	keptCertificate()
 	l.checkLedger()
 }
 

@@ -52,7 +52,7 @@ func (r *release) evict(name string) error {
 
 func TestDeadHost(t *testing.T) {
 	r := newRelease(t)
-	r.install("spread=required")
+	r.install()
 	r.awaitHealthy(3)
 	l, name := r.startLoad(false), r.leader()
 	host := r.pods()[name].Spec.NodeName
@@ -69,7 +69,7 @@ func TestLostZone(t *testing.T) {
 	// With one host in zone c, the others get two pods each.
 	const zone = "a"
 	r.cordon(r.namespace+"-c2", true)
-	r.install("nodes=5", "spread=required", "zones.spread=required", "zones.leaders={"+zone+"}")
+	r.install("nodes=5", "zones.spread=required", "zones.leaders={"+zone+"}")
 	r.awaitHealthy(5)
 	r.checkZones(2)
 	l := r.startLoad(false)

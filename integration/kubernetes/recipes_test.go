@@ -91,7 +91,8 @@ func (r *release) installEarlier(commit, values string) {
 	r.awaitHealthy(3)
 }
 
-// The last release is upgraded, rolled back and upgraded for good, under writes.
+// The last release is upgraded, rolled back and upgraded for good, under writes. It gets the new defaults, although
+// --reuse-values passes on the old ones.
 func TestUpgradeFromLastRelease(t *testing.T) {
 	r := newRelease(t)
 	r.installEarlier(release120, "password=one")
@@ -99,10 +100,17 @@ func TestUpgradeFromLastRelease(t *testing.T) {
 	l.startTransactions()
 	r.upgrade("image.tag=1", "allowRollback=true")
 	r.awaitHealthy(3)
+	r.checkOwnHosts(true)
+	r.checkPolicies("db-peer-port")
+	keptCertificate := r.keepsPeerCertificate()
 	r.helm("rollback db 1")
 	r.awaitHealthy(3)
-	r.upgrade("image.tag=1")
+	r.helm("rollback db 2")
 	r.awaitHealthy(3)
+	r.upgrade("allowRollback=false")
+	r.awaitHealthy(3)
+	r.awaitPeerTLS()
+	keptCertificate()
 	l.finish()
 }
 

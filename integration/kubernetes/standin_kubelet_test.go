@@ -18,6 +18,7 @@ import (
 
 const (
 	zoneLabel   = "topology.kubernetes.io/zone"
+	hostLabel   = "kubernetes.io/hostname"
 	kubeletPort = 10250
 )
 
@@ -66,7 +67,7 @@ func zoneOf(host string) string { return host[len(host)-2 : len(host)-1] }
 
 func (k *kubelet) addHost(name, test string) error {
 	room := object{"cpu": "16", "memory": "64Gi", "pods": "110"}
-	labels := object{"kubernetes.io/hostname": name, zoneLabel: zoneOf(name), "test": test}
+	labels := object{hostLabel: name, zoneLabel: zoneOf(name), "test": test}
 	m := object{"name": name, "labels": labels}
 	return api.do(http.MethodPost, "/api/v1/nodes", object{"metadata": m, "status": object{
 		"capacity": room, "allocatable": room, "conditions": []object{{"type": "Ready", "status": "True"}},

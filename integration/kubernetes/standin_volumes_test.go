@@ -14,8 +14,9 @@ import (
 	"strings"
 )
 
-// startProvisioner plays the default storage class. Like a cloud's disk, a volume belongs to the zone of the host that
-// the scheduler has chosen for its first pod. Its data are a directory of the same name.
+// startProvisioner plays two storage classes. Like a cloud's disk, a volume of the default class belongs to the zone of
+// the host that the scheduler has chosen for its first pod. One of the class "local" belongs to that host. A volume's
+// data are a directory of the same name.
 func startProvisioner() error {
 	done := map[string]bool{}
 	go watch("/api/v1/persistentvolumeclaims", func(c claim, _ bool) {
@@ -27,23 +28,30 @@ func startProvisioner() error {
 			}
 		}
 	})
-	isDefault := object{"storageclass.kubernetes.io/is-default-class": "true"}
+	return errors.Join(addStorageClass("zonal", true), addStorageClass("local", false))
+}
+
+func addStorageClass(name string, isDefault bool) error {
+	notes := object{"storageclass.kubernetes.io/is-default-class": fmt.Sprint(isDefault)}
 	return api.do(http.MethodPost, "/apis/storage.k8s.io/v1/storageclasses", object{
-		"metadata":    object{"name": "zonal", "annotations": isDefault},
-		"provisioner": "test/zonal", "volumeBindingMode": "WaitForFirstConsumer", "allowVolumeExpansion": true,
+		"metadata":    object{"name": name, "annotations": notes},
+		"provisioner": "test/" + name, "volumeBindingMode": "WaitForFirstConsumer", "allowVolumeExpansion": true,
 	})
 }
 
 func provision(c claim, host string) error {
 	m, name := c.Metadata, "pv-"+c.Metadata.UID
-	inZone := object{"key": zoneLabel, "operator": "In", "values": []string{zoneOf(host)}}
-	if c.Spec.AccessModes[0] == "ReadWriteMany" { // A shared file system serves all zones.
-		inZone = object{"key": zoneLabel, "operator": "Exists"}
+	reach := object{"key": zoneLabel, "operator": "In", "values": []string{zoneOf(host)}}
+	switch {
+	case c.Spec.AccessModes[0] == "ReadWriteMany": // A shared file system serves all zones.
+		reach = object{"key": zoneLabel, "operator": "Exists"}
+	case c.Spec.StorageClassName == "local":
+		reach = object{"key": hostLabel, "operator": "In", "values": []string{host}}
 	}
-	terms := []object{{"matchExpressions": []object{inZone}}}
+	terms := []object{{"matchExpressions": []object{reach}}}
 	return errors.Join(os.MkdirAll(inWork("volumes", name, "lost+found"), 0o700),
 		api.do(http.MethodPost, "/api/v1/persistentvolumes", object{"metadata": object{"name": name}, "spec": object{
-			"storageClassName": "zonal", "capacity": c.Spec.Resources.Requests, "accessModes": c.Spec.AccessModes,
+			"storageClassName": c.Spec.StorageClassName, "capacity": c.Spec.Resources.Requests, "accessModes": c.Spec.AccessModes,
 			"claimRef":     object{"namespace": m.Namespace, "name": m.Name, "uid": m.UID},
 			"hostPath":     object{"path": inWork("volumes", name)},
 			"nodeAffinity": object{"required": object{"nodeSelectorTerms": terms}},
@@ -88,6 +96,9 @@ func (p *pod) files(from fileSources) (map[string]string, error) {
 		all, err = get[struct{ Data map[string]string }](core(namespace, "configmaps/"+source.Name))
 	case from.Secret:
 		all.Data, err = readSecret(namespace, cmp.Or(source.Name, source.SecretName))
+	}
+	if e, ok := errors.AsType[*apiError](err); ok && e.code == http.StatusNotFound && source.Optional {
+		return nil, nil
 	}
 	if err != nil || len(source.Items) == 0 {
 		return all.Data, err

@@ -47,6 +47,7 @@ func TestValuesReachEveryPod(t *testing.T) {
 	flags := []string{
 		"shards=2", "backup.schedule=@daily", "backup.claim=c", "drill.schedule=@daily", "archive.url=s3://b",
 		"service.type=LoadBalancer", "networkPolicy=true",
+		"spread=required", // Otherwise there are the checks of the hosts, which have an affinity of their own.
 	}
 	for value := range values {
 		flags = append(flags, value)

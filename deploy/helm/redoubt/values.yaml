@@ -1,4 +1,5 @@
-# Nodes per shard: 3 tolerate one failure, 5 tolerate two. Raise or lower it at any time; no other pod restarts.
+# Nodes per shard, each on a host of its own: 3 tolerate one failure, 5 tolerate two.
+# Raise or lower it at any time; no other pod restarts.
 nodes: 3
 
 # Number of shards, named NAME, NAME-shard2 and so on. With more than one, applications need the proxy or a cluster client
@@ -61,6 +62,10 @@ tls:
   secret: ""
   # Whether clients must present a certificate: no, yes or optional.
   authClients: "no"
+  # Without the Secret above, this one encrypts the traffic between nodes. It has tls.crt and tls.key, and any certificate
+  # will do. If empty, Helm creates NAME-peer-tls once, and never changes or deletes it. "helm template" and Argo CD create
+  # none, so there the nodes use plain text unless you name one.
+  peerSecret: ""
 
 clusterDomain: cluster.local
 
@@ -82,8 +87,12 @@ resources:
     # these two defaults lowers it.
     memory: auto
 
-# Spread over hosts: "required" leaves a pod pending rather than put two on one machine.
-spread: preferred
+# Lets the pods of a shard share a host, as a test cluster of one host needs. The loss of that host then stops the cluster,
+# and loses acknowledged writes if the volumes go with it. Otherwise a pod stays pending until it has a host of its own.
+allowMajorityOnOneHost: false
+# With "auto", a shard whose volumes already share a host is exempt until they are apart, since a volume may be unable to
+# move. "required" makes no exception.
+spread: auto
 
 zones:
   # "required" leaves a pod pending unless the pods can be spread evenly over at least three zones.
@@ -100,8 +109,11 @@ stopTimeout: 1800
 # pod: it comes back with the new settings. It counts only when it changes, so pass any new number the next time.
 force: false
 
-# Restricts the peer port to the nodes of this release.
-networkPolicy: false
+# A NetworkPolicy restricts the peer port to the nodes of this release. With "auto" it leaves all other ports open, and is
+# left out if a policy of yours covers the pods. With true it always exists, and opens only the chart's own ports.
+networkPolicy: auto
+# Leaves that policy out, as a member outside this release needs. Then only the node secret guards the peer port.
+allowAnyPodAtPeerPort: false
 
 # Copies every write to a bucket or a shared volume (docs/operate/ARCHIVE.md).
 archive:
@@ -205,4 +217,4 @@ jobs:
   resources: {}
 
 # Tells the templates that this file's defaults apply, which --reuse-values omits for an older release. Do not set it.
-valuesVersion: 2
+valuesVersion: 3

@@ -103,6 +103,16 @@ It follows an override, so that one release can have two clusters whose selector
 {{ .Values.existingSecret | default (include "redoubt.name" (omit . "Shard")) }}
 {{- end }}
 
+{{- /*
+Names the Secret with the certificate that serves only the peer port, if there is one. A chart that is only rendered
+makes none, since it would make another each time.
+*/ -}}
+{{- define "redoubt.peerSecret" -}}
+{{- if .Values.tls.secret }}
+{{- else if .Values.tls.peerSecret }}{{ .Values.tls.peerSecret }}
+{{- else if include "redoubt.connected" . }}{{ include "redoubt.name" (omit . "Shard") }}-peer-tls{{ end }}
+{{- end }}
+
 {{- /* DNS name of the headless service. The first pod has this name prefixed with NAME-0. */ -}}
 {{- define "redoubt.nodes" -}}
 {{ include "redoubt.name" . }}-nodes.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
@@ -158,11 +168,16 @@ metadata:
 {{ if lookup "apps/v1" "StatefulSet" .Release.Namespace "" }}yes{{ end }}
 {{- end }}
 
-{{- /* The first shard's container as it is installed, in JSON. A pod tells of it while its StatefulSet is replaced. */ -}}
-{{- define "redoubt.installedContainer" -}}
-{{- $name := include "redoubt.name" (omit . "Shard") }}
+{{- /* The template of a shard's pods as it is installed, in JSON. A pod tells of it while its StatefulSet is replaced. */ -}}
+{{- define "redoubt.installedPod" -}}
+{{- $name := include "redoubt.name" . }}
 {{- $pod := dig "spec" "template" dict (lookup "apps/v1" "StatefulSet" .Release.Namespace $name) }}
-{{- $pod = $pod | default (lookup "v1" "Pod" .Release.Namespace (print $name "-0")) }}
+{{- $pod | default (lookup "v1" "Pod" .Release.Namespace (print $name "-0")) | toJson }}
+{{- end }}
+
+{{- /* The first shard's container as it is installed, in JSON. */ -}}
+{{- define "redoubt.installedContainer" -}}
+{{- $pod := include "redoubt.installedPod" (omit . "Shard") | fromJson }}
 {{- $found := dict }}
 {{- range dig "spec" "containers" list $pod }}{{ if eq .name "redoubt" }}{{ $found = . }}{{ end }}{{ end }}
 {{- toJson $found }}

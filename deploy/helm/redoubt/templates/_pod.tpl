@@ -42,7 +42,7 @@
   {{- $preferred = append $preferred (dict "weight" 100 "podAffinityTerm" (dict "topologyKey" . "labelSelector" $shard)) }}
 {{- end }}
 {{- $_ := set $apart "preferredDuringSchedulingIgnoredDuringExecution" $preferred }}
-{{- if eq .Values.spread "required" }}
+{{- if include "redoubt.ownHosts" . }}
   {{- $required := $apart.requiredDuringSchedulingIgnoredDuringExecution | default list }}
   {{- $required = append $required (dict "topologyKey" "kubernetes.io/hostname" "labelSelector" $shard) }}
   {{- $_ = set $apart "requiredDuringSchedulingIgnoredDuringExecution" $required }}
@@ -64,6 +64,10 @@
       - configMap:
           name: {{ include "redoubt.name" . }}
           items: [{key: cluster-size, path: cluster-size}]
+{{- with include "redoubt.peerSecret" . }}
+{{- /* The chart's own Secret is a hook, which "helm upgrade --no-hooks" does not create. */}}
+- {name: redoubt-peer-tls, mountPath: /peer-tls, readOnly: true, secret: {secretName: {{ quote . }}, optional: {{ empty $.Values.tls.peerSecret }}}}
+{{- end }}
 {{- end }}
 
 {{- define "redoubt.nodeEnv" -}}
@@ -82,7 +86,9 @@
 {{- $node := dict "Values" .Values "Release" .Release "Chart" .Chart "Archive" true "Data" true }}
 {{- $_ := set $node "Volumes" (include "redoubt.nodeVolumes" . | fromYamlArray) }}
 {{- $_ = set $node "Env" (include "redoubt.nodeEnv" . | fromYamlArray) }}
-{{- include "redoubt.podMetadata" (list . (include "redoubt.labels" .) (dict "checksum/config" (include "redoubt.conf" . | sha256sum))) }}
+{{- $labels := include "redoubt.labels" . }}
+{{- if include "redoubt.ownHosts" . }}{{ $labels = print $labels "\nredoubt/own-host: required" }}{{ end }}
+{{- include "redoubt.podMetadata" (list . $labels (dict "checksum/config" (include "redoubt.conf" . | sha256sum))) }}
 spec:
   {{- include "redoubt.podSpec" $node | nindent 2 }}
   # Adds 5 s of preStop, 5 s for the leadership transfer and 10 s for in-flight commands, plus a margin.

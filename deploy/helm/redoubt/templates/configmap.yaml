@@ -16,6 +16,11 @@ node-tls yes
 {{- else }}
 port 6379
 {{- end }}
+{{- /* 1.2.0 knows these two settings and leaves them unused. Here, unlike arguments, they yield to the user's own. */}}
+{{- if include "redoubt.peerSecret" . }}
+tls-cert-file /peer-tls/tls.crt
+tls-key-file /peer-tls/tls.key
+{{- end }}
 sentinel-port 26379
 raft-addr 0.0.0.0:7379
 http-port 8080
