@@ -5,6 +5,7 @@ package kubernetes
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"log"
@@ -53,7 +54,10 @@ type container struct {
 		Name, Value string
 		ValueFrom   struct {
 			FieldRef     *fieldRef
-			SecretKeyRef *struct{ Name, Key string }
+			SecretKeyRef *struct {
+				Name, Key string
+				Optional  bool
+			}
 		}
 	}
 	Resources struct{ Requests map[string]string }
@@ -116,6 +120,11 @@ type apiError struct {
 }
 
 func (e *apiError) Error() string { return fmt.Sprintf("%d %s", e.code, e.text) }
+
+func isNotFound(err error) bool {
+	e, ok := errors.AsType[*apiError](err)
+	return ok && e.code == http.StatusNotFound
+}
 
 func (a *apiClient) send(method, path string, body any) (io.ReadCloser, error) {
 	var content []byte

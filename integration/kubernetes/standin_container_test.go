@@ -142,7 +142,9 @@ func (w *worker) environment(c container) (map[string]string, error) {
 		}
 		if ref := e.ValueFrom.SecretKeyRef; ref != nil {
 			data, err := readSecret(w.Metadata.Namespace, ref.Name)
-			if err != nil {
+			if isNotFound(err) && ref.Optional {
+				continue
+			} else if err != nil {
 				return nil, err
 			}
 			env[e.Name] = data[ref.Key]

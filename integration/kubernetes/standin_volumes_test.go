@@ -97,7 +97,7 @@ func (p *pod) files(from fileSources) (map[string]string, error) {
 	case from.Secret:
 		all.Data, err = readSecret(namespace, cmp.Or(source.Name, source.SecretName))
 	}
-	if e, ok := errors.AsType[*apiError](err); ok && e.code == http.StatusNotFound && source.Optional {
+	if isNotFound(err) && source.Optional {
 		return nil, nil
 	}
 	if err != nil || len(source.Items) == 0 {

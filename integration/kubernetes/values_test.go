@@ -63,7 +63,7 @@ func TestValuesReachEveryPod(t *testing.T) {
 				}
 			}
 		}
-		if pods != 7 {
+		if pods != 8 {
 			t.Errorf("with %s, %d objects have a pod", more, pods)
 		}
 	}
