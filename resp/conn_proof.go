@@ -2,6 +2,7 @@ package resp
 
 import (
 	"github.com/redoubtdb/redoubt/fsm/acl"
+	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/resp/internal/features/users"
 	"github.com/redoubtdb/redoubt/resp/wire"
 )
@@ -21,6 +22,10 @@ func (c *conn) runForNode(w *wire.Writer, args [][]byte) {
 	spec := c.srv.table.Lookup(args)
 	if spec == nil || !users.IsSentByNodes(spec, args) {
 		w.Error("NOPERM a proof of masterauth allows only the calls that nodes send")
+		return
+	}
+	if len(args) > 2 && command.IsWord(args[2], "join") && c.srv.users.HasOwnPasswordOnly() {
+		w.Error(users.ErrNoAuth) // The log could not give the new node the password, so that node must have it.
 		return
 	}
 	adminEnv(c).RunForNode(w, spec, args)

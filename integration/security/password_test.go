@@ -47,7 +47,7 @@ func mustSay(t *testing.T, addr, want string, commands ...string) {
 
 // accepted returns those of the passwords of these tests that get a client in. "open" stands for none.
 func accepted(addr string) string {
-	if !strings.HasPrefix(say(addr, "ECHO x"), "NOAUTH") {
+	if say(addr, "ECHO x") == "x" {
 		return "open"
 	}
 	var all []string
@@ -99,10 +99,7 @@ func TestRestartedNodeWithoutALeaderIsNotOpen(t *testing.T) {
 	})
 	c.KillAll()
 	n.Launch()
-	testcluster.Await(t, "the node answers", func() bool { return !strings.Contains(say(n.RespAddr, "PING"), "refused") })
-	if got := accepted(n.RespAddr); got != "first" {
-		t.Errorf("the node accepts %q", got)
-	}
+	awaitPasswords(t, "first", n) // Without a leader, it cannot have learnt that from the log.
 }
 
 func TestLoginAtANodeThatMissedTheChangeEnds(t *testing.T) {
@@ -234,4 +231,26 @@ func TestUpgradeTakesNoPasswordFromAReplica(t *testing.T) {
 
 	mustSay(t, master.RespAddr, "OK", "AUTH first", "CONFIG SET requirepass first")
 	awaitPasswords(t, "first", c.Nodes...)
+}
+
+// Until the upgrade is final, the log cannot give a new node the password.
+func TestNodeWithoutThePasswordCannotJoinDuringAnUpgrade(t *testing.T) {
+	t.Parallel()
+	installed := filepath.Join(t.TempDir(), "redoubt")
+	testenv.Must(t, os.Symlink(testenv.LastRelease(t), installed))
+	c := testcluster.New(t, testcluster.Options{Binary: installed, Unchecked: true, Flags: withSecret})
+	member, flags := c.Add(), []string{"--requirepass", "first", "--auto-finalize-upgrade", "no"}
+	member.Flags = flags
+	member.Launch("--bootstrap")
+	testcluster.Await(t, "it serves", func() bool { return say(member.RespAddr, "AUTH first", "SET a b") == "OK" })
+	testenv.Must(t, os.Remove(installed))
+	testenv.Must(t, os.Symlink(testcluster.Binary(t), installed))
+	restartWith(t, "first", flags, member)
+
+	n := c.Add()
+	n.Launch("--join", member.RespAddr)
+	testcluster.Await(t, "the join is refused", func() bool { return strings.Contains(n.Log(), "REFUSES THIS NODE'S LOGIN") })
+	mustSay(t, member.RespAddr, "OK", "AUTH first", "CONFIG SET auto-finalize-upgrade yes")
+	testcluster.Await(t, "it joins", func() bool { return say(n.RespAddr, "AUTH first", "GET a") == "b" })
+	awaitPasswords(t, "first", n)
 }

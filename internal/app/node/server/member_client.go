@@ -126,7 +126,7 @@ func (m *memberClient) cureLogin() string {
 	if m.cfg.String("masterauth") == "" {
 		return cureSecret + ". If they have none, " + login
 	}
-	return "give the members this node's masterauth, if they have none. If they run release 1.2.0, " + login
+	return "give the members this node's masterauth, if they have none. If their upgrade from release 1.2.0 is not complete, " + login
 }
 
 // talk implements peerport.Config.Talk.

@@ -5,9 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/internal/base/contract/keptsettings"
 	"github.com/redoubtdb/redoubt/internal/base/process/tick"
 	"github.com/redoubtdb/redoubt/resp/auth"
 	"github.com/redoubtdb/redoubt/resp/internal/clients/session"
@@ -155,9 +153,7 @@ func (r *Registry) PrepareChange(s *session.Session) (errText string) {
 		s.Quit = true
 		return ErrNoAuth
 	}
-	_, isKept := r.State().Kept(keptsettings.Password)
-	goesByOwn := !isKept && accounts.Users.Get(acl.DefaultName).NodePass
-	if goesByOwn && !r.AuthRequired() && r.cluster.OthersMayHavePassword(s.Ctx) {
+	if r.goesByOwnPassword() && !r.AuthRequired() && r.cluster.OthersMayHavePassword(s.Ctx) {
 		return errOpenNode
 	}
 	return ""

@@ -6,6 +6,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/base/contract/keptsettings"
 	"github.com/redoubtdb/redoubt/internal/base/netio/certuser"
 	"github.com/redoubtdb/redoubt/internal/base/process/tick"
 	"github.com/redoubtdb/redoubt/resp/auth"
@@ -17,6 +18,15 @@ func (r *Registry) Open() bool { return r.Default().NoPass }
 
 // AuthRequired reports whether a new client must authenticate.
 func (r *Registry) AuthRequired() bool { return !r.Default().Accepts("") }
+
+// goesByOwnPassword reports whether the default user has this node's requirepass, because the log has no password yet.
+func (r *Registry) goesByOwnPassword() bool {
+	_, isKept := r.State().Kept(keptsettings.Password)
+	return !isKept && r.current.Load().Users.Get(acl.DefaultName).NodePass
+}
+
+// HasOwnPasswordOnly reports whether this node asks for a password that the log does not have, as in an upgrade.
+func (r *Registry) HasOwnPasswordOnly() bool { return r.goesByOwnPassword() && !r.Open() }
 
 // Logout gives a session the default user. It stays authenticated only if that user needs no password.
 func (r *Registry) Logout(s *session.Session) {
