@@ -72,12 +72,15 @@ func TestListInURLWithPasswordBesideIt(t *testing.T) {
 	member, removed := nodes[0], nodes[1]
 	foreign := newNode(t, "n1").start(t, "--bootstrap")
 	foreign.awaitReply("OK", "SET", "foreign", "v")
-	runCluster(t, "remove", removed.id, "--addr", member.resp)
-	removed.await("it knows of its removal", func() bool { return infoField(removed, "raft_state") == "removed" })
 	member.awaitReply("OK", "MSET", "a", "1", "b", "2")
-	for _, n := range []*node{member, removed, foreign} {
+	for _, n := range []*node{member, foreign} {
 		n.expect("OK", "CONFIG", "SET", "requirepass", "s3cret")
 	}
+	runCluster(t, "remove", removed.id, "--addr", member.resp, "--password", "s3cret")
+	removed.await("it knows of its removal", func() bool {
+		_, errs, _ := run(t, "cluster", "check", "--addr", removed.resp, "--password", "s3cret")
+		return strings.Contains(errs, "was removed from its cluster;")
+	})
 	usage := func(first *node, more ...string) []string {
 		return append([]string{"usage", "redis://" + first.resp + "," + member.resp, "--password", "s3cret"}, more...)
 	}

@@ -136,8 +136,11 @@ var shardStages = []stage{{
 }, {
 	{line: "cluster move-slots 0-99 --to $SECOND --ignore-differences --yes", done: ownsSlots("second", 100)},
 	{
-		line:    "cluster copy-users-and-functions $THIRD --yes",
-		prepare: func(c *cell) { c.others["third"].ask("ACL", "SETUSER", "app") }, done: replies("app default", "ACL", "USERS"),
+		line: "cluster copy-users-and-functions $THIRD --yes",
+		prepare: func(c *cell) {
+			c.others["third"].ask("FUNCTION", "LOAD", "#!lua name=shop\nredis.register_function('greet', function() return 'hello' end)")
+		},
+		done: replies("hello", "FCALL", "greet", "0"),
 	},
 	{line: "cluster fence-shard $THIRD --yes", done: func(c *cell) bool { return c.others["third"].HasLogged("fence") }},
 }, {
