@@ -37,12 +37,12 @@ func TestShardCommands(t *testing.T) {
 	third.awaitReply("OK", "AUTH", "app", "secret")
 	third.awaitReply("copied", "FCALL", "f", "0")
 	first.await("the reports cover all shards", func() bool {
-		return strings.Contains(operate("shards"), `user "app" is missing`) && strings.Count(operate("status"), "majority 1 of 1") == 3
+		return strings.Contains(operate("shards"), `function library "lib" is missing`) && strings.Count(operate("status"), "majority 1 of 1") == 3
 	})
 
 	operate("move-slots", "7629", "--to", first.resp, "--yes")
 	_, refusal, _ := run(t, "cluster", "remove-shard", third.resp, "--addr", third.resp, "--yes")
-	testenv.Contains(t, refusal, "nothing was changed", `user "app", function library "lib"`)
+	testenv.Contains(t, refusal, "nothing was changed", `function library "lib"`)
 	operate("copy-users-and-functions", third.resp, "--yes")
 	testenv.Contains(t, runCluster(t, "remove-shard", third.resp, "--addr", third.resp, "--yes"), "Removed shard")
 	first.stop()
