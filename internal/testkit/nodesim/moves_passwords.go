@@ -18,7 +18,7 @@ const passwordMove = "password-"
 func (w *world) setPasswordEverywhere(m *machine) {
 	shards := w.shards
 	for range 3 { // Without a fault the intruders come at once, before any node or shard has caught up by itself.
-		w.rotate(m.shard)
+		w.rotate(shards[0])
 		w.intrudeEverywhere()
 	}
 	var ways []func(passwordCommand) bool
