@@ -69,8 +69,8 @@ func RefuseRetired(peer Identity) error {
 	return fmt.Errorf("node %s %s: the data directory of instance %s is out of date", peer.NodeID, retiredText, peer.Instance)
 }
 
-// Cure returns the cause and the cure of an ErrAuth that no secret or certificate is to blame for. For every other error
-// it returns "".
+// Cure returns the cause and the cure of an ErrAuth that no secret or certificate is to blame for. For every other
+// error it returns "".
 func Cure(err error) string {
 	for _, known := range []error{ErrPlainRefused, ErrNoKey} {
 		if errors.Is(err, known) {

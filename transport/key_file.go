@@ -6,9 +6,9 @@ import (
 	"slices"
 )
 
-// Nodes without a secret run on one machine, where any process can reach their loopback ports. Such a node proves that it
-// can read a file in its peer's data directory, and so could read all data anyway (docs/adr/0096). The exchange comes
-// between the hellos and the proofs of the secret, if both hellos have keyMark:
+// Nodes without a secret run on one machine, where any process can reach their loopback ports. Such a node proves that
+// it can read a file in its peer's data directory, and so could read all data anyway (docs/adr/0096). The exchange
+// comes between the hellos and the proofs of the secret, if both hellos have keyMark:
 //
 //	dialer                                  acceptor
 //	  | <--- key file ------------------------ |
@@ -17,7 +17,8 @@ import (
 //
 //	key file   flags u8 (bit 0: the sender requires the proof) | absolute path
 //
-// A side that cannot read the other's key sends zeros as its proof. Whether the handshake goes on is then up to each side.
+// A side that cannot read the other's key sends zeros as its proof. Whether the handshake goes on is then up to each
+// side.
 
 const (
 	// keyMark follows the place of tlsMark in the nonce of a node that has a key file, for the same reason.

@@ -33,8 +33,8 @@ func newProcess() string {
 	return hex.EncodeToString(b[:]) + releaseMark
 }
 
-// newNonce returns a nonce that begins with marks of three bytes each, and embeds the process id. The id may be empty, and
-// an empty mark leaves its place random.
+// newNonce returns a nonce that begins with marks of three bytes each, and embeds the process id. The id may be empty,
+// and an empty mark leaves its place random.
 func newNonce(process string, marks ...string) (n [nonceBytes]byte) {
 	_, _ = rand.Read(n[:]) // crypto/rand never fails
 	for i, mark := range marks {

@@ -49,7 +49,8 @@ func (l *CommandLog) Add(e LogEntry, args [][]byte, keep int) {
 
 const redactedText = "(redacted)"
 
-// Redact hides the passwords in AUTH, HELLO, ACL SETUSER, MIGRATE, CONFIG SET and the settings of SENTINEL. It does not modify args.
+// Redact hides the passwords in AUTH, HELLO, ACL SETUSER, MIGRATE, CONFIG SET and the settings of SENTINEL. It does not
+// modify args.
 func Redact(args [][]byte) [][]byte {
 	var hide []int
 	switch {

@@ -271,8 +271,8 @@ func (st *ClusterStatus) Leader() (MemberStatus, bool) {
 	return m, ok && m.State == nodestate.Leader
 }
 
-// RefusalCure returns the Cure of the members that refuse the node that was asked. It returns "" if there is none, or if a
-// secret or certificate is to blame for one of them.
+// RefusalCure returns the Cure of the members that refuse the node that was asked. It returns "" if there is none, or
+// if a secret or certificate is to blame for one of them.
 func (st *ClusterStatus) RefusalCure() (cure string) {
 	for _, m := range st.Members {
 		if m.Refuses {

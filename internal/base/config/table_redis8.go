@@ -31,7 +31,8 @@ var redis8Settings = append([]*Setting{
 	integer("slowlog-entry-max-string-len", 128, 1, maxI64, "bytes", "length of an argument in a SLOWLOG entry").noEffect(whySlowLog),
 	boolean("vset-force-single-threaded-execution", false, "no threads for vector sets").noEffect("vector sets are not supported"),
 
-	// A client that changed one of these would rely on it: for the order of its results, or for writes that are not doubled.
+	// A client that changed one of these would rely on it: for the order of its results, or for writes that are not
+	// doubled.
 	text("locale-collate", "", "locale for comparing strings").fixedAt("strings are compared byte by byte", "", "C", "POSIX"),
 	integer("stream-idmp-duration", 100, 1, 86400, "s", "how long streams remember idempotent IDs").fixedAt(whyIDMP, "100"),
 	integer("stream-idmp-maxsize", 100, 1, 10000, "", "idempotent IDs remembered per producer").fixedAt(whyIDMP, "100"),

@@ -44,8 +44,8 @@ type owner struct{ path, process string }
 func newFiles() *files { return &files{reads: make(chan struct{}, readsMax)} }
 
 // renew gives the process a new key, so that no copy of the directory has it. The file is overwritten in place, which a
-// full disk allows. It is not synced, since no key outlives its process. After an error the node has no key, and no peer
-// can prove itself.
+// full disk allows. It is not synced, since no key outlives its process. After an error the node has no key, and no
+// peer can prove itself.
 func (f *files) renew(at dirfd.Path) error {
 	path, err := dirfd.Abs(at.String())
 	if err != nil {
@@ -66,7 +66,8 @@ func (f *files) renew(at dirfd.Path) error {
 	return nil
 }
 
-// Own implements transport.KeyFiles. A node goes on if its directory is moved (docs/adr/0060), and Linux tells where to.
+// Own implements transport.KeyFiles. A node goes on if its directory is moved (docs/adr/0060), and Linux tells where
+// to.
 func (f *files) Own() (path string, key []byte) {
 	path = f.path
 	if raw, err := f.file.SyscallConn(); err == nil { // It fails for a nil file.

@@ -21,7 +21,8 @@ import (
 )
 
 const (
-	// method asks a node of any shard whether its upgrade is final: nothing -> one byte, 1 if it is. Release 1.2.0 lacks it.
+	// method asks a node of any shard whether its upgrade is final: nothing -> one byte, 1 if it is. Release 1.2.0
+	// lacks it.
 	method = 127
 
 	askInterval = time.Second
@@ -170,7 +171,8 @@ func (g *Guard) allCanProve(ctx context.Context, t Transport) bool {
 	for range others {
 		select {
 		case a := <-answers:
-			if all = all && a.final && a.proved; a.final && !a.proved {
+			all = all && a.final && a.proved
+			if a.final && !a.proved {
 				keyless = append(keyless, a.to.String())
 			}
 		case <-ctx.Done():

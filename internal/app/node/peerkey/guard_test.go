@@ -95,10 +95,12 @@ func TestDecision(t *testing.T) {
 func TestJoiningNodeFollowsItsMember(t *testing.T) {
 	for _, admitsAll := range []bool{false, true} {
 		g := (&node{open: true, rollback: true, admitsAll: admitsAll}).start(t, t.TempDir())
-		if g.Note(transport.Identity{ProvedKey: true}); g.Due() {
+		g.Note(transport.Identity{ProvedKey: true})
+		if g.Due() {
 			t.Error("the node requires a proof that its member does not")
 		}
-		if g.Note(transport.Identity{ProvedKey: true, RequiresKey: true}); g.Due() == admitsAll {
+		g.Note(transport.Identity{ProvedKey: true, RequiresKey: true})
+		if g.Due() == admitsAll {
 			t.Errorf("with node-allow-insecure %v, the node requires the proof: %v", admitsAll, g.Due())
 		}
 	}

@@ -99,7 +99,8 @@ type Node interface {
 type Port struct {
 	// Guard decides whether the port takes plain text. The server sets it as soon as the port listens.
 	Guard *peertls.Guard
-	// Key decides whether peers must prove the key file. The server sets it before the port listens, unless it has a secret.
+	// Key decides whether peers must prove the key file. The server sets it before the port listens, unless it has a
+	// secret.
 	Key *peerkey.Guard
 
 	cfg       Config
