@@ -20,9 +20,9 @@ import (
 // The users and the password have one order of changes, which is that of the first shard's log (docs/adr/0026). Each
 // other shard copies the result: at once when the first shard tells it to, and otherwise within a second.
 //
-// A shard begins to follow only at a moment when it has the same users and password anyway. Shards of an upgraded cluster
-// may differ, and neither must overwrite the other. A recovery of the first shard may lose changes, so it ends the
-// following until the two are equal again.
+// A shard begins to follow only at a moment when it has the same users and password anyway. Shards of an upgraded
+// cluster may differ, and neither must overwrite the other. A recovery of the first shard may lose changes, so it ends
+// the following until the two are equal again.
 
 // accessVersion names a state of a shard's users and password.
 type accessVersion struct {
@@ -86,10 +86,12 @@ func (m *Manager) readAccess(known accessVersion) (a access) {
 	password, hasPassword := state.Kept(keptsettings.Password)
 	seed, hasSeed := state.Kept(keptsettings.Users)
 	a.Version.Generation = m.node.ClusterID()
-	if a.Settled = hasPassword && (!users.Untouched() || hasSeed && seed.Text == ""); !a.Settled {
+	a.Settled = hasPassword && (!users.Untouched() || hasSeed && seed.Text == "")
+	if !a.Settled {
 		return a
 	}
-	if a.Version.Users, a.Version.Password = users.Changed, state.Access.Index; a.Version == known {
+	a.Version.Users, a.Version.Password = users.Changed, state.Access.Index
+	if a.Version == known {
 		return a
 	}
 	a.Users, a.Password, a.Retired = users.Rules(), password, state.Access
@@ -222,7 +224,8 @@ func (m *Manager) logAccess(calls [][][]byte) (l logged) {
 	p := command.NewProposal(reply)
 	p.AddTxn(nil, txn)
 	m.node.Propose(p)
-	if <-p.Done; p.Outcome != command.Applied {
+	<-p.Done
+	if p.Outcome != command.Applied {
 		return logged{failure: transient{p.Err}}
 	}
 	l.Refusal = []byte(reply.text)

@@ -111,11 +111,11 @@ func FromRules(all map[string][]string) (*Users, error) {
 	for name, rules := range all {
 		user, err := New(name, Defaults{}).With(rules, Defaults{})
 		if err != nil {
-			return nil, fmt.Errorf("user %q: %w", name, err)
+			return nil, fmt.Errorf("user %+q: %w", name, err)
 		}
 		users.list = append(users.list, user)
 	}
-	slices.SortFunc(users.list, func(a, b *User) int { return strings.Compare(a.Name, b.Name) })
+	slices.SortStableFunc(users.list, func(a, b *User) int { return strings.Compare(a.Name, b.Name) })
 	return users, nil
 }
 

@@ -81,8 +81,8 @@ func isUnused(dir string) bool {
 	return err == nil && unused
 }
 
-// isBookkeeping reports whether an entry is one that an idle single node writes by itself. A change of settings counts as
-// one too, because Redis's users send CONFIG SET to a new server before REPLICAOF.
+// isBookkeeping reports whether an entry is one that an idle single node writes by itself. A change of settings counts
+// as one too, because Redis's users send CONFIG SET to a new server before REPLICAOF.
 func isBookkeeping(e *storage.LogEntry) bool {
 	switch e.Type {
 	case raft.LogConfiguration:

@@ -67,7 +67,8 @@ func (s *Syncer) agree(ctx context.Context) error {
 		}
 	}
 	after := maps.Clone(agreed)
-	if maps.Copy(after, state.Values); after.Conflict() != "" {
+	maps.Copy(after, state.Values)
+	if after.Conflict() != "" {
 		delete(agreed, keptsettings.Policy)
 		delete(agreed, keptsettings.EvictKeys)
 	}

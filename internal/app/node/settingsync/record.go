@@ -28,7 +28,8 @@ type record struct {
 	OwnPassword string `json:"own_password,omitempty"`
 }
 
-// usersMax limits a record. Of more users it has only the default one, and the others log in once the node has caught up.
+// usersMax limits a record. Of more users it has only the default one, and the others log in once the node has caught
+// up.
 const usersMax = 1000
 
 func (s *Syncer) load() {
@@ -37,7 +38,8 @@ func (s *Syncer) load() {
 		s.stored = record{Kept: true} // The file exists only if the cluster has kept settings at some time.
 	}
 	r := s.stored
-	if s.wasKept, s.wasAlways = r.Kept, r.Settings != nil; !s.wasAlways {
+	s.wasKept, s.wasAlways = r.Kept, r.Settings != nil
+	if !s.wasAlways {
 		return
 	}
 	s.last = &auth.Remembered{Settings: r.Settings}
@@ -95,8 +97,8 @@ func (s *Syncer) publish(change func()) {
 	s.cfg.Node.UpdateKept(auth.Kept{State: state, Last: s.last, TakesOwn: s.takesOwn(state), EditedOwn: s.editedOwn})
 }
 
-// takesOwn implements auth.Kept.TakesOwn. It holds for a replica, for a new node that is still copying the log, and while
-// the node's edit of the password waits.
+// takesOwn implements auth.Kept.TakesOwn. It holds for a replica, for a new node that is still copying the log, and
+// while the node's edit of the password waits.
 func (s *Syncer) takesOwn(state *keptsettings.State) bool {
 	if s.cfg.Settings.IsReplica() || !s.wasAlways && !s.caughtUp.Load() {
 		return true

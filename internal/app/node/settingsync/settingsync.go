@@ -1,6 +1,6 @@
 // Package settingsync is a node's part in the settings and the password that its cluster keeps in the log (ADR 93). It
-// puts the kept values into effect, reports the node's configuration, and on the leader lets edits and agreed values take
-// effect. Package keptsettings has the rules. Eviction and the archive read the state machine themselves.
+// puts the kept values into effect, reports the node's configuration, and on the leader lets edits and agreed values
+// take effect. Package keptsettings has the rules. Eviction and the archive read the state machine themselves.
 package settingsync
 
 import (

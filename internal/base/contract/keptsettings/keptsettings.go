@@ -1,5 +1,5 @@
-// Package keptsettings is the replicated state of the settings and the password that a cluster keeps in its log, and the
-// rules by which that state changes (ADR 93). The state machine applies the rules, so they are deterministic.
+// Package keptsettings is the replicated state of the settings and the password that a cluster keeps in its log, and
+// the rules by which that state changes (ADR 93). The state machine applies the rules, so they are deterministic.
 //
 // A node's configuration is what its file, its flags and its config-dir say. Each node reports its configuration to the
 // log. A value becomes the cluster's in one of four ways:
@@ -137,7 +137,8 @@ func (v Values) Conflict() string {
 type State struct {
 	// Always is set from level 19 on, where the cluster has no choice.
 	Always bool `json:"always,omitempty"`
-	// Values and Origins lack the settings on which the members have not agreed yet. Each node uses its own value of those.
+	// Values and Origins lack the settings on which the members have not agreed yet. Each node uses its own value of
+	// those.
 	Values  Values            `json:"values"`
 	Origins map[string]Origin `json:"origins"`
 	// Reports has the last report of each member, by instance.

@@ -9,9 +9,9 @@ import (
 // This file has the rules of level 18, at which a cluster could choose to keep the eight Level18Names. Logs of that
 // level are replayed, and a cluster stays at it until its upgrade is final.
 //
-// An edit waits until a majority of the voters have made it, and a deleted line is none. An edit is closed when it takes
-// effect, or when CONFIG SET cancels it. The nodes that have not made it yet may still get it from the same rollout, so
-// their next report of that value does not count.
+// An edit waits until a majority of the voters have made it, and a deleted line is none. An edit is closed when it
+// takes effect, or when CONFIG SET cancels it. The nodes that have not made it yet may still get it from the same
+// rollout, so their next report of that value does not count.
 
 // Level18Names has the settings that a cluster could keep at level 18.
 var Level18Names = []string{Retention, LFUDecay, LFUFactor, MaxMemory, EvictKeys, Policy, Samples, Events}

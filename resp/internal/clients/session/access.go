@@ -29,8 +29,8 @@ type Login struct {
 // SetUser makes a, which is one of accounts, the client's user.
 func (s *Session) SetUser(accounts *auth.Accounts, a *auth.Account, authenticated bool) {
 	s.use(accounts, a)
-	s.Shared.Login.Store(nil)
-	s.Shared.User.Store(a.User)
+	s.Shared.Who.Login.Store(nil)
+	s.Shared.Who.User.Store(a.User)
 	s.SetAuthenticated(authenticated)
 }
 

@@ -18,10 +18,7 @@ type Shared struct {
 	Mu                    sync.Mutex
 	Name, LibName, LibVer string
 
-	// User is replaced after an ACL change.
-	User atomic.Pointer[acl.User]
-	// Login is nil unless the client has got in with a password, or for lack of one.
-	Login    atomic.Pointer[Login]
+	Who      Who
 	LastUsed atomic.Int64 // unix nanoseconds
 	LastCmd  atomic.Pointer[command.Spec]
 	Commands atomic.Int64 // how many were executed
@@ -97,4 +94,12 @@ func (sh *Shared) Watched() []command.Watch {
 		return *watches
 	}
 	return nil
+}
+
+// Who says as whom a client has got in, and how.
+type Who struct {
+	// User is replaced after an ACL change.
+	User atomic.Pointer[acl.User]
+	// Login is nil unless the client has got in with a password, or for lack of one.
+	Login atomic.Pointer[Login]
 }

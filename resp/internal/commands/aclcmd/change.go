@@ -73,8 +73,8 @@ func (e Env) propose(w *wire.Writer, calls ...[][]byte) (errText string, index u
 }
 
 // applyRules applies rules to a copy of a user, as the log will, and returns the result and the rules to propose. If
-// the default user goes by this node's own requirepass, a password rule refers to that password, so its hash is proposed
-// first.
+// the default user goes by this node's own requirepass, a password rule refers to that password, so its hash is
+// proposed first.
 func (e Env) applyRules(name string, rules []string, d acl.Defaults) (*acl.User, []string, error) {
 	accounts, state := e.Users.Accounts(), e.Users.State()
 	u := cmp.Or(accounts.Users.Get(name), acl.New(name, d))

@@ -141,7 +141,7 @@ func (e Env) attribute(o Client, name string) string {
 	sh := &o.Session.Shared
 	switch name {
 	case "user":
-		return sh.User.Load().Name
+		return sh.Who.User.Load().Name
 	case "addr":
 		return o.Session.Addr.String()
 	case "laddr":

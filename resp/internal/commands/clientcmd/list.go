@@ -169,7 +169,7 @@ func (e Env) appendInfo(o Client, b []byte, now time.Time) []byte {
 		cmd = spec.Name
 	}
 	text("cmd", cmd)
-	text("user", sh.User.Load().Name)
+	text("user", sh.Who.User.Load().Name)
 	number("redir", e.shownID(redirect))
 	number("resp", sh.Proto.Load())
 	text("lib-name", libName)

@@ -20,7 +20,7 @@ func Session(t *testing.T, id int64) *session.Session {
 	s := &session.Session{Ctx: t.Context(), Addr: addr(5000 + int(id)), LAddr: addr(6379)}
 	s.Init(id, Now())
 	s.Publish(wire.RESP2)
-	s.Shared.User.Store(acl.New(acl.DefaultName, acl.Defaults{}))
+	s.Shared.Who.User.Store(acl.New(acl.DefaultName, acl.Defaults{}))
 	return s
 }
 

@@ -149,8 +149,8 @@ func (e Env) splitPairs(
 	return change, others, nil
 }
 
-// completeEviction adds to a rule for the cache the policy, and to a policy that evicts the rule, if the cluster does not
-// keep that one yet. Otherwise some node could end up with two values that conflict.
+// completeEviction adds to a rule for the cache the policy, and to a policy that evicts the rule, if the cluster does
+// not keep that one yet. Otherwise some node could end up with two values that conflict.
 func (e Env) completeEviction(state *keptsettings.State, values keptsettings.Values) {
 	add := func(name string) {
 		_, kept := state.Values[name]

@@ -34,7 +34,7 @@ func (r *Registry) NoteLogin(s *session.Session, hash string) {
 	if r.cluster == nil {
 		return
 	}
-	s.Shared.Login.Store(&session.Login{User: s.Account.User.Name, Hash: hash, Round: r.logins.begun.Load() + 1})
+	s.Shared.Who.Login.Store(&session.Login{User: s.Account.User.Name, Hash: hash, Round: r.logins.begun.Load() + 1})
 	select {
 	case r.logins.pending <- struct{}{}:
 	default:
@@ -47,12 +47,12 @@ func (r *Registry) isOnTrial(login *session.Login) bool {
 
 // MustConfirm reports whether ConfirmSender would wait. A leader has applied all that was acknowledged, so it need not.
 func (r *Registry) MustConfirm(s *session.Session) bool {
-	return r.isOnTrial(s.Shared.Login.Load()) && !r.backend.Leading()
+	return r.isOnTrial(s.Shared.Who.Login.Load()) && !r.backend.Leading()
 }
 
 // CameTooLate reports whether the users have refused a session's login during its trial. Any goroutine may call it.
 func (r *Registry) CameTooLate(s *session.Session) bool {
-	login := s.Shared.Login.Load()
+	login := s.Shared.Who.Login.Load()
 	if r.isOnTrial(login) {
 		if a := r.current.Load().ByName[login.User]; a == nil || !a.User.Accepts(login.Hash) {
 			login.Late.Store(true)
@@ -138,7 +138,7 @@ func (r *Registry) PrepareChange(s *session.Session) (errText string) {
 	if r.cluster == nil {
 		return ""
 	}
-	login := s.Shared.Login.Load()
+	login := s.Shared.Who.Login.Load()
 	wasOnTrial := r.isOnTrial(login)
 	for end := time.Now().Add(usersTimeout); !r.ConfirmLogins(s.Ctx) && r.isOnTrial(login); {
 		if time.Now().After(end) || !tick.Sleep(s.Ctx, retryPause) {
@@ -163,6 +163,6 @@ func (r *Registry) PrepareChange(s *session.Session) (errText string) {
 // is not to end the client's connection, nor those of others if there is a leader.
 func (r *Registry) PrepareOwnPassword(s *session.Session) {
 	if r.cluster != nil && !r.ConfirmLogins(s.Ctx) {
-		s.Shared.Login.Store(nil)
+		s.Shared.Who.Login.Store(nil)
 	}
 }

@@ -32,7 +32,8 @@ func (r *Registry) HasOwnPasswordOnly() bool { return r.goesByOwnPassword() && !
 func (r *Registry) Logout(s *session.Session) {
 	accounts := r.current.Load()
 	a := accounts.ByName[acl.DefaultName]
-	if s.SetUser(accounts, a, a.User.Accepts("")); s.Authenticated {
+	s.SetUser(accounts, a, a.User.Accepts(""))
+	if s.Authenticated {
 		r.NoteLogin(s, "")
 	}
 }

@@ -25,7 +25,8 @@ func (r *Registry) seedIsClusters() bool {
 // awaitSeeding lets the leader log its configured users once they are the cluster's.
 func (r *Registry) awaitSeeding(ctx context.Context) {
 	for pause := seedPeriod; r.usesSeed() && tick.Sleep(ctx, pause); {
-		if pause = tick.Idle; r.State() == nil || r.seedIsClusters() {
+		pause = tick.Idle
+		if r.State() == nil || r.seedIsClusters() {
 			pause = seedPeriod
 		}
 		if r.seedIsClusters() && r.backend.Leading() {

@@ -279,13 +279,13 @@ func (r *Registry) Enforce(sessions iter.Seq[*session.Session], end func(output.
 	now := r.current.Load()
 	suspects := map[output.Receiver]*acl.Permissions{}
 	for s := range sessions {
-		was := s.Shared.User.Load()
+		was := s.Shared.Who.User.Load()
 		a := now.ByName[was.Name]
 		switch {
 		case r.CameTooLate(s) || a == nil || !auth.SameUser(was, a.User):
 			end(s.Subs.Client)
 		case a.User != was:
-			s.Shared.User.CompareAndSwap(was, a.User)
+			s.Shared.Who.User.CompareAndSwap(was, a.User)
 			if s.Subs.Any() && !a.Rights().Unrestricted() {
 				suspects[s.Subs.Client] = a.Rights()
 			}
