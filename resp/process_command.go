@@ -336,10 +336,22 @@ func pausable(spec *command.Spec) bool {
 	return (spec.Group == "connection" || spec.Group == "pubsub") && !spec.Is(command.Admin) && !spec.Is(command.NoAuth)
 }
 
+// actsThroughLeader has the commands with which a follower changes the cluster or hands out its current data, apart
+// from reads and writes.
+var actsThroughLeader = map[string]bool{
+	"redoubt|admin": true, "redoubt|shards": true, "redoubt|backup": true, "redoubt|restore": true, "redoubt|import": true,
+	"failover": true, "replicaof": true, "slaveof": true, "cluster|failover": true, "sync": true, "psync": true,
+}
+
 // executeInTurn is execute outside of an event loop. The wait for the turn is no part of the command's duration.
 func (c *conn) executeInTurn(spec *command.Spec, args [][]byte) {
 	if spec.Name == "wait" || spec.Name == "waitaof" {
 		c.flushBeforeBlocking()
+	}
+	if actsThroughLeader[spec.Name] && !c.srv.users.MayOperate(&c.Session) {
+		c.w.Error(users.ErrNoAuth)
+		c.Quit = true
+		return
 	}
 	endTurn := c.srv.life.pacer.Command(c.Ctx, spec)
 	if endTurn == nil {

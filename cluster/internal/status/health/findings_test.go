@@ -16,10 +16,12 @@ func TestWhoIsAtFault(t *testing.T) {
 		"maxclients 5 5 5":  "",
 		"maxclients 5 5 -":  "",
 		"maxclients 5 5 w9": "",
-		"maxclients 9 5 5":  "n1 it differs from n2, n3 in maxclients: put `maxclients 5` into its file, and restart it",
-		"maxclients 9 5":    "n2 it differs from n1 in maxclients: put `maxclients 9` into its file, and restart it",
+		"maxclients 9 5 5": "n1 it differs from n2, n3 in maxclients: run `redoubt cluster config set maxclients 5`; to make that " +
+			"last, put `maxclients 5` into the nodes' files",
+		"maxclients 9 5": "n2 it differs from n1 in maxclients: run `redoubt cluster config set maxclients 9`; to make that " +
+			"last, put `maxclients 9` into the nodes' files",
 		"maxmemory 0 7": "n1 it has no maxmemory, unlike n2: run `redoubt cluster config set maxmemory 7`; to make that " +
-			"last, put `maxmemory 7` into the nodes' files, or run `redoubt cluster config keep yes`",
+			"last, put `maxmemory 7` into the nodes' files",
 		"port 0 0 open":        "n3 it differs from n1, n2 in port: put `port 0` into its file, and restart it",
 		"masterauth h1 h1 wh2": "n3 it differs from n1, n2 in masterauth: give all nodes the current value",
 	} {

@@ -80,6 +80,17 @@ func (r *Registry) ConfirmSender(ctx context.Context, s *session.Session) error 
 	return nil
 }
 
+// MayOperate is ConfirmSender for an operator's command. Some of those are the way out of an outage, so a node without
+// a leader goes by the users that it has.
+func (r *Registry) MayOperate(s *session.Session) bool {
+	if r.MustConfirm(s) {
+		if linked, _ := r.backend.LinkUp(); linked {
+			r.ConfirmLogins(s.Ctx)
+		}
+	}
+	return !r.CameTooLate(s)
+}
+
 // Refresh looks a session's user up again after a change. It returns false if the session must end.
 func (r *Registry) Refresh(s *session.Session, accounts *auth.Accounts) bool {
 	a := accounts.ByName[s.Account.User.Name]

@@ -36,6 +36,7 @@ type Backend interface {
 	Loading() bool
 	Level() uint32
 	ConfirmFollowerRead(ctx context.Context) error
+	LinkUp() (up bool, ago time.Duration)
 	Propose(p ...*command.Proposal)
 	Relay(ctx context.Context, p *command.Proposal)
 	FeedDenial(user *acl.Permissions, c *command.Call) acl.Denial
