@@ -41,7 +41,7 @@ type access struct {
 	Users    map[string][]string `json:"users,omitempty"`
 	Lines    []string            `json:"lines,omitempty"`
 	Password keptsettings.Value  `json:"password,omitzero"`
-	Retired  keptsettings.Access `json:"retired,omitzero"`
+	Access   keptsettings.Access `json:"access,omitzero"`
 }
 
 // accessSync is a leader's part in the copying.
@@ -94,7 +94,7 @@ func (m *Manager) readAccess(known accessVersion) (a access) {
 	if a.Version == known {
 		return a
 	}
-	a.Users, a.Password, a.Retired = users.Rules(), password, state.Access
+	a.Users, a.Password, a.Access = users.Rules(), password, state.Access
 	if m.cfg.Users != nil {
 		a.Lines = m.cfg.Users()
 	}
@@ -130,7 +130,9 @@ func (m *Manager) SyncAccess(ctx context.Context) error {
 		known = accessVersion{}
 	}
 	var theirs access
-	if err := m.ask(ctx, shardRequest{first, methodAccess, known, &theirs}); err != nil {
+	if err := m.ask(ctx, shardRequest{first, methodAccess, known, &theirs}); transport.IsUnknownMethod(err) {
+		return nil // The first shard is still being upgraded.
+	} else if err != nil {
 		return err
 	}
 	select {
@@ -159,9 +161,9 @@ func (m *Manager) follow(first string, theirs access) error {
 	if err != nil {
 		return err
 	}
-	theirs.Retired.Follows = theirs.Version.Generation
+	theirs.Access.Follows = theirs.Version.Generation
 	calls := [][][]byte{keptsettings.Change{
-		Op: keptsettings.OpCopy, Values: keptsettings.Values{keptsettings.Password: theirs.Password}, Access: theirs.Retired, By: first,
+		Op: keptsettings.OpCopy, Values: keptsettings.Values{keptsettings.Password: theirs.Password}, Access: theirs.Access, By: first,
 	}.Call()}
 	have := m.machine.AppliedUsers()
 	differing := slices.Concat(differingUsers(theirs.Users, have.Rules()), differingUsers(have.Rules(), theirs.Users))
@@ -189,7 +191,8 @@ func differingUsers(these, others map[string][]string) (names []string) {
 func isCopy(state *keptsettings.State, theirs access) bool {
 	hasLast := func(own, list []string) bool { return len(list) == 0 || slices.Contains(own, list[len(list)-1]) }
 	return state.Access.Follows == theirs.Version.Generation && state.Values[keptsettings.Password] == theirs.Password &&
-		hasLast(state.Access.Retired, theirs.Retired.Retired) && hasLast(state.Access.RetiredOthers, theirs.Retired.RetiredOthers)
+		state.Access.Sets == theirs.Access.Sets &&
+		hasLast(state.Access.Retired, theirs.Access.Retired) && hasLast(state.Access.RetiredOthers, theirs.Access.RetiredOthers)
 }
 
 func (m *Manager) stopFollowing(state *keptsettings.State) error {

@@ -96,7 +96,10 @@ func (l *link) sync(ctx context.Context) error {
 		defer time.AfterFunc(exchangeTurn, release).Stop()
 	}
 	ours := l.m.leaderRevision()
-	if _, err = l.m.exchange(ctx, l.shard); err == nil {
+	if _, err = l.m.exchange(ctx, l.shard); err == nil && l.m.dir.starting() && l.shard == l.m.firstShard() {
+		err = l.m.SyncAccess(ctx) // The password may have changed while this shard was down.
+	}
+	if err == nil {
 		l.ours, l.theirs = ours, reply.Revision
 		l.m.dir.endWait(l.shard)
 	}

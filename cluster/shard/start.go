@@ -7,6 +7,7 @@ import (
 
 // While a shard was down, the others may have removed it and taken over its slots. It learns that from their reports.
 // So after a start the routing table holds commands back until the leader has exchanged reports with every other shard.
+// It also copies the users of the first shard by then.
 // The wait is limited, because no shard may depend on another. A follower takes its leader's word, so a failover in a
 // shard that has been running waits for nobody.
 

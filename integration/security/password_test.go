@@ -169,7 +169,7 @@ func TestShardsHaveTheSameUsers(t *testing.T) {
 	t.Parallel()
 	s := testcluster.StartShards(t, 2, testcluster.Options{Nodes: 1, Unchecked: true, Flags: withSecret})
 	first, second := s.All[0].Nodes[0], s.All[1].Nodes[0]
-	mustSay(t, second.RespAddr, "OK", "ACL SETUSER app on >x +ping (+get ~a)")
+	mustSay(t, second.RespAddr, "OK", "ACL SETUSER app on >x +set ~a (+get ~a)")
 	mustSay(t, first.RespAddr, "OK", "AUTH app x")
 	for _, n := range []*testcluster.Node{first, second} { // as a cluster client does
 		mustSay(t, n.RespAddr, "OK", "ACL SETUSER app <x >y (+get ~a)")
@@ -186,8 +186,13 @@ func TestShardsHaveTheSameUsers(t *testing.T) {
 	mustSay(t, first.RespAddr, "UNKNOWN", "AUTH first", "ACL DELUSER app")
 	second.Flags = []string{"--requirepass", "second"}
 	second.Launch()
+	testcluster.Await(t, "the shard refuses the deleted user", func() bool {
+		if got := say(second.RespAddr, "AUTH app y", "SET a stolen"); got == "OK" {
+			t.Fatal("the deleted user has written")
+		}
+		return strings.HasPrefix(say(second.RespAddr, "AUTH app y"), "WRONGPASS")
+	})
 	awaitPasswords(t, "second", first, second)
-	mustSay(t, second.RespAddr, "WRONGPASS", "AUTH app y")
 }
 
 // Release 1.2.0 lets a replica without a password join a master that has one.
@@ -227,7 +232,9 @@ func TestUpgradeTakesNoPasswordFromAReplica(t *testing.T) {
 	mustSay(t, replica.RespAddr, "maxmemory-policy noeviction", "CONFIG GET maxmemory-policy")
 	mustSay(t, replica.RespAddr, "ERR this node has no password", "ACL SETUSER visitor on >x +@all")
 	mustSay(t, replica.RespAddr, "ERR this node has no password", "CONFIG SET maxmemory 1")
-	operator.MustFail(t, "cluster config set requirepass PASSWORD", "cluster", "check", "--strict", "--password", "first", "--addr", master.RespAddr)
+	out, _ := operator.Run(t, "cluster", "check", "--strict", "--password", "first", "--addr", master.RespAddr)
+	testenv.Contains(t, out, "cluster config set requirepass PASSWORD",
+		"in maxmemory-policy: run `redoubt cluster config set maxmemory-policy allkeys-lru")
 
 	mustSay(t, master.RespAddr, "OK", "AUTH first", "CONFIG SET requirepass first")
 	awaitPasswords(t, "first", c.Nodes...)

@@ -14,6 +14,8 @@ type Setting struct {
 	Secret bool `json:"secret,omitempty"`
 	// Lasts is set if CONFIG SET would make a value the cluster's. It is not compared.
 	Lasts bool `json:"lasts,omitempty"`
+	// OfReplica is set beside Lasts if the node has replicaof. It is not compared.
+	OfReplica bool `json:"of_replica,omitempty"`
 	// DataBytes is only set for maxmemory. It is the size of the node's data, and is not compared.
 	DataBytes int64 `json:"data_bytes,omitempty"`
 }

@@ -37,6 +37,8 @@ type difference struct {
 type group struct {
 	api.Setting
 	nodes []string
+	// replicas counts the nodes that have Setting.OfReplica.
+	replicas int
 }
 
 func (g group) isOff() bool { return g.Value == "" || g.Value == "0" }
@@ -55,11 +57,15 @@ func differences(nodes []*api.NodeStatus) (all []difference) {
 			}
 			dataBytes[name] = max(dataBytes[name], s.DataBytes)
 			groups := byName[name]
-			if i := slices.IndexFunc(groups, func(g group) bool { return g.Value == s.Value }); i >= 0 {
-				groups[i].nodes = append(groups[i].nodes, n.ID)
-			} else {
-				byName[name] = append(groups, group{s, []string{n.ID}})
+			i := slices.IndexFunc(groups, func(g group) bool { return g.Value == s.Value })
+			if i < 0 {
+				i, groups = len(groups), append(groups, group{Setting: s})
 			}
+			groups[i].nodes = append(groups[i].nodes, n.ID)
+			if s.OfReplica {
+				groups[i].replicas++
+			}
+			byName[name] = groups
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(byName)) {
@@ -78,7 +84,7 @@ func (d difference) isTooLow(g group) bool {
 }
 
 // norm returns the group that the others should follow: the largest that has room for the data, or the leader's among
-// equals.
+// equals. In Redis's usual setup the replicas' files lack most settings, so they do not outvote the master's.
 func (d difference) norm(leader string) group {
 	weight := func(g group) int {
 		switch {
@@ -86,6 +92,8 @@ func (d difference) norm(leader string) group {
 			return -1
 		case g.isOff() && slices.Contains(offers, d.name):
 			return 0
+		case g.replicas == len(g.nodes):
+			return 1
 		case slices.Contains(g.nodes, leader):
 			return 2*len(g.nodes) + 1
 		}
@@ -114,6 +122,8 @@ func (d difference) remedy(norm group) string {
 	switch {
 	case d.name == keptsettings.Password && norm.Lasts:
 		return fmt.Sprintf("run `%s` with the password that is to hold for the cluster", config.SetCommand(d.name, "PASSWORD"))
+	case d.name == keptsettings.Users:
+		return "give all nodes the same user lines or aclfile, and the same requirepass"
 	case norm.Secret: // In the middle of a rotation, the majority may have the secret that is being retired.
 		return "give all nodes the current value"
 	case !config.IsMutable(d.name):

@@ -95,6 +95,11 @@ func (s *server) usersCluster() resp.Cluster {
 
 type usersCluster struct{ s *server }
 
+func (c usersCluster) AwaitsShards() bool {
+	table := c.s.shards.RoutingTable()
+	return table != nil && table.Starting
+}
+
 func (c usersCluster) ChangeInAllShards(ctx context.Context, calls [][][]byte) (bool, string, callnotes.Position) {
 	return c.s.shards.ChangeAccess(ctx, calls)
 }

@@ -20,6 +20,9 @@ func (s *server) sharedSettings() map[string]cluster.Setting {
 	}
 	// Until the first ACL command each node has the users of its own configuration.
 	secret["users"] = strings.Join(s.resp.UserLines(), "\n")
+	if state := s.keptSettings(); state != nil && state.Always { // The lines have requirepass, which is compared apart.
+		secret["users"] = s.resp.Users().Digest()
+	}
 	out := make(map[string]cluster.Setting, len(plain)+len(secret))
 	for name, value := range plain {
 		setting := cluster.Setting{Value: value}
@@ -37,7 +40,7 @@ func (s *server) sharedSettings() map[string]cluster.Setting {
 		out[name] = cluster.Setting{Value: value, Secret: true}
 	}
 	if node := s.opened.Load(); node != nil {
-		describeKeepable(out, node.Machine())
+		describeKeepable(out, node.Machine(), s.cfg.IsReplica())
 	}
 	// The standalone port has a value of its own, so nodes can differ in this setting even if the cluster keeps it.
 	out[keptsettings.Events] = cluster.Setting{Value: s.resp.KeyspaceEvents(), Lasts: out[keptsettings.Events].Lasts}
@@ -46,7 +49,7 @@ func (s *server) sharedSettings() map[string]cluster.Setting {
 
 // describeKeepable leaves out the settings that the cluster keeps, in which a node differs only while it lags. To the
 // node's own maxmemory it adds the size of the data.
-func describeKeepable(settings map[string]cluster.Setting, m *fsm.Machine) {
+func describeKeepable(settings map[string]cluster.Setting, m *fsm.Machine, isReplica bool) {
 	state := m.KeptSettings()
 	for _, name := range append(slices.Clip(keptsettings.Names), keptsettings.Password) {
 		if _, kept := state.Kept(name); kept {
@@ -55,6 +58,7 @@ func describeKeepable(settings map[string]cluster.Setting, m *fsm.Machine) {
 		}
 		setting := settings[name]
 		setting.Lasts = state != nil && state.Always
+		setting.OfReplica = setting.Lasts && isReplica
 		if name == keptsettings.MaxMemory {
 			setting.DataBytes = m.Memory()
 		}

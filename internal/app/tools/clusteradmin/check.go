@@ -15,8 +15,10 @@ import (
 	"github.com/redoubtdb/redoubt/internal/app/clusterclient/errcode"
 	"github.com/redoubtdb/redoubt/internal/app/clusterclient/retry"
 	"github.com/redoubtdb/redoubt/internal/app/tools/shardadmin"
+	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/internal/base/contract/clientuse"
 	"github.com/redoubtdb/redoubt/internal/base/contract/finding"
+	"github.com/redoubtdb/redoubt/internal/base/contract/keptsettings"
 )
 
 // Check says what a healthy cluster looks like. A zero count accepts any.
@@ -118,6 +120,11 @@ func (o *Overview) explainWrite(err error) error {
 		return err
 	}
 	err = fmt.Errorf("%s leads, but a write fails: %w", o.LeaderID, err)
+	isPassword := func(d cluster.SettingDifference) bool { return d.Name == keptsettings.Password }
+	if errors.As(err, new(clusterclient.LoginError)) && slices.ContainsFunc(o.Differences, isPassword) {
+		return fmt.Errorf("%w; the nodes have different passwords, so run `%s` once the upgrade is final", err,
+			config.SetCommand(keptsettings.Password, "PASSWORD"))
+	}
 	leader, _ := o.Leader()
 	for _, f := range leader.Findings {
 		if f.Topic == finding.Addresses { // The write may have gone astray there.

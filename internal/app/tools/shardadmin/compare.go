@@ -13,19 +13,19 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/internal/app/clusterclient"
 	"github.com/redoubtdb/redoubt/internal/base/config"
-	"github.com/redoubtdb/redoubt/internal/base/contract/cachekeys"
 	"github.com/redoubtdb/redoubt/internal/base/contract/finding"
+	"github.com/redoubtdb/redoubt/internal/base/contract/keptsettings"
 )
 
 // comparedSettings decide who gets in, what applications see, or what they are promised. Shards may well differ in what
 // depends on their machines, such as maxmemory.
-var comparedSettings = []string{
-	"databases", "maxmemory-policy", "notify-keyspace-events", "lose-acknowledged-writes", "min-replicas-to-write",
-	"read-consistency", "follower-read-consistency", "follower-writes", "proto-max-bulk-len", "raft-max-entry-bytes",
-	"requirepass", "masterauth", "masterauth-alternate", "masteruser", "tls-auth-clients", "tls-auth-clients-user",
-	"port", "tls-port", "standalone-port", "tls-standalone-port", "archive-url", "archive-recipient", "archive-retention",
-	cachekeys.Setting,
-}
+var comparedSettings = append([]string{
+	"databases", "lose-acknowledged-writes", "read-consistency", "follower-read-consistency", "follower-writes",
+	"raft-max-entry-bytes", "requirepass", "masterauth", "masterauth-alternate", "masteruser", "tls-auth-clients",
+	"tls-auth-clients-user", "port", "tls-port", "standalone-port", "tls-standalone-port", "archive-url", "archive-recipient",
+}, slices.DeleteFunc(slices.Clone(keptsettings.Names), func(name string) bool {
+	return name == keptsettings.MaxMemory || name == "maxmemory-clients"
+})...)
 
 // Comparison says how the leaders of the shards differ. The status of each shard compares its own nodes.
 type Comparison struct {
@@ -138,6 +138,8 @@ func differingSettings(have, want map[string]string) (all []finding.Finding) {
 		d := finding.Finding{Topic: finding.Settings, Text: fmt.Sprintf("%s is %q instead of %q", name, has, wants)}
 		if setting, _ := config.Lookup(name); setting.Sensitive {
 			d.Text = "it has another " + name
+		} else if config.IsKeepable(name) {
+			d.Text += fmt.Sprintf(": run `%s`", config.SetCommand(name, wants))
 		}
 		if strings.HasPrefix(name, "archive-") {
 			d.Topic = finding.Archive

@@ -15,6 +15,9 @@ type Access struct {
 	// RetiredOthers is the same for the other users, as "NAME HASH". The lists are apart so that users who come and go
 	// cannot push out a password of the default user.
 	RetiredOthers []string `json:"retired_others,omitempty"`
+	// Sets counts CONFIG SET of the password. A shard that follows thus sees one that repeats the value, which cancels
+	// the edits there too.
+	Sets uint64 `json:"sets,omitempty"`
 	// Follows is the cluster id of the shard whose users and password this one copies, or "".
 	Follows string `json:"follows,omitempty"`
 }
@@ -101,7 +104,8 @@ func passwordBesideACL(reports []Report, at Context) Value {
 }
 
 func (s *State) copyAccess(c Change, at Context) {
-	if hash, copies := c.Values[Password]; copies && !s.Values.has(Password, hash) {
+	if hash, copies := c.Values[Password]; copies && (!s.Values.has(Password, hash) || s.Access.Sets != c.Access.Sets) {
+		s.Access.Sets = c.Access.Sets
 		s.retireOwnPasswords(func(r Report) bool { return !r.Replica && r.Own[Password].Text != hash.Text })
 		s.keep(Password, hash, Origin{Op: OpCopy, By: c.By}, at)
 		s.overruleFiles(Password, func(instance string) bool { return !s.Reports[instance].Replica })

@@ -176,6 +176,7 @@ func (s *State) keepAll(c Change, at Context) {
 
 func (s *State) set(c Change, at Context) {
 	if hash, sets := c.Values[Password]; sets {
+		s.Access.Sets++
 		s.retireOwnPasswords(func(r Report) bool { return !r.Replica && r.Own[Password].Text != hash.Text })
 	}
 	earlier := maps.Clone(s.Overruled)

@@ -230,3 +230,12 @@ func TestRetiredPasswordsAreLimited(t *testing.T) {
 		t.Errorf("%q and %d others", a.Retired, len(a.RetiredOthers))
 	}
 }
+
+func TestSetAtTheFirstShardCancelsAnEditHere(t *testing.T) {
+	s := newTale(t, Password)
+	s.tell("found=w a=w b=w c=w a=e")
+	for sets, pending := range []int{1, 0} {
+		s.must(Change{Op: OpCopy, Values: Values{Password: {Text: "w"}}, Access: Access{Sets: uint64(sets), Follows: "first"}})
+		s.check(strconv.Itoa(sets)+" commands", "w", pending)
+	}
+}

@@ -125,7 +125,7 @@ func (r *Registry) ConfirmLogins(ctx context.Context) bool {
 	round := r.logins.begun.Add(1)
 	ctx, cancel := context.WithTimeout(ctx, roundTimeout)
 	defer cancel()
-	if r.backend.ConfirmFollowerRead(ctx) != nil {
+	if r.cluster.AwaitsShards() || r.backend.ConfirmFollowerRead(ctx) != nil {
 		return false
 	}
 	if accounts, enforce := r.current.Load(), r.logins.enforce.Load(); enforce != nil && accounts != r.logins.swept.Load() {

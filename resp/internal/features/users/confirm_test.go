@@ -21,6 +21,7 @@ type lagging struct {
 	linked   bool
 }
 
+func (*lagging) AwaitsShards() bool              { return false }
 func (*lagging) Leading() bool                   { return false }
 func (l *lagging) LinkUp() (bool, time.Duration) { return l.linked, 0 }
 

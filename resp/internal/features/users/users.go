@@ -63,6 +63,8 @@ type Config struct {
 type Cluster interface {
 	// OthersMayHavePassword reports whether another member has a requirepass of its own, or cannot be asked.
 	OthersMayHavePassword(ctx context.Context) bool
+	// AwaitsShards reports whether the node's shard has just started, and has yet to hear of changes in the others.
+	AwaitsShards() bool
 	// ChangeInAllShards applies calls in the shards that have the same users. If there are no such shards it does
 	// nothing, and handled is false.
 	ChangeInAllShards(ctx context.Context, calls [][][]byte) (handled bool, errText string, at callnotes.Position)
