@@ -128,6 +128,7 @@ raft_snapshot_index:50
 raft_voters:2
 raft_nonvoters:1
 raft_addr:127.0.0.1:11
+raft_peer_traffic:tls
 raft_log_store:wal
 raft_clock_skew_ms:0
 raft_log_time_ms:5

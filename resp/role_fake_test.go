@@ -72,7 +72,7 @@ func fakeLeader() *fakeRoles {
 	f.node = info.Node{
 		ID: "n1", ClusterID: "c", Version: "9.9", State: "leader", Term: 3, LeaderID: "n1", CommitIndex: 100, AppliedIndex: 100,
 		LastIndex: 100, SnapshotIndex: 50, FirstIndex: 11, Voters: 2, NonVoters: 1, ReplID: "aa", ReplID2: "bb", ReplOffset2: 7,
-		RaftAddr: "127.0.0.1:11", RespAddr: "127.0.0.1:1", LogStore: "wal", LogTimeMillis: 5,
+		RaftAddr: "127.0.0.1:11", RespAddr: "127.0.0.1:1", LogStore: "wal", PeerTraffic: "tls", LogTimeMillis: 5,
 	}
 	f.replicas = []Replica{
 		{ID: "n2", RespAddr: "127.0.0.1:2", RaftAddr: "127.0.0.1:12", Voter: true, Online: true, Applied: 100, Lag: 1500 * time.Millisecond},
