@@ -13,13 +13,20 @@ import (
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
+// visibleDigest leaves out what no export has, such as the settings.
+func visibleDigest(t testing.TB, m *fsm.Machine) (index uint64, sum string) {
+	s, err := m.Snapshot().Visible()
+	testenv.Must(t, err)
+	return s.Index(), s.Digest(func(w io.Writer) io.Writer { return w })
+}
+
 // Each node exports its state as of the reported index while writes continue.
 func TestExport(t *testing.T) {
 	runCluster(t, 3, simtest.Options{Tune: smallLogs}, func(t testing.TB, s *simtest.Sim) {
 		fill(s, "a", 300)
 		s.WaitConverged()
 		for _, m := range s.Members() {
-			index, digest := m.Node().Machine().DigestAt()
+			index, digest := visibleDigest(t, m.Node().Machine())
 			e, err := m.Node().Export()
 			if err != nil {
 				t.Fatalf("%s: %v", m.ID, err)
@@ -35,7 +42,7 @@ func TestExport(t *testing.T) {
 			if err := back.Restore(&file); err != nil {
 				t.Fatalf("%s: %v", m.ID, err)
 			}
-			at, sum := back.DigestAt()
+			at, sum := visibleDigest(t, back)
 			if e.Index() < index || at != e.Index() || e.Term() == 0 || e.Keys() == 0 {
 				t.Errorf("%s: index %d, in the file %d, term %d, %d keys; expected at least index %d", m.ID, e.Index(), at, e.Term(), e.Keys(), index)
 			}

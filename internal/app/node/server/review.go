@@ -18,7 +18,8 @@ import (
 func (b *backend) ReviewConfig() ([]byte, error) {
 	cfg := b.s.cfg
 	r, next := cfg.Review()
-	if !b.s.resp.AcceptsOwnPassword() { // The cluster has replaced that password, so its strength does not matter.
+	if slices.Contains(r.WeakSecrets, keptsettings.Password) && !b.s.resp.AcceptsOwnPassword() {
+		// The cluster has replaced that password, so its strength does not matter.
 		r.WeakSecrets = slices.DeleteFunc(r.WeakSecrets, func(name string) bool { return name == keptsettings.Password })
 	}
 	if next == nil {

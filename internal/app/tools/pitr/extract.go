@@ -344,7 +344,7 @@ func (x *extraction) replay(ctx context.Context, c *cut) (m *fsm.Machine, err er
 		return nil, inShard(x.cluster, c.shard.ID, err)
 	}
 	c.state, c.defined, x.lastBytes = m.Slots(), m.Definitions(), m.HeldMemory()
-	x.guarded = x.guarded || mayNeedLogin(m.Level(), c.defined.Users)
+	x.guarded = x.guarded || mayNeedLogin(m.KeptSettings(), m.AppliedUsers())
 	if last := cmp.Or(c.state, m.FormerSlots()); last != nil {
 		c.peers = last.Peers
 	}

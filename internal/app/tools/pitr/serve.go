@@ -7,7 +7,6 @@ import (
 	"encoding/binary"
 	"fmt"
 	"net"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -15,7 +14,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/internal/base/config"
-	levels "github.com/redoubtdb/redoubt/internal/base/release"
+	"github.com/redoubtdb/redoubt/internal/base/contract/keptsettings"
 	"github.com/redoubtdb/redoubt/internal/base/text/splitargs"
 	"github.com/redoubtdb/redoubt/internal/base/text/terminal"
 	"github.com/redoubtdb/redoubt/resp"
@@ -105,14 +104,16 @@ func (l Listen) open(b *frozen) (*resp.Server, error) {
 	return server, nil
 }
 
-// mayNeedLogin is false only if a state shows that any client could log in. Below
-// release.LevelOneConfiguration the log knows nothing of requirepass.
-func mayNeedLogin(level fsm.Level, users []*acl.User) bool {
-	at := slices.IndexFunc(users, func(u *acl.User) bool { return u.Name == acl.DefaultName })
-	if at >= 0 && (!users[at].On || !users[at].NodePass) {
-		return !users[at].On || !users[at].NoPass
+// mayNeedLogin is false only if a state shows that any client could log in. Until the log keeps a password and has
+// users, each node goes by its own configuration.
+func mayNeedLogin(settings *keptsettings.State, users *acl.Users) bool {
+	u := users.Get(acl.DefaultName)
+	password, hasPassword := settings.Kept(keptsettings.Password)
+	seed, hasSeed := settings.Kept(keptsettings.Users)
+	if u.NodePass && !hasPassword || users.Untouched() && (!hasSeed || seed.Text != "") {
+		return true
 	}
-	return level < levels.LevelOneConfiguration
+	return !u.Resolved(password.Text).Accepts("")
 }
 
 // load fills the machine, and returns Extract.guarded. A backup has no level, and its log time is that of its last
