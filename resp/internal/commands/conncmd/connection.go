@@ -141,12 +141,22 @@ func (e Env) reset(w *wire.Writer, _ [][]byte) {
 
 const errWrongPass = "WRONGPASS invalid username-password pair or user is disabled."
 
+// login checks a password. confirmed is the result of users.Registry.PrepareLogin.
+func (e Env) login(name, user, pass []byte, confirmed bool) bool {
+	ok := e.Client.Login(name, user, pass)
+	if ok && confirmed {
+		e.Users.EndTrial(e.Session)
+	}
+	return ok
+}
+
 func (e Env) auth(w *wire.Writer, args [][]byte) {
 	if len(args) > 3 {
 		w.Error(command.ErrSyntax)
 		return
 	}
-	if !e.Users.PrepareLogin(e.Session) {
+	confirmed, ok := e.Users.PrepareLogin(e.Session)
+	if !ok {
 		w.Error(role.ErrLoading)
 		return
 	}
@@ -159,7 +169,7 @@ func (e Env) auth(w *wire.Writer, args [][]byte) {
 			"Are you sure your configuration is correct?")
 		return
 	}
-	if !e.Client.Login(args[0], user, pass) {
+	if !e.login(args[0], user, pass, confirmed) {
 		w.Error(errWrongPass)
 		return
 	}
@@ -225,11 +235,15 @@ func (e Env) hello(w *wire.Writer, args [][]byte) {
 		return
 	}
 	// HelloProtocol has prepared the login of a transaction.
-	if o.auth && !e.Session.Executing && !e.Users.PrepareLogin(e.Session) {
+	confirmed, ok := false, true
+	if o.auth && !e.Session.Executing {
+		confirmed, ok = e.Users.PrepareLogin(e.Session)
+	}
+	if !ok {
 		w.Error(role.ErrLoading)
 		return
 	}
-	if o.auth && !e.Client.Login(args[0], o.user, o.pass) {
+	if o.auth && !e.login(args[0], o.user, o.pass, confirmed) {
 		w.Error(errWrongPass)
 		return
 	}

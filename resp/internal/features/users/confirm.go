@@ -41,6 +41,9 @@ func (r *Registry) NoteLogin(s *session.Session, hash string) {
 	}
 }
 
+// EndTrial lets a session's login last, whatever happens to its password.
+func (r *Registry) EndTrial(s *session.Session) { s.Shared.Who.Login.Store(nil) }
+
 func (r *Registry) isOnTrial(login *session.Login) bool {
 	return login != nil && login.Round > r.logins.confirmed.Load()
 }
@@ -174,6 +177,6 @@ func (r *Registry) PrepareChange(s *session.Session) (errText string) {
 // is not to end the client's connection, nor those of others if there is a leader.
 func (r *Registry) PrepareOwnPassword(s *session.Session) {
 	if r.cluster != nil && !r.ConfirmLogins(s.Ctx) {
-		s.Shared.Who.Login.Store(nil)
+		r.EndTrial(s)
 	}
 }

@@ -47,15 +47,20 @@ func (r *Registry) CatchUp(s *session.Session) (behind bool) {
 // loginRoundsMax is how often a login waits for a node that is behind its leader, each time for about a second.
 const loginRoundsMax = 4
 
-// PrepareLogin is CatchUp for AUTH. It returns false if the node stays behind, so that it could accept a password that
-// has been revoked, or refuse a new one.
-func (r *Registry) PrepareLogin(s *session.Session) bool {
+// PrepareLogin is CatchUp for AUTH. ok is false if the node stays behind, so that it could accept a password that has
+// been revoked, or refuse a new one. confirmed means that the users are known to be current, so that the login needs no
+// trial; see EndTrial.
+func (r *Registry) PrepareLogin(s *session.Session) (confirmed, ok bool) {
+	if !s.Standalone() {
+		return false, true
+	}
+	hasShardsUsers := r.cluster == nil || !r.cluster.AwaitsShards()
 	for range loginRoundsMax {
-		if !r.CatchUp(s) {
-			return true
+		if confirmed, behind := r.Barrier.Await(s.Ctx); !behind {
+			return confirmed && hasShardsUsers, true
 		}
 	}
-	return false
+	return false, false
 }
 
 // dummyUser stands in for an unknown user, so that a wrong name takes as long as a wrong password.

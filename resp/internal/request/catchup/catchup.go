@@ -63,19 +63,18 @@ func New(serving context.Context, b Backend) *Barrier {
 // Wait returns once this node has applied all that was acknowledged before the call, or after waitMax. behind is set
 // if there is a leader, and this node has not caught up with it.
 func (b *Barrier) Wait(ctx context.Context) (behind bool) {
+	_, behind = b.Await(ctx)
+	return behind
+}
+
+// Await is Wait that also reports whether a leader has confirmed the node's state, as Confirm does.
+func (b *Barrier) Await(ctx context.Context) (confirmed, behind bool) {
 	linked, _ := b.backend.LinkUp()
 	if !linked && b.outcome() == noLeader {
-		return false // An earlier caller has waited for the election in vain.
+		return false, false // An earlier caller has waited for the election in vain.
 	}
-	timeout := time.NewTimer(waitMax)
-	defer timeout.Stop()
-	select {
-	case <-b.join():
-	case <-timeout.C:
-	case <-ctx.Done():
-	case <-b.serving.Done():
-	}
-	return b.outcome() == lagging
+	confirmed = b.Confirm(ctx)
+	return confirmed, b.outcome() == lagging
 }
 
 // SlowDown spaces the rounds of the next second. A wrong password calls for it.
