@@ -149,8 +149,8 @@ func TestAdviceForSettingsThatDifferAfterAnUpgrade(t *testing.T) {
 		n1 := nodes[0]
 		n1.expectRun("config", 1, "not compared: n2", "min-replicas-max-lag 7: the value on which all nodes agreed at",
 			"chooses a value: min-replicas-to-write, requirepass, timeout")
-		n1.expectRun(n1.advice("in timeout")[0], 0, "n2 refuses the login", "the cluster keeps them in its log")
-		n1.expect("timeout 0", "CONFIG", "GET", "timeout")
+		n1.expectRun(n1.advice("timeout, unlike n1")[0], 0, "n2 refuses the login", "the cluster keeps them in its log")
+		n1.expect("timeout 500", "CONFIG", "GET", "timeout")
 
 		nodes[1].expectRun("config set min-replicas-to-write 5 --patience 1s", 1, "now keeps the leader's min-replicas-to-write")
 		n1.expect("min-replicas-to-write 1", "CONFIG", "GET", "min-replicas-to-write")

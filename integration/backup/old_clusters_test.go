@@ -160,6 +160,10 @@ func (old oldCluster) load(t *testing.T, flags ...string) *testcluster.Cluster {
 		c.Add().Flags = []string{"--join", first.RespAddr}
 	}
 	for _, n := range c.Nodes {
+		// A majority that drops a line undoes its value. So two nodes keep the line, and n3 has only the kept value.
+		if old.keeps && n.ID != "n3" {
+			n.Flags = append(n.Flags, "--lfu-log-factor", "7")
+		}
 		unpack(t, old.file(n), n.Dir)
 	}
 	return c

@@ -234,15 +234,14 @@ func TestKeyspaceNotifications(t *testing.T) {
 			t.Errorf("listener %d heard %q, the first %q", i, got, want)
 		}
 	}
-	t.Log("a change at run time holds for its node")
-	follower := c.Followers()[0]
-	follower.Do("CONFIG", "SET", "notify-keyspace-events", "")
+	t.Log("a change at run time holds for all nodes")
+	c.Followers()[0].Do("CONFIG", "SET", "notify-keyspace-events", "")
 	lead.Do("SET", "quiet", "1")
 	c.Leader().Do("PUBLISH", "__keyevent@0__:mark", "x")
 	for _, l := range subscribers {
 		l.await(c, "__keyevent@*__:* __keyevent@0__:mark x")
-		if notified := slices.Contains(l.all(), "__keyevent@*__:* __keyevent@0__:set quiet"); notified == (l.node == follower) {
-			t.Errorf("%s told: %t", l.node.ID, notified)
+		if slices.Contains(l.all(), "__keyevent@*__:* __keyevent@0__:set quiet") {
+			t.Errorf("%s still sends events", l.node.ID)
 		}
 	}
 }

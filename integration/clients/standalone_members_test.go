@@ -116,7 +116,9 @@ func testClusterIDs(t *testing.T, c *testcluster.Cluster) {
 func testClusterLogins(t *testing.T, c *testcluster.Cluster) {
 	var at []standalone.Client
 	for _, n := range c.Nodes {
-		at = append(at, standalone.Dial(t, n))
+		admin := standalone.Dial(t, n)
+		admin.Expect("AUTH default any", "OK") // This login outlasts a password that another node sets a moment later.
+		at = append(at, admin)
 	}
 	for i := range 30 { // A follower that went by its own state would lag in some rounds.
 		admin, next := at[i%3], c.Nodes[(i+1)%3]
@@ -199,12 +201,13 @@ func TestStandaloneKeyspaceEvents(t *testing.T) {
 	a.Expect("CONFIG GET timeout", "timeout 0")
 	expectEventsSetting(t, followers[1], "gK")
 	a.Expect("CONFIG SET timeout 77 "+eventsSetting+" Egx", "OK")
-	standalone.Dial(t, followers[1]).Expect("CONFIG GET timeout", "timeout 0")
+	standalone.Dial(t, followers[1]).Expect("CONFIG GET timeout", "timeout 77")
 	expectEventsSetting(t, followers[1], "gxE")
 
-	dialMain(t, followers[1]).Expect("CONFIG SET "+eventsSetting+" Kl", "OK")
-	expectEventsSetting(t, followers[1], "lK")
-	expectEventsSetting(t, followers[0], "gxE")
+	dialMain(t, followers[1]).Expect("CONFIG SET "+eventsSetting+" Kh", "OK")
+	expectEventsSetting(t, followers[1], "hK")
+	expectEventsSetting(t, followers[0], "hK")
+	a.Expect("CONFIG SET "+eventsSetting+" Egx", "OK")
 
 	for _, n := range c.Nodes {
 		n.Do("SAVE")
@@ -218,7 +221,7 @@ func TestStandaloneKeyspaceEvents(t *testing.T) {
 
 	dialMain(t, c.Leader()).Expect("CONFIG SET "+eventsSetting+" default", "OK")
 	for _, n := range c.Nodes {
-		expectEventsSetting(t, n, "lK")
+		expectEventsSetting(t, n, "hK")
 	}
 }
 

@@ -87,12 +87,13 @@ func TestFollowerRelaysTheMessagesOfAScript(t *testing.T) {
 	testnode.AwaitFollower(c, follower, lead)
 	listener := lead.Dial()
 	talk.MustDo(t, listener, "SUBSCRIBE", "news")
-	follower.Do("EVAL", script, "0")
+	client := follower.Dial()
+	talk.MustDo(t, client, "EVAL", script, "0")
 	if v, err := listener.Receive(); err != nil || !slices.Equal(v.Strings(), []string{"message", "news", "hello"}) {
 		t.Errorf("the subscriber got %q, %v", v.Strings(), err)
 	}
 	lead.Kill9()
-	v, err := follower.Try("EVAL", script, "0")
+	v, err := client.Do("EVAL", script, "0")
 	if code, _, _ := strings.Cut(v.Str, " "); code != "CLUSTERDOWN" && code != "UNKNOWN" {
 		t.Errorf("without a leader: %q, %v", v.Text(), err)
 	}

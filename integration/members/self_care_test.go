@@ -122,7 +122,7 @@ func TestLargeWriteAtARestartedNodeMayBeRepeated(t *testing.T) {
 	}
 	c.Nodes[0].Restart()
 	v, _ := c.Nodes[0].Try("SET", "k", strings.Repeat("v", 100_000))
-	if !strings.HasPrefix(v.Str, "TRYAGAIN") {
+	if code, _, _ := strings.Cut(v.Str, " "); code != "TRYAGAIN" && code != "READONLY" {
 		t.Errorf("SET: %q", v.Str)
 	}
 }

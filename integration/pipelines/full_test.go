@@ -35,9 +35,9 @@ func fillQueue(c *testcluster.Cluster, key string, jobs int) {
 // exceedMaxmemory stores the key "large", without which the data would fit. It returns once all nodes know that.
 func exceedMaxmemory(c *testcluster.Cluster) {
 	c.Do("SETRANGE", "large", "6000000", "x")
+	c.Leader().Do("CONFIG", "SET", "maxmemory", "4mb")
 	for _, n := range c.Up() {
-		n.Do("CONFIG", "SET", "maxmemory", "4mb")
-		c.Await(n.ID+" has the large key", func() bool { return n.Do("EXISTS", "large").Int == 1 })
+		n.AwaitCaughtUp()
 	}
 }
 

@@ -51,16 +51,15 @@ func TestShardsLearnAnnouncedAddresses(t *testing.T) {
 	testenv.Contains(t, second.Log(), "the setting has no effect", "use raft-advertise instead")
 }
 
-func TestClusterToolsLeaveNoUserBehind(t *testing.T) {
+func TestClusterToolsLeaveNoFunctionBehind(t *testing.T) {
 	t.Parallel()
 	s := testcluster.StartShards(t, 2, testcluster.Options{Nodes: 1})
 	first, second := s.All[0].Leader(), s.All[1].Leader()
 	define := func(n *testcluster.Node) {
-		n.Do("ACL", "SETUSER", "app", "on", ">secret", "~*", "+get")
 		n.Do("FUNCTION", "LOAD", "#!lua name=lib\nredis.register_function('f', function() return 1 end)")
 	}
 	define(first)
-	refusal := fmt.Sprintf(`user "app", function library "lib"; "redoubt cluster copy-users-and-functions %.8s"`, s.All[0].ID)
+	refusal := fmt.Sprintf(`function library "lib"; "redoubt cluster copy-users-and-functions %.8s"`, s.All[0].ID)
 	export := "CLUSTER MIGRATESLOTS SLOTSRANGE 0 0 NODE " + second.Do("CLUSTER", "MYID").Str
 	awaitReplyText(t, first, export, refusal)
 	awaitReplyText(t, second, "CLUSTER MIGRATION IMPORT 0 0", refusal)
