@@ -190,8 +190,9 @@ func TestConsole(t *testing.T) {
 func checkFullMemory(t *testing.T, c *testcluster.Cluster, p *browser.Page, prefix string) {
 	t.Helper()
 	setMaxmemory := func(value string) {
-		for _, n := range c.Nodes {
-			n.Do("CONFIG", "SET", "maxmemory", value)
+		c.Do("CONFIG", "SET", "maxmemory", value)
+		for _, n := range c.Up() {
+			n.AwaitCaughtUp()
 		}
 	}
 	c.Do("SET", prefix+":17", strings.Repeat("x", 2<<20))

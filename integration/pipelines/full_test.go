@@ -135,7 +135,7 @@ func TestWriteGetsTheRoomThatWasMadeInFrontOfIt(t *testing.T) {
 func TestFollowerLearnsOfFullMemoryFromARefusal(t *testing.T) {
 	t.Parallel()
 	c := testcluster.Start(t, testcluster.Options{Nodes: 2, StandalonePorts: true})
-	c.Do("CONFIG", "SET", "maxmemory", "4mb") // The follower has no limit.
+	c.Do("CONFIG", "SET", "maxmemory", "4mb")
 	c.Do("SETRANGE", "large", "6000000", "x")
 	conn := talk.Dial(t, c.Followers()[0].StandaloneAddr)
 	expectReplies(t, conn, "SET k 0", "OOM")
