@@ -70,7 +70,8 @@ func TestFailedStartClosesRaftsTransport(t *testing.T) {
 		time.Sleep(time.Minute)
 		var stacks strings.Builder
 		testenv.Must(t, pprof.Lookup("goroutine").WriteTo(&stacks, 1))
-		if strings.Contains(stacks.String(), "hashicorp/raft") {
+		// The profile also has the goroutines that Raft has left behind in other tests; see package bubble.
+		if strings.Contains(stacks.String(), "raft.(*NetworkTransport)") {
 			t.Errorf("Raft's listener outlives the start that has failed:\n%s", &stacks)
 		}
 	})
