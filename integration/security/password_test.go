@@ -231,7 +231,7 @@ func TestUpgradeTakesNoPasswordFromAReplica(t *testing.T) {
 	awaitPasswords(t, "open", c.Nodes[1:]...)
 	mustSay(t, replica.RespAddr, "maxmemory-policy noeviction", "CONFIG GET maxmemory-policy")
 	mustSay(t, replica.RespAddr, "ERR this node has no password", "ACL SETUSER visitor on >x +@all")
-	mustSay(t, replica.RespAddr, "ERR this node has no password", "CONFIG SET maxmemory 1")
+	mustSay(t, replica.RespAddr, "ERR this node has no password", "CONFIG SET maxmemory 1gb")
 	out, _ := operator.Run(t, "cluster", "check", "--strict", "--password", "first", "--addr", master.RespAddr)
 	testenv.Contains(t, out, "cluster config set requirepass PASSWORD",
 		"in maxmemory-policy: run `redoubt cluster config set maxmemory-policy allkeys-lru")
