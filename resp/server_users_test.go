@@ -3,6 +3,7 @@ package resp_test
 import (
 	"crypto/tls"
 	"crypto/x509"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -222,6 +223,16 @@ func TestUsersOnAFollower(t *testing.T) {
 	expect(t, c, "OK", "AUTH", "alice", "x")
 	expect(t, c, "", "GET", "a")
 	expect(t, c, "-NOPERM this user has no permissions to access one of the keys used as arguments", "GET", "b")
+}
+
+func TestFaultyUserLineRepeatsNoPassword(t *testing.T) {
+	for _, rules := range []string{"hunter2", "<hunter2", "#hunter2", "!hunter2", "+hunter2", "%hunter2", "(hunter2", "(>hunter2)", ">two hunter2"} {
+		_, lineErr := auth.ConfiguredUsers(configOf(t, "user app on "+rules), resptest.Table())
+		_, fileErr := acl.ParseFile("users.acl", "user app on "+rules, acl.Defaults{Known: acl.NewCommands(resptest.Table()).Known})
+		if err := errors.Join(lineErr, fileErr); lineErr == nil || fileErr == nil || strings.Contains(err.Error(), "hunter") {
+			t.Errorf("%s: %v", rules, err)
+		}
+	}
 }
 
 func TestConfiguredUsersAreRefused(t *testing.T) {

@@ -1,6 +1,7 @@
 package acl
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -40,6 +41,16 @@ func ParseFile(name, data string, d Defaults) (*Users, error) {
 	return users, nil
 }
 
+// describeRule names a faulty rule of a file by its position. The error ends up in logs, and the rule may be a password,
+// such as one that lacks its ">". So only what reads as the name of a command or category is repeated.
+func describeRule(rules []string, i int, err error) string {
+	const nameCharacters = "abcdefghijklmnopqrstuvwxyz@|"
+	if errors.Is(err, errUnknown) && strings.Trim(rules[i][1:], nameCharacters) == "" {
+		return "ACL SETUSER modifier '" + rules[i] + "'"
+	}
+	return fmt.Sprintf("rule %d after the name (not shown, since it may be a password)", i+1)
+}
+
 // WithDefinition returns a copy of u with the user that one line of an ACL file defines.
 func (u *Users) WithDefinition(name string, words []string, d Defaults) (*Users, error) {
 	if !ValidName(name) {
@@ -47,11 +58,13 @@ func (u *Users) WithDefinition(name string, words []string, d Defaults) (*Users,
 	}
 	rules, err := Merge(words)
 	if err != nil {
-		return nil, err
+		return nil, ruleError("Unmatched parenthesis in acl selector")
 	}
-	one, err := New(name, d).With(rules, d)
-	if err != nil {
-		return nil, err
+	one := New(name, d)
+	for i, rule := range rules {
+		if err := one.apply(rule, d); err != nil {
+			return nil, ruleError("Error in " + describeRule(rules, i, err) + ": " + err.Error())
+		}
 	}
 	return u.With(one)
 }
