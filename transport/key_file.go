@@ -42,8 +42,8 @@ var ErrNoKey = fmt.Errorf("%w: %s: run all nodes with release 1.3.0 or later, as
 type KeyFiles interface {
 	// Own returns this node's key, and the file in which other processes find it.
 	Own() (path string, key []byte)
-	// Read returns the key in a peer's file, or nil. Nothing has vouched for the path, and it must not block for long.
-	Read(path, process string) []byte
+	// Read returns a peer's key, or nil. Nothing has vouched for the path of its file, and Read must not block for long.
+	Read(path string, peer Identity) []byte
 	// Due is asked before each handshake until the proof is required. If it returns true, RequireKey is called.
 	Due() bool
 }
@@ -100,7 +100,7 @@ func (x *keyExchange) asDialer() error {
 		return err
 	}
 	msg := x.keyFileMessage(&x.dialer)
-	proof := x.prove(x.keyFiles.Read(path, x.peer.Process), labelKeyDialer)
+	proof := x.prove(x.keyFiles.Read(path, *x.peer), labelKeyDialer)
 	if err := x.write(appendMessage(msg, msgProof, proof)); err != nil {
 		return err
 	}
@@ -120,7 +120,7 @@ func (x *keyExchange) asAcceptor() error {
 	}
 	var key []byte
 	if x.peer.ProvedKey { // A stranger cannot make this node open a file.
-		key = x.keyFiles.Read(path, x.peer.Process)
+		key = x.keyFiles.Read(path, *x.peer)
 	}
 	return x.write(appendMessage(nil, msgProof, x.prove(key, labelKeyAcceptor)))
 }

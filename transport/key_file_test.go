@@ -20,7 +20,7 @@ type keyFile struct {
 func (k *keyFile) Own() (string, []byte) { return k.path, []byte(k.key) }
 func (k *keyFile) Due() bool             { return k.due.Load() }
 
-func (k *keyFile) Read(path, _ string) []byte {
+func (k *keyFile) Read(path string, _ Identity) []byte {
 	k.reads.Add(1)
 	key, _ := k.files.Load(path)
 	text, _ := key.(string)

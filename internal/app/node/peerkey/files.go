@@ -43,10 +43,10 @@ type owner struct{ path, process string }
 
 func newFiles() *files { return &files{reads: make(chan struct{}, readsMax)} }
 
-// renew gives the process a new key, so that no copy of the directory has it. The file is overwritten in place, which a
-// full disk allows. It is not synced, since no key outlives its process. After an error the node has no key, and no
-// peer can prove itself.
-func (f *files) renew(at dirfd.Path) error {
+// renew gives the process a new key, so that no copy of the directory has it, unless peers hold the key kept. The file
+// is overwritten in place, which a full disk allows. It is not synced, since each start writes it. After an error the
+// node has no key, and no peer can prove itself.
+func (f *files) renew(at dirfd.Path, kept []byte) error {
 	path, err := dirfd.Abs(at.String())
 	if err != nil {
 		return err
@@ -56,7 +56,8 @@ func (f *files) renew(at dirfd.Path) error {
 		return err
 	}
 	key := make([]byte, keyBytes)
-	_, _ = rand.Read(key)                          // crypto/rand never fails
+	_, _ = rand.Read(key) // crypto/rand never fails
+	copy(key, kept)
 	if _, err = file.WriteAt(key, 0); err != nil { // Some file systems need space even for that. The old key will do.
 		if _, readErr := file.ReadAt(key, 0); readErr != nil {
 			return errors.Join(err, file.Close())
@@ -80,8 +81,8 @@ func (f *files) Own() (path string, key []byte) {
 	return path, f.key
 }
 
-// Read implements transport.KeyFiles. It remembers the keys, so that a peer whose disk hangs can still be called.
-func (f *files) Read(path, process string) []byte {
+// read returns the key in a peer's file, or nil. It remembers the keys, so that a peer whose disk hangs can still be called.
+func (f *files) read(path, process string) []byte {
 	of := owner{path, process}
 	f.mu.Lock()
 	key := f.known[of]

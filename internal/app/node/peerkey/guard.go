@@ -2,31 +2,20 @@
 // keeps a random key in its data directory, and its peers prove that they can read it.
 //
 // A node requires that proof once its clients need a login, and every other node is known to give the proof and can no
-// longer be rolled back to a release that lacks it. It learns the latter by asking them once a second, or from a member
-// that requires the proof already. It stores the decision, and never takes it back.
+// longer be rolled back to a release that lacks it. It learns the latter by asking them, or from a member that requires
+// the proof already. It stores the decision, and never takes it back.
 package peerkey
 
 import (
 	"context"
 	"fmt"
 	"log/slog"
-	"slices"
-	"strings"
 	"sync/atomic"
 	"time"
 
 	"github.com/redoubtdb/redoubt/internal/base/files/dirfd"
 	"github.com/redoubtdb/redoubt/internal/base/process/tick"
 	"github.com/redoubtdb/redoubt/transport"
-)
-
-const (
-	// method asks a node of any shard whether its upgrade is final: nothing -> one byte, 1 if it is. Release 1.2.0
-	// lacks it.
-	method = 127
-
-	askInterval = time.Second
-	askTimeout  = 2 * time.Second
 )
 
 // storeKey has the value "yes" once the node requires the proof.
@@ -73,8 +62,11 @@ type Guard struct {
 	*files
 	cfg      Config
 	requires atomic.Bool
-	stored   bool                   // belongs to Run
-	keyless  atomic.Pointer[string] // names the nodes that have answered without a proof
+	stored   bool // belongs to Run
+	peers    *peerBook
+	// settled is set while this node and each other node can prove their keys to each other.
+	settled atomic.Bool
+	awaited atomic.Pointer[string] // names the nodes that did not answer when they were last asked
 }
 
 var _ transport.KeyFiles = (*Guard)(nil)
@@ -85,9 +77,13 @@ func Open(cfg Config) (*Guard, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read whether the peer port needs a proof: %w", err)
 	}
-	g := &Guard{files: newFiles(), cfg: cfg, stored: string(value) == "yes"}
+	peers, err := openPeerBook(cfg.Store)
+	if err != nil {
+		return nil, err
+	}
+	g := &Guard{files: newFiles(), cfg: cfg, stored: string(value) == "yes", peers: peers}
 	g.requires.Store(g.stored)
-	if err := g.renew(cfg.File); err != nil { // A node must start on a full disk too.
+	if err := g.renew(cfg.File, peers.get().Own); err != nil { // A node must start on a full disk too.
 		cfg.Logger.Warn("the key of the peer port was not written, so other nodes cannot prove themselves until a restart", "err", err)
 	}
 	return g, nil
@@ -101,10 +97,20 @@ func (g *Guard) Close() error {
 	return g.file.Close()
 }
 
-// Due implements transport.KeyFiles. A node that is alone has nobody to ask, and so is never open for a moment.
+// Read implements transport.KeyFiles. A key that the peer has handed over comes first, because in a container the
+// peer's path may lead to this node's own file.
+func (g *Guard) Read(path string, peer transport.Identity) []byte {
+	if key := g.peers.get().Handed[nameOf(peer)]; key != nil {
+		return key
+	}
+	return g.read(path, peer.Process)
+}
+
+// Due implements transport.KeyFiles. The other nodes are asked before there is a password, so the first handshake after
+// it already needs the proof.
 func (g *Guard) Due() bool {
 	if !g.requires.Load() && g.wanted() {
-		if others, complete := g.cfg.Node.Others(); complete && len(others) == 0 {
+		if others, complete := g.cfg.Node.Others(); complete && len(g.peers.get().unready(others)) == 0 {
 			g.requires.Store(true)
 		}
 	}
@@ -127,13 +133,8 @@ func (g *Guard) Run(ctx context.Context, t Transport) {
 	if g == nil {
 		return
 	}
-	t.Handle(method, func(transport.Identity, []byte) ([]byte, error) {
-		if g.cfg.Node.Final() {
-			return []byte{1}, nil
-		}
-		return []byte{0}, nil
-	})
-	for !g.stored && !g.cfg.AdmitsAll && tick.Wait(ctx, askInterval) {
+	t.Handle(method, g.answer)
+	for !g.stored && tick.Wait(ctx, askInterval) {
 		if err := g.decide(ctx, t); err != nil {
 			g.cfg.Logger.Warn(err.Error())
 		}
@@ -141,58 +142,32 @@ func (g *Guard) Run(ctx context.Context, t Transport) {
 }
 
 func (g *Guard) decide(ctx context.Context, t Transport) error {
-	if !g.Due() && !(g.wanted() && g.allCanProve(ctx, t)) {
+	if !g.Due() && g.cfg.Node.Final() {
+		if err := g.askOthers(ctx, t); err != nil {
+			return err
+		}
+	}
+	if !g.Due() {
 		return nil
 	}
-	g.requires.Store(true)
 	t.RequireKey()
 	if err := g.cfg.Store.Set(storeKey, []byte("yes")); err != nil {
 		return fmt.Errorf("store that the peer port needs a proof: %w", err)
 	}
 	g.stored = true
-	g.cfg.Logger.Info("the peer port admits only nodes that can read the data directory, because there is no masterauth")
+	g.cfg.Logger.Info("the peer port admits only nodes that have its key, because there is no masterauth")
 	return nil
 }
 
-// allCanProve asks the other nodes once.
-func (g *Guard) allCanProve(ctx context.Context, t Transport) bool {
-	type answer struct {
-		to            transport.Target
-		final, proved bool
-	}
-	others, all := g.cfg.Node.Others()
-	answers := make(chan answer, len(others))
-	for _, to := range others {
-		t.Go(to, method, nil, time.Now().Add(askTimeout), func(resp []byte, peer transport.Identity, err error) {
-			answers <- answer{to, err == nil && string(resp) == "\x01", peer.ProvedKey}
-		})
-	}
-	var keyless []string
-	for range others {
-		select {
-		case a := <-answers:
-			all = all && a.final && a.proved
-			if a.final && !a.proved {
-				keyless = append(keyless, a.to.String())
-			}
-		case <-ctx.Done():
-			return false
-		}
-	}
-	slices.Sort(keyless)
-	g.keyless.Store(new(strings.Join(keyless, ", ")))
-	return all
-}
-
-// Finding says why the peer port stays open after an upgrade, or returns "".
+// Finding says why the peer port is still open, or returns "".
 func (g *Guard) Finding() string {
 	if g == nil || g.requires.Load() || !g.wanted() {
 		return ""
 	}
-	names := g.keyless.Load()
+	names := g.awaited.Load()
 	if names == nil || *names == "" {
 		return ""
 	}
-	return "every process of its machine can read and change the data at its peer port, because it shares neither " +
-		"masterauth nor access to the data directories with " + *names + ": stop all nodes, and start them with one masterauth"
+	return "every process of its machine can read and change the data at its peer port, because it has no masterauth and " +
+		"has never exchanged keys with " + *names + ": start or remove that node, or give all nodes one masterauth"
 }

@@ -25,18 +25,25 @@ const (
 
 // node is a store, a transport and a Node.
 type node struct {
-	stored                       []byte
+	stored                       map[string][]byte
 	open, rollback, unknownShard bool
 	admitsAll                    bool
 	others                       []string
 	required                     bool
 }
 
-func (n *node) Get([]byte) ([]byte, error) { return n.stored, nil }
-func (n *node) Set(_, value []byte) error  { n.stored = value; return nil }
-func (n *node) RequireKey()                { n.required = true }
-func (n *node) NeedsLogin() bool           { return !n.open }
-func (n *node) Final() bool                { return !n.rollback }
+func (n *node) Get(key []byte) ([]byte, error) { return n.stored[string(key)], nil }
+func (n *node) Set(key, value []byte) error {
+	if n.stored == nil {
+		n.stored = map[string][]byte{}
+	}
+	n.stored[string(key)] = value
+	return nil
+}
+
+func (n *node) RequireKey()      { n.required = true }
+func (n *node) NeedsLogin() bool { return !n.open }
+func (n *node) Final() bool      { return !n.rollback }
 
 func (n *node) Handle(byte, func(transport.Identity, []byte) ([]byte, error)) {}
 
@@ -70,15 +77,15 @@ func TestDecision(t *testing.T) {
 		node
 		want, finding bool
 	}{
-		"alone":                           {want: true},
-		"all can prove":                   {node: node{others: []string{ready, ready}}, want: true},
-		"no login is needed":              {node: node{open: true}},
-		"a rollback is kept open":         {node: node{rollback: true}},
-		"another shard may roll back":     {node: node{others: []string{ready, notFinal}}},
-		"a node is down":                  {node: node{others: []string{ready, silent}}},
-		"the nodes of a shard are hidden": {node: node{unknownShard: true}},
-		"a node runs as another user":     {node: node{others: []string{keyless, ready}}, finding: true},
-		"node-allow-insecure":             {node: node{admitsAll: true}},
+		"alone":                              {want: true},
+		"all can prove":                      {node: node{others: []string{ready, ready}}, want: true},
+		"no login is needed":                 {node: node{open: true}},
+		"a rollback is kept open":            {node: node{rollback: true}},
+		"another shard may roll back":        {node: node{others: []string{ready, notFinal}}},
+		"a node has never answered":          {node: node{others: []string{ready, silent}}, finding: true},
+		"the nodes of a shard are hidden":    {node: node{unknownShard: true}},
+		"a node has not handed its key over": {node: node{others: []string{keyless, ready}}},
+		"node-allow-insecure":                {node: node{admitsAll: true}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			g := c.start(t, t.TempDir())
@@ -89,6 +96,65 @@ func TestDecision(t *testing.T) {
 				t.Errorf("requires: %v, and after a restart: %v; finding: %q", c.required, restarted.Due(), g.Finding())
 			}
 		})
+	}
+}
+
+func TestFirstPasswordNeedsNoOtherNode(t *testing.T) {
+	n := &node{open: true, others: []string{ready, ready}}
+	testenv.Must(t, n.start(t, t.TempDir()).decide(t.Context(), n))
+	if restarted := (&node{stored: n.stored, others: n.others}).start(t, t.TempDir()); n.required || !restarted.Due() {
+		t.Errorf("closed without a password: %v; closed at the first handshake with one: %v", n.required, restarted.Due())
+	}
+}
+
+// stranger is a node that cannot read the files of the others.
+type stranger struct {
+	node
+	name   string
+	guards map[string]*Guard
+	cutOff string
+}
+
+func (s *stranger) Go(to transport.Target, _ byte, req []byte, _ time.Time, done func([]byte, transport.Identity, error)) {
+	if to.Addr == s.cutOff {
+		done(nil, transport.Identity{}, transport.ErrDial)
+		return
+	}
+	resp, err := s.guards[to.Addr].answer(transport.Identity{NodeID: s.name}, req)
+	done(resp, transport.Identity{NodeID: to.Addr}, err)
+}
+
+func TestNodesOfDifferentUsersExchangeTheirKeys(t *testing.T) {
+	guards := map[string]*Guard{}
+	a := &stranger{node{others: []string{"b", "c"}}, "a", guards, ""}
+	b := &stranger{node{others: []string{"a", "c"}}, "b", guards, "c"}
+	c := &stranger{node{others: []string{"a", "b"}}, "c", guards, ""}
+	all := []*stranger{a, b, c}
+	for _, s := range all {
+		guards[s.name] = s.start(t, t.TempDir())
+	}
+	rounds := func() {
+		for range 4 {
+			for _, s := range all {
+				testenv.Must(t, guards[s.name].decide(t.Context(), s))
+			}
+		}
+	}
+	if rounds(); a.required || b.required || c.required {
+		t.Fatal("a port was closed while c lacks the key of b")
+	}
+	b.cutOff = ""
+	rounds()
+	for _, s := range all { // restart
+		guards[s.name] = s.start(t, t.TempDir())
+	}
+	for _, s := range all {
+		for _, other := range s.others {
+			_, key := guards[other].Own()
+			if got := guards[s.name].Read("/nowhere", transport.Identity{NodeID: other}); !s.required || !bytes.Equal(got, key) {
+				t.Errorf("%s is closed: %v, and has the key %x of %s, want %x", s.name, s.required, got, other, key)
+			}
+		}
 	}
 }
 
@@ -122,7 +188,7 @@ func TestKeyFile(t *testing.T) {
 		testenv.Must(t, os.Rename(dir, dir+"-moved"))
 	}
 	path, key := g.Own()
-	if bytes.Equal(key, first) || !bytes.Equal(other.Read(path, "process"), key) {
+	if bytes.Equal(key, first) || !bytes.Equal(other.read(path, "process"), key) {
 		t.Errorf("%s does not have a new key", path)
 	}
 	if info, err := os.Stat(path); err != nil || info.Mode().Perm() != 0o600 {
@@ -135,7 +201,7 @@ func TestKeyFile(t *testing.T) {
 	testenv.Must(t, os.Rename(path, path+".conf"))
 	testenv.Must(t, os.WriteFile(path, key, 0o600))
 	for _, name := range []string{link, pipe, path + ".conf", FileName} {
-		if other.Read(name, "stranger") != nil {
+		if other.read(name, "stranger") != nil {
 			t.Errorf("%s was taken for a key file", name)
 		}
 	}
