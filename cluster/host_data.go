@@ -66,28 +66,6 @@ func (h dataHost) Submit(kind fsm.EntryKind, body []byte) func() (uint64, error)
 	}
 }
 
-// HoldWrites takes the tokens that the proposer needs for its entries, and then the lock for unblock entries.
-func (h dataHost) HoldWrites(ctx context.Context) (last uint64, release func(), ok bool) {
-	taken := 0
-	releaseTokens := func() {
-		for range taken {
-			<-h.proposer.tokens
-		}
-	}
-	for ; taken < cap(h.proposer.tokens); taken++ {
-		select {
-		case h.proposer.tokens <- struct{}{}:
-		case <-ctx.Done():
-			return 0, releaseTokens, false
-		}
-	}
-	releaseFlushes, ok := h.blocked.HoldFlushes(ctx)
-	if !ok {
-		return 0, releaseTokens, false
-	}
-	return h.raft.LastIndex(), func() { releaseTokens(); releaseFlushes() }, true
-}
-
 func (h dataHost) MadeRoom() {
 	h.proposer.restartTimeouts(h.cfg.Clock.Now()) // The cluster commits, so writes have only waited for room.
 	h.proposer.Wake()

@@ -19,7 +19,7 @@ func servedAt(s *simtest.Sim, m *simtest.Member) *simtest.Pending {
 	return w
 }
 
-// awaitApplied waits until all nodes have caught up. WaitConverged would look at their data.
+// awaitApplied waits until all nodes have caught up.
 func awaitApplied(s *simtest.Sim) {
 	index := s.WaitLeader().Node().Machine().Index()
 	s.WaitFor("all nodes to catch up", 10*time.Second, func() bool {
@@ -27,77 +27,40 @@ func awaitApplied(s *simtest.Sim) {
 	})
 }
 
-func wantPutBack(s *simtest.Sim, w *simtest.Pending, want command.Outcome, list ...string) {
-	s.T.Helper()
-	if got := w.PutBack("LPUSH", "list", "a"); got != want {
-		s.T.Errorf("the outcome of the put-back is %v, want %v", got, want)
-	}
-	wantList(s, list...)
-	s.MustWrite("DEL", "list")
-}
-
-// An element goes back, for a client of any node, unless a client of any node has looked.
-func TestPutBackUnlessSeen(t *testing.T) {
+// An element goes back once, for a client of any node, whoever has looked and whichever member is down.
+func TestPutBackAtAnyNode(t *testing.T) {
 	runCluster(t, 3, forwarding, func(t testing.TB, s *simtest.Sim) {
 		for _, at := range s.Up() {
-			wantPutBack(s, servedAt(s, at), command.Applied, "a")
-			for _, reader := range s.Up() {
-				w := servedAt(s, at)
-				if _, err := reader.Read(simtest.Stale, "LLEN", "list"); err != nil {
-					t.Fatal(err)
-				}
-				wantPutBack(s, w, command.Refused)
+			w, other := servedAt(s, at), restOf(s, at)[0]
+			wantList(s)
+			other.Crash()
+			if !w.PutBack(time.Minute) || !w.PutBack(time.Minute) {
+				t.Errorf("%s has given the put-back up", at.ID)
 			}
+			other.Start()
+			wantList(s, "a")
+			s.MustWrite("DEL", "list")
+			awaitApplied(s)
 		}
 	})
 }
 
-// A member that cannot be asked, or that has forgotten its reads in a restart, may have shown the pop.
-func TestPutBackNeedsEveryMember(t *testing.T) {
-	runCluster(t, 3, forwarding, func(t testing.TB, s *simtest.Sim) {
+// The client gets UNKNOWN while its pop is in the leader's log, and that entry may commit later.
+func TestPopThatCommitsAfterItsClientWasToldUnknownGoesBack(t *testing.T) {
+	runCluster(t, 2, forwarding, func(t testing.TB, s *simtest.Sim) {
+		s.MustWrite("RPUSH", "list", "a", "b")
 		l := s.WaitLeader()
 		f := restOf(s, l)[0]
-		w := servedAt(s, l)
-		f.Restart(0)
-		awaitApplied(s)
-		wantPutBack(s, w, command.Refused)
-
-		w = servedAt(s, l)
 		f.Crash()
-		wantPutBack(s, w, command.Refused)
+		if got := l.Write("LPOP", "list"); got.Outcome != command.Unknown {
+			t.Fatalf("the pop has ended with %+v", got)
+		}
+		popped := l.Node().Machine().Index() + 1
 		f.Start()
-	})
-}
-
-// Writes to other keys do not prevent a put-back, and a reader that races with it sees one outcome only.
-func TestPutBackBesideOtherClients(t *testing.T) {
-	runCluster(t, 3, forwarding, func(t testing.TB, s *simtest.Sim) {
-		l, outcomes := s.WaitLeader(), map[command.Outcome]int{}
-		for round := range 40 {
-			w, reader := servedAt(s, l), s.Up()[round%3]
-			read, written := make(chan []string), make(chan struct{})
-			go func() {
-				defer close(written)
-				for range 10 {
-					l.Write("INCR", "other")
-				}
-			}()
-			go func() {
-				time.Sleep(time.Duration(round) * time.Millisecond / 2)
-				got, _ := reader.Read(simtest.Stale, "LLEN", "list")
-				read <- got
-			}()
-			outcome := w.PutBack("LPUSH", "list", "a")
-			outcomes[outcome]++
-			want := map[command.Outcome]string{command.Applied: ":1", command.Refused: ":0"}[outcome]
-			if got := <-read; !slices.Equal(got, []string{want}) {
-				t.Errorf("round %d: the outcome is %v, and %s has read %q", round, outcome, reader.ID, got)
-			}
-			<-written
-			s.MustWrite("DEL", "list")
-		}
-		if outcomes[command.Applied] == 0 || outcomes[command.Refused] == 0 {
-			t.Errorf("the reader has not raced with the put-back: %v", outcomes)
-		}
+		s.WaitFor("the pop and its put-back", time.Minute, func() bool {
+			got, _ := l.Read(simtest.Stale, "LLEN", "list")
+			return l.Node().Machine().Index() > popped+1 && slices.Equal(got, []string{":2"})
+		})
+		wantList(s, "a", "b")
 	})
 }

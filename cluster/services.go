@@ -25,6 +25,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/internal/writes/blocked"
 	"github.com/redoubtdb/redoubt/cluster/internal/writes/putback"
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/base/contract/receipt"
 )
 
 // services are the parts that work on the data beside the paths of writes and reads. Each is a package under
@@ -46,7 +47,7 @@ type services struct {
 	indexer   *indexer.Indexer
 	indexGate *indexer.Gate
 	archiver  *archiver.Archiver // nil without an archive
-	putBacks  *putback.Service   // set by startServices
+	putBacks  *putback.Queue
 }
 
 // newPathParts creates the parts that writes and reads pass through, and newServices the others. Both must run before
@@ -65,6 +66,8 @@ func (n *Node) newPathParts() {
 		Clock: c.Clock, Group: n.life, Log: n.log,
 	})
 	n.machine.SetBlockedClients(n.blocked)
+	n.putBacks = putback.NewQueue(n.propose, n.life, n.log)
+	n.machine.OnOrphanedPops(n.origin, func(pop receipt.Receipt) { n.putBacks.Add(pop) })
 	n.indexGate = indexer.NewGate(n.machine, n.life, c.QueueBytesMax, func(p *command.Proposal) { n.propose(p) })
 	n.peerDisks = diskpeers.New(n.rpc, n.life)
 	disk := diskspace.Config{
@@ -125,15 +128,9 @@ func (n *Node) newServices() {
 }
 
 // startServices registers the handlers of the parts above and starts their goroutines. It must run after Raft has
-// started and before it receives entries; see putback.Config.Inherited.
+// started and before it receives entries, because the indexer must know which entries this process has inherited.
 func (n *Node) startServices() {
-	n.putBacks = putback.NewService(putback.Config{
-		Host: dataHost{n}, Machine: n.machine, RPC: n.rpc, Group: n.life, Suspicion: n.cfg.Profile.Suspicion,
-		EntryBytesMax: n.cfg.EntryBytesMax, Inherited: n.raft.LastIndex(),
-	})
 	p := n.cfg.Peers
-	p.Handle(peerrpc.MethodPutBack, n.putBacks.HandlePutBack)
-	p.Handle(peerrpc.MethodPopUnseen, n.putBacks.HandlePopUnseen)
 	p.Handle(peerrpc.MethodUnblock, n.blocked.HandleUnblock)
 	p.Handle(peerrpc.MethodPresence, n.blocked.HandlePresence)
 	p.Handle(peerrpc.MethodDigest, n.checker.HandleDigest)
@@ -141,6 +138,7 @@ func (n *Node) startServices() {
 	n.everyTick(func() bool { return false }, func() { n.capacity.PollCeilings(n.rpc, n.view.Servers()) })
 	for _, run := range []func(){
 		n.blocked.Run, n.clock.Run, n.disk.Run, n.evictor.Run, n.compactor.Run, n.checker.Run, n.importer.Run,
+		n.putBacks.Run,
 	} {
 		n.life.Go(run)
 	}

@@ -15,21 +15,22 @@ import (
 
 // queues is a workload of producers and blocking consumers on all nodes. Consumers vanish by disconnecting, or when
 // their node crashes or is partitioned. Every pushed element must be delivered once or remain queued, unless a vanished
-// consumer could have taken it. What is put back for such a consumer must not undo a DEL, a deadline or a move, nor
-// contradict a read on any node.
+// consumer could have taken it. What is put back for such a consumer must not undo a DEL, a deadline or a move.
 type queues struct {
 	w      *workload
 	serial atomic.Int64 // of elements
 	mu     sync.Mutex
 	made   map[string]*element
 	lost   []lostWait
-	// absent has, for each element, a read that did not find it after its push.
+	// absent has, for each element, a DEL that followed its push.
 	absent map[string]absence
 	moved  []string // the elements that BLMOVE has returned
 	// Each DEL first copies its queue to a receipt, so one of unknown outcome excuses just what it has removed. Its
 	// receipt is then kept, while the others are used again. Both are by kind.
 	keptReceipts, freeReceipts map[int][]string
-	putBacks                   int
+	// putBacks has the elements that were handed back, each with the time of that. Only a DEL may keep one away.
+	putBacks map[string]time.Time
+	dels     map[int][]time.Time // when each DEL ended, by kind
 }
 
 // element records one push and its deliveries.
@@ -51,7 +52,7 @@ func (e *element) String() string {
 	return fmt.Sprintf("%s of %s, pushed%s from %s to %s (outcome %d),", e.text, queueKinds[e.kind].key, at, simtest.SinceStart(e.began), simtest.SinceStart(e.ended), e.outcome)
 }
 
-// absence is the first read that found an element to be gone.
+// absence is the first DEL after which an element must be gone.
 type absence struct {
 	who   string
 	ended time.Time
@@ -93,8 +94,8 @@ const farDeadline = "9000000000000"
 
 func newQueues(w *workload) *queues {
 	return &queues{
-		w: w, made: map[string]*element{}, absent: map[string]absence{},
-		keptReceipts: map[int][]string{}, freeReceipts: map[int][]string{},
+		w: w, made: map[string]*element{}, absent: map[string]absence{}, putBacks: map[string]time.Time{},
+		keptReceipts: map[int][]string{}, freeReceipts: map[int][]string{}, dels: map[int][]time.Time{},
 	}
 }
 
@@ -174,19 +175,16 @@ func (q *queues) leave(kind int, m *simtest.Member, way []string, call *simtest.
 	})
 	time.Sleep(s.Between(0, 5*time.Millisecond))
 	call.Unblock(command.UnblockGone)
-	got, outcome := call.Wait(), command.Refused
-	texts := elementsOf(got.Replies)
-	if len(texts) > 0 && way[0] != "BLMOVE" {
-		outcome = call.PutBack(queueKinds[kind].push(texts[0])...)
-	}
-	switch {
+	got := call.Wait()
+	switch texts := elementsOf(got.Replies); {
 	case got.Outcome == command.Unknown:
 		q.loseUnknown(kind, m)
-	case outcome == command.Unknown:
-		q.lose(kind, m)
-	case outcome == command.Applied:
+	case len(texts) > 0 && way[0] != "BLMOVE":
+		if !call.PutBack(5 * time.Second) {
+			q.lose(kind, m)
+		}
 		q.mu.Lock()
-		q.putBacks++
+		q.putBacks[texts[0]] = time.Now()
 		q.mu.Unlock()
 	default:
 		q.take("a client that had left "+m.ID, got.Replies)
@@ -194,18 +192,12 @@ func (q *queues) leave(kind int, m *simtest.Member, way []string, call *simtest.
 	}
 }
 
-// look reads a queue and its deadline from the state of any node, or reads and deletes it through the log.
+// look reads a queue's deadline from the state of any node, or reads and deletes the queue through the log.
 func (q *queues) look(kind int, m *simtest.Member) {
-	k, n := queueKinds[kind], m.Node()
-	if n == nil {
-		return
-	}
-	who, began, index := "a reader at "+m.ID, time.Now(), n.Machine().Index()
+	k := queueKinds[kind]
+	began := time.Now()
 	read := []string{k.look, k.key, "0", "-1"}
 	if q.w.s.Rand(4) > 0 {
-		if got, err := m.Read(simtest.Stale, read...); err == nil && m.Node() == n {
-			q.noteAbsent(who, kind, index, got)
-		}
 		if got, _ := m.Read(simtest.Stale, "PTTL", k.key); slices.Equal(got, []string{":-1"}) {
 			q.w.s.Violation("%s has lost its deadline at %s", k.key, m.ID)
 		}
@@ -220,6 +212,9 @@ func (q *queues) look(kind int, m *simtest.Member) {
 	}
 	q.mu.Lock()
 	defer q.mu.Unlock()
+	if got.Outcome != command.Refused {
+		q.dels[kind] = append(q.dels[kind], time.Now())
+	}
 	if got.Outcome == command.Unknown {
 		q.keptReceipts[kind] = append(q.keptReceipts[kind], receipt)
 	} else {
@@ -363,11 +358,21 @@ func (q *queues) check() {
 			s.Violation("element %s was delivered to %s and is still there", e, e.taken[0])
 		case e.outcome == command.Refused && (len(e.taken) > 0 || left[e.text]):
 			s.Violation("element %s was refused, and there all the same", e)
+		case q.mayHaveMetDel(e):
 		case e.outcome == command.Applied && len(e.taken) == 0 && !left[e.text] && !slices.Contains(deleted, e.text):
 			missing = append(missing, e)
 		}
 	}
 	q.checkMissing(missing)
+}
+
+// mayHaveMetDel reports whether an element was handed back, and a DEL may have come between its pop and that.
+func (q *queues) mayHaveMetDel(e *element) bool {
+	handed, ok := q.putBacks[e.text]
+	between := func(del time.Time) bool {
+		return del.After(e.began.Add(-goneWithin)) && del.Before(handed.Add(2*goneWithin))
+	}
+	return ok && slices.ContainsFunc(q.dels[e.kind], between)
 }
 
 // checkMissing matches each missing element with a distinct vanished client that could have taken it.
@@ -428,5 +433,5 @@ func (q *queues) String() string {
 		taken += len(e.taken)
 	}
 	return fmt.Sprintf("%d elements pushed, %d delivered, %d put back, %d clients vanished",
-		len(q.made), taken, q.putBacks, len(q.lost))
+		len(q.made), taken, len(q.putBacks), len(q.lost))
 }

@@ -39,10 +39,7 @@ func (b machineBatch) End() {
 }
 
 // Skip advances the applied index past an entry that changes nothing here, such as a Raft configuration change.
-func (b machineBatch) Skip(index uint64) {
-	b.m.core.Index = index
-	b.m.core.Pops.Forget() // A member that has seen a pop may have been removed.
-}
+func (b machineBatch) Skip(index uint64) { b.m.core.Index = index }
 
 // KeyChanges returns a counter that rises whenever a command modifies or deletes a key. Expiry does not raise it, nor
 // does a change that WATCH ignores, such as that of a stream's groups.
@@ -91,9 +88,11 @@ func (m *machine) fail(index uint64, err error) error {
 
 func (m *machine) apply(index uint64, h EntryHeader, body []byte, targets []Target) error {
 	m.core.Index = index
-	links.Expire(&m.core.Data, h.Time)
+	links.Expire(&m.core, h.Time)
+	if m.core.Pops.Any() && h.Time > m.core.Now {
+		m.core.Pops.Advance(h.Time - m.core.Now)
+	}
 	m.core.Now = max(m.core.Now, h.Time)
-	m.expirePops(h.Kind)
 	m.staging.DropIdle(m.core.Now)
 	links.LimitReplies(&m.core.Data, m.resources.Load().MemoryLimit)
 	m.core.BeginEntry()
@@ -115,7 +114,7 @@ func (m *machine) apply(index uint64, h EntryHeader, body []byte, targets []Targ
 	case EntryUnblock:
 		return m.applyUnblock(body, h.Seed)
 	case EntryPutBack:
-		return m.applyPutBack(index, body, h)
+		return m.applyPutBackEntry(index, body, h)
 	case EntryEvict:
 		return m.applyEvict(body, h.Seed)
 	case EntryImport:
@@ -186,7 +185,7 @@ func (m *machine) applyUnits(body []byte, h EntryHeader, targets []Target) error
 			continue
 		}
 		to.nextItem(runningEntry{tx})
-		tx.ReplyTo = to.Reply
+		tx.ReplyTo, tx.ProposedHere = to.Reply, h.Origin == m.core.Orphans.Origin
 		if err := m.runUnit(tx, u, to.Reply); err != nil {
 			return err
 		}

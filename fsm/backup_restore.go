@@ -145,6 +145,7 @@ func (m *machine) replaceData(index, id uint64) error {
 	m.exports.Fail(slotmove.ErrReplaced)
 	m.core.UnblockAll()
 	m.core.NoteErased(restorerecord.AllDatabases)
+	m.core.Pops = nil
 	for len(s.DBs) < len(m.core.DBs) {
 		s.DBs = append(s.DBs, store.NewSegmentedKeyspace(s.DBs[0].Total))
 	}

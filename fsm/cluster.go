@@ -166,6 +166,7 @@ func (m *machine) applyCluster(k EntryKind, index uint64, body []byte) error {
 			// that the cluster keeps no settings.
 			_ = m.changeSettings(keptsettings.Change{Op: keptsettings.OpCancel})
 			links.DropAll(&m.core.Data) // Entries may have been lost, so a link no longer tells what has run.
+			m.core.Pops = nil
 			if s := m.core.Slots; s == nil || s.Fenced {
 				m.feeds().Break(m.beginTx())
 			}

@@ -37,7 +37,7 @@ func (s *machineSnapshot) Visible() (*machineSnapshot, error) {
 	v.meta.Mail = shardmail.State{}
 	v.meta.ScriptTime, v.evictable = 0, nil
 	v.meta.FormerSlots, v.meta.Settings = nil, nil
-	v.links, v.records = nil, nil
+	v.links, v.pops, v.records = nil, nil, nil
 	return v, nil
 }
 

@@ -336,7 +336,7 @@ func (ff *fedFleet) event(p *program) {
 	switch ff.rng.IntN(40) {
 	case 0:
 		back := []command.Call{callOf("LPUSH", "a", "back"), callOf("PEXPIRE", "a", "100")}
-		ff.apply(EntryPutBack, AppendPutBack(nil, ff.leader.Index(), command.AppendTxn(nil, nil, back)))
+		ff.apply(EntryPutBack, appendPutBackEntry(nil, ff.leader.Index(), command.AppendTxn(nil, nil, back)))
 	case 1:
 		ff.restoreBackup()
 	case 2:

@@ -160,6 +160,8 @@ func (c *fuzzClients) Reply(id uint64) command.Reply {
 	return nil
 }
 
+func (*fuzzClients) Orphaned(uint64) bool { return false }
+
 func (c *fuzzClients) Served(id uint64) {
 	if rec := c.blocked[id]; rec != nil {
 		got, ok := rec.Take()

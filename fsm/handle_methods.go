@@ -17,6 +17,7 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/contract/keptsettings"
 	"github.com/redoubtdb/redoubt/internal/base/contract/link"
 	"github.com/redoubtdb/redoubt/internal/base/contract/pipelined"
+	"github.com/redoubtdb/redoubt/internal/base/contract/receipt"
 	"github.com/redoubtdb/redoubt/internal/base/contract/scriptlimit"
 )
 
@@ -487,21 +488,20 @@ func (m *Machine) Publish(claim func() []*command.Proposal) (index uint64, ok bo
 	return m.hidden.(*machine).Publish(claim)
 }
 
-// NewPutBack returns the reversal of the last pop of the client whose replies go to r. call inserts the elements, and
-// its first argument is the key. ok is false if the pop has been seen on this node.
+// OnOrphanedPops names the receiver for the receipts of pops that the process origin has proposed, and for which no
+// client waits any more. take is called under the machine's lock, and must not block.
 //
 //go:noinline
-func (m *Machine) NewPutBack(r command.Reply, db int, call [][]byte) (p PutBack, ok bool) {
-	return m.hidden.(*machine).NewPutBack(r, db, call)
+func (m *Machine) OnOrphanedPops(origin uint64, take func(receipt.Receipt)) {
+	m.hidden.(*machine).OnOrphanedPops(origin, take)
 }
 
-// PopUnseen reports whether the last pop at a key is that of the entry at index, and no client of this node can have
-// seen it. If after is not 0 it must also be the applied index. The answer then stays true until the next entry is
-// applied, because reads of the key are abandoned meanwhile.
+// SettledPops returns the receipts of the pops in a settled batch, from the position from on. ran counts the units of
+// the batch that have run, and is -1 if the link no longer tells. lost counts the units whose replies this node lacks.
 //
 //go:noinline
-func (m *Machine) PopUnseen(key []byte, index, after uint64) bool {
-	return m.hidden.(*machine).PopUnseen(key, index, after)
+func (m *Machine) SettledPops(from link.Step) (pops []receipt.Receipt, ran, lost int) {
+	return m.hidden.(*machine).SettledPops(from)
 }
 
 // ScriptStats returns the script statistics. It does not take the machine's lock.

@@ -85,7 +85,7 @@ func TestPutBackTakesBackOnlyTheLastCommandOfALink(t *testing.T) {
 	step := link.Step{Link: l.id, Batch: 1, Flags: link.PutBack, User: []byte(l.user)}
 	for _, m := range []*machine{l.m, newLinkMachine(t)} {
 		units := appendLine(step.Append(nil), "LPUSH q job")
-		applyNext(t, m, rawEntry(EntryPutBack, testTime, AppendPutBack(nil, m.Index(), units)))
+		applyNext(t, m, rawEntry(EntryPutBack, testTime, appendPutBackEntry(nil, m.Index(), units)))
 		expectText(t, m, "LLEN q", "1")
 	}
 	l.expectSettled(1, "1", "2")

@@ -8,6 +8,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/contract/link"
+	"github.com/redoubtdb/redoubt/internal/base/contract/receipt"
 	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
 	"github.com/redoubtdb/redoubt/internal/base/release"
 	"github.com/redoubtdb/redoubt/internal/testkit/replytest"
@@ -132,21 +133,23 @@ func TestWhatEndsALink(t *testing.T) {
 			}
 		}
 	}
+	passes := func(millis int64) func(testLink) { return func(l testLink) { passTime(l.t, l.m, millis) } }
 	newTerm := logged(EntryTermStart, 600_000, `{"term":2,"node_id":"n"}`)
 	for name, tc := range map[string]struct {
 		then func(testLink)
 		ends bool
 	}{
-		"a minute":                  {logged(EntryTick, 60_000, ""), false},
-		"more than a minute":        {logged(EntryTick, 61_000, ""), true},
-		"a long wait":               {waits(logged(EntryTick, 600_000, "")), false},
-		"a minute after a wait":     {waits(newTerm, logged(EntryTick, 660_000, "")), false},
-		"more than that":            {waits(newTerm, logged(EntryTick, 661_000, "")), true},
-		"a recovery":                {logged(EntryRecover, 0, `{"cluster_id":"other"}`), true},
-		"a recovery during a wait":  {waits(logged(EntryRecover, 0, `{"cluster_id":"other"}`)), true},
-		"the stand-in for an entry": {logged(EntryVoid, 0, ""), true},
-		"the verdict on an entry":   {logged(EntryVoid, 0, "{}"), false},
-		"FLUSHALL":                  {func(l testLink) { l.run(1, "FLUSHALL") }, false},
+		"a minute":                     {passes(60_000), false},
+		"more than a minute":           {passes(61_000), true},
+		"ten minutes without a leader": {newTerm, false},
+		"a long wait":                  {waits(passes(600_000)), false},
+		"a minute after a wait":        {waits(newTerm, passes(60_000)), false},
+		"more than that":               {waits(newTerm, passes(61_000)), true},
+		"a recovery":                   {logged(EntryRecover, 0, `{"cluster_id":"other"}`), true},
+		"a recovery during a wait":     {waits(logged(EntryRecover, 0, `{"cluster_id":"other"}`)), true},
+		"the stand-in for an entry":    {logged(EntryVoid, 0, ""), true},
+		"the verdict on an entry":      {logged(EntryVoid, 0, "{}"), false},
+		"FLUSHALL":                     {func(l testLink) { l.run(1, "FLUSHALL") }, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			l := openLink(t, newLinkMachine(t), "u")
@@ -250,7 +253,7 @@ func TestKeptRepliesAreBounded(t *testing.T) {
 	}
 	last.expectSettled(1, half)
 	first.expectSettled(1, "1", link.ErrReplyLost, "2"+strings.Repeat(" "+half, 3), link.ErrReplyLost, "3")
-	applyNext(t, m, rawEntry(EntryTick, testTime+61_000, ""))
+	passTime(t, m, 61_000)
 	if stats := m.LinkStats(); stats.Open != 0 || stats.ReplyBytes != 0 {
 		t.Errorf("after all links have ended: %+v", stats)
 	}
@@ -297,57 +300,53 @@ func TestNumberedMessageNeverBypassesTheLog(t *testing.T) {
 
 // An element reaches the application through SETTLE, or goes back into its list, but never both.
 func TestPutBackAndSettleExcludeEachOther(t *testing.T) {
-	pop := func(t *testing.T) (testLink, PutBack) {
+	pop := func(t *testing.T, lines ...string) (testLink, []receipt.Receipt) {
 		l := openLink(t, newLinkMachine(t), "u")
-		execute(t, l.m, "RPUSH q job")
-		worker := &replytest.Recorder{}
-		entry := rawEntry(EntryCalls, testTime, l.units(1, "INCR n", "BLPOP q 0"))
-		testenv.Must(t, l.m.Apply(l.m.Index()+1, entry, []Target{{Units: 2, Reply: worker}}))
-		p, ok := l.m.NewPutBack(worker, 0, splitWords("LPUSH q job"))
-		if !ok {
-			t.Fatal("the pop cannot be put back")
-		}
-		return l, p
-	}
-	putBack := func(l testLink, p PutBack) {
-		applyNext(l.t, l.m, rawEntry(EntryPutBack, testTime, AppendPutBack(nil, l.m.Index(), p.Units)))
+		execute(t, l.m, "RPUSH q a b")
+		return l, receiptsOf(t, l.m, l.units(1, lines...))
 	}
 	t.Run("SETTLE first", func(t *testing.T) {
-		l, p := pop(t)
-		l.expectSettled(1, "1", "q job")
-		if l.m.PopUnseen(p.Key, p.Index, 0) {
-			t.Error("the pop can still be put back")
+		l, p := pop(t, "INCR n", "BLPOP q 0")
+		if l.expectSettled(1, "1", "q a"); goesBack(t, l.m, p[0]) {
+			t.Error("the node has put back what the proxy may have delivered")
 		}
 	})
 	t.Run("put-back first", func(t *testing.T) {
-		l, p := pop(t)
-		putBack(l, p)
-		l.run(1, "INCR n", "BLPOP q 0") // a late copy
-		l.expectSettled(1, "1")
-		expectText(t, l.m, "LRANGE q 0 -1", "job")
-	})
-	t.Run("a node without the replies", func(t *testing.T) {
-		l, p := pop(t)
+		l, p := pop(t, "INCR n", "LPOP q", "LPOP q")
+		goesBack(t, l.m, p[1])
 		l.m = restored(t, snapshotOf(t, l.m))
-		putBack(l, p)
+		goesBack(t, l.m, p[0])
+		l.run(1, "INCR n", "LPOP q", "LPOP q") // a late copy
 		l.expectSettled(1, link.ErrReplyLost)
+		expectText(t, l.m, "LRANGE q 0 -1", "a b")
 	})
-	t.Run("a fence", func(t *testing.T) {
-		l, p := pop(t)
-		applyNext(t, l.m, rawEntry(EntryCalls, testTime, command.AppendTxn(l.stamp(nil, 2, 0), nil, nil)))
-		if !l.m.PopUnseen(p.Key, p.Index, 0) {
-			t.Error("the pop can no longer be put back")
+	t.Run("SETTLE between two put-backs", func(t *testing.T) {
+		l, p := pop(t, "LPOP q", "LPOP q")
+		goesBack(t, l.m, p[1])
+		if l.expectSettled(1, "a"); goesBack(t, l.m, p[0]) {
+			t.Error("the node has put back what the proxy may have delivered")
 		}
-		putBack(l, p)
-		l.run(1, "INCR n", "BLPOP q 0") // a late copy
-		expectText(t, l.m, "LRANGE q 0 -1", "job")
+	})
+	t.Run("a later command", func(t *testing.T) {
+		l, p := pop(t, "LPOP q", "INCR n")
+		goesBack(t, l.m, p[0])
+		l.expectSettled(1, "a", "1")
+		expectText(t, l.m, "LRANGE q 0 -1", "b")
 	})
 	t.Run("a later batch", func(t *testing.T) {
-		l, p := pop(t)
-		l.run(2, "INCR n", "INCR n")
-		putBack(l, p)
-		l.expectSettled(2, "2", "3")
-		expectText(t, l.m, "LRANGE q 0 -1", "job")
+		l, p := pop(t, "LPOP q")
+		if l.run(2, "INCR n"); goesBack(t, l.m, p[0]) {
+			t.Error("the node has put back what the proxy may have delivered")
+		}
+	})
+	t.Run("the proxy returns what it has not passed on", func(t *testing.T) {
+		l, _ := pop(t, "LPOP q", "LPOP q", "INCR n")
+		l.settle(1)
+		pops, ran, _ := l.m.SettledPops(link.Step{Link: l.id, Batch: 1, Position: 1, User: []byte(l.user)})
+		if len(pops) != 1 || ran != 3 || !goesBack(t, l.m, pops[0]) {
+			t.Fatalf("%d units, with the pops %+v", ran, pops)
+		}
+		expectText(t, l.m, "LRANGE q 0 -1", "b")
 	})
 }
 

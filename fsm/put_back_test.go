@@ -1,161 +1,224 @@
 package fsm
 
 import (
+	"bytes"
+	"encoding/binary"
+	"fmt"
+	"math"
+	"math/rand/v2"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/fsm/internal/memory/evict"
+	"github.com/redoubtdb/redoubt/internal/base/contract/link"
+	"github.com/redoubtdb/redoubt/internal/base/contract/receipt"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 	"github.com/redoubtdb/redoubt/internal/testkit/replytest"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
-const popDeadline = "1700000600000"
+// worker is a client that keeps its receipts.
+type worker struct {
+	replytest.Recorder
+	pops []receipt.Receipt
+}
 
-// popped returns a machine on which BLPOP has just emptied the list q, which had a deadline, and the pop's reversal.
-func popped(t *testing.T, prepare func(*machine)) (m *machine, p PutBack, ok bool) {
+func (w *worker) NextReceipt() *receipt.Receipt {
+	w.pops = append(w.pops, receipt.Receipt{})
+	return &w.pops[len(w.pops)-1]
+}
+
+// receiptsOf applies units for a client of this node.
+func receiptsOf(t *testing.T, m *machine, body []byte) []receipt.Receipt {
 	t.Helper()
-	m = newMachine()
-	applyNext(t, m, rawEntry(EntryInit, testTime, genesis(t, 2)))
-	execute(t, m, "SET other v")
-	execute(t, m, "RPUSH q x")
-	execute(t, m, "PEXPIREAT q "+popDeadline)
-	if prepare != nil {
-		prepare(m)
-	}
-	worker := &replytest.Recorder{}
-	entry := entryOf(testTime, 0, []string{"BLPOP", "q", "0"})
-	testenv.Must(t, m.Apply(m.Index()+1, entry, []Target{{Units: 1, Reply: worker}}))
-	if _, ok := m.NewPutBack(&replytest.Recorder{}, 0, splitWords("LPUSH q x")); ok {
-		t.Error("another client's pop can be put back")
-	}
-	p, ok = m.NewPutBack(worker, 0, splitWords("LPUSH q x"))
-	return m, p, ok
+	w := new(worker)
+	testenv.Must(t, m.Apply(m.Index()+1, rawEntry(EntryCalls, testTime, body), []Target{{Units: math.MaxInt, Reply: w}}))
+	return w.pops
 }
 
-func TestWhatSeesAPop(t *testing.T) {
-	read := func(line string) func(*machine) { return func(m *machine) { viewCall(m, strings.Fields(line)...) } }
-	logged := func(lines ...string) func(*machine) {
-		body, _ := encodeCalls(lines...)
-		return func(m *machine) { applyNext(t, m, rawEntry(EntryCalls, testTime, body)) }
+func popLines(t *testing.T, m *machine, lines ...string) []receipt.Receipt {
+	t.Helper()
+	body, _ := encodeCalls(lines...)
+	return receiptsOf(t, m, body)
+}
+
+// goesBack logs a put-back, and reports whether it had an effect.
+func goesBack(t *testing.T, m *machine, pop receipt.Receipt) bool {
+	t.Helper()
+	return applyUnit(t, m, command.AppendCall(nil, pop.DB, pop.Call())).Int == 1
+}
+
+// passTime logs an entry every few seconds, as a cluster with a leader does.
+func passTime(t *testing.T, m *machine, millis int64) {
+	for end := m.Now() + millis; m.Now() < end; {
+		applyNext(t, m, rawEntry(EntryTick, min(m.Now()+link.AgeStepMillisMax, end), ""))
 	}
-	evicts := func(key string) func(*machine) {
-		return func(m *machine) { applyNext(t, m, rawEntry(EntryEvict, testTime, evict.Append(nil, 0, 1, key))) }
-	}
-	waitsAnd := func(then func(*machine)) func(*machine) {
-		return func(m *machine) { logged("BLPOP q second 0")(m); then(m) }
-	}
-	unblocked := func(how command.UnblockReason) func(*machine) {
-		return func(m *machine) { applyNext(t, m, rawEntry(EntryUnblock, testTime, AppendUnblock(nil, 1, how))) }
-	}
-	for name, tc := range map[string]struct {
-		then func(*machine)
-		seen bool
-	}{
-		"a read of another key":       {read("GET other"), false},
-		"a write of another key":      {logged("RPUSH r x"), false},
-		"a worker that waits":         {logged("BLPOP q 0"), false},
-		"a worker that waits, leaves": {waitsAnd(unblocked(command.UnblockGone)), false},
-		"a worker that times out":     {waitsAnd(unblocked(command.UnblockTimeout)), true},
-		"a worker served elsewhere":   {waitsAnd(logged("RPUSH second y")), true},
-		"a wait for another type":     {logged("BZPOPMIN q 0"), true},
-		"LLEN":                        {read("LLEN q"), true},
-		"EXISTS":                      {read("EXISTS other q"), true},
-		"DBSIZE":                      {read("DBSIZE"), true},
-		"SCAN":                        {read("SCAN 0"), true},
-		"KEYS":                        {read("KEYS *"), true},
-		"RANDOMKEY":                   {read("RANDOMKEY"), true},
-		"DEL of the absent key":       {logged("DEL q"), true},
-		"EXPIRE of the absent key":    {logged("EXPIRE q 1"), true},
-		"RPUSH":                       {logged("RPUSH q y"), true},
-		"RENAME onto it":              {logged("RENAME other q"), true},
-		"FLUSHDB":                     {logged("FLUSHDB"), true},
-		"SWAPDB":                      {logged("SWAPDB 0 1"), true},
-		"a script's undeclared key":   {logged("EVAL return(redis.call('llen','q')) 0"), true},
-		"WATCH":                       {func(m *machine) { m.Watch(0, words("q"), 0) }, true},
-		"a snapshot":                  {func(m *machine) { m.Snapshot() }, true},
-		"its eviction":                {evicts("q"), true},
-		"eviction of another key":     {evicts("other"), false},
-		"a new term": {func(m *machine) {
-			applyNext(t, m, rawEntry(EntryTermStart, testTime, toJSON(t, TermStart{Term: 2, NodeID: "n"})))
-		}, true},
-		"a change of members": {func(m *machine) { b := m.Begin(); b.Skip(m.core.Index + 1); b.End() }, true},
-		"a long time":         {func(m *machine) { applyNext(t, m, rawEntry(EntryTick, testTime+60_000, "")) }, true},
+}
+
+// appendPutBackEntry encodes the body of an EntryPutBack, as release 1.2.0 logs it.
+func appendPutBackEntry(body []byte, after uint64, units []byte) []byte {
+	return append(binary.LittleEndian.AppendUint64(body, after), units...)
+}
+
+func TestWhatMakesAPopFinal(t *testing.T) {
+	for then, want := range map[string]string{
+		"LLEN q":                               "x",
+		"BLPOP other-queue q 0":                "", // The waiting worker gets the element.
+		"RPUSH q y":                            "x y",
+		"RPUSH q y, LPOP q":                    "x",
+		"RPUSH q y, LMOVE q busy LEFT LEFT":    "x",
+		"RPUSH q y, LTRIM q 1 -1":              "x",
+		"DEL other":                            "x",
+		"DEL q":                                "final",
+		"UNLINK q":                             "final",
+		"RPUSH q y, DEL q":                     "final",
+		"DEL q, RPUSH q y z, LPOP q":           "final",
+		"RPUSH q y, RENAME q r":                "final",
+		"RPUSH r y, RENAME r q":                "final",
+		"RPUSH q y, EXPIRE q 0":                "final",
+		"RPUSH q y, MOVE q 1":                  "final",
+		"SET q v":                              "final",
+		"SADD q v":                             "final",
+		"FLUSHDB":                              "final",
+		"DEL other, FLUSHALL":                  "final",
+		"SWAPDB 0 1":                           "final",
+		"EVAL return(redis.call('del','q')) 0": "final",
 	} {
-		m, p, _ := popped(t, nil)
-		tc.then(m)
-		if m.PopUnseen(p.Key, p.Index, 0) == tc.seen {
-			t.Errorf("after %s the pop counts as seen: %v", name, !tc.seen)
+		m := newMachine()
+		applyNext(t, m, rawEntry(EntryInit, testTime, genesis(t, 2)))
+		pop := popLines(t, m, "SET other v", "RPUSH q x", "LPOP q")[0]
+		popLines(t, m, strings.Split(then, ", ")...)
+		m = restored(t, snapshotOf(t, m))
+		got := "final"
+		if goesBack(t, m, pop) {
+			got = flatText(call(t, m, "LRANGE", "q", "0", "-1"))
+		}
+		if got != want || goesBack(t, m, pop) {
+			t.Errorf("after %s the list has %q, want %q; or the element went back twice", then, got, want)
 		}
 	}
 }
 
-func TestAnnouncedPopIsSeen(t *testing.T) {
-	for name, listen := range map[string]func(*machine){
-		"keyspace events": func(m *machine) { m.OnEvents(command.EventList, func(uint64, []command.Event) {}) },
-		"a Redis replica": func(m *machine) { m.OnPropagate(func(uint64, []byte) {}) },
+func TestOnlyLonePopsGetReceipts(t *testing.T) {
+	for line, want := range map[string]int{
+		"LPOP q": 1, "RPOP q 2": 1, "LMPOP 2 none q RIGHT COUNT 9": 1, "BLPOP q 0": 1, "BRPOP q 0": 1, "BLMPOP 0 1 q LEFT": 1,
+		"ZPOPMIN z": 1, "ZPOPMAX z 2": 1, "ZMPOP 1 z MIN COUNT 2": 1, "BZPOPMIN z 0": 1, "BZPOPMAX z 0": 1, "BZMPOP 0 1 z MAX": 1,
+		"LPOP none": 0, "LMOVE q r LEFT LEFT": 0, "BLMOVE q r LEFT LEFT 0": 0, "LPOP q; LLEN q": 0,
+		"EVAL return(redis.call('lpop','q')) 0": 0,
 	} {
-		if _, _, ok := popped(t, listen); ok {
-			t.Errorf("a pop can be put back in spite of %s", name)
+		l := openLink(t, newLinkMachine(t), "u")
+		popLines(t, l.m, "RPUSH q a b c", "ZADD z -inf a 0.1 b +inf c")
+		own := receiptsOf(t, l.m, l.units(1, line))
+		l.settle(1)
+		settled, ran, lost := l.m.SettledPops(link.Step{Link: l.id, Batch: 1, User: []byte(l.user)})
+		if len(own) != want || len(settled) != want || ran != 1 || lost != 0 {
+			t.Fatalf("%s: %d receipts for its client and %d for its link, of %d units", line, len(own), len(settled), ran)
 		}
-		m, p, _ := popped(t, nil)
-		listen(m)
-		if m.PopUnseen(p.Key, p.Index, 0) {
-			t.Errorf("a put-back can be announced to %s", name)
+		if want == 1 && (!bytes.Equal(own[0].Elements, settled[0].Elements) || !goesBack(t, l.m, settled[0])) {
+			t.Errorf("%s: its client has %+v, and its link %+v", line, own[0], settled[0])
 		}
-	}
-}
-
-// Between a member's consent and the next entry, nothing that would show the pop can be read.
-func TestPutBackFencesReads(t *testing.T) {
-	m, p, _ := popped(t, nil)
-	after := m.Index()
-	if m.PopUnseen(p.Key, p.Index, after+1) || !m.PopUnseen(p.Key, p.Index, after) {
-		t.Fatal("consent must be given at the applied index, and only there")
-	}
-	for line, want := range map[string]bool{"GET other": true, "LLEN q": false, "DBSIZE": false} {
-		calls := []command.Call{callOf(strings.Fields(line)...)}
-		if served := m.View(calls, command.ReadOptions{}, &replytest.Recorder{}); served != want {
-			t.Errorf("%s was served: %v", line, served)
-		}
-	}
-	applyNext(t, m, rawEntry(EntryPutBack, testTime, AppendPutBack(nil, after, p.Units)))
-	got := viewCall(m, "LINDEX", "q", "0").Text() + " " + viewCall(m, "PEXPIRETIME", "q").Text()
-	if got != "x "+popDeadline {
-		t.Errorf("the element and its deadline are %s", got)
-	}
-}
-
-// A long read goes on to further keys on its copy of the state.
-func TestReadOnCopySeesPop(t *testing.T) {
-	for _, fenced := range []bool{false, true} {
-		m, p, _ := popped(t, func(m *machine) { execute(t, m, "SETRANGE blob 20000000 x") })
-		if fenced {
-			m.PopUnseen(p.Key, p.Index, m.Index())
-		}
-		var l limiter
-		_, served := viewAll(m, callsOf("BITCOUNT blob", "LLEN q"), supervised(&l))
-		if unseen := m.PopUnseen(p.Key, p.Index, 0); len(l.asked) == 0 || served == fenced || unseen {
-			t.Errorf("fenced %v: %d copies, served %v, unseen %v", fenced, len(l.asked), served, unseen)
+		if want == 1 {
+			expectText(t, l.m, "LRANGE q 0 -1", "a b c")
+			expectText(t, l.m, "ZRANGE z 0 -1", "a b c")
+			expectText(t, l.m, "ZCOUNT z 0.1 0.1", "1")
 		}
 	}
 }
 
-func TestPutBackIsExemptFromTheBudget(t *testing.T) {
-	m, p, _ := popped(t, nil)
+// Workers pop at both ends, and some of their pops go back, in any order and between further pops.
+func TestElementsReturnInTheirOldOrder(t *testing.T) {
+	for seed := range uint64(200) {
+		random, m := rand.New(rand.NewPCG(seed, 0)), newLinkMachine(t)
+		for i := range 60 {
+			call(t, m, "RPUSH", "q", fmt.Sprintf("%02d", i))
+		}
+		var undelivered []receipt.Receipt
+		returns := 0
+		for range 8 {
+			line := fmt.Sprintf("%s q %d", []string{"LPOP", "RPOP"}[random.IntN(2)], 1+random.IntN(3))
+			if pop := popLines(t, m, line); random.IntN(4) > 0 {
+				undelivered = append(undelivered, pop...)
+			}
+		}
+		random.Shuffle(len(undelivered), func(i, j int) { undelivered[i], undelivered[j] = undelivered[j], undelivered[i] })
+		for _, pop := range undelivered {
+			if goesBack(t, m, pop) {
+				returns++
+			}
+			if random.IntN(4) == 0 {
+				call(t, m, "LPOP", "q")
+			}
+		}
+		if list := strings.Fields(flatText(call(t, m, "LRANGE", "q", "0", "-1"))); returns != len(undelivered) || !slices.IsSorted(list) {
+			t.Fatalf("seed %d: %d of %d pops went back, and the list is %v", seed, returns, len(undelivered), list)
+		}
+	}
+}
+
+func TestPutBackOverwritesNoMember(t *testing.T) {
+	m := newLinkMachine(t)
+	goesBack(t, m, popLines(t, m, "ZADD z 1 a 2 b", "ZPOPMIN z 2", "ZADD z 9 a")[0])
+	expectText(t, m, "ZRANGE z 0 -1 WITHSCORES", "b 2 a 9")
+}
+
+func TestPutBackKeepsTheDeadline(t *testing.T) {
+	m := newLinkMachine(t)
+	pops := popLines(t, m, "RPUSH q a b c", "PEXPIRE q 9000", "LPOP q", "LPOP q", "LPOP q")
+	goesBack(t, m, pops[0])
+	goesBack(t, m, pops[1])
+	expectText(t, m, "PTTL q", "9000")
+	call(t, m, "LPOP", "q", "2")
+	if passTime(t, m, 9000); goesBack(t, m, pops[2]) {
+		t.Error("an element has outlived the deadline of its empty key")
+	}
+}
+
+func TestOnlyTimeWithALeaderAgesAPop(t *testing.T) {
+	m := newLinkMachine(t)
+	pops := popLines(t, m, "RPUSH q a b", "LPOP q", "LPOP q")
+	applyNext(t, m, rawEntry(EntryTermStart, testTime+3_600_000, `{"term":2,"node_id":"n"}`))
+	afterOutage := goesBack(t, m, pops[0])
+	if passTime(t, m, link.IdleMillis+1); !afterOutage || goesBack(t, m, pops[1]) || m.core.Pops.Any() {
+		t.Errorf("it goes back after an outage: %v; or its record never ends", afterOutage)
+	}
+}
+
+func TestPutBackPassesFullMemory(t *testing.T) {
+	m := newLinkMachine(t)
+	pop := popLines(t, m, "RPUSH q x", "LPOP q")[0]
 	applyNext(t, m, budgetEntry(t, 1))
-	applyNext(t, m, rawEntry(EntryPutBack, testTime, AppendPutBack(nil, m.Index(), p.Units)))
-	if itemOf(m, "q") == nil {
-		t.Error("the element was not put back")
+	applyNext(t, m, rawEntry(EntryCallsOOM, testTime, command.AppendCall(nil, 0, pop.Call())))
+	expectText(t, m, "LRANGE q 0 -1", "x")
+}
+
+func TestPopWithoutAClientIsReportedToItsProcess(t *testing.T) {
+	m := newLinkMachine(t)
+	var orphans []receipt.Receipt
+	m.OnOrphanedPops(7, func(pop receipt.Receipt) { orphans = append(orphans, pop) })
+	popLines(t, m, "RPUSH q a b")
+	for _, origin := range []uint64{8, 7} {
+		header := AppendEntryHeader(nil, EntryHeader{Kind: EntryCalls, Time: testTime, Origin: origin, Serial: 1})
+		applyNext(t, m, appendLine(header, "LPOP q"))
+	}
+	if len(orphans) != 1 || !goesBack(t, m, orphans[0]) {
+		t.Fatalf("%+v", orphans)
+	}
+	expectText(t, m, "LRANGE q 0 -1", "b")
+}
+
+func TestNothingIsRecordedBeforeTheUpgradeIsFinal(t *testing.T) {
+	m := newMachine()
+	applyNext(t, m, rawEntry(EntryInit, testTime, toJSON(t, Genesis{ClusterID: "c", Databases: 1, Level: release.LevelPutBack - 1})))
+	if pops := popLines(t, m, "RPUSH q a", "LPOP q"); len(pops) > 0 || m.core.Pops.Any() {
+		t.Errorf("the pop has a record, or the receipts %+v", pops)
 	}
 }
 
-func TestLatePutBackDoesNothing(t *testing.T) {
-	m, p, _ := popped(t, nil)
-	after := m.Index()
-	execute(t, m, "DEL q")
-	applyNext(t, m, rawEntry(EntryPutBack, testTime, AppendPutBack(nil, after, p.Units)))
-	if itemOf(m, "q") != nil {
-		t.Error("the list exists after DEL")
-	}
+func TestPutBackEntryOfRelease120(t *testing.T) {
+	m := newLinkMachine(t)
+	after, back := m.Index(), appendLine(nil, "LPUSH q x")
+	applyNext(t, m, rawEntry(EntryPutBack, testTime, appendPutBackEntry(nil, after, back)))
+	applyNext(t, m, rawEntry(EntryPutBack, testTime, appendPutBackEntry(nil, after, back))) // It does not follow after.
+	expectText(t, m, "LRANGE q 0 -1", "x")
 }

@@ -218,7 +218,7 @@ func recordBlocked(rec *logRecorder) {
 		rec.must(line)
 	}
 	back := command.AppendTxn(nil, nil, []command.Call{callOf("LPUSH", "k", "a")})
-	rec.log(release.LevelGuards, EntryPutBack, AppendPutBack(nil, rec.m.Index(), back))
+	rec.log(release.LevelGuards, EntryPutBack, appendPutBackEntry(nil, rec.m.Index(), back))
 }
 
 func recordRemovals(rec *logRecorder) {

@@ -72,6 +72,7 @@ type oneClient struct{ to command.Reply }
 
 func (c oneClient) OnRemoteBlocked(_, _ uint64) {}
 func (c oneClient) Reply(uint64) command.Reply  { return c.to }
+func (c oneClient) Orphaned(uint64) bool        { return false }
 func (c oneClient) Served(uint64)               {}
 
 // hold checks that the held snapshot has not changed since it was taken, and takes the next one.

@@ -13,25 +13,14 @@ import (
 
 func TestOnlyTheMoveOfItsSlotPreventsAPutBack(t *testing.T) {
 	m, peer := foundedMachine(t)
-	applyUnit(t, m, appendLine(nil, "RPUSH q job"))
-	applyUnit(t, m, appendLine(nil, "BLPOP q 0"))
-	popped := m.core.Index
+	pops := popLines(t, m, "RPUSH q a b", "BLPOP q 0", "BLPOP q 0")
 	peer.take(slotsOfKeys("other"))
 	peer.sweepAll()
-	fenced := m.core.Index
-	if !m.PopUnseen([]byte("q"), popped, fenced) {
+	if !goesBack(t, m, pops[0]) {
 		t.Error("the move of another slot has made the pop final")
 	}
-	peer.release(slotsOfKeys("q"))
-	if m.PopUnseen([]byte("q"), popped, 0) {
-		t.Error("the pop can be put back at a shard that has given its slot away")
-	}
-	back := command.AppendTxn(nil, nil, []command.Call{callOf("LPUSH", "q", "job")})
-	for _, after := range []uint64{fenced, m.core.Index + 1} { // No leader would propose the second.
-		applyNext(t, m, rawEntry(EntryPutBack, testTime, AppendPutBack(nil, after, back)))
-		if itemOf(m, "q") != nil {
-			t.Errorf("the put-back after entry %d has written to a slot that has left", after)
-		}
+	if peer.release(slotsOfKeys("q")); goesBack(t, m, pops[1]) {
+		t.Error("the put-back has written to a slot that has left")
 	}
 }
 

@@ -173,7 +173,9 @@ func (m *machine) changeOwnership(next *slots.State) {
 	if lost := had.Minus(next.Owned); !lost.Empty() {
 		m.indexing = nil // Hiding keys has completed the index.
 		m.core.BreakWatches(lost)
-		m.core.Pops.ForgetSlots(&lost)
+		if m.core.Pops.Any() {
+			m.core.Pops.ForgetSlots(lost.Has)
+		}
 		m.core.Events.QueueFlush(nil)
 	}
 	if had != next.Owned {

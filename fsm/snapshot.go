@@ -43,6 +43,7 @@ import (
 //	redoubt-waiting    last waiter uvarint  { id uvarint  db uvarint  keys  args }*, where keys and args are a uvarint
 //	                   count and strings; omitted if no call has ever blocked
 //	redoubt-links      see internal/entries/links
+//	redoubt-pops       see internal/structures/popledger
 //	redoubt-scripts    { source }*, as strings in load order
 //	redoubt-evaluated  { source }*, the scripts that may be evicted, the least recently used first
 //	redoubt-functions  { name  functions u16  { name  flags u8  described u8  description }* }*, for the preceding
@@ -71,11 +72,12 @@ const (
 	snapshotVersionLevel13 = 11 // adds the state of level 13
 	snapshotVersionLevel15 = 12 // adds the records of restores
 	snapshotVersionLevel18 = 13 // adds the settings that the cluster keeps
-	snapshotVersionLevel19 = 14 // adds the password, and the rules of level 19 for those settings
+	snapshotVersionLevel19 = 14 // adds the password, the rules of level 19 for those settings, and the pops
 
 	fieldState     = "redoubt-state"
 	fieldCreated   = "redoubt-born"
 	fieldDeparted  = "redoubt-departed"
+	fieldPops      = "redoubt-pops"
 	fieldScripts   = "redoubt-scripts"
 	fieldEvaluated = "redoubt-evaluated"
 	fieldFunctions = "redoubt-functions"
@@ -128,6 +130,7 @@ type machineSnapshot struct {
 	lastBlockedID uint64 // id of the last call that blocked
 	blocked       tree.Map[uint64, *engine.BlockedCall]
 	links         links.Snapshot
+	pops          [][]byte // the ledger, encoded in parts that each fill a field
 	records       *restoreonce.Table
 	// scripts is the script cache in load order, without the evictable scripts, which backups leave out.
 	scripts, evictable []*script.CachedScript
@@ -153,7 +156,6 @@ func (m *machine) Snapshot() *machineSnapshot {
 }
 
 func (m *machine) snapshotLocked() *machineSnapshot {
-	m.core.Pops.SeeAll() // The snapshot may be for a backup or an export.
 	m.core.Gen = store.NextGeneration(m.core.Gen)
 	m.core.Propagation.Reselect()
 	s := &machineSnapshot{
@@ -176,6 +178,7 @@ func (m *machine) snapshotLocked() *machineSnapshot {
 	}
 	s.meta.Mail = m.core.Mail.Clone()
 	s.links = links.Save(&m.core.Data)
+	s.pops = encodePops(m.core.Pops)
 	s.records = restoreonce.Save(&m.core.Data)
 	s.evictable = m.scripts.Evictable()
 	if m.core.ScriptTime >= m.core.Now*1000 {
@@ -264,7 +267,7 @@ func (s *machineSnapshot) WriteTo(dst io.Writer) (int64, error) {
 	if head.Settings != nil {
 		head.Version = snapshotVersionLevel18
 	}
-	if head.Settings != nil && head.Settings.Always {
+	if head.Settings != nil && head.Settings.Always || len(s.pops) > 0 {
 		head.Version = snapshotVersionLevel19
 	}
 	meta, err := json.Marshal(head)
@@ -279,6 +282,7 @@ func (s *machineSnapshot) WriteTo(dst io.Writer) (int64, error) {
 	s.feeds.Write(w)
 	snapfile.WriteBlocked(w, s.lastBlockedID, s.blocked)
 	s.links.Write(w)
+	writePops(w, s.pops)
 	s.records.Write(w)
 	s.writeCode(w)
 	ft.WriteCatalog(w, s.indexes)

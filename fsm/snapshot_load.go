@@ -18,6 +18,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/internal/entries/staging"
 	"github.com/redoubtdb/redoubt/fsm/internal/feed"
 	indexes "github.com/redoubtdb/redoubt/fsm/internal/search/catalog"
+	"github.com/redoubtdb/redoubt/fsm/internal/structures/popledger"
 	"github.com/redoubtdb/redoubt/fsm/rdb"
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/fsm/store"
@@ -213,6 +214,11 @@ func (l *loader) loadField(name string, val []byte) error {
 		return snapfile.LoadBlocked(&l.s.Data, val)
 	case links.Field:
 		return links.Load(&l.s.Data, val)
+	case fieldPops:
+		l.s.Pops = cmp.Or(l.s.Pops, new(popledger.Ledger))
+		if !l.s.Pops.Load(val) {
+			return snapfile.Corrupt("the ledger of pops is malformed")
+		}
 	case restoreonce.Field:
 		return restoreonce.Load(&l.s.Data, val)
 	case fieldScripts:

@@ -10,6 +10,7 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/contract/changefeed"
 	"github.com/redoubtdb/redoubt/internal/base/contract/link"
 	"github.com/redoubtdb/redoubt/internal/base/contract/pipelined"
+	"github.com/redoubtdb/redoubt/internal/base/contract/receipt"
 	"github.com/redoubtdb/redoubt/internal/base/measure/loading"
 	"github.com/redoubtdb/redoubt/internal/base/measure/writetime"
 	"github.com/redoubtdb/redoubt/internal/middle/leadership"
@@ -30,9 +31,11 @@ type Backend interface {
 	Propose(p ...*command.Proposal)
 	// Unblock asks for a blocked proposal to stop waiting. The caller must still wait for it to finish.
 	Unblock(p *command.Proposal, how command.UnblockReason)
-	// PutBack reverses the last pop of the client whose replies go to r with call, unless another client can have seen
-	// the pop.
-	PutBack(r command.Reply, db int, call [][]byte) command.Outcome
+	// PutBack has the elements of pops put back, which must have reached no client. It never blocks. The result gets nil
+	// once the log has decided on them, or an error if the node gives up.
+	PutBack(pops ...receipt.Receipt) <-chan error
+	// SettledPops is that of fsm.Machine.
+	SettledPops(from link.Step) (pops []receipt.Receipt, ran, lost int)
 	// Relay sends a proposal to the leader and waits until this node has applied it. The proposal finishes as with
 	// Propose, but nothing is written to its Reply. ctx limits only the retries.
 	Relay(ctx context.Context, p *command.Proposal)

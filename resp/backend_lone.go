@@ -93,9 +93,8 @@ func (*Lone) Restoring() RestoreInfo               { return RestoreInfo{} }
 func (*Lone) RestoredAt(uint64) uint64             { return 0 }
 func (*Lone) CheckRestoreMemory(int64, bool) error { return nil }
 
-func (*Lone) LoadingProgress() (loading.Progress, bool)            { return loading.Progress{}, false }
-func (*Lone) PutBack(command.Reply, int, [][]byte) command.Outcome { return command.Refused }
-func (*Lone) FeedStream(string) string                             { return "" }
+func (*Lone) LoadingProgress() (loading.Progress, bool) { return loading.Progress{}, false }
+func (*Lone) FeedStream(string) string                  { return "" }
 func (*Lone) FeedDenial(*acl.Permissions, *command.Call) acl.Denial {
 	return acl.Denial{Reason: acl.Allowed}
 }

@@ -400,9 +400,10 @@ func (l *eventLoop) replyLoop() {
 }
 
 func (l *eventLoop) answerWrites(c *conn) {
-	if len(c.prop.Reads.Postponed) > 0 {
+	if len(c.prop.Reads.Postponed) > 0 || c.mayHaveLeftPops() {
 		l.offload(c, func() bool {
 			c.endFlight()
+			c.rescuePops()
 			return c.flushAndSend()
 		})
 		return

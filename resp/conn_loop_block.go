@@ -163,7 +163,7 @@ func (w *loopWait) offload() {
 func (l *eventLoop) answerWait(w *loopWait) {
 	c := w.conn
 	c.endBlocked()
-	if c.prop.Outcome != command.Applied || c.interrupted(w.blockedWrite) || c.Shared.HungUp.Load() {
+	if c.prop.Outcome != command.Applied || c.interrupted(w.blockedWrite) || c.mayHaveLeftPops() || c.Shared.HungUp.Load() {
 		c.prop.Done <- struct{}{}
 		w.offload()
 		return

@@ -59,10 +59,15 @@ func (c *conn) sendPushes() bool {
 func (c *conn) sendFrom(w *wire.Writer) bool {
 	n := w.Len()
 	defer w.Reset()
+	c.putBack(w.TakeWithheldPops())
 	if c.sock.SendFailed {
+		c.putBack(w.TakePops())
 		return false
 	}
 	sent, err := c.sock.WriteNow(w)
+	if err != nil && sent == 0 && !c.Secure { // TLS may have sent whole records before the error.
+		c.putBack(w.TakePops())
+	}
 	delivered := err == nil && (sent == n || c.queueReplies(w, sent))
 	c.sock.SendFailed = !delivered
 	return delivered

@@ -1,7 +1,6 @@
 package resp
 
 import (
-	"bytes"
 	"cmp"
 	"slices"
 	"time"
@@ -23,6 +22,8 @@ type blockedWrite struct {
 	millis int64 // the timeout, or 0
 	mark   int   // offset of the reply in the Writer
 	began  time.Time
+	// foundEmpty is set once the call has waited in the log. Only then may it get the reply of a timeout.
+	foundEmpty bool
 }
 
 // blockWrite executes a blocking write. It gets a proposal to itself, because later replies have to wait for it. The
@@ -68,10 +69,11 @@ func (c *conn) awaitBlockedWrite(b blockedWrite) {
 		c.srv.hangups.Poll()
 		c.endBlocked()
 		if !ended {
-			c.detachProposal(b)
+			c.detachProposal()
 			return
 		}
 		c.w.Replied = nil
+		b.foundEmpty = b.foundEmpty || c.prop.Waiter != 0
 		if c.Standalone() && (c.prop.Outcome == command.Unknown || outage.Passing(c.prop)) {
 			c.endInOutage(b)
 			return
@@ -126,8 +128,13 @@ func (c *conn) mayWaitHere(b blockedWrite) bool {
 
 // endUnserved answers a blocking write that has consumed nothing, and is no longer in the log.
 func (c *conn) endUnserved(b blockedWrite, how command.UnblockReason) {
-	if !c.Shared.Disconnected() {
+	switch {
+	case c.Shared.Disconnected():
+	case b.foundEmpty || how == command.UnblockError:
 		c.replyUnserved(how, b.millis)
+	default: // Nil would say that the keys are empty, which nobody has seen.
+		c.Quit = true
+		c.replyUnserved(0, 0)
 	}
 	c.complete(c.batch.Items(), time.Now(), b.mark)
 }
@@ -154,9 +161,14 @@ func (c *conn) replyUnserved(how command.UnblockReason, millis int64) {
 func (c *conn) endBlockedWrite(b blockedWrite) {
 	applied, waited := c.prop.Outcome == command.Applied, c.prop.Waiter != 0
 	c.completeBlockedWrite()
-	if applied && c.Shared.HungUp.Load() {
-		c.rescuePop(b, waited)
+	if applied && waited && c.Shared.HungUp.Load() {
+		c.Quit = true // As in Redis, what was sent behind a wait is not executed, and the wait gets no reply.
+		if pops := c.w.TakePops(); len(pops) > 0 {
+			c.w.Truncate(b.mark)
+			c.awaitPutBack(pops)
+		}
 	}
+	c.rescuePops()
 }
 
 // completeBlockedWrite records a blocking write whose proposal has finished. As in Redis, the statistics leave out the
@@ -170,20 +182,13 @@ func (c *conn) completeBlockedWrite() {
 
 // detachProposal ends the connection while its proposal is in flight. The backend keeps the proposal and its Writer, so
 // the connection gets new ones.
-func (c *conn) detachProposal(b blockedWrite) {
+func (c *conn) detachProposal() {
 	c.Quit = true
-	s, db, prop, w := c.srv, c.DB, c.prop, c.w
-	args := slices.Clone(b.args)
-	for i := range args { // They point into the read buffer.
-		args[i] = bytes.Clone(args[i])
-	}
+	backend, prop, w := c.srv.backend, c.prop, c.w
 	go func() { // Every proposal finishes, so this goroutine does too.
 		<-prop.Done
-		if prop.Outcome != command.Applied {
-			return
-		}
-		if call := undoCommand(b.spec.Name, args, w.Bytes()); call != nil {
-			s.hangups.PutBack(s.log, w, db, call)
+		if prop.Outcome == command.Applied && w.HoldsPops() {
+			backend.PutBack(w.TakePops()...)
 		}
 	}()
 	c.w = wire.NewWriter()

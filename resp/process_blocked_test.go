@@ -123,15 +123,12 @@ type hookedBackend struct {
 	meanwhile atomic.Pointer[func(*command.Proposal) (handled bool)]
 	// unblocking runs before the wait of a client that has left is ended.
 	unblocking atomic.Pointer[func()]
-	putBacks   chan string
-	outcome    atomic.Uint32 // of put-backs
 	// The watcher and the connection both unblock a client. unblockMu keeps one from overtaking the other's hook.
 	unblockMu sync.Mutex
 }
 
 func startHooked(t *testing.T) (*resptest.Server, *hookedBackend, *testenv.Output) {
-	b, log := &hookedBackend{putBacks: make(chan string, 1)}, &testenv.Output{}
-	b.outcome.Store(uint32(command.Applied))
+	b, log := &hookedBackend{}, &testenv.Output{}
 	return resptest.StartWith(t, func(o *resp.Options) {
 		b.Backend = o.Backend.(*resptest.Backend)
 		o.Backend, o.Logger = b, slog.New(slog.NewTextHandler(log, nil))
@@ -139,7 +136,7 @@ func startHooked(t *testing.T) (*resptest.Server, *hookedBackend, *testenv.Outpu
 }
 
 func (b *hookedBackend) Propose(ps ...*command.Proposal) {
-	if ps[0].MayBlock {
+	if ps[0].MayBlock || bytes.Contains(ps[0].Body, []byte("POP")) {
 		if f := b.meanwhile.Swap(nil); f != nil && (*f)(ps[0]) {
 			return
 		}
@@ -154,21 +151,6 @@ func (b *hookedBackend) Unblock(p *command.Proposal, how command.UnblockReason) 
 		(*f)()
 	}
 	b.Backend.Unblock(p, how)
-}
-
-func (b *hookedBackend) PutBack(_ command.Reply, _ int, call [][]byte) command.Outcome {
-	b.putBacks <- string(bytes.Join(call, []byte(" ")))
-	return command.Outcome(b.outcome.Load())
-}
-
-// takePutBack returns the put-back that was asked for, or "".
-func (b *hookedBackend) takePutBack() string {
-	select {
-	case call := <-b.putBacks:
-		return call
-	default:
-		return ""
-	}
 }
 
 const poppedA = "*2\r\n$1\r\nq\r\n$1\r\na\r\n"
@@ -197,7 +179,7 @@ func testPutBackOfImmediatePop(t *testing.T) {
 			return false
 		}))
 		write(t, worker, respclient.AppendCommand(nil, "BLPOP", "q", "0"))
-		want := "LPUSH q a"
+		want := "a"
 		if half {
 			said := make([]byte, len(poppedA))
 			if _, err := io.ReadFull(worker, said); string(said) != poppedA {
@@ -207,13 +189,41 @@ func testPutBackOfImmediatePop(t *testing.T) {
 			want = ""
 		}
 		awaitClients(t, c, 1)
-		if got := b.takePutBack(); got != want {
-			t.Errorf("half-closed %v: the put-back is %q, want %q", half, got, want)
+		if got := text(t, c, "LPOP", "q"); got != want {
+			t.Errorf("half-closed %v: the list has %q, want %q", half, got, want)
 		}
 	}
 }
 
-// A waiting client that is served while it hangs up is sent the element only if that is certainly not put back.
+// The client closes while its pipeline is being committed.
+func TestPutBackOfPlainPops(t *testing.T) {
+	if _, err := netpoll.New(); err != nil {
+		t.Skip("this platform cannot tell a closed connection from a half-closed one")
+	}
+	s, b, _ := startHooked(t)
+	c, inFlight := s.Dial(t), make(chan *command.Proposal)
+	for pipeline, want := range map[string]string{
+		"LPOP q\r\nINCR n\r\nRPOP q 2\r\n": "4",
+		"MULTI\r\nLPOP q\r\nEXEC\r\n":      "3",
+		"CLIENT REPLY OFF\r\nLPOP q\r\n":   "3",
+	} {
+		text(t, c, "DEL", "q")
+		text(t, c, "RPUSH", "q", "a", "b", "c", "d")
+		worker := dialEitherWay(t, s)
+		b.meanwhile.Store(new(func(p *command.Proposal) bool { inFlight <- p; return true }))
+		write(t, worker, pipeline)
+		pops := <-inFlight
+		_ = worker.Close()
+		text(t, c, "PING") // The event loop has seen the hang-up, which came first.
+		b.Backend.Propose(pops)
+		awaitClients(t, c, 1)
+		if got := text(t, c, "LLEN", "q"); got != want {
+			t.Errorf("%q leaves %s elements, want %s", pipeline, got, want)
+		}
+	}
+}
+
+// A waiting client that is served while it hangs up is sent the element only if that is not put back.
 //
 //test:portable
 func TestPutBackOfServedWait(t *testing.T) {
@@ -221,18 +231,12 @@ func TestPutBackOfServedWait(t *testing.T) {
 }
 
 func testPutBackOfServedWait(t *testing.T) {
-	s, b, log := startHooked(t)
-	for _, tc := range []struct {
-		wait          string
-		outcome       command.Outcome
-		putBack, said string
-	}{
-		{"BLPOP q 0", command.Applied, "LPUSH q a", ""},
-		{"BLPOP q 0", command.Unknown, "LPUSH q a", ""},
-		{"BLPOP q 0", command.Refused, "LPUSH q a", poppedA},
-		{"BLMOVE q busy LEFT LEFT 0", command.Applied, "", "$1\r\na\r\n"},
+	s, b, _ := startHooked(t)
+	c := s.Dial(t)
+	for _, tc := range []struct{ wait, left, said string }{
+		{"BLPOP q 0", "a", ""},
+		{"BLMOVE q busy LEFT LEFT 0", "", "$1\r\na\r\n"},
 	} {
-		b.outcome.Store(uint32(tc.outcome))
 		b.unblocking.Store(new(func() {
 			push := command.NewProposal(command.Discard)
 			push.AddCall(0, bytes.Fields([]byte("RPUSH q a")))
@@ -243,11 +247,10 @@ func testPutBackOfServedWait(t *testing.T) {
 		testenv.Eventually(t, "the worker is blocked", func() bool { return b.Blocked() == 1 })
 		_ = worker.CloseWrite()
 		said, err := io.ReadAll(worker)
-		if putBack := b.takePutBack(); string(said) != tc.said || putBack != tc.putBack {
-			t.Errorf("%+v: the client was told %q, %v, and the put-back is %q", tc, said, err, putBack)
+		if left := text(t, c, "LPOP", "q"); string(said) != tc.said || left != tc.left {
+			t.Errorf("%+v: the client was told %q, %v, and the list has %q", tc, said, err, left)
 		}
 	}
-	testenv.Contains(t, log.String(), "may not have been put back")
 }
 
 // A push must not serve a client that has hung up while its call was still on the way into the log.
@@ -304,6 +307,7 @@ func testWaitOutlastsNewTerm(t *testing.T) {
 	newTerm := func(follows bool) {
 		b.meanwhile.Store(new(func(p *command.Proposal) bool {
 			b.Follow(follows)
+			p.Waiter = 1
 			engine.RejectCall(p.Reply, "UNBLOCKED force unblock from blocking operation, instance state changed (master -> replica?)")
 			p.Finish(command.Applied, 1, nil)
 			return true

@@ -82,6 +82,7 @@ func (c *conn) awaitFlight(step batch.Step) {
 		<-c.prop.Done
 	}
 	c.endFlight()
+	c.rescuePops()
 }
 
 func (c *conn) beginFlight(items int, start time.Time) {

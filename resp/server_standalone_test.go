@@ -116,7 +116,7 @@ func testPipelinesInAnOutage(t *testing.T) {
 		{"INCR n; CLIENT SETNAME x; INCR refused; CLIENT SETNAME y; INCR n", "1 OK CLUSTERDOWN OK CLUSTERDOWN", "1"},
 		{"INCR unknown; CLIENT SETNAME x; INCR n; MULTI; INCR n; EXEC", "UNKNOWN OK CLUSTERDOWN OK QUEUED CLUSTERDOWN", ""},
 		{"MULTI; INCR unknown; EXEC", "OK QUEUED UNKNOWN", ""},
-		{"BLPOP refused 0.01; INCR n", "nil 1", "1"},
+		{"BLPOP refused 0.01; INCR n", "closed", ""}, // Nobody has found the list empty.
 		{"BLPOP unknown 0; INCR n", "closed", ""},
 	} {
 		_, dial := startStandalone(t, func(b resp.Backend) resp.Backend { return fickleBackend{b} })

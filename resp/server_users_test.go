@@ -235,6 +235,12 @@ func TestFaultyUserLineRepeatsNoPassword(t *testing.T) {
 	}
 }
 
+func TestPasswordThatRunsIntoTheNameIsNotRepeated(t *testing.T) {
+	if _, err := auth.ConfiguredUsers(configOf(t, "user app>hunter2 wrong"), resptest.Table()); err == nil || strings.Contains(err.Error(), "hunter") {
+		t.Error(err)
+	}
+}
+
 func TestConfiguredUsersAreRefused(t *testing.T) {
 	for lines, want := range map[string]string{
 		"user a\nuser a":               "declared twice",

@@ -73,13 +73,15 @@ func (w *Pending) Unblock(how command.UnblockReason) {
 	}
 }
 
-// PutBack asks the node to reverse the completed blocking pop with a command, as if its client had left.
-func (w *Pending) PutBack(words ...string) command.Outcome {
-	outcome := w.proc.node.PutBack(w.reply, 0, args(words))
-	if w.proc.killed() {
-		return command.Unknown
+// PutBack has the completed pops put back, as if their client had left, and reports whether the log has decided on that
+// within limit.
+func (w *Pending) PutBack(limit time.Duration) bool {
+	select {
+	case err := <-w.proc.node.PutBack(w.reply.pops...):
+		return err == nil && !w.proc.killed()
+	case <-time.After(limit):
+		return false
 	}
-	return outcome
 }
 
 // Proposal returns the write's proposal and its node, which is nil if the member was down.
@@ -167,7 +169,7 @@ func (m *Member) ReadCall(how Consistency, call command.Call) ([]string, error) 
 	if p == nil {
 		return nil, ErrDown
 	}
-	for start := time.Now(); ; {
+	for {
 		if err := p.confirm(how); err != nil {
 			return nil, err
 		}
@@ -183,9 +185,7 @@ func (m *Member) ReadCall(how Consistency, call command.Call) ([]string, error) 
 		if ok {
 			return r.Values, nil
 		}
-		if !o.LeaderClock && time.Since(start) < readTimeout { // A put-back is being decided.
-			time.Sleep(time.Millisecond)
-		} else if err := p.node.AdvanceTime(); err != nil {
+		if err := p.node.AdvanceTime(); err != nil {
 			return nil, err
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"strconv"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/base/contract/receipt"
 )
 
 // Reply collects replies as strings: "+OK", "-ERR ...", ":1", "$value", "_" (null), "*2" before its elements. It
@@ -11,9 +12,16 @@ import (
 type Reply struct {
 	Values []string
 	began  int // len(Values) at the last BeginCall
+	pops   []receipt.Receipt
 }
 
 var _ command.Reply = (*Reply)(nil)
+
+// NextReceipt implements receipt.Taker.
+func (r *Reply) NextReceipt() *receipt.Receipt {
+	r.pops = append(r.pops, receipt.Receipt{})
+	return &r.pops[len(r.pops)-1]
+}
 
 func (r *Reply) add(s string) { r.Values = append(r.Values, s) }
 

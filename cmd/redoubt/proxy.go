@@ -59,7 +59,7 @@ login too, only to ask for the leader, the members and the shards. Any user will
 
 On SIGTERM the proxy answers what it has received, and exits. To restart it without refusing a connection, use the
 socket activation of systemd, or --handover.`,
-		Example: `  redoubt proxy --nodes 10.0.0.1,10.0.0.2,10.0.0.3 --pipeline-order slot
+		Example: `  redoubt proxy --nodes 10.0.0.1,10.0.0.2,10.0.0.3
   redoubt proxy --nodes rediss://db.example.com --cacert ca.crt
   redoubt proxy --nodes db.example.com:6390 --listen /run/proxy.sock --http 127.0.0.1:9122`,
 		Args: func(cmd *cobra.Command, args []string) error {
@@ -113,7 +113,7 @@ func (p *proxyFlags) register(f *pflag.FlagSet) {
 	f.BoolVar(&p.LeaderConfirmsReads, "leader-confirms-reads", false, "leave it to the leader to confirm each read with its followers, "+
 		"which takes a second round trip (default: the proxy asks them meanwhile)")
 	f.StringVar(&p.PipelineOrder, "pipeline-order", "", "with shards, the `scope` in which commands keep their order: connection, "+
-		"or slot to send a pipeline to its shards side by side, which is much faster (default: connection)")
+		"or slot to send a pipeline to its shards side by side, which is much faster, but lets others see a later write before an earlier one (default: connection)")
 	f.BoolVar(&p.Split, "split-without-atomicity-or-order", false, "with shards, split MGET, MSET, DEL, UNLINK, EXISTS and TOUCH by slot, "+
 		"and send a pipeline to its shards side by side; only the commands of one slot keep their order")
 	accessFlags(&p.Dial, f)

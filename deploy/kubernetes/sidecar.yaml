@@ -37,8 +37,6 @@ spec:
             - --nodes=redoubt-nodes.$(NAMESPACE).svc.cluster.local:6390
             - --http=:9122
             - --max-memory-mb=128
-            # With shards, this keeps long pipelines fast, and only the commands of one slot keep their order.
-            - --pipeline-order=slot
           env:
             - {name: NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
             # The proxy logs in only to ask for the leader. Restart the pods after a change of the password.

@@ -48,7 +48,7 @@ func describeRule(rules []string, i int, err error) string {
 	if errors.Is(err, errUnknown) && strings.Trim(rules[i][1:], nameCharacters) == "" {
 		return "ACL SETUSER modifier '" + rules[i] + "'"
 	}
-	return fmt.Sprintf("rule %d after the name (not shown, since it may be a password)", i+1)
+	return fmt.Sprintf("rule %d after the name (not shown, since it may be a password, which needs a > in front)", i+1)
 }
 
 // WithDefinition returns a copy of u with the user that one line of an ACL file defines.

@@ -66,6 +66,8 @@ type BlockedClients interface {
 	OnRemoteBlocked(waiter, origin uint64)
 	// Reply returns the destination of a waiter's reply, or nil if its client is not on this node.
 	Reply(waiter uint64) command.Reply
+	// Orphaned reports whether this process has proposed a call whose client has since been given up.
+	Orphaned(waiter uint64) bool
 	// Served is called when the reply is written, or never will be.
 	Served(waiter uint64)
 }
@@ -75,6 +77,7 @@ type NoClients struct{}
 
 func (NoClients) OnRemoteBlocked(_, _ uint64) {}
 func (NoClients) Reply(uint64) command.Reply  { return nil }
+func (NoClients) Orphaned(uint64) bool        { return false }
 func (NoClients) Served(uint64)               {}
 
 // NewBlockedCalls returns an empty set of blocked calls.
@@ -228,6 +231,7 @@ func (m *State) retry(tx *Tx, e *BlockedCall, how attempt) {
 	if r == nil {
 		r = command.Discard
 	}
+	tx.ProposedHere = r == command.Discard && m.Clients.Orphaned(e.ID)
 	c := command.Call{Args: e.Args, DB: e.DB}
 	c.Spec = Table.Lookup(c.Args)
 	tx.SelectDB(e.DB)

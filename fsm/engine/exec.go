@@ -179,7 +179,6 @@ func (tx *Tx) Execute(c *command.Call, r command.Reply) {
 	}
 	tx.EndCall()
 	tx.PropagateCall(c)
-	tx.trackPops(c)
 }
 
 // CostBefore returns the steps to charge before a call runs. Its reply is charged separately.

@@ -3,7 +3,7 @@ package engine
 import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/contract/callnotes"
-	"github.com/redoubtdb/redoubt/internal/base/contract/link"
+	"github.com/redoubtdb/redoubt/internal/base/contract/receipt"
 )
 
 // Links follows the blocked calls that a proxy has numbered (docs/adr/0064). Package fsm/internal/entries/links
@@ -14,9 +14,9 @@ type Links interface {
 	EndRun(tx *Tx)
 	// Unblocked reports that a call waits no more, whether or not it has a reply.
 	Unblocked(waiter uint64, now int64)
-	// PutBackStep returns the step that a reversal of the running call must carry. It is zero unless the call is
-	// numbered.
-	PutBackStep() link.Step
+	// NotePop is told that the running call pops count elements. If the call is numbered, NotePop keeps that with its
+	// reply, and returns the header with the call's place in its link.
+	NotePop(h receipt.Header, db int, key []byte, count int) receipt.Header
 }
 
 // runAgain executes a blocked call once more.

@@ -78,6 +78,5 @@ func (m *State) CopyForRead(dbs []*store.Keyspace) *State {
 	if m.Feeds != nil {
 		c.Feeds = m.Feeds.Copy()
 	}
-	m.Pops.copyTo(&c.Pops)
 	return c
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/internal/memory/defrag"
 	"github.com/redoubtdb/redoubt/fsm/internal/search/catalog"
+	"github.com/redoubtdb/redoubt/fsm/internal/structures/popledger"
 	"github.com/redoubtdb/redoubt/fsm/rdb"
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/fsm/store"
@@ -42,6 +43,8 @@ type Data struct {
 	Feeds Feeds
 	// Links is nil until a proxy opens a link.
 	Links Links
+	// Pops is nil until the first pop that could go back.
+	Pops *popledger.Ledger
 	// RestoreRecords is nil until a restore opens one.
 	RestoreRecords RestoreRecords
 }
@@ -66,7 +69,7 @@ type State struct {
 	// Clients receives the replies of blocked calls.
 	Clients      BlockedClients
 	BlockedReads BlockedReads
-	Pops         Pops
+	Orphans      Orphans
 	// Eviction is never nil. It and LastPanic need no lock.
 	Eviction atomic.Pointer[Eviction]
 	// LastPanic describes the last executor that panicked, in an entry or a View.

@@ -45,6 +45,8 @@ type Tx struct {
 	// HasClient is set if a client of this node waits for the reply. CountsHits is set if lookups count as hits and
 	// misses. NoEvents suppresses keymiss events.
 	HasClient, CountsHits, NoEvents bool
+	// ProposedHere is set if this process has proposed the current call, whether or not its client still waits.
+	ProposedHere bool
 	// ReplyTo identifies the current call's client in tracking events. It is nil outside a call.
 	ReplyTo    command.Reply
 	OnRead     func(c *command.Call)
@@ -152,6 +154,7 @@ func (tx *Tx) IsExpired(at int64) bool {
 
 // Expire removes an item that has expired in log time.
 func (tx *Tx) Expire(hash uint64, it *store.Item) {
+	tx.ForgetPops(hash)
 	tx.feedChange(it.Key(), ChangeExpire)
 	tx.signalModifiedKeyBy(nil, it.Key())
 	tx.beforeDrop(hash, it)
@@ -174,6 +177,7 @@ func (tx *Tx) propagateExpired(it *store.Item) {
 // Set stores a value and a deadline (0 for none) under key, replacing any old value, and reports whether the key is
 // new. A deadline in the past leaves the key absent.
 func (tx *Tx) Set(key []byte, v store.Value, expireAt int64) (created bool) {
+	tx.ForgetPops(tx.HashOf(key))
 	overwrite := tx.Overwriting(key, v.Kind())
 	created = tx.set(key, v, expireAt)
 	overwrite.Notify(tx, key)
@@ -196,6 +200,7 @@ func (tx *Tx) set(key []byte, v store.Value, expireAt int64) (created bool) {
 	it, old := tx.Keyspace.PutNew(hash, store.UnsafeString(key), v, expireAt, tx.State.Gen)
 	expired := old != nil && old.Expired(tx.Now)
 	if expired {
+		tx.ForgetPops(hash)
 		tx.propagateExpired(old)
 	}
 	if created = old == nil || expired; !created {
@@ -212,6 +217,7 @@ func (tx *Tx) set(key []byte, v store.Value, expireAt int64) (created bool) {
 
 // Replace stores a value and emits the "new" event even if the key existed. The caller notifies of an Overwrite.
 func (tx *Tx) Replace(key []byte, v store.Value, expireAt int64) {
+	tx.ForgetPops(tx.HashOf(key))
 	if !tx.set(key, v, expireAt) {
 		tx.Event(command.EventNew, "new", key)
 	}
@@ -293,10 +299,15 @@ func (tx *Tx) setKeepTTL(hash uint64, it *store.Item, v store.Value) {
 
 // Delete removes an existing key without a keyspace event.
 func (tx *Tx) Delete(it *store.Item) {
+	hash := tx.HashOf(store.UnsafeBytes(it.Key()))
+	tx.ForgetPops(hash)
+	tx.remove(hash, it)
+}
+
+func (tx *Tx) remove(hash uint64, it *store.Item) {
 	tx.feedChange(it.Key(), ChangeDelete)
 	tx.State.Seq++
 	tx.signalModifiedKey(it.Key())
-	hash := tx.HashOf(store.UnsafeBytes(it.Key()))
 	tx.beforeDrop(hash, it)
 	tx.Keyspace.Remove(hash, it.Key(), tx.State.Gen)
 }
@@ -336,6 +347,7 @@ func (tx *Tx) Flush(db int) {
 	if db == 0 {
 		tx.dropIndexes()
 	}
+	tx.State.ForgetPopsIn(db)
 	n := tx.State.DBs[db].VisibleKeys()
 	if n == 0 {
 		return

@@ -74,12 +74,15 @@ func (tx *Tx) Store(key []byte, it *store.Item, c store.Collection) bool {
 	}
 	switch {
 	case stays && it == nil:
-		tx.Set(key, store.Value{Obj: c}, 0)
+		tx.set(key, store.Value{Obj: c}, 0) // Unlike Set, this replaces nothing, so earlier pops may still go back.
 	case stays:
 		// The lookup has cached the hash of key. The item's own copy of the key would be hashed again.
 		tx.setKeepTTL(tx.HashOf(key), it, store.Value{Obj: c})
 	case it != nil:
-		tx.Delete(it)
+		if pops := tx.State.Pops; pops.Any() && it.ExpireAt() != 0 {
+			pops.NoteEmptied(tx.PopKey(key), it.ExpireAt(), tx.Now)
+		}
+		tx.remove(tx.HashOf(store.UnsafeBytes(it.Key())), it)
 	}
 	return stays
 }
@@ -101,7 +104,6 @@ func (tx *Tx) storePacked(key []byte, was *store.Item, c store.Collection) {
 
 // StoreAfterRemove saves a collection that has lost elements and emits event, followed by "del" if it became empty.
 func (tx *Tx) StoreAfterRemove(key []byte, it *store.Item, c store.Collection, class command.EventClass, event string) {
-	tx.State.Pops.removed = removal{key, it.ExpireAt(), true}
 	exists := tx.Store(key, it, c)
 	tx.Event(class, event, key)
 	if !exists {

@@ -49,9 +49,6 @@ func (m *State) WatchState(db int, key []byte, now int64) (version, createdSeq u
 			createdSeq = m.Departures.Get(slot)
 		}
 	}
-	if pop := m.Pops.at(key); pop != nil {
-		pop.seen.Store(true)
-	}
 	hash := m.Hash.Sum(key)
 	if it := m.DBs[db].Get(hash, key); it != nil && !it.Expired(now) {
 		return m.VersionOf(it), createdSeq + uint64(it.FieldsDue(now))

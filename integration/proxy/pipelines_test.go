@@ -54,7 +54,12 @@ func TestSlowPipelinesAreNamedInTime(t *testing.T) {
 	added := testcluster.Start(t, smallShard)
 	only.Await("add-shard warns", func() bool {
 		plan := operate(t, testcluster.Binary(t), "cluster", "add-shard", added.Nodes[0].RespAddr, "--dry-run", "--addr", only.Nodes[0].RespAddr)
-		return strings.Contains(plan, "--pipeline-order slot")
+		return strings.Contains(plan, "get long pipelines")
+	})
+	only.StartProxy("--pipeline-order", "slot")
+	only.Await("add-shard names the proxy that gives up the order", func() bool {
+		plan := operate(t, testcluster.Binary(t), "cluster", "add-shard", added.Nodes[0].RespAddr, "--dry-run", "--addr", only.Nodes[0].RespAddr)
+		return strings.Contains(plan, "have --pipeline-order slot")
 	})
 }
 

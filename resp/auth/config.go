@@ -36,7 +36,8 @@ func ConfiguredUsers(cfg *config.Config, table *command.Table) (*acl.Users, erro
 			}
 		}
 		if err != nil {
-			errs = append(errs, &config.FileError{File: l.File, Line: l.Line, Text: "user '" + name + "': " + err.Error(), Err: config.ErrInvalidValue})
+			shown, _, _ := strings.Cut(name, ">") // A password may have run into the name.
+			errs = append(errs, &config.FileError{File: l.File, Line: l.Line, Text: "user '" + shown + "': " + err.Error(), Err: config.ErrInvalidValue})
 		}
 	}
 	if err := config.JoinErrors(errs...); err != nil {

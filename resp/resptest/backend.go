@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -17,6 +18,7 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/contract/keptsettings"
 	"github.com/redoubtdb/redoubt/internal/base/contract/link"
 	"github.com/redoubtdb/redoubt/internal/base/contract/pipelined"
+	"github.com/redoubtdb/redoubt/internal/base/contract/receipt"
 	"github.com/redoubtdb/redoubt/internal/base/measure/loading"
 	"github.com/redoubtdb/redoubt/internal/base/redisversion"
 	"github.com/redoubtdb/redoubt/resp"
@@ -89,6 +91,7 @@ func (b *Backend) apply(kind fsm.EntryKind, body []byte, targets []fsm.Target) (
 type waiting struct{ b *Backend }
 
 func (w waiting) OnRemoteBlocked(_, _ uint64) {}
+func (w waiting) Orphaned(uint64) bool        { return false }
 
 func (w waiting) Reply(id uint64) command.Reply {
 	if p := w.b.parked[id]; p != nil {
@@ -163,6 +166,22 @@ func (b *Backend) Unblock(p *command.Proposal, how command.UnblockReason) {
 	b.mu.Unlock()
 	// This does nothing if it was served meanwhile.
 	_, _ = b.apply(fsm.EntryUnblock, fsm.AppendUnblock(nil, waiter, how), nil)
+}
+
+// PutBack applies the put-backs before it returns.
+func (b *Backend) PutBack(pops ...receipt.Receipt) <-chan error {
+	var body []byte
+	for _, pop := range slices.Backward(pops) {
+		body = command.AppendCall(body, pop.DB, pop.Call())
+	}
+	done := make(chan error, 1)
+	_, err := b.apply(fsm.EntryCalls, body, nil)
+	done <- err
+	return done
+}
+
+func (b *Backend) SettledPops(from link.Step) (pops []receipt.Receipt, ran, lost int) {
+	return b.machine.SettledPops(from)
 }
 
 // Relay applies what another node would put into the log.

@@ -43,6 +43,7 @@ type Writer struct {
 	called  []ScriptCall
 	denials []acl.Denial
 	notes   callnotes.Notes
+	pops    pops
 	spare   []byte // scratch space of FillDeferred
 	// Receivers returns the reply to PUBLISH. If it is nil, the reply is 0.
 	Receivers func() int
@@ -137,6 +138,7 @@ func (w *Writer) Detach() { w.buf = nil }
 func (w *Writer) Truncate(n int) {
 	w.copyShared()
 	w.buf = w.buf[:n]
+	w.pops.forgetFrom(n)
 	i := len(w.marks)
 	for i > 0 && w.marks[i-1] >= n {
 		i--
@@ -167,6 +169,7 @@ func (w *Writer) Reset() {
 	}
 	w.buf, w.marks, w.errs, w.ends = w.buf[:0], w.marks[:0], w.errs[:0], w.ends[:0]
 	w.from, w.shared = 0, sharedString{}
+	w.pops.forgetFrom(0)
 	w.share.set(0)
 	w.Stopwatch.Reset()
 }
@@ -196,6 +199,7 @@ func (w *Writer) EndCall() {
 func (w *Writer) Retract() {
 	w.copyShared()
 	w.buf, w.marks, w.errs = w.buf[:w.began.bytes], w.marks[:w.began.marks], w.errs[:w.began.errs]
+	w.pops.withholdFrom(w.began.bytes)
 	w.followSwitches()
 }
 

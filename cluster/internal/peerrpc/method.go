@@ -16,11 +16,10 @@ const (
 	MethodDigest    = 14 // the consistency check: JSON digest -> nothing
 	MethodAudience  = 22 // whether a member listens to messages: nothing -> its term u64, or 0 if it does
 	MethodAsk       = 21 // a script's questions for the leader: see cluster.Config.AnswerScript
-	MethodPutBack   = 24 // for the leader: JSON fsm.PutBack -> JSON command.Outcome
-	MethodPopUnseen = 25 // from the leader: JSON putback.Question -> JSON true or false
-	MethodParked    = 43 // an operation on a parked entry: JSON parkedRequest -> JSON parkedResponse
-	MethodProgress  = 20 // what members remember of each other: JSON rollback.Report -> the same
-	MethodArchive   = 50 // from the leader: JSON upload.Status -> the id of the last run whose sign was found
+	// 24 and 25 must stay unanswered. Release 1.2.0 would take an answer for consent to its own kind of put-back.
+	MethodParked   = 43 // an operation on a parked entry: JSON parkedRequest -> JSON parkedResponse
+	MethodProgress = 20 // what members remember of each other: JSON rollback.Report -> the same
+	MethodArchive  = 50 // from the leader: JSON upload.Status -> the id of the last run whose sign was found
 
 	MethodClusterStatus = 62 // for the leader: JSON true to include the dashboards, or false -> JSON ClusterStatus
 	MethodCeiling       = 63 // from the leader: nothing -> the bytes of data that the member has room for, u64

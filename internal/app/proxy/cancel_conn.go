@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/app/proxy/relay"
 	"github.com/redoubtdb/redoubt/internal/app/proxy/route"
 	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
@@ -72,30 +73,46 @@ func (cc *cancelConn) logIn(cancellation relay.Cancellation) error {
 	return err
 }
 
-func (cc *cancelConn) cancel(cancellations []relay.Cancellation) error {
-	args := []string{"REDOUBT", "LINK", "FENCE"}
+// outcome is what a node says of a cancelled batch: how many of its units have run, or -1, and how many of their replies
+// it lacks.
+type outcome struct{ ran, lost int }
+
+// cancel returns an outcome for each cancellation, or none if the node has release 1.2.0. That lacks RETURN, and has its
+// own way to put some elements back.
+func (cc *cancelConn) cancel(cancellations []relay.Cancellation) (outcomes []outcome, err error) {
+	returns, fences := []string{"REDOUBT", "LINK", "RETURN"}, []string{"REDOUBT", "LINK", "FENCE"}
 	for _, cancellation := range cancellations {
-		args = append(args, cancellation.Link, strconv.FormatUint(cancellation.Batch, 10))
+		batch := strconv.FormatUint(cancellation.Batch, 10)
+		returns = append(returns, cancellation.Link, batch, strconv.Itoa(cancellation.From))
+		fences = append(fences, cancellation.Link, batch)
 	}
-	return cc.exchange(respclient.AppendCommand(nil, args...))
+	reply, err := cc.ask(respclient.AppendCommand(nil, returns...))
+	if isReplyOf(err, command.ErrSyntax) {
+		return nil, cc.exchange(respclient.AppendCommand(nil, fences...))
+	}
+	for i := 0; i+1 < len(reply.Elems); i += 2 {
+		outcomes = append(outcomes, outcome{int(reply.Elems[i].Int), int(reply.Elems[i+1].Int)})
+	}
+	return outcomes, err
 }
 
 // exchange sends a command and waits for its reply. An error reply leaves the connection open.
-func (cc *cancelConn) exchange(command []byte) error {
+func (cc *cancelConn) exchange(request []byte) error {
+	_, err := cc.ask(request)
+	return err
+}
+
+func (cc *cancelConn) ask(request []byte) (reply respclient.Value, err error) {
 	if cc.conn == nil {
 		cc.open()
 	}
-	var reply respclient.Value
-	err := cc.conn.SendRaw(command)
-	if err == nil {
+	if err = cc.conn.SendRaw(request); err == nil {
 		reply, err = cc.conn.Receive()
 	}
 	if err != nil {
 		cc.close()
-		return err
+	} else if reply.IsError() {
+		err = respclient.ReplyError(reply.Str)
 	}
-	if reply.IsError() {
-		return respclient.ReplyError(reply.Str)
-	}
-	return nil
+	return reply, err
 }

@@ -56,8 +56,10 @@ func (cc *canceller) run() {
 	defer keepAlive.Stop()
 	for p := cc.proxy; cc.shard.watched.Err() == nil; {
 		if cancellations, done := p.shared.Cancellations.Next(&cc.shard.relay); len(cancellations) > 0 {
-			cc.insist(cancellations)
-			done()
+			if outcomes, ended := cc.insist(cancellations); ended {
+				cc.report(cancellations, outcomes)
+				done()
+			}
 			continue
 		}
 		select {
@@ -80,34 +82,49 @@ func (cc *canceller) overdue() bool {
 const cancelOverdue = "writes are refused, because one that was given up cannot be cancelled yet"
 
 // insist tries until the batches are cancelled, or never can be. Time alone proves nothing, because a link does not
-// expire while its pop waits.
-func (cc *canceller) insist(cancellations []relay.Cancellation) {
+// expire while its pop waits. ended is false if the proxy stops first.
+func (cc *canceller) insist(cancellations []relay.Cancellation) (_ []outcome, ended bool) {
 	p := cc.proxy
 	cc.busySince.Store(new(time.Now()))
 	defer cc.busySince.Store(nil)
 	for {
-		err := cc.try(cancellations)
+		outcomes, err := cc.try(cancellations)
 		reply, isReply := errors.AsType[respclient.ReplyError](err)
 		switch {
 		case err == nil:
 			p.counts.cancelled.Add(int64(len(cancellations)))
-			return
+			return outcomes, true
 		case isReply && relay.Lasting(string(reply)):
 			p.counts.uncancelled.Add(int64(len(cancellations)))
 			cc.warn("a node refuses to cancel writes that were given up, so they may still run; "+
 				"their password may have changed", err)
-			return
+			return nil, true
 		case cc.overdue():
 			cc.warn(cancelOverdue, err)
 		}
 		if !tick.Sleep(cc.shard.watched, cancelRetryPause) {
-			return
+			return nil, p.running.Err() == nil
+		}
+	}
+}
+
+// report passes on what has become of the batches. outcomes may lack any of them.
+func (cc *canceller) report(cancellations []relay.Cancellation, outcomes []outcome) {
+	for i, cancellation := range cancellations {
+		o := outcome{ran: -1}
+		if i < len(outcomes) {
+			o = outcomes[i]
+		}
+		cancellation.Ran(time.Now(), o.ran)
+		if cancellation.Pops && (o.ran < 0 || o.lost > 0) {
+			cc.warn("elements that were popped for a client that has left may not have been put back",
+				errors.New("the node does not have the replies"))
 		}
 	}
 }
 
 // try sends cancellations that have one login. A link exists only for its user, but any password of that user will do.
-func (cc *canceller) try(cancellations []relay.Cancellation) error {
+func (cc *canceller) try(cancellations []relay.Cancellation) ([]outcome, error) {
 	c := cc.conns[0]
 	if cancellations[0].Login == "" {
 		c = cc.conns[len(cc.conns)-1]
@@ -115,7 +132,7 @@ func (cc *canceller) try(cancellations []relay.Cancellation) error {
 	// RESET names no user, but is needed all the same, because it drops the login of a certificate.
 	if user := cancellations[0].User(); c.user != user || (user == "" && cancellations[0].Login != "") {
 		if err := cc.logIn(c, cancellations[0]); err != nil {
-			return err
+			return nil, err
 		}
 	}
 	return c.cancel(cancellations)

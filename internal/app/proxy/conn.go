@@ -35,6 +35,7 @@ type conn struct {
 	lastInput time.Time
 	timedOut  bool
 	trickle   trickle
+	probed    bool // see probeClient
 	// popEnded, unless it is nil, is told once that no element is on its way to the client. It has room for that.
 	popEnded chan<- struct{}
 }
@@ -43,6 +44,7 @@ func (c *conn) begin(cluster *route.Cluster, nc net.Conn, client relay.Client) {
 	c.addr = client.Addr
 	c.client = newSocket(c, nil, nc)
 	c.router = route.New(cluster, c, client)
+	c.router.TrackOutput()
 }
 
 // handle runs an event under the lock, and carries out what follows from it.
@@ -80,7 +82,9 @@ func (c *conn) received(from *socket, b []byte, end error) {
 }
 
 func (c *conn) flush() {
+	c.probeClient()
 	c.client.flush()
+	c.followPops()
 	for _, t := range c.transports {
 		t.flush()
 	}

@@ -63,6 +63,9 @@ func (c *conn) passInput(now time.Time) {
 // hangUp reports that the application sends no more.
 func (c *conn) hangUp(now time.Time) {
 	c.timedOut = now.Sub(c.lastInput) >= relay.HangUpCountsAfter
+	if c.timedOut {
+		c.router.ClientTimedOut(now)
+	}
 	if c.hasGivenUp() {
 		c.waiting.Reset()
 	}

@@ -9,6 +9,10 @@ import (
 // memoryStepBytes is the precision with which buffers are counted. Small ones do not touch the shared counter.
 const memoryStepBytes = 4 << 10
 
+// wholeReplyShare divides the memory of the proxy into the size of the largest reply that is passed on only when it is
+// complete.
+const wholeReplyShare = 8
+
 const errMemory = "OOM the command was not executed: it does not fit into the memory of the proxy (--max-memory-mb)"
 
 // account counts all that the client makes the proxy keep.

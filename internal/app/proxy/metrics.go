@@ -65,6 +65,8 @@ var Metrics = []Metric{
 		func(p *Proxy) int64 { return p.shared.Counters.Settled.Load() }),
 	counter("replies_recovered_total", "commands that had run when their node was lost, and were not repeated",
 		func(p *Proxy) int64 { return p.shared.Counters.Recovered.Load() }),
+	counter("writes_repeated_total", "writes that were not run, because they repeat one whose client has hung up",
+		func(p *Proxy) int64 { return p.shared.Counters.Repeated.Load() }),
 	counter("writes_unknown_total", "commands whose fate was not found out",
 		func(p *Proxy) int64 { return p.shared.Counters.Unknown.Load() }),
 	counter("writes_unprotected_total", "writes that were passed through, because the cluster could not protect them",

@@ -85,6 +85,7 @@ func Start(cfg Config) (*Proxy, error) {
 	p.lastPopHold <- time.Time{}
 	p.shared = &relay.Shared{
 		Table: cfg.Table, Timeout: cfg.Timeout, Log: cfg.Log, Order: cfg.order(),
+		WholeReplyBytesMax:   int(cfg.MemoryMax / wholeReplyShare),
 		DropCertificateLogin: cfg.Dial.Files.Cert != "" && cfg.ShareCert != ShareLogin,
 	}
 	p.cluster = &route.Cluster{Shared: p.shared}

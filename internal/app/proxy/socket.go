@@ -48,6 +48,7 @@ type socket struct {
 
 	out     bufpool.Chain
 	sending int   // is the size of what a goroutine is writing
+	dropped int   // counts the bytes of output that surely were never sent
 	stalled bool  // That write has taken stallTime.
 	broken  bool  // The peer reads no more.
 	watched bool  // checkDelivery is due.
@@ -210,6 +211,9 @@ func (s *socket) flush() {
 	if s.sending > 0 || s.closed {
 		return
 	}
+	if s.dropped > 0 { // Later output would be taken for the replies that are missing.
+		s.dropOutput()
+	}
 	lingers := s.closing && s == s.conn.client && !s.peerClosed
 	if s.polled != nil && s.out.Len() > 0 {
 		if lingers {
@@ -234,6 +238,7 @@ func (s *socket) writeNow() {
 		piece := s.out.First()
 		n, err := s.polled.WriteNow(piece)
 		if err != nil {
+			s.out.Discard(s.mayHaveSent(n, len(piece)))
 			s.noteWriteError(err)
 			return
 		}
@@ -244,10 +249,24 @@ func (s *socket) writeNow() {
 	}
 }
 
+// mayHaveSent returns how many bytes of a piece may have reached the peer, if their write has failed after n. TLS may
+// have sent whole records beyond those.
+func (s *socket) mayHaveSent(n, size int) int {
+	if _, secure := s.nc.(sockio.Peeker); secure {
+		return size
+	}
+	return max(n, 0)
+}
+
+func (s *socket) dropOutput() {
+	s.dropped += s.out.Len()
+	s.out.Reset()
+}
+
 // noteWriteError keeps the news of a reset. The kernel tells it only once, and the next read finds an orderly end.
 func (s *socket) noteWriteError(err error) {
 	s.broken = true
-	s.out.Reset()
+	s.dropOutput()
 	if s.stream == nil && isBroken(err) {
 		s.reset = err
 	}
@@ -273,16 +292,17 @@ func (s *socket) sendLater() {
 	s.conn.proxy.wg.Go(func() {
 		sent := false // The conn's lock guards it.
 		stall := time.AfterFunc(stallTime, func() { s.conn.handle(func(time.Time) { s.stalled = s.stalled || !sent }) })
-		_, err := s.nc.Write(piece.Bytes())
+		n, err := s.nc.Write(piece.Bytes())
 		stall.Stop()
 		piece.Reset()
 		s.conn.handle(func(time.Time) {
+			if err != nil {
+				s.dropped += s.sending - s.mayHaveSent(n, s.sending)
+				s.noteWriteError(err)
+			}
 			sent = true
 			s.sending = 0
 			s.stalled = false
-			if err != nil {
-				s.noteWriteError(err)
-			}
 		})
 	})
 }
@@ -315,7 +335,7 @@ func (s *socket) close() {
 func (s *socket) release() {
 	s.closed = true
 	s.stopReading()
-	s.out.Reset()
+	s.dropOutput()
 	s.conn.loop.remove(s.id)
 }
 

@@ -2,6 +2,7 @@ package proxy
 
 import (
 	"context"
+	"math"
 	"slices"
 	"time"
 
@@ -36,6 +37,8 @@ func (p *Proxy) Shutdown(ctx context.Context) {
 	}
 	p.served.Wait()
 	poll(ctx, lastCancelsTime, func() bool { return p.shared.Cancellations.Standing() == 0 })
+	// Only this process knows that these elements have reached no client, so it stays for as long as it may.
+	poll(ctx, math.MaxInt64, func() bool { return p.shared.Cancellations.Pops() == 0 })
 }
 
 // finishLaggards closes the clients that would delay a Shutdown, while all others are still accepted and served. A
@@ -109,5 +112,9 @@ func (p *Proxy) Close() {
 			_ = p.web.Close()
 		}
 		p.wg.Wait()
+		if left := p.shared.Cancellations.Pops(); left > 0 {
+			p.cfg.Log.Warn("stopping before the cluster could be told that these pops have reached no client; "+
+				"their elements may be lost", "pops", left)
+		}
 	})
 }

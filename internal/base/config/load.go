@@ -219,11 +219,12 @@ func (l *loader) line(file string, number int, line []byte, depth int) error {
 		return nil
 	}
 	if !ok {
-		why, wrong := classifyUnknown(name)
+		shown := showUnknown(name, len(args) > 0)
+		why, wrong := classifyUnknown(name, shown)
 		if wrong != "" {
 			return fail(ErrUnknown, "%s", wrong)
 		}
-		l.warnings = append(l.warnings, Warning{File: file, Line: number, Name: name, Reason: why})
+		l.warnings = append(l.warnings, Warning{File: file, Line: number, Name: shown, Reason: why})
 		return nil
 	}
 	s := table[r.index]

@@ -39,7 +39,7 @@ func TestParseErrors(t *testing.T) {
 		{"requirepas x", `f:1: unknown directive "requirepas"; did you mean "requirepass"?`, ErrUnknown},
 		{"prot 1", `f:1: unknown directive "prot"; did you mean "port"?`, ErrUnknown},
 		{"maxmemory: 1gb", `f:1: unknown directive "maxmemory:"; did you mean "maxmemory"?`, ErrUnknown},
-		{"port=1", `f:1: unknown directive "port=1"; did you mean "port"?`, ErrUnknown},
+		{"port=1", `f:1: unknown directive "port=..."; did you mean "port"?`, ErrUnknown},
 		{"{ \"a\" 1 }", `f:1: "{" is not a directive: a line consists of a name, a space and a value`, ErrUnknown},
 		{"who-may-authenticate nobody", `f:1: unknown directive "who-may-authenticate", which may affect access control`, ErrUnknown},
 		{"p\x00o\x00", "f:1: the line contains NUL bytes: save the file as plain text, in UTF-8", ErrSyntax},
@@ -351,4 +351,12 @@ func FuzzParse(f *testing.F) {
 			t.Fatal(err)
 		}
 	})
+}
+
+func TestUnknownWordThatMayBeAPasswordIsNotRepeated(t *testing.T) {
+	for _, line := range [][]string{{"hunter2"}, {">hunter2", "~*"}, {"requirepass=hunter2"}, {"hunter2!", "+@all"}, {"hunter2pass"}} {
+		if shown := showUnknown(line[0], len(line) > 1); strings.Contains(shown, "hunter") {
+			t.Errorf("%q is shown as %q", line, shown)
+		}
+	}
 }

@@ -104,7 +104,7 @@ func (l *loader) reviewName(place, name string) {
 	if near := nearest(name); near != "" {
 		hint = fmt.Sprintf(" (did you mean %s?)", near)
 	}
-	switch why, wrong := classifyUnknown(name); {
+	switch why, wrong := classifyUnknown(name, ""); {
 	case strings.ContainsFunc(name, isForeignToNames):
 		l.review.AddError("%s: a line consists of a name, a space and a value%s", place, hint)
 	case wrong != "":

@@ -91,7 +91,7 @@ func (c *Config) parsePairs(before []*value, pairs [][2]string, local bool) (ref
 	}
 	if !c.standIn && locksOutPeers(before, after) {
 		return nil, nil, setError("masterauth", "can't set immutable config, unless one secret replaces another and "+
-			alternateSecret+" has either", ErrImmutable)
+			alternateSecret+" has either; for a first secret, edit the files and restart the nodes", ErrImmutable)
 	}
 	return refs, after, nil
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"unicode/utf8"
 )
 
 // ignoredDirectives maps directives of Valkey and other Redis versions to the reason why they are ignored. Their values
@@ -44,12 +45,11 @@ func reasons(groups map[string]string) map[string]string {
 var securityKeywords = []string{"pass", "auth", "acl", "user", "tls", "ssl", "secur", "protect", "bind", "secret", "cert", "key-file", "crypt", "allow", "deny", "enable-"}
 
 // classifyUnknown classifies a directive that is not in the table. It returns either why it can be ignored, or an error
-// message if it looks misspelled or security-related.
-func classifyUnknown(name string) (why, wrong string) {
+// message if it looks misspelled or security-related. shown is the result of showUnknown.
+func classifyUnknown(name, shown string) (why, wrong string) {
 	if why, ok := ignoredDirectives[name]; ok {
 		return why, ""
 	}
-	shown := shorten(name)
 	if near := nearest(name); near != "" {
 		return "", fmt.Sprintf("unknown directive %q; did you mean %q?", shown, near)
 	}
@@ -62,6 +62,25 @@ func classifyUnknown(name string) (why, wrong string) {
 	return whyUnknown, ""
 }
 
+// showUnknown returns what a message may repeat of a line's unknown first word. That may be a password, as on the second
+// half of a wrapped line or in "requirepass=secret". So it is repeated only if it reads as a name and has a value.
+func showUnknown(name string, hasValue bool) string {
+	if end := strings.IndexFunc(name, isForeignToNames); end >= 0 {
+		_, size := utf8.DecodeRuneInString(name[end:])
+		if nearest(name) == "" && end > 0 {
+			return "..."
+		}
+		if end+size == len(name) {
+			return shorten(name)
+		}
+		return shorten(name[:end+size]) + "..."
+	}
+	if !hasValue && nearest(name) == "" {
+		return "..."
+	}
+	return shorten(name)
+}
+
 func isForeignToNames(c rune) bool {
 	return c != '-' && c != '_' && c != '.' && (c < '0' || c > '9') && (c < 'a' || c > 'z')
 }
@@ -72,7 +91,7 @@ const whyUnknown = "the directive is unknown"
 func nearest(name string) string {
 	name = strings.TrimRight(name, ":=")
 	name, _, _ = strings.Cut(name, "=")
-	best, least := "", min(len(name)/4, 3)+1
+	best, least := "", min((len(name)+1)/4, 3)+1
 	look := func(known string) {
 		if d := editDistance(name, known, least); d < least {
 			best, least = known, d

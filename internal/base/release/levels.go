@@ -149,6 +149,9 @@ const (
 
 	// LevelOneConfiguration makes every cluster keep its settings and its password in the log.
 	LevelOneConfiguration = Level130
+	// LevelPutBack keeps a ledger of pops, by which an element that has reached no client goes back. Time without a
+	// leader no longer ages a link.
+	LevelPutBack = Level130
 
 	// LevelMachineBudget lets the memory of the members' machines bound the data.
 	LevelMachineBudget = Level130

@@ -179,7 +179,8 @@ func explain(a *api.NodeStatus, failure error) string {
 		return "a node of its name runs on another data directory, which has no vote; if the " +
 			"member's volume is only missing, stop that node, mount the volume, and then start the node again"
 	case errors.Is(failure, transport.ErrStranger):
-		return "a node that is not of this cluster, and has another masterauth, runs at its address"
+		return "a node that is not of this cluster runs at its address: it has another masterauth, or, if there is none, " +
+			"cannot read the members' data directories"
 	case transport.Cure(failure) != "": // It is the problem itself.
 		return ""
 	case errors.Is(failure, transport.ErrAuth):

@@ -12,8 +12,8 @@ package blocked
 
 import (
 	"cmp"
-	"context"
 	"log/slog"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -64,6 +64,7 @@ type Calls struct {
 
 	mu       sync.Mutex
 	byWaiter map[uint64]*command.Proposal // by waiter
+	orphans  map[uint64]bool              // the calls of this process that still wait although their proposals have ended
 	remote   map[uint64]*remoteProcess    // by origin; see remote.go
 	queue    []unblockRequest             // not yet proposed
 	flushed  chan struct{}                // closed once the last batch of unblocks has completed; may be nil
@@ -92,7 +93,7 @@ const unblockBatch = 1000
 func New(cfg Config) *Calls {
 	return &Calls{
 		cfg: cfg, byWaiter: make(map[uint64]*command.Proposal), remote: make(map[uint64]*remoteProcess),
-		wake: make(chan struct{}, 1), flushLock: make(chan struct{}, 1),
+		orphans: make(map[uint64]bool), wake: make(chan struct{}, 1), flushLock: make(chan struct{}, 1),
 	}
 }
 
@@ -131,6 +132,13 @@ func (b *Calls) Reply(waiter uint64) command.Reply {
 	return nil
 }
 
+// Orphaned implements engine.BlockedClients.
+func (b *Calls) Orphaned(waiter uint64) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.orphans[waiter]
+}
+
 // Served implements engine.BlockedClients.
 func (b *Calls) Served(waiter uint64) {
 	b.mu.Lock()
@@ -141,6 +149,7 @@ func (b *Calls) Served(waiter uint64) {
 		b.served = append(b.served, prop)
 		return
 	}
+	delete(b.orphans, waiter)
 	for _, r := range b.remote {
 		delete(r.waiters, waiter)
 	}
@@ -179,6 +188,9 @@ func (b *Calls) FailAll(err error) {
 // StateReplaced completes as unknown the proposals whose calls do not wait in a snapshot that was just installed.
 func (b *Calls) StateReplaced(err error) {
 	b.fail(err, func(waiter uint64, _ *command.Proposal) bool { return b.cfg.Host.IsBlocked(waiter) })
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	maps.DeleteFunc(b.orphans, func(waiter uint64, _ bool) bool { return !b.cfg.Host.IsBlocked(waiter) })
 }
 
 // fail completes blocked proposals with an unknown outcome, except those for which keep returns true.
@@ -189,6 +201,7 @@ func (b *Calls) fail(err error, keep func(waiter uint64, prop *command.Proposal)
 		if !keep(waiter, prop) {
 			lost = append(lost, prop)
 			delete(b.byWaiter, waiter)
+			b.orphans[waiter] = true
 		}
 	}
 	b.mu.Unlock()
@@ -264,16 +277,6 @@ func (b *Calls) Flush() {
 	}
 }
 
-// HoldFlushes keeps unblock requests from the log until release is called. It fails if ctx ends first.
-func (b *Calls) HoldFlushes(ctx context.Context) (release func(), ok bool) {
-	select {
-	case b.flushLock <- struct{}{}:
-		return func() { <-b.flushLock }, true
-	case <-ctx.Done():
-		return nil, false
-	}
-}
-
 // AwaitFlush waits until the leader has logged the unblock requests sent to it, so that later writes cannot overtake
 // them. The wait is short because the leader may be down.
 func (b *Calls) AwaitFlush() {
@@ -299,6 +302,7 @@ func (b *Calls) retry(batch []unblockRequest, err error) {
 		prop := b.byWaiter[u.waiter]
 		if prop != nil && now.Sub(u.since) > cmp.Or(prop.Timeout, forward.Timeout(b.cfg.WriteTimeout())) {
 			delete(b.byWaiter, u.waiter)
+			b.orphans[u.waiter] = true
 			lost = append(lost, prop)
 		}
 	}

@@ -36,6 +36,7 @@ func (b *Calls) OnRemoteBlocked(waiter, origin uint64) {
 	defer b.mu.Unlock()
 	switch {
 	case origin == b.cfg.Origin: // the entry arrived after its proposal had completed as unknown
+		b.orphans[waiter] = true
 		b.enqueueLocked(waiter, command.UnblockGone)
 	case b.cfg.Host.Term().Serving():
 		r := b.remote[origin]

@@ -88,6 +88,8 @@ func swapdb(tx *engine.Tx, c *command.Call, r command.Reply) {
 	}
 	tx.State.Seq++
 	tx.State.NoteErased(restorerecord.Database(int(a)) | restorerecord.Database(int(b)))
+	tx.State.ForgetPopsIn(int(a))
+	tx.State.ForgetPopsIn(int(b))
 	tx.State.DBs[a], tx.State.DBs[b] = tx.State.DBs[b], tx.State.DBs[a]
 	// Swaps can make a missing key appear and disappear again, so every WATCH on a missing key is invalidated.
 	tx.State.BreakWatchesOfAbsentKeys()

@@ -62,6 +62,8 @@ func del(tx *engine.Tx, c *command.Call, r command.Reply) {
 		if it := tx.Peek(key); it != nil {
 			tx.DeleteAndNotify(key, it)
 			n++
+		} else {
+			tx.ForgetPops(tx.HashOf(key))
 		}
 	}
 	r.Int(n)

@@ -8,6 +8,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/internal/commands/cmdutil"
 	"github.com/redoubtdb/redoubt/fsm/internal/structures/quicklist"
 	"github.com/redoubtdb/redoubt/fsm/store"
+	"github.com/redoubtdb/redoubt/internal/base/contract/receipt"
 )
 
 var listCommands = []engine.Command{
@@ -53,6 +54,7 @@ var listCommands = []engine.Command{
 
 // These are the keyspace event names for each end of a list.
 var (
+	popSources = [...]receipt.Source{quicklist.Front: receipt.ListFront, quicklist.Back: receipt.ListBack}
 	pushEvents = [...]string{quicklist.Front: "lpush", quicklist.Back: "rpush"}
 	popEvents  = [...]string{quicklist.Front: "lpop", quicklist.Back: "rpop"}
 )
@@ -135,9 +137,13 @@ func popMany(tx *engine.Tx, c *command.Call, e quicklist.End, r command.Reply) {
 func popList(tx *engine.Tx, key []byte, it *store.Item, l *store.List, e quicklist.End, n int, r command.Reply) {
 	l = engine.Writable(tx, l, store.NewList)
 	reportPop(tx.Patch(key), l, e, n)
+	taken := tx.BeginPop(key, popSources[e], n)
 	for range n {
-		r.Bulk(l.Elems.Pop(e))
+		elem := l.Elems.Pop(e)
+		r.Bulk(elem)
+		taken.Add(elem)
 	}
+	tx.EndPop(taken)
 	tx.StoreAfterRemove(key, it, l, command.EventList, popEvents[e])
 }
 

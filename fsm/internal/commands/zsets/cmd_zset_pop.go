@@ -8,6 +8,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/internal/commands/cmdutil"
 	"github.com/redoubtdb/redoubt/fsm/internal/structures/zset"
 	"github.com/redoubtdb/redoubt/fsm/store"
+	"github.com/redoubtdb/redoubt/internal/base/contract/receipt"
 )
 
 func zpopmin(tx *engine.Tx, c *command.Call, r command.Reply) { zpop(tx, c, false, r) }
@@ -54,6 +55,13 @@ func popEnd(tx *engine.Tx, key []byte, it *store.Item, z *store.ZSet, count int6
 	popped := z.Range(from, from+n)
 	if highest {
 		slices.Reverse(popped)
+	}
+	if taken := tx.BeginPop(key, receipt.SortedSet, n); taken != nil {
+		for _, e := range popped {
+			taken.Add(store.UnsafeBytes(e.Member))
+			taken.AddScore(e.Score)
+		}
+		tx.EndPop(taken)
 	}
 	removeRanks(tx, key, it, z, from, from+n, event)
 	return popped

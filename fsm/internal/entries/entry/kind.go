@@ -53,7 +53,7 @@ const (
 	// the verdict on such an entry, which package cluster acts on.
 	Void Kind = 23
 	// PutBack reverses a blocking pop. The body is { after u64  units }. It has no effect unless its index is
-	// after + 1. It needs LevelGuards.
+	// after + 1. It needs LevelGuards. Only releases up to 1.2.0 log it.
 	PutBack Kind = 24
 	// Feeds advances the change feeds. The body is a FeedStep in JSON. It needs LevelFeeds.
 	Feeds Kind = 25

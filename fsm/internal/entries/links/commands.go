@@ -62,12 +62,7 @@ func settle(tx *engine.Tx, c *command.Call, r command.Reply) {
 	endWait(tx, l)
 	l.settled = true
 	l.touch(tx.State.Now)
-	// Suppose that the batch has a BLPOP that has popped an element. The reply to SETTLE delivers that element to the
-	// proxy. If a put-back later returned the element to its key, the element would be delivered twice. To rule that
-	// out, settle uses tx.State.Pops, where each node notes which recent blocking pops a client may have seen. A node
-	// starts a put-back only for a pop that no client has seen. SeeAll marks all pops so far as seen, which includes
-	// the pops of this batch.
-	tx.State.Pops.SeeAll()
+	l.flags &^= link.PutBack // The proxy may deliver these replies, so only the proxy may have them put back.
 	t.counts.settles++
 	r.Array(int(l.position))
 	if tx.HasClient {

@@ -46,11 +46,21 @@ const (
 	// methodElement stands for an element of a transaction's reply that is kept in a record of its own. The varint that is
 	// stored with methodElement is the number of that record.
 	methodElement
+	// methodPop is no part of the reply. It says that the reply's last strings are popped elements. Its number is their
+	// count, and its text has a receipt.Header, the database as a uvarint, and the key.
+	methodPop
 )
 
 func appendCall(record []byte, m method, n int64, text string) []byte {
 	record = binary.AppendVarint(append(record, byte(m)), n)
 	return store.AppendString(record, text)
+}
+
+func cutCall(record []byte) (m method, n int64, text, rest []byte) {
+	n, width := binary.Varint(record[1:])
+	d := store.Decoder{Rest: record[1+width:]}
+	text = d.Bytes()
+	return method(record[0]), n, text, d.Rest
 }
 
 // span is the range of bytes that one element takes in the record of a transaction. An element is the reply to one of
@@ -333,11 +343,9 @@ func replay(recorded []byte, byNumber map[int64][]byte, r command.Reply) (lost u
 		return 1
 	}
 	for len(recorded) > 0 {
-		m := method(recorded[0])
-		n, width := binary.Varint(recorded[1:])
-		d := store.Decoder{Rest: recorded[1+width:]}
-		replayCall(m, n, string(d.Bytes()), r)
-		recorded = d.Rest
+		m, n, text, rest := cutCall(recorded)
+		replayCall(m, n, string(text), r)
+		recorded = rest
 		switch m {
 		case methodLost:
 			lost++

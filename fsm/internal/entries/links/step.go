@@ -12,14 +12,16 @@ import (
 // Begin decides whether a numbered unit may run. If so, Begin returns the Reply to which the unit must write, and the
 // caller must call End after the unit. Otherwise Begin writes an error to client and returns nil.
 //
-// A put-back may carry a step too, but that step only names the pop that the put-back undoes. Begin always lets a
-// put-back run.
+// The unit of an EntryPutBack may carry a step too, but that step only names the pop that the unit undoes. Begin always
+// lets that unit run.
 func Begin(tx *engine.Tx, u *command.Unit, client command.Reply) command.Reply {
 	t := of(&tx.State.Data)
 	step := &u.Step
 	l := t.find(step.Link, step.User)
 	if step.Flags&link.PutBack != 0 {
-		t.takeBack(l, step)
+		if l != nil && l.endsWith(step.Batch, step.Position) {
+			l.takeBack()
+		}
 		return client
 	}
 	if l == nil {
@@ -111,27 +113,6 @@ func endWait(tx *engine.Tx, l *openLink) {
 	}
 }
 
-// takeBack is called for a put-back. pop is the step of the blocking pop whose element returns to its key. If the pop
-// still counted as run, SETTLE would deliver the element, although the element is in the key again. So takeBack lowers
-// the link's position by one, as if the pop had never run. It does nothing if the link is gone or has begun another
-// batch.
-//
-// Lowering the position is safe for two reasons:
-//
-//   - No later command of the batch has run. A connection runs nothing while it waits for a blocking pop, and this
-//     connection has lost its client during that wait.
-//   - No SETTLE has told the proxy that the pop has run. Every SETTLE, of any link, marks all pops so far as seen by a
-//     client (Pops.SeeAll), and a pop with that mark is never put back.
-func (t *table) takeBack(l *openLink, pop *link.Step) {
-	if l == nil || l.batch != pop.Batch || l.position != pop.Position+1 {
-		return
-	}
-	l.position--
-	// The pop's reply is still kept under the freed position. Closing the batch keeps any other command from taking
-	// that position, so SETTLE never returns that reply.
-	l.settled = true
-}
-
 // run starts an attempt at the link's current command. A command that blocks takes several attempts. run returns a
 // Reply that records the reply and passes it to client.
 func (t *table) run(l *openLink, client command.Reply) command.Reply {
@@ -192,17 +173,6 @@ func (t *table) Unblocked(waiter uint64, now int64) {
 	}
 }
 
-// PutBackStep implements engine.Links. It returns the step that a put-back of the running command would have to carry,
-// so that the put-back can find the command's link and free the command's position (see takeBack). It returns the zero
-// Step if the running command belongs to no link.
-func (t *table) PutBackStep() link.Step {
-	l := t.running
-	if l == nil {
-		return link.Step{}
-	}
-	return link.Step{Link: l.id, Batch: l.batch, Position: l.position, Flags: link.PutBack, User: []byte(l.owner.name)}
-}
-
 // MayBypass reports whether the link allows the leader to answer a batch without logging it. The leader wants to do
 // that if the batch would change nothing, like an LPOP of an empty list (docs/adr/0094). step names the link and the
 // batch. MayBypass returns true if all of these hold:
@@ -218,5 +188,5 @@ func (t *table) PutBackStep() link.Step {
 // 55 s of that use, while the link still exists.
 func MayBypass(d *engine.Data, step *link.Step, now int64) bool {
 	l := of(d).find(step.Link, step.User)
-	return l != nil && step.Batch > l.batch && l.waiter == 0 && now-l.used < idleMillis/4
+	return l != nil && step.Batch > l.batch && l.waiter == 0 && now-l.used < link.IdleMillis/4
 }

@@ -11,8 +11,8 @@
 //     is a command or transaction in the log that carries a step.
 //   - To settle a batch is to close it, so that no more of its commands can run, and to get the replies of those that
 //     have run. The proxy does that with REDOUBT LINK SETTLE, at any node.
-//   - A put-back is a unit that returns the element of a blocking pop to its key, because the pop's client has left
-//     without the element (docs/adr/0017).
+//   - A put-back returns the elements of a pop to their key, because the pop's reply has reached no client
+//     (docs/adr/0017).
 //   - A waiter is the id under which the state machine keeps a blocked call, such as a BLPOP that waits for an element.
 //   - A record is the stored form of one reply. Each node keeps the records of a link's newest batch, so that it can
 //     answer SETTLE. A reply is lost on a node if its command has run but the node has no record.
@@ -49,6 +49,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/internal/base/contract/link"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
 // These limits decide what a log entry does, so all nodes must use the same values. Changing a limit therefore takes a
@@ -57,9 +58,6 @@ import (
 const (
 	linksMax        = 1 << 16
 	linksPerUserMax = linksMax / 2
-	// idleMillis is how long a link is kept after its last use, in log time. Log time is the clock that the log's entries
-	// carry. A link does not expire while one of its commands is blocked, and the end of that wait counts as a use.
-	idleMillis = 60_000
 )
 
 // progress is the replicated state of one link.
@@ -73,7 +71,8 @@ type progress struct {
 	// BLPOP may be. waiter is 0 if the command is not blocked.
 	waiter uint64
 	// flags are the flags of the command that was started last. They say, for example, whether the reply is in RESP3.
-	// They are stored because a blocked call needs them when it runs again.
+	// They are stored because a blocked call needs them when it runs again. link.PutBack is set among them while the
+	// batch is closed only by a put-back, and no SETTLE has shown its replies.
 	flags link.Flags
 	used  int64 // the log time of the link's last use
 }
@@ -218,18 +217,25 @@ func (t *table) setWaiter(l *openLink, waiter uint64, now int64) {
 	}
 }
 
-// Expire removes the links that have been idle for more than idleMillis. It must be called for each entry, before log
-// time advances to the entry's time, now. To save work, Expire looks at the links only when log time enters a new
+// Expire removes the links that have been idle for more than link.IdleMillis. It must be called for each entry, before
+// log time advances to the entry's time, now. To save work, Expire looks at the links only when log time enters a new
 // second.
-func Expire(d *engine.Data, now int64) {
-	if d.Links == nil || now/1000 <= d.Now/1000 {
+func Expire(s *engine.State, now int64) {
+	if s.Links == nil || now/1000 <= s.Now/1000 {
 		return
 	}
-	t := of(d)
+	t := of(&s.Data)
+	if uncounted := now - s.Now - link.AgeStepMillisMax; uncounted > 0 && s.Level >= release.LevelPutBack {
+		for _, u := range t.users {
+			for e := u.idle.Front(); e != nil; e = e.Next() {
+				e.Value.(*openLink).used += uncounted
+			}
+		}
+	}
 	// removeOldest may delete u from t.users, which moves the later users. Going backward, the loop has seen those
 	// already.
 	for _, u := range slices.Backward(t.users) {
-		for u.idle.Len() > 0 && now-u.idle.Front().Value.(*openLink).used > idleMillis {
+		for u.idle.Len() > 0 && now-u.idle.Front().Value.(*openLink).used > link.IdleMillis {
 			t.removeOldest(u)
 		}
 	}

@@ -19,13 +19,13 @@ func TestWhenALinkExpires(t *testing.T) {
 		before, now int64
 		ends        bool
 	}{
-		{used, used + idleMillis, false},
-		{idleMillis - 1, used + idleMillis + 1, true},
-		{idleMillis, used + idleMillis + 1, false},
+		{used, used + link.IdleMillis, false},
+		{link.IdleMillis - 1, used + link.IdleMillis + 1, true},
+		{link.IdleMillis, used + link.IdleMillis + 1, false},
 	} {
-		d := new(engine.NewData(1))
+		d := &engine.State{Data: engine.NewData(1)}
 		d.Now = c.before
-		all := ensure(d)
+		all := ensure(&d.Data)
 		all.add("u", progress{id: 1, used: used})
 		Expire(d, c.now)
 		if ended := len(all.byID)+len(all.users) == 0; ended != c.ends {
@@ -121,12 +121,6 @@ func TestLinkKeepsAReplyWholeOrNotAtAll(t *testing.T) {
 		if lost := replay(r.end(), nil, command.Discard); lost != c.lost {
 			t.Errorf("with parts of %v bytes, %d replies are lost", c.parts, lost)
 		}
-	}
-}
-
-func TestPopWithoutALinkHasNoStep(t *testing.T) {
-	if step := new(table).PutBackStep(); step.Numbered() {
-		t.Errorf("its put-back would change link %d", step.Link)
 	}
 }
 

@@ -55,7 +55,6 @@ func Apply(tx *engine.Tx, body []byte, cache *Cache) bool {
 				return true
 			}
 		}
-		tx.State.Pops.ForgetKey(key)
 		hash := tx.HashOf(key)
 		switch it := tx.Keyspace.Get(hash, key); {
 		case it == nil || tx.State.VersionOf(it) != version || tx.Keyspace.Hides(it.Key()):

@@ -49,6 +49,9 @@ func describePending(p keptsettings.Pending, kept keptsettings.Value, nodes, con
 	why := fmt.Sprintf("%d of the %d voters have started with it, and it needs %d", len(p.Instances), p.Deciding, p.Deciding/2+1)
 	if conflict != "" && p.HasMajority() {
 		why = conflict
+	} else if p.HasMajority() {
+		return fmt.Sprintf("%s of %s has its majority, and is waiting for the oldest shard to decide; if that shard is down, "+
+			"start it", edit, nodes)
 	}
 	return fmt.Sprintf("%s of %s is waiting: %s. `%s` would cancel it", edit, nodes, why, cancel)
 }

@@ -2,6 +2,7 @@ package atlas
 
 import (
 	"context"
+	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -239,7 +240,7 @@ func (w *world) giveUpWrite(id string) {
 	w.t.Helper()
 	node := new(hangingNode)
 	s := relay.New(w.cluster.Shared, w.shard(id).Relay(), node, relay.Client{})
-	s.FromClient(time.Now(), respclient.AppendCommand(nil, "INCR", "n"))
+	s.FromClient(time.Now(), respclient.AppendCommand(nil, "INCR", rand.Text())) // An equal write would wait for the last one.
 	s.Connected()
 	for i := 0; i < len(node.replies); i++ {
 		s.FromNode(time.Now(), []byte(node.replies[i]))

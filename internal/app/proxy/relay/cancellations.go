@@ -4,6 +4,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/redoubtdb/redoubt/internal/base/contract/link"
 )
@@ -32,13 +33,18 @@ type Cancellations struct {
 	waiters  map[Ports]ticket
 }
 
-// Cancellation names a batch that must be closed, so that its remaining units can never run.
+// Cancellation names a batch that must be closed, so that its remaining units can never run, and whose undelivered
+// elements must go back.
 type Cancellation struct {
 	// Login is the command that logs in as the user who owns the link. It is empty if the application has not logged
 	// in.
 	Login string
 	Link  string
 	Batch uint64
+	// From is the first position whose reply has reached no client. Pops is set if there may be a pop from there on.
+	From   int
+	Pops   bool
+	marked *markedBatch
 }
 
 // User returns the name of the user as whom Login logs in with a password. It returns "" if there is no such login.
@@ -95,6 +101,18 @@ type ticket struct {
 // Standing returns the number of barriers.
 func (f *Cancellations) Standing() int64 { return f.standing.Load() }
 
+// Pops returns the number of cancellations that may have popped elements to put back.
+func (f *Cancellations) Pops() (count int) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for _, b := range f.barriers {
+		if b.cancellation != nil && b.cancellation.Pops {
+			count++
+		}
+	}
+	return count
+}
+
 func (f *Cancellations) raise(s scope) *barrier {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -113,6 +131,7 @@ func (f *Cancellations) order(earlier *barrier, s scope, cancellation Cancellati
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if s.shard.removed {
+		cancellation.Ran(time.Time{}, -1)
 		return
 	}
 	f.raised++
@@ -136,13 +155,16 @@ func (f *Cancellations) Remove(shard *Shard) {
 	shard.removed = true
 	f.mu.Unlock()
 	for cancellations, done := f.Next(shard); len(cancellations) > 0; cancellations, done = f.Next(shard) {
+		for _, cancellation := range cancellations {
+			cancellation.Ran(time.Time{}, -1)
+		}
 		done()
 	}
 }
 
 // Next returns the oldest cancellation of a shard, together with later ones that have the same Login, up to
-// link.FencesMax in all. The result is empty if there is nothing to cancel. The caller cancels the batches and then
-// calls done, which lifts their barriers.
+// link.FencesMax in all. The result is empty if there is nothing to cancel. The caller cancels the batches, calls Ran for
+// each, and then calls done, which lifts their barriers.
 func (f *Cancellations) Next(shard *Shard) (cancellations []Cancellation, done func()) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -48,6 +48,8 @@ type ending struct {
 	// worker, whose next command will block again. A Session that is closing sends no blocking command to a node. So it
 	// does not keep the connection open for that next command (see workEnd).
 	worker bool
+	// lastPop is set once a blocking pop has been cut short, because the Session is to close (see hastenLastPop).
+	lastPop bool
 	// diverged is set once the connection may have another database or user than the application believes. For example,
 	// the proxy has answered OK to a SELECT in an outage, and a node later refuses that database. The application's
 	// later commands could then act on the wrong data, so all commands that have not been sent yet are refused.
@@ -86,12 +88,16 @@ func (s *Session) ClientHungUp(now time.Time) {
 	if !s.wait.since.IsZero() {
 		waited = now.Sub(s.wait.since)
 	}
+	if waited >= HangUpCountsAfter {
+		s.ClientTimedOut(now)
+	}
 	if slices.ContainsFunc(s.in.calls(), mayWrite) {
 		s.shared.noteHangUp(now, s.client, waited)
 		s.end.barrier = s.shared.Cancellations.raise(s.scopeOf(len(s.in.calls())))
 	}
 	blocked := s.blocked() || (s.phase == delegating && s.headBlocks())
 	if s.phase == passing || waited >= HangUpCountsAfter || s.wait.failures > 0 || blocked {
+		s.end.reach(hungUp)
 		s.close()
 	}
 	s.end.reach(hungUp)
@@ -113,8 +119,13 @@ func (s *Session) barrierDeadline() time.Time {
 // giveWay is called when the application has hung up, its writes are taking long, and other writes are waiting. If a
 // batch has been sent and is not fully answered, the Session has that batch cancelled. The Session also sends no
 // further batch, so that the other writes can go on.
+//
+// The cancellation puts back what that batch has popped, so the Session closes rather than pass on such a reply.
 func (s *Session) giveWay() {
 	s.end.reach(overtaken)
+	if slices.ContainsFunc(s.in.calls(), func(c call) bool { return c.pops }) {
+		s.close()
+	}
 	s.abandonBatch()
 }
 
@@ -131,12 +142,21 @@ func (s *Session) abandonBatch() {
 	s.end.barrier = nil
 }
 
+// orderCancellation has the unanswered batch closed, and its pops put back from the first one whose reply the
+// application lacks. The Session must not pass on any further reply of that batch.
 func (s *Session) orderCancellation() {
-	if s.trip.batchCalls > 0 && s.link.id != "" {
-		cancellation := Cancellation{Login: string(s.state.login), Link: s.link.id, Batch: s.link.batch}
-		s.shared.Cancellations.order(cmp.Or(s.owner, s).end.barrier, s.scopeOf(s.trip.batchCalls), cancellation)
-		s.link = heldLink{}
+	if s.trip.batchCalls == 0 || s.link.id == "" {
+		return
 	}
+	cancellation := Cancellation{
+		Login: string(s.state.login), Link: s.link.id, Batch: s.link.batch, From: s.trip.position, marked: s.markBatch(),
+		Pops: slices.ContainsFunc(s.in.calls()[:s.trip.batchCalls], func(c call) bool { return c.pops }),
+	}
+	if s.node.passingOn { // The application may have some of the elements.
+		cancellation.From++
+	}
+	s.shared.Cancellations.order(cmp.Or(s.owner, s).end.barrier, s.scopeOf(s.trip.batchCalls), cancellation)
+	s.link = heldLink{}
 }
 
 // Drain is called when the proxy stops. It asks the Session to close once the application's pipeline or transaction
@@ -187,7 +207,7 @@ func (s *Session) idle(now time.Time) {
 		s.close()
 	case s.end.stage == serving:
 		s.resumeBroadcasts()
-	case s.owner != nil:
+	case s.owner != nil, s.end.lastPop && between:
 		s.close()
 	case now.Before(s.workEnd()):
 		s.releaseReply()
@@ -265,6 +285,9 @@ func (s *Session) pipelineEnd() time.Time {
 // further input has arrived, to find out whether the pipeline has ended (see ending.held). The reply to a blocking
 // command is never held back, because it may carry a popped element.
 func (s *Session) deliver(reply []byte) {
+	if s.node.passingOn {
+		return
+	}
 	if s.end.draining() && s.headBlocks() {
 		s.end.worker = true
 	}
@@ -277,11 +300,13 @@ func (s *Session) deliver(reply []byte) {
 
 func (s *Session) toClient(b []byte) {
 	s.releaseReply()
+	s.out.written += int64(len(b))
 	s.ports.ToClient(b)
 }
 
 func (s *Session) releaseReply() {
 	if s.end.held.Len() > 0 {
+		s.out.written += int64(s.end.held.Len())
 		s.ports.ToClient(s.end.held.Bytes())
 		s.end.held.Reset()
 	}
@@ -320,8 +345,10 @@ func (s *Session) close() {
 		s.shared.Log.Warn("closing a client that has not ended its WATCH; a library that connects again in silence "+
 			"may run the transaction without it", "client", s.client.Addr)
 	}
+	countWrites := s.endRepeats()
 	s.phase = closed
 	s.abandonBatch()
+	countWrites()
 	s.shared.Cancellations.forget(s.ports)
 	s.releaseLink()
 	s.releaseReply()

@@ -1,6 +1,7 @@
 package relay
 
 import (
+	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
@@ -34,14 +35,15 @@ var hiddenFaults = []*fault{
 	{"the node refuses it", logged, func(w *trial) { w.node.skip(); w.reply(sealed("TRYAGAIN later")) }},
 	{"the node says UNKNOWN and runs it late", logged, (*trial).postpone},
 	{"the node reads outside the log", reading, func(w *trial) { w.node.skip(); w.reply(w.node.apply([]string{"GET"})) }},
-	{"the node has lost the replies", settling, func(w *trial) { w.node.forgetful = true }},
+	{"the node has lost the replies", settling, func(w *trial) { w.node.forgetful, w.forgotten = true, true }},
 }
 
 var faults = slices.Concat(hiddenFaults, []*fault{
 	{"the node hangs and no other answers in time", anyCommand, func(w *trial) { w.outage = true; w.lose(Abandoned) }},
 	{"the node dismisses the client", anyCommand, func(w *trial) { w.lose(Dismissed) }},
-	{"the links are dropped", logged, func(w *trial) { clear(w.log.links) }},
+	{"the links are dropped", logged, func(w *trial) { clear(w.log.links); w.forgotten = true }},
 	{"the application hangs up", present, func(w *trial) { w.hungUp = true; w.session.ClientHungUp(w.now) }},
+	{"the library times out and sends all again", present, (*trial).timeOut},
 	{"the proxy stops", anyCommand, func(w *trial) { w.session.Drain(w.now, time.Second) }},
 })
 
@@ -70,6 +72,9 @@ type trial struct {
 	replies                         []string
 	deaths                          int
 	dialing, outage, hungUp, closed bool
+	// resends is set if the library is going to send the pipeline again. returned counts the jobs that went back.
+	resends, forgotten bool
+	returned           int
 }
 
 func (w *trial) Connect(Route)           { w.dialing = true }
@@ -134,6 +139,13 @@ func (w *trial) die() {
 	w.lose(Died)
 }
 
+func (w *trial) timeOut() {
+	w.now = w.now.Add(time.Second)
+	w.hungUp, w.resends = true, true
+	w.session.ClientTimedOut(w.now)
+	w.session.ClientHungUp(w.now)
+}
+
 func (w *trial) postpone() {
 	late := *w.node
 	late.input = late.input[:1]
@@ -156,6 +168,8 @@ func (w *trial) step() bool {
 	case !deadline.IsZero():
 		w.now = latest(w.now, deadline)
 		w.session.Tick(w.now)
+		w.outage = false
+	case w.outage && !w.closed: // The Session holds a pop.
 		w.outage = false
 	default:
 		return false
@@ -203,13 +217,21 @@ func (w *trial) runLate() {
 func (w *trial) cancellation() bool {
 	cancellations, done := w.session.shared.Cancellations.Next(w.session.shard)
 	for _, f := range cancellations {
-		if l := w.log.links[f.Link]; l != nil && l.user == f.User() {
-			l.reach(int(f.Batch) + 1)
+		l := w.log.links[f.Link]
+		if l == nil || l.user != f.User() || l.batch > int(f.Batch) {
+			f.Ran(w.now, -1)
+			continue
 		}
+		l.reach(int(f.Batch))
+		l.settled = true
+		w.returned += countJobs(l.replies[min(f.From, len(l.replies)):])
+		f.Ran(w.now, len(l.replies))
 	}
 	done()
 	return len(cancellations) > 0
 }
+
+func countJobs(replies []string) int { return strings.Count(strings.Join(replies, ""), "+jobs") }
 
 // explorer tries one pipeline with every sequence of faults.
 type explorer struct {
@@ -250,16 +272,38 @@ func (e *explorer) explore(strikes []strike, more int) {
 	}
 }
 
-func (e *explorer) run(w *trial) error {
-	stepsMax := max(500, 10*len(e.replies))
-	w.session = New(newShared(), new(Shard), w, Client{})
+// send lets a Session serve the pipeline until nothing more happens.
+func (e *explorer) send(w *trial, s *Session) error {
+	w.session = s
 	for piece := range slices.Chunk(e.pipeline, cmp.Or(e.pieceBytes, len(e.pipeline))) {
-		w.session.FromClient(w.now, piece)
+		s.FromClient(w.now, piece)
 	}
 	for steps := 0; w.step(); steps++ {
-		if steps > stepsMax {
+		if steps > max(500, 10*len(e.replies)) {
 			return errors.New("the Session never rests")
 		}
+	}
+	return nil
+}
+
+func (e *explorer) run(w *trial) error {
+	if err := e.send(w, New(newShared(), new(Shard), w, Client{})); err != nil {
+		return err
+	}
+	popped := strings.Count(strings.Join(w.log.applied, " "), "jobs")
+	if kept := countJobs(w.replies) + w.returned; kept > popped || kept < popped && !w.forgotten {
+		return fmt.Errorf("%d jobs were popped, and %d have reached the application or gone back", popped, kept)
+	}
+	if w.resends && len(w.replies) < len(e.replies) && !bytes.Contains(e.pipeline, []byte("jobs")) {
+		first, applied := w.replies, len(w.log.applied)
+		w.replies, w.closed, w.resends = nil, false, false
+		if err := e.send(w, New(w.session.shared, w.session.shard, w, Client{})); err != nil {
+			return err
+		}
+		if all := slices.Concat(e.writes...); len(w.log.applied) > len(all) || !slices.Equal(w.log.applied, all[:len(w.log.applied)]) {
+			return errors.New("the second copy doubles a write")
+		}
+		w.replies, w.closed, w.log.applied = first, true, w.log.applied[:applied]
 	}
 	applied := len(w.log.applied)
 	w.runLate()
@@ -323,6 +367,7 @@ func TestEverySequenceOfFaults(t *testing.T) {
 		"AUTH u p, INCR a, SELECT 1, INCR b",
 		"BLPOP jobs 0, INCR a",
 		"INCR a, BLPOP jobs 5",
+		"LPOP jobs1, INCR a, LPOP jobs2",
 	} {
 		t.Run(pipeline, func(t *testing.T) {
 			faultsMax := 3

@@ -72,6 +72,7 @@ type call struct {
 	spec *command.Spec // nil if the command is not known
 	size int
 	kind kind
+	pops bool // see pops
 }
 
 // is reports whether the command has one of the names.
@@ -94,6 +95,7 @@ func classify(table *command.Table, raw []byte) call {
 		c.kind = kindUnknown
 	default:
 		c.kind = kindOf(c.spec, raw)
+		c.pops = c.kind.writes() && pops(c.spec)
 	}
 	return c
 }

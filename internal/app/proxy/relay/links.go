@@ -17,6 +17,8 @@ type Shared struct {
 	Table *command.Table
 	// Timeout is how long a command may wait for a node that can run or settle it.
 	Timeout time.Duration
+	// WholeReplyBytesMax is the size from which a reply is passed on before it is complete. If it is 0, none is.
+	WholeReplyBytesMax int
 	// DropCertificateLogin makes each Session send RESET on a new connection. A node may log a connection in as the
 	// user that the proxy's TLS certificate names, and RESET keeps the application from acting as that user.
 	DropCertificateLogin bool
@@ -35,6 +37,7 @@ type Shared struct {
 	Counters      Counters
 	Cancellations Cancellations
 
+	marks     marks
 	protected atomic.Bool
 
 	hangUpLog, dialLog, loginLog, settingLog, silenceLog, pipelineLog logLimit
@@ -81,6 +84,7 @@ type Counters struct {
 	Recovered   atomic.Int64 // replies that were obtained by settling a batch
 	Unknown     atomic.Int64 // commands of which the proxy could not find out whether they have run
 	HungUp      atomic.Int64 // applications that have hung up while a write had no reply
+	Repeated    atomic.Int64 // writes that were not run, because they repeat one whose client has hung up
 	Dismissed   atomic.Int64 // connections that a node has closed on purpose
 	GivenUp     atomic.Int64 // times that a Session has stopped waiting for a node, a slot's owner or a barrier
 	FailedDials atomic.Int64
@@ -150,8 +154,8 @@ func (sh *Shared) NoteSlowPipeline(now time.Time, routed bool, c Client) {
 	}
 	total := sh.Counters.Slow.Add(1)
 	if sh.pipelineLog.allows(now) {
-		sh.Log.Warn("a long pipeline waits wherever its shard changes, and runs twice if its library times out and sends "+
-			"it again; use --pipeline-order slot", "client", cmp.Or(c.Addr, "local"), "total", total)
+		sh.Log.Warn("a long pipeline waits wherever its shard changes, and fails if its library times out; give its keys "+
+			"one hash tag, or send it in parts", "client", cmp.Or(c.Addr, "local"), "total", total)
 	}
 }
 
@@ -162,7 +166,7 @@ const clientTimeoutMin = 10 * time.Millisecond
 func (sh *Shared) noteHangUp(now time.Time, c Client, waited time.Duration) {
 	total := sh.Counters.HungUp.Add(1)
 	if waited >= clientTimeoutMin && sh.hangUpLog.allows(now) {
-		sh.Log.Warn("a client has hung up on an unanswered write, which can run twice if it is sent again; "+
+		sh.Log.Warn("a client has hung up on an unanswered write, and may get UNKNOWN if it sends that again; "+
 			"set the timeout of its library above --timeout", "client", cmp.Or(c.Addr, "local"),
 			"waited", waited.Round(time.Millisecond), "timeout", sh.Timeout, "total", total)
 	}

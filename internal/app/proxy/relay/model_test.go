@@ -62,7 +62,7 @@ func (c *modelConn) needsCluster() bool {
 	switch c.input[0][0] {
 	case "OPEN", "SETTLE", "EXEC":
 		return true
-	case "INCR", "GET", "BLPOP":
+	case "INCR", "GET", "BLPOP", "LPOP":
 		return c.queue == nil
 	}
 	return false

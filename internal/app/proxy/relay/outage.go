@@ -2,6 +2,7 @@ package relay
 
 import (
 	"bytes"
+	"slices"
 	"sync/atomic"
 	"time"
 )
@@ -12,13 +13,9 @@ const (
 	graceTime = 200 * time.Millisecond
 	// recheckPause is how often the Session checks a condition whose change is not reported by any event.
 	recheckPause = 100 * time.Millisecond
-	// popWaitTime is how much longer than other commands a blocking pop waits for the cluster, if the pop has no
-	// timeout or is in doubt. A pop in doubt may have taken an element, which is lost if the Session gives up. The time
-	// is shorter than the minute for which the cluster keeps an unused link.
-	popWaitTime = 50 * time.Second
 	// shortPopTime is the timeout of the pops that the workers of Celery, a job queue, send. The proxy sometimes holds
 	// all pops back for a moment, because a worker may be about to hang up and would lose its job (HoldPops). A held
-	// pop that has at most shortPopTime left is never sent, and just times out (see wait.hold).
+	// pop that has at most shortPopTime left is never sent (see wait.hold).
 	shortPopTime = time.Second
 	// refusalTimeMax limits how long the rest of a pipeline is refused after a command was given up. The refusal
 	// usually ends as soon as all input has been answered, but that may never happen if the application sends without a
@@ -59,7 +56,7 @@ type wait struct {
 	//   - A blocking command is sent with only the time that is left of its timeout.
 	//   - For a read, the proxy does not poll the voters, but leaves it to the node to check that it still leads.
 	resent  bool
-	sitsOut bool // is set for a pop that will not be sent, and just times out at blockEnd
+	sitsOut bool // is set for a pop that will not be sent, and whose connection is closed at blockEnd
 	// leaderless is set if no leader was known when the wait began.
 	leaderless bool
 	// limit is when the Session gives up on the command. It is set at the first failure or ELSEWHERE. While it is zero,
@@ -85,19 +82,13 @@ type wait struct {
 	rewritten []byte
 }
 
-// nilDue returns when the proxy itself answers a blocking command with nil, as a node would at the command's timeout.
-// It applies only while the command is not at any node.
-func (w *wait) nilDue() time.Time {
-	return latest(latest(w.blockEnd, w.busyUntil), w.since.Add(graceTime))
-}
-
 // hold notes that the head command is a pop which must not be sent now, because the proxy has called HoldPops.
 //
 // Some workers close all their connections when their subscription ends, and would lose a job that is popped for them
 // at that moment. So the proxy holds all pops back for a moment when it closes a subscriber whose node has failed.
 //
 // Such a worker may take longer to hang up than the hold lasts. So a pop with at most shortPopTime left is not sent
-// even after the hold, and just times out. A worker that is still alive then sends its next pop.
+// even after the hold, and its connection is closed when it times out. A worker that is still alive connects again.
 func (w *wait) hold(now time.Time) {
 	w.resent = true // If the pop is sent later, its timeout is cut to the time that is left.
 	w.sitsOut = !w.blockEnd.IsZero() && w.blockEnd.Sub(now) <= shortPopTime
@@ -126,24 +117,16 @@ func (s *Session) beginWait(now time.Time) {
 	s.wait.blockEnd = s.wait.since.Add(timeout)
 }
 
-// popExpired reports whether the head command is a pop whose timeout has passed during an outage. Such a pop must not
-// be sent any more. GLIDE, a Redis library, stops waiting for an overdue pop but keeps the connection open. If the pop
-// then took an element from its list, GLIDE would discard the reply, and the element would be lost.
-func (s *Session) popExpired(now time.Time) bool {
-	w := &s.wait
-	return s.pipeline.disrupted && s.headPops() && !w.blockEnd.IsZero() && now.After(latest(w.blockEnd, w.since.Add(graceTime)))
-}
-
 // wouldOverrun reports whether sending the head command now would probably keep it at a node beyond wait.limit, the
 // time at which the Session should give up. The Session does not give up on a command that is at a node. So a write
 // could then run late, just when its library times out and sends it a second time.
 //
 // An overrun is expected if there is still no leader, and the last node took longer to refuse the command than the time
 // that is left. For example, the last node waited 2 s for a leader before it refused, and only 1 s is left. For a
-// blocking command, wouldOverrun is always false.
+// blocking command or a pop that is held, wouldOverrun is always false.
 func (s *Session) wouldOverrun(now time.Time) bool {
 	w := &s.wait
-	return w.refusedAfter > 0 && now.Add(w.refusedAfter).After(w.limit) && !s.headBlocks() && !s.ports.Led()
+	return w.refusedAfter > 0 && now.Add(w.refusedAfter).After(w.limit) && !s.headBlocks() && !s.ports.Led() && !s.holdsPop()
 }
 
 // NodeLost reports the end of the node's connection.
@@ -162,6 +145,11 @@ func (s *Session) NodeLost(now time.Time, how Loss) {
 // example if the application has hung up. reply is nil, or an error that the application may get if no other node can
 // serve the head command.
 func (s *Session) fail(now time.Time, how Loss, reply []byte) {
+	if s.node.passingOn {
+		s.close()
+		return
+	}
+	missesEntries := s.blocked() && now.Sub(s.trip.sent) > waitIsInnocentAfter && s.headReadsFromLastID()
 	if how == Dismissed && !s.restoring() {
 		s.countHarm(&s.shared.Counters.Dismissed)
 		s.end.reach(dismissed)
@@ -181,7 +169,11 @@ func (s *Session) fail(now time.Time, how Loss, reply []byte) {
 	switch f := &s.trip; f.risk {
 	case harmless:
 		s.endRoundTrip()
-		s.stopIfDeadly(now)
+		if missesEntries {
+			s.turnAway(nil)
+		} else {
+			s.stopIfDeadly(now)
+		}
 	case numbered, inDoubt:
 		f.calls = f.batchCalls
 		f.risk = inDoubt
@@ -192,6 +184,16 @@ func (s *Session) fail(now time.Time, how Loss, reply []byte) {
 			s.giveUp(now, nil)
 		}
 	}
+}
+
+// headReadsFromLastID reports whether the head command is an XREAD with a "$" that the Router could not replace, as when
+// the user may not run XREVRANGE. Sent again after a wait, it would miss the entries that were added in between.
+func (s *Session) headReadsFromLastID() bool {
+	sent := s.wait.rewritten
+	if sent == nil {
+		sent = s.in.head()
+	}
+	return s.in.calls()[0].is("xread") && slices.ContainsFunc(argsOf(sent), func(arg []byte) bool { return string(arg) == "$" })
 }
 
 // countHarm adds 1 to a counter of failures that applications notice. It does not count the failures of the proxy's own
@@ -273,24 +275,22 @@ func (s *Session) Deadline() time.Time {
 }
 
 // commandDeadline returns when the Session gives up on the head command, or the zero time if there is no deadline.
-// There is none while a node is answering a round trip, because a node that works may just be slow.
+// There is none while a node is answering a round trip, because a node that works may just be slow. Pops have their own
+// rules (pops.go).
 func (s *Session) commandDeadline() time.Time {
 	w := &s.wait
-	if s.phase >= inFlight || w.since.IsZero() || s.node.unwanted > 0 {
-		return time.Time{}
+	glide := s.glideDeadline()
+	switch {
+	case s.phase >= inFlight, w.since.IsZero(), s.node.unwanted > 0, s.holdsPop(), s.headPops() && !glide.IsZero():
+		return glide
+	case w.sitsOut:
+		return w.blockEnd
 	}
 	limit := w.limit
 	if limit.IsZero() {
 		limit = w.since.Add(s.shared.Timeout)
 	}
-	limit = latest(limit, w.busyUntil)
-	switch {
-	case !s.headPops(), s.end.wanted():
-		return limit
-	case w.blockEnd.IsZero(), s.trip.risk == inDoubt:
-		return latest(limit, w.blockEnd).Add(popWaitTime)
-	}
-	return w.nilDue()
+	return earliest(glide, latest(limit, w.busyUntil))
 }
 
 // Tick tells the Session the time, so that it can act on the deadlines that have passed. It must be called at the time
@@ -315,12 +315,10 @@ func (s *Session) Tick(now time.Time) {
 	unsent := s.trip.risk != inDoubt
 	switch {
 	case !due(s.commandDeadline()):
-	case unsent && due(s.wait.blockEnd) && s.onlyDelayed(now):
-		// The blocking command's timeout has passed before any node has looked at its keys. They may have elements, so
-		// answering nil would be wrong.
-		s.wait.busyUntil = now.Add(recheckPause)
-	case unsent && due(s.wait.blockEnd):
-		s.refuse(s.state.nullArray())
+	case s.lateForGlide(now):
+		s.giveUp(now, nil)
+	case s.wait.sitsOut:
+		s.turnAway(nil)
 	case unsent && s.ports.Led() && s.behindBarrier() && !s.headBlocks():
 		s.giveUpBehindBarrier(now)
 	case unsent && s.ports.Led() && (s.phase.conversing() || s.inCrowd(now)):
@@ -331,18 +329,6 @@ func (s *Session) Tick(now time.Time) {
 		s.giveUp(now, s.wait.lastError)
 	}
 	s.advance(now)
-}
-
-// onlyDelayed reports whether the head command has met no outage, and is merely waiting for a connection, or for the
-// answer to a question such as the login.
-func (s *Session) onlyDelayed(now time.Time) bool {
-	if s.pipeline.disrupted || s.wait.leaderless || !s.ports.Led() {
-		return false
-	}
-	if s.phase == connecting {
-		return now.Sub(s.wait.since) < s.shared.Timeout || s.inCrowd(now)
-	}
-	return len(s.node.questions) > 0
 }
 
 // inCrowd reports whether the Session is merely waiting for its turn among many Sessions that need a connection, as
@@ -389,7 +375,7 @@ func (s *Session) giveUp(now time.Time, reason []byte) {
 	case s.trip.calls == 0:
 		s.turnAway(reason)
 		return
-	case s.headBlocks() && s.repeatable():
+	case s.headBlocks() && s.repeatable() && !s.state.glide:
 		// A worker reconnects when its connection closes, but would exit on an error.
 		s.shared.Counters.Unknown.Add(1)
 		s.close()
@@ -429,14 +415,11 @@ func (s *Session) turnAway(reason []byte) {
 		if len(s.in.calls()) > 0 {
 			s.turnAway(reason)
 		}
-	case s.headPops() && !s.wait.blockEnd.IsZero():
-		s.end.reach(leaving)
-		s.refuse(s.state.nullArray())
 	case final && s.repeatable() && !s.headBlocks():
 		s.refuse(reason)
-	case !s.repeatable(), s.client.AlwaysAnswered:
+	case !s.repeatable(), s.client.AlwaysAnswered, !s.glideDeadline().IsZero():
 		s.refuse(errorReply(errNotSent))
-	case s.headPops(): // This pop has no timeout, so the application does not expect a nil reply.
+	case s.headPops(): // A worker reconnects when its connection closes, but would exit on an error.
 		s.close()
 	default:
 		s.closeWith(reason)

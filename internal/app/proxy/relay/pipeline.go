@@ -27,9 +27,11 @@ type pipeline struct {
 	//
 	// The flag is carried over to the next piece if that piece probably continues the same pipeline: this piece has at
 	// least pieceBytesMin, and the pause after it is shorter than piecePauseMax.
-	applied   bool
-	answered  time.Time // is when all of this piece had been answered, or zero until then
-	disrupted bool      // is set if a node was lost while a command of this piece was waiting
+	applied bool
+	// began is when the first input of this piece arrived, and latest is the time of the last event that was noted.
+	began, latest time.Time
+	answered      time.Time // is when all of this piece had been answered, or zero until then
+	disrupted     bool      // is set if a node was lost while a command of this piece was waiting
 	// After the Session has given up on a command, it refuses the rest of the pipeline too, but at most until
 	// refuseUntil. answerLocally resets the field to zero when it finds that this time has passed.
 	refuseUntil time.Time
@@ -43,7 +45,11 @@ func (p *pipeline) noteInput(now time.Time, size int) {
 	default:
 		*p = pipeline{}
 	}
+	if p.bytes == 0 {
+		p.began = now
+	}
 	p.bytes += size
+	p.latest = now
 }
 
 func (p *pipeline) mayHaveWritten() bool { return p.wrote || p.wroteBefore }

@@ -225,6 +225,9 @@ func (s *Session) findLink(now time.Time) bool {
 		s.releaseLink()
 		return true
 	}
+	if s.lastUnsentPop() != nil { // Another batch would make the link forget that pop.
+		s.releaseLink()
+	}
 	if s.link.id == "" || now.Sub(s.link.used) >= linkIdleMax {
 		s.link = s.shard.links.take(s.state.user, now)
 	}
@@ -232,7 +235,9 @@ func (s *Session) findLink(now time.Time) bool {
 }
 
 func (s *Session) releaseLink() {
-	if s.link.id != "" {
+	if last := s.lastUnsentPop(); last != nil {
+		last.link, last.ownsLink = s.link, true
+	} else if s.link.id != "" {
 		s.shard.links.put(s.link)
 	}
 	s.link = heldLink{}
@@ -329,7 +334,7 @@ const turnsMax = 5
 // Session asks no other node when the head command's deadline is near. If the missing reply is only that of a read, the
 // Session asks only when it risks nothing, because this node lacks all later replies too.
 func (s *Session) asksOthers(now time.Time, replies [][]byte) bool {
-	if !isLost(replies[0]) || s.trip.turn >= turnsMax || s.commandDeadline().Sub(now) <= graceTime {
+	if !isLost(replies[0]) || s.trip.turn >= turnsMax || !s.holdsPop() && s.commandDeadline().Sub(now) <= graceTime {
 		return false
 	}
 	return s.headWrites() || !slices.ContainsFunc(replies, func(reply []byte) bool { return !isLost(reply) })

@@ -53,7 +53,7 @@ var (
 func (s *Session) send(now time.Time) (answered bool) {
 	calls := s.steeredCalls()
 	p := s.state.planRoundTrip(calls, tripRules{
-		unitsMax: s.unitsMax, mayWrite: s.refusal == nil, sharded: s.mode != Plain,
+		unitsMax: s.unitsMax, mayWrite: s.refusal == nil && (!s.Repeats() || s.headBlocks()), sharded: s.mode != Plain,
 	})
 	if p.calls == 0 {
 		s.refuse(s.refusal)
@@ -134,6 +134,9 @@ func (s *Session) transmit(now time.Time, p plan) {
 	s.phase = inFlight
 	s.wait.ticket = ticket{}
 	s.wait.gatherUntil = time.Time{}
+	if p.batchUnits > 0 {
+		cmp.Or(s.owner, s).repeats.judged = true
+	}
 	s.trip = roundTrip{calls: p.calls, execs: p.execs, selects: p.selects, sent: now}
 	if p.batchUnits > 0 && s.link.id != "" {
 		s.trip.risk = numbered
@@ -192,8 +195,9 @@ func (s *Session) becomeOpaque() {
 	}
 }
 
-// FromNode takes bytes from the connected node. Except in the phase passing, only complete replies are passed on to the
-// application. If the node were lost in the middle of a reply, no other node could supply the rest.
+// FromNode takes bytes from the connected node. Except in the phase passing and for very large replies, only complete
+// replies are passed on to the application. If the node were lost in the middle of a reply, no other node could supply
+// the rest.
 func (s *Session) FromNode(now time.Time, b []byte) {
 	if s.phase == passing {
 		s.toClient(b)
@@ -226,7 +230,7 @@ func (s *Session) takeReplies(now time.Time, b []byte) (rest []byte) {
 	for s.phase.conversing() && len(b) > 0 {
 		size, err := s.node.scanner.Scan(b)
 		if err == respscan.ErrIncomplete {
-			return b
+			return s.passOn(b)
 		}
 		if err != nil {
 			s.fail(now, Closed, nil)
@@ -241,6 +245,8 @@ func (s *Session) takeReplies(now time.Time, b []byte) (rest []byte) {
 func (s *Session) takeReply(now time.Time, reply []byte) {
 	subscribing := s.phase == inFlight && s.in.calls()[0].kind == kindSubscription
 	switch {
+	case s.node.passingOn:
+		s.endPassingOn(reply)
 	case subscribing && s.takeConfirmation(reply):
 	case !s.state.resp3 && Reply(reply).IsInvalidation():
 		// The application has switched to RESP2 at another shard, and this node has not been told yet. RESP2 has no
@@ -312,6 +318,12 @@ func (s *Session) endsUnit() bool {
 func (s *Session) answer(reply []byte) {
 	head := s.in.calls()[0]
 	fromNode := s.phase == inFlight
+	if head.pops {
+		s.noteUnsentPop(reply)
+	}
+	if s.owner == nil && s.headWrites() && !s.headBlocks() {
+		s.noteAnsweredWrite()
+	}
 	if s.trip.calls > 0 {
 		s.countReply()
 		s.noteStanding(head, reply)

@@ -117,10 +117,14 @@ func play(t *testing.T, script string) {
 	r, other := new(recorder), new(recorder)
 	shared, shard := newShared(), new(Shard)
 	shard.links.put(heldLink{id: "7", used: now})
-	s := New(shared, shard, r, Client{})
-	s.Connected()
-	s.FromNode(now, encodeReplies("ours +info"))
-	r.take()
+	var s *Session
+	connect := func() {
+		s = New(shared, shard, r, Client{})
+		s.Connected()
+		s.FromNode(now, encodeReplies("ours +info"))
+		r.take()
+	}
+	connect()
 	for line := range strings.Lines(strings.TrimSpace(script)) {
 		event, want, _ := strings.Cut(line, "=>")
 		verb, rest, _ := strings.Cut(strings.TrimSpace(event), " ")
@@ -166,10 +170,25 @@ func play(t *testing.T, script string) {
 			if !shared.Cancellations.pass(&ticket{scope: scope{shard: shard}}, other) {
 				r.acts = append(r.acts, "waits")
 			}
-		case "cancel":
+		case "again": // The application opens another connection.
+			connect()
+		case "track":
+			s.TrackOutput()
+		case "unsent":
+			s.Unsent(number(rest))
+		case "undelivered":
+			s.Undelivered()
+		case "whole":
+			shared.WholeReplyBytesMax = number(rest)
+		case "cancel": // That many units have run.
 			cancellations, done := shared.Cancellations.Next(shard)
 			for _, f := range cancellations {
-				r.acts = append(r.acts, fmt.Sprint("cancelled ", f.Link, " ", f.Batch))
+				act := fmt.Sprint("cancelled ", f.Link, " ", f.Batch)
+				if f.From > 0 {
+					act += fmt.Sprint(" from ", f.From)
+				}
+				r.acts = append(r.acts, act)
+				f.Ran(now, number(rest))
 			}
 			done()
 			if r.woken {
@@ -208,5 +227,19 @@ func TestSession(t *testing.T) {
 			name, script, _ := strings.Cut(section, "\n")
 			t.Run(file.Name()+"/"+name, func(t *testing.T) { play(t, script) })
 		}
+	}
+}
+
+// redis-py and redis-rb send a whole pipeline again if any of its commands gets READONLY. So no such error may keep its
+// code behind a write that has run, whatever lies in between.
+func TestNoErrorInvitesAResendBehindAWrite(t *testing.T) {
+	commands := map[rune]string{'w': "INCR a", 'r': "GET a", 'p': "PING"}
+	for _, kinds := range []string{"w", "wr", "wp", "wrr", "rwr", "wrp", "wwr", "wrw"} {
+		var pipeline []string
+		for _, kind := range kinds + "w" {
+			pipeline = append(pipeline, commands[kind])
+		}
+		all, replies := strings.Join(pipeline, ", "), strings.Repeat(":1 ", len(kinds))
+		play(t, fmt.Sprintf("app %s => node NEXT 7 1 %d MIXED, %[1]s\nnode +OK %[3]s-READONLY => app %[3]s-NOTAPPLIED", all, len(pipeline), replies))
 	}
 }

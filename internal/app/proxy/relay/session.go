@@ -124,6 +124,8 @@ type Session struct {
 
 	wait     wait
 	pipeline pipeline
+	repeats  repeats
+	out      output
 	served   bool // is set once a node has answered a command of the application
 	standing standing
 	popHolds int // counts the calls of HoldPops that ReleasePops has not undone yet
@@ -158,6 +160,8 @@ type node struct {
 	seal    []byte // is the seal followed by "\r\n", or nil while the node does not seal its errors
 	partial Buffer // holds an incomplete reply, or the replies that wait for the voters (reads.go)
 	scanner respscan.Scanner
+	// passingOn is set while the application gets a large reply piece by piece (large_reply.go).
+	passingOn bool
 	// mode is the Mode that the node has last been told, or empty. revision is the revision of the profile that the
 	// node has been told.
 	mode     Mode
@@ -195,6 +199,9 @@ func (s *Session) FromClient(now time.Time, b []byte) {
 		s.ports.ToNode(b)
 	default:
 		s.releaseReply()
+		if !s.pipeline.answered.IsZero() {
+			s.beginPiece(now)
+		}
 		s.pipeline.noteInput(now, len(b))
 		s.in.bytes.Append(b)
 		s.in.scan(now, s.shared.Table)
@@ -207,9 +214,9 @@ func (s *Session) FromClient(now time.Time, b []byte) {
 // closes a subscriber whose node has failed. Some workers close all their connections when their subscription ends, and
 // would lose a job that was popped for them at that moment.
 //
-// If a pop already waits at a node, the Session leaves that node and settles the pop, which ends the wait. A pop that
-// waits for ReleasePops still times out as usual. A pop with little time left is not sent even after ReleasePops,
-// because its worker may need longer to hang up than the hold lasts (see wait.hold).
+// If a pop already waits at a node, the Session leaves that node and settles the pop, which ends the wait. A pop with
+// little time left is not sent even after ReleasePops, because its worker may need longer to hang up than the hold lasts
+// (see wait.hold).
 func (s *Session) HoldPops(now time.Time) {
 	s.popHolds++
 	if s.Pops() && s.phase == inFlight {
@@ -257,7 +264,7 @@ func (s *Session) Memory() int {
 }
 
 // blocked reports whether the head command is a blocking command that has been sent to a node.
-func (s *Session) blocked() bool { return s.trip.calls > 0 && s.headBlocks() }
+func (s *Session) blocked() bool { return s.trip.calls > 0 && s.headBlocks() && !s.node.passingOn }
 
 func (s *Session) headBlocks() bool { return !s.state.txn.open && s.in.calls()[0].kind.blocks() }
 
@@ -271,6 +278,7 @@ func (s *Session) awaitsReplies() bool {
 
 // advance works on the unanswered commands, one head command after another, until the Session has to wait for an event.
 func (s *Session) advance(now time.Time) {
+	s.pipeline.latest = now
 	for s.phase < inFlight {
 		s.in.scan(now, s.shared.Table)
 		if len(s.in.calls()) == 0 {
@@ -278,6 +286,9 @@ func (s *Session) advance(now time.Time) {
 			return
 		}
 		s.beginWait(now)
+		if s.awaitsFirstCopy(now) {
+			return
+		}
 		if !s.answerLocally(now) && s.steer(now) && !s.step(now) {
 			return
 		}
@@ -313,9 +324,12 @@ func (s *Session) answerLocally(now time.Time) bool {
 		s.refuse(errorReply(command.ErrCrossSlot))
 	case head.kind == kindExec && s.state.txn.open && s.state.doomed():
 		s.refuse(s.state.nullArray())
-	case s.popExpired(now):
-		s.refuse(s.state.nullArray())
-	case overdue, s.end.wanted() && lingers:
+	case s.Repeats() && s.headWrites() && !s.headBlocks():
+		s.shared.Counters.Repeated.Add(1)
+		s.refuse(errorReply(errRepeated))
+	case s.lateForGlide(now):
+		s.refuse(errorReply(errNotSent))
+	case overdue, s.end.wanted() && lingers && !s.hastenLastPop(now):
 		s.turnAway(errorReply(errClosing))
 	case now.Before(s.pipeline.refuseUntil), s.end.diverged:
 		s.refuse(errorReply(errNotSent))

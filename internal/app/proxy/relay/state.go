@@ -48,6 +48,7 @@ type profile struct {
 	login    []byte    // the command that logs in
 	settings []setting // in the order in which they were made
 	resp3    bool
+	glide    bool // is set if the library has named itself GLIDE (pops.go)
 	cache    cache
 	// revision is increased by each login and each setting. loginRevision is the revision of the latest login.
 	revision, loginRevision int
@@ -258,6 +259,7 @@ func (st *state) noteSetting(name string, args [][]byte) {
 	case "client|caching":
 		st.caching = respclient.AppendCommand(nil, args...)
 	case "client|setinfo":
+		st.glide = st.glide || namesGlide(args)
 		st.set(name+strings.ToLower(string(args[2])), args...)
 	case "readwrite":
 		st.set("readonly", args...)

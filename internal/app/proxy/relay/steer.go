@@ -384,22 +384,16 @@ func (s *Session) takeElsewhere(now time.Time, reply []byte) {
 	s.router.Misrouted()
 	w := &s.wait
 	if s.headBlocks() {
-		w.limit = now.Add(s.shared.Timeout)
+		if w.blockEnd.IsZero() || now.Before(w.blockEnd) || w.detours == 0 {
+			w.limit = now.Add(s.shared.Timeout)
+		}
 	} else if w.detours == 0 {
 		// The limit counts from the command's arrival, as the library's own timeout does. If the proxy kept trying for
 		// longer, the library might time out and send the command again just when the first copy runs.
 		w.limit = latest(w.since.Add(s.shared.Timeout), now.Add(graceTime))
 	}
-	// A busy shard may take so long to answer ELSEWHERE that a blocking command's timeout has passed by then. Answering
-	// nil at once could be wrong, because no shard has looked at the keys, and the slot's new owner may have elements.
-	// So after its first ELSEWHERE, the command gets at least graceTime to ask the new owner.
-	if !w.blockEnd.IsZero() && w.detours == 0 {
-		w.busyUntil = now.Add(graceTime)
-	}
 	switch {
-	case !w.blockEnd.IsZero() && now.After(w.nilDue()):
-		s.refuse(s.state.nullArray())
-	case now.After(w.limit):
+	case now.After(w.limit) && !s.holdsPop():
 		s.countHarm(&s.shared.Counters.GivenUp)
 		s.RefuseRest(now)
 		s.refuse(errorReply(ErrNoOwner))

@@ -60,9 +60,9 @@ func (s *Session) limitStranger() {
 	}
 	switch {
 	case args > strangerArgsMax:
-		s.ports.ToClient(errorReply("ERR Protocol error: unauthenticated multibulk length"))
+		s.toClient(errorReply("ERR Protocol error: unauthenticated multibulk length"))
 	case bulkBytes > strangerBulkBytesMax:
-		s.ports.ToClient(errorReply("ERR Protocol error: unauthenticated bulk length"))
+		s.toClient(errorReply("ERR Protocol error: unauthenticated bulk length"))
 	default:
 		return
 	}

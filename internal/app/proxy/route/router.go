@@ -93,6 +93,21 @@ func (r *Router) ClientHungUp(now time.Time) {
 	r.proceed(now)
 }
 
+// ClientTimedOut is that of relay.Session.
+func (r *Router) ClientTimedOut(now time.Time) { r.main.ClientTimedOut(now) }
+
+// TrackOutput is that of relay.Session.
+func (r *Router) TrackOutput() { r.main.TrackOutput() }
+
+// HasUnsentPops is that of relay.Session.
+func (r *Router) HasUnsentPops() bool { return r.main.HasUnsentPops() }
+
+// Unsent is that of relay.Session.
+func (r *Router) Unsent(bytes int) { r.main.Unsent(bytes) }
+
+// Undelivered is that of relay.Session.
+func (r *Router) Undelivered() { r.main.Undelivered() }
+
 // HoldPops stops sending blocking pops to any shard until ReleasePops is called (see relay.Session.HoldPops).
 func (r *Router) HoldPops(now time.Time) {
 	r.main.HoldPops(now)

@@ -107,12 +107,24 @@ func TestSlotWithoutOwner(t *testing.T) {
 	w, client, _, _ := twoShards(t)
 	w.move("b", nil)
 	for pipeline, want := range map[string]string{
-		"APPEND b 1, APPEND a 1": "-CLUSTERDOWN*no shard serves* -CLUSTERDOWN*", "DBSIZE": "-CLUSTERDOWN*", "BLPOP b 1": "nil",
+		"APPEND b 1, APPEND a 1": "-CLUSTERDOWN*no shard serves* -CLUSTERDOWN*", "DBSIZE": "-CLUSTERDOWN*",
 	} {
 		client.send(pipeline)
 		w.pass(w.cluster.Shared.Timeout)
 		client.expect(want)
 	}
+}
+
+func TestPopWaitsForTheOwnerOfItsSlot(t *testing.T) {
+	w, client, first, _ := twoShards(t)
+	w.move("b", nil)
+	client.send("BLPOP b 1")
+	w.pass(3 * w.cluster.Shared.Timeout)
+	client.expect("")
+	w.move("b", first)
+	w.values["b"] = "job"
+	w.pass(time.Second)
+	client.expect("job")
 }
 
 func TestDeadShardHoldsUpOnlyThoseWhoNeedIt(t *testing.T) {

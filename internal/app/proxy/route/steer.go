@@ -41,6 +41,10 @@ func (r steering) Steer(now time.Time) int {
 	r.updateTable()
 	head := r.main.Head()
 	if !r.table.Routed {
+		if start := r.resolveLastIDs(head); start != nil {
+			r.startFanOut(now, start)
+			return 0
+		}
 		r.moveTo(r.table.Home)
 		r.noteRun(now, r.table.Home)
 		if is(head, "subscribe") || is(head, "psubscribe") {
@@ -108,9 +112,9 @@ func (r *Router) fanOutFor(now time.Time, head relay.Call) func(*fanOut) {
 	switch {
 	case r.main.Queuing():
 		return nil
-	case is(head, "xread") && head.Blocks() && !r.main.Rewritten():
-		return resolveLastIDs(head)
-	case r.cluster.Shared.Order != relay.ByConnection && r.needsScatter(now):
+	case is(head, "xread") && head.Blocks():
+		return r.resolveLastIDs(head)
+	case r.cluster.Shared.Order != relay.ByConnection && !r.main.Repeats() && r.needsScatter(now):
 		return startScatter
 	}
 	return fanOutOf(head)

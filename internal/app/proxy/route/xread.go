@@ -8,18 +8,19 @@ import (
 )
 
 // resolveLastIDs returns a fan-out that replaces each "$" of a blocking XREAD by the ID of the stream's last entry. It
-// returns nil, so that the XREAD is steered unchanged, in three cases:
+// returns nil, so that the command is steered unchanged, if that is no such XREAD, or if it has been rewritten already.
+// With shards, the streams must also be in a single slot, and the first stream's name must not tie it to a certain shard
+// (see target.feedShard).
 //
-//   - The command has no "$".
-//   - The streams are not in a single slot.
-//   - The first stream's name ties it to a certain shard instead of a slot (see target.feedShard).
-//
-// "$" asks for the entries that are added after the command reaches a node. If the slot moves while the command waits,
-// the command is sent again to the new owner. With "$", it would then miss the entries that were added in between.
-func resolveLastIDs(head relay.Call) func(*fanOut) {
+// "$" asks for the entries that are added after the command reaches a node. If that node is lost or the slot moves while
+// the command waits, the command is sent again. With "$", it would then miss the entries that were added in between.
+func (r *Router) resolveLastIDs(head relay.Call) func(*fanOut) {
+	if !head.Blocks() || !is(head, "xread") || r.main.Rewritten() || r.main.Queuing() || r.main.Unroutable() || r.onlySubscribes() {
+		return nil
+	}
 	args := head.Args()
 	t := findTarget(head.Spec, args)
-	if t.slot < 0 || t.feedShard != "" || !slices.ContainsFunc(args, isLastID) {
+	if !slices.ContainsFunc(args, isLastID) || r.table.Routed && (t.slot < 0 || t.feedShard != "") {
 		return nil
 	}
 	return askLastIDs
@@ -29,7 +30,10 @@ func isLastID(arg []byte) bool { return string(arg) == "$" }
 
 func askLastIDs(f *fanOut) {
 	spec, args := f.head().Spec, f.head().Args()
-	shard := f.table().shardOf(spec.Slot(args))
+	shard := f.table().Home
+	if slot := spec.Slot(args); f.table().Routed && slot >= 0 {
+		shard = f.table().shardOf(slot)
+	}
 	keys, _ := spec.FindKeys(args) // If the XREAD is invalid, the node that gets it replies with the error.
 	var subrequests []*subrequest
 	var places []int

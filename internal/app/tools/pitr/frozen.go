@@ -10,6 +10,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/internal/base/contract/keptsettings"
+	"github.com/redoubtdb/redoubt/internal/base/contract/receipt"
 	"github.com/redoubtdb/redoubt/internal/base/measure/loading"
 	"github.com/redoubtdb/redoubt/internal/base/redisversion"
 	"github.com/redoubtdb/redoubt/resp"
@@ -29,6 +30,13 @@ type frozen struct {
 }
 
 var errFrozen = errors.New("this server only shows a moment of an archive")
+
+// PutBack has nothing to do, because nothing is popped here.
+func (*frozen) PutBack(...receipt.Receipt) <-chan error {
+	refused := make(chan error, 1)
+	refused <- errFrozen
+	return refused
+}
 
 // What the state and the clock say.
 

@@ -337,7 +337,7 @@ func TestMetricsOfTheProxy(t *testing.T) {
 	s.pass(t, Install{File: f.path(proxyFile)}, "redoubt-proxy/installed")
 
 	text, _ := cutSeal(withoutMetrics(testenv.ReadText(t, f.path(proxyFile))))
-	testenv.WriteFile(t, f.path(proxyFile), strings.Replace(text, "slot", "slot --timeout 9s", 1)+sealOf(text))
+	testenv.WriteFile(t, f.path(proxyFile), strings.Replace(text, "--tls", "--timeout 9s --tls", 1)+sealOf(text))
 	expect(t, f, "", "", func() error { return runInit(f, Init{}) })
 	testenv.WriteFile(t, f.path(proxyFile), text+sealOf(text))
 	expect(t, f, "", proxyFile, func() error { return runInit(f, Init{}) })
@@ -346,7 +346,11 @@ func TestMetricsOfTheProxy(t *testing.T) {
 	s.network = occupied{}
 	testenv.Must(t, s.install(f.path(proxyFile), false))
 	testenv.Contains(t, s.printed.String(), "serves no metrics")
-	testenv.Contains(t, s.read(t, conf), "--pipeline-order slot\n")
+	testenv.Contains(t, s.read(t, conf), "--cacert /etc/redoubt-proxy/ca.crt\n")
+
+	testenv.WriteFile(t, s.root.path(conf), strings.Replace(s.read(t, conf), "--tls", "--pipeline-order slot --tls", 1))
+	testenv.Must(t, s.install(f.path(proxyFile), false))
+	testenv.Contains(t, s.printed.String(), "this proxy has --pipeline-order slot")
 }
 
 func TestFolderWithTheChoiceOfRelease120(t *testing.T) {

@@ -42,6 +42,7 @@ var (
 		files: []string{proxyCA, proxyPass, proxyConf},
 		nodes: nodeList{prefix: "NODES="},
 		packaged: [][]string{
+			{"NODES=", "LISTEN=127.0.0.1:6379,/run/redoubt-proxy/proxy.sock", "OPTIONS="},
 			{"NODES=", "LISTEN=127.0.0.1:6379,/run/redoubt-proxy/proxy.sock", "OPTIONS=--pipeline-order slot"},
 		},
 	}

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"regexp"
+	"slices"
 	"strings"
 	"syscall"
 
@@ -12,6 +14,8 @@ import (
 )
 
 // installProxy also updates a proxy of the same cluster: its list of nodes, its authorities and its password.
+var slotOrder = regexp.MustCompile(`--pipeline-order[ =]+slot`)
+
 func (in *installation) installProxy(ctx context.Context) error {
 	if (in.Renew || in.Authority) && in.isVacant(proxyConf) {
 		return fmt.Errorf("no proxy is installed here; leave out --renew and --authority to install %s", in.File)
@@ -29,6 +33,10 @@ func (in *installation) installProxy(ctx context.Context) error {
 	if in.isVacant(proxyConf) && strings.Contains(changes[proxyConf], proxyMetricsFlag) && in.isMetricsPortTaken(ctx) {
 		changes[proxyConf] = withoutMetrics(changes[proxyConf])
 		in.ui.Warnf("%s is in use, so the proxy serves no metrics; add --http with another port to %s", proxyMetricsAddr, in.path(proxyConf))
+	}
+	if slices.ContainsFunc(activeLines(in.present.with(changes)[proxyConf]), slotOrder.MatchString) {
+		in.ui.Warnf("this proxy has --pipeline-order slot, so with shards a job can arrive before the data that were written in "+
+			"front of it; remove that flag from %s", in.path(proxyConf))
 	}
 	p := proxyProbe(in.present.with(changes))
 	if changes[proxyCA] != "" && in.present[proxyCA] != "" {

@@ -65,7 +65,7 @@ const proxyTemplate = `# Written by "redoubt init", and yours to edit. "redoubt 
 # redoubt-proxy.socket has the same addresses, so change both.
 LISTEN=127.0.0.1:6379,/run/redoubt-proxy/proxy.sock
 REDOUBT_PASSWORD_FILE=/etc/redoubt-proxy/password
-` + proxyMetricsNote + `OPTIONS=--user ` + proxyUser + ` --tls --cacert /etc/redoubt-proxy/ca.crt --pipeline-order slot` + proxyMetricsFlag + `
+` + proxyMetricsNote + `OPTIONS=--user ` + proxyUser + ` --tls --cacert /etc/redoubt-proxy/ca.crt` + proxyMetricsFlag + `
 `
 
 const envTemplate = `# For the redoubt commands and redis-cli. Run "redoubt init" again if you move this folder.

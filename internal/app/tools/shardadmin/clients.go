@@ -95,7 +95,10 @@ func (o *Operation) checkClients(ctx context.Context, st *slots.Status, chosen [
 	}
 	if hosts := c.proxyHosts(func(p clientuse.Proxy) bool { return p.SlowPipelines }); len(hosts) > 0 {
 		o.printf("Warning: the proxies at %s get long pipelines, which will wait for a commit at each change of shard.\n"+
-			"A library may time out and send them again. Restart those proxies with --pipeline-order slot.", hostList(hosts))
+			"One that outlasts its library's timeout fails. Give its keys one hash tag, or send it in parts.", hostList(hosts))
+	}
+	for _, line := range c.reorderingProxies() {
+		o.printf("Warning: %s.\nWith shards, a job can then arrive before the data that were written in front of it. Remove that flag.", line)
 	}
 	for _, added := range chosen {
 		breaks = append(breaks, c.shutOutBy(added)...)
@@ -116,6 +119,17 @@ func (o *Operation) checkClients(ctx context.Context, st *slots.Status, chosen [
 		return fmt.Errorf("nothing was changed, because of --protect-clients: %s", strings.Join(reasons, "; "))
 	}
 	return nil
+}
+
+// reorderingProxies names the proxies that keep only the order of each slot, or that do not say.
+func (c *clients) reorderingProxies() []string {
+	withOrder := func(order string) string {
+		return hostList(c.proxyHosts(func(p clientuse.Proxy) bool { return p.About != nil && p.About.Order == order }))
+	}
+	return slices.Concat(
+		lineIfAny("the proxies at %s have --pipeline-order slot or --split-without-atomicity-or-order", withOrder("slot")),
+		lineIfAny("the proxies at %s are older than 1.3.0, and may have --pipeline-order slot, as init and the package set it", withOrder("")),
+	)
 }
 
 // brokenByShards takes the fields of INFO keyspace.

@@ -14,6 +14,8 @@ type About struct {
 	Listen string `json:"listen,omitempty"`
 	// Remembers is set if the proxy keeps the members for its next start.
 	Remembers bool `json:"remembers,omitempty"`
+	// Order is the scope in which the proxy keeps the order of commands: "connection" or "slot". Release 1.2.0 omits it.
+	Order string `json:"order,omitempty"`
 	// Nodes says where the proxy's --nodes lead.
 	Nodes Reach `json:"nodes,omitzero"`
 }

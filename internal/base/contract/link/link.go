@@ -17,7 +17,17 @@ func Passes(name string) bool {
 	return false
 }
 
-// FencesMax is the most batches that one FENCE may name.
+// These times decide what a log entry does, so changing one takes a new cluster level. They are in log time.
+const (
+	// IdleMillis is how long a link is kept after its last use. A link does not expire while one of its commands is
+	// blocked, and the end of that wait counts as a use.
+	IdleMillis = 60_000
+	// AgeStepMillisMax is the most that the time between two entries counts towards IdleMillis, from level 19 on. A
+	// cluster without a leader logs nothing, and no proxy can ask it, so that time must not age a link.
+	AgeStepMillisMax = 5_000
+)
+
+// FencesMax is the most batches that one FENCE or RETURN may name.
 const FencesMax = 512
 
 const (

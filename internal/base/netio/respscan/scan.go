@@ -60,7 +60,7 @@ type Scanner struct {
 
 // Scan returns the size of the reply with which b begins.
 func (s *Scanner) Scan(b []byte) (size int, err error) {
-	if s.at == 0 {
+	if s.at == 0 && s.left == 0 {
 		s.left = 1
 	}
 	for s.left > 0 {
@@ -71,9 +71,26 @@ func (s *Scanner) Scan(b []byte) (size int, err error) {
 		s.at = next
 		s.left += children - 1
 	}
+	if s.at > len(b) {
+		return 0, ErrIncomplete
+	}
 	size = s.at
 	s.at = 0
 	return size, nil
+}
+
+// Release may follow ErrIncomplete. It returns how many bytes of b the Scanner no longer needs, which is nearly all of
+// them. The next Scan must get the bytes behind those, and returns the size of the reply's rest.
+func (s *Scanner) Release(b []byte) int {
+	if s.at < len(b) && (b[s.at] == '$' || b[s.at] == '=' || b[s.at] == '!') {
+		if n, from, err := LengthAt(b, s.at); err == nil {
+			s.at = from + n + 2
+			s.left--
+		}
+	}
+	released := min(s.at, len(b))
+	s.at -= released
+	return released
 }
 
 // ValueAt skips the scalar or the header of an aggregate at b[at]. children is the number of values that belong to it.

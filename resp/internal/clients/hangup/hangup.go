@@ -22,7 +22,6 @@ import (
 type Backend interface {
 	Propose(p ...*command.Proposal)
 	Unblock(p *command.Proposal, how command.UnblockReason)
-	PutBack(r command.Reply, db int, call [][]byte) command.Outcome
 }
 
 // Client is a blocked client.

@@ -32,8 +32,6 @@ type calls chan string
 
 func (c calls) Unblock(*command.Proposal, command.UnblockReason) { c <- "unblock" }
 
-func (calls) PutBack(command.Reply, int, [][]byte) command.Outcome { return command.Refused }
-
 func (c calls) Propose(ps ...*command.Proposal) {
 	for _, p := range ps {
 		c <- string(p.Body)

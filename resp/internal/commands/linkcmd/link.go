@@ -20,6 +20,7 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/contract/effect"
 	"github.com/redoubtdb/redoubt/internal/base/contract/link"
 	"github.com/redoubtdb/redoubt/internal/base/contract/link/referral"
+	"github.com/redoubtdb/redoubt/internal/base/contract/receipt"
 	"github.com/redoubtdb/redoubt/internal/base/netio/mux"
 	"github.com/redoubtdb/redoubt/internal/base/release"
 	"github.com/redoubtdb/redoubt/resp/info"
@@ -73,6 +74,8 @@ type Backend interface {
 	NodeInfo() info.Node
 	ClusterID() string
 	Rival() string
+	PutBack(pops ...receipt.Receipt) <-chan error
+	SettledPops(from link.Step) (pops []receipt.Receipt, ran, lost int)
 	QuorumMember() link.QuorumMember
 	ShardMembers(ctx context.Context, shard string) ([]link.Member, error)
 	PinSlots(ctx context.Context, pin link.Pin) (holds bool, err error)
@@ -86,7 +89,8 @@ var Commands = []commands.Entry[Env]{{
 	Extends: "redoubt",
 	Subs: []commands.Entry[Env]{commands.New("cluster",
 		Name+" (CLIENT address | HELLO | INFO | MEMBERS [shard] | OPEN | NEXT link batch count [MIXED] | SETTLE link batch | "+
-			"FENCE batches(link batch)... | STREAMS version | ROUTES [option...] | SHARDS | "+
+			"FENCE batches(link batch)... | RETURN undelivered(link batch position)... | "+
+			"STREAMS version | ROUTES [option...] | SHARDS | "+
 			"OWNING digest command... | PIN token digest | UNPIN token | READ digest count | TERM | ABOUT json)", -3,
 		commands.Unscripted|command.AllowBusy|command.SkipSlowlog|command.SkipMonitor, "0.5.0", Env.link,
 		"Numbers the commands of redoubt proxy, and tells it which of them have run.").
@@ -131,6 +135,8 @@ func (e Env) link(w *wire.Writer, args [][]byte) {
 		e.hello(w)
 	case hasWord(args, "fence") && len(args) >= 5 && len(args)%2 == 1:
 		e.fence(w, args[3:])
+	case hasWord(args, "return") && len(args) >= 6 && len(args)%3 == 0:
+		e.takeReturns(w, args[3:])
 	case is("streams", 4):
 		e.streams(w, args)
 	case is("open", 3):
@@ -290,7 +296,7 @@ func (e Env) settle(w *wire.Writer, args [][]byte) {
 }
 
 // fence closes batches whose replies nobody wants. For each it logs an empty transaction as the link's next batch,
-// which ends all earlier ones. Unlike SETTLE it shows no reply, so every pop can still be put back.
+// which ends all earlier ones. Proxies of 1.2.0 send it in place of RETURN.
 func (e Env) fence(w *wire.Writer, pairs [][]byte) {
 	if !e.hasLinks() {
 		w.Error(errBehind)

@@ -1,0 +1,155 @@
+package relay
+
+import (
+	"bytes"
+	"slices"
+	"time"
+
+	"github.com/redoubtdb/redoubt/fsm/command"
+)
+
+// The reply to a pop may be the only copy of a job. So the Session follows these rules (docs/adr/0017):
+//
+//   - It does not give up on a pop while the application waits (holdsPop), and never answers one with nil itself.
+//   - When it abandons a batch, it has the elements put back whose replies it has not passed on (orderCancellation).
+//   - It keeps a pop's link until the reply has left the process, so that the elements can go back if it never does.
+
+// pops reports whether a command takes elements that go back if its reply reaches no client.
+func pops(spec *command.Spec) bool {
+	switch spec.Name {
+	case "lpop", "rpop", "lmpop", "zpopmin", "zpopmax", "zmpop", "blpop", "brpop", "blmpop", "bzpopmin", "bzpopmax", "bzmpop":
+		return true
+	}
+	return false
+}
+
+// holdsPop reports whether the head command waits for the cluster for as long as the application stays. A plain pop
+// beside other writes does not, because those need their answer before the library times out.
+func (s *Session) holdsPop() bool {
+	switch {
+	case s.owner != nil, s.end.stage != serving, s.state.txn.open, s.wait.sitsOut:
+		return false
+	case s.headPops():
+		return s.glideDeadline().IsZero()
+	}
+	writesOtherwise := func(c call) bool { return c.kind.writes() && !c.pops }
+	return s.in.calls()[0].pops && !s.state.glide && !s.pipeline.wrote && !slices.ContainsFunc(s.in.calls(), writesOtherwise)
+}
+
+// GLIDE, a Redis library, stops waiting for an overdue reply but keeps the connection open, and discards the reply when it
+// comes. It waits half a second beyond the timeout of a blocking command, and glideRequestTime for any other by default.
+const (
+	glideGraceTime   = 300 * time.Millisecond
+	glideRequestTime = 250 * time.Millisecond
+)
+
+// namesGlide reports whether a CLIENT SETINFO says that the library is GLIDE, as "LIB-NAME GlidePy" does.
+func namesGlide(args [][]byte) bool {
+	return command.IsWord(args[2], "lib-name") && bytes.Contains(bytes.ToLower(args[3]), []byte("glide"))
+}
+
+// glideDeadline returns when a pop of GLIDE must get an error in place of an element, or the zero time. The application
+// may have raised the timeout of a plain pop, so that gets the error only if it has also met a failure.
+func (s *Session) glideDeadline() time.Time {
+	w := &s.wait
+	switch {
+	case !s.state.glide, w.since.IsZero(), s.state.txn.open, s.owner != nil, s.node.passingOn, len(s.in.calls()) == 0:
+	case s.headPops() && !w.blockEnd.IsZero():
+		return w.blockEnd.Add(glideGraceTime)
+	case s.in.calls()[0].pops && !s.headPops() && w.failures > 0:
+		return w.since.Add(glideRequestTime)
+	}
+	return time.Time{}
+}
+
+// lateForGlide reports whether that time has come.
+func (s *Session) lateForGlide(now time.Time) bool {
+	deadline := s.glideDeadline()
+	return !deadline.IsZero() && !now.Before(deadline)
+}
+
+// hastenLastPop is for a blocking pop with a timeout, when the proxy wants the connection closed. Workers take nil more
+// calmly than a closed connection, but only a node can say that the keys are empty. So the pop is sent without any time
+// to wait, and the Session closes after its reply. hastenLastPop returns false if the head command is no such pop.
+func (s *Session) hastenLastPop(now time.Time) bool {
+	if s.end.stage != leaving || s.end.diverged || s.popHolds > 0 || !s.headPops() || s.wait.blockEnd.IsZero() {
+		return false
+	}
+	s.end.lastPop = true
+	s.wait.blockEnd, s.wait.resent = earliest(s.wait.blockEnd, now), true
+	return true
+}
+
+// output follows the bytes that the Session gives to Ports.ToClient.
+type output struct {
+	tracked bool
+	written int64
+	// pops has the replies with popped elements that may not have left the process, the oldest first.
+	pops []unsentPop
+}
+
+type unsentPop struct {
+	at       int64 // is where the reply begins among the written bytes
+	shard    *Shard
+	login    []byte
+	link     heldLink
+	position int
+	// ownsLink is set once the Session has done with the link, which returns to the pool when this reply has left.
+	ownsLink bool
+}
+
+// TrackOutput promises that the caller reports with Unsent and Undelivered what becomes of the Session's output.
+func (s *Session) TrackOutput() { s.out.tracked = true }
+
+// noteUnsentPop must precede the delivery of the head command's reply.
+func (s *Session) noteUnsentPop(reply []byte) {
+	const emptyBytesMax = len("*-1\r\n")
+	numbered := s.trip.batchCalls > 0 && s.link.id != ""
+	if s.out.tracked && numbered && !s.state.txn.open && len(reply) > emptyBytesMax && !isError(reply) {
+		at := s.out.written + int64(s.end.held.Len())
+		s.out.pops = append(s.out.pops, unsentPop{at: at, shard: s.shard, login: s.state.login, link: s.link, position: s.trip.position})
+	}
+}
+
+// lastUnsentPop returns the newest unsent reply if it belongs to the Session's link, and otherwise nil.
+func (s *Session) lastUnsentPop() *unsentPop {
+	if n := len(s.out.pops); n > 0 && s.out.pops[n-1].link.id == s.link.id {
+		return &s.out.pops[n-1]
+	}
+	return nil
+}
+
+// HasUnsentPops reports whether a reply with popped elements has yet to leave the process.
+func (s *Session) HasUnsentPops() bool { return len(s.out.pops) > 0 }
+
+// Unsent reports that all output may have reached the application, except for that many bytes at its end. Unsent and
+// Undelivered may be called after the Session has closed.
+func (s *Session) Unsent(bytes int) {
+	sent := 0
+	for ; sent < len(s.out.pops) && s.out.pops[sent].at < s.out.written-int64(bytes); sent++ {
+		if p := &s.out.pops[sent]; p.ownsLink {
+			p.shard.links.put(p.link)
+		}
+	}
+	if s.out.pops = slices.Delete(s.out.pops, 0, sent); len(s.out.pops) == 0 && cap(s.out.pops) > idleCallsMax {
+		s.out.pops = nil
+	}
+}
+
+// Undelivered reports that the bytes of the last Unsent will never be sent. It has the elements in them put back.
+func (s *Session) Undelivered() {
+	if len(s.out.pops) == 0 {
+		return
+	}
+	if s.lastUnsentPop() != nil { // The batch is still under way, and its link must not be used again.
+		s.close()
+	}
+	for i, p := range s.out.pops {
+		if i == 0 || p.link.id != s.out.pops[i-1].link.id {
+			s.shared.Cancellations.order(nil, scope{shard: p.shard}, Cancellation{
+				Login: string(p.login), Link: p.link.id, Batch: p.link.batch, From: p.position, Pops: true,
+			})
+		}
+	}
+	s.out.pops = nil
+}
