@@ -148,7 +148,7 @@ func TestWaiterServedByAnEntryInFlight(t *testing.T) {
 }
 
 // A pop that times out before it commits has an unknown outcome, and a push that is already behind it in the log serves
-// it. Its wait ends once it is applied, so that it takes nothing from a later push.
+// it. Its wait ends once it is applied, and what it has taken until then goes back.
 func TestWaitersWithAnUnknownOutcome(t *testing.T) {
 	hasty := func(_ string, c *cluster.Config) {
 		c.WriteTimeout = func() time.Duration { return 300 * time.Millisecond }
@@ -172,8 +172,9 @@ func TestWaitersWithAnUnknownOutcome(t *testing.T) {
 		})
 		q.push(0, l)
 		q.push(0, l)
-		if got := elementsOf(q.final("LRANGE", "jobs")); !slices.Equal(got, []string{"e2"}) {
-			t.Errorf("the queue has %q, want only the second element", got)
+		time.Sleep(time.Second)
+		if got := elementsOf(q.final("LRANGE", "jobs")); !slices.Equal(got, []string{"e1", "e2"}) {
+			t.Errorf("the queue has %q, want both elements", got)
 		}
 		w.end()
 		q.check()

@@ -307,7 +307,8 @@ func TestPutBackAndSettleExcludeEachOther(t *testing.T) {
 	}
 	t.Run("SETTLE first", func(t *testing.T) {
 		l, p := pop(t, "INCR n", "BLPOP q 0")
-		if l.expectSettled(1, "1", "q a"); goesBack(t, l.m, p[0]) {
+		l.expectSettled(1, "1", "q a")
+		if goesBack(t, l.m, p[0]) {
 			t.Error("the node has put back what the proxy may have delivered")
 		}
 	})
@@ -323,7 +324,8 @@ func TestPutBackAndSettleExcludeEachOther(t *testing.T) {
 	t.Run("SETTLE between two put-backs", func(t *testing.T) {
 		l, p := pop(t, "LPOP q", "LPOP q")
 		goesBack(t, l.m, p[1])
-		if l.expectSettled(1, "a"); goesBack(t, l.m, p[0]) {
+		l.expectSettled(1, "a")
+		if goesBack(t, l.m, p[0]) {
 			t.Error("the node has put back what the proxy may have delivered")
 		}
 	})
@@ -335,7 +337,8 @@ func TestPutBackAndSettleExcludeEachOther(t *testing.T) {
 	})
 	t.Run("a later batch", func(t *testing.T) {
 		l, p := pop(t, "LPOP q")
-		if l.run(2, "INCR n"); goesBack(t, l.m, p[0]) {
+		l.run(2, "INCR n")
+		if goesBack(t, l.m, p[0]) {
 			t.Error("the node has put back what the proxy may have delivered")
 		}
 	})
@@ -377,6 +380,7 @@ func recordLinks(rec *logRecorder) {
 		rec.log(release.LevelLinks, EntryCalls, body)
 		rec.compare()
 	}
+	recordPutBack(rec)
 	rec.now += 61_000
 	rec.log(release.LevelLinks, EntryCalls, l.units(4, "INCR n"))
 	rec.compare()

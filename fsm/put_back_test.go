@@ -169,7 +169,8 @@ func TestPutBackKeepsTheDeadline(t *testing.T) {
 	goesBack(t, m, pops[1])
 	expectText(t, m, "PTTL q", "9000")
 	call(t, m, "LPOP", "q", "2")
-	if passTime(t, m, 9000); goesBack(t, m, pops[2]) {
+	passTime(t, m, 9000)
+	if goesBack(t, m, pops[2]) {
 		t.Error("an element has outlived the deadline of its empty key")
 	}
 }
@@ -179,7 +180,8 @@ func TestOnlyTimeWithALeaderAgesAPop(t *testing.T) {
 	pops := popLines(t, m, "RPUSH q a b", "LPOP q", "LPOP q")
 	applyNext(t, m, rawEntry(EntryTermStart, testTime+3_600_000, `{"term":2,"node_id":"n"}`))
 	afterOutage := goesBack(t, m, pops[0])
-	if passTime(t, m, link.IdleMillis+1); !afterOutage || goesBack(t, m, pops[1]) || m.core.Pops.Any() {
+	passTime(t, m, link.IdleMillis+1)
+	if !afterOutage || goesBack(t, m, pops[1]) || m.core.Pops.Any() {
 		t.Errorf("it goes back after an outage: %v; or its record never ends", afterOutage)
 	}
 }
@@ -221,4 +223,22 @@ func TestPutBackEntryOfRelease120(t *testing.T) {
 	applyNext(t, m, rawEntry(EntryPutBack, testTime, appendPutBackEntry(nil, after, back)))
 	applyNext(t, m, rawEntry(EntryPutBack, testTime, appendPutBackEntry(nil, after, back))) // It does not follow after.
 	expectText(t, m, "LRANGE q 0 -1", "x")
+}
+
+// recordPutBack pops elements, and returns each of them twice. A DEL has made the last pop final.
+func recordPutBack(rec *logRecorder) {
+	rec.log(release.LevelPutBack, EntryCalls, appendLine(appendLine(nil, "RPUSH back a b c"), "ZADD ranks 1 a 2 b"))
+	var pops []receipt.Receipt
+	for _, line := range []string{"LPOP back", "RPOP back 2", "ZPOPMIN ranks"} {
+		data, w := rec.entry(EntryCalls, appendLine(nil, line)), new(worker)
+		probe := restored(rec.t, snapshotOf(rec.t, rec.m))
+		testenv.Must(rec.t, probe.Apply(probe.Index()+1, data, []Target{{Units: 1, Reply: w}}))
+		pops = append(pops, w.pops...)
+		rec.add(release.LevelPutBack, data)
+	}
+	rec.log(release.LevelPutBack, EntryCalls, appendLine(nil, "DEL ranks"))
+	for _, pop := range slices.Concat(pops, pops) {
+		rec.log(release.LevelPutBack, EntryCalls, command.AppendCall(nil, pop.DB, pop.Call()))
+		rec.compare()
+	}
 }

@@ -19,7 +19,8 @@ func TestOnlyTheMoveOfItsSlotPreventsAPutBack(t *testing.T) {
 	if !goesBack(t, m, pops[0]) {
 		t.Error("the move of another slot has made the pop final")
 	}
-	if peer.release(slotsOfKeys("q")); goesBack(t, m, pops[1]) {
+	peer.release(slotsOfKeys("q"))
+	if goesBack(t, m, pops[1]) {
 		t.Error("the put-back has written to a slot that has left")
 	}
 }

@@ -2,6 +2,7 @@ package workload
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 )
 
@@ -10,7 +11,9 @@ import (
 const slotsOfProxied, keysInSlot = 4, 2
 
 // TestsProxy reports whether the named workload checks promises that only the proxy makes.
-func TestsProxy(name string) bool { return name == "resend" || name == "cache" }
+func TestsProxy(name string) bool {
+	return slices.Contains([]string{"resend", "impatient", "cache"}, name)
+}
 
 // Tags returns all hash tags of the named workload.
 func Tags(name string) []string {

@@ -35,8 +35,7 @@ const (
 )
 
 // queue pushes jobs while workers block on them with BLPOP or BLMOVE, or hang up while blocked. No job may be lost or
-// delivered twice. What is put back for a worker that hung up must not undo a DEL, a deadline or a move, nor
-// contradict a read.
+// delivered twice. What is put back for a worker that hung up must not undo a DEL, a deadline or a move.
 type queue struct {
 	*run
 	last atomic.Int64 // the last job number
@@ -126,7 +125,7 @@ func (w *queue) look(c *client, i int) {
 		c.addViolations(fmt.Sprintf("queue %s: DEADLINE LOST: client %d found none %s", w.key(i), c.id, span))
 	}
 	found := w.numbers(w.key(i), replies[0])
-	look := check.QueueLook{Client: c.id, Elements: found, Whole: true, Deleted: deletes, Span: span}
+	look := check.QueueLook{Client: c.id, Elements: found, Deleted: deletes, Span: span}
 	w.saw(i, look, w.numbers(w.done(i), replies[2])...)
 	for n := 0; deletes && n < len(found); n++ {
 		w.took(i, check.QueueTake{Client: c.id, Element: found[n], Span: span})
@@ -136,10 +135,10 @@ func (w *queue) look(c *client, i int) {
 	}
 }
 
-func (w *queue) numbers(key string, list respclient.Value) []int {
+func (r *run) numbers(key string, list respclient.Value) []int {
 	elements := make([]int, len(list.Elems))
 	for i, v := range list.Elems {
-		elements[i] = int(w.number(key, v))
+		elements[i] = int(r.number(key, v))
 	}
 	return elements
 }
@@ -262,13 +261,13 @@ func (w *queue) Final(ctx context.Context) error {
 }
 
 // list reads an entire list, retrying until it gets a reply.
-func (w *queue) list(c *client, key string) ([]int, error) {
+func (r *run) list(c *client, key string) ([]int, error) {
 	for c.connect(c.ctx, c.isLeader) {
 		if v, _, ok := c.query("LRANGE", key, "0", "-1"); ok {
-			return w.numbers(key, v), nil
+			return r.numbers(key, v), nil
 		}
 	}
-	return nil, fmt.Errorf("%s: %s can't be read: %w", w.name, key, context.Cause(c.ctx))
+	return nil, fmt.Errorf("%s: %s can't be read: %w", r.name, key, context.Cause(c.ctx))
 }
 
 // Check implements Workload.

@@ -76,8 +76,8 @@ func (w *resend) send(c *client, pipeline [][]string) (replies []respclient.Valu
 	}
 }
 
-// resends follows go-redis, except where the manual admits a write that runs twice: after the library's own timeout,
-// and after the death of the proxy.
+// resends follows go-redis, except where the manual admits a write that runs twice: after the death of the proxy, and
+// after a timeout, at which a reply may have left the proxy. The workload "impatient" can tell that case.
 func (w *resend) resends(c *client, replies []respclient.Value, err error) bool {
 	if err != nil {
 		return c.proxyLives() && !errors.Is(err, os.ErrDeadlineExceeded) && !errors.Is(err, errNotSent)

@@ -105,6 +105,7 @@ var makers = []struct {
 	{WriteBehind, newWriteBehind},
 	{"shared", newShared},
 	{"resend", newResend},
+	{"impatient", newImpatient},
 	{"cache", newCache},
 	{"contention", newContention},
 }

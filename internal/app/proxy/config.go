@@ -136,7 +136,8 @@ func (c *Config) validate() error {
 // about returns the proxy's introduction to the nodes.
 func (c *Config) about(remembers bool) link.About {
 	about := link.About{Process: rand.Text(), Version: c.Version, Listen: c.HTTPAPI, Remembers: remembers}
-	if about.Order = OrderSlot; c.order() == relay.ByConnection {
+	about.Order = OrderSlot
+	if c.order() == relay.ByConnection {
 		about.Order = OrderConnection
 	}
 	about.Hostname, _ = os.Hostname() // The nodes see the host's address anyway.

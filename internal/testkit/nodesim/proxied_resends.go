@@ -19,7 +19,7 @@ const (
 	resendsMax   = 3
 	resendPause  = 10 * time.Millisecond
 	resendPeriod = 3 * clerkPeriod / 2
-	// libraryTimeout is when go-redis gives up on a reply. The manual admits that a write can then run twice.
+	// libraryTimeout is when go-redis gives up on a reply. The resender then sends nothing again.
 	libraryTimeout = 5 * time.Second
 )
 

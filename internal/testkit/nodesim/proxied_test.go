@@ -151,17 +151,17 @@ func TestChecksNoticeAProxyThatForgets(t *testing.T) {
 	}
 }
 
-// dawdling delivers the writes that runImpatient abandons late, even if their connection was closed meanwhile. fence is
-// what it makes of the word FENCE.
+// dawdling delivers the writes that runImpatient abandons late, even if their connection was closed meanwhile. Unless
+// fences is set, it garbles the commands that fence a link.
 type dawdling struct {
 	network.Network
-	fence string
+	fences bool
 }
 
 type dawdlingConn struct {
 	net.Conn
-	fence string
-	busy  chan struct{}
+	fences bool
+	busy   chan struct{}
 }
 
 func (d dawdling) Dial(ctx context.Context, addr string) (net.Conn, error) {
@@ -169,7 +169,7 @@ func (d dawdling) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	return dawdlingConn{c, d.fence, make(chan struct{}, 1)}, nil
+	return dawdlingConn{c, d.fences, make(chan struct{}, 1)}, nil
 }
 
 func (c dawdlingConn) Write(b []byte) (int, error) {
@@ -178,7 +178,10 @@ func (c dawdlingConn) Write(b []byte) (int, error) {
 	if bytes.Contains(b, []byte("p:rising")) && !bytes.Contains(b, []byte("LRANGE")) && !bytes.Contains(b, []byte("LTRIM")) {
 		time.Sleep(clerkPeriod * 3 / 4)
 	}
-	return c.Conn.Write(bytes.ReplaceAll(b, []byte("FENCE"), []byte(c.fence)))
+	if !c.fences {
+		b = []byte(strings.NewReplacer("FENCE", "FUDGE", "RETURN", "RETAIN").Replace(string(b)))
+	}
+	return c.Conn.Write(b)
 }
 
 func (c dawdlingConn) Close() error {
@@ -189,11 +192,11 @@ func (c dawdlingConn) Close() error {
 
 func TestOnlyTheFenceStopsALateWrite(t *testing.T) {
 	testenv.FullOnly(t, "TestKilledLeaderIsOnlyAPauseBehindTheProxy")
-	for fence, wantLate := range map[string]bool{"FENCE": false, "FUDGE": true} {
-		tamper := func(n network.Network) network.Network { return dawdling{n, fence} }
+	for _, fences := range []bool{true, false} {
+		tamper := func(n network.Network) network.Network { return dawdling{n, fences} }
 		r := runLeaderKills(t, 20, tamper, func(*world) bool { return false })
-		if strings.Contains(strings.Join(r.Violations, "\n"), "has run late") != wantLate {
-			t.Errorf("with %s: %q", fence, r.Violations)
+		if strings.Contains(strings.Join(r.Violations, "\n"), "has run late") == fences {
+			t.Errorf("with fences=%v: %q", fences, r.Violations)
 		}
 	}
 }

@@ -87,7 +87,8 @@ func receiptOf(record []byte) (pop receipt.Receipt, ok bool) {
 	var scores []float64
 	for len(record) > 0 {
 		m, n, text, rest := cutCall(record)
-		switch record = rest; m {
+		record = rest
+		switch m {
 		case methodPop:
 			pop.Header, text, ok = receipt.CutHeader(text)
 			db, width := binary.Uvarint(text)

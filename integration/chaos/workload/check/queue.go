@@ -80,12 +80,12 @@ func Queue(key string, pushes []QueuePush, takes []QueueTake, left []int) []stri
 type QueueLook struct {
 	Client   int
 	Elements []int
-	// Whole is set if the queue had no other elements. Deleted is set if the operation then removed them all.
-	Whole, Deleted bool
+	// Deleted is set if the operation then removed the queue.
+	Deleted bool
 	Span
 }
 
-// QueueReturns checks that no element is found in a queue after a read or a DEL has shown it to be gone.
+// QueueReturns checks that no element is found in a queue after a DEL. A read may see an element vanish and return.
 func QueueReturns(key string, pushes []QueuePush, looks []QueueLook) []string {
 	var f findings
 	looks = slices.Clone(looks)
@@ -106,9 +106,8 @@ func QueueReturns(key string, pushes []QueuePush, looks []QueueLook) []string {
 			if l.Call >= found.Call {
 				break
 			}
-			gone := l.Deleted || l.Whole && !slices.Contains(l.Elements, push.Element)
-			if gone && l.before(found.Span) {
-				f.add("queue %s: CAME BACK: %s; it was gone for client %d %s, and there for client %d %s",
+			if l.Deleted && l.before(found.Span) {
+				f.add("queue %s: CAME BACK: %s; it was deleted by client %d %s, and there for client %d %s",
 					key, push, l.Client, l.Span, found.Client, found.Span)
 				break
 			}

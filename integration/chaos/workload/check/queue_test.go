@@ -38,12 +38,12 @@ func TestQueueReturns(t *testing.T) {
 		look QueueLook
 		want string
 	}{
-		"it was there":              {QueueLook{Elements: []int{1}, Whole: true, Span: Span{20, 22}}, ""},
-		"another one was popped":    {QueueLook{Elements: []int{2}, Span: Span{20, 22}}, ""},
-		"a read beside the push":    {QueueLook{Whole: true, Span: Span{11, 22}}, ""},
-		"a read beside the pop":     {QueueLook{Whole: true, Span: Span{20, 31}}, ""},
-		"a read has found it gone":  {QueueLook{Whole: true, Span: Span{20, 22}}, "CAME BACK"},
-		"it is there after its DEL": {QueueLook{Elements: []int{1}, Whole: true, Deleted: true, Span: Span{20, 22}}, "CAME BACK"},
+		"it was there":              {QueueLook{Elements: []int{1}, Span: Span{20, 22}}, ""},
+		"a read has found it gone":  {QueueLook{Span: Span{20, 22}}, ""},
+		"a DEL beside the push":     {QueueLook{Deleted: true, Span: Span{11, 22}}, ""},
+		"a DEL beside the pop":      {QueueLook{Deleted: true, Span: Span{20, 31}}, ""},
+		"a DEL has found it gone":   {QueueLook{Deleted: true, Span: Span{20, 22}}, "CAME BACK"},
+		"it is there after its DEL": {QueueLook{Elements: []int{1}, Deleted: true, Span: Span{20, 22}}, "CAME BACK"},
 	} {
 		t.Run(name, func(t *testing.T) { wantViolation(t, QueueReturns("q", pushes, []QueueLook{found, tc.look}), tc.want) })
 	}

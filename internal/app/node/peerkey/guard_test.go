@@ -140,7 +140,8 @@ func TestNodesOfDifferentUsersExchangeTheirKeys(t *testing.T) {
 			}
 		}
 	}
-	if rounds(); a.required || b.required || c.required {
+	rounds()
+	if a.required || b.required || c.required {
 		t.Fatal("a port was closed while c lacks the key of b")
 	}
 	b.cutOff = ""

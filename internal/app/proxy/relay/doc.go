@@ -24,7 +24,8 @@
 //     link from that pool for each batch. Any node can then tell what has become of that batch.
 //   - A batch is in doubt if its node was lost before all its replies had arrived.
 //   - To settle a batch is to ask a node for the replies of the units that have run. That also closes the batch, which
-//     means that its other units can never run. To cancel a batch is to close it without asking for replies.
+//     means that its other units can never run. To cancel a batch is to close it without asking for replies,
+//     and to have the elements put back that it has popped for nobody.
 //   - A question is a command that the Session sends for its own purposes. The application does not see the reply.
 //     Examples are a login at a new node, and the request for a link.
 //   - The profile is the application's login and its settings, such as the database. To restore the profile is to send
@@ -45,7 +46,7 @@
 //   - The voters are the nodes that elect the leader. A node that has lost the lead without noticing could answer reads
 //     with stale data. So the proxy may poll the voters to confirm that a node still leads. Such a poll is a round, and
 //     its result is the verdict (reads.go).
-//   - A pop is a blocking write such as BLPOP. A worker is an application that waits for its jobs with pops.
+//   - A pop takes elements, as LPOP and BLPOP do. A worker is an application that gets its jobs with pops.
 //   - A listener is an application that gets data without asking: either a subscriber, or an application with a cache,
 //     which has turned CLIENT TRACKING on and is told when keys change.
 //   - A shard is a Raft group that serves some of the hash slots, and so a part of the keys.
@@ -90,6 +91,9 @@
 //     travel alone, except for a few such as SELECT, which mixed.go allows in a batch.
 //   - gather.go waits briefly for the rest of a long pipeline that is still arriving.
 //   - resend.go rewords the errors on which a library would send a pipeline again, if that could repeat a write.
+//   - repeats.go and marks.go recognize a pipeline that a library sends again after its own timeout.
+//   - pops.go sees to it that a popped element reaches the application or goes back. large_reply.go passes on a reply
+//     that is too large to hold.
 //   - select.go accepts SELECT even in an outage. cache.go tells an application to empty its cache when the node
 //     changes, so that the application can stay connected and go on caching.
 //   - reads.go speeds up a round trip of reads: the proxy itself checks with the voters that the node still leads.

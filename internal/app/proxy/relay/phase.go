@@ -28,7 +28,7 @@ package relay
 //
 //	(1) An application that hangs up soon after sending may only have closed its sending side, so it is served first.
 //	(2) The command gets a reply from the proxy, or the connection is closed (see turnAway). If the cluster has a
-//	    leader and is only busy, the Session goes on waiting instead.
+//	    leader and is only busy, the Session goes on waiting instead. A pop usually has no deadline (pops.go).
 //	(3) A blocking command is ended first, as if its node were lost.
 //	(4) If the node has refused a unit with a sealed error, the rest of the batch cannot run, so the risk is harmless.
 //	(5) If the node reports the outage with an error, the application gets that error.

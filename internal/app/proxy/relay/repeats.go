@@ -232,7 +232,8 @@ func (s *Session) markBatch() *markedBatch {
 	}
 	b := &markedBatch{marks: &s.shared.marks, mark: s.repeats.mark, answered: s.repeats.writes}
 	for w := range s.pendingWrites {
-		if b.pending++; w.index < s.trip.batchCalls {
+		b.pending++
+		if w.index < s.trip.batchCalls {
 			b.positions = append(b.positions, w.position)
 		}
 	}
