@@ -31,4 +31,7 @@ await new Promise((resolve) => subscriber.on('subscribe', resolve));
 const message = new Promise((resolve) => subscriber.on('message', resolve));
 await redis.publish('news', { text: 'a,\nb' });
 assert.deepEqual(await message, { channel: 'news', message: { text: 'a,\nb' } });
+const ended = new Promise((resolve) => subscriber.on('error', resolve));
+await redis.publish('news', 'two\nlines');
+assert.equal((await ended).channel, 'UNFIT');
 await subscriber.unsubscribe();

@@ -47,7 +47,7 @@ type exchange struct {
 func (s *Server) handle(w http.ResponseWriter, r *http.Request) {
 	x := &exchange{srv: s, client: r.Context().Value(clientKey{}).(*client), w: w, r: r}
 	x.client.peer.TLS = r.TLS
-	defer func() { s.memory.Add(-x.chargedBytes) }()
+	defer x.release()
 	refused := x.serve()
 	if refused == nil {
 		return
@@ -145,6 +145,12 @@ func (x *exchange) hold(bytes int) bool {
 	}
 	x.heldBytes = held
 	return true
+}
+
+// release gives back all that hold has accounted for.
+func (x *exchange) release() {
+	x.srv.memory.Add(-x.chargedBytes)
+	x.heldBytes, x.chargedBytes = 0, 0
 }
 
 // readBody takes memory only for what has arrived.

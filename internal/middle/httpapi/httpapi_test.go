@@ -3,6 +3,7 @@ package httpapi_test
 import (
 	"bufio"
 	"crypto/tls"
+	"encoding/base64"
 	"fmt"
 	"io"
 	"net"
@@ -387,9 +388,9 @@ func expectEvents(t *testing.T, stream *bufio.Reader, events ...string) {
 	}
 }
 
-func (a api) subscribe(t *testing.T, path, confirmation string) (*client, *bufio.Reader) {
+func (a api) subscribe(t *testing.T, path, confirmation string, headers ...string) (*client, *bufio.Reader) {
 	c := a.dial(t, "any")
-	c.send("POST "+path, "[]")
+	c.send("POST "+path, "[]", headers...)
 	stream := bufio.NewReader(c.response().Body)
 	expectEvents(t, stream, confirmation)
 	return c, stream
@@ -400,14 +401,11 @@ func TestSubscriptions(t *testing.T) {
 	admin := a.Dial(t)
 	leaving, channel := a.subscribe(t, "/subscribe/a/b", "data: subscribe,a/b,1")
 	_, pattern := a.subscribe(t, "/psubscribe/a?*", "data: psubscribe,a?*,1")
-	for _, text := range []string{"1,é", "x\ndata: message,a/b,forged", "x\ry", "\xff", strings.Repeat("x", 1<<20), ""} {
+	for _, text := range []string{"1,é", ""} {
 		do(t, admin, "PUBLISH", "a/b", text)
 	}
-	const dropped = ": dropped ..."
-	expectEvents(t, channel, "data: message,a/b,1,é", dropped, dropped, dropped, dropped, "data: message,a/b,")
-	do(t, admin, "PUBLISH", "a\ndata: b", "x")
-	expectEvents(t, pattern, "data: pmessage,a?*,a/b,1,é", dropped, dropped, dropped, dropped, "data: pmessage,a?*,a/b,", dropped)
-	testenv.Contains(t, do(t, admin, "INFO", "stats"), "http_api_messages_dropped:9\r")
+	expectEvents(t, channel, "data: message,a/b,1,é", "data: message,a/b,")
+	expectEvents(t, pattern, "data: pmessage,a?*,a/b,1,é", "data: pmessage,a?*,a/b,")
 
 	a.dial(t, "app:pw").script(`
 		GET /subscribe/a => 400 {"error":"NOPERM ...
@@ -417,10 +415,45 @@ func TestSubscriptions(t *testing.T) {
 
 	testenv.Must(t, leaving.Close())
 	testenv.Eventually(t, "the subscription ends", func() bool { return do(t, admin, "PUBLISH", "a/b", "x") == "1" })
+	_, stream := a.subscribe(t, "/subscribe/c", "data: subscribe,c,1")
 	a.DismissListeners("of a gap")
-	if _, err := io.ReadAll(pattern); err != nil {
-		t.Errorf("the stream has not ended at a gap: %v", err)
+	expectLastEvent(t, stream, "data: error,CLOSED,...")
+}
+
+func expectLastEvent(t *testing.T, stream *bufio.Reader, event string) {
+	t.Helper()
+	expectEvents(t, stream, event)
+	if rest, err := io.ReadAll(stream); len(rest) > 0 || err != nil {
+		t.Errorf("the stream goes on with %.200q (%v)", rest, err)
 	}
+}
+
+// A stream has every message, or ends and says why.
+func TestNoMessageIsSkipped(t *testing.T) {
+	forBoth(t, func(t *testing.T, a api) {
+		admin := a.Dial(t)
+		encode := func(text string) string { return base64.StdEncoding.EncodeToString([]byte(text)) }
+		_, encoded := a.subscribe(t, "/psubscribe/*", "data: psubscribe,Kg==,1", "Redoubt-Event-Encoding: base64")
+		for _, m := range []struct{ channel, text, code string }{
+			{"c", "x\ndata: message,c,forged", "UNFIT"},
+			{"c", "x\ry", "UNFIT"},
+			{"c", "\xff", "UNFIT"},
+			{"c\ndata: d", "x", "UNFIT"},
+			{"c,d", "", "UNFIT"},
+			{"c", strings.Repeat("x", 1<<20), "TOOLARGE"},
+		} {
+			// Upstash's client sends this header, but does not decode events.
+			_, plain := a.subscribe(t, "/psubscribe/*", "data: psubscribe,*,1", "Upstash-Encoding: base64")
+			do(t, admin, "PUBLISH", m.channel, m.text)
+			do(t, admin, "PUBLISH", "c", "after")
+			expectLastEvent(t, plain, "data: error,"+m.code+",...")
+			expectEvents(t, encoded, "data: pmessage,Kg==,"+encode(m.channel)+","+encode(m.text), "data: pmessage,Kg==,Yw==,YWZ0ZXI=")
+		}
+		if t.Name() == "TestNoMessageIsSkipped/node" {
+			testenv.Contains(t, do(t, admin, "INFO", "stats"), "http_api_messages_dropped:6\r")
+		}
+		a.dial(t, "any").expect("GET /subscribe/c", "", "400 ...must be base64...", "Redoubt-Event-Encoding: hex")
+	})
 }
 
 func TestSlowSubscriberIsClosed(t *testing.T) {
@@ -433,8 +466,9 @@ func TestSlowSubscriberIsClosed(t *testing.T) {
 			t.Fatal("the backlog has no limit")
 		}
 	}
-	_, err := io.Copy(io.Discard, stream)
+	all, err := io.ReadAll(stream)
 	testenv.Must(t, err)
+	testenv.Contains(t, string(all[max(len(all)-200, 0):]), "data: error,CLOSED,")
 }
 
 func TestArgumentsAreLimitedByMemory(t *testing.T) {

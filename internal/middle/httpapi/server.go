@@ -136,7 +136,7 @@ func (s *Server) Close() {
 // Connections returns the number of open HTTP connections.
 func (s *Server) Connections() int64 { return s.connections.Load() }
 
-// Dropped returns the number of messages that were withheld from subscribers, because an event cannot carry them.
+// Dropped returns the number of messages at which a stream has ended, because no event could carry them.
 func (s *Server) Dropped() int64 { return s.dropped.Load() }
 
 // client is one HTTP connection. It belongs to that connection's goroutine.
