@@ -71,7 +71,7 @@ func TestCheckAtAFormerLeader(t *testing.T) {
 	})
 }
 
-// A replica counts as online for some seconds after its death.
+// A replica counts as online for a moment after its death.
 func TestFailoverToAReplicaThatHasJustDied(t *testing.T) {
 	t.Parallel()
 	inVirtualTime(t, func(t *testing.T, bed testbed) {

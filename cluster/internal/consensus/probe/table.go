@@ -7,6 +7,7 @@ package probe
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -50,6 +51,8 @@ type Record struct {
 	// CommitAtSend is the local commit index when the probe was sent, which the peer must have applied to count as
 	// caught up. In a busy cluster it would never reach a later one.
 	CommitAtSend uint64
+	// Disconnected is set if a later probe could not connect to the peer, as after the peer's process has ended.
+	Disconnected bool
 
 	clock logclock.Range
 	// rtt is the shortest recent round trip, which approximates the network delay without queueing.
@@ -144,24 +147,37 @@ func (t *Table) Refresh(servers []raft.Server) {
 	now, term, last := t.clock.Now(), t.raft.CurrentTerm(), t.raft.LastIndex()
 	t.ProbeEach(slices.DeleteFunc(slices.Clone(servers), func(s raft.Server) bool {
 		seen, ok := t.Get(string(s.ID))
-		return ok && seen.Term == term && seen.Applied == last && now.Sub(seen.At).Abs() < ageMax
+		return ok && !seen.Disconnected && seen.Term == term && seen.Applied == last && now.Sub(seen.At).Abs() < ageMax
 	}), func() {})
 }
 
 // ProbeEach probes the other servers in the background, and calls done once for each response or failure.
 func (t *Table) ProbeEach(servers []raft.Server, done func()) {
-	deadline, sent, commit := t.clock.Now().Add(peerrpc.Timeout), t.clock.Elapsed(), t.raft.CommitIndex()
-	record := func(resp []byte, peer transport.Identity, err error) {
-		defer done()
-		if err != nil {
-			return
-		}
-		if r, err := Decode(resp); err == nil {
-			t.Record(peer, r, sent, commit)
-		}
-	}
+	began, sent, commit := t.clock.Now(), t.clock.Elapsed(), t.raft.CommitIndex()
 	for s := range api.Others(servers, t.rpc.Self) {
-		t.rpc.Go(t.rpc.Target(s), peerrpc.MethodProbe, Request(0), deadline, record)
+		record := func(resp []byte, peer transport.Identity, err error) {
+			defer done()
+			if errors.Is(err, transport.ErrDial) || errors.Is(err, transport.ErrBackoff) {
+				t.noteDisconnected(string(s.ID), began)
+			}
+			if err != nil {
+				return
+			}
+			if r, err := Decode(resp); err == nil {
+				t.Record(peer, r, sent, commit)
+			}
+		}
+		t.rpc.Go(t.rpc.Target(s), peerrpc.MethodProbe, Request(0), began.Add(peerrpc.Timeout), record)
+	}
+}
+
+// noteDisconnected records that a probe could not connect, unless the peer has responded since that probe began.
+func (t *Table) noteDisconnected(id string, began time.Time) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if seen, ok := t.probes[id]; ok && !seen.At.After(began) {
+		seen.Disconnected = true
+		t.probes[id] = seen
 	}
 }
 

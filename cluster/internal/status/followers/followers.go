@@ -71,13 +71,15 @@ func (rs *Set) List() []Replica {
 		}
 		if seen, ok := rs.cfg.Probes.Get(id); ok {
 			r.Applied, r.Lag = seen.Applied, now.Sub(seen.At)
+			r.Online = r.Online && !seen.Disconnected // Redis too drops a replica as soon as its connection ends.
 		}
 		out = append(out, r)
 	}
 	return out
 }
 
-// Count returns how many followers certainly have the entry at index, which this node must have applied.
+// Count returns how many followers certainly have the entry at index, which this node must have applied. As in
+// INFO, a follower that is not online is left out.
 func (rs *Set) Count(index uint64) int {
 	// The entry is committed, so a quorum that includes this node has it.
 	voters := api.CountVoters(rs.cfg.Raft.Servers())
@@ -86,7 +88,7 @@ func (rs *Set) Count(index uint64) int {
 	}
 	sure, count := voters/2, 0
 	for _, r := range rs.List() {
-		if r.Applied >= index {
+		if r.Online && r.Applied >= index {
 			count++
 		}
 	}

@@ -2,6 +2,7 @@ package followers
 
 import (
 	"context"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -11,6 +12,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/internal/parttest"
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/internal/base/release"
+	"github.com/redoubtdb/redoubt/transport"
 )
 
 type host struct {
@@ -50,6 +52,29 @@ func TestWitnessIsNoReplica(t *testing.T) {
 		h.SetPeers(func(string, byte, []byte) ([]byte, error) { return probe.Response{}.Append(nil), nil })
 		if got := rs.Wait(t.Context(), 0, 1); got != 1 {
 			t.Errorf("%d replicas respond, want 1", got)
+		}
+	})
+}
+
+func TestListAndWaitAgreeAboutAFollowerThatHasStopped(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		rs, h := newSet(t)
+		for _, stopped := range []string{"", "n3", ""} {
+			h.SetPeers(func(id string, _ byte, _ []byte) ([]byte, error) {
+				if id == stopped {
+					return nil, transport.ErrDial
+				}
+				return probe.Response{Applied: 1}.Append(nil), nil
+			})
+			rs.cfg.Probes.All(t.Context(), time.Second)
+			want := 2
+			if stopped != "" {
+				want = 1
+			}
+			online := slices.DeleteFunc(rs.List(), func(r Replica) bool { return !r.Online })
+			if len(online) != want || rs.Count(1) != want {
+				t.Errorf("%d followers are online and %d are counted, want %d", len(online), rs.Count(1), want)
+			}
 		}
 	})
 }
