@@ -223,6 +223,9 @@ type Config struct {
 
 	// AnswerScript answers, on the leader, the questions that a follower has passed to AskLeader. Optional.
 	AnswerScript func(questions []byte) ([]byte, error)
+	// Restrictions reports, on the leader, whether CLIENT PAUSE holds writes and whether min-replicas-to-write forbids
+	// them. It is asked for each batch that a follower forwards. Optional.
+	Restrictions func() (paused, lacksReplicas bool)
 	// HasSubscribers reports, without blocking, whether this node's clients may be subscribed to a channel or pattern.
 	// If it is nil they may, and every message is logged.
 	HasSubscribers func() bool

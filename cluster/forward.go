@@ -92,6 +92,9 @@ func (n *Node) forward(entry *inflightEntry, units []byte) {
 		case errors.Is(result.Err, errGivenUp):
 			pr.dissolve(entry, command.ErrNotStarted)
 			return
+		case refused && isRestriction(result.Err):
+			pr.dissolveIf(entry, result.Err, func(p *command.Proposal) bool { return restricts(result.Err, p.Body) })
+			return
 		case !refused && !pr.awaitOutdated(entry, result.Outcome):
 			return
 		case !refused:
@@ -193,8 +196,10 @@ func (n *Node) handleForward(from transport.Identity, body []byte) ([]byte, erro
 		return forward.Refuse(err, false).Encode(), nil
 	}
 	n.awaitCommittedRoom()
+	restriction := n.restriction(p.Body)
 	var refusal *forward.Result
-	if !n.proposer.inbox.Dedup.Deliver(from.NodeID, req, func() { refusal = n.queueForwarded(from.NodeID, p) }) {
+	queue := func() { refusal = n.queueForwarded(from.NodeID, p, restriction) }
+	if !n.proposer.inbox.Dedup.Deliver(from.NodeID, req, queue) {
 		return forward.Result{Outcome: command.Unknown, Err: forward.ErrDuplicate}.Encode(), nil
 	}
 	if refusal != nil {
@@ -208,9 +213,12 @@ func (n *Node) handleForward(from transport.Identity, body []byte) ([]byte, erro
 
 // queueForwarded proposes a follower's batch, or returns the refusal of one that must not be logged. A batch that is
 // proposed has entered the gate.
-func (n *Node) queueForwarded(follower string, p *command.Proposal) *forward.Result {
+func (n *Node) queueForwarded(follower string, p *command.Proposal, restriction error) *forward.Result {
 	if l := n.serving.Load(); l == nil || l.term != p.Sender.Term {
 		return new(forward.Refuse(command.ErrNotLeader, true))
+	}
+	if restriction != nil { // A follower of 1.2.0 does not know a pause, but tries again until its timeout.
+		return new(forward.Refuse(restriction, restriction == command.ErrPaused))
 	}
 	// A node that is removed, or is about to be, would never get the entry, and so could not reply to its clients.
 	if _, member := n.view.Server(follower); !member || !n.proposer.inbox.Gate.Enter(follower) {
@@ -263,15 +271,20 @@ func (pr *proposer) giveUpLocked(entry *inflightEntry) {
 // dissolve gives up an entry that no leader has logged. Its proposals are queued again, except those whose submitters
 // decide about that.
 func (pr *proposer) dissolve(entry *inflightEntry, why error) {
+	pr.dissolveIf(entry, why, func(p *command.Proposal) bool { return p.Timeout != 0 })
+}
+
+// dissolveIf is dissolve with a choice of the proposals that are refused.
+func (pr *proposer) dissolveIf(entry *inflightEntry, why error, refuse func(*command.Proposal) bool) {
 	if pr.claim(entry.serial) == nil {
 		return
 	}
 	<-pr.tokens
 	for _, p := range entry.proposals {
-		if p.Timeout == 0 {
-			pr.n.Propose(p)
-		} else {
+		if refuse(p) {
 			p.Finish(command.Refused, 0, why)
+		} else {
+			pr.n.Propose(p)
 		}
 	}
 	pr.Wake()

@@ -197,7 +197,7 @@ func TestWaitEnds(t *testing.T) {
 		"leadership is lost": {func(s *roleServer, f *fakeRoles) {
 			f.set(func(f *fakeRoles) { f.leading = false })
 			s.Demoted()
-		}, "-UNBLOCKED force unblock from blocking operation, instance state changed (master -> replica?)"},
+		}, closed},
 		"the server closes": {func(s *roleServer, _ *fakeRoles) { s.Close(testTimeout) }, closed},
 		"client unblock":    {func(s *roleServer, _ *fakeRoles) { only(s).Shared.Unblock.Store(session.UnblockTimeout) }, "0"},
 		"client unblock error": {func(s *roleServer, _ *fakeRoles) { only(s).Shared.Unblock.Store(session.UnblockError) },

@@ -148,7 +148,11 @@ func (c *conn) receiverCount() (receivers int) {
 	if c.Reply == session.ReplyOn && !c.Executing {
 		c.takePushes(replyBytesTarget)
 	}
-	return c.srv.events.Receivers
+	last := c.srv.events
+	if c.Standalone() {
+		return last.Receivers + c.srv.life.elsewhere.Receivers(last.ChannelKind, last.Channel)
+	}
+	return last.Receivers
 }
 
 // changesSubscriptions reports whether a command changes subscriptions. Its replies are pushes, which CLIENT REPLY does

@@ -72,18 +72,20 @@ func (c *conn) awaitBlockedWrite(b blockedWrite) {
 			return
 		}
 		c.w.Replied = nil
+		paused := c.adoptPause(c.prop)
 		if c.Standalone() && (c.prop.Outcome == command.Unknown || outage.Passing(c.prop)) {
 			c.endInOutage(b)
 			return
 		}
-		refused := repeated && c.prop.Outcome == command.Refused
-		if !refused && !c.interrupted(b) {
+		refused := repeated && c.prop.Outcome == command.Refused && !paused
+		if !refused && !paused && !c.interrupted(b) {
 			c.endBlockedWrite(b)
 			return
 		}
 		asked := command.UnblockReason(c.prop.Unblock.Load())
 		c.dropReplies(b.mark)
 		c.prop.Reset()
+		refused = refused || paused && !c.srv.pauses.WaitWrites(c.Ctx)
 		if c.Quit = c.Quit || refused || asked == command.UnblockGone || !c.mayWaitHere(b); c.Quit || asked != 0 {
 			c.endUnserved(b, asked)
 			return

@@ -272,6 +272,9 @@ func (c *conn) checkCommand(spec *command.Spec, args [][]byte) string {
 	route, text := c.srv.checks.Check(&c.Session, c.w.Protocol(), spec, args)
 	route.Throttled = route.Throttled && c.writesNow(spec, args)
 	c.route = route
+	if c.srv.roles.LeavesLate(&c.Session, spec) {
+		c.closeWhenAnswered()
+	}
 	return text
 }
 

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/base/contract/caller"
 	"github.com/redoubtdb/redoubt/internal/base/process/tick"
 	"github.com/redoubtdb/redoubt/resp/internal/replication/role"
 	"github.com/redoubtdb/redoubt/resp/internal/request/routing"
@@ -87,10 +88,13 @@ func (c *conn) awaitLeader(spec *command.Spec, args [][]byte) string {
 	c.flush()
 	ctx, cancel := context.WithTimeout(c.Ctx, role.LeaderWaitTimeout)
 	defer cancel()
+	held := c.roles().HoldsWrites()
 	for tick.Sleep(ctx, role.LeaderRetry) {
 		// Most libraries resend a command that got no reply, with its whole pipeline. So a leader ends one that has begun.
 		endsPipeline := (c.w.Len() > 0 || c.pace.sent) && c.srv.backend.Leading()
-		if c.Shared.Closing.Load() && !endsPipeline {
+		// A library that hears of a new leader may drop its connections, and send their commands there.
+		movedOn := held && !c.srv.backend.Leading() && c.sock.Presence() != caller.Present
+		if c.Shared.Closing.Load() && !endsPipeline || movedOn {
 			c.Quit = true
 			break
 		}

@@ -306,7 +306,13 @@ func (c *conn) endFlight() {
 	} else {
 		c.proof = reads.Proof{}
 		c.dropReplies(f.mark)
-		c.failItems(f.items)
+		if c.adoptPause(c.prop) {
+			for i := range f.items {
+				f.items[i].Logged = false
+			}
+		} else {
+			c.failItems(f.items)
+		}
 	}
 	c.prop.Reset()
 	f.items = nil

@@ -32,8 +32,15 @@ func (c *conn) relay() {
 	}
 }
 
-// relayProposal relays a proposal and waits for its outcome.
+// relayProposal relays a proposal and waits for its outcome, and for the end of a pause at the leader.
 func (c *conn) relayProposal(p *command.Proposal) {
+	c.relayOnce(p)
+	for c.adoptPause(p) && c.srv.pauses.WaitWrites(c.Ctx) {
+		c.relayOnce(p)
+	}
+}
+
+func (c *conn) relayOnce(p *command.Proposal) {
 	ctx, cancel := context.WithTimeout(c.Ctx, c.srv.cfg.Duration("write-timeout-ms"))
 	defer cancel()
 	p.Reply = command.Discard

@@ -21,6 +21,7 @@ import (
 	"github.com/redoubtdb/redoubt/resp/internal/clients/httpport"
 	"github.com/redoubtdb/redoubt/resp/internal/clients/streams"
 	"github.com/redoubtdb/redoubt/resp/internal/commands/replcmd"
+	"github.com/redoubtdb/redoubt/resp/internal/features/elsewhere"
 	"github.com/redoubtdb/redoubt/resp/internal/features/events"
 	"github.com/redoubtdb/redoubt/resp/internal/features/scripts"
 	"github.com/redoubtdb/redoubt/resp/internal/features/users"
@@ -118,8 +119,10 @@ type lifeCycle struct {
 	denied   atomic.Int32 // counts the connections of serveDenied
 	pacer    *pacing.Pacer
 	http     *httpport.Port
-	streams  *streams.Host
-	cancel   context.CancelFunc // ends Server.ctx
+	// elsewhere knows the subscribers of the other members.
+	elsewhere *elsewhere.Directory
+	streams   *streams.Host
+	cancel    context.CancelFunc // ends Server.ctx
 	// closeDeadline is the deadline for all writes to clients once Close has begun.
 	closeDeadline atomic.Pointer[time.Time]
 
@@ -171,6 +174,7 @@ func NewServer(o Options) *Server {
 	s.hangups = hangup.NewWatcher(s.backend, s.background)
 	peers := sentinel.NewPeers()
 	s.events = events.NewRouter(s.backend, s.cfg, s.log, peers.HandleHello)
+	s.life.elsewhere = elsewhere.New(s.backend, s.events.Hub)
 	s.backlog = replication.NewBacklog(s.backend, s.cfg, s.stats, s.log)
 	if s.standIn != nil {
 		s.standIn.UseStream(s.backlog.Stream())
@@ -190,7 +194,7 @@ func NewServer(o Options) *Server {
 	s.scripts = scripts.NewNode(scripts.Config{
 		Backend: s.backend, Commands: nodeCommands{s}, Table: s.table, Roles: s.roles, Users: s.users,
 		Pauses: &s.pauses, Hub: s.events.Hub, BusyAfter: s.cfg.Live("busy-reply-threshold"), Logger: s.log,
-		Members: s.otherMembers(),
+		Members: s.otherMembers(), Elsewhere: s.life.elsewhere,
 	})
 	s.checks = checks.Checker{
 		Backend: s.backend, Settings: s.cfg, Users: s.users, Roles: s.roles, Router: s.router, Scripts: s.scripts,
@@ -247,6 +251,7 @@ func (s *Server) Serve() {
 		s.life.wg.Go(func() { s.life.streams.WatchCertificates(s.ctx, s.life.tls, s.now) })
 	}
 	if s.cfg.HasStandalonePort() {
+		s.life.wg.Go(func() { s.life.elsewhere.Run(s.ctx) })
 		s.life.wg.Go(func() { s.roles.DismissWhenCutOff(s.ctx, s.closeClients) })
 	}
 	s.life.wg.Go(func() { s.roles.DismissBlockedWhenRemoved(s.ctx, s.closeClients) })

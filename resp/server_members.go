@@ -22,6 +22,8 @@ func (s *Server) AnswerMember(question []byte) ([]byte, error) {
 		switch q.Topic {
 		case members.Names, members.Subscribers:
 			return pubsubcmd.Answer(s.events.Hub, q)
+		case members.SubscriberCounts:
+			return s.life.elsewhere.Answer(q)
 		case members.ScriptCounts:
 			return s.scripts.AnswerCounts(q)
 		case members.ListClients, members.KillClients, members.UnblockClient:

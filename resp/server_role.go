@@ -7,15 +7,17 @@ import (
 
 // Demoted must be called when this node has lost leadership, so that no client keeps taking it for the leader.
 func (s *Server) Demoted() {
+	s.roles.NoteDemoted()
 	s.forEachConn(func(c *conn) { c.Shared.SawLeader.Store(true) })
 	if !s.backend.RecentlyTransferred() || !s.background(func() { s.roles.Drain(s.ctx, s.closeClients) }) {
-		s.closeClients(role.OnDataPort)
+		s.closeClients(role.Leaves)
 	}
 }
 
 // Promoted must be called when this node has become the leader. It disconnects clients that know it as a replica,
 // because many check the role only when they connect.
 func (s *Server) Promoted() {
+	s.background(s.life.elsewhere.Prune)
 	s.dismissMisinformed()
 	s.background(func() { s.roles.DismissReaders(s.ctx, s.closeClients) })
 }
@@ -24,8 +26,8 @@ func (s *Server) dismissMisinformed() {
 	s.background(func() { s.roles.DismissMisinformed(s.ctx, s.closeClients) })
 }
 
-// AwaitDrained waits until the node has stopped forwarding commands after a leadership transfer.
-func (s *Server) AwaitDrained() { s.roles.AwaitDrained(s.ctx) }
+// AwaitDrained waits until the node may stop after a leadership transfer. Without one it returns at once.
+func (s *Server) AwaitDrained() { s.roles.AwaitDrained(s.ctx, s.closeClients) }
 
 // SetAnnouncedAddr tells the server that the RespAddr of its backend's NodeInfo has changed.
 func (s *Server) SetAnnouncedAddr(addr string) { s.roles.SetOwnAddr(addr) }

@@ -14,6 +14,7 @@ var (
 	ErrTransferInProgress = errors.New("leadership is being handed over")
 	ErrLeaderUnknown      = errors.New("the cluster has no leader at the moment")
 	ErrNotStarted         = errors.New("the write could not be started in time")
+	ErrPaused             = errors.New("CLIENT PAUSE at the leader holds writes")
 	ErrClosed             = errors.New("this node is shutting down")
 	ErrNotConfirmed       = errors.New("no majority of voters confirmed this leader")
 	ErrReadTimeout        = errors.New("the read could not be confirmed in time")
@@ -27,3 +28,6 @@ var (
 type Rejection string
 
 func (r Rejection) Error() string { return string(r) }
+
+// ErrNoReplicas refuses a write because of min-replicas-to-write.
+const ErrNoReplicas Rejection = "NOREPLICAS Not enough good replicas to write."

@@ -147,3 +147,17 @@ func TestNodeThatLeavesClosesListeners(t *testing.T) {
 		})
 	}
 }
+
+func TestTransferClosesNoSubscriber(t *testing.T) {
+	t.Parallel()
+	c := testcluster.Start(t, testcluster.Options{Nodes: 3})
+	former, successor := c.Leader(), c.Followers()[0]
+	subscriber, writer := dialMain(t, former), dialMain(t, former)
+	subscriber.Expect("HELLO 3", "...")
+	subscriber.Expect("SUBSCRIBE news", "subscribe news 1")
+	writer.Expect("SET k v", "OK")
+	successor.Promote()
+	writer.ExpectClosed()
+	successor.Do("PUBLISH", "news", "after")
+	subscriber.Next("message news after")
+}

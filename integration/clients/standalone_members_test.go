@@ -38,6 +38,7 @@ func TestStandaloneIsOneServer(t *testing.T) {
 	c := testcluster.Start(t, testcluster.Options{Nodes: 3, StandalonePorts: true})
 	ids := subscribeEverywhere(t, c)
 	t.Run("subscriptions", func(t *testing.T) { testClusterSubscriptions(t, c, ids) })
+	t.Run("receivers", func(t *testing.T) { testPublishCountsAllNodes(t, c) })
 	t.Run("order of messages", func(t *testing.T) { testSubscriptionsFollowPublish(t, c) })
 	t.Run("ids", func(t *testing.T) { testClusterIDs(t, c) })
 	t.Run("logins", func(t *testing.T) { testClusterLogins(t, c) })
@@ -55,6 +56,25 @@ func testSubscriptionsFollowPublish(t *testing.T, c *testcluster.Cluster) {
 			s.Expect("UNSUBSCRIBE", "message news during")
 			s.Next("unsubscribe news 0")
 		}
+	}
+}
+
+func testPublishCountsAllNodes(t *testing.T, c *testcluster.Cluster) {
+	for _, n := range c.Nodes {
+		a := standalone.Dial(t, n)
+		// These were the last subscriptions of each node.
+		c.Await(n.ID+" knows all subscribers", func() bool { return a.Text("SPUBLISH shard m") == "3" })
+		a.Expect("PUBLISH all m", "3")
+		a.Expect("PUBLISH n2 m", "1")
+		a.Expect("PUBLISH pattern m", "3")
+		a.Expect("PUBLISH none m", "0")
+		a.ExpectScript("return redis.call('publish', 'all', 'm')", "3")
+		a.ExpectScript("return redis.call('publish', string.lower('QN3'), 'm')", "1")
+		a.ExpectScript("return redis.call('spublish', 'shard', 'm')", "3")
+		a.Expect("MULTI", "OK")
+		a.Expect("PUBLISH all m", "QUEUED")
+		a.Expect("EXEC", "3")
+		dialMain(t, n).Expect("PUBLISH all m", "1")
 	}
 }
 

@@ -106,8 +106,8 @@ func serveAll(all []listeners) {
 		l.writer.ExpectMaster(l.node)
 		l.writer.Expect("RPUSH "+key+" job", "1")
 		l.writer.Expect("WAIT 1 0", "...")
-		l.worker.Next(key + " job") // After a failover its pop may reach the leader later than the push.
-		l.writer.Expect("PUBLISH news "+key, "1")
+		l.worker.Next(key + " job")                 // After a failover its pop may reach the leader later than the push.
+		l.writer.Expect("PUBLISH news "+key, "...") // The counts of other nodes may lag just after a failover.
 		l.cache.Next("invalidate " + key)
 		for _, each := range all {
 			each.subscriber.Next("pmessage * __keyevent@0__:rpush " + key)

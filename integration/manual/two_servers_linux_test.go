@@ -46,7 +46,7 @@ func (m *machine) await(command string, texts ...string) (output string) {
 	return output
 }
 
-// awaitReadOnly waits out the moment after a transfer in which the former leader closes its clients.
+// awaitReadOnly waits out the time after a transfer in which the former leader still takes writes.
 func (m *machine) awaitReadOnly() {
 	m.t.Helper()
 	m.await("redis-cli DEL absent", "READONLY")

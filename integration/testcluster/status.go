@@ -153,7 +153,7 @@ func (n *Node) closeStatusConn() {
 	}
 }
 
-// doTries outlasts a former leader, which closes its clients five times a second while it forwards their writes.
+// doTries outlasts a former leader, which closes its clients a few times while it forwards their writes.
 const doTries = 10
 
 // Do sends a command on a new connection, and fails the test on any error. A node that has just handed the leadership
@@ -173,7 +173,7 @@ func (n *Node) Do(args ...string) respclient.Value {
 }
 
 // drainTimeMax is how long a former leader may go on closing its clients, with room for a busy machine.
-const drainTimeMax = 5 * time.Second
+const drainTimeMax = 8 * time.Second
 
 var steppedDown = regexp.MustCompile(`time=(\S+) .*msg="no longer the leader"`)
 

@@ -40,6 +40,10 @@ type client struct {
 	web httpcall.Client // for the HTTP API of the node at addr
 
 	watching bool // the next operation depends on a WATCH on conn
+
+	// polls is set for a client that behaves like a library that asks for the master only now and then. When its
+	// connection ends, it first goes back to the same node. cameBack is set while conn is such a connection.
+	polls, cameBack bool
 }
 
 func newClient(ctx context.Context, r *run, id int) *client {
@@ -124,6 +128,12 @@ func (c *client) begin() bool { return c.pace.wait(c.ctx) && c.connect(c.ctx, c.
 // connect tries the nodes in turn until wanted accepts one, unless the client is already connected. It returns false if
 // ctx is done first.
 func (c *client) connect(ctx context.Context, wanted func(*respclient.Conn) bool) bool {
+	if c.conn == nil && c.polls {
+		if c.cameBack = !c.cameBack && c.addr != ""; c.cameBack {
+			c.try(ctx, c.addr, func(*respclient.Conn) bool { return true })
+			c.cameBack = c.conn != nil
+		}
+	}
 	for tried := 1; c.conn == nil; tried++ {
 		if ctx.Err() != nil {
 			return false

@@ -35,8 +35,10 @@ func (w *counter) Run(ctx context.Context) {
 func (w *counter) operate(c *client, number int) []check.CounterOp {
 	key := w.key(number)
 	op := check.CounterOp{Client: c.id, Class: c.id % check.CounterClasses}
+	c.polls = c.id%2 == 0 && !c.usesStandalonePort() && !c.usesProxy() && !c.sharded()
 	var v respclient.Value
-	switch op.Read = c.rng.IntN(4) == 0; {
+	// A client that has come back may be at any follower by now, whose reads may be local.
+	switch op.Read = c.rng.IntN(4) == 0 && !c.cameBack; {
 	case op.Read:
 		var ok bool
 		if v, op.Span, ok = c.query("GET", key); !ok {

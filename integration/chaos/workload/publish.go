@@ -74,7 +74,7 @@ func (w publish) round(c *client, channel string, addrs []string, messages int, 
 			continue
 		}
 		defer conn.Close()
-		if _, err := conn.Do("CLIENT", "SETNAME", channel); err != nil {
+		if _, err := conn.Do("HELLO", strconv.Itoa(2+c.rng.IntN(2)), "SETNAME", channel); err != nil {
 			continue
 		}
 		if _, err := respclient.Check(conn.Do("SUBSCRIBE", channel)); err == nil {
@@ -130,7 +130,7 @@ func drain(conn *respclient.Conn) (heard []string, complete bool) {
 		switch words := v.Strings(); {
 		case len(words) == 3 && words[0] == "message":
 			heard = append(heard, words[2])
-		case len(words) == 2 && words[0] == "pong":
+		case len(words) == 2 && words[0] == "pong", v.Str == "PONG": // The latter is RESP3.
 			return heard, true
 		}
 	}

@@ -89,7 +89,7 @@ type Coordinator struct {
 	cfg  Config
 	host Host
 
-	transferredAt atomic.Pointer[time.Time] // when leadership was last transferred, or nil
+	transferredAt atomic.Pointer[time.Time] // when the last term ended, or nil if no transfer ended it
 	failed        atomic.Bool               // a transfer has failed; see CheckStuck
 	stuckSince    time.Time                 // owned by CheckStuck
 }
@@ -102,10 +102,11 @@ func (c *Coordinator) InProgress() bool { return c.Machine.Busy() }
 
 // SteppingDown must be called before the node ends a term.
 func (c *Coordinator) SteppingDown() {
+	var at *time.Time
 	if c.Machine.Busy() {
-		now := c.cfg.Clock.Now()
-		c.transferredAt.Store(&now)
+		at = new(c.cfg.Clock.Now())
 	}
+	c.transferredAt.Store(at)
 }
 
 // attemptsMax limits the targets that one transfer tries.
@@ -224,13 +225,14 @@ func (c *Coordinator) send(ctx context.Context, term api.Term, target raft.Serve
 	return nil
 }
 
-// graceMin is roughly how long clients and proxies on a LAN take to find the new leader.
-const graceMin = 300 * time.Millisecond
+// closingTime, together with Profile.Suspicion, is how long writes are still forwarded after leadership.ServeTime. The
+// node closes its remaining clients in that time, so that none of them meets a refusal.
+const closingTime = 300 * time.Millisecond
 
 // Recent reports whether this node transferred leadership so recently that clients may not have noticed.
 func (c *Coordinator) Recent() bool {
-	at := c.transferredAt.Load()
-	return at != nil && !c.host.Term().Serving() && c.cfg.Clock.Now().Sub(*at) < graceMin+c.cfg.Profile.Suspicion
+	at, grace := c.transferredAt.Load(), leadership.ServeTime+closingTime+c.cfg.Profile.Suspicion
+	return at != nil && !c.host.Term().Serving() && c.cfg.Clock.Now().Sub(*at) < grace
 }
 
 // ResignAsWitness asks for a transfer until the term ends. A witness votes and stores the log and data like any node,

@@ -93,7 +93,7 @@ func ResultOf(answer []byte, err error) Result {
 var wireErrors = []error{
 	nil, command.ErrNotLeader, command.ErrTransferInProgress, command.ErrTooLarge, command.ErrQueueFull,
 	command.ErrDiskFull, command.ErrClosed, command.ErrLeadershipLost, command.ErrWriteTimeout, command.ErrFailed,
-	command.ErrNotStarted,
+	command.ErrNotStarted, command.ErrPaused, command.ErrNoReplicas,
 }
 
 // leaderError is an error received from the leader, with its original text.

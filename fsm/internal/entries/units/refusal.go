@@ -98,3 +98,17 @@ func AbortTxn(rewinder command.Rewinder, r command.Reply, remaining int) {
 		r.Error(errTxnDiscarded + command.ErrOOM)
 	}
 }
+
+// Effects reports whether body has a call that may change the data, and whether it has one that publishes a message.
+// lookup must know no internal call but those that may change the data.
+func Effects(body []byte, lookup Lookup) (writes, publishes bool) {
+	mayWrite := func(c command.Call) bool { return c.Spec.Is(command.Write) || c.Spec.RunsScript() && c.Spec.MayLog() }
+	isMessage := func(c command.Call) bool { return c.Spec.Is(command.PubSub) }
+	var r command.UnitReader
+	r.Reset(body)
+	for u := r.Next(); u != nil; u = r.Next() {
+		writes = writes || hasCall(u, lookup, mayWrite)
+		publishes = publishes || hasCall(u, lookup, isMessage)
+	}
+	return writes, publishes
+}

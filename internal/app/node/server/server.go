@@ -286,8 +286,8 @@ func (s *server) shutdown() error {
 		if err := s.node.TransferLeadership(ctx, ""); err != nil {
 			s.log.Info("leadership transfer failed", "err", err)
 		}
-		s.resp.AwaitDrained()
 	}
+	s.resp.AwaitDrained()
 	s.resp.Close(s.cfg.Duration("shutdown-timeout"))
 	return s.closeAll()
 }

@@ -396,6 +396,7 @@ func (s *server) nodeConfig(book *cluster.AddressBook) cluster.Config {
 		ScriptSteps:    func() int64 { return s.cfg.Int(scriptlimit.Setting) },
 		RedisVersion:   func() string { return s.cfg.String("redis-version") },
 		AnswerScript:   func(questions []byte) ([]byte, error) { return s.resp.AnswerScript(questions) },
+		Restrictions:   func() (paused, lacksReplicas bool) { return s.resp.Restrictions() },
 		HasSubscribers: func() bool { return s.resp.HasSubscribers() },
 		OnSnapshotLoad: func() { s.resp.DismissListeners("it loads a snapshot") },
 		Dashboard:      func() (json.RawMessage, error) { return json.Marshal(s.resp.Dashboard()) },

@@ -157,8 +157,18 @@ func (s *Session) SubscribedInRESP2(protocol int) bool {
 	return protocol != wire.RESP3 && s.Subs.Total() > 0
 }
 
-// OnlySubscribes is SubscribedInRESP2 for any goroutine.
-func (s *Session) OnlySubscribes() bool { return s.Shared.Proto.Load() == wire.RESP2 && s.Subs.Any() }
+// OnlySubscribes reports whether the client is a subscriber that does not write. In RESP2 a subscriber cannot write. In
+// RESP3 it can, so its commands so far decide. Any goroutine may call it.
+func (s *Session) OnlySubscribes() bool {
+	return s.Subs.Any() && (s.Shared.Proto.Load() == wire.RESP2 || !s.Shared.Role.Writes.Load())
+}
+
+// NoteWrite must be called for each command that may need the log.
+func (s *Session) NoteWrite() {
+	if writes := &s.Shared.Role.Writes; !writes.Load() { // A load is much cheaper than a store.
+		writes.Store(true)
+	}
+}
 
 // ReceivesPushes reports whether the client is a subscriber or a monitor, which are never idle. Any goroutine may call
 // it.

@@ -69,6 +69,10 @@ type Application struct {
 type KnownRole struct {
 	ToldMaster, ToldReplica atomic.Bool // which role it was told last, if any
 	ReadAtFollower          atomic.Bool // it has made a follower read
+	// Writes is set once it has sent a command that may need the log, so that it needs to know the leader.
+	Writes atomic.Bool
+	// Spared is set if it has stayed connected, as a subscriber, when this node lost leadership.
+	Spared atomic.Bool
 }
 
 // The ways in which CLIENT UNBLOCK ends a wait.

@@ -55,6 +55,7 @@ type Client interface {
 type Backend interface {
 	NodeInfo() info.Node
 	Leading() bool
+	RecentlyTransferred() bool
 	LeaderAddr() string
 	Loading() bool
 	Removed() bool

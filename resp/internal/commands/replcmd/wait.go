@@ -16,12 +16,17 @@ import (
 const waitPollPeriod = 100 * time.Millisecond
 
 // countsReplicas reports whether WAIT works here. At the standalone port a follower counts the other nodes, the leader
-// among them, as its replicas.
+// among them, as its replicas. So does a former leader, for the clients that have taken it for the master: their
+// acknowledged writes are on a majority, whoever leads now.
 func (e Env) countsReplicas() bool {
 	if e.Config.StandsIn() && e.Backend.Importing() { // It leads its own log, but is a replica to its clients.
 		return false
 	}
-	return e.Backend.Leading() || e.Session.Standalone() && e.Roles.Master()
+	if e.Backend.Leading() || e.Session.Standalone() && e.Roles.Master() {
+		return true
+	}
+	sawLeader, wrote := e.Session.SawLeader || e.Session.Shared.SawLeader.Load(), e.Session.LastIndex != 0
+	return sawLeader && wrote || (sawLeader || wrote) && e.Backend.RecentlyTransferred()
 }
 
 func (e Env) wait(w *wire.Writer, args [][]byte) {
@@ -110,8 +115,8 @@ func (e Env) countReplicas(w *wire.Writer, want int64, timeout []byte, count cou
 }
 
 // waitReplicas waits until want followers have the connection's last write, and returns how many do. It returns fewer
-// after the timeout (0 means none), a disconnect or a shutdown. Losing leadership is an error, as it is for a Redis
-// master that becomes a replica.
+// after the timeout (0 means none), a disconnect or a shutdown. It fails if WAIT stops working here, as it does at a
+// Redis master that becomes a replica.
 func (e Env) waitReplicas(want int, timeout time.Duration, count counter) (got int, errText string) {
 	if !e.Session.Executing {
 		e.Client.BeginBlocked(timeout.Milliseconds())
@@ -123,6 +128,8 @@ func (e Env) waitReplicas(want int, timeout time.Duration, count counter) (got i
 		if !forever {
 			slice = min(slice, time.Until(over))
 		}
+		// A client that is closed gets one whole slice more, which is enough for the followers that keep up.
+		closing := e.Session.Shared.Closing.Load()
 		ctx, cancel := context.WithTimeout(e.Session.Ctx, slice)
 		got = count(ctx, e.Session.LastIndex, want)
 		if got < want && e.countsReplicas() && !e.Session.Shared.Closing.Load() {
@@ -137,8 +144,7 @@ func (e Env) waitReplicas(want int, timeout time.Duration, count counter) (got i
 			return 0, commands.ErrUnblockedByRole
 		case unblock == session.UnblockError:
 			return 0, commands.ErrUnblockedByClient
-		case unblock == session.UnblockTimeout, e.Session.Ctx.Err() != nil, e.Session.Shared.Closing.Load(),
-			!forever && !time.Now().Before(over):
+		case unblock == session.UnblockTimeout, e.Session.Ctx.Err() != nil, closing, !forever && !time.Now().Before(over):
 			return got, ""
 		case e.Session.Shared.HungUp.Load():
 			e.Session.Quit = true

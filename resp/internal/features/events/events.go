@@ -39,6 +39,9 @@ type Router struct {
 	Keyspace         Keyspace
 	// Receivers is how many clients the last message went to. It belongs to the goroutine that applies the log.
 	Receivers int
+	// Channel and ChannelKind say where that message was published.
+	Channel     string
+	ChannelKind pubsub.Kind
 
 	backend Backend
 	cfg     *config.Config
@@ -128,10 +131,10 @@ func (r *Router) Route(_ uint64, happened []command.Event) {
 			r.Monitors.feed(e.Call.DB, "lua", e.Call.Args)
 		case e.Class == command.EventMessage:
 			d.Except = eventGatherers{}
-			r.Receivers = r.publish(batch, e)
+			r.Receivers, r.Channel, r.ChannelKind = r.publish(batch, e), e.Key, pubsub.Channel
 			d.Except = nil
 		case e.Class == command.EventShardMessage:
-			r.Receivers = batch.PublishShard(e.Key, e.Message)
+			r.Receivers, r.Channel, r.ChannelKind = batch.PublishShard(e.Key, e.Message), e.Key, pubsub.ShardChannel
 		case batch.HasSubscribers():
 			r.notifyKeyspaceEvent(batch, e)
 		}

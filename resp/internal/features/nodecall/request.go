@@ -61,7 +61,7 @@ var audiences = [pubsub.Kinds]command.Audience{
 }
 
 // Answer answers a request. run returns the reply to a question that is not for numbers of subscribers.
-func (q Request) Answer(hub *pubsub.Hub, run func(question [][]byte) []byte) *command.Answers {
+func (q Request) Answer(hub pubsub.Counter, run func(question [][]byte) []byte) *command.Answers {
 	a := &command.Answers{}
 	room := min(q.CensusNames*censusNameBytes, censusBytesMax)
 	a.Complete = hub.Census(q.CensusNames-1, func(k pubsub.Kind, name string, subscribers int) {
@@ -83,7 +83,7 @@ func (q Request) Answer(hub *pubsub.Hub, run func(question [][]byte) []byte) *co
 }
 
 // count adds the subscribers of the channels that a question names.
-func count(a *command.Answers, hub *pubsub.Hub, question [][]byte) {
+func count(a *command.Answers, hub pubsub.Counter, question [][]byte) {
 	of, channels, numSub := command.NumSub(question)
 	if !numSub {
 		channels = question[1:min(2, len(question))]
@@ -104,8 +104,8 @@ func count(a *command.Answers, hub *pubsub.Hub, question [][]byte) {
 	}
 }
 
-// AddSubscribers adds a follower's subscribers to the leader's answers to q.
-func (q Request) AddSubscribers(leaders *command.Answers, hub *pubsub.Hub) {
+// AddSubscribers adds the subscribers of followers to the leader's answers to q.
+func (q Request) AddSubscribers(leaders *command.Answers, hub pubsub.Counter) {
 	if !leaders.Complete {
 		q.CensusNames = 0
 	}

@@ -24,6 +24,7 @@ type Hub struct {
 	mu       sync.RWMutex
 	topics   [Kinds]map[string]map[output.Receiver]struct{} // subscribers by name; no set is empty
 	patterns patternIndex                                   // of the names in topics[Pattern]
+	changed  func(k Kind, name string)                      // see Watch
 }
 
 // Batch publishes messages while subscriptions are locked, so that a client gets all of a transaction's or none.
@@ -176,6 +177,7 @@ func (h *Hub) add(c output.Receiver, k Kind, name string) {
 		}
 	}
 	subscribers[c] = struct{}{}
+	h.noteChange(k, name)
 }
 
 // remove ends a subscription. Once it returns, nothing more is queued for it.
@@ -184,6 +186,7 @@ func (h *Hub) remove(c output.Receiver, k Kind, name string) {
 	defer h.mu.Unlock()
 	subscribers, known := h.topics[k][name]
 	delete(subscribers, c)
+	h.noteChange(k, name)
 	if !known || len(subscribers) > 0 {
 		return
 	}

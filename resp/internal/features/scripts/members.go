@@ -13,10 +13,15 @@ func isPubSub(question [][]byte) bool { return command.IsWord(question[0], "pubs
 
 func noReply([][]byte) []byte { return nil }
 
-// coverMembers makes the answers about subscriptions those of all members, if a script calls PUBSUB at the standalone
-// port. A script that only publishes is not made to wait for them.
+// coverMembers makes the answers about subscriptions those of all members, for a script at the standalone port. a has
+// the subscribers of the leader and of this node. If the script calls PUBSUB, the members are asked. A script that only
+// publishes is not made to wait for them, and gets the counts that they have last told this node.
 func (n *Node) coverMembers(s *session.Session, q nodecall.Request, a *command.Answers) {
-	if !s.Standalone() || !slices.ContainsFunc(q.Questions, isPubSub) {
+	if !s.Standalone() {
+		return
+	}
+	if !slices.ContainsFunc(q.Questions, isPubSub) {
+		q.AddSubscribers(a, n.elsewhere.Followers())
 		return
 	}
 	counts := q.Answer(n.hub, noReply)

@@ -5,6 +5,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/contract/scriptrelay"
+	"github.com/redoubtdb/redoubt/resp/internal/features/pubsub"
 	"github.com/redoubtdb/redoubt/resp/internal/request/writes"
 )
 
@@ -52,7 +53,15 @@ func (r *Read) HoldMessage(args [][]byte) (receivers int, errText string) {
 	}
 	r.outbox.bytes = bytes
 	r.outbox.messages = append(r.outbox.messages, Message{Spec: spec, Args: args, Script: r.Running})
-	return r.node.hub.Count(spec, string(args[1])), ""
+	channel, kind := string(args[1]), pubsub.Channel
+	if spec.Name == "spublish" {
+		kind = pubsub.ShardChannel
+	}
+	receivers = r.node.hub.Count(spec, channel)
+	if r.session.Standalone() {
+		receivers += r.node.elsewhere.Receivers(kind, channel)
+	}
+	return receivers, ""
 }
 
 // DropMessages implements scriptrelay.Holder.

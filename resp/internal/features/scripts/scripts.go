@@ -21,6 +21,7 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/resp/info"
 	"github.com/redoubtdb/redoubt/resp/internal/clients/session"
+	"github.com/redoubtdb/redoubt/resp/internal/features/elsewhere"
 	"github.com/redoubtdb/redoubt/resp/internal/features/nodecall"
 	"github.com/redoubtdb/redoubt/resp/internal/features/pubsub"
 	"github.com/redoubtdb/redoubt/resp/internal/features/users"
@@ -48,14 +49,15 @@ type Commands interface {
 
 // Config configures a Node. All fields are required.
 type Config struct {
-	Backend  Backend
-	Members  members.Others
-	Commands Commands
-	Table    *command.Table
-	Roles    *role.View
-	Users    *users.Registry
-	Pauses   *pause.State
-	Hub      *pubsub.Hub
+	Backend   Backend
+	Members   members.Others
+	Commands  Commands
+	Table     *command.Table
+	Roles     *role.View
+	Users     *users.Registry
+	Pauses    *pause.State
+	Hub       *pubsub.Hub
+	Elsewhere *elsewhere.Directory
 	// BusyAfter is busy-reply-threshold.
 	BusyAfter config.Live
 	Logger    *slog.Logger
@@ -75,6 +77,7 @@ type Node struct {
 	users     *users.Registry
 	pauses    *pause.State
 	hub       *pubsub.Hub
+	elsewhere *elsewhere.Directory
 	busyAfter config.Live
 	log       *slog.Logger
 
@@ -96,7 +99,7 @@ func NewNode(c Config) *Node {
 	return &Node{
 		ReadTimeMax: 2 * time.Second, backend: c.Backend, commands: c.Commands, table: c.Table, roles: c.Roles,
 		users: c.Users, pauses: c.Pauses, hub: c.Hub, busyAfter: c.BusyAfter, log: c.Logger,
-		members: c.Members,
+		members: c.Members, elsewhere: c.Elsewhere,
 	}
 }
 

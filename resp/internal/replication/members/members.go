@@ -31,6 +31,9 @@ const (
 	Names Topic = "names"
 	// ScriptCounts takes a nodecall.Request. The text of the one row is a command.Answers.
 	ScriptCounts Topic = "script-counts"
+	// SubscriberCounts tells a member about the sender's subscribers; see package elsewhere. The member answers with one
+	// row if it has taken the update, and with none if it lacks an earlier one.
+	SubscriberCounts Topic = "subscriber-counts"
 	// ListClients takes the filters of CLIENT LIST. A row has an id and its line.
 	ListClients Topic = "list"
 	// KillClients takes the filters of CLIENT KILL, and UnblockClient the arguments of CLIENT UNBLOCK. One row without
@@ -120,6 +123,13 @@ func (o Others) AskAll(ctx context.Context, q Question) (rows []Row) {
 		}
 	})
 	return rows
+}
+
+// Converse calls talk for each member at the same time, and waits for these calls.
+func (o Others) Converse(ctx context.Context, talk func(ask func(Question) ([]Row, error))) {
+	o.backend.EachMember(ctx, func(ask func([]byte) ([]byte, error)) {
+		talk(func(q Question) ([]Row, error) { return readPages(ask, q) })
+	})
 }
 
 // askPauseMax is the longest pause of AskUntil between two questions to one member.

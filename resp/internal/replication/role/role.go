@@ -92,12 +92,13 @@ type shared struct {
 	started                                 time.Time
 	minReplicas, minReplicasLag, serveStale config.Live
 	// lastLeader is the last known leader, and announced caches OwnAddr.
-	lastLeader atomic.Pointer[leadership]
+	lastLeader atomic.Pointer[reign]
 	announced  atomic.Pointer[string]
 	masterName atomic.Pointer[masterName] // nil until REPLICAOF names one
-	// holdWrites holds new writes back while clients are drained after a leadership transfer, and holdAtLeader
-	// while a leader closes the clients that know it in another role.
-	holdWrites, holdAtLeader atomic.Bool
+	// demoted is the last loss of leadership. It is never nil.
+	demoted atomic.Pointer[demotion]
+	// holdAtLeader holds new writes back while a leader closes the clients that know it in another role.
+	holdAtLeader atomic.Bool
 	// cutOffAt is when DismissWhenCutOff last closed the clients, or nil.
 	cutOffAt atomic.Pointer[time.Time]
 	// standaloneView is the view from the standalone port.
@@ -112,6 +113,7 @@ func NewView(b Backend, cfg *config.Config, now func() time.Time) *View {
 		minReplicas: cfg.Live("min-replicas-to-write"), minReplicasLag: cfg.Live("min-replicas-max-lag"),
 		serveStale: cfg.Live("replica-serve-stale-data"),
 	}
+	s.demoted.Store(new(demotion))
 	s.standaloneView = View{shared: s, standalone: true}
 	return &View{shared: s}
 }
@@ -224,14 +226,14 @@ func (v *View) Topology() *topology.View {
 	return t
 }
 
-// leadership is a leader and its term.
-type leadership struct {
+// reign is a leader and its term.
+type reign struct {
 	id   string
 	term uint64
 }
 
 // leader returns the current leader. If there is none, it returns the last known one and false.
-func (v *View) leader() (l leadership, led bool) {
+func (v *View) leader() (l reign, led bool) {
 	id := ""
 	b := v.backend
 	leading, node := b.Leading(), b.NodeInfo()
@@ -243,7 +245,7 @@ func (v *View) leader() (l leadership, led bool) {
 		id = node.LeaderID
 	}
 	if id != "" {
-		l = leadership{id, node.Term}
+		l = reign{id, node.Term}
 		v.lastLeader.Store(&l)
 		return l, true
 	}

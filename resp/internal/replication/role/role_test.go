@@ -1,14 +1,17 @@
 package role
 
 import (
+	"maps"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/internal/base/measure/loading"
+	"github.com/redoubtdb/redoubt/internal/middle/leadership"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 	"github.com/redoubtdb/redoubt/resp/info"
 	"github.com/redoubtdb/redoubt/resp/internal/clients/session"
@@ -121,6 +124,97 @@ func TestDrainSparesClientsIfLeadershipComesBack(t *testing.T) {
 			v.Drain(t.Context(), func(func(*session.Session) bool) { closed = true })
 			if closed != c.closed {
 				t.Errorf("%s: closed is %t", name, closed)
+			}
+		})
+	}
+}
+
+// clients stands for the connections of a server.
+type clients struct {
+	mu   sync.Mutex
+	open map[*session.Session]bool
+}
+
+func (c *clients) connect(v *View, writes bool) *session.Session {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	s := new(session.Session)
+	s.Shared.SawLeader.Store(v.AppearsAsLeader())
+	if writes {
+		s.NoteWrite()
+	}
+	c.open[s] = true
+	return s
+}
+
+func (c *clients) isOpen(s *session.Session) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.open[s]
+}
+
+func (c *clients) close(which func(*session.Session) bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	maps.DeleteFunc(c.open, func(s *session.Session, _ bool) bool { return which(s) })
+}
+
+// formerLeader has handed its leadership over at a given time.
+type formerLeader struct {
+	node
+	at time.Time
+}
+
+const forwardTime = leadership.ServeTime + 550*time.Millisecond
+
+func (n *formerLeader) RecentlyTransferred() bool { return time.Since(n.at) < forwardTime }
+
+// handOver returns the view of a node that has just handed its leadership over, and starts Drain.
+func handOver(t *testing.T) (*View, *clients) {
+	v := NewView(&formerLeader{node{leader: "b:1"}, time.Now()}, config.New(), time.Now)
+	all := &clients{open: map[*session.Session]bool{}}
+	v.NoteDemoted()
+	go v.Drain(t.Context(), all.close)
+	return v, all
+}
+
+func TestClientsThatComeBackAreServedForTwoSeconds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		start := time.Now()
+		v, all := handOver(t)
+		first := all.connect(v, true)
+		time.Sleep(SettleTime)
+		if all.isOpen(first) || !v.HoldsWrites() {
+			t.Error("the clients are not closed, or may write before the new leader is announced")
+		}
+		idle := all.connect(v, false)
+		time.Sleep(2 * SettleTime)
+		writer, reader := all.connect(v, true), all.connect(v, false)
+		for ; time.Since(start) <= 2*time.Second; time.Sleep(time.Millisecond) {
+			if v.HoldsWrites() || v.CheckWrite() != "" || !all.isOpen(writer) {
+				t.Fatalf("after %s a write is not served", time.Since(start))
+			}
+		}
+		for ; v.AcceptsWrites(); time.Sleep(time.Millisecond) {
+			if !all.isOpen(writer) && !v.HoldsWrites() {
+				t.Fatalf("after %s a write may begin, although its client is about to be closed", time.Since(start))
+			}
+		}
+		if all.isOpen(writer) || all.isOpen(idle) || !all.isOpen(reader) {
+			t.Error("the wrong clients are closed in the end")
+		}
+	})
+}
+
+func TestStopWaitsOnlyForClientsThatComeBack(t *testing.T) {
+	for _, comesBack := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			start := time.Now()
+			v, all := handOver(t)
+			time.AfterFunc(SettleTime, func() { all.connect(v, comesBack) })
+			v.AwaitDrained(t.Context(), all.close)
+			if took := time.Since(start); took < returnTime || comesBack != (took > 2*time.Second) {
+				t.Errorf("comesBack is %t, and the node stops after %s", comesBack, took)
 			}
 		})
 	}

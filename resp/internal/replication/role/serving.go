@@ -61,7 +61,7 @@ const followerWrites = "follower-writes"
 // RedirectsWrites reports whether a follower answers every client's writes with a redirection.
 func (v *View) RedirectsWrites() bool { return v.cfg.String(followerWrites) == "redirect" }
 
-// AcceptsWrites reports whether this node can execute or forward writes. It forwards them for a moment after a
+// AcceptsWrites reports whether this node can execute or forward writes. It forwards them for a while after a
 // leadership transfer, so that none fails while clients learn of the new leader.
 func (v *View) AcceptsWrites() bool {
 	return v.backend.Leading() || v.Forwards() || !v.ClusterMode() && v.backend.RecentlyTransferred()
@@ -70,7 +70,7 @@ func (v *View) AcceptsWrites() bool {
 // AppearsAsLeader reports whether a client that connects now may take this node for the leader: it is, just was, or is
 // about to be.
 func (v *View) AppearsAsLeader() bool {
-	return v.backend.Leading() || v.backend.RecentlyTransferred() || v.elected()
+	return v.backend.Leading() || v.backend.RecentlyTransferred() && v.justDemoted() || v.elected()
 }
 
 // elected reports that this node is about to lead.
@@ -98,15 +98,21 @@ func (v *View) CheckWrite() string {
 		return v.CheckLoading()
 	}
 	if !v.backend.Leading() {
-		return v.checkWithdrawn() // Only the leader can count replicas.
+		return v.checkWithdrawn() // The leader counts the replicas when it gets the forwarded write.
 	}
 	if v.backend.Loading() { // A restore is replacing the data, and the write could only time out behind it.
 		return ErrLoading
 	}
-	if want := v.minReplicas.Int(); want > 0 && v.goodReplicas() < want {
-		return "NOREPLICAS Not enough good replicas to write."
+	if v.LacksReplicas() {
+		return string(command.ErrNoReplicas)
 	}
 	return ""
+}
+
+// LacksReplicas reports whether min-replicas-to-write forbids writes. Only the leader can tell.
+func (v *View) LacksReplicas() bool {
+	want := v.minReplicas.Int()
+	return want > 0 && v.goodReplicas() < want
 }
 
 func (v *View) goodReplicas() int64 {

@@ -85,8 +85,11 @@ func (k *Checker) Check(
 	if route, errText = k.Router.Check(s, spec, args); errText != "" {
 		return route, errText
 	}
-	if roles.HoldsWrites() && mayWrite(spec) {
-		return route, role.ErrNoLeader
+	if mayWrite(spec) {
+		s.NoteWrite()
+		if roles.HoldsWrites() {
+			return route, role.ErrNoLeader
+		}
 	}
 	if k.needsMemory(s, spec) && k.Backend.OutOfMemory() {
 		return route, command.ErrOOM

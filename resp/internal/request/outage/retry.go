@@ -78,7 +78,7 @@ func (c *Client) Prepare(p *command.Proposal, since time.Time) bool {
 
 // Passing reports whether a proposal was refused because of the cluster's state, and not for what it holds.
 func Passing(p *command.Proposal) bool {
-	if p.Outcome != command.Refused {
+	if p.Outcome != command.Refused || errors.Is(p.Err, command.ErrPaused) { // A pause is no outage, and has no timeout.
 		return false
 	}
 	_, rejected := errors.AsType[command.Rejection](p.Err)

@@ -64,7 +64,8 @@ func OutcomeText(o command.Outcome, err error) string {
 	case errors.Is(err, command.ErrLeaderUnknown):
 		// READONLY makes most client libraries find the leader and retry.
 		return fmt.Sprintf("READONLY %v; nothing was done", err)
-	case errors.Is(err, command.ErrNotStarted), errors.Is(err, command.ErrTransferInProgress):
+	case errors.Is(err, command.ErrNotStarted), errors.Is(err, command.ErrTransferInProgress),
+		errors.Is(err, command.ErrPaused):
 		// These come from a leader, and READONLY would send its clients to look for another.
 		return fmt.Sprintf("TRYAGAIN %v; nothing was done", err)
 	case errors.Is(err, command.ErrRelayTooLarge):
