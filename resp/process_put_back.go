@@ -8,11 +8,12 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/contract/receipt"
 )
 
-// A pop takes a commit, not microseconds as in Redis, and a client that leaves meanwhile would lose the elements. So the
-// Writer keeps a receipt with each such reply, and the elements go back if no byte of them was sent (docs/adr/0017).
+// A pop takes a commit, not microseconds as in Redis, and a client that leaves meanwhile would lose the elements. So
+// the Writer keeps a receipt with each such reply, and the elements go back if no byte of them was sent
+// (docs/adr/0017).
 
-// mayHaveLeftPops reports whether replies with popped elements wait for a client that has closed its connection, or only
-// its sending side.
+// mayHaveLeftPops reports whether replies with popped elements wait for a client that has closed its connection, or
+// only its sending side.
 func (c *conn) mayHaveLeftPops() bool {
 	if !c.w.HoldsPops() {
 		return false
@@ -54,8 +55,8 @@ func (c *conn) putBack(pops []receipt.Receipt) {
 	}
 }
 
-// awaitPutBack is putBack for a connection that ends. It waits briefly, so that a node which stops is still there to log
-// the put-back.
+// awaitPutBack is putBack for a connection that ends. It waits briefly, so that a node which stops is still there to
+// log the put-back.
 func (c *conn) awaitPutBack(pops []receipt.Receipt) {
 	if len(pops) == 0 {
 		return

@@ -41,8 +41,8 @@ func ParseFile(name, data string, d Defaults) (*Users, error) {
 	return users, nil
 }
 
-// describeRule names a faulty rule of a file by its position. The error ends up in logs, and the rule may be a password,
-// such as one that lacks its ">". So only what reads as the name of a command or category is repeated.
+// describeRule names a faulty rule of a file by its position. The error ends up in logs, and the rule may be a
+// password, such as one that lacks its ">". So only what reads as the name of a command or category is repeated.
 func describeRule(rules []string, i int, err error) string {
 	const nameCharacters = "abcdefghijklmnopqrstuvwxyz@|"
 	if errors.Is(err, errUnknown) && strings.Trim(rules[i][1:], nameCharacters) == "" {

@@ -73,12 +73,12 @@ func (cc *cancelConn) logIn(cancellation relay.Cancellation) error {
 	return err
 }
 
-// outcome is what a node says of a cancelled batch: how many of its units have run, or -1, and how many of their replies
-// it lacks.
+// outcome is what a node says of a cancelled batch: how many of its units have run, or -1, and how many of their
+// replies it lacks.
 type outcome struct{ ran, lost int }
 
-// cancel returns an outcome for each cancellation, or none if the node has release 1.2.0. That lacks RETURN, and has its
-// own way to put some elements back.
+// cancel returns an outcome for each cancellation, or none if the node has release 1.2.0. That lacks RETURN, and has
+// its own way to put some elements back.
 func (cc *cancelConn) cancel(cancellations []relay.Cancellation) (outcomes []outcome, err error) {
 	returns, fences := []string{"REDOUBT", "LINK", "RETURN"}, []string{"REDOUBT", "LINK", "FENCE"}
 	for _, cancellation := range cancellations {

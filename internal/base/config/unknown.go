@@ -62,8 +62,9 @@ func classifyUnknown(name, shown string) (why, wrong string) {
 	return whyUnknown, ""
 }
 
-// showUnknown returns what a message may repeat of a line's unknown first word. That may be a password, as on the second
-// half of a wrapped line or in "requirepass=secret". So it is repeated only if it reads as a name and has a value.
+// showUnknown returns what a message may repeat of a line's unknown first word. That may be a password, as on the
+// second half of a wrapped line or in "requirepass=secret". So it is repeated only if it reads as a name and has a
+// value.
 func showUnknown(name string, hasValue bool) string {
 	if end := strings.IndexFunc(name, isForeignToNames); end >= 0 {
 		_, size := utf8.DecodeRuneInString(name[end:])

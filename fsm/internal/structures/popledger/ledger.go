@@ -142,7 +142,8 @@ func (l *Ledger) ForgetSlots(lost func(slot int) bool) {
 	}
 }
 
-// Advance drops the records that have not been used for as long as a link lives. millis is how much log time has passed.
+// Advance drops the records that have not been used for as long as a link lives. millis is how much log time has
+// passed.
 func (l *Ledger) Advance(millis int64) {
 	l.age += min(millis, link.AgeStepMillisMax)
 	for l.Any() && l.age-l.oldest().age > link.IdleMillis {
@@ -150,8 +151,8 @@ func (l *Ledger) Advance(millis int64) {
 	}
 }
 
-// Owed returns the key's record if the pop with that number may go back, and otherwise nil. deadline is the one that the
-// key must get if the put-back creates it, or 0.
+// Owed returns the key's record if the pop with that number may go back, and otherwise nil. deadline is the one that
+// the key must get if the put-back creates it, or 0.
 func (l *Ledger) Owed(key Key, number uint64, now int64) (_ *Record, deadline int64) {
 	r := l.find(key)
 	if r == nil {

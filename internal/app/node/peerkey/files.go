@@ -81,7 +81,8 @@ func (f *files) Own() (path string, key []byte) {
 	return path, f.key
 }
 
-// read returns the key in a peer's file, or nil. It remembers the keys, so that a peer whose disk hangs can still be called.
+// read returns the key in a peer's file, or nil. It remembers the keys, so that a peer whose disk hangs can still be
+// called.
 func (f *files) read(path, process string) []byte {
 	of := owner{path, process}
 	f.mu.Lock()

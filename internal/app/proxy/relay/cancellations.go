@@ -163,8 +163,8 @@ func (f *Cancellations) Remove(shard *Shard) {
 }
 
 // Next returns the oldest cancellation of a shard, together with later ones that have the same Login, up to
-// link.FencesMax in all. The result is empty if there is nothing to cancel. The caller cancels the batches, calls Ran for
-// each, and then calls done, which lifts their barriers.
+// link.FencesMax in all. The result is empty if there is nothing to cancel. The caller cancels the batches, calls Ran
+// for each, and then calls done, which lifts their barriers.
 func (f *Cancellations) Next(shard *Shard) (cancellations []Cancellation, done func()) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

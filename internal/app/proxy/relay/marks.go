@@ -133,7 +133,8 @@ func (ms *marks) result(m *mark) (ran int, settled bool) {
 	return m.ran, m.awaits == 0
 }
 
-// release ends a claim. The mark ends too if the claimant has had all its answers, and otherwise waits for a third copy.
+// release ends a claim. The mark ends too if the claimant has had all its answers, and otherwise waits for a third
+// copy.
 func (ms *marks) release(now time.Time, m *mark, answered bool) {
 	ms.mu.Lock()
 	defer ms.mu.Unlock()

@@ -186,8 +186,8 @@ func (s *Session) fail(now time.Time, how Loss, reply []byte) {
 	}
 }
 
-// headReadsFromLastID reports whether the head command is an XREAD with a "$" that the Router could not replace, as when
-// the user may not run XREVRANGE. Sent again after a wait, it would miss the entries that were added in between.
+// headReadsFromLastID reports whether the head command is an XREAD with a "$" that the Router could not replace, as
+// when the user may not run XREVRANGE. Sent again after a wait, it would miss the entries that were added in between.
 func (s *Session) headReadsFromLastID() bool {
 	sent := s.wait.rewritten
 	if sent == nil {

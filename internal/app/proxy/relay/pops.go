@@ -36,8 +36,9 @@ func (s *Session) holdsPop() bool {
 	return s.in.calls()[0].pops && !s.state.glide && !s.pipeline.wrote && !slices.ContainsFunc(s.in.calls(), writesOtherwise)
 }
 
-// GLIDE, a Redis library, stops waiting for an overdue reply but keeps the connection open, and discards the reply when it
-// comes. It waits half a second beyond the timeout of a blocking command, and glideRequestTime for any other by default.
+// GLIDE, a Redis library, stops waiting for an overdue reply but keeps the connection open, and discards the reply when
+// it comes. It waits half a second beyond the timeout of a blocking command, and glideRequestTime for any other by
+// default.
 const (
 	glideGraceTime   = 300 * time.Millisecond
 	glideRequestTime = 250 * time.Millisecond

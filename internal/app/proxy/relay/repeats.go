@@ -164,8 +164,8 @@ func (r *repeats) addOpening(now time.Time) {
 	*last = opening{before: r.writes, writes: last.writes[:0], began: now}
 }
 
-// ClientTimedOut reports that the application has waited for HangUpCountsAfter or longer, and is about to be reported as
-// hung up. Its library may then send the pipeline again.
+// ClientTimedOut reports that the application has waited for HangUpCountsAfter or longer, and is about to be reported
+// as hung up. Its library may then send the pipeline again.
 func (s *Session) ClientTimedOut(now time.Time) {
 	r := &s.repeats
 	if r.mark != nil || r.claimed != nil || s.owner != nil || s.client.Own || len(s.in.calls()) == 0 || s.mayBeRepeated() {
@@ -192,8 +192,8 @@ func (s *Session) ClientTimedOut(now time.Time) {
 	}
 }
 
-// mayBeRepeated reports whether a second copy of the pipeline does no harm: it only pops, which the cancellation undoes,
-// or its one write leaves the same data if it runs twice.
+// mayBeRepeated reports whether a second copy of the pipeline does no harm: it only pops, which the cancellation
+// undoes, or its one write leaves the same data if it runs twice.
 func (s *Session) mayBeRepeated() bool {
 	writes, onlyPops, idempotent := 0, true, false
 	for w := range s.pendingWrites {

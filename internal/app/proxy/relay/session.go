@@ -215,8 +215,8 @@ func (s *Session) FromClient(now time.Time, b []byte) {
 // would lose a job that was popped for them at that moment.
 //
 // If a pop already waits at a node, the Session leaves that node and settles the pop, which ends the wait. A pop with
-// little time left is not sent even after ReleasePops, because its worker may need longer to hang up than the hold lasts
-// (see wait.hold).
+// little time left is not sent even after ReleasePops, because its worker may need longer to hang up than the hold
+// lasts (see wait.hold).
 func (s *Session) HoldPops(now time.Time) {
 	s.popHolds++
 	if s.Pops() && s.phase == inFlight {

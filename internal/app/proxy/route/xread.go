@@ -9,11 +9,12 @@ import (
 
 // resolveLastIDs returns a fan-out that replaces each "$" of a blocking XREAD by the ID of the stream's last entry. It
 // returns nil, so that the command is steered unchanged, if that is no such XREAD, or if it has been rewritten already.
-// With shards, the streams must also be in a single slot, and the first stream's name must not tie it to a certain shard
-// (see target.feedShard).
+// With shards, the streams must also be in a single slot, and the first stream's name must not tie it to a certain
+// shard (see target.feedShard).
 //
-// "$" asks for the entries that are added after the command reaches a node. If that node is lost or the slot moves while
-// the command waits, the command is sent again. With "$", it would then miss the entries that were added in between.
+// "$" asks for the entries that are added after the command reaches a node. If that node is lost or the slot moves
+// while the command waits, the command is sent again. With "$", it would then miss the entries that were added in
+// between.
 func (r *Router) resolveLastIDs(head relay.Call) func(*fanOut) {
 	if !head.Blocks() || !is(head, "xread") || r.main.Rewritten() || r.main.Queuing() || r.main.Unroutable() || r.onlySubscribes() {
 		return nil

@@ -15,9 +15,9 @@ import (
 // putBackTimeout is how long RETURN waits for its put-backs. The proxy then asks again, perhaps at another node.
 const putBackTimeout = 2 * time.Second
 
-// takeReturns executes RETURN. Each triple names a batch that the proxy has given up, and the first position whose reply
-// has reached no client. RETURN closes those batches, and puts back what they have popped from that position on. It can
-// be repeated.
+// takeReturns executes RETURN. Each triple names a batch that the proxy has given up, and the first position whose
+// reply has reached no client. RETURN closes those batches, and puts back what they have popped from that position on.
+// It can be repeated.
 //
 // The reply has two numbers for each batch: how many of its units have run, or -1 if the link no longer tells, and how
 // many of their replies this node lacks, so that it could not put their elements back.
