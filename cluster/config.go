@@ -226,6 +226,10 @@ type Config struct {
 	// HasSubscribers reports, without blocking, whether this node's clients may be subscribed to a channel or pattern.
 	// If it is nil they may, and every message is logged.
 	HasSubscribers func() bool
+	// HasProxySubscribers reports, without blocking, whether this node has subscribers that a proxy would carry to
+	// another node, or has had any within link.LoggingTime. No message bypasses the log meanwhile. If it is nil, the
+	// cluster has no such subscribers.
+	HasProxySubscribers func() bool
 	// OnSnapshotLoad is called before the node loads a snapshot, and thus skips the messages of the entries in it. No
 	// entry is applied before it returns. Optional.
 	OnSnapshotLoad func()

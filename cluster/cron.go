@@ -12,6 +12,7 @@ import (
 
 // cron does the periodic work that writes to the log or the disk, and may therefore block.
 func (n *Node) cron() {
+	n.applier.messages.Review(n.view.Servers())
 	n.transfers.CheckStuck(func() error { return n.applyRaw(fsm.EntryTick, nil, n.LogTime()) })
 	n.saveClusterID()
 	n.saveLevel()

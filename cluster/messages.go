@@ -55,7 +55,7 @@ func (pr *proposer) publishUnlogged(entry *inflightEntry) bool {
 	}
 	n, l := pr.n, pr.n.serving.Load()
 	if l == nil || entry.fromFollower || n.cfg.HasSubscribers == nil ||
-		n.machine.Propagates() || n.machine.Slots() != nil || !pr.audience.Due() {
+		n.machine.Propagates() || n.machine.Slots() != nil || !pr.audience.Due() || n.mustLogMessages() {
 		return false
 	}
 	committed := n.commitIndex()
@@ -84,10 +84,26 @@ func (pr *proposer) publishUnlogged(entry *inflightEntry) bool {
 	return ok
 }
 
+// mustLogMessages reports whether a proxy's subscriber may ask another node for the messages that are published now
+// (docs/adr/0097).
+func (n *Node) mustLogMessages() bool {
+	return n.cfg.HasProxySubscribers != nil && (n.applier.messages.Review(n.view.Servers()) || n.cfg.HasProxySubscribers())
+}
+
+// holdMessagesAfterRestart must be called before Raft starts. A new cluster's log has only its first configuration
+// then.
+func (n *Node) holdMessagesAfterRestart() {
+	last, logErr := n.cfg.Storage.Log().LastIndex()
+	snapshots, listErr := n.cfg.Storage.Snapshots().List()
+	if last > 1 || len(snapshots) > 0 || logErr != nil || listErr != nil {
+		n.applier.messages.Begin()
+	}
+}
+
 // handleAudience runs on the transport's goroutine.
 func (n *Node) handleAudience(peer transport.Identity, _, dst []byte) ([]byte, error) {
 	term := n.raft.CurrentTerm()
-	listens := n.cfg.HasSubscribers == nil || n.cfg.HasSubscribers() || n.machine.Propagates()
+	listens := n.cfg.HasSubscribers == nil || n.cfg.HasSubscribers() || n.machine.Propagates() || n.mustLogMessages()
 	// An old copy has forgotten later terms, so it confirms no leader.
 	return audience.AppendAnswer(dst, term, listens || !n.rollback.Load().Guard().MayFollow(peer.NodeID, term)), nil
 }

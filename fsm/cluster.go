@@ -201,6 +201,7 @@ func (m *machine) beginTerm(index uint64, l TermStart) {
 	}
 	c.terms[1], c.terms[0] = c.terms[0], termStart{Term: l.Term, Index: index, NodeID: l.NodeID, Import: c.currentImport()}
 	c.terms[1].Import = nil
+	m.core.Events.QueueNotice(command.EventTerm)
 	m.core.UnblockAll()
 }
 

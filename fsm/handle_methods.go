@@ -324,6 +324,21 @@ func (m *Machine) OnEvents(classes command.EventClass, listen func(index uint64,
 	m.hidden.(*machine).OnEvents(classes, listen)
 }
 
+// EventTime returns the log time of the entry whose events the listener of OnEvents is getting. It takes no lock, so
+// only that listener may call it, and not for the events of a read.
+//
+//go:noinline
+func (m *Machine) EventTime() int64 { return m.hidden.(*machine).EventTime() }
+
+// BetweenEntries calls f while no entry is being applied, with the index and the log time of the last entry. The
+// listener of OnEvents has had all events up to that entry, unless failed is set. f must not block or call the machine.
+// Several calls may run at once.
+//
+//go:noinline
+func (m *Machine) BetweenEntries(f func(index uint64, logTime int64, failed bool)) {
+	m.hidden.(*machine).BetweenEntries(f)
+}
+
 // OnPropagate sets the listener for the replication stream, or removes it if listen is nil.
 //
 // The listener gets the commands of each entry in log order on the applying goroutine, under the machine's lock. It

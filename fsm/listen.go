@@ -30,6 +30,19 @@ func (m *machine) OnEvents(classes command.EventClass, listen func(index uint64,
 	m.core.Events.Listen = listen
 }
 
+// EventTime returns the log time of the entry whose events the listener of OnEvents is getting. It takes no lock, so
+// only that listener may call it, and not for the events of a read.
+func (m *machine) EventTime() int64 { return m.core.Now }
+
+// BetweenEntries calls f while no entry is being applied, with the index and the log time of the last entry. The
+// listener of OnEvents has had all events up to that entry, unless failed is set. f must not block or call the machine.
+// Several calls may run at once.
+func (m *machine) BetweenEntries(f func(index uint64, logTime int64, failed bool)) {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	f(m.core.Index, m.core.Now, m.failed)
+}
+
 // OnPropagate sets the listener for the replication stream, or removes it if listen is nil.
 //
 // The listener gets the commands of each entry in log order on the applying goroutine, under the machine's lock. It

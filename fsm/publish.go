@@ -32,7 +32,8 @@ func (m *machine) Publish(claim func() []*command.Proposal) (index uint64, ok bo
 			to.nextItem(noEntry{})
 			p.Reply.BeginCall()
 			events.Queue(command.Event{
-				Class: command.EventMessage, DB: c.DB, Key: string(c.Args[1]), Message: piecewise.String(c.Args[2]),
+				Class: command.EventMessage, Unlogged: true, DB: c.DB,
+				Key: string(c.Args[1]), Message: piecewise.String(c.Args[2]),
 			})
 			m.core.DeliverEvents()
 			if publisher, ok := p.Reply.(command.Publisher); ok {

@@ -9,6 +9,7 @@ import (
 	"io"
 
 	"github.com/redoubtdb/redoubt/fsm/backup"
+	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/internal/aclstate"
 	"github.com/redoubtdb/redoubt/fsm/internal/bulk/restoreonce"
@@ -51,6 +52,7 @@ func (m *machine) Restore(r io.Reader) error {
 	if s.Slots != m.Slots() || s.formerSlots != m.FormerSlots() {
 		m.setSlots(s.Slots)
 	}
+	m.core.Events.QueueNotice(command.EventReplaced)
 	m.afterReplace()
 	m.core.DeliverEvents()
 	m.core.PropagateEntry()

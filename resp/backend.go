@@ -38,6 +38,9 @@ type Backend interface {
 	Relay(ctx context.Context, p *command.Proposal)
 	// OnEvents registers the listener for messages and key events; see fsm.Machine.OnEvents.
 	OnEvents(classes command.EventClass, listen func(index uint64, happened []command.Event))
+	// EventTime and BetweenEntries tell where in the log the listener of OnEvents is; see fsm.Machine.
+	EventTime() int64
+	BetweenEntries(f func(index uint64, logTime int64, failed bool))
 	// OnKeyspaceEvents follows the log's value of notify-keyspace-events; see fsm.Machine.OnKeyspaceEvents.
 	OnKeyspaceEvents(listen func(command.KeyspaceEvents) command.EventClass)
 	// OnUsers calls listen with the cluster's users, now and after every change; see fsm.Machine.OnUsers.

@@ -72,6 +72,9 @@ func (c *conn) CloseOnOverflow() {
 
 // Dismiss implements events.Listener.
 func (c *conn) Dismiss() {
+	if c.TakesMarks() { // Otherwise the proxy would take the end of the connection for CLIENT KILL.
+		c.Receive(output.Push{Kind: output.MarkKind, After: output.Leave}, config.OutputLimit{}, time.Time{})
+	}
 	c.pushes.Seal()
 	c.closeWhenAnswered()
 }
@@ -91,7 +94,7 @@ func (c *conn) takePushes(goal int) { c.writePushes(c.w, goal) }
 
 func (c *conn) writePushes(w *wire.Writer, goal int) {
 	for {
-		channel, unsubscribe := c.pushes.Take(w, goal, c.Subs.Total() > 0)
+		channel, unsubscribe := c.pushes.Take(w, goal, c.Subs.Total() > 0, c.TakesMarks())
 		if !unsubscribe {
 			return
 		}

@@ -129,6 +129,12 @@ func (v connView) May(name string) bool {
 	return v.Rights == nil || v.Rights.CheckIn(v.DB, v.srv.table.Get(name), [][]byte{[]byte(name)}).Reason == 0
 }
 
+func (v connView) Refusal(name, arg string) string {
+	args := [][]byte{[]byte(name), []byte(arg)}
+	defer v.logPendingDenial()
+	return v.checkCommand(v.lookupCommand(args), args) // A command that is renamed must not be had in this way.
+}
+
 func (v connView) CoverEarlierWrites() string { return linkEnv(v.conn).CoverEarlierWrites() }
 
 func linkEnv(c *conn) linkcmd.Env {

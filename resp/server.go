@@ -14,6 +14,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/config"
+	"github.com/redoubtdb/redoubt/internal/base/contract/link"
 	"github.com/redoubtdb/redoubt/internal/base/netio/network"
 	"github.com/redoubtdb/redoubt/internal/base/netio/reject"
 	"github.com/redoubtdb/redoubt/resp/internal/clients/clientid"
@@ -171,6 +172,9 @@ func NewServer(o Options) *Server {
 	s.hangups = hangup.NewWatcher(s.backend, s.background)
 	peers := sentinel.NewPeers()
 	s.events = events.NewRouter(s.backend, s.cfg, s.log, peers.HandleHello)
+	if s.cfg.HasStandalonePort() {
+		s.events.KeepHistory(int64(link.KeptBytesMax(o.MemoryLimit)), s.now)
+	}
 	s.backlog = replication.NewBacklog(s.backend, s.cfg, s.stats, s.log)
 	if s.standIn != nil {
 		s.standIn.UseStream(s.backlog.Stream())
@@ -248,6 +252,7 @@ func (s *Server) Serve() {
 	}
 	if s.cfg.HasStandalonePort() {
 		s.life.wg.Go(func() { s.roles.DismissWhenCutOff(s.ctx, s.closeClients) })
+		s.life.wg.Go(func() { s.events.TellPositions(s.ctx) })
 	}
 	s.life.wg.Go(func() { s.roles.DismissBlockedWhenRemoved(s.ctx, s.closeClients) })
 	s.life.wg.Go(func() { s.sentinels.PublishEvents(s.ctx) })

@@ -59,6 +59,9 @@ func (s *Server) Dashboard() info.Dashboard { return s.reporter.Dashboard() }
 // HasSubscribers reports whether a client may be subscribed to a channel or a pattern. It does not block.
 func (s *Server) HasSubscribers() bool { return !s.events.Hub.Idle() }
 
+// HasProxySubscribers is that of cluster.Config.
+func (s *Server) HasProxySubscribers() bool { return s.events.HasProxySubscribers() }
+
 // DismissListeners must be called before the backend skips messages. It closes the subscribers and the clients with
 // caches, and logs why. It does not block.
 func (s *Server) DismissListeners(why string) { s.events.DismissListeners(why) }

@@ -35,9 +35,14 @@ const (
 	EventTypeChanged
 	// EventGap means that messages of another shard are lost. The listener gets it in a call of its own.
 	EventGap
+	// EventTerm means that a leader's term begins with this entry. EventReplaced means that a snapshot has replaced the
+	// state, so that the events of the entries in it were skipped.
+	EventTerm
+	EventReplaced
 )
 
-// EventMessages, EventGap, EventTracking and EventCall are the classes that are not keyspace events.
+// EventMessages, EventGap, EventTerm, EventReplaced, EventTracking and EventCall are the classes that are not keyspace
+// events.
 const (
 	EventMessages = EventMessage | EventShardMessage
 	EventTracking = EventChange | EventFlush | EventRead
@@ -48,9 +53,11 @@ type Event struct {
 	Class EventClass
 	// Remote is set for a message that was published in another shard.
 	Remote bool
-	Name   string // "hset"; empty for messages and EventTracking
-	DB     int
-	Key    string // the key, or the channel of a message
+	// Unlogged is set for a message that has bypassed the log, so that only this node delivers it.
+	Unlogged bool
+	Name     string // "hset"; empty for messages and EventTracking
+	DB       int
+	Key      string // the key, or the channel of a message
 	// Message is what was published, empty for other events.
 	Message string
 	// Serial numbers a message for the other shards. It is 0 without shards, and below release.LevelMail.

@@ -71,6 +71,13 @@ func (e *events) QueueFlush(by command.Reply) {
 	}
 }
 
+// QueueNotice queues an event that has nothing but its class.
+func (e *events) QueueNotice(class command.EventClass) {
+	if e.Wanted&class != 0 {
+		e.Queue(command.Event{Class: class})
+	}
+}
+
 // trackCall reports the keys that a call is about to read, for client tracking. A script's declared keys are reported
 // when it first calls a read command.
 func (tx *Tx) trackCall(c *command.Call) {

@@ -350,3 +350,11 @@ func (b *Backend) OnPropagateExact(listen func(index uint64, stream []byte)) {
 func (b *Backend) ReportedVersion() string {
 	return redisversion.Version(b.machine.RedisVersion()).At(b.Level()).String()
 }
+
+// EventTime implements resp.Backend.
+func (b *Backend) EventTime() int64 { return b.machine.EventTime() }
+
+// BetweenEntries implements resp.Backend.
+func (b *Backend) BetweenEntries(f func(index uint64, logTime int64, failed bool)) {
+	b.machine.BetweenEntries(f)
+}

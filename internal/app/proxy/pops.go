@@ -9,7 +9,7 @@ import (
 
 // Some workers close all of their connections when their subscription ends, as those of Celery do. They would lose a
 // job that is popped for them at that moment. The proxy cannot tell which connections belong to one worker, so it holds
-// back the blocking pops of all its clients while it closes a subscriber whose node has failed.
+// back the blocking pops of all its clients while it closes a subscriber that no other node can resume.
 
 const (
 	// popHoldTime is how long a worker has to notice the end of its subscription.

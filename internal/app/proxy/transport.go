@@ -64,7 +64,8 @@ func (t *transport) flush() {
 	}
 	n := t.nodeConn
 	n.socket.flush()
-	if n.listens != t.upstream.Listens() {
+	// A node that has yet to resume a subscriber must not attract other listeners, because it may refuse them all.
+	if n.listens != (t.upstream.Listens() && !t.upstream.Interrupted()) {
 		n.listens = !n.listens
 		n.node.SetListening(n, n.listens)
 	}
@@ -213,7 +214,8 @@ func (n *nodeConn) explainEnd(end error) {
 // Abandon implements members.User.
 func (n *nodeConn) Abandon() { n.lose(relay.Abandoned) }
 
-// lose tells the session that its node is gone. That closes a subscriber, which must therefore wait for holdPops.
+// lose tells the session that its node is gone. That closes a subscriber which cannot be resumed, and must then wait for
+// holdPops.
 func (n *nodeConn) lose(how relay.Loss) {
 	c := n.transport.conn
 	report := func(now time.Time) {

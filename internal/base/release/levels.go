@@ -152,4 +152,7 @@ const (
 
 	// LevelMachineBudget lets the memory of the members' machines bound the data.
 	LevelMachineBudget = Level130
+	// LevelResumption changes no entry. It shows that no node will go back to a release that lets messages bypass the
+	// log while a proxy's subscriber is between two nodes (docs/adr/0097).
+	LevelResumption = Level130
 )

@@ -392,13 +392,14 @@ func (s *server) nodeConfig(book *cluster.AddressBook) cluster.Config {
 		PeerTraffic:  s.peerPort.Guard.Traffic,
 		Certificates: s.certificates, IgnoredSettings: func() []string { return s.syncers.users.Problems(s.resp.Users()) },
 		SharedSettings: s.sharedSettings, Findings: s.findings, Bootstraps: bootstrapsIfEmpty(s.cfg),
-		AutoFinalize:   s.cfg.Live("auto-finalize-upgrade").Bool,
-		ScriptSteps:    func() int64 { return s.cfg.Int(scriptlimit.Setting) },
-		RedisVersion:   func() string { return s.cfg.String("redis-version") },
-		AnswerScript:   func(questions []byte) ([]byte, error) { return s.resp.AnswerScript(questions) },
-		HasSubscribers: func() bool { return s.resp.HasSubscribers() },
-		OnSnapshotLoad: func() { s.resp.DismissListeners("it loads a snapshot") },
-		Dashboard:      func() (json.RawMessage, error) { return json.Marshal(s.resp.Dashboard()) },
+		AutoFinalize:        s.cfg.Live("auto-finalize-upgrade").Bool,
+		ScriptSteps:         func() int64 { return s.cfg.Int(scriptlimit.Setting) },
+		RedisVersion:        func() string { return s.cfg.String("redis-version") },
+		AnswerScript:        func(questions []byte) ([]byte, error) { return s.resp.AnswerScript(questions) },
+		HasSubscribers:      func() bool { return s.resp.HasSubscribers() },
+		HasProxySubscribers: func() bool { return s.resp.HasProxySubscribers() },
+		OnSnapshotLoad:      func() { s.resp.DismissListeners("it loads a snapshot") },
+		Dashboard:           func() (json.RawMessage, error) { return json.Marshal(s.resp.Dashboard()) },
 	}
 }
 

@@ -2,9 +2,9 @@ package members
 
 import "time"
 
-// Subscribers and caches stay with their node when the leader changes, or they would miss messages. But a node counts
-// and redirects to only its own clients. So the proxy keeps them all at one node, their home, and the connections that
-// have to do with them go there too.
+// Subscribers and caches stay with their node when the leader changes, because a move empties a cache, and closes a
+// subscriber that cannot be resumed. But a node counts and redirects to only its own clients. So the proxy keeps them
+// all at one node, their home, and the connections that have to do with them go there too.
 
 // SetListening records whether an attached connection has subscriptions or a cache.
 func (n *Node) SetListening(u User, listens bool) {

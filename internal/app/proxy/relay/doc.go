@@ -92,5 +92,6 @@
 //   - resend.go rewords the errors on which a library would send a pipeline again, if that could repeat a write.
 //   - select.go accepts SELECT even in an outage. cache.go tells an application to empty its cache when the node
 //     changes, so that the application can stay connected and go on caching.
+//   - subscriptions.go lets a subscriber go on at another node, from the last message that it has got.
 //   - reads.go speeds up a round trip of reads: the proxy itself checks with the voters that the node still leads.
 package relay

@@ -326,6 +326,7 @@ func (s *Session) close() {
 	s.releaseLink()
 	s.releaseReply()
 	s.leaveOwner()
+	s.forgetTrail()
 	s.trip = roundTrip{}
 	s.in.bytes.Reset()
 	s.in = input{}

@@ -37,7 +37,7 @@ type Shared struct {
 
 	protected atomic.Bool
 
-	hangUpLog, dialLog, loginLog, settingLog, silenceLog, pipelineLog logLimit
+	hangUpLog, dialLog, loginLog, settingLog, silenceLog, pipelineLog, resumeLog logLimit
 	// warnedOf has the names of the opaque commands, such as MONITOR, for which a warning has been logged already.
 	warnedOf sync.Map
 }
@@ -65,6 +65,8 @@ type Shard struct {
 	// greeted is when a node of the shard last answered the opening commands on a new connection of any Session, in
 	// nanoseconds of Unix time. A recent time shows that new connections to the shard work (see inCrowd).
 	greeted atomic.Int64
+	// interrupted counts the subscribers that are looking for a node of the shard.
+	interrupted atomic.Int64
 	// removed is set once the shard has left the cluster, so that no batch can run there any more. Cancellations.mu
 	// guards this field.
 	removed bool
@@ -87,6 +89,8 @@ type Counters struct {
 	Rerouted    atomic.Int64 // times that a shard has answered ELSEWHERE, because it does not serve the slot
 	Silent      atomic.Int64 // connections to nodes that were given up because they had fallen silent
 	Slow        atomic.Int64 // pipelines that were slow because they changed their shard often
+	// Resumed counts the times that subscriptions went on at a new connection, and NotResumed those that they could not.
+	Resumed, NotResumed atomic.Int64
 	// Before a read is answered, the voters must confirm that its node still leads. Usually the leader asks them, but
 	// for some reads the proxy can save time by asking them itself (reads.go). These counters cover only such reads:
 	//

@@ -83,6 +83,8 @@ type wait struct {
 	gatherUntil time.Time
 	// rewritten, unless it is nil, is sent in place of the head command (see Rewrite).
 	rewritten []byte
+	// confirmed counts the confirmations that a command such as SUBSCRIBE has got so far.
+	confirmed int
 }
 
 // nilDue returns when the proxy itself answers a blocking command with nil, as a node would at the command's timeout.
@@ -165,16 +167,16 @@ func (s *Session) fail(now time.Time, how Loss, reply []byte) {
 	if how == Dismissed && !s.restoring() {
 		s.countHarm(&s.shared.Counters.Dismissed)
 		s.end.reach(dismissed)
-	} else if s.state.endsWithNode() {
+	} else if s.endsWithNode() {
 		s.end.reach(leaving)
 	}
 	if len(s.in.calls()) > 0 {
 		s.countFailure(now, how, reply)
-	} else if s.Broadcasts() {
+	} else if s.Broadcasts() || s.Subscribes() {
 		s.idleFailures++
 	}
 	s.disconnect()
-	if s.end.stage >= hungUp || s.state.onlySubscribes() {
+	if s.end.stage >= hungUp || s.state.onlySubscribes() && !s.Interrupted() {
 		s.close()
 		return
 	}
@@ -266,6 +268,7 @@ func (s *Session) Deadline() time.Time {
 		return time.Time{}
 	}
 	deadline := earliest(s.commandDeadline(), earliest(s.wait.retryAt, s.wait.gatherUntil))
+	deadline = earliest(deadline, s.resumeDeadline())
 	if s.end.stage == serving {
 		return deadline
 	}

@@ -68,7 +68,7 @@ const (
 	nodeBound
 	// unprotected commands were sent without a link although they may write, so nobody can tell whether they have run.
 	// A subscriber in RESP2 can never use a link, because a node accepts no REDOUBT LINK on such a connection. All its
-	// commands count as unprotected too.
+	// commands count as unprotected too, unless its subscriptions can be resumed.
 	unprotected
 )
 

@@ -29,6 +29,7 @@ const (
 	askTime
 	askSelect
 	askCaching
+	askResume
 	// askDatabase restores SELECT, and askTracking restores CLIENT TRACKING. All other settings use askRestore. Without
 	// these two settings, later commands would use the wrong database, or fill a cache that no node keeps correct. So
 	// if a node refuses either setting for good, takeAnswer has the later commands refused and the Session closed.
@@ -85,6 +86,7 @@ func (s *Session) takeHello(now time.Time, reply []byte) {
 	s.shard.greeted.Store(now.UnixNano())
 	s.tellMode()
 	s.restoreState()
+	s.resumeSubscriptions(now, hello)
 }
 
 // restoreState sends the node those parts of the application's profile that it does not have yet.
@@ -109,7 +111,7 @@ func (s *Session) restoreState() {
 	}
 	// If the node refuses a setting under the present login, the Session has to start again on a new connection. That
 	// would end a subscription or a watch, so the attempt is made only if the connection has nothing to lose.
-	replaceable := !s.state.endsWithNode() && !s.state.watchesHere() && s.node.leftWatch == 0
+	replaceable := !s.endsWithNode() && !s.state.watchesHere() && s.node.leftWatch == 0
 	if replaceable && !s.replaysLogins {
 		logIn(s.state.login, s.state.loginRevision)
 	}
@@ -139,6 +141,8 @@ func (s *Session) takeAnswer(now time.Time, reply []byte) {
 		s.takeLink(now, reply)
 	case q == askSettle:
 		s.takeSettlement(now, reply)
+	case q == askResume:
+		s.takeResumption(now, reply)
 	case q == askTime:
 		s.takeTime(now, reply)
 	case q == askSelect && isError(reply):

@@ -140,6 +140,8 @@ func (s *Session) transmit(now time.Time, p plan) {
 		s.trip.batchCalls = p.batchCalls
 		s.ask(askNext, s.link.appendNext(s.node.scratch[:0], p.batchUnits))
 		s.shared.Counters.Batches.Add(1)
+	} else if s.state.onlySubscribes() && s.Resumable() {
+		s.trip.risk = harmless // The node refuses whatever could change data.
 	} else if p.batchUnits > 0 || s.state.onlySubscribes() {
 		s.trip.risk = unprotected
 		s.shared.Counters.Unprotected.Add(int64(p.batchUnits))
@@ -158,7 +160,7 @@ func (s *Session) transmit(now time.Time, p plan) {
 	}
 	switch head := s.in.calls()[0]; {
 	case head.kind == kindSubscription:
-		s.trip.confirmations = len(argsOf(commands)) - 1
+		commands = s.prepareSubscription(commands)
 	case !s.wait.blockEnd.IsZero() && s.wait.resent:
 		commands = withTimeout(head.spec, commands, s.wait.blockEnd.Sub(now))
 	}
@@ -180,6 +182,7 @@ func (s *Session) becomeOpaque() {
 	}
 	s.shared.warnOpaque(name)
 	s.phase = passing
+	s.forgetTrail()
 	s.releaseLink()
 	s.ports.ToNode(s.in.bytes.Bytes())
 	s.in.bytes.Reset()
@@ -241,11 +244,13 @@ func (s *Session) takeReplies(now time.Time, b []byte) (rest []byte) {
 func (s *Session) takeReply(now time.Time, reply []byte) {
 	subscribing := s.phase == inFlight && s.in.calls()[0].kind == kindSubscription
 	switch {
+	case s.node.marks && s.takeMark(now, reply):
 	case subscribing && s.takeConfirmation(reply):
 	case !s.state.resp3 && Reply(reply).IsInvalidation():
 		// The application has switched to RESP2 at another shard, and this node has not been told yet. RESP2 has no
 		// pushes, so the invalidation is dropped.
 	case s.state.isMessage(reply), !s.awaitsReplies():
+		s.countMessage(reply)
 		s.toClient(reply)
 	case s.node.unwanted > 0:
 		s.node.unwanted--
@@ -266,6 +271,7 @@ func (s *Session) takeConfirmation(reply []byte) bool {
 	if !confirms {
 		return false
 	}
+	s.noteName(s.in.calls()[0].spec.Name, reply)
 	s.trip.confirmations--
 	endsAll := s.trip.confirmations < 0
 	if s.trip.confirmations == 0 || (endsAll && left == 0) {

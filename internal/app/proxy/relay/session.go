@@ -58,7 +58,7 @@ const (
 	// also for the connection that cancels batches, because later writes wait for the cancellations.
 	Settling Urgency = iota
 	// Commanding is for an application that has had a reply from a node before, and now has a command that does not
-	// block and is not in doubt.
+	// block and is not in doubt. It is also for a subscriber that has lost its node.
 	Commanding
 	// Arriving is for an application that has not been served yet.
 	Arriving
@@ -75,7 +75,8 @@ type Route struct {
 	// Connect should pause before it dials.
 	Failures int
 	// Turn is usually 0. If a node has settled a batch but lacks a reply, the Session asks other nodes for that reply.
-	// Turn then counts these attempts from 1, so that Connect can choose another node each time.
+	// It does the same if a node lacks the messages that a subscriber has missed. Turn then counts these attempts from 1,
+	// so that Connect can choose another node each time.
 	Turn int
 }
 
@@ -146,11 +147,13 @@ type upstream struct {
 	// as another user who may not make that setting. Once a node has refused a setting with NOPERM in such a case,
 	// replaysLogins is set, and each setting is restored under the login that made it.
 	replaysLogins bool
-	// idleFailures is for an application that has turned CLIENT TRACKING on with the option BCAST. Such an application
-	// expects to hear of changed keys at all times, so its Session reconnects even while no command waits. The field
+	// idleFailures is for a subscriber, and for an application that has turned CLIENT TRACKING on with the option BCAST.
+	// Such an application expects pushes at all times, so its Session reconnects even while no command waits. The field
 	// counts the connections that were lost in that idle state, so that Ports.Connect can pause after several failures.
-	// The count returns to 0 when a node accepts the restored CLIENT TRACKING.
+	// The count returns to 0 when a node accepts the restored CLIENT TRACKING, or resumes the subscriptions.
 	idleFailures int
+	// trail is nil unless a node has been asked to mark the messages of the subscriptions (subscriptions.go).
+	trail *trail
 }
 
 // node is the state of the connection to a node.
@@ -165,6 +168,11 @@ type node struct {
 	// tracks is set once the node has accepted CLIENT TRACKING ON. caching is set if the node may have got a CLIENT
 	// CACHING that it would apply to the next command.
 	tracks, caching bool
+	// cluster is the id of the node's cluster, or empty if the node cannot resume subscriptions. marks is set once the
+	// node has been asked for marks, and aside if its next message is not in the log.
+	cluster      string
+	marks, aside bool
+	greeted      time.Time // is when the node named its cluster
 	// leftWatch is set if the application's Session has moved to another upstream while keys were watched on this
 	// connection. The value is the number that identifies that watch (state.watchNumber). Otherwise leftWatch is 0.
 	leftWatch int
@@ -249,7 +257,7 @@ func (s *Session) Backlog() int {
 
 // Memory returns the size of the Session's buffers.
 func (s *Session) Memory() int {
-	size := s.in.memory() + s.node.partial.Cap() + s.end.held.Cap() + len(s.wait.rewritten)
+	size := s.in.memory() + s.node.partial.Cap() + s.end.held.Cap() + len(s.wait.rewritten) + s.trail.memory()
 	if s.owner == nil { // A helper shares its owner's profile, which must not be counted twice.
 		size += s.state.memory()
 	}
@@ -271,6 +279,7 @@ func (s *Session) awaitsReplies() bool {
 
 // advance works on the unanswered commands, one head command after another, until the Session has to wait for an event.
 func (s *Session) advance(now time.Time) {
+	s.watchSubscriptions(now)
 	for s.phase < inFlight {
 		s.in.scan(now, s.shared.Table)
 		if len(s.in.calls()) == 0 {
@@ -303,6 +312,9 @@ func (s *Session) answerLocally(now time.Time) bool {
 	case head.kind == kindEmpty:
 		s.in.pop()
 		s.wait = wait{}
+	case s.headNeedsLostSubscriptions():
+		s.end.reach(leaving)
+		s.turnAway(errorReply(errClosing))
 	case head.kind == kindLink && !s.client.Own:
 		s.refuse(errorReply("ERR REDOUBT LINK is not allowed through the proxy"))
 	case head.kind == kindExec && s.state.txn.open && s.state.doomed() && len(argsOf(s.in.head())) > 1:
@@ -340,6 +352,8 @@ func (s *Session) step(now time.Time) bool {
 	case s.wait.sitsOut, !s.wait.retryAt.IsZero(), s.Gathers():
 	case s.wouldOverrun(now):
 		s.wait.retryAt = now.Add(recheckPause)
+	case s.wouldMissSubscribers(now):
+		s.wait.retryAt = now.Add(publisherPause)
 	case s.popHolds > 0 && s.headPops():
 		s.wait.hold(now)
 	case s.wait.failures == 0 && s.state.movable() && s.node.leftWatch == 0 && s.ports.Misplaced(s.in.place):
@@ -357,11 +371,13 @@ func (s *Session) connect() {
 	if len(s.in.calls()) == 0 {
 		failures = s.idleFailures
 	}
-	s.ports.Connect(Route{Place: s.in.place, Urgency: s.urgency(), Failures: failures, Turn: s.trip.turn})
+	s.ports.Connect(Route{Place: s.in.place, Urgency: s.urgency(), Failures: failures, Turn: s.trip.turn + s.resumeTurn()})
 }
 
 func (s *Session) urgency() Urgency {
 	switch {
+	case s.Interrupted() && s.trip.risk != inDoubt:
+		return Commanding
 	case len(s.in.calls()) > 0 && s.headBlocks(), len(s.in.calls()) == 0 && s.owner != nil:
 		return Waiting
 	case s.client.Own, s.trip.risk == inDoubt:
@@ -376,6 +392,7 @@ func (s *Session) disconnect() {
 	if s.node.tracks {
 		s.Invalidate()
 	}
+	s.interruptSubscriptions()
 	s.phase = detached
 	s.node.partial.Reset()
 	s.node = node{}

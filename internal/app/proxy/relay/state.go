@@ -106,13 +106,14 @@ func (st *state) subscribes() bool { return st.subscribed != [3]int{} }
 // its subscriptions or empty its cache.
 func (st *state) pinned() bool { return st.cache.tracking || st.subscribes() }
 
-// endsWithNode reports whether the application's connection must be closed when its node is lost. That is so for a
-// subscriber, which would otherwise miss messages without knowing. It is also so for an application that has CLIENT
-// TRACKING on in RESP2 or with the option REDIRECT. That application would miss invalidations, and the Session has no
-// way to tell it to empty its cache (cache.go).
-func (st *state) endsWithNode() bool {
-	return st.subscribes() || st.cache.tracking && !st.carriesCache()
-}
+// endsWithNode reports whether the application relies on pushes that the loss of its node may end. That is so for a
+// subscriber, unless the Session can resume it (see Session.endsWithNode), and for some caches.
+func (st *state) endsWithNode() bool { return st.subscribes() || st.cacheEndsWithNode() }
+
+// cacheEndsWithNode reports whether the application has CLIENT TRACKING on in RESP2 or with the option REDIRECT. Its
+// connection must be closed when its node is lost. It would miss invalidations, and the Session has no way to tell it
+// to empty its cache (cache.go).
+func (st *state) cacheEndsWithNode() bool { return st.cache.tracking && !st.carriesCache() }
 
 // onlySubscribes reports whether the application is a subscriber in RESP2. A node then accepts only the commands that
 // change subscriptions, and PING, QUIT and RESET.
@@ -325,12 +326,7 @@ func (st *state) isMessage(reply []byte) bool {
 	if !st.onlySubscribes() {
 		return reply[0] == '>'
 	}
-	for _, start := range []string{"*3\r\n$7\r\nmessage\r", "*4\r\n$8\r\npmessage\r", "*3\r\n$8\r\nsmessage\r"} {
-		if bytes.HasPrefix(reply, []byte(start)) {
-			return true
-		}
-	}
-	return false
+	return reply[0] == '*' && isPublished(reply)
 }
 
 // noteConfirmation checks whether reply is a confirmation for the command with the given name, such as "subscribe". If

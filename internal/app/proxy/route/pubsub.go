@@ -93,6 +93,15 @@ func (r *Router) missesMessages(before *Table) bool {
 	return slices.ContainsFunc(r.upstreams, func(u *Upstream) bool { return u.Subscribes() && !r.table.Has(u.shard) })
 }
 
+// endBrokenSubscriber has the application's connection closed if no node of some shard could resume its subscriptions.
+func (r *Router) endBrokenSubscriber() {
+	for _, u := range r.upstreams {
+		if u.session().MissesMessages() {
+			r.endSubscriber()
+		}
+	}
+}
+
 func (r *Router) endSubscriber() {
 	if !r.subscriber.ending {
 		r.subscriber.ending = true

@@ -146,11 +146,13 @@ func (r *Router) Tick(now time.Time) {
 // Deadline returns when Tick must be called, or the zero time.
 func (r *Router) Deadline() time.Time {
 	deadline := r.main.Deadline()
+	for _, u := range r.upstreams {
+		if u != r.current && (r.fanOut != nil || u.Interrupted()) {
+			deadline = earliest(deadline, u.helper.Deadline())
+		}
+	}
 	if r.fanOut == nil {
 		return deadline
-	}
-	for _, u := range r.upstreams {
-		deadline = earliest(deadline, u.helper.Deadline())
 	}
 	return earliest(deadline, r.fanOut.restsUntil)
 }
@@ -386,6 +388,7 @@ func (r *Router) updateTable() {
 func (r *Router) proceed(now time.Time) {
 	for !r.closed {
 		r.pruneUpstreams()
+		r.endBrokenSubscriber()
 		switch {
 		case r.mustLeave:
 			r.mustLeave = false

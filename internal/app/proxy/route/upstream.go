@@ -86,24 +86,28 @@ func (u *Upstream) NodeLost(now time.Time, how relay.Loss) {
 
 func (u *Upstream) mayHaveIdled() bool {
 	r := u.router
-	return u.shard.ClosesIdle() && (u != r.lastHeard || u != r.current || r.Subscribes())
+	return u.shard.ClosesIdle() && !u.Subscribes() && (u != r.lastHeard || u != r.current || r.Subscribes())
 }
 
 // Subscribes reports whether the application has subscriptions at this shard.
 func (u *Upstream) Subscribes() bool { return u.session().Subscribes() }
 
-// EndsAsSubscriber reports whether the application has subscriptions at this shard, and has no cache. The caller may
-// then delay reporting the loss of this shard's node (see Router.EndsAsSubscriber).
-func (u *Upstream) EndsAsSubscriber() bool { return u.Subscribes() && !u.router.main.Tracks() }
+// EndsAsSubscriber reports whether the application has subscriptions at this shard that cannot be resumed, and has no
+// cache. The caller may then delay reporting the loss of this shard's node (see Router.EndsAsSubscriber).
+func (u *Upstream) EndsAsSubscriber() bool {
+	return u.Subscribes() && !u.session().Resumable() && !u.router.main.Tracks()
+}
 
 // CarriesCache reports whether the application has a cache, and can stay connected when this shard's node is lost. The
-// proxy then tells the application to empty its cache, because invalidations may have been missed. Missed messages
-// cannot be made up for in such a way. So CarriesCache returns false if the application also has subscriptions at this
-// shard.
+// proxy then tells the application to empty its cache, because invalidations may have been missed. CarriesCache
+// returns false if the application also has subscriptions at this shard, because those may have to end.
 func (u *Upstream) CarriesCache() bool { return u.router.main.CarriesCache() && !u.Subscribes() }
 
 // Listens reports whether the application gets messages or invalidations from this shard.
 func (u *Upstream) Listens() bool { return u.session().Listens() }
+
+// Interrupted reports whether the application's subscriptions at this shard are waiting for a node to resume them.
+func (u *Upstream) Interrupted() bool { return u.session().Interrupted() }
 
 // aheadBytesMax is how many bytes a scatter may keep while it waits for a reply from one shard. Beyond that, the proxy
 // stops reading from the other shards.

@@ -101,6 +101,8 @@ type Hello struct {
 	Node    string `json:"node,omitempty"`
 	Process string `json:"process,omitempty"`
 	Leads   bool   `json:"leads,omitempty"`
+	// Resumes is set if the node takes REDOUBT LINK MARKS and RESUME, which the nodes of 1.2.0 do not.
+	Resumes bool `json:"resumes,omitempty"`
 }
 
 // Offers are flags in a Hello that only the proxies of 1.2.0 read. Without a flag, such a proxy does without a feature

@@ -11,10 +11,12 @@ import (
 
 // Push is a pub/sub message, an invalidation or a MONITOR line for one client. All receivers share its strings.
 type Push struct {
-	Kind          string // "message", "pmessage", "smessage", LineKind or UnsubscribeKind; empty for an invalidation
+	Kind          string // "message", "pmessage", "smessage" or a constant such as LineKind; empty for an invalidation
 	Pattern       string // of a pmessage
 	Channel, Text string // a MONITOR line has only Text
 	Invalidation  *Invalidation
+	// After is the position in the log before the message's entry. It is nil for a message that is not in the log.
+	After *Mark
 }
 
 // LineKind is the kind of a line for a monitor.
@@ -69,6 +71,7 @@ type PushQueue struct {
 	overSince time.Time // when the soft limit was exceeded, or zero
 	closed    bool
 	sealed    bool
+	marked    uint64 // the Index of the last Mark that the client has been told
 }
 
 // Put adds a push. If first is set, the caller must wake the owner. ok is false, once, when the queue plus the bytes
@@ -103,8 +106,8 @@ func (q *PushQueue) Expired(ahead int64, limit config.OutputLimit, now time.Time
 }
 
 // Take moves pushes into w until that holds goal bytes. It stops after a push of UnsubscribeKind and returns its
-// channel, because subscriptions must not change under the queue's lock.
-func (q *PushQueue) Take(w *wire.Writer, goal int, subscribed bool) (channel string, unsubscribe bool) {
+// channel, because subscriptions must not change under the queue's lock. marks is set if the client takes marks.
+func (q *PushQueue) Take(w *wire.Writer, goal int, subscribed, marks bool) (channel string, unsubscribe bool) {
 	if !q.Waiting.Load() {
 		return "", false
 	}
@@ -112,9 +115,12 @@ func (q *PushQueue) Take(w *wire.Writer, goal int, subscribed bool) (channel str
 	defer q.mu.Unlock()
 	for ; q.head < len(q.queue) && w.Len() < goal && !unsubscribe; q.head++ {
 		p := &q.queue[q.head]
+		if marks {
+			q.writeMark(w, p)
+		}
 		if p.Kind == UnsubscribeKind {
 			channel, unsubscribe = p.Channel, true
-		} else {
+		} else if p.Kind != MarkKind {
 			p.writeTo(w, subscribed)
 		}
 		q.Bytes.Grow(-p.bytes())
@@ -171,7 +177,9 @@ type Delivery struct {
 	Limit config.OutputLimit
 	// Except, if not nil, names the connections that get none of the pushes.
 	Except Filter
-	now    time.Time // zero until the first push
+	// After is given to each Push.
+	After *Mark
+	now   time.Time // zero until the first push
 }
 
 // Filter selects connections.
@@ -185,5 +193,6 @@ func (d *Delivery) Send(to Receiver, p Push) {
 	if d.now.IsZero() {
 		d.now = time.Now()
 	}
+	p.After = d.After
 	to.Receive(p, d.Limit, d.now)
 }

@@ -36,3 +36,7 @@ func (s *Session) WantsOnlyEvents() bool {
 	routing := s.Shared.ProxyFor.Routing.Load()
 	return routing != nil && routing.Mode == GathersEvents
 }
+
+// TakesMarks reports whether the client's proxy wants marks between the messages (docs/adr/0097). Any goroutine may
+// call it.
+func (s *Session) TakesMarks() bool { return s.Shared.ProxyFor.Marks.Load() }

@@ -52,6 +52,8 @@ type Application struct {
 	Addr string // Shared.Mu guards it.
 	// Remote is set for good if that client is on another machine.
 	Remote atomic.Bool
+	// Marks is set by REDOUBT LINK MARKS and RESUME.
+	Marks atomic.Bool
 	// Stated is set for good by the first REDOUBT LINK.
 	Stated atomic.Bool
 	// Routing is nil unless the proxy can route to shards. Owning is that of the current command's link.Rules.

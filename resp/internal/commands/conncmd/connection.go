@@ -124,7 +124,9 @@ func (e Env) quit(w *wire.Writer, _ [][]byte) {
 
 func (e Env) reset(w *wire.Writer, _ [][]byte) {
 	skipped := e.Session.Reply == session.ReplySkip
-	e.Session.Subs.Clear()
+	if e.Session.Subs.Any() {
+		e.Events.ChangeSubscriptions(e.Session, func() {}, e.Session.Subs.Clear) // Client.Reset takes the pushes.
+	}
 	e.Events.EndTracking(e.Session)
 	e.Events.EndMonitor(e.Session)
 	e.Client.Reset()

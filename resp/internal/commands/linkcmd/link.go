@@ -44,7 +44,7 @@ type Env struct {
 	Router   *routing.Router
 	Users    *users.Registry
 	Config   *config.Config
-	Events   interface{ Dismissals() uint64 }
+	Events   Events
 	Keyspace interface{ TellsOfMisses() bool }
 	RunID    string
 	// Serving ends before the server closes its clients.
@@ -63,6 +63,8 @@ type Client interface {
 	CarryStreams() bool
 	// May reports whether the user may run a command without arguments.
 	May(name string) bool
+	// Refusal returns the error that the connection would get for a command with one argument, or "".
+	Refusal(name, arg string) string
 }
 
 // Backend is the family's part of resp.Backend.
@@ -87,7 +89,8 @@ var Commands = []commands.Entry[Env]{{
 	Subs: []commands.Entry[Env]{commands.New("cluster",
 		Name+" (CLIENT address | HELLO | INFO | MEMBERS [shard] | OPEN | NEXT link batch count [MIXED] | SETTLE link batch | "+
 			"FENCE batches(link batch)... | STREAMS version | ROUTES [option...] | SHARDS | "+
-			"OWNING digest command... | PIN token digest | UNPIN token | READ digest count | TERM | ABOUT json)", -3,
+			"OWNING digest command... | PIN token digest | UNPIN token | READ digest count | TERM | ABOUT json | "+
+			"MARKS | RESUME position count digest channels patterns name...)", -3,
 		commands.Unscripted|command.AllowBusy|command.SkipSlowlog|command.SkipMonitor, "0.5.0", Env.link,
 		"Numbers the commands of redoubt proxy, and tells it which of them have run.").
 		WithComplexity("O(N) for N commands of a batch").As(effect.OwnProtocol)},
@@ -97,11 +100,11 @@ var Commands = []commands.Entry[Env]{{
 func Is(spec *command.Spec) bool { return spec != nil && spec.Name == Name }
 
 // Unchecked reports whether a call runs without the checks. None of these may fail for the state of the node or the
-// login: CLIENT, HELLO, STREAMS and ROUTES precede AUTH, and the commands behind a failed NEXT would run unnumbered.
+// login: CLIENT, HELLO, STREAMS, ROUTES and MARKS may precede AUTH, and the commands behind a failed NEXT would run unnumbered.
 // READ tells nothing, and the commands behind it are checked.
 func Unchecked(args [][]byte) bool {
 	return hasWord(args, "next") || hasWord(args, "read") || hasWord(args, "client") || hasWord(args, "hello") ||
-		hasWord(args, "streams") || hasWord(args, "routes")
+		hasWord(args, "streams") || hasWord(args, "routes") || hasWord(args, "marks")
 }
 
 // Frequent reports whether a call is one of those that come with nearly every write or read. None of them waits.
@@ -147,6 +150,10 @@ func (e Env) link(w *wire.Writer, args [][]byte) {
 		e.shardMembers(w, string(args[3]))
 	case hasWord(args, "routes"):
 		e.routes(w, args)
+	case is("marks", 3):
+		e.marks(w)
+	case hasWord(args, "resume") && len(args) > 8:
+		e.resume(w, args[3:])
 	case is("shards", 3):
 		e.shards(w)
 	case is("pin", 5) && positive(args[4]) != 0:
@@ -206,12 +213,13 @@ func (e Env) next(w *wire.Writer, args [][]byte) {
 func (e Env) hasLinks() bool { return e.Backend.Level() >= release.LevelMin }
 
 // client applies the rules about addresses to the proxy's client, too. It can only take privileges away. It also
-// undoes HELLO and ROUTES, for a proxy that is going to pass replies on unseen.
+// undoes HELLO, ROUTES and MARKS, for a proxy that is going to pass replies on unseen.
 func (e Env) client(w *wire.Writer, args [][]byte) {
 	e.Batch.proxied = true
 	e.Client.SetSeal("")
 	e.Client.ProbeOften()
 	e.Session.Shared.ProxyFor.Routing.Store(nil)
+	e.Session.Shared.ProxyFor.Marks.Store(false)
 	addr, err := netip.ParseAddrPort(string(args[3]))
 	switch {
 	case command.IsWord(args[3], "local"), err == nil && addr.Addr().Unmap().IsLoopback():
@@ -241,6 +249,7 @@ func (e Env) hello(w *wire.Writer) {
 	hello.Process = e.RunID
 	hello.Leads = leader != "" && leader == id
 	hello.Streams = mux.Version
+	hello.Resumes = true
 	if st := e.Router.LastSlots(); st != nil {
 		hello.FirstShard = st.Cluster
 	}

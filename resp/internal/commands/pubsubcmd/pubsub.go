@@ -128,18 +128,24 @@ func (e Env) subscribeTo(w *wire.Writer, kind string, k pubsub.Kind, names [][]b
 		e.Session.Quit = true
 		return
 	}
-	for _, name := range names {
-		if !e.Session.Subs.Add(k, string(name)) {
-			w.Error("ERR this connection's subscriptions would exceed their size limit")
-			return
+	e.Events.ChangeSubscriptions(e.Session, e.Client.TakePushes, func() {
+		for _, name := range names {
+			if !e.Session.Subs.Add(k, string(name)) {
+				w.Error(pubsub.ErrTooManyNames)
+				return
+			}
+			e.Session.ConfirmSubscription(w, kind, name, k)
 		}
-		e.Session.ConfirmSubscription(w, kind, name, k)
-	}
+	})
 }
 
 // unsubscribeFrom ends the named subscriptions, or all. No message of a subscription follows its confirmation.
 func (e Env) unsubscribeFrom(w *wire.Writer, kind string, k pubsub.Kind, names [][]byte) {
 	e.catchUp()
+	e.Events.ChangeSubscriptions(e.Session, e.Client.TakePushes, func() { e.remove(w, kind, k, names) })
+}
+
+func (e Env) remove(w *wire.Writer, kind string, k pubsub.Kind, names [][]byte) {
 	if len(names) == 0 {
 		for _, name := range e.Session.Subs.Names(k) {
 			names = append(names, []byte(name))

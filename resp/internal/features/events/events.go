@@ -1,13 +1,13 @@
 // Package events passes what happens in the state machine to the clients of one node: messages and keyspace events to
 // subscribers, invalidations to clients that track keys, and commands to monitors. Each node sees every message as it
-// applies the log.
+// applies the log. It also keeps the recent ones (history.go), so that a proxy's subscriber that knows its position in
+// the log (positions.go) can come from another node and miss nothing (resume.go).
 //
 // Any goroutine may use a Router, except where noted. Delivery never waits for a client.
 package events
 
 import (
 	"log/slog"
-	"strconv"
 	"sync"
 	"sync/atomic"
 
@@ -24,6 +24,9 @@ import (
 // Backend is the state machine. resp.Backend describes the methods.
 type Backend interface {
 	OnEvents(classes command.EventClass, listen func(index uint64, happened []command.Event))
+	EventTime() int64
+	BetweenEntries(f func(index uint64, logTime int64, failed bool))
+	Level() uint32
 	Loading() bool
 	Slots() *slots.State
 	OnKeyspaceEvents(listen func(command.KeyspaceEvents) command.EventClass)
@@ -47,6 +50,9 @@ type Router struct {
 	// lastWarning is the cause that was logged when listeners were last dismissed.
 	lastWarning atomic.Value
 	dismissals  atomic.Uint64
+	// history is nil on a node that no proxy can use.
+	history *history
+	marked  markedSubscribers
 
 	mu      sync.Mutex         // orders the calls of OnEvents, and guards classes
 	classes command.EventClass // the classes currently subscribed to
@@ -67,6 +73,9 @@ func NewRouter(b Backend, cfg *config.Config, log *slog.Logger, onHello func(mes
 // Start subscribes to the backend, and follows the settings from then on.
 func (r *Router) Start() {
 	r.subscribeToKeyspace()
+	if r.history != nil {
+		r.backend.BetweenEntries(func(index uint64, logTime int64, _ bool) { r.history.restart(point{index, logTime}) })
+	}
 	r.cfg.OnChange(KeyspaceSetting, func(_, _ string) error { r.subscribeToKeyspace(); return nil })
 	r.cfg.OnChange(trackedKeysSetting, func(_, _ string) error { r.Tracker.Shrink(); return nil })
 }
@@ -97,6 +106,9 @@ func (r *Router) Subscribe() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	classes := command.EventMessages | command.EventGap
+	if r.history != nil {
+		classes |= command.EventTerm | command.EventReplaced
+	}
 	if r.Tracker.Active() {
 		classes |= command.EventTracking
 	}
@@ -110,7 +122,8 @@ func (r *Router) Subscribe() {
 }
 
 // Route is the listener for fsm.Machine.OnEvents.
-func (r *Router) Route(_ uint64, happened []command.Event) {
+func (r *Router) Route(index uint64, happened []command.Event) {
+	mark := r.remember(index, happened)
 	if happened[0].Class == command.EventGap {
 		r.dismiss(r.subscribers(pubsub.Channel, pubsub.Pattern), "messages of another shard are lost")
 		return
@@ -120,7 +133,12 @@ func (r *Router) Route(_ uint64, happened []command.Event) {
 	batch := r.Hub.Begin(&d)
 	defer batch.End()
 	for i := range happened {
-		switch e := &happened[i]; {
+		e := &happened[i]
+		d.After = nil
+		if atEveryNode(e) {
+			d.After = mark
+		}
+		switch {
 		case e.Class&command.EventTracking != 0:
 			tracked = true
 			r.Tracker.HandleEvent(&d, e)
@@ -133,7 +151,7 @@ func (r *Router) Route(_ uint64, happened []command.Event) {
 		case e.Class == command.EventShardMessage:
 			r.Receivers = batch.PublishShard(e.Key, e.Message)
 		case batch.HasSubscribers():
-			r.notifyKeyspaceEvent(batch, e)
+			r.Keyspace.inEffect().publish(batch, e)
 		}
 	}
 	if tracked {
@@ -145,6 +163,7 @@ func (r *Router) Route(_ uint64, happened []command.Event) {
 type Proxied interface {
 	Listener
 	Routes() bool
+	TakesMarks() bool
 	WantsOnlyEvents() bool
 }
 
@@ -167,21 +186,6 @@ func (r *Router) publish(batch pubsub.Batch, e *command.Event) (receivers int) {
 	return batch.Publish(e.Key, e.Message, nil)
 }
 
-// notifyKeyspaceEvent publishes an event on its keyspace and keyevent channels.
-func (r *Router) notifyKeyspaceEvent(batch pubsub.Batch, e *command.Event) {
-	selected := r.Keyspace.inEffect()
-	if e.Class&selected.classes == 0 { // The state machine emits the classes of both values.
-		return
-	}
-	db := "@" + strconv.Itoa(e.DB) + "__:"
-	if selected.keyspace {
-		batch.Publish("__keyspace"+db+e.Key, e.Name, nil)
-	}
-	if selected.keyevent {
-		batch.Publish("__keyevent"+db+e.Name, e.Key, nil)
-	}
-}
-
 // EndShardSubscriptions sends sunsubscribe for the channels of slots that have left, so that clients subscribe again at
 // the new owner. A client behind a proxy knows of no other owner, so it is closed instead.
 func (r *Router) EndShardSubscriptions() {
@@ -190,7 +194,7 @@ func (r *Router) EndShardSubscriptions() {
 		if k != pubsub.ShardChannel || r.backend.Slots().Owns(slots.Of([]byte(name))) {
 			return
 		}
-		if client, ok := c.(Proxied); ok && client.Routes() {
+		if client, ok := c.(Proxied); ok && (client.Routes() || client.TakesMarks()) {
 			r.dismissals.Add(1)
 			client.Dismiss()
 		} else {

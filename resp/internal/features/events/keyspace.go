@@ -2,10 +2,12 @@ package events
 
 import (
 	"cmp"
+	"strconv"
 	"strings"
 	"sync/atomic"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/resp/internal/features/pubsub"
 )
 
 // KeyspaceSetting is the setting that says which keyspace events are published. The standalone port sets it for the
@@ -80,4 +82,18 @@ func (k *Keyspace) inEffect() *selection { return cmp.Or(k.cluster.Load(), k.own
 func (k *Keyspace) TellsOfMisses() bool {
 	s := k.inEffect()
 	return s != nil && s.classes&command.EventMiss != 0
+}
+
+// publish publishes an event on its keyspace and keyevent channels, if the event is among those selected.
+func (s *selection) publish(batch pubsub.Batch, e *command.Event) {
+	if e.Class&s.classes == 0 { // The state machine emits the classes of both values.
+		return
+	}
+	db := "@" + strconv.Itoa(e.DB) + "__:"
+	if s.keyspace {
+		batch.Publish("__keyspace"+db+e.Key, e.Name, nil)
+	}
+	if s.keyevent {
+		batch.Publish("__keyevent"+db+e.Name, e.Key, nil)
+	}
 }

@@ -56,11 +56,17 @@ func (b Batch) HasSubscribers() bool {
 }
 
 // Publish sends a message to the subscribers of a channel and of the patterns that match it, and counts them. Patterns
-// for which skip, if it is not nil, returns true are left out.
+// for which skip, if it is not nil, returns true are left out. The patterns take their turns in sorted order, so that a
+// client with several of them gets the same sequence from every node.
 func (b Batch) Publish(channel, text string, skip func(pattern string) bool) (receivers int) {
 	p := output.Push{Kind: "message", Channel: channel, Text: text}
 	receivers = sendAll(b.delivery, b.hub.topics[Channel][channel], p)
+	patterns := make([]string, 0, 8)
 	for pattern := range b.hub.patterns.matching(channel) {
+		patterns = append(patterns, pattern)
+	}
+	slices.Sort(patterns)
+	for _, pattern := range patterns {
 		if skip == nil || !skip(pattern) {
 			p.Kind, p.Pattern = "pmessage", pattern
 			receivers += sendAll(b.delivery, b.hub.topics[Pattern][pattern], p)

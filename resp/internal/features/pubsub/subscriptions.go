@@ -21,6 +21,9 @@ type Subscriptions struct {
 // subscribedBytesMax limits the memory of one connection's subscriptions.
 const subscribedBytesMax = 64 << 20
 
+// ErrTooManyNames is the error reply for a subscription that Add has refused.
+const ErrTooManyNames = "ERR this connection's subscriptions would exceed their size limit"
+
 // nameBytes estimates the memory of a subscription: its name, and its map entries here and in the Hub.
 func nameBytes(name string) int64 { return int64(len(name)) + 128 }
 
