@@ -214,8 +214,8 @@ func (n *nodeConn) explainEnd(end error) {
 // Abandon implements members.User.
 func (n *nodeConn) Abandon() { n.lose(relay.Abandoned) }
 
-// lose tells the session that its node is gone. That closes a subscriber which cannot be resumed, and must then wait for
-// holdPops.
+// lose tells the session that its node is gone. That closes a subscriber which cannot be resumed, and must then wait
+// for holdPops.
 func (n *nodeConn) lose(how relay.Loss) {
 	c := n.transport.conn
 	report := func(now time.Time) {

@@ -279,7 +279,7 @@ func (s *Session) Deadline() time.Time {
 // There is none while a node is answering a round trip, because a node that works may just be slow.
 func (s *Session) commandDeadline() time.Time {
 	w := &s.wait
-	if s.phase >= inFlight || w.since.IsZero() || s.node.unwanted > 0 {
+	if s.phase >= inFlight || w.since.IsZero() || s.node.unwanted > 0 || s.headAwaitsResumption() {
 		return time.Time{}
 	}
 	limit := w.limit
@@ -437,7 +437,7 @@ func (s *Session) turnAway(reason []byte) {
 		s.refuse(s.state.nullArray())
 	case final && s.repeatable() && !s.headBlocks():
 		s.refuse(reason)
-	case !s.repeatable(), s.client.AlwaysAnswered:
+	case !s.repeatable(), s.client.AlwaysAnswered, s.keepsSubscriber():
 		s.refuse(errorReply(errNotSent))
 	case s.headPops(): // This pop has no timeout, so the application does not expect a nil reply.
 		s.close()

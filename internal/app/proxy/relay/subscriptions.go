@@ -55,8 +55,8 @@ const (
 	// may publish waits up to publisherWaitMax for interrupted subscribers, and looks again after each publisherPause.
 	publisherWaitMax = 100 * time.Millisecond
 	publisherPause   = 2 * time.Millisecond
-	// invalidationChannel brings the invalidations of CLIENT TRACKING with REDIRECT. They end with the node, and the end of
-	// the connection is what makes the library empty its cache.
+	// invalidationChannel brings the invalidations of CLIENT TRACKING with REDIRECT. They end with the node, and the
+	// end of the connection is what makes the library empty its cache.
 	invalidationChannel = "__redis__:invalidate"
 )
 
@@ -296,6 +296,25 @@ func (s *Session) breakSubscriptions(now time.Time, why string) {
 // command would get another reply from a node that does not have them.
 func (s *Session) headNeedsLostSubscriptions() bool {
 	return s.MissesMessages() && (s.state.onlySubscribes() || s.in.calls()[0].kind == kindSubscription)
+}
+
+// headAwaitsResumption reports whether the head command waits for as long as the interrupted subscriptions do. Those
+// are the commands that a mere subscriber sends. They change no data, so it does no harm if the library times out
+// first.
+func (s *Session) headAwaitsResumption() bool {
+	if !s.Interrupted() || s.end.stage != serving || s.trip.risk == inDoubt || len(s.in.calls()) == 0 {
+		return false
+	}
+	head := s.in.calls()[0]
+	return head.kind == kindSubscription || head.is("ping") && !s.state.txn.open
+}
+
+// keepsSubscriber reports whether a command that is given up should get an error, because closing the connection would
+// end subscriptions that can go on.
+func (s *Session) keepsSubscriber() bool {
+	goesOn := func(s *Session) bool { return s.Subscribes() && s.Resumable() }
+	return s.end.stage == serving && s.in.calls()[0].kind != kindSubscription &&
+		(goesOn(s) || slices.ContainsFunc(s.helpers, goesOn))
 }
 
 // wouldMissSubscribers reports whether the head command may publish, and should let interrupted subscribers go first.

@@ -100,8 +100,8 @@ var Commands = []commands.Entry[Env]{{
 func Is(spec *command.Spec) bool { return spec != nil && spec.Name == Name }
 
 // Unchecked reports whether a call runs without the checks. None of these may fail for the state of the node or the
-// login: CLIENT, HELLO, STREAMS, ROUTES and MARKS may precede AUTH, and the commands behind a failed NEXT would run unnumbered.
-// READ tells nothing, and the commands behind it are checked.
+// login: CLIENT, HELLO, STREAMS, ROUTES and MARKS may precede AUTH, and the commands behind a failed NEXT would run
+// unnumbered. READ tells nothing, and the commands behind it are checked.
 func Unchecked(args [][]byte) bool {
 	return hasWord(args, "next") || hasWord(args, "read") || hasWord(args, "client") || hasWord(args, "hello") ||
 		hasWord(args, "streams") || hasWord(args, "routes") || hasWord(args, "marks")
