@@ -1,6 +1,7 @@
 package cluster_test
 
 import (
+	"context"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -8,6 +9,8 @@ import (
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/cluster/simtest"
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/base/contract/link"
+	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
 func TestMessagesTakeTheLogOnlyForListenersElsewhere(t *testing.T) {
@@ -72,5 +75,39 @@ func TestMessagesTakeTheLogOnlyForListenersElsewhere(t *testing.T) {
 			t.Error("a leader that is cut off delivered a message")
 		}
 		s.Net.Heal()
+	})
+}
+
+func TestMessagesTakeTheLogWhileAProxyMayResumeASubscriber(t *testing.T) {
+	var subscribed atomic.Value // the ID of the node with a proxy's subscriber
+	subscribed.Store("")
+	tune := func(id string, c *cluster.Config) {
+		c.HasSubscribers = func() bool { return false }
+		c.HasProxySubscribers = func() bool { return subscribed.Load() == id }
+	}
+	runCluster(t, 3, simtest.Options{Tune: tune}, func(t testing.TB, s *simtest.Sim) {
+		s.WaitConverged()
+		lead, f := s.WaitLeader(), follower(s)
+		lead.Node().Machine().OnEvents(command.EventMessage, func(uint64, []command.Event) {})
+		expect := func(wantLogged bool, when string) {
+			time.Sleep(15 * time.Second) // The leader pauses its polls for less than this.
+			before := lead.Node().Machine().Index()
+			if w := lead.Write("PUBLISH", "news", when); w.Outcome != command.Applied || w.Index > before != wantLogged {
+				t.Errorf("%s: outcome %v, logged: %v", when, w.Outcome, w.Index > before)
+			}
+		}
+		expect(false, "in a new cluster")
+		for _, m := range []*simtest.Member{lead, f} {
+			subscribed.Store(m.ID)
+			expect(true, "with a subscriber at "+m.ID)
+		}
+		subscribed.Store("")
+		f.Crash()
+		f.Start()
+		expect(true, "after a restart")
+		time.Sleep(link.LoggingTime)
+		expect(false, "long after a restart")
+		testenv.Must(t, lead.Node().Admin(context.Background(), cluster.AdminRequest{Op: cluster.OpRemove, Node: f.ID}))
+		expect(true, "after a removal")
 	})
 }

@@ -18,6 +18,7 @@ import (
 // proxiedWorkloads have clients that do not care which node serves them.
 var proxiedWorkloads = []string{
 	"monotonic", "register", "counter", "append", "bank", "lock", "queue", "contention", "shared", "resend", "cache",
+	"subscribe",
 }
 
 // sidecar is the "redoubt proxy" of a run. It lives where the clients do.

@@ -123,7 +123,8 @@ func testConnectionsOutliveTheirNode(t *testing.T) {
 	worker.next("jobs job")
 	inMulti.expect("INCR k; EXEC", "QUEUED; 3 4")
 	watcher.expect("MULTI; INCR k; EXEC; GET k", "OK; QUEUED; nil; 4")
-	subscriber.expectClosed()
+	plain.expect("PUBLISH news still", "...")
+	subscriber.next("message news still")
 
 	id, err := plain.Do("CLIENT", "ID")
 	testenv.Must(t, err)
@@ -142,7 +143,8 @@ func testSubscriberIsClosedWhileNoPopWaits(t *testing.T) {
 	subscriber, worker := dial(t, p.Addr), dial(t, p.Addr)
 	id, err := subscriber.Do("CLIENT", "ID")
 	testenv.Must(t, err)
-	subscriber.expect("SUBSCRIBE control", "subscribe control 1")
+	// The proxy resumes no subscriber of invalidations.
+	subscriber.expect("SUBSCRIBE control __redis__:invalidate", "subscribe control 1; subscribe __redis__:invalidate 2")
 	former := c.Leader()
 	c.Do("FAILOVER")
 	c.Await("the worker has followed the leader, and the subscriber has stayed", func() bool {

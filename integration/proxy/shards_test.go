@@ -237,7 +237,8 @@ func TestSubscriberIsClosedWhilePopsAreHeldAtAllShards(t *testing.T) {
 	s.Move(s.All[0], other, slotOf("a"))
 	p := other.StartProxy()
 	subscriber, worker := dial(t, p.Addr), dial(t, p.Addr)
-	subscriber.expect("SSUBSCRIBE b", "ssubscribe b 1")
+	// The proxy resumes no subscriber of invalidations.
+	subscriber.expect("SUBSCRIBE __redis__:invalidate", "subscribe __redis__:invalidate 1")
 	worker.send("BLPOP a 0")
 	awaitBlocked(t, other.Nodes[0], 1)
 	at := slices.IndexFunc(s.All[0].Nodes, func(n *testcluster.Node) bool { return n.InfoInt("clients", "pubsub_clients") == 1 })

@@ -47,9 +47,9 @@ func TestStreamsEndOneByOne(t *testing.T) {
 		}
 		return conn
 	}
-	// A subscriber would be closed if the shared connection were lost.
+	// This subscriber would be closed if the shared connection were lost.
 	bystander, admin := stream(), stream()
-	bystander.expect("SUBSCRIBE news", "subscribe news 1")
+	bystander.expect("SUBSCRIBE news __redis__:invalidate", "subscribe news 1; subscribe __redis__:invalidate 2")
 
 	named, other := stream(), stream()
 	admin.expect("CLIENT KILL ADDR "+named.field("addr"), "1")

@@ -10,7 +10,7 @@ import (
 const slotsOfProxied, keysInSlot = 4, 2
 
 // TestsProxy reports whether the named workload checks promises that only the proxy makes.
-func TestsProxy(name string) bool { return name == "resend" || name == "cache" }
+func TestsProxy(name string) bool { return name == "resend" || name == "cache" || name == "subscribe" }
 
 // Tags returns all hash tags of the named workload.
 func Tags(name string) []string {

@@ -106,6 +106,7 @@ var makers = []struct {
 	{"shared", newShared},
 	{"resend", newResend},
 	{"cache", newCache},
+	{"subscribe", newSubscribe},
 	{"contention", newContention},
 }
 

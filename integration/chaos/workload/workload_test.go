@@ -86,7 +86,7 @@ func TestFaultsAreFound(t *testing.T) {
 func TestLostRepliesAreNotViolations(t *testing.T) {
 	testenv.FullOnly(t, "the tests of package check")
 	for _, name := range workload.Names() {
-		if slices.Contains([]string{"types", "publish", "feed", workload.WriteBehind, "shared", "resend", "cache"}, name) {
+		if slices.Contains([]string{"types", "publish", "feed", workload.WriteBehind, "shared"}, name) || workload.TestsProxy(name) {
 			continue // The fake server lacks their commands. The simulations lose the replies of the same clients.
 		}
 		t.Run(name, func(t *testing.T) {

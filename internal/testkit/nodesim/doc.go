@@ -8,8 +8,10 @@
 // A Scenario has a beginning (beginnings.go), some moves of the operator (moves_*.go), and perhaps a kill at one of the
 // steps that the last move causes. Clients use every node all the while (clients.go), as does an application
 // with workers and subscribers (application.go), one behind a proxy (proxied.go), and one whose callers share their
-// connections (shared.go). Behind the proxy, one client also resends pipelines (proxied_resends.go), and one has a
-// cache (proxied_cache.go). Each claim of health is verified, also by killing nodes (health.go), as is each claim to be
+// connections (shared.go). Behind the proxy, one client also resends pipelines (proxied_resends.go), one has a
+// cache (proxied_cache.go), and two count messages (proxied_subscribers.go).
+//
+// Each claim of health is verified, also by killing nodes (health.go), as is each claim to be
 // in sync after a start (in_sync.go). While leaders are deposed, clients contend for locks and poll queues (polls.go).
 // In the end the faults are over, the operator follows the manual if that is needed (manual.go), and the checks of
 // check.go run. excuses.go limits the losses that no design can prevent.

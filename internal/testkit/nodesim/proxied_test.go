@@ -33,7 +33,9 @@ func TestKilledLeaderIsOnlyAPauseBehindTheProxy(t *testing.T) {
 	}
 	var settles uint64
 	var known book
+	var subscribers *audience
 	r := runLeaderKills(t, kills, nil, func(w *world) bool {
+		subscribers = &w.proxied.audience
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		for _, m := range w.machines {
@@ -52,7 +54,10 @@ func TestKilledLeaderIsOnlyAPauseBehindTheProxy(t *testing.T) {
 	if known.doubtfulCounts > 0 || known.doubtfulPops > 0 { // Each of them would also hide a fault from the checks.
 		t.Errorf("%d counts and %d pops have an unknown outcome", known.doubtfulCounts, known.doubtfulPops)
 	}
-	t.Logf("%d SETTLEs, %d jobs", settles, len(known.taken))
+	if subscribers.closes.Load() > 0 || subscribers.heard.Load() == 0 {
+		t.Errorf("subscribers were closed %d times, and heard %d messages", subscribers.closes.Load(), subscribers.heard.Load())
+	}
+	t.Logf("%d SETTLEs, %d jobs, %d messages", settles, len(known.taken), subscribers.heard.Load())
 }
 
 // Six seeds have shared and dedicated connections, and each order of pipelines.

@@ -33,15 +33,17 @@ type recorder struct {
 	verdict               Verdict
 }
 
-func (r *recorder) ToClient(b []byte)         { r.client = append(r.client, b...) }
-func (r *recorder) ToNode(b []byte)           { r.node = append(r.node, b...) }
-func (r *recorder) Blame()                    {}
-func (r *recorder) Led() bool                 { return r.led }
-func (r *recorder) Wake()                     { r.woken = true }
-func (r *recorder) Admits(h *link.Hello) bool { return h != nil && h.Cluster == "ours" }
-func (r *recorder) Disconnect()               { r.misplaced = false }
-func (r *recorder) Misplaced(Place) bool      { return r.misplaced }
-func (r *recorder) Close()                    { r.acts = append(r.acts, "close") }
+func (r *recorder) ToClient(b []byte) { r.client = append(r.client, b...) }
+func (r *recorder) ToNode(b []byte)   { r.node = append(r.node, b...) }
+func (r *recorder) Blame()            {}
+func (r *recorder) Led() bool         { return r.led }
+func (r *recorder) Wake()             { r.woken = true }
+func (r *recorder) Admits(h *link.Hello) bool {
+	return h != nil && strings.HasPrefix(h.Cluster, "ours")
+}
+func (r *recorder) Disconnect()          { r.misplaced = false }
+func (r *recorder) Misplaced(Place) bool { return r.misplaced }
+func (r *recorder) Close()               { r.acts = append(r.acts, "close") }
 
 func (r *recorder) Verdict() Verdict { return r.verdict }
 
@@ -84,9 +86,13 @@ func (r *recorder) take() string {
 
 var large = strings.Repeat("x", pieceBytesMin)
 
+// digestOfMessage is the digest of the message m on the channel a.
+var digestOfMessage = fmt.Sprint(link.DigestMessage(0, encodeReplies("*3 $7 message $1 a $1 m")))
+
 var errorTexts = map[string]string{
 	"-SKIPPED": link.ErrSkipped, "-NOLINK": link.ErrNoLink, "-LEVEL": link.ErrLevel, "-OLD": "ERR unknown subcommand 'LINK'",
 	"-LOST": link.ErrReplyLost, "-ELSEWHERE": link.ErrElsewhere,
+	"-GAP":         link.ErrGap,
 	"-FEWREPLICAS": "NOREPLICAS Not enough good replicas to write.",
 	"-ABORTED":     "EXECABORT Transaction discarded because of: CLUSTERDOWN no leader",
 }
@@ -98,6 +104,8 @@ func encodeReplies(words string) (b []byte) {
 		word, sealed := strings.CutSuffix(word, "!")
 		if word == "ours" || word == "theirs" {
 			word = "+OK\r\n" + `+{"seal":" #1","cluster":"` + word + `"}`
+		} else if cluster, ok := strings.CutSuffix(word, "-resumes"); ok {
+			word = "+OK\r\n" + `+{"seal":" #1","resumes":true,"cluster":"` + cluster + `"}`
 		} else if text, ok := errorTexts[word]; ok {
 			word = "-" + text
 		} else if word[0] == '-' {
@@ -192,7 +200,10 @@ func play(t *testing.T, script string) {
 		default:
 			t.Fatalf("unknown event in %q", line)
 		}
-		if got := r.take(); got != strings.TrimSpace(want) {
+		if s.MissesMessages() && s.end.stage == serving { // The Router would have it closed.
+			r.acts = append(r.acts, "broken")
+		}
+		if got := r.take(); got != strings.TrimSpace(strings.Replace(want, "DIGEST", digestOfMessage, 1)) {
 			t.Fatalf("%s\ngot => %s", strings.TrimSpace(line), got)
 		}
 	}

@@ -25,6 +25,16 @@ type machine struct {
 	loading           bool
 	// lagsUntil is when it stops lagging.
 	lagsUntil time.Time
+	applied   point
+	level     uint32
+	slots     *slots.State
+}
+
+func (m *machine) EventTime() int64 { return m.applied.logTime }
+func (m *machine) Level() uint32    { return m.level }
+
+func (m *machine) BetweenEntries(f func(uint64, int64, bool)) {
+	f(m.applied.index, m.applied.logTime, false)
 }
 
 func (m *machine) OnEvents(classes command.EventClass, _ func(uint64, []command.Event)) {
@@ -34,7 +44,7 @@ func (m *machine) OnKeyspaceEvents(listen func(command.KeyspaceEvents) command.E
 	m.keyspace = listen(command.KeyspaceEvents{})
 }
 func (m *machine) Loading() bool       { return m.loading }
-func (m *machine) Slots() *slots.State { return nil }
+func (m *machine) Slots() *slots.State { return m.slots }
 
 func (m *machine) Lagging() string {
 	if time.Now().Before(m.lagsUntil) {
