@@ -176,7 +176,8 @@ func TestNodeThatCannotBeSureResumesNobody(t *testing.T) {
 		"too many bytes": {then(func(n *node, _ *subscriber) {
 			n.apply(message("other", strings.Repeat("x", historyBytes)))
 		}), link.ErrGap},
-		"old messages": {then(func(n *node, _ *subscriber) {
+		"old messages": {then(func(n *node, sub *subscriber) {
+			sub.Received, sub.Digest = 0, 0 // Otherwise the digest would show the gap too.
 			for range pageAgeMax {
 				n.history.grow()
 			}
