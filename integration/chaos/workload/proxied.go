@@ -12,7 +12,7 @@ const slotsOfProxied, keysInSlot = 4, 2
 
 // TestsProxy reports whether the named workload checks promises that only the proxy makes.
 func TestsProxy(name string) bool {
-	return slices.Contains([]string{"resend", "impatient", "cache"}, name)
+	return slices.Contains([]string{"resend", "impatient", "cache", "subscribe"}, name)
 }
 
 // Tags returns all hash tags of the named workload.

@@ -107,6 +107,7 @@ var makers = []struct {
 	{"resend", newResend},
 	{"impatient", newImpatient},
 	{"cache", newCache},
+	{"subscribe", newSubscribe},
 	{"contention", newContention},
 }
 

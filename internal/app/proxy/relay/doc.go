@@ -96,5 +96,6 @@
 //     that is too large to hold.
 //   - select.go accepts SELECT even in an outage. cache.go tells an application to empty its cache when the node
 //     changes, so that the application can stay connected and go on caching.
+//   - subscriptions.go lets a subscriber go on at another node, from the last message that it has got.
 //   - reads.go speeds up a round trip of reads: the proxy itself checks with the voters that the node still leads.
 package relay

@@ -353,6 +353,7 @@ func (s *Session) close() {
 	s.releaseLink()
 	s.releaseReply()
 	s.leaveOwner()
+	s.forgetTrail()
 	s.trip = roundTrip{}
 	s.in.bytes.Reset()
 	s.in = input{}

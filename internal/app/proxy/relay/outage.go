@@ -80,6 +80,8 @@ type wait struct {
 	gatherUntil time.Time
 	// rewritten, unless it is nil, is sent in place of the head command (see Rewrite).
 	rewritten []byte
+	// confirmed counts the confirmations that a command such as SUBSCRIBE has got so far.
+	confirmed int
 }
 
 // hold notes that the head command is a pop which must not be sent now, because the proxy has called HoldPops.
@@ -153,16 +155,16 @@ func (s *Session) fail(now time.Time, how Loss, reply []byte) {
 	if how == Dismissed && !s.restoring() {
 		s.countHarm(&s.shared.Counters.Dismissed)
 		s.end.reach(dismissed)
-	} else if s.state.endsWithNode() {
+	} else if s.endsWithNode() {
 		s.end.reach(leaving)
 	}
 	if len(s.in.calls()) > 0 {
 		s.countFailure(now, how, reply)
-	} else if s.Broadcasts() {
+	} else if s.Broadcasts() || s.Subscribes() {
 		s.idleFailures++
 	}
 	s.disconnect()
-	if s.end.stage >= hungUp || s.state.onlySubscribes() {
+	if s.end.stage >= hungUp || s.state.onlySubscribes() && !s.Interrupted() {
 		s.close()
 		return
 	}
@@ -268,6 +270,7 @@ func (s *Session) Deadline() time.Time {
 		return time.Time{}
 	}
 	deadline := earliest(s.commandDeadline(), earliest(s.wait.retryAt, s.wait.gatherUntil))
+	deadline = earliest(deadline, s.resumeDeadline())
 	if s.end.stage == serving {
 		return deadline
 	}
@@ -283,6 +286,8 @@ func (s *Session) commandDeadline() time.Time {
 	switch {
 	case s.phase >= inFlight, w.since.IsZero(), s.node.unwanted > 0, s.holdsPop(), s.headPops() && !glide.IsZero():
 		return glide
+	case s.headAwaitsResumption():
+		return time.Time{}
 	case w.sitsOut:
 		return w.blockEnd
 	}
@@ -417,7 +422,7 @@ func (s *Session) turnAway(reason []byte) {
 		}
 	case final && s.repeatable() && !s.headBlocks():
 		s.refuse(reason)
-	case !s.repeatable(), s.client.AlwaysAnswered, !s.glideDeadline().IsZero():
+	case !s.repeatable(), s.client.AlwaysAnswered, s.keepsSubscriber(), !s.glideDeadline().IsZero():
 		s.refuse(errorReply(errNotSent))
 	case s.headPops(): // A worker reconnects when its connection closes, but would exit on an error.
 		s.close()
