@@ -32,10 +32,11 @@ type conn struct {
 	waiting            bufpool.Chain
 	truncated, evicted bool
 	// lastInput is when the application last sent something. timedOut is set if it has hung up long after that.
-	lastInput time.Time
-	timedOut  bool
-	trickle   trickle
-	probed    bool // see probeClient
+	lastInput    time.Time
+	timedOut     bool
+	trickle      trickle
+	probed       bool // see probeClient
+	checksUnread bool // see watchUnread
 	// popEnded, unless it is nil, is told once that no element is on its way to the client. It has room for that.
 	popEnded chan<- struct{}
 }
@@ -111,6 +112,7 @@ func (c *conn) afterEvent() {
 		c.popEnded <- struct{}{}
 		c.popEnded = nil
 	}
+	c.watchUnread(false)
 	c.setTimer(c.router.Deadline())
 	c.account()
 	if c.client.closed && len(c.transports) == 0 && !c.removed {

@@ -60,6 +60,23 @@ func (c *conn) passInput(now time.Time) {
 	piece.Reset()
 }
 
+// watchUnread calls the Router's CheckUnread while input is left with the kernel, or the Router has asked for more calls.
+func (c *conn) watchUnread(asked bool) {
+	unread := func() bool { return !c.client.ended && (c.client.paused || c.client.behind) }
+	if c.checksUnread || !asked && !unread() {
+		return
+	}
+	c.checksUnread = true
+	time.AfterFunc(relay.UnreadPeriod, func() {
+		c.handle(func(now time.Time) {
+			c.checksUnread = false
+			if asked || unread() {
+				c.watchUnread(c.router.CheckUnread(now))
+			}
+		})
+	})
+}
+
 // hangUp reports that the application sends no more.
 func (c *conn) hangUp(now time.Time) {
 	c.timedOut = now.Sub(c.lastInput) >= relay.HangUpCountsAfter

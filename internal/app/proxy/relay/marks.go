@@ -34,6 +34,8 @@ type mark struct {
 	// claimant is that of the Session which has the second copy, or nil.
 	claimant Ports
 	place    *list.Element
+	// withdrawn is set if the application has not left after all.
+	withdrawn bool
 }
 
 // opening is a place in a pipeline from which a library may begin to send it again.
@@ -100,6 +102,17 @@ func (ms *marks) count(now time.Time, m *mark, ran int) {
 	}
 }
 
+// withdraw ends a mark, and lets its claimant run all writes.
+func (ms *marks) withdraw(m *mark) {
+	ms.mu.Lock()
+	defer ms.mu.Unlock()
+	m.withdrawn = true
+	ms.remove(m)
+	if m.claimant != nil {
+		m.claimant.Wake()
+	}
+}
+
 func (m *mark) expired(now time.Time) bool {
 	return m.awaits == 0 && m.claimant == nil && now.After(m.expires)
 }
@@ -130,6 +143,9 @@ func (ms *marks) claim(now, began time.Time, first uint64, matches func(opening)
 func (ms *marks) result(m *mark) (ran int, settled bool) {
 	ms.mu.Lock()
 	defer ms.mu.Unlock()
+	if m.withdrawn {
+		return 0, true
+	}
 	return m.ran, m.awaits == 0
 }
 

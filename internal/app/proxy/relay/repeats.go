@@ -46,6 +46,9 @@ type repeats struct {
 	// it has had the result of one.
 	judged bool
 	mark   *mark // is the one that this Session has left, or nil
+	// heldUp is set if the proxy has left some of this pipeline unread for a while. provisional is set while mark stands
+	// only for that reason, and stalled if the head command was waiting at the last check (see CheckUnread).
+	heldUp, provisional, stalled bool
 	// claimed is the mark that this pipeline repeats, or nil. The first before writes of that mark are not part of this
 	// pipeline. Once the mark is settled, refusals counts the writes that have yet to get errRepeated.
 	claimed          *mark
@@ -121,6 +124,8 @@ func (s *Session) beginPiece(now time.Time) {
 	continues := p.bytes >= pieceBytesMin && now.Sub(p.answered) < piecePauseMax
 	if !continues {
 		s.releaseClaim(true)
+		s.withdrawMark()
+		r.heldUp = false
 	}
 	if !continues || r.pieceWrites < 2 && r.claimed == nil {
 		r.writes, r.openings = 0, r.openings[:0]
@@ -168,6 +173,7 @@ func (r *repeats) addOpening(now time.Time) {
 // as hung up. Its library may then send the pipeline again.
 func (s *Session) ClientTimedOut(now time.Time) {
 	r := &s.repeats
+	r.provisional = false
 	if r.mark != nil || r.claimed != nil || s.owner != nil || s.client.Own || len(s.in.calls()) == 0 || s.mayBeRepeated() {
 		return
 	}
@@ -189,6 +195,38 @@ func (s *Session) ClientTimedOut(now time.Time) {
 	}
 	if len(openings) > 0 {
 		r.mark = s.shared.marks.add(now, openings)
+	}
+}
+
+// UnreadPeriod is the time between two calls of CheckUnread.
+const UnreadPeriod = HangUpCountsAfter / 2
+
+// CheckUnread must be called regularly while the caller leaves input unread, and for as long as it returns true.
+//
+// The end of a connection arrives behind its input. So if the application hangs up now, only a reply can reveal that, by
+// causing a reset. While the head command waits, there is no reply, and the second copy could arrive first. The Session
+// therefore leaves its mark in advance, and withdraws the mark once replies have flowed for a period without a reset.
+func (s *Session) CheckUnread(now time.Time) (again bool) {
+	r := &s.repeats
+	wasStalled := r.stalled
+	r.heldUp, r.stalled = true, !s.wait.since.IsZero() && now.Sub(s.wait.since) >= UnreadPeriod
+	switch {
+	case s.phase == closed:
+		return false
+	case r.stalled && r.mark == nil && s.end.stage < hungUp:
+		s.ClientTimedOut(now)
+		r.provisional = r.mark != nil
+	case !r.stalled && !wasStalled:
+		s.withdrawMark()
+	}
+	return r.provisional
+}
+
+// withdrawMark is called when the application is known to be still there.
+func (s *Session) withdrawMark() {
+	if r := &s.repeats; r.provisional {
+		s.shared.marks.withdraw(r.mark)
+		r.mark, r.provisional = nil, false
 	}
 }
 

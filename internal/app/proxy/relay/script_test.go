@@ -133,6 +133,7 @@ func play(t *testing.T, script string) {
 		r.take()
 	}
 	connect()
+	first := s
 	for line := range strings.Lines(strings.TrimSpace(script)) {
 		event, want, _ := strings.Cut(line, "=>")
 		verb, rest, _ := strings.Cut(strings.TrimSpace(event), " ")
@@ -180,6 +181,12 @@ func play(t *testing.T, script string) {
 			}
 		case "again": // The application opens another connection.
 			connect()
+		case "unread": // The first Session's input is held up.
+			first.CheckUnread(now)
+		case "first": // Its node replies.
+			first.FromNode(now, encodeReplies(rest))
+		case "left": // Its application turns out to be gone.
+			first.ClientHungUp(now)
 		case "track":
 			s.TrackOutput()
 		case "unsent":

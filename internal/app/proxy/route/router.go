@@ -93,6 +93,9 @@ func (r *Router) ClientHungUp(now time.Time) {
 	r.proceed(now)
 }
 
+// CheckUnread is that of relay.Session.
+func (r *Router) CheckUnread(now time.Time) bool { return r.main.CheckUnread(now) }
+
 // ClientTimedOut is that of relay.Session.
 func (r *Router) ClientTimedOut(now time.Time) { r.main.ClientTimedOut(now) }
 
