@@ -60,7 +60,8 @@ func (c *conn) passInput(now time.Time) {
 	piece.Reset()
 }
 
-// watchUnread calls the Router's CheckUnread while input is left with the kernel, or the Router has asked for more calls.
+// watchUnread calls the Router's CheckUnread while input is left with the kernel, or the Router has asked for more
+// calls.
 func (c *conn) watchUnread(asked bool) {
 	unread := func() bool { return !c.client.ended && (c.client.paused || c.client.behind) }
 	if c.checksUnread || !asked && !unread() {

@@ -203,9 +203,10 @@ const UnreadPeriod = HangUpCountsAfter / 2
 
 // CheckUnread must be called regularly while the caller leaves input unread, and for as long as it returns true.
 //
-// The end of a connection arrives behind its input. So if the application hangs up now, only a reply can reveal that, by
-// causing a reset. While the head command waits, there is no reply, and the second copy could arrive first. The Session
-// therefore leaves its mark in advance, and withdraws the mark once replies have flowed for a period without a reset.
+// The end of a connection arrives behind its input. So if the application hangs up now, only a reply can reveal that,
+// by causing a reset. While the head command waits, there is no reply, and the second copy could arrive first. The
+// Session therefore leaves its mark in advance, and withdraws the mark once replies have flowed for a period without a
+// reset.
 func (s *Session) CheckUnread(now time.Time) (again bool) {
 	r := &s.repeats
 	wasStalled := r.stalled
