@@ -380,7 +380,6 @@ func recordLinks(rec *logRecorder) {
 		rec.log(release.LevelLinks, EntryCalls, body)
 		rec.compare()
 	}
-	recordPutBack(rec)
 	rec.now += 61_000
 	rec.log(release.LevelLinks, EntryCalls, l.units(4, "INCR n"))
 	rec.compare()

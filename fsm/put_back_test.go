@@ -227,6 +227,7 @@ func TestPutBackEntryOfRelease120(t *testing.T) {
 
 // recordPutBack pops elements, and returns each of them twice. A DEL has made the last pop final.
 func recordPutBack(rec *logRecorder) {
+	rec.begin(LevelNewest)
 	rec.log(release.LevelPutBack, EntryCalls, appendLine(appendLine(nil, "RPUSH back a b c"), "ZADD ranks 1 a 2 b"))
 	var pops []receipt.Receipt
 	for _, line := range []string{"LPOP back", "RPOP back 2", "ZPOPMIN ranks"} {

@@ -50,6 +50,7 @@ var recordedCases = []struct {
 	{"feeds of a shard", recordFeedOfShard},
 	{"messages between shards", recordMail},
 	{"links", recordLinks},
+	{"put-backs", recordPutBack},
 	{"time series", recordSeries},
 	{"records of restores", recordRestoreSteps},
 	{"tentative scripts", recordTentativeScripts},
