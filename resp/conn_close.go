@@ -29,7 +29,7 @@ func (c *conn) unlink() {
 	c.pushes.Close()
 	c.inflow.EndInput()
 	c.cancel()
-	c.putBack(c.w.TakePops())
+	c.putBack(append(c.sock.Out.TakeUnsentPops(), c.w.TakePops()...))
 	c.w.Reset() // Unsent replies would keep their share of the quota until the next collection.
 	c.buffers.Grow(-c.buffers.Load())
 }

@@ -75,6 +75,7 @@ func (c *conn) sendFrom(w *wire.Writer) bool {
 
 // queueReplies moves the replies into the output buffer, except for the bytes already sent.
 func (c *conn) queueReplies(w *wire.Writer, sent int) bool {
+	w.TakePopsFrom(sent, c.sock.Out.HoldPop)
 	class := c.outputClass()
 	more := int64(w.Len() - sent)
 	if class == config.PubSubClient {
@@ -129,6 +130,7 @@ func takeUnsent(w *wire.Writer, sent int) (pieces [3][]byte, own bool) {
 // sendQueued is the goroutine that empties the output buffer.
 func (c *conn) sendQueued() {
 	c.sock.SendQueued(c.kill)
+	c.putBack(c.sock.Out.TakeUnsentPops())
 	if c.pushes.Waiting.Load() {
 		c.wakeOwner()
 	}

@@ -2,6 +2,7 @@ package resp_test
 
 import (
 	"bytes"
+	"fmt"
 	"io"
 	"log/slog"
 	"net"
@@ -426,4 +427,24 @@ func TestInputDuringAWaitIsAnswered(t *testing.T) {
 			expectReplies(t, worker, `"job"`, "PONG")
 		}
 	})
+}
+
+// The worker reads one byte, so the kernel takes only the first replies, and the others wait in the output buffer.
+func TestPutBackOfQueuedReplies(t *testing.T) {
+	const jobs, jobBytes = 40, 1 << 20
+	s, _, _ := startHooked(t)
+	c := s.Dial(t)
+	for i := range jobs {
+		text(t, c, "RPUSH", "q", fmt.Sprintf("%02d", i)+strings.Repeat("x", jobBytes))
+	}
+	worker := dialEitherWay(t, s)
+	write(t, worker, "LPOP q 30\r\nLPOP q 5\r\nLPOP q 5\r\n")
+	testenv.Eventually(t, "all jobs are popped", func() bool { return text(t, c, "LLEN", "q") == "0" })
+	_, err := worker.Read(make([]byte, 1))
+	testenv.Must(t, err)
+	bothways.Reset(worker)
+	testenv.Eventually(t, "the unsent jobs are back", func() bool { return text(t, c, "LLEN", "q") == "10" })
+	if first := text(t, c, "LPOP", "q"); first[:2] != "30" {
+		t.Errorf("the list begins with job %s", first[:2])
+	}
 }

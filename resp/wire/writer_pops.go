@@ -44,6 +44,17 @@ func (w *Writer) TakePops() []receipt.Receipt {
 	return w.pops.take(func(*heldPop) bool { return true })
 }
 
+// TakePopsFrom passes take the receipt of each reply that begins at or behind an offset, and where the reply begins
+// from there. It forgets all receipts.
+func (w *Writer) TakePopsFrom(offset int, take func(at int, pop receipt.Receipt)) {
+	for _, p := range w.pops.list {
+		if p.at >= offset {
+			take(p.at-offset, p.Receipt)
+		}
+	}
+	w.pops = pops{}
+}
+
 // TakeWithheldPops is TakePops for only the pops whose client gets an error, as when the reply is too large.
 func (w *Writer) TakeWithheldPops() []receipt.Receipt {
 	if w.pops.withheld == 0 {

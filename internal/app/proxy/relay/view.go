@@ -30,6 +30,9 @@ func (c Call) Simple() bool { return c.kind < kindMulti }
 // Writes reports whether the command may change data. It is true for every EXEC, whatever the transaction contains.
 func (c Call) Writes() bool { return c.kind.writes() || c.kind == kindExec }
 
+// Pops reports whether the command takes elements that go back if its reply reaches no client.
+func (c Call) Pops() bool { return c.Spec != nil && pops(c.Spec) }
+
 // Queues reports whether an open transaction queues the command.
 func (c Call) Queues() bool { return c.kind.queues() }
 

@@ -39,6 +39,7 @@ func TestRoundTripsOfAPipeline(t *testing.T) {
 		{relay.BySlot, "SET @ 1, PING, ECHO x, TIME, SELECT 0, XREAD STREAMS @ 0, MULTI, GET @, EXEC", 1, 1},
 		{relay.BySlot, "XADD @ * f v, XREADGROUP GROUP g c STREAMS @ >", 1, 1},
 		{relay.BySlot, "SET @ 1, PUBLISH ch 1, MULTI, INCR @, EXEC", 2, 1},
+		{relay.BySlot, "MULTI, INCR @, EXEC, LPOP {@}q", 25, 25},
 		{relay.ByConnection, "MULTI, INCR b, EXPIRE b 60, EXEC, MULTI, GET b, EXEC", 0, 1},
 		{relay.ByConnection, "MULTI, INCR @, EXEC, MULTI, INCR {@}2, EXEC", 25, 25},
 	} {

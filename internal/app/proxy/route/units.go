@@ -90,6 +90,11 @@ func (r *Router) plainUnit(now time.Time, calls relay.Calls) unit {
 	if is(calls.First(), "multi") {
 		return r.transactionUnit(now, calls)
 	}
+	if calls.First().Pops() {
+		// A scatter holds replies while another shard is slow. If the application left then, nobody would put the
+		// elements back.
+		return unit{}
+	}
 	kind, slot := r.unitKindOf(now, calls.First())
 	return unit{kind: kind, slot: slot, calls: calls.Take(1)}
 }

@@ -25,6 +25,9 @@ type Buffer struct {
 	sending   int64     // the memory of the chunk that is being sent
 	overSince time.Time // when the soft limit was exceeded, or zero
 	closed    bool
+	// put and sent count the bytes that have been queued, and those of them that may have left.
+	put, sent int64
+	pops      []queuedPop
 }
 
 // Put queues replies and reports whether the caller must start the sender. It copies b unless own passes ownership.
@@ -35,6 +38,7 @@ func (o *Buffer) Put(b []byte, own bool) (start bool) {
 	if o.closed {
 		return false
 	}
+	o.put += int64(len(b))
 	if last := len(o.queue) - 1; last >= 0 && len(b) <= cap(o.queue[last])-len(o.queue[last]) {
 		o.queue[last] = append(o.queue[last], b...)
 		return false

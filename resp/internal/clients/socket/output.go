@@ -110,12 +110,14 @@ func (s *Socket) SendQueued(broken func()) {
 			s.stats.BytesOut.Add(int64(n))
 			s.BytesOut.Add(int64(n))
 			s.stats.Writes.Add(1)
-			left = left[n:]
 			if err != nil {
+				s.Out.NoteSent(min(len(left), n+SendBytesMax)) // TLS may have sent whole records before the error.
 				s.Out.Close()
 				broken()
 				break
 			}
+			left = left[n:]
+			s.Out.NoteSent(n)
 			s.Out.NoteProgress()
 		}
 	}

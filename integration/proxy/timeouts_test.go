@@ -1,0 +1,62 @@
+package main
+
+import (
+	"net"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/redoubtdb/redoubt/integration/testcluster"
+	"github.com/redoubtdb/redoubt/internal/app/proxy/relay"
+)
+
+// giveUpOn sends commands while the leader can log them but not commit them, and closes as a library does that times
+// out. The result ends the outage.
+func giveUpOn(t *testing.T, c *testcluster.Cluster, p *testcluster.Proxy, commands ...string) (resume func()) {
+	var clients []client
+	for range commands {
+		nc, err := net.Dial("tcp", p.Addr)
+		clients = append(clients, wrap(t, nc, err))
+		clients[len(clients)-1].expect("SET other 1", "OK")
+	}
+	follower := c.Followers()[0]
+	follower.Pause()
+	for i, command := range commands {
+		clients[i].send(command)
+	}
+	c.Await("the proxy holds the commands", func() bool { return p.Metric("buffer_bytes") > 0 })
+	time.Sleep(2 * relay.HangUpCountsAfter)
+	for _, gone := range clients {
+		_ = gone.Close()
+	}
+	c.Await("the proxy has seen the clients leave", func() bool { return p.Metric("clients") == 0 })
+	return follower.Continue
+}
+
+func TestClientsThatTimeOutLoseAndDoubleNothing(t *testing.T) {
+	c := startCluster(t, testcluster.Options{Nodes: 2})
+	p := c.StartProxy("--timeout", "1m")
+	c.Do("RPUSH", "jobs", "a", "b", "c")
+	resume := giveUpOn(t, c, p, "LPOP jobs", "BLPOP jobs 1", "INCR n")
+	again := dial(t, p.Addr)
+	resume()
+	// The first INCR may have been refused with the leader's term, and the second then runs in its place.
+	if reply := again.do("INCR", "n"); reply.Int != 1 && !strings.HasPrefix(reply.Str, "UNKNOWN the write was not run again") {
+		t.Errorf("the second copy gets %s", flat(reply))
+	}
+	again.expect("INCR n; RPUSH jobs d; LRANGE jobs 0 -1", "2; 4; a b c d")
+}
+
+func TestJobLargerThanTheProxysMemory(t *testing.T) {
+	const limitMiB = 16
+	c := startCluster(t, testcluster.Options{Nodes: 1})
+	p := c.StartProxy("--max-memory-mb", strconv.Itoa(limitMiB))
+	job := strings.Repeat("x", 2*limitMiB<<20)
+	c.Do("RPUSH", "jobs", job, "next")
+	worker := dial(t, p.Addr)
+	if got := worker.do("LPOP", "jobs"); got.Str != job {
+		t.Errorf("the job has %d bytes: %.60s", len(got.Str), got.Str)
+	}
+	worker.expect("LPOP jobs", "next")
+}
