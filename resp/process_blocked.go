@@ -75,6 +75,13 @@ func (c *conn) awaitBlockedWrite(b blockedWrite) {
 		c.w.Replied = nil
 		b.foundEmpty = b.foundEmpty || c.prop.Waiter != 0
 		paused := c.adoptPause(c.prop)
+		if c.owesAnotherLook(b) {
+			c.dropReplies(b.mark)
+			c.prop.Reset()
+			over = time.After(lookTime)
+			c.proposeBlocked(b)
+			continue
+		}
 		if c.Standalone() && (c.prop.Outcome == command.Unknown || outage.Passing(c.prop)) {
 			c.endInOutage(b)
 			return
@@ -94,6 +101,23 @@ func (c *conn) awaitBlockedWrite(b blockedWrite) {
 		}
 		c.proposeBlocked(b)
 	}
+}
+
+// A call whose timeout has passed in an outage is proposed again for lookTime, until failoverTime after its start.
+const (
+	lookTime     = 100 * time.Millisecond
+	failoverTime = 2400 * time.Millisecond
+)
+
+// owesAnotherLook reports whether a call at the standalone port has timed out before the cluster has looked at its
+// keys. Such a call cannot get nil, and the failure of one other node must not close its connection.
+func (c *conn) owesAnotherLook(b blockedWrite) bool {
+	if !c.Standalone() || b.foundEmpty || b.millis == 0 || !outage.Passing(c.prop) {
+		return false
+	}
+	waited := time.Since(b.began)
+	return command.UnblockReason(c.prop.Unblock.Load()) == command.UnblockTimeout && waited.Milliseconds() >= b.millis &&
+		waited < failoverTime && !c.Quit && !c.Shared.Disconnected() && !c.Shared.Closing.Load()
 }
 
 // endInOutage ends a blocking write of the standalone port that the cluster has failed. Workers exit on an error reply,

@@ -2,6 +2,7 @@ package main
 
 import (
 	"net"
+	"runtime"
 	"strconv"
 	"strings"
 	"testing"
@@ -25,7 +26,6 @@ func giveUpOn(t *testing.T, c *testcluster.Cluster, p *testcluster.Proxy, comman
 	for i, command := range commands {
 		clients[i].send(command)
 	}
-	c.Await("the proxy holds the commands", func() bool { return p.Metric("buffer_bytes") > 0 })
 	time.Sleep(2 * relay.HangUpCountsAfter)
 	for _, gone := range clients {
 		_ = gone.Close()
@@ -59,4 +59,24 @@ func TestJobLargerThanTheProxysMemory(t *testing.T) {
 		t.Errorf("the job has %d bytes: %.60s", len(got.Str), got.Str)
 	}
 	worker.expect("LPOP jobs", "next")
+}
+
+// The proxy then reads each command together with the end of its connection.
+func TestClientsThatTimeOutAtAFrozenProxy(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("only Linux tells how long input has waited")
+	}
+	c := startCluster(t, testcluster.Options{Nodes: 1})
+	p := c.StartProxy("--timeout", "1m")
+	first := dial(t, p.Addr)
+	first.expect("SET other 1", "OK")
+	p.Pause()
+	first.send("INCR n")
+	time.Sleep(2 * relay.HangUpCountsAfter)
+	_ = first.Close()
+	p.Continue()
+	c.Await("the proxy has seen the client leave", func() bool { return p.Metric("clients") == 0 })
+	again := dial(t, p.Addr)
+	again.do("INCR", "n")
+	again.expect("GET n", "1")
 }

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/internal/app/proxy/relay"
+	"github.com/redoubtdb/redoubt/internal/base/netio/sockio"
 )
 
 const (
@@ -63,24 +64,36 @@ func (c *conn) passInput(now time.Time) {
 // watchUnread calls the Router's CheckUnread while input is left with the kernel, or the Router has asked for more
 // calls.
 func (c *conn) watchUnread(asked bool) {
-	unread := func() bool { return !c.client.ended && (c.client.paused || c.client.behind) }
-	if c.checksUnread || !asked && !unread() {
+	if c.checksUnread || !asked && !c.leavesUnread() {
 		return
 	}
 	c.checksUnread = true
 	time.AfterFunc(relay.UnreadPeriod, func() {
 		c.handle(func(now time.Time) {
 			c.checksUnread = false
-			if asked || unread() {
+			if asked || c.leavesUnread() {
 				c.watchUnread(c.router.CheckUnread(now))
 			}
 		})
 	})
 }
 
+func (c *conn) leavesUnread() bool { return !c.client.ended && (c.client.paused || c.client.behind) }
+
+// lookForHangUp must precede a node's input. The application may have timed out while the proxy was frozen, and a reply
+// that is passed on before the proxy knows that counts as delivered.
+func (c *conn) lookForHangUp() {
+	if c.client.polled != nil && c.router.Backlog() > 0 && time.Since(c.lastInput) >= relay.HangUpCountsAfter {
+		c.client.read(false)
+	}
+}
+
 // hangUp reports that the application sends no more.
 func (c *conn) hangUp(now time.Time) {
 	c.timedOut = now.Sub(c.lastInput) >= relay.HangUpCountsAfter
+	if !c.timedOut && c.router.Backlog() > 0 { // If the proxy was frozen, the input has waited in the kernel.
+		c.timedOut = sockio.DeliveryOf(c.client.nc).InputAge >= relay.HangUpCountsAfter
+	}
 	if c.timedOut {
 		c.router.ClientTimedOut(now)
 	}

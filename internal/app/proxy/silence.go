@@ -14,7 +14,7 @@ import (
 
 // dedicatedWarning says what is given up by relying on TCP.
 const dedicatedWarning = "with --dedicated-connections, a silent connection to a node is noticed late, and never " +
-	"behind a TCP relay such as a service mesh; a library that times out first can double a write or lose a popped job"
+	"behind a TCP relay such as a service mesh; a library may time out first"
 
 // retriesMax takes about as long as a shared connection may be silent.
 const retriesMax = 3

@@ -110,6 +110,7 @@ func (s *socket) onReadable(peerClosed bool) {
 func (s *socket) read(peerClosed bool) {
 	if s.transport != nil {
 		s.conn.readGathered()
+		s.conn.lookForHangUp()
 	}
 	buffer := readBuffers.Get().(*[polledReadBytes]byte)
 	defer readBuffers.Put(buffer)

@@ -12,6 +12,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/redoubtdb/redoubt/internal/base/process/tick"
 )
 
 // refusal is the answer to a request of which nothing has run. Its text is like that of an error reply.
@@ -69,13 +71,20 @@ func (x *exchange) serve() *refusal {
 	if refused != nil {
 		return refused
 	}
+	began := time.Now()
 	if refused := x.logIn(token); refused != nil {
 		return refused
 	}
 	x.loggedIn = true
+	waited := time.Since(began)
 	body, refused := x.readBody()
 	if refused != nil {
 		return refused
+	}
+	// A login waits out an outage, and the client may have timed out and sent the request again. The HTTP server notices
+	// a hang-up only just after the body has been read.
+	if waited >= x.srv.timeouts.hangUp && !tick.Sleep(x.r.Context(), hangUpNoticeTime) {
+		return errHungUp
 	}
 	q, refused := parseRequest(x.srv.o.Table, x.srv.memoryMax.Load(), x.r.URL, body)
 	if refused != nil {
@@ -116,7 +125,10 @@ func (x *exchange) checkHeader() (token string, refused *refusal) {
 	return token, refused
 }
 
+const hangUpNoticeTime = 50 * time.Millisecond
+
 var (
+	errHungUp       = &refusal{http.StatusServiceUnavailable, "TRYAGAIN the request was not executed: its client has hung up"}
 	errBodyTooLarge = &refusal{http.StatusRequestEntityTooLarge,
 		fmt.Sprintf("ERR the body is larger than %d MiB", bodyBytesMax>>20)}
 	errNoMemory = &refusal{http.StatusServiceUnavailable,
@@ -183,9 +195,10 @@ func (x *exchange) readBody() ([]byte, *refusal) {
 // watchClient interrupts the session if the client hangs up. The returned function ends the watch. It also ends a
 // session that has been interrupted, or that may hold anything of this request.
 func (x *exchange) watchClient() (end func()) {
-	s := x.client.session
+	s, began := x.client.session, time.Now()
 	stop := context.AfterFunc(x.r.Context(), func() {
-		time.AfterFunc(x.srv.timeouts.hangUp, func() { _ = s.conn.Close() })
+		// A client that has waited has timed out. A proxy must hear of that before the client sends its write again.
+		time.AfterFunc(x.srv.timeouts.hangUp-time.Since(began), func() { _ = s.conn.Close() })
 	})
 	return func() {
 		if !stop() || s.spent {

@@ -36,7 +36,7 @@ type timeouts struct {
 	write           time.Duration // for a client to read writePieceBytes
 	idle            time.Duration // between two requests of a connection
 	heartbeat       time.Duration // between the comments on an idle stream
-	// hangUp is how long a request goes on after its client has hung up, which may only have closed its sending side.
+	// hangUp is how long a request may run if its client has hung up, which may only have closed its sending side.
 	hangUp time.Duration
 	close  time.Duration // for the last replies to be sent
 }
@@ -47,7 +47,7 @@ const idleTimeout = 11 * time.Minute
 
 var timeoutsDefault = timeouts{
 	header: 10 * time.Second, request: 30 * time.Second, write: 30 * time.Second, idle: idleTimeout,
-	heartbeat: 15 * time.Second, hangUp: 250 * time.Millisecond, close: time.Second,
+	heartbeat: 15 * time.Second, hangUp: 400 * time.Millisecond, close: time.Second,
 }
 
 // Peer is the client of an HTTP connection.

@@ -68,6 +68,8 @@ type Shard struct {
 	// greeted is when a node of the shard last answered the opening commands on a new connection of any Session, in
 	// nanoseconds of Unix time. A recent time shows that new connections to the shard work (see inCrowd).
 	greeted atomic.Int64
+	// quick is set once the shard has answered a batch well within the time that GLIDE waits by default.
+	quick atomic.Bool
 	// interrupted counts the subscribers that are looking for a node of the shard.
 	interrupted atomic.Int64
 	// removed is set once the shard has left the cluster, so that no batch can run there any more. Cancellations.mu

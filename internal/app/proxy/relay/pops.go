@@ -37,11 +37,10 @@ func (s *Session) holdsPop() bool {
 }
 
 // GLIDE, a Redis library, stops waiting for an overdue reply but keeps the connection open, and discards the reply when
-// it comes. It waits half a second beyond the timeout of a blocking command, and glideRequestTime for any other by
-// default.
+// it comes. It waits half a second beyond the timeout of a blocking command, and by default 250 ms for any other.
 const (
 	glideGraceTime   = 300 * time.Millisecond
-	glideRequestTime = 250 * time.Millisecond
+	glideRequestTime = 200 * time.Millisecond
 )
 
 // namesGlide reports whether a CLIENT SETINFO says that the library is GLIDE, as "LIB-NAME GlidePy" does.
@@ -49,18 +48,31 @@ func namesGlide(args [][]byte) bool {
 	return command.IsWord(args[2], "lib-name") && bytes.Contains(bytes.ToLower(args[3]), []byte("glide"))
 }
 
-// glideDeadline returns when a pop of GLIDE must get an error in place of an element, or the zero time. The application
-// may have raised the timeout of a plain pop, so that gets the error only if it has also met a failure.
+// glideDeadline returns when a pop of GLIDE must get an error in place of an element, or the zero time. GLIDE's callers
+// share a connection, so a plain pop may be waiting behind the head command.
+//
+// If a commit or a large reply always takes longer than glideRequestTime, the application must have raised its timeout,
+// and no pop would ever beat the deadline. So a plain pop then gets the error only after a failure.
 func (s *Session) glideDeadline() time.Time {
 	w := &s.wait
 	switch {
 	case !s.state.glide, w.since.IsZero(), s.state.txn.open, s.owner != nil, s.node.passingOn, len(s.in.calls()) == 0:
 	case s.headPops() && !w.blockEnd.IsZero():
 		return w.blockEnd.Add(glideGraceTime)
-	case s.in.calls()[0].pops && !s.headPops() && w.failures > 0:
+	case s.headBlocks(), s.phase > inFlight, !slices.ContainsFunc(s.in.calls(), isPlainPop):
+	case w.failures > 0, s.shard.quick.Load() && s.node.partial.Len() == 0:
 		return w.since.Add(glideRequestTime)
 	}
 	return time.Time{}
+}
+
+func isPlainPop(c call) bool { return c.pops && !c.kind.blocks() }
+
+// noteBatchTime is called when a node answers a command of a batch.
+func (s *Session) noteBatchTime(now time.Time) {
+	if !s.shard.quick.Load() && now.Sub(s.trip.sent) < glideRequestTime/2 {
+		s.shard.quick.Store(true)
+	}
 }
 
 // lateForGlide reports whether that time has come.

@@ -247,6 +247,9 @@ func (s *Session) takeReplies(now time.Time, b []byte) (rest []byte) {
 
 func (s *Session) takeReply(now time.Time, reply []byte) {
 	subscribing := s.phase == inFlight && s.in.calls()[0].kind == kindSubscription
+	if s.trip.risk == numbered && len(s.node.questions) == 0 {
+		s.noteBatchTime(now)
+	}
 	switch {
 	case s.node.passingOn:
 		s.endPassingOn(reply)

@@ -348,7 +348,7 @@ func TestMetricsOfTheProxy(t *testing.T) {
 	testenv.Contains(t, s.printed.String(), "serves no metrics")
 	testenv.Contains(t, s.read(t, conf), "--cacert /etc/redoubt-proxy/ca.crt\n")
 
-	testenv.WriteFile(t, s.root.path(conf), strings.Replace(s.read(t, conf), "--tls", "--pipeline-order slot --tls", 1))
+	testenv.WriteFile(t, s.root.path("etc/"+conf), strings.Replace(s.read(t, conf), "--cacert /", "--pipeline-order slot --cacert /", 1))
 	testenv.Must(t, s.install(f.path(proxyFile), false))
 	testenv.Contains(t, s.printed.String(), "this proxy has --pipeline-order slot")
 }

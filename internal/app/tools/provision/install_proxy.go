@@ -13,9 +13,9 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/netio/network"
 )
 
-// installProxy also updates a proxy of the same cluster: its list of nodes, its authorities and its password.
 var slotOrder = regexp.MustCompile(`--pipeline-order[ =]+slot`)
 
+// installProxy also updates a proxy of the same cluster: its list of nodes, its authorities and its password.
 func (in *installation) installProxy(ctx context.Context) error {
 	if (in.Renew || in.Authority) && in.isVacant(proxyConf) {
 		return fmt.Errorf("no proxy is installed here; leave out --renew and --authority to install %s", in.File)

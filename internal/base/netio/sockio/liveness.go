@@ -30,10 +30,12 @@ func DropUnsent(c net.Conn) {
 	}
 }
 
-// Delivery is the state of a connection's output. It is the zero value where the system does not tell.
+// Delivery is the state of a connection's traffic. It is the zero value where the system does not tell.
 type Delivery struct {
 	// Pending is set while the peer's kernel has not acknowledged all output.
 	Pending bool
 	// Retries counts the attempts in a row that it has left unanswered. A peer that only reads slowly answers them.
 	Retries int
+	// InputAge is the time since the kernel last received data, whenever the process has read them.
+	InputAge time.Duration
 }

@@ -2,6 +2,7 @@ package sockio
 
 import (
 	"net"
+	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -19,6 +20,7 @@ func DeliveryOf(c net.Conn) (d Delivery) {
 	_ = raw.Control(func(fd uintptr) { // It fails only for a connection that is closed.
 		if info, err := unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO); err == nil {
 			d = Delivery{Pending: info.Unacked > 0 || info.Notsent_bytes > 0, Retries: int(max(info.Retransmits, info.Probes))}
+			d.InputAge = time.Duration(info.Last_data_recv) * time.Millisecond
 		}
 	})
 	return d
