@@ -103,21 +103,19 @@ func (c *conn) awaitBlockedWrite(b blockedWrite) {
 	}
 }
 
-// A call whose timeout has passed in an outage is proposed again for lookTime, until failoverTime after its start.
-const (
-	lookTime     = 100 * time.Millisecond
-	failoverTime = 2400 * time.Millisecond
-)
+// lookTime is how long a call may wait when it is proposed again after its timeout.
+const lookTime = 100 * time.Millisecond
 
 // owesAnotherLook reports whether a call at the standalone port has timed out before the cluster has looked at its
-// keys. Such a call cannot get nil, and the failure of one other node must not close its connection.
+// keys. Such a call cannot get nil, and the failure of one other node must not close its connection. So it is
+// tried for as long as a failover may take.
 func (c *conn) owesAnotherLook(b blockedWrite) bool {
 	if !c.Standalone() || b.foundEmpty || b.millis == 0 || !outage.Passing(c.prop) {
 		return false
 	}
 	waited := time.Since(b.began)
 	return command.UnblockReason(c.prop.Unblock.Load()) == command.UnblockTimeout && waited.Milliseconds() >= b.millis &&
-		waited < failoverTime && !c.Quit && !c.Shared.Disconnected() && !c.Shared.Closing.Load()
+		waited < c.outage.BlockedTimeout()/2 && !c.Quit && !c.Shared.Disconnected() && !c.Shared.Closing.Load()
 }
 
 // endInOutage ends a blocking write of the standalone port that the cluster has failed. Workers exit on an error reply,

@@ -7,6 +7,7 @@ import (
 	"io"
 	"net"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -131,6 +132,37 @@ func testPipelinesInAnOutage(t *testing.T) {
 		if n, _ := dial().Do("GET", "n"); got != c.replies || n.Str != c.n {
 			t.Errorf("%s: got %q, and n is %q", c.pipeline, got, n.Str)
 		}
+	}
+}
+
+// electingBackend refuses a blocking call until its timeout has passed, as a node does whose leader hangs.
+type electingBackend struct {
+	resp.Backend
+	elected *atomic.Bool
+}
+
+func (b electingBackend) Propose(proposals ...*command.Proposal) {
+	for _, p := range proposals {
+		if p.MayBlock && (!b.elected.Load() || p.Unblock.Load() != 0) {
+			p.Finish(command.Refused, 0, command.ErrLeaderUnknown)
+		} else {
+			b.Backend.Propose(p)
+		}
+	}
+}
+
+func (b electingBackend) Unblock(p *command.Proposal, how command.UnblockReason) {
+	p.Unblock.Store(uint32(how))
+	b.elected.Store(true)
+}
+
+func TestPopThatTimesOutInAFailoverStillGetsItsJob(t *testing.T) {
+	_, dial := startStandalone(t, func(b resp.Backend) resp.Backend { return electingBackend{b, new(atomic.Bool)} })
+	c := dial()
+	text(t, c, "CONFIG", "SET", "write-timeout-ms", "60000")
+	text(t, c, "RPUSH", "q", "job")
+	if got, err := c.Do("BLPOP", "q", "0.01"); err != nil || len(got.Elems) != 2 {
+		t.Errorf("got %v, %v", got, err)
 	}
 }
 

@@ -14,6 +14,13 @@ func NewImpatient(o Options, d time.Duration) *Server {
 	return newServer(o, t)
 }
 
+// NewUnhurried returns a Server that takes every login for a slow one, and then waits long to hear of a hang-up.
+func NewUnhurried(o Options) *Server {
+	t := timeoutsDefault
+	t.hangUp, t.notice = 0, time.Minute
+	return newServer(o, t)
+}
+
 // Translate returns the RESP for a request and the number of its refused commands, or else the reason to refuse it.
 func Translate(table *command.Table, target *url.URL, body []byte) (commands []byte, refusedCalls int, reason string) {
 	q, refused := parseRequest(table, 0, target, body)

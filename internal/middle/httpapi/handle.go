@@ -83,7 +83,7 @@ func (x *exchange) serve() *refusal {
 	}
 	// A login waits out an outage, and the client may have timed out and sent the request again. The HTTP server notices
 	// a hang-up only just after the body has been read.
-	if waited >= x.srv.timeouts.hangUp && !tick.Sleep(x.r.Context(), hangUpNoticeTime) {
+	if waited >= x.srv.timeouts.hangUp && !tick.Sleep(x.r.Context(), x.srv.timeouts.notice) {
 		return errHungUp
 	}
 	q, refused := parseRequest(x.srv.o.Table, x.srv.memoryMax.Load(), x.r.URL, body)
@@ -124,8 +124,6 @@ func (x *exchange) checkHeader() (token string, refused *refusal) {
 	}
 	return token, refused
 }
-
-const hangUpNoticeTime = 50 * time.Millisecond
 
 var (
 	errHungUp       = &refusal{http.StatusServiceUnavailable, "TRYAGAIN the request was not executed: its client has hung up"}

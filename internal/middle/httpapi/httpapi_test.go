@@ -8,6 +8,7 @@ import (
 	"io"
 	"net"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -479,5 +480,30 @@ func TestArgumentsAreLimitedByMemory(t *testing.T) {
 			o.MemoryMax = memory
 			return httpapi.New(o)
 		}).dial(t, "any").expect("POST /", body, want)
+	}
+}
+
+// A login waits out an outage. A client that has left meanwhile may have sent its request again.
+func TestRequestDoesNotRunAfterItsClientHasTimedOut(t *testing.T) {
+	var outage sync.Once
+	var server *httpapi.Server
+	waiting, over := make(chan struct{}), make(chan struct{})
+	a := startBare(t, func(o httpapi.Options) *httpapi.Server {
+		connect := o.Connect
+		o.Connect = func(p httpapi.Peer) (net.Conn, error) {
+			outage.Do(func() { close(waiting); <-over })
+			return connect(p)
+		}
+		server = httpapi.NewUnhurried(o)
+		return server
+	})
+	c := a.dial(t, "any")
+	c.send("POST /", `["INCR","n"]`)
+	<-waiting
+	_ = c.Close()
+	close(over)
+	testenv.Eventually(t, "the request has ended", func() bool { return server.Connections() == 0 })
+	if n, err := a.Dial(t).Do("GET", "n"); err != nil || !n.IsNull() {
+		t.Errorf("n is %v, %v", n, err)
 	}
 }

@@ -38,6 +38,7 @@ type timeouts struct {
 	heartbeat       time.Duration // between the comments on an idle stream
 	// hangUp is how long a request may run if its client has hung up, which may only have closed its sending side.
 	hangUp time.Duration
+	notice time.Duration // for net/http to report a hang-up that has arrived
 	close  time.Duration // for the last replies to be sent
 }
 
@@ -47,7 +48,7 @@ const idleTimeout = 11 * time.Minute
 
 var timeoutsDefault = timeouts{
 	header: 10 * time.Second, request: 30 * time.Second, write: 30 * time.Second, idle: idleTimeout,
-	heartbeat: 15 * time.Second, hangUp: 400 * time.Millisecond, close: time.Second,
+	heartbeat: 15 * time.Second, hangUp: 400 * time.Millisecond, notice: 50 * time.Millisecond, close: time.Second,
 }
 
 // Peer is the client of an HTTP connection.
