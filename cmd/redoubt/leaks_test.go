@@ -56,7 +56,7 @@ func TestPasswordClosesThePeerPort(t *testing.T) {
 	if admitsStranger(t, second) {
 		t.Fatal("a node that has joined admits a stranger")
 	}
-	second.awaitOutput("admits only nodes that can read the data directory")
+	second.awaitOutput("admits only nodes that have its key")
 
 	// The decision does not wait for the log or the other node, and does not depend on the password in the file.
 	first.signal(syscall.SIGKILL)
@@ -77,7 +77,7 @@ func TestUsersCloseThePeerPort(t *testing.T) {
 	}
 	nodes[0].expect("OK", "ACL", "SETUSER", "default", "resetpass", ">secret")
 	for _, n := range nodes {
-		n.awaitOutput("admits only nodes that can read the data directory")
+		n.awaitOutput("admits only nodes that have its key")
 		if admitsStranger(t, n) {
 			t.Errorf("%s admits a stranger", n.id)
 		}
