@@ -34,8 +34,10 @@ func TestPutBackAtAnyNode(t *testing.T) {
 			w, other := servedAt(s, at), restOf(s, at)[0]
 			wantList(s)
 			other.Crash()
-			if !w.PutBack(time.Minute) || !w.PutBack(time.Minute) {
-				t.Errorf("%s has given the put-back up", at.ID)
+			for range 2 { // The second one must have no effect.
+				if !w.PutBack(time.Minute) {
+					t.Errorf("%s has given the put-back up", at.ID)
+				}
 			}
 			other.Start()
 			wantList(s, "a")
