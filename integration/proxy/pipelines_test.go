@@ -83,6 +83,15 @@ func TestRestOfAPipelineIsDroppedOnlyIfItsClientHasGivenUp(t *testing.T) {
 		t.Error("the whole pipeline has run")
 	}
 
+	// A library sends the pipeline again. What has run is refused, and only the rest runs.
+	again := dial(t, p.Addr)
+	testenv.Must(t, again.SendRaw(alternating(pairs)))
+	for range 2 * pairs {
+		_, err := again.Receive()
+		testenv.Must(t, err)
+	}
+	other.expect("GET a; GET b", fmt.Sprintf("%d; %[1]d", pairs))
+
 	other.do("SET", "b", "0")
 	nc, c := begin(pairs / 4)
 	testenv.Must(t, nc.CloseWrite())

@@ -269,8 +269,8 @@ func TestDeadShardHoldsUpOnlyItsClients(t *testing.T) {
 		dead.KillAll()
 		other.expect("PING; INCR "+served, "PONG; 2")
 		dial(t, p.Addr).expect("HELLO 2; SELECT 0; PING; INCR "+served, "server...; OK; PONG; 3")
-		for _, args := range [][]string{{"FLUSHALL"}, {"ACL", "SETUSER", fmt.Sprint("user", i)}} {
-			reply, err := admin.Do(args...)
+		for c, args := range map[client][]string{admin: {"FLUSHALL"}, dial(t, hasty.Addr): {"ACL", "SETUSER", fmt.Sprint("user", i)}} {
+			reply, err := c.Do(args...)
 			testenv.Must(t, err)
 			testenv.Contains(t, reply.Str, dead.ID[:8])
 		}

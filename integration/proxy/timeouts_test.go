@@ -10,6 +10,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/integration/testcluster"
 	"github.com/redoubtdb/redoubt/internal/app/proxy/relay"
+	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
 // giveUpOn sends commands while the leader can log them but not commit them, and closes as a library does that times
@@ -42,7 +43,9 @@ func TestClientsThatTimeOutLoseAndDoubleNothing(t *testing.T) {
 	again := dial(t, p.Addr)
 	resume()
 	// The first INCR may have been refused with the leader's term, and the second then runs in its place.
-	if reply := again.do("INCR", "n"); reply.Int != 1 && !strings.HasPrefix(reply.Str, "UNKNOWN the write was not run again") {
+	reply, err := again.Do("INCR", "n")
+	testenv.Must(t, err)
+	if reply.Int != 1 && !strings.HasPrefix(reply.Str, "UNKNOWN the write was not run again") {
 		t.Errorf("the second copy gets %s", flat(reply))
 	}
 	again.expect("INCR n; RPUSH jobs d; LRANGE jobs 0 -1", "2; 4; a b c d")
@@ -77,6 +80,7 @@ func TestClientsThatTimeOutAtAFrozenProxy(t *testing.T) {
 	p.Continue()
 	c.Await("the proxy has seen the client leave", func() bool { return p.Metric("clients") == 0 })
 	again := dial(t, p.Addr)
-	again.do("INCR", "n")
+	_, err := again.Do("INCR", "n")
+	testenv.Must(t, err)
 	again.expect("GET n", "1")
 }

@@ -148,7 +148,7 @@ func (p *Proxy) Connect(peer net.Addr) (net.Conn, error) {
 	}
 	near, far := net.Pipe()
 	client := clientAt(peer)
-	client.AlwaysAnswered = true
+	client.AlwaysAnswered, client.HangsUpLate = true, true
 	if err := p.serve(far, client); err != nil {
 		return nil, err
 	}

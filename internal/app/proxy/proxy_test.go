@@ -39,7 +39,7 @@ func TestDedicatedConnectionsComeWithAWarning(t *testing.T) {
 		})
 		testenv.Must(t, err)
 		p.Close()
-		if strings.Contains(log.String(), "lose a popped job") != dedicated {
+		if strings.Contains(log.String(), "a library may time out first") != dedicated {
 			t.Errorf("with Dedicated %v the log is:\n%s", dedicated, &log)
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/redoubtdb/redoubt/internal/base/netio/sockio"
 	"github.com/redoubtdb/redoubt/internal/base/process/tick"
 )
 
@@ -35,6 +36,7 @@ func Unavailable(text string) []byte {
 
 // exchange is one request with its response.
 type exchange struct {
+	began  time.Time // is when the request arrived
 	srv    *Server
 	client *client
 	w      http.ResponseWriter
@@ -71,16 +73,17 @@ func (x *exchange) serve() *refusal {
 	if refused != nil {
 		return refused
 	}
-	began := time.Now()
+	x.began = time.Now().Add(-sockio.DeliveryOf(x.client.nc).InputAge) // The process may have been frozen.
 	if refused := x.logIn(token); refused != nil {
 		return refused
 	}
 	x.loggedIn = true
-	waited := time.Since(began)
+	waited := time.Since(x.began)
 	body, refused := x.readBody()
 	if refused != nil {
 		return refused
 	}
+	x.began = time.Now().Add(-waited) // The client has not waited while it sent the body.
 	// A login waits out an outage, and the client may have timed out and sent the request again. The HTTP server notices
 	// a hang-up only just after the body has been read.
 	if waited >= x.srv.timeouts.hangUp && !tick.Sleep(x.r.Context(), x.srv.timeouts.notice) {
@@ -193,7 +196,7 @@ func (x *exchange) readBody() ([]byte, *refusal) {
 // watchClient interrupts the session if the client hangs up. The returned function ends the watch. It also ends a
 // session that has been interrupted, or that may hold anything of this request.
 func (x *exchange) watchClient() (end func()) {
-	s, began := x.client.session, time.Now()
+	s, began := x.client.session, x.began
 	stop := context.AfterFunc(x.r.Context(), func() {
 		// A client that has waited has timed out. A proxy must hear of that before the client sends its write again.
 		time.AfterFunc(x.srv.timeouts.hangUp-time.Since(began), func() { _ = s.conn.Close() })

@@ -48,7 +48,7 @@ const idleTimeout = 11 * time.Minute
 
 var timeoutsDefault = timeouts{
 	header: 10 * time.Second, request: 30 * time.Second, write: 30 * time.Second, idle: idleTimeout,
-	heartbeat: 15 * time.Second, hangUp: 400 * time.Millisecond, notice: 50 * time.Millisecond, close: time.Second,
+	heartbeat: 15 * time.Second, hangUp: 250 * time.Millisecond, notice: 50 * time.Millisecond, close: time.Second,
 }
 
 // Peer is the client of an HTTP connection.
@@ -142,6 +142,7 @@ func (s *Server) Dropped() int64 { return s.dropped.Load() }
 
 // client is one HTTP connection. It belongs to that connection's goroutine.
 type client struct {
+	nc      net.Conn
 	peer    Peer
 	session *session // nil until a request has logged in
 }
@@ -156,7 +157,7 @@ func (c *client) endSession() {
 type clientKey struct{}
 
 func (s *Server) addClient(ctx context.Context, nc net.Conn) context.Context {
-	c := &client{peer: Peer{Remote: nc.RemoteAddr(), Local: nc.LocalAddr()}}
+	c := &client{nc: nc, peer: Peer{Remote: nc.RemoteAddr(), Local: nc.LocalAddr()}}
 	s.clients.Store(nc, c)
 	s.connections.Add(1)
 	s.served.Add(1)

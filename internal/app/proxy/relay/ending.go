@@ -88,6 +88,9 @@ func (s *Session) ClientHungUp(now time.Time) {
 	if !s.wait.since.IsZero() {
 		waited = now.Sub(s.wait.since)
 	}
+	if s.client.HangsUpLate {
+		waited = max(waited, HangUpCountsAfter)
+	}
 	if waited >= HangUpCountsAfter || s.repeats.heldUp { // A library's timeout also runs while its input is held up.
 		s.ClientTimedOut(now)
 	}

@@ -25,7 +25,7 @@ type input struct {
 	scanned int
 	// writes counts the commands in all[first:] that may write.
 	writes int
-	// popArrivals has the time of arrival of each blocking pop in all[first:], in order.
+	// popArrivals has the time of arrival of each pop and each other blocking write in all[first:], in order.
 	popArrivals []time.Time
 	// place says which node the Session prefers. At first that is the leader. But the proxy's listeners, which are its
 	// subscribers and its applications with a cache, stay at their node when the leader changes. Some commands, such as
@@ -85,7 +85,7 @@ func (in *input) scan(now time.Time, table *command.Table) {
 		if in.place == AtLeader && meetsListeners(c) {
 			in.place = WithListeners
 		}
-		if c.kind == kindBlockingWrite {
+		if c.isTimed() {
 			in.popArrivals = append(in.popArrivals, now)
 		}
 		if c.kind.writes() {
@@ -116,8 +116,8 @@ const idleCallsMax = 128
 // pop removes the head command from the input.
 func (in *input) pop() {
 	size := in.all[in.first].size
-	if in.all[in.first].kind == kindBlockingWrite {
-		in.popArrivals = in.popArrivals[1:]
+	if in.all[in.first].isTimed() {
+		in.dropArrival()
 	}
 	if in.all[in.first].kind.writes() {
 		in.writes--
@@ -128,4 +128,31 @@ func (in *input) pop() {
 	if in.bytes.Len() == 0 && cap(in.all) > idleCallsMax {
 		*in = input{place: in.place, subrequests: in.subrequests}
 	}
+}
+
+// isTimed reports whether a command has an element in input.popArrivals.
+func (c call) isTimed() bool { return c.pops || c.kind == kindBlockingWrite }
+
+// dropArrival keeps the memory of a lone arrival, so that a worker's next pop allocates nothing.
+func (in *input) dropArrival() {
+	if len(in.popArrivals) == 1 {
+		in.popArrivals = in.popArrivals[:0]
+	} else {
+		in.popArrivals = in.popArrivals[1:]
+	}
+}
+
+// plainPopArrival returns when the oldest pop that does not block has arrived, or the zero time if there is none.
+func (in *input) plainPopArrival() time.Time {
+	timed := 0
+	for _, c := range in.calls() {
+		switch {
+		case !c.isTimed():
+		case c.kind.blocks():
+			timed++
+		default:
+			return in.popArrivals[timed]
+		}
+	}
+	return time.Time{}
 }

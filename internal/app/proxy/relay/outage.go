@@ -40,6 +40,7 @@ const (
 	errNotExecuted   = "CLUSTERDOWN the command was not executed: "
 	errNotSent       = errNotExecuted + "the proxy could not reach the cluster"
 	errBehindBarrier = errNotExecuted + "the proxy could not yet cancel an earlier write that was given up"
+	errLateForGlide  = errNotExecuted + "a pop of this connection has waited for so long that GLIDE would discard its reply"
 	errClosing       = "CLUSTERDOWN the proxy is closing this connection"
 	errDeadly        = "ERR the command was not executed: the proxy does not send it again, because two nodes failed under it"
 )
@@ -109,8 +110,9 @@ func (s *Session) beginWait(now time.Time) {
 	if timeout == 0 {
 		return
 	}
-	if s.pipeline.disrupted && s.headPops() {
-		// A node was lost while this pop, or a command before it, was waiting. So the pop may have arrived long before
+	if s.headPops() && (s.pipeline.disrupted || s.state.glide && now.After(s.in.popArrivals[0])) {
+		// A node was lost while this pop, or a command before it, was waiting. Or the pop has waited behind another
+		// caller of GLIDE. So the pop may have arrived long before
 		// it became the head command. The library's own timer has been running all that time, so the pop's timeout
 		// counts from its arrival.
 		s.wait.since = s.in.popArrivals[0]
@@ -422,7 +424,9 @@ func (s *Session) turnAway(reason []byte) {
 		}
 	case final && s.repeatable() && !s.headBlocks():
 		s.refuse(reason)
-	case !s.repeatable(), s.client.AlwaysAnswered, s.keepsSubscriber(), !s.glideDeadline().IsZero():
+	case !s.glideDeadline().IsZero():
+		s.refuse(errorReply(errLateForGlide))
+	case !s.repeatable(), s.client.AlwaysAnswered, s.keepsSubscriber():
 		s.refuse(errorReply(errNotSent))
 	case s.headPops(): // A worker reconnects when its connection closes, but would exit on an error.
 		s.close()

@@ -49,7 +49,7 @@ func namesGlide(args [][]byte) bool {
 }
 
 // glideDeadline returns when a pop of GLIDE must get an error in place of an element, or the zero time. GLIDE's callers
-// share a connection, so a plain pop may be waiting behind the head command.
+// share a connection, so a pop's time also runs while the pop waits behind other commands.
 //
 // If a commit or a large reply always takes longer than glideRequestTime, the application must have raised its timeout,
 // and no pop would ever beat the deadline. So a plain pop then gets the error only after a failure.
@@ -59,14 +59,14 @@ func (s *Session) glideDeadline() time.Time {
 	case !s.state.glide, w.since.IsZero(), s.state.txn.open, s.owner != nil, s.node.passingOn, len(s.in.calls()) == 0:
 	case s.headPops() && !w.blockEnd.IsZero():
 		return w.blockEnd.Add(glideGraceTime)
-	case s.headBlocks(), s.phase > inFlight, !slices.ContainsFunc(s.in.calls(), isPlainPop):
+	case s.headBlocks(), s.phase > inFlight:
 	case w.failures > 0, s.shard.quick.Load() && s.node.partial.Len() == 0:
-		return w.since.Add(glideRequestTime)
+		if arrival := s.in.plainPopArrival(); !arrival.IsZero() {
+			return arrival.Add(glideRequestTime)
+		}
 	}
 	return time.Time{}
 }
-
-func isPlainPop(c call) bool { return c.pops && !c.kind.blocks() }
 
 // noteBatchTime is called when a node answers a command of a batch.
 func (s *Session) noteBatchTime(now time.Time) {

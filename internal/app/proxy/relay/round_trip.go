@@ -206,6 +206,11 @@ func (s *Session) FromNode(now time.Time, b []byte) {
 		s.toClient(b)
 		return
 	}
+	if s.lateForGlide(now) { // The timer has not fired yet, as when the proxy was frozen.
+		s.giveUp(now, nil)
+		s.advance(now)
+		return
+	}
 	// Handling a reply may disconnect, which frees s.node.partial while its bytes are still being read. So the buffer
 	// is taken out of s.node until the replies have been handled.
 	buffer := s.node.partial

@@ -91,6 +91,8 @@ type Client struct {
 	// close the connection. The HTTP API needs this, because it could not tell from a closed connection whether the
 	// command has run.
 	AlwaysAnswered bool
+	// HangsUpLate is set if each hang-up means a timeout, because whoever has connected waits before passing one on.
+	HangsUpLate bool
 }
 
 // Loss says how a node's connection has ended.
@@ -355,6 +357,9 @@ func (s *Session) answerLocally(now time.Time) bool {
 // sends a round trip. It returns false if the Session now has to wait for an event.
 func (s *Session) step(now time.Time) bool {
 	switch {
+	case s.lateForGlide(now):
+		s.giveUp(now, nil)
+		return true
 	case s.phase == connecting, s.awaitsReplies():
 	case s.phase == detached:
 		s.connect()
