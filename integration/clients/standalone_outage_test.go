@@ -108,11 +108,13 @@ func testStandalonePortWithoutLeader(t *testing.T) {
 	c.Leader().Kill9()
 	c.Await("the node misses the leader", func() bool { return last.Info("raft", "raft_leader_id") == "" })
 	var closed []standalone.Client
-	for _, line := range []string{"SET k v", "GET k", "PUBLISH c m", "XREAD BLOCK 0 STREAMS s $", "BLPOP jobs 0", "ACL SETUSER u"} {
+	for _, line := range []string{
+		"SET k v", "GET k", "PUBLISH c m", "XREAD BLOCK 0 STREAMS s $", "BLPOP jobs 0", "ACL SETUSER u",
+		"BLPOP jobs 1", // Nil would say that the list is empty.
+	} {
 		closed = append(closed, standalone.Dial(t, last))
 		closed[len(closed)-1].SendLine(line)
 	}
-	standalone.Dial(t, last).Expect("BLPOP jobs 1", "nil")
 	for _, client := range closed {
 		client.ExpectClosed()
 	}

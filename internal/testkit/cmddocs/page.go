@@ -40,8 +40,7 @@ The texts of errors stay those of Redis 7.0. So does the text of a number that a
 - Keys and fields expire by log time, which follows the clocks of a majority and never goes back. DBSIZE counts an
   expired key until the log removes it.
 - A failover pops nothing for blocked clients: they wait on, or time out and are disconnected. If a client
-  hangs up just as its pop is served, the element is put back. It is lost if another client may already have seen it
-  missing, or if the node dies first.
+  hangs up just as its pop is served, the element is [put back](../start/GUARANTEES.md#exceptions-that-applications-can-meet), unless the node dies first.
 - ` + "`appendfsync`" + ` and settings for encodings have no effect. A write is on a majority's disks before its reply, unless you set
   ` + "`lose-acknowledged-writes yes`" + `.
 - LATENCY and INFO latencystats include a write's commit.

@@ -112,9 +112,8 @@ func (s *Session) beginWait(now time.Time) {
 	}
 	if s.headPops() && (s.pipeline.disrupted || s.state.glide && now.After(s.in.popArrivals[0])) {
 		// A node was lost while this pop, or a command before it, was waiting. Or the pop has waited behind another
-		// caller of GLIDE. So the pop may have arrived long before
-		// it became the head command. The library's own timer has been running all that time, so the pop's timeout
-		// counts from its arrival.
+		// caller of GLIDE. So the pop may have arrived long before it became the head command. The library's own timer
+		// has been running all that time, so the pop's timeout counts from its arrival.
 		s.wait.since = s.in.popArrivals[0]
 		s.wait.resent = true
 	}
