@@ -84,3 +84,18 @@ func TestClientsThatTimeOutAtAFrozenProxy(t *testing.T) {
 	testenv.Must(t, err)
 	again.expect("GET n", "1")
 }
+
+func TestJobsOfOneShardGoBackWhileAnotherHangs(t *testing.T) {
+	s := startShards(t, 2)
+	p := s.All[0].StartProxy("--pipeline-order", "slot", "--timeout", "1m")
+	worker, other := dial(t, p.Addr), dial(t, p.Addr)
+	worker.expect("RPUSH b 1 2 3; GET a", "3; nil")
+	hung := s.All[1].Nodes[0]
+	hung.Pause()
+	defer hung.Continue()
+	worker.send("GET a; LPOP b; LPOP b")
+	s.All[0].Await("the jobs are popped", func() bool { return other.do("LLEN", "b").Int == 1 })
+	time.Sleep(relay.HangUpCountsAfter)
+	_ = worker.Close()
+	s.All[0].Await("the jobs are back", func() bool { return flat(other.do("LRANGE", "b", "0", "-1")) == "1 2 3" })
+}

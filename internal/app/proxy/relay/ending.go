@@ -350,6 +350,7 @@ func (s *Session) close() {
 	}
 	countWrites := s.endRepeats()
 	s.phase = closed
+	s.returnHeldPops()
 	s.abandonBatch()
 	countWrites()
 	s.shared.Cancellations.forget(s.ports)

@@ -2,6 +2,7 @@ package relay
 
 import (
 	"bytes"
+	"cmp"
 	"slices"
 	"time"
 
@@ -99,6 +100,16 @@ type output struct {
 	written int64
 	// pops has the replies with popped elements that may not have left the process, the oldest first.
 	pops []unsentPop
+	// held has the pops that helpers have answered, from the oldest one that the Router has not passed on.
+	held []*HeldPop
+	// linkPopped is set once the Session has noted a pop on its present link.
+	linkPopped bool
+}
+
+// HeldPop stands for a helper's reply with popped elements, while the Router keeps that reply.
+type HeldPop struct {
+	unsentPop
+	passed bool
 }
 
 type unsentPop struct {
@@ -117,17 +128,66 @@ func (s *Session) TrackOutput() { s.out.tracked = true }
 // noteUnsentPop must precede the delivery of the head command's reply.
 func (s *Session) noteUnsentPop(reply []byte) {
 	const emptyBytesMax = len("*-1\r\n")
-	numbered := s.trip.batchCalls > 0 && s.link.id != ""
-	if s.out.tracked && numbered && !s.state.txn.open && len(reply) > emptyBytesMax && !isError(reply) {
-		at := s.out.written + int64(s.end.held.Len())
-		s.out.pops = append(s.out.pops, unsentPop{at: at, shard: s.shard, login: s.state.login, link: s.link, position: s.trip.position})
+	out, numbered := &cmp.Or(s.owner, s).out, s.trip.batchCalls > 0 && s.link.id != ""
+	if !out.tracked || !numbered || s.state.txn.open || len(reply) <= emptyBytesMax || isError(reply) {
+		return
+	}
+	p := unsentPop{shard: s.shard, login: s.state.login, link: s.link, position: s.trip.position}
+	s.out.linkPopped = true
+	if s.owner == nil {
+		s.addUnsentPop(p)
+	} else {
+		s.heldPop = &HeldPop{unsentPop: p}
+		out.held = append(out.held, s.heldPop)
 	}
 }
 
-// lastUnsentPop returns the newest unsent reply if it belongs to the Session's link, and otherwise nil.
+func (s *Session) addUnsentPop(p unsentPop) {
+	p.at = s.out.written + int64(s.end.held.Len())
+	s.out.pops = append(s.out.pops, p)
+}
+
+// TakeHeldPop is for the function to which a helper reports a reply. It returns nil unless that reply has popped
+// elements. They go back when the application's Session closes, unless PassPop has been called.
+func (s *Session) TakeHeldPop() *HeldPop {
+	p := s.heldPop
+	s.heldPop = nil
+	return p
+}
+
+// PassPop must directly precede the Forward of a helper's reply. p may be nil.
+func (s *Session) PassPop(p *HeldPop) {
+	if p == nil || s.phase == closed {
+		return
+	}
+	p.passed = true
+	s.addUnsentPop(p.unsentPop)
+	for len(s.out.held) > 0 && s.out.held[0].passed {
+		s.out.held = s.out.held[1:]
+	}
+	if len(s.out.held) == 0 {
+		s.out.held = nil
+	}
+}
+
+// TimesPops reports whether pops have a deadline, which the Session can keep only if it sends them itself.
+func (s *Session) TimesPops() bool { return s.state.glide }
+
+// lastUnsentPop returns the newest pop of the Session's link whose reply has not left the process, or nil.
 func (s *Session) lastUnsentPop() *unsentPop {
-	if n := len(s.out.pops); n > 0 && s.out.pops[n-1].link.id == s.link.id {
-		return &s.out.pops[n-1]
+	if !s.out.linkPopped {
+		return nil
+	}
+	out := &cmp.Or(s.owner, s).out
+	for _, p := range slices.Backward(out.held) {
+		if !p.passed && p.shard == s.shard && p.link.id == s.link.id {
+			return &p.unsentPop
+		}
+	}
+	for i := range slices.Backward(out.pops) {
+		if p := &out.pops[i]; p.shard == s.shard && p.link.id == s.link.id {
+			return p
+		}
 	}
 	return nil
 }
@@ -154,15 +214,38 @@ func (s *Session) Undelivered() {
 	if len(s.out.pops) == 0 {
 		return
 	}
-	if s.lastUnsentPop() != nil { // The batch is still under way, and its link must not be used again.
+	if s.lastUnsentPop() != nil || s.phase == delegating { // A batch is under way, and its link must not be used again.
 		s.close()
 	}
-	for i, p := range s.out.pops {
-		if i == 0 || p.link.id != s.out.pops[i-1].link.id {
+	s.returnPops(s.out.pops)
+	s.out.pops = nil
+}
+
+// returnHeldPops has the elements put back whose replies the Router will never pass on.
+func (s *Session) returnHeldPops() {
+	var pops []unsentPop
+	for _, p := range s.out.held {
+		if !p.passed {
+			pops = append(pops, p.unsentPop)
+		}
+	}
+	s.returnPops(pops)
+	s.out.held = nil
+}
+
+// returnPops cancels each of their batches from its first pop on.
+func (s *Session) returnPops(pops []unsentPop) {
+	type batch struct {
+		shard *Shard
+		link  string
+	}
+	ordered := map[batch]bool{}
+	for _, p := range pops {
+		if b := (batch{p.shard, p.link.id}); !ordered[b] {
+			ordered[b] = true
 			s.shared.Cancellations.order(nil, scope{shard: p.shard}, Cancellation{
 				Login: string(p.login), Link: p.link.id, Batch: p.link.batch, From: p.position, Pops: true,
 			})
 		}
 	}
-	s.out.pops = nil
 }

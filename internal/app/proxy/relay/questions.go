@@ -244,7 +244,7 @@ func (s *Session) releaseLink() {
 	} else if s.link.id != "" {
 		s.shard.links.put(s.link)
 	}
-	s.link = heldLink{}
+	s.link, s.out.linkPopped = heldLink{}, false
 }
 
 func (s *Session) takeLink(now time.Time, reply []byte) {

@@ -55,6 +55,7 @@ type subrequest struct {
 	// command has not run. Either the shard has answered this subrequest with ELSEWHERE, or it has answered an earlier
 	// one so. In the second case, the helper treats all the subrequests that it still has as misrouted too.
 	reply relay.Reply
+	pop   *relay.HeldPop // is nil unless the reply has popped elements
 }
 
 func (e *subrequest) misrouted() bool { return e.reply == nil }
@@ -171,6 +172,9 @@ func (u *Upstream) done(reply relay.Reply) {
 	}
 	e.ended = true
 	e.reply = bytes.Clone(reply)
+	if e.call != nil && e.call.writes {
+		e.pop = u.helper.TakeHeldPop()
+	}
 	if e.call != nil && !e.misrouted() {
 		u.lastReplied = e.call
 	}

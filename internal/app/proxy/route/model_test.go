@@ -289,7 +289,7 @@ func (c *modelConn) apply(args []string) string {
 	case "PUBLISH":
 		c.world.appended = append(c.world.appended, messagePrefix+args[2])
 		return ok
-	case "GET", "BLPOP":
+	case "GET", "BLPOP", "LPOP":
 		c.tracker.read(args[1])
 		return bulk(values[args[1]])
 	case "MGET":

@@ -283,6 +283,7 @@ func (sc *scatter) forward(c *splitCall) {
 	}
 	for _, p := range c.parts {
 		sc.checkLogin(p.subrequest.reply)
+		sc.router.main.PassPop(p.subrequest.pop)
 		sc.router.main.Forward(sc.now, p.subrequest.reply)
 	}
 }

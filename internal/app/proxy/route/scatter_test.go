@@ -2,6 +2,7 @@ package route
 
 import (
 	"runtime"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -39,7 +40,7 @@ func TestRoundTripsOfAPipeline(t *testing.T) {
 		{relay.BySlot, "SET @ 1, PING, ECHO x, TIME, SELECT 0, XREAD STREAMS @ 0, MULTI, GET @, EXEC", 1, 1},
 		{relay.BySlot, "XADD @ * f v, XREADGROUP GROUP g c STREAMS @ >", 1, 1},
 		{relay.BySlot, "SET @ 1, PUBLISH ch 1, MULTI, INCR @, EXEC", 2, 1},
-		{relay.BySlot, "MULTI, INCR @, EXEC, LPOP {@}q", 25, 25},
+		{relay.BySlot, "MULTI, INCR @, EXEC, LPOP {@}q", 1, 1},
 		{relay.ByConnection, "MULTI, INCR b, EXPIRE b 60, EXEC, MULTI, GET b, EXEC", 0, 1},
 		{relay.ByConnection, "MULTI, INCR @, EXEC, MULTI, INCR {@}2, EXEC", 25, 25},
 	} {
@@ -188,4 +189,34 @@ func TestClosedRouterFreesTheRepliesOfItsScatter(t *testing.T) {
 		t.Error("the reply of b is still kept")
 	}
 	runtime.KeepAlive(client)
+}
+
+func TestPopsThatAScatterHoldsGoBack(t *testing.T) {
+	for name, c := range map[string]struct {
+		pipeline string
+		unsent   int
+		from     []int
+	}{
+		"held behind a shard that is down": {"LPOP b, GET a, APPEND b 1, LPOP b, LPOP b", 0, []int{2}},
+		"passed on, but not sent":          {"APPEND b 1, LPOP b, GET a", len("$2\r\n01\r\n"), []int{1}},
+		"sent":                             {"LPOP b, GET a", 0, nil},
+	} {
+		w, client, a, b := inSlotOrder(t)
+		client.router.TrackOutput()
+		a.down = true
+		client.transportAt(a).lose(relay.Died)
+		client.send(c.pipeline)
+		w.pass(time.Millisecond)
+		client.router.Unsent(c.unsent)
+		client.router.Abort()
+		client.router.Undelivered()
+		cancellations, _ := w.cluster.Shared.Cancellations.Next(&b.relay)
+		var from []int
+		for _, cancellation := range cancellations {
+			from = append(from, cancellation.From)
+		}
+		if !slices.Equal(from, c.from) {
+			t.Errorf("%s: the pops go back from the positions %v, want %v", name, from, c.from)
+		}
+	}
 }

@@ -90,9 +90,7 @@ func (r *Router) plainUnit(now time.Time, calls relay.Calls) unit {
 	if is(calls.First(), "multi") {
 		return r.transactionUnit(now, calls)
 	}
-	if calls.First().Pops() {
-		// A scatter holds replies while another shard is slow. If the application left then, nobody would put the
-		// elements back.
+	if calls.First().Pops() && r.main.TimesPops() {
 		return unit{}
 	}
 	kind, slot := r.unitKindOf(now, calls.First())
