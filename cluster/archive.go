@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"context"
 	"fmt"
 
 	"github.com/hashicorp/raft"
@@ -39,6 +40,14 @@ func (n *Node) archiveDigests() func(index uint64, sum string) {
 	return func(index uint64, sum string) {
 		n.archiver.AddDigest(archive.Digest{Index: index, Sum: sum, Version: n.cfg.Version})
 	}
+}
+
+// archiveEnd returns the function that finds the last archived entry of this cluster, or nil without an archive.
+func (n *Node) archiveEnd() func(context.Context) (uint64, error) {
+	if n.archiver == nil {
+		return nil
+	}
+	return func(ctx context.Context) (uint64, error) { return n.archiver.End(ctx, n.ClusterID()) }
 }
 
 // ArchiveStatus returns nil if the node has no archive. A follower has the leader's figures of a second ago.

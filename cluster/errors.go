@@ -54,6 +54,8 @@ func (n *Node) explainNoLeader(err error) error {
 		return noClusterError(strings.TrimSuffix("node "+n.cfg.NodeID+" is not in a cluster: "+why, ": "))
 	case why != "":
 		return noClusterError("node " + n.cfg.NodeID + " serves no data: " + why)
+	case n.Obstacle() != "":
+		return noClusterError("node " + n.cfg.NodeID + " has no leader: " + n.Obstacle())
 	case !leaderless:
 		return fmt.Errorf("%w that node %s can reach (%w)", command.ErrLeaderUnknown, n.cfg.NodeID, err)
 	}

@@ -137,6 +137,14 @@ func (n *Node) IsSoleVoter() bool {
 	return self.Suffrage == raft.Voter && api.CountVoters(n.view.Servers()) == 1 && self.ID != "" && n.roster.Admitted()
 }
 
+// Obstacle says which voter this node or another waits for, and how that can end. It is "" while a leader is known.
+func (n *Node) Obstacle() string {
+	if _, leader := n.view.LeaderWithID(); leader != "" {
+		return ""
+	}
+	return n.rollback.Load().Guard().Obstacle()
+}
+
 // ReviewHold lets a sole voter elect itself at once if Directory.Held has ended.
 func (n *Node) ReviewHold() error { return n.electIfAlone() }
 

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"net"
 	"sync/atomic"
 	"time"
 
@@ -86,7 +87,9 @@ func (n *Node) newRaftParts(hasState bool) {
 
 func (n *Node) newRollbackMonitor() *rollback.Monitor {
 	c := &n.cfg
+	host, _, _ := net.SplitHostPort(n.Self().RaftAddr) // An address without a host never counts as new.
 	return rollback.NewMonitor(rollback.MonitorConfig{
+		Host: host, ArchiveEnd: n.archiveEnd(),
 		ID: c.NodeID, Instance: c.Storage.Instance(), OldCopy: c.OldCopy, Profile: c.Profile, Store: c.Storage,
 		AwaitsOthers: c.Directory.awaitsOthers, InstanceOf: n.roster.Instance, OnForkedCaller: n.noteForkedCaller,
 		SyncsLog: c.syncsLog, Stopping: n.stopping, Raft: n.view, Log: n.logs, RPC: n.rpc, Life: n.life, Logger: n.log,

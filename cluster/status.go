@@ -42,7 +42,7 @@ func (n *Node) Status() NodeStatus {
 	}
 	st.DiskFreeBytes, st.DiskLow = n.DiskSpace()
 	guard := n.rollback.Load().Guard()
-	st.OldCopy, st.Rollback = guard.Behind(), guard.Notice()
+	st.OldCopy, st.Awaits, st.Rollback = guard.Behind(), guard.Awaits(), guard.Notice()
 	st.Parked, st.Stopping = n.applier.guard.Parked(), n.health.Stopping()
 	st.Forked = n.rollback.Load().ForkedMembers()
 	st.Conflicts = n.currentConflicts(st.Forked)

@@ -16,6 +16,7 @@
 //	DIR/cache/          files that only save time; may be missing or damaged
 //	DIR/snapshots/      one directory per snapshot: "meta" (checksummed) and "state" (the state machine's bytes)
 //	DIR/damaged/        the last damaged snapshot and file of the log, for inspection (optional)
+//	DIR/cut/            the commands of the last eight cuts of the log's end, for inspection (optional)
 //	DIR/before-rejoin/  the previous files, kept until a rejoining node has the cluster's data
 //	DIR/lost-writes-*/  the same, if they hold committed entries that the cluster has lost; never removed
 //

@@ -26,6 +26,7 @@ type logStore struct {
 	setRawAsync func(bool)   // switches the raw store's sync mode
 	path        dirfd.Path   // for error messages
 	mustSync    func(*raft.Log) bool
+	committed   func() uint64 // is Dir.Committed
 	async       atomic.Bool   // appends return before they are synced; written under mu
 	last        atomic.Uint64 // index of the last entry, or 0 if the log is empty; written under mu
 	wal         *walLog       // nil for raft-boltdb
@@ -227,6 +228,9 @@ func (s *logStore) deleteLocked(lo, hi uint64) error {
 		return nil
 	}
 	if hi >= last {
+		if err := s.keepCut(max(lo, first, s.committed()+1), last); err != nil {
+			return err
+		}
 		// Lower the mark first, or a crash in between would look like a lost tail.
 		end := uint64(0)
 		if lo > first {

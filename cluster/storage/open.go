@@ -180,7 +180,7 @@ func (d *Dir) openLog(snap snapshotPoint) error {
 		return err
 	}
 	s := &logStore{guard: d.guard, path: dir, flush: func() error { return nil }, setRawAsync: func(bool) {}}
-	s.mustSync = d.opts.mustSync
+	s.mustSync, s.committed = d.opts.mustSync, d.Committed
 	s.async.Store(d.opts.Fsync != FsyncAlways)
 	var err error
 	if s.mark, err = openMark(markPath); err != nil {

@@ -17,7 +17,7 @@ import (
 var ownNames = []string{
 	lockName, identityName, stableName, markName, logName, snapshotsName, committedName, applyMarkName,
 	bookName, shardsName, historyName, progressName, usersName, settingsName, cacheName,
-	damagedName, whyKeptName, "peer-key",
+	damagedName, cutName, whyKeptName, "peer-key",
 	"reset-admin", "reset-admin.failure", // A request to one cluster must not reach the next.
 }
 

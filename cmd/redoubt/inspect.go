@@ -46,6 +46,7 @@ func withView(run func(*cobra.Command, *storage.View) error) func(*cobra.Command
 func inspectLogCommand() *cobra.Command {
 	var from, to uint64
 	var limit int
+	var cut bool
 	cmd := &cobra.Command{
 		Use:   "log DIR",
 		Short: "Print the entries of the log",
@@ -58,14 +59,18 @@ stable" shows the last index known to be.`,
 		Example: "  redoubt inspect log /var/lib/redoubt --from 120000 --limit 50",
 		Args:    oneArg,
 		RunE: withView(func(cmd *cobra.Command, v *storage.View) error {
-			out := cmd.OutOrStdout()
+			out, source := cmd.OutOrStdout(), inspect.Source(v.Log)
+			if cut {
+				source = v.CutLog
+			}
 			if wantsJSON(cmd) {
-				return inspect.Log(v, from, to, limit, func(e inspect.Entry) error { return json.NewEncoder(out).Encode(e) })
+				return inspect.Log(source, from, to, limit, func(e inspect.Entry) error { return json.NewEncoder(out).Encode(e) })
 			}
 			fmt.Fprintf(out, entryLine, "INDEX", "TERM", "TYPE", "TIME", "KIND", "WHAT")
-			return inspect.Log(v, from, to, limit, func(e inspect.Entry) error { return printEntry(out, e) })
+			return inspect.Log(source, from, to, limit, func(e inspect.Entry) error { return printEntry(out, e) })
 		}),
 	}
+	cmd.Flags().BoolVar(&cut, "cut", false, "print the commands of the last eight cuts instead, by which a leader has replaced the log's end")
 	cmd.Flags().Uint64Var(&from, "from", 0, "first `index` to print (default: the log's first)")
 	cmd.Flags().Uint64Var(&to, "to", 0, "last `index` to print (default: the log's last)")
 	cmd.Flags().IntVar(&limit, "limit", 0, "maximum number of `entries` to print (default: all)")

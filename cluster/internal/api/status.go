@@ -66,6 +66,8 @@ type NodeStatus struct {
 	// a recent start of so many voters from old copies that writes may be lost.
 	OldCopy  string `json:"old_copy,omitempty"`
 	Rollback string `json:"rollback,omitempty"`
+	// Awaits says for which voters the node waits after its start, before it votes.
+	Awaits string `json:"awaits,omitempty"`
 	// Loading is set while a follower has not caught up since its start, gets a snapshot or is stuck.
 	Loading bool `json:"loading,omitempty"`
 	// Stuck is nil unless the node is. Without TellsStuck the node cannot judge that.
@@ -143,8 +145,9 @@ type MemberStatus struct {
 	DiskStallMillis int64 `json:"disk_stall_ms,omitempty"`
 	// LogSync is NodeStatus.LogSync.
 	LogSync string `json:"log_sync,omitempty"`
-	// OldCopy is NodeStatus.OldCopy.
+	// OldCopy and Awaits are those of NodeStatus.
 	OldCopy string `json:"old_copy,omitempty"`
+	Awaits  string `json:"awaits,omitempty"`
 	// State is NodeStatus.State, or "unreachable".
 	State             string `json:"state"`
 	LastContactMillis int64  `json:"last_contact_ms"`

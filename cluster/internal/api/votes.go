@@ -7,7 +7,8 @@ import "github.com/redoubtdb/redoubt/internal/base/contract/nodestate"
 // a member that answers does not help belongs here.
 func (m MemberStatus) CanVote() bool {
 	runs := m.State != StateUnreachable && m.State != nodestate.Failed
-	// An old copy may have forgotten a vote or an acknowledgement, so it gives neither until it has caught up.
-	remembers := m.OldCopy == ""
+	// An old copy may have forgotten a vote or an acknowledgement, so it gives neither until it has caught up. A
+	// node that awaits a voter cannot rule out that it is one.
+	remembers := m.OldCopy == "" && m.Awaits == ""
 	return m.Voter && runs && remembers
 }

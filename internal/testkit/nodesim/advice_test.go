@@ -62,7 +62,7 @@ func TestAdvicesKeepTheirPromises(t *testing.T) {
 func TestClonesOfStoppedMembers(t *testing.T) {
 	for name, text := range map[string]string{
 		"clone-stopped":        "has taken its place back from its clone",
-		"clone-stopped-unseen": "WRITES THAT THE CLUSTER HAS LOST",
+		"clone-stopped-unseen": "it may be a clone",
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -192,13 +192,26 @@ func (w *world) restoreService(s *shard) {
 	var owed bool
 	w.stopTheWorld(func() { owed = !w.anyExcuseLocked() && w.majorityIntactLocked(s, true) })
 	serves := func() bool { return w.leader(s) != nil }
-	if owed && !w.await(serviceLimit, serves) {
+	if owed && !w.await(serviceLimit, func() bool { return serves() || w.awaitsMissingVoter(s) }) {
 		w.violatef("no service: a majority of %v is intact, but nobody leads", slices.Sorted(maps.Keys(s.voters)))
 	}
 	if !w.await(2*restartDelay, func() bool { return w.someoneLeads(s) }) && w.hasData(s) {
 		w.recoverQuorum(s)
 		w.settle()
 	}
+}
+
+// awaitsMissingVoter reports whether a node says that it waits for a voter, and some voter is indeed not intact or off.
+func (w *world) awaitsMissingVoter(s *shard) (awaits bool) {
+	w.stopTheWorld(func() {
+		for name, instance := range s.voters {
+			awaits = awaits || !w.mostAreIntactLocked(s, map[string]string{name: instance}, true)
+		}
+	})
+	return awaits && slices.ContainsFunc(w.machinesOn(s), func(m *machine) bool {
+		n := w.nodeOf(m)
+		return n != nil && n.Status().Awaits != ""
+	})
 }
 
 // hasData reports whether a machine of the shard that is on has been in a cluster with its volume.

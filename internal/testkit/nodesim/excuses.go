@@ -19,25 +19,24 @@ const (
 	recoveredWithout beyondHelp = "A recovery goes without them"
 	// So many voters were put back from copies, or lost, that the intact ones were no majority.
 	majorityPutBack beyondHelp = "A majority is put back"
-	// One voter was put back, and makes a majority with nodes that have not seen it go further.
-	putBackUnseen beyondHelp = "One node is put back unseen"
+	// One voter was put back to the moment at which a second one stopped, which then vouches for it.
+	putBackTogether beyondHelp = "A node is put back to when another stopped"
 	// A copy in which a node is the only voter was started, and nothing has told the node that there are others. See
 	// watchSoleVoter for when something has.
 	soleVoterPutBack beyondHelp = "A sole voter is put back"
-	// A clone makes a majority with nodes that cannot reach the original.
-	clonedInPartition beyondHelp = "A clone runs beside a partition"
-	// A clone that names a member looks like a node that has moved, and lacks what its original has taken since.
-	cloneReplaces beyondHelp = "A clone replaces a stopped member"
 	// The clone of the only voter needs nobody's vote, so it leads unless its settings lead it to the original.
 	soleVoterCloned beyondHelp = "A sole voter is cloned unseen"
 	// Empty nodes were told to begin a cluster, and no node that knew of the old one had ever reached them.
 	nobodyCalled beyondHelp = "An empty node begins anew"
 )
 
-// situations are the only excuses, in the order of the page.
-var situations = []beyondHelp{
-	recoveredWithout, majorityPutBack, putBackUnseen, soleVoterPutBack, clonedInPartition, cloneReplaces, soleVoterCloned,
-	nobodyCalled,
+// sameMoment is the row for all situations that look like a power cut or a first start.
+const sameMoment = "The nodes that run are all from one earlier moment"
+
+// rows has the row of the page for each excuse. There are no others.
+var rows = map[beyondHelp]string{
+	recoveredWithout: string(recoveredWithout), soleVoterCloned: string(soleVoterCloned),
+	majorityPutBack: sameMoment, putBackTogether: sameMoment, soleVoterPutBack: sameMoment, nobodyCalled: sameMoment,
 }
 
 // copiesSoleVoter reports whether a copy leads without asking anyone.
@@ -67,7 +66,7 @@ func (e *excuse) covers(wr *write) bool {
 // excuseLocked declares a shard beyond help. common has the keys of the history that may replace the present one.
 func (w *world) excuseLocked(s *shard, why beyondHelp, common keySet) {
 	w.notef("beyond help: %s", why)
-	if !slices.Contains(situations, why) {
+	if rows[why] == "" {
 		w.violatef("no excuse: the manual does not know that %q", why)
 	}
 	if s.excuse == nil {

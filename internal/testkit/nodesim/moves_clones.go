@@ -207,16 +207,11 @@ func (w *world) cloneStoppedUnseen(m *machine) {
 	twin := w.copyMachine(m)
 	time.Sleep(3 * time.Second)
 	w.kill(m.shard.main...)
-	w.stopTheWorld(func() {
-		twin.volume.rewound = true
-		w.excuseLocked(m.shard, cloneReplaces, twin.volume.keys())
-	})
+	w.stopTheWorld(func() { twin.volume.rewound = true })
 	w.countStepsOf(twin)
 	w.start(twin, absent)
 	time.Sleep(15 * time.Second)
-	rest := without(m.shard.main, m)
-	w.set("rejoin", "yes", rest...)
-	w.start(rest...)
+	w.start(without(m.shard.main, m)...)
 }
 
 // moveWithEditedJoin moves a member to another machine, and mistypes the join there. The node then looks like one of

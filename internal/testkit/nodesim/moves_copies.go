@@ -7,33 +7,58 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/cluster"
+	"github.com/redoubtdb/redoubt/cluster/storage"
 )
 
 // putBackBesideAbsent puts a node back to a moment at which a second one was off already, and starts those two without
-// the third. Only --old-copy can save the writes since that moment.
-func putBackBesideAbsent(flagged bool) func(*world, *machine) {
-	return func(w *world, m *machine) {
-		all, absent := w.machinesOn(m.shard), without(m.shard.main, m)[1]
-		w.kill(absent)
-		time.Sleep(2 * time.Second)
-		w.keepCopies(m)
-		time.Sleep(3 * time.Second)
-		w.kill(all...)
-		w.rewind(m, newestCopy, flagged)
-		if !flagged {
-			w.stopTheWorld(func() { w.excuseLocked(m.shard, putBackUnseen, m.volume.keys()) })
-		}
-		w.start(m, absent)
-		time.Sleep(15 * time.Second)
-		w.set("rejoin", "yes", all...)
-		w.start(all...)
-	}
+// the third.
+type putBackBesideAbsent struct {
+	// together takes the copy just after the second node has stopped. Only --old-copy can then save the later writes.
+	together, flagged bool
 }
 
-// cloneInPartition starts a clone beside a node that is cut off from the original, so that both sides have a majority.
+func (o putBackBesideAbsent) make(w *world, m *machine) {
+	all, absent := w.machinesOn(m.shard), without(m.shard.main, m)[1]
+	w.kill(absent)
+	time.Sleep(2 * time.Second)
+	if !o.together {
+		w.awaitAbsence(m, absent)
+	}
+	w.keepCopies(m)
+	time.Sleep(3 * time.Second)
+	w.kill(all...)
+	w.rewind(m, newestCopy, o.flagged)
+	if !o.flagged && m.volume.hasCompany(absent) {
+		w.stopTheWorld(func() { w.excuseLocked(m.shard, putBackTogether, m.volume.keys()) })
+	}
+	w.start(m, absent)
+	time.Sleep(15 * time.Second)
+	if o.together {
+		w.set("rejoin", "yes", all...)
+	}
+	w.start(all...)
+}
+
+// awaitAbsence gives a node the time to save that a voter is no longer in its company.
+func (w *world) awaitAbsence(m, absent *machine) {
+	w.await(10*time.Second, func() (saved bool) {
+		w.stopTheWorld(func() { saved = !m.volume.hasCompany(absent) })
+		return saved
+	})
+}
+
+// hasCompany reports whether another machine's node could vouch for the volume.
+func (v *volume) hasCompany(other *machine) bool {
+	var progress struct {
+		Company []string `json:"company"`
+	}
+	view, err := storage.OpenLiveView(v.path)
+	return err != nil || view.Progress(&progress) != nil || len(progress.Company) == 0 || slices.Contains(progress.Company, other.String())
+}
+
+// cloneInPartition starts a clone beside a node that is cut off from the original, so that both sides could have a majority.
 func (w *world) cloneInPartition(m *machine) {
 	twin := w.addClone(m)
-	w.stopTheWorld(func() { w.excuseLocked(m.shard, clonedInPartition, twin.volume.keys()) })
 	w.board.isolate(twin, without(m.shard.main, m)[1])
 	w.start(twin)
 	time.Sleep(20 * time.Second)

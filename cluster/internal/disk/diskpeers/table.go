@@ -77,7 +77,7 @@ func (t *Table) poll(s raft.Server, limit time.Duration) {
 	t.reports[st.ID] = Report{
 		Low: st.DiskLow, Critical: st.DiskLow && !st.TakesEntries, Free: st.DiskFreeBytes,
 		Slow: st.DiskSlow, Longest: time.Duration(st.DiskStallMillis) * time.Millisecond,
-		MayLead:   st.Parked == nil && st.OldCopy == "" && st.Stopping == "",
+		MayLead:   st.Parked == nil && st.OldCopy == "" && st.Awaits == "" && st.Stopping == "",
 		LastIndex: st.LastIndex, Applied: st.AppliedIndex, At: t.rpc.Now(), status: &st,
 	}
 }

@@ -13,11 +13,12 @@ func (g *Guard) MayFollow(leader string, term uint64) bool {
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
+	isAdmitted := g.admitted.term != 0 && term >= g.admitted.term
 	if g.state.Behind == "" {
-		return g.checked(leader)
+		return g.checked(leader) && (isAdmitted || !g.mayBeClone())
 	}
 	// New entries weaken the evidence, so the verdict must survive a restart first.
-	return g.saved.Behind != "" && g.admitted.term != 0 && term >= g.admitted.term
+	return g.saved.Behind != "" && isAdmitted
 }
 
 // checked reports whether a node that is not behind has heard enough to deal with a member. One that has started empty
@@ -45,10 +46,14 @@ const startingPatience = 5
 func (g *Guard) MayVote(with string, b Ballot) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+	g.noticeJump()
 	if g.state.Behind != "" {
 		// The forgotten votes were for terms that some voter has reached. A pre-vote binds nobody.
 		noSecondVote := b.PreVote || b.Term > g.admitted.term
 		return g.admitted.acceptsLog(b.Last) && noSecondVote
+	}
+	if why, _ := g.doubt(); why != "" || !g.archiveAllows(b.Last) {
+		return false
 	}
 	age := time.Since(g.started)
 	if age >= startingPatience*g.cfg.ElectionTimeout {
@@ -155,7 +160,7 @@ func (g *Guard) Recover(confirm func() (Position, bool), catchUp func(index uint
 	g.mu.Lock()
 	behind := g.state.Behind
 	// A forgotten vote may still be electing another leader, unless a roll call has shown the terms of all voters.
-	early := behind != "" && g.admitted.term == 0 && time.Since(g.started) < 2*g.cfg.ElectionTimeout
+	early := (behind != "" || g.mayBeClone()) && g.admitted.term == 0 && time.Since(g.started) < 2*g.cfg.ElectionTimeout
 	g.mu.Unlock()
 	if early {
 		return

@@ -29,14 +29,15 @@ func (e *ForkError) Error() string {
 
 // loadHistory restores what the previous process knew to be committed. Without syncs, a power cut may have undone that
 // on all nodes, which the operator has accepted.
-func (r *Monitor) loadHistory(marks []Mark) {
+func (r *Monitor) loadHistory(saved savedProgress) {
 	if !r.cfg.SyncsLog() {
 		return
 	}
 	// The files of a directory that was copied while in use are not of one moment.
 	last := r.cfg.Raft.LastIndex()
-	r.committedAtStart = min(r.cfg.Store.Committed(), last)
-	r.history.Note(last, marks...)
+	r.committedAtStart = min(max(r.cfg.Store.Committed(), saved.Committed), last)
+	r.history.NoteShared(saved.Shared)
+	r.history.Note(last, saved.History...)
 }
 
 // committed returns the highest index that this node knows to be committed.
@@ -128,9 +129,24 @@ func (r *Monitor) IsAhead(to transport.Target) bool {
 	return err == nil && !theirs.Forked && !r.contradicts(theirs) && theirs.Committed.Index >= own.Committed.Index
 }
 
-// contradicts reports whether a member has committed other entries than this node.
+// noteShared records how far a member's committed entries are known to be this node's. They must not contradict them.
+func (r *Monitor) noteShared(id string, theirs Report) {
+	own := r.lastCommitted()
+	if !r.cfg.SyncsLog() || forgets(r.history.Marks(), theirs.Committed) {
+		return
+	}
+	r.history.NoteShared(theirs.Shared)
+	r.history.NoteShared(map[string]uint64{id: min(own.Index, theirs.Committed.Index)})
+}
+
+// contradicts reports whether a member has committed other entries than this node, or can no longer prove that it has
+// this node's.
 func (r *Monitor) contradicts(theirs Report) bool {
-	newest := r.lastCommitted().Index
+	last := r.lastCommitted()
+	newest := last.Index
+	if forgets(theirs.History, last) && theirs.Shared[r.cfg.ID] < newest {
+		return true
+	}
 	for _, m := range theirs.History { // It may have noted another command of a term, as older builds can.
 		if m.Sum != 0 && !r.history.has(m.Index) {
 			r.history.Note(newest, r.markAt(m.Index))
@@ -249,7 +265,8 @@ func (r *Monitor) judgeLeader(id string, err error) error {
 	case err != nil:
 		return errForked
 	}
-	return r.stop(fmt.Sprintf("its log is committed up to entry %d, but the leader, %s, has committed other entries",
+	return r.stop(fmt.Sprintf("its log is committed up to entry %d, but the leader, %s, has committed other entries, "+
+		"or no longer knows that term",
 		r.committed(), id))
 }
 
@@ -272,6 +289,7 @@ func (r *Monitor) checkSnapshot(req *raft.InstallSnapshotRequest) error {
 	}
 	// A node that cannot dial the leader still gets its reports.
 	if theirs := r.lastReport(id); err == nil || coversSnapshot(theirs, req) {
+		r.history.NoteShared(theirs.Shared)
 		r.history.Note(req.LastLogIndex, theirs.History...)
 		r.save(false)
 		return nil

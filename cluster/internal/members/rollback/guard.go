@@ -17,6 +17,9 @@ type Config struct {
 	Log          Log
 	// OldCopy is the operator's word that the directory is an old copy.
 	OldCopy bool
+	// Host is that of the node's address. HasArchive is set if the caller serves BeginArchiveLook.
+	Host       string
+	HasArchive bool
 	// AwaitsOthers reports whether a sole voter may have members of which it does not know. It is optional, and must not
 	// call the Guard.
 	AwaitsOthers func() bool
@@ -28,7 +31,7 @@ type Config struct {
 // Guard decides whether a node may vote and acknowledge entries. The node is in one of three states:
 //
 //   - Unchecked, after a start. It deals only with members that have told it what they remember, and only once it has
-//     tried all others.
+//     tried all others. It votes only once a voter has vouched for it (company.go).
 //   - Behind, once a member remembers more than its directory holds. It takes entries only from a leader that is
 //     certainly current, and votes only after a roll call of all voters.
 //   - Trusted, once no member objects, or it has caught up with a confirmed leader.
@@ -42,16 +45,21 @@ type Guard struct {
 	saved    State
 	log      Log // its lists of members are current; see compare for the rest
 	peers    map[string]peer
-	admitted admission
-	notice   string    // see Notice
-	noticeAt time.Time // when it was given
-	changed  chan struct{}
+	contacts map[string]contact // by member
+	archive  archiveLook
+	// lastRound is when noticeJump was last called.
+	lastRound time.Time
+	admitted  admission
+	notice    string    // see Notice
+	noticeAt  time.Time // when it was given
+	changed   chan struct{}
 }
 
 // peer is what an untrusted node has learned about another member. An entry exists once the member was tried.
 type peer struct {
 	heard    bool    // it has told what it remembers, or is of a build that remembers nothing
 	starting bool    // it is up, but cannot answer yet
+	refuses  bool    // it is up, and has another secret
 	report   *Report // its latest one
 }
 
@@ -69,7 +77,12 @@ func New(cfg Config) *Guard {
 	g := &Guard{
 		cfg: cfg, started: time.Now(), state: cfg.Saved, saved: cfg.Saved, log: cfg.Log,
 		peers: make(map[string]peer), changed: make(chan struct{}),
+		contacts: make(map[string]contact), lastRound: time.Now().Round(0),
 	}
+	for _, id := range cfg.Saved.Company { // Nodes that are started together need a moment to find each other.
+		g.contacts[id] = contact{at: g.started}
+	}
+	g.state.Awaits = ""
 	g.state.Progress = make(map[string]Progress)
 	maps.Copy(g.state.Progress, cfg.Saved.Progress)
 	switch {
@@ -98,14 +111,20 @@ func (g *Guard) notify() {
 func (g *Guard) Report(now Log) Report {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+	g.noticeJump()
 	g.log = now
 	g.advance() // Config.AwaitsOthers may have changed.
+	g.reviewWait()
 	// An untrusted node says nothing about itself, because that would overwrite the evidence against it.
 	if own := (Progress{g.cfg.Instance, g.state.Epoch, now.Term, now.Synced}); g.epochSaved() && own.after(g.state.Progress[g.cfg.ID]) {
 		g.state.Progress[g.cfg.ID] = own
 	}
 	maps.DeleteFunc(g.state.Progress, func(id string, _ Progress) bool { return !slices.Contains(now.Members, id) })
-	return Report{Log: now, Progress: maps.Clone(g.state.Progress), Behind: g.state.Behind != ""}
+	maps.DeleteFunc(g.contacts, func(id string, _ contact) bool { return !slices.Contains(now.Members, id) })
+	return Report{
+		Log: now, Progress: maps.Clone(g.state.Progress), Behind: g.state.Behind != "", Trusted: g.trusted.Load(),
+		Awaits: g.state.Awaits,
+	}
 }
 
 func (g *Guard) epochSaved() bool { return g.trusted.Load() && g.state.Epoch == g.saved.Epoch }
@@ -119,6 +138,9 @@ func (g *Guard) Observe(from string, r Report, now Log) {
 	if now.knowsOtherwise(from, r.Instance) && r.Last.Compare(now.Last) <= 0 {
 		g.failed(from, false)
 		return
+	}
+	if slices.Contains(now.Members, from) {
+		g.contacts[from] = contact{time.Now(), r.Awaits}
 	}
 	for _, id := range now.Members {
 		if p, old := r.Progress[id], g.state.Progress[id]; p.after(old) {
@@ -234,7 +256,7 @@ func (g *Guard) trust() {
 		g.cfg.Logger.Warn("this node has caught up from its old copy, and votes again")
 	}
 	g.state.Epoch = max(time.Now().UnixMilli(), g.state.Epoch+1, g.state.Progress[g.cfg.ID].Epoch+1)
-	g.state.Behind = ""
+	g.state.Behind, g.state.Awaits, g.state.Host = "", "", g.cfg.Host
 	g.trusted.Store(true)
 	g.notify()
 }
@@ -258,6 +280,7 @@ func (g *Guard) State() (s State, changed, urgent bool) {
 	s.Progress = maps.Clone(s.Progress)
 	delete(s.Progress, g.cfg.ID)
 	urgent = s.Epoch != g.saved.Epoch || s.Behind != g.saved.Behind || s.Forgotten != g.saved.Forgotten ||
+		s.Awaits != g.saved.Awaits || !slices.Equal(s.Company, g.saved.Company) ||
 		!maps.EqualFunc(s.Progress, g.saved.Progress, func(p, q Progress) bool { return p.Epoch == q.Epoch })
 	return s, urgent || !maps.Equal(s.Progress, g.saved.Progress), urgent
 }

@@ -2,6 +2,7 @@ package rollback
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"sync"
 )
@@ -29,8 +30,18 @@ func contradict(ours, theirs []Mark) bool {
 	return slices.ContainsFunc(ours, func(m Mark) bool { return slices.ContainsFunc(theirs, m.Conflicts) })
 }
 
-// marksMax is how many entries a History remembers: three for each of 64 terms.
-const marksMax = 3 * 64
+const (
+	// marksMax is how many of the newest entries a History remembers: three for each of 64 terms.
+	marksMax = 3 * 64
+	// keptTerms is how many older terms it remembers for each member, from the one in which that member was last seen.
+	keptTerms = 4
+)
+
+// forgets reports whether an outline has dropped the term of a committed entry, and so proves nothing about that entry.
+func forgets(outline []Mark, m Mark) bool {
+	return m.Index > 0 && len(outline) >= marksMax && m.Term < outline[len(outline)-marksMax].Term &&
+		!slices.ContainsFunc(outline, func(k Mark) bool { return k.Term == m.Term })
+}
 
 // History is an outline of a node's committed entries that outlasts log compaction. For each term it has the first and
 // the last entry, and the first one with a sum, which tells two uses of one term apart. Two logs with the same outline
@@ -38,8 +49,10 @@ const marksMax = 3 * 64
 //
 // It also lists the members whose committed entries contradict it. The zero value is empty.
 type History struct {
-	mu     sync.Mutex
-	marks  []Mark   // by index
+	mu    sync.Mutex
+	marks []Mark // by index
+	// shared has, for each member, the last index up to which its committed entries were seen to be these.
+	shared map[string]uint64
 	forked []string // node IDs; at most peersMax
 }
 
@@ -53,7 +66,53 @@ func (h *History) Note(index uint64, marks ...Mark) {
 			h.marks = slices.Insert(h.marks, i, m)
 		}
 	}
-	h.marks = h.marks[max(0, len(h.marks)-marksMax):]
+	h.trim()
+}
+
+// trim drops whole terms, because a term without its first command could be mistaken for another use of its number.
+func (h *History) trim() {
+	if len(h.marks) <= marksMax {
+		return
+	}
+	kept := make(map[uint64]bool)
+	for _, index := range h.shared {
+		from := max(slices.IndexFunc(h.marks, func(m Mark) bool { return m.Index >= index }), 0)
+		terms := make(map[uint64]bool)
+		for i := from; i < len(h.marks) && len(terms) < keptTerms && h.marks[from].Index >= index; i++ {
+			terms[h.marks[i].Term] = true
+		}
+		maps.Copy(kept, terms)
+	}
+	oldest := h.marks[len(h.marks)-marksMax].Term
+	h.marks = slices.DeleteFunc(h.marks, func(m Mark) bool { return m.Term < oldest && !kept[m.Term] })
+}
+
+// NoteShared records how far some members' committed entries are known to be those of this history.
+func (h *History) NoteShared(indexes map[string]uint64) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.shared == nil {
+		h.shared = make(map[string]uint64)
+	}
+	for id, index := range indexes {
+		if index > h.shared[id] && (h.shared[id] > 0 || len(h.shared) < peersMax) {
+			h.shared[id] = index
+		}
+	}
+}
+
+// Shared returns what NoteShared has recorded.
+func (h *History) Shared() map[string]uint64 {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return maps.Clone(h.shared)
+}
+
+// KeepShared forgets what NoteShared has recorded of other nodes than these.
+func (h *History) KeepShared(members []string) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	maps.DeleteFunc(h.shared, func(id string, _ uint64) bool { return len(members) > 0 && !slices.Contains(members, id) })
 }
 
 // Marks returns the noted entries, oldest first.

@@ -40,11 +40,14 @@ type Host interface {
 	Withdraw(m ForgottenMember)
 }
 
-// MonitorConfig configures a Monitor. All fields but Store, AwaitsOthers and OnForkedCaller are required.
+// MonitorConfig configures a Monitor. All fields but Store, AwaitsOthers, ArchiveEnd and OnForkedCaller are required.
 type MonitorConfig struct {
 	ID, Instance string
 	OldCopy      bool        // see cluster.Config
 	AwaitsOthers func() bool // see Config
+	Host         string      // see Config
+	// ArchiveEnd returns the last entry of the cluster's archive, or 0 if it has none.
+	ArchiveEnd func(context.Context) (uint64, error)
 	// InstanceOf returns the data directory of a member, or "".
 	InstanceOf func(id string) string
 	// OnForkedCaller is told the sender of each Raft message that is refused because it comes from across a fork.
@@ -81,9 +84,10 @@ type Monitor struct {
 
 	saveMu sync.Mutex // held by save
 	saved  struct {
-		at      time.Time
-		history []Mark
-		failed  bool
+		at        time.Time
+		history   []Mark
+		committed uint64
+		failed    bool
 	}
 }
 
@@ -96,10 +100,12 @@ func NewMonitor(cfg MonitorConfig, host Host) *Monitor {
 			err)
 		saved = savedProgress{}
 	}
-	r.loadHistory(saved.History)
+	r.loadHistory(saved)
+	r.saved.committed = r.committed()
 	r.guard = New(Config{
 		ID: cfg.ID, Instance: cfg.Instance, Saved: saved.State, Log: r.log(),
 		OldCopy: cfg.OldCopy, AwaitsOthers: cfg.AwaitsOthers, ElectionTimeout: cfg.Profile.Election, Logger: cfg.Logger,
+		Host: cfg.Host, HasArchive: cfg.ArchiveEnd != nil && cfg.SyncsLog(), // Without syncs, a power cut shortens logs.
 	})
 	return r
 }
@@ -133,7 +139,10 @@ type Store interface {
 // savedProgress is the content of the progress file.
 type savedProgress struct {
 	State
-	History []Mark `json:"terms,omitempty"`
+	History []Mark            `json:"terms,omitempty"`
+	Shared  map[string]uint64 `json:"shared,omitempty"`
+	// Committed survives a power cut, which Store.Committed need not.
+	Committed uint64 `json:"committed,omitempty"`
 }
 
 const (
@@ -166,7 +175,7 @@ func (r *Monitor) log() Log {
 func (r *Monitor) report() Report {
 	report := r.guard.Report(r.log())
 	report.Committed = r.lastCommitted()
-	report.History = r.history.Marks()
+	report.History, report.Shared = r.history.Marks(), r.history.Shared()
 	return report
 }
 
@@ -180,6 +189,8 @@ func (r *Monitor) HandleReport(peer transport.Identity, req []byte) ([]byte, err
 	forked := r.contradicts(theirs)
 	if forked {
 		r.setForked(peer.NodeID, true)
+	} else {
+		r.noteShared(peer.NodeID, theirs)
 	}
 	r.checkForgotten(peer, theirs)
 	r.observe(peer.NodeID, theirs)
@@ -212,10 +223,16 @@ func (r *Monitor) exchange(id string, own Report) error {
 	theirs, err := r.call(r.cfg.RPC.TargetByID(s), own)
 	if _, refused := errors.AsType[*transport.RemoteError](err); refused {
 		r.guard.Unsupported(id)
+	} else if errors.Is(err, transport.ErrAuth) {
+		r.guard.Refused(id)
 	} else if err != nil {
 		r.guard.Failed(id, errors.Is(err, transport.ErrStarting))
 	} else {
-		r.setForked(id, theirs.Forked || r.contradicts(theirs))
+		forked := theirs.Forked || r.contradicts(theirs)
+		r.setForked(id, forked)
+		if !forked {
+			r.noteShared(id, theirs)
+		}
 		r.observe(id, theirs)
 	}
 	return err
@@ -268,6 +285,12 @@ func (r *Monitor) reportLoop() {
 			r.tell(id, own)
 		}
 		r.forgetOthers(own.Members)
+		if r.hasLeader() {
+			r.guard.NoteCompany()
+		}
+		if r.guard.BeginArchiveLook() {
+			r.cfg.Life.Go(r.lookAtArchive)
+		}
 		period := tick.Idle
 		if !r.guard.Trusted() {
 			period = uncheckedRetry
@@ -279,7 +302,18 @@ func (r *Monitor) reportLoop() {
 	}
 }
 
+func (r *Monitor) lookAtArchive() {
+	ctx, cancel := context.WithTimeout(context.Background(), archivePatience)
+	defer cancel()
+	end, err := r.cfg.ArchiveEnd(ctx)
+	if err != nil {
+		r.cfg.Logger.Warn("the archive cannot tell whether this node is an old copy", "err", err)
+	}
+	r.guard.EndArchiveLook(end)
+}
+
 func (r *Monitor) forgetOthers(members []string) {
+	r.history.KeepShared(members)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for id, last := range r.told {
@@ -353,15 +387,17 @@ func (r *Monitor) save(all bool) {
 	if !slices.Equal(history, r.saved.history) {
 		differs, urgent = true, true
 	}
+	committed := r.committed()
+	differs = differs || committed != r.saved.committed
 	cannotWait := urgent && !r.saved.failed // A disk that has just failed is not asked again at once.
 	due := all || cannotWait || time.Since(r.saved.at) >= progressSavePeriod
 	if !due || !differs {
 		return
 	}
-	err := r.cfg.Store.SaveProgress(savedProgress{state, history})
+	err := r.cfg.Store.SaveProgress(savedProgress{state, history, r.history.Shared(), committed})
 	if err == nil {
 		r.guard.Saved(state)
-		r.saved.history = history
+		r.saved.history, r.saved.committed = history, committed
 	} else if !r.saved.failed {
 		r.cfg.Logger.Warn("failed to save the progress of the members: an old copy may go unnoticed", "err", err)
 	}

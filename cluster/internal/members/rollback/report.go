@@ -56,6 +56,11 @@ type Report struct {
 	Instance string              `json:"-"`
 	Progress map[string]Progress `json:"progress"` // by node ID
 	Behind   bool                `json:"behind,omitempty"`
+	// Trusted and Awaits are the results of the sender's Guard.
+	Trusted bool   `json:"trusted,omitempty"`
+	Awaits  string `json:"awaits,omitempty"`
+	// Shared is the result of History.Shared.
+	Shared map[string]uint64 `json:"shared,omitempty"`
 	// Committed is the last entry that the sender knows to be committed, and History outlines the earlier ones. Forked
 	// is set in a response if the sender's own history contradicts the request's.
 	Committed Mark   `json:"committed"`
@@ -69,6 +74,12 @@ type State struct {
 	// Behind is the evidence of a rollback that the node has not recovered from yet.
 	Behind   string              `json:"behind,omitempty"`
 	Progress map[string]Progress `json:"progress,omitempty"`
+	// Company has the voters that were in touch with the node when it last had a leader and a majority, with the node
+	// itself. Host is where the node was last trusted.
+	Company []string `json:"company,omitempty"`
+	Host    string   `json:"host,omitempty"`
+	// Awaits is the result of Guard.Awaits. It is saved for "redoubt cluster recover".
+	Awaits string `json:"awaits,omitempty"`
 	// Forgotten has shown that the node led alone on an old copy.
 	Forgotten ForgottenMember `json:"forgotten,omitzero"`
 }

@@ -60,7 +60,7 @@ func (r *Monitor) admit(command any) error {
 		return nil
 	}
 	for end := time.Now().Add(2 * api.StatusTimeout(r.cfg.Profile)); ; {
-		changed, checked := r.guard.Changed(), r.guard.Trusted() || r.guard.Behind() != ""
+		changed, checked := r.guard.Changed(), r.guard.Trusted() || r.guard.Behind() != "" || r.guard.Awaits() != ""
 		from, ok := r.allows(command)
 		if ok {
 			return nil
@@ -88,7 +88,7 @@ func (r *Monitor) allows(command any) (from string, ok bool) {
 	case *raft.RequestPreVoteRequest:
 		return from, r.guard.MayVote(from, preBallotOf(c))
 	}
-	return from, r.guard.Behind() == "" // a TimeoutNow
+	return from, r.guard.Behind() == "" && r.guard.Awaits() == "" // a TimeoutNow
 }
 
 func ballotOf(c *raft.RequestVoteRequest) Ballot {

@@ -274,6 +274,7 @@ func (c *Collector) memberStatus(s raft.Server, a *api.NodeStatus) api.MemberSta
 		m.Diverged, m.Dashboard, m.LogSync = a.Diverged, a.Dashboard, a.LogSync
 		m.DiskSlow, m.DiskStallMillis = a.DiskSlow, a.DiskStallMillis
 		m.StartedMillis, m.DiskFreeBytes, m.OldCopy = a.StartedMillis, a.DiskFreeBytes, a.OldCopy
+		m.Awaits = a.Awaits
 		if a.Site != nil {
 			m.Zone, m.Log = a.Site.Zone, &a.Site.Log
 		}

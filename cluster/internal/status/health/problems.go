@@ -188,6 +188,9 @@ func (c *Collector) problemsOf(st *api.ClusterStatus, m *api.MemberStatus, clock
 	if m.Stopping != "" {
 		report("it was told to stop, and waits until the others have a majority without it")
 	}
+	if m.Awaits != "" {
+		report("%s", m.Awaits)
+	}
 	if m.OldCopy != "" {
 		report("it runs on an old copy of its data (%s): it has no vote until it has caught up, which takes a "+
 			"majority without it, or all voters", m.OldCopy)

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -61,7 +62,7 @@ func (b *backend) CheckCall(challenge, proof string, words []string) error {
 // JoinFailure implements resp.Backend.
 func (b *backend) JoinFailure() string {
 	_, why := b.s.explain()
-	return why
+	return cmp.Or(why, b.Node.Obstacle())
 }
 
 // HasEnded implements resp.Backend.

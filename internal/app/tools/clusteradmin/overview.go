@@ -215,6 +215,9 @@ func StateText(m cluster.MemberStatus) string {
 	if m.DiskSlow {
 		s += ",disk slow"
 	}
+	if m.Awaits != "" {
+		s += ",awaits a voter"
+	}
 	if m.OldCopy != "" {
 		s += ",old copy"
 	}

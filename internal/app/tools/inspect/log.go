@@ -43,11 +43,14 @@ type Entry struct {
 	Offset int64    `json:"offset"`
 }
 
+// Source is View.Log or View.CutLog of package storage.
+type Source func(from uint64, each func(storage.LogEntry) bool) error
+
 // Log passes the entries between two indexes to show, up to a limit. Zero means no bound.
-func Log(v *storage.View, from, to uint64, limit int, show func(Entry) error) error {
+func Log(source Source, from, to uint64, limit int, show func(Entry) error) error {
 	shown := 0
 	var printErr error
-	err := v.Log(from, func(e storage.LogEntry) bool {
+	err := source(from, func(e storage.LogEntry) bool {
 		if to != 0 && e.Index > to {
 			return false
 		}

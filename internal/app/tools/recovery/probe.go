@@ -87,7 +87,7 @@ func (s *Survivor) checkSafety(found []probeResult) {
 		s.addProblem("node %s is the only node of its cluster and needs no recovery; just start it", s.NodeID)
 	case len(votes) >= quorum:
 		s.addProblem("%s answer, a majority of the %d voters: the cluster is not lost; start this node", strings.Join(votes, " and "), s.voters())
-	case canVote(cluster.MemberStatus{OldCopy: s.oldCopy}, s.self.Suffrage == raft.Voter) && len(allies)+1 >= quorum:
+	case canVote(cluster.MemberStatus{OldCopy: s.oldCopy, Awaits: s.awaits}, s.self.Suffrage == raft.Voter) && len(allies)+1 >= quorum:
 		s.addProblem("%s and this node are a majority of the %d voters: start this node", strings.Join(allies, " and "), s.voters())
 	}
 }

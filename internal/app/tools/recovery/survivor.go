@@ -47,6 +47,7 @@ type Survivor struct {
 	self        *raft.Server // this node in the configuration, or nil if it is not a member
 	interrupted bool         // an earlier recovery did not finish
 	oldCopy     string       // see cluster.NodeStatus
+	awaits      string       // likewise
 	book        cluster.BookState
 	running     []participant // the other members that answer, and can promise themselves to this recovery
 	admin       *clusterclient.Admin
@@ -117,9 +118,10 @@ func (s *Survivor) read(v *storage.View) error {
 	}
 	var progress struct {
 		Behind string `json:"behind"`
+		Awaits string `json:"awaits"`
 	}
 	if v.Progress(&progress) == nil { // The node itself does without a damaged file, too.
-		s.oldCopy = progress.Behind
+		s.oldCopy, s.awaits = progress.Behind, progress.Awaits
 	}
 	snaps, err := v.Snapshots()
 	if err != nil {

@@ -43,6 +43,17 @@ func (u *Uploader) resume(ctx context.Context, k *keeper, term, void uint64) (*r
 	return r, nil
 }
 
+// End returns the index at which the archive's newest timeline ends. It is 0 if that timeline is not the given
+// cluster's, as after a recovery.
+func (u *Uploader) End(ctx context.Context, clusterID string) (uint64, error) {
+	own := archive.NewRun(clusterID, "")
+	shard, err := archive.LoadShard(ctx, u.store, own.Shard)
+	if err != nil || len(shard.Timelines) == 0 || shard.Timelines[0].Head.Generation != own.Generation {
+		return 0, err
+	}
+	return shard.Timelines[0].End.Index, nil
+}
+
 // link sets the fields of head that say what it continues, and returns that timeline, if any.
 func (u *Uploader) link(head *archive.Run, s *archive.Shard, void uint64) (*archive.Timeline, error) {
 	if len(s.Timelines) == 0 {

@@ -1,0 +1,162 @@
+package rollback
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+func fresh() Report { return Report{Log: ownLog} }
+
+// In each case b has answered, c has not, and the node has waited for as long as it ever does for a starting voter.
+func TestWhoVouchesForARestartedNode(t *testing.T) {
+	var (
+		running = Report{Log: ownLog, Trusted: true}
+		further = Report{Log: ownLog, Committed: Mark{Position: Position{4, 101}}}
+		behind  = Report{Log: ownLog, Behind: true}
+	)
+	for name, c := range map[string]struct {
+		company, host string
+		b             Report
+		refuses       bool
+		archive       uint64
+		awaits        string
+	}{
+		"a directory of 1.2.0":              {b: fresh()},
+		"all were in touch":                 {company: "a b c", b: fresh()},
+		"c was away":                        {company: "a b", b: fresh()},
+		"b was away":                        {company: "a c", b: fresh(), awaits: "from c, because no voter that has seen"},
+		"b was away, and has not restarted": {company: "a c", b: running, awaits: "from c, because no voter that has seen"},
+		"b has caught up since":             {company: "a c", b: further},
+		"the company was removed":           {company: "a d", b: fresh()},
+		"b is an old copy":                  {company: "a b c", b: behind, awaits: "from b, c, because no voter"},
+		"the same name":                     {company: "a b c", host: "here", b: fresh()},
+		"another host":                      {company: "a b c", host: "there", b: running, awaits: "from c, because it has last run on"},
+		"c has another secret":              {company: "a b c", b: fresh(), refuses: true, awaits: "from c, because a voter runs"},
+		"so has c, but b has not restarted": {company: "a b c", b: running, refuses: true},
+		"the archive ends with the log":     {company: "a b c", b: fresh(), archive: 100},
+		"the archive is ahead":              {company: "a b c", b: fresh(), archive: 101, awaits: "from c, because the archive"},
+		"b has not restarted since":         {company: "a b c", b: running, archive: 101},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			g := startWith(func(cfg *Config) {
+				cfg.Saved.Company, cfg.Saved.Host, cfg.Host, cfg.HasArchive = strings.Fields(c.company), c.host, "here", c.archive > 0
+			})
+			g.Observe("b", c.b, ownLog)
+			g.Failed("c", false)
+			if c.refuses {
+				g.Refused("c")
+			}
+			if g.BeginArchiveLook() {
+				g.EndArchiveLook(c.archive)
+			}
+			time.Sleep(startingPatience * time.Second)
+			g.Report(ownLog)
+			ballot := Ballot{Term: 5, Last: ownLog.Last}
+			if got := g.MayVote("b", ballot); got != (c.awaits == "") {
+				t.Errorf("%s: MayVote is %v", name, got)
+			}
+			if got := g.Awaits(); !strings.Contains(got, c.awaits) || (got == "") != (c.awaits == "") {
+				t.Errorf("%s: the node says %q", name, got)
+			}
+			if g.MayFollow("b", 4) != (c.host != "there") {
+				t.Errorf("%s: MayFollow is wrong", name)
+			}
+			g.Observe("c", fresh(), ownLog)
+			if !g.MayVote("b", ballot) || g.Awaits() != "" {
+				t.Errorf("%s: the node still waits after all voters have answered", name)
+			}
+		})
+	}
+}
+
+func TestSilentArchiveDelaysAVoteOnlyBriefly(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := startWith(func(cfg *Config) { cfg.HasArchive = true })
+		g.Observe("b", fresh(), ownLog)
+		g.Failed("c", false)
+		g.BeginArchiveLook()
+		for _, want := range []bool{false, true} {
+			time.Sleep(archivePatience / 2)
+			if g.MayVote("b", Ballot{Term: 5, Last: ownLog.Last}) != want {
+				t.Errorf("MayVote is not %v", want)
+			}
+		}
+	})
+}
+
+func TestCompanyFollowsTheVotersWhileTheyAreAMajority(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := startTrusted()
+		for _, step := range []struct{ heard, want string }{{"b c", "a b c"}, {"b", "a b"}, {"", "a b"}, {"c", "a c"}} {
+			time.Sleep(absentAfter + time.Millisecond)
+			for id := range strings.FieldsSeq(step.heard) {
+				g.Observe(id, fresh(), ownLog)
+			}
+			g.NoteCompany()
+			if s, _, _ := g.State(); !slices.Equal(s.Company, strings.Fields(step.want)) {
+				t.Errorf("after %q the company is %q", step.heard, s.Company)
+			}
+		}
+	})
+}
+
+func TestJumpOfTheClockCountsAsAStart(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := startTrusted()
+		g.Observe("c", fresh(), ownLog)
+		g.NoteCompany()
+		time.Sleep(jumpMin)
+		ballot := Ballot{Term: 5, Last: ownLog.Last}
+		g.MayVote("b", ballot)
+		g.Observe("b", fresh(), ownLog)
+		g.Failed("c", false)
+		time.Sleep(startingPatience * time.Second)
+		if g.MayVote("b", ballot) {
+			t.Error("a machine that was put back with its memory votes")
+		}
+	})
+}
+
+func TestOutlineKeepsTheTermsInWhichAMemberWasLastSeen(t *testing.T) {
+	const terms, length = 200, 10
+	var h History
+	h.NoteShared(map[string]uint64{"away": 5*length + 3})
+	for term := uint64(1); term <= terms; term++ {
+		first := term * length
+		h.Note(first+length, Mark{Position: Position{term, first}}, Mark{Position{term, first + 1}, 7}, Mark{Position: Position{term, first + length - 1}})
+	}
+	for term, want := range map[uint64]bool{4: true, 5: false, 4 + keptTerms: false, 5 + keptTerms: true, terms - 63: false, terms + 1: false} {
+		if forgets(h.Marks(), Mark{Position: Position{term, term*length + 5}}) != want {
+			t.Errorf("forgets is not %v for term %d", want, term)
+		}
+	}
+	if !contradict(h.Marks(), []Mark{{Position: Position{5, 6*length + 2}}}) {
+		t.Error("a fork in the member's last term goes unnoticed")
+	}
+}
+
+func TestNodeThatTheOutlineDoesNotReachFollowsOnlyWithProof(t *testing.T) {
+	var outline []Mark
+	for i := range uint64(marksMax) {
+		outline = append(outline, Mark{Position: Position{100 + i, 1000 + i}})
+	}
+	for shared, want := range map[uint64]bool{0: true, 9: true, 10: false} {
+		s := newServer(t, func(s *server, _ *MonitorConfig) { s.applied.Store(10) })
+		if s.contradicts(Report{History: outline, Shared: map[string]uint64{"a": shared}}) != want {
+			t.Errorf("with entries up to %d compared, contradicts is not %v", shared, want)
+		}
+	}
+}
+
+func TestCommitIndexOutlastsAPowerCut(t *testing.T) {
+	first := newServer(t, func(s *server, _ *MonitorConfig) { s.applied.Store(10) })
+	first.lastCommitted()
+	first.save(true)
+	second := newServer(t, func(s *server, _ *MonitorConfig) { s.progress = first.progress })
+	if got := second.Monitor.committed(); got != 10 {
+		t.Errorf("the next process knows of %d committed entries", got)
+	}
+}
