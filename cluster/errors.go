@@ -45,7 +45,7 @@ func (noClusterError) Unwrap() error   { return command.ErrLeaderUnknown }
 // explainNoLeader names the reason why an operation has not reached a leader. It returns other errors as they are.
 func (n *Node) explainNoLeader(err error) error {
 	leaderless := errors.Is(err, command.ErrLeaderUnknown)
-	switch _, why := n.cfg.Directory.explain(); {
+	switch _, why := n.explain(); {
 	case !leaderless && !transport.NeverSent(err), n.Leading(), errors.Is(err, ErrRefusedOp):
 		return err
 	case n.Removed():
@@ -54,8 +54,6 @@ func (n *Node) explainNoLeader(err error) error {
 		return noClusterError(strings.TrimSuffix("node "+n.cfg.NodeID+" is not in a cluster: "+why, ": "))
 	case why != "":
 		return noClusterError("node " + n.cfg.NodeID + " serves no data: " + why)
-	case n.Obstacle() != "":
-		return noClusterError("node " + n.cfg.NodeID + " has no leader: " + n.Obstacle())
 	case !leaderless:
 		return fmt.Errorf("%w that node %s can reach (%w)", command.ErrLeaderUnknown, n.cfg.NodeID, err)
 	}

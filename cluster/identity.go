@@ -145,6 +145,14 @@ func (n *Node) Obstacle() string {
 	return n.rollback.Load().Guard().Obstacle()
 }
 
+// explain is Directory.Explain, or else the Obstacle.
+func (n *Node) explain() (state, why string) {
+	if state, why = n.cfg.Directory.explain(); why == "" {
+		why = n.Obstacle()
+	}
+	return state, why
+}
+
 // ReviewHold lets a sole voter elect itself at once if Directory.Held has ended.
 func (n *Node) ReviewHold() error { return n.electIfAlone() }
 

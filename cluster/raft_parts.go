@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"net"
 	"sync/atomic"
 	"time"
 
@@ -79,7 +78,7 @@ func (n *Node) newRaftParts(hasState bool) {
 		Membership: n.members, Raft: n.view, RPC: n.rpc, Life: n.life, Logger: n.log,
 	}, h)
 	n.health = health.New(health.Config{
-		ID: c.NodeID, Level: c.Level, Profile: c.Profile, Explain: c.Directory.explain,
+		ID: c.NodeID, Level: c.Level, Profile: c.Profile, Explain: n.explain,
 		SavedRespAddr: func(id string) string { return c.Book.State().Nodes[id].Resp },
 		Raft:          n.view, State: n.machine, Probes: n.probes, RPC: n.rpc, Life: n.life, Clock: c.Clock, Logger: n.log,
 	}, h)
@@ -87,9 +86,8 @@ func (n *Node) newRaftParts(hasState bool) {
 
 func (n *Node) newRollbackMonitor() *rollback.Monitor {
 	c := &n.cfg
-	host, _, _ := net.SplitHostPort(n.Self().RaftAddr) // An address without a host never counts as new.
 	return rollback.NewMonitor(rollback.MonitorConfig{
-		Host: host, ArchiveEnd: n.archiveEnd(),
+		Addr: n.Self().RaftAddr, ArchiveEnd: n.archiveEnd(),
 		ID: c.NodeID, Instance: c.Storage.Instance(), OldCopy: c.OldCopy, Profile: c.Profile, Store: c.Storage,
 		AwaitsOthers: c.Directory.awaitsOthers, InstanceOf: n.roster.Instance, OnForkedCaller: n.noteForkedCaller,
 		SyncsLog: c.syncsLog, Stopping: n.stopping, Raft: n.view, Log: n.logs, RPC: n.rpc, Life: n.life, Logger: n.log,

@@ -85,10 +85,10 @@ func (g *Guard) silentVoters() []string { return g.votersThat(func(p peer) bool 
 // hasRunOn reports whether a member has passed its own check, or has not restarted since.
 func (p peer) hasRunOn() bool { return p.report != nil && p.report.Trusted }
 
-// mayBeClone reports whether the node is on a new host, and has neither heard from all voters nor caught up. A clone may
+// mayBeClone reports whether the node is at a new address, and has neither heard from all voters nor caught up. A clone may
 // have been made at any moment, and its original may still run.
 func (g *Guard) mayBeClone() bool {
-	return !g.trusted.Load() && g.state.Host != "" && g.state.Host != g.cfg.Host && len(g.silentVoters()) > 0
+	return !g.trusted.Load() && g.state.Addr != "" && g.state.Addr != g.cfg.Addr && len(g.silentVoters()) > 0
 }
 
 // doubt returns why an unchecked node cannot rule out that it is an old copy, and the voters whose answer would help.
@@ -99,7 +99,7 @@ func (g *Guard) doubt() (why string, awaited []string) {
 		return "", nil
 	}
 	if g.mayBeClone() {
-		return "it has last run on another host, so it may be a clone", silent
+		return "it has last run at another address, so it may be a clone", silent
 	}
 	// Copies from before a change of the secret would vouch for each other, beside an intact voter that refuses both.
 	refusing := g.votersThat(func(p peer) bool { return p.refuses })

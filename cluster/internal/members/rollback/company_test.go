@@ -33,7 +33,7 @@ func TestWhoVouchesForARestartedNode(t *testing.T) {
 		"the company was removed":           {company: "a d", b: fresh()},
 		"b is an old copy":                  {company: "a b c", b: behind, awaits: "from b, c, because no voter"},
 		"the same name":                     {company: "a b c", host: "here", b: fresh()},
-		"another host":                      {company: "a b c", host: "there", b: running, awaits: "from c, because it has last run on"},
+		"another host":                      {company: "a b c", host: "there", b: running, awaits: "from c, because it has last run at"},
 		"c has another secret":              {company: "a b c", b: fresh(), refuses: true, awaits: "from c, because a voter runs"},
 		"so has c, but b has not restarted": {company: "a b c", b: running, refuses: true},
 		"the archive ends with the log":     {company: "a b c", b: fresh(), archive: 100},
@@ -42,7 +42,7 @@ func TestWhoVouchesForARestartedNode(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			g := startWith(func(cfg *Config) {
-				cfg.Saved.Company, cfg.Saved.Host, cfg.Host, cfg.HasArchive = strings.Fields(c.company), c.host, "here", c.archive > 0
+				cfg.Saved.Company, cfg.Saved.Addr, cfg.Addr, cfg.HasArchive = strings.Fields(c.company), c.host, "here", c.archive > 0
 			})
 			g.Observe("b", c.b, ownLog)
 			g.Failed("c", false)

@@ -17,8 +17,8 @@ type Config struct {
 	Log          Log
 	// OldCopy is the operator's word that the directory is an old copy.
 	OldCopy bool
-	// Host is that of the node's address. HasArchive is set if the caller serves BeginArchiveLook.
-	Host       string
+	// Addr is the node's Raft address. HasArchive is set if the caller serves BeginArchiveLook.
+	Addr       string
 	HasArchive bool
 	// AwaitsOthers reports whether a sole voter may have members of which it does not know. It is optional, and must not
 	// call the Guard.
@@ -256,7 +256,7 @@ func (g *Guard) trust() {
 		g.cfg.Logger.Warn("this node has caught up from its old copy, and votes again")
 	}
 	g.state.Epoch = max(time.Now().UnixMilli(), g.state.Epoch+1, g.state.Progress[g.cfg.ID].Epoch+1)
-	g.state.Behind, g.state.Awaits, g.state.Host = "", "", g.cfg.Host
+	g.state.Behind, g.state.Awaits, g.state.Addr = "", "", g.cfg.Addr
 	g.trusted.Store(true)
 	g.notify()
 }

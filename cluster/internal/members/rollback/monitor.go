@@ -45,7 +45,7 @@ type MonitorConfig struct {
 	ID, Instance string
 	OldCopy      bool        // see cluster.Config
 	AwaitsOthers func() bool // see Config
-	Host         string      // see Config
+	Addr         string      // see Config
 	// ArchiveEnd returns the last entry of the cluster's archive, or 0 if it has none.
 	ArchiveEnd func(context.Context) (uint64, error)
 	// InstanceOf returns the data directory of a member, or "".
@@ -105,7 +105,7 @@ func NewMonitor(cfg MonitorConfig, host Host) *Monitor {
 	r.guard = New(Config{
 		ID: cfg.ID, Instance: cfg.Instance, Saved: saved.State, Log: r.log(),
 		OldCopy: cfg.OldCopy, AwaitsOthers: cfg.AwaitsOthers, ElectionTimeout: cfg.Profile.Election, Logger: cfg.Logger,
-		Host: cfg.Host, HasArchive: cfg.ArchiveEnd != nil && cfg.SyncsLog(), // Without syncs, a power cut shortens logs.
+		Addr: cfg.Addr, HasArchive: cfg.ArchiveEnd != nil && cfg.SyncsLog(), // Without syncs, a power cut shortens logs.
 	})
 	return r
 }

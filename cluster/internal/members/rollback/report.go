@@ -75,9 +75,9 @@ type State struct {
 	Behind   string              `json:"behind,omitempty"`
 	Progress map[string]Progress `json:"progress,omitempty"`
 	// Company has the voters that were in touch with the node when it last had a leader and a majority, with the node
-	// itself. Host is where the node was last trusted.
+	// itself. Addr is where the node was last trusted.
 	Company []string `json:"company,omitempty"`
-	Host    string   `json:"host,omitempty"`
+	Addr    string   `json:"addr,omitempty"`
 	// Awaits is the result of Guard.Awaits. It is saved for "redoubt cluster recover".
 	Awaits string `json:"awaits,omitempty"`
 	// Forgotten has shown that the node led alone on an old copy.
