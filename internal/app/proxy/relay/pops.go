@@ -104,6 +104,8 @@ type output struct {
 	held []*HeldPop
 	// linkPopped is set once the Session has noted a pop on its present link.
 	linkPopped bool
+	// reported is set in a helper while it reports a reply with popped elements.
+	reported *HeldPop
 }
 
 // HeldPop stands for a helper's reply with popped elements, while the Router keeps that reply.
@@ -137,8 +139,8 @@ func (s *Session) noteUnsentPop(reply []byte) {
 	if s.owner == nil {
 		s.addUnsentPop(p)
 	} else {
-		s.heldPop = &HeldPop{unsentPop: p}
-		out.held = append(out.held, s.heldPop)
+		s.out.reported = &HeldPop{unsentPop: p}
+		out.held = append(out.held, s.out.reported)
 	}
 }
 
@@ -150,8 +152,8 @@ func (s *Session) addUnsentPop(p unsentPop) {
 // TakeHeldPop is for the function to which a helper reports a reply. It returns nil unless that reply has popped
 // elements. They go back when the application's Session closes, unless PassPop has been called.
 func (s *Session) TakeHeldPop() *HeldPop {
-	p := s.heldPop
-	s.heldPop = nil
+	p := s.out.reported
+	s.out.reported = nil
 	return p
 }
 

@@ -71,8 +71,6 @@ type team struct {
 	// subrequest.
 	owner *Session
 	done  func(Reply)
-	// heldPop is set in a helper while it reports a reply with popped elements.
-	heldPop *HeldPop
 	// followed is used only in a helper, which works with a copy of its owner's profile. The field is the owner's
 	// revision at the time of the last copy, or of the last ShareSetting. If the helper's own revision is higher, a
 	// subrequest has since made a setting that the owner's profile lacks (see followOwner).
