@@ -78,7 +78,7 @@ func (n *Node) newRaftParts(hasState bool) {
 		Membership: n.members, Raft: n.view, RPC: n.rpc, Life: n.life, Logger: n.log,
 	}, h)
 	n.health = health.New(health.Config{
-		ID: c.NodeID, Level: c.Level, Profile: c.Profile, Explain: n.explain,
+		ID: c.NodeID, Level: c.Level, Profile: c.Profile, Explain: c.Directory.explain, Obstacle: n.Obstacle,
 		SavedRespAddr: func(id string) string { return c.Book.State().Nodes[id].Resp },
 		Raft:          n.view, State: n.machine, Probes: n.probes, RPC: n.rpc, Life: n.life, Clock: c.Clock, Logger: n.log,
 	}, h)

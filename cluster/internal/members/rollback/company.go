@@ -91,6 +91,8 @@ func (g *Guard) mayBeClone() bool {
 	return !g.trusted.Load() && g.state.Addr != "" && g.state.Addr != g.cfg.Addr && len(g.silentVoters()) > 0
 }
 
+const otherSecret = "a voter runs with another secret, so this node may be a copy from before a change of the secret"
+
 // doubt returns why an unchecked node cannot rule out that it is an old copy, and the voters whose answer would help.
 // The reason is empty if there is no such doubt.
 func (g *Guard) doubt() (why string, awaited []string) {
@@ -104,7 +106,7 @@ func (g *Guard) doubt() (why string, awaited []string) {
 	// Copies from before a change of the secret would vouch for each other, beside an intact voter that refuses both.
 	refusing := g.votersThat(func(p peer) bool { return p.refuses })
 	if len(refusing) > 0 && len(g.votersThat(peer.hasRunOn)) == 0 {
-		return "a voter runs with another secret, so this node may be a copy from before a change of it", refusing
+		return otherSecret, refusing
 	}
 	company := slices.DeleteFunc(slices.Clone(g.state.Company), func(id string) bool { return id == g.cfg.ID || !g.log.votes(id) })
 	vouches := func(id string) bool {
@@ -171,8 +173,12 @@ func (g *Guard) reviewWait() {
 		if time.Since(g.started) < 2*g.cfg.ElectionTimeout {
 			return
 		}
-		text = fmt.Sprintf("it has no vote until it hears from %s, because %s; start the missing nodes or, if they are lost, "+
-			"run redoubt cluster recover: see docs/operate/DISASTER.md", strings.Join(awaited, ", "), why)
+		cure := "start the missing nodes or, if they are lost, run redoubt cluster recover"
+		if why == otherSecret {
+			cure = "give the nodes one masterauth, or stop that voter if its secret is the wrong one"
+		}
+		text = fmt.Sprintf("it has no vote until it hears from %s, because %s; %s: see docs/operate/DISASTER.md",
+			strings.Join(awaited, ", "), why, cure)
 	}
 	if text != g.state.Awaits && text != "" {
 		g.cfg.Logger.Warn("WAITING FOR A VOTER: " + text)

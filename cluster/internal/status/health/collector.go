@@ -63,6 +63,8 @@ type Config struct {
 	Profile api.Profile
 	// Explain, which is optional, is that of cluster.Directory.
 	Explain func() (state, why string)
+	// Obstacle is cluster.Node.Obstacle, or nil.
+	Obstacle func() string
 	// SavedRespAddr returns a member's client address from the address book, or "".
 	SavedRespAddr func(id string) string
 

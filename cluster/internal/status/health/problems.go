@@ -97,6 +97,8 @@ func (c *Collector) evaluateHealth(out *api.ClusterStatus, ownState string, answ
 		report("node %s has no secret (masterauth) or certificate in common with members that run (%s), so the cluster "+
 			"may be serving without it: mend that as docs/operate/ROTATION.md says, and do not recover the cluster",
 			out.NodeID, strings.Join(refusingMembers(out), ", "))
+	case c.cfg.Obstacle != nil && c.cfg.Obstacle() != "":
+		report("node %s has no leader: %s", out.NodeID, c.cfg.Obstacle())
 	case up < out.Quorum && outdated(out):
 		report("node %s is behind, so the members that it lists may be out of date: ask the leader", out.NodeID)
 	case ownState == nodestate.Joining && (!listed || up < out.Quorum || out.LeaderID == ""):
