@@ -79,6 +79,7 @@ func (n *Node) newRaftParts(hasState bool) {
 	}, h)
 	n.health = health.New(health.Config{
 		ID: c.NodeID, Level: c.Level, Profile: c.Profile, Explain: c.Directory.explain, Obstacle: n.Obstacle,
+		MayBeCopy:     func(id string) bool { return n.rollback.Load().Guard().MayBeCopy(id) },
 		SavedRespAddr: func(id string) string { return c.Book.State().Nodes[id].Resp },
 		Raft:          n.view, State: n.machine, Probes: n.probes, RPC: n.rpc, Life: n.life, Clock: c.Clock, Logger: n.log,
 	}, h)

@@ -30,6 +30,7 @@ const (
 type contact struct {
 	at     time.Time
 	awaits string
+	behind bool
 }
 
 // archiveLook is what an untrusted node knows of its archive.
@@ -191,6 +192,16 @@ func (g *Guard) Awaits() string {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return g.state.Awaits
+}
+
+// MayBeCopy reports whether this node or a member has last said that it is an old copy, or cannot rule that out.
+func (g *Guard) MayBeCopy(id string) bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if id == g.cfg.ID {
+		return g.state.Behind != "" || g.state.Awaits != ""
+	}
+	return g.contacts[id].behind || g.contacts[id].awaits != ""
 }
 
 // Obstacle is like Awaits, but also tells of the wait of another voter, and names the node that waits.

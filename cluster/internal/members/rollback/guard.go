@@ -140,7 +140,7 @@ func (g *Guard) Observe(from string, r Report, now Log) {
 		return
 	}
 	if slices.Contains(now.Members, from) {
-		g.contacts[from] = contact{time.Now(), r.Awaits}
+		g.contacts[from] = contact{time.Now(), r.Awaits, r.Behind}
 	}
 	for _, id := range now.Members {
 		if p, old := r.Progress[id], g.state.Progress[id]; p.after(old) {

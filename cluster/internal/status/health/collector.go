@@ -65,6 +65,8 @@ type Config struct {
 	Explain func() (state, why string)
 	// Obstacle is cluster.Node.Obstacle, or nil.
 	Obstacle func() string
+	// MayBeCopy is that of progress.Config.
+	MayBeCopy func(id string) bool
 	// SavedRespAddr returns a member's client address from the address book, or "".
 	SavedRespAddr func(id string) string
 
@@ -90,7 +92,9 @@ type Collector struct {
 
 // New returns a collector. Its owner registers the handlers with the transport, and runs Progress.
 func New(cfg Config, host Host) *Collector {
-	watcher := progress.New(progress.Config{Raft: cfg.Raft, RPC: cfg.RPC, Life: cfg.Life, Logger: cfg.Logger}, host)
+	watcher := progress.New(progress.Config{
+		Raft: cfg.Raft, RPC: cfg.RPC, Life: cfg.Life, Logger: cfg.Logger, MayBeCopy: cfg.MayBeCopy,
+	}, host)
 	return &Collector{Conflicts: ConflictBoard{Logger: cfg.Logger}, Progress: watcher, cfg: cfg, host: host}
 }
 

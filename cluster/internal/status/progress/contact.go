@@ -54,7 +54,7 @@ func (w *Watcher) reachesCluster(servers []raft.Server, probed map[string]uint64
 		if s.ID == leader {
 			return true
 		}
-		if s.Suffrage == raft.Voter {
+		if s.Suffrage == raft.Voter && (w.cfg.MayBeCopy == nil || !w.cfg.MayBeCopy(string(s.ID))) {
 			voters++
 		}
 	}

@@ -55,6 +55,8 @@ type Config struct {
 	RPC    *peerrpc.Client
 	Life   *lifecycle.Group
 	Logger *slog.Logger
+	// MayBeCopy, unless it is nil, reports that a member is or may be a copy, which need not know of new entries.
+	MayBeCopy func(id string) bool
 }
 
 // Watcher watches the progress of one node.
