@@ -39,8 +39,6 @@ type Directory struct {
 	LevelMax func() fsm.Level
 	// FoundingSettings returns the settings that a cluster which the node begins keeps in its log, or nil.
 	FoundingSettings func() keptsettings.Values
-	// YieldsTo reports whether the operator wants this node in a recovered cluster, even if its own has a quorum.
-	YieldsTo func(ctx context.Context, clusterID string) bool
 	// Kept fills the field of NodeStatus of that name.
 	Kept func() []KeptData
 	// Misplaced returns, without blocking, why a restart would not find the directory as it is, or nil.

@@ -60,7 +60,7 @@ func (n *Node) newRaftParts(hasState bool) {
 		Logger: n.log,
 	})
 	n.generations = generation.NewTracker(generation.Config{
-		Profile: c.Profile, NotSuccessor: c.NotSuccessor, SaveNotSuccessor: c.SaveNotSuccessor, YieldsTo: c.Directory.YieldsTo,
+		Profile: c.Profile, NotSuccessor: c.NotSuccessor, SaveNotSuccessor: c.SaveNotSuccessor,
 		Resumed: hasState, Life: n.life, Clock: c.Clock, Logger: n.log,
 	}, h)
 	n.transfers = transfer.New(transfer.Config{

@@ -15,6 +15,12 @@ func NextGeneration(clusterID string, now time.Time, last int64, random uint64) 
 	return generation.Next(clusterID, now, last, random)
 }
 
+// JudgeSuccessor returns a *SupersededError if a node that has met a later generation of its cluster must not start.
+// notSuccessor is that of Config, and hasLeader reports whether the node's own cluster has a leader.
+func JudgeSuccessor(successor, notSuccessor string, hasLeader func() bool) error {
+	return generation.Judge(successor, notSuccessor, hasLeader)
+}
+
 // Supersedes reports whether id is a later generation of the cluster other.
 func Supersedes(id, other string) bool { return generation.Supersedes(id, other) }
 

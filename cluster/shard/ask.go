@@ -34,9 +34,13 @@ func (m *Manager) ask(ctx context.Context, q shardRequest) error {
 	if q.shard == m.node.ShardID() {
 		return m.askAmong(ctx, q, thisNode)
 	}
-	targets := targetsOf(m.dir.info(q.shard))
-	if len(targets) == 0 {
+	info := m.dir.info(q.shard)
+	targets := targetsOf(info)
+	switch {
+	case info == nil:
 		return transient{errNoAddress}
+	case len(targets) == 0:
+		return transient{errForgotten}
 	}
 	if leader := m.dir.contact(q.shard).leader.Load().at; leader.Addr != "" {
 		targets = slices.Insert(targets, 0, leader)

@@ -23,6 +23,8 @@ const (
 
 var (
 	errNoAddress = errors.New("no address of the shard is known yet")
+	// errForgotten is the error for a ShardInfo that WithoutAddresses has emptied.
+	errForgotten = errors.New(`this shard may be a clone, and has forgotten where the other is; connect the two with "redoubt cluster add-shard"`)
 	// The text of errWrongShard is part of the protocol between nodes: see isWrongShard.
 	errWrongShard = errors.New("a node of another cluster answers at the address")
 )

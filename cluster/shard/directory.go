@@ -87,7 +87,7 @@ func (d *directory) rebuildLocked() {
 		return
 	}
 	own := newInfo(&s.Report, []slots.Node{d.self()})
-	if written := d.infos[s.Shard]; written != nil {
+	if written := d.infos[s.Shard]; written != nil && len(written.Nodes) > 0 {
 		own.Term, own.Serial, own.Nodes = written.Term, written.Serial, written.Nodes
 		own.ClusterID = written.ClusterID
 	}

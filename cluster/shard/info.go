@@ -65,7 +65,8 @@ func (m *Manager) describe(r *slots.Report) *slots.ShardInfo {
 	nodes := []slots.Node{m.selfNode()}
 	nodes[0].Offset = m.machine.Index()
 	for _, n := range m.node.Replicas() {
-		if n.RespAddr != "" { // Otherwise it is still joining, or another node has taken its address.
+		shunned := m.cfg.Shuns != nil && (m.cfg.Shuns(n.RaftAddr) || m.cfg.Shuns(n.RespAddr))
+		if n.RespAddr != "" && !shunned { // Without an address it is still joining, or another node has taken that.
 			nodes = append(nodes, slots.Node{
 				Name: n.ID, RespAddr: n.RespAddr, RaftAddr: n.RaftAddr, TLSPort: n.TLSPort,
 				Leader: n.ID == leader, Voter: n.Voter, Witness: n.Witness, Online: n.Online, Offset: n.Applied,

@@ -41,6 +41,9 @@ type Config struct {
 	// OnVacancy, if set, is told each time that another shard looks for a missing one at this node, while the node is in
 	// no cluster. Calls may overlap.
 	OnVacancy func(caller transport.Identity, v Vacancy)
+	// Shuns, if set, reports whether the original of a cloned member may run at an address. Neither clients nor other
+	// shards are told of such an address. It must not block.
+	Shuns func(addr string) bool
 }
 
 // Manager runs a node's part in a cluster of shards.

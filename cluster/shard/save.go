@@ -29,6 +29,23 @@ func (d *directory) load(saved []byte) error {
 	return nil
 }
 
+// WithoutAddresses returns a saved routing table that leads to no node, for a clone that must call none of the originals.
+// It still says which shards there are. Each ShardInfo gets the lowest serial, so that any real one replaces it. The
+// result is nil if there is no table that a Manager could load.
+func WithoutAddresses(saved []byte) []byte {
+	var b savedTable
+	if json.Unmarshal(saved, &b) != nil {
+		return nil
+	}
+	for _, p := range b.Infos {
+		if p != nil {
+			p.Nodes, p.Serial, p.Term = nil, 0, 1
+		}
+	}
+	table, _ := json.Marshal(b) // It has just been decoded.
+	return table
+}
+
 // saveLoop saves the ShardInfos when they change, until the manager is closed.
 func (m *Manager) saveLoop() {
 	for failing := false; m.ctx.Err() == nil; {

@@ -237,6 +237,10 @@ type ClusterStatus struct {
 	CalledBy string `json:"called_by,omitempty"`
 	// JoinFailure is only set on a node without a cluster. It says what keeps the node from joining or forming one.
 	JoinFailure string `json:"join_failure,omitempty"`
+	// Withheld says why a node that has a cluster serves no data, and what an operator can do. Shunned has the digests of
+	// the addresses that a node must not call if it joins this cluster, which consists of clones (docs/adr/0100).
+	Withheld string   `json:"withheld,omitempty"`
+	Shunned  []uint32 `json:"shunned,omitempty"`
 	// Process is a random id of the process that was asked, by which two copies of one data directory differ.
 	// SupportedLevel is the highest fsm.Level of its build, and Life is its state in the table of docs/adr/0055.
 	Life           string `json:"life,omitempty"`

@@ -63,21 +63,19 @@ func (h *host) Fail(err error)                      { h.failed = err }
 func TestSuccessorStopsOnlyALostCluster(t *testing.T) {
 	const successor = "c1.2.5000"
 	for name, c := range map[string]struct {
-		quorum        error
-		known, saved  string
-		yields, stops bool
+		quorum       error
+		known, saved string
+		stops        bool
 	}{
 		"lost":               {quorum: command.ErrLeaderUnknown, stops: true},
 		"alive":              {saved: successor},
 		"alive when it came": {quorum: command.ErrLeaderUnknown, known: successor},
-		"told to rejoin":     {known: successor, yields: true, stops: true},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			h, saved := &host{quorum: c.quorum}, ""
 			tracker := NewTracker(Config{
 				NotSuccessor: c.known, SaveNotSuccessor: func(id string) error { saved = id; return nil },
-				YieldsTo: func(context.Context, string) bool { return c.yields },
-				Life:     parttest.Life(t), Clock: parttest.Clock{}, Logger: parttest.Logger,
+				Life: parttest.Life(t), Clock: parttest.Clock{}, Logger: parttest.Logger,
 			}, h)
 			if tracker.Reject(transport.Identity{ClusterID: successor}, "c1") == nil {
 				t.Error("the peer is accepted")

@@ -30,8 +30,6 @@ type Config struct {
 	// NotSuccessor and the optional SaveNotSuccessor are those of cluster.Config.
 	NotSuccessor     string
 	SaveNotSuccessor func(id string) error
-	// YieldsTo is that of cluster.Directory, and optional.
-	YieldsTo func(ctx context.Context, id string) bool
 
 	Life   *lifecycle.Group
 	Clock  api.Clock
@@ -70,9 +68,7 @@ func (t *Tracker) Rival() string {
 // NewTracker returns a tracker that has met no peer yet.
 func NewTracker(cfg Config, host Host) *Tracker {
 	t := &Tracker{cfg: cfg, host: host}
-	if cfg.NotSuccessor != "" {
-		t.notSuccessor.Store(&cfg.NotSuccessor)
-	}
+	t.notSuccessor.Store(&cfg.NotSuccessor)
 	return t
 }
 
@@ -124,7 +120,7 @@ func (t *Tracker) Reject(peer transport.Identity, own string) error {
 
 // handleSuccessor is called on each contact with a later generation. It runs during a handshake, so it must not block.
 func (t *Tracker) handleSuccessor(peer transport.Identity) {
-	if t.isNotSuccessor(peer.ClusterID) {
+	if *t.notSuccessor.Load() == peer.ClusterID {
 		t.noteConflict(peer)
 	}
 	now, last := int64(t.cfg.Clock.Elapsed()), t.successorSeenAt.Load()
@@ -135,38 +131,35 @@ func (t *Tracker) handleSuccessor(peer transport.Identity) {
 	t.cfg.Life.Go(func() { t.stopIfSuperseded(peer) })
 }
 
-// stopIfSuperseded stops this node if its cluster was recovered without it. Clocks and logs cannot decide that, since a
-// lost member may have been ahead of the survivor. But if this cluster has a quorum now, the recovery was a mistake and
-// must not stop it. That verdict is persisted, because at the next contact all of its nodes may have just restarted.
+// Judge decides what becomes of a node that has met a later generation of its cluster, whether its Raft runs or not. It
+// returns a *SupersededError if the node must stop.
+//
+// Clocks and logs cannot decide that, since a lost member may have been ahead of the survivor. But if the node's cluster
+// has a leader, or has had one beside this successor, it may have acknowledged writes, and only an operator may end it.
+// notSuccessor is that of Config. hasLeader may wait, and is called only if it matters.
+func Judge(successor, notSuccessor string, hasLeader func() bool) error {
+	if successor == notSuccessor || hasLeader() {
+		return nil
+	}
+	return &SupersededError{By: successor}
+}
+
+// stopIfSuperseded acts on the verdict of Judge. That the cluster has gone on is persisted, because at the next contact
+// all of its nodes may have just restarted.
 func (t *Tracker) stopIfSuperseded(peer transport.Identity) {
-	if t.yieldsTo(peer.ClusterID) || !t.wentOnBeside(peer.ClusterID) {
+	if err := Judge(peer.ClusterID, *t.notSuccessor.Load(), t.awaitQuorum); err != nil {
 		if !lifecycle.IsClosed(t.cfg.Life.Closing()) {
-			t.host.Fail(&SupersededError{By: peer.ClusterID})
+			t.host.Fail(err)
 		}
 		return
 	}
-	old := t.notSuccessor.Swap(&peer.ClusterID)
-	isNews := old == nil || *old != peer.ClusterID
+	isNews := *t.notSuccessor.Swap(&peer.ClusterID) != peer.ClusterID
 	if isNews && t.cfg.SaveNotSuccessor != nil {
 		if err := t.cfg.SaveNotSuccessor(peer.ClusterID); err != nil {
 			t.cfg.Logger.Warn("failed to record that the recovered cluster does not supersede this one", "err", err)
 		}
 	}
 	t.noteConflict(peer)
-}
-
-// wentOnBeside reports whether this cluster has had a quorum since it met a recovered one. It may wait for seconds.
-func (t *Tracker) wentOnBeside(id string) bool { return t.isNotSuccessor(id) || t.awaitQuorum() }
-
-func (t *Tracker) isNotSuccessor(id string) bool {
-	refuted := t.notSuccessor.Load()
-	return refuted != nil && *refuted == id
-}
-
-func (t *Tracker) yieldsTo(id string) bool {
-	ctx, cancel := context.WithTimeout(context.Background(), successorTimeout)
-	defer cancel()
-	return t.cfg.YieldsTo != nil && t.cfg.YieldsTo(ctx, id)
 }
 
 func (t *Tracker) noteConflict(peer transport.Identity) {

@@ -45,10 +45,13 @@ func (m *Member) countsAsEmpty() bool {
 	return dormant || m.dir.Identity().ClusterID == ""
 }
 
-// CalledBy names a node that counts on this one although it is empty, or returns "".
+// CalledBy names a cluster that counts on this node although it is empty, or returns "".
 func (m *Member) CalledBy() string {
 	if awaited := m.callers.awaited(); len(awaited) > 0 {
 		return awaited[0].String()
+	}
+	if id := m.mark.awaited(); id != "" {
+		return fmt.Sprintf("according to the file %s, cluster %s", m.cfg.MarkPath, id) // The id must be the last word.
 	}
 	return ""
 }
@@ -57,6 +60,13 @@ func (m *Member) CalledBy() string {
 func (m *Member) StopWaiting(clusterID string) error {
 	if !m.countsAsEmpty() {
 		return fmt.Errorf("node %s is in a cluster, and waits for none", m.cfg.Settings.NodeID)
+	}
+	if marked := (caller{Cluster: m.mark.awaited()}); marked.Cluster != "" && marked.is(clusterID) {
+		// The abandoned caller covers the marks of the other founders.
+		if err := m.callers.note(marked); err != nil {
+			return err
+		}
+		defer m.mark.set("")
 	}
 	if _, known := m.callers.find(clusterID); !known {
 		return fmt.Errorf("node %s does not wait for cluster %s", m.cfg.Settings.NodeID, clusterID)
@@ -78,6 +88,9 @@ func (m *Member) checkVacancies(ctx context.Context) {
 			continue
 		}
 		m.log.Info("the shard that this empty node was wanted for has been removed", "shard", c.Vacancy.Shard)
+		if (caller{Cluster: m.mark.awaited()}).is(c.Vacancy.Shard) {
+			m.mark.set("")
+		}
 		if err := m.callers.forgetShard(c.Vacancy.Shard); err != nil {
 			m.log.Warn("failed to record the removal of the shard", "err", err)
 		}

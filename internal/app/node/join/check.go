@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/cluster"
+	"github.com/redoubtdb/redoubt/cluster/shard"
 	"github.com/redoubtdb/redoubt/internal/app/node/life"
 	"github.com/redoubtdb/redoubt/transport"
 )
@@ -28,6 +29,11 @@ func (m *Member) Check(host Host, book *cluster.AddressBook) (oldCopy bool, err 
 	m.host, m.book, m.began = host, book, time.Now()
 	f := &m.facts
 	m.observeStart()
+	if life.PartsFromOriginals(f) { // This comes first, because only one start finds the join edited.
+		if err := m.forgetOtherShards(); err != nil {
+			return false, err
+		}
+	}
 	if err := m.remember(life.Verdict{}); err != nil {
 		return false, err
 	}
@@ -35,24 +41,59 @@ func (m *Member) Check(host Host, book *cluster.AddressBook) (oldCopy bool, err 
 		m.askAtStart()
 	}
 	v := life.Decide(f)
-	m.logVerdict(v)
-	switch {
-	case v.Action == life.StartOver:
+	switch v.Action {
+	case life.StartOver:
+		m.logVerdict(v)
 		return false, ErrLeavesUnused
-	case v.State == life.Copy:
+	case life.Exit:
 		return false, fmt.Errorf("%s: %w", m.dir.Path(), &cluster.CopyError{Why: v.Why})
-	case v.State == life.Superseded:
-		err := &cluster.SupersededError{By: f.Successor()}
-		m.RecordFailure(err)
+	}
+	if err := m.checkSuccessor(); err != nil {
 		return false, err
 	}
+	m.logVerdict(v)
 	m.logIgnoredSettings()
-	f.Directory.MetSuccessor = f.Successor()
 	f.Others = life.Others{}
 	f.Raft.Held = life.StartsHeld(f)
 	f.Raft.AwaitsOthers = life.StartsAwaitingOthers(f)
 	m.publish()
 	return f.Settings.OldCopy || v.Action == life.StartAsOldCopy, nil
+}
+
+// forgetOtherShards takes the addresses out of the saved routing table. A table that cannot be read is not used either.
+func (m *Member) forgetOtherShards() error {
+	saved, _ := m.dir.LoadShards()
+	table := shard.WithoutAddresses(saved)
+	if table == nil {
+		return nil
+	}
+	m.log.Warn("this node may be a clone, so it forgets where the other shards are",
+		"cure", `once the shards run, connect them with "redoubt cluster add-shard"`)
+	if err := m.dir.SaveShards(table); err != nil {
+		return fmt.Errorf("forget the addresses of the other shards: %w", err)
+	}
+	return nil
+}
+
+// checkSuccessor fails if a recovery has superseded the node. It does not wait for Raft, because several nodes that were
+// down during the recovery could elect a leader, and run the old cluster beside the new one.
+func (m *Member) checkSuccessor() error {
+	f, successor := &m.facts, ""
+	if met := m.successor.Load(); met != nil {
+		successor = *met
+	} else if f.Settings.Rejoin { // The recovered cluster may run at addresses that only join has.
+		successor = f.Others.Successor
+	}
+	if successor == "" || f.Directory.Contents == life.Empty {
+		return nil
+	}
+	f.Directory.BesideSuccessor = true
+	err := cluster.JudgeSuccessor(successor, m.dir.Identity().NotSuccessor, func() bool {
+		members := m.askAll(context.Background(), m.peerRespAddrs(m.book.State()), 2*successorTimeout)
+		return f.Others.OwnLed || life.Hear(m.self(), members).OwnLed
+	})
+	m.RecordFailure(err)
+	return err
 }
 
 func (m *Member) logIgnoredSettings() {
@@ -74,7 +115,8 @@ func (m *Member) observeStart() {
 	if own := known[s.NodeID]; m.facts.Memory.Address == (life.Address{}) { // A release before 1.2.0 has run last.
 		m.facts.Memory.Address = life.Address{Peer: own.Logged, Client: own.Resp}
 	}
-	if last := m.facts.Memory.Join; last != 0 && last != s.JoinDigest {
+	s.JoinIsNew = m.facts.Memory.Join != s.JoinDigest
+	if s.JoinIsNew && m.facts.Memory.Join != 0 {
 		ctx, cancel := context.WithTimeout(context.Background(), startTimeout)
 		defer cancel()
 		members := m.resolve(ctx, m.peerRespAddrs(m.book.State()))
@@ -102,12 +144,5 @@ func (m *Member) askAtStart() {
 		answers = m.askAll(ctx, m.withoutSelf(m.cfg.Addrs), successorTimeout)
 	}
 	greeted.Wait()
-	if met := m.successor.Load(); met != nil {
-		f.Directory.MetSuccessor = *met
-	}
 	m.hear(m.self(), answers)
-	if f.Successor() != "" {
-		members := m.askAll(context.Background(), m.peerRespAddrs(m.book.State()), 2*successorTimeout)
-		f.Others.OwnLed = f.Others.OwnLed || life.Hear(m.self(), members).OwnLed
-	}
 }

@@ -28,6 +28,8 @@ type Config struct {
 	Dir          string   // the data directory
 	IgnoredFiles []string // the operator's files, which do not become former data
 	FreeBytesMin uint64   // the disk space that a node needs besides its data
+	// MarkPath is the file that says which cluster has had Dir, or "" if there is no place for one.
+	MarkPath string
 	// CheckDir fails if Dir no longer leads to the directory about which the Joiner decides.
 	CheckDir func() error
 
@@ -58,7 +60,7 @@ type Joiner struct {
 	cfg   Config
 	log   *slog.Logger
 	names sync.Map // host names by resolved address
-	// unused is set by Inspect if the directory is unused, and that matters to a rule.
+	// unused is set by Inspect if the directory is unused.
 	unused bool
 	// logged is the verdict that was last logged, and loggedAt when.
 	logged   life.Verdict
@@ -73,7 +75,7 @@ func (j *Joiner) Inspect() error {
 	if storage.QuarantineInterrupted(j.cfg.Dir) {
 		return errHalfSetAside
 	}
-	j.unused = len(j.cfg.Addrs) > 0 && isUnused(j.cfg.Dir)
+	j.unused = isUnused(j.cfg.Dir)
 	return nil
 }
 
@@ -162,8 +164,20 @@ func (j *Joiner) settings() life.Settings {
 	s.Size = j.cfg.Size()
 	s.HasAddrs = len(j.joinAddrs()) > 0
 	s.NamesOthers = len(j.cfg.Addrs) > 0
+	s.JoinAddrs = digestsOf(j.cfg.Addrs)
 	s.JoinDigest = life.DigestOf(strings.Join(slices.Sorted(slices.Values(j.cfg.Addrs)), " "))
 	return s
+}
+
+// digestsOf returns a sorted set, in which an empty address has no digest.
+func digestsOf(addrs []string) (digests []life.Digest) {
+	for _, addr := range addrs {
+		if addr != "" {
+			digests = append(digests, life.DigestOf(addr))
+		}
+	}
+	slices.Sort(digests)
+	return slices.Compact(digests)
 }
 
 // startOver is the only place where a node's files become former data. It does nothing if other files have taken their

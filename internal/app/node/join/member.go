@@ -28,6 +28,7 @@ type Member struct {
 	// committedAtStart is that of cluster.ClusterStatus.
 	committedAtStart uint64
 	callers          *callers
+	mark             *mark
 	former           formerData
 	// Check sets these, and Attach the next.
 	book *cluster.AddressBook
@@ -41,12 +42,17 @@ type Member struct {
 	// The node has listened for calls since began, and has last known a leader at ledAt.
 	began, ledAt time.Time
 	idConfirmed  bool
-	wake         chan struct{}
+	// inUse is set once the node's cluster is known to have had a write or a second member.
+	inUse bool
+	wake  chan struct{}
 
 	// published is a copy of facts, for all goroutines.
 	published atomic.Pointer[life.Facts]
 	successor atomic.Pointer[string] // see NotePeer
 	joins     joinRequests
+	// stored is the Memory on the disk. An operator's join changes its Shunned, so storing guards all changes.
+	stored  atomic.Pointer[life.Memory]
+	storing sync.Mutex
 
 	stop    context.CancelFunc
 	running sync.WaitGroup
@@ -113,6 +119,7 @@ func (m *Member) readDirectory() (err error) {
 		}
 	}
 	m.listFormer()
+	m.mark = readMark(m.cfg.MarkPath, m.cfg.Dir, d.Contents, m.log)
 	stored, err := m.dir.Stable().Get(memoryKey)
 	if err == nil && len(stored) > 0 {
 		err = json.Unmarshal(stored, &m.facts.Memory)
@@ -120,6 +127,7 @@ func (m *Member) readDirectory() (err error) {
 	if err != nil {
 		return fmt.Errorf("read what this node remembers of its last start: %w", err)
 	}
+	m.stored.Store(new(m.facts.Memory))
 	return nil
 }
 
@@ -140,15 +148,48 @@ func checkIdentity(dir *storage.Dir) error {
 
 // remember stores what the facts and their verdict call for, and publishes the facts.
 func (m *Member) remember(v life.Verdict) error {
-	if next := life.Remember(&m.facts, v); !reflect.DeepEqual(&next, &m.facts.Memory) {
-		encoded, _ := json.Marshal(next) // A Memory always encodes.
-		if err := m.dir.Stable().Set(memoryKey, encoded); err != nil {
-			return fmt.Errorf("store what this node must remember: %w", err)
-		}
-		m.facts.Memory = next
+	m.storing.Lock()
+	defer m.storing.Unlock()
+	m.facts.Memory.Shunned = m.stored.Load().Shunned
+	next := life.Remember(&m.facts, v)
+	if err := m.store(next); err != nil {
+		return err
 	}
+	m.facts.Memory = next
 	m.publish()
 	return nil
+}
+
+// store must be called with storing held.
+func (m *Member) store(next life.Memory) error {
+	if reflect.DeepEqual(&next, m.stored.Load()) {
+		return nil
+	}
+	encoded, _ := json.Marshal(next) // A Memory always encodes.
+	if err := m.dir.Stable().Set(memoryKey, encoded); err != nil {
+		return fmt.Errorf("store what this node must remember: %w", err)
+	}
+	m.stored.Store(&next)
+	return nil
+}
+
+// inherit makes an empty node shun what the cluster that it asks to join has shunned. The log that it is about to copy
+// lists the originals of those clones as members, and an original would take the node for one that joins.
+func (m *Member) inherit(st *cluster.ClusterStatus) error {
+	if st == nil || len(st.Members) == 0 {
+		return nil
+	}
+	own := m.published.Load().Settings.Address
+	m.storing.Lock()
+	defer m.storing.Unlock()
+	next := *m.stored.Load()
+	next.Shunned = nil
+	for _, digest := range st.Shunned {
+		if addr := life.Digest(digest); addr != life.DigestOf(own.Peer) && addr != life.DigestOf(own.Client) {
+			next.Shunned = append(next.Shunned, addr)
+		}
+	}
+	return m.store(next)
 }
 
 func (m *Member) publish() { m.published.Store(new(m.facts)) }
@@ -167,7 +208,7 @@ func (m *Member) Verdict() life.Verdict {
 		m.lookSoon() // Whoever hears of the removal may switch the machine off next, so it must be stored.
 	}
 	f.Join, _ = m.joins.facts()
-	f.Directory.CalledBy = m.CalledBy()
+	f.Directory.CalledBy, f.Directory.Marked = m.CalledBy(), m.mark.awaited() != ""
 	return life.Decide(&f)
 }
 
@@ -182,7 +223,7 @@ func (m *Member) LevelMax() fsm.Level { return fsm.Level(m.published.Load().Memo
 
 // Shuns reports whether the node must not call an address, because it may be a clone of a member that is known there.
 func (m *Member) Shuns(addr string) bool {
-	return m.published.Load().Memory.Shuns(life.DigestOf(addr))
+	return m.stored.Load().Shuns(life.DigestOf(addr))
 }
 
 // Complete adds to the status with which this node answers what only the Member knows. A node whose unused directory
@@ -202,8 +243,16 @@ func (m *Member) Complete(st *cluster.ClusterStatus) {
 	}
 	if len(st.Members) == 0 {
 		st.CalledBy, st.JoinFailure = m.CalledBy(), v.Text()
-	} else if st.LeaderID == "" {
+		return
+	}
+	if st.LeaderID == "" {
 		st.CommittedAtStart = m.committedAtStart
+	}
+	if v.Standing == life.Refusing {
+		st.Withheld = v.Text()
+	}
+	for _, addr := range f.Bequest() {
+		st.Shunned = append(st.Shunned, uint32(addr))
 	}
 }
 

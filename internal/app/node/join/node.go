@@ -42,7 +42,8 @@ type Host interface {
 	Loading() bool
 	// Handshake connects to a peer port. The peer's identity goes to Member.NotePeer. Calls may overlap.
 	Handshake(ctx context.Context, addr string) error
-	// MayBeCalled and Approach are those of peerport.Port.
+	// IsOfOwnCluster, MayBeCalled and Approach are those of peerport.Port.
+	IsOfOwnCluster(ctx context.Context, addr string) (bool, error)
 	MayBeCalled() bool
 	Approach(ctx context.Context, memberAddr string) (req peerport.Request, advice string, err error)
 	// ShardRemoved reports whether there is proof that a missing shard was removed.

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"sync"
+	"syscall"
 	"time"
 
 	"github.com/redoubtdb/redoubt/cluster"
@@ -43,22 +45,17 @@ func (m *Member) observe() {
 func (m *Member) observeDirectory() {
 	f, id := &m.facts, m.dir.Identity()
 	d := &f.Directory
-	d.ClusterID, d.CopyOf, d.NotSuccessor = id.ClusterID, id.CopyOf, id.NotSuccessor
-	d.CalledBy = m.CalledBy()
+	d.ClusterID, d.CopyOf = id.ClusterID, id.CopyOf
+	d.BesideSuccessor = d.BesideSuccessor || id.NotSuccessor != ""
+	d.CalledBy, d.Marked = m.CalledBy(), m.mark.awaited() != ""
+	f.Memory.Shunned = m.stored.Load().Shunned
 	f.Settings.Address = m.host.Address(f.Memory.Address)
-	if f.Stage == life.Running && len(f.Memory.Shunned) == 0 {
-		return
+	book := m.book.State()
+	var addrs []string
+	for _, e := range book.Nodes { // The node's own entry leads to its original.
+		addrs = append(addrs, e.Addr, e.Logged, e.Resp)
 	}
-	d.MemberAddrs = nil
-	for _, e := range m.book.State().Nodes { // The node's own entry leads to its original.
-		for _, addr := range []string{e.Addr, e.Logged, e.Resp} {
-			if addr != "" {
-				d.MemberAddrs = append(d.MemberAddrs, life.DigestOf(addr))
-			}
-		}
-	}
-	slices.Sort(d.MemberAddrs)
-	d.MemberAddrs = slices.Compact(d.MemberAddrs)
+	d.MemberAddrs, d.ClientAddrs = digestsOf(addrs), digestsOf(m.peerRespAddrs(book))
 }
 
 // observeServerID looks until the cluster has added the node under its own id.
@@ -83,7 +80,14 @@ func (m *Member) askOthers(ctx context.Context, timeout time.Duration) {
 		addrs = m.withoutSelf(addrs)
 	}
 	wasSole := m.node.IsSoleVoter()
+	var formerAnswers []life.Answer
+	var asked sync.WaitGroup
+	if wasSole && f.Raft.Held {
+		asked.Go(func() { formerAnswers = m.askFormer(ctx, timeout) })
+	}
 	answers := m.askAll(ctx, addrs, timeout)
+	asked.Wait()
+	answers = append(answers, formerAnswers...)
 	self, own := m.self(), m.node.Status()
 	self.StartedMillis, self.CommitIndex, self.LastIndex = own.StartedMillis, own.CommitIndex, own.LastIndex
 	self.Sole = wasSole && m.node.IsSoleVoter()
@@ -95,6 +99,29 @@ func (m *Member) askOthers(ctx context.Context, timeout time.Duration) {
 		m.node.SetDiscovered(f.Others.Founders)
 	}
 	m.checkVacancies(ctx)
+}
+
+// askFormer asks at the addresses that the node has left. A stranger may have got one of them, so the node shows its
+// password only to a server that knows its cluster id.
+func (m *Member) askFormer(ctx context.Context, timeout time.Duration) []life.Answer {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	addrs := m.facts.FormerAddrs()
+	answers := make([]life.Answer, len(addrs))
+	var asked sync.WaitGroup
+	for i, addr := range addrs {
+		asked.Go(func() {
+			a := life.Answer{Addr: addr, Former: true}
+			a.OfOwnCluster, a.Err = m.host.IsOfOwnCluster(ctx, addr)
+			a.Stopped = !a.OfOwnCluster && (a.Err == nil || errors.Is(a.Err, syscall.ECONNREFUSED))
+			if a.OfOwnCluster {
+				a.Status, a.Err = m.askStatus(ctx, addr)
+			}
+			answers[i] = a
+		})
+	}
+	asked.Wait()
+	return answers
 }
 
 func (m *Member) self() life.Self {

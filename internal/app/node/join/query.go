@@ -35,6 +35,7 @@ func (j *Joiner) askAll(ctx context.Context, named []string, timeout time.Durati
 		asked.Go(func() {
 			st, err := j.askStatus(ctx, addr)
 			answers[i] = life.Answer{Addr: addr, Status: st, Err: err, Denied: errors.Is(err, ErrDenied)}
+			answers[i].Named = j.nameOf(addr)
 			answers[i].Stopped = errors.Is(err, syscall.ECONNREFUSED)
 			if err == nil && len(st.Members) == 0 {
 				answers[i].Level = st.SupportedLevel
@@ -67,6 +68,15 @@ func (j *Joiner) resolve(ctx context.Context, named []string) []string {
 	}
 	slices.Sort(addrs)
 	return slices.Compact(addrs)
+}
+
+// nameOf undoes resolve.
+func (j *Joiner) nameOf(addr string) string {
+	name, resolved := j.names.Load(addr)
+	if _, port, err := net.SplitHostPort(addr); err == nil && resolved {
+		return net.JoinHostPort(name.(string), port)
+	}
+	return addr
 }
 
 func (j *Joiner) askStatus(ctx context.Context, addr string) (*cluster.ClusterStatus, error) {

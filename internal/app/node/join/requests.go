@@ -110,9 +110,16 @@ func (m *Member) Join(ctx context.Context, addr string) error {
 func (m *Member) join(ctx context.Context, addr string) error {
 	ctx, cancel := context.WithTimeout(ctx, joinTimeout)
 	defer cancel()
+	st := m.statusAt(ctx, addr)
+	if err := m.inherit(st); err != nil {
+		return err
+	}
 	req, advice, err := m.host.Approach(ctx, addr)
 	if err == nil {
-		err = m.requestJoin(ctx, addr, req)
+		err = m.requestJoin(ctx, addr, st, req)
+	}
+	if err == nil && (st == nil || len(st.Members) == 0) { // The member has come up in between.
+		err = m.inherit(m.statusAt(ctx, addr))
 	}
 	if err != nil && advice != "" {
 		err = fmt.Errorf("%w. %s", err, advice)
@@ -123,10 +130,11 @@ func (m *Member) join(ctx context.Context, addr string) error {
 	return err
 }
 
-func (m *Member) requestJoin(ctx context.Context, addr string, req peerport.Request) error {
+// requestJoin takes the status of the member at addr, or nil.
+func (m *Member) requestJoin(ctx context.Context, addr string, st *cluster.ClusterStatus, req peerport.Request) error {
 	self, _ := json.Marshal(req) // A Request always encodes.
 	listed, led := false, false
-	if st := m.statusAt(ctx, addr); st != nil {
+	if st != nil {
 		_, listed = st.Member(m.cfg.Settings.NodeID)
 		led = st.LeaderID != ""
 		// An older leader would add this node, and then never reach it.

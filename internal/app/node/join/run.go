@@ -88,6 +88,7 @@ func (m *Member) run(ctx context.Context) error {
 	var due time.Time
 	for {
 		m.observe()
+		m.keepMark()
 		v := life.Decide(&m.facts)
 		if v.State != last.State || !time.Now().Before(due) {
 			v = m.decide(ctx, statusTimeout)
@@ -172,8 +173,12 @@ func (m *Member) carryOut(ctx context.Context, v life.Verdict) error {
 		m.joinNext(ctx)
 	case life.Announce, life.CallSuccessor:
 		m.announce(v.Action == life.Announce)
-	case life.Withdraw:
-		m.node.StopServing(fmt.Errorf("%w: %s", cluster.ErrOldCopy, v.Text()))
+	case life.StandDown:
+		if m.facts.Raft.Held {
+			m.announce(true)
+		} else {
+			m.node.StopServing(fmt.Errorf("%w: %s", cluster.ErrOldCopy, v.Text()))
+		}
 	case life.ReportTwin:
 		m.node.NoteConflict(v.Text())
 	case life.TrustCopy:

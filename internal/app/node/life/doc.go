@@ -19,17 +19,21 @@
 //   - To start over is to move the node's files into a folder, where they are its former data, and to start again
 //     empty.
 //   - A sole voter is the only voter of its configuration. It needs nobody's vote, so Raft alone would let every copy
-//     of its directory lead. A sole voter whose settings name other nodes is therefore held: it does not lead before
-//     a verdict has released it.
+//     of its directory lead. A sole voter that runs at a new address, or whose settings name other nodes, is therefore
+//     held: it does not lead before a verdict has released it.
+//   - The mark is a file beside the configuration file, which says that a cluster in use has had the data directory.
 //   - A twin is another process that runs on a copy of this node's directory.
 //
 // # Invariants
 //
-//   - No node begins a cluster after it has heard of one that is in use, unless an operator has ended that wait.
+//   - No node begins a cluster after it has heard of one that is in use or has found its mark, unless an operator has ended that wait.
 //   - A node starts over only if its data hold no write, or if a cluster that has a leader does without them.
 //   - Former data are deleted only with proof that the cluster holds their writes.
 //   - A clone never stops the sole voter that runs at its usual address.
-//   - No setting makes a cluster that has a leader give way to a recovered one.
+//   - A sole voter does not lead while its settings name a silent node that has never been its member.
+//
+// Two questions have other owners. Package cluster decides whether a recovery has superseded the node, and whether an old
+// copy may vote.
 //
 // # An example
 //
@@ -38,7 +42,7 @@
 //
 //	Asking          Its directory is unused and its settings name others, so the node is held while it asks them.
 //	Dormant         One of the others is still off. The node serves no data, and tells those who ask that it is empty.
-//	FoundsAnew      All have answered, and none is in a cluster. The node starts over with a new instance and a new id.
+//	Deserting       All have answered, and none is in a cluster. The node starts over with a new instance and a new id.
 //	Gathering       The node is empty, and waits until the three have found each other.
 //	Founding        The node with the lowest id begins the cluster. The other two are Joining, and then Accepted.
 //	ProvingFormer   The node is a member, and asks whether the cluster holds every write of its former data.

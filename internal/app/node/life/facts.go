@@ -44,11 +44,13 @@ type Settings struct {
 	StandsIn bool
 	// CalledAtClientPort is set if a cluster could reach this node at its client port alone (docs/adr/0082).
 	CalledAtClientPort bool
-	// JoinDigest stands for the addresses of join and replicaof, and JoinNamesMember is set if one of them is the
-	// address of a member in the address book.
-	JoinDigest      Digest
-	JoinNamesMember bool
-	Address         Address
+	// JoinAddrs are the addresses of join and replicaof as they are written, and JoinDigest stands for all of them.
+	JoinAddrs  []Digest
+	JoinDigest Digest
+	// JoinIsNew is set unless the last start is known to have had the same addresses. If it had others, JoinNamesMember
+	// is set if one of the present ones is the address of a member in the address book.
+	JoinIsNew, JoinNamesMember bool
+	Address                    Address
 }
 
 // wantedSize returns the number of nodes that the settings ask for, or 0.
@@ -112,14 +114,17 @@ type Directory struct {
 	// NoRoom, unless it is empty, says why the disk could not hold former data and new ones side by side.
 	NoRoom string
 	// CalledBy, unless it is empty, names a node whose cluster counts on this one, and which no operator has abandoned.
+	// Marked is set if the mark beside the configuration file says that a cluster in use has had this path, although the
+	// directory is empty or unused. CalledBy is then not empty.
 	CalledBy string
+	Marked   bool
 	// CopyOf, unless it is empty, is what a member has said when it refused this directory as a copy.
 	CopyOf string
-	// MetSuccessor is the id of a later generation that has answered a handshake at this start. NotSuccessor is that of
-	// a later generation beside which the node's own cluster has had a leader.
-	MetSuccessor, NotSuccessor string
-	// MemberAddrs has the addresses at which the address book knows, or has known, the members.
-	MemberAddrs []Digest
+	// BesideSuccessor is set if the node's cluster has gone on beside a later generation of it (docs/adr/0023).
+	BesideSuccessor bool
+	// MemberAddrs has the addresses at which the address book knows, or has known, the members. ClientAddrs has only the
+	// client addresses, and not this node's own.
+	MemberAddrs, ClientAddrs []Digest
 }
 
 // Raft is what the Raft node knows. It is the zero value before the stage Running.

@@ -12,7 +12,11 @@ import (
 
 // Answer is what the node at a client address has said.
 type Answer struct {
-	Addr string
+	// Named is the address as the settings have it, which may be a host name for Addr and others.
+	Addr, Named string
+	// Former is set if Addr is asked only as one of Facts.FormerAddrs. Anything may have that address now, so only a node
+	// of the asker's cluster counts. OfOwnCluster is set if the server there has shown without a login that it is one.
+	Former, OfOwnCluster bool
 	// Status is nil if there was no answer. Err then says why, and Denied is set if the node has refused the login.
 	Status *cluster.ClusterStatus
 	Err    error
@@ -45,6 +49,10 @@ type Others struct {
 	Failure, DeniedBy string
 	// MayRun is a silent address at which a node may be running.
 	MayRun string
+	// Strangers are the silent addresses at which the node's cluster has never had a member.
+	Strangers []string
+	// MemberAddrs are the addresses of the settings that lead only to nodes of this node's cluster.
+	MemberAddrs []Digest
 	// Answers counts the other addresses, which may include the node's own. Nodes counts the different nodes that have
 	// answered, with this one.
 	Answers, Nodes int
@@ -55,8 +63,8 @@ type Others struct {
 	// OwnLed is set if a node says that this node's cluster has a leader, and Grown if one knows another voter of it.
 	OwnLed, Grown bool
 	// Twin is where another process of this node's directory runs in a cluster that has a leader. Rival is where such a
-	// process runs without a leader, and has not given way as a clone.
-	Twin, Rival string
+	// process runs without a leader, and Blocked is where one has given way as a clone.
+	Twin, Rival, Blocked string
 	// OutgrownAt, which is set only for a sole voter, is a node whose view of the cluster is later than this node's data.
 	OutgrownAt string
 	// ReachesShunned is set if a node reaches a member at an address that this node shuns.
@@ -107,8 +115,12 @@ func Hear(self Self, answers []Answer) Others {
 	bestView, ledCluster := -1, ""
 	for _, a := range answers {
 		st := a.Status
+		if a.Former {
+			o.hearFormer(self, a)
+			continue
+		}
 		if st == nil {
-			o.hearSilence(a)
+			o.hearSilence(self, a)
 			continue
 		}
 		o.Answers++
@@ -129,11 +141,41 @@ func Hear(self Self, answers []Answer) Others {
 	o.Cluster = cmp.Or(ledCluster, o.Cluster) // A removed node still lists the members, but cannot pass a join on.
 	o.Nodes = len(nodes)
 	o.countFounders(self.NodeID, found)
+	o.MemberAddrs = memberAddrs(self, answers)
 	return o
 }
 
-func (o *Others) hearSilence(a Answer) {
+func memberAddrs(self Self, answers []Answer) (addrs []Digest) {
+	for _, a := range answers {
+		leadsElsewhere := slices.ContainsFunc(answers, func(b Answer) bool {
+			// A twin is no member, and a copy of the cluster's data may be all that it has in common with this node.
+			isMember := b.Status != nil && b.Status.ClusterID == self.ClusterID &&
+				(b.Status.NodeID != self.NodeID || b.Status.Process == self.Process)
+			return b.Named == a.Named && !isMember
+		})
+		if a.Named != "" && self.ClusterID != "" && !leadsElsewhere {
+			addrs = append(addrs, DigestOf(a.Named))
+		}
+	}
+	return addrs
+}
+
+func (o *Others) hearFormer(self Self, a Answer) {
+	switch st := a.Status; {
+	case st != nil && st.ClusterID == self.ClusterID && st.Process != self.Process:
+		o.hearOwnCluster(self, a)
+	case st == nil && a.OfOwnCluster: // Its password may have changed since the copy was made.
+		o.Rival = cmp.Or(o.Rival, a.Addr)
+	case st == nil && !a.Stopped:
+		o.MayRun = cmp.Or(o.MayRun, a.Addr)
+	}
+}
+
+func (o *Others) hearSilence(self Self, a Answer) {
 	o.Silent = append(o.Silent, a.Addr)
+	if known := self.Memory.Known; !slices.Contains(known, DigestOf(a.Addr)) && !slices.Contains(known, DigestOf(a.Named)) {
+		o.Strangers = append(o.Strangers, a.Addr)
+	}
 	if o.DeniedBy == "" {
 		o.Failure = a.Err.Error()
 	}
@@ -206,8 +248,10 @@ func (o *Others) hearOwnCluster(self Self, a Answer) {
 		grown = grown || m.Voter && m.ID != self.NodeID
 		ahead = ahead || m.ID == st.NodeID && m.AppliedIndex > self.LastIndex
 		// Another clone proves nothing, because it may announce its original's address until it has found a new one.
-		reached := m.ID != self.NodeID && m.State != cluster.StateUnreachable && State(st.Life) != Shunning
-		o.ReachesShunned = o.ReachesShunned || reached && self.Memory.Shuns(DigestOf(m.RaftAddr))
+		addr := DigestOf(m.RaftAddr)
+		isClone := State(st.Life) == Shunning || slices.Contains(st.Shunned, uint32(addr))
+		reached := m.ID != self.NodeID && m.State != cluster.StateUnreachable && !isClone
+		o.ReachesShunned = o.ReachesShunned || reached && self.Memory.Shuns(addr)
 	}
 	o.OwnLed = o.OwnLed || led
 	o.Grown = o.Grown || grown
@@ -216,6 +260,8 @@ func (o *Others) hearOwnCluster(self Self, a Answer) {
 		o.Twin = cmp.Or(o.Twin, twinAddr(a, twin))
 	case runs && st.NodeID == self.NodeID && State(st.Life) != Clone:
 		o.Rival = cmp.Or(o.Rival, a.Addr)
+	case runs && st.NodeID == self.NodeID:
+		o.Blocked = cmp.Or(o.Blocked, a.Addr)
 	case runs:
 	case self.Sole && grown && (ahead || led && leader.ID != self.NodeID):
 		o.OutgrownAt = cmp.Or(o.OutgrownAt, a.Addr)

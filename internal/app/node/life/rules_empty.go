@@ -12,6 +12,9 @@ import (
 // times a second, and so do the other shards. So the node listens for a moment before it begins a cluster. Once it has
 // heard of one, it begins none until an operator abandons that one, or the shard that it was wanted for is removed.
 //
+// After a power cut nobody may call. So a member of a cluster in use also leaves a mark beside its configuration file,
+// which stays when its volume is missing. The mark counts as a call.
+//
 // Nodes with the same bootstrap-expect N and join are founders. The one with the lowest id begins the cluster, and the
 // others join it. It does so only if every join address answers, there are exactly N nodes, and a majority of them has
 // found the same nodes. So the two sides of a partition cannot both begin.
@@ -125,11 +128,13 @@ var emptyRules = []rule{{
 			"--join and the client address of a member, or add it with redoubt cluster join",
 	},
 }, {
-	has: "nothing, and `bootstrap` or `bootstrap-expect`", hears: "that a cluster has ever called it, or another empty node",
+	has: "nothing, and `bootstrap` or `bootstrap-expect`", hears: "that a cluster has ever called it or another empty node, or has left its mark there",
 	does: "waits until that is abandoned or its shard is removed, unless it has `bootstrap-force` (ADR 31)",
 	when: func(f *Facts) bool {
 		_, calledBy := f.called()
-		return f.Raft.Members == 0 && calledBy != "" && !f.forced()
+		// The directory beneath a mount point may have the unused cluster of the package's first start.
+		standsForMissing := f.dormant() && f.marked() && f.Others.Cluster == ""
+		return f.Raft.Members == 0 && calledBy != "" && !f.forced() || standsForMissing
 	},
 	why: func(f *Facts) string {
 		node, calledBy := f.called()
@@ -142,7 +147,9 @@ var emptyRules = []rule{{
 			`begin anew, remove the shard that these nodes belonged to, or run "redoubt cluster abandon %s" at node %s, or `+
 			"start once with --bootstrap-force; see docs/operate/DISASTER.md", CallerCluster(calledBy), node)
 	},
-	Verdict: Verdict{State: Expected, Standing: Outside, Asks: true, Pause: discoveryPause, Headline: headlineWaiting, Level: slog.LevelError},
+	Verdict: Verdict{
+		State: Expected, Standing: Outside, Holds: true, Asks: true, Pause: discoveryPause, Headline: headlineWaiting, Level: slog.LevelError,
+	},
 }, {
 	has: "nothing, and `bootstrap`", hears: "that an address of `join` refuses its login",
 	does: "waits until that address answers, unless it has `bootstrap-force`",
@@ -209,6 +216,8 @@ func (f *Facts) boundByFormer() bool {
 
 // forced reports whether the operator has ended all waits. That does not make a failed join lead to a bootstrap.
 func (f *Facts) forced() bool { return f.Settings.Force && !(f.Settings.Bootstrap && f.Join.Tried) }
+
+func (f *Facts) marked() bool { return f.Directory.Marked && !f.Settings.Force }
 
 // called returns a node on which a cluster counts, and the caller. An operator who has abandoned that cluster at this
 // node need not do so at the others.

@@ -91,7 +91,7 @@ func comebackObstacle(f *Facts) string {
 	switch s, own, leader := &f.Settings, f.Directory.ClusterID, &f.Others.Leader; {
 	case leader.Addr == "":
 		return "no address of join knows a leader"
-	case !f.alwaysWanted() && leader.Members >= s.Expect:
+	case !f.alwaysWanted() && leader.otherMembers() >= s.Expect:
 		return fmt.Sprintf("the cluster has the %d members of bootstrap-expect", s.Expect)
 	case own != "" && own != leader.ClusterID:
 		return fmt.Sprintf("join names cluster %s, but the data belong to cluster %s", leader.ClusterID, own)
@@ -101,6 +101,15 @@ func comebackObstacle(f *Facts) string {
 		return "the node's log is longer than the leader's, so the cluster may have been put back from a copy"
 	}
 	return f.Directory.NoRoom
+}
+
+// otherMembers leaves out the member that has this node's name, which the node would replace. That may be the stand-in
+// that has joined when the machine booted once without its volume.
+func (l *Leader) otherMembers() int {
+	if l.Listing == Unlisted {
+		return l.Members
+	}
+	return l.Members - 1
 }
 
 var memberRules = []rule{{
@@ -143,13 +152,17 @@ var memberRules = []rule{{
 	when:    func(f *Facts) bool { return f.Directory.Proof == Unproven && f.Raft.Led },
 	Verdict: Verdict{State: ProvingFormer, Action: Prove, Pause: provePause},
 }, {
-	has: "data on a new host, and a `join` that was edited to name no member", hears: "of no member at its former address",
+	// A node that has joined clones shuns their originals while it replays the log, and that is no news.
+	has: "data on a new host and a `join` that was edited to name no member, or it has joined such nodes", hears: "of no member at its former address",
 	does: "calls no former address of a member, so that clones stay among themselves",
-	when: func(f *Facts) bool { return len(f.Memory.Shunned) > 0 },
+	when: func(f *Facts) bool {
+		return len(f.Memory.Shunned) > 0 && (!f.Raft.Led || !f.Raft.Loading && f.shunsAMember())
+	},
 	Verdict: Verdict{
 		State: Shunning, Action: Announce, Standing: Doubtful, Asks: true, Pause: leaderlessPauseMin, PauseMax: watchPause,
 		Headline: "this node may be a clone, so it does not call the members at their former addresses", Level: slog.LevelWarn,
-		Why:    "it runs at a new address, and its join was edited to name no member, so it does not call the members at their former addresses",
+		Why: "it may be a clone: it, or the node that it has joined, runs at a new address with a join that was edited to name no " +
+			"member, so it does not call the members at their former addresses",
 		Advice: "start the others at their new addresses or remove them; if the node has only moved, name a member in join and restart it",
 	},
 }, {
@@ -165,9 +178,7 @@ var memberRules = []rule{{
 }}
 
 // CallsSuccessor reports whether the node's cluster may run beside a later generation, which it must then keep calling.
-func (f *Facts) CallsSuccessor() bool {
-	return f.Raft.Sole || f.Directory.MetSuccessor != "" || f.Directory.NotSuccessor != ""
-}
+func (f *Facts) CallsSuccessor() bool { return f.Raft.Sole || f.Directory.BesideSuccessor }
 
 func whyLeaderless(f *Facts) string {
 	switch o := &f.Others; {

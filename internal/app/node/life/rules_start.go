@@ -13,9 +13,7 @@ import (
 const (
 	Leaving        State = "leaving"
 	Reopening      State = "reopening"
-	Renaming       State = "renaming"
 	Failed         State = "failed"
-	RejoinRefused  State = "rejoin-refused"
 	RejoinSearches State = "rejoin-searches"
 	RejoinResigns  State = "rejoin-resigns"
 	Rejoining      State = "rejoining"
@@ -23,11 +21,10 @@ const (
 
 // The states of a node whose Raft has not started.
 const (
-	Unwanted   State = "unwanted"
-	Copy       State = "copy"
-	Superseded State = "superseded"
-	Displaced  State = "displaced"
-	Cleared    State = "cleared"
+	Unwanted  State = "unwanted"
+	Copy      State = "copy"
+	Displaced State = "displaced"
+	Cleared   State = "cleared"
 )
 
 const (
@@ -37,42 +34,37 @@ const (
 )
 
 var closedRules = []rule{{
-	has: "a verdict to start over, or files that are half set aside", hears: "anything", does: "starts over",
+	has:   "a verdict to start over, files that are half set aside, or an empty or unused directory with another `node-id` and `join`",
+	hears: "anything", does: "starts over",
 	when: func(f *Facts) bool {
 		d := &f.Directory
-		return d.Fault == HalfSetAside || d.Fault == LeavesRemoved || d.Fault == LeavesUnused && d.Contents == Unused
+		return d.Fault == HalfSetAside || d.Fault == LeavesRemoved || d.Fault == LeavesUnused && d.Contents == Unused || f.takesNewName()
 	},
-	Verdict: Verdict{State: Leaving, Action: StartOver},
+	why: func(f *Facts) string {
+		if f.Directory.Fault == Renamed {
+			return "it has never had a write or a peer, so it starts over under its new node-id"
+		}
+		return ""
+	},
+	Verdict: Verdict{State: Leaving, Action: StartOver, Headline: "this node starts over"},
 }, {
 	has: "a new server id, or a verdict to leave an unused cluster that has taken a write since", hears: "anything", does: "starts again on its data",
 	when:    func(f *Facts) bool { return f.Directory.Fault == LeavesUnused || f.Directory.Fault == NewServerID },
 	Verdict: Verdict{State: Reopening, Action: Reopen},
 }, {
-	has: "an empty or unused directory, another `node-id`, and `join`", hears: "anything", does: "starts over under that id",
-	when: func(f *Facts) bool {
-		s, d := &f.Settings, &f.Directory
-		// A node with bootstrap would begin no cluster once it has former data.
-		onlyJoins := !s.Bootstrap && s.Expect == 0
-		hasNoWrite := d.Contents != Used && d.FormerPath == ""
-		mayGo := d.Contents == Empty && onlyJoins || hasNoWrite && (!s.Bootstrap && s.Expect != 1 || f.Others.Foreign != "")
-		return d.Fault == Renamed && s.NamesOthers && mayGo
+	has:   "any other fault, or unusable data: damage, a fork, an earlier generation or another `log-store`",
+	hears: "with `rejoin`: no leader for 10 s, another cluster, or a running node of its name",
+	does:  "exits, and names the fault. So it does without `rejoin`, or without room for a second copy",
+	when:  func(f *Facts) bool { return !f.rejoins() || rejoinObstacle(f) != "" },
+	why: func(f *Facts) string {
+		if !f.rejoins() {
+			return ""
+		}
+		return "rejoin is refused: " + rejoinObstacle(f)
 	},
-	Verdict: Verdict{
-		State: Renaming, Action: StartOver,
-		Headline: "this node has never had a write or a peer, so it starts over under its new node-id",
-	},
-}, {
-	has: "any other fault, or unusable data without `rejoin`", hears: "anything", does: "exits, and names the fault",
-	when:    func(f *Facts) bool { return f.Directory.Fault != Unusable || !f.Settings.Rejoin },
 	Verdict: Verdict{State: Failed, Action: Exit},
 }, {
-	has:   "damage, a fork, an earlier generation or another `log-store`, and `rejoin`",
-	hears: "no leader for 10 s, another cluster, or a running node of its name", does: "exits, as it does without room for a second copy",
-	when:    func(f *Facts) bool { return rejoinObstacle(f) != "" },
-	why:     func(f *Facts) string { return "rejoin is refused: " + rejoinObstacle(f) },
-	Verdict: Verdict{State: RejoinRefused, Action: Exit},
-}, {
-	has: "the same", hears: "no leader yet", does: "asks again",
+	has: "unusable data, and `rejoin`", hears: "no leader yet", does: "asks again",
 	when: func(f *Facts) bool { return f.Others.Leader.Addr == "" },
 	Verdict: Verdict{
 		State: RejoinSearches, Asks: true, Pause: rejoinPause,
@@ -87,6 +79,18 @@ var closedRules = []rule{{
 	has: "the same", hears: "a leader that does without it", does: "starts over",
 	Verdict: Verdict{State: Rejoining, Action: StartOver, Asks: true},
 }}
+
+func (f *Facts) rejoins() bool { return f.Directory.Fault == Unusable && f.Settings.Rejoin }
+
+// takesNewName reports whether a node gives a directory without writes up, because its settings have another node id.
+func (f *Facts) takesNewName() bool {
+	s, d := &f.Settings, &f.Directory
+	// A node with bootstrap would begin no cluster once it has former data.
+	onlyJoins := !s.Bootstrap && s.Expect == 0
+	hasNoWrite := d.Contents != Used && d.FormerPath == ""
+	mayGo := d.Contents == Empty && onlyJoins || hasNoWrite && (!s.Bootstrap && s.Expect != 1 || f.Others.Foreign != "")
+	return d.Fault == Renamed && s.NamesOthers && mayGo
+}
 
 // rejoinObstacle returns why a node with unusable data must not give them up, or "".
 func rejoinObstacle(f *Facts) string {
@@ -124,15 +128,6 @@ var startingRules = []rule{{
 	why:     func(f *Facts) string { return f.Directory.CopyOf },
 	Verdict: Verdict{State: Copy, Action: Exit},
 }, {
-	// Several nodes that were down during a recovery could otherwise elect a leader, and run the old cluster beside the
-	// new one. But a cluster that has had a leader since may have acknowledged writes, so only an operator ends it.
-	has: "data", hears: "a later generation, and its own cluster has had no leader beside that", does: "records it, and exits (ADR 23)",
-	when: func(f *Facts) bool {
-		successor := f.Successor()
-		return successor != "" && successor != f.Directory.NotSuccessor && !f.Others.OwnLed
-	},
-	Verdict: Verdict{State: Superseded, Action: Exit},
-}, {
 	// The clone may have acknowledged writes in this node's name, so this directory is an old copy of the clone's.
 	has: "a directory that a member has refused as a copy, at its usual address", hears: "anything",
 	does: "has no vote until it has caught up, and exits again if the clone still runs",
@@ -147,15 +142,6 @@ var startingRules = []rule{{
 	Verdict: Verdict{State: Cleared},
 }}
 
-// Successor returns the id of a later generation that a starting node has met, or "". That generation may run at
-// addresses that the node has never known, so for a node that may rejoin, the join addresses count too.
-func (f *Facts) Successor() string {
-	if f.Settings.Rejoin {
-		return cmp.Or(f.Directory.MetSuccessor, f.Others.Successor)
-	}
-	return f.Directory.MetSuccessor
-}
-
 // leavesUnused reports whether the node should give its unused cluster up for one at a join address. A node that has
 // former data is on its way back to a cluster, and does not start over again.
 func (f *Facts) leavesUnused() bool {
@@ -167,6 +153,9 @@ func (f *Facts) leavesUnused() bool {
 const headlineUnwanted = "leaving an unused single-node cluster to join another"
 
 func whyUnwanted(f *Facts) string {
+	if f.Others.Foreign == "" && f.Others.Twin == "" {
+		return "its own cluster has never had a write, and the other founders are empty"
+	}
 	return "its own cluster has never had a write, and one that it is meant for answers at " + cmp.Or(f.Others.Foreign, f.Others.Twin)
 }
 

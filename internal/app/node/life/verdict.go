@@ -37,8 +37,9 @@ const (
 	CallSuccessor
 	// Announce also tells the nodes of the node's own cluster that have answered where it is.
 	Announce
-	// Withdraw ends the serving of a sole voter. Its process stays, and gives a backup.
-	Withdraw
+	// StandDown is Announce for a sole voter that is held. It ends the serving of one that leads, whose process stays
+	// and gives a backup.
+	StandDown
 	// ReportTwin notes a conflict, which fails the strict check.
 	ReportTwin
 	// TrustCopy lets an old copy lead alone.

@@ -24,10 +24,29 @@ type message struct {
 	From    Request `json:"from"`
 }
 
-// Challenge is that of resp.Backend. Only this process can tell its challenges from random text.
+// Challenge is that of resp.Backend. Only this process can tell its challenges from random text, and only a node that
+// knows the cluster's id can tell that they come from its cluster.
 func (p *Port) Challenge(nonce string) string {
 	salt := rand.Text()
+	salt += "-" + p.clusterTag(nonce, salt)
 	return salt + "." + nodeproof.Sign(p.challengeKey, nonce, salt)
+}
+
+func (p *Port) clusterTag(nonce, random string) string {
+	return nodeproof.Sign(p.cfg.ClusterID(), "redoubt cluster tag 1", nonce, random)
+}
+
+// IsOfOwnCluster reports whether another process with this node's cluster id serves clients at addr. It needs no login,
+// and tells a foreign server nothing. It fails if nothing answers.
+func (p *Port) IsOfOwnCluster(ctx context.Context, addr string) (bool, error) {
+	nonce := rand.Text()
+	challenge, err := p.fetchChallenge(ctx, addr, nonce, p.expectsTLS())
+	if errors.Is(err, nodeproof.ErrUnavailable) {
+		return false, nil
+	}
+	salt, _, _ := strings.Cut(challenge, ".")
+	random, tag, _ := strings.Cut(salt, "-")
+	return err == nil && tag == p.clusterTag(nonce, random) && !p.hasIssued(nonce, challenge), err
 }
 
 func (p *Port) hasIssued(nonce, challenge string) bool {

@@ -54,8 +54,10 @@ func bootstrapsIfEmpty(cfg *config.Config) bool {
 	startsOnLoopback := isLoopbackOnly(cfg) || !cfg.Given("raft-addr") && !cfg.Given("raft-advertise")
 	s := lifeSettings(cfg)
 	s.Bootstrap = s.Bootstrap || !cfg.Given("node-id") && !hasClusterSettings(cfg) && startsOnLoopback
-	s.NamesOthers = len(cfg.JoinAddrs()) > 0
-	s.HasAddrs = s.NamesOthers
+	// With bootstrap-expect, join names all founders. So the only address of the only founder is its own.
+	addrs := cfg.JoinAddrs()
+	s.HasAddrs = len(addrs) > 0
+	s.NamesOthers = len(addrs) > 1 || s.HasAddrs && s.Expect != 1
 	return life.BeginsIfEmpty(s)
 }
 

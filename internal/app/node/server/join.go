@@ -19,10 +19,18 @@ func (p *process) newJoiner(checkDir func() error) *join.Joiner {
 	settings := lifeSettings(cfg)
 	settings.StandsIn = p.program.single != nil
 	return join.New(join.Config{
-		Settings: settings, Addrs: cfg.JoinAddrs(), Size: clusterSize(cfg),
+		Settings: settings, Addrs: cfg.JoinAddrs(), Size: clusterSize(cfg), MarkPath: p.markPath(),
 		Dir: cfg.String("dir"), IgnoredFiles: otherFiles(cfg), FreeBytesMin: freeBytesMin, CheckDir: checkDir,
 		Ask: (&memberClient{cfg: cfg, log: log, network: p.sim.Network}).ask, Logger: log,
 	})
+}
+
+// markPath returns join.Config.MarkPath. Scripts for redis-server expect an emptied directory to begin anew.
+func (p *process) markPath() string {
+	if p.program.single != nil || p.sim.Network != nil { // A simulated directory has another path at each start.
+		return ""
+	}
+	return join.MarkPath(p.cfg.File(), p.cfg.String("dir"))
 }
 
 func lifeSettings(cfg *config.Config) life.Settings {
@@ -56,6 +64,10 @@ func (h joinHost) Address(last life.Address) life.Address {
 
 func (h joinHost) Handshake(ctx context.Context, addr string) error {
 	return h.s.transport.Handshake(ctx, addr)
+}
+
+func (h joinHost) IsOfOwnCluster(ctx context.Context, addr string) (bool, error) {
+	return h.s.peerPort.IsOfOwnCluster(ctx, addr)
 }
 
 func (h joinHost) Approach(ctx context.Context, memberAddr string) (peerport.Request, string, error) {

@@ -419,7 +419,7 @@ func (s *server) startShards() (wasSharded bool) {
 	s.shards = shard.Start(shard.Config{
 		Node: s.node, Peers: s.transport, Logger: s.log, Saved: saved, Save: s.dir.SaveShards, Users: s.resp.UserLines,
 		WriteRefusal: s.writeRefusal, Members: s.resp.StandalonePorts,
-		Search: s.resp.ShareSearch, OnVacancy: s.member.NoteVacancy,
+		Search: s.resp.ShareSearch, OnVacancy: s.member.NoteVacancy, Shuns: s.member.Shuns,
 	})
 	return len(saved) > 0 || err != nil
 }

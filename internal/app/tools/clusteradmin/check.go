@@ -8,6 +8,7 @@ import (
 	"net"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/redoubtdb/redoubt/cluster"
@@ -68,6 +69,9 @@ func (c Check) try(ctx context.Context, a *clusterclient.Admin) (*Overview, erro
 	if err == nil && c.Strict {
 		err = o.refuseTwinOfLeader(ctx, a)
 	}
+	if err == nil && c.Strict {
+		err = o.refuseBlockedCopies(ctx, a)
+	}
 	if err == nil && o.Sharded {
 		err = shardadmin.CheckIndexes(ctx, a)
 	}
@@ -96,6 +100,25 @@ func (o *Overview) refuseTwinOfLeader(ctx context.Context, a *clusterclient.Admi
 		return nil
 	}
 	return a.RefuseTwins(ctx, a.Addr, leader.RespAddr)
+}
+
+// refuseBlockedCopies fails if another of the given addresses leads to a copy of a member that serves no data. The status
+// does not list it, so it would pass for a replica.
+func (o *Overview) refuseBlockedCopies(ctx context.Context, a *clusterclient.Admin) error {
+	reasons := make([]string, len(a.Options.Given))
+	var asked sync.WaitGroup
+	for i, addr := range a.Options.Given {
+		if addr == a.Addr {
+			continue
+		}
+		asked.Go(func() {
+			if st, err := a.QuickStatus(ctx, addr); err == nil && st.Withheld != "" {
+				reasons[i] = fmt.Sprintf("the node at %s serves no data: %s", addr, st.Withheld)
+			}
+		})
+	}
+	asked.Wait()
+	return joinReasons(slices.DeleteFunc(reasons, func(why string) bool { return why == "" }))
 }
 
 func joinReasons(reasons []string) error {
@@ -205,6 +228,9 @@ func (c Check) Accepts(st *cluster.ClusterStatus) bool { return c.whyUnhealthy(s
 func (c Check) whyUnhealthy(st *cluster.ClusterStatus) string {
 	if len(st.Members) == 0 {
 		return clusterclient.WhyOutside(st)
+	}
+	if st.Withheld != "" {
+		return fmt.Sprintf("%s serves no data: %s", st.NodeID, st.Withheld)
 	}
 	if why := unhealthyReason(st); why != "" {
 		return why

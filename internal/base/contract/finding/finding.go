@@ -37,7 +37,7 @@ const LogTimePage = "docs/operate/DISASTER.md#log-time-is-far-ahead"
 // BootstrapWarning follows the name of a node that would bootstrap without its data. It is no Finding, and fails no
 // check.
 const BootstrapWarning = "it begins an empty cluster if it starts without its data while no other node reaches it; " +
-	"give it join with the other nodes' addresses and no bootstrap, and restart it"
+	"give it join with the other nodes' addresses, and neither bootstrap nor bootstrap-expect 1, and restart it"
 
 // NoBootstrap follows the advice to empty the data directory of a node that is to join a cluster. Nobody calls a node
 // that was removed, so only its settings keep it from beginning a cluster of its own.

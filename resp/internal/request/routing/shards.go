@@ -65,15 +65,24 @@ func (r *Router) starting() bool {
 	return routes != nil && routes.Starting
 }
 
-// ownerIsLost reports whether something else answers at the address to which the clients of a slot would be sent.
-func (r *Router) ownerIsLost(slot int) bool {
+// lostOwner returns the error for a slot whose clients can be sent nowhere until an operator acts, or "".
+func (r *Router) lostOwner(slot int) string {
 	routes := r.backend.RoutingTable()
 	if routes == nil {
-		return false
+		return ""
 	}
-	p := routes.Owner(slot)
-	return p != nil && p.Leader() == nil && len(p.Foreign) > 0
+	switch p := routes.Owner(slot); {
+	case p == nil, p.Leader() != nil:
+	case len(p.Foreign) > 0:
+		return errShardLost
+	case len(p.Nodes) == 0:
+		return errShardForgotten
+	}
+	return ""
 }
+
+const errShardForgotten = `CLUSTERDOWN Hash slot not served: this shard may be a clone, and has forgotten where the ` +
+	`slot's shard is; connect the two with "redoubt cluster add-shard"`
 
 // checkMessaging sends publishers and subscribers away from a removed shard, which exchanges no messages any more. A
 // script without keys may publish.
@@ -113,8 +122,8 @@ func expectsSlot(st *slots.State, slot int) bool {
 // routeAtLeader routes a slot that the shard does not own.
 func (r *Router) routeAtLeader(st *slots.State, slot int) string {
 	switch owner := r.otherOwner(slot); {
-	case r.ownerIsLost(slot):
-		return errShardLost
+	case r.lostOwner(slot) != "":
+		return r.lostOwner(slot)
 	case owner == nil && st.Removed:
 		return errSlotUnowned
 	case owner == nil || inDoubt(st, slot, owner):
@@ -155,8 +164,8 @@ func (r *Router) HoldFailure(slot int) string {
 	switch owner := r.otherOwner(slot); {
 	case owner != nil:
 		return movedTo(slot, owner)
-	case r.ownerIsLost(slot):
-		return errShardLost
+	case r.lostOwner(slot) != "":
+		return r.lostOwner(slot)
 	case st != nil && st.Fenced:
 		return errFenced
 	case routes == nil || routes.Owner(slot) == nil:
