@@ -1,6 +1,7 @@
 package shard
 
 import (
+	"encoding/json"
 	"os"
 	"testing"
 
@@ -31,5 +32,20 @@ func TestSavedTableFormat(t *testing.T) {
 	}
 	if len(infos) != 2 || owned != slots.All() || d.clusterID() == "" {
 		t.Errorf("cluster %q has %d infos with the slots %s", d.clusterID(), len(infos), owned)
+	}
+}
+
+func TestTableWithoutAddresses(t *testing.T) {
+	real := &slots.ShardInfo{Shard: "b", Term: 1, Serial: 1, Owned: slots.All(), Nodes: []slots.Node{{RaftAddr: "production"}}}
+	saved, err := json.Marshal(savedTable{"a", []*slots.ShardInfo{real}})
+	testenv.Must(t, err)
+	d := newDirectory(func() *slots.State { return nil }, func() slots.Node { return slots.Node{} })
+	testenv.Must(t, d.load(WithoutAddresses(saved)))
+	forgotten := d.info("b")
+	if forgotten == nil || len(forgotten.Nodes) > 0 || forgotten.Owned != real.Owned {
+		t.Fatalf("a clone knows %+v", forgotten)
+	}
+	if d.learn("a", real, forgotten); d.info("b") != real {
+		t.Error("a node that has only moved does not learn the addresses again")
 	}
 }

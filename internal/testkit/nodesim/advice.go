@@ -48,6 +48,7 @@ var advices = map[life.State][]way{
 	life.Clone: {
 		{"to make it a replica", clonesOfSole, (*world).emptyUnderOwnName, asMember},
 		{toStayAlone, clonesOfSole, stayAlone, asOwnCluster},
+		{"a join that names only itself", "clone-sole-unnamed", (*world).nameOnlyItself, asOwnCluster},
 	},
 	life.Cloned: {
 		{"back the other up, and stop it", "clone-sole-unseen", (*world).backUpAndStop, asStopped},
@@ -60,7 +61,7 @@ var advices = map[life.State][]way{
 		{"start the other nodes", "put-back-sole put-back-sole-after-reboot", (*world).startNamed, asMember},
 	},
 	life.AwaitsOthers: {
-		{"start them", "put-back-sole-flagged", (*world).startNamed, asMember},
+		{"start them", "put-back-sole-flagged put-back-sole-in-outage", (*world).startNamed, asMember},
 		{"start this node without --old-copy", "put-back-sole-flagged", (*world).startWithoutOldCopy, asMember},
 	},
 	life.Apart: {
@@ -200,6 +201,8 @@ func makeForeignWith(settings ...string) func(*world, *machine) {
 	}
 }
 
+func (w *world) nameOnlyItself(m *machine) { makeForeignWith("join", m.respAddr())(w, m) }
+
 // emptyUnderOwnName starts a machine as a new node. Its join must name a member.
 func (w *world) emptyUnderOwnName(m *machine) {
 	w.stop(m)
@@ -252,6 +255,7 @@ func (w *world) keysTakenBy(m *machine) keySet {
 // startWithoutOldCopy gives the other nodes up, so that the old copy's history is the cluster's from now on.
 func (w *world) startWithoutOldCopy(m *machine) {
 	w.stop(m)
+	w.set("join", "", m)
 	w.stopTheWorld(func() {
 		m.volume.flagged = false
 		w.excuseLocked(m.shard, soleVoterPutBack, m.volume.keys())

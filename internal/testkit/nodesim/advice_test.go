@@ -19,8 +19,8 @@ var followedElsewhere = map[life.State]struct{ file, test string }{
 	life.Unreached: {"../../../cmd/redoubt/mismatch_test.go", "TestMismatches"},
 	// Two copies must each ask the other before either leads, which no order of starts makes sure.
 	life.Contested: {"../../app/node/join/copies_test.go", "TestCloneOfASoleVoter"},
-	// The advice is a page of the manual, which the move keep-sole-copy follows.
-	life.Withdrawing: {"excuses_test.go", "TestMovesHaveTheirEffect"},
+	// The advice is to follow that of the clone, which the move clone-sole does.
+	life.Original: {"../../app/node/join/copies_test.go", "TestCloneOfASoleVoter"},
 }
 
 func TestEachAdviceIsFollowed(t *testing.T) {

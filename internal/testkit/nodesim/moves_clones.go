@@ -88,14 +88,15 @@ func (w *world) copyMachine(m *machine) *machine {
 	return twin
 }
 
-// cloneSole starts a clone of the only voter, whose setting, join or replicaof, names the original. Once the clone has
-// seen the original, it must not lead even while that is down.
+// cloneSole starts a clone of the only voter, whose setting, join or replicaof, names the original. Without a setting,
+// only the clone's former address leads there. Once the clone has seen the original, it must not lead even while that is down.
 func cloneSole(setting string) func(*world, *machine) {
 	return func(w *world, m *machine) {
 		twin := w.copyMachine(m)
-		if setting == "replicaof" {
+		switch setting {
+		case "replicaof":
 			w.set(setting, fmt.Sprint(m.ip(), " ", m.respPort()), twin)
-		} else {
+		case "join":
 			w.set(setting, m.respAddr(), twin)
 			w.set("bootstrap", "yes", twin) // That line is in the original's file.
 		}
@@ -114,10 +115,10 @@ func cloneSole(setting string) func(*world, *machine) {
 	}
 }
 
-// cloneSoleUnseen starts such a clone in a partition, so that both lead. That must show once the partition is over.
+// cloneSoleUnseen starts such a clone in a partition, so that both lead. That must show once the partition is over
+// and the clone's join names the original.
 func (w *world) cloneSoleUnseen(m *machine) {
 	twin := w.copyMachine(m)
-	w.set("join", m.respAddr(), twin)
 	w.stopTheWorld(func() { w.excuseLocked(m.shard, soleVoterCloned, twin.volume.keys()) })
 	w.countStepsOf(twin)
 	w.board.isolate(twin)
@@ -125,6 +126,8 @@ func (w *world) cloneSoleUnseen(m *machine) {
 	w.expectEnd(twin, asOwnCluster)
 	time.Sleep(3 * time.Second)
 	w.board.isolate()
+	w.set("join", m.respAddr(), twin)
+	w.restart(twin)
 	w.shake(m, twin)
 	w.followAdvice(twin, life.Cloned)
 }
@@ -264,6 +267,17 @@ func putBackSole(rebooted bool) func(*world, *machine) {
 func (w *world) putBackSoleFlagged(m *machine) {
 	w.kill(m.shard.main...)
 	w.rewind(m, oldest, true)
+	w.start(m)
+	w.shake(m)
+	w.followAdvice(m, life.AwaitsOthers)
+}
+
+// putBackSoleInOutage does the same without the flag. The node's join names the others, so nothing is excused.
+func (w *world) putBackSoleInOutage(m *machine) {
+	w.kill(m.shard.main...)
+	old := w.copyOf(m.earlier[0])
+	old.rewound = true
+	w.replaceVolume(m, old)
 	w.start(m)
 	w.shake(m)
 	w.followAdvice(m, life.AwaitsOthers)

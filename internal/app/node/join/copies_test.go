@@ -3,6 +3,7 @@ package join
 import (
 	"context"
 	"slices"
+	"strings"
 	"syscall"
 	"testing"
 	"testing/synctest"
@@ -137,7 +138,7 @@ func TestCloneOfASoleVoter(t *testing.T) {
 	gaveWay := leaderless("n1", "ours")
 	gaveWay.Life = string(life.Clone)
 	for name, then := range map[string]*cluster.ClusterStatus{"is stopped": nil, "gives way": gaveWay} {
-		play(t, "a twin that is starting too "+name, given(memberOf(1)), func(s *scene) {
+		play(t, "a twin that is starting too "+name, given(memberOf(1), silent(otherAddr)), func(s *scene) {
 			s.run(0)
 			s.cloneAt("new", answers(otherAddr, leaderless("n1", "ours")))
 			s.wantHeld(life.Contested, true)
@@ -145,7 +146,11 @@ func TestCloneOfASoleVoter(t *testing.T) {
 			s.pass(time.Second)
 			s.edit(func() { ledByItself(s) })
 			s.pass(time.Second)
-			s.wantHeld(life.Watching, false)
+			if then == nil {
+				s.wantHeld(life.Watching, false)
+			} else {
+				s.wantHeld(life.Original, false)
+			}
 		})
 	}
 	play(t, "a twin that is starting too is cut off", given(memberOf(1)), func(s *scene) {
@@ -167,7 +172,7 @@ func TestCloneOfASoleVoter(t *testing.T) {
 	})
 	play(t, "a master that has moved", given(memberOf(1)), func(s *scene) {
 		s.run(0)
-		s.cloneAt("new", silent(otherAddr), ledByItself)
+		s.cloneAt("new", answers(otherAddr, waiting("n2")), ledByItself)
 		s.wantHeld(life.Watching, false)
 		s.cloneAt("new", twin)
 		s.wantHeld(life.Cloned, false)
@@ -378,4 +383,124 @@ func hasAKey(s *scene) {
 	p := fsmcommand.NewProposal(fsmcommand.Discard)
 	p.AddCall(0, [][]byte{[]byte("SET"), []byte("k"), []byte("v")})
 	testenv.Must(s.t, s.machine.Apply(1, append(command(fsm.EntryCalls).Data, p.Body...), nil))
+}
+
+func TestSoleVoterAsksItsFormerAddress(t *testing.T) {
+	const newAddr = "127.0.0.2:1"
+	moves := func(there *cluster.ClusterStatus) setup {
+		return func(s *scene) { s.clientAddr, s.others[ownAddr] = newAddr, there }
+	}
+	play(t, "its original runs there", given(memberOf(1)), func(s *scene) {
+		s.run(0)
+		s.cloneAt("new", moves(ledBy("n1", "ours")))
+		s.wantHeld(life.Clone, true)
+		st := ledBy("n1", "ours")
+		s.Complete(st)
+		testenv.Contains(s.t, st.Withheld, "a join that names only itself, "+newAddr)
+		s.cloneAt("new", moves(nil))
+		s.wantHeld(life.Clone, true)
+		s.cloneAt("new", moves(ledBy("n1", "ours")), joins(newAddr))
+		if s.Held() {
+			s.t.Error("the node is held, although it has followed the advice")
+		}
+	})
+	play(t, "it has moved", given(memberOf(1)), func(s *scene) {
+		s.run(0)
+		s.cloneAt("new", moves(nil))
+		s.wantHeld(life.Member, false)
+	})
+	play(t, "its join still has its former address", given(memberOf(1), joins(ownAddr), ledByItself), func(s *scene) {
+		s.run(0)
+		s.cloneAt("new", moves(nil))
+		s.wantHeld(life.Watching, false)
+	})
+	play(t, "a stranger has got that address", given(memberOf(1)), func(s *scene) {
+		s.run(0)
+		s.cloneAt("new", moves(ledBy("n1", "theirs")))
+		s.wantHeld(life.Member, false)
+		s.wantAsked(ownAddr, false) // The node would show its password.
+	})
+}
+
+func TestSoleVoterWaitsForNodesThatWereNeverItsMembers(t *testing.T) {
+	play(t, "it is put back", given(memberOf(1), ledByItself), func(s *scene) {
+		s.run(0)
+		s.cloneAt("own", silent(otherAddr), func(s *scene) { s.leader = "" })
+		s.wantHeld(life.AwaitsOthers, true)
+		testenv.Contains(s.t, s.why(), "no answer from "+otherAddr)
+		s.edit(func() { s.others[otherAddr] = waiting("n2") })
+		s.pass(2 * time.Second)
+		s.edit(func() { ledByItself(s) })
+		s.pass(time.Second)
+		s.wantHeld(life.Watching, false)
+	})
+	play(t, "its cluster is recovered", given(memberOf(1), ledByItself), func(s *scene) {
+		s.run(0)
+		testenv.Must(s.t, s.store(life.Memory{KeepsKnown: true, ClusterID: "before"}))
+		s.cloneAt("own", silent(otherAddr))
+		s.wantHeld(life.Watching, false)
+	})
+	play(t, "it has shrunk under release 1.2.0", given(memberOf(1), silent(otherAddr), ledByItself), func(s *scene) {
+		s.cloneAt("own")
+		s.wantHeld(life.Watching, false)
+	})
+	for name, member := range map[string]setup{
+		"join has named the member": silent(otherAddr), "the book has had the member": inBook("n2", otherAddr, nil),
+	} {
+		play(t, "it has shrunk, and "+name, given(memberOf(1), ledByItself), func(s *scene) {
+			s.run(0)
+			s.cloneAt("own", member, func(s *scene) { s.voters = 2 })
+			testenv.Must(s.t, s.dir.SaveBook(cluster.BookState{}))
+			s.cloneAt("own", joins(otherAddr), func(s *scene) { s.voters = 1 })
+			s.wantHeld(life.Watching, false)
+		})
+	}
+	play(t, "a new cluster begins on a package's directory", given(ranOnce, bootstraps, ledByItself), func(s *scene) {
+		s.run(0)
+		s.cloneAt("own", silent(otherAddr))
+		s.wantHeld(life.Watching, false)
+		s.cloneAt("own")
+		s.wantHeld(life.AwaitsOthers, true)
+	})
+}
+
+func TestNodeThatJoinsClonesShunsTheOriginals(t *testing.T) {
+	const original = "peer of n2"
+	clones := ledBy("n2", "ours")
+	clones.Shunned = []uint32{uint32(life.DigestOf(original)), uint32(life.DigestOf(ownAddr))}
+	play(t, "", given(answers(otherAddr, clones), func(s *scene) { s.loading = true }), func(s *scene) {
+		s.run(time.Second)
+		s.cloneAt("own", func(s *scene) { s.others[otherAddr], s.voters = nil, 3 })
+		if !s.Shuns(original) || s.Shuns(ownAddr) {
+			s.t.Errorf("while it copies the log, it shuns the original: %t", s.Shuns(original))
+		}
+		s.edit(func() { s.leader, s.loading = "n2", false })
+		s.pass(2 * watchPause)
+		st := ledBy("n2", "ours")
+		if s.Complete(st); s.Shuns(original) || !slices.Equal(st.Shunned, clones.Shunned[:1]) {
+			s.t.Errorf("once it has caught up, it shuns the original: %t, and passes on %v", s.Shuns(original), st.Shunned)
+		}
+	})
+}
+
+func TestCloneForgetsTheOtherShards(t *testing.T) {
+	const table = `{"cluster":"a","pages":[{"shard":"b","term":2,"serial":7,"nodes":[{"raft_addr":"production"}]}]}`
+	for name, c := range map[string]struct {
+		given   []setup
+		forgets bool
+	}{
+		"a clone":                      {given(joins(thirdAddr)), true},
+		"its join is deleted":          {given(joins()), true},
+		"its join is only out of date": {nil, false},
+		"its join names a member":      {given(joins(otherAddr)), false},
+	} {
+		play(t, name, given(memberOf(3), inBook("n2", otherAddr, nil), joins("127.0.0.1:4")), func(s *scene) {
+			s.run(0)
+			testenv.Must(s.t, s.dir.SaveShards([]byte(table)))
+			s.cloneAt("new", c.given...)
+			if saved, err := s.dir.LoadShards(); err != nil || strings.Contains(string(saved), "production") == c.forgets {
+				s.t.Errorf("the routing table is %s: %v", saved, err)
+			}
+		})
+	}
 }

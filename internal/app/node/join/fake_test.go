@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -60,7 +61,7 @@ type scene struct {
 	leader                        string
 	removed                       bool
 	configuredID                  string
-	raftAddr                      string
+	raftAddr, clientAddr          string
 	status                        cluster.NodeStatus
 	readErr, doubt                error
 	bootstrapErr, reviewErr       error
@@ -253,7 +254,7 @@ func (n fakeNode) NoteConflict(string)               { n.act("conflict") }
 func (n fakeNode) Loading() bool                     { return read(n, &n.s.loading) }
 func (n fakeNode) MayBeCalled() bool                 { return n.s.atClientPort }
 func (n fakeNode) Address(life.Address) life.Address {
-	return life.Address{Peer: n.s.raftAddr, Client: ownAddr}
+	return life.Address{Peer: n.s.raftAddr, Client: cmp.Or(n.s.clientAddr, ownAddr)}
 }
 func (n fakeNode) Removed() bool         { return read(n, &n.s.removed) }
 func (n fakeNode) ConfiguredID() string  { return read(n, &n.s.configuredID) }
@@ -274,6 +275,15 @@ func (n fakeNode) Handshake(_ context.Context, addr string) error {
 	n.s.edit(func() { n.s.dialed = append(n.s.dialed, addr) })
 	n.s.NotePeer(transport.Identity{ClusterID: n.s.peers})
 	return nil
+}
+
+func (n fakeNode) IsOfOwnCluster(_ context.Context, addr string) (bool, error) {
+	n.s.mu.Lock()
+	defer n.s.mu.Unlock()
+	if st := n.s.others[addr]; st != nil {
+		return st.ClusterID == n.s.status.ClusterID, nil
+	}
+	return false, cmp.Or(n.s.silence, error(syscall.ECONNREFUSED))
 }
 
 func (n fakeNode) Bootstrap() error {

@@ -104,12 +104,16 @@ var (
 		func(f *Facts) { f.Directory.Proof = Doubted },
 	)
 	noRoom   = either(func(f *Facts) { f.Directory.NoRoom = "the disk is full" })
-	calledBy = either(func(f *Facts) { f.Directory.CalledBy = "node n9 of cluster old" })
-	copyOf   = either(func(f *Facts) { f.Directory.CopyOf = "n1 runs elsewhere" })
-	met      = either(
-		func(f *Facts) { f.Directory.MetSuccessor = "later" },
-		func(f *Facts) { f.Directory.MetSuccessor, f.Directory.NotSuccessor = "later", "later" },
+	calledBy = either(
+		func(f *Facts) { f.Directory.CalledBy = "node n9 of cluster old" },
+		func(f *Facts) { // A used directory has no such mark, and an unused one is then held whatever its settings are.
+			if f.Directory.Contents != Used {
+				f.Directory.CalledBy, f.Directory.Marked = "according to a file, cluster old", true
+			}
+		},
 	)
+	copyOf     = either(func(f *Facts) { f.Directory.CopyOf = "n1 runs elsewhere" })
+	met        = either(func(f *Facts) { f.Directory.BesideSuccessor = true })
 	lastRan    = either(func(f *Facts) { f.Memory.Address = elsewhere }, func(f *Facts) { f.Memory.Address = Address{} })
 	remembered = either(
 		func(f *Facts) { f.Memory.Original = "n1:2" }, func(f *Facts) { f.Memory.OutgrownAt = "n2:2" },
@@ -120,7 +124,7 @@ var (
 
 // The dimensions of Raft, of the joins and of time.
 var (
-	held       = either(func(f *Facts) { f.Raft.Held = f.Settings.NamesOthers }, func(f *Facts) { f.Raft.Withdrawn = true })
+	held       = either(func(f *Facts) { f.Raft.Held = StartsHeld(f) }, func(f *Facts) { f.Raft.Withdrawn = true })
 	leadership = either(func(f *Facts) { f.Raft.Led = true }, func(f *Facts) { f.Raft.Leaderless = time.Hour })
 	removed    = either(func(f *Facts) { f.Raft.Removed = true })
 	loading    = either(func(f *Facts) { f.Raft.Loading = true }, func(f *Facts) { f.Raft.Behind = false })
@@ -139,6 +143,9 @@ var (
 	silence = either(
 		func(f *Facts) { f.Others.Silent, f.Others.Failure = []string{"n3:2"}, "no route" },
 		func(f *Facts) {
+			f.Others.Silent, f.Others.Strangers, f.Others.Failure = []string{"n3:2"}, []string{"n3:2"}, "no route"
+		},
+		func(f *Facts) {
 			f.Others.Silent, f.Others.Failure, f.Others.DeniedBy = []string{"n3:2"}, "WRONGPASS", "n3:2"
 		},
 	)
@@ -156,11 +163,11 @@ var (
 		func(f *Facts) { f.Others.Cluster, f.Others.OutgrownAt, f.Others.Grown = "n2:2", "n2:2", true },
 		func(f *Facts) { f.Others.Cluster, f.Others.Grown = "n2:2", true },
 		func(f *Facts) { f.Others.Cluster, f.Others.Rival = "n2:2", "n2:2" },
+		func(f *Facts) { f.Others.Cluster, f.Others.Blocked = "n2:2", "n2:2" },
 		func(f *Facts) {
 			f.Memory.Contested, f.Others.Silent, f.Others.Failure, f.Others.MayRun = true, []string{"n2:2"}, "no route", "n2:2"
 		},
 	)
-	ownLed = either(func(f *Facts) { f.Others.OwnLed = true })
 	called = either(
 		func(f *Facts) { f.Others.Called, f.Others.CalledBy = "n2", "node n9 of cluster old" },
 		func(f *Facts) { f.Others.CalledByOwn = true },
@@ -192,15 +199,17 @@ func spaces() []space {
 		combinations(baseFacts(Closed, Empty, Raft{}),
 			faults, contents, former, noRoom, named, founding, rejoin, listened, leaders, clusters[:1], unasked),
 		combinations(baseFacts(Starting, Used, Raft{}),
-			unused, former, copyOf, met, lastRan, named, oldCopy, rejoin, standsIn, clusters, ownLed, unasked),
+			unused, former, copyOf, lastRan, named, oldCopy, standsIn, clusters, unasked),
 		combinations(baseFacts(Running, Empty, Raft{}),
-			former, calledBy, wasDenied, named[:1], founding, force, witness, joined, listened,
-			silence, anyCluster, called[:1], founders, unasked),
+			former, calledBy[:1], wasDenied, named[:1], founding, force, witness, joined, listened,
+			either(silence[0], silence[2]), anyCluster, called[:1], founders, unasked),
 		combinations(baseFacts(Running, Used, sole),
-			unused, former[1:], calledBy, lastRan[:1], remembered[:2], named, founding, force, oldCopy, held, leadership[:1],
+			unused, former[1:], calledBy[:1], lastRan[:1], remembered[:2], named, founding, force, oldCopy, held, leadership[:1],
 			listened[1:], silence[:1], clusters, called, unasked),
+		combinations(baseFacts(Running, Used, sole),
+			unused, calledBy[1:], lastRan[:1], named[:1], founding, force, oldCopy, held[:1], silence[1:2], clusters, unasked),
 		combinations(baseFacts(Running, Used, shared),
-			proofs, copyOf, met[:1], remembered, named[:1], oldCopy, held[:1], leadership, loading, relisted, clusters, unasked),
+			proofs, copyOf, met, remembered, named[:1], oldCopy, held[:1], leadership, loading, relisted, clusters, unasked),
 		combinations(baseFacts(Running, Used, shared),
 			removed, noRoom, remembered, named[:1], founding, sized, replacedSelf, leadership, loading, leaders, unasked),
 	}

@@ -1,7 +1,9 @@
 package life
 
 import (
+	"encoding/json"
 	"reflect"
+	"slices"
 	"testing"
 )
 
@@ -38,6 +40,7 @@ func TestARecoveryEndsWhatHeldForTheCluster(t *testing.T) {
 	before := Memory{Address: usual, ClusterID: "ours", Removed: true, Original: "a", OutgrownAt: "b"}
 	for id, want := range map[string]Memory{"ours": before, "recovered": {Address: usual}} {
 		f := Facts{Stage: Starting, Directory: Directory{ClusterID: id}, Memory: before}
+		want.KeepsKnown = true
 		if got := Remember(&f, Verdict{}); !reflect.DeepEqual(got, want) {
 			t.Errorf("in cluster %s the node remembers %+v", id, got)
 		}
@@ -62,14 +65,15 @@ func TestRememberWhileRunning(t *testing.T) {
 		"it asks again":            {raft: sole, verdict: held, before: Memory{Contested: true}, want: Memory{Contested: true}},
 		"it has won":               {raft: sole, before: Memory{Contested: true}, want: Memory{Address: usual}},
 		"it is outgrown":           {raft: sole, others: heard, verdict: Verdict{State: Outgrown, Holds: true}, want: Memory{OutgrownAt: "later"}},
-		"it stays so":              {sole, heard, Verdict{State: Withdrawing, Holds: true}, evidence, evidence},
+		"it stays so":              {sole, heard, Verdict{State: Outgrown, Holds: true}, evidence, evidence},
 		"it has caught up":         {raft: Raft{Members: 3}, before: evidence},
 		"a member has a leader":    {raft: Raft{Members: 3, Led: true}, before: Memory{Removed: true}, want: Memory{Address: usual}},
 		"it is loading":            {raft: Raft{Members: 3, Led: true, Loading: true}},
 		"it is removed":            {raft: Raft{Members: 3, Led: true, Removed: true}, want: Memory{Removed: true}},
 		"it was removed":           {raft: Raft{Members: 3}, before: Memory{Removed: true}, want: Memory{Removed: true}},
 		"it keeps shunning":        {before: Memory{Shunned: shunned}, want: Memory{Shunned: shunned}},
-		"all members have moved":   {before: Memory{Shunned: []Digest{8}}},
+		"all members have moved":   {before: Memory{Shunned: []Digest{8}}, want: Memory{Left: []Digest{8}}},
+		"it replays the log":       {raft: Raft{Loading: true}, before: Memory{Shunned: []Digest{8}}, want: Memory{Shunned: []Digest{8}}},
 		"its peers reach a member": {others: Others{ReachesShunned: true}, before: Memory{Shunned: shunned}},
 		"its login is refused":     {others: heard, verdict: Verdict{State: Denied}, want: Memory{DeniedBy: "denier"}},
 		"it has not asked since":   {before: Memory{DeniedBy: "first"}, want: Memory{DeniedBy: "first"}},
@@ -92,5 +96,37 @@ func TestRememberWhileRunning(t *testing.T) {
 	alone := Facts{Stage: Running, Raft: Raft{Members: 1, Sole: true, Removed: true}, Memory: evidence}
 	if got := Remember(&alone, held); !reflect.DeepEqual(got, Memory{}) {
 		t.Errorf("a node without join and without a cluster id remembers %+v", got)
+	}
+}
+
+func TestFormerAddrs(t *testing.T) {
+	for name, c := range map[string]struct {
+		change func(*Facts)
+		want   []string
+	}{
+		"it has not moved":        {func(*Facts) {}, nil},
+		"its client port is new":  {func(f *Facts) { f.Settings.Address.Client = "127.0.0.1:6380" }, []string{"127.0.0.1:6379"}},
+		"only its machine is new": {func(f *Facts) { f.Settings.Address.Machine = "2001:db8::2" }, []string{"[2001:db8::1]:6379"}},
+		"it is unused":            {func(f *Facts) { f.Settings.Address, f.Directory.Contents = usual, Unused }, nil},
+		"it is set apart":         {func(f *Facts) { f.Settings.Address, f.Memory.SetApart = usual, true }, nil},
+		"it stays among clones":   {func(f *Facts) { f.Settings.Address, f.Memory.Shunned = usual, []Digest{1} }, nil},
+	} {
+		at := Address{Client: "127.0.0.1:6379", Machine: "2001:db8::1"}
+		f := Facts{Settings: Settings{Address: at}, Directory: Directory{Contents: Used}, Memory: Memory{Address: at}}
+		if c.change(&f); !slices.Equal(f.FormerAddrs(), c.want) {
+			t.Errorf("%s: the node asks %q", name, f.FormerAddrs())
+		}
+	}
+}
+
+// The stable store takes values of 4 KiB.
+func TestMemoryOfTheLargestClusterCanBeStored(t *testing.T) {
+	m := Memory{Address: usual, KeepsKnown: true}
+	for i := range Digest(1000) {
+		m.know(^i)
+	}
+	m.Shunned = slices.Repeat([]Digest{^Digest(0)}, 2*64)
+	if encoded, _ := json.Marshal(m); len(encoded) > 3<<10 || m.Known[len(m.Known)-1] != ^Digest(999) {
+		t.Errorf("%d bytes, with the addresses %v", len(encoded), m.Known)
 	}
 }

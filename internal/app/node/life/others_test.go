@@ -56,7 +56,7 @@ func TestHearSilence(t *testing.T) {
 		{Addr: "c", Err: errors.New("NOAUTH"), Denied: true}, {Addr: "d", Status: &status{NodeID: "n1", Process: "p1", Discovered: us}},
 	})
 	want := Others{
-		Asked: true, Silent: []string{"a", "b", "c"}, Failure: "WRONGPASS", DeniedBy: "b", MayRun: "b", Answers: 1, Nodes: 1,
+		Asked: true, Silent: []string{"a", "b", "c"}, Strangers: []string{"a", "b", "c"}, Failure: "WRONGPASS", DeniedBy: "b", MayRun: "b", Answers: 1, Nodes: 1,
 		Founders: us[:1], Agreed: 1,
 	}
 	if !reflect.DeepEqual(got, want) {
@@ -140,6 +140,9 @@ func TestHearOwnCluster(t *testing.T) {
 		"it is only listed": {
 			view("ours", n2, atFormer(voter("n3", cluster.StateUnreachable)), atFormer(n1)), Others{Grown: true},
 		},
+		"a clone that is loading announces it": {
+			with(view("ours", atFormer(n2)), func(st *status) { st.Shunned = []uint32{uint32(DigestOf("former"))} }), Others{Grown: true},
+		},
 		"a clone announces it": {with(view("ours", atFormer(n2)), func(st *status) { st.Life = string(Shunning) }), Others{Grown: true}},
 	} {
 		o := hear(asker, c.given)
@@ -221,5 +224,18 @@ func TestHearHowALeaderListsTheNode(t *testing.T) {
 	}
 	if !hear(asker, view("ours", changed(voter("n2", "leader"), func(m *member) { m.AppliedIndex-- }))).Leader.Behind {
 		t.Error("a leader that lacks a committed entry is not behind")
+	}
+}
+
+func TestHearWhichNamesLeadOnlyToMembers(t *testing.T) {
+	self := view("ours", voter("n1", "leader"))
+	self.Process = asker.Process
+	o := Hear(asker, []Answer{
+		{Addr: "a", Named: "own", Status: self}, {Addr: "b", Named: "standby", Status: view("ours", voter("n2", "follower"))},
+		{Addr: "c", Named: "twin", Status: view("ours", voter("n1", "leader"))},
+		{Addr: "d", Named: "all", Status: self}, {Addr: "e", Named: "all", Err: errors.New("refused")},
+	})
+	if want := []Digest{DigestOf("own"), DigestOf("standby")}; !reflect.DeepEqual(o.MemberAddrs, want) {
+		t.Errorf("the names are %v, want %v", o.MemberAddrs, want)
 	}
 }

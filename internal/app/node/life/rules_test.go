@@ -80,14 +80,14 @@ func TestVerdictsOfAnUnusedSoleVoter(t *testing.T) {
 		{"it has not listened for long", func(f *Facts) { f.Listened = listenAmongOthers - 1 }, Dormant, ""},
 		{"the others may begin without it", func(f *Facts) { f.Others.Independent = true }, Dormant, ""},
 		{"but they know its cluster", func(f *Facts) { f.Others.Independent, f.Others.CalledByOwn = true, true }, Watching, ""},
-		{"it is one of two founders", func(f *Facts) { f.Settings.Expect = 2 }, FoundsAnew, ""},
+		{"it is one of two founders", func(f *Facts) { f.Settings.Expect = 2 }, Deserting, ""},
 		{"it is the only founder", func(f *Facts) { f.Settings.Expect = 1 }, Watching, ""},
 		{"it has set data aside", func(f *Facts) { f.Settings.Expect, f.Directory.FormerPath = 2, "old" }, Watching, ""},
 		{"the founders know its cluster", func(f *Facts) { f.Settings.Expect, f.Others.CalledByOwn = 2, true }, Watching, ""},
 		{"a cluster has called the founder", func(f *Facts) { f.Settings.Expect, f.Others.CalledBy = 2, "n2:2" }, Dormant, ""},
 		{"but its operator ends the wait", func(f *Facts) {
 			f.Settings.Expect, f.Others.CalledBy, f.Settings.Force = 2, "n2:2", true
-		}, FoundsAnew, ""},
+		}, Deserting, ""},
 		{"another cluster answers", func(f *Facts) { f.Others.Foreign = "n2:2" }, Deserting, "n2:2"},
 		{"but it has got a standby", func(f *Facts) { f.Others.Foreign, f.Raft.Members = "n2:2", 2 }, Watching, ""},
 	})
@@ -138,6 +138,15 @@ func TestVerdictsOfARemovedNode(t *testing.T) {
 		{"it has cluster-size", func(f *Facts) { f.Settings.Size = 1 }, ComingBack, ""},
 		{"a founder is missing", func(f *Facts) { f.Settings.Expect = 3 }, ComingBack, ""},
 		{"none is", func(f *Facts) { f.Settings.Expect = 2 }, ComebackWaits, "has the 2 members"},
+		{"its dead stand-in is the third member", func(f *Facts) {
+			f.Settings.Expect, f.Others.Leader.Members, f.Others.Leader.Listing = 3, 3, Lost
+		}, ComingBack, ""},
+		{"its stand-in runs", func(f *Facts) {
+			f.Settings.Expect, f.Others.Leader.Members, f.Others.Leader.Listing = 3, 3, Runs
+		}, ComebackWaits, "runs elsewhere"},
+		{"the cluster is full without its stand-in", func(f *Facts) {
+			f.Settings.Expect, f.Others.Leader.Members, f.Others.Leader.Listing = 3, 4, Lost
+		}, ComebackWaits, "has the 3 members"},
 		{"it has never learned its cluster's id", func(f *Facts) { f.Settings.Size, f.Directory.ClusterID = 3, "" }, ComingBack, ""},
 	})
 }
@@ -146,8 +155,8 @@ func TestVerdictsOfAMember(t *testing.T) {
 	f := running(Used, Raft{Members: 3})
 	namesOthers(&f)
 	wantVerdicts(t, f, []example{
-		{"its cluster has gone on beside a recovered one", func(f *Facts) { f.Directory.NotSuccessor = "later" }, Watching, ""},
-		{"the recovered one is gone at a start", func(f *Facts) { f.Directory.NotSuccessor, f.Stage = "later", Starting }, Cleared, ""},
+		{"its cluster has gone on beside a recovered one", func(f *Facts) { f.Directory.BesideSuccessor = true }, Watching, ""},
+		{"the recovered one is gone at a start", func(f *Facts) { f.Directory.BesideSuccessor, f.Stage = true, Starting }, Cleared, ""},
 		{"it has no leader, and no answer", func(f *Facts) { f.Raft.Leaderless = time.Hour; silence[0](f) }, Leaderless, "no route"},
 	})
 }

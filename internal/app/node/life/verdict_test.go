@@ -54,7 +54,7 @@ var invariants = []invariant{{
 }, {
 	"an unused cluster goes on only where an empty node could begin one",
 	func(f *Facts, v Verdict) bool {
-		return isReleased(f, v) && isUnwritten(f) && !f.Settings.Bootstrap && !f.Settings.OldCopy
+		return isReleased(f, v) && isUnwritten(f) && f.Settings.NamesOthers && !f.Settings.Bootstrap && !f.Settings.OldCopy
 	},
 	func(f *Facts, _ Verdict) bool {
 		return len(f.Others.Silent) == 0 && f.Others.Cluster == "" && (f.Settings.Force || !wasCalled(f)) && !f.Settings.Replica
@@ -62,7 +62,8 @@ var invariants = []invariant{{
 }, {
 	"a held node leads only after it has asked, and has heard of no later state", isReleased,
 	func(f *Facts, _ Verdict) bool {
-		return f.Others.Asked && f.Others.OutgrownAt == "" && f.Memory.OutgrownAt == ""
+		asksNobody := !f.Settings.NamesOthers && f.Directory.Contents == Unused
+		return f.Others.Asked && (asksNobody || f.Others.OutgrownAt == "" && f.Memory.OutgrownAt == "")
 	},
 }, {
 	"a clone never leads", isReleased,
@@ -70,13 +71,13 @@ var invariants = []invariant{{
 		return f.Memory.Original == "" && (f.Others.Twin+f.Others.Rival == "" || f.Memory.Address != elsewhere)
 	},
 }, {
-	"a twin or silence never stops a sole voter with writes at its usual address",
+	"a twin or the silence of a member never stops a sole voter with writes at its usual address",
 	func(f *Facts, _ Verdict) bool {
 		isOriginal := f.Memory.Address == usual && f.Memory.Original == "" && !f.Settings.OldCopy && !f.Raft.Withdrawn
-		isCurrent := f.Others.OutgrownAt == "" && f.Memory.OutgrownAt == ""
+		isCurrent := f.Others.OutgrownAt == "" && f.Memory.OutgrownAt == "" && len(f.Others.Strangers) == 0
 		return f.Raft.Sole && f.Directory.Contents == Used && f.Others.Asked && isOriginal && isCurrent
 	},
-	func(_ *Facts, v Verdict) bool { return !v.Holds && v.Standing <= Doubtful && v.Action != Withdraw },
+	func(_ *Facts, v Verdict) bool { return !v.Holds && v.Standing <= Doubtful && v.Action != StandDown },
 }, {
 	"a node starts over only if its data hold no write, or if a cluster that has a leader does without them",
 	func(f *Facts, v Verdict) bool {
@@ -92,9 +93,16 @@ var invariants = []invariant{{
 	"former data are deleted only with proof", does(Delete),
 	func(f *Facts, _ Verdict) bool { return f.Directory.Proof == Proven },
 }, {
-	"a cluster that has had a leader beside a recovered one does not give way",
-	func(_ *Facts, v Verdict) bool { return v.State == Superseded },
-	func(f *Facts, _ Verdict) bool { return !f.Others.OwnLed && f.Directory.NotSuccessor == "" },
+	"a sole voter does not lead while its settings name a silent node that has never been its member", isReleased,
+	func(f *Facts, _ Verdict) bool {
+		return len(f.Others.Strangers) == 0 || f.Directory.Contents == Unused && f.Settings.Force
+	},
+}, {
+	"an unused cluster does not go on beside the mark of one in use, unless an operator has ended that wait",
+	func(f *Facts, _ Verdict) bool {
+		return f.Raft.Sole && f.Raft.Held && isUnwritten(f) && f.Directory.Marked && !f.Settings.Force
+	},
+	func(_ *Facts, v Verdict) bool { return v.Holds },
 }, {
 	"an old copy leads alone only after all its join addresses have answered",
 	func(f *Facts, v Verdict) bool { return v.Action == TrustCopy && f.Raft.Behind },
@@ -105,7 +113,7 @@ var invariants = []invariant{{
 }, {
 	"a running node takes no step that it cannot undo on old answers",
 	func(f *Facts, v Verdict) bool {
-		return f.Stage == Running && slices.Contains([]Action{Begin, StartOver, Withdraw, TrustCopy}, v.Action)
+		return f.Stage == Running && slices.Contains([]Action{Begin, StartOver, StandDown, TrustCopy}, v.Action)
 	},
 	func(_ *Facts, v Verdict) bool { return v.Asks },
 }, {

@@ -44,9 +44,13 @@ func (p *Port) IsOfOwnCluster(ctx context.Context, addr string) (bool, error) {
 	if errors.Is(err, nodeproof.ErrUnavailable) {
 		return false, nil
 	}
+	return err == nil && p.isFromOwnCluster(nonce, challenge), err
+}
+
+func (p *Port) isFromOwnCluster(nonce, challenge string) bool {
 	salt, _, _ := strings.Cut(challenge, ".")
 	random, tag, _ := strings.Cut(salt, "-")
-	return err == nil && tag == p.clusterTag(nonce, random) && !p.hasIssued(nonce, challenge), err
+	return hmac.Equal([]byte(tag), []byte(p.clusterTag(nonce, random))) && !p.hasIssued(nonce, challenge)
 }
 
 func (p *Port) hasIssued(nonce, challenge string) bool {

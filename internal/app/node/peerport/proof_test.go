@@ -118,3 +118,24 @@ func TestClosedPortIsNotAnnouncedToAnotherMachine(t *testing.T) {
 		}
 	}
 }
+
+func TestAChallengeShowsItsCluster(t *testing.T) {
+	nodeOf := func(clusterID string) *Port {
+		p, err := new(fake).start(t, usual)
+		testenv.Must(t, err)
+		p.cfg.ClusterID = func() string { return clusterID }
+		return p
+	}
+	asker := nodeOf("ours")
+	for name, c := range map[string]struct {
+		challenge string
+		want      bool
+	}{
+		"a twin": {nodeOf("ours").Challenge("nonce"), true}, "the asker itself": {asker.Challenge("nonce"), false},
+		"another cluster": {nodeOf("theirs").Challenge("nonce"), false}, "a recording": {nodeOf("ours").Challenge("old"), false},
+	} {
+		if asker.isFromOwnCluster("nonce", c.challenge) != c.want {
+			t.Errorf("%s is taken for another node of the cluster: %t", name, !c.want)
+		}
+	}
+}

@@ -17,11 +17,12 @@ import (
 
 const (
 	// ErrSlotInDoubt makes the server hold the command. A client sees it only if that takes too long.
-	ErrSlotInDoubt  = "TRYAGAIN the slot is passing from one shard to another; nothing was done"
-	errSlotUnowned  = "CLUSTERDOWN Hash slot not served"
-	errFenced       = "CLUSTERDOWN this shard was recovered and waits for the other shards, or a recovery has replaced it; nothing was done"
-	errShardLost    = "CLUSTERDOWN the shard of this slot is gone from its address, where another cluster answers"
-	errShardRemoved = "CLUSTERDOWN this shard was removed from its cluster; nothing was done"
+	ErrSlotInDoubt    = "TRYAGAIN the slot is passing from one shard to another; nothing was done"
+	errSlotUnowned    = "CLUSTERDOWN Hash slot not served"
+	errFenced         = "CLUSTERDOWN this shard was recovered and waits for the other shards, or a recovery has replaced it; nothing was done"
+	errShardLost      = "CLUSTERDOWN the shard of this slot is gone from its address, where another cluster answers"
+	errShardForgotten = `CLUSTERDOWN this shard may be a clone, and has forgotten where the slot's shard is; connect them with "redoubt cluster add-shard"`
+	errShardRemoved   = "CLUSTERDOWN this shard was removed from its cluster; nothing was done"
 )
 
 // route is Check on a node of a shard.
@@ -80,9 +81,6 @@ func (r *Router) lostOwner(slot int) string {
 	}
 	return ""
 }
-
-const errShardForgotten = `CLUSTERDOWN Hash slot not served: this shard may be a clone, and has forgotten where the ` +
-	`slot's shard is; connect the two with "redoubt cluster add-shard"`
 
 // checkMessaging sends publishers and subscribers away from a removed shard, which exchanges no messages any more. A
 // script without keys may publish.
