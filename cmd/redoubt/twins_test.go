@@ -9,7 +9,8 @@ import (
 	"github.com/redoubtdb/redoubt/internal/testkit/testport"
 )
 
-// Neither node has a join line, so only what is given both addresses can see that there are two.
+// Neither node has a join line, and the clone boots while the original is stopped. So only what is given both addresses
+// can see that there are two.
 func TestToolsAndProxyNoticeAClonedMaster(t *testing.T) {
 	t.Parallel()
 	original, clone := newNode(t, "n1"), newNode(t, "n1")
@@ -24,6 +25,9 @@ func TestToolsAndProxyNoticeAClonedMaster(t *testing.T) {
 	original.awaitReply("OK", "SET", "who", "original")
 	original.stop()
 	testenv.Must(t, os.CopyFS(clone.dir, os.DirFS(original.dir)))
+	startAt(clone, port+1)
+	clone.awaitReply("original", "GET", "who")
+	clone.stop()
 	startAt(original, port)
 	proxy := startProxy(port + 2)
 	readsOriginal := func() bool { return do(localAddr(port+2), "GET", "who") == "original" }
@@ -50,4 +54,26 @@ func TestToolsAndProxyNoticeAClonedMaster(t *testing.T) {
 	clone.expect("clone", "GET", "who")
 	startAt(original, port)
 	proxy.await("it serves again", readsOriginal)
+}
+
+func TestCloneFindsItsOriginalAtItsFormerAddress(t *testing.T) {
+	t.Parallel()
+	original, clone := newNode(t, "n1"), newNode(t, "n1")
+	original.start(t, "--bootstrap")
+	original.awaitReply("OK", "SET", "who", "original")
+	original.stop()
+	testenv.Must(t, os.CopyFS(clone.dir, os.DirFS(original.dir)))
+	original.start(t, "--bootstrap")
+	original.awaitReply("original", "GET", "who")
+	clone.start(t, "--bootstrap")
+	clone.awaitOutput("THIS NODE IS A CLONE")
+	const blocked = "serves no data: this node is a clone"
+	testenv.Contains(t, do(clone.resp, "SET", "who", "clone"), blocked)
+	runClusterFails(t, blocked, "check", "--strict", "--addr", clone.resp)
+	runClusterFails(t, clone.resp+" "+blocked, "check", "--strict", "--addr", original.resp+","+clone.resp)
+
+	clone.stop()
+	clone.start(t, "--join", clone.resp)
+	clone.awaitReply("OK", "SET", "who", "clone")
+	original.expect("original", "GET", "who")
 }
