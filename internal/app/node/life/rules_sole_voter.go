@@ -135,7 +135,7 @@ var soleVoterRules = []rule{{
 		if f.Settings.OldCopy {
 			advice += "start this node without --old-copy, and "
 		}
-		return advice + `take them out of its join and replicaof and restart it, or stop it and run "redoubt cluster recover" on its data directory`
+		return advice + "take them out of its join and replicaof, and restart it"
 	},
 	Verdict: Verdict{
 		State: AwaitsOthers, Action: Announce, Standing: Refusing, Holds: true, Asks: true, Pause: discoveryPause, PauseMax: heldPause,

@@ -106,6 +106,8 @@ func FetchOverview(ctx context.Context, a *clusterclient.Admin, options ...strin
 		o.Shards[i] = ShardOverview{Shard: s.Shard, Slots: s.Owned}
 		if s.Shard == slots.ShardID(own.ClusterID) {
 			o.Shards[i].Status = own
+		} else if len(s.Nodes) == 0 {
+			o.Shards[i].Error = "none of its addresses is known"
 		} else {
 			wg.Go(func() { o.Shards[i].fetch(ctx, a.ForShard(&s), options) })
 		}
