@@ -29,9 +29,9 @@ func (d *directory) load(saved []byte) error {
 	return nil
 }
 
-// WithoutAddresses returns a saved routing table that leads to no node, for a clone that must call none of the originals.
-// It still says which shards there are. Each ShardInfo gets the lowest serial, so that any real one replaces it. The
-// result is nil if there is no table that a Manager could load.
+// WithoutAddresses returns a saved routing table that leads to no node, for a clone that must call none of the
+// originals. It still says which shards there are. Each ShardInfo gets the lowest serial, so that any real one replaces
+// it. The result is nil if there is no table that a Manager could load.
 func WithoutAddresses(saved []byte) []byte {
 	var b savedTable
 	if json.Unmarshal(saved, &b) != nil {

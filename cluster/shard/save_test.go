@@ -45,7 +45,8 @@ func TestTableWithoutAddresses(t *testing.T) {
 	if forgotten == nil || len(forgotten.Nodes) > 0 || forgotten.Owned != real.Owned {
 		t.Fatalf("a clone knows %+v", forgotten)
 	}
-	if d.learn("a", real, forgotten); d.info("b") != real {
+	d.learn("a", real, forgotten)
+	if d.info("b") != real {
 		t.Error("a node that has only moved does not learn the addresses again")
 	}
 }

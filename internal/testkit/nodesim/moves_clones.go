@@ -89,7 +89,8 @@ func (w *world) copyMachine(m *machine) *machine {
 }
 
 // cloneSole starts a clone of the only voter, whose setting, join or replicaof, names the original. Without a setting,
-// only the clone's former address leads there. Once the clone has seen the original, it must not lead even while that is down.
+// only the clone's former address leads there. Once the clone has seen the original, it must not lead even while that
+// is down.
 func cloneSole(setting string) func(*world, *machine) {
 	return func(w *world, m *machine) {
 		twin := w.copyMachine(m)

@@ -134,9 +134,9 @@ func (t *Tracker) handleSuccessor(peer transport.Identity) {
 // Judge decides what becomes of a node that has met a later generation of its cluster, whether its Raft runs or not. It
 // returns a *SupersededError if the node must stop.
 //
-// Clocks and logs cannot decide that, since a lost member may have been ahead of the survivor. But if the node's cluster
-// has a leader, or has had one beside this successor, it may have acknowledged writes, and only an operator may end it.
-// notSuccessor is that of Config. hasLeader may wait, and is called only if it matters.
+// Clocks and logs cannot decide that, since a lost member may have been ahead of the survivor. But if the node's
+// cluster has a leader, or has had one beside this successor, it may have acknowledged writes, and only an operator may
+// end it. notSuccessor is that of Config. hasLeader may wait, and is called only if it matters.
 func Judge(successor, notSuccessor string, hasLeader func() bool) error {
 	if successor == notSuccessor || hasLeader() {
 		return nil

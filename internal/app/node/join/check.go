@@ -75,8 +75,8 @@ func (m *Member) forgetOtherShards() error {
 	return nil
 }
 
-// checkSuccessor fails if a recovery has superseded the node. It does not wait for Raft, because several nodes that were
-// down during the recovery could elect a leader, and run the old cluster beside the new one.
+// checkSuccessor fails if a recovery has superseded the node. It does not wait for Raft, because several nodes that
+// were down during the recovery could elect a leader, and run the old cluster beside the new one.
 func (m *Member) checkSuccessor() error {
 	f, successor := &m.facts, ""
 	if met := m.successor.Load(); met != nil {

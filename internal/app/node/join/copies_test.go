@@ -477,7 +477,8 @@ func TestNodeThatJoinsClonesShunsTheOriginals(t *testing.T) {
 		s.edit(func() { s.leader, s.loading = "n2", false })
 		s.pass(2 * watchPause)
 		st := ledBy("n2", "ours")
-		if s.Complete(st); s.Shuns(original) || !slices.Equal(st.Shunned, clones.Shunned[:1]) {
+		s.Complete(st)
+		if s.Shuns(original) || !slices.Equal(st.Shunned, clones.Shunned[:1]) {
 			s.t.Errorf("once it has caught up, it shuns the original: %t, and passes on %v", s.Shuns(original), st.Shunned)
 		}
 	})

@@ -16,8 +16,8 @@ import (
 )
 
 // A node whose volume is missing finds an empty directory, and after a power cut no other node may be up to tell it of
-// its cluster. Its configuration file is still there, though. So a member leaves a mark beside that file, and a node that
-// finds the mark without the data begins no cluster (docs/adr/0100). It may still join any.
+// its cluster. Its configuration file is still there, though. So a member leaves a mark beside that file, and a node
+// that finds the mark without the data begins no cluster (docs/adr/0100). It may still join any.
 //
 // Only a cluster in use leaves a mark, because a package's first start must not stand in the way of the real cluster.
 
@@ -53,7 +53,8 @@ type markFile struct {
 type mark struct {
 	path string
 	log  *slog.Logger
-	// missed is the cluster of the file, if the node has started without that cluster's data and nothing has changed since.
+	// missed is the cluster of the file, if the node has started without that cluster's data and nothing has changed
+	// since.
 	missed atomic.Value
 
 	mu   sync.Mutex

@@ -26,14 +26,15 @@
 //
 // # Invariants
 //
-//   - No node begins a cluster after it has heard of one that is in use or has found its mark, unless an operator has ended that wait.
+//   - No node begins a cluster after it has heard of one that is in use or has found its mark, unless an operator has
+//     ended that wait.
 //   - A node starts over only if its data hold no write, or if a cluster that has a leader does without them.
 //   - Former data are deleted only with proof that the cluster holds their writes.
 //   - A clone never stops the sole voter that runs at its usual address.
 //   - A sole voter does not lead while its settings name a silent node that has never been its member.
 //
-// Two questions have other owners. Package cluster decides whether a recovery has superseded the node, and whether an old
-// copy may vote.
+// Two questions have other owners. Package cluster decides whether a recovery has superseded the node, and whether an
+// old copy may vote.
 //
 // # An example
 //

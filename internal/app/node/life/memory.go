@@ -80,8 +80,9 @@ func DigestOf(text string) Digest {
 // moved reports whether the node runs at another address than where it last ran as a member.
 func (f *Facts) moved() bool { return f.Settings.Address.differsFrom(f.Memory.Address) }
 
-// FormerAddrs returns the client addresses that a sole voter has had, if it runs at another now. Its original runs there
-// if it is a clone. An unused directory is as good as an empty one, so any number of machines may boot from its image.
+// FormerAddrs returns the client addresses that a sole voter has had, if it runs at another now. Its original runs
+// there if it is a clone. An unused directory is as good as an empty one, so any number of machines may boot from its
+// image.
 func (f *Facts) FormerAddrs() (addrs []string) {
 	m, now := &f.Memory, f.Settings.Address
 	if f.Directory.Contents != Used || m.SetApart || len(m.Shunned) > 0 {

@@ -113,7 +113,8 @@ func TestFormerAddrs(t *testing.T) {
 	} {
 		at := Address{Client: "127.0.0.1:6379", Machine: "2001:db8::1"}
 		f := Facts{Settings: Settings{Address: at}, Directory: Directory{Contents: Used}, Memory: Memory{Address: at}}
-		if c.change(&f); !slices.Equal(f.FormerAddrs(), c.want) {
+		c.change(&f)
+		if !slices.Equal(f.FormerAddrs(), c.want) {
 			t.Errorf("%s: the node asks %q", name, f.FormerAddrs())
 		}
 	}

@@ -102,8 +102,8 @@ func (o *Overview) refuseTwinOfLeader(ctx context.Context, a *clusterclient.Admi
 	return a.RefuseTwins(ctx, a.Addr, leader.RespAddr)
 }
 
-// refuseBlockedCopies fails if another of the given addresses leads to a copy of a member that serves no data. The status
-// does not list it, so it would pass for a replica.
+// refuseBlockedCopies fails if another of the given addresses leads to a copy of a member that serves no data. The
+// status does not list it, so it would pass for a replica.
 func (o *Overview) refuseBlockedCopies(ctx context.Context, a *clusterclient.Admin) error {
 	reasons := make([]string, len(a.Options.Given))
 	var asked sync.WaitGroup
