@@ -17,11 +17,12 @@ import (
 
 const (
 	// ErrSlotInDoubt makes the server hold the command. A client sees it only if that takes too long.
-	ErrSlotInDoubt  = "TRYAGAIN the slot is passing from one shard to another; nothing was done"
-	errSlotUnowned  = "CLUSTERDOWN Hash slot not served"
-	errFenced       = "CLUSTERDOWN this shard was recovered and waits for the other shards, or a recovery has replaced it; nothing was done"
-	errShardLost    = "CLUSTERDOWN the shard of this slot is gone from its address, where another cluster answers"
-	errShardRemoved = "CLUSTERDOWN this shard was removed from its cluster; nothing was done"
+	ErrSlotInDoubt    = "TRYAGAIN the slot is passing from one shard to another; nothing was done"
+	errSlotUnowned    = "CLUSTERDOWN Hash slot not served"
+	errFenced         = "CLUSTERDOWN this shard was recovered and waits for the other shards, or a recovery has replaced it; nothing was done"
+	errShardLost      = "CLUSTERDOWN the shard of this slot is gone from its address, where another cluster answers"
+	errShardForgotten = `CLUSTERDOWN this shard may be a clone, and has forgotten where the slot's shard is; connect them with "redoubt cluster add-shard"`
+	errShardRemoved   = "CLUSTERDOWN this shard was removed from its cluster; nothing was done"
 )
 
 // route is Check on a node of a shard.
@@ -65,14 +66,20 @@ func (r *Router) starting() bool {
 	return routes != nil && routes.Starting
 }
 
-// ownerIsLost reports whether something else answers at the address to which the clients of a slot would be sent.
-func (r *Router) ownerIsLost(slot int) bool {
+// lostOwner returns the error for a slot whose clients can be sent nowhere until an operator acts, or "".
+func (r *Router) lostOwner(slot int) string {
 	routes := r.backend.RoutingTable()
 	if routes == nil {
-		return false
+		return ""
 	}
-	p := routes.Owner(slot)
-	return p != nil && p.Leader() == nil && len(p.Foreign) > 0
+	switch p := routes.Owner(slot); {
+	case p == nil, p.Leader() != nil:
+	case len(p.Foreign) > 0:
+		return errShardLost
+	case len(p.Nodes) == 0:
+		return errShardForgotten
+	}
+	return ""
 }
 
 // checkMessaging sends publishers and subscribers away from a removed shard, which exchanges no messages any more. A
@@ -113,8 +120,8 @@ func expectsSlot(st *slots.State, slot int) bool {
 // routeAtLeader routes a slot that the shard does not own.
 func (r *Router) routeAtLeader(st *slots.State, slot int) string {
 	switch owner := r.otherOwner(slot); {
-	case r.ownerIsLost(slot):
-		return errShardLost
+	case r.lostOwner(slot) != "":
+		return r.lostOwner(slot)
 	case owner == nil && st.Removed:
 		return errSlotUnowned
 	case owner == nil || inDoubt(st, slot, owner):
@@ -155,8 +162,8 @@ func (r *Router) HoldFailure(slot int) string {
 	switch owner := r.otherOwner(slot); {
 	case owner != nil:
 		return movedTo(slot, owner)
-	case r.ownerIsLost(slot):
-		return errShardLost
+	case r.lostOwner(slot) != "":
+		return r.lostOwner(slot)
 	case st != nil && st.Fenced:
 		return errFenced
 	case routes == nil || routes.Owner(slot) == nil:
