@@ -25,8 +25,10 @@ func (n *Node) newArchiver() *archiver.Archiver {
 		return nil
 	}
 	m, ok := n.cfg.Storage.Log().(raft.MonotonicLogStore)
+	cfg := *n.cfg.Archive
+	cfg.Corrections = n.KnownCorrections
 	return archiver.New(archiver.Config{
-		Archive: *n.cfg.Archive, Host: archiveHost{dataHost{n}}, Machine: n.machine, Pacer: pacerHost{n}, RPC: n.rpc,
+		Archive: cfg, Host: archiveHost{dataHost{n}}, Machine: n.machine, Pacer: pacerHost{n}, RPC: n.rpc,
 		Group: n.life, Log: n.log, LogHasGaps: !ok || !m.IsMonotonic(),
 	})
 }

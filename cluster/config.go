@@ -253,6 +253,8 @@ type Config struct {
 
 	// OnLeadership is called when this node starts or stops serving as the leader. It must return quickly.
 	OnLeadership func(leading bool)
+	// OnOutvoted is called when Node.Outvoted begins to return an error while the node runs. Optional.
+	OnOutvoted func()
 	// OnFatal is called once if the node cannot continue, for example after a storage error, a stalled disk or an
 	// unknown entry. Proposals in flight have completed, and the process should exit. It must not call Close, which
 	// waits for the calling goroutine.
@@ -317,6 +319,9 @@ func (c *Config) validate() error {
 	}
 	if c.RedisVersion == nil {
 		c.RedisVersion = func() string { return "" }
+	}
+	if c.OnOutvoted == nil {
+		c.OnOutvoted = func() {}
 	}
 	if c.OnFatal == nil {
 		c.OnFatal = func(error) {}

@@ -19,6 +19,8 @@ func (n *Node) cron() {
 	n.restorer.Advance()
 	if n.Leading() {
 		n.expirer.Cycle()
+	}
+	if n.Leading() || n.isOutvoted() && (dataHost{n}).Elected() { // If nobody can take over, a comparison may cure it.
 		n.checker.Checkpoint()
 	}
 }

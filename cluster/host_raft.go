@@ -49,7 +49,13 @@ func (h raftHost) Active() bool {
 	return h.Admitted() && !h.Removed() && h.Failed() == nil
 }
 
-func (h raftHost) CampaignDelay() time.Duration { return h.slowDisk.CampaignDelay() }
+func (h raftHost) CampaignDelay() time.Duration {
+	if h.isOutvoted() { // It could only hand over.
+		return h.cfg.Profile.Election / 2
+	}
+	return h.slowDisk.CampaignDelay()
+}
+
 func (h raftHost) Campaign(wanted func() bool)  { h.filter.Campaign(wanted) }
 func (h raftHost) AwaitVerified(id string) bool { return h.clones.AwaitVerified(id) }
 
@@ -119,6 +125,9 @@ func (h raftHost) PrepareTransfer(req *raft.TimeoutNowRequest) *raft.TimeoutNowR
 }
 
 func (h raftHost) SendSnapshot(to raft.ServerID, send func() error) error {
+	if err := h.Outvoted(); err != nil { // The snapshot may have the damage.
+		return err
+	}
 	if err := h.checkMemoryOf(to, h.disk.Snapshots.NewestMemory()); err != nil {
 		return err
 	}
@@ -220,6 +229,12 @@ func (h raftHost) IsCandidate(id string) bool {
 func (h raftHost) IsLeaving(id string) bool {
 	return slices.ContainsFunc(h.peerDisks.Statuses(h.view.Servers()), func(st *NodeStatus) bool {
 		return st.ID == id && st.Stopping == StopLeaving
+	})
+}
+
+func (h raftHost) IsOutvoted(id string) bool {
+	return slices.ContainsFunc(h.peerDisks.Statuses(h.view.Servers()), func(st *NodeStatus) bool {
+		return st.ID == id && st.Outvoted != ""
 	})
 }
 

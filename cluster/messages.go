@@ -17,6 +17,8 @@ func (n *Node) Lagging() string {
 		return "it has failed"
 	case n.Removed():
 		return "it was removed from its cluster"
+	case n.isOutvoted():
+		return "its data differ from those of a majority"
 	case progress.Receiving():
 		return "it gets a snapshot"
 	case n.StuckFor() >= StuckAfter:

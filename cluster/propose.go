@@ -329,6 +329,7 @@ func (pr *proposer) nextEntry() (*inflightEntry, []byte) {
 // appendHeaderLocked appends the entry's header. If denyOOM is set, commands that need memory will fail.
 func (pr *proposer) appendHeaderLocked(data []byte, entry *inflightEntry, denyOOM bool) []byte {
 	h := fsm.EntryHeader{Kind: fsm.EntryCalls, Seed: pr.n.cfg.Entropy(), Origin: pr.n.origin, Serial: entry.serial}
+	h.Corrections = pr.n.KnownCorrections()
 	h.SetTime(pr.n.Time().UnixMicro())
 	if from := entry.proposals[0].Sender; from.Serial != 0 {
 		entry.fromFollower = true

@@ -111,7 +111,7 @@ func (n *Node) newServices() {
 	n.scrubber = n.newScrubber()
 	n.checker = consistency.New(consistency.Config{
 		Host: h, Machine: m, Pacer: pace, RPC: n.rpc, Clock: c.Clock, Group: n.life, Log: n.log,
-		Version: c.Version, Interval: c.CompareInterval, OnDigest: n.archiveDigests(),
+		Stable: c.Storage.FallibleStable(), Version: c.Version, Interval: c.CompareInterval, OnDigest: n.archiveDigests(),
 	})
 	n.importer = liveimport.New(liveimport.Config{
 		Host: h, Machine: m, Capacity: n.capacity, Group: n.life, Log: n.log, Entropy: c.Entropy,

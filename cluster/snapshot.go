@@ -26,10 +26,20 @@ type Export = export.Export
 
 // Export captures the applied state on any node, pausing writes for microseconds. On the leader it includes every
 // acknowledged write. On a follower it may lag; see Export.Index.
-func (n *Node) Export() (*Export, error) { return n.exporter.Export() }
+func (n *Node) Export() (*Export, error) {
+	if err := n.Outvoted(); err != nil {
+		return nil, err
+	}
+	return n.exporter.Export()
+}
 
 // WriteBackup writes the applied state as an RDB file with checksums and the metadata that a restore needs.
-func (n *Node) WriteBackup(w io.Writer) error { return n.exporter.WriteBackup(w) }
+func (n *Node) WriteBackup(w io.Writer) error {
+	if err := n.Outvoted(); err != nil {
+		return err
+	}
+	return n.exporter.WriteBackup(w)
+}
 
 const (
 	// RestorePartBytesMax limits the part of a backup that one entry carries.

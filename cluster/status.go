@@ -38,7 +38,7 @@ func (n *Node) Status() NodeStatus {
 		CommitIndex: n.commitIndex(), AppliedIndex: n.machine.Index(), LastIndex: n.raft.LastIndex(),
 		UptimeSeconds: int64(now.Sub(n.started) / time.Second), ClusterID: n.cfg.Storage.ClusterID(),
 		ClockMillis: now.UnixMilli(), LogTimeAheadMillis: n.LogTimeAhead().Milliseconds(), LastContactMillis: -1,
-		StartedMillis: n.started.UnixMilli(),
+		StartedMillis: n.started.UnixMilli(), ClockJumped: n.clock.Jumped(),
 	}
 	st.DiskFreeBytes, st.DiskLow = n.DiskSpace()
 	guard := n.rollback.Load().Guard()
@@ -66,8 +66,11 @@ func (n *Node) Status() NodeStatus {
 		st.StillMillis = n.health.Progress.StillFor().Milliseconds()
 	}
 	st.Witness = n.cfg.Witness
-	// No node or tool calls a member healthy that is loading, so a stuck node says that too.
-	st.Loading = st.Loading || st.Stuck != nil || n.health.Progress.Receiving()
+	if v := n.checker.Outvoted(); v != nil {
+		st.Outvoted = v.Error()
+	}
+	// No node or tool calls a member healthy that is loading, so a node that is stuck or outvoted says that too.
+	st.Loading = st.Loading || st.Stuck != nil || st.Outvoted != "" || n.health.Progress.Receiving()
 	if indexing := n.cfg.Directory.Indexing; indexing != nil {
 		st.Indexing = indexing()
 	}

@@ -88,6 +88,9 @@ func (m *machine) fail(index uint64, err error) error {
 
 func (m *machine) apply(index uint64, h EntryHeader, body []byte, targets []Target) error {
 	m.core.Index = index
+	if h.Corrections != m.core.Corrections { // The leader has read its clock before a correction.
+		h.Time = 0
+	}
 	links.Expire(&m.core, h.Time)
 	if m.core.Pops.Any() && h.Time > m.core.Now {
 		m.core.Pops.Advance(h.Time - m.core.Now)
@@ -131,6 +134,8 @@ func (m *machine) apply(index uint64, h EntryHeader, body []byte, targets []Targ
 		return m.applyMessages(body)
 	case EntryMail:
 		return m.applyMail(body)
+	case EntryCorrectTime:
+		return applyJSON(body, func(c TimeCorrection) error { m.correctTime(h, c); return nil })
 	case EntryRestore:
 		return m.applyRestore(index, body)
 	}

@@ -45,6 +45,8 @@ const (
 	EntryPutBack   = entry.PutBack
 	EntryFeeds     = entry.Feeds
 	EntryMail      = entry.Mail
+
+	EntryCorrectTime = entry.CorrectTime
 )
 
 // Sentinel errors of Apply. Both stop the node: applying past them would let it diverge.

@@ -35,7 +35,7 @@ func (s *machineSnapshot) Visible() (*machineSnapshot, error) {
 	v.meta.Restoring, v.parts, v.staging = nil, spool.Spool{}, nil
 	v.visibleOnly, v.departures, v.meta.Indexing, v.staged = true, nil, nil, slotmove.Pieces{}
 	v.meta.Mail = shardmail.State{}
-	v.meta.ScriptTime, v.evictable = 0, nil
+	v.meta.ScriptTime, v.meta.Corrections, v.evictable = 0, 0, nil
 	v.meta.FormerSlots, v.meta.Settings = nil, nil
 	v.links, v.pops, v.records = nil, nil, nil
 	return v, nil

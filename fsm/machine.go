@@ -85,6 +85,7 @@ type machine struct {
 // agreed has copies of some fields of clusterState, for readers that take no lock.
 type agreed struct {
 	level, redisVersion atomic.Uint32
+	corrections         atomic.Uint32 // see TimeCorrections
 	settings            atomic.Pointer[keptsettings.State]
 	users               atomic.Pointer[acl.Users]
 	memoryLimit         atomic.Int64 // see LowestMemoryLimit
@@ -167,6 +168,7 @@ func (m *machine) publish() {
 	m.usage.feeds.Store(m.feeds().Directory())
 	m.usage.links.Publish(&m.core.Data)
 	m.importing.Store(m.cluster.currentImport())
+	m.agreed.corrections.Store(uint32(m.core.Corrections))
 }
 
 // Memory returns what maxmemory limits: the estimated size of the keys and indexes, and FeedMemory. It takes no lock.

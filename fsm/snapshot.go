@@ -72,7 +72,7 @@ const (
 	snapshotVersionLevel13 = 11 // adds the state of level 13
 	snapshotVersionLevel15 = 12 // adds the records of restores
 	snapshotVersionLevel18 = 13 // adds the settings that the cluster keeps
-	snapshotVersionLevel19 = 14 // adds the password, the rules of level 19 for those settings, and the pops
+	snapshotVersionLevel19 = 14 // adds the password, the rules of level 19 for those settings, the pops, and corrections
 
 	fieldState     = "redoubt-state"
 	fieldCreated   = "redoubt-born"
@@ -108,6 +108,8 @@ type snapshotMeta struct {
 	Budget Budget `json:"budget,omitzero"`
 	// ScriptTime is only set while it is not behind Time, because only then it affects a later script.
 	ScriptTime int64 `json:"script_time_us,omitempty"`
+	// Corrections is only set once an operator has corrected log time.
+	Corrections uint8 `json:"corrections,omitempty"`
 	// Slots and Indexing are only set in a shard.
 	Slots    *slots.State `json:"slots,omitempty"`
 	Indexing *indexCursor `json:"indexing,omitempty"`
@@ -165,7 +167,7 @@ func (m *machine) snapshotLocked() *machineSnapshot {
 			HashKey0: m.core.Hash.K0, HashKey1: m.core.Hash.K1, Base: m.core.VersionBase, Indexing: m.indexing,
 			Members: m.cluster.sortedMembers(), Retired: slices.Clone(m.cluster.retired), Leads: m.cluster.terms,
 			Budget: m.cluster.budget, FormerSlots: m.formerSlots, LostZones: slices.Clone(m.cluster.lostZones),
-			KeyspaceEvents: m.cluster.keyspaceEvents, Settings: m.cluster.settings,
+			KeyspaceEvents: m.cluster.keyspaceEvents, Settings: m.cluster.settings, Corrections: m.core.Corrections,
 		},
 		created:       m.core.Created.Clone(),
 		dbs:           make([]*store.Keyspace, len(m.core.DBs)),
@@ -267,7 +269,7 @@ func (s *machineSnapshot) WriteTo(dst io.Writer) (int64, error) {
 	if head.Settings != nil {
 		head.Version = snapshotVersionLevel18
 	}
-	if head.Settings != nil && head.Settings.Always || len(s.pops) > 0 {
+	if head.Settings != nil && head.Settings.Always || len(s.pops) > 0 || head.Corrections > 0 {
 		head.Version = snapshotVersionLevel19
 	}
 	meta, err := json.Marshal(head)

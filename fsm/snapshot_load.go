@@ -317,6 +317,7 @@ func (l *loader) loadMeta(payload []byte) error {
 	}
 	l.s = newState()
 	l.s.Index, l.s.Now, l.s.Seq, l.s.ScriptTime = meta.Index, meta.Time, meta.Seq, meta.ScriptTime
+	l.s.Corrections = meta.Corrections
 	l.s.DBs, l.s.Hash = engine.NewDatabases(meta.Databases), store.HashKey{K0: meta.HashKey0, K1: meta.HashKey1}
 	l.s.VersionBase, l.s.restoring = meta.Base, restoreState{current: meta.Restoring, last: meta.Restored}
 	l.s.cluster = clusterState{

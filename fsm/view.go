@@ -97,6 +97,9 @@ func (m *machine) ViewTxn(watches []command.Watch, calls []command.Call, o comma
 }
 
 func (m *machine) readTx(o command.ReadOptions) engine.Tx {
+	if o.Corrections != m.core.Corrections { // The caller's times belong to other deadlines than these.
+		o.Clock, o.EstimatedLogTime = 0, 0
+	}
 	now := max(m.core.Now, o.EstimatedLogTime)
 	tx := engine.Tx{
 		State: &m.core, Now: now, Clock: max(o.Clock, now), LeaderClock: o.LeaderClock,

@@ -86,6 +86,8 @@ type Backend interface {
 	AdvanceTime() error
 	// EstimatedLogTime returns what log time has probably become; see cluster.Node.EstimatedLogTime.
 	EstimatedLogTime() int64
+	// KnownCorrections returns command.ReadOptions.Corrections. It must be called before Time and EstimatedLogTime.
+	KnownCorrections() uint8
 	// OutOfMemory reports that commands which need memory are to be refused. MemoryIsFull reports, on a follower too,
 	// that this node's copy of the data is above maxmemory with nothing to evict. Both must be cheap.
 	OutOfMemory() bool

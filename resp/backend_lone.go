@@ -82,6 +82,7 @@ func (l *Lone) WriteTimes() *writetime.Tracker     { return &l.times }
 func (*Lone) WritesInFlight() bool                 { return false }
 func (*Lone) WriteError() error                    { return nil }
 func (*Lone) MemoryIsFull() bool                   { return false }
+func (*Lone) KnownCorrections() uint8              { return 0 }
 func (*Lone) EstimatedLogTime() int64              { return 0 }
 func (*Lone) LastSnapshot() time.Time              { return time.Time{} }
 func (*Lone) HoldExpiry(time.Time)                 {}

@@ -32,7 +32,7 @@ func (c *conn) looksLikeNoOps(step batch.Step, noWait bool) bool {
 	if !whole || !brief || !c.batch.MayBeNoOps(viewer) {
 		return false
 	}
-	o := command.ReadOptions{Clock: c.srv.backend.Time().UnixMilli(), NoWait: noWait}
+	o := command.ReadOptions{Corrections: viewer.KnownCorrections(), Clock: viewer.Time().UnixMilli(), NoWait: noWait}
 	if !c.mayServeNoOps() || !viewer.AreNoOps(c.batchCalls(), c.proxyBatch(), o) {
 		return false
 	}

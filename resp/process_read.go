@@ -152,9 +152,11 @@ func (c *conn) confirmAndView(view func(command.ReadOptions) bool) error {
 }
 
 func (c *conn) readOptions(leaderClock bool) command.ReadOptions {
+	corrections := c.srv.backend.KnownCorrections()
 	now := c.srv.backend.Time().UnixMicro()
 	o := command.ReadOptions{
-		Clock: now / 1000, Micros: now % 1000, LeaderClock: leaderClock, NoTouch: c.Shared.NoTouch.Load(),
+		Corrections: corrections,
+		Clock:       now / 1000, Micros: now % 1000, LeaderClock: leaderClock, NoTouch: c.Shared.NoTouch.Load(),
 		Seed: rand.Uint64(), Searches: &c.searches.SearchReads, Proxy: c.srv.router.ProxyRules(&c.Session),
 	}
 	o.User, o.Copies = c.srv.users.Caller(&c.Session, c.scripts != nil), &c.copies

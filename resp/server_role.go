@@ -22,6 +22,13 @@ func (s *Server) Promoted() {
 	s.background(func() { s.roles.DismissReaders(s.ctx, s.closeClients) })
 }
 
+// Withdraw must be called when Backend.Withdrawn has begun to return an error although the node goes on applying its
+// log. It disconnects all clients, because blocked calls, queued transactions and replicas are past the checks.
+func (s *Server) Withdraw() {
+	s.DismissListeners("it serves no data")
+	s.forEachConn((*conn).closeNow)
+}
+
 func (s *Server) dismissMisinformed() {
 	s.background(func() { s.roles.DismissMisinformed(s.ctx, s.closeClients) })
 }

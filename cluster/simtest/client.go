@@ -174,7 +174,7 @@ func (m *Member) ReadCall(how Consistency, call command.Call) ([]string, error) 
 			return nil, err
 		}
 		r := &Reply{}
-		o := command.ReadOptions{Clock: m.Clock.Now().UnixMilli(), NoTouch: true}
+		o := command.ReadOptions{Corrections: p.node.KnownCorrections(), Clock: m.Clock.Now().UnixMilli(), NoTouch: true}
 		if how == Strong || how == Lease {
 			o.Clock, o.LeaderClock = p.node.LogTime(), true
 		}

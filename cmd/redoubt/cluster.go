@@ -54,7 +54,7 @@ dropped. For a file of a node's config-dir, keep it with ` + clusterclient.Passw
 	outputFlag(cmd)
 	cmd.AddCommand(shardCommands(a)...)
 	cmd.AddCommand(checkCommand(a), switchZoneCommand(a), retryEntryCommand(a), voidEntryCommand(a), discardCommand(a),
-		abandonCommand(a), configCommand(a), aclCommand(a))
+		abandonCommand(a), correctTimeCommand(a), configCommand(a), aclCommand(a))
 	return withSubcommands(cmd, statusCommand(a), joinCommand(a), removeCommand(a), promoteCommand(a), demoteCommand(a),
 		transferCommand(a), rollCommand(a), drainCommand(a), undrainCommand(a), snapshotCommand(a), recoverCommand(a))
 }

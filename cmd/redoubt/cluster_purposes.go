@@ -46,7 +46,7 @@ var purposes = map[string]clusterclient.Purpose{
 	"cluster add-shard": forChange, "cluster remove-shard": forChange, "cluster retire-shards": forChange,
 	"cluster rebalance": forChange, "cluster move-slots": forChange, "cluster cancel-migration": forChange,
 	"cluster fence-shard": forChange, "cluster unfence-shard": forChange, "cluster unshard": forChange,
-	"cluster copy-users-and-functions": forChange,
+	"cluster copy-users-and-functions": forChange, "cluster correct-time": forChange,
 }
 
 func purposeKey(cmd *cobra.Command) string {

@@ -38,7 +38,8 @@ has caught up.
 STATE is reported by the node itself (leader, follower, candidate, joining, removed or failed), or is
 "unreachable". It may be followed by "drained" (hands leadership over), "standby" (will not vote), "witness" (serves
 no clients), "STUCK" (applies nothing while others do), "disk full" (refuses writes), "DIFFERS" (failed the
-last consistency check) or "REFUSES" (runs, but shares no secret or certificate with the node that was asked).
+last consistency check), "OUTVOTED" (differs from a majority, so it serves no data) or "REFUSES" (runs, but shares
+no secret or certificate with the node that was asked).
 
 CONTACT is the time since the node heard from the leader, APPLIED its applied log index, and LAG the number of
 entries it is behind the most advanced node. If a node does not answer within 300 ms, APPLIED shows the last

@@ -101,6 +101,7 @@ var memberStages = []stage{{
 	{line: "cluster recover --dry-run", declines: "needs no recovery|the cluster is not lost"},
 	{line: "cluster abandon 0123456789abcdef --yes", declines: "not in 0123456789abcdef"},
 	{line: "cluster discard n2 --yes", declines: "keeps no"},
+	{line: "cluster correct-time --yes", shows: prints("nothing was changed")},
 	{line: "cluster retry-entry", declines: "parked"},
 	{line: "cluster void-entry 2 --yes", declines: "has finished entry 2", excuses: byFault{election: noLeader}},
 }, {

@@ -32,7 +32,7 @@ var commandGroups = map[string][]group{
 		{"Look", "status check"},
 		{"Change the members", "join remove promote demote"},
 		{"Maintain", "config acl transfer-leader drain undrain roll snapshot switch-zone"},
-		{"Repair after a disaster", "recover abandon discard retry-entry void-entry"},
+		{"Repair after a disaster", "recover abandon discard retry-entry void-entry correct-time"},
 		{"Shards (a cluster that fits into one machine's memory needs none of these)", "shards add-shard rebalance " +
 			"move-slots cancel-migration remove-shard retire-shards unshard copy-users-and-functions fence-shard " +
 			"unfence-shard"},

@@ -14,6 +14,9 @@ type ReadOptions struct {
 	// EstimatedLogTime hides the keys and fields that expire up to that time, although log time has not reached it. It
 	// must be 0 unless the read may be stale, because an entry that this node lacks may have extended their lives.
 	EstimatedLogTime int64
+	// Corrections is how many corrections of log time the node knew of before it read Clock and EstimatedLogTime. If the
+	// state has had another number, the read goes by log time alone.
+	Corrections uint8
 	// NoWait abandons a View that would have to wait for the machine's lock.
 	NoWait bool
 	// NoTouch leaves the keys' access times alone (CLIENT NO-TOUCH).

@@ -20,6 +20,8 @@ type Data struct {
 	Seq   uint64 // modification counter: the source of key versions
 	DBs   []*store.Keyspace
 	Hash  store.HashKey
+	// Corrections counts how often an operator has set Now. Only timestamps with the same count advance it.
+	Corrections uint8
 	// ScriptTime is the last TIME that a logged script has seen, in microseconds.
 	ScriptTime int64
 	// Sizes selects the listpack limits, which depend on the cluster's level.

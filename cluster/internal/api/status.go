@@ -49,6 +49,8 @@ type NodeStatus struct {
 	StartedMillis int64 `json:"started_ms,omitempty"`
 	// LogTimeAheadMillis is how far log time is ahead of the clocks; see Node.LogTimeAhead.
 	LogTimeAheadMillis int64 `json:"log_time_ahead_ms"`
+	// ClockJumped is set on a sole voter whose clock has jumped by more than a day, which log time does not follow.
+	ClockJumped bool `json:"clock_jumped,omitempty"`
 	// DiskFreeBytes is the free space on the node's disk. DiskLow is set while it refuses writes for lack of space.
 	DiskFreeBytes uint64 `json:"disk_free_bytes"`
 	DiskLow       bool   `json:"disk_short"`
@@ -62,6 +64,8 @@ type NodeStatus struct {
 	LogSync string `json:"log_sync,omitempty"`
 	// Diverged lists the members whose data differed from this node's at the last consistency check.
 	Diverged []string `json:"differs,omitempty"`
+	// Outvoted, if not empty, says that a majority has other data, so that the node neither serves its own nor leads.
+	Outvoted string `json:"outvoted,omitempty"`
 	// OldCopy is the evidence that the node runs on an old copy of its data, until it has caught up. Rollback describes
 	// a recent start of so many voters from old copies that writes may be lost.
 	OldCopy  string `json:"old_copy,omitempty"`
@@ -184,6 +188,8 @@ type MemberStatus struct {
 	StaleMillis int64 `json:"stale_ms,omitempty"`
 	// Diverged lists the members whose data differed from this one's at the last consistency check.
 	Diverged []string `json:"differs,omitempty"`
+	// Outvoted is that of NodeStatus.
+	Outvoted string `json:"outvoted,omitempty"`
 	// Forked is NodeStatus.Forked.
 	Forked []string `json:"forked,omitempty"`
 	// Loading, Indexing, Conflicts and Kept are those of NodeStatus.

@@ -13,7 +13,7 @@ const (
 	MethodForward   = 8  // forward.Request -> forward.Result
 	MethodUnblock   = 9  // the body of an EntryUnblock -> nothing, once it is applied
 	MethodPresence  = 10 // the leader's long poll: origin u64 -> the responder's origin u64
-	MethodDigest    = 14 // the consistency check: JSON digest -> nothing
+	MethodDigest    = 14 // the consistency check: JSON digest -> JSON digest
 	MethodAudience  = 22 // whether a member listens to messages: nothing -> its term u64, or 0 if it does
 	MethodAsk       = 21 // a script's questions for the leader: see cluster.Config.AnswerScript
 	// 24 and 25 must stay unanswered. Release 1.2.0 would take an answer for consent to its own kind of put-back.

@@ -25,7 +25,7 @@ func eraOf(id stream.ID) uint64 { return id.Seq / eraSequences }
 // nextID returns the ID that follows last at log time now. If a millisecond has no ID of this era left, it borrows the
 // next one, because a higher sequence number would belong to another era.
 func (f *feed) nextID(last stream.ID, now int64) stream.ID {
-	first := stream.ID{Ms: max(uint64(now), last.Ms), Seq: f.Era * eraSequences}
+	first := stream.ID{Ms: max(uint64(now+f.LeadMillis), last.Ms), Seq: f.Era * eraSequences}
 	switch {
 	case first.Compare(last) > 0:
 		return first

@@ -61,7 +61,7 @@ func (r reading) isAhead(id stream.ID) bool {
 	if !r.tx.HasLevel(release.LevelFeedPositions) || r.tx.Attempt == engine.AttemptRetry {
 		return false
 	}
-	return id.Ms > max(uint64(r.tx.Clock), r.stream.Last.Ms)+aheadMillisMax
+	return id.Ms > max(uint64(r.tx.Clock+r.LeadMillis), r.stream.Last.Ms)+aheadMillisMax
 }
 
 func (r reading) errAhead(id stream.ID) string {

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/redoubtdb/redoubt/fsm/engine"
+	"github.com/redoubtdb/redoubt/fsm/store"
 	"github.com/redoubtdb/redoubt/internal/base/contract/changefeed"
 )
 
@@ -16,6 +17,25 @@ func (s *Set) Restored(tx *engine.Tx) {
 		s.rebuild(tx.State)
 	}
 	s.each(tx, func(w *writer) { w.startOver(causeRestore) })
+}
+
+// ShiftTimes follows a correction of log time. Readers keep their positions. If keys have deadlines, a scan tells the
+// readers the new ones.
+func (s *Set) ShiftTimes(tx *engine.Tx, millis int64, hasDeadlines bool) {
+	s.each(tx, func(w *writer) {
+		if w.AgesFrom = store.ShiftTime(w.AgesFrom, millis); millis > w.LeadMillis {
+			w.AgesFrom = tx.State.Now
+		}
+		w.LeadMillis = max(w.LeadMillis-millis, 0)
+		w.stream.ShiftDeliveries(millis)
+		if hasDeadlines {
+			w.beginScan(causeScan)
+		} else if w.Scan != nil {
+			next := *w.Scan
+			next.NotBefore = 0
+			w.Scan = &next
+		}
+	})
 }
 
 // BeginCopy announces that the running entry is part of an import's full copy. Until EndCopy its changes give no
@@ -61,7 +81,7 @@ func (w *writer) endEra() {
 	if !slices.Contains(w.Ended, w.stream.Last) {
 		w.Ended = append(slices.Clone(w.Ended[max(len(w.Ended)+1-endedMax, 0):]), w.stream.Last)
 	}
-	w.Era = max(w.Era+1, uint64(w.tx.State.Now/1000))
+	w.Era = max(w.Era+1, uint64((w.tx.State.Now+w.LeadMillis)/1000))
 	if w.set.shard != "" {
 		// A flush of this shard's slots is not enough. What is lost may be the last changes of slots that another shard
 		// has now, or the slots-in that made readers wait for their former owner. So every reader gets a gap, and needs an

@@ -49,6 +49,11 @@ type feed struct {
 	FormerShard string `json:"former_shard,omitempty"`
 	// WholeAfter, unless it is zero, is the last slots-in before that. Earlier changes may have gone to other streams.
 	WholeAfter stream.ID `json:"whole_after,omitzero"`
+	// LeadMillis is how far the feed's IDs are ahead of log time. IDs cannot go back when an operator sets log time back.
+	LeadMillis int64 `json:"lead_ms,omitempty"`
+	// AgesFrom is the log time of the last correction that made the IDs jump ahead. The earlier records look older than
+	// they are, so MAXAGE counts from this time.
+	AgesFrom int64 `json:"ages_from_ms,omitempty"`
 	inheritance
 
 	place place
@@ -138,7 +143,7 @@ func create(state *engine.State, d definition) *feed {
 // drop removes a feed and answers its blocked readers.
 func (s *Set) drop(tx *engine.Tx, f *feed) {
 	// A feed's IDs may be a millisecond ahead of log time, which can stand still. The next feed must not repeat them.
-	if last := int64(s.stream(f).Last.Ms); last > tx.State.Now {
+	if last := int64(s.stream(f).Last.Ms) - f.LeadMillis; last > tx.State.Now {
 		tx.State.Now, tx.Now, tx.Clock = last, last, last
 	}
 	s.feeds = slices.DeleteFunc(s.feeds, func(other *feed) bool { return other == f })

@@ -53,6 +53,7 @@ func (s *Set) Memory() (reserved, held int64) {
 }
 
 func (s *Set) status(f *feed, now int64) changefeed.Status {
+	now += f.LeadMillis
 	st := s.stream(f)
 	out := changefeed.Status{
 		Name: f.Name, Stream: f.place.key, Records: int64(st.Size()), Bytes: f.kept.size, MaxBytes: f.MaxBytes, Added: st.Added,

@@ -158,4 +158,6 @@ const (
 	// LevelResumption changes no entry. It shows that no node will go back to a release that lets messages bypass the
 	// log while a proxy's subscriber is between two nodes (docs/adr/0097).
 	LevelResumption = Level130
+	// LevelTimeCorrection has the entry that sets log time, and the count of such entries in each header.
+	LevelTimeCorrection = Level130
 )

@@ -154,6 +154,7 @@ func parseShards(objects []objstore.Object) []*Shard {
 		s.Bytes, s.Objects = s.Bytes+o.Size, s.Objects+1
 	}
 	for _, s := range shards {
+		slices.SortStableFunc(s.Runs, func(a, b *Run) int { return cmp.Compare(a.Corrections, b.Corrections) })
 		for _, r := range s.Runs {
 			r.finish()
 		}

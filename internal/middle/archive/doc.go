@@ -13,5 +13,5 @@
 //   - Notes record what was seen: signs of life, bases that were read back, damage and drills.
 //   - Tidy merges small segments and removes what is no longer needed.
 //
-// All times are log time in Unix milliseconds (docs/adr/0007).
+// All times are log time in Unix milliseconds (docs/adr/0007). A correction of log time begins a new timeline.
 package archive

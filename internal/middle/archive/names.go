@@ -16,7 +16,7 @@ import (
 //
 //	v1/SHARD/RUN/FIRST-LAST-FIRSTTIME-LASTTIME-MARK.seg
 //	v1/SHARD/RUN/INDEX-TIME-MARK-PART-PARTS.base
-//	RUN = BEGAN-ID-TIMELINE-REASON-CLUSTER-GENERATION-KEY-PARENT-INDEX-TIME-MARK
+//	RUN = BEGAN-ID-TIMELINE-REASON-CLUSTER-GENERATION-KEY-PARENT-INDEX-TIME-MARK[-CORRECTIONS]
 const (
 	root          = "v1/"
 	segmentSuffix = ".seg"
@@ -33,9 +33,10 @@ const (
 	Recovered Reason = "recovered" // The cluster was recovered from a survivor.
 	Rewound   Reason = "rewound"   // The cluster lacks archived entries, as after a start from old copies.
 	Voided    Reason = "voided"    // An archived entry was made void.
+	Corrected Reason = "corrected" // An operator has corrected log time.
 )
 
-// Run is what one writer has uploaded. The fields down to Join are in the name of its folder.
+// Run is what one writer has uploaded. The fields down to Corrections are in the name of its folder.
 type Run struct {
 	// Shard is the id of the Raft cluster without its generation. Cluster is the same, or the id of the first shard.
 	Shard, Cluster string
@@ -52,6 +53,9 @@ type Run struct {
 	// Parent is the run whose history this one shares up to Join, or empty.
 	Parent string
 	Join   Point
+	// Corrections is how often log time had been corrected. The times of runs that differ in it cannot be compared, so
+	// they never share a timeline.
+	Corrections uint8
 
 	Bases    []*Base    // the complete ones, by index
 	Segments []*Segment // by first index, the longest first
@@ -77,9 +81,13 @@ var escape = strings.NewReplacer("-", "_", "/", "_").Replace
 func shardFolder(shard string) string { return root + escape(shard) + "/" }
 
 func (r *Run) folder() string {
-	return fmt.Sprintf("%s%013d-%s-%s-%s-%s-%s-%s-%s-%d-%d-%x/", shardFolder(r.Shard), r.Began, r.ID, r.Timeline,
+	var corrections string
+	if r.Corrections > 0 {
+		corrections = fmt.Sprint("-", r.Corrections)
+	}
+	return fmt.Sprintf("%s%013d-%s-%s-%s-%s-%s-%s-%s-%d-%d-%x%s/", shardFolder(r.Shard), r.Began, r.ID, r.Timeline,
 		r.Reason, escape(r.Cluster), cmp.Or(escape(r.Generation), none), cmp.Or(r.Key, none), cmp.Or(r.Parent, none),
-		r.Join.Index, r.Join.Time, r.Join.Mark)
+		r.Join.Index, r.Join.Time, r.Join.Mark, corrections)
 }
 
 func parseRun(shard, name string) (*Run, bool) {
@@ -87,6 +95,7 @@ func parseRun(shard, name string) (*Run, bool) {
 	r := &Run{
 		Shard: shard, Began: f.time(), ID: f.text(), Timeline: f.text(), Reason: Reason(f.text()), Cluster: f.text(),
 		Generation: f.text(), Key: f.text(), Parent: f.text(), Join: Point{f.number(10), f.time(), f.number(16)},
+		Corrections: uint8(f.number(10)),
 	}
 	return r, r.folder() == shardFolder(shard)+name+"/"
 }

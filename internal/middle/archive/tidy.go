@@ -96,13 +96,31 @@ func (p Policy) from() int64 {
 	return p.Now - p.Retention.Milliseconds()
 }
 
+// outdated reports whether log time has been corrected since a run was written.
+func (p Policy) outdated(r *Run) bool { return r.Corrections < p.Own.Head.Corrections }
+
+// ageFrom returns the time from which the retention of a run's moment counts. The times of an outdated run may be years
+// off in either direction, so all its moments count as those of the last correction.
+func (s *Shard) ageFrom(p Policy, r *Run, time int64) int64 {
+	if !p.outdated(r) {
+		return time
+	}
+	corrected := p.Own.Head.Began
+	for _, later := range s.Runs {
+		if later.Corrections == p.Own.Head.Corrections {
+			corrected = min(corrected, later.Began)
+		}
+	}
+	return corrected
+}
+
 // kept returns the timelines that have moments to keep, without their damaged objects. If there are more, successor is
 // the one that stands in for them.
 func (s *Shard) kept(p Policy) (out []*Timeline, successor *Timeline) {
 	out = []*Timeline{p.Own.Without(p.Damage)}
 	var whole *Timeline // A timeline without a base cannot stand in for the one that it has left.
 	for _, t := range s.Timelines {
-		if t.Through < p.from() && whole != nil {
+		if s.ageFrom(p, t.Head, t.Through) < p.from() && whole != nil {
 			successor = whole
 			continue
 		}
@@ -149,6 +167,10 @@ func (s *Shard) plan(p Policy) plan {
 	from, needed, newestBase := p.from(), map[any]bool{}, int64(0)
 	kept, _ := s.kept(p)
 	for _, t := range kept {
+		if p.outdated(t.Head) {
+			t.addNeeded(needed, 0)
+			continue
+		}
 		t.addNeeded(needed, from)
 		if len(t.Bases) > 0 {
 			newestBase = max(newestBase, t.Bases[len(t.Bases)-1].Time)
@@ -157,7 +179,7 @@ func (s *Shard) plan(p Policy) plan {
 	for _, r := range s.Runs {
 		for _, b := range slices.Concat(r.partial, r.Bases) {
 			complete := len(b.found) == b.parts
-			if complete && !needed[b] && b.Time < from || !complete && b.Time < newestBase {
+			if at := s.ageFrom(p, r, b.Time); complete && !needed[b] && at < from || !complete && at < newestBase {
 				for _, o := range slices.Backward(b.found) {
 					out.expired = append(out.expired, o.Name)
 				}
@@ -166,7 +188,7 @@ func (s *Shard) plan(p Policy) plan {
 		var cover *Segment // the last one that is kept
 		for _, seg := range r.Segments {
 			switch {
-			case !needed[seg] && seg.Last.Time < from:
+			case !needed[seg] && s.ageFrom(p, r, seg.Last.Time) < from:
 				out.expired = append(out.expired, seg.Name())
 			case cover != nil && seg.Last.Index <= cover.Last.Index:
 				out.replaced[cover] = append(out.replaced[cover], seg.Name())

@@ -73,8 +73,8 @@ func (s *Shard) findTimelines() {
 		}
 	}
 	slices.SortStableFunc(heads, func(a, b *Run) int {
-		return cmp.Or(cmp.Compare(b.generation(), a.generation()), cmp.Compare(b.End.Time, a.End.Time),
-			cmp.Compare(b.Began, a.Began))
+		return cmp.Or(cmp.Compare(b.generation(), a.generation()), cmp.Compare(b.Corrections, a.Corrections),
+			cmp.Compare(b.End.Time, a.End.Time), cmp.Compare(b.Began, a.Began))
 	})
 	for _, h := range heads {
 		t := newTimeline(h, parents)
@@ -97,11 +97,16 @@ func (s *Shard) preferSurvivor() {
 	if len(s.Timelines) == 0 {
 		return
 	}
-	last := slices.MaxFunc(s.Timelines, func(a, b *Timeline) int { return cmp.Compare(a.Through, b.Through) })
+	last := slices.MaxFunc(s.TimelinesAfter(s.Timelines[0].Head.Corrections), func(a, b *Timeline) int { return cmp.Compare(a.Through, b.Through) })
 	if last.Head.generation() < s.Timelines[0].Head.generation() {
 		others := slices.DeleteFunc(s.Timelines, func(t *Timeline) bool { return t == last })
 		s.Timelines = slices.Insert(others, 0, last)
 	}
+}
+
+// TimelinesAfter returns those of Timelines whose log time had had exactly that many corrections.
+func (s *Shard) TimelinesAfter(corrections uint8) []*Timeline {
+	return slices.DeleteFunc(slices.Clone(s.Timelines), func(t *Timeline) bool { return t.Head.Corrections != corrections })
 }
 
 // TimelineOf returns the history that ends with a run, whether or not it has objects yet, and whatever other runs have
@@ -169,8 +174,12 @@ func (t *Timeline) findRanges() {
 	}
 }
 
-// overlaps reports whether the two histories had different writers at the same time.
+// overlaps reports whether the two histories had different writers at the same time. If their log times were
+// corrected a different number of times, o must be the one with more corrections.
 func (t *Timeline) overlaps(o *Timeline) bool {
+	if t.Head.Corrections != o.Head.Corrections { // Times say nothing, but a history ends where it is corrected.
+		return len(o.Bases) > 0 && t.End.Index >= o.Bases[0].Index
+	}
 	for _, a := range t.runs {
 		for _, b := range o.runs {
 			if a != b && a.End.Time > b.Began && b.End.Time > a.Began &&

@@ -1,7 +1,7 @@
 package cmddocs
 
 const (
-	byLogTime         = "uses log time, which is the same on all nodes and never goes back"
+	byLogTime         = "uses log time, which is the same on all nodes and never goes back by itself"
 	ofRedis72         = "from Redis 7.2, for client libraries that send it"
 	asyncSync         = "ASYNC and SYNC are the same"
 	ownText           = "the text is Redoubt's own"

@@ -37,7 +37,7 @@ The texts of errors stay those of Redis 7.0. So does the text of a number that a
 
 ## What differs in general
 
-- Keys and fields expire by log time, which follows the clocks of a majority and never goes back. DBSIZE counts an
+- Keys and fields expire by log time, which follows the clocks of a majority and never goes back by itself. DBSIZE counts an
   expired key until the log removes it.
 - A failover pops nothing for blocked clients: they wait on, or time out and are disconnected. If a client
   hangs up just as its pop is served, the element is [put back](../start/GUARANTEES.md#exceptions-that-applications-can-meet), unless the node dies first.

@@ -4,10 +4,13 @@
 // A wall clock is represented by its zero, the time that it would have shown at elapsed time zero. The zero is constant
 // until the clock is set, and can be compared between nodes. Log time follows a majority of the voters once they have
 // agreed for ten seconds, so neither one wrong clock nor a brief fault of all of them moves it. It never goes back:
-// while it is ahead, it runs at half speed.
+// while it is ahead, it runs at half speed. Only an operator's correction sets it back.
+//
+// A sole voter has no second opinion, so it follows a jump of its clock only up to JumpMax.
 package logclock
 
 import (
+	"errors"
 	"slices"
 	"sync"
 	"time"
@@ -26,6 +29,8 @@ type Clock struct {
 	agreed Range
 	offset time.Duration
 	steady int
+	// jumped is set while the only voter's clock is too far off to be followed.
+	jumped bool
 
 	last time.Time     // the newest timestamp issued
 	at   time.Duration // the elapsed time of last
@@ -44,6 +49,8 @@ const (
 	settleReadings = 50
 	// slowdown is the factor by which log time slows down while it is ahead.
 	slowdown = 2
+	// JumpMax is how far a running sole voter follows its clock. It covers a clock that was set to a wrong time zone.
+	JumpMax = 24 * time.Hour
 )
 
 // Range bounds a clock's zero. The uncertainty comes from the round trip of the probe.
@@ -88,7 +95,7 @@ func (c *Clock) Observe(clocks []Range, voters int, logged time.Time, elapsed ti
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if !ok {
-		c.steady = 0
+		c.steady, c.jumped = 0, false
 		return
 	}
 	if !c.known {
@@ -98,8 +105,11 @@ func (c *Clock) Observe(clocks []Range, voters int, logged time.Time, elapsed ti
 		c.known, c.zero = agreed.Spread() <= Tolerance, agreed.nearest(c.zero)
 	}
 	c.agreed = agreed
+	// A clock may catch up with a log time that is ahead, however far that is.
+	harmless := Range{c.zero, slices.MaxFunc([]time.Time{c.zero, logged.Add(-elapsed)}, time.Time.Compare)}
+	c.jumped = voters == 1 && harmless.Offset(agreed.Earliest).Abs() > JumpMax
 	switch off := agreed.Offset(c.zero); {
-	case off == 0:
+	case off == 0, c.jumped:
 		c.steady = 0
 		return
 	case c.steady == 0, off > 0 != (c.offset > 0):
@@ -140,7 +150,51 @@ func (c *Clock) BeginTerm(logged time.Time, elapsed time.Duration) {
 	}
 }
 
-// Stamp returns the next log time, which never goes back or stands still.
+// Jumped reports whether the only voter's clock has jumped by more than JumpMax, so that log time does not follow it.
+func (c *Clock) Jumped() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.jumped
+}
+
+var (
+	errNoAgreement = errors.New("no majority of the voters agrees on the time; set their clocks right")
+	errUnsettled   = errors.New("the clocks have just been set; try again in ten seconds")
+)
+
+// Target returns the time to which a correction is to set log time. That is the time of the voters' clocks.
+func (c *Clock) Target(elapsed time.Duration) (time.Time, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	switch {
+	case !c.known || c.agreed.Spread() > Tolerance:
+		return time.Time{}, errNoAgreement
+	case !c.jumped && c.agreed.Offset(c.zero).Abs() > Tolerance:
+		return time.Time{}, errUnsettled
+	}
+	return c.agreed.nearest(c.zero).Add(elapsed), nil
+}
+
+// Corrected follows a correction of log time. logged is the newest timestamp in the log.
+//
+// The leader has just read the clocks, and goes on by them. Another node may have been cut off since before they were
+// set right. If it kept its zero and were elected, it would undo the correction, and all deadlines would pass at once.
+// So it forgets what it knows of the clocks, as at its start.
+func (c *Clock) Corrected(logged time.Time, elapsed time.Duration, leading bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.last, c.at, c.steady, c.jumped = logged, elapsed, 0, false
+	byClocks := c.agreed.nearest(c.zero)
+	c.zero = logged.Add(-elapsed)
+	switch {
+	case !leading:
+		c.known, c.agreed = false, Range{}
+	case byClocks.Sub(c.zero).Abs() <= JumpMax: // Applying the correction has taken some time.
+		c.zero = byClocks
+	}
+}
+
+// Stamp returns the next log time, which never stands still, and goes back only by a correction.
 func (c *Clock) Stamp(elapsed time.Duration) time.Time {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -36,6 +36,13 @@ func (e *Estimate) Applied(stamp int64, elapsed time.Duration) {
 	e.highestZero = max(e.highestZero, e.newestZero)
 }
 
+// Forget must precede Applied after a correction of log time, since the earlier stamps then imply nothing.
+func (e *Estimate) Forget() {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.stamp, e.highestZero = 0, 0
+}
+
 // At returns the estimate in Unix milliseconds. agreed is the result of Clock.Time.
 func (e *Estimate) At(elapsed time.Duration, agreed time.Time) int64 {
 	e.mu.Lock()

@@ -4,12 +4,14 @@ import (
 	"log/slog"
 	"maps"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
 
 	"github.com/redoubtdb/redoubt/cluster/internal/api"
 	"github.com/redoubtdb/redoubt/cluster/internal/lifecycle"
+	"github.com/redoubtdb/redoubt/internal/base/contract/finding"
 )
 
 const (
@@ -55,9 +57,10 @@ type Config struct {
 
 // Keeper feeds a Clock with the voters' clocks, and warns about wrong ones. It is safe for concurrent use.
 type Keeper struct {
-	cfg      Config
-	clock    *Clock
-	estimate Estimate
+	cfg         Config
+	clock       *Clock
+	estimate    Estimate
+	corrections atomic.Uint32 // see Corrections
 
 	// The remaining fields belong to Run.
 	probedAt time.Time
@@ -99,7 +102,33 @@ func (k *Keeper) Time() time.Time {
 }
 
 // Applied must be called whenever the node has applied entries or loaded a snapshot, and before reads are told so.
-func (k *Keeper) Applied() { k.estimate.Applied(k.cfg.Logged(), k.cfg.Clock.Elapsed()) }
+// corrections is how often log time has been corrected up to there.
+func (k *Keeper) Applied(corrections uint8) {
+	logged, elapsed := k.cfg.Logged(), k.cfg.Clock.Elapsed()
+	if corrections != k.Corrections() {
+		k.clock.Corrected(time.UnixMilli(logged), elapsed, k.cfg.Host.Leading())
+		k.estimate.Forget()
+		defer k.corrections.Store(uint32(corrections))
+	}
+	k.estimate.Applied(logged, elapsed)
+}
+
+// Corrections returns how many corrections of log time the Keeper has followed. A time that is read after this call
+// has followed at least that many.
+func (k *Keeper) Corrections() uint8 { return uint8(k.corrections.Load()) }
+
+// Target is Clock.Target.
+func (k *Keeper) Target() (time.Time, error) { return k.clock.Target(k.cfg.Clock.Elapsed()) }
+
+// Jumped is Clock.Jumped.
+func (k *Keeper) Jumped() bool { return k.clock.Jumped() }
+
+// Resync is Sync for a node that may have applied a correction since, and so forgotten what the clocks said.
+func (k *Keeper) Resync(timeout time.Duration, cancel <-chan struct{}) {
+	if k.Corrections() > 0 && !k.clock.Synced() {
+		k.Sync(timeout, cancel)
+	}
+}
 
 // Estimate returns what log time has probably become, in Unix milliseconds.
 func (k *Keeper) Estimate() int64 {
@@ -200,7 +229,10 @@ func (k *Keeper) check() {
 			k.warn(id, agreed.Offset(c.Earliest), "a node's clock disagrees with the majority of voters", "member", id)
 		}
 	}
-	if leading {
+	if leading && k.Jumped() {
+		k.warn("jump", -k.LogTimeAhead(), "this node's clock has jumped by more than a day, and log time does not follow it; "+
+			"see "+finding.LogTimePage)
+	} else if leading {
 		k.warn("", agreed.Spread(), "no majority of voters agrees on the time")
 		k.warn("log", k.LogTimeAhead(), "log time differs from the wall clocks; keys expire by log time")
 	}

@@ -46,6 +46,8 @@ func (c *Coordinator) passingObstacle(s raft.Server) string {
 		return "does not answer"
 	case c.host.IsLeaving(id):
 		return "is stopping"
+	case c.host.IsOutvoted(id):
+		return "has data that differ from those of a majority"
 	case s.Suffrage != raft.Voter:
 		return "does not vote yet: it becomes a voter once it has caught up"
 	}

@@ -45,6 +45,8 @@ type Host interface {
 	IsCandidate(id string) bool
 	// IsLeaving reports whether a member is about to stop.
 	IsLeaving(id string) bool
+	// IsOutvoted reports whether a member has lately said that its data differ from those of a majority.
+	IsOutvoted(id string) bool
 	// PollMembers begins to bring Handicap, Shortcomings, IsCandidate and IsLeaving up to date.
 	PollMembers(limit time.Duration) (wait func())
 	// Fail stops the node.
@@ -249,7 +251,7 @@ func (c *Coordinator) ResignAsWitness(term api.Term, ask func(ctx context.Contex
 	}
 }
 
-// HandOver transfers the leadership of a parked node, which serves no clients and so has nothing to drain.
+// HandOver transfers the leadership of a node that is parked or outvoted, which serves no clients and so has nothing to drain.
 func (c *Coordinator) HandOver(id string) {
 	s, _ := c.cfg.Raft.Server(id)
 	s.Address = raft.ServerAddress(c.cfg.RPC.Resolve(s))
@@ -257,6 +259,6 @@ func (c *Coordinator) HandOver(id string) {
 	if errors.Is(err, leadership.ErrUnknown) {
 		c.cfg.Logger.Info("leadership has not moved so far", "to", id, "why", err)
 	} else if err != nil {
-		c.cfg.Logger.Warn("this node is parked, but the leadership transfer failed", "to", id, "err", err)
+		c.cfg.Logger.Warn("this node cannot serve, but the leadership transfer failed", "to", id, "err", err)
 	}
 }

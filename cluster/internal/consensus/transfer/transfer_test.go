@@ -50,6 +50,7 @@ func (*leader) NotifyCommit(string)         {}
 func (l *leader) Shortcomings() map[string]int   { return l.lacks }
 func (*leader) PollMembers(time.Duration) func() { return func() {} }
 
+func (l *leader) IsOutvoted(string) bool   { return false }
 func (l *leader) IsLeaving(id string) bool { return id == l.leaving }
 
 func (l *leader) IsCandidate(id string) bool {

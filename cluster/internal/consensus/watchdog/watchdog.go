@@ -55,13 +55,18 @@ const logEndTicks = 4
 
 // checkLogEnd stops the node if Raft's last index is beyond the end of the log, which happens after installing a
 // snapshot that conflicts with the log's tail (hashicorp/raft #697). A restart repairs that.
+//
+// Raft also believes in too long a log while it replaces a deposed leader's entries, from the cut until it has stored
+// the new ones. That takes several syncs. So a look counts only if no entry follows the snapshot, as after its
+// installation, and the disk is not writing. checkStall limits how long one write may take.
 func (w *Watchdog) checkLogEnd() {
 	last, err := w.host.LogEnd()
 	if err != nil {
 		return
 	}
-	believed := w.host.RaftEnd()
-	if believed <= max(last, w.host.SnapshotIndex()) {
+	believed, snapshot := w.host.RaftEnd(), w.host.SnapshotIndex()
+	_, writing, _ := w.host.Stalled()
+	if believed <= snapshot || last > snapshot || writing > 0 {
 		w.logEndMismatches = 0
 		return
 	}

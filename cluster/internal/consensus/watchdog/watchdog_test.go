@@ -23,10 +23,12 @@ func TestWhenTheNodeStops(t *testing.T) {
 		host
 		checks int
 	}{
-		"a slow write":          {host{waiting: time.Second}, never},
-		"a stalled write":       {host{waiting: time.Second + 1}, 1},
-		"ends in the snapshot":  {host{logEnd: 3, raftEnd: 7, snapshot: 7}, never},
-		"the log ends too soon": {host{logEnd: 3, raftEnd: 8, snapshot: 7}, logEndTicks},
+		"a slow write":                     {host{waiting: time.Second}, never},
+		"a stalled write":                  {host{waiting: time.Second + 1}, 1},
+		"ends in the snapshot":             {host{logEnd: 3, raftEnd: 7, snapshot: 7}, never},
+		"a tail is replaced":               {host{logEnd: 8, raftEnd: 9, snapshot: 7}, never},
+		"the whole log is replaced slowly": {host{waiting: time.Second, raftEnd: 9, snapshot: 7}, never},
+		"the log ends too soon":            {host{logEnd: 3, raftEnd: 8, snapshot: 7}, logEndTicks},
 	} {
 		w, checks := New(time.Second, &c.host), 0
 		for ; checks < never && c.failed == nil; checks++ {

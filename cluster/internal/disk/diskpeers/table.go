@@ -27,7 +27,7 @@ type Report struct {
 	Free      uint64 // in bytes, or 0 if it is not monitored
 	Slow      bool
 	Longest   time.Duration // its longest recent slow write, or 0
-	MayLead   bool          // it is not parked, an old copy or stopping
+	MayLead   bool          // it is not parked, outvoted, an old copy or stopping
 	LastIndex uint64
 	Applied   uint64
 	At        time.Time // when it arrived
@@ -77,7 +77,7 @@ func (t *Table) poll(s raft.Server, limit time.Duration) {
 	t.reports[st.ID] = Report{
 		Low: st.DiskLow, Critical: st.DiskLow && !st.TakesEntries, Free: st.DiskFreeBytes,
 		Slow: st.DiskSlow, Longest: time.Duration(st.DiskStallMillis) * time.Millisecond,
-		MayLead:   st.Parked == nil && st.OldCopy == "" && st.Stopping == "",
+		MayLead:   st.Parked == nil && st.Outvoted == "" && st.OldCopy == "" && st.Stopping == "",
 		LastIndex: st.LastIndex, Applied: st.AppliedIndex, At: t.rpc.Now(), status: &st,
 	}
 }

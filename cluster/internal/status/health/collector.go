@@ -263,7 +263,7 @@ func (c *Collector) memberStatus(s raft.Server, a *api.NodeStatus) api.MemberSta
 		m.RespAddr, m.RaftAddr, m.DiskLow, m.UptimeSeconds = a.RespAddr, a.RaftAddr, a.DiskLow, a.UptimeSeconds
 		m.Parked, m.Stopping = a.Parked, a.Stopping
 		m.Loading, m.Indexing, m.Conflicts, m.Kept = a.Loading, a.Indexing, a.Conflicts, a.Kept
-		m.Forked = a.Forked
+		m.Forked, m.Outvoted = a.Forked, a.Outvoted
 		m.Failover = a.Failover
 		m.Bootstraps = a.Bootstraps
 		m.Stuck = a.Stuck

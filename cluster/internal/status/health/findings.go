@@ -58,9 +58,7 @@ func findings(nodes []*api.NodeStatus, leader string) map[string][]finding.Findi
 	found := map[string][]finding.Finding{}
 	for _, n := range nodes {
 		found[n.ID] = slices.Concat(n.Findings, expiries(n.Certificates))
-		if ahead := time.Duration(n.LogTimeAheadMillis) * time.Millisecond; n.ID == leader && ahead > logTimeAheadMax {
-			text := fmt.Sprintf("its log time is %s ahead of the clocks, and cannot be set back: see %s",
-				ahead.Round(time.Second), finding.LogTimePage)
+		if text := describeLogTime(n); n.ID == leader && text != "" {
 			found[n.ID] = append(found[n.ID], finding.Finding{Topic: finding.Clocks, Text: text, Advisory: true})
 		}
 		if n.Archive != nil && n.Archive.Evidence.Unseen != "" && !n.Witness {
@@ -79,6 +77,20 @@ func findings(nodes []*api.NodeStatus, leader string) map[string][]finding.Findi
 		}
 	}
 	return found
+}
+
+// describeLogTime returns the finding about a leader's log time, or "".
+func describeLogTime(n *api.NodeStatus) string {
+	switch ahead := (time.Duration(n.LogTimeAheadMillis) * time.Millisecond).Round(time.Second); {
+	case n.ClockJumped:
+		return fmt.Sprintf("its clock has jumped, and is %s log time, which does not follow it: if the clock is wrong, set "+
+			"it right before the node restarts, and otherwise run redoubt cluster correct-time; see %s",
+			formatOffset(-ahead), finding.LogTimePage)
+	case ahead > logTimeAheadMax:
+		return fmt.Sprintf("its log time is %s ahead of the clocks: if they are right, run redoubt cluster correct-time; see %s",
+			ahead, finding.LogTimePage)
+	}
+	return ""
 }
 
 func expiries(all []api.Certificate) (found []finding.Finding) {

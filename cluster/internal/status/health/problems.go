@@ -74,6 +74,7 @@ func (c *Collector) evaluateHealth(out *api.ClusterStatus, ownState string, answ
 	out.CanLose = max(0, keepingUp-out.Quorum)
 	report := func(format string, a ...any) { out.Problems = append(out.Problems, fmt.Sprintf(format, a...)) }
 	parkedLeader := func(m api.MemberStatus) bool { return m.ID == out.LeaderID && m.Parked != nil }
+	outvotedLeader := func(m api.MemberStatus) bool { return m.ID == out.LeaderID && m.Outvoted != "" }
 	_, listed := out.Member(out.NodeID)
 	leading := slices.IndexFunc(out.Members, func(m api.MemberStatus) bool { return m.State == nodestate.Leader })
 	var explained string
@@ -112,6 +113,9 @@ func (c *Collector) evaluateHealth(out *api.ClusterStatus, ownState string, answ
 	case slices.ContainsFunc(out.Members, parkedLeader):
 		report("the leader is parked, so nothing is served: run redoubt cluster %s or %s", poison.OpRetryEntry,
 			poison.OpVoidEntry)
+	case slices.ContainsFunc(out.Members, outvotedLeader):
+		report("the leader's data differ from those of a majority, so nothing is served until another voter takes over: " +
+			"start or undrain one")
 	case out.LeaderID == "" && leading >= 0:
 		report("node %s knows no leader, but %s says that it leads: ask that node", out.NodeID, out.Members[leading].ID)
 	case out.LeaderID == "":
@@ -135,7 +139,8 @@ func (c *Collector) evaluateHealth(out *api.ClusterStatus, ownState string, answ
 		report("the clocks of its voters are %s apart, and no majority agrees on the time",
 			spread.Round(100*time.Millisecond))
 	}
-	switch {
+	switch leader := answerOf(out.LeaderID, answers); {
+	case leader != nil && leader.ClockJumped: // Nothing passes by itself, and the leader's finding says so.
 	case logAhead > logclock.Tolerance:
 		report("log time is %s the clocks: it runs at half speed until they have caught up, and keys with an "+
 			"absolute expiry time expire early", formatOffset(logAhead))
@@ -173,12 +178,18 @@ func (c *Collector) problemsOf(st *api.ClusterStatus, m *api.MemberStatus, clock
 	case nodestate.Joining:
 		report("it is copying the log, and has not come to the entry that made it a member")
 	case nodestate.Candidate:
-		if m.Parked == nil { // a parked node that was elected does not serve
+		if m.Parked == nil && m.Outvoted == "" { // such a node that was elected does not serve
 			report("it is looking for a leader")
 		}
 	}
 	if e := m.Parked; e != nil {
 		report("it has died %d times while applying %s, and applies no more: see docs/operate/DISASTER.md", e.Deaths, e)
+	}
+	if m.Outvoted != "" {
+		report("it serves no data and does not lead, because %s", m.Outvoted)
+	} else if len(m.Diverged) > 0 && !slices.ContainsFunc(st.Members, isOutvoted) {
+		report("its data differed from those of %s at the last comparison: see docs/operate/DISASTER.md",
+			strings.Join(m.Diverged, " and "))
 	}
 	silence := time.Duration(m.LastContactMillis) * time.Millisecond
 	limit := max(probe.AliveWithin, 2*c.cfg.Profile.Heartbeat)
@@ -270,3 +281,5 @@ func refusingMembers(out *api.ClusterStatus) (ids []string) {
 	}
 	return ids
 }
+
+func isOutvoted(m api.MemberStatus) bool { return m.Outvoted != "" }

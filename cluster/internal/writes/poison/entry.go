@@ -31,7 +31,7 @@ func describe(l *raft.Log) Entry {
 	case fsm.EntryCalls, fsm.EntryCallsOOM:
 		e.What, e.Voidable = describeCalls(body), true
 	case fsm.EntryExpire, fsm.EntryEvict, fsm.EntryUnblock, fsm.EntryMessages, fsm.EntryRestore, fsm.EntryCompare,
-		fsm.EntryPutBack, fsm.EntryFeeds, fsm.EntryMail:
+		fsm.EntryPutBack, fsm.EntryFeeds, fsm.EntryMail, fsm.EntryCorrectTime:
 		e.Voidable = true
 	}
 	return e

@@ -4,10 +4,8 @@ package extract
 
 import (
 	"math"
-	"slices"
 
 	"github.com/redoubtdb/redoubt/fsm/engine"
-	"github.com/redoubtdb/redoubt/fsm/internal/structures/stream"
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/fsm/store"
 )
@@ -108,36 +106,17 @@ func adjustFields(it *store.Item, moment, shift int64) bool {
 		return true
 	}
 	h.Expire(moment, math.MaxInt)
-	for field := range h.Fields.All() {
-		if at := h.Deadline(field); at != 0 && shift != 0 {
-			h.SetDeadline(field, min(at+shift, store.FieldDeadlineMax))
-		}
+	if shift != 0 {
+		h.ShiftDeadlines(shift)
 	}
 	return h.Size() > 0
 }
 
-// backdateDeliveries keeps the idle times of a stream's pending entries and consumers. Nobody could claim an entry
-// whose delivery lies in the future.
+// backdateDeliveries keeps the idle times of a stream's pending entries and consumers.
 func backdateDeliveries(it *store.Item, shift int64) {
-	b := it.Big()
-	if b == nil {
-		return
-	}
-	s, ok := b.Obj.(*store.Stream)
-	if !ok {
-		return
-	}
-	backdate := func(at int64) int64 { return max(at+shift, min(at, 0)) } // This leaves stream.NeverActive as it is.
-	for _, g := range s.Groups.Items() {
-		g = s.WritableGroup(g)
-		for _, p := range slices.Collect(g.Pending(stream.ID{})) {
-			if !p.Released() {
-				p.Delivered = backdate(p.Delivered)
-				g.Put(p)
-			}
-		}
-		for _, c := range slices.Collect(g.Consumers()) {
-			g.PutConsumer([]byte(c.Name), backdate(c.Seen), backdate(c.Active))
+	if b := it.Big(); b != nil {
+		if s, ok := b.Obj.(*store.Stream); ok {
+			s.ShiftDeliveries(shift)
 		}
 	}
 }

@@ -64,6 +64,20 @@ func tableOf(d *engine.Data) *Table {
 	return new(Table)
 }
 
+// Backdate follows a correction of log time to now. It moves only the times that would lie in the future, since the
+// others were noted before log time went wrong.
+func Backdate(d *engine.Data, millis, now int64) {
+	t := tableOf(d)
+	if t.forgottenAt > now {
+		t.forgottenAt = max(t.forgottenAt+millis, 0)
+	}
+	for _, r := range t.records {
+		if r.OpenedAt > now {
+			r.OpenedAt = max(r.OpenedAt+millis, 0)
+		}
+	}
+}
+
 // Erased implements engine.RestoreRecords.
 func (t *Table) Erased(databases restorerecord.Databases) {
 	for _, r := range t.records {

@@ -12,7 +12,8 @@ import (
 //
 //	offset  0  version  u8   version
 //	        1  kind     u8
-//	        2  time     i64  the leader's timestamp in Unix milliseconds; never less than the previous entry's
+//	        2  time     i64  the leader's timestamp in Unix milliseconds; from level 19 on, its highest byte is
+//	                         Header.Corrections
 //	       10  seed     u64  the entry's only source of randomness
 //	       18  origin   u64  random id of the proposing process
 //	       26  serial   u64  sequence number in that process; with origin it identifies the waiting proposals
@@ -23,6 +24,9 @@ const (
 	version = 1
 	// HeaderBytes is the length of an entry's fixed part.
 	HeaderBytes = 34
+	// CorrectionsMax is the most that Header.Corrections can hold, because the time has a sign.
+	CorrectionsMax = 127
+	timeBits       = 56
 )
 
 // The errors of decoding an entry.
@@ -38,6 +42,9 @@ type Header struct {
 	Seed   uint64
 	Origin uint64
 	Serial uint64
+	// Corrections is how many corrections of log time the leader had applied when it read Time. A stamp that was read
+	// before a correction may be logged behind it, and must not undo it.
+	Corrections uint8
 }
 
 // SetTime sets the timestamp, given in Unix microseconds. Time has its milliseconds, and the last three decimal
@@ -49,7 +56,7 @@ func (h *Header) SetTime(micros int64) {
 // AppendHeader encodes the header. The caller appends the body.
 func AppendHeader(dst []byte, h Header) []byte {
 	dst = append(dst, version, byte(h.Kind))
-	dst = binary.LittleEndian.AppendUint64(dst, uint64(h.Time))
+	dst = binary.LittleEndian.AppendUint64(dst, uint64(h.Time)|uint64(h.Corrections)<<timeBits)
 	dst = binary.LittleEndian.AppendUint64(dst, h.Seed)
 	dst = binary.LittleEndian.AppendUint64(dst, h.Origin)
 	return binary.LittleEndian.AppendUint64(dst, h.Serial)
@@ -68,6 +75,9 @@ func Decode(data []byte) (h Header, body []byte, err error) {
 		return h, nil, fmt.Errorf("%w: %d bytes", ErrCorrupt, len(data))
 	}
 	h.Time = int64(binary.LittleEndian.Uint64(data[2:]))
+	if h.Time >= 1<<timeBits {
+		h.Time, h.Corrections = h.Time&(1<<timeBits-1), uint8(h.Time>>timeBits)
+	}
 	h.Seed = binary.LittleEndian.Uint64(data[10:])
 	h.Origin = binary.LittleEndian.Uint64(data[18:])
 	h.Serial = binary.LittleEndian.Uint64(data[26:])

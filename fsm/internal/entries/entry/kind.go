@@ -59,6 +59,9 @@ const (
 	Feeds Kind = 25
 	// Mail is like Messages, with a shardmail.Header in front. It needs LevelMail.
 	Mail Kind = 26
+	// CorrectTime sets log time, and shifts all that is measured in it. The body is a TimeCorrection in JSON. It needs
+	// LevelTimeCorrection.
+	CorrectTime Kind = 27
 )
 
 var kindNames = [...]string{
@@ -66,7 +69,7 @@ var kindNames = [...]string{
 	Forget: "forget", Unblock: "unblock", Evict: "evict", CallsOOM: "calls while memory is full",
 	Recover: "recover", Import: "import", Restore: "restore", Compare: "compare", Level: "level",
 	Forwarded: "forwarded calls", Slots: "slots", Messages: "messages", Budget: "budget", Void: "void",
-	PutBack: "put back", Feeds: "feeds", Mail: "mail",
+	PutBack: "put back", Feeds: "feeds", Mail: "mail", CorrectTime: "correct time",
 }
 
 // Known reports whether this build can apply the kind.

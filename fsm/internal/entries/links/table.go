@@ -240,3 +240,19 @@ func Expire(s *engine.State, now int64) {
 		}
 	}
 }
+
+// ShiftTimes follows a correction of log time, so that each idle link keeps its age.
+func ShiftTimes(d *engine.Data, millis int64) {
+	t := of(d)
+	if t == nil {
+		return
+	}
+	for _, u := range t.users {
+		for _, queue := range []*list.List{&u.idle, &u.waiting} {
+			for e := queue.Front(); e != nil; e = e.Next() {
+				l := e.Value.(*openLink)
+				l.used = max(l.used+millis, 0)
+			}
+		}
+	}
+}

@@ -97,6 +97,13 @@ func (s *Writes) DropIdle(now int64) {
 	*s = slices.DeleteFunc(*s, func(w write) bool { return now-w.touched > idleMillis })
 }
 
+// ShiftTimes follows a correction of log time.
+func (s Writes) ShiftTimes(millis int64) {
+	for i := range s {
+		s[i].touched = max(s[i].touched+millis, 0)
+	}
+}
+
 // Reserve returns how many bytes of writes that may free memory are staged although the budget has no room. dataBound
 // is the budget's bound for the data.
 func Reserve(dataBound int64) int64 { return min(dataBound/reserveShare, reserveBytesMax) }

@@ -173,6 +173,14 @@ func (s *Set) Sync(state *engine.State) {
 	s.spent = 0
 }
 
+// ForgetPast follows a correction of log time, after which no search may use the keys and the time of a Past.
+func (s *Set) ForgetPast() {
+	for _, e := range s.entries {
+		e.Past, e.pastUntil = nil, 0
+	}
+	s.stale = true
+}
+
 // EndEntry is Sync within a batch. Indexing thus counts as a part of the entry that has caused it, should the node die.
 func (s *Set) EndEntry(state *engine.State) { s.sync(state) }
 

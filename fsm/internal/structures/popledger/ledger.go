@@ -8,6 +8,7 @@ package popledger
 import (
 	"cmp"
 	"container/list"
+	"math"
 	"slices"
 
 	"github.com/redoubtdb/redoubt/internal/base/contract/link"
@@ -113,6 +114,18 @@ func (l *Ledger) NoteEmptied(key Key, deadline, now int64) {
 func (r *Record) expire(now int64) {
 	if r.deadline != 0 && r.deadline <= now {
 		r.first = max(r.first, r.deadlineBelow)
+	}
+}
+
+// ShiftDeadlines follows a correction of log time. l may be nil.
+func (l *Ledger) ShiftDeadlines(millis int64) {
+	if l == nil {
+		return
+	}
+	for e := l.byUse.Front(); e != nil; e = e.Next() {
+		if r := e.Value.(*Record); r.deadline != 0 {
+			r.deadline = max(min(r.deadline, math.MaxInt64-max(millis, 0))+millis, 1)
+		}
 	}
 }
 

@@ -134,6 +134,12 @@ func (b *backend) Admin(ctx context.Context, op string, args []string) error {
 		return b.serveNode(ctx, op, args)
 	case cluster.OpRetryEntry:
 		return b.Node.RetryEntry(ctx)
+	case cluster.OpCorrectTime:
+		err := b.Node.CorrectTime()
+		if errors.Is(err, cluster.ErrRefusedOp) {
+			return callnotes.Refusal(err)
+		}
+		return err
 	case clusterclient.OpArchiveBase:
 		return callnotes.Refusal(b.Node.RequestArchiveBase())
 	case clusterclient.OpArchiveList:
@@ -238,15 +244,16 @@ func (b *backend) Loading() bool {
 
 // replaying reports that the node has not caught up with its cluster since it started.
 func (b *backend) replaying() bool {
-	return b.s.warmUp.loading.Load() && !b.Node.Leading() && b.Withdrawn() == nil
+	withdrawn := func() bool { return errors.Is(b.Node.Failed(), cluster.ErrOldCopy) } // It has applied its whole log.
+	return b.s.warmUp.loading.Load() && !b.Node.Leading() && !withdrawn()
 }
 
-// Withdrawn implements resp.Backend. Such a node has applied its whole log.
+// Withdrawn implements resp.Backend.
 func (b *backend) Withdrawn() error {
 	if err := b.Node.Failed(); errors.Is(err, cluster.ErrOldCopy) {
 		return err
 	}
-	return nil
+	return b.Node.Outvoted()
 }
 
 // Lagging implements resp.Backend. A node that is still catching up would deliver messages that are older

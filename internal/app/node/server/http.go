@@ -127,17 +127,19 @@ func (s *server) health() adminhttp.Health {
 		h.Waiting = "the node is stopping"
 	case shard != nil && shard.Removed:
 		h.Waiting = "the node's shard was removed from its cluster"
+	case state == nodestate.Removed:
+		h.Waiting = "the node was removed from its cluster"
+	case s.node.Outvoted() != nil: // A restart may not help, and would never end.
+		h.Waiting = "the node serves no data, because they differ from those of a majority: its status names the way on"
 	case stuck != nil:
 		h.Waiting = "the node is stuck: " + stuck.Cause
 	case h.Leader:
-	case s.cfg.Bool("witness"):
-		h.Waiting = "the node is a witness: it votes, and serves no clients"
-	case state == nodestate.Removed:
-		h.Waiting = "the node was removed from its cluster"
 	case state == nodestate.Joining:
 		h.Waiting = "the node is not in a cluster yet"
 	case outside != "":
 		h.Waiting = "the node serves no data: its status says why"
+	case s.cfg.Bool("witness"):
+		h.Waiting = "the node is a witness: it votes, and serves no clients"
 	case s.stillLoads(start) && start.Replayed > 0: // It may be too busy for the leader, or be the leader.
 		h.Waiting = startingText(start)
 	case !up:

@@ -388,7 +388,8 @@ func (s *server) nodeConfig(book *cluster.AddressBook) cluster.Config {
 				s.resp.Demoted()
 			}
 		},
-		OnFatal: s.nodeFailed, CompareInterval: s.cfg.Live("compare-interval").Duration,
+		OnOutvoted: func() { s.resp.Withdraw() },
+		OnFatal:    s.nodeFailed, CompareInterval: s.cfg.Live("compare-interval").Duration,
 		PeerTraffic:  s.peerPort.Guard.Traffic,
 		Certificates: s.certificates, IgnoredSettings: func() []string { return s.syncers.users.Problems(s.resp.Users()) },
 		SharedSettings: s.sharedSettings, Findings: s.findings, Bootstraps: bootstrapsIfEmpty(s.cfg),

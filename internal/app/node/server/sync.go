@@ -79,7 +79,7 @@ func (b *backend) SyncState() loading.Sync {
 		state.Halted = true
 		state.OutFor = stuck
 	}
-	state.Halted = state.Halted || b.Node.Failed() != nil || b.Node.Parked()
+	state.Halted = state.Halted || b.Node.Failed() != nil || b.Node.Parked() || b.Node.Outvoted() != nil
 	state.AwaitsVote = b.awaitsVote()
 	if !state.Behind {
 		return state

@@ -218,6 +218,9 @@ func StateText(m cluster.MemberStatus) string {
 	if m.OldCopy != "" {
 		s += ",old copy"
 	}
+	if m.Outvoted != "" {
+		s += ",OUTVOTED"
+	}
 	if len(m.Diverged) > 0 {
 		s += ",DIFFERS from " + strings.Join(m.Diverged, "+")
 	}

@@ -72,7 +72,7 @@ func (s *stored) skip(db int, key []byte, what string) {
 }
 
 func (s *stored) apply(kind fsm.EntryKind, body []byte) error {
-	entry := fsm.AppendEntryHeader(nil, fsm.EntryHeader{Kind: kind, Time: s.info.Moment})
+	entry := fsm.AppendEntryHeader(nil, fsm.EntryHeader{Kind: kind, Time: s.info.Moment, Corrections: s.machine.TimeCorrections()})
 	return s.machine.Apply(s.machine.Index()+1, append(entry, body...), nil)
 }
 

@@ -20,6 +20,9 @@ import (
 // errLostWrites means that "the newest moment" may be the cluster's present, or the writes that it has lost.
 var errLostWrites = errors.New("the cluster has lost writes that an earlier timeline has, and has taken none since")
 
+var errTwoTimes = errors.New("the data directory has entries from before and after a correction of log time, so a time " +
+	"names no moment; give a position instead, or use the archive")
+
 // candidate is a history that could be meant.
 type candidate struct{ id, description string }
 
@@ -146,7 +149,11 @@ func (s *Source) namedTimeline(shard *archive.Shard) string {
 
 // timeline returns the shard's timeline that the location names, or else the one that was live at the target.
 func (s *Source) timeline(shard *archive.Shard, at archive.Target) (*archive.Timeline, error) {
-	return shard.Timeline(s.namedTimeline(shard), at)
+	t, err := shard.Timeline(s.namedTimeline(shard), at)
+	if err == nil && s.temp != "" && at.Time != 0 && t.Reason == archive.Corrected {
+		return nil, errTwoTimes
+	}
+	return t, err
 }
 
 // chooseTimeline is like timeline, but lets the operator choose between rivals. So it does if the newest moment is
@@ -196,7 +203,7 @@ type branch struct {
 // passedOver returns the other timelines of a shard that have writes of their own.
 func (s *Source) passedOver(ctx context.Context, shard *archive.Shard, chosen *archive.Timeline) (all []branch) {
 	for _, t := range shard.Timelines {
-		if t == chosen {
+		if t == chosen || t.Head.Corrections < chosen.Head.Corrections { // A correction of log time loses no write.
 			continue
 		}
 		if first := s.firstWrite(ctx, t, fork(shard, chosen, t)); first != nil {

@@ -55,7 +55,11 @@ type dirCopy struct {
 	unsure int
 }
 
-var errVoid = errors.New("an entry that was copied has been made void")
+// errVoid and errCorrected make the copy start again.
+var (
+	errVoid      = errors.New("an entry that was copied has been made void")
+	errCorrected = errors.New("log time has been corrected, which the run's name must say")
+)
 
 func copyDataDir(ctx context.Context, ui *terminal.UI, dir, to string) error {
 	view, err := storage.OpenLiveView(dir)
@@ -84,7 +88,7 @@ func copyDataDir(ctx context.Context, ui *terminal.UI, dir, to string) error {
 	for failures := 0; failures < copyTries && tick.Sleep(ctx, commitDelay); {
 		if err = c.run(ctx); err == nil {
 			return nil
-		} else if !errors.Is(err, errVoid) {
+		} else if !errors.Is(err, errVoid) && !errors.Is(err, errCorrected) {
 			failures++
 		}
 		if err := os.RemoveAll(folder); err != nil {
@@ -173,6 +177,10 @@ func (c *dirCopy) copyLog(ctx context.Context, bases []*snapshotBase) (err error
 		}
 		if voided := cluster.VoidedBy(&l.Log); voided != 0 && !slices.Contains(c.void, voided) {
 			c.void, err = append(c.void, voided), errVoid
+			return false
+		}
+		if h, _, _ := e.Header(); h.Kind == fsm.EntryCorrectTime && c.writer.Run.Reason != archive.Corrected {
+			c.writer.Run.Reason, err = archive.Corrected, errCorrected
 			return false
 		}
 		for _, skipped := range c.skippedBefore(e, bases) {

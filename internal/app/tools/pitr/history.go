@@ -288,6 +288,6 @@ func (d *dumpReply) decode() (content.Value, error) {
 
 // Advance sets the log time of a machine that no log feeds, and gives it the newest level, since a backup has none.
 func Advance(m *fsm.Machine, timeMilli int64) error {
-	entry := fsm.AppendEntryHeader(nil, fsm.EntryHeader{Kind: fsm.EntryLevel, Time: timeMilli})
+	entry := fsm.AppendEntryHeader(nil, fsm.EntryHeader{Kind: fsm.EntryLevel, Time: timeMilli, Corrections: m.TimeCorrections()})
 	return m.Apply(m.Index()+1, binary.LittleEndian.AppendUint32(entry, uint32(fsm.LevelNewest)), nil)
 }

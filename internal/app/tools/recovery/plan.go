@@ -78,8 +78,9 @@ type Member struct {
 	// CanVote is set if it answers and counts toward a majority.
 	CanVote bool `json:"can_vote"`
 
-	forked  []string
-	witness bool
+	forked   []string
+	witness  bool
+	outvoted bool
 }
 
 // PlanMajority examines the cluster or shard of the node at a.Addr, which has lost its majority. It changes nothing.
@@ -411,7 +412,7 @@ func (v views) describe(newest *cluster.ClusterStatus, m cluster.MemberStatus) (
 	}
 	member.Zone, member.RespAddr, member.Log = self.Zone, addr, self.Log
 	member.CanVote = canVote(self, m.Voter)
-	member.forked = self.Forked
+	member.forked, member.outvoted = self.Forked, self.Outvoted != ""
 	return member, nil
 }
 
@@ -450,6 +451,9 @@ func (p *Plan) chooseSurvivor(zone string) error {
 	switch {
 	case best.Log == nil:
 		return errUnrecoverable{errors.New("no member answers")}
+	case best.outvoted && slices.ContainsFunc(p.Members, func(m Member) bool { return m.Log != nil && !m.outvoted }):
+		return errUnrecoverable{fmt.Errorf("node %s has the longest log, but its data differ from those of a majority: "+
+			"stop it to recover without its last writes, or stop the others to recover from its data", best.ID)}
 	case zone != "" && !slices.ContainsFunc(p.Members, func(m Member) bool { return m.servesIn(zone) }):
 		return errUnrecoverable{fmt.Errorf("no node of zone %s answers that could serve clients; node %s has the data, "+
 			"so run redoubt cluster recover --addr %s without --zone", zone, best.ID, terminal.ShellQuote(best.RespAddr))}
@@ -466,6 +470,8 @@ func (m Member) servesIn(zone string) bool { return m.runsIn(zone) && !m.witness
 // suitsToLead ranks members whose logs are equal.
 func (m Member) suitsToLead(zone string) int {
 	switch {
+	case m.outvoted:
+		return -1
 	case !m.servesIn(zone):
 		return 0
 	case !m.CanVote:

@@ -134,6 +134,23 @@ func (s *State) Apply(c Change, at Context) (*State, error) {
 	return next, nil
 }
 
+// Backdate returns the state after a correction of log time to nowMillis. A CONFIG SET that stayed in the future would
+// overrule every edit until then. s may be nil.
+func (s *State) Backdate(millis, nowMillis int64) *State {
+	if s == nil || millis >= 0 {
+		return s
+	}
+	next := *s
+	next.Origins = cloneMap(s.Origins)
+	for name, origin := range s.Origins {
+		if origin.TimeMillis > nowMillis {
+			origin.TimeMillis = max(origin.TimeMillis+millis, 0)
+			next.Origins[name] = origin
+		}
+	}
+	return &next
+}
+
 // clone returns a copy whose maps may be changed. It has nothing of level 18.
 func (s *State) clone() *State {
 	next := &State{

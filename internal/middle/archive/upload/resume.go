@@ -25,6 +25,7 @@ func (u *Uploader) resume(ctx context.Context, k *keeper, term, void uint64) (*r
 	if err != nil {
 		return nil, err
 	}
+	head.Corrections = u.cfg.corrections()
 	head.Began, head.Key = u.node.LogTime(), to.Tag()
 	from, err := u.link(head, shard, void)
 	if err != nil {
@@ -48,19 +49,24 @@ func (u *Uploader) link(head *archive.Run, s *archive.Shard, void uint64) (*arch
 	if len(s.Timelines) == 0 {
 		return nil, nil
 	}
-	for _, t := range s.Timelines {
+	timelines := s.TimelinesAfter(head.Corrections)
+	if len(timelines) == 0 {
+		head.Reason = archive.Corrected
+		return nil, nil
+	}
+	for _, t := range timelines {
 		if t.Head.Generation != head.Generation || void != 0 {
 			continue
 		}
 		// After a gap the log cannot tell, but then nothing is ever replayed across the join.
 		if v, err := u.compare(t.End); err != nil {
 			return nil, err
-		} else if v == same || v == compacted && t == s.Timelines[0] {
+		} else if v == same || v == compacted && t == timelines[0] {
 			head.Timeline, head.Reason, head.Parent, head.Join = t.Head.Timeline, t.Reason, t.Head.ID, t.End
 			return t, nil
 		}
 	}
-	t := s.Timelines[0]
+	t := timelines[0]
 	head.Parent = t.Head.ID
 	switch {
 	case void != 0:

@@ -55,7 +55,7 @@ type run struct {
 func (r *run) adopt(s *archive.Shard, from *archive.Timeline) {
 	head := r.writer.Run
 	if told := r.Status().To; told.Index != 0 && r.keeper.runs == 1 &&
-		(len(s.Timelines) == 0 || s.Timelines[0].End.Time < told.Time) {
+		!slices.ContainsFunc(s.Timelines, func(t *archive.Timeline) bool { return t.End.Time >= told.Time }) {
 		r.update(func(*Status) { r.sharing.unseen = notShared })
 		r.log.Error("the archive lacks what the previous leader has uploaded", "reported", told.String())
 	}
@@ -102,8 +102,12 @@ func (r *run) ship(ctx context.Context) (void uint64) {
 // errNewRun means that the run's name no longer fits, or that an object would take the name of an earlier one.
 var errNewRun = errors.New("another run has to begin")
 
-// outdated reports whether the cluster of shards or the recipients are others than the run's name says.
+// outdated reports whether the cluster of shards, the recipients or the corrections of log time are others than the
+// run's name says.
 func (r *run) outdated() bool {
+	if r.cfg.corrections() != r.writer.Run.Corrections {
+		return true
+	}
 	_, first := r.node.IDs()
 	return cmp.Or(first, r.writer.Run.Shard) != r.writer.Run.Cluster || !slices.Equal(r.keyChoice().lists, r.keys.lists)
 }
@@ -128,7 +132,7 @@ func (r *run) step(ctx context.Context) error {
 	if r.behind = r.batch.Full(); !r.behind && r.putError == nil && r.baseDue(asked) {
 		// The segments go first. Otherwise the next leader might continue from the base, and leave a gap before it.
 		s, err := r.node.Snapshot()
-		if err == nil && s.Index == r.bases.counted {
+		if err == nil && (s.Index == r.bases.counted || r.outdated()) {
 			return errNewRun
 		}
 		if err == nil {
@@ -177,6 +181,9 @@ func (r *run) read(upTo uint64) error {
 		if e.Term > r.term {
 			return errDeposed
 		}
+		if r.isMisdated(e) { // A base stands in for it, as for an entry that is gone.
+			return ErrCompacted
+		}
 		if void := r.node.Voids(e); void != 0 && void <= r.writer.Run.Join.Index {
 			return voidError(void)
 		}
@@ -192,6 +199,13 @@ func (r *run) read(upTo uint64) error {
 		}
 	}
 	return nil
+}
+
+// isMisdated reports whether an entry was stamped before log time was set back, and logged after that. The state
+// machine ignores such a stamp, but readers of the archive would date all later moments by it.
+func (r *run) isMisdated(e archive.Entry) bool {
+	h, _, ok := e.Header()
+	return ok && h.Corrections != r.writer.Run.Corrections && h.Time > r.node.LogTime()
 }
 
 // putAt returns when the next segment may go. It follows a change of the interval at once.
@@ -232,6 +246,9 @@ func (r *run) restart(ctx context.Context, asked uint64) error {
 	s, err := r.node.Snapshot()
 	if err != nil {
 		return err
+	}
+	if r.outdated() {
+		return errNewRun
 	}
 	at := archive.Point{Index: s.Index, Time: s.Time}
 	switch e, err := r.entry(s.Index); {
@@ -289,8 +306,12 @@ func (r *run) wait(ctx context.Context, failed bool) {
 func (r *run) flush(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), flushTimeout)
 	defer cancel()
-	for r.batch != nil && r.putError == nil && ctx.Err() == nil && !r.outdated() {
-		if _, void := errors.AsType[voidError](r.read(r.node.Applied())); void || r.oldest == 0 || r.batch.Len() == 0 {
+	for r.batch != nil && r.putError == nil && ctx.Err() == nil {
+		applied := r.node.Applied()
+		if r.outdated() {
+			return
+		}
+		if _, void := errors.AsType[voidError](r.read(applied)); void || r.oldest == 0 || r.batch.Len() == 0 {
 			return
 		}
 		r.put(ctx)

@@ -24,6 +24,16 @@ type Config struct {
 	// Interval returns the least time between two segments. Retention returns how far back every moment is kept, or 0
 	// to keep everything. The longest retention among the members holds, unless the log has one.
 	Interval, Retention func() time.Duration
+	// Corrections, if not nil, returns how often log time has been corrected. It is asked after Node.Applied and
+	// Node.Snapshot, and must cover the entries that those have.
+	Corrections func() uint8
+}
+
+func (c *Config) corrections() uint8 {
+	if c.Corrections == nil {
+		return 0
+	}
+	return c.Corrections()
 }
 
 // Node is the node whose log is archived. Its methods are called from several goroutines.

@@ -58,6 +58,7 @@ type Backend interface {
 	RecentlyTransferred() bool
 	LeaderAddr() string
 	Loading() bool
+	Withdrawn() error
 	Removed() bool
 	Importing() bool
 	Sharded() bool

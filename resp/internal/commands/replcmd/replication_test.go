@@ -23,6 +23,7 @@ type node struct {
 func (n *node) Leading() bool       { return true }
 func (n *node) NodeInfo() info.Node { return info.Node{} }
 func (n *node) Loading() bool       { return false }
+func (n *node) Withdrawn() error    { return nil }
 func (n *node) Removed() bool       { return false }
 func (n *node) BeginBlocked(int64)  {}
 func (n *node) EndBlocked()         {}

@@ -44,6 +44,10 @@ func (e Env) becomeReplica(w *wire.Writer, id string, has int64, legacy bool) {
 		w.Error("NOMASTERLINK Can't SYNC while this node does not have the cluster's data")
 		return
 	}
+	if why := e.Backend.Withdrawn(); why != nil {
+		w.Error("NOMASTERLINK Can't SYNC: " + why.Error())
+		return
+	}
 	e.Client.BecomeReplica(id, has, legacy)
 	e.Session.Quit = true
 }

@@ -89,7 +89,7 @@ func init() {
 
 		`redoubt|admin|remove redoubt|admin|promote redoubt|admin|demote redoubt|admin|transfer-leader
 		redoubt|admin|drain redoubt|admin|undrain redoubt|admin|void-entry redoubt|admin|retry-entry
-		redoubt|admin|discard redoubt|admin|abandon redoubt|admin|archive-base`: {show: identifiers},
+		redoubt|admin|discard redoubt|admin|abandon redoubt|admin|archive-base redoubt|admin|correct-time`: {show: identifiers},
 
 		`acl|dryrun acl|getuser acl|list acl|users client|list client|no-evict cluster|count-failure-reports
 		cluster|getslotmigrations cluster|replicas cluster|slaves commandlog|get commandlog|len config|get hotkeys|get

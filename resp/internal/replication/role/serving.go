@@ -128,6 +128,9 @@ func (v *View) goodReplicas() int64 {
 // CheckStale implements replica-serve-stale-data for local reads. A linearizable read passes, because it first waits
 // for a leader. A node that is still loading refuses reads regardless.
 func (v *View) CheckStale() string {
+	if text := v.checkWithdrawn(); text != "" {
+		return text
+	}
 	if !v.cfg.LocalFollowerReads() || v.serveStale.Bool() || v.standalone || v.backend.Leading() {
 		return v.CheckLoading()
 	}
@@ -147,7 +150,7 @@ func (v *View) CheckLoading() string {
 		return errRemoved
 	case b.Loading() && b.NodeInfo().State == info.StateRemoved: // It was removed before its start.
 		return errRemoved
-	case b.Loading():
+	case b.Loading() && b.Withdrawn() == nil:
 		return v.WithCause(v.UnlessJoining(ErrLoading))
 	}
 	return v.checkWithdrawn()
