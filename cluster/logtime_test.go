@@ -8,6 +8,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/cluster/simtest"
+	"github.com/redoubtdb/redoubt/internal/middle/archive"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 	"github.com/redoubtdb/redoubt/transport"
 )
@@ -179,5 +180,84 @@ func (p slowCalls) Go(to transport.Target, method byte, req []byte, end time.Tim
 			resp, err = nil, transport.ErrTimeout
 		}
 		done(resp, peer, err)
+	})
+}
+
+const year = 365 * 24 * time.Hour
+
+func setClocks(s *simtest.Sim, offset time.Duration) {
+	for _, m := range s.Members() {
+		m.Clock.Set(offset)
+	}
+	time.Sleep(15 * time.Second)
+}
+
+func wantAboutAnHourLeft(s *simtest.Sim, key string) {
+	s.T.Helper()
+	got, err := s.WaitLeader().Read(simtest.Strong, "TTL", key)
+	testenv.Must(s.T, err)
+	if left, _ := strconv.Atoi(got[0][1:]); left < 3400 || left > 3600 {
+		s.T.Errorf("%s has %s seconds left of an hour", key, got[0])
+	}
+}
+
+func TestSoleVoterFollowsNoJumpOfOverADay(t *testing.T) {
+	for _, jump := range []time.Duration{year, -year} {
+		runCluster(t, 1, simtest.Options{}, func(t testing.TB, s *simtest.Sim) {
+			s.MustWrite("SET", "k", "v", "EX", "3600")
+			setClocks(s, jump)
+			wantLogAhead(s, 0)
+			l := s.WaitLeader()
+			testenv.Contains(t, problems(s, l), "its clock has jumped", "correct-time")
+			testenv.Must(t, l.Node().CorrectTime()) // The operator says that the clock is right.
+			wantLogAhead(s, jump)
+			l.Restart(time.Second)
+			wantLogAhead(s, jump)
+			wantAboutAnHourLeft(s, "k")
+		})
+	}
+}
+
+// One node misses both the repair of the clocks and the correction, and leads as soon as it is back.
+func TestCorrectionOfLogTimeLasts(t *testing.T) {
+	b := &bucket{retention: 2 * time.Minute}
+	runCluster(t, 3, simtest.Options{Tune: b.tune()}, func(t testing.TB, s *simtest.Sim) {
+		setClocks(s, year)
+		s.MustWrite("SET", "k", "v", "EX", "3600")
+		b.await(s)
+		l, late := s.WaitLeader(), follower(s)
+		isolate(s, late)
+		setClocks(s, 0)
+		for range 2 {
+			testenv.Must(t, l.Node().CorrectTime())
+		}
+		if n := l.Node().Machine().TimeCorrections(); n != 1 {
+			t.Errorf("%d corrections", n)
+		}
+		s.Net.Heal()
+		testenv.Must(t, late.Node().AcquireLeadership(within(s, 20*time.Second)))
+		wantLogAhead(s, 0)
+		wantAboutAnHourLeft(s, "k")
+		s.CrashAll()
+		startAll(s)
+		wantNoEarlyExpiry(s)
+		wantAboutAnHourLeft(s, "k")
+
+		shard := b.await(s)
+		now, err := shard.Timeline("", archive.Target{})
+		testenv.Must(t, err)
+		if len(shard.Timelines) != 2 || now.Reason != archive.Corrected || now.End.Time > time.Now().UnixMilli()+1000 {
+			t.Fatalf("of %d timelines, the current one is %s and ends at %s", len(shard.Timelines), now.Reason, now.End)
+		}
+		m, _, err := archive.Reader{Store: b}.Replay(t.Context(), now, archive.Target{Time: now.End.Time}, archive.Options{
+			OnDigest: func(archive.Digest) {},
+		})
+		if err != nil || m.Index() != now.End.Index {
+			t.Errorf("the replay of the new timeline: %v", err)
+		}
+		s.WaitFor("the misdated timeline to expire", 10*time.Minute, func() bool {
+			time.Sleep(20 * time.Second)
+			return len(b.await(s).Timelines) == 1
+		})
 	})
 }

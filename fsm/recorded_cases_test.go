@@ -55,6 +55,7 @@ var recordedCases = []struct {
 	{"records of restores", recordRestoreSteps},
 	{"tentative scripts", recordTentativeScripts},
 	{"scripts that move data", recordMovingScripts},
+	{"a correction of log time", recordCorrection},
 }
 
 // oddRunes have unusual case mappings, or got a category, a script or a mapping in a version of Unicode after 15.0.

@@ -17,7 +17,7 @@ import (
 
 const year = 365 * 24 * time.Hour
 
-// A time server puts the clocks a year ahead, and is corrected. The way out is that of docs/operate/DISASTER.md.
+// A time server puts the clocks a year ahead, and is corrected. One way out is a restore with shifted deadlines.
 func TestWayOutOfALogTimeThatIsAhead(t *testing.T) {
 	testenv.FullOnly(t, "TestExtractDeadlinesOfAShardThatIsAhead and TestLogTimeFarAhead")
 	t.Parallel()
@@ -101,7 +101,8 @@ func TestWayOutWithOneShardAhead(t *testing.T) {
 	slot := strconv.FormatInt(right.Do("CLUSTER", "KEYSLOT", "session").Int, 10)
 	operator.MustRun(t, "cluster", "move-slots", slot, "--to", ahead.RespAddr, "--addr", right.RespAddr, "--yes")
 	ahead.Do("DEBUG", "CLOCK-OFFSET", strconv.FormatInt(year.Milliseconds(), 10))
-	testcluster.Await(t, "log time follows the clock", func() bool {
+	testcluster.Await(t, "log time follows the clock", func() bool { // A sole voter needs to be told.
+		operator.MustRun(t, "cluster", "correct-time", "--yes", "--addr", right.RespAddr)
 		ahead.Do("SET", "session", "v", "EX", "3600")
 		return time.Until(time.UnixMilli(ahead.Do("PEXPIRETIME", "session").Int)) > year
 	})
@@ -115,6 +116,44 @@ func TestWayOutWithOneShardAhead(t *testing.T) {
 	n := start("--await-restore", "yes")
 	operator.MustRun(t, append(restore, n.RespAddr)...)
 	expectAnHourLeft(t, n)
+}
+
+// The way out of docs/operate/DISASTER.md, for the one shard of two whose clock was wrong.
+func TestCorrectTimeOfOneShard(t *testing.T) {
+	t.Parallel()
+	url := objstore.FolderURL(t.TempDir())
+	start := func() *testcluster.Node {
+		flags := append(archiveFlags(url), "--enable-debug-command", "yes")
+		return testcluster.Start(t, testcluster.Options{Nodes: 1, Flags: flags}).Nodes[0]
+	}
+	first, n := start(), start()
+	operator.MustRun(t, "cluster", "add-shard", n.RespAddr, "--addr", first.RespAddr, "--yes")
+	operator.MustRun(t, "cluster", "move-slots", "0-16383", "--to", n.RespAddr, "--addr", first.RespAddr, "--yes")
+	n.Do("SET", "session", "v", "EX", "3600")
+	n.Do("HSETEX", "hash", "EX", "3600", "FIELDS", "1", "f", "v")
+	correct := []string{"cluster", "correct-time", "--addr", first.RespAddr}
+	for _, step := range []struct {
+		offset time.Duration
+		says   string
+	}{{year, "forward by 365.0 days"}, {0, "back by 365.0 days"}} {
+		n.Do("DEBUG", "CLOCK-OFFSET", strconv.FormatInt(step.offset.Milliseconds(), 10))
+		testcluster.Await(t, "the node has seen the jump, and no slot moves", func() bool {
+			out, _, _ := operator.Cluster(t, first, "correct-time")
+			return strings.Contains(out, step.says)
+		})
+		operator.MustFail(t, "pass --yes", correct...)
+		testenv.Contains(t, operator.MustRun(t, append(correct, "--yes")...), "is corrected")
+		testenv.Contains(t, operator.MustRun(t, correct...), "nothing was changed")
+		expectAnHourLeft(t, n)
+	}
+	n.Do("SET", "new", "v", "EXAT", strconv.FormatInt(time.Now().Unix()+600, 10))
+	testnode.AwaitArchive(t, n)
+	into := testcluster.Start(t, testcluster.Options{Nodes: 1}).Nodes[0]
+	operator.MustRun(t, "restore", "--archive", url, "--yes", "--addr", into.RespAddr)
+	expectAnHourLeft(t, into)
+	if into.Do("EXISTS", "new").Int != 1 {
+		t.Error("the archive lacks the key that was written after the correction")
+	}
 }
 
 func expectAnHourLeft(t *testing.T, n *testcluster.Node) {

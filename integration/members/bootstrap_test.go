@@ -1,6 +1,8 @@
 package members
 
 import (
+	"io"
+	"net/http"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -98,7 +100,8 @@ func TestWitnessOfTwo(t *testing.T) {
 	two.Launch("--join", one.RespAddr)
 	c.AwaitVoters(2)
 	c.Await("what two alone can't do is said", func() bool { return strings.Contains(two.Log(), "while either is down the other refuses writes") })
-	witness.Flags = []string{"--witness"}
+	_, httpPort := talk.SplitAddr(t, testcluster.FreeAddr(t))
+	witness.Flags = []string{"--witness", "--http-port", httpPort}
 	witness.Launch("--join", one.RespAddr)
 	c.AwaitVoters(3)
 	c.Do("SET", "k", "v")
@@ -120,6 +123,15 @@ func TestWitnessOfTwo(t *testing.T) {
 	two.Do("SET", "k", "w")
 	one.Launch()
 	c.AwaitVoters(3)
+	operator.MustRun(t, "cluster", "remove", witness.ID, "--addr", two.RespAddr)
+	c.Await("the witness says that it was removed", func() bool {
+		page, err := http.Get("http://127.0.0.1:" + httpPort + "/readyz")
+		testenv.Must(t, err)
+		defer page.Body.Close()
+		text, _ := io.ReadAll(page.Body)
+		return strings.Contains(string(text), "was removed")
+	})
+	witness.Kill9()
 }
 
 // TestDNSDiscovery checks that nodes discover each other through one DNS name, as with a headless service, and again
