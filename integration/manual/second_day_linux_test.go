@@ -132,6 +132,9 @@ func testAdviceWorksAsPrinted(t *testing.T, s *site) {
 	for _, step := range []string{"systemctl disable --now redoubt", "rm -r /var/lib/redoubt", "systemctl enable --now redoubt"} {
 		s.follow("```\nall$ sudo " + step + "\n```")
 	}
+	// The nodes have kept their marks, so they take the empty directories for volumes that are missing.
+	status := first.await("sudo redoubt cluster status"+withFile, "still counts on")
+	first.must("sudo " + regexp.MustCompile(`redoubt cluster abandon \w+`).FindString(status) + " --yes" + withFile)
 	checklist = first.must("sudo redoubt cluster check --production --voters 3 --patience 100s" + withFile)
 	testenv.Contains(t, checklist, "warning    archive")
 	first.runAdvice(checklist, "sudo redoubt restore")
