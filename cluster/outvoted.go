@@ -28,10 +28,7 @@ func (n *Node) Outvoted() error {
 func (n *Node) isOutvoted() bool { return n.checker.Outvoted() != nil }
 
 // OnOutvoted implements consistency.Host.
-func (h dataHost) OnOutvoted() {
-	lifecycle.TrySignal(h.outvoted)
-	h.life.Go(h.cfg.OnOutvoted)
-}
+func (h dataHost) OnOutvoted() { h.life.Go(h.cfg.OnOutvoted) }
 
 // yieldWhileOutvoted keeps passing Raft's leadership on. Raft may elect an outvoted node, and has to if that node alone
 // has the newest entries. It returns true once the node may serve the term, and false if the term ends first.

@@ -25,7 +25,7 @@ func correctBy(t *testing.T, m *machine, millis int64) {
 
 func readAt(m *machine, o command.ReadOptions, line string) string {
 	rec := &replytest.Recorder{}
-	if !m.View([]command.Call{{Args: splitWords(line)}}, o, rec) {
+	if !m.View([]command.Call{callOf(strings.Fields(line)...)}, o, rec) {
 		return "abandoned"
 	}
 	replies, _ := rec.Take()
@@ -121,7 +121,8 @@ func TestCorrectionWaitsForARestore(t *testing.T) {
 	begin, err := AppendRestore(nil, RestoreStep{Op: RestoreBegin, ID: 1, Bytes: 100})
 	testenv.Must(t, err)
 	applyAt(t, m, EntryRestore, testTime, begin)
-	if correctBy(t, m, -yearMillis); m.Now() != testTime || m.CheckCorrection() == nil {
+	correctBy(t, m, -yearMillis)
+	if m.Now() != testTime || m.CheckCorrection() == nil {
 		t.Error("log time is corrected under a restore")
 	}
 }

@@ -62,20 +62,10 @@ func (s *Snapshot) WriteBackup(dst io.Writer, by BackupMeta) error {
 	return s.hidden.(*machineSnapshot).WriteBackup(dst, by)
 }
 
-// CheckCorrection returns the reason why an EntryCorrectTime would have no effect now.
-//
-//go:noinline
-func (m *Machine) CheckCorrection() error { return m.hidden.(*machine).CheckCorrection() }
-
 // Restoring returns the restore in progress and the last completed one. Either may be nil.
 //
 //go:noinline
 func (m *Machine) Restoring() (*Restoring, *Restored) { return m.hidden.(*machine).Restoring() }
-
-// TimeCorrections returns how often log time has been corrected. It takes no lock.
-//
-//go:noinline
-func (m *Machine) TimeCorrections() uint8 { return m.hidden.(*machine).TimeCorrections() }
 
 // Unused reports that no key has ever changed, and that no restore has taken effect.
 //
@@ -171,6 +161,16 @@ func (m *Machine) Cluster() Cluster { return m.hidden.(*machine).Cluster() }
 //
 //go:noinline
 func (m *Machine) Member(id string) (Member, bool) { return m.hidden.(*machine).Member(id) }
+
+// TimeCorrections returns how often log time has been corrected. It takes no lock.
+//
+//go:noinline
+func (m *Machine) TimeCorrections() uint8 { return m.hidden.(*machine).TimeCorrections() }
+
+// CheckCorrection returns the reason why an EntryCorrectTime would have no effect now.
+//
+//go:noinline
+func (m *Machine) CheckCorrection() error { return m.hidden.(*machine).CheckCorrection() }
 
 // Reload implements DEBUG RELOAD. It restores an in-memory snapshot into a scratch machine and checks that this machine
 // writes the same snapshot. The live state is not replaced.

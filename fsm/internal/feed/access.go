@@ -178,7 +178,7 @@ func (s *Set) mayRead(tx *engine.Tx, c *command.Call, f *feed, more typeMask, r 
 		return true
 	}
 	s.denied.add(deniedReader{user: tx.Caller.User(), feed: f.Name}, tx.Clock, more)
-	deny(tx, f.place.key, text, r)
+	deny(tx, f.kept.place.key, text, r)
 	return false
 }
 

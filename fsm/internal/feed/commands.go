@@ -258,14 +258,14 @@ func feedList(tx *engine.Tx, _ *command.Call, r command.Reply) {
 // streamNames returns the name of a feed's stream in each shard.
 func (s *Set) streamNames(state *engine.State, f *feed) []string {
 	if s.shard == "" {
-		return []string{f.place.key}
+		return []string{f.kept.place.key}
 	}
 	var names []string
 	for _, shard := range state.Slots.Others() {
 		names = append(names, changefeed.StreamName(f.Name, shard))
 	}
 	if !state.Slots.Removed {
-		names = append(names, f.place.key)
+		names = append(names, f.kept.place.key)
 	}
 	slices.Sort(names)
 	return names

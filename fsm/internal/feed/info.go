@@ -37,7 +37,7 @@ func feedInfo(tx *engine.Tx, c *command.Call, r command.Reply) {
 	pairs := []any{
 		"name", f.Name, "prefixes", prefixes, "db", int64(f.DB), "values", !f.NoValues, "old", f.Old, "whole", f.Whole,
 		"maxbytes", f.MaxBytes, "maxage", f.MaxAge, "onfull", onFull, "scanrate", f.ScanRate,
-		"streams", s.streamNames(tx.State, f), "stream", f.place.key, "shard", shard,
+		"streams", s.streamNames(tx.State, f), "stream", f.kept.place.key, "shard", shard,
 		"epoch", int64(epochOf(tx.State.Slots)), "length", status.Records, "bytes", status.Bytes,
 		"records-added", status.Added, "dropped-id", f.Horizon, "last-id", st.Last,
 		"history-seconds", status.HistoryMillis / 1000, "scanning", status.Scanning, "scanned-keys", scanned,

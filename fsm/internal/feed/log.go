@@ -25,7 +25,7 @@ func eraOf(id stream.ID) uint64 { return id.Seq / eraSequences }
 // nextID returns the ID that follows last at log time now. If a millisecond has no ID of this era left, it borrows the
 // next one, because a higher sequence number would belong to another era.
 func (f *feed) nextID(last stream.ID, now int64) stream.ID {
-	first := stream.ID{Ms: max(uint64(now+f.LeadMillis), last.Ms), Seq: f.Era * eraSequences}
+	first := stream.ID{Ms: max(uint64(now+f.Clock.LeadMillis), last.Ms), Seq: f.Era * eraSequences}
 	switch {
 	case first.Compare(last) > 0:
 		return first
@@ -124,17 +124,17 @@ func (s *Set) open(tx *engine.Tx, f *feed) writer {
 	w := writer{feed: f, set: s, tx: tx, item: s.item(f), epoch: epochOf(tx.State.Slots)}
 	w.stream = engine.Writable(tx, w.item.Big().Obj.(*store.Stream), store.NewStream)
 	if w.item.Gen != tx.State.Gen {
-		w.item, _ = s.streams.Put(f.place.hash, w.item.Clone(tx.State.Gen))
+		w.item, _ = s.streams.Put(f.kept.place.hash, w.item.Clone(tx.State.Gen))
 	}
 	return w
 }
 
 // close stores the stream and wakes its readers.
 func (w *writer) close() {
-	w.set.streams.SetValue(w.place.hash, w.item, store.Value{Obj: w.stream})
+	w.set.streams.SetValue(w.kept.place.hash, w.item, store.Value{Obj: w.stream})
 	clear(w.set.fields.list[:])
 	w.set.encoder.Release()
-	w.tx.SignalFeed(w.place.key)
+	w.tx.SignalFeed(w.kept.place.key)
 }
 
 // each opens the stream of every feed in turn.

@@ -22,7 +22,7 @@ func (f *feed) lacksIdentity(state *engine.State) bool {
 // A restore copies that key, so the moment tells such clusters apart.
 func (f *feed) identify(state *engine.State) {
 	if f.lacksIdentity(state) {
-		origin := fmt.Appendf(nil, "%s %d %d", f.place.key, state.Index, state.Now)
+		origin := fmt.Appendf(nil, "%s %d %d", f.kept.place.key, state.Index, state.Now)
 		f.Identity = fmt.Sprintf("%08x", uint32(state.Hash.Sum(origin)))
 	}
 }
@@ -61,7 +61,7 @@ func (r reading) isAhead(id stream.ID) bool {
 	if !r.tx.HasLevel(release.LevelFeedPositions) || r.tx.Attempt == engine.AttemptRetry {
 		return false
 	}
-	return id.Ms > max(uint64(r.tx.Clock+r.LeadMillis), r.stream.Last.Ms)+aheadMillisMax
+	return id.Ms > max(uint64(r.tx.Clock+r.Clock.LeadMillis), r.stream.Last.Ms)+aheadMillisMax
 }
 
 func (r reading) errAhead(id stream.ID) string {

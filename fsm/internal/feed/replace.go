@@ -23,10 +23,11 @@ func (s *Set) Restored(tx *engine.Tx) {
 // readers the new ones.
 func (s *Set) ShiftTimes(tx *engine.Tx, millis int64, hasDeadlines bool) {
 	s.each(tx, func(w *writer) {
-		if w.AgesFrom = store.ShiftTime(w.AgesFrom, millis); millis > w.LeadMillis {
-			w.AgesFrom = tx.State.Now
+		w.Clock.AgesFrom = store.ShiftTime(w.Clock.AgesFrom, millis)
+		if millis > w.Clock.LeadMillis {
+			w.Clock.AgesFrom = tx.State.Now
 		}
-		w.LeadMillis = max(w.LeadMillis-millis, 0)
+		w.Clock.LeadMillis = max(w.Clock.LeadMillis-millis, 0)
 		w.stream.ShiftDeliveries(millis)
 		if hasDeadlines {
 			w.beginScan(causeScan)
@@ -81,7 +82,7 @@ func (w *writer) endEra() {
 	if !slices.Contains(w.Ended, w.stream.Last) {
 		w.Ended = append(slices.Clone(w.Ended[max(len(w.Ended)+1-endedMax, 0):]), w.stream.Last)
 	}
-	w.Era = max(w.Era+1, uint64((w.tx.State.Now+w.LeadMillis)/1000))
+	w.Era = max(w.Era+1, uint64((w.tx.State.Now+w.Clock.LeadMillis)/1000))
 	if w.set.shard != "" {
 		// A flush of this shard's slots is not enough. What is lost may be the last changes of slots that another shard
 		// has now, or the slots-in that made readers wait for their former owner. So every reader gets a gap, and needs an

@@ -119,10 +119,10 @@ func (s *Set) Apply(tx *engine.Tx, step Step, holdScans bool) {
 // tooOld returns the ID up to which MAXAGE drops records. A feed that refuses writes rather than lose records keeps
 // what its groups still need.
 func (f *feed) tooOld(st *store.Stream, now int64) stream.ID {
-	if f.AgesFrom != 0 && now-f.MaxAge*1000 < f.AgesFrom {
+	if f.Clock.AgesFrom != 0 && now-f.MaxAge*1000 < f.Clock.AgesFrom {
 		return stream.ID{}
 	}
-	id := stream.ID{Ms: uint64(max(now+f.LeadMillis-f.MaxAge*1000, 0)), Seq: math.MaxUint64}
+	id := stream.ID{Ms: uint64(max(now+f.Clock.LeadMillis-f.MaxAge*1000, 0)), Seq: math.MaxUint64}
 	if slowest, exists := f.slowest(st); f.Refuses && exists && slowest.Compare(id) < 0 {
 		return slowest
 	}

@@ -49,15 +49,20 @@ type feed struct {
 	FormerShard string `json:"former_shard,omitempty"`
 	// WholeAfter, unless it is zero, is the last slots-in before that. Earlier changes may have gone to other streams.
 	WholeAfter stream.ID `json:"whole_after,omitzero"`
+	// Clock is zero until an operator corrects log time.
+	Clock clock `json:"clock,omitzero"`
+	inheritance
+
+	kept summary
+}
+
+// clock says how the times in a feed's IDs relate to log time.
+type clock struct {
 	// LeadMillis is how far the feed's IDs are ahead of log time. IDs cannot go back when an operator sets log time back.
 	LeadMillis int64 `json:"lead_ms,omitempty"`
 	// AgesFrom is the log time of the last correction that made the IDs jump ahead. The earlier records look older than
 	// they are, so MAXAGE counts from this time.
 	AgesFrom int64 `json:"ages_from_ms,omitempty"`
-	inheritance
-
-	place place
-	kept  summary
 }
 
 // place locates a stream in Set.streams.
@@ -68,6 +73,7 @@ type place struct {
 
 // summary is what a feed knows of its records without reading them. No snapshot has it.
 type summary struct {
+	place place
 	// nodes indexes the stream by bytes. size is what the stream's entries count for against MaxBytes.
 	nodes nodeIndex
 	size  int64
@@ -99,7 +105,7 @@ func (s *Set) named(name string) *feed {
 // withStream returns the feed whose stream has a name, or nil.
 func (s *Set) withStream(key []byte) *feed {
 	for _, f := range s.all() {
-		if f.place.key == string(key) {
+		if f.kept.place.key == string(key) {
 			return f
 		}
 	}
@@ -107,7 +113,7 @@ func (s *Set) withStream(key []byte) *feed {
 }
 
 func (s *Set) item(f *feed) *store.Item {
-	return s.streams.Get(f.place.hash, store.UnsafeBytes(f.place.key))
+	return s.streams.Get(f.kept.place.hash, store.UnsafeBytes(f.kept.place.key))
 }
 
 func (s *Set) stream(f *feed) *store.Stream { return s.item(f).Big().Obj.(*store.Stream) }
@@ -115,9 +121,9 @@ func (s *Set) stream(f *feed) *store.Stream { return s.item(f).Big().Obj.(*store
 // put stores the stream of a feed under its present name.
 func (s *Set) put(d *engine.Data, gen uint32, f *feed, st *store.Stream) {
 	s.directory = nil
-	f.place.key = changefeed.StreamName(f.Name, s.shard)
-	f.place.hash = d.Hash.Sum(store.UnsafeBytes(f.place.key))
-	s.streams.Put(f.place.hash, store.NewBigItem(f.place.key, store.Value{Obj: st}, 0, gen))
+	f.kept.place.key = changefeed.StreamName(f.Name, s.shard)
+	f.kept.place.hash = d.Hash.Sum(store.UnsafeBytes(f.kept.place.key))
+	s.streams.Put(f.kept.place.hash, store.NewBigItem(f.kept.place.key, store.Value{Obj: st}, 0, gen))
 }
 
 func newSet(d *engine.Data) *Set {
@@ -143,16 +149,16 @@ func create(state *engine.State, d definition) *feed {
 // drop removes a feed and answers its blocked readers.
 func (s *Set) drop(tx *engine.Tx, f *feed) {
 	// A feed's IDs may be a millisecond ahead of log time, which can stand still. The next feed must not repeat them.
-	if last := int64(s.stream(f).Last.Ms) - f.LeadMillis; last > tx.State.Now {
+	if last := int64(s.stream(f).Last.Ms) - f.Clock.LeadMillis; last > tx.State.Now {
 		tx.State.Now, tx.Now, tx.Clock = last, last, last
 	}
 	s.feeds = slices.DeleteFunc(s.feeds, func(other *feed) bool { return other == f })
 	s.directory = nil
-	s.streams.Remove(f.place.hash, f.place.key, tx.State.Gen)
+	s.streams.Remove(f.kept.place.hash, f.kept.place.key, tx.State.Gen)
 	if len(s.feeds) == 0 {
 		tx.State.Feeds = nil
 	}
-	s.dismissReaders(tx, f.place.key)
+	s.dismissReaders(tx, f.kept.place.key)
 }
 
 // dismissReaders answers the calls that are blocked on a stream that has lost its name.

@@ -103,7 +103,7 @@ func (s *Set) ChangeSlots(tx *engine.Tx, next *slots.State, step *slots.Step) {
 func (s *Set) rename(tx *engine.Tx, shard string) {
 	var formerNames []string
 	for _, f := range s.feeds {
-		formerNames = append(formerNames, f.place.key)
+		formerNames = append(formerNames, f.kept.place.key)
 		if tx.HasLevel(release.LevelFeedInheritance) {
 			f.FormerShard = s.shard
 		}

@@ -53,10 +53,10 @@ func (s *Set) Memory() (reserved, held int64) {
 }
 
 func (s *Set) status(f *feed, now int64) changefeed.Status {
-	now += f.LeadMillis
+	now += f.Clock.LeadMillis
 	st := s.stream(f)
 	out := changefeed.Status{
-		Name: f.Name, Stream: f.place.key, Records: int64(st.Size()), Bytes: f.kept.size, MaxBytes: f.MaxBytes, Added: st.Added,
+		Name: f.Name, Stream: f.kept.place.key, Records: int64(st.Size()), Bytes: f.kept.size, MaxBytes: f.MaxBytes, Added: st.Added,
 		Scanning: f.Scan != nil, Refusing: s.blockingGroup(f) != nil,
 		GroupBytes: int64(st.GroupBytes()), MaxGroupBytes: f.groupBytesMax(),
 	}

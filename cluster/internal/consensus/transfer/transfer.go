@@ -251,7 +251,8 @@ func (c *Coordinator) ResignAsWitness(term api.Term, ask func(ctx context.Contex
 	}
 }
 
-// HandOver transfers the leadership of a node that is parked or outvoted, which serves no clients and so has nothing to drain.
+// HandOver transfers the leadership of a node that is parked or outvoted, which serves no clients and so has nothing to
+// drain.
 func (c *Coordinator) HandOver(id string) {
 	s, _ := c.cfg.Raft.Server(id)
 	s.Address = raft.ServerAddress(c.cfg.RPC.Resolve(s))

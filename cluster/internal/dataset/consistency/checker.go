@@ -77,6 +77,7 @@ type Checker struct {
 	hashing      atomic.Bool
 	wanted       atomic.Bool   // an outvoted member has asked for a checkpoint
 	heard        chan struct{} // tells Run that a member's digest has come
+	outvoted     chan struct{} // see NewVerdict
 	verdict      atomic.Pointer[Verdict]
 
 	// These belong to Run. They pace the requests for a checkpoint.
@@ -114,7 +115,8 @@ const peerDigestsMax = 1024
 // New returns a Checker whose first checkpoint is due after one interval. Load must be called next.
 func New(cfg Config) *Checker {
 	c := &Checker{
-		cfg: cfg, snapshots: make(chan *fsm.Snapshot, 1), heard: make(chan struct{}, 1), askPause: retryPause,
+		cfg: cfg, snapshots: make(chan *fsm.Snapshot, 1), askPause: retryPause,
+		heard: make(chan struct{}, 1), outvoted: make(chan struct{}, 1),
 		peerDigests: make(map[string]digest), diverged: make(map[string]uint64),
 	}
 	c.checkpointAt.Store(cfg.Clock.Now().UnixNano())
@@ -221,7 +223,8 @@ func (c *Checker) exchange(wantsCheckpoint bool) {
 	c.mu.Lock()
 	d := c.own
 	c.mu.Unlock()
-	if d.WantsCheckpoint = wantsCheckpoint; d == (digest{}) {
+	d.WantsCheckpoint = wantsCheckpoint
+	if d == (digest{}) {
 		return
 	}
 	body, _ := json.Marshal(d) // It has only numbers and strings.

@@ -13,7 +13,6 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/internal/parttest"
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/internal/base/release"
-	"github.com/redoubtdb/redoubt/transport"
 )
 
 type host struct{ *parttest.Node }
@@ -60,7 +59,7 @@ func TestMismatchIsReportedUntilACheckpointMatches(t *testing.T) {
 				if slices.Contains(differs, to) {
 					req = bytes.Replace(req, []byte(`"sum":"`), []byte(`"sum":"x`), 1)
 				}
-				return c.HandleDigest(transport.Identity{NodeID: to}, req)
+				return req, nil
 			})
 			time.Sleep(time.Minute)
 			c.Checkpoint()

@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/redoubtdb/redoubt/cluster/internal/api"
+	"github.com/redoubtdb/redoubt/cluster/internal/lifecycle"
 )
 
 const (
@@ -33,6 +34,9 @@ func (v *Verdict) Error() string {
 
 // Outvoted returns the verdict against this node, or nil. It never blocks.
 func (c *Checker) Outvoted() *Verdict { return c.verdict.Load() }
+
+// NewVerdict is signalled when a running node has been outvoted. It is for one receiver.
+func (c *Checker) NewVerdict() <-chan struct{} { return c.outvoted }
 
 // Load reads the verdict of an earlier process.
 func (c *Checker) Load() error {
@@ -85,6 +89,7 @@ func (c *Checker) judge() (settled bool) {
 
 func (c *Checker) setVerdict(v *Verdict) {
 	if was := c.verdict.Swap(v); was == nil {
+		lifecycle.TrySignal(c.outvoted)
 		c.cfg.Host.OnOutvoted() // It does not wait for the disk.
 	}
 	data, _ := json.Marshal(v)                                         // It has only numbers and strings.
