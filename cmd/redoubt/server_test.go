@@ -10,7 +10,6 @@ import (
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/internal/testkit/launcher"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
-	"github.com/redoubtdb/redoubt/internal/testkit/testport"
 )
 
 // assertStartRefused runs a server that must not start. It expects exit status 1 and the reason once, on the last line
@@ -142,7 +141,10 @@ func TestServerIgnoresBootstrapAndJoinOnceItHasState(t *testing.T) {
 	n.awaitCluster("n1 leads as before", anyStatus)
 	n.expect("OK", "SET", "k", "v") // A directory without a write would count as empty.
 	n.stop()
-	n.start(t, "--join", testport.Addr(t))
+	other := newNode(t, "n2")
+	n.start(t, "--join", other.resp)
+	n.awaitOutput("there is no answer from " + other.resp) // That node may have joined since the data were written.
+	other.start(t)
 	again := n.awaitCluster("n1 leads again", named)
 	if again.ClusterID != first.ClusterID || len(again.Members) != 1 {
 		t.Errorf("%+v, then %+v", first, again)
