@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/redoubtdb/redoubt/cluster/internal/consensus/logtail"
+	"github.com/redoubtdb/redoubt/cluster/internal/dataset/consistency"
 	"github.com/redoubtdb/redoubt/cluster/internal/disk/compaction"
 	"github.com/redoubtdb/redoubt/cluster/internal/disk/diskspace"
 	"github.com/redoubtdb/redoubt/cluster/internal/writes/blocked"
@@ -25,8 +26,8 @@ func (emptyLog) AppendedBytes() uint64 { return 0 }
 
 func idleApplier(t *testing.T) *applier {
 	machine, store := fsm.New(), raft.NewInmemStore()
-	n := new(Node)
-	n.compactor = compaction.New(compaction.Config{Raft: emptyLog{}, Machine: machine, Disk: new(diskspace.Monitor)})
+	n := &Node{disk: new(diskspace.Monitor), services: services{checker: new(consistency.Checker)}}
+	n.compactor = compaction.New(compaction.Config{Raft: emptyLog{}, Machine: machine, Disk: n.disk})
 	guard, err := poison.Open(poison.Config{Stable: store, Log: store})
 	testenv.Must(t, err)
 	a := newApplier(n, machine)
