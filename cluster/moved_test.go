@@ -3,6 +3,7 @@ package cluster_test
 import (
 	"context"
 	"maps"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -90,20 +91,24 @@ func TestBookSurvives(t *testing.T) {
 	})
 }
 
-// A node that was partitioned while the others moved finds the leader through a follower, which has the address only
+// A node that was partitioned while it and the leader moved finds the leader through a follower, which has the address only
 // from the log.
 func TestLeaderFoundByLog(t *testing.T) {
 	skipUnderRace(t)
-	runCluster(t, 3, simtest.Options{}, func(t testing.TB, s *simtest.Sim) {
+	runCluster(t, 5, simtest.Options{}, func(t testing.TB, s *simtest.Sim) {
 		s.WaitConverged()
-		stays, a, b := s.Member("n1"), s.Member("n2"), s.Member("n3")
+		a, b := s.Member("n2"), s.Member("n3")
 		s.CrashAll()
 		a.Move("new")
 		b.Move("new")
-		stays.Start()
-		s.Net.Partition([]string{a.ID}, []string{b.ID, stays.ID})
-		a.Start()
-		b.Start()
+		s.Net.Partition([]string{a.ID}, []string{"n1", b.ID, "n4", "n5"})
+		for _, m := range s.Members() {
+			m.Start()
+		}
+		waitWrite(s)
+		s.WaitFor("the moved node to lead", time.Minute, func() bool {
+			return s.Leader() == b || adminOnce(s, op(cluster.OpTransfer, b.ID)) == nil
+		})
 		waitWrite(s)
 		s.Net.Heal()
 		s.WaitConverged()
@@ -122,8 +127,12 @@ func TestFoundAtOwnFormerAddress(t *testing.T) {
 		b.Move("new")
 		a.Start()
 		b.Start()
-		waitWrite(s)
+		s.WaitFor("both to wait for the third alone", 20*time.Second, func() bool {
+			const wait = "until it hears from n3, because"
+			return strings.Contains(a.Node().Obstacle(), wait) && strings.Contains(b.Node().Obstacle(), wait)
+		})
 		s.Member("n3").Start()
+		waitWrite(s)
 		s.WaitConverged()
 	})
 }

@@ -19,7 +19,8 @@ import (
 
 // Raft cuts entries off the log that its leader lacks, and assumes that nobody was told of them. That is wrong if other
 // nodes were put back, and this node has not saved that the entries were committed (docs/adr/0047). So the commands
-// among them are first written to a file of the folder cutName. The files are numbered, and have a cutEntry on each line.
+// among them are first written to a file of the folder cutName. The files are numbered, and have a cutEntry on each
+// line.
 
 const (
 	cutName     = "cut"

@@ -56,7 +56,8 @@ func (v *volume) hasCompany(other *machine) bool {
 	return err != nil || view.Progress(&progress) != nil || len(progress.Company) == 0 || slices.Contains(progress.Company, other.String())
 }
 
-// cloneInPartition starts a clone beside a node that is cut off from the original, so that both sides could have a majority.
+// cloneInPartition starts a clone beside a node that is cut off from the original, so that both sides could have a
+// majority.
 func (w *world) cloneInPartition(m *machine) {
 	twin := w.addClone(m)
 	w.board.isolate(twin, without(m.shard.main, m)[1])

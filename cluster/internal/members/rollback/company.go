@@ -8,12 +8,12 @@ import (
 	"time"
 )
 
-// A voter exposes an old copy only if it was still in touch with the cluster after the copy was taken. So each node saves
-// its company: the voters that were in touch with it when it last had a leader and a majority. After a start the node has
-// no vote until one of them has answered. That the others do not object proves nothing.
+// A voter exposes an old copy only if it was still in touch with the cluster after the copy was taken. So each node
+// saves its company: the voters that were in touch with it when it last had a leader and a majority. After a start the
+// node has no vote until one of them has answered. That the others do not object proves nothing.
 //
-// For example, c is down while a and b take writes, so the company of b is a and b. If b is put back and starts beside c,
-// b waits for a. If b and c had stopped together, c would be in the company, and would remember how far b had come.
+// For example, c is down while a and b take writes, so the company of b is a and b. If b is put back and starts beside
+// c, b waits for a. If b and c had stopped together, c would be in the company, and would remember how far b had come.
 
 const (
 	// absentAfter is how long a voter may be silent before it leaves the company. Nodes that stop within that time of
@@ -86,8 +86,8 @@ func (g *Guard) silentVoters() []string { return g.votersThat(func(p peer) bool 
 // hasRunOn reports whether a member has passed its own check, or has not restarted since.
 func (p peer) hasRunOn() bool { return p.report != nil && p.report.Trusted }
 
-// mayBeClone reports whether the node is at a new address, and has neither heard from all voters nor caught up. A clone may
-// have been made at any moment, and its original may still run.
+// mayBeClone reports whether the node is at a new address, and has neither heard from all voters nor caught up. A clone
+// may have been made at any moment, and its original may still run.
 func (g *Guard) mayBeClone() bool {
 	return !g.trusted.Load() && g.state.Addr != "" && g.state.Addr != g.cfg.Addr && len(g.silentVoters()) > 0
 }
@@ -115,10 +115,11 @@ func (g *Guard) doubt() (why string, awaited []string) {
 		if p.report == nil {
 			return p.heard && slices.Contains(company, id)
 		}
-		// A voter that has committed beyond this node's log has been in touch with the cluster since, too.
-		return !p.report.Behind && (slices.Contains(company, id) || p.report.Committed.Index > g.cfg.Log.Last.Index)
+		// A voter with a later log has been in touch with the cluster since, too. It may be one that has joined since.
+		isVoter := g.log.votes(id) || p.report.votes(id)
+		return !p.report.Behind && (slices.Contains(company, id) || isVoter && p.report.Last.Compare(g.cfg.Log.Last) > 0)
 	}
-	if len(company) > 0 && !slices.ContainsFunc(g.log.Voters, vouches) {
+	if len(company) > 0 && !slices.ContainsFunc(slices.Collect(maps.Keys(g.peers)), vouches) {
 		return "no voter that has seen its last writes has answered, so it may be an old copy", company
 	}
 	return "", nil

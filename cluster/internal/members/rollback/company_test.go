@@ -14,7 +14,7 @@ func fresh() Report { return Report{Log: ownLog} }
 func TestWhoVouchesForARestartedNode(t *testing.T) {
 	var (
 		running = Report{Log: ownLog, Trusted: true}
-		further = Report{Log: ownLog, Committed: Mark{Position: Position{4, 101}}}
+		further = Report{Log: Log{Term: 4, Last: Position{4, 101}}}
 		behind  = Report{Log: ownLog, Behind: true}
 	)
 	for name, c := range map[string]struct {

@@ -76,7 +76,7 @@ func (r *Router) lostOwner(slot int) string {
 	case p == nil, p.Leader() != nil:
 	case len(p.Foreign) > 0:
 		return errShardLost
-	case len(p.Nodes) == 0:
+	case len(p.Nodes) == 0 && p.Shard != routes.Self:
 		return errShardForgotten
 	}
 	return ""
