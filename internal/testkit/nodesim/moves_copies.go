@@ -50,10 +50,10 @@ func (w *world) awaitAbsence(m, absent *machine) {
 // hasCompany reports whether another machine's node could vouch for the volume.
 func (v *volume) hasCompany(other *machine) bool {
 	var progress struct {
-		Company []string `json:"company"`
+		Absent []string `json:"absent"`
 	}
 	view, err := storage.OpenLiveView(v.path)
-	return err != nil || view.Progress(&progress) != nil || len(progress.Company) == 0 || slices.Contains(progress.Company, other.String())
+	return err != nil || view.Progress(&progress) != nil || !slices.Contains(progress.Absent, other.String())
 }
 
 // cloneInPartition starts a clone beside a node that is cut off from the original, so that both sides could have a

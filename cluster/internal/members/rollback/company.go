@@ -44,14 +44,23 @@ type archiveLook struct {
 func (g *Guard) NoteCompany() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	company := slices.DeleteFunc(slices.Sorted(slices.Values(g.log.Voters)), func(id string) bool {
-		return id != g.cfg.ID && time.Since(g.contacts[id].at) > absentAfter
+	absent := slices.DeleteFunc(slices.Sorted(slices.Values(g.log.Voters)), func(id string) bool {
+		return id == g.cfg.ID || time.Since(g.lastContact(id)) <= absentAfter
 	})
 	// A minority commits nothing, so the earlier company still knows the node's last writes.
-	if g.trusted.Load() && len(company) > len(g.log.Voters)/2 && !slices.Equal(company, g.state.Company) {
-		g.state.Company = company
+	if g.trusted.Load() && 2*len(absent) < len(g.log.Voters) && !slices.Equal(absent, g.state.Absent) {
+		g.state.Absent = absent
 		g.notify()
 	}
+}
+
+// lastContact returns when a voter last reported. Nodes that have just started or joined need a moment to find each
+// other, so the silence of a voter that has never reported counts from now, unless that voter was absent already.
+func (g *Guard) lastContact(id string) time.Time {
+	if _, known := g.contacts[id]; !known && !slices.Contains(g.state.Absent, id) {
+		g.contacts[id] = contact{at: time.Now()}
+	}
+	return g.contacts[id].at
 }
 
 // Refused records that a process runs at a member's address, and has another secret.
@@ -109,7 +118,9 @@ func (g *Guard) doubt() (why string, awaited []string) {
 	if len(refusing) > 0 && len(g.votersThat(peer.hasRunOn)) == 0 {
 		return otherSecret, refusing
 	}
-	company := slices.DeleteFunc(slices.Clone(g.state.Company), func(id string) bool { return id == g.cfg.ID || !g.log.votes(id) })
+	company := slices.DeleteFunc(slices.Clone(g.log.Voters), func(id string) bool {
+		return id == g.cfg.ID || slices.Contains(g.state.Absent, id)
+	})
 	vouches := func(id string) bool {
 		p := g.peers[id]
 		if p.report == nil {

@@ -18,31 +18,30 @@ func TestWhoVouchesForARestartedNode(t *testing.T) {
 		behind  = Report{Log: ownLog, Behind: true}
 	)
 	for name, c := range map[string]struct {
-		company, host string
-		b             Report
-		refuses       bool
-		archive       uint64
-		awaits        string
+		absent, host string
+		b            Report
+		refuses      bool
+		archive      uint64
+		awaits       string
 	}{
-		"a directory of 1.2.0":              {b: fresh()},
-		"all were in touch":                 {company: "a b c", b: fresh()},
-		"c was away":                        {company: "a b", b: fresh()},
-		"b was away":                        {company: "a c", b: fresh(), awaits: "from c, because no voter that has seen"},
-		"b was away, and has not restarted": {company: "a c", b: running, awaits: "from c, because no voter that has seen"},
-		"b has caught up since":             {company: "a c", b: further},
-		"the company was removed":           {company: "a d", b: fresh()},
-		"b is an old copy":                  {company: "a b c", b: behind, awaits: "from b, c, because no voter"},
-		"the same name":                     {company: "a b c", host: "here", b: fresh()},
-		"another host":                      {company: "a b c", host: "there", b: running, awaits: "from c, because it has last run at"},
-		"c has another secret":              {company: "a b c", b: fresh(), refuses: true, awaits: "from c, because a voter runs"},
-		"so has c, but b has not restarted": {company: "a b c", b: running, refuses: true},
-		"the archive ends with the log":     {company: "a b c", b: fresh(), archive: 100},
-		"the archive is ahead":              {company: "a b c", b: fresh(), archive: 101, awaits: "from c, because the archive"},
-		"b has not restarted since":         {company: "a b c", b: running, archive: 101},
+		"all were in touch":                 {b: fresh()},
+		"c was away":                        {absent: "c", b: fresh()},
+		"b was away":                        {absent: "b", b: fresh(), awaits: "from c, because no voter that has seen"},
+		"b was away, and has not restarted": {absent: "b", b: running, awaits: "from c, because no voter that has seen"},
+		"b has caught up since":             {absent: "b", b: further},
+		"the company was removed":           {absent: "b c", b: fresh()},
+		"b is an old copy":                  {b: behind, awaits: "from b, c, because no voter"},
+		"the same name":                     {host: "here", b: fresh()},
+		"another host":                      {host: "there", b: running, awaits: "from c, because it has last run at"},
+		"c has another secret":              {b: fresh(), refuses: true, awaits: "from c, because a voter runs"},
+		"so has c, but b has not restarted": {b: running, refuses: true},
+		"the archive ends with the log":     {b: fresh(), archive: 100},
+		"the archive is ahead":              {b: fresh(), archive: 101, awaits: "from c, because the archive"},
+		"b has not restarted since":         {b: running, archive: 101},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			g := startWith(func(cfg *Config) {
-				cfg.Saved.Company, cfg.Saved.Addr, cfg.Addr, cfg.HasArchive = strings.Fields(c.company), c.host, "here", c.archive > 0
+				cfg.Saved.Absent, cfg.Saved.Addr, cfg.Addr, cfg.HasArchive = strings.Fields(c.absent), c.host, "here", c.archive > 0
 			})
 			g.Observe("b", c.b, ownLog)
 			g.Failed("c", false)
@@ -90,14 +89,14 @@ func TestSilentArchiveDelaysAVoteOnlyBriefly(t *testing.T) {
 func TestCompanyFollowsTheVotersWhileTheyAreAMajority(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := startTrusted()
-		for _, step := range []struct{ heard, want string }{{"b c", "a b c"}, {"b", "a b"}, {"", "a b"}, {"c", "a c"}} {
+		for _, step := range []struct{ heard, want string }{{"b c", ""}, {"b", "c"}, {"", "c"}, {"c", "b"}} {
 			time.Sleep(absentAfter + time.Millisecond)
 			for id := range strings.FieldsSeq(step.heard) {
 				g.Observe(id, fresh(), ownLog)
 			}
 			g.NoteCompany()
-			if s, _, _ := g.State(); !slices.Equal(s.Company, strings.Fields(step.want)) {
-				t.Errorf("after %q the company is %q", step.heard, s.Company)
+			if s, _, _ := g.State(); !slices.Equal(s.Absent, strings.Fields(step.want)) {
+				t.Errorf("after %q the absent voters are %q", step.heard, s.Absent)
 			}
 		}
 	})
@@ -106,6 +105,7 @@ func TestCompanyFollowsTheVotersWhileTheyAreAMajority(t *testing.T) {
 func TestJumpOfTheClockCountsAsAStart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := startTrusted()
+		time.Sleep(absentAfter + time.Millisecond)
 		g.Observe("c", fresh(), ownLog)
 		g.NoteCompany()
 		time.Sleep(jumpMin)

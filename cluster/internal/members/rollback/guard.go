@@ -79,8 +79,8 @@ func New(cfg Config) *Guard {
 		peers: make(map[string]peer), changed: make(chan struct{}),
 		contacts: make(map[string]contact), lastRound: time.Now().Round(0),
 	}
-	for _, id := range cfg.Saved.Company { // Nodes that are started together need a moment to find each other.
-		g.contacts[id] = contact{at: g.started}
+	for _, id := range cfg.Log.Voters {
+		g.lastContact(id)
 	}
 	g.state.Awaits = ""
 	g.state.Progress = make(map[string]Progress)
@@ -280,7 +280,7 @@ func (g *Guard) State() (s State, changed, urgent bool) {
 	s.Progress = maps.Clone(s.Progress)
 	delete(s.Progress, g.cfg.ID)
 	urgent = s.Epoch != g.saved.Epoch || s.Behind != g.saved.Behind || s.Forgotten != g.saved.Forgotten ||
-		s.Awaits != g.saved.Awaits || !slices.Equal(s.Company, g.saved.Company) ||
+		s.Awaits != g.saved.Awaits || !slices.Equal(s.Absent, g.saved.Absent) ||
 		!maps.EqualFunc(s.Progress, g.saved.Progress, func(p, q Progress) bool { return p.Epoch == q.Epoch })
 	return s, urgent || !maps.Equal(s.Progress, g.saved.Progress), urgent
 }

@@ -74,10 +74,11 @@ type State struct {
 	// Behind is the evidence of a rollback that the node has not recovered from yet.
 	Behind   string              `json:"behind,omitempty"`
 	Progress map[string]Progress `json:"progress,omitempty"`
-	// Company has the voters that were in touch with the node when it last had a leader and a majority, with the node
-	// itself. Addr is where the node was last trusted.
-	Company []string `json:"company,omitempty"`
-	Addr    string   `json:"addr,omitempty"`
+	// Absent has the voters that were silent when the node last had a leader and a majority. The other voters, also one
+	// that was promoted since, are its company.
+	Absent []string `json:"absent,omitempty"`
+	// Addr is where the node was last trusted.
+	Addr string `json:"addr,omitempty"`
 	// Awaits is the result of Guard.Awaits. It is saved for "redoubt cluster recover".
 	Awaits string `json:"awaits,omitempty"`
 	// Forgotten has shown that the node led alone on an old copy.
