@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/redoubtdb/redoubt/cluster"
@@ -63,6 +64,27 @@ func (s *Sim) removeLost() bool {
 	}
 	store(&s.mu, &s.lost, "")
 	return true
+}
+
+// findAwaitedDisk starts the node that lost its disk again, if the others say that they wait for it, as guarantee 5
+// allows. The other way on is a recovery, after which the checker could not demand every acknowledged write.
+func (s *Sim) findAwaitedDisk() {
+	id := load(&s.mu, &s.lost)
+	awaits := func(m *Member) bool {
+		n := m.Node()
+		return n != nil && strings.Contains(n.Obstacle(), id)
+	}
+	if id == "" || !slices.ContainsFunc(s.Members(), awaits) {
+		return
+	}
+	s.mu.Lock()
+	m := s.retired[len(s.retired)-1]
+	m.retired, s.lost = false, ""
+	s.members, s.retired = append(slices.Clone(s.members), m), s.retired[:len(s.retired)-1]
+	s.mu.Unlock()
+	s.trace.add("the disk of %s is found", id)
+	m.Move("found") // Its replacement has its addresses.
+	s.withLifecycleLock(m, func() { s.ensureStarted(m) })
 }
 
 // toleratesFailure reports whether the cluster keeps its quorum after losing any one voter.
@@ -227,6 +249,7 @@ func (s *Sim) AdmitAll() int {
 	s.T.Helper()
 	s.WaitFor("the node without its disk to be removed", time.Minute, func() bool {
 		if s.Leader() == nil {
+			s.findAwaitedDisk()
 			s.shareAddresses()
 		}
 		return s.removeLost()
