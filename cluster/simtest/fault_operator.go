@@ -78,9 +78,15 @@ func (s *Sim) findAwaitedDisk() {
 		return
 	}
 	s.mu.Lock()
-	m := s.retired[len(s.retired)-1]
+	var m *Member
+	for _, o := range s.retired { // An earlier one with that ID is a disk that an old copy has replaced.
+		if o.ID == id {
+			m = o
+		}
+	}
 	m.retired, s.lost = false, ""
-	s.members, s.retired = append(slices.Clone(s.members), m), s.retired[:len(s.retired)-1]
+	s.members = append(slices.Clone(s.members), m)
+	s.retired = slices.DeleteFunc(slices.Clone(s.retired), func(o *Member) bool { return o == m })
 	s.mu.Unlock()
 	s.trace.add("the disk of %s is found", id)
 	m.Move("found") // Its replacement has its addresses.
