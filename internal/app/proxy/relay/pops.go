@@ -181,12 +181,13 @@ func (s *Session) lastUnsentPop() *unsentPop {
 		return nil
 	}
 	out := &cmp.Or(s.owner, s).out
-	for _, p := range slices.Backward(out.held) {
-		if !p.passed && p.shard == s.shard && p.link.id == s.link.id {
+	// Without inlining, a return from a loop over slices.Backward would make every call allocate.
+	for i := len(out.held) - 1; i >= 0; i-- {
+		if p := out.held[i]; !p.passed && p.shard == s.shard && p.link.id == s.link.id {
 			return &p.unsentPop
 		}
 	}
-	for i := range slices.Backward(out.pops) {
+	for i := len(out.pops) - 1; i >= 0; i-- {
 		if p := &out.pops[i]; p.shard == s.shard && p.link.id == s.link.id {
 			return p
 		}
