@@ -60,7 +60,9 @@ func (n *Node) Status() NodeStatus {
 	if err := n.Failed(); err != nil {
 		st.Failure = err.Error()
 	}
-	st.Stuck = n.stuck()
+	if st.Awaits == "" { // That wait is the cause, and no node applies anything during it.
+		st.Stuck = n.stuck()
+	}
 	st.TellsStuck = st.Stuck != nil || n.health.Progress.Informed()
 	if !st.TellsStuck {
 		st.StillMillis = n.health.Progress.StillFor().Milliseconds()

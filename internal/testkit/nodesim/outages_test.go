@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
@@ -145,6 +146,9 @@ func TestWaitForAVoterIsNamedAndEndsByARecovery(t *testing.T) {
 			st, err := w.admin(at).Status(w.ctx, at.respAddr())
 			w.must(err)
 			_, refusal := w.admin(at).Do(w.ctx, at.respAddr(), "SET", "k", "v")
+			if slices.ContainsFunc(st.Members, func(m cluster.MemberStatus) bool { return m.Stuck != nil }) {
+				w.violatef("wrong cause: %s says %q", at, st.Problems)
+			}
 			for _, said = range []string{strings.Join(st.Problems, "; "), refusal.Error()} {
 				if !strings.Contains(said, "until it hears from "+c.leader.String()) || !strings.Contains(said, "cluster recover") {
 					w.violatef("silent: %s says %q", at, said)

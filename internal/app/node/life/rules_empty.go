@@ -144,8 +144,8 @@ var emptyRules = []rule{{
 		node, calledBy := f.called()
 		return fmt.Sprintf("if the volume is only missing, stop the node and put it back. To return to that cluster, start "+
 			"this node with --join and the client address of a member; if it has lost its majority, recover it first. To "+
-			`begin anew, remove the shard that these nodes belonged to, or run "redoubt cluster abandon %s" at node %s, or `+
-			"start once with --bootstrap-force; see docs/operate/DISASTER.md", CallerCluster(calledBy), node)
+			`begin anew, run "redoubt cluster abandon %s" at node %s, which --addr selects, or start once with `+
+			"--bootstrap-force. If these nodes were a shard, removing that shard works too; see docs/operate/DISASTER.md", CallerCluster(calledBy), node)
 	},
 	Verdict: Verdict{
 		State: Expected, Standing: Outside, Holds: true, Asks: true, Pause: discoveryPause, Headline: headlineWaiting, Level: slog.LevelError,
