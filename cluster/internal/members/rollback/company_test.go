@@ -155,7 +155,10 @@ func TestCommitIndexOutlastsAPowerCut(t *testing.T) {
 	first := newServer(t, func(s *server, _ *MonitorConfig) { s.applied.Store(10) })
 	first.lastCommitted()
 	first.save(true)
-	second := newServer(t, func(s *server, _ *MonitorConfig) { s.progress = first.progress })
+	second := newServer(t, func(s *server, _ *MonitorConfig) {
+		s.progress = first.progress
+		s.applied.Store(0)
+	})
 	if got := second.Monitor.committed(); got != 10 {
 		t.Errorf("the next process knows of %d committed entries", got)
 	}
