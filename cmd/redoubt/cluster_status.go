@@ -111,9 +111,6 @@ func printImport(ctx context.Context, w io.Writer, a *clusterclient.Admin, st *c
 }
 
 func printStatus(w io.Writer, st *cluster.ClusterStatus) error {
-	if st.CalledBy != "" && strings.Contains(st.JoinFailure, st.CalledBy) {
-		return terminal.PrintText(w, "node %s is not in a cluster yet: %s\n", st.NodeID, st.JoinFailure)
-	}
 	if st.CalledBy != "" {
 		return terminal.PrintText(w, "node %s is not in a cluster yet, and begins none because %s still counts on it, "+
 			"as far as it has heard; %s\n", st.NodeID, st.CalledBy, cmp.Or(st.JoinFailure, "see its log"))
