@@ -93,7 +93,11 @@ this command also on a shard whose directories were put back from a copy, before
 }
 
 func recoverDir(cmd *cobra.Command, a *clusterclient.Admin, dir string, o recovery.Options, c consent) error {
-	s, err := recovery.Examine(cmd.Context(), a, dir)
+	var s *recovery.Survivor
+	err := storage.CheckStopped(dir)
+	if err == nil {
+		s, err = recovery.Examine(cmd.Context(), a, dir)
+	}
 	if errors.Is(err, storage.ErrLocked) {
 		if err = recovery.FindRunning(cmd.Context(), a, dir, !cmd.Flags().Changed("addr")); err == nil {
 			err = recoverRunning(cmd, a, o, c)
