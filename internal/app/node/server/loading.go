@@ -36,6 +36,9 @@ type warmUp struct {
 	since   atomic.Pointer[time.Time] // when it got them
 	proof   atomic.Pointer[catchUp]   // of the last time that it has caught up
 	over    atomic.Bool
+	// attached is set once the clients' backend has its node. A sole voter may lead before that, while no client is
+	// served, and the server must not ask the backend then.
+	attached atomic.Bool
 	// obstacle is the last sign that an older release keeps the node from catching up.
 	obstacle atomic.Pointer[obstacle]
 }

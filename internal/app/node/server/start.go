@@ -268,6 +268,7 @@ func (s *server) startNode() error {
 	s.peerPort.Attach(s.transport, s.node, s.announceClientAddr)
 	backend.wasSharded = s.startShards()
 	backend.startRollCalls()
+	s.warmUp.attached.Store(true)
 	s.member.Attach(s.node)
 	s.hookEviction()
 	s.syncers.settings.Store(s.newSettingsSyncer(started))
@@ -340,6 +341,13 @@ func (s *server) openNode(book *cluster.AddressBook) error {
 	return s.awaitOpen(ended)
 }
 
+// tellClients passes a change of the node's role on, unless the node is still being opened.
+func (s *server) tellClients(change func()) {
+	if s.warmUp.attached.Load() {
+		change()
+	}
+}
+
 // loadBook reads the last known peer addresses. They are only hints, so a failure is not fatal.
 func (s *server) loadBook() *cluster.AddressBook {
 	book := cluster.NewAddressBook()
@@ -382,13 +390,13 @@ func (s *server) nodeConfig(book *cluster.AddressBook) cluster.Config {
 		},
 		OnLeadership: func(leading bool) {
 			if leading {
-				s.resp.Promoted()
+				s.tellClients(s.resp.Promoted)
 				s.wakeSettings()
 			} else {
-				s.resp.Demoted()
+				s.tellClients(s.resp.Demoted)
 			}
 		},
-		OnOutvoted: func() { s.resp.Withdraw() },
+		OnOutvoted: func() { s.tellClients(s.resp.Withdraw) },
 		OnFatal:    s.nodeFailed, CompareInterval: s.cfg.Live("compare-interval").Duration,
 		PeerTraffic:  s.peerPort.Guard.Traffic,
 		Certificates: s.certificates, IgnoredSettings: func() []string { return s.syncers.users.Problems(s.resp.Users()) },
