@@ -1,6 +1,7 @@
 package main
 
 import (
+	"fmt"
 	"path/filepath"
 	"regexp"
 	"strconv"
@@ -308,7 +309,16 @@ func TestAdviceForRetiredAndLonePasswords(t *testing.T) {
 
 		n1.expectRun("config set requirepass second", 0)
 		n1.password, n3.password = "second", "second"
+		// restartWith does not wait for the report of a password. Without that report, the next file would be no edit.
+		reports := func() string {
+			view, err := n1.admin().SettingsView(t.Context(), n1.resp)
+			testenv.Must(t, err)
+			member, _ := n1.awaitCluster("there is a leader", anyStatus).Member(n3.id)
+			return fmt.Sprint(view.State.Reports[member.Instance].Given)
+		}
+		before := reports()
 		n3.restartWith(secrets + "requirepass second")
+		n1.await("n3 has reported its new password", func() bool { return reports() != before })
 		n3.restartWith(secrets + "requirepass first")
 		n1.expectRun(strings.Replace(n1.advice("has retired")[0], "PASSWORD", "second", 1), 0)
 		n3.expectLogins("second", "-first")
