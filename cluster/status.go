@@ -60,7 +60,7 @@ func (n *Node) Status() NodeStatus {
 	if err := n.Failed(); err != nil {
 		st.Failure = err.Error()
 	}
-	if st.Awaits == "" { // That wait is the cause, and no node applies anything during it.
+	if st.Awaits == "" { // A node that awaits a voter is not stuck, and Awaits names the cause.
 		st.Stuck = n.stuck()
 	}
 	st.TellsStuck = st.Stuck != nil || n.health.Progress.Informed()

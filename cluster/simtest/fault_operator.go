@@ -79,7 +79,7 @@ func (s *Sim) findAwaitedDisk() {
 	}
 	s.mu.Lock()
 	var m *Member
-	for _, o := range s.retired { // An earlier one with that ID is a disk that an old copy has replaced.
+	for _, o := range s.retired { // An earlier entry with that ID is a disk that an old copy has replaced.
 		if o.ID == id {
 			m = o
 		}
@@ -89,7 +89,7 @@ func (s *Sim) findAwaitedDisk() {
 	s.retired = slices.DeleteFunc(slices.Clone(s.retired), func(o *Member) bool { return o == m })
 	s.mu.Unlock()
 	s.trace.add("the disk of %s is found", id)
-	m.Move("found") // Its replacement has its addresses.
+	m.Move("found") // The replacement has taken the former addresses.
 	s.withLifecycleLock(m, func() { s.ensureStarted(m) })
 }
 

@@ -126,7 +126,7 @@ func (g *Guard) doubt() (why string, awaited []string) {
 		if p.report == nil {
 			return p.heard && slices.Contains(company, id)
 		}
-		// A voter with a later log has been in touch with the cluster since, too. It may be one that has joined since.
+		// A voter with a later log has been in touch with the cluster since, even if this node's log lacks its join.
 		isVoter := g.log.votes(id) || p.report.votes(id)
 		return !p.report.Behind && (slices.Contains(company, id) || isVoter && p.report.Last.Compare(g.cfg.Log.Last) > 0)
 	}

@@ -21,7 +21,7 @@ func answerOf(id string, answers []*api.NodeStatus) *api.NodeStatus {
 func (c *Collector) evaluateProgress(m *api.MemberStatus, a, leader *api.NodeStatus) {
 	m.NeedsSnapshot = leader != nil && api.NeedsSnapshot(a.LastIndex, leader)
 	// A member that does not judge itself may be receiving a snapshot, so it is not called stuck while it needs one.
-	// One that was removed has nothing more to apply, and one that awaits a voter says so.
+	// A removed member has nothing more to apply, and a member that awaits a voter names that cause itself.
 	if !a.TellsStuck && m.Lag > 0 && !m.NeedsSnapshot && a.State != nodestate.Removed && a.Awaits == "" {
 		// This node may have watched it only for a moment, as after a restart, so the member's own count is taken too.
 		still := time.Duration(a.StillMillis) * time.Millisecond
