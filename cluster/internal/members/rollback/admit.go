@@ -28,7 +28,7 @@ func (g *Guard) checked(id string) bool {
 		return true
 	}
 	triedAll := g.all(g.log.Members, func(_ peer, tried bool) bool { return tried })
-	return g.peers[id].heard && triedAll
+	return g.peers[id].heard() && triedAll
 }
 
 // Ballot is a request for a vote.
@@ -67,7 +67,7 @@ func (g *Guard) MayVote(with string, b Ballot) bool {
 		}
 		// Nodes that are started together come up a moment apart, and the last one may be the one that remembers.
 		staysDown := !p.starting && age >= g.cfg.ElectionTimeout/2
-		return g.trusted.Load() || p.heard || staysDown
+		return g.trusted.Load() || staysDown
 	})
 }
 

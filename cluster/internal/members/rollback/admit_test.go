@@ -21,11 +21,14 @@ func startWith(edit func(*Config)) *Guard {
 // startTrusted returns a node that has passed its check, and has saved that.
 func startTrusted() *Guard {
 	g := start(false)
-	g.Unsupported("b")
-	g.Unsupported("c")
+	answerPlainly(g, "b")
+	answerPlainly(g, "c")
 	save(g)
 	return g
 }
+
+// answerPlainly has a member answer that it remembers nothing against the node.
+func answerPlainly(g *Guard, id string) { g.Observe(id, Report{}, g.log) }
 
 // endingAt returns the report of a voter whose log ends with an entry of term 4.
 func endingAt(index uint64) Report {
@@ -41,10 +44,10 @@ func TestWhenAnUncheckedNodeVotes(t *testing.T) {
 		third func(*Guard) // what the node learns of c
 		after time.Duration
 	}{
-		"c runs an old build":          {func(g *Guard) { g.Unsupported("c") }, 0},
+		"c has answered":               {func(g *Guard) { answerPlainly(g, "c") }, 0},
 		"c is down":                    {func(g *Guard) { g.Failed("c", false) }, time.Second / 2},
 		"c is starting":                {func(g *Guard) { g.Failed("c", true) }, patience},
-		"c has answered, and failed":   {func(g *Guard) { g.Unsupported("c"); g.Failed("c", true) }, 0},
+		"c has answered, and failed":   {func(g *Guard) { answerPlainly(g, "c"); g.Failed("c", true) }, 0},
 		"c has committed the same":     {committed(Position{4, 100}), 0},
 		"c has committed more":         {committed(Position{4, 101}), patience},
 		"c has committed a later term": {committed(Position{5, 99}), patience},
@@ -201,8 +204,8 @@ func TestSoleVoterThatAwaitsOthersStaysUnchecked(t *testing.T) {
 
 func TestOneOfSeveralVotersAwaitsOnlyItsMembers(t *testing.T) {
 	g := startWith(func(cfg *Config) { cfg.AwaitsOthers = func() bool { return true } })
-	g.Unsupported("b")
-	g.Unsupported("c")
+	answerPlainly(g, "b")
+	answerPlainly(g, "c")
 	if !g.Trusted() {
 		t.Error("it is not trusted")
 	}
@@ -384,11 +387,11 @@ func TestWaitersAreWokenByNews(t *testing.T) {
 	}{
 		{"a first attempt", func() { g.Failed("b", false) }, true, false},
 		{"a second one", func() { g.Failed("b", false) }, false, false},
-		{"an answer", func() { g.Unsupported("b") }, true, false},
+		{"an answer", func() { answerPlainly(g, "b") }, true, false},
 		{"saving nothing", func() { save(g) }, false, false},
-		{"trust", func() { g.Unsupported("c") }, true, true},
+		{"trust", func() { answerPlainly(g, "c") }, true, true},
 		{"saving the epoch", func() { save(g) }, true, false},
-		{"a stranger", func() { g.Unsupported("d") }, false, false},
+		{"a stranger", func() { answerPlainly(g, "d") }, false, false},
 		{"evidence", func() { g.Observe("b", remembers(Progress{"i", g.state.Epoch, 9, 0}), ownLog) }, true, true},
 		{"saving the verdict", func() { save(g) }, true, false},
 	} {
@@ -407,7 +410,7 @@ func TestPeersAreLimited(t *testing.T) {
 	for i := range peersMax {
 		g.Failed(fmt.Sprint(i), false)
 	}
-	g.Unsupported("b")
+	answerPlainly(g, "b")
 	if len(g.peers) != peersMax || !g.MayFollow("b", 4) {
 		t.Errorf("it keeps %d peers, and of b %+v", len(g.peers), g.peers["b"])
 	}

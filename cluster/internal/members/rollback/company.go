@@ -67,7 +67,7 @@ func (g *Guard) lastContact(id string) time.Time {
 func (g *Guard) Refused(id string) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if !g.peers[id].heard {
+	if !g.peers[id].heard() {
 		g.record(id, peer{refuses: true})
 	}
 }
@@ -90,7 +90,7 @@ func (g *Guard) votersThat(have func(p peer) bool) []string {
 	return slices.DeleteFunc(slices.Clone(g.log.Voters), func(id string) bool { return id == g.cfg.ID || !have(g.peers[id]) })
 }
 
-func (g *Guard) silentVoters() []string { return g.votersThat(func(p peer) bool { return !p.heard }) }
+func (g *Guard) silentVoters() []string { return g.votersThat(func(p peer) bool { return !p.heard() }) }
 
 // hasRunOn reports whether a member has passed its own check, or has not restarted since.
 func (p peer) hasRunOn() bool { return p.report != nil && p.report.Trusted }
@@ -124,7 +124,7 @@ func (g *Guard) doubt() (why string, awaited []string) {
 	vouches := func(id string) bool {
 		p := g.peers[id]
 		if p.report == nil {
-			return p.heard && slices.Contains(company, id)
+			return false
 		}
 		// A voter with a later log has been in touch with the cluster since, even if this node's log lacks its join.
 		isVoter := g.log.votes(id) || p.report.votes(id)

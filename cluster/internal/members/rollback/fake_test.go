@@ -134,6 +134,6 @@ func (s *server) run(d time.Duration) {
 }
 
 func (s *server) trust() {
-	s.guard.Unsupported("b")
-	s.guard.Unsupported("c")
+	answerPlainly(s.guard, "b")
+	answerPlainly(s.guard, "c")
 }

@@ -119,13 +119,9 @@ func SavedHistory(load func(v any) error) []Mark {
 }
 
 // IsAhead asks a node for its history, and reports whether that has all entries that this node knows to be committed.
-// A build without reports is taken at its word.
 func (r *Monitor) IsAhead(to transport.Target) bool {
 	own := r.report()
 	theirs, err := r.call(to, own)
-	if _, oldBuild := errors.AsType[*transport.RemoteError](err); oldBuild {
-		return true
-	}
 	return err == nil && !theirs.Forked && !r.contradicts(theirs) && theirs.Committed.Index >= own.Committed.Index
 }
 
@@ -217,7 +213,7 @@ func (r *Monitor) checkCandidate(id string, lastLogTerm uint64) error {
 		return errForked
 	}
 	// A node that cannot dial the candidate still gets its reports, and one of them may have arrived meanwhile.
-	if _, oldBuild := errors.AsType[*transport.RemoteError](err); err == nil || oldBuild || !r.isNewTerm(id, lastLogTerm) {
+	if err == nil || !r.isNewTerm(id, lastLogTerm) {
 		return nil
 	}
 	return errNotCompared
@@ -280,8 +276,7 @@ func (r *Monitor) checkSnapshot(req *raft.InstallSnapshotRequest) error {
 	}
 	id := serverid.Name(req.ID)
 	err := r.exchange(id, r.report())
-	_, oldBuild := errors.AsType[*transport.RemoteError](err)
-	if err != nil && !oldBuild && r.isEmpty() {
+	if err != nil && r.isEmpty() {
 		r.awaitReport(id, req)
 	}
 	if err := r.judgeLeader(id, err); err != nil {
@@ -294,7 +289,7 @@ func (r *Monitor) checkSnapshot(req *raft.InstallSnapshotRequest) error {
 		r.save(false)
 		return nil
 	}
-	if oldBuild || r.isEmpty() {
+	if r.isEmpty() {
 		return nil
 	}
 	return errNotCompared
@@ -313,7 +308,7 @@ func coversSnapshot(theirs Report, req *raft.InstallSnapshotRequest) bool {
 // first report. The new member has nothing to lose by that snapshot, but it needs the history in the report. Without
 // that history the member could later, as the leader, overwrite a node that has forked before the snapshot's end.
 //
-// The wait has a limit, because a leader of an old build sends no reports.
+// The wait has a limit, because the member's Raft messages wait with it.
 func (r *Monitor) awaitReport(leader string, req *raft.InstallSnapshotRequest) {
 	for range 2 * reportPeriod / uncheckedRetry {
 		if coversSnapshot(r.lastReport(leader), req) {

@@ -185,7 +185,9 @@ func TestSnapshotWaitsForAComparison(t *testing.T) {
 		t.Errorf("across a fork: %v", err)
 	}
 
-	testenv.Must(t, cutOff(new(transport.RemoteError), reign{1, 5, 0}).install(leader))
+	if err := cutOff(new(transport.RemoteError), reign{1, 5, 0}).install(leader); !errors.Is(err, errNotCompared) {
+		t.Errorf("from a leader that answers with an error: %v", err)
+	}
 }
 
 // A new member cannot dial the leader, and gets the snapshot ahead of the leader's report. Later it leads, and offers
@@ -205,7 +207,7 @@ func TestNewMemberInheritsTheHistory(t *testing.T) {
 	})
 }
 
-// A leader of an old build sends no report, and a new member cannot ask for one.
+// The leader's report does not come, and a new member cannot ask for one.
 func TestNewMemberGoesOnWithoutAReport(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		newcomer := newMember(t)

@@ -57,11 +57,13 @@ type Guard struct {
 
 // peer is what an untrusted node has learned about another member. An entry exists once the member was tried.
 type peer struct {
-	heard    bool    // it has told what it remembers, or is of a build that remembers nothing
 	starting bool    // it is up, but cannot answer yet
 	refuses  bool    // it is up, and has another secret
 	report   *Report // its latest one
 }
+
+// heard reports whether the member has told what it remembers.
+func (p peer) heard() bool { return p.report != nil }
 
 // admission is what a node that is behind may do.
 type admission struct {
@@ -151,7 +153,7 @@ func (g *Guard) Observe(from string, r Report, now Log) {
 		}
 	}
 	g.compare(from, r.Progress[g.cfg.ID], now)
-	g.record(from, peer{heard: true, report: &r})
+	g.record(from, peer{report: &r})
 }
 
 // compare checks what a member remembers of this node.
@@ -191,13 +193,6 @@ func (g *Guard) fallBehind(why string) {
 	g.notify()
 }
 
-// Unsupported records that a member runs a build without reports.
-func (g *Guard) Unsupported(id string) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	g.record(id, peer{heard: true})
-}
-
 // Failed records that a member gave no answer, perhaps because it is still starting.
 func (g *Guard) Failed(id string, starting bool) {
 	g.mu.Lock()
@@ -206,7 +201,7 @@ func (g *Guard) Failed(id string, starting bool) {
 }
 
 func (g *Guard) failed(id string, starting bool) {
-	if old := g.peers[id]; !old.heard {
+	if old := g.peers[id]; !old.heard() {
 		g.record(id, peer{starting: starting})
 	}
 }
@@ -221,7 +216,7 @@ func (g *Guard) record(id string, p peer) {
 		return
 	}
 	g.peers[id] = p
-	if !known || old.heard != p.heard {
+	if !known || old.heard() != p.heard() {
 		g.notify()
 	}
 	g.advance()
@@ -234,7 +229,7 @@ func (g *Guard) advance() {
 	case g.state.Behind != "":
 		g.rollCall()
 	case g.log.hasOnlyVoter(g.cfg.ID) && g.awaitsOthers(): // A member that has joined since may still object.
-	case len(g.log.Members) > 0 && g.all(g.log.Members, func(p peer, _ bool) bool { return p.heard }):
+	case len(g.log.Members) > 0 && g.all(g.log.Members, func(p peer, _ bool) bool { return p.heard() }):
 		g.trust()
 	}
 }

@@ -45,7 +45,7 @@ func TestEvidence(t *testing.T) {
 	for _, p := range []Progress{intact, {}, {"other", 9, 9, 900}, {"i", 6, 9, 900}} {
 		g := start(false)
 		g.Observe("b", remembers(p), ownLog)
-		g.Unsupported("c")
+		answerPlainly(g, "c")
 		if !g.Trusted() {
 			t.Errorf("%+v: %q", p, g.Behind())
 		}
@@ -55,8 +55,8 @@ func TestEvidence(t *testing.T) {
 // A virtual machine that is put back with its memory does not start again.
 func TestRunningNodeGoesBack(t *testing.T) {
 	g := start(false)
-	g.Unsupported("b")
-	g.Unsupported("c")
+	answerPlainly(g, "b")
+	answerPlainly(g, "c")
 	if _, told := g.Report(ownLog).Progress["a"]; told {
 		t.Fatal("the node tells of an epoch that a crash would lose")
 	}

@@ -69,7 +69,7 @@ func TestMayHaveLostWrites(t *testing.T) {
 		behind bool
 		err    error
 	}
-	intact, behind, silent, oldBuild := answer{}, answer{behind: true}, answer{err: parttest.ErrDown}, answer{err: new(transport.RemoteError)}
+	intact, behind, silent, failing := answer{}, answer{behind: true}, answer{err: parttest.ErrDown}, answer{err: new(transport.RemoteError)}
 	for name, c := range map[string]struct {
 		oldCopy bool
 		b, c    answer
@@ -77,7 +77,7 @@ func TestMayHaveLostWrites(t *testing.T) {
 		err     error
 	}{
 		"two are intact":    {false, intact, behind, false, nil},
-		"an old build is":   {false, oldBuild, silent, false, nil},
+		"one fails":         {false, failing, silent, false, errNoMajority},
 		"two are behind":    {false, behind, behind, true, nil},
 		"the leader is one": {true, intact, silent, true, nil},
 		"two are silent":    {false, silent, silent, false, errNoMajority},
@@ -102,9 +102,6 @@ func TestHowOftenMembersAreTold(t *testing.T) {
 		"a leader":           {func(s *server) { s.Role = raft.Leader }, reportPeriod},
 		"a follower":         {func(s *server) { s.hearsLeader = true }, reportPeriod},
 		"one with no leader": {func(*server) {}, tick.Idle},
-		"old builds": {func(s *server) {
-			s.reportOf = func(string) (Report, error) { return Report{}, new(transport.RemoteError) }
-		}, tick.Idle},
 		"one that advances": {func(s *server) {
 			s.hearsLeader = true
 			s.reportOf = func(string) (Report, error) { s.applied.Add(1); return Report{}, nil }
@@ -235,4 +232,17 @@ func TestWhenProgressIsSaved(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestErrorOfAVoterVouchesForNothing(t *testing.T) {
+	s := newServer(t, nil)
+	s.reportOf = func(string) (Report, error) { return Report{}, new(transport.RemoteError) }
+	for _, id := range []string{"b", "c"} {
+		if err := s.exchange(id, s.report()); err == nil {
+			t.Fatalf("%s has answered", id)
+		}
+	}
+	if s.guard.Trusted() || s.guard.MayVote("b", Ballot{Term: 9, Last: Position{9, 900}}) {
+		t.Error("the node votes, although no voter has said what it remembers")
+	}
 }

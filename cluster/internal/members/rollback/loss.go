@@ -1,10 +1,6 @@
 package rollback
 
-import (
-	"errors"
-
-	"github.com/redoubtdb/redoubt/transport"
-)
+import "errors"
 
 var errNoMajority = errors.New("no majority has said whether it has started from old copies")
 
@@ -28,7 +24,7 @@ func (r *Monitor) MayHaveLostWrites() (bool, error) {
 		switch {
 		case theirs.Behind:
 			return behind
-		case err == nil, errors.As(err, new(*transport.RemoteError)): // A build without reports is never behind.
+		case err == nil:
 			return intact
 		}
 		return silent

@@ -221,9 +221,7 @@ func (r *Monitor) exchange(id string, own Report) error {
 	s, _ := r.cfg.Raft.Server(id)
 	s.ID = raft.ServerID(id) // The address book may know a member that an outdated configuration lacks.
 	theirs, err := r.call(r.cfg.RPC.TargetByID(s), own)
-	if _, refused := errors.AsType[*transport.RemoteError](err); refused {
-		r.guard.Unsupported(id)
-	} else if errors.Is(err, transport.ErrAuth) {
+	if errors.Is(err, transport.ErrAuth) {
 		r.guard.Refused(id)
 	} else if err != nil {
 		r.guard.Failed(id, errors.Is(err, transport.ErrStarting))

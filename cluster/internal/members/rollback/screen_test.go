@@ -60,7 +60,7 @@ func TestTrustedNodeStillKeepsItsVoteForCommittedEntries(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, began := newServer(t, nil), time.Now()
 		s.observe("c", Report{Committed: mark(4, 10, 0)})
-		s.guard.Unsupported("b")
+		answerPlainly(s.guard, "b")
 		err := s.Screen(&raft.RequestVoteRequest{RPCHeader: fromB, Term: 5, LastLogTerm: 4, LastLogIndex: 9})
 		if !s.guard.Trusted() || err != errUntrusted || time.Since(began) > 0 {
 			t.Errorf("%v after %v", err, time.Since(began))
@@ -130,7 +130,7 @@ func TestCandidateOfANewTermIsComparedFirst(t *testing.T) {
 		"it is across a fork":           {lastLogTerm: 5, answer: forked, want: errForked, calls: 1},
 		"it is only ahead":              {lastLogTerm: 5, answer: Report{Committed: mark(5, 13, 0)}, calls: 1},
 		"it does not answer":            {lastLogTerm: 5, answerErr: parttest.ErrDown, want: errNotCompared, calls: 1},
-		"it is an old build":            {lastLogTerm: 5, answerErr: new(transport.RemoteError), calls: 1},
+		"it answers with an error":      {lastLogTerm: 5, answerErr: new(transport.RemoteError), want: errNotCompared, calls: 1},
 		"its last report is older":      {lastLogTerm: 5, prepare: heard(reaching(4)), answer: forked, want: errForked, calls: 1},
 		"it has reported that term":     {lastLogTerm: 5, prepare: heard(reaching(5))},
 		"it reports during the call":    {lastLogTerm: 5, prepare: heardMeanwhile, calls: 1},
@@ -188,7 +188,7 @@ func TestNewMemberWaitsOnlyForAMissingReport(t *testing.T) {
 		"the report is missing":   {49, parttest.ErrDown, true},
 		"the report has arrived":  {50, parttest.ErrDown, false},
 		"the leader has answered": {49, nil, false},
-		"the leader is too old":   {49, new(transport.RemoteError), false},
+		"the leader fails":        {49, new(transport.RemoteError), true},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			s := newServer(t, nil)
@@ -216,7 +216,7 @@ func TestIsAhead(t *testing.T) {
 		"it has less":        {Report{Committed: mark(4, 9, 0)}, nil, false},
 		"it has other ones":  {Report{Committed: mark(3, 20, 0)}, nil, false},
 		"it has seen a fork": {Report{Committed: mark(4, 20, 0), Forked: true}, nil, false},
-		"it is an old build": {Report{}, new(transport.RemoteError), true},
+		"it fails":           {Report{}, new(transport.RemoteError), false},
 	} {
 		s := newServer(t, nil)
 		s.reportOf = func(string) (Report, error) { return c.answer, c.err }
