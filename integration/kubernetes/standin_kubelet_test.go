@@ -27,6 +27,7 @@ type kubelet struct {
 	mu      sync.Mutex
 	workers map[string]*worker // by the pod's UID
 	off     map[string]bool    // hosts without power
+	held    map[string]bool    // pods that must not start, by namespace/name
 	started int
 }
 
@@ -46,7 +47,7 @@ type worker struct {
 }
 
 func startKubelet() (*kubelet, error) {
-	k := &kubelet{workers: map[string]*worker{}, off: map[string]bool{}}
+	k := &kubelet{workers: map[string]*worker{}, off: map[string]bool{}, held: map[string]bool{}}
 	go watch("/api/v1/pods", k.podChanged)
 	// The API server passes these requests on for Helm and kubectl.
 	mux := http.NewServeMux()
@@ -87,6 +88,19 @@ func (k *kubelet) isOff(host string) bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return k.off[host]
+}
+
+// hold keeps the pods of a name from starting their containers, as a slow pull of the image would.
+func (k *kubelet) hold(namespace, name string, held bool) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.held[namespace+"/"+name] = held
+}
+
+func (k *kubelet) holds(w *worker) bool {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return k.held[w.Metadata.Namespace+"/"+w.Metadata.Name]
 }
 
 // running returns the names of a namespace's pods that have a process.
@@ -180,6 +194,9 @@ func (w *worker) runContainers() string {
 			continue
 		}
 		for {
+			for hosts.holds(w) && w.deleted.Err() == nil {
+				tick.Sleep(w.deleted, 50*time.Millisecond)
+			}
 			if !w.awaitPower() || w.deleted.Err() != nil {
 				return "Failed"
 			}
