@@ -270,6 +270,18 @@ func TestClonesOfMembersStayAmongThemselves(t *testing.T) {
 			s.t.Errorf("the node is %s, and no longer says why it has no leader", v.State)
 		}
 	})
+	onLoopback := func(s *scene) {
+		book := s.book()
+		book.SyncWithLog("n1", []fsm.Member{{ID: "n1", RespAddr: ownAddr}}, 1)
+		testenv.Must(s.t, s.dir.SaveBook(book.State()))
+	}
+	play(t, "a single node keeps its loopback address", given(memberOf(1), onLoopback, joins(unknown)), func(s *scene) {
+		s.run(0)
+		s.cloneAt("new", joins(ownAddr), ledByItself)
+		if v := s.Verdict(); v.State == life.Shunning {
+			s.t.Error("the node shuns its own address")
+		}
+	})
 	play(t, "at a member's former address", given(memberOf(3), inBook("n2", ownAddr, nil), joins(unknown)), func(s *scene) {
 		s.run(0)
 		s.cloneAt("new", joins(thirdAddr))

@@ -10,6 +10,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/internal/app/node/life"
+	"github.com/redoubtdb/redoubt/internal/base/contract/finding"
 )
 
 // observe brings the facts up to date that the node knows without asking anybody.
@@ -54,6 +55,11 @@ func (m *Member) observeDirectory() {
 	var addrs []string
 	for _, e := range book.Nodes { // The node's own entry leads to its original.
 		addrs = append(addrs, e.Addr, e.Logged, e.Resp)
+	}
+	if own := f.Settings.Address; len(book.Nodes) == 1 { // A single node takes its loopback addresses along to a new host.
+		addrs = slices.DeleteFunc(addrs, func(addr string) bool {
+			return (addr == own.Client || addr == own.Peer) && finding.Announcement{Addr: addr}.IsLoopback()
+		})
 	}
 	d.MemberAddrs, d.ClientAddrs = digestsOf(addrs), digestsOf(m.peerRespAddrs(book))
 }
