@@ -220,6 +220,7 @@ func (a *Admin) AwaitUnblocked(
 			}
 			if _, ok := st.Leader(); ok {
 				if missing = blocker(st); missing == "" {
+					KeepReaching(st, addr)
 					a.rememberMembers(st)
 					return st, nil
 				}

@@ -76,3 +76,28 @@ func TestLeaderIsFoundPastAFrozenNode(t *testing.T) {
 		t.Error(addr, err)
 	}
 }
+
+func TestSingleNodeThatAnnouncesLoopbackStaysAtTheGivenAddress(t *testing.T) {
+	local := resptest.Fake(t, func(words []string) string {
+		t.Errorf("another node on the tool's machine got %q", words)
+		return "-ERR no\r\n"
+	})
+	status, _ := json.Marshal(cluster.ClusterStatus{
+		NodeID: "n", LeaderID: "n", Members: []cluster.MemberStatus{{ID: "n", State: "leader", RespAddr: local}},
+	})
+	shards, _ := json.Marshal(slots.Status{
+		Shards: []slots.ShardStatus{{ShardInfo: slots.ShardInfo{Shard: "s", Nodes: []slots.Node{{RespAddr: local, Leader: true}}}}},
+	})
+	_, port, _ := net.SplitHostPort(resptest.Fake(t, func(words []string) string {
+		if words[1] == "SHARDS" {
+			return "+" + string(shards) + "\r\n"
+		}
+		return "+" + string(status) + "\r\n"
+	}))
+	given := "0.0.0.0:" + port // This is no loopback address, but it leads to this machine.
+	m, err := FetchSlotMap(t.Context(), &Admin{Addr: given})
+	testenv.Must(t, err)
+	if addr, err := m[0].Admin.LeaderAddr(t.Context()); addr != given {
+		t.Errorf("the leader is at %q: %v", addr, err)
+	}
+}

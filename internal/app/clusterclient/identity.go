@@ -46,7 +46,7 @@ func (a *Admin) RefuseOtherNodes(ctx context.Context, st *cluster.ClusterStatus,
 // leader often, and must not wait for one that has just frozen.
 func (a *Admin) RefuseOtherLeader(ctx context.Context, st *cluster.ClusterStatus, leader cluster.MemberStatus) error {
 	direct := slices.ContainsFunc(st.Members, func(m cluster.MemberStatus) bool { return m.RespAddr == a.Addr })
-	forwarded := !direct && finding.Announcement{Addr: leader.RespAddr}.IsLoopback()
+	forwarded := !direct && isLoopback(leader.RespAddr)
 	if !forwarded && sharer(st, leader) == "" {
 		return nil
 	}
@@ -55,6 +55,24 @@ func (a *Admin) RefuseOtherLeader(ctx context.Context, st *cluster.ClusterStatus
 	}
 	return nil
 }
+
+// reachedAt returns the address at which to go on with a single node that has answered at asked. Such a node often
+// announces a loopback address. On another machine that address leads nowhere, or to a clone with the same cluster id.
+func reachedAt(asked, announced string) string {
+	if isLoopback(announced) && !isLoopback(asked) {
+		return asked
+	}
+	return announced
+}
+
+// KeepReaching changes the status of a single node, which has answered at asked, so that its address leads to that node.
+func KeepReaching(st *cluster.ClusterStatus, asked string) {
+	if len(st.Members) == 1 && st.Members[0].ID == st.NodeID {
+		st.Members[0].RespAddr = reachedAt(asked, st.Members[0].RespAddr)
+	}
+}
+
+func isLoopback(addr string) bool { return finding.Announcement{Addr: addr}.IsLoopback() }
 
 // sharer returns the id of another running member that announces the address of m, or "".
 func sharer(st *cluster.ClusterStatus, m cluster.MemberStatus) string {

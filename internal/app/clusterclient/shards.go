@@ -78,6 +78,10 @@ func (a *Admin) shardsAt(ctx context.Context, addr string) (*slots.Status, error
 		return nil, fmt.Errorf("node at %s: shards: %w", addr, err)
 	}
 	st.Shards = slices.DeleteFunc(st.Shards, func(s slots.ShardStatus) bool { return s.Removed })
+	if len(st.Shards) == 1 && len(st.Shards[0].Nodes) == 1 {
+		only := &st.Shards[0].Nodes[0]
+		only.RespAddr = reachedAt(addr, only.RespAddr)
+	}
 	for _, s := range st.Shards {
 		for _, n := range s.Nodes {
 			a.Options.tlsPorts.note(n.RespAddr, n.TLSPort)

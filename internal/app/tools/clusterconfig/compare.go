@@ -37,6 +37,7 @@ func listNodes(ctx context.Context, a *clusterclient.Admin) (nodes []node, refus
 	case len(o.Members) == 0:
 		return nil, nil, fmt.Errorf("the node at %s is not in a cluster", a.Addr)
 	case !o.Sharded:
+		clusterclient.KeepReaching(o.ClusterStatus, a.Addr)
 		o.Shards = []clusteradmin.ShardOverview{{Status: o.ClusterStatus}}
 	case len(o.Shards) == 0:
 		return nil, nil, errors.New(strings.Join(o.ShardProblems, "; "))
