@@ -65,7 +65,7 @@ func reachedAt(asked, announced string) string {
 	return announced
 }
 
-// KeepReaching changes the status of a single node, which has answered at asked, so that its address leads to that node.
+// KeepReaching makes the address in the status of a single node, which has answered at asked, lead to that node.
 func KeepReaching(st *cluster.ClusterStatus, asked string) {
 	if len(st.Members) == 1 && st.Members[0].ID == st.NodeID {
 		st.Members[0].RespAddr = reachedAt(asked, st.Members[0].RespAddr)
