@@ -16,7 +16,7 @@ func ParseFile(name, data string, d Defaults) (*Users, error) {
 	seen := map[string]bool{}
 	for i, line := range strings.Split(data, "\n") {
 		words := unicode15.Fields(line)
-		if len(words) == 0 {
+		if len(words) == 0 || words[0][0] == '#' { // Only a whole line is a comment: a later "#" begins a password's hash.
 			continue
 		}
 		switch {
