@@ -16,7 +16,7 @@ import (
 // The directory that config-dir names has one file for each setting, with the setting's name and its value as content.
 // Kubernetes, Docker and systemd hand out secrets in that form.
 
-// readDir returns the values in a directory by file name. Kubernetes keeps its own files there under hidden names.
+// readDir returns the values in a directory by file name. It does not open what editors and tools have left there.
 func readDir(dir string) (map[string]string, error) {
 	if dir == "" {
 		return nil, nil
@@ -27,7 +27,7 @@ func readDir(dir string) (map[string]string, error) {
 	}
 	files := make(map[string]string)
 	for _, e := range entries {
-		if strings.HasPrefix(e.Name(), ".") {
+		if isLitter(dir, e.Name()) {
 			continue
 		}
 		data, err := readFile(filepath.Join(dir, e.Name()))
@@ -47,7 +47,7 @@ func (l *loader) assignFile(name, content string) (ref, error) {
 		return r, nil
 	}
 	if !ok {
-		return r, fmt.Errorf("config-dir: %w: no setting has the name of the file %q", ErrUnknown, name)
+		return r, fmt.Errorf("config-dir: %w: no setting has the name of the file %q: rename or remove it", ErrUnknown, name)
 	}
 	s := table[r.index]
 	if !s.Sensitive {

@@ -2,6 +2,7 @@ package config
 
 import (
 	"errors"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -69,6 +70,43 @@ func TestReloadDir(t *testing.T) {
 		}
 		if applied, err := c.ReloadDir(); len(applied) > 0 || err != nil {
 			t.Errorf("%s %q is taken for a change twice: %v, %v", step.name, step.content, applied, err)
+		}
+	}
+}
+
+func TestDirIgnoresWhatToolsLeave(t *testing.T) {
+	dir := t.TempDir()
+	testenv.WriteFile(t, filepath.Join(dir, "requirepass"), "right")
+	c, err := loadWithDir(t, dir)
+	testenv.Must(t, err)
+	for _, name := range []string{
+		"requirepass~", "#requirepass#", "requirepass.~1~", "requirepass.bak", "requirepass.save.1", "requirepass.dpkg-old",
+		"requirepass.rpmnew", "requirepass.tmp", "requirepass - Copy", "requirepass (1)", "requirepass-20260131",
+		"requirepass.4711.2026-01-31@12:00:00~", "requirepass___jb_tmp___", "requirepass:Zone.Identifier", "port.old",
+		"port.tmp", "4913", "sedAb12Cd", "tmp.x8Hq2", "README.md", "Thumbs.db", "lost+found/1",
+	} {
+		testenv.WriteFile(t, filepath.Join(dir, name), "wrong")
+	}
+	testenv.Must(t, os.Symlink("nowhere", filepath.Join(dir, "requirepass.orig")))
+	if applied, err := c.ReloadDir(); len(applied) > 0 || err != nil {
+		t.Errorf("a running node applies %v, and fails with %v", applied, err)
+	}
+	c, err = loadWithDir(t, dir)
+	testenv.Must(t, err)
+	if c.String("requirepass") != "right" || len(c.DirWarnings()) > 0 {
+		t.Errorf("requirepass is %q, and the warnings are %q", c.String("requirepass"), c.DirWarnings())
+	}
+	testenv.WriteFile(t, filepath.Join(dir, "masterauth.bak"), "former")
+	testenv.Contains(t, strings.Join(c.DirWarnings(), ""), "masterauth.bak")
+}
+
+func TestDirRefusesWhatIsMeantAsASetting(t *testing.T) {
+	for _, name := range []string{"requirepass.txt", "requirepass.new", "requirepass/file", "maxmemory-polcy", "maxmemory_policy"} {
+		dir := t.TempDir()
+		testenv.WriteFile(t, filepath.Join(dir, "maxmemory"), "1gb")
+		testenv.WriteFile(t, filepath.Join(dir, name), "x")
+		if _, err := loadWithDir(t, dir); err == nil {
+			t.Errorf("%s is ignored", name)
 		}
 	}
 }

@@ -12,7 +12,8 @@ import (
 // Cautions describes what a node is started with that does not do what its operator probably expects.
 func Cautions(cfg *config.Config) []string {
 	dir := cfg.String("dir")
-	cautions := slices.Concat(cfg.IgnoredVariables(), cfg.Leftovers(), cfg.CacheWarnings(), RedisFileHints(cfg, dir))
+	cautions := slices.Concat(cfg.IgnoredVariables(), cfg.Leftovers(), cfg.DirWarnings(), cfg.CacheWarnings(),
+		RedisFileHints(cfg, dir))
 	if setting, _ := config.Lookup("dir"); dir == setting.Default { // The default of Redis is the working directory.
 		cautions = append(cautions, RedisFileHints(cfg, ".")...)
 	}
