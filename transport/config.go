@@ -2,6 +2,7 @@ package transport
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -184,11 +185,38 @@ func (c Config) listenAddr() (*net.TCPAddr, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%w: listen address %q: %w", ErrConfig, c.Listen, err)
 	}
+	return addr, c.checkProtected(addr)
+}
+
+func (c Config) checkProtected(addr *net.TCPAddr) error {
 	if c.needsLoopback() && !addr.IP.IsLoopback() {
-		return nil, fmt.Errorf("%w on %s: with no secret and no TLS, anyone who can reach this port can rewrite all data; "+
+		return fmt.Errorf("%w on %s: with no secret and no TLS, anyone who can reach this port can rewrite all data; "+
 			"set masterauth on every node, or node-tls yes, or listen on a loopback address", ErrInsecure, c.Listen)
 	}
-	return addr, nil
+	return nil
+}
+
+// Check returns the error that Listen would have for the addresses and their protection, but binds nothing. It asks no
+// name server, so a name that the hosts file lacks counts as an address that other machines reach.
+func (c Config) Check() error {
+	host, _, err := net.SplitHostPort(c.Listen)
+	if err != nil {
+		return fmt.Errorf("%w: listen address %q: %w", ErrConfig, c.Listen, err)
+	}
+	offline := net.Resolver{PreferGo: true, Dial: func(context.Context, string, string) (net.Conn, error) {
+		return nil, errors.ErrUnsupported
+	}}
+	addr := new(net.TCPAddr)
+	if host == "" {
+		addr.IP = net.IPv4zero
+	} else if found, err := offline.LookupIP(context.Background(), "ip", host); err == nil {
+		addr.IP = found[0]
+	}
+	if err := c.checkProtected(addr); err != nil {
+		return err
+	}
+	_, err = c.advertised(addr)
+	return err
 }
 
 // needsLoopback reports whether other machines must not reach the port, because nothing protects it.

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -55,7 +54,10 @@ func runRedisServer(args []string) error {
 	}
 	if i := slices.Index(args, "--check-config"); i >= 0 {
 		s, err := redisserver.Load(slices.Delete(args, i, i+1), config.ReadStandardInput)
-		return printCheck(os.Stdout, s.Warnings, cmp.Or(err, s.Check()))
+		if err == nil {
+			err = s.Check()
+		}
+		return printCheck(os.Stdout, s.Warnings, err)
 	}
 	server.RelaxTimers() // This may re-exec, so it comes before standard input is read.
 	args, err := redisserver.Arguments(args)

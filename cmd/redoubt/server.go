@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -37,7 +36,7 @@ and the client address of any member. Or let "redoubt init" write the files of a
 				warnOfClientPassword(cmd)
 			}
 			if check {
-				return printCheck(cmd.OutOrStdout(), warnings, cmp.Or(err, checkCautions(newUI(cmd), cfg)))
+				return printCheck(cmd.OutOrStdout(), warnings, checkStart(newUI(cmd), cfg, err))
 			}
 			if err != nil {
 				return err
@@ -46,7 +45,7 @@ and the client address of any member. Or let "redoubt init" write the files of a
 		},
 	}
 	cmd.Flags().StringVar(&file, "config", "", "file in redis.conf syntax")
-	cmd.Flags().BoolVar(&check, "check-config", false, "report invalid and ignored settings, then exit")
+	cmd.Flags().BoolVar(&check, "check-config", false, "make the checks of a start and report ignored settings, then exit")
 	config.BindFlags(cmd.Flags())
 	return cmd
 }
@@ -59,15 +58,21 @@ func warnOfClientPassword(cmd *cobra.Command) {
 	}
 }
 
-// checkCautions prints the warnings of a start. It returns those that fail a check as an error.
-func checkCautions(ui *terminal.UI, cfg *config.Config) error {
+// checkStart prints the warnings of a start, and returns its errors together with those warnings that fail a check.
+// loadError is that of server.LoadConfig.
+func checkStart(ui *terminal.UI, cfg *config.Config, loadError error) error {
+	cautions, err := []string(nil), loadError
+	if err == nil {
+		cautions, err = server.Check(cfg)
+		err = errors.Join(cfg.CheckCache(), err)
+	}
 	doubts := cfg.CacheDoubts()
-	for _, text := range server.Cautions(cfg) {
+	for _, text := range append(server.Cautions(cfg), cautions...) {
 		if !slices.Contains(doubts, text) {
 			ui.Warnf("%s", text)
 		}
 	}
-	return errors.Join(cfg.CheckCache(), server.CheckDir(cfg))
+	return err
 }
 
 // printCheck prints the warnings for --check-config and passes the error on.

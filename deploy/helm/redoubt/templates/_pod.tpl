@@ -64,6 +64,10 @@
       - configMap:
           name: {{ include "redoubt.name" . }}
           items: [{key: cluster-size, path: cluster-size}]
+{{- include "redoubt.peerVolume" . }}
+{{- end }}
+
+{{- define "redoubt.peerVolume" -}}
 {{- with include "redoubt.peerSecret" . }}
 {{- /* The chart's own Secret is a hook, which "helm upgrade --no-hooks" does not create. */}}
 - {name: redoubt-peer-tls, mountPath: /peer-tls, readOnly: true, secret: {secretName: {{ quote . }}, optional: {{ empty $.Values.tls.peerSecret }}}}

@@ -10,6 +10,8 @@ Nodes that refuse plain text need it for as long as their volumes exist.
 {{- $cert := genSelfSignedCertWithKey (include "redoubt.name" .) nil nil 36500 (genPrivateKey "ecdsa") }}
 {{- /* Without a policy, Helm would first delete a Secret of this name that has appeared since the lookup. */}}
 {{- $hook := dict "helm.sh/hook" "pre-install,pre-upgrade" "helm.sh/hook-delete-policy" "hook-failed" }}
+{{- /* The check of the settings reads the certificate, so it must come later. */}}
+{{- $_ := set $hook "helm.sh/hook-weight" "-1" }}
 apiVersion: v1
 kind: Secret
 {{ include "redoubt.metadata" (dict "context" . "name" $name "annotations" $hook) }}

@@ -1,10 +1,13 @@
 {{- if not (include "redoubt.forced" .) }}
-{{- $step := dict "name" "check-config" "args" (append (include "redoubt.serverArgs" . | fromYamlArray) "--check-config") }}
+{{- /* These stand for what only a node's pod has: a secret, an address, and a volume that may hold the log. */}}
+{{- $standIns := list "--masterauth=only-for-this-check" "--raft-advertise=localhost:7379" "--logfile=stdout" }}
+{{- $step := dict "name" "check-config" "args" (concat (include "redoubt.serverArgs" . | fromYamlArray) $standIns (list "--check-config")) }}
 {{- /* The ConfigMap still has the old settings, so the new ones come from an annotation. */}}
 {{- $file := dict "path" "redoubt.conf" "fieldRef" (dict "fieldPath" "metadata.annotations['redoubt.conf']") }}
 {{- $volume := dict "name" "conf" "mountPath" "/conf" "readOnly" true "downwardAPI" (dict "items" (list $file)) }}
+{{- $volumes := prepend (include "redoubt.peerVolume" . | fromYamlArray) $volume }}
 {{- $conf := dict "redoubt.conf" (include "redoubt.conf" .) }}
-{{- $pod := include "redoubt.jobPod" (dict "context" . "steps" (list $step) "addr" "none" "beforeUpgrade" true "volumes" (list $volume) "annotations" $conf) }}
+{{- $pod := include "redoubt.jobPod" (dict "context" . "steps" (list $step) "addr" "none" "beforeUpgrade" true "volumes" $volumes "annotations" $conf) }}
 {{- $suffix := include "redoubt.hookSuffix" (list . $pod) }}
 # Has the new image read the new settings before any pod gets either.
 apiVersion: batch/v1

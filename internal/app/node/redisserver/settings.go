@@ -65,8 +65,11 @@ func Load(args []string, stdin func() ([]byte, error)) (*Server, error) {
 	return s, nil
 }
 
-// Check makes the checks of --check-config that do not stop a start.
-func (s *Server) Check() error { return s.cfg.CheckCache() }
+// Check makes the checks of --check-config beyond those of Load, which must have succeeded.
+func (s *Server) Check() error {
+	_, err := server.CheckSingle(s.cfg) // A single node has no peers, which the cautions are about.
+	return errors.Join(s.cfg.CheckCache(), err)
+}
 
 func (s *Server) setDefaults() error {
 	err := errors.Join(s.cfg.Derive("dir", "."), s.cfg.Derive("raft-addr", anyPeerPort))

@@ -27,7 +27,15 @@ func applyFirstStartDefaults(cfg *config.Config) error {
 	if err := deriveNodeID(cfg); err != nil {
 		return err
 	}
-	if id.ClusterID == "" && !hasClusterSettings(cfg) {
+	if id.ClusterID == "" {
+		return chooseCluster(cfg)
+	}
+	return cfg.Validate()
+}
+
+// chooseCluster is the part of applyFirstStartDefaults for a node that is in no cluster.
+func chooseCluster(cfg *config.Config) error {
+	if !hasClusterSettings(cfg) {
 		if !isLoopbackOnly(cfg) {
 			return fmt.Errorf("other machines can reach this node at raft-addr %s, so specify whether it creates a cluster or joins one: "+
 				"--bootstrap for the first node, --join HOST:PORT with the client address of a member for all others, "+

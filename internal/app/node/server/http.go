@@ -43,14 +43,11 @@ func (s *server) startHTTP() error {
 		return fmt.Errorf("metrics: %w", err)
 	}
 	o := adminhttp.Options{
-		Addr: s.httpAddr(), Listen: s.listenHTTP, Connect: s.resp.Connect, Health: s.health, Metrics: handler,
+		Addr: s.httpAddr(), Listen: s.listenHTTP, Connect: s.resp.Connect, Health: s.health, Metrics: handler, TLS: s.httpTLS(),
 		OpenMetrics: s.cfg.Live("http-open-metrics").Bool, Profiles: s.cfg.Live("http-pprof").Bool, Logger: s.log,
 		Activity: members.Collect, Users: s.resp.Users, Databases: s.databasesInUse,
 		History: history.New(s.node.ClusterDetail, s.node.Leader, s.dir, s.log),
 		Shards:  func(ctx context.Context) any { return s.shards.Status(ctx) },
-	}
-	if o.TLS, err = s.httpTLS(); err != nil {
-		return err
 	}
 	if s.http, err = adminhttp.Listen(o); err != nil {
 		return addPortHint(err, "http-port")
@@ -91,16 +88,13 @@ func (s *server) listenHTTP(family, addr string) (net.Listener, error) {
 }
 
 // httpTLS returns nil if the HTTP port is plaintext.
-func (s *server) httpTLS() (*tls.Config, error) {
+func (s *server) httpTLS() *tls.Config {
 	if !httpUsesTLS(s.cfg) {
-		return nil, nil
-	}
-	if s.keys.Keys().Server == nil {
-		return nil, errors.New("http-tls needs tls-cert-file and tls-key-file")
+		return nil
 	}
 	return &tls.Config{MinVersion: tls.VersionTLS12, GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) {
 		return s.keys.Keys().Server, nil
-	}}, nil
+	}}
 }
 
 // health answers the health checks. A removed node does not count as failed, because a restart would not help.

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -13,6 +14,7 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+	"golang.org/x/sys/unix"
 
 	"github.com/redoubtdb/redoubt/cluster/storage"
 	"github.com/redoubtdb/redoubt/internal/app/node/activity"
@@ -76,10 +78,8 @@ func hideUserData(hides config.Live) func([]string, slog.Attr) slog.Attr {
 // logPath returns the way to the log file. One in the data directory stays there, like the node's other files, when
 // another directory takes that one's place. The directory then remains open until the process exits.
 func logPath(dir, path string) (dirfd.Path, error) {
-	absoluteDir, dirErr := dirfd.Abs(dir)
-	absolute, fileErr := dirfd.Abs(path)
-	name, err := filepath.Rel(absoluteDir, absolute)
-	if errors.Join(dirErr, fileErr, err) != nil || !filepath.IsLocal(name) {
+	name, inside := nameWithin(dir, path)
+	if !inside {
 		return dirfd.ByName(path), nil
 	}
 	if err := storage.MakeDir(dir); err != nil {
@@ -90,6 +90,37 @@ func logPath(dir, path string) (dirfd.Path, error) {
 		return dirfd.Path{}, err
 	}
 	return root.Path().Join(name), nil
+}
+
+func nameWithin(dir, path string) (name string, inside bool) {
+	absoluteDir, dirErr := dirfd.Abs(dir)
+	absolute, fileErr := dirfd.Abs(path)
+	name, err := filepath.Rel(absoluteDir, absolute)
+	return name, errors.Join(dirErr, fileErr, err) == nil && filepath.IsLocal(name)
+}
+
+// checkLogFile checks that openLogs could open the log, without creating it.
+func checkLogFile(cfg *config.Config) error {
+	path := cfg.String("logfile")
+	if path == "" || strings.EqualFold(path, "stdout") {
+		return nil
+	}
+	info, err := os.Stat(path)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		err = unix.Access(filepath.Dir(path), unix.W_OK|unix.X_OK)
+		if name, inside := nameWithin(cfg.String("dir"), path); inside && filepath.Dir(name) == "." && errors.Is(err, fs.ErrNotExist) {
+			return nil // The start makes the data directory.
+		}
+	case err == nil && info.IsDir():
+		err = unix.EISDIR
+	default:
+		err = unix.Access(path, unix.W_OK)
+	}
+	if err != nil {
+		return fmt.Errorf("logfile cannot be written: %w", err)
+	}
+	return nil
 }
 
 // logFile reopens its path when the file has been renamed or removed, because logrotate's configuration for Redis sends

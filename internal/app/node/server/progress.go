@@ -61,10 +61,7 @@ func (s *server) answerHealthChecks() (end func()) {
 	if s.cfg.Int("http-port") == 0 {
 		return func() {}
 	}
-	secure, err := s.httpTLS()
-	if err != nil {
-		return func() {}
-	}
+	secure := s.httpTLS()
 	l, err := s.listenHTTP("tcp", s.httpAddr())
 	if err != nil {
 		return func() {}

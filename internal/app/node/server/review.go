@@ -31,14 +31,14 @@ func (b *backend) ReviewConfig() ([]byte, error) {
 	if _, err := rename.Parse(next, commandTable()); err != nil {
 		r.AddError("%v", err)
 	}
-	b.s.reviewTLS(r, next)
-	reviewDir(r, cfg, next)
-	if err := b.s.checkDir(next); err != nil {
+	refusesPlain := b.s.peerPort != nil && b.s.peerPort.Guard.Refuses()
+	keys, problems := b.s.rehearse(next, refusesPlain)
+	for _, err := range problems {
 		r.AddError("%v", err)
 	}
-	reviewPorts(r, next)
+	b.s.reviewTLS(r, next, keys, refusesPlain)
+	reviewDir(r, cfg, next)
 	reviewSecret(r, cfg, next)
-	reviewLogFile(r, next.String("logfile"))
 	if b.s.sim.Network == nil {
 		reviewAddresses(r, next, canBind)
 	}

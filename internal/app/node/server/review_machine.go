@@ -3,7 +3,6 @@ package server
 import (
 	"errors"
 	"io/fs"
-	"log/slog"
 	"net"
 	"net/netip"
 	"os"
@@ -13,8 +12,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/redoubtdb/redoubt/cluster/storage"
 	"github.com/redoubtdb/redoubt/internal/base/config"
+	"github.com/redoubtdb/redoubt/internal/base/netio/certreload"
 )
 
 // hostSettings decide for which hosts a node's certificate must be valid.
@@ -23,13 +22,10 @@ var hostSettings = []string{
 	"cluster-announce-hostname", "cluster-preferred-endpoint-type", "node-tls",
 }
 
-// reviewTLS finds files that do not load, and a renewal that the running node holds back.
-func (s *server) reviewTLS(r *config.Review, next *config.Config) {
-	refusesPlain := s.peerPort != nil && s.peerPort.Guard.Refuses()
-	keys, err := openTLS(next, refusesPlain, slog.New(slog.DiscardHandler))
-	if err != nil {
-		r.AddError("%v", err)
-	}
+func isAuto(addr string) bool { return strings.HasPrefix(strings.ToLower(addr)+":", "auto:") }
+
+// reviewTLS finds a return to plain text, and a renewal that the running node holds back. keys are those of next.
+func (s *server) reviewTLS(r *config.Review, next *config.Config, keys *certreload.Reloader, refusesPlain bool) {
 	if refusesPlain && !next.NodeTLS() && !next.OffersNodeTLS() {
 		r.AddError("after a restart it would speak only plain text, which the other nodes refuse: first run " +
 			"CONFIG SET auto-finalize-upgrade no")
@@ -38,7 +34,6 @@ func (s *server) reviewTLS(r *config.Review, next *config.Config) {
 		return
 	}
 	edited := func(name string) bool {
-		isAuto := func(addr string) bool { return strings.HasPrefix(strings.ToLower(addr)+":", "auto:") }
 		value := next.String(name)
 		return next.Given(name) && value != s.cfg.String(name) && !slices.ContainsFunc(strings.Fields(value), isAuto)
 	}
@@ -92,32 +87,8 @@ func isSamePath(a, b string) bool {
 }
 
 func hasDataOf(dir, nodeID string) bool {
-	view, err := storage.OpenLiveView(dir)
-	if err != nil {
-		return false
-	}
-	defer view.Close()
-	id, err := view.Identity()
+	id, err := liveIdentity(dir)
 	return err == nil && id.NodeID == nodeID
-}
-
-// reviewLogFile checks that the log could be opened, without creating it.
-func reviewLogFile(r *config.Review, path string) {
-	if path == "" || strings.EqualFold(path, "stdout") {
-		return
-	}
-	info, err := os.Stat(path)
-	switch {
-	case errors.Is(err, fs.ErrNotExist):
-		err = unix.Access(filepath.Dir(path), unix.W_OK|unix.X_OK)
-	case err == nil && info.IsDir():
-		err = unix.EISDIR
-	default:
-		err = unix.Access(path, unix.W_OK)
-	}
-	if err != nil {
-		r.AddError("logfile cannot be written: %v", err)
-	}
 }
 
 // reviewAddresses finds IP addresses at which this machine cannot listen.

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"fmt"
 	"net"
 	"slices"
 	"strconv"
@@ -20,12 +21,12 @@ type portUse struct {
 	hosts         []string
 }
 
-// reviewPorts finds settings that ask for one port at the same address.
-func reviewPorts(r *config.Review, next *config.Config) {
+// portConflicts finds settings that ask for one port at the same address, which a start learns from the kernel.
+func portConflicts(next *config.Config) (conflicts []error) {
 	peerHost, peerPort, _ := net.SplitHostPort(next.String("raft-addr"))
-	uses := []portUse{{"http-port", strconv.FormatInt(next.Int("http-port"), 10), []string{next.String("http-bind")}}}
-	if next.Given("raft-addr") {
-		uses = append(uses, portUse{"raft-addr", peerPort, []string{peerHost}})
+	uses := []portUse{
+		{"http-port", strconv.FormatInt(next.Int("http-port"), 10), []string{next.String("http-bind")}},
+		{"raft-addr", peerPort, []string{peerHost}},
 	}
 	for _, name := range portsAtBind {
 		uses = append(uses, portUse{name, strconv.FormatInt(next.Int(name), 10), next.Words("bind")})
@@ -33,10 +34,11 @@ func reviewPorts(r *config.Review, next *config.Config) {
 	for i, use := range uses {
 		for _, other := range uses[:i] {
 			if use.port != "0" && use.port == other.port && (use.covers(other) || other.covers(use)) {
-				r.AddError("%s and %s both ask for the port %s", other.setting, use.setting, use.port)
+				conflicts = append(conflicts, fmt.Errorf("%s and %s both ask for the port %s", other.setting, use.setting, use.port))
 			}
 		}
 	}
+	return conflicts
 }
 
 func (u portUse) covers(other portUse) bool {

@@ -49,6 +49,8 @@ func TestReviewLooksAtTheMachine(t *testing.T) {
 	expect("bind 127.0.0.1\nhttp-bind 127.0.0.1\nhttp-port 1", "http-port and tls-port both ask")
 	expect("bind *\nhttp-bind 127.0.0.1\nhttp-port 1", "http-port and tls-port both ask")
 	expect("bind db1\nhttp-bind 127.0.0.1\nhttp-port 1", "")
+	expect("archive-url file://"+dir+"/archive\narchive-recipient age1cut", "archive-recipient")
+	expect("raft-addr 0.0.0.0:7379", "unprotected")
 	expect("dir "+dir+"/.", "")
 	expect("dir "+dir+"/no", "lacks the node's data")
 	expect("dir "+t.TempDir(), "lacks the node's data")

@@ -223,16 +223,10 @@ func (s *server) startNode() error {
 	if err != nil {
 		return err
 	}
-	s.transport, err = transport.Listen(transport.Config{
-		Listen: s.cfg.String("raft-addr"), Advertise: s.cfg.String("raft-advertise"),
-		Secret: []byte(s.cfg.String("masterauth")), TLS: s.nodeTLS(), AllowInsecure: s.cfg.Bool("node-allow-insecure"),
-		CurrentSecret:   func() []byte { return []byte(s.cfg.String("masterauth")) },
-		AlternateSecret: func() []byte { return []byte(s.cfg.String("masterauth-alternate")) },
-		Self:            s.identity,
-		Verify:          s.verify, OnShardCall: s.member.NoteShardCall, Shuns: s.member.Shuns, Logger: s.log, Network: s.sim.Network,
-		ListenAtName: s.cfg.IsOwnAddr(s.cfg.String("raft-addr")), KeyFiles: keyFiles,
-	})
-	if err != nil {
+	port := peerPortConfig(s.cfg, s.keys)
+	port.Self, port.Verify, port.OnShardCall, port.Shuns = s.identity, s.verify, s.member.NoteShardCall, s.member.Shuns
+	port.Logger, port.Network, port.KeyFiles = s.log, s.sim.Network, keyFiles
+	if s.transport, err = transport.Listen(port); err != nil {
 		return addPortHint(fmt.Errorf("peer port: %w", err), "raft-addr")
 	}
 	if err := s.guardPeerPort(); err != nil {
@@ -297,6 +291,17 @@ func (s *server) startNode() error {
 	s.logFsync()
 	s.member.Start()
 	return nil
+}
+
+// peerPortConfig returns what the settings say about the peer port.
+func peerPortConfig(cfg *config.Config, keys *certreload.Reloader) transport.Config {
+	return transport.Config{
+		Listen: cfg.String("raft-addr"), Advertise: cfg.String("raft-advertise"),
+		Secret: []byte(cfg.String("masterauth")), TLS: nodeTLS(cfg, keys), AllowInsecure: cfg.Bool("node-allow-insecure"),
+		CurrentSecret:   func() []byte { return []byte(cfg.String("masterauth")) },
+		AlternateSecret: func() []byte { return []byte(cfg.String("masterauth-alternate")) },
+		ListenAtName:    cfg.IsOwnAddr(cfg.String("raft-addr")),
+	}
 }
 
 // addPortHint adds the name of the relevant flag to an EADDRINUSE error.

@@ -18,22 +18,38 @@ import (
 	"github.com/redoubtdb/redoubt/transport"
 )
 
-// openTLS loads the certificates and makes CONFIG SET reload them. It returns nil if TLS is not used.
+// loadTLS loads the certificates. It returns nil if TLS is not used.
 //
 // Files that no setting asks to use may be left over, and only serve the peer port if they load. But a node that
 // refuses plain text cannot do without them.
+func loadTLS(cfg *config.Config, refusesPlain bool, log *slog.Logger) (*certreload.Reloader, error) {
+	if httpUsesTLS(cfg) && (cfg.String("tls-cert-file") == "" || cfg.String("tls-key-file") == "") {
+		return nil, errors.New("http-tls needs tls-cert-file and tls-key-file")
+	}
+	needed := cfg.ClientTLS() || cfg.NodeTLS() || cfg.Bool("tls-cluster") || httpUsesTLS(cfg)
+	if !needed && !cfg.OffersNodeTLS() {
+		return nil, nil
+	}
+	k, err := certreload.Open(func() certreload.Settings { return tlsSettings(cfg) }, log)
+	switch {
+	case err != nil && (needed || refusesPlain):
+		return nil, err
+	case err != nil:
+		log.Warn("the TLS files do not load, so this node talks to the others in plain text", "err", err)
+		return nil, nil
+	}
+	return k, nil
+}
+
+// openTLS is loadTLS, and makes CONFIG SET reload the certificates.
 func openTLS(cfg *config.Config, refusesPlain bool, log *slog.Logger) (*certreload.Reloader, error) {
+	k, err := loadTLS(cfg, refusesPlain, log)
+	if err != nil {
+		return nil, err
+	}
 	reload := func() error { return nil }
-	var k *certreload.Reloader
-	if needed := cfg.ClientTLS() || cfg.NodeTLS() || cfg.Bool("tls-cluster") || httpUsesTLS(cfg); needed || cfg.OffersNodeTLS() {
-		switch opened, err := certreload.Open(func() certreload.Settings { return tlsSettings(cfg) }, log); {
-		case err == nil:
-			k, reload = opened, opened.Reload
-		case needed || refusesPlain:
-			return nil, err
-		default:
-			log.Warn("the TLS files do not load, so this node talks to the others in plain text", "err", err)
-		}
+	if k != nil {
+		reload = k.Reload
 	}
 	for _, name := range config.TLSReload() {
 		cfg.OnChange(name, func(_, _ string) error {
@@ -96,30 +112,30 @@ func (s *server) openKeys() error {
 
 // peerMode returns what the node speaks at its peer port. Only a start may call it, since CONFIG SET can change the
 // name of the certificate's file.
-func (s *server) peerMode() peertls.Mode {
+func peerMode(cfg *config.Config, k *certreload.Reloader) peertls.Mode {
 	switch {
-	case s.cfg.NodeTLS():
+	case cfg.NodeTLS():
 		return peertls.TLSOnly
-	case s.cfg.OffersNodeTLS() && s.keys != nil:
+	case cfg.OffersNodeTLS() && k != nil:
 		return peertls.Both
 	}
 	return peertls.PlainOnly
 }
 
 // nodeTLS returns the configuration of the peer port, or nil if it speaks only plain text.
-func (s *server) nodeTLS() *transport.TLSConfig {
-	if s.peerMode() == peertls.PlainOnly {
+func nodeTLS(cfg *config.Config, k *certreload.Reloader) *transport.TLSConfig {
+	if peerMode(cfg, k) == peertls.PlainOnly {
 		return nil
 	}
-	return &transport.TLSConfig{Optional: s.peerMode() == peertls.Both, Keys: func() transport.TLSKeys {
-		keys := s.keys.Keys()
+	return &transport.TLSConfig{Optional: peerMode(cfg, k) == peertls.Both, Keys: func() transport.TLSKeys {
+		keys := k.Keys()
 		return transport.TLSKeys{Accept: keys.Server, Dial: keys.Client, CAs: keys.CAs}
 	}}
 }
 
 func (s *server) guardPeerPort() (err error) {
 	s.peerPort.Guard, err = peertls.Start(peertls.Config{
-		Mode: s.peerMode(), Store: s.dir.Stable(), Transport: s.transport, Logger: s.log,
+		Mode: peerMode(s.cfg, s.keys), Store: s.dir.Stable(), Transport: s.transport, Logger: s.log,
 		Final: s.cfg.Live("auto-finalize-upgrade").Bool,
 	})
 	return err
