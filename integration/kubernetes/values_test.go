@@ -28,6 +28,8 @@ func TestValuesReachEveryPod(t *testing.T) {
 	digest := "sha256:" + strings.Repeat("ab", 32)
 	values := map[string]string{
 		"image.digest=" + digest:                               "@" + digest,
+		"global.imageRegistry=mirror.example":                  "mirror.example/redoubt:",
+		"global.imagePullSecrets[0]=of-parent":                 "of-parent",
 		"imagePullSecrets[0].name=pull":                        "pull",
 		"tolerations[0].key=a,tolerations[0].value=1":          `value: "1"`,
 		"nodeSelector.pool=20261217":                           `pool: "20261217"`,
@@ -69,6 +71,21 @@ func TestValuesReachEveryPod(t *testing.T) {
 	}
 	if strings.Contains(r.render("podSecurityContext.runAsUser=null,podSecurityContext.runAsGroup=null,podSecurityContext.fsGroup=null"), "65532") {
 		t.Error("the platform cannot choose the user")
+	}
+}
+
+func TestGlobalValues(t *testing.T) {
+	r := newRelease(t)
+	for values, want := range map[string]string{
+		"global.imageRegistry=m.example/,image.repository=a.example:5000/team/db": `"m.example/team/db:`,
+		"global.imageRegistry=m.example/all,image.repository=m.example/all/db":    `"m.example/all/db:`,
+		"global.image.registry=m.example,image.repository=team/db":                `"m.example/team/db:`,
+		"global.imageRegistry=m.example,image.repository=db,ignoreGlobal=true":    `"db:`,
+		"global.defaultStorageClass=fast":                                         `storageClassName: "fast"`,
+		"global.storageClass=-":                                                   `storageClassName: ""`,
+		"global.storageClass=fast,storage.className=own":                          `storageClassName: "own"`,
+	} {
+		testenv.Contains(t, r.render(values), want)
 	}
 }
 

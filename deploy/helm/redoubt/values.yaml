@@ -19,6 +19,13 @@ image:
   pullPolicy: IfNotPresent
 imagePullSecrets: []
 
+# The chart reads these values under "global", and no others:
+#   imageRegistry or image.registry          replaces the host of image.repository, or is put in front of it
+#   imagePullSecrets and image.pullSecrets   are added to imagePullSecrets
+#   storageClass or defaultStorageClass      is used if storage.className is empty
+# Set this if they are meant only for the other charts of a parent.
+ignoreGlobal: false
+
 # Keeps a new version's features off, so that the image before it can still read the data and "helm rollback" works.
 # Set it together with the new image, and back to false once you trust that. No shard can be added meanwhile.
 allowRollback: false
@@ -72,7 +79,7 @@ clusterDomain: cluster.local
 # To change these later, see "Bad days" in docs/operate/KUBERNETES.md.
 storage:
   size: 10Gi
-  # Leave empty for the default storage class.
+  # Leave empty for the global storage class, or else the default one.
   className: ""
 
 # Extra lines for redoubt.conf. Your own replace these, so include maxmemory: at most 40 % of a pod's memory.

@@ -68,7 +68,8 @@ creates it again on the same claims.
 {{- if and .Release.IsUpgrade $live.spec $live.spec.volumeClaimTemplates }}
   {{- $claims := (first $live.spec.volumeClaimTemplates).spec }}
   {{- $resized := ne (include "redoubt.bytes" $claims.resources.requests.storage) (include "redoubt.bytes" .Values.storage.size) }}
-  {{- $otherStorage := or $resized (ne ($claims.storageClassName | default "") (.Values.storage.className | default "")) }}
+  {{- $otherClass := ne ($claims.storageClassName | default "") (include "redoubt.storageClass" . | trimPrefix "-") }}
+  {{- $otherStorage := or $resized $otherClass }}
   {{- $otherPods := ne (dig "metadata" "annotations" "checksum/pod" "" $live) (include "redoubt.pod" . | sha256sum) }}
   {{- $halfway := lt (dig "status" "updatedReplicas" 0 $live | int) (dig "status" "replicas" 0 $live | int) }}
 
@@ -77,6 +78,9 @@ creates it again on the same claims.
     {{- range dig "status" "conditions" list (lookup "v1" "Pod" $namespace (printf "%s-%d" $name .)) }}
       {{- $ready = or $ready (and (eq .type "Ready") (eq .status "True")) }}
     {{- end }}
+  {{- end }}
+  {{- if and $ready $otherClass (not .Values.storage.className) (include "redoubt.storageClass" .) }}
+    {{- fail (printf "the global storage class differs from that of %s, which cannot change. Set ignoreGlobal=true, or set storage.className to the present class" $name) }}
   {{- end }}
   {{- if and $ready $otherStorage }}
     {{- fail (printf "the storage of a StatefulSet cannot change. Resize its claims, run \"kubectl -n %s delete statefulset %s --cascade=orphan\", which keeps the pods, and repeat this upgrade" $namespace $name) }}

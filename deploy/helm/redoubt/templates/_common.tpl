@@ -1,8 +1,29 @@
 {{- /* The parts that the pods of nodes and jobs share. A job's context has the values under "jobs" laid over the others. */ -}}
 
+{{- /* The values that a parent chart gives to all its charts, in JSON. */ -}}
+{{- define "redoubt.global" -}}
+{{ .Values.ignoreGlobal | empty | ternary (.Values.global | default dict) dict | toJson }}
+{{- end }}
+
+{{- /* The class of the nodes' volumes. Other charts take "-" for no class at all, so a global value may be that. */ -}}
+{{- define "redoubt.storageClass" -}}
+{{- $global := include "redoubt.global" . | fromJson -}}
+{{ .Values.storage.className | default $global.storageClass | default $global.defaultStorageClass | default "" }}
+{{- end }}
+
+{{- /* A global registry replaces the repository's host. As in Docker, a host has a dot or a port, or is localhost. */ -}}
 {{- define "redoubt.image" -}}
-{{- $image := .Values.image -}}
-{{ $image.repository }}:{{ include "redoubt.text" $image.tag | default .Chart.AppVersion }}{{ with $image.digest }}@{{ . }}{{ end }}
+{{- $image := .Values.image }}{{ $repository := $image.repository }}
+{{- $global := include "redoubt.global" . | fromJson }}
+{{- $registry := $global.imageRegistry }}
+{{- if kindIs "map" $global.image }}{{ $registry = $registry | default $global.image.registry }}{{ end }}
+{{- with $registry }}
+  {{- $prefix := print (trimSuffix "/" .) "/" }}
+  {{- if not (hasPrefix $prefix $repository) }}
+    {{- $repository = print $prefix (regexReplaceAll `^([^/]*[.:][^/]*|localhost)/` $repository "") }}
+  {{- end }}
+{{- end -}}
+{{ $repository }}:{{ include "redoubt.text" $image.tag | default .Chart.AppVersion }}{{ with $image.digest }}@{{ . }}{{ end }}
 {{- end }}
 
 {{- /* The name of the ServiceAccount that the chart creates, if it does. */ -}}
@@ -40,10 +61,15 @@ securityContext: {{- include "redoubt.overlay" (list $security .Values.podSecuri
 {{- with $account }}
 serviceAccountName: {{ quote . }}
 {{- end }}
-{{- with .Values.imagePullSecrets }}
+{{- $global := include "redoubt.global" . | fromJson }}
+{{- $given := concat (.Values.imagePullSecrets | default list) ($global.imagePullSecrets | default list) }}
+{{- if kindIs "map" $global.image }}{{ $given = concat $given ($global.image.pullSecrets | default list) }}{{ end }}
+{{- $pullSecrets := list }}
+{{- range $given }}{{ $pullSecrets = append $pullSecrets (kindIs "string" . | ternary (dict "name" .) .) }}{{ end }}
+{{- with uniq $pullSecrets }}
 imagePullSecrets:
   {{- range . }}
-  - {{ kindIs "string" . | ternary (dict "name" .) . | toJson }}
+  - {{ toJson . }}
   {{- end }}
 {{- end }}
 {{- with .Values.priorityClassName }}
