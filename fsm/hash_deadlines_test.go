@@ -257,6 +257,21 @@ func TestWatchesOfFields(t *testing.T) {
 	}
 }
 
+func TestEventsNameExpiredFields(t *testing.T) {
+	r, emitted := listening(t, command.EventHash|command.EventFields)
+	for _, line := range []string{"HSET part a 1 b 2", "HSET all a 1 b 2", "HPEXPIRE part 5 FIELDS 1 b", "HPEXPIRE all 9 FIELDS 2 a b"} {
+		b, units := encodeCalls(line)
+		r.apply(EntryCalls, b, units)
+	}
+	*emitted = nil
+	r.now += 10
+	r.apply(EntryExpire, binary.LittleEndian.AppendUint32(nil, 10), 0)
+	slices.Sort(*emitted)
+	if want := []string{"0 hexpired all 1:a,1:b", "0 hexpired part 1:b"}; !slices.Equal(*emitted, want) {
+		t.Errorf("got %q, want %q", *emitted, want)
+	}
+}
+
 func TestFieldEvents(t *testing.T) {
 	r, emitted := listening(t, command.EventHash|command.EventGeneric)
 	step := func(after int64, kind EntryKind, b []byte, units int, want ...string) {

@@ -1,5 +1,11 @@
 package command
 
+import (
+	"iter"
+	"strconv"
+	"strings"
+)
+
 // EventClass is a bit set of event classes.
 type EventClass uint32
 
@@ -39,6 +45,8 @@ const (
 	// state, so that the events of the entries in it were skipped.
 	EventTerm
 	EventReplaced
+	// EventFields is the class of no event. It asks for the names of the fields in events of the class EventHash.
+	EventFields
 )
 
 // EventMessages, EventGap, EventTerm, EventReplaced, EventTracking and EventCall are the classes that are not keyspace
@@ -58,7 +66,7 @@ type Event struct {
 	Name     string // "hset"; empty for messages and EventTracking
 	DB       int
 	Key      string // the key, or the channel of a message
-	// Message is what was published, empty for other events.
+	// Message is what was published. For an event of a hash it is the list of fields, as AppendField makes it.
 	Message string
 	// Serial numbers a message for the other shards. It is 0 without shards, and below release.LevelMail.
 	Serial uint64
@@ -66,6 +74,29 @@ type Event struct {
 	// By is the Reply of the call that caused a tracking event, which lets a node recognize its own clients. It is nil
 	// if there was no call, as for an expired key.
 	By Reply
+}
+
+// AppendField adds a field to a list in the form that Redis 8.8 publishes, such as "4:name,3:age".
+func AppendField(list []byte, field string) []byte {
+	if len(list) > 0 {
+		list = append(list, ',')
+	}
+	list = strconv.AppendInt(list, int64(len(field)), 10)
+	return append(append(list, ':'), field...)
+}
+
+// FieldsIn returns the fields of a list that AppendField has made.
+func FieldsIn(list string) iter.Seq[string] {
+	return func(yield func(string) bool) {
+		for rest := list; rest != ""; {
+			length, tail, _ := strings.Cut(rest, ":")
+			n, _ := strconv.Atoi(length)
+			if !yield(tail[:n]) {
+				return
+			}
+			rest = strings.TrimPrefix(tail[n:], ",")
+		}
+	}
 }
 
 // Publisher is a Reply that knows how many of its node's subscribers received a message.

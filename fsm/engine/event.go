@@ -29,6 +29,45 @@ func (tx *Tx) Event(class command.EventClass, name string, key []byte) {
 	}
 }
 
+// FieldList collects the fields of a hash that a command has changed, if a listener wants their names.
+type FieldList struct {
+	wanted bool
+	text   []byte
+}
+
+// NewFieldList returns an empty list.
+func (tx *Tx) NewFieldList() FieldList {
+	return FieldList{wanted: tx.Write && tx.State.Events.Wanted&command.EventFields != 0}
+}
+
+// FieldsOf returns a list of every step-th argument.
+func (tx *Tx) FieldsOf(args [][]byte, step int) FieldList {
+	l := tx.NewFieldList()
+	for i := 0; l.wanted && i < len(args); i += step {
+		l.Add(store.UnsafeString(args[i]))
+	}
+	return l
+}
+
+// Add copies a field to the list.
+func (l *FieldList) Add(field string) {
+	if l.wanted {
+		l.text = command.AppendField(l.text, field)
+	}
+}
+
+// HashEvent is Event for a change of a hash's fields. If exists is false, the key is gone, and "del" follows.
+func (tx *Tx) HashEvent(name string, key []byte, fields FieldList, exists bool) {
+	if tx.Write && tx.State.Events.Wanted&command.EventHash != 0 {
+		tx.State.Events.Queue(command.Event{
+			Class: command.EventHash, Name: name, DB: tx.DB, Key: string(key), Message: store.UnsafeString(fields.text),
+		})
+	}
+	if !exists {
+		tx.Event(command.EventGeneric, "del", key)
+	}
+}
+
 // Overwrite says which of the events "overwritten" and "type_changed" a write causes.
 type Overwrite struct{ exists, changesType bool }
 

@@ -143,26 +143,20 @@ func (tx *Tx) ExpireFields(limit int) (left int) {
 		p := tx.Patch(key)
 		h := Writable(tx, store.UnpackedHash(it), store.NewHash)
 		gone := h.Expire(tx.Now, left)
+		fields := tx.NewFieldList()
 		for _, field := range gone {
 			p.Member(field)
+			fields.Add(field)
 		}
 		left -= len(gone)
 		for _, j := range tx.State.Journals {
 			j.FieldsExpired(tx.DB, d.Key, gone)
 		}
-		tx.notifyFieldsExpired(key, tx.Store(key, it, h))
+		tx.HashEvent("hexpired", key, fields, tx.Store(key, it, h))
 		tx.propagateExpiredFields(key, gone)
 		tx.AppendRecords()
 	}
 	return left
-}
-
-// notifyFieldsExpired emits "hexpired", followed by "del" unless the key stays.
-func (tx *Tx) notifyFieldsExpired(key []byte, stays bool) {
-	tx.Event(command.EventHash, "hexpired", key)
-	if !stays {
-		tx.Event(command.EventGeneric, "del", key)
-	}
 }
 
 // propagateExpiredFields sends HDEL for the fields that expiry has removed.

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"math"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -167,7 +168,13 @@ func (tx *Tx) propagateExpired(it *store.Item) {
 	key := store.UnsafeBytes(it.Key())
 	tx.Propagate([]byte("DEL"), key) // must precede the call's own effects on this key
 	if !tx.IsExpired(it.ExpireAt()) {
-		tx.notifyFieldsExpired(key, false)
+		fields := tx.NewFieldList()
+		if h := store.UnpackedHash(it); fields.wanted && h != nil && h.Deadlines != nil {
+			for field := range h.ExpiredFields(math.MaxInt64) {
+				fields.Add(field)
+			}
+		}
+		tx.HashEvent("hexpired", key, fields, false)
 		return
 	}
 	tx.expired++

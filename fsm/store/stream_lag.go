@@ -22,6 +22,35 @@ func (s *Stream) Unread(g *Group) (n int64, ok bool) {
 	return 0, false
 }
 
+// Remaining is Unread for a group whose counter may be beyond the stream's, and then says nothing.
+func (s *Stream) Remaining(g *Group) (n int64, ok bool) {
+	if g.EntriesRead > s.Added {
+		g = &Group{LastDelivered: g.LastDelivered, EntriesRead: ReadUnknown}
+	}
+	return s.Unread(g)
+}
+
+// Recount replaces a counter that is beyond the stream's by what the group's position tells.
+func (s *Stream) Recount(g *Group) {
+	if g.EntriesRead > s.Added {
+		g.EntriesRead = s.position(g.LastDelivered)
+	}
+}
+
+// CapReads lowers the groups' counters to the stream's. s must be writable.
+func (s *Stream) CapReads() {
+	var beyond []*Group
+	s.Groups.Scan(func(g *Group) bool {
+		if g.EntriesRead > s.Added {
+			beyond = append(beyond, g)
+		}
+		return true
+	})
+	for _, g := range beyond {
+		s.WritableGroup(g).EntriesRead = s.Added
+	}
+}
+
 // Advance moves the group's last delivered ID and read counter to id, which is the entry that follows.
 func (s *Stream) Advance(g *Group, id stream.ID) {
 	if g.EntriesRead != ReadUnknown && g.LastDelivered.Compare(s.First()) >= 0 && !s.deletedSince(g.LastDelivered) {

@@ -64,8 +64,8 @@
 // These also fail in the suite of 8.6:
 //
 //   - Newer fields of XINFO, ACL LOG, CLIENT LIST and INFO keyspace: Only clients that send CLIENT SETINFO get them.
-//   - The texts of errors, the form of ACL LIST, stricter checks of arguments, and ENTRIESREAD beyond a stream's
-//     length: These stay as in Redis 7.0, so that existing programs keep working.
+//   - The texts of errors, the form of ACL LIST, and stricter checks of arguments: These stay as in Redis 7.0, so
+//     that existing programs keep working.
 //   - INFO keysizes, some newer counters, and newer settings and DEBUG subcommands: They are not supported.
 //   - "command-line hinting": COMMAND DOCS names some arguments differently, such as the value of SET's IFEQ.
 //   - WAIT and WAITAOF in scripts: Their replies would depend on the node.

@@ -222,6 +222,14 @@ func TestMessagesOfAllShards(t *testing.T) {
 		c.do("SET", key, "1")
 		all.next("pmessage * __keyevent@0__:set " + key)
 	}
+	fields := dial(t, p.Addr)
+	fields.expect("SUBSCRIBE __subkeyevent@0__:hset", "subscribe __subkeyevent@0__:hset 1")
+	c.expect("CONFIG SET notify-keyspace-events hT", "OK")
+	for _, key := range []string{"{a}h", "{b}h"} {
+		c.do("HSET", key, "f", "1")
+		fields.next("message __subkeyevent@0__:hset 4:" + key + "|1:f")
+		all.next("pmessage * __subkeyevent@0__:hset 4:" + key + "|1:f")
+	}
 	s.Move(s.All[1], s.All[0], slotOf("a"))
 	sharded.expectClosed()
 	s.Add(testcluster.Start(t, smallShard))

@@ -132,10 +132,13 @@ const (
 	eventsInA    = "g$lshzxetd"
 )
 
+// FieldEventLetters are those letters of notify-keyspace-events that choose Redis 8.8's channels for fields of hashes.
+const FieldEventLetters = "STIV"
+
 func parseEvents(_ *value, args []string) (*value, error) {
 	in := strings.Join(args, "")
 	for _, c := range in {
-		if !strings.ContainsRune("A"+eventClasses+"KEm", c) {
+		if !strings.ContainsRune("A"+eventClasses+"KEm"+FieldEventLetters, c) {
 			return nil, badValue("Invalid event class character. Use 'Ag$lshzxeKEtmdn'.")
 		}
 	}
@@ -146,7 +149,7 @@ func parseEvents(_ *value, args []string) (*value, error) {
 		order = "AKEm"
 	}
 	var out strings.Builder
-	for _, c := range order {
+	for _, c := range order + FieldEventLetters {
 		if strings.ContainsRune(in, c) {
 			out.WriteRune(c)
 		}

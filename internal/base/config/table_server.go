@@ -29,7 +29,7 @@ var serverSettings = []*Setting{
 	boolean("latency-tracking", true, "keep a latency histogram of every command"),
 	special("latency-tracking-info-percentiles", "50 99 99.9", "percentages from 0 to 100",
 		"percentiles that INFO prints", parsePercentiles),
-	special("notify-keyspace-events", "", "letters of Ag$lshzxeKEtmdnoc",
+	special("notify-keyspace-events", "", "letters of Ag$lshzxeKEtmdnocSTIV",
 		"keyspace events to publish; empty for none", parseEvents).compared(),
 	integer("busy-reply-threshold", 5000, 0, maxI64, "ms", "run time after which a script is reported as busy").compared().alias("lua-time-limit"),
 	integer("shutdown-timeout", 10, 0, maxI32, "s", "maximum wait for in-flight commands at shutdown"),

@@ -160,4 +160,8 @@ const (
 	LevelResumption = Level130
 	// LevelTimeCorrection has the entry that sets log time, and the count of such entries in each header.
 	LevelTimeCorrection = Level130
+	// LevelReadCounts keeps a consumer group from having read more entries than its stream has ever had.
+	LevelReadCounts = Level130
+	// LevelFieldEvents changes no entry. It shows that every node knows the letters for events of a hash's fields.
+	LevelFieldEvents = Level130
 )

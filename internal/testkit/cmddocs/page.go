@@ -43,6 +43,11 @@ The texts of errors stay those of Redis 7.0. So does the text of a number that a
   hangs up just as its pop is served, the element is [put back](../start/GUARANTEES.md#exceptions-that-applications-can-meet), unless the node dies first.
 - ` + "`appendfsync`" + ` and settings for encodings have no effect. A write is on a majority's disks before its reply, unless you set
   ` + "`lose-acknowledged-writes yes`" + `.
+- A script's changes to the options of cjson, such as ` + "`cjson.encode_number_precision(3)`" + `, end with that script or function call.
+  Redis keeps them in the process until it restarts. Here a script that only reads runs on one node, so the nodes would come to
+  differ. Set the options in each script that needs them.
+- Keyspace events include Redis 8.8's channels for the fields of hashes (the letters S, T, I and V). The letter a is refused,
+  because there are no arrays.
 - LATENCY and INFO latencystats include a write's commit.
 - ` + "`maxmemory`" + ` counts only data, so the process [needs more](../operate/SIZING.md). Set it on every node: the
   leader uses its own value.

@@ -84,7 +84,7 @@ func setFields(tx *engine.Tx, c *command.Call, r command.Reply) (added int, ok b
 			}
 		}
 	})
-	tx.Event(command.EventHash, "hset", c.Args[1])
+	tx.HashEvent("hset", c.Args[1], tx.FieldsOf(c.Args[2:], 2), true)
 	return added, true
 }
 
@@ -98,7 +98,7 @@ func hsetnx(tx *engine.Tx, c *command.Call, r command.Reply) {
 		return
 	}
 	setField(tx, c.Args[1], it, h, c.Args[2], string(c.Args[3]))
-	tx.Event(command.EventHash, "hset", c.Args[1])
+	tx.HashEvent("hset", c.Args[1], tx.FieldsOf(c.Args[2:], 2), true)
 	r.Int(1)
 }
 
@@ -150,7 +150,7 @@ func hincrby(tx *engine.Tx, c *command.Call, r command.Reply) {
 		return
 	}
 	setField(tx, c.Args[1], it, h, c.Args[2], strconv.FormatInt(old+n, 10))
-	tx.Event(command.EventHash, "hincrby", c.Args[1])
+	tx.HashEvent("hincrby", c.Args[1], tx.FieldsOf(c.Args[2:], 2), true)
 	r.Int(old + n)
 }
 
@@ -184,7 +184,7 @@ func hincrbyfloat(tx *engine.Tx, c *command.Call, r command.Reply) {
 	}
 	s := engine.FormatLongDouble(sum)
 	setField(tx, c.Args[1], it, h, c.Args[2], s)
-	tx.Event(command.EventHash, "hincrbyfloat", c.Args[1])
+	tx.HashEvent("hincrbyfloat", c.Args[1], tx.FieldsOf(c.Args[2:], 2), true)
 	r.BulkString(s)
 }
 
@@ -199,13 +199,14 @@ func hdel(tx *engine.Tx, c *command.Call, r command.Reply) {
 	}
 	h = engine.Writable(tx, h, store.NewHash)
 	tx.Patch(c.Args[1]).EveryMember(c.Args[2:], 1)
-	removed := 0
+	removed, names := 0, tx.NewFieldList()
 	for _, field := range c.Args[2:] {
 		if h.Remove(tx, store.UnsafeString(field)) {
 			removed++
+			names.Add(store.UnsafeString(field))
 		}
 	}
-	tx.StoreAfterRemove(c.Args[1], it, h, command.EventHash, "hdel")
+	tx.HashEvent("hdel", c.Args[1], names, tx.Store(c.Args[1], it, h))
 	r.Int(int64(removed))
 }
 

@@ -46,11 +46,14 @@ func hgetdel(tx *engine.Tx, c *command.Call, r command.Reply) {
 	}
 	h = engine.Writable(tx, h, store.NewHash)
 	tx.Patch(c.Args[1]).EveryMember(fields, 1)
+	names := tx.NewFieldList()
 	for _, field := range fields {
 		replyField(h, tx, field, r)
-		h.Remove(tx, store.UnsafeString(field))
+		if h.Remove(tx, store.UnsafeString(field)) {
+			names.Add(store.UnsafeString(field))
+		}
 	}
-	tx.StoreAfterRemove(c.Args[1], it, h, command.EventHash, "hdel")
+	tx.HashEvent("hdel", c.Args[1], names, tx.Store(c.Args[1], it, h))
 }
 
 // fieldOptions holds the arguments of HGETEX and HSETEX, which may follow the key in any order.
@@ -187,24 +190,29 @@ func hgetex(tx *engine.Tx, c *command.Call, r command.Reply) {
 		tx.Patch(c.Args[1]).EveryMember(o.fields, 1)
 	}
 	r.Array(len(o.fields))
-	changed := false
+	changed, names := false, tx.NewFieldList()
 	for _, field := range o.fields {
 		replyField(h, tx, field, r)
+		code := fieldSkipped
 		switch {
 		case h == nil || o.how == engine.TTLNone:
 		case o.how == engine.TTLPersist:
-			changed = persistField(h, tx, field) == fieldUpdated || changed
+			code = persistField(h, tx, field)
 		default:
-			changed = expireField(h, tx, field, o.at, engine.ExpireConditions{}) > fieldSkipped || changed
+			code = expireField(h, tx, field, o.at, engine.ExpireConditions{})
+		}
+		if code > fieldSkipped {
+			changed = true
+			names.Add(store.UnsafeString(field))
 		}
 	}
 	switch {
 	case !changed:
 	case o.how == engine.TTLPersist:
 		tx.Store(c.Args[1], it, h)
-		tx.Event(command.EventHash, "hpersist", c.Args[1])
+		tx.HashEvent("hpersist", c.Args[1], names, true)
 	default:
-		storeAfterExpire(tx, c.Args[1], it, h, o.at)
+		storeAfterExpire(tx, c.Args[1], it, h, o.at, names)
 	}
 }
 
@@ -234,9 +242,10 @@ func hsetex(tx *engine.Tx, c *command.Call, r command.Reply) {
 	if it == nil && h.Size() == 0 {
 		return // the key was never created, so there are no events
 	}
-	tx.Event(command.EventHash, "hset", c.Args[1])
+	names := tx.FieldsOf(o.fields, 2)
+	tx.HashEvent("hset", c.Args[1], names, true)
 	if o.setsTTL() {
-		storeAfterExpire(tx, c.Args[1], it, h, o.at)
+		storeAfterExpire(tx, c.Args[1], it, h, o.at, names)
 		return
 	}
 	tx.Store(c.Args[1], it, h)

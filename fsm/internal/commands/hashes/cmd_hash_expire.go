@@ -96,9 +96,9 @@ func hexpireGeneric(tx *engine.Tx, c *command.Call, r command.Reply, base, unit 
 	if !ok {
 		return
 	}
-	if h, changed := changeFields(tx, h, fields, r, func(h *store.Hash, field []byte) int { return expireField(h, tx, field, at, o) }); changed {
+	if h, names, changed := changeFields(tx, h, fields, r, func(h *store.Hash, field []byte) int { return expireField(h, tx, field, at, o) }); changed {
 		tx.Patch(c.Args[1]).EveryMember(fields, 1)
-		storeAfterExpire(tx, c.Args[1], it, h, at)
+		storeAfterExpire(tx, c.Args[1], it, h, at, names)
 	}
 }
 
@@ -146,20 +146,24 @@ func parseExpireOptionsInOrder(args [][]byte, r command.Reply) (o engine.ExpireC
 }
 
 // changeFields calls change for each field, on a writable version of h or on nil if h is nil, and replies with the
-// results. It returns that version and whether any field changed.
+// results. It returns that version, the fields that have changed, and whether there are any.
 func changeFields(tx *engine.Tx, h *store.Hash, fields [][]byte, r command.Reply, change func(h *store.Hash, field []byte) (code int)) (
-	writable *store.Hash, changed bool,
+	writable *store.Hash, names engine.FieldList, changed bool,
 ) {
 	r.Array(len(fields))
 	if h != nil {
 		h = engine.Writable(tx, h, store.NewHash)
 	}
+	names = tx.NewFieldList()
 	for _, field := range fields {
 		code := change(h, field)
-		changed = changed || code > fieldSkipped
+		if code > fieldSkipped {
+			changed = true
+			names.Add(store.UnsafeString(field))
+		}
 		r.Int(int64(code))
 	}
-	return h, changed
+	return h, names, changed
 }
 
 // fieldDeadlineArg returns base + arg*unit as a Unix time in milliseconds.
@@ -190,13 +194,13 @@ func expireField(h *store.Hash, tx *engine.Tx, field []byte, at int64, o engine.
 }
 
 // storeAfterExpire stores a hash after expireField has changed it, and emits the matching event.
-func storeAfterExpire(tx *engine.Tx, key []byte, it *store.Item, h *store.Hash, at int64) {
+func storeAfterExpire(tx *engine.Tx, key []byte, it *store.Item, h *store.Hash, at int64, names engine.FieldList) {
 	if at <= tx.Now {
-		tx.StoreAfterRemove(key, it, h, command.EventHash, "hdel")
+		tx.HashEvent("hdel", key, names, tx.Store(key, it, h))
 		return
 	}
 	tx.Store(key, it, h)
-	tx.Event(command.EventHash, "hexpire", key)
+	tx.HashEvent("hexpire", key, names, true)
 }
 
 func hpersist(tx *engine.Tx, c *command.Call, r command.Reply) {
@@ -208,10 +212,10 @@ func hpersist(tx *engine.Tx, c *command.Call, r command.Reply) {
 	if !ok {
 		return
 	}
-	if h, changed := changeFields(tx, h, fields, r, func(h *store.Hash, field []byte) int { return persistField(h, tx, field) }); changed {
+	if h, names, changed := changeFields(tx, h, fields, r, func(h *store.Hash, field []byte) int { return persistField(h, tx, field) }); changed {
 		tx.Patch(c.Args[1]).EveryMember(fields, 1)
 		tx.Store(c.Args[1], it, h)
-		tx.Event(command.EventHash, "hpersist", c.Args[1])
+		tx.HashEvent("hpersist", c.Args[1], names, true)
 	}
 }
 

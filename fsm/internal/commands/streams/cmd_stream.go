@@ -329,6 +329,10 @@ func xsetid(tx *engine.Tx, c *command.Call, r command.Reply) {
 		r.Error("ERR The entries_added specified in XSETID is smaller than the target stream length")
 		return
 	}
+	capsReads := o.added != -1 && o.added < s.Added && tx.HasLevel(release.LevelReadCounts)
+	if capsReads && !tx.Afford(itemSteps*s.Groups.Len()) {
+		return
+	}
 	if o.id.Compare(s.Last) < 0 { // The first ID of a patch no longer tells which entries have been trimmed.
 		tx.Patch(c.Args[1]).Lose()
 	}
@@ -336,6 +340,9 @@ func xsetid(tx *engine.Tx, c *command.Call, r command.Reply) {
 	s.Last = o.id
 	if o.added != -1 {
 		s.Added = o.added
+	}
+	if capsReads {
+		s.CapReads()
 	}
 	if !o.maxDeleted.IsZero() {
 		s.MaxDeleted = o.maxDeleted

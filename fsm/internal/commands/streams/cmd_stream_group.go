@@ -78,6 +78,14 @@ type groupOptions struct {
 	read       int64
 }
 
+// readOf returns the group's counter. As from Redis 8.2.2 on, that is at most the number of entries ever added to s.
+func (o groupOptions) readOf(tx *engine.Tx, s *store.Stream) int64 {
+	if tx.HasLevel(release.LevelReadCounts) {
+		return min(o.read, s.Added)
+	}
+	return o.read
+}
+
 // Redis accepts repeated options only up to these argument counts.
 const (
 	createArgsMax = 8
@@ -137,7 +145,7 @@ func xgroupCreate(tx *engine.Tx, c *command.Call, r command.Reply) {
 		return
 	}
 	s = engine.Writable(tx, s, store.NewStream)
-	s.AddGroup(c.Args[3], last, o.read)
+	s.AddGroup(c.Args[3], last, o.readOf(tx, s))
 	if it == nil {
 		tx.Store(c.Args[2], it, s)
 	} else {
@@ -169,7 +177,7 @@ func xgroupSetID(tx *engine.Tx, c *command.Call, r command.Reply) {
 	}
 	s = engine.Writable(tx, s, store.NewStream)
 	g = s.WritableGroup(g)
-	g.LastDelivered, g.EntriesRead = last, o.read
+	g.LastDelivered, g.EntriesRead = last, o.readOf(tx, s)
 	tx.StoreUnwatched(it, s)
 	tx.Event(command.EventStream, "xgroup-setid", c.Args[2])
 	r.Simple("OK")

@@ -183,7 +183,9 @@ func replyProgress(tx *engine.Tx, s *store.Stream, g *store.Group, r command.Rep
 	}
 	r.BulkString("lag")
 	lagOf := s.Lag
-	if tx.HasLevel(release.LevelRedis8) {
+	if tx.HasLevel(release.LevelReadCounts) {
+		lagOf = s.Remaining
+	} else if tx.HasLevel(release.LevelRedis8) {
 		lagOf = s.Unread
 	}
 	if lag, ok := lagOf(g); ok {

@@ -237,6 +237,9 @@ func readUndelivered(tx *engine.Tx, s *store.Stream, g *store.Group, o *readOpti
 		} else {
 			s.Deliver(g, e.ID)
 		}
+		if tx.HasLevel(release.LevelReadCounts) {
+			s.Recount(g)
+		}
 		if !o.noAck {
 			g.Put(stream.Pending{ID: e.ID, Consumer: store.UnsafeString(o.consumer), Delivered: tx.Clock, Deliveries: 1})
 		}

@@ -22,7 +22,7 @@ func importedID(id rdb.ID) string { return fmt.Sprintf("%d-%d", id.Ms, id.Seq) }
 
 // importStream recreates a stream, except for pending entries that have been deleted, which no command can recreate.
 func importStream(in *rdb.Reader, key string, to datatype.Sink) error {
-	s := in.Stream()
+	s, added := in.Stream(), int64(0)
 	for node := range s.Nodes {
 		for e := range node.Entries {
 			if e.Deleted {
@@ -31,19 +31,33 @@ func importStream(in *rdb.Reader, key string, to datatype.Sink) error {
 			if err := to.Send(append(datatype.Args("XADD", key, importedID(e.ID)), e.Fields...)); err != nil {
 				return err
 			}
+			added++
 		}
 	}
 	tail := s.Tail()
+	setTail := func() error {
+		if tail.Old {
+			return to.Send(datatype.Args("XSETID", key, importedID(tail.Last)))
+		}
+		return to.Send(datatype.Args("XSETID", key, importedID(tail.Last), "ENTRIESADDED", tail.Added,
+			"MAXDELETEDID", importedID(tail.MaxDeleted)))
+	}
 	for g := range s.Groups {
 		if err := importGroup(g, key, to); err != nil {
 			return err
 		}
+		if g.Read <= added {
+			continue
+		}
+		// XGROUP has capped the counter at the entries sent. XSETID cannot come first, since it creates no stream.
+		if err := setTail(); err != nil {
+			return err
+		}
+		if err := to.Send(datatype.Args("XGROUP", "SETID", key, g.Name, importedID(g.Last), "ENTRIESREAD", g.Read)); err != nil {
+			return err
+		}
 	}
-	if tail.Old {
-		return to.Send(datatype.Args("XSETID", key, importedID(tail.Last)))
-	}
-	return to.Send(datatype.Args("XSETID", key, importedID(tail.Last), "ENTRIESADDED", tail.Added,
-		"MAXDELETEDID", importedID(tail.MaxDeleted)))
+	return setTail()
 }
 
 func importGroup(g *rdb.Group, key string, to datatype.Sink) error {

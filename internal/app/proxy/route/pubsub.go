@@ -64,13 +64,17 @@ func (r *Router) noteSubscription(c relay.Call) {
 	s.events = s.events || len(eventChannels(c)) > 0
 }
 
+var eventPrefixes = []string{
+	"__keyspace@", "__keyevent@", "__subkeyspace@", "__subkeyevent@", "__subkeyspaceitem@", "__subkeyspaceevent@",
+}
+
 // eventChannels returns those channels or patterns of a command such as SUBSCRIBE that can match keyspace events. A
 // pattern is judged by its text before the first wildcard, so "*" and "__key*" can match, but "news.*" cannot.
 func eventChannels(c relay.Call) [][]byte {
 	hasPatterns := c.Spec.Name[0] == 'p'
 	return slices.DeleteFunc(c.Args()[1:], func(name []byte) bool {
 		wildcard := bytes.IndexAny(name, `*?[\`)
-		return !slices.ContainsFunc([]string{"__keyspace@", "__keyevent@"}, func(prefix string) bool {
+		return !slices.ContainsFunc(eventPrefixes, func(prefix string) bool {
 			mayMatch := hasPatterns && wildcard >= 0 && strings.HasPrefix(prefix, string(name[:wildcard]))
 			return mayMatch || bytes.HasPrefix(name, []byte(prefix))
 		})

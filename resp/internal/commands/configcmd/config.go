@@ -149,6 +149,10 @@ func (e Env) set(w *wire.Writer, args [][]byte) {
 	for i := 2; i < len(args); i += 2 {
 		pairs = append(pairs, [2]string{string(args[i]), string(args[i+1])})
 	}
+	if errText := e.checkFieldEvents(pairs); errText != "" {
+		w.Error(errText)
+		return
+	}
 	if err := e.checkCacheRule(pairs); err != nil {
 		w.Error(errorText(err))
 		return

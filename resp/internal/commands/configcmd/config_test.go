@@ -8,6 +8,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/config"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 	"github.com/redoubtdb/redoubt/resp/info"
 	"github.com/redoubtdb/redoubt/resp/internal/clients/session"
 	"github.com/redoubtdb/redoubt/resp/internal/commands/cmdtest"
@@ -68,6 +69,14 @@ func newEnv(t *testing.T, n *node) Env {
 		Keyspace: &n.keyspace, Client: n, Keeper: keeper{},
 		Users: users.New(users.Config{Settings: settings, Table: command.NewTable(), Barrier: catchup.New(t.Context(), n)}),
 	}
+}
+
+func TestFieldEventsWaitForTheUpgrade(t *testing.T) {
+	n := &node{outcome: command.Applied, level: uint32(release.LevelFieldEvents) - 1}
+	e := newEnv(t, n)
+	cmdtest.Run(t, Commands, e, `CONFIG SET notify-keyspace-events hS => -ERR the letters STIV...`)
+	n.level++
+	cmdtest.Run(t, Commands, e, `CONFIG SET notify-keyspace-events hS => +OK`)
 }
 
 func TestKeyspaceEventsOfTheCluster(t *testing.T) {

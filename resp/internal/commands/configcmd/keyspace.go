@@ -6,6 +6,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/config"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 	"github.com/redoubtdb/redoubt/resp/internal/features/events"
 	"github.com/redoubtdb/redoubt/resp/internal/request/writes"
 )
@@ -16,6 +17,19 @@ func isKeyspace(pair [2]string) bool { return strings.EqualFold(pair[0], events.
 // have been closed since the value was set.
 func resetsKeyspace(pair [2]string) bool {
 	return isKeyspace(pair) && strings.EqualFold(pair[1], command.OwnKeyspaceEvents)
+}
+
+// checkFieldEvents refuses letters that the last release lacks, since a member of it would publish other events.
+func (e Env) checkFieldEvents(pairs [][2]string) (errText string) {
+	asks := func(pair [2]string) bool {
+		return (isKeyspace(pair) || strings.EqualFold(pair[0], config.ClusterEventsName)) &&
+			!strings.EqualFold(pair[1], command.OwnKeyspaceEvents) && strings.ContainsAny(pair[1], config.FieldEventLetters)
+	}
+	if slices.ContainsFunc(pairs, asks) && e.Backend.Level() < uint32(release.LevelFieldEvents) {
+		return "ERR the letters " + config.FieldEventLetters + " of " + events.KeyspaceSetting + " are available once " +
+			"all nodes are upgraded and the upgrade is final"
+	}
+	return ""
 }
 
 // clusterPair returns the position of the pair that is meant for the whole cluster, or -1. If there are two, Config.Set

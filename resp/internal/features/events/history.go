@@ -26,6 +26,7 @@ type record struct {
 	db    int32
 	// key is the channel of a message, and text is what was published. For a keyspace event, text is the event's name.
 	key, text string
+	fields    string // of a hash's event
 	// selected is the value of KeyspaceSetting under which a keyspace event has happened.
 	selected *selection
 }
@@ -97,7 +98,7 @@ func (r *Router) remember(index uint64, happened []command.Event) *output.Mark {
 		case e.Class&(command.EventMessages|command.EventGap|command.EventTerm) != 0:
 			r.history.add(rec)
 		case e.Class&selected.classes != 0:
-			rec.text, rec.selected = e.Name, selected
+			rec.text, rec.fields, rec.selected = e.Name, e.Message, selected
 			r.history.add(rec)
 		}
 	}
@@ -118,7 +119,7 @@ func (h *history) add(rec record) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	p := h.openPage()
-	size := int64(len(rec.key)+len(rec.text)) + recordBytes
+	size := int64(len(rec.key)+len(rec.text)+len(rec.fields)) + recordBytes
 	p.records = append(p.records, rec)
 	p.bytes += size
 	for h.bytes += size; h.bytes > h.bytesMax; {

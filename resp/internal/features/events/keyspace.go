@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/resp/internal/features/pubsub"
 )
 
@@ -29,14 +30,25 @@ type selection struct {
 	letters            string
 	classes            command.EventClass
 	keyspace, keyevent bool // K and E
+	// These channels name the fields of hashes too.
+	subkeyspace, subkeyevent, subkeyspaceitem, subkeyspaceevent bool // S, T, I and V
 }
 
 func newSelection(letters string) *selection {
-	s := &selection{letters: letters, keyspace: strings.Contains(letters, "K"), keyevent: strings.Contains(letters, "E")}
+	has := func(letter string) bool { return strings.Contains(letters, letter) }
+	s := &selection{
+		letters: letters, keyspace: has("K"), keyevent: has("E"),
+		subkeyspace: has("S"), subkeyevent: has("T"), subkeyspaceitem: has("I"), subkeyspaceevent: has("V"),
+	}
+	var named command.EventClass
+	for _, letter := range letters {
+		named |= eventLetters[letter]
+	}
 	if s.keyspace || s.keyevent {
-		for _, letter := range letters {
-			s.classes |= eventLetters[letter]
-		}
+		s.classes = named
+	}
+	if named&command.EventHash != 0 && strings.ContainsAny(letters, config.FieldEventLetters) {
+		s.classes |= command.EventHash | command.EventFields
 	}
 	return s
 }
@@ -84,7 +96,7 @@ func (k *Keyspace) TellsOfMisses() bool {
 	return s != nil && s.classes&command.EventMiss != 0
 }
 
-// publish publishes an event on its keyspace and keyevent channels, if the event is among those selected.
+// publish publishes an event on the selected channels, if the event is among those selected.
 func (s *selection) publish(batch pubsub.Batch, e *command.Event) {
 	if e.Class&s.classes == 0 { // The state machine emits the classes of both values.
 		return
@@ -95,5 +107,26 @@ func (s *selection) publish(batch pubsub.Batch, e *command.Event) {
 	}
 	if s.keyevent {
 		batch.Publish("__keyevent"+db+e.Name, e.Key, nil)
+	}
+	if e.Message != "" {
+		s.publishFields(batch, db, e)
+	}
+}
+
+// publishFields publishes an event of a hash with the names of its fields, as Redis 8.8 does.
+func (s *selection) publishFields(batch pubsub.Batch, db string, e *command.Event) {
+	if s.subkeyspace {
+		batch.Publish("__subkeyspace"+db+e.Key, e.Name+"|"+e.Message, nil)
+	}
+	if s.subkeyevent {
+		batch.Publish("__subkeyevent"+db+e.Name, strconv.Itoa(len(e.Key))+":"+e.Key+"|"+e.Message, nil)
+	}
+	if s.subkeyspaceitem && !strings.Contains(e.Key, "\n") { // The channel would not show where the key ends.
+		for field := range command.FieldsIn(e.Message) {
+			batch.Publish("__subkeyspaceitem"+db+e.Key+"\n"+field, e.Name, nil)
+		}
+	}
+	if s.subkeyspaceevent {
+		batch.Publish("__subkeyspaceevent"+db+e.Name+"|"+e.Key, e.Message, nil)
 	}
 }

@@ -191,7 +191,9 @@ func (rp *replay) publish(batch pubsub.Batch, rec *record) {
 	switch {
 	case rec.selected != nil:
 		if batch.HasSubscribers() {
-			rec.selected.publish(batch, &command.Event{Class: rec.class, Name: rec.text, DB: int(rec.db), Key: rec.key})
+			rec.selected.publish(batch, &command.Event{
+				Class: rec.class, Name: rec.text, DB: int(rec.db), Key: rec.key, Message: rec.fields,
+			})
 		}
 	case rec.class == command.EventShardMessage:
 		batch.PublishShard(rec.key, rec.text)

@@ -161,6 +161,20 @@ func TestSubscriberIsResumedWhereverItsConnectionsBreak(t *testing.T) {
 	}
 }
 
+func TestResumedSubscriberGetsTheFieldsOfAHash(t *testing.T) {
+	first, next := newNode(t, "hS"), newNode(t, "hS")
+	first.apply(message("a", "before"))
+	next.apply(message("a", "before"))
+	sub, _ := first.subscribe([pubsub.Kinds][]string{{"__subkeyspace@0__:k"}})
+	next.apply(command.Event{Class: command.EventHash, Name: "hset", Key: "k", Message: "4:name"})
+	s := next.connect()
+	if text := next.Resume(&s.session, &sub.Resumption); text != "" {
+		t.Fatal(text)
+	}
+	sub.read(s, math.MaxInt)
+	testenv.Contains(t, strings.Join(sub.got, "\n"), "hset|4:name")
+}
+
 func TestNodeThatCannotBeSureResumesNobody(t *testing.T) {
 	first, second := message("a", "1"), message("a", "2")
 	alike := func(n *node) { n.apply(); n.apply(first, second) }
