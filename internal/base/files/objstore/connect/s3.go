@@ -23,7 +23,8 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/files/objstore"
 )
 
-// attemptsMax is how often the client sends a request that fails with a network error, 429 or a 5xx.
+// attemptsMax is how often the client sends a request that fails with a network error, 429 or a 5xx, or whose
+// success answerGuard rejects.
 const attemptsMax = 4
 
 // bucket is a store in S3. It calls PutObject, GetObject, ListObjectsV2 and DeleteObject, and on Amazon's service
@@ -56,7 +57,7 @@ func openBucket(l objstore.Location, via http.RoundTripper) (*bucket, error) {
 	}
 	options := &minio.Options{
 		Creds: credentials.New(b.keys), Secure: scheme == "https", Region: l.Region, MaxRetries: attemptsMax,
-		Transport: stallGuard{next: via, closeIdle: b.transport.CloseIdleConnections},
+		Transport: answerGuard{stallGuard{next: via, closeIdle: b.transport.CloseIdleConnections}},
 	}
 	if l.PathStyle != nil {
 		options.BucketLookup = minio.BucketLookupDNS
