@@ -22,8 +22,8 @@ const (
 
 // answerGuard turns a success that is none into status 500, which the client repeats and then reports.
 //
-// Amazon S3 may send status 200 before it knows the outcome, and then put an error document into the body, or break off.
-// Amazon's SDKs change the status in the same way. The client that is used here does so only for copies, multipart
+// Amazon S3 may send status 200 before it knows the outcome, and then put an error document into the body, or break
+// off. Amazon's SDKs change the status in the same way. The client that is used here looks only at copies, multipart
 // uploads and deletions in bulk, and a store makes none of these requests.
 type answerGuard struct{ next http.RoundTripper }
 
@@ -100,7 +100,8 @@ func findFailure(r *http.Request, response *http.Response, head []byte) *failure
 	case root == "Error" && etag != hex.EncodeToString(sum[:]): // With that ETag, the document is the stored object.
 		return &failure{Code: d.Code, Message: d.Message}
 	case isListing(query):
-		if why = d.flawOfPage(query); malformed != nil || !strings.HasPrefix(root, "List") {
+		why = d.flawOfPage(query)
+		if malformed != nil || !strings.HasPrefix(root, "List") {
 			why = "the answer is not a whole page of a listing"
 		}
 	case query.Has("location"):
@@ -121,7 +122,7 @@ func findFailure(r *http.Request, response *http.Response, head []byte) *failure
 	return &failure{Message: why}
 }
 
-// flawOfPage says why a page would end its listing early, or never. Some services leave IsTruncated out of the last page.
+// flawOfPage says why a page would end its listing early, or never. Some services omit a false IsTruncated.
 func (d *document) flawOfPage(query url.Values) string {
 	next := [3]string{d.NextContinuationToken, d.NextKeyMarker, d.NextVersionID}
 	asked := [3]string{query.Get("continuation-token"), query.Get("key-marker"), query.Get("version-id-marker")}
