@@ -110,10 +110,11 @@ func TestReadingWhileAnotherShardHasNoMajority(t *testing.T) {
 
 			var all sync.WaitGroup
 			for line, want := range map[string][]string{
-				"usage --addr " + healthy.resp:                  {"in 2 keys", "may be outdated"},
-				"diff " + file + " " + healthy.resp:             {"2 equal, 0 different", "may be outdated"},
-				"usage --require-leader --addr " + healthy.resp: {"has no leader; without --require-leader"},
-				"backup -o - --addr " + healthy.resp:            {"--this-shard"},
+				"usage --allow-stale --addr " + healthy.resp:      {"in 2 keys", "may be outdated"},
+				"diff --allow-stale " + file + " " + healthy.resp: {"2 equal, 0 different", "may be outdated"},
+				"usage --addr " + healthy.resp:                    {"has no leader", "--allow-stale"},
+				"diff " + file + " " + healthy.resp:               {"has no leader", "--allow-stale"},
+				"backup -o - --addr " + healthy.resp:              {"--this-shard"},
 			} {
 				all.Go(func() {
 					t.Run(strings.Fields(line)[0], func(t *testing.T) {

@@ -20,7 +20,12 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/text/terminal"
 )
 
-const requireLeaderOfSource = "fail if the data may be outdated: a server has no leader or has lost its master, or a backup is not confirmed"
+// currencyFlags adds the flags that say how current the keys of a source must be.
+func currencyFlags(cmd *cobra.Command, o *dataset.Options) {
+	cmd.Flags().BoolVar(&o.AllowStale, "allow-stale", false, "read a server that has no leader or has lost its master, although its keys may be outdated")
+	cmd.Flags().BoolVar(&o.RequireLeader, "require-leader", false, "also fail for a backup that no leader has confirmed, and for addresses of two clusters")
+	cmd.MarkFlagsMutuallyExclusive("allow-stale", "require-leader")
+}
 
 var errDifferent = errors.New("the two sides differ")
 
@@ -47,7 +52,7 @@ of A can also be in ` + importer.SourcePasswordEnv + `. The user needs +@read +i
 
 Any node stands for its whole cluster, whose leaders are read. But if both sides are nodes of one cluster, just
 these two nodes are compared, and they must belong to the same shard. A side without a leader, or a replica
-without its master, is read with a warning, unless you give --require-leader. To read a Redoubt without a
+without its master, is refused unless you give --allow-stale. To read a Redoubt without a
 leader, the user also needs +redoubt|consistency.
 
 Reading resets the idle times by which a server evicts keys, unless it allows CLIENT NO-TOUCH, as Redis does
@@ -109,7 +114,7 @@ The open bucket of a time series' rule counts if both of its keys are chosen.`,
 	f.IntVar(&o.Limit, "limit", 100, "list only this many of the keys that differ; 0 for all")
 	f.DurationVar(&o.Settle, "settle", 2*time.Second, "how long a difference must last on a running server")
 	f.DurationVar(&o.ExpiryTolerance, "expiry-tolerance", 0, "how far apart two deadlines may be and still count as equal")
-	f.BoolVar(&from.RequireLeader, "require-leader", false, requireLeaderOfSource)
+	currencyFlags(cmd, &from)
 	accessFlags(&from.Access, f)
 	locationFlags(&from.Archive, f)
 	outputFlag(cmd)

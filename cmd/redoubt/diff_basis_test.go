@@ -124,10 +124,11 @@ func TestDiffAndUsageWithFewRights(t *testing.T) {
 	b, _ := filledServer(t, script)
 	atA("ACL SETUSER reader on >s3cret ~* +@read -memory -pexpiretime -dump")
 	reader := "redis://reader:s3cret@" + a
-	expectDiff(t, reader+" "+b+" --settle 1s", 0, "6 equal", "A: its deadlines are estimated", "this machine's clock", "resets the idle times")
-	stdout, stderr, _ := run(t, "usage", reader, "--all")
+	expectDiff(t, reader+" "+b+" --settle 1s", 2, "6 equal", "cannot see the databases")
+	expectDiff(t, reader+" "+b+" --settle 1s --db 0", 0, "6 equal", "A: its deadlines are estimated", "this machine's clock", "resets the idle times")
+	stdout, stderr, _ := run(t, "usage", reader, "--all", "--db", "0")
 	testenv.Contains(t, stdout+stderr, "in 6 keys", "10.1 KiB", "refuses MEMORY USAGE", "resets the idle times")
 	expectDiff(t, reader+" "+a, 2, "the same server")
 	atA("BF.ADD bloom x")
-	expectDiff(t, reader+" "+b+" --keys bloom", 2, "only DUMP shows")
+	expectDiff(t, reader+" "+b+" --keys bloom --db 0", 2, "only DUMP shows")
 }

@@ -30,7 +30,10 @@ func TestFormerLeaderServesNoDataButCanBeRescued(t *testing.T) {
 		}
 		alone.expect("PONG", "PING")
 
-		out, errs, status := alone.run("usage")
+		if _, errs, status := alone.run("usage"); status != 1 || !strings.Contains(errs, "--allow-stale") {
+			t.Errorf("usage without a flag ends with %d: %s", status, errs)
+		}
+		out, errs, status := alone.run("usage", "--allow-stale")
 		if status != 0 {
 			t.Errorf("usage ends with %d", status)
 		}

@@ -19,11 +19,12 @@ import (
 )
 
 type usageFlags struct {
-	cluster    clusterclient.Admin
-	from       dataset.Options
-	detail     keyusage.Detail
-	separators string
-	all        bool
+	cluster         clusterclient.Admin
+	from            dataset.Options
+	detail          keyusage.Detail
+	separators      string
+	all             bool
+	allowIncomplete bool
 }
 
 func usageCommand() *cobra.Command {
@@ -41,7 +42,7 @@ moment of an archive. Given two sources, the command shows what has grown from t
 
 A running server is sampled for a few seconds, up to 100,000 keys of each database and shard. A sample can
 miss a few huge keys, which --all finds. The user needs +@read +info +select +cluster|slots. A node without a
-leader, or a replica without its master, is measured with a warning, unless you give --require-leader. For such
+leader, or a replica without its master, is refused unless you give --allow-stale. For such
 a node the user also needs +redoubt|consistency.
 
 Sizes are those of the server's MEMORY USAGE. With --all, a Redis looks at every element of a collection, which
@@ -69,7 +70,8 @@ a time. Append-only files and a moment of an archive are rebuilt in memory first
 	f.IntVar(&u.detail.Depth, "depth", 3, "show this many levels of the tree")
 	f.IntVar(&u.detail.Limit, "limit", 10, "show this many prefixes below each prefix")
 	f.IntVar(&u.detail.Largest, "largest", 10, "list this many of the largest keys")
-	f.BoolVar(&u.from.RequireLeader, "require-leader", false, requireLeaderOfSource)
+	f.BoolVar(&u.allowIncomplete, "allow-incomplete", false, "leave out the keys, databases and shards that cannot be read, instead of failing")
+	currencyFlags(cmd, &u.from)
 	connectionFlags(&u.cluster, f)
 	locationFlags(&u.from.Archive, f)
 	outputFlag(cmd)
@@ -97,7 +99,7 @@ func (u *usageFlags) check(cmd *cobra.Command, sources []string) error {
 func (u *usageFlags) measure(cmd *cobra.Command, sources []string) (*keyusage.Report, error) {
 	ctx, stop := terminal.Interruptible(cmd.Context())
 	defer stop()
-	how := dataset.UsageOptions{Separators: u.separators}
+	how := dataset.UsageOptions{Separators: u.separators, AllowIncomplete: u.allowIncomplete}
 	if u.all {
 		how.Scan.Exact, how.Scan.Progress = true, usageProgress(cmd.ErrOrStderr())
 	} else {

@@ -58,7 +58,17 @@ func TestUsageOfEverySource(t *testing.T) {
 	expect(file+live+" --keys user:* --keys r* --db 0 --json", 0, `"keys": 1,`, `"keys_before": 2`)
 
 	n.expect("OK", "ACL", "SETUSER", "reader", "on", ">s3cret", "~user:*", "+@read", "+info", "+select", "+cluster|slots")
-	expect("--user reader --password s3cret --addr "+n.resp, 0, "in 1 key ", "leaves out 9 keys")
+	asReader := "--user reader --password s3cret --addr " + n.resp
+	expect(asReader, 1, "9 keys that the user may not read", "--allow-incomplete")
+	expect(asReader+" --allow-incomplete", 0, "in 1 key ", "leaves out 9 keys")
+	expect(asReader+" --keys user:*", 0, "in 1 key ")
+
+	n.expect("OK", "ACL", "SETUSER", "reader", "~*", "-info", "-select")
+	expect(asReader, 1, "cannot see the databases")
+	expect(asReader+" --db 0", 0, "in 9 keys")
+	sides := file + " redis://reader:s3cret@" + n.resp + " --keys l"
+	expectDiff(t, sides, 2, "cannot see the databases")
+	expectDiff(t, sides+" --db 0", 0, "1 equal")
 	n.expect("OK", "CONFIG", "SET", "requirepass", "s3cret")
 	expect("redis://:s3cret@"+n.resp, 0, "in 10 keys")
 	expect("--addr "+n.resp, 1, "password")

@@ -92,10 +92,10 @@ func TestDiffAndUsageOfSingleNodes(t *testing.T) {
 			leader.Kill9()
 			followers[1].Kill9()
 			var waiting sync.WaitGroup // Each waits for an election.
-			waiting.Go(func() { expect(0, "its keys may be outdated", "usage", "--addr", alone) })
-			waiting.Go(func() { expect(1, "without --require-leader", "usage", "--addr", alone, "--require-leader") })
-			waiting.Go(func() { expect(0, "its keys may be outdated", "diff", file, alone) })
-			waiting.Go(func() { expect(2, "without --require-leader", "diff", file, alone, "--require-leader") })
+			waiting.Go(func() { expect(0, "its keys may be outdated", "usage", "--addr", alone, "--allow-stale") })
+			waiting.Go(func() { expect(1, "--allow-stale", "usage", "--addr", alone) })
+			waiting.Go(func() { expect(0, "its keys may be outdated", "diff", file, alone, "--allow-stale") })
+			waiting.Go(func() { expect(2, "--allow-stale", "diff", file, alone) })
 			waiting.Wait()
 		})
 	}

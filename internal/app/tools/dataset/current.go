@@ -21,7 +21,7 @@ type doubt struct{ error }
 
 func (d doubt) Unwrap() error { return d.error }
 
-// connectToCurrent waits through an election. Keys that may still be outdated then get a warning, or are refused.
+// connectToCurrent waits through an election. Keys that may still be outdated then need Options.AllowStale.
 func (r *running) connectToCurrent(ctx context.Context) error {
 	loop := retry.Loop{Patience: clusterclient.LeaderTimeout, Pause: leaderPause}
 	if r.gaveUpWaiting {
@@ -50,8 +50,8 @@ func (r *running) connectToCurrent(ctx context.Context) error {
 		return context.Cause(ctx)
 	case doubted == nil:
 		return failure
-	case r.requireLeader:
-		return retry.Final(fmt.Errorf("%w; without --require-leader it is read all the same", doubted))
+	case !r.allowStale:
+		return retry.Final(fmt.Errorf("%w; its keys may be outdated, and --allow-stale reads them all the same", doubted))
 	}
 	r.gaveUpWaiting = true
 	r.warn(doubted.Error() + "; its keys may be outdated")
@@ -71,14 +71,14 @@ func (r *running) readWithoutLeaders() {
 
 // checkCurrent returns a doubt, or the error of a server that cannot be read at the moment.
 func (r *running) checkCurrent(ctx context.Context, n *node) error {
-	switch err := n.conn.CheckServing(); {
+	switch err, role := n.conn.CheckServing(), n.conn.Info["role"]; {
 	case errors.Is(err, walker.ErrNeedsLeader): // The node has waited for an election.
 		return retry.Final(err)
 	case retry.MayPass(err) && !errors.Is(err, walker.ErrNoMaster), errors.Is(err, walker.ErrLoading):
 		return err
 	case errors.Is(err, walker.ErrNoMaster):
 		return retry.Final(doubt{err})
-	case n.conn.InfoRefusal != nil && r.requireLeader && n.conn.Info["role"] != "master":
+	case n.conn.InfoRefusal != nil && (role == "slave" || r.requireLeader && role != "master"):
 		return retry.Final(doubt{fmt.Errorf("%s is a replica, and only INFO would tell whether it has a master", n.Addr)})
 	case raftCluster(n.conn) == "":
 		return nil

@@ -39,7 +39,7 @@ type Info struct {
 	Name    string // without any password
 	Running bool
 	Moment  int64    // of stored keys, in milliseconds
-	Gaps    []string // what could not be loaded or reached
+	Gaps    []string // what could not be loaded or reached; reading may add to them
 	// Warnings say why the keys may be outdated or incomplete. They have been shown, and a scan may add to them.
 	Warnings []string
 	// OneNode is set if the named node is read instead of its cluster, and OneShard if that has other shards.
@@ -69,7 +69,9 @@ type Options struct {
 	Filter
 	// Access has the files for rediss://, and the login for a server that asks for one which its URL lacks.
 	Access clusterclient.Options
-	// RequireLeader refuses a running server or a backup whose keys may be outdated, which otherwise gets a warning.
+	// AllowStale reads a running server whose keys may be outdated, which is otherwise refused.
+	AllowStale bool
+	// RequireLeader also refuses a file that no leader has confirmed, and a server that cannot prove to be current.
 	RequireLeader bool
 	// Archive is used without its URL.
 	Archive pitr.Location

@@ -33,6 +33,7 @@ type running struct {
 	info          Info
 	filter        Filter
 	requireLeader bool
+	allowStale    bool
 	addrs         []string // the named node, and then those that it was chosen from
 	access        walker.Options
 	source        *walker.Source
@@ -49,6 +50,7 @@ type node struct {
 
 func newRunning(ui *terminal.UI, name string, a *clusterclient.Admin, o Options) *running {
 	r := &running{ui: ui, info: Info{Name: name, Running: true}, filter: o.Filter, requireLeader: o.RequireLeader, addrs: a.Given()}
+	r.allowStale = o.AllowStale
 	r.access = walker.Options{Options: a.Options, Warn: r.warn}
 	return r
 }
@@ -207,6 +209,13 @@ func (r *running) databasesOf(n *node) ([]int, error) {
 		return nil, err
 	}
 	all, err := n.conn.Databases()
+	hidden, chosen := n.conn.HiddenFrom, r.filter.Databases
+	if hidden > 0 && (len(chosen) == 0 || slices.Max(chosen) >= hidden) {
+		gap := fmt.Sprintf("this user cannot see the databases of %s from %d on; allow +select, or choose others with --db", n.Addr, hidden)
+		if !slices.Contains(r.info.Gaps, gap) {
+			r.info.Gaps = append(r.info.Gaps, gap)
+		}
+	}
 	return slices.DeleteFunc(all, func(db int) bool { return !r.filter.hasDatabase(db) }), err
 }
 

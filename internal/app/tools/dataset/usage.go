@@ -2,8 +2,11 @@ package dataset
 
 import (
 	"context"
+	"fmt"
 	"io"
+	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/redoubtdb/redoubt/fsm/rdb"
 	"github.com/redoubtdb/redoubt/fsm/store"
@@ -19,6 +22,19 @@ type UsageOptions struct {
 	Separators string
 	// Scan is for a running server. Its choice of keys is replaced with the Filter.
 	Scan keyusage.ScanOptions
+	// AllowIncomplete accepts a result that leaves out keys which were chosen.
+	AllowIncomplete bool
+}
+
+// checkComplete fails if chosen keys were not measured, unless that is allowed.
+func (u UsageOptions) checkComplete(tree *keyusage.Tree, gaps []string) error {
+	if tree.Unreadable > 0 {
+		gaps = append(slices.Clip(gaps), terminal.Count(tree.Unreadable, "key")+" that the user may not read, or of an unknown type")
+	}
+	if len(gaps) == 0 || u.AllowIncomplete {
+		return nil
+	}
+	return fmt.Errorf("not everything could be measured: %s; --allow-incomplete shows the rest", strings.Join(gaps, "; "))
 }
 
 // Usage measures the keys of any source that OpenPair takes. Of an RDB file it holds one value at a time.
@@ -48,6 +64,9 @@ func Usage(ctx context.Context, ui *terminal.UI, source string, o Options, u Usa
 	}
 	tree.Name, tree.Warnings = info.Name, append(info.Gaps, matches.Warnings("of "+info.Name)...)
 	tree.Unreadable += int64(len(leftOut))
+	if err := u.checkComplete(tree, info.Gaps); err != nil {
+		return nil, err
+	}
 	for _, text := range tree.Warnings {
 		ui.Warnf("%s", text)
 	}
@@ -113,6 +132,9 @@ func (r *running) usage(ctx context.Context, u UsageOptions) (tree *keyusage.Tre
 		return tree.Scan(ctx, databases, u.Scan)
 	})
 	if err != nil {
+		return nil, err
+	}
+	if err := u.checkComplete(tree, r.info.Gaps); err != nil {
 		return nil, err
 	}
 	where := "of " + r.info.Name

@@ -63,11 +63,6 @@ type suspect struct {
 // Run compares two datasets. If it cannot finish, the report has what was seen, and the reason among its problems.
 func Run(ctx context.Context, a, b dataset.Dataset, o Options) *Report {
 	r := &Report{A: a.Info().Name, B: b.Info().Name, Keys: []Key{}, LeftOut: []string{"users", "functions", "search indexes"}}
-	for _, side := range []dataset.Info{a.Info(), b.Info()} {
-		for _, gap := range side.Gaps {
-			r.Problems = append(r.Problems, side.Name+": "+gap)
-		}
-	}
 	if a.Info().OneNode {
 		r.Caveats = []string{"both sides are of one cluster, so just these two nodes were read"}
 	}
@@ -76,7 +71,13 @@ func Run(ctx context.Context, a, b dataset.Dataset, o Options) *Report {
 	}
 	c := &comparison{Options: o, a: a, b: b, running: a.Info().Running || b.Info().Running, report: r}
 	c.matches = dataset.NewMatches(o.Filter)
-	if err := c.run(ctx); err != nil {
+	err := c.run(ctx)
+	for _, side := range []dataset.Info{a.Info(), b.Info()} {
+		for _, gap := range side.Gaps {
+			r.Problems = append(r.Problems, side.Name+": "+gap)
+		}
+	}
+	if err != nil {
 		r.Problems = append(r.Problems, fmt.Sprintf("the comparison has stopped early: %v", err))
 	} else {
 		c.warnOfNoKeys()

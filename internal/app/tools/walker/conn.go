@@ -37,6 +37,8 @@ type Conn struct {
 	InfoRefusal error
 	// DB is the database that the methods of Conn have selected last.
 	DB int
+	// HiddenFrom is set by Databases if the user may neither list nor select the databases from that number on.
+	HiddenFrom int
 
 	listsDatabases bool // INFO has a Keyspace section
 	needsLeader    bool // the user may not ask a follower of Redoubt for stale reads

@@ -50,6 +50,7 @@ func (c *Conn) probeDatabases() (dbs []int, err error) {
 	for db := 1; db < probedDatabasesMax; db++ {
 		err := c.reselect(db)
 		if errcode.Is(err, errcode.NoPerm) && !c.IsCluster() {
+			c.HiddenFrom = db
 			c.warnf("only the databases of %s below %d are read, because this user may neither list nor select others", c.Addr, db)
 		}
 		if isUnavailable(err) {
