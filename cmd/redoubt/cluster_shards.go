@@ -94,6 +94,7 @@ can run it every time. It also reconnects a shard whose addresses have all chang
 		PersistentPreRunE: applyConnectionDefaults,
 	}
 	cmd.Flags().BoolVar(&o.ProtectClients, "protect-clients", false, "refuse if the plan lists anything that will break")
+	cmd.Flags().BoolVar(&o.RiskSeriesRules, "risk-series-rules", false, "go on although this user cannot look for rules of time series that cross slots, which will end")
 	password := cmd.Flags().String("new-password", "", "`password` of NEW's default user, if NEW does not accept your login yet (default: the environment variable "+newPasswordEnv+", or the file in "+newPasswordEnv+clusterclient.FileSuffix+")")
 	return changeShards(o, cmd, func(ctx context.Context, args []string) (string, error) {
 		if err := o.AwaitStart(ctx, func() error { return checkConnection(o.Admin) }); err != nil {
@@ -110,13 +111,15 @@ can run it every time. It also reconnects a shard whose addresses have all chang
 const migrationHelp = `
 
 Clients keep reading and writing while slots move. The plan is refused if it would take a shard above its
-maxmemory, unless that shard can evict enough keys, or if a target lacks users or functions of its source.
+maxmemory, unless that shard can evict enough keys and you give --allow-eviction. It is also refused if a target
+lacks users or functions of its source. The command fails if the far site of a target does not receive the slots.
 It runs as migrations of about 256 MiB, one at a time, and a failover repeats only the current one.
 After Ctrl-C the cluster completes that migration by itself, and running the command again continues.`
 
 // moveSlots is changeShards for the commands that move slots.
 func moveSlots(o *shardadmin.Operation, cmd *cobra.Command, run func(ctx context.Context, args []string) (string, error)) *cobra.Command {
 	cmd.Flags().BoolVar(&o.IgnoreDifferences, "ignore-differences", false, "go on even if a target lacks users or functions of its source")
+	cmd.Flags().BoolVar(&o.AllowEviction, "allow-eviction", false, "go on even if a target must evict keys to make room")
 	return changeShards(o, cmd, run)
 }
 
@@ -184,7 +187,8 @@ If all nodes of the shard are lost for good, --lose-its-data removes it without 
 		Args:    oneArg,
 	}
 	dead := cmd.Flags().Bool("lose-its-data", false, "remove a dead shard and lose all of its keys")
-	cmd.Flags().BoolVar(&o.Force, "force", false, "do not wait for the consumer groups of the shard's change feeds")
+	cmd.Flags().BoolVar(&o.LoseFeedRecords, "lose-feed-records", false, "do not wait for the consumer groups of the shard's change feeds")
+	cmd.Flags().BoolVar(&o.LoseFeedRecords, "force", false, "the same as --lose-feed-records")
 	return moveSlots(o, cmd, func(ctx context.Context, args []string) (string, error) { return o.Remove(ctx, args[0], *dead) })
 }
 

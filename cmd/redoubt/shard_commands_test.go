@@ -74,6 +74,39 @@ func TestUnshard(t *testing.T) {
 	testenv.Contains(t, runCluster(t, "add-shard", third.resp, "--yes", "--addr", second.resp), "has 2 shards")
 }
 
+func TestShardCommandsLoseNothingUnasked(t *testing.T) {
+	t.Parallel()
+	first, second := newNode(t, "n1").start(t, "--bootstrap"), newNode(t, "n1").start(t, "--bootstrap")
+	line := func(words string) []string { return strings.Fields("cluster " + words + " --yes --addr " + first.resp) }
+	refused := func(words, flag string) {
+		t.Helper()
+		if _, errs, code := run(t, line(words)...); code != 1 || !strings.Contains(errs, "nothing was changed") || !strings.Contains(errs, flag) {
+			t.Fatalf("%s: exit status %d, %s", words, code, errs)
+		}
+	}
+	const asOperator = " --user operator --password pw"
+	first.awaitReply("OK", "ACL", "SETUSER", "operator", "on", ">pw", "~*", "+@all", "-scan")
+	first.expect("OK", "SET", "k", "v")
+	add := "add-shard " + second.resp + asOperator
+	refused(add, "--risk-series-rules")
+	runCluster(t, line(add + " --risk-series-rules")[1:]...)
+
+	// Each of the two slots fits into the second shard, but not both.
+	second.expect("OK", "CONFIG", "SET", "maxmemory", "3mb", "maxmemory-policy", "allkeys-lru")
+	for _, key := range []string{"k", "greeting"} {
+		first.expect("OK", "SET", key, strings.Repeat("x", 2<<20))
+	}
+	move := "move-slots 7629,12714 --dry-run --to " + second.resp
+	refused(move, "--allow-eviction")
+	runCluster(t, line(move + " --allow-eviction")[1:]...)
+
+	remove := "remove-shard " + second.resp + asOperator
+	first.expect("OK", "ACL", "SETUSER", "operator", "-feed", "-function")
+	refused(remove, "--lose-feed-records")
+	refused(remove+" --lose-feed-records", "--ignore-differences")
+	runCluster(t, line(remove + " --lose-feed-records --ignore-differences")[1:]...)
+}
+
 func TestShardCommandsWithFeeds(t *testing.T) {
 	testenv.FullOnly(t, "TestFeedAcrossMoves of integration/feeds")
 	t.Parallel()
@@ -95,7 +128,7 @@ func TestShardCommandsWithFeeds(t *testing.T) {
 	testenv.Contains(t, refusal, "nothing was changed", "lacks the feed halfway")
 	second.expect("OK", "FEED", "CREATE", "halfway")
 	_, refusal, _ = run(t, line("cluster remove-shard "+first.resp+" --patience 2s")...)
-	testenv.Contains(t, refusal, `group "g" has not acknowledged 1 record`, "--force")
+	testenv.Contains(t, refusal, `group "g" has not acknowledged 1 record`, "--lose-feed-records")
 	testenv.Contains(t, runCluster(t, line("remove-shard "+first.resp+" --force")...), "Removed shard")
 	testenv.Contains(t, runCluster(t, "unshard", "--yes", "--addr", second.resp), "plain names back")
 	second.expect("OK", "XGROUP", "CREATE", "__feed__:f", "g", "$")

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/redoubtdb/redoubt/fsm/acl"
@@ -44,6 +45,10 @@ func (o *Operation) checkNothingStays(ctx context.Context, moves []Move) error {
 	}
 	profiles, _, err := o.profiles(ctx, ids)
 	if clusterclient.IsUnavailable(err) { // This user may not read them, or the commands are renamed.
+		if slices.ContainsFunc(moves, func(m Move) bool { return m.Slots.Empty() }) { // No target will check in our place.
+			return fmt.Errorf("nothing was changed: the shard may have the only copy of a user or function, and those "+
+				"could not be compared: %w; --ignore-differences goes on without", err)
+		}
 		o.printf("Warning: users and functions were not compared: %v.", err)
 		return nil
 	} else if err != nil {

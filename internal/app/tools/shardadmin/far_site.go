@@ -11,17 +11,16 @@ import (
 	"github.com/redoubtdb/redoubt/internal/app/clusterclient"
 )
 
-// checkFarSite is the last thing that a migration waits for. It warns if the source no longer waits for the far site.
-func (o *Operation) checkFarSite(target *slots.ShardStatus, moved slots.Set) error {
+// checkFarSite is the first and the last thing that a migration waits for. A target of 1.2.0 lets the source delete
+// its copy after slots.FarSiteWaitMax. The command then fails, because each further move would endanger more keys.
+func checkFarSite(target *slots.ShardStatus, moved slots.Set) error {
 	if !target.FarSiteLacks.Overlaps(moved) {
 		return nil
 	}
 	if target.AwaitsFarSite {
-		return notYetf("the far site of shard %s has not received the slots yet; their source keeps its copy for up to %.0f seconds",
-			Name(target.Shard), slots.FarSiteWaitMax.Seconds())
+		return notYetf("the far site of shard %s has not received the slots yet, so their source keeps its copy", Name(target.Shard))
 	}
-	o.printf("Warning: %s.", farSiteLacks(target))
-	return nil
+	return fmt.Errorf("%s; bring the far site back, or remove its nodes from that shard", farSiteLacks(target))
 }
 
 func farSiteLacks(s *slots.ShardStatus) string {

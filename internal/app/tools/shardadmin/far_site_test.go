@@ -5,6 +5,9 @@ import (
 	"testing"
 
 	"github.com/redoubtdb/redoubt/cluster"
+	"github.com/redoubtdb/redoubt/fsm/slots"
+	"github.com/redoubtdb/redoubt/internal/app/clusterclient/retry"
+	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
 func TestFarSiteGaps(t *testing.T) {
@@ -31,6 +34,17 @@ func TestFarSiteGaps(t *testing.T) {
 		gaps := FarSiteGaps(map[string]*cluster.ClusterStatus{"1": status(c.first), "2": status(c.second)})
 		if len(gaps["1"]) > 0 || (len(gaps["2"]) > 0) != c.gap {
 			t.Errorf("%s and %s: %v", c.first, c.second, gaps)
+		}
+	}
+}
+
+func TestMoveFailsIfTheFarSiteLacksItsSlots(t *testing.T) {
+	target := new(slots.ShardStatus)
+	testenv.Must(t, checkFarSite(target, slots.All()))
+	target.FarSiteLacks = slots.All()
+	for _, target.AwaitsFarSite = range []bool{true, false} {
+		if err := checkFarSite(target, slots.All()); err == nil || retry.MayPass(err) != target.AwaitsFarSite {
+			t.Errorf("the source waits: %t, and the move ends with %v", target.AwaitsFarSite, err)
 		}
 	}
 }

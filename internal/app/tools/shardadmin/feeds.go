@@ -86,6 +86,15 @@ func (o *Operation) checkFeeds(ctx context.Context, moves []Move) (err error) {
 	return nil
 }
 
+// checkConsumersVisible refuses to remove a shard if this user cannot tell whether its feeds have been read.
+func (o *Operation) checkConsumersVisible(ctx context.Context, id string) error {
+	if _, err := o.feedsOf(ctx, id); err != nil || !o.feedsForbidden {
+		return err
+	}
+	return fmt.Errorf("nothing was changed: the feeds of shard %s may have unread records, and this user cannot tell; "+
+		`allow +feed|list and +feed|info, or run "remove-shard --lose-feed-records"`, Name(id))
+}
+
 // awaitConsumers waits until the groups of a shard's feeds have acknowledged all records, which no other shard has.
 func (o *Operation) awaitConsumers(ctx context.Context, id string) error {
 	least := int64(math.MaxInt64)
@@ -105,7 +114,7 @@ func (o *Operation) awaitConsumers(ctx context.Context, id string) error {
 			least = left
 			return errProgress
 		}
-		return notYetf("%s; \"remove-shard --force\" goes on without", strings.Join(late, ", "))
+		return notYetf("%s; \"remove-shard --lose-feed-records\" goes on without", strings.Join(late, ", "))
 	})
 	return err
 }

@@ -39,6 +39,10 @@ func (o *Operation) reshard(ctx context.Context, v *survey, next layout) (string
 		o.printf("Warning: the nodes' memory limits were not checked: %v.", v.unknownBudget)
 	}
 	for _, id := range v.overflowing(moves) {
+		if !o.AllowEviction {
+			return "", fmt.Errorf("nothing was changed: shard %s would reach its maxmemory and evict keys; "+
+				"raise that, or add --allow-eviction", Name(id))
+		}
 		o.printf("Warning: shard %s will reach its maxmemory and evict keys.", Name(id))
 	}
 	o.describeFarSites(ctx, v.Status, nil)
@@ -175,6 +179,9 @@ func (o *Operation) migrate(ctx context.Context, m Move, doneBytes int64) (last 
 		known := clusterclient.FindShard(st, m.Target).Migrations
 		i := slices.IndexFunc(known, func(k slots.Migration) bool { return k.ID == m.Migration })
 		if i < 0 {
+			if err := checkFarSite(clusterclient.FindShard(st, m.Target), slots.All()); err != nil {
+				return err
+			}
 			err := o.ChangeShards(ctx, slots.Request{
 				Action: slots.ActionMigrate, Migration: m.Migration, Source: m.Source, Shard: m.Target, Slots: m.Slots,
 				IgnoreDifferences: o.IgnoreDifferences,
@@ -195,7 +202,7 @@ func (o *Operation) migrate(ctx context.Context, m Move, doneBytes int64) (last 
 		if err := checkDone(st, &last, last.Bytes > before.Bytes); err != nil {
 			return err
 		}
-		return o.checkFarSite(clusterclient.FindShard(st, m.Target), m.Slots)
+		return checkFarSite(clusterclient.FindShard(st, m.Target), m.Slots)
 	})
 	return last, err
 }

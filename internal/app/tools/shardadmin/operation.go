@@ -18,8 +18,12 @@ type Operation struct {
 	IgnoreDifferences bool
 	// ProtectClients refuses to add a shard if that would break a client, or if a node does not tell.
 	ProtectClients bool
-	// Force removes a shard although consumer groups have not acknowledged all records of its feeds.
-	Force bool
+	// LoseFeedRecords removes a shard although consumer groups have not acknowledged all records of its feeds.
+	LoseFeedRecords bool
+	// AllowEviction lets slots move to a shard that must evict keys to take them.
+	AllowEviction bool
+	// RiskSeriesRules adds the second shard although the rules of time series that it would end cannot be looked for.
+	RiskSeriesRules bool
 	// Patience is how long to wait for a shard that is unavailable or makes no progress.
 	Patience time.Duration
 	// Plan is filled in by the operation.

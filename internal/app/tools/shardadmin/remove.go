@@ -29,10 +29,15 @@ func (o *Operation) Remove(ctx context.Context, name string, dead bool) (string,
 }
 
 func (o *Operation) remove(ctx context.Context, id string) (string, error) {
+	if !o.LoseFeedRecords {
+		if err := o.checkConsumersVisible(ctx, id); err != nil {
+			return "", err
+		}
+	}
 	if err := o.evacuate(ctx, id); err != nil {
 		return "", err
 	}
-	if !o.Force {
+	if !o.LoseFeedRecords {
 		if err := o.awaitConsumers(ctx, id); err != nil {
 			return "", err
 		}

@@ -31,7 +31,10 @@ func (o *Operation) checkRules(ctx context.Context, own *slots.ShardStatus) erro
 	case count > 0:
 		return fmt.Errorf("shards would end %s of time series, whose keys are in different slots:%s\n%s, or use TS.DELETERULE",
 			terminal.Count(count, "rule"), strings.Join(shown, ""), seriesrules.Remedy)
-	case err != nil: // An operator's user need not be allowed to read keys.
+	case err != nil && !o.RiskSeriesRules: // An operator's user need not be allowed to read keys.
+		return fmt.Errorf("nothing was changed: shards end the rules of time series that cross slots, and those could not "+
+			"be looked for: %w; --risk-series-rules goes on without", err)
+	case err != nil:
 		o.printf("Warning: rules of time series that cross slots will end, and could not be looked for: %v.", err)
 	}
 	return ctx.Err()
