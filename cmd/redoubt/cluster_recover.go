@@ -34,11 +34,12 @@ others change nothing.
 
 Without DIR the cluster is rebuilt from the nodes that run; --addr names one of them. The node that has the
 most takes over, with the newer writes that the archive has. The nodes restart by themselves and keep their
-data. Members that do not answer are removed. The same happens if a node runs on DIR.
+data. Members that do not answer are removed. The same happens if a node runs on DIR. If the archive has writes
+behind a gap, which only a restore can reach, the recovery needs --lose-writes-behind-gap.
 
 With --zone the running nodes of that zone become the voters, after the site that had them is lost, and all
 other members become standbys. This is done for every shard that has a node there. The plan names the slots
-that lose more than their latest writes.
+that lose more than their latest writes, and is then refused without --lose-slots.
 
 If the node of DIR is stopped, it becomes a single-node cluster, which the others join with "redoubt server
 --rejoin". That is refused if the cluster still has a majority, a reachable member has more data, or the
@@ -87,6 +88,8 @@ this command also on a shard whose directories were put back from a copy, before
 	f.StringVar(&o.Archive, "archive", "", "`URL` of the archive (default: the nodes' archive-url)")
 	f.StringArrayVar(&o.Identities, "identity", nil, "`file` with the private key of an encrypted archive; repeatable")
 	f.BoolVar(&o.NoArchive, "no-archive", false, "do without the writes that only the archive has")
+	f.BoolVar(&o.LoseWritesBehindGap, "lose-writes-behind-gap", false, "do without the writes that the archive has behind a gap")
+	f.BoolVar(&o.LoseSlots, "lose-slots", false, "go on although slots lose all their keys, or all writes since they moved")
 	f.DurationVar(&o.Patience, "patience", zonePatienceDefault, "how long the nodes may take to restart and catch up")
 	cmd.MarkFlagsMutuallyExclusive("archive", "no-archive")
 	return cmd
@@ -131,6 +134,9 @@ func recoverRunning(cmd *cobra.Command, a *clusterclient.Admin, o recovery.Optio
 		_ = terminal.PrintText(ui.Out, fenceNotice, p.Shard)
 	}
 	result := zoneResult[*recovery.Plan]{Operation: "recover", Shards: []*recovery.Plan{p}}
+	if err := o.CheckLosses(p); err != nil && !c.dryRun {
+		return err
+	}
 	if result.Done, err = c.given(ui, p.Survivor); err != nil {
 		return err
 	}
@@ -169,10 +175,9 @@ func confirmAndRecover(cmd *cobra.Command, s *recovery.Survivor, c consent, forc
 		return err
 	}
 	// The answer is the node's id rather than "yes", which is typed out of habit.
-	ui.Printf("")
-	if c.dryRun || !c.yes && !(ui.Interactive() && ui.Confirm(s.NodeID)) {
-		ui.Printf("Nothing was changed. To rebuild the cluster from this directory, run: redoubt cluster recover %s --yes", terminal.ShellQuote(s.Dir))
-		return nil
+	if given, err := c.given(ui, s.NodeID); !given {
+		ui.Printf("To rebuild the cluster from this directory, run: redoubt cluster recover %s --yes", terminal.ShellQuote(s.Dir))
+		return err
 	}
 	id, err := s.Recover(cmd.Context(), force)
 	if err != nil {

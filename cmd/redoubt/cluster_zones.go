@@ -132,6 +132,9 @@ func recoverZone(cmd *cobra.Command, a *clusterclient.Admin, o recovery.Options,
 	printSlotLoss(ui, result.SlotLoss)
 	if slices.ContainsFunc(plan, (*recovery.Plan).TakesOver) {
 		ui.Printf(siteOffNotice)
+		if err := o.CheckLosses(plan...); err != nil && !c.dryRun {
+			return err
+		}
 		if result.Done, err = c.given(ui, o.Zone); err != nil {
 			return err
 		}

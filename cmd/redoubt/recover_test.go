@@ -28,11 +28,14 @@ func TestRecover(t *testing.T) {
 	runFails(t, recoverNow, "n3 and this node are a majority")
 	nodes[2].signal(syscall.SIGKILL)
 
-	out := runCluster(t, "recover", n1.dir)
+	if _, errs, code := run(t, "cluster", "recover", n1.dir); code != 1 || !strings.Contains(errs, "nothing was changed") {
+		t.Errorf("without consent: exit status %d, %s", code, errs)
+	}
+	out := runCluster(t, "recover", n1.dir, "--dry-run")
 	testenv.Contains(t, out, "last entry", "surely committed", "does not answer", "this directory", "Nothing was changed", "--yes")
 	testenv.Contains(t, out, "to add an archive's newer writes, start this node")
 	var s recovery.Survivor
-	if err := json.Unmarshal([]byte(runCluster(t, "recover", n1.dir, "--output", "json")), &s); err != nil || s.LastIndex == 0 ||
+	if err := json.Unmarshal([]byte(runCluster(t, "recover", n1.dir, "--dry-run", "--output", "json")), &s); err != nil || s.LastIndex == 0 ||
 		s.Committed == 0 || len(s.Members) != 3 || s.Members[1].RespAddr != nodes[1].resp {
 		t.Errorf("%+v, %v", s, err)
 	}

@@ -154,7 +154,8 @@ func recoverZone(ctx context.Context, f *Fault) (string, error) {
 	n := far.nodes[f.c][0]
 	// The command refuses while a standby still believes in its leader.
 	err = retry(ctx, AwaitTimeout, "the zone is recovered", func() error {
-		return n.command(ctx, "cluster", "recover", "--zone", far.zone, "--yes", "--addr", n.RespAddr)
+		return n.command(ctx, "cluster", "recover", "--zone", far.zone, "--yes", "--addr", n.RespAddr,
+			"--lose-slots", "--lose-writes-behind-gap")
 	})
 	if err != nil {
 		return what, finding(err)

@@ -31,6 +31,8 @@ type Options struct {
 	Archive    string
 	Identities []string
 	NoArchive  bool
+	// LoseWritesBehindGap and LoseSlots accept what CheckLosses would refuse.
+	LoseWritesBehindGap, LoseSlots bool
 	// Patience is how long the nodes may take to restart and catch up.
 	Patience time.Duration
 }

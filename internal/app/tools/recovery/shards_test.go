@@ -2,12 +2,14 @@ package recovery
 
 import (
 	"errors"
+	"fmt"
 	"testing"
 
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/internal/app/clusterclient"
+	"github.com/redoubtdb/redoubt/internal/middle/archive"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
@@ -61,14 +63,27 @@ func TestLostSlots(t *testing.T) {
 		"the source keeps its copy": {state(rest, slots.Release{Move: slots.Move{Slots: moved}}), nil, SlotLoss{MovedBack: moved}},
 		"neither has been a shard":  {nil, nil, SlotLoss{MovedBack: moved}},
 	} {
-		got := LostSlots([]*Plan{
+		plans := []*Plan{
 			{Shard: "s", census: c, slotsAtEnd: &slots.LogEnd{State: x.source}},
 			{Shard: "t", census: c, slotsAtEnd: &slots.LogEnd{State: x.target}},
-		})
+		}
+		got := LostSlots(plans)
+		if err := (Options{}).CheckLosses(plans...); (err == nil) != (x.want == SlotLoss{}) {
+			t.Errorf("%s: without a flag: %v", name, err)
+		}
+		testenv.Must(t, Options{LoseSlots: true}.CheckLosses(plans...))
 		if got != x.want {
 			t.Errorf("%s: empty %q, moved back %q", name, got.Empty, got.MovedBack)
 		}
 	}
+}
+
+func TestWritesBehindAGapNeedAFlag(t *testing.T) {
+	p := &Plan{Archive: new(ArchiveTail)}
+	testenv.Must(t, Options{}.CheckLosses(p))
+	p.Archive.Beyond = &archive.Point{Index: 9}
+	testenv.Contains(t, fmt.Sprint(Options{LoseSlots: true}.CheckLosses(p)), "--lose-writes-behind-gap")
+	testenv.Must(t, Options{LoseWritesBehindGap: true}.CheckLosses(p))
 }
 
 func TestReplaySlotsReadsWhatTheLogHas(t *testing.T) {
