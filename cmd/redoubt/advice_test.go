@@ -85,7 +85,9 @@ func TestRollAsksForTheFile(t *testing.T) {
 	runFails(t, append(roll, "--ignore-config-errors"), "warning: n1: ", "exit status 7")
 	edit("newer-tls-setting yes\nuser a on +newer")
 	n.expect("OK", "CONFIG", "SET", "maxclients", "777")
-	runFails(t, roll, ":1: the name is unknown", ":2: a command or category", "maxclients back from 777", "exit status 7")
+	runFails(t, roll, "nothing was restarted", "maxclients back from 777", "--lose-unsaved-settings")
+	runFails(t, append(roll, "--lose-unsaved-settings"),
+		":1: the name is unknown", ":2: a command or category", "maxclients back from 777", "exit status 7")
 	n.expect("OK", "ACL", "SETUSER", "default", "-config")
 	runFails(t, roll, "its configuration was not checked", "exit status 7")
 }

@@ -301,9 +301,9 @@ func rollCommand(a *clusterclient.Admin) *cobra.Command {
 last. Each node is drained, restarted, and undrained once it has caught up. Without --restart-command you are
 asked to restart it yourself. The command stops at the first problem and explains how to resume.
 
-First each node judges its own configuration. A malformed setting stops the command before any restart. An unknown
-name or choice may be meant for a new version, so it only causes a warning. So do a setting that the restart will
-change back, and a node that cannot answer, because it is too old or your user may not run CONFIG GET.
+First each node judges its own configuration. A malformed setting stops the command before any restart, and so
+does one that the restart would change back. An unknown name or choice may be meant for a new version, so it only causes
+a warning. So does a node that cannot answer, because it is too old or your user may not run CONFIG GET.
 
 To upgrade, install the new binary on all machines first. In --restart-command, {id} is the node's id, {host}
 its client host, and {resp} its client host and port. sh treats each as one word. A command that passes them
@@ -326,6 +326,7 @@ name nodes as SHARD/ID, and the command may also use {shard}, the shard's short 
 	f.DurationVar(&r.Patience, "patience", 10*time.Minute, "how long a node may take to come back and catch up")
 	f.BoolVar(&r.AllowPause, "allow-pause", false, "proceed even if the cluster loses its majority, and refuses writes, while a node restarts")
 	f.BoolVar(&r.IgnoreConfigErrors, "ignore-config-errors", false, "restart even a node that finds its own configuration invalid")
+	f.BoolVar(&r.LoseUnsavedSettings, "lose-unsaved-settings", false, "restart even a node whose changes by CONFIG SET the restart will undo")
 	f.StringSliceVar(&r.Done, "skip", nil, "`ids` of nodes to skip, such as those already restarted")
 	f.StringVar(&r.OnlyShard, "shard", "", "restart only this `shard`, named by the beginning of its id or a node's address")
 	return cmd

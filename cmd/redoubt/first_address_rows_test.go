@@ -109,7 +109,7 @@ var memberStages = []stage{{
 }, {
 	{line: "cluster config set timeout 777 --patience $PATIENCE", done: replies("timeout 777", "CONFIG", "GET", "timeout"), excuses: oddIsDown},
 }, {
-	{line: "cluster roll --skip $ALL_BUT_N3 --restart-command $RESTART_N3", run: restartN3, done: n3HasRestarted, excuses: oddIsDown},
+	{line: "cluster roll --lose-unsaved-settings --skip $ALL_BUT_N3 --restart-command $RESTART_N3", run: restartN3, done: n3HasRestarted, excuses: oddIsDown},
 }, {
 	{line: "cluster drain n2", done: member("n2", func(m cluster.MemberStatus) bool { return m.Drained })},
 	{line: "cluster demote n3", done: member("n3", func(m cluster.MemberStatus) bool { return !m.Voter })},

@@ -30,19 +30,19 @@ func AskReview(ctx context.Context, a *clusterclient.Admin, addr string) (review
 
 // reviewAll asks every node that is to be restarted, so that one run names all errors.
 func (r *Restart) reviewAll(ctx context.Context, rollers []*roller) error {
-	var problems []string
+	var problems objections
 	for _, s := range rollers {
 		for _, m := range s.last.Members {
 			if !slices.Contains(r.Done, NodeName(s.shard, m.ID)) {
-				problems = append(problems, s.review(ctx, m)...)
+				s.review(ctx, m, &problems)
 			}
 		}
 	}
-	return configError(problems)
+	return problems.err()
 }
 
-// review prints the warnings about a node's configuration, and returns the problems that forbid its restart.
-func (r *roller) review(ctx context.Context, m cluster.MemberStatus) (problems []string) {
+// review prints the warnings about a node's configuration, and adds the problems that forbid its restart.
+func (r *roller) review(ctx context.Context, m cluster.MemberStatus, problems *objections) {
 	prefix := NodeName(r.shard, m.ID) + ": "
 	var review config.Review
 	err := r.VerifyMember(ctx, r.last, m)
@@ -55,17 +55,18 @@ func (r *roller) review(ctx context.Context, m cluster.MemberStatus) (problems [
 		review.AddError("its data directory is in memory, which releases from 1.3.0 on refuse: put dir on a disk, " +
 			"or set lose-acknowledged-writes yes")
 	}
-	for _, text := range slices.Concat(review.Doubts, review.Reverts) { // Edits are what a restart is for.
-		r.warnOnce(prefix + text)
-	}
-	for _, text := range review.Errors {
-		if r.IgnoreConfigErrors {
-			r.warnOnce(prefix + text)
-		} else {
-			problems = append(problems, prefix+text)
+	note := func(texts []string, accepted bool, list *[]string) {
+		for _, text := range texts {
+			if accepted {
+				r.warnOnce(prefix + text)
+			} else {
+				*list = append(*list, prefix+text)
+			}
 		}
 	}
-	return problems
+	note(review.Doubts, true, nil) // Edits get no word, because they are what a restart is for.
+	note(review.Reverts, r.LoseUnsavedSettings, &problems.unsaved)
+	note(review.Errors, r.IgnoreConfigErrors, &problems.invalid)
 }
 
 // overlooksDirInMemory reports whether a node of 1.2, which takes a data directory in memory, has a configuration with
@@ -91,10 +92,18 @@ func (r *Restart) warnOnce(text string) {
 	}
 }
 
-func configError(problems []string) error {
-	if len(problems) == 0 {
-		return nil
+// objections are the reasons against restarts that the nodes' configurations give.
+type objections struct{ invalid, unsaved []string }
+
+func (o objections) err() error {
+	var errs []error
+	if len(o.invalid) > 0 {
+		errs = append(errs, fmt.Errorf("a node would not start with its configuration:\n  %s\n"+
+			"mend that, or add --ignore-config-errors", strings.Join(o.invalid, "\n  ")))
 	}
-	return fmt.Errorf("a node would not start with its configuration:\n  %s\nmend that, or add --ignore-config-errors",
-		strings.Join(problems, "\n  "))
+	if len(o.unsaved) > 0 {
+		errs = append(errs, fmt.Errorf("a node would lose settings:\n  %s\nsave them, or add --lose-unsaved-settings",
+			strings.Join(o.unsaved, "\n  ")))
+	}
+	return errors.Join(errs...)
 }

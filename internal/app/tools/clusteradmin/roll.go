@@ -26,6 +26,8 @@ type Restart struct {
 	Done       []string      // results of NodeName; Run skips these nodes and adds those that it restarts
 	// IgnoreConfigErrors restarts even a node that finds its own configuration invalid.
 	IgnoreConfigErrors bool
+	// LoseUnsavedSettings restarts even a node whose changes at run time are not in its file.
+	LoseUnsavedSettings bool
 
 	warned []string // the warnings about configurations that were printed
 }
@@ -196,7 +198,9 @@ func (r *roller) rollNode(ctx context.Context, id string) error {
 	m, _ := before.Member(id)
 	began := time.Now().Add(-time.Duration(m.UptimeSeconds) * time.Second)
 	// The file may have changed while the other nodes were restarted.
-	if err := configError(r.review(ctx, m)); err != nil {
+	var problems objections
+	r.review(ctx, m, &problems)
+	if err := problems.err(); err != nil {
 		return err
 	}
 	if before.CanLose > 0 {
