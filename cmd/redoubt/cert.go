@@ -56,6 +56,7 @@ func issueCommand(node bool) *cobra.Command {
 		Short: "Create a client certificate: NAME.crt and NAME.key",
 		Args:  oneArg,
 		RunE: func(cmd *cobra.Command, args []string) error {
+			o.NeedsAllDays = cmd.Flags().Changed("days")
 			return o.Issue(cmd.OutOrStdout(), args[0], node)
 		},
 	}

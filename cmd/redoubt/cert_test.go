@@ -54,6 +54,7 @@ func TestCert(t *testing.T) {
 		"redoubt cert ca": {"node", "n2", "--host", "a", "--ca", "nowhere/ca.crt"},
 		"not a CA":        {"node", "n2", "--host", "a", "--ca", filepath.Join(dir, "n1.crt")},
 		"valid file name": {"client", "../app"},
+		"the CA ends on":  {"client", "x", "--days", "4000"},
 		"--days":          {"client", "x", "--days", "0"},
 	} {
 		runFails(t, slices.Concat([]string{"cert"}, args, []string{"--dir", dir}), why)

@@ -19,6 +19,8 @@ type Options struct {
 	Days  int
 	CA    string   // path of the CA certificate; its key is in the same directory
 	Hosts []string // subject alternative names of a node certificate
+	// NeedsAllDays makes Issue refuse a CA that ends before Days have passed. Otherwise the certificate ends with its CA.
+	NeedsAllDays bool
 }
 
 func (o *Options) validity() (time.Duration, error) {
@@ -57,6 +59,10 @@ func (o *Options) Issue(w io.Writer, name string, node bool) error {
 	ca, err := readAuthority(cmp.Or(o.CA, filepath.Join(o.Dir, "ca.crt")))
 	if err != nil {
 		return fmt.Errorf("%w (create a CA with redoubt cert ca)", err)
+	}
+	if left := time.Until(ca.cert.NotAfter); o.NeedsAllDays && left.Round(24*time.Hour) < life {
+		return fmt.Errorf("the CA ends on %s, so a certificate cannot last for %d days; leave out --days, or create a new CA",
+			ca.cert.NotAfter.UTC().Format(time.DateOnly), o.Days)
 	}
 	key, err := generateKey()
 	if err != nil {
