@@ -62,6 +62,7 @@ is by default that of the cluster. docs/operate/REVERT.md has all rules.`,
 	f.BoolVar(&r.Partial, "partial", false, "leave the keys that have changed again, and revert the others, even if that splits groups")
 	f.BoolVar(&r.SkipConflicts, "skip-conflicts", false, "leave whole groups that have a conflict, and revert the others")
 	f.BoolVar(&r.AllowOutside, "allow-outside", false, "accept that keys of a group stay as they are if they are outside --keys or --db")
+	f.BoolVar(&r.LoseSeriesRules, "lose-series-rules", false, "with shards, revert time series without their rules that cross slots")
 	f.BoolVar(&r.Undo, "undo", false, "take back what reverts of this window have written")
 	f.BoolVar(&r.DryRun, "dry-run", false, "show the plan and make all checks, but change nothing")
 	f.BoolVar(&r.Yes, "yes", false, "do not ask for confirmation")

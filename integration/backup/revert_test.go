@@ -518,3 +518,19 @@ func TestRevertIsCutOff(t *testing.T) {
 		t.Errorf("only the flush of its own shard belongs to a key's history:\n%s", output)
 	}
 }
+
+func TestRevertLosesNoRuleUnasked(t *testing.T) {
+	t.Parallel()
+	o := testnode.ArchivingTo(objstore.FolderURL(t.TempDir()))
+	first, second := testcluster.Start(t, o).Leader(), testcluster.Start(t, o).Leader()
+	testnode.AwaitArchive(t, first)
+	conn := talk.Dial(t, first.RespAddr)
+	sendLine(t, conn, "TS.CREATE a:raw; TS.CREATE a:sum; TS.CREATERULE a:raw a:sum AGGREGATION sum 10; TS.ADD a:raw 1 1")
+	revert := revertOf(t, first.RespAddr, func() { sendLine(t, conn, "DEL a:raw a:sum") })
+	operator.MustRun(t, "cluster", "add-shard", second.RespAddr, "--addr", first.RespAddr, "--yes")
+	testnode.AwaitArchive(t, second)
+	operator.MustFail(t, "--lose-series-rules", revert...)
+	expectLine(t, conn, "EXISTS a:raw", "0")
+	operator.MustRun(t, append(revert, "--lose-series-rules")...)
+	expectLine(t, conn, "TS.GET a:raw", "1,1")
+}

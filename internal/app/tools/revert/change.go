@@ -60,6 +60,8 @@ type change struct {
 	// lapsed. But if a client has written the key since the window, the key is a conflict like any other. The plan
 	// keeps such a key, because a conflict holds back the rest of its group.
 	lapsed bool
+	// losesRules is set if the payload of a time series lacks rules, because they cross slots.
+	losesRules bool
 }
 
 // from returns the value that the run is to replace, and so expects the key to have now.
@@ -365,6 +367,7 @@ func (r *run) dump(source content.Server, part batch) (unreverted []string, _ er
 		if err != nil {
 			return nil, inKey(c.Name, err)
 		}
+		c.losesRules = len(lost) > 0
 		for _, rule := range lost {
 			unreverted = append(unreverted,
 				fmt.Sprintf("the rule from %s to %s, which crosses slots", splitargs.Readable(c.Name), splitargs.Readable(rule.Destination)))

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/redoubtdb/redoubt/fsm"
+	"github.com/redoubtdb/redoubt/internal/app/clusterclient"
 	"github.com/redoubtdb/redoubt/internal/app/tools/content"
 	"github.com/redoubtdb/redoubt/internal/app/tools/pitr"
 )
@@ -124,6 +125,9 @@ type follower struct {
 	// now is the cluster's time in Unix milliseconds. It is first read with TIME, and later taken from the log time of
 	// each barrier that appears in the archive.
 	now int64
+	// owners says which shard owned which slots when the run last read the archives of all shards. If a slot has
+	// moved since then, its former shard may have writes that the run has not seen, so all archives must be read again.
+	owners clusterclient.SlotMap
 }
 
 // newBarrier returns the commands of a new barrier, and makes the follower look for that barrier in the archive. The

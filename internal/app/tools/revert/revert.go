@@ -92,6 +92,8 @@ type Request struct {
 	// the archive lacks. The run cannot see the writes in a gap, and notices them only if they have left a different
 	// value.
 	Partial, SkipConflicts, AllowOutside bool
+	// LoseSeriesRules lets a time series go back without its rules that cross slots.
+	LoseSeriesRules bool
 	// Undo takes back what reverts of the same window have written.
 	Undo                      bool
 	DryRun, Yes, UseAllMemory bool
@@ -120,10 +122,7 @@ type run struct {
 	// because the plan drops a key from that field if its values from both ends of the window have expired.
 	wentBackEarlier bool
 	capacity        capacity
-	// followedMap says which shard owned which slots when the run last read the archives of all shards. If a slot has
-	// moved since then, its former shard may have writes that the run has not seen, so all archives must be read again.
-	followedMap clusterclient.SlotMap
-	memory      *safeguard.Memory
+	memory          *safeguard.Memory
 }
 
 // Run makes the plan, prints it and carries it out. If Run fails before the plan is made, the result is nil. After a
@@ -419,6 +418,10 @@ func (r *run) approve(ctx context.Context) error {
 	writes := r.changes.in(pending)
 	if len(writes) == 0 {
 		return nil
+	}
+	if i := slices.IndexFunc(writes, func(c *change) bool { return c.losesRules }); i >= 0 && !r.LoseSeriesRules {
+		return inKey(writes[i].Name, errors.New("it would go back without a rule that crosses slots, which shards do not "+
+			"allow; --lose-series-rules accepts that"))
 	}
 	r.announce(rehearsing)
 	if err := r.checkMemory(ctx, writes); err != nil {

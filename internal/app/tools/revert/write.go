@@ -144,7 +144,7 @@ func (r *run) lookAtAll(ctx context.Context, shards clusterclient.SlotMap) error
 	if err := r.window.Follow(ctx, func(id string) bool { return !slices.Contains(followed, id) }, r.follower.note); err != nil {
 		return retry.Final(err)
 	}
-	r.followedMap = shards
+	r.follower.owners = shards
 	return nil
 }
 
@@ -217,7 +217,7 @@ func (r *run) write(ctx context.Context, writes batch) error {
 			return errBusy
 		}
 		err := r.attempt(ctx, func(shards clusterclient.SlotMap) error {
-			if !sameOwners(shards, r.followedMap) {
+			if !sameOwners(shards, r.follower.owners) {
 				if err := r.lookAtAll(ctx, shards); err != nil {
 					return err
 				}
