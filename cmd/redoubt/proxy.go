@@ -57,7 +57,8 @@ REDOUBT_CERT and REDOUBT_KEY. It ignores these variables if every address of --n
 Applications log in themselves, with their own passwords and users. If the cluster has a password, the proxy needs a
 login too, only to ask for the leader, the members and the shards. Any user will do, even one without permissions.
 
-On SIGTERM the proxy answers what it has received, and exits. To restart it without refusing a connection, use the
+On SIGTERM the proxy answers what it has received, and exits. The exit status is 1 if the cluster was out of reach for
+so long that a popped element may have reached no client. To restart the proxy without refusing a connection, use the
 socket activation of systemd, or --handover.`,
 		Example: `  redoubt proxy --nodes 10.0.0.1,10.0.0.2,10.0.0.3
   redoubt proxy --nodes rediss://db.example.com --cacert ca.crt
