@@ -8,7 +8,6 @@ import (
 
 	"github.com/redoubtdb/redoubt/cluster/internal/api"
 	"github.com/redoubtdb/redoubt/fsm"
-	"github.com/redoubtdb/redoubt/fsm/redisimport"
 	"github.com/redoubtdb/redoubt/internal/base/netio/psync"
 )
 
@@ -86,24 +85,6 @@ func (s *session) askForExactStream(l *psync.Link) error {
 		return errOldMaster
 	}
 	return err
-}
-
-// addIndexes defines the search indexes of a replica's first copy.
-func (s *session) addIndexes(f *redisimport.File) error {
-	commands, err := f.Indexes()
-	if err != nil {
-		return fmt.Errorf("%w: the search indexes of the master: %w", errBlocked, err)
-	}
-	for _, words := range commands {
-		var c redisimport.Call
-		for _, word := range words {
-			c.Args = append(c.Args, []byte(word))
-		}
-		if err := s.addCopied(&c); err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // checkSame ends the session of a replica whose data differ from its master's. The next one makes a new copy.

@@ -258,6 +258,12 @@ func (im *Importer) Loss() string {
 	if state.FailedKeys != "" {
 		parts = append(parts, "the keys are "+state.FailedKeys)
 	}
+	if state.Skipped > 0 && !state.SkipUnsupported {
+		parts = append(parts, state.FirstSkipped)
+	}
+	if state.GuessedTimes != "" && !isReplica(state) {
+		parts = append(parts, psync.LossOfSampleTimes)
+	}
 	if link.obstacle != "" {
 		parts = append(parts, "the source's latest writes are missing: "+link.obstacle)
 	}

@@ -34,6 +34,10 @@ const dump = "REDIS0009\xfe\x00\x00\x01a\x011\xff\x00\x00\x00\x00\x00\x00\x00\x0
 
 // source starts a Redis that adds info to its INFO, and sends a replica dump and then stream.
 func source(t *testing.T, info, stream string) fsm.ImportSource {
+	return sourceWithDump(t, info, dump, stream)
+}
+
+func sourceWithDump(t *testing.T, info, dump, stream string) fsm.ImportSource {
 	info = "redis_version:7.0.0\r\nredis_mode:standalone\r\nrole:master\r\nloading:0\r\n" + info
 	addr := testenv.Serve(t, func(c net.Conn) {
 		for lines := bufio.NewScanner(c); lines.Scan(); {

@@ -159,9 +159,9 @@ func (s *session) run() error {
 	if s.checkSame() != nil {
 		replID = ""
 	}
-	answer, err := s.link.Psync(replID, s.state.Offset)
+	answer, err := s.resume(replID)
 	if err != nil {
-		return err
+		return s.noteIfBlocked(err)
 	}
 	s.acked.Store(ackLoading)
 	var src io.Reader = s.link.Reader
@@ -184,7 +184,11 @@ func (s *session) run() error {
 	s.acked.Store(s.state.Offset)
 	s.ack() // After a dump that ends with a mark, the source sends nothing until it gets this.
 	s.im.attach(s.link)
-	err = s.follow(src)
+	return s.noteIfBlocked(s.follow(src))
+}
+
+// noteIfBlocked returns err, and logs it if it keeps the source's writes from arriving.
+func (s *session) noteIfBlocked(err error) error {
 	if isBlocked(err) {
 		s.state.Obstacle = fmt.Sprintf("%.*s", obstacleRunesMax, err)
 		s.im.blockedAt = new(s.state)
@@ -210,12 +214,12 @@ func (im *Importer) recordObstacle() {
 
 // fullSync streams the source's dump into the log, and returns the reader of the commands that follow it.
 func (s *session) fullSync(answer psync.PsyncReply) (rest io.Reader, err error) {
-	s.skipped = fsm.ImportPosition{}
-	if err := s.apply(fsm.ImportPosition{}, true, false); err != nil {
+	src, size, mark, err := s.link.Payload() // The old copy stays until here, since the source may die as it saves.
+	if err != nil {
 		return nil, err
 	}
-	src, size, mark, err := s.link.Payload()
-	if err != nil {
+	s.skipped = fsm.ImportPosition{}
+	if err := s.apply(fsm.ImportPosition{}, true, false); err != nil {
 		return nil, err
 	}
 	s.im.attach(s.link)
@@ -233,7 +237,7 @@ func (s *session) fullSync(answer psync.PsyncReply) (rest io.Reader, err error) 
 		more, err = f.Next()
 		s.im.updateLink(func(l *Link) { l.LastContact, l.Bytes, l.Keys = time.Now(), f.Offset(), f.Keys })
 	}
-	if err == nil && isReplica(&s.state) {
+	if err == nil {
 		err = s.addIndexes(f)
 	}
 	if errors.Is(err, rdb.ErrUnsupported) {
