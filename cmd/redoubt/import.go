@@ -23,14 +23,17 @@ appendonly.aof of Redis 6 and older, or standard input (-). Files may be gzipped
 and the others keep their expiry times.
 
 If the cluster already holds data, a file import needs --replace or --merge to decide which value wins.
-Importing a running Redis replaces all data, and then needs --remove-all-data.
+Replicating a running Redis removes all data of the cluster, which only --remove-all-data allows.
+
+An import that would lack or alter a key, an expiry time or a search index fails, unless a flag gives that up.
 
 An RDB file is streamed. An append-only file is first replayed in this process, which needs as much memory as
 Redis did, and only the result is sent. Nothing is sent from a damaged append-only file.
 
 Given a running Redis, the cluster replicates from it and takes no other writes. The command exits once the
 cluster has caught up, and replication continues until --cut-over or --stop. With --cut-over, the source's
-writers are paused briefly, the cluster takes over, and the source refuses writes from then on. The source's
+writers are paused briefly, the cluster takes over, and the source refuses writes from then on, which is saved
+in its configuration file. If the source loses data in a restart, the cluster keeps its copy. The source's
 Sentinels are pointed to the cluster's leader, also after later leader changes, and their clients follow.
 A source without PSYNC, such as a managed service, is copied key by key.
 
@@ -78,7 +81,7 @@ If the cluster has an archive, --cut-over prints the "redoubt diff" that compare
 		},
 	}
 	connectionFlags(a, cmd.Flags())
-	cmd.Flags().BoolVar(&o.Replace, "replace", false, "overwrite existing keys")
+	cmd.Flags().BoolVar(&o.Replace, "replace", false, "overwrite the keys that the source has too, and keep all others")
 	cmd.Flags().BoolVar(&o.Merge, "merge", false, "keep existing keys")
 	cmd.Flags().BoolVar(&o.CutOver, "cut-over", false, "take over from the running Redis once the cluster has caught up")
 	cmd.Flags().DurationVar(&o.MaxPause, "max-pause", importer.MaxPauseDefault, "cancel a cut-over that pauses the source's writers for longer")
@@ -87,6 +90,10 @@ If the cluster has an archive, --cut-over prints the "redoubt diff" that compare
 	cmd.Flags().BoolVar(&o.DryRun, "check", false, "the same as --dry-run")
 	cmd.Flags().BoolVar(&o.RemoveAllData, "remove-all-data", false, "allow the import of a running Redis to remove all data of the cluster")
 	cmd.Flags().BoolVar(&o.LoseFailedWrites, "lose-failed-writes", false, "go on even if some writes of the source or its append-only file failed here")
+	cmd.Flags().BoolVar(&o.LoseLatestWrites, "lose-latest-writes", false, "accept a cut-off append-only file, or a key-by-key copy that may miss writes")
+	cmd.Flags().BoolVar(&o.LoseSampleTimes, "lose-sample-times", false, "accept samples of TS.INCRBY and TS.DECRBY that get the time of their import")
+	cmd.Flags().BoolVar(&o.AllowEviction, "allow-eviction", false, "let the cluster evict keys to make room, imported ones or its own")
+	cmd.Flags().BoolVar(&o.AllowWritableSource, "allow-writable-source", false, "cut over although a restart or failover would let the source take writes again")
 	cmd.Flags().BoolVar(&o.LeaveSentinels, "leave-sentinels", false, "do not notify the source's Sentinels of the cut-over")
 	cmd.Flags().StringVar(&o.SourceServerName, "source-sni", "", "`name` that the source's certificates must have (default: its host)")
 	cmd.Flags().BoolVar(&stop, "stop", false, "abort the import of a running Redis and remove the imported data")

@@ -78,7 +78,8 @@ func TestPageMigrationIntoTheGuidesCluster(t *testing.T) {
 
 func startRedisWithSentinels(m *machine) {
 	m.must("sudo nft delete table ip page; sudo ip address flush dev eth0; sudo ip address add 10.0.0.9/24 dev eth0")
-	m.start("redis-server --bind 10.0.0.9 --requirepass secret --repl-diskless-sync-delay 0", "Ready to accept")
+	m.must("touch redis.conf")
+	m.start("redis-server ./redis.conf --bind 10.0.0.9 --requirepass secret --repl-diskless-sync-delay 0", "Ready to accept")
 	m.must("redis-cli -h 10.0.0.9 -a secret ACL SETUSER shop on '>pw' '~*' +@all")
 	for _, port := range []string{"26379", "26380", "26381"} {
 		m.must(`printf 'sentinel monitor mymaster 10.0.0.9 6379 2\nsentinel auth-pass mymaster secret\n' >` + port)

@@ -20,7 +20,7 @@ import (
 
 // startCutOffSource starts a Redis with a library, two databases, and a list that an import builds in parts.
 func startCutOffSource(t *testing.T, more ...string) (string, *respclient.Conn) {
-	addr := oracle.StartRedis(t, append(more, "--enable-debug-command", "yes", "--rdbcompression", "no")...)
+	addr := startSource(t, append(more, "--enable-debug-command", "yes", "--rdbcompression", "no")...)
 	redis := talk.Dial(t, addr)
 	talk.SendAll(t, redis, []string{"FUNCTION", "LOAD", "#!lua name=lib\nredis.register_function('f', function() return 1 end)"},
 		[]string{"MSET", "a", "1", "b", "2"}, []string{"SELECT", "1"},
@@ -66,12 +66,12 @@ func TestCutOverCutOff(t *testing.T) {
 	t.Parallel()
 	t.Run("live", func(t *testing.T) {
 		t.Parallel()
-		sweepCutOver(t, oracle.StartRedis(t), testnode.Start(t))
+		sweepCutOver(t, startSource(t), testnode.Start(t))
 	})
 	t.Run("relay", func(t *testing.T) {
 		t.Parallel()
 		s := testcluster.StartShards(t, 2, testcluster.Options{Nodes: 1})
-		sweepCutOver(t, oracle.StartRedis(t), s.Owner(relayMarker).Leader().RespAddr)
+		sweepCutOver(t, startSource(t), s.Owner(relayMarker).Leader().RespAddr)
 	})
 }
 

@@ -112,9 +112,9 @@ func infoOf(t *testing.T, addr string) string {
 // replica. It then transfers the cluster's leadership.
 func TestCutOverBehindSentinel(t *testing.T) {
 	t.Parallel()
-	master := oracle.StartRedis(t, "--masterauth", appPassword)
+	master := startSource(t, "--masterauth", appPassword)
 	host, port := talk.SplitAddr(t, master)
-	replica := oracle.StartRedis(t, "--replicaof", host, port, "--masterauth", appPassword)
+	replica := startSource(t, "--replicaof", host, port, "--masterauth", appPassword)
 	for _, addr := range []string{master, replica} {
 		talk.SendAll(t, talk.Dial(t, addr), []string{"CONFIG", "SET", "requirepass", appPassword})
 	}
@@ -152,7 +152,7 @@ func TestCutOverBehindSentinel(t *testing.T) {
 		info := infoOf(t, master)
 		return strings.Contains(info, "role:slave") && strings.Contains(info, "slave_priority:0\r\n") && strings.Contains(info, "master_link_status:up")
 	})
-	if output, status := importTo("--replace", "--cut-over"); status == 0 || !strings.Contains(output, "Redoubt") {
+	if output, status := importTo("--remove-all-data", "--cut-over"); status == 0 || !strings.Contains(output, "Redoubt") {
 		t.Errorf("the command is given again: exit status %d, %s", status, output)
 	}
 	mHost, mPort := talk.SplitAddr(t, master)
@@ -179,7 +179,7 @@ func TestCutOverBehindSentinel(t *testing.T) {
 func TestLeaderDiesAtCutOver(t *testing.T) {
 	t.Parallel()
 	c := testcluster.Start(t, testcluster.Options{Nodes: 3})
-	master := oracle.StartRedis(t)
+	master := startSource(t)
 	sentinel, source := talk.Dial(t, oracle.StartSentinel(t, master)), talk.Dial(t, master)
 	talk.SendAll(t, sentinel, []string{"SENTINEL", "DEBUG", "INFO-PERIOD", "600000", "PUBLISH-PERIOD", "200"},
 		[]string{"SENTINEL", "SET", "mymaster", "down-after-milliseconds", "600000"})
@@ -201,9 +201,9 @@ func TestLeaderDiesAtCutOver(t *testing.T) {
 // TestImportFailedOver checks that an import follows a Sentinel failover of its source.
 func TestImportFailedOver(t *testing.T) {
 	t.Parallel()
-	master := oracle.StartRedis(t)
+	master := startSource(t)
 	host, port := talk.SplitAddr(t, master)
-	replica := oracle.StartRedis(t, "--replicaof", host, port)
+	replica := startSource(t, "--replicaof", host, port)
 	sentinelAddr := oracle.StartSentinel(t, master)
 	sentinel := talk.Dial(t, sentinelAddr)
 	talk.SendAll(t, sentinel, []string{"SENTINEL", "DEBUG", "INFO-PERIOD", "200"})
@@ -234,8 +234,8 @@ func TestImportFailedOver(t *testing.T) {
 func TestCutOverRefuses(t *testing.T) {
 	t.Parallel()
 	// The backlog holds the large write below. Otherwise a retry would get the value by a full sync, and end the block.
-	addr := oracle.StartRedis(t, "--repl-backlog-size", "16mb")
-	other := oracle.StartRedis(t) // on the same host
+	addr := startSource(t, "--repl-backlog-size", "16mb")
+	other := startSource(t) // on the same host
 	c := testcluster.Start(t, testcluster.Options{Nodes: 1, Flags: []string{"--raft-max-entry-bytes", "2097152"}})
 	to := []string{"--addr", c.Nodes[0].RespAddr}
 	source := talk.Dial(t, addr)
@@ -278,7 +278,7 @@ func TestCutOverRefuses(t *testing.T) {
 // source cannot be asked, and that the import recovers once the writes can be applied.
 func TestMissingWritesOutliveTheLeader(t *testing.T) {
 	t.Parallel()
-	addr := oracle.StartRedis(t, "--repl-backlog-size", "16mb")
+	addr := startSource(t, "--repl-backlog-size", "16mb")
 	c := testcluster.Start(t, testcluster.Options{Nodes: 3, Flags: []string{"--raft-max-entry-bytes", "2097152"}})
 	operator.MustRun(t, "import", addr, "--addr", c.Nodes[0].RespAddr)
 	source := talk.Dial(t, addr)
@@ -315,7 +315,7 @@ func TestMissingWritesOutliveTheLeader(t *testing.T) {
 // TestImportWithoutPsync checks the key-by-key copy of a Redis that has PSYNC disabled, as managed services do.
 func TestImportWithoutPsync(t *testing.T) {
 	t.Parallel()
-	addr := oracle.StartRedis(t, "--rename-command", "PSYNC", "", "--rename-command", "SYNC", "", "--enable-debug-command", "yes")
+	addr := startSource(t, "--rename-command", "PSYNC", "", "--rename-command", "SYNC", "", "--enable-debug-command", "yes")
 	source := talk.Dial(t, addr)
 	dataset.FillRedis(t, source, false)
 	c := testcluster.Start(t, testcluster.Options{Nodes: 1})
@@ -355,8 +355,8 @@ func TestImportRefusesAnIndirectReplica(t *testing.T) {
 	c := testcluster.Start(t, testcluster.Options{Nodes: 1})
 	c.Do("SET", "k", "v")
 	host, port := talk.SplitAddr(t, c.Nodes[0].RespAddr)
-	host, port = talk.SplitAddr(t, oracle.StartRedis(t, "--replicaof", host, port))
-	source := oracle.StartRedis(t, "--replicaof", host, port, "--masterauth", "keeps the link down")
+	host, port = talk.SplitAddr(t, startSource(t, "--replicaof", host, port))
+	source := startSource(t, "--replicaof", host, port, "--masterauth", "keeps the link down")
 	output, status := operator.Import(t, "redis://"+source, "--addr", c.Nodes[0].RespAddr, "--remove-all-data")
 	if status == 0 || !strings.Contains(output, "replica of a Redoubt cluster") || c.Leader().Info("replication", "role") != "master" {
 		t.Errorf("exit status %d: %s", status, output)

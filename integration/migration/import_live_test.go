@@ -8,7 +8,6 @@ import (
 
 	"github.com/redoubtdb/redoubt/integration/internal/dataset"
 	"github.com/redoubtdb/redoubt/integration/internal/operator"
-	"github.com/redoubtdb/redoubt/integration/internal/oracle"
 	"github.com/redoubtdb/redoubt/integration/internal/talk"
 	"github.com/redoubtdb/redoubt/integration/internal/testnode"
 	"github.com/redoubtdb/redoubt/integration/testcluster"
@@ -51,7 +50,7 @@ func cutOver(t *testing.T, c *testcluster.Cluster, redis *respclient.Conn, l *da
 // TestImportLive imports a Redis under load, while leaders are killed and the source restarts.
 func TestImportLive(t *testing.T) {
 	t.Parallel()
-	addr := oracle.StartRedis(t, "--enable-debug-command", "yes", "--save", "3600 1",
+	addr := startSource(t, "--enable-debug-command", "yes", "--save", "3600 1",
 		"--repl-backlog-size", "64mb") // enough for the writes during an election
 	redis := talk.Dial(t, addr)
 	dataset.FillRedis(t, redis, false)
@@ -97,7 +96,7 @@ const fullSyncMessage = "starting a full sync from the import source"
 // withPassword starts a redis-server that asks for the password "secret".
 func withPassword(t *testing.T) string {
 	t.Helper()
-	addr := oracle.StartRedis(t)
+	addr := startSource(t)
 	c := talk.Dial(t, addr)
 	defer c.Close()
 	talk.SendAll(t, c, []string{"CONFIG", "SET", "requirepass", "secret"})
@@ -107,7 +106,7 @@ func withPassword(t *testing.T) string {
 // TestImportCutOver migrates with redoubt import under load, as docs/start/MIGRATION.md describes.
 func TestImportCutOver(t *testing.T) {
 	t.Parallel()
-	addr := oracle.StartRedis(t, "--enable-debug-command", "yes", "--repl-diskless-sync", "no")
+	addr := startSource(t, "--enable-debug-command", "yes", "--repl-diskless-sync", "no")
 	redis := talk.Dial(t, addr)
 	dataset.FillRedis(t, redis, false)
 	c := testcluster.Start(t, testcluster.Options{Nodes: 3})
@@ -141,7 +140,7 @@ func TestImportRefusals(t *testing.T) {
 	_, busPort, _ := net.SplitHostPort(testcluster.FreeAddr(t))
 	for name, s := range map[string]struct{ addr, want string }{
 		"a password":      {withPassword(t), "NOAUTH"},
-		"a Redis Cluster": {oracle.StartRedis(t, "--cluster-enabled", "yes", "--cluster-port", busPort), "Redis Cluster"},
+		"a Redis Cluster": {startSource(t, "--cluster-enabled", "yes", "--cluster-port", busPort), "Redis Cluster"},
 		"another of ours": {other.Nodes[0].RespAddr, "Redoubt"},
 		"nobody is there": {testcluster.FreeAddr(t), "refused"},
 	} {

@@ -17,12 +17,24 @@ import (
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
-// answerWithBadKey imitates a Redis with time series that refuses CONFIG GET, and whose hash "bad" cannot be decoded.
-func answerWithBadKey(c net.Conn) {
-	const (
-		info = "redis_version:8.0.0\r\nrole:master\r\nmodule:name=timeseries\r\nmaster_replid:" + foreignReplID + "\r\n"
-		dump = "REDIS0011\xfe\x00\x10\x03bad\x01x\x00\x01k\x01v\xff\x00\x00\x00\x00\x00\x00\x00\x00"
-	)
+const (
+	emptyDump = "REDIS0011\xff\x00\x00\x00\x00\x00\x00\x00\x00"
+	// dumpWithBadKey has a hash "bad" that cannot be decoded.
+	dumpWithBadKey = "REDIS0011\xfe\x00\x10\x03bad\x01x\x00\x01k\x01v\xff\x00\x00\x00\x00\x00\x00\x00\x00"
+)
+
+// answerWith imitates a Redis with time series that refuses CONFIG GET. It sends a replica the dump, and then the write
+// if there is one.
+func answerWith(dump string, write ...string) func(net.Conn) {
+	copied := fmt.Appendf(nil, "+FULLRESYNC %s 0\r\n$%d\r\n%s", foreignReplID, len(dump), dump)
+	if len(write) > 0 {
+		copied = respclient.AppendCommand(copied, write...)
+	}
+	return func(c net.Conn) { answerPsyncWith(c, string(copied)) }
+}
+
+func answerPsyncWith(c net.Conn, copied string) {
+	const info = "redis_version:8.0.0\r\nrole:master\r\nmodule:name=timeseries\r\nmaster_replid:" + foreignReplID + "\r\n"
 	calls := redisimport.NewCommandReader(c, 0, 1<<20)
 	for args, err := calls.Next(); err == nil; args, err = calls.Next() {
 		reply := "+OK\r\n"
@@ -34,7 +46,7 @@ func answerWithBadKey(c net.Conn) {
 		case name == "REPLCONF" && string(args[1]) == "ACK":
 			continue
 		case name == "PSYNC":
-			reply = fmt.Sprintf("+FULLRESYNC %s 0\r\n$%d\r\n%s", foreignReplID, len(dump), dump)
+			reply = copied
 		}
 		_, _ = io.WriteString(c, reply) // The next read fails too.
 	}
@@ -43,7 +55,7 @@ func answerWithBadKey(c net.Conn) {
 func TestIncompleteImportEndsOnlyOnRequest(t *testing.T) {
 	t.Parallel()
 	const key = `"bad" (database 0)`
-	source, c := testenv.Serve(t, answerWithBadKey), testcluster.Start(t, testcluster.Options{Nodes: 1})
+	source, c := testenv.Serve(t, answerWith(dumpWithBadKey)), testcluster.Start(t, testcluster.Options{Nodes: 1})
 	to := c.Leader().RespAddr
 	testenv.Contains(t, operator.FailedImport(t, source, "--addr", to), key, "ts-* settings could not be checked")
 	testenv.Contains(t, operator.FailedImport(t, source, "--addr", to, "--cut-over"), key)
@@ -64,7 +76,7 @@ func TestIncompleteImportEndsOnlyOnRequest(t *testing.T) {
 func TestImportDryRunMakesTheRealChecks(t *testing.T) {
 	testenv.FullOnly(t, "TestCutOverRefuses")
 	t.Parallel()
-	source := oracle.StartRedis(t, "--enable-debug-command", "yes")
+	source := startSource(t, "--enable-debug-command", "yes")
 	redis := talk.Dial(t, source)
 	c := testcluster.Start(t, testcluster.Options{Nodes: 1, Flags: []string{"--maxmemory", "10mb"}})
 	to, file := c.Leader().RespAddr, filepath.Join(oracle.DirOf(t, redis), "dump.rdb")
@@ -88,7 +100,7 @@ func TestImportDryRunMakesTheRealChecks(t *testing.T) {
 		t.Error("the dry run has removed data")
 	}
 	operator.MustRun(t, "import", source, "--addr", to, "--remove-all-data")
-	bothRefuse("another Redis", oracle.StartRedis(t), "--remove-all-data")
+	bothRefuse("another Redis", startSource(t), "--remove-all-data")
 	operator.MustRun(t, "import", source, "--addr", to, "--cut-over")
 	bothRefuse("has taken over", source, "--remove-all-data")
 }

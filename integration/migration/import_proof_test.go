@@ -44,7 +44,7 @@ func TestCutOverPrintsItsProof(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			addr := oracle.StartRedis(t, "--repl-diskless-sync-delay", "0")
+			addr := startSource(t, "--repl-diskless-sync-delay", "0")
 			source, to := talk.Dial(t, addr), start(t)
 			talk.SendAll(t, source, strings.Fields("ACL SETUSER mover on >s3cr3t ~* &* +@all"), strings.Fields("MSET a 1 b 2 later old"))
 			busy := talk.Dial(t, addr)

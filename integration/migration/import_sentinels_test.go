@@ -16,7 +16,7 @@ import (
 
 // startWatchedRedis returns the address of a Redis, and connections to it and to its Sentinel.
 func startWatchedRedis(t *testing.T) (addr string, source, sentinel *respclient.Conn) {
-	addr = oracle.StartRedis(t)
+	addr = startSource(t)
 	source, sentinel = talk.Dial(t, addr), talk.Dial(t, oracle.StartSentinel(t, addr))
 	talk.SendAll(t, sentinel, []string{"SENTINEL", "DEBUG", "INFO-PERIOD", "500", "PUBLISH-PERIOD", "200"})
 	awaitWatched(t, source)

@@ -66,7 +66,7 @@ func appendReply(buf []byte, v respclient.Value) []byte {
 
 func TestImportDoesNotTrustAnEmptyAnswer(t *testing.T) {
 	t.Parallel()
-	addr := oracle.StartRedis(t, "--rename-command", "PSYNC", "", "--rename-command", "SYNC", "")
+	addr := startSource(t, "--rename-command", "PSYNC", "", "--rename-command", "SYNC", "")
 	talk.SendAll(t, talk.Dial(t, addr), strings.Fields("MSET a 1 b 2"), strings.Fields("SELECT 3"), strings.Fields("SET c 3"))
 	replacing := func(command, reply string) string {
 		return serveAltered(t, addr, func(words []string) string {
@@ -92,7 +92,7 @@ func TestImportDoesNotTrustAnEmptyAnswer(t *testing.T) {
 
 func TestImportNamesTheMasterOfASentinel(t *testing.T) {
 	t.Parallel()
-	master := oracle.StartRedis(t)
+	master := startSource(t)
 	operator.MustFail(t, "import from its master, "+master, "import", oracle.StartSentinel(t, master), "--addr", testnode.Start(t))
 }
 
@@ -105,7 +105,7 @@ func TestImportByTheNameInTheCertificate(t *testing.T) {
 	start := func(t *testing.T, more ...string) (plain *respclient.Conn, port string) {
 		_, port = talk.SplitAddr(t, testcluster.FreeAddr(t))
 		flags := append(testnode.TLSFlags(caFile, cert, key), "--tls-port", port, "--tls-auth-clients", "no", "--repl-diskless-sync-delay", "0")
-		return talk.Dial(t, oracle.StartRedis(t, append(flags, more...)...)), port
+		return talk.Dial(t, startSource(t, append(flags, more...)...)), port
 	}
 	importKey := func(t *testing.T, args ...string) {
 		to := testnode.Start(t)

@@ -7,7 +7,6 @@ import (
 
 	"github.com/redoubtdb/redoubt/integration/internal/dataset"
 	"github.com/redoubtdb/redoubt/integration/internal/operator"
-	"github.com/redoubtdb/redoubt/integration/internal/oracle"
 	"github.com/redoubtdb/redoubt/integration/internal/talk"
 	"github.com/redoubtdb/redoubt/integration/internal/testnode"
 	"github.com/redoubtdb/redoubt/integration/testcluster"
@@ -25,7 +24,7 @@ func TestImportOverTLS(t *testing.T) {
 	source := func(name string) (plain, secure string) {
 		secure = testcluster.FreeAddr(t)
 		_, port := talk.SplitAddr(t, secure)
-		return oracle.StartRedis(t, append(testnode.TLSFlags(file("ca.crt"), file(name+".crt"), file(name+".key")), "--tls-port", port,
+		return startSource(t, append(testnode.TLSFlags(file("ca.crt"), file(name+".crt"), file(name+".key")), "--tls-port", port,
 			"--enable-debug-command", "yes")...), secure
 	}
 	plain, secure := source("redis")

@@ -22,7 +22,7 @@ import (
 // TestImportFileIntoShards imports a dump with values that are sent in parts, while slots move.
 func TestImportFileIntoShards(t *testing.T) {
 	t.Parallel()
-	redis := talk.Dial(t, oracle.StartRedis(t, "--enable-debug-command", "yes", "--rdbcompression", "no"))
+	redis := talk.Dial(t, startSource(t, "--enable-debug-command", "yes", "--rdbcompression", "no"))
 	dataset.FillRedis(t, redis, true)
 	talk.SendAll(t, redis, []string{"SAVE"})
 	s := testcluster.StartShards(t, 2, testcluster.Options{Nodes: 1})
@@ -43,7 +43,7 @@ func startRelay(t *testing.T, source, target string) *testcluster.Process {
 // TestRelayIntoShards follows a single Redis whose commands span shards and databases, and takes over from it.
 func TestRelayIntoShards(t *testing.T) {
 	t.Parallel()
-	source := oracle.StartRedis(t, "--enable-debug-command", "yes")
+	source := startSource(t, "--enable-debug-command", "yes")
 	redis := talk.Dial(t, source)
 	dataset.FillRedis(t, redis, false)
 	s := testcluster.StartShards(t, 2, testcluster.Options{Nodes: 1})
@@ -69,7 +69,7 @@ func startRedisCluster(t *testing.T, more ...string) (addrs []string, conns []*r
 	t.Helper()
 	for _, owned := range [][2]string{{"0", "8191"}, {"8192", "16383"}} {
 		_, bus := talk.SplitAddr(t, testcluster.FreeAddr(t))
-		addr := oracle.StartRedis(t, append([]string{"--cluster-enabled", "yes", "--cluster-port", bus, "--cluster-node-timeout", "60000"}, more...)...)
+		addr := startSource(t, append([]string{"--cluster-enabled", "yes", "--cluster-port", bus, "--cluster-node-timeout", "60000"}, more...)...)
 		addrs, conns = append(addrs, addr), append(conns, talk.Dial(t, addr))
 		talk.SendAll(t, conns[len(conns)-1], []string{"CLUSTER", "ADDSLOTSRANGE", owned[0], owned[1]})
 		if host, port := talk.SplitAddr(t, addr); len(conns) > 1 {

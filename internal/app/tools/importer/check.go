@@ -81,7 +81,7 @@ func (im *importer) checkSource(ctx context.Context, s *liveSource, relayed bool
 		problems = append(problems, im.checkRelay(ctx, source, c)...)
 	} else {
 		im.noteIncrements(c)
-		problems = append(problems, im.checkMaster(ctx, s)...)
+		problems = append(problems, im.checkMaster(ctx, s, c.lacksPsync())...)
 	}
 	for _, name := range comparedSettings {
 		v, err := im.Inspect(ctx, leader, "CONFIG", "GET", name)
@@ -92,7 +92,9 @@ func (im *importer) checkSource(ctx context.Context, s *liveSource, relayed bool
 			im.ui.Printf("differs: %s is %q on the source and %q on the cluster", name, there[1], v.Elems[1].Str)
 		}
 	}
-	im.rehearseSource(ctx, source)
+	if err := im.rehearseSource(ctx, source); err != nil {
+		return err
+	}
 	im.reportLeftBehind(ctx, c, leader)
 	for _, p := range problems {
 		im.ui.Printf("REFUSED: %s", p)
@@ -127,14 +129,15 @@ func (im *importer) checkStart(ctx context.Context, s *liveSource, c *sourceConn
 	} else {
 		err = cmp.Or(s.checkNotCutOver(ctx), im.askLeader(ctx, s, leader))
 	}
-	switch mayRemove := im.opts.RemoveAllData || im.opts.Replace; {
+	switch {
 	case err != nil:
 		return err
 	case c.lacksPsync() && (relayed || !im.opts.Merge):
 		return im.checkTarget(ctx)
 	case im.opts.Merge:
 		return errLiveMerge
-	case !mayRemove && (keyspace != "" || im.hasLibraries(ctx)):
+	case im.opts.RemoveAllData, keyspace == "" && !im.hasDefinitions(ctx):
+	case !im.opts.Replace || !s.refusesReplicas(ctx):
 		return errHoldsData
 	}
 	return nil
@@ -186,6 +189,15 @@ func (im *importer) checkRelay(ctx context.Context, source *sourceMasters, c *so
 	for _, err := range []error{conflict, source.checkSettled(ctx), c.checkFence(), c.checkNotCutOver()} {
 		if err != nil {
 			problems = append(problems, err.Error())
+		}
+	}
+	for _, m := range source.Masters {
+		master, err := source.conn(ctx, m.Addr)
+		if err == nil && !c.lacksPsync() {
+			err = im.writableSource(master.checkConfigFile())
+		}
+		if err != nil {
+			problems = append(problems, "--cut-over: "+err.Error())
 		}
 	}
 	return problems
@@ -281,8 +293,8 @@ func (im *importer) unknownCommands(c *sourceConn) (problems []string) {
 // checkMaster returns the problems that would prevent the cut-over of a live import. The cut-over acts on the Redis
 // that takes the writes, so checkMaster examines that server. Usually that server is the source. If the source is a
 // replica, it is the master at the top of the source's chain of replicas. checkMaster also prints the server's replicas
-// and Sentinels.
-func (im *importer) checkMaster(ctx context.Context, s *liveSource) (problems []string) {
+// and Sentinels. A source that is scanned has no cut-over, and so needs no fence.
+func (im *importer) checkMaster(ctx context.Context, s *liveSource, scanned bool) (problems []string) {
 	master, err := s.master(ctx)
 	if err != nil {
 		return []string{"--cut-over: " + err.Error()}
@@ -297,11 +309,17 @@ func (im *importer) checkMaster(ctx context.Context, s *liveSource) (problems []
 	if master.major() < 6 || strings.HasPrefix(master.Info["redis_version"], "6.0") {
 		problems = append(problems, "--cut-over: CLIENT PAUSE ... WRITE needs Redis 6.2; stop the writers manually")
 	}
-	if master.setting("min-replicas-to-write") == "" {
-		im.ui.Warnf("--cut-over: the source refuses CONFIG to this user, so its writes cannot be stopped")
+	switch {
+	case scanned:
+	case master.setting("min-replicas-to-write") == "":
+		problems = append(problems, "--cut-over: the source refuses CONFIG to this user, so its writes cannot be stopped")
+	default:
+		if err := im.writableSource(master.checkConfigFile()); err != nil {
+			problems = append(problems, "--cut-over: "+err.Error())
+		}
 	}
 	seen, err := im.findSentinels(ctx, s, master)
-	if err != nil {
+	if err != nil && (!scanned || !errors.Is(err, errUncounted)) {
 		problems = append(problems, "--cut-over: "+err.Error())
 	}
 	if len(seen) > 0 && master.major() < scriptFenceVersion {

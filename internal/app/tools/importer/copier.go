@@ -30,6 +30,11 @@ type keyCopier struct {
 	source *sourceMasters
 	keys   uint64
 	bytes  int64
+	// persistent counts the copied values without a deadline.
+	persistent int
+	// keepsOwn is set during the first pass of a scan, when a key in the cluster is not yet a copy of the source's. So
+	// the key must stay if the source has no value for it that can be imported.
+	keepsOwn bool
 	// onCopied, if set, is told the size of each value.
 	onCopied func(k dbKey, bytes int)
 	// dumped has the time series that were found among the replies which receiveAll is reading. DUMP leaves out the
@@ -219,6 +224,9 @@ func (c *keyCopier) store(k dbKey, payload []byte, deadline int64, replace bool)
 		}
 		payload = nil
 	}
+	if len(payload) == 0 && c.keepsOwn {
+		return nil
+	}
 	o := sendOptions(replace)
 	// When replacing, delete the cluster's key in two cases. The first is that there is no new value. The second is
 	// that the new value is large and has a deadline. A large value is built under a temporary name, and replaces the
@@ -233,6 +241,9 @@ func (c *keyCopier) store(k dbKey, payload []byte, deadline int64, replace bool)
 		return nil
 	}
 	c.keys, c.bytes = c.keys+1, c.bytes+int64(len(payload))
+	if deadline == 0 {
+		c.persistent++
+	}
 	if c.onCopied != nil {
 		c.onCopied(k, len(payload))
 	}

@@ -1,12 +1,14 @@
 package importer
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"os"
 	"os/signal"
 	"strconv"
+	"strings"
 	"syscall"
 	"time"
 
@@ -36,7 +38,11 @@ type cutOver struct {
 	master *sourceConn // the Redis that takes the writes
 	// replicas and lag are the values that min-replicas-to-write and min-replicas-max-lag had before the fence.
 	replicas, lag string
-	sentinels     []sentinelPeer
+	// saved says that the master's configuration file may have the fence.
+	saved bool
+	// standbys are the replicas that are fenced too, because a failover may promote them (lasting_fence.go).
+	standbys  []*cutOver
+	sentinels []sentinelPeer
 	// moment is the point in the cluster's log at which the cluster had all of the source's writes, and had not yet
 	// taken a write from its own clients. The operator can later compare the source with that point (proof.go).
 	moment archivedMoment
@@ -57,9 +63,24 @@ func (im *importer) cutOverFrom(ctx context.Context, s *liveSource) error {
 		im.ui.Printf("%s is a replica; the writes go to its master, %s", s.addr(), master.Addr)
 	}
 	c := &cutOver{im: im, leader: leader, master: master}
-	indexes := im.indexesOf(ctx, s) // The indexes are created below, once the cluster accepts writes.
+	defer c.closeReplicas()
+	// The leader has created the indexes that it could read in the full sync. Any others are created below, once the
+	// cluster accepts writes.
+	indexes, err := im.indexesOf(ctx, s)
+	if err != nil {
+		return err
+	}
+	im.rehearseIndexes(indexes)
+	if err := cmp.Or(im.refuseLosses(), im.checkNoEvictionAhead(ctx, leader)); err != nil {
+		return err
+	}
 	if c.sentinels, err = im.findSentinels(ctx, s, master); err != nil {
 		return err
+	}
+	if len(c.sentinels) > 0 { // Without Sentinels, only an operator promotes a replica.
+		if err := c.findReplicas(ctx, s, master.replicas()); err != nil {
+			return err
+		}
 	}
 	if err := master.refreshInfo(); err != nil {
 		return err
@@ -79,10 +100,10 @@ func (im *importer) cutOverFrom(ctx context.Context, s *liveSource) error {
 		how += " and REPLICAOF " + nowhereHost + " " + nowherePort
 	}
 	im.ui.Printf("the cluster takes writes now, %s after %s accepted its last write; the source now refuses writes (%s)", took.Round(time.Millisecond).String(), master.Addr, how)
-	im.ui.Printf("if you ever go back to it, it needs CONFIG SET min-replicas-to-write %s to take writes again", c.replicas)
+	im.ui.Printf("if you ever go back to it, it needs CONFIG SET min-replicas-to-write %s and CONFIG REWRITE to take writes again", c.replicas)
 	err = c.moveClients(ctx, s)
 	signal.Stop(ignored)
-	im.defineIndexes(ctx, indexes, true)
+	im.defineIndexes(ctx, indexes, keepIndex)
 	defer func() { fmt.Fprint(im.ui.Out, im.describeProof(ctx, s, c.moment, len(c.sentinels) > 0)) }()
 	if len(c.sentinels) == 0 {
 		return err
@@ -104,7 +125,8 @@ func (im *importer) cutOverFrom(ctx context.Context, s *liveSource) error {
 // tells the operator how to finish that work. The tool does not finish the work itself: the fence does not say which
 // cluster has taken over, and it may have been another cluster than this one.
 func (im *importer) explainEarlierCutOver(ctx context.Context, s *liveSource, refusal error) error {
-	for _, words := range im.indexesOf(ctx, s) {
+	indexes, _ := im.indexesOf(ctx, s) // The command fails in any case.
+	for _, words := range indexes {
 		im.ui.Printf("a search index of the source: %q", words)
 	}
 	return fmt.Errorf("%w. If that cut-over was interrupted, see with redoubt diff whether this cluster has the keys, create "+
@@ -123,8 +145,9 @@ func (c *cutOver) wayBack() string {
 4. On its replicas: REPLICAOF %[4]s %[5]s
 5. On it and its replicas: CONFIG SET min-replicas-to-write %[3]s
 6. On it and its replicas: CONFIG SET replica-priority 100
-7. On each Sentinel: SENTINEL MONITOR %[1]s %[4]s %[5]s %[6]d
-8. Set auth-pass and your other options on each Sentinel again, with SENTINEL SET.`,
+7. On it and its replicas: CONFIG REWRITE
+8. On each Sentinel: SENTINEL MONITOR %[1]s %[4]s %[5]s %[6]d
+9. Set auth-pass and your other options on each Sentinel again, with SENTINEL SET.`,
 		w.Name, c.master.Addr, c.replicas, w.MasterHost, w.MasterPort, len(c.sentinels)/2+1)
 }
 
@@ -145,11 +168,16 @@ func (c *cutOver) run(ctx context.Context) (took time.Duration, err error) {
 	if err == nil && c.master.major() < scriptFenceVersion {
 		_, err = c.master.Ask("REPLICAOF", nowhereHost, nowherePort)
 	}
+	if err == nil {
+		err = c.saveFence()
+	}
 	if err != nil {
 		return 0, errors.Join(err, c.unfence())
 	}
 	c.moment = c.im.readMoment(ctx, c.leader)
-	if err := c.takeOver(ctx); err != nil {
+	if err := c.takeOver(ctx); errors.Is(err, errSampleTimes) { // The cluster has surely not taken over.
+		return 0, errors.Join(err, c.unfence())
+	} else if err != nil {
 		_, unpause := c.master.Ask("CLIENT", "UNPAUSE")
 		return 0, errors.Join(err, unpause)
 	}
@@ -187,10 +215,7 @@ func (c *cutOver) unfence() (err error) {
 	if c.master.major() < scriptFenceVersion {
 		_, err = c.master.Ask("REPLICAOF", "NO", "ONE")
 	}
-	if c.lag == "0" {
-		err = errors.Join(err, c.master.set("min-replicas-max-lag", c.lag))
-	}
-	err = errors.Join(err, c.master.set("min-replicas-to-write", c.replicas))
+	err = errors.Join(err, c.restoreSettings())
 	_, unpause := c.master.Ask("CLIENT", "UNPAUSE")
 	return errors.Join(err, unpause)
 }
@@ -229,10 +254,16 @@ func (c *cutOver) awaitOffset(ctx context.Context, offset int64) error {
 // and the source stays fenced, because both sides must never take writes at once.
 func (c *cutOver) takeOver(ctx context.Context) error {
 	_, err := c.im.Do(ctx, c.leader, "REPLICAOF", "NO", "ONE")
-	// If some of the source's writes have failed in the cluster, the leader refuses REPLICAOF NO ONE. REDOUBT IMPORT
-	// ACCEPT-LOSS ends the import in spite of those writes.
-	if c.im.opts.LoseFailedWrites && errcode.Is(err, errcode.ImportLostWrites) {
-		_, err = c.im.Do(ctx, c.leader, "REDOUBT", "IMPORT", "ACCEPT-LOSS")
+	// The leader refuses REPLICAOF NO ONE if it knows of a loss, and REDOUBT IMPORT ACCEPT-LOSS ends the import all the
+	// same. awaitOffset has already refused failed writes that no flag accepts, and cutOverFrom brings the indexes.
+	if errcode.Is(err, errcode.ImportLostWrites) {
+		lacksTimes := strings.Contains(err.Error(), psync.LossOfSampleTimes)
+		if lacksTimes && !c.im.opts.LoseSampleTimes {
+			return errSampleTimes
+		}
+		if c.im.opts.LoseFailedWrites || lacksTimes || strings.Contains(err.Error(), psync.LossOfIndexes) {
+			_, err = c.im.Do(ctx, c.leader, "REDOUBT", "IMPORT", "ACCEPT-LOSS")
+		}
 	}
 	if err == nil {
 		return nil
@@ -248,5 +279,5 @@ func (c *cutOver) takeOver(ctx context.Context) error {
 		c.leader, err = c.im.LeaderAddr(ctx)
 		return err
 	}
-	return fmt.Errorf("%w; the source refuses writes: if the cluster has not taken over, set its min-replicas-to-write to %s", err, c.replicas)
+	return fmt.Errorf("%w; the source refuses writes: if the cluster has not taken over, set its min-replicas-to-write to %s, and run CONFIG REWRITE there", err, c.replicas)
 }

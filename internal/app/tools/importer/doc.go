@@ -23,15 +23,15 @@
 //   - The cut-over ends a live import or a relay, and moves the writes from the source to the cluster (cutover.go).
 //   - To pause the source is to make its writers wait, with CLIENT PAUSE. To fence the source is to make it refuse
 //     writes, by setting min-replicas-to-write to a number that it cannot reach. A pause ends by itself, and a fence
-//     does not. This fence has nothing to do with the fence of a recovered shard.
+//     does not, even with a restart (lasting_fence.go). This fence has nothing to do with the fence of a recovered shard.
 //   - A call is a command that creates a key or a part of one (redisimport.Call). A small value takes one RESTORE. A
 //     large value is built in parts under a temporary name, and then renamed. Calls are safe to repeat, so the sender
 //     sends them again after a change of leader (send.go).
 //   - The sender delivers calls to the cluster in batches, which are called windows. An ordered window has calls that
 //     build a large value, and is sent as a transaction. A global window has one call that goes to every shard.
 //   - A dump is the input of a file import: one RDB file, or all files of an AOF (files.go).
-//   - A loss is something that the source has and the cluster will lack, such as a search index. The import goes on
-//     after a loss, but ends with an error unless --skip-unsupported was given (losses.go).
+//   - A loss is something that the source has and the cluster will lack, such as a search index. Unless
+//     --skip-unsupported was given, a loss refuses the import or its cut-over, or makes it fail at its end (losses.go).
 //   - A payload is a value in the form that DUMP returns and RESTORE takes. A deadline is a key's expiry time.
 //   - A rule of a time series aggregates its samples into another series. The rule crosses slots if the two series are
 //     in different slots, which a cluster with shards does not allow (series.go).

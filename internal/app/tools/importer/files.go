@@ -101,6 +101,15 @@ func (d *dump) size() (sum int64) {
 	return sum
 }
 
+// isEmpty reports whether the files have no byte, which is more likely a failed download or pipe than a server without
+// keys.
+func (d *dump) isEmpty() bool {
+	return !slices.ContainsFunc(d.files, func(f *dumpFile) bool {
+		head, _ := f.Peek(1) // An error will recur, and be reported, when the file is read.
+		return len(head) > 0
+	})
+}
+
 // openDump opens an RDB file or an AOF. It detects the format from the content, not from the file's name.
 func openDump(path string) (*dump, error) {
 	if st, err := os.Stat(path); err == nil && st.IsDir() {

@@ -20,6 +20,8 @@ import (
 // Options correspond to the flags of "redoubt import", whose help explains them.
 type Options struct {
 	Replace, Merge, SkipUnsupported, DryRun bool
+	// These accept a loss, which would otherwise make the import fail.
+	LoseLatestWrites, LoseSampleTimes, AllowEviction, AllowWritableSource bool
 	// The remaining options are for a source that is a running Redis. LoseFailedWrites also applies to an AOF.
 	RemoveAllData                             bool
 	CutOver, LoseFailedWrites, LeaveSentinels bool
@@ -102,7 +104,14 @@ func (im *importer) runFile(ctx context.Context, path string) error {
 		return err
 	}
 	defer in.Close()
+	if len(in.files) <= 1 && in.isEmpty() {
+		return fmt.Errorf("%s is empty; nothing was sent", describePath(path))
+	}
 	if err := im.checkTarget(ctx); err != nil {
+		return err
+	}
+	checkEvictions, err := im.watchEvictions(ctx)
+	if err != nil {
 		return err
 	}
 	if slices.ContainsFunc(in.files, (*dumpFile).writerPassesShortNumbers) {
@@ -136,8 +145,9 @@ func (im *importer) runFile(ctx context.Context, path string) error {
 	im.report(im.ui.Out, done, time.Since(start))
 	if im.opts.DryRun {
 		im.ui.Printf("not imported: users, because a file has none; the cluster keeps its own")
+		return nil
 	}
-	return nil
+	return checkEvictions()
 }
 
 // checkTarget fails if the cluster has keys and the user has given neither --replace nor --merge.

@@ -83,7 +83,7 @@ func TestNormalizeSource(t *testing.T) {
 }
 
 // replayOf replays an appendonlydir and returns its keys and the printed warnings.
-func replayOf(t *testing.T, skip bool, files map[string]string) (keys, output string, err error) {
+func replayOf(t *testing.T, o Options, files map[string]string) (keys, output string, err error) {
 	t.Helper()
 	dir, manifest := t.TempDir(), ""
 	for i, name := range slices.Sorted(maps.Keys(files)) {
@@ -95,7 +95,7 @@ func replayOf(t *testing.T, skip bool, files map[string]string) (keys, output st
 	testenv.Must(t, err)
 	defer in.Close()
 	var out bytes.Buffer
-	im := &importer{Admin: &clusterclient.Admin{}, opts: Options{SkipUnsupported: skip}, databases: 16, ui: terminal.New(nil, &out, &out)}
+	im := &importer{Admin: &clusterclient.Admin{}, opts: o, databases: 16, ui: terminal.New(nil, &out, &out)}
 	machine, err := im.replay(in)
 	if err != nil {
 		return "", out.String(), err
@@ -109,7 +109,7 @@ func replayOf(t *testing.T, skip bool, files map[string]string) (keys, output st
 	return keys, out.String(), err
 }
 
-// A partial write from a killed Redis is tolerated only at the end of the last file.
+// A partial write from a killed Redis is tolerated only on request, and only at the end of the last file.
 func TestTruncatedAOF(t *testing.T) {
 	set := func(key string) string { return string(respclient.AppendCommand(nil, "SET", key, "v")) }
 	multi := "*1\r\n$5\r\nMULTI\r\n"
@@ -117,15 +117,18 @@ func TestTruncatedAOF(t *testing.T) {
 		"in an argument": set("half")[:20], "in its last end": set("half")[:len(set("half"))-1], "in a head": "*3", "in a transaction": multi + set("half"),
 		"in a command of a transaction": multi + set("half") + set("other")[:9],
 	} {
-		keys, output, err := replayOf(t, false, map[string]string{"1.aof": set("a"), "2.aof": set("b") + end})
-		if keys != "a b " || err != nil || !strings.Contains(output, fmt.Sprintf("before offset %d is imported", len(set("b")))) {
+		files := map[string]string{"1.aof": set("a"), "2.aof": set("b") + end}
+		_, _, err := replayOf(t, Options{}, files)
+		testenv.Contains(t, fmt.Sprint(err), "--lose-latest-writes")
+		keys, output, err := replayOf(t, Options{LoseLatestWrites: true}, files)
+		if keys != "a b " || err != nil || !strings.Contains(output, fmt.Sprintf("before offset %d can be imported", len(set("b")))) {
 			t.Errorf("%s: %q, %v, %q", name, keys, err, output)
 		}
-		if keys, _, err = replayOf(t, false, map[string]string{"1.aof": set("a") + end, "2.aof": set("b")}); !errors.Is(err, redisimport.ErrCorrupt) {
+		if keys, _, err = replayOf(t, Options{}, map[string]string{"1.aof": set("a") + end, "2.aof": set("b")}); !errors.Is(err, redisimport.ErrCorrupt) {
 			t.Errorf("%s, in the first file: %q, %v", name, keys, err)
 		}
 	}
-	if keys, _, err := replayOf(t, false, map[string]string{"1.aof": set("a") + "garbage\r\n"}); err == nil {
+	if keys, _, err := replayOf(t, Options{}, map[string]string{"1.aof": set("a") + "garbage\r\n"}); err == nil {
 		t.Errorf("damaged: %q", keys)
 	}
 }
@@ -138,17 +141,17 @@ func TestAOFKeepsTheValuesOfModules(t *testing.T) {
 	w.ModuleText("1")
 	w.EndModule()
 	files := map[string]string{"1.aof": string(respclient.AppendCommand(nil, "RESTORE", "doc", "0", string(w.Payload())))}
-	if keys, output, err := replayOf(t, false, files); keys != "doc " || err != nil {
+	if keys, output, err := replayOf(t, Options{}, files); keys != "doc " || err != nil {
 		t.Errorf("%q, %q, %v", keys, output, err)
 	}
 }
 
 func TestUnsupported(t *testing.T) {
 	files := map[string]string{"1.aof": string(respclient.AppendCommand(respclient.AppendCommand(nil, "VADD", "vs", "VALUES", "1", "1", "e"), "SET", "k", "v"))}
-	if _, _, err := replayOf(t, false, files); err == nil || !strings.Contains(err.Error(), `key "vs": the command "VADD"`) || !strings.Contains(err.Error(), "--skip-unsupported") {
+	if _, _, err := replayOf(t, Options{}, files); err == nil || !strings.Contains(err.Error(), `key "vs": the command "VADD"`) || !strings.Contains(err.Error(), "--skip-unsupported") {
 		t.Errorf("%v", err)
 	}
-	if keys, output, err := replayOf(t, true, files); keys != "k " || err != nil || !strings.Contains(output, `"VADD"`) {
+	if keys, output, err := replayOf(t, Options{SkipUnsupported: true}, files); keys != "k " || err != nil || !strings.Contains(output, `"VADD"`) {
 		t.Errorf("%q, %q, %v", keys, output, err)
 	}
 }
@@ -168,5 +171,15 @@ func TestGzippedDump(t *testing.T) {
 	}
 	if f, err := im.read(in.files[0], nil, func(*redisimport.Call) error { return nil }); err != nil || f.Keys != 1 {
 		t.Errorf("%+v, %v", f, err)
+	}
+}
+
+func TestGuessedSampleTimesNeedTheirFlag(t *testing.T) {
+	files := map[string]string{"1.aof": string(respclient.AppendCommand(nil, "TS.INCRBY", "s", "1"))}
+	if _, _, err := replayOf(t, Options{SkipUnsupported: true, LoseFailedWrites: true}, files); !errors.Is(err, errSampleTimes) {
+		t.Errorf("without the flag: %v", err)
+	}
+	if keys, _, err := replayOf(t, Options{LoseSampleTimes: true}, files); keys != "s " || err != nil {
+		t.Errorf("with the flag: %q, %v", keys, err)
 	}
 }

@@ -135,38 +135,73 @@ func fieldWords(attribute respclient.Value) []string {
 	return words
 }
 
-// readIndexes returns the commands that define the source's search indexes. If they cannot be read, it only warns,
-// because the keys are complete without the indexes.
-func (im *importer) readIndexes(ctx context.Context, source *sourceMasters) [][]string {
+// readIndexes returns the commands that define the source's search indexes. If the source refuses to tell them, that is
+// recorded as a loss, unless its INFO shows that it has none.
+func (im *importer) readIndexes(ctx context.Context, source *sourceMasters) ([][]string, error) {
 	commands, err := source.searchIndexes(ctx)
-	if err != nil {
-		im.ui.Warnf("search indexes are not copied: %s", err.Error())
+	if !isReply(err) {
+		return commands, err
 	}
-	return commands
+	c, connErr := source.conn(ctx, source.Masters[0].Addr)
+	if connErr != nil {
+		return nil, connErr
+	}
+	if respclient.ParseInfo(strings.Join(c.words("INFO", "modules"), ""))["search_number_of_indexes"] != "0" {
+		im.noteLoss("search indexes are not copied: %s", err.Error())
+	}
+	return nil, nil
 }
 
-// defineIndexes sends commands that define search indexes to the cluster. If replace is set, it first drops any index
-// of the same name. If a command fails because the name exists already, defineIndexes only warns. Any other failure is
-// also recorded as a loss.
-func (im *importer) defineIndexes(ctx context.Context, commands [][]string, replace bool) {
+// existingIndex says what becomes of an index of the cluster that has the same name as one of the source.
+type existingIndex int
+
+const (
+	unexpectedIndex existingIndex = iota // It stays, and the source's index counts as lost.
+	keepIndex
+	replaceIndex
+)
+
+// indexPolicy returns what --replace and --merge ask for.
+func (o Options) indexPolicy() existingIndex {
+	switch {
+	case o.Replace:
+		return replaceIndex
+	case o.Merge:
+		return keepIndex
+	}
+	return unexpectedIndex
+}
+
+// defineIndexes sends commands that define search indexes to the cluster. Each failure is recorded as a loss.
+func (im *importer) defineIndexes(ctx context.Context, commands [][]string, existing existingIndex) {
 	for _, words := range commands {
-		leader, err := im.LeaderAddr(ctx)
-		if err == nil && replace && words[0] == "FT.CREATE" {
-			if _, err = im.Do(ctx, leader, "FT.DROPINDEX", words[1]); errors.As(err, new(*clusterclient.Refusal)) {
-				err = nil
-			}
+		err := rehearseIndex(words) // An index that works must not be dropped for one that is then refused.
+		if err == nil && existing == replaceIndex && words[0] == "FT.CREATE" {
+			err = im.dropIndex(ctx, words[1])
 		}
 		if err == nil {
-			_, err = im.Do(ctx, leader, words...)
+			err = im.tellLeader(ctx, words...)
 		}
-		switch {
-		case err == nil:
-		case errcode.Is(err, errcode.AlreadyExists):
-			im.ui.Warnf("a search index is not copied: %s; the command was %q", err.Error(), words)
-		default:
+		if err != nil && (existing != keepIndex || !errcode.Is(err, errcode.AlreadyExists)) {
 			im.noteLoss("a search index is not copied: %s; the command was %q", err.Error(), words)
 		}
 	}
+}
+
+// dropIndex drops an index if the cluster has it.
+func (im *importer) dropIndex(ctx context.Context, name string) error {
+	if err := im.tellLeader(ctx, "FT.DROPINDEX", name); !errors.As(err, new(*clusterclient.Refusal)) {
+		return err
+	}
+	return nil
+}
+
+func (im *importer) tellLeader(ctx context.Context, words ...string) error {
+	leader, err := im.LeaderAddr(ctx)
+	if err == nil {
+		_, err = im.Do(ctx, leader, words...)
+	}
+	return err
 }
 
 // defineIndexesOfFile creates the search indexes of a file, after the file's keys have been sent. A dry run only tests
@@ -188,7 +223,7 @@ func (im *importer) defineIndexesOfFile(ctx context.Context, commands [][]string
 	if im.opts.DryRun {
 		im.rehearseIndexes(commands)
 	} else {
-		im.defineIndexes(ctx, commands, im.opts.Replace)
+		im.defineIndexes(ctx, commands, im.opts.indexPolicy())
 	}
 }
 
@@ -209,12 +244,10 @@ func indexesIn(f *redisimport.File, warn func(format string, a ...any)) [][]stri
 }
 
 // indexesOf returns the commands that define the source's search indexes, which it reads over connections of its own.
-// If that fails, it only warns.
-func (im *importer) indexesOf(ctx context.Context, s *liveSource) [][]string {
+func (im *importer) indexesOf(ctx context.Context, s *liveSource) ([][]string, error) {
 	source, err := im.openMasters(ctx, s)
 	if err != nil {
-		im.ui.Warnf("search indexes are not copied, if there are any: %s", err.Error())
-		return nil
+		return nil, err
 	}
 	defer source.Disconnect()
 	return im.readIndexes(ctx, source)

@@ -33,12 +33,9 @@ func (im *importer) runLive(ctx context.Context, text string) error {
 	if err != nil {
 		return err
 	}
-	if relayed && !im.opts.LeaveSentinels {
-		// The error is ignored, because this look for Sentinels only serves a warning. If the source cannot be reached,
-		// the import itself reports that.
-		if watching, _ := collectHellos(ctx, s.addr(), s.opts); len(watching) > 0 {
-			im.ui.Warnf("the source has Sentinels, which a relayed import does not tell: after the cut-over their clients have NO " +
-				"MASTER until you point them to the cluster, in cluster mode if it has shards")
+	if relayed {
+		if err := im.checkRelayedSentinels(ctx, s); err != nil {
+			return err
 		}
 	}
 	im.noteScriptNumbers(ctx, s)
@@ -59,7 +56,7 @@ func (im *importer) runLive(ctx context.Context, text string) error {
 	default:
 		err = im.beginLive(ctx, s)
 	}
-	if errcode.Is(err, errcode.NoPsync) {
+	if errcode.Is(err, errcode.NoPsync) || errors.Is(err, errNeedsScan) {
 		return im.copyKeys(ctx, s)
 	}
 	if im.opts.CutOver && errors.Is(err, errTakenOver) {
@@ -85,6 +82,24 @@ func (im *importer) runLive(ctx context.Context, text string) error {
 	if err := im.cutOverFrom(ctx, s); err != nil {
 		return fmt.Errorf("cut over from %s: %w", s.addr(), err)
 	}
+	return nil
+}
+
+// checkRelayedSentinels refuses the cut-over of a relay, and its dry run, if the source has Sentinels.
+func (im *importer) checkRelayedSentinels(ctx context.Context, s *liveSource) error {
+	if im.opts.LeaveSentinels {
+		return nil
+	}
+	// The error is ignored, because the import itself reports a source that cannot be reached.
+	if watching, _ := collectHellos(ctx, s.addr(), s.opts); len(watching) == 0 {
+		return nil
+	}
+	const text = "the source has Sentinels, which a relayed import does not tell: after the cut-over their clients have NO " +
+		"MASTER until you point them to the cluster, in cluster mode if it has shards. The cut-over needs --leave-sentinels"
+	if im.opts.CutOver || im.opts.DryRun {
+		return errors.New(text)
+	}
+	im.ui.Warnf(text)
 	return nil
 }
 
@@ -139,9 +154,12 @@ func (im *importer) checkSameSource(ctx context.Context, s *liveSource, info map
 	if same {
 		return nil
 	}
+	if sameAddr && info["import_blocked"] == "1" {
+		return errors.New(info["import_problem"])
+	}
 	if sameAddr {
 		return errors.New("the cluster's copy is of another Redis at that address. If the source has restarted, repeat this " +
-			"command once the cluster has reconnected. Otherwise redoubt import --stop aborts that import")
+			"command once the cluster has reconnected. Otherwise redoubt import --stop aborts that import, and deletes the copy")
 	}
 	return fmt.Errorf("the cluster is importing from another Redis, %s:%s; redoubt import --stop aborts that import", info["master_host"], info["master_port"])
 }
@@ -189,31 +207,6 @@ func (im *importer) progress(ctx context.Context) (info map[string]string, err e
 
 const mayGoOn = "the import may be running all the same; repeat this command to go on"
 
-// mayRemove reports whether the user has agreed that the import removes all data of the cluster. Two flags give that
-// consent: --remove-all-data and --replace.
-//
-// --replace is easy to misunderstand. In a file import it only overwrites keys of the same names, and the user may
-// expect the same here. So if --replace is the only consent and the cluster has keys, mayRemove asks the user to
-// confirm. If there is no terminal to ask at, mayRemove warns and returns true.
-func (im *importer) mayRemove(ctx context.Context) (bool, error) {
-	if im.opts.RemoveAllData || !im.opts.Replace {
-		return im.opts.RemoveAllData, nil
-	}
-	keyspace, err := im.keyspace(ctx)
-	if err != nil || keyspace == "" {
-		return true, err
-	}
-	if !im.ui.Interactive() {
-		im.ui.Warnf("this removes all data of the cluster, not only the keys that the source has; scripts should use --remove-all-data")
-		return true, nil
-	}
-	fmt.Fprintf(im.ui.Out, "This removes all data of the cluster, including keys that the source does not have:\n%s", keyspace)
-	if !im.ui.Confirm("yes") {
-		return false, errors.New("nothing was changed")
-	}
-	return true, nil
-}
-
 // importCommand returns the command that makes the cluster follow a source.
 func (im *importer) importCommand(s *liveSource) []string {
 	words := []string{"REDOUBT", "IMPORT", s.host, s.port}
@@ -232,6 +225,9 @@ func (im *importer) importCommand(s *liveSource) []string {
 	return words
 }
 
+// errNeedsScan means that the source refuses replicas. A scan deletes no other keys, so it needs only --replace.
+var errNeedsScan = errors.New("the source does not allow replication")
+
 func (im *importer) beginLive(ctx context.Context, s *liveSource) error {
 	if err := s.checkNotCutOver(ctx); err != nil {
 		return err
@@ -241,15 +237,14 @@ func (im *importer) beginLive(ctx context.Context, s *liveSource) error {
 		return err
 	}
 	words := im.importCommand(s)
-	remove, err := im.mayRemove(ctx)
-	if err != nil {
-		return err
-	}
-	if remove {
+	if im.opts.RemoveAllData {
 		words = append(words, "REPLACE")
 	}
 	_, err = im.Do(ctx, addr, words...)
 	if errcode.Is(err, errcode.HoldsData) {
+		if im.opts.Replace && s.refusesReplicas(ctx) {
+			return errNeedsScan
+		}
 		return fmt.Errorf("%w; %s", err, removalHint)
 	}
 	if err != nil && retry.Judge(err) == retry.Unknown {
@@ -262,7 +257,8 @@ func checkNotBlocked(info map[string]string) error {
 	if info["import_blocked"] != "1" {
 		return nil
 	}
-	return fmt.Errorf("the import is blocked: %s. It resumes once that is fixed; redoubt import --stop aborts it", info["import_problem"])
+	return fmt.Errorf("the import is blocked: %s. It resumes once that is fixed; redoubt import --stop aborts it, and "+
+		"deletes the imported data", info["import_problem"])
 }
 
 // awaitSynced waits until the cluster has loaded the source's full sync, and shows the progress meanwhile.
@@ -278,7 +274,7 @@ func (im *importer) awaitSynced(ctx context.Context) error {
 			return errors.New("the import was ended by somebody else")
 		case info["master_sync_in_progress"] == "0" && info["master_link_status"] == "up":
 			if n := info["import_skipped"]; n != "" && n != "0" {
-				im.ui.Warnf("%s keys and writes were left out because their types are unsupported; the first: %s", n, info["import_first_skipped"])
+				im.ui.Warnf("%s keys and writes were left out because they are unsupported; the first: %s", n, info["import_first_skipped"])
 			}
 			return im.checkFailures(info)
 		case info["import_blocked"] == "1":

@@ -235,7 +235,7 @@ func (l *Loader) outcomeOf(c *call, deadline int64) Outcome {
 func FindParts(ctx context.Context, a *clusterclient.Admin, db int) (names []string, _ error) {
 	shards, err := clusterclient.FetchSlotMap(ctx, a)
 	for i := 0; i < len(shards) && err == nil; i++ {
-		err = scanParts(ctx, shards[i].Admin, db, func(keys []string) error {
+		err = scanShard(ctx, shards[i].Admin, db, partPrefix+"*", func(keys []string) error {
 			names = append(names, keys...)
 			return nil
 		})
@@ -243,7 +243,7 @@ func FindParts(ctx context.Context, a *clusterclient.Admin, db int) (names []str
 	return names, err
 }
 
-func scanParts(ctx context.Context, shard *clusterclient.Admin, db int, take func(keys []string) error) error {
+func scanShard(ctx context.Context, shard *clusterclient.Admin, db int, pattern string, take func(keys []string) error) error {
 	leader := clusterclient.NewLeader(shard)
 	defer leader.Close()
 	conn, err := leader.Conn(ctx, 0)
@@ -253,5 +253,5 @@ func scanParts(ctx context.Context, shard *clusterclient.Admin, db int, take fun
 	if err := conn.Select(db); err != nil {
 		return err
 	}
-	return seriesrules.Scan(ctx, conn.Conn, take, "MATCH", partPrefix+"*")
+	return seriesrules.Scan(ctx, conn.Conn, take, "MATCH", pattern)
 }

@@ -62,14 +62,12 @@ func (l LocalReader) ReadPath(ctx context.Context, path string) error {
 	l.UI.Progress.Begin("read", in.size())
 	defer l.UI.Progress.End()
 	watch := &readWatch{ctx: ctx, progress: l.UI.Progress}
-	isEmpty := true
+	isEmpty := in.isEmpty()
 	for _, f := range in.files {
-		head, _ := f.Peek(1) // An error will recur, and be reported, when the file is read.
-		isEmpty = isEmpty && len(head) == 0
 		f.Reader = bufio.NewReaderSize(watchedReader{f.Reader, watch}, peekBytes)
 	}
 	switch {
-	case isEmpty: // An empty input is more likely a failed download or pipe than a server without keys.
+	case isEmpty:
 		return fmt.Errorf("%s is empty", describePath(path))
 	case in.aof:
 		err = l.replay(in)
@@ -92,7 +90,7 @@ func describePath(path string) string {
 func (l LocalReader) replay(in *dump) error {
 	r := &replay{
 		machine: fsm.New(), units: redisimport.Batch{DatabasesMax: fsm.DatabasesMax, BytesMax: 1 << 30},
-		onUnsupported: l.OnUnsupported, warn: l.UI.Warnf,
+		onUnsupported: l.OnUnsupported, onTruncated: func(text string) error { l.UI.Warnf("%s", text); return nil },
 		// The only loss that a replay notes is that of search indexes. A LocalReader delivers only keys, so it ignores
 		// that loss.
 		report: func(int64, uint64) {}, noteLoss: func(string, ...any) {},

@@ -24,14 +24,17 @@ func (im *importer) recordLoss(text string) {
 
 // checkComplete returns an error if a loss was recorded, unless --skip-unsupported accepts losses.
 func (im *importer) checkComplete() error {
+	if im.opts.DryRun {
+		return im.refuseLosses()
+	}
+	return im.lossError("has run to its end, but is")
+}
+
+func (im *importer) lossError(state string) error {
 	im.lossesMu.Lock()
 	defer im.lossesMu.Unlock()
 	if len(im.losses) == 0 || im.opts.SkipUnsupported {
 		return nil
-	}
-	state := "has run to its end, but is"
-	if im.opts.DryRun {
-		state = "would be"
 	}
 	return fmt.Errorf("the import %s incomplete (--skip-unsupported accepts that): %s", state, strings.Join(im.losses, "; "))
 }
@@ -62,3 +65,16 @@ func (im *importer) checkFailures(info map[string]string) error {
 		"Remove the cause, abort this import (redoubt import --stop) and start it again, "+
 		"or discard these writes with --lose-failed-writes", text)
 }
+
+// loseLatest fails with the text, which says why the cluster would lack the source's latest writes, and with a cure.
+// With --lose-latest-writes it only warns.
+func (im *importer) loseLatest(text, cure string) error {
+	if im.opts.LoseLatestWrites {
+		im.ui.Warnf("%s", text)
+		return nil
+	}
+	return fmt.Errorf("%s; %s, or accept that with --lose-latest-writes", text, cure)
+}
+
+// refuseLosses is checkComplete for the time before the cluster is changed, or takes over.
+func (im *importer) refuseLosses() error { return im.lossError("would be") }

@@ -31,12 +31,15 @@ import (
 // cluster to evict, by prefix or by database, although its policy is noeviction (ADR 20). They do not count, because
 // the cluster would evict them to make room for the import.
 //
-// A limit of 0 means that there is nothing to check against: some shard has no limit, or evicts keys instead of
-// refusing writes, or could not be asked.
-type capacity struct{ limit, used int64 }
+// A limit of 0 means that there is nothing to check against: some shard has no limit, or evicts keys and
+// --allow-eviction accepts that, or could not be asked.
+type capacity struct {
+	limit, used int64
+	evicts      bool // some shard would evict keys instead of refusing writes
+}
 
-// surveyMemory returns the cluster's capacity. If that cannot be read, or the cluster evicts keys, surveyMemory warns
-// and returns a limit of 0.
+// surveyMemory returns the cluster's capacity. If that cannot be read, or the cluster may evict keys, surveyMemory
+// warns and returns a limit of 0.
 func (im *importer) surveyMemory(ctx context.Context) capacity {
 	room, err := im.readCapacity(ctx)
 	if err != nil {
@@ -67,7 +70,10 @@ func (im *importer) readCapacity(ctx context.Context) (total capacity, err error
 		case err != nil || limit == 0:
 			return capacity{}, err
 		case setting > 0 && policy != "noeviction":
-			return capacity{}, fmt.Errorf("it evicts keys above %s (%s)", terminal.FormatBytes(limit), policy)
+			if im.opts.AllowEviction {
+				return capacity{}, fmt.Errorf("it evicts keys above %s (%s)", terminal.FormatBytes(limit), policy)
+			}
+			total.evicts = true
 		}
 		total.limit += limit
 		total.used += used - cachekeys.Reclaimable(info)
@@ -75,12 +81,16 @@ func (im *importer) readCapacity(ctx context.Context) (total capacity, err error
 	return total, nil
 }
 
-func checkRoom(memory, room int64) error {
-	if room == 0 || memory <= room {
+// check fails if keys that take the given memory do not fit.
+func (c capacity) check(memory int64) error {
+	takes, limit := terminal.FormatBytes(memory), terminal.FormatBytes(c.limit)
+	switch {
+	case c.limit == 0 || memory <= c.limit:
 		return nil
+	case c.evicts:
+		return fmt.Errorf("not enough memory: the keys would take %s, but the cluster evicts keys above %s (%s)", takes, limit, evictionHint)
 	}
-	return fmt.Errorf("not enough memory: the keys would take %s, but the cluster refuses writes above %s (see INFO memory)",
-		terminal.FormatBytes(memory), terminal.FormatBytes(room))
+	return fmt.Errorf("not enough memory: the keys would take %s, but the cluster refuses writes above %s (see INFO memory)", takes, limit)
 }
 
 // checkFileFits fails if the keys of an RDB file would not fit into the cluster. It reads the whole file to measure
@@ -115,7 +125,7 @@ func ignoreKey(int, []byte, string) {}
 // learn the keys it uses the function read, which must pass every call of the import to the given Sink.
 func (im *importer) checkFits(ctx context.Context, memory int64, room capacity, read func(redisimport.Sink) error) error {
 	if room.limit == 0 || memory > room.limit || room.used+memory <= room.limit {
-		return checkRoom(memory, room.limit)
+		return room.check(memory)
 	}
 	im.ui.Progress.Begin("looked up", 0)
 	tally := newKeys{out: im.newSender(ctx)}
@@ -124,7 +134,7 @@ func (im *importer) checkFits(ctx context.Context, memory int64, room capacity, 
 		return err
 	}
 	added := int64(float64(memory) * float64(tally.missingBytes) / float64(tally.allBytes))
-	if err := checkRoom(room.used+added, room.limit); err != nil {
+	if err := room.check(room.used + added); err != nil {
 		return fmt.Errorf("%w; that includes the %s that it holds", err, terminal.FormatBytes(room.used))
 	}
 	return nil
@@ -177,8 +187,8 @@ func (n *newKeys) settle() error {
 // that the keys take in the source. They may take less in Redoubt, so it accepts up to a quarter more than the
 // cluster's limit.
 func (im *importer) checkSourceFits(ctx context.Context, source *sourceMasters) error {
-	room, memory := im.surveyMemory(ctx).limit, int64(0)
-	if room == 0 {
+	room, memory := im.surveyMemory(ctx), int64(0)
+	if room.limit == 0 {
 		return nil
 	}
 	for _, m := range source.Masters {
@@ -192,8 +202,8 @@ func (im *importer) checkSourceFits(ctx context.Context, source *sourceMasters) 
 		}
 		memory += psync.DataBytes(v.Str)
 	}
-	if memory <= room+room/4 {
+	if memory <= room.limit+room.limit/4 {
 		return nil
 	}
-	return checkRoom(memory, room)
+	return room.check(memory)
 }

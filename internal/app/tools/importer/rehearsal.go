@@ -2,7 +2,6 @@ package importer
 
 import (
 	"context"
-	"errors"
 	"maps"
 	"slices"
 
@@ -14,26 +13,27 @@ import (
 // and returns the command's error. So a dry run learns whether the cluster would refuse the definition, without sending
 // it.
 func rehearse(args [][]byte) error {
-	r := &replay{machine: fsm.New(), units: redisimport.Batch{DatabasesMax: 1, BytesMax: 1 << 30}}
-	if err := errors.Join(r.begin(1), r.units.Add(args), r.flush()); err != nil {
+	units := redisimport.Batch{DatabasesMax: 1, BytesMax: 1 << 30}
+	if err := units.Add(args); err != nil {
 		return err
 	}
-	if result := r.machine.Import(); result.Failed > 0 {
-		return errors.New(result.Failure)
-	}
-	return nil
+	return fsm.RehearseImport(units.Body)
 }
 
-// rehearseIndexes finds out, for a dry run, which search indexes the cluster would refuse. It tries each FT.CREATE on
-// an empty state machine in this process, and records a loss if the command fails.
+// rehearseIndex tries an FT.CREATE on an empty state machine in this process. Any other command passes.
+func rehearseIndex(words []string) error {
+	if words[0] != "FT.CREATE" {
+		return nil
+	}
+	args := argsOf(words...)
+	args[0] = []byte("FT._CREATEIFNX") // This is the internal form of FT.CREATE, which each shard runs.
+	return rehearse(args)
+}
+
+// rehearseIndexes records a loss for each search index that the cluster would refuse.
 func (im *importer) rehearseIndexes(commands [][]string) {
 	for _, words := range commands {
-		if words[0] != "FT.CREATE" {
-			continue
-		}
-		args := argsOf(words...)
-		args[0] = []byte("FT._CREATEIFNX") // This is the internal form of FT.CREATE, which each shard runs.
-		if err := rehearse(args); err != nil {
+		if err := rehearseIndex(words); err != nil {
 			im.noteLoss("a search index would not be copied: %s; the command is %q", err.Error(), words)
 		}
 	}
@@ -48,10 +48,14 @@ func rehearseLibrary(c *redisimport.Call) error {
 	return rehearse(c.Args)
 }
 
-// rehearseSource tries, for a dry run, to create the search indexes and function libraries of a running source on an
-// empty state machine in this process. It records a loss for each that the cluster would refuse.
-func (im *importer) rehearseSource(ctx context.Context, source *sourceMasters) {
-	im.rehearseIndexes(im.readIndexes(ctx, source))
+// rehearseSource tries to create the search indexes and function libraries of a running source on an empty
+// state machine in this process. It records a loss for each that the cluster would refuse.
+func (im *importer) rehearseSource(ctx context.Context, source *sourceMasters) error {
+	indexes, err := im.readIndexes(ctx, source)
+	if err != nil {
+		return err
+	}
+	im.rehearseIndexes(indexes)
 	// The error is ignored, because its two usual causes need no report here. A Redis before 7.0 refuses the request,
 	// but has no libraries to try. And if the source's masters have different versions of a library, checkRelay has
 	// already found that problem.
@@ -61,4 +65,5 @@ func (im *importer) rehearseSource(ctx context.Context, source *sourceMasters) {
 			im.noteLoss("the library %q would not load: %s", name, err.Error())
 		}
 	}
+	return nil
 }

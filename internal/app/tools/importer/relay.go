@@ -68,6 +68,10 @@ type relay struct {
 	lag     time.Duration // how long the last round of copying took
 	resyncs int
 	fenced  bool // a cut-over has made the source refuse writes
+	// followed says how far the relay had followed each master before it last lost track.
+	followed       []followedMaster
+	indexes        []string // the names of the search indexes that were last copied
+	checkEvictions func() error
 }
 
 // runRelay runs a relay until it ends. If another process is already relaying the same source, and --cut-over was
@@ -85,7 +89,7 @@ func (im *importer) runRelay(ctx context.Context, s *liveSource) error {
 	case err != nil:
 		return err
 	case other == s.addr() && im.opts.CutOver:
-		return r.marker.request(requestCutOver, im.opts.MaxPause)
+		return r.marker.request(requestCutOver, im.opts.terms())
 	case other != "":
 		return otherRelayError(other)
 	}
@@ -107,6 +111,12 @@ func (im *importer) runRelay(ctx context.Context, s *liveSource) error {
 	if err := im.checkRelayTarget(ctx); err != nil {
 		return err
 	}
+	if err := cmp.Or(im.rehearseSource(ctx, source), im.refuseLosses()); err != nil {
+		return err
+	}
+	if r.checkEvictions, err = im.watchEvictions(ctx); err != nil {
+		return err
+	}
 	if err := r.marker.claim(cancel); err != nil {
 		return err
 	}
@@ -116,7 +126,7 @@ func (im *importer) runRelay(ctx context.Context, s *liveSource) error {
 	if err != nil {
 		err = fmt.Errorf("%w; the import has ended, and the cluster does not have all of the data", cmp.Or(context.Cause(ctx), err))
 	} else {
-		err = im.checkComplete()
+		err = cmp.Or(im.checkComplete(), r.checkEvictions())
 	}
 	fmt.Fprint(im.ui.Out, summary)
 	return errors.Join(err, r.marker.release(summary, r.fenced, err))
@@ -124,8 +134,8 @@ func (im *importer) runRelay(ctx context.Context, s *liveSource) error {
 
 // removalHint is the advice for an import that is refused because the cluster holds data. The user may be repeating the
 // command of an import that has already ended, so the hint also warns that the cluster may have newer writes.
-const removalHint = "use --remove-all-data to allow that. This command starts a new import. " +
-	"If an earlier one has ended, the cluster may hold the only copy of the writes since then"
+const removalHint = "use --remove-all-data to allow that, or import a file with --replace to keep the other keys. " +
+	"This command starts a new import. If an earlier one has ended, the cluster may hold the only copy of the writes since then"
 
 var errHoldsData = errors.New("the cluster holds data, which the import would remove; " + removalHint)
 
@@ -133,8 +143,8 @@ func otherRelayError(source string) error {
 	return fmt.Errorf("an import from %s is running or was killed: complete it with that address and --cut-over, or abort it with redoubt import --stop", source)
 }
 
-// checkRelayTarget fails unless the relay may empty the cluster: either the cluster has no keys and no function
-// libraries, or the user has agreed to their removal.
+// checkRelayTarget fails unless the relay may empty the cluster: either the cluster has no keys, libraries or
+// indexes, or the user has agreed to their removal.
 func (im *importer) checkRelayTarget(ctx context.Context) error {
 	if im.opts.Merge {
 		return errLiveMerge
@@ -143,18 +153,17 @@ func (im *importer) checkRelayTarget(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if keyspace == "" && !im.hasLibraries(ctx) {
+	if im.opts.RemoveAllData || keyspace == "" && !im.hasDefinitions(ctx) {
 		return nil
-	}
-	if remove, err := im.mayRemove(ctx); err != nil || remove {
-		return err
 	}
 	return errHoldsData
 }
 
-func (im *importer) hasLibraries(ctx context.Context) bool {
-	v, _ := im.Inspect(ctx, im.Addr, "FUNCTION", "LIST")
-	return len(v.Elems) > 0
+// hasDefinitions reports whether the cluster has function libraries or search indexes.
+func (im *importer) hasDefinitions(ctx context.Context) bool {
+	libraries, _ := im.Inspect(ctx, im.Addr, "FUNCTION", "LIST")
+	indexes, _ := im.Inspect(ctx, im.Addr, "FT._LIST")
+	return len(libraries.Elems)+len(indexes.Elems) > 0
 }
 
 // run loads the full syncs, and then follows the source until the relay ends. If it loses track of which keys have
@@ -169,10 +178,10 @@ func (r *relay) run(ctx context.Context) (summary string, err error) {
 		if !errors.As(err, new(resyncError)) || r.resyncs == resyncsMax || ctx.Err() != nil {
 			return summary, err
 		}
-		r.im.ui.Warnf("%s; copying all data again", err.Error())
 		if err := r.retry(ctx, func() error { return r.connect(ctx) }); err != nil {
 			return "", err
 		}
+		r.im.ui.Warnf("%s; copying all data again", err.Error())
 	}
 }
 
@@ -190,7 +199,7 @@ func (r *relay) follow(ctx context.Context) (summary string, err error) {
 			caughtUp, r.resyncs = true, 0
 			r.im.ui.Printf("the cluster has the data of %s and follows it", r.source.addr())
 			if r.im.opts.CutOver {
-				return r.cutOver(ctx, r.im.opts.MaxPause)
+				return r.cutOver(ctx, r.im.opts.terms())
 			}
 			r.im.ui.Printf("Keep this command running and do not write to the cluster. To finish, run it again with --cut-over, or stop the source's writers and press Ctrl-C.")
 		}
@@ -201,9 +210,9 @@ func (r *relay) follow(ctx context.Context) (summary string, err error) {
 		select {
 		case <-time.After(pollInterval - r.lag):
 		case <-r.marker.cutOvers:
-			maxPause, err := r.marker.confirmCutOver(ctx)
+			terms, err := r.marker.confirmCutOver(ctx)
 			if err == nil {
-				if summary, err = r.cutOver(ctx, maxPause); err == nil {
+				if summary, err = r.cutOver(ctx, terms); err == nil {
 					return summary, nil
 				}
 			}

@@ -11,7 +11,6 @@ import (
 
 	"github.com/redoubtdb/redoubt/internal/app/clusterclient"
 	"github.com/redoubtdb/redoubt/internal/app/tools/walker"
-	"github.com/redoubtdb/redoubt/internal/base/text/terminal"
 )
 
 // checkFence fails if this server cannot be fenced, that is, made to refuse all writes. The fence is the setting
@@ -25,10 +24,16 @@ func (c *sourceConn) checkFence() error {
 }
 
 // cutOver pauses and fences all masters, and copies their last changes to the cluster. If that fails or takes longer
-// than maxPause, the masters take writes again.
-func (r *relay) cutOver(ctx context.Context, maxPause time.Duration) (summary string, err error) {
+// than the terms allow, the masters take writes again.
+func (r *relay) cutOver(ctx context.Context, terms cutOverTerms) (summary string, err error) {
+	own := r.im.opts.AllowWritableSource
+	r.im.opts.AllowWritableSource = own || terms.allowWritableSource
+	defer func() { r.im.opts.AllowWritableSource = own }()
 	// Catch up first to keep the pause short.
 	if err := r.retry(ctx, func() error { return r.completeRound(ctx) }); err != nil {
+		return "", err
+	}
+	if err := cmp.Or(r.im.refuseLosses(), r.checkEvictions()); err != nil {
 		return "", err
 	}
 	masters := slices.Clone(r.source.Masters)
@@ -42,13 +47,17 @@ func (r *relay) cutOver(ctx context.Context, maxPause time.Duration) (summary st
 		if err = c.checkFence(); err == nil && !r.source.Cluster {
 			_, err = r.im.listSentinels(ctx, r.source.liveSource, c) // This fails if Sentinels name another master.
 		}
-		if err != nil {
+		if err != nil && !errors.Is(err, errUncounted) { // A relay tells no Sentinels in any case.
 			return "", err
 		}
 		fences = append(fences, &cutOver{im: r.im, master: c})
 	}
+	defer fences[0].closeReplicas()
+	if err := fences[0].findReplicas(ctx, r.source.liveSource, r.replicasOf(fences[0].master)); err != nil {
+		return "", err
+	}
 	began := time.Now()
-	err = whileFenced(fences, maxPause, func() error {
+	err = whileFenced(fences, terms.maxPause, func() error {
 		if err := r.completeRound(ctx); err != nil {
 			return err
 		}
@@ -63,7 +72,7 @@ func (r *relay) cutOver(ctx context.Context, maxPause time.Duration) (summary st
 	r.fenced = true
 	moment := r.im.readShardsMoment(ctx)
 	summary = fmt.Sprintf("the cluster takes writes now, %s after the source accepted its last write; the source now refuses writes (min-replicas-to-write)\n", time.Since(began).Round(time.Millisecond))
-	summary += r.fenceReplicas(ctx, fences[0].master) + r.compareCounts(ctx)
+	summary += r.compareCounts(ctx)
 	for _, f := range fences {
 		_, _ = f.master.Ask("CLIENT", "UNPAUSE") // If this fails, the pause still ends by its timeout.
 		f.unblockClients()
@@ -72,8 +81,8 @@ func (r *relay) cutOver(ctx context.Context, maxPause time.Duration) (summary st
 }
 
 // whileFenced pauses and fences all masters, and then runs the function catchUp, which copies their last changes. If
-// catchUp succeeds, the masters stay paused and fenced. If it fails, or has not finished after maxPause, whileFenced
-// lets the masters take writes again at once. In every case it waits for a running catchUp before it returns.
+// catchUp succeeds, the fences are saved, and the masters stay paused. If either fails, or catchUp outlasts maxPause,
+// whileFenced lets the masters take writes again at once. It always waits for a running catchUp before it returns.
 func whileFenced(fences []*cutOver, maxPause time.Duration, catchUp func() error) error {
 	unfence := func(fences []*cutOver) (err error) {
 		for _, f := range fences {
@@ -95,6 +104,9 @@ func whileFenced(fences []*cutOver, maxPause time.Duration, catchUp func() error
 	go func() { done <- catchUp() }()
 	select {
 	case err := <-done:
+		for i := 0; i < len(fences) && err == nil; i++ {
+			err = fences[i].saveFence()
+		}
 		if err != nil {
 			return errors.Join(err, unfence(fences))
 		}
@@ -105,34 +117,21 @@ func whileFenced(fences []*cutOver, maxPause time.Duration, catchUp func() error
 	}
 }
 
-// fenceReplicas fences the source's replicas too. Otherwise a failover could promote one of them, and the source would
-// take writes again. It returns a line of warning for each replica that could not be fenced.
-func (r *relay) fenceReplicas(ctx context.Context, master *sourceConn) (warnings string) {
-	var addrs []string
+// replicasOf returns the addresses of all replicas of the source, given any of its masters.
+func (r *relay) replicasOf(master *sourceConn) (addrs []string) {
+	if !r.source.Cluster {
+		return master.replicas()
+	}
 	for _, n := range r.source.Others {
 		addrs = append(addrs, n.Addr)
 	}
-	// For a single Redis, take the replicas from the master's INFO. That list includes this relay, which acts as a
-	// replica. The relay has announced 0 as its port, so leave out the addresses with that port.
-	if !r.source.Cluster {
-		addrs = slices.DeleteFunc(master.replicas(), func(addr string) bool { return strings.HasSuffix(addr, ":0") })
-	}
-	for _, addr := range addrs {
-		c, err := r.source.conn(ctx, addr)
-		if err == nil {
-			err = (&cutOver{master: c}).fence()
-		}
-		if err != nil {
-			warnings += fmt.Sprintf("warning: a replica would take writes if it were promoted: %s\n", terminal.Sanitize(err.Error()))
-		}
-	}
-	return warnings
+	return addrs
 }
 
 // compareCounts compares the number of keys in the source and in the cluster, and returns a warning if the numbers
 // differ or cannot be compared, or else "". It counts only keys without an expiry time, because the others can vanish
-// between the two counts. If the source is fenced, its count is final, so a lower count in the cluster is also recorded
-// as a loss.
+// between the two counts. A lower count in the cluster is also recorded as a loss. If the source is not fenced, its
+// latest writes may be the cause, which --lose-latest-writes accepts.
 func (r *relay) compareCounts(ctx context.Context) string {
 	const unchecked = "warning: the numbers of keys on the two sides could not be compared\n"
 	shards, err := clusterclient.FetchSlotMap(ctx, r.im.Admin)
@@ -157,7 +156,7 @@ func (r *relay) compareCounts(ctx context.Context) string {
 		return unchecked
 	case here == there:
 		return ""
-	case here < there && r.fenced:
+	case here < there && (r.fenced || !r.im.opts.LoseLatestWrites):
 		r.im.recordLoss(fmt.Sprintf("%d keys are missing, which redoubt diff names", there-here))
 	}
 	return fmt.Sprintf("warning: the source has %d keys without an expiry time, and the cluster %d; check for skipped values, eviction and other writers\n", there, here)

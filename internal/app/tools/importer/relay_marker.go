@@ -21,7 +21,7 @@ import (
 // --cut-over or --stop into the marker, and the relay writes back its answer. The marker is a hash with these fields:
 //
 //	owner, source      a random id of the relay, and the address of its source
-//	request            "ID ACTION MAX-PAUSE", set by the requester, whose random id is ID
+//	request            "ID ACTION MAX-PAUSE ALLOW-WRITABLE-SOURCE", set by the requester, whose random id is ID
 //	alive              a counter that the relay increments while a request is unanswered
 //	waiting            a counter that the requester increments while it waits
 //	answered           a copy of the request that the relay has answered
@@ -60,12 +60,20 @@ type marker struct {
 	cutOvers   chan struct{} // signals that another process has asked for a cut-over
 	unwatch    func()
 
-	mu       sync.Mutex // guards the fields below, once the method claim has started to poll the key
-	admin    *clusterclient.Admin
-	out      *sender
-	pending  string        // the request that has not been answered yet
-	maxPause time.Duration // the --max-pause that came with that request
+	mu      sync.Mutex // guards the fields below, once the method claim has started to poll the key
+	admin   *clusterclient.Admin
+	out     *sender
+	pending string       // the request that has not been answered yet
+	terms   cutOverTerms // those that came with that request
 }
+
+// cutOverTerms are the flags of the process that asks for a cut-over.
+type cutOverTerms struct {
+	maxPause            time.Duration
+	allowWritableSource bool
+}
+
+func (o Options) terms() cutOverTerms { return cutOverTerms{o.MaxPause, o.AllowWritableSource} }
 
 func newMarker(ctx context.Context, a *clusterclient.Admin, ui *terminal.UI, source string) *marker {
 	return &marker{ctx: ctx, id: rand.Text(), source: source, cutOvers: make(chan struct{}, 1), admin: new(*a), out: newSender(ctx, a, ui)}
@@ -130,7 +138,8 @@ func (m *marker) poll() error {
 	var id, action string
 	// Errors of parsing are ignored, because no version of "redoubt import" writes any request but a cut-over or a
 	// stop. A request with another action would start nothing, and would stay pending.
-	_, _ = fmt.Sscan(request, &id, &action, &m.maxPause)
+	m.terms = cutOverTerms{}
+	_, _ = fmt.Sscan(request, &id, &action, &m.terms.maxPause, &m.terms.allowWritableSource)
 	if action == requestCutOver && m.pending == "" {
 		// This send cannot block. The channel has room for one signal, and no request is pending. So any earlier
 		// request has been answered, and the relay took that request's signal before it answered.
@@ -145,25 +154,25 @@ func (m *marker) poll() error {
 }
 
 // confirmCutOver checks that the process which has asked for a cut-over is still waiting, and returns that process's
-// --max-pause. The relay turns to a request only after the full syncs, and between two rounds of copying, so the
+// terms. The relay turns to a request only after the full syncs, and between two rounds of copying, so the
 // request may be hours old. If the user has interrupted that process in the meantime, nobody expects a cut-over any
 // more, and the source's writers must not be stopped.
-func (m *marker) confirmCutOver(ctx context.Context) (maxPause time.Duration, err error) {
+func (m *marker) confirmCutOver(ctx context.Context) (terms cutOverTerms, err error) {
 	look := func() (string, error) {
 		m.mu.Lock()
 		defer m.mu.Unlock()
 		fields, err := m.read()
-		maxPause = m.maxPause
+		terms = m.terms
 		return fields["waiting"], err
 	}
 	before, err := look()
 	for start := time.Now(); err == nil && time.Since(start) < requesterTimeout && tick.Sleep(ctx, clusterclient.PollInterval); {
 		var now string
 		if now, err = look(); err == nil && now != before {
-			return maxPause, nil
+			return terms, nil
 		}
 	}
-	return 0, cmp.Or(err, errWithdrawn)
+	return cutOverTerms{}, cmp.Or(err, errWithdrawn)
 }
 
 // emptyCluster removes all keys and function libraries from the cluster. Afterwards the cluster has only the marker,
@@ -248,8 +257,8 @@ func (m *marker) release(summary string, fenced bool, outcome error) error {
 // request asks a relay that runs in another process to cut over or to stop. It writes the action into the marker key,
 // polls that key for the answer, and prints the answer's summary. It returns errRelayGone if the relay gives no sign of
 // life for silenceTimeout.
-func (m *marker) request(action string, maxPause time.Duration) error {
-	request := fmt.Sprintf("%s %s %d", m.id, action, maxPause)
+func (m *marker) request(action string, terms cutOverTerms) error {
+	request := fmt.Sprintf("%s %s %d %t", m.id, action, terms.maxPause, terms.allowWritableSource)
 	alive, sent := "", false
 	for heard := time.Now(); time.Since(heard) < silenceTimeout; tick.Sleep(m.ctx, clusterclient.PollInterval) {
 		fields, err := m.read()
@@ -296,7 +305,7 @@ func (im *importer) stopRelay(ctx context.Context) (found bool, err error) {
 	if err != nil || before["owner"] == "" {
 		return false, err
 	}
-	if err = m.request(requestStop, 0); errors.Is(err, errRelayGone) {
+	if err = m.request(requestStop, cutOverTerms{}); errors.Is(err, errRelayGone) {
 		// The relay has not answered, so it was either killed or has ended without seeing the request. In the second
 		// case it may have cut over, and the data must stay. The marker's field "owner" tells the two apart: only a
 		// killed relay leaves its id there.

@@ -28,6 +28,7 @@ func (r *relay) closeFeeds() {
 	for _, f := range r.feeds {
 		f.close()
 	}
+	r.notePositions()
 	r.feeds = nil
 }
 
@@ -37,6 +38,9 @@ func (r *relay) connect(ctx context.Context) error {
 	r.closeFeeds()
 	r.changes, r.unverified, r.resting = new(changeSet), nil, map[dbKey]time.Time{}
 	if err := r.source.findWritable(ctx); err != nil {
+		return err
+	}
+	if err := r.checkSourceKeptData(ctx); err != nil {
 		return err
 	}
 	for _, m := range r.source.Masters {
@@ -172,7 +176,10 @@ func (r *relay) round(ctx context.Context) (err error) {
 		return err
 	}
 	if !r.changes.indexesCopied.Swap(true) {
-		r.im.defineIndexes(ctx, r.im.readIndexes(ctx, r.source), true)
+		if err := r.copyIndexes(ctx); err != nil {
+			r.changes.indexesCopied.Store(false)
+			return err
+		}
 	}
 	if r.changes.functions.Swap(false) {
 		if err := r.copyFunctions(ctx); err != nil {
@@ -262,4 +269,25 @@ func (r *relay) copyFunctions(ctx context.Context) error {
 		return err
 	}
 	return r.restoreFunctions(libraries, "FLUSH")
+}
+
+// copyIndexes gives the cluster the source's search indexes, and drops those that the source has dropped.
+func (r *relay) copyIndexes(ctx context.Context) error {
+	commands, err := r.im.readIndexes(ctx, r.source)
+	if err != nil {
+		return err
+	}
+	for _, name := range r.indexes {
+		if err := r.im.dropIndex(ctx, name); err != nil {
+			return err
+		}
+	}
+	r.indexes = nil
+	for _, words := range commands {
+		if words[0] == "FT.CREATE" {
+			r.indexes = append(r.indexes, words[1])
+		}
+	}
+	r.im.defineIndexes(ctx, commands, replaceIndex)
+	return nil
 }

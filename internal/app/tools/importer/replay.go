@@ -32,7 +32,8 @@ type replay struct {
 	before           int64 // total size of the files already read
 	report           func(bytes int64, keys uint64)
 	onUnsupported    func(db int, key []byte, what string)
-	warn, noteLoss   func(format string, a ...any)
+	noteLoss         func(format string, a ...any)
+	onTruncated      func(text string) error // returns nil to go on without the end of the file
 	skipsUnsupported bool
 }
 
@@ -80,7 +81,8 @@ func (im *importer) replay(in *dump) (*fsm.Machine, error) {
 	im.ui.Progress.Begin("read", in.size())
 	r := &replay{
 		machine: fsm.New(), report: im.ui.Progress.Update, units: redisimport.Batch{DatabasesMax: im.databases, BytesMax: 1 << 30}, onUnsupported: im.unsupported.add,
-		warn: im.ui.Warnf, noteLoss: im.noteLoss, skipsUnsupported: im.opts.SkipUnsupported,
+		noteLoss: im.noteLoss, skipsUnsupported: im.opts.SkipUnsupported,
+		onTruncated: func(text string) error { return im.loseLatest(text, "unless a crash has cut it off, fetch it again") },
 	}
 	if err := r.begin(im.databases); err != nil {
 		return nil, err
@@ -101,7 +103,10 @@ func (im *importer) replay(in *dump) (*fsm.Machine, error) {
 		im.givenUp = text
 	}
 	if r.machine.Import().GuessedTimes != "" {
-		r.warn("%s", guessedTimes)
+		if !im.opts.LoseSampleTimes {
+			return nil, errSampleTimes
+		}
+		im.ui.Warnf("%s", guessedTimes)
 	}
 	return r.machine, im.checkUnsupported()
 }
@@ -186,8 +191,8 @@ func (r *replay) rdb(src io.Reader) (rest io.Reader, offset int64, err error) {
 }
 
 // commands replays the commands of a file up to its end. The parameter last says whether this is the AOF's last file. A
-// Redis that was killed can leave an incomplete command or transaction at the end of that file. The incomplete part is
-// dropped with a warning, as Redis does. In any other file it is an error.
+// Redis that was killed can leave an incomplete command or transaction at the end of that file. So can a failed download, or a
+// damaged length. r.onTruncated decides whether that part is dropped. In any other file it is an error.
 func (r *replay) commands(src io.Reader, offset int64, last bool) (end int64, err error) {
 	c := redisimport.NewCommandReader(src, offset, fsm.StringBytesMax)
 	// fileEnd and batchEnd say where the last complete command or transaction ends: in the file, and in r.units.Body.
@@ -201,7 +206,11 @@ func (r *replay) commands(src io.Reader, offset int64, last bool) (end int64, er
 			err = fmt.Errorf("%w at offset %d, in the middle of a transaction", redisimport.ErrTruncated, c.Offset())
 		}
 		if last && errors.Is(err, redisimport.ErrTruncated) {
-			r.warn("the append-only file ends within a command or a transaction: the part before offset %d is imported, as in Redis", fileEnd)
+			text := fmt.Sprintf("the append-only file ends within a command or a transaction, so only the part before offset %d "+
+				"can be imported", fileEnd)
+			if err := r.onTruncated(text); err != nil {
+				return 0, err
+			}
 			r.units.Body = r.units.Body[:batchEnd]
 			return c.Offset(), r.flush()
 		}

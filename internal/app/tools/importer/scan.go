@@ -24,6 +24,8 @@ const (
 	// class of events, such as "l" for commands on lists, or "x" for keys that expire. A scan can follow the changes of
 	// keys only if the source has enabled every one of these classes.
 	eventClasses = "g$lshztxe"
+	// functionsSince is the first major version of Redis with function libraries.
+	functionsSince = 7
 )
 
 // copyKeys performs a scan: it copies a source that does not allow replication (PSYNC), by SCAN and DUMP. If the source
@@ -50,6 +52,17 @@ func (im *importer) copyKeys(ctx context.Context, s *liveSource) error {
 	if err := im.checkSourceSeries(ctx, source); err != nil {
 		return err
 	}
+	if err := cmp.Or(im.rehearseSource(ctx, source), im.refuseLosses()); err != nil {
+		return fmt.Errorf("%w; nothing was copied", err)
+	}
+	checkEvictions, err := im.watchEvictions(ctx)
+	if err != nil {
+		return err
+	}
+	before, err := source.readActivity(ctx)
+	if err != nil {
+		return err
+	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	watch, err := im.watchKeys(ctx, source)
@@ -58,7 +71,7 @@ func (im *importer) copyKeys(ctx context.Context, s *liveSource) error {
 	}
 	im.sender = im.newSender(ctx)
 	defer im.sender.close()
-	c := &keyCopier{im: im, source: source}
+	c := &keyCopier{im: im, source: source, keepsOwn: true}
 	im.ui.Progress.Begin("copied", 0)
 	if err := c.copyAll(ctx); err != nil {
 		return fmt.Errorf("copy %s: %w; %d keys were read", s.addr(), err, c.keys)
@@ -68,10 +81,16 @@ func (im *importer) copyKeys(ctx context.Context, s *liveSource) error {
 	// unsupported data would have made copyAll fail.
 	_ = im.checkUnsupported()
 	im.ui.Printf("%d keys were copied", c.keys)
-	if watch == nil {
-		return nil
+	if c.keepsOwn = false; watch != nil {
+		if err := c.follow(ctx, watch); err != nil {
+			return err
+		}
 	}
-	return c.follow(ctx, watch)
+	if err := cmp.Or(c.checkNoMissedWrites(ctx, before, watch != nil), checkEvictions()); err != nil || watch == nil {
+		return err
+	}
+	im.ui.Printf("All changes that %s has reported are in the cluster. Point the clients there.", s.addr())
+	return nil
 }
 
 // copyAll copies the function libraries, the search indexes and every database of every master.
@@ -86,7 +105,11 @@ func (c *keyCopier) copyAll(ctx context.Context) error {
 	if err := c.addLibraries(libraries); err != nil {
 		return err
 	}
-	c.im.defineIndexes(ctx, c.im.readIndexes(ctx, c.source), c.im.opts.Replace)
+	indexes, err := c.im.readIndexes(ctx, c.source)
+	if err != nil {
+		return err
+	}
+	c.im.defineIndexes(ctx, indexes, c.im.opts.indexPolicy())
 	for _, m := range c.source.Masters {
 		conn, err := c.source.fresh(ctx, m.Addr)
 		if err != nil {
@@ -101,15 +124,13 @@ func (c *keyCopier) copyAll(ctx context.Context) error {
 	return cmp.Or(c.im.sender.finish(), c.source.checkSettled(ctx))
 }
 
-// noteUnreadLibraries reports that the source's function libraries could not be read. If INFO shows that the source has
-// libraries, that is recorded as a loss, which makes the import end with an error unless --skip-unsupported was given.
-// Otherwise it is only a warning.
+// noteUnreadLibraries reports that the source's function libraries could not be read. That is recorded as a loss,
+// unless INFO shows that the source has none.
 func (c *keyCopier) noteUnreadLibraries(ctx context.Context, why error) {
-	note := c.im.ui.Warnf
-	if conn, err := c.source.conn(ctx, c.source.Masters[0].Addr); err == nil && cmp.Or(conn.Info["number_of_libraries"], "0") != "0" {
-		note = c.im.noteLoss
+	conn, err := c.source.conn(ctx, c.source.Masters[0].Addr)
+	if err != nil || conn.major() >= functionsSince && conn.Info["number_of_libraries"] != "0" {
+		c.im.noteLoss("function libraries are not copied: %s", why.Error())
 	}
-	note("function libraries are not copied: %s", why.Error())
 }
 
 // addLibraries loads the source's function libraries into the cluster. With --replace, one command loads them all, and
@@ -166,7 +187,6 @@ func (c *keyCopier) follow(ctx context.Context, watch *keyWatch) error {
 			return fmt.Errorf("follow %s: %w; its latest writes were not copied", c.source.addr(), err)
 		}
 		if last {
-			c.im.ui.Printf("All changes that %s has reported are in the cluster. Point the clients there.", c.source.addr())
 			return nil
 		}
 	}
@@ -175,6 +195,10 @@ func (c *keyCopier) follow(ctx context.Context, watch *keyWatch) error {
 // watchKeys subscribes to the keyspace notifications of all masters, until ctx ends. It returns nil if some master does
 // not publish all the notifications that are needed. In both cases it tells the user which changes the scan will miss.
 func (im *importer) watchKeys(ctx context.Context, source *sourceMasters) (*keyWatch, error) {
+	if im.opts.Merge { // Following a change would overwrite or delete a key that --merge has kept.
+		im.ui.Printf("With --merge, writes during the copy may be missed: stop the source's writers first.")
+		return nil, nil
+	}
 	patterns := map[*sourceConn]string{}
 	for _, m := range source.Masters {
 		c, err := source.dial(ctx, m.Addr)
@@ -183,7 +207,11 @@ func (im *importer) watchKeys(ctx context.Context, source *sourceMasters) (*keyW
 		}
 		context.AfterFunc(ctx, func() { _ = c.Close() })
 		letters := c.setting("notify-keyspace-events")
-		all := strings.Contains(letters, "A") || !strings.ContainsFunc(eventClasses, func(r rune) bool { return !strings.ContainsRune(letters, r) })
+		classes := eventClasses
+		if len(c.words("MODULE", "LIST")) > 0 {
+			classes += "d" // the keys of modules
+		}
+		all := strings.Contains(letters, "A") || !strings.ContainsFunc(classes, func(r rune) bool { return !strings.ContainsRune(letters, r) })
 		switch {
 		case all && strings.Contains(letters, "K"):
 			patterns[c] = "__keyspace@*__:*"

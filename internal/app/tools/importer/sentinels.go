@@ -50,7 +50,7 @@ func (im *importer) findSentinels(ctx context.Context, s *liveSource, master *so
 // listSentinels returns the Sentinels that monitor the given master. It fails if one of them names another Redis as the
 // master, because clients may be writing to that Redis, and the cut-over would not stop them.
 //
-// With --leave-sentinels the list is empty. It is also empty, and a warning is printed, if the master does not answer
+// With --leave-sentinels the list is empty. Without that flag it is an error if the master does not answer
 // PUBSUB NUMSUB, the command by which collectHellos learns how many Sentinels there are.
 func (im *importer) listSentinels(ctx context.Context, s *liveSource, master *sourceConn) ([]sentinelPeer, error) {
 	if im.opts.LeaveSentinels {
@@ -58,8 +58,7 @@ func (im *importer) listSentinels(ctx context.Context, s *liveSource, master *so
 	}
 	seen, err := collectHellos(ctx, master.Addr, s.opts)
 	if errors.Is(err, errUncounted) {
-		im.ui.Warnf("if the source has Sentinels, they are not told of a cut-over: %s", err.Error())
-		return nil, nil
+		return nil, fmt.Errorf("%w. If the source has none, or you move their clients, pass --leave-sentinels", err)
 	}
 	if err != nil || len(seen) == 0 {
 		return nil, err

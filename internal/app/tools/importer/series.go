@@ -11,6 +11,7 @@ import (
 	"github.com/redoubtdb/redoubt/internal/app/clusterclient/errcode"
 	"github.com/redoubtdb/redoubt/internal/app/tools/seriesrules"
 	"github.com/redoubtdb/redoubt/internal/base/contract/seriesinfo"
+	"github.com/redoubtdb/redoubt/internal/base/netio/psync"
 )
 
 func describeCrossing(destination string) string {
@@ -77,6 +78,8 @@ func (im *importer) checkSeriesSettings(c *sourceConn) error {
 
 const guessedTimes = "the source's clients use TS.INCRBY or TS.DECRBY: a sample whose time the source does not pass on gets " +
 	"the time of its import, and a later change before that time counts as a failed write"
+
+var errSampleTimes = errors.New(psync.LossOfSampleTimes + "; import an RDB file, or accept that with --lose-sample-times")
 
 func (im *importer) noteIncrements(c *sourceConn) {
 	stats := strings.ToLower(strings.Join(c.words("INFO", "commandstats"), ""))

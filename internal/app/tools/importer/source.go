@@ -13,6 +13,7 @@ import (
 	"github.com/redoubtdb/redoubt/internal/app/clusterclient"
 	"github.com/redoubtdb/redoubt/internal/app/clusterclient/errcode"
 	"github.com/redoubtdb/redoubt/internal/app/tools/walker"
+	"github.com/redoubtdb/redoubt/internal/base/netio/psync"
 )
 
 // liveSource is a running Redis to import from.
@@ -112,6 +113,21 @@ func explainSourceLogin(err error) error {
 		"redis://:PASSWORD@HOST, or into %s", err.Error(), SourcePasswordEnv)
 }
 
+// isReply reports whether err is an error reply, as opposed to nil or a failure of the connection.
+func isReply(err error) bool { return errcode.Of(err) != "" }
+
+// refusesReplicas reports whether the source refuses PSYNC, so that an import would be a scan. Redis 7.0 and later
+// reject the malformed offset instead of dumping their data.
+func (s *liveSource) refusesReplicas(ctx context.Context) bool {
+	c, err := s.dial(ctx, s.addr())
+	if err != nil {
+		return false
+	}
+	defer c.Close()
+	_, err = c.Ask("PSYNC", "?", "none")
+	return errcode.Is(err, errcode.UnknownCommand, errcode.NoPerm)
+}
+
 // refreshInfo reads INFO again.
 func (c *sourceConn) refreshInfo() error {
 	if err := c.RefreshInfo(); err != nil {
@@ -147,7 +163,7 @@ func (c *sourceConn) major() int {
 }
 
 // replicationID identifies the server's replication stream. Before Redis 4 the run id served that purpose.
-func (c *sourceConn) replicationID() string { return cmp.Or(c.Info["master_replid"], c.Info["run_id"]) }
+func (c *sourceConn) replicationID() string { return psync.StreamID(c.Info) }
 
 // master connects to the Redis that takes the writes. That is the source itself or, if the source is a replica, the
 // master at the top of its chain of replicas. The method fails if a replica on the way has lost the link to its master.

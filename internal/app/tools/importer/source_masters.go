@@ -92,8 +92,8 @@ func (m *sourceMasters) checkSettled(ctx context.Context) error {
 	return asSourceError(m.CheckSettled(ctx))
 }
 
-// checkScannable fails if a scan of the masters would not find all keys. If the source is a replica that has lost its
-// master, checkScannable only warns: the replica's keys may be outdated, but they may also be the last copy.
+// checkScannable fails if a scan of the masters would not find all keys. A replica that has lost its master passes
+// only with --lose-latest-writes: its keys may be outdated, but they may also be the last copy.
 func (im *importer) checkScannable(ctx context.Context, source *sourceMasters) error {
 	for _, m := range source.Masters {
 		c, err := source.fresh(ctx, m.Addr)
@@ -101,8 +101,9 @@ func (im *importer) checkScannable(ctx context.Context, source *sourceMasters) e
 			return err
 		}
 		if err = c.CheckServing(); errors.Is(err, walker.ErrNoMaster) && errcode.Of(err) == "" {
-			im.ui.Warnf("%s, so its keys may be outdated", err.Error())
-		} else if err != nil {
+			err = im.loseLatest(err.Error()+", so its keys may be outdated", "import from its master")
+		}
+		if err != nil {
 			return err
 		}
 		if err := c.eachDatabase(func() error { return c.CheckScannable(ctx, c.DB) }); err != nil {

@@ -1,0 +1,96 @@
+package importer
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+)
+
+// A fence that is only in a master's memory ends with a restart or a failover. A client that has not moved yet could
+// then write to the source, and the cluster would never get those writes. So a cut-over also fences the replicas that
+// may be promoted, and saves each fence in the server's configuration file, before the cluster takes over.
+
+// writableSource explains why a fence would not last. It returns nil if err is nil, or if the operator accepts that.
+func (im *importer) writableSource(err error) error {
+	if err == nil {
+		return nil
+	}
+	if im.opts.AllowWritableSource {
+		im.ui.Warnf("the source may take writes again after a restart or a failover: %s", err.Error())
+		return nil
+	}
+	return fmt.Errorf("the source would take writes again after a restart or a failover, and the cluster would not get "+
+		"them: %w. Mend that, or pass --allow-writable-source and shut the source down after the cut-over", err)
+}
+
+// checkConfigFile fails if the server has no file in which a fence could be saved.
+func (c *sourceConn) checkConfigFile() error {
+	if c.Info["config_file"] == "" {
+		return fmt.Errorf("%s has no configuration file", c.Addr)
+	}
+	return nil
+}
+
+// findReplicas connects to the given replicas, which saveFence then fences with the master. The cluster's leader and a
+// relay also appear as replicas, and are left out. The caller must call closeReplicas.
+func (c *cutOver) findReplicas(ctx context.Context, s *liveSource, addrs []string) error {
+	for _, addr := range addrs {
+		if strings.HasSuffix(addr, ":0") { // A relay announces this port.
+			continue
+		}
+		conn, err := s.dial(ctx, addr)
+		switch {
+		case err == nil:
+			c.standbys = append(c.standbys, &cutOver{im: c.im, master: conn})
+		case !errors.Is(err, errIsRedoubt):
+			if err := c.im.writableSource(fmt.Errorf("its replica %s: %w", addr, err)); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (c *cutOver) closeReplicas() {
+	for _, r := range c.standbys {
+		_ = r.master.Close()
+	}
+}
+
+// saveFence makes the fence of the master last. If it fails, the caller must call unfence.
+func (c *cutOver) saveFence() error {
+	for _, r := range c.standbys {
+		err := r.fence()
+		if err == nil {
+			err = r.rewriteConfig()
+		}
+		if err := c.im.writableSource(err); err != nil {
+			return err
+		}
+	}
+	return c.im.writableSource(c.rewriteConfig())
+}
+
+func (c *cutOver) rewriteConfig() error {
+	_, err := c.master.Ask("CONFIG", "REWRITE")
+	c.saved = !isReply(err) // Without a reply, the file may have been written.
+	return err
+}
+
+// restoreSettings undoes the methods fence and saveFence.
+func (c *cutOver) restoreSettings() (err error) {
+	for _, r := range c.standbys {
+		if r.replicas != "" {
+			err = errors.Join(err, r.restoreSettings())
+		}
+	}
+	if c.lag == "0" {
+		err = errors.Join(err, c.master.set("min-replicas-max-lag", c.lag))
+	}
+	err = errors.Join(err, c.master.set("min-replicas-to-write", c.replicas))
+	if c.saved {
+		err = errors.Join(err, c.rewriteConfig())
+	}
+	return err
+}
