@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/redoubtdb/redoubt/internal/base/netio/psync"
 	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
 )
 
@@ -29,6 +30,8 @@ func TestRepliesOfReleasedServers(t *testing.T) {
 		LoginRefused:      "ERR the source says: WRONGPASS invalid username-password pair",
 		FeedLimit:         "ERR a feed has up to 64 groups",
 		HoldsData:         "ERR the cluster holds data, which the import would replace",
+		ImportLostIndexes: "ERR " + psync.LossOfIndexes,
+		ImportLostTimes:   "ERR " + psync.LossOfSampleTimes,
 		ImportLostWrites:  "ERR REDOUBT IMPORT ACCEPT-LOSS keeps them as they are",
 		LeadershipLost:    "ERR remote: leadership was lost while the write was in flight",
 		NoLeader:          "ERR cannot follow a:1: the cluster has no leader at the moment",

@@ -7,6 +7,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/contract/restorerecord"
+	"github.com/redoubtdb/redoubt/internal/base/netio/psync"
 )
 
 // The codes of refusals that Redis sends as a plain ERR.
@@ -31,6 +32,8 @@ const (
 const (
 	FeedLimit         Code = "feed limit"
 	HoldsData         Code = "holds data"
+	ImportLostIndexes Code = "import lost indexes"
+	ImportLostTimes   Code = "import lost sample times"
 	ImportLostWrites  Code = "import lost writes"
 	LeadershipLost    Code = "leadership lost"   // The outcome is unknown.
 	MemberMayReturn   Code = "member may return" // A node asks for the place of a member that is silent.
@@ -63,6 +66,8 @@ var phrases = map[Code]func(text string) bool{
 
 	FeedLimit:         contains("a feed has up to"),
 	HoldsData:         contains("holds data"),
+	ImportLostIndexes: contains(psync.LossOfIndexes),
+	ImportLostTimes:   contains(psync.LossOfSampleTimes),
 	ImportLostWrites:  contains("ACCEPT-LOSS"),
 	LeadershipLost:    contains(command.ErrLeadershipLost.Error()),
 	MemberMayReturn:   contains("is a member with other data"),

@@ -8,7 +8,6 @@ import (
 	"os"
 	"os/signal"
 	"strconv"
-	"strings"
 	"syscall"
 	"time"
 
@@ -257,11 +256,11 @@ func (c *cutOver) takeOver(ctx context.Context) error {
 	// The leader refuses REPLICAOF NO ONE if it knows of a loss, and REDOUBT IMPORT ACCEPT-LOSS ends the import all the
 	// same. awaitOffset has already refused failed writes that no flag accepts, and cutOverFrom brings the indexes.
 	if errcode.Is(err, errcode.ImportLostWrites) {
-		lacksTimes := strings.Contains(err.Error(), psync.LossOfSampleTimes)
+		lacksTimes := errcode.Is(err, errcode.ImportLostTimes)
 		if lacksTimes && !c.im.opts.LoseSampleTimes {
 			return errSampleTimes
 		}
-		if c.im.opts.LoseFailedWrites || lacksTimes || strings.Contains(err.Error(), psync.LossOfIndexes) {
+		if c.im.opts.LoseFailedWrites || lacksTimes || errcode.Is(err, errcode.ImportLostIndexes) {
 			_, err = c.im.Do(ctx, c.leader, "REDOUBT", "IMPORT", "ACCEPT-LOSS")
 		}
 	}

@@ -23,7 +23,7 @@
 //   - The cut-over ends a live import or a relay, and moves the writes from the source to the cluster (cutover.go).
 //   - To pause the source is to make its writers wait, with CLIENT PAUSE. To fence the source is to make it refuse
 //     writes, by setting min-replicas-to-write to a number that it cannot reach. A pause ends by itself, and a fence
-//     does not, even with a restart (lasting_fence.go). This fence has nothing to do with the fence of a recovered shard.
+//     does not, even with a restart (lasting_fence.go). It has nothing to do with the fence of a recovered shard.
 //   - A call is a command that creates a key or a part of one (redisimport.Call). A small value takes one RESTORE. A
 //     large value is built in parts under a temporary name, and then renamed. Calls are safe to repeat, so the sender
 //     sends them again after a change of leader (send.go).

@@ -191,8 +191,8 @@ func (r *replay) rdb(src io.Reader) (rest io.Reader, offset int64, err error) {
 }
 
 // commands replays the commands of a file up to its end. The parameter last says whether this is the AOF's last file. A
-// Redis that was killed can leave an incomplete command or transaction at the end of that file. So can a failed download, or a
-// damaged length. r.onTruncated decides whether that part is dropped. In any other file it is an error.
+// Redis that was killed can leave an incomplete command or transaction at the end of that file. So can a failed
+// download, or a damaged length. r.onTruncated decides whether that part is dropped. In any other file it is an error.
 func (r *replay) commands(src io.Reader, offset int64, last bool) (end int64, err error) {
 	c := redisimport.NewCommandReader(src, offset, fsm.StringBytesMax)
 	// fileEnd and batchEnd say where the last complete command or transaction ends: in the file, and in r.units.Body.

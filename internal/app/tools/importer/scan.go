@@ -81,7 +81,8 @@ func (im *importer) copyKeys(ctx context.Context, s *liveSource) error {
 	// unsupported data would have made copyAll fail.
 	_ = im.checkUnsupported()
 	im.ui.Printf("%d keys were copied", c.keys)
-	if c.keepsOwn = false; watch != nil {
+	c.keepsOwn = false
+	if watch != nil {
 		if err := c.follow(ctx, watch); err != nil {
 			return err
 		}
