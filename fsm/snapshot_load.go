@@ -98,7 +98,8 @@ func (l *loader) run(r io.Reader) (_ state, err error) {
 	}
 	defer l.queue.Wait()
 	if l.in, err = rdb.NewReader(bufio.NewReader(r)); err == nil {
-		l.in.ShortBackLengths = false // A backup is restored by a log entry, so all releases must refuse the same files.
+		// A backup is restored by a log entry, so all releases must refuse the same files.
+		l.in.ShortBackLengths, l.in.KnowsNewest = false, false
 		l.in.LimitValues(clampToInt(l.valueBytesMax))
 		l.in.KnowsModule = store.KnowsModule
 		err = l.load()

@@ -19,6 +19,43 @@ func downgrade(t Type, body []byte) []byte {
 	return s.downgradeStream(append(dst, byte(StreamActive)))
 }
 
+// needsRewriting reports whether a value must be decoded to convert it.
+func (t Type) needsRewriting() bool { return t == Bitmap || t.hasTemplate() }
+
+// rewrite decodes such a value, and returns its payload as a String or a Hash. It returns nil after an error, or if
+// that would take more than limit bytes.
+func (r *Reader) rewrite(limit int) []byte {
+	w := NewPayload()
+	if r.typ == Bitmap {
+		if r.BitmapBytes() > limit {
+			return nil
+		}
+		text := make([]byte, 0, r.BitmapBytes())
+		for piece := range r.bitmapPieces {
+			text = append(text, piece...)
+		}
+		w.Type(String)
+		w.String(view(text))
+	} else {
+		n := uint64(0)
+		for f := range r.Fields() {
+			w.text(view(f.Name))
+			w.text(view(f.Value))
+			if n++; len(w.buf) > limit {
+				return nil
+			}
+		}
+		w.buf = append(appendLength([]byte{byte(Hash)}, n), w.buf...)
+	}
+	if r.err != nil {
+		return nil
+	}
+	return w.Payload()
+}
+
+// rewrittenBytesMax is the limit of DowngradePayload for rewrite.
+const rewrittenBytesMax = 4 << 20
+
 // downgradeHash moves each expiry time in front of its field name.
 func (s skipper) downgradeHash(dst []byte) []byte {
 	n := s.number()
@@ -68,13 +105,15 @@ func appendFooter(b []byte, version int) []byte {
 }
 
 // DowngradePayload converts the output of DUMP or FUNCTION DUMP from any server version to a payload that OpenPayload
-// accepts. Input that it cannot read is returned unchanged.
+// accepts. Input that it cannot read is returned unchanged, and so is a Bitmap or a hash with a template that would
+// take more than 4 MiB.
 func DowngradePayload(payload []byte) []byte {
 	body, version, ok := splitPayload(payload)
 	if !ok || len(body) == 0 || version <= VersionMax || !checksumValid(payload) {
 		return payload
 	}
 	r := &Reader{input: input{buf: body}, version: version, valkey: version >= valkeyVersionMin}
+	r.KnowsNewest, r.ShortBackLengths = true, true
 	op := r.byte()
 	if op == opFunction {
 		return appendFooter(slices.Clone(body), VersionMax)
@@ -86,6 +125,13 @@ func DowngradePayload(payload []byte) []byte {
 	t := r.typeOf(op)
 	switch {
 	case r.err != nil || t.Kind() == 0:
+		return payload
+	case t.needsRewriting():
+		if r.typ = t; r.openValue() == "" {
+			if rewritten := r.rewrite(rewrittenBytesMax); rewritten != nil {
+				return rewritten
+			}
+		}
 		return payload
 	case t > typePayloadMax:
 		return appendFooter(downgrade(t, r.buf[r.at:]), VersionMax)
@@ -130,3 +176,9 @@ func IsEmptyCollection(payload []byte) bool {
 
 // IsUnsupported reports whether payload has an array or a module's value. PayloadModule tells the latter's type.
 func IsUnsupported(payload []byte) bool { return len(payload) > 0 && Type(payload[0]).unsupported() }
+
+// IsDowngraded reports whether payload has a version that OpenPayload accepts.
+func IsDowngraded(payload []byte) bool {
+	_, version, _ := splitPayload(payload)
+	return version <= VersionMax
+}

@@ -32,6 +32,8 @@ func (r *Reader) Fields() iter.Seq[Field] {
 			r.fields(r.listpack(&r.scratch.pack), true, yield)
 		case HashFieldsPackOld:
 			r.fields(r.listpack(&r.scratch.pack), true, yield)
+		case HashTemplatePack, HashTemplatePackFile, HashTemplate, HashTemplateFile:
+			r.templateFields(yield)
 		case HashZiplist:
 			r.fields(openZiplist(r.text()), false, yield)
 		case HashZipmap:

@@ -4,17 +4,27 @@ import "strconv"
 
 // OpenNewerPayload is OpenPayload for the payloads of every Redis up to 8.8 and Valkey up to 9.1, with all their types.
 // It refuses later versions, which may give a type another meaning.
-func (r *Reader) OpenNewerPayload(b []byte) bool { return r.openNewer(b, versionRedis88) }
+func (r *Reader) OpenNewerPayload(b []byte) bool {
+	return r.openNewer(b, versionRedis88, versionValkey91)
+}
 
 // OpenPayloadV15 is OpenNewerPayload with ShortBackLengths, and with version 15, which is that of Redis 8.10. The types
 // that this version has added are unsupported.
 func (r *Reader) OpenPayloadV15(b []byte) bool {
-	ok := r.openNewer(b, versionRedis810)
+	ok := r.openNewer(b, versionRedis810, versionValkey91)
 	r.ShortBackLengths = true
 	return ok
 }
 
-func (r *Reader) openNewer(b []byte, redisVersionMax int) bool {
+// OpenPayloadV17 is OpenPayloadV15 for Redis up to 8.12 and Valkey up to 9.2. It also reads hashes with templates and
+// bitmaps, and can name every type of those servers that is unsupported.
+func (r *Reader) OpenPayloadV17(b []byte) bool {
+	ok := r.openNewer(b, versionRedis812, versionValkey92)
+	r.ShortBackLengths, r.KnowsNewest = true, true
+	return ok
+}
+
+func (r *Reader) openNewer(b []byte, redisVersionMax, valkeyVersionMax int) bool {
 	body, version, ok := splitPayload(b)
 	if !ok || !checksumValid(b) {
 		return false
@@ -42,29 +52,16 @@ func (r *Reader) newerValue() (Type, error) {
 		op = r.byte()
 	}
 	r.typ = r.typeOf(op)
-	switch {
-	case r.typ == array:
-		r.Unsupported("an array")
-	case r.typ.unsupported() && !r.openModule():
+	switch lacking := r.openValue(); {
+	case lacking != "":
 		if r.typ == Module {
 			skipper{r, 0}.moduleData() // Damage must not be taken for an unknown module.
 		}
-		r.Unsupported("a value of the module type " + r.module.Name())
+		r.Unsupported(lacking)
 	case r.typ == typeUnknown && r.version > VersionMax:
-		r.unsupportedType(op)
+		r.Unsupported("a value of type " + strconv.Itoa(int(op)))
 	case r.typ == typeUnknown:
 		r.corrupt("type %d, which version %d does not have", op, r.version)
 	}
 	return r.typ, r.err
-}
-
-// unsupportedType fails the reader at a type of a newer server. Advice goes only into the error's text, because RESTORE
-// replies with what Lacking returns, and all releases must agree on that.
-func (r *Reader) unsupportedType(op byte) {
-	what := "a value of type " + strconv.Itoa(int(op))
-	if r.isHashTemplate(op) {
-		r.fail(lackingError{what: what}, "%s", hashTemplateAdvice)
-	} else {
-		r.Unsupported(what)
-	}
 }

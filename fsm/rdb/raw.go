@@ -39,7 +39,19 @@ func (r *Reader) RawPayload(limit int) []byte {
 	if r.err != nil {
 		return nil
 	}
-	if len(rec.bytes) > limit || rec.unpacked/unpackedFactor > limit {
+	fits := len(rec.bytes) <= limit && rec.unpacked/unpackedFactor <= limit
+	if fits && r.typ.needsRewriting() {
+		value := Reader{
+			input: input{buf: rec.bytes[head:], offset: r.Offset() - int64(len(rec.bytes)-head)},
+			typ:   r.typ, bitmapBytes: r.bitmapBytes, templates: r.templates, ShortBackLengths: r.ShortBackLengths,
+		}
+		payload := value.rewrite(limit)
+		if r.err = value.err; r.err != nil || payload != nil {
+			return payload
+		}
+		fits = false
+	}
+	if !fits {
 		r.rewind(rec.bytes[head:])
 		r.payload = nil
 		return nil

@@ -31,17 +31,22 @@ type Reader struct {
 	// ShortBackLengths accepts the listpacks of Redis 8.8.0 and Valkey 9.1.0 too, which differ for three sizes of
 	// elements. NewReader and OpenPayloadV15 set it.
 	ShortBackLengths bool
+	// KnowsNewest accepts the hash templates of Redis 8.10, and what Redis 8.12, Valkey 9.2 and KeyDB have added.
+	// NewReader and OpenPayloadV17 set it.
+	KnowsNewest bool
 	// Ambiguous is set when an element of such a size has been decoded, in either form. Next clears it.
 	Ambiguous bool
 
-	module    ModuleID // of the current value
-	version   int
-	valkey    bool // written by Valkey, whose types differ from Redis's from 22 up
-	newer     bool // opened by OpenNewerPayload
-	typ       Type
-	payload   []byte    // backs the last value that was returned as a payload
-	recording recording // reused for each such value
-	scratch   scratch
+	module      ModuleID // of the current value
+	version     int
+	valkey      bool // written by Valkey, whose types differ from Redis's from 22 up
+	newer       bool // opened by OpenNewerPayload
+	typ         Type
+	bitmapBytes uint64 // the length of the current Bitmap's string
+	templates   templates
+	payload     []byte    // backs the last value that was returned as a payload
+	recording   recording // reused for each such value
+	scratch     scratch
 }
 
 // scratch is reused for each key.
@@ -62,7 +67,7 @@ const (
 	Database           // DB
 	Size               // Keys and Expires, as a hint
 	Function           // Value is a library's source
-	Key                // Name, Type, Deadline, Idle and Frequency; its value comes next
+	Key                // Name, Type, Deadline, Idle, Frequency and Protected; its value comes next
 )
 
 // Record is one record of a file. Name is valid until the next call of Next, and Value until any further read.
@@ -75,13 +80,15 @@ type Record struct {
 	Deadline      int64 // Unix milliseconds, or 0 for no expiry
 	Idle          int64 // seconds, or -1 if absent
 	Frequency     int   // the LFU counter, or -1 if absent
+	// Protected reports that the key must not be evicted, as after BLESS of Redis 8.12.
+	Protected bool
 	// HasChecksum reports that the file had a checksum and that it matched. Redis can be configured to omit it.
 	HasChecksum bool
 }
 
 // NewReader reads the header of an RDB file.
 func NewReader(src io.Reader) (*Reader, error) {
-	r := &Reader{input: input{src: src, buf: make([]byte, 0, bufferBytes)}, ShortBackLengths: true}
+	r := &Reader{input: input{src: src, buf: make([]byte, 0, bufferBytes)}, ShortBackLengths: true, KnowsNewest: true}
 	r.parseHeader(string(r.bytes(headBytes)))
 	return r, r.err
 }
@@ -180,9 +187,8 @@ func (r *Reader) Next() (Record, error) {
 		case opKeyMeta:
 			r.skipKeyMeta()
 		default:
-			if r.isHashTemplate(op) {
-				r.fail(ErrUnknown, "%s", hashTemplateAdvice)
-				return rec, r.err
+			if r.newerOpcode(op, &rec) {
+				continue
 			}
 			rec.Op, rec.Type = Key, r.typeOf(op)
 			if !r.key(&rec) {
@@ -192,6 +198,23 @@ func (r *Reader) Next() (Record, error) {
 		}
 	}
 	return rec, r.err
+}
+
+// newerOpcode reads the record of an opcode whose meaning depends on the server. It returns false for any other.
+func (r *Reader) newerOpcode(op byte, rec *Record) bool {
+	switch {
+	case !r.KnowsNewest:
+		return false
+	case op == opHashTemplate && r.valkey && r.version >= versionValkey92:
+		r.fail(ErrUnknown, "the file is a replica's first copy, with writes between its keys: have the server write another")
+	case op == opHashTemplate && !r.valkey && r.version >= versionRedis810:
+		r.templateRecord()
+	case op == opProtected && !r.valkey && r.version > versionRedis810:
+		rec.Protected = true
+	default:
+		return false
+	}
+	return true
 }
 
 // retain copies text into a scratch buffer so that it survives further reads.
@@ -210,10 +233,24 @@ func (r *Reader) typeOf(op byte) Type {
 		r.fail(ErrUnknown, "opcode %d, %s", op, r.origin())
 	case r.valkey && op == byte(HashFieldsOld):
 		return HashFieldsValkey
+	case r.KnowsNewest && r.valkey && r.version >= versionValkey92 && t == pathHash&^0x80:
+		return pathHash
+	case r.KnowsNewest && !r.valkey && t.isNewestIn(r.version):
 	case r.valkey && t > HashFieldsOld, t > array, t.Kind() == 0 && !t.unsupported():
 		return typeUnknown
 	}
 	return Type(op)
+}
+
+// isNewestIn reports whether t is one of the types that need Reader.KnowsNewest, and exists in that version of Redis.
+func (t Type) isNewestIn(version int) bool {
+	switch t {
+	case Bitmap, setExpiringPack, setExpiring:
+		return version > versionRedis810
+	case cronJob:
+		return version == versionKeyDB
+	}
+	return t.hasTemplate() && version >= versionRedis810
 }
 
 const (
@@ -237,25 +274,18 @@ func (r *Reader) key(rec *Record) (skipped bool) {
 	if r.typ = rec.Type; r.typ == typeUnknown {
 		r.fail(ErrUnknown, "a value of a type, %s", r.origin())
 	}
-	if r.err != nil || !r.typ.unsupported() {
+	if r.err != nil {
 		return false
 	}
-	what := "an array"
-	if r.typ != array {
-		if r.openModule() {
-			return false
-		}
-		what = "a value of the module type " + r.module.Name()
+	what := r.openValue()
+	if what == "" {
+		return false
 	}
 	if r.OnUnsupported == nil || r.typ == moduleOld { // The old module format cannot be skipped.
 		r.fail(ErrUnsupported, "%s", what)
 		return false
 	}
-	if s := (skipper{r, 0}); r.typ == array {
-		s.array()
-	} else {
-		s.moduleData()
-	}
+	skipper{r, 0}.value()
 	if r.err == nil {
 		left := *rec // Without the copy, every record would escape to the heap.
 		r.OnUnsupported(&left, what)
@@ -293,7 +323,12 @@ func (r *Reader) verifyChecksum() bool {
 func (r *Reader) AtEnd() bool { return r.at == len(r.buf) && !r.fill(1) && r.err == nil }
 
 // String reads a string value. A long one is returned in pieces, all of which must be consumed.
-func (r *Reader) String() (whole []byte, size int, pieces iter.Seq[[]byte]) { return r.textOrPieces() }
+func (r *Reader) String() (whole []byte, size int, pieces iter.Seq[[]byte]) {
+	if r.typ == Bitmap {
+		return nil, r.size(r.bitmapBytes), r.bitmapPieces
+	}
+	return r.textOrPieces()
+}
 
 // Elements iterates over the elements of a list or of a set.
 func (r *Reader) Elements() iter.Seq[[]byte] {

@@ -38,13 +38,30 @@ func (s skipper) value() {
 			s.fixed(8)
 		}
 		s.each(s.number(), func() { s.number(); s.texts(1, 2) })
-	case HashFieldsPack:
+	case HashFieldsPack, setExpiringPack:
 		s.fixed(8)
 		s.text()
 	case StreamOld, Stream, StreamActive, StreamProducers, StreamReleased:
 		s.stream()
 	case Module:
 		s.moduleData()
+	case HashTemplateFile:
+		s.texts(uint64(len(s.template(s.Reader.number()))), 1)
+	case HashTemplate, HashTemplatePack: // Redis writes these only into payloads.
+		s.corrupt("a hash in a file has a template of its own")
+	case array:
+		s.array()
+	case setExpiring: // earliest deadline i64  members length  { deadline length  member text }*
+		s.fixed(8)
+		s.each(s.number(), func() { s.number(); s.text() })
+	case pathHash: // paths length  { path text  fields length  { name text  value text }* }*
+		s.each(s.number(), func() { s.text(); s.texts(s.number(), 2) })
+	case cronJob: // script text  start i64  interval i64  keys length  { text }*  arguments length  { text }*
+		s.text()
+		s.fixed(8)
+		s.fixed(8)
+		s.texts(s.number(), 1)
+		s.texts(s.number(), 1)
 	default:
 		s.text()
 	}

@@ -41,8 +41,11 @@ const (
 	versionFieldExpiry = 12 // the first with hash field expiry
 	versionRedis88     = 14
 	versionRedis810    = 15
+	versionRedis812    = 17
+	versionKeyDB       = 9
 	valkeyVersionMin   = 80 // the first that is specific to Valkey
-	valkeyVersionMax   = 80 // Valkey 9.1
+	versionValkey91    = 80
+	versionValkey92    = 81
 )
 
 // TextBytesMax limits the length of a string after decompression. It is Redis's default proto-max-bulk-len.
@@ -81,8 +84,19 @@ const (
 	StreamProducers   Type = 26 // Redis 8.6: adds idempotent producers
 	StreamReleased    Type = 27 // Redis 8.8: adds pending entries without a consumer
 	array             Type = 28
+
+	HashTemplatePack     Type = 29 // Redis 8.10: the names of the fields are in a template
+	HashTemplatePackFile Type = 30
+	HashTemplate         Type = 31
+	HashTemplateFile     Type = 32
+	Bitmap               Type = 33 // Redis 8.12: a string, as the list of its set bits
+	setExpiringPack      Type = 34 // Redis 8.12: members with deadlines
+	setExpiring          Type = 35
+	cronJob              Type = 64 // KeyDB
+
 	// HashFieldsValkey is type 22 of Valkey 9, which differs from type 22 of Redis.
 	HashFieldsValkey Type = 0x80 | 22
+	pathHash         Type = 0x80 | 23 // Valkey 9.2
 )
 
 // typePayloadMax is the highest type that OpenPayload allows.
@@ -108,7 +122,8 @@ var kinds = [...]Kind{
 	StreamOld: KindStream, HashListpack: KindHash, ZsetListpack: KindZset, ListListpacks: KindList, Stream: KindStream,
 	SetListpack: KindSet, StreamActive: KindStream, HashFieldsOld: KindHash, HashFieldsPackOld: KindHash, HashFields: KindHash,
 	HashFieldsPack: KindHash, StreamProducers: KindStream, StreamReleased: KindStream, HashFieldsValkey: KindHash,
-	Module: KindModule,
+	Module: KindModule, HashTemplatePack: KindHash, HashTemplatePackFile: KindHash, HashTemplate: KindHash,
+	HashTemplateFile: KindHash, Bitmap: KindString,
 }
 
 // Kind returns the data type, or 0 if t is unsupported or unknown.
@@ -130,6 +145,8 @@ func (t Type) Packed() bool {
 
 // Opcodes, which appear in place of a type byte.
 const (
+	opProtected     = 0xF1
+	opHashTemplate  = 0xF2 // In Valkey, this opcode has a write that came while the file was being sent.
 	opKeyMeta       = 0xF3 // In Valkey, this opcode lists the slots being imported.
 	opSlotInfo      = 0xF4
 	opFunction      = 0xF5

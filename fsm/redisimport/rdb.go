@@ -2,6 +2,7 @@ package redisimport
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"io"
 	"strconv"
@@ -45,7 +46,7 @@ func OpenFile(src io.Reader, o Options, take Sink) (*File, error) {
 	r.KnowsModule = o.knowsModule
 	r.ModuleAuxName, r.OnModuleAux = redisrdb.TypeName, f.indexes.takeModuleAux
 	if o.OnUnsupported != nil {
-		r.OnUnsupported = func(rec *rdb.Record, what string) { o.OnUnsupported(f.db, rec.Name, f.explain(what)) }
+		r.OnUnsupported = func(rec *rdb.Record, what string) { o.OnUnsupported(f.db, rec.Name, explain(r, what)) }
 	}
 	return f, nil
 }
@@ -129,24 +130,31 @@ func (f *File) key(rec *rdb.Record) error {
 		f.Empty++
 		return nil
 	}
-	if skips, err := f.skipsSeries(name, value); skips {
-		return f.withKey(name, err)
-	}
-	f.Keys++
 	var err error
+	if value != nil {
+		value, err = f.withMemberDeadlines(value)
+	}
+	if what := Unsupported(value); what != "" {
+		err = unsupportedError(what)
+	}
 	switch {
+	case err != nil:
 	case len(f.extra) > 0:
-		err = f.withKey(name, f.restoreExactly(rec, value))
+		err = f.restoreExactly(rec, value)
 	case value == nil:
-		err = f.withKey(name, f.sendInParts(name, rec.Deadline))
+		err = f.sendInParts(rec)
 	default:
 		err = f.restore(rec, value)
 	}
+	if err != nil {
+		return f.leaveOut(name, err)
+	}
+	f.Keys++
 	packed := rec.Type.Packed() || rec.Type.Kind() == rdb.KindStream
 	if f.o.OnAmbiguous != nil && packed && (f.r.Ambiguous || isAmbiguous(value)) {
 		f.o.OnAmbiguous(f.db, name)
 	}
-	return err
+	return nil
 }
 
 // isAmbiguous decodes the listpacks in the payload of a stream, hash or sorted set. The payload may be nil.
@@ -194,44 +202,29 @@ func (f *File) restore(rec *rdb.Record, value []byte, options ...[]byte) error {
 	}
 	args = append(args, options...)
 	f.restoreCall = Call{DB: f.db, Key: rec.Name, Args: args, Deadline: rec.Deadline, Unordered: string(rec.Name) != f.o.Temp}
+	f.restoreCall.Protected = rec.Protected
 	return f.take(&f.restoreCall)
 }
 
 // Restore passes to take the commands that recreate a key from a payload of DUMP. A deadline of 0 means none.
 func Restore(db int, name []byte, deadline int64, payload []byte, o Options, take Sink) error {
 	f, large := &File{o: o, take: take, db: db}, len(payload) > o.RestoreBytesMax
+	rec := &rdb.Record{Name: name, Deadline: deadline}
 	payload = rdb.DowngradePayload(payload)
-	if err := checkType(payload); err != nil {
-		return f.withKey(name, err)
-	}
-	if !large {
-		return f.restore(&rdb.Record{Name: name, Deadline: deadline}, payload)
+	if !large && rdb.IsDowngraded(payload) {
+		return f.restore(rec, payload)
 	}
 	var ok bool
-	if f.r, ok = rdb.OpenPayload(payload); !ok {
+	if f.r, ok = rdb.OpenPayload(payload); !ok && !f.r.OpenPayloadV17(payload) {
 		return f.withKey(name, fmt.Errorf("%w: the version or checksum of a payload", rdb.ErrUnknown))
 	}
 	f.r.KnowsModule = o.knowsModule
 	f.r.ShortBackLengths = true
 	_, err := f.r.Value()
 	if err == nil {
-		err = f.sendInParts(name, deadline)
+		err = f.sendInParts(rec)
 	}
 	return f.withKey(name, err)
-}
-
-// checkType refuses a downgraded payload whose type this build does not know. RESTORE would refuse it too, but could
-// name only the type's number.
-func checkType(payload []byte) error {
-	if len(payload) == 0 || rdb.Type(payload[0]).Kind() != 0 || rdb.IsUnsupported(payload) {
-		return nil
-	}
-	var r rdb.Reader
-	if !r.OpenPayloadV15(payload) {
-		return nil
-	}
-	_, err := r.Value()
-	return err
 }
 
 // skip reads a long value and drops it.
@@ -239,5 +232,8 @@ func (f *File) skip() error {
 	take := f.take
 	f.take = func(*Call) error { return nil }
 	defer func() { f.take = take }()
-	return f.sendInParts(nil, 0)
+	if err := f.sendInParts(&rdb.Record{}); !errors.As(err, new(unsupportedError)) {
+		return err
+	}
+	return nil
 }

@@ -32,6 +32,8 @@ type Call struct {
 	Barrier bool
 	// Unordered marks a call whose key no other call touches, so it may be reordered.
 	Unordered bool
+	// Protected marks the call that makes a key appear, if the source protects that key from eviction. No call does so.
+	Protected bool
 }
 
 // Sink receives each command in turn. An error stops the import.
@@ -49,8 +51,8 @@ type Options struct {
 	Now int64
 	// Replace overwrites existing keys instead of keeping them.
 	Replace bool
-	// OnUnsupported, if set, is called for each key of an unsupported type, which is then skipped. Otherwise such a key
-	// fails with rdb.ErrForeign.
+	// OnUnsupported, if set, is called for each key whose value a cluster cannot hold, which is then skipped. Otherwise
+	// such a key fails with rdb.ErrUnsupported.
 	OnUnsupported func(db int, key []byte, what string)
 	// OnAmbiguous, if set, is called for each stream, hash or sorted set that not all servers can read; see
 	// rdb.Reader.Ambiguous.
@@ -64,12 +66,6 @@ type Options struct {
 
 func (o Options) knowsModule(id rdb.ModuleID) bool {
 	return store.KnowsModuleAt(cmp.Or(o.Level, math.MaxUint32))(id)
-}
-
-// IsUnsupportedPayload reports whether a DUMP payload has a value for which this build has no type.
-func IsUnsupportedPayload(payload []byte) bool {
-	id, ok := rdb.PayloadModule(payload)
-	return rdb.IsUnsupported(payload) && !(ok && store.KnowsModule(id))
 }
 
 // Defaults for Options.RestoreBytesMax and Options.Temp.

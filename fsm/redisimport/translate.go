@@ -3,6 +3,7 @@ package redisimport
 import (
 	"bytes"
 	"slices"
+	"strings"
 
 	"github.com/redoubtdb/redoubt/fsm/internal/stable/unicode15"
 	"github.com/redoubtdb/redoubt/fsm/internal/types/typeregistry"
@@ -18,6 +19,12 @@ func (c *CommandReader) translate(args [][]byte) [][]byte {
 		}
 	case is(name, "xadd"), is(name, "xtrim"):
 		return c.translateAdd(args)
+	case is(name, "bless"): // It only protects a key from eviction.
+		return nil
+	case is(name, "bitconvert") && len(args) == 2: // A bitmap is a string here, so all that counts is that it exists.
+		return [][]byte{[]byte("APPEND"), args[1], {}}
+	case is(name, "bitroarop"):
+		args[0] = []byte("BITOP")
 	}
 	return args
 }
@@ -65,7 +72,15 @@ func (c *CommandReader) translateAdd(args [][]byte) [][]byte {
 	return args
 }
 
-// IsUnsupported reports whether a command writes a type that this build lacks: a module's, a vector set or an array.
+// IsTranslated reports whether an import can follow a source that runs a command which this build lacks. HIMPORT is
+// replicated as RESTORE.
+func IsTranslated(name string) bool {
+	name, _, _ = strings.Cut(name, "|")
+	return slices.Contains([]string{"bless", "bitconvert", "bitroarop", "himport"}, name)
+}
+
+// IsUnsupported reports whether a command writes what this build lacks: a module's type, a vector set, an array, a path
+// hash, or the expiry of a member.
 func IsUnsupported(args [][]byte) bool {
 	if len(args) < 2 || typeregistry.HasModuleCommand(args[0]) {
 		return false
@@ -76,4 +91,7 @@ func IsUnsupported(args [][]byte) bool {
 var unsupportedWrites = map[string]bool{
 	"vadd": true, "vrem": true, "vsetattr": true,
 	"arset": true, "armset": true, "ardel": true, "ardelrange": true, "arinsert": true, "arring": true, "arseek": true,
+	"phset": true, "phmset": true, "phdel": true, "phpathdel": true,
+	"saddex": true, "sexpire": true, "sexpireat": true, "spexpire": true, "spexpireat": true, "spersist": true,
+	"expiremember": true, "expirememberat": true, "pexpirememberat": true,
 }

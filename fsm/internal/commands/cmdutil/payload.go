@@ -9,6 +9,9 @@ import (
 // OpenPayload resets in to read the output of DUMP or FUNCTION DUMP. It returns false if the checksum is wrong, or if
 // the cluster's level does not know the version.
 func OpenPayload(tx *engine.Tx, in *rdb.Reader, payload []byte) bool {
+	if tx.HasLevel(release.Level130) {
+		return in.OpenPayloadV17(payload)
+	}
 	if tx.HasLevel(release.Level070) {
 		return in.OpenPayloadV15(payload)
 	}

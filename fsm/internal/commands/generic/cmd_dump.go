@@ -123,6 +123,9 @@ func decodePayload(tx *engine.Tx, payload, extra []byte, r command.Reply) (v sto
 		in.KnowsModule = store.KnowsModuleAt(tx.State.Level)
 	}
 	if _, err := in.Value(); err == nil {
+		if size := in.BitmapBytes(); size > 0 && !tx.AffordBytes(size) {
+			return v, false
+		}
 		v = store.ReadRDB(in, tx.State.Gen, tx.State.Sizes)
 	}
 	switch err := in.Err(); {

@@ -1,6 +1,8 @@
 package strs
 
 import (
+	"bytes"
+
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/internal/types/datatype"
 	"github.com/redoubtdb/redoubt/fsm/rdb"
@@ -17,7 +19,7 @@ var Type = &datatype.Type{
 }
 
 func importString(in *rdb.Reader, key string, to datatype.Sink) error {
-	whole, _, pieces := in.String()
+	whole, size, pieces := in.String()
 	if pieces == nil {
 		return to.Send(datatype.Args("SET", key, whole))
 	}
@@ -27,8 +29,11 @@ func importString(in *rdb.Reader, key string, to datatype.Sink) error {
 		if buf = append(buf, piece...); len(buf) < datatype.PartBytesGoal {
 			continue
 		}
-		if err := to.Send(datatype.Args("SETRANGE", key, at, buf)); err != nil {
-			return err
+		// The next SETRANGE fills a gap with zeros, of which a bitmap may have hundreds of megabytes.
+		if isLast := int(at)+len(buf) == size; isLast || len(bytes.TrimLeft(buf, "\x00")) > 0 {
+			if err := to.Send(datatype.Args("SETRANGE", key, at, buf)); err != nil {
+				return err
+			}
 		}
 		at += int64(len(buf))
 		buf = buf[:0]

@@ -276,7 +276,7 @@ func (im *importer) unknownCommands(c *sourceConn) (problems []string) {
 		switch there := info.Elems[0].Elems; {
 		case here != nil && len(there) == 0:
 			problems = append(problems, fmt.Sprintf("%s was renamed on the source (%s): the import would stop at its next use", strings.ToUpper(name), calls))
-		case here != nil:
+		case here != nil, redisimport.IsTranslated(name):
 		case redisimport.IsUnsupported([][]byte{[]byte(name), nil}):
 			if !im.opts.SkipUnsupported {
 				problems = append(problems, fmt.Sprintf("the source's clients use %s (%s), which writes an unsupported type: --skip-unsupported skips such values", strings.ToUpper(name), calls))

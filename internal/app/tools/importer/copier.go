@@ -217,8 +217,8 @@ func (c *keyCopier) receive(conn *sourceConn, r keyRead, replace bool, redirecte
 // key, and if replace is set, the key is then deleted in the cluster.
 func (c *keyCopier) store(k dbKey, payload []byte, deadline int64, replace bool) error {
 	im, name := c.im, []byte(k.key)
-	if redisimport.IsUnsupportedPayload(payload) {
-		im.unsupported.add(k.db, name, "a value of a module, or an array")
+	if what := redisimport.Unsupported(payload); what != "" {
+		im.unsupported.add(k.db, name, what)
 		if !im.opts.SkipUnsupported {
 			return im.checkUnsupported()
 		}

@@ -46,6 +46,7 @@ type importer struct {
 	// as a whole, which rises only when all nodes support the higher number (ADR 28). It decides which features are on,
 	// and so which types of values can be imported.
 	level  uint32
+	limits targetLimits
 	sender *sender
 	// givenUp describes the source's writes that have failed in the cluster, if --lose-failed-writes has let the import
 	// go on without them. Run prints it as a warning at the end.
@@ -177,6 +178,7 @@ func (im *importer) surveyTarget(ctx context.Context) (keyspace string, err erro
 	if st, err := im.Status(ctx, leader); err == nil {
 		im.level = uint32(st.Level)
 	}
+	im.limits = im.surveyLimits(ctx, leader)
 	return im.keyspace(ctx)
 }
 

@@ -71,10 +71,7 @@ func (im *importer) validateRDB(ctx context.Context, in *dump, room capacity) er
 		return nil
 	}
 	im.ui.Progress.Begin("checked", f.size)
-	_, err := im.read(f, im.unsupported.add, discard)
-	if err == nil {
-		err = im.checkUnsupported()
-	}
+	_, err := im.try(f)
 	if err == nil {
 		err = f.rewind()
 	}
@@ -93,7 +90,7 @@ func (im *importer) send(src io.Reader, size int64) (*redisimport.File, error) {
 	}
 	if im.opts.DryRun {
 		im.ui.Progress.Begin("counted", size)
-		return im.read(src, note, rehearseLibrary)
+		return im.try(src)
 	}
 	im.ui.Progress.Begin("sent", size)
 	return im.read(src, note, im.sender.enqueue)

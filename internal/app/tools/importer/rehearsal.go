@@ -39,15 +39,6 @@ func (im *importer) rehearseIndexes(commands [][]string) {
 	}
 }
 
-// rehearseLibrary is the redisimport.Sink of a dry run. It tries each call that loads a function library on an empty
-// state machine in this process, and discards all other calls.
-func rehearseLibrary(c *redisimport.Call) error {
-	if string(c.Args[0]) != "FUNCTION" {
-		return nil
-	}
-	return rehearse(c.Args)
-}
-
 // rehearseSource tries to create the search indexes and function libraries of a running source on an empty
 // state machine in this process. It records a loss for each that the cluster would refuse.
 func (im *importer) rehearseSource(ctx context.Context, source *sourceMasters) error {
