@@ -63,7 +63,7 @@ func TestRestoreNamesWhatItLacks(t *testing.T) {
 		checksum  = cmdutil.ErrDumpChecksum
 		vectorSet = "\x07\x81\xbd\xe7\x2d\xa2\xbb\x1e\xb4\x00\x00"
 	)
-	r, old := newReplicas(t), replicasAt(t, release.LevelNewerPayloads-1)
+	r, old := replicasAt(t, release.Level120), replicasAt(t, release.LevelNewerPayloads-1)
 	for _, c := range []struct {
 		body          string
 		version       int
@@ -100,7 +100,7 @@ func TestFunctionRestoreFromNewerServers(t *testing.T) {
 		r.expect("FUNCTION RESTORE", "OK", payload)
 		r.expect("FCALL f 0", "7")
 	}
-	newReplicas(t).expect("FUNCTION RESTORE", cmdutil.ErrDumpChecksum, rdbtest.Seal(body, 16))
+	newReplicas(t).expect("FUNCTION RESTORE", cmdutil.ErrDumpChecksum, rdbtest.Seal(body, 18))
 }
 
 func TestPayloadsOfLevel15(t *testing.T) {

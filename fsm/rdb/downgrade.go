@@ -109,7 +109,12 @@ func appendFooter(b []byte, version int) []byte {
 // take more than 4 MiB.
 func DowngradePayload(payload []byte) []byte {
 	body, version, ok := splitPayload(payload)
-	if !ok || len(body) == 0 || version <= VersionMax || !checksumValid(payload) {
+	if !ok || len(body) == 0 || version <= VersionMax {
+		return payload
+	}
+	if isReplicatedHash(payload) {
+		payload = appendFooter(body, version)
+	} else if !checksumValid(payload) {
 		return payload
 	}
 	r := &Reader{input: input{buf: body}, version: version, valkey: version >= valkeyVersionMin}

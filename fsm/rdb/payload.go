@@ -48,6 +48,11 @@ func checksumValid(payload []byte) bool {
 	return binary.LittleEndian.Uint64(payload[n:]) == CRC64(0, payload[:n])
 }
 
+// isReplicatedHash reports whether a payload is one by which Redis replicates HIMPORT, and whose checksum is 0.
+func isReplicatedHash(payload []byte) bool {
+	return Type(payload[0]).hasTemplate() && binary.LittleEndian.Uint64(payload[len(payload)-8:]) == 0
+}
+
 // Release drops references to large buffers so that an idle Reader does not pin them. The last string stays valid.
 func (r *Reader) Release() { r.buf, r.at, r.scratch = nil, 0, scratch{} }
 

@@ -229,11 +229,11 @@ func readAll(r *Reader) (n int) {
 func TestUnknown(t *testing.T) {
 	for file, want := range map[string]string{
 		"REDIS0017\x40\x01k\x00":              "a value of a type, which a newer server has written (REDIS, version 17)",
-		"VALKEY081\x17\x01k\x00":              "(VALKEY, version 81)",
+		"VALKEY081\x18\x01k\x00":              "(VALKEY, version 81)",
+		"VALKEY080\x17\x01k\x00":              "(VALKEY, version 80)",
+		"VALKEY081\xf2*1":                     "writes between its keys",
+		"VALKEY081\xf1\x00":                   "opcode 241",
 		"VALKEY080\xf3\x00":                   "slots were on their way",
-		"REDIS0015\xf2\x00":                   "set hash-min-template-entries",
-		"REDIS0015\x1d\x01k":                  "hash templates",
-		"REDIS0015\x20\x01k":                  "hash templates",
 		"REDIS0015\x21\x01k":                  "a value of a type",
 		"REDIS0014\x1d\x01k":                  "a value of a type",
 		"VALKEY080\xf2\x00":                   "opcode 242",

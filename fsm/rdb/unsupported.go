@@ -24,7 +24,8 @@ func (r *Reader) openValue() (lacking string) {
 	return ""
 }
 
-// Valkey can compress a file as a whole, which then begins with an envelope in place of the header.
+// Valkey can compress a file as a whole, which then begins with an envelope in place of the header. The caller
+// must decompress such a file.
 const (
 	magicCompressed = "VCS"
 

@@ -194,6 +194,9 @@ func (r *reading) begin(typeName reply) {
 		r.Type = bloomType
 	}
 	t, ok := types[r.Type]
+	if r.Type == bitmapType {
+		r.Type, t.read, ok = "string", readBitmap, true
+	}
 	if !ok {
 		r.Err = fmt.Errorf("the type %s is not supported", Quote(r.Type))
 		return

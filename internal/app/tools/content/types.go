@@ -39,18 +39,22 @@ var types = map[string]struct {
 const firstBytes = "@0"
 
 func readString(r *reading) {
-	from := strconv.Itoa(r.size)
 	r.ask(func(v reply) {
-		if registers := hyperLogLogRegisters(v.Str); registers != nil && r.size == 0 {
-			r.add("HyperLogLog", checksum(registers))
-		} else {
-			r.add("@"+from, v.Str)
-		}
-		r.size += len(v.Str)
+		r.addPage(v.Str)
 		if len(v.Str) == pageBytes {
 			readString(r)
 		}
-	}, "GETRANGE", r.key, from, strconv.Itoa(r.size+pageBytes-1))
+	}, "GETRANGE", r.key, strconv.Itoa(r.size), strconv.Itoa(r.size+pageBytes-1))
+}
+
+// addPage adds the next page of a string.
+func (r *reading) addPage(text string) {
+	if registers := hyperLogLogRegisters(text); registers != nil && r.size == 0 {
+		r.add("HyperLogLog", checksum(registers))
+	} else {
+		r.add("@"+strconv.Itoa(r.size), text)
+	}
+	r.size += len(text)
 }
 
 func checksum(data []byte) string { return fmt.Sprintf("%016x", xxh3.Hash(data)) }

@@ -3,7 +3,6 @@ package importer
 import (
 	"bufio"
 	"bytes"
-	"compress/gzip"
 	"errors"
 	"fmt"
 	"io"
@@ -25,7 +24,7 @@ type dump struct {
 	files []*dumpFile
 }
 
-// dumpFile reads one file of a dump and decompresses it if it is gzipped.
+// dumpFile reads one file of a dump and decompresses it if it is compressed.
 type dumpFile struct {
 	*bufio.Reader
 	name string
@@ -61,15 +60,12 @@ func openDumpFile(path string) (*dumpFile, error) {
 	return f, nil
 }
 
-// initReader sets f.Reader, which decompresses the file if it is gzipped. Call initReader only while the file is
+// initReader sets f.Reader, which decompresses the file if it is compressed. Call initReader only while the file is
 // positioned at its start.
 func (f *dumpFile) initReader() error {
 	f.Reader = bufio.NewReaderSize(f.file, peekBytes)
-	if head, _ := f.Peek(2); string(head) != "\x1f\x8b" {
-		return nil
-	}
-	packed, err := gzip.NewReader(f.Reader)
-	if err != nil {
+	packed, err := decompress(f.Reader)
+	if packed == nil || err != nil {
 		return err
 	}
 	f.size, f.Reader = 0, bufio.NewReaderSize(packed, peekBytes)
