@@ -114,7 +114,7 @@ var differences = map[string]string{
 	"psync":               "for external replicas of any node; each node has its own stream: docs/start/MIGRATION.md",
 	"replconf":            "`rdb-filter-only` takes `functions` or the empty text",
 	"replicaof":           "a transfer of leadership to a member, joining a cluster, or the import of a Redis: docs/start/MIGRATION.md",
-	"restore":             "accepts the payloads of Redis up to 8.10 and Valkey up to 9.1, and names a type that it cannot read",
+	"restore":             "accepts the payloads of Redis up to 8.12 and Valkey up to 9.2, and names a type that it cannot read",
 	"role":                "derived from Raft, but `master` on every node at the standalone port; offsets are log indexes",
 	"save":                "takes a Raft snapshot and waits for it",
 	"scan":                "cursors stay valid across restarts and failover; with WITHTYPE of Upstash",

@@ -32,9 +32,9 @@ type Link struct {
 }
 
 const (
-	// valkeyVersion is the newest Valkey whose dumps can be read. If a replica announces no version, Valkey uses an
-	// older format and aborts the dump at the first hash field with an expiry time.
-	valkeyVersion = "9.1.0"
+	// valkeyVersion is the newest Valkey whose dumps can be read. If a replica announces an older version or none,
+	// Valkey uses an older format, and aborts the dump at the first value for which that has no type.
+	valkeyVersion = "9.2.0"
 
 	// ReplTimeout is how long a source may be silent. It equals Redis's default repl-timeout; Redis pings every ten
 	// seconds.
