@@ -30,7 +30,7 @@ func (r *Reader) BitmapBytes() int {
 	if r.typ != Bitmap {
 		return 0
 	}
-	return int(min(r.bitmapBytes, TextBytesMax))
+	return int(min(r.scratch.bitmapBytes, TextBytesMax))
 }
 
 // bitmapPieces yields the string of the current Bitmap, in blocks.
@@ -112,7 +112,8 @@ func (b *roaring) set(bit int) { b.block[bit/8] |= 0x80 >> (bit % 8) }
 func (b *roaring) runs() {
 	for n, end := b.u16(), 0; n > 0 && b.err == nil; n-- {
 		bit, previous := b.u16(), end
-		if end = bit + b.u16() + 1; bit < previous || end > blockBits {
+		end = bit + b.u16() + 1
+		if bit < previous || end > blockBits {
 			b.corrupt("a run out of order")
 			return
 		}

@@ -41,7 +41,8 @@ func (r *Reader) rewrite(limit int) []byte {
 		for f := range r.Fields() {
 			w.text(view(f.Name))
 			w.text(view(f.Value))
-			if n++; len(w.buf) > limit {
+			n++
+			if len(w.buf) > limit {
 				return nil
 			}
 		}
@@ -132,7 +133,8 @@ func DowngradePayload(payload []byte) []byte {
 	case r.err != nil || t.Kind() == 0:
 		return payload
 	case t.needsRewriting():
-		if r.typ = t; r.openValue() == "" {
+		r.typ = t
+		if r.openValue() == "" {
 			if rewritten := r.rewrite(rewrittenBytesMax); rewritten != nil {
 				return rewritten
 			}

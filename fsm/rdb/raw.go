@@ -24,13 +24,13 @@ func (in *input) record() {
 // If the value exceeds limit bytes, or unpackedFactor times that when decompressed, it returns nil and consumes
 // nothing, so that the caller can iterate instead.
 func (r *Reader) RawPayload(limit int) []byte {
-	r.payload = append(r.payload[:0], byte(r.typ))
+	r.scratch.payload = append(r.scratch.payload[:0], byte(r.typ))
 	if r.typ == Module {
-		r.payload = appendLength(r.payload, uint64(r.module))
+		r.scratch.payload = appendLength(r.scratch.payload, uint64(r.module))
 	}
-	head := len(r.payload)
-	r.recording = recording{bytes: r.payload, from: r.at}
-	r.rec = &r.recording
+	head := len(r.scratch.payload)
+	r.scratch.recording = recording{bytes: r.scratch.payload, from: r.at}
+	r.rec = &r.scratch.recording
 	s := skipper{r, limit}
 	s.value()
 	r.record()
@@ -43,8 +43,9 @@ func (r *Reader) RawPayload(limit int) []byte {
 	if fits && r.typ.needsRewriting() {
 		value := Reader{
 			input: input{buf: rec.bytes[head:], offset: r.Offset() - int64(len(rec.bytes)-head)},
-			typ:   r.typ, bitmapBytes: r.bitmapBytes, templates: r.templates, ShortBackLengths: r.ShortBackLengths,
+			typ:   r.typ, templates: r.templates, ShortBackLengths: r.ShortBackLengths,
 		}
+		value.scratch.bitmapBytes = r.scratch.bitmapBytes
 		payload := value.rewrite(limit)
 		if r.err = value.err; r.err != nil || payload != nil {
 			return payload
@@ -53,15 +54,15 @@ func (r *Reader) RawPayload(limit int) []byte {
 	}
 	if !fits {
 		r.rewind(rec.bytes[head:])
-		r.payload = nil
+		r.scratch.payload = nil
 		return nil
 	}
-	r.payload = rec.bytes
+	r.scratch.payload = rec.bytes
 	if r.typ > typePayloadMax {
-		r.payload = downgrade(r.typ, rec.bytes[1:])
+		r.scratch.payload = downgrade(r.typ, rec.bytes[1:])
 	}
-	r.payload = appendFooter(r.payload, min(r.version, VersionMax))
-	return r.payload
+	r.scratch.payload = appendFooter(r.scratch.payload, min(r.version, VersionMax))
+	return r.scratch.payload
 }
 
 // rewind pushes consumed bytes back to be read again.

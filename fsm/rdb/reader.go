@@ -37,24 +37,24 @@ type Reader struct {
 	// Ambiguous is set when an element of such a size has been decoded, in either form. Next clears it.
 	Ambiguous bool
 
-	module      ModuleID // of the current value
-	version     int
-	valkey      bool // written by Valkey, whose types differ from Redis's from 22 up
-	newer       bool // opened by OpenNewerPayload
-	typ         Type
-	bitmapBytes uint64 // the length of the current Bitmap's string
-	templates   templates
-	payload     []byte    // backs the last value that was returned as a payload
-	recording   recording // reused for each such value
-	scratch     scratch
+	module    ModuleID // of the current value
+	version   int
+	valkey    bool // written by Valkey, whose types differ from Redis's from 22 up
+	newer     bool // opened by OpenNewerPayload
+	typ       Type
+	templates templates
+	scratch   scratch
 }
 
 // scratch is reused for each key.
 type scratch struct {
-	recordName []byte // backs Record.Name
-	name       []byte // holds a field name or member while its value is read
-	pack       pack
-	value      []byte // holds a field value while its deadline is read
+	recordName  []byte // backs Record.Name
+	name        []byte // holds a field name or member while its value is read
+	pack        pack
+	value       []byte    // holds a field value while its deadline is read
+	bitmapBytes uint64    // the length of the current Bitmap's string
+	payload     []byte    // backs the last value that was returned as a payload
+	recording   recording // reused for each such value
 }
 
 // Op is the kind of a Record.
@@ -325,7 +325,7 @@ func (r *Reader) AtEnd() bool { return r.at == len(r.buf) && !r.fill(1) && r.err
 // String reads a string value. A long one is returned in pieces, all of which must be consumed.
 func (r *Reader) String() (whole []byte, size int, pieces iter.Seq[[]byte]) {
 	if r.typ == Bitmap {
-		return nil, r.size(r.bitmapBytes), r.bitmapPieces
+		return nil, r.size(r.scratch.bitmapBytes), r.bitmapPieces
 	}
 	return r.textOrPieces()
 }

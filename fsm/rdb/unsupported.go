@@ -9,7 +9,7 @@ func (r *Reader) openValue() (lacking string) {
 			return "a value of the module type " + r.module.Name()
 		}
 	case Bitmap:
-		if r.bitmapBytes = r.number(); r.bitmapBytes > TextBytesMax {
+		if r.scratch.bitmapBytes = r.number(); r.scratch.bitmapBytes > TextBytesMax {
 			return "a bitmap of more than 512 MiB"
 		}
 	case array:

@@ -34,7 +34,7 @@ func (s withBitmap) Pipeline(db int, calls [][]string) ([]respclient.Value, erro
 }
 
 func TestBitmapEqualsItsString(t *testing.T) {
-	server := OnConn(resptest.Start(t).Dial(t).Conn)
+	server := OnConn(resptest.Start(t).Dial(t))
 	for _, size := range []int{1, pageBytes, 2*pageBytes + 1} {
 		key := strconv.Itoa(size)
 		_, err := server.Pipeline(0, [][]string{{"SETBIT", key, strconv.Itoa(8*size - 1), "0"}, {"SETBIT", key, "5", "1"}})

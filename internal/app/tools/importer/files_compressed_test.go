@@ -34,7 +34,8 @@ func TestCompressedFilesOfValkey(t *testing.T) {
 			return err
 		}
 		testenv.Must(t, try())
-		if file.Bytes()[file.Len()-1]++; try() == nil {
+		file.Bytes()[file.Len()-1]++
+		if try() == nil {
 			t.Errorf("%q: a wrong checksum is accepted", envelope)
 		}
 	}
