@@ -1,9 +1,9 @@
 package shard
 
 import (
+	"cmp"
 	"errors"
 	"maps"
-	"slices"
 	"sync"
 
 	"github.com/redoubtdb/redoubt/fsm/slots"
@@ -13,11 +13,17 @@ import (
 // its copy at once, its far site could do so before the target's had the keys, and the loss of the near site would take
 // keys of any age with it.
 //
-// The target therefore withholds its report from the source until its far site has the last batch, or for
-// slots.FarSiteWaitMax. To the protocol that is only a late report. The source keeps its release and the keys, and gets
-// the slots back if the target is recovered without them.
+// The target therefore withholds its report from the source until its far site has the last batch, however long that
+// takes. To the protocol that is only a late report. The source keeps its release and the keys, and gets the slots back
+// if the target is recovered without them. Such a wait holds up restores and fences, so a move does not even begin
+// while the far site is down.
 
-var errAwaitsFarSite = errors.New("the target's far site has not received the slots of the last move yet")
+const farSiteAdvice = "; start the nodes of that site, or give the site up with redoubt cluster remove"
+
+var (
+	errAwaitsFarSite = errors.New("the target's far site has not received the slots of the last move yet" + farSiteAdvice)
+	errFarSiteBehind = errors.New("the target's far site is behind, so no move begins" + farSiteAdvice)
+)
 
 // farSite follows, on a leader, the slots that have arrived and that its far site lacks.
 type farSite struct {
@@ -25,49 +31,42 @@ type farSite struct {
 	last    slots.Move // the newest move that has been noticed
 	lacking slots.Set
 	index   uint64 // a member that has applied this entry has all of lacking
-	since   int64  // the log time at which the first of lacking arrived
-	warned  bool   // of the newest move
+	// probe is the entry that the far site must apply before the next move begins, or 0 if no move has asked yet.
+	probe uint64
 }
 
-// checkFarSite returns the slots that the far site lacks, and whether the source of the last move must still keep them.
-// The time counts from the first of these moves, so a far site that is down delays a rebalance only once.
-func (m *Manager) checkFarSite(s *slots.State) (lacking slots.Set, wait bool) {
+// checkFarSite returns the slots that the far site lacks. Their source must keep them.
+func (m *Manager) checkFarSite(s *slots.State) (lacking slots.Set) {
 	if s == nil || s.Fenced { // A fence needs every report, and decides anew who has which slots.
-		return slots.Set{}, false
+		return slots.Set{}
 	}
 	applied, exists := m.farSiteProgress()
-	index, now := m.machine.Index(), m.node.UpcomingLogTime()
+	index := m.machine.Index()
 	f := &m.farSite
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if !exists || applied >= f.index {
 		f.lacking = slots.Set{}
 	}
-	arrived := exists && s.Import != nil && s.Import.Owned()
-	if arrived && s.Import.Move != f.last {
-		if f.lacking.Empty() {
-			f.since = arrivalTime(s, now)
-		}
-		f.last, f.lacking, f.index, f.warned = s.Import.Move, f.lacking.Union(s.Import.Slots), index, false
+	if exists && s.Import != nil && s.Import.Owned() && s.Import.Move != f.last {
+		f.last, f.lacking, f.index = s.Import.Move, f.lacking.Union(s.Import.Slots), index
 	}
-	if f.lacking.Empty() || now-f.since < slots.FarSiteWaitMax.Milliseconds() {
-		return f.lacking, !f.lacking.Empty()
-	}
-	if !f.warned {
-		f.warned = true
-		m.log.Warn("THE FAR SITE LACKS SLOTS THAT HAVE MOVED HERE, and their source deletes its copy now: "+
-			"if this site is lost before the far one has caught up, all their keys are lost",
-			"slots", f.lacking.String(), "waited", slots.FarSiteWaitMax)
-	}
-	return f.lacking, false
+	return f.lacking
 }
 
-// arrivalTime returns the log time of the import's last batch, so that a new leader does not begin the wait anew.
-func arrivalTime(s *slots.State, now int64) int64 {
-	if i := slices.IndexFunc(s.Migrations, func(m slots.Migration) bool { return m.ID == s.Import.Migration }); i >= 0 {
-		return s.Migrations[i].UpdatedAt
+// farSiteFollows reports whether the far site, if there is one, has applied all that this leader had at the first of
+// the calls since the last success. A busy log is always ahead of a far site, so the present index would not do.
+func (m *Manager) farSiteFollows() bool {
+	applied, exists := m.farSiteProgress()
+	index := m.machine.Index()
+	f := &m.farSite
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.probe = cmp.Or(f.probe, index); exists && applied < f.probe {
+		return false
 	}
-	return now
+	f.probe = 0
+	return true
 }
 
 // farSiteProgress returns the highest index that a member of the far site is known to have applied. The far site is
@@ -109,6 +108,5 @@ func (m *Manager) withholdsReport(s *slots.State, from string) bool {
 	if s.Import == nil || !s.Import.Owned() || s.Import.Source != from {
 		return false
 	}
-	_, wait := m.checkFarSite(s)
-	return wait
+	return !m.checkFarSite(s).Empty()
 }

@@ -84,7 +84,7 @@ func (m *Manager) runLinks(ctx context.Context) {
 				(&link{m: m, scheduler: scheduler, shard: shard}).run(ctx)
 			})
 		}
-		m.checkFarSite(s) // It notices when the far site has caught up, or has taken too long.
+		m.checkFarSite(s) // It notices when the far site has caught up.
 		if s != nil && s != logged {
 			m.logChanges(logged, s)
 			logged = s

@@ -139,6 +139,9 @@ func (v *mover) begin(ctx context.Context, migration *slots.Migration) (*slots.M
 	if err := v.m.node.WriteError(); err != nil {
 		return nil, err
 	}
+	if !v.m.farSiteFollows() {
+		return nil, errFarSiteBehind
+	}
 	source, err := v.m.exchange(ctx, migration.Source)
 	if err != nil {
 		return nil, fmt.Errorf("the source does not answer: %w", err)

@@ -3,6 +3,7 @@ package shard_test
 import (
 	"context"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -80,27 +81,39 @@ func (s *scene) targetStatus() slots.ShardStatus {
 	return all[slices.IndexFunc(all, func(st slots.ShardStatus) bool { return st.Shard == s.target.ID })]
 }
 
-// A far site that is down delays the first move by the stated time, and later ones not at all until it has been back.
-func TestSimFarSiteIsDown(t *testing.T) {
+// longOutage is longer than any timeout of a move.
+const longOutage = 3 * time.Minute
+
+func TestSimSourceKeepsKeysWhileFarSiteIsDown(t *testing.T) {
+	eachSeed(t, "down", 1, func(t *testing.T, seed uint64) {
+		runSites(t, seed, func(s *scene) {
+			accepted := s.migrateUntil(cutPoint{"begin", true})
+			s.target.Member(farNode).Crash()
+			accepted()
+			time.Sleep(longOutage)
+			if st := s.targetStatus(); !st.AwaitsFarSite || len(s.source.State().Releases) != 1 {
+				t.Errorf("the source has not kept its copy: %+v", st)
+			}
+			s.recoverFarSite()
+			s.fixture.check()
+		})
+	})
+}
+
+func TestSimNoMoveBeginsWhileFarSiteIsDown(t *testing.T) {
 	eachSeed(t, "down", 1, func(t *testing.T, seed uint64) {
 		runSites(t, seed, func(s *scene) {
 			far := s.target.Member(farNode)
 			far.Crash()
-			s.migrateUntil(cutPoint{"last-batch", true})()
-			time.Sleep(slots.FarSiteWaitMax - 5*time.Second)
-			if st := s.targetStatus(); !st.AwaitsFarSite || len(s.source.State().Releases) != 1 {
-				t.Errorf("the source has not kept its copy: %+v", st)
-			}
-			s.WaitSettled()
-			began := time.Now()
-			s.Migrate(s.source, s.target, quarter(1))
+			s.Admin(s.request)
+			time.Sleep(10 * time.Second)
 			st := s.targetStatus()
-			if time.Since(began) > slots.FarSiteWaitMax/2 || st.AwaitsFarSite || st.FarSiteLacks != quarter(1).Union(quarter(moving)) {
-				t.Errorf("the second move took %s: %+v", time.Since(began), st)
+			if !st.Owned.Empty() || !strings.Contains(st.Migrations[0].Error, "far site is behind") {
+				t.Errorf("the move has not waited: %+v", st)
 			}
 			far.Start()
-			s.target.WaitFor("the far site to have the slots", time.Minute, func() bool { return s.targetStatus().FarSiteLacks.Empty() })
-			s.Migrate(s.source, s.target, quarter(2))
+			s.target.WaitFor("the move to end", time.Minute, func() bool { return s.targetStatus().Owned == quarter(moving) })
+			s.WaitSettled()
 			s.recoverFarSite()
 			s.fixture.check()
 		})

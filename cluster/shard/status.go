@@ -86,7 +86,8 @@ func (m *Manager) localStatus() slots.ShardStatus {
 		Follows:    m.machine.KeptSettings().Follows(),
 		Migrations: slices.Clone(s.Migrations), WaitingFor: s.WaitingFor(), Lost: s.Lost, Time: m.node.UpcomingLogTime(),
 	}
-	st.FarSiteLacks, st.AwaitsFarSite = m.checkFarSite(m.machine.Slots())
+	st.FarSiteLacks = m.checkFarSite(m.machine.Slots())
+	st.AwaitsFarSite = !st.FarSiteLacks.Empty()
 	if m.cfg.WriteRefusal != nil {
 		st.WriteRefusal = m.cfg.WriteRefusal()
 	}
