@@ -1,11 +1,13 @@
 package fsm
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"io"
 
 	"github.com/redoubtdb/redoubt/fsm/backup"
+	"github.com/redoubtdb/redoubt/fsm/internal/aclstate"
 	"github.com/redoubtdb/redoubt/fsm/internal/search/ft"
 	"github.com/redoubtdb/redoubt/fsm/rdb"
 	"github.com/redoubtdb/redoubt/fsm/store"
@@ -15,13 +17,16 @@ import (
 type BackupMeta = backup.Meta
 
 // WriteBackup writes the snapshot in the format of package backup. The caller describes the node in by; the cluster id,
-// index, slots and key count are filled in here. Members, terms, users, blocked calls and restore progress are left
-// out, because they belong to this cluster at this time.
+// index, slots and key count are filled in here. Members, terms, blocked calls and restore progress are left out,
+// because they belong to this cluster at this time.
 func (s *machineSnapshot) WriteBackup(dst io.Writer, by BackupMeta) error {
+	users := s.users
+	by.Configuration = cmp.Or(by.Configuration, s.configuration()) // A backup that is written again has its own.
 	s, err := s.Visible()
 	if err != nil {
 		return err
 	}
+	s.users = users
 	by.ClusterID, by.Index, by.Keys = s.meta.ClusterID, s.meta.Index, s.Keys()
 	if by.Unconfirmed != "" {
 		by.TimeMilli = min(by.TimeMilli, s.meta.Time)
@@ -62,6 +67,9 @@ func (s *machineSnapshot) beginBackup(dst io.Writer, by BackupMeta) (backupWrite
 	w.Aux(backup.FieldMeta, store.UnsafeString(meta))
 	s.writeCode(w)
 	ft.WriteCatalog(w, s.indexes.ForBackup())
+	if s.users != nil {
+		aclstate.Write(w, s.users)
+	}
 	return backupWriter{w, sums}, nil
 }
 

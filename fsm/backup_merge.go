@@ -32,6 +32,9 @@ func MergeBackups(dst io.Writer, parts []*BackupReader) (BackupMeta, error) {
 		return meta, err
 	}
 	head := mergeHeads(parts, &meta)
+	if head.users, err = mergeConfigurations(parts, &meta); err != nil {
+		return meta, err
+	}
 	w, err := newRawKeyWriter(dst, head, meta)
 	if err != nil {
 		return meta, err
@@ -134,7 +137,7 @@ func (r *BackupReader) Copy(dst io.Writer) error {
 
 func (r *BackupReader) rewrite(dst io.Writer, meta BackupMeta, match func(db int, key string) bool) error {
 	head := mergeHeads([]*BackupReader{r}, new(r.Meta))
-	head.meta.Seq = r.l.s.Seq
+	head.meta.Seq, head.users = r.l.s.Seq, r.l.s.users.All
 	w, err := newRawKeyWriter(dst, head, meta)
 	if err != nil {
 		return err

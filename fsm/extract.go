@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"io"
 
+	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/internal/bulk/extract"
 	"github.com/redoubtdb/redoubt/fsm/internal/search/live"
 	"github.com/redoubtdb/redoubt/fsm/slots"
@@ -26,6 +27,8 @@ type Extract struct {
 	// log time was ahead.
 	Now   int64
 	Shift bool
+	// Configuration takes the users, the password and the settings too.
+	Configuration bool
 }
 
 // Extracted counts the keys of an extract. Lapsed are those of Expiring whose deadline was between Moment and Now.
@@ -54,6 +57,9 @@ func (m *machine) WriteExtract(dst io.Writer, e Extract, by BackupMeta) (n Extra
 	m.mu.Unlock()
 	if e.Match != nil {
 		s.scripts, s.libs, s.indexes = nil, nil, nil
+	}
+	if !e.Configuration {
+		s.users, s.meta.Settings, by.Configuration = new(acl.Users), nil, nil
 	}
 	return n, s.WriteBackup(dst, by)
 }
@@ -98,5 +104,5 @@ func (m *machine) Definitions() Definitions {
 
 // Definitions returns those of the backup.
 func (r *BackupReader) Definitions() Definitions {
-	return extract.Define(nil, r.l.s.functions.Libs, r.l.s.Indexes)
+	return extract.Define(r.l.s.users.All, r.l.s.functions.Libs, r.l.s.Indexes)
 }

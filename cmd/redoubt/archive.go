@@ -14,6 +14,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/internal/app/clusterclient"
 	"github.com/redoubtdb/redoubt/internal/app/tools/pitr"
+	"github.com/redoubtdb/redoubt/internal/app/tools/safeguard"
 	"github.com/redoubtdb/redoubt/internal/base/text/terminal"
 	"github.com/redoubtdb/redoubt/internal/middle/archive"
 )
@@ -182,6 +183,7 @@ The search replays the log, so it needs memory for one shard's data, and --since
 	f.StringVar(&q.Since, "since", "", "begin at this `time`, such as \"2026-12-17 21:01\" or \"10m ago\"")
 	f.StringVar(&q.Until, "until", "", "end at this `time`")
 	f.IntVar(&q.Limit, "limit", 100, "list only this many of the newest matches; 0 for all")
+	checkGaps := gapsFlag(cmd)
 	return withOwnSource(cmd, l, func(ctx context.Context, s *pitr.Source) error {
 		if q.Until == "" {
 			if err := s.AwaitUploads(ctx); err != nil {
@@ -196,7 +198,7 @@ The search replays the log, so it needs memory for one shard's data, and --since
 		for _, text := range found.Warnings {
 			ui.Warnf("%s", text)
 		}
-		return show(cmd, found, func(w io.Writer) error {
+		err = show(cmd, found, func(w io.Writer) error {
 			err := printMatches(w, ui, found)
 			if end := found.Searched.To; found.ReachesEnd && end.Index != 0 {
 				ui.Printf("the newest write that was searched is of %s; the source lacks any later one",
@@ -204,6 +206,7 @@ The search replays the log, so it needs memory for one shard's data, and --since
 			}
 			return err
 		})
+		return errors.Join(err, checkGaps(found.Incomplete))
 	})
 }
 
@@ -306,6 +309,7 @@ of a cluster that had no password are served without one, and then only to clien
 		},
 	}
 	selectionFlags(&r.Selection, cmd.Flags())
+	lossFlags(cmd, &r.Accepted, safeguard.RecentWrites, safeguard.Exactness)
 	connectionFlags(a, cmd.Flags())
 	cmd.Flag("password").Usage = "the password that clients must give" + passwordDefault
 	cmd.Flags().IntVar(&at.Port, "port", 6400, "client port")
@@ -322,8 +326,8 @@ func archiveVerifyCommand(l *pitr.Location) *cobra.Command {
 recorded and with each base. The exit status is 1 if there is damage, a gap or a difference. The output names
 each, and the moments that work. It needs memory for one shard's data.
 
-Without the private key of an encrypted archive it replays nothing, but still reads every object and checks its
-checksums, and that none is missing.`,
+With --checksums-only it replays nothing, but still reads every object and checks its checksums, and that none
+is missing. That needs no private key. Without that flag and the key, an encrypted archive fails.`,
 		Example: `  redoubt archive verify s3://my-bucket/redoubt --identity archive.key`,
 	}
 	cmd.Flags().BoolVar(&checksumsOnly, "checksums-only", false, "replay nothing, also if the archive can be decrypted")
@@ -337,6 +341,10 @@ checksums, and that none is missing.`,
 			for _, text := range v.Problems {
 				problems = append(problems, fmt.Errorf("%s: %s", shardTitle(v.Cluster, v.Shard), text))
 			}
+		}
+		if !checksumsOnly && slices.ContainsFunc(all, func(v pitr.Verification) bool { return v.ChecksumsOnly }) {
+			problems = append(problems, errors.New("the archive is encrypted, so nothing was replayed: name the file of the "+
+				"private key with --identity, or pass --checksums-only"))
 		}
 		result := map[string]any{"ok": len(problems) == 0, "shards": all}
 		return errors.Join(append(problems, show(cmd, result, func(w io.Writer) error {

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/redoubtdb/redoubt/internal/app/tools/pitr"
+	"github.com/redoubtdb/redoubt/internal/app/tools/safeguard"
 )
 
 func locationFlags(l *pitr.Location, f *pflag.FlagSet) {
@@ -28,6 +29,25 @@ func selectionFlags(s *pitr.Selection, f *pflag.FlagSet) {
 	f.Var(notEmpty{&s.Before}, "before", "go to just before the command at this `position`, such as 1234.2, or before the last command of a name, such as FLUSHALL")
 	f.StringArrayVar(&s.Keys, "keys", nil, "take only the keys that match this `pattern`, as in KEYS; repeatable")
 	f.IntSliceVar(&s.Databases, "db", nil, "take only the keys of these databases, given by `number`")
+}
+
+// lossFlags gives a command the flags that accept losses.
+func lossFlags(cmd *cobra.Command, accepted *safeguard.Accepted, losses ...safeguard.Loss) {
+	for _, l := range losses {
+		cmd.Flags().BoolVar(&accepted[l], l.Flag(), false, l.Usage())
+	}
+}
+
+// gapsFlag gives a command that searches its flag, and returns the check of a result.
+func gapsFlag(cmd *cobra.Command) (check func(incomplete bool) error) {
+	accepted := new(safeguard.Accepted)
+	lossFlags(cmd, accepted, safeguard.Gaps)
+	return func(incomplete bool) error {
+		if incomplete && !accepted[safeguard.Gaps] {
+			return safeguard.Gaps.Refusal("the list may be incomplete, because a part of that time could not be searched")
+		}
+		return nil
+	}
 }
 
 // notEmpty is a flag that refuses the empty string. An unset shell variable must not stand for the newest moment.

@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 
@@ -30,6 +31,7 @@ so --since makes it faster.`,
 	f.StringVar(&q.Since, "since", "", "begin at this `time`, such as \"2026-12-17 21:01\" or \"10m ago\"")
 	f.StringVar(&q.Until, "until", "", "end at this `time`")
 	f.IntVar(&q.Limit, "limit", 100, "list only this many of the newest changes; 0 for all")
+	checkGaps := gapsFlag(cmd)
 	runWithURL := withOwnSource(cmd, l, func(ctx context.Context, s *pitr.Source) error {
 		if q.Until == "" {
 			if err := s.AwaitUploads(ctx); err != nil {
@@ -41,7 +43,8 @@ so --since makes it faster.`,
 			return err
 		}
 		printHistoryRemarks(terminal.New(nil, cmd.ErrOrStderr(), cmd.ErrOrStderr()), h, int(*db))
-		return show(cmd, h, func(w io.Writer) error { return printChanges(w, h.Changes) })
+		err = show(cmd, h, func(w io.Writer) error { return printChanges(w, h.Changes) })
+		return errors.Join(err, checkGaps(h.Incomplete))
 	}).RunE
 	cmd.Args = cobra.MatchAll(someArgs, func(cmd *cobra.Command, args []string) error { return optionalArg(cmd, args[1:]) })
 	cmd.RunE = func(cmd *cobra.Command, args []string) error { return runWithURL(cmd, args[1:]) }

@@ -15,6 +15,7 @@ import (
 	"github.com/redoubtdb/redoubt/internal/app/clusterclient"
 	"github.com/redoubtdb/redoubt/internal/app/tools/backup"
 	"github.com/redoubtdb/redoubt/internal/app/tools/pitr"
+	"github.com/redoubtdb/redoubt/internal/app/tools/safeguard"
 )
 
 var errNoOutput = errors.New("name the file to write with -o FILE, or the standard output with -o -")
@@ -27,17 +28,18 @@ func backupCommand() *cobra.Command {
 		Long: `Write a point-in-time backup of a running cluster while clients keep writing. It is taken from the node
 at --addr, or with --follower from the most up-to-date follower.
 
-A leader first confirms that the node has every acknowledged write. A node that is cut off, removed or behind is
-backed up all the same, but with a warning, and the file is dated by its data. With --require-leader that is a
-failure, which writes or replaces no file. Use it in scheduled jobs.
+A leader first confirms that the node has every acknowledged write. If the node is cut off, removed or behind,
+the command fails, and writes or replaces no file. To rescue the data of such a node, pass --lose-recent-writes.
+The file is then dated by its data.
 
 If the cluster has several shards, the file holds all of them. They are taken at the same moment from their
 leaders, or with --follower from their followers. If one has no leader, nothing is written; use --this-shard then.
 
-The file has checksums and everything that "redoubt restore" needs. It is also an RDB file that redis-server
-7.0 can load, unless it has JSON, filters or sketches. It appears under its name only once it is
+The file has checksums and everything that "redoubt restore" needs, including the users with the hashes of their
+passwords, and the settings that the cluster keeps. It is also an RDB file that redis-server 7.0 can load, unless
+it has JSON, filters or sketches. It appears under its name only once it is
 complete, verified and on disk. Use -o - to write to standard output.`,
-		Example: `  redoubt backup --follower --require-leader -o /var/backups/redoubt-$(date +%F).rdb
+		Example: `  redoubt backup --follower -o /var/backups/redoubt-$(date +%F).rdb
   redoubt backup --addr 10.0.0.2:6379 -o - | gzip > redoubt.rdb.gz`,
 		Args: argAsOutput,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -56,7 +58,9 @@ complete, verified and on disk. Use -o - to write to standard output.`,
 }
 
 func currentCopyFlag(cmd *cobra.Command, o *backup.Options) {
-	cmd.Flags().BoolVar(&o.RequireLeader, "require-leader", false, "fail, and write no file, unless a leader confirms that the data are current")
+	lossFlags(cmd, &o.Accepted, safeguard.RecentWrites)
+	cmd.Flags().Bool("require-leader", false, "fail unless a leader confirms that the data are current, which is the default")
+	cmd.MarkFlagsMutuallyExclusive("require-leader", safeguard.RecentWrites.Flag())
 }
 
 func verifyCommand() *cobra.Command {
@@ -84,7 +88,7 @@ warning, with the time of its data. Use - to read standard input.`,
 // planFlags are those of a moment that the restore of a file takes too. With any of them it shows a plan.
 var planFlags = []string{
 	"keys", "db", "only-missing", "as", "to-db", "functions", "indexes", "shift-deadlines", "dry-run", "output",
-	"start-over", "use-all-memory", "with-cache",
+	"start-over", "use-all-memory", "with-cache", "users",
 }
 
 func restoreCommand() *cobra.Command {
@@ -100,7 +104,8 @@ one node with --bootstrap; the others may join before or after the restore.
 The moment is --to-time, just --before a position that "redoubt archive search" has printed, or else the
 newest. --before FLUSHALL, or the name of another command, stands for the position of its last use. With --keys, --db or --only-missing, only those keys come back, and all other data stay as they are.
 Keys whose deadline has passed since expire at once, unless --shift-deadlines is given. That also moves
-deadlines back, if the log time of the old cluster was ahead.
+deadlines back, if the log time of the old cluster was ahead. A restore of chosen keys refuses to delete a key of
+the cluster in that way.
 These flags and --dry-run work with a file too. With --before or --to-time, the archive is by default that of the
 cluster. It is read with your own credentials.
 
@@ -111,8 +116,13 @@ A second run of --only-missing with --as or --to-db does only what the first has
 --only-missing leaves out the cache that maxmemory-evict-keys names, unless you pass --keys or --with-cache.
 
 The plan compares the keys with the cluster's, says whether they fit, and names what is left out.
-Users change only with --users, which needs an archive. With chosen keys,
---functions and --indexes bring those back too; --only-missing by itself includes the indexes.
+With chosen keys, --functions and --indexes bring those back too; --only-missing by itself includes the indexes.
+
+A whole restore into another cluster that is empty brings back the users, the password and the settings, ahead of
+the data. The cluster's own passwords stay valid. In all other cases users change only with --users.
+
+The command refuses if it knows that it would lose something or give less than was asked, and names the flag that
+accepts the loss.
 
 If several clusters or timelines could be meant, the command lists them and asks at a terminal. Otherwise it
 fails, and --cluster or --timeline chooses. --yes never does.
@@ -159,7 +169,7 @@ Use - to read standard input. To load a dump.rdb from Redis, use "redoubt import
 			if r.URL == "" && !slices.ContainsFunc(planFlags, cmd.Flags().Changed) {
 				return backup.Restore(cmd.Context(), a, newUI(cmd), args[0], o)
 			}
-			r.File = cmp.Or(args...)
+			r.File, r.Accepted = cmp.Or(args...), o.Accepted
 			r.CompleteAdvice = func(text string) string { return completeAdvice(cmd, text) }
 			result, err := pitr.Restore(cmd.Context(), a, newUI(cmd), r, o)
 			return showResult(cmd, result, err)
@@ -178,6 +188,9 @@ Use - to read standard input. To load a dump.rdb from Redis, use "redoubt import
 		f.Var(new(outputFormat("table")), "output", "output `format`: table or json")
 	})
 	alsoForFile(cmd, planFlags...)
+	lossFlags(cmd, &o.Accepted, safeguard.RecentWrites, safeguard.SeriesRules, safeguard.ShardDifferences, safeguard.LivingKeys,
+		safeguard.EvictedKeys, safeguard.Exactness, safeguard.Users, safeguard.Settings, safeguard.OtherShards)
+	cmd.MarkFlagsMutuallyExclusive("users", safeguard.Users.Flag())
 	cmd.Flags().BoolVar(&o.Yes, "yes", false, "replace the cluster's data without asking")
 	cmd.Flags().BoolVar(&o.IfAwaited, "if-awaited", false,
 		"do nothing, and succeed, unless the cluster still waits for its first restore (await-restore)")
@@ -209,11 +222,11 @@ func exportCommand() *cobra.Command {
 		Use:   "export -o FILE",
 		Short: "Export a running node's data or an earlier moment as an RDB file",
 		Long: `Export a running node's data as an RDB file for Redis 7.0 or later, or for "redoubt import". The file
-is a point-in-time copy at the printed log index. Any member can export, and keeps serving meanwhile. Hash
-fields are exported without their expiry times, which Redis 7.0 does not support.
+is a point-in-time copy at the printed log index. Any member can export, and keeps serving meanwhile.
 
-If no leader confirms that the node has every acknowledged write, a warning gives the time of its data. With
---require-leader that is a failure, which writes or replaces no file.
+The command fails, and writes or replaces no file, if no leader confirms that the node has every acknowledged
+write. It also fails if Redis would load the file without something that the data have, such as the TTLs of hash
+fields. The error names the flag that accepts the loss.
 
 If the cluster has several shards, the file holds all of them, taken from their leaders.
 
@@ -237,6 +250,7 @@ The file appears under its name only once it is complete, verified and on disk.`
 			if r.URL != "" && cmd.Flag("key").Changed {
 				return errors.New("--key is for TLS: --keys chooses keys, and --identity names the archive's key")
 			} else if r.URL != "" {
+				r.Accepted = o.Accepted
 				return exportMoment(cmd, r, path, o.ThisShard)
 			}
 			if err := cmp.Or(needsArchive(cmd), checkConnection(a)); err != nil {
@@ -251,6 +265,8 @@ The file appears under its name only once it is complete, verified and on disk.`
 	cmd.Flags().BoolVar(&o.ThisShard, "this-shard", false, "export only the shard of the node at --addr")
 	cmd.Flags().BoolVar(&o.Indexes, "for-redis-search", false, "add the search indexes for Redis 8; a server without search cannot load the file")
 	currentCopyFlag(cmd, &o)
+	lossFlags(cmd, &o.Accepted, safeguard.FieldTTLs, safeguard.StreamState, safeguard.Indexes, safeguard.ShardDifferences,
+		safeguard.Exactness)
 	cmd.MarkFlagsMutuallyExclusive("for-redis-search", "archive")
 	cmd.MarkFlagsMutuallyExclusive("require-leader", "archive")
 	cmd.Flags().StringVarP(&path, "out", "o", "", "`file` to write; - for standard output")

@@ -61,6 +61,8 @@ func purposeOf(cmd *cobra.Command, args []string) clusterclient.Purpose {
 	p.OneShard = p.OneShard || isSet("this-shard")
 	p.OneCluster = p.OneCluster || isSet("require-leader")
 	switch key {
+	case "backup", "export":
+		p.OneCluster = !isSet("lose-recent-writes")
 	case "cluster drain", "cluster undrain":
 		p.FirstNode = len(args) == 0 // The node at --addr is then the one to drain.
 	case "cluster check":

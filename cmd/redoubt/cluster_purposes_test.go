@@ -36,7 +36,8 @@ func TestPurposeFollowsTheCommandLine(t *testing.T) {
 	for line, want := range map[string]clusterclient.Purpose{
 		"cluster drain":                                {FirstNode: true, Changes: true, OneShard: true},
 		"cluster drain n1":                             {Changes: true, OneShard: true},
-		"backup --this-shard":                          {OneShard: true},
+		"backup --this-shard":                          {OneShard: true, OneCluster: true},
+		"backup --lose-recent-writes":                  {},
 		"cluster check --patience 1s":                  {NoWait: true, OneCluster: true},
 		"export --require-leader":                      {OneCluster: true},
 		"cluster config set --force a b":               {Changes: true, NoWait: true, NeedsFinal: true},

@@ -169,7 +169,7 @@ func TestRestoreOfUsersWithShards(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T, bed testbed) {
 		url := "file://" + bed.newDir()
 		lost := bed.add("lost", false).start("--bootstrap", "--archive-url", url, "--requirepass", "former").as("former")
-		lost.awaitReply("OK", "ACL", "SETUSER", "admin", "on", ">former", "+ping")
+		lost.awaitReply("OK", "ACL", "SETUSER", "admin", "on", ">former", "+acl")
 		lost.expect("OK", "SET", "k", "v")
 		time.Sleep(5 * time.Second)
 		lost.Kill()
@@ -183,10 +183,11 @@ func TestRestoreOfUsersWithShards(t *testing.T) {
 		if status != 0 {
 			t.Fatalf("exit status %d: %s%s", status, stdout, stderr)
 		}
-		testenv.Contains(t, stderr, `the user "admin" has the passwords of that moment`, `"default" keeps its present passwords`)
+		testenv.Contains(t, stdout, `The user "admin" has the passwords of the backup, and keeps its present ones too`)
 		for _, n := range shards {
-			n.expect("OK", "AUTH", "admin", "former")
-			n.expectLogins("later", "-")
+			n.as("later").expect("OK", "AUTH", "admin", "former")
+			n.as("later").expect("OK", "AUTH", "admin", "later")
+			n.as("later").expect("OK", "AUTH", "former")
 		}
 	})
 }

@@ -11,17 +11,15 @@ import (
 func TestRestoreOfUsersSaysHowToLetTheProxiesIn(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T, bed testbed) {
 		url := "file://" + bed.newDir()
-		lost := bed.add("lost", false).start("--bootstrap", "--archive-url", url)
-		lost.awaitReply("OK", "ACL", "SETUSER", "proxy", "on", ">former")
-		lost.expect("OK", "ACL", "SETUSER", "shop", "on", ">former")
-		lost.expect("OK", "SET", "k", "v")
+		n := bed.add("n", false).start("--bootstrap", "--archive-url", url)
+		n.awaitReply("OK", "ACL", "SETUSER", "proxy", "on", ">former")
+		n.expect("OK", "ACL", "SETUSER", "shop", "on", ">former")
+		n.expect("OK", "SET", "k", "v")
 		time.Sleep(5 * time.Second)
-		lost.Kill()
 
-		n := bed.add("new", false).start("--bootstrap")
-		n.awaitReply("OK", "ACL", "SETUSER", "proxy", "on", ">later")
-		n.expect("OK", "ACL", "SETUSER", "shop", "on", ">later")
-		_, warnings, _ := n.run("restore", "--archive", url, "--users", "--yes")
+		n.expect("OK", "ACL", "SETUSER", "proxy", "resetpass", ">later")
+		n.expect("OK", "ACL", "SETUSER", "shop", "resetpass", ">later")
+		_, warnings, _ := n.run("restore", "--archive", url, "--to-time", "2s ago", "--users", "--yes")
 		testenv.Contains(t, n.ask("AUTH", "proxy", "later"), "WRONGPASS")
 		testenv.Contains(t, warnings, `the user "shop" has`, "run: redoubt ")
 

@@ -44,7 +44,7 @@ func TestCopiesOfLeaderlessNode(t *testing.T) {
 		all.Go(func() {
 			t.Run(command+" warns", func(t *testing.T) {
 				file := filepath.Join(dir, command)
-				if out, errs, code := run(t, command, "--addr", leader.resp, "-o", file); code != 0 || !strings.Contains(errs, staleWarning) {
+				if out, errs, code := run(t, command, "--lose-recent-writes", "--addr", leader.resp, "-o", file); code != 0 || !strings.Contains(errs, staleWarning) {
 					t.Fatalf("exit status %d\n%s%s", code, out, errs)
 				}
 				testenv.Contains(t, testenv.ReadText(t, file), "precious")
@@ -54,7 +54,7 @@ func TestCopiesOfLeaderlessNode(t *testing.T) {
 			t.Run(command+" keeps the last file", func(t *testing.T) {
 				file := filepath.Join(dir, command+".good")
 				good := testenv.ReadFile(t, file)
-				runFails(t, []string{command, "--require-leader", "--addr", leader.resp, "-o", file}, "no leader has confirmed")
+				runFails(t, []string{command, "--addr", leader.resp, "-o", file}, "no leader has confirmed")
 				if !bytes.Equal(good, testenv.ReadFile(t, file)) {
 					t.Error("the file was replaced")
 				}
@@ -62,7 +62,7 @@ func TestCopiesOfLeaderlessNode(t *testing.T) {
 		})
 		all.Go(func() {
 			t.Run(command+" prints nothing", func(t *testing.T) {
-				if out, errs, code := run(t, command, "--require-leader", "--addr", leader.resp, "-o", "-"); code != 1 || out != "" {
+				if out, errs, code := run(t, command, "--addr", leader.resp, "-o", "-"); code != 1 || out != "" {
 					t.Errorf("exit status %d after %d bytes\n%s", code, len(out), errs)
 				}
 			})

@@ -5,7 +5,7 @@
 //
 //	redoubt-state    as in every snapshot (package fsm)
 //	redoubt-backup   Meta in JSON; always the second record
-//	...              the data, as in a snapshot
+//	...              the users and the data, as in a snapshot
 //	redoubt-sums     0  { CRC32C u32 }* for each 64 KiB before this field (the last block may be shorter),
 //	                 then a CRC32C u32 of those checksums
 //	                 the usual RDB trailer with its CRC-64

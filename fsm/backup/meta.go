@@ -36,6 +36,9 @@ type Meta struct {
 	Shards []Meta `json:"shards,omitempty"`
 	// Conflicts has the source of each function library that was left out because it conflicts with another shard's.
 	Conflicts []string `json:"conflicting_libraries,omitempty"`
+
+	// Configuration is nil if the backup has no users, password or settings.
+	Configuration *Configuration `json:"configuration,omitempty"`
 }
 
 func parseMeta(b []byte) (m Meta, err error) {

@@ -11,6 +11,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/internal/app/tools/backup"
 	"github.com/redoubtdb/redoubt/internal/app/tools/recovery"
+	"github.com/redoubtdb/redoubt/internal/app/tools/safeguard"
 	"github.com/redoubtdb/redoubt/internal/base/text/terminal"
 )
 
@@ -253,10 +254,11 @@ func (w *world) beginEmpty(m *machine) {
 	w.start(m)
 }
 
-// backUp runs "redoubt backup --this-shard" at a machine, and returns the keys in the file.
+// backUp runs "redoubt backup --this-shard --lose-recent-writes" at a machine, and returns the keys in the file.
 func (w *world) backUp(m *machine) (keySet, error) {
 	path := w.newPath()
-	err := backup.Save(w.ctx, w.admin(m), terminal.Discard(), path, backup.Options{ThisShard: true})
+	rescue := backup.Options{ThisShard: true, Accepted: safeguard.Accepted{safeguard.RecentWrites: true}}
+	err := backup.Save(w.ctx, w.admin(m), terminal.Discard(), path, rescue)
 	w.notef("backup at %s: %v", m, err)
 	keys := make(keySet)
 	if err != nil {

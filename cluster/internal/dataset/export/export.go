@@ -55,17 +55,25 @@ type Export struct {
 // Export captures the applied state on any node, pausing writes for microseconds. On the leader it includes every
 // acknowledged write. On a follower it may lag; see Export.Index.
 func (x *Exporter) Export() (*Export, error) {
+	s, err := x.capture()
+	if err == nil {
+		s, err = s.Visible()
+	}
+	if err != nil {
+		return nil, err
+	}
+	return &Export{term: x.cfg.Host.TermOf(s.Index()), s: s, pacer: x.cfg.Pacer}, nil
+}
+
+// capture returns the whole state, including the users and settings, which only a backup may have.
+func (x *Exporter) capture() (*fsm.Snapshot, error) {
 	if err := x.cfg.Host.CatchUp(); err != nil {
 		return nil, err
 	}
 	if im := x.cfg.Machine.Import(); x.cfg.Machine.Cluster().ID == "" || im != nil && !im.Synced {
 		return nil, ErrNoData
 	}
-	s, err := x.cfg.Machine.Snapshot().Visible()
-	if err != nil {
-		return nil, err
-	}
-	return &Export{term: x.cfg.Host.TermOf(s.Index()), s: s, pacer: x.cfg.Pacer}, nil
+	return x.cfg.Machine.Snapshot(), nil
 }
 
 // Index returns the index of the last entry that the data reflect.
@@ -108,10 +116,10 @@ func (x *Exporter) WriteBackup(w io.Writer) error {
 	} else {
 		meta.Confirmed = true
 	}
-	e, err := x.Export()
+	s, err := x.capture()
 	if err != nil {
 		return err
 	}
-	meta.Term, meta.TimeMilli = e.term, x.cfg.Clock.Now().UnixMilli()
-	return e.s.WriteBackup(pacer.NewWriter(w, e.pacer), meta)
+	meta.Term, meta.TimeMilli = x.cfg.Host.TermOf(s.Index()), x.cfg.Clock.Now().UnixMilli()
+	return s.WriteBackup(pacer.NewWriter(w, x.cfg.Pacer), meta)
 }

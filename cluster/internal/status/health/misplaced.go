@@ -35,6 +35,7 @@ func evaluateMisplaced(out *api.ClusterStatus, answers []*api.NodeStatus) {
 	hasLeader := slices.ContainsFunc(out.Members, func(m api.MemberStatus) bool { return m.State == nodestate.Leader })
 	if newest != nil && !hasLeader {
 		out.Problems = slices.Insert(out.Problems, 0, fmt.Sprintf("acknowledged writes may be in memory only: "+
-			"stop no node before you have run redoubt backup --this-shard --addr %s -o FILE", terminal.ShellQuote(newest.RespAddr)))
+			"stop no node before you have run redoubt backup --this-shard --lose-recent-writes --addr %s -o FILE",
+			terminal.ShellQuote(newest.RespAddr)))
 	}
 }

@@ -8,7 +8,7 @@ import (
 
 // Definitions is what a state has beside its keys, in the form in which tools send it to a cluster.
 type Definitions struct {
-	// Users is empty as long as each node takes them from its configuration. A backup has none.
+	// Users is empty as long as each node takes them from its configuration.
 	Users []*acl.User
 	// Libraries has the code of each function library.
 	Libraries map[string]string

@@ -12,6 +12,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/fsm/backup"
 	"github.com/redoubtdb/redoubt/internal/app/clusterclient"
+	"github.com/redoubtdb/redoubt/internal/app/tools/safeguard"
 	"github.com/redoubtdb/redoubt/internal/base/contract/nodestate"
 	"github.com/redoubtdb/redoubt/internal/base/text/terminal"
 )
@@ -25,10 +26,12 @@ type Options struct {
 	DropFirst bool // Restore may pause the cluster, if the old and the new data do not fit together
 	DryRun    bool // Restore ends after its checks, before the upload
 	IfAwaited bool // Restore takes effect only while the shard at Admin.Addr awaits one (await-restore)
-	Planned   bool // Restore leaves WarnOfCrossingRules to its caller, which shows a plan
+	Planned   bool // Restore leaves CheckCrossingRules to its caller, which shows a plan
+	Users     bool // Restore gives another cluster the users and settings even if that holds data
 
-	// RequireLeader makes Save and Export fail, before they write anything, unless the data are proven to be current.
-	RequireLeader bool
+	Accepted safeguard.Accepted
+
+	exports bool // the file is for other servers, which get no hashes of passwords
 }
 
 // Save writes a backup.

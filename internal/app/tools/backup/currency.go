@@ -7,6 +7,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/backup"
 	"github.com/redoubtdb/redoubt/internal/app/clusterclient"
+	"github.com/redoubtdb/redoubt/internal/app/tools/safeguard"
 	"github.com/redoubtdb/redoubt/internal/app/tools/unconfirmed"
 	"github.com/redoubtdb/redoubt/internal/base/release"
 	"github.com/redoubtdb/redoubt/internal/base/text/terminal"
@@ -27,9 +28,9 @@ type proof struct {
 
 // seekProof must precede the copy.
 func seekProof(ctx context.Context, a *clusterclient.Admin, addr string, o Options) proof {
-	patience := briefPatience
-	if o.RequireLeader {
-		patience = clusterclient.LeaderTimeout
+	patience := clusterclient.LeaderTimeout
+	if o.Accepted[safeguard.RecentWrites] {
+		patience = briefPatience
 	}
 	index, err := a.CurrentIndex(ctx, addr, patience)
 	return proof{index, err}
@@ -43,19 +44,20 @@ func (p proof) doubt(index uint64) error {
 	return p.err
 }
 
-// checkConfirmed enforces RequireLeader for the backup of one node.
+// checkConfirmed refuses the backup of a node that may be behind, before a byte of it replaces a better file.
 func (o Options) checkConfirmed(m *backup.Meta) error {
 	if !m.Confirmed && m.Unconfirmed == "" { // Only an old release says neither.
 		return fmt.Errorf("%s: %s", unconfirmed.Origin(m), release.AdviceOlder)
 	}
-	if o.RequireLeader && m.Unconfirmed != "" {
+	if !o.Accepted[safeguard.RecentWrites] && m.Unconfirmed != "" {
 		return errUnconfirmed(unconfirmed.Origin(m), m.Unconfirmed)
 	}
 	return nil
 }
 
 func errUnconfirmed(node, why string) error {
-	return fmt.Errorf("--require-leader: no leader has confirmed that %s is current (%s)", node, why)
+	return safeguard.RecentWrites.Refusal(
+		fmt.Sprintf("no leader has confirmed that %s is current (%s), so its copy may lack acknowledged writes", node, why))
 }
 
 func warnIfUnconfirmed(ui *terminal.UI, m *backup.Meta) {

@@ -12,10 +12,12 @@ import (
 	"strings"
 	"time"
 
+	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/backup"
 	"github.com/redoubtdb/redoubt/fsm/redisimport"
 	"github.com/redoubtdb/redoubt/internal/app/clusterclient"
 	"github.com/redoubtdb/redoubt/internal/app/clusterclient/errcode"
+	"github.com/redoubtdb/redoubt/internal/app/tools/safeguard"
 	"github.com/redoubtdb/redoubt/internal/app/tools/unconfirmed"
 	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
 	"github.com/redoubtdb/redoubt/internal/base/text/terminal"
@@ -65,7 +67,8 @@ func export(ctx context.Context, a *clusterclient.Admin, ui *terminal.UI, o Opti
 		return exportShards(ctx, a, ui, o, written, out)
 	case st.Self == "" && !o.ThisShard: // The user may not ask for the shards, or the server is old.
 		if v, _ := a.Inspect(ctx, a.Addr, "HELLO"); slices.Contains(v.Strings(), "cluster") {
-			fmt.Fprintln(out, "warning: REDOUBT SHARDS is not available; if the cluster has several shards, this is only one of them")
+			return errors.New("REDOUBT SHARDS is not available, so other shards would be missed: give this user " +
+				"+redoubt|shards, or export only this node's keys with --this-shard")
 		}
 	}
 	node, current := "the node at "+a.Addr, seekProof(ctx, a, a.Addr, o)
@@ -74,7 +77,7 @@ func export(ctx context.Context, a *clusterclient.Admin, ui *terminal.UI, o Opti
 		if doubt == nil {
 			return nil
 		}
-		if o.RequireLeader {
+		if !o.Accepted[safeguard.RecentWrites] {
 			return errUnconfirmed(node, doubt.Error())
 		}
 		at.Warning = unconfirmed.Text(node, doubt.Error(), at.Time)
@@ -82,16 +85,18 @@ func export(ctx context.Context, a *clusterclient.Admin, ui *terminal.UI, o Opti
 	})
 	if errcode.Is(err, errcode.NoLink) {
 		err = errors.New(`the node was removed from its cluster or is still loading, so it serves no export; ` +
-			`"redoubt backup" copies a removed node, also as an RDB file`)
+			`"redoubt backup --lose-recent-writes" copies a removed node, also as an RDB file`)
 	}
 	if err != nil {
 		return fmt.Errorf("export from %s: %w", a.Addr, err)
+	}
+	if err := file.check(ui, o); err != nil {
+		return err
 	}
 	fmt.Fprintf(out, "log index %d: %d keys, %d bytes, in %s\n", at.Index, file.Keys, written.n, time.Since(start).Round(10*time.Millisecond))
 	if at.Warning != "" {
 		ui.Warnf("%s", at.Warning)
 	}
-	file.warn(ui)
 	return nil
 }
 
@@ -99,6 +104,7 @@ func export(ctx context.Context, a *clusterclient.Admin, ui *terminal.UI, o Opti
 func exportShards(ctx context.Context, a *clusterclient.Admin, ui *terminal.UI, o Options, dst *countingWriter, out io.Writer) error {
 	start := time.Now()
 	var meta backup.Meta
+	o.exports = true
 	file, err := scanWhileWritten(func(scanned io.Writer) (err error) {
 		meta, err = fetchShards(ctx, a, o, io.MultiWriter(dst, scanned))
 		return err
@@ -106,9 +112,11 @@ func exportShards(ctx context.Context, a *clusterclient.Admin, ui *terminal.UI, 
 	if err != nil {
 		return err
 	}
+	if err := errors.Join(file.check(ui, o), checkLibraries(ui, &meta, o)); err != nil {
+		return err
+	}
 	fmt.Fprintf(out, "%d bytes in %s\n%s", dst.n, time.Since(start).Round(10*time.Millisecond), metaText(&meta))
 	warnIfUnconfirmed(ui, &meta)
-	file.warn(ui)
 	return nil
 }
 
@@ -118,6 +126,8 @@ type scannedFile struct {
 	// ambiguous counts the keys that not all servers can read, and named has the first of them.
 	ambiguous int
 	named     []string
+	// streams counts those that have state which only a restore reads.
+	streams int
 }
 
 const namedKeysMax = 100
@@ -129,26 +139,49 @@ func (file *scannedFile) noteAmbiguous(db int, key []byte) {
 	}
 }
 
-// warn tells of what the format of Redis 7.0 cannot bring to every server.
-func (file *scannedFile) warn(ui *terminal.UI) {
+// check fails if the format of Redis 7.0 cannot bring something to other servers, unless that is accepted.
+func (file *scannedFile) check(ui *terminal.UI, o Options) error {
 	if file.ambiguous > 0 {
 		ui.Warnf("Redis 8.8.0 and Valkey 9.1.0 may crash on a key with an element of 16378, 2097146 or 268435450 "+
 			"bytes, which older servers read; copy it to them with commands such as XADD (keys affected: %d): %s",
 			file.ambiguous, strings.Join(file.named, ", "))
 	}
+	var errs []error
 	if n := file.HashesWithoutTTLs; n > 0 {
-		ui.Warnf("the TTLs of hash fields are dropped (keys affected: %d): these fields will not expire in a server that "+
-			"loads or imports this file; MIGRATE to Redis 7.4 or later keeps them", n)
+		errs = append(errs, o.Accepted.Check(ui, safeguard.FieldTTLs, "the TTLs of hash fields are dropped (keys affected: %d): "+
+			"these fields will not expire in a server that loads or imports this file; MIGRATE to Redis 7.4 or later keeps them", n))
 	}
+	if file.streams > 0 {
+		errs = append(errs, o.Accepted.Check(ui, safeguard.StreamState, "streams lose their IDMP IDs, their settings of XCFGSET "+
+			"and the releases of XNACK (keys affected: %d) in a server that loads or imports this file", file.streams))
+	}
+	indexes, err := file.Indexes()
+	isVocabulary := func(words []string) bool { return words[0] == "FT.SYNUPDATE" || words[0] == "FT.DICTADD" }
+	if len(indexes) > 0 && !o.Indexes {
+		err = o.Accepted.Check(ui, safeguard.Indexes, `Redis would load this file without its search indexes, which only "redoubt `+
+			`import" reads; an export of a running cluster with --for-redis-search has them for Redis 8`)
+	} else if slices.ContainsFunc(indexes, isVocabulary) {
+		err = o.Accepted.Check(ui, safeguard.Indexes, "Redis would load this file without the synonyms and dictionaries of search")
+	}
+	return errors.Join(append(errs, err)...)
 }
 
-// WarnOfLosses reads an export that was made in another way, and gives the warnings of Export.
-func WarnOfLosses(ui *terminal.UI, export io.Reader) error {
-	file, err := scanRDB(export)
-	if err == nil {
-		file.warn(ui)
+// checkLibraries fails if a merged backup has function libraries that no server loads, unless that is accepted.
+func checkLibraries(ui *terminal.UI, meta *backup.Meta, o Options) error {
+	if len(meta.Conflicts) == 0 {
+		return nil
 	}
-	return err
+	return o.Accepted.Check(ui, safeguard.ShardDifferences, "%d function libraries conflict with those of another shard, "+
+		"and are not loaded", len(meta.Conflicts))
+}
+
+// CheckExport makes the checks of Export for a file that was made in another way.
+func CheckExport(ui *terminal.UI, export io.Reader, meta *backup.Meta, accepted safeguard.Accepted) error {
+	file, err := scanRDB(export)
+	if err != nil {
+		return err
+	}
+	return errors.Join(file.check(ui, Options{Accepted: accepted}), checkLibraries(ui, meta, Options{Accepted: accepted}))
 }
 
 // fetchRDB copies the node's RDB stream to dst and validates it on the way. It writes nothing unless accept
@@ -263,6 +296,25 @@ func (c *countingWriter) Write(p []byte) (int, error) {
 
 // scanRDB reads the whole file, verifies its checksum and returns it for its counts.
 func scanRDB(in io.Reader) (*scannedFile, error) {
+	from, to := io.Pipe()
+	var streams int
+	counted := make(chan error, 1)
+	go func() {
+		var err error
+		streams, err = fsm.CountStreamsWithOwnState(from)
+		_, _ = io.Copy(io.Discard, from) // The other reader must not be held up, and has better words for damage.
+		counted <- err
+	}()
+	file, err := scanKeys(io.TeeReader(in, to))
+	_ = to.Close() // always nil
+	if err = cmp.Or(err, <-counted); err != nil {
+		return nil, err
+	}
+	file.streams = streams
+	return file, nil
+}
+
+func scanKeys(in io.Reader) (*scannedFile, error) {
 	file := new(scannedFile)
 	o := redisimport.Options{RestoreBytesMax: redisimport.RestoreBytesDefault, Temp: redisimport.TempDefault, OnAmbiguous: file.noteAmbiguous}
 	f, err := redisimport.OpenFile(in, o, func(*redisimport.Call) error { return nil })

@@ -25,14 +25,9 @@ func Restore(ctx context.Context, a *clusterclient.Admin, ui *terminal.UI, path 
 		return err
 	}
 	defer f.Close()
-	if _, err = RestoreFile(ctx, a, ui, f, path, o); err == nil {
-		ui.Printf("%s", NoUsers)
-	}
+	_, err = RestoreFile(ctx, a, ui, f, path, o)
 	return err
 }
-
-// NoUsers tells what the restore of any backup leaves out.
-const NoUsers = "A backup has no users, so the cluster keeps its own"
 
 // Open returns a backup that it has verified. The caller must close it.
 func Open(ui *terminal.UI, path string) (*os.File, backup.Meta, error) {
@@ -85,6 +80,7 @@ func RestoreFile(
 		return 0, err
 	}
 	j := &restoreJob{Admin: a, progress: ui.Progress, file: io.NewSectionReader(f, 0, size), meta: &meta, outcomes: map[string]outcome{}}
+	j.ui, j.accepted = ui, o.Accepted
 	j.dropFirst, j.dryRun, j.ifAwaited = o.DropFirst, o.DryRun, o.IfAwaited
 	if o.ThisShard {
 		if shards = slices.DeleteFunc(shards, func(s *clusterclient.Shard) bool { return !s.Asked }); len(shards) == 0 {
@@ -94,10 +90,18 @@ func RestoreFile(
 	}
 	if !o.Planned {
 		warnIfUnconfirmed(ui, &meta)
-		if err := errors.Join(WarnOfCrossingRules(ui, f, shards), warnOfLateExpiry(ctx, ui, f, shards)); err != nil {
+		if err := errors.Join(CheckCrossingRules(ui, f, shards, o.Accepted), warnOfLateExpiry(ctx, ui, f, shards)); err != nil {
 			return 0, fmt.Errorf("%s: %w; nothing was changed", path, err)
 		}
 	}
+	if j.inheritance, err = PlanInheritance(ctx, a, f, true, o); err == nil {
+		err = checkLibraries(ui, &meta, o)
+	}
+	if err != nil {
+		return 0, fmt.Errorf("%s: %w; nothing was changed", path, err)
+	}
+	j.inheritance.print(ui)
+	defer j.inheritance.logOut(ctx, a, ui)
 	if err := j.confirm(ctx, ui, shards, path, o.Yes || o.DryRun); err != nil {
 		return 0, err
 	}

@@ -86,10 +86,15 @@ func (s *restoreSender) keepAlive(ctx context.Context) error {
 	if !tick.Sleep(ctx, retryInterval) || time.Since(s.steppedAt) < keepAlivePeriod {
 		return ctx.Err()
 	}
-	if s.step("PART", s.file.Size(), "") != nil {
-		s.leader.Close() // A late reply would pass for that of the next step. stage deals with the failure.
-	}
+	s.touch()
 	return s.stage(ctx)
+}
+
+// touch sends an empty part if one is due.
+func (s *restoreSender) touch() {
+	if time.Since(s.steppedAt) >= keepAlivePeriod && s.step("PART", s.file.Size(), "") != nil {
+		s.leader.Close() // A late reply would pass for that of the next step, which deals with the failure.
+	}
 }
 
 func (s *restoreSender) run(ctx context.Context, commit bool) error {

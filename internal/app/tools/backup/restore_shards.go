@@ -32,13 +32,16 @@ var errSlotsMoved = errors.New("slots have moved during the restore")
 // restoreJob restores one verified backup.
 type restoreJob struct {
 	*clusterclient.Admin
-	progress  *terminal.Progress
-	file      *io.SectionReader
-	meta      *backup.Meta
-	only      string // the id of the only shard to restore, or ""
-	dropFirst bool   // see Options
-	dryRun    bool
-	ifAwaited bool
+	ui          *terminal.UI
+	progress    *terminal.Progress
+	file        *io.SectionReader
+	meta        *backup.Meta
+	only        string // the id of the only shard to restore, or ""
+	dropFirst   bool   // see Options
+	dryRun      bool
+	ifAwaited   bool
+	accepted    safeguard.Accepted
+	inheritance *Inheritance
 	// outcomes has, by shard, what the latest attempt that may have changed it did.
 	outcomes  map[string]outcome
 	keys      int
@@ -94,7 +97,7 @@ func (j *restoreJob) attempt(ctx context.Context, shards clusterclient.SlotMap) 
 		senders[i] = newRestoreSender(s.Admin, files[i])
 		senders[i].ifAwaited = j.ifAwaited && s.Asked
 		defer senders[i].close(ctx)
-		if err := j.checkMemory(ctx, senders[i]); err != nil {
+		if err := j.checkMemory(ctx, senders[i], j.inheritance.settings[s.Shard]); err != nil {
 			return s.Wrap(err)
 		}
 	}
@@ -106,7 +109,9 @@ func (j *restoreJob) attempt(ctx context.Context, shards clusterclient.SlotMap) 
 	}
 	if err = cmp.Or(context.Cause(ctx), err); err == nil {
 		ctx = context.WithoutCancel(ctx) // Ctrl-C must not leave some shards switched and others not.
-		err = commitAll(ctx, shards, senders)
+		if err = j.inherit(ctx, senders); err == nil {
+			err = commitAll(ctx, shards, senders)
+		}
 	}
 	for i, s := range senders {
 		if s.outcome != unchanged {
@@ -121,6 +126,22 @@ func (j *restoreJob) attempt(ctx context.Context, shards clusterclient.SlotMap) 
 		return moved
 	}
 	return cmp.Or(err, moved)
+}
+
+// inherit writes the users and settings while the shards hold the staged backup.
+func (j *restoreJob) inherit(ctx context.Context, senders []*restoreSender) error {
+	err := j.inheritance.apply(ctx, j.Admin, func() {
+		for _, s := range senders {
+			s.touch()
+		}
+	})
+	for _, s := range senders {
+		if j.inheritance.ownLogin != nil {
+			s.admin.Options = j.Options
+			s.leader.Close()
+		}
+	}
+	return err
 }
 
 // commitAll switches the shards at once. One that keeps clients out goes last, because its switch lets them in.
@@ -141,7 +162,7 @@ func commitAll(ctx context.Context, shards clusterclient.SlotMap, senders []*res
 
 // checkMemory asks a shard whether it has room for its part, before any shard gets a byte. The size of a file says
 // little about that of its keys, so they are decoded one by one.
-func (j *restoreJob) checkMemory(ctx context.Context, s *restoreSender) error {
+func (j *restoreJob) checkMemory(ctx context.Context, s *restoreSender, settings *settingsPlan) error {
 	var now resp.RestoreInfo
 	err := s.retry(ctx, func() (done bool, err error) {
 		now, err = s.status(ctx)
@@ -151,7 +172,7 @@ func (j *restoreJob) checkMemory(ctx context.Context, s *restoreSender) error {
 		return err
 	}
 	usage, err := safeguard.ReadUsage(ctx, s.admin)
-	if err != nil || now.MemoryLimit == 0 && usage.Limit == 0 {
+	if usage = settings.foresee(usage); err != nil || now.MemoryLimit == 0 && usage.Limit == 0 {
 		return err
 	}
 	j.progress.Begin("measured", s.file.Size())
@@ -168,12 +189,17 @@ func (j *restoreJob) checkMemory(ctx context.Context, s *restoreSender) error {
 	if now.MemoryLimit != 0 {
 		err = s.checkMemory(ctx, memory, j.dropFirst)
 	}
-	if err == nil && usage.Limit != 0 && memory > usage.Limit { // No refusal: the backup may be all that is left.
-		j.overfills = true
-		fmt.Fprintf(j.progress.Out, "warning: the keys take %s of memory, and above %s the cluster refuses writes or evicts keys\n",
-			terminal.FormatBytes(memory), terminal.FormatBytes(usage.Limit))
+	if err != nil || usage.Limit == 0 || memory <= usage.Limit {
+		return err
 	}
-	return err
+	j.overfills = true
+	text := fmt.Sprintf("the keys take %s of memory, and above %s the cluster",
+		terminal.FormatBytes(memory), terminal.FormatBytes(usage.Limit))
+	if usage.Evicts {
+		return j.accepted.Check(j.ui, safeguard.EvictedKeys, "%s evicts keys", text)
+	}
+	j.ui.Warnf("%s refuses writes", text) // No key is lost, and the backup may be all that is left.
+	return nil
 }
 
 // checkUnmoved returns errSlotsMoved if slots have moved since before was fetched, or with orMoving are about to.
@@ -271,6 +297,10 @@ func (j *restoreJob) stage(ctx context.Context, shards clusterclient.SlotMap, se
 
 // describeOutcomes says what a failed restore has changed.
 func (j *restoreJob) describeOutcomes(shards clusterclient.SlotMap) string {
+	if len(j.outcomes) == 0 && j.inheritance.begun {
+		return "the data is unchanged, but users and settings may be those of the backup: run the restore again, with a " +
+			"login of the old cluster if yours is refused"
+	}
 	if len(j.outcomes) == 0 {
 		return "the data is unchanged"
 	}

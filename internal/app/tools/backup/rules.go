@@ -6,12 +6,13 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/internal/app/clusterclient"
+	"github.com/redoubtdb/redoubt/internal/app/tools/safeguard"
 	"github.com/redoubtdb/redoubt/internal/base/text/terminal"
 )
 
-// WarnOfCrossingRules names each rule of a backup's time series that the shards cannot keep. They do not stop a
-// restore, because nobody can change a backup, and it may be all that is left (ADR 69).
-func WarnOfCrossingRules(ui *terminal.UI, backup io.ReaderAt, shards clusterclient.SlotMap) error {
+// CheckCrossingRules names each rule of a backup's time series that the shards cannot keep (ADR 69), and fails unless
+// their loss is accepted.
+func CheckCrossingRules(ui *terminal.UI, backup io.ReaderAt, shards clusterclient.SlotMap, accepted safeguard.Accepted) error {
 	if len(shards) == 0 || !shards.Sharded() {
 		return nil
 	}
@@ -24,8 +25,9 @@ func WarnOfCrossingRules(ui *terminal.UI, backup io.ReaderAt, shards clusterclie
 		count++
 		ui.Warnf("database %d: the rule from %.100q to %.100q crosses slots", db, source, destination)
 	})
-	if count > 0 {
-		ui.Warnf("this cluster has shards, so the time series keep their samples but lose %s. Afterwards, use TS.CREATERULE "+
+	if count > 0 && err == nil {
+		return accepted.Check(ui, safeguard.SeriesRules, "this cluster has shards, so the time series keep their samples but "+
+			"lose %s. Afterwards, use TS.CREATERULE "+
 			`with a destination that has the source as its hash tag, as in "temp" and "{temp}:hourly"`, terminal.Count(count, "rule"))
 	}
 	return err

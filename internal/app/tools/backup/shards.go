@@ -54,12 +54,15 @@ func mergeShards(ctx context.Context, a *clusterclient.Admin, o Options, to io.W
 	})
 	if retry.MayPass(err) {
 		err = fmt.Errorf("%w; with --this-shard and the address of one of its nodes, each shard can be copied by itself, "+
-			"also without a leader", err)
+			"and with --lose-recent-writes also without a leader", err)
 	}
 	if err == nil {
 		err = shards.Each(func(i int, _ *clusterclient.Shard) (err error) {
 			if parts[i], err = fsm.OpenBackup(streams[i]); err != nil {
 				return streams[i].explain(err)
+			}
+			if o.exports {
+				parts[i].DropConfiguration()
 			}
 			return o.checkConfirmed(&parts[i].Meta)
 		})

@@ -100,6 +100,13 @@ func check(f *os.File, size int64, progress *terminal.Progress) (backup.Meta, er
 	return backup.ReadMeta(io.NewSectionReader(f, 0, size))
 }
 
+func configurationText(m *backup.Meta) string {
+	if m.Configuration == nil {
+		return "without users and settings"
+	}
+	return "with the users, the password and the settings, as far as the cluster's log has them"
+}
+
 // metaText describes a backup in indented lines.
 func metaText(m *backup.Meta) string {
 	var b strings.Builder
@@ -111,6 +118,7 @@ func metaText(m *backup.Meta) string {
 	if len(m.Shards) == 0 {
 		line("%d keys of cluster %s at log index %d of term %d", m.Keys, m.ClusterID, m.Index, m.Term)
 		line("%s by node %s, redoubt %s", made, m.NodeID, m.Version)
+		line("%s", configurationText(m))
 		if m.Covered() != slots.All() {
 			line("only one shard of cluster %s, with slots %s", m.Cluster, m.Slots)
 		}
@@ -122,6 +130,7 @@ func metaText(m *backup.Meta) string {
 	} else {
 		line("%s by redoubt %s", made, m.Version)
 	}
+	line("%s", configurationText(m))
 	last := m.TimeMilli
 	for _, s := range m.Shards {
 		last = max(last, s.TimeMilli)

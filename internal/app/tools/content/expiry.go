@@ -45,9 +45,18 @@ func (v *Value) addFieldDeadline(field string, deadline int64) {
 	}
 }
 
+// FirstDeadline returns when the key, or the first of its fields, expires. It is 0 if none does.
+func (v Value) FirstDeadline() int64 {
+	if v.fields.count > 0 && (v.ExpireAt == 0 || v.fields.first < v.ExpireAt) {
+		return v.fields.first
+	}
+	return v.ExpireAt
+}
+
 // HasLapsed reports whether the key, or one of its fields, has expired by a time.
 func (v Value) HasLapsed(timeMilli int64) bool {
-	return v.ExpireAt != 0 && v.ExpireAt <= timeMilli || v.fields.count > 0 && v.fields.first <= timeMilli
+	first := v.FirstDeadline()
+	return first != 0 && first <= timeMilli
 }
 
 func (d fieldDeadlines) gap(o fieldDeadlines) (millis int64) {

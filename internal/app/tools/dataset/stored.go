@@ -43,6 +43,7 @@ func readArchive(ctx context.Context, ui *terminal.UI, at pitr.Moment, o Options
 		for _, text := range e.Plan.Warnings {
 			ui.Warnf("%s", text)
 		}
+		info.Gaps = append(info.Gaps, e.Plan.Faults()...)
 		if !e.Plan.Missing.Empty() {
 			info.Gaps = append(info.Gaps, fmt.Sprintf("the moment lacks the slots %v", e.Plan.Missing))
 		}

@@ -12,6 +12,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/internal/app/clusterclient"
+	"github.com/redoubtdb/redoubt/internal/app/tools/backup"
 	shared "github.com/redoubtdb/redoubt/internal/base/contract/definitions"
 	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
 	"github.com/redoubtdb/redoubt/internal/base/text/terminal"
@@ -241,7 +242,7 @@ func (d *definer) setUsers(replace bool) error {
 			continue
 		}
 		u, warning := d.reviewPasswords(d.users[name])
-		if _, err := d.do(setUser(u)...); err != nil {
+		if _, err := d.do(backup.SetUser(u, true)...); err != nil {
 			return fmt.Errorf("user %q: %w", name, err)
 		}
 		if warning != "" {
@@ -250,10 +251,4 @@ func (d *definer) setUsers(replace bool) error {
 		d.written.Users = append(d.written.Users, name)
 	}
 	return nil
-}
-
-// setUser returns the command that makes a user exactly u, whatever it was before.
-func setUser(u *acl.User) []string {
-	words := []string{"ACL", "SETUSER", u.Name, "resetpass", "resetkeys", "resetchannels", "-@all", "clearselectors"}
-	return append(words, u.Rules()...)
 }

@@ -1,6 +1,7 @@
 package pitr
 
 import (
+	"github.com/redoubtdb/redoubt/internal/app/tools/safeguard"
 	"github.com/redoubtdb/redoubt/internal/middle/archive"
 )
 
@@ -10,8 +11,8 @@ type Digests struct {
 	Different int `json:"different"`
 }
 
-// replayOptions has a replay compare the digests on its way. A difference is only a warning: on the night on which the
-// archive is needed, data that may be a little off are better than none.
+// replayOptions has a replay compare the digests on its way. The replay goes on after a difference, because on the night
+// on which the archive is needed, the operator may prefer data that are a little off to none.
 func (x *extraction) replayOptions(c *cut) archive.Options {
 	o := archive.Options{Setup: pauseIndexes}
 	if x.temp != "" || c.compared { // A data directory has no digests, and a second replay passes the same ones.
@@ -23,7 +24,7 @@ func (x *extraction) replayOptions(c *cut) archive.Options {
 	o.OnDifference = func(err *archive.DigestError) {
 		x.plan.Digests.Different++
 		if !warned {
-			x.notef("the data may not be what the cluster had: %s", inShard(x.cluster, c.shard.ID, err))
+			x.losef(safeguard.Exactness, "the data may not be what the cluster had: %s", inShard(x.cluster, c.shard.ID, err))
 		}
 		warned = true
 	}

@@ -121,6 +121,9 @@ func (s *Source) rehearse(ctx context.Context, c *archive.Cluster, sel Selection
 			err = cmp.Or(err, inShard(c, shard.ID, shard.Timelines[0].CheckEnd()))
 		}
 	}
+	if faults := e.Plan.Faults(); err == nil && len(faults) > 0 { // A restore would refuse.
+		return errors.New(faults[0])
+	}
 	return err
 }
 

@@ -1,6 +1,7 @@
 package pitr
 
 import (
+	"fmt"
 	"io"
 	"slices"
 	"strings"
@@ -9,6 +10,7 @@ import (
 	"filippo.io/age"
 
 	"github.com/redoubtdb/redoubt/fsm"
+	"github.com/redoubtdb/redoubt/internal/app/tools/safeguard"
 	"github.com/redoubtdb/redoubt/internal/middle/archive"
 	"github.com/redoubtdb/redoubt/internal/testkit/s3test"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
@@ -56,11 +58,13 @@ func TestDrill(t *testing.T) {
 	}
 }
 
-func TestDifferentDigestFailsADrillButNoRestore(t *testing.T) {
+func TestDifferentDigestFailsUnlessAccepted(t *testing.T) {
 	store := withDigest(t, "other", 1)
 	m, plan := extracted(t, sourceOf(t, store), Selection{})
 	expect(t, m, "GET a", "2")
 	testenv.Contains(t, strings.Join(plan.Warnings, "\n"), "may not be what the cluster had", "at entry 4")
+	testenv.Contains(t, fmt.Sprint(plan.Check(safeguard.Accepted{})), "--accept-wrong-data")
+	testenv.Must(t, plan.Check(safeguard.Accepted{safeguard.Exactness: true}))
 	if r := drilled(t, store, DrillOptions{}); r.Passed || len(store.Names("failed.drill")) != 1 {
 		t.Errorf("%+v, %q", r, store.Names(""))
 	}
@@ -73,6 +77,8 @@ func TestLostEndIsNoticed(t *testing.T) {
 	sign := archive.Sign{Run: h.Run.ID, Timeline: h.Run.Timeline, Last: h.point(3)}
 	testenv.Must(t, archive.PutNote(t.Context(), store, firstID, sign))
 	testenv.Contains(t, drilled(t, store, DrillOptions{}).Failure, "newest objects are missing")
+	_, lacking := extracted(t, sourceOf(t, store), Selection{})
+	testenv.Contains(t, fmt.Sprint(lacking.Check(safeguard.Accepted{})), "--lose-recent-writes")
 	testenv.Contains(t, strings.Join(verified(t, store).Problems, "\n"), "newest objects are missing")
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/internal/app/tools/backup"
+	"github.com/redoubtdb/redoubt/internal/app/tools/safeguard"
 	"github.com/redoubtdb/redoubt/internal/app/tools/unconfirmed"
 	"github.com/redoubtdb/redoubt/internal/base/text/glob"
 	"github.com/redoubtdb/redoubt/internal/middle/archive"
@@ -36,6 +37,8 @@ type Selection struct {
 
 	// additive is set if the extract will replace nothing.
 	additive bool
+	// withConfiguration gives the extract the users, the password and the settings.
+	withConfiguration bool
 	// inCache, if not nil, names the keys that are left out as a part of the cluster's cache.
 	inCache func(db int, key string, hasTTL bool) bool
 }
@@ -63,6 +66,8 @@ type Extract struct {
 	guarded bool
 	// unanswered is why a dry run has found no cluster to ask. It does not wait for one again.
 	unanswered error
+	// clock is that of the cluster which is restored into.
+	clock backup.LogClock
 }
 
 // reader returns the backup from its beginning.
@@ -230,7 +235,8 @@ func (x *extraction) addCut(ctx context.Context, shard *archive.Shard, to archiv
 	}
 	switch e, _ := errors.AsType[*archive.UnreachableError](err); {
 	case e == nil && since != 0 && to.Time == 0:
-		x.notef("the archive lacks the writes that %.8s has taken since %s", shard.ID, archive.FormatTime(since))
+		x.losef(safeguard.RecentWrites, "the archive lacks the writes that %.8s has taken since %s",
+			shard.ID, archive.FormatTime(since))
 	case e == nil || !e.PastEnd():
 	case since != 0 && since <= to.Time:
 		e.Cause = fmt.Errorf("the cluster's writes since %s have not reached the archive", archive.FormatTime(since))
@@ -360,7 +366,7 @@ func (x *extraction) write(c *cut, m *fsm.Machine, set slots.Set) (err error) {
 		return err
 	}
 	e := fsm.Extract{Moment: min(x.moment, x.now.UnixMilli()), Now: x.into.clock.At(x.now), Shift: x.sel.ShiftDeadlines}
-	e.Omit = x.sel.omitCache(&c.cacheKeys)
+	e.Omit, e.Configuration = x.sel.omitCache(&c.cacheKeys), x.sel.withConfiguration
 	c.holds = set
 	if c.state != nil || len(x.cluster.Shards) > 1 {
 		e.Slots, e.Cluster = &set, x.cluster.ID
@@ -403,12 +409,8 @@ func (x *extraction) merge() (f *os.File, err error) {
 	if f, err = backup.TempFile(); err != nil {
 		return nil, err
 	}
-	meta, err := fsm.MergeBackups(f, parts)
-	if err != nil {
+	if _, err := fsm.MergeBackups(f, parts); err != nil {
 		return nil, errors.Join(err, f.Close())
-	}
-	if n := len(meta.Conflicts); n > 0 {
-		x.notef("%d function libraries conflict with those of another shard, and are not loaded", n)
 	}
 	return f, nil
 }

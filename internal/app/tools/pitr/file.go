@@ -23,6 +23,9 @@ func extractFile(ui *terminal.UI, path string, sel Selection, clock backup.LogCl
 	if err != nil {
 		return nil, err
 	}
+	if sel.Users && meta.Configuration == nil {
+		return nil, errors.Join(fmt.Errorf("%s has no users, so leave out --users", path), whole.Close())
+	}
 	e := &Extract{File: whole, Plan: &Plan{
 		File: path, Cluster: slots.ShardID(meta.ClusterID), Time: archive.FormatTime(meta.TimeMilli),
 		TimeMilli: meta.TimeMilli, Missing: slots.All().Minus(meta.Covered()), Keys: meta.Keys,
@@ -70,7 +73,7 @@ func (e *Extract) narrow(sel Selection, clock backup.LogClock) error {
 	now := time.Now()
 	x := fsm.Extract{
 		Slots: r.Meta.Slots, Cluster: r.Meta.Cluster, Moment: min(r.Meta.TimeMilli, now.UnixMilli()),
-		Now: clock.At(now), Shift: sel.ShiftDeadlines, Omit: sel.omitCache(&e.Plan.CacheKeys),
+		Now: clock.At(now), Shift: sel.ShiftDeadlines, Omit: sel.omitCache(&e.Plan.CacheKeys), Configuration: true,
 	}
 	if sel.onlyKeys() {
 		x.Match = sel.Chooses

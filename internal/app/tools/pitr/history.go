@@ -24,7 +24,8 @@ type History struct {
 	// writes that have left the key as it was.
 	Earlier  int           `json:"earlier"`
 	Searched archive.Range `json:"searched"`
-	// ReachesEnd is that of Found.
+	// ReachesEnd and Incomplete are those of Found.
+	Incomplete bool     `json:"incomplete,omitempty"`
 	ReachesEnd bool     `json:"reaches_end"`
 	Warnings   []string `json:"warnings,omitempty"`
 }
@@ -73,7 +74,7 @@ func (s *Source) newestChanges(ctx context.Context, db int, key string, q Query)
 	}
 	h := &History{
 		Changes: []Change{}, Earlier: found.Total - len(found.Matches), Searched: found.Searched,
-		ReachesEnd: found.ReachesEnd, Warnings: found.Warnings,
+		ReachesEnd: found.ReachesEnd, Warnings: found.Warnings, Incomplete: found.Incomplete,
 	}
 	matches := slices.DeleteFunc(found.Matches, func(m Match) bool { return swapsOthers(m, db) })
 	if len(matches) == 0 {

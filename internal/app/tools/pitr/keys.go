@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/internal/app/clusterclient"
+	"github.com/redoubtdb/redoubt/internal/app/tools/safeguard"
 	"github.com/redoubtdb/redoubt/internal/base/text/splitargs"
 	"github.com/redoubtdb/redoubt/internal/base/text/terminal"
 )
@@ -60,6 +61,15 @@ func (k *keyRestore) warnf(format string, args ...any) {
 	text := fmt.Sprintf(format, args...)
 	k.result.Warnings = append(k.result.Warnings, text)
 	k.ui.Warnf("%s", text)
+}
+
+// losef warns of a loss that is accepted, and refuses any other.
+func (k *keyRestore) losef(kind safeguard.Loss, format string, args ...any) error {
+	if !k.request.Accepted[kind] {
+		return kind.Refusal(fmt.Sprintf(format, args...))
+	}
+	k.warnf(format, args...)
+	return nil
 }
 
 func (k *keyRestore) count(p keyPass, result stepResult) int {
@@ -132,7 +142,7 @@ func (k *keyRestore) reportRestored(took time.Duration) {
 	if n := k.count(passBack, stepExisted); n > 0 {
 		text += fmt.Sprintf(", %d in the cluster already and kept", n)
 	}
-	if n := k.count(passBack, stepOpen); n > 0 && k.request.OnlyMissing {
+	if n := k.count(passBack, stepOpen); n > 0 && (k.request.OnlyMissing || !k.request.Accepted[safeguard.LivingKeys]) {
 		text += fmt.Sprintf(", %d expired", n)
 	} else if n > 0 {
 		text += fmt.Sprintf(", %d expired, and so removed from the cluster", n)

@@ -42,6 +42,7 @@ type chosenKey struct {
 	bytes, liveBytes int64
 	relation         relation
 	hasTTL           bool
+	deadline         int64        // the first of the old value or of one of its fields, or 0
 	lapsed           bool         // its deadline has passed
 	large            bool         // it is built in parts, under another name
 	isSeries         bool         // at the moment or in the cluster
@@ -103,6 +104,7 @@ func (c *comparison) listKeys(src io.Reader) error {
 			lapsed := call.Deadline != 0 && call.Deadline <= now
 			c.keys = append(c.keys, &chosenKey{
 				Key: key, large: call.Barrier, isSeries: isSeries, hasTTL: call.Deadline != 0, lapsed: lapsed,
+				deadline: call.Deadline,
 			})
 		}
 		return nil
@@ -281,7 +283,7 @@ func (c *comparison) compare(ui *terminal.UI) (*Changes, error) {
 			return nil, err
 		}
 		for _, x := range found {
-			x.key.relation = x.relation()
+			x.key.relation, x.key.deadline = x.relation(), cmp.Or(x.old.FirstDeadline(), x.key.deadline)
 			x.key.isSeries = x.key.isSeries || x.live.Type == seriesinfo.TypeName
 			changes.add(x)
 		}

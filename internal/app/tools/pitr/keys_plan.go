@@ -2,10 +2,13 @@ package pitr
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"maps"
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/redoubtdb/redoubt/internal/app/clusterclient"
 	"github.com/redoubtdb/redoubt/internal/app/tools/safeguard"
@@ -26,6 +29,10 @@ func (k *keyRestore) plan(ctx context.Context, e *Extract) (err error) {
 	default:
 		k.result.Changes.print(k.ui, ", to come back", ", to change")
 	}
+	k.clock = e.clock
+	if err := k.checkLivingKeys(k.those(k.wouldDelete)); err != nil {
+		return err
+	}
 	if k.request.OnlyMissing && k.request.Beside.wanted() {
 		if err := k.findEarlierRuns(ctx); err != nil {
 			return err
@@ -37,7 +44,9 @@ func (k *keyRestore) plan(ctx context.Context, e *Extract) (err error) {
 	if err := k.checkPermissions(ctx); err != nil {
 		return err
 	}
-	k.surveyRules(ctx)
+	if err := k.surveyRules(ctx); err != nil {
+		return err
+	}
 	if err := k.announceLabels(); err != nil {
 		return err
 	}
@@ -45,6 +54,24 @@ func (k *keyRestore) plan(ctx context.Context, e *Extract) (err error) {
 		return err
 	}
 	return k.planMemory(ctx)
+}
+
+// wouldDelete reports whether a key's old value, or one of its fields, would expire at once, and so delete what the
+// cluster has under that name. It is false if the operator has accepted that.
+func (k *keyRestore) wouldDelete(key *chosenKey) bool {
+	return !k.request.onlyAdds() && !k.request.Accepted[safeguard.LivingKeys] &&
+		key.deadline != 0 && key.deadline <= k.clock.At(time.Now())
+}
+
+// checkLivingKeys fails if the cluster has any of the keys whose old deadlines have passed.
+func (k *keyRestore) checkLivingKeys(lapsed []*chosenKey) error {
+	living := slices.DeleteFunc(lapsed, func(key *chosenKey) bool { return key.relation == keyMissing })
+	if len(living) == 0 {
+		return nil
+	}
+	return safeguard.LivingKeys.Refusal(fmt.Sprintf("the old deadlines of %s that the cluster has, such as %s, or of their "+
+		"fields, have passed. --shift-deadlines gives them the time that they had left. Otherwise the old values would "+
+		"expire at once, and so delete the present ones", terminal.Count(len(living), "key"), shownKey(living[0].Key)))
 }
 
 // expected returns what a pass will make of a key, unless the cluster changes.
@@ -104,10 +131,10 @@ func (k *keyRestore) findNamesThatComeBack() {
 	}
 }
 
-func (k *keyRestore) surveyRules(ctx context.Context) {
+func (k *keyRestore) surveyRules(ctx context.Context) error {
 	k.rules = safeguard.NewRules(k.admin)
 	if !slices.Contains(k.passes(), passBack) {
-		return
+		return nil
 	}
 	for _, key := range k.those(func(key *chosenKey) bool { return key.isSeries }) {
 		k.rules.Had(key.Key, k.links[key.Key])
@@ -116,14 +143,16 @@ func (k *keyRestore) surveyRules(ctx context.Context) {
 		}
 	}
 	if k.request.OnlyMissing { // That ends no rule.
-		return
+		return nil
 	}
+	var errs []error
 	if err := k.rules.Survey(ctx); err != nil {
-		k.warnf("the rules of time series could not be read: %s", err.Error())
+		errs = append(errs, k.losef(safeguard.SeriesRules, "the rules of time series could not be read: %s", err.Error()))
 	}
 	for _, rule := range k.rules.Endangered() {
-		k.warnf("%s will end, because it did not exist at the moment", rule)
+		errs = append(errs, k.losef(safeguard.SeriesRules, "%s will end, because it did not exist at the moment", rule))
 	}
+	return errors.Join(errs...)
 }
 
 // announceLabels warns of copies of time series that filters will find beside the originals.

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/internal/app/clusterclient"
+	"github.com/redoubtdb/redoubt/internal/app/tools/backup"
 	"github.com/redoubtdb/redoubt/internal/app/tools/importer"
 	"github.com/redoubtdb/redoubt/internal/app/tools/safeguard"
 	"github.com/redoubtdb/redoubt/internal/base/text/terminal"
@@ -54,6 +55,11 @@ type keyRestore struct {
 	record      *restoreRecord
 	id          string
 	dropsRecord bool
+	clock       backup.LogClock
+	// lapsedLate has the keys that were not sent, because their deadlines had passed by then.
+	lapsedLate []*chosenKey
+	// lostRules is the failure for rules of time series that the writes have ended.
+	lostRules error
 }
 
 func (k *keyRestore) passes() []keyPass {
@@ -86,7 +92,7 @@ func (k *keyRestore) run(ctx context.Context) error {
 	end := safeguard.Audit(ctx, k.admin, k.ui, k.auditNote())
 	err := k.write(ctx)
 	if err == nil {
-		err = k.report(time.Since(start))
+		err = errors.Join(k.report(time.Since(start)), k.checkComplete())
 	} else {
 		if ctx.Err() != nil {
 			err = errors.New("interrupted")
@@ -94,6 +100,16 @@ func (k *keyRestore) run(ctx context.Context) error {
 		err = k.describeStop(err)
 	}
 	end(k.count(passBack, stepWritten)+k.count(passBeside, stepWritten), err)
+	return err
+}
+
+// checkComplete fails if a run that has come to its end has given less than was asked.
+func (k *keyRestore) checkComplete() error {
+	err := errors.Join(k.checkLivingKeys(k.lapsedLate), k.lostRules)
+	if k.request.Beside.wanted() && len(k.result.UnsureKeys) > 0 {
+		err = errors.Join(err, errors.New("the old values of the keys whose reply was lost may have no copy: "+
+			"fetch them with --keys, and another --as or --to-db"))
+	}
 	return err
 }
 
@@ -131,8 +147,10 @@ func (k *keyRestore) write(ctx context.Context) error {
 	if err := k.clearParts(ctx); err != nil {
 		k.warnf("parts of large values that an earlier run has left could not be looked for: %s", err.Error())
 	}
-	if err := k.rules.Mend(ctx, k.ui); err != nil {
-		k.warnf("rules of time series may have ended, and could not be checked: %s", err.Error())
+	if lost, err := k.rules.Mend(ctx, k.ui); err != nil {
+		k.lostRules = k.losef(safeguard.SeriesRules, "rules of time series may have ended, and could not be checked: %s", err.Error())
+	} else if lost > 0 && !k.request.Accepted[safeguard.SeriesRules] {
+		k.lostRules = safeguard.SeriesRules.Refusal("the keys are restored, but lack " + terminal.Count(lost, "rule"))
 	}
 	if k.record != nil && ctx.Err() == nil {
 		return k.record.Complete(ctx)
@@ -171,6 +189,10 @@ func (k *keyRestore) send(ctx context.Context, p keyPass) error {
 		key := k.keys[at]
 		if ctx.Err() != nil || !k.isDue(p, key) {
 			return nil, ctx.Err()
+		}
+		if k.wouldDelete(key) { // The question or the writes may have taken long, and a client may have created the key.
+			k.lapsedLate = append(k.lapsedLate, key)
+			return nil, nil
 		}
 		to := &importer.Target{Key: k.target(p, key), Step: stepOf(p, at)}
 		expected := k.expected(p, key)

@@ -6,11 +6,9 @@ import (
 	"slices"
 
 	"github.com/redoubtdb/redoubt/fsm/acl"
+	"github.com/redoubtdb/redoubt/internal/app/tools/backup"
 	"github.com/redoubtdb/redoubt/internal/base/contract/keptsettings"
 )
-
-// proxyUser is the user of the proxies in a cluster of "redoubt init". Each folder of init has its own password for it.
-const proxyUser = "proxy"
 
 // reviewPasswords returns the user to write in place of u, and a warning about its passwords or "".
 //
@@ -61,11 +59,11 @@ func (d *definer) requirePass() (hash string, known bool) {
 // lockout tells that a user has lost passwords. It shows only the hashes of the proxies, whose passwords are random and
 // give no rights. Another password might be guessed from its hash.
 func lockout(user string, hashes []string) string {
-	if user != proxyUser {
+	if user != backup.ProxyUser {
 		return fmt.Sprintf("the user %q has the passwords of that moment again, and a client with a later one is refused", user)
 	}
 	text := "the user proxy has the password of that moment again, which locks out the proxies that have a later one. " +
-		"To let them in too, run: redoubt cluster acl setuser " + proxyUser
+		"To let them in too, run: redoubt cluster acl setuser " + backup.ProxyUser
 	for _, hash := range hashes {
 		text += " '#" + hash + "'"
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/slots"
+	"github.com/redoubtdb/redoubt/internal/app/tools/safeguard"
 	"github.com/redoubtdb/redoubt/internal/base/text/terminal"
 	"github.com/redoubtdb/redoubt/internal/middle/archive"
 )
@@ -23,7 +24,8 @@ func (x *extraction) noteEnds(to archive.Target) {
 			continue
 		}
 		if t.Lost.Index != 0 {
-			x.notef("%s once went on to %s, but its objects after %s are gone", who, t.Lost.String(), t.End.String())
+			x.losef(safeguard.RecentWrites, "%s once went on to %s, but its objects after %s are gone",
+				who, t.Lost.String(), t.End.String())
 			continue
 		}
 		through, slack := t.Through, uploadWait.Milliseconds()
@@ -33,8 +35,8 @@ func (x *extraction) noteEnds(to archive.Target) {
 		switch end := archive.FormatTime(t.Through); {
 		case x.into.vouchesFor(c.shard, t):
 		case t.Sign != nil && t.Sign.At > t.Through+slack && (to == archive.Target{} || through < x.moment):
-			x.notef("%s ends at %s, but the cluster still ran at %s: its uploads had stalled, so later writes are "+
-				"missing", who, end, archive.FormatTime(t.Sign.At))
+			x.losef(safeguard.RecentWrites, "%s ends at %s, but the cluster still ran at %s: its uploads had stalled, "+
+				"so later writes are missing", who, end, archive.FormatTime(t.Sign.At))
 		case through < x.moment:
 			x.notef("%s ends earlier by %s, at %s. Either nothing was written after that, or uploads had stopped "+
 				"and those writes are missing", who, time.Duration(x.moment-t.Through)*time.Millisecond, end)
@@ -103,7 +105,7 @@ func (x *extraction) noteTarget(defined definitions) {
 	if !x.into.unused {
 		x.notef("this is the history of cluster %s, which is not the one at --addr", terminal.Sanitize(x.cluster.ID))
 	}
-	if u := defined.users[acl.DefaultName]; u != nil && !x.sel.Users && !slices.Equal(u.Rules(), acl.Default().Rules()) {
+	if u := defined.users[acl.DefaultName]; u != nil && !x.sel.Users && x.sel.onlyKeys() && !slices.Equal(u.Rules(), acl.Default().Rules()) {
 		x.notef("the default user was off or had rules of its own. Without --users, whoever may log in to the " +
 			"cluster at --addr can read these keys")
 	}

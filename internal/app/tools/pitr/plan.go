@@ -1,11 +1,12 @@
 package pitr
 
 import (
+	"errors"
 	"fmt"
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/slots"
-	"github.com/redoubtdb/redoubt/internal/app/tools/backup"
+	"github.com/redoubtdb/redoubt/internal/app/tools/safeguard"
 	"github.com/redoubtdb/redoubt/internal/base/text/terminal"
 	"github.com/redoubtdb/redoubt/internal/middle/archive"
 )
@@ -38,6 +39,31 @@ type Plan struct {
 	indexBytes int64
 	// logTime is the time against which the deadlines were set. That of a backup may be far from TimeMilli.
 	logTime int64
+	// losses has those of Warnings that stop a command, unless they are accepted.
+	losses []loss
+}
+
+type loss struct {
+	kind safeguard.Loss
+	text string
+}
+
+// Check fails if the extract is known to be wrong or incomplete in a way that is not accepted.
+func (p *Plan) Check(accepted safeguard.Accepted) (err error) {
+	for _, l := range p.losses {
+		if !accepted[l.kind] {
+			err = errors.Join(err, l.kind.Refusal(l.text))
+		}
+	}
+	return err
+}
+
+// Faults describes what Check would refuse, for a command that has no flags to accept it.
+func (p *Plan) Faults() (texts []string) {
+	for _, l := range p.losses {
+		texts = append(texts, l.text)
+	}
+	return texts
 }
 
 // origin names the moment so that a later command means the same one.
@@ -64,6 +90,12 @@ func (x *extraction) notef(format string, args ...any) {
 	x.plan.Warnings = append(x.plan.Warnings, fmt.Sprintf(format, args...))
 }
 
+// losef is notef for a loss.
+func (x *extraction) losef(kind safeguard.Loss, format string, args ...any) {
+	x.notef(format, args...)
+	x.plan.losses = append(x.plan.losses, loss{kind, fmt.Sprintf(format, args...)})
+}
+
 // describe fills in the plan, and returns what the shards define.
 func (x *extraction) describe() (defined definitions) {
 	p := &x.plan
@@ -76,8 +108,8 @@ func (x *extraction) describe() (defined definitions) {
 		p.indexBytes += c.indexBytes
 		p.Missing = p.Missing.Minus(c.gives)
 		if differing := defined.add(c.defined); len(differing) > 0 && x.sel.Users {
-			x.notef("the shards differed in these users, and each is taken from the first shard that had it: %s",
-				shortList(differing))
+			x.losef(safeguard.ShardDifferences,
+				"the shards differed in these users, and each is taken from the first shard that had it: %s", shortList(differing))
 		}
 	}
 	p.logTime = x.moment
@@ -122,9 +154,6 @@ func (p *Plan) print(ui *terminal.UI, restore bool) {
 	if p.CacheKeys > 0 {
 		ui.Printf("  left out: %s of the cache that maxmemory-evict-keys names, whose values may be stale (--with-cache)",
 			terminal.Count(p.CacheKeys, "key"))
-	}
-	if p.File != "" {
-		ui.Printf("%s", backup.NoUsers)
 	}
 	for _, text := range p.Warnings {
 		ui.Warnf("%s", text)

@@ -13,6 +13,7 @@ import (
 	format "github.com/redoubtdb/redoubt/fsm/backup"
 	"github.com/redoubtdb/redoubt/internal/app/clusterclient"
 	"github.com/redoubtdb/redoubt/internal/app/tools/backup"
+	"github.com/redoubtdb/redoubt/internal/app/tools/safeguard"
 	"github.com/redoubtdb/redoubt/internal/app/tools/unconfirmed"
 	"github.com/redoubtdb/redoubt/internal/base/text/terminal"
 	"github.com/redoubtdb/redoubt/internal/middle/archive"
@@ -32,6 +33,7 @@ type Request struct {
 	StartOver, UseAllMemory bool
 	// Beside takes the keys that OnlyMissing leaves out, or without that all chosen keys.
 	Beside
+	Accepted safeguard.Accepted
 	// CompleteAdvice, if not nil, adds the flags of the connection to a command that a warning advises.
 	CompleteAdvice func(text string) string
 }
@@ -85,8 +87,8 @@ func Restore(
 		r.Keys = []string{"*"}
 		r.Indexes = r.Indexes || r.OnlyMissing // That undoes a FLUSHALL, which removes the indexes too.
 	}
-	r.additive = r.onlyAdds()
-	o.Planned = true
+	r.additive, r.withConfiguration = r.onlyAdds(), true
+	o.Planned, o.Users, o.Accepted = true, r.Users, r.Accepted
 	e, err := r.prepare(ctx, a, ui, o)
 	if err != nil {
 		return nil, fmt.Errorf("%w; nothing was changed", err)
@@ -113,6 +115,8 @@ type restoration struct {
 	moment  *Extract
 	result  *Result
 	keys    *keyRestore // nil in a whole restore
+	// inherits is set if the cluster is another one, and gets the users ahead of the data.
+	inherits bool
 }
 
 func (r *restoration) close() {
@@ -121,8 +125,8 @@ func (r *restoration) close() {
 	}
 }
 
-// apply changes the cluster. Indexes come before the keys, which they then cover at once. Users come last, because
-// they may end this login. A definition that fails does not hold up the data.
+// apply changes the cluster. Indexes come before the keys, which they then cover at once. Users that are not inherited
+// come last, because they may end this login. A definition that fails does not hold up the data.
 func (r *restoration) apply(ctx context.Context) (err error) {
 	a, ui, e, o, result := r.admin, r.ui, r.moment, r.options, r.result
 	var failed error
@@ -153,7 +157,11 @@ func (r *restoration) apply(ctx context.Context) (err error) {
 	if err != nil {
 		return errors.Join(failed, err)
 	}
-	define(e.Plan.Taken.Users, clusterclient.SlotMap.WithOwnUsers, r.setUsers)
+	if r.inherits {
+		result.Defined.Users = e.Plan.Taken.Users
+	} else {
+		define(e.Plan.Taken.Users, clusterclient.SlotMap.WithOwnUsers, r.setUsers)
+	}
 	if failed != nil {
 		return fmt.Errorf("the keys are restored, but not everything else; the command can be repeated: %w", failed)
 	}
@@ -226,7 +234,7 @@ func (r *Request) prepare(
 	if err != nil {
 		return nil, err
 	}
-	e.unanswered = unanswered
+	e.unanswered, e.clock = unanswered, into.clock
 	if text := backup.LateExpiry(e.Plan.logTime, into.clock.At(time.Now())); text != "" && !r.ShiftDeadlines {
 		e.Plan.Warnings = append(e.Plan.Warnings, text)
 	}
@@ -236,17 +244,25 @@ func (r *Request) prepare(
 // plan shows what would happen, makes the checks, and asks for confirmation.
 func (r *restoration) plan(ctx context.Context) error {
 	plan := r.moment.Plan
+	refused := r.planInheritance(ctx)
 	plan.print(r.ui, true)
+	if err := cmp.Or(plan.Check(r.request.Accepted), refused); err != nil {
+		return err
+	}
 	into, shards, err := live{}, clusterclient.SlotMap(nil), r.moment.unanswered
 	if err == nil {
 		into, shards, err = survey(ctx, r.admin, r.options.ThisShard)
 	}
 	if err == nil {
-		err = backup.WarnOfCrossingRules(r.ui, r.moment.File, shards)
+		if err := backup.CheckCrossingRules(r.ui, r.moment.File, shards, r.request.Accepted); err != nil {
+			return err
+		}
 	}
 	switch {
 	case !plan.Missing.Empty() && !r.request.onlyKeys() && !r.options.ThisShard && r.request.File == "":
 		return errOneShard
+	case !plan.Missing.Empty() && r.request.onlyKeys() && r.request.Shard == "" && !r.request.Accepted[safeguard.OtherShards]:
+		return safeguard.OtherShards.Refusal("the chosen keys of slots " + plan.Missing.String() + " would not come back")
 	case r.request.onlyKeys() && plan.Keys+plan.CacheKeys == 0 && plan.Taken.empty():
 		return r.request.noMatch()
 	case err != nil && r.request.DryRun:
@@ -265,6 +281,21 @@ func (r *restoration) plan(ctx context.Context) error {
 		err = r.keys.rehearse()
 	}
 	return err
+}
+
+// planInheritance notes in the plan if the cluster is a new one, which gets the users without being asked.
+func (r *restoration) planInheritance(ctx context.Context) error {
+	if r.moment.unanswered != nil {
+		return nil
+	}
+	h, err := backup.PlanInheritance(ctx, r.admin, r.moment.File, !r.request.onlyKeys(), r.options)
+	if err != nil || !h.TakesUsers {
+		return err
+	}
+	plan := r.moment.Plan
+	plan.Taken.Users, plan.LeftOut.Users = slices.Concat(plan.Taken.Users, plan.LeftOut.Users), nil
+	r.inherits, r.options.Users = true, true // A key that a client writes meanwhile must not change the plan.
+	return nil
 }
 
 func (r *restoration) planKeys(ctx context.Context, shards clusterclient.SlotMap) error {
@@ -336,6 +367,7 @@ func (r *Request) confirm(ui *terminal.UI, addr, held string, asks bool) error {
 func Export(
 	ctx context.Context, ui *terminal.UI, r Request, path string, stdout io.Writer, thisShard bool,
 ) (*Result, error) {
+	r.withConfiguration = !r.onlyKeys()
 	e, err := r.extract(ctx, ui, live{}, true)
 	if err != nil {
 		return nil, err
@@ -347,9 +379,13 @@ func Export(
 	}
 	e.Plan.Warnings = append(e.Plan.Warnings, unconfirmed.Warnings(&meta)...)
 	e.Plan.print(ui, false)
-	switch {
-	case !e.Plan.Missing.Empty() && !thisShard && r.Shard == "":
+	if !e.Plan.Missing.Empty() && !thisShard && r.Shard == "" {
 		return nil, errOneShard
+	}
+	if err := errors.Join(e.Plan.Check(r.Accepted), backup.CheckExport(ui, e.reader(), &meta, r.Accepted)); err != nil {
+		return nil, fmt.Errorf("%w; nothing was written", err)
+	}
+	switch {
 	case r.DryRun:
 		ui.Printf("This was a dry run; nothing was written")
 		return &Result{Plan: e.Plan, DryRun: true}, nil
@@ -359,9 +395,6 @@ func Export(
 		err = backup.WriteFile(ctx, path, e.reader())
 	}
 	if err != nil {
-		return nil, err
-	}
-	if err := backup.WarnOfLosses(ui, e.reader()); err != nil {
 		return nil, err
 	}
 	ui.Printf("%s exported", terminal.Count(e.Plan.Keys, "key"))

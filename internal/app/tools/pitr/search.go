@@ -37,6 +37,8 @@ type Found struct {
 	// ReachesEnd is set if the archive ends before the time that was asked for does.
 	ReachesEnd bool     `json:"reaches_end"`
 	Warnings   []string `json:"warnings,omitempty"`
+	// Incomplete is set if a gap or damage has kept a part of that time from being searched.
+	Incomplete bool `json:"incomplete,omitempty"`
 }
 
 // Match is a command that was run, or a change without a command.
@@ -170,6 +172,7 @@ func (x *search) searchShard(ctx context.Context, shard *archive.Shard) error {
 	}
 	for _, gap := range gaps {
 		if x.covers(gap) {
+			x.found.Incomplete = true
 			x.warnf("the gap between %s and %s was not searched", gap.From, gap.To)
 		}
 	}
@@ -209,6 +212,7 @@ func (x *search) searchRange(
 		}
 	}
 	if e, ok := errors.AsType[*archive.UnreachableError](err); ok && e.Cause != nil {
+		x.found.Incomplete = true
 		x.warnf("not everything was searched: %s", e)
 		if e.Later.Index <= r.From.Index {
 			return next, nil

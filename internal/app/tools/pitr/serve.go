@@ -124,6 +124,9 @@ func (b *frozen) load(ctx context.Context, ui *terminal.UI, r Request) (_ *Plan,
 		return nil, false, err
 	}
 	defer e.Close()
+	if err := e.Plan.Check(r.Accepted); err != nil {
+		return nil, false, err
+	}
 	if err := b.Machine.Restore(e.reader()); err != nil {
 		return nil, false, fmt.Errorf("load the moment: %w", err)
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm"
@@ -198,6 +199,9 @@ func (w *Window) load(
 	defer e.Close()
 	if !e.Plan.Missing.Empty() && w.source.Shard == "" {
 		return nil, none, errors.New("the other shards are missing: name a data directory of each, separated by commas")
+	}
+	if e.Plan.Digests.Different > 0 { // What is computed from such a state would be written into the cluster.
+		return nil, none, errors.New(strings.Join(e.Plan.Faults(), "; "))
 	}
 	w.warn(e.Plan.Warnings...)
 	m := fsm.New()

@@ -146,32 +146,37 @@ func (r *Rules) ended(ctx context.Context) ([]rule, error) {
 }
 
 // Mend follows the writes. It creates a rule again if the moment has both its ends and one of them was restored. It
-// names every other rule that has ended.
-func (r *Rules) Mend(ctx context.Context, ui *terminal.UI) error {
+// names every other rule that has ended, and counts those of restored keys.
+func (r *Rules) Mend(ctx context.Context, ui *terminal.UI) (lost int, _ error) {
 	ended, err := r.ended(ctx)
 	if err != nil {
-		return err
+		return 0, err
 	}
 	var tried []rule
 	var creations []clusterclient.Question
 	for _, u := range ended {
 		words := r.old.creation(u)
-		if words != nil && r.old.namesSource(u) && (r.restored[u.from()] || r.restored[u.to()]) {
+		restored := r.restored[u.from()] || r.restored[u.to()]
+		if words != nil && r.old.namesSource(u) && restored {
 			tried = append(tried, u)
 			creations = append(creations, clusterclient.Question{Key: u.from(), Words: words})
 		} else {
 			ui.Warnf("%s is not in force; %s creates it", u.String(), r.remedy(u))
+			if restored {
+				lost++
+			}
 		}
 	}
 	replies, err := clusterclient.Ask(ctx, r.admin, creations)
 	for i, reply := range replies {
 		if u := tried[i]; reply.IsError() {
 			ui.Warnf("%s could not be created again by %s: %s", u.String(), r.remedy(u), reply.Str)
+			lost++
 		} else {
 			ui.Printf("%s is in force again, for samples from now on", u.String())
 		}
 	}
-	return err
+	return lost, err
 }
 
 func (r *Rules) remedy(u rule) string {

@@ -1,0 +1,53 @@
+package fsm
+
+import (
+	"bytes"
+	"io"
+
+	"github.com/redoubtdb/redoubt/fsm/internal/bulk/snapfile"
+	"github.com/redoubtdb/redoubt/fsm/rdb"
+	"github.com/redoubtdb/redoubt/fsm/store"
+)
+
+// CountStreamsWithOwnState reads an export, and counts the streams that have producers or released entries. Only a
+// restore reads those, because the format of Redis 7.0 has no place for them.
+func CountStreamsWithOwnState(export io.Reader) (streams int, _ error) {
+	in, err := rdb.NewReader(export)
+	if err != nil {
+		return 0, err
+	}
+	in.KnowsModule = store.KnowsModule
+	var keys snapfile.KeyReader
+	for hasExtra := false; err == nil; {
+		var rec rdb.Record
+		switch rec, err = in.Next(); {
+		case err != nil:
+		case rec.Op == rdb.End:
+			return streams, nil
+		case rec.Op == rdb.Aux && string(rec.Name) == snapfile.FieldKeys:
+			err = keys.Announce(bytes.TrimPrefix(rec.Value, []byte{0}))
+		case rec.Op == rdb.Aux && string(rec.Name) == snapfile.FieldValue:
+			keys.AddExtra(bytes.TrimPrefix(rec.Value, []byte{0}))
+			hasExtra = true
+		case rec.Op == rdb.Key && hasExtra && rec.Type.Kind() == rdb.KindStream:
+			var v store.Value
+			if v, _, err = keys.Value(in); err == nil && hasOwnState(v.Obj.(*store.Stream)) {
+				streams++
+			}
+			hasExtra = false
+		case rec.Op == rdb.Key:
+			keys.Raw(in, 0, &rec)
+			hasExtra, err = false, in.Err()
+		}
+	}
+	return 0, err
+}
+
+func hasOwnState(s *store.Stream) bool {
+	for g := range s.Groups.Scan {
+		if g.ReleasedCount() > 0 {
+			return true
+		}
+	}
+	return s.Producers != nil
+}
