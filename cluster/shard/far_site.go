@@ -62,7 +62,8 @@ func (m *Manager) farSiteFollows() bool {
 	f := &m.farSite
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.probe = cmp.Or(f.probe, index); exists && applied < f.probe {
+	f.probe = cmp.Or(f.probe, index)
+	if exists && applied < f.probe {
 		return false
 	}
 	f.probe = 0

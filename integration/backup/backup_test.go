@@ -226,8 +226,8 @@ func TestRestoreIntoNewCluster(t *testing.T) {
 	operator.MustRun(t, "backup", "--addr", from.RespAddr, "--password", "secret", "-o", file)
 	oracle.LoadRDB(t, redis, testenv.ReadFile(t, file))
 
-	c := testcluster.Start(t, testcluster.Options{Nodes: 1})
-	operator.MustRun(t, "restore", file, "--addr", c.Nodes[0].RespAddr)
+	c := testcluster.Start(t, testcluster.Options{Nodes: 1, Password: "later"})
+	operator.MustRun(t, "restore", file, "--addr", c.Nodes[0].RespAddr, "--password", "later")
 	for range 2 {
 		c.Join(c.Nodes[0])
 	}

@@ -134,7 +134,8 @@ func TestUndoKeepsRulesAndAnnouncesCopies(t *testing.T) {
 	testenv.Contains(t, fmt.Sprint(c.Do("TS.GET", "sums").Flat()), "[30 2]")
 
 	doLines(c, "DEL sums", "TS.CREATE peaks", "TS.CREATERULE meter peaks AGGREGATION max 5")
-	testenv.Contains(t, operator.MustRun(t, restore("--keys meter --yes")...),
+	operator.MustFail(t, "nothing was changed", restore("--keys meter --yes")...)
+	testenv.Contains(t, operator.MustRun(t, restore("--keys meter --yes --lose-series-rules")...),
 		`"peaks" will end`, `"sums" is not in force`, "TS.CREATERULE meter peaks AGGREGATION")
 }
 

@@ -42,14 +42,14 @@ func TestRestoreNamesWhatItLeavesOut(t *testing.T) {
 	fresh := testcluster.Start(t, testnode.ArchivingTo(url))
 	testnode.AwaitArchive(t, fresh.Leader())
 	restore := []string{"restore", "--addr", fresh.Leader().RespAddr, "--archive", url, "--before", position}
-	testenv.Contains(t, operator.MustRun(t, append(restore, "--keys", "user:*")...), "left out: 3 users (app, default, root)",
-		"left out: 1 function library (lib)", "left out: 1 search index (people)", "the default user was off")
+	testenv.Contains(t, operator.MustRun(t, append(restore, "--keys", "user:*", "--without-users")...),
+		"left out: 3 users (app, default, root)", "left out: 1 function library (lib)", "left out: 1 search index (people)", "the default user was off")
 
 	// Now it is empty again, but has a past of its own.
 	fresh.Do("FLUSHALL")
 	operator.MustFail(t, "(the cluster at --addr)", append(restore, "--only-missing", "--yes")...)
 	restore = append(restore, "--cluster", respclient.ParseInfo(talk.MustDo(t, conn, "INFO", "raft").Str)["raft_cluster_id"])
-	testenv.Contains(t, operator.MustRun(t, append(restore, "--only-missing", "--functions")...), "2 keys restored")
+	testenv.Contains(t, operator.MustRun(t, append(restore, "--only-missing", "--functions", "--without-users")...), "2 keys restored")
 	got := fmt.Sprint(fresh.Do("FT.SEARCH", "folk", "@name:{ann}").Elems[0].Int, fresh.Do("FCALL", "one", "0").Int,
 		fresh.Do("GET", "").Str, fresh.Do("ACL", "USERS").Strings())
 	if got != "1 1nameless[default]" {
@@ -94,7 +94,7 @@ func TestRestoreKeysFromABackup(t *testing.T) {
 	}
 
 	restore := []string{"restore", file, "--addr", addr}
-	testenv.Contains(t, operator.MustRun(t, append(restore, "--dry-run")...), "dry run", "no users")
+	testenv.Contains(t, operator.MustRun(t, append(restore, "--dry-run")...), "dry run")
 	testenv.Contains(t, operator.MustRun(t, append(restore, "--dry-run", "--keys", "a?b")...), "2 keys of cluster")
 	operator.MustFail(t, "holds data", append(restore, "--keys", "doc")...)
 	operator.MustRun(t, append(restore, "--keys", "doc", "--yes")...)
@@ -102,7 +102,7 @@ func TestRestoreKeysFromABackup(t *testing.T) {
 		t.Errorf("%q, %q", doc, other)
 	}
 	c.Await("the deadlines have passed", func() bool { return time.Now().After(end) })
-	operator.MustRun(t, append(restore, "--keys", "*", "--yes")...)
+	operator.MustRun(t, append(restore, "--keys", "*", "--yes", "--lose-living-keys")...)
 	for _, name := range names {
 		if got := c.Do("GET", name).Str; got != "good" {
 			t.Errorf("%q is %q", name, got)

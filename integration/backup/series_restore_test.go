@@ -44,6 +44,10 @@ func TestRulesAreRestoredOrNamed(t *testing.T) {
 			results  string
 		}{{plain, 0, "[b 10 6 {a}c 10 3]"}, {sharded, 1, "[b 0 1 {a}c 10 3]"}} {
 			line := append([]string{testcluster.Binary(t)}, args...)
+			if args[0] == "restore" && into.warnings > 0 {
+				operator.MustFail(t, "--lose-series-rules", append(args, "--addr", into.RespAddr)...)
+				line = append(line, "--lose-series-rules")
+			}
 			p := testcluster.Execute(t, args[0], filepath.Join(t.TempDir(), "log"), append(line, "--addr", into.RespAddr)...)
 			if p.Wait().Code != 0 || strings.Count(p.Log(), `to "b"`) != into.warnings {
 				t.Fatalf("%q: %s", args, p.Log())

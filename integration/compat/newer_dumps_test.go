@@ -165,7 +165,7 @@ func checkExportWarning(t *testing.T, addr string) {
 	}
 	talk.SendAll(t, talk.Dial(t, addr), []string{"HSETEX", "h", "EX", "9999", "FIELDS", "2", "f", "v", "g", "w"})
 	const warning = "warning: the TTLs of hash fields are dropped (keys affected: 1)"
-	testenv.Contains(t, operator.MustRun(t, "export", "--addr", addr, "-o", file), warning)
+	testenv.Contains(t, operator.MustRun(t, "export", "--lose-field-ttls", "--addr", addr, "-o", file), warning)
 	testenv.Contains(t, operator.MustRun(t, "import", file, "--addr", addr, "--dry-run", "--replace", "--skip-unsupported"), warning)
 	testenv.Contains(t, operator.FailedImport(t, file, "--addr", addr, "--dry-run", "--replace"), warning, "incomplete")
 }

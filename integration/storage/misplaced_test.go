@@ -76,7 +76,7 @@ func TestAllDirectoriesDeleted(t *testing.T) {
 	status, _, _ := operator.Cluster(t, leader, "status")
 	testenv.Contains(t, status, "stop no node before you have run redoubt backup")
 	file := filepath.Join(t.TempDir(), "backup.rdb")
-	operator.MustRun(t, "backup", "--addr", leader.RespAddr, "-o", file)
+	operator.MustRun(t, "backup", "--lose-recent-writes", "--addr", leader.RespAddr, "-o", file)
 	for _, n := range c.Nodes {
 		if exit := n.Term(); exit.Code != 0 {
 			t.Errorf("%s: exit status %d", n.ID, exit.Code)
@@ -107,7 +107,7 @@ func TestDirectoryDeletedInAnEntry(t *testing.T) {
 			continue
 		}
 		file := filepath.Join(t.TempDir(), "backup.rdb")
-		operator.MustRun(t, "backup", "--addr", n.RespAddr, "-o", file)
+		operator.MustRun(t, "backup", "--lose-recent-writes", "--addr", n.RespAddr, "-o", file)
 		if exit := n.Term(); exit.Code != 0 {
 			t.Errorf("exit status %d", exit.Code)
 		}

@@ -150,7 +150,7 @@ func (h *Inheritance) planUser(ctx context.Context, p *loginPlan, old *acl.User,
 	setsPasswords := u.NoPass != now.noPass || len(u.Passwords) != len(now.passwords)
 	if u.Name == acl.DefaultName {
 		if p.closes = now.isOpen() && !u.Accepts(""); p.closes {
-			h.notef("From the switch on, the cluster needs a login as the old one did")
+			h.notef("From the switch on, the cluster needs a login as the old one did, also from proxies and from nodes that join")
 		}
 		if now.noPass && len(u.Passwords) > 0 && h.oldPassword() != "" && keepsPassword(ctx, p.shard.Admin) {
 			p.commands = append(p.commands, []string{"CONFIG", "SET", config.ClusterPasswordName, h.oldPassword()})

@@ -172,7 +172,8 @@ func (j *restoreJob) checkMemory(ctx context.Context, s *restoreSender, settings
 		return err
 	}
 	usage, err := safeguard.ReadUsage(ctx, s.admin)
-	if usage = settings.foresee(usage); err != nil || now.MemoryLimit == 0 && usage.Limit == 0 {
+	usage = settings.foresee(usage)
+	if err != nil || now.MemoryLimit == 0 && usage.Limit == 0 {
 		return err
 	}
 	j.progress.Begin("measured", s.file.Size())

@@ -11,8 +11,8 @@ type Digests struct {
 	Different int `json:"different"`
 }
 
-// replayOptions has a replay compare the digests on its way. The replay goes on after a difference, because on the night
-// on which the archive is needed, the operator may prefer data that are a little off to none.
+// replayOptions has a replay compare the digests on its way. The replay goes on after a difference, because on the
+// night on which the archive is needed, the operator may prefer data that are a little off to none.
 func (x *extraction) replayOptions(c *cut) archive.Options {
 	o := archive.Options{Setup: pauseIndexes}
 	if x.temp != "" || c.compared { // A data directory has no digests, and a second replay passes the same ones.

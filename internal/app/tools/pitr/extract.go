@@ -66,6 +66,8 @@ type Extract struct {
 	guarded bool
 	// unanswered is why a dry run has found no cluster to ask. It does not wait for one again.
 	unanswered error
+	// logTime is the time against which the deadlines were set. That of a backup may be far from the plan's.
+	logTime int64
 	// clock is that of the cluster which is restored into.
 	clock backup.LogClock
 }
@@ -163,7 +165,7 @@ func (s *Source) extractWith(ctx context.Context, sel Selection, also map[fsm.Ch
 	if err := ctx.Err(); err != nil { // Writing does not notice Ctrl-C, and a restore must not follow it.
 		return nil, errors.Join(err, f.Close())
 	}
-	return &Extract{File: f, Plan: &x.plan, definitions: defined, guarded: x.guarded}, nil
+	return &Extract{File: f, Plan: &x.plan, definitions: defined, guarded: x.guarded, logTime: x.moment}, nil
 }
 
 // findCuts decides the moment and each shard's target. It refuses what names alone show to be out of reach.

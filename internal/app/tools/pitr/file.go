@@ -49,7 +49,7 @@ func (e *Extract) narrow(sel Selection, clock backup.LogClock) error {
 		return err
 	}
 	e.definitions.add(r.Definitions())
-	e.Plan.logTime = r.Meta.LogTimeMilli
+	e.logTime = r.Meta.LogTimeMilli
 	if !sel.onlyKeys() && !sel.ShiftDeadlines {
 		return nil
 	}

@@ -37,8 +37,6 @@ type Plan struct {
 
 	// indexBytes is what the moment's search indexes take for chosen keys.
 	indexBytes int64
-	// logTime is the time against which the deadlines were set. That of a backup may be far from TimeMilli.
-	logTime int64
 	// losses has those of Warnings that stop a command, unless they are accepted.
 	losses []loss
 }
@@ -112,7 +110,6 @@ func (x *extraction) describe() (defined definitions) {
 				"the shards differed in these users, and each is taken from the first shard that had it: %s", shortList(differing))
 		}
 	}
-	p.logTime = x.moment
 	p.Taken, p.LeftOut = defined.divide(&x.sel)
 	if x.sel.Users && len(p.Taken.Users) == 0 {
 		x.notef("the moment has no users to restore: the nodes had only those of their configuration")

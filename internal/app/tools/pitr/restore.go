@@ -235,7 +235,7 @@ func (r *Request) prepare(
 		return nil, err
 	}
 	e.unanswered, e.clock = unanswered, into.clock
-	if text := backup.LateExpiry(e.Plan.logTime, into.clock.At(time.Now())); text != "" && !r.ShiftDeadlines {
+	if text := backup.LateExpiry(e.logTime, into.clock.At(time.Now())); text != "" && !r.ShiftDeadlines {
 		e.Plan.Warnings = append(e.Plan.Warnings, text)
 	}
 	return e, nil
