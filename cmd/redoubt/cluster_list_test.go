@@ -55,7 +55,7 @@ func TestRemovedNodeSendsItsUsersOn(t *testing.T) {
 		t.Errorf("a write to the removed node gets %q", refusal)
 	}
 	file := filepath.Join(t.TempDir(), "backup.rdb")
-	if _, stderr, _ := run(t, "backup", "-o", file, "--addr", removed.resp); !strings.Contains(stderr, "was removed") {
+	if _, stderr, _ := run(t, "backup", "--lose-recent-writes", "-o", file, "--addr", removed.resp); !strings.Contains(stderr, "was removed") {
 		t.Errorf("a backup of the removed node says %q", stderr)
 	}
 	runFails(t, []string{"restore", file, "--keys", "k", "--as", "old:*", "--yes", "--addr", removed.resp}, "was removed")

@@ -56,8 +56,9 @@ func TestRestoreNamesWhatItLeavesOut(t *testing.T) {
 		t.Error(got)
 	}
 
+	addr := fresh.Leader().RespAddr // The restore ends the connections that have given no password.
 	operator.MustRun(t, append(restore, "--users", "--yes")...)
-	conn = talk.Dial(t, fresh.Leader().RespAddr)
+	conn = talk.Dial(t, addr)
 	if v, _ := conn.Do("GET", "user:1"); !strings.HasPrefix(v.Str, "NOAUTH") {
 		t.Errorf("without a login: %v", v)
 	}
