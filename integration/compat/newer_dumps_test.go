@@ -148,7 +148,8 @@ func restoreLibrary(t *testing.T, theirs, ours *respclient.Conn) {
 func TestExportWarnsOfFieldTTLs(t *testing.T) {
 	t.Parallel()
 	addr := testnode.Start(t)
-	talk.SendAll(t, talk.Dial(t, addr), []string{"HSET", "plain", "f", "v"}, []string{"XADD", "s", "IDMP", "p", "i", "*", "f", "v"})
+	talk.SendAll(t, talk.Dial(t, addr), []string{"HSET", "plain", "f", "v"}, []string{"XADD", "s", "1", "f", "v"},
+		[]string{"XADD", "s", "2", "f", "v"}, []string{"XDEL", "s", "1"}) // A deleted entry is extra state too, but no loss.
 	checkExportWarning(t, addr)
 }
 
