@@ -111,7 +111,7 @@ can run it every time. It also reconnects a shard whose addresses have all chang
 const migrationHelp = `
 
 Clients keep reading and writing while slots move. The plan is refused if it would take a shard above its
-maxmemory, unless that shard can evict enough keys and you give --allow-eviction. It is also refused if a target
+maxmemory, unless that shard can evict enough keys and you give --lose-evicted-keys. It is also refused if a target
 lacks users or functions of its source. The command fails if the far site of a target does not receive the slots.
 It runs as migrations of about 256 MiB, one at a time, and a failover repeats only the current one.
 After Ctrl-C the cluster completes that migration by itself, and running the command again continues.`
@@ -119,7 +119,7 @@ After Ctrl-C the cluster completes that migration by itself, and running the com
 // moveSlots is changeShards for the commands that move slots.
 func moveSlots(o *shardadmin.Operation, cmd *cobra.Command, run func(ctx context.Context, args []string) (string, error)) *cobra.Command {
 	cmd.Flags().BoolVar(&o.IgnoreDifferences, "ignore-differences", false, "go on even if a target lacks users or functions of its source")
-	cmd.Flags().BoolVar(&o.AllowEviction, "allow-eviction", false, "go on even if a target must evict keys to make room")
+	cmd.Flags().BoolVar(&o.LoseEvictedKeys, "lose-evicted-keys", false, "go on even if a target must evict keys to make room")
 	return changeShards(o, cmd, run)
 }
 

@@ -97,8 +97,8 @@ func TestShardCommandsLoseNothingUnasked(t *testing.T) {
 		first.expect("OK", "SET", key, strings.Repeat("x", 2<<20))
 	}
 	move := "move-slots 7629,12714 --dry-run --to " + second.resp
-	refused(move, "--allow-eviction")
-	runCluster(t, line(move + " --allow-eviction")[1:]...)
+	refused(move, "--lose-evicted-keys")
+	runCluster(t, line(move + " --lose-evicted-keys")[1:]...)
 
 	remove := "remove-shard " + second.resp + asOperator
 	first.expect("OK", "ACL", "SETUSER", "operator", "-feed", "-function")

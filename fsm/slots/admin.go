@@ -52,10 +52,6 @@ type LogEnd struct {
 // TimeTolerance is how far the time of a move's target may be ahead of its source's.
 const TimeTolerance = time.Second
 
-// FarSiteWaitMax is how long a target of 1.2.0 has the source of a move keep its copy of the keys for the sake of the
-// target's far site. Later releases wait without a limit.
-const FarSiteWaitMax = time.Minute
-
 // ShardStatus describes one shard. If its leader did not answer, Error says why and ShardInfo is the last known one.
 type ShardStatus struct {
 	ShardInfo

@@ -44,7 +44,7 @@ func TestQueuesBesideAFloodedCache(t *testing.T) {
 	t.Run("two shards", func(t *testing.T) { // Sidekiq crosses slots, so it cannot use shards.
 		f := startFlooded(t, 2, "bullmq")
 		f.floodThroughFailovers()
-		f.operate("cluster", "remove-shard", f.shards[1].Nodes[0].RespAddr, "--yes", "--allow-eviction") // Both are full.
+		f.operate("cluster", "remove-shard", f.shards[1].Nodes[0].RespAddr, "--yes", "--lose-evicted-keys") // Both are full.
 		f.checkQueues()
 	})
 }

@@ -226,7 +226,7 @@ func TestScanFailsIfItMissesSomething(t *testing.T) {
 		return ""
 	})
 	operator.MustFail(t, "writes during the copy (incr)", "import", busy, "--addr", to, "--replace")
-	operator.MustRun(t, "import", busy, "--addr", to, "--replace", "--lose-latest-writes")
+	operator.MustRun(t, "import", busy, "--addr", to, "--replace", "--lose-recent-writes")
 
 	orphan := startSource(t, append([]string{"--replicaof", "127.0.0.1", "0"}, noPsync...)...)
 	operator.MustFail(t, "may be outdated", "import", orphan, "--addr", to, "--replace")
@@ -238,11 +238,11 @@ func TestImportEvictsOnlyOnRequest(t *testing.T) {
 	ask(t, source, "DEBUG POPULATE 3000 k 4000", "SAVE")
 	to := testcluster.Start(t, testcluster.Options{Nodes: 1, Flags: []string{"--maxmemory", "5mb", "--maxmemory-policy", "allkeys-lru"}}).Leader().RespAddr
 	file := filepath.Join(oracle.DirOf(t, talk.Dial(t, source)), "dump.rdb")
-	operator.MustFail(t, "--allow-eviction", "import", file, "--addr", to)
+	operator.MustFail(t, "--lose-evicted-keys", "import", file, "--addr", to)
 	wantReply(t, to, "DBSIZE", "0")
-	operator.MustFail(t, "--allow-eviction", "import", source, "--addr", to, "--cut-over")
+	operator.MustFail(t, "--lose-evicted-keys", "import", source, "--addr", to, "--cut-over")
 	ask(t, to, "REDOUBT IMPORT ABORT")
-	operator.MustRun(t, "import", file, "--addr", to, "--allow-eviction")
+	operator.MustRun(t, "import", file, "--addr", to, "--lose-evicted-keys")
 }
 
 func TestEmptyFileIsNoImport(t *testing.T) {

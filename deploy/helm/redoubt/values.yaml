@@ -10,7 +10,7 @@ protectClients: false
 # What a job evens out between the shards whenever their number or the image changes: slots, memory or none.
 rebalance: slots
 # Lets the jobs move slots to a shard that must evict keys to take them, as in a full cache.
-allowEviction: false
+loseEvictedKeys: false
 
 image:
   repository: redoubt

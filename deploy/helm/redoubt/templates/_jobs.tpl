@@ -157,7 +157,7 @@ spec:
     {{- end }}
 {{- if ne (.Values.rebalance | default "") "none" }}
 - name: rebalance
-  args: [cluster, rebalance, --yes, --by={{ .Values.rebalance | default "slots" }}{{ if .Values.allowEviction }}, --allow-eviction{{ end }}]
+  args: [cluster, rebalance, --yes, --by={{ .Values.rebalance | default "slots" }}{{ if .Values.loseEvictedKeys }}, --lose-evicted-keys{{ end }}]
 {{- end }}
 {{- else }}[]{{ end }}
 {{- end }}

@@ -36,7 +36,7 @@ that delete the shards' objects. So an upgrade without hooks deletes nothing.
 {{- end }}
 
 {{- $args := list "cluster" "retire-shards" "--yes" "--patience=2m" }}
-{{- if .Values.allowEviction }}{{ $args = append $args "--allow-eviction" }}{{ end }}
+{{- if .Values.loseEvictedKeys }}{{ $args = append $args "--lose-evicted-keys" }}{{ end }}
 {{- range $names }}
   {{- $args = append $args (printf "%s-nodes.%s.svc.%s" . $namespace $.Values.clusterDomain) }}
 {{- end }}

@@ -12,9 +12,9 @@ import (
 // evictions has the number of keys that the leader of each shard has evicted, by the leader's address.
 type evictions map[string]int64
 
-// readEvictions asks each shard, unless --allow-eviction makes the counts needless.
+// readEvictions asks each shard, unless --lose-evicted-keys makes the counts needless.
 func (im *importer) readEvictions(ctx context.Context) (evictions, error) {
-	if im.opts.AllowEviction {
+	if im.opts.LoseEvictedKeys {
 		return nil, nil
 	}
 	shards, err := clusterclient.FetchSlotMap(ctx, im.Admin)
@@ -52,14 +52,14 @@ func (im *importer) watchEvictions(ctx context.Context) (check func() error, _ e
 	}, err
 }
 
-const evictionHint = "raise maxmemory, or accept that with --allow-eviction"
+const evictionHint = "raise maxmemory, or accept that with --lose-evicted-keys"
 
 // checkNoEvictionAhead fails if the cluster would evict keys as soon as a live import ends. Until then it evicts none.
 func (im *importer) checkNoEvictionAhead(ctx context.Context, leader string) error {
 	info, err := im.Info(ctx, leader, "memory")
 	limit, _ := strconv.ParseInt(info["maxmemory"], 10, 64)
 	used, _ := strconv.ParseInt(info["used_memory_dataset"], 10, 64)
-	if err != nil || im.opts.AllowEviction || limit == 0 || used <= limit || info["maxmemory_policy"] == "noeviction" {
+	if err != nil || im.opts.LoseEvictedKeys || limit == 0 || used <= limit || info["maxmemory_policy"] == "noeviction" {
 		return err
 	}
 	return fmt.Errorf("the keys take %s, so the cluster would evict some to get below %s; %s",

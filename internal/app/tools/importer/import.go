@@ -21,7 +21,7 @@ import (
 type Options struct {
 	Replace, Merge, SkipUnsupported, DryRun bool
 	// These accept a loss, which would otherwise make the import fail.
-	LoseLatestWrites, LoseSampleTimes, AllowEviction, AllowWritableSource bool
+	LoseRecentWrites, LoseSampleTimes, LoseEvictedKeys, AllowWritableSource bool
 	// The remaining options are for a source that is a running Redis. LoseFailedWrites also applies to an AOF.
 	RemoveAllData                             bool
 	CutOver, LoseFailedWrites, LeaveSentinels bool

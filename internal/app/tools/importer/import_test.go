@@ -119,8 +119,8 @@ func TestTruncatedAOF(t *testing.T) {
 	} {
 		files := map[string]string{"1.aof": set("a"), "2.aof": set("b") + end}
 		_, _, err := replayOf(t, Options{}, files)
-		testenv.Contains(t, fmt.Sprint(err), "--lose-latest-writes")
-		keys, output, err := replayOf(t, Options{LoseLatestWrites: true}, files)
+		testenv.Contains(t, fmt.Sprint(err), "--lose-recent-writes")
+		keys, output, err := replayOf(t, Options{LoseRecentWrites: true}, files)
 		if keys != "a b " || err != nil || !strings.Contains(output, fmt.Sprintf("before offset %d can be imported", len(set("b")))) {
 			t.Errorf("%s: %q, %v, %q", name, keys, err, output)
 		}

@@ -67,13 +67,13 @@ func (im *importer) checkFailures(info map[string]string) error {
 }
 
 // loseLatest fails with the text, which says why the cluster would lack the source's latest writes, and with a cure.
-// With --lose-latest-writes it only warns.
+// With --lose-recent-writes it only warns.
 func (im *importer) loseLatest(text, cure string) error {
-	if im.opts.LoseLatestWrites {
+	if im.opts.LoseRecentWrites {
 		im.ui.Warnf("%s", text)
 		return nil
 	}
-	return fmt.Errorf("%s; %s, or accept that with --lose-latest-writes", text, cure)
+	return fmt.Errorf("%s; %s, or accept that with --lose-recent-writes", text, cure)
 }
 
 // refuseLosses is checkComplete for the time before the cluster is changed, or takes over.

@@ -32,7 +32,7 @@ import (
 // the cluster would evict them to make room for the import.
 //
 // A limit of 0 means that there is nothing to check against: some shard has no limit, or evicts keys and
-// --allow-eviction accepts that, or could not be asked.
+// --lose-evicted-keys accepts that, or could not be asked.
 type capacity struct {
 	limit, used int64
 	evicts      bool // some shard would evict keys instead of refusing writes
@@ -70,7 +70,7 @@ func (im *importer) readCapacity(ctx context.Context) (total capacity, err error
 		case err != nil || limit == 0:
 			return capacity{}, err
 		case setting > 0 && policy != "noeviction":
-			if im.opts.AllowEviction {
+			if im.opts.LoseEvictedKeys {
 				return capacity{}, fmt.Errorf("it evicts keys above %s (%s)", terminal.FormatBytes(limit), policy)
 			}
 			total.evicts = true

@@ -131,7 +131,7 @@ func (r *relay) replicasOf(master *sourceConn) (addrs []string) {
 // compareCounts compares the number of keys in the source and in the cluster, and returns a warning if the numbers
 // differ or cannot be compared, or else "". It counts only keys without an expiry time, because the others can vanish
 // between the two counts. A lower count in the cluster is also recorded as a loss. If the source is not fenced, its
-// latest writes may be the cause, which --lose-latest-writes accepts.
+// latest writes may be the cause, which --lose-recent-writes accepts.
 func (r *relay) compareCounts(ctx context.Context) string {
 	const unchecked = "warning: the numbers of keys on the two sides could not be compared\n"
 	shards, err := clusterclient.FetchSlotMap(ctx, r.im.Admin)
@@ -156,7 +156,7 @@ func (r *relay) compareCounts(ctx context.Context) string {
 		return unchecked
 	case here == there:
 		return ""
-	case here < there && (r.fenced || !r.im.opts.LoseLatestWrites):
+	case here < there && (r.fenced || !r.im.opts.LoseRecentWrites):
 		r.im.recordLoss(fmt.Sprintf("%d keys are missing, which redoubt diff names", there-here))
 	}
 	return fmt.Sprintf("warning: the source has %d keys without an expiry time, and the cluster %d; check for skipped values, eviction and other writers\n", there, here)

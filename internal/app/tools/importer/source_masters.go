@@ -93,7 +93,7 @@ func (m *sourceMasters) checkSettled(ctx context.Context) error {
 }
 
 // checkScannable fails if a scan of the masters would not find all keys. A replica that has lost its master passes
-// only with --lose-latest-writes: its keys may be outdated, but they may also be the last copy.
+// only with --lose-recent-writes: its keys may be outdated, but they may also be the last copy.
 func (im *importer) checkScannable(ctx context.Context, source *sourceMasters) error {
 	for _, m := range source.Masters {
 		c, err := source.fresh(ctx, m.Addr)

@@ -12,7 +12,7 @@ import (
 )
 
 // checkFarSite is the first and the last thing that a migration waits for. A target of 1.2.0 lets the source delete
-// its copy after slots.FarSiteWaitMax. The command then fails, because each further move would endanger more keys.
+// its copy after a minute. The command then fails, because each further move would endanger more keys.
 func checkFarSite(target *slots.ShardStatus, moved slots.Set) error {
 	if !target.FarSiteLacks.Overlaps(moved) {
 		return nil

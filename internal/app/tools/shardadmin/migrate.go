@@ -39,9 +39,9 @@ func (o *Operation) reshard(ctx context.Context, v *survey, next layout) (string
 		o.printf("Warning: the nodes' memory limits were not checked: %v.", v.unknownBudget)
 	}
 	for _, id := range v.overflowing(moves) {
-		if !o.AllowEviction {
+		if !o.LoseEvictedKeys {
 			return "", fmt.Errorf("nothing was changed: shard %s would reach its maxmemory and evict keys; "+
-				"raise that, or add --allow-eviction", Name(id))
+				"raise that, or add --lose-evicted-keys", Name(id))
 		}
 		o.printf("Warning: shard %s will reach its maxmemory and evict keys.", Name(id))
 	}

@@ -20,8 +20,8 @@ type Operation struct {
 	ProtectClients bool
 	// LoseFeedRecords removes a shard although consumer groups have not acknowledged all records of its feeds.
 	LoseFeedRecords bool
-	// AllowEviction lets slots move to a shard that must evict keys to take them.
-	AllowEviction bool
+	// LoseEvictedKeys lets slots move to a shard that must evict keys to take them.
+	LoseEvictedKeys bool
 	// RiskSeriesRules adds the second shard although the rules of time series that it would end cannot be looked for.
 	RiskSeriesRules bool
 	// Patience is how long to wait for a shard that is unavailable or makes no progress.
