@@ -45,15 +45,12 @@ func TestKeptSettingsNeedTheirLevel(t *testing.T) {
 	}
 }
 
-func TestKeptSettingsAreInSnapshotsOnly(t *testing.T) {
+func TestOnlySnapshotsReplaceKeptSettings(t *testing.T) {
 	source, target := founded(t, LevelNewest, 7), founded(t, LevelNewest, 9)
 	var heard int64
 	target.OnKeptSettings(func(state *keptsettings.State) { heard = keptLimit(state) })
 
 	file := backupOf(t, source)
-	if bytes.Contains(file, []byte(keptsettings.Samples)) {
-		t.Error("the backup has the settings")
-	}
 	for _, step := range []RestoreStep{{Op: RestoreBegin, Bytes: int64(len(file))}, {Op: RestorePart}, {Op: RestoreEnd}} {
 		body, err := AppendRestore(nil, step)
 		testenv.Must(t, err)

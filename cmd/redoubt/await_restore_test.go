@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/internal/app/tools/backup"
 	"github.com/redoubtdb/redoubt/internal/base/text/terminal"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
@@ -59,4 +60,13 @@ func TestAwaitRestore(t *testing.T) {
 			n.expect("0", "DBSIZE")
 		})
 	}
+}
+
+func TestNodeJoinsAnOpenClusterThatAwaitsItsRestore(t *testing.T) {
+	t.Parallel()
+	first, second := newNode(t, "n1"), newNode(t, "n2")
+	first.process = launch(t, first.args("--bootstrap", "--await-restore", "--stabilization-ms", "50")...)
+	first.awaitCluster("it leads", anyStatus)
+	second.process = launch(t, second.args("--join", first.resp, "--await-restore")...)
+	first.awaitCluster("the second node has joined", func(st *cluster.ClusterStatus) bool { return len(st.Members) == 2 })
 }

@@ -223,6 +223,7 @@ func exportCommand() *cobra.Command {
 		Short: "Export a running node's data or an earlier moment as an RDB file",
 		Long: `Export a running node's data as an RDB file for Redis 7.0 or later, or for "redoubt import". The file
 is a point-in-time copy at the printed log index. Any member can export, and keeps serving meanwhile.
+Redis needs its modules to load JSON documents, filters, sketches and time series.
 
 The command fails, and writes or replaces no file, if no leader confirms that the node has every acknowledged
 write. It also fails if Redis would load the file without something that the data have, such as the TTLs of hash

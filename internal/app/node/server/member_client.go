@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/internal/app/clusterclient"
+	"github.com/redoubtdb/redoubt/internal/app/clusterclient/errcode"
 	"github.com/redoubtdb/redoubt/internal/app/node/join"
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/internal/base/netio/network"
@@ -158,6 +159,7 @@ func (m *memberClient) dial(ctx context.Context, addr, serverName string) (_ *re
 	case err != nil:
 		err = options.DiagnoseNoReply(ctx, addr, err)
 	case isDenial(reply): // The default user may need a password, or lack the right to PING.
+	case errcode.OfValue(reply).Is(errcode.Loading): // A cluster that waits for its first restore takes members.
 	default:
 		err = clusterclient.ReplyError(reply) // for example protected mode
 	}
