@@ -23,6 +23,8 @@ const (
 type CommandReader struct {
 	// KeepProducers leaves IDMP and IDMPAUTO in XADD. Only import log entries accept them with an explicit ID.
 	KeepProducers bool
+	// OnProtected, if set, is told each key that BLESS protects from eviction. The command itself is dropped.
+	OnProtected func(key []byte)
 
 	src   *bufio.Reader
 	limit int

@@ -51,6 +51,7 @@ func (f *File) sendInParts(rec *rdb.Record) error {
 	}
 	last := &Call{DB: f.db, Key: name, Args: datatype.Args(rename, temp, name), Barrier: true}
 	last.Deadline, last.Expires, last.Protected = deadline, deadline != 0 || parts.expires, rec.Protected
+	last.Lacks = f.lacks
 	if err := f.take(last); err != nil {
 		return err
 	}

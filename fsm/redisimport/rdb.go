@@ -21,13 +21,16 @@ type File struct {
 	take    Sink
 	db      int
 	name    []byte // the key that is being sent in parts
+	lacks   string // Call.Lacks for the current key
 	indexes fileIndexes
 	// Keys counts the imported keys. Expired and Empty count the expired keys and empty collections that were skipped.
 	Keys, Expired, Empty uint64
 	// HashesWithoutTTLs counts the hashes of a backup or export whose fields have TTLs, which only a restore reads.
 	HashesWithoutTTLs uint64
-	hasExtra          bool   // the next key has state that RDB has no place for
-	extra             []byte // that state, if Options.Exact is set
+	// HasStreamExtras says that a stream of such a file has state beside its value.
+	HasStreamExtras bool
+	hasExtra        bool   // the next key has state that RDB has no place for
+	extra           []byte // that state, if Options.Exact is set
 	// StreamDB is the database selected in the replication stream that follows, if the source is itself a replica.
 	StreamDB int
 
@@ -86,6 +89,7 @@ func (f *File) Next() (more bool, err error) {
 		if f.hasExtra && !f.o.Exact && rec.Type.Kind() == rdb.KindHash {
 			f.HashesWithoutTTLs++
 		}
+		f.HasStreamExtras = f.HasStreamExtras || f.hasExtra && rec.Type.Kind() == rdb.KindStream
 		f.hasExtra = false
 		err = f.key(&rec)
 		f.extra = nil
@@ -114,8 +118,11 @@ func (f *File) function(source []byte) error {
 }
 
 func (f *File) key(rec *rdb.Record) error {
-	name := rec.Name
-	value := f.r.RawPayload(f.o.RestoreBytesMax)
+	name, limit := rec.Name, f.o.RestoreBytesMax
+	if hasProducers(rec.Type) {
+		limit = max(limit, decodedBytesMax)
+	}
+	value := f.r.RawPayload(limit)
 	if err := f.r.Err(); err != nil {
 		return f.withKey(name, err)
 	}
@@ -137,8 +144,14 @@ func (f *File) key(rec *rdb.Record) error {
 	if what := Unsupported(value); what != "" {
 		err = unsupportedError(what)
 	}
+	f.lacks = ""
+	if value == nil && hasProducers(rec.Type) {
+		f.lacks = lacksProducers + ", if it has any"
+	}
 	switch {
 	case err != nil:
+	case value != nil && hasProducers(rec.Type):
+		err = (&File{o: f.o, take: f.take, db: f.db}).sendPayload(rec, value)
 	case len(f.extra) > 0:
 		err = f.restoreExactly(rec, value)
 	case value == nil:
@@ -202,29 +215,35 @@ func (f *File) restore(rec *rdb.Record, value []byte, options ...[]byte) error {
 	}
 	args = append(args, options...)
 	f.restoreCall = Call{DB: f.db, Key: rec.Name, Args: args, Deadline: rec.Deadline, Unordered: string(rec.Name) != f.o.Temp}
-	f.restoreCall.Protected = rec.Protected
+	f.restoreCall.Protected, f.restoreCall.Lacks = rec.Protected, f.lacks
 	return f.take(&f.restoreCall)
 }
 
 // Restore passes to take the commands that recreate a key from a payload of DUMP. A deadline of 0 means none.
 func Restore(db int, name []byte, deadline int64, payload []byte, o Options, take Sink) error {
-	f, large := &File{o: o, take: take, db: db}, len(payload) > o.RestoreBytesMax
-	rec := &rdb.Record{Name: name, Deadline: deadline}
+	f := &File{o: o, take: take, db: db}
+	return f.withKey(name, f.sendPayload(&rdb.Record{Name: name, Deadline: deadline}, payload))
+}
+
+// sendPayload replaces the reader of f, so f must not be that of an open file.
+func (f *File) sendPayload(rec *rdb.Record, payload []byte) error {
+	large := len(payload) > f.o.RestoreBytesMax
 	payload = rdb.DowngradePayload(payload)
-	if !large && rdb.IsDowngraded(payload) {
+	inParts := large || !rdb.IsDowngraded(payload)
+	f.lacks = lossOfProducers(payload, inParts)
+	if !inParts {
 		return f.restore(rec, payload)
 	}
 	var ok bool
 	if f.r, ok = rdb.OpenPayload(payload); !ok && !f.r.OpenPayloadV17(payload) {
-		return f.withKey(name, fmt.Errorf("%w: the version or checksum of a payload", rdb.ErrUnknown))
+		return fmt.Errorf("%w: the version or checksum of a payload", rdb.ErrUnknown)
 	}
-	f.r.KnowsModule = o.knowsModule
+	f.r.KnowsModule = f.o.knowsModule
 	f.r.ShortBackLengths = true
-	_, err := f.r.Value()
-	if err == nil {
-		err = f.sendInParts(rec)
+	if _, err := f.r.Value(); err != nil {
+		return err
 	}
-	return f.withKey(name, err)
+	return f.sendInParts(rec)
 }
 
 // skip reads a long value and drops it.

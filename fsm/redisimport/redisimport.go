@@ -34,6 +34,8 @@ type Call struct {
 	Unordered bool
 	// Protected marks the call that makes a key appear, if the source protects that key from eviction. No call does so.
 	Protected bool
+	// Lacks, in the call that makes a key appear, describes the part of the key's state that no call recreates, if any.
+	Lacks string
 }
 
 // Sink receives each command in turn. An error stops the import.

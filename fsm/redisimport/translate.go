@@ -20,6 +20,9 @@ func (c *CommandReader) translate(args [][]byte) [][]byte {
 	case is(name, "xadd"), is(name, "xtrim"):
 		return c.translateAdd(args)
 	case is(name, "bless"): // It only protects a key from eviction.
+		if c.OnProtected != nil && len(args) > 2 && is(args[1], "set") {
+			c.OnProtected(args[2])
+		}
 		return nil
 	case is(name, "bitconvert") && len(args) == 2: // A bitmap is a string here, so all that counts is that it exists.
 		return [][]byte{[]byte("APPEND"), args[1], {}}

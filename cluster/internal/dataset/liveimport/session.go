@@ -265,6 +265,13 @@ func (s *session) fullSync(answer psync.PsyncReply) (rest io.Reader, err error) 
 
 // addCopied takes a command of the full sync.
 func (s *session) addCopied(c *redisimport.Call) error {
+	switch {
+	case c.Lacks == "" || isReplica(&s.state): // REPLICAOF has no way to accept a loss.
+	case s.state.SkipUnsupported:
+		s.skipped.Skip(c.DB, c.Key, c.Lacks)
+	default:
+		return fmt.Errorf("%w: %s", rdb.ErrUnsupported, c.Lacks)
+	}
 	if err := s.units.AddCall(c); err != nil || !s.batchFull() {
 		return err
 	}

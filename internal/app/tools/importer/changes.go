@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"cmp"
 	"fmt"
+	"maps"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -41,7 +43,9 @@ type changeSet struct {
 	mu    sync.Mutex
 	keys  map[dbKey]struct{}
 	bytes int
-	err   error // the first reason why the set is incomplete
+	// aliases has every name that the full sync or the stream has used for an alias of a search index.
+	aliases map[string]bool
+	err     error // the first reason why the set is incomplete
 }
 
 func (s *changeSet) add(db int, key string) {
@@ -58,6 +62,32 @@ func (s *changeSet) add(db int, key string) {
 		s.keys[dbKey{db, key}] = struct{}{}
 		s.bytes += len(key) + changedKeyBytes
 	}
+}
+
+// aliasesMax limits the names of aliases in a changeSet.
+const aliasesMax = 100_000
+
+// noteAlias remembers the alias that a command of search names, if any.
+func (s *changeSet) noteAlias(args [][]byte) {
+	if len(args) < 2 || !bytes.Contains(bytes.ToUpper(args[0]), []byte("ALIAS")) {
+		return
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if len(s.aliases) == aliasesMax {
+		s.err = cmp.Or(s.err, error(resyncError("it has used too many aliases")))
+		return
+	}
+	if s.aliases == nil {
+		s.aliases = map[string]bool{}
+	}
+	s.aliases[string(args[1])] = true
+}
+
+func (s *changeSet) aliasNames() []string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Sorted(maps.Keys(s.aliases))
 }
 
 // addAll adds keys to the set, so that they are copied once more. changed has their names by database.
@@ -122,6 +152,7 @@ func (s *changeSet) record(db *int, args [][]byte, skipUnsupported bool) (err er
 		return resyncError(fmt.Sprintf("it has run %.64q", bytes.Join(args[:min(len(args), 2)], []byte(" "))))
 	}
 	if spec := engine.Table.Lookup(args); spec != nil && spec.Module == command.SearchModule && len(spec.Keys) == 0 {
+		s.noteAlias(args)
 		s.indexesCopied.Store(false)
 		return nil
 	}

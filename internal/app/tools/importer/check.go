@@ -63,10 +63,15 @@ func (im *importer) checkSource(ctx context.Context, s *liveSource, relayed bool
 			im.ui.Printf("the types of its keys could not be checked: %s", err.Error())
 		}
 	}
-	if c.lacksPsync() {
+	// A user may be denied PSYNC although the server has it. Asking for it makes a server before Redis 7 dump its data,
+	// so that is done only where the answer is known to matter.
+	scanned := c.lacksPsync() || (c.HiddenFrom > 0 || c.isKeyDB()) && s.refusesReplicas(ctx)
+	if scanned {
 		if err := im.checkScannable(ctx, source); err != nil {
 			problems = append(problems, err.Error())
 		}
+	} else if relayed {
+		im.noteDumpLosses(c)
 	}
 	if err := cmp.Or(im.checkSourceSeries(ctx, source), im.checkUnsupported()); err != nil {
 		problems = append(problems, err.Error())
@@ -95,6 +100,11 @@ func (im *importer) checkSource(ctx context.Context, s *liveSource, relayed bool
 	if err := im.rehearseSource(ctx, source); err != nil {
 		return err
 	}
+	if scanned {
+		if err := im.noteHiddenAliases(ctx, source); err != nil {
+			return err
+		}
+	}
 	im.reportLeftBehind(ctx, c, leader)
 	for _, p := range problems {
 		im.ui.Printf("REFUSED: %s", p)
@@ -104,6 +114,9 @@ func (im *importer) checkSource(ctx context.Context, s *liveSource, relayed bool
 	}
 	if len(problems) > 1 {
 		return fmt.Errorf("%d problems prevent an import from %s", len(problems), s.addr())
+	}
+	if err := im.refuseLosses(); err != nil {
+		return err
 	}
 	im.ui.Printf("nothing stands in the way")
 	return nil

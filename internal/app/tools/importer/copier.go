@@ -247,7 +247,11 @@ func (c *keyCopier) store(k dbKey, payload []byte, deadline int64, replace bool)
 	if c.onCopied != nil {
 		c.onCopied(k, len(payload))
 	}
-	return redisimport.Restore(k.db, name, deadline, payload, o, im.sender.enqueue)
+	var leaveOut func(int, []byte, string)
+	if im.opts.SkipUnsupported {
+		leaveOut = im.unsupported.add
+	}
+	return redisimport.Restore(k.db, name, deadline, payload, o, im.limits.noteLacks(leaveOut, im.sender.enqueue))
 }
 
 // restoreFunctions loads function libraries into every shard. libraries has their code by name, and policy is the last

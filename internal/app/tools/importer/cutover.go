@@ -70,6 +70,7 @@ func (im *importer) cutOverFrom(ctx context.Context, s *liveSource) error {
 		return err
 	}
 	im.rehearseIndexes(indexes)
+	im.noteProtectedKeys(ctx, master)
 	if err := cmp.Or(im.refuseLosses(), im.checkNoEvictionAhead(ctx, leader)); err != nil {
 		return err
 	}

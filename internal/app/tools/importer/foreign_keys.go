@@ -22,7 +22,7 @@ func (im *importer) findForeignKeys(ctx context.Context, c *sourceConn) error {
 	}
 	// problems maps the name of a type to the reason why it cannot be imported, or to "" if it can.
 	problems := map[string]string{"none": "", "string": "", "hash": "", "list": "", "set": "", "zset": "", "stream": "", "bitmap": ""}
-	values := im.newValueCheck(ctx, c)
+	values := im.newValueCheck(c)
 	look := func(keys []string) error {
 		types, err := seriesrules.AskEach(c.Conn.Conn, "TYPE", keys)
 		var doubtful []string

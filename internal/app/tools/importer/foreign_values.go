@@ -1,11 +1,10 @@
 package importer
 
 import (
-	"context"
 	"regexp"
 	"slices"
-	"strconv"
 
+	"github.com/redoubtdb/redoubt/fsm/rdb"
 	"github.com/redoubtdb/redoubt/fsm/redisimport"
 	"github.com/redoubtdb/redoubt/internal/app/tools/seriesrules"
 	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
@@ -25,16 +24,11 @@ type valueCheck struct {
 	safe []string
 }
 
-func (im *importer) newValueCheck(ctx context.Context, c *sourceConn) *valueCheck {
-	v := &valueCheck{im: im, c: c, safe: []string{"none", "string", "list", "zset", "stream"}}
+func (im *importer) newValueCheck(c *sourceConn) *valueCheck {
+	v := &valueCheck{im: im, c: c, safe: []string{"none", "string", "list", "zset"}}
 	info, err := c.Ask("INFO")
 	if err == nil && !expiringParts.MatchString(info.Str) {
 		v.safe = append(v.safe, "hash", "set")
-	}
-	if n, _ := strconv.Atoi(respclient.ParseInfo(info.Str)["blessed_keys"]); n > 0 {
-		if leader, err := im.LeaderAddr(ctx); err != nil || im.surveyLimits(ctx, leader).evicts {
-			im.noteLoss("%d keys would lose %s", n, lostProtection)
-		}
 	}
 	return v
 }
@@ -55,6 +49,11 @@ func (v *valueCheck) run(keys []string) error {
 			}
 			if what := redisimport.Unsupported([]byte(dump.Str)); what != "" {
 				v.im.unsupported.add(v.c.DB, []byte(some[i]), what)
+			} else if dump.Str != "" && rdb.Type(dump.Str[0]).Kind() == rdb.KindStream {
+				note := v.im.limits.noteLacks(v.im.unsupported.add, discard)
+				if err := redisimport.Restore(v.c.DB, []byte(some[i]), 0, []byte(dump.Str), sendOptions(true), note); err != nil {
+					return err
+				}
 			}
 		}
 	}

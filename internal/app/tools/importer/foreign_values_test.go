@@ -31,12 +31,12 @@ func textSource(t *testing.T, texts ...string) *sourceConn {
 
 func TestDryRunLooksIntoValues(t *testing.T) {
 	im := triedImporter()
-	v := im.newValueCheck(t.Context(), textSource(t, "db0:keys=1,expires=0,avg_ttl=0,subexpiry=0\r\n"))
+	v := im.newValueCheck(textSource(t, "db0:keys=1,expires=0,avg_ttl=0,subexpiry=0\r\n"))
 	if v.covers("set") || v.covers("hash") || !v.covers("bitmap") {
 		t.Errorf("safe: %q", v.safe)
 	}
 	plain, expiring := rdbtest.Seal([]byte("\x02\x01\x01m"), 17), rdbtest.Seal([]byte{35}, 17)
-	v = im.newValueCheck(t.Context(), textSource(t, "db0:keys=2,expires=0,avg_ttl=0,subexpiry=1\r\n", plain, expiring))
+	v = im.newValueCheck(textSource(t, "db0:keys=2,expires=0,avg_ttl=0,subexpiry=1\r\n", plain, expiring))
 	testenv.Must(t, v.run([]string{"plain", "guests"}))
 	if got := im.unsupported.String(); !v.covers("set") || im.unsupported.n != 1 || !strings.Contains(got, `"guests": a set with`) {
 		t.Errorf("safe: %q, unsupported: %s", v.safe, got)

@@ -38,12 +38,45 @@ func (m *sourceMasters) searchIndexes(ctx context.Context) (commands [][]string,
 		commands = append(commands, createCommand(name, info))
 		synonyms, _ := c.Ask("FT.SYNDUMP", name) // Not every server with search has synonyms.
 		commands = append(commands, synonymCommands(name, synonyms)...)
-		aliases, _ := c.Ask("FT.ALIASLIST", name) // Older servers cannot list aliases.
+		aliases, err := c.Ask("FT.ALIASLIST", name)
+		if isReply(err) { // The command is new in Redis 8.10.
+			m.hidesAliases = true
+		} else if err != nil {
+			return nil, sourceError{err}
+		}
 		for _, alias := range aliases.Strings() {
 			commands = append(commands, []string{"FT.ALIASUPDATE", alias, name})
 		}
 	}
+	if !m.hidesAliases || m.aliasHints == nil {
+		return commands, nil
+	}
+	for _, alias := range m.aliasHints() {
+		// FT.INFO lists no aliases, but takes one in place of its index. A name that is no alias any more is refused.
+		info, err := c.Ask("FT.INFO", alias)
+		if err != nil && !isReply(err) {
+			return nil, sourceError{err}
+		}
+		if index := member(info, "index_name").Str; index != "" && index != alias {
+			commands = append(commands, []string{"FT.ALIASUPDATE", alias, index})
+		}
+	}
 	return commands, nil
+}
+
+// noteHiddenAliases records a loss if the clients of a scanned source have made aliases that it cannot list. Call it
+// after readIndexes. The counts of commands begin at the server's start, so older aliases cannot be known.
+func (im *importer) noteHiddenAliases(ctx context.Context, source *sourceMasters) error {
+	if !source.hidesAliases {
+		return nil
+	}
+	all, err := source.readActivity(ctx)
+	for addr, a := range all {
+		if a.calls["ft.aliasadd"] != "" || a.calls["ft.aliasupdate"] != "" {
+			im.noteLoss("the aliases of search indexes are not copied, because %s does not answer FT.ALIASLIST", addr)
+		}
+	}
+	return err
 }
 
 // synonymCommands turns a reply of FT.SYNDUMP into one FT.SYNUPDATE for each group of synonyms. The reply is arranged

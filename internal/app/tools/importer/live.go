@@ -1,6 +1,7 @@
 package importer
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -232,8 +233,12 @@ func (im *importer) beginLive(ctx context.Context, s *liveSource) error {
 	if err := s.checkNotCutOver(ctx); err != nil {
 		return err
 	}
+	if c, err := s.dial(ctx, s.addr()); err == nil { // Otherwise the leader may still reach the source.
+		im.noteProtectedKeys(ctx, c)
+		_ = c.Close()
+	}
 	addr, err := im.LeaderAddr(ctx)
-	if err != nil {
+	if err = cmp.Or(im.refuseLosses(), err); err != nil {
 		return err
 	}
 	words := im.importCommand(s)

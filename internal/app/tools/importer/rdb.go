@@ -71,9 +71,12 @@ func (im *importer) validateRDB(ctx context.Context, in *dump, room capacity) er
 		return nil
 	}
 	im.ui.Progress.Begin("checked", f.size)
-	_, err := im.try(f)
+	tried, err := im.try(f)
 	if err == nil {
 		err = f.rewind()
+	}
+	if err == nil && tried.HasStreamExtras {
+		err = cmp.Or(im.noteStreamState(f), f.rewind(), im.refuseLosses())
 	}
 	if err == nil {
 		err = cmp.Or(im.checkFileFits(ctx, f, room), f.rewind())
@@ -116,7 +119,7 @@ func (im *importer) read(src io.Reader, leaveOut func(int, []byte, string), take
 	o := sendOptions(im.opts.Replace)
 	o.Now, o.OnUnsupported = time.Now().UnixMilli(), leaveOut
 	o.Level = im.level
-	return im.readWith(src, o, im.noteCrossingRules(leaveOut, take))
+	return im.readWith(src, o, im.limits.noteLacks(leaveOut, im.noteCrossingRules(leaveOut, take)))
 }
 
 func (im *importer) readWith(src io.Reader, o redisimport.Options, take redisimport.Sink) (*redisimport.File, error) {

@@ -40,7 +40,7 @@ func (im *importer) rehearseIndexes(commands [][]string) {
 }
 
 // rehearseSource tries to create the search indexes and function libraries of a running source on an empty
-// state machine in this process. It records a loss for each that the cluster would refuse.
+// state machine in this process. It records a loss for each that the cluster would refuse, and for protected keys.
 func (im *importer) rehearseSource(ctx context.Context, source *sourceMasters) error {
 	indexes, err := im.readIndexes(ctx, source)
 	if err != nil {
@@ -56,5 +56,5 @@ func (im *importer) rehearseSource(ctx context.Context, source *sourceMasters) e
 			im.noteLoss("the library %q would not load: %s", name, err.Error())
 		}
 	}
-	return nil
+	return im.surveyProtection(ctx, source)
 }

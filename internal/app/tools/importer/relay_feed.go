@@ -90,6 +90,10 @@ func (f *feed) load(o redisimport.Options, take redisimport.Sink) error {
 	if err != nil {
 		return err
 	}
+	definitions, _ := file.Indexes() // They only name aliases here. The relay asks the source for the definitions.
+	for _, words := range definitions {
+		f.changes.noteAlias(argsOf(words...))
+	}
 	src = f.link.Reader
 	if mark != "" {
 		src = file.Rest()

@@ -37,6 +37,7 @@ func (r *relay) closeFeeds() {
 func (r *relay) connect(ctx context.Context) error {
 	r.closeFeeds()
 	r.changes, r.unverified, r.resting = new(changeSet), nil, map[dbKey]time.Time{}
+	r.source.aliasHints = r.changes.aliasNames
 	if err := r.source.findWritable(ctx); err != nil {
 		return err
 	}
@@ -54,6 +55,7 @@ func (r *relay) connect(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
+		r.im.noteDumpLosses(c)
 	}
 	errs := make([]error, len(r.source.Masters))
 	var all sync.WaitGroup
@@ -126,7 +128,7 @@ func (r *relay) loadDump(ctx context.Context, f *feed, owned *slots.Set, o redis
 	out := r.im.newSender(ctx)
 	defer out.close()
 	var refused error
-	err := f.load(o, func(c *redisimport.Call) error {
+	err := f.load(o, r.im.limits.noteLacks(o.OnUnsupported, func(c *redisimport.Call) error {
 		switch {
 		case c.Global:
 			r.changes.functions.Store(true)
@@ -140,7 +142,7 @@ func (r *relay) loadDump(ctx context.Context, f *feed, owned *slots.Set, o redis
 			}
 		}
 		return refused
-	})
+	}))
 	switch {
 	case err == nil:
 		return out.finish()
@@ -202,7 +204,7 @@ func (r *relay) completeRound(ctx context.Context) error {
 	if err := r.round(ctx); err != nil {
 		return err
 	}
-	return cmp.Or(r.source.checkSettled(ctx), r.im.checkUnsupported())
+	return cmp.Or(r.source.checkSettled(ctx), r.im.checkUnsupported(), r.im.surveyProtection(ctx, r.source))
 }
 
 // rest is called after a key has been copied. If the key is large, rest keeps the relay from copying it again for a

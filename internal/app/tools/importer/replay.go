@@ -1,6 +1,7 @@
 package importer
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -35,6 +36,8 @@ type replay struct {
 	noteLoss         func(format string, a ...any)
 	onTruncated      func(text string) error // returns nil to go on without the end of the file
 	skipsUnsupported bool
+	// limits, if not nil, has onUnsupported also told of the keys that would arrive without a part of their state.
+	limits *targetLimits
 }
 
 // importAOF replays the AOF in memory, and sends the keys of the resulting state to the cluster. It does not create the
@@ -47,13 +50,13 @@ func (im *importer) importAOF(ctx context.Context, in *dump, room capacity) (_ *
 			return err
 		})
 	}
-	if err == nil && im.sharded {
+	if err == nil {
 		_, err = readState(machine, func(src io.Reader) (*redisimport.File, error) {
 			return im.read(src, im.unsupported.add, discard)
 		})
 	}
-	if err == nil && im.sharded {
-		err = im.checkUnsupported()
+	if err == nil {
+		err = cmp.Or(im.checkUnsupported(), im.refuseLosses())
 	}
 	if err != nil {
 		return nil, nil, err
@@ -63,17 +66,26 @@ func (im *importer) importAOF(ctx context.Context, in *dump, room capacity) (_ *
 }
 
 // readState calls the function read with a stream that has the machine's keys in the form of an RDB file.
-func readState(machine *fsm.Machine, read func(io.Reader) (*redisimport.File, error)) (*redisimport.File, error) {
+func readState(machine *fsm.Machine, read func(io.Reader) (*redisimport.File, error)) (f *redisimport.File, _ error) {
+	err := pipe(machine.WriteRDB, func(src io.Reader) (err error) {
+		f, err = read(src)
+		return err
+	})
+	return f, err
+}
+
+// pipe runs both functions at once, and returns the error of read.
+func pipe(write func(io.Writer) error, read func(io.Reader) error) error {
 	from, to := io.Pipe()
 	written := make(chan struct{})
 	go func() {
 		defer close(written)
-		_ = to.CloseWithError(machine.WriteRDB(to)) // the reader gets the error
+		_ = to.CloseWithError(write(to)) // the reader gets the error
 	}()
-	f, err := read(from)
+	err := read(from)
 	_ = from.Close()
 	<-written
-	return f, err
+	return err
 }
 
 // replay returns the state that results from the AOF.
@@ -81,7 +93,7 @@ func (im *importer) replay(in *dump) (*fsm.Machine, error) {
 	im.ui.Progress.Begin("read", in.size())
 	r := &replay{
 		machine: fsm.New(), report: im.ui.Progress.Update, units: redisimport.Batch{DatabasesMax: im.databases, BytesMax: 1 << 30}, onUnsupported: im.unsupported.add,
-		noteLoss: im.noteLoss, skipsUnsupported: im.opts.SkipUnsupported,
+		noteLoss: im.noteLoss, skipsUnsupported: im.opts.SkipUnsupported, limits: &im.limits,
 		onTruncated: func(text string) error { return im.loseLatest(text, "unless a crash has cut it off, fetch it again") },
 	}
 	if err := r.begin(im.databases); err != nil {
@@ -108,7 +120,11 @@ func (im *importer) replay(in *dump) (*fsm.Machine, error) {
 		}
 		im.ui.Warnf("%s", guessedTimes)
 	}
-	return r.machine, im.checkUnsupported()
+	err := pipe(func(dst io.Writer) error { // Unlike WriteRDB, a snapshot has all state of the streams.
+		_, err := r.machine.Snapshot().WriteTo(dst)
+		return err
+	}, im.noteStreamState)
+	return r.machine, cmp.Or(err, im.checkUnsupported(), im.refuseLosses())
 }
 
 func (r *replay) apply(kind fsm.EntryKind, body []byte) error {
@@ -162,12 +178,18 @@ func (r *replay) file(f *dumpFile, last bool) error {
 }
 
 func (r *replay) rdb(src io.Reader) (rest io.Reader, offset int64, err error) {
-	f, err := redisimport.OpenFile(src, redisimport.Options{RestoreBytesMax: redisimport.RestoreBytesDefault, Temp: redisimport.TempDefault, Replace: true, OnUnsupported: r.onUnsupported}, func(c *redisimport.Call) error {
+	take := func(c *redisimport.Call) error {
 		if err := r.units.AddCall(c); err != nil || len(r.units.Body) < replayBytes {
 			return err
 		}
 		return r.flush()
-	})
+	}
+	if r.limits != nil {
+		take = r.limits.noteLacks(r.onUnsupported, take)
+	}
+	f, err := redisimport.OpenFile(src, redisimport.Options{
+		RestoreBytesMax: redisimport.RestoreBytesDefault, Temp: redisimport.TempDefault, Replace: true, OnUnsupported: r.onUnsupported,
+	}, take)
 	if err != nil {
 		return nil, 0, err
 	}
@@ -195,6 +217,10 @@ func (r *replay) rdb(src io.Reader) (rest io.Reader, offset int64, err error) {
 // download, or a damaged length. r.onTruncated decides whether that part is dropped. In any other file it is an error.
 func (r *replay) commands(src io.Reader, offset int64, last bool) (end int64, err error) {
 	c := redisimport.NewCommandReader(src, offset, fsm.StringBytesMax)
+	c.KeepProducers = true
+	if r.limits != nil && r.limits.evicts {
+		c.OnProtected = func(key []byte) { r.onUnsupported(r.units.DB, key, lostProtection) }
+	}
 	// fileEnd and batchEnd say where the last complete command or transaction ends: in the file, and in r.units.Body.
 	fileEnd, batchEnd := c.Offset(), 0
 	for {

@@ -52,7 +52,7 @@ func (im *importer) copyKeys(ctx context.Context, s *liveSource) error {
 	if err := im.checkSourceSeries(ctx, source); err != nil {
 		return err
 	}
-	if err := cmp.Or(im.rehearseSource(ctx, source), im.refuseLosses()); err != nil {
+	if err := cmp.Or(im.rehearseSource(ctx, source), im.noteHiddenAliases(ctx, source), im.refuseLosses()); err != nil {
 		return fmt.Errorf("%w; nothing was copied", err)
 	}
 	checkEvictions, err := im.watchEvictions(ctx)
@@ -87,7 +87,8 @@ func (im *importer) copyKeys(ctx context.Context, s *liveSource) error {
 			return err
 		}
 	}
-	if err := cmp.Or(c.checkNoMissedWrites(ctx, before, watch != nil), checkEvictions()); err != nil || watch == nil {
+	err = cmp.Or(c.checkNoMissedWrites(ctx, before, watch != nil), checkEvictions(), im.checkUnsupported(), im.surveyProtection(ctx, source))
+	if err != nil || watch == nil {
 		return err
 	}
 	im.ui.Printf("All changes that %s has reported are in the cluster. Point the clients there.", s.addr())

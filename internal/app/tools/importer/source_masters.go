@@ -28,6 +28,10 @@ func asSourceError(err error) error {
 type sourceMasters struct {
 	*liveSource
 	*walker.Source
+	// aliasHints, if set, returns names that may be aliases of search indexes, for a server that cannot list those.
+	aliasHints func() []string
+	// hidesAliases says that the server has refused to list the aliases of an index.
+	hidesAliases bool
 }
 
 // openMasters connects to the source, and finds its masters if it is a Redis Cluster. For a single Redis, the server at
@@ -38,7 +42,7 @@ func (im *importer) openMasters(ctx context.Context, s *liveSource) (*sourceMast
 	if err != nil {
 		return nil, sourceError{explainSource(err)}
 	}
-	m := &sourceMasters{s, found}
+	m := &sourceMasters{liveSource: s, Source: found}
 	if _, err := m.conn(ctx, s.addr()); err != nil {
 		m.Disconnect()
 		return nil, err
@@ -93,7 +97,8 @@ func (m *sourceMasters) checkSettled(ctx context.Context) error {
 }
 
 // checkScannable fails if a scan of the masters would not find all keys. A replica that has lost its master passes
-// only with --lose-recent-writes: its keys may be outdated, but they may also be the last copy.
+// only with --lose-recent-writes: its keys may be outdated, but they may also be the last copy. What the masters do not
+// show to a scan is recorded as a loss.
 func (im *importer) checkScannable(ctx context.Context, source *sourceMasters) error {
 	for _, m := range source.Masters {
 		c, err := source.fresh(ctx, m.Addr)
@@ -109,6 +114,11 @@ func (im *importer) checkScannable(ctx context.Context, source *sourceMasters) e
 		if err := c.eachDatabase(func() error { return c.CheckScannable(ctx, c.DB) }); err != nil {
 			return err
 		}
+		if c.HiddenFrom > 0 {
+			im.noteLoss("the databases of %s from %d on are not copied, because this user may neither list nor select them",
+				c.Addr, c.HiddenFrom)
+		}
+		im.noteDumpLosses(c)
 	}
 	return source.checkSettled(ctx)
 }

@@ -27,7 +27,7 @@ func (im *importer) surveyLimits(ctx context.Context, leader string) (l targetLi
 	}
 	l.entryBytes, _ = strconv.Atoi(setting("raft-max-entry-bytes"))
 	l.argumentBytes, _ = strconv.Atoi(setting("proto-max-bulk-len"))
-	l.evicts = setting("maxmemory-policy") != "noeviction"
+	l.evicts = setting("maxmemory-policy") != "noeviction" || setting("maxmemory-evict-keys") != ""
 	return l
 }
 
@@ -52,9 +52,6 @@ func (l targetLimits) check(c *redisimport.Call) error {
 		redisimport.ErrTooLarge, c.Key, c.DB, size, setting, limit)
 }
 
-// lostProtection describes what a key loses in a cluster that evicts.
-const lostProtection = "the protection by BLESS, without which the cluster's maxmemory-policy may evict the key"
-
 // try imports an RDB file into a state machine in this process, and fails if the cluster would refuse or lack anything.
 // It deletes each key at once, so it needs memory for one value at most.
 func (im *importer) try(src io.Reader) (*redisimport.File, error) {
@@ -66,9 +63,6 @@ func (im *importer) try(src io.Reader) (*redisimport.File, error) {
 		return nil, err
 	}
 	f, err := im.read(src, im.unsupported.add, func(c *redisimport.Call) error {
-		if c.Protected && im.limits.evicts {
-			im.unsupported.add(c.DB, c.Key, lostProtection)
-		}
 		return cmp.Or(im.limits.check(c), r.try(c))
 	})
 	if err == nil {
