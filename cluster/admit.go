@@ -30,14 +30,14 @@ func (n *Node) OutOfMemory() bool {
 }
 
 // awaitCommittedRoom must precede the proposal of a follower's writes. A follower may apply a DEL before the leader
-// does, and forward the write that needs its room. So while memory is full, the leader first applies what is committed.
+// does, and forward the write that needs its room. So while memory is full, the leader first applies all that is visible.
 func (n *Node) awaitCommittedRoom() {
 	if !n.OutOfMemory() {
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), n.forwardTimeout())
 	defer cancel()
-	_ = n.WaitApplied(ctx, n.commitIndex()) // After an error the writes are judged by the state that there is.
+	_ = n.WaitApplied(ctx, n.visibleIndex()) // After an error the writes are judged by the state that there is.
 }
 
 // AwaitEviction returns once the data fit the memory limit, or after a second.

@@ -77,3 +77,6 @@ func (c *Config) SetFragmented(f func() heaproom.Fragmentation) { c.fragmented =
 
 // DispatchedIndex returns the index that a node with a small disk saves as applied.
 func (n *Node) DispatchedIndex() uint64 { return dataHost{n}.DispatchedIndex() }
+
+// OwnConfirmation returns the term with which the node would ask for a read index, or nil.
+func (n *Node) OwnConfirmation() []byte { return n.ownConfirmation() }

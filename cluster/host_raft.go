@@ -165,7 +165,7 @@ func (h raftHost) ConfirmQuorum(ctx context.Context) error {
 	if h.Leading() {
 		return h.ConfirmRead()
 	}
-	_, err := h.requestReadIndex(ctx)
+	_, err := h.requestReadIndex(ctx, nil)
 	return err
 }
 

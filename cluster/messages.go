@@ -60,7 +60,7 @@ func (pr *proposer) publishUnlogged(entry *inflightEntry) bool {
 		n.machine.Propagates() || n.machine.Slots() != nil || !pr.audience.Due() || n.mustLogMessages() {
 		return false
 	}
-	committed := n.commitIndex()
+	visible := n.visibleIndex()
 	var members []transport.Target
 	for s := range api.Others(n.view.Servers(), n.cfg.NodeID) {
 		if seen, _ := n.probes.Get(string(s.ID)); seen.RoundTrip() >= audience.Patience {
@@ -70,7 +70,7 @@ func (pr *proposer) publishUnlogged(entry *inflightEntry) bool {
 	}
 	// A subscriber must be able to read what the publisher wrote before, perhaps through another node.
 	if !pr.audience.Empty(n.cfg.Peers, members, l.term, n.cfg.Clock.Now().Add(peerrpc.Timeout)) ||
-		n.raft.CurrentTerm() != l.term || n.applier.index() < committed {
+		n.raft.CurrentTerm() != l.term || n.applier.index() < visible {
 		return false
 	}
 	var claimed *inflightEntry

@@ -1,8 +1,12 @@
 package cluster
 
-import "github.com/redoubtdb/redoubt/fsm/command"
+import (
+	"time"
 
-// A linearizable read takes the commit index, has package readindex prove that this node still leads, and waits until
+	"github.com/redoubtdb/redoubt/fsm/command"
+)
+
+// A linearizable read takes the visible index, has package readindex prove that this node still leads, and waits until
 // that index is applied.
 
 // AppliedIndex returns the index of the last entry that this node has applied. It never waits.
@@ -15,7 +19,7 @@ func (n *Node) ConfirmRead() error {
 	if l == nil {
 		return command.ErrNotLeader
 	}
-	index := n.commitIndex()
+	index := n.visibleIndex()
 	if err := n.readIndex.Confirm(l.id()); err != nil {
 		return err
 	}
@@ -31,7 +35,7 @@ func (n *Node) ConfirmReadAsync(done func(error)) {
 		done(command.ErrNotLeader)
 		return
 	}
-	index := n.commitIndex()
+	index := n.visibleIndex()
 	n.readIndex.Join(l.id(), func(err error) {
 		if err != nil {
 			done(err)
@@ -51,20 +55,27 @@ func (n *Node) whenApplied(l *leaderTerm, index uint64, done func(error)) {
 	done(nil)
 }
 
-// commitIndex returns the highest index that any node can know to be committed. That is Raft's commit index capped at
-// what is durable here, since followers are never sent more (see package outbound).
+// commitIndex returns the highest index that this node knows to be committed. That is Raft's commit index capped at
+// what is durable here (see package logtail).
 func (n *Node) commitIndex() uint64 { return n.logs.Durable(n.raft.CommitIndex()) }
 
-// awaitApplied waits until the leader has applied a committed, durable index. That involves neither disk nor network.
+// awaitApplied waits until the leader has applied a durable index. For a committed index that involves neither disk nor
+// network. A vouched index needs a follower's acknowledgement, which may never come, as when their disks are full.
 func (n *Node) awaitApplied(l *leaderTerm, index uint64) error {
 	if n.applier.index() >= index {
 		return nil
 	}
 	applied, cancel := n.applier.waitFor(index)
 	defer cancel()
+	var overdue <-chan time.Time
+	if index > n.commitIndex() {
+		overdue = time.After(n.cfg.WriteTimeout())
+	}
 	select {
 	case <-applied:
 		return nil
+	case <-overdue:
+		return command.ErrNotConfirmed
 	case <-l.done:
 		return command.ErrNotLeader
 	case <-n.failing:
@@ -81,7 +92,7 @@ func (n *Node) ConfirmLease() error {
 	if l == nil {
 		return command.ErrNotLeader
 	}
-	index := n.commitIndex()
+	index := n.visibleIndex()
 	if !n.hasLease(l) {
 		return n.ConfirmRead()
 	}
@@ -94,7 +105,7 @@ func (n *Node) LeaseHolds() bool {
 	if l == nil {
 		return false
 	}
-	index := n.commitIndex()
+	index := n.visibleIndex()
 	return n.hasLease(l) && n.applier.index() >= index
 }
 

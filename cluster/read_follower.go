@@ -18,20 +18,29 @@ func (n *Node) ConfirmFollowerRead(ctx context.Context) error {
 	if n.Removed() {
 		return errRemoved
 	}
-	index, err := n.requestReadIndex(ctx)
+	index, err := n.requestReadIndex(ctx, n.ownConfirmation())
 	if err != nil {
 		return err
 	}
 	return n.WaitApplied(ctx, index)
 }
 
-// requestReadIndex asks the leader for a commit index confirmed by a quorum.
-func (n *Node) requestReadIndex(ctx context.Context) (uint64, error) {
+// ownConfirmation returns what this node would answer a round of its leader that began now, which is its term. It
+// returns nil if that term does not count.
+func (n *Node) ownConfirmation() []byte {
+	if now := (quorumMember{n}).Term(); now.Term != 0 {
+		return binary.LittleEndian.AppendUint64(nil, now.Term)
+	}
+	return nil
+}
+
+// requestReadIndex asks the leader for a visible index that a quorum has confirmed. confirmation may be nil.
+func (n *Node) requestReadIndex(ctx context.Context, confirmation []byte) (uint64, error) {
 	leader, known := n.rpc.Leader()
 	if !known {
 		return 0, command.ErrLeaderUnknown
 	}
-	resp, err := n.rpc.CallLeader(ctx, leader, peerrpc.MethodReadIndex, nil)
+	resp, err := n.rpc.CallLeader(ctx, leader, peerrpc.MethodReadIndex, confirmation)
 	if err != nil {
 		return 0, err
 	}
@@ -42,7 +51,7 @@ func (n *Node) requestReadIndex(ctx context.Context) (uint64, error) {
 }
 
 // handleReadIndex does not wait for the index to be applied here, because the follower reads its own state.
-func (n *Node) handleReadIndex(peer transport.Identity, _ []byte) ([]byte, error) {
+func (n *Node) handleReadIndex(peer transport.Identity, confirmation []byte) ([]byte, error) {
 	l := n.serving.Load()
 	if l == nil {
 		return nil, command.ErrNotLeader
@@ -53,10 +62,15 @@ func (n *Node) handleReadIndex(peer transport.Identity, _ []byte) ([]byte, error
 			return nil, err
 		}
 	}
-	index := n.commitIndex()
+	index := n.visibleIndex()
 	n.notifyCommit(peer.NodeID)
-	if err := n.readIndex.Confirm(l.id()); err != nil {
-		return nil, err
+	n.voucher.Repeat(l.id(), peer.NodeID)
+	// The follower has read its term after the read had arrived. If the two are a majority, that is a whole round.
+	agrees := len(confirmation) == 8 && binary.LittleEndian.Uint64(confirmation) == l.term
+	if !agrees || !n.voucher.Pairs(l.id(), peer.NodeID) {
+		if err := n.readIndex.Confirm(l.id()); err != nil {
+			return nil, err
+		}
 	}
 	return binary.LittleEndian.AppendUint64(nil, index), nil
 }

@@ -121,6 +121,9 @@ func TestOldCopyDoesNotCount(t *testing.T) {
 		if got, err := deposed.Read(simtest.Strong, "DBSIZE"); err == nil {
 			t.Errorf("a read was confirmed: %v", got)
 		}
+		if term := old.Node().OwnConfirmation(); term != nil {
+			t.Errorf("an old copy confirms its own read: %x", term)
+		}
 		if w := deposed.Write("SET", "k", "v"); w.Err == nil {
 			t.Error("a write was acknowledged")
 		}

@@ -52,6 +52,8 @@ func (*Lone) EachMember(context.Context, func(func([]byte) ([]byte, error))) {}
 type noQuorum struct{}
 
 func (noQuorum) ReadQuorum() *link.ReadQuorum           { return nil }
+func (noQuorum) ShortWay() *link.ShortWay               { return nil }
+func (noQuorum) AwaitVouched()                          {}
 func (noQuorum) Term() link.TermReply                   { return link.TermReply{} }
 func (noQuorum) PrepareRead(_ uint64, done func(error)) { done(command.ErrNotConfirmed) }
 

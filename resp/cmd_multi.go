@@ -60,6 +60,7 @@ func watch(c *conn, w *wire.Writer, args [][]byte) {
 			c.outage.Word(reads.ErrorText(err)) // What follows must not wait as long again.
 		}
 	}
+	c.srv.backend.QuorumMember().AwaitVouched() // The leader too may lack an acknowledged write.
 	commands.ReplyOK(w, c.Txn.Watch(c.srv.backend, c.srv.limits, c.DB, args[1:]))
 }
 

@@ -4,9 +4,13 @@ package resp
 // renews thousands of subscriptions in a pipeline does not wait for each.
 func (v connView) CatchUp() {
 	received := v.sock.BytesIn.Load()
-	if received == v.sock.CaughtUpAt || v.srv.backend.Leading() {
+	if received == v.sock.CaughtUpAt {
 		return
 	}
-	v.srv.users.CatchUp(&v.Session)
+	if v.srv.backend.Leading() {
+		v.srv.backend.QuorumMember().AwaitVouched()
+	} else {
+		v.srv.users.CatchUp(&v.Session)
+	}
 	v.sock.CaughtUpAt = received
 }

@@ -8,7 +8,7 @@ const (
 	MethodAnnounce  = 2  // a node publishes its addresses: JSON announcement -> JSON announceResponse
 	MethodAdmin     = 3  // an operation for the leader: JSON AdminRequest -> nothing
 	MethodStatus    = 4  // nothing, or JSON true to include the dashboard -> JSON NodeStatus
-	MethodReadIndex = 5  // a follower's linearizable read: nothing -> confirmed index u64
+	MethodReadIndex = 5  // a follower's linearizable read: its term u64, or nothing -> confirmed index u64
 	MethodRemoved   = 6  // the leader notifies a removed node: nothing -> nothing
 	MethodForward   = 8  // forward.Request -> forward.Result
 	MethodUnblock   = 9  // the body of an EntryUnblock -> nothing, once it is applied

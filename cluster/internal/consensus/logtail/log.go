@@ -51,6 +51,9 @@ type Hooks struct {
 	OnAsyncError func(error)
 	// OnSynced is optional. It is told how long an entry has waited for the disk, before the entry counts as durable.
 	OnSynced func(index uint64, took time.Duration)
+	// OnDurable is optional. It is told the entries of a background write once they count as durable, and must not keep
+	// the slice.
+	OnDurable func([]*raft.Log)
 	// Observer is optional.
 	Observer Observer
 }
@@ -98,6 +101,9 @@ func New(store raft.LogStore, hooks Hooks) *Log {
 	if hooks.OnSynced == nil {
 		hooks.OnSynced = func(uint64, time.Duration) {}
 	}
+	if hooks.OnDurable == nil {
+		hooks.OnDurable = func([]*raft.Log) {}
+	}
 	l := &Log{store: store, hooks: hooks}
 	l.work.L, l.progress.L = &l.mu, &l.mu
 	return l
@@ -105,6 +111,7 @@ func New(store raft.LogStore, hooks Hooks) *Log {
 
 // Run writes pending entries, as many at a time as there are, until Stop or the first error.
 func (l *Log) Run() {
+	var written []*raft.Log // is a copy, because the tail may drop entries as soon as they are durable
 	for batch := l.nextBatch(); len(batch) > 0; batch = l.nextBatch() {
 		if err := l.store.StoreLogs(batch); err != nil {
 			l.Fail(err)
@@ -114,7 +121,11 @@ func (l *Log) Run() {
 		for _, e := range batch { // Raft has stamped them on this node, which leads.
 			l.hooks.OnSynced(e.Index, time.Since(e.AppendedAt))
 		}
-		l.markDurable(batch)
+		written = append(written[:0], batch...)
+		if l.markDurable(batch) {
+			l.hooks.OnDurable(written)
+		}
+		clear(written)
 	}
 }
 
@@ -132,16 +143,18 @@ func (l *Log) nextBatch() []*raft.Log {
 	return slices.Clip(l.tail[len(l.tail)-l.pending:])
 }
 
-func (l *Log) markDurable(batch []*raft.Log) {
+// markDurable returns false if the log has failed.
+func (l *Log) markDurable(batch []*raft.Log) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.err != nil {
-		return
+		return false
 	}
 	l.pending -= len(batch)
 	l.pendingBytes -= dataBytes(batch)
 	l.trimLocked()
 	l.progress.Broadcast()
+	return true
 }
 
 // Fail ends Run and makes all current and future waits and writes return err. It does not wait for a write in progress,

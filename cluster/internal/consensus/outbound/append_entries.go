@@ -138,8 +138,9 @@ type pipeline struct {
 	id            raft.ServerID
 	all           *pipelines
 	logs          *logtail.Log
-	follower      *thriftyFollower // nil if the transport does not measure its latency
-	pendingCommit commitPoint      // set while a goroutine is about to send it; guarded by all.mu
+	follower      *thriftyFollower            // nil if the transport does not measure its latency
+	pendingCommit commitPoint                 // set while a goroutine is about to send it; guarded by all.mu
+	vouched       atomic.Pointer[commitPoint] // the last one, or nil; see vouch.go
 
 	appended    chan struct{} // signals that the log has grown
 	idle        atomic.Bool   // the follower has been sent the whole log, and that it is committed
@@ -217,7 +218,11 @@ func (p *pipeline) send(req *raft.AppendEntriesRequest, resp *raft.AppendEntries
 	if n := len(req.Entries); n > 0 {
 		p.last.PrevLogEntry, p.last.PrevLogTerm = req.Entries[n-1].Index, req.Entries[n-1].Term
 	}
-	return p.Pipeline.AppendEntries(req, resp)
+	f, err := p.Pipeline.AppendEntries(req, resp)
+	if err == nil {
+		p.sendVouchLocked()
+	}
+	return f, err
 }
 
 // sendCommit sends the pending commit index, unless the follower already has it or will get it with the entries that it
@@ -229,6 +234,11 @@ func (p *pipeline) sendCommit() {
 	c := p.pendingCommit
 	p.pendingCommit = commitPoint{}
 	p.all.mu.Unlock()
+	p.announceLocked(c)
+}
+
+// announceLocked has the follower apply the entries up to c, as far as they have been sent.
+func (p *pipeline) announceLocked(c commitPoint) {
 	// Entries committed in another term may conflict with those that this pipeline has sent.
 	if index := min(c.index, p.last.PrevLogEntry); c.term == p.last.Term && index > p.last.LeaderCommitIndex {
 		p.last.LeaderCommitIndex = index

@@ -182,3 +182,26 @@ func TestTransferDoesNotSpin(t *testing.T) {
 		})
 	}
 }
+
+func TestVouchFollowsItsEntryInAnEmptyMessage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		logs, writeNext := pendingLog(t)
+		writeNext()
+		inner := &recordingPipeline{}
+		trans := &Transport{Base: recordingTransport{pipe: inner}, cfg: Config{Log: logs},
+			pipelines: &pipelines{spawn: func(f func()) { f() }}}
+		pipe, err := trans.AppendEntriesPipeline("n", "a")
+		testenv.Must(t, err)
+		trans.Vouch("n", 3, 1) // The disk is faster than the sender.
+		trans.Vouch("other", 3, 2)
+		entries := []*raft.Log{{Term: 3, Index: 1, Data: []byte("x")}}
+		_, err = pipe.AppendEntries(&raft.AppendEntriesRequest{Term: 3, Entries: entries}, nil)
+		testenv.Must(t, err)
+		if len(inner.sent) != 2 || inner.sent[0].LeaderCommitIndex != 0 {
+			t.Fatalf("the vouch is not alone behind its entry: %+v", inner.sent)
+		}
+		if v := inner.sent[1]; len(v.Entries) > 0 || v.PrevLogEntry != 1 || v.PrevLogTerm != 3 || v.LeaderCommitIndex != 1 {
+			t.Errorf("the vouch is %+v", v)
+		}
+	})
+}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/cluster/internal/lifecycle"
 	"github.com/redoubtdb/redoubt/fsm"
+	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/internal/base/contract/keptsettings"
 	"github.com/redoubtdb/redoubt/internal/base/process/tick"
 )
@@ -47,6 +48,7 @@ type Evictor struct {
 	cfg      Config
 	limit    atomic.Int64       // in bytes, or 0
 	hasCache atomic.Bool        // whether the settings name a cache
+	byUse    atomic.Bool        // see GoesByUse
 	wake     chan struct{}      // signals that the limit may be exceeded
 	requests chan chan struct{} // requests a pass; the inner channel is closed after it
 	ceiling  atomic.Int64       // in bytes; 0 until a pass has applied its first entry
@@ -89,7 +91,12 @@ func (ev *Evictor) putIntoEffect() {
 	ev.cfg.Machine.SetEviction(e)
 	ev.hasCache.Store(e.Cache != nil)
 	ev.limit.Store(e.Limit)
+	by := e.Policy.By()
+	ev.byUse.Store(e.Limit > 0 && (e.Cache != nil || by == engine.EvictLRU || by == engine.EvictLFU))
 }
+
+// GoesByUse reports whether keys are evicted by how recently or how often they were used.
+func (ev *Evictor) GoesByUse() bool { return ev.byUse.Load() }
 
 // Limit returns the memory limit in bytes, or 0 if there is none.
 func (ev *Evictor) Limit() int64 { return ev.limit.Load() }

@@ -157,6 +157,8 @@ type Info struct {
 	CutOffMillis int64 `json:"cut_off_ms,omitempty"`
 	// ReadQuorum is set by a leader whose reads the proxy may confirm.
 	ReadQuorum *ReadQuorum `json:"read_quorum,omitempty"`
+	// ShortWay is set by a leader whose followers may serve the proxy's clients in its place.
+	ShortWay *ShortWay `json:"short_way,omitempty"`
 }
 
 // Member is an element of the reply to REDOUBT LINK MEMBERS, in JSON.

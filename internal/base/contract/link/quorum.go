@@ -60,7 +60,18 @@ func appendTexts(b []byte, texts ...string) []byte {
 	return b
 }
 
-// QuorumMember is a node's part in the reads that a proxy confirms. No method blocks.
+// ShortWay names the followers at which a write takes one round trip to the leader (docs/adr/0101).
+type ShortWay struct {
+	// Followers has the round trip from the leader to each of them.
+	Followers map[string]time.Duration `json:"followers_ns"`
+	// Commit is the round trip to the nearest voter, which a write at the leader takes.
+	Commit time.Duration `json:"commit_ns"`
+}
+
+// ShortWayGainMin is the least time that the short way must save. Less is lost in the work of a second node.
+const ShortWayGainMin = 500 * time.Microsecond
+
+// QuorumMember is a node's part in the reads that a proxy confirms, and in the short way. Only AwaitVouched blocks.
 type QuorumMember interface {
 	// ReadQuorum returns nil unless the node leads, and needs others for a majority.
 	ReadQuorum() *ReadQuorum
@@ -68,4 +79,8 @@ type QuorumMember interface {
 	Term() TermReply
 	// PrepareRead is cluster.Node.ConfirmReadAsync without the round. It fails unless digest is that of ReadQuorum.
 	PrepareRead(digest uint64, done func(error))
+	// ShortWay returns nil unless the node leads, and a distant follower can serve a proxy's clients.
+	ShortWay() *ShortWay
+	// AwaitVouched waits until a leader has applied the writes that a follower may have acknowledged, or gives up.
+	AwaitVouched()
 }

@@ -366,7 +366,7 @@ func (e Env) info(w *wire.Writer) {
 		CertificateUsers: e.Config.String("tls-auth-clients-user") != "off",
 		Table:            e.Router.ProxyTable(e.shardID()).Version, IdleTimeout: e.Config.Int("timeout"),
 		ListenerEpoch: e.Events.Dismissals() + 1, Fenced: e.fenced(), ReadQuorum: e.readQuorum(),
-		CutOffMillis: e.Roles.CutOffMillis(),
+		CutOffMillis: e.Roles.CutOffMillis(), ShortWay: e.shortWay(),
 	}
 	view.ID, view.Leader, view.Term = e.Roles.Leadership()
 	commands.ReplyJSON(w, view)

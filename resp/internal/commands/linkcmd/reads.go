@@ -51,3 +51,11 @@ func (e Env) readQuorum() *link.ReadQuorum {
 	}
 	return e.Backend.QuorumMember().ReadQuorum()
 }
+
+// shortWay returns nil while somebody listens to the leader's reads, who would miss those that a follower serves.
+func (e Env) shortWay() *link.ShortWay {
+	if e.Batch.proxied || e.Keyspace.TellsOfMisses() || e.Events.HasMonitors() {
+		return nil
+	}
+	return e.Backend.QuorumMember().ShortWay()
+}

@@ -17,6 +17,7 @@ import (
 // Events is the family's part of events.Router.
 type Events interface {
 	Dismissals() uint64
+	HasMonitors() bool
 	Resume(s *session.Session, q *events.Resumption) (errText string)
 }
 

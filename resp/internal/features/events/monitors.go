@@ -100,3 +100,6 @@ func monitorLine(now time.Time, db int, client string, args [][]byte) string {
 	}
 	return string(b)
 }
+
+// HasMonitors reports whether a client has sent MONITOR.
+func (r *Router) HasMonitors() bool { return r.Monitors.active.Load() }
