@@ -101,6 +101,8 @@ var Metrics = []Metric{
 		func(p *Proxy) int64 { return p.shared.Counters.ReadsRepeated.Load() }),
 	counter("reads_left_to_leader_total", "plain reads for which the proxy had no voters to ask",
 		func(p *Proxy) int64 { return p.shared.Counters.ReadsUnasked.Load() }),
+	counter("short_way_commands_total", "commands that went to a follower next to the proxy, instead of the distant leader",
+		func(p *Proxy) int64 { return p.shared.Counters.ShortWay.Load() }),
 	counter("links_opened_total", "links that were opened",
 		func(p *Proxy) int64 { return p.shared.Counters.LinksOpened.Load() }),
 	{

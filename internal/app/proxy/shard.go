@@ -30,6 +30,7 @@ func (s *shard) Relay() *relay.Shard { return &s.relay }
 func (p *Proxy) newShard(watched context.Context, nodes *members.Directory) route.Shard {
 	s := &shard{Directory: nodes, watched: watched}
 	s.relay.CancellationOrdered = make(chan struct{}, 1)
+	s.relay.HasShortWay = nodes.HasShortWay
 	s.canceller = newCanceller(p, s)
 	p.wg.Go(func() {
 		select {

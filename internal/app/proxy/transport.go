@@ -147,6 +147,9 @@ func (n *nodeConn) attempt(r relay.Route) bool {
 	n.transport.conn.handle(func(time.Time) { n.turnTo(node) })
 	nc, err := n.open(node, r)
 	if err != nil {
+		if n.ctx.Err() == nil {
+			node.Shun()
+		}
 		node.Detach(n)
 		return false
 	}

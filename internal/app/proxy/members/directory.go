@@ -81,15 +81,17 @@ type Directory struct {
 	// leader is nil unless a node that answers leads in the newest term.
 	leader   atomic.Pointer[Node]
 	home     atomic.Pointer[Node] // see findHome
+	near     atomic.Pointer[Node] // see findShortWay
 	view     atomic.Pointer[link.Table]
 	disputed atomic.Bool
 
 	// mu guards what follows, and the Nodes.
-	mu      sync.Mutex
-	nodes   []*Node
-	sources []*source
-	cluster allegiance
-	twins   twinWatch
+	mu       sync.Mutex
+	nodes    []*Node
+	sources  []*source
+	cluster  allegiance
+	twins    twinWatch
+	shortWay shortWayChoice
 	// changed is closed and replaced after each review.
 	changed chan struct{}
 	// ledUntil is when there last was a leader, and agreedUntil when all nodes last followed it.
@@ -149,6 +151,7 @@ func (d *Directory) review(change func()) {
 		}
 	}
 	d.findHome(now)
+	d.findShortWay(now)
 	d.reviewView(now, newest)
 	if d.agreed && !agreed {
 		for _, n := range d.nodes {
@@ -270,10 +273,16 @@ func (d *Directory) choose(now time.Time, r relay.Route) *Node {
 
 // nodeAt returns the node that a place stands for, or nil.
 func (d *Directory) nodeAt(p relay.Place) *Node {
-	if p == relay.WithListeners {
-		return d.home.Load()
+	wanted := d.leader.Load()
+	if p&relay.WithListeners != 0 {
+		if home := d.home.Load(); home != wanted { // A follower's scripts get only the leader's counts of subscribers.
+			return home
+		}
 	}
-	return d.leader.Load()
+	if p&relay.OrNear != 0 && wanted != nil {
+		return cmp.Or(d.near.Load(), wanted)
+	}
+	return wanted
 }
 
 // Misplaced reports whether a place is known to be at another node than n.

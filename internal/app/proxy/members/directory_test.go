@@ -46,6 +46,8 @@ type fakeCluster struct {
 	locked    bool
 	// The nodes hang up when a proxy introduces itself with this text.
 	fatalAbout string
+	// distances has the round trip to each node that is not next to the proxy.
+	distances map[string]time.Duration
 }
 
 // set gives the nodes, whose ids are letters, a view.
@@ -90,11 +92,14 @@ func (f *fakeCluster) Dial(_ context.Context, addr string) (net.Conn, error) {
 			if !alive {
 				return
 			}
+			var distance time.Duration
 			f.change(func() {
+				distance = f.distances[addr[:1]]
 				if number <= f.silenced {
 					reply = nil
 				}
 			})
+			time.Sleep(distance)
 			if err, failed := reply.(error); failed {
 				fmt.Fprintf(far, "-%v\r\n", err)
 			} else if b, _ := json.Marshal(reply); reply != nil {

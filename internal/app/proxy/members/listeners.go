@@ -19,6 +19,7 @@ func (n *Node) SetListening(u User, listens bool) {
 
 // Blame gives up a home that fails commands, so that its listeners start afresh at the leader.
 func (n *Node) Blame() {
+	n.Shun()
 	n.dir.review(func() {
 		if leader := n.dir.leader.Load(); leader != nil && leader.info.ID != n.info.ID && len(n.listeners) > 0 {
 			n.abandon("leaving a former leader that fails commands")

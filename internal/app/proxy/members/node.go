@@ -58,6 +58,7 @@ type Node struct {
 	cutOffAt    time.Time // is when it last closed all clients because it had no leader
 	asked       time.Time // is when nextContender last chose it
 	distance    readquorum.Distance
+	shortest    shortestTrip
 	identity    identity
 	foreign     bool // It has told of a cluster that is not the one that is followed, or of none.
 	stint       stint
@@ -224,6 +225,12 @@ func (n *Node) watch() {
 			}
 			n.view = side.view
 			n.record(number, info, err)
+			if n.replaced.After(began) {
+				n.shortest = shortestTrip{}
+			}
+			if err == nil {
+				n.shortest.note(began, took)
+			}
 			n.recordStint(side.identity, began)
 			n.recordOffer(info.ReadQuorum, took)
 			n.recordCutOff(info.CutOffMillis, began)

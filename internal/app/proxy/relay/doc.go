@@ -97,5 +97,6 @@
 //   - select.go accepts SELECT even in an outage. cache.go tells an application to empty its cache when the node
 //     changes, so that the application can stay connected and go on caching.
 //   - subscriptions.go lets a subscriber go on at another node, from the last message that it has got.
+//   - short_way.go says which commands may go to a follower next to the proxy, instead of a distant leader.
 //   - reads.go speeds up a round trip of reads: the proxy itself checks with the voters that the node still leads.
 package relay

@@ -32,6 +32,10 @@ type input struct {
 	// PUBLISH, should run at that node (see meetsListeners). After the first such command, the Session prefers the
 	// listeners' node for good.
 	place Place
+	// listens is set by any of those commands but a script, and keeps the Session off the short way for good.
+	listens bool
+	// judged counts the commands in all[first:] that hasCallForLeader has seen.
+	judged int
 	// subrequests is set in a helper, whose commands come from the Router and not from the application.
 	subrequests bool
 }
@@ -82,8 +86,8 @@ func (in *input) scan(now time.Time, table *command.Table) {
 		if in.subrequests && c.kind == kindLink {
 			c = classifySubrequest(table, rest[:size])
 		}
-		if in.place == AtLeader && meetsListeners(c) {
-			in.place = WithListeners
+		if !in.listens && meetsListeners(c) {
+			in.place, in.listens = WithListeners, !c.spec.RunsScript()
 		}
 		if c.isTimed() {
 			in.popArrivals = append(in.popArrivals, now)
@@ -123,10 +127,11 @@ func (in *input) pop() {
 		in.writes--
 	}
 	in.first++
+	in.judged = max(in.judged-1, 0)
 	in.scanned -= size
 	in.bytes.Discard(size)
 	if in.bytes.Len() == 0 && cap(in.all) > idleCallsMax {
-		*in = input{place: in.place, subrequests: in.subrequests}
+		*in = input{place: in.place, listens: in.listens, subrequests: in.subrequests}
 	}
 }
 

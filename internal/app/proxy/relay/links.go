@@ -63,6 +63,8 @@ type Shard struct {
 	// CancellationOrdered gets a signal when Cancellations.Next has a new cancellation for this shard. The channel may
 	// be nil. Otherwise it must have a buffer of one element, because the sender does not wait.
 	CancellationOrdered chan struct{}
+	// HasShortWay, unless it is nil, reports whether OrNear stands for a follower now.
+	HasShortWay func() bool
 
 	links linkPool
 	// greeted is when a node of the shard last answered the opening commands on a new connection of any Session, in
@@ -95,6 +97,7 @@ type Counters struct {
 	Rerouted    atomic.Int64 // times that a shard has answered ELSEWHERE, because it does not serve the slot
 	Silent      atomic.Int64 // connections to nodes that were given up because they had fallen silent
 	Slow        atomic.Int64 // pipelines that were slow because they changed their shard often
+	ShortWay    atomic.Int64 // commands that were sent to the near follower
 	// Resumed counts the times that subscriptions went on at a new connection, and NotResumed those that they could not.
 	Resumed, NotResumed atomic.Int64
 	// Before a read is answered, the voters must confirm that its node still leads. Usually the leader asks them, but

@@ -138,6 +138,10 @@ func (s *Session) transmit(now time.Time, p plan) {
 		cmp.Or(s.owner, s).repeats.judged = true
 	}
 	s.trip = roundTrip{calls: p.calls, execs: p.execs, selects: p.selects, sent: now}
+	near := s.onShortWay()
+	if near {
+		s.shared.Counters.ShortWay.Add(int64(p.calls))
+	}
 	if p.batchUnits > 0 && s.link.id != "" {
 		s.trip.risk = numbered
 		s.trip.batchCalls = p.batchCalls
@@ -150,7 +154,7 @@ func (s *Session) transmit(now time.Time, p plan) {
 		s.shared.Counters.Unprotected.Add(int64(p.batchUnits))
 	} else if p.once {
 		s.trip.risk = nodeBound
-	} else {
+	} else if !near {
 		s.askVoters()
 	}
 	size := 0

@@ -43,11 +43,13 @@ type Ports interface {
 type Place uint8
 
 const (
-	// AtLeader stands for the leader, which answers fastest.
+	// AtLeader stands for the leader.
 	AtLeader Place = iota
 	// WithListeners stands for the node at which the proxy's subscribers and caches are connected. This may be a
 	// follower, because they do not leave a healthy node when the leader changes.
 	WithListeners
+	// OrNear can be added to either. The follower next to the proxy then takes the leader's place, if that is faster.
+	OrNear
 )
 
 // Urgency orders the Sessions that need a connection at the same time. The lowest value goes first.
@@ -144,6 +146,8 @@ type upstream struct {
 	phase phase
 	node  node
 	link  heldLink // is the zero value while no link is borrowed
+	// leaderUntil is the time until which the Session does not take the short way.
+	leaderUntil time.Time
 	// refusal is the error with which a node has refused to open a link, or nil. The write that needed the link is
 	// answered with this error.
 	refusal []byte
@@ -375,7 +379,7 @@ func (s *Session) step(now time.Time) bool {
 		s.wait.retryAt = now.Add(publisherPause)
 	case s.popHolds > 0 && s.headPops():
 		s.wait.hold(now)
-	case s.wait.failures == 0 && s.state.movable() && s.node.leftWatch == 0 && s.ports.Misplaced(s.in.place):
+	case s.wait.failures == 0 && s.state.movable() && s.node.leftWatch == 0 && s.ports.Misplaced(s.place(now)):
 		s.disconnect()
 		s.connect()
 	default:
@@ -390,7 +394,9 @@ func (s *Session) connect() {
 	if len(s.in.calls()) == 0 {
 		failures = s.idleFailures
 	}
-	s.ports.Connect(Route{Place: s.in.place, Urgency: s.urgency(), Failures: failures, Turn: s.trip.turn + s.resumeTurn()})
+	s.ports.Connect(Route{
+		Place: s.place(s.pipeline.latest), Urgency: s.urgency(), Failures: failures, Turn: s.trip.turn + s.resumeTurn(),
+	})
 }
 
 func (s *Session) urgency() Urgency {

@@ -186,7 +186,7 @@ func (s *Session) followOwner() {
 	s.node.revision = min(s.node.revision, s.followed)
 	s.followed = owner.state.revision
 	s.state.profile = owner.state.profile
-	s.in.place = owner.in.place
+	s.in.place, s.in.listens = owner.in.place, owner.in.listens
 	s.served = owner.served
 }
 
