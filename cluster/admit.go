@@ -30,7 +30,7 @@ func (n *Node) OutOfMemory() bool {
 }
 
 // awaitCommittedRoom must precede the proposal of a follower's writes. A follower may apply a DEL before the leader
-// does, and forward the write that needs its room. So while memory is full, the leader first applies all that is visible.
+// does, and forward the write that needs its room. So while memory is full, the leader first applies what is visible.
 func (n *Node) awaitCommittedRoom() {
 	if !n.OutOfMemory() {
 		return

@@ -42,6 +42,7 @@ type chaos struct {
 	steady bool // only faults that must not cause an election
 	clocks bool // a majority of the clocks is always correct
 	small  bool // only lack of disk space triggers compaction
+	zoned  bool // The nodes are apart and all forward, so followers apply entries ahead of their leader.
 	feed   feedcheck.Options
 }
 
@@ -74,6 +75,7 @@ func drawChaos(seed uint64) chaos {
 	}
 	c.feed.Definition = feedcheck.Draw(rng.IntN, "64kb", feedBytes)
 	c.feed.Delay = time.Duration(rng.IntN(2)) * chaosTime() / 4
+	c.zoned = rng.IntN(2) == 0 && c.nodes == 3
 	for i := range c.lists {
 		c.lists[i] = slices.DeleteFunc(slices.Clone(c.lists[i]), func(f simtest.Fault) bool {
 			return skippedFaults[f.Name] || c.small && f.Name == "large entries" // their values would not fit
@@ -95,8 +97,8 @@ func (c chaos) run(t *testing.T, total *simload.Totals) {
 	defer func() { total.Add(operations, violations, t.Failed()) }()
 	opts := simtest.Options{
 		Tune: smallLogs, Supervised: true, PersistAddressBooks: true, DiskDelay: c.disks, ForwardSome: true,
-		ServerIDs: c.seed%4 != 0,
-		OnFault:   func(name string) { faults.Add(name); total.Faults.Add(name) },
+		ServerIDs: c.seed%4 != 0, Forward: c.zoned,
+		OnFault: func(name string) { faults.Add(name); total.Faults.Add(name) },
 	}
 	if c.seed%3 == 0 {
 		opts.Tune = shortReplays
@@ -121,6 +123,9 @@ func (c chaos) run(t *testing.T, total *simload.Totals) {
 		defer func() { violations, counts = len(s.Violations()), s.Counts() }()
 		s.Start(c.nodes)
 		c.AddStandbys(s)
+		if c.zoned {
+			s.Net.SetDelay(500*time.Microsecond, 8*time.Millisecond)
+		}
 		if c.steady {
 			s.RequireStableLeader()
 		}

@@ -198,8 +198,8 @@ func (n *Node) handleForward(from transport.Identity, body []byte) ([]byte, erro
 	n.awaitCommittedRoom()
 	restriction := n.restriction(p.Body)
 	changesAccess := fsm.ChangesAccess(p.Body)
-	n.voucher.Begin(changesAccess)
-	defer n.voucher.End(changesAccess)
+	n.voucher().Begin(changesAccess)
+	defer n.voucher().End(changesAccess)
 	var refusal *forward.Result
 	queue := func() { refusal = n.queueForwarded(from.NodeID, p, restriction) }
 	if !n.proposer.inbox.Dedup.Deliver(from.NodeID, req, queue) {

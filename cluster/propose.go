@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/redoubtdb/redoubt/cluster/internal/api"
+	"github.com/redoubtdb/redoubt/cluster/internal/consensus/vouch"
 	"github.com/redoubtdb/redoubt/cluster/internal/dataset/feeds"
 	"github.com/redoubtdb/redoubt/cluster/internal/disk/diskspace"
 	"github.com/redoubtdb/redoubt/cluster/internal/lifecycle"
@@ -51,7 +52,7 @@ type proposer struct {
 	closed          error // set once the node closes or fails
 
 	refusal atomic.Pointer[diskspace.Refusal] // nil while the disk has room; written under mu
-	inbox   forward.Inbox                     // the requests of followers
+	inbox   inbox
 
 	audience audience.Poll // belongs to run
 	strain   pacer.Strain  // of the entries in flight
@@ -100,8 +101,15 @@ type inflightEntry struct {
 	committed bool
 }
 
+// inbox has a leader's state about the requests of its followers.
+type inbox struct {
+	forward.Inbox
+	voucher vouch.Voucher
+}
+
 func newProposer(n *Node) *proposer {
 	pr := &proposer{
+		inbox:    inbox{voucher: vouch.Voucher{Host: vouchHost{dataHost{n}}}},
 		n:        n,
 		inflight: make(map[uint64]*inflightEntry),
 		wake:     make(chan struct{}, 1),

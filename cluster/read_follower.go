@@ -64,10 +64,10 @@ func (n *Node) handleReadIndex(peer transport.Identity, confirmation []byte) ([]
 	}
 	index := n.visibleIndex()
 	n.notifyCommit(peer.NodeID)
-	n.voucher.Repeat(l.id(), peer.NodeID)
+	n.voucher().Repeat(l.id(), peer.NodeID)
 	// The follower has read its term after the read had arrived. If the two are a majority, that is a whole round.
 	agrees := len(confirmation) == 8 && binary.LittleEndian.Uint64(confirmation) == l.term
-	if !agrees || !n.voucher.Pairs(l.id(), peer.NodeID) {
+	if !agrees || !n.voucher().Pairs(l.id(), peer.NodeID) {
 		if err := n.readIndex.Confirm(l.id()); err != nil {
 			return nil, err
 		}

@@ -6,12 +6,15 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/redoubtdb/redoubt/cluster/internal/api"
+	"github.com/redoubtdb/redoubt/cluster/internal/consensus/vouch"
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/internal/base/contract/link"
 	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
-// On the short way, a proxy uses the voter in its own zone, which needs one round trip to the leader (docs/adr/0101).
+// On the short way, a proxy uses the voter in its own zone, which needs one round trip to the leader (docs/adr/0102).
+
+func (n *Node) voucher() *vouch.Voucher { return &n.proposer.inbox.voucher }
 
 // vouchHost adapts a Node to vouch.Host.
 type vouchHost struct{ dataHost }
@@ -36,14 +39,14 @@ func (h vouchHost) SendVouch(follower string, term, index uint64) {
 func (n *Node) visibleIndex() uint64 {
 	index := n.commitIndex()
 	if l := n.serving.Load(); l != nil {
-		index = max(index, n.voucher.Index(l.term))
+		index = max(index, n.voucher().Index(l.term))
 	}
 	return index
 }
 
 func (m quorumMember) AwaitVouched() {
 	if l := m.n.serving.Load(); l != nil {
-		_ = m.n.awaitApplied(l, m.n.voucher.Index(l.term)) // After an error the caller goes by the state that there is.
+		_ = m.n.awaitApplied(l, m.n.voucher().Index(l.term)) // After an error the present state must do.
 	}
 }
 
@@ -68,7 +71,7 @@ func (m quorumMember) ShortWay() *link.ShortWay {
 			continue
 		}
 		way.Commit, fastest = leastKnown(way.Commit, seen.RoundTrip()), leastKnown(fastest, latency)
-		if seen.Applied+fitLagEntriesMax >= seen.CommitAtSend && n.voucher.Pairs(term, id) {
+		if seen.Applied+fitLagEntriesMax >= seen.CommitAtSend && n.voucher().Pairs(term, id) {
 			way.Followers[id], latencies[id] = seen.RoundTrip(), latency
 		}
 	}

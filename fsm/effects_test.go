@@ -32,5 +32,8 @@ func TestEffects(t *testing.T) {
 		if writes, publishes := Effects(c.body); writes != c.writes || publishes != c.publishes {
 			t.Errorf("%s: writes is %t, and publishes is %t", name, writes, publishes)
 		}
+		if got := ChangesAccess(c.body); got != (name == "a change of a user") {
+			t.Errorf("%s: ChangesAccess is %t", name, got)
+		}
 	}
 }

@@ -37,6 +37,9 @@ replay: ## one simulation with its logs, the same each time: SEED=7, or what a f
 mutate: ## faults in the code that keeps writes safe, each of which the short tests must notice
 	$(GO) run ./internal/testkit/mutate -run '$(RUN)' -part $(PART) $(MUTATED)
 
+model: ## the short way of a write in the model checker Spin, which must be installed
+	scripts/model.sh
+
 FLIPS ?= 1000
 flips: ## FLIPS random bit flips in every kind of file of a data directory, and its last record cut at every byte
 	REDOUBT_FLIPS=$(FLIPS) $(GO) test -count=1 -v -timeout $(TEST_LIMIT) -run $(call marked,flips) ./cluster/storage

@@ -164,6 +164,6 @@ const (
 	LevelReadCounts = Level130
 	// LevelFieldEvents changes no entry. It shows that every node knows the letters for events of a hash's fields.
 	LevelFieldEvents = Level130
-	// LevelShortWay changes no entry. It shows that every member may apply an entry ahead of its leader (docs/adr/0101).
+	// LevelShortWay changes no entry. It shows that every member may apply an entry ahead of its leader (docs/adr/0102).
 	LevelShortWay = Level130
 )

@@ -33,6 +33,7 @@ var targets = []target{
 	{path: "./cluster/internal/members/roster"},
 	{path: "./cluster/internal/consensus/rpcfilter"},
 	{path: "./cluster/internal/consensus/transfer", only: transferDecisions},
+	{path: "./cluster/internal/consensus/vouch"},
 	{path: "./cluster/storage", only: "log_obsolete.go lastGapEnd", tests: obsoleteLogTests},
 	{path: "./fsm/internal/entries/links", only: linkDecisions, testPaths: "./fsm/internal/entries/links ./fsm", tests: linkTests},
 	{path: "./fsm/internal/bulk/slotdata", testPaths: "./fsm/internal/bulk/slotdata ./fsm", tests: moveTests},

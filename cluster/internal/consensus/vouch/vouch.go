@@ -1,4 +1,4 @@
-// Package vouch lets a follower answer a forwarded write after one round trip to the leader (docs/adr/0101).
+// Package vouch lets a follower answer a forwarded write after one round trip to the leader (docs/adr/0102).
 //
 // Among three voters, the leader and one follower are a majority. So an entry of the leader's term is committed as soon
 // as both have synced it, and that follower can know so half a round trip before the leader does. To vouch is to tell
@@ -42,16 +42,14 @@ type Host interface {
 
 // Voucher vouches for the entries of a leader.
 type Voucher struct {
-	host Host
+	Host Host // must be set before the first use
+
 	last atomic.Pointer[position] // is nil before the first vouch
 	// forwarded counts the batches that followers are waiting for, and holds those among them that forbid a vouch.
 	forwarded, holds atomic.Int64
 }
 
 type position struct{ term, index uint64 }
-
-// New returns a Voucher that has not vouched yet.
-func New(host Host) *Voucher { return &Voucher{host: host} }
 
 // Begin must be called before a follower's batch is proposed, and End once the leader has its outcome.
 //
@@ -75,14 +73,14 @@ func (v *Voucher) Durable(entries []*raft.Log) {
 	if v.forwarded.Load() == 0 || v.holds.Load() > 0 {
 		return
 	}
-	term, committed := v.host.Term(), v.host.CommitIndex()
+	term, committed := v.Host.Term(), v.Host.CommitIndex()
 	for _, e := range entries {
 		if e.Term != term.Number || e.Index <= committed {
 			continue
 		}
-		if follower := v.host.SenderOf(e); follower != "" && v.Pairs(term, follower) {
+		if follower := v.Host.SenderOf(e); follower != "" && v.Pairs(term, follower) {
 			v.last.Store(&position{e.Term, e.Index}) // This comes first, so that no read misses what a client has seen.
-			v.host.SendVouch(follower, e.Term, e.Index)
+			v.Host.SendVouch(follower, e.Term, e.Index)
 		}
 	}
 }
@@ -98,8 +96,8 @@ func (v *Voucher) Index(term uint64) uint64 {
 
 // Repeat lets a follower that is about to read apply what has been vouched for to another follower.
 func (v *Voucher) Repeat(term api.Term, follower string) {
-	if index := v.Index(term.Number); index > v.host.CommitIndex() && v.Pairs(term, follower) {
-		v.host.SendVouch(follower, term.Number, index)
+	if index := v.Index(term.Number); index > v.Host.CommitIndex() && v.Pairs(term, follower) {
+		v.Host.SendVouch(follower, term.Number, index)
 	}
 }
 
@@ -107,12 +105,12 @@ func (v *Voucher) Repeat(term api.Term, follower string) {
 // follower.
 func (v *Voucher) Pairs(term api.Term, follower string) bool {
 	// Raft adopts a configuration a moment after the log has it, so the voters are current only if none is under way.
-	changes := v.host.ConfigurationChanges()
-	settled := v.host.ConfigurationIndex() <= v.host.CommitIndex()
-	peers, need, err := v.host.Quorum(term)
-	if err != nil || !term.Serving() || !settled || changes != v.host.ConfigurationChanges() {
+	changes := v.Host.ConfigurationChanges()
+	settled := v.Host.ConfigurationIndex() <= v.Host.CommitIndex()
+	peers, need, err := v.Host.Quorum(term)
+	if err != nil || !term.Serving() || !settled || changes != v.Host.ConfigurationChanges() {
 		return false
 	}
 	votes := slices.ContainsFunc(peers, func(s raft.Server) bool { return string(s.ID) == follower })
-	return need == 1 && votes && v.host.Upgraded()
+	return need == 1 && votes && v.Host.Upgraded()
 }

@@ -23,7 +23,7 @@ type leader struct {
 
 func newLeader() *leader {
 	l := &leader{term: api.Term{Number: 5, Ended: make(chan struct{})}, config: 3, need: 1, whileAsked: func() {}}
-	l.Voucher = New(l)
+	l.Voucher = &Voucher{Host: l}
 	l.Begin(false)
 	return l
 }

@@ -57,8 +57,7 @@ type Node struct {
 	dismissedAt time.Time
 	cutOffAt    time.Time // is when it last closed all clients because it had no leader
 	asked       time.Time // is when nextContender last chose it
-	distance    readquorum.Distance
-	shortest    shortestTrip
+	trips       probeTimes
 	identity    identity
 	foreign     bool // It has told of a cluster that is not the one that is followed, or of none.
 	stint       stint
@@ -68,6 +67,12 @@ type Node struct {
 	noStandalone error
 	// listeners are those of the users that cannot move.
 	users, listeners map[User]struct{}
+}
+
+// probeTimes sums up how long the probes of a node take.
+type probeTimes struct {
+	usual    readquorum.Distance
+	shortest shortestTrip
 }
 
 // User is a connection to a Node.
@@ -226,10 +231,10 @@ func (n *Node) watch() {
 			n.view = side.view
 			n.record(number, info, err)
 			if n.replaced.After(began) {
-				n.shortest = shortestTrip{}
+				n.trips.shortest = shortestTrip{}
 			}
 			if err == nil {
-				n.shortest.note(began, took)
+				n.trips.shortest.note(began, took)
 			}
 			n.recordStint(side.identity, began)
 			n.recordOffer(info.ReadQuorum, took)

@@ -8,7 +8,7 @@ import (
 )
 
 // A write at a distant leader takes two round trips: to the leader, and from there to a follower. At a follower next to
-// the proxy it takes one, which is the short way (docs/adr/0101). The leader names the followers that can serve so, and
+// the proxy it takes one, which is the short way (docs/adr/0102). The leader names the followers that can serve so, and
 // the proxy compares the times.
 
 const (
@@ -87,9 +87,9 @@ func (d *Directory) gainAt(n *Node, now time.Time) (gain, long time.Duration) {
 	if !offered || !follows || !serves {
 		return 0, 0
 	}
-	long = leader.shortest.get() + way.Commit
+	long = leader.trips.shortest.get() + way.Commit
 	// No detour can save more than the leader's own round trip. What seems to is a leader that is slow to answer probes.
-	return min(long-n.shortest.get()-toLeader, way.Commit), long
+	return min(long-n.trips.shortest.get()-toLeader, way.Commit), long
 }
 
 func (d *Directory) leaveShortWay(now time.Time) {

@@ -25,8 +25,8 @@ func (n *Node) recordOffer(q *link.ReadQuorum, took time.Duration) {
 		n.offer.Store(nil)
 		return
 	}
-	n.distance.Note(took)
-	n.offer.Store(&readquorum.Offer{ReadQuorum: q, Digest: q.Digest(), Detour: time.Duration(n.distance) + q.Delay})
+	n.trips.usual.Note(took)
+	n.offer.Store(&readquorum.Offer{ReadQuorum: q, Digest: q.Digest(), Detour: time.Duration(n.trips.usual) + q.Delay})
 }
 
 // DialMember returns a connection to a member, on which the proxy has logged in.

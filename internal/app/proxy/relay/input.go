@@ -34,6 +34,8 @@ type input struct {
 	place Place
 	// listens is set by any of those commands but a script, and keeps the Session off the short way for good.
 	listens bool
+	// leaderUntil is the time until which the Session does not take the short way.
+	leaderUntil time.Time
 	// judged counts the commands in all[first:] that hasCallForLeader has seen.
 	judged int
 	// subrequests is set in a helper, whose commands come from the Router and not from the application.
@@ -131,7 +133,7 @@ func (in *input) pop() {
 	in.scanned -= size
 	in.bytes.Discard(size)
 	if in.bytes.Len() == 0 && cap(in.all) > idleCallsMax {
-		*in = input{place: in.place, listens: in.listens, subrequests: in.subrequests}
+		*in = input{place: in.place, listens: in.listens, leaderUntil: in.leaderUntil, subrequests: in.subrequests}
 	}
 }
 

@@ -164,7 +164,7 @@ func (s *Session) fail(now time.Time, how Loss, reply []byte) {
 	} else if s.Broadcasts() || s.Subscribes() {
 		s.idleFailures++
 	}
-	s.leaderUntil = now.Add(leaderStay)
+	s.in.leaderUntil = now.Add(leaderStay)
 	s.disconnect()
 	if s.end.stage >= hungUp || s.state.onlySubscribes() && !s.Interrupted() {
 		s.close()

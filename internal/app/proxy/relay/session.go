@@ -146,8 +146,6 @@ type upstream struct {
 	phase phase
 	node  node
 	link  heldLink // is the zero value while no link is borrowed
-	// leaderUntil is the time until which the Session does not take the short way.
-	leaderUntil time.Time
 	// refusal is the error with which a node has refused to open a link, or nil. The write that needed the link is
 	// answered with this error.
 	refusal []byte

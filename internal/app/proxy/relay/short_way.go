@@ -8,8 +8,8 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/contract/effect"
 )
 
-// A follower next to the proxy may answer faster than a distant leader, which is the short way (docs/adr/0101). Commands
-// on data may take it. All others are for the leader, and take their whole connection along.
+// A follower next to the proxy may answer faster than a distant leader, which is the short way (docs/adr/0102).
+// Commands on data may take it. All others are for the leader, and take their whole connection along.
 
 // leaderStay is how long a connection stays with the leader after a command for the leader, or a failure. A move costs
 // round trips of its own, so a connection that mixes both kinds of commands must not move for each.
@@ -23,9 +23,9 @@ func (s *Session) place(now time.Time) Place {
 		return s.in.place
 	}
 	if s.in.hasCallForLeader() {
-		s.leaderUntil = now.Add(leaderStay)
+		s.in.leaderUntil = now.Add(leaderStay)
 	}
-	if now.Before(s.leaderUntil) {
+	if now.Before(s.in.leaderUntil) {
 		return s.in.place
 	}
 	return s.in.place | OrNear

@@ -187,6 +187,7 @@ func (s *Session) followOwner() {
 	s.followed = owner.state.revision
 	s.state.profile = owner.state.profile
 	s.in.place, s.in.listens = owner.in.place, owner.in.listens
+	s.in.leaderUntil = latest(s.in.leaderUntil, owner.in.leaderUntil)
 	s.served = owner.served
 }
 

@@ -60,7 +60,7 @@ func appendTexts(b []byte, texts ...string) []byte {
 	return b
 }
 
-// ShortWay names the followers at which a write takes one round trip to the leader (docs/adr/0101).
+// ShortWay names the followers at which a write takes one round trip to the leader (docs/adr/0102).
 type ShortWay struct {
 	// Followers has the round trip from the leader to each of them.
 	Followers map[string]time.Duration `json:"followers_ns"`
