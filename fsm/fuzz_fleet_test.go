@@ -275,7 +275,8 @@ func inconsistency(ks *store.Keyspace) string {
 			}
 			if h := store.UnpackedHash(it); h != nil && h.FirstDeadline() != 0 {
 				fields++
-				if !isIndexed(ks.Fields, store.Deadline{At: h.FirstDeadline(), Hash: hash, Key: it.Key()}) || h.Deadlines.Order.Len() != h.Deadlines.At.Len() {
+				if !isIndexed(ks.Fields, store.Deadline{At: h.FirstDeadline(), Hash: hash, Key: it.Key()}) ||
+					len(slices.Collect(h.ExpiredFields(store.FieldDeadlineMax))) != h.Deadlines.Len() {
 					what = "the deadline of a field is not in order"
 				}
 			}

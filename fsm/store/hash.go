@@ -83,7 +83,7 @@ func (h *Hash) drop(field string) bool {
 func (h *Hash) Grow() {
 	h.Fields.Grow()
 	if h.Deadlines != nil {
-		h.Deadlines.At.Grow()
+		h.Deadlines.fit(h.Size())
 	}
 }
 
@@ -136,7 +136,7 @@ func (h *Hash) ByRank(l LogRules) (n int, at func(rank int) (field, val string))
 
 // ranksOfFirstDeadlines returns the sorted ranks of the n fields that expire first. ok is false if the hash is small.
 func (h *Hash) ranksOfFirstDeadlines(n int) (ranks []int, ok bool) {
-	for d := range h.Deadlines.Order.Scan {
+	for d := range h.Deadlines.ascend {
 		var rank int
 		if rank, ok = h.Fields.Rank(d.field); !ok || len(ranks) == n {
 			break
@@ -175,7 +175,7 @@ func (h *Hash) MemUsage() int {
 		n = hashBytes + h.Fields.Texts().Allocated + fieldBytes*h.Size()
 	}
 	if h.Deadlines != nil {
-		n += fieldDeadlineBytes * h.Deadlines.At.Len()
+		n += fieldDeadlineBytes * h.Deadlines.Len()
 	}
 	return n
 }

@@ -25,7 +25,7 @@ const builtShare = 2
 func MeasuringBytes(it *store.Item) int {
 	size := builtShare * it.CountedSize()
 	if h, isHash := it.Value().Obj.(*store.Hash); isHash && h.FirstDeadline() != 0 {
-		return int(size / int64(h.Size()) * int64(h.Deadlines.At.Len()))
+		return int(size / int64(h.Size()) * int64(h.Deadlines.Len()))
 	}
 	if isBuilt(it) {
 		return int(size)

@@ -253,6 +253,11 @@ func UpperBound(l *List[float64], name string, score float64) (rank int) {
 	return rank
 }
 
+// LastScore returns the value of the last entry, without a search. The list must not be empty.
+func LastScore(l *List[float64]) float64 {
+	return math.Float64frombits(binary.LittleEndian.Uint64(l.buf[len(l.buf)-8:]))
+}
+
 // Reserve preallocates an empty list for the given number of entries and total length of their strings.
 func (l *List[V]) Reserve(entries, bytes int) {
 	if l.Len() == 0 && l.scratch == nil {
