@@ -2,6 +2,8 @@ package fsm
 
 import (
 	"math"
+	"runtime"
+	"runtime/debug"
 	"slices"
 	"strconv"
 	"strings"
@@ -184,12 +186,19 @@ func TestLongReadsHoldUpNoWriteAndSeeNone(t *testing.T) {
 			if want[0].Kind == respclient.Error {
 				t.Fatal(want[0].Str)
 			}
+			forgetSummaries := func() {
+				if strings.HasPrefix(line, "TDIGEST.") {
+					runtime.GC()
+				}
+			}
+			forgetSummaries()
 			l, await := writeDuringCopy(t, m, changeEverything(round))
 			o := supervised(l)
 			o.ShouldStop = func(int) bool { await(); return false }
 			if got, ok := viewAll(m, calls, o); !ok || !slices.EqualFunc(got, want, equalValues) {
 				t.Errorf("valid: %v; the replies differ from those under the lock", ok)
 			}
+			forgetSummaries()
 			never := &limiter{allow: func(command.LongRead) bool { return false }}
 			if _, ok := viewAll(m, calls, supervised(never)); ok {
 				t.Error("the read was served although it was refused a copy")
@@ -227,6 +236,17 @@ func TestShortReadsOfLargeValuesNeedNoCopy(t *testing.T) {
 		var l limiter
 		if _, ok := viewAll(m, callsOf(line), supervised(&l)); !ok || len(l.asked) > 0 {
 			t.Errorf("%s: valid %v, asked for %v", line, ok, l.asked)
+		}
+	}
+}
+
+func TestReadOfARememberedTDigestIsShort(t *testing.T) {
+	defer debug.SetGCPercent(debug.SetGCPercent(-1))
+	m := withRoom(t, 0, "TDIGEST.CREATE td COMPRESSION 1000", "TDIGEST.ADD td"+numbered(3000, "#"))
+	for _, copies := range []int{1, 0} {
+		var l limiter
+		if _, ok := viewAll(m, callsOf("TDIGEST.QUANTILE td 0.5"), supervised(&l)); !ok || len(l.asked) != copies {
+			t.Errorf("valid %v, asked for %v, want %d copies", ok, l.asked, copies)
 		}
 	}
 }

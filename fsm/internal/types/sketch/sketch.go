@@ -83,11 +83,17 @@ const ErrWork = "ERR too much work for one command on a value of this size; send
 
 // Afford charges for work that a call is about to do, or replies with an error if that is too much.
 func Afford(tx *engine.Tx, steps int64, r command.Reply) bool {
+	return Charge(tx, steps, r) && tx.Afford(int(steps))
+}
+
+// Charge is the part of Afford that is the same on all nodes. A call that this node can do with less work than it is
+// charged for tells Tx.Afford of the real work.
+func Charge(tx *engine.Tx, steps int64, r command.Reply) bool {
 	if steps > StepsMax {
 		return Refuse(r, ErrWork)
 	}
 	tx.Spend(int(steps))
-	return tx.Afford(int(steps))
+	return true
 }
 
 // HashSteps returns the work of hashing every stride-th argument once, and of reaching a cell for it.

@@ -85,10 +85,10 @@ func estimateEach(tx *engine.Tx, c *command.Call, parse parser, answer func(s *s
 		}
 		numbers[i] = x
 	}
-	if !d.affordCompression(tx, int64(len(numbers))*estimateSteps, r) {
+	s := d.affordSummary(tx, int64(len(numbers))*estimateSteps, r)
+	if s == nil {
 		return
 	}
-	s := d.summary()
 	r.Array(len(numbers))
 	for _, x := range numbers {
 		answer(s, x)
@@ -131,8 +131,10 @@ func trimmedMean(tx *engine.Tx, c *command.Call, r command.Reply) {
 		r.Error(errPrefix + "low_cut_percentile and high_cut_percentile should be in [0,1]")
 	case low >= high:
 		r.Error(errPrefix + "low_cut_percentile should be lower than high_cut_percentile")
-	case d.affordCompression(tx, 0, r):
-		replyDouble(d.summary().trimmedMean(low, high), r)
+	default:
+		if s := d.affordSummary(tx, 0, r); s != nil && tx.Afford(len(s.centroids)) {
+			replyDouble(s.trimmedMean(low, high), r)
+		}
 	}
 }
 

@@ -6,7 +6,8 @@
 // compression sorts them among the centroids and joins neighbours, the fewer the nearer they are to either end.
 //
 // Estimates need a digest without a buffer. RedisBloom compresses the stored digest whenever it is read or saved. Here
-// a read runs on one node only, so it compresses a copy, and no read changes a later reply.
+// a read runs on one node only, so it compresses a copy, and no read changes a later reply. The node remembers that
+// copy until its next garbage collection (memo.go).
 //
 // The results are replicated state, or can become it through a script. Go may fuse a product with a sum on some
 // processors unless the product is converted first, so every such product is written as float64(a*b) (ADR 57).
@@ -36,7 +37,7 @@ const (
 
 type centroid struct{ mean, weight float64 }
 
-// digest never changes the slices and blocks that it points to, so a copy of the struct is a copy of the digest.
+// digest never changes the centroids that it points to, so a copy of the struct is a copy of the digest.
 type digest struct {
 	sketch.Value
 	compression int
@@ -55,6 +56,7 @@ type digest struct {
 type block struct {
 	older     *block
 	centroids []centroid
+	memo      memo
 }
 
 func emptyDigest(compression int) digest {
@@ -110,30 +112,66 @@ func (d *digest) extendBuffer(batch []centroid) bool {
 			d.max = c.mean
 		}
 	}
-	if b := d.buffer; b != nil && len(b.centroids)+len(batch) <= blockCentroidsMax {
-		d.buffer = &block{b.older, slices.Concat(b.centroids, batch)}
+	b := d.buffer
+	if b != nil && len(b.centroids)+len(batch) <= blockCentroidsMax {
+		d.buffer = &block{older: b.older, centroids: slices.Concat(b.centroids, batch)}
 	} else {
-		d.buffer = &block{b, slices.Clone(batch)}
+		d.buffer = &block{older: b, centroids: slices.Clone(batch)}
+	}
+	if b != nil {
+		d.buffer.memo.inherit(&b.memo)
 	}
 	d.buffered += len(batch)
 	return d.nodes() <= d.capacity()
 }
 
 // all returns the merged centroids and then the buffer, from old to new, in a new slice.
-func (d *digest) all() []centroid {
-	all := make([]centroid, d.nodes())
-	copy(all, d.merged)
-	end := len(all)
-	for b := d.buffer; b != nil; b = b.older {
-		end -= len(b.centroids)
-		copy(all[end:], b.centroids)
+func (d *digest) all() []centroid { return d.newest(d.nodes()) }
+
+// newest returns the last n centroids of all.
+func (d *digest) newest(n int) []centroid {
+	last := make([]centroid, n)
+	prepend := func(run []centroid) {
+		run = run[max(len(run)-n, 0):]
+		n -= copy(last[n-len(run):], run)
 	}
-	return all
+	for b := d.buffer; b != nil && n > 0; b = b.older {
+		prepend(b.centroids)
+	}
+	prepend(d.merged)
+	return last
 }
 
-// sortCentroids is stable, so that the order of equal means does not depend on the release of Go.
+// sorted returns all centroids in a new slice. Those with equal means are in the order of all, so that the result does
+// not depend on the release of Go. oldest are the first centroids of all, sorted in that way already.
+func (d *digest) sorted(oldest []centroid) []centroid {
+	newer := d.newest(d.nodes() - len(oldest))
+	sortCentroids(newer)
+	all := make([]centroid, 0, d.nodes())
+	for _, c := range newer {
+		for len(oldest) > 0 && oldest[0].mean <= c.mean {
+			all, oldest = append(all, oldest[0]), oldest[1:]
+		}
+		all = append(all, c)
+	}
+	return append(all, oldest...)
+}
+
+// sortCentroids is stable.
 func sortCentroids(all []centroid) {
-	slices.SortStableFunc(all, func(a, b centroid) int { return cmp.Compare(a.mean, b.mean) })
+	// Single values with equal means cannot be told apart, except for the two zeros. So they can take the faster sort.
+	if slices.ContainsFunc(all, func(c centroid) bool { return c.weight != 1 || c.mean == 0 && math.Signbit(c.mean) }) {
+		slices.SortStableFunc(all, func(a, b centroid) int { return cmp.Compare(a.mean, b.mean) })
+		return
+	}
+	means := make([]float64, len(all))
+	for i, c := range all {
+		means[i] = c.mean
+	}
+	slices.Sort(means)
+	for i, mean := range means {
+		all[i].mean = mean
+	}
 }
 
 // compress empties the buffer.
@@ -141,15 +179,22 @@ func (d *digest) compress() {
 	if d.buffered == 0 {
 		return
 	}
-	all, total := d.all(), d.weight()
-	sortCentroids(all)
+	all := d.sorted(d.merged)
+	d.merged, d.mergedWeight = slices.Clone(d.join(all[:0], all)), d.weight()
+	d.buffer, d.buffered, d.bufferedWeight = nil, 0, 0
+	d.compressions++
+}
+
+// join appends the sorted centroids of the digest to an empty slice, joining neighbours. Both may share their memory.
+func (d *digest) join(merged, all []centroid) []centroid {
+	total := d.weight()
 	// A centroid that reaches the quantile q may weigh up to q(1-q)/scale. So those at both ends stay single values.
 	scale := float64(d.compression) / (2 * math.Pi * total * portable.FastLog(total))
 	fits := func(weight, rank float64) bool {
 		q := rank / total
 		return weight*scale <= q*(1-q)
 	}
-	merged, before := all[:1], 0.0
+	merged, before := append(merged, all[0]), 0.0
 	for _, c := range all[1:] {
 		last := &merged[len(merged)-1]
 		if weight := last.weight + c.weight; fits(weight, before) && fits(weight, before+weight) {
@@ -159,9 +204,7 @@ func (d *digest) compress() {
 			merged = append(merged, c)
 		}
 	}
-	d.merged, d.mergedWeight = slices.Clone(merged), total
-	d.buffer, d.buffered, d.bufferedWeight = nil, 0, 0
-	d.compressions++
+	return merged
 }
 
 // absorb joins a centroid with the next one.

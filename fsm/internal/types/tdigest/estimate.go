@@ -15,8 +15,9 @@ type summary struct {
 	min, max, total float64
 }
 
-func (d *digest) summary() *summary {
-	s := &summary{centroids: d.compressed().merged, min: d.min, max: d.max, total: d.weight()}
+// summaryOf takes the centroids that the digest has once it is compressed.
+func (d *digest) summaryOf(centroids []centroid) *summary {
+	s := &summary{centroids: centroids, min: d.min, max: d.max, total: d.weight()}
 	s.before = make([]float64, len(s.centroids)+1)
 	for i, c := range s.centroids {
 		s.before[i+1] = s.before[i] + c.weight

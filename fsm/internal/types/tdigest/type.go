@@ -57,11 +57,27 @@ const (
 	compressBytes = 2 * centroidBytes
 )
 
+func (d *digest) compressionSteps() int64 {
+	if d.buffered == 0 {
+		return int64(d.nodes())
+	}
+	return int64(d.nodes()) * sortSteps
+}
+
 // affordCompression charges for compressing a digest, and for other steps.
 func (d *digest) affordCompression(tx *engine.Tx, steps int64, r command.Reply) bool {
-	perNode := int64(sortSteps)
-	if d.buffered == 0 {
-		perNode = 1
+	return sketch.Afford(tx, d.compressionSteps()+steps, r) && tx.Borrow(d.nodes()*compressBytes, r)
+}
+
+// affordSummary charges like affordCompression, and returns the summary or nil. A remembered summary is charged in
+// full, because other nodes may have to compute theirs, but it does not make a read a long one.
+func (d *digest) affordSummary(tx *engine.Tx, steps int64, r command.Reply) *summary {
+	known, charged := d.remembered(), d.compressionSteps()+steps
+	if !known.covers(d) {
+		steps = charged
 	}
-	return sketch.Afford(tx, int64(d.nodes())*perNode+steps, r) && tx.Borrow(d.nodes()*compressBytes, r)
+	if !sketch.Charge(tx, charged, r) || !tx.Afford(int(steps)) || !tx.Borrow(d.nodes()*compressBytes, r) {
+		return nil
+	}
+	return d.summary(known)
 }
