@@ -245,11 +245,11 @@ func (rd *reading) await() {
 }
 
 func (rd *reading) env() index.Env {
-	env := index.Env{Meter: rd, Clock: rd.clock}
+	env := index.Env{Meter: rd, Clock: rd.clock, Horizon: max(rd.tx.Now, rd.tx.Clock, rd.reader.Now)}
 	if at := rd.status.FieldDeadline; at > rd.state.Now && at <= rd.tx.Now {
 		env.Outdated = rd.hasHiddenField
 	}
-	if st := rd.state.Slots; st != nil {
+	if st := rd.state.Slots; st != nil && rd.keys.Hidden.Keys > 0 {
 		env.Owned = &st.Owned
 	}
 	return env

@@ -23,6 +23,8 @@ type Env struct {
 	Meter Meter
 	// Clock reports whether a deadline has passed.
 	Clock interface{ IsExpired(at int64) bool }
+	// Horizon is a time after which Clock has nothing to say of any deadline.
+	Horizon int64
 	// Owned, if not nil, has the slots whose keys may be hits.
 	Owned *slots.Set
 	// Keys, if not nil, has the keys that may be hits.
@@ -89,6 +91,7 @@ func (ix *Index) Find(q *query.Query, env Env) *Matches {
 		s := m.vectorSearch(v)
 		if filter := m.root; q.Root.Op != query.All {
 			s.Accept = func(doc uint32) bool { return filter.has(doc) && m.visible(doc) }
+			s.Selective = true
 			s.CandidatesMax = filter.size(ix.all.Len())
 			s.Candidates = func(yield func(uint32) bool) {
 				filter.each(func(doc uint32) { _ = m.visible(doc) && yield(doc) })
@@ -212,7 +215,8 @@ func (m *Matches) matcherOf(c *condition, parts []matcher) matcher {
 func (m *Matches) vectorSearch(v *query.Vector) *vector.Search {
 	return &vector.Search{
 		Vector: v.Point, Accept: m.visible, EF: v.EF, Epsilon: v.Epsilon, Exact: v.Exact, Spend: m.Spend,
-		Before: func(a, b uint32) int { return m.Compare(m.ix.docs.At(a), m.ix.docs.At(b)) },
+		Selective: m.Keys != nil,
+		Before:    func(a, b uint32) int { return m.Compare(m.ix.docs.At(a), m.ix.docs.At(b)) },
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/internal/search/cow"
 	"github.com/redoubtdb/redoubt/fsm/internal/search/schema"
 	"github.com/redoubtdb/redoubt/fsm/internal/search/vector"
+	"github.com/redoubtdb/redoubt/fsm/internal/structures/tree"
 )
 
 // Doc is what the index knows of a key besides its fields.
@@ -42,6 +43,8 @@ type Index struct {
 	all    cow.Set
 	fields []field // by schema.Field.Place
 	text   textIndex
+	// expiring has the documents that have a deadline, in the order of those.
+	expiring *tree.Tree[number]
 
 	// The rest is the writer's.
 	gen      cow.Gen
@@ -86,7 +89,7 @@ func (n *numbering) bytes() int64 { return 4 * int64(cap(n.free)) }
 // New returns an empty index.
 func New(def *schema.Definition) *Index {
 	ix := &Index{Def: def, gen: 1, ids: map[string]member{}, fields: make([]field, len(def.Fields))}
-	ix.room = &room{left: math.MaxInt64}
+	ix.room, ix.expiring = &room{left: math.MaxInt64}, newNumberOrder()
 	ix.text = newTextIndex(def, ix.room)
 	for i, f := range def.Fields {
 		switch {
@@ -107,7 +110,7 @@ func New(def *schema.Definition) *Index {
 func (ix *Index) Copy() *Index {
 	c := &Index{
 		Def: ix.Def, docs: ix.docs, all: ix.all, fields: slices.Clone(ix.fields), text: ix.text.copy(),
-		numbers: numbering{span: ix.numbers.span}, docBytes: ix.docBytes,
+		numbers: numbering{span: ix.numbers.span}, docBytes: ix.docBytes, expiring: ix.expiring.Copy(),
 	}
 	ix.gen++
 	for i := range c.fields {
@@ -158,7 +161,7 @@ func (ix *Index) Put(doc Doc, r *schema.Record, sourceBytes int64) {
 	sourceBytes = min(sourceBytes, math.MaxUint32)
 	ix.ids[doc.Key] = member{id, uint32(sourceBytes)}
 	ix.sourceBytes += sourceBytes - int64(was.sourceBytes)
-	*ix.docs.Edit(ix.gen, id) = doc
+	ix.setDoc(id, doc)
 	for i, f := range ix.Def.Fields {
 		ix.setField(id, f, &r.Fields[i])
 	}
@@ -179,11 +182,24 @@ func (ix *Index) Remove(key string) {
 		ix.setField(id, f, &schema.Content{Present: true})
 	}
 	ix.text.remove(ix.gen, id)
-	*ix.docs.Edit(ix.gen, id) = Doc{}
+	ix.setDoc(id, Doc{})
 	ix.all.Remove(ix.gen, id)
 	delete(ix.ids, key)
 	ix.numbers.release(id)
 	ix.docBytes -= docBytes + int64(len(key))
+}
+
+func (ix *Index) setDoc(id uint32, doc Doc) {
+	d := ix.docs.Edit(ix.gen, id)
+	if d.ExpireAt != doc.ExpireAt {
+		if d.ExpireAt != 0 {
+			ix.expiring.Delete(number{float64(d.ExpireAt), id})
+		}
+		if doc.ExpireAt != 0 {
+			ix.expiring.Set(number{float64(doc.ExpireAt), id})
+		}
+	}
+	*d = doc
 }
 
 func (ix *Index) setField(id uint32, def *schema.Field, c *schema.Content) {

@@ -109,6 +109,7 @@ func (ix *Index) Stats() Stats {
 	docs, inverted, vectors := ix.docs.Memory(n), ix.text.memory(), cow.Memory{}
 	docs.Add(cow.Memory{Bytes: ix.docBytes, Spare: idBytes*(int64(ix.numbers.span)-s.Docs) + ix.numbers.bytes()})
 	docs.Add(ix.text.byDoc.Memory(n))
+	docs.Bytes += numberBytes * int64(ix.expiring.Len())
 	inverted.Bytes += ix.text.stems.bytes()
 	for i := range ix.fields {
 		f := &ix.fields[i]

@@ -32,10 +32,12 @@ const (
 )
 
 //go:noinline
-func newNumberField() *numberField {
+func newNumberOrder() *tree.Tree[number] {
 	less := func(a, b number) bool { return a.value < b.value || a.value == b.value && a.doc < b.doc }
-	return &numberField{order: tree.New(less)}
+	return tree.New(less)
 }
+
+func newNumberField() *numberField { return &numberField{order: newNumberOrder()} }
 
 func (f *numberField) copy() *numberField {
 	return &numberField{f.order.Copy(), f.first, f.others, f.several, f.extra}

@@ -213,23 +213,38 @@ func (c *collector) hitOf(id uint32) hit {
 	return h
 }
 
+// bestHits returns the first hits in their order, and the number of all.
+func (c *collector) bestHits(keep int) (hits []hit, total int) {
+	best := leaders[hit]{keep: keep, meter: c.matches, all: make([]hit, 0, min(2*keep, 32)), compare: c.compareHits}
+	offer := func(id uint32) {
+		if h := c.hitOf(id); best.add(h) {
+			c.meter.Hold(2 * (16 + h.key.Bytes()))
+		}
+	}
+	by := c.search.sortBy
+	if keep == 0 || by != nil && by.field != nil && by.field.Type == schema.Numeric {
+		n, counted := c.matches.Count()
+		if counted && (keep == 0 || keep < n && c.matches.Leading(by.field.Place, c.search.descending, keep, n, offer)) {
+			return best.sorted(), n
+		}
+		best.all, best.full = best.all[:0], false
+	}
+	c.matches.Each(func(id uint32) {
+		if total++; keep > 0 {
+			offer(id)
+		}
+	})
+	return best.sorted(), total
+}
+
 func (c *collector) collectHits(scope Scope) (p Part) {
 	s, alone := c.search, scope.Alone
 	keep := s.offset + s.count
 	if c.query.KNN != nil && !alone { // Which of them are among the nearest of all shards is not known yet.
 		keep = c.query.KNN.K
 	}
-	best := leaders[hit]{keep: keep, meter: c.matches, all: make([]hit, 0, min(keep, 16))}
-	best.compare = c.compareHits
-	c.matches.Each(func(id uint32) {
-		p.Total++
-		if keep > 0 {
-			if h := c.hitOf(id); best.add(h) {
-				c.meter.Hold(2 * (16 + h.key.Bytes()))
-			}
-		}
-	})
-	hits := best.sorted()
+	var hits []hit
+	hits, p.Total = c.bestHits(keep)
 	if alone {
 		hits = page(hits, s.offset, s.count)
 	}

@@ -21,6 +21,8 @@ type Search struct {
 	Vector *Vector
 	// Accept reports whether a document may be a hit.
 	Accept func(doc uint32) bool
+	// Selective says that Accept may refuse many documents, so that asking it first can spare their distances.
+	Selective bool
 	// Candidates, if not nil, yields the accepted documents, of which there are at most CandidatesMax.
 	Candidates    iter.Seq[uint32]
 	CandidatesMax int
@@ -65,60 +67,97 @@ func (f *Field) Nearest(s *Search, k int) []Hit {
 	if k = min(k, f.docs.Len()); k == 0 {
 		return nil
 	}
-	best := nearest{k: k, search: s, bound: float32(math.Inf(1))}
+	best := nearest{k: k, search: s, bound: math.Inf(1)}
 	// A graph may have islands. If it yields too few, comparing all finds the rest.
 	if hits := f.fromGraph(s, f.breadth(s, k), k+k/4+codeSlack); len(hits) >= k {
 		best.hits = hits
 		best.trim()
-		f.compare(s, f.unlinked.All, true, best.add)
+		f.compare(s, f.unlinked.All, f.unlinked.Len(), true, &best)
 	} else {
-		f.compareAll(s, best.add)
+		f.compareAll(s, &best)
 	}
 	best.trim()
 	return best.hits
 }
 
 // Within returns the documents up to a distance, in no order.
-func (f *Field) Within(s *Search, radius float64) (hits []Hit) {
-	add := func(h Hit) {
-		if float64(h.Distance) <= radius {
-			hits = append(hits, h)
-		}
-	}
+func (f *Field) Within(s *Search, radius float64) []Hit {
+	near := nearest{k: math.MaxInt, search: s, bound: radius}
 	margin := radius + math.Abs(radius)*cmp.Or(s.Epsilon, f.params.Epsilon)
 	for ef := max(rangeEF, f.params.EFRuntime); ; ef *= 4 {
 		found := f.fromGraph(s, ef, math.MaxInt)
 		if len(found) == 0 {
-			f.compareAll(s, add)
-			return hits
+			f.compareAll(s, &near)
+			return near.hits
 		}
 		// Half of the candidates must lie outside, because a search misses most near the end of its list.
 		if float64(found[len(found)/2].Distance) > margin {
 			for _, h := range found {
-				add(h)
+				near.add(h)
 			}
-			f.compare(s, f.unlinked.All, true, add)
-			return hits
+			f.compare(s, f.unlinked.All, f.unlinked.Len(), true, &near)
+			return near.hits
 		}
 	}
 }
 
-func (f *Field) compareAll(s *Search, add func(Hit)) {
+func (f *Field) compareAll(s *Search, best *nearest) {
 	if s.Candidates != nil && s.CandidatesMax < f.docs.Len() {
-		f.compare(s, s.Candidates, false, add)
+		f.compare(s, s.Candidates, 0, false, best)
 	} else {
-		f.compare(s, f.docs.All, true, add)
+		f.compare(s, f.docs.All, f.docs.Len(), true, best)
 	}
 }
 
-func (f *Field) compare(s *Search, docs iter.Seq[uint32], check bool, add func(Hit)) {
+const (
+	// groupDocs documents are compared at a time, so that their cache misses overlap.
+	groupDocs = 64
+	// aheadBytes is how far the prefetching of elements runs ahead of their use.
+	aheadBytes = 2048
+	// advanceStepsMax is enough to make a read a long one, and little enough for a TIMEOUT to stay exact.
+	advanceStepsMax = 100_000
+)
+
+// compare offers documents to best. There are at least count of them, and with check they have not been accepted yet.
+func (f *Field) compare(s *Search, docs iter.Seq[uint32], count int, check bool, best *nearest) {
+	p, steps := f.params, f.params.exactSteps()
+	checkFirst, checkLast := check && s.Selective, check && !s.Selective
+	// Paying in advance moves a long search to a copy before it has done work that would be lost.
+	paid := min(count, advanceStepsMax/(1+steps)) * (1 + steps)
+	s.Spend(paid)
+	var group [groupDocs][]*Vector
+	n, ahead := 0, 1+aheadBytes/(4*p.Dim)
+	flush := func() {
+		for _, vectors := range group[:n] {
+			vecmath.Prefetch(vectors[0], 1)
+		}
+		for i := -ahead; i < n; i++ {
+			if i+ahead < n {
+				vecmath.Prefetch(group[i+ahead][0].exact.Load(), 4*p.Dim)
+			}
+			if i < 0 {
+				continue
+			}
+			if h := f.hit(s.Vector, group[i][0].doc, group[i]); best.admits(h) && (!checkLast || s.Accept(h.Doc)) {
+				best.add(h)
+			}
+		}
+		n = 0
+	}
 	for doc := range docs {
 		vectors := f.byDoc.Get(doc)
-		s.Spend(1 + len(vectors)*f.params.exactSteps())
-		if len(vectors) > 0 && (!check || s.Accept(doc)) {
-			add(f.hit(s.Vector, doc, vectors))
+		if paid -= 1 + len(vectors)*steps; paid < 0 {
+			s.Spend(-paid)
+			paid = 0
+		}
+		if len(vectors) > 0 && (!checkFirst || s.Accept(doc)) {
+			group[n] = vectors
+			if n++; n == groupDocs {
+				flush()
+			}
 		}
 	}
+	flush()
 }
 
 func (f *Field) hit(q *Vector, doc uint32, vectors []*Vector) Hit {
@@ -206,19 +245,21 @@ func (s *Search) order(a, b Hit) int {
 	return s.Before(a.Doc, b.Doc)
 }
 
-// nearest collects the k nearest hits. It sorts whenever it has twice as many.
+// nearest collects the k nearest hits up to a bound. It sorts whenever it has twice as many.
 type nearest struct {
 	k      int
 	search *Search
 	hits   []Hit
-	bound  float32
+	bound  float64
 }
 
+func (n *nearest) admits(h Hit) bool { return float64(h.Distance) <= n.bound }
+
 func (n *nearest) add(h Hit) {
-	if h.Distance > n.bound {
+	if !n.admits(h) {
 		return
 	}
-	if n.hits = append(n.hits, h); len(n.hits) >= 2*n.k {
+	if n.hits = append(n.hits, h); len(n.hits)/2 >= n.k {
 		n.trim()
 	}
 }
@@ -227,6 +268,6 @@ func (n *nearest) trim() {
 	n.search.Spend(10 * len(n.hits))
 	slices.SortFunc(n.hits, n.search.order)
 	if len(n.hits) >= n.k {
-		n.hits, n.bound = n.hits[:n.k], n.hits[n.k-1].Distance
+		n.hits, n.bound = n.hits[:n.k], float64(n.hits[n.k-1].Distance)
 	}
 }
