@@ -36,8 +36,8 @@ type fieldDeadline struct {
 
 // The list is searched from its start and copied by most changes, so it is bounded in both entries and bytes.
 const (
-	listedDeadlinesMax     = 32
-	listedDeadlineBytesMax = 1024
+	listedDeadlinesMax     = 64
+	listedDeadlineBytesMax = 2048
 )
 
 // Clone returns a copy. f may be nil.

@@ -67,7 +67,7 @@ func TestFieldDeadlinesEqualAModel(t *testing.T) {
 		}
 		return order
 	}
-	for _, shape := range []struct{ names, nameBytes int }{{3, 0}, {30, 1}, {90, 1}, {30, 100}} {
+	for _, shape := range []struct{ names, nameBytes int }{{3, 0}, {30, 1}, {200, 1}, {30, 100}} {
 		h, model := NewHash(0), map[string]int64{}
 		h.EnableDeadlines()
 		for range 500 {
