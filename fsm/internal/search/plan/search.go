@@ -230,7 +230,8 @@ func (c *collector) bestHits(keep int) (hits []hit, total int) {
 		best.all, best.full = best.all[:0], false
 	}
 	c.matches.Each(func(id uint32) {
-		if total++; keep > 0 {
+		total++
+		if keep > 0 {
 			offer(id)
 		}
 	})

@@ -41,7 +41,8 @@ func TestFlatSearchPaysFirstAndAsksOnlyAboutNearDocuments(t *testing.T) {
 			t.Errorf("paid %d steps in advance, and asked about %d documents", advance, asked)
 		}
 		got := f.Within(s, float64(want[99].Distance))
-		if slices.SortFunc(got, s.order); !slices.Equal(got, want[:100]) {
+		slices.SortFunc(got, s.order)
+		if !slices.Equal(got, want[:100]) {
 			t.Errorf("%d within the distance of the hundredth", len(got))
 		}
 	}
