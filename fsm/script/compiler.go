@@ -15,6 +15,8 @@ type compiled struct {
 	source string
 	proto  *lua.Proto
 	flags  scriptFlags
+	// top is the outcome of a library's top level, once an FCALL has run it.
+	top topLevel
 }
 
 // validIn keeps a result from depending on what this node has compiled at another level.
@@ -83,7 +85,7 @@ func (k *Compiler) script(tx *engine.Tx, sha string, text []byte) (c *compiled, 
 	if err != nil {
 		return nil, "ERR Error compiling script (new function): " + err.Error()
 	}
-	c = &compiled{source, p, flags}
+	c = &compiled{source: source, proto: p, flags: flags}
 	k.add(sha, c)
 	return c, ""
 }
@@ -91,19 +93,34 @@ func (k *Compiler) script(tx *engine.Tx, sha string, text []byte) (c *compiled, 
 // makeRoom drops the least recently used code until that many more bytes fit. The caller holds the lock.
 func (k *Compiler) makeRoom(bytes int) {
 	for k.recent.Len() > 0 && k.bytes+bytes > k.bytesMax() {
-		oldest := k.recent.Remove(k.recent.Front()).(*compilerEntry)
-		delete(k.bySHA, oldest.sha)
-		k.bytes -= oldest.bytes
+		k.drop(k.recent.Front())
 	}
 }
 
-// add caches code. One script that exceeds the bound by itself stays too, or each of its calls would compile it.
-func (k *Compiler) add(sha string, c *compiled) {
-	bytes := compilerEntryBytes + len(c.source) + c.proto.Size()
+func (k *Compiler) drop(e *list.Element) {
+	dropped := k.recent.Remove(e).(*compilerEntry)
+	delete(k.bySHA, dropped.sha)
+	k.bytes -= dropped.bytes
+}
+
+// templateBytesMax is the size of the largest lua.Template that is worth the code which it displaces.
+func (k *Compiler) templateBytesMax() int {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if k.bySHA[sha] != nil {
-		return
+	return k.bytesMax() / 2
+}
+
+// add caches code, in place of any with the same name. One script that exceeds the bound by itself stays too, or each
+// of its calls would compile it.
+func (k *Compiler) add(sha string, c *compiled) {
+	bytes := compilerEntryBytes + len(c.source) + c.proto.Size()
+	if c.top.template != nil {
+		bytes += c.top.template.Size()
+	}
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if e := k.bySHA[sha]; e != nil {
+		k.drop(e)
 	}
 	k.makeRoom(bytes)
 	if k.bySHA == nil {

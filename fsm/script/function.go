@@ -22,7 +22,13 @@ type Functions struct {
 // Library holds the source of a library and the functions that it registered when it was loaded.
 type Library struct {
 	name, Code string
+	// compiledAs is the library's name in a Compiler.
+	compiledAs string
 	functions  []*libFunction
+}
+
+func newLibrary(name, code string) *Library {
+	return &Library{name: name, Code: code, compiledAs: "library " + SHA(code)}
 }
 
 // Name returns the name that the first line of the code gives.
@@ -127,18 +133,18 @@ func validName(s string) bool {
 }
 
 // library returns the compiled library, compiling it if necessary.
-func (k *Compiler) library(code string) (*lua.Proto, string) {
-	sha := "library " + SHA(code)
-	if c := k.find(sha); c != nil {
-		return c.proto, ""
+func (k *Compiler) library(l *Library) (*compiled, string) {
+	if c := k.find(l.compiledAs); c != nil {
+		return c, ""
 	}
-	_, body, _ := strings.Cut(code, "\n")
+	_, body, _ := strings.Cut(l.Code, "\n")
 	p, err := lua.Compile("\n"+body, "user_function")
 	if err != nil {
 		return nil, "ERR Error compiling function: " + err.Error()
 	}
-	k.add(sha, &compiled{source: code, proto: p})
-	return p, ""
+	c := &compiled{source: l.Code, proto: p}
+	k.add(l.compiledAs, c)
+	return c, ""
 }
 
 // libraryLoad collects the functions that a library registers.
@@ -153,34 +159,40 @@ func loadLibrary(tx *engine.Tx, code string) (lib *Library, errText string) {
 	if errText != "" {
 		return nil, errText
 	}
-	load := &libraryLoad{lib: &Library{name: name, Code: code}, callbacks: map[string]lua.Value{}}
 	if !tx.Reserve(len(code), command.Discard) || !mayCompile(tx, len(code), command.Discard) {
 		return nil, command.ErrOOM
 	}
 	st := newState(tx, environmentsOf(tx).loading, loadLimits, 0)
 	defer tx.Unpin()
-	if errText = registerFunctions(tx, st, load); errText != "" {
+	lib = newLibrary(name, code)
+	c, errText := stateOf(tx).Compiler.library(lib)
+	if errText != "" {
 		return nil, errText
 	}
-	if len(load.lib.functions) == 0 {
+	if _, errText = registerFunctions(tx, st, c.proto, lib); errText != "" {
+		return nil, errText
+	}
+	if len(lib.functions) == 0 {
 		return nil, "ERR No functions registered"
 	}
-	return load.lib, ""
+	return lib, ""
 }
 
-// registerFunctions runs a library's source.
-func registerFunctions(tx *engine.Tx, st *lua.State, load *libraryLoad) (errText string) {
-	p, errText := stateOf(tx).Compiler.library(load.lib.Code)
-	if errText != "" {
-		return errText
-	}
-	run := &scriptRun{tx: tx, library: load}
+// registerFunctions runs a library's top level, and adds the functions to lib. It returns their callbacks by the
+// lower-case name, or nil if it fails.
+func registerFunctions(tx *engine.Tx, st *lua.State, p *lua.Proto, lib *Library) (_ map[string]lua.Value, errText string) {
+	run := &scriptRun{tx: tx, library: &libraryLoad{lib: lib, callbacks: map[string]lua.Value{}}}
 	st.Host = run
-	_, err := st.Run(p)
+	if _, err := st.Run(p); err != nil {
+		return nil, run.loadError(err)
+	}
+	return run.library.callbacks, ""
+}
+
+// loadError formats the error of a library's top level.
+func (run *scriptRun) loadError(err *lua.Error) string {
 	switch {
-	case err == nil:
-		return ""
-	case err.Fatal && tx.Limited() && err.Error() == lua.ErrBytes:
+	case err.Fatal && run.tx.Limited() && err.Error() == lua.ErrBytes:
 		return command.ErrOOM
 	case err.Fatal:
 		return "ERR Error registering functions: FUNCTION LOAD timeout: it takes too many steps or too much memory"
@@ -206,7 +218,7 @@ func (f *Functions) Load(payload []byte, source func(*store.Decoder) string) boo
 	d := store.Decoder{Rest: payload}
 	var libs []*Library
 	for len(d.Rest) > 0 && !d.Bad {
-		lib := &Library{name: string(d.Bytes()), Code: source(&d)}
+		lib := newLibrary(string(d.Bytes()), source(&d))
 		for n := int(d.Byte()) | int(d.Byte())<<8; n > 0 && !d.Bad; n-- {
 			f := &libFunction{lib: lib, name: string(d.Bytes()), flags: scriptFlags(d.Byte())}
 			f.described = d.Byte() != 0

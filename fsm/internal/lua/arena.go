@@ -20,9 +20,10 @@ type arena struct {
 	upvalues  slab[*cell]
 	calls     []*Call
 	hints     fieldHints
+	copies    copies
 }
 
-// slabItemsMax limits a slab, and with it an arena to about 700 KiB.
+// slabItemsMax limits a slab, and with it an arena to about 1 MiB.
 const slabItemsMax = 2048
 
 // slab hands out zeroed items. It grows between runs, if the last one needed more.
@@ -112,6 +113,7 @@ func (st *State) Release() {
 	st.functions.reset()
 	st.cells.reset()
 	st.upvalues.reset()
+	st.copies.reset()
 	for _, c := range st.calls {
 		*c = Call{rets: Recycle(c.rets)}
 	}

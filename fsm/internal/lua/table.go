@@ -24,6 +24,8 @@ type entry struct{ key, val Value }
 type index struct {
 	strings map[string]int32
 	others  map[valueKey]int32
+	// shared is set for the index of a Template's table. Copies of that table use the index until they get a new key.
+	shared bool
 }
 
 func (x *index) set(k Value, at int) {
@@ -228,7 +230,7 @@ func (t *Table) add(k, v Value, a *arena) (grown int) {
 	t.ents = append(a.entries.growForAppend(t.ents), entry{k, v})
 	n := len(t.ents)
 	switch {
-	case t.index != nil:
+	case t.index != nil && !t.index.shared:
 		t.index.set(k, n-1)
 	case n > scanMax:
 		t.reindex()
