@@ -123,12 +123,17 @@ func (m *machine) postpone(c command.Call, o command.ReadOptions, steps int) com
 
 // EstimateRead tries a read that runs no script, and returns its cost. The trial is brief, and counts as no access. ok
 // is false if noWait is set and the machine is locked.
+//
+// A write is not tried. Its cost has only the size of the values that it can reach, which it might copy.
 func (m *machine) EstimateRead(c *command.Call, noWait bool) (cost pipelined.Cost, ok bool) {
 	if !m.lockForRead(noWait) {
 		return cost, false
 	}
 	rd := m.beginRead(command.ReadOptions{NoTouch: true})
 	defer rd.end()
+	if c.Spec.Writes(c.Args) {
+		return pipelined.Cost{Bytes: int(readcopy.NewPlan(&m.core, []command.Call{*c}).Bytes)}, true
+	}
 	tx := &rd.tx
 	tx.Meter = engine.Meter{Limit: lockedStepsMax, Supervisor: abandoner{&tx.Meter}}
 	rd.sizer.Reply = command.Discard

@@ -32,7 +32,11 @@ const (
 	retriedUnitsMax = 64
 	// unseenBytes is the size that is assumed for a value whose size no estimate can tell. For example, if a RENAME
 	// gives the key k a large value, a GET of k in the same step is estimated before that RENAME has run.
+	//
+	// It is also the most by which the earlier writes of a step may have grown the values of a read that becomes a unit.
 	unseenBytes = 64 << 10
+	// grownStepBytes is how many bytes of such growth are assumed to cost that read one step of work.
+	grownStepBytes = 8
 )
 
 // Step describes the first items of a Batch, which are carried out together.
@@ -60,7 +64,8 @@ type Step struct {
 // Node is what NextStep needs to know about the node and its data.
 type Node interface {
 	// Estimate returns what a read would cost on the node's present state. ok is false if the state machine is locked
-	// and the caller, such as an event loop, must not wait for the lock.
+	// and the caller, such as an event loop, must not wait for the lock. For a write, cost.Bytes is the size of the
+	// values that its keys have now.
 	Estimate(c *command.Call) (cost pipelined.Cost, ok bool)
 	// FeedsAdmit reports whether the change feeds allow the call c to join a proposal. earlier is the number of writes
 	// that the proposal already has. A change feed is a stream that records the changes to keys. Recording takes time
@@ -94,7 +99,7 @@ type Limits struct {
 // Node.Estimate could not answer without waiting. The caller must then plan again on a goroutine that may wait.
 func (b *Batch) NextStep(node Node, limits Limits) (_ Step, ok bool) {
 	items := b.Items()
-	p := planner{Step: Step{Kind: Write}, node: node, limits: limits, retried: b.stopped, lastWrite: len(items)}
+	p := planner{Step: Step{Kind: Write}, node: node, items: items, limits: limits, retried: b.stopped, lastWrite: len(items)}
 	p.leastRelief = b.waits.leastRelief(limits.Input)
 	if !limits.MoreNumbered {
 		p.lastWrite = lastWrite(items)
@@ -154,6 +159,7 @@ const (
 type planner struct {
 	Step
 	node   Node
+	items  []Item
 	limits Limits
 	// lastWrite is the index in Batch.Items of the last item that writes, which may lie beyond this step. If a proxy
 	// may still send writes, lastWrite is the length of Batch.Items.
@@ -172,11 +178,11 @@ type planner struct {
 	readBytes, postponedSteps int
 	// writtenBytes is the size of the step's largest write so far, and is added to the estimated reply of each later
 	// read. The reason is that reads are estimated before the step's writes have run. In "SET k v, GET k", the estimate
-	// for GET sees the old value of k, but GET returns v, which may be much larger.
+	// for GET sees the old value of k, but GET returns v, which may be much larger. After a write such as RENAME,
+	// writtenBytes is at least unseenBytes.
 	writtenBytes int
-	// unseen is set if the step has a write such as RENAME, which can give a key a large value although its own
-	// arguments are small. writtenBytes is then at least unseenBytes.
-	unseen bool
+	// growth has what the step's writes may put under keys beyond their own arguments.
+	growth growth
 	// retried is set if the log is likely to stop a script of the step. No unit is then added to a step that already
 	// has retriedUnitsMax units or more.
 	retried bool
@@ -231,18 +237,15 @@ func (p *planner) addWrite(it *Item) fit {
 	p.writtenBytes = max(p.writtenBytes, p.Bytes-before)
 	for c := range it.Calls {
 		p.loadsScripts = p.loadsScripts || c.Spec.Group == "scripting" && !c.Spec.RunsScript()
-		if enlarges(c.Spec) {
-			p.unseen = true
+		if replaces(c.Spec) {
 			p.writtenBytes = max(p.writtenBytes, unseenBytes)
 		}
 	}
 	return fits
 }
 
-// enlarges reports whether a command is one of those for which the planner assumes a value of unknown size. Each of
-// them can give a key a value of any size, although its own arguments are small. The list is not complete: SUNIONSTORE,
-// for example, can do so too.
-func enlarges(spec *command.Spec) bool {
+// replaces reports whether a command is one after which even the reply of a fast read, such as HGET, may have any size.
+func replaces(spec *command.Spec) bool {
 	switch spec.Name {
 	case "copy", "rename", "renamenx", "move", "swapdb", "setrange":
 		return true
@@ -286,6 +289,19 @@ func (p *planner) addRead(it *Item) fit {
 			return never
 		}
 	}
+	// Every node must run a unit in full while applying the entry, however long that takes, so the estimate of a unit
+	// must be reliable. It is not if an earlier write of the step may put a large value under the read's key. The read
+	// then waits for the next step, where it is estimated again.
+	if it.Sharing == InLog {
+		switch grown, ok := p.growth.under(it, p.node, p.items[:p.Items]); {
+		case !ok:
+			return unknown
+		case grown > unseenBytes:
+			return later
+		default:
+			steps += grown / grownStepBytes
+		}
+	}
 	readBytes := p.readBytes + bytes + calls*p.writtenBytes
 	switch {
 	case !p.mayKeep(it, bytes):
@@ -296,11 +312,7 @@ func (p *planner) addRead(it *Item) fit {
 		return later
 	case it.Sharing == Beside:
 		p.reads += calls
-	// In the remaining cases the read is to be a unit, so every node must run it in full while applying the entry,
-	// however long that takes. The estimate must therefore be reliable. It is not reliable after a write such as RENAME
-	// (p.unseen), which may put a huge value under the read's key. A read whose work can grow with the value then waits
-	// for the next step, where it is estimated again.
-	case p.unseen && it.Has(mayBeLong), !p.addUnit(it):
+	case !p.addUnit(it):
 		return later
 	default:
 		p.KeptBytes += bytes
@@ -326,8 +338,6 @@ func (p *planner) addPostponed(it *Item, cost pipelined.Cost) fit {
 	}
 	return fits
 }
-
-func mayBeLong(spec *command.Spec) bool { return !spec.Is(command.Fast) }
 
 // addTentative adds a script that has only read in its earlier runs. The script needs no estimate, because the log
 // stops it if its work or its reply exceeds the limits in package pipelined.

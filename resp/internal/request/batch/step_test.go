@@ -117,7 +117,8 @@ func TestNextStep(t *testing.T) {
 		{items: "# get", limits: batch.Limits{MoreNumbered: true}, want: "write 1"},
 		{items: "# get*3 set", node: bytes(900_000), want: "write 2"},
 		{items: "# set smembers set", node: long, want: "write 1"},
-		{items: "# rename get smembers set", want: "write 2"},
+		{items: "# rename get smembers set", want: "write 4"},
+		{items: "# rename smembers set", node: fakeNode{locked: true}, want: "wait"},
 		{items: "# get set", node: bytes(link.ReplyBytesMax), want: "read 1"},
 		{items: "# set get*3 set", node: bytes(50), limits: batch.Limits{KeptBytesMax: 100}, want: "write 3"},
 		{items: "# tentative set", limits: batch.Limits{KeptBytesMax: 100}, want: "read 1"},
@@ -131,6 +132,60 @@ func TestNextStep(t *testing.T) {
 		}
 		if got != c.want {
 			t.Errorf("%+v: got %s", c, got)
+		}
+	}
+}
+
+// sizedNode has a large value under the key big, and small ones under all others.
+type sizedNode struct{ fakeNode }
+
+func (sizedNode) Estimate(c *command.Call) (cost pipelined.Cost, ok bool) {
+	for _, arg := range c.Args {
+		if c.Spec.Writes(c.Args) && (string(arg) == "big" || c.Spec.Name == "swapdb") {
+			cost.Bytes += 20 << 20
+		}
+	}
+	return cost, true
+}
+
+func TestNumberedReadWaitsBehindAWriteThatMakesALargeValue(t *testing.T) {
+	for commands, waits := range map[string]bool{
+		"SETBIT k 160000000 1, BITCOUNT k":                       true,
+		"SETBIT k 160000000 1, GET k":                            true,
+		"SETBIT k 160000000 1, GETBIT k 7":                       false,
+		"SETBIT k 160000000 1, BITCOUNT other":                   false,
+		"SETBIT k 7 1, BITCOUNT k":                               false,
+		"SETBIT big 160000000 1, BITCOUNT big 0 9":               false,
+		"SETRANGE k 20000000 x, BITPOS k 1":                      true,
+		"BITFIELD k GET u8 0 SET u8 #2000000 1, BITCOUNT k":      true,
+		"BITFIELD k INCRBY u8 160000000 1, BITCOUNT k":           true,
+		"BITFIELD k SET u8 8 160000000, BITCOUNT k":              false,
+		"BITOP NOT k big, BITCOUNT k":                            true,
+		"SUNIONSTORE k big, SINTERCARD 2 other k":                true,
+		"SUNIONSTORE k big, SCARD k":                             false,
+		"SUNIONSTORE k big, SISMEMBER big m, SMEMBERS other":     false,
+		"SUNIONSTORE k a b, SMEMBERS k":                          false,
+		"ZRANGESTORE k big 0 -1, ZRANGE k 0 -1":                  true,
+		"SORT big STORE k, LRANGE k 0 -1":                        true,
+		"GEORADIUS big 0 0 9 km STORE k, ZRANGE k 0 -1":          true,
+		"SETBIT a 160000000 1, RENAME a b, COPY b k, BITCOUNT k": true,
+		"MOVE big 1, BITCOUNT big":                               true,
+		"SWAPDB 0 1, SMEMBERS k":                                 true,
+		"CMS.INITBYDIM k 9000000 9, DUMP k":                      true,
+	} {
+		b := new(batch.Batch)
+		for line := range strings.SplitSeq(commands+", DEL k", ", ") {
+			it := b.Add(batch.Write, callOf(strings.Fields(line)...))
+			if it.Number = linkcmd.Number(b.Len()); !it.Spec.Is(command.Write) {
+				it.Kind, it.Sharing = batch.Read, batch.InLog
+			}
+		}
+		want := b.Len()
+		if waits {
+			want -= 2
+		}
+		if step, _ := b.NextStep(sizedNode{}, batch.Limits{EntryBytesMax: 8 << 20, KeptBytesMax: 8 << 20}); step.Items != want {
+			t.Errorf("%s: the step has %d items, want %d", commands, step.Items, want)
 		}
 	}
 }
