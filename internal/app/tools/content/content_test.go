@@ -35,6 +35,7 @@ func TestOnlyContentCounts(t *testing.T) {
 		{"SET K 12", "SET K 1; APPEND K 2", "INCR K", `string "13"`},
 		{"SET K v", "", "PEXPIREAT K 4102444800001", "expires 2100-01-01T00:00:00.001Z"},
 		{"SET K v", "", "DEL K", "absent"},
+		{"SET K b", "", "DEL K; SADD K b", "set"},
 		{"SET K v", "", "SET K \x1b[2J", `"\x1b[2J"`},
 		{"SETRANGE K 131072 a", "", "SETRANGE K 131072 b", "@131072=b"},
 		{"PFADD K" + many(" %d"), "PFDEBUG TODENSE K; PFCOUNT K", "PFADD K new", "HyperLogLog"},
@@ -71,6 +72,12 @@ func TestOnlyContentCounts(t *testing.T) {
 			values, err := Read(OnConn(c), 0, []string{key})
 			testenv.Must(t, err)
 			testenv.Must(t, values[0].Err)
+			testenv.Must(t, Visit(OnConn(c), 0, []string{key}, func(int) bool { return true }, func(guessed []Value) error {
+				if guessed[0].Pack() != values[0].Pack() {
+					t.Errorf("after %q, the guess of a string gives %v for %v", script, guessed[0], values[0])
+				}
+				return nil
+			}))
 			return values[0]
 		}
 		first := after(s.create)

@@ -36,6 +36,9 @@ func (v Value) Pack() Packed {
 // Exists reports whether the key was found.
 func (p Packed) Exists() bool { return p.data != "" && p.data[0] != 0 }
 
+// IsString reports whether the key holds a string.
+func (p Packed) IsString() bool { return p.Exists() && (&unpacker{p.data}).text() == "string" }
+
 // Brief returns the value without its sample, which is cheap, and enough to compare it.
 func (p Packed) Brief() Value {
 	u := unpacker{p.data}

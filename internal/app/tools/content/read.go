@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 
 	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
 )
@@ -31,20 +32,21 @@ func ReadWithBuckets(s Server, db int, keys []string, isChosen func(key string) 
 	values := make([]Value, len(keys))
 	w := workspaces.Get().(*workspace)
 	defer w.release()
-	if err := w.read(s, db, keys, isChosen, values); err != nil {
+	if err := w.read(s, db, keys, isChosen, nil, values); err != nil {
 		return nil, err
 	}
 	return values, nil
 }
 
 // Visit is Read for those who go through millions of keys. The values are valid only until visit returns, but what Pack
-// makes of them lasts.
-func Visit(s Server, db int, keys []string, visit func([]Value) error) error {
+// makes of them lasts. isString, unless it is nil, says which keys probably hold strings. A right guess saves a command,
+// and a wrong one costs one.
+func Visit(s Server, db int, keys []string, isString func(i int) bool, visit func([]Value) error) error {
 	w := workspaces.Get().(*workspace)
 	defer w.release()
 	w.values = slices.Grow(w.values[:0], len(keys))[:len(keys)]
 	defer clear(w.values)
-	if err := w.read(s, db, keys, choosesNone, w.values); err != nil {
+	if err := w.read(s, db, keys, choosesNone, isString, w.values); err != nil {
 		return err
 	}
 	return visit(w.values)
@@ -52,13 +54,19 @@ func Visit(s Server, db int, keys []string, visit func([]Value) error) error {
 
 func choosesNone(string) bool { return false }
 
-func (w *workspace) read(s Server, db int, keys []string, isChosen func(key string) bool, values []Value) error {
+func (w *workspace) read(
+	s Server, db int, keys []string, isChosen func(key string) bool, isString func(i int) bool, values []Value,
+) error {
 	w.lacks = deadlinesLacking(s, db)
 	w.beginRead(len(keys))
 	for i, key := range keys {
 		r := &w.readings[i]
 		*r = reading{Value: &values[i], key: key, queue: &w.queue, isChosen: isChosen}
-		r.ask(r.begin, "TYPE", key)
+		if isString != nil && isString(i) {
+			r.tryString()
+		} else {
+			r.askType()
+		}
 	}
 	for batch := w.next(); len(batch) > 0; batch = w.next() {
 		w.calls = w.calls[:0]
@@ -85,11 +93,15 @@ type request struct {
 	then  func(reply)
 	// ifUnavailable, if set, gets the refusal of a server that lacks the call or does not allow it.
 	ifUnavailable func(reply)
+	// isTrial is set if the function then gets errors too.
+	isTrial bool
 }
 
 func (r *request) deliver(v reply) {
 	switch {
 	case r.value.Err != nil:
+	case r.isTrial:
+		r.then(v)
 	case r.ifUnavailable != nil && v.IsError() && isUnavailable(v):
 		r.ifUnavailable(v)
 	case v.IsError():
@@ -134,10 +146,12 @@ func (r *round) reset() {
 	r.words = r.words[:0]
 }
 
-func (l *lane) add(v *Value, call []string, then, ifUnavailable func(reply)) {
+// add returns the new request, which is valid until the next is added.
+func (l *lane) add(v *Value, call []string, then, ifUnavailable func(reply)) *request {
 	r := &l.later
 	r.words = append(r.words, call...)
-	r.requests = append(r.requests, request{v, r.words[len(r.words)-len(call):], then, ifUnavailable})
+	r.requests = append(r.requests, request{v, r.words[len(r.words)-len(call):], then, ifUnavailable, false})
+	return &r.requests[len(r.requests)-1]
 }
 
 func (l *lane) take(limit int) []request {
@@ -184,6 +198,26 @@ func (r *reading) askLarge(then, ifUnavailable func(reply), call ...string) {
 
 // page returns the number of elements to ask for next.
 func (r *reading) page() int { return min(max(r.size, pageElements), 8*pageElements) }
+
+func (r *reading) askType() { r.ask(r.begin, "TYPE", r.key) }
+
+// firstPageEnd is the offset of the last byte in a string's first page.
+var firstPageEnd = strconv.Itoa(pageBytes - 1)
+
+// tryString asks for the first page of a string. Any text in the reply shows the type too.
+func (r *reading) tryString() {
+	r.queue.small.add(r.Value, []string{"GETRANGE", r.key, "0", firstPageEnd}, r.beginString, nil).isTrial = true
+}
+
+func (r *reading) beginString(page reply) {
+	if page.IsError() || page.Str == "" {
+		r.askType()
+		return
+	}
+	r.Type = "string"
+	r.takePage(page)
+	r.readDeadline()
+}
 
 func (r *reading) begin(typeName reply) {
 	if typeName.Str == "none" {

@@ -39,12 +39,15 @@ var types = map[string]struct {
 const firstBytes = "@0"
 
 func readString(r *reading) {
-	r.ask(func(v reply) {
-		r.addPage(v.Str)
-		if len(v.Str) == pageBytes {
-			readString(r)
-		}
-	}, "GETRANGE", r.key, strconv.Itoa(r.size), strconv.Itoa(r.size+pageBytes-1))
+	r.ask(r.takePage, "GETRANGE", r.key, strconv.Itoa(r.size), strconv.Itoa(r.size+pageBytes-1))
+}
+
+// takePage adds a page of a string, and asks for the next if there may be one.
+func (r *reading) takePage(v reply) {
+	r.addPage(v.Str)
+	if len(v.Str) == pageBytes {
+		readString(r)
+	}
 }
 
 // addPage adds the next page of a string.

@@ -213,7 +213,8 @@ func (b batch) set(s state) {
 // look reads the current value of each key from the cluster, and records it in the key's change.
 func (b batch) look(conn *respclient.Conn) error {
 	for _, part := range b.byDatabase() {
-		if err := content.Visit(content.OnConn(conn), part[0].DB, part.names(), part.see); err != nil {
+		isString := func(i int) bool { return part[i].from().IsString() }
+		if err := content.Visit(content.OnConn(conn), part[0].DB, part.names(), isString, part.see); err != nil {
 			return err
 		}
 	}
@@ -319,6 +320,46 @@ func refusal(call []string, reply respclient.Value) error {
 		return nil
 	}
 	return fmt.Errorf("%.100q: %w", strings.Join(call[:min(len(call), 2)], " "), respclient.ReplyError(reply.Str))
+}
+
+// extremes returns those of the transactions that stand for all, if the user's rights do not depend on the names of
+// keys. They are the first with each command in each database, the first with a SELECT, and the largest by each
+// measure that a node limits.
+func extremes(all []batch) []batch {
+	type use struct {
+		db       int
+		restores bool
+	}
+	seen, selects := map[use]bool{}, false
+	chosen := make([]bool, len(all))
+	var largest [4]struct {
+		at   int
+		size int64
+	}
+	for i, b := range all {
+		var payload, name int
+		for _, c := range b {
+			payload, name = max(payload, len(c.payload)), max(name, len(c.Name))
+			if u := (use{c.DB, c.to().Exists()}); !seen[u] || !selects && c.DB != b[0].DB {
+				seen[u], selects, chosen[i] = true, selects || c.DB != b[0].DB, true
+			}
+		}
+		for measure, size := range [...]int64{b.bytes(), b.watchBytes(), int64(payload), int64(name)} {
+			if size > largest[measure].size {
+				largest[measure].at, largest[measure].size = i, size
+			}
+		}
+	}
+	for _, l := range largest {
+		chosen[l.at] = true
+	}
+	var kept []batch
+	for i, b := range all {
+		if chosen[i] {
+			kept = append(kept, b)
+		}
+	}
+	return kept
 }
 
 // rehearse tests whether the node would accept the batch. It watches the keys and queues the writes as for a real

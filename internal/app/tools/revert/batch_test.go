@@ -10,6 +10,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/internal/app/clusterclient/retry"
+	"github.com/redoubtdb/redoubt/internal/app/tools/content"
 	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 	"github.com/redoubtdb/redoubt/resp/resptest"
@@ -91,5 +92,26 @@ func TestSuggestedPatternsCoverTheKeys(t *testing.T) {
 		if got := strings.Join(patternsFor(names), " "); got != want {
 			t.Errorf("%v: got %s, want %s", names, got, want)
 		}
+	}
+}
+
+func TestExtremesStandForAllTransactions(t *testing.T) {
+	deletion := func(db int, name string) *change { return &change{ChangedKey: fsm.ChangedKey{DB: db, Name: name}} }
+	restoring := func(name string, bytes int) *change {
+		c := deletion(0, name)
+		c.before, c.payload = content.Value{Type: "string"}.Pack(), strings.Repeat("v", bytes)
+		return c
+	}
+	var got []string
+	for _, b := range extremes([]batch{
+		{deletion(0, "unlink")}, {deletion(0, "a")}, {restoring("restore", 1)}, {restoring("b", 1)},
+		{deletion(1, "database")}, {deletion(1, "select"), deletion(0, "c")}, {deletion(1, "d"), deletion(0, "e")},
+		{restoring("value", 900)}, {restoring("bytes", 800), restoring("f", 800)}, {deletion(0, "longest name")},
+		{deletion(0, "watches"), deletion(0, "g"), deletion(0, "h")}, {restoring("i", 700)},
+	}) {
+		got = append(got, b[0].Name)
+	}
+	if got := strings.Join(got, ", "); got != "unlink, restore, database, select, value, bytes, longest name, watches" {
+		t.Error(got)
 	}
 }

@@ -199,6 +199,8 @@ func (r *run) findChanges(ctx context.Context, partners map[fsm.ChangedKey]bool)
 type sizedKey struct {
 	name                    string
 	beforeBytes, afterBytes int64
+	// isString describes the first of those values that exists.
+	isString bool
 }
 
 func bytesOf(keys []sizedKey) (sum int64) {
@@ -234,14 +236,16 @@ func (r *run) listKeys(partners map[fsm.ChangedKey]bool) (byDatabase [][]sizedKe
 				k.Bytes = 0
 			}
 			totalBytes += k.Bytes
+			isString := k.Type == "string"
 			if m == w.Before {
 				name := strings.Clone(k.Key)
 				places[k.DB][name] = len(byDatabase[k.DB])
-				byDatabase[k.DB] = append(byDatabase[k.DB], sizedKey{name: name, beforeBytes: k.Bytes})
+				byDatabase[k.DB] = append(byDatabase[k.DB], sizedKey{name: name, beforeBytes: k.Bytes, isString: isString})
 			} else if i, existed := places[k.DB][k.Key]; existed {
 				byDatabase[k.DB][i].afterBytes = k.Bytes
 			} else {
-				byDatabase[k.DB] = append(byDatabase[k.DB], sizedKey{name: strings.Clone(k.Key), afterBytes: k.Bytes})
+				created := sizedKey{name: strings.Clone(k.Key), afterBytes: k.Bytes, isString: isString}
+				byDatabase[k.DB] = append(byDatabase[k.DB], created)
 			}
 		})
 	}
@@ -260,7 +264,8 @@ func (r *run) compare(both ends, db int, keys []sizedKey, partners map[fsm.Chang
 	for i, k := range keys {
 		names[i] = strings.Clone(k.name) // Later passes go in this order, and are faster if the names are adjacent in memory.
 	}
-	err := both.each(db, names, func(i int, before, after *content.Value) {
+	isString := func(i int) bool { return keys[i].isString }
+	err := both.each(db, names, isString, func(i int, before, after *content.Value) {
 		if before.Equal(*after) {
 			return
 		}
@@ -290,10 +295,10 @@ func (r *run) ends() ends {
 }
 
 // each calls the function use once for every name, with that key's values before and after the window. The values are
-// valid only until that function returns.
-func (e ends) each(db int, names []string, use func(i int, before, after *content.Value)) error {
-	return content.Visit(e.before, db, names, func(before []content.Value) error {
-		return content.Visit(e.after, db, names, func(after []content.Value) error {
+// valid only until that function returns. isString is the guess of content.Visit.
+func (e ends) each(db int, names []string, isString func(i int) bool, use func(i int, before, after *content.Value)) error {
+	return content.Visit(e.before, db, names, isString, func(before []content.Value) error {
+		return content.Visit(e.after, db, names, isString, func(after []content.Value) error {
 			for i, name := range names {
 				if err := cmp.Or(before[i].Err, after[i].Err); err != nil {
 					return inKey(name, err)
@@ -318,7 +323,7 @@ func (r *run) bringToPresent(ctx context.Context, all batch) error {
 	})
 	both := r.ends()
 	for _, part := range aged.byDatabase() {
-		err := both.each(part[0].DB, part.names(), func(i int, before, after *content.Value) {
+		err := both.each(part[0].DB, part.names(), nil, func(i int, before, after *content.Value) {
 			c := part[i]
 			c.lapsed = before.Equal(*after)
 			if !c.lapsed {

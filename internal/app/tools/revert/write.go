@@ -12,6 +12,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/internal/app/clusterclient"
 	"github.com/redoubtdb/redoubt/internal/app/clusterclient/retry"
+	"github.com/redoubtdb/redoubt/internal/app/tools/safeguard"
 	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
 	"github.com/redoubtdb/redoubt/internal/base/process/tick"
 	"github.com/redoubtdb/redoubt/internal/base/text/terminal"
@@ -191,6 +192,7 @@ func (r *run) transactions(own batch, whole bool, keysMax int) (all []batch) {
 	return all
 }
 
+// rehearse finds the transactions that a node would refuse, before the first of them is committed.
 func (r *run) rehearse(ctx context.Context, writes batch) error {
 	return r.attempt(ctx, func(shards clusterclient.SlotMap) error {
 		whole := r.isWhole(writes)
@@ -198,7 +200,13 @@ func (r *run) rehearse(ctx context.Context, writes batch) error {
 		defer bar.end()
 		return atLeaders(ctx, shards, writes, func(l *leader, own batch) error {
 			conns := min(l.spareConnections(ctx), parallelMax)
-			return l.each(ctx, r.transactions(own, whole, stepKeysMax), conns, conns, func(b batch, conn *respclient.Conn) error {
+			all := r.transactions(own, whole, stepKeysMax)
+			if len(all) > 1 && safeguard.MayUseEveryKey(ctx, l.Admin) {
+				all = extremes(all)
+				tried := slices.Concat(all...)
+				bar.add(own.bytes()-tried.bytes(), len(own)-len(tried))
+			}
+			return l.each(ctx, all, conns, conns, func(b batch, conn *respclient.Conn) error {
 				defer bar.addBatch(b)
 				return b.rehearse(conn, r.mark())
 			})
