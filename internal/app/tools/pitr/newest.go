@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/redoubtdb/redoubt/internal/base/process/tick"
 	"github.com/redoubtdb/redoubt/internal/middle/archive"
@@ -36,6 +37,30 @@ func (x *extraction) noteSearchEnds() {
 	}
 }
 
+// searchStarts returns ever earlier times from which to search for the last use of a command, and finally "" for the
+// whole archive. A mistake is usually recent, and the archive may hold months. Each time lies just after a base, and
+// reaches back over four times as many bases as the one before, so little is replayed twice.
+func searchStarts(c *archive.Cluster) (starts []string) {
+	for back := 1; ; back *= 4 {
+		var since int64
+		for _, shard := range c.Shards {
+			if len(shard.Timelines) == 0 {
+				continue
+			}
+			if slices.ContainsFunc(shard.Timelines, func(t *archive.Timeline) bool { return t.Reason == archive.Corrected }) {
+				return []string{""} // Log time has gone back, so a later time need not mean a later entry.
+			}
+			if bases := shard.Timelines[0].Bases; back < len(bases) {
+				since = max(since, bases[len(bases)-back].Time+1)
+			}
+		}
+		if since == 0 {
+			return append(starts, "")
+		}
+		starts = append(starts, archive.FormatTime(since))
+	}
+}
+
 // lastUse returns the position of the last command of a name. It fails where an even later one may be hidden.
 func (s *Source) lastUse(ctx context.Context, name string) (string, error) {
 	const cure = `give --before a position that "redoubt archive search" prints`
@@ -50,9 +75,13 @@ func (s *Source) lastUse(ctx context.Context, name string) (string, error) {
 		return "", errors.New("the cluster's newest writes have not reached the archive yet; try again, or " + cure)
 	}
 	s.Cluster = c.ID // Nobody is asked to choose it again.
-	found, err := s.Search(ctx, Query{Commands: []string{name}, Limit: 1})
-	if err != nil {
-		return "", fmt.Errorf("--before takes a position or the name of a command: %w", err)
+	var found *Found
+	for _, since := range searchStarts(c) {
+		if found, err = s.Search(ctx, Query{Commands: []string{name}, Since: since, Limit: 1}); err != nil {
+			return "", fmt.Errorf("--before takes a position or the name of a command: %w", err)
+		} else if len(found.Matches) > 0 {
+			break
+		}
 	}
 	if len(found.Matches) == 0 {
 		return "", fmt.Errorf("the archive has no %s up to %s", name, archive.FormatTime(found.Searched.To.Time))

@@ -1,14 +1,18 @@
 package pitr
 
 import (
+	"context"
 	"errors"
+	"fmt"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/backup"
 	"github.com/redoubtdb/redoubt/internal/base/contract/clientuse"
+	"github.com/redoubtdb/redoubt/internal/base/files/objstore"
 	"github.com/redoubtdb/redoubt/internal/testkit/s3test"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
@@ -33,6 +37,42 @@ func TestBeforeTheLastUseOfACommand(t *testing.T) {
 		s.into.lacks = map[string]int64{firstID: 1}
 		refused(t, s, Moment{Before: "FLUSHALL"}, "have not reached the archive yet")
 	})
+}
+
+func TestLastUseIsSoughtFromTheNewestBases(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n, store := newNode(firstID), &s3test.Memory{}
+		h := newHistory(t, store, n).base(1)
+		last, archived := map[string]uint64{}, uint64(1)
+		for _, line := range []string{"UNLINK a", "FLUSHDB", "DEL a", "FLUSHALL", "GETDEL a", "DEL a", "SET b 1"} {
+			name, _, _ := strings.Cut(line, " ")
+			last[name] = n.Do("SET a 1", line)
+			pass(time.Second)
+			h.segment(archived, n.Applied()).base(n.Applied())
+			archived = n.Applied()
+		}
+		for _, lastUse := range []string{"UNLINK", "FLUSHDB", "FLUSHALL", "GETDEL", "DEL"} {
+			s := sourceOf(t, store)
+			reads := &readCounter{Store: store}
+			s.reader.Store = reads
+			if got, err := s.lastUse(t.Context(), lastUse); err != nil || got != fmt.Sprint(last[lastUse], ".2") {
+				t.Errorf("%s: %s, %v, want entry %d", lastUse, got, err, last[lastUse])
+			}
+			if lastUse == "DEL" && reads.objects.Load() > 6 {
+				t.Errorf("%d objects were read for a recent command", reads.objects.Load())
+			}
+		}
+	})
+}
+
+type readCounter struct {
+	objstore.Store
+	objects atomic.Int64
+}
+
+func (c *readCounter) Get(ctx context.Context, name string) ([]byte, error) {
+	c.objects.Add(1)
+	return c.Store.Get(ctx, name)
 }
 
 func TestHealthCheckIsNotTheLastUseOfDel(t *testing.T) {

@@ -74,6 +74,7 @@ type search struct {
 	since, until int64
 	found        Found
 	inspect      applier
+	units        command.UnitReader
 	// The other fields belong to the shard that is being searched.
 	shard               *archive.Shard
 	prefix, oldTimeline string
@@ -234,11 +235,36 @@ func (x *search) apply(m *fsm.Machine, e archive.Entry) error {
 }
 
 func (x *search) collect(m *fsm.Machine, e archive.Entry, h fsm.EntryHeader) error {
+	if x.lacksCommands(e, h) {
+		return e.Apply(m)
+	}
 	return m.Trace(e.Index, e.Data, e.Units(), func(effect *fsm.Effect) {
 		if args := asTyped(effect.Args); x.fits(effect, args) {
 			x.add(e.Index, h, effect, args)
 		}
 	})
+}
+
+// lacksCommands reports whether the calls of an entry show that it runs none of the query's commands. Such an entry needs
+// no trace, which takes about as long as applying it. That is known only for plain commands on keys: any other call may
+// be a script, or stand for calls that earlier entries have carried.
+func (x *search) lacksCommands(e archive.Entry, h fsm.EntryHeader) bool {
+	if len(x.Commands) == 0 || h.Kind != fsm.EntryCalls && h.Kind != fsm.EntryCallsOOM && h.Kind != fsm.EntryForwarded {
+		return false
+	}
+	x.units.Reset(e.Units())
+	for u := x.units.Next(); u != nil; u = x.units.Next() {
+		for _, c := range u.Calls {
+			_, args, _ := acl.CutUser(c.Args)
+			if len(args) == 0 || slices.ContainsFunc(x.Commands, func(name string) bool { return isCall(args, name) }) {
+				return false
+			}
+			if spec := engine.Table.Lookup(args); spec == nil || !spec.NamesAllKeys() {
+				return false
+			}
+		}
+	}
+	return true
 }
 
 // asTyped returns a logged call as a client sends it, without secrets. The log has no others than the hashes of

@@ -94,3 +94,17 @@ func TestWordsStayText(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyPlainCallsOfOtherCommandsGoUntraced(t *testing.T) {
+	x, n := &search{Query: Query{Commands: []string{"del", "function flush"}}}, newNode(firstID)
+	for line, untraced := range map[string]bool{
+		"HSET h f v": true, "dEl a": false, "FUNCTION FLUSH": false, "EVAL return 1 a": false, "FCALL f 1 a": false,
+		"staged w": false,
+	} {
+		e, err := n.Entry(n.Do("SET a 1", line))
+		testenv.Must(t, err)
+		if h, _, _ := e.Header(); x.lacksCommands(e, h) != untraced {
+			t.Errorf("%s: untraced is not %v", line, untraced)
+		}
+	}
+}
