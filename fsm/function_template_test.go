@@ -52,7 +52,8 @@ func TestRememberedLibraryGivesTheSameReplies(t *testing.T) {
 			if got.Text() != want.Text() {
 				t.Errorf("%d bytes in a room of %d: got %s, want %s", size, room, got.Text(), want.Text())
 			}
-			if calls++; want.IsError() {
+			calls++
+			if want.IsError() {
 				failures++
 			}
 		}

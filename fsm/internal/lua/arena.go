@@ -20,10 +20,9 @@ type arena struct {
 	upvalues  slab[*cell]
 	calls     []*Call
 	hints     fieldHints
-	copies    copies
 }
 
-// slabItemsMax limits a slab, and with it an arena to about 1 MiB.
+// slabItemsMax limits a slab, and with it an arena to about 700 KiB.
 const slabItemsMax = 2048
 
 // slab hands out zeroed items. It grows between runs, if the last one needed more.
@@ -106,6 +105,9 @@ var states = sync.Pool{New: func() any { return &State{main: &Coroutine{}} }}
 // Release ends the run and lets a later one reuse its memory. The State, its tables and its functions must not be
 // used afterwards; strings stay valid. Calling it is optional.
 func (st *State) Release() {
+	if st.instance != nil {
+		st.instance.release()
+	}
 	st.tables.reset()
 	st.entries.reset()
 	st.values.reset()
@@ -113,7 +115,6 @@ func (st *State) Release() {
 	st.functions.reset()
 	st.cells.reset()
 	st.upvalues.reset()
-	st.copies.reset()
 	for _, c := range st.calls {
 		*c = Call{rets: Recycle(c.rets)}
 	}

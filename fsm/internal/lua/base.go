@@ -119,7 +119,7 @@ func baseSetmetatable(c *Call) {
 	if t.meta != nil && !t.meta.GetStr("__metatable").IsNil() {
 		c.Errorf("cannot change a protected metatable")
 	}
-	if t.readonly {
+	if !c.st.mayWrite(t) {
 		c.t.errorf("Attempt to modify a readonly table")
 	}
 	t.meta = m.Table()

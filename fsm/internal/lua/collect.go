@@ -39,7 +39,7 @@ func (c *Call) CanCollect() bool { return c.t == c.st.main && c.st.heap.callback
 // refers to must not be used afterwards.
 func (c *Call) Collect() (freed int64) {
 	st := c.st
-	st.leaveTemplate()
+	st.keepInstance()
 	st.heap.epoch++
 	m := marker{arena: &st.arena, epoch: st.heap.epoch, bytes: st.heap.code}
 	m.visit(Value{o: st.main})

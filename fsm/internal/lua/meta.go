@@ -106,7 +106,7 @@ func (t *Coroutine) setIndex(v, k, val Value, named bool) {
 
 func (t *Coroutine) rawSet(tab *Table, k, val Value) {
 	switch {
-	case tab.readonly:
+	case !t.st.mayWrite(tab):
 		t.errorf("Attempt to modify a readonly table")
 	case k.IsNil():
 		t.errorf("table index is nil")

@@ -123,8 +123,8 @@ type State struct {
 	cur     *Coroutine
 	depth   int // nesting of Go calls
 	slots   map[any]any
-	// template is set while the main coroutine may have leftovers of the Template that the run began with.
-	template *Template
+	// instance has the objects of the Template that the run began with, if any, until the first Collect.
+	instance *instance
 	// Host is arbitrary context for the embedder's builtins.
 	Host any
 	// UnpackPadding makes struct.unpack skip "x", as Redis does. Release 0.1.0 raises an error instead, so the host

@@ -13,7 +13,7 @@ type Table struct {
 	index    *index // nil while ents is short enough for a linear search
 	dead     int    // deleted entries, which stay until the table grows so that next can find them
 	meta     *Table
-	readonly bool
+	readonly bool   // see State.mayWrite
 	epoch    uint32 // see heap
 	id       uint64
 }

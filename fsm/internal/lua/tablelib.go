@@ -42,7 +42,7 @@ func tableInsert(c *Call) {
 	case 3:
 		at := c.Int(1)
 		n = max(n, at)
-		if t.readonly {
+		if !c.st.mayWrite(t) {
 			c.t.rawSet(t, Int(n), Nil)
 		}
 		c.shiftUp(t, at, n)
@@ -73,7 +73,7 @@ func tableRemove(c *Call) {
 	if at < 1 || at > n {
 		return
 	}
-	if t.readonly {
+	if !c.st.mayWrite(t) {
 		c.t.rawSet(t, Int(at), Nil)
 	}
 	v := t.GetInt(at)
@@ -142,7 +142,7 @@ func tableSort(c *Call) {
 	if n < 2 {
 		return
 	}
-	if t.readonly {
+	if !c.st.mayWrite(t) {
 		c.t.rawSet(t, Int(1), Nil)
 	}
 	c.st.Charge(2 * n * valueBytes)

@@ -1,14 +1,16 @@
 package lua
 
-import "slices"
+import "sync"
 
 // Template is what a run has built and spent up to some point. Later runs can begin at that point instead of repeating
-// the work, and no program or limit can tell the difference. A Template never changes, so runs may share it.
+// the work, and no program or limit can tell the difference. It is safe for concurrent use.
 type Template struct {
-	// roots are the values that the host has kept. They and all that they reach belong to the Template. Each such table,
-	// function and cell has a number below objects, in its field epoch.
+	// roots are the values that the host has kept. They and all that they reach belong to the Template, and no run gets
+	// to see them. objects has those tables, functions and cells by their numbers (see copier).
 	roots   map[string]Value
-	objects int
+	objects []any
+	// instances has the copies of those objects that no run is using.
+	instances sync.Pool
 	// stack and frames are what the finished calls have left in the main coroutine. No program can read those values,
 	// but Collect counts them. A later call is not charged for the room that they take.
 	stack  []Value
@@ -26,7 +28,7 @@ type request struct{ steps, missing int64 }
 // leftover stands in the stack for the value that Template.stack has at the index Value.n.
 type leftover struct{}
 
-// Size estimates the heap that the Template takes beside its Protos, for caches.
+// Size estimates the heap that the Template and one instance take beside the Protos, for caches.
 func (t *Template) Size() int { return t.size }
 
 // Record calls build, which runs a program in the new State st and returns the values to keep, or nil if it has failed.
@@ -48,7 +50,7 @@ func (st *State) Record(bytesMax int, build func() map[string]Value) *Template {
 		return nil
 	}
 	t.steps, t.bytes, t.ids = st.StepsTaken(), st.BytesUsed(), st.ids
-	k := keeper{copier: copier{arena: new(arena), numbers: map[any]uint32{}}, room: bytesMax}
+	k := keeper{copier: copier{copies: []any{nil}, numbers: map[any]uint32{}}, room: bytesMax / 2}
 	t.roots = make(map[string]Value, len(roots))
 	for name, v := range roots { // The order decides only the objects' numbers.
 		k.room -= entryBytes + len(name)
@@ -70,7 +72,7 @@ func (st *State) Record(bytesMax int, build func() map[string]Value) *Template {
 	if !k.finish() {
 		return nil
 	}
-	t.objects, t.size = len(k.numbers), bytesMax-k.room
+	t.objects, t.size = k.copies, bytesMax-2*k.room
 	return t
 }
 
@@ -90,9 +92,12 @@ func (st *State) Resume(t *Template, root string) (Value, *Error) {
 		main.frames = append(main.frames, &st.frames.take(1)[0])
 	}
 	main.frames = main.frames[:0]
-	st.template, st.ids = t, t.ids
-	st.copies.places = slices.Grow(st.copies.places[:0], t.objects)[:t.objects]
-	return st.copyOf(t.roots[root]), nil
+	in, _ := t.instances.Get().(*instance)
+	if in == nil {
+		in = &instance{copier: copier{copies: make([]any, len(t.objects))}, template: t, isChanged: make([]bool, len(t.objects))}
+	}
+	st.instance, st.ids = in, t.ids
+	return in.copyOf(t.roots[root]), nil
 }
 
 func (st *State) repeatCharges(t *Template) {
@@ -106,47 +111,18 @@ func (st *State) repeatCharges(t *Template) {
 	st.bytes -= t.bytes
 }
 
-// copyOf returns the run's own copy of a value of its Template, with all that the value can reach.
-func (st *State) copyOf(v Value) Value {
-	c := copier{arena: &st.arena}
-	v = c.value(v)
-	for c.fillNext() != nil {
-	}
-	return v
-}
-
-// leaveTemplate copies the leftovers that calls have not overwritten. Only Collect needs them, so a usual run does not
-// pay for a library's other functions.
-func (st *State) leaveTemplate() {
-	t := st.template
-	if t == nil {
-		return
-	}
-	for i, v := range st.main.stack {
-		if _, ok := v.o.(leftover); ok {
-			st.main.stack[i] = st.copyOf(t.stack[int(v.n)])
-		}
-	}
-	for i, f := range st.main.frames[:len(t.frames)] {
-		if f.fn == nil {
-			f.fn = st.copyOf(FunctionValue(t.frames[i])).Function()
-		}
-	}
-	st.template = nil
-	st.copies.reset()
-}
-
 // keeper copies the objects of a run into a Template.
 type keeper struct {
 	copier
-	room int // bytes
+	room int // bytes for the Template; an instance takes as much again
 	// hasGoState is set by a builtin such as the iterator of gmatch, whose position cannot be copied.
 	hasGoState bool
 }
 
 // finish completes the copies that have been begun, and reports whether they fit.
 func (k *keeper) finish() bool {
-	for k.room >= 0 {
+	const placeBytes = 32 // in the lists by number
+	for ; k.room >= 0; k.room -= placeBytes {
 		switch o := k.fillNext().(type) {
 		case nil:
 			return true

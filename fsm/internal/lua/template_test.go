@@ -8,16 +8,25 @@ import (
 
 // topLevels return the function to call.
 var topLevels = map[string]string{
-	"counter":   `local n = 0 return function() n = n + 1 return n end`,
-	"one cell":  `local n = 0 local function up() n = n + 1 end return function() up() up() return n end`,
-	"cycle":     `local a = {} a.a, a[1] = a, {a} return function() a.n = (a.n or 0) + 1 return a[1][1].a.n end`,
-	"addresses": `local a, f = {}, function() end return function() return tostring(f) .. tostring(a) .. tostring({}) end`,
+	"counter":  `local n = 0 return function() n = n + 1 return n end`,
+	"one cell": `local n = 0 local function up() n = n + 1 end return function() up() up() return n end`,
+	"cycle":    `local a = {} a.a, a[1] = a, {a} return function() a.n = (a.n or 0) + 1 return a[1][1].a.n end`,
 	"indexed": `local t = {} for i = 1, 40 do t["k" .. i] = i end t.k3 = nil
 		return function() local was = t.new t.new, t.k3, t.k4 = 1, 1, nil return tostring(was) .. next(t, "k2") .. t.new end`,
 	"objects as keys": `local t, k = {}, {} for i = 1, 40 do t[{}] = i end t[k] = 7 return function() t[k] = t[k] + 1 return t[k] end`,
 	"spare capacity":  `local t = {} for i = 1, 5 do t[i] = i end return function() for i = 1, 4 do t[#t + 1] = i end return #t end`,
-	"library writes": `local t = {3, 1, 2}
-		return function() local s = table.concat(t) .. tostring(getmetatable(t)) table.sort(t) setmetatable(t, {}) return s end`,
+	"each kind of write": `local a, b, c, d, e, f, g = {1}, {1}, {1, 2}, {2, 1}, {}, {1}, {}
+		return function()
+			local was = #a .. b[1] .. #c .. d[1] .. tostring(e.x) .. f[1] .. tostring(getmetatable(g))
+			table.insert(a, 2) table.insert(b, 1, 2) table.remove(c) table.sort(d) rawset(e, "x", 1) f[1] = 2 setmetatable(g, e)
+			return was
+		end`,
+	"write through a metatable": `local t = {} return function() local was = t.x setmetatable({}, {__newindex = t}).x = 1 return was end`,
+	"write in a coroutine":      `local n = 0 return function() coroutine.wrap(function() n = n + 1 end)() return n end`,
+	"addresses in any order": `local a, f = {}, function() end
+		return function() return tostring({}) .. tostring(f) .. tostring({}) .. tostring(a) .. tostring({}) end`,
+	"write and failure":           `local t = {0} return function() t[1] = t[1] + 1 error("at " .. t[1]) end`,
+	"the library stays read-only": `local s = string return function() return (pcall(rawset, s, "x", 1)) end`,
 	"deep calls": `local function down(n, t) if n > 0 then down(n - 1, {t}) end end down(300)
 		return function() collect() down(310) collect() return 1 end`,
 	"leftovers": `local a, b, c, d, e, f, g = 1, 2, 3, 4, 5, 6, 7 local seen = {} local unseen = {seen, ("x"):rep(30000)}
@@ -110,6 +119,17 @@ func TestResumedRunEqualsAWholeOne(t *testing.T) {
 				}
 			}
 		}
+	}
+}
+
+func TestResumedRunDoesNotCopyWhatItOnlyReads(t *testing.T) {
+	template := record(t, `local n, t = 0, {} for i = 1, 1000 do t[i] = {i} end return function() n = t[7][1] return n end`, 8<<20)
+	if n := testing.AllocsPerRun(50, func() {
+		r := startBudgeted(1e8, 1e8)
+		r.MoreSteps, r.MoreBytes = func() int64 { return 1e6 }, func(missing int64) int64 { return missing + 4096 }
+		r.finish(r.Resume(template, "f"))
+	}); n > 1000 { // Copying takes twice as many, and the race detector makes a pool forget a quarter.
+		t.Errorf("%v allocations", n)
 	}
 }
 

@@ -228,8 +228,10 @@ func (st *State) display(v Value) string {
 		s, _ := v.ToString()
 		return s
 	case *Table:
+		st.noteChange(o.epoch)
 		return "table: " + st.address(&o.id)
 	case *Function:
+		st.noteChange(o.epoch)
 		return "function: " + st.address(&o.id)
 	case *Coroutine:
 		return "thread: " + st.address(&o.id)

@@ -42,7 +42,9 @@ enter:
 		case opGetUp:
 			r[i.a] = f.fn.cells[i.b].v
 		case opSetUp:
-			f.fn.cells[i.a].v = rk(i.b)
+			c := f.fn.cells[i.a]
+			st.noteChange(c.epoch)
+			c.v = rk(i.b)
 		case opGetGlobal:
 			k := consts[-i.b-1]
 			name, _ := k.Str()

@@ -39,8 +39,8 @@ func ReadWithBuckets(s Server, db int, keys []string, isChosen func(key string) 
 }
 
 // Visit is Read for those who go through millions of keys. The values are valid only until visit returns, but what Pack
-// makes of them lasts. isString, unless it is nil, says which keys probably hold strings. A right guess saves a command,
-// and a wrong one costs one.
+// makes of them lasts. isString, unless it is nil, says which keys probably hold strings. A right guess saves a
+// command, and a wrong one costs one.
 func Visit(s Server, db int, keys []string, isString func(i int) bool, visit func([]Value) error) error {
 	w := workspaces.Get().(*workspace)
 	defer w.release()

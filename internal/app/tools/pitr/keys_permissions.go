@@ -50,8 +50,8 @@ func (k *keyRestore) checkPermissions(ctx context.Context) error {
 	return nil
 }
 
-// toTry returns the keys of a pass whose permissions must be checked. On the shards in alike, where the user's rights do
-// not depend on names, one key stands for its database.
+// toTry returns the keys of a pass whose permissions must be checked. On the shards in alike, where the user's rights
+// do not depend on names, one key stands for its database.
 func (k *keyRestore) toTry(p keyPass, alike clusterclient.SlotMap) []*chosenKey {
 	type place struct{ shard, db int }
 	tried := map[place]bool{}

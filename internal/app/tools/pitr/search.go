@@ -245,9 +245,9 @@ func (x *search) collect(m *fsm.Machine, e archive.Entry, h fsm.EntryHeader) err
 	})
 }
 
-// lacksCommands reports whether the calls of an entry show that it runs none of the query's commands. Such an entry needs
-// no trace, which takes about as long as applying it. That is known only for plain commands on keys: any other call may
-// be a script, or stand for calls that earlier entries have carried.
+// lacksCommands reports whether the calls of an entry show that it runs none of the query's commands. Such an entry
+// needs no trace, which takes about as long as applying it. That is known only for plain commands on keys: any other
+// call may be a script, or stand for calls that earlier entries have carried.
 func (x *search) lacksCommands(e archive.Entry, h fsm.EntryHeader) bool {
 	if len(x.Commands) == 0 || h.Kind != fsm.EntryCalls && h.Kind != fsm.EntryCallsOOM && h.Kind != fsm.EntryForwarded {
 		return false

@@ -7,8 +7,8 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
 )
 
-// MayUseEveryKey reports whether the rights of the tool's user on a shard do not depend on the names of keys. A tool then
-// needs to try a command on only one key of each database. The result is false if the shard does not tell.
+// MayUseEveryKey reports whether the rights of the tool's user on a shard do not depend on the names of keys. A tool
+// then needs to try a command on only one key of each database. The result is false if the shard does not tell.
 func MayUseEveryKey(ctx context.Context, shard *clusterclient.Admin) bool {
 	name, err := shard.DoAtLeader(ctx, "ACL", "WHOAMI")
 	if err != nil {

@@ -176,7 +176,8 @@ func TestNumberedReadWaitsBehindAWriteThatMakesALargeValue(t *testing.T) {
 		b := new(batch.Batch)
 		for line := range strings.SplitSeq(commands+", DEL k", ", ") {
 			it := b.Add(batch.Write, callOf(strings.Fields(line)...))
-			if it.Number = linkcmd.Number(b.Len()); !it.Spec.Is(command.Write) {
+			it.Number = linkcmd.Number(b.Len())
+			if !it.Spec.Is(command.Write) {
 				it.Kind, it.Sharing = batch.Read, batch.InLog
 			}
 		}
