@@ -2,7 +2,9 @@ package httpapi
 
 import (
 	"bytes"
+	"encoding/binary"
 	"encoding/json"
+	"math/bits"
 	"strconv"
 	"strings"
 	"unicode/utf16"
@@ -197,9 +199,7 @@ func (d *decoder) string() ([]byte, *refusal) {
 	out := d.text[d.at:d.at]
 	for {
 		start := d.at
-		for d.at < len(d.text) && !needsEscape(d.text[d.at]) {
-			d.at++
-		}
+		d.at += plainBytes(d.text[d.at:])
 		plain := d.text[start:d.at]
 		if !utf8.Valid(plain) {
 			d.rejectArgument("a string in UTF-8; other bytes can be sent with a command in the path")
@@ -222,6 +222,25 @@ func (d *decoder) string() ([]byte, *refusal) {
 }
 
 func needsEscape(c byte) bool { return c < ' ' || c == '"' || c == '\\' }
+
+// plainBytes returns how many bytes at the start of text need no escape. It tests eight at a time.
+func plainBytes(text []byte) int {
+	const ones, signs = 0x0101010101010101, 0x8080808080808080
+	rest := text
+	for ; len(rest) >= 8; rest = rest[8:] {
+		// Flipping the second bit turns a quote into a blank, and keeps the control characters below a blank. A byte that
+		// is less than the one subtracted gets its sign set. Its borrow can spoil only the bytes behind it.
+		word := binary.LittleEndian.Uint64(rest)
+		controlOrQuote, backslash := (word^2*ones)-(' '+1)*ones, (word^'\\'*ones)-ones
+		if found := (controlOrQuote | backslash) &^ word & signs; found != 0 {
+			return len(text) - len(rest) + bits.TrailingZeros64(found)/8
+		}
+	}
+	for len(rest) > 0 && !needsEscape(rest[0]) {
+		rest = rest[1:]
+	}
+	return len(text) - len(rest)
+}
 
 func (d *decoder) escape() (rune, *refusal) {
 	if r, ok := d.codeUnit(); ok {

@@ -95,10 +95,8 @@ func appendString(dst, text []byte) []byte {
 	const hex = "0123456789abcdef"
 	dst = append(dst, '"')
 	start := 0
-	for i, c := range text {
-		if !needsEscape(c) {
-			continue
-		}
+	for i := plainBytes(text); i < len(text); i = start + plainBytes(text[start:]) {
+		c := text[i]
 		dst = append(dst, text[start:i]...)
 		start = i + 1
 		switch c {

@@ -1,10 +1,13 @@
 package httpapi
 
 import (
+	"encoding/base64"
 	"fmt"
 	"net/http"
+	"sync"
 
 	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
+	"github.com/redoubtdb/redoubt/internal/base/process/bufpool"
 )
 
 // These stand in for replies that cannot be given. Each says what has become of its command.
@@ -24,9 +27,6 @@ var (
 	multiCommand = respclient.AppendCommand(nil, "MULTI")
 	execCommand  = respclient.AppendCommand(nil, "EXEC")
 )
-
-// firstResponseBytes holds most responses, so that few buffers have to grow.
-const firstResponseBytes = 2 << 10
 
 // withSession calls attempt, which returns false if the session had ended and nothing has run. An idle session ends as
 // any other does, by a timeout or CLIENT KILL for example, so a new one gets a second attempt.
@@ -50,7 +50,9 @@ func (x *exchange) withSession(token string, attempt func(*session) bool) *refus
 
 // run runs the commands of a request, and responds.
 func (x *exchange) run(q *request, token string) *refusal {
-	r := &results{x: x, q: q, status: http.StatusOK, body: make([]byte, 0, firstResponseBytes)}
+	r := spareResults.Get().(*results)
+	defer r.release()
+	r.x, r.q, r.status = x, q, http.StatusOK
 	attempt := r.runEach
 	if q.form == formTransaction {
 		attempt = r.runTransaction
@@ -71,6 +73,23 @@ type results struct {
 	// reply is the last reply that was read, and replyBytes the size of all so far.
 	reply      []byte
 	replyBytes int
+}
+
+// spareResults keeps the buffers of results, so that a request need not allocate them and an idle client holds none.
+var spareResults = sync.Pool{New: func() any { return new(results) }}
+
+func (r *results) release() {
+	*r = results{body: bufpool.Reset(r.body), reply: bufpool.Reset(r.reply)}
+	spareResults.Put(r)
+}
+
+// makeRoom prepares the body for the translation of a reply. Escapes and short elements may need more.
+func (r *results) makeRoom(reply []byte) {
+	size := len(reply)
+	if r.x.base64 {
+		size = base64.StdEncoding.EncodedLen(size)
+	}
+	r.body = bufpool.Regrow(r.body, size+len(`[{"result":}]`))
 }
 
 func (r *results) hold(bytes int) bool {
@@ -104,6 +123,7 @@ func errorReply(text string) []byte { return []byte("-" + text + "\r\n") }
 // add appends the object for a reply. Without a pipeline around it, an error decides the status.
 func (r *results) add(reply []byte, alone bool) {
 	var failed bool
+	r.makeRoom(reply)
 	r.body, failed = appendOutcome(r.body, reply, r.x.base64)
 	if failed && alone {
 		r.status = http.StatusBadRequest
@@ -165,6 +185,7 @@ func (r *results) runTransaction(s *session) bool {
 	s.spent = s.spent || q.leavesState || reply[0] != '*' // A transaction whose EXEC is not known stays open.
 	switch {
 	case reply[0] == '*':
+		r.makeRoom(reply)
 		r.body = appendOutcomes(r.body, reply, r.x.base64)
 	case reason != "" && hasCode(reply, "EXECABORT"):
 		r.add(errorReply("EXECABORT Transaction discarded because of: "+reason), true)

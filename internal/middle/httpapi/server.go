@@ -20,6 +20,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/netio/reject"
+	"github.com/redoubtdb/redoubt/internal/base/netio/sockio"
 )
 
 // The limits, which docs/build/HTTP.md lists.
@@ -68,7 +69,7 @@ type Accounts struct {
 
 // Options configures a Server. Its functions are called from many goroutines.
 type Options struct {
-	// Connect opens a session, as an end of a net.Pipe. The text of its error is a reply for the client.
+	// Connect opens a session, as an end of a pipe that has no buffer. The text of its error is a reply for the client.
 	Connect func(Peer) (net.Conn, error)
 	// Full reports that no further connection may be accepted.
 	Full func() bool
@@ -174,6 +175,14 @@ func (s *Server) removeClient(nc net.Conn, state http.ConnState) {
 	s.served.Done()
 }
 
+// withCheapCalls spares the reads and writes of a socket the scheduler. net/http knows TLS only by its type.
+func withCheapCalls(nc net.Conn) net.Conn {
+	if _, secure := nc.(*tls.Conn); secure {
+		return nc
+	}
+	return sockio.Wrap(nc)
+}
+
 // limitedListener turns connections away while the owner is full.
 type limitedListener struct {
 	net.Listener
@@ -184,8 +193,11 @@ type limitedListener struct {
 func (l *limitedListener) Accept() (net.Conn, error) {
 	for {
 		nc, err := l.Listener.Accept()
-		if err != nil || !l.full() {
-			return nc, err
+		if err != nil {
+			return nil, err
+		}
+		if !l.full() {
+			return withCheapCalls(nc), nil
 		}
 		l.rejecter.Reject(nc, Unavailable("ERR max number of clients reached"), reject.Timeout)
 	}

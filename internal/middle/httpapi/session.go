@@ -8,7 +8,9 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/redoubtdb/redoubt/internal/base/netio/mempipe"
 	"github.com/redoubtdb/redoubt/internal/base/netio/respscan"
+	"github.com/redoubtdb/redoubt/internal/base/process/bufpool"
 )
 
 const (
@@ -24,8 +26,9 @@ type session struct {
 	login login
 	// spent is set once the session may hold state or replies, so that no other request may use it.
 	spent bool
-	// writing waits for the goroutine of a send.
-	writing sync.WaitGroup
+	// writing waits for the goroutine of a send. takenBytes is how much of that send the other end has then taken.
+	writing    sync.WaitGroup
+	takenBytes int
 }
 
 func newSession(nc net.Conn) *session {
@@ -35,14 +38,22 @@ func newSession(nc net.Conn) *session {
 // send passes commands on, and returns false if the session had ended, so that none has run. It returns once replies
 // begin to come: the other end may take the rest of a long pipeline only when they are read.
 func (s *session) send(commands []byte) bool {
-	var takenBytes int
-	s.writing.Go(func() { takenBytes, _ = s.conn.Write(commands) })
+	s.takenBytes = 0
+	if pipe, ok := s.conn.(*mempipe.End); ok {
+		s.takenBytes = pipe.Offer(commands)
+	}
+	if rest := commands[s.takenBytes:]; len(rest) > 0 {
+		s.writing.Go(func() {
+			n, _ := s.conn.Write(rest)
+			s.takenBytes += n
+		})
+	}
 	if _, err := s.in.Peek(1); err == nil {
 		return true
 	}
 	s.spent = true
 	s.finish()
-	return takenBytes > 0 // Whatever the other end has taken may have run.
+	return s.takenBytes > 0 // Whatever the other end has taken may have run.
 }
 
 // finish must follow a send that has returned true, when no more of its replies are wanted.
@@ -66,8 +77,8 @@ func (s *session) call(command []byte) (reply []byte, ok bool) {
 // errSkipped is returned for a reply that has been read to its end, but not kept.
 var errSkipped = errors.New("the reply is too large")
 
-// read reads the next reply into dst, which must be empty. It asks hold before it keeps any part. An error is kept
-// even without room, because it may say that its command has not run.
+// read reads the next reply into dst, which must be empty and is not valid afterwards. It asks hold before it keeps any
+// part. An error is kept even without room, because it may say that its command has not run.
 func (s *session) read(dst []byte, hold func(bytes int) bool) ([]byte, error) {
 	keep := true
 	for values := 1; values > 0; values-- {
@@ -143,7 +154,7 @@ func isWellFormed(line []byte) bool {
 }
 
 func (s *session) readBytes(dst []byte, n int) ([]byte, error) {
-	dst = slices.Grow(dst, n)
+	dst = slices.Grow(bufpool.Regrow(dst, n), n)
 	for end := len(dst) + n; len(dst) < end; {
 		got, err := s.in.Read(dst[len(dst):end])
 		dst = dst[:len(dst)+got]

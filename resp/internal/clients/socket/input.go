@@ -44,7 +44,7 @@ func (s *Socket) HasInput() bool {
 	}
 	switch c := s.Conn.(type) {
 	case *Pipe:
-		return c.unread.Load() > 0
+		return c.Unread() > 0
 	case *streams.Client:
 		c.Conn().Receive()
 		return c.Unread() > 0

@@ -88,12 +88,16 @@ func (s *Socket) AwaitClient(next ...[]byte) {
 
 // WriteNow writes what the socket accepts without blocking. The caller must queue the rest, or close the connection.
 func (s *Socket) WriteNow(w *wire.Writer) (n int, err error) {
-	if s.stream == nil || w.Len() > writeNowBytesMax || s.Out.Active.Load() {
+	pipe, _ := s.Conn.(*Pipe)
+	if s.stream == nil && pipe == nil || w.Len() > writeNowBytesMax || s.Out.Active.Load() {
 		return 0, nil
 	}
-	if head, shared, tail := w.Pieces(); shared == nil {
+	switch head, shared, tail := w.Pieces(); {
+	case pipe != nil:
+		n = pipe.Offer(head, shared, tail)
+	case shared == nil:
 		n, err = s.stream.WriteNow(head)
-	} else {
+	default:
 		n, err = s.stream.WritevNow(head, shared, tail)
 	}
 	s.stats.BytesOut.Add(int64(n))

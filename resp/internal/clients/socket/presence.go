@@ -17,7 +17,7 @@ import (
 // is sent to it. A byte would spoil the reply, so frequent keep-alive probes are sent instead. The client's kernel
 // resets the connection once it has forgotten the socket, which Linux does after a minute.
 func (s *Socket) Presence() caller.Presence {
-	if p, ok := s.Conn.(*Pipe); ok && p.hungUp.Load() {
+	if p, ok := s.Conn.(*Pipe); ok && p.PeerClosed() {
 		return caller.Gone
 	}
 	if s.Stream != nil {
