@@ -265,7 +265,7 @@ func (l *eventLoop) onReadable(c *conn) {
 	c.ev.mu.Lock()
 	c.sock.BeginTurn(c.ev.hungUp)
 	c.ev.mu.Unlock()
-	if !c.sendDuePushes() {
+	if c.pushesDue() && !l.inBatch(c, (*conn).sendDuePushes) {
 		l.end(c)
 		return
 	}
@@ -428,15 +428,21 @@ func (l *eventLoop) deliver(c *conn) {
 	l.endTurn(c)
 }
 
-// sendInBatch lets the replies of a stream wait for the end of the round. Those of other goroutines must not, because a
-// round may be waiting for a script that their client is about to kill.
 func (l *eventLoop) sendInBatch(c *conn) bool {
+	return l.inBatch(c, func(c *conn) bool {
+		c.sendRepliesAside()
+		return c.send()
+	})
+}
+
+// inBatch lets what send writes to a stream wait for the end of the round. The replies of other goroutines must not,
+// because a round may be waiting for a script that their client is about to kill.
+func (l *eventLoop) inBatch(c *conn, send func(*conn) bool) bool {
 	if stream := c.sock.Stream; stream != nil {
 		stream.SetBatch(&l.batch)
 		defer stream.SetBatch(nil)
 	}
-	c.sendRepliesAside()
-	return c.send()
+	return send(c)
 }
 
 // endTurn makes a connection idle, or closes it if that has been requested.

@@ -251,7 +251,7 @@ func feed(input []byte, pieceBytes int) (received [][]byte, err error) {
 		}
 	}
 	for _, s := range streams {
-		received = append(received, s.unread.Bytes())
+		received = append(received, unreadOf(s))
 	}
 	return received, nil
 }
@@ -293,4 +293,13 @@ func FuzzFrames(f *testing.F) {
 			expect(t, "within the window", len(received) <= windowBytesMin, true)
 		}
 	})
+}
+
+// unreadOf empties the input of a stream, and gives no credit for it.
+func unreadOf(s *Stream) (all []byte) {
+	for s.unread.Len() > 0 {
+		piece := s.unread.TakeFirst()
+		all = append(all, piece.Bytes()...)
+	}
+	return all
 }

@@ -11,10 +11,11 @@ import (
 
 const (
 	// polledReadBytes is the size of the buffers that polled connections share. Any other keeps a smaller one.
-	polledReadBytes = 64 << 10
+	polledReadBytes = 256 << 10
 	ownReadBytes    = 16 << 10
-	// readsPerTurn is enough to empty a socket's buffer, and keeps a peer that never pauses from holding up the caller.
+	// A turn is enough to empty a socket's buffer, and keeps a peer that never pauses from holding up the caller.
 	readsPerTurn = 128
+	turnBytesMax = 8 << 20
 )
 
 var readBuffers = sync.Pool{New: func() any { return new([polledReadBytes]byte) }}
@@ -44,8 +45,9 @@ func (c *Conn) Receive() {
 	defer c.in.mu.Unlock()
 	buffer := readBuffers.Get().(*[polledReadBytes]byte)
 	defer readBuffers.Put(buffer)
-	for range readsPerTurn {
+	for reads, bytes := 0, 0; reads < readsPerTurn && bytes < turnBytesMax; reads++ {
 		n, drained, err := c.socket.ReadNow(buffer[:])
+		bytes += n
 		if err == nil {
 			err = c.dispatch(buffer[:n])
 		}

@@ -1,6 +1,7 @@
 package mux
 
 import (
+	"cmp"
 	"io"
 	"net"
 	"os"
@@ -21,7 +22,7 @@ type Stream struct {
 
 	// conn.mu guards the rest. Whoever has to wait, waits for changed.
 	changed sync.Cond
-	unread  bufpool.Queue
+	unread  bufpool.Chain
 	window  window
 	credit  int
 	pings   int // counts those that have not been answered
@@ -190,25 +191,52 @@ func (s *Stream) ReadNow(b []byte) (n int, drained bool, err error) {
 	s.conn.mu.Lock()
 	defer s.conn.mu.Unlock()
 	n, err = s.take(b)
-	return n, err != nil || (s.unread.Len() == 0 && s.readErr == nil), err
+	return n, err != nil || s.drained(), err
+}
+
+// TakeNow is ReadNow without a copy. It gives the caller the next piece of the input, which the caller should reset.
+func (s *Stream) TakeNow() (piece bufpool.Queue, drained bool, err error) {
+	s.conn.mu.Lock()
+	defer s.conn.mu.Unlock()
+	if err := s.lacksInput(); err != nil {
+		return piece, true, err
+	}
+	piece = s.unread.TakeFirst()
+	s.noteRead(piece.Len())
+	return piece, s.drained(), nil
+}
+
+func (s *Stream) drained() bool { return s.unread.Len() == 0 && s.readErr == nil }
+
+// lacksInput returns the error of a read that does not wait, or nil if there is input.
+func (s *Stream) lacksInput() error {
+	if s.unread.Len() > 0 {
+		return nil
+	}
+	return cmp.Or(s.readErr, sockio.ErrWouldBlock)
 }
 
 func (s *Stream) take(b []byte) (int, error) {
-	switch {
-	case s.unread.Len() > 0:
-	case s.readErr != nil:
-		return 0, s.readErr
-	default:
-		return 0, sockio.ErrWouldBlock
+	if err := s.lacksInput(); err != nil {
+		return 0, err
 	}
-	n := copy(b, s.unread.Bytes())
-	s.unread.Discard(n)
+	n := 0
+	for n < len(b) && s.unread.Len() > 0 {
+		copied := copy(b[n:], s.unread.First())
+		s.unread.Discard(copied)
+		n += copied
+	}
+	s.noteRead(n)
+	return n, nil
+}
+
+// noteRead may release the lock, to send credit.
+func (s *Stream) noteRead(n int) {
 	s.conn.cfg.Memory.Add(-int64(n))
 	s.window.consumed += n
 	if s.grantFrom(s.window.size / 2) {
 		s.conn.flush()
 	}
-	return n, nil
 }
 
 // grantFrom queues credit if at least that many bytes have been read, and reports whether it has.

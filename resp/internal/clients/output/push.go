@@ -55,7 +55,7 @@ func (p *Push) writeTo(w *wire.Writer, subscribed bool) {
 		w.BulkString(p.Pattern)
 	}
 	w.BulkString(p.Channel)
-	w.BulkString(p.Text)
+	w.BulkShared(p.Text)
 }
 
 // PushQueue holds the pushes of one connection, within client-output-buffer-limit. The goroutine that applies the log
