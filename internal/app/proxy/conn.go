@@ -153,7 +153,7 @@ func (c *conn) drop() {
 	c.client.close()
 }
 
-func (c *conn) ToClient(b []byte) { c.client.out.Append(b) }
+func (c *conn) ToClient(b []byte) { c.client.write(b) }
 func (c *conn) Wake()             { c.proxy.wg.Go(func() { c.handle(c.tick) }) }
 
 func (c *conn) Close() {

@@ -22,6 +22,8 @@ const (
 	ownReadBytes    = 4 << 10
 	// readsPerTurn keeps one busy socket from holding up its event loop.
 	readsPerTurn = 16
+	// directBytesMin is the size of a reply that takes several system calls even if it is copied.
+	directBytesMin = 128 << 10
 	// stallTime is the time for one write from which its peer counts as not reading.
 	stallTime = time.Second
 	// flushTimeout bounds the last writes to a socket that is being closed.
@@ -112,8 +114,6 @@ func (s *socket) read(peerClosed bool) {
 		s.conn.readGathered()
 		s.conn.lookForHangUp()
 	}
-	buffer := readBuffers.Get().(*[polledReadBytes]byte)
-	defer readBuffers.Put(buffer)
 	s.peerClosed = s.peerClosed || peerClosed
 	for range readsPerTurn {
 		// What a closed peer has left is bounded, and its hang-up must be seen at once.
@@ -129,17 +129,34 @@ func (s *socket) read(peerClosed bool) {
 		if s.ended || s.paused {
 			return
 		}
-		n, drained, err := s.polled.ReadNow(buffer[:])
-		if err != sockio.ErrWouldBlock {
-			s.conn.received(s, buffer[:n], err)
-		}
-		if drained && (n == 0 || !s.peerClosed) {
+		if n, drained := s.readPiece(); drained && (n == 0 || !s.peerClosed) {
 			s.behind = false
 			return
 		}
 	}
 	s.paused = !s.ended
 	s.resume()
+}
+
+// readPiece reads once without waiting, and reports the input or its end.
+func (s *socket) readPiece() (n int, drained bool) {
+	var input []byte
+	var err error
+	if s.stream != nil {
+		var piece bufpool.Queue
+		piece, drained, err = s.stream.TakeNow()
+		defer piece.Reset()
+		input = piece.Bytes()
+	} else {
+		buffer := readBuffers.Get().(*[polledReadBytes]byte)
+		defer readBuffers.Put(buffer)
+		n, drained, err = s.polled.ReadNow(buffer[:])
+		input = buffer[:n]
+	}
+	if err != sockio.ErrWouldBlock {
+		s.conn.received(s, input, err)
+	}
+	return len(input), drained
 }
 
 // readAlone is the goroutine of a socket that no event loop reads.
@@ -206,6 +223,27 @@ func (s *socket) retireShared() {
 	}
 }
 
+// write adds to the output, which flush sends. Of a large reply it copies only what the kernel does not take at once.
+// The last byte is always left to flush, which alone knows whether the connection ends with that reply.
+func (s *socket) write(b []byte) {
+	// A client that has closed its sending side may have to be probed first.
+	ending := s.peerClosed || s.closing || s.closed || s.dropped > 0
+	if len(b) < directBytesMin || s.polled == nil || s.sending > 0 || ending {
+		s.out.Append(b)
+		return
+	}
+	var n int
+	var err error
+	s.writeNow()
+	if s.out.Len() == 0 && !s.broken {
+		n, err = s.writePiece(b[:len(b)-1])
+	}
+	s.out.Append(b[n:])
+	if err != nil {
+		s.noteWriteError(err)
+	}
+}
+
 // flush sends the output without blocking. Output that fails is dropped: the reader sees the end of the connection,
 // after the input that is left.
 func (s *socket) flush() {
@@ -237,17 +275,24 @@ func (s *socket) flush() {
 func (s *socket) writeNow() {
 	for s.out.Len() > 0 {
 		piece := s.out.First()
-		n, err := s.polled.WriteNow(piece)
-		if err != nil {
-			s.out.Discard(s.mayHaveSent(n, len(piece)))
-			s.noteWriteError(err)
-			return
-		}
+		n, err := s.writePiece(piece)
 		s.out.Discard(n)
+		if err != nil {
+			s.noteWriteError(err)
+		}
 		if n < len(piece) {
 			return
 		}
 	}
+}
+
+// writePiece writes without waiting, and returns how many bytes may have left.
+func (s *socket) writePiece(piece []byte) (int, error) {
+	n, err := s.polled.WriteNow(piece)
+	if err != nil {
+		n = s.mayHaveSent(n, len(piece))
+	}
+	return n, err
 }
 
 // mayHaveSent returns how many bytes of a piece may have reached the peer, if their write has failed after n. TLS may

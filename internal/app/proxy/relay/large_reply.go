@@ -7,6 +7,19 @@ import "slices"
 // of Shared.WholeReplyBytesMax or more is passed on as it arrives, and the node is read only as fast as the application
 // reads. If the node is lost in the middle of such a reply, the Session must close.
 
+// roomFactorMax limits the memory of an incomplete reply to a multiple of what has arrived.
+const roomFactorMax = 16
+
+// replyRoom returns the size of a buffer for the incomplete reply b, if that ends in a string whose length is known.
+// Otherwise it returns 0. A buffer that grew with the input would be copied several times, and end up too large.
+func (s *Session) replyRoom(b []byte) int {
+	size := s.node.scanner.KnownSize(b)
+	if limit := s.shared.WholeReplyBytesMax; s.node.passingOn || limit > 0 && size >= limit {
+		return 0
+	}
+	return min(size, roomFactorMax*len(b))
+}
+
 // passOn takes the incomplete reply b. It gives the application as much of b as it may, and returns the rest.
 func (s *Session) passOn(b []byte) (rest []byte) {
 	if !s.node.passingOn && !s.mayPassOn(b) {

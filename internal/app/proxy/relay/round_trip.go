@@ -220,6 +220,9 @@ func (s *Session) FromNode(now time.Time, b []byte) {
 	buffer := s.node.partial
 	s.node.partial = Buffer{}
 	if buffer.Len() > 0 {
+		if buffer.Room() < len(b) {
+			buffer.Reserve(s.replyRoom(buffer.Bytes()))
+		}
 		buffer.Append(b)
 		b = buffer.Bytes()
 	}
@@ -227,6 +230,7 @@ func (s *Session) FromNode(now time.Time, b []byte) {
 	if buffer.Len() > 0 {
 		buffer.Discard(len(b) - len(rest))
 	} else {
+		buffer.Reserve(s.replyRoom(rest))
 		buffer.Append(rest)
 	}
 	s.node.partial = buffer

@@ -79,14 +79,23 @@ func (s *Scanner) Scan(b []byte) (size int, err error) {
 	return size, nil
 }
 
+// KnownSize may follow ErrIncomplete. If b ends within a string, it returns the offset at which that string will end,
+// and otherwise 0.
+func (s *Scanner) KnownSize(b []byte) int {
+	if s.at < len(b) && (b[s.at] == '$' || b[s.at] == '=' || b[s.at] == '!') {
+		if n, from, err := LengthAt(b, s.at); err == nil {
+			return from + n + 2
+		}
+	}
+	return 0
+}
+
 // Release may follow ErrIncomplete. It returns how many bytes of b the Scanner no longer needs, which is nearly all of
 // them. The next Scan must get the bytes behind those, and returns the size of the reply's rest.
 func (s *Scanner) Release(b []byte) int {
-	if s.at < len(b) && (b[s.at] == '$' || b[s.at] == '=' || b[s.at] == '!') {
-		if n, from, err := LengthAt(b, s.at); err == nil {
-			s.at = from + n + 2
-			s.left--
-		}
+	if end := s.KnownSize(b); end > 0 {
+		s.at = end
+		s.left--
 	}
 	released := min(s.at, len(b))
 	s.at -= released

@@ -55,14 +55,28 @@ func (b *Queue) Append(p []byte) {
 	if len(p) == 0 {
 		return
 	}
-	if b.start+b.Len()+len(p) > b.Cap() {
-		// The spare room keeps the cost of copying linear.
-		grown := allocate(b.Len() + b.Len()/2 + len(p))
-		*grown = append(*grown, b.Bytes()...)
-		b.Reset()
-		b.memory = grown
+	if len(p) > b.Room() {
+		b.move(b.Len() + b.Len()/2 + len(p)) // The spare room keeps the cost of copying linear.
 	}
 	*b.memory = append(*b.memory, p...)
+}
+
+// Room returns how much can be appended without copying the contents.
+func (b *Queue) Room() int { return b.Cap() - b.start - b.Len() }
+
+// Reserve prepares for contents of size bytes, and must be followed by Append. It ignores a size that is no more than
+// the Queue would grow to by itself, so that many small steps do not each copy the contents.
+func (b *Queue) Reserve(size int) {
+	if size > b.Len()+max(b.Room(), b.Len()/2) {
+		b.move(size)
+	}
+}
+
+func (b *Queue) move(size int) {
+	grown := allocate(size)
+	*grown = append(*grown, b.Bytes()...)
+	b.Reset()
+	b.memory = grown
 }
 
 // Discard removes the first n bytes.
