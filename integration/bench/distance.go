@@ -7,11 +7,9 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"os"
 	"time"
 
-	"golang.org/x/sys/unix"
-
+	"github.com/redoubtdb/redoubt/integration/internal/finetimer"
 	"github.com/redoubtdb/redoubt/integration/testcluster"
 )
 
@@ -95,12 +93,10 @@ func delayedCopy(to io.WriteCloser, from io.Reader, delay time.Duration) {
 		due  time.Time
 	}
 	defer to.Close()
-	// Go rounds its own timers up to a millisecond in an idle process, which is twice the shortest delay.
-	fd, err := unix.TimerfdCreate(unix.CLOCK_MONOTONIC, unix.TFD_NONBLOCK|unix.TFD_CLOEXEC)
+	timer, err := finetimer.New()
 	if err != nil {
 		return
 	}
-	timer := os.NewFile(uintptr(fd), "timerfd")
 	defer timer.Close()
 	const piecesMax, pieceBytesMax = 256, 64 << 10
 	inflight := make(chan piece, piecesMax)
@@ -112,10 +108,7 @@ func delayedCopy(to io.WriteCloser, from io.Reader, delay time.Duration) {
 		}
 	}()
 	for p := range inflight {
-		if left := time.Until(p.due); left > 0 {
-			_ = unix.TimerfdSettime(fd, 0, &unix.ItimerSpec{Value: unix.NsecToTimespec(int64(left))}, nil)
-			_, _ = timer.Read(make([]byte, 8))
-		}
+		timer.SleepUntil(p.due)
 		_, _ = to.Write(p.data) // The reader of a broken connection notices it too.
 	}
 }

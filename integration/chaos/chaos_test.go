@@ -143,6 +143,7 @@ func TestOptionsAreRefused(t *testing.T) {
 		{"-faults partition-shards", "needs more than one shard"},
 		{"-minutes 0", "-minutes must be more than 0"},
 		{"-rate -1", "not be negative"},
+		{"-zones -1ms", "not be negative"},
 		{"-elle", "-elle needs -o"},
 		{"-elle -o somewhere -workloads bank", "and the workload append"},
 		{"word", `unexpected argument "word"`},
@@ -160,6 +161,7 @@ func TestOptionsAsFlags(t *testing.T) {
 	for _, args := range []string{
 		"-minutes 2.5 -nodes 5 -shards 3 -faults pause,kill9-all -workloads counter -rate 9 -clients 3",
 		"-control no-fsync -minutes 0.1 -once",
+		"-zones 2ms -modes none -workloads resend",
 		"-control stale-reads -faults pause -seed 5",
 	} {
 		o, err := parseOptions(strings.Fields(args), io.Discard)
@@ -237,6 +239,26 @@ func TestVerdict(t *testing.T) {
 		r := &run{o: options{control: tc.control}, outcome: tc.outcome}
 		if text, code := r.verdict(); code != tc.code || !strings.HasPrefix(text, tc.want) {
 			t.Errorf("%s: %q, %d", name, text, code)
+		}
+	}
+}
+
+func TestZonesNeedTheShortWay(t *testing.T) {
+	for _, tc := range []struct {
+		args     string
+		shortWay []int64
+		problems int
+	}{
+		{"-minutes 1", []int64{0, 0, 0}, 1},
+		{"-minutes 1", []int64{0, 7, 0}, 0},
+		{"-minutes 0.5", []int64{0, 0, 0}, 0},
+		{"-minutes 1 -nodes 5", []int64{0, 0, 0}, 0},
+	} {
+		o, err := parseOptions(strings.Fields("-zones 2ms "+tc.args), io.Discard)
+		testenv.Must(t, err)
+		r := &run{o: o, out: io.Discard, outcome: outcome{shortWay: tc.shortWay}}
+		if code := r.report(); code != tc.problems {
+			t.Errorf("%s with %v: exit status %d, %q", tc.args, tc.shortWay, code, r.problems)
 		}
 	}
 }

@@ -6,6 +6,10 @@
 //	go run ./integration/chaos -control retry-unknown
 //	go run ./integration/chaos -shards 3 -rate 50
 //	go run ./integration/chaos -faults operator
+//	go run ./integration/chaos -zones 2ms
+//
+// With -zones, packets between three zones are delayed, and each zone has a proxy. A run of a minute or more with three
+// nodes then fails unless a proxy has taken the short way, through the follower in its own zone.
 //
 // With -shards, the slots of the workloads keep moving between the shards, and each fault begins during a move. No
 // migration may hang, and in the end each slot must have one owner, which alone has its keys.

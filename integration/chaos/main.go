@@ -59,6 +59,9 @@ func start(ctx context.Context, args []string) (int, error) {
 // launch re-executes this program in new namespaces if possible, and otherwise runs on loopback.
 func launch(ctx context.Context, o options) (int, error) {
 	if err := fault.Isolation(); err != nil {
+		if o.zoneRoundTrip > 0 {
+			return 1, fmt.Errorf("-zones: %w", err)
+		}
 		fmt.Printf("no namespaces here (%v): the nodes run on loopback, without partitions and small disks\n", err)
 		return execute(ctx, o, os.Stdout)
 	}

@@ -20,6 +20,7 @@ import (
 // options are the settings of a run.
 type options struct {
 	minutes           float64
+	zoneRoundTrip     time.Duration
 	once, evicts      bool
 	namesCache, elle  bool
 	nodes, shards     int
@@ -51,6 +52,8 @@ func parseOptions(args []string, errOut io.Writer) (options, error) {
 	fs.BoolVar(&o.once, "once", false, "inject each kind of fault once, for the shortest time, and then stop")
 	fs.IntVar(&o.nodes, "nodes", 3, "number of nodes in each shard")
 	fs.IntVar(&o.shards, "shards", 1, "number of shards, between which the slots of the workloads keep moving")
+	fs.DurationVar(&o.zoneRoundTrip, "zones", 0,
+		"`round trip` between three zones, such as 2ms; the nodes are spread over the zones, and each zone has a proxy")
 	faults := fs.String("faults", "", "comma-separated faults: all, operator, "+strings.Join(fault.Kinds(), ", ")+" (default all)")
 	workloads := fs.String("workloads", "",
 		"comma-separated workloads: all, "+strings.Join(workload.Names(), ", ")+" (default all)")
@@ -93,6 +96,9 @@ func parseOptions(args []string, errOut io.Writer) (options, error) {
 		o.modes = modeNames()
 	default:
 		o.modes = strings.Split(*inModes, ",")
+	}
+	if o.zoneRoundTrip > 0 && !o.proxied() {
+		o.modes = append(o.modes, modeProxy)
 	}
 	if err := o.applyControl(set); err != nil {
 		return o, err
@@ -140,8 +146,8 @@ func (o *options) complete() error {
 		return fmt.Errorf("-nodes must be %d to %d", nodesMin, nodesMax)
 	case o.shards < 1 || o.shards > shardsMax:
 		return fmt.Errorf("-shards must be 1 to %d", shardsMax)
-	case o.rate < 0 || o.clients < 0 || o.memoryMiB < 0:
-		return errors.New("-rate, -clients and -memory must not be negative")
+	case o.rate < 0 || o.clients < 0 || o.memoryMiB < 0 || o.zoneRoundTrip < 0:
+		return errors.New("-rate, -clients, -memory and -zones must not be negative")
 	case o.elle && (o.dir == "" || !slices.Contains(o.workloads, "append")):
 		return errors.New("-elle needs -o and the workload append")
 	}

@@ -32,12 +32,7 @@ func (s *sidecar) kill(ctx context.Context, onlyMemory bool) {
 	if !onlyMemory || !s.startFromMemory(ctx) {
 		s.start()
 	}
-	if !victim.Running() {
-		s.program.Fatal("it has crashed")
-	}
-	if n := victim.Metric("writes_unprotected_total"); n != 0 {
-		s.program.Errorf("it has passed %d writes through unprotected", n)
-	}
-	s.run.logf("proxy: killed after %d batches", victim.Metric("batches_total"))
+	s.examine(victim)
+	s.logf("killed after %d batches", victim.Metric("batches_total"))
 	victim.Kill9()
 }

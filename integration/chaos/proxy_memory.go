@@ -15,7 +15,7 @@ import (
 // recallPatience is twice the time for which a proxy waits for its --nodes before it turns to its memory.
 const recallPatience = 10 * time.Second
 
-func (s *sidecar) stateDir() string { return filepath.Join(s.run.o.dir, "proxy-state") }
+func (s *sidecar) stateDir() string { return filepath.Join(s.run.o.dir, s.name+"-state") }
 
 // startFromMemory starts a proxy as if all machines of its --nodes had been replaced: its only address is dead, and it
 // has the memory of the running proxy. It reports whether the new proxy serves. That may take longer than
@@ -34,7 +34,7 @@ func (s *sidecar) startFromMemory(ctx context.Context) bool {
 	defer cancel()
 	for tick.Sleep(ctx, tick.Busy) {
 		if status, _ := successor.Get("/readyz"); status == http.StatusOK {
-			s.run.logf("proxy: starts with only its memory")
+			s.logf("starts with only its memory")
 			s.given = retired
 			s.proxy.Store(successor)
 			return true
@@ -43,7 +43,7 @@ func (s *sidecar) startFromMemory(ctx context.Context) bool {
 	if !successor.Running() {
 		s.program.Fatal("it has crashed with only its memory")
 	}
-	s.run.logf("proxy: finds no leader with only its memory")
+	s.logf("finds no leader with only its memory")
 	successor.Kill9()
 	return false
 }

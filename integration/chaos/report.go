@@ -26,6 +26,9 @@ func (r *run) report() int {
 		fmt.Fprintf(r.out, "\nmigrations: %s\n", r.migrations)
 		r.problems = append(r.problems, r.migrations.Problems()...)
 	}
+	if r.o.zoneRoundTrip > 0 {
+		r.reportShortWay()
+	}
 	r.checkAllInjected()
 	for _, rep := range r.reports {
 		r.printViolations(rep)
@@ -36,6 +39,20 @@ func (r *run) report() int {
 	result, code := r.verdict()
 	fmt.Fprintf(r.out, "\n%s\n%s\n", result, r.summary(code != 0))
 	return code
+}
+
+// reportShortWay fails a run that had the time and the cluster for the short way, and yet proves nothing about it.
+func (r *run) reportShortWay() {
+	var sum int64
+	for _, commands := range r.shortWay {
+		sum += commands
+	}
+	fmt.Fprintf(r.out, "\nshort way: %d commands; by zone %v\n", sum, r.shortWay)
+	const voters = 3 // The leader and one follower are a majority of no more.
+	possible := r.o.nodes == voters && !r.o.evicts && !r.o.namesCache
+	if sum == 0 && possible && r.o.minutes >= 1 && !r.o.once && !r.interrupted {
+		r.problems = append(r.problems, "no proxy has taken the short way")
+	}
 }
 
 // summary returns a line of the same form as that of the simulations, which scripts/soak.sh reads.

@@ -30,7 +30,7 @@ type run struct {
 	started   time.Time
 	kinds     []*fault.Kind
 	shards    *fault.Shards
-	sidecar   *sidecar // is nil unless a proxy runs
+	sidecars  []*sidecar
 	workloads []workload.Workload
 
 	histories []*history
@@ -49,6 +49,8 @@ type outcome struct {
 	windows    []window
 	reports    []workload.Report
 	migrations fault.Migrations
+	// shortWay has the commands that the proxies of each zone have sent the short way.
+	shortWay []int64
 	// problems are the failures found by the harness rather than by the checkers.
 	problems []string
 }
@@ -86,7 +88,7 @@ func (r *run) do(ctx, after context.Context) (err error) {
 	}
 	r.shards, err = fault.Start(after, fault.Options{
 		Binary: r.o.binary, Dir: r.o.dir, Nodes: r.o.nodes, Shards: r.o.shards, Tags: r.o.tags(), Flags: r.o.flags,
-		Zones: r.o.zones(), ToolBinary: r.o.toolBinary,
+		Zones: r.o.zones(), ZoneRoundTrip: r.o.zoneRoundTrip, ToolBinary: r.o.toolBinary,
 		Standalone: r.o.standalone(), Secured: r.o.secured(), Tuned: r.o.tuned(),
 		Isolated: fault.Inside(), Disk: fault.DiskFor(r.kinds), MemoryLimit: r.o.memoryMiB << 20, Log: r.logf,
 	})
@@ -101,13 +103,9 @@ func (r *run) do(ctx, after context.Context) (err error) {
 	if err := r.shards.Prepare(r.kinds); err != nil {
 		return err
 	}
-	if r.o.proxied() {
-		r.sidecar, err = r.startSidecar()
-		defer r.sidecar.close()
-		if err != nil {
-			return fmt.Errorf("start the proxy: %w", err)
-		}
-		r.shards.ProxyAddr = r.sidecar.addr
+	defer r.closeSidecars()
+	if err := r.startSidecars(); err != nil {
+		return err
 	}
 	if r.o.elle {
 		closeElle, err := r.createElleHistory()
@@ -148,8 +146,10 @@ func (r *run) createWorkloads() error {
 			o.Standalone = r.shards.StandaloneAddr
 			o.HTTP = r.shards.HTTPAPIAddr
 		}
-		if r.sidecar != nil && slices.Contains(proxiedWorkloads, name) {
-			o.Proxy = r.sidecar.addr
+		if slices.Contains(proxiedWorkloads, name) {
+			for _, s := range r.sidecars {
+				o.Proxies = append(o.Proxies, s.addr)
+			}
 		}
 		if c := r.o.selectedControl(); c != nil && c.sabotage != nil {
 			c.sabotage(&o)
@@ -171,7 +171,7 @@ func (r *run) createWorkloads() error {
 
 // dial connects a client. The proxy runs on the clients' host, so it has no TLS.
 func (r *run) dial(ctx context.Context, addr string) (net.Conn, error) {
-	if r.sidecar != nil && addr == r.sidecar.addr() {
+	if slices.ContainsFunc(r.sidecars, func(s *sidecar) bool { return s.addr() == addr }) {
 		return new(net.Dialer).DialContext(ctx, "tcp", addr)
 	}
 	return r.shards.Dial(ctx, addr)
@@ -188,8 +188,8 @@ func (r *run) runWorkloads(ctx, after context.Context) {
 	if r.o.sharded() {
 		wg.Go(func() { r.migrations = r.shards.Migrate(loading, rand.New(rand.NewPCG(r.o.seed, 0))) })
 	}
-	if r.sidecar != nil {
-		wg.Go(func() { r.sidecar.tendAndKill(loading, rand.New(rand.NewPCG(r.o.seed, 1))) })
+	for i, s := range r.sidecars {
+		wg.Go(func() { s.tendAndKill(loading, rand.New(rand.NewPCG(r.o.seed, uint64(1+i)))) })
 	}
 	timed, cancel := context.WithTimeout(ctx, r.o.duration())
 	defer cancel()

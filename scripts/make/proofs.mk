@@ -74,6 +74,10 @@ CHAOS_OPERATOR_RUNS ?= 3
 chaos-shards: ## the same with CHAOS_SHARDS shards, between which slots keep moving
 	$(GO) run ./integration/chaos -minutes $(CHAOS_MINUTES) -shards $(CHAOS_SHARDS) -rate 50 $(CHAOS_FLAGS)
 
+CHAOS_ZONES ?= 2ms
+chaos-zones: ## the same in three zones that are CHAOS_ZONES apart, with a proxy in each; needs root
+	$(GO) run ./integration/chaos -minutes $(CHAOS_MINUTES) -zones $(CHAOS_ZONES) -rate 200 $(CHAOS_FLAGS)
+
 chaos-operator: ## CHAOS_OPERATOR_RUNS runs with only an operator's moves and kills
 	status=0; for run in $$(seq $(CHAOS_OPERATOR_RUNS)); do \
 	$(GO) run ./integration/chaos -minutes $(CHAOS_MINUTES) -faults operator -rate 100 $(CHAOS_FLAGS) || status=1; done; exit $$status
@@ -86,6 +90,7 @@ PROOFS += sim-moves
 PROOFS += sim-race
 PROOFS += chaos
 PROOFS += chaos-shards
+PROOFS += chaos-zones
 PROOFS += chaos-operator
 PROOFS += test-moves
 PROOFS += revert-model

@@ -36,6 +36,8 @@ type Options struct {
 	Flags []string
 	// Zones, if there are any, are given to the nodes of each shard in turn.
 	Zones []string
+	// ZoneRoundTrip, unless it is 0, spreads the nodes over ZoneCount places that are so far apart. It needs Isolated.
+	ZoneRoundTrip time.Duration
 	// Standalone gives each node a standalone port and the HTTP API; see Shards.StandaloneAddr.
 	Standalone bool
 	// Secured gives the nodes TLS, a password and AppUser.

@@ -22,4 +22,4 @@ func Isolated(context.Context, *exec.Cmd) (int, error) { return 0, errLinuxOnly 
 // Enter always fails on this system.
 func Enter() error { return errLinuxOnly }
 
-func newNetwork(bool) (network, error) { return loopback{}, nil }
+func newNetwork(Options) (network, error) { return loopback{}, nil }

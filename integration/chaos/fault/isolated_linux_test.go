@@ -19,12 +19,20 @@ import (
 func TestNetworkIsCut(t *testing.T) {
 	testenv.FullOnly(t, "TestShortRun")
 	needsIsolation(t)
+	t.Run("zones", func(t *testing.T) { testCuts(t, time.Millisecond) })
+	t.Run("bridge", func(t *testing.T) {
+		t.Cleanup(func() { check(t, tool("ip", "link", "delete", bridge)) })
+		testCuts(t, 0)
+	})
+}
+
+func testCuts(t *testing.T, zoneRoundTrip time.Duration) {
 	c := newTestCluster(t)
 	var err error
-	if c.net, err = newNetwork(true); err != nil {
+	if c.net, err = newNetwork(Options{Isolated: true, ZoneRoundTrip: zoneRoundTrip}); err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { check(t, tool("ip", "link", "delete", bridge)) })
+	t.Cleanup(c.net.close)
 	place := func(id string, number int) *Node {
 		t.Helper()
 		n := &Node{ID: id, netns: id, c: c}

@@ -21,14 +21,24 @@ const (
 
 // namespaces gives each node a network namespace, connected by a veth pair to a bridge in this program's namespace.
 // nftables rules drop packets on arrival.
-type namespaces struct{}
+type namespaces struct {
+	router *router // replaces the bridge and the veth pairs, unless it is nil
+}
 
-func newNetwork(isolated bool) (network, error) {
-	if !isolated {
+func newNetwork(o Options) (_ network, err error) {
+	if !o.Isolated {
 		return loopback{}, nil
 	}
-	return namespaces{}, steps(
-		words("ip", "link", "add", bridge, "type", "bridge"),
+	var ns namespaces
+	if o.ZoneRoundTrip > 0 {
+		ns.router, err = startRouter(o.ZoneRoundTrip)
+	} else {
+		err = tool("ip", "link", "add", bridge, "type", "bridge")
+	}
+	if err != nil {
+		return ns, err
+	}
+	return ns, steps(
 		words("ip", "addr", "add", host(hubHost)+"/24", "dev", bridge),
 		words("ip", "link", "set", bridge, "up"),
 		nft(clients, "add", "table", "inet", nftTable),
@@ -55,16 +65,16 @@ func steps(commands ...[]string) error {
 	return nil
 }
 
-func (namespaces) add(id string, number int) (ip, resp, raft string, err error) {
+func (ns namespaces) add(id string, number int) (ip, resp, raft string, err error) {
 	if number > nodeMax {
 		return "", "", "", fmt.Errorf("no more than %d nodes in one run", nodeMax)
 	}
 	ip = host(number)
-	veth, node := "veth-"+id, &Node{netns: id}
+	if err := ns.create(id, ip); err != nil {
+		return "", "", "", err
+	}
+	node := &Node{netns: id}
 	err = steps(
-		words("ip", "netns", "add", id),
-		words("ip", "link", "add", veth, "type", "veth", "peer", "name", "eth0", "netns", id),
-		words("ip", "link", "set", veth, "master", bridge, "up"),
 		words("ip", "-n", id, "addr", "add", ip+"/24", "dev", "eth0"),
 		words("ip", "-n", id, "link", "set", "eth0", "up"),
 		words("ip", "-n", id, "link", "set", "lo", "up"),
@@ -74,8 +84,34 @@ func (namespaces) add(id string, number int) (ip, resp, raft string, err error) 
 	return ip, net.JoinHostPort(ip, respPort), net.JoinHostPort(ip, raftPort), err
 }
 
+// create makes a namespace with the device eth0.
+func (ns namespaces) create(id, ip string) error {
+	if err := tool("ip", "netns", "add", id); err != nil {
+		return err
+	}
+	if ns.router != nil {
+		return ns.router.connect(id, ip)
+	}
+	veth := "veth-" + id
+	return steps(
+		words("ip", "link", "add", veth, "type", "veth", "peer", "name", "eth0", "netns", id),
+		words("ip", "link", "set", veth, "master", bridge, "up"),
+	)
+}
+
 // remove deletes the namespace, which also deletes its veth pair.
-func (namespaces) remove(id string) error { return tool("ip", "netns", "delete", id) }
+func (ns namespaces) remove(id string) error {
+	if ns.router != nil {
+		ns.router.disconnect(id)
+	}
+	return tool("ip", "netns", "delete", id)
+}
+
+func (ns namespaces) close() {
+	if ns.router != nil {
+		ns.router.close()
+	}
+}
 
 func (namespaces) enter(n *Node, command []string) []string {
 	if n == clients {

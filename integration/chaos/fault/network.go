@@ -22,6 +22,7 @@ type network interface {
 	// a connection, because those to different hosts may share one.
 	dropPort(at, from *Node, field, port string) error
 	heal(nodes []*Node) error
+	close()
 }
 
 const (
@@ -40,6 +41,7 @@ func (loopback) add(string, int) (ip, resp, raft string, err error) {
 }
 
 func (loopback) clients() *Node                              { return &Node{ID: clientsID} }
+func (loopback) close()                                      {}
 func (loopback) remove(string) error                         { return nil }
 func (loopback) enter(_ *Node, command []string) []string    { return command }
 func (loopback) heal([]*Node) error                          { return nil }

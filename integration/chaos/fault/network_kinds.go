@@ -97,17 +97,24 @@ func oneWay(ctx context.Context, c *Cluster, r *rand.Rand) (string, []edge, erro
 	return []string{leader.ID + " hears nobody", "nobody hears " + leader.ID, "followers don't hear one another"}[choice], out, nil
 }
 
-// isolateClients drops either the leader's replies, so that writes are applied unacknowledged, or the clients'
-// requests.
+// takerOfWrites returns the leader. With zones it returns any node, because a proxy may write at a follower.
+func (c *Cluster) takerOfWrites(ctx context.Context, r *rand.Rand) (*Node, error) {
+	if c.o.ZoneRoundTrip > 0 {
+		return c.shuffled(r)[0], nil
+	}
+	return c.leaderOrAny(ctx, r)
+}
+
+// isolateClients drops either a node's replies, so that writes are applied unacknowledged, or the clients' requests.
 func isolateClients(ctx context.Context, c *Cluster, r *rand.Rand) (string, []edge, error) {
-	leader, err := c.leaderOrAny(ctx, r)
+	n, err := c.takerOfWrites(ctx, r)
 	if err != nil {
 		return "", nil, err
 	}
 	if r.IntN(4) == 0 {
-		return leader.ID + " does not hear clients", []edge{{leader, c.net.clients(), cut}}, nil
+		return n.ID + " does not hear clients", []edge{{n, c.net.clients(), cut}}, nil
 	}
-	return "clients don't hear " + leader.ID, []edge{{c.net.clients(), leader, cut}}, nil
+	return "clients don't hear " + n.ID, []edge{{c.net.clients(), n, cut}}, nil
 }
 
 // lossPercentMin and lossPercentMax bound the share of packets that is lost. TCP crawls at the upper end.

@@ -22,6 +22,7 @@ type Shards struct {
 	ProxyAddr func() string
 
 	o        Options
+	net      network
 	clusters []*Cluster
 	created  atomic.Int32 // nodes ever created
 
@@ -58,8 +59,8 @@ func Start(ctx context.Context, o Options) (*Shards, error) {
 	return s, nil
 }
 
-func (s *Shards) start(ctx context.Context) error {
-	net, err := newNetwork(s.o.Isolated)
+func (s *Shards) start(ctx context.Context) (err error) {
+	s.net, err = newNetwork(s.o)
 	if err == nil && s.o.Secured {
 		err = errors.Join(s.makeCertificate(), s.writeUsers())
 	}
@@ -67,7 +68,7 @@ func (s *Shards) start(ctx context.Context) error {
 		return err
 	}
 	for range max(1, s.o.Shards) {
-		c := &Cluster{o: s.o, ctx: ctx, net: net, shards: s, fillerKey: fillerPrefix}
+		c := &Cluster{o: s.o, ctx: ctx, net: s.net, shards: s, fillerKey: fillerPrefix}
 		s.clusters = append(s.clusters, c)
 		for range s.o.Nodes {
 			if _, err := c.add(); err != nil {
@@ -151,7 +152,10 @@ func (s *Shards) Settle(ctx context.Context) error {
 }
 
 // Close closes all shards.
-func (s *Shards) Close() error { return inParallel(s.clusters, (*Cluster).Close) }
+func (s *Shards) Close() error {
+	defer s.net.close()
+	return inParallel(s.clusters, (*Cluster).Close)
+}
 
 // byID returns the cluster that forms a shard.
 func (s *Shards) byID(shard string) *Cluster {

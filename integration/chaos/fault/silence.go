@@ -42,15 +42,15 @@ func (n *Node) Silence(port string, d Direction) (err error) {
 	return err
 }
 
-// silenceConnection takes a connection of the proxy to the leader, or of any client if there is no proxy.
+// silenceConnection takes a connection of the proxy to a node that takes writes, or of any client if there is no proxy.
 func silenceConnection(ctx context.Context, f *Fault) (string, error) {
-	leader, err := f.c.leaderOrAny(ctx, f.r)
+	n, err := f.c.takerOfWrites(ctx, f.r)
 	if err != nil {
 		return "", err
 	}
-	ports, err := ClientPorts(ctx, f.c.shards.StandaloneAddr(leader.RespAddr))
+	ports, err := ClientPorts(ctx, f.c.shards.StandaloneAddr(n.RespAddr))
 	if len(ports) == 0 && err == nil {
-		ports, err = ClientPorts(ctx, leader.RespAddr)
+		ports, err = ClientPorts(ctx, n.RespAddr)
 	}
 	if len(ports) == 0 {
 		return "", errors.Join(errors.New("no client is connected"), err)
@@ -58,5 +58,5 @@ func silenceConnection(ctx context.Context, f *Fault) (string, error) {
 	port, d := ports[f.r.IntN(len(ports))], Direction(1+f.r.IntN(3))
 	f.onEnd(func() error { return f.c.net.heal(f.c.shards.nodes()) })
 	ways := map[Direction]string{ToNode: "to", ToClient: "from", ToNode | ToClient: "to and from"}
-	return fmt.Sprintf("port %s %s %s", port, ways[d], leader.ID), leader.Silence(port, d)
+	return fmt.Sprintf("port %s %s %s", port, ways[d], n.ID), n.Silence(port, d)
 }

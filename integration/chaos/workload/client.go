@@ -20,6 +20,8 @@ const (
 	longTimeoutEvery = 4
 	// One in standaloneEvery clients uses the standalone port, where every node says that it is the master.
 	standaloneEvery = 3
+	// mixedClients are enough to give each way into the cluster a shared and a plain connection.
+	mixedClients = 2 * standaloneEvery
 	// retryPause is the pause after a refusal or after trying all nodes.
 	retryPause = 20 * time.Millisecond
 )
@@ -96,16 +98,28 @@ func (r *run) dialAndLogIn(ctx context.Context, addr string) (net.Conn, error) {
 // usesStandalonePort reports whether this client comes to the standalone port. The seed shifts which ones do, so that
 // workloads with one client get there too.
 func (c *client) usesStandalonePort() bool {
-	return c.o.Standalone != nil && !TestsProxy(c.name) && (uint64(c.id)+c.o.Seed)%standaloneEvery == 0
+	return c.o.Standalone != nil && !TestsProxy(c.name) && !c.usesProxy() && (uint64(c.id)+c.o.Seed)%standaloneEvery == 0
 }
 
 // usesProxy reports whether this client's connection goes through the proxy.
 func (c *client) usesProxy() bool {
-	return c.o.Proxy != nil && (TestsProxy(c.name) || (uint64(c.id)+c.o.Seed)%standaloneEvery == 1)
+	if len(c.o.Proxies) > 1 && c.id >= mixedClients {
+		return true
+	}
+	return len(c.o.Proxies) > 0 && (TestsProxy(c.name) || (uint64(c.id)+c.o.Seed)%standaloneEvery == 1)
+}
+
+// proxy returns the current address of this client's proxy. The clients that use proxies take them in turn.
+func (c *client) proxy() string {
+	turn := c.id
+	if c.id < mixedClients && !TestsProxy(c.name) {
+		turn = mixedClients - 1 - c.id/standaloneEvery
+	}
+	return c.o.Proxies[turn%len(c.o.Proxies)]()
 }
 
 // proxyLives reports whether the client's last connection went to a proxy that has not been replaced.
-func (c *client) proxyLives() bool { return c.usesProxy() && c.entry == c.o.Proxy() }
+func (c *client) proxyLives() bool { return c.usesProxy() && c.entry == c.proxy() }
 
 // portOf returns the address at which this client reaches a node.
 func (c *client) portOf(node string) string {
@@ -155,7 +169,7 @@ func (c *client) connect(ctx context.Context, wanted func(*respclient.Conn) bool
 func (c *client) try(ctx context.Context, addr string, wanted func(*respclient.Conn) bool) {
 	entry := c.portOf(addr)
 	if c.usesProxy() {
-		entry = c.o.Proxy()
+		entry = c.proxy()
 	}
 	conn, err := c.dial(ctx, entry, dialTimeout)
 	if err != nil {

@@ -50,7 +50,7 @@ func recordForElle(t *testing.T, f fault, withProxy bool) []string {
 	text := &elleText{enough: cancel}
 	o := workload.Options{Nodes: server.nodes, Clients: elleClients, Seed: 1, Elle: text}
 	if withProxy {
-		o.Proxy = func() string { return server.addr }
+		o.Proxies = []func() string{func() string { return server.addr }}
 		o.Standalone = func(addr string) string { return addr }
 	}
 	w, err := workload.New("append", o)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -40,9 +41,9 @@ func (w *impatient) Run(ctx context.Context) {
 	w.drive(ctx, func(c *client) {
 		for c.pace.wait(ctx) {
 			if c.id%2 == 0 {
-				w.produce(c, c.o.Proxy())
+				w.produce(c, c.proxy())
 			} else {
-				w.work(c, c.o.Proxy())
+				w.work(c, c.proxy())
 			}
 		}
 	})
@@ -116,8 +117,9 @@ func (w *impatient) Final(ctx context.Context) error {
 	c := newClient(ctx, w.run, w.o.Clients)
 	defer c.close()
 	for proxy, pops := range w.unanswered {
+		lives := slices.ContainsFunc(w.o.Proxies, func(addr func() string) bool { return addr() == proxy })
 		for _, op := range pops {
-			op.InDoubt, op.Call, op.Return = proxy != w.o.Proxy(), 0, op.Return+int64(deadWorkerDelay)
+			op.InDoubt, op.Call, op.Return = !lives, 0, op.Return+int64(deadWorkerDelay)
 			w.takes = append(w.takes, op)
 		}
 	}

@@ -38,7 +38,7 @@ func (w *monotonic) Run(ctx context.Context) {
 			w.write(c)
 			return
 		}
-		if w.o.Proxy != nil && c.id <= standaloneEvery && (uint64(c.id)+w.o.Seed)%standaloneEvery == 2 {
+		if len(w.o.Proxies) > 0 && c.id <= standaloneEvery && (uint64(c.id)+w.o.Seed)%standaloneEvery == 2 {
 			w.writeEagerly(c) // This client uses neither the proxy nor a standalone port.
 			return
 		}

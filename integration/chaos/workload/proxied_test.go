@@ -79,7 +79,7 @@ func TestFaultsOfAProxyAreFound(t *testing.T) {
 			tc.proxy.enough, tc.proxy.values = cancel, map[string]string{}
 			addr := testenv.Serve(t, tc.proxy.serve)
 			w, err := workload.New(tc.workload, workload.Options{
-				Nodes: func() []string { return []string{addr} }, Proxy: func() string { return addr },
+				Nodes: func() []string { return []string{addr} }, Proxies: []func() string{func() string { return addr }},
 				AnyNode: true, Clients: 1, Seed: 1, StaleMax: time.Millisecond,
 			})
 			testenv.Must(t, err)

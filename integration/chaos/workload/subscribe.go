@@ -34,7 +34,7 @@ func (w *subscribe) Run(ctx context.Context) {
 
 // listen is one connection of a subscriber.
 func (w *subscribe) listen(c *client, channel string) {
-	conn, err := c.dial(c.ctx, c.o.Proxy(), longTimeout)
+	conn, err := c.dial(c.ctx, c.proxy(), longTimeout)
 	if err != nil {
 		return
 	}

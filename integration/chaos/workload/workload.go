@@ -35,9 +35,10 @@ type Options struct {
 	Standalone func(addr string) string
 	// HTTP, if not nil, is the same for the HTTP API, to which those clients send half of their operations.
 	HTTP func(addr string) string
-	// Proxy, if not nil, returns the address of a "redoubt proxy", which another third of the clients use. Like most
-	// libraries, they take a write whose connection ends for one that has not run. It must be safe for concurrent use.
-	Proxy func() string
+	// Proxies each return the address of a "redoubt proxy", and must be safe for concurrent use. Another third of the
+	// clients use the proxies. If there are several, so do all clients after the first mixedClients. Like most
+	// libraries, these clients take a write whose connection ends for one that has not run.
+	Proxies []func() string
 
 	// Elle, if not nil, receives the history of the workload "append" in the format of Jepsen's checker Elle. The
 	// workload ignores errors, so the writer must keep them for its owner, as a bufio.Writer does.

@@ -15,7 +15,7 @@ import (
 // shares says how a piece divides its time among the PROOFS of the Makefile.
 var shares = map[string]float64{
 	"sim-nodes": 50, "sim-one": 12, "sim-shards": 8, "sim-moves": 4, "sim-race": 4,
-	"chaos": 8, "chaos-shards": 4, "chaos-operator": 6, "test-moves": 4, "revert-model": 4,
+	"chaos": 8, "chaos-shards": 4, "chaos-zones": 4, "chaos-operator": 6, "test-moves": 4, "revert-model": 4,
 }
 
 // targets are the proofs that no seed repeats exactly. Each has make's arguments for a seed, and about its time.
@@ -26,6 +26,7 @@ var targets = map[string]struct {
 	"sim-race":       {"SEED=%d", 5 * time.Minute},
 	"chaos":          {"CHAOS_MINUTES=3 CHAOS_FLAGS=-seed=%d", 4 * time.Minute},
 	"chaos-shards":   {"CHAOS_MINUTES=3 CHAOS_FLAGS=-seed=%d", 4 * time.Minute},
+	"chaos-zones":    {"CHAOS_MINUTES=3 CHAOS_FLAGS=-seed=%d", 4 * time.Minute},
 	"chaos-operator": {"CHAOS_MINUTES=3 CHAOS_OPERATOR_RUNS=1 CHAOS_FLAGS=-seed=%d", 4 * time.Minute},
 	"test-moves":     {"CHAOS_MINUTES=3 CHAOS_FLAGS=-seed=%d", 40 * time.Minute},
 	"revert-model":   {"REVERT_SEEDS=500 SEED=%d000", 4 * time.Minute},
