@@ -269,7 +269,7 @@ func TestModes(t *testing.T) {
 		{"idle", "1", 2}, {"memory", "1", 2}, {"failover", "3", 1}, {"big", "2", 1},
 		{"pauses", "3", 1},
 		{"distance", "3", 1}, {"restore", "1", 1}, {"feed", "1", 1}, {"routing", "1", 2},
-		{"series", "1", 1}, {"undo", "1", 1}, {"network", "3", 1}, {"regions", "3", 1},
+		{"series", "1", 1}, {"undo", "1", 1}, {"network", "3", 1}, {"regions", "3", 1}, {"zones", "3", 1},
 	} {
 		t.Run(m.name, func(t *testing.T) {
 			b := testBench(t, "-mode", m.name, "-nodes", m.nodes, "-keys", "200", "-conns", "2", "-failures", "1", "-alone")

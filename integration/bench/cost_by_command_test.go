@@ -23,6 +23,13 @@ func TestSummaryOfCosts(t *testing.T) {
 	}
 }
 
+func TestFeatures(t *testing.T) {
+	testenv.FullOnly(t, "TestFeaturesHaveTheirPeers of package cmdload")
+	b := testBench(t, "-mode", "features", "-nodes", "1", "-keys", "200", "-valkey", "redis-server")
+	b.features()
+	b.checkComplete(2)
+}
+
 // Every row runs without an error reply on Redoubt, and on Redis in Valkey's place.
 func TestCostByCommand(t *testing.T) {
 	testenv.FullOnly(t, "TestSummaryOfCosts")

@@ -101,6 +101,8 @@ var modes = map[string]mode{
 	"proxy":       {measure: (*bench).throughProxy, cell: time.Second},
 	"jobs":        {measure: (*bench).jobsThroughProxy, cell: 2 * time.Second},
 	"network":     {(*bench).readsOverNetwork, []int{1}, []int{1}, []int{256}, []int{1000}, 2 * time.Second},
+	"zones":       {(*bench).acrossZones, []int{1}, []int{1}, []int{100}, []int{1000}, time.Second},
+	"features":    {(*bench).features, []int{1}, []int{1}, []int{100}, []int{300_000}, 400 * time.Millisecond},
 	"routing":     {(*bench).routing, []int{50}, []int{1}, []int{256}, []int{10_000}, 700 * time.Millisecond},
 	"modules":     {(*bench).besideModules, []int{50}, []int{1, 16}, []int{10}, []int{1_000_000}, 2 * time.Second},
 	"series":      {(*bench).timeSeries, []int{1}, []int{50}, []int{3}, []int{10_000}, time.Second},
@@ -131,16 +133,16 @@ func parseOptions(args []string, errOut io.Writer) (o options, err error) {
 	fs.IntVar(&o.rounds, "rounds", 3, "how often each thing is measured; the median counts")
 	fs.IntVar(&o.failures, "failures", 20, "failover: how many leaders are killed, and how many hand over")
 	fs.DurationVar(&o.cell, "cell", 0, "how long one measurement takes (default: the mode's)")
-	fs.DurationVar(&o.rest, "rest", 10*time.Second, "idle, shards, archive: how long the nodes are idle; regions: the time between two transfers; data-sets: the same, after the fill; memory: the pause between the fill and the second sample")
+	fs.DurationVar(&o.rest, "rest", 10*time.Second, "idle, shards, archive: how long the nodes are idle; regions: the time between two transfers; zones: the time in which the proxy chooses its way; data-sets: the same, after the fill; memory: the pause between the fill and the second sample")
 	fs.DurationVar(&o.topology.roundTrip, "round-trip", 20*time.Millisecond, "network, work-over-a-network: the distance between any two of the application and the nodes")
 	only := fs.String("run", "", "only the workloads whose names or row titles match this regular expression; move: the systems; pauses, data-sets: the events")
 	fs.StringVar(&o.dir, "dir", "data/bench", "where the data goes; a real disk")
 	binary := fs.String("redoubt", "", "the redoubt program (default: built from the module)")
 	serverArgs := fs.String("server-args", "", "further flags for every Redoubt node")
-	proxyArgs := fs.String("proxy-args", "", "proxy, jobs, network, one-connection, work-over-a-network: further flags for the proxy, but not for that of -baseline")
+	proxyArgs := fs.String("proxy-args", "", "proxy, jobs, network, zones, features, one-connection, work-over-a-network: further flags for the proxy, but not for that of -baseline")
 	fs.StringVar(&o.out, "o", "", "file that the table is written to as well")
 	fs.IntVar(&o.topology.shards, "shards", 16, "shards: how many there are, the measured one included")
-	fs.StringVar(&o.peers.baseline, "baseline", "", "matrix, commands, cost-by-command, as-deployed, proxy, jobs, network, one-connection, work-over-a-network, routing, shards, data-sets, failover, regions, series: another redoubt program to compare with")
+	fs.StringVar(&o.peers.baseline, "baseline", "", "matrix, commands, cost-by-command, as-deployed, proxy, jobs, network, zones, one-connection, work-over-a-network, routing, shards, data-sets, failover, regions, series: another redoubt program to compare with")
 	fs.Func("module", "modules, series: a module that the server of -valkey loads; may be repeated", func(path string) error {
 		o.peers.modules = append(o.peers.modules, path)
 		return nil

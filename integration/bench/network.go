@@ -34,14 +34,23 @@ func (b *bench) readsOverNetwork() {
 	}
 }
 
-// startFarCluster starts nodes that are far from each other and from their proxy. A node tells the proxy its real
-// standalone port at the host that it advertises. So each advertises farHost, and the proxy learns of no shorter way.
-func (b *bench) startFarCluster(which build) entrance {
+// startFarCluster starts nodes that are far from each other and from their proxy.
+func (b *bench) startFarCluster(which build) entrance { return b.startAtDistances(which, -1) }
+
+// startAtDistances starts nodes that are far from each other. Only the node with the index near is beside the proxy. A
+// node tells the proxy its real standalone port at the host that it advertises. So the others advertise farHost, and
+// the proxy learns of no shorter way.
+func (b *bench) startAtDistances(which build, near int, flags ...string) entrance {
 	var standalone []string
-	o := b.redoubtOptions(b.nodes, "--raft-profile", "wan")
+	o := b.redoubtOptions(b.nodes, append(flags, "--raft-profile", "wan")...)
 	o.Binary, o.StandalonePorts = which.program, true
 	o.Prepare = func(n *testcluster.Node) {
-		n.Flags = []string{"--raft-advertise", b.fromAfar(n.RaftAddr), "--resp-advertise", b.fromAfar(n.RespAddr)}
+		n.Flags = []string{"--raft-advertise", b.fromAfar(n.RaftAddr)}
+		if len(standalone) == near {
+			standalone = append(standalone, n.StandaloneAddr)
+			return
+		}
+		n.Flags = append(n.Flags, "--resp-advertise", b.fromAfar(n.RespAddr))
 		standalone = append(standalone, b.fromAfar(n.StandaloneAddr))
 	}
 	s := b.startCluster(which.name, o)

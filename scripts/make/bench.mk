@@ -1,8 +1,10 @@
 # The benchmarks. BENCHFLAGS=-h lists their flags and modes.
 
-bench: ## redoubt beside Redis and etcd, about 15 minutes; needs redis-server 7.0; BENCHFLAGS="-o bench.md"
+bench: ## redoubt beside Redis and etcd, about 20 minutes; needs redis-server 7.0, and bench-deps for the last two tables; BENCHFLAGS="-o bench.md"
 	$(GO) run ./integration/bench $(BENCHFLAGS)
 	$(GO) run ./integration/bench -mode regions
+	$(GO) run ./integration/bench -mode zones
+	$(GO) run ./integration/bench -mode features
 
 bench-deps: ## install what only the benchmarks need: etcd, Valkey, BullMQ and Sidekiq
 	integration/bench/deps.sh

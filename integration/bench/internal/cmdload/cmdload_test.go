@@ -24,6 +24,18 @@ func TestRowsHaveDistinctNames(t *testing.T) {
 	}
 }
 
+func TestFeaturesHaveTheirPeers(t *testing.T) {
+	features, err := Features()
+	testenv.Must(t, err)
+	var titles []string
+	for _, f := range features {
+		titles = append(titles, f.Title())
+	}
+	if !slices.Contains(titles, "TDIGEST.QUANTILE, beside PFCOUNT") || !slices.Contains(titles, "GET of 1 MB through the proxy") {
+		t.Errorf("%q", titles)
+	}
+}
+
 func TestMalformedRowsAreRefused(t *testing.T) {
 	for _, line := range []string{
 		"a | 1x1 | PING", "a | 1 | | PING", "a | 1x1 | idle | PING", "a | 1x1 | | GET {x}", "a | 1x1 | GET {r0} | PING",

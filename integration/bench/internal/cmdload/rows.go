@@ -1,5 +1,6 @@
 // Package cmdload generates the loads of the benchmark's mode "cost-by-command": about a hundred everyday commands and
-// patterns, which rows.txt lists. It starts no server and measures only the rate.
+// patterns, which rows.txt lists. features.txt has the loads of the mode "features". The package starts no server and
+// measures only the rate.
 package cmdload
 
 import (
@@ -10,6 +11,9 @@ import (
 
 //go:embed rows.txt
 var rowsText string
+
+//go:embed features.txt
+var featuresText string
 
 // Row describes a load. Each of its connections sends a pipeline of operations and waits for all replies, again and
 // again. An operation may consist of several commands and round trips.
@@ -25,9 +29,38 @@ type Row struct {
 	needsIDs         bool // whether the operation has $ids
 }
 
-// Rows returns all loads.
-func Rows() (rows []Row, err error) {
-	for line := range strings.Lines(rowsText) {
+// Rows returns the everyday loads.
+func Rows() ([]Row, error) { return parseRows(rowsText) }
+
+// Feature is a load, and what a server does for comparison that may lack its commands.
+type Feature struct {
+	Row
+	Peer Row
+}
+
+// Title names both loads.
+func (f Feature) Title() string {
+	if f.Peer.Name == f.Name {
+		return f.Name
+	}
+	return f.Name + ", " + f.Peer.Name
+}
+
+// Features returns the loads of features.txt.
+func Features() (features []Feature, err error) {
+	rows, err := parseRows(featuresText)
+	for _, r := range rows {
+		if strings.HasPrefix(r.Name, "beside ") {
+			features[len(features)-1].Peer = r
+		} else {
+			features = append(features, Feature{r, r})
+		}
+	}
+	return features, err
+}
+
+func parseRows(text string) (rows []Row, err error) {
+	for line := range strings.Lines(text) {
 		line = strings.TrimSpace(line)
 		if line == "" || line[0] == '#' {
 			continue

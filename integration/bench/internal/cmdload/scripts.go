@@ -1,5 +1,22 @@
 package cmdload
 
+import (
+	"fmt"
+	"strings"
+)
+
+// libraries holds the source of each library of functions by the word that stands for that source in a row.
+var libraries = map[string]string{"%1function": library(1), "%200functions": library(200)}
+
+func library(functions int) string {
+	var source strings.Builder
+	source.WriteString("#!lua name=bench\n")
+	for i := range functions {
+		fmt.Fprintf(&source, "redis.register_function('f%d', function(KEYS) %s end)\n", i, scripts["@limiter"])
+	}
+	return source.String()
+}
+
 // scripts holds the source of each script by the word that stands for its digest in a row.
 var scripts = map[string]string{
 	"@limiter": `

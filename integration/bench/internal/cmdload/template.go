@@ -2,7 +2,9 @@ package cmdload
 
 import (
 	"crypto/sha1"
+	"encoding/binary"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"regexp"
 	"strconv"
@@ -26,6 +28,9 @@ type roundTrip []template
 //	{n}     a number that is higher each time, across all connections
 //	{c}     the number of the connection
 //	{vN}    N letters
+//	{fN}    N random floats of 32 bits, in binary
+//	^       a blank
+//	%name   the source of a library
 //	@name   the digest of a script
 //	$ids    a word for each stream ID in the replies of the last round trip
 type template struct {
@@ -51,7 +56,7 @@ const idsWord = "$ids"
 var (
 	repeatedCommand = regexp.MustCompile(`^(\d+): (.+)`)
 	repeatedWords   = regexp.MustCompile(`^(\d+)\*(.+)`)
-	firstPart       = regexp.MustCompile(`^(?:[^{]+|\{[ijnc]\}|\{[rkv]([1-9]\d*)\})`)
+	firstPart       = regexp.MustCompile(`^(?:[^{]+|\{[ijnc]\}|\{[rkvf]([1-9]\d*)\})`)
 )
 
 func parseRoundTrips(text string) (trips []roundTrip, err error) {
@@ -88,6 +93,9 @@ func parseGroup(text string) (g group, err error) {
 	if text == idsWord {
 		return g, nil
 	}
+	if source, ok := libraries[text]; ok {
+		return group{times: 1, words: [][]part{{{text: source}}}}, nil
+	}
 	if source, ok := scripts[text]; ok {
 		text = fmt.Sprintf("%x", sha1.Sum([]byte(source)))
 	}
@@ -121,7 +129,7 @@ func parseWord(text string) (word []part, err error) {
 		n, _ := strconv.Atoi(match[1]) // A part without an N needs none.
 		switch {
 		case text[0] != '{':
-			word = append(word, part{text: match[0]})
+			word = append(word, part{text: strings.ReplaceAll(match[0], "^", " ")})
 		case text[1] == 'v':
 			word = append(word, part{text: letters(n)})
 		default:
@@ -198,6 +206,11 @@ func (e *encoder) addPart(p part, at position) {
 		number = int(e.counter.Add(1))
 	case 'c':
 		number = e.number
+	case 'f':
+		for range p.n {
+			e.text = binary.LittleEndian.AppendUint32(e.text, math.Float32bits(rand.Float32()))
+		}
+		return
 	default:
 		e.text = append(e.text, p.text...)
 		return
