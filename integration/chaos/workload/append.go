@@ -14,7 +14,8 @@ import (
 )
 
 const (
-	appendSlots        = 2
+	appendSlotsMin     = 2   // groups in use at a time
+	appendSlotClients  = 4   // More clients get more groups, because the search of check.Append grows with their number.
 	appendKeys         = 8   // keys per group; a transaction stays within one group
 	appendTxnsPerGroup = 500 // transactions per group, which gives about 100 elements per key
 	appendSteps        = 4   // the most operations in a transaction
@@ -51,7 +52,7 @@ func fingerprintOf(text string) fingerprint {
 }
 
 func newAppend(r *run) Workload {
-	groups := newKeyRotation[check.Txn](appendSlots, appendTxnsPerGroup)
+	groups := newKeyRotation[check.Txn](max(appendSlotsMin, r.o.Clients/appendSlotClients), appendTxnsPerGroup)
 	groups.operations = func(c *client) int {
 		if c.sharesConnection() {
 			return appendBurstTxns
