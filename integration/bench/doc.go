@@ -66,8 +66,8 @@
 // 2.0, and fails at an error reply. It runs in the module's root after "make bench-deps", and takes about three minutes
 // unless -run picks some rows.
 //
-// The mode "zones" counts the round trips of lone commands through a proxy that is beside a follower, when the zones are
-// 60 ms and 1 ms apart. It compares with a Valkey whose primary is in another zone, with and without WAIT 1.
+// The mode "zones" counts the round trips of lone commands through a proxy that is beside a follower, when the zones
+// are 60 ms and 1 ms apart. It compares with a Valkey whose primary is in another zone, with and without WAIT 1.
 // The mode "features" compares the CPU time of all servers for search, t-digests, functions, HTTP, large values through
 // the proxy and the undoing of mistakes with that of a Valkey, which does similar work where it lacks a feature
 // (internal/cmdload/features.txt). It also compares the memory of hashes whose fields expire. Both modes run in the

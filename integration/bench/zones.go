@@ -71,7 +71,7 @@ func (b *bench) startInZones(which build) entrance {
 	return b.startAtDistances(which, nearNode, "--follower-read-consistency", "linearizable")
 }
 
-// startValkeyInZones also returns the address of the primary, which is as far from the application as from the replicas.
+// startValkeyInZones also returns the address of the primary, which is far from the application and the replicas.
 func (b *bench) startValkeyInZones() (_ *system, addr string) {
 	s := b.startValkey(valkeyTrio, 1)
 	addr = b.fromAfar(s.servers[0].addr)
