@@ -88,7 +88,7 @@ func (n *Node) newRaftParts(hasState bool) {
 func (n *Node) newRollbackMonitor() *rollback.Monitor {
 	c := &n.cfg
 	return rollback.NewMonitor(rollback.MonitorConfig{
-		Addr: n.Self().RaftAddr, ArchiveEnd: n.archiveEnd(),
+		Addr: func() string { return n.Self().RaftAddr }, ArchiveEnd: n.archiveEnd(),
 		ID: c.NodeID, Instance: c.Storage.Instance(), OldCopy: c.OldCopy, Profile: c.Profile, Store: c.Storage,
 		AwaitsOthers: c.Directory.awaitsOthers, InstanceOf: n.roster.Instance, OnForkedCaller: n.noteForkedCaller,
 		SyncsLog: c.syncsLog, Stopping: n.stopping, Raft: n.view, Log: n.logs, RPC: n.rpc, Life: n.life, Logger: n.log,

@@ -63,6 +63,17 @@ func (g *Guard) lastContact(id string) time.Time {
 	return g.contacts[id].at
 }
 
+// NoteAddr must be told the node's Raft address regularly. That changes when a join opens the peer port, and the next
+// start must not take the change for a move.
+func (g *Guard) NoteAddr(addr string) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.cfg.Addr = addr
+	if g.trusted.Load() {
+		g.state.Addr = addr
+	}
+}
+
 // Refused records that a process runs at a member's address, and has another secret.
 func (g *Guard) Refused(id string) {
 	g.mu.Lock()

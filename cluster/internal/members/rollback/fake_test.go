@@ -73,6 +73,8 @@ func newServer(t *testing.T, prepare func(*server, *MonitorConfig)) *server {
 	s.progress = []byte("{}")
 	life := parttest.Life(t)
 	cfg := MonitorConfig{
+		Addr: func() string { return "" },
+
 		ID: "a", Instance: "i", InstanceOf: func(string) string { return "" }, Profile: parttest.Profile, Store: &s.disk,
 		SyncsLog: func() bool { return !s.unsynced }, Stopping: life.Closing(), Raft: &raftview.View{Raft: s},
 		Log: newMember(t, reign{4, 12, 0}).entries, RPC: s.Client("a", s), Life: life, Logger: parttest.Logger,

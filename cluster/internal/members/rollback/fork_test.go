@@ -84,6 +84,8 @@ func (m *member) restart() *member {
 		return m.leader.HandleReport(transport.Identity{NodeID: "follower"}, req)
 	})
 	m.Monitor = NewMonitor(MonitorConfig{
+		Addr: func() string { return "" },
+
 		InstanceOf: func(string) string { return "" },
 		ID:         "self", Profile: parttest.Profile, Store: m, SyncsLog: func() bool { return true }, Log: m.entries,
 		Raft: &raftview.View{Raft: m}, RPC: m.Client("self", network), Logger: slog.New(slog.NewTextHandler(&m.logged, nil)),

@@ -275,7 +275,7 @@ func (g *Guard) State() (s State, changed, urgent bool) {
 	s.Progress = maps.Clone(s.Progress)
 	delete(s.Progress, g.cfg.ID)
 	urgent = s.Epoch != g.saved.Epoch || s.Behind != g.saved.Behind || s.Forgotten != g.saved.Forgotten ||
-		s.Awaits != g.saved.Awaits || !slices.Equal(s.Absent, g.saved.Absent) ||
+		s.Awaits != g.saved.Awaits || s.Addr != g.saved.Addr || !slices.Equal(s.Absent, g.saved.Absent) ||
 		!maps.EqualFunc(s.Progress, g.saved.Progress, func(p, q Progress) bool { return p.Epoch == q.Epoch })
 	return s, urgent || !maps.Equal(s.Progress, g.saved.Progress), urgent
 }

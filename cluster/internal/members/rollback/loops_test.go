@@ -246,3 +246,22 @@ func TestErrorOfAVoterVouchesForNothing(t *testing.T) {
 		t.Error("the node votes, although no voter has said what it remembers")
 	}
 }
+
+func TestOpeningThePeerPortIsNoMove(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		addr := "127.0.0.1:7379"
+		s := newServer(t, func(s *server, cfg *MonitorConfig) {
+			peersAnswer(s, cfg)
+			cfg.Addr = func() string { return addr }
+		})
+		s.trust()
+		addr = "192.0.2.1:7379"
+		s.run(time.Second)
+		restarted := newServer(t, func(next *server, cfg *MonitorConfig) {
+			next.progress, cfg.Addr = s.progress, func() string { return addr }
+		})
+		if restarted.guard.mayBeClone() {
+			t.Error("the node takes itself for a clone")
+		}
+	})
+}

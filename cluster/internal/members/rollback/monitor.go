@@ -43,9 +43,9 @@ type Host interface {
 // MonitorConfig configures a Monitor. All fields but Store, AwaitsOthers, ArchiveEnd and OnForkedCaller are required.
 type MonitorConfig struct {
 	ID, Instance string
-	OldCopy      bool        // see cluster.Config
-	AwaitsOthers func() bool // see Config
-	Addr         string      // see Config
+	OldCopy      bool          // see cluster.Config
+	AwaitsOthers func() bool   // see Config
+	Addr         func() string // returns the present Raft address
 	// ArchiveEnd returns the last entry of the cluster's archive, or 0 if it has none.
 	ArchiveEnd func(context.Context) (uint64, error)
 	// InstanceOf returns the data directory of a member, or "".
@@ -105,7 +105,7 @@ func NewMonitor(cfg MonitorConfig, host Host) *Monitor {
 	r.guard = New(Config{
 		ID: cfg.ID, Instance: cfg.Instance, Saved: saved.State, Log: r.log(),
 		OldCopy: cfg.OldCopy, AwaitsOthers: cfg.AwaitsOthers, ElectionTimeout: cfg.Profile.Election, Logger: cfg.Logger,
-		Addr: cfg.Addr, HasArchive: cfg.ArchiveEnd != nil && cfg.SyncsLog(), // Without syncs, a power cut shortens logs.
+		Addr: cfg.Addr(), HasArchive: cfg.ArchiveEnd != nil && cfg.SyncsLog(), // Without syncs, a power cut shortens logs.
 	})
 	return r
 }
@@ -283,6 +283,7 @@ func (r *Monitor) reportLoop() {
 			r.tell(id, own)
 		}
 		r.forgetOthers(own.Members)
+		r.guard.NoteAddr(r.cfg.Addr())
 		if r.hasLeader() {
 			r.guard.NoteCompany()
 		}

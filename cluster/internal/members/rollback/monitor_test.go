@@ -25,6 +25,8 @@ func newMonitor(t *testing.T, n *node) *Monitor {
 	testenv.Must(t, log.StoreLogs([]*raft.Log{{Index: 1, Term: 1}, {Index: 2, Term: 1}, {Index: 3, Term: 1}}))
 	r := &parttest.Raft{Term: 2, Last: 3, LastTerm: 1, Servers: parttest.Voters("n1")}
 	return NewMonitor(MonitorConfig{
+		Addr: func() string { return "" },
+
 		ID: "n1", Profile: parttest.Profile, SyncsLog: func() bool { return true }, Raft: r.View(), Log: log,
 		InstanceOf: func(string) string { return "" }, Store: &disk{progress: []byte("{}")}, Logger: parttest.Logger,
 	}, n)
