@@ -89,7 +89,7 @@ check_safe_defaults() {
 	renders 0 '^kind: NetworkPolicy' "$old,allowAnyPodAtPeerPort=true"
 	renders 0 '^kind: NetworkPolicy' networkPolicy=false
 	renders 0 endPort networkPolicy=true
-	renders 1 '"secretName":"mine"' tls.peerSecret=mine
+	renders 2 '"secretName":"mine"' tls.peerSecret=mine # for the nodes, and for the check of their settings
 	renders 0 'kubernetes.io/tls' tls.peerSecret=mine
 	renders 0 peer-tls tls.peerSecret=mine,tls.secret=certs
 }
