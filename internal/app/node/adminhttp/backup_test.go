@@ -2,6 +2,7 @@ package adminhttp_test
 
 import (
 	"bytes"
+	"crypto/rand"
 	"encoding/json"
 	"io"
 	"net"
@@ -10,6 +11,8 @@ import (
 	"testing"
 
 	"github.com/redoubtdb/redoubt/fsm/backup"
+	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
+	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
 // A logged-in user gets a path that serves the complete file exactly once.
@@ -52,6 +55,13 @@ func TestBackupCutOff(t *testing.T) {
 	token := p.login("")
 	var last net.Conn
 	connect := p.connect
+	writer, err := connect(&net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
+	testenv.Must(t, err)
+	defer writer.Close()
+	large := make([]byte, 1<<20) // A small backup would have left the node whole before the cut.
+	rand.Read(large)
+	_, err = respclient.Check(respclient.NewConn(writer).Do("SET", "large", string(large)))
+	testenv.Must(t, err)
 	p.connect = func(client net.Addr) (nc net.Conn, err error) {
 		last, err = connect(client)
 		return last, err
