@@ -67,12 +67,19 @@ func (s stores) RemoveSnapshot(name string) {
 }
 
 func (s stores) CheckEntry(index uint64) (bytes int, err error) {
-	l, err := s.d.log.read(index)
-	// The log may have been cut at either end meanwhile.
-	expected := index > snapshotIndexOf(s.d.snaps.currentName()) && index <= s.d.log.last.Load()
-	if errors.Is(err, raft.ErrLogNotFound) && !expected {
+	log := s.d.log
+	l, err := log.read(index)
+	if !errors.Is(err, raft.ErrLogNotFound) {
+		return len(l.Data), err
+	}
+	// The log may have been cut at either end during the read, and may have grown again since. So an entry only counts
+	// as missing if a second read and the log's bounds say so while no write can come between them.
+	log.mu.Lock()
+	defer log.mu.Unlock()
+	if index <= snapshotIndexOf(s.d.snaps.currentName()) || index > log.last.Load() {
 		return 0, nil
 	}
+	l, err = log.read(index)
 	return len(l.Data), err
 }
 

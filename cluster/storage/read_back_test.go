@@ -111,6 +111,35 @@ func TestReadBackIsQuietWhileTheLogChanges(t *testing.T) {
 	}
 }
 
+// regrowingLog calls afterMiss when a read has found no entry.
+type regrowingLog struct {
+	raft.LogStore
+	afterMiss *func()
+}
+
+func (l regrowingLog) GetLog(index uint64, out *raft.Log) error {
+	err := l.LogStore.GetLog(index, out)
+	if then := *l.afterMiss; err != nil && then != nil {
+		*l.afterMiss = nil
+		then()
+	}
+	return err
+}
+
+func TestEntryThatIsCutAndAppendedAgainIsNoDamage(t *testing.T) {
+	t.Parallel()
+	var afterMiss func()
+	o := testOptions(tempDir(t), LogBoltDB)
+	o.WrapLog = func(raw raft.LogStore) raft.LogStore { return regrowingLog{raw, &afterMiss} }
+	d := mustOpen(t, o)
+	fill(t, d, 1, 10, 1)
+	testenv.Must(t, d.Log().DeleteRange(8, 10))
+	afterMiss = func() { fill(t, d, 8, 10, 2) }
+	if bytes, err := (stores{d}).CheckEntry(9); bytes == 0 || err != nil {
+		t.Errorf("entry 9 has %d bytes: %v", bytes, err)
+	}
+}
+
 // TestDamagedTailIsEndedAndRemoved breaks the frames of the newest segment, which a start could not parse.
 func TestDamagedTailIsEndedAndRemoved(t *testing.T) {
 	t.Parallel()
