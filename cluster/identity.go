@@ -32,6 +32,9 @@ type Directory struct {
 	// Held keeps a node that is its own only voter from leading. It must not block. Once it has returned false it must
 	// not return true again, and Node.ReviewHold should be called.
 	Held func() bool
+	// Review lets the owner call Node.StopServing before the node takes another write. It is called when the result of
+	// Node.ForgottenMember may have changed.
+	Review func()
 	// Explain returns, without blocking, why the node serves no data and what an operator can do, or "". state, unless
 	// it is empty, replaces the result of Node.State for a node that has neither failed nor just been removed.
 	Explain func() (state, why string)
@@ -90,7 +93,7 @@ func (n *Node) noteOtherCluster(peer transport.Identity) {
 	n.NoteConflict(fmt.Sprintf("node %s of another cluster, %s, %s; clients may reach either", peer.NodeID, peer.ClusterID, what))
 }
 
-// checkForgottenMember warns that this node may lead alone on an old copy. The peer's report then decides
+// checkForgottenMember warns that this node may lead alone on an old copy. The peer's report may then prove that
 // (rollback.ForgottenMember).
 func (n *Node) checkForgottenMember(peer transport.Identity) {
 	m := rollback.ForgottenMember{ClusterID: peer.ClusterID, NodeID: peer.NodeID, Instance: peer.Instance}
@@ -116,10 +119,15 @@ func (h raftHost) LeadsAloneWithout(m rollback.ForgottenMember) bool {
 	return !configured && !recorded && !h.machine.Retired(m.Instance)
 }
 
-func (h raftHost) Withdraw(m rollback.ForgottenMember) {
-	h.StopServing(fmt.Errorf("%w: it has never heard of node %s, which has writes that it lacks: see docs/operate/DISASTER.md",
-		ErrOldCopy, m.NodeID))
+func (h raftHost) ReviewDirectory() {
+	if review := h.cfg.Directory.Review; review != nil {
+		review()
+	}
 }
+
+// ForgottenMember returns a member that has committed entries which this node lacks, if this node leads alone and has
+// never heard of that member. Otherwise it returns "". It does not block.
+func (n *Node) ForgottenMember() string { return n.rollback.Load().Forgotten() }
 
 // StopServing ends the part of a sole voter that leads on an old copy. why must wrap ErrOldCopy.
 func (n *Node) StopServing(why error) {

@@ -100,7 +100,7 @@ func (s *server) Abort(err error)                           { s.failure = err }
 func (s *server) Failed() error                             { return s.failure }
 
 func (s *server) LeadsAloneWithout(m ForgottenMember) bool { return m.NodeID != "" && m == s.stranger }
-func (s *server) Withdraw(ForgottenMember)                 { s.withdrawn = true }
+func (s *server) ReviewDirectory()                         { s.withdrawn = s.Forgotten() != "" }
 
 func (s *server) ConfirmOwnLeadership() (term, last uint64, leads bool, err error) {
 	return s.Term, s.Last, s.leads, s.confirmErr

@@ -15,7 +15,8 @@ type ForgottenMember struct {
 	Instance  string `json:"instance"`
 }
 
-// checkForgotten withdraws the node if a peer's report has the proof.
+// checkForgotten keeps the proof if a peer's report has it. What follows from the proof is for the node's owner to
+// decide, which is told at once, so that the node acknowledges no further write.
 func (r *Monitor) checkForgotten(peer transport.Identity, theirs Report) {
 	m := ForgottenMember{peer.ClusterID, peer.NodeID, peer.Instance}
 	// Without syncs a power cut shortens the log, which the operator has accepted.
@@ -27,16 +28,18 @@ func (r *Monitor) checkForgotten(peer transport.Identity, theirs Report) {
 		return
 	}
 	r.guard.setForgotten(m)
-	r.save(true)
-	r.host.Withdraw(m)
+	r.save(true) // A node that has been stopped saves nothing, so the proof is shown only afterwards.
+	r.forgotten.Store(&m)
+	r.host.ReviewDirectory()
 }
 
-// RecallForgotten withdraws a node that is about to serve, if the proof that an earlier process has saved still holds.
-// It does not after a recovery, which changes the cluster's id.
-func (r *Monitor) RecallForgotten() {
-	if s, _, _ := r.guard.State(); r.host.LeadsAloneWithout(s.Forgotten) {
-		r.host.Withdraw(s.Forgotten)
+// Forgotten returns the id of the member that has given the proof, to this process or an earlier one, or "". The proof
+// holds while the node leads alone. It ends with a recovery, which changes the cluster's id.
+func (r *Monitor) Forgotten() string {
+	if m := r.forgotten.Load(); r.host.LeadsAloneWithout(*m) {
+		return m.NodeID
 	}
+	return ""
 }
 
 func (g *Guard) setForgotten(m ForgottenMember) {

@@ -31,7 +31,7 @@ func TestOnlyProofWithdrawsASoleVoter(t *testing.T) {
 		_, err = s.HandleReport(transport.Identity{ClusterID: "cluster", NodeID: c.from, Instance: "X"}, report)
 		testenv.Must(t, err)
 		restarted := newServer(t, func(next *server, _ *MonitorConfig) { next.stranger, next.progress = stranger, s.progress })
-		restarted.RecallForgotten()
+		restarted.ReviewDirectory()
 		if s.withdrawn != c.withdraws || restarted.withdrawn != c.withdraws {
 			t.Errorf("%s: withdrawn %t, and after a restart %t", name, s.withdrawn, restarted.withdrawn)
 		}

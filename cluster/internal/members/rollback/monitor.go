@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -35,9 +36,9 @@ type Host interface {
 	Abort(err error)
 	Failed() error
 	// LeadsAloneWithout reports whether this node is the leader and only voter of m's cluster, and has never heard of m.
-	// Withdraw takes it out of service for good, but leaves its process alive.
+	// ReviewDirectory is called when Monitor.Forgotten has a new result.
 	LeadsAloneWithout(m ForgottenMember) bool
-	Withdraw(m ForgottenMember)
+	ReviewDirectory()
 }
 
 // MonitorConfig configures a Monitor. All fields but Store, AwaitsOthers, ArchiveEnd and OnForkedCaller are required.
@@ -77,6 +78,7 @@ type Monitor struct {
 	// committedAtStart is the index that the previous process knew to be committed. A restarted node applies nothing
 	// until it has a leader.
 	committedAtStart uint64
+	forgotten        atomic.Pointer[ForgottenMember]
 
 	mu    sync.Mutex
 	told  map[string]told   // by node ID
@@ -101,6 +103,7 @@ func NewMonitor(cfg MonitorConfig, host Host) *Monitor {
 		saved = savedProgress{}
 	}
 	r.loadHistory(saved)
+	r.forgotten.Store(&saved.Forgotten)
 	r.saved.committed = r.committed()
 	r.guard = New(Config{
 		ID: cfg.ID, Instance: cfg.Instance, Saved: saved.State, Log: r.log(),

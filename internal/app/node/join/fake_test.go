@@ -248,6 +248,7 @@ func (n fakeNode) Self() fsm.Member                  { return fsm.Member{ID: "n1
 func (n fakeNode) Status() cluster.NodeStatus        { return read(n, &n.s.status) }
 func (n fakeNode) Suffrage() (voters, nonVoters int) { return read(n, &n.s.voters), 0 }
 func (n fakeNode) IsSoleVoter() bool                 { return read(n, &n.s.voters) == 1 }
+func (n fakeNode) ForgottenMember() string           { return "" }
 func (n fakeNode) Failed() error                     { return nil }
 func (n fakeNode) StopServing(error)                 { n.act("stop serving") }
 func (n fakeNode) NoteConflict(string)               { n.act("conflict") }

@@ -20,6 +20,7 @@ type Node interface {
 	Removed() bool
 	Failed() error
 	ConfiguredID() string
+	ForgottenMember() string
 	Machine() *fsm.Machine
 	// These give the proof that permits the deletion of former data.
 	ConfirmFollowerRead(ctx context.Context) error

@@ -25,7 +25,7 @@ func (m *Member) observe() {
 	_, leader, _ := m.node.Leadership()
 	r.Members, r.Sole = voters+nonVoters, m.node.IsSoleVoter()
 	r.Removed, r.Loading = m.node.Removed(), m.host.Loading()
-	r.Withdrawn = errors.Is(m.node.Failed(), cluster.ErrOldCopy)
+	r.Withdrawn, r.Forgotten = errors.Is(m.node.Failed(), cluster.ErrOldCopy), m.node.ForgottenMember()
 	if r.Led = leader != ""; r.Led || r.Members == 0 {
 		m.ledAt = now
 	}

@@ -23,6 +23,7 @@ func (m *Member) Attach(node Node) {
 	}
 	m.observe()
 	m.publish()
+	m.Review() // The node may have begun to lead already.
 }
 
 // Settle carries out the verdicts for which a start waits: a node with bootstrap begins its cluster, and a sole voter
@@ -155,7 +156,7 @@ func (m *Member) carryOut(ctx context.Context, v life.Verdict) error {
 	m.former.refreshKept()
 	if m.facts.Raft.Held && !v.Holds {
 		m.facts.Raft.Held = false
-		if err := m.review(); err != nil {
+		if err := m.release(); err != nil {
 			return err
 		}
 	}
@@ -177,7 +178,7 @@ func (m *Member) carryOut(ctx context.Context, v life.Verdict) error {
 		if m.facts.Raft.Held {
 			m.announce(true)
 		} else {
-			m.node.StopServing(fmt.Errorf("%w: %s", cluster.ErrOldCopy, v.Text()))
+			m.stopServing(v)
 		}
 	case life.ReportTwin:
 		m.node.NoteConflict(v.Text())
@@ -194,8 +195,25 @@ func (m *Member) carryOut(ctx context.Context, v life.Verdict) error {
 	return nil
 }
 
-// review lets Raft see that the node is no longer held.
-func (m *Member) review() error {
+// Review implements cluster.Directory.Review. The goroutine that decides may be waiting for answers, and the node would
+// acknowledge writes meanwhile. So the verdict is carried out on the caller's goroutine.
+func (m *Member) Review() {
+	f := *m.published.Load()
+	if f.Stage != life.Running {
+		return
+	}
+	f.Raft.Forgotten = m.node.ForgottenMember()
+	if v := life.Decide(&f); v.Action == life.StandDown && !f.Raft.Held {
+		m.stopServing(v)
+	}
+}
+
+func (m *Member) stopServing(v life.Verdict) {
+	m.node.StopServing(fmt.Errorf("%w: %s", cluster.ErrOldCopy, v.Text()))
+}
+
+// release lets Raft see that the node is no longer held.
+func (m *Member) release() error {
 	m.publish()
 	if err := m.node.ReviewHold(); err != nil {
 		return fmt.Errorf("let this node lead: %w", err)

@@ -132,8 +132,11 @@ type Raft struct {
 	// Members counts the servers of the latest configuration. Sole is set if this node is the only voter among them.
 	Members int
 	Sole    bool
-	// Held is set until a verdict releases the node, and Withdrawn once a verdict or a member has stopped its serving.
+	// Held is set until a verdict releases the node, and Withdrawn once a verdict has stopped its serving.
 	Held, Withdrawn bool
+	// Forgotten, unless it is empty, is a member of which the node has never heard although it leads alone, and which has
+	// called with committed entries that the node lacks.
+	Forgotten string
 	// Led is set while the node knows a leader, which may be the node itself. Leaderless is how long it has known none.
 	Led        bool
 	Leaderless time.Duration

@@ -208,6 +208,8 @@ func spaces() []space {
 			listened[1:], silence[:1], clusters, called, unasked),
 		combinations(baseFacts(Running, Used, sole),
 			unused, calledBy[1:], lastRan[:1], named[:1], founding, force, oldCopy, held[:1], silence[1:2], clusters, unasked),
+		combinations(baseFacts(Running, Used, Raft{Members: 1, Sole: true, Led: true, Forgotten: "n2"}),
+			lastRan[:1], remembered[:2], named, founding, oldCopy, clusters, unasked),
 		combinations(baseFacts(Running, Used, shared),
 			proofs, copyOf, met, remembered, named[:1], oldCopy, held[:1], leadership, loading, relisted, clusters, unasked),
 		combinations(baseFacts(Running, Used, shared),

@@ -62,10 +62,15 @@ var soleVoterRules = []rule{{
 	why:     whyUnwanted,
 	Verdict: Verdict{State: Deserting, Action: StartOver, Standing: Outside, Holds: true, Asks: true, Headline: headlineUnwanted},
 }, {
-	has: "the same, used or not", hears: "that its cluster has gone on with other voters, now or at an earlier start",
+	has: "the same, used or not", hears: "that its cluster has gone on with other voters, in an answer or a call, now or at an earlier start",
 	does: "serves no data until it has caught up, or stops serving if it leads already",
-	when: func(f *Facts) bool { return f.Raft.Sole && (f.Raft.Held || f.Raft.Led) && f.outgrownAt() != "" },
+	when: func(f *Facts) bool {
+		return f.Raft.Forgotten != "" || f.Raft.Sole && (f.Raft.Held || f.Raft.Led) && f.outgrownAt() != ""
+	},
 	why: func(f *Facts) string {
+		if f.Raft.Forgotten != "" {
+			return "it has never heard of node " + f.Raft.Forgotten + ", which has writes that it lacks"
+		}
 		return "its data are from a time when it was the only voter, and the node at " + f.outgrownAt() + " knows a later state of its cluster"
 	},
 	advice: func(f *Facts) string {

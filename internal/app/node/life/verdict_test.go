@@ -66,6 +66,10 @@ var invariants = []invariant{{
 		return f.Others.Asked && (asksNobody || f.Others.OutgrownAt == "" && f.Memory.OutgrownAt == "")
 	},
 }, {
+	"a sole voter stands down for a member that it has forgotten",
+	func(f *Facts, _ Verdict) bool { return f.Raft.Forgotten != "" },
+	func(_ *Facts, v Verdict) bool { return v.Action == StandDown },
+}, {
 	"a clone never leads", isReleased,
 	func(f *Facts, _ Verdict) bool {
 		return f.Memory.Original == "" && (f.Others.Twin+f.Others.Rival == "" || f.Memory.Address != elsewhere)
@@ -74,7 +78,7 @@ var invariants = []invariant{{
 	"a twin or the silence of a member never stops a sole voter with writes at its usual address",
 	func(f *Facts, _ Verdict) bool {
 		isOriginal := f.Memory.Address == usual && f.Memory.Original == "" && !f.Settings.OldCopy && !f.Raft.Withdrawn
-		isCurrent := f.Others.OutgrownAt == "" && f.Memory.OutgrownAt == "" && len(f.Others.Strangers) == 0
+		isCurrent := f.Others.OutgrownAt+f.Memory.OutgrownAt+f.Raft.Forgotten == "" && len(f.Others.Strangers) == 0
 		return f.Raft.Sole && f.Directory.Contents == Used && f.Others.Asked && isOriginal && isCurrent
 	},
 	func(_ *Facts, v Verdict) bool { return !v.Holds && v.Standing <= Doubtful && v.Action != StandDown },

@@ -383,7 +383,7 @@ func (s *server) nodeConfig(book *cluster.AddressBook) cluster.Config {
 		MemoryLimit: gctuner.MemoryLimit(sysinfo.MemoryLimit()), MachineMemory: sysinfo.MachineMemory(),
 		Eviction: fsm.EvictionOf(fsm.Eviction{}, s.cfg.Own()),
 		Directory: cluster.Directory{
-			ServerID: s.dir.Identity().ServerID, AwaitsOthers: s.member.AwaitsOthers,
+			ServerID: s.dir.Identity().ServerID, AwaitsOthers: s.member.AwaitsOthers, Review: s.member.Review,
 			Held: s.member.Held, Explain: s.explain, LevelMax: s.sim.levelMax(s.member.LevelMax), FoundingSettings: s.foundingSettings,
 			Kept: s.member.Kept, Loading: s.warmUp.loading.Load, Indexing: s.indexing, Misplaced: s.dir.Misplaced,
 		},
