@@ -73,6 +73,34 @@ func TestClonesOfStoppedMembers(t *testing.T) {
 	}
 }
 
+// These moves check their own promises.
+//
+//test:check
+func TestClonedShardsAndMarks(t *testing.T) {
+	for _, s := range []Scenario{
+		firstScenarioOf("clone-shards"), firstScenarioOf("boot-all-without-volumes"),
+		{Beginning: "trio-apart", Moves: []string{"boot-all-without-volumes:first"}, Brief: testing.Short()},
+	} {
+		t.Run(s.String(), func(t *testing.T) {
+			t.Parallel()
+			if r := newTally(t).run(s); r.BeyondHelp {
+				t.Error("a loss would have been excused")
+			}
+		})
+	}
+}
+
+// The first node's join names the others, and its copy is from before they joined.
+//
+//test:check
+func TestSoleVoterPutBackWithoutAFlagHasNoExcuse(t *testing.T) {
+	for _, move := range []string{"put-back-oldest:first", "put-back-in-outage:first"} {
+		if r := newTally(t).run(Scenario{Beginning: "guide", Moves: []string{move}, Brief: testing.Short()}); r.BeyondHelp {
+			t.Errorf("%s: a loss would have been excused", move)
+		}
+	}
+}
+
 func firstScenarioOf(name string) Scenario {
 	m := moves[slices.IndexFunc(moves, func(m move) bool { return m.name == name })]
 	return Scenario{

@@ -34,6 +34,7 @@ var beginnings = []beginning{
 	{name: "upgrading", build: func(w *world) { w.upgrade("no") }},
 	{name: "sites", build: (*world).beginSites},
 	{name: "shards", build: (*world).beginShards, sampled: true},
+	{name: "two-shards", build: func(w *world) { w.twoShards("") }, special: true},
 	{name: "shard-sites", build: (*world).beginShardSites, special: true},
 	{name: "outgrown", build: (*world).beginOutgrown, special: true},
 	{name: "image", build: func(w *world) { w.beginImage(false) }, special: true},
@@ -119,6 +120,7 @@ func (w *world) grow(s *shard) {
 	w.writeKeys(first, writesAlone)
 	w.snapshot(first)
 	w.keepCopies(first)
+	w.stopTheWorld(func() { first.earlier[len(first.earlier)-1].beforeOthers = true })
 	w.start(s.main[1:]...)
 	w.formed()
 }

@@ -42,6 +42,10 @@ type machine struct {
 	restartFlags []string
 	// edit is the one that the operator has last made in its file or flags, or nil.
 	edit *edit
+	// keepsMark gives the machine a configuration file, beside which its node finds its mark again. mark has the fields of
+	// the mark that the last process has left, or is nil.
+	keepsMark bool
+	mark      map[string]string
 	// levelMax is that of server.Simulation. It stands in for the last release.
 	levelMax fsm.Level
 
@@ -99,6 +103,7 @@ type process struct {
 	gone    chan struct{}                // closed once its machine has taken the volume back
 
 	volume *volume // the one that it has opened
+	path   string  // at which it has opened that volume
 	// deleted is set if that volume was deleted. newcomerDigest is that of a volume that was mounted in its place.
 	deleted        bool
 	newcomerDigest string
@@ -180,10 +185,11 @@ func (w *world) superviseLocked(m *machine) {
 		args = append(args, "--archive-url="+objstore.FolderURL(w.archiveDir))
 	}
 	args = append(args, w.tuningFlagsLocked(m)...)
+	args = append(args, w.bringMarkLocked(m)...)
 	args = append(args, m.flags...)
 	p := &process{host: &host{board: w.board, machine: m}, signals: make(chan os.Signal, 2), gone: make(chan struct{})}
 	p.started = time.Now()
-	p.volume = m.volume
+	p.volume, p.path = m.volume, path
 	m.process = p
 	sim := server.Simulation{
 		Network: p.host, Logger: slog.New(&processLog{w: w, m: m, p: p}), Signals: p.signals,
@@ -220,6 +226,7 @@ func (w *world) bury(m *machine, p *process, cause error) {
 		if p.volume != m.volume && !p.deleted {
 			p.volume.path = w.copyOf(p.volume).path
 		}
+		w.keepMarkLocked(m, p)
 		m.process = nil
 		m.lastExit = cause
 		m.volume = w.copyOf(m.volume)

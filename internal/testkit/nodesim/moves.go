@@ -132,6 +132,8 @@ var moves = []move{
 	{name: "clone-sole-unnamed", make: cloneSole(""), roles: theFirst, needs: "single"},
 	{name: "clone-sole-unseen", make: (*world).cloneSoleUnseen, roles: theFirst, needs: singles},
 	{name: "clone-all", make: (*world).cloneAll, roles: theFirst, needs: trios},
+	{name: "clone-shards", make: (*world).cloneShards, roles: theFirst, needs: "two-shards"},
+	{name: "boot-all-without-volumes", make: (*world).bootAllWithoutVolumes, roles: theFirst, needs: singles + " " + trios},
 	{name: "clone-stopped", make: (*world).cloneStopped, roles: both, needs: trios},
 	{name: "clone-stopped-unseen", make: (*world).cloneStoppedUnseen, roles: another, needs: trios},
 	{name: "move-with-edited-join", make: (*world).moveWithEditedJoin, roles: both, needs: trios},

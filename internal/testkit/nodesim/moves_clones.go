@@ -150,6 +150,57 @@ func (w *world) cloneAll(m *machine) {
 	w.shake(clones[0])
 	w.followAdvice(clones[0], life.Shunning)
 	w.shake(clones...)
+	w.flushClones(clones)
+	w.start(m)
+	w.expectEnd(m, asMember)
+	w.checkWrites()
+	w.dismissForeign()
+}
+
+// cloneShards clones the running machines of all shards as the manual says, and lets one more node join each set of
+// clones. The operator then empties the clones. Neither side may ever call the other.
+func (w *world) cloneShards(*machine) {
+	var sets [][]*machine
+	for _, s := range w.shards {
+		var clones []*machine
+		for _, original := range s.main {
+			clones = append(clones, w.copyMachine(original))
+		}
+		sets = append(sets, clones)
+		w.set("join", addresses(clones...), clones...)
+	}
+	all := slices.Concat(sets...)
+	w.setForeign(true, all...)
+	w.forbidCalls(all)
+	w.countStepsOf(all[0])
+	w.startInAnyOrder(all)
+	w.shake(all...)
+	for _, clones := range sets {
+		w.flushClones(clones)
+		joiner := w.addMachine(clones[0].shard, "join", addresses(clones...))
+		all = append(all, joiner)
+		w.setForeign(true, joiner)
+		w.forbidCalls(all)
+		w.start(joiner)
+		w.expectEnd(joiner, asOwnCluster)
+	}
+	w.shake(all...)
+	time.Sleep(5 * time.Second)
+	w.checkWrites()
+	w.dismissForeign()
+}
+
+// forbidCalls makes each call between one of the machines and any other machine a violation.
+func (w *world) forbidCalls(machines []*machine) {
+	machines = slices.Clone(machines)
+	w.board.watchCalls(func(from, to *machine) {
+		if slices.Contains(machines, from) != slices.Contains(machines, to) {
+			w.violatef("clones meet their originals: %s calls %s", from, to)
+		}
+	})
+}
+
+func (w *world) flushClones(clones []*machine) {
 	flushed := w.await(settleLimit, func() bool {
 		return slices.ContainsFunc(clones, func(c *machine) bool {
 			n, _ := w.lookAt(c)
@@ -163,10 +214,6 @@ func (w *world) cloneAll(m *machine) {
 	if !flushed {
 		w.violatef("broken promise: the clones take no write")
 	}
-	w.start(m)
-	w.expectEnd(m, asMember)
-	w.checkWrites()
-	w.dismissForeign()
 }
 
 const keepOriginal = "stop the other, and start this node again"

@@ -4,6 +4,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -90,7 +91,12 @@ func (w *world) rewind(m *machine, choose copyChoice, flagged bool) {
 func (w *world) noteRewoundLocked(m *machine) {
 	v := m.volume
 	namesOthers := m.settings["join"] != "" || m.settings["cluster-size"] == "3"
-	warned := v.flagged && namesOthers
+	// Without the flag, silent former members hold no sole voter up, because its cluster may have shrunk.
+	joinTells := v.beforeOthers && slices.ContainsFunc(without(m.shard.main, m), func(other *machine) bool {
+		return slices.Contains(strings.Split(m.settings["join"], ","), other.respAddr())
+	})
+	v.beforeOthers = false
+	warned := v.flagged && namesOthers || joinTells
 	switch {
 	case !warned && v.isSoleVoter():
 		w.excuseLocked(m.shard, soleVoterPutBack, w.keysOfAllCopiesLocked(m.shard))

@@ -22,6 +22,8 @@ type volume struct {
 	rewound bool
 	// flagged has the operator pass --old-copy for as long as the volume is rewound.
 	flagged bool
+	// beforeOthers is set on a copy from before the first node had a second member, until the copy is put back.
+	beforeOthers bool
 	// damaged is set if a byte was changed. The node may have replaced that file since.
 	damaged bool
 	// hasNotes is set if the operator keeps a file at notesPath.

@@ -27,7 +27,7 @@ func (p *process) newJoiner(checkDir func() error) *join.Joiner {
 
 // markPath returns join.Config.MarkPath. Scripts for redis-server expect an emptied directory to begin anew.
 func (p *process) markPath() string {
-	if p.program.single != nil || p.sim.Network != nil { // A simulated directory has another path at each start.
+	if p.program.single != nil {
 		return ""
 	}
 	return join.MarkPath(p.cfg.File(), p.cfg.String("dir"))
