@@ -99,6 +99,29 @@ func newBareTutorial(t *testing.T) tutorial {
 	return u
 }
 
+// No node has a raft-addr, so each join changes a peer address. A restart must not take that change for a move.
+func TestJoinedNodeRebootsBesideADeadOne(t *testing.T) {
+	t.Parallel()
+	all := bootMachines(t, "first", "second", "third")
+	start := func(m *machine) { m.start("./redoubt server --config redis.conf --raft-profile wan", "ready to accept") }
+	for i, m := range all {
+		m.give(testcluster.Binary(t), "redoubt")
+		lines := fmt.Sprintf("bind 127.0.0.1 10.0.0.%d\nrequirepass secret\nmasterauth secret\nfollower-writes forward", i+1)
+		if i > 0 {
+			lines += "\nreplicaof 10.0.0.1 6379"
+		}
+		m.must("export REDISCLI_AUTH=secret; cat >redis.conf <<END\n" + lines + "\nEND")
+		start(m)
+	}
+	all[0].await("redis-cli INFO raft", "raft_voters:3")
+	all[1].await("redis-cli SET test before", "OK")
+	for _, m := range []*machine{all[2], all[1]} {
+		m.must("kill -9 $!; wait $! || true")
+	}
+	start(all[1])
+	all[1].await("redis-cli SET test after GET", "before")
+}
+
 func TestTutorialWithABareFile(t *testing.T) {
 	t.Parallel()
 	u := newBareTutorial(t)

@@ -142,7 +142,11 @@ func (g *Guard) doubt() (why string, awaited []string) {
 		return !p.report.Behind && (slices.Contains(company, id) || isVoter && p.report.Last.Compare(g.cfg.Log.Last) > 0)
 	}
 	if len(company) > 0 && !slices.ContainsFunc(slices.Collect(maps.Keys(g.peers)), vouches) {
-		return "no voter that has seen its last writes has answered, so it may be an old copy", company
+		// If the whole company has answered as old copies, only the answers of all other voters end the wait.
+		if awaited = slices.DeleteFunc(company, func(id string) bool { return g.peers[id].heard() }); len(awaited) == 0 {
+			awaited = silent
+		}
+		return "no voter that has seen its last writes has answered, so it may be an old copy", awaited
 	}
 	return "", nil
 }
