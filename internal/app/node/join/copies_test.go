@@ -297,6 +297,11 @@ func TestClonesOfMembersStayAmongThemselves(t *testing.T) {
 		s.Member.book.Set("n1", "new")
 		s.Member.book.SyncWithLog("n1", []fsm.Member{{ID: "n1", RaftAddr: "new"}, {ID: "n2", RaftAddr: "new too"}}, 2)
 		s.pass(2 * watchPause)
+		if !s.Shuns(former) {
+			s.t.Error("it calls an address that its state may still name")
+		}
+		s.Member.book.Load("n1", cluster.BookState{}) // The state has now come as far as the book.
+		s.pass(2 * watchPause)
 		if s.Shuns(former) {
 			s.t.Error("it still shuns an address that no member has")
 		}

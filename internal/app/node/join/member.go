@@ -223,7 +223,8 @@ func (m *Member) LevelMax() fsm.Level { return fsm.Level(m.published.Load().Memo
 
 // Shuns reports whether the node must not call an address, because it may be a clone of a member that is known there.
 func (m *Member) Shuns(addr string) bool {
-	return m.stored.Load().Shuns(life.DigestOf(addr))
+	digest := life.DigestOf(addr)
+	return m.stored.Load().Shuns(digest) || m.published.Load().ShunsInReplay(digest)
 }
 
 // Complete adds to the status with which this node answers what only the Member knows. A node whose unused directory

@@ -52,6 +52,7 @@ func (m *Member) observeDirectory() {
 	f.Memory.Shunned = m.stored.Load().Shunned
 	f.Settings.Address = m.host.Address(f.Memory.Address)
 	book := m.book.State()
+	d.Replayed = d.Replayed || m.node != nil && m.node.Machine().Index() >= book.Index
 	var addrs []string
 	for _, e := range book.Nodes { // The node's own entry leads to its original.
 		addrs = append(addrs, e.Addr, e.Logged, e.Resp)

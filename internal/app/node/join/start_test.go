@@ -214,7 +214,7 @@ func TestMemberKeepsCallingARecoveredCluster(t *testing.T) {
 		"it has met that cluster": {given(memberOf(3), recovered, inBook("n3", thirdAddr, ledBy("n3", "ours"))), true, calls},
 		"it has gone on":          {given(memberOf(3), recovered, wentOn), false, calls},
 		// A sole voter calls before it leads, and again when it has begun to.
-		"it is alone":        {given(memberOf(1), recovered, silent(thirdAddr)), false, calls + "; " + calls},
+		"it is alone":        {given(memberOf(1), recovered, wentOn, silent(thirdAddr)), false, calls + "; " + calls},
 		"join names its own": {given(memberOf(1), answers(otherAddr, leaderless("n2", "ours"))), false, ""},
 	} {
 		play(t, name, c.given, func(s *scene) {

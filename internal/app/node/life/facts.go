@@ -125,6 +125,8 @@ type Directory struct {
 	// MemberAddrs has the addresses at which the address book knows, or has known, the members. ClientAddrs has only the
 	// client addresses, and not this node's own.
 	MemberAddrs, ClientAddrs []Digest
+	// Replayed is set once the state has come as far as the address book, and so names no earlier addresses.
+	Replayed bool
 }
 
 // Raft is what the Raft node knows. It is the zero value before the stage Running.

@@ -119,6 +119,12 @@ func Remember(f *Facts, v Verdict) Memory {
 // Shuns reports whether the node must not call an address.
 func (m *Memory) Shuns(addr Digest) bool { return slices.Contains(m.Shunned, addr) }
 
+// ShunsInReplay reports whether a restarted node must not call an address yet. Its snapshot may be from before the
+// members left that address, and so name the original of a clone as a member.
+func (f *Facts) ShunsInReplay(addr Digest) bool {
+	return !f.Directory.Replayed && slices.Contains(f.Memory.Left, addr) && !slices.Contains(f.Directory.MemberAddrs, addr)
+}
+
 // Bequest returns the addresses that a node must shun if it joins this one's cluster.
 func (f *Facts) Bequest() []Digest {
 	if len(f.Memory.Shunned) > 0 {

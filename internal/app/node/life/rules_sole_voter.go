@@ -131,7 +131,7 @@ var soleVoterRules = []rule{{
 }, {
 	// An old copy waits for all voters of its configuration. If the copy is from a time when the node was alone, that is
 	// nobody, and only the settings can tell that others have joined since.
-	has: "the same", hears: "nothing from a node of its settings that has never been its member, or with `--old-copy` from any of them",
+	has: "the same", hears: "nothing from a node of its settings that has never been its member, or with `--old-copy` from any of them; or that its cluster was recovered",
 	does: "does not lead alone",
 	when: func(f *Facts) bool { return f.Raft.Sole && notAlone(f) != "" },
 	why:  notAlone,
@@ -270,6 +270,8 @@ func notAlone(f *Facts) string {
 	case f.Raft.Held && len(o.Strangers) > 0 && !f.beginsNow():
 		return "its data may be from a time before others joined: there is no answer from " + strings.Join(o.Strangers, " ") +
 			", which its settings name and which it has never had as members"
+	case f.Raft.Held && o.Successor != "" && !f.Directory.BesideSuccessor:
+		return "its cluster has been recovered since, as cluster " + o.Successor
 	case !f.Raft.AwaitsOthers || !f.Raft.Behind:
 	case !o.Asked:
 		return "it has yet to ask the other nodes"

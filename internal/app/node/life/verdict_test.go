@@ -78,7 +78,7 @@ var invariants = []invariant{{
 	"a twin or the silence of a member never stops a sole voter with writes at its usual address",
 	func(f *Facts, _ Verdict) bool {
 		isOriginal := f.Memory.Address == usual && f.Memory.Original == "" && !f.Settings.OldCopy && !f.Raft.Withdrawn
-		isCurrent := f.Others.OutgrownAt+f.Memory.OutgrownAt+f.Raft.Forgotten == "" && len(f.Others.Strangers) == 0
+		isCurrent := f.Others.OutgrownAt+f.Memory.OutgrownAt+f.Raft.Forgotten+f.Others.Successor == "" && len(f.Others.Strangers) == 0
 		return f.Raft.Sole && f.Directory.Contents == Used && f.Others.Asked && isOriginal && isCurrent
 	},
 	func(_ *Facts, v Verdict) bool { return !v.Holds && v.Standing <= Doubtful && v.Action != StandDown },
