@@ -111,6 +111,7 @@ func TestSourceThatLosesDataLeavesTheCopy(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct{ appendOnly, lost string }{
 		"empty": {"no", "dump.rdb"}, "older snapshot": {"no", "nothing"}, "lost AOF": {"yes", "appendonlydir"},
+		"AOF of unknown age": {"yes", "nothing"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -142,9 +143,10 @@ func TestSourceThatLosesDataLeavesTheCopy(t *testing.T) {
 func TestSourceRestartsBeforeAndAfterTheCutOver(t *testing.T) {
 	t.Parallel()
 	eachWay(t, func(t *testing.T, to string, _ bool) {
-		source := startRestartable(t, "--appendonly", "yes")
+		source := startRestartable(t)
 		ask(t, source.addr, "SET k 1", "SELECT 2", "SET other 1 EX 1000")
 		startRelay(t, source.addr, to)
+		ask(t, source.addr, "CONFIG SET repl-ping-replica-period 3600", "SAVE") // A ping would outdate the snapshot.
 		source.restart()
 		ask(t, source.addr, "SET k 2")
 		testcluster.Await(t, "the write is here", func() bool { return ask(t, to, "GET k").Str == "2" })

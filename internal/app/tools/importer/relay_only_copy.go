@@ -55,13 +55,14 @@ func (r *relay) checkSourceKeptData(ctx context.Context) error {
 		proven = false
 		isRemoved := len(masters) < len(r.followed) &&
 			!slices.ContainsFunc(masters, func(c *sourceConn) bool { return c.Addr == old.addr })
-		if !isRemoved && slices.ContainsFunc(masters, func(c *sourceConn) bool { return !psync.LogsWrites(c.Info) }) {
-			return onlyCopyError("no master continues the stream of " + old.addr + ", and not all have an append-only file")
+		if !isRemoved {
+			return onlyCopyError("no master continues the stream of " + old.addr)
 		}
 	}
 	if proven {
 		return nil
 	}
+	// A master that has left its cluster must have given all its keys to the others.
 	shards, err := clusterclient.FetchSlotMap(ctx, r.im.Admin)
 	for i := 0; i < len(shards) && err == nil; i++ {
 		for db := 0; db < r.im.databases && err == nil; db++ {

@@ -19,7 +19,8 @@ func StreamID(info map[string]string) string { return cmp.Or(info["master_replid
 //
 // A promoted replica counts even if it lacks the last writes before p, because the failover has dropped those for all
 // clients. A server that has loaded an older snapshot does not count. Both name the stream in master_replid2, but only
-// the promoted replica has a backlog that reaches back into that stream.
+// the promoted replica has a backlog that reaches back into that stream. A server that has loaded an append-only file
+// does not count either, since it begins a new stream, and nothing shows how old that file was.
 func (p Position) ContinuedBy(info map[string]string) bool {
 	number := func(field string) int64 {
 		n, _ := strconv.ParseInt(info[field], 10, 64)
@@ -35,12 +36,9 @@ func (p Position) ContinuedBy(info map[string]string) bool {
 	return false
 }
 
-// LogsWrites reports whether the server with the given INFO has an append-only file. Such a server begins a new
-// history at each restart, although it keeps its writes, unless the file was lost too.
-func LogsWrites(info map[string]string) bool { return info["aof_enabled"] == "1" }
-
 // The leader refuses to end an import with these words, by which "redoubt import" tells the losses apart.
 const (
 	LossOfIndexes     = "the search indexes of the source could not be read from its dump"
+	LossOfProtection  = "some keys of the source are under BLESS, which does not protect them from eviction here"
 	LossOfSampleTimes = "some samples of TS.INCRBY or TS.DECRBY have the time of their import, not the source's"
 )
