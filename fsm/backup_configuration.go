@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"bytes"
 	"cmp"
 	"slices"
 
@@ -10,14 +11,14 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/contract/keptsettings"
 )
 
-// configuration returns what a backup says of the password and the settings, or nil if the log has neither those nor
-// users.
+// configuration returns what a backup says of the password, the settings and the feeds, or nil if the log has neither
+// those nor users.
 func (s *machineSnapshot) configuration() *backup.Configuration {
-	state := s.meta.Settings
-	if state == nil && s.users.Untouched() {
+	state, feeds := s.meta.Settings, s.feeds.ForBackup()
+	if state == nil && s.users.Untouched() && feeds == nil {
 		return nil
 	}
-	c := &backup.Configuration{Version: backup.ConfigurationVersion, Settings: map[string]backup.Setting{}}
+	c := &backup.Configuration{Version: backup.ConfigurationVersion, Settings: map[string]backup.Setting{}, Feeds: feeds}
 	if hash, kept := state.Kept(keptsettings.Password); kept {
 		c.Password = &hash.Text
 	}
@@ -30,7 +31,7 @@ func (s *machineSnapshot) configuration() *backup.Configuration {
 	return c
 }
 
-// DropConfiguration leaves the users, the password and the settings out of what is written from the backup.
+// DropConfiguration leaves the users, the password, the settings and the feeds out of what is written from the backup.
 func (r *BackupReader) DropConfiguration() { r.Meta.Configuration, r.l.s.users = nil, aclstate.New() }
 
 // mergeConfigurations gives the metadata of a merged backup its configuration, and returns its users, which may be nil.
@@ -43,6 +44,7 @@ func mergeConfigurations(parts []*BackupReader, meta *BackupMeta) (users *acl.Us
 		own := *p.Meta.Configuration
 		meta.Configuration, meta.Shards[i].Configuration = all, &own
 		mergeSettings(all, &own)
+		mergeFeeds(all, &own)
 		if theirs := p.l.s.users.All; theirs.Untouched() {
 			continue
 		} else if users, err = mergeUsers(cmp.Or(users, theirs), theirs, all, &own); err != nil {
@@ -71,6 +73,25 @@ func mergeSettings(all, own *backup.Configuration) {
 			all.Differences = append(all.Differences, name)
 		}
 	}
+}
+
+// mergeFeeds moves a shard's feeds and groups into the merged configuration.
+func mergeFeeds(all, own *backup.Configuration) {
+	for _, f := range own.Feeds {
+		i := slices.IndexFunc(all.Feeds, func(first backup.Feed) bool { return first.Name == f.Name })
+		if i < 0 {
+			all.Feeds = append(all.Feeds, f)
+			continue
+		}
+		first := &all.Feeds[i]
+		if !slices.EqualFunc(first.Options, f.Options, bytes.Equal) {
+			all.Differences = append(all.Differences, "feed "+f.Name)
+		}
+		groups := slices.Concat(first.Groups, f.Groups)
+		slices.SortFunc(groups, bytes.Compare)
+		first.Groups = slices.CompactFunc(groups, bytes.Equal)
+	}
+	own.Feeds = nil
 }
 
 // mergeUsers adds the users of a shard that the earlier shards lack.

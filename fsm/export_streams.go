@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"io"
 
+	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/internal/bulk/snapfile"
 	"github.com/redoubtdb/redoubt/fsm/rdb"
 	"github.com/redoubtdb/redoubt/fsm/store"
@@ -41,6 +42,19 @@ func CountStreamsWithOwnState(export io.Reader) (streams int, _ error) {
 		}
 	}
 	return 0, err
+}
+
+// HasOwnStreamState reports whether a key is a stream that CountStreamsWithOwnState would count. DUMP keeps that state,
+// and WriteRDB does not.
+func (m *machine) HasOwnStreamState(db int, key string) bool {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	it := m.core.At(engine.DBKey{DB: db, Key: key})
+	if it == nil {
+		return false
+	}
+	s, isStream := it.Value().Obj.(*store.Stream)
+	return isStream && hasOwnState(s)
 }
 
 func hasOwnState(s *store.Stream) bool {

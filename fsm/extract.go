@@ -27,7 +27,7 @@ type Extract struct {
 	// log time was ahead.
 	Now   int64
 	Shift bool
-	// Configuration takes the users, the password and the settings too.
+	// Configuration takes the users, the password, the settings and the definitions of the feeds too.
 	Configuration bool
 }
 
@@ -59,7 +59,7 @@ func (m *machine) WriteExtract(dst io.Writer, e Extract, by BackupMeta) (n Extra
 		s.scripts, s.libs, s.indexes = nil, nil, nil
 	}
 	if !e.Configuration {
-		s.users, s.meta.Settings, by.Configuration = new(acl.Users), nil, nil
+		s.users, s.meta.Settings, s.feeds, by.Configuration = new(acl.Users), nil, nil, nil
 	}
 	return n, s.WriteBackup(dst, by)
 }

@@ -54,8 +54,8 @@ func (m *Machine) Apply(index uint64, data []byte, targets []Target) error {
 }
 
 // WriteBackup writes the snapshot in the format of package backup. The caller describes the node in by; the cluster id,
-// index, slots and key count are filled in here. Members, terms, users, blocked calls and restore progress are left
-// out, because they belong to this cluster at this time.
+// index, slots and key count are filled in here. Members, terms, blocked calls and restore progress are left out,
+// because they belong to this cluster at this time.
 //
 //go:noinline
 func (s *Snapshot) WriteBackup(dst io.Writer, by BackupMeta) error {
@@ -227,6 +227,14 @@ func (m *Machine) NeedsTick(clock int64) bool { return m.hidden.(*machine).Needs
 //
 //go:noinline
 func (m *Machine) WriteRDB(dst io.Writer) error { return m.hidden.(*machine).WriteRDB(dst) }
+
+// HasOwnStreamState reports whether a key is a stream that CountStreamsWithOwnState would count. DUMP keeps that state,
+// and WriteRDB does not.
+//
+//go:noinline
+func (m *Machine) HasOwnStreamState(db int, key string) bool {
+	return m.hidden.(*machine).HasOwnStreamState(db, key)
+}
 
 // WriteExtract writes a part of the state as a backup. It is for offline tools: it needs no memory for a copy, because
 // it changes the keys in place, and the machine is of no use afterwards.
@@ -690,6 +698,11 @@ func (m *Machine) KeysInSlot(db, slot, limit int) (keys []string, count int, ok 
 	return m.hidden.(*machine).KeysInSlot(db, slot, limit)
 }
 
+// MayEvict reports whether this node has a policy or a named cache by which keys are evicted. It takes no lock.
+//
+//go:noinline
+func (m *Machine) MayEvict() bool { return m.hidden.(*machine).MayEvict() }
+
 // EvictsAnyKey reports whether this node has one of the allkeys policies. It takes no lock.
 //
 //go:noinline
@@ -844,6 +857,8 @@ func (m *Machine) ViewNoOps(calls []command.Call, batch link.Step, o command.Rea
 
 // EstimateRead tries a read that runs no script, and returns its cost. The trial is brief, and counts as no access. ok
 // is false if noWait is set and the machine is locked.
+//
+// A write is not tried. Its cost has only the size of the values that it can reach, which it might copy.
 //
 //go:noinline
 func (m *Machine) EstimateRead(c *command.Call, noWait bool) (cost pipelined.Cost, ok bool) {

@@ -147,6 +147,12 @@ func (m *machine) KeysInSlot(db, slot, limit int) (keys []string, count int, ok 
 	return keys, count, true
 }
 
+// MayEvict reports whether this node has a policy or a named cache by which keys are evicted. It takes no lock.
+func (m *machine) MayEvict() bool {
+	e := m.core.Eviction.Load()
+	return e.Policy != 0 || e.Cache != nil
+}
+
 // EvictsAnyKey reports whether this node has one of the allkeys policies. It takes no lock.
 func (m *machine) EvictsAnyKey() bool {
 	policy := m.core.Eviction.Load().Policy

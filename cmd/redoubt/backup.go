@@ -189,7 +189,8 @@ Use - to read standard input. To load a dump.rdb from Redis, use "redoubt import
 	})
 	alsoForFile(cmd, planFlags...)
 	lossFlags(cmd, &o.Accepted, safeguard.RecentWrites, safeguard.SeriesRules, safeguard.ShardDifferences, safeguard.LivingKeys,
-		safeguard.EvictedKeys, safeguard.Exactness, safeguard.Users, safeguard.Settings, safeguard.OtherShards)
+		safeguard.EvictedKeys, safeguard.Exactness, safeguard.Users, safeguard.Settings, safeguard.Feeds, safeguard.OtherShards,
+		safeguard.StreamState)
 	cmd.MarkFlagsMutuallyExclusive("users", safeguard.Users.Flag())
 	cmd.Flags().BoolVar(&o.Yes, "yes", false, "replace the cluster's data without asking")
 	cmd.Flags().BoolVar(&o.IfAwaited, "if-awaited", false,

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"fmt"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -169,4 +170,48 @@ func TestRestoreIntoItsOwnClusterLeavesUsersAlone(t *testing.T) {
 		n.mustRun("restore", file, "--users")
 		n.expect("default revoked", "ACL", "USERS")
 	})
+}
+
+// askDeeply returns a text that has all strings of a nested reply.
+func (n *bedNode) askDeeply(words ...string) string {
+	c, err := n.dial()
+	testenv.Must(n.t, err)
+	defer c.Close()
+	return fmt.Sprint(c.Do(words...))
+}
+
+func TestNewClusterInheritsFeeds(t *testing.T) {
+	t.Parallel()
+	for _, source := range []string{"file", "archive", "shards"} {
+		t.Run(source, func(t *testing.T) {
+			inVirtualTime(t, func(t *testing.T, bed testbed) {
+				restore, archive := loseCluster(t, bed, "FEED CREATE cards PREFIX 1 {a}c MAXBYTES 1mb ORDERED sink",
+					"XGROUP CREATE __feed__:cards sink $")
+				switch source {
+				case "archive":
+					restore = archive
+				case "shards":
+					shards := formShards(t, bed, "", "")
+					shards[0].expectRun("rebalance --yes", 0)
+					shards[0].expectTool(0, restore)
+					testenv.Contains(t, shards[1].as("former").askDeeply("FEED", "INFO", "cards"), "sink")
+					restore = []string{"restore", filepath.Join(t.TempDir(), "shards.rdb")}
+					shards[0].as("former").mustRun("backup", "-o", restore[1])
+				}
+				staging, n := bed.add("staging", false).start("--bootstrap"), bed.add("new", false).start("--bootstrap")
+				staging.awaitReply("0", "DBSIZE")
+				staging.expectTool(0, append(restore, "--without-feeds"))
+				staging.as("former").expect("", "FEED", "LIST")
+
+				n.awaitReply("0", "DBSIZE")
+				n.expectTool(0, restore, "The feed cards comes back")
+				time.Sleep(time.Second)
+				records := n.as("former").askDeeply("XREADGROUP", "GROUP", "sink", "c", "STREAMS", "__feed__:cards", ">")
+				testenv.Contains(t, records, "flush", "{a}card", "secret")
+				if strings.Contains(records, "{a}other") {
+					t.Error("the feed has lost its prefix")
+				}
+			})
+		})
+	}
 }

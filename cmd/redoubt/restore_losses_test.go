@@ -1,8 +1,10 @@
 package main
 
 import (
+	"crypto/rand"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -75,5 +77,43 @@ func TestRestoreRefusesWhatWouldBeEvicted(t *testing.T) {
 		n.expect("OK", "CONFIG", "SET", "maxmemory", "2mb", "maxmemory-policy", "allkeys-lru")
 		n.expectTool(1, []string{"restore", file}, "--lose-evicted-keys", "the data is unchanged")
 		n.expectTool(0, []string{"restore", file, "--lose-evicted-keys"}, "evicts keys")
+	})
+}
+
+func TestChosenStreamsKeepTheirProducersOrFail(t *testing.T) {
+	t.Parallel()
+	inVirtualTime(t, func(t *testing.T, bed testbed) {
+		n, file := formCluster(bed, 1)[0], filepath.Join(t.TempDir(), "backup.rdb")
+		n.awaitReply("0", "DBSIZE")
+		first := n.ask("XADD", "small", "IDMPAUTO", "p", "*", "f", "v")
+		for id := range "12345" {
+			n.ask("XADD", "large", "IDMP", "p", strconv.Itoa(id), "*", "f", incompressible(1<<20))
+		}
+		n.mustRun("backup", "-o", file)
+		n.expect("OK", "FLUSHALL")
+		restore := []string{"restore", file, "--yes", "--keys"}
+		n.expectTool(0, append(restore, "small"))
+		n.expect(first, "XADD", "small", "IDMPAUTO", "p", "*", "f", "v")
+		n.expectTool(1, append(restore, "large"), "--lose-stream-state", "nothing was changed")
+		n.expectTool(0, append(restore, "large", "--lose-stream-state"))
+		n.expect("5", "XLEN", "large")
+	})
+}
+
+func incompressible(bytes int) string {
+	b := make([]byte, bytes)
+	_, _ = rand.Read(b) // It never fails.
+	return string(b)
+}
+
+func TestImportOfFieldTTLsIsRefusedBeforeItWrites(t *testing.T) {
+	t.Parallel()
+	inVirtualTime(t, func(t *testing.T, bed testbed) {
+		n, file := formCluster(bed, 1)[0], filepath.Join(t.TempDir(), "backup.rdb")
+		n.awaitReply("1", "HSETEX", "hash", "EX", "3600", "FIELDS", "1", "f", "v")
+		n.mustRun("backup", "-o", file)
+		n.expect("OK", "FLUSHALL")
+		n.expectTool(1, []string{"import", file}, "TTLs of hash fields", "--skip-unsupported")
+		n.expect("0", "DBSIZE")
 	})
 }

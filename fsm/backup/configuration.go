@@ -12,8 +12,9 @@ type Configuration struct {
 	Password *string `json:"password,omitempty"`
 	// Settings lacks those of which each node had its own value.
 	Settings map[string]Setting `json:"settings,omitempty"`
-	// Differences names the users and settings in which the shards of a merged backup differed. The backup has those of
-	// the first shard that had them, and Meta.Shards the others.
+	Feeds []Feed `json:"feeds,omitempty"`
+	// Differences names the users, settings and feeds in which the shards of a merged backup differed. The backup has
+	// those of the first shard that had them, and Meta.Shards the others.
 	Differences []string `json:"differences,omitempty"`
 	// OwnUsers is only set in Meta.Shards. It has the rules of the shard's users that differ from the backup's.
 	OwnUsers map[string][]string `json:"own_users,omitempty"`
@@ -26,4 +27,12 @@ type Setting struct {
 	Number int64  `json:"number,omitempty"`
 	// ByCommand is set if the value came from CONFIG SET, and not from the nodes' configuration.
 	ByCommand bool `json:"by_command,omitempty"`
+}
+
+// Feed is a change feed without its records. A restore tells its consumers to start over in any case.
+type Feed struct {
+	Name string `json:"name"`
+	// Options follow the name in FEED CREATE. Groups has the names of the consumer groups.
+	Options [][]byte `json:"options"`
+	Groups  [][]byte `json:"groups,omitempty"`
 }

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"math"
 
+	"github.com/redoubtdb/redoubt/fsm/backup"
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/internal/bulk/snapfile"
 	"github.com/redoubtdb/redoubt/fsm/internal/structures/stream"
@@ -31,6 +32,18 @@ func (s *Set) Write(w *rdb.Writer) {
 		parts.WriteValue([]byte{0}, store.Value{Obj: s.stream(f)})
 		parts.Flush()
 	}
+}
+
+// ForBackup returns the definitions and the groups of a copy's feeds.
+func (s *Set) ForBackup() (all []backup.Feed) {
+	for _, f := range s.all() {
+		saved := backup.Feed{Name: f.Name, Groups: groupNames(s.stream(f), new(math.MaxInt))}
+		for _, word := range f.options() {
+			saved.Options = append(saved.Options, []byte(word))
+		}
+		all = append(all, saved)
+	}
+	return all
 }
 
 // Load reads one field of a snapshot, without its first byte, into data whose Hash and Slots are set.

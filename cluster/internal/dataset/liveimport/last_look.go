@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm"
+	"github.com/redoubtdb/redoubt/internal/base/netio/psync"
 	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
 	"github.com/redoubtdb/redoubt/internal/base/process/tick"
 )
@@ -30,6 +31,15 @@ func (im *Importer) askSource(ctx context.Context, from fsm.ImportSource, comman
 	return l.DoFlat(command...)
 }
 
+// checkProtection refuses to take over keys that the source protects from eviction, unless their loss is accepted. The
+// source's count covers the keys of its dump and of its stream alike.
+func (im *Importer) checkProtection(state *fsm.Import, info map[string]string) error {
+	if n, _ := strconv.Atoi(info["blessed_keys"]); n == 0 || state.SkipUnsupported || isReplica(state) || !im.cfg.Machine.MayEvict() {
+		return nil
+	}
+	return refusal(psync.LossOfProtection + ". Turn eviction off, or accept that with REDOUBT IMPORT ACCEPT-LOSS")
+}
+
 // catchUp waits for the writes that the source has taken so far. A source that has failed, or has lost its data or its
 // own master, cannot tell which those are, and must not keep the cluster from taking over.
 func (im *Importer) catchUp(ctx context.Context) error {
@@ -38,9 +48,12 @@ func (im *Importer) catchUp(ctx context.Context) error {
 		return ErrNoImport
 	}
 	var info map[string]string
-	reply, err := im.askSource(ctx, state.ImportSource, "INFO", "replication")
+	reply, err := im.askSource(ctx, state.ImportSource, "INFO")
 	if len(reply) == 1 {
 		info = respclient.ParseInfo(reply[0])
+	}
+	if err := im.checkProtection(state, info); err != nil {
+		return err
 	}
 	if info["master_replid"] != state.ReplID || info["master_link_status"] == "down" {
 		im.cfg.Log.Warn("could not check whether the import has the source's latest writes", "err", err)

@@ -2,10 +2,12 @@ package liveimport
 
 import (
 	"errors"
+	"fmt"
 	"testing"
 
 	"github.com/redoubtdb/redoubt/cluster/internal/parttest"
 	"github.com/redoubtdb/redoubt/fsm"
+	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/rdb"
 	"github.com/redoubtdb/redoubt/fsm/redisimport"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
@@ -33,4 +35,14 @@ func TestKeyLosesStateOnlyOnRequest(t *testing.T) {
 			t.Errorf("with the flag %v: %v, %+v", skips, err, s.skipped)
 		}
 	}
+}
+
+func TestProtectedKeysAreNotTakenOverForEviction(t *testing.T) {
+	im, h := start(t)
+	h.Machine.SetEviction(fsm.Eviction{Policy: engine.EvictLRU})
+	testenv.Must(t, im.Start(t.Context(), source(t, "blessed_keys:1\r\n", ""), false))
+	testenv.Eventually(t, "the first copy", func() bool { return h.Machine.Import().Synced })
+	testenv.Contains(t, fmt.Sprint(im.End(t.Context(), false)), "BLESS", "ACCEPT-LOSS")
+	h.Machine.SetEviction(fsm.Eviction{})
+	testenv.Must(t, im.End(t.Context(), false))
 }

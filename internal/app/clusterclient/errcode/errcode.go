@@ -40,6 +40,7 @@ const (
 	Moved       Code = "MOVED"
 	NoAuth      Code = "NOAUTH"
 	NoFeed      Code = changefeed.CodeNoFeed
+	BusyFeed    Code = "BUSYFEED"
 	NoLink      Code = "NOMASTERLINK"
 	NoPerm      Code = "NOPERM"
 	NoPsync     Code = "NOPSYNC"

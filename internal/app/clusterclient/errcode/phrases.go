@@ -33,6 +33,7 @@ const (
 	FeedLimit         Code = "feed limit"
 	HoldsData         Code = "holds data"
 	ImportLostIndexes Code = "import lost indexes"
+	ImportLostBless   Code = "import lost protection"
 	ImportLostTimes   Code = "import lost sample times"
 	ImportLostWrites  Code = "import lost writes"
 	LeadershipLost    Code = "leadership lost"   // The outcome is unknown.
@@ -67,6 +68,7 @@ var phrases = map[Code]func(text string) bool{
 	FeedLimit:         contains("a feed has up to"),
 	HoldsData:         contains("holds data"),
 	ImportLostIndexes: contains(psync.LossOfIndexes),
+	ImportLostBless:   contains(psync.LossOfProtection),
 	ImportLostTimes:   contains(psync.LossOfSampleTimes),
 	ImportLostWrites:  contains("ACCEPT-LOSS"),
 	LeadershipLost:    contains(command.ErrLeadershipLost.Error()),

@@ -18,9 +18,9 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/text/terminal"
 )
 
-// A new cluster inherits the users, the password and the settings of a backup. They are written after the upload, so
-// that a restore which is refused changes nothing, and before the switch, so that no key is ever served without them.
-// Every step may be repeated.
+// A new cluster inherits the users, the password, the settings and the feeds of a backup. They are written after the
+// upload, so that a restore which is refused changes nothing, and before the switch, so that no key is ever served
+// without them. Every step may be repeated.
 
 // Inheritance is what a restore will change beside the data.
 type Inheritance struct {
@@ -33,6 +33,7 @@ type Inheritance struct {
 	// logins has an entry for each shard with users of its own, and settings one for each shard, by its id.
 	logins   []*loginPlan
 	settings map[string]*settingsPlan
+	feeds    []backup.Feed
 	// notes tell the operator what comes back, and what stays.
 	notes []string
 	// begun is set once a change was sent, and done once all have been made.
@@ -56,7 +57,8 @@ func PlanInheritance(ctx context.Context, a *clusterclient.Admin, file io.Reader
 	if h.shards, err = clusterclient.FetchSlotMap(ctx, a); err != nil {
 		return nil, err
 	}
-	if o.Accepted[safeguard.Users] && o.Accepted[safeguard.Settings] || isOrigin(ctx, a, h.shards, &r.Meta) {
+	takesFeeds := len(h.config.Feeds) > 0 && !o.Accepted[safeguard.Feeds]
+	if o.Accepted[safeguard.Users] && o.Accepted[safeguard.Settings] && !takesFeeds || isOrigin(ctx, a, h.shards, &r.Meta) {
 		return h, nil
 	}
 	inherits := whole && o.Users
@@ -71,7 +73,7 @@ func PlanInheritance(ctx context.Context, a *clusterclient.Admin, file io.Reader
 		return h, h.plan(ctx, o)
 	}
 	if whole {
-		h.notef("The cluster is in use, so it keeps its own users and settings; --users brings back those of the backup")
+		h.notef("The cluster is in use, so it keeps its own users, settings and feeds; --users brings back those of the backup")
 	}
 	return h, h.checkGuarded(ctx, whole, o)
 }
@@ -113,6 +115,11 @@ func (h *Inheritance) plan(ctx context.Context, o Options) (err error) {
 			if h.settings[s.Shard], err = h.planSettings(ctx, s.Admin); err != nil {
 				return safeguard.Settings.Refusal("the settings cannot be restored: " + s.Wrap(err).Error())
 			}
+		}
+	}
+	if !o.Accepted[safeguard.Feeds] {
+		if err := h.planFeeds(ctx); err != nil {
+			return safeguard.Feeds.Refusal("the feeds cannot be restored: " + err.Error())
 		}
 	}
 	if h.TakesUsers = !o.Accepted[safeguard.Users]; h.TakesUsers {
@@ -160,6 +167,9 @@ func (h *Inheritance) apply(ctx context.Context, a *clusterclient.Admin, keepAli
 				return safeguard.Settings.Refusal("the settings could not be restored: " + s.Wrap(err).Error())
 			}
 		}
+	}
+	if err := h.applyFeeds(ctx, keepAlive); err != nil {
+		return safeguard.Feeds.Refusal("the feeds could not be restored: " + err.Error())
 	}
 	if err := h.applyLogins(ctx, a, keepAlive); err != nil {
 		return errors.Join(errors.New("the users could not be restored"), err)

@@ -261,7 +261,10 @@ func (c *cutOver) takeOver(ctx context.Context) error {
 		if lacksTimes && !c.im.opts.LoseSampleTimes {
 			return errSampleTimes
 		}
-		if c.im.opts.LoseFailedWrites || lacksTimes || errcode.Is(err, errcode.ImportLostIndexes) {
+		if errcode.Is(err, errcode.ImportLostBless) && !c.im.opts.SkipUnsupported {
+			return errors.New(psync.LossOfProtection + "; --skip-unsupported accepts that")
+		}
+		if c.im.opts.LoseFailedWrites || lacksTimes || errcode.Is(err, errcode.ImportLostBless) || errcode.Is(err, errcode.ImportLostIndexes) {
 			_, err = c.im.Do(ctx, c.leader, "REDOUBT", "IMPORT", "ACCEPT-LOSS")
 		}
 	}

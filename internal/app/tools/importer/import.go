@@ -72,7 +72,7 @@ func Run(ctx context.Context, a *clusterclient.Admin, ui *terminal.UI, source st
 // newSender returns a sender that follows the import's options.
 func (im *importer) newSender(ctx context.Context) *sender {
 	s := newSender(ctx, im.Admin, im.ui)
-	s.keepsLibraries, s.onLoss = im.opts.Merge, im.recordLoss
+	s.keepsLibraries, s.onLoss = im.opts.Merge, func(what string) { im.recordLoss(what) }
 	return s
 }
 

@@ -10,16 +10,18 @@ import (
 // The import goes on, since the rest of the data is still of use. But the loss is remembered, and makes the import end
 // with an error unless --skip-unsupported was given.
 func (im *importer) noteLoss(format string, a ...any) {
-	im.ui.Warnf(format, a...)
-	im.recordLoss(fmt.Sprintf(format, a...))
+	if text := fmt.Sprintf(format, a...); im.recordLoss(text) {
+		im.ui.Warnf("%s", text)
+	}
 }
 
-func (im *importer) recordLoss(text string) {
+func (im *importer) recordLoss(text string) (isNew bool) {
 	im.lossesMu.Lock()
 	defer im.lossesMu.Unlock()
-	if len(im.losses) < unsupportedShownMax && !slices.Contains(im.losses, text) {
+	if isNew = !slices.Contains(im.losses, text); isNew && len(im.losses) < unsupportedShownMax {
 		im.losses = append(im.losses, text)
 	}
+	return isNew
 }
 
 // checkComplete returns an error if a loss was recorded, unless --skip-unsupported accepts losses.

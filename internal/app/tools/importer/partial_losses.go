@@ -67,6 +67,13 @@ func (im *importer) noteDumpLosses(c *sourceConn) {
 	}
 }
 
+// noteFieldTTLs records a loss if one of Redoubt's own files has TTLs of fields, which only a restore reads.
+func (im *importer) noteFieldTTLs(read *redisimport.File) {
+	if n := read.HashesWithoutTTLs; n > 0 {
+		im.noteLoss("the TTLs of hash fields are dropped (keys affected: %d); redoubt restore keeps those of a backup", n)
+	}
+}
+
 // noteStreamState records a loss if one of Redoubt's own files has state of streams that only a restore reads.
 func (im *importer) noteStreamState(file io.Reader) error {
 	n, err := fsm.CountStreamsWithOwnState(file)

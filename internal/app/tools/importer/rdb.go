@@ -73,7 +73,8 @@ func (im *importer) validateRDB(ctx context.Context, in *dump, room capacity) er
 	im.ui.Progress.Begin("checked", f.size)
 	tried, err := im.try(f)
 	if err == nil {
-		err = f.rewind()
+		im.noteFieldTTLs(tried)
+		err = cmp.Or(f.rewind(), im.refuseLosses())
 	}
 	if err == nil && tried.HasStreamExtras {
 		err = cmp.Or(im.noteStreamState(f), f.rewind(), im.refuseLosses())
@@ -144,9 +145,7 @@ func (im *importer) readWith(src io.Reader, o redisimport.Options, take redisimp
 // report prints the summary of a file import.
 func (im *importer) report(out io.Writer, done *redisimport.File, took time.Duration) {
 	_ = im.checkUnsupported() // This only warns: without --skip-unsupported the import has already failed.
-	if n := done.HashesWithoutTTLs; n > 0 {
-		im.noteLoss("the TTLs of hash fields are dropped (keys affected: %d); redoubt restore keeps those of a backup", n)
-	}
+	im.noteFieldTTLs(done)    // A pipe has not been read before.
 	if im.opts.DryRun {
 		fmt.Fprintf(out, "dry run, nothing was changed: %d keys would be sent", done.Keys)
 	} else {

@@ -45,6 +45,7 @@ type chosenKey struct {
 	deadline         int64        // the first of the old value or of one of its fields, or 0
 	lapsed           bool         // its deadline has passed
 	large            bool         // it is built in parts, under another name
+	hasStreamState   bool         // it is a stream with state of IDMP, XCFGSET or XNACK, which only DUMP carries
 	isSeries         bool         // at the moment or in the cluster
 	indexed          [passes]bool // a search index covers its place in a pass
 	// results has what became of the key in each pass.
@@ -104,7 +105,7 @@ func (c *comparison) listKeys(src io.Reader) error {
 			lapsed := call.Deadline != 0 && call.Deadline <= now
 			c.keys = append(c.keys, &chosenKey{
 				Key: key, large: call.Barrier, isSeries: isSeries, hasTTL: call.Deadline != 0, lapsed: lapsed,
-				deadline: call.Deadline,
+				deadline: call.Deadline, hasStreamState: c.machine.HasOwnStreamState(key.DB, key.Name),
 			})
 		}
 		return nil

@@ -41,6 +41,9 @@ func (k *keyRestore) plan(ctx context.Context, e *Extract) (err error) {
 	if err := k.findTakenNames(); err != nil {
 		return err
 	}
+	if err := k.checkStreamState(); err != nil {
+		return err
+	}
 	if err := k.checkPermissions(ctx); err != nil {
 		return err
 	}
@@ -72,6 +75,19 @@ func (k *keyRestore) checkLivingKeys(lapsed []*chosenKey) error {
 	return safeguard.LivingKeys.Refusal(fmt.Sprintf("the old deadlines of %s that the cluster has, such as %s, or of their "+
 		"fields, have passed. --shift-deadlines gives them the time that they had left. Otherwise the old values would "+
 		"expire at once, and so delete the present ones", terminal.Count(len(living), "key"), shownKey(living[0].Key)))
+}
+
+// checkStreamState fails if a stream would come back without its idempotent IDs, and so take a repeated message twice.
+func (k *keyRestore) checkStreamState() error {
+	for _, p := range k.passes() {
+		for _, key := range k.toWrite(p) {
+			if key.hasStreamState && key.large {
+				return k.losef(safeguard.StreamState, "streams above 4 MiB, such as %s, lose their state of IDMP, XCFGSET and "+
+					"XNACK, which a whole restore keeps", shownKey(key.Key))
+			}
+		}
+	}
+	return nil
 }
 
 // expected returns what a pass will make of a key, unless the cluster changes.

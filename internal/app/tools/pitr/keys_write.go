@@ -206,6 +206,17 @@ func (k *keyRestore) send(ctx context.Context, p keyPass) error {
 		needed, _ := k.growth(p, key)
 		return to, k.memory.Spend(ctx, to.Name, needed)
 	}
+	o.Payload = func(step int) (string, error) {
+		key := k.keys[step/int(passes)]
+		if !key.hasStreamState {
+			return "", nil
+		}
+		dumps, err := askAbout(k.old, []*chosenKey{key}, ownPlace, "DUMP")
+		if err != nil {
+			return "", err
+		}
+		return dumps[0].Str, nil
+	}
 	o.OnOutcome = func(step int, outcome importer.Outcome) {
 		k.keys[step/int(passes)].results[p] = stepResults[outcome]
 	}

@@ -23,6 +23,7 @@ const (
 	Exactness
 	Users
 	Settings
+	Feeds
 	OtherShards
 	Gaps
 	lossCount
@@ -40,6 +41,7 @@ var lossFlags = [lossCount]struct{ name, usage string }{
 	Exactness:        {"accept-wrong-data", "go on although the replay differs from a digest of the cluster"},
 	Users:            {"without-users", "leave the cluster's users and password, even if anyone can then read the keys"},
 	Settings:         {"without-settings", "leave the cluster's settings"},
+	Feeds:            {"without-feeds", "create none of the backup's change feeds"},
 	OtherShards:      {"without-other-shards", "restore chosen keys from a source that lacks some shards"},
 	Gaps:             {"skip-gaps", "succeed although gaps or damage in the archive were not searched"},
 }
