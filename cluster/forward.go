@@ -32,9 +32,15 @@ const forwardBytesGoal = 1 << 20
 // anyway, because that would turn a refusal into an unknown outcome.
 func (n *Node) Relay(ctx context.Context, p *command.Proposal) {
 	deadline, _ := ctx.Deadline()
+	var author command.Author
+	if p.Author != nil {
+		relayed := &relayedAuthor{original: p.Author}
+		defer relayed.leave()
+		author = relayed
+	}
 	for {
 		sent := command.NewProposal(command.Discard) // a copy, because it may outlive this call
-		sent.Body, sent.Units, sent.Forward = slices.Clone(p.Body), p.Units, true
+		sent.Body, sent.Units, sent.Forward, sent.Author = slices.Clone(p.Body), p.Units, true, author
 		n.Propose(sent)
 		select {
 		case <-sent.Done:
@@ -67,6 +73,8 @@ type forwardState struct {
 	attempt  uint64        // the sequence number of that request
 	outdated chan struct{} // signals that a later term has begun without the entry
 	claimed  chan struct{} // closed when the entry is claimed
+	// knowsUsers is set once this node has applied all changes of users that were acknowledged before the entry was built.
+	knowsUsers bool
 }
 
 func newForwardState() *forwardState {
@@ -78,6 +86,11 @@ func (n *Node) forward(entry *inflightEntry, units []byte) {
 	pr, deadline := n.proposer, entry.proposedAt.Add(n.forwardTimeout())
 	// The first retries are quick, because a leadership transfer takes only milliseconds.
 	for wait := time.Millisecond; ; wait = min(wait+time.Millisecond, forward.Retry) {
+		checkedAt, revoked := pr.checkUsers(entry)
+		if revoked {
+			pr.dissolveIf(entry, errRevoked, isRevoked)
+			return
+		}
 		if n.Leading() {
 			pr.dissolve(entry, command.ErrNotLeader)
 			return
@@ -86,7 +99,13 @@ func (n *Node) forward(entry *inflightEntry, units []byte) {
 			pr.abort(entry.serial, command.Refused, errRemoved)
 			return
 		}
-		result := n.forwardOnce(entry, units)
+		result := n.forwardOnce(entry, units, checkedAt)
+		if errors.Is(result.Err, forward.ErrLacksUsers) {
+			if entry.forward.knowsUsers = n.awaitUsers(entry, result.Index); entry.forward.knowsUsers {
+				continue
+			}
+			result.Err = errNotApplying
+		}
 		refused := result.Outcome == command.Refused
 		switch {
 		case errors.Is(result.Err, errGivenUp):
@@ -150,7 +169,8 @@ func (n *Node) watchAbsence() {
 	}
 }
 
-func (n *Node) forwardOnce(entry *inflightEntry, units []byte) forward.Result {
+// forwardOnce sends an entry to the leader. checkedAt is a result of checkUsers.
+func (n *Node) forwardOnce(entry *inflightEntry, units []byte, checkedAt uint64) forward.Result {
 	switch { // A write that is sent in these cases is likely to end as unknown, while a refused one can go elsewhere.
 	case !entry.ownTimeouts:
 	case n.voter.LeaderGone():
@@ -179,12 +199,20 @@ func (n *Node) forwardOnce(entry *inflightEntry, units []byte) forward.Result {
 		Sender:  command.Sender{Origin: n.origin, Serial: entry.serial, Term: term},
 		Attempt: attempt, Oldest: oldest, Units: units,
 	}
+	if checkedAt != unchecked {
+		body := req.EncodeChecked(checkedAt)
+		return forward.ResultOf(n.rpc.CallLeader(context.Background(), leader, peerrpc.MethodForwardChecked, body))
+	}
 	return forward.ResultOf(n.rpc.CallLeader(context.Background(), leader, peerrpc.MethodForward, req.Encode()))
 }
 
-// handleForward logs a follower's batch. The batch must name the current term, because the sender resends it once that
-// term is over.
 func (n *Node) handleForward(from transport.Identity, body []byte) ([]byte, error) {
+	return n.logForwarded(from, body, unchecked)
+}
+
+// logForwarded logs a follower's batch. The batch must name the current term, because the sender resends it once that
+// term is over.
+func (n *Node) logForwarded(from transport.Identity, body []byte, checkedAt uint64) ([]byte, error) {
 	req, err := forward.DecodeRequest(body)
 	if err != nil {
 		return nil, err
@@ -201,7 +229,7 @@ func (n *Node) handleForward(from transport.Identity, body []byte) ([]byte, erro
 	n.voucher().Begin(changesAccess)
 	defer n.voucher().End(changesAccess)
 	var refusal *forward.Result
-	queue := func() { refusal = n.queueForwarded(from.NodeID, p, restriction) }
+	queue := func() { refusal = n.queueForwarded(from.NodeID, p, restriction, checkedAt) }
 	if !n.proposer.inbox.Dedup.Deliver(from.NodeID, req, queue) {
 		return forward.Result{Outcome: command.Unknown, Err: forward.ErrDuplicate}.Encode(), nil
 	}
@@ -216,9 +244,12 @@ func (n *Node) handleForward(from transport.Identity, body []byte) ([]byte, erro
 
 // queueForwarded proposes a follower's batch, or returns the refusal of one that must not be logged. A batch that is
 // proposed has entered the gate.
-func (n *Node) queueForwarded(follower string, p *command.Proposal, restriction error) *forward.Result {
+func (n *Node) queueForwarded(follower string, p *command.Proposal, restriction error, checkedAt uint64) *forward.Result {
 	if l := n.serving.Load(); l == nil || l.term != p.Sender.Term {
 		return new(forward.Refuse(command.ErrNotLeader, true))
+	}
+	if changed := n.machine.AppliedUsers().Changed; changed > checkedAt {
+		return &forward.Result{Outcome: command.Refused, Index: changed, Err: forward.ErrLacksUsers, Retryable: true}
 	}
 	if restriction != nil { // A follower of 1.2.0 does not know a pause, but tries again until its timeout.
 		return new(forward.Refuse(restriction, restriction == command.ErrPaused))

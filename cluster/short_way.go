@@ -1,8 +1,6 @@
 package cluster
 
 import (
-	"context"
-	"sync"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -94,23 +92,4 @@ func leastKnown(a, b time.Duration) time.Duration {
 		return max(a, b)
 	}
 	return min(a, b)
-}
-
-// AwaitVoters lets a leader's change of users reach the other voters before it is acknowledged. A follower
-// checks the permissions for a write against its own state, so a user who has just lost them could otherwise still
-// write there. A voter that does not answer, or lags, holds the reply up only briefly.
-func (m quorumMember) AwaitVoters(index uint64) {
-	n := m.n
-	if !n.Leading() {
-		return
-	}
-	ctx, cancel := context.WithTimeout(context.Background(), dismissTimeoutFactor*n.cfg.Profile.Suspicion)
-	defer cancel()
-	var all sync.WaitGroup
-	for s := range api.Others(n.view.Servers(), n.cfg.NodeID) {
-		if seen, _ := n.probes.Get(string(s.ID)); s.Suffrage == raft.Voter && seen.Applied+fitLagEntriesMax >= seen.CommitAtSend {
-			all.Go(func() { n.awaitAppliedAt(ctx, s, index) })
-		}
-	}
-	all.Wait()
 }

@@ -152,14 +152,3 @@ func TestOldCopyLosesNoVouchedWrite(t *testing.T) {
 		}
 	})
 }
-
-func TestChangeOfUsersReachesTheVotersBeforeItsReply(t *testing.T) {
-	apart(t, 3, func(t testing.TB, s *simtest.Sim, leader, near *simtest.Member) {
-		restOf(s, leader, near)[0].Crash()
-		w := leader.Write("SET", "k", "v")
-		leader.Node().QuorumMember().AwaitVoters(w.Index)
-		if applied := near.Node().AppliedIndex(); applied < w.Index {
-			t.Errorf("the follower would go by the old users: it has applied %d of %d", applied, w.Index)
-		}
-	})
-}

@@ -88,7 +88,7 @@ func mergeFeeds(all, own *backup.Configuration) {
 			all.Differences = append(all.Differences, "feed "+f.Name)
 		}
 		groups := slices.Concat(first.Groups, f.Groups)
-		slices.SortFunc(groups, bytes.Compare)
+		slices.SortStableFunc(groups, bytes.Compare)
 		first.Groups = slices.CompactFunc(groups, bytes.Equal)
 	}
 	own.Feeds = nil

@@ -54,7 +54,6 @@ type noQuorum struct{}
 func (noQuorum) ReadQuorum() *link.ReadQuorum           { return nil }
 func (noQuorum) ShortWay() *link.ShortWay               { return nil }
 func (noQuorum) AwaitVouched()                          {}
-func (noQuorum) AwaitVoters(uint64)                     {}
 func (noQuorum) Term() link.TermReply                   { return link.TermReply{} }
 func (noQuorum) PrepareRead(_ uint64, done func(error)) { done(command.ErrNotConfirmed) }
 

@@ -49,7 +49,6 @@ func (b proxiedBackend) ConfirmReadAsync(done func(error)) { done(b.ConfirmRead(
 func (b proxiedBackend) QuorumMember() link.QuorumMember { return b }
 func (proxiedBackend) ShortWay() *link.ShortWay          { return nil }
 func (proxiedBackend) AwaitVouched()                     {}
-func (proxiedBackend) AwaitVoters(uint64)                {}
 func (proxiedBackend) ReadQuorum() *link.ReadQuorum      { return nil }
 func (proxiedBackend) Term() link.TermReply              { return link.TermReply{} }
 

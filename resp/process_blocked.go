@@ -208,6 +208,7 @@ func (c *conn) completeBlockedWrite() {
 // the connection gets new ones.
 func (c *conn) detachProposal() {
 	c.Quit = true
+	c.flight.author.Leave()
 	backend, prop, w := c.srv.backend, c.prop, c.w
 	go func() { // Every proposal finishes, so this goroutine does too.
 		<-prop.Done

@@ -351,10 +351,11 @@ func (c *conn) executeInTurn(spec *command.Spec, args [][]byte) {
 	if spec.Name == "wait" || spec.Name == "waitaof" {
 		c.flushBeforeBlocking()
 	}
-	if actsThroughLeader[spec.Name] && !c.srv.users.MayOperate(&c.Session) {
-		c.w.Error(users.ErrNoAuth)
-		c.Quit = true
-		return
+	if actsThroughLeader[spec.Name] {
+		if text := c.srv.users.ConfirmCommand(&c.Session, spec, args); text != "" {
+			c.w.Error(text)
+			return
+		}
 	}
 	endTurn := c.srv.life.pacer.Command(c.Ctx, spec)
 	if endTurn == nil {

@@ -9,6 +9,7 @@ import (
 	"github.com/redoubtdb/redoubt/resp/internal/features/scripts"
 	"github.com/redoubtdb/redoubt/resp/internal/observe/stopwatch"
 	"github.com/redoubtdb/redoubt/resp/internal/request/batch"
+	"github.com/redoubtdb/redoubt/resp/internal/request/checks"
 	"github.com/redoubtdb/redoubt/resp/internal/request/outage"
 	"github.com/redoubtdb/redoubt/resp/internal/request/reads"
 	"github.com/redoubtdb/redoubt/resp/internal/request/writes"
@@ -37,7 +38,9 @@ import (
 //   - endFlight removes the three items from the batch. Had the proposal failed, failItems would decide on their
 //     replies.
 type flight struct {
-	items []batch.Item
+	// author signs each proposal of the connection, also one that is no step.
+	author checks.Author
+	items  []batch.Item
 	// begun counts the items whose turn has come while the entry is applied. So items[begun-1] is the current item.
 	begun int
 	start time.Time
@@ -464,6 +467,7 @@ func (c *conn) propose(p *command.Proposal) {
 // the proposal or submit it itself. On any port, holdForLogin may do so.
 func (c *conn) prepare(p *command.Proposal) bool {
 	p.Forward, p.ForwardAfterTransfer = c.roles().Forwards(), true
+	c.flight.author.Sign(p, c.srv.users, &c.Session, c.flight.items)
 	return c.outage.Prepare(p, c.batch.LookedAt()) && !c.holdForLogin(p)
 }
 

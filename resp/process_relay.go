@@ -7,6 +7,7 @@ import (
 	"github.com/redoubtdb/redoubt/resp/internal/clients/session"
 	"github.com/redoubtdb/redoubt/resp/internal/observe/audit"
 	"github.com/redoubtdb/redoubt/resp/internal/replication/role"
+	"github.com/redoubtdb/redoubt/resp/internal/request/batch"
 	"github.com/redoubtdb/redoubt/resp/internal/request/writes"
 	"github.com/redoubtdb/redoubt/resp/wire"
 )
@@ -44,6 +45,11 @@ func (c *conn) relayOnce(p *command.Proposal) {
 	ctx, cancel := context.WithTimeout(c.Ctx, c.srv.cfg.Duration("write-timeout-ms"))
 	defer cancel()
 	p.Reply = command.Discard
+	items := c.flight.items
+	if items == nil { // A transaction that runs as a read is not in flight.
+		items = c.batch.Items()
+	}
+	c.flight.author.Sign(p, c.srv.users, &c.Session, items)
 	if c.confirmSender(p) {
 		c.srv.backend.Relay(ctx, p)
 	}
@@ -79,6 +85,8 @@ func (c *conn) forwardNow(args [][]byte) {
 	p := command.NewProposal(w)
 	p.AddCall(c.DB, args)
 	p.Forward = true
+	call := command.Call{Spec: c.srv.table.Lookup(args), DB: c.DB, Args: args}
+	c.flight.author.Sign(p, c.srv.users, &c.Session, []batch.Item{{Call: call, Kind: batch.Write}})
 	if c.confirmSender(p) {
 		c.srv.backend.Propose(p)
 	}

@@ -23,7 +23,12 @@ func (c *conn) askAllShards(spec *command.Spec, args [][]byte) {
 	shards, refusal := c.srv.backend, ""
 	counts, count := command.CountsWords([]byte(spec.Name)), int64(0)
 	ctx := callnotes.NewContext(c.Ctx, c.w.Notes())
-	switch err := c.srv.users.ConfirmSender(c.Ctx, &c.Session); {
+	err := c.srv.users.ConfirmSender(c.Ctx, &c.Session)
+	if err == nil && !reads { // A read is checked again when it runs.
+		refusal = c.srv.users.ConfirmCommand(&c.Session, spec, args)
+	}
+	switch {
+	case refusal != "":
 	case err != nil: // The leaders of the shards would answer, however far this node lags.
 		refusal = c.srv.roles.WithCause(role.ErrNoLeader)
 		if c.srv.users.CameTooLate(&c.Session) {

@@ -231,7 +231,6 @@ func (m *Manager) logAccess(calls [][][]byte) (l logged) {
 	if p.Outcome != command.Applied {
 		return logged{failure: transient{p.Err}}
 	}
-	m.node.QuorumMember().AwaitVoters(p.Index)
 	l.Refusal = []byte(reply.text)
 	l.Position = callnotes.Position{Shard: m.node.ShardID(), Index: p.Index, Unit: p.UnitsBefore + 1}
 	return l

@@ -66,6 +66,8 @@ type Proposal struct {
 	// ForwardAfterTransfer allows a node that has just transferred leadership to forward the proposal to the new
 	// leader, provided that it has not entered the log.
 	ForwardAfterTransfer bool
+	// Author is nil unless the units come from a client. Reset clears it.
+	Author Author
 	// Since is when the proposal was submitted.
 	Since time.Time
 	// Timeout, if not 0, replaces the node's write timeout. The submitter then also decides about further attempts: the
@@ -87,6 +89,13 @@ type Proposal struct {
 	// Ended, if not nil, is called once instead of signalling Done. It runs on the goroutine that finishes the proposal
 	// and must not block. Reset clears it.
 	Ended func()
+}
+
+// Author is the client of a proposal.
+type Author interface {
+	// Revoked reports whether the users that the node has now forbid the proposal. A follower calls it before it forwards
+	// the proposal, on any goroutine, and never after the proposal has ended.
+	Revoked() bool
 }
 
 // PipelinedReads are reads that run immediately after the writes that precede them in a pipeline.
@@ -128,7 +137,7 @@ func (p *Proposal) Reset() {
 	p.Reads.Calls, p.Reads.Postponed = p.Reads.Calls[:0], nil
 	p.MayBlock, p.Waiter, p.Forward, p.ForwardAfterTransfer, p.Forwarded, p.Since = false, 0, false, false, false, time.Time{}
 	p.Reads.Steps = 0
-	p.Asks = false
+	p.Asks, p.Author = false, nil
 	p.Timeout = 0
 	p.Unblock.Store(0)
 	p.Served.Store(false)

@@ -21,6 +21,7 @@ const (
 	MethodProgress = 20 // what members remember of each other: JSON rollback.Report -> the same
 	MethodArchive  = 50 // from the leader: JSON upload.Status -> the id of the last run whose sign was found
 
-	MethodClusterStatus = 62 // for the leader: JSON true to include the dashboards, or false -> JSON ClusterStatus
-	MethodCeiling       = 63 // from the leader: nothing -> the bytes of data that the member has room for, u64
+	MethodClusterStatus  = 62 // for the leader: JSON true to include the dashboards, or false -> JSON ClusterStatus
+	MethodCeiling        = 63 // from the leader: nothing -> the bytes of data that the member has room for, u64
+	MethodForwardChecked = 65 // from level 19 on: an index u64 and forward.Request -> forward.Result
 )

@@ -84,6 +84,13 @@ func (n *Node) Kill() { n.w.kill(n.m) }
 // Freeze holds back all that a running node sends or is sent for a time. It does not wait.
 func (n *Node) Freeze(length time.Duration) { n.w.freezeFor(n.w.processOf(n.m), length) }
 
+// Stall keeps a running node from applying entries for a time. It does not wait.
+func (n *Node) Stall(length time.Duration) {
+	p := n.w.processOf(n.m)
+	p.stalled.Store(true)
+	time.AfterFunc(length, func() { p.stalled.Store(false) })
+}
+
 // HasLogged reports whether a line of the node's log contains the text.
 func (n *Node) HasLogged(text string) bool {
 	n.w.traceMu.Lock()

@@ -30,6 +30,23 @@ type Request struct {
 	Units           []byte
 }
 
+// ErrLacksUsers refuses a request whose sender has not applied the last change of users. Result.Index is that change.
+var ErrLacksUsers = errors.New("the follower has yet to apply a change of users")
+
+// EncodeChecked returns the body of peerrpc.MethodForwardChecked. That has the index of the state against whose users
+// the sender has checked the units, as a little-endian u64, and then the request.
+func (r Request) EncodeChecked(index uint64) []byte {
+	return r.appendTo(binary.LittleEndian.AppendUint64(make([]byte, 0, 8+requestHeaderBytes+len(r.Units)), index))
+}
+
+// CutChecked splits the result of EncodeChecked.
+func CutChecked(b []byte) (index uint64, request []byte, err error) {
+	if len(b) < 8 {
+		return 0, nil, peerrpc.ErrMalformed
+	}
+	return binary.LittleEndian.Uint64(b), b[8:], nil
+}
+
 // Attempts is what a sender remembers of the numbers of its requests.
 type Attempts struct {
 	Last uint64
@@ -40,8 +57,9 @@ type Attempts struct {
 const requestHeaderBytes = 5 * 8
 
 // Encode returns the wire form.
-func (r Request) Encode() []byte {
-	b := make([]byte, 0, requestHeaderBytes+len(r.Units))
+func (r Request) Encode() []byte { return r.appendTo(make([]byte, 0, requestHeaderBytes+len(r.Units))) }
+
+func (r Request) appendTo(b []byte) []byte {
 	for _, v := range []uint64{r.Origin, r.Serial, r.Term, r.Attempt, r.Oldest} {
 		b = binary.LittleEndian.AppendUint64(b, v)
 	}
@@ -93,7 +111,7 @@ func ResultOf(answer []byte, err error) Result {
 var wireErrors = []error{
 	nil, command.ErrNotLeader, command.ErrTransferInProgress, command.ErrTooLarge, command.ErrQueueFull,
 	command.ErrDiskFull, command.ErrClosed, command.ErrLeadershipLost, command.ErrWriteTimeout, command.ErrFailed,
-	command.ErrNotStarted, command.ErrPaused, command.ErrNoReplicas,
+	command.ErrNotStarted, command.ErrPaused, command.ErrNoReplicas, ErrLacksUsers,
 }
 
 // leaderError is an error received from the leader, with its original text.

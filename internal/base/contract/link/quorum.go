@@ -71,7 +71,7 @@ type ShortWay struct {
 // ShortWayGainMin is the least time that the short way must save. Less is lost in the work of a second node.
 const ShortWayGainMin = 500 * time.Microsecond
 
-// QuorumMember is a node's part in the reads that a proxy confirms, and in the short way. Only the waits block.
+// QuorumMember is a node's part in the reads that a proxy confirms, and in the short way. Only AwaitVouched blocks.
 type QuorumMember interface {
 	// ReadQuorum returns nil unless the node leads, and needs others for a majority.
 	ReadQuorum() *ReadQuorum
@@ -83,6 +83,4 @@ type QuorumMember interface {
 	ShortWay() *ShortWay
 	// AwaitVouched waits until a leader has applied the writes that a follower may have acknowledged, or gives up.
 	AwaitVouched()
-	// AwaitVoters has a leader wait briefly until the other voters have applied an index.
-	AwaitVoters(index uint64)
 }

@@ -21,7 +21,7 @@ func (e Env) setUser(w *wire.Writer, args [][]byte) {
 		w.Error("ERR Usernames can't contain spaces or null characters")
 		return
 	}
-	if !e.prepare(w) {
+	if !e.prepare(w, "setuser") {
 		return
 	}
 	rules, err := acl.Merge(commands.Strings(args[3:]))
@@ -45,8 +45,8 @@ func (e Env) setUser(w *wire.Writer, args [][]byte) {
 }
 
 // prepare reports whether the client may change a user now, and replies if not.
-func (e Env) prepare(w *wire.Writer) bool {
-	errText := e.Users.PrepareChange(e.Session)
+func (e Env) prepare(w *wire.Writer, subcommand string) bool {
+	errText := e.Users.PrepareChange(e.Session, "acl", subcommand)
 	if errText == "" {
 		errText = e.Users.Seed(e.Serving)
 	}
@@ -98,7 +98,7 @@ func (e Env) replyChange(w *wire.Writer, errText string, reply func()) {
 }
 
 func (e Env) delUser(w *wire.Writer, args [][]byte) {
-	if !e.prepare(w) {
+	if !e.prepare(w, "deluser") {
 		return
 	}
 	accounts, names := e.Users.Accounts(), []string{}
@@ -141,7 +141,7 @@ func (e Env) load(w *wire.Writer, _ [][]byte) {
 	if !slices.ContainsFunc(loaded.All(), e.Users.IsAdministrator) {
 		e.Log.Warn("the ACL file has no administrator; create one with redoubt reset-admin", "file", file)
 	}
-	errText := e.Users.PrepareChange(e.Session)
+	errText := e.Users.PrepareChange(e.Session, "acl", "load")
 	if errText == "" {
 		_ = e.Users.Seed(e.Serving) // The file replaces all users, so the nodes need not agree.
 		errText, _ = e.propose(w, loaded.Calls(e.Users.Accounts().Users)...)

@@ -86,7 +86,7 @@ func (e Env) setKept(w *wire.Writer, pairs [][2]string) (errText string) {
 	if len(steps) == 0 {
 		return errNotKept
 	}
-	if errText = e.Users.PrepareChange(e.Session); errText != "" {
+	if errText = e.Users.PrepareChange(e.Session, "config", "set"); errText != "" {
 		return e.Client.Failure(errText)
 	}
 	if len(others) > 0 {

@@ -67,7 +67,7 @@ func (e Env) setPasswordByHash(w *wire.Writer, hash string) (errText string) {
 	if state := e.Keeper.KeptSettings(); !keeps || state == nil || !state.Always {
 		return errorText(config.Refusal(config.ClusterPasswordName, "this cluster keeps no password in its log"))
 	}
-	if errText = e.Users.PrepareChange(e.Session); errText != "" {
+	if errText = e.Users.PrepareChange(e.Session, "config", "set"); errText != "" {
 		return e.Client.Failure(errText)
 	}
 	return e.setPassword(w, hash)

@@ -83,15 +83,36 @@ func (r *Registry) ConfirmSender(ctx context.Context, s *session.Session) error 
 	return nil
 }
 
-// MayOperate is ConfirmSender for an operator's command. Some of those are the way out of an outage, so a node without
-// a leader goes by the users that it has.
-func (r *Registry) MayOperate(s *session.Session) bool {
-	if r.MustConfirm(s) {
-		if linked, _ := r.backend.LinkUp(); linked {
-			r.ConfirmLogins(s.Ctx)
-		}
+// ConfirmCommand returns the error that refuses a command which acts through a leader outside of the log, or "". A
+// follower first catches up with the users. Some such commands are the way out of an outage, so a node without a leader
+// goes by the users that it has.
+func (r *Registry) ConfirmCommand(s *session.Session, spec *command.Spec, args [][]byte) (errText string) {
+	if r.followsLeader() {
+		r.ConfirmLogins(s.Ctx)
 	}
-	return !r.CameTooLate(s)
+	return r.checkAgain(s, spec, args)
+}
+
+func (r *Registry) followsLeader() bool {
+	if r.cluster == nil || r.backend.Leading() {
+		return false
+	}
+	linked, _ := r.backend.LinkUp()
+	return linked
+}
+
+// checkAgain checks a command against the users that the node has applied since its first check.
+func (r *Registry) checkAgain(s *session.Session, spec *command.Spec, args [][]byte) (errText string) {
+	accounts := r.current.Load()
+	switch {
+	case r.CameTooLate(s):
+	case accounts == s.Accounts:
+		return ""
+	case r.Refresh(s, accounts):
+		return r.Check(s, spec, args)
+	}
+	s.Quit = true
+	return ErrNoAuth
 }
 
 // Refresh looks a session's user up again after a change. It returns false if the session must end.
@@ -145,16 +166,16 @@ const errOpenNode = "ERR this node has no password, but another member has one o
 	"user and no setting of the cluster: send the command to a node that has the password"
 
 // PrepareChange must precede a client's change of the users, the password or a setting that the cluster keeps. It
-// returns the error that refuses the change, or "".
+// returns the error that refuses the change, or "". name and subcommand are those of the client's command.
 //
 // It confirms the logins so far. So the change ends none of this node's connections that were there before it.
-func (r *Registry) PrepareChange(s *session.Session) (errText string) {
+func (r *Registry) PrepareChange(s *session.Session, name, subcommand string) (errText string) {
 	if r.cluster == nil {
 		return ""
 	}
 	login := s.Shared.Who.Login.Load()
 	wasOnTrial := r.isOnTrial(login)
-	for end := time.Now().Add(usersTimeout); !r.ConfirmLogins(s.Ctx) && r.isOnTrial(login); {
+	for end := time.Now().Add(usersTimeout); !r.ConfirmLogins(s.Ctx) && (r.isOnTrial(login) || r.followsLeader()); {
 		if time.Now().After(end) || !tick.Sleep(s.Ctx, retryPause) {
 			if r.backend.Loading() {
 				return role.ErrLoading
@@ -162,8 +183,11 @@ func (r *Registry) PrepareChange(s *session.Session) (errText string) {
 			return role.ErrNoLeader
 		}
 	}
-	accounts := r.current.Load()
-	if !r.Refresh(s, accounts) || wasOnTrial && !s.Account.User.Accepts(login.Hash) {
+	args := [][]byte{[]byte(name), []byte(subcommand)}
+	if errText = r.checkAgain(s, r.table.Lookup(args), args); errText != "" {
+		return errText
+	}
+	if wasOnTrial && !s.Account.User.Accepts(login.Hash) {
 		s.Quit = true
 		return ErrNoAuth
 	}

@@ -39,7 +39,7 @@ func TestOperatorOfALaggingFollower(t *testing.T) {
 		l.registry.Logout(s)
 		enforce := func() { l.registry.CameTooLate(s) }
 		l.registry.logins.enforce.Store(&enforce)
-		if l.registry.MayOperate(s) == linked {
+		if (l.registry.ConfirmCommand(s, nil, nil) == "") == linked {
 			t.Errorf("with a leader: %t; a client without the password may operate: %[1]t", linked)
 		}
 	}

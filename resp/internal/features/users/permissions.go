@@ -95,14 +95,16 @@ func (r *Registry) ArgsForLog(s *session.Session, spec *command.Spec, args [][]b
 	if s.Rights == nil && r.renames == nil {
 		return args
 	}
-	scripts := spec.RunsScript()
-	findsKeys := len(spec.Keys) == 0 && (spec.Module == command.SearchModule || spec.Module == seriesinfo.Module)
-	checked := scripts || spec.Name == "sort" || findsKeys ||
-		spec.Group == "stream" && changefeed.Mentioned(args)
-	if user := r.Caller(s, scripts); user != "" && checked {
+	if user := r.Caller(s, spec.RunsScript()); user != "" && IsCheckedInLog(spec, args) {
 		return acl.As(user, args)
 	}
 	return args
+}
+
+// IsCheckedInLog reports whether the state machine checks what a call accesses.
+func IsCheckedInLog(spec *command.Spec, args [][]byte) bool {
+	findsKeys := len(spec.Keys) == 0 && (spec.Module == command.SearchModule || spec.Module == seriesinfo.Module)
+	return spec.RunsScript() || spec.Name == "sort" || findsKeys || spec.Group == "stream" && changefeed.Mentioned(args)
 }
 
 // TxnForLog applies ArgsForLog to each call of a transaction.

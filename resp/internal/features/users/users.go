@@ -18,7 +18,6 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/internal/base/contract/callnotes"
 	"github.com/redoubtdb/redoubt/internal/base/contract/keptsettings"
-	"github.com/redoubtdb/redoubt/internal/base/contract/link"
 	"github.com/redoubtdb/redoubt/resp/auth"
 	"github.com/redoubtdb/redoubt/resp/internal/clients/output"
 	"github.com/redoubtdb/redoubt/resp/internal/clients/session"
@@ -40,7 +39,6 @@ type Backend interface {
 	LinkUp() (up bool, ago time.Duration)
 	Propose(p ...*command.Proposal)
 	Relay(ctx context.Context, p *command.Proposal)
-	QuorumMember() link.QuorumMember
 	FeedDenial(user *acl.Permissions, c *command.Call) acl.Denial
 }
 
@@ -236,7 +234,6 @@ func (r *Registry) ProposeBy(
 	if p.Outcome != command.Applied {
 		return writes.OutcomeText(p.Outcome, p.Err), at
 	}
-	r.backend.QuorumMember().AwaitVoters(p.Index)
 	return v.Err, audit.PositionOf(p, 1)
 }
 
