@@ -183,12 +183,10 @@ The search replays the log, so it needs memory for one shard's data, and --since
 	f.StringVar(&q.Since, "since", "", "begin at this `time`, such as \"2026-12-17 21:01\" or \"10m ago\"")
 	f.StringVar(&q.Until, "until", "", "end at this `time`")
 	f.IntVar(&q.Limit, "limit", 100, "list only this many of the newest matches; 0 for all")
-	checkGaps := gapsFlag(cmd)
-	return withOwnSource(cmd, l, func(ctx context.Context, s *pitr.Source) error {
-		if q.Until == "" {
-			if err := s.AwaitUploads(ctx); err != nil {
-				return err
-			}
+	checkGaps, a := gapsFlag(cmd), new(clusterclient.Admin)
+	return withSource(cmd, l, a, func(ctx context.Context, s *pitr.Source) error {
+		if err := s.AwaitWrites(ctx, a, q.Until); err != nil {
+			return err
 		}
 		found, err := s.Search(ctx, q)
 		if err != nil {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/redoubtdb/redoubt/internal/app/clusterclient"
 	"github.com/redoubtdb/redoubt/internal/app/tools/pitr"
 	"github.com/redoubtdb/redoubt/internal/base/text/terminal"
 	"github.com/redoubtdb/redoubt/internal/middle/archive"
@@ -31,12 +32,10 @@ so --since makes it faster.`,
 	f.StringVar(&q.Since, "since", "", "begin at this `time`, such as \"2026-12-17 21:01\" or \"10m ago\"")
 	f.StringVar(&q.Until, "until", "", "end at this `time`")
 	f.IntVar(&q.Limit, "limit", 100, "list only this many of the newest changes; 0 for all")
-	checkGaps := gapsFlag(cmd)
-	runWithURL := withOwnSource(cmd, l, func(ctx context.Context, s *pitr.Source) error {
-		if q.Until == "" {
-			if err := s.AwaitUploads(ctx); err != nil {
-				return err
-			}
+	checkGaps, a := gapsFlag(cmd), new(clusterclient.Admin)
+	runWithURL := withSource(cmd, l, a, func(ctx context.Context, s *pitr.Source) error {
+		if err := s.AwaitWrites(ctx, a, q.Until); err != nil {
+			return err
 		}
 		h, err := s.History(ctx, int(*db), f.Arg(0), q)
 		if err != nil {

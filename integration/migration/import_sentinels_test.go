@@ -83,3 +83,25 @@ func TestStrandedSentinelsGetTheWayBack(t *testing.T) {
 	}
 	talk.SendAll(t, source, []string{"SET", "k", "v"})
 }
+
+// A Sentinel may promote any replica that it lists, whether or not the cut-over tells it of the cluster.
+func TestCutOverFencesEachReplicaThatSentinelsList(t *testing.T) {
+	t.Parallel()
+	eachWay(t, func(t *testing.T, to string, _ bool) {
+		addr, _, sentinel := startWatchedRedis(t)
+		host, port := talk.SplitAddr(t, addr)
+		replica := startRestartable(t, "--replicaof", host, port)
+		testcluster.Await(t, "the Sentinel lists the replica", func() bool {
+			return len(talk.MustDo(t, sentinel, "SENTINEL", "SLAVES", "mymaster").Elems) > 0
+		})
+		_, _ = talk.Dial(t, replica.addr).Do("SHUTDOWN", "NOSAVE") // The connection ends in place of a reply.
+		replica.process.Wait()
+		cutOver := []string{"import", addr, "--addr", to, "--cut-over", "--leave-sentinels", "--remove-all-data"}
+		operator.MustFail(t, "its replica "+replica.addr, cutOver...)
+		wantReply(t, addr, "SET k 1", "OK")
+		replica.start()
+		operator.MustRun(t, cutOver...)
+		ask(t, replica.addr, "REPLICAOF NO ONE")
+		wantReply(t, replica.addr, "SET k 2", "NOREPLICAS")
+	})
+}

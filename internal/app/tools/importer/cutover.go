@@ -77,8 +77,12 @@ func (im *importer) cutOverFrom(ctx context.Context, s *liveSource) error {
 	if c.sentinels, err = im.findSentinels(ctx, s, master); err != nil {
 		return err
 	}
-	if len(c.sentinels) > 0 { // Without Sentinels, only an operator promotes a replica.
-		if err := c.findReplicas(ctx, s, master.replicas()); err != nil {
+	watchers := c.sentinels
+	if im.opts.LeaveSentinels { // Sentinels that are not told may still promote a replica.
+		watchers, err = collectHellos(ctx, master.Addr, s.opts)
+	}
+	if len(watchers) > 0 || err != nil { // Without Sentinels, only an operator promotes a replica.
+		if err := c.findReplicas(ctx, s, im.knownReplicas(ctx, s, master, watchers)); err != nil {
 			return err
 		}
 	}

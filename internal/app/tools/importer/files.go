@@ -10,6 +10,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -179,6 +180,9 @@ func openListed(manifest io.Reader, path string) (*dump, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
+	if err := checkAllListed(path, names); err != nil {
+		return nil, err
+	}
 	d := &dump{aof: true}
 	for _, name := range names {
 		f, err := openDumpFile(filepath.Join(filepath.Dir(path), name))
@@ -186,8 +190,37 @@ func openListed(manifest io.Reader, path string) (*dump, error) {
 			return nil, errors.Join(err, d.Close())
 		}
 		d.files = append(d.files, f)
+		// Even the snapshot of a server without keys has a header.
+		if _, err := f.Peek(1); errors.Is(err, io.EOF) && strings.HasSuffix(name, ".rdb") {
+			return nil, errors.Join(fmt.Errorf("%s is empty, so the keys of that snapshot are missing", f.name), d.Close())
+		}
 	}
 	return d, nil
+}
+
+// incrementName matches the name of an increment, such as appendonly.aof.7.incr.aof.
+var incrementName = regexp.MustCompile(`^(.*)\.(\d+)\.incr\.aof$`)
+
+// checkAllListed fails if the folder has commands that are later than all those of its manifest. Redis lists an increment
+// before it writes to it, so such a manifest is cut off, or older than the files.
+func checkAllListed(manifest string, listed []string) error {
+	stem, last := strings.TrimSuffix(filepath.Base(manifest), ".manifest"), 0
+	sequence := func(name string) (n int) {
+		if parts := incrementName.FindStringSubmatch(name); parts != nil && parts[1] == stem {
+			n, _ = strconv.Atoi(parts[2]) // These are digits.
+		}
+		return n
+	}
+	for _, name := range listed {
+		last = max(last, sequence(name))
+	}
+	entries, err := os.ReadDir(filepath.Dir(manifest))
+	for _, e := range entries {
+		if info, err := e.Info(); err == nil && sequence(e.Name()) > last && info.Size() > 0 {
+			return fmt.Errorf("%s does not list %s, which has later writes: copy the whole folder again", manifest, e.Name())
+		}
+	}
+	return err
 }
 
 // readManifest returns the names of an AOF's files in the order of replay. First comes the base (type b), which is a

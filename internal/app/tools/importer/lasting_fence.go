@@ -4,7 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
+	"slices"
 	"strings"
+
+	"github.com/redoubtdb/redoubt/cluster"
 )
 
 // A fence that is only in a master's memory ends with a restart or a failover. A client that has not moved yet could
@@ -32,6 +36,34 @@ func (c *sourceConn) checkConfigFile() error {
 	return nil
 }
 
+// knownReplicas returns the replicas of a master, with those that only its Sentinels list. Such a replica is down or cut
+// off, and may be promoted once it is back.
+func (im *importer) knownReplicas(ctx context.Context, s *liveSource, master *sourceConn, watchers []sentinelPeer) []string {
+	addrs := master.replicas()
+	for _, w := range watchers {
+		c, err := s.dialSentinel(ctx, w.addr())
+		if err != nil { // The other Sentinels know the same replicas.
+			continue
+		}
+		c.Timeout = trialTimeout
+		listed, _ := c.Do("SENTINEL", "SLAVES", w.Name)
+		_ = c.Close()
+		for _, e := range listed.Elems {
+			addrs = append(addrs, net.JoinHostPort(e.Fields()["ip"], e.Fields()["port"]))
+		}
+	}
+	slices.Sort(addrs)
+	addrs = slices.Compact(addrs)
+	st, err := im.AwaitLeader(ctx)
+	if err != nil {
+		return addrs
+	}
+	// Each former leader has been a replica of the source, and may be down now.
+	return slices.DeleteFunc(addrs, func(addr string) bool {
+		return slices.ContainsFunc(st.Members, func(m cluster.MemberStatus) bool { return hasAddr(ctx, []string{addr}, m.RespAddr) })
+	})
+}
+
 // findReplicas connects to the given replicas, which saveFence then fences with the master. The cluster's leader and a
 // relay also appear as replicas, and are left out. The caller must call closeReplicas.
 func (c *cutOver) findReplicas(ctx context.Context, s *liveSource, addrs []string) error {
@@ -41,6 +73,8 @@ func (c *cutOver) findReplicas(ctx context.Context, s *liveSource, addrs []strin
 		}
 		conn, err := s.dial(ctx, addr)
 		switch {
+		case err == nil && slices.ContainsFunc(c.standbys, func(r *cutOver) bool { return r.master.Info["run_id"] == conn.Info["run_id"] }):
+			_ = conn.Close() // The replica is known by two names.
 		case err == nil:
 			c.standbys = append(c.standbys, &cutOver{im: c.im, master: conn})
 		case !errors.Is(err, errIsRedoubt):

@@ -53,7 +53,7 @@ func (r *relay) cutOver(ctx context.Context, terms cutOverTerms) (summary string
 		fences = append(fences, &cutOver{im: r.im, master: c})
 	}
 	defer fences[0].closeReplicas()
-	if err := fences[0].findReplicas(ctx, r.source.liveSource, r.replicasOf(fences[0].master)); err != nil {
+	if err := fences[0].findReplicas(ctx, r.source.liveSource, r.replicasOf(ctx, fences[0].master)); err != nil {
 		return "", err
 	}
 	began := time.Now()
@@ -118,9 +118,10 @@ func whileFenced(fences []*cutOver, maxPause time.Duration, catchUp func() error
 }
 
 // replicasOf returns the addresses of all replicas of the source, given any of its masters.
-func (r *relay) replicasOf(master *sourceConn) (addrs []string) {
+func (r *relay) replicasOf(ctx context.Context, master *sourceConn) (addrs []string) {
 	if !r.source.Cluster {
-		return master.replicas()
+		watchers, _ := collectHellos(ctx, master.Addr, r.source.opts) // The master's own list must do otherwise.
+		return r.im.knownReplicas(ctx, r.source.liveSource, master, watchers)
 	}
 	for _, n := range r.source.Others {
 		addrs = append(addrs, n.Addr)

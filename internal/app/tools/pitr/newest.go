@@ -5,14 +5,40 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
+	"github.com/redoubtdb/redoubt/internal/app/clusterclient"
 	"github.com/redoubtdb/redoubt/internal/base/process/tick"
 	"github.com/redoubtdb/redoubt/internal/middle/archive"
 )
 
-// AwaitUploads gives the writes that were made just now the time to reach the archive, and lists it again. People look
+// AwaitWrites must precede a search up to a time, or up to the present if until is empty. If the archive is that of the
+// cluster at a, the search then knows of the writes that have not arrived there.
+func (s *Source) AwaitWrites(ctx context.Context, a *clusterclient.Admin, until string) (err error) {
+	var to archive.Target
+	if until != "" {
+		if to.Time, err = ParseTime(until, time.Now()); err != nil {
+			return err
+		}
+	}
+	if s.askedShard != "" {
+		if into, shards, err := survey(ctx, a, false); err == nil { // A cluster without a leader cannot tell.
+			s.into = into
+			s.into.awaitArchive(ctx, shards, to)
+			if s.catalog, err = archive.Load(ctx, s.reader.Store); err != nil || len(s.into.lacks) > 0 {
+				return err
+			}
+		}
+	}
+	if until != "" {
+		return nil
+	}
+	return s.awaitUploads(ctx)
+}
+
+// awaitUploads gives the writes that were made just now the time to reach the archive, and lists it again. People look
 // for a mistake right after they have made it, and an archive alone cannot tell whether more is on its way.
-func (s *Source) AwaitUploads(ctx context.Context) (err error) {
+func (s *Source) awaitUploads(ctx context.Context) (err error) {
 	fromDataDir, vouchedFor := s.temp != "", len(s.into.complete) > 0
 	if fromDataDir || vouchedFor {
 		return nil
@@ -64,7 +90,7 @@ func searchStarts(c *archive.Cluster) (starts []string) {
 // lastUse returns the position of the last command of a name. It fails where an even later one may be hidden.
 func (s *Source) lastUse(ctx context.Context, name string) (string, error) {
 	const cure = `give --before a position that "redoubt archive search" prints`
-	if err := s.AwaitUploads(ctx); err != nil {
+	if err := s.awaitUploads(ctx); err != nil {
 		return "", err
 	}
 	c, err := s.cluster(ctx)

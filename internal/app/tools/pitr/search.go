@@ -13,6 +13,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/engine"
+	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/internal/base/contract/clientuse"
 	"github.com/redoubtdb/redoubt/internal/middle/archive"
 )
@@ -79,6 +80,8 @@ type search struct {
 	shard               *archive.Shard
 	prefix, oldTimeline string
 	recent              []Match
+	// lastSlots is the state of the slots where the replay has ended.
+	lastSlots *slots.State
 }
 
 // Search replays the source and lists what fits the query. A command that has failed and changed nothing is left out.
@@ -109,9 +112,14 @@ func (x *search) run(ctx context.Context, inspect applier) error {
 	}
 	x.inspect = inspect
 	for _, shard := range c.Shards {
-		x.shard, x.prefix = shard, positionPrefix(c, shard)
+		x.shard, x.prefix, x.lastSlots = shard, positionPrefix(c, shard), nil
 		if err := x.searchShard(ctx, shard); err != nil {
 			return inShard(c, shard.ID, err)
+		}
+		if x.Shard == "" && x.temp == "" { // Otherwise the operator has chosen the shards.
+			for _, id := range lackingShards(c, x.lastSlots) {
+				x.missf("the archive lacks shard %.8s of this cluster", id)
+			}
 		}
 		x.found.Matches, x.recent = append(x.found.Matches, x.newest(x.recent)...), nil
 	}
@@ -150,6 +158,14 @@ func (x *search) warnf(format string, args ...any) {
 	x.found.Warnings = append(x.found.Warnings, fmt.Sprintf(format, args...))
 }
 
+// missf warns of a part of the query's time that was not searched.
+func (x *search) missf(format string, args ...any) {
+	x.found.Incomplete = true
+	if text := fmt.Sprintf(format, args...); !slices.Contains(x.found.Warnings, text) {
+		x.warnf("%s", text)
+	}
+}
+
 // covers reports whether any of a stretch is in the time of the query.
 func (x *search) covers(r archive.Range) bool {
 	return r.To.Time >= x.since && (x.until == 0 || r.From.Time <= x.until)
@@ -167,14 +183,19 @@ func (x *search) searchShard(ctx context.Context, shard *archive.Shard) error {
 	} else if t.Parent != "" && len(x.Timelines) == 0 && t.Began >= x.since {
 		x.warnf("writes that the cluster has lost are not listed; --timeline %s has those after %s", t.Parent, t.Left)
 	}
+	if since := x.into.lacks[shard.ID]; since != 0 && x.temp == "" && (x.until == 0 || since <= x.until) {
+		x.missf("the cluster's writes since %s have not reached the archive", archive.FormatTime(since))
+	}
+	if len(t.Ranges) == 0 && x.covers(archive.Range{To: t.End}) {
+		x.missf("the entries up to %s were not searched, because the archive has no base for them", t.End)
+	}
 	gaps := t.Gaps()
 	if !t.Whole() && len(t.Ranges) > 0 {
 		gaps = append(gaps, archive.Range{From: t.Ranges[len(t.Ranges)-1].To, To: t.End})
 	}
 	for _, gap := range gaps {
 		if x.covers(gap) {
-			x.found.Incomplete = true
-			x.warnf("the gap between %s and %s was not searched", gap.From, gap.To)
+			x.missf("the gap between %s and %s was not searched", gap.From, gap.To)
 		}
 	}
 	for _, r := range t.Ranges {
@@ -204,6 +225,7 @@ func (x *search) searchRange(
 	if err == nil {
 		defer p.Close()
 		err = p.Run(to)
+		x.lastSlots = p.Machine.Slots()
 		all, first := &x.found.Searched, archive.Point{Index: p.Base.Index, Time: max(p.Base.Time, x.since)}
 		if all.From.Index == 0 || first.Time < all.From.Time {
 			all.From = first
@@ -213,8 +235,7 @@ func (x *search) searchRange(
 		}
 	}
 	if e, ok := errors.AsType[*archive.UnreachableError](err); ok && e.Cause != nil {
-		x.found.Incomplete = true
-		x.warnf("not everything was searched: %s", e)
+		x.missf("not everything was searched: %s", e)
 		if e.Later.Index <= r.From.Index {
 			return next, nil
 		}

@@ -66,14 +66,22 @@ type verifier struct {
 
 // checkOthers names the shards of the cluster of which the archive has nothing.
 func (v *verifier) checkOthers(c *archive.Cluster) {
-	if v.newest == nil || v.newest.Owned.Empty() { // A removed shard does not know who came and went since.
-		return
+	for _, id := range lackingShards(c, v.newest) {
+		v.problemf("the archive lacks shard %.8s of this cluster: give all shards this archive-url", id)
 	}
-	for _, id := range v.newest.Others() {
+}
+
+// lackingShards returns the shards that a replayed state knows, and of which the archive has nothing. state may be nil.
+func lackingShards(c *archive.Cluster, state *slots.State) (ids []string) {
+	if state == nil || state.Owned.Empty() { // A removed shard does not know who came and went since.
+		return nil
+	}
+	for _, id := range state.Others() {
 		if _, err := findShard(c.Shards, id); err != nil {
-			v.problemf("the archive lacks shard %.8s of this cluster: give all shards this archive-url", id)
+			ids = append(ids, id)
 		}
 	}
+	return ids
 }
 
 // stretch is a replay from one base to the next, or to the end of a range.
