@@ -61,14 +61,17 @@ func exportWithIndexes(ctx context.Context, a *clusterclient.Admin, ui *terminal
 func export(ctx context.Context, a *clusterclient.Admin, ui *terminal.UI, o Options, dst, out io.Writer) error {
 	start, written := time.Now(), &countingWriter{w: dst}
 	switch st, err := clusterclient.Shards(ctx, a); {
+	case clusterclient.IsUnavailable(err): // The status says that there are shards, but the user may not list them.
+		if !o.ThisShard {
+			return errShardsUnlisted
+		}
 	case err != nil:
 		return fmt.Errorf("export from %s: %w", a.Addr, err)
 	case st.Cluster != "" && !o.ThisShard: // A backup is an RDB file too.
 		return exportShards(ctx, a, ui, o, written, out)
 	case st.Self == "" && !o.ThisShard: // The user may not ask for the shards, or the server is old.
 		if v, _ := a.Inspect(ctx, a.Addr, "HELLO"); slices.Contains(v.Strings(), "cluster") {
-			return errors.New("REDOUBT SHARDS is not available, so other shards would be missed: give this user " +
-				"+redoubt|shards, or export only this node's keys with --this-shard")
+			return errShardsUnlisted
 		}
 	}
 	node, current := "the node at "+a.Addr, seekProof(ctx, a, a.Addr, o)

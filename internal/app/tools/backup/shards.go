@@ -29,10 +29,17 @@ func fetchShards(ctx context.Context, a *clusterclient.Admin, o Options, to io.W
 	return meta, err
 }
 
+var errShardsUnlisted = errors.New("REDOUBT SHARDS is not available, so other shards would be missed: give this user " +
+	"+redoubt|shards, or copy only this node's keys with --this-shard")
+
 func mergeShards(ctx context.Context, a *clusterclient.Admin, o Options, to io.Writer) (backup.Meta, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	shards, err := clusterclient.FetchSlotMap(ctx, a)
+	// The caller knows that there are shards. They seem to be none to a user who may not ask for the status either.
+	if clusterclient.IsUnavailable(err) || err == nil && !shards.Sharded() {
+		err = errShardsUnlisted
+	}
 	if err != nil {
 		return backup.Meta{}, err
 	}
