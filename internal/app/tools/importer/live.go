@@ -86,13 +86,18 @@ func (im *importer) runLive(ctx context.Context, text string) error {
 	return nil
 }
 
-// checkRelayedSentinels refuses the cut-over of a relay, and its dry run, if the source has Sentinels.
+// checkRelayedSentinels refuses the cut-over of a relay, and its dry run, if the source has Sentinels. It also refuses
+// the cut-over if they cannot be counted.
 func (im *importer) checkRelayedSentinels(ctx context.Context, s *liveSource) error {
 	if im.opts.LeaveSentinels {
 		return nil
 	}
-	// The error is ignored, because the import itself reports a source that cannot be reached.
-	if watching, _ := collectHellos(ctx, s.addr(), s.opts); len(watching) == 0 {
+	watching, err := collectHellos(ctx, s.addr(), s.opts)
+	if im.opts.CutOver && errors.Is(err, errUncounted) && clusterclient.IsUnavailable(err) {
+		return fmt.Errorf("%w. %s", err, uncountedCure)
+	}
+	// Other errors are ignored, because the import itself reports a source that cannot be reached.
+	if len(watching) == 0 {
 		return nil
 	}
 	const text = "the source has Sentinels, which a relayed import does not tell: after the cut-over their clients have NO " +

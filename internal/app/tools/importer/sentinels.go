@@ -58,7 +58,7 @@ func (im *importer) listSentinels(ctx context.Context, s *liveSource, master *so
 	}
 	seen, err := collectHellos(ctx, master.Addr, s.opts)
 	if errors.Is(err, errUncounted) {
-		return nil, fmt.Errorf("%w. If the source has none, or you move their clients, pass --leave-sentinels", err)
+		return nil, fmt.Errorf("%w. %s", err, uncountedCure)
 	}
 	if err != nil || len(seen) == 0 {
 		return nil, err
@@ -82,6 +82,8 @@ func (im *importer) listSentinels(ctx context.Context, s *liveSource, master *so
 }
 
 var errUncounted = errors.New("the Sentinels cannot be counted")
+
+const uncountedCure = "If the source has none, or you move their clients, pass --leave-sentinels"
 
 // collectHellos returns the Sentinels that monitor the server at addr. Each Sentinel subscribes to the server's hello
 // channel, so the number of subscribers says how many to expect. collectHellos listens on that channel until it has
