@@ -26,9 +26,14 @@ func (c *sourceConn) checkFence() error {
 // cutOver pauses and fences all masters, and copies their last changes to the cluster. If that fails or takes longer
 // than the terms allow, the masters take writes again.
 func (r *relay) cutOver(ctx context.Context, terms cutOverTerms) (summary string, err error) {
-	own := r.im.opts.AllowWritableSource
-	r.im.opts.AllowWritableSource = own || terms.allowWritableSource
-	defer func() { r.im.opts.AllowWritableSource = own }()
+	own := r.im.opts.terms()
+	r.im.opts.AllowWritableSource = own.allowWritableSource || terms.allowWritableSource
+	r.im.opts.LoseEvictedKeys = own.loseEvictedKeys || terms.loseEvictedKeys
+	defer func() {
+		if err != nil { // After a cut-over its terms stay, because the end of the relay looks for evictions again.
+			r.im.opts.AllowWritableSource, r.im.opts.LoseEvictedKeys = own.allowWritableSource, own.loseEvictedKeys
+		}
+	}()
 	// Catch up first to keep the pause short.
 	if err := r.retry(ctx, func() error { return r.completeRound(ctx) }); err != nil {
 		return "", err

@@ -71,9 +71,12 @@ type marker struct {
 type cutOverTerms struct {
 	maxPause            time.Duration
 	allowWritableSource bool
+	loseEvictedKeys     bool
 }
 
-func (o Options) terms() cutOverTerms { return cutOverTerms{o.MaxPause, o.AllowWritableSource} }
+func (o Options) terms() cutOverTerms {
+	return cutOverTerms{o.MaxPause, o.AllowWritableSource, o.LoseEvictedKeys}
+}
 
 func newMarker(ctx context.Context, a *clusterclient.Admin, ui *terminal.UI, source string) *marker {
 	return &marker{ctx: ctx, id: rand.Text(), source: source, cutOvers: make(chan struct{}, 1), admin: new(*a), out: newSender(ctx, a, ui)}
@@ -139,7 +142,7 @@ func (m *marker) poll() error {
 	// Errors of parsing are ignored, because no version of "redoubt import" writes any request but a cut-over or a
 	// stop. A request with another action would start nothing, and would stay pending.
 	m.terms = cutOverTerms{}
-	_, _ = fmt.Sscan(request, &id, &action, &m.terms.maxPause, &m.terms.allowWritableSource)
+	_, _ = fmt.Sscan(request, &id, &action, &m.terms.maxPause, &m.terms.allowWritableSource, &m.terms.loseEvictedKeys)
 	if action == requestCutOver && m.pending == "" {
 		// This send cannot block. The channel has room for one signal, and no request is pending. So any earlier
 		// request has been answered, and the relay took that request's signal before it answered.
@@ -258,7 +261,7 @@ func (m *marker) release(summary string, fenced bool, outcome error) error {
 // polls that key for the answer, and prints the answer's summary. It returns errRelayGone if the relay gives no sign of
 // life for silenceTimeout.
 func (m *marker) request(action string, terms cutOverTerms) error {
-	request := fmt.Sprintf("%s %s %d %t", m.id, action, terms.maxPause, terms.allowWritableSource)
+	request := fmt.Sprintf("%s %s %d %t %t", m.id, action, terms.maxPause, terms.allowWritableSource, terms.loseEvictedKeys)
 	alive, sent := "", false
 	for heard := time.Now(); time.Since(heard) < silenceTimeout; tick.Sleep(m.ctx, clusterclient.PollInterval) {
 		fields, err := m.read()

@@ -103,9 +103,9 @@ func TestStopRemovesOnlyTheDataOfAKilledRelay(t *testing.T) {
 func TestCutOverNeedsItsRequester(t *testing.T) {
 	mt := newMarkerTest(t)
 	requester := mt.newMarker()
-	result := mt.request(func() error { return requester.request(requestCutOver, cutOverTerms{time.Second, true}) })
+	result := mt.request(func() error { return requester.request(requestCutOver, cutOverTerms{time.Second, true, true}) })
 	<-mt.relay.cutOvers
-	if pause, err := mt.relay.confirmCutOver(t.Context()); pause != (cutOverTerms{time.Second, true}) || err != nil {
+	if pause, err := mt.relay.confirmCutOver(t.Context()); pause != (cutOverTerms{time.Second, true, true}) || err != nil {
 		t.Errorf("while the requester waits: %v, %v", pause, err)
 	}
 	testenv.Must(t, errors.Join(mt.relay.answer("", nil), <-result))
@@ -122,7 +122,7 @@ func TestCutOverSucceedsOnlyIfTheSourceIsFenced(t *testing.T) {
 	for _, fenced := range []bool{true, false} {
 		mt := newMarkerTest(t)
 		requester := mt.newMarker()
-		result := mt.request(func() error { return requester.request(requestCutOver, cutOverTerms{time.Second, true}) })
+		result := mt.request(func() error { return requester.request(requestCutOver, cutOverTerms{time.Second, true, true}) })
 		<-mt.relay.cutOvers
 		testenv.Must(t, mt.relay.release("", fenced, nil))
 		if err := <-result; (err == nil) != fenced || mt.do("EXISTS", markerKey).Int != 0 {
