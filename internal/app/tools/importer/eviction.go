@@ -17,6 +17,22 @@ func (im *importer) readEvictions(ctx context.Context) (evictions, error) {
 	if im.opts.LoseEvictedKeys {
 		return nil, nil
 	}
+	return im.countEvictions(ctx)
+}
+
+// acceptsAsEvicted reports whether --lose-evicted-keys was given, and the leaders have evicted at least that many keys.
+func (im *importer) acceptsAsEvicted(ctx context.Context, keys int64) bool {
+	if !im.opts.LoseEvictedKeys {
+		return false
+	}
+	counts, _ := im.countEvictions(ctx) // Without the counts no key is excused.
+	for _, n := range counts {
+		keys -= n
+	}
+	return keys <= 0
+}
+
+func (im *importer) countEvictions(ctx context.Context) (evictions, error) {
 	shards, err := clusterclient.FetchSlotMap(ctx, im.Admin)
 	if err != nil {
 		return nil, err

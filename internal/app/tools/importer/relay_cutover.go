@@ -162,6 +162,7 @@ func (r *relay) compareCounts(ctx context.Context) string {
 		return unchecked
 	case here == there:
 		return ""
+	case here < there && r.im.acceptsAsEvicted(ctx, int64(there-here)): // The warning is enough.
 	case here < there && (r.fenced || !r.im.opts.LoseRecentWrites):
 		r.im.recordLoss(fmt.Sprintf("%d keys are missing, which redoubt diff names", there-here))
 	}
