@@ -46,7 +46,8 @@ func setAndArchive(t *testing.T, n *bedNode, dir, value string) string {
 	before := archivedSegments(t, dir)
 	n.expect("OK", "SET", "k", value)
 	time.Sleep(uploadPause)
-	added := slices.DeleteFunc(archivedSegments(t, dir), func(path string) bool { return slices.Contains(before, path) })
+	isOld := func(path string) bool { return slices.Contains(before, path) }
+	added := slices.DeleteFunc(archivedSegments(t, dir), isOld)
 	if len(added) != 1 {
 		t.Fatalf("the write has added the segments %q", added)
 	}

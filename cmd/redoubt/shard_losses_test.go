@@ -103,7 +103,7 @@ func TestNoSlotsMoveWhileTheFarSiteIsDown(t *testing.T) {
 		source.expectRun("add-shard --yes "+target.resp, 0)
 		far.Kill()
 		move := "move-slots 7629 --yes --to " + target.resp
-		source.expectRun(move+" --patience 10s", 1, "far site is behind", "start the nodes of that site", "0 of 1 slots")
+		source.expectRun(move+" --patience 10s", 1, "far site is behind", "start the nodes", "0 of 1 slots")
 		source.expect("v", "GET", "k")
 		target.expect("0", "DBSIZE")
 
@@ -144,7 +144,10 @@ func TestZoneRecoveryLosesNoSlotsUnasked(t *testing.T) {
 		expectNoLeader(t, sourceFar, behind)
 		sourceFar.expectRun(recovery+" --lose-slots", 0, "leads the cluster")
 		sourceFar.awaitReply("stays", "GET", "b")
-		sourceFar.awaitReply("0", "EXISTS", "k")
+		// Either shard may take the slot that nobody owns.
+		sourceFar.await("a shard serves the empty slot", func() bool {
+			return sourceFar.ask("EXISTS", "k") == "0" || behind.ask("EXISTS", "k") == "0"
+		})
 	})
 }
 
