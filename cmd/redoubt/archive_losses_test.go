@@ -116,3 +116,54 @@ func TestVerifyOfEncryptedArchiveNeedsItsKey(t *testing.T) {
 		expectOffline(t, bed, 1, append(verify, "--checksums-only"), filepath.Base(segment))
 	})
 }
+
+func TestSearchFailsIfTheArchiveLacksAPart(t *testing.T) {
+	t.Parallel()
+	expectIncomplete := func(t *testing.T, bed testbed, why string, source ...string) {
+		for _, command := range [][]string{{"archive", "search", "--keys", "k"}, {"archive", "history", "k"}} {
+			expectOffline(t, bed, 1, slices.Concat(command, source), why, "--skip-gaps")
+			expectOffline(t, bed, 0, slices.Concat(command, source, []string{"--skip-gaps"}), why)
+		}
+	}
+	t.Run("the only base", func(t *testing.T) {
+		inVirtualTime(t, func(t *testing.T, bed testbed) {
+			dir := bed.newDir()
+			n := formCluster(bed, 1, "--archive-url", "file://"+dir)[0]
+			setAndArchive(t, n, dir, "v")
+			n.Kill()
+			testenv.Must(t, filepath.WalkDir(dir, func(path string, _ fs.DirEntry, err error) error {
+				if strings.HasSuffix(path, ".base") {
+					return os.Remove(path)
+				}
+				return err
+			}))
+			expectIncomplete(t, bed, "has no base", dir)
+		})
+	})
+	t.Run("the newest writes", func(t *testing.T) {
+		inVirtualTime(t, func(t *testing.T, bed testbed) {
+			dir := bed.newDir()
+			n := formCluster(bed, 1, "--archive-url", "file://"+dir)[0]
+			setAndArchive(t, n, dir, "v")
+			expectOffline(t, bed, 0, []string{"archive", "history", "k", "--addr", n.resp}, "SET k v")
+			n.expect("OK", "CONFIG", "SET", "archive-interval", "1m")
+			for _, value := range []string{"one", "two"} { // The interval that is running may still be the short one.
+				time.Sleep(uploadPause)
+				n.expect("OK", "SET", "k", value)
+			}
+			expectIncomplete(t, bed, "have not reached the archive", "--addr", n.resp)
+		})
+	})
+	t.Run("a shard", func(t *testing.T) {
+		inVirtualTime(t, func(t *testing.T, bed testbed) {
+			dir := bed.newDir()
+			archived := bed.add("archived", false).start("--bootstrap", "--archive-url", "file://"+dir)
+			other := bed.add("other", false).start("--bootstrap", "--archive-url", "file://"+bed.newDir())
+			archived.awaitReply("0", "DBSIZE")
+			other.awaitReply("0", "DBSIZE")
+			archived.mustRun("cluster", "add-shard", other.resp, "--yes")
+			time.Sleep(uploadPause)
+			expectIncomplete(t, bed, "the archive lacks shard", dir)
+		})
+	})
+}
