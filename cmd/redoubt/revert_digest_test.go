@@ -31,7 +31,8 @@ func rewriteDigests(t *testing.T, dir string, change func(sum string) string) {
 			testenv.Must(t, batch.Add(e))
 		}
 		for _, d := range block.Digests {
-			if d.Sum = change(d.Sum); batch.AddDigest(d) {
+			d.Sum = change(d.Sum)
+			if batch.AddDigest(d) {
 				digests++
 			}
 		}

@@ -201,8 +201,8 @@ func openListed(manifest io.Reader, path string) (*dump, error) {
 // incrementName matches the name of an increment, such as appendonly.aof.7.incr.aof.
 var incrementName = regexp.MustCompile(`^(.*)\.(\d+)\.incr\.aof$`)
 
-// checkAllListed fails if the folder has commands that are later than all those of its manifest. Redis lists an increment
-// before it writes to it, so such a manifest is cut off, or older than the files.
+// checkAllListed fails if the folder has commands that are later than all those of its manifest. Redis lists an
+// increment before it writes to it, so such a manifest is cut off, or older than the files.
 func checkAllListed(manifest string, listed []string) error {
 	stem, last := strings.TrimSuffix(filepath.Base(manifest), ".manifest"), 0
 	sequence := func(name string) (n int) {

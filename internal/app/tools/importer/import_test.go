@@ -52,7 +52,7 @@ func TestManifest(t *testing.T) {
 	dir := t.TempDir()
 	write := func(name, text string) { writeFile(t, dir, name, text) }
 	for _, name := range []string{"a.1.incr.aof", "a.2.incr.aof", "a.10.incr.aof", "a b.base.rdb"} {
-		write(name, "")
+		write(name, "not empty")
 	}
 	write("temp-a.manifest", "left by a crash")
 	write("a.manifest", "# a comment\nfile a.10.incr.aof seq 10 type i\nfile a.1.incr.aof seq 1 type h\nfile \"a b.base.rdb\" seq 2 type b\nfile a.2.incr.aof seq 2 type i\n")

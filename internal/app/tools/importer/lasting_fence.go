@@ -36,8 +36,8 @@ func (c *sourceConn) checkConfigFile() error {
 	return nil
 }
 
-// knownReplicas returns the replicas of a master, with those that only its Sentinels list. Such a replica is down or cut
-// off, and may be promoted once it is back.
+// knownReplicas returns the replicas of a master, with those that only its Sentinels list. Such a replica is down or
+// cut off, and may be promoted once it is back.
 func (im *importer) knownReplicas(ctx context.Context, s *liveSource, master *sourceConn, watchers []sentinelPeer) []string {
 	addrs := master.replicas()
 	for _, w := range watchers {

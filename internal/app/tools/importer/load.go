@@ -58,8 +58,8 @@ type LoadOptions struct {
 	// Place is called once for each key that the Loader is about to write, and says where to write the key. It returns
 	// nil to leave the key out.
 	Place func(clusterclient.Key) (*Target, error)
-	// Payload is called for each key that takes a single RESTORE. Unless it returns "", its result replaces the payload
-	// that the RDB stream has.
+	// Payload, if not nil, is called for each key that takes a single RESTORE. Unless it returns "", its result replaces
+	// the payload that the RDB stream has.
 	Payload func(step int) (string, error)
 	// OnOutcome is called for each key once the cluster has answered the call that creates it. OnOutcome does not run
 	// on the goroutine that has called Load, and two calls of OnOutcome never overlap.
@@ -163,7 +163,7 @@ func (l *Loader) take(c *redisimport.Call) (err error) {
 	if !CreatesKey(c) {
 		return l.im.sender.enqueue(c)
 	}
-	if c.Unordered {
+	if c.Unordered && l.options.Payload != nil {
 		payload, err := l.options.Payload(l.to.Step)
 		if err != nil {
 			return err
