@@ -30,6 +30,8 @@ type keptReplies struct {
 	huge  []*part
 	// lastElement is the number that was last given to an element, or 0.
 	lastElement int64
+	// lastBytes is the size of the largest part of the link's previous batch.
+	lastBytes int
 }
 
 // byNumber returns all records of the link by their numbers. The records are valid until the replyStore changes.
@@ -156,7 +158,11 @@ func (s *replyStore) appendTo(k *keptReplies, c class, number int64, record []by
 	var buf [2 * binary.MaxVarintLen64]byte
 	header := binary.AppendVarint(buf[:0], number)
 	header = binary.AppendUvarint(header, uint64(len(record)))
-	p.records = bufpool.Regrow(p.records, len(header)+len(record))
+	room := len(header) + len(record)
+	if n := len(p.records); n+room > max(cap(p.records), bufpool.KeepBytes) {
+		room = max(room, k.lastBytes-n) // A link's batches tend to be alike, and each doubling would copy the part.
+	}
+	p.records = bufpool.Regrow(p.records, room)
 	p.records = slices.Grow(p.records, len(header)+len(record))
 	p.records = append(p.records, header...)
 	p.records = append(p.records, record...)
@@ -213,7 +219,9 @@ func (s *replyStore) drop(p *part) {
 // clear forgets all replies of a link. Parts whose buffers have at most reusedMax bytes are only emptied, so that the
 // link's next batch can use them again.
 func (s *replyStore) clear(k *keptReplies, reusedMax int) {
-	for _, p := range &k.parts {
+	k.lastBytes = 0
+	for c, p := range &k.parts {
+		k.lastBytes = max(k.lastBytes, k.bytesIn(class(c)))
 		switch {
 		case p == nil:
 		case cap(p.records) > reusedMax:
