@@ -1,6 +1,11 @@
 package links
 
-import "github.com/redoubtdb/redoubt/internal/base/contract/link"
+import (
+	"slices"
+
+	"github.com/redoubtdb/redoubt/internal/base/contract/link"
+	"github.com/redoubtdb/redoubt/internal/base/process/bufpool"
+)
 
 // class says how important a kept reply is. The reply to a pop may be the only copy of a job, but a node cannot keep
 // all replies. So the classes have ranks, and are declared from the highest down: replies to writes rank above replies
@@ -79,6 +84,9 @@ type part struct {
 	// A part of hugeWrites is different: records is just the part's one record, with nothing in front of it. Putting a
 	// number and a length in front would mean copying a record that may have megabytes.
 	records []byte
+	// full has the buffers that were filled before records, in the same format. fullLen and fullCap are their sums.
+	full             [][]byte
+	fullLen, fullCap int
 	// number is the number of the one record in a part of hugeWrites. The other classes do not use this field.
 	number int64
 
@@ -88,9 +96,22 @@ type part struct {
 }
 
 // partOverheadBytes is about the memory of a part without its records.
-const partOverheadBytes = 96
+const partOverheadBytes = 128
 
-func (p *part) bytes() int { return cap(p.records) + partOverheadBytes }
+func (p *part) bytes() int { return p.fullCap + cap(p.records) + partOverheadBytes }
+
+// makeRoom lets p.records take n more bytes. A part may have many megabytes, and growing one buffer to that size would
+// copy each record several times. So a large buffer is left as it is, and the part goes on in another one from the pool.
+func (p *part) makeRoom(n int) {
+	if size := cap(p.records); size > bufpool.KeepBytes && len(p.records)+n > size {
+		p.full = append(p.full, p.records)
+		p.fullLen += len(p.records)
+		p.fullCap += size
+		// If a buffer takes four records, at most a quarter of the buffer stays empty.
+		p.records = bufpool.Grow(nil, min(max(4*n, 2*bufpool.KeepBytes), bufpool.BytesMax))
+	}
+	p.records = slices.Grow(bufpool.Regrow(p.records, n), n)
+}
 
 // queue lists the parts of one class. The oldest part is the one that has gone longest without a new reply. queue does
 // not use container/list, which would cost another allocation for each part.

@@ -30,8 +30,6 @@ type keptReplies struct {
 	huge  []*part
 	// lastElement is the number that was last given to an element, or 0.
 	lastElement int64
-	// lastBytes is the size of the largest part of the link's previous batch.
-	lastBytes int
 }
 
 // byNumber returns all records of the link by their numbers. The records are valid until the replyStore changes.
@@ -44,10 +42,12 @@ func (k *keptReplies) byNumber() map[int64][]byte {
 		if p == nil {
 			continue
 		}
-		for d := (store.Decoder{Rest: p.records}); len(d.Rest) > 0; {
-			number, width := binary.Varint(d.Rest)
-			d.Rest = d.Rest[width:]
-			records[number] = d.Bytes()
+		for _, buf := range append(slices.Clip(p.full), p.records) {
+			for d := (store.Decoder{Rest: buf}); len(d.Rest) > 0; {
+				number, width := binary.Varint(d.Rest)
+				d.Rest = d.Rest[width:]
+				records[number] = d.Bytes()
+			}
 		}
 	}
 	return records
@@ -113,7 +113,7 @@ func (k *keptReplies) bytesIn(c class) int {
 	if k.parts[c] == nil {
 		return 0
 	}
-	return len(k.parts[c].records)
+	return k.parts[c].fullLen + len(k.parts[c].records)
 }
 
 // keepTxn stores the reply to a transaction that may have changed data. record is the whole reply, and elements says
@@ -158,12 +158,7 @@ func (s *replyStore) appendTo(k *keptReplies, c class, number int64, record []by
 	var buf [2 * binary.MaxVarintLen64]byte
 	header := binary.AppendVarint(buf[:0], number)
 	header = binary.AppendUvarint(header, uint64(len(record)))
-	room := len(header) + len(record)
-	if n := len(p.records); n+room > max(cap(p.records), bufpool.KeepBytes) {
-		room = max(room, k.lastBytes-n) // A link's batches tend to be alike, and each doubling would copy the part.
-	}
-	p.records = bufpool.Regrow(p.records, room)
-	p.records = slices.Grow(p.records, len(header)+len(record))
+	p.makeRoom(len(header) + len(record))
 	p.records = append(p.records, header...)
 	p.records = append(p.records, record...)
 	q.push(p)
@@ -206,6 +201,9 @@ func (s *replyStore) drop(p *part) {
 	k := p.owner
 	if p.class != hugeWrites {
 		k.parts[p.class] = nil
+		for _, buf := range p.full {
+			bufpool.Reset(buf)
+		}
 		bufpool.Reset(p.records)
 		return
 	}
@@ -219,9 +217,7 @@ func (s *replyStore) drop(p *part) {
 // clear forgets all replies of a link. Parts whose buffers have at most reusedMax bytes are only emptied, so that the
 // link's next batch can use them again.
 func (s *replyStore) clear(k *keptReplies, reusedMax int) {
-	k.lastBytes = 0
-	for c, p := range &k.parts {
-		k.lastBytes = max(k.lastBytes, k.bytesIn(class(c)))
+	for _, p := range &k.parts {
 		switch {
 		case p == nil:
 		case cap(p.records) > reusedMax:

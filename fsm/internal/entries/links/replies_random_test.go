@@ -209,6 +209,9 @@ func (y *storeTrial) checkContents() {
 		for _, p := range append(l.kept.parts[:], l.kept.huge...) {
 			if p != nil {
 				memory[p.class] += cap(p.records) + partOverheadBytes
+				for _, buf := range p.full {
+					memory[p.class] += cap(buf)
+				}
 			}
 		}
 	}

@@ -9,14 +9,17 @@ import (
 	"unsafe"
 )
 
-// KeepBytes is the largest buffer that its owner should keep. Pooled buffers are larger: powers of two up to 2 MiB.
+// KeepBytes is the largest buffer that its owner should keep. Pooled buffers are larger: powers of two up to BytesMax.
 const KeepBytes = 64 << 10
+
+// BytesMax is the size of the largest pooled buffer, 2 MiB.
+const BytesMax = KeepBytes << len(pools)
 
 var pools [5]sync.Pool
 
 // class returns the pool whose buffers hold n bytes, and their size. It returns nil if there is no such pool.
 func class(n int) (*sync.Pool, int) {
-	if n <= KeepBytes || n > KeepBytes<<len(pools) {
+	if n <= KeepBytes || n > BytesMax {
 		return nil, 0
 	}
 	i := bits.Len(uint(n-1) / KeepBytes)
