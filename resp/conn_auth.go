@@ -138,5 +138,5 @@ func (c *conn) queuedDenial(q *transaction.Call) acl.Denial {
 	if c.Rights == nil {
 		return acl.Denial{}
 	}
-	return c.Rights.CheckIn(q.DB, q.Spec, q.Args)
+	return c.srv.users.Denial(c.Account.User, c.Rights, q.DB, q.Spec, q.Args)
 }

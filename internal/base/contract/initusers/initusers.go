@@ -1,15 +1,27 @@
 // Package initusers has the ACL users that "redoubt init" gives a cluster beside the administrator, who is the user
-// default. The rules are in the syntax of ACL SETUSER, without the state and the passwords.
+// default. The rules are in the syntax of ACL SETUSER, without the state and the passwords, and no rule has a space in
+// it. Release 1.2.0 accepts them too, and allows no more than this one does.
 package initusers
 
+import "github.com/redoubtdb/redoubt/internal/base/contract/clientuse"
+
+// EventsKey names no key. A user with the selector (~config:notify-keyspace-events) may read and change that one
+// setting, as Spring Session does at its start. The selector has no commands, so it allows nothing in 1.2.0.
+const EventsKey = "config:notify-keyspace-events"
+
 // App is the user of applications, and AppRules lets it use all data but not operate the cluster.
+//
+// Clients find the leader with ROLE, and job queues list their workers with CLIENT LIST. Three commands for operators
+// are not in @admin: MIGRATE connects from a node to any address, RESTORE-RECORD could spoil an interrupted restore,
+// and MEMORY PURGE forces a garbage collection.
 const (
 	App      = "app"
-	AppRules = "~* &* +@all -@admin"
+	AppRules = "~* &* +@all -@admin -migrate -restore-record -memory|purge +role +client|list (~" + EventsKey + ")"
 )
 
-// Monitor is the user of Prometheus, and MonitorRules lets it read the metrics and the members, but no data.
+// Monitor is the user of Prometheus, and MonitorRules lets it read the metrics and the members, but no data. The test
+// write of "redoubt cluster check" deletes a key that does not exist.
 const (
 	Monitor      = "monitor"
-	MonitorRules = "+info +ping"
+	MonitorRules = "resetchannels %W~" + clientuse.CheckKeyPrefix + "* +info +ping +redoubt|status +del +asking"
 )

@@ -199,7 +199,7 @@ func (e Env) dryRun(w *wire.Writer, args [][]byte) {
 		w.Error(command.ErrWrongArgs(spec))
 		return
 	}
-	switch d := e.Users.DryRun(a.Rights(), e.Session.DB, spec, call); d.Reason {
+	switch d := e.Users.DryRun(a, e.Session.DB, spec, call); d.Reason {
 	case acl.Allowed:
 		w.Simple("OK")
 	case acl.ByCommand:

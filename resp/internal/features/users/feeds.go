@@ -4,14 +4,16 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/contract/changefeed"
+	"github.com/redoubtdb/redoubt/resp/auth"
 	"github.com/redoubtdb/redoubt/resp/internal/clients/session"
 )
 
 // The state machine checks the readers of change feeds, because only it knows what a feed holds when it is read.
 
 // DryRun returns the denial that a user would get for a call in a database.
-func (r *Registry) DryRun(user *acl.Permissions, db int, spec *command.Spec, args [][]byte) acl.Denial {
-	d := user.CheckIn(db, spec, args)
+func (r *Registry) DryRun(a *auth.Account, db int, spec *command.Spec, args [][]byte) acl.Denial {
+	user := a.Rights()
+	d := r.Denial(a.User, user, db, spec, args)
 	if d.Reason == acl.Allowed {
 		return r.backend.FeedDenial(user, &command.Call{Spec: spec, Args: args, DB: db})
 	}
